@@ -82,6 +82,16 @@ status 'SIGCHLD ignored: paxctl lock' 3 paxctl lock key -- sh -c 'exit 3'
 status 'SIGCHLD ignored: the lock is free again' 0 paxctl lock -n key -- true
 status 'SIGCHLD ignored: paxcluster run' 4 paxcluster run -n 1 -- sh -c 'exit 4'
 
+# As nsenter(1) starts it in a container: its process group has no number there.
+[ "$(id -u)" = 0 ] && own= || own=-r
+if unshare $own -p --fork --mount-proc true 2>/dev/null; then
+	# shellcheck disable=SC2016
+	said=$(unshare $own -p --fork --kill-child --mount-proc paxcluster run -n 1 -- sh -c 'paxctl lock --socket "$PAXSHM_SOCKET_1" key -- env')
+	echo "$said" | grep -q '^PAXSHM_TOKEN=[1-9]' || fail 'in a process group of another pid namespace a command has no token'
+else
+	echo 'not tried: a process group of another pid namespace (unshare -p is not allowed here)'
+fi
+
 (trap '' CHLD && exec paxshmd --single --socket "$work/single" 2>"$work/log") &
 keeper=$!
 starts() { paxctl status --socket "$work/single" --json | grep -q "\"agent_starts\": $1,"; }

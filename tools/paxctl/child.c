@@ -58,7 +58,7 @@ static _Noreturn void child_main(int word_fd, int error_fd, const struct child_p
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* exec keeps it, but not of a program that gets another user's rights */
 	if (getppid() != parent || !word_receive(word_fd, &word))
 		_exit(0); /* the parent is dead: nobody reads this status */
-	tell_environment(plan->key, &word, !plan->group);
+	tell_environment(plan->key, &word, plan->is_name);
 
 	execvp(plan->argv[0], plan->argv);
 	int rc = errno;

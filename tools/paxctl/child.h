@@ -32,9 +32,10 @@ struct child {
 struct child_plan {
 	const char *key;
 	char **argv;
-	pid_t group;          /* the process group that it is to be in; 0: a session of its own, and `key` is a name */
+	pid_t group;          /* the process group that it is to be in; 0: a session of its own. A group outside our pid namespace is 0, too */
 	const sigset_t *mask; /* its signal mask */
 	int tell;             /* gets -errno if it cannot be executed, and is closed when it is; 0: none */
+	bool is_name;         /* `key` is that of a name, not of a lock */
 };
 
 /* Sent to the child when it may run, for PAXSHM_TOKEN and PAXSHM_OWNER_DIED, or PAXSHM_NAME_TOKEN. */

@@ -15,7 +15,7 @@
  * to the next waiter, and acquired again when the front continues. 0, or an error with its exit status in *ret_exit. */
 static int acquire_for_command(struct held *held, struct child *child, struct front *f, int *ret_exit)
 {
-	struct child_plan plan = { held->options->key, held->options->argv, f->group, &f->mask, 0 };
+	struct child_plan plan = { held->options->key, held->options->argv, f->group, &f->mask, 0, false };
 	uint64_t begin_ms = guard_now_ms();
 	int rc;
 

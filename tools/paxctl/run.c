@@ -79,7 +79,7 @@ static void report_wait(struct run *r, uint64_t retry_ms)
 static int start(struct run *r)
 {
 	struct lock_options *options = r->held.options;
-	struct child_plan plan = { options->key, options->argv, 0, &r->front.mask, r->tell };
+	struct child_plan plan = { options->key, options->argv, 0, &r->front.mask, r->tell, true };
 	struct paxshm_name_report starting = PAXSHM_INIT(starting);
 	struct child_word word = { 0 };
 

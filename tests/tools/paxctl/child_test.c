@@ -128,7 +128,7 @@ Test(child, what_cannot_be_executed_is_told_with_its_reason)
 	int tell[2];
 
 	cr_assert_eq(pipe(tell), 0);
-	cr_assert_eq(child_fork(&c, &(struct child_plan){ "the key", argv, 0, &usual_mask, tell[1] }), 0);
+	cr_assert_eq(child_fork(&c, &(struct child_plan){ "the key", argv, 0, &usual_mask, tell[1], true }), 0);
 	cr_assert_eq(script_go(&c), 0);
 	int status = end_of(&c);
 	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 126);

@@ -30,7 +30,7 @@ static inline int script_start_in(struct child *c, const char *script, pid_t gro
 	char line[512], *argv[] = { "sh", "-c", line, NULL };
 
 	snprintf(line, sizeof(line), "exec >/dev/fd/%d; %s", ran[1], script);
-	return child_fork(c, &(struct child_plan){ "the key", argv, group, mask, 0 });
+	return child_fork(c, &(struct child_plan){ "the key", argv, group, mask, 0, !group });
 }
 
 static inline int script_start(struct child *c, const char *script)
