@@ -16,6 +16,10 @@
 /* By then hosts that belong to a cluster have had time to connect, whatever their list of voters. */
 #define ALL_HERE_NS (2 * NS_PER_S)
 
+#define FOUNDED_BEFORE \
+	"a connected host belongs to a cluster of this name that was founded before: --bootstrap founds none beside it. To found anew, stop " \
+	"paxshmd on all hosts first"
+
 static bool knows_nothing(const struct agent *a)
 {
 	return !a->config.record.is_hidden && a->state.header->era_voted == NEVER && !a->state.header->history && !a->tables->agreed.history;
@@ -90,8 +94,7 @@ static const char *why_not(const struct agent *a)
 	if (era_of(a->paxos.ballot))
 		return NULL;
 	if (a->founding.n_know)
-		return "a connected host belongs to a cluster of this name that was founded before: --bootstrap founds none beside it. To found anew, stop "
-		       "paxshmd on all hosts first";
+		return FOUNDED_BEFORE;
 	if (!all_are_linked(a) && a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
 		return "not all voters are connected: this takes as long as the leases of an earlier cluster could last";
 	return NULL;
@@ -103,10 +106,26 @@ void founding_leads(struct agent *a)
 	a->founding.leads_ns = a->now_ns;
 }
 
+/* All voters have lost their disks, and an observer has kept running. With one --bootstrap nobody leads who could say so. */
+static void log_if_held(struct agent *a)
+{
+	struct seen others = { 0 };
+
+	if (a->paxos.leader || !a->founding.n_know || !knows_nothing(a) || !all_are_here(a, &others) || others.forgot) {
+		a->founding.held_ns = 0;
+	} else if (!a->founding.held_ns) {
+		a->founding.held_ns = a->now_ns;
+	} else if (a->founding.held_ns != NEVER && a->now_ns - a->founding.held_ns >= ALL_HERE_NS) {
+		agent_log(a, LOG_WARNING, "event=founding.waits text=\"" FOUNDED_BEFORE "\"");
+		a->founding.held_ns = NEVER;
+	}
+}
+
 void founding_tick(struct agent *a)
 {
 	const char *why;
 
+	log_if_held(a);
 	if (!a->commands.leading || a->tables->agreed.history || a->founding.is_proposed)
 		return;
 	why = why_not(a);

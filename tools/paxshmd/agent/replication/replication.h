@@ -292,6 +292,7 @@ struct founding {
 	bool *knows;          /* [host]: it is linked, and its tables have a history: there is a cluster */
 	unsigned n_know;
 	uint64_t leads_ns;         /* since then this host leads */
+	uint64_t held_ns;          /* since then only hosts of an earlier cluster keep the voters from founding; 0: they do not; NEVER: logged */
 	bool is_proposed, is_told; /* the founding; why it waits */
 };
 
