@@ -1,24 +1,38 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The MPI jobs of docs/recipes.md, with Open MPI: one publishes its port under a name, on one host; the other finds it, on another host.
+# The MPI jobs of docs/recipes.md: one publishes its port under a name, on one host; the other finds it, on another host. With
+# Open MPI, and with the MPICH that is installed below the folder $MPICH, for that of Debian 12 cannot open a port.
 . tests/recipes/recipe.sh
 
-needs 'two MPI jobs' mpicc.openmpi mpirun.openmpi ompi-server
 for file in solver.c viewer.c switchboard connected; do recipe $file; done
-for program in mpicc mpirun; do ln -s "$(command -v $program.openmpi)" $program; done
+export CPATH="$top/lib" LIBRARY_PATH="$BUILD" LD_LIBRARY_PATH="$BUILD"
+
+two_jobs() { # MPI COMPILER STARTER
+	for job in solver viewer; do status "$1: $job.c" 0 "$2" -Wall -Wextra -Werror -o $job $job.c -lpaxshm; done
+	PAXSHM_SOCKET=$one "$3" -n 2 ./solver >solver.out 2>&1 &
+	solver=$!
+	status "$1: the viewer finds the solver" 0 on "$two" timeout 60 "$3" -n 2 ./viewer
+	wait $solver || fail "$1: the solver: $(cat solver.out)"
+	[ "$(grep -c 'rank [01] was asked 42' solver.out)" = 2 ] || fail "$1: two ranks were asked: $(cat solver.out)"
+}
+
+if [ -n "${MPICH:-}" ]; then
+	export MPIR_CVAR_CH4_NETMOD=ofi MPICH_CC=gcc LD_RUN_PATH="$MPICH/lib"
+	two_jobs MPICH "$MPICH/bin/mpicc" "$MPICH/bin/mpiexec"
+	unset LD_RUN_PATH
+	[ $bad = 0 ] || exit 1
+else
+	echo 'not tried: two MPI jobs with MPICH (MPICH= names the folder of one)'
+fi
+
+needs 'two MPI jobs with Open MPI' mpicc.openmpi mpirun.openmpi ompi-server
+ln -s "$(command -v mpirun.openmpi)" mpirun
 
 # It refuses root, more ranks than cores, and networks that are loopback, unless told otherwise.
 export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
 	OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_btl_tcp_if_include=lo
-export CPATH="$top/lib" LIBRARY_PATH="$BUILD" LD_LIBRARY_PATH="$BUILD"
-for job in solver viewer; do status "$job.c" 0 mpicc -Wall -Wextra -Werror -o $job $job.c -lpaxshm; done
-
-PAXSHM_SOCKET=$one connected -n 2 ./solver >solver.out 2>&1 &
-solver=$!
-status 'the viewer finds the solver' 0 on "$two" connected -n 2 ./viewer
-wait $solver || fail "the solver: $(cat solver.out)"
-[ "$(grep -c 'rank [01] was asked 42' solver.out)" = 2 ] || fail "two ranks were asked: $(cat solver.out)"
+two_jobs 'Open MPI' mpicc.openmpi connected
 status 'the switchboard ends' 0 paxctl stop switchboard
 
 exit $bad
