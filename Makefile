@@ -131,7 +131,7 @@ PAXCTL_PACKAGES  := jansson
 BUILD_PACKAGES   := $(PAXSHMD_PACKAGES) $(PAXCTL_PACKAGES)
 packages = $(shell $(PKG_CONFIG) $(1) $(2) 2>/dev/null)
 
-.PHONY: all lib tools demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma storm-long cluster-long model-long house sim campaign sim-long mutants fuzz install install-files uninstall \
+.PHONY: all lib tools demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz install install-files uninstall \
 	format format-check lint deps clean help
 
 all: lib tools ## the library and the tools, into build/
@@ -314,6 +314,9 @@ kills: all $(KILLS_TEST) $(BUILD)/rival ## kill -9 of processes at any instructi
 
 storm-long: ## a hundred thousand kills
 	@$(MAKE) -s kills KILLS=100000
+
+names-long: all $(BUILD)/tests/cluster/name_stress_test ## names under 10,000 kills, 1,000 callers and ten minutes of failed starts
+	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4
 
 SECONDS ?= 0
 cluster-long: all $(STORM) $(BUILD)/named_program ## storms with new seeds, until stopped or SECONDS have passed

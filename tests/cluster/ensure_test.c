@@ -171,22 +171,6 @@ Test(ensure, many_callers_start_one_program)
 	end();
 }
 
-/* Trap 6 */
-Test(ensure, many_callers_are_told_one_reason_for_one_failed_start)
-{
-	struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ "/nowhere/server", NULL } };
-	struct caller c[60];
-
-	three_hosts();
-	struct paxshm_name n = name_of("n", &child);
-	uint64_t before = rig_status(1).applied;
-	all_call(c, 60, &n);
-	for (unsigned i = 0; i < 60; i++)
-		cr_expect_eq(c[i].rc, -ENOENT, "%d", c[i].rc);
-	cr_expect_lt(rig_status(1).applied - before, 60, "not each of them has started it");
-	end();
-}
-
 Test(ensure, row_23_many_names_at_once)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = sleeper };

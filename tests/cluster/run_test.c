@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A program under a name and its whole family have ended before another host starts its own, whoever is dead or stopped by then; and as
- * long as the lease is renewed, nobody's death ends it. */
+/* A program under a name and its whole family have ended before another host starts its own, whoever is dead or stopped by then. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <poll.h>
@@ -248,35 +247,5 @@ Test(run, trap_8_the_name_is_taken_as_long_as_a_process_cannot_end)
 	status = rig_wait(front);
 	cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, "%x", (unsigned)status);
 	cr_assert_eq(rig_paxctl(said, 1, "run", "-w", "20", "k", "--", "true"), 0, "%s", said);
-	rig_end();
-}
-
-/* ---- while the lease is renewed, nothing ends it ---- */
-
-#define KILLS 4 /* after five deaths within ten seconds the keeper begins a new agent state */
-
-Test(run, trap_9_the_program_prints_on_while_agents_are_killed)
-{
-	char said[64];
-
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 10000\n" }); /* no agent is gone for half of it */
-	unsigned n = rig_follower(0);
-	int diary = open(rig_path("diary"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	pid_t front = run(n, diary, "k", "i=0; trap 'echo last $i; exit 5' USR1; while :; do i=$((i + 1)); echo $i; sleep 0.005; done");
-
-	RIG_WAIT(program(n, "k"));
-	uint32_t pid = program(n, "k");
-	for (unsigned i = 0; i < KILLS; i++) {
-		rig_kill_agent(n);
-		rig_back(n);
-		rig_settle(n);
-	}
-	RIG_WAIT(program(n, "k"));
-	cr_assert_eq(program(n, "k"), pid);
-	kill(front, SIGUSR1);
-	int status = rig_wait(front);
-	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 5, "%x", (unsigned)status);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "awk", "/last/ { exit $2 != n } $1 != ++n { exit 2 }", rig_path("diary"), NULL }), 0, "a line is missing");
-	close(diary);
 	rig_end();
 }
