@@ -31,6 +31,7 @@ static const struct line lines[] = {
 	{ "names", "# programs, start", "start a program under a name, until it runs", "without a name", false },
 	{ "message", "same host", "64 bytes to another program of the host, and back", "a UNIX socket round trip", false },
 	{ "message", "other host", "the same to another host", "a TCP and two UNIX socket round trips", false },
+	{ "message", "locks beside batches", "acquire beside 100,000 messages a second, sent in batches, p99", "without them", true },
 	{ "table", "beside key, elsewhere", "memory for a lock in a full table, without the 64 bytes for its key", NULL, false },
 	{ "table", "beside key, owned", "the same on a host that can hold all of them", NULL, false },
 	{ "repair", "last of #", "program with %s locks killed, until a waiter has the last one", NULL, false },

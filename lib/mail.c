@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mail: paxshm_send(), paxshm_call(), paxshm_recv(), paxshm_reply(), and the two that start a name first.
+ * mail: paxshm_send(), paxshm_send_many(), paxshm_call(), paxshm_recv(), paxshm_reply(), and the two that start a name first.
  *
  * A message that is posted has a place in the mailbox until its answer is there or its sender gives up. The agent and
  * the sender both move the place's word by compare-and-swap, so exactly one of them ends the message.
@@ -126,7 +126,7 @@ bool mail_waiting(struct paxshm_session *s)
 /* ---- messages under way ---- */
 
 /* Returns the place, or -ENOSPC. */
-static int place_take(struct paxshm_session *s, uint64_t *ret_call)
+static int place_take(struct paxshm_session *s, enum mail_state posted, uint64_t *ret_call)
 {
 	struct mailbox *box = s->mail.box;
 	int place = -ENOSPC;
@@ -138,7 +138,8 @@ static int place_take(struct paxshm_session *s, uint64_t *ret_call)
 		place = __builtin_ctzll(free);
 		s->mail.number = s->mail.number % (MAIL_NUMBERS - 1) + 1;
 		*ret_call = mail_call(s->host, s->slot, (uint32_t)place, s->mail.number);
-		atom_store_release(&box->places[place].word, mail_word(s->mail.number, MAIL_POSTED));
+		box->places[place].delivered = 0;
+		atom_store_release(&box->places[place].word, mail_word(s->mail.number, posted));
 		atom_or_seq_cst(&box->used, 1ull << place);
 	}
 	pthread_mutex_unlock(&s->mutex);
@@ -168,10 +169,10 @@ static bool is_answered(const struct mail_place *p)
 	return mail_state(atom_load_acquire(&p->word)) == MAIL_ANSWERED;
 }
 
-/* Posts a message and waits for its answer. A reply is copied to `replied`. */
-static int deliver_once(struct paxshm_session *s, struct ring_request *request, struct mail_request *m, struct patience patience)
+/* Posts a message and waits for its answer. A reply is copied to `replied`. *delivered: of a batch, how many were; else NULL. */
+static int deliver_once(struct paxshm_session *s, struct ring_request *request, struct mail_request *m, struct patience patience, uint32_t *delivered)
 {
-	int place = place_take(s, &m->call), rc;
+	int place = place_take(s, m->is_batch ? MAIL_POSTED_BATCH : MAIL_POSTED, &m->call), rc;
 
 	if (place < 0)
 		return place;
@@ -187,6 +188,8 @@ static int deliver_once(struct paxshm_session *s, struct ring_request *request, 
 	}
 	if (is_answered(p)) {
 		rc = p->result;
+		if (delivered)
+			*delivered = p->delivered;
 		if (rc == 0 && m->wants_reply)
 			memcpy(&replied, &s->mail.box->replies[place], sizeof(replied));
 	}
@@ -195,12 +198,12 @@ static int deliver_once(struct paxshm_session *s, struct ring_request *request, 
 }
 
 /* The same until the lock whose holder is meant has arrived somewhere. */
-static int deliver(struct paxshm_session *s, struct ring_request *request, struct mail_request *m, struct patience patience)
+static int deliver(struct paxshm_session *s, struct ring_request *request, struct mail_request *m, struct patience patience, uint32_t *delivered)
 {
 	uint64_t until_ns = sys_now_ns() + MOVES_NS;
 	int rc;
 
-	while ((rc = deliver_once(s, request, m, patience)) == MAIL_MOVED) {
+	while ((rc = deliver_once(s, request, m, patience, delivered)) == MAIL_MOVED) {
 		if (sys_now_ns() >= until_ns)
 			return -ESRCH;
 		nanosleep(&(struct timespec){ .tv_nsec = MOVE_NAP_NS }, NULL);
@@ -255,7 +258,7 @@ static int send_to(struct paxshm_session *s, const char *address, const struct p
 	rc = write_message(&m, bytes, len);
 	if (!rc)
 		rc = name ? mail_name_address(s, name->key, name->key_len, &m) : mail_address(s, address, &request, &m);
-	return rc ? rc : deliver(s, &request, &m, patience);
+	return rc ? rc : deliver(s, &request, &m, patience, NULL);
 }
 
 int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_t len)
@@ -264,6 +267,74 @@ int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_
 	int rc = mail_check(s);
 
 	return rc ? rc : send_to(s, address, NULL, bytes, len, false, session_patience(s, sys_now_ns() + s->agent_timeout_ns, &interrupted));
+}
+
+/* As many of these as one batch holds; how many. */
+static uint32_t write_batch(struct mail_request *m, const struct iovec *messages, size_t n)
+{
+	uint32_t i = 0;
+
+	m->is_batch = true;
+	m->len = 0;
+	while (i < MIN(n, MAIL_BATCH) && (messages[i].iov_base || !messages[i].iov_len) && mail_batch_add(m, messages[i].iov_base, messages[i].iov_len))
+		i++;
+	return i;
+}
+
+/* One batch, or one message; counts in *sent what was delivered. */
+static int send_some(struct paxshm_session *s, struct ring_request *request, struct mail_request *m, const struct iovec *messages, size_t n,
+		     struct patience patience, size_t *sent)
+{
+	uint32_t in_batch = write_batch(m, messages, n), delivered = 0;
+	int rc;
+
+	if (in_batch > 1) {
+		rc = deliver(s, request, m, patience, &delivered);
+		*sent += rc ? MIN(delivered, in_batch - 1) : in_batch;
+		return rc;
+	}
+	m->is_batch = false;
+	rc = write_message(m, messages->iov_base, messages->iov_len);
+	if (!rc)
+		rc = deliver(s, request, m, patience, NULL);
+	*sent += !rc;
+	return rc;
+}
+
+static bool agent_takes_batches(const struct paxshm_session *s)
+{
+	return atom_load_relaxed(&s->mail.box->batches) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts);
+}
+
+int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec *messages, size_t n, size_t *sent)
+{
+	struct ring_request request = { .op = REQUEST_MAIL };
+	bool interrupted = false, others_take_batches = true;
+	struct mail_request m;
+	int rc = mail_check(s);
+
+	if (sent)
+		*sent = 0;
+	if (!rc && (!sent || (n && !messages)))
+		rc = -EINVAL;
+	memset(&m, 0, MAIL_REQUEST_HEAD);
+	if (!rc)
+		rc = mail_address(s, address, &request, &m);
+	if (rc)
+		return rc;
+	struct patience patience = session_patience(s, NEVER, &interrupted);
+
+	while (!rc && *sent < n) {
+		size_t at_once = others_take_batches && agent_takes_batches(s) ? n - *sent : 1;
+
+		patience.deadline_ns = sys_now_ns() + s->agent_timeout_ns;
+		rc = send_some(s, &request, &m, messages + *sent, at_once, patience, sent);
+		if (rc == -EOPNOTSUPP && m.is_batch) { /* a host on the way has an earlier build */
+			others_take_batches = false;
+			rc = 0;
+		}
+	}
+	return rc;
 }
 
 int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply)

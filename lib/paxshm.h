@@ -34,6 +34,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
+#include <sys/uio.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -608,8 +609,7 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
 /* ---- messages ----
  *
  * From any session of the cluster to any other, at most once, and in order from one thread to one receiver. A message
- * waits in the receiver's mailbox until paxshm_recv() takes it; it is lost if the receiver ends before. For more than
- * 4,096 bytes, send the address of a socket.
+ * waits in the receiver's mailbox until paxshm_recv() takes it; it is lost if the receiver ends before.
  *
  * An address is "lock:KEY": the process that holds this lock; "name:KEY": the program behind this name; or
  * "pid:HOST/PID". A process gets messages from its first paxshm_recv() on, through the session that called it.
@@ -621,10 +621,9 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
  *   -ENETUNREACH  its host is cut off, or this one is
  *
  * Also -EINVAL: not an address; -ENOTCONN: the session is over; -ENOSPC: 64 messages of this session are under way;
- * -EACCES: the session is read-only (PAXSHM_LOOK); -ENOSYS: the agent is older than messages;
- * -EOPNOTSUPP: that of the receiver's host is. */
+ * -EACCES: it is read-only (PAXSHM_LOOK); -ENOSYS: the agent is older than messages; -EOPNOTSUPP: the receiver's is. */
 
-#define PAXSHM_MESSAGE_MAX 4096 /* bytes */
+#define PAXSHM_MESSAGE_MAX 4096 /* bytes; for more, send the address of a socket */
 
 struct paxshm_message {
 	uint32_t size;
@@ -636,6 +635,8 @@ struct paxshm_message {
 
 /* Puts a message into the receiver's mailbox. Up to 256 of each user wait there. Waits at most agent_timeout_ms. */
 int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_t len);
+/* The same for n messages, of which up to 64 travel together. Ends with the first error; *sent counts the messages before it. */
+int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec *messages, size_t n, size_t *sent);
 /* Takes the next message for this session; waits for one until the deadline. -ETIMEDOUT, -ECANCELED, -EINTR. */
 int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t deadline_ns);
 /* Sends a message and waits for the reply. A reply that comes after the deadline is thrown away. */
@@ -645,8 +646,7 @@ int paxshm_reply(paxshm_session *s, const struct paxshm_message *to, const void 
 
 /* The same to a name, which is started if necessary (paxshm_ensure()). */
 int paxshm_name_send(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns);
-int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns,
-		     struct paxshm_message *ret_reply);
+int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply);
 
 /* ---- events ---- */
 

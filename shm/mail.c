@@ -72,3 +72,33 @@ bool mailbox_take(struct mailbox *m, struct letter *ret)
 	atom_store_release(&m->taken, taken + 1); /* pairs with mailbox_find_room() */
 	return true;
 }
+
+/* ---- batches: a length has two bytes, the lower one first, as between hosts ---- */
+
+#define LENGTH 2u
+
+bool mail_batch_add(struct mail_request *m, const void *bytes, size_t len)
+{
+	if (len > MAIL_BYTES || m->len + LENGTH + len > MAIL_BYTES)
+		return false;
+	m->bytes[m->len] = (uint8_t)len;
+	m->bytes[m->len + 1] = (uint8_t)(len >> 8);
+	if (len)
+		memcpy(m->bytes + m->len + LENGTH, bytes, len);
+	m->len += LENGTH + (uint32_t)len;
+	return true;
+}
+
+bool mail_batch_next(const struct letter *batch, uint32_t *at, struct letter *ret)
+{
+	if (*at + LENGTH > batch->len)
+		return false;
+	uint32_t len = batch->bytes[*at] | (uint32_t)batch->bytes[*at + 1] << 8;
+
+	if (*at + LENGTH + len > batch->len)
+		return false;
+	ret->len = len;
+	memcpy(ret->bytes, batch->bytes + *at + LENGTH, len);
+	*at += LENGTH + len;
+	return true;
+}

@@ -16,6 +16,9 @@
  * SENT: to another host. DELIVERED: only a call, which waits for its reply. The next agent finds a message in TAKEN if
  * the last one died with it: it may be delivered, so it is never sent again.
  *
+ * A batch is several messages to one address that travel as one: its bytes are theirs, each behind its length. It begins
+ * in POSTED_BATCH, which an agent without batches leaves alone.
+ *
  * The agent writes here and does not trust what it reads: a program can only spoil its own mail. The pages behind
  * `letters` are taken when they are first needed.
  */
@@ -29,6 +32,7 @@
 
 #define MAIL_BYTES 4096u            /* of one message */
 #define MAIL_CALLS 64u              /* messages of one session that may be under way at once */
+#define MAIL_BATCH 64u              /* messages of one batch */
 #define MAIL_EACH 256u              /* letters of one user that wait in a mailbox */
 #define MAIL_ROOM 512u              /* of all users */
 #define MAIL_LETTERS (1536u * 1024) /* bytes of them */
@@ -56,7 +60,8 @@ enum mail_state { MAIL_FREE,
 		  MAIL_TAKEN,
 		  MAIL_SENT,
 		  MAIL_DELIVERED,
-		  MAIL_ANSWERED };
+		  MAIL_ANSWERED,
+		  MAIL_POSTED_BATCH };
 
 struct mail_place {
 	uint64_t word; /* mail_word(): atomic */
@@ -67,7 +72,8 @@ struct mail_place {
 	uint32_t host, session; /* who has it */
 	uint64_t opened;        /* of that session */
 	uint32_t via;           /* the linked host to which its frame went; 0: it is on this host */
-	uint32_t spare[5];
+	uint32_t delivered;     /* messages of a batch, the first ones; the session writes 0 before */
+	uint32_t spare[4];
 };
 
 struct mail_slot {    /* of a letter that waits */
@@ -81,7 +87,7 @@ struct mailbox {
 	_Alignas(64) uint32_t taken; /* letters so far; the session writes */
 	uint32_t receives;           /* the program has asked for mail */
 	uint32_t watched;            /* 1: the next letter shall make paxshm_fd() readable; the agent sets it to 0 */
-	uint32_t spare;
+	uint32_t batches;            /* tables.agent_starts of the last agent that takes them */
 	struct mail_bell bell;
 	uint64_t used; /* a bit for each place that is not free; atomic */
 	_Alignas(64) struct mail_place places[MAIL_CALLS];
@@ -101,7 +107,8 @@ struct mail_request {
 	uint32_t len;
 	uint8_t to; /* enum mail_to */
 	uint8_t wants_reply;
-	uint8_t spare[6];
+	uint8_t is_batch;
+	uint8_t spare[5];
 	uint8_t bytes[MAIL_BYTES];
 };
 
@@ -184,6 +191,14 @@ void mailbox_put(struct mailbox *m, uint32_t at, const struct letter *letter);
 
 /* Session: takes the oldest letter. False: none waits. */
 bool mailbox_take(struct mailbox *m, struct letter *ret);
+
+/* ---- batches ---- */
+
+/* Appends a message to the batch in `m`. False: there is no room for it. */
+bool mail_batch_add(struct mail_request *m, const void *bytes, size_t len);
+
+/* Copies length and bytes of the message at *at to `ret`, and moves *at behind it. False: no whole message is left. */
+bool mail_batch_next(const struct letter *batch, uint32_t *at, struct letter *ret);
 
 /* ---- bells ---- */
 

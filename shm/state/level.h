@@ -18,6 +18,7 @@ enum level { LEVEL_LOCKS,  /* builds up to commit d711be0 */
 	     LEVEL_VOTERS, /* changes of the list of voters */
 	     LEVEL_END };
 
+#define LEVEL_BATCHES LEVEL_VOTERS /* of messages: no command, but hosts must know each other's level for them, too */
 #define LEVEL (LEVEL_END - 1u)
 #define LEVEL_MAX 7u /* what fits into a hello */
 

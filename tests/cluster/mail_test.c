@@ -112,3 +112,49 @@ Test(mail, full_mailbox_refuses_and_the_rest_comes_in_order)
 	cr_expect_eq(got, sent);
 	end();
 }
+
+#define MANY 1000u
+
+/* Of all lengths: empty ones, some of which fill a batch, and the longest, which fits into none. */
+static size_t length_of(size_t i)
+{
+	if (i % 97 == 96)
+		return PAXSHM_MESSAGE_MAX;
+	return i % 31 == 30 ? 3000 : i % 70;
+}
+
+Test(mail, many_messages_go_on_behind_a_full_mailbox_and_come_once_and_in_order)
+{
+	static unsigned char bytes[MANY + PAXSHM_MESSAGE_MAX + 1];
+	struct paxshm_message m = PAXSHM_INIT(m);
+	struct iovec messages[MANY + 1];
+	char address[64];
+
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (unsigned char)(i * i >> 3);
+	for (size_t i = 0; i < MANY; i++)
+		messages[i] = (struct iovec){ bytes + i, length_of(i) };
+	messages[MANY] = (struct iovec){ bytes, PAXSHM_MESSAGE_MAX + 1 };
+	two_hosts();
+	receive_from_now_on(on[2]);
+	own_address(address);
+	for (unsigned from = 1; from <= 2; from++) {
+		uint64_t requests = rig_requests(from);
+
+		for (size_t got = 0, sent; got < MANY;) {
+			size_t left = MANY - got;
+			int rc = paxshm_send_many(on[from], address, messages + got, left + 1, &sent);
+
+			cr_assert_eq(rc, left > 256 ? -EAGAIN : -EMSGSIZE, "%d", rc);
+			cr_assert_eq(sent, left > 256 ? 256 : left);
+			for (; paxshm_recv(on[2], &m, 1) == 0; got++) {
+				cr_assert_eq(m.len, length_of(got), "message %zu", got);
+				cr_assert_eq(memcmp(m.bytes, bytes + got, m.len), 0, "message %zu", got);
+				cr_assert_eq(m.from.host_id, from);
+			}
+			cr_assert_eq(MANY - got, left - sent);
+		}
+		cr_expect_lt(rig_requests(from) - requests, MANY / 4, "they travel together");
+	}
+	end();
+}

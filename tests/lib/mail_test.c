@@ -143,9 +143,82 @@ Test(mail, bad_input_is_refused_before_anything_is_sent, .init = begin, .fini = 
 	cr_expect_eq(paxshm_send(s, "pid:nowhere/1", "x", 1), -ESRCH);
 	cr_expect_eq(paxshm_send(s, "lock:k", NULL, 1), -EINVAL);
 	cr_expect_eq(paxshm_send(s, "lock:k", long_text, sizeof(long_text)), -EMSGSIZE);
+	cr_expect_eq(paxshm_send_many(s, "lock:k", NULL, 1, &(size_t){ 0 }), -EINVAL);
+	cr_expect_eq(paxshm_send_many(s, "lock:k", &(struct iovec){ "x", 1 }, 1, NULL), -EINVAL);
+	cr_expect_eq(paxshm_send_many(s, "lock:k", &(struct iovec){ NULL, 1 }, 1, &(size_t){ 0 }), -EINVAL);
+	cr_expect_eq(paxshm_send_many(s, "lock:k", NULL, 0, &(size_t){ 0 }), 0);
 	cr_expect_eq(paxshm_reply(s, &m, "x", 1), -EINVAL, "nobody waits for a reply");
 	cr_expect_eq(paxshm_recv(s, &(struct paxshm_message){ 0 }, 1), -EINVAL);
 	cr_expect_eq(s->rings->request_tail, 0);
+}
+
+static struct {
+	bool refuses_batches; /* as for a host of an earlier build */
+	unsigned n_requests;  /* that it answers */
+	unsigned n_batches;
+} many;
+
+static void *answer_many(void *unused)
+{
+	static union {
+		struct mail_request at;
+		unsigned char bytes[REQUEST_BYTES_MAX];
+	} in;
+	struct ring_request request;
+
+	for (uint32_t head = 0, i = 0; i < many.n_requests; i++, head += 1 + request.more) {
+		while (ring_peek(host->session.rings, head, &request) == 0)
+			sched_yield();
+		cr_assert_eq(ring_peek_bytes(host->session.rings, head, request.more, &in), 0);
+		struct mail_place *p = &host->session.mail.box->places[mail_call_place(in.at.call)];
+
+		cr_assert_eq(mail_state(atom_load_acquire(&p->word)), in.at.is_batch ? MAIL_POSTED_BATCH : MAIL_POSTED);
+		many.n_batches += in.at.is_batch;
+		p->result = in.at.is_batch && many.refuses_batches ? -EOPNOTSUPP : 0;
+		atom_store_release(&p->word, mail_word(mail_call_number(in.at.call), MAIL_ANSWERED));
+		if (mail_bell_ring(&p->bell))
+			sys_futex_wake(&p->bell.rung, 1);
+	}
+	return unused;
+}
+
+/* How many batches the agent is given, among so many requests. */
+static unsigned batches_for_three_messages(unsigned n_requests)
+{
+	const struct iovec messages[] = { { "one", 3 }, { "two", 3 }, { "three", 5 } };
+	pthread_t thread;
+	size_t sent;
+
+	many.n_requests = n_requests;
+	cr_assert_eq(pthread_create(&thread, NULL, answer_many, NULL), 0);
+	cr_assert_eq(paxshm_send_many(&host->session, "lock:k", messages, 3, &sent), 0);
+	cr_assert_eq(sent, 3);
+	pthread_join(thread, NULL);
+	return many.n_batches;
+}
+
+static void agent_takes_batches(bool takes)
+{
+	host->session.mail.box->batches = (uint32_t)host->session.tables->agent_starts - !takes;
+}
+
+Test(mail, many_messages_travel_as_one, .init = begin, .fini = end)
+{
+	agent_takes_batches(true);
+	cr_assert_eq(batches_for_three_messages(1), 1);
+}
+
+Test(mail, an_earlier_agent_gets_them_one_by_one, .init = begin, .fini = end)
+{
+	agent_takes_batches(false);
+	cr_assert_eq(batches_for_three_messages(3), 0);
+}
+
+Test(mail, so_does_an_earlier_host, .init = begin, .fini = end)
+{
+	agent_takes_batches(true);
+	many.refuses_batches = true;
+	cr_assert_eq(batches_for_three_messages(4), 1);
 }
 
 Test(mail, each_batch_of_mail_is_told_once, .init = begin, .fini = end)

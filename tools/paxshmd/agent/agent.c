@@ -44,6 +44,7 @@ static void agent_message(struct agent *a, const struct agent_event *e)
 			cluster_handed_off(a, e->from, &r);
 		break;
 	case MSG_MAIL:
+	case MSG_MAIL_BATCH:
 	case MSG_MAIL_DELIVERED:
 	case MSG_MAIL_REPLY:
 	case MSG_MAIL_GONE: mail_received(a, kind, &r); break;

@@ -79,6 +79,7 @@ struct mail {
 		unsigned char bytes[REQUEST_BYTES_MAX];
 	} request;            /* that is being served */
 	struct letter letter; /* that is being delivered */
+	struct letter part;   /* of that, if it is a batch */
 	struct mail_untold {
 		uint64_t call; /* 0: none */
 		struct mail_receiver by;
@@ -91,6 +92,13 @@ struct mail_target {
 	uint64_t start, opened;
 	const uint8_t *key; /* of a lock */
 	uint32_t key_len;
+	bool is_batch; /* the letter's bytes are */
+};
+
+struct mail_delivery {      /* what became of a message */
+	int result;         /* 0, or -errno */
+	uint32_t delivered; /* messages of a batch, also if the rest was refused */
+	struct mail_receiver by;
 };
 
 void mail_session_begins(struct agent *a, uint32_t slot, struct mailbox *box); /* NULL: it has none */
@@ -100,11 +108,11 @@ void mail_take_over(struct agent *a); /* after a restart, when all sessions are 
 /* NULL, or why the request is invalid. */
 const char *mail_request(struct agent *a, uint32_t slot, const struct ring_request *r);
 
-/* Into a mailbox of this host: returns its session, or -errno. */
-int mail_deliver(struct agent *a, const struct mail_target *t, const struct letter *letter);
+/* Into a mailbox of this host. */
+struct mail_delivery mail_deliver(struct agent *a, const struct mail_target *t, const struct letter *letter);
 
-/* A call of this host: it was delivered to `by`, or not; it was answered; its receiver has ended. */
-void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, int result, const struct mail_receiver *by);
+/* A call of this host: it was delivered, or not; it was answered; its receiver has ended. */
+void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, const struct mail_delivery *d);
 void mail_replied(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
 void mail_receiver_gone(struct agent *a, const struct mail_receiver *gone);
 void mail_link_down(struct agent *a, uint16_t host); /* what was under way there may be lost */

@@ -44,11 +44,11 @@ static void ring(struct agent *a, uint32_t slot, uint32_t place, struct mail_bel
 		wake(a, slot, place);
 }
 
-/* After a letter was put into the mailbox. If an older one is still there, a thread was woken for that, has not run yet, and
- * will find both: where many messages come, most need no wake-up. Of several threads each may take one. */
-static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box)
+/* After letters were put into the mailbox. If an older one is still there, a thread was woken for that, has not run yet, and
+ * will find them all: where many messages come, most need no wake-up. Of several threads each may take one. */
+static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box, uint32_t n_new)
 {
-	if (mail_bell_ring(&box->bell) && (mailbox_waiting(box) == 1 || atom_load_relaxed(&box->bell.sleepers) > 1))
+	if (mail_bell_ring(&box->bell) && (mailbox_waiting(box) <= n_new || atom_load_relaxed(&box->bell.sleepers) > 1))
 		wake(a, slot, MAIL_CALLS);
 }
 
@@ -147,48 +147,83 @@ static int receiver(const struct agent *a, const struct mail_target *t)
 	return slot ? (int)slot : -ESRCH;
 }
 
-int mail_deliver(struct agent *a, const struct mail_target *t, const struct letter *letter)
+static int put(struct agent *a, uint32_t slot, const struct letter *letter)
 {
-	int slot = receiver(a, t), at;
+	int at = mailbox_find_room(a->mail.boxes[slot], letter->len, letter->uid);
 
-	if (slot < 0)
-		return slot;
-	struct mailbox *box = a->mail.boxes[slot];
-
-	at = mailbox_find_room(box, letter->len, letter->uid);
 	if (at < 0)
 		return at;
-	if (!letters_have_memory(a, (uint32_t)slot, (uint32_t)at + sizeof(*letter)))
+	if (!letters_have_memory(a, slot, (uint32_t)at + sizeof(*letter)))
 		return -EAGAIN;
-	mailbox_put(box, (uint32_t)at, letter);
-	if (letter->call)
-		a->mail.callers[slot].hosts[letter->host / 64] |= 1ull << letter->host % 64;
-	ring_receiver(a, (uint32_t)slot, box);
+	mailbox_put(a->mail.boxes[slot], (uint32_t)at, letter);
+	return 0;
+}
+
+/* Up to the first one that is refused, so that its sender can go on from there. */
+static int put_batch(struct agent *a, uint32_t slot, const struct letter *batch, uint32_t *delivered)
+{
+	struct letter *part = &a->mail.part;
+
+	memcpy(part, batch, LETTER_HEAD);
+	part->call = 0;
+	for (uint32_t at = 0; at < batch->len; ++*delivered) {
+		int rc = *delivered < MAIL_BATCH && mail_batch_next(batch, &at, part) ? put(a, slot, part) : -EINVAL;
+
+		if (rc)
+			return rc;
+	}
+	return 0;
+}
+
+static void tell_receiver(struct agent *a, uint32_t slot, uint32_t n_new)
+{
+	struct mailbox *box = a->mail.boxes[slot];
+
+	ring_receiver(a, slot, box, n_new);
 	atom_fence_seq_cst(); /* pairs with mail_waiting() in the library */
 	if (atom_load_relaxed(&box->watched) && atom_exchange_seq_cst(&box->watched, 0)) {
 		struct agent_action *look = agent_act(a, ACTION_LOOK);
 
 		if (look)
-			look->slot = (uint32_t)slot;
+			look->slot = slot;
 	}
-	return slot;
+}
+
+struct mail_delivery mail_deliver(struct agent *a, const struct mail_target *t, const struct letter *letter)
+{
+	struct mail_delivery d = { .result = receiver(a, t), .by.host = a->config.self };
+
+	if (d.result < 0)
+		return d;
+	uint32_t slot = (uint32_t)d.result;
+
+	d.result = t->is_batch ? put_batch(a, slot, letter, &d.delivered) : put(a, slot, letter);
+	if (d.result && !d.delivered)
+		return d;
+	d.by.session = slot;
+	d.by.opened = a->state.sessions[slot].opened;
+	if (letter->call)
+		a->mail.callers[slot].hosts[letter->host / 64] |= 1ull << letter->host % 64;
+	tell_receiver(a, slot, t->is_batch ? d.delivered : 1);
+	return d;
 }
 
 /* ---- answers ---- */
 
-void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, int result, const struct mail_receiver *by)
+void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, const struct mail_delivery *d)
 {
 	struct mail_place *p = place_of(a, call, from);
 
 	if (!p)
 		return;
-	if (result || !p->wants_reply) {
-		finish(a, mail_call_session(call), mail_call_place(call), from, result);
+	if (d->result || !p->wants_reply) {
+		p->delivered = d->delivered;
+		finish(a, mail_call_session(call), mail_call_place(call), from, d->result);
 		return;
 	}
-	p->host = by->host;
-	p->session = by->session;
-	p->opened = by->opened;
+	p->host = d->by.host;
+	p->session = d->by.session;
+	p->opened = d->by.opened;
 	move(p, mail_call_number(call), from, MAIL_DELIVERED);
 }
 
@@ -298,35 +333,30 @@ static void reply(struct agent *a, uint32_t slot, uint64_t call)
 /* A message in TAKEN was begun by an agent that died: it may be delivered. */
 static void post(struct agent *a, const struct mail_request *m, struct mail_target *t)
 {
+	enum mail_state posted = m->is_batch ? MAIL_POSTED_BATCH : MAIL_POSTED;
 	struct mail_place *p = place_of(a, m->call, MAIL_TAKEN);
-	int host = t->to == MAIL_TO_HOLDER ? host_of_lock(a, t->key, t->key_len) : (int)m->host, result = host;
+	int host = t->to == MAIL_TO_HOLDER ? host_of_lock(a, t->key, t->key_len) : (int)m->host;
+	struct mail_delivery d = { .result = host };
 
 	if (p && MUTANT(431))
-		move(p, mail_call_number(m->call), MAIL_TAKEN, MAIL_POSTED);
+		move(p, mail_call_number(m->call), MAIL_TAKEN, posted);
 	else if (p)
-		mail_delivered(a, m->call, MAIL_TAKEN, -ETIMEDOUT, NULL);
-	p = place_of(a, m->call, MAIL_POSTED);
-	if (!p || !move(p, mail_call_number(m->call), MAIL_POSTED, MAIL_TAKEN))
+		mail_delivered(a, m->call, MAIL_TAKEN, &(struct mail_delivery){ .result = -ETIMEDOUT });
+	p = place_of(a, m->call, posted);
+	if (!p || !move(p, mail_call_number(m->call), posted, MAIL_TAKEN))
 		return; /* its sender has given up */
 	p->wants_reply = m->wants_reply;
 	p->via = 0;
-	if (host == a->config.self) {
-		result = mail_deliver(a, t, &a->mail.letter);
-	} else if (host >= 0) {
-		result = mail_send(a, (uint16_t)host, t, m->call, &a->mail.letter);
-		if (result > 0) {
-			p->via = (uint32_t)result;
-			move(p, mail_call_number(m->call), MAIL_TAKEN, MAIL_SENT);
-			return;
-		}
+	if (host == a->config.self)
+		d = mail_deliver(a, t, &a->mail.letter);
+	else if (host >= 0)
+		d.result = mail_send(a, (uint16_t)host, t, m->call, &a->mail.letter);
+	if (d.result > 0) {
+		p->via = (uint32_t)d.result;
+		move(p, mail_call_number(m->call), MAIL_TAKEN, MAIL_SENT);
+	} else {
+		mail_delivered(a, m->call, MAIL_TAKEN, &d);
 	}
-	struct mail_receiver by = { .host = a->config.self };
-
-	if (result > 0) {
-		by.session = (uint32_t)result;
-		by.opened = a->state.sessions[result].opened;
-	}
-	mail_delivered(a, m->call, MAIL_TAKEN, MIN(result, 0), &by);
 }
 
 const char *mail_request(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -343,6 +373,8 @@ const char *mail_request(struct agent *a, uint32_t slot, const struct ring_reque
 		return "mail: a message of another session";
 	if (m->host >= HOSTS_MAX || m->to < MAIL_TO_HOLDER || m->to > MAIL_TO_CALLER || (m->to == MAIL_TO_HOLDER && !r->key_len))
 		return "mail: no such address";
+	if (m->is_batch && (m->wants_reply || m->to == MAIL_TO_CALLER))
+		return "mail: a batch of calls or replies";
 	struct mail_target target = {
 		.to = m->to,
 		.pid = m->pid,
@@ -351,6 +383,7 @@ const char *mail_request(struct agent *a, uint32_t slot, const struct ring_reque
 		.opened = m->opened,
 		.key = r->key,
 		.key_len = r->key_len,
+		.is_batch = m->is_batch,
 	};
 
 	write_letter(a, slot, m);
@@ -366,6 +399,8 @@ const char *mail_request(struct agent *a, uint32_t slot, const struct ring_reque
 void mail_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
 {
 	a->mail.boxes[slot] = box;
+	if (box)
+		atom_store_relaxed(&box->batches, (uint32_t)a->tables->agent_starts);
 	a->mail.letters[slot] = align_up(MAIL_SEGMENT_FIRST, 4096) - MAIL_SEGMENT_FIRST;
 	a->mail.replies[slot] = 0;
 	memset(&a->mail.callers[slot], 0, sizeof(a->mail.callers[slot]));

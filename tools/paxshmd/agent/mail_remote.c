@@ -20,9 +20,9 @@ static uint16_t next_hop(const struct agent *a, uint16_t to)
 }
 
 /* An agent of an earlier build drops messages, and nobody would ever hear of them. */
-static int peer_reads_mail(const struct agent *a, uint16_t peer)
+static int peer_reads(const struct agent *a, uint16_t peer, enum agent_message kind)
 {
-	switch (level_of_peer(a, peer, LEVEL_NAMES)) {
+	switch (level_of_peer(a, peer, kind == MSG_MAIL_BATCH ? LEVEL_BATCHES : LEVEL_NAMES)) {
 	case KNOWN_YES: return 0;
 	case KNOWN_NO: return -EOPNOTSUPP;
 	default: return MAIL_MOVED; /* the link is new: it says so in a moment */
@@ -94,14 +94,15 @@ static struct mail_receiver get_receiver(uint16_t from, struct reader *r)
 
 int mail_send(struct agent *a, uint16_t to, const struct mail_target *t, uint64_t call, const struct letter *letter)
 {
+	enum agent_message kind = t->is_batch ? MSG_MAIL_BATCH : MSG_MAIL;
 	uint16_t hop = next_hop(a, to);
-	int rc = hop ? peer_reads_mail(a, hop) : -ENETUNREACH;
+	int rc = hop ? peer_reads(a, hop, kind) : -ENETUNREACH;
 
 	if (rc)
 		return rc;
 	if (a->actions.len > a->actions.cap / 2) /* the rest of this step's frames is for the cluster */
 		return -EAGAIN;
-	struct writer w = begin(a, MSG_MAIL, to);
+	struct writer w = begin(a, kind, to);
 
 	put_u64(&w, call);
 	put_u8(&w, (uint8_t)t->to);
@@ -116,13 +117,15 @@ int mail_send(struct agent *a, uint16_t to, const struct mail_target *t, uint64_
 	return hop;
 }
 
-static void send_delivered(struct agent *a, uint16_t to, uint64_t call, int result, const struct mail_receiver *by)
+static void send_delivered(struct agent *a, uint16_t to, uint64_t call, const struct mail_delivery *d)
 {
 	struct writer w = begin(a, MSG_MAIL_DELIVERED, to);
 
 	put_u64(&w, call);
-	put_u32(&w, (uint32_t)-result);
-	put_receiver(&w, by);
+	put_u32(&w, (uint32_t)-d->result);
+	put_receiver(&w, &d->by);
+	if (d->delivered)
+		put_u8(&w, (uint8_t)d->delivered);
 	if (next_hop(a, to))
 		agent_frame_send(a, next_hop(a, to), &w);
 }
@@ -139,7 +142,7 @@ static struct mail_untold *untold(struct agent *a, uint64_t call)
 
 static void tell(struct agent *a, struct mail_untold *u)
 {
-	send_delivered(a, (uint16_t)mail_call_host(u->call), u->call, 0, &u->by);
+	send_delivered(a, (uint16_t)mail_call_host(u->call), u->call, &(struct mail_delivery){ .by = u->by });
 	u->call = 0;
 }
 
@@ -187,11 +190,10 @@ void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *go
 /* ---- receiving ---- */
 
 /* `direct`: if this agent dies, so does the link to the sender's host, which then knows enough. */
-static void message_arrived(struct agent *a, uint16_t from, bool direct, struct reader *r)
+static void message_arrived(struct agent *a, uint16_t from, bool direct, bool is_batch, struct reader *r)
 {
 	uint64_t call = get_u64(r);
-	struct mail_target t = { .to = (enum mail_to)get_u8(r) };
-	struct mail_receiver by = { .host = a->config.self };
+	struct mail_target t = { .to = (enum mail_to)get_u8(r), .is_batch = is_batch };
 
 	t.pid = get_u32(r);
 	t.start = get_u64(r);
@@ -202,26 +204,25 @@ static void message_arrived(struct agent *a, uint16_t from, bool direct, struct 
 	const struct letter *letter = get_letter(a, from, r);
 	if (!letter || t.to < MAIL_TO_HOLDER || t.to > MAIL_TO_PROCESS || (t.to == MAIL_TO_HOLDER && !t.key_len))
 		return;
-	int result = mail_deliver(a, &t, letter);
+	struct mail_delivery d = mail_deliver(a, &t, letter);
 
-	if (result > 0) {
-		by.session = (uint32_t)result;
-		by.opened = a->state.sessions[result].opened;
-	}
-	if (result > 0 && direct && letter->call == call && mail_call_host(call) == from)
-		tell_with_reply(a, call, &by);
+	if (!d.result && direct && letter->call == call && mail_call_host(call) == from)
+		tell_with_reply(a, call, &d.by);
 	else
-		send_delivered(a, from, call, MIN(result, 0), &by);
+		send_delivered(a, from, call, &d);
 }
 
 static void delivered_arrived(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	uint32_t error = get_u32(r);
-	struct mail_receiver by = get_receiver(from, r);
+	struct mail_delivery d = { .by = get_receiver(from, r) };
 
-	if (reader_done(r) && error < 4096)
-		mail_delivered(a, call, MAIL_SENT, -(int)error, &by);
+	d.delivered = reader_left(r) ? get_u8(r) : 0;
+	if (!reader_done(r) || error >= 4096)
+		return;
+	d.result = -(int)error;
+	mail_delivered(a, call, MAIL_SENT, &d);
 }
 
 static void reply_arrived(struct agent *a, uint16_t from, struct reader *r)
@@ -239,7 +240,8 @@ static void arrived(struct agent *a, uint16_t from, bool direct, enum agent_mess
 	struct mail_receiver gone;
 
 	switch (kind) {
-	case MSG_MAIL: message_arrived(a, from, direct, r); break;
+	case MSG_MAIL:
+	case MSG_MAIL_BATCH: message_arrived(a, from, direct, kind == MSG_MAIL_BATCH, r); break;
 	case MSG_MAIL_DELIVERED: delivered_arrived(a, from, r); break;
 	case MSG_MAIL_REPLY: reply_arrived(a, from, r); break;
 	default:
@@ -252,8 +254,7 @@ static void arrived(struct agent *a, uint16_t from, bool direct, enum agent_mess
 /* A frame for another host goes on. If it cannot, the sender of a message is told why. */
 static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, enum agent_message kind, struct reader *r)
 {
-	struct mail_receiver nobody = { 0 };
-	int rc = hops > 1 && a->linked[to] ? peer_reads_mail(a, to) : -ENETUNREACH;
+	int rc = hops > 1 && a->linked[to] ? peer_reads(a, to, kind) : -ENETUNREACH;
 
 	if (!rc) {
 		struct writer w = agent_frame_begin(a, kind);
@@ -263,8 +264,8 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 		put_u16(&w, from);
 		put_bytes(&w, r->bytes + r->at, reader_left(r));
 		agent_frame_send(a, to, &w);
-	} else if (kind == MSG_MAIL) {
-		send_delivered(a, from, get_u64(r), rc, &nobody);
+	} else if (kind == MSG_MAIL || kind == MSG_MAIL_BATCH) {
+		send_delivered(a, from, get_u64(r), &(struct mail_delivery){ .result = rc });
 	}
 }
 

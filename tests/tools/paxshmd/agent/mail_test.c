@@ -18,14 +18,16 @@ static uint64_t post(struct host *h, uint32_t slot, const char *key, struct mail
 	static uint32_t place;
 
 	memcpy(r.key, key, r.key_len);
-	m.len = (uint32_t)strlen(text);
-	memcpy(m.bytes, text, m.len);
+	if (!m.is_batch) {
+		m.len = (uint32_t)strlen(text);
+		memcpy(m.bytes, text, m.len);
+	}
 	if (r.key_len)
 		m.to = MAIL_TO_HOLDER;
 	if (m.to != MAIL_TO_CALLER) {
 		place = (place + 1) % MAIL_CALLS;
 		m.call = mail_call(h->config.self, slot, place, ++numbers);
-		box(h, slot)->places[place].word = mail_word(numbers, MAIL_POSTED);
+		box(h, slot)->places[place].word = mail_word(numbers, m.is_batch ? MAIL_POSTED_BATCH : MAIL_POSTED);
 		box(h, slot)->used |= 1ull << place;
 	}
 	r.more = ring_slots(MAIL_REQUEST_HEAD + m.len);
@@ -424,11 +426,115 @@ Test(mail, a_thread_is_woken_once_for_all_that_arrives_before_it_runs)
 	cr_expect_eq(wakes_for(&hosts[1], from, "5"), 0);
 }
 
+/* ---- batches ---- */
+
+/* The messages "0", "1" and so on. */
+static struct mail_request batch_of(unsigned n)
+{
+	struct mail_request m = { .is_batch = 1 };
+	char text[16];
+
+	for (unsigned i = 0; i < n; i++)
+		cr_assert(mail_batch_add(&m, text, (size_t)snprintf(text, sizeof(text), "%u", i)));
+	return m;
+}
+
+static void got_batch_of(struct host *h, uint32_t slot, unsigned n)
+{
+	struct letter letter;
+	char text[16];
+
+	for (unsigned i = 0; i < n; i++) {
+		snprintf(text, sizeof(text), "%u", i);
+		got(h, slot, text, &letter);
+		cr_assert_eq(letter.pid, 11);
+	}
+}
+
+Test(mail, a_batch_is_delivered_in_order_up_to_the_first_message_without_room)
+{
+	for (unsigned at = 1; at <= 2; at++) {
+		uint32_t from, to;
+
+		begin(3, at, &from, &to);
+		for (unsigned i = 0; i < 5; i++) {
+			uint64_t sent = post(&hosts[1], from, "k", batch_of(60), "");
+
+			settle();
+			cr_assert_eq(result_of(&hosts[1], sent), i < 4 ? 0 : -EAGAIN);
+			cr_assert_eq(place_of(&hosts[1], sent)->delivered, i < 4 ? 60 : MAIL_EACH - 240);
+		}
+		for (unsigned i = 0; i < 4; i++)
+			got_batch_of(&hosts[at], to, 60);
+		got_batch_of(&hosts[at], to, MAIL_EACH - 240);
+		got_nothing(&hosts[at], to);
+	}
+}
+
+Test(mail, a_batch_wakes_its_receiver_once)
+{
+	uint32_t from, to;
+
+	begin(1, 1, &from, &to);
+	box(&hosts[1], to)->bell.sleepers = 1;
+	unsigned before = hosts[1].mail_wakes;
+
+	post(&hosts[1], from, "k", batch_of(MAIL_BATCH), "");
+	settle();
+	cr_expect_eq(hosts[1].mail_wakes, before + 1);
+}
+
+Test(mail, a_batch_that_is_cut_short_or_too_long_ends_with_an_error)
+{
+	struct mail_request cut = batch_of(3);
+	uint32_t from, to;
+
+	begin(1, 1, &from, &to);
+	cut.len--;
+	uint64_t first = post(&hosts[1], from, "k", cut, ""), second = post(&hosts[1], from, "k", batch_of(MAIL_BATCH + 1), "");
+
+	settle();
+	cr_expect_eq(result_of(&hosts[1], first), -EINVAL);
+	cr_expect_eq(result_of(&hosts[1], second), -EINVAL);
+	got_batch_of(&hosts[1], to, 2);
+	got_batch_of(&hosts[1], to, MAIL_BATCH);
+	got_nothing(&hosts[1], to);
+}
+
+/* As an agent of level 1 says it: without the last two fields. */
+static void announce_level_1(struct host *h, uint16_t from)
+{
+	const unsigned char said[] = { MSG_LEVEL, 0, 0, 0, 1 };
+	unsigned char frame[64];
+	int len = wire_put_agent(frame, sizeof(frame), said, sizeof(said));
+
+	cr_assert_gt(len, 0);
+	step(h, (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)len });
+}
+
+Test(mail, a_host_without_batches_is_sent_none)
+{
+	uint32_t from, to;
+
+	old_host = 2;
+	is_lost = is_announcement_of_old_host;
+	begin(3, 2, &from, &to);
+	announce_level_1(&hosts[1], 2);
+	uint64_t batch = post(&hosts[1], from, "k", batch_of(2), ""), single = send_to_holder(&hosts[1], from, "x");
+
+	settle();
+	cr_assert_eq(result_of(&hosts[1], batch), -EOPNOTSUPP);
+	cr_assert_eq(result_of(&hosts[1], single), 0);
+	got(&hosts[2], to, "x", NULL);
+	got_nothing(&hosts[2], to);
+}
+
 Test(mail, nonsense_bans_its_writer)
 {
 	const struct mail_request nonsense[] = {
 		{ .to = MAIL_TO_PROCESS, .host = HOSTS_MAX },
 		{ .to = 0, .host = 1 },
+		{ .to = MAIL_TO_PROCESS, .host = 1, .is_batch = 1, .wants_reply = 1 },
 		{ .to = MAIL_TO_CALLER + 1, .host = 1 },
 		{ .to = MAIL_TO_HOLDER, .host = 1 }, /* without a key */
 	};

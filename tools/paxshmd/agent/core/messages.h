@@ -33,9 +33,10 @@ enum agent_message {
 	MSG_TOOK_PART = 23,
 	/* Messages of programs, each with hops, to, from: */
 	MSG_MAIL = 32,      /* call, address, letter: put it into this mailbox */
-	MSG_MAIL_DELIVERED, /* call, error, receiver: done; or why not */
+	MSG_MAIL_DELIVERED, /* call, error, receiver, and of a batch how many: done; or why not */
 	MSG_MAIL_REPLY,     /* call, receiver, letter */
 	MSG_MAIL_GONE,      /* receiver: this session has ended, and answers no call any more */
+	MSG_MAIL_BATCH,     /* as MSG_MAIL; the letter's bytes are a batch */
 };
 
 #define NOT_WANTED UINT64_MAX
