@@ -209,15 +209,17 @@ static void count_from_now(const struct agent *a, struct host_lease *l, uint64_t
 	l->ends_ns = MAX(l->ends_ns, a->now_ns + lease_ns);
 }
 
-/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. */
+/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. One of an earlier state of its own
+ * host ends like any other: a voter may lead before it is registered. */
 static void look_at_host(struct agent *a, uint16_t host, bool late)
 {
 	struct host_lease *l = &a->leases.hosts[host];
 	uint64_t alive = host_table_alive(a->tables, host);
+	bool is_own = host == a->config.self && tables_host(a->tables, host)->nonce == a->state.header->nonce;
 
 	if (!alive)
 		return;
-	if (l->incarnation != alive || host == a->config.self || late) {
+	if (l->incarnation != alive || is_own || late) {
 		l->incarnation = alive;
 		count_from_now(a, l, MUTANT(61) ? 0 : longest_lease_ns(a));
 	}

@@ -274,3 +274,33 @@ Test(era, who_is_ready_for_an_era_goes_back_to_no_earlier_one)
 	cr_assert_eq(era(1), 3);
 	cr_assert_eq(era(2), 3);
 }
+
+static bool is_took_part(const struct frame *f)
+{
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_TOOK_PART;
+}
+
+/* The state before had no vote in this era, but it was registered. */
+Test(era, a_leader_ends_the_incarnation_of_an_earlier_state_of_its_own_host)
+{
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	start(1);
+	start(2);
+	pass(3000);
+	disk_error = -ENOSPC;
+	start(3);
+	pass(500);
+	cr_assert_neq(hosts[3].memory.tables->incarnation, 0);
+	lose_memory(3);
+	disk_error = 0;
+	is_lost = is_took_part;
+	start(3);
+	pass(300);
+	cr_assert_eq(leader_transfer(hosts[leader()].agent, 3), 0);
+	pass(100);
+	cr_assert_eq(leader(), 3);
+	cr_assert_eq(hosts[3].memory.tables->incarnation, 0, "programs of before may have a lease");
+	pass(3000);
+	cr_assert_neq(hosts[3].memory.tables->incarnation, 0);
+}
