@@ -259,9 +259,12 @@ static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t bal
 		say(a, from, MSG_VOTERS_KNOWN, ballot, a->state.header->nonce);
 }
 
+/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder (took_part.c). */
 static void answered(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t nonce)
 {
 	if (!a->commands.leading || ballot != a->paxos.ballot || version != in_force(a)->version)
+		return;
+	if (voter_list_place(in_force(a), from) < 0 && tables_host(a->tables, from)->nonce != nonce)
 		return;
 	a->voters.peers[from].known = version + 1;
 	a->voters.peers[from].nonce = nonce;

@@ -246,3 +246,18 @@ Test(voters, who_has_lost_its_vote_does_not_count_for_the_next_list)
 	cr_assert_neq(hosts[4].memory.tables->leader, 0, "the cluster stands still");
 	cr_assert_eq(hosts[4].memory.tables->agreed.era, 0, "all locks were lost");
 }
+
+/* It was restarted without its state, and is to be a voter at once. */
+Test(voters, a_new_one_is_added_when_it_is_registered)
+{
+	host_lease_ns = 3 * NS_PER_S;
+	begin_with(1);
+	lose_power(2);
+	back(2);
+	configure_all(LIST(2));
+	pass(2000);
+	all_have(LIST(1));
+	pass(8000);
+	all_have(LIST(2));
+	cr_assert_eq(hosts[1].memory.tables->agreed.era, 0, "all locks were lost");
+}
