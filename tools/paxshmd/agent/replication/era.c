@@ -83,6 +83,7 @@ static void write_record(struct agent *a)
 {
 	struct agent_action *action;
 
+	a->eras.write &= a->config.record.kept; /* it may lead still, when its configuration has made it an observer */
 	if (!a->eras.write || a->eras.writing || a->now_ns < a->eras.write_ns)
 		return;
 	action = agent_act(a, ACTION_RECORD);

@@ -16,7 +16,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 
 	if (!level_fits(a, host, hello))
 		return;
-	if (a->config.record.kept && agent_voter(a, host) >= 0 && took_part(a, host, hello) && !MUTANT(48))
+	if (agent_voter(a, host) >= 0 && took_part(a, host, hello) && !MUTANT(48))
 		took_part_say(a, host);
 	/* Unless it votes in a later era: it will say so. */
 	if (!era_link(a, host, true, votes_unknown(a, host, hello))) {

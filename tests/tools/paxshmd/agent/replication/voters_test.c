@@ -261,3 +261,37 @@ Test(voters, a_new_one_is_added_when_it_is_registered)
 	all_have(LIST(2));
 	cr_assert_eq(hosts[1].memory.tables->agreed.era, 0, "all locks were lost");
 }
+
+/* Its machine was replaced, and it is to be an observer: paxshmd keeps no record for it. */
+Test(voters, one_that_keeps_no_record_does_not_get_its_vote_back)
+{
+	begin_with(3);
+	lose_power(3);
+	hosts[3].config.record = (struct agent_record){ 0 };
+	hosts[3].config.voters[2] = 4;
+	back(3);
+	pass(4000);
+	cr_assert_neq(hosts[3].memory.tables->incarnation, 0);
+	cr_assert(!agent_paxos(hosts[3].agent)->config.votes);
+	configure_all(LIST(1, 2, 4));
+	pass(3000);
+	all_have(LIST(1, 2, 4));
+}
+
+/* It could never write one, and is to be an observer now. */
+Test(voters, a_leader_that_keeps_no_record_has_none_written)
+{
+	uint16_t first, wish[3], n = 0;
+
+	begin_with(3);
+	first = leader();
+	for (uint16_t id = 1; id <= 4; id++)
+		if (id != first)
+			wish[n++] = id;
+	hosts[first].config.record.kept = false;
+	hosts[first].record.exists = false;
+	configure_all(n, wish);
+	pass(5000);
+	all_have(n, wish);
+	cr_assert(!hosts[first].record.exists);
+}
