@@ -30,15 +30,16 @@ void took_part_say(struct agent *a, uint16_t host)
 	agent_frame_send(a, host, &w);
 }
 
+/* The sender may be a voter that an old record does not list. */
 void took_part_received(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t era = get_u32(r);
 	uint64_t voted = a->state.header->era_voted;
 
-	if (!reader_done(r) || era > ERA_MAX || agent_voter(a, from) < 0 || !a->config.record.kept)
+	if (!reader_done(r) || era > ERA_MAX || !a->config.record.kept)
 		return;
 	if (a->paxos.config.votes) {
-		if (!era && !present_era(a))
+		if (!era && !present_era(a) && agent_voter(a, from) >= 0)
 			era_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds nothing here. It votes when all other "
 					"voters are connected");
 		return;
@@ -46,6 +47,7 @@ void took_part_received(struct agent *a, uint16_t from, struct reader *r)
 	if (voted == NEVER || voted >= era)
 		return;
 	CHANGE(a->state.header->era_voted, era);
+	era_list_is_recorded(a, era); /* its next state need not be told */
 	agent_log(a, LOG_WARNING, "event=record.old era=%u text=\"this host took part in a later era than its record says: an old copy of its disk was put back, "
 				  "perhaps. It votes when all other voters are connected\"",
 		  era);

@@ -295,3 +295,27 @@ Test(voters, a_leader_that_keeps_no_record_has_none_written)
 	all_have(n, wish);
 	cr_assert(!hosts[first].record.exists);
 }
+
+/* The only one that can tell it was no voter when the image was made. */
+Test(voters, one_with_an_old_record_is_told_by_a_voter_that_it_does_not_know)
+{
+	begin_with(3);
+	struct agent_record first = hosts[3].record;
+
+	configure_all(LIST(3, 4, 5));
+	pass(5000);
+	for (uint16_t id = 3; id <= 5; id++)
+		lose_power(id);
+	for (uint16_t id = 3; id <= 5; id++)
+		back(id);
+	pass(3000);
+	all_have(LIST(3, 4, 5));
+	hosts[3].record = first;
+	lose_power(3);
+	back(3);
+	pass(300);
+	cr_assert(!agent_paxos(hosts[3].agent)->config.votes, "its former state had this vote");
+	cr_assert_eq(hosts[3].record.era, 1);
+	pass(3000);
+	all_have(LIST(3, 4, 5));
+}
