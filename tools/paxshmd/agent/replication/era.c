@@ -319,13 +319,20 @@ static bool begin_era(struct agent *a)
 	return true;
 }
 
-/* For a host lease a majority of the voters was here, and too few of them could vote. An agent that was stopped meanwhile has
+/* It votes in an era whose first command it has not applied, so its hello names no history. Hosts with another list of voters take it for
+ * the founder of a second cluster, and refuse its links (net/link_hello.h). */
+static bool may_be_refused(const struct agent *a)
+{
+	return a->paxos.config.votes && present_era(a) && !a->tables->agreed.history;
+}
+
+/* For a host lease too few voters could vote, although a majority was here, or may refuse this host. An agent that was stopped meanwhile has
  * heard nobody. */
 static bool was_silent(struct agent *a, const struct count *c)
 {
 	bool stood_still = a->now_ns - a->eras.looked_ns > 2 * SAY_BEATS * a->config.heartbeat_ns;
 
-	if (!a->eras.silent_ns || stood_still || c->here < majority(a) || c->with >= majority(a))
+	if (!a->eras.silent_ns || stood_still || (c->here < majority(a) && !may_be_refused(a)) || c->with >= majority(a))
 		a->eras.silent_ns = a->now_ns;
 	a->eras.looked_ns = a->now_ns;
 	return a->now_ns - a->eras.silent_ns >= a->config.host_lease_ns;
@@ -338,7 +345,7 @@ static bool search(struct agent *a)
 	bool silent = was_silent(a, &c);
 
 	if (a->paxos.config.votes) {
-		if (c.here >= majority(a) && (silent || is_over(a, &c)))
+		if (silent || (c.here >= majority(a) && is_over(a, &c)))
 			era_renounce(a, "too few voters are left that have their state: this one helps to begin anew");
 	} else if (knows_record(a)) {
 		uint32_t next = next_era(a);

@@ -304,3 +304,20 @@ Test(era, a_leader_ends_the_incarnation_of_an_earlier_state_of_its_own_host)
 	pass(3000);
 	cr_assert_neq(hosts[3].memory.tables->incarnation, 0);
 }
+
+/* If the list of voters changes meanwhile, nobody links to a host that votes and names no history. */
+Test(era, who_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
+{
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	start(1);
+	start(2);
+	while (!votes(1))
+		pass(5);
+	cr_assert_eq(agent_hello(hosts[1].agent).history, 0);
+	lose_memory(2);
+	pass(900);
+	cr_assert(votes(1));
+	pass(400);
+	cr_assert(!votes(1));
+}
