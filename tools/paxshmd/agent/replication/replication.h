@@ -310,7 +310,8 @@ void took_part_received(struct agent *a, uint16_t from, struct reader *r);
 /* ---- voters.c: the list of voters changes ---- */
 
 struct voters_change {
-	bool changed; /* the list in persistent_header is another than that of Paxos */
+	bool changed;         /* the list in persistent_header is another than that of Paxos */
+	bool heard_of_change; /* a host has told of a list that is not that of the founding */
 	struct {
 		uint64_t version; /* of the list that it last told */
 		uint64_t known;   /* leading: it has this version on disk, and 1; 0: it has not said so */

@@ -202,6 +202,7 @@ static void told(struct agent *a, uint16_t from, struct reader *r)
 	if (!voter_list_get(r, &list) || !reader_done(r) || snapshot_installing(a))
 		return;
 	a->voters.peers[from].version = list.version;
+	a->voters.heard_of_change |= list.version != 0;
 	if (slot) {
 		undo_save(&a->undo, &p->voters_coming, sizeof(list));
 		p->voters_coming = list;
@@ -372,14 +373,10 @@ static void ask(struct agent *a, const struct voter_list *wish)
 			say(a, host, MSG_VOTERS_ASK, a->paxos.ballot, a->tables->agreed.applied);
 }
 
-/* Somebody here knows of a change that this era may not know. */
+/* Somebody knows of a change that this era may not know. */
 static bool has_to_agree_anew(const struct agent *a)
 {
-	bool changed = in_force(a)->version != 0;
-
-	for (uint16_t host = 1; host < HOSTS_MAX && !changed; host++)
-		changed = a->linked[host] && a->voters.peers[host].version;
-	return changed && !is_agreed_here(a);
+	return (in_force(a)->version || a->voters.heard_of_change) && !is_agreed_here(a);
 }
 
 static void begin_leading(struct agent *a)
