@@ -12,7 +12,11 @@ enum { FAULT_RESET,
        FAULT_CRASH,
        FAULT_LOSE_MEMORY,
        FAULT_POWER,
+       FAULT_DISK_FAILS,
+       FAULT_LOSE_DISK,
+       FAULT_OLD_DISK,
        FAULT_WISH,
+       FAULT_OTHER_FILE,
        FAULT_LEAVE,
        FAULT_WITHHOLD,
        FAULT_KILL,
@@ -76,6 +80,18 @@ static void happen_power(struct sim *s)
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (all || sim_chance(s, 2, 3))
 			host_lose_memory(s, &s->host[id]);
+	for (uint16_t id = 1; id <= s->n_hosts; id++) { /* some come back with something else */
+		struct host *h = &s->host[id];
+
+		if (h->agent)
+			continue;
+		if (s->plan.old_disk_ns && sim_chance(s, 1, 2) && disk_put_back(s, h))
+			sim_mark(s, MARK_POWER_OLD_DISK);
+		else if (s->plan.lose_disk_ns && sim_chance(s, 1, 6) && disk_lose(s, h))
+			sim_mark(s, MARK_POWER_LOST_DISK);
+		if (s->plan.other_file_ns && sim_chance(s, 1, 3))
+			wishes_other_file(s, h);
+	}
 }
 
 /* One host after the other; now and then the next list comes before all have this one. */
@@ -85,6 +101,8 @@ static void happen_wish(struct sim *s, uint16_t host)
 		wishes_tell(s, &s->host[host]);
 		return;
 	}
+	if (!disks_know_history(s)) /* voters found their cluster with one list */
+		return;
 	wishes_make(s);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		sim_at(s, s->now_ns + sim_about(s, ONE_OF(s, 10 * MS, 200 * MS)), (struct event){ .kind = EVENT_FAULT, .what = FAULT_WISH, .a = id });
@@ -184,7 +202,11 @@ static uint64_t mean_of(const struct sim *s, uint8_t what)
 		[FAULT_CRASH] = p->crash_ns,
 		[FAULT_LOSE_MEMORY] = p->lose_memory_ns,
 		[FAULT_POWER] = p->power_ns,
+		[FAULT_DISK_FAILS] = p->disk_fails_ns,
+		[FAULT_LOSE_DISK] = p->lose_disk_ns,
+		[FAULT_OLD_DISK] = p->old_disk_ns,
 		[FAULT_WISH] = p->wish_ns,
+		[FAULT_OTHER_FILE] = p->other_file_ns,
 		[FAULT_LEAVE] = p->leave_ns,
 		[FAULT_WITHHOLD] = p->withhold_ns,
 		[FAULT_KILL] = p->kill_ns,
@@ -253,6 +275,18 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		break;
 	case FAULT_POWER:
 		happen_power(s);
+		break;
+	case FAULT_DISK_FAILS:
+		disk_fail(s, some_host(s));
+		break;
+	case FAULT_LOSE_DISK:
+		disk_lose(s, some_host(s));
+		break;
+	case FAULT_OLD_DISK:
+		disk_put_back(s, some_host(s));
+		break;
+	case FAULT_OTHER_FILE:
+		wishes_other_file(s, some_host(s));
 		break;
 	case FAULT_WISH:
 		happen_wish(s, host);

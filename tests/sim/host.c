@@ -6,8 +6,6 @@
  */
 #include "sim.h"
 
-#include <errno.h>
-
 #define LOOP_NS (2 * US) /* one turn of the loop */
 #define LEAVE_PAUSE_NS (5 * MS)
 #define RESTLESS_MAX 20000u /* turns without sleep: the agent thinks that there is more to do, for ever */
@@ -24,11 +22,10 @@ void host_init(struct sim *s, uint16_t id)
 	struct host *h = &s->host[id];
 	struct agent_config *c = &h->config;
 
-	*h = (struct host){ .id = id, .exists = true, .voter = is_voter(s, id), .votes = is_voter(s, id), .run_at = NEVER, .wake_ns = NEVER };
+	*h = (struct host){ .id = id, .exists = true, .voter = is_voter(s, id), .run_at = NEVER, .wake_ns = NEVER };
 	*c = (struct agent_config){
 		.self = id,
 		.n_voters = s->plan.voters,
-		.founding = true,
 		.cluster = "simulated",
 		.limits = s->plan.limits,
 		.heartbeat_ns = s->plan.heartbeat_ns,
@@ -54,8 +51,7 @@ void host_init(struct sim *s, uint16_t id)
 	h->memory.private = calloc(1, h->private_size);
 	h->memory.tables = calloc(1, h->tables_size);
 	h->memory.arena = calloc(1, h->arena_size);
-	h->disk.record = (struct agent_record){ .kept = true, .exists = h->voter };
-	c->record = h->disk.record;
+	disk_init(s, h);
 	clock_init(s, h);
 	ASSERT(h->memory.private && h->memory.tables && h->memory.arena);
 }
@@ -120,46 +116,6 @@ void host_receive(struct sim *s, struct host *h, struct parcel *p)
 		h->inbox = p;
 	h->inbox_last = p;
 	host_wake(s, h, sim_pick(s, 0, 20 * US));
-}
-
-/* ---- the disk ---- */
-
-static void write_record(struct sim *s, struct host *h, const struct agent_action *a)
-{
-	/* What the agent before had written is still under way, perhaps: a later era stays (record_file.h). */
-	h->disk.era = h->disk.writes ? MAX(h->disk.era, a->era) : a->era;
-	h->disk.history = a->history;
-	h->disk.voters = *a->voters;
-	if (!h->disk.writes)
-		sim_at(s, s->now_ns + sim_about(s, sim_smooth(s) ? MS : ONE_OF(s, 100 * US, 10 * MS, 300 * MS)), (struct event){ .kind = EVENT_DISK, .a = h->id });
-	h->disk.writes = true;
-}
-
-/* true: it is on the disk. */
-static bool finish_write(struct sim *s, struct host *h)
-{
-	h->disk.writes = false;
-	if (!sim_smooth(s) && sim_chance(s, 1, 10))
-		return false;
-	h->disk.record.exists = true;
-	h->disk.record.era = MAX(h->disk.record.era, h->disk.era);
-	h->disk.record.history = h->disk.history;
-	if (h->disk.voters.version >= h->disk.record.voters.version)
-		h->disk.record.voters = h->disk.voters;
-	return true;
-}
-
-void host_written(struct sim *s, struct host *h)
-{
-	struct parcel *p;
-
-	if (!h->disk.writes)
-		return; /* the power went first */
-	p = malloc(sizeof(*p) + sizeof(int));
-	ASSERT(p);
-	*p = (struct parcel){ .kind = PARCEL_RECORDED, .connection = h->disk.history, .len = h->disk.era };
-	*(int *)p->bytes = finish_write(s, h) ? 0 : -ENOSPC;
-	host_receive(s, h, p);
 }
 
 /* ---- death ---- */
@@ -231,12 +187,8 @@ void host_lose_memory(struct sim *s, struct host *h)
 	memset(h->memory.private, 0, h->private_size);
 	memset(h->memory.tables, 0, h->tables_size);
 	memset(h->memory.arena, 0, h->arena_size);
-	h->config.founding = false;
-	if (h->disk.writes)
-		finish_write(s, h); /* or not */
-	h->config.record = h->disk.record;
-	h->config.record.gone_ns = host_clock(s, h);
-	h->votes = h->scribbled = false;
+	disk_state_lost(s, h);
+	h->votes = h->voted = h->scribbled = false;
 	h->leave_until = 0;
 }
 
@@ -312,10 +264,14 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 		network_reset(s, h->id, a->to);
 		break;
 	case ACTION_RECORD:
-		write_record(s, h, a);
+		disk_write(s, h, a);
 		break;
 	case ACTION_LOG:
 		trace(s, "host %u: log: %s", h->id, a->text);
+		if (strstr(a->text, "event=voter.votes "))
+			disk_check_own_vote(s, h);
+		if (strstr(a->text, "event=record.old"))
+			sim_mark(s, MARK_TOLD_RECORD_OLD);
 		if (strstr(a->text, "event=gate.nonsense"))
 			sim_mark(s, MARK_GATE_MENDED);
 		CHECK(s, h->scribbled || !strstr(a->text, "event=gate.nonsense"), "host %u finds nonsense at a gate, and nobody wrote any: %s", h->id, a->text);
@@ -367,6 +323,7 @@ static bool step(struct sim *s, struct host *h, const struct agent_event *event)
 	e.suspended_ns = e.now_ns - host_mono_clock(s, h);
 	e.clock_gap_ns = host_clock_gap(s, h);
 	s->tally->steps++;
+	h->voted = h->votes;
 	h->deadline_before = h->memory.tables->deadline_boot_ns;
 	if (compare || h->doom == DOOM_SAVE || h->doom == DOOM_COMMIT)
 		undo_watch(s, h, compare);
@@ -382,6 +339,8 @@ static bool step(struct sim *s, struct host *h, const struct agent_event *event)
 		h->votes = !h->votes;
 		sim_mark(s, h->votes ? MARK_VOTES_AGAIN : MARK_VOTE_RENOUNCED);
 		trace(s, "host %u: votes %s", h->id, h->votes ? "again" : "no more");
+		if (h->votes)
+			disk_check_vote(s, h);
 	}
 	CHECK(s, agent_undo(h->agent)->log->used == 0, "host %u ended a step with changes not committed", h->id);
 	if (!h->mapping) /* what one session was told may be about another's that is mapped only then */
@@ -639,11 +598,16 @@ void host_start(struct sim *s, struct host *h)
 	h->config.seed = random_next(&s->random);
 	h->config.nonce = random_next(&s->random) | 1;
 	h->withheld = WITHHOLD_NOTHING;
+	disk_read(s, h, fresh);
 	if (fresh && sim_chance(s, 1, 8))
 		die_at_birth(s, h);
 	rc = agent_new(&h->agent, &h->config, &h->memory, host_clock(s, h), &why);
 	CHECK(s, rc == 0, "host %u cannot start: %d, %s", h->id, rc, why);
 	h->lives++;
+	h->remembers = agent_history(h->agent);
+	h->votes = agent_paxos(h->agent)->config.votes;
+	if (h->votes && fresh)
+		disk_check_vote(s, h);
 	h->copies = (struct agent_snapshots){ 0 };
 	h->copies_unused = h->copied_bites = 0;
 	trace(s, "host %u: agent %u starts over %s memory", h->id, (unsigned)h->lives, fresh ? "fresh" : "inherited");

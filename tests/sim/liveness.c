@@ -12,25 +12,27 @@
  */
 #include "sim.h"
 
-#define ROUNDS 20u                                                              /* elections' time, to settle */
-#define COPY_NS (25 * s->plan.heartbeat_ns + SECOND)                            /* a host that takes a copy and falls silent keeps others waiting for so long */
-#define ERA_NS (2 * (s->plan.leader_lease_ns + s->plan.host_lease_ns) + SECOND) /* until an era begins */
-#define LIVE_NS (1500 * MS)                                                     /* so long programs go on then */
-#define ANSWER_NS (20 * SECOND)                                                 /* by then every call is answered: lines of programs that hold their lock a while */
-#define SESSION_NS (2 * SECOND)                                                 /* by then a dead program's session is over */
-#define SLACK_NS (300 * MS)                                                     /* connections begin anew when it breaks, and clocks drift */
-#define OFFICES_MAX 1u                                                          /* leaders that may begin after the time to settle */
+#define ROUNDS 20u                                   /* elections' time, to settle */
+#define COPY_NS (25 * s->plan.heartbeat_ns + SECOND) /* a host that takes a copy and falls silent keeps others waiting for so long */
+#define LIVE_NS (1500 * MS)                          /* so long programs go on then */
+#define ANSWER_NS (20 * SECOND)                      /* by then every call is answered: lines of programs that hold their lock a while */
+#define SESSION_NS (2 * SECOND)                      /* by then a dead program's session is over */
+#define SLACK_NS (300 * MS)                          /* connections begin anew when it breaks, and clocks drift */
+#define OFFICES_MAX 1u                               /* leaders that may begin after the time to settle */
 
 /* ---- who is healthy ---- */
 
 static bool healthy(const struct sim *s, uint16_t id) { return s->host[id].broken == HEALTHY; }
+
+/* One that founds beside the cluster is about to lose its vote. */
+static bool has_vote(const struct host *h) { return h->votes && disk_knows_votes(h); }
 
 static unsigned voters_with_memory(const struct sim *s)
 {
 	unsigned n = 0;
 
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
-		n += s->host[id].votes;
+		n += has_vote(&s->host[id]);
 	return n;
 }
 
@@ -48,11 +50,11 @@ static void choose(struct sim *s)
 
 	for (unsigned n = 0; n < s->n_hosts; n++, id = id % s->n_hosts + 1) {
 		struct host *h = &s->host[id];
-		bool may = left < needed ? !h->voter : !h->votes || left > needed;
+		bool may = left < needed ? !h->voter : !has_vote(h) || left > needed;
 
 		if (!may || sim_chance(s, 1, 5))
 			continue;
-		left -= h->votes;
+		left -= has_vote(h);
 		h->broken = bridge ? BROKEN_BEHIND : some_way(s);
 	}
 }
@@ -127,7 +129,7 @@ void liveness_begin(struct sim *s)
 	s->live_offices = 0;
 	sim_mark(s, MARK_LIVENESS);
 	if (voters_with_memory(s) < s->plan.voters / 2 + 1)
-		s->live_settled += ERA_NS;
+		s->live_settled += sim_era_ns(s) + disks_retry_ns(s);
 	s->live_quiet = s->live_settled + LIVE_NS;
 	choose(s);
 	middle = some_healthy(s);
@@ -155,6 +157,11 @@ void liveness_end(struct sim *s)
 }
 
 /* ---- what must be ---- */
+
+uint64_t sim_era_ns(const struct sim *s)
+{
+	return 2 * (s->plan.leader_lease_ns + s->plan.host_lease_ns) + SECOND;
+}
 
 uint64_t sim_host_death_ns(const struct sim *s)
 {

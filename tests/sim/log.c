@@ -47,7 +47,7 @@ static void note_accepted(struct sim *s, const struct host *h, struct log_entry 
 	      (ull)slot->index, (ull)slot->ballot);
 	a->hash = hash;
 	a->kind = slot->kind;
-	if (h->votes)
+	if (h->votes || h->voted)
 		a->voters |= 1u << h->id;
 	for (unsigned i = 0; i < e->n_accepted && !a->again; i++)
 		if (&e->accepted[i] != a && e->accepted[i].hash == hash && slot->kind == PAXOS_COMMANDS) {

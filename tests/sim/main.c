@@ -5,6 +5,7 @@
  */
 #include <argp.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -43,6 +44,7 @@ enum { KEY_SEED = 's',
        KEY_SECONDS,
        KEY_HOSTS,
        KEY_WISHES,
+       KEY_DISKS,
        KEY_FAILURES,
        KEY_LEAST,
        KEY_FROM };
@@ -55,6 +57,7 @@ static const struct argp_option argp_options[] = {
 	{ "from", KEY_FROM, "N", 0, "Begin with this seed (1; 0: a random one)", 0 },
 	{ "hosts", KEY_HOSTS, "N", 0, "So many voters: 1, 3 or 5 (the seed decides)", 0 },
 	{ "wishes", KEY_WISHES, NULL, 0, "Change the list of voters in every seed", 0 },
+	{ "disks", KEY_DISKS, NULL, 0, "Cut the power, lose disks and put old ones back in every seed", 0 },
 	{ "failures", KEY_FAILURES, "N", 0, "Stop after so many failed seeds (10)", 0 },
 	{ "least", KEY_LEAST, "N", 0, "Fail when time was short for so many seeds", 0 },
 	{ "jobs", KEY_JOBS, "N", 0, "So many seeds at once (one a core)", 0 },
@@ -79,6 +82,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case KEY_FROM: settings.first = n; break;
 	case KEY_LEAST: settings.least = n; break;
 	case KEY_WISHES: settings.options.wishes = true; break;
+	case KEY_DISKS: settings.options.disks = true; break;
 	case KEY_FAILURES: settings.failures = (unsigned)n; break;
 	case KEY_JOBS: settings.jobs = (unsigned)n; break;
 	case KEY_HOSTS:
@@ -94,8 +98,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 static void say_replay(uint64_t seed)
 {
-	if (settings.options.hosts || settings.options.wishes)
-		fprintf(stderr, "replay: build/sim --seed %" PRIu64 " --hosts %u%s --trace\n", seed, settings.options.hosts, settings.options.wishes ? " --wishes" : "");
+	const struct options *o = &settings.options;
+	char hosts[24] = "";
+
+	if (o->hosts)
+		snprintf(hosts, sizeof(hosts), " --hosts %u", o->hosts);
+	if (o->hosts || o->wishes || o->disks)
+		fprintf(stderr, "replay: build/sim --seed %" PRIu64 "%s%s%s --trace\n", seed, hosts, o->wishes ? " --wishes" : "", o->disks ? " --disks" : "");
 	else
 		fprintf(stderr, "replay: make sim SEED=%" PRIu64 "\n", seed);
 }
@@ -271,7 +280,7 @@ static unsigned print_marks(const struct tally *sum, const char *title, unsigned
 static int report(const struct board *b, uint64_t began, unsigned failed)
 {
 	struct tally sum = add_up(b);
-	bool full = sum.seeds >= FULL_CAMPAIGN && !settings.options.hosts;
+	bool full = sum.seeds >= FULL_CAMPAIGN && !settings.options.hosts && !settings.options.wishes && !settings.options.disks;
 	unsigned missing;
 
 	printf("seeds %" PRIu64 " .. %" PRIu64 ": %.0f simulated seconds in %" PRIu64 " s, %" PRIu64 " steps, %" PRIu64 " operations of programs, %" PRIu64
@@ -320,6 +329,9 @@ int main(int argc, char **argv)
 	const struct argp argp = { argp_options, parse, NULL, "Plays clusters of the shipping agent, by seed", NULL, NULL, NULL };
 	bool limited;
 
+	/* Agents come and go by the thousand: most of their large buffers is never touched, and need not be cleared. */
+	mallopt(M_MMAP_THRESHOLD, 256 << 10);
+	mallopt(M_TRIM_THRESHOLD, 1 << 30);
 	settings.seconds = UINT32_MAX;
 	argp_parse(&argp, argc, argv, 0, NULL, NULL);
 	if (settings.one)

@@ -50,6 +50,21 @@
 	M(MEMORY_LOST, 1, "hosts that came back without memory") \
 	M(POWER_LOST, 1, "sets of hosts that lost their memory at once") \
 	M(POWER_LOST_ALL, 1, "of these: all hosts") \
+	M(RECORD_FAILED, 1, "records that could not be written") \
+	M(RECORD_FAILED_STORED, 1, "of these: that were on the disk all the same") \
+	M(RECORD_UNANSWERED, 1, "records whose agent died before the answer") \
+	M(RECORD_CUT, 1, "records that were being written when the power went, and were lost") \
+	M(RECORD_CUT_STORED, 1, "or were on the disk") \
+	M(RECORD_UNREADABLE, 1, "voters that came back with a record that cannot be read") \
+	M(DISK_LOST, 1, "voters that came back with a new disk") \
+	M(FOUNDS_AGAIN, 1, "of these: with --bootstrap") \
+	M(POWER_LOST_DISK, 1, "disks that were lost in a power cut") \
+	M(DISK_OLD, 1, "hosts that came back with an old image of their disk") \
+	M(DISK_OLD_ERA, 1, "of these: from before an era in which they had voted") \
+	M(DISK_OLD_LIST, 1, "of these: with an earlier list of voters") \
+	M(POWER_OLD_DISK, 1, "of these: after a power cut") \
+	M(FILE_STALE, 1, "configurations with an earlier list of voters") \
+	M(FILE_SHORT, 1, "configurations whose list of voters had lost its end") \
 	M(WISHED, 1, "lists of voters that configurations were given") \
 	M(VOTERS_CHANGED, 1, "lists of voters that were agreed on") \
 	M(ERA_BEGUN, 1, "eras that began because a majority had lost its memory") \
@@ -90,6 +105,9 @@
 	M(FOUNDED, 1, "clusters founded") \
 	M(LEADER_CHANGED, 1, "leaders changed") \
 	M(VOTES_AGAIN, 1, "voters that had lost their memory and got their vote back") \
+	M(TOLD_RECORD_OLD, 1, "voters that were told that their record is old") \
+	M(LINK_REFUSED, 1, "links refused for another list of voters") \
+	M(WAITS_FOR_PERSON, 1, "clusters that stood still at the end, because most voters had no record") \
 	M(ELECTION_SPLIT, 1, "elections with two candidates at once") \
 	M(TWO_LEADERS, 1, "moments with an old and a new leader") \
 	M(EARLY_LEARNING, 1, "slots learnt early, with the leader's one message") \

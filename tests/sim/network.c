@@ -6,6 +6,8 @@
  */
 #include "sim.h"
 
+#include "../../net/link_hello.h"
+
 #define CONNECT_NS (20 * MS) /* between attempts, about */
 
 static struct wiring *wiring_of(struct sim *s, uint16_t a, uint16_t b)
@@ -160,6 +162,17 @@ static void say_hello(struct sim *s, uint16_t from, uint16_t to, uint64_t connec
 	post(s, to, parcel_new(PARCEL_HELLO, from, connection, s->frame, (size_t)len), 0, true);
 }
 
+/* As link_greet.c decides it of a host with another list of voters. */
+static bool admits(const struct host *h, const struct host *other)
+{
+	struct wire_hello ours = agent_hello(h->agent), theirs = agent_hello(other->agent);
+	struct wire_terms our_terms = agent_terms(h->agent), their_terms = agent_terms(other->agent);
+
+	if (!ours.history)
+		ours.history = h->remembers;
+	return ours.voters_id == theirs.voters_id || link_may_differ(&ours, &our_terms, &theirs, &their_terms);
+}
+
 void network_connect(struct sim *s, uint16_t a, uint16_t b)
 {
 	struct wiring *w = wiring_of(s, a, b);
@@ -169,6 +182,11 @@ void network_connect(struct sim *s, uint16_t a, uint16_t b)
 		return;
 	if (!ha->agent || !hb->agent || ha->paused_until > s->now_ns || hb->paused_until > s->now_ns ||
 	    s->pipe[a][b].blocked || s->pipe[b][a].blocked) {
+		try_later(s, a, b);
+		return;
+	}
+	if (!admits(ha, hb) || !admits(hb, ha)) {
+		sim_mark(s, MARK_LINK_REFUSED);
 		try_later(s, a, b);
 		return;
 	}

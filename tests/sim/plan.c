@@ -255,6 +255,27 @@ static void plan_wishes(struct sim *s)
 	p->limits.log_slots = SIM_LOG_SLOTS; /* as in plan_cluster(): one voter may be left */
 }
 
+/* Eras follow each other, so that there is something that a disk can forget. */
+static void plan_disks(struct sim *s)
+{
+	struct plan *p = &s->plan;
+
+	p->host_lease_ns = MIN(p->host_lease_ns, ONE_OF(s, 300 * MS, 300 * MS, 1 * SECOND));
+	p->duration_ns = MAX(p->duration_ns, 8 * SECOND);
+	p->think_ns = MAX(p->think_ns, 10 * MS);
+	p->power_ns = ONE_OF(s, 2 * SECOND, 4 * SECOND);
+	p->disk_fails_ns = ONE_OF(s, 0, 0, 2 * SECOND);
+	p->lose_disk_ns = ONE_OF(s, 0, 1 * SECOND, 3 * SECOND);
+	p->old_disk_ns = ONE_OF(s, 0, 200 * MS, 1 * SECOND);
+	p->loses_most_disks = sim_chance(s, 1, 4);
+	if (p->wish_ns) {
+		p->other_file_ns = ONE_OF(s, 0, 500 * MS, 2 * SECOND);
+	} else if (sim_chance(s, 1, 2)) {
+		p->founder = (uint16_t)sim_pick(s, 1, p->voters);
+		p->one_founds = sim_chance(s, 1, 3);
+	}
+}
+
 void plan_make(struct sim *s)
 {
 	plan_cluster(s);
@@ -277,6 +298,8 @@ void plan_make(struct sim *s)
 	plan_ends(s);
 	if (s->options.wishes || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0)) /* draws nothing: the other seeds stay as they are */
 		plan_wishes(s);
+	if (s->options.disks || sim_chance(s, 1, s->plan.wish_ns ? 2 : 5))
+		plan_disks(s);
 	/* A lease counts from when the heartbeat was sent: with less than this nobody could lead at all. */
 	s->plan.leader_lease_ns = MAX(s->plan.leader_lease_ns, 3 * s->plan.heartbeat_ns + 2 * (s->plan.latency_ns + s->plan.jitter_ns));
 	s->plan.host_lease_ns = MAX(s->plan.host_lease_ns, 4 * s->plan.leader_lease_ns);

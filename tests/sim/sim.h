@@ -10,6 +10,8 @@
  *   partition.c  which hosts hear which, for a while
  *   clock.c      each host's own clocks: offset, drift, jumps, a host that is suspended
  *   host.c       one host's keeper and reactor: feeds its agent, carries actions out, dies, returns
+ *   disks.c      its disk: the record is written, or not; disks are lost, old ones come back
+ *   wishes.c     its configuration: other lists of voters
  *   client.c     programs: sessions, their threads, the rings' other side
  *   gates.c      programs at gates: they take locks, wait in line and pass them on, step by step
  *   gates_left.c who owns a gate must know it, also after a death in the middle of a step
@@ -48,6 +50,7 @@
 #include "gates_left.h"
 #include "marks.h"
 #include "names.h"
+#include "plan.h"
 #include "sharing.h"
 #include "tables.h"
 
@@ -65,40 +68,9 @@
 
 struct options {
 	uint64_t seed;
-	unsigned hosts;     /* voters; 0: the seed decides */
-	bool trace, wishes; /* wishes: other voters in every seed, else in some */
-};
-
-/* ---- what a seed decides ---- */
-
-struct plan {
-	unsigned voters, observers;
-	bool datagrams;                       /* single frames are lost, doubled, overtaken */
-	uint32_t lose, twice, overtake, late; /* of a million frames */
-	uint64_t latency_ns, jitter_ns;
-	uint64_t duration_ns; /* of the time with faults */
-	struct agent_limits limits;
-	uint64_t heartbeat_ns, leader_lease_ns, host_lease_ns, ask_ns;
-	uint32_t handover_max, range;
-	uint64_t handover_ns, keep_ns;
-	uint32_t snapshot_part;
-	uint64_t snapshot_pace_ns;
-	/* programs */
-	unsigned clients, threads, keys, hot_keys;
-	uint16_t home; /* all programs run on this host; 0: anywhere */
-	uint64_t think_ns, hold_ns;
-	uint32_t key_style;
-	uint32_t p_try, p_deadline, p_return, p_holder, p_read, p_close, p_hurry, p_share, p_name; /* of a thousand */
-	/* mean time between faults of a kind; 0: never */
-	uint64_t partition_for_ns; /* how long they last, about; 0: anything */
-	uint64_t reset_ns, partition_ns, depose_ns, clog_ns, pause_ns, freeze_ns, slow_ns, crash_ns, lose_memory_ns;
-	uint64_t kill_ns, stop_ns, nonsense_ns, leave_ns, withhold_ns, power_ns, wish_ns;
-	/* clocks */
-	int64_t drift_ppm; /* no clock is faster or slower than the world by more */
-	uint32_t told_ppm; /* what the configuration says of them: that they are slewed, too, agents must know by themselves */
-	uint64_t drift_ns; /* mean time between changes of a clock's rate */
-	uint64_t jump_ns;  /* between jumps beyond the bound, and suspended hosts */
-	bool liveness;     /* the faults end with a part of the cluster broken for good */
+	unsigned hosts; /* voters; 0: the seed decides */
+	bool trace;
+	bool wishes, disks; /* other voters, and faults of disks, in every seed; else in some */
 };
 
 /* ---- the network ---- */
@@ -252,11 +224,13 @@ struct seen_slot {
 struct host {
 	uint16_t id;
 	bool exists, voter, votes; /* votes: a voter with its memory */
+	bool voted;                /* it had a vote when its last step began: it may accept and then lose the vote in one step */
 	struct agent *agent;       /* NULL: dead */
 	struct agent_config config;
 	struct agent_segments memory;
 	uint64_t private_size, tables_size, arena_size;
 	struct disk disk;
+	uint64_t remembers; /* the history that its agent knew when it started */
 	struct clock clock;
 	uint64_t run_at;                        /* when its loop runs next; NEVER */
 	uint64_t wake_ns;                       /* when its agent wants TIME, by its own clock */
@@ -450,6 +424,7 @@ struct partition {
 struct sim {
 	struct options options;
 	struct wished wished;
+	struct disks disks;
 	struct plan plan;
 	struct tally *tally;
 	uint64_t now_ns;
@@ -531,7 +506,6 @@ void host_wake(struct sim *s, struct host *h, uint64_t after_ns);
 void host_receive(struct sim *s, struct host *h, struct parcel *p);
 void host_die(struct sim *s, struct host *h, uint64_t back_after_ns);
 void host_lose_memory(struct sim *s, struct host *h);
-void host_written(struct sim *s, struct host *h); /* its disk has done what it was told, or not */
 void host_end(struct host *h);
 static inline bool host_stays_dead(const struct host *h) { return h->broken == BROKEN_CRASHED || h->broken == BROKEN_LOST; }
 /* The host that acts as a leader under the highest ballot, 0: none. */
@@ -645,6 +619,7 @@ bool liveness_settled(const struct sim *s, const struct host *h);
 /* Who shares locks begins anew still, while others end what they do. */
 bool liveness_shares(const struct sim *s, uint16_t host);
 uint64_t sim_host_death_ns(const struct sim *s); /* how long a host that died for good may keep what it held */
+uint64_t sim_era_ns(const struct sim *s);        /* until an era begins */
 
 /* ---- oracle.c ---- */
 
@@ -693,6 +668,7 @@ void undo_died(struct sim *s, struct host *h);
 
 void trace(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void trace_frame(struct sim *s, const char *what, uint16_t from, uint16_t to, const void *bytes, size_t len);
+void trace_hosts(struct sim *s);
 void trace_request(struct sim *s, const struct client *c, const struct ring_request *r);
 const char *trace_key(const struct key *k);
 void client_describe(const struct sim *s, const struct client *c, char *ret, size_t cap);

@@ -4,6 +4,8 @@
 
 #include "sim.h"
 
+#include "../../tools/paxshmd/agent/core/messages.h"
+
 typedef unsigned long long ull;
 
 void trace(struct sim *s, const char *format, ...)
@@ -75,9 +77,36 @@ static void say_paxos(char *out, size_t cap, const void *frame, size_t len)
 	}
 }
 
+static void say_era(char *out, size_t cap, struct reader r)
+{
+	static const char *const states[] = { "?", "no record", "forgot", "ready", "votes" };
+	uint8_t state = get_u8(&r);
+
+	snprintf(out, cap, ": %s, %u", states[state < ARRAY_LEN(states) ? state : 0], get_u32(&r));
+}
+
+/* What each host knows of eras and voters, when a check has failed. */
+void trace_hosts(struct sim *s)
+{
+	for (unsigned id = 1; id <= s->n_hosts; id++) {
+		const struct host *h = &s->host[id];
+		const struct persistent_header *p = h->memory.private;
+		unsigned voters = 0;
+
+		for (uint32_t i = 0; i < p->voters.n; i++)
+			voters |= 1u << p->voters.voters[i];
+		trace(s, "host %u: %s, promised %llx, applied %llx, voted in era %d; list %llx%s: %x; record%s: era %d, list %llx, history %llx", id,
+		      p->votes ? "votes" : "no vote", (ull)h->promised, (ull)h->applied, (int)p->era_voted, (ull)p->voters.version,
+		      p->voters_guessed ? " (guessed)" : "", voters, h->config.record.kept ? "" : " (not kept)", h->disk.record.exists ? (int)h->disk.record.era : -1,
+		      (ull)h->disk.record.voters.version, (ull)h->disk.record.history);
+	}
+}
+
 static void say_agent(char *out, size_t cap, const void *frame, size_t len)
 {
-	static const char *const words[] = { "?", "commands", "ask", "tell", "chunk", "have", "renew", "renewed", "index", "indexed" };
+	static const char *const words[] = { "?", "commands", "ask", "tell", "chunk", "have", "renew", "renewed", "index", "indexed", "lead", "handoff",
+					     "vote wanted", "vote clear", "vote cleared", "vote given", "left", "level", "era", "wish", "voters", "voters ask",
+					     "voters known", "took part" };
 	const unsigned char *bytes;
 	size_t n, size;
 
@@ -86,8 +115,10 @@ static void say_agent(char *out, size_t cap, const void *frame, size_t len)
 		return;
 	}
 	n = (size_t)snprintf(out, cap, "%s, %zu bytes", words[bytes[0] < ARRAY_LEN(words) ? bytes[0] : 0], size);
-	if (bytes[0] == 1)
+	if (bytes[0] == MSG_COMMANDS)
 		say_commands(out + n, cap - n, bytes + 1, size - 1);
+	if (bytes[0] == MSG_ERA)
+		say_era(out + n, cap - n, reader_on(bytes + 1, size - 1));
 }
 
 void trace_frame(struct sim *s, const char *what, uint16_t from, uint16_t to, const void *bytes, size_t len)

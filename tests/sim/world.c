@@ -16,6 +16,7 @@ _Noreturn void sim_fail(struct sim *s, const char *format, ...)
 {
 	va_list args;
 
+	trace_hosts(s);
 	fflush(stdout);
 	fprintf(stderr, "seed %" PRIu64 ", at %.6f s: ", s->options.seed, (double)s->now_ns / 1e9);
 	va_start(args, format);
@@ -228,11 +229,15 @@ static void stage_last(struct sim *s)
 
 static void stage_look(struct sim *s)
 {
+	if (s->stage > STAGE_LIVENESS && disks_wait_for_person(s)) {
+		sim_mark(s, MARK_WAITS_FOR_PERSON);
+		enter(s, STAGE_DONE);
+	}
 	switch (s->stage) {
 	case STAGE_FAULTS:
 		if (s->now_ns < s->plan.duration_ns)
 			break;
-		if (s->plan.liveness && s->reference.history) {
+		if (s->plan.liveness && s->reference.history && !disks_too_few(s)) {
 			enter(s, STAGE_LIVENESS);
 			liveness_begin(s);
 			break;
@@ -316,7 +321,7 @@ static void happen(struct sim *s, const struct event *e)
 		resource_arrived(s, &s->write[e->number]);
 		break;
 	case EVENT_DISK:
-		host_written(s, &s->host[e->a]);
+		disk_written(s, &s->host[e->a], e->number);
 		break;
 	case EVENT_STAGE:
 		stage_look(s);
@@ -355,6 +360,7 @@ uint64_t sim_run(struct sim *s, const struct options *options, struct tally *tal
 		host_init(s, id);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		sim_at(s, sim_pick(s, 0, 200 * MS), (struct event){ .kind = EVENT_START, .a = id });
+	wishes_init(s);
 	network_start(s);
 	clients_start(s);
 	faults_start(s);
