@@ -15,6 +15,7 @@
 
 #include "../../lib/base.h"
 #include "../../lib/compat.h"
+#include "../../shm/layout.h"
 #include "history.h"
 
 #define HOT_KEYS 3
@@ -173,6 +174,12 @@ static bool mine(struct self *me)
 	}
 }
 
+/* An era begins with empty tables: who held a lock before is not known there. */
+static bool same_era(uint64_t token, uint64_t other)
+{
+	return token / era_begin(1) == other / era_begin(1);
+}
+
 /* Writes to the resource as an owner does. False: we are not the owner. */
 static bool enter(struct self *me, const struct paxshm_grant *grant)
 {
@@ -186,7 +193,7 @@ static bool enter(struct self *me, const struct paxshm_grant *grant)
 			return false;
 		}
 	} while (!__atomic_compare_exchange_n(me->resource, &seen, grant->token << 1 | 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE));
-	if ((seen & 1) && !(grant->flags & PAXSHM_OWNER_DIED))
+	if ((seen & 1) && same_era(seen >> 1, grant->token) && !(grant->flags & PAXSHM_OWNER_DIED))
 		breaks("worker %u, token %llu of key %llu: token %llu is inside, and nobody said that its owner died", me->w,
 		       (unsigned long long)grant->token, (unsigned long long)me->t->key, (unsigned long long)(seen >> 1));
 	return true;

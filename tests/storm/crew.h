@@ -8,7 +8,7 @@
  * not is kept in words:
  *
  *   who is refused there, because a greater token was there before, is told by a check that it is not the owner;
- *   who finds another inside was told PAXSHM_OWNER_DIED;
+ *   who finds another of the same era inside was told PAXSHM_OWNER_DIED;
  *   who finds that a greater token came while it was inside is told that it is not the owner, and cannot release;
  *   nothing is lost or suspended before the deadline that its owner was shown, nor, without leases, at all, and no session
  *   is over, on a host whose life (its keeper's) goes on.

@@ -105,6 +105,9 @@ const struct fault faults[] = {
 	{ "a host gone, programs left", .ends_life = true, .loses_locks = true, .begin = fault_leave_programs_alone, .proven = fault_left_alone, .end = fault_go_on_in_a_new_life },
 	{ "a host gone, programs run", .ends_life = true, .needs_leases = true, .loses_locks = true, .begin = fault_desert, .proven = fault_gone, .end = fault_take_in_again },
 	{ "a host told to end", .ends_life = true, .begin = fault_stop_host, .proven = fault_gone, .end = fault_start_host_again },
+	{ "power cut of all hosts", .ends_life = true, .needs_leases = true, .begin = fault_power_of_all, .proven = fault_all_gone, .end = fault_power_is_back },
+	{ "power cut of most voters", .ends_life = true, .needs_leases = true, .begin = fault_power_of_most, .proven = fault_all_gone, .end = fault_power_is_back },
+	{ "power cut that programs outlive", .ends_life = true, .needs_leases = true, .begin = fault_most_keepers_end, .proven = fault_gone, .end = fault_power_is_back },
 };
 const unsigned n_faults = ARRAY_LEN(faults);
 

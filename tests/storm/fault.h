@@ -49,6 +49,8 @@ struct blow {
 	unsigned workers[FAULT_GROUP], n_workers;
 	unsigned clinging;                                               /* set of hosts whose owners cling to what they own */
 	uint64_t suspensions[RIG_HOSTS + 1], incarnation[RIG_HOSTS + 1]; /* before */
+	unsigned dark;                                                   /* set of hosts that lose their power */
+	uint32_t era;                                                    /* before */
 };
 
 struct fault {

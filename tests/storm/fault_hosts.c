@@ -29,7 +29,7 @@ static void end_life(struct storm *s, struct blow *b)
 	s->voting &= ~(1u << b->victim);
 }
 
-static void forget_kills(struct storm *s, unsigned host)
+void fault_forget_kills(struct storm *s, unsigned host)
 {
 	for (unsigned i = 0; i < FAULT_KILLS; i++)
 		s->kills_ns[host][i] = 0;
@@ -39,7 +39,7 @@ static void forget_kills(struct storm *s, unsigned host)
 void fault_begin_life(struct storm *s, struct blow *b)
 {
 	rig_start_host(b->victim, true);
-	forget_kills(s, b->victim);
+	fault_forget_kills(s, b->victim);
 	fault_start_workers(b);
 	rig_settle(b->victim);
 }
@@ -121,7 +121,7 @@ void fault_go_on_in_a_new_life(struct storm *s, struct blow *b)
 		crew_resume(b->workers[i]);
 	if (!late)
 		rig_start_host(b->victim, true);
-	forget_kills(s, b->victim);
+	fault_forget_kills(s, b->victim);
 	rig_settle(b->victim);
 }
 
@@ -146,7 +146,7 @@ void fault_take_in_again(struct storm *s, struct blow *b)
 	if (fault_up_to(s, 1))
 		fault_let_go(b);
 	rig_start_host(b->victim, true);
-	forget_kills(s, b->victim);
+	fault_forget_kills(s, b->victim);
 	rig_settle(b->victim);
 	fault_let_go(b);
 }
@@ -175,6 +175,6 @@ void fault_start_host_again(struct storm *s, struct blow *b)
 	for (unsigned i = 0; i < b->n_workers; i++)
 		crew_resume(b->workers[i]);
 	rig_start_host(b->victim, true);
-	forget_kills(s, b->victim);
+	fault_forget_kills(s, b->victim);
 	rig_settle(b->victim);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fault_inside: what the files of the kinds of fault share. fault_links, fault_stops, fault_leases, fault_agents and fault_hosts
- * have the beginning, the proof and the end of each; fault.c puts them together and strikes.
+ * fault_inside: what the files of the kinds of fault share. fault_links, fault_stops, fault_leases, fault_agents, fault_hosts
+ * and fault_power have the beginning, the proof and the end of each; fault.c puts them together and strikes.
  *
  * Who may enter: fault*.c.
  */
@@ -77,5 +77,12 @@ fault_end fault_tend_names;
 fault_begin fault_kill_host, fault_leave_programs_alone, fault_desert, fault_stop_host;
 fault_proof fault_left_alone;
 fault_end fault_begin_life, fault_go_on_in_a_new_life, fault_take_in_again, fault_start_host_again;
+
+void fault_forget_kills(struct storm *s, unsigned host); /* a new keeper counts anew */
+
+/* ---- a majority that loses its state ---- */
+
+fault_begin fault_power_of_all, fault_power_of_most, fault_most_keepers_end;
+fault_end fault_power_is_back;
 
 #endif
