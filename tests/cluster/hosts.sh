@@ -100,8 +100,7 @@ start() {
 }
 case $* in
 'reload paxshmd') kill -HUP "$(cat "$here/keeper")" ;;
-'enable paxshmd') ;;
-'start paxshmd') start ;;
+'start paxshmd' | 'enable --now paxshmd') start ;;
 'stop paxshmd') stop ;;
 'restart paxshmd') stop && start ;;
 *) exit 1 ;;

@@ -6,6 +6,10 @@ set -u
 
 . tests/cluster/hosts.sh
 
+# With a pager's own line it fills a terminal of 80 columns and 24 lines at most.
+lines=$(groff -man -Tascii -rLL=78n -P-cbou docs/paxshmd.8 | awk '/^[A-Z]/ { on = $0 == "OPERATION" } on { n++; if (NF) last = n } END { print last + 0 }')
+[ "$lines" -gt 0 ] && [ "$lines" -le 23 ] || fail "OPERATION has $lines lines"
+
 n=0
 for name in apple banana cherry damson; do
 	n=$((n + 1))
@@ -22,15 +26,15 @@ give_files() {
 
 # type HOST PART: what the manual prints in this part of OPERATION.
 type() {
-	printed docs/paxshmd.8 ".SS $2" .SS >"$work/typed"
+	printed docs/paxshmd.8 ".B $2" .TP >"$work/typed"
 	case $(wc -l <"$work/typed") in 1 | 2 | 3) ;; *) fail "$2 is not one to three lines: $(cat "$work/typed")" ;; esac
-	on "$1" sh -e "$work/typed" >"$work/said" 2>&1 || fail "$2 on $1: $(cat "$work/said")"
+	on "$1" timeout 30 sh -e "$work/typed" >"$work/said" 2>&1 || fail "$2 on $1: $(cat "$work/said")"
 }
 
-# All voters vote, as each host sees it, and each has a quorum.
+# all_vote [NUMBER]: all voters vote, as each host sees it, and each has a quorum.
 all_vote() {
 	for name in $hosts; do
-		on "$name" paxctl status --json >"$work/status" && [ "$(grep -c '"votes": true' "$work/status")" = 3 ] || return 1
+		on "$name" paxctl status --json >"$work/status" && [ "$(grep -c '"votes": true' "$work/status")" = "${1:-3}" ] || return 1
 	done
 }
 # shellcheck disable=SC2016
@@ -66,7 +70,7 @@ swap() {
 	sed -i "/$1/s/ *}/  role = \"observer\" }/; /$2/s/ *role = \"observer\"//" "$work/conf"
 	for name in damson banana apple cherry; do
 		give_files $name
-		type $name 'Add or remove a host, or a voter'
+		type $name Add
 	done
 	until_true "$2 votes" votes "$2"
 	until_true "$2 votes in place of $1" all_vote
@@ -75,11 +79,41 @@ votes() { on "$1" paxctl status | grep -q "^host .* voter, incarnation"; }
 swap banana damson
 swap damson banana
 
+# ---- a new host: five voters; and it is removed again. A program holds a lock meanwhile ----
+
+# shellcheck disable=SC2016
+on apple setsid -w paxctl lock held -- sh -c 'until [ -e "$work/free" ]; do sleep 0.1; done' &
+holder=$!
+until_true 'apple holds a lock' on apple paxctl holder held
+others=$hosts
+cp "$work/conf" "$work/three"
+sed -i 's/ *role = "observer"//; $a host "elder" { id = 5  address = "10.0.0.5:7400" }' "$work/conf"
+add_host elder 10.0.0.5
+give_files elder
+on elder systemctl start paxshmd
+for name in $others; do
+	give_files "$name"
+	type "$name" Add
+done
+until_true 'five hosts vote' all_vote 5
+
+cp "$work/three" "$work/conf"
+hosts=$others
+for name in $hosts; do
+	give_files "$name"
+	type "$name" Add # which reloads
+done
+type damson Remove
+on elder systemctl stop paxshmd
+until_true 'three hosts vote' all_vote
+: >"$work/free"
+wait $holder || fail 'a lock was lost'
+
 # ---- replace ----
 
 kill -9 "$(cat "$work/cherry/keeper")"
 on cherry sh -c 'rm -rf /var/lib/paxshm /run/paxshm'
-type cherry 'Replace a machine'
+type cherry Replace
 until_true 'the new cherry votes' all_vote
 
 # ---- a power cut: everything ends at once, and starts as it does at each boot. The disks are full, and one file is spoilt ----

@@ -25,7 +25,7 @@ program() {
 	fi
 	taken=$({ "$BUILD/$program" --help; for sub in "$@"; do "$BUILD/$program" "$sub" --help; done; } 2>&1 | long_options | grep -vxE -- '--(help|usage|version)')
 	# Not those of other programs in an example.
-	told=$(sed -e "/^[a-z ]*\\(paxctl\\|systemctl\\) /{/$program/!d;}" -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(help|usage|version)')
+	told=$(sed -e '/^systemctl /d' -e "/^[a-z ]*paxctl /{/$program/!d;}" -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(help|usage|version)')
 	for option in $taken; do
 		echo "$told" | grep -qx -- "$option" || say "$page does not tell of $option"
 	done
