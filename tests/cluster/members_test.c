@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of hosts changes while programs hold locks: one file is edited, and each host reads it. */
 #define _GNU_SOURCE
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "files.h"
 #include "precious.h"
 #include "puppet.h"
 #include "rig.h"
+#include "stopwatch.h"
 
 RIG_SUITE(members);
+
+#define REST_US 200000 /* for which a program is timed after each step */
 
 /* For twice as long as a host may be silent, it keeps the lock. */
 static void keeps(struct puppet *owner, const char *key)
@@ -200,4 +205,51 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	files_reload(3);
 	RIG_WAIT(rig_status(3).role == 1, "it votes");
 	rig_end();
+}
+
+/* ---- how long cold acquires pause ---- */
+
+/* Host 5 reads the file last: then the change begins. */
+static void time_change(struct stopwatch *w, const char *roles, const char *list)
+{
+	char event[64];
+	int rest, reloads, change;
+
+	snprintf(event, sizeof(event), "event=voters hosts=%s needed", list);
+	unsigned before = rig_log_count(3, event), leader = rig_leader();
+
+	cr_assert_geq(stopwatch_lap_us(w), 0);
+	usleep(REST_US);
+	rest = stopwatch_lap_us(w);
+	files_write(roles);
+	for (unsigned n = 1; n <= 4; n++) {
+		files_reload(n);
+		rig_back(n);
+	}
+	usleep(REST_US);
+	reloads = stopwatch_lap_us(w);
+	files_reload(5);
+	RIG_WAIT(rig_log_count(3, event) > before, "voters %s", list);
+	usleep(REST_US);
+	change = stopwatch_lap_us(w);
+	cr_assert(rest >= 0 && reloads >= 0 && change >= 0, "the program does not go on");
+	printf("longest cold acquire: %d us at rest, %d us while hosts reload, %d us while the voters become %s (h%u led)\n", rest, reloads, change, list, leader);
+}
+
+/* Printed, not judged. STOPWATCH=N: each change so many times. */
+Test(members, cold_acquires_go_on_and_their_pause_is_shown)
+{
+	const char *turns = getenv("STOPWATCH");
+
+	begin(&(struct rig_plan){ .voters = 3, .observers = 2, .settings = "keep_ms = 0\nhost_lease_ms = 10000\n" }, 1);
+	struct stopwatch *w = stopwatch_start(rig->host[3].socket, STOPWATCH_COLD);
+
+	cr_assert(w);
+	for (int turn = turns ? atoi(turns) : 1; turn > 0; turn--) {
+		time_change(w, "vvvvv", "1,2,3,4,5");
+		time_change(w, "oovvv", "3,4,5");
+		time_change(w, "vvvoo", "1,2,3");
+	}
+	stopwatch_stop(w);
+	end();
 }

@@ -1,19 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A restart of the service, as package upgrades do it, costs no program anything. */
 #define _GNU_SOURCE
-#include <signal.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
-#include <unistd.h>
+#include <stdlib.h>
 
 #include "../../lib/base.h"
-#include "../../shm/atom.h"
-#include "../../shm/sys.h"
 #include "puppet.h"
 #include "rig.h"
 #include "service_manager.h"
+#include "stopwatch.h"
 
 RIG_SUITE(restart);
 
@@ -139,69 +134,28 @@ Test(restart, a_changed_configuration_that_the_old_state_does_not_fit_ends_it)
 
 /* ---- how long programs wait ---- */
 
-struct measured {
-	uint64_t rounds, slowest_ns;
-};
-
-/* Takes a shared lock again and again: that goes through the agent each time. */
-static _Noreturn void measure(const char *socket, struct measured *m)
-{
-	struct paxshm_options options = PAXSHM_INIT(options);
-	struct paxshm_acquire how = PAXSHM_INIT(how);
-	struct paxshm_grant grant = PAXSHM_INIT(grant);
-	paxshm_lock_handle *handle;
-	paxshm_session *s;
-
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	options.socket = socket;
-	how.mode = PAXSHM_PR;
-	if (paxshm_open(&s, &options) || paxshm_lock_ref(s, "shared", 6, &handle))
-		_exit(1);
-	for (;;) {
-		uint64_t before = sys_now_ns(), took;
-
-		if (paxshm_lock_acquire(handle, &how, &grant) || paxshm_lock_release(handle))
-			_exit(1);
-		took = sys_now_ns() - before;
-		if (took > atom_load_relaxed(&m->slowest_ns))
-			atom_store_relaxed(&m->slowest_ns, took);
-		atom_store_relaxed(&m->rounds, m->rounds + 1);
-	}
-}
-
-/* The longest wait since the last call, in microseconds. */
-static unsigned slowest_us(struct measured *m)
-{
-	uint64_t rounds = atom_load_relaxed(&m->rounds);
-	unsigned us;
-
-	RIG_WAIT(atom_load_relaxed(&m->rounds) > rounds + 10, "the program goes on");
-	us = (unsigned)(atom_load_relaxed(&m->slowest_ns) / 1000);
-	atom_store_relaxed(&m->slowest_ns, 0);
-	return us;
-}
-
-/* Printed, not judged: how long that takes depends on the machine and on what else it does. */
+/* Printed, not judged. STOPWATCH=N: for so many restarts of each kind. */
 Test(restart, a_waiting_program_goes_on_and_the_time_is_shown)
 {
-	struct measured *m = mmap(NULL, sizeof(*m), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	const char *turns = getenv("STOPWATCH");
 
 	start("host_lease_ms = 5000\n");
 	unsigned n = rig_follower(0);
+	struct stopwatch *w = stopwatch_start(rig->host[n].socket, STOPWATCH_SHARED);
 
-	if (fork() == 0)
-		measure(rig->host[n].socket, m);
-	slowest_us(m);
-	for (unsigned turn = 0; turn < 3; turn++) {
-		unsigned agent, service;
+	cr_assert(w && stopwatch_lap_us(w) >= 0);
+	for (int turn = turns ? atoi(turns) : 3; turn > 0; turn--) {
+		int agent, service;
 
 		rig_kill_agent(n);
 		rig_back(n);
-		agent = slowest_us(m);
+		agent = stopwatch_lap_us(w);
 		service_manager_restart(n);
 		rig_back(n);
-		service = slowest_us(m);
-		printf("longest wait of a program: %u us at a restart of the agent, %u us at one of the service\n", agent, service);
+		service = stopwatch_lap_us(w);
+		cr_assert(agent >= 0 && service >= 0, "the program does not go on");
+		printf("longest wait of a program: %d us at a restart of the agent, %d us at one of the service\n", agent, service);
 	}
+	stopwatch_stop(w);
 	rig_end();
 }
