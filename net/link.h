@@ -107,7 +107,8 @@ bool links_is_up(const struct links *ls, uint16_t host);
 
 /* A loop event with LINK_TAG. */
 void links_event(struct links *ls, const struct loop_event *event, uint64_t now_ns);
-/* Once a turn, before flush: starts dials and ends silent connections that are due; answers when to be called next. */
+/* Once a turn, before flush: starts dials and ends silent connections that are due; answers when to be called next.
+ * At once if it has handed out what came by RDMA: the caller has a turn to act on that, as after an event of the loop. */
 uint64_t links_tick(struct links *ls, uint64_t now_ns);
 /* Hands what was queued since the last call to the loop: at most one send for each connection. */
 void links_flush(struct links *ls);

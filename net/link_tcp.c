@@ -291,9 +291,9 @@ static uint64_t tick(struct links *ls, uint64_t now_ns)
 
 uint64_t links_tick(struct links *ls, uint64_t now_ns)
 {
-	uint64_t verbs_ns = link_verbs_tick(ls, now_ns), next_ns = tick(ls, now_ns);
+	uint64_t messages = ls->verbs.messages, verbs_ns = link_verbs_tick(ls, now_ns), next_ns = tick(ls, now_ns);
 
-	return MIN(verbs_ns, next_ns);
+	return ls->verbs.messages != messages ? now_ns : MIN(verbs_ns, next_ns);
 }
 
 void links_event(struct links *ls, const struct loop_event *event, uint64_t now_ns)

@@ -106,6 +106,25 @@ Test(link_verbs, a_link_goes_by_rdma_soon_after_it_is_up)
 }
 
 /* Wherever the way is cut: the link goes on by TCP. It may end only if that happens while the two sides change over. */
+/* The agent acts on frames in the turn that follows them, and nothing else would end its sleep: the bell is silent about what came
+ * before it was armed. */
+Test(link_verbs, nobody_sleeps_on_a_frame_that_a_tick_has_found)
+{
+	uint64_t now_ns;
+
+	begin_with_rdma();
+	change_over();
+	settle_nodes();
+	now_ns = node_now_ns(&node_a);
+	cr_assert_gt(links_tick(node_a.links, now_ns), now_ns, "nothing is due");
+	cr_assert_eq(links_send(node_b.links, 1, a_frame, make_frame(8, 1)), 0);
+	links_flush(node_b.links);
+	cr_expect_leq(links_tick(node_a.links, now_ns), now_ns);
+	cr_expect_eq(frames(&node_a), 1);
+	cr_expect_gt(links_tick(node_a.links, now_ns), now_ns, "for one turn");
+	end_nodes();
+}
+
 static void cut_after(unsigned n, bool report, bool acks_lost)
 {
 	char when[80];
