@@ -137,7 +137,7 @@ struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struc
 {
 	struct link_end *e = calloc(1, sizeof(*e));
 	struct link_peer far = { .host = FAR, .dial = true };
-	struct link_config config = { .peers = &far, .n_peers = 1, .rdma = plan->rdma ? LINK_RDMA_WANTED : LINK_RDMA_NO };
+	struct link_config config = { .peers = &far, .n_peers = 1, .rdma = plan->rdma ? LINK_RDMA_AUTO : LINK_RDMA_NO };
 	unsigned char payload[FRAME - WIRE_HEADER] = { 0 };
 
 	if (!e)

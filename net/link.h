@@ -23,8 +23,7 @@
 #define LINK_KNOCK_MS 250u              /* … and so often while nobody answers */
 
 enum link_rdma { LINK_RDMA_NO,
-		 LINK_RDMA_AUTO,     /* where both hosts can */
-		 LINK_RDMA_WANTED }; /* the same, and hosts without a device say so */
+		 LINK_RDMA_AUTO }; /* where both hosts can */
 
 struct link_peer {
 	uint16_t host;

@@ -78,6 +78,7 @@ struct link_verbs {
 	const char *why_not;      /* as was told last */
 	const char *why_none;     /* no device could be opened … */
 	uint64_t none_until_ns;   /* … and none is looked for before */
+	bool looked;              /* whether this host has any device, for a link that it did not dial */
 	bool had_any;             /* links that went by RDMA */
 };
 

@@ -16,6 +16,8 @@
 #define PAUSE_MAX_MS 48000u /* back within a minute after the way was mended */
 #define NONE_MS 600000u     /* where a host never had a device that fits: to look for one takes milliseconds */
 
+static const char no_device[] = "this host has no RDMA device";
+
 /* ---- the device ---- */
 
 void way_tell(struct links *ls, const struct connection *c, bool rdma, const char *reason)
@@ -169,16 +171,22 @@ static bool say_card(struct links *ls, struct connection *c, const struct wire_c
 void way_offer(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	struct wire_card card;
-	const char *why = "this host has no RDMA device";
+	const char *why = no_device;
 
 	if (!verbs_exist() || make_way(ls, c, &card, &why) < 0 || !say_card(ls, c, &card)) {
-		if (ls->config.rdma == LINK_RDMA_WANTED || verbs_exist())
-			tell_why_not(ls, c, why);
+		tell_why_not(ls, c, why);
 		link_verbs_end(ls, c);
 		way_pause(ls, c, false, now_ns);
 		return;
 	}
 	way_look_at(ls, c->way, now_ns + OFFER_MS * NS_PER_MS);
+}
+
+void way_expect_offer(struct links *ls, const struct connection *c)
+{
+	if (!ls->verbs.looked && !verbs_exist())
+		tell_why_not(ls, c, no_device);
+	ls->verbs.looked = true;
 }
 
 /* To connect waits for nothing only when TCP has just gone the same way: then the kernel knows the hardware address. */
@@ -209,7 +217,7 @@ void way_send_probe(struct connection *c)
 static void answer_offer(struct links *ls, struct connection *c, const struct wire_card *theirs, uint64_t now_ns)
 {
 	struct wire_card card = { 0 };
-	const char *why = "this host has no RDMA device";
+	const char *why = no_device;
 	bool able = ls->config.rdma && verbs_exist();
 
 	link_verbs_end(ls, c); /* of an earlier offer */

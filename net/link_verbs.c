@@ -159,7 +159,9 @@ static void look_after(struct links *ls, struct connection *c, uint64_t now_ns)
 		way_offer(ls, c, now_ns);
 	} else if (!w && c->dialled) {
 		ls->verbs.next_ns = MIN(ls->verbs.next_ns, p->rdma_at_ns);
-	} else if (!w || !w->pair) {
+	} else if (!w) {
+		way_expect_offer(ls, c);
+	} else if (!w->pair) {
 		return;
 	} else if (pair_failure(w->pair)) {
 		way_return(ls, c, false, pair_failure(w->pair), now_ns);

@@ -50,6 +50,8 @@ void way_pause(struct links *ls, struct connection *c, bool lived, uint64_t now_
 /* Nothing has gone by RDMA yet. */
 void way_give_up(struct links *ls, struct connection *c, const char *why, uint64_t now_ns);
 void way_offer(struct links *ls, struct connection *c, uint64_t now_ns);
+/* Of the side that was dialled: without a device it says so, though no offer may ever come. */
+void way_expect_offer(struct links *ls, const struct connection *c);
 void way_send_probe(struct connection *c);
 
 /* ---- link_return.c ---- */

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "../../lib/base.h"
+#include "../../net/verbs.h"
 #include "fake_verbs.h"
 #include "link_node.h"
 
@@ -105,7 +106,6 @@ Test(link_verbs, a_link_goes_by_rdma_soon_after_it_is_up)
 	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
-/* Wherever the way is cut: the link goes on by TCP. It may end only if that happens while the two sides change over. */
 /* The agent acts on frames in the turn that follows them, and nothing else would end its sleep: the bell is silent about what came
  * before it was armed. */
 Test(link_verbs, nobody_sleeps_on_a_frame_that_a_tick_has_found)
@@ -125,6 +125,7 @@ Test(link_verbs, nobody_sleeps_on_a_frame_that_a_tick_has_found)
 	end_nodes();
 }
 
+/* Wherever the way is cut: the link goes on by TCP. It may end only if that happens while the two sides change over. */
 static void cut_after(unsigned n, bool report, bool acks_lost)
 {
 	char when[80];
@@ -251,6 +252,26 @@ Test(link_verbs, without_memory_that_can_be_pinned_a_link_goes_by_tcp_and_says_s
 	expect_all(&node_a, 1, "no memory");
 	cr_expect_eq(ways(&node_b, false), 1);
 	EXPECT_REASON(&node_b, LINK_WAY, "limit of locked memory");
+	end_nodes();
+}
+
+Test(link_verbs, hosts_without_a_device_say_so_once_whichever_side_dials)
+{
+	if (verbs_exist())
+		cr_skip_test("this machine has an RDMA device");
+	prepare_both();
+	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
+	node_a.config.keys.n = node_b.config.keys.n = 1;
+	begin_both(LOOP_EPOLL);
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	pass(5000);
+	links_drop(node_b.links, 1, "the test wants another one");
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_UP) == 2 && count_told(&node_b, LINK_UP) == 2);
+	pass(10000);
+	cr_assert_eq(count_told(&node_a, LINK_WAY), 1);
+	cr_assert_eq(count_told(&node_b, LINK_WAY), 1);
+	EXPECT_REASON(&node_a, LINK_WAY, "no RDMA device");
+	EXPECT_REASON(&node_b, LINK_WAY, "no RDMA device");
 	end_nodes();
 }
 

@@ -252,7 +252,7 @@ static int open_links(struct reactor *r)
 		.n_peers = p->n,
 		.admits = admits,
 		.listen_fd = -1,
-		.rdma = (enum link_rdma[]){ LINK_RDMA_AUTO, LINK_RDMA_WANTED, LINK_RDMA_NO }[r->config->rdma],
+		.rdma = r->config->rdma == RDMA_NO ? LINK_RDMA_NO : LINK_RDMA_AUTO,
 		.first_knock_ms = p->past.founding ? FOUNDING_KNOCK_MS : LINK_PATIENCE_MS,
 		.keys = r->config->keys,
 		.insecure = r->config->insecure,
