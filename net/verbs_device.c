@@ -12,6 +12,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "../lib/base.h"
@@ -98,6 +99,15 @@ int verbs_find_gid(struct ibv_context *device, const union address *own, struct 
 	return rc;
 }
 
+/* libibverbs would wait for five seconds, in case udev is about to allow it. */
+static bool is_forbidden(const struct ibv_device *device)
+{
+	char path[sizeof("/dev/infiniband/") + sizeof(device->dev_name)];
+
+	snprintf(path, sizeof(path), "/dev/infiniband/%s", device->dev_name);
+	return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) && errno != ENOENT;
+}
+
 static struct ibv_context *find_device(const union address *own, const char **ret_why)
 {
 	int n = 0;
@@ -107,7 +117,7 @@ static struct ibv_context *find_device(const union address *own, const char **re
 	bool opened = false;
 
 	for (int i = 0; list && i < n && !found; i++) {
-		struct ibv_context *device = verbs_library->ibv_open_device_(list[i]);
+		struct ibv_context *device = is_forbidden(list[i]) ? NULL : verbs_library->ibv_open_device_(list[i]);
 
 		opened |= device != NULL;
 		if (device && verbs_find_gid(device, own, &gid) == 0)
