@@ -67,6 +67,8 @@ bool mailbox_take(struct mailbox *m, struct letter *ret)
 	uint32_t next = MUTANT(432) ? atom_load_relaxed(&m->put) - 1 : taken;
 	const struct letter *letter = (const struct letter *)(m->letters + m->slots[next % MAIL_ROOM].at);
 
+	if (MUTANT(432))
+		m->slots[next % MAIL_ROOM] = m->slots[taken % MAIL_ROOM];
 	memcpy(ret, letter, LETTER_HEAD);
 	memcpy(ret->bytes, letter->bytes, MIN(ret->len, MAIL_BYTES));
 	atom_store_release(&m->taken, taken + 1); /* pairs with mailbox_find_room() */

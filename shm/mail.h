@@ -69,7 +69,7 @@ struct mail_place {
 	/* The agent writes: */
 	int32_t result;
 	uint32_t wants_reply;
-	uint32_t host, session; /* who has it */
+	uint32_t host, session; /* who has it; from SENT on, `host` is where it goes */
 	uint64_t opened;        /* of that session */
 	uint32_t via;           /* the linked host to which its frame went; 0: it is on this host */
 	uint32_t delivered;     /* messages of a batch, the first ones; the session writes 0 before */

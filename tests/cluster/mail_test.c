@@ -113,6 +113,28 @@ Test(mail, full_mailbox_refuses_and_the_rest_comes_in_order)
 	end();
 }
 
+/* They have no link: the leader passes their messages on. */
+Test(mail, a_call_between_observers_ends_when_the_receivers_host_dies)
+{
+	struct paxshm_message m = PAXSHM_INIT(m);
+	char address[64];
+
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 2 });
+	paxshm_session *receiver = rig_open(2);
+
+	receive_from_now_on(receiver);
+	own_address(address);
+	pid_t caller = rig_spawn(-1, -1, (const char *const[]){ "paxctl", "call", "--socket", rig->host[3].socket, address, "x", NULL });
+
+	cr_assert_eq(paxshm_recv(receiver, &m, paxshm_deadline_ms(RIG_PATIENCE_MS)), 0);
+	rig_kill_host(2);
+	int status = rig_wait(caller);
+
+	cr_expect(WIFEXITED(status) && WEXITSTATUS(status), "status %x", (unsigned)status);
+	paxshm_close(receiver);
+	rig_end();
+}
+
 #define MANY 1000u
 
 /* Of all lengths: empty ones, some of which fill a batch, and the longest, which fits into none. */

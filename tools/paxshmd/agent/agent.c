@@ -47,7 +47,7 @@ static void agent_message(struct agent *a, const struct agent_event *e)
 	case MSG_MAIL_BATCH:
 	case MSG_MAIL_DELIVERED:
 	case MSG_MAIL_REPLY:
-	case MSG_MAIL_GONE: mail_received(a, kind, &r); break;
+	case MSG_MAIL_GONE: mail_received(a, e->from, kind, &r); break;
 	case MSG_VOTE_WANTED:
 	case MSG_VOTE_CLEAR:
 	case MSG_VOTE_CLEARED:

@@ -57,6 +57,8 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->mail.boxes = array_new(a, sessions, sizeof(*a->mail.boxes));
 	a->mail.letters = array_new(a, sessions, sizeof(*a->mail.letters));
 	a->mail.replies = array_new(a, sessions, sizeof(*a->mail.replies));
+	a->mail.back = array_new(a, HOSTS_MAX, sizeof(*a->mail.back));
+	a->mail.relayed = array_new(a, HOSTS_MAX, sizeof(*a->mail.relayed));
 	a->mail.callers = array_new(a, sessions, sizeof(*a->mail.callers));
 	a->sessions.gone = array_new(a, l->sessions / 64 + 1, sizeof(*a->sessions.gone));
 	for (unsigned i = 0; i < a->n_arrays; i++)

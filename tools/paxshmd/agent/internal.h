@@ -67,13 +67,17 @@ struct mail_receiver { /* the session that has a message */
 	uint64_t opened;
 };
 
+struct mail_hosts { /* a bit for each */
+	uint64_t hosts[HOSTS_MAX / 64];
+};
+
 struct mail {
-	struct mailbox **boxes; /* [session]; NULL: none */
-	uint32_t *letters;      /* [session]: bytes for letters that have memory … */
-	uint64_t *replies;      /* … and a bit for each place whose reply has */
-	struct mail_callers {
-		uint64_t hosts[HOSTS_MAX / 64]; /* that are told when the session ends */
-	} * callers;                            /* [session] */
+	struct mailbox **boxes;     /* [session]; NULL: none */
+	uint32_t *letters;          /* [session]: bytes for letters that have memory … */
+	uint64_t *replies;          /* … and a bit for each place whose reply has */
+	struct mail_hosts *callers; /* [session]: who is told when it ends */
+	struct mail_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
+	uint16_t *back;             /* [host]: the link by which its calls have come; 0: none has */
 	union {
 		struct mail_request at;
 		unsigned char bytes[REQUEST_BYTES_MAX];
@@ -115,7 +119,8 @@ struct mail_delivery mail_deliver(struct agent *a, const struct mail_target *t, 
 void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, const struct mail_delivery *d);
 void mail_replied(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
 void mail_receiver_gone(struct agent *a, const struct mail_receiver *gone);
-void mail_link_down(struct agent *a, uint16_t host); /* what was under way there may be lost */
+void mail_link_down(struct agent *a, uint16_t host);                /* what was under way there may be lost */
+void mail_way_broken(struct agent *a, uint16_t via, uint16_t host); /* and so behind that link, on the way to this host */
 
 /* ---- mail_remote.c: the same to and from other hosts ---- */
 
@@ -123,7 +128,8 @@ void mail_link_down(struct agent *a, uint16_t host); /* what was under way there
 int mail_send(struct agent *a, uint16_t to, const struct mail_target *t, uint64_t call, const struct letter *letter);
 void mail_send_reply(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
 void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *gone);
-void mail_received(struct agent *a, enum agent_message kind, struct reader *r);
+void mail_tell_link_down(struct agent *a, uint16_t host); /* to those who reach it through this one */
+void mail_received(struct agent *a, uint16_t link, enum agent_message kind, struct reader *r);
 
 /* ---- session_end.c: cleans up after sessions ---- */
 

@@ -169,7 +169,7 @@ static int put_batch(struct agent *a, uint32_t slot, const struct letter *batch,
 	for (uint32_t at = 0; at < batch->len; ++*delivered) {
 		int rc = *delivered < MAIL_BATCH && mail_batch_next(batch, &at, part) ? put(a, slot, part) : -EINVAL;
 
-		if (rc)
+		if (rc && !MUTANT(435))
 			return rc;
 	}
 	return 0;
@@ -204,7 +204,7 @@ struct mail_delivery mail_deliver(struct agent *a, const struct mail_target *t, 
 	d.by.opened = a->state.sessions[slot].opened;
 	if (letter->call)
 		a->mail.callers[slot].hosts[letter->host / 64] |= 1ull << letter->host % 64;
-	tell_receiver(a, slot, t->is_batch ? d.delivered : 1);
+	tell_receiver(a, slot, t->is_batch && !MUTANT(436) ? d.delivered : 1);
 	return d;
 }
 
@@ -283,6 +283,24 @@ static bool went_through(const struct agent *a, const struct mail_place *p, cons
 void mail_link_down(struct agent *a, uint16_t host)
 {
 	fail_calls(a, went_through, &host);
+	mail_tell_link_down(a, host);
+}
+
+struct way {
+	uint16_t via, host;
+};
+
+static bool went_this_way(const struct agent *a, const struct mail_place *p, const void *context)
+{
+	const struct way *way = context;
+
+	(void)a;
+	return p->via == way->via && p->host == way->host;
+}
+
+void mail_way_broken(struct agent *a, uint16_t via, uint16_t host)
+{
+	fail_calls(a, went_this_way, &(struct way){ via, host });
 }
 
 /* ---- requests ---- */
@@ -342,6 +360,8 @@ static void post(struct agent *a, const struct mail_request *m, struct mail_targ
 		move(p, mail_call_number(m->call), MAIL_TAKEN, posted);
 	else if (p)
 		mail_delivered(a, m->call, MAIL_TAKEN, &(struct mail_delivery){ .result = -ETIMEDOUT });
+	if (MUTANT(437))
+		move(&a->mail.boxes[mail_call_session(m->call)]->places[mail_call_place(m->call)], mail_call_number(m->call), MAIL_ANSWERED, posted);
 	p = place_of(a, m->call, posted);
 	if (!p || !move(p, mail_call_number(m->call), posted, MAIL_TAKEN))
 		return; /* its sender has given up */
@@ -353,6 +373,7 @@ static void post(struct agent *a, const struct mail_request *m, struct mail_targ
 		d.result = mail_send(a, (uint16_t)host, t, m->call, &a->mail.letter);
 	if (d.result > 0) {
 		p->via = (uint32_t)d.result;
+		p->host = (uint32_t)host;
 		move(p, mail_call_number(m->call), MAIL_TAKEN, MAIL_SENT);
 	} else {
 		mail_delivered(a, m->call, MAIL_TAKEN, &d);

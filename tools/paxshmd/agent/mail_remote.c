@@ -2,10 +2,15 @@
 /*
  * mail_remote: messages to and from other hosts. Each frame goes to its host directly, or through the leader where two
  * observers have no link. A frame is never sent twice, and links keep their order.
+ *
+ * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by itself,
+ * of the one behind it from the host in between.
  */
 #include "internal.h"
 
 #include <errno.h>
+
+#include "../../../lib/mutant.h"
 
 #define HOPS_MAX 2u
 
@@ -29,14 +34,19 @@ static int peer_reads(const struct agent *a, uint16_t peer, enum agent_message k
 	}
 }
 
-static struct writer begin(struct agent *a, enum agent_message kind, uint16_t to)
+static struct writer begin_for(struct agent *a, enum agent_message kind, uint16_t to, uint16_t from)
 {
 	struct writer w = agent_frame_begin(a, kind);
 
 	put_u8(&w, HOPS_MAX);
 	put_u16(&w, to);
-	put_u16(&w, a->config.self);
+	put_u16(&w, from);
 	return w;
+}
+
+static struct writer begin(struct agent *a, enum agent_message kind, uint16_t to)
+{
+	return begin_for(a, kind, to, a->config.self);
 }
 
 /* ---- letters and receivers in frames ---- */
@@ -117,7 +127,14 @@ int mail_send(struct agent *a, uint16_t to, const struct mail_target *t, uint64_
 	return hop;
 }
 
-static void send_delivered(struct agent *a, uint16_t to, uint64_t call, const struct mail_delivery *d)
+/* Without that link the sender has given up already. */
+static void send_back(struct agent *a, uint16_t link, const struct writer *w)
+{
+	if (a->linked[link])
+		agent_frame_send(a, link, w);
+}
+
+static void send_delivered(struct agent *a, uint16_t link, uint16_t to, uint64_t call, const struct mail_delivery *d)
 {
 	struct writer w = begin(a, MSG_MAIL_DELIVERED, to);
 
@@ -126,8 +143,26 @@ static void send_delivered(struct agent *a, uint16_t to, uint64_t call, const st
 	put_receiver(&w, &d->by);
 	if (d->delivered)
 		put_u8(&w, (uint8_t)d->delivered);
-	if (next_hop(a, to))
-		agent_frame_send(a, next_hop(a, to), &w);
+	send_back(a, link, &w);
+}
+
+/* As if all sessions of `host` had ended: nothing more comes from there by this link. */
+static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_t host)
+{
+	struct writer w = begin_for(a, MSG_MAIL_GONE, to, host);
+
+	put_receiver(&w, &(struct mail_receiver){ 0 });
+	send_back(a, link, &w);
+}
+
+void mail_tell_link_down(struct agent *a, uint16_t host)
+{
+	struct mail_hosts *senders = &a->mail.relayed[host];
+
+	for (uint16_t to = 1; to < HOSTS_MAX; to++)
+		if (senders->hosts[to / 64] >> to % 64 & 1 && !MUTANT(433))
+			send_way_broken(a, to, to, host);
+	memset(senders, 0, sizeof(*senders));
 }
 
 /* ---- calls that wait for their reply ----
@@ -142,7 +177,9 @@ static struct mail_untold *untold(struct agent *a, uint64_t call)
 
 static void tell(struct agent *a, struct mail_untold *u)
 {
-	send_delivered(a, (uint16_t)mail_call_host(u->call), u->call, &(struct mail_delivery){ .by = u->by });
+	uint16_t to = (uint16_t)mail_call_host(u->call);
+
+	send_delivered(a, to, to, u->call, &(struct mail_delivery){ .by = u->by });
 	u->call = 0;
 }
 
@@ -173,8 +210,7 @@ void mail_send_reply(struct agent *a, uint64_t call, const struct mail_receiver 
 	put_u64(&w, call);
 	put_receiver(&w, by);
 	put_letter(&w, reply);
-	if (next_hop(a, to))
-		agent_frame_send(a, next_hop(a, to), &w);
+	send_back(a, a->mail.back[to], &w);
 }
 
 void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *gone)
@@ -183,14 +219,20 @@ void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *go
 	struct writer w = begin(a, MSG_MAIL_GONE, to);
 
 	put_receiver(&w, gone);
-	if (next_hop(a, to))
-		agent_frame_send(a, next_hop(a, to), &w);
+	send_back(a, a->mail.back[to], &w);
 }
 
 /* ---- receiving ---- */
 
-/* `direct`: if this agent dies, so does the link to the sender's host, which then knows enough. */
-static void message_arrived(struct agent *a, uint16_t from, bool direct, bool is_batch, struct reader *r)
+/* One way is remembered for each host: calls that came another way before will get no reply. */
+static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
+{
+	if (a->mail.back[from] != link && !MUTANT(434))
+		send_way_broken(a, a->mail.back[from], from, a->config.self);
+	a->mail.back[from] = link;
+}
+
+static void message_arrived(struct agent *a, uint16_t link, uint16_t from, bool is_batch, struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	struct mail_target t = { .to = (enum mail_to)get_u8(r), .is_batch = is_batch };
@@ -205,11 +247,14 @@ static void message_arrived(struct agent *a, uint16_t from, bool direct, bool is
 	if (!letter || t.to < MAIL_TO_HOLDER || t.to > MAIL_TO_PROCESS || (t.to == MAIL_TO_HOLDER && !t.key_len))
 		return;
 	struct mail_delivery d = mail_deliver(a, &t, letter);
+	bool is_call = !d.result && letter->call == call && mail_call_host(call) == from;
 
-	if (!d.result && direct && letter->call == call && mail_call_host(call) == from)
+	if (is_call)
+		call_came_by(a, link, from);
+	if (is_call && link == from) /* if this agent dies, so does that link, and the sender's host knows enough */
 		tell_with_reply(a, call, &d.by);
 	else
-		send_delivered(a, from, call, &d);
+		send_delivered(a, link, from, call, &d);
 }
 
 static void delivered_arrived(struct agent *a, uint16_t from, struct reader *r)
@@ -235,25 +280,33 @@ static void reply_arrived(struct agent *a, uint16_t from, struct reader *r)
 		mail_replied(a, call, &by, reply);
 }
 
-static void arrived(struct agent *a, uint16_t from, bool direct, enum agent_message kind, struct reader *r)
+static void gone_arrived(struct agent *a, uint16_t link, uint16_t from, struct reader *r)
 {
-	struct mail_receiver gone;
+	struct mail_receiver gone = get_receiver(from, r);
 
+	if (!reader_done(r))
+		return;
+	if (gone.session)
+		mail_receiver_gone(a, &gone);
+	else
+		mail_way_broken(a, link, from);
+}
+
+static void arrived(struct agent *a, uint16_t link, uint16_t from, enum agent_message kind, struct reader *r)
+{
 	switch (kind) {
 	case MSG_MAIL:
-	case MSG_MAIL_BATCH: message_arrived(a, from, direct, kind == MSG_MAIL_BATCH, r); break;
+	case MSG_MAIL_BATCH: message_arrived(a, link, from, kind == MSG_MAIL_BATCH, r); break;
 	case MSG_MAIL_DELIVERED: delivered_arrived(a, from, r); break;
 	case MSG_MAIL_REPLY: reply_arrived(a, from, r); break;
-	default:
-		gone = get_receiver(from, r);
-		if (reader_done(r))
-			mail_receiver_gone(a, &gone);
+	default: gone_arrived(a, link, from, r);
 	}
 }
 
 /* A frame for another host goes on. If it cannot, the sender of a message is told why. */
 static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, enum agent_message kind, struct reader *r)
 {
+	bool is_message = kind == MSG_MAIL || kind == MSG_MAIL_BATCH;
 	int rc = hops > 1 && a->linked[to] ? peer_reads(a, to, kind) : -ENETUNREACH;
 
 	if (!rc) {
@@ -264,12 +317,13 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 		put_u16(&w, from);
 		put_bytes(&w, r->bytes + r->at, reader_left(r));
 		agent_frame_send(a, to, &w);
-	} else if (kind == MSG_MAIL || kind == MSG_MAIL_BATCH) {
-		send_delivered(a, from, get_u64(r), &(struct mail_delivery){ .result = rc });
+		a->mail.relayed[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
+	} else if (is_message) {
+		send_delivered(a, from, from, get_u64(r), &(struct mail_delivery){ .result = rc });
 	}
 }
 
-void mail_received(struct agent *a, enum agent_message kind, struct reader *r)
+void mail_received(struct agent *a, uint16_t link, enum agent_message kind, struct reader *r)
 {
 	uint8_t hops = get_u8(r);
 	uint16_t to = get_u16(r), from = get_u16(r);
@@ -277,7 +331,7 @@ void mail_received(struct agent *a, enum agent_message kind, struct reader *r)
 	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX || reader_left(r) > MAIL_FRAME_MAX)
 		return;
 	if (to == a->config.self)
-		arrived(a, from, hops == HOPS_MAX, kind, r);
+		arrived(a, link, from, kind, r);
 	else
 		forward(a, from, to, hops, kind, r);
 }

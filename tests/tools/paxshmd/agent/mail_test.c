@@ -308,21 +308,27 @@ static bool is_between_observers(const struct frame *f)
 	return f->from >= 4 && f->to >= 4;
 }
 
+/* A session of host 5 holds "k", and one of host 4 sends. */
+static void begin_on_observers(uint32_t *ret_from, uint32_t *ret_to)
+{
+	n_voters = 3;
+	is_lost = is_between_observers;
+	ready(5, 64);
+	*ret_from = open_session(&hosts[4], 11);
+	*ret_to = open_session(&hosts[5], 22);
+	box(&hosts[5], *ret_to)->receives = 1;
+	acquire(&hosts[5], *ret_to, "k");
+	pass(20);
+	step(&hosts[4], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 5 });
+	step(&hosts[5], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 4 });
+}
+
 Test(mail, two_observers_without_a_link_reach_each_other_through_the_leader)
 {
 	uint32_t from, to;
 	struct letter letter;
 
-	n_voters = 3;
-	is_lost = is_between_observers;
-	ready(5, 64);
-	from = open_session(&hosts[4], 11);
-	to = open_session(&hosts[5], 22);
-	box(&hosts[5], to)->receives = 1;
-	acquire(&hosts[5], to, "k");
-	pass(20);
-	step(&hosts[4], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 5 });
-	step(&hosts[5], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 4 });
+	begin_on_observers(&from, &to);
 	uint64_t call = call_holder(&hosts[4], from, "question");
 
 	settle();
@@ -331,9 +337,62 @@ Test(mail, two_observers_without_a_link_reach_each_other_through_the_leader)
 	settle();
 	cr_assert_eq(result_of(&hosts[4], call), 0);
 	step(&hosts[leader()], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 5 });
+	settle();
 	call = call_holder(&hosts[4], from, "question");
 	settle();
 	cr_assert_eq(result_of(&hosts[4], call), -ENETUNREACH);
+}
+
+Test(mail, a_call_through_the_leader_fails_when_the_link_behind_it_breaks)
+{
+	uint32_t from, to;
+
+	begin_on_observers(&from, &to);
+	uint64_t call = call_holder(&hosts[4], from, "question");
+
+	settle();
+	cr_assert_eq(result_of(&hosts[4], call), 1);
+	step(&hosts[leader()], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 5 });
+	settle();
+	cr_assert_eq(result_of(&hosts[4], call), -EPIPE);
+}
+
+static void move_leader(void)
+{
+	unsigned next = leader() % 3 + 1;
+	struct host *h = &hosts[leader()];
+	uint32_t slot = open_session(h, 1);
+
+	cr_assert(ring_push(h->rings[slot], &(struct ring_request){ .op = REQUEST_LEAD, .target = next }));
+	arena_announce(h->memory.arena, h->memory.tables, slot);
+	pass(500);
+	cr_assert_eq(leader(), next);
+}
+
+Test(mail, a_call_through_a_former_leader_is_answered_until_one_comes_through_the_next)
+{
+	struct letter first, second, third;
+	uint32_t from, to;
+
+	begin_on_observers(&from, &to);
+	uint64_t answered = call_holder(&hosts[4], from, "1"), lost = call_holder(&hosts[4], from, "2");
+
+	settle();
+	got(&hosts[5], to, "1", &first);
+	got(&hosts[5], to, "2", &second);
+	move_leader();
+	reply(&hosts[5], to, &first, "answer");
+	settle();
+	cr_assert_eq(result_of(&hosts[4], answered), 0);
+	cr_assert_eq(result_of(&hosts[4], lost), 1);
+	uint64_t later = call_holder(&hosts[4], from, "3");
+
+	settle();
+	cr_assert_eq(result_of(&hosts[4], lost), -EPIPE);
+	got(&hosts[5], to, "3", &third);
+	reply(&hosts[5], to, &third, "answer");
+	settle();
+	cr_assert_eq(result_of(&hosts[4], later), 0);
 }
 
 static uint16_t old_host; /* its agent does not know messages, and so does not announce that it does */
