@@ -4,7 +4,7 @@
  * agent. The loop hands in what has come, then TURN, then sleeps if it may - and dies where it is told
  * to: between steps, between two actions of one step, after a commit, or inside a group of changes.
  */
-#include "sim.h"
+#include "mail.h"
 
 #define LOOP_NS (2 * US) /* one turn of the loop */
 #define LEAVE_PAUSE_NS (5 * MS)
@@ -255,8 +255,10 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 			break;
 		}
 		sim_fail(s, "host %u cannot read what host %u sent: %s", h->id, a->to, a->text);
-	case ACTION_HELLO:
 	case ACTION_WAKE_MAIL:
+		mail_woken(s, h, a->slot, a->call);
+		break;
+	case ACTION_HELLO:
 	case ACTION_LOOK: /* programs here look all the time */
 	case ACTION_STOP:
 		break;
@@ -404,6 +406,7 @@ static bool session_open(struct sim *s, struct host *h, struct client *c)
 	}
 	CHECK(s, e.slot <= h->config.limits.sessions && !h->session[e.slot], "host %u offers slot %u, which is not free", h->id, e.slot);
 	e.identity = (struct session_identity){ .pid = c->pid, .uid = 1000, .gid = 1000, .start = c->start };
+	e.mailbox = mail_box(s, c);
 	c->slot = e.slot;
 	c->kept = true;
 	h->session[e.slot] = c;
@@ -531,6 +534,7 @@ void host_run(struct sim *s, struct host *h)
 	h->restless = 0;
 	h->settled_life = h->lives;
 	oracle_may_sleep(s, h);
+	mail_check_asleep(s, h);
 	wake = h->wake_ns == NEVER ? NEVER : clock_when(s, h, h->wake_ns);
 	if (wake != NEVER)
 		run_at(s, h, MAX(wake, s->now_ns + 1));
@@ -555,7 +559,7 @@ static bool map_session(struct sim *s, struct host *h, uint32_t slot)
 		return true;
 	}
 	sim_mark(s, MARK_SESSION_ADOPTED);
-	return step(s, h, &(struct agent_event){ .kind = AGENT_SESSION_MAP, .slot = slot, .rings = c->rings });
+	return step(s, h, &(struct agent_event){ .kind = AGENT_SESSION_MAP, .slot = slot, .rings = c->rings, .mailbox = mail_box(s, c) });
 }
 
 /* Whoever never heard of its session gives up; who died meanwhile is found dead. */

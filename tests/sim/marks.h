@@ -74,6 +74,11 @@
 	M(HOST_LEFT_OWNING, 1, "hosts that stopped while their programs still owned locks, or nobody heard") \
 	M(HOST_WITHHELD, 1, "hosts that were told to give no locks for a while") \
 	M(LEADER_WITHHELD, 1, "leaders that were told so") \
+	M(MAIL_TAKEN, 1, "messages that were received") \
+	M(MAIL_REPLIED, 1, "calls that got their reply") \
+	M(MAIL_RELAYED, 1, "of them, through a third host") \
+	M(MAIL_PARTLY, 1, "batches of which a part found room") \
+	M(MAIL_BROKEN, 1, "messages that were perhaps delivered") \
 	M(NAME_OWNED, 1, "programs that were given a name") \
 	M(NAME_PUBLISHED, 1, "reports of them that were published") \
 	M(NAME_REGISTERED, 1, "names that were published with the grant") \

@@ -18,6 +18,7 @@
  *   sharing.c    programs that share a lock
  *   sharing_oracle.c  and what must hold of them
  *   names.c      programs that have names, and what must hold of them
+ *   mail.c       programs that send messages; mail_oracle.c: what must hold of those
  *   resource.c   what a lock protects: programs write to it while they believe that they own the lock
  *   nonsense.c   programs that write nonsense into their rings
  *   faults.c     what goes wrong, and when
@@ -395,6 +396,7 @@ enum event_kind { EVENT_RUN,
 		  EVENT_RESUME,
 		  EVENT_WRITE,
 		  EVENT_DISK,
+		  EVENT_MAIL,
 		  EVENT_STAGE };
 
 struct event {
@@ -459,6 +461,7 @@ struct sim {
 	struct write write[SIM_WRITES];
 	uint32_t next_write;
 	struct sim_names names;
+	struct sim_mail *mail;        /* NULL: none is sent */
 	unsigned char *shadow, *copy; /* undo_check.c */
 	uint64_t shadow_cap;
 	bool nonsense; /* some program ever wrote any */

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "sim.h"
+#include "mail.h"
 
 #define HEAL_LIMIT (60 * SECOND) /* by then every waiting call must be answered */
 #define CLOSE_LIMIT (20 * SECOND)
@@ -323,6 +323,9 @@ static void happen(struct sim *s, const struct event *e)
 	case EVENT_DISK:
 		disk_written(s, &s->host[e->a], e->number);
 		break;
+	case EVENT_MAIL:
+		mail_happen(s);
+		break;
 	case EVENT_STAGE:
 		stage_look(s);
 		break;
@@ -334,6 +337,7 @@ static void tidy(struct sim *s)
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		host_end(&s->host[id]);
 	network_drop(s);
+	mail_end(s);
 	for (unsigned i = 0; i < SIM_CLIENTS; i++)
 		free(s->client[i].rings);
 	for (struct era_log *log = s->log; log < s->log + SIM_ERAS; log++) {
@@ -363,6 +367,7 @@ uint64_t sim_run(struct sim *s, const struct options *options, struct tally *tal
 	wishes_init(s);
 	network_start(s);
 	clients_start(s);
+	mail_start(s);
 	faults_start(s);
 	stage_look(s);
 	for (uint64_t n = 0; s->stage != STAGE_DONE; n++) {
