@@ -185,6 +185,20 @@ Test(learner, its_own_later_acceptance_of_the_value_stays)
 
 /* ---- fetching ---- */
 
+/* It was removed from the list, and no leader reaches it. */
+Test(learner, a_candidate_that_is_no_voter_is_taught_what_it_lacks)
+{
+	struct core *c = host(1, 3);
+
+	core_hear(c, 2, LEARN(BALLOT(5, 2), 1, "a", 1));
+	core_hear(c, 4, PREVOTE(BALLOT(6, 4), 0));
+	cr_assert_null(core_said(c, PAXOS_PREVOTED, 0));
+	cr_assert_not_null(core_said(c, PAXOS_LEARN, 0));
+	cr_assert_eq(core_said(c, PAXOS_LEARN, 0)->to, 4);
+	core_hear(c, 4, PREVOTE(BALLOT(6, 4), 1));
+	cr_assert_null(core_said(c, PAXOS_LEARN, 0));
+}
+
 Test(learner, fetches_at_most_once_a_heartbeat)
 {
 	struct core *c = host(4, 3);
