@@ -345,7 +345,8 @@ static void go_on(struct agent *a, const struct voter_list *wish)
 	a->voters.waits_for = add && !is_ready(a, add) ? add : 0;
 	if (!change || a->voters.waits_for)
 		return;
-	if (change == a->config.self) { /* the next leader removes this host */
+	/* The next leader removes this host. Without a record it must not be left for last: it cannot confirm a list. */
+	if (change == a->config.self || (change == remove && !a->config.record.kept)) {
 		leader_transfer_to_one_of(a, wish);
 		return;
 	}

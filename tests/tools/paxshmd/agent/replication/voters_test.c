@@ -2,6 +2,9 @@
 #define HOSTS 5
 #include "../../agent_rig.h"
 
+#include "../../../../../shm/state/command.h"
+#include "../../../../../tools/paxshmd/agent/replication/replication.h"
+
 /* Voters 1 .. n of five hosts, each with a disk. */
 static void begin_with(unsigned n)
 {
@@ -247,6 +250,79 @@ Test(voters, who_has_lost_its_vote_does_not_count_for_the_next_list)
 	cr_assert_eq(hosts[4].memory.tables->agreed.era, 0, "all locks were lost");
 }
 
+static bool is_paxos(const struct frame *f, uint8_t kind)
+{
+	struct paxos_entry entries[PAXOS_WINDOW_MAX];
+	struct paxos_message m;
+
+	return wire_type_of(f->bytes) == WIRE_PAXOS && wire_get_paxos(f->bytes, f->len, &m, entries, WIRE_FRAME_MAX) == 0 && m.kind == kind;
+}
+
+static bool is_message(const struct frame *f, enum agent_message kind)
+{
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind;
+}
+
+static bool renews_lease_after_the_change(const struct frame *f)
+{
+	return is_paxos(f, PAXOS_BEATEN) && agent_voters_in_force(hosts[f->to].agent).version;
+}
+
+/* Two lists further on, a majority could elect another leader without any of those who promised this lease. */
+Test(voters, a_step_waits_until_the_lease_of_the_leader_rests_on_the_last_one)
+{
+	begin_with(5);
+	uint16_t first = leader(), wish[3] = { first <= 3 ? 1 : 3, first <= 3 ? 2 : 4, first <= 3 ? 3 : 5 };
+
+	for (uint16_t id = 1; id <= 5; id++)
+		hosts[id].config.heartbeat_ns = 5 * NS_PER_MS; /* time for several steps within a lease */
+	is_lost = renews_lease_after_the_change;
+	configure_all(3, wish);
+	pass(2000);
+	for (uint16_t id = 1; id <= 5; id++)
+		cr_assert_eq(agent_voters_in_force(hosts[id].agent).n, 4);
+	is_lost = NULL;
+	pass(3000);
+	all_have(3, wish);
+}
+
+/* A leader that gets no answer proposes again, and perhaps for another host: the two lists have no majority in common. */
+Test(voters, of_two_changes_of_one_list_the_first_counts)
+{
+	struct command c = { .kind = COMMAND_VOTERS, .host = 1, .voters = { .n = 2, .voters = { 1, 2 } } };
+
+	begin_with(1);
+	voters_applied(hosts[5].agent, &c, 100);
+	c.voters.voters[1] = 3;
+	voters_applied(hosts[5].agent, &c, 101);
+	cr_assert_eq(agent_voters_in_force(hosts[5].agent).voters[1], 2);
+	cr_assert_eq(agent_voters_in_force(hosts[5].agent).version, 100);
+}
+
+static bool keeps_the_first_one_ignorant(const struct frame *f)
+{
+	return (f->to == 1 && is_message(f, MSG_VOTERS)) || (f->from != 1 && is_paxos(f, PAXOS_PREVOTE));
+}
+
+/* With one more voter it would have a majority of its list, and the three others one of theirs. */
+Test(voters, in_a_new_era_nobody_helps_a_candidate_that_knows_an_earlier_list)
+{
+	begin_with(3);
+	struct agent_record first = hosts[1].record;
+
+	configure_all(LIST(1, 2, 3, 4, 5));
+	pass(3000);
+	hosts[1].record = first;
+	for (uint16_t id = 1; id <= 5; id++)
+		lose_power(id);
+	is_lost = keeps_the_first_one_ignorant;
+	for (uint16_t id = 1; id <= 5; id++)
+		back(id);
+	pass(4000);
+	cr_assert(agent_paxos(hosts[1].agent)->config.votes);
+	cr_assert_eq(agent_paxos(hosts[1].agent)->elections, 0);
+}
+
 /* It was restarted without its state, and is to be a voter at once. */
 Test(voters, a_new_one_is_added_when_it_is_registered)
 {
@@ -279,20 +355,16 @@ Test(voters, one_that_keeps_no_record_does_not_get_its_vote_back)
 }
 
 /* It could never write one, and is to be an observer now. */
-Test(voters, a_leader_that_keeps_no_record_has_none_written)
+Test(voters, a_leader_that_keeps_no_record_has_none_written_and_is_removed_first)
 {
-	uint16_t first, wish[3], n = 0;
-
 	begin_with(3);
-	first = leader();
-	for (uint16_t id = 1; id <= 4; id++)
-		if (id != first)
-			wish[n++] = id;
+	uint16_t first = leader(), other = first == 1 ? 2 : 1;
+
 	hosts[first].config.record.kept = false;
 	hosts[first].record.exists = false;
-	configure_all(n, wish);
+	configure_all(1, &other);
 	pass(5000);
-	all_have(n, wish);
+	all_have(1, &other);
 	cr_assert(!hosts[first].record.exists);
 }
 
