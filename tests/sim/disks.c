@@ -180,6 +180,19 @@ void disk_check_own_vote(struct sim *s, const struct host *h)
 	CHECK(s, era >= h->disk.voted_before, "host %u takes a vote in era %u, and an earlier state of it voted in era %u", h->id, era, h->disk.voted_before - 1);
 }
 
+/* Votes of its earlier states ended when its host was removed from the list. */
+void disks_voter_added(struct sim *s, uint64_t nonce)
+{
+	for (unsigned id = 1; id <= s->n_hosts; id++)
+		if (state_of(&s->host[id]) && state_of(&s->host[id])->nonce == nonce)
+			s->host[id].disk.voted_before = 0;
+}
+
+bool disk_founds_apart(const struct sim *s, const struct host *h)
+{
+	return s->disks.version && h->votes && !era_of(h->promised) && !h->memory.tables->agreed.history;
+}
+
 bool disk_knows_votes(const struct host *h)
 {
 	return state_of(h) ? state_of(h)->era_voted != NEVER : h->disk.record.exists;
@@ -334,12 +347,15 @@ static bool another_has_record(const struct sim *s, const struct host *h)
 	return false;
 }
 
-/* Beside --bootstrap one record must be left, or the cluster is founded anew, as it should be. */
+/* Beside --bootstrap one record must be left, or the cluster is founded anew, as it should be. A founder writes a record of the first era:
+ * that is an old one. */
 static bool may_lose(const struct sim *s, const struct host *h)
 {
+	struct agent_record first = { .voters = latest_list(s) };
+
 	if (!disks_know_history(s) || (!s->plan.loses_most_disks && !majority_knows_votes(s, h)))
 		return false;
-	return !s->plan.founder || (another_has_record(s, h) && (h->id != s->plan.founder || voters_remember(s, h, 0)));
+	return !s->plan.founder || (another_has_record(s, h) && (h->id != s->plan.founder || (voters_remember(s, h, 0) && may_forget_eras(s, h, &first))));
 }
 
 bool disk_lose(struct sim *s, struct host *h)

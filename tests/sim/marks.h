@@ -113,6 +113,7 @@
 	M(TOLD_RECORD_OLD, 1, "voters that were told that their record is old") \
 	M(LINK_REFUSED, 1, "links refused for another list of voters") \
 	M(WAITS_FOR_PERSON, 1, "clusters that stood still at the end, because most voters had no record") \
+	M(FOUNDER_RESTARTED, 0, "founders that a person restarted: they had missed the founding and a change of the list") \
 	M(ELECTION_SPLIT, 1, "elections with two candidates at once") \
 	M(TWO_LEADERS, 1, "moments with an old and a new leader") \
 	M(EARLY_LEARNING, 1, "slots learnt early, with the leader's one message") \

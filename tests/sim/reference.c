@@ -432,6 +432,7 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 		break;
 	case COMMAND_VOTERS:
 		sim_mark(s, MARK_VOTERS_CHANGED);
+		disks_voter_added(s, c->voters.added);
 		break;
 	case COMMAND_HOST_DOWN:
 		host_down(s, c);

@@ -229,6 +229,11 @@ static void stage_last(struct sim *s)
 
 static void stage_look(struct sim *s)
 {
+	for (uint16_t id = 1; id <= s->n_hosts && s->stage > STAGE_LIVENESS; id++)
+		if (disk_founds_apart(s, &s->host[id]) && s->now_ns - s->stage_since_ns > 5 * SECOND) {
+			sim_mark(s, MARK_FOUNDER_RESTARTED);
+			host_lose_memory(s, &s->host[id]);
+		}
 	if (s->stage > STAGE_LIVENESS && disks_wait_for_person(s)) {
 		sim_mark(s, MARK_WAITS_FOR_PERSON);
 		enter(s, STAGE_DONE);
