@@ -91,7 +91,7 @@ static bool chosen_means_accepted(const struct paxos *p, uint64_t slot, uint64_t
  * list: `known` were chosen before this step, and so have been applied. */
 static bool learns_early(const struct paxos *p, const struct paxos_message *m, uint64_t known)
 {
-	return p->config.n_voters == 3 && p->config.votes && m->flag && m->entries[0].slot == known + 1;
+	return p->config.n_voters == 3 && p->config.votes && m->flag && (m->entries[0].slot == known + 1 || MUTANT(341));
 }
 
 static void accept(struct paxos *p, const struct paxos_message *m, uint64_t known)

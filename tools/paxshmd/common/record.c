@@ -66,7 +66,7 @@ int record_newest(const unsigned char *file, size_t len, struct record *ret)
 	struct record r;
 
 	for (int place = 0; place < 2 && len >= (size_t)place * RECORD_PLACE + RECORD_BYTES; place++) {
-		if (!record_decode(file + (size_t)place * RECORD_PLACE, &r) || (newest >= 0 && r.writes <= ret->writes))
+		if (!record_decode(file + (size_t)place * RECORD_PLACE, &r) || (newest >= 0 && (r.writes <= ret->writes) != MUTANT(232)))
 			continue;
 		*ret = r;
 		newest = place;

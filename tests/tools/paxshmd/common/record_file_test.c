@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "../../../../lib/base.h"
@@ -40,6 +41,15 @@ static int write_era(uint32_t era)
 {
 	self.era = era;
 	return record_file_write(path, &self);
+}
+
+static int sync_error;
+
+/* In the place of the C library's. */
+int fdatasync(int fd) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
+{
+	errno = sync_error;
+	return sync_error ? -1 : (int)syscall(SYS_fdatasync, fd);
 }
 
 TestSuite(record_file, .init = begin, .fini = remove_dir);
@@ -134,4 +144,25 @@ Test(record_file, a_full_disk_leaves_no_file_and_does_not_hinder_later_writes)
 	cr_assert_eq(write_era(2), 0);
 	cr_assert_eq(write_era(3), 0);
 	cr_assert_eq(era_on_disk(), 3);
+}
+
+static uint64_t writes_on_disk(void)
+{
+	struct record r;
+
+	cr_assert_eq(record_file_read(path, &self, &r), 1);
+	return r.writes;
+}
+
+/* The kernel reports that once, and then takes the page for written. */
+Test(record_file, what_did_not_reach_the_disk_is_an_error_and_is_written_anew)
+{
+	cr_assert_eq(write_era(1), 0);
+	sync_error = EIO;
+	cr_assert_eq(write_era(2), -EIO);
+	uint64_t writes = writes_on_disk();
+
+	sync_error = 0;
+	cr_assert_eq(write_era(2), 0);
+	cr_assert_gt(writes_on_disk(), writes);
 }

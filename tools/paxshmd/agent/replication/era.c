@@ -68,7 +68,7 @@ bool era_list_is_recorded(struct agent *a, uint32_t era)
 	bool has_list = a->state.header->voters_recorded == a->state.header->voters.version + 1;
 
 	a->eras.write |= !has_list && !a->eras.writing;
-	return is_recorded(a, era) && has_list;
+	return is_recorded(a, era) && (has_list || MUTANT(211));
 }
 
 bool era_may_vote(struct agent *a, uint64_t ballot)
@@ -90,6 +90,10 @@ static void write_record(struct agent *a)
 	action->era = MAX(a->eras.wanted, (uint32_t)(a->state.header->era_recorded ? a->state.header->era_recorded - 1 : 0));
 	action->history = a->state.header->history;
 	a->eras.voters_written = a->state.header->voters;
+	if (MUTANT(392)) {
+		a->eras.voters_written.n = a->config.n_voters;
+		memcpy(a->eras.voters_written.voters, a->config.voters, sizeof(a->config.voters));
+	}
 	action->voters = &a->eras.voters_written;
 	a->eras.writing = action->era + 1ull;
 	a->eras.write = false;
@@ -100,7 +104,7 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 	bool is_ours = a->eras.writing != 0; /* else an earlier process had it written */
 
 	a->eras.writing = 0;
-	if (error) {
+	if (error && !MUTANT(181)) {
 		a->eras.pause_ns = MIN(MAX(2 * a->eras.pause_ns, NS_PER_S), RETRY_MAX_NS);
 		a->eras.write_ns = a->now_ns + a->eras.pause_ns;
 		a->eras.write = true;
@@ -124,7 +128,7 @@ static void keep_record(struct agent *a)
 	if (a->paxos.config.votes)
 		is_recorded(a, present_era(a));
 	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
-	if (a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history)
+	if ((a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history) || (MUTANT(40) && !knows_record(a) && p->history))
 		CHANGE(p->era_voted, present_era(a));
 	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded && !a->eras.writing)
 		a->eras.write = true;
@@ -203,7 +207,8 @@ void era_renounce(struct agent *a, const char *why)
 
 	agent_log(a, LOG_WARNING, "event=voter.leaves era=%u text=\"%s\"", present_era(a), why);
 	CHANGE(a->state.header->votes, 0);
-	CHANGE(a->state.header->gone_ns, a->now_ns);
+	if (!MUTANT(383))
+		CHANGE(a->state.header->gone_ns, a->now_ns);
 	consensus_step(a, &leaves);
 	rejoin_vote_changed(a);
 }
@@ -227,7 +232,7 @@ static bool follow(struct agent *a)
 		say_to_voters(a, SAY_RARELY_BEATS);
 	a->eras.silent_ns = 0;
 	a->eras.next = 0;
-	if (a->paxos.config.votes || !knows_record(a) || era <= a->state.header->era_voted || !is_recorded(a, era))
+	if (a->paxos.config.votes || !knows_record(a) || era + MUTANT(46) <= a->state.header->era_voted || !is_recorded(a, era))
 		return false;
 	vote(a, a->paxos.leader_ballot);
 	return true;
@@ -294,7 +299,7 @@ static uint32_t next_era(const struct agent *a)
 
 uint64_t era_leases_end(const struct agent *a)
 {
-	return a->state.header->gone_ns + a->config.leader_lease_ns + a->config.host_lease_ns;
+	return a->state.header->gone_ns + (MUTANT(382) ? 0 : a->config.leader_lease_ns) + a->config.host_lease_ns;
 }
 
 static bool leases_are_over(const struct agent *a)
@@ -403,7 +408,7 @@ static uint32_t era_of_message(const struct paxos_message *m)
 /* False: the frame is to be ignored. Somebody votes in a later era: then a majority was ready for it, and this one is over. */
 static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
 {
-	if (a->paxos.config.votes && era > present_era(a))
+	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(134))
 		era_renounce(a, "a majority of the voters had lost its state and has begun anew: this host follows");
 	/* Not before it has said that its record lets it vote in this era. */
 	return !v || !v->is_unknown || !a->paxos.config.votes;

@@ -10,6 +10,7 @@
  * have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
  */
 #include "../internal.h"
+#include "../../../../lib/mutant.h"
 
 #include <syslog.h>
 
@@ -36,7 +37,7 @@ static bool all_are_here(const struct agent *a, struct seen *ret)
 
 		if (a->state.header->voters.voters[i] == a->config.self)
 			continue;
-		if (state == ERA_UNKNOWN)
+		if (state == ERA_UNKNOWN && !MUTANT(393))
 			return false;
 		ret->vote |= state == ERA_VOTES;
 		ret->forgot |= state == ERA_FORGOT || state == ERA_READY;

@@ -17,6 +17,7 @@
  * interrupted leaves only bytes that are never read.
  */
 #include "../internal.h"
+#include "../../../../lib/mutant.h"
 
 #include <syslog.h>
 
@@ -170,6 +171,8 @@ static void installed(struct agent *a)
 	a->receiving.stage = RECEIVE_NOTHING;
 	a->receiving.from = 0;
 	a->receiving.counts.installed++;
+	if (MUTANT(233) && a->tables->agreed.applied == era_begin(a->tables->agreed.era))
+		a->tables->agreed.token_floor = 0;
 	voters_installed(a);
 	consensus_installed(a);
 	agent_log(a, LOG_NOTICE, "event=snapshot-installed slot=%llu", (unsigned long long)a->tables->agreed.applied);

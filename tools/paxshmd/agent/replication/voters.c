@@ -96,7 +96,7 @@ static bool is_void(const struct agent *a, const struct voter_list *proposed, ui
 		return true;
 	if (proposed->version == VOTERS_ANEW)
 		return in_force(a)->version > era_begin(a->tables->agreed.era);
-	return proposed->version != in_force(a)->version;
+	return proposed->version != in_force(a)->version && !MUTANT(212);
 }
 
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot)
@@ -224,7 +224,8 @@ void voters_installed(struct agent *a)
 /* In an era that has not agreed on a list yet, all begin at one slot. So who knows a later list says so by not helping. */
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m)
 {
-	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) || a->voters.peers[from].version >= in_force(a)->version;
+	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) || a->voters.peers[from].version >= in_force(a)->version ||
+	       MUTANT(391);
 }
 
 /* ---- KNOWN: this host has the list on disk, and follows ---- */
@@ -359,7 +360,7 @@ static void go_on(struct agent *a, const struct voter_list *wish)
 /* What voters of the list before promised to this leader no longer matters: two lists further on, others could elect the next one. */
 static bool has_lease_of_this_list(const struct agent *a)
 {
-	return a->paxos.leader_heard_ns > a->voters.changed_ns && paxos_has_lease(&a->paxos, a->now_ns);
+	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(52)) && paxos_has_lease(&a->paxos, a->now_ns);
 }
 
 static void ask(struct agent *a, const struct voter_list *wish)

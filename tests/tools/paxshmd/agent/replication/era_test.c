@@ -113,7 +113,11 @@ Test(era, one_that_lost_its_state_and_one_that_has_it_go_on_when_the_third_is_go
 	start(1);
 	pass(900);
 	cr_assert(votes(2)); /* the third one may come back with its state */
-	pass(3000);
+	for (int i = 0; i < 400 && votes(2); i++)
+		pass(5);
+	pass(1100);
+	cr_assert(!votes(2), "it has just given up its vote: a lease may rest on that");
+	pass(1000);
 	cr_assert(votes(1) && votes(2));
 	cr_assert_eq(era(2), 1);
 }
@@ -320,4 +324,25 @@ Test(era, who_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
 	cr_assert(votes(1));
 	pass(400);
 	cr_assert(!votes(1));
+}
+
+/* Its vote is of the era before. */
+Test(era, a_voter_that_hears_of_a_later_era_votes_there_when_its_disk_knows)
+{
+	hosts[3].up = false;
+	lose_memory(1);
+	lose_memory(2);
+	start(1);
+	start(2);
+	pass(3000);
+	cr_assert_eq(era(1), 1);
+	disk_error = -ENOSPC;
+	hosts[3].up = true;
+	link_all(&hosts[3]);
+	pass(500);
+	cr_assert_eq(era(3), 1);
+	cr_assert(!votes(3));
+	disk_error = 0;
+	pass(2000);
+	cr_assert(votes(3));
 }
