@@ -216,6 +216,7 @@ void era_renounce(struct agent *a, const char *why)
 static void vote(struct agent *a, uint64_t ballot)
 {
 	a->eras.next = 0;
+	a->eras.silent_ns = 0; /* that was the era before */
 	rejoin_vote(a, ballot);
 	agent_log(a, LOG_NOTICE, "event=voter.votes era=%u", present_era(a));
 	say_to_voters(a, SAY_BEATS);

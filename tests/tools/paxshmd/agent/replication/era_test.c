@@ -346,3 +346,20 @@ Test(era, a_voter_that_hears_of_a_later_era_votes_there_when_its_disk_knows)
 	pass(2000);
 	cr_assert(votes(3));
 }
+
+/* It connects anew to say that it votes. The time without a leader before that was that of the era before. */
+Test(era, who_has_just_begun_one_keeps_its_vote_when_its_links_go_down)
+{
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	start(1);
+	start(2);
+	pass(1150);
+	for (int i = 0; i < 100 && !votes(1); i++) {
+		now_ns += 5 * NS_PER_MS;
+		step(&hosts[1], (struct agent_event){ .kind = AGENT_TURN });
+	}
+	cr_assert(votes(1));
+	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 2 });
+	cr_assert(votes(1));
+}
