@@ -207,6 +207,46 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	rig_end();
 }
 
+/* ---- the leader is taken out of the file, which it cannot read then ---- */
+
+static void let_lead(const char *name)
+{
+	char said[512];
+
+	RIG_WAIT(rig_paxctl(said, 1, "leader", "move", name) == 0, "%s", said);
+}
+
+/* No election comes in between, also on a busy machine. */
+#define UNLISTED "leader_lease_ms = 1000\nhost_lease_ms = 10000\n"
+
+Test(members, a_leader_that_is_removed_makes_way)
+{
+	begin(&(struct rig_plan){ .voters = 5, .settings = UNLISTED }, 3);
+	let_lead("h1");
+	reload_all("--vvv");
+	wait_for_voters("--vvv", "3,4,5");
+	for (unsigned n = 1; n <= 2; n++)
+		cr_assert_eq(rig_stop_host(n), 0);
+	end();
+}
+
+Test(members, not_for_one_host_alone_whose_file_may_have_been_cut_short)
+{
+	char said[8192];
+
+	begin(&(struct rig_plan){ .voters = 3, .settings = UNLISTED }, 3);
+	let_lead("h1");
+	reload_all("--v");
+	RIG_WAIT(rig_paxctl(said, 3, "status") == 0 && strstr(said, ": it leads, and is not in the file"), "%s", said);
+	rig_log_wait(3, "it leads, and is not in the configuration here");
+	cr_assert_eq(rig_log_count(3, "event=voters hosts="), 0);
+	let_lead("h3");
+	wait_for_voters("--v", "3");
+	for (unsigned n = 1; n <= 2; n++)
+		cr_assert_eq(rig_stop_host(n), 0);
+	end();
+}
+
 /* ---- how long cold acquires pause ---- */
 
 /* Host 5 reads the file last: then the change begins. */

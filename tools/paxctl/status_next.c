@@ -18,7 +18,10 @@ static const char *name_of(paxshm_session *s, uint32_t id, struct paxshm_host *r
 	return ret->name;
 }
 
-static const char *reason_text(uint32_t reason)
+#define WISHES_OTHERS 4u
+
+/* `host`: for which the change waits. */
+static const char *reason_text(uint32_t reason, const struct paxshm_host *host)
 {
 	static const char *const texts[] = {
 		"its log says why",
@@ -28,6 +31,8 @@ static const char *reason_text(uint32_t reason)
 		"its file lists other voters: copy the file there, and reload paxshmd",
 	};
 
+	if (reason == WISHES_OTHERS && !host->role) /* the file of any other such host does not count */
+		return "it leads, and is not in the file: let another voter lead (paxctl leader move)";
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];
 }
 
@@ -41,8 +46,10 @@ void print_next(paxshm_session *s)
 	printf("next      voters");
 	for (unsigned i = 0; i < ARRAY_LEN(next.voters) && next.voters[i]; i++)
 		printf(" %s", name_of(s, next.voters[i], &host));
-	if (next.waits_for)
-		printf("; waits for %s: %s", name_of(s, next.waits_for, &host), reason_text(next.reason));
+	if (next.waits_for) {
+		printf("; waits for %s: ", name_of(s, next.waits_for, &host));
+		printf("%s", reason_text(next.reason, &host));
+	}
 	printf("\n");
 }
 
@@ -57,11 +64,14 @@ static json_t *name_json(paxshm_session *s, uint32_t id)
 void add_next(paxshm_session *s, json_t *out)
 {
 	struct paxshm_next next = PAXSHM_INIT(next);
+	struct paxshm_host host = PAXSHM_INIT(host);
 	json_t *voters = paxshm_next_voters(s, &next) > 0 ? json_array() : json_null();
 
+	if (next.waits_for)
+		name_of(s, next.waits_for, &host);
 	for (unsigned i = 0; i < ARRAY_LEN(next.voters) && next.voters[i]; i++)
 		json_array_append_new(voters, name_json(s, next.voters[i]));
 	json_object_set_new(out, "next", voters);
 	json_object_set_new(out, "waits_for", next.waits_for ? name_json(s, next.waits_for) : json_null());
-	json_object_set_new(out, "waits_because", next.waits_for ? json_string(reason_text(next.reason)) : json_null());
+	json_object_set_new(out, "waits_because", next.waits_for ? json_string(reason_text(next.reason, &host)) : json_null());
 }

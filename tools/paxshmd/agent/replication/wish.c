@@ -135,6 +135,45 @@ bool wish_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX], unsigned
 	return true;
 }
 
+/* ---- a leader that was taken out of the configuration ---- */
+
+/* The voters in force that this list keeps, if all of them wish for it. */
+static struct voter_list staying_voters(const struct agent *a, const struct wish_list *wish)
+{
+	const struct voter_list *now = &a->state.header->voters;
+	struct voter_list stay = { 0 };
+
+	for (unsigned i = 0; i < now->n; i++) {
+		uint16_t host = now->voters[i];
+
+		if (!has(wish->voters, wish->n, host))
+			continue;
+		if (host == a->config.self || !a->linked[host] || !same_list(&a->wishes.of[host], wish->voters, wish->n))
+			return (struct voter_list){ 0 };
+		stay.voters[stay.n++] = host;
+	}
+	return stay;
+}
+
+/* It cannot read a file that does not name it, so it would never make the change. One host alone that wishes for it may have a file that
+ * was cut short: then a person decides. */
+static void make_way(struct agent *a)
+{
+	const struct voter_list *now = &a->state.header->voters;
+
+	for (unsigned i = 0; i < now->n; i++) {
+		struct voter_list stay = staying_voters(a, &a->wishes.of[now->voters[i]]);
+
+		if (stay.n > 1)
+			leader_transfer_to_one_of(a, &stay);
+	}
+}
+
+static bool leader_is_unlisted(const struct agent *a)
+{
+	return a->paxos.leader && a->paxos.leader != a->config.self && !is_listed(a, a->paxos.leader);
+}
+
 /* ---- what programs see ---- */
 
 static void log_obstacle(struct agent *a)
@@ -149,7 +188,8 @@ static void log_obstacle(struct agent *a)
 	a->wishes.log_ns = NEVER;
 	if (a->wishes.waits_for)
 		agent_log(a, LOG_WARNING, "event=voters.next waits_for=%u text=\"the list of voters changes when all hosts agree: %s\"", a->wishes.waits_for,
-			  texts[a->wishes.why]);
+			  a->wishes.waits_for == a->paxos.leader && leader_is_unlisted(a) ? "it leads, and is not in the configuration here: let another voter lead (paxctl leader move)"
+											  : texts[a->wishes.why]);
 }
 
 /* Most obstacles last for a moment, while hosts are reloaded: the log is not told at once. */
@@ -185,7 +225,10 @@ static bool show_own(struct agent *a)
 	if (!is_change(a, &own))
 		return false;
 	why = find_obstacle(a, &own, &host);
-	if (!why) {
+	if (!why && leader_is_unlisted(a)) {
+		host = a->paxos.leader;
+		why = VOTERS_DIFFER;
+	} else if (!why) {
 		host = a->commands.leading ? voters_wait_for(a) : a->wishes.leader_waits_for;
 		why = !host ? VOTERS_AGREED : a->commands.leading ? VOTERS_BEHIND
 								  : a->wishes.leader_why;
@@ -225,6 +268,8 @@ void wish_tick(struct agent *a)
 	w->at_ns = a->now_ns + ASK_BEATS * a->config.heartbeat_ns;
 	if (!show_own(a)) {
 		show_others(a);
+		if (a->commands.leading)
+			make_way(a);
 		return;
 	}
 	ask_silent(a);
