@@ -216,6 +216,15 @@ static void let_lead(const char *name)
 	RIG_WAIT(rig_paxctl(said, 1, "leader", "move", name) == 0, "%s", said);
 }
 
+/* The hosts that were removed still run, with their old file. */
+static void expect_no_next(const char *roles)
+{
+	char said[8192];
+
+	for (unsigned n = 1; n <= strlen(roles); n++)
+		RIG_WAIT(roles[n - 1] == '-' || (rig_paxctl(said, n, "status") == 0 && !strstr(said, "next ")), "host %u: %s", n, said);
+}
+
 /* No election comes in between, also on a busy machine. */
 #define UNLISTED "leader_lease_ms = 1000\nhost_lease_ms = 10000\n"
 
@@ -225,6 +234,7 @@ Test(members, a_leader_that_is_removed_makes_way)
 	let_lead("h1");
 	reload_all("--vvv");
 	wait_for_voters("--vvv", "3,4,5");
+	expect_no_next("--vvv");
 	for (unsigned n = 1; n <= 2; n++)
 		cr_assert_eq(rig_stop_host(n), 0);
 	end();
@@ -242,6 +252,7 @@ Test(members, not_for_one_host_alone_whose_file_may_have_been_cut_short)
 	cr_assert_eq(rig_log_count(3, "event=voters hosts="), 0);
 	let_lead("h3");
 	wait_for_voters("--v", "3");
+	expect_no_next("--v");
 	for (unsigned n = 1; n <= 2; n++)
 		cr_assert_eq(rig_stop_host(n), 0);
 	end();

@@ -237,13 +237,13 @@ static bool show_own(struct agent *a)
 	return true;
 }
 
-/* What the leader wishes for; and if we lead, one of those who wish for a change. */
+/* What the leader wishes for; and if we lead, one of those who wish for a change. A host that was removed keeps its old wish. */
 static struct wish_list find_change(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
 
 	for (uint16_t host = leader == a->config.self ? 1 : leader; host && host < HOSTS_MAX; host++) {
-		if (a->linked[host] && is_change(a, &a->wishes.of[host]))
+		if (a->linked[host] && (host == leader || is_listed(a, host)) && is_change(a, &a->wishes.of[host]))
 			return a->wishes.of[host];
 		if (leader != a->config.self)
 			break;
