@@ -187,7 +187,7 @@ struct agent_actions { /* valid until the next step */
 	unsigned n;
 	uint64_t wake_at_ns; /* step with AGENT_TIME by then */
 	bool again;          /* there is more to do: step with AGENT_TURN without sleeping */
-	bool tidies;         /* part of it is the clean-up of ended sessions, some per turn: let other processes run first */
+	bool tidies;         /* part of it is long work, as the clean-up of ended sessions, some per turn: let other processes run first */
 };
 
 struct agent_actions agent_step(struct agent *a, const struct agent_event *event);

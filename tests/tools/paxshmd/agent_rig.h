@@ -40,6 +40,7 @@ struct host {
 	unsigned wakes, fatals, lines, heard; /* lines: logged; heard: of them, with `listen_for` in it */
 	unsigned refused, looks, stops;       /* peers; programs told to look into shared memory, and at a name that is to be stopped */
 	unsigned mail_wakes;
+	unsigned tidy_turns;        /* after which it had long work left */
 	struct agent_record record; /* on its disk */
 	bool writes;                /* it has been given something to write: `written` */
 	struct agent_event written;
@@ -127,6 +128,7 @@ static inline struct agent_actions step(struct host *h, struct agent_event e)
 	e.clock_gap_ns = clock_gap_ns;
 	struct agent_actions actions = agent_step(h->agent, &e);
 
+	h->tidy_turns += e.kind == AGENT_TURN && actions.tidies;
 	carry_out(h, actions);
 	return actions;
 }

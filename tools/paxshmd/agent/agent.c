@@ -31,7 +31,7 @@ static void agent_message(struct agent *a, const struct agent_event *e)
 	case MSG_RENEWED:
 	case MSG_LEFT:
 		if (!a->withhold && leases_received(a, e->from, kind, &r))
-			settle_all_next_turn(a);
+			settle_all_soon(a);
 		break;
 	case MSG_INDEX:
 	case MSG_INDEX_ANSWER:
@@ -157,8 +157,10 @@ static void tick(struct agent *a)
 		apply_chosen(a);
 	withhold_tick(a);
 	incarnation_tick(a);
-	if (leases_tick(a) | levels_tick(a))
-		settle_all_next_turn(a);
+	if (leases_tick(a))
+		settle_all_soon(a);
+	if (levels_tick(a))
+		settle_level_changed(a);
 	check_quorum(a);
 	founding_tick(a);
 	commands_tick(a);
@@ -205,7 +207,7 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 		stamps_step_ends(a);
 	}
 	agent_commit(a);
-	bool cleans = !snapshot_installing(a) && (session_ends_due(a) || a->state.header->invalidate_at);
+	bool cleans = !snapshot_installing(a) && (session_ends_due(a) || a->state.header->invalidate_at || settle_round_goes_on(a));
 	return (struct agent_actions){
 		.at = a->actions.list,
 		.n = a->actions.count,

@@ -127,8 +127,11 @@ enum settled {
 
 struct settle_queue {
 	uint32_t *ring, first, count;
-	uint8_t *queued; /* [lock] */
-	bool next_turn;  /* some need no command, only a group of their own */
+	uint8_t *queued;    /* [lock] */
+	bool next_turn;     /* some need no command, only a group of their own */
+	uint32_t round_at;  /* the next host lock of a round over all of them; 0: there is none */
+	bool round_again;   /* and another one follows */
+	bool level_awaited; /* by a name */
 };
 
 struct recheck {
@@ -140,7 +143,12 @@ struct recheck {
 void settle_with_room(struct agent *a, uint32_t lock);
 void settle_next_turn(struct agent *a, uint32_t lock);
 void settle_all_next_turn(struct agent *a);
-bool settle_due(const struct agent *a); /* the next turn should follow at once */
+/* The same, some in each turn: all of a million at once would take longer than the leader's lease. */
+void settle_all_soon(struct agent *a);
+bool settle_round_goes_on(const struct agent *a);
+void settle_with_level(struct agent *a);    /* a name waits until it is known whether all hosts can read names … */
+void settle_level_changed(struct agent *a); /* … which may be now */
+bool settle_due(const struct agent *a);     /* the next turn should follow at once */
 /* A turn takes `count` host locks, while a command has room or settle_queue_begin() said true. */
 bool settle_queue_begin(struct agent *a);
 uint32_t settle_queue_take(struct agent *a);

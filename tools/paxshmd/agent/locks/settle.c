@@ -181,8 +181,10 @@ static enum settled settle(struct agent *a, uint32_t i)
 
 	if (l->name && !name_tell(a, i))
 		return SETTLE_NEXT_TURN;
-	if (l->name && l->state == HOST_LOCK_NONE && level_known(a, LEVEL_NAMES) != KNOWN_YES)
+	if (l->name && l->state == HOST_LOCK_NONE && level_known(a, LEVEL_NAMES) != KNOWN_YES) {
+		settle_with_level(a);
 		return name_refuse_unknown(a, i) ? SETTLED : SETTLE_NEXT_TURN;
+	}
 	return settle_state(a, i);
 }
 

@@ -2,6 +2,7 @@
 #include "../internal.h"
 
 #define PAUSE_MAX_NS NS_PER_S
+#define ROUND_LOCKS 64u /* a turn: some 20 us */
 
 void settle_with_room(struct agent *a, uint32_t i)
 {
@@ -28,6 +29,45 @@ void settle_all_next_turn(struct agent *a)
 			settle_next_turn(a, i);
 }
 
+void settle_all_soon(struct agent *a)
+{
+	if (a->settle_queue.round_at)
+		a->settle_queue.round_again = true;
+	else if (a->state.header->locks_high)
+		a->settle_queue.round_at = 1;
+}
+
+bool settle_round_goes_on(const struct agent *a)
+{
+	return a->settle_queue.round_at != 0;
+}
+
+static void queue_some_of_all(struct agent *a)
+{
+	struct settle_queue *q = &a->settle_queue;
+
+	for (uint32_t n = ROUND_LOCKS; n && q->round_at; n--) {
+		if (a->state.locks[q->round_at].key_len)
+			settle_next_turn(a, q->round_at);
+		if (q->round_at++ < a->state.header->locks_high)
+			continue;
+		q->round_at = q->round_again;
+		q->round_again = false;
+	}
+}
+
+void settle_with_level(struct agent *a)
+{
+	a->settle_queue.level_awaited = true;
+}
+
+void settle_level_changed(struct agent *a)
+{
+	if (a->settle_queue.level_awaited)
+		settle_all_soon(a);
+	a->settle_queue.level_awaited = false;
+}
+
 bool settle_due(const struct agent *a)
 {
 	return a->settle_queue.next_turn || (a->settle_queue.count && commands_room(a));
@@ -35,6 +75,7 @@ bool settle_due(const struct agent *a)
 
 bool settle_queue_begin(struct agent *a)
 {
+	queue_some_of_all(a);
 	bool any = a->settle_queue.next_turn;
 
 	a->settle_queue.next_turn = false;

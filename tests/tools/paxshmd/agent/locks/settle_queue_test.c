@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* settle_queue: a host with many locks looks at all of them only when it has to, and never at all in one turn. */
+#include "../../agent_rig.h"
+
+#define HELD 640u
+
+static uint32_t holder;
+static struct ring_completion last;
+
+static void host_1_holds_many(void)
+{
+	char key[16];
+
+	n_claims = 2 * HELD;
+	ready(3, 2 * HELD);
+	holder = open_session(&hosts[1], 41);
+	for (unsigned i = 1; i <= HELD; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		last = acquire(&hosts[1], holder, key);
+	}
+	hosts[1].tidy_turns = 0;
+}
+
+static void set_up(uint16_t host, bool up)
+{
+	hosts[host].up = up;
+	if (up)
+		link_all(&hosts[host]);
+}
+
+Test(settle_queue, a_host_that_resumes_goes_through_its_locks_in_many_turns)
+{
+	struct ring_completion c;
+
+	host_1_holds_many();
+	uint32_t waiter = open_session(&hosts[1], 42);
+
+	request(&hosts[1], waiter, wish(REQUEST_ACQUIRE, 0, "k640", 0));
+	set_up(2, false);
+	set_up(3, false);
+	pass(1100);
+	release(&hosts[1], holder, &last);
+	cr_assert_not(answered(&hosts[1], waiter, &c), "it is suspended");
+	set_up(2, true);
+	set_up(3, true);
+	pass(1000);
+	cr_assert(answered(&hosts[1], waiter, &c), "the last of its locks was not looked at");
+	cr_expect_eq(c.result, 0);
+	cr_expect_geq(hosts[1].tidy_turns, HELD / 64 - 1);
+}
+
+Test(settle_queue, hosts_and_leaders_that_come_and_go_make_it_look_at_none)
+{
+	host_1_holds_many();
+	for (unsigned turn = 0; turn < 2; turn++) {
+		uint16_t goes = leader() == 1 ? 2 : leader();
+
+		set_up(goes, false);
+		for (unsigned i = 1; i <= n_hosts; i++)
+			if (i != goes)
+				step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = goes });
+		pass(500);
+		set_up(goes, true);
+		pass(500);
+	}
+	cr_expect_eq(hosts[1].tidy_turns, 0);
+}
