@@ -24,6 +24,8 @@ answers lock:shout 'from its own host' 'FROM ITS OWN HOST' || fail 'row 21: a ca
 PAXSHM_SOCKET=$one
 status 'row 21: send' 0 paxctl send lock:shout hello
 [ ! -s out ] || fail "send says: $(cat out)"
+status 'send --json' 0 paxctl send --json lock:shout hello
+says 'send --json' '"delivered": true'
 holder=$(paxctl holder --json lock shout 2>/dev/null | sed -n 's/.*"pid": \([0-9]*\).*/\1/p')
 [ -n "$holder" ] || holder=$(paxctl holder shout | awk 'END { print $2 }')
 answers "pid:host2/$holder" 'to a process' 'TO A PROCESS' || fail "a call to pid:host2/$holder"
@@ -48,7 +50,8 @@ status 'the started program ends' 0 paxctl stop started
 
 status 'nobody is there' 1 paxctl send lock:nobody x
 says 'nobody is there' '^paxctl: lock:nobody: nobody is there'
-status 'no such name' 1 paxctl send nobody x
+status 'no such name' 1 paxctl send --json nobody x
+says 'no such name' '"delivered": false'
 status 'no such process' 1 paxctl send pid:host2/1 x
 status 'no address' 64 paxctl send pid:host2 x
 status 'no text' 64 paxctl send lock:shout

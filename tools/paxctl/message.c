@@ -95,7 +95,7 @@ static const char *words_for(const char *address, int rc)
 	case -EAGAIN: return "its mailbox is full: try again";
 	case -EMSGSIZE: return "a message has up to 4096 bytes: send the address of a file or socket instead";
 	case -ENETUNREACH: return "its host cannot be reached, or there is no quorum: nothing was delivered";
-	case -EPIPE: return "it ended before it answered: it may have got the message";
+	case -EPIPE: return "it ended before it answered, or the way to its host broke: it may have got the message";
 	case -ETIMEDOUT: return "no answer in time: it may have got the message";
 	case -EOPNOTSUPP: return "its host runs a paxshmd without messages: install the version of the other hosts there";
 	case -ENOSYS: return "the agent of this host has no messages: install the paxshmd that belongs to this paxctl, and restart it";
