@@ -26,6 +26,7 @@ alone)
 	;;
 esac
 
+. tests/recipes/shown.sh
 . tests/cluster/expect.sh
 PATH=$work:$PATH
 
@@ -38,15 +39,4 @@ needs() {
 		echo "not tried: $what (there is no $program here)"
 		exit 0
 	done
-}
-
-# recipe NAME: the file NAME as docs/recipes.md shows it, below a line with **NAME**.
-recipe() {
-	awk -v name="**$1**" '
-		index($0, name) { found = 1; next }
-		found && /^    / { inside = 1; print substr($0, 5); next }
-		inside && !/^$/ { exit }
-		inside { print "" }' "$top/docs/recipes.md" >"$1"
-	[ -s "$1" ] || fail "docs/recipes.md does not show $1"
-	chmod +x "$1"
 }
