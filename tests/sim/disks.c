@@ -341,10 +341,24 @@ bool disk_put_back(struct sim *s, struct host *h)
 
 static bool another_has_record(const struct sim *s, const struct host *h)
 {
+	struct voter_list voters = latest_list(s);
+
 	for (unsigned id = 1; id <= s->plan.voters; id++)
-		if (id != h->id && s->host[id].disk.record.exists && s->host[id].disk.record.history)
+		if (id != h->id && voter_list_place(&voters, (uint16_t)id) >= 0 && s->host[id].disk.record.exists && s->host[id].disk.record.history)
 			return true;
 	return false;
+}
+
+/* A mark without a record counts as --bootstrap (founding.c). */
+static bool somebody_would_found(const struct sim *s)
+{
+	for (unsigned id = 1; id <= s->plan.voters; id++) {
+		const struct agent_record *r = &s->host[id].disk.record;
+
+		if (r->is_marked && !r->exists && !r->is_hidden)
+			return true;
+	}
+	return s->plan.founder;
 }
 
 /* Beside --bootstrap one record must be left, or the cluster is founded anew, as it should be. A founder writes a record of the first era:
@@ -355,7 +369,7 @@ static bool may_lose(const struct sim *s, const struct host *h)
 
 	if (!disks_know_history(s) || (!s->plan.loses_most_disks && !majority_knows_votes(s, h)))
 		return false;
-	return !s->plan.founder || (another_has_record(s, h) && (h->id != s->plan.founder || (voters_remember(s, h, 0) && may_forget_eras(s, h, &first))));
+	return !somebody_would_found(s) || (another_has_record(s, h) && (h->id != s->plan.founder || (voters_remember(s, h, 0) && may_forget_eras(s, h, &first))));
 }
 
 bool disk_lose(struct sim *s, struct host *h)
