@@ -36,9 +36,10 @@ static uint32_t present_era(const struct agent *a)
 	return era_of(a->state.paxos->promised);
 }
 
+/* A voter that has no record and is to be an observer is given none. It takes part like one whose disk cannot be written. */
 static bool takes_part(const struct agent *a)
 {
-	return a->config.record.kept && agent_voter(a, a->config.self) >= 0;
+	return agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || !wish_has_self(a));
 }
 
 static bool knows_record(const struct agent *a)

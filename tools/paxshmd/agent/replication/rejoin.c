@@ -118,18 +118,10 @@ static void look_whether_clear(struct agent *a, uint16_t from, uint16_t host, ui
 
 /* ---- the voter without a vote ---- */
 
-static bool is_wished(const struct agent *a)
-{
-	for (uint32_t i = 0; i < a->config.n_voters; i++)
-		if (a->config.voters[i] == a->config.self)
-			return true;
-	return false;
-}
-
-/* Not with a new disk and a configuration that makes it an observer: it keeps no record, and so takes no part in eras. */
+/* Not with a new disk and a configuration that makes it an observer: it keeps no record. */
 static bool wants(const struct agent *a)
 {
-	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || is_wished(a));
+	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || wish_has_self(a));
 }
 
 static void ask(struct agent *a)

@@ -184,6 +184,7 @@ struct wishes {
 };
 
 void wish_received(struct agent *a, uint16_t from, struct reader *r);
+bool wish_has_self(const struct agent *a); /* the configuration lists this host as a voter */
 void wish_link_changed(struct agent *a, uint16_t host);
 void wish_tick(struct agent *a);
 /* Whether the list shall change, and all agree on how. Of use to the leader: it hears of all hosts. */

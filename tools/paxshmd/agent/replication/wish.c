@@ -38,6 +38,11 @@ static bool has(const uint16_t *voters, unsigned n, uint16_t host)
 	return false;
 }
 
+bool wish_has_self(const struct agent *a)
+{
+	return has(a->config.voters, a->config.n_voters, a->config.self);
+}
+
 static bool is_change(const struct agent *a, const struct wish_list *l)
 {
 	return l->n && !same_list(l, a->state.header->voters.voters, a->state.header->voters.n);

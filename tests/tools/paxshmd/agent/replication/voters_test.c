@@ -391,3 +391,18 @@ Test(voters, one_with_an_old_record_is_told_by_a_voter_that_it_does_not_know)
 	pass(3000);
 	all_have(LIST(3, 4, 5));
 }
+
+Test(voters, one_that_keeps_no_record_follows_into_a_new_era_without_its_vote)
+{
+	begin_with(3);
+	hosts[3].config.record.kept = false;
+	configure(3, LIST(1, 2, 4));
+	for (uint16_t id = 1; id <= 2; id++)
+		lose_power(id);
+	for (uint16_t id = 1; id <= 2; id++)
+		back(id);
+	pass(4000);
+	cr_assert_eq(hosts[3].refused, 0);
+	cr_assert_eq(hosts[3].memory.tables->agreed.era, 1);
+	cr_assert(!agent_paxos(hosts[3].agent)->config.votes);
+}
