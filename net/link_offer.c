@@ -197,7 +197,9 @@ static int connect_to(struct connection *c, const struct wire_card *theirs, cons
 	int rc;
 
 	ASSERT(c->way);
-	(void)getpeername(c->fd, &peer.any, &len);
+	*ret_why = "its connection has ended";
+	if (getpeername(c->fd, &peer.any, &len))
+		return -ENOTCONN;
 	*ret_why = "its RDMA device has another address than the link";
 	if (!pair_is_at(theirs, &peer))
 		return -EADDRNOTAVAIL;
