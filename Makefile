@@ -131,7 +131,7 @@ PAXCTL_PACKAGES  := jansson
 BUILD_PACKAGES   := $(PAXSHMD_PACKAGES) $(PAXCTL_PACKAGES)
 packages = $(shell $(PKG_CONFIG) $(1) $(2) 2>/dev/null)
 
-.PHONY: all lib tools demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz install install-files uninstall \
+.PHONY: all lib tools demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma rdma-storm rdma-bench storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz install install-files uninstall \
 	format format-check lint deps clean help
 
 all: lib tools ## the library and the tools, into build/
@@ -302,8 +302,16 @@ STORM := $(call tests_of,$(STORM_SRC))
 storm: all $(STORM) $(BUILD)/named_program ## real clusters under every kind of fault: make storm STORM_SECONDS=60 STORM_SEED=42
 	@STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) tests/storm/alone $(STORM)
 
+VM := CC='$(CC)' BUILD=$(BUILD) tests/rdma/vm.sh
 rdma: all ## links by RDMA, with real agents in a virtual machine; skipped where qemu is missing
-	@CC='$(CC)' BUILD=$(BUILD) tests/rdma/vm.sh
+	@$(VM) faults
+
+rdma-storm: all $(STORM) $(BUILD)/named_program ## the storm in that machine, with links by RDMA
+	@STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) $(VM) storm
+
+rdma-bench: all ## a link's round trip by RDMA in that machine, beside that of ib_send_lat
+	@CPUS=1 $(VM) latency
+	@CPUS=2 $(VM) latency
 
 # A seed gives the same choice at the same strike; who is hit by it depends on the machine.
 KILLS      ?= 2000

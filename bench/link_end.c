@@ -84,10 +84,12 @@ static void on_loop(void *context, const struct loop_event *event)
 
 static bool turn(struct link_end *e, uint64_t until_ns)
 {
-	uint64_t now = now_ns(), next = links_tick(e->links, now);
+	uint64_t came = e->came, now = now_ns(), next = links_tick(e->links, now);
 	bool stays_awake = e->awake || now < e->awake_until;
 
 	links_flush(e->links);
+	if (!e->is_far && e->came != came)
+		return true; /* by RDMA: the round trip ends here, as one by TCP does with its event */
 	return loop_turn(e->loop, stays_awake ? 0 : links_sleep(e->links, MIN(next, until_ns)), on_loop, e) == 0;
 }
 

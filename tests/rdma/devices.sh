@@ -2,13 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # devices.sh: begins the virtual machine of vm.sh: RDMA devices rxe1, rxe2 ... on interfaces r1, r2 ... with the addresses that
-# paxcluster --netns gives its hosts. The other end of rN is pN, a port of a bridge: there the way of host N can be cut.
+# paxcluster --netns gives its hosts. The other end of rN is portN of a bridge in the network namespace `rdma`: there
+# the way of host N can be cut.
 set -eu
 
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev
-mkdir -p /dev/pts /dev/shm
+mkdir -p /dev/pts /dev/shm /dev/char # the last is udev's: libibverbs may wait for a device to appear there
 mount -t devpts pts /dev/pts
 for at in /dev/shm /tmp /run; do mount -t tmpfs tmp $at; done
 for module in crc32_generic crc32c_generic veth bridge ib_uverbs rdma_rxe; do modprobe $module; done
@@ -36,15 +37,13 @@ neighbours() {
 {
 	cat <<-END
 		link set lo up
-		link add bridge0 type bridge
-		link set bridge0 up
+		netns add rdma
 		rule add pref 200 lookup local
 		rule del pref 0
 	END
 	for n in $all; do
 		cat <<-END
-			link add r$n address $(hardware "$n") type veth peer name p$n
-			link set p$n master bridge0 up
+			link add r$n address $(hardware "$n") type veth peer name port$n netns rdma
 			link set r$n up
 			address add 10.77.0.$n/24 dev r$n
 			route add local 10.77.0.$n dev r$n table 10$n
@@ -55,4 +54,9 @@ neighbours() {
 	done
 } >/tmp/network
 ip -batch /tmp/network
+{
+	echo 'link add bridge0 up type bridge'
+	for n in $all; do echo "link set port$n master bridge0 up"; done
+} | ip -n rdma -batch -
 for n in $all; do rdma link add rxe"$n" type rxe netdev r"$n"; done
+until [ "$(ip -n rdma -details link show master bridge0 | grep -c 'state forwarding')" = "$HOSTS" ]; do sleep 0.2; done

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # inside.sh: runs in the virtual machine that tests/rdma/vm.sh starts: five hosts with an RDMA device each, rxeN, and TCP by
-# another network. Says a line for each thing that holds, and ends with the number of those that do not.
+# another network. Says a line for each thing that holds, and fails if one does not.
 # shellcheck disable=SC2317 # check() calls the functions
 set -u
 wrong=0
@@ -70,9 +70,9 @@ no_long_wait() {
 	[ "$longest" -le 500 ] && [ "$did" = 0 ]
 }
 
-lose_all() { tc qdisc add dev p2 root netem loss 100% && tc qdisc add dev r2 root netem loss 100% && sleep 1; }
-mend() { tc qdisc del dev p2 root && tc qdisc del dev r2 root; }
-pull_cable() { ip link set p3 down && sleep 1; }
+lose_all() { tc -n rdma qdisc add dev port2 root netem loss 100% && tc qdisc add dev r2 root netem loss 100% && sleep 1; }
+mend() { tc -n rdma qdisc del dev port2 root && tc qdisc del dev r2 root; }
+pull_cable() { ip -n rdma link set port3 down && sleep 1; }
 # The kernel waits until no agent has it open.
 remove_device() { timeout 5 rdma link delete rxe4 && sleep 1; }
 kill_agent() { paxcluster kill "$PAXCLUSTER_DIR" 3 && sleep 1; }
@@ -89,7 +89,7 @@ faults() {
 	check 'the device of host 4 is removed: no lock waits for 500 ms' no_long_wait remove_device
 	rdma link add rxe4 type rxe netdev r4
 	check 'the cable of host 3 is pulled: no lock waits for 500 ms' no_long_wait pull_cable
-	ip link set p3 up
+	ip -n rdma link set port3 up
 	check 'all links go by RDMA again within a minute of mending' until_ends 60 18 rdma
 	check 'an agent is killed: no lock waits for 500 ms' no_long_wait kill_agent
 	check 'its links go by RDMA again' until_ends 60 18 rdma
@@ -121,6 +121,33 @@ hold_many() {
 	done
 }
 
+said() { grep -c "event=link.tcp.*$1" "$PAXCLUSTER_DIR/2/log"; }
+
+# The next agent of host 2 lacks something. It says what, and is not held up by it.
+goes_without() { # WORDS
+	paxcluster kill "$PAXCLUSTER_DIR" 2 || return 1
+	deadline=$(($(now_ms) + 3000))
+	until [ "$(said "$1")" != 0 ]; do
+		[ "$(now_ms)" -lt "$deadline" ] || { echo "  (no line with: $1)"; return 1; }
+		sleep 0.2
+	done
+	PAXSHM_SOCKET=$(socket 2) paxctl lock -w 1 "$1" -- sleep 4 && [ "$(ends sealed) $(said "$1")" = '2 1' ]
+}
+
+rename_library() { for at in /lib /lib/*-gnu; do [ ! -e "$at/libibverbs.$1" ] || mv "$at/libibverbs.$1" "$at/libibverbs.$2"; done; }
+
+lacks() {
+	keeper=$(cut -d ' ' -f 1 "$PAXCLUSTER_DIR/2/keeper")
+	rename_library so.1 hidden
+	check 'without the library: TCP, and one line' goes_without 'libibverbs.so.1 cannot be opened'
+	rename_library hidden so.1
+	chmod 0 /dev/infiniband/uverbs*
+	check 'without the right to open the device: TCP, and one line' goes_without /dev/infiniband/uverbs
+	chmod 666 /dev/infiniband/uverbs*
+	prlimit --pid "$keeper" --memlock=65536:
+	check 'without locked memory: TCP, and one line' goes_without 'limit of locked memory'
+}
+
 snapshots() {
 	check 'both ends of the link go by RDMA' until_ends 20 2 rdma
 	check '100,000 locks are held' hold_many
@@ -128,6 +155,19 @@ snapshots() {
 	touch /tmp/enough
 }
 
+cluster() { # PART OPTION...: runs that part of this file in a cluster of its own, to which modes and limits apply
+	part=$1
+	shift
+	setpriv --bounding-set=-dac_override,-ipc_lock paxcluster run --netns "$@" -- inside.sh "$part"
+}
+
+if [ $# = 0 ]; then
+	export LD_PRELOAD=slow_card.so
+	cluster faults -n 3 --observers 2 --config=sessions=64 &&
+		cluster snapshots -n 1 --observers 1 --config=sessions=128 --config=locks=131072 --config=claims=131072 &&
+		cluster lacks -n 1 --observers 1 --config=sessions=64 --config=locks=1024
+	exit
+fi
 "$1"
 grep -h 'event=link\.' "$PAXCLUSTER_DIR"/*/log | tail -n "${LOG:-0}"
 exit "$wrong"

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# vm.sh [PROGRAM...]: links by RDMA, with real agents and the kernel's own RDMA device (rdma_rxe), in a virtual machine:
-# neither hardware, nor root, nor KVM is needed. It runs tests/rdma/inside.sh there, or the programs named, with PATH and
-# libraries as here. Says why and ends well where qemu or Debian's kernel packages are missing.
+# vm.sh faults|storm|latency [PROGRAM...]: links by RDMA, with the kernel's own RDMA device (rdma_rxe), in a virtual machine:
+# neither hardware, nor root, nor KVM is needed. README.md beside this file says what runs there. Says why and ends well where
+# qemu or Debian's kernel packages are missing.
 #
+# INSIDE: a command to run there instead; it finds each PROGRAM in its PATH.
 # BUILD: what is tested. $BUILD-rdma keeps the kernel, a download of 70 MB the first time.
 # CPUS=1: the machine's time passes by its instructions, and waiting takes none, so time limits hold however busy this
 # host is. CPUS=2: real time.
@@ -13,7 +14,8 @@ PATH=$PATH:/usr/sbin:/sbin
 BUILD=$(realpath "${BUILD:-build}")
 here=$(realpath "$(dirname "$0")")
 work=$BUILD-rdma
-hosts=5
+what=${1:?faults, storm or latency}
+shift
 
 skip() {
 	echo "not tried: RDMA: $*"
@@ -65,9 +67,14 @@ with_libraries() { # FILE TO
 	done || true
 }
 
-for module in crc32_generic crc32c_generic ib_uverbs rdma_rxe veth bridge sch_netem; do
-	modprobe -d "$work/kernel" -S "$version" --show-depends "$module"
-done | awk '/^insmod/ { print $2 }' | sort -u | while read -r file; do
+installed() { # PROGRAM
+	file=$(command -v "$1") || skip "no program $1"
+	rm -f "root/bin/$(basename "$1")"
+	with_libraries "$file" bin
+}
+
+modprobe -d "$work/kernel" -S "$version" --show-depends --all crc32_generic crc32c_generic ib_uverbs rdma_rxe veth bridge sch_netem \
+	nf_tables nft_meta_bridge nft_numgen | awk '/^insmod/ { print $2 }' | sort -u | while read -r file; do
 	to=root/${file#"$work"/kernel/}
 	mkdir -p "$(dirname "$to")"
 	cp "$file" "$to"
@@ -78,11 +85,7 @@ depmod -b "$work/root" "$version"
 cp "$(command -v busybox)" root/bin
 root/bin/busybox --list | grep -vx busybox | while read -r applet; do ln -sf busybox "root/bin/$applet"; done
 # busybox's shell would take its own ip, which knows too little.
-for program in dash ip tc rdma "$@"; do
-	file=$(command -v "$program") || skip "no program $program"
-	rm -f "root/bin/$(basename "$program")"
-	with_libraries "$file" bin
-done
+for program in dash ip tc rdma "$@"; do installed "$program"; done
 ln -sf dash root/bin/sh
 with_libraries "$driver" lib
 mkdir -p "root$(dirname "$driver")"
@@ -90,49 +93,74 @@ cp -L "$driver" "root$driver"
 cp /etc/libibverbs.d/rxe.driver root/etc/libibverbs.d
 with_libraries "$(ldconfig -p | awk '/libibverbs.so.1 / { print $NF; exit }')" lib
 
+built() { # PROGRAM TO
+	LD_LIBRARY_PATH=$BUILD with_libraries "$BUILD/$1" "${2:-bin}"
+}
+for program in paxshmd paxctl paxcluster paxbench; do built $program; done
+cp -L "$BUILD/libpaxshm.so.0" root/lib
+cp "$here/devices.sh" root/bin
 # shellcheck disable=SC2086
-${CC:-cc} -O2 -o longest_wait "$here/longest_wait.c" -L"$BUILD" -lpaxshm
-# shellcheck disable=SC2086
-${CC:-cc} -O2 -o many_locks "$here/many_locks.c" "$here/../cluster/raw_session.c" "$BUILD"/shm/{ring,arena,sys}.o
-# shellcheck disable=SC2086
-${CC:-cc} -O2 -shared -fPIC -o slow_card.so "$here/slow_card.c" -ldl
-for program in paxshmd paxctl paxcluster paxbench; do LD_LIBRARY_PATH=$BUILD with_libraries "$BUILD/$program" bin; done
-for program in longest_wait many_locks; do with_libraries $program bin; done
-cp -L "$BUILD/libpaxshm.so.0" slow_card.so root/lib
-cp "$here/inside.sh" "$here/devices.sh" root/bin
+${CC:-cc} -O2 -shared -fPIC -o root/lib/slow_card.so "$here/slow_card.c" -ldl
 
-# The commands that the manual shows.
-awk '/^\.SH/ { here = $2 == "RDMA" } /^\.fi/ { shown = 0 } here && shown { gsub(/\\-/, "-"); print } /^\.nf/ { shown = 1 }' \
-	"$here/../../docs/paxshmd.8" >root/bin/manual.sh
+# ---- what runs there: each sets the number of hosts, the command, and which of its lines are shown ----
 
-cat >root/bin/all.sh <<'ALL'
-#! /bin/sh
-export LD_PRELOAD=slow_card.so
-paxcluster run -n 3 --observers 2 --netns --config=sessions=64 -- inside.sh faults &&
-	paxcluster run -n 1 --observers 1 --netns --config=sessions=128 --config=locks=131072 --config=claims=131072 -- inside.sh snapshots
-ALL
-chmod +x root/bin/all.sh
+faults() {
+	hosts=5 command=inside.sh shown='^  (ok|WRONG|     )'
+	# shellcheck disable=SC2086
+	${CC:-cc} -O2 -o longest_wait "$here/longest_wait.c" -L"$BUILD" -lpaxshm
+	# shellcheck disable=SC2086
+	${CC:-cc} -O2 -o many_locks "$here/many_locks.c" "$here/../cluster/raw_session.c" "$BUILD"/shm/{ring,arena,sys}.o
+	for program in longest_wait many_locks; do with_libraries $program bin; done
+	for program in setpriv prlimit; do installed $program; done
+	cp "$here/inside.sh" root/bin
+	# The commands that the manual shows.
+	awk '/^\.SH/ { here = $2 == "RDMA" } /^\.fi/ { shown = 0 } here && shown { gsub(/\\-/, "-"); print } /^\.nf/ { shown = 1 }' \
+		"$here/../../docs/paxshmd.8" >root/bin/manual.sh
+}
+
+storm() {
+	hosts=6 shown='^storm: |^\[(----|FAIL|CRASH|====)\] .'
+	command="LD_PRELOAD=slow_card.so STORM_RDMA=rdma STORM_SECONDS=${STORM_SECONDS:-} STORM_SEED=${STORM_SEED:-} STORM_ONLY='${STORM_ONLY:-}'"
+	command+=" /bin/tests/storm/storm_test --jobs 1 --color=never --filter 'storm/${STORM_CLUSTER:-}*'"
+	for program in nft nice; do installed $program; done
+	mkdir -p root/bin/tests/storm
+	built tests/storm/storm_test bin/tests/storm
+	built named_program
+}
+
+latency() {
+	hosts=2 command=latency.sh shown='^  '
+	installed ib_send_lat
+	cp "$here/latency.sh" root/bin
+}
+
+case $what in
+faults | storm | latency) "$what" ;;
+*) echo "vm.sh: $what: choose faults, storm or latency" >&2 && exit 64 ;;
+esac
 
 cat >root/init <<INIT
 #! /bin/sh
 export PATH=/bin HOME=/tmp LD_LIBRARY_PATH=/lib HOSTS=$hosts
 echo
 devices.sh
-${INSIDE:-all.sh}
+${INSIDE:-$command}
 echo "ended with \$?"
 poweroff -f
 INIT
 chmod +x root/init
-(cd root && find . | cpio -o -H newc --quiet | gzip -1) >root.gz
+# Not packed, and without what only a debugger reads: the machine is slow.
+find root/bin root/lib/libpaxshm.so.0 -type f \( -name '*pax*' -o -name '*_*' \) ! -name '*.sh' -exec strip --strip-debug {} +
+(cd root && find . | cpio -o -H newc --quiet) >root.cpio
 
 # ---- the machine ----
 
 clock=(-accel 'tcg,thread=single' -icount 'shift=2,sleep=off')
 [ "${CPUS:-1}" = 1 ] || clock=(-accel 'tcg,thread=multi' -smp "$CPUS")
 # Waits inside end by the time of the machine; this is for a machine that hangs.
-timeout "${TEST_TIMEOUT:-3600}" nice -n "${NICE:-5}" qemu-system-x86_64 "${clock[@]}" -cpu max -m 2G -kernel kernel/vmlinux -initrd root.gz \
-	-append 'console=ttyS0 quiet panic=-1 mitigations=off' -nographic -no-reboot -nic none </dev/null 2>&1 | stdbuf -oL tr -d '\r' | tee console.log |
-	grep --line-buffered -E '^  (ok|WRONG|     )|^\|' || true
+timeout "${TEST_TIMEOUT:-3600}" nice -n "${NICE:-5}" qemu-system-x86_64 "${clock[@]}" -cpu max,la57=off -m 2G -kernel kernel/vmlinux -initrd root.cpio \
+	-append 'console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable' -nographic -no-reboot -nic none </dev/null 2>&1 | stdbuf -oL tr -d '\r' | tee console.log |
+	grep --line-buffered -E "$shown" || true
 grep -q '^ended with 0$' console.log || {
 	echo "RDMA: failed; all that the machine said: $work/console.log"
 	exit 1

@@ -1,0 +1,71 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# latency.sh: runs in the virtual machine of vm.sh: the round trip of 200 bytes over a link by RDMA (paxbench link), beside twice
+# what ib_send_lat says of as many bytes between the same two devices. They take turns; each figure is the median of the rounds.
+# It judges nothing. Two sides that spin need a processor each.
+set -eu
+
+far_core=$(($(nproc) - 1))
+rounds=$((far_core ? 7 : 3)) # with one processor the clock counts instructions, and all rounds are alike
+
+# TCP has a network of its own, with the addresses of the devices.
+ip -batch - <<END
+netns add far
+netns add near
+link add eth0 netns far type veth peer name eth0 netns near
+END
+printf 'address add 10.77.0.1/24 dev eth0\nlink set eth0 up\n' | ip -n far -batch -
+printf 'address add 10.77.0.2/24 dev eth0\nlink set eth0 up\n' | ip -n near -batch -
+
+on_far() { exec ip netns exec far taskset -c "$far_core" "$@"; }
+on_near() { ip netns exec near taskset -c 0 "$@"; }
+until_it_listens() { until ip netns exec far netstat -ltn | grep -q ":$1 "; do sleep 0.1; done; }
+
+# Twice its median, in us: it says half a round trip.
+perftest() { # OPTION...
+	set -- ib_send_lat --gid-index=1 --size=200 --iters=2000 --port=7501 --CPU-freq "$@"
+	on_far "$@" --ib-dev=rxe1 >/dev/null 2>&1 &
+	until_it_listens 7501
+	on_near "$@" --ib-dev=rxe2 10.77.0.1 2>/tmp/said | awk '$1 == 200 { print 2 * $5; found = 1 } END { exit !found }' || { cat /tmp/said >&2 && exit 1; }
+	wait $!
+}
+
+link() {
+	on_far paxbench --listen=10.77.0.1:7500 2>/dev/null &
+	until_it_listens 7500
+	on_near paxbench link --to=10.77.0.1:7500 --seconds=0.5 >/tmp/link 2>/tmp/said || { cat /tmp/said && exit 1; }
+	kill $!
+	wait $! 2>/dev/null || true
+}
+
+p50() { awk -v row="  $1, us " 'index($0, row) == 1 { $0 = substr($0, length(row)); print $1; found = 1 } END { exit !found }' /tmp/link; }
+
+# One line: paxshm, ib_send_lat, their ratio, and what the seal adds to a round trip by TCP.
+note() { # FILE SUFFIX-OF-ROWS IB_SEND_LAT
+	ours=$(p50 "rdma, sealed$2")
+	sealed=$(p50 "tcp, sealed$2")
+	plain=$(p50 "tcp, plain$2")
+	awk "BEGIN { print $ours, $3, $ours / $3, $sealed - $plain }" >>"/tmp/$1"
+}
+
+column() { awk -v n="$2" '{ printf "%012.3f\n", $n + 1e6 }' "/tmp/$1" | sort | awk '{ print $1 - 1e6 }'; }
+median() { column "$@" | sed -n "$(((rounds + 1) / 2))p"; }
+
+say() {
+	printf '  %-9s %8.1f %18.1f %7.2f  (%.2f to %.2f) %10.1f\n' "$1" "$(median "$1" 1)" "$(median "$1" 2)" "$(median "$1" 3)" \
+		"$(column "$1" 3 | head -n 1)" "$(column "$1" 3 | tail -n 1)" "$(median "$1" 4)"
+}
+
+rm -f /tmp/asleep /tmp/spinning
+for _ in $(seq "$rounds"); do
+	link
+	theirs=$(perftest --events)
+	note asleep '' "$theirs"
+	[ "$far_core" != 0 ] || continue
+	theirs=$(perftest)
+	note spinning ', awake' "$theirs"
+done
+printf '  %-9s %8s %18s %7s %16s %10s\n' "$((far_core + 1)) CPU" 'link, us' '2 x ib_send_lat' ratio '' 'seal, us'
+say asleep
+[ "$far_core" = 0 ] || say spinning
