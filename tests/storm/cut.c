@@ -9,17 +9,43 @@
 
 #define TEXT 16384
 
-static int nft(char *said, size_t cap, const char *rules)
+enum network { TCP,
+	       RDMA };
+
+static const char *rdma_bridge; /* its namespace; NULL: there is none */
+static uint64_t dropped_of_rdma;
+
+static unsigned networks(void)
+{
+	return rdma_bridge ? 2 : 1;
+}
+
+static int nft(enum network network, char *said, size_t cap, const char *rules)
 {
 	char bridge[64];
 
 	snprintf(bridge, sizeof(bridge), "%s-0", rig->tag);
-	return rig_run(said, cap, (const char *const[]){ "ip", "netns", "exec", bridge, "nft", rules, NULL });
+	const char *const argv[] = { "nice", "-n-10", "ip", "netns", "exec", network == RDMA ? rdma_bridge : bridge, "nft", rules, NULL };
+
+	return rig_run(said, cap, rdma_bridge ? argv : argv + 2); /* ahead of the programs, as in by_rdma.c */
+}
+
+void cut_also_rdma(const char *bridge)
+{
+	rdma_bridge = bridge;
+}
+
+uint64_t cut_dropped_of_rdma(void)
+{
+	return dropped_of_rdma;
 }
 
 bool cut_possible(char *said, size_t cap)
 {
-	return nft(said, cap, "add table bridge storm; delete table bridge storm") == 0;
+	for (enum network network = TCP; network < networks(); network++)
+		if (nft(network, said, cap, "add table bridge storm; delete table bridge storm"))
+			return false;
+	return true;
 }
 
 void cut_both(struct cut *c, unsigned a, unsigned b)
@@ -60,14 +86,18 @@ void cut_begin(const struct cut *c)
 				len += snprintf(rules + len, sizeof(rules) - (size_t)len,
 						"; add rule bridge storm cut iifname \"port%u\" oifname \"port%u\" %s counter drop", a, b, chance);
 	cr_assert_lt(len, TEXT);
-	cr_assert_eq(nft(said, sizeof(said), rules), 0, "nft %s: %s", rules, said);
+	/* RDMA last: else links might have left it before the cut is whole. */
+	for (enum network network = TCP; network < networks(); network++)
+		cr_assert_eq(nft(network, said, sizeof(said), rules), 0, "nft %s: %s", rules, said);
 }
 
-static void read_counters(uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1])
+/* Adds them to `dropped`; answers their sum. */
+static uint64_t read_counters(enum network network, uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1])
 {
 	char said[TEXT], *line, *save = NULL;
+	uint64_t all = 0;
 
-	cr_assert_eq(nft(said, sizeof(said), "list table bridge storm"), 0, "nft: %s", said);
+	cr_assert_eq(nft(network, said, sizeof(said), "list table bridge storm"), 0, "nft: %s", said);
 	for (line = strtok_r(said, "\n", &save); line; line = strtok_r(NULL, "\n", &save)) {
 		unsigned long long packets;
 		char *counter = strstr(line, "counter packets ");
@@ -77,15 +107,18 @@ static void read_counters(uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1])
 		    sscanf(line, " iifname \"port%u\" oifname \"port%u\"", &a, &b) != 2)
 			continue;
 		cr_assert(a >= 1 && a <= RIG_HOSTS && b >= 1 && b <= RIG_HOSTS);
-		dropped[a][b] = packets;
+		dropped[a][b] += packets;
+		all += packets;
 	}
+	return all;
 }
 
 bool cut_felt(const struct cut *c, unsigned from, unsigned to)
 {
 	uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1] = { 0 }, out = 0, in = 0;
 
-	read_counters(dropped);
+	for (enum network network = TCP; network < networks(); network++)
+		read_counters(network, dropped);
 	for (unsigned a = 1; a <= rig->n; a++)
 		for (unsigned b = 1; b <= rig->n; b++) {
 			out += c->from_to[a][b] && from >> a & 1 ? dropped[a][b] : 0;
@@ -99,10 +132,12 @@ uint64_t cut_end(void)
 	uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1] = { 0 }, all = 0;
 	char said[1024];
 
-	read_counters(dropped);
-	for (unsigned a = 1; a <= rig->n; a++)
-		for (unsigned b = 1; b <= rig->n; b++)
-			all += dropped[a][b];
-	cr_assert_eq(nft(said, sizeof(said), "delete table bridge storm"), 0, "nft: %s", said);
+	for (enum network network = TCP; network < networks(); network++) {
+		uint64_t here = read_counters(network, dropped);
+
+		all += here;
+		dropped_of_rdma += network == RDMA ? here : 0;
+		cr_assert_eq(nft(network, said, sizeof(said), "delete table bridge storm"), 0, "nft: %s", said);
+	}
 	return all;
 }

@@ -15,6 +15,11 @@ struct cut {
 	bool from_to[RIG_HOSTS + 1][RIG_HOSTS + 1];
 };
 
+/* RDMA has a bridge of its own, with ports of the same names, in this network namespace: from now on each cut is made there, too,
+ * a moment later. The name stays the caller's. */
+void cut_also_rdma(const char *bridge);
+uint64_t cut_dropped_of_rdma(void); /* packets, by all cuts that have ended */
+
 /* Whether packets can be dropped there at all; `said` is why not. */
 bool cut_possible(char *said, size_t cap);
 

@@ -6,6 +6,7 @@
  *	STORM_SEED=n      the same faults in the same order (what the machine makes of them differs)
  *	STORM_SECONDS=n   each test for at least so long; every kind of fault happens at least once in any case
  *	STORM_ONLY=text   of kinds that come one after the other only those with this in their name
+ *	STORM_RDMA=name   links must go by RDMA, whose bridge is in this network namespace (by_rdma.h)
  *	STORM_TIMES=file  lines are added: what was measured, a tab, milliseconds
  *
  * Partitions need root, ip(8) and nft(8); without them the agents run on loopback, and only processes are struck.
@@ -19,6 +20,7 @@
 
 #include "../../lib/base.h"
 #include "../cluster/rig.h"
+#include "by_rdma.h"
 #include "crew.h"
 #include "fault.h"
 #include "history.h"
@@ -134,6 +136,7 @@ static void between_blows(void)
 	if (fault_up_to(&storm, 3) == 0)
 		return;
 	rig_settle(0);
+	by_rdma_restore();
 	crew_mark();
 	RIG_WAIT(crew_broken() || crew_full() || crew_probes_did(2), "every host is served again");
 	storm.leader = rig_leader();
@@ -152,7 +155,7 @@ static bool seen(unsigned kind)
 {
 	for (unsigned i = 0; i < tally.n_blows; i++)
 		if (tally.blows[i].fault == &faults[kind])
-			return true;
+			return by_rdma_met(&faults[kind]);
 	return false;
 }
 
@@ -176,8 +179,11 @@ static void one_round(uint64_t until_ns, bool only_new)
 
 		order[at] = order[n - 1];
 		between_blows();
-		if (fault_strike(&storm, &faults[kind], &b, on_top))
+		by_rdma_before_blow();
+		if (fault_strike(&storm, &faults[kind], &b, on_top)) {
+			by_rdma_after_blow(&b);
 			keep(&b);
+		}
 		in_between(&storm);
 	}
 }
@@ -293,16 +299,19 @@ static void explain(void)
 
 static void blow_over(unsigned voters, unsigned observers)
 {
-	const char *no_netns = why_no_netns();
+	const char *no_netns = why_no_netns(), *rdma = getenv("STORM_RDMA");
 	uint64_t seed = from_environment("STORM_SEED", some_seed()), seconds = from_environment("STORM_SECONDS", SECONDS), begin;
 	char settings[96], said[512] = "";
 
 	alarm((unsigned)seconds + WATCHDOG_S);
-	snprintf(settings, sizeof(settings), "host_lease_ms = %u\n", HOST_LEASE_MS);
+	/* With one processor, a real-time agent that starts would keep the kernel's RDMA device from working, for all hosts. */
+	snprintf(settings, sizeof(settings), "host_lease_ms = %u\n%s", HOST_LEASE_MS, rdma ? "priority = normal\n" : "");
 	storm = (struct storm){ .random = seed, .netns = !no_netns, .leases = LEASES, .host_lease_ms = HOST_LEASE_MS, .voting = ((1u << voters) - 1) << 1 };
 	rig_start(&(struct rig_plan){ .voters = voters, .observers = observers, .netns = !no_netns, .settings = settings });
+	by_rdma_begin(rdma);
 	if (!no_netns && !cut_possible(said, sizeof(said)))
 		no_netns = said, storm.netns = false;
+	cr_assert(!rdma || !no_netns, "void: RDMA cannot be cut: %s", no_netns);
 	fprintf(stderr, "storm: %u voters, %u observers, seed %llu; %s%s\n", voters, observers, (unsigned long long)seed,
 		no_netns ? "links are not cut, only processes struck: " : "in network namespaces", no_netns ? no_netns : "");
 
@@ -324,6 +333,7 @@ static void blow_over(unsigned voters, unsigned observers)
 	expect_all_to_finish();
 	uint64_t took = fault_now_ns() - begin;
 	expect_no_orphans();
+	by_rdma_judge();
 	judge(took);
 	cr_assert_null(kind_missing(), "void: never happened: %s", kind_missing());
 	rig_end();

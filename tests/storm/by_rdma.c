@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "by_rdma.h"
+
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "../../lib/base.h"
+
+#define AHEAD (-10) /* nice */
+#define LOOK_US 20000
+#define MOST 50u
+#define ALL 100u
+#define CHANGE_MS 600u    /* a link that has just come up changes over */
+#define RETURNS_MS 60000u /* paxshmd(8) */
+
+static struct {
+	const char *bridge;
+	uint64_t rdma_before, tcp_before; /* packets, when the storm began */
+	uint64_t begin_ns;
+	unsigned reloads;
+	bool mostly;             /* most links went by RDMA before this blow, … */
+	uint64_t dropped_before; /* … and so many of its packets had been dropped */
+	unsigned blows, blows_met;
+	bool met[FAULT_GROUP];
+} seen;
+
+/* ---- what agents say ---- */
+
+static bool says_rdma(unsigned n, unsigned other)
+{
+	int link = paxshm_link(rig_watch(n), other);
+
+	return link > 0 && link & PAXSHM_LINK_RDMA;
+}
+
+/* An observer dials the voters, and a voter those with greater ids. */
+static bool dials(unsigned from, unsigned to)
+{
+	return to <= rig->plan.voters && (from < to || from > rig->plan.voters);
+}
+
+static bool lacks_rdma(unsigned from, unsigned to)
+{
+	return dials(from, to) && !(says_rdma(from, to) && says_rdma(to, from));
+}
+
+/* Of each host more than this part of its links goes by RDMA; 100: all do. */
+static bool is_by_rdma(unsigned percent)
+{
+	for (unsigned n = 1; n <= rig->n; n++) {
+		unsigned links = 0, lacking = 0;
+
+		for (unsigned other = 1; other <= rig->n; other++) {
+			links += dials(n, other) + dials(other, n);
+			lacking += lacks_rdma(n, other) + lacks_rdma(other, n);
+		}
+		if (lacking && 100 * (links - lacking) <= percent * links)
+			return false;
+	}
+	return true;
+}
+
+static bool is_by_rdma_within(unsigned percent, uint64_t ms)
+{
+	for (uint64_t until_ns = fault_now_ns() + ms * NS_PER_MS; !is_by_rdma(percent); usleep(LOOK_US))
+		if (fault_now_ns() >= until_ns)
+			return false;
+	return true;
+}
+
+static void reload(unsigned n)
+{
+	struct process agent = rig_agent(n);
+
+	cr_assert(process_signal(&rig->host[n].keeper, SIGHUP));
+	RIG_WAIT(!process_alive(&agent), "SIGHUP replaces the agent");
+	rig_back(n);
+	seen.reloads++;
+}
+
+/* The one that dials most of the links that go by TCP. */
+static unsigned host_to_reload(void)
+{
+	unsigned host = 1, most = 0;
+
+	for (unsigned n = 1; n <= rig->n; n++) {
+		unsigned lacking = 0;
+
+		for (unsigned to = 1; to <= rig->n; to++)
+			lacking += lacks_rdma(n, to);
+		if (lacking > most) {
+			most = lacking;
+			host = n;
+		}
+	}
+	return host;
+}
+
+void by_rdma_restore(void)
+{
+	uint64_t until_ns = paxshm_deadline_ms(RIG_PATIENCE_MS);
+
+	while (seen.bridge && !is_by_rdma_within(MOST, CHANGE_MS)) {
+		cr_assert(rig_patient(until_ns), "links of new agents do not go by RDMA");
+		reload(host_to_reload());
+	}
+}
+
+/* ---- what the kernel counts ---- */
+
+/* The sum of the numbers that a line of sh(1) prints. */
+static uint64_t sum_of(const char *line)
+{
+	char said[1024], *end;
+	uint64_t sum = 0;
+
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", line, NULL }), 0, "%s: %s", line, said);
+	for (const char *at = said;; at = end) {
+		sum += strtoull(at, &end, 10);
+		if (end == at)
+			return sum;
+	}
+}
+
+static uint64_t packets_of_rdma(void)
+{
+	return sum_of("cat /sys/class/infiniband/*/ports/1/hw_counters/sent_pkts");
+}
+
+static uint64_t packets_of_tcp(void)
+{
+	char line[160];
+
+	snprintf(line, sizeof(line), "ip netns exec %s-0 sh -c 'cat /sys/class/net/port*/statistics/rx_packets'", rig->tag);
+	return sum_of(line);
+}
+
+/* The machine has one slow processor, of which the programs take all that they get. Whoever strikes or mends goes ahead of them:
+ * else each start of an agent takes seconds. */
+static void go_ahead(unsigned host)
+{
+	(void)host;
+	(void)setpriority(PRIO_PROCESS, 0, AHEAD);
+}
+
+void by_rdma_begin(const char *bridge)
+{
+	if (!bridge)
+		return;
+	seen.bridge = bridge;
+	seen.begin_ns = fault_now_ns();
+	go_ahead(0);
+	cr_assert_eq(sched_setscheduler(0, SCHED_OTHER | SCHED_RESET_ON_FORK, &(struct sched_param){ 0 }), 0);
+	rig->plan.in_keeper = go_ahead;
+	for (unsigned n = 1; n <= rig->n; n++)
+		cr_assert_eq(setpriority(PRIO_PROCESS, (id_t)rig->host[n].keeper.pid, AHEAD), 0);
+	cut_also_rdma(bridge);
+	seen.rdma_before = packets_of_rdma();
+	seen.tcp_before = packets_of_tcp();
+}
+
+/* ---- blows ---- */
+
+void by_rdma_before_blow(void)
+{
+	seen.mostly = seen.bridge && is_by_rdma(MOST);
+	seen.dropped_before = cut_dropped_of_rdma();
+}
+
+void by_rdma_after_blow(const struct blow *b)
+{
+	bool met = seen.mostly && (!b->fault->needs_netns || cut_dropped_of_rdma() > seen.dropped_before);
+
+	if (seen.bridge)
+		fprintf(stderr, "storm: %5.1f s  %s%s\n", (double)(b->end_ns - seen.begin_ns) / NS_PER_S, b->fault->name, met ? ": by RDMA" : "");
+	seen.blows++;
+	seen.blows_met += met;
+	seen.met[b->fault - faults] |= met;
+}
+
+bool by_rdma_met(const struct fault *f)
+{
+	return !seen.bridge || seen.met[f - faults];
+}
+
+static unsigned long long in_all_logs(const char *text)
+{
+	unsigned lines = 0;
+
+	for (unsigned n = 1; n <= rig->n; n++)
+		lines += rig_log_count(n, text);
+	return lines;
+}
+
+void by_rdma_judge(void)
+{
+	unsigned long long rdma, tcp;
+
+	if (!seen.bridge)
+		return;
+	rdma = packets_of_rdma() - seen.rdma_before;
+	tcp = packets_of_tcp() - seen.tcp_before;
+	fprintf(stderr, "storm: %u of %u faults struck while most links of every host went by RDMA; %u agents were reloaded for that\n", seen.blows_met, seen.blows, seen.reloads);
+	fprintf(stderr, "storm: %llu packets by RDMA, %llu of them dropped; %llu by TCP; agents logged %llu changes to RDMA and %llu to TCP\n", rdma,
+		(unsigned long long)cut_dropped_of_rdma(), tcp, in_all_logs("event=link.rdma"), in_all_logs("event=link.tcp"));
+	cr_expect_gt(rdma, tcp, "void: links went mostly by TCP");
+	cr_expect(is_by_rdma_within(ALL, RETURNS_MS), "a link does not return to RDMA");
+}
