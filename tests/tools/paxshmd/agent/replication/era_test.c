@@ -363,3 +363,19 @@ Test(era, who_has_just_begun_one_keeps_its_vote_when_its_links_go_down)
 	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 2 });
 	cr_assert(votes(1));
 }
+
+/* With the third voter it may have begun any number of eras of which the first one knows nothing. */
+Test(era, a_voter_with_a_new_disk_makes_no_majority_for_one)
+{
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	hosts[2].config.record = (struct agent_record){ .kept = true };
+	start(1);
+	start(2);
+	pass(5000);
+	cr_assert(!votes(1) && !votes(2));
+	start(3);
+	pass(5000);
+	for (uint16_t id = 1; id <= 3; id++)
+		cr_assert(votes(id));
+}
