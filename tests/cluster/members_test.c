@@ -240,21 +240,35 @@ Test(members, a_leader_that_is_removed_makes_way)
 	end();
 }
 
-Test(members, not_for_one_host_alone_whose_file_may_have_been_cut_short)
+Test(members, not_for_one_voter_alone_whose_file_may_have_been_cut_short)
 {
 	char said[8192];
 
 	begin(&(struct rig_plan){ .voters = 3, .settings = UNLISTED }, 3);
 	let_lead("h1");
-	reload_all("--v");
+	reload_all("-ov");
 	RIG_WAIT(rig_paxctl(said, 3, "status") == 0 && strstr(said, ": it leads, and is not in the file"), "%s", said);
 	rig_log_wait(3, "it leads, and is not in the configuration here");
 	cr_assert_eq(rig_log_count(3, "event=voters hosts="), 0);
 	let_lead("h3");
-	wait_for_voters("--v", "3");
-	expect_no_next("--v");
-	for (unsigned n = 1; n <= 2; n++)
-		cr_assert_eq(rig_stop_host(n), 0);
+	wait_for_voters("-ov", "3");
+	expect_no_next("-ov");
+	cr_assert_eq(rig_stop_host(1), 0);
+	end();
+}
+
+Test(members, a_leader_whose_file_ends_behind_itself_removes_nobody)
+{
+	char said[8192];
+
+	begin(&(struct rig_plan){ .voters = 3, .settings = UNLISTED }, 1);
+	reload_all("v--");
+	let_lead("h1");
+	rig_log_wait(1, "names no other host: was it cut short?");
+	RIG_WAIT(rig_paxctl(said, 1, "status") == 0 && strstr(said, ": the file here names no other host"), "%s", said);
+	cr_assert_eq(rig_log_count(1, "event=voters hosts="), 0);
+	reload_all("voo");
+	wait_for_voters("voo", "1");
 	end();
 }
 

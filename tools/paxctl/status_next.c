@@ -20,8 +20,18 @@ static const char *name_of(paxshm_session *s, uint32_t id, struct paxshm_host *r
 
 #define WISHES_OTHERS 4u
 
+static unsigned hosts_in_file(paxshm_session *s)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	unsigned n = 0;
+
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;)
+		n += host.role != 0;
+	return n;
+}
+
 /* `host`: for which the change waits. */
-static const char *reason_text(uint32_t reason, const struct paxshm_host *host)
+static const char *reason_text(paxshm_session *s, uint32_t reason, const struct paxshm_host *host)
 {
 	static const char *const texts[] = {
 		"its log says why",
@@ -31,6 +41,8 @@ static const char *reason_text(uint32_t reason, const struct paxshm_host *host)
 		"its file lists other voters: copy the file there, and reload paxshmd",
 	};
 
+	if (reason == WISHES_OTHERS && hosts_in_file(s) == 1)
+		return "the file here names no other host: if it is whole, make the others observers first";
 	if (reason == WISHES_OTHERS && !host->role) /* the file of any other such host does not count */
 		return "it leads, and is not in the file: let another voter lead (paxctl leader move)";
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];
@@ -48,7 +60,7 @@ void print_next(paxshm_session *s)
 		printf(" %s", name_of(s, next.voters[i], &host));
 	if (next.waits_for) {
 		printf("; waits for %s: ", name_of(s, next.waits_for, &host));
-		printf("%s", reason_text(next.reason, &host));
+		printf("%s", reason_text(s, next.reason, &host));
 	}
 	printf("\n");
 }
@@ -73,5 +85,5 @@ void add_next(paxshm_session *s, json_t *out)
 		json_array_append_new(voters, name_json(s, next.voters[i]));
 	json_object_set_new(out, "next", voters);
 	json_object_set_new(out, "waits_for", next.waits_for ? name_json(s, next.waits_for) : json_null());
-	json_object_set_new(out, "waits_because", next.waits_for ? json_string(reason_text(next.reason, &host)) : json_null());
+	json_object_set_new(out, "waits_because", next.waits_for ? json_string(reason_text(s, next.reason, &host)) : json_null());
 }

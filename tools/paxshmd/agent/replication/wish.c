@@ -98,6 +98,17 @@ static bool is_listed(const struct agent *a, uint16_t host)
 	return has(a->config.voters, a->config.n_voters, host) || atom_load_relaxed(&tables_host(a->tables, host)->role);
 }
 
+/* As a file that was cut short behind this host: nobody else can confirm what it wishes, so the others are not taken for removed. */
+static bool lists_nobody_else(const struct agent *a)
+{
+	if (a->config.n_voters > 1)
+		return false;
+	for (uint16_t host = 1; host < HOSTS_MAX; host++)
+		if (host != a->config.self && is_listed(a, host))
+			return false;
+	return true;
+}
+
 /* Hosts that only others are connected to concern the leader alone. */
 static enum voters_wait look_at_host(const struct agent *a, const struct wish_list *wish, uint16_t host)
 {
@@ -109,7 +120,9 @@ static enum voters_wait look_at_host(const struct agent *a, const struct wish_li
 		return has(wish->voters, wish->n, host) || (a->commands.leading && host_table_alive(a->tables, host)) ? VOTERS_AWAY : VOTERS_AGREED;
 	if (!theirs->n)
 		return VOTERS_SILENT;
-	return is_listed(a, host) && !same_list(theirs, wish->voters, wish->n) ? VOTERS_DIFFER : VOTERS_AGREED;
+	if (same_list(theirs, wish->voters, wish->n))
+		return VOTERS_AGREED;
+	return is_listed(a, host) || lists_nobody_else(a) ? VOTERS_DIFFER : VOTERS_AGREED;
 }
 
 /* What a person must do something about comes first. A voter that is to leave may be away. */
@@ -189,12 +202,15 @@ static void log_obstacle(struct agent *a)
 		[VOTERS_SILENT] = "it has not said which voters its configuration lists: does it run an older version?",
 		[VOTERS_DIFFER] = "its configuration lists other voters: copy the file there, and reload paxshmd",
 	};
+	const char *text = texts[a->wishes.why];
 
 	a->wishes.log_ns = NEVER;
+	if (a->wishes.why == VOTERS_DIFFER && lists_nobody_else(a))
+		text = "the configuration here names no other host: was it cut short? To go down to one voter, make the others observers first";
+	else if (a->wishes.waits_for == a->paxos.leader && leader_is_unlisted(a))
+		text = "it leads, and is not in the configuration here: let another voter lead (paxctl leader move)";
 	if (a->wishes.waits_for)
-		agent_log(a, LOG_WARNING, "event=voters.next waits_for=%u text=\"the list of voters changes when all hosts agree: %s\"", a->wishes.waits_for,
-			  a->wishes.waits_for == a->paxos.leader && leader_is_unlisted(a) ? "it leads, and is not in the configuration here: let another voter lead (paxctl leader move)"
-											  : texts[a->wishes.why]);
+		agent_log(a, LOG_WARNING, "event=voters.next waits_for=%u text=\"the list of voters changes when all hosts agree: %s\"", a->wishes.waits_for, text);
 }
 
 /* Most obstacles last for a moment, while hosts are reloaded: the log is not told at once. */
