@@ -15,7 +15,7 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 
 /* Remedies. What all hosts must agree on cannot change by restarting one host after the other: no majority would
  * keep its state. */
-#define BY_RESTART " cannot change while paxshmd runs: restart it, one voter after the other: see OPERATION in paxshmd(8)"
+#define BY_RESTART " cannot change while paxshmd runs: restart it, one voter after the other: see SIGNALS in paxshmd(8)"
 #define BY_FOUNDING " cannot change in a running cluster, because all hosts must agree on it: found the cluster anew"
 
 /* Otherwise links to hosts would be lost. */

@@ -457,7 +457,7 @@ static void reload(struct keeper *k)
 	}
 	fixed = config_fixed(k->config, &next);
 	if (fixed) {
-		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. OPERATION in paxshmd(8) says more\"", fixed);
+		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. SIGNALS in paxshmd(8) says more\"", fixed);
 		return;
 	}
 	if (segments_create_config(&next, &fd, wrong)) { /* the running agent stays */
