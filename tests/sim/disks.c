@@ -289,6 +289,8 @@ static bool is_behind(const struct sim *s, const struct host *h)
 	const struct agent_record *r = &h->disk.record;
 	const struct persistent_header *p = state_of(h);
 
+	if (h->id == s->plan.founder && !r->exists && !r->is_hidden) /* it is about to write a record of the first era */
+		return true;
 	if (p && p->era_voted != NEVER && (p->era_voted < latest_era(s) || p->voters.version < s->disks.version))
 		return true;
 	return r->exists && (r->era < latest_era(s) || r->voters.version < s->disks.version);
