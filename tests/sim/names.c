@@ -36,14 +36,14 @@ static bool version_at(const struct host *h, const struct thread *t, uint64_t *r
 
 void names_begin(struct sim *s, struct client *c, struct thread *t)
 {
-	uint64_t what = sim_pick(s, 0, 19);
+	uint64_t what = sim_pick(s, 0, 19), patience_ns = sim_about(s, 4 * s->plan.hold_ns + 20 * MS);
 
 	t->naming = (struct naming){ .name = (uint8_t)sim_pick(s, 0, SIM_NAMES - 1), .step = what < 5 ? NAMING_WATCHES : what == 5 ? NAMING_STOPS
 																   : NAMING_WAITS };
 	t->naming.registers = t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2);
 	t->naming.pid = (c->id + 1) * 64 + (uint32_t)(t - c->thread);
 	t->flags = t->naming.step == NAMING_WAITS && sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;
-	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(sim_about(s, 4 * s->plan.hold_ns + 20 * MS), 10 * SECOND);
+	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(patience_ns, 10 * SECOND);
 	if (t->naming.step == NAMING_WATCHES && !version_at(&s->host[c->host], t, &t->naming.saw))
 		t->naming.saw = 0;
 	client_asks_name(s, c, t);
