@@ -2,7 +2,11 @@
 /* Somebody stands between two hosts, reads what they say, and spoils it. */
 #include "relay.h"
 
+#include <arpa/inet.h>
+#include <unistd.h>
+
 #include "../../lib/base.h"
+#include "../../tools/paxcluster/net.h"
 #include "../../tools/paxshmd/common/config.h"
 #include "../../tools/paxshmd/common/key_file.h"
 #include "../net/link_node.h"
@@ -169,22 +173,33 @@ Test(relay, a_sealed_link_takes_nothing_that_was_not_sent_and_comes_back)
 
 #define LOCK "a lock that only the cluster knows"
 
-/* An observer that reaches its voter through the relay. */
+static bool can_make_namespaces(void)
+{
+	char said[512];
+
+	return geteuid() == 0 && rig_run(said, sizeof(said), (const char *const[]){ "ip", "netns", "list", NULL }) == 0;
+}
+
+/* An observer that reaches its voter through the relay. Where it can be, each agent is in a network namespace of its own, and this
+ * process, with the relay, moves into the observer's. */
 static struct relay *start_relayed(bool plain)
 {
-	struct sockaddr_in voter = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-	char sed[64], *argv[] = { (char *)"sed", (char *)"-i", sed, NULL, NULL }, said[256];
+	struct sockaddr_in voter = { .sin_family = AF_INET };
+	char sed[96], said[256];
+	bool netns = can_make_namespaces();
+	const char *address = netns ? "10.77.0.1" : "127.0.0.1";
 	struct relay *r;
 
-	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1, .plain = plain, .idle = true });
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1, .plain = plain, .netns = netns, .idle = true });
 	rig_start_host(1, true);
 	rig_settle(1);
-	voter.sin_port = htons(rig->host[1].port);
+	cr_assert(!netns || netns_enter(rig->tag, 2) == 0);
+	voter.sin_addr.s_addr = inet_addr(address);
+	voter.sin_port = htons(netns ? NETNS_PORT : rig->host[1].port);
 	r = relay_new(&voter);
 	relay_work(r);
-	snprintf(sed, sizeof(sed), "s/:%u\"/:%u\"/", rig->host[1].port, ntohs(relay_address(r).sin_port));
-	argv[3] = (char *)rig_path("cluster.conf");
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const *)argv), 0, "%s", said);
+	snprintf(sed, sizeof(sed), "s/%s:%u\"/127.0.0.1:%u\"/", address, ntohs(voter.sin_port), ntohs(relay_address(r).sin_port));
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sed", "-i", sed, rig_path("cluster.conf"), NULL }), 0, "%s", said);
 	rig_start_host(2, true);
 	rig_settle(2);
 	return r;

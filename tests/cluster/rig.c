@@ -208,7 +208,7 @@ static void write_configuration(void)
 		fprintf(file, "keep_ms = 500\n");
 	if (rig->plan.settings)
 		fputs(rig->plan.settings, file);
-	if (rig->plan.netns)
+	if (rig->plan.netns && rig->plan.plain)
 		fprintf(file, "insecure = yes\n");
 	for (unsigned n = 1; n <= rig->n; n++) {
 		fprintf(file, "host \"%s\" { id = %u  address = \"", rig->host[n].name, n);
