@@ -185,6 +185,8 @@ bool rejoin_tick(struct agent *a)
 {
 	if (!wants(a))
 		return false;
+	if (era_of(a->rejoin.given_ballot) < era_of(a->state.paxos->promised)) /* that vote ended with its era */
+		rejoin_forget(a);
 	if (a->rejoin.given_slot && (a->tables->agreed.applied >= a->rejoin.given_slot || MUTANT(43)) && era_may_vote(a, a->rejoin.given_ballot)) {
 		rejoin_vote(a, a->rejoin.given_ballot);
 		agent_log(a, LOG_NOTICE, "event=voter.votes_again text=\"this voter had lost its state, has caught up, and votes again\"");

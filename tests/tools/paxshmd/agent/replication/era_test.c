@@ -379,3 +379,32 @@ Test(era, a_voter_with_a_new_disk_makes_no_majority_for_one)
 	for (uint16_t id = 1; id <= 3; id++)
 		cr_assert(votes(id));
 }
+
+static bool tells_the_third_of_eras(const struct frame *f)
+{
+	return f->to == 3 && wire_type_of(f->bytes) == WIRE_AGENT && (f->bytes[WIRE_HEADER] == MSG_ERA || f->bytes[WIRE_HEADER] == MSG_VOTE_GIVEN);
+}
+
+/* Its disk was slow, and another era has begun meanwhile. */
+Test(era, a_vote_that_was_given_back_in_the_one_before_counts_for_nothing)
+{
+	disk_error = -ENOSPC;
+	lose_memory(3);
+	start(3);
+	pass(3000);
+	hosts[3].up = false;
+	disk_error = 0;
+	lose_memory(1);
+	lose_memory(2);
+	start(1);
+	start(2);
+	pass(3000);
+	disk_error = -ENOSPC;
+	is_lost = tells_the_third_of_eras;
+	hosts[3].up = true;
+	link_all(&hosts[3]);
+	pass(500);
+	cr_assert_eq(era(3), 1);
+	step(&hosts[3], (struct agent_event){ .kind = AGENT_RECORDED, .era = 0, .history = hosts[3].record.history });
+	cr_assert(!votes(3));
+}
