@@ -78,6 +78,27 @@ Test(badstart, a_port_in_use)
 	end();
 }
 
+/* As when the kernel has not closed that of the killed agent yet. */
+Test(badstart, a_restart_waits_a_moment_for_its_port)
+{
+	struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+
+	rig_start(&(struct rig_plan){ .voters = 3 });
+	rig_unwatch(1);
+	rig_kill_host(1);
+	at.sin_port = htons(rig->host[1].port);
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	RIG_WAIT(bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0);
+	cr_assert_eq(listen(fd, 1), 0);
+	rig_start_host(1, false);
+	usleep(200000);
+	shutdown(fd, SHUT_RDWR);
+	close(fd);
+	rig_settle(1);
+	rig_end();
+}
+
 Test(badstart, a_second_agent_on_the_same_socket)
 {
 	begin(&(struct rig_plan){ .voters = 3 }, 1);

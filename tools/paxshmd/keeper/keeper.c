@@ -44,6 +44,7 @@
 #define PREVIOUS_POLL_MS 50        /* how often to look whether processes of the previous state have ended */
 #define PREVIOUS_GRACE_NS NS_PER_S /* for those that are just ending */
 #define PREVIOUS_LOG_NS (10 * NS_PER_S)
+#define PREVIOUS_PORT_NS (3 * NS_PER_S)
 #define PAUSE_MAX_S 30u /* between agent states that end in crashes */
 #define RETRY_MS 250    /* between tries to start an agent */
 #define RETRY_LOG_NS (10 * NS_PER_S)
@@ -568,6 +569,19 @@ static int continue_state(struct keeper *k, char *why)
 	return 1;
 }
 
+/* The kernel closes the sockets in a killed agent's io_uring some time after that process has ended. */
+static int listen_for_hosts(struct keeper *k, char *why)
+{
+	uint64_t until = k->state.nonce ? sys_now_ns() + PREVIOUS_PORT_NS : 0;
+	int fd;
+
+	while ((fd = sockets_listen_hosts(k->config, why)) == -EADDRINUSE && sys_now_ns() < until && !k->stop) {
+		why[0] = '\0';
+		pause_ms(k, PREVIOUS_POLL_MS);
+	}
+	return fd;
+}
+
 static int new_state(struct keeper *k, bool bootstrap, char *why)
 {
 	const struct config *c = k->config;
@@ -582,7 +596,7 @@ static int new_state(struct keeper *k, bool bootstrap, char *why)
 	/* First of all: a process of the previous state may still have the port. */
 	rc = begin_state(k, k->state.founding, why);
 	if (!rc && !c->single)
-		rc = k->state.peer_fd = sockets_listen_hosts(c, why);
+		rc = k->state.peer_fd = listen_for_hosts(k, why);
 	if (rc >= 0)
 		rc = k->state.client_fd = sockets_listen_programs(c->socket, why);
 	if (rc >= 0)
