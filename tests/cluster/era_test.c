@@ -130,9 +130,12 @@ Test(era, hosts_that_share_a_state_directory_come_back)
 /* One voter has its state still, and another one is gone for good. */
 Test(era, a_voter_is_gone_for_good_when_another_one_is_restarted)
 {
+	struct paxshm_era era = PAXSHM_INIT(era);
 	struct puppet *p;
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
+	for (unsigned n = 1; n <= 3; n++) /* one that lost its state before would wait for all the others */
+		RIG_WAIT(paxshm_era(rig_watch(n), &era) == 0 && era.record > 0, "host %u writes its record", n);
 	for (unsigned n = 1; n <= 2; n++) {
 		rig_unwatch(n);
 		rig_kill_host(n);
