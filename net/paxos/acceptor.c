@@ -29,8 +29,8 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 	const struct paxos_memory *memory = s->p->memory;
 	struct paxos_message *answer;
 
-	if (!s->p->config.votes) {
-		paxos_catch_up(s, from, m->chosen);
+	if (!s->p->config.votes) { /* the candidate may lack the slot since which we have none, and ask us for ever */
+		paxos_teach_or_catch_up(s, from, m);
 		return;
 	}
 	answer = paxos_say(s, from, PAXOS_PREVOTED);
