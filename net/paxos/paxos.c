@@ -181,7 +181,7 @@ static bool makes_sense(const struct paxos *p, const struct paxos_message *m)
 
 /* ---- the step ---- */
 
-/* Perhaps it is a voter since a slot that we lack. Or it stands for election because it lacks the slot since which it is none. */
+/* Two hosts disagree on who votes. One of them lacks the slot that changed the list: a candidate is taught it, else we ask for it. */
 void paxos_teach_or_catch_up(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	if (m->kind == PAXOS_PREVOTE && m->chosen < s->p->memory->chosen)
