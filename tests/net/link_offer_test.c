@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link_offer: a leader with many observers uses RDMA for as many as it may pin memory for. The device is a fake one. */
+/* link_offer: which links go by RDMA, and what is said of the others. The device is a fake one. */
 #include <unistd.h>
 
 #include "../../lib/base.h"
 #include "../../net/link.h"
 #include "fake_verbs.h"
-#include "loop_rig.h"
+#include "link_node.h"
 
 #if __has_include(<infiniband/verbs.h>)
 
@@ -24,7 +24,7 @@ struct end {
 static struct end ends[HOSTS];
 static uint64_t now_ns = NS_PER_S;
 
-static void on_link(void *context, const struct link_event *event)
+static void on_end(void *context, const struct link_event *event)
 {
 	struct end *e = context;
 
@@ -56,7 +56,7 @@ static void open_end(unsigned i, int listen_fd, const struct link_peer *peers, u
 	};
 
 	cr_assert_eq(loop_open(&ends[i].loop, LOOP_EPOLL, NULL), 0);
-	cr_assert_eq(links_open(&ends[i].links, ends[i].loop, &config, on_link, &ends[i]), 0);
+	cr_assert_eq(links_open(&ends[i].links, ends[i].loop, &config, on_end, &ends[i]), 0);
 }
 
 /* Until each of these hosts knows by what its link to the leader goes. */
@@ -99,6 +99,31 @@ Test(link_offer, a_leader_pins_no_more_than_it_may_and_leaves_room_for_voters)
 	}
 	cr_expect_eq(fake_verbs.pinned, 0);
 	close(fd);
+}
+
+/* The kernel still hands out what came before a connection was reset, but does not say any more who sent it. */
+Test(link_offer, a_host_that_ends_behind_its_offer_is_not_said_to_have_another_address)
+{
+	fake_verbs_use();
+	prepare_both();
+	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
+	node_a.config.keys.n = node_b.config.keys.n = 1;
+	begin_both(EPOLL); /* a ring would read what the test leaves unread */
+	for (unsigned turns = 0; !fake_verbs.devices; turns++) {
+		cr_assert_lt(turns, TURNS_MAX);
+		turn_node(&node_a, 1);
+		turn_node(&node_b, 1);
+	}
+	/* Its card is sent, and not read yet. A socket that is closed with unread bytes resets its connection. */
+	cr_assert_eq(links_send(node_a.links, 2, a_frame, make_frame(8, 1)), 0);
+	links_flush(node_a.links);
+	links_close(node_b.links);
+	node_b.links = NULL;
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_DOWN));
+	cr_expect_eq(count_told(&node_a, LINK_WAY), 1);
+	EXPECT_REASON(&node_a, LINK_WAY, "its connection has ended");
+	end_nodes();
+	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
 #else
