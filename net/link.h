@@ -31,9 +31,11 @@ struct link_peer {
 	union address addresses[ADDRESSES_MAX]; /* may be none yet: links_moved() */
 	bool dial;                              /* this side connects; otherwise it is connected to */
 	bool knock;                             /* is connected to, and connects itself when no link comes */
+	bool eager;                             /* knocks without waiting for that: the other side may not know that it should connect */
+	bool guest;                             /* links only while link_admits says so */
 };
 
-/* Whether a host that is not among the peers may link all the same: asked each time that it connects. */
+/* Whether a guest may link, or a host that is not among the peers: asked for each connection, and before each dial. */
 typedef bool link_admits(void *context, uint16_t host);
 
 struct link_config {

@@ -15,7 +15,7 @@ void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t knock_ns,
 {
 	*d = (struct dial){ .at_ns = NEVER, .pause_ns = PAUSE_MIN_NS };
 	if (addresses_count(peer->addresses) && (peer->dial || peer->knock))
-		d->at_ns = now_ns + (peer->dial ? 0 : knock_ns);
+		d->at_ns = now_ns + (peer->dial || peer->eager ? 0 : knock_ns);
 }
 
 static void dial_later(struct dial *d, uint64_t now_ns)
@@ -59,7 +59,7 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 		return;
 	if (!addresses_count(peer->addresses) || (!peer->dial && !peer->knock) || (how == DIAL_FAILED && try_next_address(d, peer, now_ns)))
 		return;
-	if (!peer->dial) {
+	if (!peer->dial && !(peer->eager && how == DIAL_LOST)) {
 		knock_again(d, how, now_ns);
 	} else if (how == DIAL_LOST && up_ns >= SETTLED_NS) {
 		d->pause_ns = PAUSE_MIN_NS;

@@ -3,7 +3,8 @@
  * link_dial: when a host is connected to, and at which of its addresses. The same for every kind of link.
  *
  * Of two hosts one dials. Between voters the other one knocks: it connects too when no link has come for a while, for the one
- * that should dial may have lost that host from its configuration, or may not reach it.
+ * that should dial may have lost that host from its configuration, or may not reach it. An eager one does not wait
+ * for that, neither at first nor when the link was lost.
  *
  * Pure. Who may enter: links.
  */

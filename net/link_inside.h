@@ -59,7 +59,6 @@ struct connection {
 
 struct peer {
 	struct link_peer is;
-	bool is_guest; /* not in the configuration */
 	struct connection *connection;
 	struct dial dial;
 	unsigned misunderstood; /* sealed dials in a row that it closed without an answer */
@@ -154,6 +153,7 @@ uint64_t link_make_room(struct links *ls, uint64_t now_ns);
 
 /* 0; -EINVAL. */
 int link_add_peers(struct links *ls, const struct link_peer *peers, unsigned n);
+bool link_is_welcome(const struct links *ls, const struct peer *p);
 /* The peer that says this hello; NULL: it may not link. */
 struct peer *link_admit(struct links *ls, const struct wire_hello *hello);
 

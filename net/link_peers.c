@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests: they
- * connect to us, and whoever uses the links says each time whether they may.
+ * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests: whoever
+ * uses the links says each time whether they may. A guest is dialled only if it was among the peers from the start.
  */
 #include <errno.h>
 
@@ -29,24 +29,31 @@ int link_add_peers(struct links *ls, const struct link_peer *peers, unsigned n)
 	return 0;
 }
 
+static bool is_admitted(const struct links *ls, uint16_t host)
+{
+	return ls->config.admits && ls->config.admits(ls->context, host);
+}
+
+bool link_is_welcome(const struct links *ls, const struct peer *p)
+{
+	return !p->is.guest || is_admitted(ls, p->is.host);
+}
+
 static bool may_be_guest(const struct links *ls, const struct wire_hello *hello)
 {
 	return hello->cluster_id == ls->config.hello.cluster_id && hello->from && hello->from < LINK_HOSTS_MAX && hello->from != ls->config.hello.from &&
-	       ls->config.admits && ls->config.admits(ls->context, hello->from);
+	       is_admitted(ls, hello->from);
 }
 
 struct peer *link_admit(struct links *ls, const struct wire_hello *hello)
 {
 	struct peer *p = find_peer(ls, hello->from);
 
-	if (p && !p->is_guest)
+	if (p && !p->is.guest)
 		return p;
 	if (!may_be_guest(ls, hello))
 		return NULL;
-	if (!p)
-		p = add_peer(ls, &(struct link_peer){ .host = hello->from });
-	p->is_guest = true;
-	return p;
+	return p ? p : add_peer(ls, &(struct link_peer){ .host = hello->from, .guest = true });
 }
 
 void links_moved(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])

@@ -280,10 +280,12 @@ static uint64_t tick(struct links *ls, uint64_t now_ns)
 
 		if (p->connection)
 			continue;
-		if (p->dial.at_ns <= now_ns)
+		if (p->dial.at_ns > now_ns)
+			ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
+		else if (link_is_welcome(ls, p))
 			dial(ls, p, now_ns);
 		else
-			ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
+			p->dial.at_ns = NEVER;
 	}
 	ls->next_ns = MIN(ls->next_ns, link_make_room(ls, now_ns));
 	return ls->next_ns;

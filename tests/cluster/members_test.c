@@ -272,6 +272,46 @@ Test(members, a_leader_whose_file_ends_behind_itself_removes_nobody)
 	end();
 }
 
+/* ---- the host that reads the file first keeps its link to the leader ---- */
+
+/* A lease is no longer than LINK_PATIENCE_MS here: a host that waits so long for its link is suspended. */
+static void reload_first(const char *roles, unsigned reloaded, const char *leader)
+{
+	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, reloaded);
+	let_lead(leader);
+	files_write(roles);
+	files_reload(reloaded);
+	files_reload(reloaded); /* by now the file of before does not name the missing host either */
+	keeps(precious.owner, "precious");
+	end();
+}
+
+Test(members, a_voter_goes_on_connecting_to_a_leader_that_it_misses)
+{
+	reload_first("vv-vo", 1, "h3");
+}
+
+Test(members, an_observer_goes_on_connecting_to_a_leader_that_it_misses)
+{
+	reload_first("vv-vo", 5, "h3");
+}
+
+Test(members, an_observer_that_is_to_become_a_voter_does_not_wait_to_be_connected_to)
+{
+	reload_first("vvvvv", 4, "h1");
+}
+
+/* Host 5 knows host 4 as an observer, and would never connect to it. */
+Test(members, a_new_voter_connects_to_an_observer_that_it_misses)
+{
+	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, 5);
+	reload_all("vvov-");
+	wait_for_voters("vvov-", "1,2,4");
+	let_lead("h4");
+	keeps(precious.owner, "precious");
+	end();
+}
+
 /* ---- how long cold acquires pause ---- */
 
 /* Host 5 reads the file last: then the change begins. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "../../lib/base.h"
+#include "files.h"
 #include "puppet.h"
 #include "rig.h"
 #include "service_manager.h"
@@ -62,6 +63,28 @@ Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 		cr_assert_eq(puppet_answer(waits[n]).rc, 0);
 	for (unsigned n = 1; n <= 3; n++)
 		puppet_free(owner[n]), puppet_free(waits[n]);
+	rig_end();
+}
+
+/* Only the observer connects, and only the previous keeper knew where to. */
+Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
+{
+	struct puppet *owner;
+	char said[512];
+
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2, .settings = "host_lease_ms = 5000\n", .in_keeper = service_manager_prepare, .idle = true });
+	service_manager_open();
+	for (unsigned n = 1; n <= 5; n++)
+		service_manager_start(n, n <= 3);
+	rig_settle(0);
+	RIG_WAIT(rig_paxctl(said, 1, "leader", "move", "h3") == 0, "%s", said);
+	owner = puppet_new(5);
+	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
+	files_write("vv-vo");
+	service_manager_restart(5);
+	rig_log_wait(5, "event=host.unlisted peer=h3");
+	cr_assert_eq(puppet_check(owner, "k"), 0);
+	puppet_free(owner);
 	rig_end();
 }
 

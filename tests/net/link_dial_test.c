@@ -60,6 +60,21 @@ Test(link_dial, who_only_knocks_is_patient)
 	cr_expect_eq(d.at_ns, 1000 + 60 * NS_PER_S, "an agent that never takes it has a quiet log");
 }
 
+Test(link_dial, who_is_eager_knocks_as_soon_as_another_dials)
+{
+	struct link_peer peer = { .knock = true, .eager = true, .addresses = { { .v4 = { .sin_family = AF_INET } } } };
+	struct dial d;
+
+	dial_begin(&d, &peer, NS_PER_S, 1000);
+	cr_expect_eq(d.at_ns, 1000);
+	dial_again(&d, &peer, DIAL_LOST, NS_PER_S, 1000);
+	cr_expect_eq(d.at_ns, 1000);
+	dial_again(&d, &peer, DIAL_LOST, 1, 1000);
+	cr_expect_gt(d.at_ns, 1000, "links that end at once keep no core busy");
+	dial_again(&d, &peer, DIAL_DECLINED, 0, 1000);
+	cr_expect_eq(d.at_ns, 1000 + NS_PER_S, "the other side dials after all");
+}
+
 /* A voter that was away for long connects, gets its vote back at once, and connects anew to say so. */
 Test(link_dial, who_was_there_for_a_moment_is_dialled_soon)
 {

@@ -38,6 +38,25 @@ EACH_ENGINE(a_host_that_is_no_peer_links_while_it_is_admitted)
 	end_nodes();
 }
 
+Test(link_peers, a_guest_is_dialled_only_while_it_is_admitted)
+{
+	prepare_both();
+	node_b.peers[0].dial = false;
+	set_address(&node_a.peers[0], &node_b.address);
+	node_a.peers[0].guest = true;
+	node_a.config.admits = admits;
+	welcome = true;
+	begin_both(EPOLL);
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+
+	welcome = false;
+	links_drop(node_b.links, 1, "for the test");
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_DOWN));
+	node_a.skew_ns += 10 * NS_PER_S;
+	cr_expect_eq(links_tick(node_a.links, node_now_ns(&node_a)), NEVER, "no connection is being made, and none is planned");
+	end_nodes();
+}
+
 Test(link_peers, who_stops_knocking_waits)
 {
 	prepare_both();

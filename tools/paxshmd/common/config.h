@@ -60,7 +60,7 @@ struct config {
 	uint32_t heartbeat_ms, leader_lease_ms, host_lease_ms, drift_ppm, handover_max, handover_ms, keep_ms;
 	uint32_t self; /* index in hosts */
 	uint32_t n_hosts;
-	struct config_host hosts[CONFIG_HOSTS];
+	struct config_host hosts[CONFIG_HOSTS]; /* behind those of the file: config_remember() */
 	/* A keeper of an earlier version knows nothing from here on: CONFIG_SIZE_LEAST. */
 	struct seal_keys keys;
 	char key_file[CONFIG_PATH]; /* "": none is used. With no keys: the default file, which this user may not read */
@@ -89,6 +89,12 @@ const char *config_fixed(const struct config *now, const struct config *next);
 /* Names such a setting, for a keeper that was started with `next` and finds agent state that was made for `now`; NULL:
  * it can go on with that. */
 const char *config_misfit(const struct config *now, const struct config *next);
+
+/* Appends to the hosts of `next`, behind n_hosts, those that `now` lists or remembers and `next` does not list. They may still be
+ * registered, and then their addresses are needed. */
+void config_remember(struct config *next, const struct config *now);
+/* How many hosts it has, with those that it remembers. */
+unsigned config_known_hosts(const struct config *c);
 
 /* The numeric addresses of a host: "192.0.2.7:7411, [2001:db8::7]:7411", or "not found". Returns ret. */
 const char *config_address(const struct config_host *h, char ret[CONFIG_ADDRESS]);

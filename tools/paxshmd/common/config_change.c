@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config_change: which settings can change while paxshmd runs. */
+/* config_change: which settings can change while paxshmd runs, and what is remembered of an earlier file. */
 #include <string.h>
 
 #include "../../../lib/base.h"
@@ -72,4 +72,22 @@ const char *config_fixed(const struct config *now, const struct config *next)
 const char *config_misfit(const struct config *now, const struct config *next)
 {
 	return find_fixed(now, next).name;
+}
+
+unsigned config_known_hosts(const struct config *c)
+{
+	unsigned n = c->n_hosts;
+
+	while (n < CONFIG_HOSTS && c->hosts[n].id)
+		n++;
+	return n;
+}
+
+void config_remember(struct config *next, const struct config *now)
+{
+	unsigned known = config_known_hosts(now), at = next->n_hosts;
+
+	for (unsigned i = 0; i < known && at < CONFIG_HOSTS; i++)
+		if (!host_of(next, now->hosts[i].id))
+			next->hosts[at++] = now->hosts[i];
 }

@@ -14,7 +14,7 @@
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
-#define FOUNDING_KNOCK_MS 50u /* by then the host that connects first has done so */
+#define FIRST_KNOCK_MS 50u /* by then a host that runs, and knows that it should connect, has done so */
 
 /* ---- links ---- */
 
@@ -88,6 +88,13 @@ static void handle_way(struct reactor *r, const struct link_event *event, const 
 		log_peer(name, r->driver.now_ns, LOG_NOTICE, "event=link.tcp peer=%s reason=%s", log_quote(name), log_quote(event->reason));
 }
 
+static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
+{
+	if (!atom_load_relaxed(&tables_host(r->tables, host)->role))
+		log_peer(name, r->driver.now_ns, LOG_WARNING,
+			 "event=host.unlisted peer=%s text=\"this host is registered, but not in the configuration here: it stays until it stops\"", log_quote(name));
+}
+
 static void handle_link(void *context, const struct link_event *event)
 {
 	struct reactor *r = context;
@@ -109,6 +116,7 @@ static void handle_link(void *context, const struct link_event *event)
 		set_linked(r, host, LINKED_UP | (event->sealed ? LINKED_SEALED : 0u), event->hello->votes);
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name), event->hello->votes ? "yes" : "no",
 			 event->sealed ? "yes" : "no");
+		log_unlisted(r, host, name);
 		set_vote(r, host, name, event->hello->votes);
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
 		break;
@@ -183,35 +191,56 @@ static void check_split_brain(struct reactor *r)
 
 /* ---- who connects to whom ---- */
 
-/* While the list of voters changes, those of before and those to come count. */
-static bool is_voter(const struct reactor *r, const struct config_host *h)
+static bool is_in_force(const struct reactor *r, const struct config_host *h)
 {
 	struct voter_list now = agent_voters_in_force(r->agent);
 
-	return h->role == HOST_VOTER || voter_list_place(&now, h->id) >= 0;
+	return voter_list_place(&now, h->id) >= 0;
 }
 
-/* An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
- * does not happen. Observers have no links to each other. */
+/* While the list of voters changes, those of before and those to come count. */
+static bool is_voter(const struct reactor *r, const struct config_host *h)
+{
+	return h->role == HOST_VOTER || is_in_force(r, h);
+}
+
+static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
+{
+	for (unsigned i = 0; i < addresses_count(addresses); i++)
+		if (!config_permits(r->config, &addresses[i]))
+			return false;
+	return true;
+}
+
+/*
+ * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
+ * does not happen. Observers have no links to each other.
+ *
+ * Each side applies this rule to its own file. Where the other side may take this host for an observer, and wait for it,
+ * this host does not wait: while its role changes, and for a host that only an earlier file listed.
+ */
 static void choose_peers(struct reactor *r)
 {
 	const struct config *c = r->config;
 	const struct config_host *self = &c->hosts[c->self];
-	bool votes = is_voter(r, self);
+	bool votes = is_voter(r, self), role_changes = r->peers.past.served && (self->role == HOST_VOTER) != is_in_force(r, self);
+	unsigned known = config_known_hosts(c);
 
-	for (unsigned i = 0; i < c->n_hosts; i++) {
+	for (unsigned i = 0; i < known; i++) {
 		const struct config_host *h = &c->hosts[i];
 		struct link_peer *p = &r->peers.at[r->peers.n];
-		bool voter = is_voter(r, h);
+		bool voter = is_voter(r, h), unlisted = i >= c->n_hosts;
 
-		if (h == self || (!voter && !votes))
+		if (h == self || (!voter && !votes) || (unlisted && !is_permitted(r, h->addresses)))
 			continue;
 		p->host = h->id;
 		memcpy(p->addresses, h->addresses, sizeof(p->addresses));
 		snprintf(p->name, sizeof(p->name), "%s", h->name);
 		p->dial = voter && (!votes || self->id < h->id);
 		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
-		p->knock = !p->dial && votes && (voter || !r->peers.past.served);
+		p->knock = !p->dial && votes && (voter || unlisted || !r->peers.past.served);
+		p->eager = p->knock && (unlisted || role_changes);
+		p->guest = unlisted;
 		r->peers.n++;
 	}
 }
@@ -236,8 +265,6 @@ static bool admits(void *context, uint16_t host)
 		snprintf(row->name, sizeof(row->name), "host-%u", host);
 	if (!find(&r->peers, host))
 		r->peers.at[r->peers.n++].host = host;
-	log_peer(row->name, r->driver.now_ns, LOG_WARNING,
-		 "event=host.unlisted peer=%s text=\"this host is registered, but not in the configuration here: it stays until it stops\"", log_quote(row->name));
 	return true;
 }
 
@@ -253,7 +280,7 @@ static int open_links(struct reactor *r)
 		.admits = admits,
 		.listen_fd = -1,
 		.rdma = r->config->rdma == RDMA_NO ? LINK_RDMA_NO : LINK_RDMA_AUTO,
-		.first_knock_ms = p->past.founding ? FOUNDING_KNOCK_MS : LINK_PATIENCE_MS,
+		.first_knock_ms = p->past.founding || p->past.served ? FIRST_KNOCK_MS : LINK_PATIENCE_MS,
 		.keys = r->config->keys,
 		.insecure = r->config->insecure,
 	};
@@ -323,14 +350,6 @@ uint64_t peers_tick(struct reactor *r)
 }
 
 /* ---- addresses that change ---- */
-
-static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
-{
-	for (unsigned i = 0; i < addresses_count(addresses); i++)
-		if (!config_permits(r->config, &addresses[i]))
-			return false;
-	return true;
-}
 
 static void set_addresses(struct reactor *r, const struct resolved *changed)
 {

@@ -461,6 +461,7 @@ static void reload(struct keeper *k)
 		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. SIGNALS in paxshmd(8) says more\"", fixed);
 		return;
 	}
+	config_remember(&next, k->config);
 	if (segments_create_config(&next, &fd, wrong)) { /* the running agent stays */
 		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
 		return;
@@ -555,6 +556,7 @@ static int continue_state(struct keeper *k, char *why)
 		return 0;
 	k->lock_fd = from.lock_fd;
 	k->starts = from.starts;
+	config_remember(&k->config_now, from.config);
 	if (lstat(k->config->socket, &st)) { /* somebody has removed it */
 		fd_close(&k->state.client_fd);
 		rc = k->state.client_fd = sockets_listen_programs(k->config->socket, why);

@@ -75,10 +75,11 @@ static int end_agent(struct store *store, const struct previous *p, struct agent
 
 /* ---- whether it fits ---- */
 
+static struct config made_for; /* large */
+
 /* NULL: it does. */
 static const char *find_misfit(struct store *store, const struct config *config, struct previous *p, struct agent_state *state, char *why)
 {
-	static struct config made_for; /* large */
 	const char *setting;
 	int rc = read_store(store, p, state);
 
@@ -116,7 +117,7 @@ bool succession_take(struct store *store, const struct config *config, struct ag
 	fd_close(&p.control);
 	fd_close(&p.agent_pidfd);
 	if (!misfit) {
-		*ret = (struct succession){ .lock_fd = p.lock_fd, .starts = p.starts + 1 };
+		*ret = (struct succession){ .lock_fd = p.lock_fd, .starts = p.starts + 1, .config = &made_for };
 		return true;
 	}
 	if (!is_empty)

@@ -11,7 +11,8 @@
 
 struct succession {
 	int lock_fd;
-	unsigned starts; /* of keepers whose agents did not come to serve, this one included */
+	unsigned starts;             /* of keepers whose agents did not come to serve, this one included */
+	const struct config *config; /* of the previous keeper; static */
 };
 
 /* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing, or it cannot be used: then the

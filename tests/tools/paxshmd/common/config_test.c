@@ -317,6 +317,29 @@ Test(config, a_running_host_takes_up_other_voters)
 	cr_assert_null(config_fixed(&now, &config));
 }
 
+Test(config, a_running_host_remembers_hosts_until_a_file_lists_them_again)
+{
+	static struct config now;
+
+	cr_assert_eq(read_as(CLUSTER A B C, "a"), 0, "%s", why);
+	cr_assert_eq(config_known_hosts(&config), 3);
+	for (int reload = 0; reload < 2; reload++) {
+		now = config;
+		cr_assert_eq(read_as(CLUSTER A, "a"), 0, "%s", why);
+		config_remember(&config, &now);
+		cr_assert_eq(config.n_hosts, 1);
+		cr_assert_eq(config_known_hosts(&config), 3);
+		cr_assert_eq(config.hosts[2].id, 3);
+		cr_assert_eq(ntohs(config.hosts[2].addresses[0].v4.sin_port), 7003);
+	}
+	now = config;
+	cr_assert_eq(read_as(CLUSTER A "host \"d\" { id = 2\n address = \"127.0.0.1:7004\"\n role = observer }\n", "a"), 0, "%s", why);
+	config_remember(&config, &now);
+	cr_assert_eq(config_known_hosts(&config), 3);
+	cr_assert_str_eq(config.hosts[1].name, "d");
+	cr_assert_str_eq(config.hosts[2].name, "c");
+}
+
 Test(config, the_setting_of_before_the_leases_is_none)
 {
 	expect_error(CLUSTER "election_ms = 200\n" A, 2, "election_ms");
