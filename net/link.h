@@ -92,6 +92,9 @@ void links_set_terms(struct links *ls, const struct wire_terms *terms);
 /* A host is somewhere else now. A link that is up stays; else it is dialled there at once, if this side dials. */
 void links_moved(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX]);
 
+/* Knocks eagerly at a host from now on, at these addresses. One that is no peer yet becomes a guest. `host`: a valid id, not ours. */
+void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX]);
+
 /* From now on this side waits to be connected to, however long. */
 void links_stop_knocking(struct links *ls, uint16_t host);
 

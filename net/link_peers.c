@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests: whoever
- * uses the links says each time whether they may. A guest is dialled only if it was among the peers from the start.
+ * uses the links says each time whether they may. A guest is dialled only if they have given its address.
  */
 #include <errno.h>
 
@@ -68,6 +68,18 @@ void links_moved(struct links *ls, uint16_t host, const union address addresses[
 		return;
 	dial_begin(&p->dial, &p->is, 0, 0);
 	ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
+}
+
+void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
+{
+	struct peer *p = find_peer(ls, host);
+
+	ASSERT(host && host < LINK_HOSTS_MAX);
+	ASSERT(host != ls->config.hello.from);
+	if (!p)
+		p = add_peer(ls, &(struct link_peer){ .host = host, .guest = true });
+	p->is.knock = p->is.eager = !p->is.dial;
+	links_moved(ls, host, addresses);
 }
 
 void links_stop_knocking(struct links *ls, uint16_t host)

@@ -312,6 +312,84 @@ Test(members, a_new_voter_connects_to_an_observer_that_it_misses)
 	end();
 }
 
+/* It waits for the voters to connect, and they wait for it. */
+Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
+{
+	struct puppet *owner;
+
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
+	reload_all("vvov");
+	wait_for_voters("vvov", "1,2,4");
+	rig_unwatch(3);
+	cr_assert_eq(rig_stop_host(3), 0);
+	files_write("vvvo");
+	rig_start_host(3, false);
+	rig_settle(3);
+	owner = puppet_new(3);
+	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
+	files_write("vvov");
+	for (unsigned n = 1; n <= 4; n += 3) {
+		let_lead(rig->host[n].name);
+		files_reload(n);
+		let_lead(rig->host[n].name);
+		keeps(owner, "k");
+	}
+	puppet_free(owner);
+	rig_end();
+}
+
+/* ---- a new machine leads, and the file of a host does not name it ---- */
+
+static void begin_without_h5(void)
+{
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2, .idle = true });
+	files_write("vvvo-");
+	for (unsigned n = 1; n <= 4; n++)
+		rig_start_host(n, n <= 3);
+	rig_settle(0);
+}
+
+static void let_h5_lead(const char *roles)
+{
+	files_write(roles);
+	rig_start_host(5, false);
+	files_reload(1);
+	files_reload(2);
+	wait_for_voters("vv--v", "1,2,5");
+	let_lead("h5");
+}
+
+Test(members, hosts_that_were_removed_find_a_leader_that_never_knew_them)
+{
+	struct puppet *voter, *observer;
+
+	begin_without_h5();
+	voter = puppet_new(3);
+	observer = puppet_new(4);
+	cr_assert_eq(puppet_lock(voter, "v").rc, 0);
+	cr_assert_eq(puppet_lock(observer, "o").rc, 0);
+	let_h5_lead("vv--v");
+	keeps(voter, "v");
+	cr_assert_eq(puppet_check(observer, "o"), 0);
+	puppet_free(voter);
+	puppet_free(observer);
+	rig_end();
+}
+
+Test(members, so_does_an_observer_that_comes_back_with_an_old_file)
+{
+	char said[512];
+
+	begin_without_h5();
+	rig_unwatch(4);
+	cr_assert_eq(rig_stop_host(4), 0);
+	let_h5_lead("vv-ov");
+	files_write("vvvo-");
+	rig_start_host(4, false);
+	RIG_WAIT(rig_paxctl(said, 4, "lock", "-w", "1", "k", "--", "true") == 0, "%s", said);
+	rig_end();
+}
+
 /* ---- how long cold acquires pause ---- */
 
 /* Host 5 reads the file last: then the change begins. */

@@ -57,5 +57,6 @@ kinds() {
 	done
 }
 kinds tools/paxshmd/agent/core/messages.h MSG
+kinds tools/paxshmd/io/voter_address.h MSG
 kinds shm/state/command.h COMMAND
 exit $bad

@@ -57,6 +57,25 @@ Test(link_peers, a_guest_is_dialled_only_while_it_is_admitted)
 	end_nodes();
 }
 
+Test(link_peers, a_host_that_is_sought_becomes_a_guest)
+{
+	union address addresses[ADDRESSES_MAX] = { 0 };
+
+	prepare_both();
+	node_b.peers[0].dial = false;
+	node_a.config.n_peers = 0;
+	node_a.config.admits = admits;
+	node_a.still_ns = NS_PER_S; /* it waits for nothing */
+	welcome = true;
+	begin_both(EPOLL);
+	settle_nodes();
+	addresses[0].v4 = node_b.address;
+	links_seek(node_a.links, 2, addresses);
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	cr_expect_geq(asked, 1);
+	end_nodes();
+}
+
 Test(link_peers, who_stops_knocking_waits)
 {
 	prepare_both();

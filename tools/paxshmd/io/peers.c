@@ -11,10 +11,86 @@
 #include "../common/log.h"
 #include "reactor_internal.h"
 #include "resolver.h"
+#include "voter_address.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
 #define FIRST_KNOCK_MS 50u /* by then a host that runs, and knows that it should connect, has done so */
+
+static bool is_in_force(const struct reactor *r, uint16_t host)
+{
+	struct voter_list now = agent_voters_in_force(r->agent);
+
+	return voter_list_place(&now, host) >= 0;
+}
+
+/* While the list of voters changes, those of before and those to come count. */
+static bool is_voter(const struct reactor *r, const struct config_host *h)
+{
+	return h->role == HOST_VOTER || is_in_force(r, h->id);
+}
+
+static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
+{
+	for (unsigned i = 0; i < addresses_count(addresses); i++)
+		if (!config_permits(r->config, &addresses[i]))
+			return false;
+	return true;
+}
+
+static struct link_peer *find(struct peers *p, uint16_t host)
+{
+	for (unsigned i = 0; i < p->n; i++)
+		if (p->at[i].host == host)
+			return &p->at[i];
+	return NULL;
+}
+
+/* ---- voters that the file here does not name ---- */
+
+/* A voter in force that this host would not connect to by its own file. */
+static bool is_sought(struct reactor *r, uint16_t host)
+{
+	const struct link_peer *p = find(&r->peers, host);
+
+	return host != r->tables->self && is_in_force(r, host) && (!p || p->guest || (!p->dial && !p->knock));
+}
+
+static void send_address(struct reactor *r, uint16_t to, const struct voter_address *m)
+{
+	unsigned char frame[VOTER_ADDRESS_FRAME_MAX];
+
+	links_send(r->peers.links, to, frame, voter_address_put(frame, m));
+}
+
+/* A message is lost only with its link, so each new link is asked once. */
+static void ask_for_addresses(struct reactor *r, uint16_t to)
+{
+	struct voter_list now = agent_voters_in_force(r->agent);
+
+	for (unsigned i = 0; i < now.n; i++)
+		if (now.voters[i] != to && is_sought(r, now.voters[i]))
+			send_address(r, to, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
+}
+
+static void tell_address(struct reactor *r, uint16_t to, uint16_t host)
+{
+	const struct link_peer *p = find(&r->peers, host);
+	struct voter_address answer = { .kind = MSG_ADDRESS, .host = host };
+
+	if (!p)
+		return;
+	memcpy(answer.addresses, p->addresses, sizeof(answer.addresses));
+	send_address(r, to, &answer);
+}
+
+static void learn_address(struct reactor *r, const struct voter_address *m)
+{
+	if (!is_sought(r, m->host) || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
+		return;
+	r->peers.sought[m->host] = true;
+	links_seek(r->peers.links, m->host, m->addresses);
+}
 
 /* ---- links ---- */
 
@@ -88,6 +164,20 @@ static void handle_way(struct reactor *r, const struct link_event *event, const 
 		log_peer(name, r->driver.now_ns, LOG_NOTICE, "event=link.tcp peer=%s reason=%s", log_quote(name), log_quote(event->reason));
 }
 
+static void handle_frame(struct reactor *r, const struct link_event *event)
+{
+	struct voter_address m;
+
+	if (event->now_ns > r->driver.now_ns)
+		agent_driver_set_time(r, event->now_ns);
+	if (!voter_address_get(event->frame, event->len, &m))
+		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME, .from = event->host, .bytes = event->frame, .len = event->len });
+	else if (m.kind == MSG_ADDRESS_WANTED)
+		tell_address(r, event->host, m.host);
+	else
+		learn_address(r, &m);
+}
+
 static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
 {
 	if (!atom_load_relaxed(&tables_host(r->tables, host)->role))
@@ -105,11 +195,7 @@ static void handle_link(void *context, const struct link_event *event)
 	ASSERT(host < HOSTS_MAX);
 	name = host ? tables_host(r->tables, host)->name : "stranger";
 	switch (event->kind) {
-	case LINK_FRAME:
-		if (event->now_ns > r->driver.now_ns)
-			agent_driver_set_time(r, event->now_ns);
-		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME, .from = host, .bytes = event->frame, .len = event->len });
-		break;
+	case LINK_FRAME: handle_frame(r, event); break;
 	case LINK_UP:
 		split_brain_link_up(&p->split_brain, host);
 		p->split_brain_news = true;
@@ -119,6 +205,7 @@ static void handle_link(void *context, const struct link_event *event)
 		log_unlisted(r, host, name);
 		set_vote(r, host, name, event->hello->votes);
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
+		ask_for_addresses(r, host);
 		break;
 	case LINK_DOWN:
 		set_linked(r, host, 0, false);
@@ -166,9 +253,15 @@ static void note_founding(struct reactor *r)
 {
 	r->peers.split_brain.is_founded = true;
 	r->peers.split_brain_news = true;
-	for (unsigned i = 0; i < r->config->n_hosts; i++)
-		if (r->config->hosts[i].role == HOST_OBSERVER)
-			links_stop_knocking(r->peers.links, r->config->hosts[i].id);
+	for (unsigned i = 0; i < r->config->n_hosts; i++) {
+		const struct config_host *h = &r->config->hosts[i];
+		struct link_peer *p = find(&r->peers, h->id);
+
+		if (!p || is_voter(r, h))
+			continue;
+		p->knock = false;
+		links_stop_knocking(r->peers.links, h->id);
+	}
 }
 
 static void check_split_brain(struct reactor *r)
@@ -191,39 +284,18 @@ static void check_split_brain(struct reactor *r)
 
 /* ---- who connects to whom ---- */
 
-static bool is_in_force(const struct reactor *r, const struct config_host *h)
-{
-	struct voter_list now = agent_voters_in_force(r->agent);
-
-	return voter_list_place(&now, h->id) >= 0;
-}
-
-/* While the list of voters changes, those of before and those to come count. */
-static bool is_voter(const struct reactor *r, const struct config_host *h)
-{
-	return h->role == HOST_VOTER || is_in_force(r, h);
-}
-
-static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
-{
-	for (unsigned i = 0; i < addresses_count(addresses); i++)
-		if (!config_permits(r->config, &addresses[i]))
-			return false;
-	return true;
-}
-
 /*
  * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
  * does not happen. Observers have no links to each other.
  *
- * Each side applies this rule to its own file. Where the other side may take this host for an observer, and wait for it,
- * this host does not wait: while its role changes, and for a host that only an earlier file listed.
+ * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an observer,
+ * and wait for it.
  */
 static void choose_peers(struct reactor *r)
 {
 	const struct config *c = r->config;
 	const struct config_host *self = &c->hosts[c->self];
-	bool votes = is_voter(r, self), role_changes = r->peers.past.served && (self->role == HOST_VOTER) != is_in_force(r, self);
+	bool votes = is_voter(r, self);
 	unsigned known = config_known_hosts(c);
 
 	for (unsigned i = 0; i < known; i++) {
@@ -239,32 +311,25 @@ static void choose_peers(struct reactor *r)
 		p->dial = voter && (!votes || self->id < h->id);
 		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
 		p->knock = !p->dial && votes && (voter || unlisted || !r->peers.past.served);
-		p->eager = p->knock && (unlisted || role_changes);
+		p->eager = p->knock && unlisted;
 		p->guest = unlisted;
 		r->peers.n++;
 	}
 }
 
-static struct link_peer *find(struct peers *p, uint16_t host)
-{
-	for (unsigned i = 0; i < p->n; i++)
-		if (p->at[i].host == host)
-			return &p->at[i];
-	return NULL;
-}
-
-/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. */
+/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. A host
+ * that has no tables yet cannot tell whether a voter is registered, and needs that voter to get them. */
 static bool admits(void *context, uint16_t host)
 {
 	struct reactor *r = context;
 	struct host_row *row = tables_host(r->tables, host);
 
-	if (!host_table_alive(r->tables, host))
+	if (!host_table_alive(r->tables, host) && !(r->peers.sought[host] && is_in_force(r, host)))
 		return false;
 	if (!row->name[0])
 		snprintf(row->name, sizeof(row->name), "host-%u", host);
 	if (!find(&r->peers, host))
-		r->peers.at[r->peers.n++].host = host;
+		r->peers.at[r->peers.n++] = (struct link_peer){ .host = host, .guest = true };
 	return true;
 }
 
@@ -293,6 +358,17 @@ static int open_links(struct reactor *r)
 	return rc;
 }
 
+/* This host is not a voter yet, or no more: the voters may take it for an observer, and wait for it. */
+static void seek_voters(struct reactor *r)
+{
+	for (unsigned i = 0; i < r->peers.n; i++) {
+		const struct link_peer *p = &r->peers.at[i];
+
+		if (p->knock && is_in_force(r, p->host))
+			links_seek(r->peers.links, p->host, p->addresses);
+	}
+}
+
 static void follow_voters(struct reactor *r)
 {
 	struct peers *p = &r->peers;
@@ -305,6 +381,11 @@ static void follow_voters(struct reactor *r)
 	terms = agent_terms(r->agent);
 	split_brain_set_voters(&p->split_brain, &terms);
 	p->split_brain_news = true;
+	if (!is_in_force(r, r->tables->self))
+		seek_voters(r);
+	for (unsigned i = 0; i < p->n; i++)
+		if (p->votes[p->at[i].host])
+			ask_for_addresses(r, p->at[i].host);
 }
 
 int peers_start(struct reactor *r)

@@ -16,7 +16,8 @@ struct peers {
 	struct links *links; /* NULL: a cluster of one host, or no address of this host is up yet */
 	struct link_peer at[CONFIG_HOSTS];
 	unsigned n;
-	bool votes[HOSTS_MAX]; /* linked hosts that vote */
+	bool votes[HOSTS_MAX];  /* linked hosts that vote */
+	bool sought[HOSTS_MAX]; /* voters whose addresses other hosts have told */
 	struct resolver *resolver;
 
 	struct split_brain_past past;

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * voter_address: two messages by which a host learns the address of a voter that its own file does not name. Without
+ * them a host with an old file could not renew its lease while such a voter leads.
+ *
+ * They are AGENT frames, so that earlier builds ignore them. The agent knows no addresses, and never gets them.
+ *
+ * Pure. Who may enter: peers.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
+
+#include "../../../net/address.h"
+#include "../../../net/wire.h"
+
+#define VOTER_ADDRESS_BODY_MAX (3u + ADDRESSES_MAX * 19u)
+#define VOTER_ADDRESS_FRAME_MAX (WIRE_HEADER + VOTER_ADDRESS_BODY_MAX)
+
+/* Above those of enum agent_message. */
+enum voter_address_kind {
+	MSG_ADDRESS_WANTED = 128, /* host: where does this voter listen? */
+	MSG_ADDRESS,              /* host, addresses: back */
+};
+
+struct voter_address {
+	enum voter_address_kind kind;
+	uint16_t host;
+	union address addresses[ADDRESSES_MAX];
+};
+
+/* Encodes a whole frame and returns its length. An address that is valid only with an interface of this machine is left out. */
+size_t voter_address_put(unsigned char frame[VOTER_ADDRESS_FRAME_MAX], const struct voter_address *m);
+
+/* Whether a whole frame is one of the two messages, and well formed. If not, *ret is undefined. */
+bool voter_address_get(const unsigned char *frame, size_t len, struct voter_address *ret);
+
+#endif
