@@ -15,6 +15,13 @@
 static char *text;
 static size_t text_len;
 
+/* In place of the text before. */
+static FILE *open_text(void)
+{
+	free(text);
+	return open_memstream(&text, &text_len);
+}
+
 static struct row example(void)
 {
 	return (struct row){
@@ -25,7 +32,7 @@ static struct row example(void)
 /* What a row looks like. */
 static const char *told(const struct row *row, enum report_form form)
 {
-	FILE *out = open_memstream(&text, &text_len);
+	FILE *out = open_text();
 
 	report_tell_row(row, form, out, true);
 	fclose(out);
@@ -59,6 +66,7 @@ Test(report, a_row_of_json_is_an_object_on_one_line_with_exactly_the_named_field
 	cr_assert_float_eq(json_number_value(json_object_get(object, "p50")), 21.5, 1e-9);
 	cr_assert_eq(json_integer_value(json_object_get(object, "n")), 11300);
 	cr_assert_str_eq(json_string_value(json_object_get(object, "limit_name")), "tcp, \"futex\"");
+	json_decref(object);
 }
 
 Test(report, what_is_not_there_is_null_in_json_and_empty_in_csv)
@@ -73,6 +81,7 @@ Test(report, what_is_not_there_is_null_in_json_and_empty_in_csv)
 	cr_assert(json_is_null(json_object_get(object, "limit")));
 	cr_assert(json_is_null(json_object_get(object, "ratio")));
 	cr_assert(json_is_null(json_object_get(object, "limit_name")));
+	json_decref(object);
 	cr_assert(strstr(told(&row, REPORT_CSV), "21.5,,412.123"));
 }
 
@@ -85,6 +94,7 @@ Test(report, a_row_with_errors_says_so_in_every_form)
 	json_t *object = json_loads(told(&row, REPORT_JSON), 0, NULL);
 	cr_assert_eq(json_integer_value(json_object_get(object, "errors")), 17);
 	cr_assert_str_eq(json_string_value(json_object_get(object, "error")), "acquire: no agent");
+	json_decref(object);
 	cr_assert(strstr(told(&row, REPORT_CSV), ",17,acquire: no agent\n"));
 	cr_assert(strstr(told(&row, REPORT_TABLE), "ERRORS 17: acquire: no agent"));
 	cr_assert(strstr(told(&row, REPORT_MARKDOWN), "ERRORS: 17"));
@@ -100,7 +110,7 @@ Test(report, csv_quotes_what_would_break_a_line)
 Test(report, csv_has_as_many_fields_as_its_heading)
 {
 	struct report_header h = { .version = "1" };
-	FILE *out = open_memstream(&text, &text_len);
+	FILE *out = open_text();
 	struct row row = example();
 	unsigned commas[2] = { 0 };
 
@@ -134,7 +144,7 @@ Test(report, the_header_names_machine_kernel_clock_pinning_loop_and_agents_in_ev
 	report_header_machine(&h);
 	cr_assert(h.machine[0] && h.kernel[0] && h.clock[0]);
 	for (enum report_form form = REPORT_TABLE; form <= REPORT_MARKDOWN; form++) {
-		FILE *out = open_memstream(&text, &text_len);
+		FILE *out = open_text();
 		report_tell_header(&h, form, out);
 		fclose(out);
 		cr_assert(strstr(text, h.kernel) && strstr(text, h.clock) && strstr(text, "PINNED") && strstr(text, "OPEN") && strstr(text, "URING"));
@@ -267,8 +277,10 @@ Test(report, errors_of_those_that_a_number_was_drawn_from_are_errors_of_the_row)
 
 Test(report, a_series_that_saw_nothing_has_no_figures)
 {
+	static struct series nothing;
+
 	r = quiet();
-	report_latency(&r, "b", "m", "us", calloc(1, sizeof(struct series)), NULL);
+	report_latency(&r, "b", "m", "us", &nothing, NULL);
 	cr_assert(isnan(r.rows[0].p50));
 	cr_assert_eq(r.rows[0].n, 0);
 }

@@ -196,6 +196,25 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		link_all(&hosts[i]);
 }
 
+/* For a test that makes several clusters, one after the other. Before the first one it does nothing. */
+static inline void free_cluster(void)
+{
+	for (uint16_t i = 1; i <= n_hosts; i++) {
+		struct host *h = &hosts[i];
+
+		agent_free(h->agent);
+		free(h->memory.private);
+		free(h->memory.tables);
+		free(h->memory.arena);
+		for (uint32_t slot = 1; slot <= SLOTS; slot++)
+			free(h->rings[slot]);
+		*h = (struct host){ 0 };
+	}
+	while (queue_first < queue_end)
+		free(queue[queue_first++]);
+	n_hosts = 0;
+}
+
 static inline void deliver_all(void)
 {
 	while (queue_first < queue_end) {

@@ -91,6 +91,7 @@ static void restart(struct host *h)
 /* A cluster in which a session of host `at` holds "k", and one of host 1 sends. */
 static void begin(unsigned n, unsigned at, uint32_t *ret_from, uint32_t *ret_to)
 {
+	free_cluster();
 	ready(n, 64);
 	*ret_from = open_session(&hosts[1], 11);
 	*ret_to = open_session(&hosts[at], 22);

@@ -51,6 +51,7 @@ Test(shared, who_wants_it_alone_is_not_passed_by_those_who_share)
 {
 	for (int kept = 0; kept < 2; kept++) {
 		keep_ns = kept ? 10 * NS_PER_S : 0;
+		free_cluster();
 		ready(3, 64);
 		struct ring_completion first, alone, late;
 		uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[2], 2), w = open_session(&hosts[3], 3);

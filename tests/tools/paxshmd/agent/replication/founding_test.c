@@ -10,6 +10,7 @@ static void begin_with(unsigned founding)
 	keeps_records = true;
 	n_voters = 3;
 	founders = founding;
+	free_cluster();
 	make_cluster(4, 16);
 }
 

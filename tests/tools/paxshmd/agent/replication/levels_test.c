@@ -33,6 +33,7 @@ Test(levels, one_host_without_names_keeps_all_from_having_any)
 	for (old_host = 1; old_host <= 3; old_host++) {
 		uint16_t other = old_host == 3 ? 1 : old_host + 1;
 
+		free_cluster();
 		ready(3, 64);
 		cr_assert_eq(asks(other), -EOPNOTSUPP);
 		cr_assert_gt(hosts[other].heard, 0, "nobody is told why");
