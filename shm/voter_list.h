@@ -4,6 +4,7 @@
 #define PAXSHM_SHM_VOTER_LIST_H
 
 #include "../lib/base.h"
+#include "layout.h"
 
 #define VOTERS_MAX 7u
 #define VOTER_LIST_BYTES (8u + 8 + 1 + 2 * VOTERS_MAX) /* encoded, at most */
@@ -49,7 +50,7 @@ static inline void voter_list_toggle(struct voter_list *l, uint16_t host)
 static inline bool voter_list_valid(const struct voter_list *l)
 {
 	for (uint32_t i = 0; i < l->n && i < VOTERS_MAX; i++)
-		if (!l->voters[i] || (i && l->voters[i] <= l->voters[i - 1]))
+		if (!l->voters[i] || l->voters[i] >= HOSTS_MAX || (i && l->voters[i] <= l->voters[i - 1]))
 			return false;
 	return l->n >= 1 && l->n <= VOTERS_MAX;
 }

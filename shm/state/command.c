@@ -101,7 +101,7 @@ static bool command_valid(const struct command *c)
 	if (c->kind == COMMAND_FOUND)
 		return c->found.history != 0;
 	if (c->kind == COMMAND_VOTERS)
-		return voter_list_valid(&c->voters) && c->voters.voters[c->voters.n - 1] < HOSTS_MAX;
+		return voter_list_valid(&c->voters);
 	return true;
 }
 
