@@ -72,7 +72,7 @@ bool seal_is_up(const struct seal *s);
 /* Adds the records with these bytes to `out`: 0, or -ENOMEM: the connection is of no use then. */
 int seal_write(struct seal *s, const void *bytes, size_t len, struct stream_buffer *out);
 
-/* While nobody waits: what comes and goes next takes half as long then. */
+/* While nobody waits: what comes and goes next is quicker then. */
 void seal_prepare(struct seal *s);
 
 uint16_t seal_peer(const struct seal *s);      /* the host at the other end; 0: it has not proved anything yet */

@@ -11,8 +11,7 @@
 #include "../lib/base.h"
 #include "stream.h"
 
-#define KEY_BYTES 16u
-#define TAG 16u
+#define TAG CIPHER_TAG_BYTES
 #define INNER_MAX (RECORD_CONTENT_MAX + 1) /* content, its kind, and zeros */
 
 /* KeyUpdate, without a wish that the other side does the same: each side counts its own records. */
@@ -38,28 +37,27 @@ static bool derive(const uint8_t secret[SEAL_SECRET_BYTES], const char *label, u
 
 static bool use_secret(struct seal_direction *d)
 {
-	uint8_t key[KEY_BYTES];
-	bool ok = derive(d->secret, "key", key, sizeof(key)) && derive(d->secret, "iv", d->iv, sizeof(d->iv)) &&
-		  EVP_CipherInit_ex(d->aes, EVP_aes_128_gcm(), NULL, key, NULL, d->seals);
+	uint8_t key[CIPHER_KEY_BYTES];
+	bool derived = derive(d->secret, "key", key, sizeof(key)) && derive(d->secret, "iv", d->iv, sizeof(d->iv));
 
-	OPENSSL_cleanse(key, sizeof(key));
+	seal_cipher_free(d->cipher);
+	d->cipher = derived ? seal_cipher_new(key) : NULL;
 	d->number = 0;
-	d->ready = false;
-	return ok;
+	OPENSSL_cleanse(key, sizeof(key));
+	return d->cipher != NULL;
 }
 
 bool seal_direction_begin(struct seal_direction *d, const uint8_t secret[SEAL_SECRET_BYTES], bool seals)
 {
-	ASSERT(!d->aes);
-	d->aes = EVP_CIPHER_CTX_new();
+	ASSERT(!d->cipher);
 	d->seals = seals;
 	memcpy(d->secret, secret, sizeof(d->secret));
-	return d->aes && use_secret(d);
+	return use_secret(d);
 }
 
 void seal_direction_end(struct seal_direction *d)
 {
-	EVP_CIPHER_CTX_free(d->aes);
+	seal_cipher_free(d->cipher);
 	OPENSSL_cleanse(d, sizeof(*d));
 }
 
@@ -72,25 +70,20 @@ void seal_direction_prepare(struct seal_direction *d)
 {
 	unsigned char nonce[sizeof(d->iv)];
 
-	if (d->ready)
+	if (!d->cipher || seal_cipher_is_prepared(d->cipher))
 		return;
 	memcpy(nonce, d->iv, sizeof(nonce));
 	for (unsigned i = 0; i < sizeof(d->number); i++)
 		nonce[sizeof(nonce) - 1 - i] ^= (unsigned char)(d->number >> 8 * i);
-	d->ready = EVP_CipherInit_ex(d->aes, NULL, NULL, NULL, nonce, -1);
+	seal_cipher_prepare(d->cipher, nonce);
 }
 
-/* The nonce is new for each record, and the header is verified with it. */
-static bool begin_record(struct seal_direction *d, const unsigned char *header)
+/* The nonce is new for each record. */
+static struct seal_cipher *next_record(struct seal_direction *d)
 {
-	bool ready;
-	int n;
-
 	seal_direction_prepare(d);
-	ready = d->ready;
-	d->ready = false;
 	d->number++;
-	return ready && EVP_CipherUpdate(d->aes, NULL, &n, header, RECORD_HEADER);
+	return d->cipher;
 }
 
 /* ---- out ---- */
@@ -98,8 +91,7 @@ static bool begin_record(struct seal_direction *d, const unsigned char *header)
 bool seal_record_put(struct seal_direction *d, enum record_kind kind, const void *content, size_t len, struct stream_buffer *out)
 {
 	size_t inner = len + 1;
-	unsigned char *header = stream_extend(out, RECORD_HEADER + inner + TAG), *at;
-	int n;
+	unsigned char *header = d->cipher ? stream_extend(out, RECORD_HEADER + inner + TAG) : NULL, *at;
 
 	ASSERT(d->seals && len <= RECORD_CONTENT_MAX);
 	if (!header)
@@ -111,8 +103,8 @@ bool seal_record_put(struct seal_direction *d, enum record_kind kind, const void
 	header[4] = (unsigned char)(inner + TAG);
 	memcpy(at, content, len);
 	at[len] = (unsigned char)kind;
-	return begin_record(d, header) && EVP_CipherUpdate(d->aes, at, &n, at, (int)inner) && EVP_CipherFinal_ex(d->aes, at + inner, &n) &&
-	       EVP_CIPHER_CTX_ctrl(d->aes, EVP_CTRL_AEAD_GET_TAG, TAG, at + inner);
+	seal_cipher_encrypt(next_record(d), header, RECORD_HEADER, inner);
+	return true;
 }
 
 bool seal_record_put_next_key(struct seal_direction *d, struct stream_buffer *out)
@@ -137,15 +129,10 @@ int seal_record_length(const void *record, size_t len)
 
 int seal_record_get(struct seal_direction *d, const unsigned char *record, size_t len, unsigned char *ret, enum record_kind *ret_kind)
 {
-	const unsigned char *sealed = record + RECORD_HEADER;
 	size_t inner = len - RECORD_HEADER - TAG;
-	unsigned char tag[TAG];
-	int n;
 
 	ASSERT(!d->seals && (int)len == seal_record_length(record, len));
-	memcpy(tag, sealed + inner, TAG);
-	if (!begin_record(d, record) || !EVP_CipherUpdate(d->aes, ret, &n, sealed, (int)inner) ||
-	    !EVP_CIPHER_CTX_ctrl(d->aes, EVP_CTRL_AEAD_SET_TAG, TAG, tag) || EVP_CipherFinal_ex(d->aes, ret + inner, &n) <= 0)
+	if (!d->cipher || !seal_cipher_decrypt(next_record(d), record, RECORD_HEADER, inner, ret))
 		return -EPROTO;
 	while (inner && !ret[inner - 1]) /* padding */
 		inner--;

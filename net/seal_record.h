@@ -2,7 +2,7 @@
 /*
  * seal_record: the records of a sealed link behind its handshake: those of TLS 1.3 (RFC 8446, 5), for one direction of
  * one connection. OpenSSL agrees on the secret, encrypts and verifies; its own SSL_write() and SSL_read() do the same,
- * but take more than twice as long for a frame of 200 bytes.
+ * but take several times as long for a frame of 200 bytes.
  *
  *     header 5 | encrypted: content, its kind 1 | tag 16
  *
@@ -14,9 +14,7 @@
 #ifndef PAXSHM_NET_SEAL_RECORD_H
 #define PAXSHM_NET_SEAL_RECORD_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "seal_cipher.h"
 
 #define SEAL_SECRET_BYTES 32u
 #define RECORD_HEADER 5u
@@ -30,18 +28,17 @@ enum record_kind { RECORD_CHANGE = 0x14,
 struct stream_buffer;
 
 struct seal_direction {
-	void *aes; /* NULL: not begun */
+	struct seal_cipher *cipher; /* NULL: not begun, or there was no memory for the next key */
 	bool seals;
-	uint8_t secret[SEAL_SECRET_BYTES], iv[12];
+	uint8_t secret[SEAL_SECRET_BYTES], iv[CIPHER_NONCE_BYTES];
 	uint64_t number; /* of the next record */
-	bool ready;      /* `aes` has its nonce already */
 };
 
 /* With a secret that OpenSSL agreed on, to seal or to open records. False: out of memory. */
 bool seal_direction_begin(struct seal_direction *d, const uint8_t secret[SEAL_SECRET_BYTES], bool seals);
 void seal_direction_end(struct seal_direction *d); /* zeroed is fine */
 
-/* Does what can be done for the next record before it is there: half of the work. */
+/* Does what can be done for the next record before it is there. */
 void seal_direction_prepare(struct seal_direction *d);
 
 /* Adds one record to `out`. False: out of memory. */
