@@ -31,8 +31,10 @@ static const struct kind {
 	/* Where both hosts can: goes_by_rdma(). */
 	{ "rdma, sealed", { .number = 4, .sealed = true, .rdma = true }, 1 },
 	{ "rdma, sealed, awake", { .number = 5, .awake = true, .sealed = true, .rdma = true }, 3 },
+	{ "rdma, plain", { .number = 6, .rdma = true }, 0 },
+	{ "rdma, plain, awake", { .number = 7, .awake = true, .rdma = true }, 2 },
 };
-#define KINDS_OF_RDMA 2u
+#define KINDS_OF_RDMA 4u
 
 struct link_with {
 	const union address *to;
@@ -138,7 +140,7 @@ static pid_t start_far_end(union address *ret)
 
 static bool goes_by_rdma(const union address *to)
 {
-	struct link_end *e = link_end_new(to, &(struct link_end_plan){ .number = 6, .sealed = true, .rdma = true });
+	struct link_end *e = link_end_new(to, &(struct link_end_plan){ .number = ARRAY_LEN(kinds), .sealed = true, .rdma = true });
 	bool does = e && link_end_ask(e);
 
 	if (!does)

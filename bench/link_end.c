@@ -64,7 +64,7 @@ static void on_link(void *context, const struct link_event *event)
 			return;
 		links_send(e->links, event->host, event->frame, event->len);
 		if (event->frame[event->len - 1])
-			e->awake_until = now_ns() + AWAKE_NS;
+			e->awake_until = event->now_ns + AWAKE_NS;
 	} else if (event->kind == LINK_WAY && event->rdma) {
 		e->has_rdma = true;
 	} else if (event->kind == LINK_UP) {
@@ -85,12 +85,17 @@ static void on_loop(void *context, const struct loop_event *event)
 static bool turn(struct link_end *e, uint64_t until_ns)
 {
 	uint64_t came = e->came, now = now_ns(), next = links_tick(e->links, now);
-	bool stays_awake = e->awake || now < e->awake_until;
+	bool polls = e->awake || now < e->awake_until;
 
 	links_flush(e->links);
 	if (!e->is_far && e->came != came)
 		return true; /* by RDMA: the round trip ends here, as one by TCP does with its event */
-	return loop_turn(e->loop, stays_awake ? 0 : links_sleep(e->links, MIN(next, until_ns)), on_loop, e) == 0;
+	came = e->came;
+	if (loop_turn(e->loop, polls ? 0 : links_sleep(e->links, MIN(next, until_ns)), on_loop, e))
+		return false;
+	if (polls && e->came == came)
+		links_poll(e->links);
+	return true;
 }
 
 static int open_links(struct link_end *e, struct link_config *config, uint16_t self, bool sealed)
@@ -118,7 +123,7 @@ void link_end_answer(const int *fds, unsigned n)
 {
 	struct link_end *e = calloc(1, sizeof(*e));
 	struct link_peer peers[ASKERS] = { 0 };
-	struct link_config config = { .peers = peers, .n_peers = ASKERS, .insecure = true, .rdma = LINK_RDMA_AUTO };
+	struct link_config config = { .peers = peers, .n_peers = ASKERS, .insecure = true, .rdma = LINK_RDMA_PLAIN_TOO };
 
 	for (unsigned i = 0; i < ASKERS; i++)
 		peers[i].host = (uint16_t)(FAR + 1 + i);
@@ -139,7 +144,7 @@ struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struc
 {
 	struct link_end *e = calloc(1, sizeof(*e));
 	struct link_peer far = { .host = FAR, .dial = true };
-	struct link_config config = { .peers = &far, .n_peers = 1, .rdma = plan->rdma ? LINK_RDMA_AUTO : LINK_RDMA_NO };
+	struct link_config config = { .peers = &far, .n_peers = 1, .rdma = plan->rdma ? LINK_RDMA_PLAIN_TOO : LINK_RDMA_NO };
 	unsigned char payload[FRAME - WIRE_HEADER] = { 0 };
 
 	if (!e)

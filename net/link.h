@@ -23,7 +23,8 @@
 #define LINK_KNOCK_MS 250u              /* … and so often while nobody answers */
 
 enum link_rdma { LINK_RDMA_NO,
-		 LINK_RDMA_AUTO }; /* where both hosts can */
+		 LINK_RDMA_AUTO,        /* sealed links, where both hosts can. At the end of a plain one may be an agent that knows no CARD */
+		 LINK_RDMA_PLAIN_TOO }; /* for paxbench, which has its like at the other end */
 
 struct link_peer {
 	uint16_t host;
@@ -46,7 +47,7 @@ struct link_config {
 	unsigned n_peers;
 	link_admits *admits;     /* NULL: nobody else */
 	int listen_fd;           /* bound and listening, -1: none; stays the caller's */
-	enum link_rdma rdma;     /* for sealed links */
+	enum link_rdma rdma;
 	uint32_t first_knock_ms; /* after so long, when nobody has connected by then */
 	struct seal_keys keys;   /* n 0: links are not sealed. Else all are, … */
 	bool insecure;           /* … but those to hosts that know no key */
@@ -102,7 +103,7 @@ void links_stop_knocking(struct links *ls, uint16_t host);
 int links_listen(struct links *ls, int fd);
 void links_unlisten(struct links *ls, int fd);
 
-/* Only links_event() and links_tick() call the handler; send and drop may be called from it. A link that they close is
+/* Only links_event(), links_tick() and links_poll() call the handler; send and drop may be called from it. A link that they close is
  * not up any more when they return; its DOWN comes from the next turn of the loop, which does not wait. */
 
 /* Queues a whole frame (copied): 0; -ENOTCONN: no link; -ENOBUFS: the backlog is full and the link was closed. */
@@ -118,7 +119,10 @@ uint64_t links_tick(struct links *ls, uint64_t now_ns);
 void links_flush(struct links *ls);
 /* Before the loop sleeps until then: answers until when it may; 0: something has come. Who polls need not call it. */
 uint64_t links_sleep(struct links *ls, uint64_t until_ns);
-/* Messages that have come by RDMA so far: links_tick() finds them without an event of the loop. */
+/* Who polls calls this behind a turn of the loop without events: watches the RDMA device for a microsecond or so, which takes no
+ * system call, and hands out what comes. */
+void links_poll(struct links *ls);
+/* Messages that have come by RDMA so far: links_tick() and links_poll() find them without an event of the loop. */
 uint64_t links_messages(const struct links *ls);
 
 /* Closes the link to a host whose frames make no sense. */

@@ -69,7 +69,7 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 		link_greeted(ls, c, frame, len, now_ns);
 	else if (wire_type_of(frame) == WIRE_HELLO)
 		end(ls, c, now_ns, "it said hello twice");
-	else if (wire_type_of(frame) == WIRE_CARD && c->seal)
+	else if (wire_type_of(frame) == WIRE_CARD && has_cards(ls, c))
 		link_card(ls, c, frame, len, now_ns);
 	else
 		ls->handler(ls->context, &event);

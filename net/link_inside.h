@@ -123,6 +123,11 @@ static inline bool is_stranger(const struct connection *c)
 	return !c->dialled && (c->phase == GREETING || c->phase == EXPLAINING);
 }
 
+static inline bool has_cards(const struct links *ls, const struct connection *c)
+{
+	return c->seal || ls->config.rdma == LINK_RDMA_PLAIN_TOO;
+}
+
 static inline uint64_t link_tag(const struct links *ls, const struct connection *c)
 {
 	return LINK_TAG << 56 | (uint64_t)(c - ls->connections);
@@ -197,6 +202,7 @@ void link_carried(struct links *ls, struct connection *c, int result, uint64_t n
 /* Once a turn; answers when to be called next. */
 uint64_t link_verbs_tick(struct links *ls, uint64_t now_ns);
 void link_verbs_bell(struct links *ls, uint32_t which);
+void link_verbs_flushed(struct links *ls);
 /* What has come by RDMA so far. May end connections. */
 void link_hear_verbs(struct links *ls);
 /* What has come by TCP. May end the connection. */

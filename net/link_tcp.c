@@ -178,6 +178,7 @@ void links_flush(struct links *ls)
 	for (uint32_t i = 0; i < ls->n_dirty; i++)
 		link_prepare(&ls->connections[ls->dirty[i]]);
 	ls->n_dirty = 0;
+	link_verbs_flushed(ls);
 }
 
 /* ---- in ---- */

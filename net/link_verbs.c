@@ -25,6 +25,7 @@
 #define STALL_MS 100u  /* longer than a busy host takes; locks wait for as long when a cable is cut */
 #define CHANGE_MS 200u /* from our last byte by TCP until the other side's */
 #define CHECK_MS 1000u /* somebody who removes the device waits for so long */
+#define POLL_LOOKS 64u /* about as long as the rest of an idle turn, with its two system calls */
 
 /* ---- out ---- */
 
@@ -190,6 +191,21 @@ void link_verbs_bell(struct links *ls, uint32_t which)
 	link_hear_verbs(ls);
 }
 
+void link_verbs_flushed(struct links *ls)
+{
+	if (ls->verbs.device)
+		verbs_silence(ls->verbs.device);
+}
+
+void links_poll(struct links *ls)
+{
+	for (unsigned i = 0; i < POLL_LOOKS && ls->verbs.device; i++)
+		if (verbs_look(ls->verbs.device)) {
+			link_hear_verbs(ls);
+			return;
+		}
+}
+
 uint64_t links_messages(const struct links *ls)
 {
 	return ls->verbs.messages;
@@ -223,7 +239,7 @@ uint64_t link_verbs_tick(struct links *ls, uint64_t now_ns)
 	if (v->device)
 		verbs_check(v->device);
 	for (uint32_t i = 0; i < ls->n_connections; i++)
-		if (ls->connections[i].phase == UP && ls->connections[i].seal)
+		if (ls->connections[i].phase == UP && has_cards(ls, &ls->connections[i]))
 			look_after(ls, &ls->connections[i], now_ns);
 	if (!v->pairs)
 		link_verbs_close(ls); /* a device that somebody has open cannot be removed */

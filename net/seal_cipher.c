@@ -16,6 +16,8 @@
 #define AHEAD 16u   /* blocks: 240 bytes of text, more than the frames of an acquire have */
 #define AT_ONCE 64u /* blocks of a longer text */
 
+typedef uint32_t words __attribute__((vector_size(BLOCK)));
+
 struct seal_cipher {
 	EVP_CIPHER_CTX *aes; /* of single blocks */
 	GCM128_CONTEXT *mode;
@@ -35,11 +37,12 @@ static void encrypt_blocks(const struct seal_cipher *c, const unsigned char *blo
 
 static void make_stream(const struct seal_cipher *c, const uint8_t nonce[CIPHER_NONCE_BYTES], uint32_t first, size_t n, unsigned char *ret)
 {
-	for (size_t i = 0; i < n; i++) {
-		uint32_t counter = htonl(first + (uint32_t)i);
+	words block = { 0 };
 
-		memcpy(ret + i * BLOCK, nonce, CIPHER_NONCE_BYTES);
-		memcpy(ret + i * BLOCK + CIPHER_NONCE_BYTES, &counter, sizeof(counter));
+	memcpy(&block, nonce, CIPHER_NONCE_BYTES);
+	for (size_t i = 0; i < n; i++) {
+		block[3] = htonl(first + (uint32_t)i);
+		memcpy(ret + i * BLOCK, &block, BLOCK);
 	}
 	encrypt_blocks(c, ret, ret, n);
 }
@@ -63,13 +66,12 @@ static size_t count_ahead(const struct seal_cipher *c, const uint8_t nonce[CIPHE
 static void add_stream(const unsigned char *in, const unsigned char *stream, size_t n, unsigned char *ret)
 {
 	for (size_t at = 0; at < n * BLOCK; at += BLOCK) {
-		uint64_t text[2], key[2];
+		words text, key;
 
-		memcpy(text, in + at, BLOCK);
-		memcpy(key, stream + at, BLOCK);
-		text[0] ^= key[0];
-		text[1] ^= key[1];
-		memcpy(ret + at, text, BLOCK);
+		memcpy(&text, in + at, BLOCK);
+		memcpy(&key, stream + at, BLOCK);
+		text ^= key;
+		memcpy(ret + at, &text, BLOCK);
 	}
 }
 

@@ -4,6 +4,7 @@
  */
 #include "seal_record.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -68,13 +69,16 @@ static bool next_key(struct seal_direction *d)
 
 void seal_direction_prepare(struct seal_direction *d)
 {
-	unsigned char nonce[sizeof(d->iv)];
+	enum { HIGH = CIPHER_NONCE_BYTES - sizeof(d->number) };
+	uint8_t nonce[CIPHER_NONCE_BYTES];
+	uint64_t low;
 
 	if (!d->cipher || seal_cipher_is_prepared(d->cipher))
 		return;
-	memcpy(nonce, d->iv, sizeof(nonce));
-	for (unsigned i = 0; i < sizeof(d->number); i++)
-		nonce[sizeof(nonce) - 1 - i] ^= (unsigned char)(d->number >> 8 * i);
+	memcpy(&low, d->iv + HIGH, sizeof(low));
+	low ^= htobe64(d->number);
+	memcpy(nonce, d->iv, HIGH);
+	memcpy(nonce + HIGH, &low, sizeof(low));
 	seal_cipher_prepare(d->cipher, nonce);
 }
 

@@ -41,6 +41,8 @@ void verbs_bells(const struct verbs *v, int ret_fds[2]);
 /* Call them when it is. Pairs may have failed then. */
 void verbs_rang(struct verbs *v);
 void verbs_faulty(struct verbs *v);
+/* The first may stay readable until this is called: a system call, for when the answers are under way. */
+void verbs_silence(struct verbs *v);
 /* To be called now and then: when somebody removes the device, all its pairs fail. Some drivers tell nobody, and the removal
  * then waits until nobody has the device open. */
 void verbs_check(struct verbs *v);

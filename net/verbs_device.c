@@ -240,17 +240,33 @@ void verbs_faulty(struct verbs *v)
 	}
 }
 
-/* What was armed rings once. To look for more than that would be a system call for each message. */
-void verbs_rang(struct verbs *v)
+static bool read_event(struct verbs *v)
 {
 	struct ibv_cq *which;
 	void *context;
 
-	while ((v->armed || v->sent_armed) && verbs_library->ibv_get_cq_event_(v->channel, &which, &context) == 0) {
-		*(which == v->received ? &v->armed : &v->sent_armed) = false;
-		/* Each must be acknowledged before its queue is destroyed: that would wait for ever. */
-		verbs_library->ibv_ack_cq_events_(which, 1);
-	}
+	v->rings = false;
+	if (verbs_library->ibv_get_cq_event_(v->channel, &which, &context))
+		return false;
+	*(which == v->received ? &v->armed : &v->sent_armed) = false;
+	/* Each must be acknowledged before its queue is destroyed: that would wait for ever. */
+	verbs_library->ibv_ack_cq_events_(which, 1);
+	return true;
+}
+
+/* What was armed rings once. To look for more than that would be a system call for each message. If only one queue can have
+ * rung, not even that call is needed before its messages are answered. */
+void verbs_rang(struct verbs *v)
+{
+	v->rings = !v->sent_armed;
+	while (!v->rings && (v->armed || v->sent_armed) && read_event(v))
+		;
+}
+
+void verbs_silence(struct verbs *v)
+{
+	if (v->rings)
+		read_event(v);
 }
 
 bool verbs_look(struct verbs *v)
@@ -268,6 +284,7 @@ bool verbs_look(struct verbs *v)
 
 bool verbs_arm(struct verbs *v)
 {
+	verbs_silence(v);
 	/* Not for solicited ones only: rxe does not ring for errors then. */
 	if (!v->armed)
 		v->armed = ibv_req_notify_cq(v->received, 0) == 0;

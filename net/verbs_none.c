@@ -30,6 +30,7 @@ void pair_close(struct verbs_pair *p) { ASSERT(!p); }
 NONE(void verbs_bells(const struct verbs *v, int ret_fds[2]))
 NONE(void verbs_rang(struct verbs *v))
 NONE(void verbs_faulty(struct verbs *v))
+NONE(void verbs_silence(struct verbs *v))
 NONE(void verbs_check(struct verbs *v))
 NONE(bool verbs_arm(struct verbs *v))
 NONE(bool verbs_failed(struct verbs *v))

@@ -97,6 +97,7 @@ static int get_cq_event(struct ibv_comp_channel *channel, struct ibv_cq **ret, v
 		if (c->cqs[i]->rang) {
 			c->cqs[i]->rang = false;
 			c->cqs[i]->unacknowledged++;
+			fake_verbs.events_read++;
 			*ret = &c->cqs[i]->is;
 			*ret_context = NULL;
 			(void)eventfd_read(channel->fd, &(eventfd_t){ 0 });

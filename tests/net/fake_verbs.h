@@ -21,6 +21,7 @@ struct fake_verbs {
 	unsigned devices;   /* that are open */
 	unsigned opened;    /* so often */
 	unsigned rings;
+	unsigned events_read;
 };
 
 extern struct fake_verbs fake_verbs;

@@ -69,6 +69,12 @@ static void expect_all(const struct node *to, unsigned from, const char *when)
 	cr_assert_eq(n, n_sent[from], "%s: %u of %u frames", when, n, n_sent[from]);
 }
 
+static void send_one_to_a(void)
+{
+	cr_assert_eq(links_send(node_b.links, 1, a_frame, make_frame(8, 1)), 0);
+	links_flush(node_b.links);
+}
+
 static unsigned frames(const struct node *n) { return count_told(n, LINK_FRAME); }
 
 /* Time in which nothing happens passes faster. */
@@ -117,11 +123,49 @@ Test(link_verbs, nobody_sleeps_on_a_frame_that_a_tick_has_found)
 	settle_nodes();
 	now_ns = node_now_ns(&node_a);
 	cr_assert_gt(links_tick(node_a.links, now_ns), now_ns, "nothing is due");
-	cr_assert_eq(links_send(node_b.links, 1, a_frame, make_frame(8, 1)), 0);
-	links_flush(node_b.links);
+	send_one_to_a();
 	cr_expect_leq(links_tick(node_a.links, now_ns), now_ns);
 	cr_expect_eq(frames(&node_a), 1);
 	cr_expect_gt(links_tick(node_a.links, now_ns), now_ns, "for one turn");
+	end_nodes();
+}
+
+static void on_bell(void *context, const struct loop_event *event)
+{
+	++*(unsigned *)context;
+	links_event(node_a.links, event, node_now_ns(&node_a));
+}
+
+Test(link_verbs, a_frame_is_handed_out_before_the_bell_is_read_and_the_bell_rings_again)
+{
+	unsigned read, rung = 0;
+
+	begin_with_rdma();
+	change_over();
+	settle_nodes();
+	for (unsigned n = 1; n <= 2; n++) {
+		(void)links_sleep(node_a.links, NEVER);
+		read = fake_verbs.events_read;
+		send_one_to_a();
+		cr_assert_eq(loop_turn(node_a.loop, 0, on_bell, &rung), 0);
+		cr_assert_eq(frames(&node_a), n);
+		cr_expect_eq(fake_verbs.events_read, read);
+		links_flush(node_a.links);
+		cr_assert_eq(loop_turn(node_a.loop, 0, on_bell, &rung), 0);
+		cr_expect_eq(rung, n, "it is silent behind a flush");
+	}
+	end_nodes();
+}
+
+Test(link_verbs, who_polls_is_handed_a_frame_without_a_turn_of_the_loop)
+{
+	begin_with_rdma();
+	change_over();
+	links_poll(node_a.links);
+	cr_expect_eq(frames(&node_a), 0);
+	send_one_to_a();
+	links_poll(node_a.links);
+	cr_expect_eq(frames(&node_a), 1);
 	end_nodes();
 }
 
@@ -302,6 +346,20 @@ Test(link_verbs, a_plain_link_stays_with_tcp)
 	pass(5000);
 	cr_expect_eq(count_told(&node_a, LINK_WAY) + count_told(&node_b, LINK_WAY), 0);
 	cr_expect_eq(fake_verbs.devices, 0);
+	end_nodes();
+}
+
+Test(link_verbs, a_plain_link_goes_by_rdma_where_both_sides_are_told_that_it_may)
+{
+	fake_verbs_use();
+	prepare_both();
+	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_PLAIN_TOO;
+	begin_both(LOOP_EPOLL);
+	change_over();
+	cr_expect_not(last_told(&node_a, LINK_UP)->sealed);
+	send_one_to_a();
+	links_poll(node_a.links);
+	cr_expect_eq(frames(&node_a), 1);
 	end_nodes();
 }
 

@@ -2,12 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # latency.sh: runs in the virtual machine of vm.sh: the round trip of 200 bytes over a link by RDMA (paxbench link), beside twice
-# what ib_send_lat says of as many bytes between the same two devices. They take turns; each figure is the median of the rounds.
+# what ib_send_lat says of as many bytes between the same two devices. They take turns. Each figure is the median of the rounds;
+# "at best" compares the quickest round of each, for a real machine whose speed changes.
 # It judges nothing. Two sides that spin need a processor each.
 set -eu
 
 far_core=$(($(nproc) - 1))
-rounds=$((far_core ? 7 : 3)) # with one processor the clock counts instructions, and all rounds are alike
+rounds=$((far_core ? 15 : 1)) # with one processor the clock counts instructions, and all rounds are alike
 
 # TCP has a network of its own, with the addresses of the devices.
 ip -batch - <<END
@@ -34,27 +35,28 @@ perftest() { # OPTION...
 link() {
 	on_far paxbench --listen=10.77.0.1:7500 2>/dev/null &
 	until_it_listens 7500
-	on_near paxbench link --to=10.77.0.1:7500 --seconds=0.5 >/tmp/link 2>/tmp/said || { cat /tmp/said && exit 1; }
+	on_near paxbench link --to=10.77.0.1:7500 --seconds=0.4 >/tmp/link 2>/tmp/said || { cat /tmp/said && exit 1; }
 	kill $!
 	wait $! 2>/dev/null || true
 }
 
 p50() { awk -v row="  $1, us " 'index($0, row) == 1 { $0 = substr($0, length(row)); print $1; found = 1 } END { exit !found }' /tmp/link; }
 
-# One line: paxshm, ib_send_lat, their ratio, and what the seal adds to a round trip by TCP.
+# One line: ib_send_lat; then the link and its ratio to that, plain and sealed.
 note() { # FILE SUFFIX-OF-ROWS IB_SEND_LAT
-	ours=$(p50 "rdma, sealed$2")
-	sealed=$(p50 "tcp, sealed$2")
-	plain=$(p50 "tcp, plain$2")
-	awk "BEGIN { print $ours, $3, $ours / $3, $sealed - $plain }" >>"/tmp/$1"
+	plain=$(p50 "rdma, plain$2")
+	sealed=$(p50 "rdma, sealed$2")
+	awk "BEGIN { print $3, $plain, $plain / $3, $sealed, $sealed / $3 }" >>"/tmp/$1"
 }
 
 column() { awk -v n="$2" '{ printf "%012.3f\n", $n + 1e6 }' "/tmp/$1" | sort | awk '{ print $1 - 1e6 }'; }
 median() { column "$@" | sed -n "$(((rounds + 1) / 2))p"; }
 
-say() {
-	printf '  %-9s %8.1f %18.1f %7.2f  (%.2f to %.2f) %10.1f\n' "$1" "$(median "$1" 1)" "$(median "$1" 2)" "$(median "$1" 3)" \
-		"$(column "$1" 3 | head -n 1)" "$(column "$1" 3 | tail -n 1)" "$(median "$1" 4)"
+least() { column "$@" | head -n 1; }
+
+say() { # FILE KIND ITS-COLUMN
+	printf '  %-17s %8.1f %18.1f %7.2f  (%.2f to %.2f) %9.2f\n' "$1, $2" "$(median "$1" "$3")" "$(median "$1" 1)" "$(median "$1" $(($3 + 1)))" \
+		"$(least "$1" $(($3 + 1)))" "$(column "$1" $(($3 + 1)) | tail -n 1)" "$(awk "BEGIN { print $(least "$1" "$3") / $(least "$1" 1) }")"
 }
 
 rm -f /tmp/asleep /tmp/spinning
@@ -66,6 +68,9 @@ for _ in $(seq "$rounds"); do
 	theirs=$(perftest)
 	note spinning ', awake' "$theirs"
 done
-printf '  %-9s %8s %18s %7s %16s %10s\n' "$((far_core + 1)) CPU" 'link, us' '2 x ib_send_lat' ratio '' 'seal, us'
-say asleep
-[ "$far_core" = 0 ] || say spinning
+printf '  %-17s %8s %18s %7s %25s\n' "$((far_core + 1)) CPU" 'link, us' '2 x ib_send_lat' ratio 'at best'
+for how in asleep spinning; do
+	[ -e /tmp/$how ] || continue
+	say $how plain 2
+	say $how sealed 4
+done

@@ -171,6 +171,8 @@ static int wait_for(struct reactor *r, uint64_t until)
 	rc = loop_turn(r->loop, until, handle_event, r);
 	if (would_sleep && loop_counts(r->loop).events != events)
 		spin_event(&r->spin, polls ? 0 : r->driver.now_ns - before);
+	else if (polls && r->peers.links)
+		links_poll(r->peers.links);
 	return rc;
 }
 
