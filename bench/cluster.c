@@ -188,9 +188,14 @@ static pid_t parent_of(pid_t pid)
 	return process_stat(pid, &st) ? st.parent : -1;
 }
 
+bool bench_cluster_owns(const struct bench_cluster *c, unsigned i, pid_t agent)
+{
+	return c->own && i < c->n && agent > 0 && c->keeper[i] > 0 && parent_of(c->keeper[i]) == c->pid && parent_of(agent) == c->keeper[i];
+}
+
 bool bench_cluster_kill(const struct bench_cluster *c, unsigned i, pid_t agent, bool keeper_too)
 {
-	if (!c->own || i >= c->n || agent <= 0 || c->keeper[i] <= 0 || parent_of(c->keeper[i]) != c->pid || parent_of(agent) != c->keeper[i])
+	if (!bench_cluster_owns(c, i, agent))
 		return false;
 	if (keeper_too && kill(c->keeper[i], SIGKILL) < 0)
 		return false;

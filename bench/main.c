@@ -53,6 +53,7 @@ static const struct bench_case *const cases[] = {
 	&case_names,
 	&case_link,
 	&case_sealed,
+	&case_death,
 	&case_failover,
 	&case_power,
 	&case_catchup,

@@ -45,8 +45,8 @@ struct link_config {
 	struct wire_terms terms;       /* what hello.voters_id stands for */
 	const struct link_peer *peers; /* copied */
 	unsigned n_peers;
-	link_admits *admits;     /* NULL: nobody else */
-	int listen_fd;           /* bound and listening, -1: none; stays the caller's */
+	link_admits *admits; /* NULL: nobody else */
+	int listen_fd;       /* bound and listening, -1: none; stays the caller's */
 	enum link_rdma rdma;
 	uint32_t first_knock_ms; /* after so long, when nobody has connected by then */
 	struct seal_keys keys;   /* n 0: links are not sealed. Else all are, … */
@@ -65,6 +65,7 @@ struct link_event {
 	enum link_event_kind kind;
 	uint16_t host;
 	bool sealed;                    /* UP */
+	int socket;                     /* UP: stays the link's. A copy does not delay the link's end, and shutdown(2) of it ends the link */
 	const struct wire_hello *hello; /* UP; REFUSED: NULL unless it came */
 	const struct wire_terms *terms; /* REFUSED: of a host with other ones that said which; else NULL */
 	bool usual;                     /* REFUSED: not worth a line in the log: nobody answered a knock, or two connections crossed */

@@ -50,7 +50,7 @@ struct verbs {
 	struct ibv_comp_channel *channel;
 	struct ibv_cq *received, *sent;
 	bool armed, sent_armed, failed, gone;
-	bool rings; /* for `received`, and that event is still to be read */
+	bool rings;              /* for `received`, and that event is still to be read */
 	struct ibv_wc found[16]; /* of `received`; told up to `next` */
 	int n_found, next;
 	struct verbs_pair **pairs; /* by their place */

@@ -4,7 +4,7 @@
  * then GO. The agent sends the keeper each descriptor that must outlive it, before its first use.
  *
  *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* GO ......................... END, LEAVE or PAUSE
- *   agent -> keeper                                        SERVES (SESSION_BEGINS ... SESSION_ENDED)*
+ *   agent -> keeper                                        SERVES (SESSION_BEGINS ... SESSION_ENDED | LINK)*
  *
  * A message that was sent is never lost: after an agent's death the keeper first empties the socket. What a later
  * keeper must know is written to the process list (process_list.h) before the message is sent.
@@ -34,10 +34,10 @@ enum ipc_kind {
 	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding */
 	IPC_LISTEN,     /* fds: UNIX socket, lock file, and TCP socket unless the cluster is one host */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
-	IPC_GO,
-	IPC_END,   /* exit: another agent takes over */
-	IPC_LEAVE, /* exit: this host stops; a leader transfers leadership first */
-	IPC_PAUSE, /* the same, but the next keeper may go on with this state */
+	IPC_GO,         /* perhaps an fd: a segment that begins with a robust mutex, for the agent to hold (keeper/link_closer.h) */
+	IPC_END,        /* exit: another agent takes over */
+	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
+	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
 
 	IPC_SERVES = 100,
 	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */
@@ -45,6 +45,7 @@ enum ipc_kind {
 	IPC_PIDFD,          /* slot, place; fd: the session has this process, too; no fd: that process has ended */
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
+	IPC_LINK,           /* only if GO had an fd. slot: a host; fd: the socket of its link; no fd: that link has ended */
 
 	/* Only in the keeper's store (keeper/store.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
@@ -60,6 +61,12 @@ struct ipc_message {
 	uint32_t starts;   /* of keepers in a row whose agents did not come to serve */
 	uint64_t nonce, heir_of;
 };
+
+/* Whether it matters beyond the life of this agent. */
+static inline bool keeper_ipc_is_lasting(const struct ipc_message *m)
+{
+	return m->kind != IPC_SERVES && m->kind != IPC_LINK;
+}
 
 /* The descriptors stay the caller's. 0 or -errno; -EPIPE: the other end has closed. */
 int keeper_ipc_send(int socket, const struct ipc_message *message, const int *fds, unsigned n);

@@ -3,30 +3,26 @@
 #include "keeper.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "../../../lib/base.h"
-#include "../../../lib/compat.h"
 #include "../../../shm/sys.h"
 #include "../common/files.h"
 #include "../common/founding_mark.h"
 #include "../common/keeper_ipc.h"
 #include "../common/log.h"
 #include "../common/priority.h"
+#include "agent_process.h"
 #include "agent_state.h"
 #include "cgroup.h"
+#include "link_closer.h"
 #include "lock_file.h"
 #include "process_reset.h"
 #include "program.h"
@@ -37,10 +33,8 @@
 
 #define DEATHS_MAX 5u
 #define DEATHS_NS (10 * NS_PER_S)
-#define SPARE_FILES 16u
 #define STORE_SPARE 64u
 #define STOP_NS (2 * NS_PER_S)     /* for an agent that was told to end */
-#define SEND_TIMEOUT_S 5           /* an agent that does not read for so long is killed */
 #define PREVIOUS_POLL_MS 50        /* how often to look whether processes of the previous state have ended */
 #define PREVIOUS_GRACE_NS NS_PER_S /* for those that are just ending */
 #define PREVIOUS_LOG_NS (10 * NS_PER_S)
@@ -65,9 +59,8 @@ struct keeper {
 	unsigned states;     /* how many so far */
 	uint64_t oom_killed; /* as cgroup_memory() counts */
 
-	int control; /* socket to the agent; -1: none runs */
-	pid_t agent;
-	int agent_pidfd;
+	struct agent_process agent;
+	struct link_closer link_closer;
 	bool serves, told_ready;
 	struct watchdog watchdog;
 	uint64_t death_ns[DEATHS_MAX];
@@ -171,10 +164,10 @@ static void keep_lock_file(struct keeper *k)
 
 static void keep_agent(struct keeper *k)
 {
-	const struct ipc_message m = { .kind = IPC_AGENT, .pid = (uint32_t)k->agent };
+	const struct ipc_message m = { .kind = IPC_AGENT, .pid = (uint32_t)k->agent.pid };
 
-	if (k->control >= 0)
-		store_add(&k->store, &m, (int[]){ k->control, k->agent_pidfd }, 2);
+	if (k->agent.control >= 0)
+		store_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
 }
 
 /* All of it, in place of what is there. */
@@ -195,6 +188,10 @@ static void keep_state(struct keeper *k)
 /* Owns the descriptors from here on. */
 static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsigned n)
 {
+	if (m->kind == IPC_LINK && n <= 1) {
+		link_closer_set(&k->link_closer, m->slot, n ? fds[0] : -1);
+		return;
+	}
 	if (m->kind != IPC_SERVES) {
 		session_fds_handle(k->state.sessions, m, fds, n);
 		return;
@@ -206,7 +203,8 @@ static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsi
 	}
 	sd_notify(0, k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
 	k->told_ready = true;
-	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent, k->config->host_lease_ms, sys_now_ns());
+	link_closer_watch(&k->link_closer);
+	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms, sys_now_ns());
 	while (n)
 		close(fds[--n]);
 }
@@ -218,90 +216,43 @@ static void receive_from_agent(struct keeper *k)
 	unsigned n;
 	int rc;
 
-	while ((rc = store_forward(&k->store, k->control, &m, fds, &n)) > 0)
+	while ((rc = store_forward(&k->store, k->agent.control, &m, fds, &n)) > 0)
 		handle(k, &m, fds, n);
 	if (k->store.used > k->store_most)
 		keep_state(k);
 	if (rc != -EAGAIN && rc != 0)
 		log_line(LOG_ERR, "event=keeper.control error=%s", log_quote(strerror(-rc)));
 	if (rc != -EAGAIN)
-		fd_close(&k->control); /* what follows depends on how the process ends */
+		fd_close(&k->agent.control); /* what follows depends on how the process ends */
 }
 
 static int hand_over(struct keeper *k)
 {
-	int rc = agent_state_send(&k->state, k->control);
+	int alive = link_closer_begin(&k->link_closer), rc = agent_state_send(&k->state, k->agent.control);
 
 	if (rc < 0)
 		return rc;
 	k->mark[0] = '\0'; /* not revoked any more: the agent may vote from here on */
-	return keeper_ipc_send(k->control, &(struct ipc_message){ .kind = IPC_GO }, NULL, 0);
+	return keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_GO }, &alive, alive >= 0);
 }
 
 /* ---- the agent's process ---- */
 
-static _Noreturn void become_agent(struct keeper *k, int control, pid_t keeper)
-{
-	char *argv[] = { (char *)"paxshmd", (char *)"--agent", NULL };
-	struct rlimit files;
-	sigset_t none;
-
-	/* The agent ends with its keeper, even if it is stopped. */
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != keeper)
-		_exit(1);
-	/* The agent reaches its limit first, so the keeper can always accept its descriptors. */
-	if (!getrlimit(RLIMIT_NOFILE, &files) && files.rlim_cur > 4 * SPARE_FILES) {
-		files.rlim_cur -= SPARE_FILES;
-		setrlimit(RLIMIT_NOFILE, &files);
-	}
-	/* Ctrl-C at a terminal then reaches only the keeper. And the kernel's autogroup divides the cores among
-	 * sessions: in the session of a job the agent would compete with all its processes. */
-	setsid();
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	if (control == IPC_FD ? fcntl(control, F_SETFD, 0) : dup2(control, IPC_FD) < 0)
-		_exit(1);
-	execv(program_file(&k->program), argv);
-	log_line(LOG_ERR, "event=agent.start file=%s error=%s", log_quote(program_file(&k->program)), log_quote(strerror(errno)));
-	_exit(127);
-}
-
 /* Starts an agent and hands everything over. 0; or -errno: no agent was started. */
 static int start_agent(struct keeper *k)
 {
-	const struct timeval patience = { .tv_sec = SEND_TIMEOUT_S };
-	pid_t self = getpid();
-	int pair[2], rc;
+	int rc;
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
-		return -errno;
-	setsockopt(pair[0], SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
 	priority_of_keeper(k->config->priority);
-	k->agent = fork();
-	if (k->agent == 0)
-		become_agent(k, pair[1], self);
-	rc = -errno;
-	close(pair[1]);
-	if (k->agent < 0) {
-		close(pair[0]);
+	rc = agent_process_start(&k->agent, program_file(&k->program));
+	if (rc)
 		return rc;
-	}
-	k->agent_pidfd = compat_pidfd_open(k->agent); /* not reaped yet, so the pid is still its own */
-	if (k->agent_pidfd < 0) {
-		rc = -errno;
-		kill(k->agent, SIGKILL);
-		waitpid(k->agent, NULL, 0);
-		close(pair[0]);
-		return rc;
-	}
-	k->control = pair[0];
 	k->serves = false;
 	keep_agent(k);
 	rc = hand_over(k);
 	if (rc == -EAGAIN) {
-		log_line(LOG_ERR, "event=agent.stuck pid=%d text=\"the new agent did not take over and was killed\"", (int)k->agent);
-		kill(k->agent, SIGKILL);
+		log_line(LOG_ERR, "event=agent.stuck pid=%d text=\"the new agent did not take over and was killed\"", (int)k->agent.pid);
+		agent_process_kill(&k->agent);
 	}
 	return 0; /* if it has died meanwhile, its pidfd tells */
 }
@@ -326,14 +277,12 @@ static void start_next_agent(struct keeper *k)
 
 static siginfo_t reap_agent(struct keeper *k)
 {
-	siginfo_t end = { 0 };
+	siginfo_t end;
 
-	if (k->control >= 0)
+	if (k->agent.control >= 0)
 		receive_from_agent(k); /* what it sent before it died counts */
-	while (waitid(P_PID, (id_t)k->agent, &end, WEXITED) && errno == EINTR)
-		;
-	fd_close(&k->control);
-	fd_close(&k->agent_pidfd);
+	end = agent_process_reap(&k->agent);
+	link_closer_end(&k->link_closer);
 	watchdog_end(&k->watchdog);
 	return end;
 }
@@ -343,13 +292,13 @@ static void stop_agent(struct keeper *k, enum ipc_kind how)
 	struct ipc_message m = { .kind = how };
 	uint64_t until = sys_now_ns() + STOP_NS;
 
-	if (k->agent_pidfd < 0)
+	if (k->agent.pidfd < 0)
 		return;
-	if (k->control >= 0)
-		keeper_ipc_send(k->control, &m, NULL, 0);
+	if (k->agent.control >= 0)
+		keeper_ipc_send(k->agent.control, &m, NULL, 0);
 	/* Keeps receiving: an agent that waits for room in the socket could not end. */
 	for (;;) {
-		struct pollfd p[] = { { .fd = k->agent_pidfd, .events = POLLIN }, { .fd = k->control, .events = POLLIN } };
+		struct pollfd p[] = { { .fd = k->agent.pidfd, .events = POLLIN }, { .fd = k->agent.control, .events = POLLIN } };
 		uint64_t now = sys_now_ns();
 
 		if (now >= until)
@@ -360,7 +309,7 @@ static void stop_agent(struct keeper *k, enum ipc_kind how)
 		if (p[1].revents)
 			receive_from_agent(k);
 	}
-	kill(k->agent, SIGKILL); /* not reaped yet, so the pid is still its own */
+	agent_process_kill(&k->agent);
 	reap_agent(k);
 }
 
@@ -427,9 +376,9 @@ static int after_agent(struct keeper *k, char *why)
 	if (exited && end.si_status == AGENT_EXIT_FATAL && !was_new)
 		return AGENT_EXIT_FATAL;
 	if (exited)
-		log_line(LOG_ERR, "event=agent.died pid=%d status=%d sessions=%u", (int)k->agent, end.si_status, session_fds_count(k->state.sessions));
+		log_line(LOG_ERR, "event=agent.died pid=%d status=%d sessions=%u", (int)k->agent.pid, end.si_status, session_fds_count(k->state.sessions));
 	else
-		log_line(LOG_ERR, "event=agent.died pid=%d signal=%s sessions=%u", (int)k->agent,
+		log_line(LOG_ERR, "event=agent.died pid=%d signal=%s sessions=%u", (int)k->agent.pid,
 			 log_quote(strsignal(end.si_status)), session_fds_count(k->state.sessions));
 	log_oom_kills(k);
 
@@ -479,8 +428,8 @@ static void kill_hanging_agent(struct keeper *k)
 {
 	if (!watchdog_hangs(&k->watchdog, sys_now_ns()))
 		return;
-	log_line(LOG_CRIT, "event=agent.hung pid=%d text=\"the agent made no progress and was killed; the next one takes over\"", (int)k->agent);
-	kill(k->agent, SIGKILL); /* not reaped yet, so the pid is still its own */
+	log_line(LOG_CRIT, "event=agent.hung pid=%d text=\"the agent made no progress and was killed; the next one takes over\"", (int)k->agent.pid);
+	agent_process_kill(&k->agent);
 }
 
 static int serve(struct keeper *k, char *why)
@@ -489,8 +438,8 @@ static int serve(struct keeper *k, char *why)
 
 	while (status < 0 && !k->stop) {
 		struct pollfd p[] = { { .fd = k->signal_fd, .events = POLLIN },
-				      { .fd = k->agent_pidfd, .events = POLLIN },
-				      { .fd = k->control, .events = POLLIN } };
+				      { .fd = k->agent.pidfd, .events = POLLIN },
+				      { .fd = k->agent.control, .events = POLLIN } };
 
 		poll(p, ARRAY_LEN(p), watchdog_wait_ms(&k->watchdog, sys_now_ns()));
 		kill_hanging_agent(k);
@@ -666,7 +615,8 @@ int keeper_run(const struct config *config, bool bootstrap, keeper_reread *rerea
 	k->config = &k->config_now;
 	k->reread = reread;
 	k->reread_context = context;
-	k->lock_fd = k->control = k->agent_pidfd = -1;
+	k->lock_fd = -1;
+	k->agent = AGENT_PROCESS_NONE;
 	agent_state_init(&k->state);
 	log_begin("keeper");
 	k->signal_fd = process_reset();

@@ -128,7 +128,7 @@ int store_forward(struct store *s, int socket, struct ipc_message *ret, int fds[
 	rc = keeper_ipc_peek(socket, ret, fds, ret_n);
 	if (rc <= 0)
 		return rc;
-	if (ret->kind != IPC_SERVES)
+	if (keeper_ipc_is_lasting(ret))
 		store_add(s, ret, fds, *ret_n);
 	keeper_ipc_skip(socket);
 	return rc;

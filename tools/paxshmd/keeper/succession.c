@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "../../../lib/base.h"
 #include "../../../lib/compat.h"
@@ -68,8 +69,10 @@ static int end_agent(struct store *store, const struct previous *p, struct agent
 	if (poll(&end, 1, END_MS) != 1)
 		return -ETIMEDOUT;
 	while (store_forward(store, p->control, &m, fds, &n) > 0)
-		if (m.kind != IPC_SERVES)
+		if (keeper_ipc_is_lasting(&m))
 			agent_state_take(state, &m, fds, n);
+		else if (n)
+			close(fds[0]);
 	return 0;
 }
 

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "agent_process.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "../../../lib/base.h"
+#include "../../../lib/compat.h"
+#include "../common/files.h"
+#include "../common/keeper_ipc.h"
+#include "../common/log.h"
+
+#define SPARE_FILES ((rlim_t)16)
+#define SEND_TIMEOUT_S 5 /* an agent that does not read for so long is killed */
+
+static _Noreturn void become_agent(const char *file, int control, pid_t keeper)
+{
+	char *argv[] = { (char *)"paxshmd", (char *)"--agent", NULL };
+	struct rlimit files;
+	sigset_t none;
+
+	/* The agent ends with its keeper, even if it is stopped. */
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != keeper)
+		_exit(1);
+	/* The agent reaches its limit first, so the keeper can always accept its descriptors. */
+	if (!getrlimit(RLIMIT_NOFILE, &files) && files.rlim_cur > 4 * SPARE_FILES) {
+		files.rlim_cur -= SPARE_FILES;
+		setrlimit(RLIMIT_NOFILE, &files);
+	}
+	/* Ctrl-C at a terminal then reaches only the keeper. And the kernel's autogroup divides the cores among
+	 * sessions: in the session of a job the agent would compete with all its processes. */
+	setsid();
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	if (control == IPC_FD ? fcntl(control, F_SETFD, 0) : dup2(control, IPC_FD) < 0)
+		_exit(1);
+	execv(file, argv);
+	log_line(LOG_ERR, "event=agent.start file=%s error=%s", log_quote(file), log_quote(strerror(errno)));
+	_exit(127);
+}
+
+int agent_process_start(struct agent_process *ret, const char *file)
+{
+	const struct timeval patience = { .tv_sec = SEND_TIMEOUT_S };
+	struct agent_process p = AGENT_PROCESS_NONE;
+	pid_t self = getpid();
+	int pair[2], rc;
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	p.control = pair[0];
+	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+	p.pid = fork();
+	if (p.pid == 0)
+		become_agent(file, pair[1], self);
+	rc = -errno;
+	close(pair[1]);
+	if (p.pid < 0) {
+		close(p.control);
+		return rc;
+	}
+	p.pidfd = compat_pidfd_open(p.pid); /* not reaped yet, so the pid is still its own */
+	if (p.pidfd < 0) {
+		rc = -errno;
+		kill(p.pid, SIGKILL);
+		agent_process_reap(&p);
+		return rc;
+	}
+	*ret = p;
+	return 0;
+}
+
+void agent_process_kill(const struct agent_process *p)
+{
+	ASSERT(p->pidfd >= 0); /* not reaped yet, so the pid is still its own */
+	kill(p->pid, SIGKILL);
+}
+
+siginfo_t agent_process_reap(struct agent_process *p)
+{
+	siginfo_t end = { 0 };
+
+	while (waitid(P_PID, (id_t)p->pid, &end, WEXITED) && errno == EINTR)
+		;
+	fd_close(&p->control);
+	fd_close(&p->pidfd);
+	return end;
+}
