@@ -44,8 +44,7 @@
 #define RETRY_LOG_NS (10 * NS_PER_S)
 
 struct keeper {
-	struct config config_now; /* what `config` points to */
-	const struct config *config;
+	struct config *config;
 	keeper_reread *reread;
 	void *reread_context;
 	struct program program;
@@ -416,7 +415,7 @@ static void reload(struct keeper *k)
 		return;
 	}
 	stop_agent(k, IPC_END);
-	k->config_now = next;
+	*k->config = next;
 	fd_close(&k->state.config_fd);
 	k->state.config_fd = fd;
 	keep_state(k);
@@ -505,7 +504,7 @@ static int continue_state(struct keeper *k, char *why)
 		return 0;
 	k->lock_fd = from.lock_fd;
 	k->starts = from.starts;
-	config_remember(&k->config_now, from.config);
+	config_remember(k->config, from.config);
 	if (lstat(k->config->socket, &st)) { /* somebody has removed it */
 		fd_close(&k->state.client_fd);
 		rc = k->state.client_fd = sockets_listen_programs(k->config->socket, why);
@@ -603,7 +602,7 @@ static void finish(struct keeper *k)
 	fd_close(&k->lock_fd);
 }
 
-int keeper_run(const struct config *config, bool bootstrap, keeper_reread *reread, void *context)
+int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, void *context)
 {
 	static struct keeper keeper; /* large, and one a process */
 	struct keeper *k = &keeper;
@@ -611,8 +610,7 @@ int keeper_run(const struct config *config, bool bootstrap, keeper_reread *rerea
 	int rc, status = 1;
 
 	memset(k, 0, sizeof(*k));
-	k->config_now = *config;
-	k->config = &k->config_now;
+	k->config = config;
 	k->reread = reread;
 	k->reread_context = context;
 	k->lock_fd = -1;

@@ -106,6 +106,8 @@ int segments_create_config(const struct config *c, int *ret, char *why)
 	rc = segment_create(&s, "configuration", size);
 	if (rc)
 		return because(why, rc, "no memory for the configuration: %s", strerror(-rc));
+	for (uint64_t at = 0; segment_touch(&s, &at);) /* instead of a fault for each page */
+		;
 	memcpy(s.at, c, sizeof(*c));
 	munmap(s.at, s.size);
 	*ret = s.fd;
