@@ -78,7 +78,7 @@ VERBS := $(shell $(PKG_CONFIG) --exists 'libibverbs >= 1.11' 2>/dev/null && echo
 
 LIB_SRC  := $(wildcard lib/*.c)
 SHM_SRC  := $(wildcard shm/*.c shm/state/*.c)
-NET_SRC  := $(filter-out net/loop_uring$(if $(LIBURING),_none).c $(if $(VERBS),net/verbs_none.c,net/verbs_device.c net/verbs_pair.c),$(wildcard net/*.c net/paxos/*.c))
+NET_SRC  := $(filter-out net/loop_uring$(if $(LIBURING),_none).c $(if $(VERBS),net/verbs_none.c,net/verbs_device.c net/verbs_pair.c net/verbs_port.c),$(wildcard net/*.c net/paxos/*.c))
 PAXSHMD_SRC    := $(wildcard $(addprefix tools/paxshmd/,*.c agent/*.c agent/*/*.c io/*.c keeper/*.c common/*.c))
 PAXCTL_SRC     := $(wildcard tools/paxctl/*.c)
 PAXCLUSTER_SRC := $(wildcard tools/paxcluster/*.c)

@@ -200,8 +200,8 @@ static int connect_to(struct connection *c, const struct wire_card *theirs, cons
 	*ret_why = "its connection has ended";
 	if (getpeername(c->fd, &peer.any, &len))
 		return -ENOTCONN;
-	*ret_why = "its RDMA device has another address than the link";
-	if (!pair_is_at(theirs, &peer))
+	*ret_why = pair_cannot_reach(c->way->pair, theirs, &peer);
+	if (*ret_why)
 		return -EADDRNOTAVAIL;
 	rc = pair_connect(c->way->pair, theirs);
 	*ret_why = "the RDMA devices of the two hosts cannot be connected";

@@ -7,8 +7,9 @@
  * libibverbs is looked for when a device is opened, so that paxshmd runs without it. Its words end here.
  *
  *   verbs_device.c  the library, the device, its completions and its bell
+ *   verbs_port.c    its port with the address of a link: RoCE v2 or InfiniBand
  *   verbs_pair.c    queue pairs and their buffers
- *   verbs_none.c    in place of both, where the build found no headers of libibverbs
+ *   verbs_none.c    in place of these, where the build found no headers of libibverbs
  *
  * Nothing here waits, but for pair_connect() (see there). Who may enter: links. One thread, and not before a fork.
  */
@@ -72,12 +73,12 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 void pair_close(struct verbs_pair *p); /* NULL is fine */
 uint32_t pair_tag(const struct verbs_pair *p);
 
-/* To the pair of that card. 0 or -errno. The kernel waits up to a second for the other host's hardware address, if it
- * does not have it: so TCP must have gone the same way just before. */
+/* To the pair of that card. 0 or -errno. Over Ethernet the kernel waits up to a second for the other host's hardware
+ * address, if it does not have it: so TCP must have gone the same way just before. */
 int pair_connect(struct verbs_pair *p, const struct wire_card *theirs);
 
-/* Whether a card comes from the host that has this address. */
-bool pair_is_at(const struct wire_card *card, const union address *host);
+/* NULL: the port of this card belongs to the host with this address, and can be reached. Else why not, for the log. */
+const char *pair_cannot_reach(const struct verbs_pair *pair, const struct wire_card *card, const union address *host);
 
 /* How many of these bytes it took; the bell rings when there is room for the rest. */
 size_t pair_send(struct verbs_pair *p, const void *bytes, size_t len);

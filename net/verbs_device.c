@@ -17,13 +17,11 @@
 
 #include "../lib/base.h"
 
-#define GIDS_MAX 256u
-
 const struct verbs_library *verbs_library;
 
 /* ---- the library ---- */
 
-static struct verbs_library library;
+static struct verbs_library library = { .ipoib_find_ = ipoib_find };
 
 bool verbs_exist(void)
 {
@@ -64,41 +62,6 @@ static int open_library(const char **ret_why)
 
 /* ---- the device ---- */
 
-/* RoCE v2 of an IPv4 address is that address as IPv6 writes it. */
-static union ibv_gid gid_of(const union address *own)
-{
-	union ibv_gid gid = { .raw = { [10] = 0xff, [11] = 0xff } };
-
-	if (own->any.sa_family == AF_INET6)
-		memcpy(gid.raw, &own->v6.sin6_addr, sizeof(gid.raw));
-	else
-		memcpy(gid.raw + 12, &own->v4.sin_addr, 4);
-	return gid;
-}
-
-bool pair_is_at(const struct wire_card *card, const union address *host)
-{
-	union ibv_gid gid = gid_of(host);
-
-	return !memcmp(card->gid, gid.raw, sizeof(card->gid));
-}
-
-int verbs_find_gid(struct ibv_context *device, const union address *own, struct ibv_gid_entry *ret)
-{
-	struct ibv_gid_entry *table = calloc(GIDS_MAX, sizeof(*table));
-	union ibv_gid wanted = gid_of(own);
-	ssize_t n = table ? verbs_library->_ibv_query_gid_table_(device, table, GIDS_MAX, 0, sizeof(*table)) : 0;
-	int rc = -EADDRNOTAVAIL;
-
-	for (ssize_t i = 0; i < n && rc; i++)
-		if (table[i].gid_type == IBV_GID_TYPE_ROCE_V2 && !memcmp(&table[i].gid, &wanted, sizeof(wanted))) {
-			*ret = table[i];
-			rc = 0;
-		}
-	free(table);
-	return rc;
-}
-
 /* libibverbs would wait for five seconds, in case udev is about to allow it. */
 static bool is_forbidden(const struct ibv_device *device)
 {
@@ -113,14 +76,14 @@ static struct ibv_context *find_device(const union address *own, const char **re
 	int n = 0;
 	struct ibv_device **list = verbs_library->ibv_get_device_list_(&n);
 	struct ibv_context *found = NULL;
-	struct ibv_gid_entry gid;
+	struct verbs_port port;
 	bool opened = false;
 
 	for (int i = 0; list && i < n && !found; i++) {
 		struct ibv_context *device = is_forbidden(list[i]) ? NULL : verbs_library->ibv_open_device_(list[i]);
 
 		opened |= device != NULL;
-		if (device && verbs_find_gid(device, own, &gid) == 0)
+		if (device && verbs_port_find(device, own, &port) == 0)
 			found = device;
 		else if (device)
 			verbs_library->ibv_close_device_(device);
@@ -129,7 +92,7 @@ static struct ibv_context *find_device(const union address *own, const char **re
 		verbs_library->ibv_free_device_list_(list);
 	*ret_why = !n        ? "libibverbs finds no device: is its provider installed, and may this user open /dev/infiniband/uverbs*?"
 		   : !opened ? "the device cannot be opened: may this user read and write /dev/infiniband/uverbs*?"
-			     : "no device has the address of this link (RoCE v2)";
+			     : "no device has the address of this link (RoCE v2, or IP over InfiniBand on a port that is active)";
 	return found;
 }
 
@@ -230,7 +193,7 @@ void verbs_faulty(struct verbs *v)
 		for (unsigned i = 0; i < v->n_pairs; i++) {
 			struct verbs_pair *p = v->pairs[i];
 
-			if (p && event.event_type == IBV_EVENT_PORT_ERR && event.element.port_num == p->port_num)
+			if (p && event.event_type == IBV_EVENT_PORT_ERR && event.element.port_num == p->port.number)
 				pair_failed(p, "the device's port is down");
 		}
 		v->gone = event.event_type == IBV_EVENT_DEVICE_FATAL;

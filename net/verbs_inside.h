@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * verbs_inside: what verbs_device.c and verbs_pair.c share. Nobody else includes this, but the tests, which bring a
- * library of their own.
+ * verbs_inside: what verbs_device.c, verbs_port.c and verbs_pair.c share. Nobody else includes this, but the tests, which
+ * bring a library of their own.
  */
 #ifndef PAXSHM_NET_VERBS_INSIDE_H
 #define PAXSHM_NET_VERBS_INSIDE_H
 
 #include <infiniband/verbs.h>
 
+#include "ipoib.h"
 #include "verbs.h"
 
 /* What is called by name. Sending, receiving and looking are inline in the header. */
@@ -18,6 +19,7 @@
 	X(ibv_close_device) \
 	X(_ibv_query_gid_table) \
 	X(ibv_query_port) \
+	X(ibv_query_pkey) \
 	X(ibv_alloc_pd) \
 	X(ibv_dealloc_pd) \
 	X(ibv_create_comp_channel) \
@@ -39,6 +41,7 @@ struct verbs_library {
 #define X(name) __typeof__(name) *name##_;
 	VERBS_CALLS(X)
 #undef X
+	__typeof__(ipoib_find) *ipoib_find_;
 };
 
 /* NULL: libibverbs.so.1 is opened with the first device. */
@@ -60,6 +63,15 @@ struct verbs {
 	uint32_t told_slot;
 };
 
+struct verbs_port {
+	struct ibv_port_attr is;
+	union ibv_gid gid;
+	uint8_t number, gid_index;
+	bool is_infiniband;
+	struct ipoib ipoib; /* then */
+	uint16_t key_index; /* of its partition */
+};
+
 struct verbs_pair {
 	struct verbs *verbs;
 	struct ibv_qp *qp;
@@ -67,8 +79,7 @@ struct verbs_pair {
 	unsigned char *slots; /* VERBS_SLOTS to receive into, then as many to send from */
 	uint32_t tag, place, generation;
 	uint32_t psn, inline_max;
-	struct ibv_port_attr port;
-	uint8_t port_num, gid_index;
+	struct verbs_port port;
 	const char *failure;
 	uint64_t received;
 	uint64_t posted, done;       /* messages sent; and taken by the other side's device */
@@ -76,8 +87,9 @@ struct verbs_pair {
 	uint64_t sent;               /* … and of the next */
 };
 
-/* The entry of the device's table that is this address. 0 or -EADDRNOTAVAIL. */
-int verbs_find_gid(struct ibv_context *device, const union address *own, struct ibv_gid_entry *ret);
+/* The port of this device that has the address. 0 or -EADDRNOTAVAIL. */
+int verbs_port_find(struct ibv_context *device, const union address *own, struct verbs_port *ret);
+struct ibv_ah_attr verbs_port_path(const struct verbs_port *p, const struct wire_card *to);
 /* Whose completion is it? An older pair may have left some: then NULL. */
 struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id);
 /* Looks which messages have been taken. */

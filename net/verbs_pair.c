@@ -37,7 +37,7 @@ static bool make_queues(struct verbs_pair *p)
 		.sq_sig_all = 1,
 		.cap = { .max_send_wr = VERBS_SLOTS, .max_recv_wr = VERBS_SLOTS, .max_send_sge = 1, .max_recv_sge = 1, .max_inline_data = INLINE_BYTES },
 	};
-	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT, .port_num = p->port_num };
+	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT, .port_num = p->port.number, .pkey_index = p->port.key_index };
 
 	p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
 	if (!p->qp) {
@@ -80,10 +80,10 @@ static struct verbs_pair *take_place(struct verbs *v)
 int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag, struct wire_card *ret_card,
 	      const char **ret_why)
 {
-	struct ibv_gid_entry gid;
+	struct verbs_port port;
 	struct verbs_pair *p;
 
-	if (verbs_find_gid(v->device, own, &gid) < 0) {
+	if (verbs_port_find(v->device, own, &port) < 0) {
 		*ret_why = "the RDMA device has not the address of this link";
 		return -EADDRNOTAVAIL;
 	}
@@ -93,10 +93,8 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 		return -ENOSPC;
 	}
 	p->tag = tag;
-	p->port_num = (uint8_t)gid.port_num;
-	p->gid_index = (uint8_t)gid.gid_index;
-	if (verbs_library->ibv_query_port_(v->device, p->port_num, (struct _compat_ibv_port_attr *)&p->port) || !make_slots(p) ||
-	    !make_queues(p) || getrandom(&p->psn, sizeof(p->psn), 0) != sizeof(p->psn)) {
+	p->port = port;
+	if (!make_slots(p) || !make_queues(p) || getrandom(&p->psn, sizeof(p->psn), 0) != sizeof(p->psn)) {
 		*ret_why = "no memory could be pinned: raise the limit of locked memory (LimitMEMLOCK=, ulimit -l)";
 		pair_close(p);
 		return -ENOMEM;
@@ -104,8 +102,8 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 	p->psn &= 0xffffff;
 	for (uint32_t i = 0; i < VERBS_SLOTS; i++)
 		pair_receive(p, i);
-	*ret_card = (struct wire_card){ .pair = p->qp->qp_num, .psn = p->psn, .lid = p->port.lid, .mtu = (uint8_t)p->port.active_mtu };
-	memcpy(ret_card->gid, gid.gid.raw, sizeof(ret_card->gid));
+	*ret_card = (struct wire_card){ .pair = p->qp->qp_num, .psn = p->psn, .lid = port.is_infiniband ? port.is.lid : 0, .mtu = (uint8_t)port.is.active_mtu };
+	memcpy(ret_card->gid, port.gid.raw, sizeof(ret_card->gid));
 	*ret = p;
 	return 0;
 }
@@ -130,15 +128,14 @@ int pair_connect(struct verbs_pair *p, const struct wire_card *theirs)
 {
 	struct ibv_qp_attr attr = {
 		.qp_state = IBV_QPS_RTR,
-		.path_mtu = MIN((enum ibv_mtu)theirs->mtu, p->port.active_mtu),
+		.path_mtu = MIN((enum ibv_mtu)theirs->mtu, p->port.is.active_mtu),
 		.dest_qp_num = theirs->pair,
 		.rq_psn = theirs->psn,
 		.min_rnr_timer = RNR_TIMER,
-		.ah_attr = { .port_num = p->port_num, .dlid = theirs->lid, .is_global = 1, .grh = { .sgid_index = p->gid_index, .hop_limit = 64 } },
+		.ah_attr = verbs_port_path(&p->port, theirs),
 	};
 	int rc;
 
-	memcpy(attr.ah_attr.grh.dgid.raw, theirs->gid, sizeof(theirs->gid));
 	rc = verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
 	if (rc)
 		return -abs(rc);

@@ -247,14 +247,36 @@ static ssize_t query_gid_table(struct ibv_context *context, struct ibv_gid_entry
 	cr_assert(max >= 2 && size == sizeof(*ret));
 	ret[0] = (struct ibv_gid_entry){ .gid.raw = { 0xfe, 0x80 }, .port_num = 1, .gid_type = IBV_GID_TYPE_ROCE_V2 };
 	ret[1] = (struct ibv_gid_entry){ .gid.raw = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .gid_index = 1, .port_num = 1, .gid_type = IBV_GID_TYPE_ROCE_V2 };
+	for (uint8_t port = 1; port <= 2 && fake_verbs.infiniband; port++)
+		ret[port - 1] = (struct ibv_gid_entry){ .gid.raw = { 0xfe, 0x80, [15] = port }, .port_num = port, .gid_type = IBV_GID_TYPE_IB };
 	return 2;
+}
+
+static bool find_ipoib(const union address *own, struct ipoib *ret)
+{
+	*ret = (struct ipoib){ .gid = { 0xfe, 0x80, [15] = 2 }, .partition = fake_verbs.partition, .own = *own };
+	ret->mask.v4 = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr.s_addr = htonl(IN_CLASSA_NET) };
+	return fake_verbs.infiniband;
+}
+
+static int query_pkey(struct ibv_context *context, uint8_t port, int index, __be16 *ret)
+{
+	(void)context;
+	cr_assert(port == 2 && index < (int)ARRAY_LEN(fake_verbs.keys));
+	*ret = htons(fake_verbs.keys[index]);
+	return 0;
 }
 
 static int query_port(struct ibv_context *context, uint8_t port, struct _compat_ibv_port_attr *ret)
 {
+	struct ibv_port_attr *is = (struct ibv_port_attr *)ret;
+
 	(void)context;
-	cr_assert_eq(port, 1);
-	((struct ibv_port_attr *)ret)->active_mtu = IBV_MTU_1024;
+	cr_assert_eq(port, fake_verbs.infiniband ? 2 : 1);
+	is->active_mtu = IBV_MTU_1024;
+	is->lid = fake_verbs.lid;
+	is->pkey_tbl_len = ARRAY_LEN(fake_verbs.keys);
+	is->flags = fake_verbs.needs_route ? IBV_QPF_GRH_REQUIRED : 0;
 	return 0;
 }
 
@@ -382,7 +404,13 @@ static int modify_qp(struct ibv_qp *qp, struct ibv_qp_attr *attr, int mask)
 	cr_assert(mask & IBV_QP_STATE);
 	cr_assert(attr->qp_state == IBV_QPS_ERR || attr->qp_state == q->state + 1, "%d after %d", attr->qp_state, q->state);
 	q->state = attr->qp_state;
+	if (q->state == IBV_QPS_INIT)
+		fake_verbs.path.key_index = attr->pkey_index;
 	if (q->state == IBV_QPS_RTR) {
+		fake_verbs.path.port = attr->ah_attr.port_num;
+		fake_verbs.path.gid_index = attr->ah_attr.grh.sgid_index;
+		fake_verbs.path.lid = attr->ah_attr.dlid;
+		fake_verbs.path.routed = attr->ah_attr.is_global;
 		cr_assert_neq(q->posted, 0, "receives come first");
 		q->peer = attr->dest_qp_num;
 		if (peer_of(q))
@@ -414,6 +442,7 @@ void fake_verbs_use(void)
 		.ibv_close_device_ = close_device,
 		._ibv_query_gid_table_ = query_gid_table,
 		.ibv_query_port_ = query_port,
+		.ibv_query_pkey_ = query_pkey,
 		.ibv_alloc_pd_ = alloc_pd,
 		.ibv_dealloc_pd_ = dealloc_pd,
 		.ibv_create_comp_channel_ = create_comp_channel,
@@ -430,6 +459,7 @@ void fake_verbs_use(void)
 		.ibv_modify_qp_ = modify_qp,
 		.ibv_destroy_qp_ = destroy_qp,
 		.ibv_wc_status_str_ = wc_status_str,
+		.ipoib_find_ = find_ipoib,
 	};
 
 	fake_verbs = (struct fake_verbs){ .cut_after = UINT64_MAX };

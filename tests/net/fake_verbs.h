@@ -22,6 +22,15 @@ struct fake_verbs {
 	unsigned opened;    /* so often */
 	unsigned rings;
 	unsigned events_read;
+
+	bool infiniband;  /* the address is that of its second port, which has: */
+	bool needs_route; /* IBV_QPF_GRH_REQUIRED */
+	uint16_t lid, partition, keys[4];
+	struct {
+		uint8_t port, gid_index;
+		uint16_t lid, key_index;
+		bool routed;
+	} path; /* of the last pair */
 };
 
 extern struct fake_verbs fake_verbs;
