@@ -61,6 +61,14 @@ void link_prepare(struct connection *c)
 
 /* ---- in ---- */
 
+/* Where the lists of voters differ, a host says its second hello before it has read ours, and may refuse us behind it. */
+static bool is_refusal(const unsigned char *frame, size_t len)
+{
+	struct wire_hello hello;
+
+	return wire_get_hello(frame, len, &hello) == 0 && hello.to == 0;
+}
+
 static void take_frame(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
 {
 	struct link_event event = { .kind = LINK_FRAME, .host = c->host, .now_ns = now_ns, .frame = frame, .len = len };
@@ -68,7 +76,7 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 	if (c->phase == GREETING || c->phase == EXPLAINING)
 		link_greeted(ls, c, frame, len, now_ns);
 	else if (wire_type_of(frame) == WIRE_HELLO)
-		end(ls, c, now_ns, "it said hello twice");
+		end(ls, c, now_ns, "%s", is_refusal(frame, len) ? "it refused us: its log says why" : "it said hello twice");
 	else if (wire_type_of(frame) == WIRE_CARD && has_cards(ls, c))
 		link_card(ls, c, frame, len, now_ns);
 	else

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "precious.h"
+#include "files.h"
 #include "puppet.h"
 #include "rig.h"
 
@@ -145,4 +146,48 @@ Test(founding, three_new_machines_with_a_new_list_found_no_second_cluster)
 	for (unsigned n = 4; n <= 6; n++)
 		cr_assert_eq(rig_stop_host(n), 0);
 	rig_end();
+}
+
+/* The old hosts do not know the new ones, and the new file names only one of them: an observer. */
+static void start_beside_an_observer(unsigned founders)
+{
+	struct puppet *owner;
+	char said[512];
+
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 4, .idle = true });
+	files_write("vvvo---");
+	for (unsigned n = 1; n <= 4; n++)
+		rig_start_host(n, n <= 3);
+	for (unsigned n = 1; n <= 4; n++)
+		rig_settle(n);
+	owner = puppet_new(4);
+	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
+
+	files_write("---ovvv");
+	for (unsigned n = 5; n <= 7; n++)
+		rig_start_host(n, n < 5 + founders);
+	for (unsigned n = 5; n <= 7; n++)
+		rig_log_wait(n, "event=agent.serves");
+	rig_log_wait(5, "event=voters.refused");
+	for (unsigned n = 5; n < 5 + founders; n++) /* the next agent finds the observer again */
+		files_reload(n);
+	/* Longer than any of them waits before it would begin. */
+	for (uint64_t until = paxshm_deadline_ms(3500); paxshm_deadline_ms(0) < until; rig_nap())
+		cr_assert_neq(rig_paxctl(said, 7, "lock", "-w", "0.5", "k", "--", "true"), 0, "two owners");
+	cr_assert_eq(puppet_check(owner, "k"), 0, "the cluster serves on");
+	cr_assert_eq(rig_log_count(7, "hello twice"), 0);
+	puppet_free(owner);
+	for (unsigned n = 5; n <= 7; n++)
+		cr_assert_eq(rig_stop_host(n), 0);
+	rig_end();
+}
+
+Test(founding, nor_do_they_when_only_an_observer_tells_of_the_cluster)
+{
+	start_beside_an_observer(1);
+}
+
+Test(founding, not_even_if_all_of_them_have_the_option)
+{
+	start_beside_an_observer(3);
 }

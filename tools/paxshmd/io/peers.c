@@ -135,6 +135,12 @@ static void name_limit(char *ret, size_t cap, const char *name, const char *reas
 	ret[at] = '\0';
 }
 
+static void note_tried(struct peers *p, uint16_t host)
+{
+	p->split_brain.observers_to_try -= p->to_try[host];
+	p->to_try[host] = false;
+}
+
 static void handle_refused(struct reactor *r, const struct link_event *event, const char *name)
 {
 	struct peers *p = &r->peers;
@@ -144,6 +150,7 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 		split_brain_link_refused(&p->split_brain, event->hello->from, event->terms);
 	else if (event->host)
 		split_brain_unreachable(&p->split_brain, event->host);
+	note_tried(p, event->host);
 	p->split_brain_news = true;
 	if (event->host && !event->terms)
 		resolver_hurry(p->resolver);
@@ -199,6 +206,7 @@ static void handle_link(void *context, const struct link_event *event)
 	case LINK_UP:
 		keeper_link_tell_socket(&r->keeper, host, event->socket);
 		split_brain_link_up(&p->split_brain, host);
+		note_tried(p, host);
 		p->split_brain_news = true;
 		set_linked(r, host, LINKED_UP | (event->sealed ? LINKED_SEALED : 0u), event->hello->votes);
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name), event->hello->votes ? "yes" : "no",
@@ -251,10 +259,9 @@ static void set_verdict(struct reactor *r, enum agent_withhold verdict)
 }
 
 /* The hosts of an earlier cluster need not be looked for any more: choose_peers(). */
-static void note_founding(struct reactor *r)
+static void end_search(struct reactor *r)
 {
-	r->peers.split_brain.is_founded = true;
-	r->peers.split_brain_news = true;
+	r->peers.searches = false;
 	for (unsigned i = 0; i < r->config->n_hosts; i++) {
 		const struct config_host *h = &r->config->hosts[i];
 		struct link_peer *p = find(&r->peers, h->id);
@@ -273,12 +280,14 @@ static void check_split_brain(struct reactor *r)
 	bool waited = p->split_brain.wait_until_ns;
 
 	if (r->tables->agreed.history && !p->split_brain.is_founded)
-		note_founding(r);
+		p->split_brain.is_founded = p->split_brain_news = true;
 	if (!p->split_brain_news && r->driver.now_ns < p->split_brain_at_ns)
 		return;
 	p->split_brain_news = false;
 	verdict = split_brain_decide(&p->split_brain, r->driver.now_ns, &p->split_brain_at_ns);
 	links_set_terms(p->links, &p->split_brain.ours);
+	if (p->searches && p->split_brain.ours.serves)
+		end_search(r);
 	if (verdict != before || waited != (p->split_brain.wait_until_ns != 0))
 		log_verdict(&p->split_brain, verdict, before);
 	set_verdict(r, verdict);
@@ -312,7 +321,8 @@ static void choose_peers(struct reactor *r)
 		snprintf(p->name, sizeof(p->name), "%s", h->name);
 		p->dial = voter && (!votes || self->id < h->id);
 		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
-		p->knock = !p->dial && votes && (voter || unlisted || !r->peers.past.served);
+		p->knock = !p->dial && votes && (voter || unlisted || r->peers.searches);
+		r->peers.to_try[h->id] = p->knock && !voter && !unlisted;
 		p->eager = p->knock && unlisted;
 		p->guest = unlisted;
 		r->peers.n++;
@@ -356,6 +366,8 @@ static int open_links(struct reactor *r)
 	for (unsigned i = 0; i < r->listeners.n && !rc; i++)
 		rc = links_listen(p->links, r->listeners.at[i].fd);
 	split_brain_start(&p->split_brain, &config.terms, config.hello.from, p->past, r->driver.now_ns);
+	for (unsigned i = 0; i < p->n; i++)
+		p->split_brain.observers_to_try += p->to_try[p->at[i].host];
 	p->split_brain_news = true;
 	return rc;
 }
@@ -399,6 +411,7 @@ int peers_start(struct reactor *r)
 	p->past.served = r->tables->agreed.history != 0;
 	p->past.founding = r->founding && !p->past.served;
 	p->past.stopped = atom_load_relaxed(&r->tables->refused_by) != 0;
+	p->searches = !p->past.served || p->past.stopped;
 	choose_peers(r);
 	listeners_set_addresses(&r->listeners, c->hosts[c->self].addresses);
 	rc = resolver_start(&p->resolver, c);

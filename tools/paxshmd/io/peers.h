@@ -20,6 +20,8 @@ struct peers {
 	bool sought[HOSTS_MAX]; /* voters whose addresses other hosts have told */
 	struct resolver *resolver;
 
+	bool searches;          /* for a cluster that lives, at the observers of the file, too */
+	bool to_try[HOSTS_MAX]; /* of these: no connection has come up or failed yet */
 	struct split_brain_past past;
 	struct split_brain split_brain;
 	bool split_brain_news; /* something was received that may change the verdict */

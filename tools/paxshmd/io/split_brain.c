@@ -100,7 +100,8 @@ void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct
 
 /* ---- precedence ---- */
 
-/* The size of a rival group. One host cannot stop several by claiming a larger group: it may err, or lie. */
+/* The size of a rival group. One host cannot stop several that grant locks by claiming a larger group: it may err, or
+ * lie. Those that grant none yet believe it: it may be the only host of a living cluster that their file names. */
 static unsigned group_size(const struct split_brain *s, const struct wire_terms *t, bool several)
 {
 	unsigned claims = 0;
@@ -128,7 +129,7 @@ static uint64_t highest_rank(struct split_brain *s)
 
 	for (unsigned i = 0; i < s->n; i++) {
 		const struct wire_terms *t = &s->rival[i].terms;
-		uint64_t theirs = rank(t, group_size(s, t, s->ours.agreed > 1));
+		uint64_t theirs = rank(t, group_size(s, t, s->ours.serves && s->ours.agreed > 1));
 
 		if (theirs > most) {
 			most = theirs;
@@ -151,7 +152,7 @@ static uint64_t search_until(const struct split_brain *s)
 {
 	uint64_t all = (1ull << s->ours.n_voters) - 1;
 
-	if (s->stopped)
+	if (s->stopped || (s->founding && s->observers_to_try))
 		return s->begun_ns + SETTLE_NS;
 	if (!s->founding || (s->agree == all && s->ours.n_voters > 1))
 		return 0;

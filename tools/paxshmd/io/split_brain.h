@@ -6,13 +6,13 @@
  *
  *   - A group is those voters of a list that have this list themselves. Without a majority of it they grant no locks
  *     and stop no other group.
- *   - One host never stops several: a truncated configuration is found on one host.
+ *   - One host never stops several that grant locks: a truncated configuration is found on one host.
  *   - Otherwise a group that has granted locks takes precedence over one that is being founded, then the larger group,
  *     then the longer list, then the higher hash of the list, so both sides decide alike.
  *
  * A group that takes precedence but has granted no lock yet waits until the other one's leases have ended. A host that
- * founds a cluster first tries to reach the other voters of its list; if it is the only one, it waits until hosts with
- * another list have had time to connect.
+ * founds a cluster first tries to reach all other hosts of its file; if it is the only voter, it waits until hosts
+ * with another list have had time to connect.
  *
  * Pure: events and time come in, a verdict goes out.
  */
@@ -30,7 +30,8 @@ struct split_brain {
 	uint64_t agree, tried; /* bits by place in our list of voters: has the same list; we have tried to reach it */
 	uint64_t begun_ns, wait_until_ns, wait_ns;
 	bool founding, served, stopped;
-	bool is_founded; /* set by the caller: there is a cluster */
+	bool is_founded;           /* set by the caller: there is a cluster */
+	unsigned observers_to_try; /* set by the caller: those of the file that it has not tried to reach yet */
 	unsigned n;
 	struct rival { /* a host with another list */
 		uint16_t host;

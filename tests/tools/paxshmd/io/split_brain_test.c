@@ -83,6 +83,19 @@ Test(split_brain, founders_begin_when_each_voter_was_looked_for)
 	cr_expect_eq(look(&r), WITHHOLD_NOTHING, "one that does not answer is not waited for for ever");
 }
 
+Test(split_brain, founders_look_for_the_observers_too)
+{
+	struct split_brain r = start(list(3, 1), 2, founding);
+
+	split_brain_link_up(&r, 1);
+	split_brain_link_up(&r, 3);
+	r.observers_to_try = 1;
+	cr_expect_eq(look(&r), WITHHOLD_FOR_NOW);
+	cr_expect_neq(again_ns, NEVER);
+	r.observers_to_try = 0;
+	cr_expect_eq(look(&r), WITHHOLD_NOTHING);
+}
+
 Test(split_brain, a_founder_alone_in_its_list_listens_for_a_moment)
 {
 	struct split_brain r = start(list(1, 1), 1, founding);
@@ -160,6 +173,16 @@ Test(split_brain, founders_beside_a_living_majority_stop_though_they_are_more)
 	hear(&new, 2, said(list(3, 1), 2, true));
 	cr_expect_eq(look(&old), WITHHOLD_NOTHING);
 	cr_expect_eq(look(&new), WITHHOLD_REFUSED);
+}
+
+Test(split_brain, founders_believe_one_host_that_tells_of_a_living_majority)
+{
+	struct split_brain r = start(list(3, 5), 5, founding);
+
+	split_brain_link_up(&r, 6);
+	split_brain_link_up(&r, 7);
+	hear(&r, 4, said(list(3, 1), 3, true));
+	cr_expect_eq(look(&r), WITHHOLD_REFUSED);
 }
 
 /* Two groups that are alike in all else: exactly one stops, whatever their lists are. */
