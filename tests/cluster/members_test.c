@@ -114,6 +114,7 @@ Test(members, three_voters_become_five_and_three_again)
 {
 	struct puppet *owner, *takers[2];
 	uint64_t token = 0;
+	char said[512];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2 });
 	owner = puppet_new(1);
@@ -128,6 +129,8 @@ Test(members, three_voters_become_five_and_three_again)
 	wait_for_voters("oovvv", "3,4,5");
 	take(takers[1], &token);
 	keeps(owner, "k");
+	for (unsigned n = 1; n <= 5; n++)
+		RIG_WAIT(rig_paxctl(said, n, "status", "--settled") == 0, "host %u misses no vote, its own included", n);
 
 	/* The old voters are not needed any more. */
 	puppet_free(takers[0]);
