@@ -13,7 +13,7 @@
 
 void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t knock_ns, uint64_t now_ns)
 {
-	*d = (struct dial){ .at_ns = NEVER, .pause_ns = PAUSE_MIN_NS };
+	*d = (struct dial){ .at_ns = NEVER, .pause_ns = PAUSE_MIN_NS, .yields = d->yields };
 	if (addresses_count(peer->addresses) && (peer->dial || peer->knock))
 		d->at_ns = now_ns + (peer->dial || peer->eager ? 0 : knock_ns);
 }
@@ -64,6 +64,9 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 	} else if (how == DIAL_LOST && up_ns >= SETTLED_NS) {
 		d->pause_ns = PAUSE_MIN_NS;
 		d->at_ns = now_ns;
+	} else if (!peer->dial && d->yields) {
+		/* Two knocks that cross end each other. After equal pauses they would cross again. */
+		d->at_ns = now_ns + LINK_KNOCK_MS * NS_PER_MS;
 	} else {
 		if (how == DIAL_LOST) /* it had been away for long, perhaps, and connects anew to say that it votes */
 			d->pause_ns = MIN(d->pause_ns, SETTLED_NS);

@@ -17,6 +17,7 @@ struct dial {
 	uint64_t at_ns; /* NEVER: not now, or not by us */
 	uint64_t pause_ns;
 	unsigned address; /* place in the peer's */
+	bool yields;      /* true on one side of a link, false on the other; the caller sets it, and it stays */
 };
 
 enum dial_end {

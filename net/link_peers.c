@@ -12,7 +12,7 @@ static struct peer *add_peer(struct links *ls, const struct link_peer *is)
 	struct peer *p = &ls->peers[ls->n_peers];
 
 	p->is = *is;
-	p->dial.at_ns = NEVER;
+	p->dial = (struct dial){ .at_ns = NEVER, .yields = ls->config.hello.from > is->host };
 	ls->peer_of[is->host] = (uint16_t)++ls->n_peers;
 	return p;
 }

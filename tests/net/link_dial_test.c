@@ -40,7 +40,7 @@ static bool both_up(void)
 Test(link_dial, who_only_knocks_is_patient)
 {
 	struct link_peer peer = { .knock = true, .addresses = { { .v4 = { .sin_family = AF_INET } }, { .v4 = { .sin_family = AF_INET } } } };
-	struct dial d;
+	struct dial d = { 0 };
 
 	dial_begin(&d, &peer, 50, 1000);
 	cr_expect_eq(d.at_ns, 1050);
@@ -63,7 +63,7 @@ Test(link_dial, who_only_knocks_is_patient)
 Test(link_dial, who_is_eager_knocks_as_soon_as_another_dials)
 {
 	struct link_peer peer = { .knock = true, .eager = true, .addresses = { { .v4 = { .sin_family = AF_INET } } } };
-	struct dial d;
+	struct dial d = { 0 };
 
 	dial_begin(&d, &peer, NS_PER_S, 1000);
 	cr_expect_eq(d.at_ns, 1000);
@@ -79,7 +79,7 @@ Test(link_dial, who_is_eager_knocks_as_soon_as_another_dials)
 Test(link_dial, who_was_there_for_a_moment_is_dialled_soon)
 {
 	struct link_peer peer = { .dial = true, .addresses = { { .v4 = { .sin_family = AF_INET } } } };
-	struct dial d;
+	struct dial d = { 0 };
 
 	dial_begin(&d, &peer, 0, 1000);
 	for (int i = 0; i < 20; i++)
@@ -92,7 +92,7 @@ Test(link_dial, who_was_there_for_a_moment_is_dialled_soon)
 Test(link_dial, nobody_is_dialled_who_is_nowhere_or_dials_us)
 {
 	struct link_peer nowhere = { .dial = true, .knock = true }, other = { .addresses = { { .v4 = { .sin_family = AF_INET } } } };
-	struct dial d;
+	struct dial d = { 0 };
 
 	dial_begin(&d, &nowhere, 0, 1000);
 	cr_expect_eq(d.at_ns, NEVER);
@@ -150,6 +150,25 @@ EACH_ENGINE(connections_that_cross_become_one)
 		close(node_a.config.listen_fd);
 		close(node_b.config.listen_fd);
 	}
+}
+
+/* Neither dials, so each takes the other's connection and closes its own. Both clocks go in step. */
+Test(link_dial, eager_knocks_that_cross_do_not_cross_again)
+{
+	prepare_knocking(0);
+	node_b.peers[0].dial = false;
+	node_a.peers[0].eager = node_b.peers[0].eager = node_b.peers[0].knock = true;
+	begin_both(EPOLL);
+	for (uint64_t ms = 1000; ms < 2000; ms += 50) {
+		node_a.still_ns = node_b.still_ns = ms * NS_PER_MS;
+		links_tick(node_a.links, node_a.still_ns);
+		links_tick(node_b.links, node_b.still_ns);
+		for (unsigned turn = 0; turn < 20; turn++)
+			turn_node(turn % 4 == 0 || turn % 4 == 3 ? &node_a : &node_b, 0);
+	}
+	cr_expect(both_up());
+	cr_expect_leq(count_told(&node_a, LINK_UP), 2);
+	end_nodes();
 }
 
 EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)

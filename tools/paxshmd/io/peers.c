@@ -188,8 +188,8 @@ static void handle_frame(struct reactor *r, const struct link_event *event)
 static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
 {
 	if (!atom_load_relaxed(&tables_host(r->tables, host)->role))
-		log_peer(name, r->driver.now_ns, LOG_WARNING,
-			 "event=host.unlisted peer=%s text=\"this host is registered, but not in the configuration here: it stays until it stops\"", log_quote(name));
+		log_peer_once(name, r->driver.now_ns, LOG_WARNING,
+			      "event=host.unlisted peer=%s text=\"this host is registered, but not in the configuration here: it stays until it stops\"", log_quote(name));
 }
 
 static void handle_link(void *context, const struct link_event *event)
