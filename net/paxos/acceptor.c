@@ -30,12 +30,7 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 	struct paxos_message *answer;
 
 	if (!s->p->config.votes) {
-		/* The last leader may have removed itself in a slot that the candidate lacks: it would ask for ever. Other hosts without a
-		 * vote teach nobody, for the candidate may found another cluster. */
-		if (m->chosen && paxos_ballot_host(memory->promised) == s->p->config.self)
-			paxos_teach_or_catch_up(s, from, m);
-		else
-			paxos_catch_up(s, from, m->chosen);
+		paxos_catch_up(s, from, m->chosen);
 		return;
 	}
 	answer = paxos_say(s, from, PAXOS_PREVOTED);

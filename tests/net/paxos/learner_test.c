@@ -185,22 +185,6 @@ Test(learner, its_own_later_acceptance_of_the_value_stays)
 
 /* ---- fetching ---- */
 
-/* This host has removed itself from the list as the leader, and the other voter has not heard that this was chosen. */
-Test(learner, without_a_vote_only_the_last_leader_teaches_a_candidate_what_it_lacks)
-{
-	struct core *c = host(4, 3);
-
-	core_hear(c, 2, LEARN(BALLOT(5, 2), 1, "a", 1));
-	core_hear(c, 2, LEARN(BALLOT(5, 2), 2, "b", 2));
-	core_hear(c, 1, PREVOTE(BALLOT(7, 1), 1));
-	cr_assert_null(core_said(c, PAXOS_LEARN, 0));
-	c->memory->promised = BALLOT(6, 4);
-	core_hear(c, 1, PREVOTE(BALLOT(7, 1), 1));
-	cr_assert_null(core_said(c, PAXOS_PREVOTED, 0));
-	cr_assert_not_null(core_said(c, PAXOS_LEARN, 0));
-	cr_assert_eq(core_said(c, PAXOS_LEARN, 0)->to, 1);
-}
-
 /* It was removed from the list, and no leader reaches it. */
 Test(learner, a_candidate_that_is_no_voter_is_taught_what_it_lacks)
 {

@@ -333,13 +333,19 @@ static bool may_be_refused(const struct agent *a)
 	return a->paxos.config.votes && present_era(a) && !a->tables->agreed.history;
 }
 
-/* For a host lease too few voters could vote, although a majority was here, or may refuse this host. An agent that was stopped meanwhile has
+/* Waiting for the voters that are not here may never end. */
+static bool waits_in_vain(const struct agent *a)
+{
+	return may_be_refused(a) || voters_are_outdated(a);
+}
+
+/* For a host lease too few voters could vote, although a majority was here or will not come. An agent that was stopped meanwhile has
  * heard nobody. */
 static bool was_silent(struct agent *a, const struct count *c)
 {
 	bool stood_still = a->now_ns - a->eras.looked_ns > 2 * SAY_BEATS * a->config.heartbeat_ns;
 
-	if (!a->eras.silent_ns || stood_still || (c->here < majority(a) && !may_be_refused(a)) || c->with >= majority(a))
+	if (!a->eras.silent_ns || stood_still || (c->here < majority(a) && !waits_in_vain(a)) || c->with >= majority(a))
 		a->eras.silent_ns = a->now_ns;
 	a->eras.looked_ns = a->now_ns;
 	return a->now_ns - a->eras.silent_ns >= a->config.host_lease_ns;
@@ -354,6 +360,8 @@ static bool search(struct agent *a)
 	if (a->paxos.config.votes) {
 		if (silent || (c.here >= majority(a) && is_over(a, &c)))
 			era_renounce(a, "too few voters are left that have their state: this one helps to begin anew");
+		else if (a->now_ns >= a->eras.say_ns)
+			voters_fetch_change(a);
 	} else if (knows_record(a)) {
 		uint32_t next = next_era(a);
 
@@ -407,11 +415,17 @@ static uint32_t era_of_message(const struct paxos_message *m)
 	return MAX(era_of(ballot), (uint32_t)(m->chosen / era_begin(1)));
 }
 
-/* False: the frame is to be ignored. Somebody votes in a later era: then a majority was ready for it, and this one is over. */
-static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
+/* If it is a later one, a majority was ready for it, and this one is over. */
+void era_has_begun(struct agent *a, uint32_t era)
 {
 	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(134))
 		era_renounce(a, "a majority of the voters had lost its state and has begun anew: this host follows");
+}
+
+/* False: the frame is to be ignored. */
+static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
+{
+	era_has_begun(a, era);
 	/* Not before it has said that its record lets it vote in this era. */
 	return !v || !v->is_unknown || !a->paxos.config.votes;
 }

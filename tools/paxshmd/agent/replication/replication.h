@@ -277,6 +277,7 @@ bool era_list_is_recorded(struct agent *a, uint32_t era);                       
 void era_voters_changed(struct agent *a);                                       /* before Paxos has the new list */
 bool era_may_vote(struct agent *a, uint64_t ballot);                            /* false: not before that is recorded */
 void era_renounce(struct agent *a, const char *why);                            /* gives up its vote */
+void era_has_begun(struct agent *a, uint32_t era);                              /* somebody votes there, or has its tables */
 bool era_tick(struct agent *a);                                                 /* true: Paxos was stepped */
 uint64_t era_wake_at(const struct agent *a);
 uint64_t era_leases_end(const struct agent *a); /* of all eras in which this host voted; since it has no vote */
@@ -321,6 +322,7 @@ struct voters_change {
 	uint64_t ballot;          /* leading: in which `known` was said */
 	uint64_t ask_ns, again_ns, changed_ns;
 	uint16_t waits_for;
+	uint16_t teacher; /* was last asked for a change that this host has missed */
 };
 
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot);
@@ -330,6 +332,9 @@ void voters_tick(struct agent *a);
 void voters_tell(struct agent *a, uint16_t to, uint64_t slot); /* slot: of the snapshot that is about to be sent; else 0 */
 void voters_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r);
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
+bool voters_came_with(const struct agent *a, const struct agreed *snapshot);            /* or the list has not changed in its era */
+void voters_fetch_change(struct agent *a);                                              /* if a linked host has told of a later list */
+bool voters_are_outdated(const struct agent *a);                                        /* that has not helped so far */
 /* No list before the present one can have a majority any more. */
 bool voters_settled(const struct agent *a);
 
@@ -373,6 +378,7 @@ struct snapshot_receive {
 	struct agent_snapshots counts; /* of those that were received */
 };
 
+bool snapshot_receive_may_begin(const struct agent *a, uint16_t from);
 void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r);
 bool snapshot_receive_turn(struct agent *a); /* true: a snapshot was installed */
 void snapshot_receive_link_down(struct agent *a, uint16_t host);

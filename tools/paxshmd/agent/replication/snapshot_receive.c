@@ -62,7 +62,7 @@ static void resign(struct agent *a)
 }
 
 /* Not while slots behind the last snapshot are still handed to Paxos: that snapshot may be enough. */
-static bool may_begin(const struct agent *a, uint16_t from)
+bool snapshot_receive_may_begin(const struct agent *a, uint16_t from)
 {
 	if (snapshot_installing(a))
 		return false;
@@ -98,7 +98,7 @@ void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r)
 
 	if (!r->ok || n == 0 || n > CHUNK_BYTES || len > a->state.header->inbox_size || offset > len || n > len - offset)
 		return;
-	if (offset == 0 && !is_ours(a, from, slot, len) && slot > a->tables->agreed.applied && may_begin(a, from))
+	if (offset == 0 && !is_ours(a, from, slot, len) && slot > a->tables->agreed.applied && snapshot_receive_may_begin(a, from))
 		begin(a, from, slot, len);
 	if (!is_ours(a, from, slot, len)) {
 		say_have(a, from, slot, NOT_WANTED);
@@ -145,11 +145,12 @@ static void verified(struct agent *a)
 		a->receiving.counts.refused++;
 		agent_log(a, LOG_ERR, "event=snapshot-refused from=%u reason=\"%s\"", a->receiving.from, wrong);
 	}
-	if (wrong || a->receiving.slot <= a->tables->agreed.applied) {
+	if (wrong || a->receiving.slot <= a->tables->agreed.applied || !voters_came_with(a, &a->receiving.check.parts.locks.agreed)) {
 		drop(a);
 		return;
 	}
 	resign(a); /* elected meanwhile */
+	era_has_begun(a, a->receiving.check.parts.locks.agreed.era);
 	CHANGE(a->state.header->installing, a->receiving.len);
 	agent_commit(a);
 	snapshot_receive_install(a);

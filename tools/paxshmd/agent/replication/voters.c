@@ -193,6 +193,23 @@ static bool may_take_over(const struct agent *a, const struct voter_list *list)
 	return !a->paxos.config.votes || (!is_agreed_here(a) && list->version < era_begin(era_of(a->state.paxos->promised)));
 }
 
+/* It has neither a record nor tables, so it cannot tell of which cluster a list is: the teller may be left over from one that is
+ * founded anew just now. Such a list only says whom to listen to. Its version comes with the log, or with a snapshot. */
+static bool is_blank(const struct agent *a)
+{
+	return a->state.header->era_voted == NEVER && !a->tables->agreed.history;
+}
+
+static void take_over(struct agent *a, struct voter_list list)
+{
+	bool is_guess = list.version && is_blank(a);
+
+	if (is_guess)
+		list.version = list.added = 0;
+	adopt(a, &list);
+	CHANGE(a->state.header->voters_guessed, is_guess);
+}
+
 static void told(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct persistent_header *p = a->state.header;
@@ -203,13 +220,18 @@ static void told(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	a->voters.peers[from].version = list.version;
 	a->voters.heard_of_change |= list.version != 0;
-	if (slot) {
+	if (!slot && may_take_over(a, &list))
+		take_over(a, list);
+	if (slot && snapshot_receive_may_begin(a, from)) {
 		undo_save(&a->undo, &p->voters_coming, sizeof(list));
 		p->voters_coming = list;
 		CHANGE(p->voters_coming_at, slot);
-	} else if (may_take_over(a, &list)) {
-		adopt(a, &list);
 	}
+}
+
+bool voters_came_with(const struct agent *a, const struct agreed *snapshot)
+{
+	return snapshot->level < LEVEL_VOTERS || a->state.header->voters_coming_at == snapshot->applied;
 }
 
 void voters_installed(struct agent *a)
@@ -226,6 +248,39 @@ bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_messa
 {
 	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) || a->voters.peers[from].version >= in_force(a)->version ||
 	       MUTANT(391);
+}
+
+/* ---- a voter without a leader has missed a change ---- */
+
+/* A founder asks nobody: the other host may be left over from an earlier cluster. */
+static bool has_later_list(const struct agent *a, uint16_t host)
+{
+	return a->linked[host] && a->voters.peers[host].version > in_force(a)->version && a->tables->agreed.history;
+}
+
+bool voters_are_outdated(const struct agent *a)
+{
+	return has_later_list(a, a->voters.teacher) && !a->catchup.on;
+}
+
+/* The voters that it asks for a vote may have none any more, or be gone for good. It asks one host after another, because some have
+ * the list and not the log. */
+void voters_fetch_change(struct agent *a)
+{
+	uint64_t chosen = a->state.paxos->chosen;
+	struct paxos_message fetch = { .kind = PAXOS_FETCH, .slot = chosen + 1, .chosen = chosen };
+
+	if (a->catchup.on)
+		return;
+	for (uint32_t n = 1; n <= HOSTS_MAX; n++) {
+		uint16_t host = (uint16_t)((a->voters.teacher + n) % HOSTS_MAX);
+
+		if (!has_later_list(a, host))
+			continue;
+		a->voters.teacher = host;
+		agent_send_paxos(a, host, &fetch);
+		return;
+	}
 }
 
 /* ---- KNOWN: this host has the list on disk, and follows ---- */
@@ -395,6 +450,7 @@ void voters_tick(struct agent *a)
 
 	if (!a->commands.leading || !paxos_can_propose(&a->paxos) || a->now_ns < a->voters.again_ns)
 		return;
+	a->voters.again_ns = a->now_ns + a->config.heartbeat_ns; /* a change may wait for days, and each look goes through all hosts */
 	if (a->voters.ballot != a->paxos.ballot)
 		begin_leading(a);
 	if (has_to_agree_anew(a)) {

@@ -406,3 +406,189 @@ Test(voters, one_that_keeps_no_record_follows_into_a_new_era_without_its_vote)
 	cr_assert_eq(hosts[3].memory.tables->agreed.era, 1);
 	cr_assert(!agent_paxos(hosts[3].agent)->config.votes);
 }
+
+static uint16_t stays;
+
+static bool misses_the_last_change(const struct frame *f)
+{
+	if (agent_voters_in_force(hosts[stays].agent).n != 2)
+		return false;
+	return (f->to == stays && (is_paxos(f, PAXOS_ACCEPTED) || is_message(f, MSG_ERA))) || (f->from == stays && (is_paxos(f, PAXOS_PREVOTE) || is_paxos(f, PAXOS_FETCH)));
+}
+
+/* Of two voters, `stays` proposes to remove the other one. That one leads next, finds the proposal, and has it chosen. Answers its id. */
+static uint16_t leader_removes_itself(void)
+{
+	struct voter_list two;
+	uint16_t removed;
+
+	begin_with(3);
+	stays = leader();
+	is_lost = misses_the_last_change;
+	for (uint16_t id = 1; id <= 5; id++) {
+		memcpy(hosts[id].config.voters, (uint16_t[]){ stays, 0, 0 }, 6);
+		hosts[id].config.n_voters = 1;
+		restart(id);
+	}
+	pass(500);
+	two = agent_voters_in_force(hosts[stays].agent);
+	cr_assert_eq(two.n, 2);
+	removed = two.voters[two.voters[0] == stays];
+	restart(stays);
+	pass(600);
+	cr_assert_eq(agent_voters_in_force(hosts[stays].agent).n, 2);
+	cr_assert_eq(agent_voters_in_force(hosts[removed].agent).n, 1);
+	return removed;
+}
+
+static void expect_only_voter_leads(uint32_t era)
+{
+	is_lost = NULL;
+	pass(5000);
+	all_have(1, &stays);
+	cr_assert_eq(hosts[stays].memory.tables->leader, stays);
+	cr_assert_eq(hosts[stays].memory.tables->agreed.era, era);
+}
+
+Test(voters, one_that_missed_that_it_is_the_only_one_learns_it_from_the_former_leader)
+{
+	leader_removes_itself();
+	expect_only_voter_leads(0);
+}
+
+Test(voters, one_that_missed_that_it_is_the_only_one_learns_it_from_any_observer)
+{
+	lose_power(leader_removes_itself());
+	expect_only_voter_leads(0);
+}
+
+/* The removed host has the list from an observer, and is no voter by it. */
+Test(voters, one_that_missed_a_change_that_no_log_has_any_more_begins_an_era)
+{
+	uint16_t removed = leader_removes_itself();
+
+	lose_power(removed);
+	back(removed);
+	for (uint16_t id = 1; id <= 5; id++)
+		if (id != stays && id != removed)
+			lose_power(id);
+	expect_only_voter_leads(1);
+}
+
+/* Machines without disks, after a power cut. Slots of the earlier cluster mean nothing in the new one. */
+Test(voters, a_cluster_that_is_founded_anew_inherits_no_version_of_the_list)
+{
+	begin_with(3);
+	configure_all(LIST(1, 2, 4));
+	pass(3000);
+	for (uint16_t id = 1; id <= 5; id++)
+		hosts[id].record = (struct agent_record){ 0 };
+	for (uint16_t id = 1; id <= 4; id++)
+		lose_power(id);
+	hosts[1].config.founding = true;
+	for (uint16_t id = 1; id <= 4; id++)
+		back(id);
+	pass(1000);
+	lose_power(5);
+	back(5);
+	pass(4000);
+	for (uint16_t id = 1; id <= 5; id++)
+		cr_assert_eq(agent_voters_in_force(hosts[id].agent).version, 0, "host %u", id);
+	configure_all(LIST(1, 2, 3));
+	pass(3000);
+	all_have(LIST(1, 2, 3));
+}
+
+/* ---- the list that comes with a snapshot ---- */
+
+static uint16_t behind;
+
+static bool keeps_one_behind(const struct frame *f)
+{
+	return f->to == behind && (wire_type_of(f->bytes) == WIRE_PAXOS || is_message(f, MSG_VOTERS));
+}
+
+/* The list changes without one voter, and those slots leave the logs. */
+static void leave_one_behind(void)
+{
+	uint32_t slot;
+
+	n_bite = 64;
+	begin_with(3);
+	behind = leader() == 3 ? 2 : 3;
+	is_lost = keeps_one_behind;
+	configure_all(LIST(1, 2, 3, 4, 5));
+	pass(3000);
+	slot = open_session(&hosts[4], 1);
+	for (unsigned i = 0; i < 50; i++)
+		acquire_and_release(&hosts[4], slot, "key");
+	cr_assert_eq(agent_voters_in_force(hosts[behind].agent).n, 3);
+}
+
+static bool loses_one_list(const struct frame *f)
+{
+	static bool was_lost;
+
+	if (was_lost || !is_message(f, MSG_VOTERS))
+		return false;
+	was_lost = true;
+	return true;
+}
+
+/* It would know all of the log, and count majorities of an earlier list. */
+Test(voters, a_snapshot_without_its_list_is_not_installed)
+{
+	leave_one_behind();
+	is_lost = loses_one_list;
+	pass(3000);
+	all_have(LIST(1, 2, 3, 4, 5));
+}
+
+/* Before each part of the snapshot, host 5 begins to send one of another slot. */
+static bool adds_a_second_sender(const struct frame *f)
+{
+	struct voter_list list = agent_voters_in_force(hosts[5].agent);
+	unsigned char body[64], bytes[128];
+	struct writer w = writer_on(body, sizeof(body));
+
+	if (!is_message(f, MSG_SNAPSHOT_CHUNK) || !agent_snapshots(hosts[behind].agent).begun)
+		return false;
+	put_u8(&w, MSG_VOTERS);
+	put_u64(&w, 1000);
+	voter_list_put(&w, &list);
+	step(&hosts[behind], (struct agent_event){ .kind = AGENT_FRAME, .from = 5, .bytes = bytes, .len = (size_t)wire_put_agent(bytes, sizeof(bytes), body, w.len) });
+	return false;
+}
+
+Test(voters, the_list_of_a_snapshot_is_not_replaced_by_that_of_another_sender)
+{
+	leave_one_behind();
+	is_lost = adds_a_second_sender;
+	pass(3000);
+	all_have(LIST(1, 2, 3, 4, 5));
+	cr_assert_eq(agent_snapshots(hosts[behind].agent).begun, 1);
+}
+
+static bool leaves_voter_1_a_snapshot_of_host_5(const struct frame *f)
+{
+	return f->to == 1 && (f->from != 5 || wire_type_of(f->bytes) == WIRE_PAXOS);
+}
+
+Test(voters, a_snapshot_of_a_later_era_ends_the_vote)
+{
+	begin_with(3);
+	configure_all(LIST(1, 2, 4));
+	pass(3000);
+	is_lost = leaves_voter_1_a_snapshot_of_host_5;
+	lose_power(2);
+	lose_power(4);
+	hosts[1].up = false;
+	back(2);
+	back(4);
+	pass(4000);
+	hosts[1].up = true;
+	link_all(&hosts[1]);
+	pass(500);
+	cr_assert_eq(hosts[1].memory.tables->agreed.era, 1);
+	cr_assert(!agent_paxos(hosts[1].agent)->config.votes);
+}
