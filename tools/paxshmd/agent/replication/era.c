@@ -234,7 +234,7 @@ static bool follow(struct agent *a)
 		say_to_voters(a, SAY_RARELY_BEATS);
 	a->eras.silent_ns = 0;
 	a->eras.next = 0;
-	if (a->paxos.config.votes || !knows_record(a) || era + MUTANT(46) <= a->state.header->era_voted || !is_recorded(a, era))
+	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || era + MUTANT(46) <= a->state.header->era_voted || !is_recorded(a, era))
 		return false;
 	vote(a, a->paxos.leader_ballot);
 	return true;

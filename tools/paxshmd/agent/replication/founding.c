@@ -4,7 +4,8 @@
  * to a cluster that lives.
  *
  * Who founds votes at once. A blank voter, which has neither a record nor a founding mark, joins when all voters are linked and
- * nobody knows a history of the cluster. All, not a majority: a missing one could be the one that remembers.
+ * nobody knows a history of the cluster. All, not a majority: a missing one could be the one that remembers. It joins the first
+ * era only: in a later one it gets its vote from the leader (rejoin.c).
  *
  * One that has a mark and no record may have voted in the first era: it was restarted before the others came, or all hosts
  * have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
@@ -28,6 +29,7 @@ static bool knows_nothing(const struct agent *a)
 
 struct seen {
 	bool vote, forgot; /* somebody does, or has */
+	uint32_t era;      /* the latest one in which somebody votes */
 };
 
 static bool all_are_here(const struct agent *a, struct seen *ret)
@@ -40,6 +42,7 @@ static bool all_are_here(const struct agent *a, struct seen *ret)
 		if (state == ERA_UNKNOWN && !MUTANT(393))
 			return false;
 		ret->vote |= state == ERA_VOTES;
+		ret->era = MAX(ret->era, state == ERA_VOTES ? a->eras.voters[i].era : 0);
 		ret->forgot |= state == ERA_FORGOT || state == ERA_READY;
 	}
 	return a->state.header->voters.n > 1; /* a file that lost its end names nobody else */
@@ -60,7 +63,7 @@ bool founding_joins(struct agent *a)
 		return false;
 	if (!others.vote && (others.forgot || is_marked))
 		CHANGE(a->state.header->era_voted, 0);
-	return others.vote && !is_marked;
+	return others.vote && !is_marked && !others.era && !era_of(a->state.paxos->promised);
 }
 
 /* ---- the first command of a cluster, and of each era ---- */

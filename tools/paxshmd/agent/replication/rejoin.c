@@ -169,6 +169,7 @@ void rejoin_vote(struct agent *a, uint64_t ballot)
 {
 	struct paxos_event step = { .kind = PAXOS_EVENT_VOTES, .now_ns = a->now_ns, .ballot = ballot };
 
+	ASSERT(era_of(ballot) >= era_of(a->state.paxos->promised)); /* else it would vote in another era than it may */
 	CHANGE(a->state.header->votes, 1);
 	if (a->state.header->voters_guessed) { /* it founds the cluster with others that have the same list */
 		CHANGE(a->state.header->voters_guessed, 0);

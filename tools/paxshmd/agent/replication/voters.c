@@ -16,6 +16,7 @@
  *     ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss of memory, one
  *     follows the other.
  *     Nor does the leader go on before its lease rests on promises to this list.
+ *   - Who has applied a slot has the list of that slot, or a later one: a snapshot is installed only with its list.
  *   - A new voter has its vote from VOTERS, which names its state: another state of that host does not vote.
  *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on it anew
  *     before anything is changed.
@@ -121,11 +122,13 @@ static void log_change(struct agent *a)
 	agent_log(a, LOG_NOTICE, "event=voters hosts=%s needed=%u", text, majority(l->n));
 }
 
-/* The vote that comes with the list; once. */
+/* The vote that comes with the list; once, and only in the era of that change. */
 static void take_vote(struct agent *a)
 {
 	struct persistent_header *p = a->state.header;
 
+	if (p->voters.version < era_begin(MAX(era_of(a->state.paxos->promised), a->tables->agreed.era)))
+		return;
 	if (p->voters.version <= p->vote_given || p->voters.version > a->tables->agreed.applied || voter_list_place(&p->voters, a->config.self) < 0 ||
 	    p->voters.added != p->nonce)
 		return;
@@ -311,9 +314,15 @@ static bool may_serve(const struct agent *a)
 /* It is asked again until it can say yes. */
 static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t slot)
 {
-	if (may_serve(a) && follows(a, from, ballot) && in_force(a)->version == version && !a->state.header->voters_guessed &&
-	    a->tables->agreed.applied + BEHIND_MAX >= slot && a->config.record.kept && era_list_is_recorded(a, era_of(ballot)))
-		say(a, from, MSG_VOTERS_KNOWN, ballot, a->state.header->nonce);
+	struct persistent_header *p = a->state.header;
+
+	if (!may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version || p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot ||
+	    !a->config.record.kept || !era_list_is_recorded(a, era_of(ballot)))
+		return;
+	/* As its next state would read it from the record. The next era may need it, although its vote never came. */
+	if (p->era_voted == NEVER && !a->paxos.config.votes)
+		CHANGE(p->era_voted, era_of(ballot));
+	say(a, from, MSG_VOTERS_KNOWN, ballot, p->nonce);
 }
 
 /* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder (took_part.c). */

@@ -408,3 +408,22 @@ Test(era, a_vote_that_was_given_back_in_the_one_before_counts_for_nothing)
 	step(&hosts[3], (struct agent_event){ .kind = AGENT_RECORDED, .era = 0, .history = hosts[3].record.history });
 	cr_assert(!votes(3));
 }
+
+/* It has learnt a value of a later era, and still waits for its leader. Its record does not know that era. */
+Test(era, a_voter_that_knows_of_a_later_era_takes_no_vote_from_the_leader_of_this_one)
+{
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	start(1);
+	start(2);
+	pass(2500);
+	disk_error = -ENOSPC;
+	start(3);
+	pass(500);
+	cr_assert_neq(agent_paxos(hosts[3].agent)->leader, 0);
+	agent_paxos(hosts[3].agent)->memory->promised = 2ull << ERA_BALLOT_SHIFT | 1u << 16 | 1;
+	disk_error = 0;
+	pass(700);
+	cr_assert_eq(hosts[3].record.era, 1);
+	cr_assert(!votes(3));
+}

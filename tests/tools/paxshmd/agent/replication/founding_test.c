@@ -164,3 +164,29 @@ Test(founding, a_founder_gives_way_to_the_cluster_that_knows_another_state_of_it
 	cr_assert_eq(hosts[3].memory.tables->agreed.history, history);
 	equal_tables();
 }
+
+static bool is_paxos(const struct frame *f)
+{
+	return wire_type_of(f->bytes) == WIRE_PAXOS;
+}
+
+/* Its record would name the first era, and its next state could vote in this one again. */
+Test(founding, a_blank_voter_does_not_join_those_who_vote_in_a_later_era)
+{
+	is_lost = is_paxos;
+	begin_with(1u << 1 | 1u << 2);
+	settle();
+	for (uint16_t id = 1; id <= 2; id++) {
+		lose_memory(id);
+		hosts[id].config.founding = false;
+		hosts[id].config.record.exists = true;
+		start(id);
+	}
+	pass(4000);
+	cr_assert_eq(votes(), 2);
+	cr_assert(!hosts[3].record.exists);
+	is_lost = NULL;
+	pass(3000);
+	cr_assert_eq(votes(), 3, "the leader gives it its vote");
+	cr_assert_eq(hosts[3].record.era, 1);
+}

@@ -592,3 +592,63 @@ Test(voters, a_snapshot_of_a_later_era_ends_the_vote)
 	cr_assert_eq(hosts[1].memory.tables->agreed.era, 1);
 	cr_assert(!agent_paxos(hosts[1].agent)->config.votes);
 }
+
+/* ---- a new voter misses the change that adds it ---- */
+
+static bool hides_the_change(const struct frame *f)
+{
+	return f->to > n_voters && agent_voters_in_force(hosts[f->from].agent).version && wire_type_of(f->bytes) == WIRE_PAXOS;
+}
+
+/* The first step towards five voters, of which observers hear only the list. Answers who was added. */
+static uint16_t add_one_unawares(unsigned n)
+{
+	struct voter_list list;
+
+	begin_with(n);
+	is_lost = hides_the_change;
+	configure_all(LIST(1, 2, 3, 4, 5));
+	for (int i = 0; i < 400 && !hosts[1].record.voters.version; i++)
+		pass(5);
+	list = hosts[1].record.voters;
+	cr_assert_eq(list.n, n + 1);
+	cr_assert(!agent_paxos(hosts[list.voters[n]].agent)->config.votes);
+	return list.voters[n];
+}
+
+/* Of two voters both are needed. */
+Test(voters, a_new_one_that_never_got_its_vote_helps_to_begin_an_era)
+{
+	add_one_unawares(1);
+	lose_power(1);
+	is_lost = NULL;
+	back(1);
+	pass(8000);
+	all_have(LIST(1, 2, 3, 4, 5));
+}
+
+static bool chooses_nothing(const struct frame *f)
+{
+	return is_paxos(f, PAXOS_ACCEPTED);
+}
+
+Test(voters, the_vote_that_comes_with_a_change_is_not_taken_in_a_later_era)
+{
+	uint16_t added = add_one_unawares(3);
+
+	hosts[added].up = false;
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_power(id);
+	is_lost = chooses_nothing;
+	for (uint16_t id = 1; id <= 3; id++)
+		back(id);
+	pass(2000);
+	disk_error = -ENOSPC;
+	hosts[added].up = true;
+	link_all(&hosts[added]);
+	for (int i = 0; i < 200; i++) {
+		pass(5);
+		cr_assert(!agent_paxos(hosts[added].agent)->config.votes, "its record does not know this era");
+	}
+	cr_assert_eq(hosts[added].memory.tables->agreed.era, 1);
+}
