@@ -26,6 +26,22 @@ static bool is_wished(const struct host *h)
 	return false;
 }
 
+static struct voter_list latest_list(const struct sim *s)
+{
+	struct voter_list latest = { 0 };
+
+	for (unsigned id = 1; id <= s->plan.voters; id++)
+		voter_list_toggle(&latest, (uint16_t)id);
+	for (unsigned id = 1; id <= s->n_hosts; id++) {
+		const struct host *h = &s->host[id];
+		const struct voter_list *l = state_of(h) ? &state_of(h)->voters : &h->disk.record.voters;
+
+		if (l->version > latest.version)
+			latest = *l;
+	}
+	return latest;
+}
+
 /* ---- reading ---- */
 
 void disk_init(struct sim *s, struct host *h)
@@ -52,6 +68,16 @@ void disk_read(struct sim *s, struct host *h, bool fresh)
 
 /* ---- writing ---- */
 
+static bool majority_keeps_history(const struct sim *s)
+{
+	struct voter_list l = latest_list(s);
+	unsigned n = 0;
+
+	for (uint32_t i = 0; i < l.n; i++)
+		n += s->disks.history && s->host[l.voters[i]].disk.record.history == s->disks.history;
+	return 2 * n > l.n;
+}
+
 /* As record_file_write(): a later era stays, and a later list. */
 static void store(struct sim *s, struct disk *d)
 {
@@ -65,6 +91,7 @@ static void store(struct sim *s, struct disk *d)
 		r->voters = d->written.voters;
 	r->voters.added = 0; /* is not stored */
 	s->disks.version = MAX(s->disks.version, r->voters.version);
+	s->disks.history_is_kept |= majority_keeps_history(s);
 	if (before.exists && (before.era != r->era || before.voters.version != r->voters.version))
 		d->image[d->n_images++ % DISK_IMAGES] = before;
 }
@@ -100,7 +127,8 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 	d->written = (struct agent_record){ .era = a->era, .history = a->history, .voters = *a->voters };
 	d->writes = true;
 	d->writer = h->lives;
-	sim_at(s, s->now_ns + takes_ns, (struct event){ .kind = EVENT_DISK, .a = h->id, .number = ++d->n_writes });
+	d->done_ns = s->now_ns + takes_ns;
+	sim_at(s, d->done_ns, (struct event){ .kind = EVENT_DISK, .a = h->id, .number = ++d->n_writes });
 }
 
 void disk_written(struct sim *s, struct host *h, uint64_t number)
@@ -155,11 +183,15 @@ void disk_fail(struct sim *s, struct host *h)
 /* The agent waits for a second, and twice as long after each further failure. */
 uint64_t disks_retry_ns(const struct sim *s)
 {
+	uint64_t done_ns = s->now_ns;
 	unsigned failures = 0;
 
-	for (unsigned id = 1; id <= s->n_hosts; id++)
-		failures = MAX(failures, s->host[id].disk.failures);
-	return failures ? MIN(SECOND << MIN(failures - 1, 6u), 60 * SECOND) : 0;
+	for (const struct host *h = s->host + 1; h <= s->host + s->n_hosts; h++) {
+		failures = MAX(failures, h->disk.failures);
+		if (h->disk.writes)
+			done_ns = MAX(done_ns, h->disk.done_ns);
+	}
+	return done_ns - s->now_ns + (failures ? MIN(SECOND << MIN(failures - 1, 6u), 60 * SECOND) : 0);
 }
 
 /* ---- votes ---- */
@@ -188,6 +220,21 @@ void disks_voter_added(struct sim *s, uint64_t nonce)
 			s->host[id].disk.voted_before = 0;
 }
 
+void disks_founded(struct sim *s, uint64_t history)
+{
+	if (s->disks.history && history != s->disks.history) {
+		CHECK(s, !s->disks.history_is_kept, "an era begins with another history than a majority of the voters had on disk");
+		sim_mark(s, MARK_FOUNDING_FORGOTTEN);
+		s->disks.founding_is_forgotten = true;
+	}
+	s->disks.history = history;
+}
+
+bool disk_is_left_over(const struct sim *s, const struct host *h)
+{
+	return s->disks.founding_is_forgotten && state_of(h) && h->memory.tables->agreed.history && h->memory.tables->agreed.history != s->disks.history;
+}
+
 bool disk_founds_apart(const struct sim *s, const struct host *h)
 {
 	return s->disks.version && h->votes && !era_of(h->promised) && !h->memory.tables->agreed.history;
@@ -213,22 +260,6 @@ bool disks_know_history(const struct sim *s)
 }
 
 /* ---- too few are left ---- */
-
-static struct voter_list latest_list(const struct sim *s)
-{
-	struct voter_list latest = { 0 };
-
-	for (unsigned id = 1; id <= s->plan.voters; id++)
-		voter_list_toggle(&latest, (uint16_t)id);
-	for (unsigned id = 1; id <= s->n_hosts; id++) {
-		const struct host *h = &s->host[id];
-		const struct voter_list *l = state_of(h) ? &state_of(h)->voters : &h->disk.record.voters;
-
-		if (l->version > latest.version)
-			latest = *l;
-	}
-	return latest;
-}
 
 static bool majority_knows_votes(const struct sim *s, const struct host *but)
 {

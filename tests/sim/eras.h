@@ -30,6 +30,7 @@ struct disk {
 
 	bool writes; /* one is under way: */
 	struct agent_record written;
+	uint64_t done_ns;
 	uint64_t n_writes, writer; /* its number; which agent of the host waits for the answer */
 
 	/* what the oracle has seen: the last era in which a state of this host voted, and 1; 0: none did */
@@ -41,6 +42,10 @@ struct disks {
 	uint64_t stands_ns;   /* since when too few voters have a record, and nobody leads; 0: that is not so */
 	bool some_lost;       /* a disk was, or its record */
 	bool founder_is_lost; /* it began to vote, and lost its state before it had a record */
+
+	uint64_t history;           /* with which the last era began */
+	bool history_is_kept;       /* a majority of the voters has had it on disk */
+	bool founding_is_forgotten; /* before that, an era began with another one */
 };
 
 void disk_init(struct sim *s, struct host *h);
@@ -57,12 +62,14 @@ bool disk_put_back(struct sim *s, struct host *h);
 void disk_check_vote(struct sim *s, struct host *h);               /* it has got a vote in this step */
 void disk_check_own_vote(struct sim *s, const struct host *h);     /* and no leader gave it */
 void disks_voter_added(struct sim *s, uint64_t nonce);             /* this state is given a vote with a new list */
+void disks_founded(struct sim *s, uint64_t history);               /* the first command of an era is chosen */
 bool disk_founds_apart(const struct sim *s, const struct host *h); /* it missed the founding, and the list has changed since */
+bool disk_is_left_over(const struct sim *s, const struct host *h); /* its tables are of a founding that the voters forgot */
 bool disk_knows_votes(const struct host *h);                       /* in which eras it may have voted */
 bool disks_know_history(const struct sim *s);                      /* the founding is over, also on the disks */
 bool disks_too_few(const struct sim *s);                           /* no majority of the voters could begin an era */
 bool disks_wait_for_person(struct sim *s);                         /* and nobody has led for as long as that would take */
-uint64_t disks_retry_ns(const struct sim *s);                      /* by then every write that failed is repeated */
+uint64_t disks_retry_ns(const struct sim *s);                      /* by then every write has ended, and those that failed are repeated */
 
 /* ---- wishes.c ---- */
 

@@ -24,6 +24,7 @@ enum { FAULT_RESET,
        FAULT_NONSENSE,
        FAULT_DRIFT,
        FAULT_JUMP,
+       FAULT_TEAR,
        N_FAULTS };
 
 /* ---- single faults ---- */
@@ -92,6 +93,16 @@ static void happen_power(struct sim *s)
 		if (s->plan.other_file_ns && sim_chance(s, 1, 3))
 			wishes_other_file(s, h);
 	}
+}
+
+/* What is under way is lost, and then any hosts lose their power. */
+static void happen_tear(struct sim *s)
+{
+	sim_mark(s, MARK_POWER_IN_CHANGE);
+	for (uint16_t a = 1; a <= s->n_hosts; a++)
+		for (uint16_t b = (uint16_t)(a + 1); b <= s->n_hosts; b++)
+			network_reset(s, a, b);
+	happen_power(s);
 }
 
 /* One host after the other; now and then the next list comes before all have this one. */
@@ -238,6 +249,13 @@ void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to)
 		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_LOSE_MEMORY, .a = to });
 }
 
+/* A list of voters was agreed on. Few know it so far, and fewer have it on disk: chance alone seldom hits that moment. */
+void fault_change_chosen(struct sim *s)
+{
+	if (s->plan.power_ns && s->plan.wish_ns && sim_chance(s, 1, 6))
+		sim_at(s, s->now_ns + sim_pick(s, 0, ONE_OF(s, 1, 4) * s->plan.latency_ns), (struct event){ .kind = EVENT_FAULT, .what = FAULT_TEAR });
+}
+
 void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 {
 	struct client *c;
@@ -275,6 +293,9 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		break;
 	case FAULT_POWER:
 		happen_power(s);
+		break;
+	case FAULT_TEAR:
+		happen_tear(s);
 		break;
 	case FAULT_DISK_FAILS:
 		disk_fail(s, some_host(s));

@@ -379,8 +379,11 @@ static bool link_up(struct sim *s, struct host *h, const struct parcel *p)
 	      theirs.from, theirs.to);
 	CHECK(s, theirs.cluster_id == ours.cluster_id && (s->plan.wish_ns || theirs.voters_id == ours.voters_id),
 	      "hosts %u and %u think that they are of different clusters", h->id, p->from);
-	CHECK(s, !theirs.history || !ours.history || theirs.history == ours.history, "hosts %u and %u have different histories",
-	      h->id, p->from);
+	if (theirs.history && ours.history && theirs.history != ours.history) {
+		CHECK(s, s->disks.founding_is_forgotten, "hosts %u and %u have different histories", h->id, p->from);
+		network_reset(s, h->id, p->from);
+		return true;
+	}
 	CHECK(s, !theirs.votes || s->host[p->from].voter || s->plan.wish_ns, "observer %u says that it votes", p->from);
 	if (h->up[p->from] && !link_down(s, h, p->from))
 		return false;

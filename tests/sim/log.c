@@ -100,9 +100,20 @@ void log_apply(struct sim *s)
 		if (!e->chosen)
 			return;
 		reference_apply(s, s->reference.applied + 1, e->kind, e->bytes, e->len);
+		e->voters = s->reference.voters;
 		free(e->bytes);
 		e->bytes = NULL;
 	}
+}
+
+/* A host may have been told of a later list. With an earlier one it would count majorities that are none. */
+void log_check_voters(struct sim *s, const struct host *h)
+{
+	const struct tables *t = h->memory.tables;
+	uint64_t version = agent_voters_in_force(h->agent).version;
+
+	CHECK(s, !t->ready || version >= log_at(s, t->agreed.applied)->voters, "host %u has applied slot %llx, and its list of voters is that of slot %llx", h->id,
+	      (ull)t->agreed.applied, (ull)version);
 }
 
 static void look_into_log(struct sim *s, struct host *h)
@@ -114,7 +125,7 @@ static void look_into_log(struct sim *s, struct host *h)
 		bool there = slot->index > m->base; /* else it has left the log */
 		bool chosen = there && (slot->chosen || slot->index <= m->chosen);
 		struct seen_slot *seen = &h->slot[i];
-		const unsigned char *bytes = paxos_memory_value(m, i);
+		const unsigned char *bytes;
 		struct log_entry *e;
 		uint64_t hash;
 
@@ -123,6 +134,7 @@ static void look_into_log(struct sim *s, struct host *h)
 		*seen = (struct seen_slot){ slot->index, slot->ballot, chosen };
 		if (!there)
 			continue;
+		bytes = paxos_memory_value(m, i);
 		hash = hash_bytes(slot->kind, bytes, slot->len);
 		e = log_at(s, slot->index);
 		note_accepted(s, h, e, slot, hash);

@@ -62,6 +62,7 @@
 	M(DISK_OLD, 1, "hosts that came back with an old image of their disk") \
 	M(DISK_OLD_ERA, 1, "of these: from before an era in which they had voted") \
 	M(DISK_OLD_LIST, 1, "of these: with an earlier list of voters") \
+	M(POWER_IN_CHANGE, 1, "power cuts just when another list of voters was agreed on") \
 	M(POWER_OLD_DISK, 1, "of these: after a power cut") \
 	M(FILE_STALE, 1, "configurations with an earlier list of voters") \
 	M(FILE_SHORT, 1, "configurations whose list of voters had lost its end") \
@@ -114,6 +115,7 @@
 	M(LINK_REFUSED, 1, "links refused for another list of voters") \
 	M(WAITS_FOR_PERSON, 1, "clusters that stood still at the end, because most voters had no record") \
 	M(FOUNDER_RESTARTED, 0, "founders that a person restarted: they had missed the founding and a change of the list") \
+	M(FOUNDING_FORGOTTEN, 0, "foundings that the voters forgot before a majority had them on disk") \
 	M(ELECTION_SPLIT, 1, "elections with two candidates at once") \
 	M(TWO_LEADERS, 1, "moments with an old and a new leader") \
 	M(EARLY_LEARNING, 1, "slots learnt early, with the leader's one message") \

@@ -558,6 +558,7 @@ void oracle_after_step(struct sim *s, struct host *h)
 	log_look(s, h);
 	log_look_at_leader(s, h);
 	log_apply(s);
+	log_check_voters(s, h);
 	tables_after_step(s, h);
 	check_rings(s, h);
 	gates_check(s, h);

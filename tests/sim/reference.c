@@ -394,6 +394,17 @@ static void host_down(struct sim *s, const struct command *c)
 	oracle_host_down(s, c->host);
 }
 
+/* Of two changes of one list the first counts. */
+static void change_voters(struct sim *s, const struct voter_list *list, uint64_t slot)
+{
+	if (s->reference.voters == slot || s->reference.voters != (list->version == VOTERS_ANEW ? 0 : list->version))
+		return;
+	s->reference.voters = slot;
+	sim_mark(s, MARK_VOTERS_CHANGED);
+	disks_voter_added(s, list->added);
+	fault_change_chosen(s);
+}
+
 static void apply(struct sim *s, const struct command *c, uint64_t slot)
 {
 	struct wish w = { c->host, c->mode, c->incarnation };
@@ -415,6 +426,7 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 	case COMMAND_FOUND:
 		if (!s->reference.history) {
 			s->reference.history = c->found.history;
+			disks_founded(s, c->found.history);
 			sim_mark(s, MARK_FOUNDED);
 		}
 		break;
@@ -431,8 +443,7 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 		cancel(s, k, c->host);
 		break;
 	case COMMAND_VOTERS:
-		sim_mark(s, MARK_VOTERS_CHANGED);
-		disks_voter_added(s, c->voters.added);
+		change_voters(s, &c->voters, slot);
 		break;
 	case COMMAND_HOST_DOWN:
 		host_down(s, c);

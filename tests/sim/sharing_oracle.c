@@ -285,10 +285,12 @@ static void check_sharer(struct sim *s, const struct host *h, const struct left 
 	      trace_key(k));
 }
 
-/* While a life of the host is being ended, its agent takes back bite by bite what is void at once. */
+/* While a life of the host is being ended, its agent takes back bite by bite what is void at once. It ends with the tables of the
+ * next era, which a voter makes before the reference knows of that era. */
 static bool life_goes_on(const struct sim *s, const struct host *h, const struct left *left)
 {
-	return !left->header->invalidate_at && left->header->incarnation && left->header->incarnation == reference_alive(s, h->id);
+	return !left->header->invalidate_at && left->header->incarnation > era_begin(h->memory.tables->agreed.era) &&
+	       left->header->incarnation == reference_alive(s, h->id);
 }
 
 void sharing_check_left(struct sim *s, const struct host *h, const struct left *left)

@@ -360,6 +360,7 @@ struct reference {
 	uint32_t rows, cells, waits;                    /* in use */
 	uint32_t rows_high, n_free, free[SIM_MAX_ROWS]; /* rows given back, the last one first to go again */
 	uint64_t died_count, died_order;
+	uint64_t voters; /* the version of the list; 0: this era has agreed on none */
 	struct reference_host host[SIM_HOSTS + 1];
 };
 
@@ -378,6 +379,7 @@ struct log_entry {
 	unsigned char *bytes; /* until the reference has applied it */
 	uint64_t state_hash;  /* of tables at this index */
 	uint64_t applied_ns;  /* world time at which a leader first had it applied; 0: none has */
+	uint64_t voters;      /* as in the reference, at this index */
 	unsigned n_accepted;
 	struct accepted *accepted; /* ballot by ballot */
 };
@@ -607,7 +609,8 @@ void partition_unblock(struct sim *s, struct partition *p, uint16_t from, uint16
 /* ---- faults.c ---- */
 
 void faults_start(struct sim *s);
-void fault_happen(struct sim *s, uint8_t what, uint16_t host);      /* host 0: some */
+void fault_happen(struct sim *s, uint8_t what, uint16_t host); /* host 0: some */
+void fault_change_chosen(struct sim *s);
 void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to); /* before the log says so */
 void faults_heal(struct sim *s);
 
@@ -648,6 +651,7 @@ void oracle_dropped(struct sim *s, struct client *c, struct thread *t); /* it fo
 struct log_entry *log_at(struct sim *s, uint64_t slot); /* valid until the next call */
 void log_look(struct sim *s, struct host *h);           /* into an acceptor's memory */
 void log_look_at_leader(struct sim *s, struct host *h);
+void log_check_voters(struct sim *s, const struct host *h);
 void log_apply(struct sim *s); /* what is known to be chosen, to the reference */
 void log_check_said(struct sim *s, const struct host *h, const void *frame, size_t len);
 

@@ -227,13 +227,21 @@ static void stage_last(struct sim *s)
 		sim_fail(s, "at the end something stayed: %s", why);
 }
 
+/* What a person does with a host that all others refuse. */
+static void restart_if_refused(struct sim *s, struct host *h)
+{
+	if (s->stage > STAGE_LIVENESS && disk_founds_apart(s, h) && s->now_ns - s->stage_since_ns > 5 * SECOND) {
+		sim_mark(s, MARK_FOUNDER_RESTARTED);
+		host_lose_memory(s, h);
+	}
+	if (s->stage >= STAGE_LIVENESS && h->broken == HEALTHY && disk_is_left_over(s, h))
+		host_lose_memory(s, h);
+}
+
 static void stage_look(struct sim *s)
 {
-	for (uint16_t id = 1; id <= s->n_hosts && s->stage > STAGE_LIVENESS; id++)
-		if (disk_founds_apart(s, &s->host[id]) && s->now_ns - s->stage_since_ns > 5 * SECOND) {
-			sim_mark(s, MARK_FOUNDER_RESTARTED);
-			host_lose_memory(s, &s->host[id]);
-		}
+	for (uint16_t id = 1; id <= s->n_hosts; id++)
+		restart_if_refused(s, &s->host[id]);
 	if (s->stage > STAGE_LIVENESS && disks_wait_for_person(s)) {
 		sim_mark(s, MARK_WAITS_FOR_PERSON);
 		enter(s, STAGE_DONE);
