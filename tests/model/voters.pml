@@ -8,6 +8,10 @@
  *
  * A version of the list is the place in the log where it was agreed on: era << 3 | count. An era begins with the list that its first leader knows, which
  * that one has agreed on anew before it changes anything.
+ *
+ * A host learns a list together with its place in the log, from any host and by a snapshot, too; a voter only in its own era. It may give up its vote at
+ * any time. The vote that comes with a change is for the era of that change. A new voter that never got it may begin the next era, as it would with
+ * another memory. Not modelled: disks that are lost, and votes that the leader gives back (rejoin.c).
  */
 #ifndef MUTANT
 #define MUTANT 0
@@ -151,8 +155,9 @@ inline change(h, e, x)
 
 #define MAY_CHANGE(h, e) (changes < CHANGES && votes[h] == e && elected[h] && version[h] == agreed[e] && agreed[e] > BASE(e) && (KNOWN(h, e) >= MAJORITY(list[h]) || MUTANT == 4))
 
+/* No leader proposes to remove itself, but it may find such a proposal of the leader before. */
 #define CHANGE(h, e, x) \
-	:: d_step { h != x && MAY_CHANGE(h, e) && ((list[h] >> x & 1) || (r_era[x] >= e && !votes[x])) -> change(h, e, x); settle() }
+	:: d_step { list[h] != BIT(x) && MAY_CHANGE(h, e) && ((list[h] >> x & 1) || (r_era[x] >= e && !votes[x])) -> change(h, e, x); settle() }
 
 #define HOST_IN_ERA(h, e) \
 	:: d_step { !votes[h] && r_era[h] < e && voted[h] < e -> write(h, e); settle() } \
