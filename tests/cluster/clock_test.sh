@@ -87,6 +87,7 @@ until_true 'cherry has booted in 1970' grep '^time=1970.*event=link.up' "$work/c
 set_clock cherry now
 until_true 'it comes back by itself' all_settled
 grep -q '^time=2099.*event=voter.votes' "$work/banana/log" || fail 'the clock of banana was not wrong'
+awk -v second="$(getconf CLK_TCK)" '{ exit $14 + $15 > second }' "/proc/$(cat "$work/apple/keeper")/stat" || fail 'the keeper of apple keeps a core busy'
 [ "$(token banana)" -gt "$before" ] || fail 'a token has not risen'
 
 # ---- clocks are set while a program holds a lock ----

@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "../../../lib/base.h"
 #include "../../../shm/atom.h"
@@ -52,7 +54,8 @@ static void *wait_for_death(void *closer)
 	int rc;
 
 	do {
-		clock_gettime(CLOCK_REALTIME, &until);
+		/* The kernel's own time: with that of a preloaded library, the deadline may have passed, and this loop would spin. */
+		syscall(SYS_clock_gettime, CLOCK_REALTIME, &until);
 		until.tv_sec++;
 		rc = pthread_mutex_timedlock(c->alive.at, &until);
 	} while (rc == ETIMEDOUT && !atom_load_relaxed(&c->reaped));
