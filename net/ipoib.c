@@ -19,16 +19,15 @@ static const uint8_t *bytes_of(const union address *a, size_t *ret_len)
 	return a->any.sa_family == AF_INET6 ? a->v6.sin6_addr.s6_addr : (const uint8_t *)&a->v4.sin_addr;
 }
 
-/* mask NULL: in all bits. */
 static bool agree(const union address *a, const union address *b, const union address *mask)
 {
 	size_t len;
-	const uint8_t *bits = mask ? bytes_of(mask, &len) : NULL, *x = bytes_of(a, &len), *y = bytes_of(b, &len);
+	const uint8_t *bits = bytes_of(mask, &len), *x = bytes_of(a, &len), *y = bytes_of(b, &len);
 
 	if (a->any.sa_family != b->any.sa_family)
 		return false;
 	for (size_t i = 0; i < len; i++)
-		if ((x[i] ^ y[i]) & (bits ? bits[i] : 0xff))
+		if ((x[i] ^ y[i]) & bits[i])
 			return false;
 	return true;
 }
@@ -44,11 +43,15 @@ static union address address_from(const struct sockaddr *from, sa_family_t famil
 
 static const struct ifaddrs *with_address(const struct ifaddrs *i, const union address *own)
 {
+	union address all_bits;
+
+	memset(&all_bits, 0xff, sizeof(all_bits));
+	all_bits.any.sa_family = own->any.sa_family;
 	for (; i; i = i->ifa_next)
 		if (i->ifa_addr && i->ifa_netmask && i->ifa_addr->sa_family == own->any.sa_family) {
 			union address has = address_from(i->ifa_addr, own->any.sa_family);
 
-			if (agree(&has, own, NULL))
+			if (agree(&has, own, &all_bits))
 				return i;
 		}
 	return NULL;
