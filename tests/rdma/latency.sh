@@ -35,12 +35,12 @@ perftest() { # OPTION...
 link() {
 	on_far paxbench --listen=10.77.0.1:7500 2>/dev/null &
 	until_it_listens 7500
-	on_near paxbench link --to=10.77.0.1:7500 --seconds=0.4 >/tmp/link 2>/tmp/said || { cat /tmp/said && exit 1; }
+	on_near paxbench link --to=10.77.0.1:7500 --seconds=0.4 --json >/tmp/link 2>/tmp/said || { cat /tmp/said && exit 1; }
 	kill $!
 	wait $! 2>/dev/null || true
 }
 
-p50() { awk -v row="  $1, us " 'index($0, row) == 1 { $0 = substr($0, length(row)); print $1; found = 1 } END { exit !found }' /tmp/link; }
+p50() { sed -n "s/.*\"metric\":\"$1\",\"unit\":\"us\",\"p50\":\([0-9.]*\),.*/\1/p" /tmp/link | grep .; }
 
 # One line: ib_send_lat; then the link and its ratio to that, plain and sealed.
 note() { # FILE SUFFIX-OF-ROWS IB_SEND_LAT
