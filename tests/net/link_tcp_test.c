@@ -445,7 +445,7 @@ Test(link_tcp, a_copy_of_its_socket_does_not_keep_a_link_that_was_closed)
 	int copy;
 
 	prepare_both();
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
 	copy = dup(last_told(&node_b, LINK_UP)->socket);
 	cr_assert_geq(copy, 0);

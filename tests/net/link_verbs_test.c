@@ -17,7 +17,7 @@ static void begin_with_rdma(void)
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
 	node_a.config.keys.n = node_b.config.keys.n = 1;
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 }
 
 static unsigned ways(const struct node *n, bool rdma)
@@ -306,7 +306,7 @@ Test(link_verbs, hosts_without_a_device_say_so_once_whichever_side_dials)
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
 	node_a.config.keys.n = node_b.config.keys.n = 1;
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
 	pass(5000);
 	links_drop(node_b.links, 1, "the test wants another one");
@@ -325,7 +325,7 @@ Test(link_verbs, a_host_that_wants_no_rdma_gets_none)
 	prepare_both();
 	node_a.config.keys.n = node_b.config.keys.n = 1;
 	node_b.config.rdma = LINK_RDMA_AUTO;
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 	TURN_NODES_UNTIL(ways(&node_b, false));
 	EXPECT_REASON(&node_b, LINK_WAY, "the other host");
 	pass(60000);
@@ -341,7 +341,7 @@ Test(link_verbs, a_plain_link_stays_with_tcp)
 	fake_verbs_use();
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
 	pass(5000);
 	cr_expect_eq(count_told(&node_a, LINK_WAY) + count_told(&node_b, LINK_WAY), 0);
@@ -354,7 +354,7 @@ Test(link_verbs, a_plain_link_goes_by_rdma_where_both_sides_are_told_that_it_may
 	fake_verbs_use();
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_PLAIN_TOO;
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 	change_over();
 	cr_expect_not(last_told(&node_a, LINK_UP)->sealed);
 	send_one_to_a();

@@ -25,7 +25,7 @@ static bool link_both(void)
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
 	node_a.config.keys.n = node_b.config.keys.n = 1;
-	begin_both(LOOP_EPOLL);
+	begin_both(EPOLL);
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_WAY));
 	rdma = last_told(&node_b, LINK_WAY)->rdma;
 	cr_expect(links_is_up(node_b.links, 1));
