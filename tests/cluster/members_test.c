@@ -155,6 +155,7 @@ Test(members, one_file_that_was_not_copied_stops_the_change_and_not_the_cluster)
 		RIG_WAIT(rig_paxctl(said, n, "status") == 0 && strstr(said, "next      voters h1 h2 h3 h4 h5; waits for h2: its file lists other voters"), "host %u shows it: %s", n, said);
 		cr_assert_eq(rig_log_count(n, "event=voters hosts="), 0);
 	}
+	RIG_WAIT(rig_paxctl(said, 1, "status") == 0 && strstr(said, "; of the 5 voters in the file 3 have a vote\n"), "%s", said);
 	take(puppet_new(2), &(uint64_t){ 0 });
 	rig_run(said, sizeof(said), (const char *const[]){ "paxshmd", "--config", rig_path("cluster.conf"), "--host", "h2", "--state", rig->host[2].state, "--check", NULL });
 	cr_assert(strstr(said, "change: h5 becomes a voter when all hosts have this list of voters\n"), "%s", said);

@@ -161,6 +161,7 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 {
 	struct paxshm_host host = PAXSHM_INIT(host);
 	struct paxshm_name_room room = PAXSHM_INIT(room);
+	struct paxshm_next next = PAXSHM_INIT(next);
 	struct votes v = count_votes(s, st->host_id);
 	char lease[LEASE_TEXT];
 	uint32_t cursor = 0;
@@ -170,7 +171,9 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 	printf("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role), st->incarnation);
 	printf("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts, st->agent_starts == 1 ? " time" : " times");
 	printf("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
-	if (v.votes < v.voters)
+	if (v.votes < v.voters && paxshm_next_voters(s, &next) > 0) /* others are in force, and those count */
+		printf("; of the %u voters in the file %u have a vote", v.voters, v.votes);
+	else if (v.votes < v.voters)
 		printf("; %u of %u voters vote, %u are needed", v.votes, v.voters, v.voters / 2 + 1);
 	printf("\n");
 	print_older(s);

@@ -7,90 +7,14 @@
 #include "../../../lib/base.h"
 #include "../../../shm/atom.h"
 #include "../../../net/link_hello.h"
-#include "../../../shm/state/host_table.h"
 #include "../common/log.h"
+#include "peer_list.h"
 #include "reactor_internal.h"
 #include "resolver.h"
-#include "voter_address.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
 #define FIRST_KNOCK_MS 50u /* by then a host that runs, and knows that it should connect, has done so */
-
-static bool is_in_force(const struct reactor *r, uint16_t host)
-{
-	struct voter_list now = agent_voters_in_force(r->agent);
-
-	return voter_list_place(&now, host) >= 0;
-}
-
-/* While the list of voters changes, those of before and those to come count. */
-static bool is_voter(const struct reactor *r, const struct config_host *h)
-{
-	return h->role == HOST_VOTER || is_in_force(r, h->id);
-}
-
-static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
-{
-	for (unsigned i = 0; i < addresses_count(addresses); i++)
-		if (!config_permits(r->config, &addresses[i]))
-			return false;
-	return true;
-}
-
-static struct link_peer *find(struct peers *p, uint16_t host)
-{
-	for (unsigned i = 0; i < p->n; i++)
-		if (p->at[i].host == host)
-			return &p->at[i];
-	return NULL;
-}
-
-/* ---- voters that the file here does not name ---- */
-
-/* A voter in force that this host would not connect to by its own file. */
-static bool is_sought(struct reactor *r, uint16_t host)
-{
-	const struct link_peer *p = find(&r->peers, host);
-
-	return host != r->tables->self && is_in_force(r, host) && (!p || p->guest || (!p->dial && !p->knock));
-}
-
-static void send_address(struct reactor *r, uint16_t to, const struct voter_address *m)
-{
-	unsigned char frame[VOTER_ADDRESS_FRAME_MAX];
-
-	links_send(r->peers.links, to, frame, voter_address_put(frame, m));
-}
-
-/* A message is lost only with its link, so each new link is asked once. */
-static void ask_for_addresses(struct reactor *r, uint16_t to)
-{
-	struct voter_list now = agent_voters_in_force(r->agent);
-
-	for (unsigned i = 0; i < now.n; i++)
-		if (now.voters[i] != to && is_sought(r, now.voters[i]))
-			send_address(r, to, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
-}
-
-static void tell_address(struct reactor *r, uint16_t to, uint16_t host)
-{
-	const struct link_peer *p = find(&r->peers, host);
-	struct voter_address answer = { .kind = MSG_ADDRESS, .host = host };
-
-	if (!p)
-		return;
-	memcpy(answer.addresses, p->addresses, sizeof(answer.addresses));
-	send_address(r, to, &answer);
-}
-
-static void learn_address(struct reactor *r, const struct voter_address *m)
-{
-	if (!is_sought(r, m->host) || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
-		return;
-	r->peers.sought[m->host] = true;
-	links_seek(r->peers.links, m->host, m->addresses);
-}
 
 /* ---- links ---- */
 
@@ -173,16 +97,10 @@ static void handle_way(struct reactor *r, const struct link_event *event, const 
 
 static void handle_frame(struct reactor *r, const struct link_event *event)
 {
-	struct voter_address m;
-
 	if (event->now_ns > r->driver.now_ns)
 		agent_driver_set_time(r, event->now_ns);
-	if (!voter_address_get(event->frame, event->len, &m))
+	if (!peer_list_take_frame(r, event))
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME, .from = event->host, .bytes = event->frame, .len = event->len });
-	else if (m.kind == MSG_ADDRESS_WANTED)
-		tell_address(r, event->host, m.host);
-	else
-		learn_address(r, &m);
 }
 
 static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
@@ -214,7 +132,7 @@ static void handle_link(void *context, const struct link_event *event)
 		log_unlisted(r, host, name);
 		set_vote(r, host, name, event->hello->votes);
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
-		ask_for_addresses(r, host);
+		peer_list_ask_for_addresses(r, host);
 		break;
 	case LINK_DOWN:
 		set_linked(r, host, 0, false);
@@ -258,21 +176,6 @@ static void set_verdict(struct reactor *r, enum agent_withhold verdict)
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_WITHHOLD, .withhold = verdict });
 }
 
-/* The hosts of an earlier cluster need not be looked for any more: choose_peers(). */
-static void end_search(struct reactor *r)
-{
-	r->peers.searches = false;
-	for (unsigned i = 0; i < r->config->n_hosts; i++) {
-		const struct config_host *h = &r->config->hosts[i];
-		struct link_peer *p = find(&r->peers, h->id);
-
-		if (!p || is_voter(r, h))
-			continue;
-		p->knock = false;
-		links_stop_knocking(r->peers.links, h->id);
-	}
-}
-
 static void check_split_brain(struct reactor *r)
 {
 	struct peers *p = &r->peers;
@@ -287,63 +190,13 @@ static void check_split_brain(struct reactor *r)
 	verdict = split_brain_decide(&p->split_brain, r->driver.now_ns, &p->split_brain_at_ns);
 	links_set_terms(p->links, &p->split_brain.ours);
 	if (p->searches && p->split_brain.ours.serves)
-		end_search(r);
+		peer_list_end_search(r);
 	if (verdict != before || waited != (p->split_brain.wait_until_ns != 0))
 		log_verdict(&p->split_brain, verdict, before);
 	set_verdict(r, verdict);
 }
 
-/* ---- who connects to whom ---- */
-
-/*
- * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
- * does not happen. Observers have no links to each other.
- *
- * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an observer,
- * and wait for it.
- */
-static void choose_peers(struct reactor *r)
-{
-	const struct config *c = r->config;
-	const struct config_host *self = &c->hosts[c->self];
-	bool votes = is_voter(r, self);
-	unsigned known = config_known_hosts(c);
-
-	for (unsigned i = 0; i < known; i++) {
-		const struct config_host *h = &c->hosts[i];
-		struct link_peer *p = &r->peers.at[r->peers.n];
-		bool voter = is_voter(r, h), unlisted = i >= c->n_hosts;
-
-		if (h == self || (!voter && !votes) || (unlisted && !is_permitted(r, h->addresses)))
-			continue;
-		p->host = h->id;
-		memcpy(p->addresses, h->addresses, sizeof(p->addresses));
-		snprintf(p->name, sizeof(p->name), "%s", h->name);
-		p->dial = voter && (!votes || self->id < h->id);
-		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
-		p->knock = !p->dial && votes && (voter || unlisted || r->peers.searches);
-		r->peers.to_try[h->id] = p->knock && !voter && !unlisted;
-		p->eager = p->knock && unlisted;
-		p->guest = unlisted;
-		r->peers.n++;
-	}
-}
-
-/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. A host
- * that has no tables yet cannot tell whether a voter is registered, and needs that voter to get them. */
-static bool admits(void *context, uint16_t host)
-{
-	struct reactor *r = context;
-	struct host_row *row = tables_host(r->tables, host);
-
-	if (!host_table_alive(r->tables, host) && !(r->peers.sought[host] && is_in_force(r, host)))
-		return false;
-	if (!row->name[0])
-		snprintf(row->name, sizeof(row->name), "host-%u", host);
-	if (!find(&r->peers, host))
-		r->peers.at[r->peers.n++] = (struct link_peer){ .host = host, .guest = true };
-	return true;
-}
+/* ---- the start, and each turn ---- */
 
 static int open_links(struct reactor *r)
 {
@@ -354,7 +207,7 @@ static int open_links(struct reactor *r)
 		.terms = agent_terms(r->agent),
 		.peers = p->at,
 		.n_peers = p->n,
-		.admits = admits,
+		.admits = peer_list_admits,
 		.listen_fd = -1,
 		.rdma = r->config->rdma == RDMA_NO ? LINK_RDMA_NO : LINK_RDMA_AUTO,
 		.first_knock_ms = p->past.founding || p->past.served ? FIRST_KNOCK_MS : LINK_PATIENCE_MS,
@@ -372,17 +225,6 @@ static int open_links(struct reactor *r)
 	return rc;
 }
 
-/* This host is not a voter yet, or no more: the voters may take it for an observer, and wait for it. */
-static void seek_voters(struct reactor *r)
-{
-	for (unsigned i = 0; i < r->peers.n; i++) {
-		const struct link_peer *p = &r->peers.at[i];
-
-		if (p->knock && is_in_force(r, p->host))
-			links_seek(r->peers.links, p->host, p->addresses);
-	}
-}
-
 static void follow_voters(struct reactor *r)
 {
 	struct peers *p = &r->peers;
@@ -395,11 +237,7 @@ static void follow_voters(struct reactor *r)
 	terms = agent_terms(r->agent);
 	split_brain_set_voters(&p->split_brain, &terms);
 	p->split_brain_news = true;
-	if (!is_in_force(r, r->tables->self))
-		seek_voters(r);
-	for (unsigned i = 0; i < p->n; i++)
-		if (p->votes[p->at[i].host])
-			ask_for_addresses(r, p->at[i].host);
+	peer_list_follow_voters(r);
 }
 
 /* The agent shows this host as a voter without a vote whenever it has lost its vote, also when that was meant. */
@@ -408,7 +246,7 @@ static void show_retirement(struct reactor *r)
 	const struct config_host *self = &r->config->hosts[r->config->self];
 	uint32_t *role = &tables_host(r->tables, self->id)->role;
 
-	if (atom_load_relaxed(role) == HOST_VOTELESS && !is_voter(r, self))
+	if (atom_load_relaxed(role) == HOST_VOTELESS && !peer_list_is_voter(r, self))
 		atom_store_relaxed(role, HOST_OBSERVER);
 }
 
@@ -422,7 +260,7 @@ int peers_start(struct reactor *r)
 	p->past.founding = r->founding && !p->past.served;
 	p->past.stopped = atom_load_relaxed(&r->tables->refused_by) != 0;
 	p->searches = !p->past.served || p->past.stopped;
-	choose_peers(r);
+	peer_list_choose(r);
 	listeners_set_addresses(&r->listeners, c->hosts[c->self].addresses);
 	rc = resolver_start(&p->resolver, c);
 	if (rc)
@@ -454,41 +292,4 @@ uint64_t peers_tick(struct reactor *r)
 	show_retirement(r);
 	check_split_brain(r);
 	return MIN(until, p->split_brain_at_ns);
-}
-
-/* ---- addresses that change ---- */
-
-static void set_addresses(struct reactor *r, const struct resolved *changed)
-{
-	const struct config_host *h = &r->config->hosts[changed->host];
-	struct peers *p = &r->peers;
-	struct config_host now = *h;
-	struct link_peer *peer;
-	char text[CONFIG_ADDRESS];
-
-	memcpy(now.addresses, changed->addresses, sizeof(now.addresses));
-	if (!is_permitted(r, changed->addresses)) {
-		log_line(LOG_WARNING, "event=address.refused host=%s name=%s address=%s text=\"there is no key for links over a network: see key in paxshmd.conf(5)\"",
-			 log_quote(h->name), log_quote(h->address_text), log_quote(config_address(&now, text)));
-		return;
-	}
-	log_line(LOG_NOTICE, "event=address.changed host=%s name=%s address=%s", log_quote(h->name), log_quote(h->address_text),
-		 log_quote(config_address(&now, text)));
-	if (changed->host == r->config->self) {
-		listeners_set_addresses(&r->listeners, changed->addresses);
-		return;
-	}
-	peer = find(p, h->id);
-	if (peer)
-		memcpy(peer->addresses, changed->addresses, sizeof(peer->addresses));
-	if (p->links)
-		links_moved(p->links, h->id, changed->addresses);
-}
-
-void peers_handle_resolver(struct reactor *r)
-{
-	struct resolved changed;
-
-	while (resolver_next(r->peers.resolver, &changed))
-		set_addresses(r, &changed);
 }

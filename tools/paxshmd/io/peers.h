@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peers: the links to other hosts: who connects to whom, where they are, what log and tables say of them, and whether
- * their lists of voters allow this host to grant locks.
+ * peers: the links to other hosts: what log and tables say of them, and whether their lists of voters allow this host
+ * to grant locks. Which hosts those are: peer_list.h.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_H
@@ -33,6 +33,5 @@ struct peers {
 int peers_start(struct reactor *r); /* links follow as soon as this host can be reached; 0 or -errno */
 /* Once a turn. Tells the agent when this host may grant locks, and when not; answers when to be called next. */
 uint64_t peers_tick(struct reactor *r);
-void peers_handle_resolver(struct reactor *r);
 
 #endif

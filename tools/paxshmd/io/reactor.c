@@ -12,6 +12,7 @@
 #include "../../../shm/sys.h"
 #include "../common/log.h"
 #include "../common/priority.h"
+#include "peer_list.h"
 #include "reactor_internal.h"
 #include "session_events.h"
 #include "sigbus.h"
@@ -35,7 +36,7 @@ static void handle_event(void *context, const struct loop_event *event)
 	case WATCH_KEEPER: keeper_link_receive(&r->keeper); break;
 	case WATCH_CONNECT: session_accept_handle_connect(r, event->result); break;
 	case WATCH_GREETING: session_accept_handle_greeting(r, slot); break;
-	case WATCH_RESOLVER: peers_handle_resolver(r); break;
+	case WATCH_RESOLVER: peer_list_handle_resolver(r); break;
 	case WATCH_SCRIBE: agent_driver_recorded(r); break;
 	case WATCH_SESSION_SOCKET: session_events_handle_socket(r, slot); break;
 	case WATCH_SESSION_PROCESS: session_events_process_ended(r, slot, place); break;

@@ -5,7 +5,7 @@
  *
  * They are AGENT frames, so that earlier builds ignore them. The agent knows no addresses, and never gets them.
  *
- * Pure. Who may enter: peers.
+ * Pure. Who may enter: peer_list.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "peer_list.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "../../../lib/base.h"
+#include "../../../shm/state/host_table.h"
+#include "../common/log.h"
+#include "reactor_internal.h"
+#include "resolver.h"
+#include "voter_address.h"
+
+static bool is_in_force(const struct reactor *r, uint16_t host)
+{
+	struct voter_list now = agent_voters_in_force(r->agent);
+
+	return voter_list_place(&now, host) >= 0;
+}
+
+/* While the list of voters changes, those of before and those to come count. */
+bool peer_list_is_voter(const struct reactor *r, const struct config_host *h)
+{
+	return h->role == HOST_VOTER || is_in_force(r, h->id);
+}
+
+static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
+{
+	for (unsigned i = 0; i < addresses_count(addresses); i++)
+		if (!config_permits(r->config, &addresses[i]))
+			return false;
+	return true;
+}
+
+static struct link_peer *find(struct peers *p, uint16_t host)
+{
+	for (unsigned i = 0; i < p->n; i++)
+		if (p->at[i].host == host)
+			return &p->at[i];
+	return NULL;
+}
+
+/* ---- who connects to whom ---- */
+
+/*
+ * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
+ * does not happen. Observers have no links to each other.
+ *
+ * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an observer,
+ * and wait for it.
+ */
+void peer_list_choose(struct reactor *r)
+{
+	const struct config *c = r->config;
+	const struct config_host *self = &c->hosts[c->self];
+	bool votes = peer_list_is_voter(r, self);
+	unsigned known = config_known_hosts(c);
+
+	for (unsigned i = 0; i < known; i++) {
+		const struct config_host *h = &c->hosts[i];
+		struct link_peer *p = &r->peers.at[r->peers.n];
+		bool voter = peer_list_is_voter(r, h), unlisted = i >= c->n_hosts;
+
+		if (h == self || (!voter && !votes) || (unlisted && !is_permitted(r, h->addresses)))
+			continue;
+		p->host = h->id;
+		memcpy(p->addresses, h->addresses, sizeof(p->addresses));
+		snprintf(p->name, sizeof(p->name), "%s", h->name);
+		p->dial = voter && (!votes || self->id < h->id);
+		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
+		p->knock = !p->dial && votes && (voter || unlisted || r->peers.searches);
+		r->peers.to_try[h->id] = p->knock && !voter && !unlisted;
+		p->eager = p->knock && unlisted;
+		p->guest = unlisted;
+		r->peers.n++;
+	}
+}
+
+/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. A host
+ * that has no tables yet cannot tell whether a voter is registered, and needs that voter to get them. */
+bool peer_list_admits(void *context, uint16_t host)
+{
+	struct reactor *r = context;
+	struct host_row *row = tables_host(r->tables, host);
+
+	if (!host_table_alive(r->tables, host) && !(r->peers.sought[host] && is_in_force(r, host)))
+		return false;
+	if (!row->name[0])
+		snprintf(row->name, sizeof(row->name), "host-%u", host);
+	if (!find(&r->peers, host))
+		r->peers.at[r->peers.n++] = (struct link_peer){ .host = host, .guest = true };
+	return true;
+}
+
+/* The hosts of an earlier cluster need not be looked for any more: peer_list_choose(). */
+void peer_list_end_search(struct reactor *r)
+{
+	r->peers.searches = false;
+	for (unsigned i = 0; i < r->config->n_hosts; i++) {
+		const struct config_host *h = &r->config->hosts[i];
+		struct link_peer *p = find(&r->peers, h->id);
+
+		if (!p || peer_list_is_voter(r, h))
+			continue;
+		p->knock = false;
+		links_stop_knocking(r->peers.links, h->id);
+	}
+}
+
+/* ---- voters that the file here does not name ---- */
+
+/* A voter in force that this host would not connect to by its own file. */
+static bool is_sought(struct reactor *r, uint16_t host)
+{
+	const struct link_peer *p = find(&r->peers, host);
+
+	return host != r->tables->self && is_in_force(r, host) && (!p || p->guest || (!p->dial && !p->knock));
+}
+
+static void send_address(struct reactor *r, uint16_t to, const struct voter_address *m)
+{
+	unsigned char frame[VOTER_ADDRESS_FRAME_MAX];
+
+	links_send(r->peers.links, to, frame, voter_address_put(frame, m));
+}
+
+/* A message is lost only with its link, so each new link is asked once. */
+void peer_list_ask_for_addresses(struct reactor *r, uint16_t to)
+{
+	struct voter_list now = agent_voters_in_force(r->agent);
+
+	for (unsigned i = 0; i < now.n; i++)
+		if (now.voters[i] != to && is_sought(r, now.voters[i]))
+			send_address(r, to, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
+}
+
+static void tell_address(struct reactor *r, uint16_t to, uint16_t host)
+{
+	const struct link_peer *p = find(&r->peers, host);
+	struct voter_address answer = { .kind = MSG_ADDRESS, .host = host };
+
+	if (!p)
+		return;
+	memcpy(answer.addresses, p->addresses, sizeof(answer.addresses));
+	send_address(r, to, &answer);
+}
+
+static void learn_address(struct reactor *r, const struct voter_address *m)
+{
+	if (!is_sought(r, m->host) || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
+		return;
+	r->peers.sought[m->host] = true;
+	links_seek(r->peers.links, m->host, m->addresses);
+}
+
+bool peer_list_take_frame(struct reactor *r, const struct link_event *event)
+{
+	struct voter_address m;
+
+	if (!voter_address_get(event->frame, event->len, &m))
+		return false;
+	if (m.kind == MSG_ADDRESS_WANTED)
+		tell_address(r, event->host, m.host);
+	else
+		learn_address(r, &m);
+	return true;
+}
+
+/* This host is not a voter yet, or no more: the voters may take it for an observer, and wait for it. */
+static void seek_voters(struct reactor *r)
+{
+	for (unsigned i = 0; i < r->peers.n; i++) {
+		const struct link_peer *p = &r->peers.at[i];
+
+		if (p->knock && is_in_force(r, p->host))
+			links_seek(r->peers.links, p->host, p->addresses);
+	}
+}
+
+void peer_list_follow_voters(struct reactor *r)
+{
+	const struct peers *p = &r->peers;
+
+	if (!is_in_force(r, r->tables->self))
+		seek_voters(r);
+	for (unsigned i = 0; i < p->n; i++)
+		if (p->votes[p->at[i].host])
+			peer_list_ask_for_addresses(r, p->at[i].host);
+}
+
+/* ---- addresses that change ---- */
+
+static void set_addresses(struct reactor *r, const struct resolved *changed)
+{
+	const struct config_host *h = &r->config->hosts[changed->host];
+	struct peers *p = &r->peers;
+	struct config_host now = *h;
+	struct link_peer *peer;
+	char text[CONFIG_ADDRESS];
+
+	memcpy(now.addresses, changed->addresses, sizeof(now.addresses));
+	if (!is_permitted(r, changed->addresses)) {
+		log_line(LOG_WARNING, "event=address.refused host=%s name=%s address=%s text=\"there is no key for links over a network: see key in paxshmd.conf(5)\"",
+			 log_quote(h->name), log_quote(h->address_text), log_quote(config_address(&now, text)));
+		return;
+	}
+	log_line(LOG_NOTICE, "event=address.changed host=%s name=%s address=%s", log_quote(h->name), log_quote(h->address_text),
+		 log_quote(config_address(&now, text)));
+	if (changed->host == r->config->self) {
+		listeners_set_addresses(&r->listeners, changed->addresses);
+		return;
+	}
+	peer = find(p, h->id);
+	if (peer)
+		memcpy(peer->addresses, changed->addresses, sizeof(peer->addresses));
+	if (p->links)
+		links_moved(p->links, h->id, changed->addresses);
+}
+
+void peer_list_handle_resolver(struct reactor *r)
+{
+	struct resolved changed;
+
+	while (resolver_next(r->peers.resolver, &changed))
+		set_addresses(r, &changed);
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * peer_list: with which hosts this one links, who connects to whom, and at which addresses: by the file, by earlier files, by
+ * the name server, and by what other hosts tell. It keeps `at` of struct peers.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
+
+#include "../../../net/link.h"
+#include "../common/config.h"
+
+struct reactor;
+
+void peer_list_choose(struct reactor *r); /* once, before there are links */
+bool peer_list_is_voter(const struct reactor *r, const struct config_host *h);
+bool peer_list_admits(void *context, uint16_t host); /* link_admits, with the reactor */
+void peer_list_end_search(struct reactor *r);
+
+/* On a new link; and when other voters are in force. */
+void peer_list_ask_for_addresses(struct reactor *r, uint16_t to);
+void peer_list_follow_voters(struct reactor *r);
+/* False: the frame is for the agent. */
+bool peer_list_take_frame(struct reactor *r, const struct link_event *event);
+
+void peer_list_handle_resolver(struct reactor *r);
+
+#endif
