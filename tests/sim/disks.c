@@ -220,10 +220,20 @@ void disks_voter_added(struct sim *s, uint64_t nonce)
 			s->host[id].disk.voted_before = 0;
 }
 
+static bool some_disk_has(const struct sim *s, uint64_t history)
+{
+	for (unsigned id = 1; id <= s->n_hosts; id++)
+		if (s->host[id].disk.record.history == history)
+			return true;
+	return false;
+}
+
+/* A voter that had written a forgotten founding, and missed the next one, may bring it back. */
 void disks_founded(struct sim *s, uint64_t history)
 {
 	if (s->disks.history && history != s->disks.history) {
-		CHECK(s, !s->disks.history_is_kept, "an era begins with another history than a majority of the voters had on disk");
+		CHECK(s, !s->disks.history_is_kept || (s->disks.founding_is_forgotten && some_disk_has(s, history)),
+		      "an era begins with another history than a majority of the voters had on disk");
 		sim_mark(s, MARK_FOUNDING_FORGOTTEN);
 		s->disks.founding_is_forgotten = true;
 	}
