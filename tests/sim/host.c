@@ -391,6 +391,7 @@ static bool link_up(struct sim *s, struct host *h, const struct parcel *p)
 	h->up_votes[p->from] = theirs.votes;
 	trace(s, "host %u: link to %u is up", h->id, p->from);
 	h->late_hello[p->from] = theirs.nonce != ((const struct persistent_header *)s->host[p->from].memory.private)->nonce;
+	network_reset_if_vote_changed(s, h, p->from);
 	return step(s, h, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = p->from, .hello = &theirs });
 }
 

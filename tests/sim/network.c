@@ -157,6 +157,7 @@ static void say_hello(struct sim *s, uint16_t from, uint16_t to, uint64_t connec
 
 	CHECK(s, hello.from == from, "host %u says hello as %u", from, hello.from);
 	hello.to = to;
+	wiring_of(s, from, to)->said_votes[from > to] = hello.votes;
 	len = wire_put_hello(s->frame, sizeof(s->frame), &hello);
 	CHECK(s, len > 0, "a hello does not encode: %d", len);
 	post(s, to, parcel_new(PARCEL_HELLO, from, connection, s->frame, (size_t)len), 0, true);
@@ -231,6 +232,15 @@ void network_reset(struct sim *s, uint16_t a, uint16_t b)
 	cut(s, a, b, w->connection);
 	cut(s, b, a, w->connection);
 	try_later(s, a, b);
+}
+
+/* As link_greet.c does it when a link is up. */
+void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other)
+{
+	const struct wiring *w = wiring_of(s, h->id, other);
+
+	if (w->connection == h->up[other] && w->said_votes[h->id > other] != agent_hello(h->agent).votes)
+		network_reset(s, h->id, other);
 }
 
 static void empty(struct pipe *pipe)

@@ -107,6 +107,7 @@ struct pipe { /* one direction of a link */
 struct wiring {              /* both directions */
 	uint64_t connection; /* number of the present or last one */
 	bool stands;
+	bool said_votes[2]; /* in their hellos; [1]: the host with the greater id */
 };
 
 /* ---- programs ---- */
@@ -497,6 +498,7 @@ void network_start(struct sim *s);
 void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len);
 void network_pump(struct sim *s, uint16_t from, uint16_t to);
 void network_connect(struct sim *s, uint16_t a, uint16_t b);
+void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other);
 void network_reset(struct sim *s, uint16_t a, uint16_t b);
 void network_host_died(struct sim *s, struct host *h);
 void network_block(struct sim *s, uint16_t from, uint16_t to, int more);
