@@ -59,7 +59,9 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 		return;
 	if (!addresses_count(peer->addresses) || (!peer->dial && !peer->knock) || (how == DIAL_FAILED && try_next_address(d, peer, now_ns)))
 		return;
-	if (!peer->dial && !(peer->eager && how == DIAL_LOST)) {
+	if (how == DIAL_CROSSED) { /* after equal pauses they would cross again */
+		d->at_ns = now_ns + (d->yields ? LINK_KNOCK_MS * NS_PER_MS : PAUSE_MIN_NS);
+	} else if (!peer->dial && !(peer->eager && how == DIAL_LOST)) {
 		knock_again(d, how, now_ns);
 	} else if (how == DIAL_LOST && up_ns >= SETTLED_NS) {
 		d->pause_ns = PAUSE_MIN_NS;

@@ -24,6 +24,7 @@ enum dial_end {
 	DIAL_FAILED,   /* nobody there, or somebody else */
 	DIAL_REFUSED,  /* its settings are others than ours */
 	DIAL_DECLINED, /* all fits, but it dials itself: an agent that knows no knocking, or one that is just doing so */
+	DIAL_CROSSED,  /* each side refused the other one: by their files, both dial */
 	DIAL_UNSEALED, /* it does not know sealed links, and we may do without */
 	DIAL_LOST,     /* it was up, for `up_ns` */
 };

@@ -93,7 +93,7 @@ static bool was_declined(const struct links *ls, const struct connection *c, con
 	struct wire_hello as_if = c->hello;
 
 	as_if.to = ls->config.hello.from;
-	return c->dialled && c->hello.to == 0 && p && (c->explained || !p->is.dial) && !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
+	return c->dialled && c->hello.to == 0 && p && (c->explained || c->crossed || !p->is.dial) && !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
 }
 
 /* A host that we dial connects to us, and has our own hello to read, or will in a moment: that connection counts. If their
@@ -112,7 +112,7 @@ static void end_misfit(struct links *ls, struct connection *c, const struct peer
 	if (!c->dialled)
 		say_refused(ls, c, false);
 	if (was_declined(ls, c, p))
-		c->end = DIAL_DECLINED;
+		c->end = c->crossed ? DIAL_CROSSED : DIAL_DECLINED;
 	end(ls, c, now_ns, "%s: %s", c->address, wrong);
 }
 
@@ -173,6 +173,7 @@ void link_greeted(struct links *ls, struct connection *c, const unsigned char *f
 	}
 	ASSERT(p); /* whom the configuration does not know was a misfit */
 	if (crosses(ls, c, p, now_ns)) {
+		p->connection->crossed = true;
 		c->end = DIAL_DECLINED;
 		say_refused(ls, c, false);
 		end(ls, c, now_ns, "%s: we connect to it ourselves", c->address);

@@ -45,6 +45,7 @@ struct connection {
 	struct wire_hello hello; /* theirs, from EXPLAINING on */
 	struct wire_terms terms; /* theirs, when they were explained */
 	bool explained;
+	bool crossed; /* for its sake, one that the other side dialled was refused */
 	bool misunderstood;
 	bool plain; /* not sealed. Neither that nor a seal: nothing has come yet that tells */
 	struct seal *seal;

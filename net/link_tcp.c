@@ -115,7 +115,7 @@ void link_tell_refused(struct links *ls, uint16_t host, const char *reason)
 /* Nobody may be there when we only knock, and of two connections that cross one is given up. */
 static bool is_usual(const struct connection *c, const struct peer *p)
 {
-	return c->end == DIAL_DECLINED || c->end == DIAL_UNSEALED || (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
+	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED || c->end == DIAL_UNSEALED || (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
 }
 
 void link_end(struct links *ls, struct connection *c, const struct wire_terms *terms, uint64_t now_ns, const char *format, ...)

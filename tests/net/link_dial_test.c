@@ -171,6 +171,56 @@ Test(link_dial, eager_knocks_that_cross_do_not_cross_again)
 	end_nodes();
 }
 
+/* The other side dials too, and we refuse that. Answers our connection, whose hello it has read. */
+static int refuse_each_other(int listener)
+{
+	struct wire_hello hello = good_hello();
+	int ours = -1, theirs = connect_bare(&node_a);
+
+	TURN_NODES_UNTIL(ours >= 0 || (ours = accept(listener, NULL, NULL)) >= 0);
+	read_hello(ours);
+	write_hello(theirs, &hello);
+	cr_assert_eq(read_hello(theirs).to, 0);
+	close(theirs);
+	return ours;
+}
+
+/* One file makes an observer a voter, the other one does not yet. The clock stands still between the steps. */
+Test(link_dial, of_two_that_dial_and_refuse_each_other_the_smaller_id_goes_first_each_time)
+{
+	struct wire_hello refusal = good_hello();
+	struct sockaddr_in address;
+	int listener = listen_somewhere(&address);
+
+	refusal.to = 0;
+	prepare_node(&node_a, 1);
+	set_address(&node_a.peers[0], &address);
+	node_a.peers[0].dial = true;
+	node_a.still_ns = NS_PER_S;
+	begin_node(&node_a, EPOLL);
+	for (unsigned n = 1; n <= 5; n++) {
+		int ours = refuse_each_other(listener);
+
+		write_hello(ours, &refusal);
+		TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) == 2 * n);
+		close(ours);
+		node_a.still_ns += 5 * NS_PER_MS;
+	}
+	cr_expect_eq(count_unusual(&node_a), 0);
+	close(listener);
+	end_nodes();
+}
+
+Test(link_dial, and_the_other_one_waits_for_that)
+{
+	struct link_peer peer = { .dial = true, .addresses = { { .v4 = { .sin_family = AF_INET } } } };
+	struct dial d = { .yields = true };
+
+	dial_begin(&d, &peer, 0, 1000);
+	dial_again(&d, &peer, DIAL_CROSSED, 0, 1000);
+	cr_expect_eq(d.at_ns, 1000 + LINK_KNOCK_MS * NS_PER_MS);
+}
+
 EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)
 {
 	prepare_knocking(0);
