@@ -41,17 +41,22 @@ static union address address_from(const struct sockaddr *from, sa_family_t famil
 	return a;
 }
 
-static const struct ifaddrs *with_address(const struct ifaddrs *i, const union address *own)
+static bool are_same(const union address *a, const union address *b)
 {
 	union address all_bits;
 
 	memset(&all_bits, 0xff, sizeof(all_bits));
-	all_bits.any.sa_family = own->any.sa_family;
+	all_bits.any.sa_family = a->any.sa_family;
+	return agree(a, b, &all_bits);
+}
+
+static const struct ifaddrs *with_address(const struct ifaddrs *i, const union address *own)
+{
 	for (; i; i = i->ifa_next)
 		if (i->ifa_addr && i->ifa_netmask && i->ifa_addr->sa_family == own->any.sa_family) {
 			union address has = address_from(i->ifa_addr, own->any.sa_family);
 
-			if (agree(&has, own, &all_bits))
+			if (are_same(&has, own))
 				return i;
 		}
 	return NULL;
@@ -105,6 +110,11 @@ bool ipoib_find(const union address *own, struct ipoib *ret)
 	found = ipoib_find_among(interfaces, own, ret);
 	freeifaddrs(interfaces);
 	return found;
+}
+
+bool ipoib_has(const struct ipoib *i, const union address *own)
+{
+	return are_same(&i->own, own);
 }
 
 bool ipoib_is_neighbour(const struct ipoib *i, const union address *other)

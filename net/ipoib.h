@@ -21,10 +21,11 @@ struct ipoib {
 	union address own, mask;
 };
 
-/* False: no interface of this kind has the address. Ports do not count. */
+/* False: no interface of this kind has the address. Ports do not count. May wait while a driver reconfigures its device. */
 bool ipoib_find(const union address *own, struct ipoib *ret);
 bool ipoib_find_among(const struct ifaddrs *interfaces, const union address *own, struct ipoib *ret);
 
+bool ipoib_has(const struct ipoib *i, const union address *own);
 /* Whether IP goes there without a router. Then both are in one fabric, and a LID names the same port for both. */
 bool ipoib_is_neighbour(const struct ipoib *i, const union address *other);
 

@@ -11,7 +11,7 @@
  *   verbs_pair.c    queue pairs and their buffers
  *   verbs_none.c    in place of these, where the build found no headers of libibverbs
  *
- * Nothing here waits, but for pair_connect() (see there). Who may enter: links. One thread, and not before a fork.
+ * Only verbs_open() and pair_connect() may wait. Who may enter: links. One thread, and not before a fork.
  */
 #ifndef PAXSHM_NET_VERBS_H
 #define PAXSHM_NET_VERBS_H

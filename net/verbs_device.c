@@ -71,7 +71,7 @@ static bool is_forbidden(const struct ibv_device *device)
 	return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) && errno != ENOENT;
 }
 
-static struct ibv_context *find_device(const union address *own, const char **ret_why)
+static struct ibv_context *find_device(const union address *own, struct ipoib *known, const char **ret_why)
 {
 	int n = 0;
 	struct ibv_device **list = verbs_library->ibv_get_device_list_(&n);
@@ -83,7 +83,7 @@ static struct ibv_context *find_device(const union address *own, const char **re
 		struct ibv_context *device = is_forbidden(list[i]) ? NULL : verbs_library->ibv_open_device_(list[i]);
 
 		opened |= device != NULL;
-		if (device && verbs_port_find(device, own, &port) == 0)
+		if (device && verbs_port_find(device, own, known, &port) == 0)
 			found = device;
 		else if (device)
 			verbs_library->ibv_close_device_(device);
@@ -92,7 +92,7 @@ static struct ibv_context *find_device(const union address *own, const char **re
 		verbs_library->ibv_free_device_list_(list);
 	*ret_why = !n        ? "libibverbs finds no device: is its provider installed, and may this user open /dev/infiniband/uverbs*?"
 		   : !opened ? "the device cannot be opened: may this user read and write /dev/infiniband/uverbs*?"
-			     : "no device has the address of this link (RoCE v2, or IP over InfiniBand on a port that is active)";
+			     : "no device has the address of this link (RoCE v2, or IP over InfiniBand on a port that has a LID)";
 	return found;
 }
 
@@ -130,7 +130,7 @@ int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, con
 		*ret_why = "out of memory";
 		return -ENOMEM;
 	}
-	v->device = find_device(own, ret_why);
+	v->device = find_device(own, &v->ipoib, ret_why);
 	if (!v->device) {
 		free(v);
 		return -ENODEV;

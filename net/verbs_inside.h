@@ -49,6 +49,7 @@ extern const struct verbs_library *verbs_library;
 
 struct verbs {
 	struct ibv_context *device;
+	struct ipoib ipoib;
 	struct ibv_pd *pd;
 	struct ibv_comp_channel *channel;
 	struct ibv_cq *received, *sent;
@@ -87,8 +88,8 @@ struct verbs_pair {
 	uint64_t sent;               /* … and of the next */
 };
 
-/* The port of this device that has the address. 0 or -EADDRNOTAVAIL. */
-int verbs_port_find(struct ibv_context *device, const union address *own, struct verbs_port *ret);
+/* The port of this device that has the address. 0 or -EADDRNOTAVAIL. *known: zeroed, or what earlier calls found out. */
+int verbs_port_find(struct ibv_context *device, const union address *own, struct ipoib *known, struct verbs_port *ret);
 struct ibv_ah_attr verbs_port_path(const struct verbs_port *p, const struct wire_card *to);
 /* Whose completion is it? An older pair may have left some: then NULL. */
 struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id);

@@ -83,7 +83,7 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 	struct verbs_port port;
 	struct verbs_pair *p;
 
-	if (verbs_port_find(v->device, own, &port) < 0) {
+	if (verbs_port_find(v->device, own, &v->ipoib, &port) < 0) {
 		*ret_why = "the RDMA device has not the address of this link";
 		return -EADDRNOTAVAIL;
 	}

@@ -34,6 +34,14 @@ static const struct ibv_gid_entry *find_gid(const struct ibv_gid_entry *table, s
 	return NULL;
 }
 
+static bool has_infiniband(const struct ibv_gid_entry *table, ssize_t n)
+{
+	while (n > 0)
+		if (table[--n].gid_type == IBV_GID_TYPE_IB)
+			return true;
+	return false;
+}
+
 /* As a full member where it can: two limited ones do not reach each other. */
 static bool find_partition(struct ibv_context *device, struct verbs_port *p)
 {
@@ -51,15 +59,17 @@ static bool find_partition(struct ibv_context *device, struct verbs_port *p)
 	return found;
 }
 
-int verbs_port_find(struct ibv_context *device, const union address *own, struct verbs_port *ret)
+int verbs_port_find(struct ibv_context *device, const union address *own, struct ipoib *known, struct verbs_port *ret)
 {
 	struct ibv_gid_entry *table = calloc(GIDS_MAX, sizeof(*table));
 	ssize_t n = table ? verbs_library->_ibv_query_gid_table_(device, table, GIDS_MAX, 0, sizeof(*table)) : 0;
 	const struct ibv_gid_entry *entry = find_gid(table, n, IBV_GID_TYPE_ROCE_V2, gid_of(own).raw);
 	struct verbs_port p = { .is_infiniband = !entry };
 
-	if (!entry && verbs_library->ipoib_find_(own, &p.ipoib))
+	if (!entry && has_infiniband(table, n) && (ipoib_has(known, own) || verbs_library->ipoib_find_(own, known))) {
+		p.ipoib = *known;
 		entry = find_gid(table, n, IBV_GID_TYPE_IB, p.ipoib.gid);
+	}
 	if (entry) {
 		p.gid = entry->gid;
 		p.gid_index = (uint8_t)entry->gid_index;

@@ -256,6 +256,7 @@ static bool find_ipoib(const union address *own, struct ipoib *ret)
 {
 	*ret = (struct ipoib){ .gid = { 0xfe, 0x80, [15] = 2 }, .partition = fake_verbs.partition, .own = *own };
 	ret->mask.v4 = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr.s_addr = htonl(IN_CLASSA_NET) };
+	fake_verbs.ipoib_asked++;
 	return fake_verbs.infiniband;
 }
 

@@ -26,6 +26,7 @@ struct fake_verbs {
 	bool infiniband;  /* the address is that of its second port, which has: */
 	bool needs_route; /* IBV_QPF_GRH_REQUIRED */
 	uint16_t lid, partition, keys[4];
+	unsigned ipoib_asked;
 	struct {
 		uint8_t port, gid_index;
 		uint16_t lid, key_index;

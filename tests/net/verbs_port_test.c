@@ -49,6 +49,7 @@ Test(verbs_port, over_infiniband_they_go_to_a_lid_in_the_partition_of_the_addres
 	cr_expect_eq(fake_verbs.path.port, 2);
 	cr_expect_eq(fake_verbs.path.lid, 17);
 	cr_expect_eq(fake_verbs.path.key_index, 2, "as a full member");
+	cr_expect_eq(fake_verbs.ipoib_asked, fake_verbs.opened, "not for each pair: it may wait");
 }
 
 Test(verbs_port, a_virtual_function_with_limited_membership_gets_what_it_needs)
