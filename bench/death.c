@@ -30,18 +30,18 @@ static bool rank_above_agents(bool above)
 	return sched_setscheduler(0, above ? SCHED_FIFO : SCHED_OTHER, &(struct sched_param){ .sched_priority = above ? 2 : 0 }) == 0;
 }
 
-/* Sees nothing if this process had no core until the next agent was linked. */
 static void kill_and_watch(pid_t victim, has_ended *ended, const void *connection, struct series *s, unsigned round)
 {
-	bool above = rank_above_agents(true);
+	bool above = rank_above_agents(true), seen;
 	uint64_t start = now_ns();
 
 	kill(victim, SIGKILL);
-	for (; now_ns() < start + NS_PER_S; sleep_ns(LOOK_NS))
-		if (ended(connection)) {
-			series_saw(s, round, now_ns() - start);
-			break;
-		}
+	while (!(seen = ended(connection)) && now_ns() < start + NS_PER_S)
+		sleep_ns(LOOK_NS);
+	if (seen)
+		series_saw(s, round, now_ns() - start);
+	else
+		bench_left_out("death", "one kill", "no end was seen within a second: perhaps paxbench had no core until the link was back");
 	if (above)
 		rank_above_agents(false);
 }
@@ -57,7 +57,7 @@ static bool link_has_ended(const void *connection)
 {
 	const struct link *l = connection;
 
-	return paxshm_link(l->from, l->to) <= 0;
+	return paxshm_link(l->from, l->to) == 0;
 }
 
 static void kill_agent(const struct bench_cluster *c, unsigned victim, struct series *s, unsigned round)

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "../../../lib/base.h"
@@ -25,11 +26,20 @@ void keeper_link_send(struct keeper_link *k, const struct ipc_message *m, const 
 		keeper_link_exit(k, 0);
 }
 
+/* Without one, as under some filters of system calls and emulators, the kernel releases no mutex of a dead process. */
+static bool has_robust_list(void)
+{
+	void *head = NULL;
+	size_t len;
+
+	return syscall(SYS_get_robust_list, 0, &head, &len) == 0 && head;
+}
+
 void keeper_link_hold(struct keeper_link *k, int alive_fd)
 {
 	struct segment alive = SEGMENT_NONE;
 
-	k->closes_links = segment_map(&alive, alive_fd, true, false) == 0 && pthread_mutex_trylock(alive.at) == 0;
+	k->closes_links = has_robust_list() && segment_map(&alive, alive_fd, true, false) == 0 && pthread_mutex_trylock(alive.at) == 0;
 	close(alive_fd); /* the mapping stays */
 }
 

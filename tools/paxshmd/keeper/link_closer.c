@@ -46,7 +46,7 @@ static void shut_down_all(struct link_closer *c)
 	pthread_mutex_unlock(&c->sockets_lock);
 }
 
-/* Not for ever: where a filter of system calls forbids robust lists, nobody releases the mutex. */
+/* Not for ever: before Linux 5.18 the OOM killer may take the list of robust mutexes away before it is read. */
 static void *wait_for_death(void *closer)
 {
 	struct link_closer *c = closer;

@@ -33,7 +33,7 @@ int link_closer_begin(struct link_closer *c);
 void link_closer_watch(struct link_closer *c);
 /* The socket of the link to a host, in place of the one before; -1: that link has ended. Owns it from here on. */
 void link_closer_set(struct link_closer *c, uint32_t host, int socket);
-/* When the agent is dead. */
+/* When the agent is dead. Takes up to a second if the kernel has not released the mutex. */
 void link_closer_end(struct link_closer *c);
 
 #endif
