@@ -105,12 +105,15 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 		{ 1, "said no hello within" },
 	};
 	char why[CONFIG_WHY], line[128];
+	unsigned voter_before, observer_before;
 	int half;
 
 	rig_start(&(struct rig_plan){ .voters = 1, .observers = 3, .idle = true });
 	rig_start_host(1, true);
 	rig_start_host(4, true);
 	rig_settle(0);
+	voter_before = rig_log_count(1, "event=link.refused"); /* either may have connected before the other one was ready */
+	observer_before = rig_log_count(4, "event=link.refused");
 	half = say("\x16\x03\x01", 3);
 	cr_assert_eq(key_file_create(rig_path("another"), why), 0, "%s", why);
 	snprintf(line, sizeof(line), "key = \"%s\"", rig_path("another"));
@@ -128,8 +131,8 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 		rig_log_wait(lines[i].host, lines[i].says);
 		cr_expect_eq(rig_log_count(lines[i].host, lines[i].says), 1, "h%u: %s", lines[i].host, lines[i].says);
 	}
-	cr_expect_eq(rig_log_count(1, "event=link.refused"), 4);
-	cr_expect_eq(rig_log_count(4, "event=link.refused"), 0);
+	cr_expect_eq(rig_log_count(1, "event=link.refused"), voter_before + 4);
+	cr_expect_eq(rig_log_count(4, "event=link.refused"), observer_before);
 	for (unsigned n = 2; n <= 3; n++)
 		cr_expect_eq(rig_stop_host(n), 0);
 	rig_end();
