@@ -191,3 +191,17 @@ Test(founding, not_even_if_all_of_them_have_the_option)
 {
 	start_beside_an_observer(3);
 }
+
+/* It may be the one that knows a cluster, and be restarted just now. A slow machine cannot make this fail. */
+Test(founding, founders_give_an_observer_that_refuses_connections_time_to_answer)
+{
+	uint64_t not_before = paxshm_deadline_ms(3000);
+
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1, .idle = true });
+	for (unsigned n = 1; n <= 3; n++)
+		rig_start_host(n, true);
+	rig_log_wait(1, "event=agent.serves");
+	lock_once(1);
+	cr_assert_geq(paxshm_deadline_ms(0), not_before);
+	rig_end();
+}

@@ -316,6 +316,28 @@ Test(members, a_new_voter_connects_to_an_observer_that_it_misses)
 	end();
 }
 
+Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_makes_a_majority)
+{
+	struct puppet *p;
+
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
+	rig_unwatch(4);
+	cr_assert_eq(rig_stop_host(4), 0); /* nobody tells host 1 of the others */
+	let_lead("h1");
+	rig_signal_agent(3, SIGSTOP);
+	RIG_WAIT(rig_log_count(1, "event=host-down host=3") || rig_log_count(2, "event=host-down host=3"));
+	p = puppet_new(1);
+	take(p, &(uint64_t){ 0 }); /* by then that is agreed on */
+	rig_unwatch(2);
+	rig_kill_host(2);
+	files_write("vv-v");
+	files_reload(1);
+	rig_signal_agent(3, SIGCONT);
+	cr_assert_eq(puppet_lock(p, "cold").rc, 0);
+	puppet_free(p);
+	rig_end();
+}
+
 /* It waits for the voters to connect, and they wait for it. */
 Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 {

@@ -69,21 +69,21 @@ void peer_list_choose(struct reactor *r)
 		p->dial = voter && (!votes || self->id < h->id);
 		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
 		p->knock = !p->dial && votes && (voter || unlisted || r->peers.searches);
-		r->peers.to_try[h->id] = p->knock && !voter && !unlisted;
+		r->peers.unheard[h->id] = p->knock && !voter && !unlisted;
 		p->eager = p->knock && unlisted;
 		p->guest = unlisted;
 		r->peers.n++;
 	}
 }
 
-/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. A host
- * that has no tables yet cannot tell whether a voter is registered, and needs that voter to get them. */
+/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So does
+ * a voter in force, registered or not: there may be no majority without it. */
 bool peer_list_admits(void *context, uint16_t host)
 {
 	struct reactor *r = context;
 	struct host_row *row = tables_host(r->tables, host);
 
-	if (!host_table_alive(r->tables, host) && !(r->peers.sought[host] && is_in_force(r, host)))
+	if (!host_table_alive(r->tables, host) && !is_in_force(r, host))
 		return false;
 	if (!row->name[0])
 		snprintf(row->name, sizeof(row->name), "host-%u", host);
@@ -149,7 +149,6 @@ static void learn_address(struct reactor *r, const struct voter_address *m)
 {
 	if (!is_sought(r, m->host) || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
 		return;
-	r->peers.sought[m->host] = true;
 	links_seek(r->peers.links, m->host, m->addresses);
 }
 

@@ -59,10 +59,10 @@ static void name_limit(char *ret, size_t cap, const char *name, const char *reas
 	ret[at] = '\0';
 }
 
-static void note_tried(struct peers *p, uint16_t host)
+static void note_heard(struct peers *p, uint16_t host)
 {
-	p->split_brain.observers_to_try -= p->to_try[host];
-	p->to_try[host] = false;
+	p->split_brain.observers_unheard -= p->unheard[host];
+	p->unheard[host] = false;
 }
 
 static void handle_refused(struct reactor *r, const struct link_event *event, const char *name)
@@ -74,7 +74,8 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 		split_brain_link_refused(&p->split_brain, event->hello->from, event->terms);
 	else if (event->host)
 		split_brain_unreachable(&p->split_brain, event->host);
-	note_tried(p, event->host);
+	if (event->terms)
+		note_heard(p, event->host);
 	p->split_brain_news = true;
 	if (event->host && !event->terms)
 		resolver_hurry(p->resolver);
@@ -124,7 +125,7 @@ static void handle_link(void *context, const struct link_event *event)
 	case LINK_UP:
 		keeper_link_tell_socket(&r->keeper, host, event->socket);
 		split_brain_link_up(&p->split_brain, host);
-		note_tried(p, host);
+		note_heard(p, host);
 		p->split_brain_news = true;
 		set_linked(r, host, LINKED_UP | (event->sealed ? LINKED_SEALED : 0u), event->hello->votes);
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name), event->hello->votes ? "yes" : "no",
@@ -220,7 +221,7 @@ static int open_links(struct reactor *r)
 		rc = links_listen(p->links, r->listeners.at[i].fd);
 	split_brain_start(&p->split_brain, &config.terms, config.hello.from, p->past, r->driver.now_ns);
 	for (unsigned i = 0; i < p->n; i++)
-		p->split_brain.observers_to_try += p->to_try[p->at[i].host];
+		p->split_brain.observers_unheard += p->unheard[p->at[i].host];
 	p->split_brain_news = true;
 	return rc;
 }

@@ -16,12 +16,11 @@ struct peers {
 	struct links *links; /* NULL: a cluster of one host, or no address of this host is up yet */
 	struct link_peer at[CONFIG_HOSTS];
 	unsigned n;
-	bool votes[HOSTS_MAX];  /* linked hosts that vote */
-	bool sought[HOSTS_MAX]; /* voters whose addresses other hosts have told */
+	bool votes[HOSTS_MAX]; /* linked hosts that vote */
 	struct resolver *resolver;
 
-	bool searches;          /* for a cluster that lives, at the observers of the file, too */
-	bool to_try[HOSTS_MAX]; /* of these: no connection has come up or failed yet */
+	bool searches;           /* for a cluster that lives, at the observers of the file, too */
+	bool unheard[HOSTS_MAX]; /* of these: it has not said yet which voters it knows */
 	struct split_brain_past past;
 	struct split_brain split_brain;
 	bool split_brain_news; /* something was received that may change the verdict */

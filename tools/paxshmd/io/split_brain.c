@@ -152,7 +152,7 @@ static uint64_t search_until(const struct split_brain *s)
 {
 	uint64_t all = (1ull << s->ours.n_voters) - 1;
 
-	if (s->stopped || (s->founding && s->observers_to_try))
+	if (s->stopped || (s->founding && s->observers_unheard))
 		return s->begun_ns + SETTLE_NS;
 	if (!s->founding || (s->agree == all && s->ours.n_voters > 1))
 		return 0;

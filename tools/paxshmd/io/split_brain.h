@@ -11,8 +11,8 @@
  *     then the longer list, then the higher hash of the list, so both sides decide alike.
  *
  * A group that takes precedence but has granted no lock yet waits until the other one's leases have ended. A host that
- * founds a cluster first tries to reach all other hosts of its file; if it is the only voter, it waits until hosts
- * with another list have had time to connect.
+ * founds a cluster first tries to reach all other voters of its file, and gives its observers three seconds to
+ * answer; if it is the only voter, it waits until hosts with another list have had time to connect.
  *
  * Pure: events and time come in, a verdict goes out.
  */
@@ -30,8 +30,8 @@ struct split_brain {
 	uint64_t agree, tried; /* bits by place in our list of voters: has the same list; we have tried to reach it */
 	uint64_t begun_ns, wait_until_ns, wait_ns;
 	bool founding, served, stopped;
-	bool is_founded;           /* set by the caller: there is a cluster */
-	unsigned observers_to_try; /* set by the caller: those of the file that it has not tried to reach yet */
+	bool is_founded;            /* set by the caller: there is a cluster */
+	unsigned observers_unheard; /* set by the caller: those of the file that have not answered yet */
 	unsigned n;
 	struct rival { /* a host with another list */
 		uint16_t host;

@@ -89,10 +89,10 @@ Test(split_brain, founders_look_for_the_observers_too)
 
 	split_brain_link_up(&r, 1);
 	split_brain_link_up(&r, 3);
-	r.observers_to_try = 1;
+	r.observers_unheard = 1;
 	cr_expect_eq(look(&r), WITHHOLD_FOR_NOW);
 	cr_expect_neq(again_ns, NEVER);
-	r.observers_to_try = 0;
+	r.observers_unheard = 0;
 	cr_expect_eq(look(&r), WITHHOLD_NOTHING);
 }
 
