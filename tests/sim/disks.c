@@ -245,6 +245,19 @@ bool disk_is_left_over(const struct sim *s, const struct host *h)
 	return s->disks.founding_is_forgotten && state_of(h) && h->memory.tables->agreed.history && h->memory.tables->agreed.history != s->disks.history;
 }
 
+/* With another list of voters, too, it is refused in each of its states. */
+void disk_remove_left_over(struct sim *s, struct host *h)
+{
+	struct agent_record *r = &h->disk.record;
+
+	if (!s->disks.founding_is_forgotten || !r->history || r->history == s->disks.history || h->memory.tables->agreed.history || !sim_leader(s))
+		return;
+	host_lose_memory(s, h);
+	trace(s, "host %u: its record is of a forgotten founding, and is removed", h->id);
+	*r = (struct agent_record){ .is_marked = true };
+	s->disks.some_lost = true;
+}
+
 bool disk_founds_apart(const struct sim *s, const struct host *h)
 {
 	return s->disks.version && h->votes && !era_of(h->promised) && !h->memory.tables->agreed.history;

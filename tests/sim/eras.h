@@ -65,6 +65,7 @@ void disks_voter_added(struct sim *s, uint64_t nonce);             /* this state
 void disks_founded(struct sim *s, uint64_t history);               /* the first command of an era is chosen */
 bool disk_founds_apart(const struct sim *s, const struct host *h); /* it missed the founding, and the list has changed since */
 bool disk_is_left_over(const struct sim *s, const struct host *h); /* its tables are of a founding that the voters forgot */
+void disk_remove_left_over(struct sim *s, struct host *h);         /* its record, if that is of such a founding */
 bool disk_knows_votes(const struct host *h);                       /* in which eras it may have voted */
 bool disks_know_history(const struct sim *s);                      /* the founding is over, also on the disks */
 bool disks_too_few(const struct sim *s);                           /* no majority of the voters could begin an era */

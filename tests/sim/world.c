@@ -129,6 +129,10 @@ static uint32_t lines_left(const struct sim *s, const struct host *h)
 /* Every host has applied the same slots, nothing is delegated to anybody, and nobody waits. */
 static bool tables_empty(struct sim *s, char *why, size_t cap)
 {
+	if (!all_alive(s)) {
+		snprintf(why, cap, "a host that was restarted is not back");
+		return false;
+	}
 	if (!wishes_fulfilled(s, why, cap))
 		return false;
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
@@ -230,7 +234,11 @@ static void stage_last(struct sim *s)
 /* What a person does with a host that all others refuse. */
 static void restart_if_refused(struct sim *s, struct host *h)
 {
-	if (s->stage > STAGE_LIVENESS && disk_founds_apart(s, h) && s->now_ns - s->stage_since_ns > 5 * SECOND) {
+	bool is_noticed = s->stage > STAGE_LIVENESS && s->now_ns - s->stage_since_ns > 5 * SECOND;
+
+	if (is_noticed)
+		disk_remove_left_over(s, h);
+	if (is_noticed && disk_founds_apart(s, h)) {
 		sim_mark(s, MARK_FOUNDER_RESTARTED);
 		host_lose_memory(s, h);
 	}
