@@ -242,6 +242,7 @@ wait $once
 until_true 'who waits in line says that there is no agent' grep -q 'no agent is there' waiter.err
 paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail 'restart'
 until_true '--restart: it waits in line again' runs again
+until_true '--restart: the program runs again' awk 'END { exit NR < 2 }' tokens
 sort -n -c -u tokens && [ "$(lines tokens)" = 2 ] || fail "tokens rise: $(cat tokens)"
 kill $elsewhere
 takes_over() { paxctl lookup elsewhere | grep -q '^host3 '; }
