@@ -153,6 +153,7 @@ Test(gate_read, who_has_left_does_not_stand)
 
 /* Takes the gate or waits for it, and says its own slot beside each acquisition's count. */
 static uint32_t owner_at[4 * ROUNDS + 16]; /* [count - 11] */
+static uint32_t is_watched;                /* the reader has seen an owner and a waiter: else all could be over before it runs */
 
 static void *player(void *with)
 {
@@ -170,13 +171,15 @@ static void *player(void *with)
 			sched_yield();
 		}
 		atom_store_release(&owner_at[p.count - 11], slot);
-		sched_yield(); /* the others come, and are seen */
+		do
+			sched_yield(); /* the others come, and are seen */
+		while (!atom_load_relaxed(&is_watched));
 		release(slot, p.count);
 	}
 	return NULL;
 }
 
-Test(gate_read, what_is_told_was_so_while_others_play)
+Test(gate_read, what_is_told_was_so_while_others_play, .timeout = 60)
 {
 	pthread_t threads[3];
 	uint32_t waiting, told = 0, stood = 0, most = 0;
@@ -198,6 +201,7 @@ Test(gate_read, what_is_told_was_so_while_others_play)
 		if (gate_read(&view, 1, 5, &shown) != 1 || !shown.owner || !gate_read_holds(&view, 1, &shown))
 			continue;
 		told++;
+		atom_store_relaxed(&is_watched, stood > 0);
 		cr_assert_eq(shown.token, shown.count - 11 < 1000 ? 100 + shown.count - 11 : 0);
 		uint32_t owner = atom_load_acquire(&owner_at[shown.count - 11]);
 		cr_assert(owner == 0 || owner == shown.owner, "(%u, %u) was %u's", shown.owner, shown.count, owner);
