@@ -395,7 +395,7 @@ Test(kill, the_keeper_ends_the_links_of_a_dead_agent)
 	RIG_WAIT(paxshm_link(rig_watch(1), 2) > 0 && paxshm_link(rig_watch(1), 3) > 0);
 	if (copy_links(rig_agent(1).pid, links) == 0) {
 		rig_end();
-		cr_skip_test("pidfd_getfd(2) is not possible here");
+		cr_skip_test("to copy the agent's sockets needs Linux 5.6 and the right to trace it (pidfd_getfd)");
 	}
 	rig_signal_agent(2, SIGSTOP);
 	rig_signal_agent(3, SIGSTOP);

@@ -19,7 +19,7 @@ static bool is_in_force(const struct reactor *r, uint16_t host)
 }
 
 /* While the list of voters changes, those of before and those to come count. */
-bool peer_list_is_voter(const struct reactor *r, const struct config_host *h)
+static bool is_voter(const struct reactor *r, const struct config_host *h)
 {
 	return h->role == HOST_VOTER || is_in_force(r, h->id);
 }
@@ -53,13 +53,13 @@ void peer_list_choose(struct reactor *r)
 {
 	const struct config *c = r->config;
 	const struct config_host *self = &c->hosts[c->self];
-	bool votes = peer_list_is_voter(r, self);
+	bool votes = is_voter(r, self);
 	unsigned known = config_known_hosts(c);
 
 	for (unsigned i = 0; i < known; i++) {
 		const struct config_host *h = &c->hosts[i];
 		struct link_peer *p = &r->peers.at[r->peers.n];
-		bool voter = peer_list_is_voter(r, h), unlisted = i >= c->n_hosts;
+		bool voter = is_voter(r, h), unlisted = i >= c->n_hosts;
 
 		if (h == self || (!voter && !votes) || (unlisted && !is_permitted(r, h->addresses)))
 			continue;
@@ -100,7 +100,7 @@ void peer_list_end_search(struct reactor *r)
 		const struct config_host *h = &r->config->hosts[i];
 		struct link_peer *p = find(&r->peers, h->id);
 
-		if (!p || peer_list_is_voter(r, h))
+		if (!p || is_voter(r, h))
 			continue;
 		p->knock = false;
 		links_stop_knocking(r->peers.links, h->id);

@@ -7,12 +7,10 @@
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
 
 #include "../../../net/link.h"
-#include "../common/config.h"
 
 struct reactor;
 
-void peer_list_choose(struct reactor *r); /* once, before there are links */
-bool peer_list_is_voter(const struct reactor *r, const struct config_host *h);
+void peer_list_choose(struct reactor *r);            /* once, before there are links */
 bool peer_list_admits(void *context, uint16_t host); /* link_admits, with the reactor */
 void peer_list_end_search(struct reactor *r);
 

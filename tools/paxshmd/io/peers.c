@@ -241,16 +241,6 @@ static void follow_voters(struct reactor *r)
 	peer_list_follow_voters(r);
 }
 
-/* The agent shows this host as a voter without a vote whenever it has lost its vote, also when that was meant. */
-static void show_retirement(struct reactor *r)
-{
-	const struct config_host *self = &r->config->hosts[r->config->self];
-	uint32_t *role = &tables_host(r->tables, self->id)->role;
-
-	if (atom_load_relaxed(role) == HOST_VOTELESS && !peer_list_is_voter(r, self))
-		atom_store_relaxed(role, HOST_OBSERVER);
-}
-
 int peers_start(struct reactor *r)
 {
 	const struct config *c = r->config;
@@ -290,7 +280,6 @@ uint64_t peers_tick(struct reactor *r)
 		return 0;
 	}
 	follow_voters(r);
-	show_retirement(r);
 	check_split_brain(r);
 	return MIN(until, p->split_brain_at_ns);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * keeper: the small process that outlives the agent. It holds every descriptor (segments, listening sockets, those of
- * each session), starts the agent, and starts the next one when it dies. It does nothing else, so there is little it
- * can fail at.
+ * each session) and starts the agent. When that dies, it ends its links and starts the next one. It does nothing else,
+ * so there is little it can fail at.
  *
  * On SIGHUP it reads the configuration again. What can change is applied by a new agent that takes over from the
  * running one, so no lock and no session is lost.

@@ -166,6 +166,8 @@ bool voters_tick_applied(struct agent *a)
 	take_vote(a);
 	if (leaves)
 		rejoin_vote_changed(a);
+	if (voter_list_place(l, a->config.self) < 0 && !wish_has_self(a)) /* it is no voter that lacks its vote */
+		atom_store_release(&tables_host(a->tables, a->config.self)->role, HOST_OBSERVER);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host])
 			voters_tell(a, host, 0);
