@@ -125,6 +125,11 @@ int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, con
 
 	if (rc)
 		return rc;
+	/* The agent forks. Before Linux 5.9 it would then write to copies of the pages that the device uses. */
+	if (verbs_library->ibv_fork_init_()) {
+		*ret_why = "libibverbs cannot protect its memory from fork(2): see ibv_fork_init(3)";
+		return -ENOSYS;
+	}
 	v = calloc(1, sizeof(*v));
 	if (!v) {
 		*ret_why = "out of memory";

@@ -13,6 +13,7 @@
 
 /* What is called by name. Sending, receiving and looking are inline in the header. */
 #define VERBS_CALLS(X) \
+	X(ibv_fork_init) \
 	X(ibv_get_device_list) \
 	X(ibv_free_device_list) \
 	X(ibv_open_device) \

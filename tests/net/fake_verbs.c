@@ -201,6 +201,12 @@ static int post_recv(struct ibv_qp *qp, struct ibv_recv_wr *wr, struct ibv_recv_
 
 static struct ibv_device device = { .dev_path = "/" };
 
+static int fork_init(void)
+{
+	fake_verbs.fork_safe |= !fake_verbs.pinned;
+	return fake_verbs.fork_safe ? 0 : EINVAL;
+}
+
 static struct ibv_device **get_device_list(int *n)
 {
 	static struct ibv_device *list[] = { &device, NULL };
@@ -368,6 +374,7 @@ static struct ibv_mr *reg_mr(struct ibv_pd *pd, void *at, size_t len, int access
 	struct ibv_mr *mr = fake_verbs.no_memory ? NULL : calloc(1, sizeof(*mr));
 
 	(void)access;
+	ASSERT(fake_verbs.fork_safe); /* the agent forks */
 	if (!mr)
 		return NULL;
 	*mr = (struct ibv_mr){ .pd = pd, .addr = at, .length = len };
@@ -437,6 +444,7 @@ static const char *wc_status_str(enum ibv_wc_status status)
 void fake_verbs_use(void)
 {
 	static const struct verbs_library library = {
+		.ibv_fork_init_ = fork_init,
 		.ibv_get_device_list_ = get_device_list,
 		.ibv_free_device_list_ = free_device_list,
 		.ibv_open_device_ = open_device,

@@ -15,6 +15,7 @@ struct fake_verbs {
 	bool acks_lost;     /* the last message that gets through arrives, but its sender does not hear of that */
 	bool no_memory;     /* nothing can be pinned */
 	bool removed;       /* somebody waits until nobody has the device open: no event tells that */
+	bool fork_safe;     /* ibv_fork_init() was called in time */
 	uint64_t messages;  /* that got through */
 	uint64_t pinned;    /* bytes */
 	uint64_t most;      /* by one host, ever */
