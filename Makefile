@@ -68,6 +68,17 @@ BASE_CFLAGS += $(SAN_FLAGS)
 BASE_LDFLAGS += $(SAN_FLAGS)
 endif
 
+# An OpenSSL other than the system's, as a module or `make install` provides it. Programs find it again by their run path.
+OPENSSL_PREFIX ?=
+ifneq ($(OPENSSL_PREFIX),)
+OPENSSL_PC := $(firstword $(wildcard $(addprefix $(abspath $(OPENSSL_PREFIX))/,lib64/pkgconfig/openssl.pc lib/pkgconfig/openssl.pc)))
+ifeq ($(OPENSSL_PC),)
+$(error OPENSSL_PREFIX=$(OPENSSL_PREFIX) has no lib/pkgconfig/openssl.pc or lib64/pkgconfig/openssl.pc)
+endif
+override PKG_CONFIG := PKG_CONFIG_PATH='$(dir $(OPENSSL_PC))$(if $(PKG_CONFIG_PATH),:$(PKG_CONFIG_PATH))' $(PKG_CONFIG)
+OPENSSL_RPATH := -Wl,-rpath,$(shell $(PKG_CONFIG) --variable=libdir openssl)
+endif
+
 # ---- what there is ----
 
 # Synchronous cancelling and multishot receive came with liburing 2.3. Without it paxshmd waits with epoll.
@@ -141,7 +152,7 @@ tools: $(PROGRAMS)
 # ---- compiling ----
 
 # Rewritten only when it says something new: other flags compile everything again.
-FLAGS := $(CC) $(BASE_CFLAGS) $(CFLAGS) $(CPPFLAGS) / $(BASE_LDFLAGS) $(LDFLAGS)
+FLAGS := $(CC) $(BASE_CFLAGS) $(CFLAGS) $(CPPFLAGS) / $(BASE_LDFLAGS) $(LDFLAGS) $(OPENSSL_RPATH)
 $(BUILD)/flags: force
 	@mkdir -p $(@D)
 	@echo '$(FLAGS)' | cmp -s - $@ || echo '$(FLAGS)' >$@
@@ -189,7 +200,7 @@ $(BUILD)/libpaxshm.a: $(LIB_OBJ)
 # ---- tools ----
 
 # Before glibc 2.34 dlopen() was in a library of its own.
-link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) -pie -o $@ $(1) -Wl,--as-needed -ldl
+link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) $(OPENSSL_RPATH) -pie -o $@ $(1) -Wl,--as-needed -ldl
 
 $(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC))
 	$(call link,$^ $(call packages,--libs,$(PAXSHMD_PACKAGES)))
@@ -275,6 +286,12 @@ endif
 
 suites: $(call tests_of,$(QUICK_SRC)) ## the quick suites without the house: make SAN=address,undefined suites
 	@TEST_JOBS=$(JOBS) $(RUN) $^
+
+.PHONY: test-toolchain
+test-toolchain: ## builds without warnings, runs the quick suites and encrypted clusters: make test-toolchain OPENSSL_PREFIX=folder CC=compiler
+	@$(MAKE) -s BUILD=build-toolchain WERROR=1 all suites
+	@BUILD=build-toolchain tests/run tests/cluster/tls_test.sh tests/cluster/keys_test.sh
+	@echo "test-toolchain: passed with OpenSSL $$($(PKG_CONFIG) --modversion openssl) and $$($(CC) --version | head -n 1)"
 
 GATE_STEP := $(BUILD)/tests/model/gate_step_test
 cluster: all $(DEMO_PROGRAMS) $(call tests_of,$(SLOW_SRC)) ## the suites with real agents, and the model of the gate
@@ -504,8 +521,8 @@ deps: ## get missing packages for everything
 	scripts/deps check
 
 clean: ## takes away every build folder
-	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma
+	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain
 
 help: ## this list
 	@awk -F '[:#]+ *' '/^[a-z-]+:.*## / { sub(/:.*## /, "#"); split($$0, f, "#"); printf "  make %-12s %s\n", f[1], f[2] }' Makefile
-	@echo 'Settings: SAN=address,undefined | SAN=thread, WERROR=1, BUILD=folder, PREFIX=, DESTDIR=, SEED='
+	@echo 'Settings: SAN=address,undefined | SAN=thread, WERROR=1, BUILD=folder, PREFIX=, DESTDIR=, OPENSSL_PREFIX=, SEED='

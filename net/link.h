@@ -81,7 +81,7 @@ typedef void link_handler(void *context, const struct link_event *event);
 struct links;
 
 /* Tags of its loop watches have the top byte LINK_TAG. Dials begin with the first links_tick(). 0; -EINVAL: a host
- * that is 0, ourselves, or there twice; -ENOMEM. */
+ * that is 0, ourselves, or there twice; -ENOMEM; or an error of sealer_open(), whose reason the handler gets as REFUSED. */
 #define LINK_TAG 0x4cull
 int links_open(struct links **ret, struct loop *loop, const struct link_config *config,
 	       link_handler *handler, void *context);
@@ -104,7 +104,7 @@ void links_stop_knocking(struct links *ls, uint16_t host);
 int links_listen(struct links *ls, int fd);
 void links_unlisten(struct links *ls, int fd);
 
-/* Only links_event(), links_tick() and links_poll() call the handler; send and drop may be called from it. A link that they close is
+/* After links_open(), only links_event(), links_tick() and links_poll() call the handler; send and drop may be called from it. A link that they close is
  * not up any more when they return; its DOWN comes from the next turn of the loop, which does not wait. */
 
 /* Queues a whole frame (copied): 0; -ENOTCONN: no link; -ENOBUFS: the backlog is full and the link was closed. */

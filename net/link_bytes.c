@@ -4,11 +4,9 @@
  */
 #include <errno.h>
 
-#include "../lib/mutant.h"
 #include "link_inside.h"
 
 #define FIRST_FRAME_MAX 256 /* a stranger gets no more memory than that */
-#define MISUNDERSTOOD_MAX 2 /* an agent that just ended does not answer either: it is asked once more */
 
 /* ---- out ---- */
 
@@ -51,12 +49,6 @@ void link_push(struct links *ls, struct connection *c)
 	if (c->frames.len && seal_is_up(c->seal))
 		seal_frames(c);
 	link_carry(ls, c);
-}
-
-void link_prepare(struct connection *c)
-{
-	if (is_open(c) && c->seal)
-		seal_prepare(c->seal);
 }
 
 /* ---- in ---- */
@@ -119,21 +111,7 @@ static void take_bytes(struct links *ls, struct connection *c, const unsigned ch
 	}
 }
 
-/* ---- the seal ---- */
-
-static void end_seal(struct links *ls, struct connection *c, int error, uint64_t now_ns)
-{
-	link_carry_last(c);
-	if (c->phase == UP) {
-		end(ls, c, now_ns, "%s", error == -ENOMEM ? "out of memory" : seal_reason(c->seal));
-		return;
-	}
-	if (!link_misunderstood(ls, c))
-		c->end = DIAL_REFUSED;
-	end(ls, c, now_ns, "%s: %s", c->address, error == -ENOMEM ? "out of memory" : seal_reason(c->seal));
-}
-
-static void unseal(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+void link_decrypt(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
 {
 	int n;
 
@@ -144,80 +122,9 @@ static void unseal(struct links *ls, struct connection *c, const unsigned char *
 			return;
 	}
 	if (n < 0)
-		end_seal(ls, c, n, now_ns);
+		link_tls_failed(ls, c, n, now_ns);
 	else if (c->filling.len || c->frames.len)
 		make_dirty(ls, c);
-}
-
-bool link_begin_dialled(struct links *ls, struct connection *c)
-{
-	const struct peer *p = find_peer(ls, c->host);
-
-	c->plain = !ls->sealer || p->misunderstood >= MISUNDERSTOOD_MAX;
-	if (c->plain)
-		return true;
-	c->seal = seal_dial(ls->sealer, c->host);
-	return c->seal && seal_read(c->seal, ls->unsealed, sizeof(ls->unsealed), &c->filling) == 0;
-}
-
-const char *link_misunderstood(const struct links *ls, struct connection *c)
-{
-	if (!c->dialled || !c->seal || seal_was_answered(c->seal))
-		return NULL;
-	c->misunderstood = true;
-	if (ls->config.insecure)
-		c->end = DIAL_UNSEALED;
-	if (find_peer(ls, c->host)->misunderstood + 1 < MISUNDERSTOOD_MAX)
-		return "it closed the connection before it said hello";
-	return "it does not know sealed links: give that host the key file of this one, and this version of paxshm";
-}
-
-/* Who is not sealed is told apart by the first byte. */
-static void begin_plain(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
-{
-	if (!ls->sealer || ls->config.insecure || MUTANT(444)) {
-		c->plain = true;
-		take_bytes(ls, c, bytes, len, now_ns);
-		return;
-	}
-	(void)stream_append(&c->filling, seal_wanted, sizeof(seal_wanted));
-	link_carry_last(c);
-	end(ls, c, now_ns, "%s: %s", c->address,
-	    bytes[0] == WIRE_HELLO_SIZE - 4 ? "its links are not sealed, ours are: give that host the key file of this one" : "no hello of a paxshm agent");
-}
-
-/* Who waited too long has gone by now, and would cost a handshake. */
-static bool has_gone(const struct connection *c)
-{
-	char byte;
-
-	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
-}
-
-/* There is no seal before its first record is whole: a stranger who sends less costs no more than that. */
-static void begin_sealed(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
-{
-	struct stream_buffer first = c->in.part;
-	int whole;
-
-	c->in.part = (struct stream_buffer){ 0 };
-	if (!stream_append(&first, bytes, len)) {
-		end(ls, c, now_ns, "%s: out of memory", c->address);
-	} else if (!ls->sealer) {
-		end(ls, c, now_ns, "%s: its links are sealed, and this host has no key: copy the key file of that host here", c->address);
-	} else if ((whole = seal_hello_length(first.bytes, first.len)) < 0) {
-		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
-	} else if (!whole || first.len < (size_t)whole) {
-		c->in.part = first;
-		return;
-	} else if (has_gone(c)) {
-		end(ls, c, now_ns, "%s closed the connection before it said hello", c->address);
-	} else if (!(c->seal = seal_answer(ls->sealer))) {
-		end(ls, c, now_ns, "%s: out of memory", c->address);
-	} else {
-		unseal(ls, c, first.bytes, first.len, now_ns);
-	}
-	stream_release(&first);
 }
 
 void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
@@ -225,11 +132,9 @@ void link_arrived(struct links *ls, struct connection *c, const unsigned char *b
 	if (!is_open(c))
 		return;
 	if (c->seal)
-		unseal(ls, c, bytes, len, now_ns);
+		link_decrypt(ls, c, bytes, len, now_ns);
 	else if (c->plain)
 		take_bytes(ls, c, bytes, len, now_ns);
-	else if (c->in.part.len || seal_hello_length(bytes, 1) == 0)
-		begin_sealed(ls, c, bytes, len, now_ns);
 	else
-		begin_plain(ls, c, bytes, len, now_ns);
+		link_first_bytes(ls, c, bytes, len, now_ns);
 }

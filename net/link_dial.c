@@ -54,8 +54,8 @@ static void knock_again(struct dial *d, enum dial_end how, uint64_t now_ns)
 
 void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how, uint64_t up_ns, uint64_t now_ns)
 {
-	d->at_ns = how == DIAL_UNSEALED ? now_ns : NEVER;
-	if (how == DIAL_UNSEALED)
+	d->at_ns = how == DIAL_AGAIN ? now_ns : NEVER;
+	if (how == DIAL_AGAIN)
 		return;
 	if (!addresses_count(peer->addresses) || (!peer->dial && !peer->knock) || (how == DIAL_FAILED && try_next_address(d, peer, now_ns)))
 		return;

@@ -25,7 +25,7 @@ enum dial_end {
 	DIAL_REFUSED,  /* its settings are others than ours */
 	DIAL_DECLINED, /* all fits, but it dials itself: an agent that knows no knocking, or one that is just doing so */
 	DIAL_CROSSED,  /* each side refused the other one: by their files, both dial */
-	DIAL_UNSEALED, /* it does not know sealed links, and we may do without */
+	DIAL_AGAIN,    /* a step in finding out how to encrypt: the next one follows at once */
 	DIAL_LOST,     /* it was up, for `up_ns` */
 };
 

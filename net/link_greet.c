@@ -153,6 +153,8 @@ void link_greeted(struct links *ls, struct connection *c, const unsigned char *f
 		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
 		return;
 	}
+	if (link_answer_probe(ls, c, now_ns))
+		return;
 	if (c->seal && c->hello.from != seal_peer(c->seal)) {
 		end(ls, c, now_ns, "%s: it is host %u by its key, and says that it is host %u", c->address, seal_peer(c->seal), c->hello.from);
 		return;

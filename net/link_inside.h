@@ -6,6 +6,7 @@
  *   link_accept.c being connected to, and by how many at once
  *   link_greet.c  the first frames: who is it, and does it fit?
  *   link_peers.c  the hosts that may link
+ *   link_encryption.c  whether a new connection is encrypted, and how
  *   link_bytes.c  frames into bytes, and back
  *   link_carry.c  those bytes to the other host, by TCP
  *   link_verbs.c  or by RDMA (link_way.h)
@@ -31,6 +32,13 @@ enum phase { FREE,
 	     UP,
 	     BROKEN };
 
+/* How a connection is dialled: see link_encryption.c. */
+enum attempt { ATTEMPT_TLS,
+	       ATTEMPT_TLS_AGAIN,
+	       ATTEMPT_TLS_SHA384,
+	       ATTEMPT_PROBE,
+	       ATTEMPT_PLAIN };
+
 struct connection {
 	int fd;
 	enum phase phase;
@@ -45,9 +53,9 @@ struct connection {
 	struct wire_hello hello; /* theirs, from EXPLAINING on */
 	struct wire_terms terms; /* theirs, when they were explained */
 	bool explained;
-	bool crossed; /* for its sake, one that the other side dialled was refused */
-	bool misunderstood;
-	bool plain; /* not sealed. Neither that nor a seal: nothing has come yet that tells */
+	bool crossed;                       /* for its sake, one that the other side dialled was refused */
+	enum attempt attempt, next_attempt; /* of this connection, if it was dialled, and of the next one */
+	bool plain;                         /* not sealed. Neither that nor a seal: nothing has come yet that tells */
 	struct seal *seal;
 	struct stream in;                     /* frames; before there is a seal the begin of its first record */
 	struct stream_buffer frames;          /* queued, to be sealed */
@@ -62,8 +70,8 @@ struct peer {
 	struct link_peer is;
 	struct connection *connection;
 	struct dial dial;
-	unsigned misunderstood; /* sealed dials in a row that it closed without an answer */
-	uint64_t rdma_at_ns;    /* offer it then */
+	enum attempt attempt; /* of the next dial */
+	uint64_t rdma_at_ns;  /* offer it then */
 	uint32_t rdma_pause_ms;
 	const char *why_no_rdma; /* as was told last */
 	bool had_rdma;
@@ -178,16 +186,23 @@ void link_greeted(struct links *ls, struct connection *c, const unsigned char *f
 bool link_enqueue(struct links *ls, struct connection *c, const void *frame, size_t len);
 /* Seals what is queued and hands it to the carrier, unless that still has something. Calls no handler. */
 void link_push(struct links *ls, struct connection *c);
-/* Behind that: what the next frames of this connection need is done while nobody waits for them. */
-void link_prepare(struct connection *c);
+/* Decrypts what arrived, and takes its frames. May end the connection. */
+void link_decrypt(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
 /* What the carrier brought, in order. May end the connection. */
 void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
 
-/* Begins a connection that we dialled: sealed, or not when the other side did not understand that. False: out of memory. */
+/* ---- link_encryption.c ---- */
+
+/* Queues the first bytes of a connection that we dialled. False: out of memory. */
 bool link_begin_dialled(struct links *ls, struct connection *c);
-/* A sealed connection that ends was not answered: what to do about it; `end` is set when we may go on without a seal.
- * NULL: it was. */
-const char *link_misunderstood(const struct links *ls, struct connection *c);
+/* Takes the first bytes of a connection that has no seal and is not known to be plain. May end it. */
+void link_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+/* Ends a connection after an error of seal_read(). */
+void link_tls_failed(struct links *ls, struct connection *c, int error, uint64_t now_ns);
+/* For a connection that ends: if our TLS handshake got no answer, plans the next attempt and returns the reason; else NULL. */
+const char *link_tls_unanswered(const struct links *ls, struct connection *c);
+/* If this hello asks whether we have a key, answers it and ends the connection. */
+bool link_answer_probe(struct links *ls, struct connection *c, uint64_t now_ns);
 
 /* ---- link_carry.c ---- */
 

@@ -115,7 +115,7 @@ void link_tell_refused(struct links *ls, uint16_t host, const char *reason)
 /* Nobody may be there when we only knock, and of two connections that cross one is given up. */
 static bool is_usual(const struct connection *c, const struct peer *p)
 {
-	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED || c->end == DIAL_UNSEALED || (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
+	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED || (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
 }
 
 void link_end(struct links *ls, struct connection *c, const struct wire_terms *terms, uint64_t now_ns, const char *format, ...)
@@ -137,11 +137,12 @@ void link_end(struct links *ls, struct connection *c, const struct wire_terms *t
 	event.usual = !was_up && is_usual(c, p);
 
 	free_connection(ls, c);
-	if (p && c->dialled)
-		p->misunderstood = c->misunderstood ? p->misunderstood + 1 : 0;
-	if (p && p->connection == c)
+	if (p && p->connection == c) {
+		p->attempt = c->next_attempt;
 		plan_dial(ls, p, was_up ? DIAL_LOST : c->end, was_up ? now_ns - c->up_ns : 0, now_ns);
-	ls->handler(ls->context, &event);
+	}
+	if (c->end != DIAL_AGAIN) /* no refusal: the host must not count as unreachable */
+		ls->handler(ls->context, &event);
 }
 
 /* The end of the stream comes back through the loop. */
@@ -176,9 +177,6 @@ void links_flush(struct links *ls)
 		c->dirty = false;
 		link_push(ls, c);
 	}
-	/* Now that all is under way, and before an answer comes. */
-	for (uint32_t i = 0; i < ls->n_dirty; i++)
-		link_prepare(&ls->connections[ls->dirty[i]]);
 	ls->n_dirty = 0;
 	link_verbs_flushed(ls);
 }
@@ -200,7 +198,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 		end(ls, c, now_ns, "%s", event->result ? strerror(-event->result) : "the other side closed the connection");
 	else if (c->phase == EXPLAINING) /* an agent that cannot say what it has, or refuses it */
 		link_unexplained(ls, c, now_ns);
-	else if ((why = link_misunderstood(ls, c)))
+	else if ((why = link_tls_unanswered(ls, c)))
 		end(ls, c, now_ns, "%s: %s", c->address, why);
 	else if (event->result)
 		end(ls, c, now_ns, "%s: %s before hello", c->address, strerror(-event->result));
@@ -222,7 +220,7 @@ static void on_connected(struct links *ls, struct connection *c, int result, uin
 		return;
 	}
 	c->phase = GREETING;
-	if (loop_receive(ls->loop, c->fd, link_tag(ls, c)) < 0 || !link_begin_dialled(ls, c) || !link_say_hello(ls, c, c->host))
+	if (loop_receive(ls->loop, c->fd, link_tag(ls, c)) < 0 || !link_begin_dialled(ls, c))
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 }
 
@@ -235,12 +233,14 @@ static void dial(struct links *ls, struct peer *p, uint64_t now_ns)
 
 	if (fd < 0) {
 		snprintf(reason, sizeof(reason), "cannot connect: %s", strerror(errno));
+		p->attempt = ATTEMPT_TLS;
 		plan_dial(ls, p, DIAL_FAILED, 0, now_ns);
 		link_tell_refused(ls, p->is.host, reason);
 		return;
 	}
 	c = p->connection = link_begin(ls, fd, DIALLING, now_ns);
 	c->host = p->is.host;
+	c->attempt = p->attempt;
 	address_text(address, c->address);
 	rc = loop_connect(ls->loop, fd, &address->any, address_size(address), link_tag(ls, c));
 	if (rc < 0)
@@ -361,6 +361,7 @@ void links_set_terms(struct links *ls, const struct wire_terms *terms)
 int links_open(struct links **ret, struct loop *loop, const struct link_config *config, link_handler *handler, void *context)
 {
 	struct links *ls = calloc(1, sizeof(*ls));
+	char why[SEAL_REASON_MAX];
 	int rc = -ENOMEM;
 
 	if (!ls)
@@ -374,8 +375,11 @@ int links_open(struct links **ret, struct loop *loop, const struct link_config *
 	ls->connections = calloc(CONNECTIONS_MAX, sizeof(*ls->connections));
 	if (ls->peers && ls->dirty && ls->connections)
 		rc = link_add_peers(ls, config->peers, config->n_peers);
-	if (rc == 0 && config->keys.n)
-		rc = sealer_open(&ls->sealer, &config->keys, config->hello.cluster_id, config->hello.from);
+	if (rc == 0 && config->keys.n) {
+		rc = sealer_open(&ls->sealer, &config->keys, config->hello.cluster_id, config->hello.from, why);
+		if (rc)
+			link_tell_refused(ls, 0, why);
+	}
 	if (rc == 0 && config->listen_fd >= 0)
 		rc = links_listen(ls, config->listen_fd);
 	if (rc < 0) {

@@ -13,11 +13,22 @@
 #include "../lib/base.h"
 #include "../lib/mutant.h"
 #include "seal_identity.h"
-#include "seal_record.h"
 #include "stream.h"
+#include "tls_policy.h"
 
 #define REKEY_RECORDS 65536u /* AES-GCM seals up to 2^24 of them with one key (RFC 8446, 5.5) */
-#define REASON_MAX 192
+#define RECORD_HEADER 5u
+
+/* Agents of release 0.1.0 accept a first record of 1 KiB, and a post-quantum key share alone is longer. TLS permits a handshake
+ * message to span records (RFC 8446, 5.1). */
+#define HANDSHAKE_FRAGMENT (1024u - RECORD_HEADER)
+
+#define CHECK_POLICY "check the system's crypto policy (openssl.cnf, OPENSSL_CONF)"
+
+enum { RECORD_CHANGE = 0x14,
+       RECORD_ALERT = 0x15,
+       RECORD_HANDSHAKE = 0x16,
+       RECORD_DATA = 0x17 };
 
 #define ALERT(what) \
 	{ \
@@ -28,36 +39,33 @@
 enum { WRONG_HOST = SSL_AD_ACCESS_DENIED,
        SEAL_WANTED = SSL_AD_INSUFFICIENT_SECURITY,
        WRONG_CLUSTER = SSL_AD_UNRECOGNIZED_NAME,
-       WRONG_KEY = SSL_AD_UNKNOWN_PSK_IDENTITY };
+       WRONG_KEY = SSL_AD_UNKNOWN_PSK_IDENTITY,
+       WRONG_HASH = SSL_AD_INAPPROPRIATE_FALLBACK };
 
 const unsigned char seal_wanted[SEAL_WANTED_BYTES] = ALERT(SEAL_WANTED);
 
 struct sealer {
 	SSL_CTX *tls;
 	BIO_METHOD *bytes;
+	struct tls_policy policy;
 	struct seal_keys keys;
+	uint32_t key_numbers[SEAL_KEYS];
 	uint64_t cluster_id;
 	uint16_t self;
 };
 
-enum { WHO_ANSWERS, /* whose secret it is */
-       WHO_DIALS };
-
 struct seal {
 	struct sealer *sealer;
-	SSL *tls; /* until the seal is up */
-	uint8_t secret[WHO_DIALS + 1][SEAL_SECRET_BYTES];
-	bool knows[WHO_DIALS + 1];             /* that secret */
-	struct seal_direction sends, receives; /* from then on */
-	struct stream part;                    /* of a record */
-	const unsigned char *in;               /* the caller's, not read yet */
+	SSL *tls;
+	uint32_t records;        /* sent with the present key */
+	const unsigned char *in; /* the caller's, not read yet */
 	size_t in_len;
 	struct stream_buffer *out; /* the caller's, while it calls */
 	struct seal_identity identity;
 	unsigned char identity_bytes[SEAL_IDENTITY_SIZE];
 	bool dials, up, heard, answered;
 	unsigned char alert; /* tells the other side more than OpenSSL would; 0: none */
-	char reason[REASON_MAX];
+	char reason[SEAL_REASON_MAX];
 };
 
 int seal_hello_length(const unsigned char *bytes, size_t len)
@@ -90,60 +98,91 @@ __attribute__((format(printf, 3, 4))) static int refuse(struct seal *s, unsigned
 	return -EPROTO;
 }
 
+static int no_common_algorithm(struct seal *s)
+{
+	const struct tls_policy *policy = &s->sealer->policy;
+
+	if (!strstr(policy->suites, TLS1_3_RFC_AES_128_GCM_SHA256))
+		return refuse(s, 0,
+			      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s, and paxshm 0.1.0 needs " TLS1_3_RFC_AES_128_GCM_SHA256
+			      "; upgrade that host, or compare the policies (openssl.cnf)",
+			      policy->suites);
+	return refuse(s, 0, "the hosts have no cipher or key exchange in common: the crypto policy here permits %s; compare the policies (openssl.cnf)",
+		      policy->suites);
+}
+
 static int refused_by_other(struct seal *s, int alert)
 {
-	char name[SEAL_KEY_NAME];
-
 	switch (alert) {
-	case WRONG_KEY:
-		return refuse(s, 0, "our key %s is not in its key file: give both hosts the same key file",
-			      seal_key_name(s->sealer->keys.key[0], name));
+	case WRONG_KEY: return refuse(s, 0, "our key %08x is not in its key file: give both hosts the same key file", s->sealer->key_numbers[0]);
 	case WRONG_CLUSTER: return refuse(s, 0, "it belongs to another cluster: compare the cluster's name in both configurations");
 	case WRONG_HOST: return refuse(s, 0, "another host answers at this address: compare the addresses in the configuration");
+	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
+	case WRONG_HASH:
+		no_common_algorithm(s);
+		return s->dials && s->identity.hash == SEAL_SHA256 && s->sealer->policy.first[SEAL_SHA384] ? -EAGAIN : -EPROTO;
 	default: return refuse(s, 0, "it refused the handshake (TLS alert %d): its log says why", alert);
 	}
 }
 
-/* What OpenSSL says, in our words. */
+/* The first error in OpenSSL's queue is the cause of the others. */
+static const char *openssl_reason(void)
+{
+	const char *reason = ERR_reason_error_string(ERR_peek_error());
+
+	return reason ? reason : "no reason given";
+}
+
+/* Translates OpenSSL's error into a reason and -errno. */
 static int explain(struct seal *s)
 {
 	int why = ERR_GET_REASON(ERR_peek_last_error());
 
-	if (why == ERR_R_MALLOC_FAILURE)
+	if (why == ERR_R_MALLOC_FAILURE) {
+		refuse(s, 0, "out of memory");
 		return -ENOMEM;
+	}
+	if (s->up)
+		return refuse(s, 0, "what came from it was damaged, or somebody else sent it");
+	if (!s->heard)
+		return refuse(s, 0, "%s cannot start a TLS handshake (%s): " CHECK_POLICY, OpenSSL_version(OPENSSL_VERSION), openssl_reason());
 	if (!s->answered)
 		return refuse(s, 0, "it does not speak TLS: if it is a paxshm agent, give that host the key file of this one");
-	if (why > SSL_AD_REASON_OFFSET)
+	if (s->alert == WRONG_HASH)
+		return -EAGAIN;
+	if (why > SSL_AD_REASON_OFFSET && why <= SSL_AD_REASON_OFFSET + UINT8_MAX)
 		return refused_by_other(s, why - SSL_AD_REASON_OFFSET);
-	return refuse(s, 0, "it does not have our key: it is no paxshm agent, or somebody else");
+	if (why == SSL_R_NO_SHARED_CIPHER || why == SSL_R_NO_SHARED_GROUPS || why == SSL_R_NO_SUITABLE_KEY_SHARE)
+		return no_common_algorithm(s);
+	return refuse(s, 0, "the TLS handshake failed (%s): it is no paxshm agent, or does not have our key", openssl_reason());
 }
 
+/* `out_len`: the length of s->out before OpenSSL added its alert. */
 static int failed(struct seal *s, size_t out_len)
 {
 	unsigned char alert[] = ALERT(0);
 	int rc = explain(s);
 
 	ERR_clear_error();
-	if (!s->alert)
-		return rc;
+	if (s->up || s->alert) /* a link that is up just ends: its bytes may not go by TCP */
+		s->out->len = out_len;
 	alert[sizeof(alert) - 1] = s->alert;
-	s->out->len = out_len; /* in place of OpenSSL's */
-	return stream_append(s->out, alert, sizeof(alert)) ? rc : -ENOMEM;
+	if (s->alert)
+		(void)stream_append(s->out, alert, sizeof(alert));
+	return rc;
 }
 
 /* ---- proving the key ---- */
 
-static SSL_SESSION *new_session(struct seal *s, const uint8_t key[SEAL_KEY_BYTES])
+static SSL_SESSION *new_session(const struct seal *s, const uint8_t key[SEAL_KEY_BYTES])
 {
-	static const unsigned char aes_128_gcm_sha256[] = { 0x13, 0x01 };
 	SSL_SESSION *session = SSL_SESSION_new();
 	uint8_t derived[SEAL_KEY_BYTES];
 
 	if (!session)
 		return NULL;
-	seal_identity_key(&s->identity, key, derived);
-	if (!SSL_SESSION_set1_master_key(session, derived, sizeof(derived)) ||
-	    !SSL_SESSION_set_cipher(session, SSL_CIPHER_find(s->tls, aes_128_gcm_sha256)) ||
+	if (seal_identity_key(&s->identity, key, derived) || !SSL_SESSION_set1_master_key(session, derived, sizeof(derived)) ||
+	    !SSL_SESSION_set_cipher(session, s->sealer->policy.first[s->identity.hash]) ||
 	    !SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION)) {
 		SSL_SESSION_free(session);
 		session = NULL;
@@ -164,15 +203,23 @@ static int use_key(SSL *tls, const EVP_MD *md, const unsigned char **ret_identit
 	return *ret != NULL;
 }
 
-static const uint8_t *find_key(const struct seal_keys *keys, uint32_t number)
+static const uint8_t *find_key(const struct sealer *sr, uint32_t number)
 {
-	for (uint32_t i = 0; i < keys->n; i++)
-		if (seal_key_number(keys->key[i]) == number)
-			return keys->key[i];
+	for (uint32_t i = 0; i < sr->keys.n; i++)
+		if (sr->key_numbers[i] == number)
+			return sr->keys.key[i];
 	return NULL;
 }
 
-/* The other side looks whether that is meant for it. Without a session the handshake fails: there is no certificate. */
+/* Whether the suite that the hosts have agreed on can be used with the key that was offered. */
+static bool hash_fits(const struct seal *s)
+{
+	const SSL_CIPHER *agreed = SSL_get_pending_cipher(s->tls);
+
+	return s->sealer->policy.first[s->identity.hash] && (!agreed || tls_policy_hash(agreed) == s->identity.hash);
+}
+
+/* The other side looks whether that is meant for it. An error ends the handshake. */
 static int look_key_up(SSL *tls, const unsigned char *identity, size_t len, SSL_SESSION **ret)
 {
 	struct seal *s = SSL_get_app_data(tls);
@@ -181,41 +228,19 @@ static int look_key_up(SSL *tls, const unsigned char *identity, size_t len, SSL_
 	const uint8_t *key;
 
 	*ret = NULL;
-	if (seal_identity_get(identity, len, i) < 0) {
+	if (seal_identity_get(identity, len, i) < 0)
 		refuse(s, 0, "it speaks TLS, but is no paxshm agent");
-	} else if (i->cluster_id != sr->cluster_id) {
+	else if (i->cluster_id != sr->cluster_id)
 		refuse(s, WRONG_CLUSTER, "it belongs to another cluster: compare the cluster's name in both configurations");
-	} else if (i->dialled != sr->self && !MUTANT(442)) {
+	else if (i->dialled != sr->self && !MUTANT(442))
 		refuse(s, WRONG_HOST, "it took us for another host: compare the addresses in the configuration");
-	} else if (!(key = find_key(&sr->keys, i->key))) {
+	else if (!(key = find_key(sr, i->key)))
 		refuse(s, WRONG_KEY, "host %u has the key %08x, which is not in our key file: give both hosts the same key file", i->dials, i->key);
-	} else {
+	else if (!hash_fits(s))
+		refuse(s, WRONG_HASH, "host %u must connect again, with a key for another hash function", i->dials);
+	else
 		*ret = new_session(s, key);
-		return *ret != NULL;
-	}
-	return 1;
-}
-
-static int digit(char c)
-{
-	return c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10;
-}
-
-/* OpenSSL hands out what it agreed on as a line of text: "LABEL RANDOM SECRET", in hexadecimal digits. */
-static void keep_secret(const SSL *tls, const char *line)
-{
-	static const char *const labels[] = { [WHO_ANSWERS] = "SERVER_TRAFFIC_SECRET_0 ", [WHO_DIALS] = "CLIENT_TRAFFIC_SECRET_0 " };
-	struct seal *s = SSL_get_app_data(tls);
-	const char *digits = strrchr(line, ' ');
-
-	for (unsigned who = 0; who < ARRAY_LEN(labels); who++) {
-		if (strncmp(line, labels[who], strlen(labels[who])))
-			continue;
-		ASSERT(strlen(digits + 1) == 2 * SEAL_SECRET_BYTES);
-		for (unsigned i = 0; i < SEAL_SECRET_BYTES; i++)
-			s->secret[who][i] = (uint8_t)(digit(digits[1 + 2 * i]) << 4 | digit(digits[2 + 2 * i]));
-		s->knows[who] = true;
-	}
+	return *ret != NULL;
 }
 
 /* ---- OpenSSL reads and writes the caller's memory ---- */
@@ -262,42 +287,49 @@ static BIO *new_bytes(struct seal *s)
 
 /* ---- what all share ---- */
 
-static bool set_up(struct sealer *sr)
+/* Returns 0 or -errno, as tls_policy_apply() does. */
+static int set_up(struct sealer *sr)
 {
+	sr->bytes = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "paxshm");
 	if (!sr->bytes || !BIO_meth_set_write(sr->bytes, bytes_write) || !BIO_meth_set_read(sr->bytes, bytes_read) ||
 	    !BIO_meth_set_ctrl(sr->bytes, bytes_ctrl))
-		return false;
-	if (!sr->tls || !SSL_CTX_set_min_proto_version(sr->tls, TLS1_3_VERSION) || !SSL_CTX_set_max_proto_version(sr->tls, TLS1_3_VERSION) ||
-	    !SSL_CTX_set_ciphersuites(sr->tls, "TLS_AES_128_GCM_SHA256") || !SSL_CTX_set_num_tickets(sr->tls, 0))
-		return false;
+		return -ENOSYS;
+	sr->tls = SSL_CTX_new(TLS_method());
+	if (!sr->tls || !SSL_CTX_set_num_tickets(sr->tls, 0) || !SSL_CTX_set_max_send_fragment(sr->tls, HANDSHAKE_FRAGMENT))
+		return -ENOSYS;
+	for (uint32_t i = 0; i < sr->keys.n; i++)
+		if (seal_key_number(sr->keys.key[i], &sr->key_numbers[i]))
+			return -ENOSYS;
 	SSL_CTX_set_session_cache_mode(sr->tls, SSL_SESS_CACHE_OFF);
-	SSL_CTX_set_mode(sr->tls, SSL_MODE_RELEASE_BUFFERS); /* 33 KiB less for a stranger who goes no further */
-	SSL_CTX_set_read_ahead(sr->tls, 0);                  /* what follows the handshake is not for OpenSSL */
-	SSL_CTX_set_keylog_callback(sr->tls, keep_secret);
+	SSL_CTX_set_mode(sr->tls, SSL_MODE_RELEASE_BUFFERS); /* 33 KiB less for each idle connection */
 	SSL_CTX_set_psk_use_session_callback(sr->tls, use_key);
 	SSL_CTX_set_psk_find_session_callback(sr->tls, look_key_up);
-	return true;
+	return tls_policy_apply(sr->tls, &sr->policy);
 }
 
-int sealer_open(struct sealer **ret, const struct seal_keys *keys, uint64_t cluster_id, uint16_t self)
+int sealer_open(struct sealer **ret, const struct seal_keys *keys, uint64_t cluster_id, uint16_t self, char why[SEAL_REASON_MAX])
 {
-	struct sealer *sr;
+	bool has_key = keys->n && keys->n <= SEAL_KEYS;
+	struct sealer *sr = has_key ? calloc(1, sizeof(*sr)) : NULL;
+	int rc;
 
-	if (!keys->n || keys->n > SEAL_KEYS)
-		return -EINVAL;
-	sr = calloc(1, sizeof(*sr));
-	if (!sr)
-		return -ENOMEM;
-	*sr = (struct sealer){ .keys = *keys, .cluster_id = cluster_id, .self = self };
-	sr->bytes = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "paxshm");
-	sr->tls = SSL_CTX_new(TLS_method());
-	if (!set_up(sr)) {
-		ERR_clear_error();
-		sealer_close(sr);
-		return -ENOSYS;
+	if (!sr) {
+		snprintf(why, SEAL_REASON_MAX, "%s", has_key ? "out of memory" : "there is no key");
+		return has_key ? -ENOMEM : -EINVAL;
 	}
-	*ret = sr;
-	return 0;
+	*sr = (struct sealer){ .keys = *keys, .cluster_id = cluster_id, .self = self };
+	rc = set_up(sr);
+	if (rc == -ENOTSUP)
+		snprintf(why, SEAL_REASON_MAX, "%s is permitted no cipher suite of TLS 1.3: " CHECK_POLICY, OpenSSL_version(OPENSSL_VERSION));
+	else if (rc)
+		snprintf(why, SEAL_REASON_MAX, "%s is not usable (%s): check its providers (openssl list -providers, openssl.cnf, OPENSSL_CONF)",
+			 OpenSSL_version(OPENSSL_VERSION), openssl_reason());
+	ERR_clear_error();
+	if (rc)
+		sealer_close(sr);
+	else
+		*ret = sr;
+	return rc;
 }
 
 void sealer_close(struct sealer *sr)
@@ -333,14 +365,16 @@ static struct seal *new_seal(struct sealer *sr)
 	return s;
 }
 
-struct seal *seal_dial(struct sealer *sr, uint16_t host)
+struct seal *seal_dial(struct sealer *sr, uint16_t host, enum seal_hash hash)
 {
 	struct seal *s = new_seal(sr);
 
 	if (!s)
 		return NULL;
 	s->dials = true;
-	s->identity = (struct seal_identity){ sr->cluster_id, sr->self, host, seal_key_number(sr->keys.key[0]) };
+	if (!sr->policy.first[hash])
+		hash = hash == SEAL_SHA256 ? SEAL_SHA384 : SEAL_SHA256;
+	s->identity = (struct seal_identity){ sr->cluster_id, sr->self, host, sr->key_numbers[0], hash };
 	seal_identity_put(&s->identity, s->identity_bytes);
 	/* Without this OpenSSL is content with a certificate in place of the key. */
 	SSL_set_verify(s->tls, MUTANT(441) ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
@@ -362,10 +396,6 @@ void seal_free(struct seal *s)
 	if (!s)
 		return;
 	SSL_free(s->tls);
-	seal_direction_end(&s->sends);
-	seal_direction_end(&s->receives);
-	stream_release(&s->part.part);
-	OPENSSL_cleanse(s->secret, sizeof(s->secret));
 	free(s);
 }
 
@@ -380,20 +410,10 @@ void seal_take(struct seal *s, const unsigned char *bytes, size_t len)
 	s->answered = bytes[0] >= RECORD_CHANGE && bytes[0] <= RECORD_DATA;
 }
 
-/* From now on the records are ours. OpenSSL's part ends: it has 17 KiB that are not needed any more. */
-static bool take_over(struct seal *s)
+/* Returns 0, whether the link is up or more is needed, or -errno. */
+static int handshake(struct seal *s)
 {
-	ASSERT(s->knows[WHO_ANSWERS] && s->knows[WHO_DIALS]); /* zeros would do as keys, too */
-	s->up = seal_direction_begin(&s->sends, s->secret[s->dials], true) && seal_direction_begin(&s->receives, s->secret[!s->dials], false);
-	OPENSSL_cleanse(s->secret, sizeof(s->secret));
-	SSL_free(s->tls);
-	s->tls = NULL;
-	return s->up;
-}
-
-/* 1: up; 0: more is needed. */
-static int shake_hands(struct seal *s, size_t out_len)
-{
+	size_t out_len = s->out->len;
 	int rc = SSL_do_handshake(s->tls);
 
 	if (rc != 1)
@@ -402,58 +422,34 @@ static int shake_hands(struct seal *s, size_t out_len)
 		refuse(s, WRONG_KEY, "it does not have our key: it is no paxshm agent, or somebody else");
 		return failed(s, out_len);
 	}
-	return take_over(s) ? 1 : -ENOMEM;
+	if (!SSL_set_max_send_fragment(s->tls, SEAL_READ_MAX) || !SSL_set_split_send_fragment(s->tls, SEAL_READ_MAX))
+		return failed(s, out_len);
+	s->up = true;
+	return 0;
 }
 
-/* The content of the next record that has some; 0: none is whole. */
-static int read_record(struct seal *s, unsigned char *ret)
+static int read_content(struct seal *s, void *ret, size_t cap)
 {
-	const unsigned char *record;
-	enum record_kind kind;
-	int n;
+	size_t out_len = s->out->len;
+	int n = SSL_read(s->tls, ret, (int)MIN(cap, SEAL_READ_MAX));
 
-	do {
-		n = stream_next_by(&s->part, RECORD_HEADER, seal_record_length, &s->in, &s->in_len, SIZE_MAX, &record);
-		if (n <= 0)
-			return n;
-		n = seal_record_get(&s->receives, record, (size_t)n, ret, &kind);
-		if (n >= 0 && kind == RECORD_HANDSHAKE)
-			n = seal_record_get_next_key(&s->receives, ret, (size_t)n);
-		else if (n >= 0 && kind != RECORD_DATA)
-			n = -EPROTO;
-	} while (n == 0);
-	return n;
-}
-
-/* An idle connection keeps no memory for records. */
-static void rest(struct seal *s)
-{
-	s->in_len = 0;
-	if (s->part.part.len && !s->part.taken)
-		return;
-	stream_release(&s->part.part);
-	s->part.taken = false;
+	if (n > 0)
+		return n;
+	return SSL_get_error(s->tls, n) == SSL_ERROR_WANT_READ ? 0 : failed(s, out_len);
 }
 
 int seal_read(struct seal *s, void *ret, size_t cap, struct stream_buffer *out)
 {
-	size_t out_len = out->len;
-	int rc = 1;
+	int rc = 0;
 
 	s->out = out;
 	if (!s->up)
-		rc = shake_hands(s, out_len);
+		rc = handshake(s);
+	if (s->up && (s->in_len || SSL_has_pending(s->tls)))
+		rc = read_content(s, ret, cap);
 	s->out = NULL;
-	if (rc == 1 && s->in_len) {
-		ASSERT(cap >= SEAL_READ_MAX);
-		rc = read_record(s, ret);
-		if (rc == -EPROTO)
-			refuse(s, 0, "what came from it was damaged, or somebody else sent it");
-	} else if (rc == 1) {
-		rc = 0;
-	}
 	if (rc <= 0)
-		rest(s);
+		s->in_len = 0;
 	return rc;
 }
 
@@ -462,29 +458,31 @@ bool seal_is_up(const struct seal *s)
 	return s->up;
 }
 
-int seal_write(struct seal *s, const void *bytes, size_t len, struct stream_buffer *out)
+/* OpenSSL does not replace a key by itself when it has been used too often. */
+static bool write_record(struct seal *s, const unsigned char *bytes, size_t len)
 {
-	const unsigned char *at = bytes, *end = at + len;
-
-	ASSERT(s->up && len);
-	while (at < end) {
-		size_t n = MIN((size_t)(end - at), RECORD_CONTENT_MAX);
-
-		if (s->sends.number >= REKEY_RECORDS && !seal_record_put_next_key(&s->sends, out))
-			return -ENOMEM;
-		if (!seal_record_put(&s->sends, RECORD_DATA, at, n, out))
-			return -ENOMEM;
-		at += n;
+	if (s->records >= REKEY_RECORDS) {
+		s->records = 0;
+		if (!SSL_key_update(s->tls, SSL_KEY_UPDATE_NOT_REQUESTED))
+			return false;
 	}
-	return 0;
+	s->records++;
+	return SSL_write(s->tls, bytes, (int)len) == (int)len;
 }
 
-void seal_prepare(struct seal *s)
+int seal_write(struct seal *s, const void *bytes, size_t len, struct stream_buffer *out)
 {
-	if (!s->up)
-		return;
-	seal_direction_prepare(&s->receives);
-	seal_direction_prepare(&s->sends);
+	bool written = true;
+
+	ASSERT(s->up && len);
+	s->out = out;
+	for (size_t at = 0; at < len && written; at += SEAL_READ_MAX)
+		written = write_record(s, (const unsigned char *)bytes + at, MIN(len - at, SEAL_READ_MAX));
+	s->out = NULL;
+	if (written)
+		return 0;
+	ERR_clear_error();
+	return -ENOMEM;
 }
 
 uint16_t seal_peer(const struct seal *s)

@@ -2,40 +2,51 @@
 /*
  * seal_identity: see seal_identity.h.
  *
- *     "paxshm 1" | cluster_id u64 | dials u16 | dialled u16 | key u32
+ *     "paxshm 1" (SHA-256) or "paxshm 2" (SHA-384) | cluster_id u64 | dials u16 | dialled u16 | key u32
  */
 #include "seal_identity.h"
 
 #include <errno.h>
-#include <openssl/hmac.h>
+#include <openssl/evp.h>
+#include <openssl/kdf.h>
 
 #include "../lib/base.h"
 
-static const char MAGIC[8] = "paxshm 1";
+#define MAGIC_SIZE 8u
 
-/* HKDF-Expand (RFC 5869) for one block. The file's key is random, so it needs no HKDF-Extract. */
-static void derive(const uint8_t key[SEAL_KEY_BYTES], const void *what, size_t len, uint8_t ret[SEAL_KEY_BYTES])
+static const char *const magic_of[SEAL_HASHES] = { [SEAL_SHA256] = "paxshm 1", [SEAL_SHA384] = "paxshm 2" };
+
+/* HKDF-Expand (RFC 5869). The file's key is random, so it needs no HKDF-Extract. */
+static int derive(const uint8_t key[SEAL_KEY_BYTES], const unsigned char *info, int len, uint8_t ret[SEAL_KEY_BYTES])
 {
-	unsigned char info[64];
+	EVP_PKEY_CTX *kdf = EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, NULL);
+	size_t derived = SEAL_KEY_BYTES;
+	bool done = kdf && EVP_PKEY_derive_init(kdf) > 0 && EVP_PKEY_CTX_hkdf_mode(kdf, EVP_PKEY_HKDEF_MODE_EXPAND_ONLY) > 0 &&
+		    EVP_PKEY_CTX_set_hkdf_md(kdf, EVP_sha256()) > 0 && EVP_PKEY_CTX_set1_hkdf_key(kdf, key, SEAL_KEY_BYTES) > 0 &&
+		    EVP_PKEY_CTX_add1_hkdf_info(kdf, info, len) > 0 && EVP_PKEY_derive(kdf, ret, &derived) > 0;
 
-	ASSERT(len < sizeof(info));
-	memcpy(info, what, len);
-	info[len] = 1;
-	ASSERT(HMAC(EVP_sha256(), key, SEAL_KEY_BYTES, info, len + 1, ret, NULL));
+	EVP_PKEY_CTX_free(kdf);
+	return done ? 0 : -ENOSYS;
 }
 
-uint32_t seal_key_number(const uint8_t key[SEAL_KEY_BYTES])
+int seal_key_number(const uint8_t key[SEAL_KEY_BYTES], uint32_t *ret)
 {
-	static const char what[] = "paxshm name of a key";
+	static const unsigned char info[] = "paxshm name of a key";
 	uint8_t derived[SEAL_KEY_BYTES];
+	int rc = derive(key, info, sizeof(info), derived);
 
-	derive(key, what, sizeof(what), derived);
-	return (uint32_t)derived[0] << 24 | (uint32_t)derived[1] << 16 | (uint32_t)derived[2] << 8 | derived[3];
+	if (!rc)
+		*ret = (uint32_t)derived[0] << 24 | (uint32_t)derived[1] << 16 | (uint32_t)derived[2] << 8 | derived[3];
+	return rc;
 }
 
 const char *seal_key_name(const uint8_t key[SEAL_KEY_BYTES], char ret[SEAL_KEY_NAME])
 {
-	snprintf(ret, SEAL_KEY_NAME, "%08x", seal_key_number(key));
+	uint32_t number;
+
+	if (seal_key_number(key, &number))
+		return NULL;
+	snprintf(ret, SEAL_KEY_NAME, "%08x", number);
 	return ret;
 }
 
@@ -43,7 +54,7 @@ void seal_identity_put(const struct seal_identity *i, unsigned char ret[SEAL_IDE
 {
 	struct writer w = writer_on(ret, SEAL_IDENTITY_SIZE);
 
-	put_bytes(&w, MAGIC, sizeof(MAGIC));
+	put_bytes(&w, magic_of[i->hash], MAGIC_SIZE);
 	put_u64(&w, i->cluster_id);
 	put_u16(&w, i->dials);
 	put_u16(&w, i->dialled);
@@ -54,23 +65,27 @@ void seal_identity_put(const struct seal_identity *i, unsigned char ret[SEAL_IDE
 int seal_identity_get(const unsigned char *bytes, size_t len, struct seal_identity *ret)
 {
 	struct reader r = reader_on(bytes, len);
-	const unsigned char *magic = get_bytes(&r, sizeof(MAGIC));
+	const unsigned char *magic = get_bytes(&r, MAGIC_SIZE);
 	struct seal_identity i = { 0 };
 
 	i.cluster_id = get_u64(&r);
 	i.dials = get_u16(&r);
 	i.dialled = get_u16(&r);
 	i.key = get_u32(&r);
-	if (!reader_done(&r) || memcmp(magic, MAGIC, sizeof(MAGIC)) || !i.dials || !i.dialled)
+	if (!reader_done(&r) || !i.dials || !i.dialled)
+		return -EPROTO;
+	while (i.hash < SEAL_HASHES && memcmp(magic, magic_of[i.hash], MAGIC_SIZE) != 0)
+		i.hash++;
+	if (i.hash == SEAL_HASHES)
 		return -EPROTO;
 	*ret = i;
 	return 0;
 }
 
-void seal_identity_key(const struct seal_identity *i, const uint8_t key[SEAL_KEY_BYTES], uint8_t ret[SEAL_KEY_BYTES])
+int seal_identity_key(const struct seal_identity *i, const uint8_t key[SEAL_KEY_BYTES], uint8_t ret[SEAL_KEY_BYTES])
 {
 	unsigned char bytes[SEAL_IDENTITY_SIZE];
 
 	seal_identity_put(i, bytes);
-	derive(key, bytes, sizeof(bytes), ret);
+	return derive(key, bytes, sizeof(bytes), ret);
 }

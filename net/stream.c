@@ -28,24 +28,15 @@ static bool reserve(struct stream_buffer *b, size_t cap)
 	return true;
 }
 
-unsigned char *stream_extend(struct stream_buffer *b, size_t len)
-{
-	if (!reserve(b, b->len + len))
-		return NULL;
-	b->len += len;
-	return b->bytes + b->len - len;
-}
-
 bool stream_append(struct stream_buffer *b, const void *bytes, size_t len)
 {
-	unsigned char *at;
-
 	if (!len)
 		return true; /* then there may be no `bytes` */
-	at = stream_extend(b, len);
-	if (at)
-		memcpy(at, bytes, len);
-	return at;
+	if (!reserve(b, b->len + len))
+		return false;
+	memcpy(b->bytes + b->len, bytes, len);
+	b->len += len;
+	return true;
 }
 
 void stream_release(struct stream_buffer *b)
@@ -62,9 +53,9 @@ void stream_empty(struct stream_buffer *b)
 }
 
 /* The length of the frame that begins here; 0: not known yet. */
-static int length_within(stream_length *length, const unsigned char *bytes, size_t len, size_t max)
+static int length_within(const unsigned char *bytes, size_t len, size_t max)
 {
-	int whole = length(bytes, len);
+	int whole = wire_frame_length(bytes, len);
 
 	return whole > 0 && (size_t)whole > max ? -EMSGSIZE : whole;
 }
@@ -81,8 +72,7 @@ static int gather(struct stream_buffer *part, size_t want, const unsigned char *
 	return 0;
 }
 
-int stream_next_by(struct stream *s, size_t header, stream_length *length, const unsigned char **bytes, size_t *len, size_t max,
-		   const unsigned char **ret_frame)
+int stream_next(struct stream *s, const unsigned char **bytes, size_t *len, size_t max, const unsigned char **ret_frame)
 {
 	struct stream_buffer *part = &s->part;
 
@@ -92,7 +82,7 @@ int stream_next_by(struct stream *s, size_t header, stream_length *length, const
 
 	for (;;) {
 		const unsigned char *begin = part->len ? part->bytes : *bytes;
-		int whole = length_within(length, begin, part->len ? part->len : *len, max);
+		int whole = length_within(begin, part->len ? part->len : *len, max);
 
 		if (whole < 0) {
 			*ret_frame = begin;
@@ -111,12 +101,7 @@ int stream_next_by(struct stream *s, size_t header, stream_length *length, const
 		}
 		if (!*len)
 			return 0;
-		if (gather(part, whole ? (size_t)whole : header, bytes, len) < 0)
+		if (gather(part, whole ? (size_t)whole : WIRE_HEADER, bytes, len) < 0)
 			return -ENOMEM;
 	}
-}
-
-int stream_next(struct stream *s, const unsigned char **bytes, size_t *len, size_t max, const unsigned char **ret_frame)
-{
-	return stream_next_by(s, WIRE_HEADER, wire_frame_length, bytes, len, max, ret_frame);
 }

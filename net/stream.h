@@ -18,9 +18,7 @@ struct stream_buffer {
 };
 
 bool stream_append(struct stream_buffer *b, const void *bytes, size_t len); /* false: out of memory, nothing changed */
-/* Room for `len` bytes at its end, to be written now. NULL: out of memory, nothing changed. */
-unsigned char *stream_extend(struct stream_buffer *b, size_t len);
-void stream_empty(struct stream_buffer *b); /* keeps its memory unless that is much */
+void stream_empty(struct stream_buffer *b);                                 /* keeps its memory unless that is much */
 void stream_release(struct stream_buffer *b);
 
 /* What is not a whole frame yet. Zeroed: nothing. */
@@ -33,11 +31,5 @@ struct stream {
  * call; 0: all was taken, more is needed; -EMSGSIZE: a length that is not possible or above `max`; -EPROTO: a version
  * that we do not speak, *ret_frame points to the header; -ENOMEM. After an error the stream is of no use. */
 int stream_next(struct stream *s, const unsigned char **bytes, size_t *len, size_t max, const unsigned char **ret_frame);
-
-/* The same for bytes that are divided otherwise: `length` tells how long what begins here is, or 0 while these are fewer
- * than `header` bytes. */
-typedef int stream_length(const void *bytes, size_t len);
-int stream_next_by(struct stream *s, size_t header, stream_length *length, const unsigned char **bytes, size_t *len, size_t max,
-		   const unsigned char **ret_frame);
 
 #endif

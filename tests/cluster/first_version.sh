@@ -1,21 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that run hosts of commit d711be0 beside those of this version: "$old/build/paxshmd", from the history of this repository.
+# Read by tests that run hosts of an earlier release ($old_commit, else the first one) beside those of this version: "$old/build/paxshmd", from the history of this repository.
 # shellcheck shell=sh disable=SC2034
 
-old=$(realpath "${BUILD:-build}")/d711be0
+: "${old_commit:=d711be0}"
+old=$(realpath "${BUILD:-build}")/$old_commit
 
 build_old() {
 	[ ! -x "$old/build/paxshmd" ] || return 0
-	rm -rf "$old" && mkdir -p "$old" && git archive d711be0 | tar -x -C "$old" || return 1
-	env -u MAKEFLAGS -u MAKELEVEL -u BUILD -u CFLAGS make -s -C "$old" -j2 CFLAGS='-O0 -w' build/paxshmd >"$old/said" 2>&1 && return 0
+	rm -rf "$old" && mkdir -p "$old" && git archive "$old_commit" | tar -x -C "$old" || return 1
+	env -u MAKEFLAGS -u MAKELEVEL -u BUILD -u CFLAGS -u WERROR make -s -C "$old" -j2 CFLAGS='-O0 -w' build/paxshmd >"$old/said" 2>&1 && return 0
 	cat "$old/said"
 	return 1
 }
 
 if [ "${1:-}" != inside ]; then
-	if ! git cat-file -e d711be0:Makefile 2>/dev/null; then
-		echo 'not tried: hosts of an earlier version (commit d711be0 is not in this copy of the repository)'
+	if ! git cat-file -e "$old_commit:Makefile" 2>/dev/null; then
+		echo "not tried: hosts of an earlier version (commit $old_commit is not in this copy of the repository)"
 		exit 0
 	fi
 	exec 9>"$old.lock" && flock 9 && build_old || exit 1 # two tests may want it at once

@@ -283,8 +283,8 @@ Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 	size_t before;
 	char byte;
 
-	cr_assert_eq(sealer_open(&sealer, &keys, 1, 2), 0);
-	cr_assert(seal = seal_dial(sealer, 1));
+	cr_assert_eq(sealer_open(&sealer, &keys, 1, 2, (char[SEAL_REASON_MAX]){ 0 }), 0);
+	cr_assert(seal = seal_dial(sealer, 1, SEAL_SHA256));
 	cr_assert_eq(seal_read(seal, &byte, 1, &first), 0);
 	open_end(&leader, 1, true, listener, &peer, 1);
 	before = mallinfo2().uordblks;

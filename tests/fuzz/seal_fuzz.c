@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * seal_fuzz: what is read before anybody has proved that he has the key, and the file that the key comes from. The
- * input is taken as each of these in turn: the first record of a stranger, who never gets in; what it says of itself; a
- * record behind the handshake, which nobody without the key can make; a key file, which is read as one key or two, or refused in words that show nothing of it.
+ * input is taken as each of these in turn: the first record of a stranger, who never gets in; what it says of itself;
+ * a key file, which is read as one key or two, or refused in words that show nothing of it.
  */
 #define _GNU_SOURCE
 #include <ctype.h>
@@ -13,7 +13,6 @@
 
 #include "../../lib/base.h"
 #include "../../net/seal_identity.h"
-#include "../../net/seal_record.h"
 #include "../../net/stream.h"
 #include "../../tools/paxshmd/common/config.h"
 #include "../../tools/paxshmd/common/key_file.h"
@@ -50,22 +49,6 @@ static void read_identity(const uint8_t *bytes, size_t len)
 	ASSERT(len == sizeof(again) && !memcmp(bytes, again, len));
 }
 
-static void read_record(const uint8_t *bytes, size_t len)
-{
-	static const uint8_t secret[SEAL_SECRET_BYTES] = "of both sides";
-	static unsigned char got[SEAL_READ_MAX];
-	struct seal_direction in = { 0 };
-	enum record_kind kind;
-	int whole = seal_record_length(bytes, len);
-
-	ASSERT(whole || len < RECORD_HEADER);
-	if (whole <= 0 || (size_t)whole > len)
-		return;
-	ASSERT(seal_direction_begin(&in, secret, false));
-	ASSERT(seal_record_get(&in, bytes, (size_t)whole, got, &kind) == -EPROTO);
-	seal_direction_end(&in);
-}
-
 /* As a stranger, or as whoever answers when a host is dialled. */
 static void shake_hands(const uint8_t *bytes, size_t len, bool dials)
 {
@@ -76,8 +59,8 @@ static void shake_hands(const uint8_t *bytes, size_t len, bool dials)
 	struct seal *s;
 
 	if (!sealer)
-		ASSERT(sealer_open(&sealer, &keys, 77, 2) == 0);
-	s = dials ? seal_dial(sealer, 3) : seal_answer(sealer);
+		ASSERT(sealer_open(&sealer, &keys, 77, 2, (char[SEAL_REASON_MAX]){ 0 }) == 0);
+	s = dials ? seal_dial(sealer, 3, SEAL_SHA256) : seal_answer(sealer);
 	ASSERT(s);
 	if (dials)
 		ASSERT(seal_read(s, got, sizeof(got), &out) == 0);
@@ -122,7 +105,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
 	read_length(bytes, len);
 	read_identity(bytes, len);
-	read_record(bytes, len);
 	read_key_file(bytes, len);
 	/* OpenSSL sees nothing that does not begin as a record. */
 	if (seal_hello_length(bytes, len) > 0)

@@ -100,8 +100,8 @@ Test(link_accept, who_begins_a_handshake_and_stops_makes_room)
 	node_a.config.keys.n = 1;
 	node_a.config.insecure = true;
 	begin_node(&node_a, EPOLL);
-	cr_assert_eq(sealer_open(&sealer, &node_a.config.keys, node_a.config.hello.cluster_id, 2), 0);
-	cr_assert(seal = seal_dial(sealer, 1));
+	cr_assert_eq(sealer_open(&sealer, &node_a.config.keys, node_a.config.hello.cluster_id, 2, (char[SEAL_REASON_MAX]){ 0 }), 0);
+	cr_assert(seal = seal_dial(sealer, 1, SEAL_SHA256));
 	cr_assert_eq(seal_read(seal, a_frame, sizeof(a_frame), &first), 0);
 	expect_room((const char *)first.bytes, first.len, 1500);
 	stream_release(&first);

@@ -98,6 +98,13 @@ void prepare_node(struct node *n, uint16_t host)
 	n->peers[0] = (struct link_peer){ .host = (uint16_t)(3 - host) };
 }
 
+void give_key(struct node *n, char key, bool insecure)
+{
+	n->config.keys.n = 1;
+	memset(n->config.keys.key[0], key, SEAL_KEY_BYTES);
+	n->config.insecure = insecure;
+}
+
 void set_address(struct link_peer *peer, const struct sockaddr_in *address)
 {
 	peer->addresses[0].v4 = *address;

@@ -41,6 +41,7 @@ extern struct node node_a, node_b; /* hosts 1 and 2; b dials a */
 
 /* Fills in a configuration, which a test may spoil before begin_node(). */
 void prepare_node(struct node *n, uint16_t host);
+void give_key(struct node *n, char key, bool insecure);
 void set_address(struct link_peer *peer, const struct sockaddr_in *address);
 
 void begin_node(struct node *n, int engine);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
+#include <sys/time.h>
 #include <time.h>
 
 #include "../../lib/base.h"
@@ -37,12 +38,12 @@ static void open_sealer(struct side *side, const char *keys, uint64_t cluster, u
 {
 	struct seal_keys k = keys_of(keys);
 
-	cr_assert_eq(sealer_open(&side->sealer, &k, cluster, self), 0);
+	cr_assert_eq(sealer_open(&side->sealer, &k, cluster, self, (char[SEAL_REASON_MAX]){ 0 }), 0);
 }
 
 static void begin(void)
 {
-	cr_assert(dialling.seal = seal_dial(dialling.sealer, 2));
+	cr_assert(dialling.seal = seal_dial(dialling.sealer, 2, SEAL_SHA256));
 	cr_assert(answering.seal = seal_answer(answering.sealer));
 }
 
@@ -202,7 +203,7 @@ Test(seal, there_must_be_a_key)
 	struct seal_keys none = { 0 };
 	struct sealer *untouched = (struct sealer *)1, *sr = untouched;
 
-	cr_expect_eq(sealer_open(&sr, &none, CLUSTER, 1), -EINVAL);
+	cr_expect_eq(sealer_open(&sr, &none, CLUSTER, 1, (char[SEAL_REASON_MAX]){ 0 }), -EINVAL);
 	cr_expect_eq(sr, untouched);
 	sealer_close(NULL);
 	seal_free(NULL);
@@ -243,7 +244,7 @@ Test(seal, a_server_with_a_certificate_and_no_key_is_refused)
 	int n;
 
 	open_sealer(&dialling, "a", CLUSTER, 1);
-	cr_assert(dialling.seal = seal_dial(dialling.sealer, 2));
+	cr_assert(dialling.seal = seal_dial(dialling.sealer, 2, SEAL_SHA256));
 	give(&dialling, NULL, 0, 1);
 	BIO_write(SSL_get_rbio(tls), dialling.out.bytes, (int)dialling.out.len);
 	SSL_do_handshake(tls);
@@ -327,6 +328,14 @@ __attribute__((visibility("default"))) time_t time(time_t *ret)
 	if (ret)
 		*ret = now.tv_sec + clock_wrong_by;
 	return now.tv_sec + clock_wrong_by;
+}
+
+/* From version 3.2 on it asks this one. */
+__attribute__((visibility("default"))) int gettimeofday(struct timeval *restrict ret, void *restrict zone)
+{
+	(void)zone;
+	*ret = (struct timeval){ .tv_sec = time(NULL) };
+	return 0;
 }
 
 Test(seal, a_clock_that_is_wrong_by_years_changes_nothing)
@@ -436,8 +445,9 @@ Test(seal, the_first_record_of_a_dialling_side_is_known_by_its_header)
 		{ "\x16", 1, 0 },
 		{ "\x16\x03\x01\x01", 4, 0 },
 		{ "\x16\x03\x01\x01\x02", 5, 5 + 0x102 },
-		{ "\x16\x03\x01\x03\xfb", 5, 1024 },
-		{ "\x16\x03\x01\x03\xfc", 5, -EPROTO },
+		{ "\x16\x03\x01\x05\xe9", 5, 1518 },
+		{ "\x16\x03\x01\x40\x00", 5, 5 + 16384 },
+		{ "\x16\x03\x01\x40\x01", 5, -EPROTO },
 		{ "\x16\x03\x01\x00\x00", 5, -EPROTO },
 		{ "\x16\x04", 2, -EPROTO },
 		{ "\x15\x03\x01\x00\x02", 5, -EPROTO },
@@ -446,10 +456,15 @@ Test(seal, the_first_record_of_a_dialling_side_is_known_by_its_header)
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
 		cr_expect_eq(seal_hello_length((const unsigned char *)cases[i].bytes, cases[i].len), cases[i].length, "case %zu", i);
+}
 
-	begin_with("ab", "a");
-	give(&dialling, NULL, 0, 1);
-	cr_expect_eq(seal_hello_length(dialling.out.bytes, dialling.out.len), (int)dialling.out.len, "%zu bytes", dialling.out.len);
-	cr_expect_leq(dialling.out.len, SEAL_HELLO_MAX / 2);
+Test(seal, records_behind_the_handshake_have_the_full_size)
+{
+	static const unsigned char content[SEAL_READ_MAX];
+
+	begin_with("a", "a");
+	shake_hands(SIZE_MAX);
+	cr_assert_eq(seal_write(dialling.seal, content, sizeof(content), &dialling.out), 0);
+	cr_expect_eq(dialling.out.len, 5 + sizeof(content) + 1 + 16);
 	end();
 }

@@ -12,6 +12,7 @@
 #include "../../lib/program_start.h"
 #include "../../lib/compat.h"
 #include "../../lib/version.h"
+#include "common/core_dump.h"
 #include "common/default_paths.h"
 #include "common/files.h"
 #include "common/record_file.h"
@@ -142,6 +143,10 @@ static int read_config(struct config *ret, void *context, char *why)
 		config_single(ret);
 	else
 		rc = config_read(ret, o->config, o->host, why);
+	if (!rc && ret->keys.n) {
+		core_dump_disable();
+		rc = key_file_check_tls(why);
+	}
 	return rc ? rc : apply_options(ret, o, why);
 }
 
@@ -224,7 +229,8 @@ static int create_key(const char *path, char *why)
 
 	if (is_default)
 		path = KEY_FILE_DEFAULT;
-	if (key_file_create(path, why))
+	core_dump_disable();
+	if (key_file_check_tls(why) || key_file_create(path, why))
 		return refuse(why);
 	printf("%s: created. Copy this file to all hosts of the cluster, with its owner and mode 0400 (scp -p keeps the mode). ", path);
 	if (is_default)

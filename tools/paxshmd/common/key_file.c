@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../../../net/tls_check.h"
 #include "config.h"
 
 #define DIGITS (2 * SEAL_KEY_BYTES)
@@ -19,6 +20,14 @@
 
 #define COPY_AGAIN "copy the file again from a host that has it"
 #define REPLACE "remove this file, then copy it from a host that has it, or create a new key: paxshmd --create-key"
+
+int key_file_check_tls(char *why)
+{
+	char reason[SEAL_REASON_MAX];
+	int rc = tls_check(reason);
+
+	return rc ? because(why, rc, "links between hosts cannot be encrypted: %s", reason) : 0;
+}
 
 /* ---- creating ---- */
 
@@ -39,13 +48,15 @@ static int sync_parent(const char *path)
 
 static int write_key(int fd)
 {
-	char text[512], name[SEAL_KEY_NAME];
+	char text[512], name[SEAL_KEY_NAME] = "";
 	unsigned char key[SEAL_KEY_BYTES];
 	int len, rc = getrandom(key, sizeof(key), 0) == (ssize_t)sizeof(key) ? 0 : -EIO;
 
+	if (!rc && !seal_key_name(key, name))
+		rc = -ENOSYS;
 	len = snprintf(text, sizeof(text), "# Key %s of a paxshm cluster. Whoever has it can take any lock: only paxshmd's user may read it.\n"
 					   "# Every host has the same file. How to replace the key: KEYS in paxshmd(8).\n",
-		       seal_key_name(key, name));
+		       name);
 	for (unsigned i = 0; i < SEAL_KEY_BYTES; i++)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%02x", key[i]);
 	text[len++] = '\n';

@@ -12,6 +12,9 @@
 
 #define KEY_FILE_DEFAULT "/etc/paxshm/key"
 
+/* Whether this system's OpenSSL can encrypt links with a key. 0; or -errno, explained in why[CONFIG_WHY]. */
+int key_file_check_tls(char *why);
+
 /* Creates a file with a new key that only this user can read. 0; or -errno, explained in why[CONFIG_WHY]: an existing
  * file is never changed. */
 int key_file_create(const char *path, char *why);

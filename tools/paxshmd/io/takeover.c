@@ -9,6 +9,7 @@
 #include "../../../lib/base.h"
 #include "../../../shm/atom.h"
 #include "../../../shm/sys.h"
+#include "../common/core_dump.h"
 #include "../common/log.h"
 #include "../common/priority.h"
 #include "reactor_internal.h"
@@ -25,6 +26,8 @@ static int take_config(struct reactor *r, int fd)
 	int rc = config_from_segment(&config, fd);
 
 	r->config = &config;
+	if (!rc && config.keys.n)
+		core_dump_disable();
 	return rc; /* -EPROTO: the keeper is of another build, and starts an agent of its own */
 }
 
