@@ -39,6 +39,8 @@ struct loop_uring {
 	enum loop_flavour flavour;
 	struct io_uring_buf_ring *provided; /* a page-aligned ring of descriptions, BUFFERS of them, then the buffers */
 	unsigned char *buffers;
+	struct io_uring_sqe *taken[SUBMIT_ENTRIES]; /* the latest entries; liburing has no call that lists those not yet submitted */
+	unsigned n_taken;
 };
 
 static const struct {
@@ -118,11 +120,14 @@ static struct io_uring_sqe *next_sqe(struct loop_uring *u)
 {
 	struct io_uring_sqe *sqe = io_uring_get_sqe(&u->ring);
 
+	if (!sqe) {
+		u->base.counts.enters++;
+		io_uring_submit(&u->ring);
+		sqe = io_uring_get_sqe(&u->ring);
+	}
 	if (sqe)
-		return sqe;
-	u->base.counts.enters++;
-	io_uring_submit(&u->ring);
-	return io_uring_get_sqe(&u->ring);
+		u->taken[u->n_taken++ % SUBMIT_ENTRIES] = sqe;
+	return sqe;
 }
 
 static bool uring_arm(struct loop *l, int fd, enum loop_which which)
@@ -161,13 +166,12 @@ static bool uring_arm(struct loop *l, int fd, enum loop_which which)
 /* What a submission that failed has left behind is not submitted later. */
 static void withdraw(struct loop_uring *u, uint64_t name)
 {
-	struct io_uring_sq *sq = &u->ring.sq;
+	for (unsigned back = io_uring_sq_ready(&u->ring); back; back--) {
+		struct io_uring_sqe *sqe = u->taken[(u->n_taken - back) % SUBMIT_ENTRIES];
 
-	for (unsigned i = *sq->khead; i != sq->sqe_tail; i++) {
-		struct io_uring_sqe *sqe = &sq->sqes[i & *sq->kring_mask];
-
+		/* Newer versions of io_uring_prep_nop() leave the flags of the former request in place. */
 		if (sqe->user_data == name)
-			io_uring_prep_nop(sqe);
+			*sqe = (struct io_uring_sqe){ .opcode = IORING_OP_NOP, .fd = -1, .user_data = name };
 	}
 }
 
@@ -290,11 +294,12 @@ static int uring_turn(struct loop *l, uint64_t deadline_ns)
 	uint64_t now_ns = deadline_ns || l->n_queue ? loop_now_ns() : 0;
 	uint64_t next_ns = loop_arm_due(l, now_ns);
 	int rc = enter(u, now_ns, MIN(deadline_ns, next_ns));
+	struct io_uring_cqe *cqe;
 
 	l->told_ns = 0;
 	/* Those that came up to now; what handlers cause is for the next turn. */
-	for (unsigned n = io_uring_cq_ready(&u->ring); n; n--)
-		reap(u, &u->ring.cq.cqes[*u->ring.cq.khead & *u->ring.cq.kring_mask]);
+	for (unsigned n = io_uring_cq_ready(&u->ring); n && io_uring_peek_cqe(&u->ring, &cqe) == 0; n--)
+		reap(u, cqe);
 
 	/* Nothing came in time; a signal; short of memory or completions not yet reaped: the next turn submits the rest. */
 	if (rc == -ETIME || rc == -EINTR || rc == -EAGAIN || rc == -EBUSY)
