@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * handoff: two processes pass one lock to and fro; measured from just before the release until the other one runs.
- * Waking a core that has slept costs more than anything else here, so the limits sleep and hold as long as the case
- * does. On two hosts the limit wakes four processes, where a hand-over wakes three: both agents and the next
+ * Waking a core that has slept costs more than anything else here, so beside the floors stand limits that sleep and hold
+ * as long as the case does. On two hosts that limit wakes four processes, where a hand-over wakes three: both agents and the next
  * holder.
  */
 #include <sched.h>
 
 #include "case.h"
+#include "floor.h"
 #include "limit.h"
 #include "member.h"
 #include "sync.h"
@@ -99,13 +100,12 @@ static struct crew_plan handoff_plan(const struct handoff_with *with, const char
 }
 
 /* What is measured together; from TCP on, with another host. */
-enum { FUTEX,
+enum { MEMORY,
        WAKE,
        TICKET,
        NEAR,
        SLEPT,
        TCP,
-       FUTEX_ONE,
        TCP_RESTED,
        FUTEX_RESTED,
        OTHER,
@@ -119,13 +119,12 @@ static int run(struct bench *b)
 	struct handoff_with slept = { .cluster = &b->cluster, .key = "handoff/same", .hold_ns = HOLD_NS };
 	struct handoff_with other = { .cluster = &b->cluster, .key = "handoff/other", .remote = true, .hold_ns = HOLD_REMOTE_NS };
 	struct crew_plan plans[ALL] = {
-		[FUTEX] = limit_futex(PLACE_AS_SAID),
+		[MEMORY] = floor_memory(),
 		[WAKE] = limit_wake(),
 		[TICKET] = limit_ticket(2),
 		[NEAR] = handoff_plan(&near, "same host"),
 		[SLEPT] = handoff_plan(&slept, "same host, slept"),
-		[TCP] = limit_tcp(PLACE_AS_SAID),
-		[FUTEX_ONE] = limit_futex(PLACE_ONE),
+		[TCP] = floor_tcp(),
 		[TCP_RESTED] = limit_rested(limit_tcp(PLACE_AS_SAID), "tcp, rested", &rest),
 		[FUTEX_RESTED] = limit_rested(limit_futex(PLACE_ONE), "futex, rested", &rest),
 		[OTHER] = handoff_plan(&other, "other host"),
@@ -139,10 +138,10 @@ static int run(struct bench *b)
 	for (unsigned i = 0; i < n; i++)
 		all[i] = series_new(&plans[i]);
 	series_measure(all, n, b->seconds, "handoff");
-	struct beside half = { .name = "futex ping-pong / 2", .part = { all[FUTEX] }, .weight = { 0.5 } };
+	struct beside half = { .name = "polling memory / 2", .part = { all[MEMORY] }, .weight = { 0.5 } };
 	struct beside ticket = { .name = "fair futex lock", .part = { all[TICKET] } };
-	struct beside wire = { .name = "tcp + futex ping-pong", .part = { all[TCP], all[FUTEX_ONE] } };
-	struct beside rested = { .name = "the same, rested", .part = { all[TCP_RESTED], all[FUTEX_RESTED] } };
+	struct beside wire = { .name = "polling tcp/2 + memory", .part = { all[TCP], all[MEMORY] }, .weight = { 0.5, 1 } };
+	struct beside rested = { .name = "tcp + futex, rested", .part = { all[TCP_RESTED], all[FUTEX_RESTED] } };
 	report_latency(&b->report, "handoff", "same host", "us", all[NEAR], &half);
 	report_latency(&b->report, "handoff", "same host, slept", "us", all[SLEPT], &ticket);
 	if (two) {
@@ -156,5 +155,5 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_handoff = {
-	.name = "handoff", .what = "from the release until the next holder runs: same host, other host", .limit = "half a futex ping-pong; futex wake; fair futex lock; TCP and futex ping-pong", .run = run
+	.name = "handoff", .what = "from the release until the next holder runs: same host, other host", .limit = "one way by polling; futex wake; fair futex lock; TCP and futex ping-pong", .run = run
 };

@@ -73,13 +73,18 @@ static void socket_begin(struct worker *w, sa_family_t family)
 	w->state[0] = (uint64_t)fd;
 }
 
+int limit_socket(const struct worker *w)
+{
+	return (int)w->state[0];
+}
+
 static void tcp_begin(struct worker *w, const void *with)
 {
 	int on = 1;
 
 	(void)with;
 	socket_begin(w, AF_INET);
-	setsockopt((int)w->state[0], IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	setsockopt(limit_socket(w), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
 static void unix_begin(struct worker *w, const void *with)
@@ -109,7 +114,7 @@ static bool tcp_ask(int fd, char byte)
 
 static void tcp_turn(struct worker *w, const void *with)
 {
-	int fd = (int)w->state[0];
+	int fd = limit_socket(w);
 
 	if (fd < 0)
 		return;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * limit: what the machine itself needs for the least that a path must do, measured by plans for
- * crews. Peers are processes and sleep as the agents' and the library's do: in the kernel, without
- * spinning.
+ * limit: what a program would use in place of a path of paxshm, measured by plans for crews. Peers are
+ * processes, and sleep in the kernel while they wait. A path can beat these; floor.h has what it cannot.
  *
  *	tcp      a byte to another process over TCP on the loopback and back
  *	unix     the same over a UNIX socket
@@ -26,6 +25,9 @@
 struct crew_plan limit_tcp(enum place place);
 struct crew_plan limit_unix(enum place place);
 struct crew_plan limit_futex(enum place place);
+
+/* In a worker of limit_tcp() or limit_unix(): its connected socket, or -1. */
+int limit_socket(const struct worker *w);
 
 /* One of these two when everybody has slept for a while before each: `rest_ns` must live as long as the crew. */
 struct crew_plan limit_rested(struct crew_plan plan, const char *name, const uint64_t *rest_ns);

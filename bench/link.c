@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 
 #include "case.h"
+#include "floor.h"
 #include "limit.h"
 #include "link_end.h"
 #include "sync.h"
@@ -152,9 +153,9 @@ static bool goes_by_rdma(const union address *to)
 static void measure(struct bench *b, const union address *to, bool local)
 {
 	unsigned n_kinds = ARRAY_LEN(kinds) - (goes_by_rdma(to) ? 0 : KINDS_OF_RDMA);
-	struct crew_plan tcp = limit_tcp(PLACE_TWO);
+	struct crew_plan tcp[] = { [false] = limit_tcp(PLACE_TWO), [true] = floor_tcp() }; /* by whether the ends stay awake */
 	struct link_with with[ARRAY_LEN(kinds)];
-	struct series *all[ARRAY_LEN(kinds) + 1];
+	struct series *all[ARRAY_LEN(kinds) + ARRAY_LEN(tcp)];
 	unsigned n = 0;
 
 	for (; n < n_kinds; n++) {
@@ -162,11 +163,12 @@ static void measure(struct bench *b, const union address *to, bool local)
 		struct crew_plan plan = { .name = kinds[n].name, .n = 1, .place = PLACE_TWO, .begin = link_begin, .turn = link_turn, .end = link_stop, .with = &with[n] };
 		all[n] = series_new(&plan);
 	}
-	if (local)
-		all[n++] = series_new(&tcp);
+	for (unsigned i = 0; local && i < ARRAY_LEN(tcp); i++)
+		all[n++] = series_new(&tcp[i]);
 	series_measure(all, n, b->seconds, "link");
 	for (unsigned i = 0; i < n_kinds; i++) {
-		struct beside other = { .name = "tcp ping-pong", .part = { local ? all[n - 1] : NULL } };
+		bool awake = kinds[i].plan.awake;
+		struct beside other = { .name = awake ? tcp[true].name : "tcp ping-pong", .part = { local ? all[n_kinds + awake] : NULL } };
 
 		if (kinds[i].beside != NONE)
 			other = (struct beside){ .name = kinds[kinds[i].beside].name, .part = { all[kinds[i].beside] } };

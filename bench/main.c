@@ -310,7 +310,6 @@ static void begin_header(struct wishes *w)
 {
 	struct report_header *h = &w->bench.report.header;
 
-	w->bench.report.processes = w->bench.processes;
 	report_header_machine(h);
 	snprintf(h->version, sizeof(h->version), "%s", paxshm_version());
 	strcpy(h->pinning, !crew_pins ? "none" : w->bench.voters ? "each host has a core"

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message: 64 bytes to another process and back: paxshm_call() to the holder of a lock, which replies. The agents stand
- * between the two, so the limits are what processes need to talk through the kernel: a UNIX socket on one host; between
- * two hosts TCP, and a UNIX socket at each end.
+ * message: 64 bytes to another process and back: paxshm_call() to the holder of a lock, which replies. On one host it stands
+ * beside the alternative, a UNIX socket. Between two hosts it stands beside a floor: TCP, and shared memory at each end.
  * Many messages at once are measured in flood.c.
  */
 #include <stdio.h>
 
 #include "case.h"
 #include "flood.h"
+#include "floor.h"
 #include "limit.h"
 #include "member.h"
 #include "sync.h"
@@ -97,6 +97,7 @@ static struct crew_plan message_plan(const struct message_with *with, const char
 enum { UNIX,
        NEAR,
        TCP,
+       MEMORY,
        OTHER,
        ALL,
        ONE_HOST = TCP };
@@ -108,7 +109,8 @@ static int run(struct bench *b)
 	struct crew_plan plans[ALL] = {
 		[UNIX] = limit_unix(PLACE_AS_SAID),
 		[NEAR] = message_plan(&near, "same host"),
-		[TCP] = limit_tcp(PLACE_AS_SAID),
+		[TCP] = floor_tcp(),
+		[MEMORY] = floor_memory(),
 		[OTHER] = message_plan(&other, "other host"),
 	};
 	struct series *all[ALL] = { 0 };
@@ -121,7 +123,7 @@ static int run(struct bench *b)
 		all[i] = series_new(&plans[i]);
 	series_measure(all, n, b->seconds, "message");
 	struct beside local = { .name = "unix socket ping-pong", .part = { all[UNIX] } };
-	struct beside wire = { .name = "tcp + 2 unix ping-pong", .part = { all[TCP], all[UNIX] }, .weight = { 1, 2 } };
+	struct beside wire = { .name = "polling tcp + 2 memory", .part = { all[TCP], all[MEMORY] }, .weight = { 1, 2 } };
 	report_latency(&b->report, "message", "same host", "us", all[NEAR], &local);
 	if (two)
 		report_latency(&b->report, "message", "other host", "us", all[OTHER], &wire);
@@ -132,5 +134,5 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_message = {
-	.name = "message", .what = "64 bytes to another process and back: same host, other host; locks beside many messages", .limit = "UNIX socket ping-pong; TCP and two of them; locks alone", .run = run
+	.name = "message", .what = "64 bytes to another process and back: same host, other host; locks beside many messages", .limit = "UNIX socket ping-pong; polling round trips; locks alone", .run = run
 };

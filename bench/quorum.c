@@ -5,9 +5,9 @@
  * acquired, then all are released and the hosts come to rest. In a long run evicting idle delegations is part of
  * what is measured.
  *
- * The scheduler likes to put two processes that wake each other on one core, which two hosts never share: so
- * without --pin the limit between two cores is reported as well. With --pin the asked host has a core of its own,
- * and the limit runs on the same cores.
+ * The floor is one polling round trip over TCP and one in shared memory. The same round trips between processes that sleep
+ * are reported as rows of their own. With --pin the asked host has a core of its own; without it the scheduler likes to put
+ * two processes that wake each other on one core, so the sleeping round trips are also measured between two cores.
  */
 #include <sched.h>
 #include <stdio.h>
@@ -15,6 +15,7 @@
 
 #include "breakdown.h"
 #include "case.h"
+#include "floor.h"
 #include "limit.h"
 #include "member.h"
 #include "quorum.h"
@@ -23,8 +24,8 @@
 #define HELD 256u /* acquired before they are released */
 #define REST_MS 50u
 #define ELECTION_MS 2000u /* so long nobody may lead */
-#define LIMITS 4u
-#define LIMITS_PINNED 2u
+#define LIMITS 6u
+#define LIMITS_PINNED 4u
 
 static void quorum_begin(struct worker *w, const void *with)
 {
@@ -117,7 +118,7 @@ static const char *const nobody[] = { [PART_LEADER] = "no agent on this machine 
 /* Those parts that somebody plays, beside the limit. */
 static void measure(struct bench *b, const enum part *parts, unsigned n_parts, bool tell_limits)
 {
-	struct crew_plan limits[LIMITS] = { limit_tcp(PLACE_AS_SAID), limit_futex(PLACE_ONE), limit_tcp(PLACE_TWO), limit_futex(PLACE_TWO) };
+	struct crew_plan limits[LIMITS] = { floor_tcp(), floor_memory(), limit_tcp(PLACE_AS_SAID), limit_futex(PLACE_ONE), limit_tcp(PLACE_TWO), limit_futex(PLACE_TWO) };
 	const unsigned n_limits = crew_pins ? LIMITS_PINNED : LIMITS;
 	struct series *all[LIMITS + 3];
 	struct quorum_with with[3];
@@ -139,14 +140,14 @@ static void measure(struct bench *b, const enum part *parts, unsigned n_parts, b
 		all[n++] = series_new(&plan);
 	}
 	series_measure(all, n, b->seconds, "quorum");
-	struct beside one = { .name = "tcp + futex ping-pong", .part = { all[0], all[1] } };
+	struct beside one = { .name = "polling tcp + memory", .part = { all[0], all[1] } };
 	for (unsigned i = n_limits; i < n; i++) {
 		char metric[64];
 
 		report_latency(&b->report, "quorum", all[i]->name, "us", all[i], &one);
 		if (crew_pins)
 			continue;
-		struct beside two = { .name = "the same, two cores", .part = { all[2], all[3] } };
+		struct beside two = { .name = "tcp + futex, two cores", .part = { all[4], all[5] } };
 		snprintf(metric, sizeof(metric), "%s, two cores", all[i]->name);
 		report_latency(&b->report, "quorum", metric, "us", all[i], &two);
 	}
@@ -176,5 +177,5 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_quorum = {
-	.name = "quorum", .what = "acquire a lock that the cluster must grant, on leader, voter and observer", .limit = "TCP ping-pong + futex ping-pong", .paced = true, .run = run
+	.name = "quorum", .what = "acquire a lock that the cluster must grant, on leader, voter and observer", .limit = "polling round trips by TCP and in shared memory", .paced = true, .run = run
 };

@@ -57,7 +57,6 @@ struct report {
 	struct row rows[ROWS_MAX];
 	unsigned n;
 	uint64_t errors;
-	unsigned processes; /* of throughput: the summary names them */
 };
 
 /* Fills in what the machine says of itself; agents, pinning and loop are the caller's. */

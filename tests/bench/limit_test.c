@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../../bench/floor.h"
 #include "../../bench/limit.h"
 #include "../../lib/base.h"
 
@@ -35,6 +36,8 @@ static void measures(struct crew_plan plan)
 
 Test(limit, tcp_measures) { measures(limit_tcp(PLACE_AS_SAID)); }
 Test(limit, tcp_measures_between_two_cores) { measures(limit_tcp(PLACE_TWO)); }
+Test(limit, the_floor_of_tcp_measures) { measures(floor_tcp()); }
+Test(limit, the_floor_of_shared_memory_measures) { measures(floor_memory()); }
 Test(limit, unix_measures) { measures(limit_unix(PLACE_AS_SAID)); }
 Test(limit, futex_measures) { measures(limit_futex(PLACE_AS_SAID)); }
 Test(limit, futex_measures_between_two_cores) { measures(limit_futex(PLACE_TWO)); }

@@ -93,7 +93,8 @@ begin killed-fairness paxcluster run -- sh ../killing fairness
 
 # shellcheck disable=SC2086
 status 'links' 0 env PAXSHM_SOCKET="$work/none.sock" paxbench link $quick --json
-for row in 'tcp, plain' 'tcp, plain, awake'; do says out "\"link\",\"metric\":\"$row\".*\"limit_name\":\"tcp ping-pong\""; done
+says out '"link","metric":"tcp, plain",.*"limit_name":"tcp ping-pong"'
+says out '"link","metric":"tcp, plain, awake",.*"limit_name":"polling tcp"'
 for row in 'tcp, sealed' 'tcp, sealed, awake'; do says out "\"link\",\"metric\":\"$row\".*\"limit_name\":\"tcp, plain"; done
 says out '"agents":"none"'
 paxbench --listen=127.0.0.1:0 2>far &
@@ -133,14 +134,15 @@ grep -q '"metric":"50 locks, a pair","unit":"instr."' out || grep -q 'instructio
 for row in 'last of 50' 'all 50' 'quorum meanwhile'; do says out "\"repair\",\"metric\":\"$row\""; done
 says out '"crowd","metric":"beside 200 programs".*"limit_name":"nobody else runs"'
 says out '"crowd","metric":"the slowest","unit":"ms".*"limit":500,'
-for row in 'tcp ping-pong' 'futex ping-pong' 'futex wake'; do says out "\"limit\",\"metric\":\"$row\",\"unit\":\"us\""; done
+says out '"quorum","metric":"leader",.*"limit_name":"polling tcp + memory"'
+for row in 'polling tcp' 'polling memory' 'tcp ping-pong' 'futex ping-pong' 'futex wake'; do says out "\"limit\",\"metric\":\"$row\",\"unit\":\"us\""; done
 says out '"table","metric":"fill anew"'
 for row in elsewhere owned; do says out "\"table\",\"metric\":\"beside key, $row\",\"unit\":\"B\".*\"limit\":256,"; done
 [ -s saved/paxbench.md ] && [ -s saved/paxbench.csv ] && diff -q out saved/paxbench.json >/dev/null || fail 'all: not saved as printed'
 
 # The table in README is the summary of a run: put between its two lines, again and again, it changes nothing else; and its
-# paths are those that the summary has, but for how many there were.
-paths() { sed -n 's/^\(| [^|]*\) |.*/\1/p' "$1" | sed 's/among [^,]*,/among some,/; s/ [0-9,]* \(programs\|locks\)/ some \1/'; }
+# paths are those that the summary has.
+paths() { sed -n 's/^\(| [^|]*\) |.*/\1/p' "$1"; }
 outside() { sed '/^<!-- make bench writes/,/^<!-- to here/d' "$1"; }
 cp "$readme" README.md
 sed '/^<!-- make bench writes/,/^<!-- to here/!d' "$readme" >between
