@@ -175,7 +175,7 @@ $(call objects,$(TEST_SRC) $(HELPER_SRC) $(HOOKED_SRC)): BASE_CFLAGS += $(call p
 # Most of the compiler's time goes into the suites, which run for moments: what they test is optimised, they are not.
 $(call objects,$(TEST_SRC)): CFLAGS += -O0 -U_FORTIFY_SOURCE
 
--include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
+-include $(shell find $(BUILD) -type f -name '*.d' 2>/dev/null)
 
 # ---- libpaxshm: needs libc alone, shows the names in its map and no others ----
 
@@ -292,6 +292,23 @@ test-toolchain: ## builds without warnings, runs the quick suites and encrypted 
 	@$(MAKE) -s BUILD=build-toolchain WERROR=1 all suites
 	@BUILD=build-toolchain tests/run tests/cluster/tls_test.sh tests/cluster/keys_test.sh
 	@echo "test-toolchain: passed with OpenSSL $$($(PKG_CONFIG) --modversion openssl) and $$($(CC) --version | head -n 1)"
+
+# qemu-user shows what depends on the instruction set, such as an unsigned char. It keeps the memory order of the machine that it runs on.
+CROSS_BUILD ?= build-aarch64
+SYSROOT     ?= $(CROSS_BUILD)/sysroot
+CROSS_LIBS  := $(abspath $(SYSROOT))/usr/lib/aarch64-linux-gnu
+.PHONY: test-aarch64
+test-aarch64: ## builds for 64-bit Arm, and runs the quick suites under qemu-user; takes ONLY=
+	@scripts/deps cross
+	@[ -d $(SYSROOT) ] || tests/cross sysroot $(SYSROOT) arm64
+	@PKG_CONFIG_SYSROOT_DIR=$(abspath $(SYSROOT)) PKG_CONFIG_LIBDIR=$(CROSS_LIBS)/pkgconfig TEST_TIMEOUT=600 tests/cross run $(SYSROOT) aarch64 \
+		$(MAKE) -s BUILD=$(CROSS_BUILD) CC='aarch64-linux-gnu-gcc --sysroot=$(abspath $(SYSROOT))' AR=aarch64-linux-gnu-ar \
+		OBJCOPY=aarch64-linux-gnu-objcopy LDFLAGS='-B$(CROSS_LIBS)' $(if $(ONLY),all test,suites-and-cluster)
+
+.PHONY: suites-and-cluster
+suites-and-cluster: all
+	@$(MAKE) -s suites
+	@$(BUILD)/paxcluster run -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_2 $(BUILD)/paxctl lock -w 60 k -- echo "  ok    a cluster of three grants a lock"'
 
 GATE_STEP := $(BUILD)/tests/model/gate_step_test
 cluster: all $(DEMO_PROGRAMS) $(call tests_of,$(SLOW_SRC)) ## the suites with real agents, and the model of the gate
@@ -521,8 +538,8 @@ deps: ## get missing packages for everything
 	scripts/deps check
 
 clean: ## takes away every build folder
-	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain
+	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain build-aarch64
 
 help: ## this list
-	@awk -F '[:#]+ *' '/^[a-z-]+:.*## / { sub(/:.*## /, "#"); split($$0, f, "#"); printf "  make %-12s %s\n", f[1], f[2] }' Makefile
+	@awk -F '[:#]+ *' '/^[a-z0-9-]+:.*## / { sub(/:.*## /, "#"); split($$0, f, "#"); printf "  make %-12s %s\n", f[1], f[2] }' Makefile
 	@echo 'Settings: SAN=address,undefined | SAN=thread, WERROR=1, BUILD=folder, PREFIX=, DESTDIR=, OPENSSL_PREFIX=, SEED='
