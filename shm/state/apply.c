@@ -137,9 +137,9 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 static void apply_to_names(struct names *n, struct undo *u, const struct command *c, struct effects *ret)
 {
 	ASSERT(n);
-	atom_store_seq_cst(&n->table.changing, n->table.changing + 1);
+	atom_change_begin(&n->table.changing);
 	apply_to(&n->table, n, u, c, ret);
-	atom_store_seq_cst(&n->table.changing, n->table.changing + 1);
+	atom_change_end(&n->table.changing);
 }
 
 void apply_command(struct tables *t, struct undo *u, const struct command *c, uint64_t slot, struct effects *ret)

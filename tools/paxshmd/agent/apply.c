@@ -111,7 +111,7 @@ static void apply_slot(struct agent *a, const struct paxos_entry *entry)
 {
 	struct agreed *agreed = &a->tables->agreed;
 
-	atom_store_seq_cst(&a->tables->changing, a->tables->changing | 1);
+	atom_change_begin(&a->tables->changing);
 	if (entry->kind == PAXOS_COMMANDS)
 		apply_commands(a, entry);
 	if (entry->kind == PAXOS_LEADS)
@@ -120,7 +120,7 @@ static void apply_slot(struct agent *a, const struct paxos_entry *entry)
 	atom_store_release(&agreed->applied, entry->slot);
 	agreed->applied_part = 0;
 	undo_commit(&a->undo);
-	atom_store_seq_cst(&a->tables->changing, a->tables->changing + 1);
+	atom_change_end(&a->tables->changing);
 	session_publish(a);
 	PROBE1(applied, entry->slot);
 	if (entry->kind == PAXOS_LEADS)
