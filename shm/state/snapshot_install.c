@@ -126,6 +126,7 @@ static void begin_table(struct snapshot_install *i, struct tables *t, const stru
 static void begin_names(struct snapshot_install *i, struct names *n)
 {
 	atom_store_seq_cst(&n->table.ready, 0);
+	atom_fence_release(); /* as in snapshot_install_begin() */
 	begin_table(i, &n->table, &i->parts.names);
 	if (!i->parts.names.bytes)
 		i->view.agreed.token_floor = i->view.agreed.delegations = era_begin(i->parts.locks.agreed.era);
@@ -145,6 +146,7 @@ void snapshot_install_begin(struct snapshot_install *i, struct tables *t, const 
 	*i = (struct snapshot_install){ .locks = t };
 	ASSERT(!snapshot_open_parts(t, bytes, len, &i->parts));
 	atom_store_seq_cst(&t->ready, 0);
+	atom_fence_release(); /* before the plain stores that follow: pairs with a reader's second look at `ready` */
 	install_hosts(t, &i->parts.locks);
 	begin_names(i, n);
 }

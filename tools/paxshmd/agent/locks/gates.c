@@ -72,6 +72,7 @@ void gate_end_delegation(struct agent *a, uint32_t i)
 {
 	atom_store_relaxed(&gate_terms_of(a, i)->range, 0u);
 	atom_store_release(&gate_terms_of(a, i)->delegation, (uint64_t)0);
+	atom_fence_release(); /* before the next terms: pairs with the second look at `delegation` in gate_read.c */
 }
 
 typedef enum gate_next record_step(const struct gate_view *v, uint32_t record, uint32_t gate, uint32_t count);

@@ -16,6 +16,7 @@ void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session
 	uint32_t first = (slot - 1) * a->tables->records_each + 1;
 
 	atom_store_release(&row->pid, 0u);
+	atom_fence_release(); /* pairs with the second look in session_row_read() */
 	if (identity) {
 		row->uid = identity->uid;
 		row->start = identity->start;
