@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,9 +12,12 @@ static _Noreturn void work(const struct cluster *c, bool keep, int fd)
 {
 	int null = open("/dev/null", O_RDWR);
 	ssize_t got;
+	sigset_t all;
 	char byte;
 
-	/* A terminal's signals are for others, and whoever reads paxcluster's output shall not wait for us. */
+	/* Signals are for others, and whoever reads paxcluster's output shall not wait for us. */
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL);
 	setsid();
 	for (int i = STDIN_FILENO; i <= STDERR_FILENO; i++)
 		dup2(null, i);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "../../lib/compat.h"
+#include "../../lib/program_start.h"
 #include "net.h"
 #include "say.h"
 
@@ -82,6 +83,7 @@ static _Noreturn void become_keeper(const struct cluster *c, unsigned n, bool bo
 	sigset_t none;
 
 	snprintf(name, sizeof(name), "host%u", n);
+	program_ignore_warning_signals();
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	setsid();

@@ -44,6 +44,7 @@ struct options {
 	int n_args;
 	bool takes_command; /* the arguments end its own options */
 	char *places[3];    /* else they are collected here */
+	sigset_t mask;      /* of signals, as paxcluster was started */
 };
 
 static unsigned parse_number(const struct argp_state *state, const char *text, unsigned min, unsigned max)
@@ -183,22 +184,31 @@ static int command_start(struct options *o, struct cluster *c)
 	return ok ? 0 : EXIT_FAILED;
 }
 
-/* The command, with every signal for us passed on to it. Its wait status. */
-static int run_command(char **argv)
+/* A terminal sends these to its whole foreground process group, so the command has them already. */
+static bool is_from_terminal(const siginfo_t *info)
 {
-	sigset_t set, old;
+	return info->si_code == SI_KERNEL && (info->si_signo == SIGINT || info->si_signo == SIGQUIT || info->si_signo == SIGHUP);
+}
+
+/* The command, with every signal for us passed on to it. Its wait status. */
+static int run_command(char **argv, const sigset_t *mask)
+{
+	sigset_t set;
 	int status = 0;
 
-	sigemptyset(&set);
+	/* A warning from before its start would kill the command before it can install a handler. */
+	program_warning_signals(&set);
+	while (sigtimedwait(&set, NULL, &(struct timespec){ 0 }) > 0)
+		;
 	for (const int *sig = (const int[]){ SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGCHLD, 0 }; *sig; sig++)
 		sigaddset(&set, *sig);
-	sigprocmask(SIG_BLOCK, &set, &old);
+	sigprocmask(SIG_BLOCK, &set, NULL);
 	if (cluster_interrupted)
 		return (128 + SIGINT) << 8;
 	fflush(NULL);
 	pid_t parent = getpid(), pid = fork();
 	if (pid == 0) {
-		sigprocmask(SIG_SETMASK, &old, NULL);
+		sigprocmask(SIG_SETMASK, mask, NULL);
 		/* If this process is killed, the command goes the way of the cluster. */
 		if (prctl(PR_SET_PDEATHSIG, SIGTERM) < 0 || getppid() != parent)
 			_exit(EXIT_NOT_RUN);
@@ -214,8 +224,7 @@ static int run_command(char **argv)
 	while (waitpid(pid, &status, WNOHANG) != pid) {
 		siginfo_t info;
 
-		/* What the terminal sends, the command has already. */
-		if (sigwaitinfo(&set, &info) > 0 && info.si_signo != SIGCHLD && info.si_code != SI_KERNEL)
+		if (sigwaitinfo(&set, &info) > 0 && info.si_signo != SIGCHLD && !is_from_terminal(&info))
 			kill(pid, info.si_signo);
 	}
 	return status;
@@ -232,7 +241,7 @@ static int command_run(struct options *o, struct cluster *c)
 	if (!bring_up(c, &janitor, o, true))
 		return EXIT_FAILED;
 	assign_environment(c);
-	int status = run_command(o->args);
+	int status = run_command(o->args, &o->mask);
 	take_down(c, o);
 	janitor_dismiss(&janitor);
 	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
@@ -420,10 +429,14 @@ int main(int argc, char **argv)
 	const struct command *command = NULL;
 	struct options options = { .voters = 3 };
 	struct cluster cluster;
+	sigset_t warnings;
 	char name[64];
 	int at = 1;
 
 	program_start();
+	/* Blocked, not ignored: the command of `run` inherits their actions. */
+	program_warning_signals(&warnings);
+	sigprocmask(SIG_BLOCK, &warnings, &options.mask);
 	argp_program_version = "paxcluster " PAXSHM_VERSION;
 	argp_err_exit_status = EXIT_USAGE;
 	/* Only --help and its like may stand before the command. */

@@ -251,6 +251,16 @@ static int check_kernel(char *why)
 	return 0;
 }
 
+/* Resolving names may take seconds. A SIGHUP of that time stays pending until the keeper reads it. */
+static void defer_reload(void)
+{
+	sigset_t hangup;
+
+	sigemptyset(&hangup);
+	sigaddset(&hangup, SIGHUP);
+	sigprocmask(SIG_BLOCK, &hangup, NULL);
+}
+
 int main(int argc, char **argv)
 {
 	static struct config config; /* large */
@@ -258,9 +268,12 @@ int main(int argc, char **argv)
 	char why[CONFIG_WHY];
 
 	program_start();
+	program_ignore_warning_signals();
 	/* Only for the keeper, which starts an agent with it. */
 	if (argc == 2 && !strcmp(argv[1], "--agent")) {
 		prctl(PR_SET_NAME, "paxshmd"); /* the keeper may run it as /proc/self/exe */
+		/* "killall -HUP paxshmd" is meant for the keeper. */
+		signal(SIGHUP, SIG_IGN);
 		return reactor_run();
 	}
 
@@ -269,6 +282,8 @@ int main(int argc, char **argv)
 	argp_parse(&argp, argc, argv, 0, NULL, &given);
 	if (given.create_key)
 		return create_key(given.key_file, why);
+	if (!given.check)
+		defer_reload();
 	if (read_config(&config, &given, why))
 		return refuse(why);
 	if (given.check)

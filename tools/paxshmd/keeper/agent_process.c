@@ -38,6 +38,7 @@ static _Noreturn void become_agent(const char *file, int control, pid_t keeper)
 	/* Ctrl-C at a terminal then reaches only the keeper. And the kernel's autogroup divides the cores among
 	 * sessions: in the session of a job the agent would compete with all its processes. */
 	setsid();
+	signal(SIGHUP, SIG_IGN); /* see main() */
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	if (control == IPC_FD ? fcntl(control, F_SETFD, 0) : dup2(control, IPC_FD) < 0)

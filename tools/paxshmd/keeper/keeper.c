@@ -77,6 +77,9 @@ static void take_signals(struct keeper *k)
 	while (read(k->signal_fd, &info, sizeof(info)) == sizeof(info)) {
 		if (info.ssi_signo == SIGHUP) {
 			k->hangup = true;
+		} else if (info.ssi_signo != SIGTERM && info.ssi_signo != SIGINT) {
+			log_peer("signals", sys_now_ns(), LOG_INFO, "event=signal.ignored signal=%s pid=%u", log_quote(strsignal((int)info.ssi_signo)),
+				 info.ssi_pid);
 		} else if (!k->stop) {
 			k->stop = true;
 			log_line(LOG_NOTICE, "event=keeper.stopping signal=%s", strsignal((int)info.ssi_signo));

@@ -12,6 +12,7 @@
 
 #include "../../../lib/base.h"
 #include "../../../lib/compat.h"
+#include "../../../lib/program_start.h"
 
 /* To the hard limits. RLIMIT_FSIZE applies to shared segments and to a log file, and RLIMIT_CPU adds up as long as a
  * daemon runs. */
@@ -43,7 +44,8 @@ int process_reset(void)
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN);
 	signal(SIGTTOU, SIG_IGN);
-	sigemptyset(&ours);
+	/* Linux queues a blocked signal even if it is ignored, so the keeper can log these. */
+	program_warning_signals(&ours);
 	sigaddset(&ours, SIGTERM);
 	sigaddset(&ours, SIGINT);
 	sigaddset(&ours, SIGHUP);

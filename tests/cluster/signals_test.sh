@@ -1,0 +1,54 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# A batch system sends its warning to every process of a job. It ends no process of paxshmd or paxcluster, and reaches the command.
+set -u
+
+BUILD=$(realpath "${BUILD:-build}")
+warnings='USR1 USR2 ALRM VTALRM PROF IO PWR XCPU RTMIN RTMAX'
+
+fail() {
+	echo "FAILED: $*"
+	cat "$PAXCLUSTER_DIR/1/log"
+	exit 1
+}
+
+# until_true WHAT COMMAND...: waits for a condition, at most twenty seconds.
+until_true() {
+	what=$1 n=0
+	shift
+	until "$@" >/dev/null 2>&1; do
+		n=$((n + 1))
+		[ $n -le 2000 ] || fail "$what"
+		sleep 0.01
+	done
+}
+
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -n 1 -- "$0" inside
+
+export PAXSHM_SOCKET="$PAXSHM_SOCKET_1"
+log=$PAXCLUSTER_DIR/1/log keeper=$PAXCLUSTER_PID_1
+agent_now() { "$BUILD/paxcluster" status "$PAXCLUSTER_DIR" | awk '$1 == "host1" { print $3 }'; }
+agent=$(agent_now)
+janitor=$(tr ' ' '\n' <"/proc/$PPID/task/$PPID/children" | grep -vx -e $$ -e "$keeper")
+[ -n "$janitor" ] || fail 'paxcluster has no janitor'
+
+got=
+has_got() { [ "$got" = "$1" ]; }
+for signal in $warnings; do
+	# shellcheck disable=SC2064
+	trap "got=$signal" "$signal"
+	kill -s "$signal" "$agent" "$keeper" "$janitor" $PPID || fail "a process had ended before SIG$signal"
+	until_true "paxcluster does not pass SIG$signal on" has_got "$signal"
+done
+kill -s HUP "$agent"
+kill -s QUIT "$janitor"
+
+"$BUILD/paxctl" lock -w 20 k -- true || fail 'the host does not serve'
+[ "$(agent_now)" = "$agent" ] || fail 'the agent was replaced'
+until_true 'the keeper does not log the signal' grep -q "event=signal.ignored signal=.* pid=$$" "$log"
+[ "$(cut -d ' ' -f 3 "/proc/$janitor/stat")" != Z ] || fail 'the janitor has ended'
+
+# paxshmd(8) upgrades an agent this way.
+kill "$agent"
+until_true 'SIGTERM does not end the agent' grep -q 'event=agent.died' "$log"
