@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A restart of the service, as package upgrades do it, costs no program anything. */
 #define _GNU_SOURCE
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 
 #include "../../lib/base.h"
 #include "files.h"
@@ -108,6 +110,66 @@ Test(restart, what_is_kept_grows_with_living_sessions_only)
 	rig_settle(1);
 	cr_assert_eq(puppet_check(owner, "k"), 0);
 	puppet_free(owner);
+	rig_end();
+}
+
+#define MANY 400u /* with three descriptors each: more than the usual limit of 1,024 */
+
+static paxshm_session *many[MANY];
+
+static void open_many(void)
+{
+	struct rlimit files;
+
+	cr_assert_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
+	if (files.rlim_max < 10 * (rlim_t)MANY)
+		cr_skip_test("too few open files are allowed here");
+	files.rlim_cur = files.rlim_max;
+	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+	start("host_lease_ms = 5000\nsessions = 512\n");
+	for (unsigned i = 0; i < MANY; i++) {
+		many[i] = rig_open(1);
+		cr_assert_lt(service_manager_descriptors(1), 1024u, "with %u sessions", i + 1);
+	}
+	cr_assert_eq(paxshm_lock(many[0], "first"), 0);
+	cr_assert_eq(paxshm_lock(many[MANY - 1], "last"), 0);
+}
+
+/* The kernel counts descriptors in the store against every process of paxshmd's user. */
+Test(restart, many_sessions_are_kept_but_are_not_in_flight_while_the_keeper_runs)
+{
+	open_many();
+	for (unsigned turn = 0; turn < 2; turn++) {
+		service_manager_restart(1);
+		rig_settle(1);
+		cr_assert_eq(service_manager_descriptors(1), 0u);
+	}
+	cr_assert_eq(paxshm_unlock(many[MANY - 1], "last"), 0);
+
+	/* With few sessions the keeper may be killed again. */
+	for (unsigned i = 1; i < MANY; i++)
+		cr_assert_eq(paxshm_close(many[i]), 0);
+	RIG_WAIT(service_manager_descriptors(1) > 0, "the store is used again");
+	cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0); /* once it is handled, the state before it is written in full */
+	rig_log_wait(1, "event=config.reloaded");
+	service_manager_crash(1);
+	rig_settle(1);
+	cr_assert_eq(paxshm_unlock(many[0], "first"), 0);
+	cr_assert_eq(rig_log_count(1, "event=state.refused"), 0);
+	paxshm_close(many[0]);
+	rig_end();
+}
+
+Test(restart, a_keeper_that_is_killed_with_many_sessions_leaves_no_stale_state)
+{
+	open_many();
+	rig_log_wait(1, "event=store.deferred");
+	rig_unwatch(1);
+	service_manager_crash(1);
+	rig_log_wait(1, "event=state.refused sessions=0 reason=\"it was killed while it had too many sessions");
+	for (unsigned i = 0; i < MANY; i++)
+		paxshm_close(many[i]);
+	rig_settle(1);
 	rig_end();
 }
 

@@ -124,6 +124,29 @@ unsigned service_manager_bytes(unsigned n)
 	return sum;
 }
 
+unsigned service_manager_descriptors(unsigned n)
+{
+	struct service *s = &services[n];
+	unsigned sum = 0;
+
+	collect(s);
+	for (unsigned i = 0; i < s->n; i++) {
+		char path[64], text[512] = "";
+
+		snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", s->fds[i]);
+		FILE *file = fopen(path, "re");
+		cr_assert(file);
+		cr_assert_gt(fread(text, 1, sizeof(text) - 1, file), 0u);
+		fclose(file);
+		const char *count = strstr(text, "scm_fds:");
+		if (!count)
+			cr_skip_test("this kernel does not show descriptors in flight");
+		else
+			sum += (unsigned)strtoul(count + strlen("scm_fds:"), NULL, 10);
+	}
+	return sum;
+}
+
 /* ---- services ---- */
 
 void service_manager_start(unsigned n, bool bootstrap)

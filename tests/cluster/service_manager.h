@@ -21,5 +21,7 @@ void service_manager_crash(unsigned n);   /* kill -9, and a new start */
 void service_manager_stop(unsigned n);    /* SIGTERM, and what was kept is closed */
 
 unsigned service_manager_bytes(unsigned n); /* of kernel memory that wait in the sockets that are kept */
+/* In flight in those sockets. Skips the test before Linux 5.6, which does not tell. */
+unsigned service_manager_descriptors(unsigned n);
 
 #endif

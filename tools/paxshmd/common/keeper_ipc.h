@@ -50,6 +50,7 @@ enum ipc_kind {
 	/* Only in the keeper's store (keeper/store.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
 	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
+	IPC_DEFERRED,     /* the state was too large to be kept up to date here */
 };
 
 struct ipc_message {

@@ -172,17 +172,35 @@ static void keep_agent(struct keeper *k)
 		store_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
 }
 
-/* All of it, in place of what is there. */
-static void keep_state(struct keeper *k)
+/* All of it, in place of what is there. The lock file comes last: the next keeper refuses a state without it, so it never
+ * continues with only some of the sessions. */
+static void write_state(struct keeper *k)
 {
 	unsigned older = k->store.used;
 
-	keep_lock_file(k);
+	k->store.deferred = false;
 	if (store_is_open(&k->store))
 		store_added(&k->store, agent_state_send(&k->state, k->store.in));
 	keep_agent(k);
+	keep_lock_file(k);
 	store_remove(&k->store, older);
+	k->store.fds = session_fds_descriptors(k->state.sessions);
 	k->store_most = 2 * k->store.used + STORE_SPARE;
+}
+
+/* Writes the state, or defers that if it has too many descriptors: see store.h. */
+static void keep_state(struct keeper *k)
+{
+	if (!store_is_open(&k->store))
+		return;
+	if (session_fds_descriptors(k->state.sessions) <= (k->store.deferred ? STORE_FDS_RESUME : STORE_FDS_DEFER)) {
+		write_state(k);
+	} else if (!k->store.deferred) {
+		store_defer(&k->store);
+		log_peer("store", sys_now_ns(), LOG_INFO,
+			 "event=store.deferred sessions=%u text=\"a restart keeps these sessions; while there are so many, they end if the keeper is killed\"",
+			 session_fds_count(k->state.sessions));
+	}
 }
 
 /* ---- messages from the agent ---- */
@@ -218,10 +236,11 @@ static void receive_from_agent(struct keeper *k)
 	unsigned n;
 	int rc;
 
-	while ((rc = store_forward(&k->store, k->agent.control, &m, fds, &n)) > 0)
+	while ((rc = store_forward(&k->store, k->agent.control, &m, fds, &n)) > 0) {
 		handle(k, &m, fds, n);
-	if (k->store.used > k->store_most)
-		keep_state(k);
+		if (k->store.deferred ? m.kind == IPC_SESSION_ENDED : k->store.used > k->store_most || k->store.fds > STORE_FDS_MAX)
+			keep_state(k);
+	}
 	if (rc != -EAGAIN && rc != 0)
 		log_line(LOG_ERR, "event=keeper.control error=%s", log_quote(strerror(-rc)));
 	if (rc != -EAGAIN)
@@ -579,12 +598,18 @@ static int begin(struct keeper *k, bool bootstrap, char *why)
 	return rc;
 }
 
-/* systemd says the same for a stop as for a restart. After a stop it drops the store, and with it all that is left. */
-static void leave_state(struct keeper *k)
+/* systemd says the same for a stop as for a restart. After a stop it drops the store, and with it all that is left.
+ * False: the store did not take the state. */
+static bool leave_state(struct keeper *k)
 {
 	stop_agent(k, IPC_PAUSE);
+	if (k->store.deferred)
+		write_state(k);
+	if (!store_is_open(&k->store))
+		return false;
 	log_line(LOG_NOTICE, "event=state.kept sessions=%u text=\"a restart goes on with the sessions and locks of this host; after a stop they end\"",
 		 session_fds_count(k->state.sessions));
+	return true;
 }
 
 static void finish(struct keeper *k)
@@ -638,9 +663,7 @@ int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, voi
 	if (why[0])
 		log_line(LOG_ERR, "event=keeper.failed text=%s", log_quote(why));
 	sd_notify(0, "STOPPING=1");
-	if (k->stop && !status && k->store.used)
-		leave_state(k);
-	else
+	if (!k->stop || status || !k->store.used || !leave_state(k))
 		finish(k);
 	if (!status)
 		log_line(LOG_NOTICE, "event=keeper.stopped");

@@ -6,8 +6,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_PROCESS_RESET_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_PROCESS_RESET_H
 
-/* For the keeper and the agents that it starts. Returns a descriptor from which SIGTERM, SIGINT and SIGHUP are read
- * from now on, or -errno. */
+/* For the keeper and the agents that it starts. Returns a descriptor from which SIGTERM, SIGINT, SIGHUP and
+ * the warning signals (lib/program_start.h) are read from now on, or -errno. */
 int process_reset(void);
 
 #endif

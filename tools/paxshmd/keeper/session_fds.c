@@ -47,6 +47,20 @@ unsigned session_fds_count(const struct session_fds *sessions)
 	return n;
 }
 
+unsigned session_fds_descriptors(const struct session_fds *sessions)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 1; i <= SESSIONS_MAX; i++) {
+		if (!sessions[i].used)
+			continue;
+		n += 1 + (sessions[i].socket >= 0);
+		for (unsigned p = 0; p < IPC_PIDFDS; p++)
+			n += sessions[i].pidfd[p] >= 0;
+	}
+	return n;
+}
+
 static void begin_session(struct session_fds *s, const struct ipc_message *m, const int *fds)
 {
 	drop(s);

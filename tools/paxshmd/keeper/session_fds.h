@@ -21,6 +21,8 @@ void session_fds_init(struct session_fds *sessions);
 /* Closes all of them. */
 void session_fds_release(struct session_fds *sessions);
 unsigned session_fds_count(const struct session_fds *sessions);
+/* How many descriptors all of them have. */
+unsigned session_fds_descriptors(const struct session_fds *sessions);
 
 /* Handles a message about a session, of an agent or of session_fds_send(): keeps the descriptors that belong to it, and
  * closes the others. */

@@ -113,8 +113,9 @@ void store_add(struct store *s, const struct ipc_message *m, const int *fds, uns
 {
 	int rc;
 
-	if (!store_is_open(s))
+	if (!store_is_open(s) || s->deferred)
 		return;
+	s->fds += n;
 	rc = keeper_ipc_send(s->in, m, fds, n);
 	store_added(s, rc ? rc : 1);
 }
@@ -123,7 +124,7 @@ int store_forward(struct store *s, int socket, struct ipc_message *ret, int fds[
 {
 	int rc;
 
-	if (!store_is_open(s))
+	if (!store_is_open(s) || s->deferred)
 		return keeper_ipc_receive(socket, false, ret, fds, ret_n);
 	rc = keeper_ipc_peek(socket, ret, fds, ret_n);
 	if (rc <= 0)
@@ -165,5 +166,13 @@ void store_remove(struct store *s, unsigned n)
 void store_clear(struct store *s)
 {
 	store_remove(s, UINT_MAX);
-	s->used = 0;
+	s->used = s->fds = 0;
+	s->deferred = false;
+}
+
+void store_defer(struct store *s)
+{
+	store_clear(s);
+	store_add(s, &(struct ipc_message){ .kind = IPC_DEFERRED }, NULL, 0);
+	s->deferred = store_is_open(s);
 }

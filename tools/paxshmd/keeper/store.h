@@ -8,15 +8,27 @@
  *
  * Each message of an agent is added before it counts as received. When too many have collected, the keeper adds its
  * whole state, and then removes what is older. So at any time the messages, applied in order, give the present state.
+ *
+ * The kernel counts descriptors in a socket as "in flight" against the user who sent them. Once they exceed the
+ * RLIMIT_NOFILE of any process of that user, usually 1,024, that process cannot pass a descriptor (ETOOMANYREFS in
+ * unix(7)). So a running keeper leaves at most STORE_FDS_MAX descriptors of sessions here. With more sessions than fit, the
+ * store is deferred: it stays empty until the keeper is told to stop, and a keeper that is killed leaves nothing.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_STORE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_STORE_H
 
 #include "../common/keeper_ipc.h"
 
+/* Descriptors of sessions. During a rewrite the old messages and the new state are in flight together. */
+#define STORE_FDS_MAX 512u    /* with more in it, the store is rewritten */
+#define STORE_FDS_DEFER 384u  /* with more in the state, the store is deferred */
+#define STORE_FDS_RESUME 288u /* and with no more than this, it is kept up to date again */
+
 struct store {
 	int in, out;   /* -1: there is no store */
 	unsigned used; /* messages in it */
+	unsigned fds;  /* descriptors of sessions in it, or a few more */
+	bool deferred; /* messages are not added */
 };
 
 /* Opens the store that the service manager has kept, or gives it a new one; if it keeps nothing, there is no store. */
@@ -40,6 +52,9 @@ int store_forward(struct store *s, int socket, struct ipc_message *ret, int fds[
  * version; or -errno. The caller owns the descriptors. */
 void store_rewind(struct store *s);
 int store_read(struct store *s, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
+
+/* Replaces all messages by a note for the next keeper, and adds no more until `deferred` is reset. */
+void store_defer(struct store *s);
 
 /* Removes the n oldest messages; the kernel closes their descriptors. */
 void store_remove(struct store *s, unsigned n);

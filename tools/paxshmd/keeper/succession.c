@@ -21,6 +21,7 @@ struct previous {
 	unsigned starts;
 	int control, agent_pidfd; /* of the last agent */
 	pid_t agent;
+	bool deferred;
 };
 
 /* ---- reading ---- */
@@ -37,6 +38,8 @@ static void take(struct previous *p, struct agent_state *state, const struct ipc
 		p->control = fds[0];
 		p->agent_pidfd = fds[1];
 		p->agent = (pid_t)m->pid;
+	} else if (m->kind == IPC_DEFERRED && !n) {
+		p->deferred = true;
 	} else {
 		agent_state_take(state, m, fds, n);
 	}
@@ -88,6 +91,8 @@ static const char *find_misfit(struct store *store, const struct config *config,
 
 	if (rc)
 		return rc == -EPROTO ? "it is of another version" : strerror(-rc);
+	if (p->lock_fd < 0 && p->deferred)
+		return "it was killed while it had too many sessions to keep them in the store";
 	if (p->lock_fd < 0 || !agent_state_complete(state))
 		return "it is incomplete";
 	rc = config_from_segment(&made_for, state->config_fd);
