@@ -62,6 +62,7 @@ links() {
 	PAXSHM_SOCKET=$PAXSHM_SOCKET_1 "$BUILD/paxctl" status >"$said"
 	[ "$(awk '$1 == "host2" { print $4 }' "$said")" = "$2" ] || fail "$1: its links are not $2"
 }
+status 'stop with a host' 64 'concerns the whole cluster' $paxcluster stop "$PAXCLUSTER_DIR" 2
 links 'start' sealed
 status 'stop' 0 '' $paxcluster stop "$PAXCLUSTER_DIR"
 left_nothing 'start, stop'
@@ -74,7 +75,12 @@ status 'stop' 0 '' $paxcluster stop "$PAXCLUSTER_DIR"
 said_name=$($paxcluster run -n 1 --config 'cluster=my "own" \one' -- sh -c "PAXSHM_SOCKET=\$PAXSHM_SOCKET_1 '$BUILD/paxctl' status" 2>"$said")
 case $said_name in 'cluster   my "own" \one,'*) ;; *) fail "--config with quotes: $said_name" ;; esac
 
+status 'a directory with characters that the configuration quotes' 0 '' $paxcluster run -n 1 --config LOCKS=64 --dir="$TMPDIR"/'a"b\n${c}' -- true
+
 # ---- what is said when it does not work ----
+
+status 'a ~ that the shell left' 64 'has not expanded' $paxcluster start --dir='~/cluster'
+status 'a ~ that the shell left to paxshmd' 1 'has not expanded' "$BUILD/paxshmd" --single --check --socket='~/agent.sock'
 
 status 'no agent' 1 'cannot start host1: cannot run /nonexistent: No such file .*PAXSHMD' env PAXSHMD=/nonexistent $paxcluster start
 status 'no program' 1 'cannot start host1: cannot run /etc/passwd: Permission denied' env PAXSHMD=/etc/passwd $paxcluster run -- true

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -32,6 +33,15 @@ const char *cluster_path(const struct cluster *c, unsigned n, const char *name)
 
 /* ---- making ---- */
 
+/* Ends the line with `value` in double quotes, and a backslash before each character of `special`. */
+static void write_quoted(FILE *file, const char *value, const char *special)
+{
+	putc('"', file);
+	for (; *value; value++)
+		fprintf(file, strchr(special, *value) ? "\\%c" : "%c", *value);
+	fprintf(file, "\"\n");
+}
+
 /* "key=value" as the configuration writes it. Quotes do no harm to numbers; who brings his own has written the rest
  * as well. */
 static void write_setting(FILE *file, const char *setting)
@@ -43,16 +53,13 @@ static void write_setting(FILE *file, const char *setting)
 		fprintf(file, "%s\n", value);
 		return;
 	}
-	putc('"', file);
-	for (; *value; value++)
-		fprintf(file, *value == '"' || *value == '\\' ? "\\%c" : "%c", *value);
-	fprintf(file, "\"\n");
+	write_quoted(file, value, "\"\\");
 }
 
 static bool is_set(const char *const *settings, unsigned n, const char *key)
 {
 	for (unsigned i = 0; i < n; i++)
-		if (strncmp(settings[i], key, strlen(key)) == 0 && settings[i][strlen(key)] == '=')
+		if (strncasecmp(settings[i], key, strlen(key)) == 0 && settings[i][strlen(key)] == '=')
 			return true;
 	return false;
 }
@@ -95,7 +102,8 @@ static int write_links(const struct cluster *c, FILE *file, const char *const *s
 	}
 	if (is_set(settings, n, "key"))
 		return 0;
-	fprintf(file, "key = \"%s\"\n", path);
+	fputs("key = ", file);
+	write_quoted(file, path, "\"\\$");
 	return write_key(path);
 }
 

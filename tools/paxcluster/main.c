@@ -73,6 +73,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_DIR:
 		if (strlen(arg) >= CLUSTER_PATH || !*arg)
 			argp_error(state, "\"%s\" is not the name of a directory", arg);
+		if (arg[0] == '~')
+			argp_error(state, "the shell has not expanded \"%s\"; give the path in full", arg);
 		o->dir = arg;
 		return 0;
 	case OPTION_NETNS: o->netns = true; return 0;
@@ -451,6 +453,10 @@ int main(int argc, char **argv)
 	if (command->on_cluster) {
 		if (!options.n_args) {
 			fprintf(stderr, "paxcluster: give the directory of the cluster: %s \"$PAXCLUSTER_DIR\"\n", name);
+			return EXIT_USAGE;
+		}
+		if (options.n_args > 1 && command->run != command_kill && command->run != command_restart) {
+			fprintf(stderr, "%s concerns the whole cluster and takes no host; remove \"%s\"\n", name, options.args[1]);
 			return EXIT_USAGE;
 		}
 		if (cluster_load(&cluster, options.args[0]) < 0)

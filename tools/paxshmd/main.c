@@ -116,6 +116,10 @@ static int apply_options(struct config *c, struct options *o, char *why)
 		snprintf(why, CONFIG_WHY, "--state %s: this path must have 1 to %zu bytes; give another", o->state, sizeof(c->state) - 1);
 		return -EINVAL;
 	}
+	if (o->socket && config_needs_shell(o->socket))
+		return because(why, -EINVAL, "--socket %s: the shell has not expanded this path; give it in full", o->socket);
+	if (o->state && config_needs_shell(o->state))
+		return because(why, -EINVAL, "--state %s: the shell has not expanded this path; give it in full", o->state);
 	if (o->socket)
 		strcpy(c->socket, o->socket);
 	if (o->state)

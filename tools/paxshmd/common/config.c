@@ -2,6 +2,7 @@
 #include "config_internal.h"
 
 #include <confuse.h>
+#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -41,8 +42,8 @@ static struct reading {
 	struct config *c;
 	char *why;
 	unsigned number_line[ARRAY_LEN(numbers)], word_line[ARRAY_LEN(words)];
-	unsigned id_line, address_line, role_line; /* of the host entry being read; 0: not yet */
-	bool mute;                                 /* the name server does not answer */
+	struct config_entry entry; /* the host entry being read */
+	bool mute;                 /* the name server does not answer */
 } * reading;
 
 int config_wrong(unsigned line, const char *format, ...)
@@ -143,13 +144,27 @@ static int take_text(unsigned line, const char *name, const char *value, char *r
 	return 0;
 }
 
-/* A text that people type again elsewhere. */
-static int take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap)
+int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap)
 {
 	const char *unseen = config_unseen(value);
 
 	if (unseen)
 		return config_wrong(line, "%s \"%s\" contains %s; type it again", name, value, unseen);
+	return take_text(line, name, value, ret, cap);
+}
+
+bool config_needs_shell(const char *path)
+{
+	for (const char *at = path; (at = strchr(at, '$')); at++)
+		if ((at == path || at[-1] == '/') && (isalpha((unsigned char)at[1]) || (at[1] && strchr("_{(", at[1]))))
+			return true;
+	return path[0] == '~';
+}
+
+static int take_path(unsigned line, const char *name, const char *value, char *ret, size_t cap)
+{
+	if (config_needs_shell(value))
+		return config_wrong(line, "%s = \"%s\": ~ and $NAME are not expanded here; write the full path, or ${NAME} in double quotes", name, value);
 	return take_text(line, name, value, ret, cap);
 }
 
@@ -182,13 +197,13 @@ static int check_word(cfg_t *cfg, cfg_opt_t *opt)
 
 	const char *value = cfg_opt_getnstr(opt, 0);
 	if (!strcmp(name, "cluster"))
-		return take_name(line, name, value, c->cluster, sizeof(c->cluster));
+		return config_take_name(line, name, value, c->cluster, sizeof(c->cluster));
 	if (!strcmp(name, "socket"))
-		return take_text(line, name, value, c->socket, sizeof(c->socket));
+		return take_path(line, name, value, c->socket, sizeof(c->socket));
 	if (!strcmp(name, "state"))
-		return take_text(line, name, value, c->state, sizeof(c->state));
+		return take_path(line, name, value, c->state, sizeof(c->state));
 	if (!strcmp(name, "key"))
-		return take_text(line, name, value, c->key_file, sizeof(c->key_file));
+		return take_path(line, name, value, c->key_file, sizeof(c->key_file));
 	if (!strcmp(name, "rdma")) {
 		c->rdma = !strcasecmp(value, "no") ? RDMA_NO : RDMA_AUTO;
 		return c->rdma == RDMA_AUTO && strcasecmp(value, "auto") ? config_wrong(line, "rdma = \"%s\" is not known; choose auto or no", value) : 0;
@@ -205,48 +220,26 @@ static int check_word(cfg_t *cfg, cfg_opt_t *opt)
 
 /* ---- hosts ---- */
 
-static struct config_host *current_host(void)
-{
-	return &reading->c->hosts[reading->c->n_hosts];
-}
-
-static int check_host_start(cfg_t *cfg)
-{
-	if (reading->c->n_hosts == CONFIG_HOSTS)
-		return config_wrong((unsigned)cfg->line, "more than %u hosts; remove some", CONFIG_HOSTS);
-	return 0;
-}
-
 static int check_host_id(cfg_t *cfg, cfg_opt_t *opt)
 {
-	const struct config *c = reading->c;
-	long id = cfg_opt_getnint(opt, 0);
+	reading->entry.id = cfg_opt_getnint(opt, 0);
+	return once(&reading->entry.id_line, cfg, opt);
+}
 
-	if (check_host_start(cfg) || once(&reading->id_line, cfg, opt))
-		return -1;
-	if (id < 1 || id >= (long)HOSTS_MAX)
-		return config_wrong((unsigned)cfg->line, "host \"%s\": id %ld is out of range; choose one from 1 to %u",
-				    cfg_title(cfg), id, HOSTS_MAX - 1);
-	for (unsigned i = 0; i < c->n_hosts; i++)
-		if (c->hosts[i].id == id)
-			return config_wrong((unsigned)cfg->line,
-					    "host \"%s\": id %ld belongs to host \"%s\" already; give each host its own id from 1 to %u",
-					    cfg_title(cfg), id, c->hosts[i].name, HOSTS_MAX - 1);
-	current_host()->id = (uint16_t)id;
-	return 0;
+static int check_host_port(cfg_t *cfg, cfg_opt_t *opt)
+{
+	reading->entry.port = cfg_opt_getnint(opt, 0);
+	return once(&reading->entry.port_line, cfg, opt);
 }
 
 static int check_host_role(cfg_t *cfg, cfg_opt_t *opt)
 {
 	const char *value = cfg_opt_getnstr(opt, 0);
 
-	if (check_host_start(cfg) || once(&reading->role_line, cfg, opt))
+	if (once(&reading->entry.role_line, cfg, opt))
 		return -1;
-	if (!strcasecmp(value, "voter"))
-		current_host()->role = HOST_VOTER;
-	else if (!strcasecmp(value, "observer"))
-		current_host()->role = HOST_OBSERVER;
-	else
+	reading->entry.observers = !strcasecmp(value, "observer");
+	if (!reading->entry.observers && strcasecmp(value, "voter") != 0)
 		return config_wrong((unsigned)cfg->line, "host \"%s\": role = \"%s\" is not known; choose voter or observer",
 				    cfg_title(cfg), value);
 	return 0;
@@ -254,41 +247,18 @@ static int check_host_role(cfg_t *cfg, cfg_opt_t *opt)
 
 static int check_host_address(cfg_t *cfg, cfg_opt_t *opt)
 {
-	const char *value = cfg_opt_getnstr(opt, 0);
-
-	if (check_host_start(cfg) || once(&reading->address_line, cfg, opt))
-		return -1;
-	current_host()->line = (uint32_t)cfg->line;
-	return take_name((unsigned)cfg->line, "address", value, current_host()->address_text,
-			 sizeof(current_host()->address_text));
+	reading->entry.addresses = cfg_opt_getnstr(opt, 0);
+	return once(&reading->entry.address_line, cfg, opt);
 }
 
 static int check_host_end(cfg_t *cfg, cfg_opt_t *opt)
 {
-	struct config *c = reading->c;
-	struct config_host *h = current_host();
-	unsigned line = (unsigned)cfg->line;
-	const char *title = cfg_title(cfg_opt_getnsec(opt, cfg_opt_size(opt) - 1));
+	struct config_entry entry = reading->entry;
 
-	if (check_host_start(cfg) || take_name(line, "the host's name", title, h->name, sizeof(h->name)))
-		return -1;
-	if (!reading->id_line)
-		return config_wrong(line, "host \"%s\" has no id; add id = N, its own number from 1 to %u", title, HOSTS_MAX - 1);
-	if (!reading->address_line)
-		return config_wrong(line, "host \"%s\" has no address; add address = \"HOST:PORT\"", title);
-	if (!h->role)
-		h->role = HOST_VOTER;
-	/* No host connects to an observer, so only the observer itself needs its address. */
-	if (config_locate(h, h->role == HOST_VOTER, &reading->mute))
-		return -1;
-	for (unsigned i = 0; i < c->n_hosts; i++)
-		if (config_same_place(&c->hosts[i], h))
-			return config_wrong(h->line,
-					    "host \"%s\": address %s belongs to host \"%s\" already; give each host its own address or port",
-					    h->name, h->address_text, c->hosts[i].name);
-	c->n_hosts++;
-	reading->id_line = reading->address_line = reading->role_line = 0;
-	return 0;
+	entry.names = cfg_title(cfg_opt_getnsec(opt, cfg_opt_size(opt) - 1));
+	entry.line = (unsigned)cfg->line;
+	reading->entry = (struct config_entry){ 0 };
+	return config_add_hosts(reading->c, &entry, &reading->mute);
 }
 
 /* ---- the key ---- */
@@ -460,6 +430,7 @@ static cfg_t *new_parser(void)
 	static cfg_opt_t host[] = {
 		CFG_INT_CB("id", 0, CFGF_NODEFAULT, take_number),
 		CFG_STR("address", 0, CFGF_NODEFAULT),
+		CFG_INT_CB("port", 0, CFGF_NODEFAULT, take_number),
 		CFG_STR("role", 0, CFGF_NODEFAULT),
 		CFG_END(),
 	};
@@ -496,6 +467,7 @@ static cfg_t *new_parser(void)
 		cfg_set_validate_func(cfg, words[i], check_word);
 	cfg_set_validate_func(cfg, "host|id", check_host_id);
 	cfg_set_validate_func(cfg, "host|address", check_host_address);
+	cfg_set_validate_func(cfg, "host|port", check_host_port);
 	cfg_set_validate_func(cfg, "host|role", check_host_role);
 	cfg_set_validate_func(cfg, "host", check_host_end);
 	return cfg;

@@ -19,6 +19,7 @@
 #include "key_file.h"
 
 #define CONFIG_HOSTS (HOSTS_MAX - 1)
+#define CONFIG_PORT 7411                              /* of a host without an address */
 #define CONFIG_PATH 256u                              /* bytes of a path, with its NUL */
 #define CONFIG_SOCKET 108u                            /* the size of sun_path */
 #define CONFIG_WHY 1024u                              /* room for an error message */
@@ -105,6 +106,9 @@ bool config_permits(const struct config *c, const union address *a);
 /* Resolves a host's address, which may take seconds; `digits_only`: accepts only a numeric one. 0; or an error of
  * getaddrinfo() with *ret undefined. */
 int config_resolve(const char *address, bool digits_only, union address ret[ADDRESSES_MAX]);
+
+/* Whether a path has a ~ or a variable that only a shell would expand. */
+bool config_needs_shell(const char *path);
 
 /* "auto", "io_uring" or "epoll": 0; -EINVAL. */
 int config_engine(const char *word, uint8_t *ret);

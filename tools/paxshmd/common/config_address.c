@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* config_address: the addresses of hosts: parsed, resolved, and checked whether other hosts can reach them. */
 #define _GNU_SOURCE
+#include <arpa/inet.h>
 #include <errno.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -36,6 +37,25 @@ static bool split(struct parts *ret, const char *address)
 	return true;
 }
 
+/* The resolver also takes what inet_aton(3) takes: there 010 is 8, 10.1 is 10.0.0.1, and 0x10 is 16. */
+static bool is_odd_ipv4(const char *host)
+{
+	struct in_addr read;
+	uint32_t meant = 0;
+	char *at;
+
+	if (!inet_aton(host, &read))
+		return !host[strspn(host, "0123456789.")];
+	for (unsigned i = 0; i < 4; i++, host = at + 1) {
+		unsigned long part = strtoul(host, &at, 10);
+
+		if (part > UINT8_MAX || *at != (i < 3 ? '.' : '\0'))
+			return true;
+		meant = meant << 8 | (uint32_t)part;
+	}
+	return meant != ntohl(read.s_addr);
+}
+
 static int check_written(const struct config_host *h, const struct parts *p)
 {
 	const char *zone = strchr(p->host, '%');
@@ -45,6 +65,9 @@ static int check_written(const struct config_host *h, const struct parts *p)
 	if (!p->bracketed && strchr(p->host, ':'))
 		return config_wrong(h->line, "host \"%s\": address \"%s\" is ambiguous; write an IPv6 address as [ADDRESS]:PORT", h->name,
 				    h->address_text);
+	if (is_odd_ipv4(p->host))
+		return config_wrong(h->line, "host \"%s\": \"%s\" is not a plain IPv4 address; write four decimal numbers from 0 to 255, without leading zeros",
+				    h->name, p->host);
 	port = strtoul(p->port, &end, 10);
 	if (*end || p->port[0] < '0' || p->port[0] > '9' || port < 1 || port > 65535)
 		return config_wrong(h->line, "host \"%s\": \"%s\" is not a port; choose one from 1 to 65535", h->name, p->port);

@@ -135,6 +135,20 @@ static int skip_comment(struct scan *s)
 	return 0;
 }
 
+/* The parser replaces ${NAME} by nothing if the variable is not set: "${SCRATCH}/state" would become "/state". */
+static int check_variable(const struct scan *s)
+{
+	const char *brace = follows(s, "${") ? memchr(s->at, '}', (size_t)(s->end - s->at)) : NULL;
+	char name[256];
+
+	if (!brace)
+		return 0;
+	snprintf(name, sizeof(name), "%.*s", (int)(brace - s->at - 2), s->at + 2);
+	if (strstr(name, ":-") || getenv(name))
+		return 0;
+	return config_wrong(s->line, "the environment variable %s is not set; set it, or give a default: ${%s:-VALUE}", name, name);
+}
+
 /* A quoted text. One that begins with a typographic quote may end with any quote. */
 static int copy_text(struct scan *s, char quote, size_t len)
 {
@@ -147,6 +161,8 @@ static int copy_text(struct scan *s, char quote, size_t len)
 			return config_wrong(s->line, "a quote begins here and does not end in this line; add the closing %c", quote);
 		if (plain_at(s, &len) == quote && (is_typed || len == 1))
 			break;
+		if (quote == '"' && check_variable(s))
+			return -1;
 		copy(s, *s->at == '\\' ? 2 : len);
 	}
 	s->at += len;
@@ -156,20 +172,29 @@ static int copy_text(struct scan *s, char quote, size_t len)
 }
 
 /* Names of settings become lower case; values and titles stay as they are. */
-static void copy_word(struct scan *s)
+static int copy_word(struct scan *s)
 {
+	const char *word = s->at;
 	const char *brace = follows(s, "${") ? memchr(s->at, '}', (size_t)(s->end - s->at)) : NULL;
 	size_t len;
 
+	if (check_variable(s))
+		return -1;
 	if (brace) /* an environment variable */
 		copy(s, (size_t)(brace + 1 - s->at));
 	while (s->at < s->end && !strchr(" \t\n\f\v#\"'={}(),", plain_at(s, &len))) {
+		/* The parser would drop these characters. */
+		if (*s->at == '*' || (*s->at == '+' && s->at > word))
+			return config_wrong(s->line, "%c has no meaning outside quotes; remove it, or put the value in double quotes", *s->at);
 		if (s->place == NAME)
 			*s->out++ = (char)tolower((unsigned char)*s->at++);
 		else
 			copy(s, 1);
 	}
+	if (s->place == VALUE && s->at > word && s->at[-1] == ';')
+		return config_wrong(s->line, "this semicolon would be part of the value; remove it, or put the value in double quotes");
 	s->place = s->place == VALUE ? NAME : HEAD;
+	return 0;
 }
 
 static int copy_brace(struct scan *s)
@@ -211,8 +236,7 @@ static int copy_next(struct scan *s)
 	default:
 		if (follows(s, "//") || follows(s, "/*"))
 			return skip_comment(s);
-		copy_word(s);
-		return 0;
+		return copy_word(s);
 	}
 }
 

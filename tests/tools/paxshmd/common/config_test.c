@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -205,9 +206,78 @@ Test(config, refuses_hosts_that_are_alike)
 Test(config, refuses_hosts_that_lack_something)
 {
 	expect_error(CLUSTER "host \"a\" {\n address = \"127.0.0.1:7001\"\n}\n", 4, "host \"a\" has no id; add id = N");
-	expect_error(CLUSTER "host \"a\" {\n id = 1\n}\n", 4, "host \"a\" has no address; add address = \"HOST:PORT\"");
 	expect_error(CLUSTER, 0, "it names no host");
 	expect_error(A, 0, "the cluster has no name; add cluster = \"NAME\"");
+}
+
+Test(config, a_host_list_has_rising_ids_and_its_addresses_in_order)
+{
+	cr_assert_eq(read_as(CLUSTER "host \"v[1-2],login\" { id = 1 address = \"127.0.0.1:[7001-7003]\" }\n"
+				     "host \"node[0001-1000]\" { id = 24 role = observer address = \"127.1.[1-4].[1-250]:7411\" }\n",
+			     "node0252"),
+		     0, "%s", why);
+	cr_assert_eq(config.n_hosts, 1003);
+	cr_assert_str_eq(config.hosts[2].name, "login");
+	cr_assert_str_eq(config.hosts[2].address_text, "127.0.0.1:7003");
+	cr_assert_eq(config.hosts[2].role, HOST_VOTER);
+	cr_assert_eq(config.hosts[config.self].id, 275);
+	cr_assert_eq(config.hosts[config.self].role, HOST_OBSERVER);
+	cr_assert_str_eq(config.hosts[config.self].address_text, "127.1.2.2:7411");
+	cr_assert_eq(config.hosts[1002].id, 1023);
+}
+
+Test(config, the_name_of_a_host_is_its_default_address)
+{
+	cr_assert_eq(read_as(CLUSTER "host localhost { id = 1 }\nhost \"127.0.1.[1-2]\" { id = 2 port = 7000 }\n", "localhost"), 0, "%s", why);
+	cr_assert_str_eq(config.hosts[0].address_text, "localhost:7411");
+	cr_assert_str_eq(config.hosts[2].address_text, "127.0.1.2:7000");
+}
+
+Test(config, refuses_host_lists_that_do_not_fit)
+{
+	expect_error(CLUSTER A "host \"n[1-2]\" { id = 5 address = \"127.0.0.2:7411\" }\n", 4, "hosts, 2, is not that of addresses, 1");
+	expect_error(CLUSTER A "host n { id = 5 address = \"127.0.0.[2-3]:7411\" }\n", 4, "hosts, 1, is not that of addresses, 2");
+	expect_error(CLUSTER A "host \"n[1-9]\" { id = 1020 }\n", 4, "ids 1020 to 1028");
+	expect_error(CLUSTER B "host \"127.0.1.[1-2]\" { id = 1 }\n", 4, "id 2 belongs to host \"b\"");
+	expect_error(CLUSTER A "host \"n,a\" { id = 5 address = \"127.0.1.[1-2]:7411\" }\n", 4, "host \"a\" is named twice");
+	expect_error(CLUSTER A "host \"n[2-1]\" { id = 5 }\n", 4, "lower number first");
+	expect_error(CLUSTER A "host \"n{1..2}\" { id = 5 }\n", 4, "neither a name nor a host list");
+	expect_error(CLUSTER A "host \"n*\" { id = 5 }\n", 4, "neither a name nor a host list");
+	expect_error(CLUSTER A "host \"n1 n2\" { id = 5 }\n", 4, "neither a name nor a host list");
+	expect_error(CLUSTER A "host n { id = 5 port = 65536 }\n", 4, "is not a port");
+	expect_error(CLUSTER A "host n { id = 5 port = 1 address = \"127.0.0.1:2\" }\n", 4, "both a port and an address");
+}
+
+Test(config, refuses_ipv4_addresses_that_the_resolver_reads_otherwise)
+{
+	static const char *const odd[] = { "127.0.0.010", "127.0.0.08", "127.1", "127.0.258", "2130706433", "0x7f.0.0.1", "127.0.0.256" };
+	char text[256];
+
+	for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
+		snprintf(text, sizeof(text), CLUSTER A "host o { id = 2 role = observer address = \"%s:7002\" }\n", odd[i]);
+		expect_error(text, 4, "is not a plain IPv4 address");
+	}
+	cr_assert_eq(read_as(CLUSTER "host a { id = 1 address = \"127.000.000.007:7001\" }\n", "a"), 0, "it has one meaning: %s", why);
+}
+
+Test(config, expands_variables_that_are_set_and_nothing_else)
+{
+	setenv("PAXSHM_TEST_SET", "/scratch", 1);
+	unsetenv("PAXSHM_TEST_UNSET");
+	cr_assert_eq(read_as(CLUSTER A "state = \"${PAXSHM_TEST_SET}/${PAXSHM_TEST_UNSET:-state}\"\n", "a"), 0, "%s", why);
+	cr_assert_str_eq(config.state, "/scratch/state");
+	expect_error(CLUSTER A "state = \"${PAXSHM_TEST_UNSET}/state\"\n", 4, "PAXSHM_TEST_UNSET is not set");
+	expect_error(CLUSTER A "state = ${PAXSHM_TEST_UNSET}\n", 4, "PAXSHM_TEST_UNSET is not set");
+	expect_error(CLUSTER A "state = \"$PAXSHM_TEST_SET/state\"\n", 4, "not expanded");
+	expect_error(CLUSTER A "state = '${PAXSHM_TEST_SET}/state'\n", 4, "not expanded");
+	expect_error(CLUSTER A "socket = ~/agent.sock\n", 4, "not expanded");
+}
+
+Test(config, refuses_punctuation_that_would_be_dropped_or_kept_by_mistake)
+{
+	expect_error("cluster = c++\n" A, 1, "+ has no meaning outside quotes");
+	expect_error(CLUSTER A "host node* { id = 2 }\n", 4, "* has no meaning outside quotes");
+	expect_error(CLUSTER A "state = /var/lib/paxshm;\n", 4, "semicolon");
 }
 
 Test(config, refuses_addresses_that_do_not_parse)
