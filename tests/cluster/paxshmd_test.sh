@@ -106,6 +106,24 @@ if [ -n "$groups" ] && mount -t tmpfs groups "$groups"; then
 	umount "$groups"
 fi
 
+# ---- a kernel with RT_GROUP_SCHED under cgroup v2; its files are put over the kernel's ----
+
+# on_such_a_kernel ARGUMENT…: paxshmd, which replaces its shell and keeps the pid.
+on_such_a_kernel() {
+	# shellcheck disable=SC2016
+	exec unshare -m sh -c 'mount -t tmpfs boot /boot && echo CONFIG_RT_GROUP_SCHED=y >"/boot/config-$(uname -r)" &&
+		echo 0::/system.slice/paxshmd.service >/boot/cgroup && mount --bind /boot/cgroup /proc/$$/cgroup && exec paxshmd "$@"' sh "$@"
+}
+if [ -d /boot ]; then
+	on_such_a_kernel --single 2>"$work/log8" &
+	keeper=$!
+	until_true grep -q 'event=agent.priority wanted=nice' "$work/log8" || fail 'it asks for real-time priority where that does harm'
+	end $keeper 'with RT_GROUP_SCHED'
+	(on_such_a_kernel --single --check) | grep -q '^priority nice: .*RT_GROUP_SCHED' || fail '--check does not explain the priority'
+	{ cat "$work/conf" && echo 'priority = realtime'; } >"$work/realtime"
+	(on_such_a_kernel --config "$work/realtime" --host a --state "$state" --check) | grep '^priority' && fail 'it overrides the setting'
+fi
+
 # ---- a cluster of one, where clients are told to look, from a terminal that stops whoever writes from the background ----
 
 cat >"$work/terminal" <<END

@@ -15,8 +15,10 @@
 #include "common/core_dump.h"
 #include "common/default_paths.h"
 #include "common/files.h"
+#include "common/priority.h"
 #include "common/record_file.h"
 #include "io/reactor.h"
+#include "keeper/cgroup.h"
 #include "keeper/keeper.h"
 
 enum { OPTION_CONFIG = 256,
@@ -151,7 +153,13 @@ static int read_config(struct config *ret, void *context, char *why)
 		core_dump_disable();
 		rc = key_file_check_tls(why);
 	}
-	return rc ? rc : apply_options(ret, o, why);
+	if (rc)
+		return rc;
+	if (ret->priority_origin == PRIORITY_DEFAULT && cgroup_realtime_blocks_cpu("")) {
+		ret->priority = PRIORITY_NICE;
+		ret->priority_origin = PRIORITY_LOWERED;
+	}
+	return apply_options(ret, o, why);
 }
 
 /* Shows to what a name was resolved: that may not be what was meant. */
@@ -222,6 +230,8 @@ static int print_config(const struct config *c)
 	       c->host_lease_ms, c->drift_ppm);
 	printf("handovers %u within %u ms, idle locks kept %u ms\n", c->handover_max, c->handover_ms, c->keep_ms);
 	printf("loop %s\n", engines[c->engine]);
+	if (c->priority_origin == PRIORITY_LOWERED)
+		printf("priority nice: " PRIORITY_LOWERED_TEXT "\n");
 	if (!c->single)
 		print_key(c);
 	return EXIT_SUCCESS;

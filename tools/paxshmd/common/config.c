@@ -209,6 +209,7 @@ static int check_word(cfg_t *cfg, cfg_opt_t *opt)
 		return c->rdma == RDMA_AUTO && strcasecmp(value, "auto") ? config_wrong(line, "rdma = \"%s\" is not known; choose auto or no", value) : 0;
 	}
 	if (!strcmp(name, "priority")) {
+		c->priority_origin = PRIORITY_GIVEN;
 		if (take_priority(value, &c->priority))
 			return config_wrong(line, "priority = \"%s\" is not known; choose realtime, nice or normal", value);
 		return 0;

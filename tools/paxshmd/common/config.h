@@ -30,6 +30,11 @@ enum priority { PRIORITY_REALTIME,
 		PRIORITY_NICE,
 		PRIORITY_NORMAL };
 
+/* Where `priority` comes from. LOWERED: it is the default of a host on which real-time priority would do harm. */
+enum priority_origin { PRIORITY_DEFAULT,
+		       PRIORITY_GIVEN,
+		       PRIORITY_LOWERED };
+
 /* Whether links may go by RDMA. As long as nothing was said about it, a host without a device does not mention it. */
 enum config_rdma { RDMA_DEFAULT,
 		   RDMA_AUTO,
@@ -66,6 +71,7 @@ struct config {
 	struct seal_keys keys;
 	char key_file[CONFIG_PATH]; /* "": none is used. With no keys: the default file, which this user may not read */
 	uint8_t rdma;               /* enum config_rdma */
+	uint8_t priority_origin;    /* enum priority_origin */
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)
 

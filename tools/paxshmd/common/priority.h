@@ -28,6 +28,10 @@
 #define PRIORITY_SLICE_NS 100000ull /* the shortest that the kernel allows */
 #define PRIORITY_RESCUE_NS 5000000ull
 
+#define PRIORITY_LOWERED_TEXT \
+	"this kernel has RT_GROUP_SCHED, so a real-time paxshmd would keep the cpu controller of cgroup v2 from Slurm and systemd: see " \
+	"Real-time priority and control groups in paxshmd(8)"
+
 struct priority_answer {
 	enum priority had;
 	int error;        /* -errno of the first refusal; 0: none */

@@ -209,6 +209,8 @@ static void ask_for_priority(struct reactor *r)
 	if (advice)
 		log_line(LOG_WARNING, "event=agent.priority wanted=%s had=%s slice=%s error=%s text=%s", names[wanted], names[answer.had],
 			 answer.short_slice ? "short" : "usual", log_quote(strerror(-answer.error)), log_quote(advice));
+	else if (r->config->priority_origin == PRIORITY_LOWERED)
+		log_line(LOG_NOTICE, "event=agent.priority wanted=%s had=%s text=\"" PRIORITY_LOWERED_TEXT "\"", names[wanted], names[answer.had]);
 	else
 		log_line(LOG_INFO, "event=agent.priority wanted=%s had=%s", names[wanted], names[answer.had]);
 }

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
+#include <unistd.h>
 
 #include "../../../lib/base.h"
 
@@ -29,7 +31,7 @@ static bool has_word(const char *list, const char *word)
 }
 
 /* The path of this process in a hierarchy, as in cgroup(7): "4:memory:/path", or "0::/path" of the unified one. */
-static bool find_path(const char *proc, const struct hierarchy *h, char ret[PATH_MAX])
+static bool find_path(const char *proc, const struct hierarchy *h, const char *controller, char ret[PATH_MAX])
 {
 	char name[PATH_MAX], line[PATH_MAX + 256];
 	bool found = false;
@@ -43,7 +45,7 @@ static bool find_path(const char *proc, const struct hierarchy *h, char ret[PATH
 			continue;
 		*path++ = '\0';
 		path[strcspn(path, "\n")] = '\0';
-		found = h == &unified ? !controllers[0] : has_word(controllers, "memory");
+		found = h == &unified ? !controllers[0] : has_word(controllers, controller);
 		if (found)
 			snprintf(ret, PATH_MAX, "%s", path);
 	}
@@ -116,7 +118,7 @@ static void read_hierarchy(const struct hierarchy *h, const char *proc, struct c
 	char path[PATH_MAX], root[PATH_MAX], mount[PATH_MAX], dir[2 * PATH_MAX];
 	size_t top;
 
-	if (!find_path(proc, h, path) || !find_mount(proc, h, root, mount))
+	if (!find_path(proc, h, "memory", path) || !find_mount(proc, h, root, mount))
 		return;
 	size_t hidden = strcmp(root, "/") ? strlen(root) : 0;
 	const char *below = strncmp(path, root, hidden) ? "" : path + hidden;
@@ -137,4 +139,57 @@ void cgroup_memory(const char *proc, struct cgroup_memory *ret)
 	*ret = (struct cgroup_memory){ .left = UINT64_MAX };
 	read_hierarchy(&unified, proc, ret);
 	read_hierarchy(&older, proc, ret);
+}
+
+/* ---- real-time priority ---- */
+
+/* Whether a file has this word between white space. */
+static bool file_has_word(const char *path, const char *word)
+{
+	char found[256];
+	bool has = false;
+	FILE *file = fopen(path, "re");
+
+	while (file && !has && fscanf(file, "%255s", found) == 1)
+		has = !strcmp(found, word);
+	if (file)
+		fclose(file);
+	return has;
+}
+
+/* cgroup v2 has no file that shows it, so the kernel's configuration and command line are read. */
+static bool has_rt_group_sched(const char *root)
+{
+	char config[PATH_MAX], cmdline[PATH_MAX];
+	struct utsname kernel;
+
+	if (uname(&kernel))
+		return false;
+	snprintf(cmdline, sizeof(cmdline), "%s/proc/cmdline", root);
+	snprintf(config, sizeof(config), "%s/boot/config-%s", root, kernel.release);
+	if (access(config, R_OK))
+		snprintf(config, sizeof(config), "%s/lib/modules/%s/config", root, kernel.release);
+	if (!file_has_word(config, "CONFIG_RT_GROUP_SCHED=y"))
+		return false;
+	if (file_has_word(config, "CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED=y"))
+		return file_has_word(cmdline, "rt_group_sched=1");
+	/* Only a kernel that has this option, set or not, knows the parameter. */
+	return !file_has_word(cmdline, "rt_group_sched=0") || !file_has_word(config, "CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED");
+}
+
+bool cgroup_realtime_blocks_cpu(const char *root)
+{
+	char proc[PATH_MAX / 2], path[PATH_MAX];
+
+	snprintf(proc, sizeof(proc), "%s/proc/self", root);
+	/* Under v1 the kernel itself refuses the priority to a group without a budget. */
+	if (find_path(proc, &older, "cpu", path) || !find_path(proc, &unified, "", path))
+		return false;
+	/* "/" may be the root of a container's namespace, which is no root to the kernel: only the true one has no type. */
+	if (!strcmp(path, "/")) {
+		snprintf(path, sizeof(path), "%s/sys/fs/cgroup/cgroup.type", root);
+		if (access(path, F_OK))
+			return false;
+	}
+	return has_rt_group_sched(root);
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "../own_dir.h"
@@ -106,4 +107,47 @@ Test(cgroup, the_older_hierarchy_is_known_too)
 	look();
 	cr_assert_eq(m.left, 500000, "%lu", m.left);
 	cr_assert_eq(m.killed, 2);
+}
+
+/* `format`: the file's name, with %s for the kernel's release. */
+static void put_kernel_config(const char *format, const char *text)
+{
+	struct utsname kernel;
+	char name[200];
+
+	cr_assert_eq(uname(&kernel), 0);
+	snprintf(name, sizeof(name), format, kernel.release);
+	put(name, text);
+}
+
+Test(cgroup, realtime_blocks_the_cpu_controller_only_below_the_root_of_v2)
+{
+	put("proc/self/cgroup", "0::/system.slice/paxshmd.service\n");
+	cr_assert_not(cgroup_realtime_blocks_cpu(dir), "nothing is known of the kernel");
+	put_kernel_config("lib/modules/%s/config", "CONFIG_CFS_BANDWIDTH=y\nCONFIG_RT_GROUP_SCHED=y\n");
+	cr_assert(cgroup_realtime_blocks_cpu(dir));
+	put("proc/self/cgroup", "3:cpu,cpuacct:/system.slice\n0::/system.slice/paxshmd.service\n");
+	cr_assert_not(cgroup_realtime_blocks_cpu(dir), "the controller belongs to v1");
+	put("proc/self/cgroup", "0::/\n");
+	cr_assert_not(cgroup_realtime_blocks_cpu(dir));
+	put("sys/fs/cgroup/cgroup.type", "domain\n");
+	cr_assert(cgroup_realtime_blocks_cpu(dir), "the root of a container");
+}
+
+Test(cgroup, realtime_blocks_nothing_without_rt_group_sched)
+{
+	put("proc/self/cgroup", "0::/system.slice/paxshmd.service\n");
+	put("proc/cmdline", "ro rt_group_sched=0\n");
+	put_kernel_config("boot/config-%s", "# CONFIG_RT_GROUP_SCHED is not set\n");
+	cr_assert_not(cgroup_realtime_blocks_cpu(dir));
+	put_kernel_config("boot/config-%s", "CONFIG_RT_GROUP_SCHED=y\n");
+	cr_assert(cgroup_realtime_blocks_cpu(dir), "this kernel does not know the parameter");
+	put_kernel_config("boot/config-%s", "CONFIG_RT_GROUP_SCHED=y\n# CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED is not set\n");
+	cr_assert_not(cgroup_realtime_blocks_cpu(dir));
+	put("proc/cmdline", "ro\n");
+	cr_assert(cgroup_realtime_blocks_cpu(dir));
+	put_kernel_config("boot/config-%s", "CONFIG_RT_GROUP_SCHED=y\nCONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED=y\n");
+	cr_assert_not(cgroup_realtime_blocks_cpu(dir));
+	put("proc/cmdline", "ro rt_group_sched=1\n");
+	cr_assert(cgroup_realtime_blocks_cpu(dir));
 }
