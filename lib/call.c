@@ -38,6 +38,11 @@ static void slot_free(struct paxshm_session *s, unsigned slot)
 	atom_and_seq_cst(&s->calls.used[slot / 64], ~(1ull << (slot % 64)));
 }
 
+static bool try_push(struct paxshm_session *s, const struct ring_request *request, const void *bytes, size_t len)
+{
+	return ring_room(s->rings) > request->more + CLOSE_PLACES && ring_push_long(s->rings, request, bytes, len);
+}
+
 /* The request that gives a grant back. A shared one is released by its claim. The gate of an exclusive one is
  * already the agent's: this tells it. */
 static struct ring_request give_back_request(const struct ring_completion *grant)
@@ -68,7 +73,7 @@ static void send_owed(struct paxshm_session *s)
 		} else {
 			continue;
 		}
-		if (!ring_push(s->rings, &request))
+		if (!try_push(s, &request, NULL, 0))
 			break;
 		pushed = true;
 		s->calls.owed--;
@@ -133,7 +138,9 @@ static void take_answers(struct paxshm_session *s)
 		if (answer.call >= RING_CALLS)
 			continue;
 		struct call *c = &s->calls.slots[answer.call];
-		if (c->state == CALL_WAITING) {
+		if (c->reused) {
+			c->reused = false;
+		} else if (c->state == CALL_WAITING) {
 			c->answer = answer;
 			c->state = CALL_ANSWERED;
 		} else if (c->state == CALL_GIVEN_UP) {
@@ -163,7 +170,7 @@ struct load { /* what a long request carries */
 /* Waits while the ring is full. The caller holds the mutex; it is released during the wait. */
 static int push_load(struct paxshm_session *s, const struct ring_request *request, struct load load, struct patience patience)
 {
-	for (unsigned turn = 0; !ring_push_long(s->rings, request, load.bytes, load.len); turn++) {
+	for (unsigned turn = 0; !try_push(s, request, load.bytes, load.len); turn++) {
 		struct timespec nap = { .tv_nsec = 50000l << MIN(turn / 16, 7u) }; /* 50 us … 6 ms */
 		int rc;
 
@@ -243,6 +250,9 @@ static int call_begin(struct paxshm_session *s, struct ring_request *request, st
 	struct patience for_room = patience;
 	int slot, rc;
 
+	/* The agent would still grant the lock to a session that the program has ended, and nobody would release it. */
+	if (request->op == REQUEST_ACQUIRE && !session_has_socket(s))
+		return -ENOTCONN;
 	if (must_not_block(request))
 		for_room.deadline_ns = MIN(patience.deadline_ns, sys_now_ns() + s->agent_timeout_ns);
 	pthread_mutex_lock(&s->mutex);
@@ -382,7 +392,8 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 		c->state = CALL_GIVEN_UP;
 		if (c->op == REQUEST_ACQUIRE)
 			atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered + 1);
-		if (rc == AGENT_SILENT || ((c->op == REQUEST_HOLDER || c->op == REQUEST_WATCH) && rc != -ENOTCONN)) {
+		if (rc == AGENT_SILENT || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM ||
+		    ((c->op == REQUEST_HOLDER || c->op == REQUEST_WATCH) && rc != -ENOTCONN)) {
 			c->uncancelled = true; /* frees the slot soon */
 			c->reason = rc == -ETIMEDOUT ? rc : -ECANCELED;
 		}
@@ -417,6 +428,43 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 int call_run(struct paxshm_session *s, struct ring_request *request, struct patience patience, struct ring_completion *ret)
 {
 	return call_run_long(s, request, NULL, 0, patience, ret);
+}
+
+/* Takes slot 0 from the abandoned call that has it. The agent reads in order, so it has answered that call before it
+ * reads the CLOSE. */
+static unsigned slot_reuse(struct paxshm_session *s)
+{
+	const struct ring_request cancel = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ECANCELED };
+	struct call *c = &s->calls.slots[0];
+	bool unanswered = c->state == CALL_GIVEN_UP;
+
+	if (unanswered)
+		(void)ring_push(s->rings, &cancel);
+	s->calls.owed -= c->state == CALL_LATE || c->uncancelled;
+	*c = (struct call){ .state = CALL_WAITING, .op = REQUEST_CLOSE, .reused = unanswered };
+	return 0;
+}
+
+void call_close(struct paxshm_session *s, uint64_t deadline_ns)
+{
+	struct ring_request request = { .op = REQUEST_CLOSE };
+	int slot;
+
+	pthread_mutex_lock(&s->mutex);
+	take_answers(s);
+	slot = slot_take(s, REQUEST_CLOSE);
+	request.call = slot < 0 ? slot_reuse(s) : (unsigned)slot;
+	(void)ring_push(s->rings, &request);
+	pthread_mutex_unlock(&s->mutex);
+	session_wake_agent(s);
+	for (uint32_t *bell = &s->rings->bell[request.call];;) {
+		uint32_t heard = atom_load_acquire(bell);
+
+		if (call_answered(s, request.call) || atom_load_acquire(&s->rings->closed) || sys_now_ns() >= deadline_ns)
+			return;
+		if (!rung_soon(s, bell, heard))
+			sleep_on(bell, heard, deadline_ns, NULL);
+	}
 }
 
 void call_cancel(struct paxshm_session *s)

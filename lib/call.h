@@ -9,7 +9,8 @@
  *          WAITING → GIVEN_UP → FREE           the thread has left; the answer came later
  *                    GIVEN_UP → LATE → FREE    that answer is a grant, which goes back as soon as the ring has room
  *
- * A slot is used again only after its answer came: an answer always belongs to the call that it names.
+ * A slot is used again only after its answer came: an answer always belongs to the call that it names. Only
+ * call_close() may take the slot of an abandoned call.
  */
 #ifndef PAXSHM_LIB_CALL_H
 #define PAXSHM_LIB_CALL_H
@@ -18,6 +19,7 @@
 #include "patience.h"
 
 #define CALL_WORDS (RING_CALLS / 64)
+#define CLOSE_PLACES 2u /* of the request ring are kept for call_close(): a CANCEL and the CLOSE */
 
 struct paxshm_session;
 
@@ -31,6 +33,7 @@ struct call {
 	uint8_t state;                 /* enum call_state */
 	uint8_t op;                    /* of its request */
 	bool uncancelled;              /* GIVEN_UP: its CANCEL is not yet in the ring */
+	bool reused;                   /* by call_close(): the next answer belongs to the abandoned call */
 	int32_t reason;                /* of that CANCEL */
 	struct ring_completion answer; /* ANSWERED, LATE */
 };
@@ -67,6 +70,10 @@ void call_give_back(struct paxshm_session *s, const struct ring_completion *gran
 /* Gives back grants that answer abandoned acquires. Before a thread waits for a lock that such a grant may have
  * given to this session. */
 void call_settle(struct paxshm_session *s);
+
+/* Asks the agent to close the session, and waits for its answer until the deadline. Needs no free slot, and every other
+ * request leaves room for it in the ring. No other thread uses the session. */
+void call_close(struct paxshm_session *s, uint64_t deadline_ns);
 
 /* For paxshm_cancel(): wakes all threads that wait for an answer. Async-signal-safe. */
 void call_cancel(struct paxshm_session *s);

@@ -20,36 +20,22 @@
 static void timer_set(struct paxshm_session *s)
 {
 	uint64_t deadline_ns = atom_load_acquire(&s->tables->deadline_boot_ns), now_ns = sys_boot_ns();
-	struct itimerspec at = { 0 };
 
-	if (deadline_ns <= now_ns)
-		deadline_ns = now_ns + SUSPENDED_POLL_NS;
-	if (deadline_ns != NEVER) {
-		at.it_value.tv_sec = (time_t)(deadline_ns / NS_PER_S);
-		at.it_value.tv_nsec = (long)(deadline_ns % NS_PER_S);
-	}
-	timerfd_settime(s->timer_fd, TFD_TIMER_ABSTIME, &at, NULL);
-}
-
-static int watch(int epoll_fd, int fd, uint32_t events)
-{
-	struct epoll_event e = { .events = events };
-
-	return epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &e) ? -errno : 0;
+	descriptor_set_timer(s->timer_fd, s->serial, TFD_TIMER_ABSTIME, deadline_ns > now_ns ? deadline_ns : now_ns + SUSPENDED_POLL_NS);
 }
 
 static int fd_make(struct paxshm_session *s)
 {
 	int rc = 0;
 
-	s->event_fd = epoll_create1(EPOLL_CLOEXEC);
-	s->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+	s->event_fd = descriptor_above_stdio(epoll_create1(EPOLL_CLOEXEC));
+	s->timer_fd = descriptor_above_stdio(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
 	if (s->event_fd < 0 || s->timer_fd < 0)
 		rc = -errno;
 	if (rc == 0)
-		rc = watch(s->event_fd, s->timer_fd, EPOLLIN);
+		rc = descriptor_watch(s->event_fd, s->timer_fd);
 	if (rc == 0)
-		rc = watch(s->event_fd, s->socket, EPOLLIN | EPOLLRDHUP); /* SOCKET_LOOK; the session has ended */
+		rc = descriptor_watch(s->event_fd, s->socket); /* SOCKET_LOOK; the session has ended */
 	if (rc == 0) {
 		timer_set(s);
 		if (mail_watch(s))
@@ -71,7 +57,9 @@ int paxshm_fd(paxshm_session *s)
 	if (rc)
 		return rc;
 	pthread_mutex_lock(&s->mutex);
-	if (s->event_fd < 0)
+	if (!session_has_socket(s) || (s->event_fd >= 0 && !session_has_events(s)))
+		rc = -ENOTCONN;
+	else if (s->event_fd < 0)
 		rc = fd_make(s);
 	if (rc == 0)
 		rc = s->event_fd;
@@ -139,9 +127,10 @@ int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
 	if (!ret_event || ret_event->size < sizeof(*ret_event))
 		return -EINVAL;
 	session_poll_ended(s);
-	adopt_drain(s); /* before the checks, as the timer */
+	if (session_has_socket(s))
+		adopt_drain(s); /* before the checks, as the timer */
 	pthread_mutex_lock(&s->mutex);
-	if (s->timer_fd >= 0) {
+	if (session_has_events(s)) {
 		(void)!read(s->timer_fd, &times, sizeof(times));
 		timer_set(s); /* before the checks: any later change makes the descriptor readable again */
 	}

@@ -82,6 +82,12 @@ static int mine_new(const uint32_t **ret)
 	return 0;
 }
 
+static void life_keep(struct paxshm_session *s, int fd)
+{
+	s->life_fd = descriptor_above_stdio(fd);
+	s->life_id = descriptor_identify(s->life_fd, s->serial);
+}
+
 /* The agent has locked the life descriptor's open file description; when the lock is gone, the process is dead. A
  * mapping holds the description exactly as long as this address space: a forked child (MADV_DONTFORK) and an exec do
  * not inherit it, and a program that closes all its descriptors keeps it. A file that cannot be mapped is held by
@@ -91,14 +97,14 @@ static int life_take(struct paxshm_session *s, int fd, bool keep)
 	void *at = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE, fd, 0);
 
 	if (at == MAP_FAILED) {
-		s->life_fd = fd;
+		life_keep(s, fd);
 		return 0;
 	}
 	s->life = at;
 	if (madvise(at, 1, MADV_DONTFORK) < 0)
 		return -errno;
 	if (keep)
-		s->life_fd = fd;
+		life_keep(s, fd);
 	else
 		close(fd);
 	return 0;
@@ -220,7 +226,8 @@ static int session_new(struct paxshm_session **ret, const struct open_how *how, 
 		session_free(s);
 		return rc;
 	}
-	s->socket = socket;
+	s->socket = descriptor_above_stdio(socket);
+	s->socket_id = descriptor_identify(s->socket, 0);
 	*ret = s;
 	return 0;
 }
@@ -305,16 +312,14 @@ int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *optio
 
 int paxshm_close(paxshm_session *s)
 {
-	struct ring_request request = { .op = REQUEST_CLOSE };
-	struct ring_completion answer;
 	int rc = session_check(s);
 
 	if (rc)
 		return rc;
 	/* Without an answer within a second the request stays in the ring, which the agent holds too: it is served
 	 * later, or the end of this process makes it needless. */
-	if (!session_poll_ended(s))
-		(void)call_run(s, &request, (struct patience){ .deadline_ns = sys_now_ns() + CLOSE_WAIT_NS }, &answer);
+	if (s->slot && (!session_poll_ended(s) || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM))
+		call_close(s, sys_now_ns() + CLOSE_WAIT_NS);
 	session_free(s);
 	return 0;
 }

@@ -109,8 +109,8 @@ struct paxshm_who {
  * Calls that need the agent wait until then; they also wait while it is stopped (SIGSTOP). An agent that hangs is
  * replaced. Everything else works without an agent as long as the host's lease lasts: acquiring locks that this host
  * has, releases, checks and all calls that only read.
- * If the keeper ends as well, the session is over: its calls return -ENOTCONN, its locks -ESTALE. Close it and open
- * another.
+ * If the keeper ends as well, or the program closes the session's descriptors, the session is over: its calls return
+ * -ENOTCONN, its locks -ESTALE. Close it and open another.
  */
 
 /* Called when an acquire with PAXSHM_FAIL finds no quorum. The library holds no mutex of its own meanwhile. The
@@ -187,7 +187,7 @@ int paxshm_adopt(paxshm_session *s, int pidfd) PAXSHM_MUST_CHECK;
 
 /* A descriptor that shows a restarted paxshmd that processes of this session are still running. An adopted process
  * should inherit it (clear FD_CLOEXEC in the child, or send it): agents up to commit d711be0 recognise adopted
- * processes only by it. It belongs to the session, which closes it. -EINVAL: opened without PAXSHM_KEEP_LIFE. */
+ * processes only by it. It belongs to the session, which closes it. -EINVAL: opened without PAXSHM_KEEP_LIFE; -EBADF: closed by the program. */
 int paxshm_life_fd(paxshm_session *s);
 
 /* ---- locks ----
@@ -671,7 +671,7 @@ struct paxshm_event {
 
 /* Returns a descriptor for poll(2) that is readable while there are events. The first call creates it; the session
  * closes it. It can be readable without an event: about once in a host lease, and ten times a second while the host
- * is suspended. -EMFILE, -ENFILE, -ENOMEM. */
+ * is suspended. -EMFILE, -ENFILE, -ENOMEM; -ENOTCONN: the program has closed a descriptor of the session. */
 int paxshm_fd(paxshm_session *s);
 /* Takes the next event; needs no running agent. Whenever the descriptor was readable, call this until it does not
  * return 1. 1: *ret_event is filled (set its size before); 0: no event; -ENOTCONN: the session is over, and every

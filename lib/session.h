@@ -17,10 +17,14 @@
 #include "../shm/layout.h"
 #include "../shm/segment.h"
 #include "call.h"
+#include "descriptor.h"
 #include "handle.h"
 #include "local_wait.h"
 #include "mail.h"
 #include "paxshm.h"
+
+enum session_end { ENDED_BY_AGENT = 1, /* the socket was hung up */
+		   ENDED_BY_PROGRAM }; /* the program closed one of its descriptors; the agent still has the session */
 
 struct paxshm_session {
 	const uint32_t *mine; /* 1 in the process that opened the session; the kernel sets it to 0 in forked children */
@@ -30,7 +34,7 @@ struct paxshm_session {
 	struct gate_view view;
 	uint32_t slot, host; /* slot 0: the session has no rings and cannot ask the agent */
 	uint64_t agreed;     /* atomic: the last second in which the clocks were found to agree: lease_check.h */
-	uint32_t ended;      /* atomic: 0 → 1, once: the session has ended. Stale 0: one more look is made */
+	uint32_t ended;      /* atomic: 0 → enum session_end, once. Stale 0: one more look is made */
 	bool biased;         /* handles may belong to one thread: bias.h */
 	bool look_only;      /* PAXSHM_LOOK: acquires nothing */
 	bool interruptible;
@@ -46,6 +50,7 @@ struct paxshm_session {
 	int socket;            /* non-blocking */
 	void *life;            /* a mapping that holds the life descriptor's open file description, or NULL */
 	int life_fd;           /* the descriptor itself, if the program asked for it, or -1 */
+	struct file_id socket_id, life_id;
 
 	/* Written by any thread. Apart from what every acquisition reads. */
 	uint32_t cancels;      /* atomic: counts paxshm_cancel() */
@@ -83,8 +88,12 @@ static inline bool session_ended(const struct paxshm_session *s)
 	return atom_load_acquire(&s->ended) || atom_load_acquire(&s->rings->closed);
 }
 
-/* The same after a look at the socket: one system call. */
+/* The same after a look at the socket: two system calls. */
 bool session_poll_ended(struct paxshm_session *s);
+
+/* Before each use of a descriptor: whether it is still the session's (descriptor.h). If not, the session has ended. */
+bool session_has_socket(struct paxshm_session *s);
+bool session_has_events(struct paxshm_session *s); /* both of paxshm_fd(), if it was called. The caller holds the mutex */
 
 /* For a call that paxshm_cancel() ends, and in a PAXSHM_INTERRUPTIBLE session a signal. */
 static inline struct patience session_patience(const struct paxshm_session *s, uint64_t deadline_ns, bool *interrupted)

@@ -21,7 +21,8 @@ const char *paxshm_strerror(int rc)
 	case ECONNREFUSED:
 		return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
 	case ENOTCONN:
-		return "the agent has ended or does not answer (see the log of paxshmd; open a new session when it is back)";
+		return "the agent has ended or does not answer (see the log of paxshmd; open a new session when it is back), or this program has closed a "
+		       "descriptor of the session";
 	case ENETUNREACH:
 		return "no quorum: this host cannot reach a majority of the cluster's voters (see paxctl status)";
 	case EBUSY:

@@ -37,6 +37,13 @@ const char *rings_verify(const struct session_rings *r, uint64_t size)
 
 /* ---- session side ---- */
 
+uint32_t ring_room(const struct session_rings *r)
+{
+	uint32_t used = atom_load_relaxed(&r->request_tail) - atom_load_acquire(&r->request_head);
+
+	return RING_REQUESTS - MIN(used, RING_REQUESTS);
+}
+
 bool ring_push_long(struct session_rings *r, const struct ring_request *request, const void *bytes, size_t len)
 {
 	uint32_t tail = atom_load_relaxed(&r->request_tail); /* our own */

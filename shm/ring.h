@@ -28,6 +28,7 @@ const char *rings_verify(const struct session_rings *r, uint64_t size);
 
 /* Appends a request; false: the ring is full, try again when the agent has taken some. */
 bool ring_push(struct session_rings *r, const struct ring_request *request);
+uint32_t ring_room(const struct session_rings *r); /* free places for requests */
 
 /* Slots for so many bytes that belong to a request: its `more`. */
 static inline uint8_t ring_slots(size_t len)

@@ -176,7 +176,7 @@ Test(call, full_ring_is_waited_for)
 	paused(true);
 	for (int i = 0; i < CALLERS; i++)
 		acquirer_begin(&a[i], session, "k", FOREVER, true);
-	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) < RING_REQUESTS)
+	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) < RING_REQUESTS - CLOSE_PLACES)
 		usleep(500);
 	paused(false);
 	for (int i = 0; i < CALLERS; i++)
@@ -375,14 +375,14 @@ Test(call, close_frees_a_late_grant)
 
 Test(call, deadline_passes_while_the_ring_is_full)
 {
-	enum { CALLERS = RING_REQUESTS };
+	enum { CALLERS = RING_REQUESTS - CLOSE_PLACES };
 	struct acquirer a[CALLERS];
 
 	fake_hold(&fake, "k");
 	paused(true);
 	for (int i = 0; i < CALLERS; i++)
 		acquirer_start(&a[i], session, "k", FOREVER);
-	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) < RING_REQUESTS)
+	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) < CALLERS)
 		usleep(500);
 	cr_expect_eq(acquire_within(handle(session, "k"), 10), -ETIMEDOUT);
 	paused(false);
@@ -395,7 +395,7 @@ Test(call, deadline_passes_while_the_ring_is_full)
 
 /* A session whose ring was full when a deadline passed: the acquire of "j" in slot CROWD is given up and
  * its CANCEL not sent; the others wait for "k". */
-enum { CROWD = RING_REQUESTS - 1 };
+enum { CROWD = RING_REQUESTS - CLOSE_PLACES - 1 };
 static struct acquirer crowd[CROWD];
 
 static paxshm_session *given_up_unsent(void)
@@ -481,4 +481,51 @@ Test(call, bell_without_an_answer_is_slept_over)
 			sys_futex_wake(&fake.sessions[1].rings->bell[0], 1);
 	fake_free(&fake, "k");
 	cr_assert_eq(acquirer_end(&a), 0);
+}
+
+/* ---- closing ---- */
+
+/* Abandons questions to a paused agent until the call slots or the ring are used up. */
+static void abandon_calls(paxshm_session *s, unsigned n)
+{
+	struct ring_request request = { .op = REQUEST_LEAD, .target = FAKE_OTHER };
+	struct ring_completion answer;
+
+	while (n--)
+		cr_assert_eq(call_run(s, &request, (struct patience){ .deadline_ns = 1 }, &answer), -ETIMEDOUT);
+}
+
+Test(call, close_releases_locks_while_all_slots_are_in_use)
+{
+	paxshm_session *s = fake_open(&fake, 0);
+	struct session_rings *rings = s->rings;
+
+	cr_assert_eq(paxshm_lock(s, "k"), 0);
+	paused(true);
+	for (unsigned i = 0; i < RING_CALLS; i++) {
+		abandon_calls(s, 1);
+		fake_lock(&fake); /* the agent takes the request, and does not answer */
+		ring_publish_head(rings, ++fake.sessions[s->slot].head);
+		fake_unlock(&fake);
+	}
+	paused(false);
+	cr_assert_eq(paxshm_move_leader(s, FAKE_OTHER), -ENOSPC);
+	cr_assert_eq(paxshm_close(s), 0);
+	fake_until(&fake, &fake.closes, 1);
+	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(FAKE_SAW(last_cancel.target), 0, "the agent bans a session that asks with the slot of a waiting call");
+	cr_expect_eq(FAKE_SAW(cancels), 1);
+}
+
+Test(call, close_releases_locks_while_the_ring_is_full)
+{
+	paxshm_session *s = fake_open(&fake, 0);
+
+	cr_assert_eq(paxshm_lock(s, "k"), 0);
+	paused(true);
+	abandon_calls(s, 2 * RING_REQUESTS);
+	cr_assert_eq(paxshm_close(s), 0);
+	paused(false);
+	fake_until(&fake, &fake.closes, 1);
+	cr_expect_eq(fake_owner(&fake, "k"), 0);
 }

@@ -228,6 +228,7 @@ Test(mail, each_batch_of_mail_is_told_once, .init = begin, .fini = end)
 
 	cr_assert_eq(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends), 0);
 	host->session.socket = ends[0];
+	host->session.socket_id = descriptor_identify(ends[0], 0);
 	host->session.timer_fd = host->session.event_fd = -1;
 	cr_assert_eq(paxshm_next_event(&host->session, &event), 0);
 	cr_assert_eq(host->session.mail.box->watched, 1);

@@ -9,6 +9,8 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "../../lib/lease.h"
 #include "../../shm/arena.h"
@@ -68,7 +70,7 @@ static inline struct plain_host *plain_host_new(void)
 	h->mine = 1;
 	h->session = (struct paxshm_session){
 		.mine = &h->mine,
-		.socket = -1,
+		.socket = eventfd(0, EFD_CLOEXEC), /* never hung up */
 		.tables_segment = tables,
 		.arena_segment = arena,
 		.rings_segment = rings,
@@ -80,6 +82,7 @@ static inline struct plain_host *plain_host_new(void)
 		.host = 1,
 		.host_name = "host1",
 	};
+	h->session.socket_id = descriptor_identify(h->session.socket, 0);
 	rings_format(h->session.rings, 1, PLAIN_INCARNATION);
 	return h;
 }
@@ -89,6 +92,7 @@ static inline void plain_host_free(struct plain_host *h)
 	segment_release(&h->session.tables_segment);
 	segment_release(&h->session.arena_segment);
 	segment_release(&h->session.rings_segment);
+	close(h->session.socket);
 	free(h);
 }
 
