@@ -82,7 +82,7 @@ int paxshm_adopt(paxshm_session *s, int pidfd)
 		return -EINVAL;
 	if (s->look_only)
 		return -EACCES;
-	if (session_ended(s))
+	if (session_ended(s) || !session_has_socket(s))
 		return -ENOTCONN;
 	pthread_mutex_lock(&s->adopt_mutex);
 	uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;
@@ -112,5 +112,7 @@ int paxshm_life_fd(paxshm_session *s)
 
 	if (rc)
 		return rc;
-	return s->life_fd >= 0 ? s->life_fd : -EINVAL;
+	if (s->life_fd < 0)
+		return -EINVAL;
+	return descriptor_is_file(s->life_fd, &s->life_id) ? s->life_fd : -EBADF;
 }

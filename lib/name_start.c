@@ -69,7 +69,7 @@ static void socket_path(const struct paxshm_session *s, char *ret)
 
 	if (*s->socket_path)
 		strcpy(ret, s->socket_path);
-	else if (getpeername(s->socket, (struct sockaddr *)&address, &len) == 0)
+	else if (descriptor_is_file(s->socket, &s->socket_id) && getpeername(s->socket, (struct sockaddr *)&address, &len) == 0)
 		memcpy(ret, address.sun_path, sizeof(address.sun_path));
 }
 
