@@ -39,6 +39,11 @@ struct link_peer {
 /* Whether a guest may link, or a host that is not among the peers: asked for each connection, and before each dial. */
 typedef bool link_admits(void *context, uint16_t host);
 
+/* For a connection that says hello as a linked host, with another nonce. If that nonce is registered, it replaces the link at
+ * once. Otherwise the linked host is sent a probe, a frame that it answers, and keeps its link if any frame comes. */
+typedef bool link_is_registered(void *context, const struct wire_hello *hello);
+typedef void link_probe(void *context, uint16_t host);
+
 struct link_config {
 	struct wire_hello hello;       /* ours, but for `to`; history and votes may change later: links_set_hello() */
 	uint64_t remembers;            /* the history that this host knew before it lost its state; 0: none */
@@ -46,7 +51,9 @@ struct link_config {
 	const struct link_peer *peers; /* copied */
 	unsigned n_peers;
 	link_admits *admits; /* NULL: nobody else */
-	int listen_fd;       /* bound and listening, -1: none; stays the caller's */
+	link_is_registered *is_registered;
+	link_probe *probe; /* both NULL: the later connection always replaces the link */
+	int listen_fd;     /* bound and listening, -1: none; stays the caller's */
 	enum link_rdma rdma;
 	uint32_t first_knock_ms; /* after so long, when nobody has connected by then */
 	struct seal_keys keys;   /* n 0: links are not sealed. Else all are, … */
@@ -69,6 +76,7 @@ struct link_event {
 	const struct wire_hello *hello; /* UP; REFUSED: NULL unless it came */
 	const struct wire_terms *terms; /* REFUSED: of a host with other ones that said which; else NULL */
 	bool usual;                     /* REFUSED: not worth a line in the log: nobody answered a knock, or two connections crossed */
+	bool id_in_use;                 /* REFUSED: by that host, which is linked to another machine with our id */
 	bool rdma;                      /* WAY */
 	uint64_t now_ns;                /* FRAME: CLOCK_MONOTONIC, not before it had come */
 	const unsigned char *frame;     /* FRAME */

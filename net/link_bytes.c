@@ -65,6 +65,7 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 {
 	struct link_event event = { .kind = LINK_FRAME, .host = c->host, .now_ns = now_ns, .frame = frame, .len = len };
 
+	c->frames_in++;
 	if (c->phase == GREETING || c->phase == EXPLAINING)
 		link_greeted(ls, c, frame, len, now_ns);
 	else if (wire_type_of(frame) == WIRE_HELLO)

@@ -111,7 +111,10 @@ static void end_misfit(struct links *ls, struct connection *c, const struct peer
 {
 	if (!c->dialled)
 		say_refused(ls, c, false);
-	if (was_declined(ls, c, p))
+	c->id_in_use = c->dialled && wrong == LINK_ID_IN_USE;
+	if (c->id_in_use)
+		c->end = DIAL_REFUSED;
+	else if (was_declined(ls, c, p))
 		c->end = c->crossed ? DIAL_CROSSED : DIAL_DECLINED;
 	end(ls, c, now_ns, "%s: %s", c->address, wrong);
 }
@@ -145,6 +148,10 @@ void link_greeted(struct links *ls, struct connection *c, const unsigned char *f
 	const char *wrong;
 	struct peer *p;
 
+	if (c->contest.until_ns) {
+		end(ls, c, now_ns, "%s: it sent a frame before our hello, and another machine is linked with its host id", c->address);
+		return;
+	}
 	if (c->phase == EXPLAINING && !c->explained) {
 		explained(ls, c, frame, len, now_ns);
 		return;
@@ -174,6 +181,27 @@ void link_greeted(struct links *ls, struct connection *c, const unsigned char *f
 		return;
 	}
 	ASSERT(p); /* whom the configuration does not know was a misfit */
+	if (!link_contest_begin(ls, c, now_ns))
+		link_welcome(ls, c, now_ns);
+}
+
+void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns)
+{
+	unsigned char frame[WIRE_HELLO_SIZE];
+	struct wire_hello hello = ls->config.hello;
+
+	hello.to = 0;
+	hello.nonce = WIRE_NONCE_ID_IN_USE;
+	say_now(ls, c, frame, wire_put_hello(frame, sizeof(frame), &hello));
+	c->host = c->hello.from;
+	end(ls, c, now_ns, "%s: two machines have host id %u, and the one at %s keeps its link: give each machine its own entry in the configuration",
+	    c->address, c->host, link->address);
+}
+
+void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	struct peer *p = find_peer(ls, c->hello.from);
+
 	if (crosses(ls, c, p, now_ns)) {
 		p->connection->crossed = true;
 		c->end = DIAL_DECLINED;

@@ -12,6 +12,8 @@
 const char LINK_TERMS_DIFFER[] =
 	"its list of voters, its capacities or its lease settings are others than ours: give both hosts the same configuration";
 
+const char LINK_ID_IN_USE[] = "it is linked to another machine that has this host's id: give each machine its own entry in the configuration";
+
 /* What explains most comes first: in another cluster nothing else can fit either. */
 const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
 			uint16_t dialled)
@@ -27,7 +29,7 @@ const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *
 	if (theirs->history && ours->history && theirs->history != ours->history)
 		return "its tables have another history than ours: one of us was founded a second time and must join afresh";
 	if (theirs->to == 0)
-		return "it refused us: its log says why";
+		return theirs->nonce == WIRE_NONCE_ID_IN_USE ? LINK_ID_IN_USE : "it refused us: its log says why";
 	if (theirs->to != ours->from)
 		return "it took us for another host: compare the addresses in the configuration";
 	return NULL;

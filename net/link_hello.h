@@ -12,6 +12,7 @@
 
 /* What link_misfit() answers when hosts are alike but for what voters_id is the hash of. */
 extern const char LINK_TERMS_DIFFER[];
+extern const char LINK_ID_IN_USE[];
 
 /* What does not fit, without the other's name or address; NULL: all does. `peer`: theirs->from in our configuration,
  * NULL: it is not there. `dialled`: the host that we connected to, 0: they connected to us. */

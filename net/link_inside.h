@@ -5,6 +5,7 @@
  *   link_tcp.c    connections: their life, dialling, time
  *   link_accept.c being connected to, and by how many at once
  *   link_greet.c  the first frames: who is it, and does it fit?
+ *   link_contest.c  two connections with one host id
  *   link_peers.c  the hosts that may link
  *   link_encryption.c  whether a new connection is encrypted, and how
  *   link_bytes.c  frames into bytes, and back
@@ -39,6 +40,11 @@ enum attempt { ATTEMPT_TLS,
 	       ATTEMPT_PROBE,
 	       ATTEMPT_PLAIN };
 
+struct contest {
+	uint64_t until_ns;     /* 0: the connection waits for no other one */
+	uint64_t tick, frames; /* when it began: the turn, and frames_in of the link */
+};
+
 struct connection {
 	int fd;
 	enum phase phase;
@@ -49,6 +55,9 @@ struct connection {
 	uint64_t begun_ns, begun_tick;
 	uint64_t deadline_ns; /* for hello */
 	uint64_t up_ns;
+	uint64_t frames_in;
+	struct contest contest;
+	bool id_in_use;          /* the other side refused us for that */
 	enum dial_end end;       /* if it ends now, for the next dial */
 	struct wire_hello hello; /* theirs, from EXPLAINING on */
 	struct wire_terms terms; /* theirs, when they were explained */
@@ -110,6 +119,7 @@ struct links {
 	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
 	uint64_t ticks;
 	bool begun;
+	bool contested; /* a connection may be in a contest */
 	int listening[1 + 2 * ADDRESSES_MAX];
 	unsigned n_listening;
 	bool full;                             /* of strangers: nobody is accepted */
@@ -163,6 +173,12 @@ void link_remove_stranger(struct links *ls, struct connection *c);
 /* Once a tick: ends strangers when others wait for their places; answers when to be called next. */
 uint64_t link_make_room(struct links *ls, uint64_t now_ns);
 
+/* ---- link_contest.c ---- */
+
+/* For a hello that fits. True: its host is linked with another nonce, and link_contest_tick() answers it. */
+bool link_contest_begin(struct links *ls, struct connection *c, uint64_t now_ns);
+uint64_t link_contest_tick(struct links *ls, uint64_t now_ns); /* returns when to be called next */
+
 /* ---- link_peers.c ---- */
 
 /* 0; -EINVAL. */
@@ -177,6 +193,9 @@ struct peer *link_admit(struct links *ls, const struct wire_hello *hello);
 bool link_say_hello(struct links *ls, struct connection *c, uint16_t to);
 /* Ends a connection that is EXPLAINING. */
 void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns);
+/* Answer a hello that fits. */
+void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns);
+void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns);
 /* A frame of a connection that is GREETING or EXPLAINING. */
 void link_greeted(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
 

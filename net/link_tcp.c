@@ -134,6 +134,7 @@ void link_end(struct links *ls, struct connection *c, const struct wire_terms *t
 		memcpy(reason, c->broken, sizeof(reason));
 	event.reason = reason;
 	event.hello = explained ? &hello : NULL;
+	event.id_in_use = c->id_in_use;
 	event.usual = !was_up && is_usual(c, p);
 
 	free_connection(ls, c);
@@ -296,9 +297,10 @@ static uint64_t tick(struct links *ls, uint64_t now_ns)
 
 uint64_t links_tick(struct links *ls, uint64_t now_ns)
 {
-	uint64_t messages = ls->verbs.messages, verbs_ns = link_verbs_tick(ls, now_ns), next_ns = tick(ls, now_ns);
+	uint64_t messages = ls->verbs.messages, verbs_ns = link_verbs_tick(ls, now_ns);
+	uint64_t contest_ns = link_contest_tick(ls, now_ns), next_ns = tick(ls, now_ns);
 
-	return ls->verbs.messages != messages ? now_ns : MIN(verbs_ns, next_ns);
+	return ls->verbs.messages != messages ? now_ns : MIN(MIN(verbs_ns, contest_ns), next_ns);
 }
 
 void links_event(struct links *ls, const struct loop_event *event, uint64_t now_ns)

@@ -31,6 +31,8 @@ enum wire_type { WIRE_HELLO = 1,
 		 WIRE_CARD };
 
 /* The first frame each way. Whoever disagrees with what it says closes the connection. */
+#define WIRE_NONCE_ID_IN_USE 0u /* in a hello that refuses: the sender is linked to another machine with the receiver's id */
+
 struct wire_hello {
 	uint64_t cluster_id; /* hash of the cluster's name */
 	uint64_t history;    /* of the tables; 0: none yet. Two different ones never talk */
