@@ -99,10 +99,11 @@ static int options_check(const struct paxshm_acquire *how)
 /* PAXSHM_FAIL */
 static void fail(struct paxshm_session *s, const struct paxshm_lock_handle *l)
 {
-	char message[KEY_MAX + 128];
+	const char *obstacle = paxshm_obstacle(s);
+	char message[KEY_MAX + 256];
 
-	snprintf(message, sizeof(message), "no quorum: no majority of the cluster's voters can be reached to lock \"%.*s\"",
-		 (int)l->key_len, (const char *)l->key);
+	snprintf(message, sizeof(message), "%s: cannot lock \"%.*s\"", obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len,
+		 (const char *)l->key);
 	if (s->fatal) {
 		s->fatal(s, -ENETUNREACH, message, s->fatal_context);
 		return;

@@ -281,7 +281,7 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  *   -EINTR         a signal was handled (PAXSHM_INTERRUPTIBLE)
  *   -EACCES        the session is read-only (PAXSHM_LOOK)
  *   -ENETUNREACH   no quorum (PAXSHM_RETURN, or PAXSHM_FAIL and the handler returned); or this handle holds the lock
- *                  and the host is suspended
+ *                  and the host is suspended; or PAXSHM_NOWAIT on a clone of a running host. See paxshm_obstacle()
  *   -ENOTCONN      the session is over, or the agent did not answer within agent_timeout_ms (see below)
  *   -ESTALE        the handle lost its lock: release it as often as it was acquired, then acquire again
  *   -ENOSPC        PAXSHM_CALLS_MAX calls are waiting for the agent; the lock table of the cluster or this host's
@@ -329,11 +329,9 @@ int paxshm_holder(paxshm_session *s, const void *key, size_t len, uint32_t flags
  * found only if it also has a name. -ESRCH: none; -EINVAL: not an address. */
 int paxshm_resolve(paxshm_session *s, const char *address, struct paxshm_who *ret_who);
 
-/* Not implemented, -ENOSYS. Converts a held lock to another mode. -EDEADLK: conversions block each other. */
+/* Not implemented, -ENOSYS: converting a held lock to another mode; acquiring n locks or none; bytes stored with a lock. */
 int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how, struct paxshm_grant *grant);
-/* Not implemented, -ENOSYS. Acquires n locks or none. */
 int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how, struct paxshm_grant *grants);
-/* Not implemented, -ENOSYS. Reads and writes the few bytes that are stored with a lock. */
 int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len);
 
 /* ---- status: read from shared memory, without the agent ----
@@ -374,6 +372,9 @@ struct paxshm_status {
 };
 #define PAXSHM_STATUS_HASH 1u /* compute state_hash, which reads all tables */
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status);
+
+/* Why the session gets no locks now, to explain -ENETUNREACH or -ETIMEDOUT: one line, a static string. NULL: nothing is known. */
+const char *paxshm_obstacle(paxshm_session *s);
 
 struct paxshm_host {
 	uint32_t size;
@@ -680,8 +681,7 @@ int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event);
 
 /* ---- helpers ---- */
 
-/* Returns the deadline `ms` milliseconds from now. */
-uint64_t paxshm_deadline_ms(uint64_t ms);
+uint64_t paxshm_deadline_ms(uint64_t ms); /* the deadline `ms` milliseconds from now */
 
 /* Describes a return value and what to do about it: one line, a static string, never NULL. */
 const char *paxshm_strerror(int rc);

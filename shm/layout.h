@@ -272,6 +272,14 @@ struct era_view {
 	int32_t record; /* what became of this voter's record. 1: written; 2: to a directory that a reboot empties; 0: this host keeps none; -EAGAIN: not written yet; or -errno */
 };
 
+/* Why this host cannot serve its programs, whether or not the cluster has a quorum. */
+enum obstacle { OBSTACLE_NONE,
+		OBSTACLE_ID_IN_USE,   /* other hosts are linked to another machine with its id */
+		OBSTACLE_PREDECESSOR, /* an earlier incarnation is still registered */
+		OBSTACLE_WITHHELD,    /* it cannot listen, or other hosts may have another list of voters */
+		OBSTACLE_NO_LEASE,
+		OBSTACLE_BEHIND }; /* its commands are not applied */
+
 struct names {
 	struct tables table; /* without gates, sessions and claims; offsets from here */
 	uint64_t published_at, addresses_at;
@@ -280,6 +288,7 @@ struct names {
 	/* Of the host, not of names: earlier builds leave this room at 0. */
 	struct voters_view voters;
 	struct era_view era;
+	uint32_t obstacle, spare; /* enum obstacle; published by the agent; atomic */
 };
 
 #define NAMES_HEAD 704u /* from the structure's begin to its first array: the same in all builds of this version */

@@ -117,6 +117,7 @@ enum agent_event_kind {
 	AGENT_SESSION_GONE, /* slot: every process of the session has ended */
 	AGENT_WITHHOLD,     /* withhold: from now on */
 	AGENT_RECORDED,     /* era, history: as in ACTION_RECORD; error: 0, or why it is not on disk */
+	AGENT_ID_IN_USE,    /* a host has refused a link, because it is linked to another machine with this host's id */
 };
 
 /* Whether this host grants locks to its programs, if it has a lease. */

@@ -98,7 +98,9 @@ static void start(struct agent *a)
 
 static void check_quorum(struct agent *a)
 {
-	if (quorum_check(a))
+	bool lost = quorum_check(a);
+
+	if (obstacle_check(a) || lost)
 		cluster_no_quorum(a);
 }
 
@@ -141,6 +143,7 @@ static void handle(struct agent *a, const struct agent_event *e)
 	case AGENT_PAUSE: agent_leave(a, true); break;
 	case AGENT_TURN: turn(a); break;
 	case AGENT_WITHHOLD: withhold_set(a, e->withhold); break;
+	case AGENT_ID_IN_USE: obstacle_id_in_use(a); break;
 	case AGENT_RECORDED:
 		era_recorded(a, e->era, e->history, e->error);
 		era_view_recorded(a, e->error);
@@ -184,6 +187,7 @@ static uint64_t wake_at(const struct agent *a)
 	if (snapshot_installing(a))
 		return at;
 	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)), MIN(recheck_wake_at(a), idle_wake_at(a)));
+	at = MIN(at, obstacle_wake_at(a));
 	return MIN(MIN(at, session_ends_wake_at(a)), MIN(query_wake_at(a), quorum_wake_at(a)));
 }
 

@@ -185,6 +185,7 @@ struct agent {
 	struct commands commands;
 	struct leases leases;
 	struct quorum quorum;
+	struct obstacles obstacles;
 	enum agent_withhold withhold;
 	struct rejoin rejoin;
 	struct eras eras;

@@ -44,7 +44,7 @@ void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *
 	if (report)
 		name_acquire(a, i, report);
 	settle_lock(a, lock);
-	if (a->quorum.none && (r->flags & REQUEST_RETURN) && a->state.requests[i].state == REQUEST_WAITING) {
+	if (obstacle_refuses(a, r->flags) && a->state.requests[i].state == REQUEST_WAITING) {
 		request_answer(a, i, -ENETUNREACH, NULL);
 		settle_lock(a, lock);
 	}

@@ -187,6 +187,23 @@ void peer_list_follow_voters(struct reactor *r)
 			peer_list_ask_for_addresses(r, p->at[i].host);
 }
 
+/* ---- two machines with one id ---- */
+
+bool peer_list_is_registered(void *context, const struct wire_hello *hello)
+{
+	const struct reactor *r = context;
+
+	return host_table_alive(r->tables, hello->from) && tables_host(r->tables, hello->from)->nonce == hello->nonce;
+}
+
+/* Every linked host knows this one, and so answers the question for its address. */
+void peer_list_probe(void *context, uint16_t host)
+{
+	struct reactor *r = context;
+
+	send_address(r, host, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = (uint16_t)r->tables->self });
+}
+
 /* ---- addresses that change ---- */
 
 static void set_addresses(struct reactor *r, const struct resolved *changed)

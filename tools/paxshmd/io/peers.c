@@ -79,6 +79,8 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 	p->split_brain_news = true;
 	if (event->host && !event->terms)
 		resolver_hurry(p->resolver);
+	if (event->id_in_use)
+		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ID_IN_USE });
 	if (event->usual)
 		return;
 	name_limit(limit, sizeof(limit), name, event->reason);
@@ -209,6 +211,8 @@ static int open_links(struct reactor *r)
 		.peers = p->at,
 		.n_peers = p->n,
 		.admits = peer_list_admits,
+		.is_registered = peer_list_is_registered,
+		.probe = peer_list_probe,
 		.listen_fd = -1,
 		.rdma = r->config->rdma == RDMA_NO ? LINK_RDMA_NO : LINK_RDMA_AUTO,
 		.first_knock_ms = p->past.founding || p->past.served ? FIRST_KNOCK_MS : LINK_PATIENCE_MS,

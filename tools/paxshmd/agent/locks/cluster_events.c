@@ -218,7 +218,7 @@ void cluster_no_quorum(struct agent *a)
 		uint32_t lock = r->lock;
 
 		if (r->state == REQUEST_FREE || r->state == REQUEST_GRANTING || r->state == REQUEST_SHARING ||
-		    (!(r->flags & REQUEST_RETURN) && r->op != REQUEST_HOLDER))
+		    !(r->op == REQUEST_HOLDER ? a->quorum.none : obstacle_refuses(a, r->flags)))
 			continue;
 		request_answer(a, i, -ENETUNREACH, NULL);
 		settle_lock(a, lock);

@@ -204,7 +204,7 @@ void cluster_swept(struct agent *a, const struct command *sweep);
 void cluster_handed_off(struct agent *a, uint16_t from, struct reader *r); /* a direct hand-off by another host */
 
 void cluster_snapshot_installed(struct agent *a);
-void cluster_no_quorum(struct agent *a);
+void cluster_no_quorum(struct agent *a); /* answers the requests that obstacle_refuses() */
 
 /* After a restart: continues what the predecessor left in persistent state. */
 void host_locks_rebuild(struct agent *a);

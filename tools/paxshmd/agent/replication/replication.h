@@ -125,6 +125,27 @@ void quorum_heard(struct agent *a, uint64_t at_ns); /* a leader with a majority 
 bool quorum_check(struct agent *a);                 /* true: it was lost: cluster_no_quorum() */
 uint64_t quorum_wake_at(const struct agent *a);
 
+/* ---- obstacle.c: why this host cannot serve its programs ---- */
+
+/* Which requests are answered with -ENETUNREACH, by their flags REQUEST_TRY and REQUEST_RETURN. Each includes those before it. */
+enum refusal { REFUSE_NONE,
+	       REFUSE_TRY_AND_RETURN,
+	       REFUSE_RETURN,
+	       REFUSE_TRY_OR_RETURN };
+
+struct obstacles {
+	uint64_t served_ns;    /* when this host last had a lease, and no command that waited */
+	uint64_t first_number; /* its oldest command at the last check */
+	uint64_t id_in_use_until_ns;
+	enum refusal refusal;
+};
+
+void obstacle_id_in_use(struct agent *a);
+bool obstacle_check(struct agent *a);                         /* true: more requests are refused than before: cluster_no_quorum() */
+bool obstacle_refuses(const struct agent *a, uint32_t flags); /* of a request; also for the lack of a quorum */
+bool obstacle_lasts(const struct agent *a);                   /* this host has not served for longer than an election takes */
+uint64_t obstacle_wake_at(const struct agent *a);
+
 /* ---- withhold.c: this host grants no locks for a while ---- */
 
 void withhold_set(struct agent *a, enum agent_withhold how);

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * obstacle: why this host cannot serve its programs, and which of their requests are refused instead of waiting.
+ *
+ * quorum.c knows whether a leader is heard. But a host may hear one and still get no lease, or never see its commands
+ * applied. So what counts here is progress, whatever holds it up: a host serves while it has a lease and its oldest
+ * command does not wait.
+ */
+#include "../internal.h"
+
+#define ID_IN_USE_NS (5 * NS_PER_S) /* a refused host connects again within this time */
+#define ELECTION_LEASES 10u         /* leader leases: longer than a change of leader takes */
+
+void obstacle_id_in_use(struct agent *a)
+{
+	a->obstacles.id_in_use_until_ns = a->now_ns + ID_IN_USE_NS;
+}
+
+static uint64_t stalled_ns(const struct agent *a)
+{
+	return a->now_ns - a->obstacles.served_ns;
+}
+
+bool obstacle_lasts(const struct agent *a)
+{
+	return stalled_ns(a) >= ELECTION_LEASES * a->config.leader_lease_ns;
+}
+
+static void note_progress(struct agent *a)
+{
+	const struct persistent_header *p = a->state.header;
+	struct obstacles *o = &a->obstacles;
+
+	if (!o->served_ns || (leases_valid(a) && (p->first_number == p->next_number || p->first_number != o->first_number)))
+		o->served_ns = a->now_ns;
+	o->first_number = p->first_number;
+}
+
+static enum obstacle find(const struct agent *a)
+{
+	if (leases_valid(a))
+		return stalled_ns(a) >= a->config.host_lease_ns / 2 ? OBSTACLE_BEHIND : OBSTACLE_NONE;
+	if (a->now_ns < a->obstacles.id_in_use_until_ns)
+		return OBSTACLE_ID_IN_USE;
+	if (a->withhold != WITHHOLD_NOTHING)
+		return OBSTACLE_WITHHELD;
+	if (!a->state.header->incarnation && a->waits_for && host_table_alive(a->tables, a->config.self) == a->waits_for)
+		return OBSTACLE_PREDECESSOR;
+	return OBSTACLE_NO_LEASE;
+}
+
+/* A rebooted host may wait a little longer than one host lease for its predecessor. Requests that wait for a holder sit
+ * that out, because PAXSHM_FAIL would end their programs. */
+static enum refusal refusal_for(const struct agent *a, enum obstacle obstacle)
+{
+	if (obstacle == OBSTACLE_ID_IN_USE)
+		return REFUSE_TRY_OR_RETURN;
+	if (stalled_ns(a) >= 2 * a->config.host_lease_ns)
+		return REFUSE_RETURN;
+	if (obstacle == OBSTACLE_PREDECESSOR || stalled_ns(a) >= a->config.host_lease_ns)
+		return REFUSE_TRY_AND_RETURN;
+	return REFUSE_NONE;
+}
+
+bool obstacle_check(struct agent *a)
+{
+	enum refusal before = a->obstacles.refusal;
+	enum obstacle obstacle;
+
+	if (snapshot_installing(a))
+		return false;
+	note_progress(a);
+	obstacle = find(a);
+	if (atom_load_relaxed(&a->names->obstacle) != obstacle)
+		atom_store_release(&a->names->obstacle, (uint32_t)obstacle);
+	a->obstacles.refusal = refusal_for(a, obstacle);
+	return a->obstacles.refusal > before;
+}
+
+bool obstacle_refuses(const struct agent *a, uint32_t flags)
+{
+	enum refusal refusal = MAX(a->obstacles.refusal, a->quorum.none ? REFUSE_RETURN : REFUSE_NONE);
+
+	if (flags & REQUEST_RETURN)
+		return refusal >= (flags & REQUEST_TRY ? REFUSE_TRY_AND_RETURN : REFUSE_RETURN);
+	return flags & REQUEST_TRY && refusal == REFUSE_TRY_OR_RETURN;
+}
+
+uint64_t obstacle_wake_at(const struct agent *a)
+{
+	uint64_t leases = stalled_ns(a) / a->config.host_lease_ns + 1;
+
+	return stalled_ns(a) && leases <= 2 ? a->obstacles.served_ns + leases * a->config.host_lease_ns : NEVER;
+}
