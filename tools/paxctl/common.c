@@ -171,6 +171,8 @@ int exit_status(int rc)
 
 const char *error_text(int rc)
 {
+	if (rc == PAXSHM_NO_QUORUM)
+		return no_quorum_text();
 	return rc == -ENOTCONN ? "the agent of this host has ended or does not answer (see the log of paxshmd)" : paxshm_strerror(rc);
 }
 

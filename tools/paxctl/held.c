@@ -185,7 +185,7 @@ static int say_conflict(struct held *h, int rc)
 	const char *begin = late ? "timed out: " : "";
 
 	if (is_cut_off(h, !late) || (late && is_free(h))) {
-		fprintf(stderr, "paxctl: %s: %s%s\n", h->key, begin, paxshm_strerror(PAXSHM_NO_QUORUM));
+		fprintf(stderr, "paxctl: %s: %s%s\n", h->key, begin, no_quorum_text());
 		return EXIT_NO_QUORUM;
 	}
 	if (late && find_holder(h, &who) < 0)

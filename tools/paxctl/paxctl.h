@@ -69,6 +69,8 @@ void pass_socket_on(struct common *common);
 
 /* The exit status that stands for an error of the library. */
 int exit_status(int rc);
+/* What keeps the host of the last session from granting locks. */
+const char *no_quorum_text(void);
 /* As paxshm_strerror(), for people who run a command instead of writing one. */
 const char *error_text(int rc);
 /* "paxctl: WHAT: the error in words" on standard error; answers exit_status(rc). */

@@ -6,6 +6,10 @@
 
 #include "paxctl.h"
 
+#define OBSTACLE_MS 500u /* an error message waits no longer for the agent */
+
+static struct paxshm_options last_options; /* size 0: no session was opened */
+
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
@@ -14,7 +18,25 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 	options.deadline_ns = deadline_ns;
 	options.socket = common->socket;
 	options.cluster = common->cluster;
+	last_options = options;
 	return paxshm_open(ret, &options);
+}
+
+/* By a session of its own: commands may have closed theirs. */
+const char *no_quorum_text(void)
+{
+	struct paxshm_options options = last_options;
+	const char *obstacle = NULL;
+	paxshm_session *s;
+
+	options.flags = PAXSHM_LOOK;
+	options.deadline_ns = 0;
+	options.agent_timeout_ms = OBSTACLE_MS;
+	if (options.size && paxshm_open(&s, &options) == 0) {
+		obstacle = paxshm_obstacle(s);
+		paxshm_close(s);
+	}
+	return obstacle ? obstacle : paxshm_strerror(PAXSHM_NO_QUORUM);
 }
 
 paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns)

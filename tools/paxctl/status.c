@@ -163,6 +163,7 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 	struct paxshm_name_room room = PAXSHM_INIT(room);
 	struct paxshm_next next = PAXSHM_INIT(next);
 	struct votes v = count_votes(s, st->host_id);
+	const char *obstacle = paxshm_obstacle(s);
 	char lease[LEASE_TEXT];
 	uint32_t cursor = 0;
 
@@ -181,6 +182,8 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 	if (st->refused_by)
 		printf("refused   this host grants no locks, because its list of voters differs from that of host %u: see event=voters.refused in the log\n",
 		       st->refused_by);
+	else if (obstacle)
+		printf("cause     %s\n", obstacle);
 	printf("lease     %s\n", lease_text(st, lease));
 	printf("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen, st->ballot);
 	if (hash)
