@@ -64,6 +64,14 @@ static bool is_published(const struct paxshm_lock_handle *l)
 	return name_read(l->session, l->key, l->key_len, &seen, false) == 1 && seen.row.token == l->token && !name_stops(&seen);
 }
 
+/* The quorum may be lost between the grant and the report. A grant that came just in time still gets its report. */
+static uint64_t report_deadline(const struct paxshm_session *s, const struct paxshm_acquire *how)
+{
+	if (!how->deadline_ns && !(how->flags & PAXSHM_NOWAIT))
+		return NEVER;
+	return MAX(how->deadline_ns, session_agent_patience(s).deadline_ns);
+}
+
 /* Takes the name, and says who has it: in one round of the cluster, if the name is free. */
 static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, const char *address, size_t address_len)
 {
@@ -80,10 +88,11 @@ static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_
 	l->report = NULL;
 	if (rc || is_published(l))
 		return rc;
-	rc = name_publish(l->session, l->key, l->key_len, &report, address ? address : "", session_patience(l->session, NEVER, &interrupted), NULL);
+	rc = name_publish(l->session, l->key, l->key_len, &report, address ? address : "",
+			  session_patience(l->session, report_deadline(l->session, how), &interrupted), NULL);
 	if (rc)
 		(void)!paxshm_lock_release(l);
-	return rc;
+	return rc == -ETIMEDOUT && how->flags & PAXSHM_NOWAIT ? -ENETUNREACH : rc;
 }
 
 static int register_with(struct paxshm_session *s, const void *key, size_t len, const struct paxshm_acquire *how, const char *address)
