@@ -72,7 +72,7 @@ const char *name_request_report(struct agent *a, uint32_t slot, const struct rin
 
 void name_request_watch(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
-	uint32_t i = gives_up(a, r) ? 0 : idle_request_new(a, slot, r);
+	uint32_t i = gives_up(a, r) ? 0 : request_new(a, slot, r);
 
 	if (!i) {
 		session_answer(a, slot, r->call, gives_up(a, r) ? -ENETUNREACH : -ENOSPC);

@@ -139,7 +139,7 @@ static int may_stop(const struct agent *a, uint32_t slot, const struct name_row 
 
 int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q)
 {
-	uint32_t request = idle_request_new(a, slot, q); /* which may use up the room for commands */
+	uint32_t request = request_new(a, slot, q);
 	const struct name_row *p = request ? name_published(a, request_of(a, request)->lock) : NULL;
 	int rc = request && commands_room(a) ? may_stop(a, slot, p) : -ENOSPC;
 	struct command c = { .kind = COMMAND_STOP, .flags = q->target & STOP_NEXT ? COMMAND_NEXT : 0 };
