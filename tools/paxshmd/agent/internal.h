@@ -32,7 +32,7 @@
 
 struct sessions {
 	bool more_requests;      /* a ring was left with requests in it */
-	bool need_room;          /* the same, until there is room for a command */
+	uint32_t need_room;      /* the same, until there is room for a command or a host lock: the first such slot; 0: none */
 	uint64_t look_at_all_ns; /* when to look into every ring, announced or not */
 	uint64_t *gone;          /* [slot / 64]: sessions whose processes died while a snapshot was being installed */
 };
@@ -169,7 +169,7 @@ struct agent {
 	struct gate_view gates; /* in the arena: gate i is that of host lock i */
 	struct undo undo;
 	uint64_t groups;  /* of changes that agent_commit() has ended */
-	void *arrays[32]; /* all that was allocated */
+	void *arrays[40]; /* all that was allocated */
 	unsigned n_arrays;
 
 	/* core */

@@ -28,7 +28,7 @@ static struct session_record *session_of(struct agent *a, uint32_t slot)
 void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *r, const struct name_report *report)
 {
 	bool known = !r->mode || r->mode == LOCK_MODE_EX || r->mode == LOCK_MODE_PR;
-	uint32_t i = known ? idle_request_new(a, slot, r) : 0;
+	uint32_t i = known ? request_new(a, slot, r) : 0;
 	uint32_t lock;
 
 	if (!i) {
@@ -58,7 +58,7 @@ static void holder(struct agent *a, uint32_t slot, const struct ring_request *r)
 		session_answer(a, slot, r->call, -ENETUNREACH);
 		return;
 	}
-	i = idle_request_new(a, slot, r);
+	i = request_new(a, slot, r);
 	if (!i)
 		session_answer(a, slot, r->call, -ENOSPC);
 	else
@@ -162,7 +162,8 @@ static void ban(struct agent *a, uint32_t slot, const char *why)
 	action->text = why;
 }
 
-static void take_requests(struct agent *a, uint32_t slot)
+/* `lives`: its processes do, and so can wait for a host lock. */
+static void take_requests(struct agent *a, uint32_t slot, bool lives)
 {
 	struct session_record *s = session_of(a, slot);
 	struct session_rings *rings = a->completions.rings[slot];
@@ -175,8 +176,9 @@ static void take_requests(struct agent *a, uint32_t slot)
 
 		if (rc == 0)
 			break;
-		if (rc > 0 && name_request_needs_room(a, &r)) {
-			a->sessions.need_room = true;
+		if (rc > 0 && (idle_wait_for_room(a, slot, &r, lives) || name_request_needs_room(a, &r))) {
+			if (!a->sessions.need_room)
+				a->sessions.need_room = slot;
 			break;
 		}
 		n++;
@@ -201,24 +203,28 @@ static void take_requests(struct agent *a, uint32_t slot)
 
 bool session_has_room(const struct agent *a)
 {
-	return a->sessions.need_room && commands_room(a);
+	return a->sessions.need_room && commands_room(a) && idle_may_retry(a);
 }
 
-/* Every session can write the bits that announce requests. If one clears those of others, it only delays them. */
+/* Every session can write the bits that announce requests. If one clears those of others, it only delays them. The
+ * round begins with the session that found no room first, so that none starves. */
 static void look_at_all(struct agent *a)
 {
+	uint32_t n = a->state.header->n_sessions, first = MAX(a->sessions.need_room, 1u);
+
 	if (a->now_ns < a->sessions.look_at_all_ns && !session_has_room(a))
 		return;
-	a->sessions.need_room = false;
+	a->sessions.need_room = 0;
 	a->sessions.look_at_all_ns = a->now_ns + LOOK_AT_ALL_NS;
-	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++)
+	for (uint32_t i = 0, slot = first; i < n; i++, slot = slot % n + 1)
 		if (a->completions.rings[slot])
-			take_requests(a, slot);
+			take_requests(a, slot, true);
 }
 
 void session_scan(struct agent *a)
 {
 	a->sessions.more_requests = false;
+	look_at_all(a);
 	for (uint32_t word = 0; word < ARRAY_LEN(a->arena->pending); word++) {
 		uint64_t bits;
 
@@ -230,10 +236,9 @@ void session_scan(struct agent *a)
 			uint32_t slot = word * 64 + (uint32_t)__builtin_ctzll(bits);
 
 			if (slot > 0 && slot <= a->state.header->n_sessions && a->completions.rings[slot])
-				take_requests(a, slot);
+				take_requests(a, slot, true);
 		}
 	}
-	look_at_all(a);
 	session_ends_tick(a);
 }
 
@@ -321,7 +326,7 @@ void session_gone(struct agent *a, uint32_t slot)
 	/* Its last requests count: one may be a release or a close. One ringful only: what follows was written by
 	 * another process. */
 	if (s->state == SESSION_OPEN && a->completions.rings[slot] && !MUTANT(73))
-		take_requests(a, slot);
+		take_requests(a, slot, false);
 	if (s->state == SESSION_ENDING)
 		return; /* it was closed properly */
 	if (s->requests)

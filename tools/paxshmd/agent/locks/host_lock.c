@@ -59,7 +59,7 @@ uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock 
 }
 
 /* One for each request that there can be, and one for each command under way that no request waits for. */
-static bool has_room(const struct agent *a)
+bool host_lock_has_room(const struct agent *a)
 {
 	const struct persistent_header *p = a->state.header;
 
@@ -86,7 +86,7 @@ uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len
 	uint32_t *bucket = bucket_of(a, hash), i = p->locks_free;
 	struct host_lock *l;
 
-	if (!has_room(a))
+	if (!host_lock_has_room(a))
 		return 0;
 	if (i) {
 		CHANGE(p->locks_free, a->state.locks[i].next);

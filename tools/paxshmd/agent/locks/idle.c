@@ -4,7 +4,7 @@
  *
  * An idle lock stays here, so that its next use needs no message, until another host wants it, until it was not used
  * for keep_ns, or until host locks or the cluster's tables run short: then a clock sweep evicts those that were not
- * used since it last came by.
+ * used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
  */
 #include <syslog.h>
 
@@ -14,6 +14,7 @@
 #define STEP_LOCKS 512u /* and none of them looks at more locks */
 #define SWEEP_LOCKS 64u /* looked at in one turn while room is short */
 #define SWEEP_LOCK_NS 1000ull
+#define RETRY_NS NS_PER_MS /* until the sweep goes on for a request */
 #define FULL_SAID_NS (60 * NS_PER_S)
 
 /* ---- room ---- */
@@ -123,27 +124,54 @@ static uint32_t sweep_reach(const struct agent *a, uint64_t all)
 	return (uint32_t)MAX(MIN(all, SWEEP_LOCKS), all - MIN(all, owed));
 }
 
-/* Releases one idle lock now, which frees a host lock. */
+/* Releases one idle lock now, which frees a host lock. After a round in vain, one that was used lately will do. */
 static bool evict_one(struct agent *a)
 {
-	uint64_t all = 2ull * a->state.header->locks_high;
-	uint32_t reach = sweep_reach(a, all), passed = 0;
+	struct idle *idle = &a->idle;
+	uint32_t high = a->state.header->locks_high, reach = sweep_reach(a, 2ull * high), passed = 0;
 	bool evicted = false;
 
-	for (; !evicted && passed < reach && commands_room(a); passed++) {
-		uint32_t i = sweep_next(a);
+	for (; !evicted && passed < reach; passed++) {
+		uint32_t i = idle->evict_lock = idle->evict_lock % high + 1;
 
-		evicted = reuse_unused_since(a, i) && is_idle(a, i) && release_now(a, i);
+		evicted = (reuse_unused_since(a, i) || idle->in_vain >= high) && is_idle(a, i) && release_now(a, i);
+		idle->in_vain = evicted ? 0 : idle->in_vain + 1;
 	}
-	a->idle.sweep_ns = MIN(MAX(a->idle.sweep_ns, a->now_ns) + passed * SWEEP_LOCK_NS, a->now_ns + all * SWEEP_LOCK_NS);
+	agent_commit(a);
+	idle->passed += passed;
+	idle->sweep_ns = MIN(MAX(idle->sweep_ns, a->now_ns) + passed * SWEEP_LOCK_NS, a->now_ns + 2ull * high * SWEEP_LOCK_NS);
 	return evicted;
 }
 
-uint32_t idle_request_new(struct agent *a, uint32_t slot, const struct ring_request *r)
+/* One eviction may not be enough: commands under way count as room, and that ends when they are applied. */
+static bool make_room(struct agent *a, const struct ring_request *r, uint64_t since)
 {
-	uint32_t i = request_new(a, slot, r);
+	while (request_lacks_host_lock(a, r)) {
+		if (!commands_room(a))
+			return agent_registered(a) && !obstacle_lasts(a);
+		if (evict_one(a))
+			continue;
+		if (MIN(a->idle.in_vain, a->idle.passed - since) >= 2ull * a->state.header->locks_high)
+			return false;
+		a->idle.retry_ns = a->now_ns + RETRY_NS;
+		return true;
+	}
+	return false;
+}
 
-	return i || requests_full(a) || !evict_one(a) ? i : request_new(a, slot, r);
+bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait)
+{
+	struct room_wait *wait = &a->idle.waits[slot];
+
+	if (!wait->waits)
+		wait->since = a->idle.passed;
+	wait->waits = make_room(a, r, wait->since) && may_wait;
+	return wait->waits;
+}
+
+bool idle_may_retry(const struct agent *a)
+{
+	return a->now_ns >= a->idle.retry_ns;
 }
 
 /* ---- the regular round ---- */
@@ -188,5 +216,7 @@ void idle_tick(struct agent *a)
 
 uint64_t idle_wake_at(const struct agent *a)
 {
-	return a->config.keep_ns && a->state.header->locks_used ? a->idle.round_at_ns : NEVER;
+	uint64_t at = a->config.keep_ns && a->state.header->locks_used ? a->idle.round_at_ns : NEVER;
+
+	return idle_may_retry(a) ? at : MIN(at, a->idle.retry_ns);
 }

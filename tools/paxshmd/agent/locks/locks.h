@@ -20,8 +20,9 @@ uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint3
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);                 /* in its table; 0: none */
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l);      /* of that row; zeros: none */
 uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l);      /* other hosts */
-uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len);        /* 0: no room */
-void host_lock_free(struct agent *a, uint32_t lock);                                      /* its state is NONE */
+bool host_lock_has_room(const struct agent *a);
+uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len); /* 0: no room */
+void host_lock_free(struct agent *a, uint32_t lock);                               /* its state is NONE */
 
 /* Programs find the host lock's gate through the lock's table row, whichever host holds the lock: they see there who
  * waits, and use counts. */
@@ -46,7 +47,7 @@ struct requests {
 };
 
 struct request *request_of(struct agent *a, uint32_t request);
-bool requests_full(const struct agent *a);
+bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r); /* and nothing else */
 
 /* 0: no room for it, or for a host lock. */
 uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *r);
@@ -273,18 +274,30 @@ uint32_t handoff_received(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- idle.c: releases locks that no process uses ---- */
 
+struct room_wait { /* of the first request in a session's ring */
+	bool waits;
+	uint64_t since; /* `passed` when it began to */
+};
+
 struct idle {
 	/* The clock sweep, while room is short. */
 	uint32_t sweep_lock;   /* the lock it looked at last */
-	uint64_t sweep_ns;     /* evictions for requests: the sweep has used up its time until then */
 	uint64_t full_said_ns; /* when it was last logged that there is no room */
+	/* The sweep for requests that find no host lock. */
+	uint32_t evict_lock;      /* the lock it looked at last */
+	uint64_t passed, in_vain; /* locks that it looked at: in all, and since the last eviction */
+	uint64_t sweep_ns;        /* it has used up its time until then */
+	uint64_t retry_ns;        /* when it goes on */
+	struct room_wait *waits;  /* [slot] */
 	/* The regular round, once in keep_ns. */
 	uint32_t round_lock;
 	uint64_t round_ns, round_at_ns; /* when it began or begins, and when it continues */
 };
 
-/* As request_new(); evicts an idle lock where there is no room for another key. */
-uint32_t idle_request_new(struct agent *a, uint32_t slot, const struct ring_request *r);
+/* Between two groups, before a request is taken: evicts idle locks if it needs a host lock. True: it stays in its ring,
+ * because the sweep needs more time or a command needs room. False: there is room, or none can be made. */
+bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait);
+bool idle_may_retry(const struct agent *a);
 void idle_release_all(struct agent *a); /* before this host stops */
 void idle_log_full(struct agent *a);    /* a request is refused because there is no room: logged once a minute */
 void idle_tick(struct agent *a);

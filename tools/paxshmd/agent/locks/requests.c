@@ -14,16 +14,28 @@ struct request *request_of(struct agent *a, uint32_t request)
 	return &a->state.requests[request];
 }
 
-bool requests_full(const struct agent *a)
+static bool requests_full(const struct agent *a)
 {
 	return !a->state.header->requests_free && a->state.header->requests_high == a->state.header->n_requests;
+}
+
+static bool is_about_name(const struct ring_request *r)
+{
+	return r->flags & REQUEST_NAME || r->op >= REQUEST_REPORT;
+}
+
+bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r)
+{
+	bool needs_one = r->op == REQUEST_ACQUIRE || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH || r->op == REQUEST_STOP;
+
+	return needs_one && !host_lock_has_room(a) && !requests_full(a) && !host_lock_find(a, is_about_name(r), r->key, r->key_len);
 }
 
 uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
 	struct persistent_header *p = a->state.header;
 	struct session_record *s = &a->state.sessions[slot];
-	bool name = r->flags & REQUEST_NAME || r->op >= REQUEST_REPORT;
+	bool name = is_about_name(r);
 	uint32_t lock = host_lock_find(a, name, r->key, r->key_len);
 	uint32_t i = p->requests_free;
 	struct request *request;

@@ -237,21 +237,24 @@ Test(exclusive, who_finds_no_room_again_and_again_does_not_make_the_agent_look_a
 	uint32_t s = open_session(h, 1), done = 0;
 	while (done < LOCKS)
 		done += acquire_many(h, s, done, &held[done]);
-	/* The hand goes round, and finds nothing; then one that is far from it comes free. */
-	for (int turn = 0; turn < 2; turn++) {
-		request(h, s, wish(REQUEST_ACQUIRE, 0, "another", 0));
-		step(h, (struct agent_event){ .kind = AGENT_TURN });
-		cr_assert(answered(h, s, &c));
-		cr_assert_eq(c.result, -ENOSPC);
-		if (turn == 0)
-			cr_assert(let_go(h, s, &held[LOCKS / 2]));
-	}
-	now_ns += 2 * LOCKS * 1000ull;
+	/* The sweep goes round and finds nothing; then a lock that is far from it becomes idle. */
 	request(h, s, wish(REQUEST_ACQUIRE, 0, "another", 0));
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
-	settle();
+	cr_assert(answered(h, s, &c));
+	cr_assert_eq(c.result, -ENOSPC);
+	cr_assert(let_go(h, s, &held[LOCKS / 2]));
+	request(h, s, wish(REQUEST_ACQUIRE, 0, "another", 0));
+	struct agent_actions actions = step(h, (struct agent_event){ .kind = AGENT_TURN });
+	cr_assert_eq(h->rings[s]->request_head + 1, h->rings[s]->request_tail, "the request waits in its ring");
+	cr_assert_leq(actions.wake_at_ns, now_ns + NS_PER_MS);
+	pass(10);
 	cr_assert(answered(h, s, &c));
 	cr_assert_eq(c.result, 0, "%d", c.result);
+
+	request(h, s, wish(REQUEST_ACQUIRE, 0, "one too many", 0));
+	pass(20);
+	cr_assert(answered(h, s, &c));
+	cr_assert_eq(c.result, -ENOSPC);
 }
 
 Test(exclusive, kept_locks_give_way_when_the_cluster_has_no_room_for_another)

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* idle: a request waits for room that can be made. */
+#include "../../agent_rig.h"
+
+#include "../../../../../tools/paxshmd/agent/core/messages.h"
+
+static struct host *host;
+static uint32_t slot;
+static unsigned keys;
+
+static void begin(uint32_t claims, uint32_t rows)
+{
+	n_claims = claims;
+	keep_ns = 600 * NS_PER_S;
+	host_lease_ns = 10 * NS_PER_S;
+	make_cluster(3, rows);
+	pass(15000);
+	host = &hosts[leader() % 3 + 1];
+	slot = open_session(host, 1);
+}
+
+static void ask_for_fresh_key(uint32_t call)
+{
+	char key[16];
+
+	snprintf(key, sizeof(key), "key %u", keys++);
+	request(host, slot, wish(REQUEST_ACQUIRE, call, key, 0));
+}
+
+/* Keeps `n` requests for fresh keys in flight, as that many programs do, and releases each lock at once. */
+static void take_fresh_keys(uint32_t n, unsigned total)
+{
+	struct ring_completion c;
+	unsigned granted = 0;
+
+	for (uint32_t call = 0; call < n; call++)
+		ask_for_fresh_key(call);
+	for (unsigned turn = 0; granted < total && turn < 100 * total; turn++) {
+		now_ns += NS_PER_MS / 10;
+		for (unsigned i = 1; i <= n_hosts; i++)
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_TURN });
+		deliver_all();
+		for (; answered(host, slot, &c); granted++) {
+			cr_assert_eq(c.result, 0, "request %u: %d", granted, c.result);
+			cr_assert(let_go(host, slot, &c));
+			if (keys < total)
+				ask_for_fresh_key(c.call);
+		}
+	}
+	cr_assert_eq(granted, total);
+	settle();
+}
+
+Test(idle, many_requests_for_fresh_keys_get_the_claims_of_idle_locks)
+{
+	begin(256, 4096);
+	take_fresh_keys(RING_REQUESTS, 20000);
+}
+
+static bool is_command(const struct frame *f)
+{
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_COMMANDS;
+}
+
+/* Fills the claims with idle locks, cuts the way to the leader, and asks until a request stays in its ring. */
+static uint32_t ask_until_commands_lack_room(void)
+{
+	uint32_t call = 0;
+
+	begin(2048, 8192);
+	take_fresh_keys(RING_REQUESTS, 2048);
+	is_lost = is_command;
+	do {
+		if (call == RING_CALLS) {
+			slot = open_session(host, 1);
+			call = 0;
+		}
+		ask_for_fresh_key(call++);
+		step(host, (struct agent_event){ .kind = AGENT_TURN });
+	} while (host->rings[slot]->request_head == host->rings[slot]->request_tail);
+	return call - 1;
+}
+
+static int result_of(uint32_t call)
+{
+	struct ring_completion c;
+
+	while (answered(host, slot, &c))
+		if (c.call == call)
+			return c.result;
+	return -EINPROGRESS;
+}
+
+Test(idle, a_request_waits_until_a_release_can_be_proposed)
+{
+	uint32_t call = ask_until_commands_lack_room();
+
+	pass(100);
+	cr_expect_eq(result_of(call), -EINPROGRESS);
+	is_lost = NULL;
+	pass(200);
+	cr_expect_eq(result_of(call), 0);
+}
+
+Test(idle, a_request_does_not_block_its_ring_while_the_cluster_is_silent)
+{
+	uint32_t call = ask_until_commands_lack_room();
+
+	now_ns += 3 * NS_PER_S;
+	settle();
+	cr_expect_eq(result_of(call), -ENOSPC);
+}
