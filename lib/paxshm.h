@@ -286,6 +286,7 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  *   -ESTALE        the handle lost its lock: release it as often as it was acquired, then acquire again
  *   -ENOSPC        PAXSHM_CALLS_MAX calls are waiting for the agent; the lock table of the cluster or this host's
  *                  share of it is full; or the handle was acquired 2^32-1 times
+ *   -ERANGE        the fencing tokens of this era are used up: see event=tokens.exhausted in paxshmd(8)
  *   -EDEADLK       this handle holds the lock shared and asks for it exclusively: release it first
  *   -ENOSYS        a mode other than PAXSHM_EX and PAXSHM_PR, or PAXSHM_ASYNC
  *   -EINVAL        unknown mode, flags or no_quorum; a size is not set
@@ -686,8 +687,7 @@ uint64_t paxshm_deadline_ms(uint64_t ms); /* the deadline `ms` milliseconds from
 /* Describes a return value and what to do about it: one line, a static string, never NULL. */
 const char *paxshm_strerror(int rc);
 
-/* "MAJOR.MINOR.PATCH" of the library that is running, which may be newer than this header. */
-const char *paxshm_version(void);
+const char *paxshm_version(void); /* "MAJOR.MINOR.PATCH" of the library that is running, which may be newer than this header */
 
 #if defined(__GNUC__)
 #pragma GCC visibility pop

@@ -58,6 +58,8 @@ const char *paxshm_strerror(int rc)
 	case ENOSPC:
 		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up (raise locks, claims or sessions in paxshmd.conf), "
 		       "or too many calls of this session are waiting";
+	case ERANGE:
+		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in paxshmd(8))";
 	case ENOMEM:
 		return "out of memory";
 	case EMSGSIZE:

@@ -205,6 +205,7 @@ struct agent {
 	struct idle idle;
 	struct queries queries;
 	struct name_log name_log;
+	struct token_log token_log;
 
 	/* agent */
 	uint64_t now_ns;

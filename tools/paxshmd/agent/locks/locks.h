@@ -115,6 +115,14 @@ void delegation_begin(struct agent *a, uint32_t lock, const struct lock_hold *ho
 void delegation_note_remote_waiters(struct agent *a, uint32_t lock); /* from then on local hand-overs are bounded */
 void delegation_restore_terms(struct agent *a, uint32_t lock);       /* after a restart */
 
+/* ---- tokens.c: keeps the tokens of an era below those of the next one ---- */
+
+struct token_log {
+	uint64_t low_ns, exhausted_ns; /* when each was last logged */
+};
+
+bool tokens_exhausted(struct agent *a, uint32_t lock); /* this host must not ask for the lock; logs that, and warns before */
+
 /* ---- settle_queue.c: host locks to settle again ---- */
 
 /* What a host lock needs next. */
@@ -184,8 +192,8 @@ void settle_lock(struct agent *a, uint32_t lock);
 void settle_lock_now(struct agent *a, uint32_t lock);
 void settle_tick(struct agent *a); /* those in the queue */
 
-/* Asks the cluster for a lock in state NONE that somebody waits for; false: no room for the command. `acquire`: its kind,
- * and what it brings. */
+/* Asks the cluster for a lock in state NONE that somebody waits for; false: no room for the command, or no tokens.
+ * `acquire`: its kind, and what it brings. */
 bool settle_acquire(struct agent *a, uint32_t lock, struct command *acquire);
 
 /* Releases a delegated lock whose gate the agent owns; false: no room for the command. settle_lock() it afterwards. */

@@ -61,6 +61,8 @@ bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
+	if (tokens_exhausted(a, i))
+		return false;
 	c->mode = wanted_mode(a, i);
 	c->flags |= l->n_blocking || is_wanted_at_gate(a, i) ? 0 : COMMAND_TRY;
 	if (!issue(a, l, c))
@@ -70,13 +72,25 @@ bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 	return true;
 }
 
+/* Waiters at the gate cannot be answered there: they come back through their rings. */
+static enum settled refuse_without_tokens(struct agent *a, uint32_t i)
+{
+	if (!requests_refuse(a, i, 0, -ERANGE, NULL))
+		return SETTLE_NEXT_TURN;
+	if (is_wanted_at_gate(a, i))
+		gate_dismiss_waiters(a, i);
+	return SETTLED;
+}
+
 static enum settled acquire(struct agent *a, uint32_t i)
 {
 	struct command c = { .kind = COMMAND_ACQUIRE };
 
 	if (!is_wanted(a, i) || (host_lock_of(a, i)->full_tries && a->recheck.queued[i]))
 		return SETTLED;
-	return settle_acquire(a, i, &c) ? SETTLED : SETTLE_WITH_ROOM;
+	if (settle_acquire(a, i, &c))
+		return SETTLED;
+	return tokens_exhausted(a, i) ? refuse_without_tokens(a, i) : SETTLE_WITH_ROOM;
 }
 
 static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
