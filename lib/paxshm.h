@@ -477,10 +477,11 @@ int paxshm_move_leader(paxshm_session *s, uint32_t host_id);
 #define PAXSHM_ADDRESS_MAX 1023 /* bytes of a published address, without the NUL */
 
 enum paxshm_name_state {
-	PAXSHM_NAME_STARTING = 1, /* the program was started, and has not said that it is ready */
-	PAXSHM_NAME_READY,        /* it has; its address is published, if it gave one */
-	PAXSHM_NAME_WAITING,      /* it ended or could not be started, and is started again in retry_ms */
-	PAXSHM_NAME_STOPPING,     /* somebody called paxshm_stop() */
+	PAXSHM_NAME_STARTING = 1,    /* the program was started, and has not said that it is ready */
+	PAXSHM_NAME_READY,           /* it has; its address is published, if it gave one */
+	PAXSHM_NAME_WAITING,         /* it ended or could not be started, and is started again in retry_ms */
+	PAXSHM_NAME_STOPPING,        /* somebody called paxshm_stop() */
+	PAXSHM_NAME_CONTINUED = 256, /* for paxshm_name_report() only: the program goes on in another process */
 };
 
 /* Why a program does not run. Below 0: it could not be started, negative errno; to 255: its exit status; above: 256 + the signal that ended it. */
@@ -560,7 +561,7 @@ int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_
 
 struct paxshm_name_report {
 	uint32_t size;
-	uint32_t state;      /* STARTING, READY or WAITING */
+	uint32_t state;      /* STARTING, READY, WAITING or CONTINUED */
 	uint32_t pid;        /* of the program; 0: this process */
 	int32_t reason;      /* WAITING */
 	uint32_t retry_ms;   /* WAITING */
@@ -569,8 +570,7 @@ struct paxshm_name_report {
 };
 
 /* Publishes what became of the program. The caller has acquired the handle. STARTING begins a new program: *ret_token
- * (may be NULL) is greater than all earlier ones of the name, and goes to it as PAXSHM_NAME_TOKEN. -ESTALE: not held.
- * -ESHUTDOWN: the name is to be stopped. */
+ * (may be NULL) exceeds all earlier ones, and goes to it as PAXSHM_NAME_TOKEN. -ESTALE: not held. -ESHUTDOWN: being stopped. */
 int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *report, uint64_t *ret_token);
 
 /* ---- names that are started when they are used ---- */
@@ -645,8 +645,9 @@ int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t 
 int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply);
 /* Replies to a message whose `call` is not 0, from the session that received it. Does not wait, nor tell whether the sender still does. */
 int paxshm_reply(paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len);
-
-/* The same to a name, which is started if necessary (paxshm_ensure()). */
+/* The same, but the call fails with `error`: -EOVERFLOW (the reply is too long) or -EREMOTEIO (the receiver failed). */
+int paxshm_reply_error(paxshm_session *s, const struct paxshm_message *to, int error);
+/* paxshm_send() and paxshm_call() to a name, which is started if necessary (paxshm_ensure()). */
 int paxshm_name_send(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns);
 int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply);
 
@@ -661,9 +662,8 @@ enum paxshm_event_kind {
 	PAXSHM_EVENT_MAIL,        /* messages arrived: paxshm_recv() until it returns -ETIMEDOUT */
 };
 
-/* Compare `lock` with your own handles, but do not use it: it may belong to a thread's paxshm_lock(), or another
- * thread may have freed it and its memory may hold a new handle. Release your own handle; release a lock acquired by
- * paxshm_lock() by its key. */
+/* Compare `lock` with your own handles, but do not use it: it may belong to a thread's paxshm_lock(), or another thread may have
+ * freed it and its memory may hold a new handle. Release your own handle; release a lock acquired by paxshm_lock() by its key. */
 struct paxshm_event {
 	uint32_t size;
 	uint32_t kind;             /* enum paxshm_event_kind */

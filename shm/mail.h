@@ -25,6 +25,7 @@
 #ifndef PAXSHM_SHM_MAIL_H
 #define PAXSHM_SHM_MAIL_H
 
+#include <errno.h>
 #include <stdbool.h>
 
 #include "atom.h"
@@ -84,6 +85,7 @@ struct mail_slot {    /* of a letter that waits */
 struct mailbox {
 	uint32_t put;                /* letters so far; the agent writes */
 	uint32_t end;                /* of the newest one in `letters` */
+	uint32_t reply_errors;       /* tables.agent_starts of the last agent that reads mail_request.error */
 	_Alignas(64) uint32_t taken; /* letters so far; the session writes */
 	uint32_t receives;           /* the program has asked for mail */
 	uint32_t watched;            /* 1: the next letter shall make paxshm_fd() readable; the agent sets it to 0 */
@@ -108,7 +110,8 @@ struct mail_request {
 	uint8_t to; /* enum mail_to */
 	uint8_t wants_reply;
 	uint8_t is_batch;
-	uint8_t spare[5];
+	uint8_t error; /* TO_CALLER: the call fails with this errno; 0: the bytes are its reply */
+	uint8_t spare[4];
 	uint8_t bytes[MAIL_BYTES];
 };
 
@@ -117,6 +120,12 @@ struct mail_request {
 enum mail_to { MAIL_TO_HOLDER = 1, /* of the lock that is the request's key */
 	       MAIL_TO_PROCESS,
 	       MAIL_TO_CALLER }; /* a reply */
+
+/* The errors with which a receiver may end a call. No other one says that the message was delivered. */
+static inline bool mail_is_reply_error(int error)
+{
+	return error == -EOVERFLOW || error == -EREMOTEIO;
+}
 
 /* A result between agent and library: send it again in a moment. The lock is changing hosts, or a link is new. */
 #define MAIL_MOVED (-EXDEV)

@@ -76,6 +76,9 @@ struct agent_config {
 	/* Takes memory for these bytes of a session's segment, before the agent writes there; false: there is none. NULL:
 	 * they have memory. */
 	bool (*take_memory)(void *context, uint32_t slot, uint64_t from, uint64_t to);
+	/* Whether the process of a session belongs to the program that the session `holder` guards. `opened` tells the
+	 * sessions of one slot apart. NULL: none does. */
+	bool (*runs_under)(void *context, uint32_t slot, uint64_t opened, uint32_t holder);
 	void *context;
 };
 

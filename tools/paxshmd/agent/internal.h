@@ -118,6 +118,7 @@ struct mail_delivery mail_deliver(struct agent *a, const struct mail_target *t, 
 /* A call of this host: it was delivered, or not; it was answered; its receiver has ended. */
 void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, const struct mail_delivery *d);
 void mail_replied(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
+void mail_reply_failed(struct agent *a, uint64_t call, const struct mail_receiver *by, int error);
 void mail_receiver_gone(struct agent *a, const struct mail_receiver *gone);
 void mail_link_down(struct agent *a, uint16_t host);                /* what was under way there may be lost */
 void mail_way_broken(struct agent *a, uint16_t via, uint16_t host); /* and so behind that link, on the way to this host */
@@ -127,6 +128,7 @@ void mail_way_broken(struct agent *a, uint16_t via, uint16_t host); /* and so be
 /* Returns the linked host that has the frame now, or -errno. */
 int mail_send(struct agent *a, uint16_t to, const struct mail_target *t, uint64_t call, const struct letter *letter);
 void mail_send_reply(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
+void mail_send_reply_error(struct agent *a, uint64_t call, const struct mail_receiver *by, int error);
 void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *gone);
 void mail_tell_link_down(struct agent *a, uint16_t host); /* to those who reach it through this one */
 void mail_received(struct agent *a, uint16_t link, enum agent_message kind, struct reader *r);
