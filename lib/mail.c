@@ -257,7 +257,7 @@ static int send_to(struct paxshm_session *s, const char *address, const struct p
 	m.wants_reply = wants_reply;
 	rc = write_message(&m, bytes, len);
 	if (!rc)
-		rc = name ? mail_name_address(s, name->key, name->key_len, &m) : mail_address(s, address, &request, &m);
+		rc = name ? mail_name_address(s, name->key, name->key_len, &request, &m) : mail_address(s, address, &request, &m);
 	return rc ? rc : deliver(s, &request, &m, patience, NULL);
 }
 
@@ -390,22 +390,40 @@ int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void 
 	return rc;
 }
 
-int paxshm_reply(paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len)
+static int reply_with(struct paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len, int error)
 {
 	struct ring_request request = { .op = REQUEST_MAIL };
 	struct mail_request m;
-	int rc = mail_check(s);
 
+	if (!to || to->size < sizeof(*to) || !to->call)
+		return -EINVAL;
 	memset(&m, 0, MAIL_REQUEST_HEAD);
-	if (!rc && (!to || to->size < sizeof(*to) || !to->call))
-		rc = -EINVAL;
-	if (!rc)
-		rc = write_message(&m, bytes, len);
-	if (rc)
-		return rc;
 	m.to = MAIL_TO_CALLER;
 	m.call = to->call;
-	return post(s, &request, &m, session_agent_patience(s));
+	m.error = (uint8_t)-error;
+	int rc = write_message(&m, bytes, len);
+
+	return rc ? rc : post(s, &request, &m, session_agent_patience(s));
+}
+
+int paxshm_reply(paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len)
+{
+	int rc = mail_check(s);
+
+	return rc ? rc : reply_with(s, to, bytes, len, 0);
+}
+
+int paxshm_reply_error(paxshm_session *s, const struct paxshm_message *to, int error)
+{
+	int rc = mail_check(s);
+
+	if (rc)
+		return rc;
+	if (!mail_is_reply_error(error))
+		return -EINVAL;
+	if (atom_load_relaxed(&s->mail.box->reply_errors) != (uint32_t)atom_load_relaxed(&s->tables->agent_starts))
+		return -ENOSYS; /* an older agent would deliver an empty reply */
+	return reply_with(s, to, NULL, 0, error);
 }
 
 int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t deadline_ns)

@@ -29,8 +29,8 @@ bool mail_waiting(struct paxshm_session *s);
 
 /* ---- mail_address.c ---- */
 
-/* Where a message goes. request->key has the key of a lock. 0, or the error of paxshm_send(). */
+/* Where a message goes. request->key has the key of a lock or name. 0, or the error of paxshm_send(). */
 int mail_address(struct paxshm_session *s, const char *address, struct ring_request *request, struct mail_request *ret);
-int mail_name_address(struct paxshm_session *s, const void *key, size_t len, struct mail_request *ret);
+int mail_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request, struct mail_request *ret);
 
 #endif

@@ -37,7 +37,7 @@ static int process_address(const struct paxshm_session *s, const char *process, 
 }
 
 /* The session that said "ready" gets the mail; before that, or when it has ended, another one of the program. */
-int mail_name_address(struct paxshm_session *s, const void *key, size_t len, struct mail_request *ret)
+int mail_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request, struct mail_request *ret)
 {
 	struct name_seen seen;
 	int rc = name_check(s, key, len);
@@ -52,6 +52,8 @@ int mail_name_address(struct paxshm_session *s, const void *key, size_t len, str
 	ret->start = seen.row.start;
 	ret->session = seen.row.mailbox;
 	ret->opened = seen.row.opened;
+	request->key_len = (uint8_t)len;
+	memcpy(request->key, key, len);
 	return 0;
 }
 
@@ -64,6 +66,6 @@ int mail_address(struct paxshm_session *s, const char *address, struct ring_requ
 	if (strncmp(address, "pid:", 4) == 0)
 		return process_address(s, address + 4, ret);
 	if (strncmp(address, "name:", 5) == 0)
-		return mail_name_address(s, address + 5, strlen(address + 5), ret);
+		return mail_name_address(s, address + 5, strlen(address + 5), request, ret);
 	return -EINVAL;
 }

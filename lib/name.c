@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name: the side of the process that has a name: paxshm_name_ref() and paxshm_name_report().
+ * name: the side of the process that has a name: paxshm_name_ref(), and how a report is sent.
  */
 #define _GNU_SOURCE
 #include "name.h"
@@ -90,52 +90,4 @@ int name_publish(struct paxshm_session *s, const void *key, size_t len, struct n
 	if (rc == 0 && ret_token)
 		*ret_token = answer.token;
 	return rc;
-}
-
-static int report_check(const struct paxshm_name_report *report)
-{
-	if (!report || report->size < sizeof(*report) || report->failures > UINT8_MAX)
-		return -EINVAL;
-	switch (report->state) {
-	case PAXSHM_NAME_STARTING:
-	case PAXSHM_NAME_WAITING:
-		return report->address ? -EINVAL : 0;
-	case PAXSHM_NAME_READY:
-		return 0;
-	}
-	return -EINVAL;
-}
-
-int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *report, uint64_t *ret_token)
-{
-	size_t address_len = 0;
-	int rc = handle_check(l);
-
-	if (rc == 0)
-		rc = l->is_name ? report_check(report) : -EINVAL;
-	if (rc == 0)
-		rc = name_address_check(report->address, &address_len);
-	if (rc == 0)
-		rc = paxshm_lock_check(l);
-	if (rc)
-		return rc;
-
-	bool interrupted = false, runs = report->state != PAXSHM_NAME_WAITING;
-	struct name_report out = {
-		.reason = report->reason,
-		.retry_ms = report->retry_ms,
-		.address_len = (uint16_t)address_len,
-		.state = (uint8_t)report->state,
-		.failures = (uint8_t)report->failures,
-	};
-	if (runs && report->pid) {
-		out.pid = report->pid;
-		out.start = name_process_start(out.pid);
-	} else if (runs) {
-		name_report_self(l->session, &out);
-	}
-	if (runs && !out.start)
-		return -ESRCH;
-	return name_publish(l->session, l->key, l->key_len, &out, report->address ? report->address : "",
-			    session_patience(l->session, NEVER, &interrupted), ret_token);
 }

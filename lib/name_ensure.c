@@ -65,24 +65,29 @@ static bool stands_by(const struct paxshm_session *s, const struct paxshm_name *
 	return false;
 }
 
-/* As paxshm_lookup(), but knows of the end of a process of this host before the agent does. */
-static int look_up_living(struct paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
+/* As paxshm_lookup(), but knows of the end of a process of this host before the agent does. `wait_ns`: as for
+ * name_read_living(). */
+static int look_up_living(struct paxshm_session *s, const struct paxshm_name *n, uint64_t wait_ns, struct paxshm_who *ret)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
+	struct name_seen seen;
+	bool lives;
 	int rc = paxshm_lookup(s, n->key, n->key_len, 0, &who);
 
-	if (rc == 0 && who.host_id == s->host && name_process_start(who.pid) != who.start_time)
-		return -ESRCH;
-	if (rc == 0)
-		*ret = who;
-	return rc;
+	if (rc)
+		return rc;
+	rc = name_read_living(s, n->key, n->key_len, wait_ns, &seen, false, &lives);
+	if (!lives)
+		return rc < 0 ? rc : -ESRCH;
+	name_who(s, &seen, ret);
+	return 0;
 }
 
 /* 0: it runs, and nothing is to be started; -ESRCH: something is; or as paxshm_lookup(). */
 static int find_running(struct paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
 {
 	struct paxshm_who who;
-	int rc = look_up_living(s, n, &who);
+	int rc = look_up_living(s, n, n->child ? 0 : NAME_REPORT_NS, &who);
 
 	if (rc == 0 && n->child && n->child->restart == PAXSHM_PERMANENT && who.host_id != s->host && !stands_by(s, n))
 		return -ESRCH;
@@ -100,9 +105,10 @@ static int begin(struct name_start *start, struct paxshm_session *s, const struc
 static int end(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n, struct patience patience, struct paxshm_who *ret)
 {
 	int rc = name_start_await(start, patience);
+	uint64_t now_ns = sys_now_ns(), left_ns = patience.deadline_ns > now_ns ? patience.deadline_ns - now_ns : 0;
 
 	if (rc == 0)
-		rc = look_up_living(s, n, ret);
+		rc = look_up_living(s, n, MIN(left_ns, s->agent_timeout_ns), ret);
 	return rc == -ESRCH ? -ECHILD : rc; /* it has ended since */
 }
 

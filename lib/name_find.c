@@ -81,18 +81,19 @@ int paxshm_lookup(paxshm_session *s, const void *key, size_t len, uint32_t flags
 int paxshm_alive(paxshm_session *s, const void *key, size_t len)
 {
 	struct name_seen seen;
+	bool lives;
 	int rc = name_check(s, key, len);
 
 	if (rc == 0 && session_ended(s))
 		rc = -ENOTCONN;
 	if (rc)
 		return rc;
-	rc = name_read(s, key, len, &seen, false);
+	rc = name_read_living(s, key, len, NAME_REPORT_NS, &seen, false, &lives);
 	if (rc < 0)
 		return rc;
 	if (!tables_fresh(s))
 		return -ENETUNREACH;
-	return rc && name_lives(s, &seen);
+	return lives;
 }
 
 /* ---- waiting for a change ---- */
@@ -138,14 +139,14 @@ static bool fits(const struct paxshm_find *how, const struct name_seen *seen, bo
 static int look(struct paxshm_session *s, const struct paxshm_find *how, struct paxshm_name_info *ret, uint64_t *ret_version)
 {
 	struct name_seen seen;
-	int rc = name_read(s, ret->key, ret->key_len, &seen, true);
+	bool lives, is_last_look = (how->flags & (PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY)) == PAXSHM_FIND_NOWAIT;
+	int rc = name_read_living(s, ret->key, ret->key_len, is_last_look ? NAME_REPORT_NS : 0, &seen, true, &lives);
 
 	if (rc < 0)
 		return rc;
 	*ret_version = rc ? name_version(&seen.value, &seen.row) : 0;
 	if (!(how->flags & PAXSHM_FIND_ANY) && !tables_fresh(s))
 		return -ENETUNREACH;
-	bool lives = rc && name_lives(s, &seen);
 	if (rc == 0 || !fits(how, &seen, lives))
 		return -ESRCH;
 	name_describe(s, &seen, lives, ret);

@@ -4,11 +4,13 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "owner.h"
 
 #define TRIES 100u
+#define POLL_NS 500000l
 
 int name_read(const struct paxshm_session *s, const void *key, size_t len, struct name_seen *ret, bool with_address)
 {
@@ -23,6 +25,24 @@ int name_read(const struct paxshm_session *s, const void *key, size_t len, struc
 bool name_lives(const struct paxshm_session *s, const struct name_seen *seen)
 {
 	return name_runs(s, seen) && (seen->value.host != s->host || name_process_start(seen->row.pid) == seen->row.start);
+}
+
+int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns, struct name_seen *ret, bool with_address, bool *ret_lives)
+{
+	for (uint64_t until_ns = 0;;) {
+		int rc = name_read(s, key, len, ret, with_address);
+
+		*ret_lives = rc == 1 && name_lives(s, ret);
+		if (rc != 1 || *ret_lives || !name_runs(s, ret) || name_stops(ret))
+			return rc;
+		uint64_t now_ns = sys_now_ns();
+
+		if (!until_ns)
+			until_ns = now_ns + wait_ns;
+		if (now_ns >= until_ns)
+			return rc;
+		nanosleep(&(struct timespec){ .tv_nsec = POLL_NS }, NULL);
+	}
 }
 
 /* ---- who is it? ---- */

@@ -32,6 +32,11 @@ static inline bool name_runs(const struct paxshm_session *s, const struct name_s
 /* The same, and makes sure that a process of this host lives: some system calls. */
 bool name_lives(const struct paxshm_session *s, const struct name_seen *seen);
 
+/* As name_read(), and sets *ret_lives to name_lives(). If the published process is one of this host and has just ended,
+ * the program may go on in another one, as a daemon does. Then this waits for the holder's report, for at most `wait_ns`. */
+int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns, struct name_seen *ret, bool with_address, bool *ret_lives);
+#define NAME_REPORT_NS (200 * NS_PER_MS) /* `wait_ns` of calls that do not wait otherwise */
+
 /* Whether its program was told to end. */
 static inline bool name_stops(const struct name_seen *seen)
 {

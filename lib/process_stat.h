@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* process_stat: state, parent and start time of a process, from /proc/PID/stat (proc(5)). */
+/* process_stat: name, state, parent and start time of a process, from /proc/PID/stat (proc(5)). */
 #ifndef PAXSHM_LIB_PROCESS_STAT_H
 #define PAXSHM_LIB_PROCESS_STAT_H
 
@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 struct process_stat {
+	char name[16];
 	char state; /* R, S, D, T, …; Z: it has ended, and its parent has not waited for it */
 	pid_t parent;
 	unsigned long long start; /* clock ticks since boot */
@@ -28,9 +29,12 @@ static inline bool process_stat(pid_t pid, struct process_stat *ret)
 	}
 	text[n] = '\0';
 	/* The program's name stands in parentheses and may hold anything, parentheses too. */
-	const char *name_end = strrchr(text, ')');
-	return name_end && sscanf(name_end, ") %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %*d %*d %llu",
-				  &ret->state, &ret->parent, &ret->start) == 3;
+	const char *name = strchr(text, '('), *name_end = strrchr(text, ')');
+	if (!name || !name_end)
+		return false;
+	snprintf(ret->name, sizeof(ret->name), "%.*s", (int)(name_end - name - 1), name + 1);
+	return sscanf(name_end, ") %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %*d %*d %llu",
+		      &ret->state, &ret->parent, &ret->start) == 3;
 }
 
 #endif

@@ -62,6 +62,10 @@ const char *paxshm_strerror(int rc)
 		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in paxshmd(8))";
 	case ENOMEM:
 		return "out of memory";
+	case EOVERFLOW:
+		return "the receiver got the message, but its reply has more than 4,096 bytes: let it reply with the address of a file or socket";
+	case EREMOTEIO:
+		return "the receiver got the message, but failed before its reply was complete: see its log";
 	case EMSGSIZE:
 		return "the message is too long";
 	case ENAMETOOLONG:

@@ -27,7 +27,7 @@ paxshmd_may() {
 # may FILE INCLUDED: both as paths from the top.
 may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
-	case $2 in lib/base.h | lib/program_start.h | lib/compat.h | lib/mutant.h | lib/process_stat.h | lib/undo.h | lib/version.h) return 0 ;; esac
+	case $2 in lib/base.h | lib/program_start.h | lib/compat.h | lib/mutant.h | lib/process_role.h | lib/process_stat.h | lib/undo.h | lib/version.h) return 0 ;; esac
 	case $1 in
 	shm/*) case $2 in shm/*) return 0 ;; esac ;;
 	net/*) case $2 in net/*) return 0 ;; esac ;;

@@ -124,6 +124,38 @@ static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_
 	return 0;
 }
 
+/* The oldest receiving session among the descendants of a command of `paxctl lock` or `paxctl run`, whose session is
+ * `holder`; or 0. They were all opened after that one. */
+static uint32_t session_of_program(const struct agent *a, uint32_t holder)
+{
+	const struct session_record *sessions = a->state.sessions;
+	uint32_t oldest = 0;
+
+	for (uint32_t i = 1; holder && a->config.runs_under && i <= a->state.header->n_sessions; i++) {
+		bool candidate = receives(a, i) && sessions[i].opened > sessions[holder].opened && (!oldest || sessions[i].opened < sessions[oldest].opened);
+
+		if (candidate && a->config.runs_under(a->config.context, i, sessions[i].opened, holder))
+			oldest = i;
+	}
+	return oldest;
+}
+
+/* The session that holds the name which a message is for, or 0. An older library does not send the key: then it is the
+ * session that shows the published process. */
+static uint32_t holder_of_name(const struct agent *a, const struct mail_target *t)
+{
+	if (t->key_len) {
+		uint32_t lock = snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, true, t->key, t->key_len);
+		uint32_t request = lock ? a->state.locks[lock].sharers : 0;
+
+		return request ? a->state.requests[request].session : 0;
+	}
+	for (uint32_t i = 1; t->start && i <= a->state.header->n_sessions; i++)
+		if (box_of(a, i) && a->state.sessions[i].identity.pid == t->pid && a->state.sessions[i].identity.start == t->start)
+			return i;
+	return 0;
+}
+
 /* The session that holds the lock at this instant, or -errno. */
 static int session_of_holder(const struct agent *a, const uint8_t *key, uint32_t len)
 {
@@ -134,6 +166,8 @@ static int session_of_holder(const struct agent *a, const uint8_t *key, uint32_t
 	struct holder holder = a->state.locks[lock].mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
 	uint32_t slot = holder.pid ? session_of_process(a, holder.session, holder.pid, holder.start) : 0;
 
+	if (!slot && holder.pid)
+		slot = session_of_program(a, holder.session);
 	return slot ? (int)slot : -ESRCH;
 }
 
@@ -144,6 +178,8 @@ static int receiver(const struct agent *a, const struct mail_target *t)
 	bool same = box_of(a, t->session) && a->state.sessions[t->session].opened == t->opened;
 	uint32_t slot = session_of_process(a, same ? t->session : 0, t->pid, t->start);
 
+	if (!slot)
+		slot = session_of_program(a, holder_of_name(a, t));
 	return slot ? (int)slot : -ESRCH;
 }
 
@@ -247,6 +283,14 @@ void mail_replied(struct agent *a, uint64_t call, const struct mail_receiver *by
 	finish(a, slot, place, MAIL_DELIVERED, room ? 0 : -EPIPE);
 }
 
+void mail_reply_failed(struct agent *a, uint64_t call, const struct mail_receiver *by, int error)
+{
+	const struct mail_place *p = place_of(a, call, MAIL_DELIVERED);
+
+	if (p && has_call(p, by))
+		finish(a, mail_call_session(call), mail_call_place(call), MAIL_DELIVERED, error);
+}
+
 /* Answers with -EPIPE all calls for which `lost` is true. */
 static void fail_calls(struct agent *a, bool (*lost)(const struct agent *, const struct mail_place *, const void *), const void *context)
 {
@@ -338,11 +382,16 @@ static void write_letter(struct agent *a, uint32_t slot, const struct mail_reque
 	memcpy(letter->bytes, m->bytes, m->len);
 }
 
-static void reply(struct agent *a, uint32_t slot, uint64_t call)
+static void reply(struct agent *a, uint32_t slot, uint64_t call, int error)
 {
 	struct mail_receiver by = { .host = a->config.self, .session = slot, .opened = a->state.sessions[slot].opened };
+	bool local = mail_call_host(call) == a->config.self;
 
-	if (mail_call_host(call) == a->config.self)
+	if (error && local)
+		mail_reply_failed(a, call, &by, error);
+	else if (error)
+		mail_send_reply_error(a, call, &by, error);
+	else if (local)
 		mail_replied(a, call, &by, &a->mail.letter);
 	else
 		mail_send_reply(a, call, &by, &a->mail.letter);
@@ -396,6 +445,8 @@ const char *mail_request(struct agent *a, uint32_t slot, const struct ring_reque
 		return "mail: no such address";
 	if (m->is_batch && (m->wants_reply || m->to == MAIL_TO_CALLER))
 		return "mail: a batch of calls or replies";
+	if (m->error && (m->to != MAIL_TO_CALLER || !mail_is_reply_error(-m->error)))
+		return "mail: no such error of a reply";
 	struct mail_target target = {
 		.to = m->to,
 		.pid = m->pid,
@@ -409,7 +460,7 @@ const char *mail_request(struct agent *a, uint32_t slot, const struct ring_reque
 
 	write_letter(a, slot, m);
 	if (m->to == MAIL_TO_CALLER)
-		reply(a, slot, m->call);
+		reply(a, slot, m->call, -m->error);
 	else
 		post(a, m, &target);
 	return NULL;
@@ -420,8 +471,10 @@ const char *mail_request(struct agent *a, uint32_t slot, const struct ring_reque
 void mail_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
 {
 	a->mail.boxes[slot] = box;
-	if (box)
+	if (box) {
 		atom_store_relaxed(&box->batches, (uint32_t)a->tables->agent_starts);
+		atom_store_relaxed(&box->reply_errors, (uint32_t)a->tables->agent_starts);
+	}
 	a->mail.letters[slot] = align_up(MAIL_SEGMENT_FIRST, 4096) - MAIL_SEGMENT_FIRST;
 	a->mail.replies[slot] = 0;
 	memset(&a->mail.callers[slot], 0, sizeof(a->mail.callers[slot]));

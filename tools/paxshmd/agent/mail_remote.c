@@ -213,6 +213,19 @@ void mail_send_reply(struct agent *a, uint64_t call, const struct mail_receiver 
 	send_back(a, a->mail.back[to], &w);
 }
 
+/* The error takes the place of a delivery that was not told yet. An older agent understands it only then. */
+void mail_send_reply_error(struct agent *a, uint64_t call, const struct mail_receiver *by, int error)
+{
+	uint16_t to = (uint16_t)mail_call_host(call);
+	struct mail_untold *u = untold(a, call);
+
+	if (u->call == call && (u->by.session != by->session || u->by.opened != by->opened))
+		return; /* only the session that has the call may end it */
+	if (u->call == call)
+		u->call = 0;
+	send_delivered(a, a->mail.back[to], to, call, &(struct mail_delivery){ .result = error, .by = *by });
+}
+
 void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *gone)
 {
 	tell_of_calls_with(a, to, gone->session);
@@ -268,6 +281,8 @@ static void delivered_arrived(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	d.result = -(int)error;
 	mail_delivered(a, call, MAIL_SENT, &d);
+	if (mail_is_reply_error(d.result))
+		mail_reply_failed(a, call, &d.by, d.result);
 }
 
 static void reply_arrived(struct agent *a, uint16_t from, struct reader *r)

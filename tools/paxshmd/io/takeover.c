@@ -12,6 +12,7 @@
 #include "../common/core_dump.h"
 #include "../common/log.h"
 #include "../common/priority.h"
+#include "program_guards.h"
 #include "reactor_internal.h"
 #include "shown_process.h"
 #include "sigbus.h"
@@ -111,6 +112,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		.heir_of = m->heir_of,
 		.clock_ns = sys_now_ns,
 		.take_memory = agent_driver_take_memory,
+		.runs_under = program_guards_runs_under,
 		.context = r,
 	};
 	const struct segment_header *state = r->private_state.at;

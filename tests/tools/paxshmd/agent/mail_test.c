@@ -608,3 +608,54 @@ Test(mail, nonsense_bans_its_writer)
 		cr_assert(hosts[1].banned[slot], "nonsense %u", i);
 	}
 }
+
+static void reply_error(struct host *h, uint32_t slot, const struct letter *to, uint8_t error)
+{
+	post(h, slot, "", (struct mail_request){ .to = MAIL_TO_CALLER, .call = to->call, .error = error }, "");
+	settle();
+}
+
+static void check_reply_error(struct host *caller, uint32_t from, struct host *receiver, uint32_t to)
+{
+	uint64_t call = call_holder(caller, from, "question");
+	struct letter letter;
+
+	settle();
+	got(receiver, to, "question", &letter);
+	reply_error(receiver, open_session(receiver, 33), &letter, EREMOTEIO);
+	cr_assert_eq(result_of(caller, call), 1, "only the receiver may end the call");
+	reply_error(receiver, to, &letter, EOVERFLOW);
+	cr_assert_eq(result_of(caller, call), -EOVERFLOW);
+}
+
+Test(mail, a_receiver_ends_a_call_with_an_error)
+{
+	uint32_t from, to;
+
+	for (unsigned at = 1; at <= 2; at++) {
+		begin(3, at, &from, &to);
+		check_reply_error(&hosts[1], from, &hosts[at], to);
+	}
+}
+
+Test(mail, the_error_of_a_receiver_passes_through_the_leader)
+{
+	uint32_t from, to;
+
+	begin_on_observers(&from, &to);
+	check_reply_error(&hosts[4], from, &hosts[5], to);
+}
+
+Test(mail, a_receiver_cannot_claim_that_a_call_was_not_delivered)
+{
+	uint32_t from, to;
+	struct letter letter;
+
+	begin(1, 1, &from, &to);
+	uint64_t call = call_holder(&hosts[1], from, "question");
+
+	settle();
+	got(&hosts[1], to, "question", &letter);
+	reply_error(&hosts[1], to, &letter, EAGAIN);
+	cr_assert_neq(result_of(&hosts[1], call), -EAGAIN);
+}

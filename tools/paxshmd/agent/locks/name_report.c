@@ -5,9 +5,13 @@
  *
  * The session that has the name may report anything. Another session of the same user may say that the program is
  * ready, if it knows the token of its start: it is the program itself.
+ *
+ * A report of the holder with the state STARTING and the token of the running program changes only the process that
+ * stands for that program. An older agent refuses it with -EINVAL.
  */
 #include "../internal.h"
 #include "../../../../lib/mutant.h"
+#include "../../../../shm/table_names.h"
 
 #include <errno.h>
 
@@ -30,6 +34,29 @@ static void issue(struct agent *a, uint32_t request, struct command *c)
 
 /* ---- reports ---- */
 
+static bool changes_process(const struct name_report *report)
+{
+	return report->token && report->state == NAME_STARTING;
+}
+
+static bool is_reporting(const struct agent *a, const struct host_lock *l)
+{
+	for (uint32_t w = l->watches; w; w = a->state.requests[w].next)
+		if (a->state.requests[w].state == REQUEST_REPORTING)
+			return true;
+	return false;
+}
+
+/* The command repeats the published row, so it must not be issued behind one that changes the row. */
+static int may_change_process(const struct agent *a, const struct host_lock *l, const struct name_row *p, const struct name_report *report)
+{
+	if (is_reporting(a, l))
+		return -EAGAIN;
+	if (!p || !p->pid || p->token != name_token(l))
+		return -ESTALE;
+	return p->pid == report->pid && p->start == report->start ? -EALREADY : 0;
+}
+
 static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const struct name_report *report)
 {
 	const struct host_lock *l = i ? &a->state.locks[i] : NULL;
@@ -44,12 +71,14 @@ static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const st
 		return -ESTALE;
 	if (user_of(a, holder) != user_of(a, slot))
 		return -EPERM;
-	if (report->token && report->state != NAME_READY)
+	if (report->token && report->state != NAME_READY && !(changes_process(report) && holder == slot && report->pid))
 		return -EINVAL;
-	if (report->state == NAME_STARTING && l->shared_tokens == LOCK_RANGE)
+	if (report->state == NAME_STARTING && !report->token && l->shared_tokens == LOCK_RANGE)
 		return -ESTALE; /* its tokens are used up: it has to acquire the name anew */
 	p = name_published(a, i);
-	return p && p->state >= NAME_STOPPING ? -ESHUTDOWN : 0;
+	if (p && p->state >= NAME_STOPPING)
+		return -ESHUTDOWN;
+	return changes_process(report) ? may_change_process(a, l, p, report) : 0;
 }
 
 /* The process that the report is about: the one that it names, else the one that is published, else its sender. */
@@ -102,12 +131,41 @@ static void issue_report(struct agent *a, uint32_t slot, uint32_t request, const
 	issue(a, request, &c);
 }
 
+static void issue_process_change(struct agent *a, uint32_t request, const struct name_seen *now, const struct name_report *report)
+{
+	struct request *r = request_of(a, request);
+	struct command c = { .kind = COMMAND_REPORT, .report.address = (const uint8_t *)now->address };
+
+	c.report.row = (struct name_row){
+		.delegation = now->row.delegation,
+		.token = now->row.token,
+		.pid = report->pid,
+		.start = report->start,
+		.uid = now->row.uid,
+		.reason = now->row.reason,
+		.address_len = now->row.address_len,
+		.state = now->row.state,
+		.failures = now->row.failures,
+		.mailbox = now->row.mailbox,
+		.opened = now->row.opened,
+	};
+	CHANGE(r->token, now->row.token);
+	CHANGE(r->stage, now->row.address_len != 0);
+	issue(a, request, &c);
+}
+
 int name_report(struct agent *a, uint32_t slot, const struct ring_request *q, const struct name_report *report)
 {
 	int rc = may_report(a, slot, host_lock_find(a, true, q->key, q->key_len), report);
+	struct name_seen now;
+
+	if (rc == 0 && changes_process(report) && name_table_read(a->names, q->key, q->key_len, &now, true) != 1)
+		rc = -EAGAIN; /* a snapshot is being installed */
 	uint32_t request = rc ? 0 : request_new(a, slot, q);
 
-	if (request)
+	if (request && changes_process(report))
+		issue_process_change(a, request, &now, report);
+	else if (request)
 		issue_report(a, slot, request, report);
 	return rc || request ? rc : -ENOSPC;
 }

@@ -429,3 +429,36 @@ Test(name_report, with_a_request_outlives_the_agent)
 	cr_assert_eq(seen(3).row.token, held.token);
 	cr_assert_not(got(host, slots[1], &held));
 }
+
+Test(name_report, another_process_stands_for_the_program_and_nothing_else_changes)
+{
+	hold_name();
+	uint64_t token = say(1, holder, &(struct name_report){ .state = NAME_STARTING, .pid = 500, .start = 9 }).token;
+	struct name_report change = { .state = NAME_STARTING, .token = token, .pid = 501, .start = 10 };
+	uint32_t program = open_session(&hosts[1], 502);
+
+	cr_assert_eq(say(1, program, &change).result, -EINVAL, "only the holder may report that");
+	cr_assert_eq(say(1, holder, &change).result, 0);
+	cr_assert_eq(seen(2).row.state, NAME_STARTING);
+	cr_assert_eq(seen(2).row.pid, 501);
+	cr_assert_eq(say(1, holder, &change).result, -EALREADY);
+	cr_assert_eq(say_address(1, program, (struct name_report){ .state = NAME_READY, .token = token }, "here").result, 0);
+	change.pid = 503;
+	cr_assert_eq(say(1, holder, &change).result, 0);
+	cr_assert_eq(seen(2).row.pid, 503);
+	cr_assert_eq(seen(2).row.state, NAME_READY);
+	cr_assert_eq(seen(2).row.token, token);
+	cr_assert_eq(seen(2).row.mailbox, program);
+	cr_assert_str_eq(seen(2).address, "here");
+	equal_tables();
+}
+
+Test(name_report, a_change_of_process_does_not_overwrite_an_address_that_is_under_way)
+{
+	hold_name();
+	uint64_t token = say(1, holder, &(struct name_report){ .state = NAME_STARTING, .pid = 500, .start = 9 }).token;
+
+	request_with(1, holder, wish(REQUEST_REPORT, 101, "k", 0), (struct name_report){ .state = NAME_READY, .token = token }, "here");
+	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_STARTING, .token = token, .pid = 501, .start = 10 }).result, -EAGAIN);
+	cr_assert_str_eq(seen(2).address, "here");
+}

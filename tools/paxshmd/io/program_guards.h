@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * program_guards: tells whether the process of a session belongs to the program of a `paxctl lock` or `paxctl run`,
+ * that is, whether the guard of that program is among its ancestors (lib/process_role.h). The agent asks when a message
+ * for a lock or a name finds no receiver in the command itself.
+ *
+ * A guard is a subreaper, so it stays an ancestor as long as it lives. Therefore /proc is read once for each session.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PROGRAM_GUARDS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PROGRAM_GUARDS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* For agent_config.runs_under. */
+bool program_guards_runs_under(void *reactor, uint32_t slot, uint64_t opened, uint32_t holder);
+
+#endif
