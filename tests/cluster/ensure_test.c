@@ -224,3 +224,39 @@ Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
 	stop(lives, "n");
 	end();
 }
+
+/* The command has often exited before the call looks for it. */
+Test(ensure, a_daemon_that_forks_twice_is_found)
+{
+	struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ "sh", "-c", "(sleep 1000 &) &", NULL } };
+	struct paxshm_name n = name_of("n", &child);
+	struct paxshm_who who;
+
+	three_hosts();
+	for (unsigned i = 0; i < 10; i++) {
+		cr_assert_eq(ensure(1, &n, &who), 0);
+		cr_assert_eq(ensure(1, &n, &who), 0);
+		stop(1, "n");
+	}
+	end();
+}
+
+Test(ensure, a_stop_that_follows_a_stop_for_the_next_one_is_not_lost)
+{
+	struct paxshm_child child = { .size = sizeof(child), .restart = PAXSHM_PERMANENT, .argv = sleeper };
+	struct paxshm_who who;
+	char key[16];
+
+	three_hosts();
+	for (unsigned i = 0; i < 12; i++) {
+		unsigned host = 1 + i % 3;
+
+		snprintf(key, sizeof(key), "n%u", i);
+		struct paxshm_name n = name_of(key, &child);
+
+		cr_assert_eq(ensure(1, &n, &who), 0);
+		cr_assert_eq(paxshm_stop(on[host], key, strlen(key), PAXSHM_STOP_NEXT, 0), 0);
+		stop(host, key);
+	}
+	end();
+}

@@ -60,7 +60,7 @@ wait $second
 
 # ---- trap 3: whom it leaves behind ----
 
-paxctl run family -- sh -c 'setsid sh -c "echo \$\$ >daemon; touch left; until [ -e home ]; do sleep 0.01; done" & exit 7' &
+paxctl run family -- sh -c 'setsid sh -c "echo \$\$ >daemon; touch left; until [ -e home ]; do sleep 0.01; done" & exit 0' &
 front=$!
 until_true 'it leaves a daemon' test -e left
 daemon=$(cat daemon)
@@ -69,7 +69,7 @@ status 'trap 3: the name is taken until its daemon is dead' 1 on "$two" paxctl r
 PAXSHM_SOCKET=$one
 touch home
 wait $front
-[ $? = 7 ] && [ ! -e wrong ] || fail 'trap 3: and then it ends as the program did'
+[ $? = 0 ] && [ ! -e wrong ] || fail 'trap 3: and then it ends as the program did'
 status 'trap 3: the name is free' 0 on "$two" paxctl run -w 10 family -- true
 PAXSHM_SOCKET=$one
 

@@ -46,6 +46,30 @@ answer=$(paxctl call -w 20 started hello -- "$BUILD/paxctl" recv -w 20 -- tr a-z
 [ "$(on "$two" paxctl call -w 20 started again)" = AGAIN ] || fail 'row 21: it goes on'
 status 'the started program ends' 0 paxctl stop started
 
+# ---- bytes arrive unchanged, or the call fails ----
+
+paxctl run echo -- paxctl recv -- cat 2>/dev/null &
+paxctl run shell -- paxctl recv -- sh 2>shell.log &
+until_true 'the echo server receives' answers echo x x
+until_true 'the shell server receives' answers shell 'echo x' x
+printf 'a\0\377\\xff' >bytes
+paxctl call -w 5 echo - <bytes | cmp -s - bytes || fail 'a reply is changed'
+status 'bytes in JSON' 0 paxctl call --json -w 5 echo - <bytes
+says 'bytes in JSON' '"text_hex": "6100ff5c786666"'
+status 'input that cannot be read' 71 paxctl send echo - <.
+says 'input that cannot be read' 'cannot read standard input'
+for caller in "$two" "$one"; do
+	status 'a reply that is too long' 70 on "$caller" paxctl call -w 10 shell 'head -c 4097 /dev/zero'
+	says 'a reply that is too long' 'its reply has more than 4096 bytes'
+	[ ! -s out ] || fail 'a part of a reply is printed'
+	status 'a command that is killed' 70 paxctl call -w 10 shell 'echo half; kill -USR1 $$'
+	says 'a command that is killed' 'failed before its reply was complete'
+done
+grep -q 'wrote 4097 bytes' shell.log || fail "the server does not say why: $(cat shell.log)"
+answers shell 'echo on; exit 1' on || fail 'the server goes on, and a command that fails has a reply'
+status 'stop' 0 paxctl stop echo
+status 'stop' 0 paxctl stop shell
+
 # ---- nobody answers ----
 
 status 'nobody is there' 1 paxctl send lock:nobody x

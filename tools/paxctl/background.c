@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -18,8 +19,10 @@
 
 #include "../../lib/base.h"
 #include "../../lib/compat.h"
+#include "../../lib/process_role.h"
 #include "front.h"
 #include "run.h"
+#include "signals.h"
 
 #define TELL_FD 3
 #define ONLY_FD 4 /* the file of output_path(), locked as long as there is a minder of this user here */
@@ -39,17 +42,6 @@ const char *background_output(const struct background *b, paxshm_session *s, con
 struct files {
 	int in, out, tell, only;
 };
-
-/* As a program expects them that nobody has prepared anything for. */
-static void reset_signals(void)
-{
-	sigset_t none;
-
-	for (int sig = 1; sig < NSIG; sig++)
-		signal(sig, SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-}
 
 /* Leaves descriptors 0 to 4 open, and no other: none of the caller's. */
 static void take_files(const struct files *f)
@@ -80,11 +72,12 @@ static _Noreturn void background_main(const struct background *b, const struct f
 	struct run_starter starter = { .tell = TELL_FD, .own_output = !b->output };
 
 	setsid();
-	reset_signals();
+	signals_forget_caller();
 	take_files(files);
 	pass_socket_on(&common);
-	if (b->folder && chdir(b->folder) < 0) {
-		(void)!write(TELL_FD, &(int32_t){ -errno }, sizeof(int32_t));
+	int32_t rc = start_paths_init(&starter.paths, b->folder, b->output);
+	if (rc < 0) {
+		(void)!write(TELL_FD, &rc, sizeof(rc));
 		tidy_up(own);
 		_exit(EXIT_NOT_RUN);
 	}
@@ -141,6 +134,8 @@ static int start(const struct background *b, struct files *f, const char *own, c
 	fflush(NULL);
 	pid_t pid = fork();
 	if (pid == 0) {
+		/* The new process is independent of the caller's program from its first instruction. */
+		prctl(PR_SET_NAME, ROLE_ENSURE_FRONT);
 		if (fork() == 0) /* nobody has to wait for its end */
 			background_main(b, f, own, key, deadline_ns);
 		_exit(0);

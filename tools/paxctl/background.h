@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * background: a program under a name (run.h), started from here in the background: in a session of its own, with nothing
- * of the caller open, it reads /dev/null and writes to a file. The caller's control group keeps it, so it ends with the
- * Slurm step or the unit.
+ * of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
+ * (process_tree.h). The caller's control group keeps it, so it ends with the Slurm step or the unit.
  *
  * Who may enter: ensure.c.
  */

@@ -50,7 +50,7 @@ int command_call(int argc, char **argv, struct common *common)
 		.args_doc = "ADDRESS TEXT [-- CMD...]",
 		.doc = "Sends TEXT to the program behind ADDRESS, as paxctl send does, and prints its reply. With CMD, a name that does not run is "
 		       "started first, as by paxctl ensure. Exits 70 if the program may "
-		       "have got the message and did not answer.",
+		       "have got the message and did not answer, or if its reply is too long or incomplete.",
 		.children = common_json_children,
 	};
 	struct call_options options = { .message.common = *common };

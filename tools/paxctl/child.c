@@ -17,6 +17,7 @@
 
 #include "../../lib/compat.h"
 #include "paxctl.h"
+#include "signals.h"
 
 static bool word_receive(int fd, struct child_word *word)
 {
@@ -59,6 +60,7 @@ static _Noreturn void child_main(int word_fd, int error_fd, const struct child_p
 	if (getppid() != parent || !word_receive(word_fd, &word))
 		_exit(0); /* the parent is dead: nobody reads this status */
 	tell_environment(plan->key, &word, plan->is_name);
+	signals_restore();
 
 	execvp(plan->argv[0], plan->argv);
 	int rc = errno;

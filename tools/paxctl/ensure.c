@@ -142,6 +142,22 @@ static bool is_new_failure(const struct paxshm_name_info *name, const struct pax
 	return has_failed(name) && !(has_failed(old) && name->who.token == old->who.token && name->failures == old->failures);
 }
 
+/* After a start. As ensure(). When the published process has ended, its guard soon names another one, reports a
+ * failure or frees the name. */
+static int await_process(const struct ensure *e, struct paxshm_name_info *name)
+{
+	while (name_look(e->s, e->key, name) == 0) {
+		if (name->who.pid)
+			return 0;
+		if (name->state != PAXSHM_NAME_STARTING && name->state != PAXSHM_NAME_READY)
+			return has_failed(name) ? name->reason : -ECHILD;
+		if (is_over(e->deadline_ns))
+			return -ETIMEDOUT;
+		usleep(NAP_US / 10);
+	}
+	return -ECHILD;
+}
+
 /* 0: a program runs under the name; above 0: it ended at once, for this reason; below: -errno. */
 static int ensure(struct ensure *e, struct paxshm_name_info *name)
 {
@@ -163,9 +179,7 @@ static int ensure(struct ensure *e, struct paxshm_name_info *name)
 			usleep(NAP_US);
 		rc = known && has_failed(name) ? -EBUSY : background_start(&e->program, e->s, e->key, e->deadline_ns);
 		if (rc == 0)
-			return name_look(e->s, e->key, name) < 0 ? -ECHILD : name->who.pid ? 0
-								     : has_failed(name)    ? name->reason
-											   : -ECHILD;
+			return await_process(e, name);
 		stands_by = true;
 		if (rc == -EBUSY)
 			rc = await_news(e, 0, &old, name);

@@ -104,14 +104,24 @@ json_t *json_text(const void *bytes, size_t len)
 	return escaped;
 }
 
+json_t *json_hex(const void *bytes, size_t len)
+{
+	char *hex = malloc(2 * len + 1);
+
+	if (!hex)
+		return NULL;
+	for (size_t i = 0; i < len; i++)
+		sprintf(hex + 2 * i, "%02x", ((const unsigned char *)bytes)[i]);
+	json_t *string = json_stringn(hex, 2 * len);
+
+	free(hex);
+	return string;
+}
+
 void json_add_key(json_t *object, const void *key, size_t len)
 {
-	char hex[2 * 255 + 1];
-
-	for (size_t i = 0; i < len; i++)
-		sprintf(hex + 2 * i, "%02x", ((const unsigned char *)key)[i]);
 	json_object_set_new(object, "key", json_text(key, len));
-	json_object_set_new(object, "key_hex", json_stringn(hex, 2 * len));
+	json_object_set_new(object, "key_hex", json_hex(key, len));
 }
 
 json_t *json_u64(unsigned long long n)

@@ -22,6 +22,9 @@ char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAP
 /* Text that is UTF-8 as it is, other bytes escaped so that they become it: the locale, which escape_key() goes by, is no matter here. */
 json_t *json_text(const void *bytes, size_t len);
 
+/* Two hexadecimal digits for each byte. */
+json_t *json_hex(const void *bytes, size_t len);
+
 /* Adds "key" (as json_text()) and "key_hex" (its bytes) to an object. */
 void json_add_key(json_t *object, const void *key, size_t len);
 

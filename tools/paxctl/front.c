@@ -15,13 +15,16 @@
 
 #include "../../lib/base.h"
 #include "../../lib/process_stat.h"
-#include "family.h"
+#include "process_tree.h"
 
 #define LOOK_MS 10 /* how often the guard checks whether a front that does not answer is stopped */
+#define FLUSH_LOOKS 50u
 
-/* Messages of the guard. The front answers BEGIN with 0; its other messages are signals for the command. */
+/* Messages of the guard. The front answers BEGIN and FLUSH with 0. Its other messages are signals: for the command or,
+ * if negative, those that the terminal has sent to the command itself. */
 enum { BEGIN = 1, /* pass signals on */
-       WAIT };    /* pass none on: there is no command */
+       WAIT,      /* pass none on: there is no command */
+       FLUSH };   /* report the pending signals */
 
 static bool say(int fd, int word)
 {
@@ -57,6 +60,13 @@ static void passed_on(const struct front *f, sigset_t *set)
 		sigdelset(set, stops[i]);
 }
 
+static bool is_ignored(int sig)
+{
+	struct sigaction action;
+
+	return sigaction(sig, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
 static void pass_signals(const struct front *f, int signals, int guard)
 {
 	struct signalfd_siginfo info;
@@ -67,6 +77,8 @@ static void pass_signals(const struct front *f, int signals, int guard)
 		bool from_terminal = info.ssi_code == SI_KERNEL && info.ssi_signo != SIGCONT && info.ssi_signo != SIGHUP;
 		if (!from_terminal || f->apart)
 			say(guard, (int)info.ssi_signo);
+		else if ((info.ssi_signo == SIGINT || info.ssi_signo == SIGQUIT) && !is_ignored((int)info.ssi_signo))
+			say(guard, -(int)info.ssi_signo);
 	}
 }
 
@@ -90,10 +102,14 @@ static void heed(const struct front *f, int word, int *signals, int guard)
 		*signals = -1;
 		sigprocmask(SIG_SETMASK, &f->mask, NULL);
 		break;
+	case FLUSH:
+		pass_signals(f, *signals, guard);
+		say(guard, 0);
+		break;
 	}
 }
 
-/* Children of the program that this process was before it executed paxctl are none of the command's family. */
+/* Children of the program that this process was before it executed paxctl do not belong to the command. */
 static bool has_children(void)
 {
 	siginfo_t info;
@@ -122,7 +138,7 @@ static _Noreturn void front_main(const struct front *f, int fd, pid_t guard, boo
 	while (waitpid(guard, &status, 0) < 0 && errno == EINTR)
 		;
 	if (f->apart && !has_others) /* nobody is left unless the guard was killed */
-		family_end();
+		process_tree_kill();
 	exit_like(status);
 }
 
@@ -147,13 +163,15 @@ _Noreturn void exit_like(int status)
 
 /* ---- in the guard ---- */
 
-/* The guard ends when the front is killed. Ctrl-Z does not stop it, nor does SIGTTOU when it writes to the terminal. */
+/* The guard ends when the front is killed. Ctrl-Z does not stop it, nor does SIGTTOU when it writes to the terminal.
+ * A closed pipe as its standard error does not end it. */
 static void depend_on(const struct front *f)
 {
 	sigset_t mask = f->mask;
 
 	for (size_t i = 0; i < ARRAY_LEN(stops); i++)
 		sigaddset(&mask, stops[i]);
+	sigaddset(&mask, SIGPIPE);
 	sigprocmask(SIG_SETMASK, &mask, NULL);
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != f->pid) /* the front died before prctl() */
@@ -176,7 +194,7 @@ int front_leave(struct front *f)
 	sigprocmask(SIG_SETMASK, &all, &f->mask); /* until the guard has its own process group */
 	bool has_others = f->apart && has_children();
 	if (f->apart)
-		family_keep();
+		process_tree_init();
 	pid_t guard = fork();
 	int rc = guard < 0 ? -errno : 0;
 	if (guard != 0)
@@ -205,7 +223,7 @@ static bool answered(struct front *f, int flags)
 
 	while (f->asked && hear(f->fd, &word, flags)) {
 		if (word)
-			kill(f->pid, word);
+			kill(f->pid, abs(word));
 		else
 			f->asked = false;
 	}
@@ -225,13 +243,18 @@ static void become_independent(const struct front *f)
 	setsid();
 }
 
-bool front_begin(struct front *f)
+static bool is_stopped(const struct front *f)
 {
 	struct process_stat st;
 
+	return process_stat(f->pid, &st) && st.state == 'T';
+}
+
+bool front_begin(struct front *f)
+{
 	f->asked = say(f->fd, BEGIN);
 	while (!answered(f, MSG_DONTWAIT)) {
-		if (process_stat(f->pid, &st) && st.state == 'T') {
+		if (is_stopped(f)) {
 			say(f->fd, WAIT);
 			return false;
 		}
@@ -262,19 +285,54 @@ int front_watch_group(const struct front *f, pid_t group)
 	return done ? 0 : -errno;
 }
 
+static void note_signal(struct front *f, int sig)
+{
+	if (sig < 64)
+		f->signals |= 1ull << sig;
+}
+
 int front_signal(struct front *f)
 {
 	int word;
 
-	if (f->fd >= 0 && hear(f->fd, &word, MSG_DONTWAIT)) {
-		f->signals |= 1ull << word;
-		return word;
+	while (f->fd >= 0 && hear(f->fd, &word, MSG_DONTWAIT)) {
+		note_signal(f, abs(word));
+		if (word > 0)
+			return word;
 	}
 	if (f->fd >= 0 && errno != EAGAIN) {
 		close(f->fd);
 		f->fd = -1;
 	}
 	return 0;
+}
+
+bool front_got(const struct front *f, int sig)
+{
+	return f->signals >> sig & 1;
+}
+
+bool front_asked_to_end(const struct front *f)
+{
+	return front_got(f, SIGTERM) || front_got(f, SIGINT) || front_got(f, SIGQUIT);
+}
+
+void front_flush(struct front *f)
+{
+	int word;
+
+	if (f->fd < 0 || !say(f->fd, FLUSH))
+		return;
+	for (unsigned i = 0; i < FLUSH_LOOKS; i++) {
+		poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, LOOK_MS);
+		while (hear(f->fd, &word, MSG_DONTWAIT)) {
+			if (!word)
+				return;
+			note_signal(f, abs(word));
+		}
+		if (errno != EAGAIN || is_stopped(f))
+			return;
+	}
 }
 
 void front_stop(struct front *f)

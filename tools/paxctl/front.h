@@ -12,7 +12,7 @@
  *
  * A command that is `apart` (paxctl run) has a session of its own. Its front gets the terminal's signals for it, and
  * Ctrl-Z stops the front alone. If the guard is killed, the kernel kills the command and its process group, and the front
- * ends what is left of its family, before it ends itself.
+ * ends what is left of its process tree, before it ends itself.
  *
  * Who may enter: paxctl lock and paxctl run.
  */
@@ -33,7 +33,7 @@ struct front {
 	pid_t pid, group;
 	sigset_t mask;    /* the front's signal mask, which the command inherits */
 	bool asked;       /* BEGIN was sent and is not answered yet */
-	uint64_t signals; /* that front_signal() returned so far: a bit each */
+	uint64_t signals; /* that the front has reported so far: a bit each */
 };
 
 /* Forks the guard and returns 0 there. The caller becomes the front, and returns only if it cannot fork (-errno). Until
@@ -53,6 +53,13 @@ int front_watch_group(const struct front *f, pid_t group);
 
 /* The next signal for the command, or 0. Sets fd to -1 if the front is dead. */
 int front_signal(struct front *f);
+/* Whether the front has reported this signal, which is not a real-time signal. */
+bool front_got(const struct front *f, int sig);
+/* Whether it has reported SIGTERM, SIGINT or SIGQUIT. */
+bool front_asked_to_end(const struct front *f);
+/* Waits until the front has reported all signals that it has got. They are not passed on. A front that is stopped is
+ * not waited for. Only the last use of a front, because its answer may come later. */
+void front_flush(struct front *f);
 /* Stops the front after the command, so that the shell sees a stopped job. SIGCONT continues the front, which passes
  * it on. Not by a message: the front might read it only after that SIGCONT. */
 void front_stop(struct front *f);

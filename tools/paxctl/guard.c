@@ -8,6 +8,7 @@
 #include <linux/sched/types.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -18,12 +19,14 @@
 #include <unistd.h>
 
 #include "../../lib/base.h"
-#include "family.h"
+#include "process_tree.h"
 
 #define LATE_MS 5        /* how long after the end of poll() a timer continues a stopped guard */
 #define KILL_AGAIN_MS 10 /* a process may have forked before it was killed; twice as long each time, up to a second */
 #define SLICE_NS 100000  /* the shortest that Linux allows */
 #define GIVE_UP_MS 1000  /* then a process that the command left cannot be killed: it runs as another user */
+#define REPORT_MS 1000   /* how long continued() and ending() may take */
+#define REPORT_AGAIN_MS 100
 
 struct watch {
 	struct guard *g;
@@ -31,9 +34,12 @@ struct watch {
 	struct front *f;
 	int signals, resume, last; /* a signalfd; timers for SIGCONT and SIGKILL to this process */
 	uint64_t end;              /* as last asked for */
-	uint64_t kill_at;          /* when SIGKILL follows SIGTERM */
+	uint64_t final_end;        /* the deadline that caused SIGTERM: a renewed lease does not change it */
+	uint64_t kill_at;          /* when the process tree gets SIGKILL */
 	uint64_t kill_again_ms;
-	bool told_orphans, went_on;
+	bool rest_ends; /* the command has ended, and the processes that it left were sent SIGTERM */
+	bool reported_ending, warned;
+	pid_t shown; /* the process that was last given to continued(); 0: it has ended */
 	int status;
 };
 
@@ -91,22 +97,24 @@ static void calm_down(void)
 
 /* ---- the command ---- */
 
-static void tell(const struct watch *w, int sig)
+static void pass_on(const struct watch *w, int sig)
 {
 	if (w->c->pid > 0) /* not reaped yet, so the pid is still this child's */
 		kill(w->c->pid, sig);
-	if (w->f->apart && (w->c->pid == 0 || sig == SIGKILL)) /* a program that put itself in the background */
-		family_signal(sig);
+	else if (w->rest_ends || (w->f->apart && sig != SIGTERM)) /* end_rest() sends the first SIGTERM */
+		process_tree_signal(sig);
 }
 
 /* Stops the front when terminal or shell have stopped the command, so that the shell sees a stopped job. Not after
- * SIGSTOP: whoever stops the command alone continues it alone. True: the command and all its descendants have ended. */
-static bool reap(struct watch *w)
+ * SIGSTOP: whoever stops the command alone continues it alone. */
+static void reap(struct watch *w)
 {
 	int status;
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+		if (pid == w->shown && !WIFSTOPPED(status))
+			w->shown = 0;
 		if (pid != w->c->pid)
 			continue; /* an orphaned descendant of the command */
 		if (!WIFSTOPPED(status)) {
@@ -116,92 +124,170 @@ static bool reap(struct watch *w)
 			front_stop(w->f);
 		}
 	}
-	return pid < 0 && errno == ECHILD;
+}
+
+static void kill_by(struct watch *w, uint64_t at)
+{
+	w->kill_at = MIN(w->kill_at, at);
 }
 
 static void pass_signals(struct watch *w)
 {
 	struct signalfd_siginfo info;
-	bool had_front = w->f->fd >= 0;
 	int sig;
 
 	while (read(w->signals, &info, sizeof(info)) == sizeof(info))
 		; /* they only had to end poll() */
 	while ((sig = front_signal(w->f)))
-		tell(w, sig);
-	if (had_front && w->f->fd < 0 && w->g->ends_with_front)
-		tell(w, SIGKILL);
+		pass_on(w, sig);
+	if (w->f->fd < 0 && w->g->ends_with_front)
+		kill_by(w, guard_now_ms());
 }
 
-/* Whether the command must be told to end, as of `now`; if so, w->kill_at is when it will be killed. */
-static bool is_due(struct watch *w, uint64_t now)
+/* Sends SIGTERM to the command when the deadline is near or the name is being stopped. */
+static void terminate_if_due(struct watch *w, uint64_t now)
 {
 	struct guard *g = w->g;
+	bool near = w->end != GUARD_NO_END && now + g->grace_ms >= w->end;
 
-	w->kill_at = g->stopping ? MIN(w->end, now + g->stop_grace_ms) : w->end;
-	return g->stopping || (w->end != GUARD_NO_END && now + g->grace_ms >= w->end);
+	if (near) {
+		w->final_end = MIN(w->final_end, w->end);
+		kill_by(w, w->end);
+	}
+	if (g->told || !(near || g->stopping))
+		return;
+	g->told = true;
+	if (g->stopping)
+		kill_by(w, now + g->stop_grace_ms);
+	if (w->c->pid > 0) {
+		kill(w->c->pid, SIGTERM);
+		kill(w->c->pid, SIGCONT); /* a stopped process does not handle SIGTERM */
+	}
 }
 
-/* Ends the command when its time has come. Returns when to look again. */
+static uint64_t next_look(const struct watch *w, uint64_t now)
+{
+	if (w->final_end != GUARD_NO_END)
+		return w->final_end;
+	if (w->end != GUARD_NO_END)
+		return w->end - w->g->grace_ms;
+	return w->g->look_ms ? now + w->g->look_ms : GUARD_NO_END;
+}
+
+/* Ends the program when its time has come. Returns when to look again. */
 static uint64_t heed_time(struct watch *w)
 {
 	timer_in(w->resume, LATE_MS); /* this process may be stopped in here, too */
 	w->end = w->g->must_end(w->g);
 	uint64_t now = guard_now_ms();
+	bool was_told = w->g->told;
 
-	if (!w->g->told) {
-		if (!is_due(w, now)) {
-			uint64_t look = w->g->look_ms ? now + w->g->look_ms : GUARD_NO_END;
-			return w->end == GUARD_NO_END ? look : w->end - w->g->grace_ms;
-		}
-		w->told_orphans = w->c->pid == 0;
-		tell(w, SIGTERM);
-		tell(w, SIGCONT); /* a stopped process does not handle SIGTERM */
-		w->g->told = true;
-	}
-	w->kill_at = MIN(w->kill_at, w->end); /* after SIGTERM, a renewed lease changes nothing */
+	terminate_if_due(w, now);
+	if (w->g->told && !was_told && w->c->pid == 0)
+		return now; /* is_over() tells the processes that it left */
 	if (now < w->kill_at)
-		return w->kill_at;
-	family_signal(SIGKILL);
+		return MIN(w->kill_at, next_look(w, now));
+	if (w->c->pid > 0)
+		kill(w->c->pid, SIGKILL);
+	process_tree_signal(SIGKILL);
 	w->kill_again_ms = MIN(2 * w->kill_again_ms, 1000);
 	return now + w->kill_again_ms / 2;
 }
 
-static void sleep_until(struct watch *w, uint64_t at)
+static void set_timers(const struct watch *w, uint64_t at)
+{
+	uint64_t now = guard_now_ms(), end = MIN(w->end, w->final_end);
+
+	timer_in(w->resume, at == GUARD_NO_END ? 0 : (at > now ? at - now : 0) + LATE_MS);
+	timer_in(w->last, end != GUARD_NO_END && now < end ? end - now + w->g->margin_ms + 1 : 0);
+}
+
+static void sleep_until(const struct watch *w, uint64_t at)
 {
 	struct pollfd fds[] = { { .fd = w->signals, .events = POLLIN }, { .fd = w->f->fd, .events = POLLIN }, { .fd = w->g->event_fd, .events = POLLIN } };
 	uint64_t now = guard_now_ms(), left = at > now ? at - now : 0, most = w->signals < 0 ? KILL_AGAIN_MS : INT_MAX;
-	uint64_t end = w->g->told && !w->g->stopping ? w->kill_at : w->end;
 
-	timer_in(w->resume, at == GUARD_NO_END ? 0 : left + LATE_MS);
-	timer_in(w->last, end != GUARD_NO_END && now < end ? end - now + w->g->margin_ms + 1 : 0);
 	poll(fds, ARRAY_LEN(fds), at == GUARD_NO_END && w->signals >= 0 ? -1 : (int)MIN(left, most));
+}
+
+/* ---- the processes that the command left ---- */
+
+static enum process_tree_fate fate(const struct watch *w)
+{
+	return process_tree_fate(&(struct command_end){
+		.status = w->status,
+		.under_name = w->f->apart,
+		.asked_to_end = w->kill_at != GUARD_NO_END || front_asked_to_end(w->f),
+		.hung_up = front_got(w->f, SIGHUP),
+	});
+}
+
+static void end_rest(struct watch *w)
+{
+	w->rest_ends = true;
+	process_tree_signal(SIGTERM);
+	if (!w->g->told)
+		kill_by(w, guard_now_ms() + w->g->stop_grace_ms);
+}
+
+/* A lock is released although a process has survived SIGKILL. A name is not. */
+static bool gives_up(struct watch *w)
+{
+	if (guard_now_ms() <= w->kill_at + GIVE_UP_MS)
+		return false;
+	if (!w->warned)
+		fprintf(stderr, "paxctl: process %d or a descendant survives SIGKILL: it runs as another user or hangs in the kernel\n", (int)process_tree_first());
+	w->warned = true;
+	return !w->f->apart;
 }
 
 static bool is_over(struct watch *w)
 {
-	bool nobody = reap(w);
-
-	if (w->c->pid > 0 || nobody)
-		return w->c->pid == 0;
-	if (!w->f->apart && (!w->g->told || guard_now_ms() > w->kill_at + GIVE_UP_MS))
-		return true;
-	if (!w->g->told) {
-		pid_t pid = !w->went_on && w->g->went_on ? family_child() : 0;
-		w->went_on = true;
-		if (pid)
-			w->g->went_on(w->g, pid, w->status);
+	reap(w);
+	if (w->c->pid > 0)
 		return false;
+	if (process_tree_is_empty())
+		return true;
+	if (w->rest_ends)
+		return gives_up(w);
+	if (fate(w) == PROCESS_TREE_DETACHES) /* a signal to the process group may have reached the command first */
+		front_flush(w->f);
+	if (fate(w) == PROCESS_TREE_ENDS)
+		end_rest(w);
+	return fate(w) == PROCESS_TREE_DETACHES;
+}
+
+/* False: it must be tried again. */
+static bool report(struct watch *w, uint64_t until_ms)
+{
+	struct guard *g = w->g;
+
+	if (w->c->pid > 0 || g->told || !g->continued)
+		return true;
+	if (w->rest_ends) {
+		w->reported_ending = w->reported_ending || g->ending(g, w->status, until_ms);
+		return w->reported_ending;
 	}
-	if (!w->told_orphans)
-		family_signal(SIGTERM);
-	w->told_orphans = true;
-	return false;
+	if (!w->shown) {
+		pid_t pid = process_tree_first();
+
+		w->shown = pid && g->continued(g, pid, until_ms) ? pid : 0;
+	}
+	return w->shown != 0;
 }
 
 int guard_wait(struct guard *g, struct child *c, struct front *f)
 {
-	struct watch w = { .g = g, .c = c, .f = f, .resume = timer_new(SIGCONT), .last = timer_new(SIGKILL), .kill_again_ms = KILL_AGAIN_MS };
+	struct watch w = {
+		.g = g,
+		.c = c,
+		.f = f,
+		.resume = timer_new(SIGCONT),
+		.last = timer_new(SIGKILL),
+		.final_end = GUARD_NO_END,
+		.kill_at = GUARD_NO_END,
+		.kill_again_ms = KILL_AGAIN_MS,
+	};
 	sigset_t set;
 
 	sigemptyset(&set);
@@ -210,7 +296,12 @@ int guard_wait(struct guard *g, struct child *c, struct front *f)
 	w.signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	hurry();
 	while (!is_over(&w)) {
-		sleep_until(&w, heed_time(&w));
+		uint64_t at = heed_time(&w), now = guard_now_ms();
+
+		set_timers(&w, at);
+		if (!report(&w, MIN(at, now + REPORT_MS)))
+			at = MIN(at, now + REPORT_AGAIN_MS);
+		sleep_until(&w, at);
 		pass_signals(&w);
 	}
 	calm_down();

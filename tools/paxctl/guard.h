@@ -2,12 +2,10 @@
 /*
  * guard: ends a command by a deadline. It asks for the deadline again when it comes near, because leases are renewed.
  *
- * The command gets SIGTERM `grace_ms` before the deadline. At the deadline, it and every process that it started get
- * SIGKILL. If SIGTERM ends the command, the processes that it left get SIGTERM, too, and SIGKILL at the deadline. If
- * the command ends by itself, they run on.
+ * The command gets SIGTERM `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
  *
- * A command that is `apart` (paxctl run) is its whole family: guard_wait() returns when nobody of it is left, however
- * long that takes.
+ * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
+ * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline.
  *
  * A batch system may stop the guard with the whole job: a timer continues it when the next look is due. If the guard
  * cannot run at the deadline, another timer kills it, and the kernel kills the command with it.
@@ -34,18 +32,21 @@ struct guard {
 	uint64_t grace_ms, margin_ms; /* between SIGTERM and the deadline; how long killing may take after it */
 	bool stopping;                /* the command is to end now, in stop_grace_ms */
 
-	/* The command is apart and has ended, but what it started goes on: `pid`, at least. `status`: as of waitpid(). NULL:
-	 * nobody wants to know. */
-	void (*went_on)(struct guard *g, pid_t pid, int status);
+	/* For a command that is apart, has ended and has left processes; may be NULL. Both return by `until_ms`, and are
+	 * called again soon if they return false.
+	 * continued(): the program goes on, and `pid` stands for it. Called again when that process has ended.
+	 * ending(): the processes are being ended. `status` is the command's, as of waitpid(). */
+	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
+	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
 	uint64_t stop_grace_ms;
-	bool ends_with_front; /* when the front is killed the command is killed too */
+	bool ends_with_front; /* when the front is killed the program is killed too */
 	bool told;            /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
 };
 
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
 
-/* Waits until the command has ended, and returns its status as of waitpid(). Passes on the front's signals, and
- * stops the front when the command is stopped. The caller has all signals blocked. */
+/* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the front's
+ * signals, and stops the front when the command is stopped. The caller has all signals blocked. */
 int guard_wait(struct guard *g, struct child *c, struct front *f);
 
 /* What ps(1) shows of this process from now on; overwrites the strings of the command line up to `last_argument`. For

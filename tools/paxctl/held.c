@@ -2,9 +2,11 @@
 #include "held.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "../../lib/base.h"
@@ -102,6 +104,36 @@ bool held_begin(struct held *h)
 	see_lease(h); /* limits grace_ms to half of the lease */
 	h->lost |= paxshm_lock_check(h->lock) != 0;
 	return !h->lost;
+}
+
+static paxshm_session *reporting;
+
+static void cancel_report(int sig)
+{
+	(void)sig;
+	paxshm_cancel(reporting);
+}
+
+/* The timer repeats, because a cancel does not affect a call that begins later. */
+int held_report_until(struct held *h, const struct paxshm_name_report *report, uint64_t until_ms)
+{
+	uint64_t now_ms = guard_now_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 1;
+	struct itimerval timer = { .it_interval = { 0, 1000 }, .it_value = { (time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000) } };
+	struct sigaction old;
+	sigset_t alarm_only, mask;
+
+	reporting = h->s;
+	sigemptyset(&alarm_only);
+	sigaddset(&alarm_only, SIGALRM);
+	sigaction(SIGALRM, &(struct sigaction){ .sa_handler = cancel_report }, &old);
+	setitimer(ITIMER_REAL, &timer, NULL);
+	sigprocmask(SIG_UNBLOCK, &alarm_only, &mask);
+	int rc = paxshm_name_report(h->lock, report, NULL);
+
+	setitimer(ITIMER_REAL, &(struct itimerval){ 0 }, NULL);
+	sigprocmask(SIG_SETMASK, &mask, NULL);
+	sigaction(SIGALRM, &old, NULL);
+	return rc;
 }
 
 /* ---- the way to it ---- */

@@ -41,6 +41,10 @@ int held_refused(struct held *h, int rc);
 /* Ties session and lock to another process, too. Without pidfds (Linux before 5.3) they end with this process. */
 int held_adopt(struct held *h, int pidfd);
 
+/* As paxshm_name_report(), but returns -ECANCELED at `until_ms`: without a quorum no answer comes, and the guard must
+ * end the program in time. */
+int held_report_until(struct held *h, const struct paxshm_name_report *report, uint64_t until_ms);
+
 /* Before a command may run: false if the lock is lost already. From here on guard_wait() may be called. */
 bool held_begin(struct held *h);
 

@@ -7,8 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "family.h"
+#include "../../lib/process_role.h"
 #include "held.h"
+#include "process_tree.h"
 #include "room.h"
 
 /* Acquires the lock and ties it to a new child. While the front is stopped no command may run: the lock is released
@@ -70,7 +71,7 @@ static int run_locked(struct held *held, struct child *child, struct front *f, c
 		return fail_for_room(held->s, held->key, failed);
 	if (acquire_for_command(held, child, f, &failed) < 0)
 		return failed;
-	guard_rename("lock-guard", last_argument);
+	guard_rename(ROLE_LOCK_GUARD, last_argument);
 	*ret_status = run(held, child, f);
 	while (front_signal(f))
 		;
@@ -105,7 +106,7 @@ int command_lock(int argc, char **argv, struct common *common)
 
 	held_init(&held, &options);
 	held_open(&held);
-	family_keep();
+	process_tree_init();
 	int failed = run_locked(&held, &child, &front, argv[argc - 1], &status);
 	if (front.fd < 0)
 		_exit(failed);

@@ -10,6 +10,7 @@
 #include "../../lib/program_start.h"
 #include "../../lib/version.h"
 #include "paxctl.h"
+#include "signals.h"
 
 static const struct command {
 	const char *name;
@@ -32,7 +33,7 @@ static const struct command {
 	{ "alive", command_alive, true, true },
 	{ "stop", command_stop, true, true },
 	{ "children", command_children, true, false },
-	{ "send", command_send, false, false },
+	{ "send", command_send, true, false },
 	{ "call", command_call, true, false },
 	{ "recv", command_recv, true, false },
 	{ "leader", command_leader, false, false },
@@ -135,6 +136,7 @@ int main(int argc, char **argv)
 	char name[64];
 
 	program_start();
+	signals_ignore_warnings();
 	argp_program_version = "paxctl " PAXSHM_VERSION;
 	setlocale(LC_CTYPE, "");
 	command_parse(&argp, argc, argv, &call);

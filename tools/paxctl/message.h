@@ -20,12 +20,13 @@ struct message_options {
 /* ADDRESS, TEXT and -w; the input is struct message_options. */
 error_t parse_message(int key, char *arg, struct argp_state *state);
 
-/* The bytes as they are and a newline, unless they end with one; or as JSON. 0, or an exit status. */
+/* The bytes as they are, or as JSON. Only on a terminal is a missing newline added. 0, or an exit status. */
 int print_message(const struct paxshm_message *message, bool json);
 
-/* Runs a command that reads the message and writes the reply, of which up to PAXSHM_MESSAGE_MAX bytes are kept. Returns
- * its exit status. */
-int run_with_message(char **command, const struct paxshm_message *message, char *reply, size_t *ret_len);
+/* Runs a command that reads the message and writes the reply, for which `reply` has PAXSHM_MESSAGE_MAX bytes. Returns the
+ * length of the reply; -EOVERFLOW: it is longer; -EREMOTEIO: the command was killed or could not be started. Errors are
+ * printed. *ret_exit is the command's exit status, or 0 if it has none. */
+int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit);
 
 /* As fail(), in the words of messages. */
 int fail_for_message(const char *address, int rc);

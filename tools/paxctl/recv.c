@@ -36,19 +36,18 @@ static uint64_t deadline(const struct recv_options *options)
 	return options->waits ? paxshm_deadline_ms((uint64_t)(options->seconds * 1000 + 0.999)) : 0;
 }
 
-/* Runs the command for one message. What it prints is the reply; if it fails, its caller waits in vain no longer than
- * for an empty one. */
+/* Runs the command for one message. What it prints is the reply. If the caller cannot be told that there is none,
+ * this process ends, which ends the call, too. */
 static int serve(paxshm_session *s, const struct paxshm_message *message, char **command)
 {
 	static char reply[PAXSHM_MESSAGE_MAX];
-	size_t len = 0;
-	int status = run_with_message(command, message, reply, &len);
+	int status, len = run_with_message(command, message, reply, &status);
 
 	if (status == EXIT_NOT_RUN || status == EXIT_NOT_FOUND)
 		return status;
 	if (!message->call)
 		return 0;
-	int rc = paxshm_reply(s, message, reply, len);
+	int rc = len < 0 ? paxshm_reply_error(s, message, len) : paxshm_reply(s, message, reply, (size_t)len);
 
 	return rc ? fail("the reply", rc) : 0;
 }

@@ -13,15 +13,19 @@
 #include <unistd.h>
 
 #include "../../lib/base.h"
+#include "../../lib/process_role.h"
 #include "backoff.h"
-#include "family.h"
 #include "held.h"
 #include "name.h"
+#include "process_tree.h"
+#include "requeue.h"
 
 struct run {
-	struct held held; /* first: went_on() is passed its first member */
+	struct held held; /* first: the guard's callbacks are passed its first member */
 	struct front front;
 	struct child child;
+	struct requeue requeue;
+	uint64_t begin_ms; /* of the last program */
 	const struct run_starter *starter;
 	int tell;          /* as starter->tell, while nobody was told */
 	unsigned failures; /* of programs under this name, one after the other, on whatever host */
@@ -32,11 +36,9 @@ struct run {
 };
 
 #define IN_LINE_AGAIN (-1) /* no status of waitpid() */
+#define REQUEUED (-2)      /* nor this: in line again with the same session */
 #define AGAIN_US 100000u   /* before a new session: the agent may end again and again */
 #define EXITED(code) W_EXITCODE(code, 0)
-
-#define SIGNAL(sig) (1ull << (sig))
-#define ENDING (SIGNAL(SIGTERM) | SIGNAL(SIGINT) | SIGNAL(SIGQUIT))
 
 /* ---- what others are told ---- */
 
@@ -83,7 +85,10 @@ static int start(struct run *r)
 	struct paxshm_name_report starting = PAXSHM_INIT(starting);
 	struct child_word word = { 0 };
 
-	int rc = child_check(options->argv[0]);
+	int rc = start_paths_resolve(&r->starter->paths);
+	if (rc < 0)
+		return rc;
+	rc = child_check(options->argv[0]);
 	if (rc == 0)
 		rc = child_fork(&r->child, &plan);
 	if (rc < 0) {
@@ -104,26 +109,61 @@ static int start(struct run *r)
 	return rc;
 }
 
-/* A program that puts itself in the background is ready when its first process ends, which may have published an address.
- * If that one failed, its address is of no use, but people can see who keeps the name. */
-static void went_on(struct guard *guard, pid_t pid, int status)
-{
-	struct run *r = (struct run *)guard;
-	struct paxshm_name_report ready = PAXSHM_INIT(ready);
-	struct paxshm_name_info info = PAXSHM_INIT(info);
-
-	(void)!name_look(r->held.s, r->held.options->key, &info);
-	ready.state = PAXSHM_NAME_READY;
-	ready.pid = (uint32_t)pid;
-	ready.failures = r->failures;
-	ready.reason = r->reason;
-	ready.address = info.address_len && status == 0 ? info.address : NULL;
-	(void)!report(r, &ready, NULL);
-}
-
 static int32_t reason_of(int status)
 {
 	return WIFSIGNALED(status) ? 256 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed it. */
+static bool is_told_to_end(const struct run *r)
+{
+	bool hung_up = WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGHUP && front_got(&r->front, SIGHUP);
+
+	return r->front.fd < 0 || front_asked_to_end(&r->front) || hung_up;
+}
+
+/* The guard learns of a lost or stopped name from the session's events. */
+static bool needs_no_retry(int rc)
+{
+	return rc == 0 || rc == -ESTALE || rc == -ESHUTDOWN || rc == -ENOTCONN;
+}
+
+/* The command has exited with 0, and another process stands for the program. An agent of an earlier version can only
+ * publish that together with the state "ready". */
+static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
+{
+	struct run *r = (struct run *)guard;
+	struct paxshm_name_report news = PAXSHM_INIT(news);
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+
+	news.state = PAXSHM_NAME_CONTINUED;
+	news.pid = (uint32_t)pid;
+	news.failures = r->failures;
+	news.reason = r->reason;
+	int rc = held_report_until(&r->held, &news, until_ms);
+	if (rc == -ENOSYS) {
+		news.state = PAXSHM_NAME_READY;
+		news.address = name_look(r->held.s, r->held.options->key, &info) == 0 && info.address_len ? info.address : NULL;
+		rc = held_report_until(&r->held, &news, until_ms);
+	}
+	return needs_no_retry(rc);
+}
+
+/* Withdraws state and address while the processes that the command left have their grace time. */
+static bool report_ending(struct guard *guard, int status, uint64_t until_ms)
+{
+	struct run *r = (struct run *)guard;
+	struct paxshm_name_report waiting = PAXSHM_INIT(waiting);
+
+	r->status = status;
+	waiting.state = PAXSHM_NAME_WAITING;
+	waiting.failures = r->failures;
+	if (!is_told_to_end(r)) {
+		waiting.reason = reason_of(status);
+		waiting.failures = backoff_count(r->failures, guard_now_ms() - r->begin_ms);
+		waiting.retry_ms = r->held.options->restart ? (uint32_t)MIN(guard->stop_grace_ms + backoff_ms(waiting.failures), UINT32_MAX) : 0;
+	}
+	return needs_no_retry(held_report_until(&r->held, &waiting, until_ms));
 }
 
 static bool is_given_up(struct run *r)
@@ -142,13 +182,14 @@ static void count_failure(struct run *r, uint64_t lived_ms)
 		r->failures = failures;
 }
 
-/* Starts the program, and waits until it and its family have ended. */
+/* Starts the program, and waits until all its processes have ended. */
 static void run_once(struct run *r)
 {
-	uint64_t begin_ms = guard_now_ms();
+	r->begin_ms = guard_now_ms();
 	int rc = start(r);
 
-	r->held.guard.went_on = went_on;
+	r->held.guard.continued = report_continued;
+	r->held.guard.ending = report_ending;
 	if (rc == 0 && !r->held.lost) {
 		if (r->tell)
 			close(r->tell); /* the child has it, and closes it when it is executed */
@@ -160,18 +201,10 @@ static void run_once(struct run *r)
 	r->reason = rc < 0 ? rc : reason_of(r->status);
 	if (rc < 0)
 		r->status = W_EXITCODE(rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN, 0);
-	count_failure(r, guard_now_ms() - begin_ms);
+	count_failure(r, guard_now_ms() - r->begin_ms);
 }
 
 /* ---- between two of them ---- */
-
-/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed it. */
-static bool is_told_to_end(struct run *r)
-{
-	uint64_t signals = r->front.signals;
-
-	return r->front.fd < 0 || signals & ENDING || (WIFSIGNALED(r->status) && signals & SIGNAL(WTERMSIG(r->status)));
-}
 
 /* False: there is to be no other start. */
 static bool wait_ms(struct run *r, uint64_t ms)
@@ -186,7 +219,7 @@ static bool wait_ms(struct run *r, uint64_t ms)
 
 		guard->must_end(guard); /* takes note of what the descriptor tells */
 		while (sig = front_signal(&r->front), sig) {
-			if (sig == SIGHUP || SIGNAL(sig) & ENDING)
+			if (sig == SIGHUP || sig == SIGTERM || sig == SIGINT || sig == SIGQUIT)
 				r->status = W_EXITCODE(0, sig); /* there is no program that could end so */
 		}
 		if (is_given_up(r) || is_told_to_end(r))
@@ -220,7 +253,7 @@ static bool goes_on(struct run *r)
 static int acquire(struct run *r)
 {
 	uint64_t begin_ms = guard_now_ms();
-	int rc = held_acquire(&r->held, &r->front);
+	int rc = requeue_end(&r->requeue, held_acquire(&r->held, &r->front));
 
 	if (rc == -EBUSY && r->tell && r->held.options->restart) { /* it stands by from now on */
 		tell_starter(r, rc);
@@ -262,8 +295,15 @@ static int give_up(struct run *r)
 
 	if (h->guard.stopping)
 		h->guard.must_end(&h->guard); /* takes note of how, if that was not read yet */
+	bool makes_way = h->guard.stopping && h->stopped_for_next && stands_by;
+
+	if (makes_way && !h->lost && requeue_begin(&r->requeue, h->s, &h->lock, h->options->key, r->front.pid)) {
+		h->guard.stopping = h->guard.told = h->stopped_for_next = false;
+		front_rest(&r->front);
+		return REQUEUED;
+	}
 	(void)!paxshm_lock_release(h->lock);
-	if (h->guard.stopping && h->stopped_for_next && stands_by)
+	if (makes_way)
 		return IN_LINE_AGAIN;
 	if (h->guard.stopping) {
 		if (!r->starter->own_output) /* else that file would stay for nothing more than this */
@@ -305,21 +345,21 @@ static void keep_at_it(struct run *r)
 	r->had_name = true;
 }
 
-/* With a new session: from the wait in line to the end of the name. Returns a status as of waitpid(). */
+/* From the wait in line to the end of the name. Returns a status as of waitpid(). */
 static int hold(struct run *r)
 {
 	struct held *h = &r->held;
 	const char *key = h->options->key;
 
 	h->limits_output = r->starter->own_output;
-	int rc = paxshm_name_ref(h->s, key, strlen(key), &h->lock);
+	int rc = h->lock ? 0 : paxshm_name_ref(h->s, key, strlen(key), &h->lock);
 	if (rc == 0)
 		rc = acquire(r);
 	if (waits_for_agent(r, rc))
 		return IN_LINE_AGAIN;
 	if (rc < 0)
 		return say_refused(r, rc);
-	guard_rename("name-guard", r->last_argument);
+	guard_rename(r->starter->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
 	if (r->starter->own_output && !r->had_name)
 		(void)!ftruncate(STDOUT_FILENO, 0);
 	keep_at_it(r);
@@ -405,9 +445,9 @@ int run_name(struct lock_options *options, const struct run_starter *starter, ch
 	rc = open_first(&r);
 	if (rc < 0)
 		return say_refused(&r, rc);
-	family_keep();
-	while ((rc = hold(&r)) == IN_LINE_AGAIN)
-		if (!begin_again(&r))
+	process_tree_init();
+	while ((rc = hold(&r)) == IN_LINE_AGAIN || rc == REQUEUED)
+		if (rc == IN_LINE_AGAIN && !begin_again(&r))
 			return EXITED(EXIT_NO_AGENT);
 	paxshm_close(r.held.s);
 	return rc;
@@ -416,8 +456,10 @@ int run_name(struct lock_options *options, const struct run_starter *starter, ch
 int command_run(int argc, char **argv, struct common *common)
 {
 	struct lock_options options;
+	struct run_starter starter = { 0 };
 
 	run_options_parse(&options, argc, argv, common);
 	pass_socket_on(common);
-	exit_like(run_name(&options, &(struct run_starter){ 0 }, argv[argc - 1]));
+	(void)!start_paths_init(&starter.paths, NULL, NULL);
+	exit_like(run_name(&options, &starter, argv[argc - 1]));
 }

@@ -16,6 +16,7 @@
 
 #include "../../lib/base.h"
 #include "../../lib/compat.h"
+#include "../../lib/process_role.h"
 #include "escape.h"
 #include "name.h"
 #include "room.h"
@@ -273,6 +274,8 @@ static void go_to_background(void)
 	close(null);
 	(void)!chdir("/");
 	prctl(PR_SET_PDEATHSIG, 0);
+	signal(SIGHUP, SIG_IGN); /* it has no terminal, and nothing to reload */
+	signal(SIGALRM, SIG_IGN);
 }
 
 int watcher_main(const struct watcher_plan *plan, int ready)
@@ -281,7 +284,7 @@ int watcher_main(const struct watcher_plan *plan, int ready)
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 
 	setsid();
-	prctl(PR_SET_NAME, "name-watcher"); /* not "paxctl": see rename_guard() in lock.c */
+	prctl(PR_SET_NAME, ROLE_WATCHER); /* not "paxctl": see guard_rename() */
 	w.s = await_session(plan->common, plan->deadline_ns ? PAXSHM_WAIT : 0, plan->deadline_ns);
 	if (!w.s) {
 		fprintf(stderr, "paxctl: timed out: %s\n", paxshm_open_reason());

@@ -8,6 +8,7 @@
 #include <utmp.h>
 
 #include "../../../tools/paxctl/guard.h"
+#include "../../../tools/paxctl/process_tree.h"
 #include "script.h"
 
 static void setup(void)
@@ -33,6 +34,7 @@ static _Noreturn void run(const char *script, bool stopped)
 
 	if (front_leave(&f) < 0)
 		_exit(99);
+	process_tree_init();
 	if (stopped) {
 		kill(f.pid, SIGSTOP);
 		if (script_start_in(&c, script, f.group, &f.mask) < 0 || front_begin(&f))
@@ -156,6 +158,26 @@ Test(front, the_command_belongs_to_the_terminal)
 	close(master);
 	cr_assert_str_eq(script_written(), "hup\n");
 	waitpid(leader, NULL, 0);
+}
+
+/* The front does not pass Ctrl-C on. The worker ignores it, and writes if it outlives the guard. */
+Test(front, ctrl_c_ends_what_the_command_leaves)
+{
+	int master, slave;
+
+	cr_assert_eq(openpty(&master, &slave, NULL, NULL, NULL), 0);
+	pid_t leader = fork();
+
+	if (leader == 0) {
+		close(master);
+		login_tty(slave);
+		signal(SIGINT, SIG_DFL);
+		run("trap 'exit 0' INT; (trap '' HUP; echo ready; while kill -0 $PPID; do sleep 0.01; done; echo survived) & wait", false);
+	}
+	script_await();
+	cr_assert_eq(write(master, "\003", 1), 1);
+	cr_assert_eq(end_of(leader), 0);
+	cr_assert_str_eq(script_written(), "");
 }
 
 /* In the leader of a terminal's session, as a shell does: a job in the background that wants to read is stopped, once, and goes on in the

@@ -3,14 +3,14 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "../../../tools/paxctl/family.h"
 #include "../../../tools/paxctl/guard.h"
+#include "../../../tools/paxctl/process_tree.h"
 #include "script.h"
 
 static void setup(void)
 {
 	script_setup();
-	family_keep();
+	process_tree_init();
 }
 
 TestSuite(guard, .init = setup);
