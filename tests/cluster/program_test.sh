@@ -20,7 +20,6 @@ is_dead() { ! kill -0 "$(cat "$1")" 2>/dev/null; } # is_dead PIDFILE
 field() { paxctl lookup --json "$1" | sed -n "s/.*\"$2\": \"\{0,1\}\([^\",]*\).*/\1/p"; }
 field_is() { [ "$(field "$1" "$2")" = "$3" ]; }
 is_shown() { [ -s "$2" ] && field_is "$1" pid "$(cat "$2")"; } # is_shown NAME PIDFILE
-has_waiter() { paxctl why "$1" | grep -q '^  waits '; }
 has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
 answers() { [ "$(paxctl call -w 10 "$1" hello)" = HELLO ]; }
 parent_of() { sed 's/.*) . //; s/ .*//' "/proc/$1/stat"; }
@@ -57,17 +56,18 @@ touch left.end
 
 # ---- a crash under a name ----
 
-paxctl run --restart --grace 60 crash -- sh -c 'echo $$ >>masters; ./stubborn "crash.$$" & paxctl publish here:1; wait' 2>/dev/null &
+paxctl run --restart --grace 60 crash -- sh -c 'echo $$ >>masters; [ -e crashed ] && exec ./await never
+	./stubborn "crash.$$" & paxctl publish here:1; wait' 2>/dev/null &
 until_true 'the master is ready' field_is crash state ready
 master=$(cat masters)
 until_true 'it has a worker' test -e "crash.$master"
+touch crashed
 kill -9 "$master"
 until_true 'a crashed program is not ready while its worker ends' field_is crash state waiting
 field_is crash address null || fail 'a crashed program keeps its address'
 has_lines masters 2 && fail 'it was started again beside its worker'
 touch "crash.$master.end"
 until_true 'a crashed program is started again' has_lines masters 2
-touch "crash.$(tail -n 1 masters).end"
 stop crash
 
 status 'a command that fails takes its workers with it' 7 paxctl run --grace 0.1 failing -- sh -c 'setsid ./stubborn failed & ./await failed; exit 7'
