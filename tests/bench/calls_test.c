@@ -35,6 +35,7 @@ static void add_up(void *n)
 
 	for (int i = 0; i < *(int *)n; i++)
 		sum += i;
+	(void)sum;
 }
 
 static long steps(int n, long most)
