@@ -72,7 +72,6 @@ struct link_event {
 	enum link_event_kind kind;
 	uint16_t host;
 	bool sealed;                    /* UP */
-	int socket;                     /* UP: stays the link's. A copy does not delay the link's end, and shutdown(2) of it ends the link */
 	const struct wire_hello *hello; /* UP; REFUSED: NULL unless it came */
 	const struct wire_terms *terms; /* REFUSED: of a host with other ones that said which; else NULL */
 	bool usual;                     /* REFUSED: not worth a line in the log: nobody answered a knock, or two connections crossed */

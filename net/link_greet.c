@@ -121,7 +121,7 @@ static void end_misfit(struct links *ls, struct connection *c, const struct peer
 
 static void come_up(struct links *ls, struct connection *c, struct peer *p, uint64_t now_ns)
 {
-	struct link_event event = { .kind = LINK_UP, .host = c->hello.from, .sealed = c->seal, .socket = c->fd, .hello = &c->hello };
+	struct link_event event = { .kind = LINK_UP, .host = c->hello.from, .sealed = c->seal, .hello = &c->hello };
 	struct connection *other = p->connection;
 
 	if (other && other != c) {

@@ -86,7 +86,7 @@ static void free_connection(struct links *ls, struct connection *c)
 	link_verbs_end(ls, c);
 	loop_forget(ls->loop, c->fd);
 	if (c->phase == UP)
-		(void)shutdown(c->fd, SHUT_RDWR); /* there may be copies */
+		(void)shutdown(c->fd, SHUT_RDWR); /* a forked child may have a copy */
 	close(c->fd);
 	seal_free(c->seal);
 	stream_release(&c->in.part);

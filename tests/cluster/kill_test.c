@@ -367,46 +367,6 @@ Test(kill, the_leaders_agent_killed_under_load_loses_nothing)
 	killed_under_load(true);
 }
 
-/* Copies of its TCP connections; none where that is not allowed, or before Linux 5.6. */
-static unsigned copy_links(pid_t agent, struct pollfd ret[2])
-{
-	int pidfd = compat_pidfd_open(agent);
-	unsigned n = 0;
-
-	for (int fd = 0; fd < 256 && n < 2; fd++) {
-		int copy = (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
-		struct sockaddr_storage peer = { 0 };
-
-		if (copy >= 0 && getpeername(copy, (struct sockaddr *)&peer, &(socklen_t){ sizeof(peer) }) == 0 && peer.ss_family == AF_INET)
-			ret[n++] = (struct pollfd){ .fd = copy };
-		else if (copy >= 0)
-			close(copy);
-	}
-	close(pidfd);
-	return n;
-}
-
-/* The kernel closes the sockets of a dead agent late; here, never. Nor do the other hosts. */
-Test(kill, the_keeper_ends_the_links_of_a_dead_agent)
-{
-	struct pollfd links[2] = { { .fd = -1 }, { .fd = -1 } };
-
-	three_hosts();
-	RIG_WAIT(paxshm_link(rig_watch(1), 2) > 0 && paxshm_link(rig_watch(1), 3) > 0);
-	if (copy_links(rig_agent(1).pid, links) == 0) {
-		rig_end();
-		cr_skip_test("to copy the agent's sockets needs Linux 5.6 and the right to trace it (pidfd_getfd)");
-	}
-	rig_signal_agent(2, SIGSTOP);
-	rig_signal_agent(3, SIGSTOP);
-	rig_kill_agent(1);
-	RIG_WAIT(poll(links, 2, 0) == 2, "both are hung up");
-	rig_signal_agent(2, SIGCONT);
-	rig_signal_agent(3, SIGCONT);
-	rig_back(1);
-	rig_end();
-}
-
 Test(kill, all_agents_killed_at_once_lose_nothing)
 {
 	three_hosts();

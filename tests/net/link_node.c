@@ -30,7 +30,6 @@ void on_link(void *context, const struct link_event *event)
 	told->usual = event->usual;
 	told->sealed = event->sealed;
 	told->rdma = event->rdma;
-	told->socket = event->socket;
 	told->len = event->len;
 	if (event->frame)
 		told->hash = hash_bytes(0, event->frame, event->len);

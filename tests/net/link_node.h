@@ -15,7 +15,6 @@ struct told {
 	uint16_t host;
 	char reason[512];
 	bool usual, sealed, rdma;
-	int socket;
 	struct wire_hello hello;
 	struct wire_terms terms;
 	size_t len;

@@ -5,6 +5,9 @@
 #include <fcntl.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "../../lib/base.h"
@@ -442,16 +445,22 @@ EACH_ENGINE(dead_peers_are_noticed_by_the_kernel)
 
 Test(link_tcp, a_copy_of_its_socket_does_not_keep_a_link_that_was_closed)
 {
-	int copy;
+	pid_t child;
 
 	prepare_both();
 	begin_both(EPOLL);
 	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
-	copy = dup(last_told(&node_b, LINK_UP)->socket);
-	cr_assert_geq(copy, 0);
+	child = fork();
+	if (child == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		pause();
+		_exit(0);
+	}
+	cr_assert_gt(child, 0);
 	links_close(node_b.links);
 	node_b.links = NULL;
 	TURN_NODES_UNTIL(!links_is_up(node_a.links, 2));
-	close(copy);
+	kill(child, SIGKILL);
+	waitpid(child, NULL, 0);
 	end_nodes();
 }

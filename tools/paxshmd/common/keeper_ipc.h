@@ -34,7 +34,7 @@ enum ipc_kind {
 	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding */
 	IPC_LISTEN,     /* fds: UNIX socket, lock file, and TCP socket unless the cluster is one host */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
-	IPC_GO,         /* perhaps an fd: a segment that begins with a robust mutex, for the agent to hold (keeper/link_closer.h) */
+	IPC_GO,         /* a keeper of release 0.1.0 adds an fd, which is not used */
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
@@ -45,7 +45,7 @@ enum ipc_kind {
 	IPC_PIDFD,          /* slot, place; fd: the session has this process, too; no fd: that process has ended */
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
-	IPC_LINK,           /* only if GO had an fd. slot: a host; fd: the socket of its link; no fd: that link has ended */
+	IPC_LINK,           /* ignored: an agent of release 0.1.0 may have left one in the socket pair */
 
 	/* Only in the keeper's store (keeper/store.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */

@@ -2,12 +2,9 @@
 #include "keeper_link.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "../../../lib/base.h"
-#include "../../../shm/segment.h"
 #include "../../../shm/sys.h"
 #include "../common/log.h"
 
@@ -24,29 +21,6 @@ void keeper_link_send(struct keeper_link *k, const struct ipc_message *m, const 
 {
 	if (!k->exits && keeper_ipc_send(IPC_FD, m, fds, n))
 		keeper_link_exit(k, 0);
-}
-
-/* Without one, as under some filters of system calls and emulators, the kernel releases no mutex of a dead process. */
-static bool has_robust_list(void)
-{
-	void *head = NULL;
-	size_t len;
-
-	return syscall(SYS_get_robust_list, 0, &head, &len) == 0 && head;
-}
-
-void keeper_link_hold(struct keeper_link *k, int alive_fd)
-{
-	struct segment alive = SEGMENT_NONE;
-
-	k->closes_links = has_robust_list() && segment_map(&alive, alive_fd, true, false) == 0 && pthread_mutex_trylock(alive.at) == 0;
-	close(alive_fd); /* the mapping stays */
-}
-
-void keeper_link_tell_socket(struct keeper_link *k, uint16_t host, int socket)
-{
-	if (k->closes_links)
-		keeper_link_send(k, &(struct ipc_message){ .kind = IPC_LINK, .slot = host }, &socket, socket >= 0);
 }
 
 void keeper_link_receive(struct keeper_link *k)

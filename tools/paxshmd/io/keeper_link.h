@@ -10,16 +10,11 @@ struct keeper_link {
 	int exit_status;
 	uint64_t leave_until_ns; /* this host stops, and may take until then; 0: it does not stop */
 	bool pauses;             /* its state stays */
-	bool closes_links;       /* the keeper does, when this process dies */
 };
 
 void keeper_link_exit(struct keeper_link *k, int status);
 /* An agent without a keeper ends. */
 void keeper_link_send(struct keeper_link *k, const struct ipc_message *m, const int *fds, unsigned n);
-/* Holds the mutex in this segment until the process ends, and owns the descriptor. */
-void keeper_link_hold(struct keeper_link *k, int alive_fd);
-/* The link to a host has this socket now; -1: none. */
-void keeper_link_tell_socket(struct keeper_link *k, uint16_t host, int socket);
 void keeper_link_receive(struct keeper_link *k);
 
 #endif

@@ -125,7 +125,6 @@ static void handle_link(void *context, const struct link_event *event)
 	switch (event->kind) {
 	case LINK_FRAME: handle_frame(r, event); break;
 	case LINK_UP:
-		keeper_link_tell_socket(&r->keeper, host, event->socket);
 		split_brain_link_up(&p->split_brain, host);
 		note_heard(p, host);
 		p->split_brain_news = true;
@@ -139,7 +138,6 @@ static void handle_link(void *context, const struct link_event *event)
 		break;
 	case LINK_DOWN:
 		set_linked(r, host, 0, false);
-		keeper_link_tell_socket(&r->keeper, host, -1);
 		resolver_hurry(p->resolver);
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name), log_quote(event->reason));
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });

@@ -22,7 +22,6 @@
 #include "agent_process.h"
 #include "agent_state.h"
 #include "cgroup.h"
-#include "link_closer.h"
 #include "lock_file.h"
 #include "process_reset.h"
 #include "program.h"
@@ -59,7 +58,6 @@ struct keeper {
 	uint64_t oom_killed; /* as cgroup_memory() counts */
 
 	struct agent_process agent;
-	struct link_closer link_closer;
 	bool serves, told_ready;
 	struct watchdog watchdog;
 	uint64_t death_ns[DEATHS_MAX];
@@ -208,10 +206,6 @@ static void keep_state(struct keeper *k)
 /* Owns the descriptors from here on. */
 static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsigned n)
 {
-	if (m->kind == IPC_LINK && n <= 1) {
-		link_closer_set(&k->link_closer, m->slot, n ? fds[0] : -1);
-		return;
-	}
 	if (m->kind != IPC_SERVES) {
 		session_fds_handle(k->state.sessions, m, fds, n);
 		return;
@@ -223,7 +217,6 @@ static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsi
 	}
 	sd_notify(0, k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
 	k->told_ready = true;
-	link_closer_watch(&k->link_closer);
 	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms, sys_now_ns());
 	while (n)
 		close(fds[--n]);
@@ -249,12 +242,12 @@ static void receive_from_agent(struct keeper *k)
 
 static int hand_over(struct keeper *k)
 {
-	int alive = link_closer_begin(&k->link_closer), rc = agent_state_send(&k->state, k->agent.control);
+	int rc = agent_state_send(&k->state, k->agent.control);
 
 	if (rc < 0)
 		return rc;
 	k->mark[0] = '\0'; /* not revoked any more: the agent may vote from here on */
-	return keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_GO }, &alive, alive >= 0);
+	return keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_GO }, NULL, 0);
 }
 
 /* ---- the agent's process ---- */
@@ -303,7 +296,6 @@ static siginfo_t reap_agent(struct keeper *k)
 	if (k->agent.control >= 0)
 		receive_from_agent(k); /* what it sent before it died counts */
 	end = agent_process_reap(&k->agent);
-	link_closer_end(&k->link_closer);
 	watchdog_end(&k->watchdog);
 	return end;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * keeper: the small process that outlives the agent. It holds every descriptor (segments, listening sockets, those of
- * each session) and starts the agent. When that dies, it ends its links and starts the next one. It does nothing else,
+ * each session) and starts the agent. When that dies, it starts the next one. It does nothing else,
  * so there is little it can fail at.
  *
  * On SIGHUP it reads the configuration again. What can change is applied by a new agent that takes over from the
