@@ -7,14 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../lib/base.h"
-#include "../lib/program_start.h"
-#include "../lib/paxshm.h"
-#include "../lib/version.h"
-#include "calls.h"
-#include "case.h"
-#include "member.h"
-#include "progress.h"
+#include "lib/base/base.h"
+#include "lib/base/program_start.h"
+#include "lib/paxshm.h"
+#include "lib/base/version.h"
+#include "bench/harness/calls.h"
+#include "bench/harness/case.h"
+#include "bench/harness/member.h"
+#include "bench/harness/progress.h"
 
 enum { EXIT_FAILED = 1,
        EXIT_USAGE = 64,
@@ -78,7 +78,7 @@ static const struct argp_option options[] = {
 	{ 0 },
 };
 
-struct wishes {
+struct options {
 	struct bench bench;
 	const char *plot, *save, *listen;
 	const struct bench_case *chosen[ARRAY_LEN(cases)];
@@ -102,7 +102,7 @@ static double parse_number(const struct argp_state *state, const char *text, dou
 	return n;
 }
 
-static void choose_one(struct wishes *w, const struct bench_case *c)
+static void choose_one(struct options *w, const struct bench_case *c)
 {
 	for (unsigned i = 0; i < w->n_chosen; i++)
 		if (w->chosen[i] == c)
@@ -110,7 +110,7 @@ static void choose_one(struct wishes *w, const struct bench_case *c)
 	w->chosen[w->n_chosen++] = c;
 }
 
-static void choose(struct wishes *w, const char *name)
+static void choose(struct options *w, const char *name)
 {
 	bool all = strcmp(name, "all") == 0, known = all;
 
@@ -130,7 +130,7 @@ static void choose(struct wishes *w, const char *name)
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-	struct wishes *w = state->input;
+	struct options *w = state->input;
 
 	switch (key) {
 	case OPTION_CLUSTER:
@@ -265,7 +265,7 @@ static bool is_bare(const struct bench_case *c) { return c->bare; }
 static bool is_closed(const struct bench_case *c) { return !c->paced; }
 
 /* "quorum, throughput": those of the chosen cases that are so. How many there are. */
-static unsigned name_cases(const struct wishes *w, bool (*is)(const struct bench_case *), char *ret, size_t size)
+static unsigned name_cases(const struct options *w, bool (*is)(const struct bench_case *), char *ret, size_t size)
 {
 	unsigned n = 0;
 
@@ -276,14 +276,14 @@ static unsigned name_cases(const struct wishes *w, bool (*is)(const struct bench
 	return n;
 }
 
-static bool uses_no_agents(const struct wishes *w)
+static bool uses_no_agents(const struct options *w)
 {
 	char names[128];
 
 	return name_cases(w, is_bare, names, sizeof(names)) == w->n_chosen;
 }
 
-static void say_voters(const struct wishes *w)
+static void say_voters(const struct options *w)
 {
 	char names[32];
 	unsigned alone = name_cases(w, is_alone, names, sizeof(names)), voters = alone == w->n_chosen ? 1 : w->bench.voters;
@@ -293,7 +293,7 @@ static void say_voters(const struct wishes *w)
 		snprintf(own_voters + strlen(own_voters), sizeof(own_voters) - strlen(own_voters), " (%s: 1)", names);
 }
 
-static void say_loop(const struct wishes *w, char *ret, size_t size)
+static void say_loop(const struct options *w, char *ret, size_t size)
 {
 	char names[32];
 	unsigned paced = w->bench.rate > 0 ? name_cases(w, is_paced, names, sizeof(names)) : 0;
@@ -306,7 +306,7 @@ static void say_loop(const struct wishes *w, char *ret, size_t size)
 		snprintf(ret, size, "open, %g a second, in %s; closed in the others", w->bench.rate, names);
 }
 
-static void begin_header(struct wishes *w)
+static void begin_header(struct options *w)
 {
 	struct report_header *h = &w->bench.report.header;
 
@@ -320,7 +320,7 @@ static void begin_header(struct wishes *w)
 								       : "found"); /* until tell_agents() knows more */
 }
 
-static void say_what_has_no_effect(const struct wishes *w)
+static void say_what_has_no_effect(const struct options *w)
 {
 	char names[128];
 
@@ -330,7 +330,7 @@ static void say_what_has_no_effect(const struct wishes *w)
 		fprintf(stderr, "paxbench: --pin pins only the programs, not agents that were running already\n");
 }
 
-static int run_all(struct wishes *w)
+static int run_all(struct options *w)
 {
 	struct bench *b = &w->bench;
 	bool left_out = false;
@@ -362,7 +362,7 @@ int main(int argc, char **argv)
 		.doc = "Measures paxshm, and beside each figure what the machine itself needs."
 		       "\vExit status: 0 success; 1 a row has errors, or gnuplot failed; 64 usage; 69 no agents; 73 cannot write a directory or the output.",
 	};
-	struct wishes w = { .bench = { .seconds = 2, .processes = 16, .keys = 1000000, .report.out = stdout, .cluster.hold = -1 } };
+	struct options w = { .bench = { .seconds = 2, .processes = 16, .keys = 1000000, .report.out = stdout, .cluster.hold = -1 } };
 	struct bench *b = &w.bench;
 
 	program_start();

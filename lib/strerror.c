@@ -4,10 +4,10 @@
  */
 #include <errno.h>
 
-#include "../shm/sys.h"
-#include "base.h"
-#include "paxshm.h"
-#include "version.h"
+#include "shm/sys.h"
+#include "lib/base/base.h"
+#include "lib/paxshm.h"
+#include "lib/base/version.h"
 
 _Static_assert(PAXSHM_NO_QUORUM == -ENETUNREACH, "the header names no errno of its own");
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* address: see address.h. */
-#include "address.h"
+#include "net/address.h"
 
 #include <errno.h>
 #include <net/if.h>

@@ -2,11 +2,11 @@
 /*
  * stream: see stream.h.
  */
-#include "stream.h"
+#include "net/stream.h"
 
 #include <errno.h>
 
-#include "../lib/base.h"
+#include "lib/base/base.h"
 
 #define CAP_MIN 256u
 #define CAP_KEPT (256u * 1024)

@@ -9,7 +9,7 @@
 #ifndef PAXSHM_NET_STREAM_H
 #define PAXSHM_NET_STREAM_H
 
-#include "wire.h"
+#include "net/wire.h"
 
 /* Zeroed: empty. */
 struct stream_buffer {

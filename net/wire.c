@@ -3,11 +3,11 @@
  * wire: see wire.h. One writer and one reader for each body, kept side by side; what the reader
  * accepts is exactly what the writer can produce.
  */
-#include "wire.h"
+#include "net/wire.h"
 
 #include <errno.h>
 
-#include "../lib/base.h"
+#include "lib/base/base.h"
 
 #define LENGTH_SIZE 4u /* of the length itself, which it does not count */
 
@@ -128,30 +128,30 @@ int wire_get_hello(const void *frame, size_t len, struct wire_hello *ret)
 
 /* ---- terms ---- */
 
-int wire_put_terms(void *buf, size_t cap, const struct wire_terms *terms)
+int wire_put_settings(void *buf, size_t cap, const struct cluster_settings *settings)
 {
-	struct writer w = frame_begin(buf, cap, WIRE_TERMS);
+	struct writer w = frame_begin(buf, cap, WIRE_SETTINGS);
 
-	ASSERT(terms->n_voters <= PAXOS_VOTERS_MAX);
-	put_u8(&w, terms->n_voters);
-	for (unsigned i = 0; i < terms->n_voters; i++)
-		put_u16(&w, terms->voters[i]);
-	put_u32(&w, terms->rows);
-	put_u32(&w, terms->cells);
-	put_u32(&w, terms->waits);
-	put_u64(&w, terms->leader_lease_ns);
-	put_u64(&w, terms->host_lease_ns);
-	put_u32(&w, terms->drift_ppm);
-	put_u8(&w, terms->agreed);
-	put_u8(&w, terms->serves);
+	ASSERT(settings->n_voters <= PAXOS_VOTERS_MAX);
+	put_u8(&w, settings->n_voters);
+	for (unsigned i = 0; i < settings->n_voters; i++)
+		put_u16(&w, settings->voters[i]);
+	put_u32(&w, settings->rows);
+	put_u32(&w, settings->cells);
+	put_u32(&w, settings->waits);
+	put_u64(&w, settings->leader_lease_ns);
+	put_u64(&w, settings->host_lease_ns);
+	put_u32(&w, settings->drift_ppm);
+	put_u8(&w, settings->agreed);
+	put_u8(&w, settings->serves);
 	return frame_end(&w);
 }
 
-int wire_get_terms(const void *frame, size_t len, struct wire_terms *ret)
+int wire_get_settings(const void *frame, size_t len, struct cluster_settings *ret)
 {
-	struct reader r = body_of(frame, len, WIRE_TERMS);
+	struct reader r = body_of(frame, len, WIRE_SETTINGS);
 
-	*ret = (struct wire_terms){ .n_voters = get_u8(&r) };
+	*ret = (struct cluster_settings){ .n_voters = get_u8(&r) };
 	if (!r.ok || ret->n_voters > PAXOS_VOTERS_MAX)
 		return -EPROTO;
 	for (unsigned i = 0; i < ret->n_voters; i++)
@@ -169,25 +169,25 @@ int wire_get_terms(const void *frame, size_t len, struct wire_terms *ret)
 
 /* ---- card ---- */
 
-int wire_put_card(void *buf, size_t cap, const struct wire_card *card)
+int wire_put_endpoint(void *buf, size_t cap, const struct rdma_endpoint *endpoint)
 {
-	struct writer w = frame_begin(buf, cap, WIRE_CARD);
+	struct writer w = frame_begin(buf, cap, WIRE_ENDPOINT);
 
-	put_u32(&w, card->pair);
-	put_u32(&w, card->psn);
-	put_u32(&w, card->answers);
-	put_u16(&w, card->lid);
-	put_u8(&w, card->mtu);
-	put_bytes(&w, card->gid, sizeof(card->gid));
+	put_u32(&w, endpoint->pair);
+	put_u32(&w, endpoint->psn);
+	put_u32(&w, endpoint->answers);
+	put_u16(&w, endpoint->lid);
+	put_u8(&w, endpoint->mtu);
+	put_bytes(&w, endpoint->gid, sizeof(endpoint->gid));
 	return frame_end(&w);
 }
 
-int wire_get_card(const void *frame, size_t len, struct wire_card *ret)
+int wire_get_endpoint(const void *frame, size_t len, struct rdma_endpoint *ret)
 {
-	struct reader r = body_of(frame, len, WIRE_CARD);
+	struct reader r = body_of(frame, len, WIRE_ENDPOINT);
 	const unsigned char *gid;
 
-	*ret = (struct wire_card){ 0 };
+	*ret = (struct rdma_endpoint){ 0 };
 	ret->pair = get_u32(&r);
 	ret->psn = get_u32(&r);
 	ret->answers = get_u32(&r);

@@ -11,7 +11,7 @@
 #ifndef PAXSHM_NET_WIRE_H
 #define PAXSHM_NET_WIRE_H
 
-#include "paxos/paxos.h"
+#include "net/paxos/paxos.h"
 
 #define WIRE_VERSION 3u
 #define WIRE_VERSION_OLDEST 3u /* spoken with */
@@ -21,14 +21,14 @@
 #define WIRE_HEADER 6u
 #define WIRE_FRAME_MAX (512u * 1024) /* header included; holds a full promise: window * (value_max + 32) */
 #define WIRE_HELLO_SIZE 47u          /* header included */
-#define WIRE_CARD_SIZE (WIRE_HEADER + 3u * 4 + 2 + 1 + 16)
-#define WIRE_TERMS_MAX (WIRE_HEADER + 1u + 2u * PAXOS_VOTERS_MAX + 3u * 4 + 2u * 8 + 4 + 2)
+#define WIRE_ENDPOINT_SIZE (WIRE_HEADER + 3u * 4 + 2 + 1 + 16)
+#define WIRE_SETTINGS_MAX (WIRE_HEADER + 1u + 2u * PAXOS_VOTERS_MAX + 3u * 4 + 2u * 8 + 4 + 2)
 
 enum wire_type { WIRE_HELLO = 1,
 		 WIRE_PAXOS,
 		 WIRE_AGENT,
-		 WIRE_TERMS,
-		 WIRE_CARD };
+		 WIRE_SETTINGS,
+		 WIRE_ENDPOINT };
 
 /* The first frame each way. Whoever disagrees with what it says closes the connection. */
 #define WIRE_NONCE_ID_IN_USE 0u /* in a hello that refuses: the sender is linked to another machine with the receiver's id */
@@ -48,7 +48,7 @@ struct wire_hello {
 
 /* What voters_id is the hash of, told when it differs: behind the hello that refuses a connection, and back. An agent that does
  * not know this frame has closed the connection before it reads it. */
-struct wire_terms {
+struct cluster_settings {
 	uint8_t n_voters;
 	uint16_t voters[PAXOS_VOTERS_MAX]; /* in rising order */
 	uint32_t rows, cells, waits;
@@ -60,7 +60,7 @@ struct wire_terms {
 
 /* For a link that could go by RDMA: where to send to. Said on a sealed link that is up, by the side that dialled it, and
  * answered. */
-struct wire_card {
+struct rdma_endpoint {
 	uint32_t pair, psn; /* number of the queue pair, and of its first packet; pair 0, in an answer: no */
 	uint32_t answers;   /* the pair of the card that this one answers; 0: none */
 	uint16_t lid;       /* InfiniBand */
@@ -77,16 +77,16 @@ enum wire_type wire_type_of(const void *frame); /* of a whole frame; unknown typ
 /* Each encodes a whole frame and answers its length, or -EMSGSIZE: more than `cap` or WIRE_FRAME_MAX.
  * A Paxos message carries one entry (ACCEPT, LEARN), up to a window of them (PROMISE) or none. */
 int wire_put_hello(void *buf, size_t cap, const struct wire_hello *hello);
-int wire_put_terms(void *buf, size_t cap, const struct wire_terms *terms);
-int wire_put_card(void *buf, size_t cap, const struct wire_card *card);
+int wire_put_settings(void *buf, size_t cap, const struct cluster_settings *settings);
+int wire_put_endpoint(void *buf, size_t cap, const struct rdma_endpoint *endpoint);
 int wire_put_paxos(void *buf, size_t cap, const struct paxos_message *message);
 int wire_put_agent(void *buf, size_t cap, const void *bytes, size_t len);
 
 /* Each decodes a whole frame of that type: 0, or -EPROTO (also for magic, trailing bytes, counts and
  * lengths out of range) with *ret undefined. Entry and agent bytes point into the frame. */
 int wire_get_hello(const void *frame, size_t len, struct wire_hello *ret);
-int wire_get_terms(const void *frame, size_t len, struct wire_terms *ret);
-int wire_get_card(const void *frame, size_t len, struct wire_card *ret);
+int wire_get_settings(const void *frame, size_t len, struct cluster_settings *ret);
+int wire_get_endpoint(const void *frame, size_t len, struct rdma_endpoint *ret);
 int wire_get_paxos(const void *frame, size_t len, struct paxos_message *ret,
 		   struct paxos_entry entries[PAXOS_WINDOW_MAX], uint32_t value_max);
 int wire_get_agent(const void *frame, size_t len, const unsigned char **ret_bytes, size_t *ret_len);

@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-#include "sys.h"
+#include "shm/sys.h"
 
 /* As sys_futex_wait(). *interrupted becomes true when a handler ran; NULL: nobody wants to know. */
 static inline int interrupt_futex_wait(const uint32_t *word, uint32_t value, uint64_t deadline_ns, bool *interrupted)

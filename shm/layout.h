@@ -10,9 +10,9 @@
  *   segment   written by          read by                          contents
  *   tables    agent               every session, read-only         struct tables, then its arrays
  *   arena     sessions, agent     the same                         struct arena: doorbells, gates, waiters' records
- *   session   one session, agent  the same                         struct session_rings; then struct mailbox: mail.h
+ *   session   one session, agent  the same                         struct session_rings; then struct mailbox: mailbox.h
  *
- * The agent's private segment is declared in tools/paxshmd/agent/core/persistent_state.h.
+ * The agent's private segment is declared in tools/paxshmd/agent/core/agent_state.h.
  */
 #ifndef PAXSHM_SHM_LAYOUT_H
 #define PAXSHM_SHM_LAYOUT_H
@@ -112,7 +112,7 @@ struct host_row {
 #define HOST_SWEPT UINT32_MAX
 
 #define LINKED_UP 1u
-#define LINKED_SEALED 2u /* nobody between the two hosts can read or change what they say */
+#define LINKED_ENCRYPTED 2u /* nobody between the two hosts can read or change what they say */
 #define LINKED_RDMA 4u
 #define LINKED_OLDER 8u /* its build has a lower level: state/level.h */
 
@@ -368,7 +368,7 @@ enum request_op {
 	REQUEST_REPORT,      /* key of a name; then a struct name_report: answered when it is published, with its token */
 	REQUEST_WATCH,       /* key of a name; claim = the name_version() that the program has seen: answered when it is another */
 	REQUEST_STOP,        /* key of a name; target = STOP_NEXT or 0: answered when the log has it */
-	REQUEST_MAIL,        /* a struct mail_request, and the key of a lock if it goes to its holder; answered in the mailbox: mail.h */
+	REQUEST_MESSAGE,        /* a struct message_request, and the key of a lock if it goes to its holder; answered in the mailbox: mailbox.h */
 };
 
 #define STOP_NEXT 1u /* the next in line takes over */

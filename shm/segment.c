@@ -3,7 +3,7 @@
  * segment: see segment.h. The one place that makes memfds and maps them.
  */
 #define _GNU_SOURCE
-#include "segment.h"
+#include "shm/segment.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,9 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../lib/base.h"
-#include "layout.h"
-#include "sys.h"
+#include "lib/base/base.h"
+#include "shm/layout.h"
+#include "shm/sys.h"
 
 #ifndef MFD_NOEXEC_SEAL /* Linux 6.3 */
 #define MFD_NOEXEC_SEAL 8u

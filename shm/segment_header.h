@@ -5,9 +5,9 @@
 #ifndef PAXSHM_SHM_SEGMENT_HEADER_H
 #define PAXSHM_SHM_SEGMENT_HEADER_H
 
-#include "../lib/mutant.h"
-#include "atom.h"
-#include "layout.h"
+#include "lib/base/mutant.h"
+#include "shm/atom.h"
+#include "shm/layout.h"
 
 /* The magic last: a segment without it was never finished. */
 static inline void header_format(struct segment_header *h, enum segment_kind kind, uint64_t size)

@@ -3,7 +3,7 @@
  * sys: see sys.h. Nothing here knows what the words, bytes and descriptors mean.
  */
 #define _GNU_SOURCE
-#include "sys.h"
+#include "shm/sys.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,8 +19,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../lib/base.h"
-#include "atom.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
 
 static uint64_t read_clock(clockid_t clock)
 {

@@ -3,8 +3,8 @@
 #ifndef PAXSHM_SHM_VOTER_LIST_H
 #define PAXSHM_SHM_VOTER_LIST_H
 
-#include "../lib/base.h"
-#include "layout.h"
+#include "lib/base/base.h"
+#include "shm/layout.h"
 
 #define VOTERS_MAX 7u
 #define VOTER_LIST_BYTES (8u + 8 + 1 + 2 * VOTERS_MAX) /* encoded, at most */

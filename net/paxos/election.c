@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "roles.h"
-#include "../../lib/mutant.h"
+#include "net/paxos/roles.h"
+#include "lib/base/mutant.h"
 
 /* How a ballot is won and lost. */
 
 /* An observer hears every fifteenth heartbeat only, and never stands: after three of those it no longer says
  * that it knows a leader. */
-static uint64_t patience(struct paxos *p)
+static uint64_t wait_limit(struct paxos *p)
 {
 	const struct paxos_config *c = &p->config;
 
@@ -17,7 +17,7 @@ static uint64_t patience(struct paxos *p)
 
 void paxos_wait_for_leader(struct paxos *p, uint64_t now_ns)
 {
-	p->election_at_ns = now_ns + patience(p);
+	p->election_at_ns = now_ns + wait_limit(p);
 }
 
 void paxos_step_down(struct paxos_stepping *s)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "roles.h"
-#include "../../lib/mutant.h"
+#include "net/paxos/roles.h"
+#include "lib/base/mutant.h"
 
 /* A ballot in use: proposals under way, heartbeats, the end of office. */
 
@@ -259,9 +259,9 @@ static void send_old_flights_again(struct paxos_stepping *s)
  * stood still itself is not meant: it spoke no later than it heard. */
 static bool unanswered(const struct paxos *p)
 {
-	uint64_t patience_ns = MAX(p->config.leader_lease_ns / 4, 2 * p->config.heartbeat_ns);
+	uint64_t timeout_ns = MAX(p->config.leader_lease_ns / 4, 2 * p->config.heartbeat_ns);
 
-	return p->config.n_voters > 1 && p->beaten_ns >= p->leader_heard_ns + patience_ns;
+	return p->config.n_voters > 1 && p->beaten_ns >= p->leader_heard_ns + timeout_ns;
 }
 
 /* Until the next heartbeat. Most of what an idle cluster costs is heartbeats: where all was known at the last one, and that was answered,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
 
-#include "roles.h"
+#include "net/paxos/roles.h"
 
 /* A leader hands leadership over to a voter of its choice (MOVE).
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "roles.h"
-#include "../../lib/mutant.h"
+#include "net/paxos/roles.h"
+#include "lib/base/mutant.h"
 
 /* How a host finds out what was chosen.
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "roles.h"
+#include "net/paxos/roles.h"
 
 /* The ring: slot s stands at s % log_slots, a long value in the place of the same number. */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "roles.h"
+#include "net/paxos/roles.h"
 
 #define ROUND_MAX (UINT64_MAX >> 17) /* more elections than will ever be: a ballot above is nonsense */
 
@@ -182,7 +182,7 @@ static bool makes_sense(const struct paxos *p, const struct paxos_message *m)
 /* ---- the step ---- */
 
 /* Perhaps it is a voter since a slot that we lack. Or it stands for election because it lacks the slot since which it is none. */
-static void on_stranger(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
+static void on_pending(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	if (m->kind == PAXOS_PREVOTE && m->chosen < s->p->memory->chosen)
 		paxos_on_fetch(s, from, &(struct paxos_message){ .kind = PAXOS_FETCH, .slot = m->chosen + 1 });
@@ -197,7 +197,7 @@ static void on_message(struct paxos_stepping *s, uint16_t from, const struct pax
 	if (may_speak(s->p, from, m))
 		messages[m->kind].handle(s, from, m);
 	else if (from != s->p->config.self && paxos_voter(s->p, from) < 0)
-		on_stranger(s, from, m);
+		on_pending(s, from, m);
 }
 
 static void on_propose(struct paxos_stepping *s, const void *bytes, uint32_t len)

@@ -61,8 +61,8 @@
 #ifndef PAXSHM_NET_PAXOS_PAXOS_H
 #define PAXSHM_NET_PAXOS_PAXOS_H
 
-#include "../../lib/undo.h"
-#include "drift.h"
+#include "lib/base/undo.h"
+#include "net/paxos/drift.h"
 
 #define PAXOS_VOTERS_MAX 7u
 #define PAXOS_WINDOW_MAX 64u /* slots in flight */

@@ -12,7 +12,7 @@
 #ifndef PAXSHM_NET_PAXOS_ROLES_H
 #define PAXSHM_NET_PAXOS_ROLES_H
 
-#include "paxos.h"
+#include "net/paxos/paxos.h"
 
 /* One step under way. */
 struct paxos_stepping {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "apply.h"
-#include "host_table.h"
-#include "level.h"
-#include "../atom.h"
+#include "shm/state/apply.h"
+#include "shm/state/host_table.h"
+#include "shm/state/level.h"
+#include "shm/atom.h"
 
 static void apply_found(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
 {

@@ -8,8 +8,8 @@
 #ifndef PAXSHM_SHM_STATE_APPLY_H
 #define PAXSHM_SHM_STATE_APPLY_H
 
-#include "command.h"
-#include "name_table.h"
+#include "shm/state/command.h"
+#include "shm/state/name_table.h"
 
 #define SWEEP_ROWS 1024u      /* entries that one SWEEP looks at, */
 #define SWEEP_FREES 64u       /* and frees, at most */

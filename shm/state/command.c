@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "command.h"
+#include "shm/state/command.h"
 
 /* kind, host, incarnation, number; then at most what ACQUIRE with a report has: flags, mode, four words, five half ones,
  * state, failures, address, key. */

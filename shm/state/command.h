@@ -11,9 +11,9 @@
 #ifndef PAXSHM_SHM_STATE_COMMAND_H
 #define PAXSHM_SHM_STATE_COMMAND_H
 
-#include "../../lib/base.h"
-#include "../layout.h"
-#include "../voter_list.h"
+#include "lib/base/base.h"
+#include "shm/layout.h"
+#include "shm/voter_list.h"
 
 enum command_kind {
 	COMMAND_FOUND = 1, /* history, rows, cells, waits: the first of a cluster's life; unnumbered */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "host_table.h"
-#include "../../lib/mutant.h"
+#include "shm/state/host_table.h"
+#include "lib/base/mutant.h"
 
 static struct host_row *host_at(struct tables *t, uint16_t host)
 {

@@ -12,7 +12,7 @@
 #ifndef PAXSHM_SHM_STATE_HOST_TABLE_H
 #define PAXSHM_SHM_STATE_HOST_TABLE_H
 
-#include "../table.h"
+#include "shm/table/table.h"
 
 /* Registers a new incarnation at `slot` in place of the incarnation `expected` (0: the first). True if that has
  * ended: it was declared down, or the new one names the nonce of its agent state (`heir_of`). Only a keeper on the

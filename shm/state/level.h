@@ -10,8 +10,8 @@
 #ifndef PAXSHM_SHM_STATE_LEVEL_H
 #define PAXSHM_SHM_STATE_LEVEL_H
 
-#include "../table.h"
-#include "command.h"
+#include "shm/table/table.h"
+#include "shm/state/command.h"
 
 enum level { LEVEL_LOCKS,  /* builds up to commit d711be0 */
 	     LEVEL_NAMES,  /* commands about names */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lock_queue.h"
-#include "../../lib/mutant.h"
-#include "host_table.h"
+#include "shm/state/lock_queue.h"
+#include "lib/base/mutant.h"
+#include "shm/state/host_table.h"
 
 /* ---- the wait queue: singly linked, oldest first ---- */
 

@@ -11,7 +11,7 @@
 #ifndef PAXSHM_SHM_STATE_LOCK_QUEUE_H
 #define PAXSHM_SHM_STATE_LOCK_QUEUE_H
 
-#include "../table.h"
+#include "shm/table/table.h"
 
 /* ---- the wait queue, oldest first ---- */
 

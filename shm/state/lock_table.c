@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lock_table.h"
-#include "../../lib/mutant.h"
-#include "host_table.h"
-#include "lock_queue.h"
+#include "shm/state/lock_table.h"
+#include "lib/base/mutant.h"
+#include "shm/state/host_table.h"
+#include "shm/state/lock_queue.h"
 
 /* How many of the oldest entries of the died list are searched for one with a long key. */
 #define DIED_LOOK 1024u

@@ -27,7 +27,7 @@
 #ifndef PAXSHM_SHM_STATE_LOCK_TABLE_H
 #define PAXSHM_SHM_STATE_LOCK_TABLE_H
 
-#include "../table.h"
+#include "shm/table/table.h"
 
 enum lock_outcome {
 	LOCK_GRANTED,   /* the host holds it now (or held it already, in this incarnation) */

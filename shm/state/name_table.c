@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "name_table.h"
-#include "../../lib/mutant.h"
-#include "../atom.h"
-#include "host_table.h"
+#include "shm/state/name_table.h"
+#include "lib/base/mutant.h"
+#include "shm/atom.h"
+#include "shm/state/host_table.h"
 
 /* ---- addresses: chains of cells ----
  *

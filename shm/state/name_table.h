@@ -21,8 +21,8 @@
 #ifndef PAXSHM_SHM_STATE_NAME_TABLE_H
 #define PAXSHM_SHM_STATE_NAME_TABLE_H
 
-#include "../table_names.h"
-#include "lock_table.h"
+#include "shm/table/table_names.h"
+#include "shm/state/lock_table.h"
 
 enum lock_outcome name_table_acquire(struct names *n, struct undo *u, const struct lock_request *q, const void *key,
 				     uint32_t len, uint32_t *ret_row);

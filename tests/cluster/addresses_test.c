@@ -9,9 +9,9 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "precious.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tests/cluster/precious.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(addresses);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "bad_disk.h"
+#include "tests/cluster/bad_disk.h"
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -15,9 +15,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tests/cluster/rig.h"
 
 #define HANG_MS 5 /* between two looks at what the test says */
 

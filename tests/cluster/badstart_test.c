@@ -16,17 +16,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../net/link.h"
-#include "../../shm/atom.h"
-#include "../../shm/ring.h"
-#include "../../shm/sys.h"
-#include "../../shm/table.h"
-#include "counter.h"
-#include "precious.h"
-#include "puppet.h"
-#include "rig.h"
-#include "stranger.h"
+#include "lib/base/base.h"
+#include "net/link/link.h"
+#include "shm/atom.h"
+#include "shm/session/ring.h"
+#include "shm/sys.h"
+#include "shm/table/table.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/precious.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
+#include "tests/cluster/stranger.h"
 
 RIG_SUITE(badstart);
 

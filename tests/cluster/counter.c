@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "counter.h"
+#include "tests/cluster/counter.h"
 
 #include <fcntl.h>
 #include <sched.h>
@@ -14,11 +14,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/compat.h"
-#include "rig.h"
+#include "lib/base/compat.h"
+#include "tests/cluster/rig.h"
 
 /* The file. One write of it is not torn by a kill: it is copied into one page. */
-struct record {
+struct era_entry {
 	uint64_t count, token, by[COUNTER_WORKERS];
 	uint32_t inside, worker; /* pid; 0: nobody */
 };
@@ -32,7 +32,7 @@ struct worker {
 struct counter { /* shared by test and workers */
 	char path[128], key[64];
 	struct worker workers[COUNTER_WORKERS];
-	struct record seen; /* as of the last turn, for the test */
+	struct era_entry seen; /* as of the last turn, for the test */
 	uint64_t deaths_told;
 	unsigned stop, broken;
 	char words[256]; /* what is broken */
@@ -60,7 +60,7 @@ static bool broken(const struct counter *c)
 
 static void take_turn(struct counter *c, unsigned w, int file, const struct paxshm_grant *grant)
 {
-	struct record r = { 0 }, again;
+	struct era_entry r = { 0 }, again;
 	bool died = grant->flags & PAXSHM_OWNER_DIED;
 
 	if (pread(file, &r, sizeof(r), 0) < 0)
@@ -171,9 +171,9 @@ unsigned counter_kill(struct counter *c, unsigned w)
 
 unsigned counter_kill_inside(struct counter *c)
 {
-	struct record seen = { 0 };
+	struct era_entry seen = { 0 };
 
-	RIG_WAIT((seen = *(volatile struct record *)&c->seen, seen.inside && seen.worker < COUNTER_WORKERS &&
+	RIG_WAIT((seen = *(volatile struct era_entry *)&c->seen, seen.inside && seen.worker < COUNTER_WORKERS &&
 								      (pid_t)seen.inside == c->workers[seen.worker].pid));
 	return counter_kill(c, seen.worker);
 }
@@ -226,7 +226,7 @@ void counter_wait(struct counter *c, uint64_t n, int each)
 void counter_check(struct counter *c)
 {
 	int file = open(c->path, O_RDONLY | O_CLOEXEC);
-	struct record r = { 0 };
+	struct era_entry r = { 0 };
 	uint64_t sum = 0;
 
 	__atomic_store_n(&c->stop, 1, __ATOMIC_RELEASE);

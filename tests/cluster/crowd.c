@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "crowd.h"
+#include "tests/cluster/crowd.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../shm/atom.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "tests/cluster/rig.h"
 
 #define EVENTS 256
 #define PAUSE_MS 5 /* when nobody listens, or no port is left */

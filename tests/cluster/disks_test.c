@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bad_disk.h"
-#include "power.h"
+#include "tests/cluster/bad_disk.h"
+#include "tests/cluster/power.h"
 
 RIG_SUITE(disks);
 

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "rig.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(ensure);
 
@@ -44,12 +44,12 @@ static struct paxshm_name name_of(const char *key, const struct paxshm_child *ch
 static int ensure(unsigned host, const struct paxshm_name *n, struct paxshm_who *ret)
 {
 	*ret = (struct paxshm_who)PAXSHM_INIT(*ret);
-	return paxshm_ensure(on[host], n, paxshm_deadline_ms(RIG_PATIENCE_MS), ret);
+	return paxshm_ensure(on[host], n, paxshm_deadline_ms(RIG_TIMEOUT_MS), ret);
 }
 
 static void stop(unsigned host, const char *key)
 {
-	cr_expect_eq(paxshm_stop(on[host], key, strlen(key), 0, paxshm_deadline_ms(RIG_PATIENCE_MS)), 0);
+	cr_expect_eq(paxshm_stop(on[host], key, strlen(key), 0, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
 }
 
 Test(ensure, rows_9_10_13_16_17_18_24_use_starts_what_does_not_run)
@@ -120,7 +120,7 @@ Test(ensure, started_program_finds_the_agent_of_its_starter)
 
 	struct paxshm_name n = name_of("n", &child);
 	ready.flags = PAXSHM_FIND_READY;
-	ready.deadline_ns = paxshm_deadline_ms(RIG_PATIENCE_MS);
+	ready.deadline_ns = paxshm_deadline_ms(RIG_TIMEOUT_MS);
 	cr_assert_eq(paxshm_ensure(s, &n, ready.deadline_ns, &who), 0);
 	cr_expect_eq(paxshm_find(s, "n", 1, &ready, &info), 0, "it has not said where it is");
 	cr_expect_str_eq(info.address, "here");
@@ -185,7 +185,7 @@ Test(ensure, row_23_many_names_at_once)
 		snprintf(key, sizeof(key), "n%u", i);
 		names[i] = name_of(key, &child);
 	}
-	cr_expect_eq(paxshm_start_children(on[1], names, 6, paxshm_deadline_ms(RIG_PATIENCE_MS)), 6);
+	cr_expect_eq(paxshm_start_children(on[1], names, 6, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 6);
 	while (paxshm_children(on[1], &cursor, &who) == 1)
 		children++;
 	cr_expect_eq(children, 6, "row 22");

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(era);
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "files.h"
+#include "tests/cluster/files.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "rig.h"
+#include "tests/cluster/rig.h"
 
 static char whole[8192]; /* the file that the rig has written */
 

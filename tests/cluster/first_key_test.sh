@@ -5,7 +5,7 @@
 # paxshmd(8) tells. No host is cut off, and who holds a lock keeps it. The old version is built from the history of this repository.
 set -u
 
-. tests/cluster/first_version.sh
+. tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 
 { printed README.md '**A cluster** needs' 'Start the agent' | grep -Ev '^paxshmd|damson' && echo 'insecure = yes'; } >"$work/conf"

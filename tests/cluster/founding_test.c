@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "precious.h"
-#include "files.h"
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/precious.h"
+#include "tests/cluster/files.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(founding);
 

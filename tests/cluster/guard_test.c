@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(guard);
 

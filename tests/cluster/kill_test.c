@@ -12,11 +12,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
-#include "counter.h"
-#include "puppet.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(kill);
 
@@ -157,7 +157,7 @@ Test(kill, the_same_program_started_again_keeps_its_new_lock)
 		cr_assert_eq(puppet_unlock(again, "k"), 0);
 		puppet_kill(again);
 		puppet_free(again);
-		process_wait_gone(&old->process, RIG_PATIENCE_MS);
+		process_wait_gone(&old->process, RIG_TIMEOUT_MS);
 		puppet_free(old);
 	}
 	rig_end();
@@ -263,7 +263,7 @@ Test(kill, a_killed_paxctl_frees_nothing_while_its_command_runs)
 	cr_assert_not(puppet_answered(there));
 
 	close(in);
-	cr_assert(process_wait_gone(&command, RIG_PATIENCE_MS));
+	cr_assert(process_wait_gone(&command, RIG_TIMEOUT_MS));
 	struct answer a = puppet_answer(there);
 	cr_assert_eq(a.rc, 0);
 	cr_assert(a.grant.flags & PAXSHM_OWNER_DIED);

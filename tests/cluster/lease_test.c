@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "counter.h"
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(lease);
 
@@ -178,7 +178,7 @@ static int await_event(paxshm_session *s)
 
 	cr_assert_geq(p.fd, 0);
 	while ((kind = next_event(s)) == 0)
-		cr_assert_geq(poll(&p, 1, RIG_PATIENCE_MS), 1, "no event came");
+		cr_assert_geq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "no event came");
 	return kind;
 }
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
-#include "rig.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(leave);
 

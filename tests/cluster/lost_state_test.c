@@ -10,10 +10,10 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../tools/paxshmd/common/record.h"
-#include "puppet.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tools/paxshmd/disk/era_file_format.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(lost_state);
 
@@ -69,23 +69,23 @@ Test(lost_state, a_voter_with_bootstrap_in_its_unit_gets_its_vote_from_the_other
 	rig_end();
 }
 
-static void change_record(unsigned n, void (*change)(struct record *r))
+static void change_record(unsigned n, void (*change)(struct era_entry *r))
 {
-	unsigned char bytes[RECORD_FILE];
+	unsigned char bytes[ERA_FILE_SIZE];
 	int fd = open(in_state(n, "era."), O_RDWR | O_CLOEXEC);
-	struct record r;
+	struct era_entry r;
 
-	cr_assert_eq(read(fd, bytes, sizeof(bytes)), RECORD_FILE);
-	int place = record_newest(bytes, sizeof(bytes), &r);
+	cr_assert_eq(read(fd, bytes, sizeof(bytes)), ERA_FILE_SIZE);
+	int place = era_file_newest(bytes, sizeof(bytes), &r);
 
 	cr_assert_geq(place, 0);
 	change(&r);
-	record_encode(&r, bytes);
-	cr_assert_eq(pwrite(fd, bytes, RECORD_BYTES, place * (off_t)RECORD_PLACE), RECORD_BYTES);
+	era_file_encode(&r, bytes);
+	cr_assert_eq(pwrite(fd, bytes, ERA_ENTRY_BYTES, place * (off_t)ERA_FILE_PLACE), ERA_ENTRY_BYTES);
 	close(fd);
 }
 
-static void next_era(struct record *r)
+static void next_era(struct era_entry *r)
 {
 	r->era++;
 }
@@ -226,7 +226,7 @@ Test(lost_state, a_cluster_that_is_founded_again_has_another_history)
 	rig_end();
 }
 
-static void host_3_votes_no_more(struct record *r)
+static void host_3_votes_no_more(struct era_entry *r)
 {
 	voter_list_toggle(&r->voters, 3);
 	r->voters.version = 20;

@@ -9,9 +9,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../tools/paxshmd/common/record.h"
-#include "power.h"
+#include "lib/base/base.h"
+#include "tools/paxshmd/disk/era_file_format.h"
+#include "tests/cluster/power.h"
 
 RIG_SUITE(machines);
 
@@ -22,18 +22,18 @@ RIG_SUITE(machines);
 /* The power went in the middle of the next write. */
 static void tear_record(unsigned n)
 {
-	unsigned char bytes[RECORD_FILE];
+	unsigned char bytes[ERA_FILE_SIZE];
 	int fd = open(record_of(n), O_RDWR | O_CLOEXEC);
-	struct record r;
+	struct era_entry r;
 
-	cr_assert_eq(read(fd, bytes, sizeof(bytes)), RECORD_FILE);
-	int place = record_newest(bytes, sizeof(bytes), &r);
+	cr_assert_eq(read(fd, bytes, sizeof(bytes)), ERA_FILE_SIZE);
+	int place = era_file_newest(bytes, sizeof(bytes), &r);
 
 	cr_assert_geq(place, 0);
 	r.writes++;
 	r.era += 7;
-	record_encode(&r, bytes);
-	cr_assert_eq(pwrite(fd, bytes, RECORD_BYTES / 2, !place * (off_t)RECORD_PLACE), RECORD_BYTES / 2);
+	era_file_encode(&r, bytes);
+	cr_assert_eq(pwrite(fd, bytes, ERA_ENTRY_BYTES / 2, !place * (off_t)ERA_FILE_PLACE), ERA_ENTRY_BYTES / 2);
 	close(fd);
 }
 

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "files.h"
-#include "precious.h"
-#include "puppet.h"
-#include "rig.h"
-#include "stopwatch.h"
+#include "tests/cluster/files.h"
+#include "tests/cluster/precious.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
+#include "tests/cluster/stopwatch.h"
 
 RIG_SUITE(members);
 
@@ -278,7 +278,7 @@ Test(members, a_leader_whose_file_ends_behind_itself_removes_nobody)
 
 /* ---- the host that reads the file first keeps its link to the leader ---- */
 
-/* A lease is no longer than LINK_PATIENCE_MS here: a host that waits so long for its link is suspended. */
+/* A lease is no longer than LINK_REVERSE_AFTER_MS here: a host that waits so long for its link is suspended. */
 static void reload_first(const char *roles, unsigned reloaded, const char *leader)
 {
 	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, reloaded);

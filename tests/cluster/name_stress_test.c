@@ -16,9 +16,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../shm/atom.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "tests/cluster/rig.h"
 
 TestSuite(name_stress, .fini = rig_fini, .timeout = 900);
 
@@ -48,7 +48,7 @@ static pid_t start(unsigned n, int (*work)(paxshm_session *s, void *with), void 
 
 static struct paxshm_who program_after(unsigned n, uint64_t token)
 {
-	struct paxshm_find how = { .size = sizeof(how), .newer = token, .deadline_ns = paxshm_deadline_ms(RIG_PATIENCE_MS) };
+	struct paxshm_find how = { .size = sizeof(how), .newer = token, .deadline_ns = paxshm_deadline_ms(RIG_TIMEOUT_MS) };
 	struct paxshm_name_info info = PAXSHM_INIT(info);
 
 	cr_assert_eq(paxshm_find(rig_watch(n), NAME, 1, &how, &info), 0);
@@ -104,7 +104,7 @@ static int watch(paxshm_session *s, void *with)
 	while (!atom_load_acquire(&w->ends)) {
 		if (paxshm_lookup(s, NAME, 1, 0, &who) == 0 && !rises(w, who.token))
 			return 1;
-		if (paxshm_call(s, "name:" NAME, "", 0, paxshm_deadline_ms(RIG_PATIENCE_MS), &reply)) {
+		if (paxshm_call(s, "name:" NAME, "", 0, paxshm_deadline_ms(RIG_TIMEOUT_MS), &reply)) {
 			usleep(100);
 			continue;
 		}
@@ -178,7 +178,7 @@ static int ensure_together(paxshm_session *s, void *with)
 
 	close(t->go[1]);
 	(void)!read(t->go[0], &none, 1);
-	return -paxshm_ensure(s, t->name, paxshm_deadline_ms(4 * RIG_PATIENCE_MS), &who);
+	return -paxshm_ensure(s, t->name, paxshm_deadline_ms(4 * RIG_TIMEOUT_MS), &who);
 }
 
 static unsigned sessions(void)
@@ -239,7 +239,7 @@ Test(name_stress, trap_7_a_program_that_dies_at_once_on_all_hosts_is_started_rar
 	close(open(rig_path("cure"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
 	sleep(60);
 	RIG_WAIT(paxshm_alive(rig_watch(1), NAME, 1) == 1, "it recovers by itself");
-	cr_assert_eq(paxshm_stop(rig_watch(1), NAME, 1, 0, paxshm_deadline_ms(RIG_PATIENCE_MS)), 0);
+	cr_assert_eq(paxshm_stop(rig_watch(1), NAME, 1, 0, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
 	for (unsigned n = 1; n <= HOSTS; n++)
 		rig_wait(fronts[n]);
 	rig_end();

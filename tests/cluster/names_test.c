@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "rig.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(names);
 
@@ -143,7 +143,7 @@ static void *find_ready(void *context)
 
 	how.flags = PAXSHM_FIND_READY;
 	how.newer = f->newer;
-	how.deadline_ns = paxshm_deadline_ms(RIG_PATIENCE_MS);
+	how.deadline_ns = paxshm_deadline_ms(RIG_TIMEOUT_MS);
 	f->info.size = sizeof(f->info);
 	f->rc = paxshm_find(on[f->host], "n", 1, &how, &f->info);
 	return NULL;
@@ -222,7 +222,7 @@ Test(names, stop_reaches_the_program_on_another_host_and_waits_for_its_end)
 	three_hosts();
 	cr_assert_eq(paxshm_register(on[1], "n", 1), 0);
 	cr_assert_eq(pthread_create(&thread, NULL, serve_until_stopped, on[1]), 0);
-	cr_expect_eq(paxshm_stop(on[2], "n", 1, 0, paxshm_deadline_ms(RIG_PATIENCE_MS)), 0);
+	cr_expect_eq(paxshm_stop(on[2], "n", 1, 0, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
 	cr_expect_eq(lookup(3, "n", &who), -ESRCH);
 	pthread_join(thread, &rc);
 	cr_expect_eq((intptr_t)rc, 0);

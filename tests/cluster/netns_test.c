@@ -7,10 +7,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../tools/paxcluster/net.h"
-#include "counter.h"
-#include "puppet.h"
-#include "rig.h"
+#include "tools/paxcluster/net.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 TestSuite(netns, .fini = rig_fini, .timeout = 100);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "old_kernel.h"
+#include "tests/cluster/old_kernel.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -13,8 +13,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
 
 /* From 424 on a system call has one number on all architectures (but alpha), and numbers follow time. */
 #define FIRST_AFTER_4_18 424u /* pidfd_send_signal, 5.1 */

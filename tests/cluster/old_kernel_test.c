@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Agents, the library and the command line on older kernels, which a filter plays: see old_kernel.h. */
 #define _GNU_SOURCE
-#include "old_kernel.h"
+#include "tests/cluster/old_kernel.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(old_kernel);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What users may rely on first of all, in rows with numbers: each from C and from the command line. Rows 9 to 24 are about names: most of
- * them stand in names_test.c and ensure_test.c, and from the command line in names_test.sh, ensure_test.sh and mail_test.sh. */
+ * them stand in names_test.c and ensure_test.c, and from the command line in names_test.sh, ensure_test.sh and message_test.sh. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -11,9 +11,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../shm/sys.h"
-#include "puppet.h"
-#include "rig.h"
+#include "shm/sys.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(parity);
 
@@ -563,7 +563,7 @@ static void expect_answer(unsigned host, const struct paxshm_name *to, const cha
 {
 	struct paxshm_message reply = PAXSHM_INIT(reply);
 
-	cr_assert_eq(paxshm_name_call(rig_watch(host), to, text, strlen(text), paxshm_deadline_ms(RIG_PATIENCE_MS), &reply), 0);
+	cr_assert_eq(paxshm_name_call(rig_watch(host), to, text, strlen(text), paxshm_deadline_ms(RIG_TIMEOUT_MS), &reply), 0);
 	cr_assert_eq(reply.len, strlen(expected));
 	cr_assert_eq(memcmp(reply.bytes, expected, reply.len), 0, "%.*s", (int)reply.len, (const char *)reply.bytes);
 }
@@ -588,7 +588,7 @@ Test(parity, row_21_a_call_to_a_name_starts_it)
 	cr_assert_eq(paxshm_send(rig_watch(1), "name:n", "x", 1), 0);
 	cr_assert_eq(paxshm_lookup(rig_watch(1), "n", 1, PAXSHM_LINEARIZABLE, &now), 0);
 	cr_assert_eq(now.token, first.token, "it was started once");
-	cr_assert_eq(paxshm_stop(rig_watch(3), "n", 1, 0, paxshm_deadline_ms(RIG_PATIENCE_MS)), 0);
+	cr_assert_eq(paxshm_stop(rig_watch(3), "n", 1, 0, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
 	rig_end();
 }
 

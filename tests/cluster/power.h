@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 static inline struct paxshm_era era_on(unsigned n)
 {

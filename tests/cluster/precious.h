@@ -10,8 +10,8 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 /* ---- the lock that nobody may touch ---- */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "puppet.h"
+#include "tests/cluster/puppet.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/compat.h"
-#include "rig.h"
+#include "lib/base/compat.h"
+#include "tests/cluster/rig.h"
 
 #define KEYS 32
 
@@ -242,7 +242,7 @@ struct answer puppet_answer(struct puppet *p)
 	struct answer a;
 
 	cr_assert(p->busy);
-	cr_assert_eq(poll(&fd, 1, RIG_PATIENCE_MS), 1, "a program on host %u waits and waits", p->host);
+	cr_assert_eq(poll(&fd, 1, RIG_TIMEOUT_MS), 1, "a program on host %u waits and waits", p->host);
 	cr_assert_eq(recv(p->orders, &a, sizeof(a), 0), sizeof(a), "a program on host %u has ended", p->host);
 	p->busy = false;
 	return a;
@@ -308,7 +308,7 @@ void puppet_queue(struct puppet *p, const char *key)
 void puppet_kill(struct puppet *p)
 {
 	cr_assert(process_signal(&p->process, SIGKILL));
-	cr_assert(process_wait_gone(&p->process, RIG_PATIENCE_MS));
+	cr_assert(process_wait_gone(&p->process, RIG_TIMEOUT_MS));
 }
 
 void puppet_free(struct puppet *p)
@@ -316,6 +316,6 @@ void puppet_free(struct puppet *p)
 	close(p->orders);
 	if (p->busy)
 		process_signal(&p->process, SIGKILL);
-	cr_assert(process_wait_gone(&p->process, RIG_PATIENCE_MS), "a program on host %u does not end", p->host);
+	cr_assert(process_wait_gone(&p->process, RIG_TIMEOUT_MS), "a program on host %u does not end", p->host);
 	free(p);
 }

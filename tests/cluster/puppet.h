@@ -14,8 +14,8 @@
 
 #include <stdbool.h>
 
-#include "../../lib/paxshm.h"
-#include "../../tools/paxcluster/process.h"
+#include "lib/paxshm.h"
+#include "tools/paxcluster/process.h"
 
 struct puppet {
 	unsigned host;

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "rig.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(quorum);
 
@@ -25,7 +25,7 @@ Test(quorum, without_a_majority_nobody_says_that_there_is_one_until_the_lease_en
 	rig_signal_agent(2, SIGSTOP);
 	rig_signal_agent(3, SIGSTOP);
 	RIG_WAIT(!rig_status(1).quorum, "no leader is left");
-	cr_assert_gt(rig_status(1).lease_until_ns, paxshm_deadline_ms(RIG_PATIENCE_MS), "its lease stands for long");
+	cr_assert_gt(rig_status(1).lease_until_ns, paxshm_deadline_ms(RIG_TIMEOUT_MS), "its lease stands for long");
 	cr_assert(says(1, 75, "quorum    NO, leader unknown", "\"quorum\": false"));
 	cr_assert_eq(rig_log_count(1, "event=no-quorum"), 1);
 	rig_signal_agent(2, SIGCONT);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "raw_session.h"
+#include "tests/cluster/raw_session.h"
 
 #include <string.h>
 #include <sys/mman.h>
@@ -9,9 +9,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../../shm/arena.h"
-#include "../../shm/ring.h"
-#include "../../shm/sys.h"
+#include "shm/gate/arena.h"
+#include "shm/session/ring.h"
+#include "shm/sys.h"
 
 int raw_connect(const char *path)
 {

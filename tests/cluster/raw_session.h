@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "../../shm/layout.h"
+#include "shm/layout.h"
 
 int raw_connect(const char *socket); /* a descriptor, or -1 */
 struct greeting raw_greeting(void);  /* one that is in order */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "relay.h"
+#include "tests/cluster/relay.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -13,8 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../shm/atom.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
 
 #define PAIRS 8u
 #define PIECE 4096u

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Somebody stands between two hosts, reads what they say, and spoils it. */
-#include "relay.h"
+#include "tests/cluster/relay.h"
 
 #include <arpa/inet.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../tools/paxcluster/net.h"
-#include "../../tools/paxshmd/common/config.h"
-#include "../../tools/paxshmd/common/key_file.h"
-#include "../net/link_node.h"
-#include "counter.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tools/paxcluster/net.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/config/key_file.h"
+#include "tests/net/link_node.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(relay);
 
@@ -96,7 +96,7 @@ static void expect_link(struct relay *r)
 	TALK_UNTIL(r, flows[0].next > sent[0] && flows[1].next > sent[1]);
 }
 
-static struct relay *begin_relayed(const struct seal_keys *keys)
+static struct relay *begin_relayed(const struct tls_keys *keys)
 {
 	struct sockaddr_in address;
 	struct relay *r;
@@ -130,7 +130,7 @@ static void expect_nothing_wrong(void)
 /* On plain links he can do as he likes: these tests would see it on others, too. */
 Test(relay, who_stands_between_plain_links_changes_them)
 {
-	struct relay *r = begin_relayed(&(struct seal_keys){ 0 });
+	struct relay *r = begin_relayed(&(struct tls_keys){ 0 });
 
 	for (unsigned i = 0; i < 10; i++) {
 		links_drop(i % 2 ? node_a.links : node_b.links, (uint16_t)(1 + i % 2), "the test wants another one");
@@ -156,7 +156,7 @@ Test(relay, who_stands_between_plain_links_changes_them)
 
 Test(relay, a_sealed_link_takes_nothing_that_was_not_sent_and_comes_back)
 {
-	struct relay *r = begin_relayed(&(struct seal_keys){ .n = 1, .key = { "known to both, not to the relay" } });
+	struct relay *r = begin_relayed(&(struct tls_keys){ .n = 1, .key = { "known to both, not to the relay" } });
 
 	for (uint64_t seed = 0; seed < ROUNDS; seed++) {
 		enum relay_fault fault = RELAY_FLIP + seed % (RELAY_FAULTS - RELAY_FLIP);
@@ -228,7 +228,7 @@ Test(relay, who_stands_between_agents_reads_nothing_and_changes_nothing)
 {
 	struct relay *r = start_relayed(false);
 	struct counter *c = counter_new(LOCK);
-	struct seal_keys keys;
+	struct tls_keys keys;
 	char why[CONFIG_WHY];
 
 	for (unsigned w = 0; w < 2; w++)
@@ -247,6 +247,6 @@ Test(relay, who_stands_between_agents_reads_nothing_and_changes_nothing)
 	cr_assert_eq(key_file_read(rig_path("key"), &keys, why), 0, "%s", why);
 	cr_expect_gt(relay_passed(r), 0);
 	cr_expect_not(relay_saw(r, LOCK, strlen(LOCK)));
-	cr_expect_not(relay_saw(r, keys.key[0], SEAL_KEY_BYTES / 4));
+	cr_expect_not(relay_saw(r, keys.key[0], TLS_KEY_BYTES / 4));
 	end_relayed(r);
 }

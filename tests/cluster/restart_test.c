@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "../../lib/base.h"
-#include "files.h"
-#include "puppet.h"
-#include "rig.h"
-#include "service_manager.h"
-#include "stopwatch.h"
+#include "lib/base/base.h"
+#include "tests/cluster/files.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
+#include "tests/cluster/service_manager.h"
+#include "tests/cluster/stopwatch.h"
 
 RIG_SUITE(restart);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "rig.h"
+#include "tests/cluster/rig.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -22,11 +22,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
-#include "../../tools/paxcluster/net.h"
-#include "../../tools/paxshmd/common/config.h"
-#include "../../tools/paxshmd/common/key_file.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tools/paxcluster/net.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/config/key_file.h"
 
 struct rig *rig;
 
@@ -332,7 +332,7 @@ int rig_wait(pid_t pid)
 	struct pollfd end = { .fd = fd, .events = POLLIN };
 
 	cr_assert(fd >= 0, "process %d: %s", (int)pid, strerror(errno));
-	cr_assert_eq(poll(&end, 1, RIG_PATIENCE_MS), 1, "process %d does not end", (int)pid);
+	cr_assert_eq(poll(&end, 1, RIG_TIMEOUT_MS), 1, "process %d does not end", (int)pid);
 	close(fd);
 	cr_assert_eq(waitpid(pid, &status, 0), pid);
 	return status;
@@ -454,7 +454,7 @@ void rig_kill_agent(unsigned n)
 	struct process agent = rig_agent(n);
 
 	cr_assert(process_signal(&agent, SIGKILL));
-	cr_assert(process_wait_gone(&agent, RIG_PATIENCE_MS));
+	cr_assert(process_wait_gone(&agent, RIG_TIMEOUT_MS));
 	rig->host[n].deaths++;
 }
 
@@ -490,8 +490,8 @@ void rig_kill_host(unsigned n)
 	struct process agent = rig_agent(n), keeper = rig->host[n].keeper;
 
 	cr_assert(process_signal(&keeper, SIGKILL));
-	cr_assert(process_wait_gone(&keeper, RIG_PATIENCE_MS));
-	cr_assert(process_wait_gone(&agent, RIG_PATIENCE_MS), "an agent outlives its keeper");
+	cr_assert(process_wait_gone(&keeper, RIG_TIMEOUT_MS));
+	cr_assert(process_wait_gone(&agent, RIG_TIMEOUT_MS), "an agent outlives its keeper");
 	forget(n);
 }
 

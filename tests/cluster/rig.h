@@ -21,11 +21,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../lib/paxshm.h"
-#include "../../tools/paxcluster/process.h"
+#include "lib/paxshm.h"
+#include "tools/paxcluster/process.h"
 
 #define RIG_HOSTS 7
-#define RIG_PATIENCE_MS 30000 /* nothing that a test waits for takes so long on the slowest machine */
+#define RIG_TIMEOUT_MS 30000 /* nothing that a test waits for takes so long on the slowest machine */
 #define RIG_LEASE_MS 1000     /* host_lease_ms unless the plan says otherwise */
 
 /* Every suite that uses a rig is declared with this. */
@@ -80,7 +80,7 @@ bool rig_patient(uint64_t until_ns);
 
 /* Waits until a condition holds. */
 #define RIG_WAIT(condition, ...) \
-	for (uint64_t until_ = paxshm_deadline_ms(RIG_PATIENCE_MS); !(condition); rig_nap()) \
+	for (uint64_t until_ = paxshm_deadline_ms(RIG_TIMEOUT_MS); !(condition); rig_nap()) \
 	cr_assert(rig_patient(until_), "never came true: " #condition " - " __VA_ARGS__)
 
 /* ---- hosts ---- */

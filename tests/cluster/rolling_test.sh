@@ -5,7 +5,7 @@
 # holders, programs take turns all the time, and what is new can be used when the last host was upgraded.
 set -u
 
-. tests/cluster/first_version.sh
+. tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf

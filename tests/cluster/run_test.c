@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(run);
 
@@ -155,7 +155,7 @@ Test(run, a_program_that_ended_with_its_hosts_lease_has_not_failed)
 	RIG_WAIT(program(n, "k"));
 	struct process first = process_of((pid_t)program(n, "k"));
 	rig_signal_agent(n, SIGSTOP);
-	cr_assert(process_wait_gone(&first, RIG_PATIENCE_MS));
+	cr_assert(process_wait_gone(&first, RIG_TIMEOUT_MS));
 	rig_signal_agent(n, SIGCONT);
 	RIG_WAIT(program(n, "k") && program(n, "k") != (uint32_t)first.pid);
 	cr_assert_eq(paxshm_find(rig_watch(n), "k", 1, NULL, &info), 0);
@@ -219,7 +219,7 @@ Test(run, trap_4_nor_does_a_program_with_the_rights_of_another_group)
 	kill(front, SIGSTOP); /* so the kernel alone can end it */
 	process_signal(&guard, SIGKILL);
 	struct process survivor = process_of((pid_t)program(1, "k"));
-	cr_assert(process_wait_gone(&survivor, RIG_PATIENCE_MS));
+	cr_assert(process_wait_gone(&survivor, RIG_TIMEOUT_MS));
 	kill(front, SIGCONT);
 	rig_wait(front);
 	cr_assert(all_gone(ends[0]));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "service_manager.h"
+#include "tests/cluster/service_manager.h"
 
 #include <linux/sockios.h>
 #include <poll.h>
@@ -12,8 +12,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../../shm/sys.h"
-#include "rig.h"
+#include "shm/sys.h"
+#include "tests/cluster/rig.h"
 
 #define KEPT_MAX 2u /* FileDescriptorStoreMax= of the unit */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "stopwatch.h"
+#include "tests/cluster/stopwatch.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/paxshm.h"
+#include "lib/paxshm.h"
 
-#define PATIENCE_MS 30000
+#define TIMEOUT_MS 30000
 #define ROUNDS 10 /* then it has gone on */
 
 static int take_turn(paxshm_session *s, const char *key, enum stopwatch_lock lock)
@@ -78,7 +78,7 @@ struct stopwatch *stopwatch_start(const char *socket, enum stopwatch_lock lock)
 
 int stopwatch_lap_us(struct stopwatch *w)
 {
-	uint64_t rounds = __atomic_load_n(&w->rounds, __ATOMIC_ACQUIRE), until = paxshm_deadline_ms(PATIENCE_MS);
+	uint64_t rounds = __atomic_load_n(&w->rounds, __ATOMIC_ACQUIRE), until = paxshm_deadline_ms(TIMEOUT_MS);
 
 	while (__atomic_load_n(&w->rounds, __ATOMIC_ACQUIRE) <= rounds + ROUNDS) {
 		if (paxshm_deadline_ms(0) > until)

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "stopwatch.h"
+#include "tests/cluster/stopwatch.h"
 
 int main(int argc, char **argv)
 {

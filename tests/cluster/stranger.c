@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "stranger.h"
+#include "tests/cluster/stranger.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -14,11 +14,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../shm/arena.h"
-#include "../../shm/ring.h"
-#include "../../shm/sys.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "shm/gate/arena.h"
+#include "shm/session/ring.h"
+#include "shm/sys.h"
+#include "tests/cluster/rig.h"
 
 /* ---- at the UNIX socket ---- */
 
@@ -38,7 +38,7 @@ bool stranger_greet(int door, const void *bytes, size_t len, struct welcome *ret
 
 	if (send(door, bytes, len, MSG_NOSIGNAL) < 0)
 		return false;
-	cr_assert_eq(poll(&p, 1, RIG_PATIENCE_MS), 1, "nobody answers at the door");
+	cr_assert_eq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "nobody answers at the door");
 	ssize_t got = sys_recv_fds(door, ret, sizeof(*ret), fds, 4, &n, 0);
 	while (n)
 		close(fds[--n]);
@@ -52,7 +52,7 @@ void stranger_expect_end(int fd)
 	ssize_t n;
 
 	do {
-		cr_assert_eq(poll(&p, 1, RIG_PATIENCE_MS), 1, "the connection stays open");
+		cr_assert_eq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "the connection stays open");
 		n = recv(fd, bytes, sizeof(bytes), 0);
 	} while (n > 0);
 	cr_assert(n == 0 || errno == ECONNRESET);
@@ -109,7 +109,7 @@ size_t stranger_hear(int fd, void *frame, size_t cap)
 			return len;
 		size_t want = whole ? (size_t)whole : WIRE_HEADER;
 
-		cr_assert_eq(poll(&p, 1, RIG_PATIENCE_MS), 1, "it says nothing");
+		cr_assert_eq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "it says nothing");
 		ssize_t n = recv(fd, (char *)frame + len, want - len, 0);
 		if (n <= 0)
 			return 0;

@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../../net/wire.h"
-#include "raw_session.h"
+#include "net/wire.h"
+#include "tests/cluster/raw_session.h"
 
 /* ---- at the UNIX socket ---- */
 

@@ -5,17 +5,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../net/link.h"
-#include "../../net/stream.h"
-#include "../../shm/sys.h"
-#include "../../tools/paxshmd/common/config.h"
-#include "../../tools/paxshmd/common/key_file.h"
-#include "../net/loop_rig.h"
-#include "counter.h"
-#include "crowd.h"
-#include "rig.h"
-#include "stranger.h"
+#include "lib/base/base.h"
+#include "net/link/link.h"
+#include "net/stream.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/config/key_file.h"
+#include "tests/net/loop_rig.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/crowd.h"
+#include "tests/cluster/rig.h"
+#include "tests/cluster/stranger.h"
 
 RIG_SUITE(strangers);
 
@@ -274,21 +274,21 @@ Test(strangers, a_host_waits_less_than_a_second_behind_a_crowd)
 Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 {
 	struct link_peer peer = { .host = 2 };
-	struct seal_keys keys = { .n = 1, .key = { "theirs" } };
+	struct tls_keys keys = { .n = 1, .key = { "theirs" } };
 	struct stream_buffer first = { 0 };
 	struct sockaddr_in address;
-	struct sealer *sealer;
-	int listener = listen_somewhere(&address), fds[LINK_STRANGERS];
-	struct seal *seal;
+	struct tls_context *tls_context;
+	int listener = listen_somewhere(&address), fds[LINK_PENDING_MAX];
+	struct tls_connection *seal;
 	size_t before;
 	char byte;
 
-	cr_assert_eq(sealer_open(&sealer, &keys, 1, 2, (char[SEAL_REASON_MAX]){ 0 }), 0);
-	cr_assert(seal = seal_dial(sealer, 1, SEAL_SHA256));
-	cr_assert_eq(seal_read(seal, &byte, 1, &first), 0);
+	cr_assert_eq(tls_context_open(&tls_context, &keys, 1, 2, (char[TLS_REASON_MAX]){ 0 }), 0);
+	cr_assert(seal = tls_dial(tls_context, 1, TLS_SHA256));
+	cr_assert_eq(tls_read(seal, &byte, 1, &first), 0);
 	open_end(&leader, 1, true, listener, &peer, 1);
 	before = mallinfo2().uordblks;
-	for (unsigned i = 0; i < LINK_STRANGERS; i++) {
+	for (unsigned i = 0; i < LINK_PENDING_MAX; i++) {
 		fds[i] = connect_to(&address);
 		stranger_say(fds[i], first.bytes, first.len);
 		for (unsigned turns = 0; recv(fds[i], &byte, 1, MSG_DONTWAIT) != 1; turns++) {
@@ -297,11 +297,11 @@ Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 		}
 	}
 	cr_expect_leq(mallinfo2().uordblks - before, 16u << 20, "as docs/protocol.md says");
-	for (unsigned i = 0; i < LINK_STRANGERS; i++)
+	for (unsigned i = 0; i < LINK_PENDING_MAX; i++)
 		close(fds[i]);
 	stream_release(&first);
-	seal_free(seal);
-	sealer_close(sealer);
+	tls_free(seal);
+	tls_context_close(tls_context);
 	close_end(&leader);
 	close(listener);
 }

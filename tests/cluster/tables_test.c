@@ -7,11 +7,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../tools/paxshmd/agent.h"
-#include "counter.h"
-#include "puppet.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tools/paxshmd/agent.h"
+#include "tests/cluster/counter.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(tables);
 

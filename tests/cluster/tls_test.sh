@@ -6,7 +6,7 @@
 set -u
 
 old_commit=5bef4d2
-. tests/cluster/first_version.sh
+. tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 
 new=$BUILD/paxshmd before=$old/build/paxshmd

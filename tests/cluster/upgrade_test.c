@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "puppet.h"
-#include "rig.h"
+#include "lib/base/base.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(upgrade);
 

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "precious.h"
-#include "puppet.h"
-#include "rig.h"
+#include "tests/cluster/precious.h"
+#include "tests/cluster/puppet.h"
+#include "tests/cluster/rig.h"
 
 RIG_SUITE(voters);
 

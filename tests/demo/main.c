@@ -19,10 +19,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/paxshm.h"
-#include "../../lib/program_start.h"
-#include "record.h"
-#include "story.h"
+#include "lib/paxshm.h"
+#include "lib/base/program_start.h"
+#include "tests/demo/record.h"
+#include "tests/demo/story.h"
 
 #define VICTIM 3u /* which program is killed */
 #define PHASE_MS 1500
@@ -66,7 +66,7 @@ static void nap_ms(unsigned ms)
 /* False: not in time. */
 static bool await(const uint32_t *word, uint32_t at_least)
 {
-	uint64_t deadline = now_ns() + PATIENCE_MS * 1000000ull;
+	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
 
 	while (__atomic_load_n(word, __ATOMIC_ACQUIRE) < at_least) {
 		if (now_ns() > deadline)
@@ -79,7 +79,7 @@ static bool await(const uint32_t *word, uint32_t at_least)
 /* The first turn granted after a point in time, on one host or (0) on any; waits for it. NULL: none in time. */
 static const struct turn *first_turn_after(uint64_t ns, unsigned host)
 {
-	uint64_t deadline = now_ns() + PATIENCE_MS * 1000000ull;
+	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
 	uint32_t i = 0;
 
 	while (now_ns() < deadline) {
@@ -160,7 +160,7 @@ static bool ask(unsigned host, struct paxshm_status *ret)
 /* The leading host; 0: none in time. */
 static unsigned find_leader(void)
 {
-	uint64_t deadline = now_ns() + PATIENCE_MS * 1000000ull;
+	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
 	struct paxshm_status status;
 
 	while (now_ns() < deadline) {

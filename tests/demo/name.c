@@ -8,9 +8,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/paxshm.h"
-#include "record.h"
-#include "story.h"
+#include "lib/paxshm.h"
+#include "tests/demo/record.h"
+#include "tests/demo/story.h"
 
 #define NAME "scheduler"
 
@@ -58,7 +58,7 @@ static bool find_from(unsigned host, uint64_t newer, struct paxshm_name_info *re
 		return false;
 	how.flags = PAXSHM_FIND_READY;
 	how.newer = newer;
-	how.deadline_ns = paxshm_deadline_ms(PATIENCE_MS);
+	how.deadline_ns = paxshm_deadline_ms(TIMEOUT_MS);
 	*ret_found = (struct paxshm_name_info)PAXSHM_INIT(*ret_found);
 	int rc = paxshm_find(s, NAME, strlen(NAME), &how, ret_found);
 	paxshm_close(s);

@@ -8,10 +8,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/paxshm.h"
-#include "record.h"
+#include "lib/paxshm.h"
+#include "tests/demo/record.h"
 
-#define PATIENCE_MS 20000
+#define TIMEOUT_MS 20000
 
 uint64_t now_ns(void)
 {
@@ -71,7 +71,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 	while (rc == 0 && !r->stop) {
 		struct paxshm_grant grant = PAXSHM_INIT(grant);
 
-		how.deadline_ns = paxshm_deadline_ms(PATIENCE_MS);
+		how.deadline_ns = paxshm_deadline_ms(TIMEOUT_MS);
 		rc = paxshm_lock_acquire(lock, &how, &grant);
 		if (rc < 0)
 			break;

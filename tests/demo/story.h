@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #define HOSTS 3
-#define PATIENCE_MS 15000
+#define TIMEOUT_MS 15000
 
 __attribute__((format(printf, 1, 2))) void tell(const char *format, ...);
 void must(bool fact, const char *what);

@@ -4,10 +4,10 @@
  * its hash put right). A command that decodes encodes to the same bytes; a snapshot that verifies can
  * be installed, written and verified again; and on what was installed every command can be applied.
  */
-#include "../../lib/base.h"
-#include "../../shm/state/apply.h"
-#include "../../shm/state/snapshot.h"
-#include "../../shm/state/snapshot_records.h"
+#include "lib/base/base.h"
+#include "shm/state/apply.h"
+#include "shm/snapshot/snapshot.h"
+#include "shm/snapshot/snapshot_records.h"
 
 #define BYTES_MAX 4096u
 

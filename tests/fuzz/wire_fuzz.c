@@ -4,8 +4,8 @@
  * goes to every reader. What a reader takes, its writer must give back byte for byte: one meaning,
  * one encoding.
  */
-#include "../../lib/base.h"
-#include "../../net/wire.h"
+#include "lib/base/base.h"
+#include "net/wire.h"
 
 #define VALUE_MAX 4096u
 
@@ -22,8 +22,8 @@ static void same(const uint8_t *frame, size_t len, int written)
 static void read_frame(const uint8_t *frame, size_t len)
 {
 	struct wire_hello hello;
-	struct wire_terms terms;
-	struct wire_card card;
+	struct cluster_settings terms;
+	struct rdma_endpoint card;
 	struct paxos_message message;
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
 	const unsigned char *payload;
@@ -34,12 +34,12 @@ static void read_frame(const uint8_t *frame, size_t len)
 		same(frame, len, wire_put_hello(again, sizeof(again), &hello));
 		readers++;
 	}
-	if (wire_get_terms(frame, len, &terms) == 0) {
-		same(frame, len, wire_put_terms(again, sizeof(again), &terms));
+	if (wire_get_settings(frame, len, &terms) == 0) {
+		same(frame, len, wire_put_settings(again, sizeof(again), &terms));
 		readers++;
 	}
-	if (wire_get_card(frame, len, &card) == 0) {
-		same(frame, len, wire_put_card(again, sizeof(again), &card));
+	if (wire_get_endpoint(frame, len, &card) == 0) {
+		same(frame, len, wire_put_endpoint(again, sizeof(again), &card));
 		readers++;
 	}
 	if (wire_get_paxos(frame, len, &message, entries, VALUE_MAX) == 0) {

@@ -56,7 +56,7 @@ kinds() {
 		grep -qE "^\| [0-9]+ \| $kind \|" docs/protocol.md || say "docs/protocol.md has no row for $kind ($1)"
 	done
 }
-kinds tools/paxshmd/agent/core/messages.h MSG
+kinds tools/paxshmd/agent/core/frames.h MSG
 kinds tools/paxshmd/io/voter_address.h MSG
 kinds shm/state/command.h COMMAND
 exit $bad

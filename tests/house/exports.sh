@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The public header, the shared and the static library and the manual name the same
-# calls: nothing more, nothing less. The library needs libc alone. What does not exist yet is one list, in lib/later.c:
+# calls: nothing more, nothing less. The library needs libc alone. What does not exist yet is one list, in lib/unimplemented.c:
 # the page that tells of it has the same, and so has the test that calls each.
 set -eu
 BUILD=${BUILD:-build}
@@ -36,8 +36,8 @@ for name in $header; do
 	fi
 done
 
-later=$(sed -n 's/^LATER(\(paxshm_[a-z_]*\),.*/\1/p' lib/later.c | sort)
-same docs/paxshm_later.3 "$(sed -n 's/^\.BR \(paxshm_[a-z_]*\) ().*/\1/p' docs/paxshm_later.3 | sort)" lib/later.c "$later"
-[ ! -f tests/lib/later_test.c ] ||
-	same tests/lib/later_test.c "$(grep -oE 'paxshm_[a-z_]+\(' tests/lib/later_test.c | tr -d '(' | sort)" lib/later.c "$later"
+later=$(sed -n 's/^LATER(\(paxshm_[a-z_]*\),.*/\1/p' lib/unimplemented.c | sort)
+same docs/paxshm_unimplemented.3 "$(sed -n 's/^\.BR \(paxshm_[a-z_]*\) ().*/\1/p' docs/paxshm_unimplemented.3 | sort)" lib/unimplemented.c "$later"
+[ ! -f tests/lib/unimplemented_test.c ] ||
+	same tests/lib/unimplemented_test.c "$(grep -oE 'paxshm_[a-z_]+\(' tests/lib/unimplemented_test.c | tr -d '(' | sort)" lib/unimplemented.c "$later"
 exit $bad

@@ -39,8 +39,8 @@ program paxcluster docs/paxcluster.1 start stop kill restart status leader run
 program paxshmd docs/paxshmd.8
 program paxbench docs/paxbench.1
 
-if [ -f tools/paxshmd/common/config.c ]; then
-	for key in $(grep -oE 'CFG_(INT|STR|BOOL|SEC|FLOAT)[A-Z_]*\("[a-z_]+"' tools/paxshmd/common/config.c | sed 's/.*"\(.*\)"/\1/' | sort -u); do
+if [ -f tools/paxshmd/config/config.c ]; then
+	for key in $(grep -oE 'CFG_(INT|STR|BOOL|SEC|FLOAT)[A-Z_]*\("[a-z_]+"' tools/paxshmd/config/config.c | sed 's/.*"\(.*\)"/\1/' | sort -u); do
 		grep -qs "\\b$key\\b" docs/paxshmd.conf.5 || say "docs/paxshmd.conf.5 does not tell of $key"
 	done
 fi

@@ -34,7 +34,7 @@ copy() {
 	mkdir -p "$work/copy/out"
 	cp -r Makefile README.md lib shm net tools bench docs scripts .ci "$work/copy"
 	mkdir "$work/copy/tests"
-	cp -r tests/house tests/mutants tests/sim tests/README.md "$work/copy/tests"
+	cp -r tests/house tests/mutants tests/sim tests/README.md tests/tests.mk "$work/copy/tests"
 	mkdir "$work/copy/tests/model"
 	cp tests/model/*.pml "$work/copy/tests/model"
 	cd "$work/copy"
@@ -42,31 +42,33 @@ copy() {
 copy
 
 # Arrows.
-echo '#include "../net/wire.h"' >shm/planted.h
-echo '#include "../../shm/layout.h"' >net/paxos/planted.h
-echo '#include "../net/wire.h"' >lib/planted.c
-echo '#include "../../shm/layout.h"' >tools/paxctl/planted.c
-echo '#include "base.h"' >>shm/table.h
-echo '# include "../tools/paxshmd/agent.h"' >net/planted.c
-echo '#include "base.h"' >>lib/paxshm.h
-echo '#include "../agent/internal.h"' >tools/paxshmd/io/planted.c
-echo '#include "../io/reactor.h"' >tools/paxshmd/keeper/planted.c
-echo '#include "../../../net/link.h"' >tools/paxshmd/agent/planted.c
-echo '#include "../locks/locks.h"' >tools/paxshmd/agent/core/planted.c
-planted arrows 'shm/planted.h: must not include net/wire.h' 'net/paxos/planted.h: must not include shm/layout.h' \
+echo '#include "net/wire.h"' >shm/planted.h
+echo '#include "shm/layout.h"' >net/paxos/planted.h
+echo '#include "net/wire.h"' >lib/planted.c
+echo '#include "shm/layout.h"' >tools/paxctl/planted.c
+echo '#include "base.h"' >>shm/table/table.h
+echo '# include "tools/paxshmd/agent.h"' >net/planted.c
+echo '#include "lib/base/base.h"' >>lib/paxshm.h
+echo '#include "tools/paxshmd/agent/internal.h"' >tools/paxshmd/io/planted.c
+echo '#include "tools/paxshmd/io/reactor.h"' >tools/paxshmd/keeper/planted.c
+echo '#include "net/link/link.h"' >tools/paxshmd/agent/planted.c
+echo '#include "tools/paxshmd/agent/locks/locks.h"' >tools/paxshmd/agent/core/planted.c
+echo '#include "shm/../shm/sys.h"' >shm/planted2.h
+planted arrows 'planted2.h: includes "shm/../shm/sys.h", which is no path' \
+	'shm/planted.h: must not include net/wire.h' 'net/paxos/planted.h: must not include shm/layout.h' \
 	'lib/planted.c: must not include net/wire.h' 'tools/paxctl/planted.c: must not include shm/layout.h' \
-	'lib/paxshm.h: must not include lib/base.h' 'shm/table.h: includes "base.h", which is not there' 'net/planted.c: must not include tools/paxshmd/agent.h' \
+	'lib/paxshm.h: must not include lib/base/base.h' 'shm/table/table.h: includes "base.h", which is no path from the root' 'net/planted.c: must not include tools/paxshmd/agent.h' \
 	'io/planted.c: must not include tools/paxshmd/agent/internal.h' 'keeper/planted.c: must not include tools/paxshmd/io/reactor.h' \
-	'agent/planted.c: must not include net/link.h' 'core/planted.c: must not include tools/paxshmd/agent/locks/locks.h'
+	'agent/planted.c: must not include net/link/link.h' 'core/planted.c: must not include tools/paxshmd/agent/locks/locks.h'
 
 # Layers: two files of lib that call each other.
-rm lib/*.c
+find lib shm net tools bench -name '*.c' -delete
 mkdir -p out/lib
 for pair in 'one two' 'two one'; do
 	echo "void ${pair#* }(void); void ${pair% *}(void) { ${pair#* }(); }" >"lib/${pair% *}.c"
 	${CC:-gcc} -c "lib/${pair% *}.c" -o "out/lib/${pair% *}.o"
 done
-planted layers 'has a circle of calls' one.o two.o
+planted layers 'have a cycle of calls' one.o two.o
 
 # Headers: the public one is to be C++, too, and C11.
 find shm net tools bench tests -name '*.h' -delete
@@ -77,26 +79,22 @@ planted headers shm/planted.h 'invalid conversion' 'ISO C'
 
 # The agent and what else is pure: what is planted is compiled, and lies beside the true objects of all others.
 plant() { # plant FILE: code from standard input, at its end
-	if [ ! -d out/shm ]; then
-		mkdir -p out/tools
-		cp -r "$built/net" "$built/shm" out
-		cp -r "$built/tools/paxshmd" out/tools
-	fi
+	[ -d out/shm ] || cp -r "$built/lib" "$built/net" "$built/shm" "$built/tools" "$built/bench" out
 	cat >>"$1"
-	${CC:-gcc} -std=gnu11 -w -c "$1" -o "out/${1%.c}.o"
+	${CC:-gcc} -std=gnu11 -iquote . -w -c "$1" -o "out/${1%.c}.o"
 }
 agent=tools/paxshmd/agent
 echo 'long time(long *); long planted1(void) { return time(0); }' | plant net/wire.c
-echo 'void *planted2(void) { return malloc(9); }' | plant shm/table.c
+echo 'void *planted2(void) { return malloc(9); }' | plant shm/table/table.c
 echo '#include <time.h>' | plant net/paxos/paxos.c
-echo '#include "../shm/sys.h"' | plant shm/ring.c
+echo '#include "shm/sys.h"' | plant shm/session/ring.c
 echo 'int getpid(void); int planted3(void) { return getpid(); }' | plant $agent/sessions.c
 echo 'int rand(void); int planted4(void) { return rand(); }' | plant $agent/core/core.c
 echo 'int close(int); int planted5(void) { return close(3); }' | plant $agent/replication/leases.c
 echo 'int usleep(unsigned); int planted6(void) { return usleep(3); }' | plant $agent/locks/idle.c
 echo 'int pause(void); int planted7(void) { return pause(); }' | plant tools/paxshmd/io/spin.c
 printf 'void *planted_step(void)\n{\n\treturn malloc(9);\n}\n' | plant $agent/agent.c
-planted purity 'net/wire.o: pure code calls time' 'shm/table.o: pure code calls malloc' 'includes <time.h>' 'includes "../shm/sys.h"' \
+planted purity 'net/wire.o: pure code calls time' 'shm/table/table.o: pure code calls malloc' 'includes <time.h>' 'includes "shm/sys.h"' \
 	'calls getpid' 'calls rand' 'calls close' 'calls usleep' 'calls pause' 'planted_step() allocates'
 rm $agent/locks/*.c
 planted purity "$agent/locks/\*.c: is not there"
@@ -109,7 +107,7 @@ planted rooms 'idle.c: locks calls agent_leave() of agent' 'idle.h:.*: locks wri
 	'core.h:.*: core writes leases of replication' 'sessions.h:.*: agent writes leases of replication'
 
 echo 'int reactor_run(void); int planted8(void) { return reactor_run(); }' | plant tools/paxshmd/io/keeper_link.c
-planted layers 'tools/paxshmd/io has a circle of calls' keeper_link.o reactor.o
+planted layers 'have a cycle of calls' keeper_link.o reactor.o
 
 # Exports: a library with one name too many, or too few.
 library() {
@@ -127,8 +125,8 @@ library table_insert paxshm_unlock
 echo 'int paxshm_planted(void);' >>lib/paxshm.h
 planted exports 'also has table_insert' 'lacks paxshm_unlock' 'lacks paxshm_planted' 'paxshm_planted: no manual page'
 library table_insert nothing
-echo 'LATER(paxshm_planted, void)' >>lib/later.c
-planted exports 'docs/paxshm_later.3, against lib/later.c:' 'lacks paxshm_planted'
+echo 'LATER(paxshm_planted, void)' >>lib/unimplemented.c
+planted exports 'docs/paxshm_unimplemented.3, against lib/unimplemented.c:' 'lacks paxshm_planted'
 
 # A call that the oldest glibc lacks.
 echo 'void closefrom(int); int main(void) { closefrom(3); }' | ${CC:-gcc} -x c - -o out/paxctl
@@ -153,17 +151,17 @@ echo 'extern int paxshm_mutant; int planted(void) { return paxshm_mutant; }' | $
 planted mutants '9999: is not in' '9998: is nowhere' 'built with mutants'
 
 # Steps and states of the model.
-echo 'enum gate_next gate_planted(const struct gate_view *v);' >>shm/gate.h
-sed -i 's/GATE_RECORD_OUT,/& GATE_RECORD_PLANTED,/' shm/gate.h
+echo 'enum gate_next gate_planted(const struct gate_view *v);' >>shm/gate/gate.h
+sed -i 's/GATE_RECORD_OUT,/& GATE_RECORD_PLANTED,/' shm/gate/gate.h
 printf 'inline gate_unheard_of() {\n}\n' >>tests/model/gate.pml
 planted steps gate_planted GATE_RECORD_PLANTED gate_unheard_of
 : >tests/model/gate.pml
 : >tests/model/gate_agent.pml
 : >tests/model/old_program.pml
 planted steps 'no states found in it' 'no steps found in it'
-: >shm/gate.h
-: >shm/gate_offer.h
-: >shm/gate_repair.h
+: >shm/gate/gate.h
+: >shm/gate/gate_offer.h
+: >shm/gate/gate_repair.h
 planted steps 'no states found in gate.h' 'no steps found in gate.h'
 
 # Manuals.
@@ -177,7 +175,7 @@ planted manuals 'does not tell of --planted'
 program socket
 printf '.TH PAXCTL 1\n.B \\-\\-socket\n.B \\-\\-planted\n' >docs/paxctl.1
 planted manuals 'tells of --planted'
-echo 'CFG_INT("planted_ms", 1, CFGF_NONE)' >tools/paxshmd/common/config.c
+echo 'CFG_INT("planted_ms", 1, CFGF_NONE)' >tools/paxshmd/config/config.c
 planted manuals 'does not tell of planted_ms'
 echo 'log_line(LOG_INFO, "event=planted.event");' >tools/paxshmd/common/log.c
 planted manuals 'does not tell of event=planted.event'
@@ -188,7 +186,7 @@ planted manuals 'docs/paxshmd.conf.example: it is wrong' 'README.conf: it is wro
 
 # Documents.
 echo '[a](nowhere.md) [b](docs/README.md#nowhere) `planted_call()` `shm/planted.c` `struct planted` `PLANTED_''NAME`' >>README.md
-sed -i 's/^\tMSG_LEFT,/\tMSG_PLANTED,\n&/' tools/paxshmd/agent/core/messages.h
+sed -i 's/^\tMSG_LEFT,/\tMSG_PLANTED,\n&/' tools/paxshmd/agent/core/frames.h
 planted docs 'README.md: nowhere.md is not there' 'docs/README.md#nowhere: no such heading' 'planted_call() is not in the source' \
 	'shm/planted.c is not in the source' 'struct planted is not in the source' 'PLANTED_''NAME is not in the source' 'no row for PLANTED'
 

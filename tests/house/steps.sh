@@ -16,8 +16,8 @@ same() {
 	bad=1
 }
 model=tests/model/gate.pml
-same states "$(sed -n '/^enum gate_state {/,/^}/p' shm/gate.h | grep -o 'GATE_RECORD_[A-Z]*' | sort -u)" \
+same states "$(sed -n '/^enum gate_state {/,/^}/p' shm/gate/gate.h | grep -o 'GATE_RECORD_[A-Z]*' | sort -u)" \
 	"$(sed -n '/^mtype = { GATE_RECORD/,/}/p' $model | grep -o 'GATE_RECORD_[A-Z]*' | sort -u)"
-same steps "$(sed -nE 's/^(static inline )?(enum gate_next|bool|void|uint32_t|uint64_t|struct gate_pass) (gate_[a-z_]+)\(.*/\3/p' shm/gate.h shm/gate_offer.h shm/gate_repair.h | sort -u | grep -v '^gate_\(count\|top\|owner\|flags\)$' | grep -v '^gate_record_state$' | grep -v '^gate_word$')" \
+same steps "$(sed -nE 's/^(static inline )?(enum gate_next|bool|void|uint32_t|uint64_t|struct gate_pass) (gate_[a-z_]+)\(.*/\3/p' shm/gate/gate.h shm/gate/gate_offer.h shm/gate/gate_repair.h | sort -u | grep -v '^gate_\(count\|top\|owner\|flags\)$' | grep -v '^gate_record_state$' | grep -v '^gate_word$')" \
 	"$({ sed -nE 's/^inline (gate_[a-z_]+)\(.*/\1/p' $model tests/model/gate_agent.pml tests/model/old_program.pml; sed -n 's/^ \* Not told: //p' $model | tr ' ' '\n'; } | sort -u)"
 exit $bad

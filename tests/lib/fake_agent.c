@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "../../shm/lease_check.h"
-#include "fake_agent.h"
+#include "shm/gate/lease_check.h"
+#include "tests/lib/fake_agent.h"
 
 #include <criterion/criterion.h>
 #include <dirent.h>
@@ -15,10 +15,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../shm/atom.h"
-#include "../../shm/lease_check.h"
-#include "../../shm/sys.h"
-#include "fake_locks.h"
+#include "shm/atom.h"
+#include "shm/gate/lease_check.h"
+#include "shm/sys.h"
+#include "tests/lib/fake_locks.h"
 
 static void scan(struct fake *f)
 {
@@ -66,7 +66,7 @@ static int spoiled(const void *from, uint64_t size)
 	return s.fd;
 }
 
-static int unsealed(uint64_t size)
+static int decrypted(uint64_t size)
 {
 	int fd = memfd_create("unsealed", MFD_CLOEXEC);
 
@@ -101,7 +101,7 @@ static void welcome(struct fake *f, uint32_t slot)
 	case FAKE_TWO_FDS: n = 2; break;
 	case FAKE_NO_SEALS:
 		swap = 2;
-		with = unsealed(sizeof(*s->rings));
+		with = decrypted(sizeof(*s->rings));
 		break;
 	case FAKE_BAD_TABLES:
 		swap = 0;

@@ -11,11 +11,11 @@
 
 #include <pthread.h>
 
-#include "../../lib/paxshm.h"
-#include "../../shm/arena.h"
-#include "../../shm/ring.h"
-#include "../../shm/segment.h"
-#include "../../shm/table.h"
+#include "lib/paxshm.h"
+#include "shm/gate/arena.h"
+#include "shm/session/ring.h"
+#include "shm/segment.h"
+#include "shm/table/table.h"
 
 #define FAKE_SESSIONS 8
 #define FAKE_LOCKS 8

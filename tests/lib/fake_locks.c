@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "fake_locks.h"
-#include "fake_names.h"
+#include "tests/lib/fake_locks.h"
+#include "tests/lib/fake_names.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <unistd.h>
 
-#include "../../shm/atom.h"
-#include "../../shm/gate_repair.h"
-#include "../../shm/lease_check.h"
-#include "../../shm/sys.h"
+#include "shm/atom.h"
+#include "shm/gate/gate_repair.h"
+#include "shm/gate/lease_check.h"
+#include "shm/sys.h"
 
 /* ---- locks ---- */
 

@@ -7,7 +7,7 @@
 #ifndef PAXSHM_TESTS_LIB_FAKE_LOCKS_H
 #define PAXSHM_TESTS_LIB_FAKE_LOCKS_H
 
-#include "fake_agent.h"
+#include "tests/lib/fake_agent.h"
 
 /* more: the bytes that belong to the request. */
 void fake_act(struct fake *f, uint32_t session, const struct ring_request *r, const void *more);

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "fake_names.h"
+#include "tests/lib/fake_names.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../shm/atom.h"
-#include "../../shm/state/name_table.h"
-#include "../../shm/sys.h"
-#include "fake_locks.h"
+#include "shm/atom.h"
+#include "shm/state/name_table.h"
+#include "shm/sys.h"
+#include "tests/lib/fake_locks.h"
 
 static const void *bytes_of(const char *key, uint32_t *ret_len)
 {

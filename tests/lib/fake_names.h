@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TESTS_LIB_FAKE_NAMES_H
 #define PAXSHM_TESTS_LIB_FAKE_NAMES_H
 
-#include "fake_agent.h"
+#include "tests/lib/fake_agent.h"
 
 /* Whether the request is about a name; then it is done. The mutex is held in all of these. */
 bool fake_names_act(struct fake *f, uint32_t session, const struct ring_request *r, const void *more);

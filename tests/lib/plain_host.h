@@ -12,15 +12,15 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "../../lib/lease.h"
-#include "../../shm/arena.h"
-#include "../../shm/atom.h"
-#include "../../shm/gate.h"
-#include "../../shm/ring.h"
-#include "../../shm/segment.h"
-#include "../../shm/state/lock_table.h"
-#include "../../shm/sys.h"
-#include "../../shm/table.h"
+#include "lib/core/lease.h"
+#include "shm/gate/arena.h"
+#include "shm/atom.h"
+#include "shm/gate/gate.h"
+#include "shm/session/ring.h"
+#include "shm/segment.h"
+#include "shm/state/lock_table.h"
+#include "shm/sys.h"
+#include "shm/table/table.h"
 
 #define PLAIN_SESSIONS 6u
 #define PLAIN_INCARNATION 7u

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../lib/paxshm.h"
-#include "../../shm/sys.h"
+#include "lib/paxshm.h"
+#include "shm/sys.h"
 
 /* The errors that the manual lists. */
 static const int listed[] = { ECONNREFUSED, ENOTCONN, ENETUNREACH, EBUSY, ETIMEDOUT, ECANCELED, EDEADLK, ESTALE, ESRCH, EEXIST,

@@ -5,8 +5,8 @@
 
 #include <criterion/criterion.h>
 
-#include "../../lib/session.h"
-#include "fake_agent.h"
+#include "lib/core/session.h"
+#include "tests/lib/fake_agent.h"
 
 static struct fake fake;
 static paxshm_session *ours, *theirs; /* slots 1 and 2 */

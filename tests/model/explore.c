@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "explore.h"
+#include "tests/model/explore.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 #define DEPTH 8192u
 #define PLACES (1u << 17) /* to begin with: 2 MB */

@@ -7,7 +7,7 @@
 #ifndef PAXSHM_TESTS_MODEL_EXPLORE_H
 #define PAXSHM_TESTS_MODEL_EXPLORE_H
 
-#include "gate_world.h"
+#include "tests/model/gate_world.h"
 
 struct explored {
 	uint64_t states, moves, ends;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gate: the algorithm of shm/gate.h for spin: sessions with one record each, and the agent. An inline has the name of
+ * gate: the algorithm of shm/gate/gate.h for spin: sessions with one record each, and the agent. An inline has the name of
  * the step of gate.h or gate_repair.h that it tells, a state of a record that of enum gate_state; tests/house/steps.sh
  * compares both lists. Every operation on a shared word is one atomic{}; a session may die or be stopped for ever, and
  * the agent may be followed by another, before each of them.

@@ -2,11 +2,11 @@
 /*
  * gate_hooked: see gate_hooked.h.
  */
-#include "gate_hooked.h"
+#include "tests/model/gate_hooked.h"
 
-#include "../../shm/gate.c"
-#include "../../shm/gate_offer.c"
-#include "../../shm/gate_repair.c"
+#include "shm/gate/gate.c"
+#include "shm/gate/gate_offer.c"
+#include "shm/gate/gate_repair.c"
 
 struct world world;
 struct world_bounds world_bounds;

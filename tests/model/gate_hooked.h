@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../../lib/base.h"
-#include "../../shm/atom.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
 
 enum hook_op { HOOK_LOAD,
 	       HOOK_STORE,
@@ -54,7 +54,7 @@ static inline bool hook_try(const uint64_t *p, uint64_t *expected, uint64_t valu
 #define atom_cas_seq_cst hook_cas
 #define atom_try_acq_rel hook_try
 
-#include "gate_world.h"
+#include "tests/model/gate_world.h"
 
 extern struct world_bounds world_bounds;
 

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../lib/base.h"
-#include "explore.h"
+#include "lib/base/base.h"
+#include "tests/model/explore.h"
 
 #define MOST (1u << 24)
 

@@ -3,9 +3,9 @@
 #ifndef PAXSHM_TESTS_MODEL_GATE_STEP_ACTS_H
 #define PAXSHM_TESTS_MODEL_GATE_STEP_ACTS_H
 
-#include "../../shm/gate_wait.h"
-#include "../shm/gate_space.h"
-#include "../shm/old_program.h"
+#include "shm/gate/gate_wait.h"
+#include "tests/shm/gate_space.h"
+#include "tests/shm/old_program.h"
 
 #define OWNER 1u /* this process, where somebody must own the gate before the victim comes */
 #define VICTIM 2u
@@ -23,7 +23,7 @@ struct diary {
 static struct gate_space *space;
 static struct gate_view view;
 static struct diary *diary;
-static const struct gate_patience patient = { .deadline_ns = NEVER };
+static const struct gate_wait_limit patient = { .deadline_ns = NEVER };
 
 static uint64_t word(void) { return atom_load_acquire(&space->gates[1].word); }
 
@@ -94,7 +94,7 @@ static void pair(struct gate_place *p)
 /* 0: the grant came first. */
 static void leave(struct gate_place *p)
 {
-	static const struct gate_patience none = { .deadline_ns = 1 };
+	static const struct gate_wait_limit none = { .deadline_ns = 1 };
 
 	if (gate_wait(&view, p, &none) == 0)
 		release(p);

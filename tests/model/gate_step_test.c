@@ -27,8 +27,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../shm/sys.h"
-#include "gate_step_acts.h"
+#include "shm/sys.h"
+#include "tests/model/gate_step_acts.h"
 
 #define INSTRUCTIONS_MAX 5000u
 

@@ -11,10 +11,10 @@
 #include <sched.h>
 #include <stdio.h>
 
-#include "../../shm/gate_wait.h"
-#include "../../shm/sys.h"
-#include "../shm/gate_space.h"
-#include "../shm/old_program.h"
+#include "shm/gate/gate_wait.h"
+#include "shm/sys.h"
+#include "tests/shm/gate_space.h"
+#include "tests/shm/old_program.h"
 
 #define THREADS 6u
 #define TURNS 10000u
@@ -59,7 +59,7 @@ static void release(const struct gate_place *p, bool offers)
 
 static int acquire(struct gate_place *p, bool hurry)
 {
-	struct gate_patience patience = { .deadline_ns = hurry ? sys_now_ns() + 50000 : NEVER };
+	struct gate_wait_limit wait_limit = { .deadline_ns = hurry ? sys_now_ns() + 50000 : NEVER };
 	int rc = 0;
 
 	if (gate_take(&space->gates[1], p->slot, &p->count, &p->died))
@@ -67,7 +67,7 @@ static int acquire(struct gate_place *p, bool hurry)
 	while (gate_record_state(atom_load_acquire(&view.records[p->record].state)) == GATE_RECORD_EXPECTS)
 		old_expect_over(&view, p->record);
 	do
-		rc = gate_wait(&view, p, &patience);
+		rc = gate_wait(&view, p, &wait_limit);
 	while (rc > 0);
 	return rc;
 }

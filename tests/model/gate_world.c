@@ -2,7 +2,7 @@
 /*
  * gate_world: see gate_world.h; how one operation at a time is made, gate_hooked.h.
  */
-#include "gate_world_parts.h"
+#include "tests/model/gate_world_parts.h"
 
 static const char *wrong;
 

@@ -12,7 +12,7 @@
 #ifndef PAXSHM_TESTS_MODEL_GATE_WORLD_H
 #define PAXSHM_TESTS_MODEL_GATE_WORLD_H
 
-#include "../../shm/gate_repair.h"
+#include "shm/gate/gate_repair.h"
 
 #define WORLD_SESSIONS 4u
 #define WORLD_LOG 28u

@@ -2,7 +2,7 @@
 /*
  * gate_world_agent: what the agent does with the gate's steps. See gate_world.h.
  */
-#include "gate_world_parts.h"
+#include "tests/model/gate_world_parts.h"
 
 static void open_terms(void)
 {

@@ -6,10 +6,10 @@
 #ifndef PAXSHM_TESTS_MODEL_GATE_WORLD_PARTS_H
 #define PAXSHM_TESTS_MODEL_GATE_WORLD_PARTS_H
 
-#include "gate_hooked.h"
+#include "tests/model/gate_hooked.h"
 
-#include "../../shm/gate_words.h"
-#include "../shm/old_program.h"
+#include "shm/gate/gate_words.h"
+#include "tests/shm/old_program.h"
 
 #define GATE 1u
 #define G world.gates[GATE].word

@@ -2,7 +2,7 @@
 /*
  * gate_world_session: what a session does with the gate's steps. See gate_world.h.
  */
-#include "gate_world_parts.h"
+#include "tests/model/gate_world_parts.h"
 
 enum pc world_session_first(uint32_t me, uint8_t rounds)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which mutant is alive in this process: PAXSHM_MUTANT=n, 0 or nothing: none. See lib/mutant.h. */
+/* Which mutant is alive in this process: PAXSHM_MUTANT=n, 0 or nothing: none. See lib/base/mutant.h. */
 #include <stdlib.h>
 
-#include "../../lib/mutant.h"
+#include "lib/base/mutant.h"
 
 #ifdef PAXSHM_MUTANTS
 int paxshm_mutant;

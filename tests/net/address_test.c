@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* address: addresses as people read them, and as name servers turn them round. */
-#include "../../net/address.h"
+#include "net/address.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>

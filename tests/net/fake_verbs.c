@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fake_verbs: see fake_verbs.h. It knows what links use, and refuses all else. */
-#include "fake_verbs.h"
+#include "tests/net/fake_verbs.h"
 
 #if __has_include(<infiniband/verbs.h>)
 #include <criterion/criterion.h>
@@ -8,8 +8,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../net/verbs_inside.h"
+#include "lib/base/base.h"
+#include "net/rdma/verbs_internal.h"
 
 struct fake_verbs fake_verbs;
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* link_node: see link_node.h. */
 #define _GNU_SOURCE
-#include "link_node.h"
+#include "tests/net/link_node.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 struct node node_a, node_b;
 
@@ -25,10 +25,10 @@ void on_link(void *context, const struct link_event *event)
 		snprintf(told->reason, sizeof(told->reason), "%s", event->reason);
 	if (event->hello)
 		told->hello = *event->hello;
-	if (event->terms)
-		told->terms = *event->terms;
+	if (event->settings)
+		told->settings = *event->settings;
 	told->usual = event->usual;
-	told->sealed = event->sealed;
+	told->encrypted = event->encrypted;
 	told->rdma = event->rdma;
 	told->len = event->len;
 	if (event->frame)
@@ -100,7 +100,7 @@ void prepare_node(struct node *n, uint16_t host)
 void give_key(struct node *n, char key, bool insecure)
 {
 	n->config.keys.n = 1;
-	memset(n->config.keys.key[0], key, SEAL_KEY_BYTES);
+	memset(n->config.keys.key[0], key, TLS_KEY_BYTES);
 	n->config.insecure = insecure;
 }
 
@@ -208,12 +208,12 @@ bool is_closed(int fd)
 
 void skip_terms(int fd)
 {
-	unsigned char frame[WIRE_TERMS_MAX];
-	struct wire_terms terms;
+	unsigned char frame[WIRE_SETTINGS_MAX];
+	struct cluster_settings settings;
 	ssize_t len = recv(fd, frame, sizeof(frame), 0);
 
 	cr_assert_gt(len, 0);
-	cr_assert_eq(wire_get_terms(frame, (size_t)len, &terms), 0);
+	cr_assert_eq(wire_get_settings(frame, (size_t)len, &settings), 0);
 }
 
 int begin_with_bare_peer(int engine)

@@ -7,16 +7,16 @@
 #ifndef PAXSHM_TESTS_NET_LINK_NODE_H
 #define PAXSHM_TESTS_NET_LINK_NODE_H
 
-#include "../../net/link.h"
-#include "loop_rig.h"
+#include "net/link/link.h"
+#include "tests/net/loop_rig.h"
 
 struct told {
 	enum link_event_kind kind;
 	uint16_t host;
 	char reason[512];
-	bool usual, sealed, rdma;
+	bool usual, encrypted, rdma;
 	struct wire_hello hello;
-	struct wire_terms terms;
+	struct cluster_settings settings;
 	size_t len;
 	uint64_t hash; /* of the frame */
 };

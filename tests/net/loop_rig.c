@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* loop_rig: see loop_rig.h. */
 #define _GNU_SOURCE
-#include "loop_rig.h"
+#include "tests/net/loop_rig.h"
 
 #include <errno.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 struct loop *open_engine(int engine)
 {

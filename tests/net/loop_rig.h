@@ -9,7 +9,7 @@
 #include <criterion/parameterized.h>
 #include <netinet/in.h>
 
-#include "../../net/loop_engine.h"
+#include "net/loop/loop_engine.h"
 
 #define EPOLL LOOP_FLAVOURS /* beside the flavours of io_uring */
 

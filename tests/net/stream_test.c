@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
-#include "../../lib/base.h"
-#include "../../net/stream.h"
+#include "lib/base/base.h"
+#include "net/stream.h"
 
 static unsigned char bytes[WIRE_FRAME_MAX + 4096];
 

@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
-#include "../../lib/base.h"
-#include "../../net/wire.h"
+#include "lib/base/base.h"
+#include "net/wire.h"
 
 #define VALUE_MAX 256u
 
@@ -61,28 +61,28 @@ static void set_length(size_t len)
 
 Test(wire, a_card_is_read_as_it_was_written)
 {
-	const struct wire_card card = { .pair = 0x123456, .psn = 0xffffff, .answers = 7, .lid = 9, .mtu = 5, .gid = { [10] = 0xff, 0xff, 192, 0, 2, 7 } };
-	struct wire_card got;
-	unsigned char frame[WIRE_CARD_SIZE + 1] = { 0 };
+	const struct rdma_endpoint card = { .pair = 0x123456, .psn = 0xffffff, .answers = 7, .lid = 9, .mtu = 5, .gid = { [10] = 0xff, 0xff, 192, 0, 2, 7 } };
+	struct rdma_endpoint got;
+	unsigned char frame[WIRE_ENDPOINT_SIZE + 1] = { 0 };
 
-	cr_assert_eq(wire_put_card(frame, sizeof(frame), &card), WIRE_CARD_SIZE);
-	cr_assert_eq(wire_get_card(frame, WIRE_CARD_SIZE, &got), 0);
+	cr_assert_eq(wire_put_endpoint(frame, sizeof(frame), &card), WIRE_ENDPOINT_SIZE);
+	cr_assert_eq(wire_get_endpoint(frame, WIRE_ENDPOINT_SIZE, &got), 0);
 	cr_expect_arr_eq(&got, &card, sizeof(card));
-	for (size_t short_of = 0; short_of < WIRE_CARD_SIZE; short_of++)
-		cr_expect_eq(wire_get_card(frame, short_of, &got), -EPROTO);
-	cr_assert_eq(wire_put_card(frame, sizeof(frame), &(struct wire_card){ .answers = 7 }), WIRE_CARD_SIZE);
-	cr_expect_eq(wire_get_card(frame, WIRE_CARD_SIZE, &got), 0, "no");
-	cr_assert_eq(wire_put_card(frame, sizeof(frame), &(struct wire_card){ .pair = 7, .mtu = 6 }), WIRE_CARD_SIZE);
-	cr_expect_eq(wire_get_card(frame, WIRE_CARD_SIZE, &got), -EPROTO, "no MTU");
-	cr_assert_eq(wire_put_card(frame, sizeof(frame), &(struct wire_card){ .mtu = 1 }), WIRE_CARD_SIZE);
-	cr_expect_eq(wire_get_card(frame, WIRE_CARD_SIZE, &got), -EPROTO, "neither an offer nor an answer");
+	for (size_t short_of = 0; short_of < WIRE_ENDPOINT_SIZE; short_of++)
+		cr_expect_eq(wire_get_endpoint(frame, short_of, &got), -EPROTO);
+	cr_assert_eq(wire_put_endpoint(frame, sizeof(frame), &(struct rdma_endpoint){ .answers = 7 }), WIRE_ENDPOINT_SIZE);
+	cr_expect_eq(wire_get_endpoint(frame, WIRE_ENDPOINT_SIZE, &got), 0, "no");
+	cr_assert_eq(wire_put_endpoint(frame, sizeof(frame), &(struct rdma_endpoint){ .pair = 7, .mtu = 6 }), WIRE_ENDPOINT_SIZE);
+	cr_expect_eq(wire_get_endpoint(frame, WIRE_ENDPOINT_SIZE, &got), -EPROTO, "no MTU");
+	cr_assert_eq(wire_put_endpoint(frame, sizeof(frame), &(struct rdma_endpoint){ .mtu = 1 }), WIRE_ENDPOINT_SIZE);
+	cr_expect_eq(wire_get_endpoint(frame, WIRE_ENDPOINT_SIZE, &got), -EPROTO, "neither an offer nor an answer");
 }
 
 /* ---- terms ---- */
 
 Test(wire, terms_are_read_as_they_were_written)
 {
-	const struct wire_terms terms = { .n_voters = 7,
+	const struct cluster_settings settings = { .n_voters = 7,
 					  .voters = { 1, 2, 3, 4, 5, 6, 0xffff },
 					  .rows = 1,
 					  .cells = 2,
@@ -92,21 +92,21 @@ Test(wire, terms_are_read_as_they_were_written)
 					  .drift_ppm = 6,
 					  .agreed = 4,
 					  .serves = true };
-	unsigned char again[WIRE_TERMS_MAX];
-	struct wire_terms got;
-	int len = wire_put_terms(frame, sizeof(frame), &terms);
+	unsigned char again[WIRE_SETTINGS_MAX];
+	struct cluster_settings got;
+	int len = wire_put_settings(frame, sizeof(frame), &settings);
 
-	cr_assert_eq(len, WIRE_TERMS_MAX);
-	cr_assert_eq(wire_get_terms(frame, (size_t)len, &got), 0);
-	cr_expect_eq(got.host_lease_ns, terms.host_lease_ns);
-	cr_assert_eq(wire_put_terms(again, sizeof(again), &got), len);
+	cr_assert_eq(len, WIRE_SETTINGS_MAX);
+	cr_assert_eq(wire_get_settings(frame, (size_t)len, &got), 0);
+	cr_expect_eq(got.host_lease_ns, settings.host_lease_ns);
+	cr_assert_eq(wire_put_settings(again, sizeof(again), &got), len);
 	cr_expect_eq(memcmp(again, frame, (size_t)len), 0);
 	for (size_t short_of = 0; short_of < (size_t)len; short_of++)
-		cr_expect_eq(wire_get_terms(frame, short_of, &got), -EPROTO);
+		cr_expect_eq(wire_get_settings(frame, short_of, &got), -EPROTO);
 	frame[len - 1] = 2;
-	cr_expect_eq(wire_get_terms(frame, (size_t)len, &got), -EPROTO, "no truth value");
+	cr_expect_eq(wire_get_settings(frame, (size_t)len, &got), -EPROTO, "no truth value");
 	frame[WIRE_HEADER] = 8;
-	cr_expect_eq(wire_get_terms(frame, (size_t)len, &got), -EPROTO, "too many voters");
+	cr_expect_eq(wire_get_settings(frame, (size_t)len, &got), -EPROTO, "too many voters");
 }
 
 /* ---- the header ---- */

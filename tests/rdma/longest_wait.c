@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/paxshm.h"
+#include "lib/paxshm.h"
 
 static uint64_t now_us(void)
 {

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../shm/ring.h"
-#include "../cluster/raw_session.h"
+#include "shm/session/ring.h"
+#include "tests/cluster/raw_session.h"
 
 #define EXCLUSIVE 5
 

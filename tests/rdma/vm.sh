@@ -107,9 +107,9 @@ ${CC:-cc} -O2 -shared -fPIC -o root/lib/slow_card.so "$here/slow_card.c" -ldl
 faults() {
 	hosts=5 command=inside.sh shown='^  (ok|WRONG|     )'
 	# shellcheck disable=SC2086
-	${CC:-cc} -O2 -o longest_wait "$here/longest_wait.c" -L"$BUILD" -lpaxshm
+	${CC:-cc} -O2 -iquote "$here/../.." -o longest_wait "$here/longest_wait.c" -L"$BUILD" -lpaxshm
 	# shellcheck disable=SC2086
-	${CC:-cc} -O2 -o many_locks "$here/many_locks.c" "$here/../cluster/raw_session.c" "$BUILD"/shm/{ring,arena,sys}.o
+	${CC:-cc} -O2 -iquote "$here/../.." -o many_locks "$here/many_locks.c" "$here/../cluster/raw_session.c" "$BUILD"/shm/{session/ring,gate/arena,sys}.o
 	for program in longest_wait many_locks; do with_libraries $program bin; done
 	for program in setpriv prlimit; do installed $program; done
 	cp "$here/inside.sh" root/bin

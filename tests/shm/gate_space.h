@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "../../lib/base.h"
-#include "../../shm/gate_repair.h"
+#include "lib/base/base.h"
+#include "shm/gate/gate_repair.h"
 
 #define GATE_SPACE_RECORDS 8u
 

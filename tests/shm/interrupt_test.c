@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* interrupt: a signal ends whatever wait, in a session that was opened so, and no other. */
 #define _GNU_SOURCE
-#include "../../shm/interrupt.h"
+#include "shm/interrupt.h"
 
 #include <criterion/criterion.h>
 #include <limits.h>
 #include <signal.h>
 #include <sys/time.h>
 
-#include "../lib/fake_agent.h"
+#include "tests/lib/fake_agent.h"
 
 #define RING_US 20000 /* again and again: one that comes before the sleep ends nothing */
 

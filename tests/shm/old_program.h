@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * old_program: stands for programs linked with an older libpaxshm, which offer each other a gate before the other has asked. Today's
- * agent and programs must serve them: shm/gate_offer.h has the states of word and record.
+ * agent and programs must serve them: shm/gate/gate_offer.h has the states of word and record.
  *
  * `stands` of a place here: its record says that its thread has accepted an offer.
  */
 #ifndef PAXSHM_TESTS_SHM_OLD_PROGRAM_H
 #define PAXSHM_TESTS_SHM_OLD_PROGRAM_H
 
-#include "../../shm/gate_offer.h"
-#include "../../shm/gate_words.h"
+#include "shm/gate/gate_offer.h"
+#include "shm/gate/gate_words.h"
 
 /* The record to which the gate is offered; 0: it is not. */
 static inline uint32_t old_heir(uint64_t word) { return gate_flags(word) & GATE_OFFERED ? gate_top(word) : 0; }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* segment: sealed, of one size, there as a whole, and read-only where it was handed out so. */
 #define _GNU_SOURCE
-#include "../../shm/segment.h"
+#include "shm/segment.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

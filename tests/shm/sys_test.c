@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sys: sleeping and waking across processes, spinning that ends, descriptors that never leak. */
 #define _GNU_SOURCE
-#include "../../shm/sys.h"
+#include "shm/sys.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -18,8 +18,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../shm/atom.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
 
 static uint32_t *shared_words(void)
 {

@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#include "../../shm/atom.h"
-#include "../../shm/table.h"
-#include "../../shm/table_slots.h"
+#include "shm/atom.h"
+#include "shm/table/table.h"
+#include "shm/table/table_slots.h"
 
 #define ROWS 8u
 #define BUCKETS 2u /* with that many rows: seven of one bucket find room there, the last one in the other */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voter_list: a list from a peer or a disk names only hosts that can exist, because its ids index arrays. */
-#include "../../shm/voter_list.h"
+#include "shm/voter_list.h"
 
 #include <criterion/criterion.h>
 

@@ -4,12 +4,12 @@
  * request, announce it, look, sleep on the call's bell, cancel at a deadline - through the real
  * rings. They die at any of these points.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../shm/arena.h"
-#include "../../shm/atom.h"
+#include "shm/gate/arena.h"
+#include "shm/atom.h"
 
 #define PROBED 60u       /* keys that are tried at the end */
 #define LOOK_NS (5 * US) /* how long a thread takes to see that it was woken */

@@ -5,7 +5,7 @@
  * host that is suspended: CLOCK_MONOTONIC stands then, CLOCK_BOOTTIME, by which leases are counted, goes on. A
  * clock that jumps is beyond the bound: until every lease of that time is over, only tokens are asked to be right.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #define MILLION 1000000ll
 

@@ -5,20 +5,20 @@
  *
  * The faults stay within what docs/design.md promises ("Limits"): may_forget_eras() and may_lose() say what that is.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../tools/paxshmd/agent/replication/replication.h"
+#include "tools/paxshmd/agent/replication/replication.h"
 
-static const struct persistent_header *state_of(const struct host *h)
+static const struct agent_state_header *state_of(const struct host *h)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 
 	return p->segment.magic ? p : NULL;
 }
 
-static bool is_wished(const struct host *h)
+static bool is_desired(const struct host *h)
 {
 	for (uint32_t i = 0; i < h->config.n_voters; i++)
 		if (h->config.voters[i] == h->id)
@@ -51,17 +51,17 @@ void disk_init(struct sim *s, struct host *h)
 
 void disk_read(struct sim *s, struct host *h, bool fresh)
 {
-	struct agent_record *r = &h->disk.record;
+	struct agent_era_file *r = &h->disk.record;
 
 	if (fresh) {
-		h->config.founding = h->disk.bootstrap && !r->is_marked && is_wished(h);
+		h->config.founding = h->disk.bootstrap && !r->is_marked && is_desired(h);
 		h->disk.bootstrap = h->id == s->plan.founder; /* there it stays in the unit */
 		r->is_marked |= h->config.founding;
 		if (h->config.founding && h->lives)
 			sim_mark(s, MARK_FOUNDS_AGAIN);
 	}
 	h->config.record = *r;
-	h->config.record.kept = is_wished(h) || r->exists || r->is_hidden;
+	h->config.record.kept = is_desired(h) || r->exists || r->is_hidden;
 	if (!r->exists || r->is_current)
 		h->config.record.gone_ns = r->is_marked ? host_clock(s, h) : 0;
 }
@@ -78,10 +78,10 @@ static bool majority_keeps_history(const struct sim *s)
 	return 2 * n > l.n;
 }
 
-/* As record_file_write(): a later era stays, and a later list. */
+/* As era_file_write(): a later era stays, and a later list. */
 static void store(struct sim *s, struct disk *d)
 {
-	struct agent_record *r = &d->record, before = *r;
+	struct agent_era_file *r = &d->record, before = *r;
 
 	r->exists = r->is_marked = r->is_current = true;
 	r->is_hidden = false;
@@ -124,7 +124,7 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 	if (d->writes) /* the child of the agent before */
 		finish_write(s, d);
 	trace(s, "host %u: writes its record: era %u, list %llx", h->id, a->era, (unsigned long long)a->voters->version);
-	d->written = (struct agent_record){ .era = a->era, .history = a->history, .voters = *a->voters };
+	d->written = (struct agent_era_file){ .era = a->era, .history = a->history, .voters = *a->voters };
 	d->writes = true;
 	d->writer = h->lives;
 	d->done_ns = s->now_ns + takes_ns;
@@ -248,13 +248,13 @@ bool disk_is_left_over(const struct sim *s, const struct host *h)
 /* With another list of voters, too, it is refused in each of its states. */
 void disk_remove_left_over(struct sim *s, struct host *h)
 {
-	struct agent_record *r = &h->disk.record;
+	struct agent_era_file *r = &h->disk.record;
 
 	if (!s->disks.founding_is_forgotten || !r->history || r->history == s->disks.history || h->memory.tables->agreed.history || !sim_leader(s))
 		return;
 	host_lose_memory(s, h);
 	trace(s, "host %u: its record is of a forgotten founding, and is removed", h->id);
-	*r = (struct agent_record){ .is_marked = true };
+	*r = (struct agent_era_file){ .is_marked = true };
 	s->disks.some_lost = true;
 }
 
@@ -273,7 +273,7 @@ bool disks_know_history(const struct sim *s)
 	unsigned n = 0;
 
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
-		const struct agent_record *r = &s->host[id].disk.record;
+		const struct agent_era_file *r = &s->host[id].disk.record;
 
 		if (r->exists && !r->history)
 			return false;
@@ -340,8 +340,8 @@ static bool voters_remember(const struct sim *s, const struct host *h, uint32_t 
 /* It could help to begin the latest era once more, or with an earlier list. */
 static bool is_behind(const struct sim *s, const struct host *h)
 {
-	const struct agent_record *r = &h->disk.record;
-	const struct persistent_header *p = state_of(h);
+	const struct agent_era_file *r = &h->disk.record;
+	const struct agent_state_header *p = state_of(h);
 
 	if (h->id == s->plan.founder && !r->exists && !r->is_hidden) /* it is about to write a record of the first era */
 		return true;
@@ -360,7 +360,7 @@ static bool is_minority_behind(const struct sim *s, const struct host *h, const 
 }
 
 /* Whether others make good what this disk would forget: every majority has a voter whose record is right. */
-static bool may_forget_eras(const struct sim *s, const struct host *h, const struct agent_record *image)
+static bool may_forget_eras(const struct sim *s, const struct host *h, const struct agent_era_file *image)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *other = &s->host[id];
@@ -375,7 +375,7 @@ static bool may_forget_eras(const struct sim *s, const struct host *h, const str
 bool disk_put_back(struct sim *s, struct host *h)
 {
 	struct disk *d = &h->disk;
-	struct agent_record image;
+	struct agent_era_file image;
 
 	if (!d->n_images || s->plan.datagrams || !disks_know_history(s))
 		return false;
@@ -409,7 +409,7 @@ static bool another_has_record(const struct sim *s, const struct host *h)
 static bool somebody_would_found(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->plan.voters; id++) {
-		const struct agent_record *r = &s->host[id].disk.record;
+		const struct agent_era_file *r = &s->host[id].disk.record;
 
 		if (r->is_marked && !r->exists && !r->is_hidden)
 			return true;
@@ -421,7 +421,7 @@ static bool somebody_would_found(const struct sim *s)
  * that is an old one. */
 static bool may_lose(const struct sim *s, const struct host *h)
 {
-	struct agent_record first = { .voters = latest_list(s) };
+	struct agent_era_file first = { .voters = latest_list(s) };
 
 	if (!disks_know_history(s) || (!s->plan.loses_most_disks && !majority_knows_votes(s, h)))
 		return false;
@@ -438,7 +438,7 @@ bool disk_lose(struct sim *s, struct host *h)
 	trace(s, "host %u: %s", h->id, is_unreadable ? "its record cannot be read any more" : "has a new disk");
 	if (h->disk.record.exists)
 		sim_mark(s, is_unreadable ? MARK_RECORD_UNREADABLE : MARK_DISK_LOST);
-	h->disk.record = (struct agent_record){ .is_hidden = is_unreadable, .is_marked = is_unreadable };
+	h->disk.record = (struct agent_era_file){ .is_hidden = is_unreadable, .is_marked = is_unreadable };
 	s->disks.some_lost = true;
 	return true;
 }

@@ -3,7 +3,7 @@
 #ifndef PAXSHM_TESTS_SIM_ERAS_H
 #define PAXSHM_TESTS_SIM_ERAS_H
 
-#include "../../tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent.h"
 
 #define SIM_ERAS 256u
 
@@ -21,15 +21,15 @@ struct era_log { /* [slot - era_begin()] */
 #define DISK_IMAGES 8u
 
 struct disk {
-	struct agent_record record;             /* what the next state of its host finds */
-	struct agent_record image[DISK_IMAGES]; /* earlier records: [n % DISK_IMAGES] */
+	struct agent_era_file record;             /* what the next state of its host finds */
+	struct agent_era_file image[DISK_IMAGES]; /* earlier records: [n % DISK_IMAGES] */
 	unsigned n_images;
 	bool bootstrap;       /* paxshmd is started with that option */
 	uint64_t fails_until; /* it is full, or read-only */
 	unsigned failures;    /* of the last writes, in a row */
 
 	bool writes; /* one is under way: */
-	struct agent_record written;
+	struct agent_era_file written;
 	uint64_t done_ns;
 	uint64_t n_writes, writer; /* its number; which agent of the host waits for the answer */
 
@@ -72,7 +72,7 @@ bool disks_too_few(const struct sim *s);                           /* no majorit
 bool disks_wait_for_person(struct sim *s);                         /* and nobody has led for as long as that would take */
 uint64_t disks_retry_ns(const struct sim *s);                      /* by then every write has ended, and those that failed are repeated */
 
-/* ---- wishes.c ---- */
+/* ---- desired_voters.c ---- */
 
 struct wish_file { /* the voters of a configuration */
 	uint16_t voters[PAXOS_VOTERS_MAX];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What goes wrong, and when. */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 enum { FAULT_RESET,
        FAULT_PARTITION,
@@ -136,7 +136,7 @@ static void happen_withhold(struct sim *s)
 {
 	struct host *h = some_host(s);
 
-	h->withhold = h->withhold ? WITHHOLD_NOTHING : (enum agent_withhold)sim_pick(s, WITHHOLD_FOR_NOW, WITHHOLD_REFUSED);
+	h->grants_paused = h->grants_paused ? GRANTS_ALLOWED : (enum grants_paused)sim_pick(s, GRANTS_PAUSED, GRANTS_REFUSED);
 	host_wake(s, h, 0);
 }
 
@@ -352,7 +352,7 @@ void faults_heal(struct sim *s)
 		struct host *h = &s->host[a];
 
 		clock_resume(s, h);
-		h->withhold = WITHHOLD_NOTHING;
+		h->grants_paused = GRANTS_ALLOWED;
 		wishes_tell(s, h);
 		if (h->leave_until)
 			host_lose_memory(s, h);

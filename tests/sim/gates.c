@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Programs at gates: what libpaxshm does there, by the same steps (shm/gate.h) over the host's arena, each of them an event of
+ * Programs at gates: what libpaxshm does there, by the same steps (shm/gate/gate.h) over the host's arena, each of them an event of
  * its own. Between any two of them the program may be stopped, frozen or killed.
  *
  *   TAKE ---- free ----------------------------------> LEASE -- all good --> HOLDS
@@ -13,14 +13,14 @@
  *
  *   HOLDS --> FREE --> PASS <--> WAKE       each of them --> TELL, when the agent has the gate now
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../lib/mutant.h"
-#include "../../shm/arena.h"
-#include "../../shm/lease_check.h"
-#include "../shm/old_program.h"
+#include "lib/base/mutant.h"
+#include "shm/gate/arena.h"
+#include "shm/gate/lease_check.h"
+#include "tests/shm/old_program.h"
 
 #define STEP_NS (2 * US)
 #define SLEEP_NS SECOND

@@ -4,11 +4,11 @@
  * owner that neither its program nor the agent knows of keeps the lock for ever; what is put right a moment later in
  * the same step is seen only here.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
-#include "../../shm/arena.h"
-#include "../../tools/paxshmd/agent/core/persistent_state.h"
-#include "../shm/old_program.h"
+#include "shm/gate/arena.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
+#include "tests/shm/old_program.h"
 
 static bool thread_knows(const struct client *c, uint32_t gate, uint32_t count)
 {
@@ -100,7 +100,7 @@ void gates_check_left(struct sim *s, const struct host *h, const struct left *le
 
 struct left gates_left(const struct host *h)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const unsigned char *base = h->memory.private;
 
 	return (struct left){
@@ -115,7 +115,7 @@ struct left gates_left(const struct host *h)
 
 static const struct host_lock *line_at(const struct host *h, uint32_t gate)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 
 	return (const struct host_lock *)((const unsigned char *)p + p->locks_at) + gate;
 }
@@ -123,7 +123,7 @@ static const struct host_lock *line_at(const struct host *h, uint32_t gate)
 /* Its release is under way: chosen or not, it may be at any time. */
 static bool given_back(const struct host *h, uint64_t delegation)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const struct stored_command *commands = (const struct stored_command *)((const unsigned char *)p + p->commands_at);
 
 	for (uint64_t n = p->first_number; n < p->next_number; n++) {
@@ -140,7 +140,7 @@ static bool given_back(const struct host *h, uint64_t delegation)
 /* Also of what a killed agent leaves, when its last group is taken back. */
 void gates_check(struct sim *s, const struct host *h)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	struct gate_view v = gates_view(h);
 	struct left left = gates_left(h);
 

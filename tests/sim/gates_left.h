@@ -3,14 +3,14 @@
 #ifndef PAXSHM_TESTS_SIM_GATES_LEFT_H
 #define PAXSHM_TESTS_SIM_GATES_LEFT_H
 
-#include "../../tools/paxshmd/agent/core/persistent_state.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
 
 struct sim;
 struct host;
 
 /* The agent's memory, or what it would be after a death. */
 struct left {
-	const struct persistent_header *header;
+	const struct agent_state_header *header;
 	const struct session_record *sessions;
 	const struct request *claims;
 	const struct host_lock *lines;

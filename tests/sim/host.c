@@ -4,7 +4,7 @@
  * agent. The loop hands in what has come, then TURN, then sleeps if it may - and dies where it is told
  * to: between steps, between two actions of one step, after a commit, or inside a group of changes.
  */
-#include "mail.h"
+#include "tests/sim/messages.h"
 
 #define LOOP_NS (2 * US) /* one turn of the loop */
 #define LEAVE_PAUSE_NS (5 * MS)
@@ -136,7 +136,7 @@ static void empty_inbox(struct sim *s, struct host *h)
 /* An install that has begun, and perhaps one whose tables stand while the log is not yet trimmed. */
 static void mark_death_in_copy(struct sim *s, const struct host *h)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const struct tables *t = h->memory.tables;
 
 	if (!p->installing)
@@ -183,7 +183,7 @@ void host_lose_memory(struct sim *s, struct host *h)
 	if (h->agent)
 		host_die(s, h, sim_about(s, ONE_OF(s, 5 * MS, 300 * MS)));
 	/* A keeper that was restarted knows its predecessor's nonce, unless the machine was. */
-	h->config.heir_of = sim_chance(s, 1, 2) ? ((struct persistent_header *)h->memory.private)->nonce : 0;
+	h->config.heir_of = sim_chance(s, 1, 2) ? ((struct agent_state_header *)h->memory.private)->nonce : 0;
 	memset(h->memory.private, 0, h->private_size);
 	memset(h->memory.tables, 0, h->tables_size);
 	memset(h->memory.arena, 0, h->arena_size);
@@ -255,7 +255,7 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 			break;
 		}
 		sim_fail(s, "host %u cannot read what host %u sent: %s", h->id, a->to, a->text);
-	case ACTION_WAKE_MAIL:
+	case ACTION_WAKE_MESSAGE:
 		mail_woken(s, h, a->slot, a->call);
 		break;
 	case ACTION_HELLO:
@@ -265,7 +265,7 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 	case ACTION_RELINK:
 		network_reset(s, h->id, a->to);
 		break;
-	case ACTION_RECORD:
+	case ACTION_WRITE_ERA_FILE:
 		disk_write(s, h, a);
 		break;
 	case ACTION_LOG:
@@ -293,7 +293,7 @@ static bool doomed_at_action(struct host *h)
 /* A copy that is being installed is soon done: deaths in it, and in the group that ends it, are helped along. */
 static bool dies_installing(struct sim *s, struct host *h)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 
 	if (!p->installing || !s->plan.crash_ns || sim_smooth(s) || h->doom != DOOM_NONE || !sim_chance(s, 1, 100))
 		return false;
@@ -390,7 +390,7 @@ static bool link_up(struct sim *s, struct host *h, const struct parcel *p)
 	h->up[p->from] = p->connection;
 	h->up_votes[p->from] = theirs.votes;
 	trace(s, "host %u: link to %u is up", h->id, p->from);
-	h->late_hello[p->from] = theirs.nonce != ((const struct persistent_header *)s->host[p->from].memory.private)->nonce;
+	h->late_hello[p->from] = theirs.nonce != ((const struct agent_state_header *)s->host[p->from].memory.private)->nonce;
 	network_reset_if_vote_changed(s, h, p->from);
 	return step(s, h, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = p->from, .hello = &theirs });
 }
@@ -445,7 +445,7 @@ static bool handle(struct sim *s, struct host *h, const struct parcel *p)
 	case PARCEL_OPEN:
 		return session_open(s, h, p->client);
 	case PARCEL_RECORDED:
-		return step(s, h, &(struct agent_event){ .kind = AGENT_RECORDED, .era = p->len, .history = p->connection, .error = *(const int *)p->bytes });
+		return step(s, h, &(struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = p->len, .history = p->connection, .error = *(const int *)p->bytes });
 	case PARCEL_GONE:
 		return p->client->id != p->connection || session_gone(s, h, p->client);
 	}
@@ -476,13 +476,13 @@ static bool tell_time(struct sim *s, struct host *h)
 /* The reactor says it before anything else. */
 static bool tell_withhold(struct sim *s, struct host *h)
 {
-	if (h->withhold == h->withheld)
+	if (h->grants_paused == h->withheld)
 		return true;
-	h->withheld = h->withhold;
-	trace(s, "host %u: %s", h->id, h->withhold ? "is to give no locks" : "may give locks");
-	if (h->withhold)
+	h->withheld = h->grants_paused;
+	trace(s, "host %u: %s", h->id, h->grants_paused ? "is to give no locks" : "may give locks");
+	if (h->grants_paused)
 		sim_mark(s, h->leading ? MARK_LEADER_WITHHELD : MARK_HOST_WITHHELD);
-	return step(s, h, &(struct agent_event){ .kind = AGENT_WITHHOLD, .withhold = h->withhold });
+	return step(s, h, &(struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = h->grants_paused });
 }
 
 /* Until nothing is left, or for as long as it may take. Another agent comes over fresh memory, and perhaps not before the lease of this one ends. */
@@ -497,7 +497,7 @@ static void leave(struct sim *s, struct host *h)
 		host_wake(s, h, LEAVE_PAUSE_NS);
 		return;
 	}
-	sim_mark(s, left && !((const struct persistent_header *)h->memory.private)->incarnation ? MARK_HOST_LEFT : MARK_HOST_LEFT_OWNING);
+	sim_mark(s, left && !((const struct agent_state_header *)h->memory.private)->incarnation ? MARK_HOST_LEFT : MARK_HOST_LEFT_OWNING);
 	host_die(s, h, sim_about(s, ONE_OF(s, 20 * MS, s->plan.host_lease_ns, 2 * s->plan.host_lease_ns)));
 }
 
@@ -589,7 +589,7 @@ static void die_at_birth(struct sim *s, struct host *h)
 	sim_mark(s, MARK_CRASH_AT_BIRTH);
 	agent_free(h->agent);
 	h->agent = NULL;
-	((struct persistent_header *)h->memory.private)->segment.magic = 0;
+	((struct agent_state_header *)h->memory.private)->segment.magic = 0;
 	h->config.nonce = random_next(&s->random) | 1;
 }
 
@@ -605,7 +605,7 @@ void host_start(struct sim *s, struct host *h)
 
 	h->config.seed = random_next(&s->random);
 	h->config.nonce = random_next(&s->random) | 1;
-	h->withheld = WITHHOLD_NOTHING;
+	h->withheld = GRANTS_ALLOWED;
 	disk_read(s, h, fresh);
 	if (fresh && sim_chance(s, 1, 8))
 		die_at_birth(s, h);

@@ -10,7 +10,7 @@
  *       |                 |                   | who waits to have one   |                         |
  *       |                 |                   | alone gets it           |                         |
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #define ROUNDS 20u                                   /* elections' time, to settle */
 #define COPY_NS (25 * s->plan.heartbeat_ns + SECOND) /* a host that takes a copy and falls silent keeps others waiting for so long */
@@ -199,7 +199,7 @@ static void check_offices(struct sim *s)
 static bool lingers(const struct sim *s, const struct client *c)
 {
 	const unsigned char *base = s->host[c->host].memory.private;
-	const struct persistent_header *p = s->host[c->host].memory.private;
+	const struct agent_state_header *p = s->host[c->host].memory.private;
 	const struct session_record *record = (const struct session_record *)(base + p->sessions_at) + c->slot;
 
 	return record->state == SESSION_ENDING && !record->requests && record->sweep_at == SWEEP_DONE && s->now_ns < c->gone_ns + ANSWER_NS;

@@ -3,7 +3,7 @@
  * What must hold of Paxos after every step: read from the acceptors' memory, and from what they say. A
  * value counts as chosen when a majority of the voters was seen to have accepted it in one ballot.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 typedef unsigned long long ull;
 

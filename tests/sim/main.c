@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #define WORKERS_MAX 16u
 #define SEED_SECONDS 120u  /* a seed that takes longer goes in circles */

@@ -75,11 +75,11 @@
 	M(HOST_LEFT_OWNING, 1, "hosts that stopped while their programs still owned locks, or nobody heard") \
 	M(HOST_WITHHELD, 1, "hosts that were told to give no locks for a while") \
 	M(LEADER_WITHHELD, 1, "leaders that were told so") \
-	M(MAIL_TAKEN, 1, "messages that were received") \
-	M(MAIL_REPLIED, 1, "calls that got their reply") \
-	M(MAIL_RELAYED, 1, "of them, through a third host") \
-	M(MAIL_PARTLY, 1, "batches of which a part found room") \
-	M(MAIL_BROKEN, 1, "messages that were perhaps delivered") \
+	M(MESSAGE_TAKEN, 1, "messages that were received") \
+	M(MESSAGE_REPLIED, 1, "calls that got their reply") \
+	M(MESSAGE_RELAYED, 1, "of them, through a third host") \
+	M(MESSAGE_PARTLY, 1, "batches of which a part found room") \
+	M(MESSAGE_BROKEN, 1, "messages that were perhaps delivered") \
 	M(NAME_OWNED, 1, "programs that were given a name") \
 	M(NAME_PUBLISHED, 1, "reports of them that were published") \
 	M(NAME_REGISTERED, 1, "names that were published with the grant") \
@@ -206,12 +206,12 @@
 	M(RECORD_BUSY, 1, "places in line that were not yet out of the last one") \
 	M(DECLINED_KEY, 0, "locks declined: the gate is another lock's") \
 	M(DECLINED_RANGE, 1, "locks declined: the tokens are used up") \
-	/* Hardly ever at random: tests/lib/local_lock_test plays it. */ \
+	/* Hardly ever at random: tests/lib/locks/local_lock_test plays it. */ \
 	M(DECLINED_LIFE, 0, "locks declined: of another life of the host") \
 	M(DECLINED_LEASE, 1, "locks declined: the lease has ended") \
 	M(LEASE_ASKED_BOOT, 1, "leases near their end, or clocks that moved: the exact clock decided") \
 	M(GATE_MENDED, 1, "gates put right that somebody had written over") \
-	/* Releases do not go through rings: a program that waits fills none. tests/lib/call_test does. */ \
+	/* Releases do not go through rings: a program that waits fills none. tests/lib/core/call_test does. */ \
 	M(RING_FULL, 0, "requests that found their ring full") \
 	M(ROLLED_BACK, 1, "groups rolled back by a successor") \
 	M(ROLLBACK_COMPARED, 1, "groups rolled back in a copy and compared") \

@@ -4,11 +4,11 @@
  * one program at most is behind a name, its tokens rise with each start, what is published belongs to a delegation, and
  * nobody sleeps through a change.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../shm/table_names.h"
+#include "shm/table/table_names.h"
 
 static struct names *names_at(const struct host *h)
 {
@@ -36,14 +36,14 @@ static bool version_at(const struct host *h, const struct thread *t, uint64_t *r
 
 void names_begin(struct sim *s, struct client *c, struct thread *t)
 {
-	uint64_t what = sim_pick(s, 0, 19), patience_ns = sim_about(s, 4 * s->plan.hold_ns + 20 * MS);
+	uint64_t what = sim_pick(s, 0, 19), timeout_ns = sim_about(s, 4 * s->plan.hold_ns + 20 * MS);
 
 	t->naming = (struct naming){ .name = (uint8_t)sim_pick(s, 0, SIM_NAMES - 1), .step = what < 5 ? NAMING_WATCHES : what == 5 ? NAMING_STOPS
 																   : NAMING_WAITS };
 	t->naming.registers = t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2);
 	t->naming.pid = (c->id + 1) * 64 + (uint32_t)(t - c->thread);
 	t->flags = t->naming.step == NAMING_WAITS && sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;
-	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(patience_ns, 10 * SECOND);
+	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(timeout_ns, 10 * SECOND);
 	if (t->naming.step == NAMING_WATCHES && !version_at(&s->host[c->host], t, &t->naming.saw))
 		t->naming.saw = 0;
 	client_asks_name(s, c, t);
@@ -183,7 +183,7 @@ void names_check(struct sim *s, const struct host *h)
 /* A report or a stop that no command has room for. */
 bool names_wait_for_room(const struct host *h, const struct client *c)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	uint32_t op = c->rings->requests[c->rings->request_head % RING_REQUESTS].op;
 
 	if (c->rings->request_head == c->rings->request_tail)

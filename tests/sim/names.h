@@ -4,8 +4,8 @@
 #ifndef PAXSHM_TESTS_SIM_NAMES_H
 #define PAXSHM_TESTS_SIM_NAMES_H
 
-#include "../../shm/ring.h"
-#include "../../shm/state/command.h"
+#include "shm/session/ring.h"
+#include "shm/state/command.h"
 
 struct sim;
 struct host;

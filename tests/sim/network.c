@@ -4,9 +4,9 @@
  * stands; when it breaks, everything from some point on is lost and each side learns of it in its
  * own time. With datagrams, single frames are lost, doubled and overtaken as well.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
-#include "../../net/link_hello.h"
+#include "net/link/hello_check.h"
 
 #define CONNECT_NS (20 * MS) /* between attempts, about */
 
@@ -163,11 +163,11 @@ static void say_hello(struct sim *s, uint16_t from, uint16_t to, uint64_t connec
 	post(s, to, parcel_new(PARCEL_HELLO, from, connection, s->frame, (size_t)len), 0, true);
 }
 
-/* As link_greet.c decides it of a host with another list of voters. */
+/* As hello_exchange.c decides it of a host with another list of voters. */
 static bool admits(const struct host *h, const struct host *other)
 {
 	struct wire_hello ours = agent_hello(h->agent), theirs = agent_hello(other->agent);
-	struct wire_terms our_terms = agent_terms(h->agent), their_terms = agent_terms(other->agent);
+	struct cluster_settings our_terms = agent_cluster_settings(h->agent), their_terms = agent_cluster_settings(other->agent);
 
 	if (!ours.history)
 		ours.history = h->remembers;
@@ -234,7 +234,7 @@ void network_reset(struct sim *s, uint16_t a, uint16_t b)
 	try_later(s, a, b);
 }
 
-/* As link_greet.c does it when a link is up. */
+/* As hello_exchange.c does it when a link is up. */
 void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other)
 {
 	const struct wiring *w = wiring_of(s, h->id, other);

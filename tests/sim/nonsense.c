@@ -3,11 +3,11 @@
  * Programs that write nonsense into what they can write: their ring, their bells, the arena's bits. The
  * agent may ban them or make the best of it; nobody else may suffer.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../shm/arena.h"
+#include "shm/gate/arena.h"
 
 static struct ring_request odd_request(struct sim *s, const struct client *c)
 {
@@ -79,7 +79,7 @@ static void scribble_record(struct sim *s, const struct gate_view *v, uint32_t n
 static void scribble_gates(struct sim *s, struct host *h)
 {
 	struct gate_view v = arena_view(h->memory.arena, h->memory.tables);
-	uint32_t n_gates = MAX(((const struct persistent_header *)h->memory.private)->locks_high, 1u);
+	uint32_t n_gates = MAX(((const struct agent_state_header *)h->memory.private)->locks_high, 1u);
 
 	if (!h->memory.tables->segment.magic)
 		return;

@@ -4,7 +4,7 @@
  * were told through their rings, and the tables, and compares them with each other and with the
  * reference.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
@@ -90,7 +90,7 @@ void oracle_released(struct sim *s, struct client *c, struct thread *t)
 
 static const struct host_lock *line_at(const struct host *h, uint32_t gate)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 
 	return (const struct host_lock *)((const unsigned char *)p + p->locks_at) + gate;
 }
@@ -598,7 +598,7 @@ static void check_asleep(struct sim *s, const struct host *h, const struct clien
 
 void oracle_may_sleep(struct sim *s, struct host *h)
 {
-	if (((const struct persistent_header *)h->memory.private)->installing)
+	if (((const struct agent_state_header *)h->memory.private)->installing)
 		return; /* requests wait for the end of it */
 	for (unsigned i = 0; i < SIM_CLIENTS; i++)
 		if (s->client[i].host == h->id && s->client[i].state == CLIENT_OPEN && !s->client[i].nonsense)

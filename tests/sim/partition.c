@@ -3,7 +3,7 @@
  * Which hosts hear which. A blocked direction keeps what was sent and delivers it when it opens again,
  * as a stream does; so what healing brings is old news in a burst.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #define PLACES ARRAY_LEN(((struct sim *)0)->partition)
 

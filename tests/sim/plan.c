@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a seed decides about the cluster, its programs, and how often what goes wrong. */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #define CHRONYD_PPM 83333u /* maxslewrate */
 

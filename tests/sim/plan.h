@@ -3,7 +3,7 @@
 #ifndef PAXSHM_TESTS_SIM_PLAN_H
 #define PAXSHM_TESTS_SIM_PLAN_H
 
-#include "../../tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent.h"
 
 struct plan {
 	unsigned voters, observers;

@@ -3,12 +3,12 @@
  * What the tables show to the programs of their host: an index that never falls, a holder that never comes
  * back, a freshness that is true, and a deadline for no life that is over.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../shm/atom.h"
-#include "../../shm/lease_check.h"
+#include "shm/atom.h"
+#include "shm/gate/lease_check.h"
 
 typedef unsigned long long ull;
 

@@ -4,9 +4,9 @@
  * plain arrays over the keys of this run, no rows, no undo. It applies each slot as soon as it is
  * known to be chosen; every host that reaches the same index is compared with it. Names: reference_names.c.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
-#include "../../shm/state/apply.h"
+#include "shm/state/apply.h"
 
 /* ---- room ---- */
 

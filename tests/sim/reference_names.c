@@ -4,9 +4,9 @@
  * what is published. There is always room for as many names as programs use here. Each host that reaches the same index is
  * compared with it.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
-#include "../../shm/table_names.h"
+#include "shm/table/table_names.h"
 
 /* ---- who has it ---- */
 

@@ -2,8 +2,8 @@
 /* The second implementation of the agreed state against the first, on commands of every kind, whatever agents propose today. */
 #include <criterion/criterion.h>
 
-#include "../shm/state/state.h"
-#include "sim.h"
+#include "tests/shm/state/state.h"
+#include "tests/sim/sim.h"
 
 #define HOSTS 6u
 #define KEYS 24u

@@ -4,11 +4,11 @@
  * writes with its token; between the two it may be stopped, and what it wrote may be under way for long. The
  * resource takes no write with a token older than one that it has seen.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <errno.h>
 
-#include "../../shm/atom.h"
+#include "shm/atom.h"
 
 int program_check(const struct sim *s, const struct client *c, uint64_t incarnation)
 {

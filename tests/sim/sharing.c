@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Programs that share a lock: what lib/lock.c does for PAXSHM_PR. */
-#include "sim.h"
+/* Programs that share a lock: what lib/locks/lock.c does for PAXSHM_PR. */
+#include "tests/sim/sim.h"
 
 void sharing_asks(struct sim *s, struct client *c, struct thread *t)
 {

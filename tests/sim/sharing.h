@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../shm/layout.h"
+#include "shm/layout.h"
 
 struct sim;
 struct host;

@@ -3,11 +3,11 @@
  * What must hold of those who share a lock. As of owners (oracle.c): nobody is believed; who was told so shares it, until he lets
  * go or his agent knows of his death, and the clocks decide what a host's end takes from him.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
-#include "../../shm/gate_read.h"
-#include "../../tools/paxshmd/agent/core/persistent_state.h"
-#include "../shm/old_program.h"
+#include "shm/gate/gate_read.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
+#include "tests/shm/old_program.h"
 
 typedef unsigned long long ull;
 
@@ -101,7 +101,7 @@ static const struct share *share_of(const struct key *k, uint16_t host, uint64_t
 
 static const struct request *claim_at(const struct host *h, uint64_t claim)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const struct request *c = (const struct request *)((const unsigned char *)p + p->requests_at) + (uint32_t)claim;
 
 	if (!(uint32_t)claim || (uint32_t)claim > p->requests_high || c->gen != (uint32_t)(claim >> 32) || c->state != REQUEST_SHARING)

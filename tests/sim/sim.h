@@ -11,14 +11,14 @@
  *   clock.c      each host's own clocks: offset, drift, jumps, a host that is suspended
  *   host.c       one host's keeper and reactor: feeds its agent, carries actions out, dies, returns
  *   disks.c      its disk: the record is written, or not; disks are lost, old ones come back
- *   wishes.c     its configuration: other lists of voters
+ *   desired_voters.c     its configuration: other lists of voters
  *   client.c     programs: sessions, their threads, the rings' other side
  *   gates.c      programs at gates: they take locks, wait in line and pass them on, step by step
  *   gates_left.c who owns a gate must know it, also after a death in the middle of a step
  *   sharing.c    programs that share a lock
  *   sharing_oracle.c  and what must hold of them
  *   names.c      programs that have names, and what must hold of them
- *   mail.c       programs that send messages; mail_oracle.c: what must hold of those
+ *   messages.c       programs that send messages; messages_oracle.c: what must hold of those
  *   resource.c   what a lock protects: programs write to it while they believe that they own the lock
  *   nonsense.c   programs that write nonsense into their rings
  *   faults.c     what goes wrong, and when
@@ -41,19 +41,19 @@
 
 #include <setjmp.h>
 
-#include "../../shm/gate.h"
-#include "../../shm/ring.h"
-#include "../../shm/state/command.h"
-#include "../../shm/state/snapshot.h"
-#include "../../tools/paxshmd/agent.h"
-#include "../../tools/paxshmd/agent/core/persistent_state.h"
-#include "eras.h"
-#include "gates_left.h"
-#include "marks.h"
-#include "names.h"
-#include "plan.h"
-#include "sharing.h"
-#include "tables.h"
+#include "shm/gate/gate.h"
+#include "shm/session/ring.h"
+#include "shm/state/command.h"
+#include "shm/snapshot/snapshot.h"
+#include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
+#include "tests/sim/eras.h"
+#include "tests/sim/gates_left.h"
+#include "tests/sim/marks.h"
+#include "tests/sim/names.h"
+#include "tests/sim/plan.h"
+#include "tests/sim/sharing.h"
+#include "tests/sim/tables.h"
 
 #define SIM_HOSTS 7u    /* host ids are 1 .. SIM_HOSTS */
 #define SIM_SLOTS 8u    /* session slots of a host */
@@ -239,7 +239,7 @@ struct host {
 	uint64_t paused_until;                  /* its agent is stopped */
 	uint64_t frozen_until;                  /* and all its programs */
 	uint64_t leave_until;                   /* its keeper was told to stop: its agent leaves, and its memory goes; 0: it was not */
-	enum agent_withhold withhold, withheld; /* what its agent is to be told, and was */
+	enum grants_paused grants_paused, withheld; /* what its agent is to be told, and was */
 	enum broken broken;
 	bool asleep; /* agent_may_sleep said so */
 	struct parcel *inbox, *inbox_last;
@@ -399,7 +399,7 @@ enum event_kind { EVENT_RUN,
 		  EVENT_RESUME,
 		  EVENT_WRITE,
 		  EVENT_DISK,
-		  EVENT_MAIL,
+		  EVENT_MESSAGE,
 		  EVENT_STAGE };
 
 struct event {
@@ -464,7 +464,7 @@ struct sim {
 	struct write write[SIM_WRITES];
 	uint32_t next_write;
 	struct sim_names names;
-	struct sim_mail *mail;        /* NULL: none is sent */
+	struct sim_mail *messaging;        /* NULL: none is sent */
 	unsigned char *shadow, *copy; /* undo_check.c */
 	uint64_t shadow_cap;
 	bool nonsense; /* some program ever wrote any */

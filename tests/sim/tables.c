@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What must hold of the tables: alike wherever they stand at the same index, whole, and as the reference says. */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 typedef unsigned long long ull;
 
@@ -20,7 +20,7 @@ static void check_tables(struct sim *s, struct host *h)
 	const struct agreed *a = &t->agreed;
 	const char *wrong = NULL;
 
-	if (((const struct persistent_header *)h->memory.private)->installing)
+	if (((const struct agent_state_header *)h->memory.private)->installing)
 		return; /* the predecessor died in it, and this one has not begun yet */
 	CHECK(s, a->applied >= h->applied, "host %u had applied %llu slots and now %llu", h->id, (ull)h->applied, (ull)a->applied);
 	CHECK(s, a->applied <= h->chosen, "host %u has applied slot %llu, and knows %llu to be chosen", h->id, (ull)a->applied, (ull)h->chosen);
@@ -87,7 +87,7 @@ void tables_end(struct sim *s)
 {
 	sharing_end(s);
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
-		const struct persistent_header *p = s->host[id].memory.private;
+		const struct agent_state_header *p = s->host[id].memory.private;
 		const char *wrong = table_check(s->host[id].memory.tables);
 
 		CHECK(s, !wrong, "host %u: the tables do not hold together: %s", id, wrong);

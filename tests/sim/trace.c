@@ -2,9 +2,9 @@
 /* What happened, one line an event, for a person who follows one seed. */
 #include <stdarg.h>
 
-#include "sim.h"
+#include "tests/sim/sim.h"
 
-#include "../../tools/paxshmd/agent/core/messages.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 typedef unsigned long long ull;
 
@@ -90,7 +90,7 @@ void trace_hosts(struct sim *s)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *h = &s->host[id];
-		const struct persistent_header *p = h->memory.private;
+		const struct agent_state_header *p = h->memory.private;
 		unsigned voters = 0;
 
 		for (uint32_t i = 0; i < p->voters.n; i++)
@@ -153,7 +153,7 @@ static size_t describe_claim(const struct sim *s, const struct client *c, const 
 	static const char *const claim_states[] = { "free", "waiting", "given", "owner", "asking" };
 	static const char *const line_states[] = { "idle", "tried", "asked", "cancelling", "ours" };
 	const unsigned char *base = s->host[c->host].memory.private;
-	const struct persistent_header *p = s->host[c->host].memory.private;
+	const struct agent_state_header *p = s->host[c->host].memory.private;
 	const struct session_record *record = (const struct session_record *)(base + p->sessions_at) + c->slot;
 	const struct request *claim = (const struct request *)(base + p->requests_at) + record->call_request[t->call];
 	const struct host_lock *line = (const struct host_lock *)(base + p->locks_at) + claim->lock;
@@ -172,7 +172,7 @@ static size_t describe_gate(const struct sim *s, const struct client *c, const s
 	const struct host *h = &s->host[c->host];
 	struct gate_view v = gates_view(h);
 	uint64_t word = v.gates[t->gate].word, state = v.records[t->place.record].state;
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const struct host_lock *line = (const struct host_lock *)((const unsigned char *)p + p->locks_at) + t->gate;
 
 	return (size_t)snprintf(ret, cap, " <step %u, gate %u: count %u, top %u, owner %u, flags %u; record %u: gen %u, state %u, count %u; line state %u>",
@@ -184,7 +184,7 @@ static size_t describe_gate(const struct sim *s, const struct client *c, const s
 static size_t describe_session(const struct sim *s, const struct client *c, char *ret, size_t cap)
 {
 	const struct host *h = &s->host[c->host];
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const struct session_record *record = (const struct session_record *)((const unsigned char *)p + p->sessions_at) + c->slot;
 	struct gate_view v = gates_view(h);
 	uint32_t each = h->memory.tables->records_each;

@@ -5,7 +5,7 @@
  * undo log is played back over a second copy, which must then equal the first. So a change that was
  * not saved is found whether or not the death happens to hit it.
  */
-#include "sim.h"
+#include "tests/sim/sim.h"
 
 #include <stddef.h>
 
@@ -34,7 +34,7 @@ static void add(const void *at, size_t len)
 	watch.len += len;
 }
 
-static void add_private(const struct persistent_header *p)
+static void add_private(const struct agent_state_header *p)
 {
 	const unsigned char *base = (const unsigned char *)p;
 	uint64_t commands = MIN(p->next_number - p->first_number, (uint64_t)RANGES_MAX / 2);
@@ -71,7 +71,7 @@ static void take_shadow(struct sim *s, const struct host *h)
 	watch.len = 0;
 	add_private(h->memory.private);
 	/* A copy being installed is not undone: a successor installs it again. */
-	if (!((const struct persistent_header *)h->memory.private)->installing)
+	if (!((const struct agent_state_header *)h->memory.private)->installing)
 		add_tables(h->memory.tables);
 	if (watch.len > s->shadow_cap) {
 		s->shadow_cap = 2 * watch.len;
@@ -112,7 +112,7 @@ static void play_back(const struct undo *u, unsigned char *copy)
 
 static const char *name_of(const struct host *h, const unsigned char *at, uint64_t *ret_offset)
 {
-	const struct persistent_header *p = h->memory.private;
+	const struct agent_state_header *p = h->memory.private;
 	const unsigned char *base = h->memory.private, *tables = (const unsigned char *)h->memory.tables;
 	const struct {
 		uint64_t at;
@@ -166,7 +166,7 @@ static void compare(struct sim *s, struct host *h)
 /* Lines and sessions as the last commit left them, and the gates as they are. */
 static void check_left(struct sim *s, const struct host *h)
 {
-	const struct persistent_header *p = (const struct persistent_header *)s->copy;
+	const struct agent_state_header *p = (const struct agent_state_header *)s->copy;
 	const struct range *paxos = &watch.range[1], *lines = &watch.range[2];
 	struct left left = {
 		.header = p,

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "mail.h"
+#include "tests/sim/messages.h"
 
 #define HEAL_LIMIT (60 * SECOND) /* by then every waiting call must be answered */
 #define CLOSE_LIMIT (20 * SECOND)
@@ -344,7 +344,7 @@ static void happen(struct sim *s, const struct event *e)
 	case EVENT_DISK:
 		disk_written(s, &s->host[e->a], e->number);
 		break;
-	case EVENT_MAIL:
+	case EVENT_MESSAGE:
 		mail_happen(s);
 		break;
 	case EVENT_STAGE:

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "by_rdma.h"
+#include "tests/storm/by_rdma.h"
 
 #include <sched.h>
 #include <signal.h>
@@ -8,7 +8,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 #define AHEAD (-10) /* nice */
 #define LOOK_US 20000
@@ -102,7 +102,7 @@ static unsigned host_to_reload(void)
 
 void by_rdma_restore(void)
 {
-	uint64_t until_ns = paxshm_deadline_ms(RIG_PATIENCE_MS);
+	uint64_t until_ns = paxshm_deadline_ms(RIG_TIMEOUT_MS);
 
 	while (seen.bridge && !is_by_rdma_within(MOST, CHANGE_MS)) {
 		cr_assert(rig_patient(until_ns), "links of new agents do not go by RDMA");

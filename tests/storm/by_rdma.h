@@ -12,7 +12,7 @@
 #ifndef PAXSHM_TESTS_STORM_BY_RDMA_H
 #define PAXSHM_TESTS_STORM_BY_RDMA_H
 
-#include "fault.h"
+#include "tests/storm/fault.h"
 
 /* `bridge`: the network namespace with the bridge between the devices. NULL: not such a storm. */
 void by_rdma_begin(const char *bridge);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "crew.h"
+#include "tests/storm/crew.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -13,10 +13,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
-#include "../../shm/layout.h"
-#include "history.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "shm/layout.h"
+#include "tests/storm/history.h"
 
 #define HOT_KEYS 3
 #define COLD_KEYS 40

@@ -22,8 +22,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "../cluster/rig.h"
-#include "history.h"
+#include "tests/cluster/rig.h"
+#include "tests/storm/history.h"
 
 #define CREW_WORKERS 48
 

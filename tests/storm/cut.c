@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "cut.h"
+#include "tests/storm/cut.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 #define TEXT 16384
 

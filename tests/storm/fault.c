@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "fault_inside.h"
+#include "tests/storm/fault_inside.h"
 
 #include <errno.h>
 #include <time.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 #define LONG_MS 1300
 

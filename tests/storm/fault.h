@@ -12,8 +12,8 @@
 #ifndef PAXSHM_TESTS_STORM_FAULT_H
 #define PAXSHM_TESTS_STORM_FAULT_H
 
-#include "crew.h"
-#include "cut.h"
+#include "tests/storm/crew.h"
+#include "tests/storm/cut.h"
 
 #define FAULT_KILLS 4 /* of one agent within FAULT_KILLS_MS: the keeper gives its memory up at five in ten seconds */
 #define FAULT_KILLS_MS 12000

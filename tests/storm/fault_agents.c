@@ -2,8 +2,8 @@
 #include <signal.h>
 #include <string.h>
 
-#include "../../lib/base.h"
-#include "fault_inside.h"
+#include "lib/base/base.h"
+#include "tests/storm/fault_inside.h"
 
 bool fault_gone(struct blow *b)
 {

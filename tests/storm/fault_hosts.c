@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <signal.h>
 
-#include "../../lib/base.h"
-#include "fault_inside.h"
+#include "lib/base/base.h"
+#include "tests/storm/fault_inside.h"
 
 #define START_MS 200 /* what a host needs to start, if nothing holds it up */
 

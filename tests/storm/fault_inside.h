@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TESTS_STORM_FAULT_INSIDE_H
 #define PAXSHM_TESTS_STORM_FAULT_INSIDE_H
 
-#include "fault.h"
+#include "tests/storm/fault.h"
 
 #define FAULT_SHORT_MS 300
 #define FAULT_ELECTION_MS 600 /* a leader that is away for so long is one no more */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fault_inside.h"
+#include "tests/storm/fault_inside.h"
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 bool fault_links_felt(struct blow *b)
 {

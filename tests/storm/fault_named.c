@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fault_inside.h"
-#include "named.h"
+#include "tests/storm/fault_inside.h"
+#include "tests/storm/named.h"
 
 /* Whoever is killed, the program must be gone soon. */
 bool fault_kill_named(struct storm *s, struct blow *b)

@@ -5,8 +5,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "fault_inside.h"
+#include "lib/base/base.h"
+#include "tests/storm/fault_inside.h"
 
 #define BOOT_MS 150 /* from the start of one host to that of the next, at most */
 
@@ -66,7 +66,7 @@ static void kill_hosts(unsigned hosts)
 		}
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1) {
-			cr_assert(process_wait_gone(&rig->host[n].keeper, RIG_PATIENCE_MS) && process_wait_gone(&agents[n], RIG_PATIENCE_MS));
+			cr_assert(process_wait_gone(&rig->host[n].keeper, RIG_TIMEOUT_MS) && process_wait_gone(&agents[n], RIG_TIMEOUT_MS));
 			waitpid(rig->host[n].keeper.pid, NULL, WNOHANG);
 			rig->host[n].keeper = (struct process){ 0 };
 		}

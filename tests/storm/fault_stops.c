@@ -3,8 +3,8 @@
 #include <sched.h>
 #include <signal.h>
 
-#include "../../lib/base.h"
-#include "fault_inside.h"
+#include "lib/base/base.h"
+#include "tests/storm/fault_inside.h"
 
 #define CATCH_MS 300
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "history.h"
+#include "tests/storm/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 /* The first of these times that was reached. */
 static uint64_t first_of(uint64_t until, uint64_t at)

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "../../lib/base.h"
-#include "history.h"
+#include "lib/base/base.h"
+#include "tests/storm/history.h"
 
 TestSuite(history, .timeout = 60);
 

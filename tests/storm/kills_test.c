@@ -17,9 +17,9 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../cluster/rig.h"
-#include "rivals.h"
+#include "lib/base/base.h"
+#include "tests/cluster/rig.h"
+#include "tests/storm/rivals.h"
 
 static void fini(void);
 
@@ -329,7 +329,7 @@ static void look_after_agents(void)
 		storm.out = 0;
 		rivals_disturb(false);
 	}
-	cr_assert_lt(rival_now_ns() - storm.out_ns, RIG_PATIENCE_MS * NS_PER_MS, "host %u has no agent again", storm.out);
+	cr_assert_lt(rival_now_ns() - storm.out_ns, RIG_TIMEOUT_MS * NS_PER_MS, "host %u has no agent again", storm.out);
 }
 
 /* ---- chapters ---- */

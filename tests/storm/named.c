@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "named.h"
+#include "tests/storm/named.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,9 +14,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
-#include "../../tools/paxctl/output.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tools/paxctl/common/output.h"
 
 #define MOVES 4           /* fewer, and the run says nothing about names */
 #define PROGRAMS_KILLED 2 /* under each name: after each, the next start waits for twice as long, wherever it is */
@@ -176,7 +176,7 @@ static void stop_ensured(void)
 
 	for (unsigned name = 0; name < NAMES; name++) {
 		named_key(name, key);
-		int rc = paxshm_stop(s, key, strlen(key), 0, paxshm_deadline_ms(RIG_PATIENCE_MS));
+		int rc = paxshm_stop(s, key, strlen(key), 0, paxshm_deadline_ms(RIG_TIMEOUT_MS));
 		cr_assert(rc == 0 || rc == -ESRCH, "stop: %s", paxshm_strerror(rc));
 		for (unsigned n = 1; n <= rig->n; n++) {
 			struct paxshm_status status = rig_status(n);

@@ -22,7 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../cluster/rig.h"
+#include "tests/cluster/rig.h"
 
 enum { NAMED_MINDED = 2, /* by those who stand by */
        NAMED_ENSURED = NAMED_MINDED,

@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "named.h"
+#include "lib/base/base.h"
+#include "tests/storm/named.h"
 
 struct caller {
 	struct named_memory *m;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "named.h"
+#include "tests/storm/named.h"
 
 void named_break(struct named_memory *m, const char *format, ...)
 {

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "named.h"
+#include "tests/storm/named.h"
 
 static struct named_memory m;
 

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "named.h"
+#include "tests/storm/named.h"
 
 static struct named_memory *m;
 static struct named_record *record;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "rival.h"
+#include "tests/storm/rival.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/paxshm.h"
+#include "lib/base/base.h"
+#include "lib/paxshm.h"
 
 #define LONG_KEY 200 /* such a key has cells of its own in the tables */
 #define SHORT_NS 5000

@@ -24,8 +24,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "history.h"
-#include "witness.h"
+#include "tests/storm/history.h"
+#include "tests/storm/witness.h"
 
 #define RIVALS 16
 #define RIVAL_HOSTS 3

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "rival.h"
+#include "tests/storm/rival.h"
 
 int main(int argc, char **argv)
 {

@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "../../lib/paxshm.h"
-#include "rival.h"
+#include "lib/paxshm.h"
+#include "tests/storm/rival.h"
 
 TestSuite(rival, .timeout = 60);
 

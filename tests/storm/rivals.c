@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "rivals.h"
+#include "tests/storm/rivals.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../../lib/compat.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
 
 struct rival_memory *rivals;
 

@@ -8,8 +8,8 @@
 #ifndef PAXSHM_TESTS_STORM_RIVALS_H
 #define PAXSHM_TESTS_STORM_RIVALS_H
 
-#include "../cluster/rig.h"
-#include "rival.h"
+#include "tests/cluster/rig.h"
+#include "tests/storm/rival.h"
 
 enum rivals_deed { /* what one did when it died */
 		   RIVALS_OPENED = 0,

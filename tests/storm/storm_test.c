@@ -18,14 +18,14 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "../cluster/rig.h"
-#include "by_rdma.h"
-#include "crew.h"
-#include "fault.h"
-#include "history.h"
-#include "named.h"
-#include "tally.h"
+#include "lib/base/base.h"
+#include "tests/cluster/rig.h"
+#include "tests/storm/by_rdma.h"
+#include "tests/storm/crew.h"
+#include "tests/storm/fault.h"
+#include "tests/storm/history.h"
+#include "tests/storm/named.h"
+#include "tests/storm/tally.h"
 
 /* No time-out of Criterion's: how long a storm takes is a setting. What it waits for has an end, and then there is alarm(2). */
 TestSuite(storm, .fini = rig_fini);

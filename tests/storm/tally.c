@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tally.h"
+#include "tests/storm/tally.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 /* When a host's probe had its answers. One program a host probes, one call after the other: both times rise. */
 struct probe {

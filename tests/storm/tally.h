@@ -8,8 +8,8 @@
 #ifndef PAXSHM_TESTS_STORM_TALLY_H
 #define PAXSHM_TESTS_STORM_TALLY_H
 
-#include "fault.h"
-#include "history.h"
+#include "tests/storm/fault.h"
+#include "tests/storm/history.h"
 
 #define TALLY_BLOWS 4096
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "witness.h"
+#include "tests/storm/witness.h"
 
 #include <stddef.h>
 
-#include "../../lib/base.h"
+#include "lib/base/base.h"
 
 #define FAULT(name) (1u << (WITNESS_##name))
 

@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../tools/paxcluster/process.h"
+#include "tools/paxcluster/process.h"
 
 struct witness_life {
 	struct process process; /* set before it can be doomed */

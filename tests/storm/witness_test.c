@@ -7,8 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/base.h"
-#include "witness.h"
+#include "lib/base/base.h"
+#include "tests/storm/witness.h"
 
 TestSuite(witness, .timeout = 60);
 

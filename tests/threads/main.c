@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../lib/paxshm.h"
+#include "lib/paxshm.h"
 
 #define THREADS 8
 #define TURNS 400

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "assign.h"
+#include "tools/paxcluster/assign.h"
 
 #include <stdio.h>
 #include <stdlib.h>

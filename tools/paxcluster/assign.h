@@ -7,7 +7,7 @@
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_ASSIGN_H
 #define PAXSHM_TOOLS_PAXCLUSTER_ASSIGN_H
 
-#include "cluster.h"
+#include "tools/paxcluster/cluster.h"
 
 /* As lines for a shell: one assignment each, and one that exports them all. */
 void assign_print(const struct cluster *c);

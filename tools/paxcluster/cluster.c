@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "cluster.h"
+#include "tools/paxcluster/cluster.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-#include "net.h"
-#include "say.h"
+#include "tools/paxcluster/net.h"
+#include "tools/paxcluster/say.h"
 
 const char *cluster_path(const struct cluster *c, unsigned n, const char *name)
 {

@@ -19,8 +19,8 @@
 #include <signal.h>
 #include <stdbool.h>
 
-#include "../../lib/paxshm.h"
-#include "process.h"
+#include "lib/paxshm.h"
+#include "tools/paxcluster/process.h"
 
 #define CLUSTER_HOSTS 64
 #define CLUSTER_PATH 256

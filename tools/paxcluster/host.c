@@ -7,9 +7,9 @@
 #include <sys/wait.h>
 #include <time.h>
 
-#include "cluster.h"
-#include "launch.h"
-#include "say.h"
+#include "tools/paxcluster/cluster.h"
+#include "tools/paxcluster/launch.h"
+#include "tools/paxcluster/say.h"
 
 #define ASK_MS 10000 /* from a request to end until it is not a request any more */
 #define INSIST_MS 5000

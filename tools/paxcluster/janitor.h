@@ -7,7 +7,7 @@
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_JANITOR_H
 #define PAXSHM_TOOLS_PAXCLUSTER_JANITOR_H
 
-#include "cluster.h"
+#include "tools/paxcluster/cluster.h"
 
 struct janitor {
 	pid_t pid; /* 0: there is none */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "launch.h"
+#include "tools/paxcluster/launch.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,10 +15,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/compat.h"
-#include "../../lib/program_start.h"
-#include "net.h"
-#include "say.h"
+#include "lib/base/compat.h"
+#include "lib/base/program_start.h"
+#include "tools/paxcluster/net.h"
+#include "tools/paxcluster/say.h"
 
 #define LOG_ROOM 16384 /* on the disk, so that an agent that does not start can always say why */
 #define TROUBLE_FD 3

@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_LAUNCH_H
 #define PAXSHM_TOOLS_PAXCLUSTER_LAUNCH_H
 
-#include "cluster.h"
+#include "tools/paxcluster/cluster.h"
 
 /* The pid of host n's keeper, which runs paxshmd now; or -errno after saying why. */
 pid_t launch_keeper(const struct cluster *c, unsigned n, bool bootstrap);

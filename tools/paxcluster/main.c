@@ -11,12 +11,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/program_start.h"
-#include "../../lib/version.h"
-#include "assign.h"
-#include "cluster.h"
-#include "janitor.h"
-#include "say.h"
+#include "lib/base/program_start.h"
+#include "lib/base/version.h"
+#include "tools/paxcluster/assign.h"
+#include "tools/paxcluster/cluster.h"
+#include "tools/paxcluster/janitor.h"
+#include "tools/paxcluster/say.h"
 
 enum { EXIT_FAILED = 1,
        EXIT_USAGE = 64,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "net.h"
+#include "tools/paxcluster/net.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -18,7 +18,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "tools/paxcluster/process.h"
 
 #define FIRST_PORT 15000u
 #define PORTS 15000u /* below 32768, where Linux begins to give ports away */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "process.h"
+#include "tools/paxcluster/process.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../lib/compat.h"
-#include "../../lib/process_stat.h"
+#include "lib/base/compat.h"
+#include "lib/base/process_stat.h"
 
 struct process process_of_child(pid_t pid)
 {

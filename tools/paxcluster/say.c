@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "say.h"
+#include "tools/paxcluster/say.h"
 
 #include <errno.h>
 #include <stdarg.h>

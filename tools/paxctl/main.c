@@ -7,10 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../lib/program_start.h"
-#include "../../lib/version.h"
-#include "paxctl.h"
-#include "signals.h"
+#include "lib/base/program_start.h"
+#include "lib/base/version.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/signals.h"
 
 static const struct command {
 	const char *name;

@@ -4,7 +4,7 @@
  * (tests/sim) from its own; both run this code.
  *
  * All state that survives the process lies in the mapped segments that the caller passes in, and in the session segments. It changes only under undo
- * (lib/undo.h), in groups of changes that each end with a commit. A step does, in this order:
+ * (lib/base/undo.h), in groups of changes that each end with a commit. A step does, in this order:
  *
  *   1. Paxos: promises, acceptances and what they choose: one group.
  *   2. Applying what was chosen, and all that follows from it, such as grants: one group per command. Programs see the answers when the slot is applied.
@@ -18,12 +18,12 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_H
 
-#include "../../net/paxos/paxos.h"
-#include "../../net/wire.h"
-#include "../../shm/layout.h"
-#include "../../shm/mail.h"
-#include "../../shm/table.h"
-#include "../../shm/voter_list.h"
+#include "net/paxos/paxos.h"
+#include "net/wire.h"
+#include "shm/layout.h"
+#include "shm/session/mailbox.h"
+#include "shm/table/table.h"
+#include "shm/voter_list.h"
 
 struct agent_limits {
 	struct table_capacity capacity; /* the same on every host of the cluster */
@@ -36,8 +36,8 @@ struct agent_limits {
 struct agent_limits agent_limits_for(uint32_t rows);
 
 /* What a voter's disk says of its earlier states: replication/era.c. */
-struct agent_record {
-	bool kept;                /* the caller carries out ACTION_RECORD. Else a majority that loses its state stays without a leader */
+struct agent_era_file {
+	bool kept;                /* the caller carries out ACTION_WRITE_ERA_FILE. Else a majority that loses its state stays without a leader */
 	bool is_hidden;           /* there may be one, but it cannot be read now */
 	bool is_in_memory;        /* the next reboot removes it: for people to see */
 	bool is_marked;           /* this voter has a founding mark: an earlier state of it voted */
@@ -54,7 +54,7 @@ struct agent_config {
 	uint16_t voters[PAXOS_VOTERS_MAX]; /* in rising order: those that are wished. A cluster that is founded begins with them */
 	uint32_t n_voters;
 	bool founding;              /* this is the first start of the cluster: a voter without state votes at once */
-	struct agent_record record; /* for state that begins now */
+	struct agent_era_file record; /* for state that begins now */
 	char cluster[NAME_BYTES];
 	struct agent_limits limits;
 	uint64_t heartbeat_ns, leader_lease_ns;
@@ -118,16 +118,16 @@ enum agent_event_kind {
 	AGENT_SESSION_OPEN, /* slot, rings, mailbox, identity: a new session. Without rings: another process represents this open session from now on */
 	AGENT_SESSION_MAP,  /* slot, rings, mailbox: after a restart, before all other events: the segment of a session that agent_has_session() knows */
 	AGENT_SESSION_GONE, /* slot: every process of the session has ended */
-	AGENT_WITHHOLD,     /* withhold: from now on */
-	AGENT_RECORDED,     /* era, history: as in ACTION_RECORD; error: 0, or why it is not on disk */
+	AGENT_PAUSE_GRANTS,     /* withhold: from now on */
+	AGENT_ERA_FILE_WRITTEN,     /* era, history: as in ACTION_WRITE_ERA_FILE; error: 0, or why it is not on disk */
 	AGENT_ID_IN_USE,    /* a host has refused a link, because it is linked to another machine with this host's id */
 };
 
 /* Whether this host grants locks to its programs, if it has a lease. */
-enum agent_withhold {
-	WITHHOLD_NOTHING,
-	WITHHOLD_FOR_NOW, /* until it is known whether it may */
-	WITHHOLD_REFUSED, /* programs are told that there is no quorum */
+enum grants_paused {
+	GRANTS_ALLOWED,
+	GRANTS_PAUSED, /* until it is known whether it may */
+	GRANTS_REFUSED, /* programs are told that there is no quorum */
 };
 
 /* Times are of CLOCK_BOOTTIME, which goes on during a suspension, read after the event was received. */
@@ -140,7 +140,7 @@ struct agent_event {
 	const void *bytes;
 	size_t len;
 	const struct wire_hello *hello;
-	enum agent_withhold withhold;
+	enum grants_paused grants_paused;
 	uint32_t era;
 	uint64_t history;
 	int error;
@@ -165,10 +165,10 @@ enum agent_action_kind {
 	ACTION_BAD_PEER,    /* to = host, text: it sent an invalid frame: drop the link */
 	ACTION_HELLO,       /* agent_hello() has changed */
 	ACTION_RELINK,      /* to = host: connect anew, to send it the hello */
-	ACTION_WAKE_MAIL,   /* slot, call: the same on the bell of this place in its mailbox; MAIL_CALLS: of the mailbox itself */
+	ACTION_WAKE_MESSAGE,   /* slot, call: the same on the bell of this place in its mailbox; MESSAGE_CALLS: of the mailbox itself */
 	ACTION_LOOK,        /* slot: tell the program through its socket to look into shared memory: SOCKET_LOOK */
 	ACTION_STOP,        /* slot: the same, because a name of its session is to be stopped. If it has died, end the processes that the session adopted */
-	ACTION_RECORD,      /* era, history, voters: write this to the record on disk, then AGENT_RECORDED. One at a time */
+	ACTION_WRITE_ERA_FILE,      /* era, history, voters: write this to the record on disk, then AGENT_ERA_FILE_WRITTEN. One at a time */
 	ACTION_LOG,         /* level (syslog), text: key=value */
 	ACTION_FATAL,       /* text: this host cannot be part of the cluster: exit, and do not start again */
 };
@@ -224,7 +224,7 @@ uint16_t voters_wait_for(const struct agent *a);
 /* What this host sends first on each link (`to` is 0). */
 struct wire_hello agent_hello(const struct agent *a);
 /* The settings that its voters_id is a hash of. */
-struct wire_terms agent_terms(const struct agent *a);
+struct cluster_settings agent_cluster_settings(const struct agent *a);
 /* Of the cluster that this host belongs to, also when only its record knows that. */
 uint64_t agent_history(const struct agent *a);
 

@@ -8,18 +8,18 @@
 #include <sys/prctl.h>
 #include <sysexits.h>
 
-#include "../../lib/base.h"
-#include "../../lib/program_start.h"
-#include "../../lib/compat.h"
-#include "../../lib/version.h"
-#include "common/core_dump.h"
-#include "common/default_paths.h"
-#include "common/files.h"
-#include "common/priority.h"
-#include "common/record_file.h"
-#include "io/reactor.h"
-#include "keeper/cgroup.h"
-#include "keeper/keeper.h"
+#include "lib/base/base.h"
+#include "lib/base/program_start.h"
+#include "lib/base/compat.h"
+#include "lib/base/version.h"
+#include "tools/paxshmd/common/core_dump.h"
+#include "tools/paxshmd/config/default_paths.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/disk/era_file.h"
+#include "tools/paxshmd/io/reactor.h"
+#include "tools/paxshmd/keeper/cgroup.h"
+#include "tools/paxshmd/keeper/keeper.h"
 
 enum { OPTION_CONFIG = 256,
        OPTION_HOST,
@@ -177,10 +177,10 @@ static void print_host(const struct config_host *h)
 /* What becomes of the voters that this host's record knows. Without one it is no voter yet. */
 static void print_change(const struct config *c)
 {
-	struct record own, found = { 0 };
+	struct era_entry own, found = { 0 };
 	char path[PATH_MAX];
 
-	if (c->single || record_file_begin(c, &own, path) || record_file_read(path, &own, &found) <= 0 || !found.voters.n)
+	if (c->single || era_file_begin(c, &own, path) || era_file_read(path, &own, &found) <= 0 || !found.voters.n)
 		return;
 	for (unsigned i = 0; i < c->n_hosts; i++) {
 		const struct config_host *h = &c->hosts[i];
@@ -198,7 +198,7 @@ static void print_change(const struct config *c)
 /* The names of its keys show whether two hosts have the same. */
 static void print_key(const struct config *c)
 {
-	char name[SEAL_KEY_NAME];
+	char name[TLS_KEY_NAME];
 
 	if (!c->keys.n) {
 		printf("key none%s%s\n", c->key_file[0] ? ": this user may not read " : "", c->key_file);
@@ -206,7 +206,7 @@ static void print_key(const struct config *c)
 	}
 	printf("key %s:", c->key_file);
 	for (unsigned i = 0; i < c->keys.n; i++)
-		printf("%s %s", i ? ", then" : "", seal_key_name(c->keys.key[i], name));
+		printf("%s %s", i ? ", then" : "", tls_key_name(c->keys.key[i], name));
 	printf("\n");
 }
 
@@ -224,7 +224,7 @@ static int print_config(const struct config *c)
 	if (c->state[0])
 		printf("state %s\n", c->state);
 	if (!c->single && c->hosts[c->self].role == HOST_VOTER && files_are_in_memory(c->state))
-		printf("warning: " RECORD_IN_MEMORY "\n");
+		printf("warning: " ERA_FILE_IN_MEMORY "\n");
 	printf("locks %u, claims %u, sessions %u\n", c->locks, limits.requests, limits.sessions);
 	printf("heartbeat %u ms, leader lease %u ms, host lease %u ms, drift %u ppm\n", c->heartbeat_ms, c->leader_lease_ms,
 	       c->host_lease_ms, c->drift_ppm);

@@ -2,7 +2,7 @@
 /* acceptor: what a voter promises, accepts and refuses. */
 #include <criterion/criterion.h>
 
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 

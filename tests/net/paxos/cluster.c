@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster_world.h"
+#include "tests/net/paxos/cluster_world.h"
 
 #define FAULTY_NS (1200 * NS_PER_MS)
 

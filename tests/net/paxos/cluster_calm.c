@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster_world.h"
+#include "tests/net/paxos/cluster_world.h"
 
 /* What must work when nothing, or little, is in the way. Real time is measured in leases by the slowest clock
  * there is, hence the `slow` ones. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <stdarg.h>
 
-#include "cluster_world.h"
+#include "tests/net/paxos/cluster_world.h"
 
 /* What is true of the cluster, whatever its hosts believe, and the checks of what they believe. */
 

@@ -14,8 +14,8 @@
 
 #include <setjmp.h>
 
-#include "cluster.h"
-#include "core.h"
+#include "tests/net/paxos/cluster.h"
+#include "tests/net/paxos/core.h"
 
 #define HOSTS_MAX 8u
 #define PACKETS_MAX 2048u

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 struct paxos_config core_config(uint16_t self, uint32_t n_voters)
 {

@@ -6,7 +6,7 @@
 #ifndef PAXSHM_TESTS_NET_PAXOS_CORE_H
 #define PAXSHM_TESTS_NET_PAXOS_CORE_H
 
-#include "../../../net/paxos/paxos.h"
+#include "net/paxos/paxos.h"
 
 #define CORE_HEARTBEAT (10 * NS_PER_MS)
 #define CORE_LEASE (50 * NS_PER_MS)

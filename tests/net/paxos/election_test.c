@@ -2,7 +2,7 @@
 /* election: how a ballot is won and lost, and what a new leader proposes first. */
 #include <criterion/criterion.h>
 
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 

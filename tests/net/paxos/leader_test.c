@@ -2,7 +2,7 @@
 /* leader: proposals under way, heartbeats, and the end of office. */
 #include <criterion/criterion.h>
 
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 

@@ -2,7 +2,7 @@
 /* learner: how a host finds out what was chosen, and how it teaches others. */
 #include <criterion/criterion.h>
 
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 

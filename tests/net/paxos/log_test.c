@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
-#include "core.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 static jmp_buf death;

@@ -3,8 +3,8 @@
  * the step refuses to hear from peers. */
 #include <criterion/criterion.h>
 
-#include "cluster.h"
-#include "core.h"
+#include "tests/net/paxos/cluster.h"
+#include "tests/net/paxos/core.h"
 
 static struct core core;
 

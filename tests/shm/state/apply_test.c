@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
-#include "../../../shm/table_slots.h"
-#include "state.h"
+#include "shm/table/table_slots.h"
+#include "tests/shm/state/state.h"
 
 static struct state s;
 

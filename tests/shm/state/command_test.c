@@ -2,7 +2,7 @@
 /* command: what is encoded is decoded; every other run of bytes is refused. */
 #include <criterion/criterion.h>
 
-#include "../../../shm/state/command.h"
+#include "shm/state/command.h"
 
 static struct command a_command(uint8_t kind)
 {

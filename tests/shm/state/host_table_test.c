@@ -2,7 +2,7 @@
 /* host_table: one life of a host at a time, and each of its commands once. */
 #include <criterion/criterion.h>
 
-#include "state.h"
+#include "tests/shm/state/state.h"
 
 static struct state s;
 

@@ -2,7 +2,7 @@
 /* lock_queue: whose turn it is, when some want to share a lock and others want it for themselves. */
 #include <criterion/criterion.h>
 
-#include "state.h"
+#include "tests/shm/state/state.h"
 
 #define EX LOCK_MODE_EX
 #define PR LOCK_MODE_PR

@@ -2,7 +2,7 @@
 /* lock_table: one host holds a lock, the others wait in their order, and tokens only rise. */
 #include <criterion/criterion.h>
 
-#include "state.h"
+#include "tests/shm/state/state.h"
 
 static struct state s;
 static uint64_t life[8]; /* incarnations of hosts 1 .. 7; 0: down */

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <setjmp.h>
 
-#include "state.h"
+#include "tests/shm/state/state.h"
 
 static struct state s;
 static struct names *n;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "state.h"
+#include "tests/shm/state/state.h"
 
 #include <criterion/criterion.h>
 

@@ -6,9 +6,9 @@
 #ifndef PAXSHM_TESTS_SHM_STATE_STATE_H
 #define PAXSHM_TESTS_SHM_STATE_STATE_H
 
-#include "../../../shm/state/apply.h"
-#include "../../../shm/state/host_table.h"
-#include "../../../shm/state/snapshot.h"
+#include "shm/state/apply.h"
+#include "shm/state/host_table.h"
+#include "shm/snapshot/snapshot.h"
 
 struct state {
 	struct tables *tables;

@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../../tools/paxcluster/net.h"
+#include "tools/paxcluster/net.h"
 
 Test(net, free_ports_differ_and_can_be_listened_on)
 {

@@ -4,7 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../../tools/paxcluster/process.h"
+#include "tools/paxcluster/process.h"
 
 static pid_t sleeper(void)
 {

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "../../../tools/paxctl/child.h"
+#include "tools/paxctl/supervise/child.h"
 
 /* What the command writes there shows that it ran; the end of file, that all who might have run are gone. */
 static int ran[2];

@@ -15,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../../tools/paxctl/paxctl.h"
-#include "../../lib/plain_host.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tests/lib/plain_host.h"
 
 struct served {
 	struct plain_host *host;

@@ -3,8 +3,8 @@
 #ifndef PAXSHM_TESTS_TOOLS_PAXCTL_SERVED_NAMES_H
 #define PAXSHM_TESTS_TOOLS_PAXCTL_SERVED_NAMES_H
 
-#include "../../../shm/state/name_table.h"
-#include "served.h"
+#include "shm/state/name_table.h"
+#include "tests/tools/paxctl/served.h"
 
 /* `host` has the name `key`, or waits for it, and nothing is published yet. */
 static inline void name_ask(struct served *f, const char *key, uint16_t host)

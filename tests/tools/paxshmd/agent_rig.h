@@ -11,11 +11,11 @@
 #include <errno.h>
 #include <setjmp.h>
 #include <stdlib.h>
-#include "../../../shm/arena.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/ring.h"
-#include "../../../shm/state/snapshot.h"
-#include "../../../tools/paxshmd/agent.h"
+#include "shm/gate/arena.h"
+#include "shm/atom.h"
+#include "shm/session/ring.h"
+#include "shm/snapshot/snapshot.h"
+#include "tools/paxshmd/agent.h"
 
 #ifndef HOSTS
 #define HOSTS 3
@@ -39,9 +39,9 @@ struct host {
 	bool closed[SLOTS + 1], banned[SLOTS + 1];
 	unsigned wakes, fatals, lines, heard; /* lines: logged; heard: of them, with `listen_for` in it */
 	unsigned refused, looks, stops;       /* peers; programs told to look into shared memory, and at a name that is to be stopped */
-	unsigned mail_wakes;
+	unsigned message_wakes;
 	unsigned tidy_turns;        /* after which it had long work left */
-	struct agent_record record; /* on its disk */
+	struct agent_era_file record; /* on its disk */
 	bool writes;                /* it has been given something to write: `written` */
 	struct agent_event written;
 	struct voter_list written_voters;
@@ -102,15 +102,15 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 		case ACTION_WAKE: h->wakes++; break;
 		case ACTION_LOOK: h->looks++; break;
 		case ACTION_STOP: h->stops++; break;
-		case ACTION_WAKE_MAIL: h->mail_wakes++; break;
+		case ACTION_WAKE_MESSAGE: h->message_wakes++; break;
 		case ACTION_CLOSED: h->closed[x->slot] = true; break;
 		case ACTION_BANNED: h->banned[x->slot] = true; break;
 		case ACTION_FATAL: h->fatals++; break;
 		case ACTION_BAD_PEER: h->refused++; break;
 		case ACTION_RELINK: h->relinks = true; break;
-		case ACTION_RECORD:
+		case ACTION_WRITE_ERA_FILE:
 			h->writes = true;
-			h->written = (struct agent_event){ .kind = AGENT_RECORDED, .era = x->era, .history = x->history };
+			h->written = (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = x->era, .history = x->history };
 			h->written_voters = *x->voters;
 			break;
 		case ACTION_LOG:
@@ -141,7 +141,7 @@ static inline void start_agent(struct host *h)
 	h->up = true;
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		if (agent_has_session(h->agent, slot))
-			step(h, (struct agent_event){ .kind = AGENT_SESSION_MAP, .slot = slot, .rings = h->rings[slot], .mailbox = mailbox_behind(h->rings[slot], MAIL_SEGMENT) });
+			step(h, (struct agent_event){ .kind = AGENT_SESSION_MAP, .slot = slot, .rings = h->rings[slot], .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT) });
 }
 
 static inline void link_all(struct host *h)
@@ -232,7 +232,7 @@ static inline void write_record(struct host *h)
 	h->writes = false;
 	h->written.error = disk_error;
 	if (!disk_error)
-		h->record = (struct agent_record){ .exists = true, .era = h->written.era, .history = h->written.history, .voters = h->written_voters };
+		h->record = (struct agent_era_file){ .exists = true, .era = h->written.era, .history = h->written.history, .voters = h->written_voters };
 	step(h, h->written);
 }
 
@@ -282,9 +282,9 @@ static inline uint32_t open_session(struct host *h, uint32_t pid)
 
 	cr_assert_neq(slot, 0);
 	free(h->rings[slot]); /* of an ended session */
-	h->rings[slot] = calloc(1, MAIL_SEGMENT);
+	h->rings[slot] = calloc(1, MESSAGE_SEGMENT);
 	h->closed[slot] = false;
-	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN, .slot = slot, .rings = h->rings[slot], .mailbox = mailbox_behind(h->rings[slot], MAIL_SEGMENT), .identity = { .pid = pid, .start = pid * 10ull } });
+	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN, .slot = slot, .rings = h->rings[slot], .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT), .identity = { .pid = pid, .start = pid * 10ull } });
 	return slot;
 }
 

@@ -9,7 +9,7 @@
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE /* whoever includes this after a system header defines it first */
 #endif
-#include "../../../tools/paxshmd/keeper/keeper.h"
+#include "tools/paxshmd/keeper/keeper.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -28,14 +28,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../../net/loop.h"
-#include "../../../shm/segment.h"
-#include "../../../shm/sys.h"
-#include "../../../tools/paxshmd/io/handshake.h"
-#include "../../../tools/paxshmd/common/keeper_ipc.h"
-#include "../../../tools/paxshmd/io/reactor.h"
+#include "net/loop/loop.h"
+#include "shm/segment.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/io/handshake.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/io/reactor.h"
 
-#define PATIENCE_MS 10000
+#define TIMEOUT_MS 10000
 
 /* The keeper starts its own file as the agent; here that is this test. */
 __attribute__((constructor)) static void be_the_agent(int argc, char **argv)
@@ -130,7 +130,7 @@ static inline const char *wait_log(struct keeper_process *k, const char *text)
 	while (!(found = strstr(k->text + k->seen, text))) {
 		struct pollfd p = { .fd = k->log, .events = POLLIN };
 
-		cr_assert_eq(poll(&p, 1, PATIENCE_MS), 1, "\"%s\" did not come: %s", text, k->text);
+		cr_assert_eq(poll(&p, 1, TIMEOUT_MS), 1, "\"%s\" did not come: %s", text, k->text);
 		ssize_t n = read(k->log, k->text + k->len, sizeof(k->text) - k->len - 1);
 		cr_assert_gt(n, 0, "\"%s\" did not come: %s", text, k->text);
 		k->len += (size_t)n;
@@ -184,7 +184,7 @@ static inline bool wait_readable(int fd)
 {
 	struct pollfd p = { .fd = fd, .events = POLLIN };
 
-	return poll(&p, 1, PATIENCE_MS) == 1;
+	return poll(&p, 1, TIMEOUT_MS) == 1;
 }
 
 static inline int greet(struct client *c)

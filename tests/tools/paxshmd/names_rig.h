@@ -3,8 +3,8 @@
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 
-#include "agent_rig.h"
-#include "../../../shm/table_names.h"
+#include "tests/tools/paxshmd/agent_rig.h"
+#include "shm/table/table_names.h"
 
 static inline struct names *names_of(uint16_t host)
 {

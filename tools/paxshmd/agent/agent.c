@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent's step: hands an event to the folder that it belongs to, then does what is due. agent.h describes events
  * and actions. */
-#include "internal.h"
-#include "../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 /* ---- frames from other hosts ---- */
 
-static void agent_message(struct agent *a, const struct agent_event *e)
+static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 {
 	const unsigned char *bytes;
 	size_t len;
@@ -16,7 +16,7 @@ static void agent_message(struct agent *a, const struct agent_event *e)
 		return;
 	}
 	struct reader r = reader_on(bytes, len);
-	enum agent_message kind = get_u8(&r);
+	enum agent_frame_kind kind = get_u8(&r);
 
 	if (kind != MSG_LEVEL)
 		levels_heard(a, e->from);
@@ -30,7 +30,7 @@ static void agent_message(struct agent *a, const struct agent_event *e)
 	case MSG_RENEW:
 	case MSG_RENEWED:
 	case MSG_LEFT:
-		if (!a->withhold && leases_received(a, e->from, kind, &r))
+		if (!a->grants_paused && leases_received(a, e->from, kind, &r))
 			settle_all_soon(a);
 		break;
 	case MSG_INDEX:
@@ -43,22 +43,22 @@ static void agent_message(struct agent *a, const struct agent_event *e)
 		if (!snapshot_installing(a)) /* the log confirms it later */
 			cluster_handed_off(a, e->from, &r);
 		break;
-	case MSG_MAIL:
-	case MSG_MAIL_BATCH:
-	case MSG_MAIL_DELIVERED:
-	case MSG_MAIL_REPLY:
-	case MSG_MAIL_GONE: mail_received(a, e->from, kind, &r); break;
+	case MSG_MESSAGE:
+	case MSG_MESSAGE_BATCH:
+	case MSG_MESSAGE_DELIVERED:
+	case MSG_MESSAGE_REPLY:
+	case MSG_MESSAGE_GONE: message_received(a, e->from, kind, &r); break;
 	case MSG_VOTE_WANTED:
 	case MSG_VOTE_CLEAR:
 	case MSG_VOTE_CLEARED:
 	case MSG_VOTE_GIVEN: rejoin_received(a, e->from, kind, &r); break;
 	case MSG_LEVEL: levels_received(a, e->from, &r); break;
 	case MSG_ERA: era_received(a, e->from, &r); break;
-	case MSG_WISH: wish_received(a, e->from, &r); break;
+	case MSG_DESIRED_VOTERS: receive_desired_voters(a, e->from, &r); break;
 	case MSG_VOTERS:
 	case MSG_VOTERS_ASK:
 	case MSG_VOTERS_KNOWN: voters_received(a, e->from, kind, &r); break;
-	case MSG_TOOK_PART: took_part_received(a, e->from, &r); break;
+	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, e->from, &r); break;
 	case MSG_SNAPSHOT_CHUNK: snapshot_receive_chunk(a, e->from, &r); break;
 	case MSG_SNAPSHOT_HAVE: snapshot_send_received(a, e->from, &r); break;
 	default: break; /* of a newer version, which does not rely on an answer */
@@ -74,7 +74,7 @@ static void frame(struct agent *a, const struct agent_event *e)
 		levels_heard(a, e->from);
 		consensus_received(a, e);
 		break;
-	case WIRE_AGENT: agent_message(a, e); break;
+	case WIRE_AGENT: agent_frame_kind(a, e); break;
 	default: agent_bad_peer(a, e->from, "it sent a frame of a type that is not known"); break;
 	}
 }
@@ -87,7 +87,7 @@ static void start(struct agent *a)
 {
 	a->started = true;
 	leases_publish_inherited(a);
-	mail_take_over(a);
+	message_take_over(a);
 	if (MUTANT(191))
 		a->state.header->installing = 0;
 	if (snapshot_installing(a))
@@ -135,16 +135,16 @@ static void handle(struct agent *a, const struct agent_event *e)
 	case AGENT_LINK_UP: link_up(a, e->from, e->hello); break;
 	case AGENT_LINK_DOWN:
 		link_down(a, e->from);
-		mail_link_down(a, e->from);
+		message_link_down(a, e->from);
 		break;
 	case AGENT_FRAME: frame(a, e); break;
 	case AGENT_TIME: break;
 	case AGENT_LEAVE: agent_leave(a, false); break;
 	case AGENT_PAUSE: agent_leave(a, true); break;
 	case AGENT_TURN: turn(a); break;
-	case AGENT_WITHHOLD: withhold_set(a, e->withhold); break;
+	case AGENT_PAUSE_GRANTS: grants_paused_set(a, e->grants_paused); break;
 	case AGENT_ID_IN_USE: obstacle_id_in_use(a); break;
-	case AGENT_RECORDED:
+	case AGENT_ERA_FILE_WRITTEN:
 		era_recorded(a, e->era, e->history, e->error);
 		era_view_recorded(a, e->error);
 		break;
@@ -158,7 +158,7 @@ static void tick(struct agent *a)
 		apply_chosen(a);
 	if (consensus_tick(a))
 		apply_chosen(a);
-	withhold_tick(a);
+	grants_paused_tick(a);
 	incarnation_tick(a);
 	if (leases_tick(a))
 		settle_all_soon(a);
@@ -170,7 +170,7 @@ static void tick(struct agent *a)
 	if (snapshot_installing(a))
 		return;
 	query_tick(a);
-	wish_tick(a);
+	desired_voters_tick(a);
 	if (rejoin_tick(a))
 		apply_chosen(a);
 	if (era_tick(a))

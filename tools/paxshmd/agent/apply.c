@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "internal.h"
-#include "../../../lib/mutant.h"
-#include "../probe.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+#include "tools/paxshmd/probe.h"
 
 #include <syslog.h>
 

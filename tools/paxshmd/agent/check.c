@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* check: whether the agent's state is consistent, for tests after each step. */
-#include "internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 static const char *check_request(const struct agent *a, uint32_t i)
 {
@@ -84,7 +84,7 @@ static const char *check_row(const struct agent *a, uint32_t row)
 
 const char *agent_check(const struct agent *a)
 {
-	const struct persistent_header *p = a->state.header;
+	const struct agent_state_header *p = a->state.header;
 	const char *wrong = NULL;
 	uint32_t requests = 0, querying = 0, locks = 0, sessions = 0, shown = 0;
 

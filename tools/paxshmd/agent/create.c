@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* create: makes an agent over new segments, or takes over the state that the previous agent left in them. */
-#include "internal.h"
-#include "../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -40,7 +40,7 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->founding.knows = array_new(a, HOSTS_MAX, sizeof(*a->founding.knows));
 	a->levels.peer = array_new(a, HOSTS_MAX, sizeof(*a->levels.peer));
 	a->voters.peers = array_new(a, HOSTS_MAX, sizeof(*a->voters.peers));
-	a->wishes.of = array_new(a, HOSTS_MAX, sizeof(*a->wishes.of));
+	a->desired_voters.of = array_new(a, HOSTS_MAX, sizeof(*a->desired_voters.of));
 	a->leases.hosts = array_new(a, HOSTS_MAX, sizeof(*a->leases.hosts));
 	a->sending.asked_ns = array_new(a, HOSTS_MAX, sizeof(*a->sending.asked_ns));
 	a->catchup.size = catchup_size(a);
@@ -55,12 +55,12 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->idle.waits = array_new(a, sessions, sizeof(*a->idle.waits));
 
 	a->session_ends.lingers = array_new(a, sessions, 1);
-	a->mail.boxes = array_new(a, sessions, sizeof(*a->mail.boxes));
-	a->mail.letters = array_new(a, sessions, sizeof(*a->mail.letters));
-	a->mail.replies = array_new(a, sessions, sizeof(*a->mail.replies));
-	a->mail.back = array_new(a, HOSTS_MAX, sizeof(*a->mail.back));
-	a->mail.relayed = array_new(a, HOSTS_MAX, sizeof(*a->mail.relayed));
-	a->mail.callers = array_new(a, sessions, sizeof(*a->mail.callers));
+	a->messaging.boxes = array_new(a, sessions, sizeof(*a->messaging.boxes));
+	a->messaging.storage = array_new(a, sessions, sizeof(*a->messaging.storage));
+	a->messaging.replies = array_new(a, sessions, sizeof(*a->messaging.replies));
+	a->messaging.back = array_new(a, HOSTS_MAX, sizeof(*a->messaging.back));
+	a->messaging.relayed = array_new(a, HOSTS_MAX, sizeof(*a->messaging.relayed));
+	a->messaging.callers = array_new(a, sessions, sizeof(*a->messaging.callers));
 	a->sessions.gone = array_new(a, l->sessions / 64 + 1, sizeof(*a->sessions.gone));
 	for (unsigned i = 0; i < a->n_arrays; i++)
 		all &= a->arrays[i] != NULL;
@@ -84,12 +84,12 @@ static void take_over(struct agent *a)
 
 static const char *attach(struct agent *a, const struct agent_segments *segments)
 {
-	struct persistent_header *p = segments->private;
-	struct table_capacity capacity = persistent_state_tables_capacity(&a->config.limits);
+	struct agent_state_header *p = segments->private;
+	struct table_capacity capacity = agent_state_tables_capacity(&a->config.limits);
 	const char *wrong;
 	bool fresh;
 
-	wrong = persistent_state_attach(&a->state, p, &a->config, &fresh);
+	wrong = agent_state_attach(&a->state, p, &a->config, &fresh);
 	if (wrong)
 		return wrong;
 	a->undo.log = a->state.undo;

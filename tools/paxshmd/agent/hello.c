@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hello: what this host tells others when they connect, with a hash of the settings that all hosts must agree on. */
-#include "internal.h"
-#include "../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 struct wire_hello agent_hello(const struct agent *a)
 {
@@ -26,10 +26,10 @@ struct wire_hello agent_hello(const struct agent *a)
 	};
 }
 
-struct wire_terms agent_terms(const struct agent *a)
+struct cluster_settings agent_cluster_settings(const struct agent *a)
 {
 	const struct agent_config *c = &a->config;
-	struct wire_terms t = {
+	struct cluster_settings t = {
 		.n_voters = (uint8_t)a->state.header->voters.n,
 		.rows = c->limits.capacity.rows,
 		.cells = c->limits.capacity.cells,

@@ -5,8 +5,8 @@
  * A host that was declared down has lost all its locks. It invalidates them, some per turn, and then registers a new
  * incarnation.
  */
-#include "internal.h"
-#include "../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -16,7 +16,7 @@
  * name again. */
 static void end_incarnation(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	leases_lost(a);
 	atom_store_release(&a->tables->incarnation, 0);
@@ -37,7 +37,7 @@ static void declared_down(struct agent *a)
 void incarnation_check(struct agent *a)
 {
 	const struct host_row *h = tables_host(a->tables, a->config.self);
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	if (p->incarnation == 0 && h->incarnation && h->nonce == p->nonce && !h->down && !p->invalidate_at) {
 		CHANGE(p->incarnation, h->incarnation);
@@ -73,7 +73,7 @@ void incarnation_refused(struct agent *a)
 
 void incarnation_tick(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	for (unsigned n = 0; p->invalidate_at && n < INVALIDATED_A_TURN && !snapshot_installing(a); n++) {
 		uint32_t lock = (uint32_t)p->invalidate_at;

@@ -16,17 +16,17 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_INTERNAL_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_INTERNAL_H
 
-#include "../../../shm/arena.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/gate_repair.h"
-#include "../../../shm/mail.h"
-#include "../../../shm/state/apply.h"
-#include "../../../shm/state/host_table.h"
-#include "../../../shm/state/level.h"
-#include "core/core.h"
-#include "core/persistent_state.h"
-#include "locks/locks.h"
-#include "replication/replication.h"
+#include "shm/gate/arena.h"
+#include "shm/atom.h"
+#include "shm/gate/gate_repair.h"
+#include "shm/session/mailbox.h"
+#include "shm/state/apply.h"
+#include "shm/state/host_table.h"
+#include "shm/state/level.h"
+#include "tools/paxshmd/agent/core/core.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
+#include "tools/paxshmd/agent/locks/locks.h"
+#include "tools/paxshmd/agent/replication/replication.h"
 
 /* ---- sessions.c: opens sessions and reads their requests ---- */
 
@@ -56,82 +56,82 @@ const char *name_request_report(struct agent *a, uint32_t slot, const struct rin
 void name_request_watch(struct agent *a, uint32_t slot, const struct ring_request *r);
 void name_request_stop(struct agent *a, uint32_t slot, const struct ring_request *r);
 
-/* ---- mail.c: messages between programs ---- */
+/* ---- message_delivery.c: messages between programs ---- */
 
-#define MAIL_FRAME_MAX (sizeof(struct letter) + 512) /* bytes of a frame */
+#define MESSAGE_FRAME_MAX (sizeof(struct stored_message) + 512) /* bytes of a frame */
 
-#define MAIL_UNTOLD 64u
+#define MESSAGE_UNTOLD 64u
 
-struct mail_receiver { /* the session that has a message */
+struct message_receiver { /* the session that has a message */
 	uint32_t host, session;
 	uint64_t opened;
 };
 
-struct mail_hosts { /* a bit for each */
+struct message_hosts { /* a bit for each */
 	uint64_t hosts[HOSTS_MAX / 64];
 };
 
-struct mail {
+struct messaging {
 	struct mailbox **boxes;     /* [session]; NULL: none */
-	uint32_t *letters;          /* [session]: bytes for letters that have memory … */
+	uint32_t *storage;          /* [session]: bytes for letters that have memory … */
 	uint64_t *replies;          /* … and a bit for each place whose reply has */
-	struct mail_hosts *callers; /* [session]: who is told when it ends */
-	struct mail_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
+	struct message_hosts *callers; /* [session]: who is told when it ends */
+	struct message_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
 	uint16_t *back;             /* [host]: the link by which its calls have come; 0: none has */
 	union {
-		struct mail_request at;
+		struct message_request at;
 		unsigned char bytes[REQUEST_BYTES_MAX];
 	} request;            /* that is being served */
-	struct letter letter; /* that is being delivered */
-	struct letter part;   /* of that, if it is a batch */
-	struct mail_untold {
+	struct stored_message stored; /* that is being delivered */
+	struct stored_message part;   /* of that, if it is a batch */
+	struct message_untold {
 		uint64_t call; /* 0: none */
-		struct mail_receiver by;
-	} untold[MAIL_UNTOLD]; /* calls from other hosts whose delivery is told with the reply */
+		struct message_receiver by;
+	} untold[MESSAGE_UNTOLD]; /* calls from other hosts whose delivery is told with the reply */
 };
 
-struct mail_target {
-	enum mail_to to;
-	uint32_t pid, session; /* as in struct mail_request */
+struct message_target {
+	enum message_to to;
+	uint32_t pid, session; /* as in struct message_request */
 	uint64_t start, opened;
 	const uint8_t *key; /* of a lock */
 	uint32_t key_len;
 	bool is_batch; /* the letter's bytes are */
 };
 
-struct mail_delivery {      /* what became of a message */
+struct message_delivery {      /* what became of a message */
 	int result;         /* 0, or -errno */
 	uint32_t delivered; /* messages of a batch, also if the rest was refused */
-	struct mail_receiver by;
+	struct message_receiver by;
 };
 
-void mail_session_begins(struct agent *a, uint32_t slot, struct mailbox *box); /* NULL: it has none */
-void mail_session_ends(struct agent *a, uint32_t slot);
-void mail_take_over(struct agent *a); /* after a restart, when all sessions are known */
+void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box); /* NULL: it has none */
+void message_session_ends(struct agent *a, uint32_t slot);
+void message_take_over(struct agent *a); /* after a restart, when all sessions are known */
 
 /* NULL, or why the request is invalid. */
-const char *mail_request(struct agent *a, uint32_t slot, const struct ring_request *r);
+const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r);
 
 /* Into a mailbox of this host. */
-struct mail_delivery mail_deliver(struct agent *a, const struct mail_target *t, const struct letter *letter);
+struct message_delivery message_deliver(struct agent *a, const struct message_target *t, const struct stored_message *stored);
 
 /* A call of this host: it was delivered, or not; it was answered; its receiver has ended. */
-void mail_delivered(struct agent *a, uint64_t call, enum mail_state from, const struct mail_delivery *d);
-void mail_replied(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
-void mail_reply_failed(struct agent *a, uint64_t call, const struct mail_receiver *by, int error);
-void mail_receiver_gone(struct agent *a, const struct mail_receiver *gone);
-void mail_link_down(struct agent *a, uint16_t host);                /* what was under way there may be lost */
-void mail_way_broken(struct agent *a, uint16_t via, uint16_t host); /* and so behind that link, on the way to this host */
+void message_delivered(struct agent *a, uint64_t call, enum message_state from, const struct message_delivery *d);
+void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply);
+void message_reply_failed(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
+void message_receiver_gone(struct agent *a, const struct message_receiver *gone);
+void message_link_down(struct agent *a, uint16_t host);                /* what was under way there may be lost */
+void message_way_broken(struct agent *a, uint16_t via, uint16_t host); /* and so behind that link, on the way to this host */
 
-/* ---- mail_remote.c: the same to and from other hosts ---- */
+/* ---- message_routing.c: the same to and from other hosts ---- */
 
 /* Returns the linked host that has the frame now, or -errno. */
-int mail_send(struct agent *a, uint16_t to, const struct mail_target *t, uint64_t call, const struct letter *letter);
-void mail_send_reply(struct agent *a, uint64_t call, const struct mail_receiver *by, const struct letter *reply);
-void mail_send_reply_error(struct agent *a, uint64_t call, const struct mail_receiver *by, int error);
-void mail_send_gone(struct agent *a, uint16_t to, const struct mail_receiver *gone);
-void mail_tell_link_down(struct agent *a, uint16_t host); /* to those who reach it through this one */
-void mail_received(struct agent *a, uint16_t link, enum agent_message kind, struct reader *r);
+int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call, const struct stored_message *stored);
+void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply);
+void message_send_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
+void message_send_gone(struct agent *a, uint16_t to, const struct message_receiver *gone);
+void message_tell_link_down(struct agent *a, uint16_t host); /* to those who reach it through this one */
+void message_received(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r);
 
 /* ---- session_end.c: cleans up after sessions ---- */
 
@@ -164,7 +164,7 @@ void apply_after_install(struct agent *a); /* also after a restart: compares eve
 
 struct agent {
 	struct agent_config config;
-	struct persistent_state state;
+	struct agent_state state;
 	struct tables *tables;
 	struct names *names; /* behind the lock table */
 	struct arena *arena;
@@ -188,13 +188,13 @@ struct agent {
 	struct leases leases;
 	struct quorum quorum;
 	struct obstacles obstacles;
-	enum agent_withhold withhold;
+	enum grants_paused grants_paused;
 	struct rejoin rejoin;
 	struct eras eras;
 	struct founding founding;
 	struct levels levels;
 	struct voters_change voters;
-	struct wishes wishes;
+	struct desired_voters desired_voters;
 	struct snapshot_send sending;
 	struct snapshot_receive receiving;
 	struct catchup catchup;
@@ -215,7 +215,7 @@ struct agent {
 	uint64_t clock_gap_ns; /* between CLOCK_REALTIME and CLOCK_MONOTONIC */
 	struct sessions sessions;
 	struct session_ends session_ends;
-	struct mail mail;
+	struct messaging messaging;
 	bool started;       /* start() was called: agent.c */
 	bool rebuilt;       /* host_locks_rebuild() was done: apply.c */
 	uint64_t waits_for; /* an earlier incarnation that is still registered, and was logged: incarnation.c */

@@ -10,8 +10,8 @@
  * A host that pauses is about to stop, perhaps only for a moment. Nobody is to wait meanwhile for locks that no program
  * here uses, nor for a leader; but its incarnation stays, for the next agent goes on with it.
  */
-#include "internal.h"
-#include "../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 /* After idle_release_all() a delegated lock is held, or its RELEASE is under way. That must be applied first, or the
  * next holder would be told that this one had died. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* name_requests: what programs ask about names, beside acquiring them: sessions.c reads that as for locks. */
-#include "internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
 

@@ -3,11 +3,11 @@
  * session_end: what happens when a session closes, or when its processes have died: its requests and gates are cleaned
  * up, some per turn, then its slot is free.
  *
- * A session may have records in wait queues of other sessions (shm/gate.h). Its slot is used again only when they have
+ * A session may have records in wait queues of other sessions (shm/gate/gate.h). Its slot is used again only when they have
  * reached the front.
  */
-#include "internal.h"
-#include "../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -18,7 +18,7 @@ void session_end(struct agent *a, uint32_t slot, uint32_t closing_call)
 {
 	struct session_record *s = &a->state.sessions[slot];
 
-	mail_session_ends(a, slot);
+	message_session_ends(a, slot);
 	CHANGE(s->state, SESSION_ENDING);
 	CHANGE(s->closing_call, closing_call);
 	a->session_ends.ending++;

@@ -6,10 +6,10 @@
  * invalid request bans the session, without harm to others. Each request is one group of changes: it is taken, carried
  * out and, if possible, answered, or nothing of it happened.
  */
-#include "internal.h"
-#include "../../../lib/mutant.h"
-#include "../../../shm/session_row.h"
-#include "../probe.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+#include "shm/session/session_row.h"
+#include "tools/paxshmd/probe.h"
 
 #include <errno.h>
 #include <syslog.h>
@@ -144,7 +144,7 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 	case REQUEST_REPORT: return name_request_report(a, slot, r);
 	case REQUEST_WATCH: name_request_watch(a, slot, r); break;
 	case REQUEST_STOP: name_request_stop(a, slot, r); break;
-	case REQUEST_MAIL: return mail_request(a, slot, r);
+	case REQUEST_MESSAGE: return message_request(a, slot, r);
 	}
 	return NULL;
 }
@@ -286,7 +286,7 @@ void session_opened(struct agent *a, const struct agent_event *e)
 	CHANGE(a->state.header->sessions_used, a->state.header->sessions_used + 1);
 	agent_commit(a);
 	session_map_rings(a, e->slot, e->rings);
-	mail_session_begins(a, e->slot, e->mailbox);
+	message_session_begins(a, e->slot, e->mailbox);
 	a->tables->sessions = a->state.header->sessions_used;
 }
 
@@ -298,7 +298,7 @@ void session_mapped(struct agent *a, const struct agent_event *e)
 
 	ASSERT(s->state != SESSION_FREE);
 	session_map_rings(a, e->slot, e->rings);
-	mail_session_begins(a, e->slot, e->mailbox);
+	message_session_begins(a, e->slot, e->mailbox);
 	show_process(a, e->slot);
 	if (s->state == SESSION_BANNED) {
 		session_close_rings(a, e->slot, EPROTO);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core_dump.h"
+#include "tools/paxshmd/common/core_dump.h"
 
 #include <fcntl.h>
 #include <sys/prctl.h>

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "keeper_ipc.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
 
 #include <errno.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "../../../shm/sys.h"
-#include "process_list.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/process_list.h"
 
 #define TRIES 1000 /* a millisecond each */
 

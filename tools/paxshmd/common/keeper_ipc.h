@@ -15,8 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../../../net/wire.h"
-#include "../../../shm/layout.h"
+#include "net/wire.h"
+#include "shm/layout.h"
 
 #define IPC_FD 3      /* the agent's end */
 #define IPC_PIDFDS 9u /* processes of a session: its opener at place 0, and adopted ones */
@@ -47,7 +47,7 @@ enum ipc_kind {
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
 	IPC_LINK,           /* ignored: an agent of release 0.1.0 may have left one in the socket pair */
 
-	/* Only in the keeper's store (keeper/store.h), beside those above. */
+	/* Only in the keeper's store (keeper/fdstore.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
 	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
 	IPC_DEFERRED,     /* the state was too large to be kept up to date here */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "log.h"
+#include "tools/paxshmd/common/log.h"
 
 #include <poll.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
+#include "lib/base/base.h"
 
 #define LINE_BYTES 1024
 #define QUOTES 8

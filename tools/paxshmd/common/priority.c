@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "priority.h"
+#include "tools/paxshmd/common/priority.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,9 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/sys.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "shm/sys.h"
 
 #define STARVED_TIMES 4u           /* an agent starves if it waits so many times as long as it runs, */
 #define STARVED_NS (300 * 1000ull) /* and at least for so long */

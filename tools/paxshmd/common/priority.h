@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "config.h"
+#include "tools/paxshmd/config/config.h"
 
 #define PRIORITY_REALTIME_LEVEL 1 /* the lowest: below all other real-time processes */
 #define PRIORITY_NICE_LEVEL (-10)

@@ -3,7 +3,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_PROCESS_IDENTITY_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_PROCESS_IDENTITY_H
 
-#include "../agent.h"
+#include "tools/paxshmd/agent.h"
 
 struct client_process {
 	struct session_identity identity;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "process_list.h"
+#include "tools/paxshmd/common/process_list.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -10,10 +10,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../lib/compat.h"
-#include "../../../shm/sys.h"
-#include "process_identity.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/process_identity.h"
 
 struct entry {
 	uint64_t start; /* of the process, as sys_start_time() says; 0: unknown */

@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "keeper_ipc.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
 
 /* Bytes of the lock file that processes lock: see keeper/lock_file.h. */
 enum { KEEPER_BYTE,

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent_driver.h"
+#include "tools/paxshmd/io/agent_driver.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <time.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/arena.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/sys.h"
-#include "../common/log.h"
-#include "../probe.h"
-#include "reactor_internal.h"
-#include "sigbus.h"
+#include "lib/base/base.h"
+#include "shm/gate/arena.h"
+#include "shm/atom.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/probe.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/sigbus.h"
 
 #define TURNS_MAX 16u /* in a row, before descriptors are looked at again */
 
@@ -54,19 +54,19 @@ static void wake_session(struct reactor *r, uint32_t slot, uint32_t call)
 		wake(r, rings, &rings->bell[call]);
 }
 
-static void wake_for_mail(void *reactor, uint32_t slot, uint32_t place)
+static void wake_for_message(void *reactor, uint32_t slot, uint32_t place)
 {
 	struct reactor *r = reactor;
 	const struct segment *s = &r->sessions[slot].rings;
 	struct mailbox *box = r->sessions[slot].used ? mailbox_behind(s->at, s->size) : NULL;
 
 	if (box)
-		wake(r, s->at, place < MAIL_CALLS ? &box->places[place].bell.rung : &box->bell.rung);
+		wake(r, s->at, place < MESSAGE_CALLS ? &box->places[place].bell.rung : &box->bell.rung);
 }
 
-bool agent_driver_wake_for_mail(struct reactor *r)
+bool agent_driver_wake_for_message(struct reactor *r)
 {
-	return mail_wakes_turn(&r->driver.mail_wakes, wake_for_mail, r);
+	return message_wakes_turn(&r->driver.message_wakes, wake_for_message, r);
 }
 
 bool agent_driver_take_memory(void *reactor, uint32_t slot, uint64_t from, uint64_t to)
@@ -113,10 +113,10 @@ static void log_action(const struct agent_action *a)
 
 static void write_record(struct reactor *r, const struct agent_action *a)
 {
-	int rc = scribe_write(&r->scribe, a->era, a->history, a->voters);
+	int rc = era_file_writer_write(&r->era_file_writer, a->era, a->history, a->voters);
 
-	if (!rc && loop_poll(r->loop, scribe_fd(&r->scribe), watch_tag(WATCH_SCRIBE, 0, 0)))
-		rc = scribe_finish(&r->scribe);
+	if (!rc && loop_poll(r->loop, era_file_writer_fd(&r->era_file_writer), watch_tag(WATCH_ERA_FILE, 0, 0)))
+		rc = era_file_writer_finish(&r->era_file_writer);
 	r->driver.record_error = rc;
 }
 
@@ -142,13 +142,13 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 			links_set_hello(r->peers.links, &hello);
 		break;
 	case ACTION_RELINK: drop_link(r, a->to, "this host connects again to announce its new state"); break;
-	case ACTION_WAKE_MAIL:
-		if (!mail_wakes_add(&r->driver.mail_wakes, a->slot, a->call))
-			wake_for_mail(r, a->slot, a->call);
+	case ACTION_WAKE_MESSAGE:
+		if (!message_wakes_add(&r->driver.message_wakes, a->slot, a->call))
+			wake_for_message(r, a->slot, a->call);
 		break;
 	case ACTION_LOOK: tell_to_look(r, a->slot); break;
 	case ACTION_STOP: tell_to_stop(r, a->slot); break;
-	case ACTION_RECORD: write_record(r, a); break;
+	case ACTION_WRITE_ERA_FILE: write_record(r, a); break;
 	case ACTION_LOG: log_action(a); break;
 	case ACTION_FATAL:
 		log_line(LOG_CRIT, "event=agent.fatal text=%s", log_quote(a->text));
@@ -233,16 +233,16 @@ void agent_driver_step(struct reactor *r, struct agent_event *e)
 
 static void tell_recorded(struct reactor *r, int error)
 {
-	const struct record *record = &r->scribe.record;
+	const struct era_entry *record = &r->era_file_writer.record;
 
 	r->driver.record_error = 0;
-	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_RECORDED, .era = record->era, .history = record->history, .error = error });
+	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = record->era, .history = record->history, .error = error });
 }
 
 void agent_driver_recorded(struct reactor *r)
 {
-	loop_forget(r->loop, scribe_fd(&r->scribe));
-	tell_recorded(r, scribe_finish(&r->scribe));
+	loop_forget(r->loop, era_file_writer_fd(&r->era_file_writer));
+	tell_recorded(r, era_file_writer_finish(&r->era_file_writer));
 }
 
 void agent_driver_run(struct reactor *r)

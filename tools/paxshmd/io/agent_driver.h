@@ -6,8 +6,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_AGENT_DRIVER_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_AGENT_DRIVER_H
 
-#include "../agent.h"
-#include "mail_wakes.h"
+#include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/io/message_wakes.h"
 
 struct reactor;
 
@@ -23,7 +23,7 @@ struct agent_driver {
 	bool tidies;      /* and part of it is clean-up after dead sessions, which need not be done at once */
 	int record_error; /* the record could not be written, and the agent does not know yet */
 	bool asleep;      /* agent_may_sleep() said yes: doorbells must be rung */
-	struct mail_wakes mail_wakes;
+	struct message_wakes message_wakes;
 };
 
 /* The time of the steps that follow. */
@@ -37,8 +37,8 @@ void agent_driver_step(struct reactor *r, struct agent_event *e);
 void agent_driver_run(struct reactor *r);
 
 /* Wakes some of those whom messages wake. True: more are left. */
-bool agent_driver_wake_for_mail(struct reactor *r);
-void agent_driver_recorded(struct reactor *r); /* scribe_fd() is readable */
+bool agent_driver_wake_for_message(struct reactor *r);
+void agent_driver_recorded(struct reactor *r); /* era_file_writer_fd() is readable */
 
 /* For agent_config.take_memory. */
 bool agent_driver_take_memory(void *reactor, uint32_t slot, uint64_t from, uint64_t to);

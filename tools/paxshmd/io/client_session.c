@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client_session.h"
+#include "tools/paxshmd/io/client_session.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "../../../lib/base.h"
-#include "../../../lib/compat.h"
-#include "../../../shm/sys.h"
-#include "../common/log.h"
-#include "../common/process_identity.h"
-#include "reactor_internal.h"
-#include "sigbus.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/process_identity.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/sigbus.h"
 
 void client_session_init(struct client_session *s)
 {

@@ -6,9 +6,9 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_CLIENT_SESSION_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_CLIENT_SESSION_H
 
-#include "../../../shm/segment.h"
-#include "../common/keeper_ipc.h"
-#include "handshake.h"
+#include "shm/segment.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/io/handshake.h"
 
 struct reactor;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "handshake.h"
+#include "tools/paxshmd/io/handshake.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,10 +9,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/sys.h"
-#include "../common/config.h"
-#include "../common/process_list.h"
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/common/process_list.h"
 
 /* ---- the greeting ---- */
 

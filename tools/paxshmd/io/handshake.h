@@ -6,8 +6,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_HANDSHAKE_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_HANDSHAKE_H
 
-#include "../../../shm/layout.h"
-#include "../common/process_identity.h"
+#include "shm/layout.h"
+#include "tools/paxshmd/common/process_identity.h"
 
 struct agent_identity {
 	const char *cluster, *host_name;

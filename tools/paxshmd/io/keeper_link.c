@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "keeper_link.h"
+#include "tools/paxshmd/io/keeper_link.h"
 
 #include <errno.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/sys.h"
-#include "../common/log.h"
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/log.h"
 
 #define LEAVE_NS NS_PER_S
 #define PAUSE_NS (200 * NS_PER_MS) /* several rounds of the cluster */

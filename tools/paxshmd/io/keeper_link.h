@@ -3,7 +3,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_KEEPER_LINK_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_KEEPER_LINK_H
 
-#include "../common/keeper_ipc.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
 
 struct keeper_link {
 	bool exits; /* the process does nothing more, and ends with: */

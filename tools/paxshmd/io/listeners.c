@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "listeners.h"
+#include "tools/paxshmd/io/listeners.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../common/log.h"
-#include "reactor_internal.h"
+#include "lib/base/base.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/reactor_internal.h"
 
 #define RETRY_MIN_NS NS_PER_S
 #define RETRY_MAX_NS (30 * NS_PER_S)

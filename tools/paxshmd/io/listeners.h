@@ -9,7 +9,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_LISTENERS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_LISTENERS_H
 
-#include "../../../net/address.h"
+#include "net/address.h"
 
 struct reactor;
 

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "peer_list.h"
+#include "tools/paxshmd/io/peer_list.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/state/host_table.h"
-#include "../common/log.h"
-#include "reactor_internal.h"
-#include "resolver.h"
-#include "voter_address.h"
+#include "lib/base/base.h"
+#include "shm/state/host_table.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/resolver.h"
+#include "tools/paxshmd/io/voter_address.h"
 
 static bool is_in_force(const struct reactor *r, uint16_t host)
 {
@@ -68,9 +68,9 @@ void peer_list_choose(struct reactor *r)
 		snprintf(p->name, sizeof(p->name), "%s", h->name);
 		p->dial = voter && (!votes || self->id < h->id);
 		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
-		p->knock = !p->dial && votes && (voter || unlisted || r->peers.searches);
-		r->peers.unheard[h->id] = p->knock && !voter && !unlisted;
-		p->eager = p->knock && unlisted;
+		p->reverse = !p->dial && votes && (voter || unlisted || r->peers.searches);
+		r->peers.unheard[h->id] = p->reverse && !voter && !unlisted;
+		p->eager = p->reverse && unlisted;
 		p->guest = unlisted;
 		r->peers.n++;
 	}
@@ -102,8 +102,8 @@ void peer_list_end_search(struct reactor *r)
 
 		if (!p || is_voter(r, h))
 			continue;
-		p->knock = false;
-		links_stop_knocking(r->peers.links, h->id);
+		p->reverse = false;
+		links_stop_reverse_connect(r->peers.links, h->id);
 	}
 }
 
@@ -114,7 +114,7 @@ static bool is_sought(struct reactor *r, uint16_t host)
 {
 	const struct link_peer *p = find(&r->peers, host);
 
-	return host != r->tables->self && is_in_force(r, host) && (!p || p->guest || (!p->dial && !p->knock));
+	return host != r->tables->self && is_in_force(r, host) && (!p || p->guest || (!p->dial && !p->reverse));
 }
 
 static void send_address(struct reactor *r, uint16_t to, const struct voter_address *m)
@@ -171,7 +171,7 @@ static void seek_voters(struct reactor *r)
 	for (unsigned i = 0; i < r->peers.n; i++) {
 		const struct link_peer *p = &r->peers.at[i];
 
-		if (p->knock && is_in_force(r, p->host))
+		if (p->reverse && is_in_force(r, p->host))
 			links_seek(r->peers.links, p->host, p->addresses);
 	}
 }

@@ -6,7 +6,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
 
-#include "../../../net/link.h"
+#include "net/link/link.h"
 
 struct reactor;
 

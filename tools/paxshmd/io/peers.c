@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "peers.h"
+#include "tools/paxshmd/io/peers.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/atom.h"
-#include "../../../net/link_hello.h"
-#include "../common/log.h"
-#include "peer_list.h"
-#include "reactor_internal.h"
-#include "resolver.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "net/link/hello_check.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/resolver.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
-#define FIRST_KNOCK_MS 50u /* by then a host that runs, and knows that it should connect, has done so */
+#define FIRST_REVERSE_MS 50u /* by then a host that runs, and knows that it should connect, has done so */
 
 /* ---- links ---- */
 
@@ -70,14 +70,14 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 	struct peers *p = &r->peers;
 	char limit[192];
 
-	if (event->terms)
-		split_brain_link_refused(&p->split_brain, event->hello->from, event->terms);
+	if (event->settings)
+		split_brain_link_refused(&p->split_brain, event->hello->from, event->settings);
 	else if (event->host)
 		split_brain_unreachable(&p->split_brain, event->host);
-	if (event->terms)
+	if (event->settings)
 		note_heard(p, event->host);
 	p->split_brain_news = true;
-	if (event->host && !event->terms)
+	if (event->host && !event->settings)
 		resolver_hurry(p->resolver);
 	if (event->id_in_use)
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ID_IN_USE });
@@ -87,7 +87,7 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 	log_peer_once(limit, r->driver.now_ns, LOG_WARNING, "event=link.refused peer=%s reason=%s", log_quote(name), log_quote(event->reason));
 }
 
-static void handle_way(struct reactor *r, const struct link_event *event, const char *name)
+static void handle_transport(struct reactor *r, const struct link_event *event, const char *name)
 {
 	uint32_t *linked = &tables_host(r->tables, event->host)->linked, before = atom_load_relaxed(linked);
 
@@ -128,9 +128,9 @@ static void handle_link(void *context, const struct link_event *event)
 		split_brain_link_up(&p->split_brain, host);
 		note_heard(p, host);
 		p->split_brain_news = true;
-		set_linked(r, host, LINKED_UP | (event->sealed ? LINKED_SEALED : 0u), event->hello->votes);
+		set_linked(r, host, LINKED_UP | (event->encrypted ? LINKED_ENCRYPTED : 0u), event->hello->votes);
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name), event->hello->votes ? "yes" : "no",
-			 event->sealed ? "yes" : "no");
+			 event->encrypted ? "yes" : "no");
 		log_unlisted(r, host, name);
 		set_vote(r, host, name, event->hello->votes);
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
@@ -142,45 +142,45 @@ static void handle_link(void *context, const struct link_event *event)
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name), log_quote(event->reason));
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
 		break;
-	case LINK_WAY: handle_way(r, event, name); break;
+	case LINK_TRANSPORT: handle_transport(r, event, name); break;
 	case LINK_REFUSED: handle_refused(r, event, name); break;
 	}
 }
 
 /* ---- whether this host may grant locks ---- */
 
-static void log_verdict(const struct split_brain *s, enum agent_withhold verdict, enum agent_withhold before)
+static void log_verdict(const struct split_brain *s, enum grants_paused verdict, enum grants_paused before)
 {
 	char differs[512];
 
-	if (verdict == WITHHOLD_REFUSED)
+	if (verdict == GRANTS_REFUSED)
 		log_line(LOG_ERR,
 			 "event=voters.refused peer=%u text=\"this host grants no locks: other hosts with another list of voters take precedence. Host %u: %s. "
 			 "Correct the configuration and restart paxshmd here; if the others are wrong, stop them and send SIGHUP here\"",
-			 s->winner.host, s->winner.host, link_terms_differ(&s->ours, &s->winner.terms, differs, sizeof(differs)));
-	else if (verdict == WITHHOLD_FOR_NOW && s->wait_until_ns)
+			 s->winner.host, s->winner.host, link_settings_differ(&s->ours, &s->winner.settings, differs, sizeof(differs)));
+	else if (verdict == GRANTS_PAUSED && s->wait_until_ns)
 		log_line(LOG_WARNING,
 			 "event=voters.wait wait_ms=%llu text=\"hosts with another list of voters have granted locks: this host waits until their leases have "
 			 "ended\"",
 			 (unsigned long long)(s->wait_ns / NS_PER_MS));
-	else if (verdict == WITHHOLD_NOTHING && (before == WITHHOLD_REFUSED || s->wait_until_ns))
+	else if (verdict == GRANTS_ALLOWED && (before == GRANTS_REFUSED || s->wait_until_ns))
 		log_line(LOG_NOTICE, "event=voters.agreed text=\"this host grants locks again\"");
 }
 
 /* refused_by is for programs, and for the next agent. */
-static void set_verdict(struct reactor *r, enum agent_withhold verdict)
+static void set_verdict(struct reactor *r, enum grants_paused verdict)
 {
 	if (verdict == r->peers.verdict)
 		return;
 	r->peers.verdict = verdict;
-	atom_store_relaxed(&r->tables->refused_by, verdict == WITHHOLD_REFUSED ? r->peers.split_brain.winner.host : 0u);
-	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_WITHHOLD, .withhold = verdict });
+	atom_store_relaxed(&r->tables->refused_by, verdict == GRANTS_REFUSED ? r->peers.split_brain.winner.host : 0u);
+	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = verdict });
 }
 
 static void check_split_brain(struct reactor *r)
 {
 	struct peers *p = &r->peers;
-	enum agent_withhold before = p->verdict, verdict;
+	enum grants_paused before = p->verdict, verdict;
 	bool waited = p->split_brain.wait_until_ns;
 
 	if (r->tables->agreed.history && !p->split_brain.is_founded)
@@ -189,7 +189,7 @@ static void check_split_brain(struct reactor *r)
 		return;
 	p->split_brain_news = false;
 	verdict = split_brain_decide(&p->split_brain, r->driver.now_ns, &p->split_brain_at_ns);
-	links_set_terms(p->links, &p->split_brain.ours);
+	links_set_settings(p->links, &p->split_brain.ours);
 	if (p->searches && p->split_brain.ours.serves)
 		peer_list_end_search(r);
 	if (verdict != before || waited != (p->split_brain.wait_until_ns != 0))
@@ -205,7 +205,7 @@ static int open_links(struct reactor *r)
 	struct link_config config = {
 		.hello = agent_hello(r->agent),
 		.remembers = agent_history(r->agent),
-		.terms = agent_terms(r->agent),
+		.settings = agent_cluster_settings(r->agent),
 		.peers = p->at,
 		.n_peers = p->n,
 		.admits = peer_list_admits,
@@ -213,7 +213,7 @@ static int open_links(struct reactor *r)
 		.probe = peer_list_probe,
 		.listen_fd = -1,
 		.rdma = r->config->rdma == RDMA_NO ? LINK_RDMA_NO : LINK_RDMA_AUTO,
-		.first_knock_ms = p->past.founding || p->past.served ? FIRST_KNOCK_MS : LINK_PATIENCE_MS,
+		.first_reverse_ms = p->past.founding || p->past.served ? FIRST_REVERSE_MS : LINK_REVERSE_AFTER_MS,
 		.keys = r->config->keys,
 		.insecure = r->config->insecure,
 	};
@@ -221,7 +221,7 @@ static int open_links(struct reactor *r)
 
 	for (unsigned i = 0; i < r->listeners.n && !rc; i++)
 		rc = links_listen(p->links, r->listeners.at[i].fd);
-	split_brain_start(&p->split_brain, &config.terms, config.hello.from, p->past, r->driver.now_ns);
+	split_brain_start(&p->split_brain, &config.settings, config.hello.from, p->past, r->driver.now_ns);
 	for (unsigned i = 0; i < p->n; i++)
 		p->split_brain.observers_unheard += p->unheard[p->at[i].host];
 	p->split_brain_news = true;
@@ -232,13 +232,13 @@ static void follow_voters(struct reactor *r)
 {
 	struct peers *p = &r->peers;
 	struct voter_list now = agent_voters_in_force(r->agent);
-	struct wire_terms terms;
+	struct cluster_settings settings;
 
 	if (!memcmp(&now, &p->voters, sizeof(now)))
 		return;
 	p->voters = now;
-	terms = agent_terms(r->agent);
-	split_brain_set_voters(&p->split_brain, &terms);
+	settings = agent_cluster_settings(r->agent);
+	split_brain_set_voters(&p->split_brain, &settings);
 	p->split_brain_news = true;
 	peer_list_follow_voters(r);
 }
@@ -272,7 +272,7 @@ uint64_t peers_tick(struct reactor *r)
 		return NEVER;
 	until = listeners_tick(r);
 	if (!p->links && !r->listeners.n) {
-		set_verdict(r, WITHHOLD_FOR_NOW);
+		set_verdict(r, GRANTS_PAUSED);
 		return until;
 	}
 	rc = p->links ? 0 : open_links(r);

@@ -6,9 +6,9 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_H
 
-#include "../../../net/link.h"
-#include "../common/config.h"
-#include "split_brain.h"
+#include "net/link/link.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/io/split_brain.h"
 
 struct reactor;
 
@@ -26,7 +26,7 @@ struct peers {
 	bool split_brain_news; /* something was received that may change the verdict */
 	uint64_t split_brain_at_ns;
 	struct voter_list voters; /* in force, as split_brain knows them */
-	enum agent_withhold verdict;
+	enum grants_paused verdict;
 };
 
 int peers_start(struct reactor *r); /* links follow as soon as this host can be reached; 0 or -errno */

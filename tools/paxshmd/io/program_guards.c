@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "program_guards.h"
+#include "tools/paxshmd/io/program_guards.h"
 
-#include "../../../lib/process_role.h"
-#include "reactor_internal.h"
+#include "lib/base/process_role.h"
+#include "tools/paxshmd/io/reactor_internal.h"
 
 #define GUARDS_MAX 8u  /* nested locks */
 #define DEPTH_MAX 256u /* ancestors */

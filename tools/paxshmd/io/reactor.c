@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "reactor.h"
+#include "tools/paxshmd/io/reactor.h"
 
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <string.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/sys.h"
-#include "../common/log.h"
-#include "../common/priority.h"
-#include "peer_list.h"
-#include "reactor_internal.h"
-#include "session_events.h"
-#include "sigbus.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/session_events.h"
+#include "tools/paxshmd/io/sigbus.h"
 
 #define LEAVE_PAUSE_NS (5 * NS_PER_MS)
 #define SLICE_NS 500000ull /* usually a process that has just been woken does not keep the core for longer */
@@ -37,7 +37,7 @@ static void handle_event(void *context, const struct loop_event *event)
 	case WATCH_CONNECT: session_accept_handle_connect(r, event->result); break;
 	case WATCH_GREETING: session_accept_handle_greeting(r, slot); break;
 	case WATCH_RESOLVER: peer_list_handle_resolver(r); break;
-	case WATCH_SCRIBE: agent_driver_recorded(r); break;
+	case WATCH_ERA_FILE: agent_driver_recorded(r); break;
 	case WATCH_SESSION_SOCKET: session_events_handle_socket(r, slot); break;
 	case WATCH_SESSION_PROCESS: session_events_process_ended(r, slot, place); break;
 	}
@@ -69,10 +69,10 @@ static uint64_t work(struct reactor *r)
 		links_ns = links_tick(r->peers.links, r->driver.now_ns);
 		links_flush(r->peers.links);
 	}
-	bool more_mail = agent_driver_wake_for_mail(r);
+	bool more_message = agent_driver_wake_for_message(r);
 	if (has_left)
 		keeper_link_exit(&r->keeper, 0);
-	if (r->driver.again || more_mail || is_ending(r))
+	if (r->driver.again || more_message || is_ending(r))
 		return 0;
 	until = MIN(peers_ns, clients_ns);
 	until = MIN(until, links_ns);

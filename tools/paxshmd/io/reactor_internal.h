@@ -9,7 +9,7 @@
  *   peer_list.c                         which hosts those are, and where
  *   session_events.c, shown_process.c   open sessions: messages, adopted processes, ends
  *   agent_driver.c                      steps the agent, carries its actions out
- *   mail_wakes.c                        whom messages wake
+ *   message_wakes.c                        whom messages wake
  *   client_session.c, listeners.c       descriptors
  *   keeper_link.c                       messages to the keeper
  */
@@ -18,17 +18,17 @@
 
 #include <unistd.h>
 
-#include "../../../net/loop.h"
-#include "../../../shm/segment.h"
-#include "../common/config.h"
-#include "agent_driver.h"
-#include "client_session.h"
-#include "keeper_link.h"
-#include "listeners.h"
-#include "peers.h"
-#include "scribe.h"
-#include "session_accept.h"
-#include "spin.h"
+#include "net/loop/loop.h"
+#include "shm/segment.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/io/agent_driver.h"
+#include "tools/paxshmd/io/client_session.h"
+#include "tools/paxshmd/io/keeper_link.h"
+#include "tools/paxshmd/io/listeners.h"
+#include "tools/paxshmd/io/peers.h"
+#include "tools/paxshmd/disk/era_file_writer.h"
+#include "tools/paxshmd/io/session_accept.h"
+#include "tools/paxshmd/io/spin.h"
 
 struct reactor {
 	/* Set by takeover.c before the loop starts. */
@@ -49,7 +49,7 @@ struct reactor {
 	struct agent_driver driver;
 	struct session_accept accept;
 	struct peers peers;
-	struct scribe scribe;
+	struct era_file_writer era_file_writer;
 	struct spin spin;
 };
 
@@ -69,7 +69,7 @@ enum watch { WATCH_KEEPER = 1,
 	     WATCH_SESSION_SOCKET,
 	     WATCH_SESSION_PROCESS,
 	     WATCH_RESOLVER,
-	     WATCH_SCRIBE };
+	     WATCH_ERA_FILE };
 
 static inline uint64_t watch_tag(enum watch watch, uint32_t slot, uint32_t place)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "resolver.h"
+#include "tools/paxshmd/io/resolver.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
+#include "lib/base/base.h"
 
 #define PAUSE_MS 30000    /* between two rounds, unless resolver_hurry() was called */
 #define PAUSE_MIN_S 2     /* … and even then */

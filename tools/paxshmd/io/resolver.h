@@ -6,7 +6,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_RESOLVER_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_RESOLVER_H
 
-#include "../common/config.h"
+#include "tools/paxshmd/config/config.h"
 
 struct resolver;
 

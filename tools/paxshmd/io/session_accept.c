@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "session_accept.h"
+#include "tools/paxshmd/io/session_accept.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,14 +8,14 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/ring.h"
-#include "../../../shm/sys.h"
-#include "../common/log.h"
-#include "reactor_internal.h"
-#include "session_queue.h"
-#include "shown_process.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "shm/session/ring.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/session_queue.h"
+#include "tools/paxshmd/io/shown_process.h"
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
 #define ADMITTED_A_TURN 16u /* of those that wait for a session: each costs some 50 us */
@@ -44,7 +44,7 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 
 	if (life_fd < 0)
 		return life_fd;
-	rc = segment_create_partly(&rings, "paxshm-session", align_up(MAIL_SEGMENT, 4096), align_up(MAIL_SEGMENT_FIRST, 4096));
+	rc = segment_create_partly(&rings, "paxshm-session", align_up(MESSAGE_SEGMENT, 4096), align_up(MESSAGE_SEGMENT_FIRST, 4096));
 	if (rc) {
 		close(life_fd);
 		return rc;

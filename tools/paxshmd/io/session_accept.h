@@ -3,7 +3,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SESSION_ACCEPT_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SESSION_ACCEPT_H
 
-#include "handshake.h"
+#include "tools/paxshmd/io/handshake.h"
 
 struct reactor;
 

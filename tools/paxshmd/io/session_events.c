@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "session_events.h"
+#include "tools/paxshmd/io/session_events.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 
-#include "../../../lib/base.h"
-#include "../common/log.h"
-#include "reactor_internal.h"
-#include "shown_process.h"
+#include "lib/base/base.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/shown_process.h"
 
 #define BATCH 8
 #define ROUNDS_MAX 32 /* then other sockets get their turn */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "session_queue.h"
+#include "tools/paxshmd/io/session_queue.h"
 
 #include <errno.h>
 #include <sys/socket.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "shown_process.h"
+#include "tools/paxshmd/io/shown_process.h"
 
 #include <string.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/sys.h"
-#include "reactor_internal.h"
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/io/reactor_internal.h"
 
 #define READ_MIN_NS NS_PER_MS        /* from one reading of a name to the next: as long as the process has run, */
 #define READ_MAX_NS (600 * NS_PER_S) /* for each reading wakes the agent, and idle commands are to cost nothing */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "sigbus.h"
+#include "tools/paxshmd/io/sigbus.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
+#include "lib/base/base.h"
 
 /* Written only while no guarded area is touched: the handler runs in the same thread. */
 static struct {

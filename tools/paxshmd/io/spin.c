@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "spin.h"
+#include "tools/paxshmd/io/spin.h"
 
-#include "../../../lib/base.h"
+#include "lib/base/base.h"
 
 void spin_worked(struct spin *s, uint64_t now_ns)
 {

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "split_brain.h"
+#include "tools/paxshmd/io/split_brain.h"
 
-#include "../../../lib/base.h"
-#include "../../../net/link.h"
+#include "lib/base/base.h"
+#include "net/link/link.h"
 
-/* Hosts with another list try to connect every LINK_KNOCK_MS; one that has just started needs longer. */
-#define ALONE_NS (3 * LINK_KNOCK_MS * NS_PER_MS)
+/* Hosts with another list try to connect every LINK_REVERSE_EVERY_MS; one that has just started needs longer. */
+#define ALONE_NS (3 * LINK_REVERSE_EVERY_MS * NS_PER_MS)
 /* By then a group that must stop has received our terms. */
-#define SETTLE_NS (3 * LINK_PATIENCE_MS * NS_PER_MS)
+#define SETTLE_NS (3 * LINK_REVERSE_AFTER_MS * NS_PER_MS)
 
 /* Of a voter, in `agree` and `tried`; 0: the host is not in the list. */
-static uint64_t bit_of(const struct wire_terms *t, uint16_t host)
+static uint64_t bit_of(const struct cluster_settings *t, uint16_t host)
 {
 	for (unsigned i = 0; i < t->n_voters; i++)
 		if (t->voters[i] == host)
@@ -18,12 +18,12 @@ static uint64_t bit_of(const struct wire_terms *t, uint16_t host)
 	return 0;
 }
 
-static bool same_list(const struct wire_terms *a, const struct wire_terms *b)
+static bool same_list(const struct cluster_settings *a, const struct cluster_settings *b)
 {
 	return a->n_voters == b->n_voters && !memcmp(a->voters, b->voters, a->n_voters * sizeof(a->voters[0]));
 }
 
-void split_brain_start(struct split_brain *s, const struct wire_terms *ours, uint16_t self, struct split_brain_past past, uint64_t now_ns)
+void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self, struct split_brain_past past, uint64_t now_ns)
 {
 	bool served = past.served && !past.stopped;
 
@@ -40,7 +40,7 @@ void split_brain_start(struct split_brain *s, const struct wire_terms *ours, uin
 	};
 }
 
-static uint64_t in_new_places(const struct wire_terms *before, uint64_t bits, const struct wire_terms *now)
+static uint64_t in_new_places(const struct cluster_settings *before, uint64_t bits, const struct cluster_settings *now)
 {
 	uint64_t ret = 0;
 
@@ -50,7 +50,7 @@ static uint64_t in_new_places(const struct wire_terms *before, uint64_t bits, co
 	return ret;
 }
 
-void split_brain_set_voters(struct split_brain *s, const struct wire_terms *ours)
+void split_brain_set_voters(struct split_brain *s, const struct cluster_settings *ours)
 {
 	if (same_list(&s->ours, ours))
 		return;
@@ -79,7 +79,7 @@ void split_brain_unreachable(struct split_brain *s, uint16_t host)
 }
 
 /* A restarted host knows fewer hosts of its group than before: the larger number counts until it has our list. */
-void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct wire_terms *theirs)
+void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct cluster_settings *theirs)
 {
 	struct rival *at = s->rival;
 
@@ -92,27 +92,27 @@ void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct
 		at++;
 	if (at == s->rival + RIVALS_MAX)
 		return;
-	if (at < s->rival + s->n && same_list(&at->terms, theirs) && at->terms.agreed > theirs->agreed)
+	if (at < s->rival + s->n && same_list(&at->settings, theirs) && at->settings.agreed > theirs->agreed)
 		return;
 	s->n += at == s->rival + s->n;
-	*at = (struct rival){ .host = host, .terms = *theirs };
+	*at = (struct rival){ .host = host, .settings = *theirs };
 }
 
 /* ---- precedence ---- */
 
 /* The size of a rival group. One host cannot stop several that grant locks by claiming a larger group: it may err, or
  * lie. Those that grant none yet believe it: it may be the only host of a living cluster that their file names. */
-static unsigned group_size(const struct split_brain *s, const struct wire_terms *t, bool several)
+static unsigned group_size(const struct split_brain *s, const struct cluster_settings *t, bool several)
 {
 	unsigned claims = 0;
 
 	for (unsigned i = 0; i < s->n; i++)
-		claims += same_list(&s->rival[i].terms, t);
+		claims += same_list(&s->rival[i].settings, t);
 	return several ? MIN(t->agreed, claims) : t->agreed;
 }
 
 /* 0: no majority. */
-static uint64_t rank(const struct wire_terms *t, unsigned agreed)
+static uint64_t rank(const struct cluster_settings *t, unsigned agreed)
 {
 	uint64_t hash = 0;
 
@@ -128,7 +128,7 @@ static uint64_t highest_rank(struct split_brain *s)
 	uint64_t most = 0;
 
 	for (unsigned i = 0; i < s->n; i++) {
-		const struct wire_terms *t = &s->rival[i].terms;
+		const struct cluster_settings *t = &s->rival[i].settings;
 		uint64_t theirs = rank(t, group_size(s, t, s->ours.serves && s->ours.agreed > 1));
 
 		if (theirs > most) {
@@ -142,7 +142,7 @@ static uint64_t highest_rank(struct split_brain *s)
 static bool rival_serves(const struct split_brain *s)
 {
 	for (unsigned i = 0; i < s->n; i++)
-		if (s->rival[i].terms.serves)
+		if (s->rival[i].settings.serves)
 			return true;
 	return false;
 }
@@ -161,7 +161,7 @@ static uint64_t search_until(const struct split_brain *s)
 	return (s->agree | s->tried) == all ? 0 : s->begun_ns + SETTLE_NS;
 }
 
-enum agent_withhold split_brain_decide(struct split_brain *s, uint64_t now_ns, uint64_t *ret_again_ns)
+enum grants_paused split_brain_decide(struct split_brain *s, uint64_t now_ns, uint64_t *ret_again_ns)
 {
 	uint64_t until = search_until(s);
 
@@ -172,25 +172,25 @@ enum agent_withhold split_brain_decide(struct split_brain *s, uint64_t now_ns, u
 		/* Usually a founder is about to meet others with its list: no reason for an alarm yet. */
 		if (s->founding && now_ns < s->begun_ns + SETTLE_NS && !rank(&s->ours, s->ours.agreed)) {
 			*ret_again_ns = s->begun_ns + SETTLE_NS;
-			return WITHHOLD_FOR_NOW;
+			return GRANTS_PAUSED;
 		}
 		s->stopped = true;
 		s->served = s->ours.serves = false;
 		s->ours.agreed = 0; /* it stops nobody else */
 		s->wait_until_ns = 0;
-		return WITHHOLD_REFUSED;
+		return GRANTS_REFUSED;
 	}
 	if (s->served)
-		return WITHHOLD_NOTHING;
+		return GRANTS_ALLOWED;
 	if (rival_serves(s) && !s->wait_until_ns)
 		s->wait_until_ns = now_ns + s->wait_ns;
 	until = MAX(until, s->wait_until_ns);
 	if (now_ns < until) {
 		*ret_again_ns = until;
-		return WITHHOLD_FOR_NOW;
+		return GRANTS_PAUSED;
 	}
 	s->founding = s->stopped = false;
 	s->served = true;
 	s->ours.serves = s->is_founded;
-	return WITHHOLD_NOTHING;
+	return GRANTS_ALLOWED;
 }

@@ -19,13 +19,13 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPLIT_BRAIN_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SPLIT_BRAIN_H
 
-#include "../../../net/wire.h"
-#include "../agent.h"
+#include "net/wire.h"
+#include "tools/paxshmd/agent.h"
 
 #define RIVALS_MAX 16u
 
 struct split_brain {
-	struct wire_terms ours; /* split_brain_decide() updates `agreed` and `serves` */
+	struct cluster_settings ours; /* split_brain_decide() updates `agreed` and `serves` */
 	uint16_t self;
 	uint64_t agree, tried; /* bits by place in our list of voters: has the same list; we have tried to reach it */
 	uint64_t begun_ns, wait_until_ns, wait_ns;
@@ -35,8 +35,8 @@ struct split_brain {
 	unsigned n;
 	struct rival { /* a host with another list */
 		uint16_t host;
-		struct wire_terms terms;
-	} rival[RIVALS_MAX], winner; /* winner: with WITHHOLD_REFUSED, the one that takes precedence */
+		struct cluster_settings settings;
+	} rival[RIVALS_MAX], winner; /* winner: with GRANTS_REFUSED, the one that takes precedence */
 };
 
 struct split_brain_past {
@@ -44,16 +44,16 @@ struct split_brain_past {
 	bool served;   /* its cluster has granted locks: this host counts as a majority before any link is up */
 	bool stopped;  /* … but an earlier agent had to stop */
 };
-void split_brain_start(struct split_brain *s, const struct wire_terms *ours, uint16_t self, struct split_brain_past past, uint64_t now_ns);
+void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self, struct split_brain_past past, uint64_t now_ns);
 
 /* The cluster has agreed on other voters. */
-void split_brain_set_voters(struct split_brain *s, const struct wire_terms *ours);
+void split_brain_set_voters(struct split_brain *s, const struct cluster_settings *ours);
 
 void split_brain_link_up(struct split_brain *s, uint16_t host);
 void split_brain_unreachable(struct split_brain *s, uint16_t host); /* a connection to it has failed */
-void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct wire_terms *theirs);
+void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct cluster_settings *theirs);
 
 /* Whether this host may grant locks now. *ret_again_ns: when to ask again, unless an event comes first. */
-enum agent_withhold split_brain_decide(struct split_brain *s, uint64_t now_ns, uint64_t *ret_again_ns);
+enum grants_paused split_brain_decide(struct split_brain *s, uint64_t now_ns, uint64_t *ret_again_ns);
 
 #endif

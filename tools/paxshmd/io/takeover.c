@@ -6,16 +6,16 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/atom.h"
-#include "../../../shm/sys.h"
-#include "../common/core_dump.h"
-#include "../common/log.h"
-#include "../common/priority.h"
-#include "program_guards.h"
-#include "reactor_internal.h"
-#include "shown_process.h"
-#include "sigbus.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/core_dump.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/io/program_guards.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/shown_process.h"
+#include "tools/paxshmd/io/sigbus.h"
 
 #define ASK_NS (500 * NS_PER_MS) /* for another host to answer who holds a lock */
 
@@ -120,7 +120,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 
 	if (rc)
 		return rc;
-	config.record = scribe_begin(&r->scribe, c, !state->magic, sys_boot_ns());
+	config.record = era_file_writer_begin(&r->era_file_writer, c, !state->magic, sys_boot_ns());
 	snprintf(config.cluster, sizeof(config.cluster), "%s", c->cluster);
 	/* By id, in whatever order the file lists them. */
 	for (unsigned i = 0; i < c->n_hosts; i++) {

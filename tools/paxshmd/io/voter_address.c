@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "voter_address.h"
+#include "tools/paxshmd/io/voter_address.h"
 
-#include "../../../lib/base.h"
+#include "lib/base/base.h"
 
 #define IP_V4 4u
 #define IP_V6 6u

@@ -10,13 +10,13 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
 
-#include "../../../net/address.h"
-#include "../../../net/wire.h"
+#include "net/address.h"
+#include "net/wire.h"
 
 #define VOTER_ADDRESS_BODY_MAX (3u + ADDRESSES_MAX * 19u)
 #define VOTER_ADDRESS_FRAME_MAX (WIRE_HEADER + VOTER_ADDRESS_BODY_MAX)
 
-/* Above those of enum agent_message. */
+/* Above those of enum agent_frame_kind. */
 enum voter_address_kind {
 	MSG_ADDRESS_WANTED = 128, /* host: where does this voter listen? */
 	MSG_ADDRESS,              /* host, addresses: back */

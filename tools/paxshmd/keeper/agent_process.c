@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "agent_process.h"
+#include "tools/paxshmd/keeper/agent_process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,11 +11,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../lib/compat.h"
-#include "../common/files.h"
-#include "../common/keeper_ipc.h"
-#include "../common/log.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/common/log.h"
 
 #define SPARE_FILES ((rlim_t)16)
 #define SEND_TIMEOUT_S 5 /* an agent that does not read for so long is killed */
@@ -50,7 +50,7 @@ static _Noreturn void become_agent(const char *file, int control, pid_t keeper)
 
 int agent_process_start(struct agent_process *ret, const char *file)
 {
-	const struct timeval patience = { .tv_sec = SEND_TIMEOUT_S };
+	const struct timeval wait_limit = { .tv_sec = SEND_TIMEOUT_S };
 	struct agent_process p = AGENT_PROCESS_NONE;
 	pid_t self = getpid();
 	int pair[2], rc;
@@ -58,7 +58,7 @@ int agent_process_start(struct agent_process *ret, const char *file)
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
 		return -errno;
 	p.control = pair[0];
-	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &wait_limit, sizeof(wait_limit));
 	p.pid = fork();
 	if (p.pid == 0)
 		become_agent(file, pair[1], self);

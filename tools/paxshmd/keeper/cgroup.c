@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "cgroup.h"
+#include "tools/paxshmd/keeper/cgroup.h"
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
+#include "lib/base/base.h"
 
 /* File names of each hierarchy, and the lines of memory.stat that count page cache, which the kernel can drop at
  * once. */

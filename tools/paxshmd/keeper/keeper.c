@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "keeper.h"
+#include "tools/paxshmd/keeper/keeper.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -12,23 +12,23 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/sys.h"
-#include "../common/files.h"
-#include "../common/founding_mark.h"
-#include "../common/keeper_ipc.h"
-#include "../common/log.h"
-#include "../common/priority.h"
-#include "agent_process.h"
-#include "agent_state.h"
-#include "cgroup.h"
-#include "lock_file.h"
-#include "process_reset.h"
-#include "program.h"
-#include "sockets.h"
-#include "store.h"
-#include "succession.h"
-#include "watchdog.h"
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/disk/founding_mark.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/keeper/agent_process.h"
+#include "tools/paxshmd/keeper/state_fds.h"
+#include "tools/paxshmd/keeper/cgroup.h"
+#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/process_reset.h"
+#include "tools/paxshmd/keeper/program.h"
+#include "tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/fdstore.h"
+#include "tools/paxshmd/keeper/restore.h"
+#include "tools/paxshmd/keeper/watchdog.h"
 
 #define DEATHS_MAX 5u
 #define DEATHS_NS (10 * NS_PER_S)
@@ -49,9 +49,9 @@ struct keeper {
 	struct program program;
 	int lock_fd;   /* the lock file, locked by this keeper alone */
 	int signal_fd; /* signalfd(2) */
-	struct agent_state state;
-	struct store store;
-	unsigned store_most; /* messages in it before it is written anew */
+	struct state_fds state;
+	struct fdstore store;
+	unsigned fdstore_most; /* messages in it before it is written anew */
 	unsigned starts;     /* see struct succession */
 	char mark[PATH_MAX]; /* founding mark that this keeper made and may still revoke; "": none */
 	unsigned states;     /* how many so far */
@@ -159,7 +159,7 @@ static int create_state(struct keeper *k, char *why)
 
 static void keep_lock_file(struct keeper *k)
 {
-	store_add(&k->store, &(struct ipc_message){ .kind = IPC_KEEPER, .starts = k->starts }, &k->lock_fd, 1);
+	fdstore_add(&k->store, &(struct ipc_message){ .kind = IPC_KEEPER, .starts = k->starts }, &k->lock_fd, 1);
 }
 
 static void keep_agent(struct keeper *k)
@@ -167,7 +167,7 @@ static void keep_agent(struct keeper *k)
 	const struct ipc_message m = { .kind = IPC_AGENT, .pid = (uint32_t)k->agent.pid };
 
 	if (k->agent.control >= 0)
-		store_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
+		fdstore_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
 }
 
 /* All of it, in place of what is there. The lock file comes last: the next keeper refuses a state without it, so it never
@@ -177,19 +177,19 @@ static void write_state(struct keeper *k)
 	unsigned older = k->store.used;
 
 	k->store.deferred = false;
-	if (store_is_open(&k->store))
-		store_added(&k->store, agent_state_send(&k->state, k->store.in));
+	if (fdstore_is_open(&k->store))
+		fdstore_added(&k->store, state_fds_send(&k->state, k->store.in));
 	keep_agent(k);
 	keep_lock_file(k);
-	store_remove(&k->store, older);
+	fdstore_remove(&k->store, older);
 	k->store.fds = session_fds_descriptors(k->state.sessions);
-	k->store_most = 2 * k->store.used + STORE_SPARE;
+	k->fdstore_most = 2 * k->store.used + STORE_SPARE;
 }
 
-/* Writes the state, or defers that if it has too many descriptors: see store.h. */
+/* Writes the state, or defers that if it has too many descriptors: see fdstore.h. */
 static void keep_state(struct keeper *k)
 {
-	if (!store_is_open(&k->store))
+	if (!fdstore_is_open(&k->store))
 		return;
 	if (session_fds_descriptors(k->state.sessions) <= (k->store.deferred ? STORE_FDS_RESUME : STORE_FDS_DEFER)) {
 		write_state(k);
@@ -229,9 +229,9 @@ static void receive_from_agent(struct keeper *k)
 	unsigned n;
 	int rc;
 
-	while ((rc = store_forward(&k->store, k->agent.control, &m, fds, &n)) > 0) {
+	while ((rc = fdstore_forward(&k->store, k->agent.control, &m, fds, &n)) > 0) {
 		handle(k, &m, fds, n);
-		if (k->store.deferred ? m.kind == IPC_SESSION_ENDED : k->store.used > k->store_most || k->store.fds > STORE_FDS_MAX)
+		if (k->store.deferred ? m.kind == IPC_SESSION_ENDED : k->store.used > k->fdstore_most || k->store.fds > STORE_FDS_MAX)
 			keep_state(k);
 	}
 	if (rc != -EAGAIN && rc != 0)
@@ -242,7 +242,7 @@ static void receive_from_agent(struct keeper *k)
 
 static int hand_over(struct keeper *k)
 {
-	int rc = agent_state_send(&k->state, k->agent.control);
+	int rc = state_fds_send(&k->state, k->agent.control);
 
 	if (rc < 0)
 		return rc;
@@ -346,8 +346,8 @@ static int renew_state(struct keeper *k, char *why)
 	log_line(LOG_CRIT, "event=life.ended sessions=%u text=\"agents fail with the state of this host: all its sessions and locks are "
 			   "dropped\"",
 		 session_fds_count(k->state.sessions));
-	store_clear(&k->store);
-	agent_state_drop(&k->state);
+	fdstore_clear(&k->store);
+	state_fds_drop(&k->state);
 	for (unsigned i = 0; i < seconds && !k->stop; i++)
 		pause_ms(k, 1000);
 	k->state.founding = k->config->single;
@@ -514,7 +514,7 @@ static int continue_state(struct keeper *k, char *why)
 	struct stat st;
 	int rc = 0, config_fd = -1;
 
-	if (!succession_take(&k->store, k->config, &k->state, &from))
+	if (!restore_state(&k->store, k->config, &k->state, &from))
 		return 0;
 	k->lock_fd = from.lock_fd;
 	k->starts = from.starts;
@@ -597,7 +597,7 @@ static bool leave_state(struct keeper *k)
 	stop_agent(k, IPC_PAUSE);
 	if (k->store.deferred)
 		write_state(k);
-	if (!store_is_open(&k->store))
+	if (!fdstore_is_open(&k->store))
 		return false;
 	log_line(LOG_NOTICE, "event=state.kept sessions=%u text=\"a restart goes on with the sessions and locks of this host; after a stop they end\"",
 		 session_fds_count(k->state.sessions));
@@ -609,10 +609,10 @@ static void finish(struct keeper *k)
 	struct stat st;
 
 	stop_agent(k, IPC_LEAVE);
-	store_clear(&k->store);
+	fdstore_clear(&k->store);
 	if (k->state.client_fd >= 0 && !lstat(k->config->socket, &st) && S_ISSOCK(st.st_mode))
 		unlink(k->config->socket);
-	agent_state_release(&k->state);
+	state_fds_release(&k->state);
 	if (k->state.founding && k->mark[0])
 		founding_mark_revoke(k->config, k->mark);
 	/* In a cluster the next keeper reads the nonce of this state from the lock file. */
@@ -635,10 +635,10 @@ int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, voi
 	k->reread_context = context;
 	k->lock_fd = -1;
 	k->agent = AGENT_PROCESS_NONE;
-	agent_state_init(&k->state);
+	state_fds_init(&k->state);
 	log_begin("keeper");
 	k->signal_fd = process_reset();
-	store_open(&k->store);
+	fdstore_open(&k->store);
 
 	rc = begin(k, bootstrap, why);
 	if (rc >= 0) {

@@ -14,7 +14,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_KEEPER_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_KEEPER_H
 
-#include "../common/config.h"
+#include "tools/paxshmd/config/config.h"
 
 /* Reads the configuration again, as it was read at the start. 0, or -errno and why[CONFIG_WHY]. */
 typedef int keeper_reread(struct config *ret, void *context, char *why);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "process_reset.h"
+#include "tools/paxshmd/keeper/process_reset.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -10,9 +10,9 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include "../../../lib/base.h"
-#include "../../../lib/compat.h"
-#include "../../../lib/program_start.h"
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "lib/base/program_start.h"
 
 /* To the hard limits. RLIMIT_FSIZE applies to shared segments and to a log file, and RLIMIT_CPU adds up as long as a
  * daemon runs. */
@@ -34,7 +34,7 @@ int process_reset(void)
 	sigset_t ours;
 	int fd;
 
-	/* The standard descriptors are open: lib/program_start.h. Those that systemd passes come next. */
+	/* The standard descriptors are open: lib/base/program_start.h. Those that systemd passes come next. */
 	compat_close_from(SD_LISTEN_FDS_START + MAX(sd_listen_fds(0), 0));
 	raise_limits();
 	/* Keeps the restrictions for group and others, and none for the owner. */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "program.h"
+#include "tools/paxshmd/keeper/program.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../common/config.h"
-#include "../common/log.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/common/log.h"
 
 #define OWN "/proc/self/exe" /* the running program, even if its path is gone or names another file */
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "segments.h"
+#include "tools/paxshmd/keeper/segments.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/segment.h"
-#include "../common/log.h"
+#include "lib/base/base.h"
+#include "shm/segment.h"
+#include "tools/paxshmd/common/log.h"
 
 #define MB (1000u * 1000u)
 #define REST_BYTES (16 * MB)     /* for keeper, agent and a few sessions */

@@ -6,8 +6,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SEGMENTS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SEGMENTS_H
 
-#include "cgroup.h"
-#include "../common/config.h"
+#include "tools/paxshmd/keeper/cgroup.h"
+#include "tools/paxshmd/config/config.h"
 
 enum agent_segment { AGENT_SEGMENT_PRIVATE,
 		     AGENT_SEGMENT_TABLES,

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "session_fds.h"
+#include "tools/paxshmd/keeper/session_fds.h"
 
 #include <sys/socket.h>
 
-#include "../common/files.h"
-#include "../common/log.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/log.h"
 
 /* For its program, too: the store may have a copy of this descriptor for a while. */
 static void end_socket(struct session_fds *s)

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "../common/keeper_ipc.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
 
 struct session_fds {
 	bool used, welcomed;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "sockets.h"
+#include "tools/paxshmd/keeper/sockets.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../common/files.h"
+#include "tools/paxshmd/common/files.h"
 
 int sockets_listen_programs(const char *socket_path, char *why)
 {

@@ -7,7 +7,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKETS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKETS_H
 
-#include "../common/config.h"
+#include "tools/paxshmd/config/config.h"
 
 /* For programs: the UNIX socket, in place of a stale one. No other kind of file is removed. The caller holds the
  * lock file. */

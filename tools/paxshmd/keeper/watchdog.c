@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "watchdog.h"
+#include "tools/paxshmd/keeper/watchdog.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 
-#include "../../../lib/base.h"
-#include "../../../shm/atom.h"
+#include "lib/base/base.h"
+#include "shm/atom.h"
 
 bool watchdog_check(struct watchdog *w, uint64_t agent_ns, bool excused)
 {

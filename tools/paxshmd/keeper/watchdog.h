@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "../../../shm/layout.h"
+#include "shm/layout.h"
 
 #define WATCHDOG_CHECKS 4u /* in a row without progress */
 /* Time between checks: a hanging agent is replaced before its host's lease ends, unless that lease is short. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent's step: leaders that change, agents that die at every change they make, memory that is lost. */
 #define HOSTS 4
-#include "../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 Test(agent, trap_2_a_lost_answer_through_another_leader_grants_once)
 {

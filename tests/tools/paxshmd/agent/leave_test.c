@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A host that stops leaves nothing behind that others would have to wait for, unless its programs still own it. */
-#include "../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 static struct host *leaves, *other, *third;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions: their rings, their nonsense, their end. */
-#include "../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 Test(sessions, a_release_just_before_the_end_is_a_release)
 {

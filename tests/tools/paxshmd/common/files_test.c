@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../../../../tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/files.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <string.h>
 
-#include "../../../../tools/paxshmd/common/config.h"
+#include "tools/paxshmd/config/config.h"
 
 Test(files, a_directory_that_cannot_be_made_is_told_with_its_cause)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* log: the form of a line, quoting, and the limit for each peer. */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/log.h"
 
 #include <criterion/criterion.h>
 #include <ctype.h>
@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "../../../../lib/base.h"
+#include "lib/base/base.h"
 
 static int ends[2];
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/common/priority.h"
 
 #include <linux/capability.h>
 #include <linux/filter.h>
@@ -10,8 +10,8 @@
 #include <semaphore.h>
 #include <stddef.h>
 
-#include "../../../../shm/atom.h"
-#include "../keeper_rig.h"
+#include "shm/atom.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
 
 TestSuite(priority, .timeout = 60, .init = make_dir, .fini = remove_dir);
 

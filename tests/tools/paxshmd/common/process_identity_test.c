@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* process_identity: which process connected, and whose pidfd may be adopted. */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/common/process_identity.h"
+#include "tools/paxshmd/common/process_identity.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../../../../shm/sys.h"
+#include "shm/sys.h"
 
 static int ends[2]; /* the agent's, the client's */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* roll: the next keeper knows which processes may own a lock, and is not misled by those that only inherited a descriptor. */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/common/process_list.h"
+#include "tools/paxshmd/common/process_list.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* handshake: who is let in, and what he gets. */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/io/handshake.h"
+#include "tools/paxshmd/io/handshake.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../../../shm/sys.h"
-#include "../../../../tools/paxshmd/common/config.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/config/config.h"
 
 static char reason[CONFIG_WHY];
 static int ends[2]; /* the agent's, the client's */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* reactor: what an agent's process makes of a step that cannot be trusted. */
 #define _GNU_SOURCE
-#include "../keeper_rig.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
 
-#include "../../../../shm/arena.h"
-#include "../../../../shm/ring.h"
+#include "shm/gate/arena.h"
+#include "shm/session/ring.h"
 
 TestSuite(reactor, .init = make_dir, .fini = remove_dir, .timeout = 30);
 
@@ -63,7 +63,7 @@ Test(reactor, nothing_is_done_that_follows_from_a_lost_page)
 		ask_for(rings.at, 0, key);
 		announce(&c, arena.at, t);
 		for (int ms = 0; !ring_take(rings.at, &answer); ms++) {
-			cr_assert_lt(ms, PATIENCE_MS);
+			cr_assert_lt(ms, TIMEOUT_MS);
 			usleep(1000);
 		}
 		cr_assert_eq(answer.result, 0);

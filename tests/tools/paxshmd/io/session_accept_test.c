@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session_accept: who connects to a real agent is let in, turned away with the reason, or shown out, and disturbs nobody. */
 #define _GNU_SOURCE
-#include "../keeper_rig.h"
-#include "../../../../tools/paxshmd/io/session_accept.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
+#include "tools/paxshmd/io/session_accept.h"
 
 TestSuite(session_accept, .init = make_dir, .fini = remove_dir, .timeout = 30);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session_events: doorbells, adopted processes, and what is made of nonsense. */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/io/session_events.h"
+#include "tools/paxshmd/io/session_events.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "../../../../shm/sys.h"
+#include "shm/sys.h"
 
 static int ends[2]; /* the agent's, the client's */
 

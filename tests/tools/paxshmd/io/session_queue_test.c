@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session_queue: what becomes of programs that come while all sessions are in use. */
-#include "../keeper_rig.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
 
 #include <pthread.h>
 
-#include "../../../../lib/session.h"
-#include "../../../../tools/paxshmd/io/session_queue.h"
+#include "lib/core/session.h"
+#include "tools/paxshmd/io/session_queue.h"
 
 #define SESSIONS 2u
 #define PROGRAMS 5u

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* shown_process: which process others see as the owner of what a session has, while its processes come, change and go. */
-#include "../keeper_rig.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
 
 #include <fcntl.h>
 
-#include "../../../../shm/session_row.h"
-#include "../../../../shm/table.h"
+#include "shm/session/session_row.h"
+#include "shm/table/table.h"
 
 TestSuite(shown_process, .init = make_dir, .fini = remove_dir, .timeout = 60);
 
@@ -37,7 +37,7 @@ static struct session_row row(void)
 }
 
 #define WAIT(condition, ...) \
-	for (uint64_t until_ns = sys_now_ns() + PATIENCE_MS * NS_PER_MS; !(condition); usleep(1000)) \
+	for (uint64_t until_ns = sys_now_ns() + TIMEOUT_MS * NS_PER_MS; !(condition); usleep(1000)) \
 	cr_assert(sys_now_ns() < until_ns, "never came true: " #condition " " __VA_ARGS__)
 
 /* A child that executes `cat` when it is told to, and that ends when it is told so. */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "../../../../tools/paxshmd/io/sigbus.h"
+#include "tools/paxshmd/io/sigbus.h"
 
 /* Two pages, of which the second is gone: as when no memory is to be had for it. */
 static char *crippled(void)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <criterion/criterion.h>
 
-#include "../../../../tools/paxshmd/io/spin.h"
+#include "tools/paxshmd/io/spin.h"
 
 #define US 1000ull
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voter_address: addresses are read as they were written, and nothing else is taken for one. */
-#include "../../../../tools/paxshmd/io/voter_address.h"
+#include "tools/paxshmd/io/voter_address.h"
 
 #include <criterion/criterion.h>
 
-#include "../../../../lib/base.h"
+#include "lib/base/base.h"
 
 static unsigned char frame[VOTER_ADDRESS_FRAME_MAX + 32];
 static struct voter_address got;

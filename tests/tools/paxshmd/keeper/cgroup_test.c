@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cgroup: the least that any group above leaves, in both hierarchies; over files that look like the kernel's. */
 #define _GNU_SOURCE
-#include "../../../../tools/paxshmd/keeper/cgroup.h"
+#include "tools/paxshmd/keeper/cgroup.h"
 
 #include <criterion/criterion.h>
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "../own_dir.h"
+#include "tests/tools/paxshmd/own_dir.h"
 
 static struct cgroup_memory m;
 

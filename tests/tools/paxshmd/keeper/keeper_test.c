@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* keeper: real keepers with real agents, started, killed and started again. */
 #define _GNU_SOURCE
-#include "../keeper_rig.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
 
 TestSuite(keeper, .init = make_dir, .fini = remove_dir, .timeout = 30);
 
@@ -200,7 +200,7 @@ Test(keeper, an_agent_that_cannot_be_started_is_tried_again)
 static bool sessions_become(const struct tables *t, uint32_t n)
 {
 	/* Nothing tells of it but the word itself. */
-	for (int ms = 0; ms < PATIENCE_MS; ms++) {
+	for (int ms = 0; ms < TIMEOUT_MS; ms++) {
 		if (__atomic_load_n(&t->sessions, __ATOMIC_ACQUIRE) == n)
 			return true;
 		usleep(1000);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* supply: who would be killed for the memory that he takes is told before, and told which limit it is. */
-#include "../../../../tools/paxshmd/keeper/segments.h"
+#include "tools/paxshmd/keeper/segments.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

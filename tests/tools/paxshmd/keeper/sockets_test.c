@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../../../../tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/sockets.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
@@ -13,7 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "../own_dir.h"
+#include "tests/tools/paxshmd/own_dir.h"
 
 static char why[CONFIG_WHY], path[128];
 static struct config config;

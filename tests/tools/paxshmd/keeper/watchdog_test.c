@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pulse: an agent that hangs is found and replaced; one that rests, or was stopped, is left alone. */
 #define _GNU_SOURCE
-#include "../keeper_rig.h"
+#include "tests/tools/paxshmd/keeper_rig.h"
 
-#include "../../../../tools/paxshmd/keeper/watchdog.h"
+#include "tools/paxshmd/keeper/watchdog.h"
 
 TestSuite(watchdog, .init = make_dir, .fini = remove_dir, .timeout = 60);
 

@@ -6,7 +6,7 @@
  * writing nonsense into shared memory (log lines, wake-ups) have a limit per step; beyond it they are dropped. The
  * number of all others is bounded by the calls, sessions and peers that there are.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <limits.h>
 #include <stdarg.h>
@@ -27,7 +27,7 @@ static unsigned limit_of(const struct agent *a, enum agent_action_kind kind)
 	switch (kind) {
 	case ACTION_SEND: return SENDS_MAX;
 	case ACTION_WAKE_WAITER: return GATE_RECORDS_MAX;
-	case ACTION_WAKE_MAIL: return WAKES_MAX;
+	case ACTION_WAKE_MESSAGE: return WAKES_MAX;
 	case ACTION_LOOK: return WAKES_MAX;
 	case ACTION_STOP: return WAKES_MAX;
 	case ACTION_LOG: return logs_max(&a->config.limits);
@@ -127,7 +127,7 @@ void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *
 	send_bytes(a, to, wire_put_paxos(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, m));
 }
 
-struct writer agent_frame_begin(struct agent *a, enum agent_message kind)
+struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind)
 {
 	struct writer w = writer_on(a->actions.body, BODY_BYTES);
 

@@ -5,7 +5,7 @@
  * Persistent state changes in groups. Until a group is committed, the successor of a killed agent takes all of it back,
  * and no program sees an answer of it.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings)
 {

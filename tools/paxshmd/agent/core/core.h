@@ -3,9 +3,9 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_CORE_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_CORE_H
 
-#include "../../../../shm/ring.h"
-#include "../../agent.h"
-#include "messages.h"
+#include "shm/session/ring.h"
+#include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 struct agent;
 
@@ -33,7 +33,7 @@ void agent_log(struct agent *a, uint8_t level, const char *format, ...) __attrib
 void agent_fatal(struct agent *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Begins a WIRE_AGENT frame, which is filled through the writer and then sent. */
-struct writer agent_frame_begin(struct agent *a, enum agent_message kind);
+struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind);
 void agent_frame_send(struct agent *a, uint16_t to, const struct writer *w);
 void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *m);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 uint64_t agent_stamp(const struct agent *a)
 {

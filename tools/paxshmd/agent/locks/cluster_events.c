@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 

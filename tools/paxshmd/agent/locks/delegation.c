@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 /* Tokens that a delegation in EX may give, of those that the cluster reserves for it. */
 static uint32_t range_of(const struct agent *a, uint32_t reserved)

@@ -17,8 +17,8 @@
  *
  * A hand-off that is lost, late, or meets tables that are behind does no harm: the log says the same.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 const struct table_wait *handoff_next(const struct agent *a, uint32_t row)
 {

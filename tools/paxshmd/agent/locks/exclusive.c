@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * While a lock is delegated to this host in EX, the word of its gate alone says who owns it (shm/gate.h): a session,
+ * While a lock is delegated to this host in EX, the word of its gate alone says who owns it (shm/gate/gate.h): a session,
  * nobody, or the agent. Sessions hand it over among themselves. The agent takes the gate back when somebody waits whom
  * the gate does not know: a request that came through the ring, or another host.
  *
@@ -17,8 +17,8 @@
  * most handover_max processes that waited longer than that host get the lock, for at most handover_ns. The first owner
  * of a delegation is always let in.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gates: what the agent does at one gate (shm/gate.h). Gate i belongs to host lock i.
+ * gates: what the agent does at one gate (shm/gate/gate.h). Gate i belongs to host lock i.
  *
  * Any process of this host can write to gates and waiter records. Nothing here trusts them: counts are checked, an
  * owner without a session counts as dead, and a wait queue that is damaged is cut off.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 

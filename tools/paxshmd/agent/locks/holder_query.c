@@ -8,8 +8,8 @@
  * holder. For a linearizable query they showed it at an index that the leader, under its lease, named as the highest it
  * had sent after the call began ("read index": Ongaro's thesis, 2014, 6.4).
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 struct host_lock *host_lock_of(struct agent *a, uint32_t lock)
 {
@@ -61,7 +61,7 @@ uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock 
 /* One for each request that there can be, and one for each command under way that no request waits for. */
 bool host_lock_has_room(const struct agent *a)
 {
-	const struct persistent_header *p = a->state.header;
+	const struct agent_state_header *p = a->state.header;
 
 	return p->locks_used < MIN(p->n_locks, p->n_requests + (p->next_number - p->first_number));
 }
@@ -81,7 +81,7 @@ static bool had_key(struct agent *a, uint32_t i, bool name, const void *key, uin
 
 uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	uint64_t hash = hash_of(name, key, len);
 	uint32_t *bucket = bucket_of(a, hash), i = p->locks_free;
 	struct host_lock *l;
@@ -114,7 +114,7 @@ uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len
 
 void host_lock_free(struct agent *a, uint32_t i)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	struct host_lock *l = host_lock_of(a, i);
 	uint32_t *link = bucket_of(a, l->hash);
 

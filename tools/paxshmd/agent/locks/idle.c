@@ -8,7 +8,7 @@
  */
 #include <syslog.h>
 
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #define ROUND_STEPS 16u /* a round has at least so many steps, */
 #define STEP_LOCKS 512u /* and none of them looks at more locks */

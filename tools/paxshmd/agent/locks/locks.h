@@ -3,10 +3,10 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_LOCKS_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_LOCKS_H
 
-#include "../../../../shm/gate_repair.h"
-#include "../../../../shm/ring.h"
-#include "../../../../shm/state/lock_table.h"
-#include "../core/persistent_state.h"
+#include "shm/gate/gate_repair.h"
+#include "shm/session/ring.h"
+#include "shm/state/lock_table.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
 
 struct agent;
 
@@ -242,7 +242,7 @@ void name_command_refused(struct agent *a, const struct command *c); /* by the l
 bool name_refuse_unknown(struct agent *a, uint32_t lock);            /* the same, while a host of the cluster does not know names */
 void name_log_full(struct agent *a);
 
-/* ---- name_report.c: what programs let the cluster know of a name ---- */
+/* ---- name_publish.c: what programs let the cluster know of a name ---- */
 
 /* 0: the request is answered when its command, for which there is room, is applied. Else the error. */
 int name_report(struct agent *a, uint32_t slot, const struct ring_request *q, const struct name_report *report);

@@ -9,8 +9,8 @@
  *
  * Each start of the program has a token of its own. The holder's first one comes with the grant.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 #include <syslog.h>

@@ -4,8 +4,8 @@
  * answered as soon as the name is something else, and then reads again. Each comparison is with the table itself, so
  * nothing is missed that happens before the request arrives, during a restart, or within a snapshot.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 

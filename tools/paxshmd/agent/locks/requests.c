@@ -3,8 +3,8 @@
  * requests: what programs asked the agent for (struct request). Each is in one list of its host lock: those that wait,
  * those that ask who holds the lock, or those that share it.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -33,7 +33,7 @@ bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r
 
 uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	struct session_record *s = &a->state.sessions[slot];
 	bool name = is_about_name(r);
 	uint32_t lock = host_lock_find(a, name, r->key, r->key_len);
@@ -73,7 +73,7 @@ uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *
 
 void request_free(struct agent *a, uint32_t i)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	struct request *r = request_of(a, i);
 	struct session_record *s = &a->state.sessions[r->session];
 

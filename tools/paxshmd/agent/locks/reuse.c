@@ -7,7 +7,7 @@
  * branch prediction strategies", 1981, strategy 7): one less when a delegation is revoked after at most one use, one
  * more when the lock was used again, or when this host asks for it again and no other host did in between.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #define COUNTER_MAX 3u  /* counted down, so that zeroed memory means "keep" */
 #define COUNTER_KEEP 1u /* up to here */

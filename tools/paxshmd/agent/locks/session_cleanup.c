@@ -4,8 +4,8 @@
  * each turn; then waiters that the dead session chose and may not have woken. Its slot is used again when none of its
  * records is in a wait queue. A successor may repeat any of it.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #define GATES_A_TURN 64u /* looked at for one session: 20 us in which others wait */
 

@@ -12,8 +12,8 @@
  * for this host, although it is not applied yet: the gate stays closed, and the next ACQUIRE stands behind the RELEASE
  * in the log. The next host in the wait queue gets the lock at once (direct_handoff.c).
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 

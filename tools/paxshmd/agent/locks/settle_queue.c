@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #define PAUSE_MAX_NS NS_PER_S
 #define ROUND_LOCKS 64u /* a turn: some 20 us */

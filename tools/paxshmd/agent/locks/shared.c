@@ -8,8 +8,8 @@
  * share the lock). When the last holder has released, the lock goes back to the cluster and is requested anew in the
  * mode that the next waiter wants.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <errno.h>
 

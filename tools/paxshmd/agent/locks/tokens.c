@@ -6,7 +6,7 @@
  * near that token. Each host decides this by its own tables; the log is applied as before, alike on hosts of every
  * version. The reserve covers commands that are under way and hosts that wait in a queue.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 

@@ -5,13 +5,13 @@
  * while, the host sends all stored commands again, in order. The leader and apply_command() ignore numbers that they
  * have seen.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
-#include "../../probe.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+#include "tools/paxshmd/probe.h"
 
 #define FORWARD_BYTES (32u * 1024) /* commands in one frame to the leader */
 
-static uint64_t patience_ns(const struct agent *a)
+static uint64_t timeout_ns(const struct agent *a)
 {
 	return 4 * a->config.heartbeat_ns;
 }
@@ -28,7 +28,7 @@ bool commands_room(const struct agent *a)
 
 uint64_t command_issue(struct agent *a, struct command *c)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	uint64_t number = p->next_number;
 	struct stored_command *place = stored(a, number);
 
@@ -53,14 +53,14 @@ uint64_t command_issue(struct agent *a, struct command *c)
 
 void commands_applied(struct agent *a, uint64_t number)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	ASSERT(number < p->next_number);
 	if (number < p->first_number)
 		return;
 	CHANGE(p->first_number, number + 1);
 	a->commands.sent_number = MAX(a->commands.sent_number, number + 1);
-	a->commands.resend_at_ns = a->now_ns + patience_ns(a);
+	a->commands.resend_at_ns = a->now_ns + timeout_ns(a);
 }
 
 void commands_begin_incarnation(struct agent *a)
@@ -234,7 +234,7 @@ static void propose_batch(struct agent *a)
 
 static void accept_stored(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	a->commands.sent_number = MAX(a->commands.sent_number, p->first_number);
 	for (; a->commands.sent_number < p->next_number; a->commands.sent_number++) {
@@ -244,7 +244,7 @@ static void accept_stored(struct agent *a)
 
 		ASSERT(command_decode(&r, &c));
 		accept(a, &c, place->bytes, place->len);
-		a->commands.resend_at_ns = a->now_ns + patience_ns(a);
+		a->commands.resend_at_ns = a->now_ns + timeout_ns(a);
 	}
 }
 
@@ -282,7 +282,7 @@ void commands_notify_observer(struct agent *a)
 
 static void send_stored(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	uint16_t leader = a->paxos.leader;
 
 	a->commands.sent_number = MAX(a->commands.sent_number, p->first_number);
@@ -298,7 +298,7 @@ static void send_stored(struct agent *a)
 		}
 		agent_frame_send(a, leader, &w);
 		stamps_sent(a);
-		a->commands.resend_at_ns = a->now_ns + patience_ns(a);
+		a->commands.resend_at_ns = a->now_ns + timeout_ns(a);
 	}
 }
 
@@ -341,7 +341,7 @@ static void send_host_up(struct agent *a)
 		put_bytes(&frame, bytes, len);
 		agent_frame_send(a, a->paxos.leader, &frame);
 	}
-	a->commands.register_at_ns = a->now_ns + patience_ns(a);
+	a->commands.register_at_ns = a->now_ns + timeout_ns(a);
 }
 
 /* The tables must be up to date: `expected` is compared with what the cluster has. */
@@ -352,7 +352,7 @@ static bool may_register(const struct agent *a)
 
 void commands_tick(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	if (p->installing || p->invalidate_at)
 		return;
@@ -363,13 +363,13 @@ void commands_tick(struct agent *a)
 	}
 	if (p->first_number < p->next_number && a->now_ns >= a->commands.resend_at_ns) {
 		commands_forget_sent(a);
-		a->commands.resend_at_ns = a->now_ns + patience_ns(a);
+		a->commands.resend_at_ns = a->now_ns + timeout_ns(a);
 	}
 }
 
 uint64_t commands_wake_at(const struct agent *a)
 {
-	const struct persistent_header *p = a->state.header;
+	const struct agent_state_header *p = a->state.header;
 
 	if (p->incarnation == 0)
 		return may_register(a) ? a->commands.register_at_ns : NEVER;

@@ -4,8 +4,8 @@
  *
  * A step may choose slots of the log. The caller applies them (apply_chosen()) before it steps Paxos again.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 

@@ -21,8 +21,8 @@
  *
  * tests/model/era.pml explores this. How soon an era begins depends on what voters tell each other; nothing else does.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -39,7 +39,7 @@ static uint32_t present_era(const struct agent *a)
 /* A voter that has no record and is to be an observer is given none. It takes part like one whose disk cannot be written. */
 static bool takes_part(const struct agent *a)
 {
-	return agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || !wish_has_self(a));
+	return agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || !desired_voters_has_self(a));
 }
 
 static bool knows_record(const struct agent *a)
@@ -87,7 +87,7 @@ static void write_record(struct agent *a)
 	a->eras.write &= a->config.record.kept; /* it may lead still, when its configuration has made it an observer */
 	if (!a->eras.write || a->eras.writing || a->now_ns < a->eras.write_ns)
 		return;
-	action = agent_act(a, ACTION_RECORD);
+	action = agent_act(a, ACTION_WRITE_ERA_FILE);
 	action->era = MAX(a->eras.wanted, (uint32_t)(a->state.header->era_recorded ? a->state.header->era_recorded - 1 : 0));
 	action->history = a->state.header->history;
 	a->eras.voters_written = a->state.header->voters;
@@ -122,7 +122,7 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 /* What a later state must know: that this one votes, and the name of the cluster's history. */
 static void keep_record(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	if (a->tables->agreed.history && a->tables->agreed.history != p->history)
 		CHANGE(p->history, a->tables->agreed.history);
@@ -139,7 +139,7 @@ static void keep_record(struct agent *a)
 
 static struct era_voter self_now(const struct agent *a)
 {
-	const struct persistent_header *p = a->state.header;
+	const struct agent_state_header *p = a->state.header;
 
 	if (a->paxos.config.votes)
 		return (struct era_voter){ .state = ERA_VOTES, .era = present_era(a) };
@@ -327,7 +327,7 @@ static bool begin_era(struct agent *a)
 }
 
 /* It votes in an era whose first command it has not applied, so its hello names no history. Hosts with another list of voters take it for
- * the founder of a second cluster, and refuse its links (net/link_hello.h). */
+ * the founder of a second cluster, and refuse its links (net/link/hello_check.h). */
 static bool may_be_refused(const struct agent *a)
 {
 	return a->paxos.config.votes && present_era(a) && !a->tables->agreed.history;

@@ -3,7 +3,7 @@
  * era_view: shows programs which era this is, since when, what became of the record, and how long the next era waits.
  * Nothing depends on it.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
 

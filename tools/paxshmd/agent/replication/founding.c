@@ -10,8 +10,8 @@
  * One that has a mark and no record may have voted in the first era: it was restarted before the others came, or all hosts
  * have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -53,7 +53,7 @@ bool founding_joins(struct agent *a)
 	bool is_marked = a->config.record.is_marked;
 	struct seen others = { 0 };
 
-	if (!knows_nothing(a) || a->withhold != WITHHOLD_NOTHING || a->founding.n_know || !all_are_here(a, &others)) {
+	if (!knows_nothing(a) || a->grants_paused != GRANTS_ALLOWED || a->founding.n_know || !all_are_here(a, &others)) {
 		a->founding.all_here_ns = 0;
 		return false;
 	}

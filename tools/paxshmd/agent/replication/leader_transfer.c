@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
 #include <syslog.h>

@@ -13,9 +13,9 @@
  *
  * Source: Gray and Cheriton, "Leases" (1989), sections 2 and 5 (time and its drift).
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
-#include "../../../../shm/lease_check.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+#include "shm/gate/lease_check.h"
 
 #include <syslog.h>
 
@@ -314,7 +314,7 @@ static void left(struct agent *a, uint16_t from, struct reader *r)
 		end_incarnation(a, from, incarnation);
 }
 
-bool leases_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r)
+bool leases_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r)
 {
 	switch (kind) {
 	case MSG_RENEW: asked(a, from, r); return false;

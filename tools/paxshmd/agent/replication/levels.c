@@ -11,13 +11,13 @@
  * first one, and sends no slot before it has applied it. Only if the leader dies just then can it get one from the next
  * leader, and it is cut off with it: it has no quorum any more, and so no lease, to do harm with.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
 #define AGAIN_BEATS 8u     /* from one announcement to the next, while it is not acknowledged */
-#define PATIENCE_BEATS 64u /* with a peer that announces nothing */
+#define TIMEOUT_BEATS 64u /* with a peer that announces nothing */
 
 uint32_t level_own(const struct agent *a)
 {
@@ -90,7 +90,7 @@ void levels_heard(struct agent *a, uint16_t host)
 {
 	struct peer_level *p = &a->levels.peer[host];
 
-	if (p->known || a->now_ns - p->since_ns < PATIENCE_BEATS * a->config.heartbeat_ns)
+	if (p->known || a->now_ns - p->since_ns < TIMEOUT_BEATS * a->config.heartbeat_ns)
 		return;
 	p->known = true; /* and its level is 0 */
 	publish(a, host);

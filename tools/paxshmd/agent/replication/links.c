@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 /* A voter whose state is not the one that the cluster knows of it: it was founded beside a running cluster, or this
  * is the late hello of an earlier incarnation. It does not know what that host promised, and could promise the
  * contrary. */
 static bool votes_unknown(const struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	return hello->votes && took_part(a, host, hello) && !MUTANT(142);
+	return hello->votes && era_file_is_stale(a, host, hello) && !MUTANT(142);
 }
 
 void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
@@ -16,8 +16,8 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 
 	if (!level_fits(a, host, hello))
 		return;
-	if (agent_voter(a, host) >= 0 && took_part(a, host, hello) && !MUTANT(48))
-		took_part_say(a, host);
+	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello) && !MUTANT(48))
+		send_stale_era_file(a, host);
 	/* Unless it votes in a later era: it will say so. */
 	if (!era_link(a, host, true, votes_unknown(a, host, hello))) {
 		agent_bad_peer(a, host, UNKNOWN_VOTER);
@@ -26,7 +26,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	a->linked[host] = true;
 	founding_link(a, host, hello->history);
 	levels_link_up(a, host);
-	wish_link_changed(a, host);
+	desired_voters_link_changed(a, host);
 	voters_tell(a, host, 0);
 	rejoin_link(a, host, hello);
 	consensus_step(a, &e);
@@ -39,7 +39,7 @@ void link_down(struct agent *a, uint16_t host)
 	a->linked[host] = false;
 	founding_link(a, host, false);
 	levels_hosts_changed(a);
-	wish_link_changed(a, host);
+	desired_voters_link_changed(a, host);
 	a->voters.peers[host].version = a->voters.peers[host].known = 0;
 	rejoin_link(a, host, NULL);
 	era_link(a, host, false, false);

@@ -6,7 +6,7 @@
  * applied. So what counts here is progress, whatever holds it up: a host serves while it has a lease and its oldest
  * command does not wait.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #define ID_IN_USE_NS (5 * NS_PER_S) /* a refused host connects again within this time */
 #define ELECTION_LEASES 10u         /* leader leases: longer than a change of leader takes */
@@ -28,7 +28,7 @@ bool obstacle_lasts(const struct agent *a)
 
 static void note_progress(struct agent *a)
 {
-	const struct persistent_header *p = a->state.header;
+	const struct agent_state_header *p = a->state.header;
 	struct obstacles *o = &a->obstacles;
 
 	if (!o->served_ns || (leases_valid(a) && (p->first_number == p->next_number || p->first_number != o->first_number)))
@@ -42,7 +42,7 @@ static enum obstacle find(const struct agent *a)
 		return stalled_ns(a) >= a->config.host_lease_ns / 2 ? OBSTACLE_BEHIND : OBSTACLE_NONE;
 	if (a->now_ns < a->obstacles.id_in_use_until_ns)
 		return OBSTACLE_ID_IN_USE;
-	if (a->withhold != WITHHOLD_NOTHING)
+	if (a->grants_paused != GRANTS_ALLOWED)
 		return OBSTACLE_WITHHELD;
 	if (!a->state.header->incarnation && a->waits_for && host_table_alive(a->tables, a->config.self) == a->waits_for)
 		return OBSTACLE_PREDECESSOR;

@@ -9,8 +9,8 @@
  * none has renewed this host's lease for half of it. Grants and reads stay valid until that lease ends, so waiting
  * calls are answered only then.
  */
-#include "../internal.h"
-#include "../../../../shm/lease_check.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "shm/gate/lease_check.h"
 
 #include <syslog.h>
 
@@ -83,15 +83,15 @@ static uint64_t log_leaderless_at_ns(const struct agent *a)
 /* No leader for long, or one that renews nothing because it does not hear this host. */
 static bool silent(const struct agent *a)
 {
-	uint64_t patience_ns = MAX(SILENT_LEASES * a->config.leader_lease_ns, a->config.host_lease_ns / 2);
+	uint64_t timeout_ns = MAX(SILENT_LEASES * a->config.leader_lease_ns, a->config.host_lease_ns / 2);
 
-	return (a->quorum.leaderless_ns && a->now_ns >= log_leaderless_at_ns(a)) || a->now_ns - a->quorum.last_heard_ns >= patience_ns;
+	return (a->quorum.leaderless_ns && a->now_ns >= log_leaderless_at_ns(a)) || a->now_ns - a->quorum.last_heard_ns >= timeout_ns;
 }
 
-/* WITHHOLD_FOR_NOW lasts only a moment: no program is told. */
-static bool check_withheld(struct agent *a)
+/* GRANTS_PAUSED lasts only a moment: no program is told. */
+static bool check_grants_paused(struct agent *a)
 {
-	if (a->withhold == WITHHOLD_FOR_NOW) {
+	if (a->grants_paused == GRANTS_PAUSED) {
 		a->quorum.last_heard_ns = a->now_ns;
 		return false;
 	}
@@ -107,8 +107,8 @@ bool quorum_check(struct agent *a)
 {
 	uint32_t shown = atom_load_relaxed(&a->tables->quorum); /* perhaps by the previous agent */
 
-	if (a->withhold != WITHHOLD_NOTHING)
-		return check_withheld(a);
+	if (a->grants_paused != GRANTS_ALLOWED)
+		return check_grants_paused(a);
 	note_leader(a);
 	if (a->now_ns - a->quorum.last_heard_ns >= a->config.host_lease_ns) {
 		if (a->quorum.none || snapshot_installing(a))

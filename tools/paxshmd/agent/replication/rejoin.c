@@ -20,8 +20,8 @@
  * Revisited" (2012), 4.3, as Michael, Ports, Sharma and Szekeres show ("Recovering Shared Objects Without Stable
  * Storage", 2017).
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -46,7 +46,7 @@ static bool link_leads_to(const struct agent *a, uint16_t host, uint64_t nonce)
 }
 
 /* About the vote of `host`, whose new state has this nonce. */
-static void say(struct agent *a, uint16_t to, enum agent_message kind, uint16_t host, uint64_t nonce, uint64_t second, uint64_t third)
+static void say(struct agent *a, uint16_t to, enum agent_frame_kind kind, uint16_t host, uint64_t nonce, uint64_t second, uint64_t third)
 {
 	struct writer w = agent_frame_begin(a, kind);
 
@@ -121,7 +121,7 @@ static void look_whether_clear(struct agent *a, uint16_t from, uint16_t host, ui
 /* Not with a new disk and a configuration that makes it an observer: it keeps no record. */
 static bool wants(const struct agent *a)
 {
-	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || wish_has_self(a));
+	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || desired_voters_has_self(a));
 }
 
 static void ask(struct agent *a)
@@ -205,7 +205,7 @@ uint64_t rejoin_wake_at(const struct agent *a)
 
 /* ---- frames ---- */
 
-void rejoin_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r)
+void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r)
 {
 	uint16_t host = get_u16(r);
 	uint64_t nonce = get_u64(r), second = get_u64(r), third = get_u64(r);

@@ -3,11 +3,11 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_REPLICATION_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_REPLICATION_H
 
-#include "../../../../net/paxos/paxos.h"
-#include "../../../../shm/state/command.h"
-#include "../../../../shm/state/snapshot.h"
-#include "../../agent.h"
-#include "../core/messages.h"
+#include "net/paxos/paxos.h"
+#include "shm/state/command.h"
+#include "shm/snapshot/snapshot.h"
+#include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 struct agent;
 
@@ -22,7 +22,7 @@ void consensus_begin(struct agent *a);
 void consensus_step(struct agent *a, const struct paxos_event *event);
 void consensus_received(struct agent *a, const struct agent_event *e); /* a WIRE_PAXOS frame */
 bool consensus_tick(struct agent *a);                                  /* true: it stepped */
-/* A snapshot stands in the tables: the log begins behind it. Ends persistent_header.installing in the same group. */
+/* A snapshot stands in the tables: the log begins behind it. Ends agent_state_header.installing in the same group. */
 void consensus_installed(struct agent *a);
 /* Whether the leader or its ballot changed since the last call. */
 bool consensus_leader_changed(struct agent *a);
@@ -91,7 +91,7 @@ struct leases {
 bool leases_valid(const struct agent *a); /* no other host can have been granted what is delegated to this one */
 
 /* These two return true when a suspended host may grant locks again: its waiters have to be served. */
-bool leases_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r);
+bool leases_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 bool leases_tick(struct agent *a);
 uint64_t leases_wake_at(const struct agent *a);
 
@@ -146,10 +146,10 @@ bool obstacle_refuses(const struct agent *a, uint32_t flags); /* of a request; a
 bool obstacle_lasts(const struct agent *a);                   /* this host has not served for longer than an election takes */
 uint64_t obstacle_wake_at(const struct agent *a);
 
-/* ---- withhold.c: this host grants no locks for a while ---- */
+/* ---- grants_paused.c: this host grants no locks for a while ---- */
 
-void withhold_set(struct agent *a, enum agent_withhold how);
-void withhold_tick(struct agent *a); /* before leases_tick() */
+void grants_paused_set(struct agent *a, enum grants_paused how);
+void grants_paused_tick(struct agent *a); /* before leases_tick() */
 
 /* ---- levels.c: whether all hosts can read a command: shm/state/level.h ---- */
 
@@ -192,10 +192,10 @@ bool levels_tick(struct agent *a);          /* true: requests for names that wai
 void levels_ask_again(struct agent *a);     /* the leader says otherwise */
 void levels_hosts_changed(struct agent *a); /* also when this host begins to lead */
 
-/* ---- wish.c: which hosts shall be voters ---- */
+/* ---- desired_voters.c: which hosts shall be voters ---- */
 
-struct wishes {
-	struct wish_list {
+struct desired_voters {
+	struct desired_voters_list {
 		uint16_t voters[PAXOS_VOTERS_MAX]; /* in rising order */
 		uint8_t n;                         /* 0: not told yet */
 	} * of;                                    /* [host] */
@@ -204,12 +204,12 @@ struct wishes {
 	uint8_t why, leader_why;                   /* … and enum voters_wait */
 };
 
-void wish_received(struct agent *a, uint16_t from, struct reader *r);
-bool wish_has_self(const struct agent *a); /* the configuration lists this host as a voter */
-void wish_link_changed(struct agent *a, uint16_t host);
-void wish_tick(struct agent *a);
+void receive_desired_voters(struct agent *a, uint16_t from, struct reader *r);
+bool desired_voters_has_self(const struct agent *a); /* the configuration lists this host as a voter */
+void desired_voters_link_changed(struct agent *a, uint16_t host);
+void desired_voters_tick(struct agent *a);
 /* Whether the list shall change, and all agree on how. Of use to the leader: it hears of all hosts. */
-bool wish_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX], unsigned *ret_n);
+bool desired_voters_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX], unsigned *ret_n);
 
 /* ---- links.c: which hosts this host is connected to ---- */
 
@@ -246,7 +246,7 @@ void rejoin_vote(struct agent *a, uint64_t ballot);                             
 void rejoin_vote_changed(struct agent *a);                                        /* tells other hosts and programs whether it does */
 void rejoin_forget(struct agent *a);                                              /* a vote that was returned and not used yet */
 void rejoin_link(struct agent *a, uint16_t host, const struct wire_hello *hello); /* NULL: the link is down */
-void rejoin_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r);
+void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 void rejoin_voters_changed(struct agent *a); /* before Paxos has the new list */
 bool rejoin_tick(struct agent *a);           /* true: this host votes again, and Paxos was stepped */
 uint64_t rejoin_wake_at(const struct agent *a);
@@ -324,16 +324,16 @@ void founding_leads(struct agent *a);
 void founding_tick(struct agent *a); /* the leader founds the cluster, or its next era */
 void founding_link(struct agent *a, uint16_t host, bool knows);
 
-/* ---- took_part.c: tells a voter that another state of its host took part in this era ---- */
+/* ---- stale_era_file.c: tells a voter that another state of its host took part in this era ---- */
 
-bool took_part(const struct agent *a, uint16_t host, const struct wire_hello *hello);
-void took_part_say(struct agent *a, uint16_t host);
-void took_part_received(struct agent *a, uint16_t from, struct reader *r);
+bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_hello *hello);
+void send_stale_era_file(struct agent *a, uint16_t host);
+void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- voters.c: the list of voters changes ---- */
 
 struct voters_change {
-	bool changed;         /* the list in persistent_header is another than that of Paxos */
+	bool changed;         /* the list in agent_state_header is another than that of Paxos */
 	bool heard_of_change; /* a host has told of a list that is not that of the founding */
 	struct {
 		uint64_t version; /* of the list that it last told */
@@ -351,7 +351,7 @@ void voters_installed(struct agent *a);    /* a snapshot was */
 bool voters_tick_applied(struct agent *a); /* before the next step of Paxos; true: it stepped */
 void voters_tick(struct agent *a);
 void voters_tell(struct agent *a, uint16_t to, uint64_t slot); /* slot: of the snapshot that is about to be sent; else 0 */
-void voters_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r);
+void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
 bool voters_came_with(const struct agent *a, const struct agreed *snapshot);            /* or the list has not changed in its era */
 void voters_fetch_change(struct agent *a);                                              /* if a linked host has told of a later list */
@@ -387,7 +387,7 @@ enum receive_stage {
 	RECEIVE_NOTHING,
 	RECEIVE_STREAM,  /* its bytes are coming */
 	RECEIVE_VERIFY,  /* all bytes are there and are being checked */
-	RECEIVE_INSTALL, /* persistent_header.installing is set */
+	RECEIVE_INSTALL, /* agent_state_header.installing is set */
 };
 
 struct snapshot_receive {

@@ -8,7 +8,7 @@
  * logs; if it has left those, too, another snapshot follows. So one snapshot is enough as long as what is chosen
  * meanwhile fits into catchup_size() and a log.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #define RECORD_HEAD 13u
 #define RING_MIN (4u << 20)

@@ -8,7 +8,7 @@
  *     '-- too late, or wrong: NOTHING '                    '-- the next agent, from the start
  *
  * The bytes are collected in the inbox of the private segment, verified there, and installed in place, a part per turn;
- * the agent goes on meanwhile. While persistent_header.installing is set, the tables are inconsistent: `ready` is 0 for
+ * the agent goes on meanwhile. While agent_state_header.installing is set, the tables are inconsistent: `ready` is 0 for
  * readers, and snapshot_installing() keeps the agent from applying, granting, answering and sending snapshots. Paxos
  * goes on; snapshot_catchup.c keeps the slots that follow.
  *
@@ -16,12 +16,12 @@
  * installs the same bytes again. The log is trimmed in the group of changes that ends `installing`. A transfer that was
  * interrupted leaves only bytes that are never read.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
-#define PATIENCE_NS NS_PER_S /* with a sender that sends nothing */
+#define TIMEOUT_NS NS_PER_S /* with a sender that sends nothing */
 #define RECORD_BYTES 32u     /* verifying or installing one record takes as long as copying so many bytes */
 
 static uint32_t records_per_part(const struct agent *a)
@@ -181,7 +181,7 @@ static void installed(struct agent *a)
 
 bool snapshot_receive_turn(struct agent *a)
 {
-	if (a->receiving.stage == RECEIVE_STREAM && a->now_ns - a->receiving.heard_ns >= PATIENCE_NS)
+	if (a->receiving.stage == RECEIVE_STREAM && a->now_ns - a->receiving.heard_ns >= TIMEOUT_NS)
 		drop(a);
 	if (a->receiving.stage < RECEIVE_VERIFY || a->now_ns < a->receiving.next_ns)
 		return false;
@@ -202,7 +202,7 @@ uint64_t snapshot_receive_wake_at(const struct agent *a)
 {
 	switch (a->receiving.stage) {
 	case RECEIVE_NOTHING: return NEVER;
-	case RECEIVE_STREAM: return a->receiving.heard_ns + PATIENCE_NS;
+	case RECEIVE_STREAM: return a->receiving.heard_ns + TIMEOUT_NS;
 	default: return a->receiving.next_ns;
 	}
 }

@@ -2,7 +2,7 @@
 /*
  * snapshot_send: sends snapshots of the tables to hosts that lack slots which have left the log, one host at a time.
  *
- * A snapshot is the tables at one slot (shm/state/snapshot.h). It is made in the inbox of the private segment, a part
+ * A snapshot is the tables at one slot (shm/snapshot/snapshot.h). It is made in the inbox of the private segment, a part
  * per turn. At most CHUNKS_AHEAD parts are unacknowledged, and one leaves each snapshot_pace_ns: so no program waits
  * longer than one part takes.
  *
@@ -10,7 +10,7 @@
  * again, and the next one is sent twice as fast, down to no pause at all. Nothing of this is persistent: the next agent
  * starts anew when it is asked.
  */
-#include "../internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 

@@ -4,7 +4,7 @@
  *
  * The list is agreed on in the log (VOTERS) and counts from the slot behind. Each time one voter is added or removed, so any
  * majority of the list before and any of the one after have a voter in common. The leader goes step by step towards the list that
- * the hosts' files have (wish.c):
+ * the hosts' files have (desired_voters.c):
  *
  *   the files have another list --a new voter is ready--> VOTERS is proposed --applied--> a majority knows it --> the next step
  *
@@ -24,8 +24,8 @@
  * tests/model/voters.pml explores this. One change at a time, with overlapping majorities: Ongaro's thesis (2014), 4.1, with the
  * correction of 2015 that the leader must have chosen a value of its own ballot first: it proposes nothing before.
  */
-#include "../internal.h"
-#include "../../../../lib/mutant.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -78,7 +78,7 @@ bool voters_settled(const struct agent *a)
 
 static void adopt(struct agent *a, const struct voter_list *list)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	undo_save(&a->undo, &p->voters, sizeof(*list));
 	p->voters = *list;
@@ -125,7 +125,7 @@ static void log_change(struct agent *a)
 /* The vote that comes with the list; once, and only in the era of that change. */
 static void take_vote(struct agent *a)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	if (p->voters.version < era_begin(MAX(era_of(a->state.paxos->promised), a->tables->agreed.era)))
 		return;
@@ -166,7 +166,7 @@ bool voters_tick_applied(struct agent *a)
 	take_vote(a);
 	if (leaves)
 		rejoin_vote_changed(a);
-	if (voter_list_place(l, a->config.self) < 0 && !wish_has_self(a)) /* it is no voter that lacks its vote */
+	if (voter_list_place(l, a->config.self) < 0 && !desired_voters_has_self(a)) /* it is no voter that lacks its vote */
 		atom_store_release(&tables_host(a->tables, a->config.self)->role, HOST_OBSERVER);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host])
@@ -217,7 +217,7 @@ static void take_over(struct agent *a, struct voter_list list)
 
 static void told(struct agent *a, uint16_t from, struct reader *r)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 	struct voter_list list;
 	uint64_t slot = get_u64(r);
 
@@ -241,7 +241,7 @@ bool voters_came_with(const struct agent *a, const struct agreed *snapshot)
 
 void voters_installed(struct agent *a)
 {
-	const struct persistent_header *p = a->state.header;
+	const struct agent_state_header *p = a->state.header;
 
 	if (p->voters_coming_at == a->tables->agreed.applied && (p->voters_coming.version > p->voters.version || p->voters_guessed))
 		adopt(a, &p->voters_coming);
@@ -290,7 +290,7 @@ void voters_fetch_change(struct agent *a)
 
 /* ---- KNOWN: this host has the list on disk, and follows ---- */
 
-static void say(struct agent *a, uint16_t to, enum agent_message kind, uint64_t ballot, uint64_t third)
+static void say(struct agent *a, uint16_t to, enum agent_frame_kind kind, uint64_t ballot, uint64_t third)
 {
 	struct writer w = agent_frame_begin(a, kind);
 
@@ -316,7 +316,7 @@ static bool may_serve(const struct agent *a)
 /* It is asked again until it can say yes. */
 static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t slot)
 {
-	struct persistent_header *p = a->state.header;
+	struct agent_state_header *p = a->state.header;
 
 	if (!may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version || p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot ||
 	    !a->config.record.kept || !era_list_is_recorded(a, era_of(ballot)))
@@ -327,7 +327,7 @@ static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t bal
 	say(a, from, MSG_VOTERS_KNOWN, ballot, p->nonce);
 }
 
-/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder (took_part.c). */
+/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder (stale_era_file.c). */
 static void answered(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t nonce)
 {
 	if (!a->commands.leading || ballot != a->paxos.ballot || version != in_force(a)->version)
@@ -338,7 +338,7 @@ static void answered(struct agent *a, uint16_t from, uint64_t version, uint64_t 
 	a->voters.peers[from].nonce = nonce;
 }
 
-void voters_received(struct agent *a, uint16_t from, enum agent_message kind, struct reader *r)
+void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r)
 {
 	if (kind == MSG_VOTERS) {
 		told(a, from, r);
@@ -381,40 +381,40 @@ static bool can_serve(const struct agent *a, const struct voter_list *list)
 }
 
 /* A wished voter that is none yet, one that is ready if there is one; 0: there is none. */
-static uint16_t voter_to_add(const struct agent *a, const struct voter_list *wish)
+static uint16_t voter_to_add(const struct agent *a, const struct voter_list *desired)
 {
 	uint16_t add = 0;
 
-	for (uint32_t i = 0; i < wish->n; i++)
-		if (voter_list_place(in_force(a), wish->voters[i]) < 0 && (!add || is_ready(a, wish->voters[i])))
-			add = wish->voters[i];
+	for (uint32_t i = 0; i < desired->n; i++)
+		if (voter_list_place(in_force(a), desired->voters[i]) < 0 && (!add || is_ready(a, desired->voters[i])))
+			add = desired->voters[i];
 	return add;
 }
 
 /* One that is wished no more, those first that do not answer, and this host last. */
-static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *wish)
+static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *desired)
 {
 	const struct voter_list *l = in_force(a);
 	uint16_t remove = 0;
 
 	for (uint32_t i = 0; i < l->n; i++)
-		if (voter_list_place(wish, l->voters[i]) < 0 && (!remove || remove == a->config.self || !is_ready(a, l->voters[i])))
+		if (voter_list_place(desired, l->voters[i]) < 0 && (!remove || remove == a->config.self || !is_ready(a, l->voters[i])))
 			remove = l->voters[i];
 	return remove;
 }
 
 /* Adds before it removes, as long as there is room. */
-static void go_on(struct agent *a, const struct voter_list *wish)
+static void go_on(struct agent *a, const struct voter_list *desired)
 {
 	struct voter_list next = *in_force(a);
-	uint16_t add = voter_to_add(a, wish), remove = voter_to_remove(a, wish), change = add && next.n < VOTERS_MAX ? add : remove;
+	uint16_t add = voter_to_add(a, desired), remove = voter_to_remove(a, desired), change = add && next.n < VOTERS_MAX ? add : remove;
 
 	a->voters.waits_for = add && !is_ready(a, add) ? add : 0;
 	if (!change || a->voters.waits_for)
 		return;
 	/* The next leader removes this host. Without a record it must not be left for last: it cannot confirm a list. */
 	if (change == a->config.self || (change == remove && !a->config.record.kept)) {
-		leader_transfer_to_one_of(a, wish);
+		leader_transfer_to_one_of(a, desired);
 		return;
 	}
 	voter_list_toggle(&next, change);
@@ -429,7 +429,7 @@ static bool has_lease_of_this_list(const struct agent *a)
 	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(52)) && paxos_has_lease(&a->paxos, a->now_ns);
 }
 
-static void ask(struct agent *a, const struct voter_list *wish)
+static void ask(struct agent *a, const struct voter_list *desired)
 {
 	if (a->now_ns < a->voters.ask_ns)
 		return;
@@ -437,7 +437,7 @@ static void ask(struct agent *a, const struct voter_list *wish)
 	if (era_list_is_recorded(a, era_of(a->paxos.ballot)))
 		a->voters.peers[a->config.self].known = in_force(a)->version + 1;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (a->linked[host] && !knows(a, host) && (voter_list_place(in_force(a), host) >= 0 || voter_list_place(wish, host) >= 0))
+		if (a->linked[host] && !knows(a, host) && (voter_list_place(in_force(a), host) >= 0 || voter_list_place(desired, host) >= 0))
 			say(a, host, MSG_VOTERS_ASK, a->paxos.ballot, a->tables->agreed.applied);
 }
 
@@ -456,8 +456,8 @@ static void begin_leading(struct agent *a)
 
 void voters_tick(struct agent *a)
 {
-	struct voter_list wish = *in_force(a);
-	bool is_wished;
+	struct voter_list desired = *in_force(a);
+	bool is_desired;
 
 	if (!a->commands.leading || !paxos_can_propose(&a->paxos) || a->now_ns < a->voters.again_ns)
 		return;
@@ -465,18 +465,18 @@ void voters_tick(struct agent *a)
 	if (a->voters.ballot != a->paxos.ballot)
 		begin_leading(a);
 	if (has_to_agree_anew(a)) {
-		wish.version = VOTERS_ANEW;
-		wish.added = 0;
-		propose(a, &wish);
+		desired.version = VOTERS_ANEW;
+		desired.added = 0;
+		propose(a, &desired);
 		return;
 	}
-	is_wished = wish_agreed(a, wish.voters, &wish.n);
-	if (!is_wished)
-		wish = *in_force(a);
-	if (is_wished || !voters_settled(a))
-		ask(a, &wish);
-	if (is_wished && is_known(a) && has_lease_of_this_list(a))
-		go_on(a, &wish);
+	is_desired = desired_voters_agreed(a, desired.voters, &desired.n);
+	if (!is_desired)
+		desired = *in_force(a);
+	if (is_desired || !voters_settled(a))
+		ask(a, &desired);
+	if (is_desired && is_known(a) && has_lease_of_this_list(a))
+		go_on(a, &desired);
 }
 
 uint16_t voters_wait_for(const struct agent *a)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A lock goes straight to the next host in line, ahead of the log. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 /* Of three hosts one leads; one has the lock "k", and the other waits for it. */
 static struct host *has, *waits;

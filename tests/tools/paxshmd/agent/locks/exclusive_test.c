@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gates: a lock that is delegated to a host is opened to its sessions, kept, and got back. */
 #define _GNU_SOURCE /* step.h: register names */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../shm/step.h"
+#include "tests/shm/step.h"
 
 #define KEEP_MS 2000u
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Questions to other hosts: which process owns a lock. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 Test(holder_query, a_try_is_told_the_process_on_the_other_host)
 {

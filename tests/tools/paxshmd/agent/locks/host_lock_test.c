@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lines and claims: who on a host owns, or waits for, which lock. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../shm/gate_read.h"
+#include "shm/gate/gate_read.h"
 
 Test(host_lock, one_host_grants_and_frees)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* idle: a request waits for room that can be made. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../tools/paxshmd/agent/core/messages.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 static struct host *host;
 static uint32_t slot;

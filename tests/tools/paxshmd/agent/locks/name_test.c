@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Names: one process in the whole cluster has each. */
-#include "../../names_rig.h"
+#include "tests/tools/paxshmd/names_rig.h"
 
 Test(name, one_process_has_it_and_the_next_in_line_follows)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Waiting for a name to change. */
 #define SLOTS 16
-#include "../../names_rig.h"
+#include "tests/tools/paxshmd/names_rig.h"
 
 static uint64_t version(uint16_t host)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* settle_queue: a host with many locks looks at all of them only when it has to, and never at all in one turn. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 #define HELD 640u
 

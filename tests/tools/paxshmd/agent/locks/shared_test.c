@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared: a lock that many sessions of many hosts have at once. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 static void want(uint16_t host, uint32_t slot, uint32_t call, uint8_t mode, uint32_t flags)
 {

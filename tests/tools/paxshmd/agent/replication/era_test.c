@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 4
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../tools/paxshmd/agent/replication/replication.h"
+#include "tools/paxshmd/agent/replication/replication.h"
 
 /* Three voters with a disk each, and an observer. */
 static void begin(void)
@@ -281,7 +281,7 @@ Test(era, who_is_ready_for_an_era_goes_back_to_no_earlier_one)
 
 static bool is_took_part(const struct frame *f)
 {
-	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_TOOK_PART;
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_STALE_ERA_FILE;
 }
 
 /* The state before had no vote in this era, but it was registered. */
@@ -369,7 +369,7 @@ Test(era, a_voter_with_a_new_disk_makes_no_majority_for_one)
 {
 	for (uint16_t id = 1; id <= 3; id++)
 		lose_memory(id);
-	hosts[2].config.record = (struct agent_record){ .kept = true };
+	hosts[2].config.record = (struct agent_era_file){ .kept = true };
 	start(1);
 	start(2);
 	pass(5000);
@@ -405,7 +405,7 @@ Test(era, a_vote_that_was_given_back_in_the_one_before_counts_for_nothing)
 	link_all(&hosts[3]);
 	pass(500);
 	cr_assert_eq(era(3), 1);
-	step(&hosts[3], (struct agent_event){ .kind = AGENT_RECORDED, .era = 0, .history = hosts[3].record.history });
+	step(&hosts[3], (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = 0, .history = hosts[3].record.history });
 	cr_assert(!votes(3));
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 4
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 static const struct era_view *view(uint16_t id)
 {

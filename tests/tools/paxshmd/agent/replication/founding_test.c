@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 4
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../tools/paxshmd/agent/replication/replication.h"
+#include "tools/paxshmd/agent/replication/replication.h"
 
 /* Three voters with a disk each, of which these were started with --bootstrap, and an observer. */
 static void begin_with(unsigned founding)

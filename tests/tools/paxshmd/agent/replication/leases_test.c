@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Until when a host may trust its delegations; as leader, which hosts are alive. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 #define LEASE_MS (host_lease_ns / NS_PER_MS)
 

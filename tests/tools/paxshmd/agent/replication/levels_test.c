@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A cluster in which some hosts run an agent of an earlier build. */
 #define HOSTS 4
-#include "../../names_rig.h"
-#include "../../../../../tools/paxshmd/agent/internal.h"
+#include "tests/tools/paxshmd/names_rig.h"
+#include "tools/paxshmd/agent/internal.h"
 
 static uint16_t old_host; /* it announces nothing, and hears nothing of it */
 
@@ -114,13 +114,13 @@ Test(levels, an_old_voter_that_is_away_counts_until_it_is_back_with_a_later_buil
 
 /* ---- a later build, with one level more than this one ---- */
 
-#define LATER (LEVEL + 1)
+#define UNIMPLEMENTED (LEVEL + 1)
 
 /* As applying a command of that level does it. */
 static void apply_later(void)
 {
 	for (unsigned i = 1; i <= n_hosts; i++)
-		tables_raise_level(hosts[i].memory.tables, NULL, LATER);
+		tables_raise_level(hosts[i].memory.tables, NULL, UNIMPLEMENTED);
 	pass(100);
 }
 
@@ -145,14 +145,14 @@ Test(levels, what_is_later_can_be_used_when_the_last_host_was_upgraded)
 		hosts[i].config.levels_planted = i != 2;
 	ready(3, 64);
 	if (leader() != 2) {
-		cr_assert_not(level_use(hosts[leader()].agent, LATER));
+		cr_assert_not(level_use(hosts[leader()].agent, UNIMPLEMENTED));
 		cr_assert_eq(level_lacking(hosts[leader()].agent), 2);
 	}
-	cr_assert_eq(level_known(hosts[leader() == 1 ? 3 : 1].agent, LATER), KNOWN_NO);
+	cr_assert_eq(level_known(hosts[leader() == 1 ? 3 : 1].agent, UNIMPLEMENTED), KNOWN_NO);
 	install(&hosts[2], 1);
 	for (uint16_t i = 1; i <= 3; i++)
-		cr_assert_eq(level_known(hosts[i].agent, LATER), KNOWN_YES);
-	cr_assert(level_use(hosts[leader()].agent, LATER));
+		cr_assert_eq(level_known(hosts[i].agent, UNIMPLEMENTED), KNOWN_YES);
+	cr_assert(level_use(hosts[leader()].agent, UNIMPLEMENTED));
 	install(&hosts[leader() == 1 ? 3 : 1], 1);
 	cr_assert_eq(hosts[2].memory.tables->quorum, 1);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* obstacle: which requests a host refuses that hears a leader and cannot serve. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../shm/table_names.h"
-#include "../../../../../tools/paxshmd/agent/core/messages.h"
+#include "shm/table/table_names.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 #define LEASE_MS 1000ull
 #define WAITS 1
@@ -64,7 +64,7 @@ static bool is_of_lost_kind(const struct frame *f)
 	return f->from == host->config.self && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == lost_kind;
 }
 
-static void lose(enum agent_message kind)
+static void lose(enum agent_frame_kind kind)
 {
 	lost_kind = (uint8_t)kind;
 	is_lost = is_of_lost_kind;
@@ -136,8 +136,8 @@ Test(obstacle, a_host_whose_commands_are_not_applied)
 
 Test(obstacle, a_host_that_withholds_its_locks)
 {
-	step(host, (struct agent_event){ .kind = AGENT_WITHHOLD, .withhold = WITHHOLD_FOR_NOW });
+	step(host, (struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = GRANTS_PAUSED });
 	expect_refusals_by_time(OBSTACLE_WITHHELD);
-	step(host, (struct agent_event){ .kind = AGENT_WITHHOLD, .withhold = WITHHOLD_NOTHING });
+	step(host, (struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = GRANTS_ALLOWED });
 	expect_recovery();
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* vote: a voter that lost its memory gets its vote back, when nothing rests any more on what it forgot. */
 #define HOSTS 5
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../tools/paxshmd/agent/internal.h"
+#include "tools/paxshmd/agent/internal.h"
 
 static uint16_t a_follower(uint16_t not_this)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is chosen behind a copy of the tables while it comes. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 static uint16_t away;
 

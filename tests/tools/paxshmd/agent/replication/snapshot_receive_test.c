@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A copy of the tables for this host. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 #define MSG_HOLDER_ANSWER 3
 #define MSG_SNAPSHOT_CHUNK 4
@@ -237,7 +237,7 @@ Test(snapshot_receive, a_successor_that_answers_a_query_before_it_has_taken_over
 	is_lost = is_holder_answer;
 	t = leave_an_owner_behind("held here");
 	kill_agent(&hosts[away]);
-	step(&hosts[away], (struct agent_event){ .kind = AGENT_WITHHOLD, .withhold = WITHHOLD_REFUSED });
+	step(&hosts[away], (struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = GRANTS_REFUSED });
 	cr_assert(not_ready());
 	cr_assert(answered(&hosts[away], t, &c));
 	cr_assert_eq(c.result, -ENETUNREACH);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies of the tables for hosts that fell out of the log. */
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
 #define MSG_SNAPSHOT_CHUNK 4
 #define MSG_SNAPSHOT_HAVE 5

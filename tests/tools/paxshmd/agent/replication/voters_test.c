@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 5
-#include "../../agent_rig.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 
-#include "../../../../../shm/state/command.h"
-#include "../../../../../tools/paxshmd/agent/replication/replication.h"
+#include "shm/state/command.h"
+#include "tools/paxshmd/agent/replication/replication.h"
 
 /* Voters 1 .. n of five hosts, each with a disk. */
 static void begin_with(unsigned n)
@@ -258,7 +258,7 @@ static bool is_paxos(const struct frame *f, uint8_t kind)
 	return wire_type_of(f->bytes) == WIRE_PAXOS && wire_get_paxos(f->bytes, f->len, &m, entries, WIRE_FRAME_MAX) == 0 && m.kind == kind;
 }
 
-static bool is_message(const struct frame *f, enum agent_message kind)
+static bool is_message(const struct frame *f, enum agent_frame_kind kind)
 {
 	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind;
 }
@@ -308,7 +308,7 @@ static bool keeps_the_first_one_ignorant(const struct frame *f)
 Test(voters, in_a_new_era_nobody_helps_a_candidate_that_knows_an_earlier_list)
 {
 	begin_with(3);
-	struct agent_record first = hosts[1].record;
+	struct agent_era_file first = hosts[1].record;
 
 	configure_all(LIST(1, 2, 3, 4, 5));
 	pass(3000);
@@ -343,7 +343,7 @@ Test(voters, one_that_keeps_no_record_does_not_get_its_vote_back)
 {
 	begin_with(3);
 	lose_power(3);
-	hosts[3].config.record = (struct agent_record){ 0 };
+	hosts[3].config.record = (struct agent_era_file){ 0 };
 	hosts[3].config.voters[2] = 4;
 	back(3);
 	pass(4000);
@@ -372,7 +372,7 @@ Test(voters, a_leader_that_keeps_no_record_has_none_written_and_is_removed_first
 Test(voters, one_with_an_old_record_is_told_by_a_voter_that_it_does_not_know)
 {
 	begin_with(3);
-	struct agent_record first = hosts[3].record;
+	struct agent_era_file first = hosts[3].record;
 
 	configure_all(LIST(3, 4, 5));
 	pass(5000);
@@ -482,7 +482,7 @@ Test(voters, a_cluster_that_is_founded_anew_inherits_no_version_of_the_list)
 	configure_all(LIST(1, 2, 4));
 	pass(3000);
 	for (uint16_t id = 1; id <= 5; id++)
-		hosts[id].record = (struct agent_record){ 0 };
+		hosts[id].record = (struct agent_era_file){ 0 };
 	for (uint16_t id = 1; id <= 4; id++)
 		lose_power(id);
 	hosts[1].config.founding = true;

@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * names: what a name costs beside a lock. Reading who is behind one is a lookup among as many locks; a name is
+ * registered, and then published, in the time of an acquire on which the cluster must agree. Programs that run under
+ * names are measured in programs.c.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "lib/base/process_stat.h"
+#include "bench/harness/case.h"
+#include "bench/harness/fill.h"
+#include "bench/harness/baseline.h"
+#include "bench/harness/member.h"
+#include "bench/cases/programs.h"
+#include "bench/harness/progress.h"
+#include "bench/harness/sync.h"
+
+#define NAMES_MAX 100000u
+#define COUNTED 1000u  /* lookups whose system calls are counted */
+#define REGISTERED 64u /* before they are given back */
+#define REST_MS 50u
+
+/* ---- reading ---- */
+
+struct look_with {
+	const struct bench_cluster *cluster;
+	unsigned keys;
+	int (*look)(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret);
+};
+
+static int holder(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
+{
+	return paxshm_holder(s, n->key, n->key_len, 0, ret);
+}
+
+static int lookup(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
+{
+	return paxshm_lookup(s, n->key, n->key_len, 0, ret);
+}
+
+static int ensure(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
+{
+	return paxshm_ensure(s, n, 0, ret);
+}
+
+/* The least that tells whether a process lives, and is the one that is meant. */
+static int check_lives(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
+{
+	struct process_stat stat;
+
+	(void)s;
+	(void)n;
+	(void)ret;
+	return process_stat(getppid(), &stat) ? 0 : -ESRCH;
+}
+
+static void look_begin(struct worker *w, const void *with)
+{
+	const struct look_with *l = with;
+
+	member_open(w, l->cluster, 0);
+	w->state[0] = 1; /* seed */
+}
+
+static void name_of(struct paxshm_name *ret, unsigned i)
+{
+	char key[FILL_KEY];
+
+	fill_key(key, i);
+	(void)!paxshm_name_init(ret, key, strlen(key), NULL);
+}
+
+static void look_turn(struct worker *w, const void *with)
+{
+	const struct look_with *l = with;
+	paxshm_session *s = member_find(w, PART_ANY);
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct paxshm_name names[BASELINE_BATCH];
+	int rc = 0;
+
+	while (s && rc == 0 && worker_goes_on(w)) {
+		for (unsigned i = 0; i < BASELINE_BATCH; i++)
+			name_of(&names[i], (unsigned)(random_next(&w->state[0]) % l->keys));
+		uint64_t start = now_ns();
+		for (unsigned i = 0; i < BASELINE_BATCH && rc == 0; i++)
+			rc = l->look(s, &names[i], &who);
+		uint64_t end = now_ns();
+		if (rc == 0)
+			baseline_saw_batch(w, end - start, BASELINE_BATCH);
+		else
+			worker_fail(w, "a look: %s", paxshm_strerror(rc));
+	}
+	member_look(w);
+}
+
+enum { HOLDER,
+       LOOKUP,
+       LIVES,
+       ENSURE,
+       LOOKS };
+
+static void measure_looks(struct bench *b, unsigned keys)
+{
+	struct look_with with[LOOKS] = { [HOLDER].look = holder, [LOOKUP].look = lookup, [LIVES].look = check_lives, [ENSURE].look = ensure };
+	struct crew_plan plan = { .name = "look", .n = 1, .begin = look_begin, .turn = look_turn, .end = member_end };
+	struct series *all[LOOKS];
+	char metric[40];
+
+	for (unsigned i = 0; i < LOOKS; i++) {
+		with[i].cluster = &b->cluster;
+		with[i].keys = keys;
+		plan.with = &with[i];
+		all[i] = series_new(&plan);
+	}
+	series_measure(all, LOOKS, b->seconds, "names");
+	struct beside lock = { .name = "holder of a lock", .part = { all[HOLDER] } };
+	struct beside living = { .name = "the same + is it alive", .part = { all[HOLDER], all[LIVES] } };
+	snprintf(metric, sizeof(metric), "%u names, lookup", keys);
+	report_latency(&b->report, "names", metric, "ns", all[LOOKUP], &lock);
+	snprintf(metric, sizeof(metric), "%u names, ensure", keys);
+	report_latency(&b->report, "names", metric, "ns", all[ENSURE], &living);
+	for (unsigned i = 0; i < LOOKS; i++)
+		series_free(all[i]);
+}
+
+static void *open_for_count(const void *with)
+{
+	const struct bench *b = with;
+	struct paxshm_options options = PAXSHM_INIT(options);
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct paxshm_name name;
+	paxshm_session *s;
+
+	name_of(&name, 0);
+	options.socket = b->cluster.socket[0];
+	return paxshm_open(&s, &options) == 0 && lookup(s, &name, &who) == 0 ? s : NULL;
+}
+
+static void look_for_count(void *session)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct paxshm_name name;
+
+	name_of(&name, 0);
+	for (unsigned i = 0; i < COUNTED; i++)
+		if (lookup(session, &name, &who))
+			_exit(1); /* the count fails */
+}
+
+/* Among as many locks and as many names, each held. */
+static int look_among(struct bench *b, unsigned keys)
+{
+	struct fill locks, names = { .crew.shared = NULL };
+	int rc = bench_need_table(b, keys, 2 * keys);
+
+	if (rc < 0)
+		return rc;
+	rc = bench_room(b, keys, "names", "lookup", "ns");
+	if (rc <= 0)
+		return rc;
+	progress("names", "acquiring locks and names");
+	if (fill_start(&locks, &(struct fill_keys){ .cluster = &b->cluster, .to = keys }) < 0)
+		report_failure(&b->report, "names", "lookup", "ns", locks.why);
+	else if (fill_start(&names, &(struct fill_keys){ .cluster = &b->cluster, .to = keys, .names = true }) < 0)
+		report_failure(&b->report, "names", "lookup", "ns", names.why);
+	else {
+		measure_looks(b, keys);
+		bench_count_calls(b, "names", open_for_count, look_for_count, COUNTED);
+	}
+	fill_end(&names);
+	fill_end(&locks);
+	return 0;
+}
+
+/* ---- registering ---- */
+
+/*
+ * All three are timed in the same way: a fresh key each time, and the next round of the cluster begins when the last one has
+ * ended. While the second voter's answer to the last round is still under way, the leader has to read it within the next one:
+ * what is asked a moment later takes less time. So `quorum`, which does more between two acquires, is no measure for these.
+ */
+enum timed { ACQUIRE,
+	     REGISTER,
+	     PUBLISH, /* what was registered just before */
+	     TIMED };
+
+struct register_with {
+	const struct bench_cluster *cluster;
+	enum timed timed;
+};
+
+static void register_begin(struct worker *w, const void *with)
+{
+	const struct register_with *r = with;
+
+	if (member_open_at(w, r->cluster, -1, PART_HOME, 1))
+		member_alone(w);
+}
+
+static int take(paxshm_session *s, enum timed timed, const char *key)
+{
+	return timed == ACQUIRE ? paxshm_lock(s, key) : paxshm_register(s, key, strlen(key));
+}
+
+static int give_back(paxshm_session *s, enum timed timed, const char *key)
+{
+	return timed == ACQUIRE ? paxshm_unlock(s, key) : paxshm_unregister(s, key, strlen(key));
+}
+
+static bool take_one(struct worker *w, enum timed timed, char ret_key[MEMBER_KEY])
+{
+	const struct member *m = w->own;
+
+	member_fresh_key(w, "names", ret_key);
+	uint64_t start = now_ns();
+	int rc = take(m->home, timed, ret_key);
+	if (rc == 0 && timed == PUBLISH) {
+		start = now_ns();
+		rc = paxshm_publish(m->home, "127.0.0.1:7000");
+	}
+	if (rc == 0)
+		worker_saw(w, start, now_ns());
+	else
+		worker_fail(w, "register, publish: %s", paxshm_strerror(rc));
+	return rc == 0;
+}
+
+/* As in quorum, nothing is given back while the clock runs, and the applied index proves that there were rounds. */
+static void register_turn(struct worker *w, const void *with)
+{
+	enum timed timed = ((const struct register_with *)with)->timed;
+	const struct member *m = w->own;
+	char keys[REGISTERED][MEMBER_KEY];
+	bool ok = m && m->home;
+
+	while (ok && worker_goes_on(w)) {
+		uint64_t before = member_applied(w, m->home);
+		unsigned n = 0;
+
+		while (n < REGISTERED && ok && worker_goes_on(w)) {
+			ok = take_one(w, timed, keys[n]);
+			n += ok;
+		}
+		if (ok && member_applied(w, m->home) < before + (timed == PUBLISH ? 2 * n : n))
+			worker_fail(w, "there was not a round for each");
+		while (n-- > 0)
+			if (give_back(m->home, timed, keys[n]))
+				worker_fail(w, "a name or lock was lost");
+		member_rest(w, m->home, REST_MS);
+	}
+	member_look(w);
+}
+
+static void measure_registering(struct bench *b)
+{
+	static const char *const names[TIMED] = { [ACQUIRE] = "acquire", [REGISTER] = "register", [PUBLISH] = "publish" };
+	struct register_with with[TIMED];
+	struct series *all[TIMED];
+
+	for (unsigned i = 0; i < TIMED; i++) {
+		with[i] = (struct register_with){ .cluster = &b->cluster, .timed = i };
+		struct crew_plan plan = { .name = names[i], .n = 1, .begin = register_begin, .turn = register_turn, .end = member_end, .with = &with[i] };
+		all[i] = series_new(&plan);
+	}
+	series_measure(all, TIMED, b->seconds, "names");
+	struct beside lock = { .name = "acquire with a round", .part = { all[ACQUIRE] } };
+	for (unsigned i = REGISTER; i < TIMED; i++)
+		report_latency(&b->report, "names", all[i]->name, "us", all[i], &lock);
+	for (unsigned i = 0; i < TIMED; i++)
+		series_free(all[i]);
+}
+
+/* ---- the case ---- */
+
+static int run(struct bench *b)
+{
+	int rc = look_among(b, MIN(NAMES_MAX, b->keys));
+
+	if (rc == 0)
+		rc = bench_need(b, 0, PROGRAMS_SETTINGS);
+	if (rc < 0)
+		return rc;
+	measure_registering(b);
+	return programs_measure(b);
+}
+
+const struct bench_case case_names = {
+	.name = "names", .what = "look up, register and publish names; 1000 programs that run under names", .limit = "the same of locks; the start of a program without a name", .needs = true, .run = run
+};

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "bench/harness/process.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "bench/harness/report.h"
+
+const char *process_tool(const char *name)
+{
+	static char path[PATH_MAX + 16];
+	ssize_t n = readlink("/proc/self/exe", path, PATH_MAX);
+
+	if (n > 0) {
+		path[n] = '\0';
+		char *slash = strrchr(path, '/');
+		strcpy(slash ? slash + 1 : path, name);
+		if (access(path, X_OK) == 0)
+			return path;
+	}
+	return strcpy(path, name);
+}
+
+double process_bytes(pid_t pid, const char *file, const char *key)
+{
+	char path[48], kb[32] = "0";
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, file);
+	proc_value(path, key, kb, sizeof(kb));
+	return strtod(kb, NULL) * 1024;
+}
+
+uint64_t process_cpu_ns(pid_t pid)
+{
+	struct timespec t;
+	clockid_t clock;
+
+	if (clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &t))
+		return 0;
+	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}

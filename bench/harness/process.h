@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * process: what other processes take, as the kernel tells; and where the tools are that paxbench starts.
+ *
+ * Who may enter: cluster, programs, table.
+ */
+#ifndef PAXSHM_BENCH_HARNESS_PROCESS_H
+#define PAXSHM_BENCH_HARNESS_PROCESS_H
+
+#include <stdint.h>
+#include <sys/types.h>
+
+/* A tool of paxshm: beside this program, else in PATH. Valid until the next call. */
+const char *process_tool(const char *name);
+
+/* What /proc/PID/FILE tells in kB behind "KEY:". Bytes; 0: not known. */
+double process_bytes(pid_t pid, const char *file, const char *key);
+
+/* Processor time that all its threads have taken; 0: not known. */
+uint64_t process_cpu_ns(pid_t pid);
+
+#endif

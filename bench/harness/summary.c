@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * summary: five figures of a run for the README: the path in plain words, its p50, what it is compared with, and the
+ * ratio. Each comparison is with a floor (floor.h) or with a real alternative. What was not measured has no line.
+ */
+#include <math.h>
+#include <string.h>
+
+#include "bench/harness/report.h"
+#include "lib/base/base.h"
+
+struct line {
+	const char *bench, *metric; /* of the row */
+	const char *path;
+	const char *limit; /* NULL: the row has no limit that is a floor or an alternative */
+};
+
+static const struct line lines[] = {
+	{ "local", "pair", "acquire and release a lock that this host has", "a robust process-shared mutex" },
+	{ "quorum", "leader", "acquire a lock that the cluster must grant, on the leader's host", "floor" },
+	{ "quorum", "observer", "the same, on an observer", "floor" },
+	{ "message", "other host", "64 bytes to a program on another host, and back", "floor" },
+	{ "failover", "host lost", "leader's host lost, until the next grant", NULL },
+};
+
+static const struct row *find(const struct report *r, const struct line *line)
+{
+	for (unsigned i = 0; i < r->n; i++)
+		if (strcmp(r->rows[i].bench, line->bench) == 0 && strcmp(r->rows[i].metric, line->metric) == 0)
+			return &r->rows[i];
+	return NULL;
+}
+
+static void put_figure(FILE *out, double v, const char *unit)
+{
+	int decimals = v < 1 ? 2 : v < 9.95;
+
+	if (isfinite(v))
+		fprintf(out, "%.*f %s", decimals, v, unit);
+	else
+		fputs("-", out);
+}
+
+static void put_line(FILE *out, const struct line *line, const struct row *row)
+{
+	fprintf(out, "| %s | ", line->path);
+	put_figure(out, row->p50, row->unit);
+	fprintf(out, " | %s%s", line->limit ? line->limit : "", line->limit ? ": " : "");
+	put_figure(out, line->limit ? row->limit : NAN, row->unit);
+	if (row->errors)
+		fputs(" | ERRORS |\n", out);
+	else if (line->limit && isfinite(row->ratio))
+		fprintf(out, " | %.1f |\n", row->ratio);
+	else
+		fputs(" | - |\n", out);
+}
+
+void report_tell_summary(const struct report *r, FILE *out)
+{
+	const struct report_header *h = &r->header;
+
+	fputs("| path | p50 | compared with | ratio |\n|---|--:|---|--:|\n", out);
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+		const struct row *row = find(r, &lines[i]);
+
+		if (row)
+			put_line(out, &lines[i], row);
+	}
+	fprintf(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\n", h->machine, h->kernel, h->clock, h->agents, h->pinning, h->loop);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * process_role: recognises the long-lived processes of paxctl by their names (/proc/PID/comm). They mark where the
+ * process tree of a program begins (tools/paxctl/supervise/process_tree.h). paxctl uses them to end a program, and the agent to
+ * find the process that receives its messages.
+ */
+#ifndef PAXSHM_LIB_BASE_PROCESS_ROLE_H
+#define PAXSHM_LIB_BASE_PROCESS_ROLE_H
+
+#include "lib/base/process_stat.h"
+
+#define ROLE_LOCK_GUARD "lock-guard"
+#define ROLE_NAME_GUARD "name-guard"
+#define ROLE_ENSURE_FRONT "paxctl-ensure"
+#define ROLE_ENSURE_GUARD "ensure-guard"
+#define ROLE_WATCHER "name-watcher"
+
+static inline bool process_guards_lock(const struct process_stat *st)
+{
+	return strcmp(st->name, ROLE_LOCK_GUARD) == 0;
+}
+
+static inline bool process_guards_name(const struct process_stat *st)
+{
+	return strcmp(st->name, ROLE_NAME_GUARD) == 0 || strcmp(st->name, ROLE_ENSURE_GUARD) == 0;
+}
+
+/* Such a process and its descendants serve a name of their own. They are no part of the program that started them,
+ * although the kernel makes them children of that program's guard. */
+static inline bool process_is_independent(const struct process_stat *st)
+{
+	return strcmp(st->name, ROLE_ENSURE_FRONT) == 0 || strcmp(st->name, ROLE_ENSURE_GUARD) == 0 || strcmp(st->name, ROLE_WATCHER) == 0;
+}
+
+#endif

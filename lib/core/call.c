@@ -1,0 +1,479 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <sched.h>
+#include <time.h>
+
+#include "shm/gate/gate_wait.h"
+#include "shm/interrupt.h"
+#include "shm/session/ring.h"
+#include "lib/core/session.h"
+
+#define POLL_EVERY_NS NS_PER_S /* a sleeper checks that the session has not ended */
+#define SPIN_TURNS 2048u       /* at most, before a thread sleeps */
+#define AGENT_SILENT 1         /* beside 0 and negative errno */
+
+/* ---- slots; the caller holds the mutex ---- */
+
+static int slot_take(struct paxshm_session *s, uint8_t op)
+{
+	for (unsigned w = 0; w < CALL_WORDS; w++) {
+		uint64_t free = ~atom_load_relaxed(&s->calls.used[w]);
+
+		if (!free)
+			continue;
+		unsigned slot = w * 64 + (unsigned)__builtin_ctzll(free);
+		ASSERT(s->calls.slots[slot].state == CALL_FREE);
+		s->calls.slots[slot] = (struct call){ .state = CALL_WAITING, .op = op };
+		atom_or_seq_cst(&s->calls.used[w], 1ull << (slot % 64));
+		return (int)slot;
+	}
+	return -ENOSPC;
+}
+
+static void slot_free(struct paxshm_session *s, unsigned slot)
+{
+	ASSERT(s->calls.slots[slot].state != CALL_FREE);
+	s->calls.slots[slot].state = CALL_FREE;
+	atom_and_seq_cst(&s->calls.used[slot / 64], ~(1ull << (slot % 64)));
+}
+
+static bool try_push(struct paxshm_session *s, const struct ring_request *request, const void *bytes, size_t len)
+{
+	return ring_room(s->rings) > request->more + CLOSE_PLACES && ring_push_long(s->rings, request, bytes, len);
+}
+
+/* The request that gives a grant back. A shared one is released by its claim. The gate of an exclusive one is
+ * already the agent's: this tells it. */
+static struct ring_request give_back_request(const struct ring_completion *grant)
+{
+	return (struct ring_request){
+		.op = grant->gate ? REQUEST_GATE : REQUEST_RELEASE,
+		.call = CALL_NONE,
+		.target = grant->gate,
+		.claim = grant->claim,
+	};
+}
+
+/* Sends what abandoned calls have not sent yet, a CANCEL or a grant that goes back, as far as the ring has room. */
+static void send_owed(struct paxshm_session *s)
+{
+	bool pushed = false;
+
+	for (unsigned i = 0; i < RING_CALLS && s->calls.owed; i++) {
+		struct call *c = &s->calls.slots[i];
+		struct ring_request request = { .call = CALL_NONE };
+
+		if (c->state == CALL_LATE) {
+			request = give_back_request(&c->answer);
+		} else if (c->state == CALL_GIVEN_UP && c->uncancelled) {
+			request.op = REQUEST_CANCEL;
+			request.target = i;
+			request.reason = c->reason;
+		} else {
+			continue;
+		}
+		if (!try_push(s, &request, NULL, 0))
+			break;
+		pushed = true;
+		s->calls.owed--;
+		if (c->state == CALL_LATE)
+			slot_free(s, i);
+		else
+			c->uncancelled = false;
+	}
+	if (pushed)
+		session_wake_agent(s);
+}
+
+/* Makes the agent the owner of the gate. The next owner still learns that the last one died. true: tell the agent. */
+static bool surrender(const struct paxshm_session *s, uint32_t gate, uint32_t count)
+{
+	enum gate_next next;
+
+	do
+		next = gate_decline(&s->view, gate, s->slot, count);
+	while (next == GATE_AGAIN);
+	return next == GATE_TELL;
+}
+
+/* Hands an exclusive grant that came too late to the next waiter of this host, if any. true: tell the agent. If the
+ * last owner died, the grant is surrendered: so the next owner learns of it. */
+static bool pass_on(const struct paxshm_session *s, const struct ring_completion *grant)
+{
+	if (grant->gate > s->view.n_gates)
+		return false;
+	if (grant->flags & COMPLETION_DIED)
+		return surrender(s, grant->gate, grant->count);
+	return gate_pass_on(&s->view, grant->gate, s->slot, grant->count) == GATE_WAIT_TELL;
+}
+
+static void answer_late(struct paxshm_session *s, unsigned slot, const struct ring_completion *answer)
+{
+	struct call *c = &s->calls.slots[slot];
+
+	if (c->uncancelled)
+		s->calls.owed--;
+	if (c->op != REQUEST_ACQUIRE) {
+		slot_free(s, slot);
+		return;
+	}
+	ASSERT(s->calls.unanswered);
+	atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered - 1);
+	if (answer->result == 0 && (!answer->gate || pass_on(s, answer))) {
+		c->state = CALL_LATE;
+		c->answer = *answer;
+		s->calls.owed++;
+	} else {
+		slot_free(s, slot);
+	}
+}
+
+/* Stores each answer in the ring in its call, whichever thread waits for it. */
+static void take_answers(struct paxshm_session *s)
+{
+	struct ring_completion answer;
+
+	while (ring_take(s->rings, &answer)) {
+		if (answer.call >= RING_CALLS)
+			continue;
+		struct call *c = &s->calls.slots[answer.call];
+		if (c->reused) {
+			c->reused = false;
+		} else if (c->state == CALL_WAITING) {
+			c->answer = answer;
+			c->state = CALL_ANSWERED;
+		} else if (c->state == CALL_GIVEN_UP) {
+			answer_late(s, answer.call, &answer);
+		} /* else no call has this slot */
+	}
+	if (s->calls.owed)
+		send_owed(s);
+}
+
+void call_settle(struct paxshm_session *s)
+{
+	if (!atom_load_relaxed(&s->calls.unanswered))
+		return;
+	pthread_mutex_lock(&s->mutex);
+	take_answers(s);
+	pthread_mutex_unlock(&s->mutex);
+}
+
+/* ---- requests ---- */
+
+struct load { /* what a long request carries */
+	const void *bytes;
+	size_t len;
+};
+
+/* Waits while the ring is full. The caller holds the mutex; it is released during the wait. */
+static int push_load(struct paxshm_session *s, const struct ring_request *request, struct load load, struct wait_limit wait_limit)
+{
+	for (unsigned turn = 0; !try_push(s, request, load.bytes, load.len); turn++) {
+		struct timespec nap = { .tv_nsec = 50000l << MIN(turn / 16, 7u) }; /* 50 us … 6 ms */
+		int rc;
+
+		pthread_mutex_unlock(&s->mutex);
+		session_wake_agent(s);
+		if (turn < 16)
+			sched_yield();
+		else if (nanosleep(&nap, NULL) && wait_limit.interrupted)
+			*wait_limit.interrupted = true;
+		rc = session_poll_ended(s) ? -ENOTCONN : wait_limit_over(wait_limit);
+		pthread_mutex_lock(&s->mutex);
+		if (rc)
+			return rc;
+	}
+	return 0;
+}
+
+static int push(struct paxshm_session *s, const struct ring_request *request, struct wait_limit wait_limit)
+{
+	return push_load(s, request, (struct load){ 0 }, wait_limit);
+}
+
+int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit)
+{
+	if (session_ended(s))
+		return -ENOTCONN;
+	take_answers(s);
+	request->more = ring_slots(len);
+	int rc = push_load(s, request, (struct load){ bytes, len }, wait_limit);
+	if (rc == 0)
+		session_wake_agent(s);
+	return rc;
+}
+
+int call_post(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit)
+{
+	return call_post_long(s, request, NULL, 0, wait_limit);
+}
+
+void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit)
+{
+	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .target = gate };
+
+	pthread_mutex_lock(&s->mutex);
+	(void)call_post(s, &request, wait_limit);
+	pthread_mutex_unlock(&s->mutex);
+}
+
+void call_give_back(struct paxshm_session *s, const struct ring_completion *grant, struct wait_limit wait_limit)
+{
+	struct ring_request request = give_back_request(grant);
+
+	if (grant->gate && !surrender(s, grant->gate, grant->count))
+		return;
+	pthread_mutex_lock(&s->mutex);
+	int rc = call_post(s, &request, wait_limit);
+	int slot = wait_limit_ended(rc) ? slot_take(s, REQUEST_ACQUIRE) : -1;
+	if (slot >= 0) { /* the slot only stores the grant until the ring has room */
+		s->calls.slots[slot].state = CALL_LATE;
+		s->calls.slots[slot].answer = *grant;
+		s->calls.owed++;
+	} else if (rc && rc != -ENOTCONN) {
+		(void)call_post(s, &request, (struct wait_limit){ .deadline_ns = NEVER });
+	}
+	pthread_mutex_unlock(&s->mutex);
+}
+
+/* Calls that must not block also return when the agent is stopped or hangs. */
+static bool must_not_block(const struct ring_request *request)
+{
+	return request->op == REQUEST_ACQUIRE && request->flags & (REQUEST_TRY | REQUEST_RETURN);
+}
+
+/* Takes a slot and sends the request. Returns the slot, or negative errno: nothing was sent. */
+static int call_begin(struct paxshm_session *s, struct ring_request *request, struct load load, struct wait_limit wait_limit)
+{
+	struct wait_limit for_room = wait_limit;
+	int slot, rc;
+
+	/* The agent would still grant the lock to a session that the program has ended, and nobody would release it. */
+	if (request->op == REQUEST_ACQUIRE && !session_has_socket(s))
+		return -ENOTCONN;
+	if (must_not_block(request))
+		for_room.deadline_ns = MIN(wait_limit.deadline_ns, sys_now_ns() + s->agent_timeout_ns);
+	pthread_mutex_lock(&s->mutex);
+	take_answers(s);
+	if (session_ended(s) || (s->calls.unanswered && request->op == REQUEST_ACQUIRE))
+		slot = -ENOTCONN;
+	else
+		slot = slot_take(s, (uint8_t)request->op);
+	if (slot >= 0) {
+		request->call = (uint32_t)slot;
+		rc = push_load(s, request, load, for_room);
+		if (rc) {
+			slot_free(s, (unsigned)slot);
+			slot = rc == -ETIMEDOUT && for_room.deadline_ns < wait_limit.deadline_ns ? -ENOTCONN : rc;
+		}
+	}
+	pthread_mutex_unlock(&s->mutex);
+	if (slot >= 0)
+		session_wake_agent(s);
+	return slot;
+}
+
+static bool call_answered(struct paxshm_session *s, unsigned slot)
+{
+	bool answered;
+
+	pthread_mutex_lock(&s->mutex);
+	if (s->calls.slots[slot].state == CALL_WAITING)
+		take_answers(s);
+	answered = s->calls.slots[slot].state == CALL_ANSWERED;
+	pthread_mutex_unlock(&s->mutex);
+	return answered;
+}
+
+/* Sleeps unless the bell was rung since `heard`. Bit 0 says that somebody sleeps. The agent (after the answer is
+ * visible) and call_cancel() (after `cancels` has moved) change the word and then look at bit 0; the sleeper sets
+ * bit 0 and then compares: one of them sees the other. */
+static void sleep_on(uint32_t *bell, uint32_t heard, uint64_t deadline_ns, bool *interrupted)
+{
+	uint32_t now = atom_or_seq_cst(bell, 1u) | 1u;
+
+	if (now == (heard | 1u))
+		interrupt_futex_wait(bell, now, deadline_ns, interrupted);
+	atom_and_seq_cst(bell, ~1u);
+}
+
+struct agent_seen {
+	uint64_t step_ns, at_ns; /* the agent's clock at its last step, and when this was first seen */
+};
+
+/* Whether the agent has taken no step for agent_timeout_ns. It is woken each time: an agent that works takes a step
+ * then. */
+static bool agent_hangs(struct paxshm_session *s, struct agent_seen *seen)
+{
+	uint64_t step_ns = atom_load_relaxed(&s->tables->clock_ns), now_ns = sys_now_ns();
+
+	if (step_ns != seen->step_ns)
+		*seen = (struct agent_seen){ step_ns, now_ns };
+	session_wake_agent(s);
+	return now_ns - seen->at_ns >= s->agent_timeout_ns;
+}
+
+/* Spins for a while. true: the bell was rung. An agent on the same core can answer only when this thread sleeps;
+ * sched_yield() may need many attempts to get it there. */
+static bool rung_soon(const struct paxshm_session *s, const uint32_t *bell, uint32_t heard)
+{
+	return atom_load_relaxed(&s->tables->agent_core) != sys_core() && sys_spin_while(bell, heard, SPIN_TURNS);
+}
+
+/* 0: answered; -ENOTCONN: no answer will come; AGENT_SILENT, if `watch_agent`; or as wait_limit_over(). */
+static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit wait_limit, bool watch_agent)
+{
+	uint32_t *bell = &s->rings->bell[slot];
+	struct agent_seen seen = { 0 };
+
+	for (;;) {
+		uint32_t heard = atom_load_acquire(bell);
+		uint64_t look_at;
+		int rc;
+
+		if (call_answered(s, slot))
+			return 0;
+		if (session_ended(s))
+			return -ENOTCONN; /* call_end() looks again: answers from before the session's end count */
+		rc = wait_limit_over(wait_limit);
+		if (rc)
+			return rc;
+		if (rung_soon(s, bell, heard))
+			continue;
+		atom_store_relaxed(&s->rings->sleeper_core, sys_core());
+		look_at = sys_now_ns() + POLL_EVERY_NS;
+		sleep_on(bell, heard, MIN(look_at, wait_limit.deadline_ns), wait_limit.interrupted);
+		if (sys_now_ns() < look_at)
+			continue;
+		session_poll_ended(s);
+		if (watch_agent && agent_hangs(s, &seen))
+			return AGENT_SILENT;
+	}
+}
+
+/* Asks the agent to end an ACQUIRE with the answer `reason`. The agent decides which came first, the grant or this.
+ * If it is silent, the timeout or another signal ends the wait. */
+static int call_withdraw(struct paxshm_session *s, unsigned slot, int reason)
+{
+	struct ring_request request = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = slot, .reason = reason };
+	bool interrupted = false;
+	struct wait_limit wait_limit = { .deadline_ns = sys_now_ns() + s->agent_timeout_ns, .interrupted = s->interruptible ? &interrupted : NULL };
+	int rc;
+
+	pthread_mutex_lock(&s->mutex);
+	rc = push(s, &request, wait_limit);
+	if (rc) {
+		s->calls.slots[slot].uncancelled = true;
+		s->calls.slots[slot].reason = reason;
+	}
+	pthread_mutex_unlock(&s->mutex);
+	session_wake_agent(s);
+	if (rc == 0)
+		rc = call_await(s, slot, wait_limit, false);
+	return rc == -ETIMEDOUT ? -ENOTCONN : rc;
+}
+
+/* Takes the answer, or abandons the call with `rc`. The ring is read once more under the mutex, so that no answer is
+ * missed. */
+static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring_completion *ret)
+{
+	struct call *c = &s->calls.slots[slot];
+
+	pthread_mutex_lock(&s->mutex);
+	if (c->state == CALL_WAITING)
+		take_answers(s);
+	if (c->state == CALL_ANSWERED) {
+		*ret = c->answer;
+		slot_free(s, slot);
+		rc = 0;
+	} else {
+		c->state = CALL_GIVEN_UP;
+		if (c->op == REQUEST_ACQUIRE)
+			atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered + 1);
+		if (rc == AGENT_SILENT || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM ||
+		    ((c->op == REQUEST_HOLDER || c->op == REQUEST_WATCH) && rc != -ENOTCONN)) {
+			c->uncancelled = true; /* frees the slot soon */
+			c->reason = rc == -ETIMEDOUT ? rc : -ECANCELED;
+		}
+		if (rc == AGENT_SILENT)
+			rc = -ENOTCONN;
+		if (c->uncancelled)
+			s->calls.owed++;
+		send_owed(s);
+	}
+	pthread_mutex_unlock(&s->mutex);
+	return rc;
+}
+
+int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit,
+		  struct ring_completion *ret)
+{
+	int slot, rc, why;
+
+	request->more = ring_slots(len);
+	slot = s->slot ? call_begin(s, request, (struct load){ bytes, len }, wait_limit) : -EACCES;
+	if (slot < 0)
+		return slot;
+	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
+	if (request->op == REQUEST_ACQUIRE && wait_limit_ended(rc))
+		rc = call_withdraw(s, (unsigned)slot, rc == -EINTR ? -ECANCELED : rc); /* the agent does not know -EINTR */
+	rc = call_end(s, (unsigned)slot, rc, ret);
+	if (rc == 0 && why == -EINTR && ret->result == -ECANCELED)
+		ret->result = -EINTR;
+	return rc;
+}
+
+int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit, struct ring_completion *ret)
+{
+	return call_run_long(s, request, NULL, 0, wait_limit, ret);
+}
+
+/* Takes slot 0 from the abandoned call that has it. The agent reads in order, so it has answered that call before it
+ * reads the CLOSE. */
+static unsigned slot_reuse(struct paxshm_session *s)
+{
+	const struct ring_request cancel = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ECANCELED };
+	struct call *c = &s->calls.slots[0];
+	bool unanswered = c->state == CALL_GIVEN_UP;
+
+	if (unanswered)
+		(void)ring_push(s->rings, &cancel);
+	s->calls.owed -= c->state == CALL_LATE || c->uncancelled;
+	*c = (struct call){ .state = CALL_WAITING, .op = REQUEST_CLOSE, .reused = unanswered };
+	return 0;
+}
+
+void call_close(struct paxshm_session *s, uint64_t deadline_ns)
+{
+	struct ring_request request = { .op = REQUEST_CLOSE };
+	int slot;
+
+	pthread_mutex_lock(&s->mutex);
+	take_answers(s);
+	slot = slot_take(s, REQUEST_CLOSE);
+	request.call = slot < 0 ? slot_reuse(s) : (unsigned)slot;
+	(void)ring_push(s->rings, &request);
+	pthread_mutex_unlock(&s->mutex);
+	session_wake_agent(s);
+	for (uint32_t *bell = &s->rings->bell[request.call];;) {
+		uint32_t heard = atom_load_acquire(bell);
+
+		if (call_answered(s, request.call) || atom_load_acquire(&s->rings->closed) || sys_now_ns() >= deadline_ns)
+			return;
+		if (!rung_soon(s, bell, heard))
+			sleep_on(bell, heard, deadline_ns, NULL);
+	}
+}
+
+void call_cancel(struct paxshm_session *s)
+{
+	for (unsigned w = 0; w < CALL_WORDS; w++)
+		for (uint64_t used = atom_load_seq_cst(&s->calls.used[w]); used; used &= used - 1) {
+			uint32_t *bell = &s->rings->bell[w * 64 + (unsigned)__builtin_ctzll(used)];
+
+			if (atom_add_seq_cst(bell, 2u) & 1u)
+				sys_futex_wake(bell, 1);
+		}
+}

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * call: requests to the agent and its answers, through the session's rings. The caller does not hold the session's
+ * mutex, except in call_post().
+ *
+ * A call has a slot, which its request names and its answer repeats:
+ *
+ *   FREE → WAITING → ANSWERED → FREE
+ *          WAITING → GIVEN_UP → FREE           the thread has left; the answer came later
+ *                    GIVEN_UP → LATE → FREE    that answer is a grant, which goes back as soon as the ring has room
+ *
+ * A slot is used again only after its answer came: an answer always belongs to the call that it names. Only
+ * call_close() may take the slot of an abandoned call.
+ */
+#ifndef PAXSHM_LIB_CORE_CALL_H
+#define PAXSHM_LIB_CORE_CALL_H
+
+#include "shm/layout.h"
+#include "lib/core/wait_limit.h"
+
+#define CALL_WORDS (RING_CALLS / 64)
+#define CLOSE_PLACES 2u /* of the request ring are kept for call_close(): a CANCEL and the CLOSE */
+
+struct paxshm_session;
+
+enum call_state { CALL_FREE = 0,
+		  CALL_WAITING,
+		  CALL_ANSWERED,
+		  CALL_GIVEN_UP,
+		  CALL_LATE };
+
+struct call {
+	uint8_t state;                 /* enum call_state */
+	uint8_t op;                    /* of its request */
+	bool uncancelled;              /* GIVEN_UP: its CANCEL is not yet in the ring */
+	bool reused;                   /* by call_close(): the next answer belongs to the abandoned call */
+	int32_t reason;                /* of that CANCEL */
+	struct ring_completion answer; /* ANSWERED, LATE */
+};
+
+struct calls {                     /* under the session's mutex, unless marked atomic */
+	uint64_t used[CALL_WORDS]; /* atomic: a bit for each slot that is not FREE */
+	struct call slots[RING_CALLS];
+	uint32_t unanswered; /* atomic: acquires that are GIVEN_UP; meanwhile new ones are refused */
+	uint32_t owed;       /* slots that are LATE or uncancelled: requests that wait for room in the ring */
+};
+
+/* Sends a request and waits for its answer. 0 and *ret; -ENOSPC: RING_CALLS calls wait already; -ENOTCONN: the
+ * session has ended, or the agent was silent for too long; -EACCES: a PAXSHM_LOOK session; or as wait_limit_over().
+ * Past the deadline an ACQUIRE is withdrawn: the agent answers it with -ETIMEDOUT, or with the grant if that came
+ * first. */
+int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit, struct ring_completion *ret);
+
+/* The same for a request with more bytes than a key: at most REQUEST_BYTES_MAX. */
+int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit,
+		  struct ring_completion *ret);
+
+/* Sends a request that gets no answer; waits while the ring is full. 0, -ENOTCONN, or as wait_limit_over(). The caller
+ * holds the mutex; it is released during the wait. */
+int call_post(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit);
+int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit);
+
+/* Tells the agent that it has a gate which somebody of this host wants. A waiter repeats that each second. */
+void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit);
+
+/* Gives a grant back that is not valid or that nobody wants. When `patience` ends before the ring has room, a
+ * later call sends it. */
+void call_give_back(struct paxshm_session *s, const struct ring_completion *grant, struct wait_limit wait_limit);
+
+/* Gives back grants that answer abandoned acquires. Before a thread waits for a lock that such a grant may have
+ * given to this session. */
+void call_settle(struct paxshm_session *s);
+
+/* Asks the agent to close the session, and waits for its answer until the deadline. Needs no free slot, and every other
+ * request leaves room for it in the ring. No other thread uses the session. */
+void call_close(struct paxshm_session *s, uint64_t deadline_ns);
+
+/* For paxshm_cancel(): wakes all threads that wait for an answer. Async-signal-safe. */
+void call_cancel(struct paxshm_session *s);
+
+#endif

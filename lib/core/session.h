@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * session: struct paxshm_session: the agent's shared memory, and what all threads of this process share. The state of
+ * handles, calls and waits is declared in handle.h, call.h and local_wait.h.
+ *
+ * One mutex protects it. It is held for a few instructions and never across a sleep. Handles that one thread uses alone
+ * do without it (bias.h). Words marked atomic are read without it.
+ */
+#ifndef PAXSHM_LIB_CORE_SESSION_H
+#define PAXSHM_LIB_CORE_SESSION_H
+
+#include <errno.h>
+#include <pthread.h>
+
+#include "shm/atom.h"
+#include "shm/gate/gate.h"
+#include "shm/layout.h"
+#include "shm/segment.h"
+#include "lib/core/call.h"
+#include "lib/core/descriptor.h"
+#include "lib/locks/handle.h"
+#include "lib/locks/local_wait.h"
+#include "lib/messages/message.h"
+#include "lib/paxshm.h"
+
+enum session_end { ENDED_BY_AGENT = 1, /* the socket was hung up */
+		   ENDED_BY_PROGRAM }; /* the program closed one of its descriptors; the agent still has the session */
+
+struct paxshm_session {
+	const uint32_t *mine; /* 1 in the process that opened the session; the kernel sets it to 0 in forked children */
+	const struct tables *tables;
+	struct arena *arena;
+	struct session_rings *rings;
+	struct gate_view view;
+	uint32_t slot, host; /* slot 0: the session has no rings and cannot ask the agent */
+	uint64_t agreed;     /* atomic: the last second in which the clocks were found to agree: lease_check.h */
+	uint32_t ended;      /* atomic: 0 → enum session_end, once. Stale 0: one more look is made */
+	bool biased;         /* handles may belong to one thread: bias.h */
+	bool look_only;      /* PAXSHM_LOOK: acquires nothing */
+	bool interruptible;
+
+	/* Written when the session is opened. */
+	uint64_t serial; /* among the sessions of this process; from 1, never used again */
+	uint64_t agent_timeout_ns;
+	paxshm_fatal_handler *fatal;
+	void *fatal_context;
+	char cluster[NAME_BYTES], host_name[NAME_BYTES];
+	struct segment tables_segment, arena_segment, rings_segment;
+	char socket_path[108]; /* as the program or its environment named it; "": one of the usual places */
+	int socket;            /* non-blocking */
+	void *life;            /* a mapping that holds the life descriptor's open file description, or NULL */
+	int life_fd;           /* the descriptor itself, if the program asked for it, or -1 */
+	struct file_id socket_id, life_id;
+
+	/* Written by any thread. Apart from what every acquisition reads. */
+	uint32_t cancels;      /* atomic: counts paxshm_cancel() */
+	uint32_t turn;         /* atomic, a futex: changes to wake threads that wait for another one of this process */
+	uint32_t turn_waiters; /* how many */
+	pthread_mutex_t mutex;
+	struct calls calls;
+	struct local_waits waits;
+	struct paxshm_lock_handle *handles; /* all */
+	struct named_handles named;
+	struct registered_names registered;
+
+	struct messaging messaging;
+
+	/* adopt.c */
+	pthread_mutex_t adopt_mutex;
+	uint32_t adopts_unanswered; /* answers that may still arrive for abandoned calls */
+
+	/* events.c */
+	int event_fd, timer_fd; /* of paxshm_fd(), or -1 */
+	bool told_suspended;    /* what the last SUSPENDED or RESUMED event said */
+};
+
+/* 0; -EINVAL: no session; -EPERM: another process's. First in every public call. */
+static inline int session_check(const struct paxshm_session *s)
+{
+	if (!s)
+		return -EINVAL;
+	return *s->mine ? 0 : -EPERM;
+}
+
+/* Whether the session is known to have ended: reads memory only. */
+static inline bool session_ended(const struct paxshm_session *s)
+{
+	return atom_load_acquire(&s->ended) || atom_load_acquire(&s->rings->closed);
+}
+
+/* The same after a look at the socket: two system calls. */
+bool session_poll_ended(struct paxshm_session *s);
+
+/* Before each use of a descriptor: whether it is still the session's (descriptor.h). If not, the session has ended. */
+bool session_has_socket(struct paxshm_session *s);
+bool session_has_events(struct paxshm_session *s); /* both of paxshm_fd(), if it was called. The caller holds the mutex */
+
+/* For a call that paxshm_cancel() ends, and in a PAXSHM_INTERRUPTIBLE session a signal. */
+static inline struct wait_limit session_wait_limit(const struct paxshm_session *s, uint64_t deadline_ns, bool *interrupted)
+{
+	return (struct wait_limit){
+		.deadline_ns = deadline_ns,
+		.cancels = &s->cancels,
+		.cancels_seen = atom_load_seq_cst(&s->cancels),
+		.interrupted = s->interruptible ? interrupted : NULL,
+	};
+}
+
+/* For what must be sent although the caller's patience has ended: as long as the agent may be silent. */
+static inline struct wait_limit session_agent_wait_limit(const struct paxshm_session *s)
+{
+	return (struct wait_limit){ .deadline_ns = sys_now_ns() + s->agent_timeout_ns };
+}
+
+/* Wakes the threads that wait for another thread of this process. */
+void session_wake_threads(struct paxshm_session *s);
+
+/* Makes the descriptor of paxshm_fd() readable, if there is one. The caller holds the mutex. */
+void session_stir(struct paxshm_session *s);
+
+/* Reads from the socket what no thread waits for: SOCKET_LOOK, and answers to calls of paxshm_adopt() that were given up.
+ * In adopt.c. */
+void adopt_drain(struct paxshm_session *s);
+
+/* Wakes the agent, if it sleeps: a request is in the ring. */
+void session_wake_agent(struct paxshm_session *s);
+
+/* Accepts half-built sessions. */
+void session_free(struct paxshm_session *s);
+
+/* 0; -EINVAL: NULL or empty; -ENAMETOOLONG. */
+static inline int key_check(const void *key, size_t len)
+{
+	if (!key || !len)
+		return -EINVAL;
+	return len > KEY_MAX ? -ENAMETOOLONG : 0;
+}
+
+#endif

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * bias: biased locking. Most handles are used by one thread. That thread enters its handle without the mutex and
+ * without an atomic read-modify-write. The first other thread to come pays for both.
+ *
+ *   thread   the thread that may enter alone, or BIAS_NOBODY. Written once, under the mutex
+ *   inside   1 while that thread is in the handle: a few instructions that neither take a lock nor wait
+ *   shared   0 → 1, once, under the mutex: from now on all threads take the mutex
+ *
+ * The thread stores `inside`, then loads `shared`; another one stores `shared`, then loads `inside`. Between its two
+ * steps the other one calls membarrier(2), which makes every thread of the process execute a full barrier. So either
+ * the thread sees `shared`, or the other one sees `inside` and waits until it is 0.
+ *
+ * Without that system call, and under ThreadSanitizer, which does not know this barrier, every handle is shared from
+ * the start.
+ */
+#ifndef PAXSHM_LIB_LOCKS_BIAS_H
+#define PAXSHM_LIB_LOCKS_BIAS_H
+
+#include <pthread.h>
+
+#include "shm/atom.h"
+#include "lib/base/base.h"
+
+#define BIAS_NOBODY UINT64_MAX
+
+struct bias {
+	uint64_t thread;
+	uint32_t inside, shared;
+};
+
+/* The thread pointer, which is in a register. A new thread may get that of an ended one, and its handles with it:
+ * nobody else is inside then. A thread-local variable would cost a call each time, or room that may be used up when
+ * the library is loaded by dlopen(3). */
+static inline uint64_t bias_this_thread(void)
+{
+#if defined(__x86_64__) && !defined(__ILP32__)
+	uint64_t thread;
+
+	__asm__("mov %%fs:0, %0"
+		: "=r"(thread));
+	return thread;
+#elif defined(__aarch64__)
+	return (uint64_t)(uintptr_t)__builtin_thread_pointer();
+#else
+	return (uint64_t)(uintptr_t)pthread_self();
+#endif
+}
+
+/* Registers the process for membarrier(2). false: it has no such barrier; handles begin shared. */
+bool bias_register(void);
+
+/* true: this thread is alone in the handle until bias_leave(). */
+static inline bool bias_enter(struct bias *b)
+{
+	if (atom_load_relaxed(&b->thread) != bias_this_thread() || atom_load_relaxed(&b->shared))
+		return false;
+	atom_store_relaxed(&b->inside, 1u);
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* for the compiler; for the processor: see above */
+	if (!atom_load_relaxed(&b->shared))
+		return true;
+	atom_store_release(&b->inside, 0u);
+	return false;
+}
+
+static inline void bias_leave(struct bias *b)
+{
+	atom_store_release(&b->inside, 0u); /* pairs with the acquire in bias_share() */
+}
+
+/* ---- the caller holds the mutex ---- */
+
+/* From now on all threads take the mutex. Waits until the thread that was inside has left. */
+void bias_share(struct bias *b);
+
+/* Gives a handle that no thread has used to this thread; shares one that is another thread's. */
+static inline void bias_claim(struct bias *b)
+{
+	if (b->shared || b->thread == bias_this_thread())
+		return;
+	if (b->thread != BIAS_NOBODY)
+		bias_share(b);
+	else
+		atom_store_relaxed(&b->thread, bias_this_thread());
+}
+
+#endif

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/locks/handle.h"
+
+#include <errno.h>
+
+#include "shm/interrupt.h"
+#include "lib/core/lease.h"
+#include "lib/core/session.h"
+
+#define HANDLE_ALIGN 64u
+#define TURN_EVERY_NS NS_PER_S /* a thread that waits for another one checks meanwhile that the session has not ended */
+
+struct paxshm_lock_handle *handle_new(struct paxshm_session *s, const void *key, size_t len, uint64_t thread)
+{
+	struct paxshm_lock_handle *l = aligned_alloc(HANDLE_ALIGN, align_up(sizeof(*l), HANDLE_ALIGN));
+
+	if (!l)
+		return NULL;
+	memset(l, 0, sizeof(*l));
+	l->session = s;
+	l->mine = s->mine;
+	l->bias = (struct bias){ .thread = BIAS_NOBODY, .shared = !s->biased };
+	l->thread = thread;
+	l->key_len = (uint32_t)len;
+	memcpy(l->key, key, len);
+	return l;
+}
+
+void handle_link(struct paxshm_lock_handle *l)
+{
+	struct paxshm_session *s = l->session;
+
+	l->next = s->handles;
+	l->link = &s->handles;
+	if (l->next)
+		l->next->link = &l->next;
+	s->handles = l;
+}
+
+void handle_unlink(struct paxshm_lock_handle *l)
+{
+	*l->link = l->next;
+	if (l->next)
+		l->next->link = l->link;
+}
+
+int paxshm_lock_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_handle **ret_handle)
+{
+	struct paxshm_lock_handle *l;
+	int rc = session_check(s);
+
+	if (rc == 0)
+		rc = ret_handle ? key_check(key, len) : -EINVAL;
+	if (rc)
+		return rc;
+	l = handle_new(s, key, len, 0);
+	if (!l)
+		return -ENOMEM;
+	pthread_mutex_lock(&s->mutex);
+	handle_link(l);
+	pthread_mutex_unlock(&s->mutex);
+	*ret_handle = l;
+	return 0;
+}
+
+int paxshm_lock_unref(paxshm_lock_handle *l)
+{
+	int rc = handle_check(l);
+
+	if (rc)
+		return rc;
+	struct paxshm_session *s = l->session;
+	pthread_mutex_lock(&s->mutex);
+	if (l->depth || l->busy)
+		rc = -EBUSY;
+	else
+		handle_unlink(l);
+	pthread_mutex_unlock(&s->mutex);
+	if (rc == 0)
+		free(l);
+	return rc;
+}
+
+/* ---- what it owns ---- */
+
+int handle_state(const struct paxshm_lock_handle *l)
+{
+	const struct paxshm_session *s = l->session;
+	int rc = lease_state(s, atom_load_relaxed(&l->incarnation));
+
+	if (rc != -ESTALE && atom_load_relaxed(&l->mode) == PAXSHM_EX &&
+	    !gate_holds(&s->view.gates[atom_load_relaxed(&l->gate)], s->slot, atom_load_relaxed(&l->gate_count)))
+		return -ESTALE;
+	return rc;
+}
+
+int handle_reenter(struct paxshm_lock_handle *l, uint32_t mode)
+{
+	uint32_t depth = atom_load_relaxed(&l->depth);
+	int rc;
+
+	if (mode == PAXSHM_EX && atom_load_relaxed(&l->mode) != PAXSHM_EX && !l->is_name)
+		return -EDEADLK;
+	rc = handle_state(l);
+	if (rc == 0 && depth == UINT32_MAX)
+		rc = -ENOSPC;
+	if (rc == 0)
+		atom_store_release(&l->depth, depth + 1);
+	return rc;
+}
+
+/* ---- exclusive use by one thread ---- */
+
+/* Waits until another thread of this process may have finished. The caller holds the mutex; it is released during
+ * the wait. */
+static int turn_wait(struct paxshm_session *s, struct wait_limit wait_limit)
+{
+	uint32_t turn = atom_load_seq_cst(&s->turn);
+	int rc;
+
+	s->turn_waiters++;
+	pthread_mutex_unlock(&s->mutex);
+	rc = session_poll_ended(s) ? -ENOTCONN : wait_limit_over(wait_limit);
+	if (rc == 0)
+		interrupt_futex_wait(&s->turn, turn, MIN(sys_now_ns() + TURN_EVERY_NS, wait_limit.deadline_ns), wait_limit.interrupted);
+	pthread_mutex_lock(&s->mutex);
+	s->turn_waiters--;
+	return rc;
+}
+
+int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit, uint64_t *ret_token)
+{
+	struct paxshm_session *s = l->session;
+	int rc = 0;
+
+	if (bias_enter(&l->bias)) {
+		bool first = !l->busy && !l->depth;
+
+		if (first)
+			l->busy = true;
+		bias_leave(&l->bias);
+		if (first)
+			return HANDLE_ENTERED;
+	}
+	pthread_mutex_lock(&s->mutex);
+	bias_claim(&l->bias);
+	while (l->busy && rc == 0)
+		rc = nowait ? -EBUSY : turn_wait(s, wait_limit);
+	bool owned = rc == 0 && l->depth;
+	if (owned) {
+		rc = handle_reenter(l, mode);
+		*ret_token = l->token;
+		if (rc == 0)
+			rc = HANDLE_REENTERED;
+	} else if (rc == 0) {
+		l->busy = true;
+		rc = HANDLE_ENTERED;
+	}
+	pthread_mutex_unlock(&s->mutex);
+	/* A system call: not under the mutex. */
+	return owned && rc == -ENETUNREACH && session_poll_ended(s) ? -ESTALE : rc;
+}
+
+static inline void end_busy(struct paxshm_lock_handle *l, bool owned)
+{
+	ASSERT(l->busy && !l->depth);
+	if (owned) {
+		l->told_lost = false;
+		l->told_wanted = 0;
+		atom_store_release(&l->depth, 1u); /* pairs with the acquire in paxshm_lock_check() */
+	}
+	l->busy = false;
+}
+
+void handle_leave(struct paxshm_lock_handle *l, bool owned)
+{
+	struct paxshm_session *s = l->session;
+
+	/* Still one thread's alone: so no other waits for it. */
+	if (bias_enter(&l->bias)) {
+		end_busy(l, owned);
+		bias_leave(&l->bias);
+		return;
+	}
+	pthread_mutex_lock(&s->mutex);
+	end_busy(l, owned);
+	bool waited = s->turn_waiters;
+	pthread_mutex_unlock(&s->mutex);
+	if (waited)
+		session_wake_threads(s);
+}

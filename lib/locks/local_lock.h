@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * local_lock: the uncontended path: acquires and releases a lock that this host holds, without the agent, the mutex or
+ * a system call.
+ *
+ * Each lock that a host holds has a gate (shm/gate/gate.h): a word in shared memory that names the session which owns the
+ * lock, or 0.
+ *
+ *   local_lock_acquire()   enter the handle (bias.h) → swap the word from 0 to this session → is it valid? → leave
+ *   local_lock_release()   enter the handle → is the lease valid? → swap the word back to 0 → leave
+ *
+ * An acquisition is valid if the gate still serves the key, the token lies in the range of the delegation, and the
+ * host's lease is valid in the incarnation in which the word was swapped. An invalid one is given back to the agent,
+ * not released: so the next owner still learns that the last one died.
+ *
+ * Everything else is lock.c's: several threads with one handle, waiting, and locks that this host does not hold.
+ */
+#ifndef PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
+#define PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
+
+#include "shm/gate/lease_check.h"
+#include "lib/core/session.h"
+
+#define UNCONTENDED static inline __attribute__((always_inline))
+
+enum local_lock { LOCAL_LOCK_OWNED,
+		  LOCAL_LOCK_NOT,    /* nothing has changed: take another path */
+		  LOCAL_LOCK_VOID }; /* the acquisition was not valid: only the agent can grant the lock */
+
+/* ---- rare steps, not inlined: local_lock.c ---- */
+
+/* Writes into the gate what people see there: since when it is owned, and how often it was handed over directly. */
+void local_lock_show(struct paxshm_lock_handle *l, uint64_t second);
+
+/* Reads all clocks: once in each second, and near the end of the lease. */
+bool local_lock_lease_valid(struct paxshm_lock_handle *l);
+
+/* For a handle that owns the lock already: acquires it once more, or releases it once, and leaves the handle. false:
+ * not done. */
+bool local_lock_reenter(struct paxshm_lock_handle *l, uint32_t mode, struct paxshm_grant *grant);
+bool local_lock_release_once(struct paxshm_lock_handle *l);
+
+/* Leaves the handle and gives back what it acquired. */
+void local_lock_give_back(struct paxshm_lock_handle *l);
+
+/* Hands the lock to the only waiter, if it watches the gate's word. false: that is not so; notes whether there is a
+ * queue. */
+bool local_lock_hand_over(struct paxshm_lock_handle *l);
+
+/* ---- the gate of a key ---- */
+
+/* Stores which gate serves the key, as a grant said; 0: not known. / Finds it in the tables. false: this host has no
+ * gate for the key. */
+void local_lock_set_gate(struct paxshm_lock_handle *l, uint32_t gate, uint32_t serial);
+bool local_lock_find(struct paxshm_lock_handle *l);
+
+/* ---- acquire ---- */
+
+/* Whether the handle knows the gate that serves its key. */
+static inline bool local_lock_known(const struct paxshm_lock_handle *l)
+{
+	return l->terms && atom_load_acquire(&l->terms->serial) == l->serial;
+}
+
+/* A store that would change nothing is left out: the compare-and-swap of the release waits for all stores before it. */
+static inline void update_u32(uint32_t *at, uint32_t value)
+{
+	if (atom_load_relaxed(at) != value)
+		atom_store_relaxed(at, value);
+}
+
+static inline void update_u64(uint64_t *at, uint64_t value)
+{
+	if (atom_load_relaxed(at) != value)
+		atom_store_relaxed(at, value);
+}
+
+/* After (slot, count) was written into the gate's word: notes in the handle what it owns, and returns whether that is
+ * valid. */
+UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count, bool died, uint64_t incarnation)
+{
+	if (l->died != died)
+		l->died = died;
+	update_u32(&l->mode, PAXSHM_EX);
+	update_u64(&l->incarnation, incarnation);
+	atom_store_relaxed(&l->gate_count, count);
+	uint64_t second = lease_second();
+	/* lease_second() is a call: variables that live across it would cost a store each. So all are read after it. */
+	struct paxshm_session *s = l->session;
+	const struct gate_terms *terms = l->terms;
+	uint32_t nth = atom_load_relaxed(&l->gate_count) - atom_load_acquire(&terms->opened_at) - 1;
+
+	incarnation = atom_load_relaxed(&l->incarnation);
+	atom_store_relaxed(&l->token, atom_load_acquire(&terms->base) + nth);
+	if (atom_load_acquire(&terms->serial) != l->serial || nth >= atom_load_acquire(&terms->range) ||
+	    atom_load_acquire(&terms->incarnation) != incarnation || session_ended(s))
+		return false;
+	if (!lease_valid_at_once(s->tables, incarnation, second, &s->agreed))
+		return local_lock_lease_valid(l);
+	if (l->shown != second) /* once a second: a waiter may be reading the gate's cache line */
+		local_lock_show(l, second);
+	return true;
+}
+
+/* One attempt to take the gate that the handle knows. The caller is alone in the handle. */
+UNCONTENDED enum local_lock local_lock_take(struct paxshm_lock_handle *l)
+{
+	const struct paxshm_session *s = l->session;
+	/* Before the swap: if it is the same afterwards, the host was in one incarnation all the time. */
+	uint64_t incarnation = atom_load_acquire(&s->tables->incarnation);
+	uint32_t count;
+	bool died;
+
+	if (!gate_take(l->gate_at, s->slot, &count, &died))
+		return LOCAL_LOCK_NOT;
+	return local_lock_confirm(l, count, died, incarnation) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_VOID;
+}
+
+static inline void local_lock_describe(const struct paxshm_lock_handle *l, struct paxshm_grant *grant)
+{
+	grant->flags = l->died ? PAXSHM_OWNER_DIED : 0;
+	grant->token = l->token;
+	memset(grant->stamp_ns, 0, sizeof(grant->stamp_ns));
+}
+
+/* grant: NULL, or filled in when the lock is owned. */
+UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, uint32_t mode, struct paxshm_grant *grant)
+{
+	enum local_lock got = LOCAL_LOCK_NOT;
+
+	if (!bias_enter(&l->bias))
+		return LOCAL_LOCK_NOT;
+	if (atom_load_relaxed(&l->depth))
+		return local_lock_reenter(l, mode, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
+	if (mode == PAXSHM_EX && local_lock_known(l))
+		got = local_lock_take(l);
+	if (got == LOCAL_LOCK_VOID) {
+		local_lock_give_back(l);
+		return got;
+	}
+	if (got == LOCAL_LOCK_OWNED) {
+		atom_store_release(&l->depth, 1u); /* pairs with the acquire in paxshm_lock_check() */
+		if (grant)
+			local_lock_describe(l, grant);
+	}
+	bias_leave(&l->bias);
+	return got;
+}
+
+/* ---- release ---- */
+
+/* Swaps the gate's word. If the last release had a waiter, another one is likely: it is tried first, because a swap
+ * that fails would take the gate's cache line away from it. false: the handle still owns the lock. */
+UNCONTENDED bool local_lock_free_gate(struct paxshm_lock_handle *l)
+{
+	if (RARELY(l->handed != 0) && local_lock_hand_over(l))
+		return true;
+	return gate_free(l->gate_at, l->session->slot, l->gate_count) || local_lock_hand_over(l);
+}
+
+/* false: nothing has changed: take another path. */
+UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
+{
+	if (!bias_enter(&l->bias))
+		return false;
+	/* Two loads: one of both words would wait for the stores that wrote them a moment ago. */
+	if (atom_load_relaxed(&l->depth) != 1 || atom_load_relaxed(&l->mode) != PAXSHM_EX)
+		return local_lock_release_once(l);
+	uint64_t second = lease_second();
+	const struct paxshm_session *s = l->session; /* after the call: see local_lock_confirm() */
+	/* The lease first: if it is valid and the word is still ours, nobody else has owned the lock. */
+	bool released = !session_ended(s) && lease_valid_by_second(s->tables, l->incarnation, second) && local_lock_free_gate(l);
+
+	if (released)
+		atom_store_release(&l->depth, 0u);
+	bias_leave(&l->bias);
+	return released;
+}
+
+/* Ends an acquisition, with or without waiters. It is named by its count: the handle may be in use again. 0;
+ * -ESTALE: it was lost before. The caller does not hold the mutex. */
+int local_lock_end(struct paxshm_session *s, uint32_t gate, uint32_t count);
+
+#endif

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/locks/local_wait.h"
+
+#include <errno.h>
+
+#include "shm/gate/gate_wait.h"
+#include "lib/core/lease.h"
+#include "lib/locks/local_lock.h"
+#include "lib/core/owner.h"
+
+#define COME_BACK_NS (100 * NS_PER_MS) /* a thread that comes back to a queue within this time has its old position */
+#define TRIES 16u                      /* attempts at a gate that others take each time; then the agent is asked */
+
+/* ---- the session's records ---- */
+
+/* The number of its first record in shared memory. */
+static uint32_t first_record(const struct paxshm_session *s)
+{
+	return (s->slot - 1) * s->tables->records_each + 1;
+}
+
+static struct gate_record *record_of(const struct paxshm_session *s, unsigned record)
+{
+	return &s->view.records[first_record(s) + record];
+}
+
+/* A record that is neither in use nor in `tried`: one that was left at this gate a moment ago, else one that is in
+ * no queue, else any. -1: none. */
+static int record_choose(const struct paxshm_session *s, uint32_t gate, uint64_t tried)
+{
+	unsigned each = MIN(s->tables->records_each, GATE_RECORDS_EACH);
+	uint64_t left = atom_load_relaxed(&s->waits.left);
+	int out = -1, any = -1;
+
+	for (unsigned record = 0; record < each && (out < 0 || left >> record); record++) {
+		if (tried >> record & 1 || atom_load_relaxed(&s->waits.used[record]))
+			continue;
+		if (!(left >> record & 1)) {
+			out = out < 0 ? (int)record : out;
+			continue;
+		}
+		const struct gate_record *r = record_of(s, record);
+		if (atom_load_relaxed(&r->gate) == gate && gate_record_state(atom_load_acquire(&r->state)) == GATE_RECORD_CANCELLED &&
+		    sys_coarse_ns() < atom_load_relaxed(&s->waits.left_ns[record]) + COME_BACK_NS)
+			return (int)record;
+		any = (int)record;
+	}
+	return out < 0 ? any : out;
+}
+
+static int record_take(struct paxshm_session *s, uint32_t gate, uint64_t *tried)
+{
+	int record;
+
+	/* seq_cst: either paxshm_cancel() finds the record, or its thread finds that `cancels` has moved. */
+	do
+		record = record_choose(s, gate, *tried);
+	while (record >= 0 && atom_exchange_seq_cst(&s->waits.used[record], 1)); /* another thread was faster */
+	if (record >= 0)
+		*tried |= 1ull << record;
+	/* It is another session's: this one has ended. */
+	if (record >= 0 && s->view.slots[first_record(s) + (unsigned)record] != s->slot) {
+		atom_store_release(&s->waits.used[record], 0);
+		return -1;
+	}
+	return record;
+}
+
+/* `granted`: the thread was handed the lock, and so the record is in no queue. */
+static void record_give(struct paxshm_session *s, int record, bool granted)
+{
+	uint64_t bit = 1ull << record;
+	enum gate_state state = gate_record_state(atom_load_acquire(&record_of(s, (unsigned)record)->state));
+
+	if (!granted && state != GATE_RECORD_FREE) {
+		atom_store_relaxed(&s->waits.left_ns[record], sys_coarse_ns());
+		atom_or_seq_cst(&s->waits.left, bit);
+	} else if (atom_load_relaxed(&s->waits.left) & bit) {
+		atom_and_seq_cst(&s->waits.left, ~bit);
+	}
+	atom_store_release(&s->waits.used[record], 0); /* pairs with the exchange in record_take() */
+}
+
+void local_wait_cancel(struct paxshm_session *s)
+{
+	for (unsigned record = 0; record < GATE_RECORDS_EACH; record++)
+		if (atom_load_seq_cst(&s->waits.used[record]))
+			gate_ring(&s->view, first_record(s) + record);
+}
+
+/* ---- waiting in the queue of the gate ---- */
+
+/* The gate was handed to this thread. `since`: the host's incarnation before it waited. 0: it is valid. */
+static int accept(struct paxshm_lock_handle *l, const struct gate_place *p, uint64_t since, struct wait_limit wait_limit)
+{
+	struct paxshm_session *s = l->session;
+	/* The terms are read before gate_holds(): so the gate was handed over under these terms. In one incarnation
+	 * all the time nobody can have taken the gate away, and the agent cannot have written others. */
+	uint64_t incarnation = atom_load_acquire(&s->view.terms[p->gate].incarnation);
+
+	if (local_lock_confirm(l, p->count, p->died, incarnation) &&
+	    (incarnation == since || gate_holds(&s->view.gates[p->gate], s->slot, p->count)))
+		return 0;
+	call_give_back(s, &(struct ring_completion){ .gate = p->gate, .count = p->count }, wait_limit);
+	return LOCAL_WAIT_ASK;
+}
+
+/* When a second has passed, or the agent has the gate. 0: go on waiting. */
+static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, int because)
+{
+	struct paxshm_session *s = l->session;
+
+	if (because == GATE_WAIT_LOOK && session_poll_ended(s))
+		return -ENOTCONN;
+	call_settle(s);
+	/* Only the agent reports that there is no quorum. */
+	if (how->no_quorum != PAXSHM_RETRY && lease_state(s, atom_load_acquire(&s->tables->incarnation)))
+		return LOCAL_WAIT_ASK;
+	if (because == GATE_WAIT_TELL || gate_owner(atom_load_acquire(&s->view.gates[l->gate].word)) == GATE_AGENT)
+		call_report_gate(s, l->gate, wait_limit);
+	return 0;
+}
+
+/* As gate_wait(), and LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
+static int wait_with(const struct paxshm_lock_handle *l, struct gate_place *p, const struct paxshm_acquire *how, struct wait_limit wait_limit)
+{
+	struct paxshm_session *s = l->session;
+	struct gate_wait_limit until = {
+		.deadline_ns = wait_limit.deadline_ns,
+		.cancels = wait_limit.cancels,
+		.cancels_seen = wait_limit.cancels_seen,
+		.serial = &s->view.terms[l->gate].serial,
+		.serial_seen = l->serial,
+		.interrupted = wait_limit.interrupted,
+	};
+	int rc;
+
+	while ((rc = gate_wait(&s->view, p, &until)) > 0) {
+		rc = check_wait(l, how, wait_limit, rc);
+		if (rc)
+			return gate_leave(&s->view, p, rc);
+	}
+	return rc;
+}
+
+static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, uint64_t word)
+{
+	struct paxshm_session *s = l->session;
+	uint64_t tried = 0, since = atom_load_acquire(&s->tables->incarnation);
+	int record, rc;
+
+	do {
+		record = record_take(s, l->gate, &tried);
+		if (record < 0)
+			return LOCAL_WAIT_ASK;
+		struct gate_place p = { .gate = l->gate, .slot = s->slot, .record = first_record(s) + (uint32_t)record, .seen = word };
+		rc = wait_with(l, &p, how, wait_limit);
+		record_give(s, record, rc == 0);
+		/* The next waiter may be first now. If the agent has the gate, no release will wake it. */
+		if (wait_limit_ended(rc) && gate_owner(atom_load_acquire(&s->view.gates[l->gate].word)) == GATE_AGENT)
+			call_report_gate(s, l->gate, wait_limit);
+		if (rc == 0)
+			return accept(l, &p, since, wait_limit);
+	} while (rc == -EBUSY);
+	if (rc == -ENOENT) { /* it serves another key */
+		local_lock_set_gate(l, 0, 0);
+		return LOCAL_WAIT_ASK;
+	}
+	return rc == -ESTALE ? -ENOTCONN : rc;
+}
+
+/* ---- acquiring ---- */
+
+/* For PAXSHM_NOWAIT: the process that owned the gate when its word was `word`. LOCAL_WAIT_ASK: that has changed. */
+static int name_owner(const struct paxshm_lock_handle *l, uint64_t word, struct paxshm_who *ret)
+{
+	const struct paxshm_session *s = l->session;
+	const struct gate_terms *terms = &s->view.terms[l->gate];
+	uint32_t slot = gate_owner(word);
+
+	who_from_host(s, s->host, ret);
+	if (!who_from_session(s, slot, ret))
+		return LOCAL_WAIT_ASK;
+	ret->token = gate_token(terms, gate_count(word));
+	ret->since_ns = since_checked(s->tables, atom_load_relaxed(&s->view.gates[l->gate].since_ns));
+	/* While a session owns the gate, its slot goes to no other session and the range of tokens stays. */
+	return gate_holds(&s->view.gates[l->gate], slot, gate_count(word)) && local_lock_known(l) ? -EBUSY : LOCAL_WAIT_ASK;
+}
+
+int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, struct paxshm_who *ret_holder)
+{
+	struct paxshm_session *s = l->session;
+
+	call_settle(s);
+	for (unsigned i = 0; i < TRIES && local_lock_find(l); i++) {
+		/* Others waited when this handle was last released. In the queue it has its turn among them, even
+		 * while the agent has the gate. */
+		if (l->queued && l->queued == l->gate_count && !how->flags && how->no_quorum == PAXSHM_RETRY)
+			return wait_in_queue(l, how, wait_limit, 0);
+		switch (local_lock_take(l)) {
+		case LOCAL_LOCK_OWNED:
+			return 0;
+		case LOCAL_LOCK_VOID:
+			call_give_back(s, &(struct ring_completion){ .gate = l->gate, .count = l->gate_count }, wait_limit);
+			return LOCAL_WAIT_ASK;
+		case LOCAL_LOCK_NOT:
+			break;
+		}
+		uint64_t word = gate_load_word(&s->view, l->gate);
+		if (gate_owner(word) == 0)
+			continue;
+		if (gate_owner(word) == GATE_AGENT)
+			break;
+		bool cut_off = how->no_quorum != PAXSHM_RETRY && lease_state(s, atom_load_acquire(&s->tables->incarnation));
+		if (how->flags & PAXSHM_NOWAIT)
+			return cut_off ? -ENETUNREACH : name_owner(l, word, ret_holder);
+		if (how->flags & PAXSHM_STAMPS || cut_off)
+			break;
+		return wait_in_queue(l, how, wait_limit, word);
+	}
+	return LOCAL_WAIT_ASK;
+}

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock: acquire, release and check. Each call tries the uncontended path first (local_lock.h). The slow path makes the
+ * handle busy, then waits for a process of this host (local_wait.h), or asks the agent for a lock that this host does
+ * not hold or that is shared.
+ *
+ * The owner is a handle, not a thread. The handle counts how often it was acquired; gate and agent see one acquisition.
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+
+#include "shm/sys.h"
+#include "lib/core/lease.h"
+#include "lib/locks/local_lock.h"
+#include "lib/core/owner.h"
+
+/* ---- through the agent ---- */
+
+/* Notes in a busy handle what the agent granted. */
+static void note_grant(struct paxshm_lock_handle *l, const struct ring_completion *got)
+{
+	if (got->gate)
+		local_lock_set_gate(l, got->gate, got->serial);
+	l->claim = got->claim;
+	l->died = got->flags & COMPLETION_DIED;
+	atom_store_relaxed(&l->mode, (uint32_t)(got->gate ? PAXSHM_EX : PAXSHM_PR));
+	atom_store_relaxed(&l->gate_count, got->count);
+	atom_store_relaxed(&l->token, got->token);
+	atom_store_relaxed(&l->incarnation, got->incarnation);
+}
+
+/* Whether the lock is owned at a gate. The agent grants and releases shared locks and names itself. */
+static bool at_gate(const struct paxshm_lock_handle *l, uint32_t mode)
+{
+	return mode == PAXSHM_EX && !l->is_name;
+}
+
+static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, struct wait_limit wait_limit,
+	       struct ring_completion *ret)
+{
+	struct ring_request request = {
+		.op = REQUEST_ACQUIRE,
+		.flags = (how->flags & PAXSHM_NOWAIT ? REQUEST_TRY : 0) |
+			 (how->flags & PAXSHM_STAMPS ? REQUEST_STAMPS : 0) |
+			 (how->no_quorum != PAXSHM_RETRY ? REQUEST_RETURN : 0) |
+			 (l->is_name ? REQUEST_NAME : 0),
+		.mode = (uint8_t)mode,
+		.key_len = (uint8_t)l->key_len,
+	};
+	size_t report_len = l->report ? offsetof(struct name_report, address) + l->report->address_len : 0;
+	int rc;
+
+	memcpy(request.key, l->key, l->key_len);
+	rc = call_run_long(l->session, &request, l->report, report_len, wait_limit, ret);
+	if (rc == 0)
+		rc = ret->result > 0 ? -EPROTO : ret->result;
+	if (rc == 0 && (ret->gate > l->session->view.n_gates || (ret->gate != 0) != at_gate(l, mode)))
+		rc = -EPROTO;
+	return rc;
+}
+
+/* A grant is valid if the lease is valid after it came. If the host's incarnation has ended since, the agent is asked
+ * again. */
+static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, struct wait_limit wait_limit,
+			    struct ring_completion *ret)
+{
+	struct paxshm_session *s = l->session;
+	int rc;
+
+	do {
+		rc = ask(l, how, mode, wait_limit, ret);
+		if (rc)
+			return rc;
+		rc = lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
+		if (rc == 0 && ret->gate && !gate_holds(&s->view.gates[ret->gate], s->slot, ret->count))
+			rc = -ESTALE;
+	} while (rc == -ESTALE);
+	if (rc)
+		call_give_back(s, ret, session_agent_wait_limit(s));
+	else if (ret->gate)
+		atom_store_relaxed(&s->view.gates[ret->gate].since_ns, sys_coarse_ns());
+	if (rc == 0)
+		note_grant(l, ret);
+	return rc;
+}
+
+/* ---- acquire ---- */
+
+static int options_check(const struct paxshm_acquire *how)
+{
+	if (how->size < sizeof(*how) || how->mode > PAXSHM_EX || how->no_quorum > PAXSHM_RETURN ||
+	    how->flags & ~(PAXSHM_NOWAIT | PAXSHM_ASYNC | PAXSHM_STAMPS))
+		return -EINVAL;
+	if ((how->mode && how->mode != PAXSHM_EX && how->mode != PAXSHM_PR) || how->flags & PAXSHM_ASYNC)
+		return -ENOSYS;
+	return 0;
+}
+
+/* PAXSHM_FAIL */
+static void fail(struct paxshm_session *s, const struct paxshm_lock_handle *l)
+{
+	const char *obstacle = paxshm_obstacle(s);
+	char message[KEY_MAX + 256];
+
+	snprintf(message, sizeof(message), "%s: cannot lock \"%.*s\"", obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len,
+		 (const char *)l->key);
+	if (s->fatal) {
+		s->fatal(s, -ENETUNREACH, message, s->fatal_context);
+		return;
+	}
+	fprintf(stderr, "paxshm: %s\n", message);
+	abort();
+}
+
+static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, bool by_agent,
+						  struct paxshm_grant *grant)
+{
+	struct paxshm_session *s = l->session;
+	bool interrupted = false;
+	struct wait_limit wait_limit = session_wait_limit(s, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted);
+	struct paxshm_who holder = { .size = sizeof(holder) };
+	struct ring_completion answer = { 0 };
+	uint64_t token = 0;
+
+	if (s->look_only)
+		return -EACCES;
+	if (l->is_name && mode != PAXSHM_EX)
+		return -EINVAL;
+	int rc = handle_enter(l, mode, how->flags & PAXSHM_NOWAIT, wait_limit, &token);
+
+	if (rc == HANDLE_REENTERED) {
+		if (grant) {
+			grant->flags = PAXSHM_REENTERED;
+			grant->token = token;
+		}
+		return 0;
+	}
+	if (rc == HANDLE_ENTERED) {
+		rc = at_gate(l, mode) && !by_agent ? local_wait_acquire(l, how, wait_limit, &holder) : LOCAL_WAIT_ASK;
+		if (rc == LOCAL_WAIT_ASK) {
+			rc = acquire_by_agent(l, how, mode, wait_limit, &answer);
+			if (rc == -EBUSY)
+				who_from_answer(s, &answer, &holder);
+		}
+		if (grant && rc == 0) {
+			local_lock_describe(l, grant);
+			memcpy(grant->stamp_ns, answer.stamp_ns, sizeof(grant->stamp_ns));
+		}
+		handle_leave(l, rc == 0);
+	}
+	if (grant && rc == -EBUSY)
+		grant->holder = holder;
+	if (rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL)
+		fail(s, l);
+	return rc;
+}
+
+static const struct paxshm_acquire defaults = PAXSHM_INIT(defaults);
+
+/* Not inlined: its stack frame would slow down calls without options. */
+static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct paxshm_grant *grant)
+{
+	int rc = handle_check(l);
+
+	if (rc == 0 && grant && grant->size < sizeof(*grant))
+		rc = -EINVAL;
+	if (rc == 0 && how)
+		rc = options_check(how);
+	if (rc)
+		return rc;
+	uint32_t mode = how && how->mode ? how->mode : PAXSHM_EX;
+	enum local_lock got = local_lock_acquire(l, mode, grant);
+	if (got == LOCAL_LOCK_OWNED)
+		return 0;
+	return acquire_slow(l, how ? how : &defaults, mode, got == LOCAL_LOCK_VOID, grant);
+}
+
+/* Whether the options are correct and say nothing that matters to the uncontended path. */
+static inline bool options_plain(const struct paxshm_acquire *how)
+{
+	return how->size >= sizeof(*how) && (how->mode == 0 || how->mode == PAXSHM_EX) && how->no_quorum <= PAXSHM_RETURN && how->flags == 0;
+}
+
+int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how, struct paxshm_grant *grant)
+{
+	if (grant || (how && !options_plain(how)) || handle_check(l))
+		return acquire_with(l, how, grant);
+	enum local_lock got = local_lock_acquire(l, PAXSHM_EX, NULL);
+	if (got == LOCAL_LOCK_OWNED)
+		return 0;
+	return acquire_slow(l, how ? how : &defaults, PAXSHM_EX, got == LOCAL_LOCK_VOID, NULL);
+}
+
+/* ---- release and check ---- */
+
+/* While the lease is suspended there is time to see whether the session has ended: a program that only checks its
+ * lock would never learn it. */
+static int check_owned(const struct paxshm_lock_handle *l)
+{
+	int rc = handle_state(l);
+
+	return rc == -ENETUNREACH && session_poll_ended(l->session) ? -ESTALE : rc;
+}
+
+/* The last release of a shared lock. No answer is awaited: the agent reads requests in order. */
+static int release_claim(struct paxshm_lock_handle *l)
+{
+	struct ring_request request = { .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = l->claim };
+	int rc;
+
+	l->busy = true;
+	atom_store_release(&l->depth, 0u);
+	rc = call_post(l->session, &request, (struct wait_limit){ .deadline_ns = NEVER });
+	l->busy = false;
+	return rc == -ENOTCONN ? -ESTALE : rc;
+}
+
+static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
+{
+	struct paxshm_session *s = l->session;
+	uint32_t gate = 0, count = 0;
+	int rc, gone = 0;
+
+	pthread_mutex_lock(&s->mutex);
+	bias_claim(&l->bias);
+	rc = l->depth ? check_owned(l) : -ESTALE;
+	if (l->depth == 1 && rc != -ESTALE && l->mode != PAXSHM_EX) {
+		gone = release_claim(l);
+	} else if (l->depth) { /* one that was lost needs no release */
+		if (l->depth == 1 && rc != -ESTALE) {
+			gate = l->gate;
+			count = l->gate_count;
+		}
+		atom_store_release(&l->depth, l->depth - 1);
+	}
+	bool waited = s->turn_waiters;
+	pthread_mutex_unlock(&s->mutex);
+	if (gate) /* another thread may be acquiring with this handle by now, and waits in the queue */
+		gone = local_lock_end(s, gate, count);
+	if (waited)
+		session_wake_threads(s);
+	return gone ? gone : rc;
+}
+
+int paxshm_lock_release(paxshm_lock_handle *l)
+{
+	int rc = handle_check(l);
+
+	if (rc)
+		return rc;
+	return RARELY(!local_lock_release(l)) ? release_slow(l) : 0;
+}
+
+int paxshm_lock_check(paxshm_lock_handle *l)
+{
+	int rc = handle_check(l);
+
+	if (rc)
+		return rc;
+	return atom_load_acquire(&l->depth) ? check_owned(l) : -ESTALE; /* acquire: pairs with the releases that set it to 1 */
+}

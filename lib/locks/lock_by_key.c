@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock_by_key: paxshm_lock(), paxshm_unlock() and paxshm_token(): a handle for each key and thread.
+ *
+ * The session's table has all these handles. Each thread also has a small cache of those that it used last: there it
+ * finds a handle without the mutex, and one that knows its gate. A handle that is displaced from the cache is freed.
+ * Those of a thread that has ended, or has turned to another session, stay until the session is closed: so handles
+ * beyond NAMED_MAX are not cached.
+ */
+#define _GNU_SOURCE
+#include "lib/core/session.h"
+
+/* ---- the cache of a thread ---- */
+
+#define CACHE_SIZE 16u /* a power of two */
+
+struct cached {
+	uint64_t session; /* its serial, which no other session of this process or of a forked child ever has */
+	struct paxshm_lock_handle *handle;
+};
+
+/* The faster TLS models need room that may be used up when a program loads the library by dlopen(3). So this address
+ * is computed, once in a call. */
+static __thread struct thread_cache {
+	uint64_t number; /* never used again: a new thread does not inherit the locks of an ended one. 0: none yet */
+	struct cached places[CACHE_SIZE];
+} this_thread;
+
+static struct thread_cache *thread_here(void)
+{
+	static uint64_t threads;
+	struct thread_cache *t = &this_thread;
+
+	__asm__(""
+		: "+r"(t)); /* otherwise the compiler computes the address again at each use */
+	if (!t->number)
+		t->number = atom_add_relaxed(&threads, 1) + 1;
+	return t;
+}
+
+static struct cached *place_of(struct thread_cache *t, const struct paxshm_session *s, const void *key, size_t len)
+{
+	return &t->places[hash_bytes(s->serial, key, len) & (CACHE_SIZE - 1)];
+}
+
+/* Whether the handle may be looked at: another session may have been closed, and its handles freed. */
+static bool is_of(const struct cached *place, const struct paxshm_session *s)
+{
+	return place->session == s->serial;
+}
+
+/* ---- the session's table ---- */
+
+static struct paxshm_lock_handle **named_bucket(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
+{
+	return &s->named.buckets[hash_bytes(thread, key, len) & (NAMED_BUCKETS - 1)];
+}
+
+/* Where in its bucket's chain the handle of this thread is, or the chain's end. The caller holds the mutex. */
+static struct paxshm_lock_handle **named_find(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
+{
+	struct paxshm_lock_handle **at = named_bucket(s, key, len, thread);
+
+	while (*at && !((*at)->thread == thread && (*at)->key_len == len && memcmp((*at)->key, key, len) == 0))
+		at = &(*at)->named_next;
+	return at;
+}
+
+static void named_drop(struct paxshm_lock_handle *l)
+{
+	struct paxshm_session *s = l->session;
+
+	pthread_mutex_lock(&s->mutex);
+	struct paxshm_lock_handle **at = named_find(s, (const char *)l->key, l->key_len, l->thread);
+	ASSERT(*at == l);
+	*at = l->named_next;
+	s->named.n--;
+	handle_unlink(l);
+	pthread_mutex_unlock(&s->mutex);
+	free(l);
+}
+
+/* After each use of a handle of this thread. */
+static void named_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
+{
+	struct paxshm_session *s = l->session;
+	struct cached *place = place_of(t, s, l->key, l->key_len);
+	struct paxshm_lock_handle *before = is_of(place, s) ? place->handle : NULL;
+
+	if (before == l)
+		return;
+	if (l->crowded || (before && before->depth)) {
+		if (!l->depth)
+			named_drop(l);
+		return;
+	}
+	if (before)
+		named_drop(before);
+	*place = (struct cached){ .session = s->serial, .handle = l };
+}
+
+static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxshm_session *s, const char *key, size_t len)
+{
+	const struct cached *place = place_of(t, s, key, len);
+	struct paxshm_lock_handle *l = place->handle;
+
+	if (is_of(place, s) && l->key_len == len && memcmp(l->key, key, len) == 0)
+		return l;
+	pthread_mutex_lock(&s->mutex);
+	l = *named_find(s, key, len, t->number);
+	pthread_mutex_unlock(&s->mutex);
+	return l; /* it is this thread's: no other thread frees it */
+}
+
+static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxshm_session *s, const char *key, size_t len)
+{
+	struct paxshm_lock_handle *l = handle_new(s, key, len, t->number);
+
+	if (!l)
+		return NULL;
+	pthread_mutex_lock(&s->mutex);
+	handle_link(l);
+	*named_find(s, key, len, t->number) = l;
+	l->crowded = ++s->named.n > NAMED_MAX;
+	pthread_mutex_unlock(&s->mutex);
+	return l;
+}
+
+/* ---- the calls ---- */
+
+/* The length of the key, or negative errno. */
+static int named_check(const struct paxshm_session *s, const char *key)
+{
+	int rc = session_check(s);
+
+	if (rc)
+		return rc;
+	size_t len = key ? strnlen(key, KEY_MAX + 1) : 0;
+	rc = key_check(key, len);
+	return rc ? rc : (int)len;
+}
+
+int paxshm_lock(paxshm_session *s, const char *key)
+{
+	struct thread_cache *t = thread_here();
+	struct paxshm_lock_handle *l;
+	int rc = named_check(s, key);
+
+	if (rc < 0)
+		return rc;
+	l = named_get(t, s, key, (size_t)rc);
+	if (!l)
+		l = named_make(t, s, key, (size_t)rc);
+	if (!l)
+		return -ENOMEM;
+	rc = paxshm_lock_acquire(l, NULL, NULL);
+	named_keep(t, l);
+	return rc;
+}
+
+int paxshm_unlock(paxshm_session *s, const char *key)
+{
+	struct thread_cache *t = thread_here();
+	struct paxshm_lock_handle *l;
+	int rc = named_check(s, key);
+
+	if (rc < 0)
+		return rc;
+	l = named_get(t, s, key, (size_t)rc);
+	if (!l)
+		return -ESTALE;
+	rc = paxshm_lock_release(l);
+	named_keep(t, l);
+	return rc;
+}
+
+int paxshm_token(paxshm_session *s, const char *key, uint64_t *ret_token)
+{
+	struct thread_cache *t = thread_here();
+	struct paxshm_lock_handle *l;
+	int rc = named_check(s, key);
+
+	if (rc > 0 && !ret_token)
+		rc = -EINVAL;
+	if (rc < 0)
+		return rc;
+	l = named_get(t, s, key, (size_t)rc);
+	rc = l ? paxshm_lock_check(l) : -ESTALE;
+	if (rc == 0)
+		*ret_token = l->token;
+	return rc;
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message_address: addresses as the agent understands them. Names are read here, from shared memory. */
+#include <stdlib.h>
+
+#include "lib/messages/message.h"
+#include "lib/names/name_read.h"
+#include "lib/core/owner.h"
+
+static int lock_address(const char *key, struct ring_request *request, struct message_request *ret)
+{
+	size_t len = strlen(key);
+	int rc = key_check(key, len);
+
+	if (rc)
+		return rc;
+	ret->to = MESSAGE_TO_HOLDER;
+	request->key_len = (uint8_t)len;
+	memcpy(request->key, key, len);
+	return 0;
+}
+
+static int process_address(const struct paxshm_session *s, const char *process, struct message_request *ret)
+{
+	const char *slash = strrchr(process, '/');
+	char *end;
+
+	if (!slash || slash == process || slash[1] < '1' || slash[1] > '9')
+		return -EINVAL;
+	unsigned long pid = strtoul(slash + 1, &end, 10);
+
+	if (*end || pid > INT32_MAX)
+		return -EINVAL;
+	ret->to = MESSAGE_TO_PROCESS;
+	ret->host = host_by_name(s, process, (size_t)(slash - process));
+	ret->pid = (uint32_t)pid;
+	return ret->host ? 0 : -ESRCH;
+}
+
+/* The session that said "ready" gets the mail; before that, or when it has ended, another one of the program. */
+int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request, struct message_request *ret)
+{
+	struct name_seen seen;
+	int rc = name_check(s, key, len);
+
+	if (rc == 0)
+		rc = name_read(s, key, (uint32_t)len, &seen, false);
+	if (rc <= 0 || !seen.row.pid)
+		return rc < 0 ? rc : -ESRCH;
+	ret->to = MESSAGE_TO_PROCESS;
+	ret->host = seen.value.host;
+	ret->pid = seen.row.pid;
+	ret->start = seen.row.start;
+	ret->session = seen.row.mailbox;
+	ret->opened = seen.row.opened;
+	request->key_len = (uint8_t)len;
+	memcpy(request->key, key, len);
+	return 0;
+}
+
+int message_address(struct paxshm_session *s, const char *address, struct ring_request *request, struct message_request *ret)
+{
+	if (!address)
+		return -EINVAL;
+	if (strncmp(address, "lock:", 5) == 0)
+		return lock_address(address + 5, request, ret);
+	if (strncmp(address, "pid:", 4) == 0)
+		return process_address(s, address + 4, ret);
+	if (strncmp(address, "name:", 5) == 0)
+		return message_name_address(s, address + 5, strlen(address + 5), request, ret);
+	return -EINVAL;
+}

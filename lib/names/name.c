@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * name: the side of the process that has a name: paxshm_name_ref(), and how a report is sent.
+ */
+#define _GNU_SOURCE
+#include "lib/names/name.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "shm/session/session_row.h"
+#include "lib/base/compat.h"
+#include "lib/base/process_stat.h"
+
+int name_address_check(const char *address, size_t *ret_len)
+{
+	size_t len = address ? strnlen(address, ADDRESS_MAX + 1) : 0;
+
+	if (len > ADDRESS_MAX)
+		return -ENAMETOOLONG;
+	for (size_t i = 0; i < len; i++)
+		if ((unsigned char)address[i] < ' ' || address[i] == 0x7f)
+			return -EINVAL;
+	*ret_len = len;
+	return 0;
+}
+
+/* Whether all threads of a process have ended. */
+static bool has_ended(uint32_t pid)
+{
+	struct pollfd p = { .fd = compat_pidfd_open((pid_t)pid), .events = POLLIN };
+	bool ended = p.fd < 0 || poll(&p, 1, 0) > 0;
+
+	if (p.fd >= 0)
+		close(p.fd);
+	return ended;
+}
+
+uint64_t name_process_start(uint32_t pid)
+{
+	struct process_stat stat;
+
+	if (!process_stat((pid_t)pid, &stat) || ((stat.state == 'Z' || stat.state == 'X') && has_ended(pid)))
+		return 0;
+	return stat.start;
+}
+
+/* The agent has read when this process began, and shows it in the session's row unless the session has adopted another
+ * process. To read /proc costs as much as a sixth of a round of the cluster. */
+void name_report_self(const struct paxshm_session *s, struct name_report *report)
+{
+	struct session_row row;
+
+	report->pid = (uint32_t)getpid();
+	if (session_row_read(tables_session(s->tables, s->slot), &row) && row.pid == report->pid)
+		report->start = row.start;
+	else
+		report->start = name_process_start(report->pid);
+}
+
+/* ---- the handle ---- */
+
+int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_handle **ret_handle)
+{
+	int rc = name_check(s, key, len);
+
+	if (rc == 0)
+		rc = paxshm_lock_ref(s, key, len, ret_handle);
+	if (rc == 0)
+		(*ret_handle)->is_name = true; /* before any other thread can know the handle */
+	return rc;
+}
+
+/* ---- what is published ---- */
+
+int name_publish(struct paxshm_session *s, const void *key, size_t len, struct name_report *report, const char *address,
+		 struct wait_limit wait_limit, uint64_t *ret_token)
+{
+	struct ring_request request = { .op = REQUEST_REPORT, .key_len = (uint8_t)len };
+	struct ring_completion answer;
+
+	if (s->look_only)
+		return -EACCES;
+	memcpy(request.key, key, len);
+	memcpy(report->address, address, report->address_len);
+	int rc = call_run_long(s, &request, report, offsetof(struct name_report, address) + report->address_len, wait_limit, &answer);
+	if (rc == 0)
+		rc = answer.result > 0 ? -EPROTO : answer.result;
+	if (rc == 0 && ret_token)
+		*ret_token = answer.token;
+	return rc;
+}

@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * name_find: which process is behind a name: paxshm_lookup(), paxshm_alive(), paxshm_find(), and walks over all names. Read
+ * from shared memory. Only who waits for a change asks the agent: it answers at the next change, and then the tables are
+ * read again.
+ */
+#define _GNU_SOURCE
+#include "shm/interrupt.h"
+#include "lib/core/lease.h"
+#include "lib/names/name_read.h"
+
+#define NAP_NS (20 * NS_PER_MS) /* between two looks at tables that are too old to answer from */
+
+/* ---- one look ---- */
+
+int name_catch_up(struct paxshm_session *s, const void *key, size_t len)
+{
+	struct ring_request request = { .op = REQUEST_HOLDER, .flags = REQUEST_NAME | REQUEST_LINEARIZABLE, .key_len = (uint8_t)len };
+	bool interrupted = false;
+	struct ring_completion answer;
+
+	if (!tables_fresh(s))
+		return -ENETUNREACH;
+	memcpy(request.key, key, len);
+	int rc = call_run(s, &request, session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted), &answer);
+	if (rc == -ETIMEDOUT)
+		return tables_fresh(s) ? -ENOTCONN : -ENETUNREACH;
+	return rc ? rc : MIN(answer.result, 0);
+}
+
+/* The fast path: a short name, behind which a process runs, and nothing changes. */
+static inline __attribute__((always_inline)) bool look_up_now(const struct paxshm_session *s, const void *key, uint32_t len, struct paxshm_who *ret)
+{
+	const struct tables *t = s->tables;
+	const struct names *n = tables_names(t);
+	struct name_process is;
+
+	if (RARELY(!n || !table_process_now(n, key, len, &is) || !tables_fresh_at_once(s) || is.host - 1 >= t->n_hosts - 1))
+		return false;
+	const struct host_row *host = tables_host(t, is.host);
+
+	if (RARELY(atom_load_acquire(&host->incarnation) != is.incarnation || atom_load_acquire(&host->down)))
+		return false;
+	name_process_who(s, &is, ret);
+	return true;
+}
+
+static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret)
+{
+	struct name_seen seen;
+	int rc = name_check(s, key, len);
+
+	if (rc == 0 && (!ret || ret->size < sizeof(*ret) || flags & ~PAXSHM_LINEARIZABLE))
+		rc = -EINVAL;
+	if (rc == 0 && session_ended(s))
+		rc = -ENOTCONN;
+	if (rc == 0 && flags)
+		rc = name_catch_up(s, key, len);
+	if (rc)
+		return rc;
+	rc = name_read(s, key, len, &seen, false);
+	if (rc < 0)
+		return rc;
+	if (!tables_fresh(s)) /* read after the row: so the row was fresh, too */
+		return -ENETUNREACH;
+	if (rc == 0 || !name_runs(s, &seen))
+		return -ESRCH;
+	name_who(s, &seen, ret);
+	return 0;
+}
+
+int paxshm_lookup(paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret_who)
+{
+	bool plain = !flags && session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who && ret_who->size >= sizeof(*ret_who) && !session_ended(s);
+
+	if (__builtin_expect(plain && look_up_now(s, key, (uint32_t)len, ret_who), 1))
+		return 0;
+	return look_up_slow(s, key, len, flags, ret_who);
+}
+
+int paxshm_alive(paxshm_session *s, const void *key, size_t len)
+{
+	struct name_seen seen;
+	bool lives;
+	int rc = name_check(s, key, len);
+
+	if (rc == 0 && session_ended(s))
+		rc = -ENOTCONN;
+	if (rc)
+		return rc;
+	rc = name_read_living(s, key, len, NAME_REPORT_NS, &seen, false, &lives);
+	if (rc < 0)
+		return rc;
+	if (!tables_fresh(s))
+		return -ENETUNREACH;
+	return lives;
+}
+
+/* ---- waiting for a change ---- */
+
+int name_await_change(struct paxshm_session *s, const void *key, size_t len, uint64_t version, struct wait_limit wait_limit)
+{
+	struct ring_request request = { .op = REQUEST_WATCH, .key_len = (uint8_t)len, .claim = version };
+	struct ring_completion answer;
+
+	memcpy(request.key, key, len);
+	int rc = call_run(s, &request, wait_limit, &answer);
+	return rc ? rc : MIN(answer.result, 0);
+}
+
+int name_nap(struct paxshm_session *s, struct wait_limit wait_limit)
+{
+	static const uint32_t never_rung;
+
+	if (session_poll_ended(s))
+		return -ENOTCONN;
+	interrupt_futex_wait(&never_rung, 0, MIN(sys_now_ns() + NAP_NS, wait_limit.deadline_ns), wait_limit.interrupted);
+	return wait_limit_over(wait_limit);
+}
+
+/* ---- find ---- */
+
+static const struct paxshm_find at_once = { .size = sizeof(at_once), .flags = PAXSHM_FIND_NOWAIT };
+
+/* Whether the name is as asked for. */
+static bool fits(const struct paxshm_find *how, const struct name_seen *seen, bool lives)
+{
+	if (seen->row.token <= how->newer && how->newer)
+		return false;
+	if (how->flags & PAXSHM_FIND_FAILED && seen->row.state == PAXSHM_NAME_WAITING && seen->row.reason)
+		return true;
+	if (how->flags & PAXSHM_FIND_READY && seen->row.state != PAXSHM_NAME_READY)
+		return false;
+	return how->flags & PAXSHM_FIND_ANY || lives;
+}
+
+/* 0 and *ret; -ESRCH: it is not as asked for, and *ret_version is what it is; or as paxshm_lookup(). Of a name whose program need not run,
+ * tables of any age tell. */
+static int look(struct paxshm_session *s, const struct paxshm_find *how, struct paxshm_name_info *ret, uint64_t *ret_version)
+{
+	struct name_seen seen;
+	bool lives, is_last_look = (how->flags & (PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY)) == PAXSHM_FIND_NOWAIT;
+	int rc = name_read_living(s, ret->key, ret->key_len, is_last_look ? NAME_REPORT_NS : 0, &seen, true, &lives);
+
+	if (rc < 0)
+		return rc;
+	*ret_version = rc ? name_version(&seen.value, &seen.row) : 0;
+	if (!(how->flags & PAXSHM_FIND_ANY) && !tables_fresh(s))
+		return -ENETUNREACH;
+	if (rc == 0 || !fits(how, &seen, lives))
+		return -ESRCH;
+	name_describe(s, &seen, lives, ret);
+	return 0;
+}
+
+int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit, struct paxshm_name_info *ret)
+{
+	uint64_t version = 0;
+	int rc;
+
+	for (;;) {
+		if (session_ended(s))
+			return -ENOTCONN;
+		rc = look(s, how, ret, &version);
+		if (how->flags & PAXSHM_FIND_NOWAIT || (rc != -ESRCH && rc != -ENETUNREACH && rc != -EAGAIN))
+			return rc;
+		rc = rc == -ESRCH && s->slot ? name_await_change(s, ret->key, ret->key_len, version, wait_limit) : name_nap(s, wait_limit);
+		if (rc)
+			return rc == -ETIMEDOUT && !tables_fresh(s) ? -ENETUNREACH : rc;
+	}
+}
+
+int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct paxshm_find *how, struct paxshm_name_info *ret_info)
+{
+	const uint32_t known = PAXSHM_FIND_READY | PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY | PAXSHM_FIND_FAILED;
+	int rc = name_check(s, key, len);
+
+	if (!how)
+		how = &at_once;
+	if (rc == 0 && (how->size < sizeof(*how) || how->flags & ~known || !ret_info || ret_info->size < sizeof(*ret_info)))
+		rc = -EINVAL;
+	if (rc)
+		return rc;
+
+	struct paxshm_name_info info = { .size = sizeof(info), .key_len = (uint32_t)len };
+	bool interrupted = false;
+
+	memcpy(info.key, key, len);
+	rc = name_find(s, how, session_wait_limit(s, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted), &info);
+	if (rc == 0)
+		*ret_info = info;
+	return rc;
+}
+
+/* ---- all names ---- */
+
+/* 1: *ret_seen is the next name behind *cursor, with its key in *ret; 0: none; or negative errno. */
+static int next(struct paxshm_session *s, uint32_t *cursor, struct name_seen *ret_seen, struct paxshm_name_info *ret)
+{
+	const struct names *n = tables_names(s->tables);
+	uint32_t high;
+
+	if (!n)
+		return -ENOSYS;
+	if (*cursor % 256 == 0 ? session_poll_ended(s) : session_ended(s))
+		return -ENOTCONN;
+	high = MIN(atom_load_acquire(&n->table.agreed.rows_high), n->table.n_rows);
+	for (uint32_t row = *cursor; row < high;) {
+		int rc = name_table_read_row(n, ++row, ret->key, &ret->key_len, ret_seen);
+
+		if (rc == 0)
+			continue;
+		if (rc == 1) {
+			*cursor = row;
+			ret->key[ret->key_len] = '\0';
+		}
+		return rc;
+	}
+	return 0;
+}
+
+int paxshm_next_name(paxshm_session *s, uint32_t *cursor, struct paxshm_name_info *ret_info)
+{
+	struct paxshm_name_info info = { .size = sizeof(info) };
+	struct name_seen seen;
+	int rc = session_check(s);
+
+	if (rc == 0 && (!cursor || !ret_info || ret_info->size < sizeof(*ret_info)))
+		rc = -EINVAL;
+	if (rc == 0)
+		rc = next(s, cursor, &seen, &info);
+	if (rc == 1) {
+		name_describe(s, &seen, name_lives(s, &seen), &info);
+		*ret_info = info;
+	}
+	return rc;
+}
+
+int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_who)
+{
+	struct paxshm_name_info info;
+	struct name_seen seen;
+	int rc = session_check(s);
+
+	if (rc == 0 && (!cursor || !ret_who || ret_who->size < sizeof(*ret_who)))
+		rc = -EINVAL;
+	if (rc)
+		return rc;
+	for (uint32_t at = *cursor; (rc = next(s, &at, &seen, &info)) == 1;)
+		if (seen.value.host == s->host && name_lives(s, &seen)) {
+			*cursor = at;
+			name_who(s, &seen, ret_who);
+			return 1;
+		}
+	return rc;
+}
+
+int paxshm_name_room(paxshm_session *s, struct paxshm_name_room *ret_room)
+{
+	int rc = session_check(s);
+
+	if (rc == 0 && (!ret_room || ret_room->size < sizeof(*ret_room)))
+		rc = -EINVAL;
+	if (rc)
+		return rc;
+	const struct names *n = tables_names(s->tables);
+	if (!n)
+		return -ENOSYS;
+	*ret_room = (struct paxshm_name_room){
+		.size = sizeof(*ret_room),
+		.names = atom_load_relaxed(&n->table.agreed.rows_used),
+		.names_max = n->table.n_rows,
+		.addresses = atom_load_relaxed(&n->addresses_used),
+		.addresses_max = n->n_addresses,
+	};
+	return 0;
+}

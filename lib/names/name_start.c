@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/names/name_start.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <link.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define TELL_FD 3
+#define LOOK_MS 20u /* how often a waiting thread looks whether paxshm_cancel() was called */
+
+extern char **environ;
+
+/* ---- where is paxctl? ---- */
+
+/* The file that this code was loaded from. */
+static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
+{
+	uintptr_t here = (uintptr_t)find_own_file;
+
+	(void)size;
+	for (unsigned i = 0; i < info->dlpi_phnum; i++) {
+		uintptr_t from = info->dlpi_addr + info->dlpi_phdr[i].p_vaddr;
+
+		if (info->dlpi_phdr[i].p_type == PT_LOAD && here - from < info->dlpi_phdr[i].p_memsz)
+			return realpath(*info->dlpi_name ? info->dlpi_name : "/proc/self/exe", ret) != NULL;
+	}
+	return 0;
+}
+
+/* Beside the library or the program that contains it, as they are built and installed. */
+static bool find_installed(char ret[PATH_MAX])
+{
+	static const char *const from_there[] = { "paxctl", "../bin/paxctl", "../../bin/paxctl" };
+	char own[PATH_MAX];
+
+	if (!dl_iterate_phdr(find_own_file, own))
+		return false;
+	*strrchr(own, '/') = '\0';
+	for (unsigned i = 0; i < ARRAY_LEN(from_there); i++)
+		if (snprintf(ret, PATH_MAX, "%s/%s", own, from_there[i]) < PATH_MAX && access(ret, X_OK) == 0)
+			return true;
+	return false;
+}
+
+/* ---- its command line ---- */
+
+#define WORDS_BEFORE 16u /* at most, before the program's own */
+
+struct command_line {
+	char socket[sizeof(((struct sockaddr_un *)0)->sun_path) + 1], seconds[32], key[2 * KEY_MAX + 1];
+	const char **argv;
+};
+
+/* The agent's socket as this session knows it. */
+static void socket_path(const struct paxshm_session *s, char *ret)
+{
+	struct sockaddr_un address = { 0 };
+	socklen_t len = sizeof(address);
+
+	if (*s->socket_path)
+		strcpy(ret, s->socket_path);
+	else if (descriptor_is_file(s->socket, &s->socket_id) && getpeername(s->socket, (struct sockaddr *)&address, &len) == 0)
+		memcpy(ret, address.sun_path, sizeof(address.sun_path));
+}
+
+/* In hexadecimal: a key may contain any byte. */
+static void write_key(const struct paxshm_name *n, char *ret)
+{
+	for (uint32_t i = 0; i < n->key_len; i++)
+		sprintf(ret + 2ul * i, "%02x", n->key[i]);
+}
+
+static int command_line_make(struct command_line *c, const struct paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns)
+{
+	const struct paxshm_child *child = n->child;
+	size_t words = 0, at = 0;
+
+	while (child->argv[words])
+		words++;
+	*c = (struct command_line){ 0 };
+	socket_path(s, c->socket);
+	write_key(n, c->key);
+	c->argv = calloc(WORDS_BEFORE + words + 1, sizeof(char *));
+	if (!c->argv)
+		return -ENOMEM;
+	for (const char *const *word = (const char *const[]){ "paxctl", "ensure", "--tell", "3", "--socket", c->socket, "--hex", NULL }; *word; word++)
+		c->argv[at++] = *word;
+	if (child->restart == PAXSHM_PERMANENT)
+		c->argv[at++] = "--restart";
+	if (child->cwd) {
+		c->argv[at++] = "--cwd";
+		c->argv[at++] = child->cwd;
+	}
+	if (deadline_ns != NEVER) {
+		uint64_t now_ns = sys_now_ns(), left_ms = deadline_ns > now_ns ? (deadline_ns - now_ns) / NS_PER_MS : 0;
+
+		snprintf(c->seconds, sizeof(c->seconds), "%llu.%03u", (unsigned long long)(left_ms / 1000), (unsigned)(left_ms % 1000));
+		c->argv[at++] = "-w";
+		c->argv[at++] = c->seconds;
+	}
+	c->argv[at++] = c->key;
+	c->argv[at++] = "--";
+	ASSERT(at <= WORDS_BEFORE);
+	memcpy(&c->argv[at], child->argv, words * sizeof(char *));
+	return 0;
+}
+
+/* ---- starting it ---- */
+
+/* It has /dev/null and the pipe; signals are as a new program expects them. */
+static int spawn(const char **argv, char *const *envp, int tell, pid_t *ret_pid)
+{
+	const char *named = secure_getenv("PAXSHM_PAXCTL");
+	char installed[PATH_MAX];
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attr;
+	sigset_t all, none;
+	int rc;
+
+	sigfillset(&all);
+	sigemptyset(&none);
+	posix_spawn_file_actions_init(&files);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setsigdefault(&attr, &all);
+	rc = posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
+	for (int fd = 1; rc == 0 && fd <= 2; fd++)
+		rc = posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_WRONLY, 0);
+	if (rc == 0)
+		rc = posix_spawn_file_actions_adddup2(&files, tell, TELL_FD);
+	if (rc == 0 && named && *named)
+		rc = posix_spawn(ret_pid, named, &files, &attr, (char **)argv, envp);
+	else if (rc == 0 && find_installed(installed))
+		rc = posix_spawn(ret_pid, installed, &files, &attr, (char **)argv, envp);
+	else if (rc == 0 && secure_getenv("PATH"))
+		rc = posix_spawnp(ret_pid, "paxctl", &files, &attr, (char **)argv, envp);
+	else if (rc == 0)
+		rc = ENOENT;
+	posix_spawnattr_destroy(&attr);
+	posix_spawn_file_actions_destroy(&files);
+	return -rc;
+}
+
+/* Both ends above TELL_FD: a descriptor that is copied to itself would be closed by exec. */
+static int pipe_above(int ret[2])
+{
+	int low[2], rc = 0;
+
+	if (pipe2(low, O_CLOEXEC) < 0)
+		return -errno;
+	for (unsigned i = 0; i < 2; i++) {
+		ret[i] = fcntl(low[i], F_DUPFD_CLOEXEC, TELL_FD + 1);
+		if (ret[i] < 0)
+			rc = -errno;
+	}
+	for (unsigned i = 0; i < 2; i++) {
+		close(low[i]);
+		if (rc && ret[i] >= 0)
+			close(ret[i]);
+	}
+	return rc;
+}
+
+int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns)
+{
+	struct command_line line;
+	int ends[2] = { -1, -1 }, rc;
+	pid_t pid = 0;
+
+	start->told = -1;
+	rc = command_line_make(&line, s, n, deadline_ns);
+	if (rc)
+		return rc;
+	rc = pipe_above(ends);
+	if (rc == 0) {
+		rc = spawn(line.argv, n->child->envp ? n->child->envp : environ, ends[1], &pid);
+		close(ends[1]);
+		if (rc)
+			close(ends[0]);
+		else
+			start->told = ends[0];
+	}
+	free(line.argv);
+	if (rc == 0) /* it goes on in a process of its own */
+		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+			;
+	return rc;
+}
+
+int name_start_await(struct name_start *start, struct wait_limit wait_limit)
+{
+	struct pollfd p = { .fd = start->told, .events = POLLIN };
+	int32_t told;
+	int rc = 0;
+
+	while (rc == 0) {
+		int n = poll(&p, 1, (int)LOOK_MS);
+
+		if (n > 0)
+			break;
+		if (n < 0 && wait_limit.interrupted)
+			*wait_limit.interrupted = true;
+		rc = wait_limit_over(wait_limit);
+	}
+	if (rc == 0)
+		rc = read(start->told, &told, sizeof(told)) != sizeof(told) ? -EIO : told > 0 ? -ECHILD
+											      : told;
+	close(start->told);
+	start->told = -1;
+	return rc;
+}

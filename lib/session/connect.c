@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * connect: finds the agent's socket and connects to it. The usual places are tried in the order in which paxshmd
+ * chooses one: the machine's agent first, then an agent that the user runs.
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "shm/sys.h"
+#include "lib/base/base.h"
+#include "lib/session/open.h"
+
+int open_nap(const struct open_how *how, unsigned ms)
+{
+	if (nanosleep(&(struct timespec){ .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l }, NULL) && how->flags & PAXSHM_INTERRUPTIBLE)
+		return open_refuse_signal();
+	return -EAGAIN;
+}
+
+static int explain(const char *path, int rc)
+{
+	struct stat st;
+
+	if (rc == -ECONNREFUSED && stat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
+		return open_refuse(rc, "%s: not a socket, so no agent is there", path);
+	if (rc == -ENOENT || rc == -ENOTDIR || rc == -ECONNREFUSED)
+		return open_refuse(-ECONNREFUSED, "%s: no agent is there (is paxshmd running?)", path);
+	if (rc == -EPROTOTYPE)
+		return open_refuse(-EPROTO, "%s: this socket does not belong to a paxshm agent", path);
+	if (rc == -EAGAIN)
+		return open_refuse(-ENOTCONN, "%s: the agent accepts no connections", path);
+	return open_refuse(rc, "%s: %s", path, sys_strerror(-rc));
+}
+
+static int connect_to(const struct open_how *how, const char *path, uint64_t deadline_ns)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	int fd, rc;
+
+	if (strlen(path) >= sizeof(address.sun_path))
+		return open_refuse(-ENAMETOOLONG, "%s: a socket's path has at most %zu bytes", path, sizeof(address.sun_path) - 1);
+	strcpy(address.sun_path, path);
+	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0)
+		return open_refuse(-errno, "a socket: %s", sys_strerror(errno));
+	for (;;) {
+		if (connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
+			return fd;
+		rc = -errno;
+		/* EAGAIN: the socket's backlog is full, as when many programs wait for a session. */
+		if ((rc != -EAGAIN && rc != -EINTR) || sys_now_ns() >= (how->flags & PAXSHM_WAIT ? how->deadline_ns : deadline_ns))
+			break;
+		rc = open_nap(how, OPEN_NAP_MS);
+		if (rc == -EINTR)
+			break;
+	}
+	close(fd);
+	return explain(path, rc);
+}
+
+/* Anybody can create this folder in /tmp: it is trusted only if this user owns it and nobody else can write to it. */
+static bool is_ours(const char *folder)
+{
+	struct stat st;
+
+	return lstat(folder, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & 022);
+}
+
+#define PLACES 4u
+#define PATH_BYTES 4096u
+
+/* Returns how many there are. */
+static unsigned usual_places(char place[PLACES][PATH_BYTES])
+{
+	const char *run = secure_getenv("XDG_RUNTIME_DIR");
+	char folder[40];
+	unsigned n = 0;
+
+	strcpy(place[n++], "/run/paxshm/agent.sock");
+	if (run && *run && snprintf(place[n], PATH_BYTES, "%s/paxshm/agent.sock", run) < (int)PATH_BYTES)
+		n++;
+	/* cron, su and some batch systems set no XDG_RUNTIME_DIR, or that of another machine. */
+	snprintf(place[n], PATH_BYTES, "/run/user/%u/paxshm/agent.sock", (unsigned)geteuid());
+	if (strcmp(place[n], place[n - 1]) != 0)
+		n++;
+	snprintf(folder, sizeof(folder), "/tmp/paxshm-%u", (unsigned)geteuid());
+	if (is_ours(folder))
+		snprintf(place[n++], PATH_BYTES, "%s/agent.sock", folder);
+	return n;
+}
+
+/* Connects to the first agent that accepts. When none does, the reason names the first place with another error than
+ * "no agent", if any. */
+int connect_agent(const struct open_how *how, uint64_t deadline_ns)
+{
+	char place[PLACES][PATH_BYTES], tried[512] = "";
+	int worst = -ECONNREFUSED;
+
+	if (how->socket)
+		return connect_to(how, how->socket, deadline_ns);
+	unsigned n = usual_places(place), at = 0;
+
+	for (unsigned i = 0; i < n; i++) {
+		int fd = connect_to(how, place[i], deadline_ns);
+
+		if (fd >= 0 || fd == -EINTR || fd == -EMFILE || fd == -ENFILE)
+			return fd;
+		if (fd != -ECONNREFUSED && worst == -ECONNREFUSED) {
+			worst = fd;
+			snprintf(tried, sizeof(tried), "%s", paxshm_open_reason());
+		} else if (worst == -ECONNREFUSED && at < sizeof(tried)) {
+			at += (unsigned)snprintf(tried + at, sizeof(tried) - at, "%s%s", i ? ", " : "", place[i]);
+		}
+	}
+	if (worst != -ECONNREFUSED)
+		return open_refuse(worst, "%s", tried);
+	return open_refuse(worst, "no agent at %s (is paxshmd running? PAXSHM_SOCKET names another place)", tried);
+}

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * events: paxshm_fd() and paxshm_next_event(): tell a program that its locks are suspended, good again, or lost, and that
+ * one of its names is to be stopped.
+ *
+ * They follow from the tables and from the end of the session's socket. So they come without an agent, too. The agent
+ * only wakes a program that sleeps: SOCKET_LOOK.
+ */
+#define _GNU_SOURCE
+#include <sys/epoll.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "lib/core/lease.h"
+#include "lib/names/name_read.h"
+
+#define SUSPENDED_POLL_NS (100 * NS_PER_MS)
+
+/* The timer expires with the lease; while the lease is suspended, again and again. The caller holds the mutex. */
+static void timer_set(struct paxshm_session *s)
+{
+	uint64_t deadline_ns = atom_load_acquire(&s->tables->deadline_boot_ns), now_ns = sys_boot_ns();
+
+	descriptor_set_timer(s->timer_fd, s->serial, TFD_TIMER_ABSTIME, deadline_ns > now_ns ? deadline_ns : now_ns + SUSPENDED_POLL_NS);
+}
+
+static int fd_make(struct paxshm_session *s)
+{
+	int rc = 0;
+
+	s->event_fd = descriptor_above_stdio(epoll_create1(EPOLL_CLOEXEC));
+	s->timer_fd = descriptor_above_stdio(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
+	if (s->event_fd < 0 || s->timer_fd < 0)
+		rc = -errno;
+	if (rc == 0)
+		rc = descriptor_watch(s->event_fd, s->timer_fd);
+	if (rc == 0)
+		rc = descriptor_watch(s->event_fd, s->socket); /* SOCKET_LOOK; the session has ended */
+	if (rc == 0) {
+		timer_set(s);
+		if (message_watch(s))
+			session_stir(s);
+		return 0;
+	}
+	if (s->event_fd >= 0)
+		close(s->event_fd);
+	if (s->timer_fd >= 0)
+		close(s->timer_fd);
+	s->event_fd = s->timer_fd = -1;
+	return rc;
+}
+
+int paxshm_fd(paxshm_session *s)
+{
+	int rc = session_check(s);
+
+	if (rc)
+		return rc;
+	pthread_mutex_lock(&s->mutex);
+	if (!session_has_socket(s) || (s->event_fd >= 0 && !session_has_events(s)))
+		rc = -ENOTCONN;
+	else if (s->event_fd < 0)
+		rc = fd_make(s);
+	if (rc == 0)
+		rc = s->event_fd;
+	pthread_mutex_unlock(&s->mutex);
+	return rc;
+}
+
+static bool is_lost(const struct paxshm_lock_handle *l)
+{
+	return atom_load_acquire(&l->depth) && !l->told_lost && handle_state(l) == -ESTALE;
+}
+
+static struct paxshm_lock_handle *find_lost(struct paxshm_session *s)
+{
+	for (struct paxshm_lock_handle *l = s->handles; l; l = l->next)
+		if (is_lost(l)) {
+			/* Its thread may be acquiring it anew at this moment: checked again when that thread is out
+			 * of the handle. */
+			bias_share(&l->bias);
+			if (is_lost(l))
+				return l;
+		}
+	return NULL;
+}
+
+/* How somebody wants a name of this session to be stopped (enum name_state); 0: nobody does, or the program knows it. */
+static uint8_t wanted_to(const struct paxshm_session *s, const struct paxshm_lock_handle *l)
+{
+	struct name_seen seen;
+	bool stops = l->is_name && atom_load_acquire(&l->depth) && name_read(s, l->key, l->key_len, &seen, false) == 1 &&
+		     seen.value.host == s->host && name_stops(&seen);
+
+	return stops && seen.row.state != l->told_wanted ? seen.row.state : 0;
+}
+
+static struct paxshm_lock_handle *find_wanted(struct paxshm_session *s, uint8_t *ret_how)
+{
+	for (struct paxshm_lock_handle *l = s->handles; l; l = l->next)
+		if (wanted_to(s, l)) {
+			bias_share(&l->bias);
+			*ret_how = wanted_to(s, l);
+			if (*ret_how)
+				return l;
+		}
+	return NULL;
+}
+
+static bool host_suspended(const struct paxshm_session *s)
+{
+	uint64_t incarnation = atom_load_acquire(&s->tables->incarnation);
+
+	return !incarnation || lease_state(s, incarnation) != 0;
+}
+
+int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
+{
+	struct paxshm_event event = { .size = sizeof(event) };
+	struct paxshm_lock_handle *gone, *wanted;
+	uint64_t times;
+	uint8_t how;
+	int rc = session_check(s);
+
+	if (rc)
+		return rc;
+	if (!ret_event || ret_event->size < sizeof(*ret_event))
+		return -EINVAL;
+	session_poll_ended(s);
+	if (session_has_socket(s))
+		adopt_drain(s); /* before the checks, as the timer */
+	pthread_mutex_lock(&s->mutex);
+	if (session_has_events(s)) {
+		(void)!read(s->timer_fd, &times, sizeof(times));
+		timer_set(s); /* before the checks: any later change makes the descriptor readable again */
+	}
+	/* Before find_lost(): it sees a new incarnation, or the end of the session, if this line does. So no RESUMED
+	 * comes before a LOST. */
+	bool suspended = host_suspended(s), ended = session_ended(s);
+
+	if ((gone = find_lost(s))) {
+		gone->told_lost = true;
+		event.kind = PAXSHM_EVENT_LOST;
+		event.lock = gone;
+	} else if ((wanted = find_wanted(s, &how))) {
+		wanted->told_wanted = how;
+		event.kind = PAXSHM_EVENT_WANTED;
+		event.grant.flags = how == NAME_STOPPING_NEXT ? PAXSHM_STOP_NEXT : 0;
+		event.lock = wanted;
+	} else if (!ended && suspended != s->told_suspended) {
+		s->told_suspended = suspended;
+		event.kind = suspended ? PAXSHM_EVENT_SUSPENDED : PAXSHM_EVENT_RESUMED;
+	}
+	if (!event.kind && message_waiting(s))
+		event.kind = PAXSHM_EVENT_MAIL;
+	/* There may be another event: the descriptor stays readable until a call returns 0. */
+	if (event.kind)
+		session_stir(s);
+	rc = event.kind ? 1 : ended ? -ENOTCONN
+				    : 0;
+	pthread_mutex_unlock(&s->mutex);
+	if (rc == 1)
+		*ret_event = event;
+	return rc;
+}

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* handshake: sends the greeting and receives the agent's welcome, with the descriptors of its shared memory. Every
+ * field is checked before use. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "shm/sys.h"
+#include "lib/base/base.h"
+#include "lib/session/open.h"
+
+#define LOOK_FDS 2u    /* a PAXSHM_LOOK session gets tables and arena */
+#define POLL_MS 60000u /* at most */
+
+static void fds_close(int *fds, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		if (fds[i] >= 0)
+			close(fds[i]);
+}
+
+static const char *cut(char *name, size_t size)
+{
+	name[size - 1] = '\0';
+	return name;
+}
+
+/* Checked before the greeting: when a process has too few descriptors left, the kernel drops those of a message
+ * silently, and the agent has already made the session by then. */
+static int descriptors_left(int socket)
+{
+	int fds[WELCOME_FDS], rc = 0;
+	unsigned n = 0;
+
+	while (n < WELCOME_FDS && (fds[n] = fcntl(socket, F_DUPFD_CLOEXEC, 0)) >= 0)
+		n++;
+	if (n < WELCOME_FDS)
+		rc = -errno;
+	fds_close(fds, n);
+	if (rc == 0)
+		return 0;
+	return open_refuse(rc, "too many open files: a session needs %u for a moment: close some, or raise the limit (ulimit -n)",
+			   WELCOME_FDS + 1);
+}
+
+/* Checks a message of `len` bytes that came with n descriptors. Returns 0, WELCOME_QUEUED or negative errno. */
+static int welcome_check(const struct open_how *how, struct welcome *welcome, size_t len, unsigned n)
+{
+	if (len < offsetof(struct welcome, slot) || welcome->magic != GREETING_MAGIC)
+		return open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
+	if (welcome->version != LAYOUT_VERSION)
+		return open_refuse(-EPROTO, "the agent's shared memory has layout %u, this library knows %u: "
+					    "install the same version of both",
+				   welcome->version, LAYOUT_VERSION);
+	if (len != sizeof(*welcome))
+		return open_refuse(-EPROTO, "the agent's welcome has %zu bytes, not %zu", len, sizeof(*welcome));
+	if (welcome->result < 0)
+		return open_refuse(welcome->result, "%s",
+				   *cut(welcome->reason, sizeof(welcome->reason)) ? welcome->reason : "the agent refused and did not say why");
+	cut(welcome->cluster, NAME_BYTES);
+	cut(welcome->host_name, NAME_BYTES);
+	if (*how->cluster && strcmp(how->cluster, welcome->cluster) != 0)
+		return open_refuse(-EINVAL, "the agent belongs to cluster \"%s\", not to \"%s\"", welcome->cluster, how->cluster);
+	if (welcome->result == WELCOME_QUEUED && how->flags & PAXSHM_WAIT && n == 0)
+		return WELCOME_QUEUED;
+	bool looks = !welcome->slot && how->flags & PAXSHM_LOOK;
+	if (welcome->result || n != (looks ? LOOK_FDS : WELCOME_FDS) || (!welcome->slot && !looks) || welcome->slot > SESSIONS_MAX)
+		return open_refuse(-EPROTO, "the agent's welcome makes no sense (result %d, slot %u, %u descriptors)", welcome->result,
+				   welcome->slot, n);
+	return 0;
+}
+
+static void greeting_for(const struct open_how *how, struct greeting *ret)
+{
+	*ret = (struct greeting){
+		.magic = GREETING_MAGIC,
+		.version = LAYOUT_VERSION,
+		.flags = (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) | (how->flags & PAXSHM_LOOK ? GREETING_LOOKS : 0),
+		.pid_ns = sys_namespace(0, "pid"),
+		.time_ns = sys_namespace(0, "time"),
+	};
+	strcpy(ret->cluster, how->cluster);
+	strcpy(ret->space, how->space);
+}
+
+static bool has_hung_up(int rc)
+{
+	return rc == -EPIPE || rc == -ECONNRESET || rc == -ENOTCONN;
+}
+
+/* Returns 1 when a message may have arrived. */
+static int await(int socket, const struct open_how *how, uint64_t deadline_ns, bool queued)
+{
+	struct pollfd p = { .fd = socket, .events = POLLIN };
+	uint64_t now = sys_now_ns();
+
+	if (now >= deadline_ns)
+		return queued ? open_refuse_full() : open_refuse_late(how);
+	if (poll(&p, 1, (int)MIN((deadline_ns - now) / NS_PER_MS + 1, POLL_MS)) < 0 && errno == EINTR && how->flags & PAXSHM_INTERRUPTIBLE)
+		return open_refuse_signal();
+	return 1;
+}
+
+int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret)
+{
+	struct greeting greeting;
+	union {
+		struct welcome welcome;
+		char bytes[2048]; /* the welcome of another version may be longer */
+	} in;
+	int fds[SYS_FDS_MAX], rc = descriptors_left(socket);
+	unsigned n = 0;
+
+	if (rc)
+		return rc;
+	greeting_for(how, &greeting);
+	if (send(socket, &greeting, sizeof(greeting), MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
+		return has_hung_up(-errno) ? -EAGAIN : open_refuse(-errno, "the agent cannot be greeted: %s", sys_strerror(errno));
+	for (;;) {
+		ssize_t len = sys_recv_fds(socket, &in, sizeof(in), fds, ARRAY_LEN(fds), &n, MSG_DONTWAIT);
+
+		if (len > 0) {
+			rc = welcome_check(how, &in.welcome, (size_t)len, n);
+			if (rc == 0)
+				break;
+			fds_close(fds, n);
+			if (rc != WELCOME_QUEUED)
+				return rc;
+			ret->queued = true;
+			deadline_ns = how->deadline_ns;
+		} else if (len == -EBADMSG) {
+			rc = descriptors_left(socket); /* other threads may have used them up since */
+			return rc ? rc : open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
+		} else if (len == 0 || has_hung_up((int)len)) {
+			return -EAGAIN;
+		} else if (len != -EAGAIN) {
+			return open_refuse((int)len, "the agent's answer cannot be received: %s", sys_strerror((int)-len));
+		}
+		rc = await(socket, how, deadline_ns, ret->queued);
+		if (rc < 0)
+			return rc;
+	}
+	ret->welcome = in.welcome;
+	for (unsigned i = 0; i < WELCOME_FDS; i++)
+		ret->fds[i] = i < n ? fds[i] : -1;
+	return 0;
+}

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * open: paxshm_open() and paxshm_close(). Opening connects to the agent (connect.c), agrees with it on a session
+ * (handshake.c) and maps the memory that it sends.
+ */
+#define _GNU_SOURCE
+#include "lib/session/open.h"
+
+#include <errno.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "shm/gate/arena.h"
+#include "shm/session/ring.h"
+#include "shm/sys.h"
+#include "shm/table/table.h"
+#include "lib/core/session.h"
+
+#define AGENT_TIMEOUT_MS 10000u
+#define CLOSE_WAIT_NS NS_PER_S
+#define ROOM_MS 100u      /* first pause between questions for a free session; it doubles … */
+#define ROOM_MAX_MS 1600u /* … up to this */
+
+/* ---- options ---- */
+
+#define OPTIONS_0_1 offsetof(struct paxshm_options, deadline_ns) /* size in programs built before this field */
+#define FLAGS (PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE)
+
+static const char *first_set(const char *option, const char *variable, const char *otherwise)
+{
+	const char *value = option && *option ? option : secure_getenv(variable);
+
+	return value && *value ? value : otherwise;
+}
+
+static int options_check(const struct paxshm_options *options, struct open_how *ret)
+{
+	struct paxshm_options o = { .size = sizeof(o) };
+
+	if (options) {
+		if (options->size < sizeof(o) && options->size != OPTIONS_0_1)
+			return open_refuse(-EINVAL, "struct paxshm_options: size is not set (PAXSHM_INIT)");
+		memcpy(&o, options, MIN(options->size, sizeof(o)));
+	}
+	if (o.flags & ~FLAGS)
+		return open_refuse(-EINVAL, "struct paxshm_options: unknown flags %#x", o.flags & ~FLAGS);
+	if (o.deadline_ns && !(o.flags & PAXSHM_WAIT))
+		return open_refuse(-EINVAL, "struct paxshm_options: deadline_ns without the flag PAXSHM_WAIT");
+	*ret = (struct open_how){
+		.socket = first_set(o.socket, "PAXSHM_SOCKET", NULL),
+		.cluster = first_set(o.cluster, "PAXSHM_CLUSTER", ""),
+		.space = first_set(o.space, "PAXSHM_SPACE", "default"),
+		.flags = o.flags,
+		.deadline_ns = o.deadline_ns ? o.deadline_ns : NEVER,
+		.timeout_ns = (o.agent_timeout_ms ? o.agent_timeout_ms : AGENT_TIMEOUT_MS) * NS_PER_MS,
+		.fatal = o.fatal,
+		.fatal_context = o.fatal_context,
+	};
+	if (strlen(ret->cluster) >= NAME_BYTES || strlen(ret->space) >= NAME_BYTES)
+		return open_refuse(-ENAMETOOLONG, "names of clusters and spaces have at most %u bytes", NAME_BYTES - 1);
+	return 0;
+}
+
+/* ---- the session ---- */
+
+/* s->mine: a word that the kernel sets to 0 in every forked child. */
+static int mine_new(const uint32_t **ret)
+{
+	uint32_t *page = mmap(NULL, sizeof(*page), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (page == MAP_FAILED)
+		return -errno;
+	if (madvise(page, sizeof(*page), MADV_WIPEONFORK) < 0) {
+		int rc = -errno;
+		munmap(page, sizeof(*page));
+		return rc;
+	}
+	*page = 1;
+	*ret = page;
+	return 0;
+}
+
+static void life_keep(struct paxshm_session *s, int fd)
+{
+	s->life_fd = descriptor_above_stdio(fd);
+	s->life_id = descriptor_identify(s->life_fd, s->serial);
+}
+
+/* The agent has locked the life descriptor's open file description; when the lock is gone, the process is dead. A
+ * mapping holds the description exactly as long as this address space: a forked child (MADV_DONTFORK) and an exec do
+ * not inherit it, and a program that closes all its descriptors keeps it. A file that cannot be mapped is held by
+ * its descriptor. */
+static int life_take(struct paxshm_session *s, int fd, bool keep)
+{
+	void *at = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE, fd, 0);
+
+	if (at == MAP_FAILED) {
+		life_keep(s, fd);
+		return 0;
+	}
+	s->life = at;
+	if (madvise(at, 1, MADV_DONTFORK) < 0)
+		return -errno;
+	if (keep)
+		life_keep(s, fd);
+	else
+		close(fd);
+	return 0;
+}
+
+/* EAGAIN: the process has called mlockall(), and this mapping exceeds its limit. */
+static int refuse_memory(int rc, const char *what)
+{
+	if (rc == -EAGAIN)
+		return open_refuse(-ENOMEM, "%s: more memory would be locked than is allowed (ulimit -l)", what);
+	return open_refuse(rc, "%s: %s", what, sys_strerror(-rc));
+}
+
+/* Maps one segment and closes its descriptor. */
+static int map(struct segment *ret, int *fd, bool writable, const char *what)
+{
+	int rc = segment_map(ret, *fd, writable, false);
+
+	if (rc)
+		return refuse_memory(rc, what);
+	close(ret->fd);
+	ret->fd = *fd = -1;
+	return 0;
+}
+
+/* A PAXSHM_LOOK session has no rings of its own and never writes to these. */
+static struct session_rings no_rings;
+
+/* Sets each descriptor that it has taken over to -1. The rings come last: hand_back() needs their descriptor. */
+static int session_map(struct paxshm_session *s, struct welcomed *in)
+{
+	const char *wrong = NULL;
+	int rc;
+
+	if ((rc = map(&s->tables_segment, &in->fds[0], false, "the agent's tables segment cannot be mapped")) ||
+	    (rc = map(&s->arena_segment, &in->fds[1], s->slot, "the agent's arena segment cannot be mapped")) ||
+	    (s->slot && (rc = map(&s->rings_segment, &in->fds[2], true, "the agent's session segment cannot be mapped"))))
+		return rc;
+	s->tables = s->tables_segment.at;
+	s->arena = s->arena_segment.at;
+	s->rings = s->slot ? s->rings_segment.at : &no_rings;
+	if ((wrong = tables_verify(s->tables, s->tables_segment.size)) ||
+	    (wrong = arena_verify(s->arena, s->arena_segment.size, s->tables)) ||
+	    (s->slot && (wrong = rings_verify(s->rings, s->rings_segment.size))))
+		return open_refuse(-EPROTO, "the agent's shared memory does not fit this library: %s", wrong);
+	if (s->rings->slot != in->welcome.slot || s->tables->self != in->welcome.host ||
+	    (s->tables->n_records && in->welcome.slot > s->tables->n_sessions))
+		return open_refuse(-EPROTO, "the agent's welcome does not fit the memory that came with it");
+	s->view = arena_view(s->arena, s->tables);
+	message_begin(s);
+	return 0;
+}
+
+/* Most of it is room for the calls of 256 threads: in pages of its own, those that are never used take no memory. */
+static struct paxshm_session *session_alloc(const struct open_how *how, const struct welcomed *in)
+{
+	static uint64_t serials;
+	struct paxshm_session *s = mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (s == MAP_FAILED)
+		return NULL;
+	s->socket = s->life_fd = s->event_fd = s->timer_fd = -1;
+	s->tables_segment = s->arena_segment = s->rings_segment = SEGMENT_NONE;
+	pthread_mutex_init(&s->mutex, NULL);
+	pthread_mutex_init(&s->adopt_mutex, NULL);
+	s->serial = atom_add_relaxed(&serials, 1) + 1;
+	s->slot = in->welcome.slot;
+	s->host = in->welcome.host;
+	memcpy(s->cluster, in->welcome.cluster, NAME_BYTES);
+	memcpy(s->host_name, in->welcome.host_name, NAME_BYTES);
+	s->agent_timeout_ns = how->timeout_ns;
+	s->interruptible = how->flags & PAXSHM_INTERRUPTIBLE;
+	s->look_only = how->flags & PAXSHM_LOOK;
+	s->fatal = how->fatal;
+	s->fatal_context = how->fatal_context;
+	if (how->socket)
+		snprintf(s->socket_path, sizeof(s->socket_path), "%s", how->socket);
+	s->biased = bias_register();
+	return s;
+}
+
+/* The steps that may fail. */
+static int session_fill(struct paxshm_session *s, const struct open_how *how, struct welcomed *in)
+{
+	int rc = mine_new(&s->mine);
+
+	if (rc)
+		return refuse_memory(rc, "cannot allocate the page that detects fork()");
+	rc = session_map(s, in);
+	if (rc || !s->slot)
+		return rc;
+	rc = life_take(s, in->fds[3], how->flags & PAXSHM_KEEP_LIFE);
+	if (rc)
+		return open_refuse(rc, "cannot keep the agent's life descriptor open: %s", sys_strerror(-rc));
+	in->fds[3] = -1;
+	return 0;
+}
+
+/* Closes the session that the agent has just made, when this process lacks the memory to map it. Otherwise the
+ * session would last as long as the process, and a program that retries would use up all sessions. The request is
+ * written to the unmapped ring with pwrite(); the agent reads every ring once a second. */
+static void hand_back(int rings_fd)
+{
+	const struct ring_request request = { .op = REQUEST_CLOSE };
+	const uint32_t tail = 1;
+
+	if (pwrite(rings_fd, &request, sizeof(request), offsetof(struct session_rings, requests)) == sizeof(request))
+		(void)!pwrite(rings_fd, &tail, sizeof(tail), offsetof(struct session_rings, request_tail));
+}
+
+static int session_new(struct paxshm_session **ret, const struct open_how *how, int socket, struct welcomed *in)
+{
+	struct paxshm_session *s = session_alloc(how, in);
+	int rc = s ? session_fill(s, how, in) : open_refuse(-ENOMEM, "no memory for a session");
+
+	if (rc) {
+		if (rc == -ENOMEM && in->fds[2] >= 0)
+			hand_back(in->fds[2]);
+		session_free(s);
+		return rc;
+	}
+	s->socket = descriptor_above_stdio(socket);
+	s->socket_id = descriptor_identify(s->socket, 0);
+	*ret = s;
+	return 0;
+}
+
+/* ---- opening ---- */
+
+static int attempt(const struct open_how *how, uint64_t deadline_ns, int *ret_socket, struct welcomed *in)
+{
+	int socket = connect_agent(how, deadline_ns), rc;
+
+	if (socket < 0)
+		return socket;
+	rc = handshake(socket, how, deadline_ns, in);
+	if (rc)
+		close(socket);
+	else
+		*ret_socket = socket;
+	return rc;
+}
+
+/* All sessions are in use and the agent cannot queue this program: pauses before the next question. The pause has a
+ * random part, so that programs that started together spread out. */
+static int wait_for_room(const struct open_how *how, unsigned *ms)
+{
+	uint64_t now_ns = sys_now_ns();
+
+	if (now_ns >= how->deadline_ns)
+		return open_refuse_full();
+	*ms = MIN(2 * *ms, ROOM_MAX_MS);
+	return open_nap(how, (unsigned)MIN((how->deadline_ns - now_ns) / NS_PER_MS + 1, *ms / 2 + now_ns / 1000 % *ms));
+}
+
+/* Retries until there is a session. The limit for a silent agent starts anew when the agent answers that all
+ * sessions are in use. */
+static int open_retry(const struct open_how *how, int *ret_socket, struct welcomed *in)
+{
+	uint64_t deadline_ns = sys_now_ns() + how->timeout_ns;
+	unsigned ms = ROOM_MS / 2;
+
+	for (;;) {
+		int rc = attempt(how, deadline_ns, ret_socket, in);
+		bool full = rc == -ENOSPC && how->flags & PAXSHM_WAIT;
+
+		if (full)
+			rc = wait_for_room(how, &ms);
+		else if (rc == -EAGAIN && !in->queued && sys_now_ns() >= deadline_ns)
+			rc = open_refuse_late(how);
+		else if (rc == -EAGAIN)
+			rc = open_nap(how, OPEN_NAP_MS);
+		if (rc != -EAGAIN)
+			return rc;
+		if (full || in->queued)
+			deadline_ns = sys_now_ns() + how->timeout_ns;
+		in->queued = false;
+	}
+}
+
+int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
+{
+	struct welcomed in = { 0 };
+	struct open_how how = { 0 };
+	int socket = -1, rc;
+
+	open_clear_reason();
+	if (!ret_session)
+		return open_refuse(-EINVAL, "nowhere to put the session: ret_session is NULL");
+	rc = options_check(options, &how);
+	if (!rc)
+		rc = open_retry(&how, &socket, &in);
+	if (rc)
+		return rc;
+	rc = session_new(ret_session, &how, socket, &in);
+	for (unsigned i = 0; rc && i < WELCOME_FDS; i++)
+		if (in.fds[i] >= 0)
+			close(in.fds[i]);
+	if (rc)
+		close(socket);
+	else
+		open_clear_reason(); /* of earlier attempts */
+	return rc;
+}
+
+int paxshm_close(paxshm_session *s)
+{
+	int rc = session_check(s);
+
+	if (rc)
+		return rc;
+	/* Without an answer within a second the request stays in the ring, which the agent holds too: it is served
+	 * later, or the end of this process makes it needless. */
+	if (s->slot && (!session_poll_ended(s) || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM))
+		call_close(s, sys_now_ns() + CLOSE_WAIT_NS);
+	session_free(s);
+	return 0;
+}

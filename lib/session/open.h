@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * open: what the files behind paxshm_open() share. open.c asks connect.c for a socket and handshake.c for the agent's
+ * shared memory; each explains a failure to open_reason.c.
+ *
+ * Included by: those four files.
+ */
+#ifndef PAXSHM_LIB_SESSION_OPEN_H
+#define PAXSHM_LIB_SESSION_OPEN_H
+
+#include <stdbool.h>
+
+#include "shm/layout.h"
+#include "lib/paxshm.h"
+
+struct open_how {                             /* the caller's options, checked, with those from the environment */
+	const char *socket, *cluster, *space; /* socket NULL: the usual places; cluster "": any */
+	uint32_t flags;
+	uint64_t timeout_ns;  /* how long the agent may stay silent */
+	uint64_t deadline_ns; /* of the wait for a free session; NEVER: none */
+	paxshm_fatal_handler *fatal;
+	void *fatal_context;
+};
+
+/* ---- open_reason.c ---- */
+
+/* Stores the text for paxshm_open_reason(). Returns rc. */
+int open_refuse(int rc, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+int open_refuse_late(const struct open_how *how); /* an agent is there and does not answer */
+int open_refuse_full(void);                       /* no session became free before the deadline */
+int open_refuse_signal(void);
+void open_clear_reason(void);
+
+/* ---- connect.c ---- */
+
+#define OPEN_NAP_MS 20u
+
+/* Sleeps between two attempts. Returns -EAGAIN: try again; -EINTR: a signal ended a PAXSHM_INTERRUPTIBLE open. */
+int open_nap(const struct open_how *how, unsigned ms);
+
+/* Returns a connected socket, or negative errno. */
+int connect_agent(const struct open_how *how, uint64_t deadline_ns);
+
+/* ---- handshake.c ---- */
+
+#define WELCOME_FDS 4u
+
+struct welcomed {
+	struct welcome welcome; /* slot 0: a PAXSHM_LOOK session */
+	int fds[WELCOME_FDS];   /* tables, arena, rings, life; -1: none */
+	bool queued;            /* all sessions are in use, and the agent has queued this connection */
+};
+
+/* Sends the greeting and waits for the agent's welcome. Returns 0; -EAGAIN: the agent hung up first because it died
+ * or is being restarted: connect again; or another negative errno. */
+int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret);
+
+#endif

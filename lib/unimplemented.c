@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unimplemented: the calls that are declared and not implemented. Each returns -ENOSYS and ignores its arguments. */
+#include <errno.h>
+
+#include "lib/paxshm.h"
+
+#define UNIMPLEMENTED(call, ...) \
+	int call(__VA_ARGS__) \
+	{ \
+		return -ENOSYS; \
+	}
+
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
+/* Modes, several at once, the value beside a lock. */
+UNIMPLEMENTED(paxshm_lock_convert, paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how, struct paxshm_grant *grant)
+UNIMPLEMENTED(paxshm_lock_many, paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how, struct paxshm_grant *grants)
+UNIMPLEMENTED(paxshm_lock_value, paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len)

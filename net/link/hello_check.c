@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * hello_check: see hello_check.h.
+ */
+#include "net/link/hello_check.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "lib/base/base.h"
+
+const char LINK_SETTINGS_DIFFER[] =
+	"its list of voters, its capacities or its lease settings are others than ours: give both hosts the same configuration";
+
+const char LINK_ID_IN_USE[] = "it is linked to another machine that has this host's id: give each machine its own entry in the configuration";
+
+/* What explains most comes first: in another cluster nothing else can fit either. */
+const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
+			uint16_t dialled)
+{
+	if (theirs->cluster_id != ours->cluster_id)
+		return "it belongs to another cluster: compare the cluster's name in both configurations";
+	if (theirs->voters_id != ours->voters_id)
+		return LINK_SETTINGS_DIFFER;
+	if (!peer)
+		return "its host id is not in our configuration: give both hosts the same one";
+	if (dialled && theirs->from != dialled)
+		return "another host answers at this address: compare the addresses in the configuration";
+	if (theirs->history && ours->history && theirs->history != ours->history)
+		return "its tables have another history than ours: one of us was founded a second time and must join afresh";
+	if (theirs->to == 0)
+		return theirs->nonce == WIRE_NONCE_ID_IN_USE ? LINK_ID_IN_USE : "it refused us: its log says why";
+	if (theirs->to != ours->from)
+		return "it took us for another host: compare the addresses in the configuration";
+	return NULL;
+}
+
+/* ---- what differs ---- */
+
+struct text {
+	char *at;
+	size_t cap, len;
+};
+
+__attribute__((format(printf, 2, 3))) static void add(struct text *t, const char *format, ...)
+{
+	va_list args;
+	int n;
+
+	va_start(args, format);
+	n = vsnprintf(t->at + t->len, t->cap - t->len, format, args);
+	va_end(args);
+	t->len = MIN(t->len + (size_t)MAX(n, 0), t->cap - 1);
+}
+
+static void add_voters(struct text *t, const struct cluster_settings *settings)
+{
+	for (unsigned i = 0; i < settings->n_voters; i++)
+		add(t, "%s%u", i ? ", " : "", settings->voters[i]);
+}
+
+bool link_same_voters(const struct cluster_settings *a, const struct cluster_settings *b)
+{
+	return a->n_voters == b->n_voters && !memcmp(a->voters, b->voters, a->n_voters * sizeof(a->voters[0]));
+}
+
+static bool same_settings(const struct cluster_settings *a, const struct cluster_settings *b)
+{
+	return a->rows == b->rows && a->cells == b->cells && a->waits == b->waits && a->leader_lease_ns == b->leader_lease_ns &&
+	       a->host_lease_ns == b->host_lease_ns && a->drift_ppm == b->drift_ppm;
+}
+
+bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_settings *ours, const struct wire_hello *their_hello,
+		     const struct cluster_settings *theirs)
+{
+	const struct wire_hello *new = our_hello->history ? their_hello : our_hello;
+
+	if (!same_settings(ours, theirs))
+		return false;
+	if (!our_hello->history && !their_hello->history) /* a power cut while the list changed: the later one counts */
+		return !our_hello->votes && !their_hello->votes;
+	return our_hello->history == their_hello->history || (!new->history && !new->votes);
+}
+
+const char *link_settings_differ(const struct cluster_settings *ours, const struct cluster_settings *theirs, char *ret, size_t cap)
+{
+	const struct {
+		const char *name;
+		uint64_t theirs, ours;
+	} numbers[] = {
+		{ "locks", theirs->rows, ours->rows },
+		{ "leader_lease_ms", theirs->leader_lease_ns / NS_PER_MS, ours->leader_lease_ns / NS_PER_MS },
+		{ "host_lease_ms", theirs->host_lease_ns / NS_PER_MS, ours->host_lease_ns / NS_PER_MS },
+		{ "drift_ppm", theirs->drift_ppm, ours->drift_ppm },
+	};
+	struct text t = { ret, cap, 0 };
+
+	if (!link_same_voters(ours, theirs)) {
+		add(&t, "its voters are the hosts with id ");
+		add_voters(&t, theirs);
+		add(&t, ", ours ");
+		add_voters(&t, ours);
+	}
+	for (unsigned i = 0; i < ARRAY_LEN(numbers); i++)
+		if (numbers[i].theirs != numbers[i].ours)
+			add(&t, "%sit has %s = %llu, we have %llu", t.len ? "; " : "", numbers[i].name, (unsigned long long)numbers[i].theirs,
+			    (unsigned long long)numbers[i].ours);
+	if (!t.len)
+		return LINK_SETTINGS_DIFFER;
+	add(&t, ": give both hosts the same configuration");
+	return ret;
+}

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * hello_exchange: the first frames of a connection: who is it, and does it fit? See link.c for their order.
+ */
+#include "net/link/internal.h"
+
+#define EXPLAIN_MS 500    /* an agent that can say what differs does so at once */
+#define DIAL_TAKES_MS 100 /* to a host that can be reached, as a rule */
+
+/* ---- said ---- */
+
+bool link_send_hello(struct links *ls, struct connection *c, uint16_t to)
+{
+	unsigned char frame[WIRE_HELLO_SIZE];
+	struct wire_hello hello = ls->config.hello;
+	int len;
+
+	hello.to = to;
+	c->said_votes = hello.votes;
+	len = wire_put_hello(frame, sizeof(frame), &hello);
+	ASSERT(len == WIRE_HELLO_SIZE);
+	return link_enqueue(ls, c, frame, (size_t)len);
+}
+
+/* Of a connection that does not come up. A fresh socket has room for it. */
+static void say_now(struct links *ls, struct connection *c, const unsigned char *frames, int len)
+{
+	ASSERT(len > 0);
+	if (link_enqueue(ls, c, frames, (size_t)len))
+		link_push(ls, c);
+}
+
+/* With our terms behind it, when it is they that differ. */
+static void send_refusal(struct links *ls, struct connection *c, bool explain)
+{
+	unsigned char frames[WIRE_HELLO_SIZE + WIRE_SETTINGS_MAX];
+	struct wire_hello hello = ls->config.hello;
+	int len;
+
+	hello.to = 0;
+	len = wire_put_hello(frames, sizeof(frames), &hello);
+	if (explain)
+		len += wire_put_settings(frames + len, sizeof(frames) - (size_t)len, &ls->config.settings);
+	say_now(ls, c, frames, len);
+}
+
+static void send_settings(struct links *ls, struct connection *c)
+{
+	unsigned char frame[WIRE_SETTINGS_MAX];
+
+	say_now(ls, c, frame, wire_put_settings(frame, sizeof(frame), &ls->config.settings));
+}
+
+/* ---- heard ---- */
+
+/* What both must agree on differs: who knows how says what it has, and both logs can name the setting. */
+static void explain(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	if (!c->dialled)
+		send_refusal(ls, c, true);
+	c->phase = EXPLAINING;
+	c->end = DIAL_REFUSED;
+	c->deadline_ns = now_ns + EXPLAIN_MS * NS_PER_MS;
+	ls->next_ns = MIN(ls->next_ns, c->deadline_ns);
+}
+
+void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	char differs[REASON_MAX / 2];
+
+	link_end(ls, c, c->explained ? &c->settings : NULL, now_ns, "%s: %s", c->address,
+		 c->explained ? link_settings_differ(&ls->config.settings, &c->settings, differs, sizeof(differs)) : LINK_SETTINGS_DIFFER);
+}
+
+/* Hosts that differ in their voters alone may link all the same: then each says hello once more. An earlier build ends the connection
+ * here. */
+static void explained(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
+{
+	struct wire_hello ours = ls->config.hello;
+
+	if (!ours.history) /* else a second cluster could win over who has just lost its state */
+		ours.history = ls->config.remembers;
+	c->explained = wire_type_of(frame) == WIRE_SETTINGS && wire_get_settings(frame, len, &c->settings) == 0;
+	if (c->explained && c->dialled)
+		send_settings(ls, c);
+	if (!c->explained || !link_may_differ(&ours, &ls->config.settings, &c->hello, &c->settings) || !link_send_hello(ls, c, c->hello.from))
+		link_unexplained(ls, c, now_ns);
+}
+
+/* It refuses us, and nothing else is wrong: it dials us itself. */
+static bool was_declined(const struct links *ls, const struct connection *c, const struct peer *p)
+{
+	struct wire_hello as_if = c->hello;
+
+	as_if.to = ls->config.hello.from;
+	return c->dialled && c->hello.to == 0 && p && (c->explained || c->crossed || !p->is.dial) && !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
+}
+
+/* A host that we dial connects to us, and has our own hello to read, or will in a moment: that connection counts. If their
+ * lists of voters differ, both may think that they dial: then that of the smaller id counts. */
+static bool crosses(const struct links *ls, const struct connection *c, const struct peer *p, uint64_t now_ns)
+{
+	const struct connection *own = p->connection;
+	uint64_t just_now_ns = (LINK_HELLO_MS - DIAL_TAKES_MS) * NS_PER_MS;
+	bool counts = c->explained ? ls->config.hello.from < p->is.host : p->is.dial;
+
+	return !c->dialled && counts && own && own->dialled && (own->phase != DIALLING || own->deadline_ns > now_ns + just_now_ns);
+}
+
+static void end_misfit(struct links *ls, struct connection *c, const struct peer *p, const char *wrong, uint64_t now_ns)
+{
+	if (!c->dialled)
+		send_refusal(ls, c, false);
+	c->id_in_use = c->dialled && wrong == LINK_ID_IN_USE;
+	if (c->id_in_use)
+		c->end = DIAL_REFUSED;
+	else if (was_declined(ls, c, p))
+		c->end = c->crossed ? DIAL_CROSSED : DIAL_DECLINED;
+	end(ls, c, now_ns, "%s: %s", c->address, wrong);
+}
+
+static void come_up(struct links *ls, struct connection *c, struct peer *p, uint64_t now_ns)
+{
+	struct link_event event = { .kind = LINK_UP, .host = c->hello.from, .encrypted = c->tls, .hello = &c->hello };
+	struct connection *other = p->connection;
+
+	if (other && other != c) {
+		if (other->phase != UP && other->phase != BROKEN)
+			other->end = DIAL_DECLINED;
+		end(ls, other, now_ns, "it connected anew");
+	}
+	if (is_pending(c))
+		link_remove_pending(ls, c);
+	p->connection = c;
+	c->host = c->hello.from;
+	c->phase = UP;
+	c->up_ns = now_ns;
+	ls->verbs.next_ns = 0;
+	ls->handler(ls->context, &event);
+	/* Else the other host would count with a vote that we do not have any more, as long as this link lasts. */
+	if (c->phase == UP && c->said_votes != ls->config.hello.votes)
+		link_break(c, "this host connects again to announce its new state");
+}
+
+void link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
+{
+	const struct wire_hello *ours = &ls->config.hello;
+	const char *wrong;
+	struct peer *p;
+
+	if (c->contest.until_ns) {
+		end(ls, c, now_ns, "%s: it sent a frame before our hello, and another machine is linked with its host id", c->address);
+		return;
+	}
+	if (c->phase == EXPLAINING && !c->explained) {
+		explained(ls, c, frame, len, now_ns);
+		return;
+	}
+	if (wire_type_of(frame) != WIRE_HELLO || wire_get_hello(frame, len, &c->hello) < 0) {
+		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
+		return;
+	}
+	if (link_answer_probe(ls, c, now_ns))
+		return;
+	if (c->tls && c->hello.from != tls_peer(c->tls)) {
+		end(ls, c, now_ns, "%s: it is host %u by its key, and says that it is host %u", c->address, tls_peer(c->tls), c->hello.from);
+		return;
+	}
+	if (c->explained)
+		c->hello.voters_id = ours->voters_id;
+	p = link_admit(ls, &c->hello);
+	wrong = link_misfit(ours, &c->hello, p ? &p->is : NULL, c->dialled ? c->host : 0);
+	if (wrong && !c->dialled && p && c->hello.cluster_id == ours->cluster_id)
+		c->host = c->hello.from;
+	if (wrong == LINK_SETTINGS_DIFFER) {
+		explain(ls, c, now_ns);
+		return;
+	}
+	if (wrong) {
+		end_misfit(ls, c, p, wrong, now_ns);
+		return;
+	}
+	ASSERT(p); /* whom the configuration does not know was a misfit */
+	if (!link_contest_begin(ls, c, now_ns))
+		link_welcome(ls, c, now_ns);
+}
+
+void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns)
+{
+	unsigned char frame[WIRE_HELLO_SIZE];
+	struct wire_hello hello = ls->config.hello;
+
+	hello.to = 0;
+	hello.nonce = WIRE_NONCE_ID_IN_USE;
+	say_now(ls, c, frame, wire_put_hello(frame, sizeof(frame), &hello));
+	c->host = c->hello.from;
+	end(ls, c, now_ns, "%s: two machines have host id %u, and the one at %s keeps its link: give each machine its own entry in the configuration",
+	    c->address, c->host, link->address);
+}
+
+void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	struct peer *p = find_peer(ls, c->hello.from);
+
+	if (crosses(ls, c, p, now_ns)) {
+		p->connection->crossed = true;
+		c->end = DIAL_DECLINED;
+		send_refusal(ls, c, false);
+		end(ls, c, now_ns, "%s: we connect to it ourselves", c->address);
+	} else if (!c->dialled && !c->explained && !link_send_hello(ls, c, c->hello.from)) {
+		end(ls, c, now_ns, "%s: out of memory", c->address);
+	} else {
+		come_up(ls, c, p, now_ns);
+	}
+}

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * internal: what the rooms of links over TCP share. Nobody outside them includes this.
+ *
+ *   link.c    connections: their life, dialling, time
+ *   link_accept.c being connected to, and by how many at once
+ *   hello_exchange.c  the first frames: who is it, and does it fit?
+ *   duplicate_host.c  two connections with one host id
+ *   link_peers.c  the hosts that may link
+ *   link_encryption.c  whether a new connection is encrypted, and how
+ *   framing.c  frames into bytes, and back
+ *   transport_tcp.c  those bytes to the other host, by TCP
+ *   transport_rdma.c  or by RDMA (rdma_path.h)
+ */
+#ifndef PAXSHM_NET_LINK_INTERNAL_H
+#define PAXSHM_NET_LINK_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "lib/base/base.h"
+#include "net/link/link_dial.h"
+#include "net/link/hello_check.h"
+#include "net/stream.h"
+
+#define REASON_MAX 512
+#define LINK_LISTENER UINT32_MAX /* in a tag, in place of a connection */
+#define CONNECTIONS_MAX (LINK_HOSTS_MAX + LINK_PENDING_MAX)
+
+enum phase { FREE,
+	     DIALLING,
+	     GREETING,
+	     EXPLAINING,
+	     UP,
+	     BROKEN };
+
+/* How a connection is dialled: see link_encryption.c. */
+enum attempt { ATTEMPT_TLS,
+	       ATTEMPT_TLS_AGAIN,
+	       ATTEMPT_TLS_SHA384,
+	       ATTEMPT_PROBE,
+	       ATTEMPT_PLAIN };
+
+struct contest {
+	uint64_t until_ns;     /* 0: the connection waits for no other one */
+	uint64_t tick, frames; /* when it began: the turn, and frames_in of the link */
+};
+
+struct connection {
+	int fd;
+	enum phase phase;
+	bool dialled, dirty;
+	bool said_votes;               /* in our hello */
+	uint16_t host;                 /* 0: a stranger */
+	TAILQ_ENTRY(connection) among; /* those that are free, or strangers */
+	uint64_t begun_ns, begun_tick;
+	uint64_t deadline_ns; /* for hello */
+	uint64_t up_ns;
+	uint64_t frames_in;
+	struct contest contest;
+	bool id_in_use;          /* the other side refused us for that */
+	enum dial_end end;       /* if it ends now, for the next dial */
+	struct wire_hello hello; /* theirs, from EXPLAINING on */
+	struct cluster_settings settings; /* theirs, when they were explained */
+	bool explained;
+	bool crossed;                       /* for its sake, one that the other side dialled was refused */
+	enum attempt attempt, next_attempt; /* of this connection, if it was dialled, and of the next one */
+	bool plain;                         /* not sealed. Neither that nor a seal: nothing has come yet that tells */
+	struct tls_connection *tls;
+	struct stream in;                     /* frames; before there is a seal the begin of its first record */
+	struct stream_buffer frames;          /* queued, to be sealed */
+	struct stream_buffer queued, in_flight; /* to be carried; in the hands of the loop */
+	uint64_t sent, received;              /* bytes by TCP */
+	struct rdma_path *way;                 /* transport_rdma.c; NULL: by TCP alone */
+	char address[ADDRESS_TEXT];           /* of the other end, for reasons */
+	char broken[REASON_MAX];              /* why it is BROKEN */
+};
+
+struct peer {
+	struct link_peer is;
+	struct connection *connection;
+	struct dial dial;
+	enum attempt attempt; /* of the next dial */
+	uint64_t rdma_at_ns;  /* offer it then */
+	uint32_t rdma_pause_ms;
+	const char *why_no_rdma; /* as was told last */
+	bool had_rdma;
+};
+
+struct link_verbs {
+	struct verbs *device; /* open while there are pairs */
+	unsigned pairs;
+	uint64_t now_ns, next_ns; /* of the last tick, and when something is due */
+	bool waiting;             /* something that was queued found no room */
+	uint64_t messages;        /* that have come */
+	const char *why_not;      /* as was told last */
+	const char *why_none;     /* no device could be opened … */
+	uint64_t none_until_ns;   /* … and none is looked for before */
+	bool looked;              /* whether this host has any device, for a link that it did not dial */
+	bool had_any;             /* links that went by RDMA */
+};
+
+TAILQ_HEAD(connections, connection);
+
+struct links {
+	struct loop *loop;
+	struct link_config config;
+	struct tls_context *tls_context; /* NULL: no key */
+	link_handler *handler;
+	void *context;
+	struct peer *peers;
+	unsigned n_peers;
+	uint16_t peer_of[LINK_HOSTS_MAX]; /* host id -> place in peers + 1 */
+	struct connection *connections;   /* one for each peer, and the strangers */
+	uint32_t n_connections;           /* that were ever in use */
+	uint32_t n_pending;
+	struct connections free, pending; /* the oldest stranger first */
+	uint32_t *dirty;                    /* connections with something queued */
+	uint32_t n_dirty;
+	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
+	uint64_t ticks;
+	bool begun;
+	bool contested; /* a connection may be in a contest */
+	int listening[1 + 2 * ADDRESSES_MAX];
+	unsigned n_listening;
+	bool full;                             /* of strangers: nobody is accepted */
+	unsigned char decrypted[TLS_READ_MAX]; /* what is read just now */
+	struct link_verbs verbs;
+};
+
+/* What the low half of a loop's tag says, when it is no connection's place. */
+#define LINK_LISTENER UINT32_MAX
+#define LINK_BELL (UINT32_MAX - 1)  /* of the RDMA device: something has come */
+#define LINK_FAULT (UINT32_MAX - 2) /* it reports a fault */
+
+static inline struct peer *find_peer(const struct links *ls, uint16_t host)
+{
+	return host < LINK_HOSTS_MAX && ls->peer_of[host] ? &ls->peers[ls->peer_of[host] - 1] : NULL;
+}
+
+static inline bool is_pending(const struct connection *c)
+{
+	return !c->dialled && (c->phase == GREETING || c->phase == EXPLAINING);
+}
+
+static inline bool may_use_rdma(const struct links *ls, const struct connection *c)
+{
+	return c->tls || ls->config.rdma == LINK_RDMA_PLAIN_TOO;
+}
+
+static inline uint64_t link_tag(const struct links *ls, const struct connection *c)
+{
+	return LINK_TAG << 56 | (uint64_t)(c - ls->connections);
+}
+
+/* ---- link.c ---- */
+
+/* Closes a connection and says so: DOWN when it was up, else REFUSED. */
+void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns, const char *format, ...)
+	__attribute__((format(printf, 5, 6)));
+#define end(ls, c, now_ns, ...) link_end(ls, c, NULL, now_ns, __VA_ARGS__)
+
+struct connection *link_begin(struct links *ls, int fd, enum phase phase, uint64_t now_ns);
+void link_tell_refused(struct links *ls, uint16_t host, const char *reason);
+
+/* Ends a link that is up from where the handler may not be called. */
+void link_break(struct connection *c, const char *reason);
+
+/* ---- link_accept.c ---- */
+
+void link_accepted(struct links *ls, int result, uint64_t now_ns); /* a descriptor, or -errno */
+void link_add_pending(struct links *ls, struct connection *c);
+void link_remove_pending(struct links *ls, struct connection *c);
+/* Once a tick: ends strangers when others wait for their places; answers when to be called next. */
+uint64_t link_make_room(struct links *ls, uint64_t now_ns);
+
+/* ---- duplicate_host.c ---- */
+
+/* For a hello that fits. True: its host is linked with another nonce, and link_contest_tick() answers it. */
+bool link_contest_begin(struct links *ls, struct connection *c, uint64_t now_ns);
+uint64_t link_contest_tick(struct links *ls, uint64_t now_ns); /* returns when to be called next */
+
+/* ---- link_peers.c ---- */
+
+/* 0; -EINVAL. */
+int link_add_peers(struct links *ls, const struct link_peer *peers, unsigned n);
+bool link_is_welcome(const struct links *ls, const struct peer *p);
+/* The peer that says this hello; NULL: it may not link. */
+struct peer *link_admit(struct links *ls, const struct wire_hello *hello);
+
+/* ---- hello_exchange.c ---- */
+
+/* Queues our hello to a host. False: out of memory. */
+bool link_send_hello(struct links *ls, struct connection *c, uint16_t to);
+/* Ends a connection that is EXPLAINING. */
+void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns);
+/* Answer a hello that fits. */
+void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns);
+void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns);
+/* A frame of a connection that is GREETING or EXPLAINING. */
+void link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
+
+/* ---- framing.c ---- */
+
+/* Queues a frame. False: out of memory. */
+bool link_enqueue(struct links *ls, struct connection *c, const void *frame, size_t len);
+/* Seals what is queued and hands it to the carrier, unless that still has something. Calls no handler. */
+void link_push(struct links *ls, struct connection *c);
+/* Decrypts what arrived, and takes its frames. May end the connection. */
+void link_decrypt(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+/* What the carrier brought, in order. May end the connection. */
+void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+
+/* ---- link_encryption.c ---- */
+
+/* Queues the first bytes of a connection that we dialled. False: out of memory. */
+bool link_begin_dialled(struct links *ls, struct connection *c);
+/* Takes the first bytes of a connection that has no seal and is not known to be plain. May end it. */
+void link_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+/* Ends a connection after an error of tls_read(). */
+void link_tls_failed(struct links *ls, struct connection *c, int error, uint64_t now_ns);
+/* For a connection that ends: if our TLS handshake got no answer, plans the next attempt and returns the reason; else NULL. */
+const char *link_tls_unanswered(const struct links *ls, struct connection *c);
+/* If this hello asks whether we have a key, answers it and ends the connection. */
+bool link_answer_probe(struct links *ls, struct connection *c, uint64_t now_ns);
+
+/* ---- transport_tcp.c ---- */
+
+/* Sends what is in `filling`; nothing is `flying`. Calls no handler. */
+void link_carry(struct links *ls, struct connection *c);
+/* The same for a connection that is closed right behind it. */
+void link_carry_last(struct connection *c);
+/* The loop has sent what was `flying`: the number of bytes, or -errno. May end the connection. */
+void link_carried(struct links *ls, struct connection *c, int result, uint64_t now_ns);
+
+/* ---- rdma_negotiate.c, transport_rdma.c, rdma_fallback.c ---- */
+
+/* Once a turn; answers when to be called next. */
+uint64_t link_verbs_tick(struct links *ls, uint64_t now_ns);
+void link_verbs_bell(struct links *ls, uint32_t which);
+void link_verbs_flushed(struct links *ls);
+/* What has come by RDMA so far. May end connections. */
+void link_hear_verbs(struct links *ls);
+/* What has come by TCP. May end the connection. */
+void link_received(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+/* A frame CARD of a link that is up. May end the connection. */
+void receive_endpoint(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
+/* Sends what is in `filling`, if it is to go by RDMA: else false. Calls no handler. */
+bool link_verbs_carry(struct links *ls, struct connection *c);
+void link_verbs_end(struct links *ls, struct connection *c); /* when it is freed */
+void link_verbs_close(struct links *ls);                     /* behind the last of them */
+
+#endif

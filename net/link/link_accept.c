@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * link_accept: being connected to. Who connects is a stranger until its hello fits, and strangers have LINK_PENDING_MAX
+ * places. When all are taken nobody is accepted: the rest waits in the kernel, which keeps what they say. Whoever has had
+ * the time to say who it is, and did not, makes room for them. So hosts that return get in, however many say nothing.
+ */
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <unistd.h>
+
+#include "lib/base/mutant.h"
+#include "net/link/internal.h"
+
+#define SPOKEN_MS 100u    /* a host that can be reached has said hello by then, … */
+#define SPOKEN_TICKS 4u   /* … and we have had the time to read it */
+#define HANDSHAKE_MS 1500u   /* for a handshake: of a thousand hosts that return at once, too */
+#define KERNEL_WAITS_S 10 /* for a first byte, before we hear of a connection */
+
+/* ---- who listens ---- */
+
+/* Who connects speaks first, so a silent connection need not concern us. Without that option it only costs more. */
+static int watch(struct links *ls, int fd)
+{
+	int wait_s = KERNEL_WAITS_S;
+
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &wait_s, sizeof(wait_s));
+	return loop_accept(ls->loop, fd, LINK_TAG << 56 | LINK_LISTENER);
+}
+
+int links_listen(struct links *ls, int fd)
+{
+	int rc = ls->n_listening == ARRAY_LEN(ls->listening) ? -ENOSPC : 0;
+
+	if (!rc && !ls->full)
+		rc = watch(ls, fd);
+	if (!rc)
+		ls->listening[ls->n_listening++] = fd;
+	return rc;
+}
+
+void links_unlisten(struct links *ls, int fd)
+{
+	for (unsigned i = 0; i < ls->n_listening; i++)
+		if (ls->listening[i] == fd) {
+			loop_forget(ls->loop, fd);
+			ls->listening[i] = ls->listening[--ls->n_listening];
+			return;
+		}
+}
+
+/* ---- strangers ---- */
+
+/* The oldest one that has had its time. */
+static struct connection *find_slow(const struct links *ls, bool encrypted, uint64_t now_ns)
+{
+	uint64_t timeout_ns = (encrypted ? HANDSHAKE_MS : SPOKEN_MS) * NS_PER_MS;
+	struct connection *c;
+
+	TAILQ_FOREACH(c, &ls->pending, among)
+	{
+		bool had_time = c->begun_ns + timeout_ns <= now_ns && ls->ticks - c->begun_tick >= SPOKEN_TICKS;
+
+		if (!had_time && !MUTANT(443))
+			return NULL;
+		if (!c->tls != encrypted)
+			return c;
+	}
+	return NULL;
+}
+
+uint64_t link_make_room(struct links *ls, uint64_t now_ns)
+{
+	struct connection *slow;
+
+	if (!ls->full)
+		return NEVER;
+	while ((slow = find_slow(ls, false, now_ns)) || (ls->n_pending == LINK_PENDING_MAX && (slow = find_slow(ls, true, now_ns))))
+		end(ls, slow, now_ns, "%s: too many connections at once have not said hello: it made room for others", slow->address);
+	if (ls->n_pending == LINK_PENDING_MAX)
+		return now_ns + SPOKEN_MS / 10 * NS_PER_MS;
+	ls->full = false;
+	for (unsigned i = 0; i < ls->n_listening; i++)
+		if (watch(ls, ls->listening[i]) < 0)
+			ls->full = true; /* out of memory */
+	return ls->full ? now_ns + SPOKEN_MS * NS_PER_MS : NEVER;
+}
+
+void link_add_pending(struct links *ls, struct connection *c)
+{
+	TAILQ_INSERT_TAIL(&ls->pending, c, among);
+	if (++ls->n_pending < LINK_PENDING_MAX)
+		return;
+	for (unsigned i = 0; i < ls->n_listening; i++)
+		loop_forget(ls->loop, ls->listening[i]);
+	ls->full = true;
+	ls->next_ns = 0;
+}
+
+void link_remove_pending(struct links *ls, struct connection *c)
+{
+	TAILQ_REMOVE(&ls->pending, c, among);
+	ls->n_pending--;
+	if (ls->full)
+		ls->next_ns = 0;
+}
+
+void link_accepted(struct links *ls, int result, uint64_t now_ns)
+{
+	union address address = { 0 };
+	socklen_t len = sizeof(address);
+	struct connection *c;
+	char reason[REASON_MAX];
+
+	if (result < 0) {
+		snprintf(reason, sizeof(reason), "cannot accept connections: %s%s", strerror(-result),
+			 result == -EMFILE ? ": raise the limit of open files (LimitNOFILE=)" : "");
+		link_tell_refused(ls, 0, reason);
+		return;
+	}
+	ASSERT(ls->n_pending < LINK_PENDING_MAX); /* else nobody listens */
+	c = link_begin(ls, result, GREETING, now_ns);
+	link_add_pending(ls, c);
+	(void)getpeername(c->fd, &address.any, &len);
+	address_text(&address, c->address);
+	if (loop_receive(ls->loop, c->fd, link_tag(ls, c)) < 0)
+		end(ls, c, now_ns, "%s: out of memory", c->address);
+}

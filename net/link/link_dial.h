@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * link_dial: when a host is connected to, and at which of its addresses. The same for every kind of link.
+ *
+ * Of two hosts one dials. Between voters the other one knocks: it connects too when no link has come for a while, for the one
+ * that should dial may have lost that host from its configuration, or may not reach it. An eager one does not wait
+ * for that, neither at first nor when the link was lost.
+ *
+ * Pure. Who may enter: links.
+ */
+#ifndef PAXSHM_NET_LINK_LINK_DIAL_H
+#define PAXSHM_NET_LINK_LINK_DIAL_H
+
+#include "net/link/link.h"
+
+struct dial {
+	uint64_t at_ns; /* NEVER: not now, or not by us */
+	uint64_t pause_ns;
+	unsigned address; /* place in the peer's */
+	bool yields;      /* true on one side of a link, false on the other; the caller sets it, and it stays */
+};
+
+enum dial_end {
+	DIAL_FAILED,   /* nobody there, or somebody else */
+	DIAL_REFUSED,  /* its settings are others than ours */
+	DIAL_DECLINED, /* all fits, but it dials itself: an agent that knows no knocking, or one that is just doing so */
+	DIAL_CROSSED,  /* each side refused the other one: by their files, both dial */
+	DIAL_AGAIN,    /* a step in finding out how to encrypt: the next one follows at once */
+	DIAL_LOST,     /* it was up, for `up_ns` */
+};
+
+/* The first time. `reverse_ns`: how long a host that knocks waits for the other to dial. */
+void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t reverse_ns, uint64_t now_ns);
+/* The next time, after a connection has ended. */
+void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how, uint64_t up_ns, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * link_encryption: whether a new connection is encrypted, and how. The accepting side sees that in the first byte. A dialling
+ * side that has a key may need several connections:
+ *
+ *     TLS --"use the other hash"--> TLS_SHA384
+ *      |
+ *      +--no answer--> TLS_AGAIN --no answer--> PROBE --a plain hello--> PLAIN       (the last two only if insecure)
+ *
+ * An agent without a key closes a TLS connection without an answer, and so does an agent that is being killed. The probe
+ * tells them apart: it is a plain hello that every agent refuses, with a plain hello if it has no key, else with a TLS
+ * alert. Therefore two hosts that both have a key do not link without it.
+ */
+#include <errno.h>
+
+#include "lib/base/mutant.h"
+#include "net/link/internal.h"
+
+#define PROBE_FROM UINT16_MAX /* no host has this id */
+
+static bool begins_plain_hello(const unsigned char *bytes)
+{
+	return bytes[0] == WIRE_HELLO_SIZE - 4; /* the low byte of the frame's length */
+}
+
+/* ---- the dialling side ---- */
+
+static void dial_again_at_once(struct connection *c, enum attempt attempt)
+{
+	c->next_attempt = attempt;
+	c->end = DIAL_AGAIN;
+}
+
+static bool send_probe(struct links *ls, struct connection *c)
+{
+	unsigned char frame[WIRE_HELLO_SIZE];
+	struct wire_hello hello = ls->config.hello;
+
+	hello.from = PROBE_FROM;
+	hello.to = 0;
+	ASSERT(wire_put_hello(frame, sizeof(frame), &hello) == WIRE_HELLO_SIZE);
+	return link_enqueue(ls, c, frame, sizeof(frame));
+}
+
+static void receive_probe_answer(struct links *ls, struct connection *c, const unsigned char *bytes, uint64_t now_ns)
+{
+	if (begins_plain_hello(bytes))
+		dial_again_at_once(c, ATTEMPT_PLAIN);
+	end(ls, c, now_ns, "%s: %s", c->address,
+	    bytes[0] == tls_required_alert[0] ? "it has a key, but did not answer the TLS handshake: see its log" : "no hello of a paxshm agent");
+}
+
+bool link_begin_dialled(struct links *ls, struct connection *c)
+{
+	if (c->attempt == ATTEMPT_PROBE)
+		return send_probe(ls, c);
+	c->plain = !ls->tls_context || c->attempt == ATTEMPT_PLAIN;
+	if (c->plain)
+		return link_send_hello(ls, c, c->host);
+	c->tls = tls_dial(ls->tls_context, c->host, c->attempt == ATTEMPT_TLS_SHA384 ? TLS_SHA384 : TLS_SHA256);
+	return c->tls && tls_read(c->tls, ls->decrypted, sizeof(ls->decrypted), &c->queued) == 0 && link_send_hello(ls, c, c->host);
+}
+
+const char *link_tls_unanswered(const struct links *ls, struct connection *c)
+{
+	bool is_second = c->attempt != ATTEMPT_TLS;
+
+	if (!c->dialled || !c->tls || tls_was_answered(c->tls))
+		return NULL;
+	c->next_attempt = ATTEMPT_TLS_AGAIN;
+	if (ls->config.insecure)
+		dial_again_at_once(c, is_second ? ATTEMPT_PROBE : ATTEMPT_TLS_AGAIN);
+	if (!is_second)
+		return "it closed the connection before it said hello";
+	return "it does not answer the TLS handshake, and its log says why: if it has no key, give that host the key file of this one";
+}
+
+/* ---- both sides ---- */
+
+void link_tls_failed(struct links *ls, struct connection *c, int error, uint64_t now_ns)
+{
+	link_carry_last(c);
+	if (c->phase == UP) {
+		end(ls, c, now_ns, "%s", tls_reason(c->tls));
+		return;
+	}
+	if (error == -EAGAIN)
+		dial_again_at_once(c, ATTEMPT_TLS_SHA384);
+	else if (!link_tls_unanswered(ls, c))
+		c->end = DIAL_REFUSED;
+	end(ls, c, now_ns, "%s: %s", c->address, tls_reason(c->tls));
+}
+
+/* ---- the accepting side ---- */
+
+static void demand_tls(struct connection *c)
+{
+	(void)stream_append(&c->queued, tls_required_alert, sizeof(tls_required_alert));
+	link_carry_last(c);
+}
+
+bool link_answer_probe(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	if (c->dialled || c->tls || c->hello.from != PROBE_FROM)
+		return false;
+	if (ls->tls_context)
+		demand_tls(c);
+	else if (link_send_hello(ls, c, 0))
+		link_carry_last(c);
+	c->end = DIAL_AGAIN;
+	end(ls, c, now_ns, "%s asked whether this host has a key", c->address);
+	return true;
+}
+
+static void begin_plain(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	if (!ls->tls_context || ls->config.insecure || MUTANT(444)) {
+		c->plain = true;
+		link_arrived(ls, c, bytes, len, now_ns);
+		return;
+	}
+	demand_tls(c);
+	end(ls, c, now_ns, "%s: %s", c->address,
+	    begins_plain_hello(bytes) ? "its links are not sealed, ours are: give that host the key file of this one" : "no hello of a paxshm agent");
+}
+
+/* A host that has waited too long has closed its connection by now, and would cost a handshake. */
+static bool has_gone(const struct connection *c)
+{
+	char byte;
+
+	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+/* OpenSSL gets nothing before the first record is whole: a connection that sends less costs only those bytes. */
+static void begin_tls(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	struct stream_buffer first = c->in.part;
+	int whole;
+
+	c->in.part = (struct stream_buffer){ 0 };
+	if (!stream_append(&first, bytes, len)) {
+		end(ls, c, now_ns, "%s: out of memory", c->address);
+	} else if (!ls->tls_context) {
+		end(ls, c, now_ns, "%s: its links are sealed, and this host has no key: copy the key file of that host here", c->address);
+	} else if ((whole = tls_hello_length(first.bytes, first.len)) < 0) {
+		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
+	} else if (!whole || first.len < (size_t)whole) {
+		c->in.part = first;
+		return;
+	} else if (has_gone(c)) {
+		end(ls, c, now_ns, "%s closed the connection before it said hello", c->address);
+	} else if (!(c->tls = tls_accept(ls->tls_context))) {
+		end(ls, c, now_ns, "%s: out of memory", c->address);
+	} else {
+		link_decrypt(ls, c, first.bytes, first.len, now_ns);
+	}
+	stream_release(&first);
+}
+
+void link_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	if (c->attempt == ATTEMPT_PROBE)
+		receive_probe_answer(ls, c, bytes, now_ns);
+	else if (c->in.part.len || tls_hello_length(bytes, 1) == 0)
+		begin_tls(ls, c, bytes, len, now_ns);
+	else
+		begin_plain(ls, c, bytes, len, now_ns);
+}

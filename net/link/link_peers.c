@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests: whoever
+ * uses the links says each time whether they may. A guest is dialled only if they have given its address.
+ */
+#include <errno.h>
+
+#include "net/link/internal.h"
+
+static struct peer *add_peer(struct links *ls, const struct link_peer *is)
+{
+	struct peer *p = &ls->peers[ls->n_peers];
+
+	p->is = *is;
+	p->dial = (struct dial){ .at_ns = NEVER, .yields = ls->config.hello.from > is->host };
+	ls->peer_of[is->host] = (uint16_t)++ls->n_peers;
+	return p;
+}
+
+int link_add_peers(struct links *ls, const struct link_peer *peers, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		uint16_t host = peers[i].host;
+
+		if (host == 0 || host >= LINK_HOSTS_MAX || host == ls->config.hello.from || ls->peer_of[host])
+			return -EINVAL;
+		add_peer(ls, &peers[i]);
+	}
+	return 0;
+}
+
+static bool is_admitted(const struct links *ls, uint16_t host)
+{
+	return ls->config.admits && ls->config.admits(ls->context, host);
+}
+
+bool link_is_welcome(const struct links *ls, const struct peer *p)
+{
+	return !p->is.guest || is_admitted(ls, p->is.host);
+}
+
+static bool may_be_guest(const struct links *ls, const struct wire_hello *hello)
+{
+	return hello->cluster_id == ls->config.hello.cluster_id && hello->from && hello->from < LINK_HOSTS_MAX && hello->from != ls->config.hello.from &&
+	       is_admitted(ls, hello->from);
+}
+
+struct peer *link_admit(struct links *ls, const struct wire_hello *hello)
+{
+	struct peer *p = find_peer(ls, hello->from);
+
+	if (p && !p->is.guest)
+		return p;
+	if (!may_be_guest(ls, hello))
+		return NULL;
+	return p ? p : add_peer(ls, &(struct link_peer){ .host = hello->from, .guest = true });
+}
+
+void links_moved(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
+{
+	struct peer *p = find_peer(ls, host);
+
+	if (!p)
+		return;
+	memcpy(p->is.addresses, addresses, sizeof(p->is.addresses));
+	p->dial.address = 0;
+	if (p->connection || !ls->begun)
+		return;
+	dial_begin(&p->dial, &p->is, 0, 0);
+	ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
+}
+
+void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
+{
+	struct peer *p = find_peer(ls, host);
+
+	ASSERT(host && host < LINK_HOSTS_MAX);
+	ASSERT(host != ls->config.hello.from);
+	if (!p)
+		p = add_peer(ls, &(struct link_peer){ .host = host, .guest = true });
+	p->is.reverse = p->is.eager = !p->is.dial;
+	links_moved(ls, host, addresses);
+}
+
+void links_stop_reverse_connect(struct links *ls, uint16_t host)
+{
+	struct peer *p = find_peer(ls, host);
+
+	if (!p || !p->is.reverse)
+		return;
+	p->is.reverse = false;
+	if (!p->connection && !p->is.dial)
+		p->dial.at_ns = NEVER;
+}

@@ -1,0 +1,321 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * verbs_device: the library, the device, its completions and its bell.
+ *
+ * One queue of completions and one channel serve all pairs. The channel rings once for each arming, and not for what
+ * came before it: so after arming the queue is looked at once more. What was sent completes in a queue of its own that
+ * is armed only when a pair has no room left: else each message would wake the agent twice.
+ */
+#include "net/rdma/verbs_internal.h"
+
+#include <dirent.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+
+const struct verbs_library *verbs_library;
+
+/* ---- the library ---- */
+
+static struct verbs_library library = { .ipoib_find_ = ipoib_find };
+
+bool verbs_exist(void)
+{
+	DIR *devices = opendir("/sys/class/infiniband");
+	bool found = verbs_library && verbs_library != &library;
+	const struct dirent *d;
+
+	while (devices && (d = readdir(devices)))
+		found |= d->d_name[0] != '.';
+	if (devices)
+		closedir(devices);
+	return found;
+}
+
+static int open_library(const char **ret_why)
+{
+	void *so;
+
+	if (verbs_library)
+		return 0;
+	so = dlopen("libibverbs.so.1", RTLD_NOW | RTLD_LOCAL);
+	if (!so) {
+		*ret_why = "libibverbs.so.1 cannot be opened: install libibverbs1 and ibverbs-providers (libibverbs, rdma-core)";
+		return -ENOENT;
+	}
+#define X(name) \
+	library.name##_ = (__typeof__(library.name##_))dlsym(so, #name); \
+	if (!library.name##_) { \
+		*ret_why = "libibverbs.so.1 is too old: it has no " #name; \
+		dlclose(so); \
+		return -ENOSYS; \
+	}
+	VERBS_CALLS(X)
+#undef X
+	verbs_library = &library; /* stays open: a device's driver may have left something behind */
+	return 0;
+}
+
+/* ---- the device ---- */
+
+/* libibverbs would wait for five seconds, in case udev is about to allow it. */
+static bool is_forbidden(const struct ibv_device *device)
+{
+	char path[sizeof("/dev/infiniband/") + sizeof(device->dev_name)];
+
+	snprintf(path, sizeof(path), "/dev/infiniband/%s", device->dev_name);
+	return faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) && errno != ENOENT;
+}
+
+static struct ibv_context *find_device(const union address *own, struct ipoib *known, const char **ret_why)
+{
+	int n = 0;
+	struct ibv_device **list = verbs_library->ibv_get_device_list_(&n);
+	struct ibv_context *found = NULL;
+	struct verbs_port port;
+	bool opened = false;
+
+	for (int i = 0; list && i < n && !found; i++) {
+		struct ibv_context *device = is_forbidden(list[i]) ? NULL : verbs_library->ibv_open_device_(list[i]);
+
+		opened |= device != NULL;
+		if (device && verbs_port_find(device, own, known, &port) == 0)
+			found = device;
+		else if (device)
+			verbs_library->ibv_close_device_(device);
+	}
+	if (list)
+		verbs_library->ibv_free_device_list_(list);
+	*ret_why = !n        ? "libibverbs finds no device: is its provider installed, and may this user open /dev/infiniband/uverbs*?"
+		   : !opened ? "the device cannot be opened: may this user read and write /dev/infiniband/uverbs*?"
+			     : "no device has the address of this link (RoCE v2, or IP over InfiniBand on a port that has a LID)";
+	return found;
+}
+
+static bool does_not_block(int fd)
+{
+	int flags = fcntl(fd, F_GETFL);
+
+	return flags >= 0 && fcntl(fd, F_SETFL, flags | O_NONBLOCK) == 0;
+}
+
+static bool begin(struct verbs *v, unsigned pairs)
+{
+	int completions = (int)(pairs * VERBS_SLOTS);
+
+	v->pd = verbs_library->ibv_alloc_pd_(v->device);
+	v->channel = verbs_library->ibv_create_comp_channel_(v->device);
+	if (!v->pd || !v->channel || !does_not_block(v->channel->fd) || !does_not_block(v->device->async_fd))
+		return false;
+	v->received = verbs_library->ibv_create_cq_(v->device, completions, NULL, v->channel, 0);
+	v->sent = verbs_library->ibv_create_cq_(v->device, completions, NULL, v->channel, 0);
+	v->pairs = calloc(pairs, sizeof(struct verbs_pair *));
+	v->n_pairs = pairs;
+	return v->received && v->sent && v->pairs;
+}
+
+int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, const char **ret_why)
+{
+	int rc = open_library(ret_why);
+	struct verbs *v;
+
+	if (rc)
+		return rc;
+	/* The agent forks. Before Linux 5.9 it would then write to copies of the pages that the device uses. */
+	if (verbs_library->ibv_fork_init_()) {
+		*ret_why = "libibverbs cannot protect its memory from fork(2): see ibv_fork_init(3)";
+		return -ENOSYS;
+	}
+	v = calloc(1, sizeof(*v));
+	if (!v) {
+		*ret_why = "out of memory";
+		return -ENOMEM;
+	}
+	v->device = find_device(own, &v->ipoib, ret_why);
+	if (!v->device) {
+		free(v);
+		return -ENODEV;
+	}
+	if (!begin(v, pairs)) {
+		*ret_why = "the device has no room for its queues: raise the limit of locked memory (LimitMEMLOCK=, ulimit -l)";
+		verbs_close(v);
+		return -ENOMEM;
+	}
+	*ret = v;
+	return 0;
+}
+
+void verbs_close(struct verbs *v)
+{
+	if (!v)
+		return;
+	for (unsigned i = 0; v->pairs && i < v->n_pairs; i++)
+		ASSERT(!v->pairs[i]);
+	free(v->pairs);
+	if (v->received)
+		verbs_library->ibv_destroy_cq_(v->received);
+	if (v->sent)
+		verbs_library->ibv_destroy_cq_(v->sent);
+	if (v->channel)
+		verbs_library->ibv_destroy_comp_channel_(v->channel);
+	if (v->pd)
+		verbs_library->ibv_dealloc_pd_(v->pd);
+	verbs_library->ibv_close_device_(v->device);
+	free(v);
+}
+
+/* ---- the bell ---- */
+
+void verbs_bells(const struct verbs *v, int ret_fds[2])
+{
+	ret_fds[0] = v->channel->fd;
+	ret_fds[1] = v->device->async_fd;
+}
+
+static void all_failed(struct verbs *v, const char *why)
+{
+	for (unsigned i = 0; i < v->n_pairs; i++)
+		if (v->pairs[i])
+			pair_failed(v->pairs[i], why);
+}
+
+void verbs_check(struct verbs *v)
+{
+	if (access(v->device->device->dev_path, F_OK) && errno == ENOENT)
+		all_failed(v, "the device was removed");
+}
+
+/* A device whose cable is out says so; without that its pairs would only notice that nothing is taken any more. */
+void verbs_faulty(struct verbs *v)
+{
+	struct ibv_async_event event;
+
+	while (!v->gone && verbs_library->ibv_get_async_event_(v->device, &event) == 0) {
+		for (unsigned i = 0; i < v->n_pairs; i++) {
+			struct verbs_pair *p = v->pairs[i];
+
+			if (p && event.event_type == IBV_EVENT_PORT_ERR && event.element.port_num == p->port.number)
+				pair_failed(p, "the device's port is down");
+		}
+		v->gone = event.event_type == IBV_EVENT_DEVICE_FATAL;
+		if (v->gone)
+			all_failed(v, "the device is gone");
+		verbs_library->ibv_ack_async_event_(&event);
+	}
+}
+
+static bool read_event(struct verbs *v)
+{
+	struct ibv_cq *which;
+	void *context;
+
+	v->rings = false;
+	if (verbs_library->ibv_get_cq_event_(v->channel, &which, &context))
+		return false;
+	*(which == v->received ? &v->armed : &v->sent_armed) = false;
+	/* Each must be acknowledged before its queue is destroyed: that would wait for ever. */
+	verbs_library->ibv_ack_cq_events_(which, 1);
+	return true;
+}
+
+/* What was armed rings once. To look for more than that would be a system call for each message. If only one queue can have
+ * rung, not even that call is needed before its messages are answered. */
+void verbs_rang(struct verbs *v)
+{
+	v->rings = !v->sent_armed;
+	while (!v->rings && (v->armed || v->sent_armed) && read_event(v))
+		;
+}
+
+void verbs_silence(struct verbs *v)
+{
+	if (v->rings)
+		read_event(v);
+}
+
+bool verbs_look(struct verbs *v)
+{
+	if (v->told)
+		pair_receive(v->told, v->told_slot);
+	v->told = NULL;
+	if (v->next == v->n_found) {
+		v->next = 0;
+		v->n_found = ibv_poll_cq(v->received, ARRAY_LEN(v->found), v->found);
+		v->n_found = MAX(v->n_found, 0);
+	}
+	return v->next < v->n_found;
+}
+
+bool verbs_arm(struct verbs *v)
+{
+	verbs_silence(v);
+	/* Not for solicited ones only: rxe does not ring for errors then. */
+	if (!v->armed)
+		v->armed = ibv_req_notify_cq(v->received, 0) == 0;
+	return !verbs_look(v);
+}
+
+/* ---- what has come ---- */
+
+bool verbs_failed(struct verbs *v)
+{
+	bool failed = v->failed;
+
+	v->failed = false;
+	return failed;
+}
+
+struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id)
+{
+	uint32_t place = wr_id >> 16 & 0xffff;
+	struct verbs_pair *p = place < v->n_pairs ? v->pairs[place] : NULL;
+
+	return p && p->generation == wr_id >> 32 ? p : NULL;
+}
+
+bool verbs_next(struct verbs *v, struct verbs_message *ret)
+{
+	if (v->told)
+		pair_receive(v->told, v->told_slot);
+	v->told = NULL;
+	while (v->next < v->n_found) {
+		const struct ibv_wc *wc = &v->found[v->next++];
+		struct verbs_pair *p = verbs_pair_of(v, wc->wr_id);
+
+		if (!p)
+			continue;
+		if (wc->status != IBV_WC_SUCCESS) {
+			verbs_reap(v); /* a failed message says more than the receives that are flushed behind it */
+			pair_failed(p, verbs_library->ibv_wc_status_str_(wc->status));
+			continue;
+		}
+		v->told = p;
+		v->told_slot = wc->wr_id & 0xffff;
+		p->received += wc->byte_len;
+		*ret = (struct verbs_message){ .pair = p, .bytes = p->slots + (size_t)v->told_slot * VERBS_MESSAGE, .len = wc->byte_len };
+		return true;
+	}
+	return false;
+}
+
+void verbs_reap(struct verbs *v)
+{
+	struct ibv_wc found[16];
+	int n;
+
+	do {
+		n = ibv_poll_cq(v->sent, ARRAY_LEN(found), found);
+		for (int i = 0; i < n; i++) {
+			struct verbs_pair *p = verbs_pair_of(v, found[i].wr_id);
+
+			if (p && found[i].status == IBV_WC_SUCCESS)
+				p->done++;
+			else if (p)
+				pair_failed(p, verbs_library->ibv_wc_status_str_(found[i].status));
+		}
+	} while (n == ARRAY_LEN(found));
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * verbs_internal: what verbs_device.c, verbs_port.c and verbs_pair.c share. Nobody else includes this, but the tests, which
+ * bring a library of their own.
+ */
+#ifndef PAXSHM_NET_RDMA_VERBS_INTERNAL_H
+#define PAXSHM_NET_RDMA_VERBS_INTERNAL_H
+
+#include <infiniband/verbs.h>
+
+#include "net/rdma/ipoib.h"
+#include "net/rdma/verbs.h"
+
+/* What is called by name. Sending, receiving and looking are inline in the header. */
+#define VERBS_CALLS(X) \
+	X(ibv_fork_init) \
+	X(ibv_get_device_list) \
+	X(ibv_free_device_list) \
+	X(ibv_open_device) \
+	X(ibv_close_device) \
+	X(_ibv_query_gid_table) \
+	X(ibv_query_port) \
+	X(ibv_query_pkey) \
+	X(ibv_alloc_pd) \
+	X(ibv_dealloc_pd) \
+	X(ibv_create_comp_channel) \
+	X(ibv_destroy_comp_channel) \
+	X(ibv_create_cq) \
+	X(ibv_destroy_cq) \
+	X(ibv_get_cq_event) \
+	X(ibv_ack_cq_events) \
+	X(ibv_get_async_event) \
+	X(ibv_ack_async_event) \
+	X(ibv_reg_mr) \
+	X(ibv_dereg_mr) \
+	X(ibv_create_qp) \
+	X(ibv_modify_qp) \
+	X(ibv_destroy_qp) \
+	X(ibv_wc_status_str)
+
+struct verbs_library {
+#define X(name) __typeof__(name) *name##_;
+	VERBS_CALLS(X)
+#undef X
+	__typeof__(ipoib_find) *ipoib_find_;
+};
+
+/* NULL: libibverbs.so.1 is opened with the first device. */
+extern const struct verbs_library *verbs_library;
+
+struct verbs {
+	struct ibv_context *device;
+	struct ipoib ipoib;
+	struct ibv_pd *pd;
+	struct ibv_comp_channel *channel;
+	struct ibv_cq *received, *sent;
+	bool armed, sent_armed, failed, gone;
+	bool rings;              /* for `received`, and that event is still to be read */
+	struct ibv_wc found[16]; /* of `received`; told up to `next` */
+	int n_found, next;
+	struct verbs_pair **pairs; /* by their place */
+	unsigned n_pairs;
+	uint32_t generation;
+	struct verbs_pair *told; /* verbs_next() told of this one's message in `told_slot` last */
+	uint32_t told_slot;
+};
+
+struct verbs_port {
+	struct ibv_port_attr is;
+	union ibv_gid gid;
+	uint8_t number, gid_index;
+	bool is_infiniband;
+	struct ipoib ipoib; /* then */
+	uint16_t key_index; /* of its partition */
+};
+
+struct verbs_pair {
+	struct verbs *verbs;
+	struct ibv_qp *qp;
+	struct ibv_mr *mr;
+	unsigned char *slots; /* VERBS_SLOTS to receive into, then as many to send from */
+	uint32_t tag, place, generation;
+	uint32_t psn, inline_max;
+	struct verbs_port port;
+	const char *failure;
+	uint64_t received;
+	uint64_t posted, done;       /* messages sent; and taken by the other side's device */
+	uint64_t begin[VERBS_SLOTS]; /* the position of the first byte of the message in each slot … */
+	uint64_t sent;               /* … and of the next */
+};
+
+/* The port of this device that has the address. 0 or -EADDRNOTAVAIL. *known: zeroed, or what earlier calls found out. */
+int verbs_port_find(struct ibv_context *device, const union address *own, struct ipoib *known, struct verbs_port *ret);
+struct ibv_ah_attr verbs_port_path(const struct verbs_port *p, const struct rdma_endpoint *to);
+/* Whose completion is it? An older pair may have left some: then NULL. */
+struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id);
+/* Looks which messages have been taken. */
+void verbs_reap(struct verbs *v);
+void pair_failed(struct verbs_pair *p, const char *failure);
+/* The slot may be received into again. */
+void pair_receive(struct verbs_pair *p, uint32_t slot);
+
+#endif

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tls: what keeps a link between two hosts secret and unchanged: TLS 1.3 with a key that all hosts of a cluster
+ * have. Bytes in, bytes out: it knows no socket, so whatever carries bytes can carry a sealed link.
+ *
+ *     frames -> tls_write() -> records -> TCP or verbs -> tls_take(), tls_read() -> frames
+ *
+ * Both sides prove that they have the key before either hears anything of the other. The key of one connection is
+ * derived from that key for this cluster, the host that dials and the host that is dialled: a connection that was led
+ * to another host, or is played back to the one that began it, does not come up. Each connection also has a
+ * Diffie-Hellman exchange of its own: who gets the key later cannot read what was recorded before.
+ *
+ * OpenSSL does all cryptography, with the cipher suites and groups that the system's policy permits (tls_policy.h).
+ * Its errors end here: tls_reason() explains them.
+ *
+ * Who may enter: links; the configuration, for the keys. One thread.
+ */
+#ifndef PAXSHM_NET_TLS_TLS_H
+#define PAXSHM_NET_TLS_TLS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define TLS_KEYS 2u
+#define TLS_KEY_BYTES 32u
+#define TLS_KEY_NAME 9u                    /* with its NUL */
+#define TLS_READ_MAX 16384u                /* the content of a record (RFC 8446, 5.1) */
+#define TLS_HELLO_MAX (5u + TLS_READ_MAX) /* the first record, with its header */
+#define TLS_REASON_MAX 384u
+
+/* The hash function of a cipher suite. Each has a pre-shared key of its own. */
+enum tls_hash { TLS_SHA256,
+		 TLS_SHA384,
+		 TLS_HASHES };
+
+/* n 0: none. The first one dials, all are accepted: so a key can be replaced host by host. */
+struct tls_keys {
+	uint32_t n;
+	uint8_t key[TLS_KEYS][TLS_KEY_BYTES];
+};
+
+/* By what people and hosts tell keys apart: 8 hexadecimal digits that say nothing about the key. Returns `ret`, or
+ * NULL if OpenSSL does not work (tls_check.h). */
+const char *tls_key_name(const uint8_t key[TLS_KEY_BYTES], char ret[TLS_KEY_NAME]);
+
+/* How long the record is with which a dialling side begins: 0: not known yet, more is needed; -EPROTO: these bytes
+ * begin none. Pure: this alone looks at what a stranger sent before OpenSSL does. */
+int tls_hello_length(const unsigned char *bytes, size_t len);
+
+/* ---- what all links of a host share ---- */
+
+struct stream_buffer;
+struct tls_context;
+
+/* 0; -EINVAL: no key; -ENOMEM; -ENOTSUP: the system's policy forbids TLS 1.3; -ENOSYS: OpenSSL does not work. `why` explains
+ * each error. */
+int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self, char why[TLS_REASON_MAX]);
+void tls_context_close(struct tls_context *sr); /* after all its seals; NULL is fine */
+
+/* ---- one connection ---- */
+
+struct tls_connection;
+
+/* To a host, and from one that is not known yet. NULL: out of memory. `hash` is TLS_SHA256, unless the previous
+ * connection has ended with -EAGAIN; it is ignored if the policy permits no suite with it. */
+struct tls_connection *tls_dial(struct tls_context *sr, uint16_t host, enum tls_hash hash);
+struct tls_connection *tls_accept(struct tls_context *sr);
+void tls_free(struct tls_connection *s); /* NULL is fine */
+
+/* Takes what was received: the bytes stay the caller's, and must stay as they are until tls_read() has answered 0 or
+ * less. */
+void tls_take(struct tls_connection *s, const unsigned char *bytes, size_t len);
+/* What the other side wrote: its length, up to `cap`; 0: nothing more for now; -EPROTO: the handshake failed, or a record
+ * was changed; -EAGAIN: the hosts have only suites of the other hash in common, and need a new connection; -ENOMEM.
+ * What must be sent for that is added to `out`, after an error, too.
+ * The handshake goes on in here: a dialling side calls it once before it has received anything. */
+int tls_read(struct tls_connection *s, void *ret, size_t cap, struct stream_buffer *out);
+/* Both sides have proved that they have the key: from now on there may be something to read and to write. */
+bool tls_is_up(const struct tls_connection *s);
+/* Adds the records with these bytes to `out`: 0, or -ENOMEM: the connection is of no use then. */
+int tls_write(struct tls_connection *s, const void *bytes, size_t len, struct stream_buffer *out);
+
+uint16_t tls_peer(const struct tls_connection *s);      /* the host at the other end; 0: it has not proved anything yet */
+bool tls_was_answered(const struct tls_connection *s);  /* the other side speaks TLS */
+const char *tls_reason(const struct tls_connection *s); /* after an error: what happened and what to do */
+
+/* What a side that takes sealed links only answers to a plain one, so that both logs can say what is wrong. */
+#define TLS_ALERT_BYTES 7u
+extern const unsigned char tls_required_alert[TLS_ALERT_BYTES];
+
+#endif

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "net/tls/tls_policy.h"
+
+#include <errno.h>
+
+#include "lib/base/base.h"
+
+enum tls_hash tls_policy_hash(const SSL_CIPHER *suite)
+{
+	const EVP_MD *digest = SSL_CIPHER_get_handshake_digest(suite);
+	bool is_tls13 = SSL_CIPHER_get_kx_nid(suite) == NID_kx_any;
+	bool encrypts = SSL_CIPHER_get_cipher_nid(suite) != NID_undef;
+
+	if (!digest || !is_tls13 || !encrypts)
+		return TLS_HASHES;
+	switch (EVP_MD_type(digest)) {
+	case NID_sha256: return TLS_SHA256;
+	case NID_sha384: return TLS_SHA384;
+	default: return TLS_HASHES;
+	}
+}
+
+/* Lower ranks are offered first. Processors have instructions for AES-GCM, and not for ChaCha20. */
+enum { RANKS = 2 * TLS_HASHES };
+
+static unsigned rank_of(const SSL_CIPHER *suite)
+{
+	int cipher = SSL_CIPHER_get_cipher_nid(suite);
+
+	return 2 * tls_policy_hash(suite) + (cipher != NID_aes_128_gcm && cipher != NID_aes_256_gcm);
+}
+
+static void add_suite(struct tls_policy *policy, const SSL_CIPHER *suite)
+{
+	const char *name = SSL_CIPHER_get_name(suite);
+	enum tls_hash hash = tls_policy_hash(suite);
+	size_t len = strlen(policy->suites);
+
+	if (len + 1 + strlen(name) >= sizeof(policy->suites))
+		return; /* all suites that TLS 1.3 defines fit */
+	snprintf(policy->suites + len, sizeof(policy->suites) - len, "%s%s", len ? ":" : "", name);
+	if (!policy->first[hash])
+		policy->first[hash] = suite;
+}
+
+/* Only a connection knows which suites are left after the security level and the limits on protocol versions. */
+static int read_suites(SSL_CTX *context, struct tls_policy *policy)
+{
+	SSL *tls = SSL_new(context);
+	STACK_OF(SSL_CIPHER) * permitted;
+
+	if (!tls)
+		return -ENOSYS;
+	permitted = SSL_get1_supported_ciphers(tls);
+	for (unsigned rank = 0; permitted && rank < RANKS; rank++)
+		for (int i = 0; i < sk_SSL_CIPHER_num(permitted); i++)
+			if (rank_of(sk_SSL_CIPHER_value(permitted, i)) == rank)
+				add_suite(policy, sk_SSL_CIPHER_value(permitted, i));
+	sk_SSL_CIPHER_free(permitted);
+	SSL_free(tls);
+	return policy->suites[0] ? 0 : -ENOTSUP;
+}
+
+int tls_policy_apply(SSL_CTX *context, struct tls_policy *ret)
+{
+	struct tls_policy policy = { 0 };
+	int rc = SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) ? read_suites(context, &policy) : -ENOSYS;
+
+	if (rc)
+		return rc;
+	if (!SSL_CTX_set_ciphersuites(context, policy.suites))
+		return -ENOSYS;
+	/* The dialling host's order decides, because it knows the hash of its key. */
+	SSL_CTX_clear_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_ALLOW_NO_DHE_KEX);
+	*ret = policy;
+	return 0;
+}

@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * snapshot, making one: the records are written in order, a bite at a time, and out of order just
+ * before their original first changes. So the bytes are the tables at one index, and a record costs
+ * one look at a bit afterwards.
+ *
+ * A row goes down with its cells, and names itself in the record of each wait of its queue and of its list of holders.
+ * Cells change only after their row (a row that loses its cells is no row any more first), so one that changes before
+ * it was written down was free. Waits change before their row: they are written without an owner, and the row, when its
+ * turn comes, follows both lists as they *were*, by the records already written.
+ */
+#include "shm/snapshot/snapshot.h"
+#include "shm/snapshot/snapshot_names.h"
+#include "shm/snapshot/snapshot_records.h"
+
+/* ---- how large it is ---- */
+
+static uint64_t marks_words(const struct table_extent *e)
+{
+	return ((uint64_t)e->rows + e->cells + e->waits + 63) / 64;
+}
+
+static uint64_t room(const struct snapshot_extent *e)
+{
+	return align_up(e->len, 8) + 8 * (marks_words(&e->locks) + marks_words(&e->names) + published_marks_words(&e->published));
+}
+
+static struct snapshot_extent extent_now(const struct tables *t)
+{
+	const struct names *n = tables_names(t);
+	struct snapshot_extent e = { .locks = table_extent(snapshot_hosts_registered(t), &t->agreed) };
+
+	if (n->table.agreed.rows_high) {
+		e.names = table_extent(e.locks.hosts, &n->table.agreed);
+		e.published = published_extent(e.names.rows, n->addresses_high);
+	}
+	e.len = e.locks.len + e.names.len + e.published.len;
+	return e;
+}
+
+static struct table_extent table_extent_max(const struct table_capacity *capacity)
+{
+	const struct agreed full = {
+		.rows_high = capacity->rows,
+		.cells_high = capacity->cells,
+		.waits_high = capacity->waits,
+	};
+
+	return table_extent(HOSTS_MAX - 1, &full);
+}
+
+static struct snapshot_extent extent_max(const struct table_capacity *capacity)
+{
+	const struct table_capacity names = names_capacity_for(capacity->rows);
+	struct snapshot_extent e = {
+		.locks = table_extent_max(capacity),
+		.names = table_extent_max(&names),
+		.published = published_extent(names.rows, names_addresses_for(&names)),
+	};
+
+	e.len = e.locks.len + e.names.len + e.published.len;
+	return e;
+}
+
+uint64_t snapshot_size(const struct tables *t)
+{
+	return extent_now(t).len;
+}
+
+uint64_t snapshot_size_max(const struct table_capacity *capacity)
+{
+	return extent_max(capacity).len;
+}
+
+uint64_t snapshot_room(const struct tables *t)
+{
+	struct snapshot_extent e = extent_now(t);
+
+	return room(&e);
+}
+
+uint64_t snapshot_room_max(const struct table_capacity *capacity)
+{
+	struct snapshot_extent e = extent_max(capacity);
+
+	return room(&e);
+}
+
+/* ---- records, each once ---- */
+
+static bool written(const struct table_copy *c, uint64_t record)
+{
+	return c->marks[record / 64] >> record % 64 & 1;
+}
+
+static bool not_yet_written(struct table_copy *c, uint64_t record)
+{
+	if (written(c, record))
+		return false;
+	c->marks[record / 64] |= 1ull << record % 64;
+	return true;
+}
+
+static uint64_t row_mark(uint32_t i)
+{
+	return i - 1;
+}
+
+static uint64_t cell_mark(const struct table_copy *c, uint32_t i)
+{
+	return (uint64_t)c->extent.rows + i - 1;
+}
+
+static uint64_t wait_mark(const struct table_copy *c, uint32_t i)
+{
+	return (uint64_t)c->extent.rows + c->extent.cells + i - 1;
+}
+
+static struct writer record_at(struct table_copy *c, uint64_t array_at, uint32_t i, size_t size)
+{
+	return writer_on(c->bytes + array_at + (uint64_t)(i - 1) * size, size);
+}
+
+static void keep_cell(struct table_copy *c, uint32_t i, const struct cell_record *cell)
+{
+	struct writer w = record_at(c, c->extent.cells_at, i, CELL_BYTES);
+
+	if (not_yet_written(c, cell_mark(c, i)))
+		snapshot_put_cell(&w, cell);
+}
+
+static void keep_free_cell(struct table_copy *c, uint32_t i)
+{
+	struct cell_record cell = { .next = (uint32_t)*tables_cell(c->t, i) };
+
+	keep_cell(c, i, &cell);
+}
+
+static void keep_wait(struct table_copy *c, uint32_t i)
+{
+	const struct table_wait *at = tables_wait(c->t, i);
+	struct wait_record wait = {
+		.next = at->next,
+		.host = at->host,
+		.mode = at->mode,
+		.incarnation = at->incarnation,
+		.delegation = at->delegation,
+		.base = at->base,
+	};
+	struct writer w = record_at(c, c->extent.waits_at, i, WAIT_BYTES);
+
+	if (not_yet_written(c, wait_mark(c, i)))
+		snapshot_put_wait(&w, &wait);
+}
+
+/* Whose a wait was; answers the next of the queue as it was. */
+static uint32_t own_wait(struct table_copy *c, uint32_t i, uint32_t row)
+{
+	struct snapshot_view v = { .bytes = c->bytes, .extent = c->extent };
+	struct writer w = record_at(c, c->extent.waits_at, i, WAIT_BYTES);
+
+	keep_wait(c, i);
+	put_u32(&w, row);
+	return snapshot_wait(&v, i).next;
+}
+
+static void keep_row(struct table_copy *c, uint32_t i)
+{
+	uint8_t key[KEY_PADDED];
+	struct row_record r;
+	struct writer w = record_at(c, c->extent.rows_at, i, ROW_BYTES);
+
+	if (!not_yet_written(c, row_mark(i)))
+		return;
+	r = snapshot_row_of(c->t, i, key);
+	snapshot_put_row(&w, &r);
+	for (unsigned n = 0; n < snapshot_cells(r.key_len); n++) {
+		struct cell_record cell = { .owner = i };
+
+		memcpy(cell.bytes, key + KEY_INLINE + n * KEY_CELL, KEY_CELL);
+		keep_cell(c, r.cell[n], &cell);
+	}
+	/* Without a delegation the links are those of the died list. */
+	for (uint32_t at = r.value.delegation ? r.queue_head : 0; at;)
+		at = own_wait(c, at, i);
+	for (uint32_t at = r.value.holder; at;)
+		at = own_wait(c, at, i);
+}
+
+/* ---- before a change ---- */
+
+/* True: a record was written because of it. */
+static bool table_copy_before(struct table_copy *c, const void *at)
+{
+	const struct tables *t = c->t;
+	uint64_t offset = (uintptr_t)at - (uintptr_t)t; /* of other memory: beyond the tables */
+	uint64_t i;
+
+	if (offset < t->rows_at || offset >= t->hosts_at)
+		return false;
+	if (offset < t->cells_at) {
+		i = (offset - t->rows_at) / sizeof(struct table_row);
+		if (i == 0 || i > c->extent.rows || written(c, row_mark((uint32_t)i)))
+			return false;
+		keep_row(c, (uint32_t)i);
+	} else if (offset < t->waits_at) {
+		i = (offset - t->cells_at) / KEY_CELL;
+		if (i == 0 || i > c->extent.cells || written(c, cell_mark(c, (uint32_t)i)))
+			return false;
+		keep_free_cell(c, (uint32_t)i);
+	} else {
+		i = (offset - t->waits_at) / sizeof(struct table_wait);
+		if (i == 0 || i > c->extent.waits || written(c, wait_mark(c, (uint32_t)i)))
+			return false;
+		keep_wait(c, (uint32_t)i);
+	}
+	return true;
+}
+
+void snapshot_copy_before(void *copy, const void *at)
+{
+	struct snapshot_copy *c = copy;
+
+	if (table_copy_before(&c->locks, at) ||
+	    (c->extent.names.len && (table_copy_before(&c->names, at) || published_copy_before(&c->published, at))))
+		c->early++;
+}
+
+/* ---- in order ---- */
+
+static void put_head(struct writer *w, const struct tables *t, uint32_t hosts, const struct agreed *a)
+{
+	put_u64(w, SNAPSHOT_MAGIC);
+	put_u32(w, SNAPSHOT_FORMAT + a->level);
+	put_u32(w, t->n_rows);
+	put_u32(w, t->n_cells);
+	put_u32(w, t->n_waits);
+	put_u32(w, hosts);
+	snapshot_put_agreed(w, a);
+}
+
+static void table_copy_begin(struct table_copy *c, const struct tables *t, const struct table_extent *e, unsigned char *bytes, uint64_t *marks)
+{
+	struct writer w = writer_on(bytes, e->rows_at);
+
+	*c = (struct table_copy){ .t = t, .bytes = bytes, .marks = marks, .extent = *e, .hash = SNAPSHOT_MAGIC };
+	memset(marks, 0, 8 * marks_words(e));
+	put_head(&w, t, e->hosts, &t->agreed);
+	for (uint32_t i = 1; i < t->n_hosts; i++)
+		if (tables_host(t, i)->incarnation)
+			snapshot_put_host(&w, (uint16_t)i, tables_host(t, i));
+	ASSERT(w.ok && w.len == e->rows_at);
+	c->final = e->rows_at;
+}
+
+void snapshot_copy_begin(struct snapshot_copy *c, const struct tables *t, void *memory, uint64_t cap)
+{
+	const struct names *n = tables_names(t);
+	struct snapshot_extent e = extent_now(t);
+	unsigned char *bytes = memory;
+	uint64_t *marks = (uint64_t *)(bytes + align_up(e.len, 8));
+
+	ASSERT(t->agreed.applied_part == 0);
+	ASSERT((uintptr_t)memory % 8 == 0);
+	ASSERT(cap >= room(&e));
+	*c = (struct snapshot_copy){ .bytes = bytes, .extent = e, .slot = t->agreed.applied };
+	table_copy_begin(&c->locks, t, &e.locks, bytes, marks);
+	c->final = c->locks.final;
+	if (!e.names.len)
+		return;
+	marks += marks_words(&e.locks);
+	table_copy_begin(&c->names, &n->table, &e.names, bytes + e.locks.len, marks);
+	published_copy_begin(&c->published, n, &e.published, bytes + e.locks.len + e.names.len, marks + marks_words(&e.names));
+}
+
+static uint32_t index_at(uint64_t at, uint64_t array_at, size_t size)
+{
+	return (uint32_t)((at - array_at) / size) + 1;
+}
+
+static uint64_t table_copy_more(struct table_copy *c, uint64_t bytes)
+{
+	const struct table_extent *e = &c->extent;
+	uint64_t until = c->final + MIN(bytes, e->len);
+
+	for (; c->final < e->cells_at && c->final < until; c->final += ROW_BYTES)
+		keep_row(c, index_at(c->final, e->rows_at, ROW_BYTES));
+	/* Of the rows each is written: a cell that none of them had was free. */
+	for (; c->final >= e->cells_at && c->final < e->waits_at && c->final < until; c->final += CELL_BYTES)
+		keep_free_cell(c, index_at(c->final, e->cells_at, CELL_BYTES));
+	for (; c->final >= e->waits_at && c->final < e->hash_at && c->final < until; c->final += WAIT_BYTES)
+		keep_wait(c, index_at(c->final, e->waits_at, WAIT_BYTES));
+	c->hash = snapshot_hash_on(c->hash, c->bytes, &c->hashed, c->final, e->hash_at);
+	if (c->final == e->hash_at) {
+		struct writer w = writer_on(c->bytes + e->hash_at, HASH_BYTES);
+
+		put_u64(&w, c->hash);
+		c->final = e->len;
+	}
+	return c->final;
+}
+
+uint64_t snapshot_copy_more(struct snapshot_copy *c, uint64_t bytes)
+{
+	const struct snapshot_extent *e = &c->extent;
+
+	if (c->locks.final < e->locks.len)
+		c->final = table_copy_more(&c->locks, bytes);
+	else if (e->names.len && c->final == e->locks.len) /* the head of the next part was written at the begin */
+		c->final += c->names.final;
+	else if (c->names.final < e->names.len)
+		c->final = e->locks.len + table_copy_more(&c->names, bytes);
+	else if (c->published.final < e->published.len)
+		c->final = e->locks.len + e->names.len + published_copy_more(&c->published, bytes);
+	return c->final;
+}
+
+uint64_t snapshot_write(const struct tables *t, void *memory, uint64_t cap)
+{
+	struct snapshot_copy c;
+
+	snapshot_copy_begin(&c, t, memory, cap);
+	while (snapshot_copy_more(&c, c.extent.len) < c.extent.len)
+		;
+	return c.extent.len;
+}
+
+uint64_t snapshot_write_era(const struct tables *t, uint32_t era, void *memory, uint64_t cap)
+{
+	const uint64_t begin = era_begin(era);
+	const struct agreed a = { .applied = begin, .token_floor = begin, .delegations = begin, .era = era };
+	const struct table_extent e = table_extent(0, &a);
+	struct writer w = writer_on(memory, cap);
+	uint64_t hashed = 0;
+
+	put_head(&w, t, 0, &a);
+	put_u64(&w, snapshot_hash_on(SNAPSHOT_MAGIC, memory, &hashed, e.hash_at, e.hash_at));
+	ASSERT(w.ok && w.len == e.len);
+	return w.len;
+}

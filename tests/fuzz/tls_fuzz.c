@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tls_fuzz: what is read before anybody has proved that he has the key, and the file that the key comes from. The
+ * input is taken as each of these in turn: the first record of a stranger, who never gets in; what it says of itself;
+ * a key file, which is read as one key or two, or refused in words that show nothing of it.
+ */
+#define _GNU_SOURCE
+#include <ctype.h>
+#include <errno.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "net/tls/tls_identity.h"
+#include "net/stream.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/config/key_file.h"
+
+#define HEADER 5u
+#define SERVER_HELLO 2
+#define ANSWER_MAX 4096u /* bytes that a stranger gets at most */
+#define SECRET 12        /* hexadecimal digits in a row: the pid and a number of digits are shorter */
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
+
+static void read_length(const uint8_t *bytes, size_t len)
+{
+	int known = 0;
+
+	for (size_t n = 0; n <= MIN(len, HEADER + 1); n++) {
+		int length = tls_hello_length(bytes, n);
+
+		ASSERT(!known || length == known); /* what follows changes nothing */
+		ASSERT(length <= (int)TLS_HELLO_MAX);
+		ASSERT(length || n < HEADER);
+		known = length;
+	}
+}
+
+static void read_identity(const uint8_t *bytes, size_t len)
+{
+	unsigned char again[TLS_IDENTITY_SIZE];
+	struct tls_identity identity;
+
+	if (tls_identity_get(bytes, len, &identity))
+		return;
+	tls_identity_put(&identity, again);
+	ASSERT(len == sizeof(again) && !memcmp(bytes, again, len));
+}
+
+/* As a stranger, or as whoever answers when a host is dialled. */
+static void shake_hands(const uint8_t *bytes, size_t len, bool dials)
+{
+	static const struct tls_keys keys = { .n = 1, .key = { "a key for the fuzzer" } };
+	static struct tls_context *tls_context;
+	struct stream_buffer out = { 0 };
+	unsigned char got[64];
+	struct tls_connection *s;
+
+	if (!tls_context)
+		ASSERT(tls_context_open(&tls_context, &keys, 77, 2, (char[TLS_REASON_MAX]){ 0 }) == 0);
+	s = dials ? tls_dial(tls_context, 3, TLS_SHA256) : tls_accept(tls_context);
+	ASSERT(s);
+	if (dials)
+		ASSERT(tls_read(s, got, sizeof(got), &out) == 0);
+	tls_take(s, bytes, len);
+	ASSERT(tls_read(s, got, sizeof(got), &out) <= 0);
+	ASSERT(!tls_is_up(s) && !tls_peer(s));
+	ASSERT(out.len <= ANSWER_MAX);
+	tls_free(s);
+	stream_release(&out);
+}
+
+static bool shows_digits(const char *text)
+{
+	int digits = 0;
+
+	for (; *text && digits < SECRET; text++)
+		digits = isxdigit((unsigned char)*text) ? digits + 1 : 0;
+	return digits == SECRET;
+}
+
+static void read_key_file(const uint8_t *bytes, size_t len)
+{
+	char why[CONFIG_WHY] = "", path[32];
+	static const struct tls_keys none;
+	static int file = -1;
+	struct tls_keys ring;
+
+	if (file < 0)
+		file = memfd_create("key", MFD_CLOEXEC);
+	ASSERT(file >= 0 && fchmod(file, 0400) == 0 && ftruncate(file, 0) == 0);
+	ASSERT(pwrite(file, bytes, len, 0) == (ssize_t)len);
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", file);
+	if (key_file_read(path, &ring, why) == 0) {
+		ASSERT(ring.n == 1 || ring.n == TLS_KEYS);
+		return;
+	}
+	ASSERT(*why && !shows_digits(why));
+	ASSERT(memcmp(&ring, &none, sizeof(ring)) == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+	read_length(bytes, len);
+	read_identity(bytes, len);
+	read_key_file(bytes, len);
+	/* OpenSSL sees nothing that does not begin as a record. */
+	if (tls_hello_length(bytes, len) > 0)
+		shake_hands(bytes, len, len > HEADER && bytes[HEADER] == SERVER_HELLO);
+	return 0;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* obstacle: paxshm_obstacle() names what keeps a session from getting locks. */
+#include <criterion/criterion.h>
+#include <unistd.h>
+
+#include "lib/core/session.h"
+#include "shm/table/table_names.h"
+#include "tests/lib/fake_agent.h"
+
+static struct fake fake;
+static paxshm_session *session;
+
+static void start(void)
+{
+	fake_start(&fake);
+	session = fake_open(&fake, 10000);
+}
+
+static void stop(void)
+{
+	fake_stop(&fake);
+}
+
+TestSuite(obstacle, .init = start, .fini = stop, .timeout = 60);
+
+static void expect_words(const char *words)
+{
+	const char *said = paxshm_obstacle(session);
+
+	cr_assert_not_null(said, "%s", words);
+	cr_expect(strstr(said, words), "\"%s\" is not in: %s", words, said);
+}
+
+Test(obstacle, each_state_of_the_host_has_its_words)
+{
+	static const char *const words[] = {
+		[OBSTACLE_ID_IN_USE] = "another machine runs",
+		[OBSTACLE_PREDECESSOR] = "earlier incarnation",
+		[OBSTACLE_WITHHELD] = "cannot listen",
+		[OBSTACLE_NO_LEASE] = "no lease",
+		[OBSTACLE_BEHIND] = "no answer",
+	};
+
+	cr_expect_null(paxshm_obstacle(session));
+	fake.tables->leader = FAKE_OTHER;
+	for (uint32_t i = OBSTACLE_ID_IN_USE; i < ARRAY_LEN(words); i++) {
+		tables_names(fake.tables)->obstacle = i;
+		expect_words(words[i]);
+	}
+	fake_heard(&fake, 0, false);
+	expect_words("cannot reach a majority");
+	fake.tables->refused_by = FAKE_OTHER;
+	expect_words("list of voters");
+}
+
+Test(obstacle, a_session_whose_socket_the_program_has_closed_says_so)
+{
+	close(session->socket);
+	expect_words("this program has closed a descriptor of the session (close");
+}

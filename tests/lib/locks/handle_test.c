@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* handle: handles of two sessions that contend for one lock. */
+#define _GNU_SOURCE
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <pthread.h>
+
+#include "tests/shm/old_program.h"
+#include "tests/lib/two_sessions.h"
+
+#define TURNS 30000u
+
+TestSuite(handle, .init = start, .fini = stop, .timeout = 60);
+
+static struct gate_place joins(uint32_t record)
+{
+	struct gate_place p = { .gate = fake_gate(&fake, "k"), .slot = 2, .record = fake.tables->records_each + record };
+
+	cr_assert_eq(gate_arrive(&fake.view, &p, 1), GATE_WAITS);
+	return p;
+}
+
+/* Ours has released the lock to two waiters, which have released it since. */
+static paxshm_lock_handle *released_to_a_queue(void)
+{
+	paxshm_lock_handle *l = warm(ours);
+
+	cr_assert_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	struct gate_place waiters[] = { joins(1), joins(2) };
+	cr_assert_eq(paxshm_lock_release(l), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		while (gate_look(&fake.view, &waiters[i], false) != GATE_MINE)
+			;
+		struct gate_pass pass = { .gate = waiters[i].gate, .slot = 2, .count = waiters[i].count };
+		while (gate_release(&fake.view, &pass, 1) != GATE_DONE)
+			;
+	}
+	return l;
+}
+
+/* Otherwise the agent would be asked for each acquisition, and grant them in an order of its own. */
+Test(handle, after_a_release_to_a_queue_the_next_acquire_joins_it)
+{
+	paxshm_lock_handle *l = released_to_a_queue();
+
+	fake_close_gate(&fake, "k");
+	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(FAKE_SAW(gates), 1, "the agent opened the gate to its queue");
+}
+
+Test(handle, a_queue_at_an_earlier_gate_of_the_key_is_forgotten)
+{
+	paxshm_lock_handle *l = released_to_a_queue();
+
+	fake_move_gate(&fake, "k");
+	warm(theirs);
+	fake_close_gate(&fake, "k");
+	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	cr_expect_eq(FAKE_SAW(acquires), 3);
+}
+
+Test(handle, a_queue_before_the_last_release_is_forgotten)
+{
+	paxshm_lock_handle *l = released_to_a_queue();
+
+	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	cr_expect_eq(paxshm_lock_release(l), 0);
+	fake_close_gate(&fake, "k");
+	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	cr_expect_eq(FAKE_SAW(acquires), 2);
+}
+
+/* ---- beside a program linked with an older libpaxshm ---- */
+
+/* The older program has the lock, and offers it to its own second record. */
+static struct gate_place is_offered(bool accepts)
+{
+	struct gate_place p = { .gate = fake_gate(&fake, "k"), .slot = 2, .record = fake.tables->records_each + 1 };
+
+	cr_assert(gate_take(gate(), 2, &p.count, &p.died));
+	cr_assert(old_offer(&fake.view, gate(), 2, p.count, 0, p.record));
+	if (accepts) {
+		cr_assert(old_expect(&fake.view, &p, p.count));
+		cr_assert_eq(old_expect_look(&fake.view, &p), GATE_MINE);
+	}
+	return p;
+}
+
+Test(handle, an_offer_that_nobody_accepted_is_a_free_lock)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	struct paxshm_who who = PAXSHM_INIT(who);
+	paxshm_lock_handle *l = warm(ours);
+
+	is_offered(false);
+	cr_expect_eq(paxshm_holder(ours, "k", 1, 0, &who), -ESRCH);
+	is_offered(false);
+	how.flags = PAXSHM_NOWAIT;
+	cr_expect_eq(paxshm_lock_acquire(l, &how, NULL), 0);
+	cr_expect_eq(paxshm_lock_release(l), 0);
+	is_offered(false);
+	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	cr_expect_eq(FAKE_SAW(acquires), 1);
+}
+
+Test(handle, an_accepted_offer_is_an_owned_lock)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+	struct paxshm_who who = PAXSHM_INIT(who);
+	paxshm_lock_handle *l = warm(ours);
+	struct gate_place p = is_offered(true);
+
+	cr_expect_eq(paxshm_holder(ours, "k", 1, 0, &who), 0);
+	cr_expect_eq(who.session, 2);
+	how.flags = PAXSHM_NOWAIT;
+	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), -EBUSY);
+	cr_expect_eq(grant.holder.session, 2);
+	cr_expect(gate_free(gate(), 2, p.count), "settled: its word is a plain one");
+	cr_expect_eq(paxshm_lock_acquire(l, &how, NULL), 0);
+}
+
+/* ---- at full speed ---- */
+
+struct rival {
+	pthread_t thread;
+	paxshm_lock_handle *lock;
+	bool failed;
+};
+
+static uint64_t turns, last_token; /* plain: the lock excludes */
+static pthread_barrier_t both;
+
+static void *rival_main(void *context)
+{
+	struct rival *r = context;
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+
+	pthread_barrier_wait(&both);
+	for (unsigned i = 0; i < TURNS && !r->failed; i++) {
+		r->failed = paxshm_lock_acquire(r->lock, NULL, &grant) || grant.token <= last_token || grant.flags;
+		last_token = grant.token;
+		turns++;
+		r->failed |= paxshm_lock_release(r->lock) != 0;
+	}
+	return NULL;
+}
+
+Test(handle, two_sessions_exclude_each_other_and_tokens_rise)
+{
+	struct rival rivals[2] = { { .lock = warm(ours) }, { .lock = warm(theirs) } };
+
+	pthread_barrier_init(&both, NULL, 2);
+	for (unsigned i = 0; i < 2; i++)
+		cr_assert_eq(pthread_create(&rivals[i].thread, NULL, rival_main, &rivals[i]), 0);
+	for (unsigned i = 0; i < 2; i++) {
+		pthread_join(rivals[i].thread, NULL);
+		cr_expect_not(rivals[i].failed);
+	}
+	cr_expect_eq(turns, 2 * TURNS);
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock_by_key: what a thread remembers of its locks takes no room that the C library keeps for variables of threads. Programs that load
+ * the library late, as Python, MPI and plug-ins do, may have used it up.
+ */
+#define _GNU_SOURCE
+#include <criterion/criterion.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lib/paxshm.h"
+
+static char dir[] = "/tmp/paxshm-dlopen-XXXXXX";
+
+static void make_dir(void)
+{
+	cr_assert(mkdtemp(dir));
+}
+
+static int run(const char *format, ...)
+{
+	char command[4096];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(command, sizeof(command), format, args);
+	va_end(args);
+	return system(command);
+}
+
+static void remove_dir(void)
+{
+	run("rm -rf %s", dir);
+}
+
+TestSuite(lock_by_key, .init = make_dir, .fini = remove_dir, .timeout = 60);
+
+/* Loads libraries that each take so many bytes, until no more are to be had. How many. */
+static unsigned take_room(unsigned bytes)
+{
+	unsigned taken = 0;
+
+	if (run("cd %s && echo 'static __thread char room[%u]; char *take_%u(void) { return room; }' >%u.c && "
+		"${CC:-cc} -shared -fPIC -ftls-model=initial-exec -o %u.so %u.c 2>/dev/null",
+		dir, bytes, bytes, bytes, bytes, bytes))
+		cr_skip_test("there is no compiler here");
+	for (;; taken++) {
+		char path[64];
+
+		snprintf(path, sizeof(path), "%s/%u-%u.so", dir, bytes, taken);
+		cr_assert_eq(run("cp %s/%u.so %s", dir, bytes, path), 0);
+		if (!dlopen(path, RTLD_NOW))
+			break;
+		cr_assert_lt(taken, 1000, "there is room without end");
+	}
+	cr_assert(strstr(dlerror(), "TLS"));
+	return taken;
+}
+
+/* The library beside this suite. */
+static void *load(void)
+{
+	char path[4096];
+	ssize_t len = readlink("/proc/self/exe", path, sizeof(path) - 64);
+
+	cr_assert_gt(len, 0);
+	path[len] = '\0';
+	char *end = strstr(path, "/tests/lib/");
+	cr_assert(end);
+	strcpy(end, "/libpaxshm.so");
+	if (access(path, R_OK))
+		cr_skip_test("the shared library was not built");
+	return dlopen(path, RTLD_NOW | RTLD_LOCAL);
+}
+
+static void *library;
+
+static void *use(void *context)
+{
+	int (*open_it)(paxshm_session **, const struct paxshm_options *) = (int (*)(paxshm_session **, const struct paxshm_options *))dlsym(library, "paxshm_open");
+	const char *(*reason)(void) = (const char *(*)(void))dlsym(library, "paxshm_open_reason");
+	int (*lock)(paxshm_session *, const char *) = (int (*)(paxshm_session *, const char *))dlsym(library, "paxshm_lock");
+	struct paxshm_options options = PAXSHM_INIT(options);
+	paxshm_session *s;
+
+	options.socket = "/nowhere/s";
+	bool right = open_it(&s, &options) == -ECONNREFUSED && strstr(reason(), "/nowhere/s") && lock(NULL, "k") == -EINVAL;
+	return right ? context : NULL;
+}
+
+Test(lock_by_key, needs_no_room_that_others_may_have_used_up)
+{
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+	cr_skip_test("a sanitizer has thread variables of its own");
+#endif
+	pthread_t thread;
+	void *right;
+
+	take_room(64);
+	take_room(8);
+	library = load();
+	cr_assert(library, "%s", dlerror());
+	cr_assert_eq(pthread_create(&thread, NULL, use, &library), 0);
+	pthread_join(thread, &right);
+	cr_assert(right);
+	cr_assert(use(&library));
+}

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* events: what a program is told of its host's lease without asking. The agent never helps. */
+#define _GNU_SOURCE
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <poll.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tests/lib/fake_agent.h"
+
+#define LIFE ((uint64_t)FAKE_INCARNATION)
+
+static struct fake fake;
+static paxshm_session *session;
+static struct paxshm_event event;
+
+static void start(void)
+{
+	fake_start(&fake);
+	session = fake_open(&fake, 10000);
+	event = (struct paxshm_event)PAXSHM_INIT(event);
+}
+
+static void stop(void)
+{
+	paxshm_close(session);
+	fake_stop(&fake);
+}
+
+TestSuite(events, .init = start, .fini = stop, .timeout = 60);
+
+static paxshm_lock_handle *acquired(const char *key)
+{
+	paxshm_lock_handle *l = NULL;
+
+	cr_assert_eq(paxshm_lock_ref(session, key, strlen(key), &l), 0);
+	cr_assert_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+	return l;
+}
+
+static int next(void)
+{
+	return paxshm_next_event(session, &event);
+}
+
+static bool readable(int fd, int timeout_ms)
+{
+	struct pollfd p = { .fd = fd, .events = POLLIN };
+
+	return poll(&p, 1, timeout_ms) == 1;
+}
+
+/* Waits for the descriptor until there is an event: it may be readable for nothing. */
+static uint32_t await_event(int fd)
+{
+	int rc;
+
+	do {
+		cr_assert(readable(fd, -1));
+		rc = next();
+	} while (rc == 0);
+	cr_assert_eq(rc, 1, "%d", rc);
+	return event.kind;
+}
+
+static int fd_of(void)
+{
+	int fd = paxshm_fd(session);
+
+	cr_assert_geq(fd, 0, "%d", fd);
+	return fd;
+}
+
+Test(events, without_events_nothing_is_readable)
+{
+	int fd = fd_of();
+
+	acquired("k");
+	cr_expect_eq(next(), 0);
+	cr_expect_eq(event.kind, 0);
+	cr_expect_not(readable(fd, 0));
+	fake_lease(&fake, 3600 * NS_PER_S);
+	cr_expect_eq(next(), 0);
+	cr_expect_not(readable(fd, 0));
+	cr_expect_eq(paxshm_fd(session), fd, "the session has one");
+}
+
+/* The agent stands still all the time: the end of a lease needs nobody to tell of it. */
+Test(events, the_end_of_a_lease_and_its_renewal_are_events)
+{
+	fake_lease(&fake, 30 * NS_PER_MS);
+	int fd = fd_of();
+
+	fake_lock(&fake);
+	cr_expect_eq(await_event(fd), PAXSHM_EVENT_SUSPENDED);
+	cr_expect_null(event.lock);
+	cr_expect_eq(next(), 0, "once");
+	cr_expect_not(readable(fd, 0));
+	fake_lease(&fake, 3600 * NS_PER_S);
+	cr_expect_eq(await_event(fd), PAXSHM_EVENT_RESUMED);
+	cr_expect_eq(next(), 0, "once");
+	cr_expect_not(readable(fd, 0));
+	fake_unlock(&fake);
+}
+
+/* The timer was set for a deadline that has moved since. */
+Test(events, a_renewal_puts_the_event_off)
+{
+	fake_lease(&fake, 20 * NS_PER_MS);
+	int fd = fd_of();
+
+	fake_lease(&fake, 3600 * NS_PER_S);
+	cr_expect(readable(fd, -1), "at the old deadline");
+	cr_expect_eq(next(), 0, "for nothing");
+	cr_expect_not(readable(fd, 0));
+	fake_lease(&fake, 20 * NS_PER_MS);
+	fake_lease(&fake, NEVER);
+	cr_expect_eq(next(), 0);
+	cr_expect_not(readable(fd, 0));
+}
+
+Test(events, each_owned_handle_is_told_lost_once)
+{
+	paxshm_lock_handle *a = acquired("a"), *b = acquired("b"), *released = acquired("c"), *lost[2];
+	int fd;
+
+	cr_assert_eq(paxshm_lock_acquire(b, NULL, NULL), 0);
+	cr_assert_eq(paxshm_lock_release(released), 0);
+	fake_lease(&fake, NS_PER_MS);
+	fd = fd_of();
+	cr_expect_eq(await_event(fd), PAXSHM_EVENT_SUSPENDED);
+	fake_down(&fake);
+	for (unsigned i = 0; i < 2; i++) {
+		cr_expect_eq(await_event(fd), PAXSHM_EVENT_LOST);
+		lost[i] = event.lock;
+		event.lock = NULL;
+	}
+	cr_expect((lost[0] == a && lost[1] == b) || (lost[0] == b && lost[1] == a));
+	cr_expect_eq(next(), 0, "not back yet");
+	fake_up(&fake, LIFE + 1);
+	cr_expect_eq(next(), 0, "nor now");
+	fake_lease(&fake, NEVER);
+	cr_expect_eq(await_event(fd), PAXSHM_EVENT_RESUMED);
+	cr_expect_eq(next(), 0);
+
+	/* What is acquired anew can be lost anew. */
+	cr_expect_eq(paxshm_lock_release(a), -ESTALE);
+	cr_expect_eq(paxshm_lock_acquire(a, NULL, NULL), 0);
+	fake_down(&fake);
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
+	cr_expect_eq(event.lock, a);
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_SUSPENDED);
+	cr_expect_eq(next(), 0);
+}
+
+Test(events, what_was_lost_is_told_before_the_host_is_back)
+{
+	acquired("a");
+	fake_lease(&fake, 0);
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_SUSPENDED);
+	fake_down(&fake);
+	fake_up(&fake, LIFE + 1);
+	fake_lease(&fake, NEVER);
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_RESUMED);
+}
+
+Test(events, it_is_readable_while_there_is_another)
+{
+	int fd = fd_of();
+
+	acquired("a");
+	acquired("b");
+	acquired("c");
+	fake_down(&fake);
+	fake_up(&fake, LIFE + 1);
+	fake_lease(&fake, NEVER);
+	for (unsigned i = 0; i < 3; i++) {
+		cr_expect_eq(next(), 1);
+		cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
+		cr_expect(readable(fd, 10000));
+	}
+	cr_expect_eq(next(), 0);
+	cr_expect_not(readable(fd, 0));
+}
+
+Test(events, the_end_of_the_session_is_the_last_that_is_told)
+{
+	paxshm_lock_handle *a = acquired("a");
+	int fd = fd_of();
+
+	acquired("b");
+	cr_expect_eq(paxshm_lock_release(a), 0);
+	fake_hang_up(&fake);
+	cr_expect(readable(fd, -1));
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
+	cr_expect_neq(event.lock, a);
+	for (unsigned i = 0; i < 2; i++) {
+		cr_expect_eq(next(), -ENOTCONN);
+		cr_expect(readable(fd, 0));
+	}
+}
+
+Test(events, events_need_no_descriptor)
+{
+	unsigned fds = fake_count_fds();
+
+	fake_lease(&fake, 0);
+	cr_expect_eq(next(), 1);
+	cr_expect_eq(event.kind, PAXSHM_EVENT_SUSPENDED);
+	cr_expect_eq(fake_count_fds(), fds);
+}
+
+Test(events, the_descriptors_end_with_the_session)
+{
+	unsigned fds;
+	paxshm_session *s;
+
+	fds = fake_count_fds();
+	s = fake_open(&fake, 1000);
+	cr_assert_geq(paxshm_fd(s), 0);
+	paxshm_close(s);
+	fake_until(&fake, &fake.closes, 1);
+	while (fake_count_fds() > fds + 1) /* the fake's own copies of the session's segment and socket */
+		usleep(500);
+}
+
+Test(events, wrong_arguments_and_other_processes_are_refused)
+{
+	int status;
+
+	cr_expect_eq(paxshm_fd(NULL), -EINVAL);
+	cr_expect_eq(paxshm_next_event(NULL, &event), -EINVAL);
+	cr_expect_eq(paxshm_next_event(session, NULL), -EINVAL);
+	event.size = 0;
+	fake_lease(&fake, 0);
+	cr_expect_eq(next(), -EINVAL);
+	event.size = sizeof(event);
+	cr_expect_eq(next(), 1, "it was not taken");
+
+	pid_t pid = fork();
+	if (pid == 0)
+		_exit(paxshm_fd(session) == -EPERM && next() == -EPERM ? 7 : 1);
+	cr_assert_eq(waitpid(pid, &status, 0), pid);
+	cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 7);
+}

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include <pty.h>
+#include <signal.h>
+#include <sys/ioctl.h>
+#include <termios.h>
+#include <utmp.h>
+
+#include "tests/tools/paxctl/served.h"
+
+static struct served served;
+static struct plain_host *host;
+
+static void setup(void)
+{
+	served_start(&served);
+	host = served.host;
+	plain_open(host);
+}
+
+static void teardown(void)
+{
+	served_stop(&served);
+}
+
+TestSuite(top, .init = setup, .fini = teardown, .timeout = 30);
+
+static bool stop_using;
+
+/* Takes and frees the lock a hundred times in each turn. */
+static void *use(void *with)
+{
+	const struct timespec nap = { .tv_nsec = 1000000 };
+
+	while (!atom_load_acquire(&stop_using)) {
+		for (int i = 0; i < 100; i++)
+			gate_free(plain_gate(host), 2, plain_take(host, 2, sys_coarse_ns()));
+		nanosleep(&nap, NULL);
+	}
+	return with;
+}
+
+Test(top, one_sample_where_it_is_no_terminal)
+{
+	pthread_t user;
+
+	cr_assert_eq(pthread_create(&user, NULL, use, NULL), 0);
+	struct said *said = served_run(command_top, "-d", "0.3", NULL, NULL);
+
+	atom_store_release(&stop_using, true);
+	pthread_join(user, NULL);
+	cr_expect_eq(said->status, 0);
+	served_says(said, "host1 in plain: quorum, leader unknown; lease without end");
+	const char *head = strstr(said->out, "  TAKEN/S HANDED/S LOST/S WAIT HOSTS      PID PROGRAM          KEY\n");
+	cr_assert(head, "%s", said->out);
+	cr_expect_null(strstr(strchr(head, '\n'), "TAKEN/S"), "one sample");
+	cr_expect_null(strchr(said->out, '\033'), "plain text");
+	double rate = atof(strchr(head, '\n'));
+	cr_expect(rate > 1000 && rate < 1e6, "%g a second", rate);
+}
+
+/* After a while the lock has a row for a quarter of the time only. */
+static void *come_and_go(void *with)
+{
+	const struct timespec steady = { .tv_nsec = 300000000 }, away = { .tv_nsec = 12000000 }, here = { .tv_nsec = 4000000 };
+
+	for (nanosleep(&steady, NULL); !atom_load_acquire(&stop_using); nanosleep(&here, NULL)) {
+		struct lock_value value = table_value(host->tables, host->row);
+
+		table_remove(host->tables, NULL, host->row);
+		nanosleep(&away, NULL);
+		host->row = table_insert(host->tables, NULL, "k", 1);
+		table_set(host->tables, NULL, host->row, &value);
+		table_set_gate(host->tables, NULL, host->row, PLAIN_GATE);
+	}
+	return with;
+}
+
+Test(top, lock_that_hosts_fight_over_is_in_nearly_every_sample)
+{
+	pthread_t user, fight;
+	unsigned n = 0;
+
+	cr_assert_eq(pthread_create(&user, NULL, use, NULL), 0);
+	cr_assert_eq(pthread_create(&fight, NULL, come_and_go, NULL), 0);
+	struct said *said = served_run(command_top, "-n", "20", "-d", "0.05");
+
+	atom_store_release(&stop_using, true);
+	pthread_join(user, NULL);
+	pthread_join(fight, NULL);
+	for (const char *at = said->out; (at = strstr(at, " k\n")); at++)
+		n++;
+	cr_expect_geq(n, 16, "%u of 20: %s", n, said->out);
+}
+
+Test(top, owner_waiters_and_hand_overs)
+{
+	plain_take(host, 2, 1);
+	plain_join(host, 3, 1);
+	plain_join(host, 4, 1);
+	plain_ask(host, 3);
+	served_says(served_run(command_top, "-d", "0.05", NULL, NULL), "      0.0      0.0    0.0    2     1      102 prog-2           k\n");
+	cr_assert_eq(gate_close(&host->gates, PLAIN_GATE), GATE_WAITS);
+	served_says(served_run(command_top, "-d", "0.05", NULL, NULL), "prog-2          <k\n");
+}
+
+Test(top, lock_of_another_host_is_shown_when_this_one_waits_for_it)
+{
+	plain_take(host, 2, 1);
+	plain_join(host, 3, 1);
+	plain_ask(host, 2);
+	plain_give_back(host);
+	served_says(served_run(command_top, "-d", "0.05", NULL, NULL), "      0.0      0.0    0.0    1     1        -                  k\n");
+	served_says(served_run(command_top, "--json", "-d", "0.05", NULL), "\"host\": \"host2\"");
+}
+
+Test(top, shared_lock_and_who_waits_for_it)
+{
+	struct lock_release release = { .delegation = plain_terms(host)->delegation };
+
+	cr_assert_eq(lock_table_release(host->tables, NULL, 1, "k", 1, &release, &host->row), LOCK_FREED);
+	plain_ask_as(host, 2, LOCK_MODE_PR);
+	served_says(served_run(command_top, "-d", "0.05", NULL, NULL), "KEY\n"); /* and no more: it is others' */
+	cr_expect_null(strstr(served_run(command_top, "-d", "0.05", NULL, NULL)->out, "k\n"));
+	plain_ask_as(host, 1, LOCK_MODE_PR);
+	plain_claim(host, 2, CLAIM_SHOWN_SHARES, LOCK_MODE_PR, 1);
+	plain_claim(host, 3, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, 1);
+	served_says(served_run(command_top, "-d", "0.05", NULL, NULL), "        -        -      -    1     0      102 prog-2           k\n");
+}
+
+Test(top, as_many_samples_as_asked_for)
+{
+	struct said *said = served_run(command_top, "-n", "3", "-d", "0.02");
+	unsigned n = 0;
+
+	for (const char *at = said->out; (at = strstr(at, "TAKEN/S")); at++)
+		n++;
+	cr_expect_eq(n, 3);
+	served_says(said, "kept");
+}
+
+Test(top, json_is_one_document_a_sample)
+{
+	struct said *said = served_run(command_top, "--json", "-d", "0.02", NULL);
+
+	cr_expect_eq(said->status, 0);
+	served_says(said, "\"taken_per_s\": 0.0");
+	served_says(said, "\"key\": \"k\"");
+	cr_expect_eq(said->out[0], '{');
+	said = served_run(command_top, "--json", "-d", "0.02", "-n2");
+	served_says(said, "}\n{\n");
+}
+
+Test(top, no_quorum_is_the_exit_status)
+{
+	host->tables->quorum = 0;
+	cr_expect_eq(served_run(command_top, "-d", "0.02", NULL, NULL)->status, EXIT_NO_QUORUM);
+}
+
+Test(top, usage)
+{
+	cr_expect_eq(served_run(command_top, "-n", "0", NULL, NULL)->status, EXIT_USAGE);
+	cr_expect_eq(served_run(command_top, "-n", "-1", NULL, NULL)->status, EXIT_USAGE);
+	cr_expect_eq(served_run(command_top, "-n", "x", NULL, NULL)->status, EXIT_USAGE);
+	cr_expect_eq(served_run(command_top, "-d", "0", NULL, NULL)->status, EXIT_USAGE);
+	cr_expect_eq(served_run(command_top, "x", NULL, NULL, NULL)->status, EXIT_USAGE);
+}
+
+/* ---- on a terminal ---- */
+
+struct seat {
+	int master, slave;
+	pid_t child;
+	char out[65536];
+	size_t n;
+	struct termios before;
+};
+
+static void sit_down(struct seat *seat)
+{
+	struct winsize size = { .ws_row = 24, .ws_col = 80 };
+
+	cr_assert_eq(openpty(&seat->master, &seat->slave, NULL, NULL, &size), 0);
+	cr_assert_eq(tcgetattr(seat->slave, &seat->before), 0);
+	fflush(stdout);
+	seat->child = fork();
+	if (seat->child == 0) {
+		char *argv[] = { "paxctl top", "-d", "0.05", NULL };
+		struct common common = { 0 };
+
+		close(seat->master); /* else the terminal would outlive the test's end of it */
+		login_tty(seat->slave);
+		signal(SIGINT, SIG_DFL);
+		alarm(20); /* it may have to be ended when no test waits for it any more */
+		int rc = command_top(3, argv, &common);
+		fflush(stdout);
+		_exit(rc);
+	}
+}
+
+/* Reads until `text` has come after what was looked at before. */
+static void seat_until(struct seat *seat, const char *text)
+{
+	size_t from = seat->n;
+
+	while (!memmem(seat->out + from, seat->n - from, text, strlen(text))) {
+		struct pollfd p = { .fd = seat->master, .events = POLLIN };
+
+		cr_assert_eq(poll(&p, 1, 10000), 1, "\"%s\" does not come", text);
+		ssize_t got = read(seat->master, seat->out + seat->n, sizeof(seat->out) - seat->n);
+		cr_assert_gt(got, 0);
+		seat->n += (size_t)got;
+	}
+}
+
+static int stand_up(struct seat *seat)
+{
+	struct termios after;
+	int status;
+
+	seat_until(seat, "\033[?25h\033[?1049l");
+	cr_assert_eq(waitpid(seat->child, &status, 0), seat->child);
+	cr_assert_eq(tcgetattr(seat->slave, &after), 0);
+	cr_expect_eq(after.c_lflag, seat->before.c_lflag, "the terminal is as it was");
+	close(seat->master);
+	close(seat->slave);
+	return status;
+}
+
+Test(top, terminal_is_refreshed_in_place_and_given_back_on_q)
+{
+	static struct seat seat;
+
+	sit_down(&seat);
+	seat_until(&seat, "\033[?1049h");
+	seat_until(&seat, "TAKEN/S");
+	seat_until(&seat, "\033[H"); /* again from the top */
+	seat_until(&seat, "TAKEN/S");
+	cr_assert_eq(write(seat.master, "xq", 2), 2);
+
+	int status = stand_up(&seat);
+
+	cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 0, "%x", status);
+}
+
+Test(top, terminal_is_given_back_on_interrupt)
+{
+	static struct seat seat;
+
+	sit_down(&seat);
+	seat_until(&seat, "TAKEN/S");
+	cr_assert_eq(write(seat.master, "\003", 1), 1); /* Ctrl-C */
+
+	int status = stand_up(&seat);
+
+	cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 0, "%x", status);
+}
+
+Test(top, terminal_is_given_back_before_a_signal_ends_it)
+{
+	static struct seat seat;
+
+	sit_down(&seat);
+	seat_until(&seat, "TAKEN/S");
+	kill(seat.child, SIGTERM);
+
+	int status = stand_up(&seat);
+
+	cr_expect(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM, "%x", status);
+}
+
+Test(top, terminal_is_given_back_while_it_is_stopped)
+{
+	static struct seat seat;
+	int status;
+
+	sit_down(&seat);
+	seat_until(&seat, "TAKEN/S");
+	kill(seat.child, SIGTSTP);
+	seat_until(&seat, "\033[?25h\033[?1049l");
+	cr_assert_eq(waitpid(seat.child, &status, WUNTRACED), seat.child);
+	cr_assert(WIFSTOPPED(status));
+	kill(seat.child, SIGCONT);
+	seat_until(&seat, "\033[?1049h");
+	seat_until(&seat, "TAKEN/S");
+	cr_assert_eq(write(seat.master, "q", 1), 1);
+	cr_expect_eq(stand_up(&seat), 0);
+}
+
+Test(top, ends_when_its_terminal_is_gone)
+{
+	static struct seat seat;
+	int status;
+
+	signal(SIGHUP, SIG_IGN); /* as under nohup: it must see for itself */
+	sit_down(&seat);
+	seat_until(&seat, "TAKEN/S");
+	close(seat.slave);
+	close(seat.master);
+	cr_assert_eq(waitpid(seat.child, &status, 0), seat.child);
+	cr_expect(WIFSIGNALED(status) && WTERMSIG(status) == SIGHUP, "%x", status);
+}
+
+/* This host has one lock more, at another gate. */
+static void have(const char *key, uint32_t gate)
+{
+	const struct lock_request q = { .host = 1, .mode = LOCK_MODE_EX, .incarnation = PLAIN_INCARNATION };
+	uint32_t row;
+
+	lock_table_acquire(host->tables, NULL, &q, key, strlen(key), &row);
+
+	struct lock_value value = table_value(host->tables, row);
+
+	value.gate = gate;
+	table_set(host->tables, NULL, row, &value);
+	*tables_terms(host->tables, gate) = *plain_terms(host);
+	tables_terms(host->tables, gate)->delegation = value.delegation;
+	host->gates.gates[gate].word = plain_gate(host)->word;
+}
+
+static void widen(struct seat *seat, unsigned short columns)
+{
+	const struct winsize size = { .ws_row = 24, .ws_col = columns };
+
+	cr_assert_eq(ioctl(seat->master, TIOCSWINSZ, &size), 0);
+}
+
+Test(top, narrow_terminal_shows_fewer_columns_and_both_ends_of_keys)
+{
+	static struct seat seat;
+
+	have("results/2026/run-0041.h5", 1);
+	have("results/2026/run-0042.h5", 2);
+	sit_down(&seat);
+	seat_until(&seat, "  TAKEN/S LOST/S WAIT HOSTS      PID PROGRAM          KEY");
+	seat_until(&seat, " results/2026/run-0041.h5\033[K");
+	widen(&seat, 60);
+	seat_until(&seat, "  TAKEN/S WAIT HOSTS      PID  KEY");
+	widen(&seat, 32);
+	seat_until(&seat, "  TAKEN/S  KEY");
+	seat_until(&seat, " results/2...n-0041.h5\033[K");
+	widen(&seat, 120);
+	seat_until(&seat, "  TAKEN/S HANDED/S LOST/S");
+	cr_assert_eq(write(seat.master, "q", 1), 1);
+	cr_expect_eq(stand_up(&seat), 0);
+}

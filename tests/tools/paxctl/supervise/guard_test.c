@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include <string.h>
+#include <sys/wait.h>
+
+#include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/process_tree.h"
+#include "tests/tools/paxctl/script.h"
+
+static void setup(void)
+{
+	script_setup();
+	process_tree_init();
+}
+
+TestSuite(guard, .init = setup);
+
+/* What must_end() answers: by a time, renewed at each look, or renewed once it was told. */
+static struct {
+	uint64_t end, renewal_ms;
+	unsigned looks;
+} lease;
+
+static uint64_t no_end(struct guard *g)
+{
+	(void)g;
+	return GUARD_NO_END;
+}
+
+static uint64_t until_end(struct guard *g)
+{
+	(void)g;
+	return lease.end;
+}
+
+static uint64_t renewed_at_each_look(struct guard *g)
+{
+	(void)g;
+	lease.looks++;
+	return guard_now_ms() + lease.renewal_ms;
+}
+
+static uint64_t renewed_too_late(struct guard *g)
+{
+	(void)g;
+	return lease.looks++ ? GUARD_NO_END : lease.end;
+}
+
+/* Starts a command that says "ready", and sets its end from there. */
+static void start(struct child *c, const char *script, uint64_t end_ms)
+{
+	cr_assert_eq(script_start(c, script), 0);
+	cr_assert_eq(script_go(c), 0);
+	script_await();
+	lease.end = guard_now_ms() + end_ms;
+}
+
+static int guarded(struct child *c, uint64_t grace_ms, uint64_t (*must_end)(struct guard *))
+{
+	struct guard g = { .must_end = must_end, .event_fd = -1, .grace_ms = grace_ms, .margin_ms = 60000 };
+	struct foreground nobody = { .fd = -1 };
+	int status = guard_wait(&g, c, &nobody);
+
+	child_drop(c);
+	return status;
+}
+
+static bool killed(int status)
+{
+	return WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
+}
+
+#define OBEDIENT "trap 'echo told; exit 3' TERM; echo ready; while :; do sleep 0.01; done"
+#define STUBBORN "trap 'echo told' TERM; echo ready; while :; do sleep 0.01; done"
+
+Test(guard, a_command_ends_as_it_likes)
+{
+	struct child c;
+
+	start(&c, "echo ready; exit 5", 0);
+	int status = guarded(&c, 2000, no_end);
+	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 5);
+	cr_assert_str_eq(script_written(), "");
+}
+
+Test(guard, before_its_time_has_come_it_is_told)
+{
+	struct child c;
+
+	start(&c, OBEDIENT, 60300);
+	int status = guarded(&c, 60000, until_end);
+	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 3);
+	cr_assert_geq(guard_now_ms(), lease.end - 60000, "no earlier than its grace before");
+	cr_assert_lt(guard_now_ms(), lease.end);
+	cr_assert_str_eq(script_written(), "told\n");
+}
+
+Test(guard, by_its_time_it_is_dead_and_was_told_before)
+{
+	struct child c;
+
+	start(&c, STUBBORN, 600);
+	cr_assert(killed(guarded(&c, 400, until_end)));
+	cr_assert_geq(guard_now_ms(), lease.end, "it has all the time there is");
+	cr_assert_str_eq(script_written(), "told\n", "once");
+}
+
+Test(guard, told_late_it_has_what_is_left_of_its_time)
+{
+	struct child c;
+
+	start(&c, STUBBORN, 100);
+	cr_assert(killed(guarded(&c, 60000, until_end)));
+	cr_assert_geq(guard_now_ms(), lease.end);
+	cr_assert_lt(guard_now_ms(), lease.end + 30000);
+}
+
+Test(guard, when_its_time_is_over_it_is_killed_at_once)
+{
+	struct child c;
+
+	start(&c, STUBBORN, 0);
+	lease.end = 0;
+	uint64_t begin = guard_now_ms();
+	cr_assert(killed(guarded(&c, 60000, until_end)));
+	cr_assert_lt(guard_now_ms(), begin + 30000);
+}
+
+Test(guard, renewed_in_time_it_hears_nothing)
+{
+	struct child c;
+
+	start(&c, "trap 'exit 3' TERM; echo ready; sleep 0.6; exit 4", 0);
+	lease.renewal_ms = 2250; /* it is told if the guard gets no core for the difference */
+	int status = guarded(&c, 2000, renewed_at_each_look);
+	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 4);
+	cr_assert_gt(lease.looks, 1, "it was close each time");
+}
+
+Test(guard, a_lease_that_is_far_from_its_end_is_left_alone)
+{
+	struct child c;
+
+	start(&c, "echo ready; sleep 0.3; exit 4", 0);
+	lease.renewal_ms = 60000;
+	guarded(&c, 2000, renewed_at_each_look);
+	cr_assert_leq(lease.looks, 3, "at the begin, and when something happens");
+}
+
+Test(guard, once_told_it_must_end_whatever_is_renewed)
+{
+	struct child c;
+
+	start(&c, STUBBORN, 100);
+	cr_assert(killed(guarded(&c, 200, renewed_too_late)));
+	cr_assert_geq(guard_now_ms(), lease.end);
+}
+
+Test(guard, one_that_is_stopped_hears_it_too)
+{
+	struct child c;
+
+	start(&c, OBEDIENT, 60000);
+	kill(c.pid, SIGSTOP);
+	int status = guarded(&c, 60000, until_end);
+	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 3);
+}
+
+/* ---- those whom it started ---- */
+
+Test(guard, all_whom_it_started_are_killed_with_it)
+{
+	struct child c;
+
+	start(&c, "trap '' TERM; (sleep 60 & sleep 60) & setsid sleep 60 & echo ready; sleep 60", 100);
+	cr_assert(killed(guarded(&c, 50, until_end)));
+	cr_assert_str_eq(script_written(), "", "and this ends");
+}
+
+Test(guard, whom_an_obedient_command_leaves_is_told_as_well)
+{
+	struct child c;
+
+	start(&c, "sh -c 'trap \"echo child told; exit\" TERM; echo ready; while :; do sleep 0.01; done' & wait", 60000);
+	int status = guarded(&c, 60000, until_end);
+	cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
+	cr_assert_str_eq(script_written(), "child told\n");
+}
+
+Test(guard, whom_a_command_leaves_that_ended_by_itself_goes_on)
+{
+	struct child c;
+
+	start(&c, "(sleep 0.2; echo goes on) & echo ready", 0);
+	cr_assert_eq(guarded(&c, 2000, no_end), 0);
+	cr_assert_str_eq(script_written(), "goes on\n");
+}
+
+/* ---- the guard itself ---- */
+
+Test(guard, one_that_is_stopped_wakes_when_it_must)
+{
+	struct child c;
+	int status;
+
+	pid_t guard = fork();
+	if (guard == 0) {
+		start(&c, "trap 'kill -STOP $PPID' TERM; echo ready; while :; do sleep 0.01; done", 500);
+		_exit(killed(guarded(&c, 300, until_end)) ? 0 : 1);
+	}
+	do
+		cr_assert_eq(waitpid(guard, &status, WUNTRACED), guard);
+	while (WIFSTOPPED(status)); /* nobody here continues it */
+	cr_assert_eq(status, 0);
+}

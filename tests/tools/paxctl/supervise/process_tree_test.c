@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include <criterion/criterion.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/process_role.h"
+#include "tools/paxctl/supervise/process_tree.h"
+
+static int alive[2]; /* a process of a test ends when this pipe is closed */
+
+static void setup(void)
+{
+	process_tree_init();
+	cr_assert_eq(pipe(alive), 0);
+}
+
+TestSuite(process_tree, .init = setup, .timeout = 30);
+
+/* Starts a process with this name and a child of it, each in a session of its own. */
+static pid_t start_pair(const char *name, pid_t *ret_child)
+{
+	int told[2];
+	char byte;
+
+	cr_assert_eq(pipe(told), 0);
+	pid_t pid = fork();
+	if (pid == 0) {
+		close(alive[1]);
+		prctl(PR_SET_NAME, name);
+		setsid();
+		if (fork() == 0) {
+			prctl(PR_SET_NAME, "worker");
+			(void)!write(told[1], &(pid_t){ setsid() }, sizeof(pid_t));
+		}
+		_exit((int)read(alive[0], &byte, 1));
+	}
+	cr_assert_eq(read(told[0], ret_child, sizeof(*ret_child)), sizeof(*ret_child));
+	close(told[0]);
+	close(told[1]);
+	return pid;
+}
+
+static int end_of(pid_t pid)
+{
+	int status;
+
+	cr_assert_eq(waitpid(pid, &status, 0), pid);
+	return status;
+}
+
+static enum process_tree_fate fate(struct command_end end)
+{
+	return process_tree_fate(&end);
+}
+
+Test(process_tree, fate_under_a_lock)
+{
+	cr_expect_eq(fate((struct command_end){ .status = 0 }), PROCESS_TREE_DETACHES);
+	cr_expect_eq(fate((struct command_end){ .status = W_EXITCODE(1, 0) }), PROCESS_TREE_DETACHES);
+	cr_expect_eq(fate((struct command_end){ .status = SIGSEGV }), PROCESS_TREE_ENDS);
+	cr_expect_eq(fate((struct command_end){ .asked_to_end = true }), PROCESS_TREE_ENDS);
+	cr_expect_eq(fate((struct command_end){ .hung_up = true }), PROCESS_TREE_DETACHES);
+	cr_expect_eq(fate((struct command_end){ .status = W_EXITCODE(1, 0), .hung_up = true }), PROCESS_TREE_ENDS);
+}
+
+Test(process_tree, fate_under_a_name)
+{
+	cr_expect_eq(fate((struct command_end){ .under_name = true }), PROCESS_TREE_CONTINUES);
+	cr_expect_eq(fate((struct command_end){ .under_name = true, .hung_up = true }), PROCESS_TREE_CONTINUES);
+	cr_expect_eq(fate((struct command_end){ .under_name = true, .status = W_EXITCODE(1, 0) }), PROCESS_TREE_ENDS);
+	cr_expect_eq(fate((struct command_end){ .under_name = true, .asked_to_end = true }), PROCESS_TREE_ENDS);
+}
+
+Test(process_tree, a_signal_reaches_all_descendants)
+{
+	pid_t child, parent = start_pair("a (b) c", &child);
+
+	process_tree_signal(SIGTERM);
+	cr_expect_eq(end_of(parent), SIGTERM);
+	cr_expect_not(process_tree_is_empty(), "the orphan was not waited for");
+	cr_expect_eq(end_of(child), SIGTERM);
+	cr_expect(process_tree_is_empty());
+}
+
+Test(process_tree, an_orphan_takes_the_place_of_its_parent)
+{
+	pid_t child, parent = start_pair("master", &child);
+	siginfo_t info;
+
+	cr_expect_eq(process_tree_first(), parent);
+	kill(parent, SIGKILL);
+	cr_assert_eq(waitid(P_PID, (id_t)parent, &info, WEXITED | WNOWAIT), 0);
+	cr_expect_eq(process_tree_first(), child);
+	process_tree_kill();
+	cr_expect_eq(process_tree_first(), 0);
+}
+
+Test(process_tree, what_serves_another_name_is_left_out)
+{
+	static const char *const roles[] = { ROLE_ENSURE_FRONT, ROLE_ENSURE_GUARD, ROLE_WATCHER };
+	pid_t child;
+	int status, ended = 0;
+
+	for (unsigned i = 0; i < 3; i++)
+		start_pair(roles[i], &child);
+	cr_expect(process_tree_is_empty());
+	pid_t member = start_pair(ROLE_NAME_GUARD, &child);
+
+	cr_expect_eq(process_tree_first(), member);
+	process_tree_kill();
+	close(alive[1]);
+	for (; wait(&status) > 0; ended++)
+		cr_expect_eq(status, 0);
+	cr_expect_eq(ended, 6);
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define HOSTS 3
+#include "tests/tools/paxshmd/agent_rig.h"
+
+#include "tools/paxshmd/agent/replication/replication.h"
+
+static void lose_memory(uint16_t id)
+{
+	struct host *h = &hosts[id];
+
+	agent_free(h->agent);
+	h->up = false;
+	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
+	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
+	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
+	for (unsigned i = 1; i <= n_hosts; i++)
+		if (i != id && hosts[i].up)
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
+	h->config.founding = false;
+	h->config.nonce += 1000;
+	h->config.record = h->record;
+	h->config.record.kept = true;
+	h->config.record.gone_ns = now_ns;
+}
+
+static void start(uint16_t id)
+{
+	start_agent(&hosts[id]);
+	link_all(&hosts[id]);
+}
+
+static bool votes(uint16_t id)
+{
+	return agent_paxos(hosts[id].agent)->config.votes;
+}
+
+/* All have lost their state once, and so has the third one now. */
+static void restart_third(uint32_t era_on_disk)
+{
+	keeps_records = true;
+	n_voters = 3;
+	ready(3, 16);
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	for (uint16_t id = 1; id <= 3; id++)
+		start(id);
+	pass(3000);
+	for (uint16_t id = 1; id <= 3; id++)
+		cr_assert(votes(id));
+	cr_assert_eq(hosts[3].record.era, 1);
+	lose_memory(3);
+	hosts[3].config.record.era = era_on_disk;
+	listen_for = "event=record.old";
+	start(3);
+	settle();
+	cr_assert_not(votes(3), "its former state had this vote");
+	pass(3000);
+	cr_assert(votes(3), "the others gave it back");
+}
+
+Test(stale_era_file, a_voter_with_an_old_record_is_told)
+{
+	restart_third(0);
+	cr_assert_gt(hosts[3].heard, 0);
+}
+
+Test(stale_era_file, one_whose_record_is_right_has_nothing_to_say)
+{
+	restart_third(1);
+	cr_assert_eq(hosts[3].heard, 0);
+}

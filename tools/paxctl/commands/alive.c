@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl alive NAME: for `if` and `while`: the exit status is the answer. */
+#include <string.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+
+int command_alive(int argc, char **argv, struct common *common)
+{
+	static const struct argp argp = {
+		.parser = parse_key,
+		.args_doc = "NAME",
+		.doc = "Exits 0 if a program runs under NAME, 1 if none does. Starts nothing, and prints nothing without --json.",
+		.children = common_json_children,
+	};
+	char text[ESCAPED_MAX];
+	int failed = 0;
+
+	command_parse(&argp, argc, argv, common);
+	size_t len = strlen(common->key);
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	int rc = paxshm_alive(s, common->key, len);
+	paxshm_close(s);
+	if (rc < 0)
+		return fail_for_name(escape_key(common->key, len, text), rc);
+	if (common->json)
+		failed = name_answer(common->key, "alive", rc);
+	return failed ? failed : rc ? 0
+				    : EXIT_CONFLICT;
+}

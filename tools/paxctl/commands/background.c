@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/commands/background.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "lib/base/process_role.h"
+#include "tools/paxctl/supervise/foreground.h"
+#include "tools/paxctl/commands/run.h"
+#include "tools/paxctl/common/signals.h"
+
+#define TELL_FD 3
+#define ONLY_FD 4 /* the file of output_path(), locked as long as there is a minder of this user here */
+
+const char *background_output(const struct background *b, paxshm_session *s, const char *key, char path[OUTPUT_PATH_MAX])
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+
+	if (b->output)
+		return b->output;
+	(void)!paxshm_status(s, 0, &st);
+	return output_path(&st, key, strlen(key), path);
+}
+
+/* ---- in the new process ---- */
+
+struct files {
+	int in, out, tell, only;
+};
+
+/* Leaves descriptors 0 to 4 open, and no other: none of the caller's. */
+static void take_files(const struct files *f)
+{
+	int given[] = { f->in, f->out, f->out, f->tell, f->only };
+
+	for (unsigned fd = 0; fd < ARRAY_LEN(given); fd++)
+		given[fd] = fcntl(given[fd], F_DUPFD, ARRAY_LEN(given)); /* else the next one could be overwritten */
+	for (int fd = 0; fd < (int)ARRAY_LEN(given); fd++)
+		if (dup3(given[fd], fd, fd < TELL_FD ? 0 : O_CLOEXEC) < 0)
+			_exit(EXIT_OS); /* no descriptor is left */
+	compat_close_from(ARRAY_LEN(given));
+}
+
+/* Nobody needs an empty file. */
+static void tidy_up(const char *own)
+{
+	struct stat st;
+
+	if (fstat(ONLY_FD, &st) == 0 && st.st_size == 0)
+		unlink(own);
+}
+
+static _Noreturn void background_main(const struct background *b, const struct files *files, const char *own, const char *key, uint64_t deadline_ns)
+{
+	struct common common = *b->common;
+	struct lock_options options = { .common = &common, .is_name = true, .restart = b->restart, .key = key, .argv = b->argv, .how = PAXSHM_INIT(options.how), .grace_ms = b->grace_ms };
+	struct run_starter starter = { .tell = TELL_FD, .own_output = !b->output };
+
+	setsid();
+	signals_forget_caller();
+	take_files(files);
+	pass_socket_on(&common);
+	int32_t rc = start_paths_init(&starter.paths, b->folder, b->output);
+	if (rc < 0) {
+		(void)!write(TELL_FD, &rc, sizeof(rc));
+		tidy_up(own);
+		_exit(EXIT_NOT_RUN);
+	}
+	options.how.flags = PAXSHM_NOWAIT;
+	options.how.deadline_ns = deadline_ns;
+	int status = run_name(&options, &starter, b->last_argument);
+	tidy_up(own);
+	exit_like(status);
+}
+
+/* ---- in the caller ---- */
+
+static int opened(int fd, const char *path)
+{
+	if (fd >= 0)
+		return fd;
+	fprintf(stderr, "paxctl: cannot write to %s: %s; --output names another file\n", path, strerror(errno));
+	exit(EXIT_OS);
+}
+
+static int open_own(const char *path)
+{
+	int fd = output_open(path);
+
+	if (fd < 0)
+		errno = -fd;
+	return opened(fd, path);
+}
+
+/* What it tells, or 0 when it was executed without a word. */
+static int hear(int fd, uint64_t deadline_ns)
+{
+	int32_t word = 0;
+
+	for (;;) {
+		uint64_t now_ns = paxshm_deadline_ms(0);
+		uint64_t left_ms = deadline_ns > now_ns ? (deadline_ns - now_ns) / 1000000 + 1 : 0;
+		int n = poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, !deadline_ns || left_ms > INT_MAX ? -1 : (int)left_ms);
+
+		if (n > 0)
+			return read(fd, &word, sizeof(word)) == sizeof(word) ? word : 0;
+		if (n == 0)
+			return -ETIMEDOUT;
+	}
+}
+
+static int start(const struct background *b, struct files *f, const char *own, const char *key, uint64_t deadline_ns)
+{
+	int tell[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, tell) < 0)
+		return -errno;
+	f->tell = tell[1];
+	fflush(NULL);
+	pid_t pid = fork();
+	if (pid == 0) {
+		/* The new process is independent of the caller's program from its first instruction. */
+		prctl(PR_SET_NAME, ROLE_ENSURE_FRONT);
+		if (fork() == 0) /* nobody has to wait for its end */
+			background_main(b, f, own, key, deadline_ns);
+		_exit(0);
+	}
+	int rc = pid < 0 ? -errno : 0;
+	close(tell[1]);
+	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+	if (rc == 0)
+		rc = hear(tell[0], deadline_ns);
+	close(tell[0]);
+	return rc;
+}
+
+int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns)
+{
+	struct background without = *b;
+	struct files f = { .in = open("/dev/null", O_RDONLY | O_CLOEXEC) };
+	char own[OUTPUT_PATH_MAX];
+
+	without.output = NULL;
+	background_output(&without, s, key, own);
+	f.only = open_own(own);
+	f.out = b->output ? opened(open(b->output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666), b->output) : open_own(own);
+	int rc = flock(f.only, LOCK_EX | LOCK_NB) < 0 ? -EBUSY : start(b, &f, own, key, deadline_ns);
+	close(f.in);
+	close(f.out);
+	close(f.only);
+	return rc;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * background: a program under a name (run.h), started from here in the background: in a session of its own, with nothing
+ * of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
+ * (process_tree.h). The caller's control group keeps it, so it ends with the Slurm step or the unit.
+ *
+ * Who may enter: ensure.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
+#define PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
+
+#include "tools/paxctl/common/output.h"
+#include "tools/paxctl/common/paxctl.h"
+
+struct background {
+	const struct common *common;
+	char **argv;
+	const char *output; /* a file; NULL: that of output_path() */
+	const char *folder; /* where it runs; NULL: here */
+	uint64_t grace_ms;
+	bool restart; /* where it does not get the name it stands by: one for each host, name and user */
+	char *last_argument;
+};
+
+/* Waits until it is executed. 0: it was; -EBUSY: somebody else has the name, or is about to start the program; -ETIMEDOUT:
+ * the start goes on; or another error, and above 0 the reason why it ended at once. */
+int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns);
+
+/* The file with its output. Fills `path` if it needs to. */
+const char *background_output(const struct background *b, paxshm_session *s, const char *key, char path[OUTPUT_PATH_MAX]);
+
+#endif

@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * paxctl ensure NAME -- CMD: the program under NAME, which is started in the background if there is none.
+ *
+ * paxshm_ensure() calls it, too, with --tell: then it closes what it inherited, goes on in a process of its own, and writes
+ * one int32_t to that descriptor: 0: it runs; below 0: -errno; above: the reason why it ended at once (paxshm.h).
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tools/paxctl/commands/background.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/supervise/lock_options.h"
+#include "tools/paxctl/common/print_name.h"
+
+#define SLICE_MS 500u /* how often to look whether a name that somebody else was about to use is free */
+#define NAP_US 10000u
+#define TELL_FD 3
+
+enum { OPTION_RESTART = 256,
+       OPTION_OUTPUT,
+       OPTION_GRACE,
+       OPTION_TELL,
+       OPTION_CWD,
+       OPTION_HEX };
+
+struct ensure {
+	struct common common;
+	struct background program;
+	bool address_only, hex;
+	int tell; /* 0: a person reads the answer */
+	uint64_t deadline_ns;
+	paxshm_session *s;
+	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX];
+};
+
+/* ---- what was asked for ---- */
+
+static void set_name(struct ensure *e, const struct argp_state *state, const char *arg)
+{
+	size_t len = strlen(arg);
+	unsigned byte;
+
+	if (!e->hex) {
+		check_key(state, "name", arg);
+		strcpy(e->key, arg);
+		return;
+	}
+	if (len % 2 || len / 2 > PAXSHM_KEY_MAX)
+		argp_error(state, "\"%s\" is not a key in hexadecimal", arg);
+	for (size_t i = 0; i < len / 2; i++) {
+		if (sscanf(arg + 2 * i, "%2x", &byte) != 1 || !byte)
+			argp_error(state, "a name that is in a program's environment cannot have this byte: %.2s", arg + 2 * i);
+		e->key[i] = (char)byte;
+	}
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct ensure *e = state->input;
+	struct background *program = &e->program;
+
+	switch (key) {
+	case ARGP_KEY_INIT: state->child_inputs[0] = &e->common; return 0;
+	case 'w': e->deadline_ns = parse_deadline(state, arg); return 0;
+	case 'a': e->address_only = true; return 0;
+	case OPTION_RESTART: program->restart = true; return 0;
+	case OPTION_OUTPUT: program->output = arg; return 0;
+	case OPTION_GRACE: program->grace_ms = (uint64_t)(parse_seconds(state, arg) * 1000 + 0.999); return 0;
+	case OPTION_TELL: e->tell = atoi(arg); return 0;
+	case OPTION_CWD: program->folder = arg; return 0;
+	case OPTION_HEX: e->hex = true; return 0;
+	case ARGP_KEY_ARG:
+		if (*e->key)
+			return ARGP_ERR_UNKNOWN; /* the rest, as ARGP_KEY_ARGS */
+		set_name(e, state, arg);
+		return 0;
+	case ARGP_KEY_ARGS:
+		program->argv = state->argv + state->next;
+		if (strcmp(program->argv[0], "--") == 0)
+			program->argv++;
+		hint_at_forgotten(state, "name", e->key, program->argv);
+		return 0;
+	case ARGP_KEY_END:
+		if (!*e->key || !program->argv || !program->argv[0])
+			argp_error(state, *e->key ? "no command given (paxctl ensure NAME -- CMD...)" : "no name given");
+		return 0;
+	default:
+		return ARGP_ERR_UNKNOWN;
+	}
+}
+
+/* ---- the way to a program ---- */
+
+static bool is_over(uint64_t deadline_ns)
+{
+	return deadline_ns && paxshm_deadline_ms(0) >= deadline_ns;
+}
+
+static bool has_failed(const struct paxshm_name_info *name)
+{
+	return name->state == PAXSHM_NAME_WAITING && name->reason;
+}
+
+/* Without a quorum nobody knows what runs on other hosts. */
+static int await_quorum(const struct ensure *e, struct paxshm_status *here)
+{
+	int rc;
+
+	while ((rc = paxshm_status(e->s, 0, here)) == 0 && !here->quorum) {
+		if (is_over(e->deadline_ns))
+			return PAXSHM_NO_QUORUM;
+		usleep(NAP_US);
+	}
+	return rc;
+}
+
+/* Waits for a moment, or until a program runs (and is ready), or a later start than `old` has failed. */
+static int await_news(const struct ensure *e, uint32_t flags, const struct paxshm_name_info *old, struct paxshm_name_info *ret)
+{
+	struct paxshm_find how = PAXSHM_INIT(how);
+	uint64_t slice_ns = paxshm_deadline_ms(SLICE_MS);
+
+	how.flags = PAXSHM_FIND_FAILED | flags;
+	how.newer = has_failed(old) ? old->who.token : 0;
+	how.deadline_ns = e->deadline_ns && e->deadline_ns < slice_ns ? e->deadline_ns : slice_ns;
+	int rc = paxshm_find(e->s, e->key, strlen(e->key), &how, ret);
+	return rc == -ETIMEDOUT && !is_over(e->deadline_ns) ? 0 : rc;
+}
+
+/* Where a start fails, all who wait for it are answered, and who comes later waits for the next one. */
+static bool is_new_failure(const struct paxshm_name_info *name, const struct paxshm_name_info *old)
+{
+	return has_failed(name) && !(has_failed(old) && name->who.token == old->who.token && name->failures == old->failures);
+}
+
+/* After a start. As ensure(). When the published process has ended, its guard soon names another one, reports a
+ * failure or frees the name. */
+static int await_process(const struct ensure *e, struct paxshm_name_info *name)
+{
+	while (name_look(e->s, e->key, name) == 0) {
+		if (name->who.pid)
+			return 0;
+		if (name->state != PAXSHM_NAME_STARTING && name->state != PAXSHM_NAME_READY)
+			return has_failed(name) ? name->reason : -ECHILD;
+		if (is_over(e->deadline_ns))
+			return -ETIMEDOUT;
+		usleep(NAP_US / 10);
+	}
+	return -ECHILD;
+}
+
+/* 0: a program runs under the name; above 0: it ended at once, for this reason; below: -errno. */
+static int ensure(struct ensure *e, struct paxshm_name_info *name)
+{
+	struct paxshm_name_info old = PAXSHM_INIT(old);
+	struct paxshm_status here = PAXSHM_INIT(here);
+	bool stands_by = !e->program.restart;
+	int rc = await_quorum(e, &here);
+
+	if (rc == 0 && name_look(e->s, e->key, &old) < 0)
+		old = (struct paxshm_name_info)PAXSHM_INIT(old);
+	while (rc == 0) {
+		bool known = name_look(e->s, e->key, name) == 0;
+
+		if (known && is_new_failure(name, &old))
+			return name->reason;
+		if (known && name->who.pid && name->state != PAXSHM_NAME_STOPPING && (stands_by || name->who.host_id == here.host_id))
+			return 0;
+		if (known && name->state == PAXSHM_NAME_STOPPING)
+			usleep(NAP_US);
+		rc = known && has_failed(name) ? -EBUSY : background_start(&e->program, e->s, e->key, e->deadline_ns);
+		if (rc == 0)
+			return await_process(e, name);
+		stands_by = true;
+		if (rc == -EBUSY)
+			rc = await_news(e, 0, &old, name);
+	}
+	return rc;
+}
+
+/* Waits until the program that runs has published an address. As ensure(). */
+static int await_address(struct ensure *e, struct paxshm_name_info *name)
+{
+	const struct paxshm_name_info none = PAXSHM_INIT(none);
+	int rc = 0;
+
+	while (rc == 0 && !name->address_len) {
+		if (name->state == PAXSHM_NAME_READY)
+			return -ENODATA;
+		rc = await_news(e, PAXSHM_FIND_READY, &none, name);
+		if (rc == 0)
+			rc = name_look(e->s, e->key, name) == -ESRCH ? -ECHILD : has_failed(name) ? name->reason
+												  : 0;
+	}
+	return rc;
+}
+
+/* ---- the answer ---- */
+
+static int answer(struct ensure *e, const struct paxshm_name_info *name)
+{
+	if (e->common.json)
+		return json_print(name_json(name));
+	if (e->address_only)
+		printf("%s\n", name->address);
+	else
+		name_print_program(name);
+	return 0;
+}
+
+/* Errors of exec() and chdir(): the others are the library's. */
+static bool is_about_program(int rc)
+{
+	static const int errors[] = { ENOENT, EACCES, ENOTDIR, ELOOP, ENOEXEC, EISDIR, ETXTBSY, E2BIG, ELIBBAD };
+
+	for (unsigned i = 0; i < ARRAY_LEN(errors); i++)
+		if (rc == -errors[i])
+			return true;
+	return rc > 0;
+}
+
+static int say_failed(const struct ensure *e, int rc)
+{
+	const char *program = e->program.argv[0];
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	char reason[REASON_TEXT], path[OUTPUT_PATH_MAX];
+
+	if (is_about_program(rc)) {
+		fprintf(stderr, "paxctl: %s: %s: %s%s%s\n", e->text, program, reason_text(rc, reason), rc > 0 ? "; its output: " : "",
+			rc > 0 ? background_output(&e->program, e->s, e->key, path) : "");
+		return rc > 0 ? EXIT_CONFLICT : rc == -ENOENT ? EXIT_NOT_FOUND
+							      : EXIT_NOT_RUN;
+	}
+	if (rc == -ETIMEDOUT && name_look(e->s, e->key, &name) == 0 && name.who.pid) {
+		fprintf(stderr, "paxctl: %s: timed out: pid %u on %s has not published an address yet\n", e->text, name.who.pid, name.who.host);
+		return EXIT_CONFLICT;
+	}
+	if (rc != -ECHILD && rc != -ENODATA)
+		return fail_for_name(e->text, rc);
+	fprintf(stderr, "paxctl: %s: %s\n", e->text, rc == -ECHILD ? "the program has ended already" : "the program is ready, and has published no address");
+	return EXIT_CONFLICT;
+}
+
+/* With --json, what is known of the name follows. */
+static int fail_to_ensure(const struct ensure *e, int rc)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	int status = say_failed(e, rc);
+
+	if (e->common.json && name_print_json(e->key, name_look(e->s, e->key, &name) == 0 ? &name : NULL))
+		return EXIT_OS;
+	return status;
+}
+
+/* The caller waits for this process's end, which comes at once, and for the word. */
+static void leave_caller(int tell)
+{
+	if (dup2(tell, TELL_FD) < 0 || fcntl(TELL_FD, F_SETFD, FD_CLOEXEC) < 0)
+		exit(EXIT_OS);
+	compat_close_from(TELL_FD + 1);
+	signal(SIGPIPE, SIG_IGN); /* it may give up; the start goes on */
+	if (fork() != 0)
+		_exit(0);
+}
+
+static int tell_caller(struct ensure *e)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+
+	leave_caller(e->tell);
+	int rc = try_session(&e->common, PAXSHM_WAIT, e->deadline_ns, &e->s);
+	if (rc == 0)
+		rc = ensure(e, &name);
+	return write(TELL_FD, &(int32_t){ rc }, sizeof(int32_t)) < 0 ? EXIT_OS : 0;
+}
+
+int command_ensure(int argc, char **argv, struct common *common)
+{
+	static const struct argp_option argp_options[] = {
+		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds; fractions are allowed (default: as long as it takes)", 0 },
+		{ "address", 'a', NULL, 0, "print its address only, once it has published one", 0 },
+		{ "output", OPTION_OUTPUT, "FILE", 0, "append its output to FILE (default: a file in /tmp, which paxctl why NAME tells)", 0 },
+		{ "restart", OPTION_RESTART, NULL, 0, "start it again whenever it ends; on this host, too, when the one that runs it fails", 0 },
+		{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when it must end (default 2)", 0 },
+		{ "tell", OPTION_TELL, "FD", OPTION_HIDDEN, NULL, 0 },
+		{ "cwd", OPTION_CWD, "FOLDER", OPTION_HIDDEN, NULL, 0 },
+		{ "hex", OPTION_HEX, NULL, OPTION_HIDDEN, NULL, 0 },
+		{ 0 },
+	};
+	static const struct argp argp = {
+		.options = argp_options,
+		.parser = parse,
+		.args_doc = "NAME -- CMD [ARGUMENT...]",
+		.doc = "Prints which program runs under NAME. If there is none in the whole cluster, CMD is started here, in the background (see paxctl run)."
+		       "\v"
+		       "Exit status: 0: it runs; 1: it ended at once, or the wait timed out; 64 usage; 69 no agent; 71 another error; 75 no quorum; 126 CMD cannot be "
+		       "run; 127 CMD not found.",
+		.children = common_json_children,
+	};
+	struct ensure e = { .common = *common, .program = { .common = &e.common, .grace_ms = 2000, .last_argument = argv[argc - 1] } };
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+
+	command_parse(&argp, argc, argv, &e);
+	if (e.tell)
+		return tell_caller(&e);
+	escape_key(e.key, strlen(e.key), e.text);
+	e.s = open_session(&e.common, 0);
+	int rc = ensure(&e, &name);
+	if (rc == 0 && e.address_only)
+		rc = await_address(&e, &name);
+	int status = rc ? fail_to_ensure(&e, rc) : answer(&e, &name);
+	paxshm_close(e.s);
+	return status;
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl holder KEY: who owns this lock now. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/common/print_process.h"
+
+/* `name` NULL: there is none with this key. */
+static int print_json(const char *key, const struct paxshm_who *who, const struct paxshm_name_info *name)
+{
+	json_t *answer = json_object();
+
+	json_add_key(answer, key, strlen(key));
+	json_object_set_new(answer, "owner", who ? who_json(who) : json_null());
+	json_object_set_new(answer, "name", name ? name_json(name) : json_null());
+	return json_print(answer);
+}
+
+int command_holder(int argc, char **argv, struct common *common)
+{
+	static const struct argp_option argp_options[] = {
+		{ "linearizable", 'l', NULL, 0, "ask the cluster instead of this host's tables", 0 },
+		{ 0 },
+	};
+	static const struct argp argp = {
+		.options = argp_options,
+		.parser = parse_key,
+		.args_doc = "KEY",
+		.doc = "Prints which process holds the lock KEY. Exits 1 if nobody does.",
+		.children = common_json_children,
+	};
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	char text[ESCAPED_MAX];
+
+	command_parse(&argp, argc, argv, common);
+	escape_key(common->key, strlen(common->key), text);
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	int rc = paxshm_holder(s, common->key, strlen(common->key), common->more ? PAXSHM_LINEARIZABLE : 0, &who);
+	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc)
+							   : 0;
+	bool is_name = name_look(s, common->key, &name) == 0 && name.who.pid;
+	paxshm_close(s);
+	if (rc < 0 && rc != -ESRCH)
+		return status;
+	if (common->json) {
+		int failed = print_json(common->key, rc < 0 ? NULL : &who, is_name ? &name : NULL);
+		return failed ? failed : status;
+	}
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: %s: nobody owns it%s\n", text, is_name ? "; a program runs under this name: paxctl lookup" : "");
+		return status;
+	}
+	printf("%-16s %8s %8s  %s\n", "HOST", "PID", "SESSION", "TOKEN");
+	printf("%-16s %8s %8s  %s\n", who.host, column(who.pid), column(who.session), column(who.token));
+	return 0;
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl lock KEY -- CMD: runs a command while a lock is held. The processes and their order: tools/README.md. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lib/base/process_role.h"
+#include "tools/paxctl/supervise/locked_command.h"
+#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/paxctl/common/capacity.h"
+
+/* Acquires the lock and ties it to a new child. While the front is stopped no command may run: the lock is released
+ * to the next waiter, and acquired again when the front continues. 0, or an error with its exit status in *ret_exit. */
+static int acquire_for_command(struct locked_command *held, struct child *child, struct foreground *f, int *ret_exit)
+{
+	struct child_plan plan = { held->options->key, held->options->argv, f->group, &f->mask, 0, false };
+	uint64_t begin_ms = guard_now_ms();
+	int rc;
+
+	while ((rc = locked_command_acquire(held, f)) == 0) {
+		rc = child_fork(child, &plan);
+		if (rc < 0) {
+			*ret_exit = fail("cannot start the command", rc);
+			return rc;
+		}
+		rc = locked_command_adopt(held, child->pidfd);
+		if (rc < 0) {
+			*ret_exit = fail("cannot tie the lock to the command", rc);
+			return rc;
+		}
+		if (foreground_begin(f)) {
+			if (held->options->verbose)
+				fprintf(stderr, "paxctl: %s: got the lock after %.3f s\n", held->key, (double)(guard_now_ms() - begin_ms) / 1000);
+			return 0;
+		}
+		child_drop(child);
+		(void)!paxshm_lock_release(held->lock);
+		foreground_await(f);
+	}
+	*ret_exit = locked_command_refused(held, rc);
+	return rc;
+}
+
+/* ---- the command ---- */
+
+/* Returns the command's status as of waitpid(). */
+static int run(struct locked_command *held, struct child *child, struct foreground *f)
+{
+	struct child_word word = { .token = held->grant.token, .owner_died = held->grant.flags & PAXSHM_OWNER_DIED };
+	struct guard *guard = &held->guard;
+
+	if (!locked_command_begin(held)) /* lost before the command has run */
+		return 0;
+	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms)
+		fprintf(stderr, "paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key, (double)guard->grace_ms / 1000);
+	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
+	return guard_wait(guard, child, f);
+}
+
+#define AS_THE_COMMAND (-1)
+
+/* Returns an exit status, or AS_THE_COMMAND with *ret_status. */
+static int run_locked(struct locked_command *held, struct child *child, struct foreground *f, char *last_argument, int *ret_status)
+{
+	int failed = 0;
+
+	if ((failed = paxshm_lock_ref(held->s, held->options->key, strlen(held->options->key), &held->lock)) < 0)
+		return fail_for_room(held->s, held->key, failed);
+	if (acquire_for_command(held, child, f, &failed) < 0)
+		return failed;
+	guard_rename(ROLE_LOCK_GUARD, last_argument);
+	*ret_status = run(held, child, f);
+	while (foreground_signal(f))
+		;
+	/* If the front is dead, nobody learns how the command ended. So the lock is not released but ends with this
+	 * process, and the next holder finds PAXSHM_OWNER_DIED. */
+	int rc = f->fd < 0 ? paxshm_lock_check(held->lock) : paxshm_lock_release(held->lock);
+	if (rc == -ESTALE || held->lost) {
+		fprintf(stderr, "paxctl: %s: the lock was lost while the command ran\n", held->key);
+		return EXIT_LOST;
+	}
+	if (held->guard.told) {
+		fprintf(stderr, "paxctl: %s: the command was terminated because this host was cut off from the cluster and about to lose the lock\n", held->key);
+		return EXIT_LOST;
+	}
+	return AS_THE_COMMAND;
+}
+
+int command_lock(int argc, char **argv, struct common *common)
+{
+	struct lock_options options;
+	struct foreground foreground = { .apart = false };
+	int status = 0;
+
+	lock_options_parse(&options, argc, argv, common);
+	int rc = foreground_leave(&foreground);
+	if (rc < 0)
+		return fail("cannot fork", rc);
+
+	/* From here on this is the guard. */
+	struct locked_command held;
+	struct child child = CHILD_NONE;
+
+	locked_command_init(&held, &options);
+	locked_command_open(&held);
+	process_tree_init();
+	int failed = run_locked(&held, &child, &foreground, argv[argc - 1], &status);
+	if (foreground.fd < 0)
+		_exit(failed);
+	child_drop(&child);
+	paxshm_close(held.s);
+	if (failed == AS_THE_COMMAND)
+		exit_like(status);
+	return failed;
+}

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl ls: all locks that are owned, kept, waited for, or remembered because their owner died; and who waits for them.
+ * Then all names. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_process.h"
+
+static json_t *lock_json(const struct paxshm_lock_info *lock)
+{
+	bool died = lock->flags & PAXSHM_OWNER_DIED, kept = lock->flags & PAXSHM_KEPT;
+	json_t *object = json_object();
+
+	json_add_key(object, lock->key, lock->key_len);
+	json_object_set_new(object, "owner", died || kept ? json_null() : who_json(&lock->owner));
+	json_object_set_new(object, "owner_died", json_boolean(died));
+	json_object_set_new(object, "kept", json_boolean(kept));
+	json_object_set_new(object, "recalled", json_boolean(lock->flags & PAXSHM_RECALLED));
+	json_object_set_new(object, "mode", lock->mode ? json_string(mode_name(lock->mode)) : json_null());
+	json_object_set_new(object, "holders", json_integer(lock->holders));
+	json_object_set_new(object, "shared_by", json_null());
+	json_object_set_new(object, "waiting_hosts", json_integer(lock->waiting));
+	json_object_set_new(object, "waiting_here", json_integer(lock->waiters));
+	return object;
+}
+
+/* The key comes last: it is the one column that may be long. */
+static void print_lock(const struct paxshm_lock_info *lock)
+{
+	bool died = lock->flags & PAXSHM_OWNER_DIED, kept = lock->flags & PAXSHM_KEPT;
+	char text[ESCAPED_MAX], many[32];
+	const char *host = died ? "(died)" : lock->owner.host;
+
+	if (lock->holders > 1) {
+		snprintf(many, sizeof(many), "(%u hosts)", lock->holders);
+		host = many;
+	}
+	printf("%-16s %8s %5u  %s\n", host, kept ? "kept" : column(died ? 0 : lock->owner.pid), lock->waiting,
+	       escape_key(lock->key, lock->key_len, text));
+}
+
+static void print_person(const char *does, const struct paxshm_waiter *person, uint64_t now_ns)
+{
+	const struct paxshm_who *who = &person->who;
+	char program[PROGRAM_TEXT], ago[AGO_TEXT];
+
+	printf("  %s: %-16s %8s  %-12s  %s%s\n", does, who->host, column(who->pid), who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-",
+	       program_text(who, program), person->mode == PAXSHM_PR ? " (to share)" : "");
+}
+
+/* Those who share a lock, or wait for it or for a name. `object` NULL: as text. */
+static int show_people(paxshm_session *s, const void *key, size_t len, enum people_who who, json_t *object)
+{
+	bool waiting = who != SHARE_LOCK;
+	uint64_t now_ns = paxshm_deadline_ms(0);
+	struct people people;
+	int rc = people_find(s, key, len, who, &people);
+
+	if (rc < 0)
+		return rc;
+	if (object)
+		json_object_set_new(object, waiting ? "waiters" : "shared_by", people_json(&people));
+	for (size_t i = 0; i < people.n && !object; i++)
+		print_person(waiting ? "waits" : "shares", &people.at[i], now_ns);
+	free(people.at);
+	return 0;
+}
+
+static int show_locks(paxshm_session *s, const struct common *common, json_t *locks)
+{
+	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
+	uint32_t cursor = 0;
+	int rc;
+
+	while ((rc = paxshm_next_lock(s, &cursor, &lock)) > 0) {
+		json_t *object = common->json ? lock_json(&lock) : NULL;
+
+		if (object)
+			json_array_append_new(locks, object);
+		else
+			print_lock(&lock);
+		if (lock.mode == PAXSHM_PR)
+			rc = show_people(s, lock.key, lock.key_len, SHARE_LOCK, object);
+		if (rc >= 0 && common->more)
+			rc = show_people(s, lock.key, lock.key_len, WAIT_FOR_LOCK, object);
+		if (rc < 0)
+			return rc;
+	}
+	return rc;
+}
+
+/* Where there are none, the list looks as it did before there were names. */
+static int show_names(paxshm_session *s, const struct common *common, json_t *names)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	uint32_t cursor = 0, n = 0;
+	int rc;
+
+	while ((rc = paxshm_next_name(s, &cursor, &name)) > 0) {
+		json_t *object = common->json ? name_json(&name) : NULL;
+
+		if (!object && !n++) {
+			printf("\n");
+			name_print_head();
+		}
+		if (object)
+			json_array_append_new(names, object);
+		else
+			name_print(&name);
+		if (common->more)
+			rc = show_people(s, name.key, name.key_len, WAIT_FOR_NAME, object);
+		if (rc < 0)
+			return rc;
+	}
+	return rc == -ENOSYS ? 0 : rc; /* an agent without names */
+}
+
+int command_ls(int argc, char **argv, struct common *common)
+{
+	static const struct argp_option argp_options[] = {
+		{ "waiters", 'w', NULL, 0, "also list who waits for each lock: processes of this host, longest wait first, then hosts", 0 },
+		{ 0 },
+	};
+	static const struct argp argp = {
+		.options = argp_options,
+		.parser = parse_no_argument,
+		.doc = "Lists every lock, then every name, that is held or waited for: its host, its process (if it is on this host), how many hosts wait, and the key. "
+		       "HOST \"(died)\": the last holder died, and nobody has acquired the lock since. "
+		       "PID \"kept\": the lock is idle on this host. The holders of a shared lock follow below it: processes "
+		       "of this host, then hosts. Exits 75 if there is no quorum: the list may be out of date.",
+		.children = common_json_children,
+	};
+	struct paxshm_status status = PAXSHM_INIT(status);
+	int failed = 0;
+
+	command_parse(&argp, argc, argv, common);
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	json_t *locks = json_array(), *names = json_array();
+
+	if (!common->json)
+		printf("%-16s %8s %5s  %s\n", "HOST", "PID", "WAITS", "KEY");
+	int rc = show_locks(s, common, locks);
+	if (rc == 0)
+		rc = show_names(s, common, names);
+	if (rc == 0)
+		rc = paxshm_status(s, 0, &status);
+	paxshm_close(s);
+	if (rc < 0) {
+		json_decref(locks);
+		json_decref(names);
+		return fail("ls", rc);
+	}
+	if (common->json)
+		failed = json_print(json_pack("{s:O, s:O}", "locks", locks, "names", names));
+	json_decref(locks);
+	json_decref(names);
+	if (failed || status.quorum)
+		return failed;
+	fprintf(stderr, "paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks (see paxctl status)\n");
+	return EXIT_NO_QUORUM;
+}

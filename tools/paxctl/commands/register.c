@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl register NAME [ADDRESS]: a program that runs already gets a name, which a watcher keeps for it. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/compat.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/supervise/watcher.h"
+
+#define OPTION_PID 256
+#define OPTION_KILL 257
+
+struct register_options {
+	struct common common; /* first: parse_key() is given this structure */
+	const char *address;
+	pid_t pid;
+	bool kill;
+	uint64_t deadline_ns;
+};
+
+static pid_t parse_pid(const struct argp_state *state, const char *text)
+{
+	char *end;
+	long pid = strtol(text, &end, 10);
+
+	if (end == text || *end || pid < 1 || pid > INT32_MAX)
+		argp_error(state, "\"%s\" is not the id of a process", text);
+	return (pid_t)pid;
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct register_options *options = state->input;
+
+	switch (key) {
+	case OPTION_PID: options->pid = parse_pid(state, arg); return 0;
+	case OPTION_KILL: options->kill = true; return 0;
+	case 'w': options->deadline_ns = parse_deadline(state, arg); return 0;
+	case ARGP_KEY_ARG:
+		if (!options->common.key)
+			return parse_key(key, arg, state);
+		if (options->address)
+			argp_error(state, "give one name and one address only; what has blanks belongs in quotes");
+		check_address(state, arg);
+		options->address = arg;
+		return 0;
+	default:
+		return parse_key(key, arg, state);
+	}
+}
+
+/* "register 4711 ADDRESS" is valid, and rarely what was meant. */
+static void hint_at_pid(const struct register_options *options)
+{
+	const char *name = options->common.key;
+	bool is_pid = strspn(name, "0123456789") == strlen(name) && strlen(name) < 10 && kill(atoi(name), 0) == 0;
+
+	if (is_pid && atoi(name))
+		fprintf(stderr, "paxctl: register: process %d gets the name \"%s\"; to give process %s a name: paxctl register --pid %s NAME\n",
+			(int)options->pid, name, name, name);
+}
+
+/* Of this user: nobody waits in line for another one. Says what is wrong: -errno. */
+static int open_process(pid_t pid)
+{
+	int pidfd = compat_pidfd_open(pid);
+
+	if (pidfd >= 0 && compat_pidfd_signal(pidfd, pid, 0) == 0)
+		return pidfd;
+	int reason = errno;
+	if (reason == ENOSYS)
+		fprintf(stderr, "paxctl: register: %s\n", COMPAT_PIDFD_NEEDS);
+	else if (reason == EPERM)
+		fprintf(stderr, "paxctl: register: process %d belongs to another user, who can register it\n", (int)pid);
+	else
+		fprintf(stderr, "paxctl: register: there is no process %d\n", (int)pid);
+	return -reason;
+}
+
+/* `token` 0: it did not get the name. */
+static int print_json(const struct register_options *options, uint64_t token)
+{
+	json_t *answer = json_object();
+
+	json_add_key(answer, options->common.key, strlen(options->common.key));
+	json_object_set_new(answer, "registered", json_boolean(token));
+	json_object_set_new(answer, "pid", json_integer(options->pid));
+	json_object_set_new(answer, "token", token ? json_u64(token) : json_null());
+	json_object_set_new(answer, "address", options->address ? json_text(options->address, strlen(options->address)) : json_null());
+	return json_print(answer);
+}
+
+/* False: the program has ended while the watcher waits in line, and needs no name any more. */
+static bool await_name(int ready, int pidfd)
+{
+	struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = pidfd, .events = POLLIN } };
+
+	while (poll(fds, 2, -1) < 0 && errno == EINTR)
+		;
+	return fds[0].revents;
+}
+
+/* The exit status: that of a watcher that failed. */
+static int await_watcher(pid_t watcher, int ready, const struct watcher_plan *plan, uint64_t *ret_token)
+{
+	bool ended = !await_name(ready, plan->pidfd);
+	int status;
+
+	if (ended)
+		kill(watcher, SIGTERM);
+	if (read(ready, ret_token, sizeof(*ret_token)) == sizeof(*ret_token))
+		return 0;
+	if (waitpid(watcher, &status, 0) == watcher && WIFEXITED(status) && WEXITSTATUS(status))
+		return WEXITSTATUS(status);
+	if (ended)
+		fprintf(stderr, "paxctl: register: process %d has ended\n", (int)plan->pid);
+	else
+		fprintf(stderr, "paxctl: register: the watcher was killed\n");
+	return ended ? EXIT_CONFLICT : EXIT_OS;
+}
+
+/* The exit status. */
+static int start_watcher(const struct watcher_plan *plan, uint64_t *ret_token)
+{
+	int ends[2];
+	pid_t parent = getpid(), watcher = pipe2(ends, O_CLOEXEC) < 0 ? -1 : fork();
+
+	if (watcher < 0)
+		return fail("register", -errno);
+	if (watcher == 0) {
+		close(ends[0]);
+		prctl(PR_SET_PDEATHSIG, SIGKILL); /* who gives up the wait leaves nobody in line */
+		_exit(getppid() == parent ? watcher_main(plan, ends[1]) : EXIT_OS);
+	}
+	close(ends[1]);
+	return await_watcher(watcher, ends[0], plan, ret_token);
+}
+
+int command_register(int argc, char **argv, struct common *common)
+{
+	static const struct argp_option argp_options[] = {
+		{ "pid", OPTION_PID, "PID", 0, "the program (default: the one that calls paxctl, for instance a shell script)", 0 },
+		{ "kill", OPTION_KILL, NULL, 0, "if this host is cut off, end the program before another one can get the name", 0 },
+		{ "wait", 'w', "SEC", 0, "if the name is taken, wait in line for at most SEC seconds; fractions are allowed (default: do not wait)", 0 },
+		{ 0 },
+	};
+	static const struct argp argp = {
+		.options = argp_options,
+		.parser = parse,
+		.args_doc = "NAME [ADDRESS]",
+		.doc = "Registers a program that runs already under NAME, at ADDRESS, until it ends. Exits 1 if the name is taken.",
+		.children = common_json_children,
+	};
+	struct register_options options = { .common = *common };
+	uint64_t token = 0;
+
+	compat_close_from(STDERR_FILENO + 1); /* the watcher must keep none of the caller's descriptors open */
+	command_parse(&argp, argc, argv, &options);
+	if (!options.pid) {
+		options.pid = getppid();
+		hint_at_pid(&options);
+	}
+	struct watcher_plan plan = { &options.common, options.address, options.pid, open_process(options.pid), options.kill, options.deadline_ns };
+	int status = plan.pidfd < 0 ? exit_status(plan.pidfd) : start_watcher(&plan, &token);
+
+	if (options.common.json && status <= EXIT_CONFLICT && print_json(&options, token))
+		return EXIT_OS;
+	return status;
+}

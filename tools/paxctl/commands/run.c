@@ -1,0 +1,465 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl run NAME -- CMD */
+#define _GNU_SOURCE
+#include "tools/paxctl/commands/run.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/process_role.h"
+#include "tools/paxctl/supervise/backoff.h"
+#include "tools/paxctl/supervise/locked_command.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/paxctl/supervise/requeue.h"
+
+struct run {
+	struct locked_command held; /* first: the guard's callbacks are passed its first member */
+	struct foreground foreground;
+	struct child child;
+	struct requeue requeue;
+	uint64_t begin_ms; /* of the last program */
+	const struct run_starter *starter;
+	int tell;          /* as starter->tell, while nobody was told */
+	unsigned failures; /* of programs under this name, one after the other, on whatever host */
+	int status;        /* of the last program, as of waitpid() */
+	int32_t reason;    /* the same as the name's row has it, or why it could not be started */
+	bool had_name;     /* the program has run: its output goes on where it was */
+	char *last_argument;
+};
+
+#define IN_LINE_AGAIN (-1) /* no status of waitpid() */
+#define REQUEUED (-2)      /* nor this: in line again with the same session */
+#define AGAIN_US 100000u   /* before a new session: the agent may end again and again */
+#define EXITED(code) W_EXITCODE(code, 0)
+
+/* ---- what others are told ---- */
+
+static void tell_starter(struct run *r, int rc)
+{
+	if (!r->tell)
+		return;
+	(void)!send(r->tell, &(int32_t){ rc }, sizeof(int32_t), MSG_NOSIGNAL); /* it may have given up */
+	close(r->tell);
+	r->tell = 0;
+}
+
+/* Publishes what became of the program. 0: the program may run, or go on waiting. */
+static int report(struct run *r, const struct paxshm_name_report *report, uint64_t *ret_token)
+{
+	int rc = paxshm_name_report(r->held.lock, report, ret_token);
+
+	r->held.guard.stopping |= rc == -ESHUTDOWN;
+	r->held.lost |= rc == -ESTALE || rc == -ENOTCONN;
+	return rc;
+}
+
+static void report_wait(struct run *r, uint64_t retry_ms)
+{
+	struct paxshm_name_report waiting = PAXSHM_INIT(waiting);
+	char text[REASON_TEXT];
+
+	waiting.state = PAXSHM_NAME_WAITING;
+	waiting.reason = r->reason;
+	waiting.retry_ms = (uint32_t)retry_ms;
+	waiting.failures = r->failures;
+	(void)!report(r, &waiting, NULL);
+	if (r->held.options->restart)
+		fprintf(stderr, "paxctl: %s: %s: %s; started again in %.3g s\n", r->held.key, r->held.options->argv[0], reason_text(r->reason, text), (double)retry_ms / 1000);
+}
+
+/* ---- the program, once ---- */
+
+/* The child waits until the name's row says that it is being started, and is tied to the name before. */
+static int start(struct run *r)
+{
+	struct lock_options *options = r->held.options;
+	struct child_plan plan = { options->key, options->argv, 0, &r->foreground.mask, r->tell, true };
+	struct paxshm_name_report starting = PAXSHM_INIT(starting);
+	struct child_word word = { 0 };
+
+	int rc = start_paths_resolve(&r->starter->paths);
+	if (rc < 0)
+		return rc;
+	rc = child_check(options->argv[0]);
+	if (rc == 0)
+		rc = child_fork(&r->child, &plan);
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: %s: %s\n", options->argv[0], strerror(-rc));
+		return rc;
+	}
+	starting.state = PAXSHM_NAME_STARTING;
+	starting.pid = (uint32_t)r->child.pid;
+	starting.failures = r->failures;
+	starting.reason = r->reason;
+	rc = foreground_watch_group(&r->foreground, r->child.pid);
+	if (rc == 0)
+		rc = locked_command_adopt(&r->held, r->child.pidfd);
+	if (rc == 0)
+		rc = report(r, &starting, &word.token);
+	if (rc == 0 && locked_command_begin(&r->held))
+		(void)!child_go(&r->child, &word); /* fails if it was killed: guard_wait() returns how */
+	return rc;
+}
+
+static int32_t reason_of(int status)
+{
+	return WIFSIGNALED(status) ? 256 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed it. */
+static bool is_told_to_end(const struct run *r)
+{
+	bool hung_up = WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGHUP && front_got(&r->foreground, SIGHUP);
+
+	return r->foreground.fd < 0 || front_asked_to_end(&r->foreground) || hung_up;
+}
+
+/* The guard learns of a lost or stopped name from the session's events. */
+static bool needs_no_retry(int rc)
+{
+	return rc == 0 || rc == -ESTALE || rc == -ESHUTDOWN || rc == -ENOTCONN;
+}
+
+/* The command has exited with 0, and another process stands for the program. An agent of an earlier version can only
+ * publish that together with the state "ready". */
+static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
+{
+	struct run *r = (struct run *)guard;
+	struct paxshm_name_report news = PAXSHM_INIT(news);
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+
+	news.state = PAXSHM_NAME_CONTINUED;
+	news.pid = (uint32_t)pid;
+	news.failures = r->failures;
+	news.reason = r->reason;
+	int rc = held_report_until(&r->held, &news, until_ms);
+	if (rc == -ENOSYS) {
+		news.state = PAXSHM_NAME_READY;
+		news.address = name_look(r->held.s, r->held.options->key, &info) == 0 && info.address_len ? info.address : NULL;
+		rc = held_report_until(&r->held, &news, until_ms);
+	}
+	return needs_no_retry(rc);
+}
+
+/* Withdraws state and address while the processes that the command left have their grace time. */
+static bool report_ending(struct guard *guard, int status, uint64_t until_ms)
+{
+	struct run *r = (struct run *)guard;
+	struct paxshm_name_report waiting = PAXSHM_INIT(waiting);
+
+	r->status = status;
+	waiting.state = PAXSHM_NAME_WAITING;
+	waiting.failures = r->failures;
+	if (!is_told_to_end(r)) {
+		waiting.reason = reason_of(status);
+		waiting.failures = backoff_count(r->failures, guard_now_ms() - r->begin_ms);
+		waiting.retry_ms = r->held.options->restart ? (uint32_t)MIN(guard->stop_grace_ms + backoff_ms(waiting.failures), UINT32_MAX) : 0;
+	}
+	return needs_no_retry(held_report_until(&r->held, &waiting, until_ms));
+}
+
+static bool is_given_up(struct run *r)
+{
+	return r->held.lost || r->held.guard.told || r->held.guard.stopping;
+}
+
+/* A program that was ended because its host was cut off has not failed: the next start, wherever, need not wait for that. */
+static void count_failure(struct run *r, uint64_t lived_ms)
+{
+	unsigned failures = backoff_count(r->failures, lived_ms);
+
+	if (is_given_up(r))
+		r->failures = MIN(failures, r->failures);
+	else if (r->reason || r->held.options->restart)
+		r->failures = failures;
+}
+
+/* Starts the program, and waits until all its processes have ended. */
+static void run_once(struct run *r)
+{
+	r->begin_ms = guard_now_ms();
+	int rc = start(r);
+
+	r->held.guard.continued = report_continued;
+	r->held.guard.ending = report_ending;
+	if (rc == 0 && !r->held.lost) {
+		if (r->tell)
+			close(r->tell); /* the child has it, and closes it when it is executed */
+		r->tell = 0;
+		r->status = guard_wait(&r->held.guard, &r->child, &r->foreground);
+		rc = child_error(&r->child);
+	}
+	child_drop(&r->child);
+	r->reason = rc < 0 ? rc : reason_of(r->status);
+	if (rc < 0)
+		r->status = W_EXITCODE(rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN, 0);
+	count_failure(r, guard_now_ms() - r->begin_ms);
+}
+
+/* ---- between two of them ---- */
+
+/* False: there is to be no other start. */
+static bool wait_ms(struct run *r, uint64_t ms)
+{
+	struct guard *guard = &r->held.guard;
+	uint64_t until_ms = guard_now_ms() + ms;
+	int sig = 0;
+
+	for (;;) {
+		struct pollfd fds[] = { { .fd = r->foreground.fd, .events = POLLIN }, { .fd = guard->event_fd, .events = POLLIN } };
+		uint64_t now_ms = guard_now_ms();
+
+		guard->must_end(guard); /* takes note of what the descriptor tells */
+		while (sig = foreground_signal(&r->foreground), sig) {
+			if (sig == SIGHUP || sig == SIGTERM || sig == SIGINT || sig == SIGQUIT)
+				r->status = W_EXITCODE(0, sig); /* there is no program that could end so */
+		}
+		if (is_given_up(r) || is_told_to_end(r))
+			return false;
+		if (now_ms >= until_ms)
+			return true;
+		poll(fds, ARRAY_LEN(fds), (int)(until_ms - now_ms));
+	}
+}
+
+/* After a program has ended: whether there will be another. */
+static bool goes_on(struct run *r)
+{
+	bool fails = r->reason != 0;
+
+	if (is_given_up(r) || is_told_to_end(r))
+		return false;
+	uint64_t retry_ms = backoff_ms(r->failures);
+	if (fails || retry_ms)
+		report_wait(r, r->held.options->restart ? retry_ms : 0);
+	tell_starter(r, r->reason);
+	/* Who asks for a program that fails at once is answered from its row for so long, and does not start it again. */
+	if (!r->held.options->restart && !(fails && r->starter->own_output))
+		return false;
+	return wait_ms(r, retry_ms) && r->held.options->restart;
+}
+
+/* ---- the name ---- */
+
+/* While the front is stopped no program may be started: the next in line gets the name. */
+static int acquire(struct run *r)
+{
+	uint64_t begin_ms = guard_now_ms();
+	int rc = requeue_end(&r->requeue, locked_command_acquire(&r->held, &r->foreground));
+
+	if (rc == -EBUSY && r->tell && r->held.options->restart) { /* it stands by from now on */
+		tell_starter(r, rc);
+		r->held.options->how.flags &= ~PAXSHM_NOWAIT;
+		rc = locked_command_acquire(&r->held, &r->foreground);
+	}
+	for (; rc == 0; rc = locked_command_acquire(&r->held, &r->foreground)) {
+		if (foreground_begin(&r->foreground)) {
+			if (r->held.options->verbose)
+				fprintf(stderr, "paxctl: %s: got the name after %.3f s\n", r->held.key, (double)(guard_now_ms() - begin_ms) / 1000);
+			return 0;
+		}
+		(void)!paxshm_lock_release(r->held.lock);
+		foreground_await(&r->foreground);
+	}
+	return rc;
+}
+
+/* The count of failures goes on where the last holder left it. True: the next start may be. */
+static bool take_over(struct run *r)
+{
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+
+	r->held.guard.event_fd = paxshm_fd(r->held.s);
+	if (name_look(r->held.s, r->held.options->key, &info) < 0)
+		return true;
+	r->failures = info.failures;
+	if (!r->failures)
+		return true;
+	r->reason = info.reason;
+	report_wait(r, backoff_ms(r->failures));
+	return wait_ms(r, backoff_ms(r->failures));
+}
+
+static int give_up(struct run *r)
+{
+	struct locked_command *h = &r->held;
+	bool stands_by = h->options->restart && !is_told_to_end(r);
+
+	if (h->guard.stopping)
+		h->guard.must_end(&h->guard); /* takes note of how, if that was not read yet */
+	bool makes_way = h->guard.stopping && h->stopped_for_next && stands_by;
+
+	if (makes_way && !h->lost && requeue_begin(&r->requeue, h->s, &h->lock, h->options->key, r->foreground.pid)) {
+		h->guard.stopping = h->guard.told = h->stopped_for_next = false;
+		foreground_rest(&r->foreground);
+		return REQUEUED;
+	}
+	(void)!paxshm_lock_release(h->lock);
+	if (makes_way)
+		return IN_LINE_AGAIN;
+	if (h->guard.stopping) {
+		if (!r->starter->own_output) /* else that file would stay for nothing more than this */
+			fprintf(stderr, "paxctl: %s: stopped by paxctl stop\n", h->key);
+		return EXITED(EXIT_STOPPED);
+	}
+	if (!h->lost && !h->guard.told)
+		return r->status;
+	fprintf(stderr, "paxctl: %s: the program was ended because the name was about to be lost: this host was cut off, or paxshmd was started anew\n", h->key);
+	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
+}
+
+/* With --restart paxshmd may be started anew meanwhile. Not while somebody waits for the start, who has lost the agent, too. */
+static bool waits_for_agent(const struct run *r, int rc)
+{
+	return rc == -ENOTCONN && r->held.options->restart && !r->tell && !(r->held.options->how.flags & PAXSHM_NOWAIT);
+}
+
+/* Why it has no name. Whoever waits for the start says it to people, too. */
+static int send_refusal(struct run *r, int rc)
+{
+	if (rc == -ESHUTDOWN)
+		return EXITED(EXIT_STOPPED);
+	if (r->starter->tell) {
+		tell_starter(r, rc);
+		return EXITED(exit_status(rc));
+	}
+	return EXITED(rc == -ENOSYS || rc == -EOPNOTSUPP ? fail_for_name(r->held.key, rc) : locked_command_refused(&r->held, rc));
+}
+
+/* Who has had the name once waits for it as long as it takes. */
+static void keep_at_it(struct run *r)
+{
+	struct paxshm_acquire *how = &r->held.options->how;
+
+	how->flags &= ~PAXSHM_NOWAIT;
+	how->deadline_ns = 0;
+	how->no_quorum = PAXSHM_RETRY;
+	r->had_name = true;
+}
+
+/* From the wait in line to the end of the name. Returns a status as of waitpid(). */
+static int hold(struct run *r)
+{
+	struct locked_command *h = &r->held;
+	const char *key = h->options->key;
+
+	h->limits_output = r->starter->own_output;
+	int rc = h->lock ? 0 : paxshm_name_ref(h->s, key, strlen(key), &h->lock);
+	if (rc == 0)
+		rc = acquire(r);
+	if (waits_for_agent(r, rc))
+		return IN_LINE_AGAIN;
+	if (rc < 0)
+		return send_refusal(r, rc);
+	guard_rename(r->starter->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
+	if (r->starter->own_output && !r->had_name)
+		(void)!ftruncate(STDOUT_FILENO, 0);
+	keep_at_it(r);
+	if (take_over(r))
+		do
+			run_once(r);
+		while (goes_on(r));
+	return give_up(r);
+}
+
+/* Where nobody is told it may end this process, with words for people. */
+static int open_first(struct run *r)
+{
+	const struct lock_options *options = r->held.options;
+
+	if (r->tell)
+		return try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, options->how.deadline_ns, &r->held.s);
+	locked_command_open(&r->held);
+	return 0;
+}
+
+/* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False: the
+ * time of -w is over. */
+static bool begin_again(struct run *r)
+{
+	struct lock_options *options = r->held.options;
+	uint64_t deadline_ns = options->how.deadline_ns;
+	bool told = r->starter->own_output; /* else that file would stay for nothing more than this */
+
+	paxshm_close(r->held.s);
+	foreground_rest(&r->foreground);
+	locked_command_init(&r->held, options);
+	usleep(AGAIN_US);
+	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
+		if (!told)
+			fprintf(stderr, "paxctl: %s: %s; it waits until there is one again\n", r->held.key, paxshm_open_reason());
+		told = true;
+		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns) {
+			fprintf(stderr, "paxctl: %s: timed out\n", r->held.key);
+			return false;
+		}
+		sleep(1);
+	}
+	return true;
+}
+
+/* Once this process is renamed, its command line is overwritten. */
+static void keep_words(struct lock_options *options, char *words[])
+{
+	struct common *common = options->common;
+	size_t n = 0;
+
+	for (; options->argv[n]; n++)
+		words[n] = strdup(options->argv[n]);
+	words[n] = NULL;
+	options->argv = words;
+	options->key = strdup(options->key);
+	common->socket = common->socket ? strdup(common->socket) : NULL;
+	common->cluster = common->cluster ? strdup(common->cluster) : NULL;
+}
+
+int run_name(struct lock_options *options, const struct run_starter *starter, char *last_argument)
+{
+	struct run r = {
+		.foreground = { .apart = true, .closes = starter->tell },
+		.child = CHILD_NONE,
+		.starter = starter,
+		.tell = starter->tell,
+		.last_argument = last_argument,
+	};
+	size_t n = 1;
+
+	int rc = foreground_leave(&r.foreground);
+	if (rc < 0)
+		return EXITED(fail("cannot fork", rc));
+
+	/* From here on this is the guard. */
+	while (options->argv[n - 1])
+		n++;
+	char *words[n];
+	keep_words(options, words);
+	locked_command_init(&r.held, options);
+	rc = open_first(&r);
+	if (rc < 0)
+		return send_refusal(&r, rc);
+	process_tree_init();
+	while ((rc = hold(&r)) == IN_LINE_AGAIN || rc == REQUEUED)
+		if (rc == IN_LINE_AGAIN && !begin_again(&r))
+			return EXITED(EXIT_NO_AGENT);
+	paxshm_close(r.held.s);
+	return rc;
+}
+
+int command_run(int argc, char **argv, struct common *common)
+{
+	struct lock_options options;
+	struct run_starter starter = { 0 };
+
+	run_options_parse(&options, argc, argv, common);
+	pass_socket_on(common);
+	(void)!start_paths_init(&starter.paths, NULL, NULL);
+	exit_like(run_name(&options, &starter, argv[argc - 1]));
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl send ADDRESS TEXT: puts a message into the mailbox of another process. */
+#include <errno.h>
+#include <jansson.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/message.h"
+#include "tools/paxctl/common/paxctl.h"
+
+/* `delivered` is null where nobody knows. */
+static int print_json(int rc)
+{
+	json_t *answer = json_object();
+
+	json_object_set_new(answer, "delivered", rc == -EPIPE || rc == -ETIMEDOUT ? json_null() : json_boolean(rc == 0));
+	return json_print(answer);
+}
+
+int command_send(int argc, char **argv, struct common *common)
+{
+	static const struct argp argp = {
+		.parser = parse_message,
+		.args_doc = "ADDRESS TEXT",
+		.doc = "Sends TEXT to the program behind ADDRESS: a name, lock:KEY or pid:HOST/PID. TEXT - stands for standard input. "
+		       "Exits 1 if nobody is there or its mailbox is full; then it was surely not delivered.",
+		.children = common_json_children,
+	};
+	struct message_options options = { .common = *common };
+
+	command_parse(&argp, argc, argv, &options);
+	paxshm_session *s = open_session(&options.common, 0);
+	int rc = paxshm_send(s, options.address, options.text, options.len);
+	paxshm_close(s);
+	int printed = options.common.json ? print_json(rc) : 0;
+
+	return rc ? fail_for_message(options.address, rc) : printed;
+}

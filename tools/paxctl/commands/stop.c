@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl stop NAME: ends the program behind a name, and all that stand by for it. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+
+struct stop_options {
+	struct common common; /* first: parse_key() is given this structure */
+	uint32_t flags;
+	uint64_t deadline_ns;
+};
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct stop_options *options = state->input;
+
+	switch (key) {
+	case 'n': options->flags |= PAXSHM_STOP_NEXT; return 0;
+	case 'w': options->deadline_ns = parse_deadline(state, arg); return 0;
+	default: return parse_key(key, arg, state);
+	}
+}
+
+int command_stop(int argc, char **argv, struct common *common)
+{
+	static const struct argp_option argp_options[] = {
+		{ "next", 'n', NULL, 0, "end only the running program: the next in line takes over", 0 },
+		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds until it is dead; fractions are allowed (default: as long as it takes)", 0 },
+		{ 0 },
+	};
+	static const struct argp argp = {
+		.options = argp_options,
+		.parser = parse,
+		.args_doc = "NAME",
+		.doc = "Ends the program that runs under NAME, and all that wait to run it, on every host. Returns when it is dead. Exits 1 if none runs.",
+		.children = common_json_children,
+	};
+	struct stop_options options = { .common = *common };
+	char text[ESCAPED_MAX];
+	int status = 0;
+
+	command_parse(&argp, argc, argv, &options);
+	const char *key = options.common.key;
+
+	escape_key(key, strlen(key), text);
+	paxshm_session *s = open_session(&options.common, 0);
+	int rc = paxshm_stop(s, key, strlen(key), options.flags, options.deadline_ns);
+	paxshm_close(s);
+	if (options.common.json && (rc == 0 || rc == -ESRCH || rc == -ETIMEDOUT))
+		status = name_answer(key, "stopped", rc == 0);
+	if (rc == -ETIMEDOUT) {
+		fprintf(stderr, "paxctl: %s: timed out: it was told to end, and still runs: paxctl why shows what it does\n", text);
+		return EXIT_CONFLICT;
+	}
+	return status ? status : rc ? fail_for_name(text, rc)
+				    : 0;
+}

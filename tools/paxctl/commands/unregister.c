@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl unregister NAME: undoes paxctl register; the program runs on. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/supervise/watcher.h"
+
+#define FREE_MS 5000 /* so long it may take until all know that the name is free */
+#define LOOK_MS 2
+
+static int look(paxshm_session *s, const char *key, struct paxshm_name_info *ret)
+{
+	struct paxshm_find how = PAXSHM_INIT(how);
+
+	how.flags = PAXSHM_FIND_NOWAIT;
+	return paxshm_find(s, key, strlen(key), &how, ret);
+}
+
+/* Until this program has the name no more. */
+static int await_free(paxshm_session *s, const char *key, uint64_t token)
+{
+	const struct timespec nap = { .tv_nsec = LOOK_MS * 1000000 };
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	uint64_t until = paxshm_deadline_ms(FREE_MS);
+	int rc;
+
+	while ((rc = look(s, key, &name)) == 0 && name.who.token == token) {
+		if (paxshm_deadline_ms(0) >= until)
+			return -ETIMEDOUT;
+		nanosleep(&nap, NULL);
+	}
+	return rc == -ESRCH ? 0 : rc;
+}
+
+/* An exit status. */
+static int unregister(paxshm_session *s, const char *key, const char *text)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	int rc = look(s, key, &name);
+
+	if (rc == 0)
+		rc = paxshm_status(s, 0, &st);
+	if (rc < 0)
+		return fail_for_name(text, rc);
+	if (name.who.host_id != st.host_id) {
+		fprintf(stderr, "paxctl: %s: the program runs on %s: unregister it there\n", text, name.who.host);
+		return EXIT_CONFLICT;
+	}
+	if (geteuid() != 0 && geteuid() != name.uid) /* the watcher would not heed it */
+		return fail_for_name(text, -EPERM);
+	rc = watcher_dismiss(st.history, key, &name.who);
+	if (rc == -ESRCH) {
+		fprintf(stderr, "paxctl: %s: not registered by paxctl register, or its watcher was killed; the name is free when the program ends: paxctl stop\n", text);
+		return EXIT_CONFLICT;
+	}
+	if (rc == 0)
+		rc = await_free(s, key, name.who.token);
+	return rc < 0 ? fail_for_name(text, rc) : 0;
+}
+
+int command_unregister(int argc, char **argv, struct common *common)
+{
+	static const struct argp argp = {
+		.parser = parse_key,
+		.args_doc = "NAME",
+		.doc = "Takes NAME from the program that paxctl register gave it to, on this host. The program runs on. Exits 1 if there is none.",
+		.children = common_json_children,
+	};
+	char text[ESCAPED_MAX];
+
+	command_parse(&argp, argc, argv, common);
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	int status = unregister(s, common->key, escape_key(common->key, strlen(common->key), text));
+	paxshm_close(s);
+	if (common->json && status <= EXIT_CONFLICT)
+		status = name_answer(common->key, "unregistered", status == 0) ? EXIT_OS : status;
+	return status;
+}

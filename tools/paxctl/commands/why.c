@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl why KEY: in words: who owns it, since when, who waits, and where to look. Names: why_name.c. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tools/paxctl/views/explain.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/views/why_name.h"
+
+/* All that is known. */
+struct findings {
+	const char *key;
+	char key_text[ESCAPED_MAX];
+	struct paxshm_status status;
+	struct paxshm_lock_info lock; /* all zeros: no host has it */
+	struct paxshm_who owner;      /* host_id 0: nobody owns it; pid 0: only the host is known */
+	int asked;                    /* what asking for the owner on its host came to, when that was needed */
+	struct people holders;        /* when it is shared */
+	struct people waiters;
+	char state; /* of the owner's process, when it is here; 0: not known */
+	uint64_t now_ns;
+	struct why_name name; /* with the same key */
+};
+
+/* ---- finding out ---- */
+
+static bool is_here(const struct findings *f)
+{
+	return f->owner.host_id == f->status.host_id;
+}
+
+/* The owner: as the tables show it, else as its host says. */
+static void find_owner(paxshm_session *s, struct findings *f)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+
+	if (!f->lock.owner.host_id || f->lock.flags & PAXSHM_KEPT)
+		return;
+	f->owner = f->lock.owner;
+	if (f->owner.pid)
+		return;
+	f->asked = paxshm_holder(s, f->key, strlen(f->key), 0, &who);
+	if (f->asked == 0)
+		f->owner = who;
+	else if (f->asked == -ESRCH)
+		f->owner = (struct paxshm_who){ 0 };
+}
+
+static int find_out(paxshm_session *s, const char *key, struct findings *f)
+{
+	size_t len = strlen(key);
+	int rc;
+
+	*f = (struct findings){ .key = key, .status = PAXSHM_INIT(f->status), .lock = PAXSHM_INIT(f->lock) };
+	escape_key(key, len, f->key_text);
+	rc = paxshm_status(s, 0, &f->status);
+	if (rc == 0)
+		rc = paxshm_look(s, key, len, &f->lock);
+	if (rc == 0)
+		rc = people_find(s, key, len, WAIT_FOR_LOCK, &f->waiters);
+	if (rc == 0 && f->lock.mode == PAXSHM_PR)
+		rc = people_find(s, key, len, SHARE_LOCK, &f->holders);
+	if (rc == -ESRCH) /* and so nobody waits */
+		rc = 0;
+	if (rc == 0)
+		find_owner(s, f);
+	if (is_here(f))
+		f->state = who_state(&f->owner);
+	f->now_ns = paxshm_deadline_ms(0);
+	return rc == 0 ? why_name_find(s, key, &f->status, &f->name) : rc;
+}
+
+/* 0: somebody owns the lock, or a program runs under the name. */
+static int answer(const struct findings *f)
+{
+	if (!f->status.quorum)
+		return EXIT_NO_QUORUM;
+	if (f->asked && f->asked != -ESRCH)
+		return exit_status(f->asked);
+	return f->owner.host_id || f->name.name.who.pid ? 0 : EXIT_CONFLICT;
+}
+
+/* ---- in words ---- */
+
+/* What to do next; "": nothing. */
+static void advise(const struct findings *f, char out[ADVICE_TEXT])
+{
+	out[0] = '\0';
+	if (!f->status.quorum)
+		snprintf(out, ADVICE_TEXT, OLD_NEWS);
+	else if (!f->owner.host_id)
+		return;
+	else
+		advise_on(&f->owner, "lock", is_here(f), f->state, out);
+}
+
+static void print_owner(const struct findings *f)
+{
+	printf("%s: ", f->key_text);
+	if (!f->owner.host_id) {
+		printf("nobody owns it\n");
+		return;
+	}
+	printf(f->lock.mode == PAXSHM_PR ? "shared, one owner is " : "owned by ");
+	if (f->owner.pid) {
+		print_process(&f->owner);
+		printf(" on %s", f->owner.host);
+	} else {
+		printf("a process on %s that is not known here", f->owner.host);
+	}
+	print_for(f->owner.since_ns, f->now_ns);
+	printf("\n");
+	if (f->owner.pid)
+		printf("  owner    session %u, token %s, %s\n", f->owner.session, column(f->owner.token), mode_name(f->lock.mode));
+	if (f->asked && f->asked != -ESRCH)
+		printf("  owner    %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
+}
+
+/* What is known of how the cluster gave the lock to a host. */
+static void print_given(const struct findings *f)
+{
+	const struct paxshm_lock_info *lock = &f->lock;
+	bool ours = lock->owner.host_id == f->status.host_id;
+
+	if (lock->flags & PAXSHM_OWNER_DIED)
+		printf("  given    to no host; its last owner died, and the next one will be told\n");
+	else if (!lock->owner.host_id)
+		printf("  given    to no host\n");
+	else if (lock->holders > 1)
+		printf("  given    to %u hosts, %s\n", lock->holders, mode_name(lock->mode));
+	else if (!ours)
+		printf("  given    to %s\n", lock->owner.host);
+	else if (lock->flags & PAXSHM_RECALLED && lock->waiting) /* the agent also wants it for programs of this host */
+		printf("  given    to this host; another host waits and gets it %s\n", f->owner.pid ? "as soon as it is released" : "now");
+	else if (lock->flags & PAXSHM_KEPT)
+		printf("  given    to this host, where it is idle\n");
+	else
+		printf("  given    to this host\n");
+}
+
+/* There is nothing to say of a lock that was never used, when the key is a name. */
+static bool is_lock(const struct findings *f)
+{
+	return f->lock.owner.host_id || f->lock.flags || f->waiters.n || !f->name.exists;
+}
+
+static void print_lock(const struct findings *f)
+{
+	char text[ADVICE_TEXT], lease[LEASE_TEXT];
+
+	print_owner(f);
+	print_given(f);
+	print_people("shares", &f->holders, f->status.host_id, f->now_ns);
+	if (!f->waiters.n)
+		printf("  waits    nobody\n");
+	print_people("waits", &f->waiters, f->status.host_id, f->now_ns);
+	printf("  lease    of this host: %s\n", lease_text(&f->status, lease));
+	advise(f, text);
+	if (text[0])
+		printf("  look at  %s\n", text);
+}
+
+static void print_text(const struct findings *f)
+{
+	if (is_lock(f))
+		print_lock(f);
+	if (is_lock(f) && f->name.exists)
+		printf("\nThe name ");
+	if (f->name.exists)
+		why_name_print(&f->name);
+}
+
+static int print_json(const struct findings *f)
+{
+	json_t *out = json_object();
+	char text[ADVICE_TEXT], state[2] = { f->state, '\0' };
+
+	advise(f, text);
+	json_add_key(out, f->key, strlen(f->key));
+	json_object_set_new(out, "owner", f->owner.host_id ? who_json(&f->owner) : json_null());
+	json_object_set_new(out, "owner_state", f->state ? json_string(state) : json_null());
+	json_object_set_new(out, "given_to", f->lock.owner.host_id ? json_text(f->lock.owner.host, strlen(f->lock.owner.host)) : json_null());
+	json_object_set_new(out, "mode", f->lock.mode ? json_string(mode_name(f->lock.mode)) : json_null());
+	json_object_set_new(out, "holders", json_integer(f->lock.holders));
+	json_object_set_new(out, "shared_by", f->lock.mode == PAXSHM_PR ? people_json(&f->holders) : json_null());
+	json_object_set_new(out, "owner_died", json_boolean(f->lock.flags & PAXSHM_OWNER_DIED));
+	json_object_set_new(out, "kept", json_boolean(f->lock.flags & PAXSHM_KEPT));
+	json_object_set_new(out, "recalled", json_boolean(f->lock.flags & PAXSHM_RECALLED));
+	json_object_set_new(out, "waiters", people_json(&f->waiters));
+	json_object_set_new(out, "quorum", json_boolean(f->status.quorum));
+	json_object_set_new(out, "now_ns", json_u64(f->now_ns));
+	json_object_set_new(out, "lease_until_ns", json_u64(f->status.lease_until_ns));
+	json_object_set_new(out, "look_at", text[0] ? json_string(text) : json_null());
+	json_object_set_new(out, "name", f->name.exists ? why_name_json(&f->name) : json_null());
+	return json_print(out);
+}
+
+int command_why(int argc, char **argv, struct common *common)
+{
+	static const struct argp argp = {
+		.parser = parse_key,
+		.args_doc = "KEY",
+		.doc = "Explains who holds the lock KEY and for how long, who waits, which host the cluster gave it to, "
+		       "and what to check next. Of a name: which program runs, or why none does. Exits 1 if nobody has it.",
+		.children = common_json_children,
+	};
+	struct findings f;
+	int status = 0;
+
+	command_parse(&argp, argc, argv, common);
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	int rc = find_out(s, common->key, &f);
+	paxshm_close(s);
+	if (rc < 0)
+		status = fail(f.key_text, rc);
+	else if (common->json)
+		status = print_json(&f);
+	else
+		print_text(&f);
+	free(f.holders.at);
+	free(f.waiters.at);
+	why_name_release(&f.name);
+	return status ? status : answer(&f);
+}

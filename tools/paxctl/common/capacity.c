@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/common/capacity.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/paxctl.h"
+
+#define IN_CONFIGURATION "in paxshmd.conf(5)"
+
+char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
+{
+	const struct {
+		const char *what;
+		uint32_t used, max;
+	} tables[] = {
+		{ "locks are in use (paxctl ls shows them)", st->locks, st->locks_max },
+		{ "wait-queue entries are in use", st->waits, st->waits_max },
+		{ "storage cells for keys longer than 64 bytes are in use", st->cells, st->cells_max },
+	};
+
+	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
+		if (tables[i].used >= tables[i].max) {
+			snprintf(out, ROOM_TEXT, "the cluster's lock table is full: %u of %u %s; raise \"locks\" on every host, " IN_CONFIGURATION,
+				 tables[i].used, tables[i].max, tables[i].what);
+			return out;
+		}
+	/* How much of its own room this host uses is not shown. Or the table was full, and is not any more. */
+	snprintf(out, ROOM_TEXT, "this host has no room for another lock or waiting program: raise \"claims\" " IN_CONFIGURATION " (the lock table of the cluster has room: %u of %u locks are in use)",
+		 st->locks, st->locks_max);
+	return out;
+}
+
+int fail_for_room(paxshm_session *s, const char *what, int rc)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	char text[ROOM_TEXT];
+
+	if (rc != -ENOSPC || paxshm_status(s, 0, &st) < 0)
+		return fail(what, rc);
+	fprintf(stderr, "paxctl: %s: %s\n", what, room_text(&st, text));
+	return exit_status(rc);
+}
+
+char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])
+{
+	if (room->names >= room->names_max)
+		snprintf(out, ROOM_TEXT, "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); raise \"locks\" on every host, " IN_CONFIGURATION,
+			 room->names, room->names_max);
+	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
+		snprintf(out, ROOM_TEXT, "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION,
+			 room->addresses, room->addresses_max);
+	else
+		snprintf(out, ROOM_TEXT, "this host has no room for another name or waiting program: raise \"claims\" " IN_CONFIGURATION " (the cluster has room: %u of %u names are in use)",
+			 room->names, room->names_max);
+	return out;
+}
+
+int fail_for_name_room(paxshm_session *s, const char *what, int rc)
+{
+	struct paxshm_name_room room = PAXSHM_INIT(room);
+	char text[ROOM_TEXT];
+
+	if (rc != -ENOSPC || paxshm_name_room(s, &room) < 0)
+		return fail_for_name(what, rc);
+	fprintf(stderr, "paxctl: %s: %s\n", what, name_room_text(&room, text));
+	return exit_status(rc);
+}

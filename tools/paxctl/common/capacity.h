@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * capacity: what a person needs to know when there is no room for a lock or a name: which limit, how much of it is in use, and the setting
+ * that raises it. The library's error says only that some limit was reached.
+ *
+ * Who may enter: the commands that ask for locks and names.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMON_CAPACITY_H
+#define PAXSHM_TOOLS_PAXCTL_COMMON_CAPACITY_H
+
+#include <stddef.h>
+
+#include "lib/paxshm.h"
+
+#define ROOM_TEXT 320
+
+/* Fills `out` and answers it. */
+char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
+
+/* As fail(), and for -ENOSPC with that text. */
+int fail_for_room(paxshm_session *s, const char *what, int rc);
+
+/* The same for names: as fail_for_name(). */
+char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT]);
+int fail_for_name_room(paxshm_session *s, const char *what, int rc);
+
+#endif

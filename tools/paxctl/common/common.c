@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tools/paxctl/common/paxctl.h"
+
+enum { OPTION_SOCKET = 256,
+       OPTION_CLUSTER,
+       OPTION_JSON };
+
+#define COMMON_OPTIONS \
+	{ "socket", OPTION_SOCKET, "PATH", 0, "socket of the agent (default: $PAXSHM_SOCKET, else the paths listed in paxshm(7))", 20 }, \
+	{ \
+		"cluster", OPTION_CLUSTER, "NAME", 0, "accept only an agent of this cluster (default: $PAXSHM_CLUSTER, else any)", 20 \
+	}
+
+static const struct argp_option common_options[] = {
+	COMMON_OPTIONS,
+	{ 0 },
+};
+
+static const struct argp_option common_json_options[] = {
+	{ "json", OPTION_JSON, NULL, 0, "print JSON; paxctl(1) describes the fields", 10 },
+	COMMON_OPTIONS,
+	{ 0 },
+};
+
+static error_t common_option(int key, char *arg, struct argp_state *state)
+{
+	struct common *common = state->input;
+
+	switch (key) {
+	case OPTION_SOCKET: common->socket = arg; return 0;
+	case OPTION_CLUSTER: common->cluster = arg; return 0;
+	case OPTION_JSON: common->json = true; return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
+}
+
+const struct argp_child common_children[] = { { &(const struct argp){ .options = common_options, .parser = common_option }, 0, NULL, 0 }, { 0 } };
+const struct argp_child common_json_children[] = { { &(const struct argp){ .options = common_json_options, .parser = common_option }, 0, NULL, 0 }, { 0 } };
+
+void command_parse(const struct argp *argp, int argc, char **argv, void *input)
+{
+	argp_err_exit_status = EXIT_USAGE;
+	if (argp_parse(argp, argc, argv, ARGP_IN_ORDER, NULL, input) != 0)
+		exit(EXIT_USAGE);
+}
+
+error_t parse_no_argument(int key, char *arg, struct argp_state *state)
+{
+	struct common *common = state->input;
+
+	(void)arg;
+	switch (key) {
+	case ARGP_KEY_INIT:
+		state->child_inputs[0] = common;
+		return 0;
+	case 'l':
+	case 'w':
+	case 'H':
+		common->more = true;
+		return 0;
+	case ARGP_KEY_ARG:
+		argp_error(state, "takes no argument");
+		return 0;
+	default:
+		return ARGP_ERR_UNKNOWN;
+	}
+}
+
+error_t parse_key(int key, char *arg, struct argp_state *state)
+{
+	struct common *common = state->input;
+
+	switch (key) {
+	case ARGP_KEY_ARG:
+		if (common->key)
+			argp_error(state, "give one %s only; one with blanks belongs in quotes", common->noun);
+		check_key(state, common->noun, arg);
+		common->key = arg;
+		return 0;
+	case ARGP_KEY_END:
+		if (!common->key)
+			argp_error(state, "no %s given", common->noun);
+		return 0;
+	default:
+		return parse_no_argument(key, arg, state);
+	}
+}
+
+void check_key(const struct argp_state *state, const char *noun, const char *key)
+{
+	size_t len = strlen(key);
+
+	if (len < 1 || len > PAXSHM_KEY_MAX)
+		argp_error(state, "a %s has 1 to %d bytes; this one has %zu", noun, PAXSHM_KEY_MAX, len);
+}
+
+double parse_seconds(const struct argp_state *state, const char *text)
+{
+	char *end;
+	double seconds = strtod(text, &end);
+
+	if (end == text || *end || !(seconds >= 0 && seconds <= 1e9)) /* which no NaN is */
+		argp_error(state, "\"%s\" is not a time in seconds", text);
+	return seconds;
+}
+
+uint64_t parse_deadline(const struct argp_state *state, const char *text)
+{
+	return paxshm_deadline_ms((uint64_t)(parse_seconds(state, text) * 1000 + 0.999));
+}
+
+bool read_token(const char *text, uint64_t *ret)
+{
+	char *end;
+
+	errno = 0;
+	*ret = strtoull(text, &end, 10);
+	return end != text && !*end && *text != '-' && !errno;
+}
+
+uint64_t parse_token(const struct argp_state *state, const char *text)
+{
+	uint64_t token;
+
+	if (!read_token(text, &token))
+		argp_error(state, "\"%s\" is not a token", text);
+	return token;
+}
+
+void pass_socket_on(struct common *common)
+{
+	const char *path = common->socket;
+
+	if (path && *path && *path != '/')
+		path = realpath(path, NULL);
+	if (!path || !*path)
+		return;
+	common->socket = path;
+	setenv("PAXSHM_SOCKET", path, 1);
+}
+
+int exit_status(int rc)
+{
+	switch (rc) {
+	case 0:
+		return 0;
+	case -EBUSY:
+	case -ETIMEDOUT:
+	case -ESRCH:
+		return EXIT_CONFLICT;
+	case -ESTALE:
+		return EXIT_LOST;
+	case PAXSHM_NO_QUORUM:
+		return EXIT_NO_QUORUM;
+	case -ECONNREFUSED:
+	case -ENOTCONN:
+	case -EPROTO:
+		return EXIT_NO_AGENT;
+	case -EINVAL:
+	case -ENAMETOOLONG:
+		return EXIT_USAGE;
+	default:
+		return EXIT_OS;
+	}
+}
+
+const char *error_text(int rc)
+{
+	if (rc == PAXSHM_NO_QUORUM)
+		return no_quorum_text();
+	return rc == -ENOTCONN ? "the agent of this host has ended or does not answer (see the log of paxshmd)" : paxshm_strerror(rc);
+}
+
+int fail(const char *what, int rc)
+{
+	fprintf(stderr, "paxctl: %s: %s\n", what, error_text(rc));
+	return exit_status(rc);
+}

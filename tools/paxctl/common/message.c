@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/common/message.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/common/print_process.h"
+
+/* ---- the command line ---- */
+
+/* A bare word is a name. */
+static void set_address(const struct argp_state *state, struct message_options *options, const char *arg)
+{
+	bool whole = strncmp(arg, "name:", 5) == 0 || strncmp(arg, "lock:", 5) == 0 || strncmp(arg, "pid:", 4) == 0;
+	int n = snprintf(options->address, sizeof(options->address), "%s%s", whole ? "" : "name:", arg);
+
+	if (!*arg || n >= (int)sizeof(options->address))
+		argp_error(state, "an address is a name, lock:KEY or pid:HOST/PID, with a key of 1 to %d bytes", PAXSHM_KEY_MAX);
+}
+
+/* One byte more than a message may have: the library refuses it then. */
+static const char *read_input(const struct argp_state *state, size_t *ret_len)
+{
+	static char text[PAXSHM_MESSAGE_MAX + 1];
+
+	*ret_len = fread(text, 1, sizeof(text), stdin);
+	if (ferror(stdin))
+		argp_failure(state, EXIT_OS, errno, "cannot read standard input; nothing was sent");
+	return text;
+}
+
+error_t parse_message(int key, char *arg, struct argp_state *state)
+{
+	struct message_options *options = state->input;
+
+	switch (key) {
+	case 'w':
+		options->deadline_ns = parse_deadline(state, arg);
+		return 0;
+	case ARGP_KEY_ARG:
+		if (options->text) {
+			argp_error(state, "give one address and one text: quote a text with blanks");
+		} else if (!*options->address) {
+			set_address(state, options, arg);
+		} else {
+			options->text = arg;
+			options->len = strlen(arg);
+			if (strcmp(arg, "-") == 0)
+				options->text = read_input(state, &options->len);
+		}
+		return 0;
+	case ARGP_KEY_END:
+		if (!options->text)
+			argp_error(state, "give an address and a text");
+		return 0;
+	default:
+		return parse_no_argument(key, arg, state);
+	}
+}
+
+/* ---- what is printed ---- */
+
+int print_message(const struct paxshm_message *message, bool json)
+{
+	const char *bytes = message->bytes;
+
+	if (json) {
+		json_t *answer = json_object();
+
+		json_object_set_new(answer, "from", who_json(&message->from));
+		json_object_set_new(answer, "text", json_text(bytes, message->len));
+		json_object_set_new(answer, "text_hex", json_hex(bytes, message->len));
+		return json_print(answer);
+	}
+	fwrite(bytes, 1, message->len, stdout);
+	if (isatty(STDOUT_FILENO) && (!message->len || bytes[message->len - 1] != '\n'))
+		putchar('\n');
+	return 0;
+}
+
+static const char *words_for(const char *address, int rc)
+{
+	switch (rc) {
+	case -ESRCH:
+		if (strncmp(address, "name:", 5) == 0)
+			return "nobody is there: no program runs under this name, or it does not receive (the holder of a lock is lock:KEY)";
+		return *address == 'l' ? "nobody is there: the lock is free, or its holder does not receive"
+				       : "nobody is there: there is no such process, or it does not receive";
+	case -EAGAIN: return "its mailbox is full: try again";
+	case -EMSGSIZE: return "a message has up to 4096 bytes: send the address of a file or socket instead";
+	case -ENETUNREACH: return "its host cannot be reached, or there is no quorum: nothing was delivered";
+	case -EPIPE: return "it ended before it answered, or the way to its host broke: it may have got the message";
+	case -EOVERFLOW: return "it got the message, but its reply has more than 4096 bytes: let it reply with the address of a file or socket";
+	case -EREMOTEIO: return "it got the message, but failed before its reply was complete: see its standard error";
+	case -ETIMEDOUT: return "no answer in time: it may have got the message";
+	case -EOPNOTSUPP: return "its host runs a paxshmd without messages: install the version of the other hosts there";
+	case -ENOSYS: return "the agent of this host has no messages: install the paxshmd that belongs to this paxctl, and restart it";
+	default: return error_text(rc);
+	}
+}
+
+int fail_for_message(const char *address, int rc)
+{
+	char text[4 * sizeof(((struct message_options *)0)->address) + 1];
+
+	fprintf(stderr, "paxctl: %s: %s\n", escape_key(address, strlen(address), text), words_for(address, rc));
+	switch (rc) {
+	case -EAGAIN: return EXIT_CONFLICT;
+	case -EMSGSIZE: return EXIT_USAGE;
+	case -EPIPE:
+	case -EOVERFLOW:
+	case -EREMOTEIO:
+	case -ETIMEDOUT: return EXIT_LOST;
+	case -ENOSYS: return EXIT_NO_AGENT;
+	default: return exit_status(rc);
+	}
+}
+
+/* ---- a command for a message ---- */
+
+/* Files, not pipes: a command that does not read its input, or writes more than a reply has, waits for nobody. */
+static int file_with(const void *bytes, size_t len)
+{
+	int fd = memfd_create("message", MFD_CLOEXEC);
+
+	if (fd >= 0 && len && pwrite(fd, bytes, len, 0) != (ssize_t)len) {
+		close(fd);
+		return -1;
+	}
+	return fd;
+}
+
+static _Noreturn void exec_command(char **command, int in, int out)
+{
+	signals_restore();
+	signal(SIGPIPE, SIG_DFL);
+	if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
+		execvp(command[0], command);
+	int error = errno;
+
+	dprintf(STDERR_FILENO, "paxctl: %s: %s\n", command[0], strerror(error));
+	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
+}
+
+/* As run_with_message(), after the command has ended. Output that nobody has asked for may be of any length. */
+static int read_reply(const char *command, int status, bool wanted, int out, char *reply)
+{
+	struct stat st;
+
+	if (!wanted)
+		return 0;
+	if (WIFSIGNALED(status)) {
+		fprintf(stderr, "paxctl: %s: killed by signal %d; the call fails\n", command, WTERMSIG(status));
+		return -EREMOTEIO;
+	}
+	bool known = fstat(out, &st) == 0;
+
+	if (known && st.st_size > PAXSHM_MESSAGE_MAX) {
+		fprintf(stderr, "paxctl: %s: wrote %lld bytes, but a reply has up to %d; the call fails\n", command, (long long)st.st_size, PAXSHM_MESSAGE_MAX);
+		return -EOVERFLOW;
+	}
+	if (known && pread(out, reply, (size_t)st.st_size, 0) == st.st_size)
+		return (int)st.st_size;
+	fprintf(stderr, "paxctl: %s: its output cannot be read; the call fails\n", command);
+	return -EREMOTEIO;
+}
+
+int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit)
+{
+	int in = file_with(message->bytes, message->len), out = file_with("", 0), status = 0, rc = -EREMOTEIO;
+	pid_t pid = in >= 0 && out >= 0 ? fork() : -1;
+
+	if (pid == 0)
+		exec_command(command, in, out);
+	if (pid < 0) {
+		fprintf(stderr, "paxctl: %s: cannot be started: %s\n", command[0], strerror(errno));
+	} else {
+		while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+			;
+		rc = read_reply(command[0], status, message->call != 0, out, reply);
+	}
+	if (in >= 0)
+		close(in);
+	if (out >= 0)
+		close(out);
+	*ret_exit = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+	return rc;
+}

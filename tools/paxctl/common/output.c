@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/common/output.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define READABLE_MAX 220u     /* bytes of a file's name, which has up to 255 */
+#define KEPT_BYTES (16 << 20) /* of the output */
+
+/* FNV-1a: tells long names apart that begin alike. */
+static uint64_t hash(const unsigned char *key, size_t len)
+{
+	uint64_t h = 0xcbf29ce484222325;
+
+	for (size_t i = 0; i < len; i++)
+		h = (h ^ key[i]) * 0x100000001b3;
+	return h;
+}
+
+static bool is_plain(unsigned char byte)
+{
+	return byte && byte < 128 && (isalnum(byte) || strchr("-_+=@,.", byte));
+}
+
+char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX])
+{
+	unsigned char name[2 * PAXSHM_NAME_BYTES + PAXSHM_KEY_MAX];
+	size_t n = (size_t)snprintf((char *)name, sizeof(name), "%s.%s.", st->cluster, st->host);
+	char *at = out + sprintf(out, "/tmp/paxshm-%u/", (unsigned)geteuid());
+	const char *end = at + READABLE_MAX;
+
+	memcpy(name + n, key, len);
+	n += len;
+	for (size_t i = 0; i < n && at < end; i++)
+		at += sprintf(at, is_plain(name[i]) ? "%c" : "%%%02x", name[i]);
+	if (at >= end)
+		at += sprintf(at, "%%%016" PRIx64, hash(name, n));
+	strcpy(at, ".out");
+	return out;
+}
+
+/* /tmp is everybody's: somebody else may have made that folder, or a link in its place. */
+static int open_folder(const char *path)
+{
+	char folder[OUTPUT_PATH_MAX];
+	struct stat st;
+
+	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(path, '/') - path), path);
+	if (mkdir(folder, 0700) < 0 && errno != EEXIST)
+		return -errno;
+	int fd = open(folder, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		return errno == ELOOP || errno == ENOTDIR ? -EPERM : -errno;
+	if (fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & 022))
+		return fd;
+	close(fd);
+	return -EPERM;
+}
+
+/* A hole, because the program goes on writing to this file: who follows its end does not notice. */
+void output_limit(int fd)
+{
+	struct stat st;
+
+	if (fstat(fd, &st) == 0 && st.st_size > KEPT_BYTES && st.st_blocks > 2 * KEPT_BYTES / 512)
+		(void)!fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, st.st_size - KEPT_BYTES);
+}
+
+int output_open(const char *path)
+{
+	int folder = open_folder(path);
+
+	if (folder < 0)
+		return folder;
+	int fd = openat(folder, strrchr(path, '/') + 1, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+	int rc = fd < 0 ? -errno : fd;
+	close(folder);
+	return rc;
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * paxctl: the command line of paxshm. One file a command; here is what they share: the options that
+ * every command takes, the way to the agent, and the exit statuses.
+ *
+ * Who may enter: the files of this folder. They see the public header and nothing behind it.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
+#define PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
+
+#include <argp.h>
+#include <stdbool.h>
+
+#include "lib/paxshm.h"
+
+/* Exit statuses; the numbers of sysexits.h where it has one. */
+enum {
+	EXIT_CONFLICT = 1, /* lock: held by another, or timed out; holder: nobody owns it */
+	EXIT_USAGE = 64,
+	EXIT_NO_AGENT = 69, /* none there, or one that does not let us in */
+	EXIT_LOST = 70,     /* the lock was lost while the command ran */
+	EXIT_OS = 71,       /* anything else: a limit reached, not allowed, … */
+	EXIT_NO_QUORUM = 75,
+	EXIT_STOPPED = 79,  /* run: somebody called paxctl stop */
+	EXIT_NOT_RUN = 126, /* the command is there and cannot be run */
+	EXIT_NOT_FOUND = 127,
+};
+
+/* Options of every command, before or after its name, and what several commands take. */
+struct common {
+	const char *socket;
+	const char *cluster;
+	bool json;
+	const char *key;  /* of a command with one KEY */
+	const char *noun; /* what the command calls it: "key" or "name" */
+	bool more;        /* the command's own option was given: holder -l, ls -w, status -H */
+	bool settled;     /* status --settled */
+};
+
+/* The options of every command; those that print take --json as well. */
+extern const struct argp_child common_children[], common_json_children[];
+
+/* Parses one command's options: argp_parse() with the exit status and the manners that all share. */
+void command_parse(const struct argp *argp, int argc, char **argv, void *input);
+
+/* Parsers of commands with at most one option of their own; their input is struct common. */
+error_t parse_no_argument(int key, char *arg, struct argp_state *state);
+error_t parse_key(int key, char *arg, struct argp_state *state);
+
+/* A key from the command line; ends the program with EXIT_USAGE when it is none. `noun`: see struct common. */
+void check_key(const struct argp_state *state, const char *noun, const char *key);
+
+/* A time from the command line, as exact as it was given; as above. */
+double parse_seconds(const struct argp_state *state, const char *text);
+/* So many seconds from now, for the library. */
+uint64_t parse_deadline(const struct argp_state *state, const char *text);
+uint64_t parse_token(const struct argp_state *state, const char *text);
+bool read_token(const char *text, uint64_t *ret); /* false: it is none */
+
+/* Opens a session, with flags as in struct paxshm_options, or says why not and ends the program. */
+paxshm_session *open_session(const struct common *common, uint32_t flags);
+/* The same with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the deadline (0: none).
+ * NULL: the deadline passed; the caller says so. */
+paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns);
+/* As paxshm_open(), without a word. */
+int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
+/* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it runs. */
+void pass_socket_on(struct common *common);
+
+/* The exit status that stands for an error of the library. */
+int exit_status(int rc);
+/* What keeps the host of the last session from granting locks. */
+const char *no_quorum_text(void);
+/* As paxshm_strerror(), for people who run a command instead of writing one. */
+const char *error_text(int rc);
+/* "paxctl: WHAT: the error in words" on standard error; answers exit_status(rc). */
+int fail(const char *what, int rc);
+
+/* Each: argv[0] is "paxctl COMMAND"; answers the exit status. */
+int command_lock(int argc, char **argv, struct common *common);
+int command_run(int argc, char **argv, struct common *common);
+int command_ensure(int argc, char **argv, struct common *common);
+int command_holder(int argc, char **argv, struct common *common);
+int command_ls(int argc, char **argv, struct common *common);
+int command_top(int argc, char **argv, struct common *common);
+int command_why(int argc, char **argv, struct common *common);
+int command_lookup(int argc, char **argv, struct common *common);
+int command_publish(int argc, char **argv, struct common *common);
+int command_register(int argc, char **argv, struct common *common);
+int command_unregister(int argc, char **argv, struct common *common);
+int command_alive(int argc, char **argv, struct common *common);
+int command_stop(int argc, char **argv, struct common *common);
+int command_children(int argc, char **argv, struct common *common);
+int command_send(int argc, char **argv, struct common *common);
+int command_call(int argc, char **argv, struct common *common);
+int command_recv(int argc, char **argv, struct common *common);
+int command_leader(int argc, char **argv, struct common *common);
+int command_status(int argc, char **argv, struct common *common);
+int command_version(int argc, char **argv, struct common *common);
+
+#endif

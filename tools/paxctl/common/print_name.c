@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/common/print_name.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_process.h"
+
+void check_address(const struct argp_state *state, const char *address)
+{
+	size_t len = strlen(address);
+
+	if (len < 1)
+		argp_error(state, "the address is empty");
+	if (len > PAXSHM_ADDRESS_MAX)
+		argp_error(state, "an address has up to %d bytes; this one has %zu", PAXSHM_ADDRESS_MAX, len);
+	for (const char *c = address; *c; c++)
+		if ((unsigned char)*c < ' ' || *c == '\177')
+			argp_error(state, "the address has a control character (\\x%02x), which scripts would stumble over", (unsigned char)*c);
+}
+
+const char *state_name(uint32_t state)
+{
+	static const char *const names[] = { "-", "starting", "ready", "waiting", "stopping" };
+
+	return state < ARRAY_LEN(names) ? names[state] : "unknown";
+}
+
+char *name_address_text(const struct paxshm_name_info *name, char out[ADDRESS_TEXT])
+{
+	return escape_key(name->address, name->address_len, out);
+}
+
+char *reason_text(int32_t reason, char out[REASON_TEXT])
+{
+	if (reason < 0)
+		snprintf(out, REASON_TEXT, "it cannot be started: %s", strerror(-reason));
+	else if (reason > 255)
+		snprintf(out, REASON_TEXT, "killed by signal %d (%s)", reason - 256, strsignal(reason - 256));
+	else
+		snprintf(out, REASON_TEXT, "exit status %d", reason);
+	return out;
+}
+
+int name_look(paxshm_session *s, const char *key, struct paxshm_name_info *ret)
+{
+	struct paxshm_find how = PAXSHM_INIT(how);
+
+	how.flags = PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY;
+	return paxshm_find(s, key, strlen(key), &how, ret);
+}
+
+json_t *name_json(const struct paxshm_name_info *name)
+{
+	bool failed = name->failures || name->state == PAXSHM_NAME_WAITING;
+	char reason[REASON_TEXT];
+	json_t *object = json_object();
+
+	json_add_key(object, name->key, name->key_len);
+	json_object_set_new(object, "owner", name->who.host_id ? who_json(&name->who) : json_null());
+	json_object_set_new(object, "uid", name->who.pid ? json_integer(name->uid) : json_null());
+	json_object_set_new(object, "state", name->state ? json_string(state_name(name->state)) : json_null());
+	json_object_set_new(object, "address", name->address_len ? json_text(name->address, name->address_len) : json_null());
+	json_object_set_new(object, "waiting_hosts", json_integer(name->waiting));
+	json_object_set_new(object, "reason", failed ? json_string(reason_text(name->reason, reason)) : json_null());
+	json_object_set_new(object, "failures", json_integer(name->failures));
+	json_object_set_new(object, "retry_ms", name->state == PAXSHM_NAME_WAITING ? json_integer(name->retry_ms) : json_null());
+	return object;
+}
+
+int name_print_json(const char *key, const struct paxshm_name_info *name)
+{
+	json_t *answer = name ? name_json(name) : json_object();
+
+	if (!name) {
+		json_add_key(answer, key, strlen(key));
+		json_object_set_new(answer, "owner", json_null());
+	}
+	return json_print(answer);
+}
+
+/* The name comes last: it is the one column that may be long. */
+void name_print_head(void)
+{
+	printf("%-16s %8s %5s  %-8s  %s\n", "HOST", "PID", "WAITS", "STATE", "NAME");
+}
+
+void name_print(const struct paxshm_name_info *name)
+{
+	char text[ESCAPED_MAX];
+
+	printf("%-16s %8s %5u  %-8s  %s\n", name->who.host_id ? name->who.host : "-", column(name->who.pid), name->waiting,
+	       state_name(name->state), escape_key(name->key, name->key_len, text));
+}
+
+void name_print_program(const struct paxshm_name_info *name)
+{
+	char address[ADDRESS_TEXT];
+
+	printf("%-16s %8s %-8s  %-14s  %s\n", "HOST", "PID", "STATE", "TOKEN", "ADDRESS");
+	printf("%-16s %8s %-8s  %-14s  %s\n", name->who.host, column(name->who.pid), state_name(name->state), column(name->who.token),
+	       name->address_len ? name_address_text(name, address) : "-");
+}
+
+int name_answer(const char *key, const char *what, bool yes)
+{
+	json_t *answer = json_object();
+
+	json_add_key(answer, key, strlen(key));
+	json_object_set_new(answer, what, json_boolean(yes));
+	return json_print(answer);
+}
+
+static const char *words_for(int rc)
+{
+	switch (rc) {
+	case -ESRCH: return "no program runs under this name";
+	case -EEXIST:
+	case -EBUSY: return "the name is taken";
+	case -ETIMEDOUT: return "timed out";
+	case -EPERM: return "not allowed: the program belongs to another user";
+	case -ESTALE: return "another program has the name by now";
+	case -ESHUTDOWN: return "the name is being stopped (paxctl stop)";
+	case -ENOSPC: return "no room for another name or its address: raise \"locks\" on every host, in paxshmd.conf(5)";
+	case -ENOSYS: return "the agent of this host has no names: install the paxshmd that belongs to this paxctl, and restart it";
+	case -EOPNOTSUPP: return "a host of the cluster runs a paxshmd without names: the log of paxshmd says which";
+	default: return error_text(rc);
+	}
+}
+
+int fail_for_name(const char *what, int rc)
+{
+	fprintf(stderr, "paxctl: %s: %s\n", what, words_for(rc));
+	if (rc == -ENOSYS || rc == -EOPNOTSUPP)
+		return EXIT_NO_AGENT;
+	if (rc == -ESHUTDOWN)
+		return EXIT_STOPPED;
+	return rc == -EEXIST ? EXIT_CONFLICT : exit_status(rc);
+}

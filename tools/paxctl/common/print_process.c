@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/common/print_process.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/common/escape.h"
+
+json_t *who_json(const struct paxshm_who *who)
+{
+	bool process = who->pid != 0;
+
+	return json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o}",
+			 "host", json_text(who->host, strlen(who->host)),
+			 "host_id", (int)who->host_id,
+			 "pid", process ? json_integer(who->pid) : json_null(),
+			 "start_time", process ? json_u64(who->start_time) : json_null(),
+			 "session", process ? json_integer(who->session) : json_null(),
+			 "token", who->token ? json_u64(who->token) : json_null(),
+			 "program", who->program[0] ? json_text(who->program, strnlen(who->program, sizeof(who->program))) : json_null(),
+			 "since_ns", who->since_ns ? json_u64(who->since_ns) : json_null());
+}
+
+const char *column(unsigned long long n)
+{
+	static char texts[8][24];
+	static unsigned turn;
+	char *text = texts[turn++ % 8];
+
+	if (!n)
+		return "-";
+	snprintf(text, sizeof(texts[0]), "%llu", n);
+	return text;
+}
+
+char *program_text(const struct paxshm_who *who, char out[PROGRAM_TEXT])
+{
+	return escape_key(who->program, strnlen(who->program, sizeof(who->program)), out);
+}
+
+char *ago_text(uint64_t since_ns, uint64_t now_ns, char out[AGO_TEXT])
+{
+	uint64_t ms = now_ns > since_ns ? (now_ns - since_ns) / 1000000 : 0, s = ms / 1000;
+
+	out[0] = '\0';
+	if (!since_ns)
+		return out;
+	if (s < 60)
+		snprintf(out, AGO_TEXT, "%" PRIu64 ".%" PRIu64 " s", s, ms % 1000 / 100);
+	else if (s < 3600)
+		snprintf(out, AGO_TEXT, "%" PRIu64 " min %" PRIu64 " s", s / 60, s % 60);
+	else if (s < 86400)
+		snprintf(out, AGO_TEXT, "%" PRIu64 " h %" PRIu64 " min", s / 3600, s % 3600 / 60);
+	else
+		snprintf(out, AGO_TEXT, "%" PRIu64 " d %" PRIu64 " h", s / 86400, s % 86400 / 3600);
+	return out;
+}
+
+char *lease_text(const struct paxshm_status *st, char out[LEASE_TEXT])
+{
+	uint64_t now_ns = paxshm_deadline_ms(0);
+
+	if (st->lease_until_ns == UINT64_MAX)
+		snprintf(out, LEASE_TEXT, "without end: this host is the only voter");
+	else if (st->lease_until_ns > now_ns)
+		snprintf(out, LEASE_TEXT, "%.1f s of %.1f s left", (double)(st->lease_until_ns - now_ns) / 1e9, (double)st->host_lease_ns / 1e9);
+	else
+		snprintf(out, LEASE_TEXT, "%s", st->lease_until_ns ? "ENDED: other hosts may get the locks of this host" : "none yet");
+	return out;
+}
+
+const char *mode_name(uint32_t mode)
+{
+	static const char *const names[] = { "null", "concurrent read", "concurrent write", "shared", "protected write", "exclusive" };
+
+	return mode < sizeof(names) / sizeof(names[0]) ? names[mode] : "unknown";
+}
+
+bool find_host(paxshm_session *s, const char *name, struct paxshm_host *ret)
+{
+	uint32_t cursor = 0;
+	char *end;
+	unsigned long id = strtoul(name, &end, 10);
+
+	while (paxshm_next_host(s, &cursor, ret) > 0)
+		if (strcmp(ret->name, name) == 0 || (name[0] && !*end && ret->id == id))
+			return true;
+	return false;
+}
+
+/* As paxshm_waiters(), for those who have the lock. */
+static int find_holders(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret, size_t max)
+{
+	struct paxshm_who *holders = calloc(max + 1, sizeof(*holders));
+
+	if (!holders)
+		return -ENOMEM;
+	holders->size = sizeof(*holders);
+	int n = paxshm_holders(s, key, len, holders, max);
+	for (size_t i = 0; n > 0 && i < MIN((size_t)n, max); i++)
+		ret[i].who = holders[i];
+	free(holders);
+	return n;
+}
+
+int people_find(paxshm_session *s, const void *key, size_t len, enum people_who who, struct people *ret)
+{
+	static int (*const finders[])(paxshm_session *, const void *, size_t, struct paxshm_waiter *, size_t) = {
+		[SHARE_LOCK] = find_holders,
+		[WAIT_FOR_LOCK] = paxshm_waiters,
+		[WAIT_FOR_NAME] = paxshm_name_waiters,
+	};
+	int (*find)(paxshm_session *, const void *, size_t, struct paxshm_waiter *, size_t) = finders[who];
+	int n = find(s, key, len, NULL, 0);
+
+	if (n < 0)
+		return n;
+	size_t room = (size_t)n + 64; /* some more may come in between */
+	struct paxshm_waiter *at = calloc(room, sizeof(*at));
+
+	if (!at)
+		return -ENOMEM;
+	at->size = sizeof(*at);
+	n = find(s, key, len, at, room);
+	if (n < 0) {
+		free(at);
+		return n;
+	}
+	*ret = (struct people){ .at = at, .n = MIN((size_t)n, room) };
+	return 0;
+}
+
+json_t *people_json(const struct people *people)
+{
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < people->n; i++) {
+		json_t *person = who_json(&people->at[i].who);
+
+		if (people->at[i].mode)
+			json_object_set_new(person, "mode", json_string(mode_name(people->at[i].mode)));
+		json_array_append_new(list, person);
+	}
+	return list;
+}

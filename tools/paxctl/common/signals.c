@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/common/signals.h"
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+static bool had_default[NSIG];
+
+/* SIGALRM is not among them: a caller may have set an alarm before exec, as a time limit. */
+static bool is_warning(int sig)
+{
+	switch (sig) {
+	case SIGUSR1:
+	case SIGUSR2:
+	case SIGXCPU:
+	case SIGVTALRM:
+	case SIGPROF:
+	case SIGIO:
+	case SIGPWR:
+		return true;
+	default:
+		return sig >= SIGRTMIN && sig <= SIGRTMAX;
+	}
+}
+
+void signals_ignore_warnings(void)
+{
+	struct sigaction old;
+
+	for (int sig = 1; sig < NSIG; sig++) {
+		had_default[sig] = is_warning(sig) && sigaction(sig, NULL, &old) == 0 && old.sa_handler == SIG_DFL;
+		if (had_default[sig])
+			signal(sig, SIG_IGN);
+	}
+}
+
+void signals_restore(void)
+{
+	for (int sig = 1; sig < NSIG; sig++)
+		if (had_default[sig])
+			signal(sig, SIG_DFL);
+}
+
+void signals_forget_caller(void)
+{
+	sigset_t none;
+
+	for (int sig = 1; sig < NSIG; sig++) {
+		had_default[sig] = is_warning(sig);
+		signal(sig, had_default[sig] ? SIG_IGN : SIG_DFL);
+	}
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * signals: paxctl ignores the signals that are no request to end, but whose default action would end it. Batch systems
+ * send some of them to all processes of a job as a warning (SIGUSR1, SIGUSR2, SIGXCPU).
+ *
+ * A front still passes them on to its command: Linux queues a blocked signal even if it is ignored.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
+#define PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
+
+/* Called once, in main(). */
+void signals_ignore_warnings(void);
+/* Before exec: gives the command the actions that paxctl inherited. */
+void signals_restore(void);
+/* For a process in the background: continues as if paxctl had inherited default actions and an empty mask. */
+void signals_forget_caller(void);
+
+#endif

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/supervise/backoff.h"
+
+#include "lib/base/base.h"
+
+#define MINUTE_MS 60000u
+#define LONGEST_AFTER 7u /* 2^6 s are more than a minute */
+#define FAILURES_MAX 255u
+
+/* Each minute that it ran makes up for one failure: a program that lives for a minute now and then is not fine. */
+unsigned backoff_count(unsigned failures, uint64_t lived_ms)
+{
+	uint64_t minutes = lived_ms / MINUTE_MS;
+
+	if (minutes == 0)
+		return MIN(failures + 1, FAILURES_MAX);
+	failures = MIN(failures, LONGEST_AFTER);
+	return minutes < failures ? failures - (unsigned)minutes : 0;
+}
+
+uint64_t backoff_ms(unsigned failures)
+{
+	if (failures == 0)
+		return 0;
+	return failures < LONGEST_AFTER ? 1000ull << (failures - 1) : MINUTE_MS;
+}

@@ -1,0 +1,342 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/foreground.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/process_stat.h"
+#include "tools/paxctl/supervise/process_tree.h"
+
+#define LOOK_MS 10 /* how often the guard checks whether a front that does not answer is stopped */
+#define FLUSH_LOOKS 50u
+
+/* Messages of the guard. The front answers BEGIN and FLUSH with 0. Its other messages are signals: for the command or,
+ * if negative, those that the terminal has sent to the command itself. */
+enum { BEGIN = 1, /* pass signals on */
+       WAIT,      /* pass none on: there is no command */
+       FLUSH };   /* report the pending signals */
+
+static bool say(int fd, int word)
+{
+	return send(fd, &word, sizeof(word), MSG_NOSIGNAL) == sizeof(word);
+}
+
+/* False: the other process is gone or, with MSG_DONTWAIT, nothing has arrived (errno EAGAIN). */
+static bool hear(int fd, int *ret_word, int flags)
+{
+	ssize_t n;
+
+	errno = 0;
+	do
+		n = recv(fd, ret_word, sizeof(*ret_word), flags);
+	while (n < 0 && errno == EINTR);
+	return n == sizeof(*ret_word);
+}
+
+/* ---- in the front ---- */
+
+static const int stops[] = { SIGTSTP, SIGTTIN, SIGTTOU };
+
+/* All signals but those about this process itself. Those that stop are included: the guard stops this process when the
+ * command has stopped, and it must not stop twice. A command that is apart does not stop with the terminal's job. */
+static void passed_on(const struct foreground *f, sigset_t *set)
+{
+	static const int own[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS, SIGCHLD };
+
+	sigfillset(set);
+	for (size_t i = 0; i < ARRAY_LEN(own); i++)
+		sigdelset(set, own[i]);
+	for (size_t i = 0; f->apart && i < ARRAY_LEN(stops); i++)
+		sigdelset(set, stops[i]);
+}
+
+static bool is_ignored(int sig)
+{
+	struct sigaction action;
+
+	return sigaction(sig, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+static void pass_signals(const struct foreground *f, int signals, int guard)
+{
+	struct signalfd_siginfo info;
+
+	while (read(signals, &info, sizeof(info)) == sizeof(info)) {
+		/* The terminal signals the whole process group, so the command has its signals already. But when it is
+		 * closed, SIGHUP and SIGCONT go to the session leader alone, which may be this process. */
+		bool from_terminal = info.ssi_code == SI_KERNEL && info.ssi_signo != SIGCONT && info.ssi_signo != SIGHUP;
+		if (!from_terminal || f->apart)
+			say(guard, (int)info.ssi_signo);
+		else if ((info.ssi_signo == SIGINT || info.ssi_signo == SIGQUIT) && !is_ignored((int)info.ssi_signo))
+			say(guard, -(int)info.ssi_signo);
+	}
+}
+
+static void heed(const struct foreground *f, int word, int *signals, int guard)
+{
+	sigset_t set;
+
+	passed_on(f, &set);
+	switch (word) {
+	case BEGIN:
+		sigprocmask(SIG_BLOCK, &set, NULL);
+		if (*signals < 0)
+			*signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+		if (*signals < 0) /* no descriptor is left: signals act on this process alone */
+			sigprocmask(SIG_SETMASK, &f->mask, NULL);
+		say(guard, 0);
+		break;
+	case WAIT:
+		if (*signals >= 0)
+			close(*signals);
+		*signals = -1;
+		sigprocmask(SIG_SETMASK, &f->mask, NULL);
+		break;
+	case FLUSH:
+		pass_signals(f, *signals, guard);
+		say(guard, 0);
+		break;
+	}
+}
+
+/* Children of the program that this process was before it executed paxctl do not belong to the command. */
+static bool has_children(void)
+{
+	siginfo_t info;
+
+	return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+static _Noreturn void foreground_main(const struct foreground *f, int fd, pid_t guard, bool has_others)
+{
+	int signals = -1, word, status = 0;
+
+	for (;;) {
+		struct pollfd fds[2] = { { .fd = fd, .events = POLLIN }, { .fd = signals, .events = POLLIN } };
+
+		if (poll(fds, 2, -1) < 0)
+			continue;
+		if (!fds[0].revents) {
+			pass_signals(f, signals, fd);
+			continue;
+		}
+		/* Before the signals: after WAIT they act on this process. */
+		if (!hear(fd, &word, 0))
+			break;
+		heed(f, word, &signals, fd);
+	}
+	while (waitpid(guard, &status, 0) < 0 && errno == EINTR)
+		;
+	if (f->apart && !has_others) /* nobody is left unless the guard was killed */
+		process_tree_kill();
+	exit_like(status);
+}
+
+_Noreturn void exit_like(int status)
+{
+	if (!WIFSIGNALED(status))
+		exit(WEXITSTATUS(status));
+
+	int sig = WTERMSIG(status);
+	struct rlimit no_core = { 0, 0 };
+	sigset_t set;
+
+	fflush(NULL);
+	setrlimit(RLIMIT_CORE, &no_core); /* only the command's core is of use */
+	signal(sig, SIG_DFL);
+	sigemptyset(&set);
+	sigaddset(&set, sig);
+	kill(getpid(), sig);
+	sigprocmask(SIG_UNBLOCK, &set, NULL);
+	exit(128 + sig); /* only if the signal did not end us */
+}
+
+/* ---- in the guard ---- */
+
+/* The guard ends when the front is killed. Ctrl-Z does not stop it, nor does SIGTTOU when it writes to the terminal.
+ * A closed pipe as its standard error does not end it. */
+static void depend_on(const struct foreground *f)
+{
+	sigset_t mask = f->mask;
+
+	for (size_t i = 0; i < ARRAY_LEN(stops); i++)
+		sigaddset(&mask, stops[i]);
+	sigaddset(&mask, SIGPIPE);
+	sigprocmask(SIG_SETMASK, &mask, NULL);
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != f->pid) /* the front died before prctl() */
+		_exit(0);
+}
+
+int foreground_leave(struct foreground *f)
+{
+	sigset_t all;
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0 || (f->apart && pipe2(f->life, O_CLOEXEC) < 0))
+		return -errno;
+	f->fd = pair[1];
+	f->pid = getpid();
+	f->group = getpgrp();
+	f->asked = false;
+	fflush(NULL);
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, &f->mask); /* until the guard has its own process group */
+	bool has_others = f->apart && has_children();
+	if (f->apart)
+		process_tree_init();
+	pid_t guard = fork();
+	int rc = guard < 0 ? -errno : 0;
+	if (guard != 0)
+		sigprocmask(SIG_SETMASK, &f->mask, NULL);
+	close(pair[guard == 0 ? 0 : 1]);
+	if (guard > 0) {
+		if (f->apart)
+			close(f->life[1]);
+		if (f->closes)
+			close(f->closes);
+		foreground_main(f, pair[0], guard, has_others);
+	}
+	if (rc < 0) {
+		close(pair[0]);
+		return rc;
+	}
+	setpgid(0, 0);
+	depend_on(f);
+	return 0;
+}
+
+/* Whether the front has answered BEGIN. Signals that it passed on before were meant for itself, and are sent back. */
+static bool answered(struct foreground *f, int flags)
+{
+	int word;
+
+	while (f->asked && hear(f->fd, &word, flags)) {
+		if (word)
+			kill(f->pid, abs(word));
+		else
+			f->asked = false;
+	}
+	return !f->asked;
+}
+
+/* The guard leaves the terminal's session, too. As the command's parent in that session, it would keep the job from
+ * being orphaned, and a stopped job would get no SIGHUP when its shell has exited. */
+static void become_independent(const struct foreground *f)
+{
+	sigset_t all;
+
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL);
+	prctl(PR_SET_PDEATHSIG, 0);
+	setpgid(0, f->group); /* setsid() fails for the leader of a group */
+	setsid();
+}
+
+static bool is_stopped(const struct foreground *f)
+{
+	struct process_stat st;
+
+	return process_stat(f->pid, &st) && st.state == 'T';
+}
+
+bool foreground_begin(struct foreground *f)
+{
+	f->asked = say(f->fd, BEGIN);
+	while (!answered(f, MSG_DONTWAIT)) {
+		if (is_stopped(f)) {
+			say(f->fd, WAIT);
+			return false;
+		}
+		poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, LOOK_MS);
+	}
+	become_independent(f);
+	return true;
+}
+
+void foreground_await(struct foreground *f)
+{
+	while (!answered(f, 0))
+		;
+}
+
+void foreground_rest(struct foreground *f)
+{
+	say(f->fd, WAIT);
+	depend_on(f);
+}
+
+/* The front has a descriptor of the same open file, so it stays open when the guard dies and the command has closed all
+ * of its own. */
+int foreground_watch_group(const struct foreground *f, pid_t group)
+{
+	bool done = fcntl(f->life[0], F_SETOWN, -group) == 0 && fcntl(f->life[0], F_SETSIG, SIGKILL) == 0 && fcntl(f->life[0], F_SETFL, O_ASYNC) == 0;
+
+	return done ? 0 : -errno;
+}
+
+static void note_signal(struct foreground *f, int sig)
+{
+	if (sig < 64)
+		f->signals |= 1ull << sig;
+}
+
+int foreground_signal(struct foreground *f)
+{
+	int word;
+
+	while (f->fd >= 0 && hear(f->fd, &word, MSG_DONTWAIT)) {
+		note_signal(f, abs(word));
+		if (word > 0)
+			return word;
+	}
+	if (f->fd >= 0 && errno != EAGAIN) {
+		close(f->fd);
+		f->fd = -1;
+	}
+	return 0;
+}
+
+bool front_got(const struct foreground *f, int sig)
+{
+	return f->signals >> sig & 1;
+}
+
+bool front_asked_to_end(const struct foreground *f)
+{
+	return front_got(f, SIGTERM) || front_got(f, SIGINT) || front_got(f, SIGQUIT);
+}
+
+void front_flush(struct foreground *f)
+{
+	int word;
+
+	if (f->fd < 0 || !say(f->fd, FLUSH))
+		return;
+	for (unsigned i = 0; i < FLUSH_LOOKS; i++) {
+		poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, LOOK_MS);
+		while (hear(f->fd, &word, MSG_DONTWAIT)) {
+			if (!word)
+				return;
+			note_signal(f, abs(word));
+		}
+		if (errno != EAGAIN || is_stopped(f))
+			return;
+	}
+}
+
+void foreground_stop(struct foreground *f)
+{
+	if (f->fd >= 0)
+		kill(f->pid, SIGSTOP);
+}

@@ -1,0 +1,321 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/guard.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <linux/sched.h>
+#include <linux/sched/types.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/supervise/process_tree.h"
+
+#define LATE_MS 5        /* how long after the end of poll() a timer continues a stopped guard */
+#define KILL_AGAIN_MS 10 /* a process may have forked before it was killed; twice as long each time, up to a second */
+#define SLICE_NS 100000  /* the shortest that Linux allows */
+#define GIVE_UP_MS 1000  /* then a process that the command left cannot be killed: it runs as another user */
+#define REPORT_MS 1000   /* how long continued() and ending() may take */
+#define REPORT_AGAIN_MS 100
+
+struct watch {
+	struct guard *g;
+	struct child *c;
+	struct foreground *f;
+	int signals, resume, last; /* a signalfd; timers for SIGCONT and SIGKILL to this process */
+	uint64_t end;              /* as last asked for */
+	uint64_t final_end;        /* the deadline that caused SIGTERM: a renewed lease does not change it */
+	uint64_t kill_at;          /* when the process tree gets SIGKILL */
+	uint64_t kill_again_ms;
+	bool rest_ends; /* the command has ended, and the processes that it left were sent SIGTERM */
+	bool reported_ending, warned;
+	pid_t shown; /* the process that was last given to continued(); 0: it has ended */
+	int status;
+};
+
+uint64_t guard_now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+/* ---- timers, which also act on a stopped process; system calls, as old C libraries have them in librt ---- */
+
+static int timer_new(int sig)
+{
+	struct sigevent event = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = sig };
+	int timer;
+
+	return syscall(SYS_timer_create, CLOCK_BOOTTIME, &event, &timer) == 0 ? timer : -1;
+}
+
+/* 0 disarms it. */
+static void timer_in(int timer, uint64_t ms)
+{
+	struct itimerspec in = { .it_value = { (time_t)(ms / 1000), (long)(ms % 1000) * 1000000 } };
+
+	if (timer >= 0)
+		syscall(SYS_timer_settime, timer, 0, &in, NULL);
+}
+
+static void timer_free(int timer)
+{
+	if (timer >= 0)
+		syscall(SYS_timer_delete, timer);
+}
+
+/* To kill the command in time, the guard needs a core in time, also on a busy host. It asks for real-time priority
+ * or, if that is not permitted, for a short time slice, which Linux supports since 6.12. */
+static void hurry(void)
+{
+	struct sched_attr real_time = { .size = sizeof(real_time), .sched_policy = SCHED_RR, .sched_priority = 1 };
+	struct sched_attr short_slice = { .size = sizeof(short_slice), .sched_nice = getpriority(PRIO_PROCESS, 0), .sched_runtime = SLICE_NS };
+
+	if (syscall(SYS_sched_setattr, 0, &real_time, 0) < 0)
+		(void)!syscall(SYS_sched_setattr, 0, &short_slice, 0);
+}
+
+/* The next command must not inherit that. */
+static void calm_down(void)
+{
+	struct sched_attr usual = { .size = sizeof(usual), .sched_policy = SCHED_NORMAL, .sched_nice = getpriority(PRIO_PROCESS, 0) };
+
+	(void)!syscall(SYS_sched_setattr, 0, &usual, 0);
+}
+
+/* ---- the command ---- */
+
+static void pass_on(const struct watch *w, int sig)
+{
+	if (w->c->pid > 0) /* not reaped yet, so the pid is still this child's */
+		kill(w->c->pid, sig);
+	else if (w->rest_ends || (w->f->apart && sig != SIGTERM)) /* end_rest() sends the first SIGTERM */
+		process_tree_signal(sig);
+}
+
+/* Stops the front when terminal or shell have stopped the command, so that the shell sees a stopped job. Not after
+ * SIGSTOP: whoever stops the command alone continues it alone. */
+static void reap(struct watch *w)
+{
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+		if (pid == w->shown && !WIFSTOPPED(status))
+			w->shown = 0;
+		if (pid != w->c->pid)
+			continue; /* an orphaned descendant of the command */
+		if (!WIFSTOPPED(status)) {
+			w->c->pid = 0;
+			w->status = status;
+		} else if (WSTOPSIG(status) != SIGSTOP && !w->f->apart) {
+			foreground_stop(w->f);
+		}
+	}
+}
+
+static void kill_by(struct watch *w, uint64_t at)
+{
+	w->kill_at = MIN(w->kill_at, at);
+}
+
+static void pass_signals(struct watch *w)
+{
+	struct signalfd_siginfo info;
+	int sig;
+
+	while (read(w->signals, &info, sizeof(info)) == sizeof(info))
+		; /* they only had to end poll() */
+	while ((sig = foreground_signal(w->f)))
+		pass_on(w, sig);
+	if (w->f->fd < 0 && w->g->ends_with_foreground)
+		kill_by(w, guard_now_ms());
+}
+
+/* Sends SIGTERM to the command when the deadline is near or the name is being stopped. */
+static void terminate_if_due(struct watch *w, uint64_t now)
+{
+	struct guard *g = w->g;
+	bool near = w->end != GUARD_NO_END && now + g->grace_ms >= w->end;
+
+	if (near) {
+		w->final_end = MIN(w->final_end, w->end);
+		kill_by(w, w->end);
+	}
+	if (g->told || !(near || g->stopping))
+		return;
+	g->told = true;
+	if (g->stopping)
+		kill_by(w, now + g->stop_grace_ms);
+	if (w->c->pid > 0) {
+		kill(w->c->pid, SIGTERM);
+		kill(w->c->pid, SIGCONT); /* a stopped process does not handle SIGTERM */
+	}
+}
+
+static uint64_t next_look(const struct watch *w, uint64_t now)
+{
+	if (w->final_end != GUARD_NO_END)
+		return w->final_end;
+	if (w->end != GUARD_NO_END)
+		return w->end - w->g->grace_ms;
+	return w->g->look_ms ? now + w->g->look_ms : GUARD_NO_END;
+}
+
+/* Ends the program when its time has come. Returns when to look again. */
+static uint64_t heed_time(struct watch *w)
+{
+	timer_in(w->resume, LATE_MS); /* this process may be stopped in here, too */
+	w->end = w->g->must_end(w->g);
+	uint64_t now = guard_now_ms();
+	bool was_told = w->g->told;
+
+	terminate_if_due(w, now);
+	if (w->g->told && !was_told && w->c->pid == 0)
+		return now; /* is_over() tells the processes that it left */
+	if (now < w->kill_at)
+		return MIN(w->kill_at, next_look(w, now));
+	if (w->c->pid > 0)
+		kill(w->c->pid, SIGKILL);
+	process_tree_signal(SIGKILL);
+	w->kill_again_ms = MIN(2 * w->kill_again_ms, 1000);
+	return now + w->kill_again_ms / 2;
+}
+
+static void set_timers(const struct watch *w, uint64_t at)
+{
+	uint64_t now = guard_now_ms(), end = MIN(w->end, w->final_end);
+
+	timer_in(w->resume, at == GUARD_NO_END ? 0 : (at > now ? at - now : 0) + LATE_MS);
+	timer_in(w->last, end != GUARD_NO_END && now < end ? end - now + w->g->margin_ms + 1 : 0);
+}
+
+static void sleep_until(const struct watch *w, uint64_t at)
+{
+	struct pollfd fds[] = { { .fd = w->signals, .events = POLLIN }, { .fd = w->f->fd, .events = POLLIN }, { .fd = w->g->event_fd, .events = POLLIN } };
+	uint64_t now = guard_now_ms(), left = at > now ? at - now : 0, most = w->signals < 0 ? KILL_AGAIN_MS : INT_MAX;
+
+	poll(fds, ARRAY_LEN(fds), at == GUARD_NO_END && w->signals >= 0 ? -1 : (int)MIN(left, most));
+}
+
+/* ---- the processes that the command left ---- */
+
+static enum process_tree_fate fate(const struct watch *w)
+{
+	return process_tree_fate(&(struct command_end){
+		.status = w->status,
+		.under_name = w->f->apart,
+		.asked_to_end = w->kill_at != GUARD_NO_END || front_asked_to_end(w->f),
+		.hung_up = front_got(w->f, SIGHUP),
+	});
+}
+
+static void end_rest(struct watch *w)
+{
+	w->rest_ends = true;
+	process_tree_signal(SIGTERM);
+	if (!w->g->told)
+		kill_by(w, guard_now_ms() + w->g->stop_grace_ms);
+}
+
+/* A lock is released although a process has survived SIGKILL. A name is not. */
+static bool gives_up(struct watch *w)
+{
+	if (guard_now_ms() <= w->kill_at + GIVE_UP_MS)
+		return false;
+	if (!w->warned)
+		fprintf(stderr, "paxctl: process %d or a descendant survives SIGKILL: it runs as another user or hangs in the kernel\n", (int)process_tree_first());
+	w->warned = true;
+	return !w->f->apart;
+}
+
+static bool is_over(struct watch *w)
+{
+	reap(w);
+	if (w->c->pid > 0)
+		return false;
+	if (process_tree_is_empty())
+		return true;
+	if (w->rest_ends)
+		return gives_up(w);
+	if (fate(w) == PROCESS_TREE_DETACHES) /* a signal to the process group may have reached the command first */
+		front_flush(w->f);
+	if (fate(w) == PROCESS_TREE_ENDS)
+		end_rest(w);
+	return fate(w) == PROCESS_TREE_DETACHES;
+}
+
+/* False: it must be tried again. */
+static bool report(struct watch *w, uint64_t until_ms)
+{
+	struct guard *g = w->g;
+
+	if (w->c->pid > 0 || g->told || !g->continued)
+		return true;
+	if (w->rest_ends) {
+		w->reported_ending = w->reported_ending || g->ending(g, w->status, until_ms);
+		return w->reported_ending;
+	}
+	if (!w->shown) {
+		pid_t pid = process_tree_first();
+
+		w->shown = pid && g->continued(g, pid, until_ms) ? pid : 0;
+	}
+	return w->shown != 0;
+}
+
+int guard_wait(struct guard *g, struct child *c, struct foreground *f)
+{
+	struct watch w = {
+		.g = g,
+		.c = c,
+		.f = f,
+		.resume = timer_new(SIGCONT),
+		.last = timer_new(SIGKILL),
+		.final_end = GUARD_NO_END,
+		.kill_at = GUARD_NO_END,
+		.kill_again_ms = KILL_AGAIN_MS,
+	};
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGCHLD);
+	sigaddset(&set, SIGCONT);
+	w.signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	hurry();
+	while (!is_over(&w)) {
+		uint64_t at = heed_time(&w), now = guard_now_ms();
+
+		set_timers(&w, at);
+		if (!report(&w, MIN(at, now + REPORT_MS)))
+			at = MIN(at, now + REPORT_AGAIN_MS);
+		sleep_until(&w, at);
+		pass_signals(&w);
+	}
+	calm_down();
+	timer_free(w.resume);
+	timer_free(w.last);
+	if (w.signals >= 0)
+		close(w.signals);
+	return w.status;
+}
+
+void guard_rename(const char *name, char *last_argument)
+{
+	char *line = program_invocation_name;
+
+	prctl(PR_SET_NAME, name);
+	strncpy(line, name, (size_t)(last_argument - line) + strlen(last_argument)); /* and zeros behind it */
+}

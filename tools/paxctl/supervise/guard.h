@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * guard: ends a command by a deadline. It asks for the deadline again when it comes near, because leases are renewed.
+ *
+ * The command gets SIGTERM `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
+ *
+ * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
+ * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline.
+ *
+ * A batch system may stop the guard with the whole job: a timer continues it when the next look is due. If the guard
+ * cannot run at the deadline, another timer kills it, and the kernel kills the command with it.
+ *
+ * Who may enter: paxctl lock and paxctl run.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_GUARD_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_GUARD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "tools/paxctl/supervise/child.h"
+#include "tools/paxctl/supervise/foreground.h"
+
+#define GUARD_NO_END UINT64_MAX
+
+struct guard {
+	/* Returns the deadline (guard_now_ms(), GUARD_NO_END). Called when it is near, and when `event_fd` is
+	 * readable. May change the fields of this group. */
+	uint64_t (*must_end)(struct guard *g);
+	int event_fd;                 /* -1: none */
+	uint64_t look_ms;             /* without a deadline: when to ask again; 0: not before something happens */
+	uint64_t grace_ms, margin_ms; /* between SIGTERM and the deadline; how long killing may take after it */
+	bool stopping;                /* the command is to end now, in stop_grace_ms */
+
+	/* For a command that is apart, has ended and has left processes; may be NULL. Both return by `until_ms`, and are
+	 * called again soon if they return false.
+	 * continued(): the program goes on, and `pid` stands for it. Called again when that process has ended.
+	 * ending(): the processes are being ended. `status` is the command's, as of waitpid(). */
+	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
+	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
+	uint64_t stop_grace_ms;
+	bool ends_with_foreground; /* when the front is killed the program is killed too */
+	bool told;            /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
+};
+
+uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
+
+/* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the front's
+ * signals, and stops the front when the command is stopped. The caller has all signals blocked. */
+int guard_wait(struct guard *g, struct child *c, struct foreground *f);
+
+/* What ps(1) shows of this process from now on; overwrites the strings of the command line up to `last_argument`. For
+ * `pkill paxctl` must reach the fronts alone: if it killed a guard, the command would die. */
+void guard_rename(const char *name, char *last_argument);
+
+#endif

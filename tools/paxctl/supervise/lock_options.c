@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/supervise/lock_options.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tools/paxctl/supervise/child.h"
+
+#define GRACE_MS 2000u
+
+enum { OPTION_NO_QUORUM = 256,
+       OPTION_GRACE,
+       OPTION_VERBOSE,
+       OPTION_FCNTL,
+       OPTION_RESTART };
+
+static int parse_status(const struct argp_state *state, const char *text)
+{
+	char *end;
+	long status = strtol(text, &end, 10);
+
+	if (end == text || *end || status < 0 || status > 255)
+		argp_error(state, "\"%s\" is not an exit status (0 to 255)", text);
+	return (int)status;
+}
+
+static uint32_t parse_no_quorum(const struct argp_state *state, const char *text)
+{
+	static const char *const names[] = { [PAXSHM_RETRY] = "retry", [PAXSHM_FAIL] = "fail", [PAXSHM_RETURN] = "return" };
+
+	for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (strcmp(text, names[i]) == 0)
+			return i;
+	argp_error(state, "--no-quorum must be retry, fail or return, not \"%s\"", text);
+	return PAXSHM_RETRY;
+}
+
+static void set_wait(struct paxshm_acquire *how, uint64_t ms)
+{
+	if (ms == 0)
+		how->flags |= PAXSHM_NOWAIT;
+	else
+		how->deadline_ns = paxshm_deadline_ms(ms);
+}
+
+/* As flock(1) runs it. */
+static void set_line(struct lock_options *options, const struct argp_state *state, char *line)
+{
+	char *shell = getenv("SHELL");
+
+	if (options->argv)
+		argp_error(state, "-c is given twice");
+	options->shell[0] = shell && *shell ? shell : "/bin/sh";
+	options->shell[1] = "-c";
+	options->shell[2] = line;
+	options->argv = options->shell;
+}
+
+void hint_at_forgotten(const struct argp_state *state, const char *noun, const char *key, char **argv)
+{
+	bool is_clear = !argv[0] || strcmp(argv[-1], "--") == 0;
+
+	if (!is_clear && child_check(argv[0]) == -ENOENT && child_check(key) == 0)
+		fprintf(stderr, "%s: \"%s\" is taken as the %s, and there is no program \"%s\". To run %s, put a %s before it: %s %s -- %s %s\n",
+			state->name, key, noun, argv[0], key, noun, state->name, strcmp(noun, "key") == 0 ? "KEY" : "NAME", key, argv[0]);
+}
+
+static void set_command(struct lock_options *options, const struct argp_state *state)
+{
+	char **argv = state->argv + state->next;
+
+	/* "KEY -- CMD": the -- behind the key is no part of the command. */
+	if (argv[0] && strcmp(argv[0], "--") == 0)
+		argv++;
+	if (options->argv && argv[0])
+		argp_error(state, "-c takes the whole command as one argument: put it in quotes (unexpected \"%s\")", argv[0]);
+	if (options->argv)
+		return;
+	options->argv = argv;
+	hint_at_forgotten(state, options->is_name ? "name" : "key", options->key, argv);
+}
+
+static void check_end(const struct lock_options *options, const struct argp_state *state)
+{
+	if (options->key && options->argv && options->argv[0])
+		return;
+	if (options->is_name)
+		argp_error(state, options->key ? "no command given (paxctl run NAME -- CMD..., or paxctl run NAME -c 'CMD...')" : "no name given");
+	else if (!options->key)
+		argp_error(state, "no key given");
+	else if (options->key[strspn(options->key, "0123456789")] == '\0')
+		argp_error(state, "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as long as a command "
+				  "(paxctl lock KEY -c 'COMMANDS')",
+			   options->key);
+	else
+		argp_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
+}
+
+static error_t parse_both(int key, char *arg, struct argp_state *state)
+{
+	struct lock_options *options = state->input;
+
+	switch (key) {
+	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
+	case 'n': options->how.flags |= PAXSHM_NOWAIT; return 0;
+	case 'w': set_wait(&options->how, (uint64_t)(parse_seconds(state, arg) * 1000 + 0.999)); return 0;
+	case 'e':
+	case 'x': options->how.mode = PAXSHM_EX; return 0;
+	case 'c': set_line(options, state, arg); return 0;
+	case 'F': options->ends_with_us = true; return 0;
+	case 'o': /* no descriptor is the lock: what the command leaves behind never keeps it */
+		return 0;
+	case 'u': argp_error(state, "there is nothing to unlock: a lock is released when its command ends"); return 0;
+	case OPTION_FCNTL: argp_error(state, "--fcntl does not apply, because paxctl locks no file: leave it out"); return 0;
+	case OPTION_VERBOSE: options->verbose = true; return 0;
+	case 'E': options->conflict = parse_status(state, arg); return 0;
+	case OPTION_GRACE:
+		options->grace_ms = (uint64_t)(parse_seconds(state, arg) * 1000 + 0.999);
+		options->grace_given = true;
+		return 0;
+	case OPTION_NO_QUORUM: options->how.no_quorum = parse_no_quorum(state, arg); return 0;
+	case ARGP_KEY_ARG:
+		if (options->key)
+			return ARGP_ERR_UNKNOWN; /* the rest, as ARGP_KEY_ARGS */
+		check_key(state, options->is_name ? "name" : "key", arg);
+		options->key = arg;
+		return 0;
+	case ARGP_KEY_ARGS: set_command(options, state); return 0;
+	case ARGP_KEY_END:
+		check_end(options, state);
+		if (options->how.flags & PAXSHM_NOWAIT && options->how.no_quorum == PAXSHM_RETRY)
+			options->how.no_quorum = PAXSHM_RETURN; /* who does not wait for an owner does not wait for a majority */
+		return 0;
+	default:
+		return ARGP_ERR_UNKNOWN;
+	}
+}
+
+/* Of `lock` and `run` alike. */
+static const struct argp_option both_options[] = {
+	{ "nonblock", 'n', NULL, 0, "do not wait: exit at once if it is held", 0 },
+	{ "nonblocking", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
+	{ "nb", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
+	{ "wait", 'w', "SEC", 0, "wait at most SEC seconds; fractions are allowed", 0 },
+	{ "timeout", 0, NULL, OPTION_ALIAS, NULL, 0 },
+	{ "exclusive", 'x', NULL, 0, "only one holder (the default)", 0 },
+	{ NULL, 'e', NULL, OPTION_HIDDEN, NULL, 0 },
+	{ "conflict-exit-code", 'E', "CODE", 0, "exit status if it is held or the wait timed out (default 1)", 0 },
+	{ "command", 'c', "LINE", 0, "run LINE with $SHELL -c (or /bin/sh -c) instead of CMD", 0 },
+	{ "no-fork", 'F', NULL, 0, "if paxctl is killed (SIGKILL), kill CMD too; by default CMD goes on and keeps what it holds", 0 },
+	{ "close", 'o', NULL, 0, "no effect, for compatibility with flock(1)", 0 },
+	{ "verbose", OPTION_VERBOSE, NULL, 0, "print how long the wait was", 0 },
+	{ "unlock", 'u', NULL, OPTION_HIDDEN, NULL, 0 },
+	{ "fcntl", OPTION_FCNTL, NULL, OPTION_HIDDEN, NULL, 0 },
+	{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when CMD must end (default 2)", 0 },
+	{ "no-quorum", OPTION_NO_QUORUM, "WHAT", 0, "without a majority of the voters: retry (wait, the default), return (exit 75) or fail (abort)", 0 },
+	{ 0 },
+};
+
+static const struct argp_option lock_argp_options[] = {
+	{ "shared", 's', NULL, 0, "shared lock: any number of shared holders, and no exclusive one", 0 },
+	{ 0 },
+};
+
+static const struct argp_option run_argp_options[] = {
+	{ "restart", OPTION_RESTART, NULL, 0, "start CMD again whenever it ends, and keep the name", 0 },
+	{ 0 },
+};
+
+static error_t parse_own(int key, char *arg, struct argp_state *state)
+{
+	struct lock_options *options = state->input;
+
+	(void)arg;
+	switch (key) {
+	case ARGP_KEY_INIT: state->child_inputs[0] = options; return 0;
+	case 's': options->how.mode = PAXSHM_PR; return 0;
+	case OPTION_RESTART: options->restart = true; return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
+}
+
+static const struct argp both = { .options = both_options, .parser = parse_both, .children = common_children };
+static const struct argp_child both_children[] = { { &both, 0, NULL, 0 }, { 0 } };
+
+static const struct argp lock_argp = {
+	.options = lock_argp_options,
+	.parser = parse_own,
+	.args_doc = "KEY -- CMD [ARGUMENT...]\nKEY -c LINE",
+	.doc = "Runs CMD while holding the lock KEY, and exits with its status. CMD finds PAXSHM_KEY and PAXSHM_TOKEN in its environment."
+	       "\v"
+	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the lock is held, or the wait timed out; "
+	       "64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 another error; 75 no quorum; "
+	       "126 CMD cannot be run; 127 CMD not found.",
+	.children = both_children,
+};
+
+static const struct argp run_argp = {
+	.options = run_argp_options,
+	.parser = parse_own,
+	.args_doc = "NAME -- CMD [ARGUMENT...]\nNAME -c LINE",
+	.doc = "Runs CMD under NAME: at most once in the whole cluster. Others find it by paxctl lookup. Waits in line while NAME is taken. The name is free "
+	       "when CMD and all that it started have ended. CMD finds PAXSHM_NAME and PAXSHM_NAME_TOKEN in its environment, and tells by paxctl "
+	       "publish that it is ready."
+	       "\v"
+	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the name is taken, or the wait timed out; "
+	       "64 usage; 69 no agent; 70 the name was lost while CMD ran; 71 another error; 75 no quorum; 79 stopped by paxctl stop; "
+	       "126 CMD cannot be run; 127 CMD not found.",
+	.children = both_children,
+};
+
+static void options_init(struct lock_options *ret, struct common *common)
+{
+	*ret = (struct lock_options){ .common = common, .how = PAXSHM_INIT(ret->how), .grace_ms = GRACE_MS, .conflict = EXIT_CONFLICT };
+}
+
+void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common)
+{
+	options_init(ret, common);
+	command_parse(&lock_argp, argc, argv, ret);
+}
+
+void run_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common)
+{
+	options_init(ret, common);
+	ret->is_name = true;
+	command_parse(&run_argp, argc, argv, ret);
+}

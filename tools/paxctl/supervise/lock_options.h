@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock_options: what a person wrote behind `paxctl lock`, or `paxctl run`, which takes the same options.
+ *
+ * Who may enter: lock.c, locked_command.c, run.c and ensure.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "tools/paxctl/common/paxctl.h"
+
+struct lock_options {
+	struct common *common;
+	bool is_name; /* run: the key is a name */
+	bool restart; /* run: CMD is started again when it ends */
+	const char *key;
+	char **argv;    /* of the command, NULL at its end */
+	char *shell[4]; /* the same of one that is a line for a shell (-c) */
+	struct paxshm_acquire how;
+	uint64_t grace_ms; /* between TERM and KILL, when the lock is about to be lost */
+	bool grace_given;
+	bool ends_with_us; /* the command is killed when paxctl is (-F) */
+	bool verbose;
+	int conflict; /* exit status when it is held or timed out */
+};
+
+/* Fills *ret. Ends the process on --help, and on what it does not understand (exit status 64). */
+void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
+void run_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
+
+/* Says so if the key was forgotten, as in `paxctl lock sleep 1`. `argv`: what follows the key, on the command line itself, where a "--"
+ * before it makes things clear. `noun`: "key" or "name". */
+void hint_at_forgotten(const struct argp_state *state, const char *noun, const char *key, char **argv);
+
+#endif

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * locked_command: a lock or a name while a command runs under it: how it is acquired, until when it is surely held, and what to
+ * say when it cannot be had. guard.c asks it for the command's deadline.
+ *
+ * Who may enter: lock.c and run.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCKED_COMMAND_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCKED_COMMAND_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/lock_options.h"
+
+struct locked_command {
+	struct guard guard; /* first: guard.c passes it back to this file */
+	struct lock_options *options;
+	paxshm_session *s;
+	paxshm_lock_handle *lock;
+	struct paxshm_grant grant;
+	char key[ESCAPED_MAX];
+	uint64_t until_ms; /* end of the host's lease, as last read, less the time for killing */
+	bool lost, shows_foreground;
+	bool stopped_for_next; /* guard.stopping: only this program, not all who wait for the name */
+	bool limits_output;    /* of the command: standard output is a file of output_open() */
+};
+
+void locked_command_init(struct locked_command *h, struct lock_options *options);
+/* Opens its session, or says why not and ends the process, and the front with it. */
+void locked_command_open(struct locked_command *h);
+
+/* Waits for it, as the options say. Lists of waiters show the front, which the user started, and not this process.
+ * Returns what the library returns. */
+int locked_command_acquire(struct locked_command *h, const struct foreground *f);
+/* Says why locked_command_acquire() returned `rc`, and answers the exit status. */
+int locked_command_refused(struct locked_command *h, int rc);
+
+/* Ties session and lock to another process, too. Without pidfds (Linux before 5.3) they end with this process. */
+int locked_command_adopt(struct locked_command *h, int pidfd);
+
+/* As paxshm_name_report(), but returns -ECANCELED at `until_ms`: without a quorum no answer comes, and the guard must
+ * end the program in time. */
+int held_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms);
+
+/* Before a command may run: false if the lock is lost already. From here on guard_wait() may be called. */
+bool locked_command_begin(struct locked_command *h);
+
+#endif

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/process_tree.h"
+
+#include <dirent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/process_role.h"
+
+enum process_tree_fate process_tree_fate(const struct command_end *end)
+{
+	bool failed = end->status != 0;
+
+	if (WIFSIGNALED(end->status) || end->asked_to_end || (failed && (end->under_name || end->hung_up)))
+		return PROCESS_TREE_ENDS;
+	return end->under_name ? PROCESS_TREE_CONTINUES : PROCESS_TREE_DETACHES;
+}
+
+void process_tree_init(void)
+{
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+/* ---- the children of one process ---- */
+
+typedef void visit_fn(pid_t child, void *context);
+
+/* Reads the kernel's list of the children of each thread. */
+static void visit_listed(pid_t parent, visit_fn *visit, void *context)
+{
+	char path[320], word[16];
+	struct dirent *entry;
+
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)parent);
+	DIR *threads = opendir(path);
+	while (threads && (entry = readdir(threads))) {
+		snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, entry->d_name);
+		FILE *list = entry->d_name[0] == '.' ? NULL : fopen(path, "re");
+		while (list && fscanf(list, "%15s", word) == 1)
+			visit((pid_t)strtol(word, NULL, 10), context);
+		if (list)
+			fclose(list);
+	}
+	if (threads)
+		closedir(threads);
+}
+
+/* For kernels without those lists. Slow: reads the parent of every process. */
+static void visit_found(pid_t parent, visit_fn *visit, void *context)
+{
+	DIR *proc = opendir("/proc");
+	struct dirent *entry;
+
+	while (proc && (entry = readdir(proc))) {
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		struct process_stat st;
+
+		if (pid > 0 && process_stat(pid, &st) && st.parent == parent)
+			visit(pid, context);
+	}
+	if (proc)
+		closedir(proc);
+}
+
+static void visit_children(pid_t parent, visit_fn *visit, void *context)
+{
+	if (access("/proc/thread-self/children", F_OK) == 0)
+		visit_listed(parent, visit, context);
+	else
+		visit_found(parent, visit, context);
+}
+
+/* ---- signals ---- */
+
+struct recipients {
+	pid_t *pids;
+	size_t len, capacity;
+	int sig;
+};
+
+static void send_signal(pid_t pid, int sig)
+{
+	kill(pid, sig);
+	if (sig != SIGKILL)
+		kill(pid, SIGCONT);
+}
+
+static bool make_room(struct recipients *r)
+{
+	if (r->len < r->capacity)
+		return true;
+	size_t capacity = 2 * r->capacity + 64;
+	pid_t *pids = realloc(r->pids, capacity * sizeof(*pids));
+
+	if (!pids)
+		return false;
+	r->pids = pids;
+	r->capacity = capacity;
+	return true;
+}
+
+static void add_recipient(pid_t pid, void *context)
+{
+	struct recipients *r = context;
+	struct process_stat st;
+
+	if (process_stat(pid, &st) && process_is_independent(&st))
+		return;
+	if (make_room(r))
+		r->pids[r->len++] = pid;
+	else
+		send_signal(pid, r->sig); /* its children are found when they have become ours */
+}
+
+/* The tree is listed before the first signal, because the children of a dead process have another parent. Parents are
+ * signalled first, because a script whose step has died would begin its next step. */
+void process_tree_signal(int sig)
+{
+	struct recipients r = { .sig = sig };
+
+	visit_children(getpid(), add_recipient, &r);
+	for (size_t i = 0; i < r.len; i++)
+		visit_children(r.pids[i], add_recipient, &r);
+	for (size_t i = 0; i < r.len; i++)
+		send_signal(r.pids[i], sig);
+	free(r.pids);
+}
+
+/* ---- what is left ---- */
+
+struct census {
+	unsigned members, independent;
+	pid_t first, first_zombie;
+};
+
+static void count_child(pid_t pid, void *context)
+{
+	struct census *c = context;
+	struct process_stat st;
+	bool known = process_stat(pid, &st);
+
+	if (known && process_is_independent(&st)) {
+		c->independent++;
+		return;
+	}
+	pid_t *first = known && st.state == 'Z' ? &c->first_zombie : &c->first;
+
+	c->members++;
+	if (!*first)
+		*first = pid;
+}
+
+static struct census count_children(void)
+{
+	struct census c = { 0 };
+
+	visit_children(getpid(), count_child, &c);
+	return c;
+}
+
+/* Every process of the tree has an ancestor among our children, and only this process removes those. */
+bool process_tree_is_empty(void)
+{
+	siginfo_t info;
+
+	if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) < 0)
+		return true;
+	struct census c = count_children();
+
+	return c.members == 0 && c.independent > 0; /* neither: /proc could not be read */
+}
+
+/* A process whose first thread has ended runs on, although /proc shows a zombie. */
+pid_t process_tree_first(void)
+{
+	struct census c = count_children();
+
+	return c.first ? c.first : c.first_zombie;
+}
+
+void process_tree_kill(void)
+{
+	for (unsigned pause_us = 1000;; pause_us = MIN(2 * pause_us, 500000u)) {
+		process_tree_signal(SIGKILL);
+		while (waitpid(-1, NULL, WNOHANG) > 0)
+			;
+		if (process_tree_is_empty())
+			return;
+		usleep(pause_us);
+	}
+}

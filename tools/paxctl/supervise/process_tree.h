@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * process_tree: defines what belongs to the program of `paxctl lock` and `paxctl run`, and when it ends.
+ *
+ * A program is the command and all its descendants. The guard is their subreaper (PR_SET_CHILD_SUBREAPER), so they are
+ * exactly the descendants of the guard, whatever they do with sessions and process groups. What `paxctl ensure` and
+ * `paxctl register` start in the background belongs to its own name and is left out (lib/base/process_role.h).
+ *
+ * A process that forks while it is signalled may leave a child without the signal. To end all of them, repeat
+ * process_tree_signal() until the tree is empty.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_PROCESS_TREE_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_PROCESS_TREE_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* How the command ended. */
+struct command_end {
+	int status;        /* as of waitpid() */
+	bool under_name;   /* else under a lock */
+	bool asked_to_end; /* by a signal to paxctl, by paxctl stop, or because the lease ends */
+	bool hung_up;      /* paxctl got SIGHUP, which asks some commands to end and others to reload */
+};
+
+enum process_tree_fate {
+	PROCESS_TREE_ENDS,      /* the other processes are ended before the lock or name is free */
+	PROCESS_TREE_CONTINUES, /* they keep the name until the last one ends */
+	PROCESS_TREE_DETACHES,  /* they run on without the lock */
+};
+
+/* What becomes of the processes that the command left. */
+enum process_tree_fate process_tree_fate(const struct command_end *end);
+
+/* Makes this process the root: orphaned descendants become its children from now on. */
+void process_tree_init(void);
+/* Sends a signal to all processes of the tree, parents first, and continues those that are stopped. */
+void process_tree_signal(int sig);
+/* True if no process is left. A child that has ended counts until the caller has waited for it. */
+bool process_tree_is_empty(void);
+/* The running child that the root has had longest, or 0. */
+pid_t process_tree_first(void);
+/* Kills all processes and waits until none is left, however long one of them hangs in the kernel. */
+void process_tree_kill(void);
+
+#endif

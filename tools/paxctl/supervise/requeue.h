@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * requeue: after `paxctl stop --next`, a guard with --restart enters the wait queue of its name before it releases the
+ * name. So it is a holder or a waiter at every instant, and a `paxctl stop` that follows cannot miss it.
+ *
+ * An acquire blocks. While the caller waits with a second handle, a thread releases the first one.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_REQUEUE_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_REQUEUE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "lib/paxshm.h"
+
+struct requeue {
+	paxshm_session *s;
+	paxshm_lock_handle *old; /* NULL: no thread runs */
+	const char *key;
+	pid_t foreground;
+	pthread_t thread;
+	atomic_bool wait_ended;
+	bool stopped;
+};
+
+/* Replaces *name, which is held, by a new handle that the caller acquires next. The session is shown as `front` or as
+ * this process. The caller has all signals blocked. False: nothing was changed, because resources are short. */
+bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key, pid_t foreground);
+
+/* Called with the result of that acquire, and returns it; -ESHUTDOWN if the name was stopped for all in the meantime.
+ * The old handle is released and freed. Does nothing without requeue_begin(). */
+int requeue_end(struct requeue *q, int rc);
+
+#endif

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * start_paths: the working directory and the output file of a program under a name. They are kept as paths and resolved
+ * for each start, so a start finds a directory that was replaced, a link that was changed and a log that was rotated.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_START_PATHS_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_START_PATHS_H
+
+/* Absolute paths. NULL: no path leads there, and each start inherits what the guard has. */
+struct start_paths {
+	char *directory, *output;
+};
+
+/* Changes to `directory` and records the paths. Both arguments are relative to the present working directory, and may be
+ * NULL. `output` is the file that standard output is already. Returns 0, or the -errno of chdir(). */
+int start_paths_init(struct start_paths *p, const char *directory, const char *output);
+void start_paths_release(struct start_paths *p);
+
+/* Changes to the directory, and opens the output file as standard output and error. Returns 0, or the -errno of
+ * chdir(). If the file cannot be opened, the old one stays. Errors are printed. */
+int start_paths_resolve(const struct start_paths *p);
+
+#endif

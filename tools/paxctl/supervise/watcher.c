@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/watcher.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "lib/base/process_role.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/capacity.h"
+
+#define GRACE_NS (2 * NS_PER_S)      /* from SIGTERM to SIGKILL; at most half a lease */
+#define KILLING_NS (NS_PER_S / 2)    /* how long before the end of the lease SIGKILL is sent; at most 1/20 of the lease */
+#define AGAIN_NS NS_PER_S            /* between two tries to register again */
+#define KILL_AGAIN_NS (NS_PER_S / 5) /* the program hangs in the kernel */
+
+struct watcher {
+	const struct watcher_plan *plan;
+	paxshm_session *s; /* NULL: it is over, and the name lost */
+	paxshm_lock_handle *name;
+	uint64_t token;
+	int listener;
+	uint64_t end_ns, grace_ns, look_ns; /* of the lease, as last read; NEVER: it has no end */
+	uint64_t kill_at_ns;                /* SIGTERM was sent, and SIGKILL follows; 0: neither */
+};
+
+/* ---- the socket at which it is dismissed ---- */
+
+/* A program may have several names, of which each counts its own tokens. */
+static socklen_t dismissal_address(uint64_t history, const char *key, uint32_t pid, uint64_t token, struct sockaddr_un *ret)
+{
+	uint64_t name = hash_bytes(history, key, strlen(key));
+
+	*ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
+	int n = snprintf(ret->sun_path + 1, sizeof(ret->sun_path) - 1, "paxshm-name/%016" PRIx64 "/%" PRIu32 "/%" PRIu64, name, pid, token);
+
+	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
+}
+
+/* -1: nobody can dismiss it, but all else works. */
+static int listen_for_dismissal(struct watcher *w)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	struct sockaddr_un at;
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd < 0 || paxshm_status(w->s, 0, &st) < 0)
+		return fd;
+	socklen_t len = dismissal_address(st.history, w->plan->common->key, (uint32_t)w->plan->pid, w->token, &at);
+	if (bind(fd, (struct sockaddr *)&at, len) == 0 && listen(fd, 4) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static bool is_dismissed(const struct watcher *w)
+{
+	int fd = w->listener < 0 ? -1 : accept4(w->listener, NULL, NULL, SOCK_CLOEXEC);
+	struct ucred peer = { .uid = (uid_t)-1 };
+	socklen_t len = sizeof(peer);
+
+	if (fd < 0)
+		return false;
+	getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	close(fd);
+	return peer.uid == 0 || peer.uid == geteuid();
+}
+
+int watcher_dismiss(uint64_t history, const char *key, const struct paxshm_who *program)
+{
+	struct sockaddr_un at;
+	socklen_t len = dismissal_address(history, key, program->pid, program->token, &at);
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (fd < 0)
+		return -errno;
+	int rc = connect(fd, (struct sockaddr *)&at, len) == 0 ? 0 : -errno;
+	close(fd);
+	return rc == -ECONNREFUSED ? -ESRCH : rc;
+}
+
+/* ---- the name ---- */
+
+static void lose(struct watcher *w)
+{
+	if (w->s)
+		paxshm_close(w->s);
+	if (w->listener >= 0)
+		close(w->listener);
+	w->s = NULL;
+	w->listener = -1;
+}
+
+/* In a session that is open. The program is adopted only once there is a name: if the watcher were killed in line, its
+ * session would go on with the program, and get a name that nobody knows of. */
+static int take_name(struct watcher *w, uint64_t deadline_ns, struct paxshm_grant *grant)
+{
+	const char *key = w->plan->common->key;
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	struct paxshm_name_report report = PAXSHM_INIT(report);
+	bool waits = deadline_ns > paxshm_deadline_ms(0);
+
+	how.flags = waits ? 0 : PAXSHM_NOWAIT;
+	how.no_quorum = waits ? PAXSHM_RETRY : PAXSHM_RETURN;
+	how.deadline_ns = waits ? deadline_ns : 0;
+	report.state = PAXSHM_NAME_READY;
+	report.pid = (uint32_t)w->plan->pid;
+	report.address = w->plan->address;
+	int rc = paxshm_name_ref(w->s, key, strlen(key), &w->name);
+
+	if (rc == 0)
+		rc = paxshm_lock_acquire(w->name, &how, grant);
+	if (rc == 0)
+		rc = paxshm_adopt(w->s, w->plan->pidfd);
+	if (rc == 0)
+		rc = paxshm_name_report(w->name, &report, &w->token);
+	if (rc == 0)
+		w->listener = listen_for_dismissal(w);
+	return rc;
+}
+
+/* Without a quorum nobody knows whether the name is taken, and who waited could not get it. */
+static int say_taken(const struct watcher *w, const char *text, struct paxshm_who holder, int rc)
+{
+	const char *key = w->plan->common->key, *begin = rc == -ETIMEDOUT ? "timed out: " : "";
+	struct paxshm_status st = PAXSHM_INIT(st);
+
+	if (paxshm_status(w->s, 0, &st) == 0 && !st.quorum)
+		return fail_for_name(text, PAXSHM_NO_QUORUM);
+	holder.size = sizeof(holder);
+	if (rc == -ETIMEDOUT)
+		(void)!paxshm_lookup(w->s, key, strlen(key), 0, &holder);
+	if (holder.pid)
+		fprintf(stderr, "paxctl: %s: %sthe name is taken by pid %u on %s\n", text, begin, holder.pid, holder.host);
+	else if (holder.host[0])
+		fprintf(stderr, "paxctl: %s: %sthe name is taken on %s\n", text, begin, holder.host);
+	else
+		fprintf(stderr, "paxctl: %s: %sthe name is taken\n", text, begin);
+	return EXIT_CONFLICT;
+}
+
+static int say_refusal(const struct watcher *w, const struct paxshm_who *holder, int rc)
+{
+	const char *key = w->plan->common->key;
+	char text[ESCAPED_MAX];
+
+	escape_key(key, strlen(key), text);
+	if (rc == -EBUSY || rc == -ETIMEDOUT)
+		return say_taken(w, text, *holder, rc);
+	if (rc != -ESRCH)
+		return fail_for_name_room(w->s, text, rc);
+	fprintf(stderr, "paxctl: %s: process %d has ended\n", text, (int)w->plan->pid);
+	return EXIT_CONFLICT;
+}
+
+/* After paxshmd was restarted without its state: the program still runs, and nobody else may have the name yet. */
+static void take_again(struct watcher *w)
+{
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+
+	if (try_session(w->plan->common, 0, 0, &w->s) < 0)
+		w->s = NULL;
+	else if (take_name(w, 0, &grant) < 0)
+		lose(w);
+}
+
+/* ---- the program ---- */
+
+static void tell(const struct watcher *w, int sig)
+{
+	compat_pidfd_signal(w->plan->pidfd, w->plan->pid, sig);
+}
+
+static void end_program(struct watcher *w, uint64_t kill_at_ns)
+{
+	if (w->kill_at_ns)
+		return;
+	tell(w, SIGTERM);
+	tell(w, SIGCONT); /* a stopped process does not handle SIGTERM */
+	w->kill_at_ns = kill_at_ns;
+}
+
+static void see_lease(struct watcher *w)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+
+	if (!w->s || paxshm_status(w->s, 0, &st) < 0 || !st.lease_until_ns)
+		return; /* what was read last counts: until then no other host gets the name */
+	w->end_ns = st.lease_until_ns == NEVER ? NEVER : st.lease_until_ns - MIN(KILLING_NS, st.host_lease_ns / 20);
+	w->grace_ns = MIN(GRACE_NS, st.host_lease_ns / 2);
+	w->look_ns = MAX(st.host_lease_ns / 4, 1);
+}
+
+/* With --kill: ends the program in time. Returns when to look again. */
+static uint64_t heed_lease(struct watcher *w, uint64_t now_ns)
+{
+	see_lease(w);
+	if (!w->kill_at_ns && !w->s)
+		end_program(w, MIN(w->end_ns, now_ns + w->grace_ns));
+	else if (!w->kill_at_ns && w->end_ns != NEVER && now_ns + w->grace_ns >= w->end_ns)
+		end_program(w, w->end_ns);
+	if (!w->kill_at_ns)
+		return w->end_ns == NEVER ? now_ns + w->look_ns : w->end_ns - w->grace_ns;
+	if (now_ns < w->kill_at_ns)
+		return w->kill_at_ns;
+	tell(w, SIGKILL);
+	return now_ns + KILL_AGAIN_NS;
+}
+
+/* The name was lost, or somebody wants the program to end. */
+static void take_events(struct watcher *w)
+{
+	struct paxshm_event event = PAXSHM_INIT(event);
+	int rc = 0;
+
+	while (w->s && (rc = paxshm_next_event(w->s, &event)) == 1)
+		if (event.kind == PAXSHM_EVENT_WANTED)
+			end_program(w, w->plan->kill ? paxshm_deadline_ms(0) + GRACE_NS : NEVER);
+		else if (event.kind == PAXSHM_EVENT_LOST)
+			lose(w);
+	if (rc < 0)
+		lose(w);
+}
+
+/* Returns when to look again; NEVER: when something happens. */
+static uint64_t heed_time(struct watcher *w)
+{
+	uint64_t now_ns = paxshm_deadline_ms(0);
+
+	if (w->plan->kill)
+		return heed_lease(w, now_ns);
+	if (!w->s)
+		take_again(w);
+	return w->s ? NEVER : now_ns + AGAIN_NS;
+}
+
+/* Until the program has ended, or somebody dismisses the watcher. */
+static void watch(struct watcher *w)
+{
+	for (;;) {
+		uint64_t at_ns = heed_time(w), now_ns = paxshm_deadline_ms(0), left_ms = at_ns > now_ns ? (at_ns - now_ns) / NS_PER_MS + 1 : 0;
+		struct pollfd fds[] = {
+			{ .fd = w->plan->pidfd, .events = POLLIN },
+			{ .fd = w->listener, .events = POLLIN },
+			{ .fd = w->s ? paxshm_fd(w->s) : -1, .events = POLLIN },
+		};
+
+		poll(fds, ARRAY_LEN(fds), at_ns == NEVER ? -1 : (int)MIN(left_ms, 60000u));
+		if (fds[0].revents || (fds[1].revents && is_dismissed(w)))
+			return;
+		take_events(w);
+	}
+}
+
+/* What the caller waits for, reads from or wants to unmount is none of its business any more. */
+static void go_to_background(void)
+{
+	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		dup2(null, fd);
+	close(null);
+	(void)!chdir("/");
+	prctl(PR_SET_PDEATHSIG, 0);
+	signal(SIGHUP, SIG_IGN); /* it has no terminal, and nothing to reload */
+	signal(SIGALRM, SIG_IGN);
+}
+
+int watcher_main(const struct watcher_plan *plan, int ready)
+{
+	struct watcher w = { .plan = plan, .listener = -1, .end_ns = NEVER, .grace_ns = GRACE_NS, .look_ns = NS_PER_S };
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+
+	setsid();
+	prctl(PR_SET_NAME, ROLE_WATCHER); /* not "paxctl": see guard_rename() */
+	w.s = await_session(plan->common, plan->deadline_ns ? PAXSHM_WAIT : 0, plan->deadline_ns);
+	if (!w.s) {
+		fprintf(stderr, "paxctl: timed out: %s\n", paxshm_open_reason());
+		return EXIT_NO_AGENT;
+	}
+	int rc = take_name(&w, plan->deadline_ns, &grant);
+	if (rc < 0) {
+		int status = say_refusal(&w, &grant.holder, rc);
+
+		lose(&w);
+		return status;
+	}
+	go_to_background();
+	signal(SIGPIPE, SIG_IGN); /* if paxctl was killed, the name is registered all the same */
+	(void)!write(ready, &w.token, sizeof(w.token));
+	close(ready);
+	watch(&w);
+	lose(&w);
+	return 0;
+}

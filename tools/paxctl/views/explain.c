@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/views/explain.h"
+
+#include <stdio.h>
+
+#include "lib/base/process_stat.h"
+
+#define SHOWN 20u /* of those who share or wait; --json shows all */
+
+char who_state(const struct paxshm_who *who)
+{
+	struct process_stat st;
+
+	if (!who->pid || !process_stat((pid_t)who->pid, &st) || st.start != who->start_time)
+		return 0;
+	return st.state == 'Z' || st.state == 'X' ? 0 : st.state;
+}
+
+void advise_on(const struct paxshm_who *who, const char *what, bool here, char state, char out[ADVICE_TEXT])
+{
+	uint32_t pid = who->pid;
+
+	if (!pid)
+		snprintf(out, ADVICE_TEXT, "on %s: paxctl why KEY shows the process", who->host);
+	else if (!here)
+		snprintf(out, ADVICE_TEXT, "on %s: ps -o pid,stat,etime,args -p %u", who->host, pid);
+	else if (state == 'T')
+		snprintf(out, ADVICE_TEXT, "pid %u is stopped: kill -CONT %u continues it", pid, pid);
+	else if (state == 't')
+		snprintf(out, ADVICE_TEXT, "pid %u is stopped by a debugger", pid);
+	else if (state == 'D')
+		snprintf(out, ADVICE_TEXT, "pid %u waits in the kernel, usually for a disk or a file server: cat /proc/%u/wchan", pid, pid);
+	else if (!state)
+		snprintf(out, ADVICE_TEXT, "pid %u has ended: its %s is released soon, unless another process keeps the session", pid, what);
+	else
+		snprintf(out, ADVICE_TEXT, "pid %u %s: ps -o pid,stat,etime,args -p %u", pid, state == 'R' ? "runs" : "sleeps", pid);
+}
+
+void print_process(const struct paxshm_who *who)
+{
+	char program[PROGRAM_TEXT];
+
+	printf("pid %u", who->pid);
+	if (who->program[0])
+		printf(" (%s)", program_text(who, program));
+}
+
+void print_for(uint64_t since_ns, uint64_t now_ns)
+{
+	char ago[AGO_TEXT];
+
+	if (since_ns)
+		printf(" for %s", ago_text(since_ns, now_ns, ago));
+}
+
+void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns)
+{
+	for (size_t i = 0; i < people->n && i < SHOWN; i++) {
+		const struct paxshm_waiter *person = &people->at[i];
+
+		printf("  %-8s ", do_what);
+		if (person->who.pid)
+			print_process(&person->who);
+		else
+			printf("host %s%s", person->who.host, person->mode && person->who.host_id == self ? ", this one" : "");
+		print_for(person->who.since_ns, now_ns);
+		printf(person->mode == PAXSHM_PR ? ", to share it\n" : "\n");
+	}
+	if (people->n > SHOWN)
+		printf("  %-8s and %zu more\n", do_what, people->n - SHOWN);
+}

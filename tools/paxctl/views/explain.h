@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * explain: what `why` says of locks and names alike: what a process does, since when, what to do about it, and who waits.
+ *
+ * Who may enter: why.c and why_name.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_EXPLAIN_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_EXPLAIN_H
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/print_process.h"
+
+#define ADVICE_TEXT (ESCAPED_MAX + 256)
+#define OLD_NEWS "no quorum: nothing is granted, and this answer may be out of date: paxctl status"
+
+/* What a process of this host does: R, S, D, T or t, as in /proc/PID/stat; 0: not known, or it has ended. */
+char who_state(const struct paxshm_who *who);
+
+/* What to do about the process that has a `what` ("lock", "name"). `here`: it is on this host, in `state`. */
+void advise_on(const struct paxshm_who *who, const char *what, bool here, char state, char out[ADVICE_TEXT]);
+
+void print_process(const struct paxshm_who *who); /* "pid 4711 (sort)" */
+void print_for(uint64_t since_ns, uint64_t now_ns);
+/* A line for each, the first twenty. `self`: the id of this host. */
+void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/views/status_versions.h"
+
+#include <stdio.h>
+
+bool is_settled(paxshm_session *s, const struct paxshm_status *st)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	uint32_t cursor = 0;
+
+	while (paxshm_next_host(s, &cursor, &host) > 0) {
+		bool is_voter = host.role == 1 || host.role == 3; /* 3: without a vote */
+
+		if (is_voter && (host.role == 3 || (!host.linked && host.id != st->host_id)))
+			return false;
+	}
+	return st->quorum;
+}
+
+bool is_older(int link)
+{
+	return link > 0 && link & PAXSHM_LINK_OLDER;
+}
+
+void print_older(paxshm_session *s)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	uint32_t cursor = 0;
+	unsigned n = 0;
+
+	while (paxshm_next_host(s, &cursor, &host) > 0)
+		if (is_older(paxshm_link(s, host.id)))
+			printf("%s%s", n++ ? ", " : "versions  ", host.name);
+	if (n)
+		printf(" %s an earlier paxshmd: upgrade, and what is new can be used\n", n == 1 ? "runs" : "run");
+}

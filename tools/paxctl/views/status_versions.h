@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status_versions: what an upgrade of host after host has to know: whether all voters vote, and who runs an earlier version. */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_VERSIONS_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_VERSIONS_H
+
+#include <stdbool.h>
+
+#include "lib/paxshm.h"
+
+/* This host has a leader, is linked with all voters, and all of them vote. */
+bool is_settled(paxshm_session *s, const struct paxshm_status *st);
+
+bool is_older(int link); /* as paxshm_link() answers it */
+void print_older(paxshm_session *s);
+
+#endif

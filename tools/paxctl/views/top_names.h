@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * top_names: the names of this host, those first that need somebody: what cannot be started, then what is not ready.
+ *
+ * Who may enter: top.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_NAMES_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_NAMES_H
+
+#include <jansson.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include "lib/paxshm.h"
+
+struct top_names {
+	struct paxshm_name_info *at; /* the caller's, with room for `max` */
+	size_t n, max;
+};
+
+/* 0, also where there are no names; else -errno. */
+int top_names_take(paxshm_session *s, uint32_t host, struct top_names *names);
+
+/* How many lines it takes to print them. */
+size_t top_names_lines(const struct top_names *names);
+void top_names_print(FILE *out, const struct top_names *names, int columns);
+json_t *top_names_json(const struct top_names *names);
+
+#endif

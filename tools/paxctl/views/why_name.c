@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/views/why_name.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/views/explain.h"
+#include "tools/paxctl/common/output.h"
+
+/* ---- finding out ---- */
+
+static bool is_here(const struct why_name *n)
+{
+	return n->name.who.host_id == n->self;
+}
+
+/* What standard output of a process of this host is: a file, or what else can be said of it. */
+static void find_output(struct why_name *n)
+{
+	char link[64], target[PATH_MAX];
+	uint32_t pid = n->name.who.pid;
+
+	snprintf(link, sizeof(link), "/proc/%u/fd/1", pid);
+	ssize_t len = readlink(link, target, sizeof(target) - 1);
+	if (len < 0)
+		return; /* another user's */
+	target[len] = '\0';
+	if (strncmp(target, "socket:", strlen("socket:")) == 0)
+		snprintf(n->output, sizeof(n->output), "a socket, usually that of the journal: journalctl _PID=%u", pid);
+	else if (strncmp(target, "pipe:", strlen("pipe:")) == 0)
+		snprintf(n->output, sizeof(n->output), "a pipe, to another program");
+	else
+		memcpy(n->output, target, (size_t)len + 1);
+}
+
+/* Since when a process of this host runs, CLOCK_MONOTONIC. It may have been started again since its minder got the name. */
+static uint64_t started_ns(const struct paxshm_who *who, uint64_t now_ns)
+{
+	struct timespec boot;
+
+	clock_gettime(CLOCK_BOOTTIME, &boot);
+	uint64_t boot_ns = (uint64_t)boot.tv_sec * NS_PER_S + (uint64_t)boot.tv_nsec;
+	uint64_t age_ns = boot_ns - who->start_time * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK));
+
+	return now_ns > age_ns ? now_ns - age_ns : 1;
+}
+
+/* Of a program that does not run just now: the file of paxctl ensure, if it wrote there. */
+static void find_last_output(const struct paxshm_status *st, struct why_name *n)
+{
+	char path[OUTPUT_PATH_MAX];
+
+	output_path(st, n->name.key, n->name.key_len, path);
+	if (access(path, R_OK) == 0)
+		memcpy(n->output, path, strlen(path) + 1);
+}
+
+int why_name_find(paxshm_session *s, const char *key, const struct paxshm_status *status, struct why_name *ret)
+{
+	*ret = (struct why_name){ .name = PAXSHM_INIT(ret->name), .self = status->host_id, .quorum = status->quorum };
+	int rc = name_look(s, key, &ret->name);
+
+	if (rc == 0)
+		rc = people_find(s, key, strlen(key), WAIT_FOR_NAME, &ret->waiters);
+	if (rc == -ESRCH || rc == -ENOSYS)
+		return 0;
+	ret->exists = rc == 0;
+	ret->now_ns = paxshm_deadline_ms(0);
+	if (rc == 0 && is_here(ret))
+		ret->state = who_state(&ret->name.who);
+	if (ret->state) {
+		ret->name.who.since_ns = started_ns(&ret->name.who, ret->now_ns);
+		find_output(ret);
+	} else if (rc == 0 && is_here(ret)) {
+		find_last_output(status, ret);
+	}
+	return rc;
+}
+
+void why_name_release(struct why_name *n)
+{
+	free(n->waiters.at);
+}
+
+/* ---- in words ---- */
+
+static void advise(const struct why_name *n, char out[ADVICE_TEXT])
+{
+	const struct paxshm_who *who = &n->name.who;
+
+	out[0] = '\0';
+	if (!n->quorum)
+		snprintf(out, ADVICE_TEXT, OLD_NEWS);
+	else if (who->pid)
+		advise_on(who, "name", is_here(n), n->state, out);
+	else if (n->name.state == PAXSHM_NAME_WAITING && !is_here(n))
+		snprintf(out, ADVICE_TEXT, "on %s: paxctl why NAME shows where its output is", who->host);
+	else if (n->name.state == PAXSHM_NAME_WAITING && n->output[0])
+		snprintf(out, ADVICE_TEXT, "what it wrote last: tail %.*s", OUTPUT_PATH_MAX, n->output);
+	else if (n->name.state == PAXSHM_NAME_WAITING)
+		snprintf(out, ADVICE_TEXT, "the output of the paxctl run that starts it on this host");
+}
+
+static void print_program(const struct why_name *n)
+{
+	static const char *const states[] = {
+		[PAXSHM_NAME_STARTING] = "it has not said yet that it is ready",
+		[PAXSHM_NAME_READY] = "ready",
+		[PAXSHM_NAME_STOPPING] = "told to end by paxctl stop",
+	};
+	const struct paxshm_name_info *name = &n->name;
+
+	print_process(&name->who);
+	printf(" on %s", name->who.host);
+	print_for(name->who.since_ns, n->now_ns);
+	printf(", %s\n", name->state < sizeof(states) / sizeof(states[0]) && states[name->state] ? states[name->state] : state_name(name->state));
+}
+
+static void print_state(const struct why_name *n)
+{
+	const struct paxshm_name_info *name = &n->name;
+	char text[ESCAPED_MAX];
+
+	printf("%s: ", escape_key(name->key, name->key_len, text));
+	if (name->who.pid)
+		print_program(n);
+	else if (name->state == PAXSHM_NAME_WAITING && !name->retry_ms)
+		printf("it ended on %s, and is started again when somebody ensures it\n", name->who.host);
+	else if (name->state == PAXSHM_NAME_WAITING)
+		printf("does not run; %s starts it again within %.1f s\n", name->who.host, name->retry_ms / 1000.0);
+	else if (name->who.host_id)
+		printf("%s has the name, and no program runs yet\n", name->who.host);
+	else
+		printf("no program runs under this name\n");
+}
+
+static void print_facts(const struct why_name *n)
+{
+	const struct paxshm_name_info *name = &n->name;
+	const struct passwd *user = name->who.pid ? getpwuid(name->uid) : NULL;
+	char address[ADDRESS_TEXT], reason[REASON_TEXT];
+
+	if (name->address_len)
+		printf("  address  %s\n", name_address_text(name, address));
+	if (name->who.pid)
+		printf("  program  of user %s (%u), token %s\n", user ? user->pw_name : "unknown", name->uid, column(name->who.token));
+	if (name->failures || name->state == PAXSHM_NAME_WAITING)
+		printf("  failed   %u in a row, the last: %s\n", name->failures, reason_text(name->reason, reason));
+	if (n->output[0])
+		printf("  output   %s\n", n->output);
+}
+
+void why_name_print(const struct why_name *n)
+{
+	char text[ADVICE_TEXT];
+
+	print_state(n);
+	print_facts(n);
+	print_people("waits", &n->waiters, n->self, n->now_ns);
+	advise(n, text);
+	if (text[0])
+		printf("  look at  %s\n", text);
+}
+
+json_t *why_name_json(const struct why_name *n)
+{
+	char text[ADVICE_TEXT], state[2] = { n->state, '\0' };
+	json_t *object = name_json(&n->name);
+
+	advise(n, text);
+	json_object_set_new(object, "owner_state", n->state ? json_string(state) : json_null());
+	json_object_set_new(object, "output", n->output[0] ? json_text(n->output, strlen(n->output)) : json_null());
+	json_object_set_new(object, "waiters", people_json(&n->waiters));
+	json_object_set_new(object, "look_at", text[0] ? json_string(text) : json_null());
+	return object;
+}

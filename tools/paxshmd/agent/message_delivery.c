@@ -1,0 +1,533 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * message_delivery: messages that sessions of this host send or receive (shm/session/mailbox.h). message_routing.c carries them to other hosts.
+ *
+ * A message is answered when it is in the receiver's mailbox, a call when its reply is there or can no longer come.
+ * Whoever gave up waiting has taken the place back by then: a move of its word fails, and the answer is dropped.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <errno.h>
+
+#include "lib/base/mutant.h"
+
+#define MAILBOX_STEP (16u * 1024) /* memory that a mailbox takes at a time */
+
+static struct mailbox *box_of(const struct agent *a, uint32_t slot)
+{
+	bool open = slot && slot <= a->state.header->n_sessions && a->state.sessions[slot].state == SESSION_OPEN;
+
+	return open ? a->messaging.boxes[slot] : NULL;
+}
+
+/* ---- places ---- */
+
+static bool move(struct message_place *p, uint64_t number, enum message_state from, enum message_state to)
+{
+	return atom_cas_acq_rel(&p->word, message_word(number, from), message_word(number, to));
+}
+
+/* Without an action the thread looks by itself within a second. */
+static void wake(struct agent *a, uint32_t slot, uint32_t place)
+{
+	struct agent_action *wake = agent_act(a, ACTION_WAKE_MESSAGE);
+
+	if (wake) {
+		wake->slot = slot;
+		wake->call = place;
+	}
+}
+
+static void ring(struct agent *a, uint32_t slot, uint32_t place, struct message_bell *bell)
+{
+	if (message_bell_ring(bell))
+		wake(a, slot, place);
+}
+
+/* After letters were put into the mailbox. If an older one is still there, a thread was woken for that, has not run yet, and
+ * will find them all: where many messages come, most need no wake-up. Of several threads each may take one. */
+static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box, uint32_t n_new)
+{
+	if (message_bell_ring(&box->bell) && (mailbox_waiting(box) <= n_new || atom_load_relaxed(&box->bell.sleepers) > 1))
+		wake(a, slot, MESSAGE_CALLS);
+}
+
+/* The program reads the result when the word says so, and by then no other message can have this place. */
+static void finish(struct agent *a, uint32_t slot, uint32_t place, enum message_state from, int result)
+{
+	struct message_place *p = &a->messaging.boxes[slot]->places[place];
+
+	p->result = result;
+	if (move(p, atom_load_relaxed(&p->word) >> 8, from, MESSAGE_ANSWERED))
+		ring(a, slot, place, &p->bell);
+}
+
+/* The place of a call of this host while it is in this state; NULL: nobody waits for it any more. */
+static struct message_place *place_of(const struct agent *a, uint64_t call, enum message_state state)
+{
+	struct mailbox *box = box_of(a, message_call_session(call));
+	struct message_place *p = box ? &box->places[message_call_place(call)] : NULL;
+
+	return p && atom_load_acquire(&p->word) == message_word(message_call_number(call), state) ? p : NULL;
+}
+
+/* ---- memory ---- */
+
+/* Of a mailbox, from one byte of it to another. */
+static bool take_memory(const struct agent *a, uint32_t slot, uint64_t from, uint64_t to)
+{
+	return !a->config.take_memory ||
+	       a->config.take_memory(a->config.context, slot, sizeof(struct session_rings) + from, sizeof(struct session_rings) + to);
+}
+
+static bool mailbox_has_memory(struct agent *a, uint32_t slot, uint32_t end)
+{
+	uint32_t *there = &a->messaging.storage[slot], want = MIN((uint32_t)align_up(end, MAILBOX_STEP), MAILBOX_BYTES);
+
+	if (end <= *there)
+		return true;
+	if (!take_memory(a, slot, offsetof(struct mailbox, storage) + *there, offsetof(struct mailbox, storage) + want))
+		return false;
+	*there = want;
+	return true;
+}
+
+static bool reply_has_memory(struct agent *a, uint32_t slot, uint32_t place)
+{
+	uint64_t at = offsetof(struct mailbox, replies) + place * sizeof(struct stored_message), bit = 1ull << place;
+
+	if (!(a->messaging.replies[slot] & bit) && !take_memory(a, slot, at, at + sizeof(struct stored_message)))
+		return false;
+	a->messaging.replies[slot] |= bit;
+	return true;
+}
+
+/* ---- to a session of this host ---- */
+
+static bool receives(const struct agent *a, uint32_t slot)
+{
+	return box_of(a, slot) && atom_load_relaxed(&a->messaging.boxes[slot]->receives);
+}
+
+/* Several sessions may stand for one process, as that of `paxctl lock` and its command's own. Only one that has asked for
+ * mail gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with this pid. */
+static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_t pid, uint64_t start)
+{
+	if (receives(a, slot))
+		return slot;
+	for (uint32_t i = 1; i <= a->state.header->n_sessions; i++) {
+		const struct session_identity *is = &a->state.sessions[i].identity;
+
+		if (is->pid == pid && (!start || is->start == start) && receives(a, i))
+			return i;
+	}
+	return 0;
+}
+
+/* The oldest receiving session among the descendants of a command of `paxctl lock` or `paxctl run`, whose session is
+ * `holder`; or 0. They were all opened after that one. */
+static uint32_t session_of_program(const struct agent *a, uint32_t holder)
+{
+	const struct session_record *sessions = a->state.sessions;
+	uint32_t oldest = 0;
+
+	for (uint32_t i = 1; holder && a->config.runs_under && i <= a->state.header->n_sessions; i++) {
+		bool candidate = receives(a, i) && sessions[i].opened > sessions[holder].opened && (!oldest || sessions[i].opened < sessions[oldest].opened);
+
+		if (candidate && a->config.runs_under(a->config.context, i, sessions[i].opened, holder))
+			oldest = i;
+	}
+	return oldest;
+}
+
+/* The session that holds the name which a message is for, or 0. An older library does not send the key: then it is the
+ * session that shows the published process. */
+static uint32_t holder_of_name(const struct agent *a, const struct message_target *t)
+{
+	if (t->key_len) {
+		uint32_t lock = snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, true, t->key, t->key_len);
+		uint32_t request = lock ? a->state.locks[lock].sharers : 0;
+
+		return request ? a->state.requests[request].session : 0;
+	}
+	for (uint32_t i = 1; t->start && i <= a->state.header->n_sessions; i++)
+		if (box_of(a, i) && a->state.sessions[i].identity.pid == t->pid && a->state.sessions[i].identity.start == t->start)
+			return i;
+	return 0;
+}
+
+/* The session that holds the lock at this instant, or -errno. */
+static int session_of_holder(const struct agent *a, const uint8_t *key, uint32_t len)
+{
+	uint32_t lock = snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, false, key, len);
+
+	if (!lock || a->state.locks[lock].state != HOST_LOCK_DELEGATED)
+		return MESSAGE_MOVED;
+	struct holder holder = a->state.locks[lock].mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
+	uint32_t slot = holder.pid ? session_of_process(a, holder.session, holder.pid, holder.start) : 0;
+
+	if (!slot && holder.pid)
+		slot = session_of_program(a, holder.session);
+	return slot ? (int)slot : -ESRCH;
+}
+
+static int receiver(const struct agent *a, const struct message_target *t)
+{
+	if (t->to == MESSAGE_TO_HOLDER)
+		return session_of_holder(a, t->key, t->key_len);
+	bool same = box_of(a, t->session) && a->state.sessions[t->session].opened == t->opened;
+	uint32_t slot = session_of_process(a, same ? t->session : 0, t->pid, t->start);
+
+	if (!slot)
+		slot = session_of_program(a, holder_of_name(a, t));
+	return slot ? (int)slot : -ESRCH;
+}
+
+static int put(struct agent *a, uint32_t slot, const struct stored_message *stored)
+{
+	int at = mailbox_find_room(a->messaging.boxes[slot], stored->len, stored->uid);
+
+	if (at < 0)
+		return at;
+	if (!mailbox_has_memory(a, slot, (uint32_t)at + sizeof(*stored)))
+		return -EAGAIN;
+	mailbox_put(a->messaging.boxes[slot], (uint32_t)at, stored);
+	return 0;
+}
+
+/* Up to the first one that is refused, so that its sender can go on from there. */
+static int put_batch(struct agent *a, uint32_t slot, const struct stored_message *batch, uint32_t *delivered)
+{
+	struct stored_message *part = &a->messaging.part;
+
+	memcpy(part, batch, STORED_MESSAGE_HEAD);
+	part->call = 0;
+	for (uint32_t at = 0; at < batch->len; ++*delivered) {
+		int rc = *delivered < MESSAGE_BATCH && message_batch_next(batch, &at, part) ? put(a, slot, part) : -EINVAL;
+
+		if (rc && !MUTANT(435))
+			return rc;
+	}
+	return 0;
+}
+
+static void tell_receiver(struct agent *a, uint32_t slot, uint32_t n_new)
+{
+	struct mailbox *box = a->messaging.boxes[slot];
+
+	ring_receiver(a, slot, box, n_new);
+	atom_fence_seq_cst(); /* pairs with message_waiting() in the library */
+	if (atom_load_relaxed(&box->watched) && atom_exchange_seq_cst(&box->watched, 0)) {
+		struct agent_action *look = agent_act(a, ACTION_LOOK);
+
+		if (look)
+			look->slot = slot;
+	}
+}
+
+struct message_delivery message_deliver(struct agent *a, const struct message_target *t, const struct stored_message *stored)
+{
+	struct message_delivery d = { .result = receiver(a, t), .by.host = a->config.self };
+
+	if (d.result < 0)
+		return d;
+	uint32_t slot = (uint32_t)d.result;
+
+	d.result = t->is_batch ? put_batch(a, slot, stored, &d.delivered) : put(a, slot, stored);
+	if (d.result && !d.delivered)
+		return d;
+	d.by.session = slot;
+	d.by.opened = a->state.sessions[slot].opened;
+	if (stored->call)
+		a->messaging.callers[slot].hosts[stored->host / 64] |= 1ull << stored->host % 64;
+	tell_receiver(a, slot, t->is_batch && !MUTANT(436) ? d.delivered : 1);
+	return d;
+}
+
+/* ---- answers ---- */
+
+void message_delivered(struct agent *a, uint64_t call, enum message_state from, const struct message_delivery *d)
+{
+	struct message_place *p = place_of(a, call, from);
+
+	if (!p)
+		return;
+	if (d->result || !p->wants_reply) {
+		p->delivered = d->delivered;
+		finish(a, message_call_session(call), message_call_place(call), from, d->result);
+		return;
+	}
+	p->host = d->by.host;
+	p->session = d->by.session;
+	p->opened = d->by.opened;
+	move(p, message_call_number(call), from, MESSAGE_DELIVERED);
+}
+
+/* Only the session that has the call may answer it. */
+static bool has_call(const struct message_place *p, const struct message_receiver *by)
+{
+	return p->host == by->host && p->session == by->session && p->opened == by->opened;
+}
+
+void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply)
+{
+	struct message_place *p = place_of(a, call, MESSAGE_DELIVERED);
+	uint32_t slot = message_call_session(call), place = message_call_place(call);
+
+	if (!p || !has_call(p, by))
+		return;
+	bool room = reply_has_memory(a, slot, place);
+
+	if (room)
+		memcpy(&a->messaging.boxes[slot]->replies[place], reply, STORED_MESSAGE_HEAD + reply->len);
+	finish(a, slot, place, MESSAGE_DELIVERED, room ? 0 : -EPIPE);
+}
+
+void message_reply_failed(struct agent *a, uint64_t call, const struct message_receiver *by, int error)
+{
+	const struct message_place *p = place_of(a, call, MESSAGE_DELIVERED);
+
+	if (p && has_call(p, by))
+		finish(a, message_call_session(call), message_call_place(call), MESSAGE_DELIVERED, error);
+}
+
+/* Answers with -EPIPE all calls for which `lost` is true. */
+static void fail_calls(struct agent *a, bool (*lost)(const struct agent *, const struct message_place *, const void *), const void *context)
+{
+	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++) {
+		struct mailbox *box = box_of(a, slot);
+
+		for (uint64_t used = box ? atom_load_acquire(&box->used) : 0; used; used &= used - 1) {
+			uint32_t place = (uint32_t)__builtin_ctzll(used);
+			enum message_state state = message_state(atom_load_acquire(&box->places[place].word));
+
+			if ((state == MESSAGE_SENT || state == MESSAGE_DELIVERED) && lost(a, &box->places[place], context))
+				finish(a, slot, place, state, -EPIPE);
+		}
+	}
+}
+
+static bool was_with(const struct agent *a, const struct message_place *p, const void *by)
+{
+	(void)a;
+	return message_state(atom_load_relaxed(&p->word)) == MESSAGE_DELIVERED && has_call(p, by);
+}
+
+void message_receiver_gone(struct agent *a, const struct message_receiver *by)
+{
+	fail_calls(a, was_with, by);
+}
+
+static bool went_through(const struct agent *a, const struct message_place *p, const void *host)
+{
+	(void)a;
+	return p->via == *(const uint16_t *)host;
+}
+
+void message_link_down(struct agent *a, uint16_t host)
+{
+	fail_calls(a, went_through, &host);
+	message_tell_link_down(a, host);
+}
+
+struct way {
+	uint16_t via, host;
+};
+
+static bool went_this_way(const struct agent *a, const struct message_place *p, const void *context)
+{
+	const struct way *way = context;
+
+	(void)a;
+	return p->via == way->via && p->host == way->host;
+}
+
+void message_way_broken(struct agent *a, uint16_t via, uint16_t host)
+{
+	fail_calls(a, went_this_way, &(struct way){ via, host });
+}
+
+/* ---- requests ---- */
+
+/* The host to which the tables say that the lock is delegated; -ESRCH: none. */
+static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
+{
+	uint32_t lock = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
+
+	if (lock && a->state.locks[lock].state == HOST_LOCK_DELEGATED)
+		return a->config.self;
+	if (a->quorum.none)
+		return -ENETUNREACH;
+	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
+
+	if (!v.delegation)
+		return -ESRCH;
+	return v.holders ? tables_wait(a->tables, v.holder)->host : v.host;
+}
+
+static void write_message(struct agent *a, uint32_t slot, const struct message_request *m)
+{
+	const struct session_identity *from = &a->state.sessions[slot].identity;
+	struct stored_message *stored = &a->messaging.stored;
+
+	memset(stored, 0, STORED_MESSAGE_HEAD);
+	stored->len = m->len;
+	stored->host = a->config.self;
+	stored->session = slot;
+	stored->pid = from->pid;
+	stored->uid = from->uid;
+	stored->start = from->start;
+	stored->call = m->wants_reply ? m->call : 0;
+	memcpy(stored->program, from->program, sizeof(stored->program));
+	memcpy(stored->bytes, m->bytes, m->len);
+}
+
+static void reply(struct agent *a, uint32_t slot, uint64_t call, int error)
+{
+	struct message_receiver by = { .host = a->config.self, .session = slot, .opened = a->state.sessions[slot].opened };
+	bool local = message_call_host(call) == a->config.self;
+
+	if (error && local)
+		message_reply_failed(a, call, &by, error);
+	else if (error)
+		message_send_reply_error(a, call, &by, error);
+	else if (local)
+		message_replied(a, call, &by, &a->messaging.stored);
+	else
+		message_send_reply(a, call, &by, &a->messaging.stored);
+}
+
+/* A message in TAKEN was begun by an agent that died: it may be delivered. */
+static void post(struct agent *a, const struct message_request *m, struct message_target *t)
+{
+	enum message_state posted = m->is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED;
+	struct message_place *p = place_of(a, m->call, MESSAGE_TAKEN);
+	int host = t->to == MESSAGE_TO_HOLDER ? host_of_lock(a, t->key, t->key_len) : (int)m->host;
+	struct message_delivery d = { .result = host };
+
+	if (p && MUTANT(431))
+		move(p, message_call_number(m->call), MESSAGE_TAKEN, posted);
+	else if (p)
+		message_delivered(a, m->call, MESSAGE_TAKEN, &(struct message_delivery){ .result = -ETIMEDOUT });
+	if (MUTANT(437))
+		move(&a->messaging.boxes[message_call_session(m->call)]->places[message_call_place(m->call)], message_call_number(m->call), MESSAGE_ANSWERED, posted);
+	p = place_of(a, m->call, posted);
+	if (!p || !move(p, message_call_number(m->call), posted, MESSAGE_TAKEN))
+		return; /* its sender has given up */
+	p->wants_reply = m->wants_reply;
+	p->via = 0;
+	if (host == a->config.self)
+		d = message_deliver(a, t, &a->messaging.stored);
+	else if (host >= 0)
+		d.result = message_send(a, (uint16_t)host, t, m->call, &a->messaging.stored);
+	if (d.result > 0) {
+		p->via = (uint32_t)d.result;
+		p->host = (uint32_t)host;
+		move(p, message_call_number(m->call), MESSAGE_TAKEN, MESSAGE_SENT);
+	} else {
+		message_delivered(a, m->call, MESSAGE_TAKEN, &d);
+	}
+}
+
+const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r)
+{
+	struct message_request *m = &a->messaging.request.at;
+
+	if (!a->messaging.boxes[slot])
+		return "mail: its segment has no mailbox";
+	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, m))
+		return "mail: it says more bytes than it brings";
+	if (m->len > MESSAGE_BYTES || MESSAGE_REQUEST_HEAD + m->len > r->more * sizeof(*r))
+		return "mail: a message of a wrong length";
+	if (m->to != MESSAGE_TO_CALLER && (message_call_host(m->call) != a->config.self || message_call_session(m->call) != slot))
+		return "mail: a message of another session";
+	if (m->host >= HOSTS_MAX || m->to < MESSAGE_TO_HOLDER || m->to > MESSAGE_TO_CALLER || (m->to == MESSAGE_TO_HOLDER && !r->key_len))
+		return "mail: no such address";
+	if (m->is_batch && (m->wants_reply || m->to == MESSAGE_TO_CALLER))
+		return "mail: a batch of calls or replies";
+	if (m->error && (m->to != MESSAGE_TO_CALLER || !message_is_reply_error(-m->error)))
+		return "mail: no such error of a reply";
+	struct message_target target = {
+		.to = m->to,
+		.pid = m->pid,
+		.start = m->start,
+		.session = m->session,
+		.opened = m->opened,
+		.key = r->key,
+		.key_len = r->key_len,
+		.is_batch = m->is_batch,
+	};
+
+	write_message(a, slot, m);
+	if (m->to == MESSAGE_TO_CALLER)
+		reply(a, slot, m->call, -m->error);
+	else
+		post(a, m, &target);
+	return NULL;
+}
+
+/* ---- sessions ---- */
+
+void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
+{
+	a->messaging.boxes[slot] = box;
+	if (box) {
+		atom_store_relaxed(&box->batches, (uint32_t)a->tables->agent_starts);
+		atom_store_relaxed(&box->reply_errors, (uint32_t)a->tables->agent_starts);
+	}
+	a->messaging.storage[slot] = align_up(MESSAGE_SEGMENT_FIRST, 4096) - MESSAGE_SEGMENT_FIRST;
+	a->messaging.replies[slot] = 0;
+	memset(&a->messaging.callers[slot], 0, sizeof(a->messaging.callers[slot]));
+}
+
+void message_session_ends(struct agent *a, uint32_t slot)
+{
+	struct message_receiver gone = { .host = a->config.self, .session = slot, .opened = a->state.sessions[slot].opened };
+
+	a->messaging.boxes[slot] = NULL;
+	for (uint32_t word = 0; word < HOSTS_MAX / 64; word++) {
+		uint64_t hosts = a->messaging.callers[slot].hosts[word];
+
+		a->messaging.callers[slot].hosts[word] = 0;
+		for (; hosts; hosts &= hosts - 1) {
+			uint16_t host = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(hosts));
+
+			if (host == a->config.self)
+				message_receiver_gone(a, &gone);
+			else
+				message_send_gone(a, host, &gone);
+		}
+	}
+}
+
+/* ---- after a restart ---- */
+
+/* Links went down with the last agent, and with them frames. */
+static bool is_orphan(const struct agent *a, const struct message_place *p, const void *context)
+{
+	(void)context;
+	return p->via || !box_of(a, p->session) || a->state.sessions[p->session].opened != p->opened;
+}
+
+/* Wakes everybody whom the last agent may have left asleep. */
+static void ring_all(struct agent *a, uint32_t slot)
+{
+	struct mailbox *box = a->messaging.boxes[slot];
+
+	a->messaging.callers[slot].hosts[a->config.self / 64] |= 1ull << a->config.self % 64;
+	for (uint32_t place = 0; place < MESSAGE_CALLS; place++)
+		ring(a, slot, place, &box->places[place].bell);
+	ring(a, slot, MESSAGE_CALLS, &box->bell);
+	struct agent_action *look = mailbox_waiting(box) ? agent_act(a, ACTION_LOOK) : NULL;
+
+	if (look)
+		look->slot = slot;
+}
+
+void message_take_over(struct agent *a)
+{
+	fail_calls(a, is_orphan, NULL);
+	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++)
+		if (box_of(a, slot))
+			ring_all(a, slot);
+}

@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * message_routing: messages to and from other hosts. Each frame goes to its host directly, or through the leader where two
+ * observers have no link. A frame is never sent twice, and links keep their order.
+ *
+ * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by itself,
+ * of the one behind it from the host in between.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <errno.h>
+
+#include "lib/base/mutant.h"
+
+#define HOPS_MAX 2u
+
+/* The linked host through which `to` is reached; 0: none. */
+static uint16_t next_hop(const struct agent *a, uint16_t to)
+{
+	uint16_t leader = a->paxos.leader;
+
+	if (a->linked[to])
+		return to;
+	return leader && leader != a->config.self && a->linked[leader] ? leader : 0;
+}
+
+/* An agent of an earlier build drops messages, and nobody would ever hear of them. */
+static int peer_reads(const struct agent *a, uint16_t peer, enum agent_frame_kind kind)
+{
+	switch (level_of_peer(a, peer, kind == MSG_MESSAGE_BATCH ? LEVEL_BATCHES : LEVEL_NAMES)) {
+	case KNOWN_YES: return 0;
+	case KNOWN_NO: return -EOPNOTSUPP;
+	default: return MESSAGE_MOVED; /* the link is new: it says so in a moment */
+	}
+}
+
+static struct writer begin_for(struct agent *a, enum agent_frame_kind kind, uint16_t to, uint16_t from)
+{
+	struct writer w = agent_frame_begin(a, kind);
+
+	put_u8(&w, HOPS_MAX);
+	put_u16(&w, to);
+	put_u16(&w, from);
+	return w;
+}
+
+static struct writer begin(struct agent *a, enum agent_frame_kind kind, uint16_t to)
+{
+	return begin_for(a, kind, to, a->config.self);
+}
+
+/* ---- letters and receivers in frames ---- */
+
+static void put_message(struct writer *w, const struct stored_message *l)
+{
+	put_u32(w, l->session);
+	put_u32(w, l->pid);
+	put_u32(w, l->uid);
+	put_u64(w, l->start);
+	put_u64(w, l->call);
+	put_bytes(w, l->program, sizeof(l->program));
+	put_u16(w, (uint16_t)l->len);
+	put_bytes(w, l->bytes, l->len);
+}
+
+/* Into a->mail.letter; NULL: it does not decode. */
+static const struct stored_message *get_message(struct agent *a, uint16_t from, struct reader *r)
+{
+	struct stored_message *l = &a->messaging.stored;
+
+	memset(l, 0, STORED_MESSAGE_HEAD);
+	l->host = from;
+	l->session = get_u32(r);
+	l->pid = get_u32(r);
+	l->uid = get_u32(r);
+	l->start = get_u64(r);
+	l->call = get_u64(r);
+	const unsigned char *program = get_bytes(r, sizeof(l->program));
+	l->len = get_u16(r);
+	const unsigned char *bytes = get_bytes(r, l->len);
+
+	if (!reader_done(r) || l->len > MESSAGE_BYTES)
+		return NULL;
+	memcpy(l->program, program, sizeof(l->program));
+	memcpy(l->bytes, bytes, l->len);
+	return l;
+}
+
+static void put_receiver(struct writer *w, const struct message_receiver *by)
+{
+	put_u32(w, by->session);
+	put_u64(w, by->opened);
+}
+
+static struct message_receiver get_receiver(uint16_t from, struct reader *r)
+{
+	struct message_receiver by = { .host = from, .session = get_u32(r) };
+
+	by.opened = get_u64(r);
+	return by;
+}
+
+/* ---- sending ---- */
+
+int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call, const struct stored_message *stored)
+{
+	enum agent_frame_kind kind = t->is_batch ? MSG_MESSAGE_BATCH : MSG_MESSAGE;
+	uint16_t hop = next_hop(a, to);
+	int rc = hop ? peer_reads(a, hop, kind) : -ENETUNREACH;
+
+	if (rc)
+		return rc;
+	if (a->actions.len > a->actions.cap / 2) /* the rest of this step's frames is for the cluster */
+		return -EAGAIN;
+	struct writer w = begin(a, kind, to);
+
+	put_u64(&w, call);
+	put_u8(&w, (uint8_t)t->to);
+	put_u32(&w, t->pid);
+	put_u64(&w, t->start);
+	put_u32(&w, t->session);
+	put_u64(&w, t->opened);
+	put_u8(&w, (uint8_t)t->key_len);
+	put_bytes(&w, t->key, t->key_len);
+	put_message(&w, stored);
+	agent_frame_send(a, hop, &w);
+	return hop;
+}
+
+/* Without that link the sender has given up already. */
+static void send_back(struct agent *a, uint16_t link, const struct writer *w)
+{
+	if (a->linked[link])
+		agent_frame_send(a, link, w);
+}
+
+static void send_delivered(struct agent *a, uint16_t link, uint16_t to, uint64_t call, const struct message_delivery *d)
+{
+	struct writer w = begin(a, MSG_MESSAGE_DELIVERED, to);
+
+	put_u64(&w, call);
+	put_u32(&w, (uint32_t)-d->result);
+	put_receiver(&w, &d->by);
+	if (d->delivered)
+		put_u8(&w, (uint8_t)d->delivered);
+	send_back(a, link, &w);
+}
+
+/* As if all sessions of `host` had ended: nothing more comes from there by this link. */
+static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_t host)
+{
+	struct writer w = begin_for(a, MSG_MESSAGE_GONE, to, host);
+
+	put_receiver(&w, &(struct message_receiver){ 0 });
+	send_back(a, link, &w);
+}
+
+void message_tell_link_down(struct agent *a, uint16_t host)
+{
+	struct message_hosts *senders = &a->messaging.relayed[host];
+
+	for (uint16_t to = 1; to < HOSTS_MAX; to++)
+		if (senders->hosts[to / 64] >> to % 64 & 1 && !MUTANT(433))
+			send_way_broken(a, to, to, host);
+	memset(senders, 0, sizeof(*senders));
+}
+
+/* ---- calls that wait for their reply ----
+ *
+ * The sender's host has to know who has a call only when a reply comes, or the end of the receiver. So it is told just
+ * before, in the same packet. What a newer call displaces here is told at once. */
+
+static struct message_untold *untold(struct agent *a, uint64_t call)
+{
+	return &a->messaging.untold[message_call_number(call) % MESSAGE_UNTOLD];
+}
+
+static void tell(struct agent *a, struct message_untold *u)
+{
+	uint16_t to = (uint16_t)message_call_host(u->call);
+
+	send_delivered(a, to, to, u->call, &(struct message_delivery){ .by = u->by });
+	u->call = 0;
+}
+
+static void tell_with_reply(struct agent *a, uint64_t call, const struct message_receiver *by)
+{
+	struct message_untold *u = untold(a, call);
+
+	if (u->call)
+		tell(a, u);
+	*u = (struct message_untold){ .call = call, .by = *by };
+}
+
+static void tell_of_calls_with(struct agent *a, uint16_t host, uint32_t session)
+{
+	for (struct message_untold *u = a->messaging.untold; u < a->messaging.untold + MESSAGE_UNTOLD; u++)
+		if (u->call && message_call_host(u->call) == host && u->by.session == session)
+			tell(a, u);
+}
+
+void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply)
+{
+	uint16_t to = (uint16_t)message_call_host(call);
+
+	if (untold(a, call)->call == call)
+		tell(a, untold(a, call));
+	struct writer w = begin(a, MSG_MESSAGE_REPLY, to);
+
+	put_u64(&w, call);
+	put_receiver(&w, by);
+	put_message(&w, reply);
+	send_back(a, a->messaging.back[to], &w);
+}
+
+/* The error takes the place of a delivery that was not told yet. An older agent understands it only then. */
+void message_send_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error)
+{
+	uint16_t to = (uint16_t)message_call_host(call);
+	struct message_untold *u = untold(a, call);
+
+	if (u->call == call && (u->by.session != by->session || u->by.opened != by->opened))
+		return; /* only the session that has the call may end it */
+	if (u->call == call)
+		u->call = 0;
+	send_delivered(a, a->messaging.back[to], to, call, &(struct message_delivery){ .result = error, .by = *by });
+}
+
+void message_send_gone(struct agent *a, uint16_t to, const struct message_receiver *gone)
+{
+	tell_of_calls_with(a, to, gone->session);
+	struct writer w = begin(a, MSG_MESSAGE_GONE, to);
+
+	put_receiver(&w, gone);
+	send_back(a, a->messaging.back[to], &w);
+}
+
+/* ---- receiving ---- */
+
+/* One way is remembered for each host: calls that came another way before will get no reply. */
+static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
+{
+	if (a->messaging.back[from] != link && !MUTANT(434))
+		send_way_broken(a, a->messaging.back[from], from, a->config.self);
+	a->messaging.back[from] = link;
+}
+
+static void message_arrived(struct agent *a, uint16_t link, uint16_t from, bool is_batch, struct reader *r)
+{
+	uint64_t call = get_u64(r);
+	struct message_target t = { .to = (enum message_to)get_u8(r), .is_batch = is_batch };
+
+	t.pid = get_u32(r);
+	t.start = get_u64(r);
+	t.session = get_u32(r);
+	t.opened = get_u64(r);
+	t.key_len = get_u8(r);
+	t.key = get_bytes(r, t.key_len);
+	const struct stored_message *stored = get_message(a, from, r);
+	if (!stored || t.to < MESSAGE_TO_HOLDER || t.to > MESSAGE_TO_PROCESS || (t.to == MESSAGE_TO_HOLDER && !t.key_len))
+		return;
+	struct message_delivery d = message_deliver(a, &t, stored);
+	bool is_call = !d.result && stored->call == call && message_call_host(call) == from;
+
+	if (is_call)
+		call_came_by(a, link, from);
+	if (is_call && link == from) /* if this agent dies, so does that link, and the sender's host knows enough */
+		tell_with_reply(a, call, &d.by);
+	else
+		send_delivered(a, link, from, call, &d);
+}
+
+static void delivered_arrived(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t call = get_u64(r);
+	uint32_t error = get_u32(r);
+	struct message_delivery d = { .by = get_receiver(from, r) };
+
+	d.delivered = reader_left(r) ? get_u8(r) : 0;
+	if (!reader_done(r) || error >= 4096)
+		return;
+	d.result = -(int)error;
+	message_delivered(a, call, MESSAGE_SENT, &d);
+	if (message_is_reply_error(d.result))
+		message_reply_failed(a, call, &d.by, d.result);
+}
+
+static void reply_arrived(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t call = get_u64(r);
+	struct message_receiver by = get_receiver(from, r);
+	const struct stored_message *reply = get_message(a, from, r);
+
+	if (reply)
+		message_replied(a, call, &by, reply);
+}
+
+static void gone_arrived(struct agent *a, uint16_t link, uint16_t from, struct reader *r)
+{
+	struct message_receiver gone = get_receiver(from, r);
+
+	if (!reader_done(r))
+		return;
+	if (gone.session)
+		message_receiver_gone(a, &gone);
+	else
+		message_way_broken(a, link, from);
+}
+
+static void arrived(struct agent *a, uint16_t link, uint16_t from, enum agent_frame_kind kind, struct reader *r)
+{
+	switch (kind) {
+	case MSG_MESSAGE:
+	case MSG_MESSAGE_BATCH: message_arrived(a, link, from, kind == MSG_MESSAGE_BATCH, r); break;
+	case MSG_MESSAGE_DELIVERED: delivered_arrived(a, from, r); break;
+	case MSG_MESSAGE_REPLY: reply_arrived(a, from, r); break;
+	default: gone_arrived(a, link, from, r);
+	}
+}
+
+/* A frame for another host goes on. If it cannot, the sender of a message is told why. */
+static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, enum agent_frame_kind kind, struct reader *r)
+{
+	bool is_message = kind == MSG_MESSAGE || kind == MSG_MESSAGE_BATCH;
+	int rc = hops > 1 && a->linked[to] ? peer_reads(a, to, kind) : -ENETUNREACH;
+
+	if (!rc) {
+		struct writer w = agent_frame_begin(a, kind);
+
+		put_u8(&w, hops - 1);
+		put_u16(&w, to);
+		put_u16(&w, from);
+		put_bytes(&w, r->bytes + r->at, reader_left(r));
+		agent_frame_send(a, to, &w);
+		a->messaging.relayed[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
+	} else if (is_message) {
+		send_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = rc });
+	}
+}
+
+void message_received(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r)
+{
+	uint8_t hops = get_u8(r);
+	uint16_t to = get_u16(r), from = get_u16(r);
+
+	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX || reader_left(r) > MESSAGE_FRAME_MAX)
+		return;
+	if (to == a->config.self)
+		arrived(a, link, from, kind, r);
+	else
+		forward(a, from, to, hops, kind, r);
+}

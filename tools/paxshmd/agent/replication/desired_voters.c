@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * desired_voters: which hosts shall be voters, as the configuration of each host says. The list in force changes only when all hosts wish
+ * the same (voters.c), so one configuration that was not copied stops the change, and never the cluster.
+ *
+ * A host asks the others as soon as it wishes for another list than that in force. A wish changes only with the agent, and
+ * with it the link. The leader hears all of them, and tells the others for whom the change waits; so all of them can show it.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <syslog.h>
+
+_Static_assert(ARRAY_LEN(((struct voters_view *)0)->next) == PAXOS_VOTERS_MAX && HOSTS_MAX <= 1u << VOTERS_WAIT_SHIFT, "each list and host has room");
+
+#define ASK_BEATS 8u   /* from one question to the next, while somebody has not answered */
+#define TELL_BEATS 64u /* from one word of the leader to the next */
+
+/* ---- lists ---- */
+
+static struct desired_voters_list own_desired_voters(const struct agent *a)
+{
+	struct desired_voters_list l = { .n = a->config.n_voters };
+
+	memcpy(l.voters, a->config.voters, l.n * sizeof(l.voters[0]));
+	return l;
+}
+
+static bool same_list(const struct desired_voters_list *l, const uint16_t *voters, unsigned n)
+{
+	return l->n == n && !memcmp(l->voters, voters, n * sizeof(l->voters[0]));
+}
+
+static bool has(const uint16_t *voters, unsigned n, uint16_t host)
+{
+	for (unsigned i = 0; i < n; i++)
+		if (voters[i] == host)
+			return true;
+	return false;
+}
+
+bool desired_voters_has_self(const struct agent *a)
+{
+	return has(a->config.voters, a->config.n_voters, a->config.self);
+}
+
+static bool is_change(const struct agent *a, const struct desired_voters_list *l)
+{
+	return l->n && !same_list(l, a->state.header->voters.voters, a->state.header->voters.n);
+}
+
+/* ---- messages ---- */
+
+static void say(struct agent *a, uint16_t to, bool asks)
+{
+	struct writer w = agent_frame_begin(a, MSG_DESIRED_VOTERS);
+	struct desired_voters_list own = own_desired_voters(a);
+
+	put_u8(&w, asks);
+	put_u8(&w, (uint8_t)(a->commands.leading ? a->desired_voters.why : 0));
+	put_u16(&w, a->commands.leading ? a->desired_voters.waits_for : 0);
+	put_u8(&w, (uint8_t)own.n);
+	for (unsigned i = 0; i < own.n; i++)
+		put_u16(&w, own.voters[i]);
+	agent_frame_send(a, to, &w);
+}
+
+void receive_desired_voters(struct agent *a, uint16_t from, struct reader *r)
+{
+	bool asks = get_u8(r);
+	uint8_t why = get_u8(r);
+	uint16_t waits_for = get_u16(r);
+	struct desired_voters_list theirs = { .n = get_u8(r) };
+
+	for (unsigned i = 0; i < theirs.n && i < PAXOS_VOTERS_MAX; i++)
+		theirs.voters[i] = get_u16(r);
+	if (!reader_done(r) || !theirs.n || theirs.n > PAXOS_VOTERS_MAX || why > VOTERS_DIFFER || waits_for >= HOSTS_MAX || !why != !waits_for)
+		return;
+	a->desired_voters.of[from] = theirs;
+	if (from == a->paxos.leader) {
+		a->desired_voters.leader_why = why;
+		a->desired_voters.leader_waits_for = waits_for;
+	}
+	if (asks)
+		say(a, from, false);
+}
+
+void desired_voters_link_changed(struct agent *a, uint16_t host)
+{
+	a->desired_voters.of[host].n = 0;
+	a->desired_voters.at_ns = 0;
+}
+
+/* ---- for whom the change waits ---- */
+
+/* Whether the configuration here names that host. One that it names no more cannot read a new one. */
+static bool is_listed(const struct agent *a, uint16_t host)
+{
+	return has(a->config.voters, a->config.n_voters, host) || atom_load_relaxed(&tables_host(a->tables, host)->role);
+}
+
+/* As a file that was cut short behind this host: nobody else can confirm what it wishes, so the others are not taken for removed. */
+static bool lists_nobody_else(const struct agent *a)
+{
+	if (a->config.n_voters > 1)
+		return false;
+	for (uint16_t host = 1; host < HOSTS_MAX; host++)
+		if (host != a->config.self && is_listed(a, host))
+			return false;
+	return true;
+}
+
+/* Hosts that only others are connected to concern the leader alone. */
+static enum voters_wait look_at_host(const struct agent *a, const struct desired_voters_list *desired, uint16_t host)
+{
+	const struct desired_voters_list *theirs = &a->desired_voters.of[host];
+
+	if (host == a->config.self)
+		return VOTERS_AGREED;
+	if (!a->linked[host])
+		return has(desired->voters, desired->n, host) || (a->commands.leading && host_table_alive(a->tables, host)) ? VOTERS_AWAY : VOTERS_AGREED;
+	if (!theirs->n)
+		return VOTERS_SILENT;
+	if (same_list(theirs, desired->voters, desired->n))
+		return VOTERS_AGREED;
+	return is_listed(a, host) || lists_nobody_else(a) ? VOTERS_DIFFER : VOTERS_AGREED;
+}
+
+/* What a person must do something about comes first. A voter that is to leave may be away. */
+static enum voters_wait find_obstacle(const struct agent *a, const struct desired_voters_list *desired, uint16_t *ret_host)
+{
+	enum voters_wait why = VOTERS_AGREED;
+
+	for (uint16_t host = 1; host < HOSTS_MAX && why != VOTERS_DIFFER; host++) {
+		enum voters_wait theirs = look_at_host(a, desired, host);
+
+		if (theirs > why) {
+			why = theirs;
+			*ret_host = host;
+		}
+	}
+	return why;
+}
+
+bool desired_voters_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX], unsigned *ret_n)
+{
+	struct desired_voters_list desired = own_desired_voters(a);
+	uint16_t host;
+
+	if (!is_change(a, &desired) || find_obstacle(a, &desired, &host))
+		return false;
+	memcpy(ret, desired.voters, desired.n * sizeof(ret[0]));
+	*ret_n = desired.n;
+	return true;
+}
+
+/* ---- a leader that was taken out of the configuration ---- */
+
+/* The voters in force that this list keeps, if all of them wish for it. */
+static struct voter_list staying_voters(const struct agent *a, const struct desired_voters_list *desired)
+{
+	const struct voter_list *now = &a->state.header->voters;
+	struct voter_list stay = { 0 };
+
+	for (unsigned i = 0; i < now->n; i++) {
+		uint16_t host = now->voters[i];
+
+		if (!has(desired->voters, desired->n, host))
+			continue;
+		if (host == a->config.self || !a->linked[host] || !same_list(&a->desired_voters.of[host], desired->voters, desired->n))
+			return (struct voter_list){ 0 };
+		stay.voters[stay.n++] = host;
+	}
+	return stay;
+}
+
+/* It cannot read a file that does not name it, so it would never make the change. One host alone that wishes for it may have a file that
+ * was cut short: then a person decides. */
+static void open_path(struct agent *a)
+{
+	const struct voter_list *now = &a->state.header->voters;
+
+	for (unsigned i = 0; i < now->n; i++) {
+		struct voter_list stay = staying_voters(a, &a->desired_voters.of[now->voters[i]]);
+
+		if (stay.n > 1)
+			leader_transfer_to_one_of(a, &stay);
+	}
+}
+
+static bool leader_is_unlisted(const struct agent *a)
+{
+	return a->paxos.leader && a->paxos.leader != a->config.self && !is_listed(a, a->paxos.leader);
+}
+
+/* ---- what programs see ---- */
+
+static void log_obstacle(struct agent *a)
+{
+	static const char *const texts[] = {
+		[VOTERS_BEHIND] = "it has not received the lock tables yet, or cannot write its record",
+		[VOTERS_AWAY] = "it is not connected",
+		[VOTERS_SILENT] = "it has not said which voters its configuration lists: does it run an older version?",
+		[VOTERS_DIFFER] = "its configuration lists other voters: copy the file there, and reload paxshmd",
+	};
+	const char *text = texts[a->desired_voters.why];
+
+	a->desired_voters.log_ns = NEVER;
+	if (a->desired_voters.why == VOTERS_DIFFER && lists_nobody_else(a))
+		text = "the configuration here names no other host: was it cut short? To go down to one voter, make the others observers first";
+	else if (a->desired_voters.waits_for == a->paxos.leader && leader_is_unlisted(a))
+		text = "it leads, and is not in the configuration here: let another voter lead (paxctl leader move)";
+	if (a->desired_voters.waits_for)
+		agent_log(a, LOG_WARNING, "event=voters.next waits_for=%u text=\"the list of voters changes when all hosts agree: %s\"", a->desired_voters.waits_for, text);
+}
+
+/* Most obstacles last for a moment, while hosts are reloaded: the log is not told at once. */
+static void show(struct agent *a, const struct desired_voters_list *next, uint16_t host, enum voters_wait why)
+{
+	struct voters_view *v = &a->names->voters;
+	struct desired_voters *w = &a->desired_voters;
+
+	for (unsigned i = 0; i < ARRAY_LEN(v->next); i++)
+		atom_store_relaxed(&v->next[i], i < next->n ? next->voters[i] : (uint16_t)0);
+	atom_store_relaxed(&v->waits_for, (uint16_t)(host | why << VOTERS_WAIT_SHIFT));
+	if (w->waits_for != host || w->why != why)
+		w->log_ns = a->now_ns + TELL_BEATS * a->config.heartbeat_ns;
+	w->waits_for = host;
+	w->why = (uint8_t)why;
+	if (a->now_ns >= w->log_ns)
+		log_obstacle(a);
+}
+
+static void ask_silent(struct agent *a)
+{
+	for (uint16_t host = 1; host < HOSTS_MAX; host++)
+		if (a->linked[host] && !a->desired_voters.of[host].n)
+			say(a, host, true);
+}
+
+static bool show_own(struct agent *a)
+{
+	struct desired_voters_list own = own_desired_voters(a);
+	enum voters_wait why;
+	uint16_t host = 0;
+
+	if (!is_change(a, &own))
+		return false;
+	why = find_obstacle(a, &own, &host);
+	if (!why && leader_is_unlisted(a)) {
+		host = a->paxos.leader;
+		why = VOTERS_DIFFER;
+	} else if (!why) {
+		host = a->commands.leading ? voters_wait_for(a) : a->desired_voters.leader_waits_for;
+		why = !host ? VOTERS_AGREED : a->commands.leading ? VOTERS_BEHIND
+								  : a->desired_voters.leader_why;
+	}
+	show(a, &own, host, why);
+	return true;
+}
+
+/* What the leader wishes for; and if we lead, one of those who wish for a change. A host that was removed keeps its old wish. */
+static struct desired_voters_list find_change(const struct agent *a)
+{
+	uint16_t leader = a->paxos.leader;
+
+	for (uint16_t host = leader == a->config.self ? 1 : leader; host && host < HOSTS_MAX; host++) {
+		if (a->linked[host] && (host == leader || is_listed(a, host)) && is_change(a, &a->desired_voters.of[host]))
+			return a->desired_voters.of[host];
+		if (leader != a->config.self)
+			break;
+	}
+	return (struct desired_voters_list){ 0 };
+}
+
+/* Our configuration is that of before: a change waits for us. */
+static void show_others(struct agent *a)
+{
+	struct desired_voters_list next = find_change(a);
+
+	show(a, &next, next.n ? a->config.self : 0, next.n ? VOTERS_DIFFER : VOTERS_AGREED);
+}
+
+void desired_voters_tick(struct agent *a)
+{
+	struct desired_voters *w = &a->desired_voters;
+
+	if (a->now_ns < w->at_ns)
+		return;
+	w->at_ns = a->now_ns + ASK_BEATS * a->config.heartbeat_ns;
+	if (!show_own(a)) {
+		show_others(a);
+		if (a->commands.leading)
+			open_path(a);
+		return;
+	}
+	ask_silent(a);
+	if (a->commands.leading && a->now_ns >= w->tell_ns) {
+		w->tell_ns = a->now_ns + TELL_BEATS * a->config.heartbeat_ns;
+		say(a, PAXOS_TO_ALL, false);
+	}
+}

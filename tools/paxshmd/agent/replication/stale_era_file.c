@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * stale_era_file: tells a voter that another state of its host took part in this era, before it hears anything else.
+ *
+ * It knows that from its record, as a rule. It does not when its disk is new and it founds beside the living cluster, or when
+ * an old image of its disk was put back. Then it would vote a second time.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <syslog.h>
+
+static uint32_t present_era(const struct agent *a)
+{
+	return era_of(a->state.paxos->promised);
+}
+
+bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_hello *hello)
+{
+	const struct host_row *h = tables_host(a->tables, host);
+
+	/* Tables of an earlier era than that of our vote know nothing of this one. An observer may not know the latest state. */
+	return a->paxos.config.votes && h->incarnation && h->incarnation >= era_begin(present_era(a)) && h->nonce != hello->nonce;
+}
+
+void send_stale_era_file(struct agent *a, uint16_t host)
+{
+	struct writer w = agent_frame_begin(a, MSG_STALE_ERA_FILE);
+
+	put_u32(&w, present_era(a));
+	agent_frame_send(a, host, &w);
+}
+
+/* The sender may be a voter that an old record does not list. */
+void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint32_t era = get_u32(r);
+	uint64_t voted = a->state.header->era_voted;
+
+	if (!reader_done(r) || era > ERA_MAX || !a->config.record.kept)
+		return;
+	if (a->paxos.config.votes) {
+		if (!era && !present_era(a) && agent_voter(a, from) >= 0)
+			era_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds nothing here. It votes when all other "
+					"voters are connected");
+		return;
+	}
+	if (voted == NEVER || voted >= era)
+		return;
+	CHANGE(a->state.header->era_voted, era);
+	era_list_is_recorded(a, era); /* its next state need not be told */
+	agent_log(a, LOG_WARNING, "event=record.old era=%u text=\"this host took part in a later era than its record says: an old copy of its disk was put back, "
+				  "perhaps. It votes when all other voters are connected\"",
+		  era);
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * config: the cluster's configuration, read and checked. The file is the same on every host; each host finds its own
+ * entry by name.
+ *
+ * The result holds no pointers, so the keeper hands it to each agent as bytes in a memfd. An error names the file, the
+ * line and the remedy, and no partial result is returned. paxshmd.conf(5) describes the file.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_H
+#define PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/socket.h>
+
+#include "net/address.h"
+#include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/config/key_file.h"
+
+#define CONFIG_HOSTS (HOSTS_MAX - 1)
+#define CONFIG_PORT 7411                              /* of a host without an address */
+#define CONFIG_PATH 256u                              /* bytes of a path, with its NUL */
+#define CONFIG_SOCKET 108u                            /* the size of sun_path */
+#define CONFIG_WHY 1024u                              /* room for an error message */
+#define CONFIG_ADDRESS (ADDRESSES_MAX * ADDRESS_TEXT) /* and for the addresses of a host in digits */
+
+/* What the agent asks the scheduler for; if that is refused, it asks for the next. */
+enum priority { PRIORITY_REALTIME,
+		PRIORITY_NICE,
+		PRIORITY_NORMAL };
+
+/* Where `priority` comes from. LOWERED: it is the default of a host on which real-time priority would do harm. */
+enum priority_origin { PRIORITY_DEFAULT,
+		       PRIORITY_GIVEN,
+		       PRIORITY_LOWERED };
+
+/* Whether links may go by RDMA. As long as nothing was said about it, a host without a device does not mention it. */
+enum config_rdma { RDMA_DEFAULT,
+		   RDMA_AUTO,
+		   RDMA_NO };
+
+struct config_host {
+	uint16_t id;
+	uint8_t role; /* enum host_role */
+	uint8_t spare;
+	uint32_t line; /* of its address in the file */
+	char name[NAME_BYTES];
+	char address_text[96]; /* as written */
+	union {
+		struct sockaddr_storage address; /* the first; a keeper of an earlier version knows only this one */
+		union address addresses[ADDRESSES_MAX];
+	};
+	uint32_t address_len; /* of the first; 0: not resolved: an observer, or the name server does not answer */
+};
+_Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_storage), "keepers and agents of two versions agree");
+
+struct config {
+	uint32_t size; /* of this structure: keeper and agent must come from one build */
+	uint8_t single, insecure, engine /* enum loop_engine */, priority /* enum priority */;
+	char file[CONFIG_PATH]; /* "": none */
+	char cluster[NAME_BYTES];
+	char socket[CONFIG_SOCKET];
+	char state[CONFIG_PATH];
+	uint32_t locks, claims, sessions; /* claims, sessions 0: as agent_limits_for() says */
+	uint32_t heartbeat_ms, leader_lease_ms, host_lease_ms, drift_ppm, handover_max, handover_ms, keep_ms;
+	uint32_t self; /* index in hosts */
+	uint32_t n_hosts;
+	struct config_host hosts[CONFIG_HOSTS]; /* behind those of the file: config_remember() */
+	/* A keeper of an earlier version knows nothing from here on: CONFIG_SIZE_LEAST. */
+	struct tls_keys keys;
+	char key_file[CONFIG_PATH]; /* "": none is used. With no keys: the default file, which this user may not read */
+	uint8_t rdma;               /* enum config_rdma */
+	uint8_t priority_origin;    /* enum priority_origin */
+};
+#define CONFIG_SIZE_LEAST offsetof(struct config, keys)
+
+/* Reads and checks a file. `host`: this host's name in it; NULL: the machine's name. 0; or -errno with *ret
+ * undefined and why[CONFIG_WHY] = "FILE:LINE: what is wrong; what to do". */
+int config_read(struct config *ret, const char *path, const char *host, char *why);
+
+/* Whether all addresses that this host needs are resolved. paxshmd starts without them, but --check reports it. 0;
+ * or -EAGAIN and why. */
+int config_complete(const struct config *c, char *why);
+
+/* Reads a configuration that a keeper, perhaps of an earlier version, put into a segment. What that did not know is 0.
+ * Closes `fd`. 0; -EPROTO: it is not readable here; or another -errno. */
+int config_from_segment(struct config *ret, int fd);
+
+/* A cluster of one host, without a file. */
+void config_single(struct config *ret);
+
+/* Explains which setting cannot change on a running host, and what to do; NULL: all changes can be applied. Fixed
+ * are settings for which the agent state was made, that the keeper uses, or on which all hosts must agree. */
+const char *config_fixed(const struct config *now, const struct config *next);
+/* Names such a setting, for a keeper that was started with `next` and finds agent state that was made for `now`; NULL:
+ * it can go on with that. */
+const char *config_misfit(const struct config *now, const struct config *next);
+
+/* Appends to the hosts of `next`, behind n_hosts, those that `now` lists or remembers and `next` does not list. They may still be
+ * registered, and then their addresses are needed. */
+void config_remember(struct config *next, const struct config *now);
+/* How many hosts it has, with those that it remembers. */
+unsigned config_known_hosts(const struct config *c);
+
+/* The numeric addresses of a host: "192.0.2.7:7411, [2001:db8::7]:7411", or "not found". Returns ret. */
+const char *config_address(const struct config_host *h, char ret[CONFIG_ADDRESS]);
+
+/* Whether this host may have a link to that address: over a network only with a key, unless told that the network is trusted. */
+bool config_permits(const struct config *c, const union address *a);
+
+/* Resolves a host's address, which may take seconds; `digits_only`: accepts only a numeric one. 0; or an error of
+ * getaddrinfo() with *ret undefined. */
+int config_resolve(const char *address, bool digits_only, union address ret[ADDRESSES_MAX]);
+
+/* Whether a path has a ~ or a variable that only a shell would expand. */
+bool config_needs_shell(const char *path);
+
+/* "auto", "io_uring" or "epoll": 0; -EINVAL. */
+int config_engine(const char *word, uint8_t *ret);
+
+/* Explains an error in why[CONFIG_WHY]; returns rc. */
+int because(char *why, int rc, const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+struct agent_limits config_limits(const struct config *c);
+
+#endif

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* config_change: which settings can change while paxshmd runs, and what is remembered of an earlier file. */
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/config/config.h"
+
+static const struct config_host *host_of(const struct config *c, uint16_t id)
+{
+	for (unsigned i = 0; i < c->n_hosts; i++)
+		if (c->hosts[i].id == id)
+			return &c->hosts[i];
+	return NULL;
+}
+
+/* Remedies. What all hosts must agree on cannot change by restarting one host after the other: no majority would
+ * keep its state. */
+#define BY_RESTART " cannot change while paxshmd runs: restart it, one voter after the other: see SIGNALS in paxshmd(8)"
+#define BY_FOUNDING " cannot change in a running cluster, because all hosts must agree on it: found the cluster anew"
+
+/* Otherwise links to hosts would be lost. */
+static bool resolves_as_many(const struct config *next, const struct config *now)
+{
+	for (unsigned i = 0; i < next->n_hosts; i++) {
+		const struct config_host *before = host_of(now, next->hosts[i].id);
+
+		if (before && before->address_len && !next->hosts[i].address_len && next->hosts[i].role == HOST_VOTER)
+			return false;
+	}
+	return next->hosts[next->self].address_len || next->single;
+}
+
+struct fixed {
+	bool same;
+	const char *name, *text;
+};
+
+#define FIXED(name, remedy) name, name remedy
+
+/* The first setting that cannot change and differs; without a name: none does. */
+static struct fixed find_fixed(const struct config *now, const struct config *next)
+{
+	const struct config_host *self = &now->hosts[now->self], *then = &next->hosts[next->self];
+	const struct fixed fixed[] = {
+		{ !strcmp(now->cluster, next->cluster) && now->single == next->single, FIXED("cluster", BY_FOUNDING) },
+		{ now->locks == next->locks, FIXED("locks", BY_FOUNDING) },
+		{ now->leader_lease_ms == next->leader_lease_ms, FIXED("leader_lease_ms", BY_FOUNDING) },
+		{ now->host_lease_ms == next->host_lease_ms, FIXED("host_lease_ms", BY_FOUNDING) },
+		{ now->drift_ppm == next->drift_ppm, FIXED("drift_ppm", BY_FOUNDING) },
+		{ !strcmp(now->socket, next->socket), FIXED("socket", BY_RESTART) },
+		{ !strcmp(now->state, next->state), FIXED("state", BY_RESTART) },
+		{ now->claims == next->claims, FIXED("claims", BY_RESTART) },
+		{ now->sessions == next->sessions, FIXED("sessions", BY_RESTART) },
+		{ self->id == then->id && !strcmp(self->name, then->name), FIXED("this host's name or id", BY_RESTART) },
+		/* The address behind a name may change: the agent follows it. */
+		{ !strcmp(self->address_text, then->address_text) || addresses_same(self->addresses, then->addresses), FIXED("this host's address", BY_RESTART) },
+	};
+	unsigned i = 0;
+
+	while (i < ARRAY_LEN(fixed) && fixed[i].same)
+		i++;
+	return i < ARRAY_LEN(fixed) ? fixed[i] : (struct fixed){ 0 };
+}
+
+const char *config_fixed(const struct config *now, const struct config *next)
+{
+	const char *text = find_fixed(now, next).text;
+
+	return text || resolves_as_many(next, now) ? text : "the address of a host cannot be resolved now: send SIGHUP again when the name server answers";
+}
+
+const char *config_misfit(const struct config *now, const struct config *next)
+{
+	return find_fixed(now, next).name;
+}
+
+unsigned config_known_hosts(const struct config *c)
+{
+	unsigned n = c->n_hosts;
+
+	while (n < CONFIG_HOSTS && c->hosts[n].id)
+		n++;
+	return n;
+}
+
+void config_remember(struct config *next, const struct config *now)
+{
+	unsigned known = config_known_hosts(now), at = next->n_hosts;
+
+	for (unsigned i = 0; i < known && at < CONFIG_HOSTS; i++)
+		if (!host_of(next, now->hosts[i].id))
+			next->hosts[at++] = now->hosts[i];
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * config_internal: shared by the files that read a configuration.
+ *
+ *   config.c          the settings, and how they must relate to each other
+ *   config_text.c     the text of the file, before the parser reads it
+ *   config_hosts.c    the hosts that one entry names
+ *   config_address.c  the addresses of hosts
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_INTERNAL_H
+#define PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_INTERNAL_H
+
+#include "tools/paxshmd/config/config.h"
+
+/* Reports an error in the file that is being read, and its line (0: none). Only the first error counts, not what
+ * follows from it. Returns -1. */
+int config_wrong(unsigned line, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Checks and copies a text that people type again elsewhere; `name` says what it is. 0 or -1. */
+int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap);
+
+/* ---- config_hosts.c ---- */
+
+/* A host section as it was written. */
+struct config_entry {
+	const char *names, *addresses; /* host lists (hostlist.h) */
+	long id, port;
+	bool observers;
+	unsigned line;                                        /* in which it ends */
+	unsigned id_line, address_line, port_line, role_line; /* 0: not given */
+};
+
+/* Appends its hosts to those of `c`. `mute`: see config_locate(). 0 or -1. */
+int config_add_hosts(struct config *c, const struct config_entry *e, bool *mute);
+
+/* ---- config_text.c ---- */
+
+/* The text for the parser, with the same line numbers. The caller frees it. NULL: the error was reported. */
+char *config_text(const char *path);
+
+/* Names an invisible or typographic character in a text; NULL: there is none. */
+const char *config_unseen(const char *text);
+
+/* ---- config_address.c ---- */
+
+/* Resolves a host's address. address_len is 0 if that fails for a host that is not `needed`, or if the name server
+ * does not answer (*mute). 0 or -1. */
+int config_locate(struct config_host *h, bool needed, bool *mute);
+/* Whether other hosts can reach the address, and may. 0 or -1. */
+int config_check_address(const struct config *c, const struct config_host *h);
+/* Whether two hosts have an address and port in common. */
+bool config_same_place(const struct config_host *a, const struct config_host *b);
+
+#endif

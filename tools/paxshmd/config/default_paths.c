@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/config/default_paths.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tools/paxshmd/config/config.h"
+
+/* `option`: for the command line, without its dashes. */
+static int fill(char *ret, size_t cap, const char *option, const char *dir, const char *rest, char *why)
+{
+	if (!dir || !dir[0])
+		return because(why, -ENOENT, "there is no default for %s here; give --%s", option, option);
+	if ((size_t)snprintf(ret, cap, "%s%s", dir, rest) < cap)
+		return 0;
+	ret[0] = '\0';
+	return because(why, -ENAMETOOLONG, "%s%s is too long for %s (%zu bytes at most); give --%s", dir, rest, option, cap - 1, option);
+}
+
+static void temporary_folder(char ret[40])
+{
+	snprintf(ret, 40, "/tmp/paxshm-%u", (unsigned)geteuid());
+}
+
+bool default_paths_temporary(const char *socket_path)
+{
+	char folder[40];
+
+	temporary_folder(folder);
+	return !strncmp(socket_path, folder, strlen(folder)) && !strcmp(socket_path + strlen(folder), "/agent.sock");
+}
+
+/* libpaxshm looks for the socket in the same order. XDG_RUNTIME_DIR is missing under cron, su and in some batch
+ * jobs; other jobs inherit the one of the machine that submitted them, where it names a folder that does not exist
+ * here. */
+static int fill_socket(struct config *c, char *why)
+{
+	const char *named = getenv("PAXSHM_SOCKET"), *run = getenv("XDG_RUNTIME_DIR"), *rest = "/paxshm/agent.sock";
+	char folder[40];
+	const char *dir = folder;
+
+	snprintf(folder, sizeof(folder), "/run/user/%u", (unsigned)geteuid());
+	if (named && named[0]) {
+		dir = named;
+		rest = "";
+	} else if (geteuid() == 0) {
+		dir = "/run";
+	} else if (run && run[0] && !access(run, W_OK | X_OK)) {
+		dir = run;
+	} else if (access(folder, W_OK | X_OK)) {
+		temporary_folder(folder);
+		rest = "/agent.sock";
+	}
+	return fill(c->socket, sizeof(c->socket), "socket", dir, rest, why);
+}
+
+static int fill_state(struct config *c, char *why)
+{
+	const char *dir = getenv("XDG_STATE_HOME"), *rest = "/paxshm";
+
+	if (geteuid() == 0) {
+		dir = "/var/lib";
+	} else if (!dir || !dir[0]) {
+		dir = getenv("HOME");
+		rest = "/.local/state/paxshm";
+	}
+	return fill(c->state, sizeof(c->state), "state", dir, rest, why);
+}
+
+int default_paths_fill(struct config *c, char *why)
+{
+	int rc = c->socket[0] ? 0 : fill_socket(c, why);
+
+	if (rc || c->state[0] || c->single) /* a single host keeps no state on disk */
+		return rc;
+	return fill_state(c, why);
+}

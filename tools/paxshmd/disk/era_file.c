@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/disk/era_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/mutant.h"
+
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+
+static void close_file(int fd)
+{
+	if (fd >= 0)
+		close(fd);
+}
+
+/* With the host's id: after a change of its name it is still the voter that made promises. */
+void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX])
+{
+	size_t len = (size_t)sprintf(ret, "%s.", name);
+
+	for (const char *at = c->cluster; *at; at++) {
+		unsigned char byte = (unsigned char)*at;
+		bool plain = (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') || (byte >= '0' && byte <= '9') || byte == '-' ||
+			     byte == '_';
+
+		len += (size_t)sprintf(ret + len, plain ? "%c" : "%%%02x", byte);
+	}
+	sprintf(ret + len, ".%u", c->hosts[c->self].id);
+}
+
+/* 0: it cannot be read. */
+static uint64_t hash_of_file(const char *path)
+{
+	char text[64] = "";
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? 0 : read(fd, text, sizeof(text));
+
+	close_file(fd);
+	return n > 0 ? hash_bytes(1, text, (size_t)n) : 0;
+}
+
+/* Images of machines share the first, and containers of one machine the second. */
+static uint64_t this_machine(void)
+{
+	uint64_t system = hash_of_file("/etc/machine-id"), board = hash_of_file("/sys/class/dmi/id/product_uuid");
+
+	return system && board ? hash_mix(system ^ hash_mix(board)) : 0;
+}
+
+/* Of the voters' ids, in whatever order the file lists them. */
+static uint64_t hash_of_voters(const struct config *c)
+{
+	uint64_t sum = 0;
+
+	for (unsigned i = 0; i < c->n_hosts; i++)
+		if (c->hosts[i].role == HOST_VOTER)
+			sum += hash_mix(c->hosts[i].id);
+	return sum;
+}
+
+static struct voter_list voters_of(const struct config *c)
+{
+	struct voter_list l = { 0 };
+
+	for (unsigned i = 0; i < c->n_hosts && l.n < VOTERS_MAX; i++)
+		if (c->hosts[i].role == HOST_VOTER)
+			voter_list_toggle(&l, c->hosts[i].id);
+	return l;
+}
+
+int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[PATH_MAX])
+{
+	char name[NAME_MAX];
+
+	era_file_name(c, "era", name);
+	if (snprintf(ret_path, PATH_MAX, "%s/%s", c->state, name) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	*ret = (struct era_entry){ .cluster = hash_bytes(1, c->cluster, strlen(c->cluster)), .host = c->hosts[c->self].id, .boot = hash_of_file(BOOT_ID), .machine = this_machine(), .voters = voters_of(c), .voters_hash = hash_of_voters(c) };
+	return 0;
+}
+
+/* Returns the place of the newest record; -1: there is none of this cluster and host. */
+static int look(int fd, const struct era_entry *self, struct era_entry *ret)
+{
+	unsigned char file[ERA_FILE_SIZE];
+	ssize_t n = pread(fd, file, sizeof(file), 0);
+	int place = era_file_newest(file, n < 0 ? 0 : (size_t)n, ret);
+
+	return place >= 0 && ret->cluster == self->cluster && ret->host == self->host ? place : -1;
+}
+
+int era_file_read(const char *path, const struct era_entry *self, struct era_entry *ret)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	int rc = fd < 0 ? -errno : look(fd, self, ret) < 0                           ? -EBADMSG
+			   : !ret->voters.n && ret->voters_hash != self->voters_hash ? -EXDEV
+										     : 1;
+
+	close_file(fd);
+	return rc == -ENOENT || rc == -ENOTDIR ? 0 : rc;
+}
+
+/* ---- writing ---- */
+
+static int sync_directory_of(const char *path)
+{
+	char directory[PATH_MAX];
+	int fd, rc;
+
+	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
+	fd = open(directory[0] ? directory : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	/* Some file systems have nothing to write for a directory. */
+	rc = fd < 0 || (fsync(fd) && errno != EINVAL && errno != ENOTSUP) ? -errno : 0;
+	close_file(fd);
+	return rc;
+}
+
+static int write_at(int fd, const void *bytes, size_t len, int place)
+{
+	ssize_t n = pwrite(fd, bytes, len, place * (off_t)ERA_FILE_PLACE);
+
+	if (n < 0)
+		return -errno;
+	if ((size_t)n < len)
+		return -ENOSPC;
+	return fdatasync(fd) && !MUTANT(182) ? -errno : 0;
+}
+
+/* Under another name first, so that there is never an empty file. Later writes need no more room on the disk. */
+static int create(const char *path, const struct era_entry *r)
+{
+	unsigned char file[ERA_FILE_SIZE] = { 0 };
+	char unfinished[PATH_MAX];
+	int fd, rc;
+
+	if (snprintf(unfinished, sizeof(unfinished), "%s.new", path) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	era_file_encode(r, file);
+	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	rc = fd < 0 ? -errno : write_at(fd, file, sizeof(file), 0);
+	close_file(fd);
+	/* link() does not overwrite what another process has just made; not every file system has it. */
+	if (!rc && link(unfinished, path))
+		rc = errno == EEXIST ? -EBUSY : rename(unfinished, path) ? -errno
+									 : 0;
+	unlink(unfinished);
+	return rc ? rc : sync_directory_of(path);
+}
+
+static void keep_later(struct era_entry *new, const struct era_entry *old)
+{
+	new->era = MAX(old->era, new->era);
+	if (old->voters.n && old->voters.version > new->voters.version)
+		new->voters = old->voters;
+}
+
+static int replace(int fd, const struct era_entry *r)
+{
+	unsigned char bytes[ERA_ENTRY_BYTES];
+	struct era_entry old, new = *r;
+	int place;
+
+	if (flock(fd, LOCK_EX | LOCK_NB))
+		return errno == EWOULDBLOCK ? -EBUSY : -errno;
+	place = look(fd, r, &old);
+	if (place >= 0)
+		keep_later(&new, &old);
+	new.writes = place < 0 ? 1 : old.writes + 1;
+	era_file_encode(&new, bytes);
+	return write_at(fd, bytes, sizeof(bytes), place == 0);
+}
+
+int era_file_write(const char *path, const struct era_entry *r)
+{
+	int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW), rc;
+
+	if (fd < 0)
+		return errno == ENOENT ? create(path, r) : -errno;
+	rc = replace(fd, r);
+	close_file(fd);
+	return rc;
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/disk/era_file_writer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/disk/founding_mark.h"
+#include "tools/paxshmd/common/log.h"
+
+static void log_unreadable(const char *path, int error)
+{
+	if (error == -EXDEV)
+		log_line(LOG_ERR, "event=record.voters file=%s text=\"this file was written by an earlier version, and the configuration had other voters then: this voter "
+				  "does not vote until all voters are connected. Start it with the earlier list, and change that when the cluster serves\"",
+			 log_quote(path));
+	else if (error == -EBADMSG)
+		log_line(LOG_ERR, "event=record.unreadable file=%s text=\"this file has no valid record of this host: this voter gets its vote when all "
+				  "other voters are connected, and the file is written anew then\"",
+			 log_quote(path));
+	else
+		log_line(LOG_ERR, "event=record.unreadable file=%s error=%s text=\"give a --state that this user may read and write\"", log_quote(path),
+			 log_quote(strerror(-error)));
+}
+
+/* The file says who is to be a voter; who has a record may still be one. */
+static bool may_be_voter(const struct era_file_writer *s, const struct config *c)
+{
+	return c->hosts[c->self].role == HOST_VOTER || !access(s->path, F_OK);
+}
+
+struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const struct config *c, bool is_new, uint64_t boot_ns)
+{
+	struct agent_era_file ret = { 0 };
+	char mark[PATH_MAX], why[CONFIG_WHY];
+	struct era_entry found;
+	int rc;
+
+	s->fd = -1;
+	s->path[0] = '\0';
+	if (c->single || era_file_begin(c, &s->record, s->path) || !may_be_voter(s, c)) {
+		s->path[0] = '\0';
+		return ret;
+	}
+	s->config = c;
+	ret.kept = true;
+	ret.is_in_memory = files_are_in_memory(c->state);
+	if (is_new && ret.is_in_memory)
+		log_line(LOG_WARNING, "event=record.in_memory directory=%s text=\"" ERA_FILE_IN_MEMORY "\"", log_quote(c->state));
+	ret.is_marked = founding_mark_find(c, mark, why) != 0;
+	ret.gone_ns = ret.is_marked ? boot_ns : 0;
+	rc = era_file_read(s->path, &s->record, &found);
+	ret.is_hidden = rc < 0;
+	if (is_new && rc < 0)
+		log_unreadable(s->path, rc);
+	if (!is_new || rc <= 0)
+		return ret;
+	ret.exists = true;
+	ret.era = found.era;
+	ret.history = found.history;
+	ret.voters = found.voters;
+	ret.is_current = found.boot && found.boot == s->record.boot;
+	/* No state votes before it is recorded: if none was since this machine started, none has voted since. The file may have come
+	 * from another machine, where one did until now. */
+	ret.gone_ns = found.boot && !ret.is_current && found.machine && found.machine == s->record.machine ? 0 : boot_ns;
+	return ret;
+}
+
+/* With a mark --bootstrap founds no second cluster here, also in an earlier version, which knows no records. */
+static int write_all(const struct era_file_writer *s)
+{
+	char mark[PATH_MAX], why[CONFIG_WHY];
+	int marked = founding_mark_find(s->config, mark, why);
+
+	if (!marked)
+		marked = founding_mark_make(s->config, mark, why);
+	return marked < 0 ? marked : era_file_write(s->path, &s->record);
+}
+
+/* Without the agent's descriptors: sockets and locks would stay open as long as the disk hangs. */
+static void write_and_exit(const struct era_file_writer *s, int answer)
+{
+	int rc;
+
+	if (dup2(answer, 0) < 0)
+		_exit(1);
+	compat_close_from(1);
+	rc = write_all(s);
+	_exit(write(0, &rc, sizeof(rc)) != sizeof(rc));
+}
+
+int era_file_writer_write(struct era_file_writer *s, uint32_t era, uint64_t history, const struct voter_list *voters)
+{
+	int answer[2];
+
+	ASSERT(s->fd < 0 && s->path[0]);
+	s->record.era = era;
+	s->record.history = history;
+	s->record.voters = *voters;
+	if (pipe2(answer, O_CLOEXEC | O_NONBLOCK))
+		return -errno;
+	s->child = fork();
+	if (s->child == 0)
+		write_and_exit(s, answer[1]);
+	int rc = s->child < 0 ? -errno : 0;
+
+	close(answer[1]);
+	if (rc)
+		close(answer[0]);
+	else
+		s->fd = answer[0];
+	return rc;
+}
+
+int era_file_writer_fd(const struct era_file_writer *s)
+{
+	return s->fd;
+}
+
+int era_file_writer_finish(struct era_file_writer *s)
+{
+	int rc;
+	bool is_answered = read(s->fd, &rc, sizeof(rc)) == sizeof(rc);
+
+	if (!is_answered)
+		rc = -EIO; /* it was killed */
+	close(s->fd);
+	s->fd = -1;
+	waitpid(s->child, NULL, is_answered ? 0 : WNOHANG); /* with its answer it ends */
+	if (rc)
+		log_line(LOG_ERR, "event=record.failed file=%s error=%s text=\"this voter votes on where it does, and takes no part in a new beginning until "
+				  "this file can be written; trying again\"",
+			 log_quote(s->path), log_quote(strerror(-rc)));
+	return rc;
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/keeper/fdstore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <systemd/sd-daemon.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/log.h"
+
+#define NAME_IN "paxshm-in"
+#define NAME_OUT "paxshm-out"
+#define ROOM (64 << 20) /* for messages of some 800 bytes each */
+
+/* ---- systemd ---- */
+
+/* systemd keeps descriptors across a restart if FileDescriptorStoreMax= says so, and tells by $FDSTORE since version
+ * 254. For older ones the unit sets it. */
+static bool is_offered(void)
+{
+	const char *most = getenv("FDSTORE");
+
+	return getenv("NOTIFY_SOCKET") && most && atoi(most) >= 2;
+}
+
+/* Those that systemd passes, behind standard error. */
+static void find_passed(struct fdstore *s)
+{
+	char **names = NULL;
+	int n = sd_listen_fds_with_names(1, &names);
+
+	for (int i = 0; i < n; i++) {
+		int fd = SD_LISTEN_FDS_START + i;
+		int *place = !strcmp(names[i], NAME_IN) ? &s->in : !strcmp(names[i], NAME_OUT) ? &s->out
+											       : &fd;
+
+		if (place != &fd && *place < 0)
+			*place = fd;
+		else
+			close(fd);
+		free(names[i]);
+	}
+	if (n > 0)
+		free(names);
+}
+
+static int give(const char *name, int fd)
+{
+	char text[64];
+
+	snprintf(text, sizeof(text), "FDSTORE=1\nFDNAME=%s", name);
+	return sd_pid_notify_with_fds(0, 0, text, &fd, 1);
+}
+
+static void make_room(int fd)
+{
+	int most = ROOM;
+
+	/* The first needs a privilege, and the second obeys a limit. */
+	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &most, sizeof(most)))
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &most, sizeof(most));
+}
+
+void fdstore_open(struct fdstore *s)
+{
+	int pair[2];
+
+	*s = (struct fdstore){ .in = -1, .out = -1 };
+	find_passed(s);
+	if (s->in >= 0 && s->out >= 0)
+		return;
+	fdstore_close(s);
+	if (!is_offered() || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
+		return;
+	s->in = pair[0];
+	s->out = pair[1];
+	make_room(s->in);
+	if (give(NAME_IN, s->in) <= 0 || give(NAME_OUT, s->out) <= 0)
+		fdstore_close(s);
+}
+
+void fdstore_close(struct fdstore *s)
+{
+	fd_close(&s->in);
+	fd_close(&s->out);
+	s->used = 0;
+}
+
+/* ---- messages ---- */
+
+void fdstore_added(struct fdstore *s, int added)
+{
+	if (added >= 0) {
+		s->used += (unsigned)added;
+		return;
+	}
+	log_line(LOG_WARNING, "event=store.failed error=%s text=\"the next restart of this service will end the sessions and locks of this host\"",
+		 log_quote(strerror(-added)));
+	fdstore_clear(s);
+	sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=" NAME_IN);
+	sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=" NAME_OUT);
+	fdstore_close(s);
+}
+
+void fdstore_add(struct fdstore *s, const struct ipc_message *m, const int *fds, unsigned n)
+{
+	int rc;
+
+	if (!fdstore_is_open(s) || s->deferred)
+		return;
+	s->fds += n;
+	rc = keeper_ipc_send(s->in, m, fds, n);
+	fdstore_added(s, rc ? rc : 1);
+}
+
+int fdstore_forward(struct fdstore *s, int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
+{
+	int rc;
+
+	if (!fdstore_is_open(s) || s->deferred)
+		return keeper_ipc_receive(socket, false, ret, fds, ret_n);
+	rc = keeper_ipc_peek(socket, ret, fds, ret_n);
+	if (rc <= 0)
+		return rc;
+	if (keeper_ipc_is_lasting(ret))
+		fdstore_add(s, ret, fds, *ret_n);
+	keeper_ipc_skip(socket);
+	return rc;
+}
+
+static void peek_from(struct fdstore *s, int offset)
+{
+	setsockopt(s->out, SOL_SOCKET, SO_PEEK_OFF, &offset, sizeof(offset));
+}
+
+void fdstore_rewind(struct fdstore *s)
+{
+	s->used = 0;
+	peek_from(s, 0);
+}
+
+int fdstore_read(struct fdstore *s, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
+{
+	int rc = keeper_ipc_peek(s->out, ret, fds, ret_n);
+
+	s->used += rc > 0;
+	if (rc > 0)
+		return rc;
+	peek_from(s, -1);
+	return rc == -EAGAIN ? 0 : rc;
+}
+
+void fdstore_remove(struct fdstore *s, unsigned n)
+{
+	while (n-- && !keeper_ipc_skip(s->out))
+		s->used--;
+}
+
+void fdstore_clear(struct fdstore *s)
+{
+	fdstore_remove(s, UINT_MAX);
+	s->used = s->fds = 0;
+	s->deferred = false;
+}
+
+void store_defer(struct fdstore *s)
+{
+	fdstore_clear(s);
+	fdstore_add(s, &(struct ipc_message){ .kind = IPC_DEFERRED }, NULL, 0);
+	s->deferred = fdstore_is_open(s);
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * fdstore: where a keeper leaves what the next one is to go on with: systemd's descriptor store (FDSTORE=1 in sd_notify(3)).
+ *
+ * systemd keeps only two descriptors: both ends of a socket pair that nobody reads. In it lie messages of
+ * common/keeper_ipc.h, with all descriptors of this host attached. So systemd has no work when sessions begin and end,
+ * and a keeper that is killed leaves as much as one that is told to stop.
+ *
+ * Each message of an agent is added before it counts as received. When too many have collected, the keeper adds its
+ * whole state, and then removes what is older. So at any time the messages, applied in order, give the present state.
+ *
+ * The kernel counts descriptors in a socket as "in flight" against the user who sent them. Once they exceed the
+ * RLIMIT_NOFILE of any process of that user, usually 1,024, that process cannot pass a descriptor (ETOOMANYREFS in
+ * unix(7)). So a running keeper leaves at most STORE_FDS_MAX descriptors of sessions here. With more sessions than fit, the
+ * store is deferred: it stays empty until the keeper is told to stop, and a keeper that is killed leaves nothing.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FDSTORE_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_FDSTORE_H
+
+#include "tools/paxshmd/common/keeper_ipc.h"
+
+/* Descriptors of sessions. During a rewrite the old messages and the new state are in flight together. */
+#define STORE_FDS_MAX 512u    /* with more in it, the store is rewritten */
+#define STORE_FDS_DEFER 384u  /* with more in the state, the store is deferred */
+#define STORE_FDS_RESUME 288u /* and with no more than this, it is kept up to date again */
+
+struct fdstore {
+	int in, out;   /* -1: there is no store */
+	unsigned used; /* messages in it */
+	unsigned fds;  /* descriptors of sessions in it, or a few more */
+	bool deferred; /* messages are not added */
+};
+
+/* Opens the store that the service manager has kept, or gives it a new one; if it keeps nothing, there is no store. */
+void fdstore_open(struct fdstore *s);
+void fdstore_close(struct fdstore *s);
+static inline bool fdstore_is_open(const struct fdstore *s)
+{
+	return s->in >= 0;
+}
+
+/* Adds a message. If that is impossible, the store is given up, and the log says so. */
+void fdstore_add(struct fdstore *s, const struct ipc_message *m, const int *fds, unsigned n);
+/* The same, for `added` messages that were sent to s->in, or an -errno. */
+void fdstore_added(struct fdstore *s, int added);
+
+/* Receives the next message of an agent, which is in the store before it leaves `socket`: this process may be killed at
+ * any instruction. Without a store it only receives it. Answers as keeper_ipc_receive() does that does not wait. */
+int fdstore_forward(struct fdstore *s, int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
+
+/* Reads from the oldest message on, and removes none. fdstore_read(): 1; 0: there are no more; -EPROTO: it is of another
+ * version; or -errno. The caller owns the descriptors. */
+void fdstore_rewind(struct fdstore *s);
+int fdstore_read(struct fdstore *s, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
+
+/* Replaces all messages by a note for the next keeper, and adds no more until `deferred` is reset. */
+void store_defer(struct fdstore *s);
+
+/* Removes the n oldest messages; the kernel closes their descriptors. */
+void fdstore_remove(struct fdstore *s, unsigned n);
+/* Removes all. */
+void fdstore_clear(struct fdstore *s);
+
+#endif

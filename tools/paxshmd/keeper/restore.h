@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore: takes over what the previous keeper left in the store, if this one can go on with it. */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
+
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/keeper/state_fds.h"
+#include "tools/paxshmd/keeper/fdstore.h"
+
+#define RESTORE_STARTS 5u /* keepers in a row that may fail with one state */
+
+struct succession {
+	int lock_fd;
+	unsigned starts;             /* of keepers whose agents did not come to serve, this one included */
+	const struct config *config; /* of the previous keeper; static */
+};
+
+/* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing, or it cannot be used: then the
+ * log says why, and all of it is closed. `state`: initialised. */
+bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state, struct succession *ret);
+
+#endif

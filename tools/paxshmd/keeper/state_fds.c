@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/keeper/state_fds.h"
+
+#include "tools/paxshmd/common/files.h"
+
+void state_fds_init(struct state_fds *s)
+{
+	s->config_fd = s->client_fd = s->peer_fd = s->life_fd = -1;
+	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
+		s->segment[i] = -1;
+	s->nonce = s->heir_of = 0;
+	s->founding = false;
+	session_fds_init(s->sessions);
+}
+
+void state_fds_drop(struct state_fds *s)
+{
+	session_fds_release(s->sessions);
+	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
+		fd_close(&s->segment[i]);
+	fd_close(&s->life_fd);
+}
+
+void state_fds_release(struct state_fds *s)
+{
+	state_fds_drop(s);
+	fd_close(&s->client_fd);
+	fd_close(&s->peer_fd);
+	fd_close(&s->config_fd);
+}
+
+int state_fds_send(const struct state_fds *s, int socket)
+{
+	struct ipc_message m = { .kind = IPC_CONFIG };
+	const int listen[] = { s->client_fd, s->life_fd, s->peer_fd };
+	int rc = keeper_ipc_send(socket, &m, &s->config_fd, 1);
+
+	m = (struct ipc_message){ .kind = IPC_SEGMENTS, .nonce = s->nonce, .heir_of = s->heir_of, .founding = s->founding };
+	if (!rc)
+		rc = keeper_ipc_send(socket, &m, s->segment, AGENT_SEGMENTS);
+	m = (struct ipc_message){ .kind = IPC_LISTEN };
+	if (!rc)
+		rc = keeper_ipc_send(socket, &m, listen, s->peer_fd < 0 ? 2 : 3);
+	if (!rc)
+		rc = session_fds_send(s->sessions, socket);
+	return rc < 0 ? rc : rc + 3;
+}
+
+/* Takes the first `wanted` of them, closes the others, and what was there before. */
+static void replace(int *const places[], unsigned wanted, int *fds, unsigned n)
+{
+	for (unsigned i = 0; i < wanted; i++) {
+		fd_close(places[i]);
+		if (i < n)
+			*places[i] = fds[i];
+	}
+	while (n > wanted)
+		close(fds[--n]);
+}
+
+void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, unsigned n)
+{
+	int *const segments[] = { &s->segment[0], &s->segment[1], &s->segment[2] };
+	int *const listen[] = { &s->client_fd, &s->life_fd, &s->peer_fd };
+	int *const config[] = { &s->config_fd };
+
+	_Static_assert(AGENT_SEGMENTS == 3, "all segments are taken");
+	switch (m->kind) {
+	case IPC_CONFIG: replace(config, 1, fds, n); break;
+	case IPC_LISTEN: replace(listen, 3, fds, n); break;
+	case IPC_SEGMENTS:
+		replace(segments, AGENT_SEGMENTS, fds, n);
+		s->nonce = m->nonce;
+		s->heir_of = m->heir_of;
+		s->founding = m->founding;
+		break;
+	default: session_fds_handle(s->sessions, m, fds, n);
+	}
+}
+
+bool state_fds_complete(const struct state_fds *s)
+{
+	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
+		if (s->segment[i] < 0)
+			return false;
+	return s->config_fd >= 0 && s->client_fd >= 0 && s->life_fd >= 0;
+}
