@@ -27,7 +27,7 @@ static void say_now(struct links *ls, struct connection *c, const unsigned char 
 {
 	ASSERT(len > 0);
 	if (link_enqueue(ls, c, frames, (size_t)len))
-		link_push(ls, c);
+		link_push(c);
 }
 
 /* With our terms behind it, when it is they that differ. */
@@ -135,14 +135,29 @@ static void come_up(struct links *ls, struct connection *c, struct peer *p, uint
 	c->host = c->hello.from;
 	c->phase = UP;
 	c->up_ns = now_ns;
-	ls->verbs.next_ns = 0;
+	if (may_use_rdma(ls, c))
+		rdma_link_up(ls->rdma, c->host, &c->transport, c->dialled);
 	ls->handler(ls->context, &event);
 	/* Else the other host would count with a vote that we do not have any more, as long as this link lasts. */
 	if (c->phase == UP && c->said_votes != ls->config.hello.votes)
 		link_break(c, "this host connects again to announce its new state");
 }
 
-void link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
+/* If this hello asks whether we have a key (link_encryption.c), answers it and ends the connection. */
+static bool receive_probe(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	if (c->dialled || c->tls || c->hello.from != PROBE_FROM)
+		return false;
+	if (ls->tls_context)
+		link_demand_tls(c);
+	else if (link_send_hello(ls, c, 0))
+		transport_send_last(&c->transport);
+	c->end = DIAL_AGAIN;
+	end(ls, c, now_ns, "%s asked whether this host has a key", c->address);
+	return true;
+}
+
+bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
 {
 	const struct wire_hello *ours = &ls->config.hello;
 	const char *wrong;
@@ -150,21 +165,21 @@ void link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 
 	if (c->contest.until_ns) {
 		end(ls, c, now_ns, "%s: it sent a frame before our hello, and another machine is linked with its host id", c->address);
-		return;
+		return false;
 	}
 	if (c->phase == EXPLAINING && !c->explained) {
 		explained(ls, c, frame, len, now_ns);
-		return;
+		return false;
 	}
 	if (wire_type_of(frame) != WIRE_HELLO || wire_get_hello(frame, len, &c->hello) < 0) {
 		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
-		return;
+		return false;
 	}
-	if (link_answer_probe(ls, c, now_ns))
-		return;
+	if (receive_probe(ls, c, now_ns))
+		return false;
 	if (c->tls && c->hello.from != tls_peer(c->tls)) {
 		end(ls, c, now_ns, "%s: it is host %u by its key, and says that it is host %u", c->address, tls_peer(c->tls), c->hello.from);
-		return;
+		return false;
 	}
 	if (c->explained)
 		c->hello.voters_id = ours->voters_id;
@@ -174,15 +189,14 @@ void link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 		c->host = c->hello.from;
 	if (wrong == LINK_SETTINGS_DIFFER) {
 		explain(ls, c, now_ns);
-		return;
+		return false;
 	}
 	if (wrong) {
 		end_misfit(ls, c, p, wrong, now_ns);
-		return;
+		return false;
 	}
 	ASSERT(p); /* whom the configuration does not know was a misfit */
-	if (!link_contest_begin(ls, c, now_ns))
-		link_welcome(ls, c, now_ns);
+	return true;
 }
 
 void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns)

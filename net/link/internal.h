@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * internal: what the rooms of links over TCP share. Nobody outside them includes this.
+ * What the files behind link.h share. Each calls only those below it:
  *
- *   link.c    connections: their life, dialling, time
- *   link_accept.c being connected to, and by how many at once
- *   hello_exchange.c  the first frames: who is it, and does it fit?
- *   duplicate_host.c  two connections with one host id
- *   link_peers.c  the hosts that may link
- *   link_encryption.c  whether a new connection is encrypted, and how
- *   framing.c  frames into bytes, and back
- *   transport_tcp.c  those bytes to the other host, by TCP
- *   transport_rdma.c  or by RDMA (rdma_path.h)
+ *   link.c             the interface, dialling, timeouts, events of the loop
+ *   link_accept.c      accepting connections, and how many may be pending
+ *   link_encryption.c  whether a connection is encrypted; decrypting what arrives
+ *   framing.c          the frames in those bytes
+ *   duplicate_host.c   two connections with one host id
+ *   hello_exchange.c   the first frames: which host is it, and does it fit?
+ *   connection.c       the life of a connection, and the frames that it sends
+ *   link_peers.c       the hosts that may link
+ *
+ * Below them are the transports (net/transport.h).
  */
 #ifndef PAXSHM_NET_LINK_INTERNAL_H
 #define PAXSHM_NET_LINK_INTERNAL_H
@@ -20,10 +21,11 @@
 #include "lib/base/base.h"
 #include "net/link/link_dial.h"
 #include "net/link/hello_check.h"
-#include "net/stream.h"
+#include "net/rdma/rdma.h"
+#include "net/transport.h"
 
 #define REASON_MAX 512
-#define LINK_LISTENER UINT32_MAX /* in a tag, in place of a connection */
+#define PROBE_FROM UINT16_MAX /* the sender in a probe (link_encryption.c): no host has this id */
 #define CONNECTIONS_MAX (LINK_HOSTS_MAX + LINK_PENDING_MAX)
 
 enum phase { FREE,
@@ -46,7 +48,7 @@ struct contest {
 };
 
 struct connection {
-	int fd;
+	struct transport transport;
 	enum phase phase;
 	bool dialled, dirty;
 	bool said_votes;               /* in our hello */
@@ -68,9 +70,6 @@ struct connection {
 	struct tls_connection *tls;
 	struct stream in;                     /* frames; before there is a seal the begin of its first record */
 	struct stream_buffer frames;          /* queued, to be sealed */
-	struct stream_buffer queued, in_flight; /* to be carried; in the hands of the loop */
-	uint64_t sent, received;              /* bytes by TCP */
-	struct rdma_path *way;                 /* transport_rdma.c; NULL: by TCP alone */
 	char address[ADDRESS_TEXT];           /* of the other end, for reasons */
 	char broken[REASON_MAX];              /* why it is BROKEN */
 };
@@ -80,23 +79,6 @@ struct peer {
 	struct connection *connection;
 	struct dial dial;
 	enum attempt attempt; /* of the next dial */
-	uint64_t rdma_at_ns;  /* offer it then */
-	uint32_t rdma_pause_ms;
-	const char *why_no_rdma; /* as was told last */
-	bool had_rdma;
-};
-
-struct link_verbs {
-	struct verbs *device; /* open while there are pairs */
-	unsigned pairs;
-	uint64_t now_ns, next_ns; /* of the last tick, and when something is due */
-	bool waiting;             /* something that was queued found no room */
-	uint64_t messages;        /* that have come */
-	const char *why_not;      /* as was told last */
-	const char *why_none;     /* no device could be opened … */
-	uint64_t none_until_ns;   /* … and none is looked for before */
-	bool looked;              /* whether this host has any device, for a link that it did not dial */
-	bool had_any;             /* links that went by RDMA */
 };
 
 TAILQ_HEAD(connections, connection);
@@ -124,13 +106,14 @@ struct links {
 	unsigned n_listening;
 	bool full;                             /* of strangers: nobody is accepted */
 	unsigned char decrypted[TLS_READ_MAX]; /* what is read just now */
-	struct link_verbs verbs;
+	const struct transport_handler *transport_handler;
+	struct rdma *rdma;
 };
 
 /* What the low half of a loop's tag says, when it is no connection's place. */
 #define LINK_LISTENER UINT32_MAX
-#define LINK_BELL (UINT32_MAX - 1)  /* of the RDMA device: something has come */
-#define LINK_FAULT (UINT32_MAX - 2) /* it reports a fault */
+#define LINK_RDMA_COMPLETION (UINT32_MAX - 1)
+#define LINK_RDMA_FAULT (UINT32_MAX - 2)
 
 static inline struct peer *find_peer(const struct links *ls, uint16_t host)
 {
@@ -147,12 +130,12 @@ static inline bool may_use_rdma(const struct links *ls, const struct connection 
 	return c->tls || ls->config.rdma == LINK_RDMA_PLAIN_TOO;
 }
 
-static inline uint64_t link_tag(const struct links *ls, const struct connection *c)
+static inline bool is_open(const struct connection *c)
 {
-	return LINK_TAG << 56 | (uint64_t)(c - ls->connections);
+	return c->phase == GREETING || c->phase == EXPLAINING || c->phase == UP;
 }
 
-/* ---- link.c ---- */
+/* ---- connection.c ---- */
 
 /* Closes a connection and says so: DOWN when it was up, else REFUSED. */
 void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns, const char *format, ...)
@@ -164,12 +147,23 @@ void link_tell_refused(struct links *ls, uint16_t host, const char *reason);
 
 /* Ends a link that is up from where the handler may not be called. */
 void link_break(struct connection *c, const char *reason);
+void link_free_connection(struct links *ls, struct connection *c); /* calls no handler */
+void link_remove_pending(struct links *ls, struct connection *c);
+void link_plan_dial(struct links *ls, struct peer *p, enum dial_end how, uint64_t up_ns, uint64_t now_ns);
+
+/* Queues a frame. False: out of memory. */
+bool link_enqueue(struct links *ls, struct connection *c, const void *frame, size_t len);
+/* The next links_flush() pushes this connection. */
+void link_make_dirty(struct links *ls, struct connection *c);
+/* Encrypts what is queued and hands it to the transport, unless that is still sending. Calls no handler. */
+void link_push(struct connection *c);
+/* Answers a plain connection with an alert that asks for TLS. */
+void link_demand_tls(struct connection *c);
 
 /* ---- link_accept.c ---- */
 
 void link_accepted(struct links *ls, int result, uint64_t now_ns); /* a descriptor, or -errno */
 void link_add_pending(struct links *ls, struct connection *c);
-void link_remove_pending(struct links *ls, struct connection *c);
 /* Once a tick: ends strangers when others wait for their places; answers when to be called next. */
 uint64_t link_make_room(struct links *ls, uint64_t now_ns);
 
@@ -196,57 +190,21 @@ void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns);
 /* Answer a hello that fits. */
 void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns);
 void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns);
-/* A frame of a connection that is GREETING or EXPLAINING. */
-void link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
+/* Takes a frame of a connection that is GREETING or EXPLAINING. True: it is a hello that fits, and needs an answer. */
+bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
 
 /* ---- framing.c ---- */
 
-/* Queues a frame. False: out of memory. */
-bool link_enqueue(struct links *ls, struct connection *c, const void *frame, size_t len);
-/* Seals what is queued and hands it to the carrier, unless that still has something. Calls no handler. */
-void link_push(struct links *ls, struct connection *c);
-/* Decrypts what arrived, and takes its frames. May end the connection. */
-void link_decrypt(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
-/* What the carrier brought, in order. May end the connection. */
-void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+/* Takes decrypted bytes. May end the connection. */
+void link_receive_frames(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
 
 /* ---- link_encryption.c ---- */
 
 /* Queues the first bytes of a connection that we dialled. False: out of memory. */
 bool link_begin_dialled(struct links *ls, struct connection *c);
-/* Takes the first bytes of a connection that has no seal and is not known to be plain. May end it. */
-void link_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
-/* Ends a connection after an error of tls_read(). */
-void link_tls_failed(struct links *ls, struct connection *c, int error, uint64_t now_ns);
+/* Takes what the transport has brought. May end the connection. */
+void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
 /* For a connection that ends: if our TLS handshake got no answer, plans the next attempt and returns the reason; else NULL. */
 const char *link_tls_unanswered(const struct links *ls, struct connection *c);
-/* If this hello asks whether we have a key, answers it and ends the connection. */
-bool link_answer_probe(struct links *ls, struct connection *c, uint64_t now_ns);
-
-/* ---- transport_tcp.c ---- */
-
-/* Sends what is in `filling`; nothing is `flying`. Calls no handler. */
-void link_carry(struct links *ls, struct connection *c);
-/* The same for a connection that is closed right behind it. */
-void link_carry_last(struct connection *c);
-/* The loop has sent what was `flying`: the number of bytes, or -errno. May end the connection. */
-void link_carried(struct links *ls, struct connection *c, int result, uint64_t now_ns);
-
-/* ---- rdma_negotiate.c, transport_rdma.c, rdma_fallback.c ---- */
-
-/* Once a turn; answers when to be called next. */
-uint64_t link_verbs_tick(struct links *ls, uint64_t now_ns);
-void link_verbs_bell(struct links *ls, uint32_t which);
-void link_verbs_flushed(struct links *ls);
-/* What has come by RDMA so far. May end connections. */
-void link_hear_verbs(struct links *ls);
-/* What has come by TCP. May end the connection. */
-void link_received(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
-/* A frame CARD of a link that is up. May end the connection. */
-void receive_endpoint(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
-/* Sends what is in `filling`, if it is to go by RDMA: else false. Calls no handler. */
-bool link_verbs_carry(struct links *ls, struct connection *c);
-void link_verbs_end(struct links *ls, struct connection *c); /* when it is freed */
-void link_verbs_close(struct links *ls);                     /* behind the last of them */
 
 #endif

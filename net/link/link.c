@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link: links over TCP. One connection for each peer, dialled by one side:
+ * link: links to other hosts. One TCP connection for each peer, dialled by one side:
  *
  *     dialling side:   FREE -> DIALLING -> GREETING -> UP -> (BROKEN) -> FREE, and again after a pause
  *     accepting side:  FREE -> GREETING (a stranger)   -> UP -> (BROKEN) -> FREE
@@ -13,146 +13,17 @@
  *
  * Both sides may dial at once (link_dial.h). Then the connection of the side that dials counts, unless it does not get through. The
  * dialling side alone decides that, so both keep the same one.
- *
- * Invariants: a peer's `connection` is its only one, DIALLING or later; a connection in state FREE has no
- * descriptor and no memory; `flying` belongs to the loop from loop_send() to SENT and is not touched;
- * the handler is called when the state is already what the event says.
  */
 #include <errno.h>
-#include <netinet/tcp.h>
-#include <stdarg.h>
 #include <unistd.h>
 
 #include "net/link/internal.h"
-
-#define SILENCE_MS 3000 /* sent bytes without acknowledgement, or no life sign at all: the peer is gone */
-
-/* ---- small things ---- */
 
 static struct connection *find_up(const struct links *ls, uint16_t host)
 {
 	struct peer *p = find_peer(ls, host);
 
 	return p && p->connection && p->connection->phase == UP ? p->connection : NULL;
-}
-
-/* Frames leave at once, and a host that vanished without a word is noticed. Without these a link only works worse. */
-static void tune(int fd)
-{
-	static const struct {
-		int level, name, value;
-	} options[] = {
-		{ IPPROTO_TCP, TCP_NODELAY, 1 },
-		{ IPPROTO_TCP, TCP_USER_TIMEOUT, SILENCE_MS },
-		{ SOL_SOCKET, SO_KEEPALIVE, 1 },
-		{ IPPROTO_TCP, TCP_KEEPIDLE, 2 },
-		{ IPPROTO_TCP, TCP_KEEPINTVL, 1 },
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(options); i++)
-		(void)setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(options[i].value));
-}
-
-/* ---- the life of a connection ---- */
-
-struct connection *link_begin(struct links *ls, int fd, enum phase phase, uint64_t now_ns)
-{
-	struct connection *c = TAILQ_FIRST(&ls->free);
-
-	if (c) {
-		TAILQ_REMOVE(&ls->free, c, among);
-	} else {
-		ASSERT(ls->n_connections < CONNECTIONS_MAX); /* one for each peer and each stranger */
-		c = &ls->connections[ls->n_connections++];
-	}
-	*c = (struct connection){
-		.fd = fd,
-		.phase = phase,
-		.dirty = c->dirty,
-		.dialled = phase == DIALLING,
-		.begun_ns = now_ns,
-		.begun_tick = ls->ticks,
-		.deadline_ns = now_ns + LINK_HELLO_MS * NS_PER_MS,
-	};
-	ls->next_ns = MIN(ls->next_ns, c->deadline_ns);
-	tune(fd);
-	return c;
-}
-
-static void free_connection(struct links *ls, struct connection *c)
-{
-	if (is_pending(c))
-		link_remove_pending(ls, c);
-	link_verbs_end(ls, c);
-	loop_forget(ls->loop, c->fd);
-	if (c->phase == UP)
-		(void)shutdown(c->fd, SHUT_RDWR); /* a forked child may have a copy */
-	close(c->fd);
-	tls_free(c->tls);
-	stream_release(&c->in.part);
-	stream_release(&c->frames);
-	stream_release(&c->queued);
-	stream_release(&c->in_flight);
-	c->phase = FREE;
-	c->fd = -1;
-	TAILQ_INSERT_HEAD(&ls->free, c, among);
-}
-
-static void plan_dial(struct links *ls, struct peer *p, enum dial_end how, uint64_t up_ns, uint64_t now_ns)
-{
-	p->connection = NULL;
-	dial_again(&p->dial, &p->is, how, up_ns, now_ns);
-	ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
-}
-
-void link_tell_refused(struct links *ls, uint16_t host, const char *reason)
-{
-	struct link_event event = { .kind = LINK_REFUSED, .host = host, .reason = reason };
-
-	ls->handler(ls->context, &event);
-}
-
-/* Nobody may be there when we only knock, and of two connections that cross one is given up. */
-static bool is_usual(const struct connection *c, const struct peer *p)
-{
-	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED || (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
-}
-
-void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns, const char *format, ...)
-{
-	bool was_up = c->phase == UP || c->phase == BROKEN, explained = c->phase == EXPLAINING;
-	struct peer *p = find_peer(ls, c->host);
-	struct wire_hello hello = c->hello;
-	struct link_event event = { .kind = was_up ? LINK_DOWN : LINK_REFUSED, .host = c->host, .settings = settings };
-	char reason[REASON_MAX];
-	va_list args;
-
-	va_start(args, format);
-	vsnprintf(reason, sizeof(reason), format, args);
-	va_end(args);
-	if (c->phase == BROKEN)
-		memcpy(reason, c->broken, sizeof(reason));
-	event.reason = reason;
-	event.hello = explained ? &hello : NULL;
-	event.id_in_use = c->id_in_use;
-	event.usual = !was_up && is_usual(c, p);
-
-	free_connection(ls, c);
-	if (p && p->connection == c) {
-		p->attempt = c->next_attempt;
-		plan_dial(ls, p, was_up ? DIAL_LOST : c->end, was_up ? now_ns - c->up_ns : 0, now_ns);
-	}
-	if (c->end != DIAL_AGAIN) /* no refusal: the host must not count as unreachable */
-		ls->handler(ls->context, &event);
-}
-
-/* The end of the stream comes back through the loop. */
-void link_break(struct connection *c, const char *reason)
-{
-	ASSERT(c->phase == UP);
-	c->phase = BROKEN;
-	snprintf(c->broken, sizeof(c->broken), "%s", reason);
-	(void)shutdown(c->fd, SHUT_RDWR);
 }
 
 /* ---- out ---- */
@@ -164,7 +35,7 @@ int links_send(struct links *ls, uint16_t host, const void *frame, size_t len)
 	ASSERT(len >= WIRE_HEADER && len <= WIRE_FRAME_MAX);
 	if (!c)
 		return -ENOTCONN;
-	if (c->frames.len + c->queued.len + c->in_flight.len + len <= LINK_BACKLOG && link_enqueue(ls, c, frame, len))
+	if (c->frames.len + c->transport.queued.len + c->transport.in_flight.len + len <= LINK_BACKLOG && link_enqueue(ls, c, frame, len))
 		return 0;
 	link_break(c, "it takes what we send too slowly or not at all: the backlog is full");
 	return -ENOBUFS;
@@ -176,10 +47,10 @@ void links_flush(struct links *ls)
 		struct connection *c = &ls->connections[ls->dirty[i]];
 
 		c->dirty = false;
-		link_push(ls, c);
+		link_push(c);
 	}
 	ls->n_dirty = 0;
-	link_verbs_flushed(ls);
+	rdma_flushed(ls->rdma);
 }
 
 /* ---- in ---- */
@@ -189,10 +60,10 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 	const char *why;
 
 	if (event->result > 0) {
-		link_received(ls, c, event->bytes, (size_t)event->result, now_ns);
+		c->transport.ops->receive(&c->transport, event->bytes, (size_t)event->result, now_ns);
 		return;
 	}
-	link_hear_verbs(ls); /* what it sent before it ended */
+	c->transport.ops->drain(&c->transport);
 	if (c->phase == FREE)
 		return;
 	if (c->phase == UP || c->phase == BROKEN)
@@ -221,7 +92,7 @@ static void on_connected(struct links *ls, struct connection *c, int result, uin
 		return;
 	}
 	c->phase = GREETING;
-	if (loop_receive(ls->loop, c->fd, link_tag(ls, c)) < 0 || !link_begin_dialled(ls, c))
+	if (loop_receive(ls->loop, c->transport.fd, c->transport.tag) < 0 || !link_begin_dialled(ls, c))
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 }
 
@@ -235,7 +106,7 @@ static void dial(struct links *ls, struct peer *p, uint64_t now_ns)
 	if (fd < 0) {
 		snprintf(reason, sizeof(reason), "cannot connect: %s", strerror(errno));
 		p->attempt = ATTEMPT_TLS;
-		plan_dial(ls, p, DIAL_FAILED, 0, now_ns);
+		link_plan_dial(ls, p, DIAL_FAILED, 0, now_ns);
 		link_tell_refused(ls, p->is.host, reason);
 		return;
 	}
@@ -243,7 +114,7 @@ static void dial(struct links *ls, struct peer *p, uint64_t now_ns)
 	c->host = p->is.host;
 	c->attempt = p->attempt;
 	address_text(address, c->address);
-	rc = loop_connect(ls->loop, fd, &address->any, address_size(address), link_tag(ls, c));
+	rc = loop_connect(ls->loop, fd, &address->any, address_size(address), c->transport.tag);
 	if (rc < 0)
 		end(ls, c, now_ns, "cannot connect to %s: %s", c->address, strerror(-rc));
 }
@@ -297,10 +168,10 @@ static uint64_t tick(struct links *ls, uint64_t now_ns)
 
 uint64_t links_tick(struct links *ls, uint64_t now_ns)
 {
-	uint64_t messages = ls->verbs.messages, verbs_ns = link_verbs_tick(ls, now_ns);
+	uint64_t messages = rdma_messages(ls->rdma), rdma_ns = rdma_tick(ls->rdma, now_ns);
 	uint64_t contest_ns = link_contest_tick(ls, now_ns), next_ns = tick(ls, now_ns);
 
-	return ls->verbs.messages != messages ? now_ns : MIN(MIN(verbs_ns, contest_ns), next_ns);
+	return rdma_messages(ls->rdma) != messages ? now_ns : MIN(MIN(rdma_ns, contest_ns), next_ns);
 }
 
 void links_event(struct links *ls, const struct loop_event *event, uint64_t now_ns)
@@ -313,8 +184,8 @@ void links_event(struct links *ls, const struct loop_event *event, uint64_t now_
 		link_accepted(ls, event->result, now_ns);
 		return;
 	}
-	if (slot == LINK_BELL || slot == LINK_FAULT) {
-		link_verbs_bell(ls, slot);
+	if (slot == LINK_RDMA_COMPLETION || slot == LINK_RDMA_FAULT) {
+		rdma_event(ls->rdma, event->tag);
 		return;
 	}
 	ASSERT(slot < ls->n_connections);
@@ -328,12 +199,91 @@ void links_event(struct links *ls, const struct loop_event *event, uint64_t now_
 		on_received(ls, c, event, now_ns);
 		break;
 	case LOOP_SENT:
-		link_carried(ls, c, event->result, now_ns);
+		transport_sent(&c->transport, event->result, now_ns);
 		break;
 	default:
 		ASSERT(event->kind == LOOP_SENT);
 	}
 }
+
+uint64_t links_sleep(struct links *ls, uint64_t until_ns)
+{
+	return rdma_sleep(ls->rdma, until_ns);
+}
+
+void links_poll(struct links *ls)
+{
+	rdma_poll(ls->rdma);
+}
+
+uint64_t links_messages(const struct links *ls)
+{
+	return rdma_messages(ls->rdma);
+}
+
+/* ---- what the transports report ---- */
+
+static struct connection *connection_of(struct transport *t)
+{
+	return (struct connection *)((char *)t - offsetof(struct connection, transport));
+}
+
+static void on_arrived(struct transport *t, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	link_arrived(t->context, connection_of(t), bytes, len, now_ns);
+}
+
+static void on_writable(struct transport *t)
+{
+	link_push(connection_of(t));
+}
+
+static void on_failed(struct transport *t, const char *reason, uint64_t now_ns)
+{
+	end(t->context, connection_of(t), now_ns, "%s", reason);
+}
+
+static const struct transport_handler transport_handler = {
+	.arrived = on_arrived,
+	.writable = on_writable,
+	.failed = on_failed,
+};
+
+static bool send_endpoint(void *context, uint16_t host, const struct rdma_endpoint *endpoint)
+{
+	unsigned char frame[WIRE_ENDPOINT_SIZE];
+	int len = wire_put_endpoint(frame, sizeof(frame), endpoint);
+
+	return link_enqueue(context, find_peer(context, host)->connection, frame, (size_t)len);
+}
+
+static void on_transport_changed(void *context, uint16_t host, bool by_rdma, const char *reason)
+{
+	const struct links *ls = context;
+	struct link_event event = { .kind = LINK_TRANSPORT, .host = host, .rdma = by_rdma, .reason = reason };
+
+	ls->handler(ls->context, &event);
+}
+
+/* This host connects to voters only. */
+static bool is_essential(void *context, uint16_t host)
+{
+	const struct link_peer *p = &find_peer(context, host)->is;
+
+	return p->dial || p->reverse;
+}
+
+static unsigned count_peers(void *context)
+{
+	return ((const struct links *)context)->n_peers;
+}
+
+static const struct rdma_handler rdma_handler = {
+	.send_endpoint = send_endpoint,
+	.changed = on_transport_changed,
+	.is_essential = is_essential,
+	.count_peers = count_peers,
+};
 
 /* ---- all of them ---- */
 
@@ -368,14 +318,23 @@ int links_open(struct links **ret, struct loop *loop, const struct link_config *
 
 	if (!ls)
 		return -ENOMEM;
-	*ls = (struct links){ .loop = loop, .config = *config, .handler = handler, .context = context };
+	*ls = (struct links){ .loop = loop, .config = *config, .handler = handler, .context = context, .transport_handler = &transport_handler };
 	TAILQ_INIT(&ls->free);
 	TAILQ_INIT(&ls->pending);
 	/* What is never used takes no memory. */
 	ls->peers = calloc(LINK_HOSTS_MAX, sizeof(*ls->peers));
 	ls->dirty = calloc(CONNECTIONS_MAX, sizeof(*ls->dirty));
 	ls->connections = calloc(CONNECTIONS_MAX, sizeof(*ls->connections));
-	if (ls->peers && ls->dirty && ls->connections)
+	ls->rdma = rdma_new(&(struct rdma_config){
+		.enabled = config->rdma != LINK_RDMA_NO,
+		.hosts = LINK_HOSTS_MAX,
+		.loop = loop,
+		.completion_tag = LINK_TAG << 56 | LINK_RDMA_COMPLETION,
+		.fault_tag = LINK_TAG << 56 | LINK_RDMA_FAULT,
+		.handler = &rdma_handler,
+		.context = ls,
+	});
+	if (ls->peers && ls->dirty && ls->connections && ls->rdma)
 		rc = link_add_peers(ls, config->peers, config->n_peers);
 	if (rc == 0 && config->keys.n) {
 		rc = tls_context_open(&ls->tls_context, &config->keys, config->hello.cluster_id, config->hello.from, why);
@@ -398,8 +357,8 @@ void links_close(struct links *ls)
 		return;
 	for (uint32_t i = 0; ls->connections && i < ls->n_connections; i++)
 		if (ls->connections[i].phase != FREE)
-			free_connection(ls, &ls->connections[i]);
-	link_verbs_close(ls);
+			link_free_connection(ls, &ls->connections[i]);
+	rdma_free(ls->rdma);
 	for (unsigned i = 0; i < ls->n_listening; i++)
 		loop_forget(ls->loop, ls->listening[i]);
 	tls_context_close(ls->tls_context);

@@ -3,7 +3,7 @@
  * link: the seam between agents. Whole frames to and from other hosts, in order, while a connection
  * stands; when it breaks, what was under way is lost and the agent is told.
  *
- * Each is a TCP connection (link.c), whose bytes may go by RDMA (transport_rdma.c); the simulator has links of its own.
+ * Each is a TCP connection, whose bytes may go by RDMA (net/transport.h); the simulator has links of its own.
  *
  * Who may enter: the reactor.
  */
@@ -13,9 +13,10 @@
 #include "net/address.h"
 #include "net/loop/loop.h"
 #include "net/tls/tls.h"
+#include "net/transport.h"
 #include "net/wire.h"
 
-#define LINK_BACKLOG (4u * 1024 * 1024) /* bytes that may wait for one host; then its connection is closed */
+#define LINK_BACKLOG TRANSPORT_BACKLOG /* bytes that may wait for one host; then its connection is closed */
 #define LINK_HELLO_MS 2000u             /* a connection that has not said hello by then is closed */
 #define LINK_HOSTS_MAX 1024u            /* host ids are below it */
 #define LINK_PENDING_MAX 256u             /* connections at once that have not said hello; more are not accepted */

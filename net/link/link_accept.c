@@ -96,14 +96,6 @@ void link_add_pending(struct links *ls, struct connection *c)
 	ls->next_ns = 0;
 }
 
-void link_remove_pending(struct links *ls, struct connection *c)
-{
-	TAILQ_REMOVE(&ls->pending, c, among);
-	ls->n_pending--;
-	if (ls->full)
-		ls->next_ns = 0;
-}
-
 void link_accepted(struct links *ls, int result, uint64_t now_ns)
 {
 	union address address = { 0 };
@@ -120,8 +112,8 @@ void link_accepted(struct links *ls, int result, uint64_t now_ns)
 	ASSERT(ls->n_pending < LINK_PENDING_MAX); /* else nobody listens */
 	c = link_begin(ls, result, GREETING, now_ns);
 	link_add_pending(ls, c);
-	(void)getpeername(c->fd, &address.any, &len);
+	(void)getpeername(c->transport.fd, &address.any, &len);
 	address_text(&address, c->address);
-	if (loop_receive(ls->loop, c->fd, link_tag(ls, c)) < 0)
+	if (loop_receive(ls->loop, c->transport.fd, c->transport.tag) < 0)
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 }

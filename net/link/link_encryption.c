@@ -16,8 +16,6 @@
 #include "lib/base/mutant.h"
 #include "net/link/internal.h"
 
-#define PROBE_FROM UINT16_MAX /* no host has this id */
-
 static bool begins_plain_hello(const unsigned char *bytes)
 {
 	return bytes[0] == WIRE_HELLO_SIZE - 4; /* the low byte of the frame's length */
@@ -58,7 +56,7 @@ bool link_begin_dialled(struct links *ls, struct connection *c)
 	if (c->plain)
 		return link_send_hello(ls, c, c->host);
 	c->tls = tls_dial(ls->tls_context, c->host, c->attempt == ATTEMPT_TLS_SHA384 ? TLS_SHA384 : TLS_SHA256);
-	return c->tls && tls_read(c->tls, ls->decrypted, sizeof(ls->decrypted), &c->queued) == 0 && link_send_hello(ls, c, c->host);
+	return c->tls && tls_read(c->tls, ls->decrypted, sizeof(ls->decrypted), &c->transport.queued) == 0 && link_send_hello(ls, c, c->host);
 }
 
 const char *link_tls_unanswered(const struct links *ls, struct connection *c)
@@ -77,9 +75,9 @@ const char *link_tls_unanswered(const struct links *ls, struct connection *c)
 
 /* ---- both sides ---- */
 
-void link_tls_failed(struct links *ls, struct connection *c, int error, uint64_t now_ns)
+static void end_after_tls_error(struct links *ls, struct connection *c, int error, uint64_t now_ns)
 {
-	link_carry_last(c);
+	transport_send_last(&c->transport);
 	if (c->phase == UP) {
 		end(ls, c, now_ns, "%s", tls_reason(c->tls));
 		return;
@@ -91,35 +89,32 @@ void link_tls_failed(struct links *ls, struct connection *c, int error, uint64_t
 	end(ls, c, now_ns, "%s: %s", c->address, tls_reason(c->tls));
 }
 
+static void decrypt(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	int n;
+
+	tls_take(c->tls, bytes, len);
+	while ((n = tls_read(c->tls, ls->decrypted, sizeof(ls->decrypted), &c->transport.queued)) > 0) {
+		link_receive_frames(ls, c, ls->decrypted, (size_t)n, now_ns);
+		if (!is_open(c))
+			return;
+	}
+	if (n < 0)
+		end_after_tls_error(ls, c, n, now_ns);
+	else if (c->transport.queued.len || c->frames.len)
+		link_make_dirty(ls, c);
+}
+
 /* ---- the accepting side ---- */
-
-static void demand_tls(struct connection *c)
-{
-	(void)stream_append(&c->queued, tls_required_alert, sizeof(tls_required_alert));
-	link_carry_last(c);
-}
-
-bool link_answer_probe(struct links *ls, struct connection *c, uint64_t now_ns)
-{
-	if (c->dialled || c->tls || c->hello.from != PROBE_FROM)
-		return false;
-	if (ls->tls_context)
-		demand_tls(c);
-	else if (link_send_hello(ls, c, 0))
-		link_carry_last(c);
-	c->end = DIAL_AGAIN;
-	end(ls, c, now_ns, "%s asked whether this host has a key", c->address);
-	return true;
-}
 
 static void begin_plain(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
 {
 	if (!ls->tls_context || ls->config.insecure || MUTANT(444)) {
 		c->plain = true;
-		link_arrived(ls, c, bytes, len, now_ns);
+		link_receive_frames(ls, c, bytes, len, now_ns);
 		return;
 	}
-	demand_tls(c);
+	link_demand_tls(c);
 	end(ls, c, now_ns, "%s: %s", c->address,
 	    begins_plain_hello(bytes) ? "its links are not sealed, ours are: give that host the key file of this one" : "no hello of a paxshm agent");
 }
@@ -129,7 +124,7 @@ static bool has_gone(const struct connection *c)
 {
 	char byte;
 
-	return recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+	return recv(c->transport.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
 
 /* OpenSSL gets nothing before the first record is whole: a connection that sends less costs only those bytes. */
@@ -153,12 +148,12 @@ static void begin_tls(struct links *ls, struct connection *c, const unsigned cha
 	} else if (!(c->tls = tls_accept(ls->tls_context))) {
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	} else {
-		link_decrypt(ls, c, first.bytes, first.len, now_ns);
+		decrypt(ls, c, first.bytes, first.len, now_ns);
 	}
 	stream_release(&first);
 }
 
-void link_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+static void take_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
 {
 	if (c->attempt == ATTEMPT_PROBE)
 		receive_probe_answer(ls, c, bytes, now_ns);
@@ -166,4 +161,16 @@ void link_first_bytes(struct links *ls, struct connection *c, const unsigned cha
 		begin_tls(ls, c, bytes, len, now_ns);
 	else
 		begin_plain(ls, c, bytes, len, now_ns);
+}
+
+void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	if (!is_open(c))
+		return;
+	if (c->tls)
+		decrypt(ls, c, bytes, len, now_ns);
+	else if (c->plain)
+		link_receive_frames(ls, c, bytes, len, now_ns);
+	else
+		take_first_bytes(ls, c, bytes, len, now_ns);
 }

@@ -10,20 +10,6 @@
 #include "lib/base/base.h"
 #include "net/loop/loop_engine.h"
 
-int loop_open(struct loop **ret, enum loop_engine engine, const char **ret_why)
-{
-	const char *why = NULL;
-	int rc = -ENOSYS;
-
-	if (engine != LOOP_EPOLL)
-		rc = loop_uring_open(ret, LOOP_DEFERRED, &why);
-	if (engine == LOOP_EPOLL || (engine == LOOP_AUTO && rc == -ENOSYS))
-		rc = loop_epoll_open(ret);
-	if (ret_why)
-		*ret_why = why;
-	return rc;
-}
-
 void loop_close(struct loop *l)
 {
 	if (!l)

@@ -1,114 +1,80 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * rdma_fallback: from RDMA back to TCP. transport_rdma.c shows what the two sides say.
- */
-#include "net/rdma/rdma_path.h"
+/* rdma_fallback: from RDMA back to TCP. rdma.h shows what the two sides send. */
+#include "net/rdma/internal.h"
 
-#define SETTLED_MS 60000u /* a pair that lived that long was good */
+#define SETTLED_MS 60000u /* a path that lived that long was good */
 
-void rdma_fall_back(struct links *ls, struct connection *c, bool told, const char *why, uint64_t now_ns)
+void rdma_fall_back(struct rdma_link *l, bool told, const char *why, uint64_t now_ns)
 {
-	struct rdma_path *w = c->way;
-	bool changed, lived = w->told_ns && now_ns - w->told_ns >= SETTLED_MS * NS_PER_MS;
+	struct rdma_path *p = l->path;
+	bool changed, lived = p->told_ns && now_ns - p->told_ns >= SETTLED_MS * NS_PER_MS;
+	char reason[256];
 	uint64_t have;
 
-	if (!w->out && w->in_from == NEVER) {
-		rdma_give_up(ls, c, why, now_ns);
+	if (!p->out && p->in_from == NEVER) {
+		rdma_give_up(l, why, now_ns);
 		return;
 	}
-	pair_stop(w->pair);
-	link_hear_verbs(ls);
-	if (c->phase != UP)
+	pair_stop(p->pair);
+	rdma_receive_all(l->rdma);
+	if (!rdma_link_is_up(l))
 		return;
-	ASSERT(c->way == w); /* no card changes it any more */
-	rdma_pause(ls, c, lived, now_ns);
-	/* The side that dialled has heard the other one's position in answer to its own. */
-	changed = rdma_is_changed(w) && (told || c->dialled || pair_taken(w->pair) >= 2);
-	have = pair_received(w->pair);
-	if (!changed || pair_sent_last(w->pair, &w->kept, &w->kept_from) < 0 ||
-	    send(c->fd, &have, POSITION, MSG_NOSIGNAL | MSG_DONTWAIT) != POSITION) {
-		end(ls, c, now_ns, "RDMA: %s", why);
+	ASSERT(l->path == p); /* no ENDPOINT frame changes it any more */
+	rdma_pause(l, lived, now_ns);
+	/* The side that dialled has received the other one's position in answer to its own. */
+	changed = path_is_complete(p) && (told || l->dialled || pair_taken(p->pair) >= 2);
+	have = pair_received(p->pair);
+	if (!changed || pair_sent_last(p->pair, &p->kept, &p->kept_from) < 0 ||
+	    send(l->transport->fd, &have, POSITION, MSG_NOSIGNAL | MSG_DONTWAIT) != POSITION) {
+		snprintf(reason, sizeof(reason), "RDMA: %s", why);
+		rdma_link_fail(l, reason, now_ns);
 		return;
 	}
-	c->sent += POSITION;
-	rdma_close_pair(ls, w);
-	rdma_tell(ls, c, false, why);
+	l->transport->sent += POSITION;
+	path_close_pair(l);
+	rdma_report(l, false, why);
 }
 
-/* The other side has said what it has: all from there on goes by TCP. */
-static void go_on_by_tcp(struct links *ls, struct connection *c, uint64_t from, uint64_t now_ns)
+/* The other side has all bytes before `from`: the rest goes by TCP. */
+static void continue_by_tcp(struct rdma_link *l, uint64_t from, uint64_t now_ns)
 {
-	struct rdma_path *w = c->way;
+	struct transport *t = l->transport;
+	struct rdma_path *p = l->path;
 	struct stream_buffer rest = { 0 };
-	bool good = from >= w->kept_from && from <= w->kept_from + w->kept.len;
+	bool good = from >= p->kept_from && from <= p->kept_from + p->kept.len;
 
-	c->received += POSITION;
+	t->received += POSITION;
 	if (!good) {
-		end(ls, c, now_ns, "RDMA failed, and more was lost than can be sent again");
+		rdma_link_fail(l, "RDMA failed, and more was lost than can be sent again", now_ns);
 		return;
 	}
-	good = stream_append(&rest, w->kept.bytes + (from - w->kept_from), w->kept_from + w->kept.len - from) &&
-	       (!c->in_flight.len || stream_append(&rest, c->in_flight.bytes + w->flown, c->in_flight.len - w->flown)) &&
-	       (!c->queued.len || stream_append(&rest, c->queued.bytes, c->queued.len));
-	stream_release(&c->in_flight);
-	stream_release(&c->queued);
-	c->queued = rest;
-	link_verbs_end(ls, c);
-	if (!good)
-		end(ls, c, now_ns, "out of memory");
+	good = stream_append(&rest, p->kept.bytes + (from - p->kept_from), p->kept_from + p->kept.len - from) &&
+	       (!t->in_flight.len || stream_append(&rest, t->in_flight.bytes + p->flown, t->in_flight.len - p->flown)) &&
+	       (!t->queued.len || stream_append(&rest, t->queued.bytes, t->queued.len));
+	stream_release(&t->in_flight);
+	stream_release(&t->queued);
+	t->queued = rest;
+	path_close(l);
+	if (good)
+		t->handler->writable(t);
 	else
-		link_push(ls, c);
+		rdma_link_fail(l, "out of memory", now_ns);
 }
 
-/* Bytes by TCP behind the last that were announced. Answers how many of them were part of the word. */
-static size_t hear_word(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+size_t rdma_receive_position(struct rdma_link *l, const unsigned char *bytes, size_t len, uint64_t now_ns)
 {
-	struct rdma_path *w = c->way;
-	size_t n = MIN(len, POSITION - w->word_len);
+	struct rdma_path *p = l->path;
+	size_t n = MIN(len, POSITION - p->position_len);
 	uint64_t from;
 
-	memcpy(w->word + w->word_len, bytes, n);
-	w->word_len += n;
-	if (w->word_len < POSITION)
+	memcpy(p->position + p->position_len, bytes, n);
+	p->position_len += n;
+	if (p->position_len < POSITION)
 		return n;
-	memcpy(&from, w->word, POSITION);
-	if (w->pair)
-		rdma_fall_back(ls, c, true, "the other side has returned to TCP", now_ns);
-	if (c->phase == UP && c->way)
-		go_on_by_tcp(ls, c, from, now_ns);
+	memcpy(&from, p->position, POSITION);
+	if (p->pair)
+		rdma_fall_back(l, true, "the other side has returned to TCP", now_ns);
+	if (rdma_link_is_up(l) && l->path)
+		continue_by_tcp(l, from, now_ns);
 	return n;
-}
-
-static void hear_early(struct links *ls, struct connection *c, uint64_t now_ns)
-{
-	struct stream_buffer early = c->way->early;
-
-	c->way->early = (struct stream_buffer){ 0 };
-	if (early.len)
-		link_arrived(ls, c, early.bytes, early.len, now_ns);
-	stream_release(&early);
-}
-
-void link_received(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
-{
-	while (len && c->phase != FREE && c->phase != BROKEN) {
-		size_t n = len;
-
-		if (c->way && c->way->in_from == NEVER)
-			link_hear_verbs(ls); /* where TCP ends was said by RDMA, and before this */
-		if (c->phase == FREE)
-			return;
-		if (c->way && c->way->in_from == c->received) {
-			n = hear_word(ls, c, bytes, len, now_ns);
-		} else {
-			if (c->way)
-				n = MIN(n, c->way->in_from - c->received);
-			c->received += n;
-			link_arrived(ls, c, bytes, n, now_ns);
-			if (c->way && c->way->in_from == c->received)
-				hear_early(ls, c, now_ns);
-		}
-		bytes += n;
-		len -= n;
-	}
 }

@@ -2,11 +2,12 @@
 /*
  * verbs: RDMA. Messages of up to VERBS_MESSAGE bytes between two hosts, in order, through a pair of queues on each
  * side, until something fails. It never says which messages the other side has; that is for the two sides to settle:
- * the last ones can be read again, by their position among all bytes that were sent (transport_rdma.c).
+ * the last ones can be read again, by their position among all bytes that were sent (rdma_fallback.c).
  *
  * libibverbs is looked for when a device is opened, so that paxshmd runs without it. Its words end here.
  *
- *   verbs_device.c  the library, the device, its completions and its bell
+ *   verbs_library.c libibverbs, opened at run time
+ *   verbs_device.c  the device, its completions and its bell
  *   verbs_port.c    its port with the address of a link: RoCE v2 or InfiniBand
  *   verbs_pair.c    queue pairs and their buffers
  *   verbs_none.c    in place of these, where the build found no headers of libibverbs

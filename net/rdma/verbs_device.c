@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * verbs_device: the library, the device, its completions and its bell.
+ * verbs_device: the device, its completions and its bell.
  *
  * One queue of completions and one channel serve all pairs. The channel rings once for each arming, and not for what
  * came before it: so after arming the queue is looked at once more. What was sent completes in a queue of its own that
@@ -8,57 +8,12 @@
  */
 #include "net/rdma/verbs_internal.h"
 
-#include <dirent.h>
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-
-const struct verbs_library *verbs_library;
-
-/* ---- the library ---- */
-
-static struct verbs_library library = { .ipoib_find_ = ipoib_find };
-
-bool verbs_exist(void)
-{
-	DIR *devices = opendir("/sys/class/infiniband");
-	bool found = verbs_library && verbs_library != &library;
-	const struct dirent *d;
-
-	while (devices && (d = readdir(devices)))
-		found |= d->d_name[0] != '.';
-	if (devices)
-		closedir(devices);
-	return found;
-}
-
-static int open_library(const char **ret_why)
-{
-	void *so;
-
-	if (verbs_library)
-		return 0;
-	so = dlopen("libibverbs.so.1", RTLD_NOW | RTLD_LOCAL);
-	if (!so) {
-		*ret_why = "libibverbs.so.1 cannot be opened: install libibverbs1 and ibverbs-providers (libibverbs, rdma-core)";
-		return -ENOENT;
-	}
-#define X(name) \
-	library.name##_ = (__typeof__(library.name##_))dlsym(so, #name); \
-	if (!library.name##_) { \
-		*ret_why = "libibverbs.so.1 is too old: it has no " #name; \
-		dlclose(so); \
-		return -ENOSYS; \
-	}
-	VERBS_CALLS(X)
-#undef X
-	verbs_library = &library; /* stays open: a device's driver may have left something behind */
-	return 0;
-}
 
 /* ---- the device ---- */
 
@@ -120,7 +75,7 @@ static bool begin(struct verbs *v, unsigned pairs)
 
 int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, const char **ret_why)
 {
-	int rc = open_library(ret_why);
+	int rc = verbs_library_open(ret_why);
 	struct verbs *v;
 
 	if (rc)
@@ -269,14 +224,6 @@ bool verbs_failed(struct verbs *v)
 	return failed;
 }
 
-struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id)
-{
-	uint32_t place = wr_id >> 16 & 0xffff;
-	struct verbs_pair *p = place < v->n_pairs ? v->pairs[place] : NULL;
-
-	return p && p->generation == wr_id >> 32 ? p : NULL;
-}
-
 bool verbs_next(struct verbs *v, struct verbs_message *ret)
 {
 	if (v->told)
@@ -300,22 +247,4 @@ bool verbs_next(struct verbs *v, struct verbs_message *ret)
 		return true;
 	}
 	return false;
-}
-
-void verbs_reap(struct verbs *v)
-{
-	struct ibv_wc found[16];
-	int n;
-
-	do {
-		n = ibv_poll_cq(v->sent, ARRAY_LEN(found), found);
-		for (int i = 0; i < n; i++) {
-			struct verbs_pair *p = verbs_pair_of(v, found[i].wr_id);
-
-			if (p && found[i].status == IBV_WC_SUCCESS)
-				p->done++;
-			else if (p)
-				pair_failed(p, verbs_library->ibv_wc_status_str_(found[i].status));
-		}
-	} while (n == ARRAY_LEN(found));
 }

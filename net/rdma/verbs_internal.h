@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * verbs_internal: what verbs_device.c, verbs_port.c and verbs_pair.c share. Nobody else includes this, but the tests, which
+ * verbs_internal: what the files behind verbs.h share. Nobody else includes this, but the tests, which
  * bring a library of their own.
  */
 #ifndef PAXSHM_NET_RDMA_VERBS_INTERNAL_H
@@ -47,6 +47,8 @@ struct verbs_library {
 
 /* NULL: libibverbs.so.1 is opened with the first device. */
 extern const struct verbs_library *verbs_library;
+/* Opens it if necessary. 0, or -errno and the reason. */
+int verbs_library_open(const char **ret_why);
 
 struct verbs {
 	struct ibv_context *device;

@@ -188,6 +188,32 @@ uint64_t pair_received(const struct verbs_pair *p)
 
 /* ---- out ---- */
 
+struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id)
+{
+	uint32_t place = wr_id >> 16 & 0xffff;
+	struct verbs_pair *p = place < v->n_pairs ? v->pairs[place] : NULL;
+
+	return p && p->generation == wr_id >> 32 ? p : NULL;
+}
+
+void verbs_reap(struct verbs *v)
+{
+	struct ibv_wc found[16];
+	int n;
+
+	do {
+		n = ibv_poll_cq(v->sent, ARRAY_LEN(found), found);
+		for (int i = 0; i < n; i++) {
+			struct verbs_pair *p = verbs_pair_of(v, found[i].wr_id);
+
+			if (p && found[i].status == IBV_WC_SUCCESS)
+				p->done++;
+			else if (p)
+				pair_failed(p, verbs_library->ibv_wc_status_str_(found[i].status));
+		}
+	} while (n == ARRAY_LEN(found));
+}
+
 static bool send_one(struct verbs_pair *p, const void *bytes, uint32_t len)
 {
 	uint32_t slot = p->posted % VERBS_SLOTS;
