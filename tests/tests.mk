@@ -238,8 +238,8 @@ sim-long: $(SIM) ## simulated clusters nobody has seen, until stopped
 
 # Every known mistake is built in, behind a switch that is set when a test starts: one build for all.
 MUTANT_BUILD ?= build-mutant
-MUTANT_TESTS := $(sort $(shell sed -n 's/^[0-9]*|[^|]*|\(tests[^|]*\)|.*/\1/p' tests/mutants/list))
-mutants: ## builds each known mistake in and sees that a test finds it: make mutants ONLY="131 132"
+MUTANT_TESTS := $(sort $(shell sed -n 's/^[A-Z_]*|[^|]*|\(tests[^|]*\)|.*/\1/p' tests/mutants/list))
+mutants: ## builds each known mistake in and sees that a test finds it: make mutants ONLY="APPLY_TWICE NO_REPROPOSAL"
 	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/sim \
 		$(addprefix $(MUTANT_BUILD)/,$(MUTANT_TESTS))
 	@BUILD=$(MUTANT_BUILD) tests/mutants/run $(ONLY)

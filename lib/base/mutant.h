@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mutant: planted mistakes, to see that a test finds each. MUTANT(n) is at the place of the mistake, and is 0 in normal
- * builds. `make mutants` builds with -DPAXSHM_MUTANTS and switches on one at a time. tests/mutants/list describes them.
+ * mutant: planted mistakes, to see that a test finds each. MUTANT(NAME) stands at the place of the mistake, and is 0 in
+ * everything that ships. tests/mutants/README.md describes how one is switched on.
  */
 #ifndef PAXSHM_LIB_BASE_MUTANT_H
 #define PAXSHM_LIB_BASE_MUTANT_H
 
-#ifdef PAXSHM_MUTANTS
-extern int paxshm_mutant; /* tests/mutants/mutant.c: from the environment */
-#define MUTANT(n) (paxshm_mutant == (n))
+#if defined(PAXSHM_MUTANTS) && !defined(MUTANT_ALIVE)
+extern const char *paxshm_mutant; /* tests/mutants/mutant.c: from the environment */
+#define MUTANT_ALIVE paxshm_mutant
+#endif
+
+#ifdef MUTANT_ALIVE /* the name of the mutant that is switched on; NULL: none */
+#define MUTANT(name) (MUTANT_ALIVE && MUTANT_ALIVE[0] == #name[0] && __builtin_strcmp(MUTANT_ALIVE, #name) == 0)
 #else
-#define MUTANT(n) 0
+#define MUTANT(name) 0
 #endif
 
 #endif

@@ -60,7 +60,7 @@ static struct connection *find_slow(const struct links *ls, bool encrypted, uint
 	{
 		bool had_time = c->begun_ns + timeout_ns <= now_ns && ls->ticks - c->begun_tick >= SPOKEN_TICKS;
 
-		if (!had_time && !MUTANT(443))
+		if (!had_time && !MUTANT(EVICT_NEW_CONNECTION))
 			return NULL;
 		if (!c->tls != encrypted)
 			return c;

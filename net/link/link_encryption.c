@@ -13,7 +13,6 @@
  */
 #include <errno.h>
 
-#include "lib/base/mutant.h"
 #include "net/link/internal.h"
 
 static bool begins_plain_hello(const unsigned char *bytes)
@@ -109,7 +108,7 @@ static void decrypt(struct links *ls, struct connection *c, const unsigned char 
 
 static void begin_plain(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
 {
-	if (!ls->tls_context || ls->config.insecure || MUTANT(444)) {
+	if (!ls->tls_context || ls->config.insecure) {
 		c->plain = true;
 		link_receive_frames(ls, c, bytes, len, now_ns);
 		return;

@@ -53,7 +53,9 @@ static void count(struct paxos_stepping *s, uint64_t slot, uint32_t vote)
 
 	if (flight->slot != slot || slot <= p->memory->chosen)
 		return;
-	flight->accepted |= MUTANT(132) ? flight->accepted + 1 : vote;
+	if (MUTANT(ACCEPT_COUNTS_TWICE))
+		vote = flight->accepted + 1;
+	flight->accepted |= vote;
 	if (!paxos_is_majority(p, flight->accepted) || paxos_log_find(p, slot)->chosen)
 		return;
 	paxos_log_choose(p, slot);
@@ -104,7 +106,7 @@ static void propose_found(struct paxos_stepping *s, uint64_t slot)
 	const struct paxos_found *found = &p->found[at];
 	const struct paxos_slot *own = paxos_log_find(p, slot);
 
-	if (found->slot == slot && !MUTANT(153) && !(own && (own->chosen || own->ballot >= found->ballot))) {
+	if (found->slot == slot && !MUTANT(NO_REPROPOSAL) && !(own && (own->chosen || own->ballot >= found->ballot))) {
 		paxos_propose(s, found->kind, p->found_values + (uint64_t)at * p->config.value_max, found->len);
 	} else if (own) {
 		struct paxos_entry entry = paxos_log_entry(p, slot);
@@ -189,7 +191,7 @@ static void take_lease(struct paxos *p, uint64_t since_ns)
 /* What was accepted in another ballot than the present one is counted nowhere. */
 void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
-	if (s->p->role == PAXOS_LEADING && (m->ballot == s->p->ballot || MUTANT(151)))
+	if (s->p->role == PAXOS_LEADING && (m->ballot == s->p->ballot || MUTANT(ACCEPTED_ANY_BALLOT)))
 		count(s, m->slot, 1u << paxos_voter(s->p, from));
 }
 
@@ -200,7 +202,9 @@ void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos
 
 	if (p->role != PAXOS_LEADING || m->ballot != p->ballot || m->stamp > s->now_ns)
 		return;
-	*heard_ns = MAX(*heard_ns, MUTANT(122) ? s->now_ns : m->stamp);
+	*heard_ns = MAX(*heard_ns, m->stamp);
+	if (MUTANT(LEADER_LEASE_FROM_ANSWER))
+		*heard_ns = MAX(*heard_ns, s->now_ns);
 	since_ns = majority_heard(p);
 	if (since_ns)
 		take_lease(p, since_ns);
@@ -209,7 +213,7 @@ void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos
 
 bool paxos_has_lease(const struct paxos *p, uint64_t now_ns)
 {
-	return p->role == PAXOS_LEADING && (now_ns < p->lease_until_ns || MUTANT(51));
+	return p->role == PAXOS_LEADING && (now_ns < p->lease_until_ns || MUTANT(LEADER_IGNORES_LEASE));
 }
 
 void paxos_leader_expire(struct paxos_stepping *s)

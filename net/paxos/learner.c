@@ -18,7 +18,7 @@ void paxos_learn_up_to(struct paxos *p, uint64_t ballot, uint64_t chosen)
 		uint64_t slot = p->memory->chosen + 1;
 		const struct paxos_slot *at = paxos_log_find(p, slot);
 
-		if (!at || (at->ballot != ballot && !MUTANT(152)))
+		if (!at || (at->ballot != ballot && !MUTANT(LEARN_ANY_BALLOT)))
 			return;
 		paxos_log_choose(p, slot);
 	}

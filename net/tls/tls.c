@@ -4,7 +4,6 @@
 #include <openssl/err.h>
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 #include "net/tls/internal.h"
 
 #define REKEY_RECORDS 65536u /* AES-GCM seals up to 2^24 of them with one key (RFC 8446, 5.5) */
@@ -146,7 +145,7 @@ struct tls_connection *tls_dial(struct tls_context *context, uint16_t host, enum
 	s->identity = (struct tls_identity){ context->cluster_id, context->self, host, context->key_numbers[0], hash };
 	tls_identity_put(&s->identity, s->identity_bytes);
 	/* Without this OpenSSL is content with a certificate in place of the key. */
-	SSL_set_verify(s->ssl, MUTANT(441) ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
+	SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
 	SSL_set_connect_state(s->ssl);
 	return s;
 }

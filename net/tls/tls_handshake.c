@@ -9,7 +9,6 @@
 #include <stdarg.h>
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 #include "net/tls/internal.h"
 
 const unsigned char tls_required_alert[TLS_ALERT_BYTES] = ALERT(TLS_REQUIRED);
@@ -177,7 +176,7 @@ static int look_key_up(SSL *ssl, const unsigned char *identity, size_t len, SSL_
 		refuse(s, 0, "it speaks TLS, but is no paxshm agent");
 	else if (i->cluster_id != context->cluster_id)
 		refuse(s, WRONG_CLUSTER, "it belongs to another cluster: compare the cluster's name in both configurations");
-	else if (i->dialled != context->self && !MUTANT(442))
+	else if (i->dialled != context->self)
 		refuse(s, WRONG_HOST, "it took us for another host: compare the addresses in the configuration");
 	else if (!(key = find_key(context, i->key)))
 		refuse(s, WRONG_KEY, "host %u has the key %08x, which is not in our key file: give both hosts the same key file", i->dials, i->key);
@@ -201,7 +200,7 @@ int tls_handshake(struct tls_connection *s)
 
 	if (rc != 1)
 		return SSL_get_error(s->ssl, rc) == SSL_ERROR_WANT_READ ? 0 : tls_failed(s, out_len);
-	if (!SSL_session_reused(s->ssl) && !MUTANT(441)) {
+	if (!SSL_session_reused(s->ssl)) {
 		refuse(s, WRONG_KEY, "it does not have our key: it is no paxshm agent, or somebody else");
 		return tls_failed(s, out_len);
 	}

@@ -24,9 +24,9 @@ static enum gate_next where_it_stands(const struct gate_view *v, const struct ga
  * value of it can be swapped. */
 static bool gone_is_out(const struct gate_view *v, const struct gate_record *r, uint64_t state)
 {
-	if (MUTANT(401))
+	if (MUTANT(REUSE_LINKED_RECORDS))
 		return true;
-	if (GATE_MUTANT(GONE_SOON)) {
+	if (MUTANT(GONE_SOON)) {
 		const struct gate *g = gate_at(v, atom_load_relaxed(&r->gate));
 
 		return !g || gate_owner(g->word) == 0 || !count_before(gate_count(g->word), count_of(state) + 2);
@@ -147,7 +147,7 @@ static enum gate_next push(const struct gate_view *v, struct gate_place *p, uint
 	below = record_at(v, gate_top(word));
 	if (below && below != r)
 		link = link_to(gate_top(word), atom_load_acquire(&below->state));
-	uint32_t flags = gate_flags(word) & (GATE_MUTANT(WATCH_ON) ? ~0u : ~GATE_WATCHED);
+	uint32_t flags = MUTANT(WATCH_ON) ? gate_flags(word) : gate_flags(word) & ~GATE_WATCHED;
 	if (p->watches)
 		flags |= GATE_WATCHED;
 	atom_store_release(&r->older, link);
@@ -205,7 +205,7 @@ static enum gate_next chosen(const struct gate_view *v, struct gate_place *p, st
 	uint64_t word = gate_load_word(v, p->gate);
 
 	if (!owned_by(word, p->slot, count)) {
-		if (!gate_owner(word) || gate_count(word) + 1 != count || GATE_MUTANT(NO_HELP))
+		if (!gate_owner(word) || gate_count(word) + 1 != count || MUTANT(NO_HELP))
 			return GATE_SLEEP;
 		/* The releaser may never come to its swap. */
 		uint64_t handed = word_handed(word, p->slot, p->record);
@@ -271,7 +271,7 @@ static enum gate_next watch(const struct gate_view *v, struct gate_place *p, boo
 			return GATE_SPIN;
 		if (!atom_cas_acq_rel(&g->word, word, word & ~(uint64_t)GATE_WATCHED))
 			return GATE_AGAIN;
-	} else if (owned_by(word, p->slot, GATE_MUTANT(WATCH_LOW) ? gate_count(word) : p->pushed + 1)) {
+	} else if (owned_by(word, p->slot, MUTANT(WATCH_LOW) ? gate_count(word) : p->pushed + 1)) {
 		return handed(p, r, word);
 	}
 	watch_no_more(p, r);
@@ -427,7 +427,7 @@ static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const
 {
 	const struct gate_terms *t = &v->terms[p->gate];
 
-	if (MUTANT(283))
+	if (MUTANT(GATE_HANDOVERS_UNBOUNDED))
 		return true;
 	return !count_before(atom_load_relaxed(&t->stop_at), p->count + 1) &&
 	       atom_load_relaxed(&to->since_ns) <= atom_load_relaxed(&t->remote_since_ns) &&
@@ -444,7 +444,7 @@ static enum gate_next take_out(const struct gate_view *v, const struct gate_pass
 		return GATE_AGAIN;
 	}
 	if (gate_top(word) != h.record) {
-		enum gate_state out = GATE_MUTANT(AT_ONCE) ? GATE_RECORD_FREE : GATE_RECORD_OUT;
+		enum gate_state out = MUTANT(AT_ONCE) ? GATE_RECORD_FREE : GATE_RECORD_OUT;
 		/* The next record becomes the oldest: without this hint the queue is walked once for each that has
 		 * left. */
 		atom_store_relaxed(&v->gates[p->gate].head, atom_load_acquire(&r->newer));
@@ -485,7 +485,7 @@ static enum gate_next choose(const struct gate_view *v, struct gate_pass *p, str
 	atom_add_release(&r->bell, 1u); /* pairs with the load in gate_look() */
 	p->chosen = true;
 	p->record = h.record;
-	if (GATE_MUTANT(LATE_WAKE))
+	if (MUTANT(LATE_WAKE))
 		return hand_over(v, p) == GATE_DONE ? GATE_WAKE : GATE_AGAIN;
 	/* A thread that was awake has not gone to sleep since; the others may sleep. */
 	bool awake = gate_record_state(h.state) == GATE_RECORD_WAIT || gate_record_state(h.state) == GATE_RECORD_WATCH;
@@ -514,7 +514,7 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 			return next;
 	}
 	/* Again, after the state was read: that state is older than any choice of a later owner. */
-	if (!GATE_MUTANT(ONE_LOOK)) {
+	if (!MUTANT(ONE_LOOK)) {
 		word = gate_load_word(v, p->gate);
 		if (!owned_by(word, p->slot, p->count))
 			return GATE_LOST;
@@ -574,7 +574,7 @@ enum gate_next gate_decline(const struct gate_view *v, uint32_t gate, uint32_t s
 
 		if (!owned_by(word, slot, count))
 			return GATE_LOST;
-		uint32_t flags = GATE_MUTANT(FORGET_DIED) || MUTANT(33) ? 0 : gate_flags(word) & GATE_DIED;
+		uint32_t flags = MUTANT(FORGET_DIED) ? 0 : gate_flags(word) & GATE_DIED;
 		if (atom_cas_acq_rel(&g->word, word, word_surrendered(word, gate_top(word), flags)))
 			return GATE_TELL;
 	}
@@ -606,9 +606,9 @@ enum gate_next gate_give(const struct gate_view *v, uint32_t gate, uint32_t coun
 		bool given = owned_by(word, slot, count + 1);
 
 		*ret_died = gate_flags(word) & GATE_DIED;
-		if (GATE_MUTANT(GIVE_ALWAYS))
+		if (MUTANT(GIVE_ALWAYS))
 			count = gate_count(word);
-		if ((!given || GATE_MUTANT(GIVE_ONCE)) && !owned_by(word, GATE_AGENT, count))
+		if ((!given || MUTANT(GIVE_ONCE)) && !owned_by(word, GATE_AGENT, count))
 			return GATE_LOST;
 		if (given || atom_cas_acq_rel(&g->word, word, gate_word(count + 1, gate_top(word), slot, gate_flags(word) & GATE_DIED)))
 			return GATE_DONE;
@@ -627,7 +627,7 @@ enum gate_next gate_begin(const struct gate_view *v, uint32_t gate, bool died, u
 
 	for (unsigned i = 0; i < GATE_TRIES; i++) {
 		uint64_t word = gate_load_word(v, gate);
-		uint32_t flags = GATE_MUTANT(KEEP_DIED) ? gate_flags(word) & GATE_DIED : 0;
+		uint32_t flags = MUTANT(KEEP_DIED) ? gate_flags(word) & GATE_DIED : 0;
 		uint64_t begun = word_surrendered(word, gate_top(word), died ? GATE_DIED : flags);
 
 		if (gate_owner(word) != GATE_AGENT)
@@ -648,14 +648,14 @@ enum gate_next gate_close(const struct gate_view *v, uint32_t gate)
 		uint64_t word = gate_load_word(v, gate);
 		uint32_t owner = gate_owner(word);
 
-		if (owner == GATE_AGENT && GATE_MUTANT(NO_VOID))
+		if (owner == GATE_AGENT && MUTANT(NO_VOID))
 			return GATE_DONE;
 		if (owner == 0 || owner == GATE_AGENT) {
 			/* Also if the agent owns it: this makes older choices void. */
 			if (atom_cas_acq_rel(&g->word, word, word_surrendered(word, gate_top(word), gate_flags(word) & GATE_DIED)))
 				return GATE_DONE;
 		} else if (gate_flags(word) & GATE_CLOSING || atom_cas_acq_rel(&g->word, word, (word & ~(uint64_t)GATE_WATCHED) | GATE_CLOSING)) {
-			return GATE_MUTANT(CLOSE_HANGS) ? GATE_AGAIN : GATE_WAITS;
+			return MUTANT(CLOSE_HANGS) ? GATE_AGAIN : GATE_WAITS;
 		}
 	}
 	return GATE_AGAIN;

@@ -8,14 +8,11 @@
 
 #include <stddef.h>
 
+#include "lib/base/mutant.h"
 #include "shm/gate/gate.h"
 
 #ifndef GATE_TRIES     /* the model tries once */
 #define GATE_TRIES 16u /* swaps that may fail before the caller is told */
-#endif
-/* Tests plant mistakes here and must find them: see tests/model. */
-#ifndef GATE_MUTANT
-#define GATE_MUTANT(name) false
 #endif
 #define GEN_MASK 0xfffffffu
 

@@ -64,10 +64,10 @@ bool mailbox_take(struct mailbox *m, struct stored_message *ret)
 
 	if (atom_load_acquire(&m->put) == taken) /* pairs with mailbox_put() */
 		return false;
-	uint32_t next = MUTANT(432) ? atom_load_relaxed(&m->put) - 1 : taken;
+	uint32_t next = MUTANT(MAILBOX_NEWEST_FIRST) ? atom_load_relaxed(&m->put) - 1 : taken;
 	const struct stored_message *stored = (const struct stored_message *)(m->storage + m->slots[next % MAILBOX_SLOTS].at);
 
-	if (MUTANT(432))
+	if (MUTANT(MAILBOX_NEWEST_FIRST))
 		m->slots[next % MAILBOX_SLOTS] = m->slots[taken % MAILBOX_SLOTS];
 	memcpy(ret, stored, STORED_MESSAGE_HEAD);
 	memcpy(ret->bytes, stored->bytes, MIN(ret->len, MESSAGE_BYTES));

@@ -105,7 +105,7 @@ int ring_peek(const struct session_rings *r, uint32_t head, struct ring_request 
 
 	if (tail == head)
 		return 0;
-	if (tail - head > RING_REQUESTS && !MUTANT(172))
+	if (tail - head > RING_REQUESTS && !MUTANT(RING_TAIL_UNCHECKED))
 		return -EPROTO;
 	copy_once(ret, &r->requests[head % RING_REQUESTS]);
 	return 1;

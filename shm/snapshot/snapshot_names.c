@@ -159,7 +159,7 @@ bool published_copy_before(struct published_copy *c, const void *at)
 	uint64_t offset = (uintptr_t)at - (uintptr_t)c->names;
 	uint64_t i = (offset - c->names->published_at) / sizeof(struct name_row);
 
-	if (offset < c->names->published_at || i == 0 || i > c->extent.rows || MUTANT(414))
+	if (offset < c->names->published_at || i == 0 || i > c->extent.rows || MUTANT(SNAPSHOT_SEES_LATER_PUBLISH))
 		return false;
 	return keep_row(c, (uint32_t)i);
 }

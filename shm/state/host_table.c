@@ -17,7 +17,7 @@ bool host_table_up(struct tables *t, struct undo *u, uint16_t host, uint64_t non
 
 	if (h->incarnation != expected || slot <= h->incarnation)
 		return false;
-	if (runs && (h->nonce == nonce || (h->nonce != heir_of && !MUTANT(351))))
+	if (runs && (h->nonce == nonce || (h->nonce != heir_of && !MUTANT(REPLACE_RUNNING_INCARNATION))))
 		return false;
 	if (!h->incarnation)
 		SET(u, h->sweep, HOST_SWEPT);
@@ -34,7 +34,7 @@ bool host_table_down(struct tables *t, struct undo *u, uint16_t host, uint64_t i
 {
 	struct host_row *h = host_at(t, host);
 
-	if (!incarnation || h->incarnation != incarnation || h->down || (ballot < t->agreed.leads && !MUTANT(291)))
+	if (!incarnation || h->incarnation != incarnation || h->down || (ballot < t->agreed.leads && !MUTANT(OLD_LEADER_DECLARES_DOWN)))
 		return false;
 	SET(u, h->down, 1);
 	SET(u, h->sweep, 1);
@@ -45,7 +45,7 @@ bool host_table_take(struct tables *t, struct undo *u, uint16_t host, uint64_t i
 {
 	struct host_row *h = host_at(t, host);
 
-	if (!h->incarnation || h->down || h->incarnation != incarnation || (number != h->last_number + 1 && !(MUTANT(21) && number <= h->last_number)))
+	if (!h->incarnation || h->down || h->incarnation != incarnation || (number != h->last_number + 1 && !(MUTANT(APPLY_TWICE) && number <= h->last_number)))
 		return false;
 	SET(u, h->last_number, number);
 	return true;

@@ -135,7 +135,7 @@ bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct loc
 
 	while (at && v->mode != LOCK_MODE_EX) {
 		struct table_wait w = *tables_wait(t, at);
-		bool alive = lock_queue_alive(t, &w) || MUTANT(83);
+		bool alive = lock_queue_alive(t, &w) || MUTANT(GRANT_TO_DEAD_HOST);
 
 		if (alive && w.mode == LOCK_MODE_EX && v->holders)
 			break;

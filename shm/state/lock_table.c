@@ -152,7 +152,7 @@ static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const st
 	*ret_row = 0;
 	if (q->mode == LOCK_MODE_PR && !waits_left(t))
 		return LOCK_FULL;
-	*ret_row = MUTANT(371) && t->self == 1 && t->agreed.rows_used + 1 == t->n_rows ? 0 : make_row(t, u, key, len);
+	*ret_row = MUTANT(TABLE_FULL_EARLY) && t->self == 1 && t->agreed.rows_used + 1 == t->n_rows ? 0 : make_row(t, u, key, len);
 	if (!*ret_row)
 		return LOCK_FULL;
 	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(t->agreed.token_floor + 1, false, 0), q);
@@ -225,7 +225,7 @@ static uint32_t vacate(struct tables *t, struct undo *u, uint32_t row, const str
 		died_append(t, u, row);
 		return row;
 	}
-	if (!MUTANT(362))
+	if (!MUTANT(NEW_ROW_REUSES_TOKENS))
 		raise_floor(t, u, v->base - 1);
 	table_remove(t, u, row);
 	return 0;
@@ -253,7 +253,9 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
 	/* Without a token no process held it, so none was told of an earlier death. */
 	if (!used && (v.flags & LOCK_DIED))
 		died = true;
-	v = lock_queue_vacant(v.base + (MUTANT(361) ? 0 : used), died, v.waiting);
+	if (MUTANT(RELEASE_REUSES_TOKENS))
+		used = 0;
+	v = lock_queue_vacant(v.base + used, died, v.waiting);
 	return grant_next(t, u, row, &v, ret_row);
 }
 
@@ -261,7 +263,7 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
  * waiter and is granted the lock now; if that incarnation has ended, it may have died while holding it. */
 static enum lock_outcome end_released(struct tables *t, struct undo *u, uint32_t row, const struct lock_release *r, uint32_t *ret_row)
 {
-	bool lost = r->next && host_table_alive(t, r->next) != r->next_life && !MUTANT(363);
+	bool lost = r->next && host_table_alive(t, r->next) != r->next_life && !MUTANT(HANDOFF_REUSES_TOKENS);
 
 	ASSERT(r->used <= LOCK_RANGE);
 	return end_owner(t, u, row, r->used + (lost ? (uint64_t)LOCK_RANGE : 0), r->died || lost, ret_row);
@@ -337,9 +339,9 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 	if (!v.delegation)
 		return LOCK_IGNORED;
 	if (v.mode == LOCK_MODE_EX)
-		return v.host == host && (v.incarnation != alive || MUTANT(72)) ? end_owner(t, u, row, LOCK_RANGE, true, &row) : LOCK_IGNORED;
+		return v.host == host && (v.incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION)) ? end_owner(t, u, row, LOCK_RANGE, true, &row) : LOCK_IGNORED;
 	holder = lock_queue_holder(t, &v, host, &before);
-	if (holder && (tables_wait(t, holder)->incarnation != alive || MUTANT(72)))
+	if (holder && (tables_wait(t, holder)->incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION)))
 		return end_holder(t, u, row, holder, before, &row);
 	/* It waited for EX: those behind it may now share. */
 	if (tables_row(t, row)->queue_head && !lock_queue_alive(t, tables_wait(t, tables_row(t, row)->queue_head)))

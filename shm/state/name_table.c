@@ -94,7 +94,7 @@ static void withdraw_ended(struct names *n, struct undo *u, uint32_t i)
 {
 	struct name_row *row = names_published(n, i), left = inherited(row);
 
-	if (row->delegation && !MUTANT(411) && !(tables_row(&n->table, i)->key_len && table_value(&n->table, i).delegation == row->delegation))
+	if (row->delegation && !MUTANT(OLD_PUBLICATION_STAYS) && !(tables_row(&n->table, i)->key_len && table_value(&n->table, i).delegation == row->delegation))
 		show(n, u, i, &left, "");
 }
 
@@ -122,7 +122,7 @@ enum lock_outcome name_table_release(struct names *n, struct undo *u, uint16_t h
 	*ret_row = 0;
 	if (!i)
 		return LOCK_IGNORED;
-	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token && !MUTANT(412))
+	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token && !MUTANT(NAME_TOKEN_REUSED))
 		r.used = MAX(r.used, (uint32_t)(names_published(n, i)->token - table_value(&n->table, i).base + 1));
 	outcome = lock_table_release(&n->table, u, host, key, len, &r, ret_row);
 	withdraw_ended(n, u, i);

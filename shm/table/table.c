@@ -585,7 +585,8 @@ bool table_recover(struct tables *t, struct undo *u)
 		atom_store_release(&names->table.changing, (names->table.changing + 1) & ~1ull);
 		atom_store_release(&names->table.recoveries, names->table.recoveries + 1);
 	}
-	atom_store_release(&t->recoveries, t->recoveries + !MUTANT(251));
+	if (!MUTANT(RECOVERY_STAYS_ODD))
+		atom_store_release(&t->recoveries, t->recoveries + 1);
 	return any;
 }
 

@@ -36,7 +36,7 @@ copy() {
 	mkdir "$work/copy/tests"
 	cp -r tests/house tests/mutants tests/sim tests/README.md tests/tests.mk "$work/copy/tests"
 	mkdir "$work/copy/tests/model"
-	cp tests/model/*.pml "$work/copy/tests/model"
+	cp tests/model/*.pml tests/model/gate_model_test.c "$work/copy/tests/model"
 	cd "$work/copy"
 }
 copy
@@ -145,10 +145,11 @@ planted sources 'shm/planted.c: 701 lines' 'shm/planted.c: no SPDX line' 'tests/
 
 # Mutants.
 mkdir -p out/shm
-echo 'int planted(int n) { return MUTANT(9999) ? 0 : n; }' >shm/planted.c
-echo '9998|1|sim|planted' >>tests/mutants/list
+echo 'int planted(int n) { return MUTANT(UNLISTED) ? 0 : n; }' >shm/planted.c
+echo 'UNUSED|1|sim|planted' >>tests/mutants/list
 echo 'extern int paxshm_mutant; int planted(void) { return paxshm_mutant; }' | ${CC:-gcc} -x c -c - -o out/shm/planted.o
-planted mutants '9999: is not in' '9998: is nowhere' 'built with mutants'
+echo 'shm/sys.c s/planted//' >tests/mutants/edits/STALE
+planted mutants 'UNLISTED: is not in' 'UNUSED: is nowhere' 'STALE: changes nothing' 'built with mutants'
 
 # Steps and states of the model.
 echo 'enum gate_next gate_planted(const struct gate_view *v);' >>shm/gate/gate.h

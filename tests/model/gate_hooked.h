@@ -12,7 +12,11 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Before mutant.h: the model switches mutants on by itself. */
+#define MUTANT_ALIVE world_bounds.mutant
+
 #include "lib/base/base.h"
+#include "lib/base/mutant.h"
 #include "shm/atom.h"
 
 enum hook_op { HOOK_LOAD,
@@ -58,7 +62,6 @@ static inline bool hook_try(const uint64_t *p, uint64_t *expected, uint64_t valu
 
 extern struct world_bounds world_bounds;
 
-#define GATE_MUTANT(name) (world_bounds.mutant == MUTANT_##name)
 #define GATE_TRIES 1u
 
 /* The step that is being made. */

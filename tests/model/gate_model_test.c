@@ -240,7 +240,7 @@ static void is_found(const char *name, struct world_bounds bounds)
 
 	cr_assert_not_null(e.wrong, "%s: not found", name);
 	printf("gate_model: planted: %-43s after %7lu states: %s\n", name, (unsigned long)e.states, e.wrong);
-	bounds.mutant = MUTANT_NONE;
+	bounds.mutant = NULL;
 	/* And the same world without it is fine, as far as it was looked at. */
 	e = explore(&bounds, MIN(e.states * 4 + 1000, (uint64_t)MOST), stderr);
 	cr_assert_null(e.wrong, "%s", e.wrong);
@@ -249,155 +249,155 @@ static void is_found(const char *name, struct world_bounds bounds)
 Test(gate_model, planted_no_helping)
 {
 	is_found("no helping",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .stops = 1, .mutant = MUTANT_NO_HELP });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .stops = 1, .mutant = "NO_HELP" });
 }
 
 Test(gate_model, planted_wake_after_the_swap)
 {
-	is_found("wake after the swap", (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .stops = 1, .mutant = MUTANT_LATE_WAKE });
+	is_found("wake after the swap", (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .stops = 1, .mutant = "LATE_WAKE" });
 }
 
 Test(gate_model, planted_sweep_before_records)
 {
 	is_found("sweep before records",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .kills = 1, .mutant = MUTANT_SWEEP_FIRST });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .kills = 1, .mutant = "SWEEP_FIRST" });
 }
 
 Test(gate_model, planted_no_second_look)
 {
 	is_found("no second look while choosing",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .lapses = 1, .mutant = MUTANT_ONE_LOOK });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .lapses = 1, .mutant = "ONE_LOOK" });
 }
 
 Test(gate_model, planted_lapsed_gate_before_its_record)
 {
 	is_found("a lapsed gate before its record",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .agent_kills = 1, .mutant = MUTANT_LAPSE_LATE });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .agent_kills = 1, .mutant = "LAPSE_LATE" });
 }
 
 /* A thread sleeps between its look at the lease and the swap: only the look after the swap counts. */
 Test(gate_model, planted_lease_looked_at_before_the_swap)
 {
 	is_found("the lease looked at before the swap",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .mutant = MUTANT_EARLY_CHECK });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .mutant = "EARLY_CHECK" });
 }
 
 Test(gate_model, planted_terms_of_a_later_opening)
 {
 	is_found("terms of a later opening",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .mutant = MUTANT_NO_HOLDS });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .mutant = "NO_HOLDS" });
 }
 
 Test(gate_model, planted_choice_that_outlives_the_closing)
 {
 	is_found("a choice that outlives the closing",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 2, .agent_kills = 1, .mutant = MUTANT_NO_VOID });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 2, .agent_kills = 1, .mutant = "NO_VOID" });
 }
 
 /* A clean release races with the taking back: the release is proposed when the gate is closed and drained, not sooner. */
 Test(gate_model, planted_release_of_a_gate_that_is_not_drained)
 {
 	is_found("released before it is drained",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .mutant = MUTANT_UNDRAINED });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .mutant = "UNDRAINED" });
 }
 
 /* Closed for release by one agent, opened by the next: the release, chosen later, would end what is then in use. */
 Test(gate_model, planted_gate_opened_after_its_release_was_proposed)
 {
 	is_found("opened after its release was proposed",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .agent_kills = 1, .mutant = MUTANT_REOPEN });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .agent_kills = 1, .mutant = "REOPEN" });
 }
 
 /* A session is stopped inside the gate's steps: the agent's call ends all the same. */
 Test(gate_model, planted_agent_that_waits_for_the_owner)
 {
 	is_found("the agent waits for the owner",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .stops = 1, .mutant = MUTANT_CLOSE_HANGS });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .stops = 1, .mutant = "CLOSE_HANGS" });
 }
 
 Test(gate_model, planted_given_gate_that_counts_as_lost)
 {
 	is_found("given before counts as lost",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .agent_kills = 1, .mutant = MUTANT_GIVE_ONCE });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .agent_kills = 1, .mutant = "GIVE_ONCE" });
 }
 
 Test(gate_model, planted_giving_at_any_count)
 {
 	is_found("given at any count",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .closes = 1, .agent_kills = 1, .mutant = MUTANT_GIVE_ALWAYS });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .closes = 1, .agent_kills = 1, .mutant = "GIVE_ALWAYS" });
 }
 
 Test(gate_model, planted_giving_to_one_who_was_swept)
 {
 	is_found("given to one who was swept",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .kills = 1, .agent_kills = 1, .mutant = MUTANT_GIVE_DEAD });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .kills = 1, .agent_kills = 1, .mutant = "GIVE_DEAD" });
 }
 
 Test(gate_model, planted_death_forgotten_by_who_declines)
 {
 	is_found("who declines forgets the death",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 2 }, .asks = 4, .cancels = 4, .kills = 1, .mutant = MUTANT_FORGET_DIED });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 2 }, .asks = 4, .cancels = 4, .kills = 1, .mutant = "FORGET_DIED" });
 }
 
 Test(gate_model, planted_death_forgotten_with_a_grant_that_came_too_late)
 {
 	is_found("a grant that came too late is released",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 2 }, .asks = 4, .cancels = 4, .kills = 1, .mutant = MUTANT_LATE_FREES });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 2 }, .asks = 4, .cancels = 4, .kills = 1, .mutant = "LATE_FREES" });
 }
 
 /* Marked by one who dies before he takes it out; then the agent raises the count three times: sweep, close, begin. */
 Test(gate_model, planted_return_two_counts_after_the_marking)
 {
 	is_found("who is gone comes back two counts later",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .asleep = 1, .cancels = 2, .closes = 1, .kills = 1, .mutant = MUTANT_GONE_SOON });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .asleep = 1, .cancels = 2, .closes = 1, .kills = 1, .mutant = "GONE_SOON" });
 }
 
 Test(gate_model, planted_death_told_to_the_first_of_the_next_key)
 {
 	is_found("a delegation begins with an older death",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .closes = 1, .rekeys = 1, .kills = 1, .mutant = MUTANT_KEEP_DIED });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .closes = 1, .rekeys = 1, .kills = 1, .mutant = "KEEP_DIED" });
 }
 
 Test(gate_model, planted_gate_of_another_key)
 {
 	is_found("the gate serves another key",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .rekeys = 1, .mutant = MUTANT_NO_SERIAL });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .rekeys = 1, .mutant = "NO_SERIAL" });
 }
 
 Test(gate_model, planted_watch_that_goes_on_behind_another)
 {
 	is_found("handed over by the word above a line",
-		 (struct world_bounds){ .sessions = 3, .rounds = { 0, 1, 1, 1 }, .mutant = MUTANT_WATCH_ON });
+		 (struct world_bounds){ .sessions = 3, .rounds = { 0, 1, 1, 1 }, .mutant = "WATCH_ON" });
 }
 
 Test(gate_model, planted_watch_of_a_dead_session)
 {
 	is_found("handed over by the word to the dead",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .kills = 1, .mutant = MUTANT_BURY_WATCH });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .kills = 1, .mutant = "BURY_WATCH" });
 }
 
 Test(gate_model, planted_watch_of_a_lapsed_acquisition)
 {
 	is_found("handed over by the word, and lapsed unseen",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .mutant = MUTANT_LAPSE_WATCH });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .mutant = "LAPSE_WATCH" });
 }
 
 Test(gate_model, planted_watch_that_takes_what_is_another_threads)
 {
 	is_found("another thread's acquisition taken for one's own",
-		 (struct world_bounds){ .sessions = 2, .twins = 1, .rounds = { 0, 2, 1 }, .cancels = 6, .closes = 1, .mutant = MUTANT_WATCH_LOW });
+		 (struct world_bounds){ .sessions = 2, .twins = 1, .rounds = { 0, 2, 1 }, .cancels = 6, .closes = 1, .mutant = "WATCH_LOW" });
 }
 
 Test(gate_model, planted_offer_settled_without_a_doubt)
 {
 	is_found("an offer settled without a doubt first",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .offers = 6, .mutant = MUTANT_NO_DOUBT });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .offers = 6, .mutant = "NO_DOUBT" });
 }
 
 Test(gate_model, planted_death_of_one_who_had_taken_an_offer)
 {
 	is_found("what the dead had taken is not found out",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .offers = 6, .kills = 1, .mutant = MUTANT_BURY_EXPECTS });
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .offers = 6, .kills = 1, .mutant = "BURY_EXPECTS" });
 }
 
 /* ---- one story, which takes four sessions ---- */
@@ -432,7 +432,7 @@ static const char *to_the_end(void)
 
 /* A record is used again while an old line still points to it. The second has read that the first is on top; the third comes, the first leaves, is pruned, and comes again: the
  * word is what the second has read, but the first is not who it was. */
-static const char *story_of_one_who_comes_again(enum world_mutant mutant)
+static const char *story_of_one_who_comes_again(const char *mutant)
 {
 	struct world_bounds bounds = { .sessions = 4, .rounds = { 0, 2, 1, 1, 1 }, .asleep = 1, .mutant = mutant };
 
@@ -444,15 +444,15 @@ static const char *story_of_one_who_comes_again(enum world_mutant mutant)
 	steps_until(4, first_is_pruned);
 	for (unsigned i = 0; i < 30 && top() != 1 && world_may_step(1); i++)
 		world_make((struct world_move){ .actor = 1 });
-	cr_assert_eq(top() == 1, mutant == MUTANT_AT_ONCE);
+	cr_assert_eq(top() == 1, mutant != NULL);
 	world_make((struct world_move){ .actor = 2 });
 	return to_the_end();
 }
 
 Test(gate_model, a_pruned_record_waits_until_the_count_has_moved)
 {
-	const char *wrong = story_of_one_who_comes_again(MUTANT_NONE);
+	const char *wrong = story_of_one_who_comes_again(NULL);
 
 	cr_assert_null(wrong, "%s", wrong);
-	cr_assert_not_null(story_of_one_who_comes_again(MUTANT_AT_ONCE));
+	cr_assert_not_null(story_of_one_who_comes_again("AT_ONCE"));
 }

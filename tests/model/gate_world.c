@@ -269,7 +269,7 @@ static struct world_move *agent_moves(struct world_move *at)
 		at = add(at, WORK, world.give_slot, GIVE); /* the agent before may have done so, or not */
 	if (world.expired)
 		return add(at, WORK, 0, LAPSE_BEGIN);
-	if (world.closing == 2 && world_bounds.mutant != MUTANT_REOPEN)
+	if (world.closing == 2 && !MUTANT(REOPEN))
 		return add(at, WORK, 0, BEGIN); /* the agent before had proposed the release already */
 	at = claim_moves(at, owner);
 	if (owner == GATE_AGENT && (!world.closing || world.closing == 2) && (!world.asked || gate_top(G)))

@@ -17,36 +17,34 @@
 #define WORLD_SESSIONS 4u
 #define WORLD_LOG 28u
 
-/* Mistakes that a run may plant: in the steps, or in what session and agent do with them. */
-enum world_mutant {
-	MUTANT_NONE,
-	MUTANT_NO_HELP,      /* who is chosen waits for the releaser */
-	MUTANT_LATE_WAKE,    /* the wake comes after the swap */
-	MUTANT_SWEEP_FIRST,  /* a dead session's gates before its records */
-	MUTANT_ONE_LOOK,     /* no second look at the word while choosing */
-	MUTANT_AT_ONCE,      /* a pruned record is used again under the same count */
-	MUTANT_LAPSE_LATE,   /* a lapsed gate before its owner's record */
-	MUTANT_EARLY_CHECK,  /* the lease is looked at before the swap */
-	MUTANT_NO_HOLDS,     /* nobody looks whether the gate is still his after he has read its terms */
-	MUTANT_NO_VOID,      /* closing leaves an older choice in force */
-	MUTANT_UNDRAINED,    /* the release is proposed when the gate is closing, not when it is drained */
-	MUTANT_REOPEN,       /* a new agent opens a gate whose release was proposed */
-	MUTANT_CLOSE_HANGS,  /* closing goes on until the owner has let go */
-	MUTANT_GIVE_ONCE,    /* a gate that was given already counts as lost */
-	MUTANT_GIVE_ALWAYS,  /* a gate is given again whatever its count */
-	MUTANT_GIVE_DEAD,    /* what was to be given to a dead session is not dropped before the sweep */
-	MUTANT_FORGET_DIED,  /* who declines forgets that an owner died */
-	MUTANT_LATE_FREES,   /* a grant that comes too late is released, as if somebody had looked at it */
-	MUTANT_GONE_SOON,    /* who is GONE counts as out of the line two counts later */
-	MUTANT_KEEP_DIED,    /* a delegation begins with what the one before left of a death */
-	MUTANT_NO_SERIAL,    /* nobody looks whether the gate still serves the same key */
-	MUTANT_WATCH_ON,     /* who comes behind one who watches leaves it to be handed over by the word */
-	MUTANT_BURY_WATCH,   /* a dead session's record goes on watching */
-	MUTANT_LAPSE_WATCH,  /* a lapsed gate that was handed over by the word: its owner's record is left as it is */
-	MUTANT_WATCH_LOW,    /* who watches takes any acquisition of his session for his */
-	MUTANT_NO_DOUBT,     /* who finds an offer looks at the record at once */
-	MUTANT_BURY_EXPECTS, /* a dead session's record goes before what it had taken is found out */
-};
+/* Mistakes that a run may plant, in the steps or in what session and agent do with them; world_bounds.mutant names one:
+ *   NO_HELP       who is chosen waits for the releaser
+ *   LATE_WAKE     the wake comes after the swap
+ *   SWEEP_FIRST   a dead session's gates before its records
+ *   ONE_LOOK      no second look at the word while choosing
+ *   AT_ONCE       a pruned record is used again under the same count
+ *   LAPSE_LATE    a lapsed gate before its owner's record
+ *   EARLY_CHECK   the lease is looked at before the swap
+ *   NO_HOLDS      nobody looks whether the gate is still his after he has read its terms
+ *   NO_VOID       closing leaves an older choice in force
+ *   UNDRAINED     the release is proposed when the gate is closing, not when it is drained
+ *   REOPEN        a new agent opens a gate whose release was proposed
+ *   CLOSE_HANGS   closing goes on until the owner has let go
+ *   GIVE_ONCE     a gate that was given already counts as lost
+ *   GIVE_ALWAYS   a gate is given again whatever its count
+ *   GIVE_DEAD     what was to be given to a dead session is not dropped before the sweep
+ *   FORGET_DIED   who declines forgets that an owner died
+ *   LATE_FREES    a grant that comes too late is released, as if somebody had looked at it
+ *   GONE_SOON     who is GONE counts as out of the line two counts later
+ *   KEEP_DIED     a delegation begins with what the one before left of a death
+ *   NO_SERIAL     nobody looks whether the gate still serves the same key
+ *   WATCH_ON      who comes behind one who watches leaves it to be handed over by the word
+ *   BURY_WATCH    a dead session's record goes on watching
+ *   LAPSE_WATCH   a lapsed gate that was handed over by the word: its owner's record is left as it is
+ *   WATCH_LOW     who watches takes any acquisition of his session for his
+ *   NO_DOUBT      who finds an offer looks at the record at once
+ *   BURY_EXPECTS  a dead session's record goes before what it had taken is found out
+ */
 
 struct world_bounds {
 	uint8_t sessions;
@@ -59,7 +57,7 @@ struct world_bounds {
 	uint8_t twins;                      /* sessions 1 and 2 are two threads of session 1 */
 	uint8_t asleep;                     /* so many sleep in the line when it begins, and the last session is inside */
 	uint8_t kills, stops, agent_kills, closes, lapses;
-	enum world_mutant mutant;
+	const char *mutant; /* NULL: none */
 };
 
 struct world_actor {

@@ -25,7 +25,7 @@ static void agent_bury(struct world_actor *a, const struct gate_view *v)
 
 	if (gate_retire_record(v, a->which, a->which, &gate) != GATE_DONE)
 		return;
-	a->pc = world_bounds.mutant == MUTANT_SWEEP_FIRST ? ROUSE : SWEEP;
+	a->pc = MUTANT(SWEEP_FIRST) ? ROUSE : SWEEP;
 	a->owner = 1;
 }
 
@@ -35,7 +35,7 @@ static void agent_sweep(struct world_actor *a, const struct gate_view *v)
 
 	if (gate_sweep(v, a->which, GATE_DIED, &at, 1) == 0 && at == 1)
 		return; /* once more */
-	a->pc = world_bounds.mutant == MUTANT_SWEEP_FIRST ? BURY : ROUSE;
+	a->pc = MUTANT(SWEEP_FIRST) ? BURY : ROUSE;
 	a->owner = 1;
 }
 
@@ -83,7 +83,7 @@ static void agent_close(struct world_actor *a, const struct gate_view *v)
 		return;
 	}
 	a->pc = IDLE;
-	if (next == GATE_DONE || world_bounds.mutant == MUTANT_UNDRAINED) {
+	if (next == GATE_DONE || MUTANT(UNDRAINED)) {
 		drained();
 		a->pc = BEGIN;
 	}
@@ -105,7 +105,7 @@ static void agent_begins_delegation(struct world_actor *a, const struct gate_vie
 
 static void agent_lapse(struct world_actor *a, const struct gate_view *v)
 {
-	bool late = world_bounds.mutant == MUTANT_LAPSE_LATE;
+	bool late = MUTANT(LAPSE_LATE);
 	enum gate_next next;
 
 	switch ((enum pc)a->pc) {
@@ -168,7 +168,7 @@ static void answer(const struct world_actor *a)
 	s->incarnation = world.give_incarnation;
 	s->pc = CHECK;
 	if (s->late)
-		s->pc = world_bounds.mutant == MUTANT_LATE_FREES ? FAST_RELEASE : DECLINE;
+		s->pc = MUTANT(LATE_FREES) ? FAST_RELEASE : DECLINE;
 }
 
 void world_agent_call(struct world_actor *a)
@@ -246,7 +246,7 @@ void world_agent_begin(uint8_t pc, uint8_t which)
 
 	world_actor_begin(a, pc);
 	a->which = which;
-	if (pc == BURY && world_bounds.mutant == MUTANT_SWEEP_FIRST)
+	if (pc == BURY && MUTANT(SWEEP_FIRST))
 		a->pc = SWEEP;
 	if (pc == CLOSE && !world.closing) {
 		world.closing = 1;
@@ -262,7 +262,7 @@ void world_agent_begin(uint8_t pc, uint8_t which)
 	if (pc == CLAIM_DROP || pc == BURY) {
 		world.asked &= (uint8_t) ~(1u << which);
 		/* Before the sweep: given after it, the gate would be the dead session's for good. */
-		if (world.give_slot == which && world_bounds.mutant != MUTANT_GIVE_DEAD)
+		if (world.give_slot == which && !MUTANT(GIVE_DEAD))
 			world.give_slot = 0;
 	}
 }

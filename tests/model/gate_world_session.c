@@ -76,13 +76,13 @@ static void check(struct world_actor *a, uint32_t me)
 	if (a->which) {
 		uint64_t incarnation = atom_load_acquire(&world.terms[GATE].incarnation);
 
-		good = incarnation == a->incarnation || world_bounds.mutant == MUTANT_NO_HOLDS ||
+		good = incarnation == a->incarnation || MUTANT(NO_HOLDS) ||
 		       gate_holds(&world.gates[GATE], slot_of(me), a->place.count);
 		a->incarnation = incarnation;
 	}
-	if (world_bounds.rekeys && world_bounds.mutant != MUTANT_NO_SERIAL)
+	if (world_bounds.rekeys && !MUTANT(NO_SERIAL))
 		good = good && atom_load_acquire(&world.terms[GATE].serial) == a->serial;
-	if (world_bounds.mutant != MUTANT_EARLY_CHECK && world_bounds.lapses)
+	if (!MUTANT(EARLY_CHECK) && world_bounds.lapses)
 		good = good && !atom_load_acquire(&world.expired);
 	a->pass.gate = GATE;
 	a->pass.slot = slot_of(me);
@@ -94,7 +94,7 @@ static void check(struct world_actor *a, uint32_t me)
 /* … then whose lease that was. */
 static void check_life(struct world_actor *a, uint32_t me)
 {
-	if (world_bounds.mutant == MUTANT_EARLY_CHECK || !world_bounds.lapses || atom_load_acquire(&world.incarnation) == a->incarnation)
+	if (MUTANT(EARLY_CHECK) || !world_bounds.lapses || atom_load_acquire(&world.incarnation) == a->incarnation)
 		world_session_enter(a, me);
 	else
 		a->pc = DECLINE;

@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which mutant is alive in this process: PAXSHM_MUTANT=n, 0 or nothing: none. See lib/base/mutant.h. */
+/* The mutant that is alive in this process: PAXSHM_MUTANT=NAME. See lib/base/mutant.h. */
 #include <stdlib.h>
 
 #include "lib/base/mutant.h"
 
 #ifdef PAXSHM_MUTANTS
-int paxshm_mutant;
+const char *paxshm_mutant;
 
 __attribute__((constructor)) static void choose(void)
 {
-	const char *n = getenv("PAXSHM_MUTANT");
-
-	paxshm_mutant = n ? atoi(n) : 0;
+	paxshm_mutant = getenv("PAXSHM_MUTANT");
 }
 #endif

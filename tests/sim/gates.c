@@ -139,7 +139,7 @@ static bool find_gate(struct sim *s, struct client *c, struct thread *t)
 
 static bool same_key(struct sim *s, const struct client *c, const struct thread *t)
 {
-	return atom_load_seq_cst(&terms_of(s, c, t)->serial) == t->serial || MUTANT(311);
+	return atom_load_seq_cst(&terms_of(s, c, t)->serial) == t->serial || MUTANT(GATE_SERIAL_UNCHECKED);
 }
 
 /* ---- places in line: few, so that they are used again soon ---- */
@@ -481,7 +481,7 @@ static bool step_lease(struct sim *s, struct client *c, struct thread *t)
 		return next(t, STEP_DECLINE);
 	}
 	rc = atom_load_acquire(&terms->incarnation) == t->incarnation ? lease_look(s, c, t->incarnation) : -ESTALE;
-	if (rc && !(MUTANT(261) && !t->waited)) {
+	if (rc && !(MUTANT(NO_CHECK_AFTER_SWAP) && !t->waited)) {
 		sim_mark(s, rc == -ESTALE ? MARK_DECLINED_LIFE : MARK_DECLINED_LEASE);
 		return next(t, STEP_DECLINE);
 	}

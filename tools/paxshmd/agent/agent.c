@@ -88,7 +88,7 @@ static void start(struct agent *a)
 	a->started = true;
 	leases_publish_inherited(a);
 	message_take_over(a);
-	if (MUTANT(191))
+	if (MUTANT(INSTALL_NOT_RESUMED))
 		a->state.header->installing = 0;
 	if (snapshot_installing(a))
 		snapshot_receive_install(a);

@@ -38,7 +38,7 @@ static void tell_others(struct agent *a, const struct command *c, bool ours)
 		names_changed(a, c);
 	else if (c->kind == COMMAND_ACQUIRE && !ours)
 		cluster_wanted_elsewhere(a, c);
-	else if (c->kind == COMMAND_CANCEL && !ours && !MUTANT(85))
+	else if (c->kind == COMMAND_CANCEL && !ours && !MUTANT(CANCEL_LEAVES_READERS))
 		cluster_waiter_left(a, c);
 	else if (c->kind == COMMAND_SWEEP)
 		cluster_swept(a, c);

@@ -105,7 +105,7 @@ static const char *attach(struct agent *a, const struct agent_segments *segments
 	if (!wrong)
 		a->gates = arena_view(segments->arena, segments->tables);
 	a->names = tables_names(segments->tables);
-	if (!wrong && tables_level(segments->tables) > level_own(a) && !MUTANT(429))
+	if (!wrong && tables_level(segments->tables) > level_own(a) && !MUTANT(OLD_AGENT_TAKES_NEWER_TABLES))
 		wrong = "this paxshmd is too old for what the cluster uses";
 	if (!wrong && !fresh)
 		take_over(a);

@@ -10,7 +10,7 @@ struct wire_hello agent_hello(const struct agent *a)
 
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
 		id = hash_mix(id ^ a->state.header->voters.voters[i]);
-	if (!MUTANT(381)) {
+	if (!MUTANT(ANY_LEASE_SETTINGS)) {
 		id = hash_mix(id ^ a->config.leader_lease_ns);
 		id = hash_mix(id ^ a->config.host_lease_ns);
 		id = hash_mix(id ^ a->config.drift_ppm);

@@ -82,7 +82,7 @@ void incarnation_tick(struct agent *a)
 			CHANGE(p->invalidate_at, 0);
 			commands_begin_incarnation(a);
 		} else {
-			if (!MUTANT(301))
+			if (!MUTANT(LOCKS_SURVIVE_DOWN))
 				host_lock_invalidate(a, lock);
 			CHANGE(p->invalidate_at, lock + 1);
 		}

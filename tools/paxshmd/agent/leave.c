@@ -34,7 +34,7 @@ static void ask_to_end(struct agent *a)
 		return;
 	/* Locks that the cluster grants to this host later reach no program without a lease; they end with the
 	 * incarnation. */
-	if (!a->leases.renounced && may_hold_locks(a) && !MUTANT(352))
+	if (!a->leases.renounced && may_hold_locks(a) && !MUTANT(LEAVE_WITH_LOCKS))
 		return;
 	leases_renounce(a);
 	w = agent_frame_begin(a, MSG_LEFT);

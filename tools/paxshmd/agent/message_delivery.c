@@ -205,7 +205,7 @@ static int put_batch(struct agent *a, uint32_t slot, const struct stored_message
 	for (uint32_t at = 0; at < batch->len; ++*delivered) {
 		int rc = *delivered < MESSAGE_BATCH && message_batch_next(batch, &at, part) ? put(a, slot, part) : -EINVAL;
 
-		if (rc && !MUTANT(435))
+		if (rc && !MUTANT(BATCH_PASSES_REFUSAL))
 			return rc;
 	}
 	return 0;
@@ -240,7 +240,7 @@ struct message_delivery message_deliver(struct agent *a, const struct message_ta
 	d.by.opened = a->state.sessions[slot].opened;
 	if (stored->call)
 		a->messaging.callers[slot].hosts[stored->host / 64] |= 1ull << stored->host % 64;
-	tell_receiver(a, slot, t->is_batch && !MUTANT(436) ? d.delivered : 1);
+	tell_receiver(a, slot, t->is_batch && !MUTANT(BATCH_WAKES_ONE) ? d.delivered : 1);
 	return d;
 }
 
@@ -405,11 +405,11 @@ static void post(struct agent *a, const struct message_request *m, struct messag
 	int host = t->to == MESSAGE_TO_HOLDER ? host_of_lock(a, t->key, t->key_len) : (int)m->host;
 	struct message_delivery d = { .result = host };
 
-	if (p && MUTANT(431))
+	if (p && MUTANT(REDELIVER_TAKEN))
 		move(p, message_call_number(m->call), MESSAGE_TAKEN, posted);
 	else if (p)
 		message_delivered(a, m->call, MESSAGE_TAKEN, &(struct message_delivery){ .result = -ETIMEDOUT });
-	if (MUTANT(437))
+	if (MUTANT(REDELIVER_DELIVERED))
 		move(&a->messaging.boxes[message_call_session(m->call)]->places[message_call_place(m->call)], message_call_number(m->call), MESSAGE_ANSWERED, posted);
 	p = place_of(a, m->call, posted);
 	if (!p || !move(p, message_call_number(m->call), posted, MESSAGE_TAKEN))

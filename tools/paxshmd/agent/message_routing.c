@@ -160,7 +160,7 @@ void message_tell_link_down(struct agent *a, uint16_t host)
 	struct message_hosts *senders = &a->messaging.relayed[host];
 
 	for (uint16_t to = 1; to < HOSTS_MAX; to++)
-		if (senders->hosts[to / 64] >> to % 64 & 1 && !MUTANT(433))
+		if (senders->hosts[to / 64] >> to % 64 & 1 && !MUTANT(BROKEN_ROUTE_UNTOLD))
 			send_way_broken(a, to, to, host);
 	memset(senders, 0, sizeof(*senders));
 }
@@ -240,7 +240,7 @@ void message_send_gone(struct agent *a, uint16_t to, const struct message_receiv
 /* One way is remembered for each host: calls that came another way before will get no reply. */
 static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
 {
-	if (a->messaging.back[from] != link && !MUTANT(434))
+	if (a->messaging.back[from] != link && !MUTANT(FORMER_ROUTE_UNTOLD))
 		send_way_broken(a, a->messaging.back[from], from, a->config.self);
 	a->messaging.back[from] = link;
 }

@@ -33,7 +33,7 @@ static void drop_request(struct agent *a, uint32_t i, bool died)
 		name_holder_died(a, lock);
 	request_unlink(a, i);
 	request_free(a, i);
-	if (!(MUTANT(84) && shared))
+	if (!(MUTANT(DEAD_SHARER_NO_SETTLE) && shared))
 		settle_lock(a, lock);
 	agent_commit(a);
 }

@@ -62,7 +62,7 @@ static void holder(struct agent *a, uint32_t slot, const struct ring_request *r)
 	if (!i)
 		session_answer(a, slot, r->call, -ENOSPC);
 	else
-		request_query(a, i, r->flags & REQUEST_LINEARIZABLE && !MUTANT(331) ? QUERY_INDEX : QUERY_LOOK);
+		request_query(a, i, r->flags & REQUEST_LINEARIZABLE && !MUTANT(READ_WITHOUT_INDEX) ? QUERY_INDEX : QUERY_LOOK);
 }
 
 static void release(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -71,8 +71,8 @@ static void release(struct agent *a, uint32_t slot, const struct ring_request *r
 	uint32_t gen = (uint32_t)(r->claim >> 32);
 	uint32_t lock;
 
-	if (i == 0 || i > a->state.header->requests_high || (a->state.requests[i].gen != gen && !MUTANT(71)) ||
-	    (a->state.requests[i].session != slot && !MUTANT(171)) || a->state.requests[i].state != REQUEST_SHARING) {
+	if (i == 0 || i > a->state.header->requests_high || (a->state.requests[i].gen != gen && !MUTANT(RELEASE_ANY_GENERATION)) ||
+	    (a->state.requests[i].session != slot && !MUTANT(RELEASE_ANY_SESSION)) || a->state.requests[i].state != REQUEST_SHARING) {
 		session_answer(a, slot, r->call, -ESTALE);
 		return;
 	}
@@ -305,9 +305,9 @@ void session_mapped(struct agent *a, const struct agent_event *e)
 		return;
 	}
 	ring_publish_head(e->rings, s->head);
-	if (!MUTANT(92))
+	if (!MUTANT(OWED_ANSWERS_LOST))
 		ring_publish_tail(e->rings, s->tail);
-	for (uint32_t call = 0; call < RING_CALLS && !MUTANT(91); call++)
+	for (uint32_t call = 0; call < RING_CALLS && !MUTANT(OWED_WAKES_LOST); call++)
 		session_ring(a, e->slot, call);
 	atom_or_seq_cst(&a->arena->pending[e->slot / 64], 1ull << e->slot % 64);
 	a->sessions.more_requests = true;
@@ -325,7 +325,7 @@ void session_gone(struct agent *a, uint32_t slot)
 	}
 	/* Its last requests count: one may be a release or a close. One ringful only: what follows was written by
 	 * another process. */
-	if (s->state == SESSION_OPEN && a->completions.rings[slot] && !MUTANT(73))
+	if (s->state == SESSION_OPEN && a->completions.rings[slot] && !MUTANT(LAST_REQUESTS_UNREAD))
 		take_requests(a, slot, false);
 	if (s->state == SESSION_ENDING)
 		return; /* it was closed properly */

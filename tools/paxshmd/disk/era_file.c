@@ -130,7 +130,7 @@ static int write_at(int fd, const void *bytes, size_t len, int place)
 		return -errno;
 	if ((size_t)n < len)
 		return -ENOSPC;
-	return fdatasync(fd) && !MUTANT(182) ? -errno : 0;
+	return fdatasync(fd) && !MUTANT(FAILED_SYNC_COUNTS) ? -errno : 0;
 }
 
 /* Under another name first, so that there is never an empty file. Later writes need no more room on the disk. */

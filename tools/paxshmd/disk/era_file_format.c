@@ -54,10 +54,17 @@ bool era_file_decode(const unsigned char bytes[ERA_ENTRY_BYTES], struct era_entr
 		ours = false;
 	size_t hashed = r.at;
 
-	if (!ours || (get_u64(&r) != hash_bytes(magic, bytes, hashed) && !MUTANT(231)))
+	if (!ours || (get_u64(&r) != hash_bytes(magic, bytes, hashed) && !MUTANT(TORN_ENTRY_BELIEVED)))
 		return false;
 	*ret = found;
 	return true;
+}
+
+static bool is_newer(const struct era_entry *a, const struct era_entry *b)
+{
+	if (MUTANT(OLDER_ENTRY_READ))
+		return a->writes <= b->writes;
+	return a->writes > b->writes;
 }
 
 int era_file_newest(const unsigned char *file, size_t len, struct era_entry *ret)
@@ -66,7 +73,7 @@ int era_file_newest(const unsigned char *file, size_t len, struct era_entry *ret
 	struct era_entry r;
 
 	for (int place = 0; place < 2 && len >= (size_t)place * ERA_FILE_PLACE + ERA_ENTRY_BYTES; place++) {
-		if (!era_file_decode(file + (size_t)place * ERA_FILE_PLACE, &r) || (newest >= 0 && (r.writes <= ret->writes) != MUTANT(232)))
+		if (!era_file_decode(file + (size_t)place * ERA_FILE_PLACE, &r) || (newest >= 0 && !is_newer(&r, ret)))
 			continue;
 		*ret = r;
 		newest = place;

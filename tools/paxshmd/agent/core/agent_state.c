@@ -152,7 +152,7 @@ static bool votes_at_first(const struct agent_config *c)
 {
 	for (uint32_t i = 0; i < c->n_voters; i++)
 		if (c->voters[i] == c->self)
-			return c->founding || MUTANT(41);
+			return c->founding || MUTANT(NEW_STATE_VOTES);
 	return false;
 }
 

@@ -57,7 +57,7 @@ void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock
 	if (outcome == LOCK_QUEUED && l->state == HOST_LOCK_ACQUIRING) {
 		CHANGE(l->queued, 1);
 		host_lock_publish_gate(a, i); /* the row may be a new one since this host had the lock */
-		if (MUTANT(287) && c->mode == LOCK_MODE_PR) {
+		if (MUTANT(READER_WITHOUT_GRANT) && c->mode == LOCK_MODE_PR) {
 			CHANGE(l->mode, LOCK_MODE_PR);
 			CHANGE(l->state, HOST_LOCK_DELEGATED);
 		}
@@ -90,7 +90,7 @@ void cluster_cancel_applied(struct agent *a, const struct command *c)
 		return;
 	/* No command of this host about the key is under way behind the CANCEL. So a grant in the table came before it,
 	 * perhaps unseen in a snapshot. */
-	if (is_granted_here(a, t, row) && !MUTANT(82)) {
+	if (is_granted_here(a, t, row) && !MUTANT(CANCEL_GRANTED_WAIT)) {
 		cluster_granted(a, c->names, row);
 		return;
 	}
@@ -240,7 +240,7 @@ void host_lock_invalidate(struct agent *a, uint32_t i)
 
 	if (!l->key_len)
 		return;
-	while (l->sharers && !MUTANT(302)) {
+	while (l->sharers && !MUTANT(SHARES_SURVIVE_DOWN)) {
 		uint32_t sharer = l->sharers;
 
 		request_unlink(a, sharer);

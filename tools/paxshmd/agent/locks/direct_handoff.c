@@ -35,7 +35,7 @@ static bool is_delegated_to(const struct agent *a, uint32_t row, uint16_t host, 
 {
 	struct lock_value v = table_value(a->tables, row);
 
-	return v.host == host && (v.delegation == delegation || MUTANT(316));
+	return v.host == host && (v.delegation == delegation || MUTANT(LATE_HANDOFF_BELIEVED));
 }
 
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release)
@@ -76,7 +76,7 @@ uint32_t handoff_received(struct agent *a, uint16_t from, struct reader *r)
 	const struct table_wait *next = handoff_next(a, row);
 	uint8_t state = i ? host_lock_of(a, i)->state : HOST_LOCK_NONE;
 
-	if ((state != HOST_LOCK_ACQUIRING && !(MUTANT(86) && state == HOST_LOCK_CANCELLING)) || !next || next->host != a->config.self ||
+	if ((state != HOST_LOCK_ACQUIRING && !(MUTANT(HANDOFF_AFTER_CANCEL) && state == HOST_LOCK_CANCELLING)) || !next || next->host != a->config.self ||
 	    !is_delegated_to(a, row, from, hold.delegation))
 		return 0;
 	hold.base = table_value(a->tables, row).base + used;

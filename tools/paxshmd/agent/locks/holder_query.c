@@ -35,7 +35,7 @@ static bool must_release_unused(const struct agent *a, const struct request *r, 
 {
 	struct lock_value v = host_lock_value(a, &a->state.locks[r->lock]);
 
-	if (!v.holders || MUTANT(332))
+	if (!v.holders || MUTANT(ASK_ONE_SHARER))
 		return false;
 	return v.holders > 1 || r->flags & REQUEST_LINEARIZABLE || tables_wait(a->tables, v.holder)->host != host;
 }

@@ -111,7 +111,7 @@ static bool published_another(const struct agent *a, uint32_t i)
 {
 	const struct name_row *p = name_published(a, i);
 
-	return p && p->token && !a->state.requests[a->state.locks[i].head].stage && !MUTANT(426);
+	return p && p->token && !a->state.requests[a->state.locks[i].head].stage && !MUTANT(PUBLISH_AFTER_GIVING_UP);
 }
 
 enum settled name_settle(struct agent *a, uint32_t i)
@@ -120,7 +120,7 @@ enum settled name_settle(struct agent *a, uint32_t i)
 
 	if (!leases_valid(a))
 		return SETTLED; /* another host may have it; a renewed lease settles all */
-	if ((!l->shared_tokens || MUTANT(421)) && l->head && !published_another(a, i))
+	if ((!l->shared_tokens || MUTANT(TWO_PROGRAMS_ONE_NAME)) && l->head && !published_another(a, i))
 		grant_oldest(a, i);
 	if (!l->sharers)
 		return SETTLE_RELEASE;

@@ -67,7 +67,7 @@ static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const st
 	if (!agent_registered(a) || !l || l->state != HOST_LOCK_DELEGATED || !l->sharers)
 		return -ESTALE;
 	holder = a->state.requests[l->sharers].session;
-	if (report->token ? report->token != name_token(l) && !MUTANT(424) : holder != slot)
+	if (report->token ? report->token != name_token(l) && !MUTANT(REPLACED_PROGRAM_PUBLISHES) : holder != slot)
 		return -ESTALE;
 	if (user_of(a, holder) != user_of(a, slot))
 		return -EPERM;
@@ -121,7 +121,7 @@ static void issue_report(struct agent *a, uint32_t slot, uint32_t request, const
 	struct command c = { .kind = COMMAND_REPORT, .report.address = report->address };
 	struct name_row *row = &c.report.row;
 
-	if (report->state == NAME_STARTING && !MUTANT(422))
+	if (report->state == NAME_STARTING && !MUTANT(RESTART_KEEPS_TOKEN))
 		CHANGE(l->shared_tokens, l->shared_tokens + 1);
 	row->delegation = l->delegation;
 	row->token = name_token(l);

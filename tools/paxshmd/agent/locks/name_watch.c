@@ -90,7 +90,7 @@ void names_changed(struct agent *a, const struct command *c)
 {
 	uint32_t i = c->key_len ? host_lock_find(a, true, c->key, c->key_len) : 0;
 
-	if (c->kind == COMMAND_SWEEP && !MUTANT(423))
+	if (c->kind == COMMAND_SWEEP && !MUTANT(WATCHERS_UNTOLD))
 		swept(a, c->row);
 	if (!i)
 		return;

@@ -192,7 +192,7 @@ void request_unlink(struct agent *a, uint32_t i)
 		l->queries = r->next;
 	else if (r->state == REQUEST_WATCHING || r->state == REQUEST_REPORTING)
 		l->watches = r->next;
-	else if (!(MUTANT(34) && a->state.sessions[r->session].state == SESSION_ENDING))
+	else if (!(MUTANT(DEAD_SHARER_COUNTS) && a->state.sessions[r->session].state == SESSION_ENDING))
 		l->sharers = r->next;
 	if (r->state == REQUEST_WAITING) {
 		l->n_waiting--;

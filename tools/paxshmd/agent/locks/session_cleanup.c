@@ -84,7 +84,7 @@ bool cleanup_records_free(struct agent *a, uint32_t slot)
 	uint32_t first = (slot - 1) * a->tables->records_each + 1;
 	bool all = true;
 
-	for (uint32_t r = first; r < first + a->tables->records_each && !MUTANT(401); r++) {
+	for (uint32_t r = first; r < first + a->tables->records_each && !MUTANT(REUSE_LINKED_RECORDS); r++) {
 		enum gate_next next = forget_record(a, r);
 
 		if (next != GATE_DONE) {
@@ -110,9 +110,9 @@ bool cleanup_session(struct agent *a, uint32_t slot, bool died)
 	struct session_record *s = &a->state.sessions[slot];
 	uint32_t at = MAX(s->sweep_at, 1u), end, gate;
 
-	if (MUTANT(31))
+	if (MUTANT(NO_GATE_SWEEP))
 		return true;
-	if (!s->sweep_at && !MUTANT(32))
+	if (!s->sweep_at && !MUTANT(SWEEP_BEFORE_RECORDS))
 		clean_records(a, slot);
 	end = MIN(a->state.header->locks_high, at + GATES_A_TURN - 1);
 	/* A gate whose word changed meanwhile is tried again, here or in the next turn. */

@@ -31,9 +31,9 @@ static bool may_share(struct agent *a, uint32_t i)
 
 	if (!r || r->mode != LOCK_MODE_PR || l->shared_tokens == LOCK_SHARED_RANGE)
 		return false;
-	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns && !MUTANT(286))
+	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns && !MUTANT(READER_PASSES_LOCAL_WRITER))
 		return false;
-	return !l->remote_since_ns || !l->shared_tokens || since_ns <= l->remote_since_ns || MUTANT(285);
+	return !l->remote_since_ns || !l->shared_tokens || since_ns <= l->remote_since_ns || MUTANT(READER_PASSES_REMOTE_WRITER);
 }
 
 static void grant_oldest(struct agent *a, uint32_t i)
@@ -90,7 +90,7 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 
 	delegation_note_remote_waiters(a, i);
 	agent_commit(a);
-	if (!leases_valid(a) && !MUTANT(262))
+	if (!leases_valid(a) && !MUTANT(SHARE_WITHOUT_LEASE))
 		return SETTLED; /* a renewed lease settles all locks */
 	for (unsigned n = 0; may_share(a, i) || oldest_tries_in_vain(a, i); n++) {
 		if (n == GROUP_REQUESTS) /* other locks have their turn */
@@ -100,7 +100,7 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 		else
 			grant_oldest(a, i);
 	}
-	if (l->sharers && !(MUTANT(284) && l->remote_since_ns))
+	if (l->sharers && !(MUTANT(RELEASE_WHILE_SHARED) && l->remote_since_ns))
 		return settle_held(a, i);
 	if (!l->head && !gate_has_waiters(a, i) && !l->remote_since_ns && !l->release_unused && reuse_keep_pays(a, l))
 		return SETTLED;

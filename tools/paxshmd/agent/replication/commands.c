@@ -44,7 +44,7 @@ uint64_t command_issue(struct agent *a, struct command *c)
 	ASSERT(w.ok);
 	place->len = (uint16_t)w.len;
 	place->kind = c->kind;
-	if (MUTANT(321))
+	if (MUTANT(NUMBER_NOT_UNDONE))
 		p->next_number = number + 1;
 	else
 		CHANGE(p->next_number, number + 1);
@@ -168,7 +168,7 @@ static void accept(struct agent *a, const struct command *c, const void *bytes, 
 		len = encode_void(instead, c);
 		bytes = instead;
 	}
-	if (MUTANT(21) && c->number <= a->commands.accepted[c->host].number)
+	if (MUTANT(APPLY_TWICE) && c->number <= a->commands.accepted[c->host].number)
 		pending_append(a, bytes, len);
 	if (c->number == a->commands.accepted[c->host].number + 1 && pending_append(a, bytes, len))
 		a->commands.accepted[c->host].number++;

@@ -21,7 +21,7 @@ void consensus_begin(struct agent *a)
 		.value_max = c->limits.value_max,
 		.heartbeat_ns = c->heartbeat_ns,
 		.leader_lease_ns = c->leader_lease_ns,
-		.drift_ppm = MUTANT(123) ? c->drift_ppm : drift_bound(c->drift_ppm),
+		.drift_ppm = MUTANT(IGNORE_CLOCK_SLEW) ? c->drift_ppm : drift_bound(c->drift_ppm),
 		.life = a->state.header->nonce,
 		.seed = c->seed,
 	};

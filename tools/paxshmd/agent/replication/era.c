@@ -42,6 +42,13 @@ static bool takes_part(const struct agent *a)
 	return agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || !desired_voters_has_self(a));
 }
 
+static bool has_voted_in(const struct agent *a, uint32_t era)
+{
+	if (MUTANT(REVOTE_IN_SAME_ERA))
+		return era < a->state.header->era_voted;
+	return era <= a->state.header->era_voted;
+}
+
 static bool knows_record(const struct agent *a)
 {
 	return a->state.header->era_voted != NEVER;
@@ -57,7 +64,7 @@ static uint64_t majority(const struct agent *a)
 /* Whether the disk says that this state may vote in this era. If not, it is written. */
 static bool is_recorded(struct agent *a, uint32_t era)
 {
-	if (a->state.header->era_recorded > era || MUTANT(44))
+	if (a->state.header->era_recorded > era || MUTANT(VOTE_BEFORE_ERA_FILE))
 		return true;
 	a->eras.wanted = MAX(a->eras.wanted, era);
 	a->eras.write |= a->eras.writing <= era;
@@ -69,7 +76,7 @@ bool era_list_is_recorded(struct agent *a, uint32_t era)
 	bool has_list = a->state.header->voters_recorded == a->state.header->voters.version + 1;
 
 	a->eras.write |= !has_list && !a->eras.writing;
-	return is_recorded(a, era) && (has_list || MUTANT(211));
+	return is_recorded(a, era) && (has_list || MUTANT(VOTERS_KNOWN_FROM_MEMORY));
 }
 
 bool era_may_vote(struct agent *a, uint64_t ballot)
@@ -91,7 +98,7 @@ static void write_record(struct agent *a)
 	action->era = MAX(a->eras.wanted, (uint32_t)(a->state.header->era_recorded ? a->state.header->era_recorded - 1 : 0));
 	action->history = a->state.header->history;
 	a->eras.voters_written = a->state.header->voters;
-	if (MUTANT(392)) {
+	if (MUTANT(ERA_WITH_CONFIGURED_VOTERS)) {
 		a->eras.voters_written.n = a->config.n_voters;
 		memcpy(a->eras.voters_written.voters, a->config.voters, sizeof(a->config.voters));
 	}
@@ -105,7 +112,7 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 	bool is_ours = a->eras.writing != 0; /* else an earlier process had it written */
 
 	a->eras.writing = 0;
-	if (error && !MUTANT(181)) {
+	if (error && !MUTANT(FAILED_WRITE_COUNTS)) {
 		a->eras.pause_ns = MIN(MAX(2 * a->eras.pause_ns, NS_PER_S), RETRY_MAX_NS);
 		a->eras.write_ns = a->now_ns + a->eras.pause_ns;
 		a->eras.write = true;
@@ -129,7 +136,7 @@ static void keep_record(struct agent *a)
 	if (a->paxos.config.votes)
 		is_recorded(a, present_era(a));
 	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
-	if ((a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history) || (MUTANT(40) && !knows_record(a) && p->history))
+	if ((a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history) || (MUTANT(NEW_DISK_BEGINS_ERA) && !knows_record(a) && p->history))
 		CHANGE(p->era_voted, present_era(a));
 	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded && !a->eras.writing)
 		a->eras.write = true;
@@ -208,7 +215,7 @@ void era_renounce(struct agent *a, const char *why)
 
 	agent_log(a, LOG_WARNING, "event=voter.leaves era=%u text=\"%s\"", present_era(a), why);
 	CHANGE(a->state.header->votes, 0);
-	if (!MUTANT(383))
+	if (!MUTANT(RENOUNCED_LONG_AGO))
 		CHANGE(a->state.header->gone_ns, a->now_ns);
 	consensus_step(a, &leaves);
 	rejoin_vote_changed(a);
@@ -234,7 +241,7 @@ static bool follow(struct agent *a)
 		say_to_voters(a, SAY_RARELY_BEATS);
 	a->eras.silent_ns = 0;
 	a->eras.next = 0;
-	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || era + MUTANT(46) <= a->state.header->era_voted || !is_recorded(a, era))
+	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || has_voted_in(a, era) || !is_recorded(a, era))
 		return false;
 	vote(a, a->paxos.leader_ballot);
 	return true;
@@ -301,12 +308,14 @@ static uint32_t next_era(const struct agent *a)
 
 uint64_t era_leases_end(const struct agent *a)
 {
-	return a->state.header->gone_ns + (MUTANT(382) ? 0 : a->config.leader_lease_ns) + a->config.host_lease_ns;
+	if (MUTANT(ERA_SKIPS_LEADER_LEASE))
+		return a->state.header->gone_ns + a->config.host_lease_ns;
+	return a->state.header->gone_ns + a->config.leader_lease_ns + a->config.host_lease_ns;
 }
 
 static bool leases_are_over(const struct agent *a)
 {
-	return a->now_ns >= era_leases_end(a) || MUTANT(45);
+	return a->now_ns >= era_leases_end(a) || MUTANT(ERA_BEFORE_LEASES_END);
 }
 
 static bool begin_era(struct agent *a)
@@ -418,7 +427,7 @@ static uint32_t era_of_message(const struct paxos_message *m)
 /* If it is a later one, a majority was ready for it, and this one is over. */
 void era_has_begun(struct agent *a, uint32_t era)
 {
-	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(134))
+	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(VOTE_IN_OLD_ERA))
 		era_renounce(a, "a majority of the voters had lost its state and has begun anew: this host follows");
 }
 

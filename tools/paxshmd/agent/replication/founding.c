@@ -39,7 +39,7 @@ static bool all_are_here(const struct agent *a, struct seen *ret)
 
 		if (a->state.header->voters.voters[i] == a->config.self)
 			continue;
-		if (state == ERA_UNKNOWN && !MUTANT(393))
+		if (state == ERA_UNKNOWN && !MUTANT(FOUND_WITHOUT_ALL))
 			return false;
 		ret->vote |= state == ERA_VOTES;
 		ret->era = MAX(ret->era, state == ERA_VOTES ? a->eras.voters[i].era : 0);

@@ -63,7 +63,7 @@ static void end(struct agent *a)
 /* The lease of an only voter has no end. It gets one before this host helps another one to lead. */
 void leases_voters_changed(struct agent *a)
 {
-	if (a->leases.deadline_ns != NEVER || alone(a) || MUTANT(49))
+	if (a->leases.deadline_ns != NEVER || alone(a) || MUTANT(ENDLESS_LEASE_STAYS))
 		return;
 	a->leases.deadline_ns = a->now_ns + own_lease_ns(a);
 	publish_deadline(a);
@@ -80,7 +80,8 @@ static void resume(struct agent *a)
 /* True: it was not valid before. */
 static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 {
-	uint64_t until = alone(a) ? NEVER : (MUTANT(121) ? a->now_ns : stamp_ns) + own_lease_ns(a);
+	uint64_t from_ns = MUTANT(HOST_LEASE_FROM_ANSWER) ? a->now_ns : stamp_ns;
+	uint64_t until = alone(a) ? NEVER : from_ns + own_lease_ns(a);
 	bool valid = leases_valid(a);
 
 	if (a->leases.renounced)
@@ -123,7 +124,7 @@ void leases_publish_freshness(struct agent *a)
 static bool may_renew(struct agent *a, uint16_t host, uint64_t incarnation)
 {
 	return a->commands.leading && paxos_has_lease(&a->paxos, a->now_ns) && incarnation &&
-	       host_table_alive(a->tables, host) == incarnation && (a->leases.hosts[host].condemned != incarnation || MUTANT(292));
+	       host_table_alive(a->tables, host) == incarnation && (a->leases.hosts[host].condemned != incarnation || MUTANT(RENEW_CONDEMNED));
 }
 
 static uint64_t renewal_ns(const struct agent *a)
@@ -180,7 +181,7 @@ void leases_pause(struct agent *a)
 void leases_continue(struct agent *a)
 {
 	a->leases.renew_at_ns = a->leases.look_at_ns = 0;
-	if (MUTANT(293))
+	if (MUTANT(FORGET_CONDEMNED))
 		leases_begin_leading(a);
 }
 
@@ -221,7 +222,7 @@ static void look_at_host(struct agent *a, uint16_t host, bool late)
 		return;
 	if (l->incarnation != alive || is_own || late) {
 		l->incarnation = alive;
-		count_from_now(a, l, MUTANT(61) ? 0 : longest_lease_ns(a));
+		count_from_now(a, l, MUTANT(NEW_LEADER_NO_WAIT) ? 0 : longest_lease_ns(a));
 	}
 	if (a->now_ns >= l->ends_ns)
 		declare_down(a, host);
@@ -339,7 +340,7 @@ void leases_lost(struct agent *a)
 
 void leases_renounce(struct agent *a)
 {
-	if (a->leases.renounced || MUTANT(353))
+	if (a->leases.renounced || MUTANT(LEASE_AFTER_LEAVING))
 		return;
 	a->leases.renounced = true;
 	end(a);
@@ -395,6 +396,6 @@ uint64_t leases_inherit(struct agent *a)
 
 void leases_publish_inherited(struct agent *a)
 {
-	if (a->leases.deadline_ns && a->leases.deadline_ns != NEVER && !MUTANT(124))
+	if (a->leases.deadline_ns && a->leases.deadline_ns != NEVER && !MUTANT(INHERIT_LONG_LEASE))
 		publish_deadline(a);
 }

@@ -115,7 +115,7 @@ void levels_received(struct agent *a, uint16_t from, struct reader *r)
 	p->level = level;
 	p->heard |= heard;
 	publish(a, from);
-	if (level < level_in_use(a) && !MUTANT(427)) {
+	if (level < level_in_use(a) && !MUTANT(OLD_HOST_STAYS_LINKED)) {
 		agent_bad_peer(a, from, "its paxshmd is too old for what this cluster uses: install the version of this host there");
 		return;
 	}
@@ -132,7 +132,7 @@ void levels_received(struct agent *a, uint16_t from, struct reader *r)
 
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	a->levels.peer[host] = (struct peer_level){ .since_ns = a->now_ns, .ahead = hello->level > level_own(a) && !MUTANT(428) };
+	a->levels.peer[host] = (struct peer_level){ .since_ns = a->now_ns, .ahead = hello->level > level_own(a) && !MUTANT(OLD_HOST_READS_NEWER) };
 	if (!a->levels.peer[host].ahead)
 		return true;
 	agent_log(a, LOG_ERR, "event=level.refused peer=%u level=%u own=%u text=\"this paxshmd is too old for what the cluster uses: install the "
@@ -180,7 +180,7 @@ static void look(struct agent *a)
 
 bool level_use(struct agent *a, uint32_t level)
 {
-	if (level_known(a, level) != KNOWN_YES && !MUTANT(425))
+	if (level_known(a, level) != KNOWN_YES && !MUTANT(COMMAND_ABOVE_LEVEL))
 		return false;
 	a->levels.used = MAX(a->levels.used, level);
 	return true;

@@ -7,7 +7,7 @@
  * contrary. */
 static bool votes_unknown(const struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	return hello->votes && era_file_is_stale(a, host, hello) && !MUTANT(142);
+	return hello->votes && era_file_is_stale(a, host, hello) && !MUTANT(REFOUNDED_VOTER_VOTES);
 }
 
 void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
@@ -16,7 +16,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 
 	if (!level_fits(a, host, hello))
 		return;
-	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello) && !MUTANT(48))
+	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello) && !MUTANT(STALE_ERA_FILE_UNTOLD))
 		send_stale_era_file(a, host);
 	/* Unless it votes in a later era: it will say so. */
 	if (!era_link(a, host, true, votes_unknown(a, host, hello))) {

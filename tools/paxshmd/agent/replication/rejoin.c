@@ -65,7 +65,7 @@ static bool all_are_clear(const struct agent *a)
 
 	for (uint32_t still = a->rejoin.voting; still; still &= still - 1)
 		votes++;
-	return (a->rejoin.clear == all && 2 * votes > a->state.header->voters.n) || MUTANT(42);
+	return (a->rejoin.clear == all && 2 * votes > a->state.header->voters.n) || MUTANT(REJOIN_UNCLEARED);
 }
 
 static void return_vote(struct agent *a)
@@ -188,7 +188,7 @@ bool rejoin_tick(struct agent *a)
 		return false;
 	if (era_of(a->rejoin.given_ballot) < era_of(a->state.paxos->promised)) /* that vote ended with its era */
 		rejoin_forget(a);
-	if (a->rejoin.given_slot && (a->tables->agreed.applied >= a->rejoin.given_slot || MUTANT(43)) && era_may_vote(a, a->rejoin.given_ballot)) {
+	if (a->rejoin.given_slot && (a->tables->agreed.applied >= a->rejoin.given_slot || MUTANT(REJOIN_BEFORE_CATCH_UP)) && era_may_vote(a, a->rejoin.given_ballot)) {
 		rejoin_vote(a, a->rejoin.given_ballot);
 		agent_log(a, LOG_NOTICE, "event=voter.votes_again text=\"this voter had lost its state, has caught up, and votes again\"");
 		return true;

@@ -172,7 +172,7 @@ static void installed(struct agent *a)
 	a->receiving.stage = RECEIVE_NOTHING;
 	a->receiving.from = 0;
 	a->receiving.counts.installed++;
-	if (MUTANT(233) && a->tables->agreed.applied == era_begin(a->tables->agreed.era))
+	if (MUTANT(TOKENS_RESTART) && a->tables->agreed.applied == era_begin(a->tables->agreed.era))
 		a->tables->agreed.token_floor = 0;
 	voters_installed(a);
 	consensus_installed(a);

@@ -57,7 +57,7 @@ static bool is_agreed_here(const struct agent *a)
 
 static bool knows(const struct agent *a, uint16_t host)
 {
-	return a->voters.peers[host].known == in_force(a)->version + 1 || MUTANT(47);
+	return a->voters.peers[host].known == in_force(a)->version + 1 || MUTANT(CHANGE_BEFORE_DISKS);
 }
 
 static bool is_known(const struct agent *a)
@@ -97,7 +97,7 @@ static bool is_void(const struct agent *a, const struct voter_list *proposed, ui
 		return true;
 	if (proposed->version == VOTERS_ANEW)
 		return in_force(a)->version > era_begin(a->tables->agreed.era);
-	return proposed->version != in_force(a)->version && !MUTANT(212);
+	return proposed->version != in_force(a)->version && !MUTANT(APPLY_STALE_CHANGE);
 }
 
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot)
@@ -252,7 +252,7 @@ void voters_installed(struct agent *a)
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m)
 {
 	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) || a->voters.peers[from].version >= in_force(a)->version ||
-	       MUTANT(391);
+	       MUTANT(HELP_OUTDATED_CANDIDATE);
 }
 
 /* ---- a voter without a leader has missed a change ---- */
@@ -426,7 +426,7 @@ static void go_on(struct agent *a, const struct voter_list *desired)
 /* What voters of the list before promised to this leader no longer matters: two lists further on, others could elect the next one. */
 static bool has_lease_of_this_list(const struct agent *a)
 {
-	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(52)) && paxos_has_lease(&a->paxos, a->now_ns);
+	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(CHANGE_ON_OLD_PROMISES)) && paxos_has_lease(&a->paxos, a->now_ns);
 }
 
 static void ask(struct agent *a, const struct voter_list *desired)
