@@ -11,7 +11,6 @@
 #include "lib/base/program_start.h"
 #include "lib/paxshm.h"
 #include "lib/base/version.h"
-#include "bench/harness/calls.h"
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
@@ -164,99 +163,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* ---- what cases ask for ---- */
-
-static char own_voters[64]; /* what the header says of own agents */
-
-/* What the agents wait with, as /proc shows it of the first. */
-static void tell_agents(struct bench *b)
-{
-	struct report_header *h = &b->report.header;
-	struct paxshm_status st;
-
-	if (b->report.told_header || !bench_status(b, &st))
-		return;
-	const char *engine = member_engine((int)st.agent_pid);
-	if (b->cluster.own)
-		snprintf(h->agents, sizeof(h->agents), "own, %s, %s", engine, own_voters);
-	else
-		snprintf(h->agents, sizeof(h->agents), "found, %s, cluster %.40s", engine, st.cluster);
-}
-
-static int need(struct bench *b, unsigned voters, unsigned observers, const char *settings, bool fresh)
-{
-	char all[256];
-
-	if (b->voters) {
-		snprintf(all, sizeof(all), "%s%s%s", settings, b->loop ? " loop=" : "", b->loop ? b->loop : "");
-		int rc = bench_cluster_start(&b->cluster, voters, observers, all, fresh);
-		if (rc < 0)
-			return rc;
-	}
-	tell_agents(b);
-	return 0;
-}
-
-int bench_need(struct bench *b, unsigned observers, const char *settings)
-{
-	return need(b, b->voters, observers, settings, false);
-}
-
-int bench_need_fresh(struct bench *b, const char *settings)
-{
-	return need(b, b->voters, 0, settings, true);
-}
-
-int bench_need_table(struct bench *b, unsigned keys, unsigned owned)
-{
-	char settings[96];
-
-	/* Room for a few more: what else is locked, and what is looked up beside. And what was locked once is kept
-	 * for as long as a case takes. */
-	snprintf(settings, sizeof(settings), "locks=%u claims=%u keep_ms=3600000", keys + keys / 32 + 64, owned + owned / 32 + 64);
-	return need(b, 1, 0, settings, true);
-}
-
-bool bench_status(struct bench *b, struct paxshm_status *ret)
-{
-	if (member_status(b->cluster.socket[0], ret))
-		return true;
-	fprintf(stderr, "paxbench: the agent at %s does not answer\n", b->cluster.socket[0][0] ? b->cluster.socket[0] : "the default path");
-	return false;
-}
-
-int bench_room(struct bench *b, unsigned keys, const char *bench, const char *metric, const char *unit)
-{
-	struct paxshm_status st;
-	char why[WORKER_WHY];
-
-	if (!bench_status(b, &st))
-		return -ECONNREFUSED;
-	if (keys <= st.locks_max)
-		return 1;
-	snprintf(why, sizeof(why), "the table is too small: it has room for %u locks, and %u are needed", st.locks_max, keys);
-	report_failure(&b->report, bench, metric, unit, why);
-	return 0;
-}
-
-void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(const void *b), void (*work)(void *prepared), unsigned n)
-{
-	long calls = calls_count(prepare, work, b);
-
-	if (calls == -EPERM)
-		fprintf(stderr, "paxbench: %s: system calls are not counted, because this process may not trace another\n", bench);
-	else if (calls < 0)
-		report_failure(&b->report, bench, "system calls", "calls", "the traced process did not finish");
-	else
-		report_value(&b->report, bench, "system calls", "calls", (double)calls, n, NULL, NAN);
-}
-
-void bench_left_out(const char *bench, const char *part, const char *why)
-{
-	progress_end();
-	fprintf(stderr, "paxbench: %s: skipped \"%s\": %s\n", bench, part, why);
-}
-
 /* ---- the whole ---- */
 
 static bool is_alone(const struct bench_case *c) { return c->alone; }
@@ -283,14 +189,14 @@ static bool uses_no_agents(const struct options *w)
 	return name_cases(w, is_bare, names, sizeof(names)) == w->n_chosen;
 }
 
-static void say_voters(const struct options *w)
+static void say_voters(struct options *w)
 {
 	char names[32];
 	unsigned alone = name_cases(w, is_alone, names, sizeof(names)), voters = alone == w->n_chosen ? 1 : w->bench.voters;
 
-	snprintf(own_voters, sizeof(own_voters), "%u voter%s on this machine", voters, voters == 1 ? "" : "s");
+	snprintf(w->bench.own_voters, sizeof(w->bench.own_voters), "%u voter%s on this machine", voters, voters == 1 ? "" : "s");
 	if (alone && voters > 1)
-		snprintf(own_voters + strlen(own_voters), sizeof(own_voters) - strlen(own_voters), " (%s: 1)", names);
+		snprintf(w->bench.own_voters + strlen(w->bench.own_voters), sizeof(w->bench.own_voters) - strlen(w->bench.own_voters), " (%s: 1)", names);
 }
 
 static void say_loop(const struct options *w, char *ret, size_t size)
@@ -316,7 +222,7 @@ static void begin_header(struct options *w)
 								 : "programs, not the agents that were found");
 	say_loop(w, h->loop, sizeof(h->loop));
 	say_voters(w);
-	strcpy(h->agents, uses_no_agents(w) ? "none" : w->bench.voters ? own_voters
+	strcpy(h->agents, uses_no_agents(w) ? "none" : w->bench.voters ? w->bench.own_voters
 								       : "found"); /* until tell_agents() knows more */
 }
 

@@ -21,6 +21,7 @@ struct bench {
 	unsigned processes;  /* of throughput */
 	unsigned keys;       /* the most that lookup and table hold */
 	bool breakdown;      /* quorum: also the mean of each leg */
+	char own_voters[64]; /* how the header describes started agents */
 	const char *link_to; /* link: HOST:PORT of the far end; NULL: on this machine */
 };
 
