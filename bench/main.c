@@ -15,57 +15,42 @@
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
 
-enum { EXIT_FAILED = 1,
-       EXIT_USAGE = 64,
-       EXIT_NO_AGENT = 69,
-       EXIT_NO_OUTPUT = 73 };
+enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NO_AGENT = 69, EXIT_NO_OUTPUT = 73 };
 
-enum { OPTION_CLUSTER = 256,
-       OPTION_PIN,
-       OPTION_SECONDS,
-       OPTION_RATE,
-       OPTION_JSON,
-       OPTION_CSV,
-       OPTION_PLOT,
-       OPTION_SAVE,
-       OPTION_LIST,
-       OPTION_PROCESSES,
-       OPTION_KEYS,
-       OPTION_BREAKDOWN,
-       OPTION_LOOP,
-       OPTION_LISTEN,
-       OPTION_TO };
+enum {
+	OPTION_CLUSTER = 256,
+	OPTION_PIN,
+	OPTION_SECONDS,
+	OPTION_RATE,
+	OPTION_JSON,
+	OPTION_CSV,
+	OPTION_PLOT,
+	OPTION_SAVE,
+	OPTION_LIST,
+	OPTION_PROCESSES,
+	OPTION_KEYS,
+	OPTION_BREAKDOWN,
+	OPTION_LOOP,
+	OPTION_LISTEN,
+	OPTION_TO
+};
 
 static const struct bench_case *const cases[] = {
-	&case_quorum,
-	&case_local,
-	&case_contended,
-	&case_handoff,
-	&case_fairness,
-	&case_lookup,
-	&case_throughput,
-	&case_warm,
-	&case_table,
-	&case_repair,
-	&case_crowd,
-	&case_message,
-	&case_names,
-	&case_link,
-	&case_sealed,
-	&case_death,
-	&case_failover,
-	&case_power,
-	&case_catchup,
+	&case_quorum, &case_local, &case_contended, &case_handoff, &case_fairness, &case_lookup, &case_throughput,
+	&case_warm,   &case_table, &case_repair,    &case_crowd,   &case_message,  &case_names,  &case_link,
+	&case_sealed, &case_death, &case_failover,  &case_power,   &case_catchup,
 };
 
 static const struct argp_option options[] = {
-	{ "cluster", OPTION_CLUSTER, "N", 0, "Start agents with N voters (1, 3, 5 or 7) for each case (default: measure the running agents)", 0 },
+	{ "cluster", OPTION_CLUSTER, "N", 0,
+	  "Start agents with N voters (1, 3, 5 or 7) for each case (default: measure the running agents)", 0 },
 	{ "loop", OPTION_LOOP, "ENGINE", 0, "How started agents wait for sockets: auto, io_uring or epoll", 0 },
 	{ "pin", OPTION_PIN, NULL, 0, "Give each started host a core, shared with the programs that use it", 0 },
 	{ "seconds", OPTION_SECONDS, "S", 0, "Time to measure each figure, and each limit (default 2)", 1 },
 	{ "rate", OPTION_RATE, "R", 0, "Open loop: R operations per second, each timed from when it was due", 1 },
 	{ "processes", OPTION_PROCESSES, "N", 0, "Number of processes in throughput and fairness (default 16)", 1 },
-	{ "keys", OPTION_KEYS, "N", 0, "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 1000000)", 1 },
+	{ "keys", OPTION_KEYS, "N", 0,
+	  "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 1000000)", 1 },
 	{ "breakdown", OPTION_BREAKDOWN, NULL, 0, "In quorum, also show the mean time of each step", 1 },
 	{ "to", OPTION_TO, "HOST:PORT", 0, "In link, measure to another host, on which paxbench --listen runs", 1 },
 	{ "listen", OPTION_LISTEN, "PORT", 0, "Only answer link on another host, until stopped", 1 },
@@ -165,10 +150,22 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 /* ---- the whole ---- */
 
-static bool is_alone(const struct bench_case *c) { return c->alone; }
-static bool is_paced(const struct bench_case *c) { return c->paced; }
-static bool is_bare(const struct bench_case *c) { return c->bare; }
-static bool is_closed(const struct bench_case *c) { return !c->paced; }
+static bool is_alone(const struct bench_case *c)
+{
+	return c->alone;
+}
+static bool is_paced(const struct bench_case *c)
+{
+	return c->paced;
+}
+static bool is_bare(const struct bench_case *c)
+{
+	return c->bare;
+}
+static bool is_closed(const struct bench_case *c)
+{
+	return !c->paced;
+}
 
 /* "quorum, throughput": those of the chosen cases that are so. How many there are. */
 static unsigned name_cases(const struct options *w, bool (*is)(const struct bench_case *), char *ret, size_t size)
@@ -192,11 +189,14 @@ static bool uses_no_agents(const struct options *w)
 static void say_voters(struct options *w)
 {
 	char names[32];
-	unsigned alone = name_cases(w, is_alone, names, sizeof(names)), voters = alone == w->n_chosen ? 1 : w->bench.voters;
+	unsigned alone = name_cases(w, is_alone, names, sizeof(names)),
+		 voters = alone == w->n_chosen ? 1 : w->bench.voters;
 
-	snprintf(w->bench.own_voters, sizeof(w->bench.own_voters), "%u voter%s on this machine", voters, voters == 1 ? "" : "s");
+	snprintf(w->bench.own_voters, sizeof(w->bench.own_voters), "%u voter%s on this machine", voters,
+		 voters == 1 ? "" : "s");
 	if (alone && voters > 1)
-		snprintf(w->bench.own_voters + strlen(w->bench.own_voters), sizeof(w->bench.own_voters) - strlen(w->bench.own_voters), " (%s: 1)", names);
+		snprintf(w->bench.own_voters + strlen(w->bench.own_voters),
+			 sizeof(w->bench.own_voters) - strlen(w->bench.own_voters), " (%s: 1)", names);
 }
 
 static void say_loop(const struct options *w, char *ret, size_t size)
@@ -218,12 +218,14 @@ static void begin_header(struct options *w)
 
 	report_header_machine(h);
 	snprintf(h->version, sizeof(h->version), "%s", paxshm_version());
-	strcpy(h->pinning, !crew_pins ? "none" : w->bench.voters ? "each host has a core"
-								 : "programs, not the agents that were found");
+	strcpy(h->pinning, !crew_pins        ? "none"
+			   : w->bench.voters ? "each host has a core"
+					     : "programs, not the agents that were found");
 	say_loop(w, h->loop, sizeof(h->loop));
 	say_voters(w);
-	strcpy(h->agents, uses_no_agents(w) ? "none" : w->bench.voters ? w->bench.own_voters
-								       : "found"); /* until tell_agents() knows more */
+	strcpy(h->agents, uses_no_agents(w) ? "none"
+			  : w->bench.voters ? w->bench.own_voters
+					    : "found"); /* until tell_agents() knows more */
 }
 
 static void say_what_has_no_effect(const struct options *w)
@@ -243,7 +245,10 @@ static int run_all(struct options *w)
 
 	for (unsigned i = 0; i < w->n_chosen; i++) {
 		if (w->chosen[i]->kills && b->voters < 3) {
-			fprintf(stderr, "paxbench: %s is skipped: it kills agents, and therefore needs agents of its own: --cluster 3\n", w->chosen[i]->name);
+			fprintf(stderr,
+				"paxbench: %s is skipped: it kills agents, and therefore needs agents of its own: "
+				"--cluster 3\n",
+				w->chosen[i]->name);
 			left_out |= !w->all;
 			continue;
 		}
@@ -266,9 +271,12 @@ int main(int argc, char **argv)
 		.parser = parse,
 		.args_doc = "CASE... | all",
 		.doc = "Measures paxshm, and beside each figure what the machine itself needs."
-		       "\vExit status: 0 success; 1 a row has errors, or gnuplot failed; 64 usage; 69 no agents; 73 cannot write a directory or the output.",
+		       "\vExit status: 0 success; 1 a row has errors, or gnuplot failed; 64 usage; 69 no agents; 73 "
+		       "cannot write a directory or the output.",
 	};
-	struct options w = { .bench = { .seconds = 2, .processes = 16, .keys = 1000000, .report.out = stdout, .cluster.hold = -1 } };
+	struct options w = {
+		.bench = { .seconds = 2, .processes = 16, .keys = 1000000, .report.out = stdout, .cluster.hold = -1 }
+	};
 	struct bench *b = &w.bench;
 
 	program_start();
@@ -287,8 +295,7 @@ int main(int argc, char **argv)
 	say_what_has_no_effect(&w);
 	int rc = run_all(&w);
 	bench_cluster_stop(&b->cluster);
-	int status = rc < 0 ? EXIT_NO_AGENT : b->report.errors ? EXIT_FAILED
-							       : 0;
+	int status = rc < 0 ? EXIT_NO_AGENT : b->report.errors ? EXIT_FAILED : 0;
 	if (b->report.lost)
 		status = EXIT_NO_OUTPUT;
 	if (w.save && report_save(&b->report, w.save) < 0)

@@ -69,8 +69,7 @@ typedef struct paxshm_lock_handle paxshm_lock_handle; /* a session's reference t
 #else
 #define PAXSHM_INIT(x) paxshm_fresh<decltype(x)>::make()
 extern "C++" {
-template <typename T>
-struct paxshm_fresh {
+template <typename T> struct paxshm_fresh {
 	static T make()
 	{
 		T fresh = T();
@@ -78,8 +77,7 @@ struct paxshm_fresh {
 		return fresh;
 	}
 };
-template <typename T>
-struct paxshm_fresh<const T> : paxshm_fresh<T> {
+template <typename T> struct paxshm_fresh<const T> : paxshm_fresh<T> {
 };
 }
 #endif
@@ -89,16 +87,18 @@ struct paxshm_fresh<const T> : paxshm_fresh<T> {
 /* A process. Its start time tells it from a later process with the same pid. */
 struct paxshm_who {
 	uint32_t size;
-	uint32_t host_id;                   /* 1 and up; 0: this structure names nobody */
-	char host[PAXSHM_NAME_BYTES];       /* "": not known here */
-	uint32_t pid;                       /* 0: only the host is known; it did not name the process in time */
-	uint32_t session;                   /* slot of the session on that host; 0: not known */
-	uint64_t start_time;                /* clock ticks since that host's boot (/proc/PID/stat, field 22) */
-	uint64_t token;                     /* of a lock's holder: the token of its acquisition; of a program behind a name: of its start; 0: not known */
-	uint64_t since_ns;                  /* when it acquired the lock or began to wait, CLOCK_MONOTONIC; 0: not known (another host).
+	uint32_t host_id;             /* 1 and up; 0: this structure names nobody */
+	char host[PAXSHM_NAME_BYTES]; /* "": not known here */
+	uint32_t pid;                 /* 0: only the host is known; it did not name the process in time */
+	uint32_t session;             /* slot of the session on that host; 0: not known */
+	uint64_t start_time;          /* clock ticks since that host's boot (/proc/PID/stat, field 22) */
+	/* of a lock's holder: the token of its acquisition; of a program behind a name: of its start; 0: not known */
+	uint64_t token;
+	uint64_t since_ns; /* when it acquired the lock or began to wait, CLOCK_MONOTONIC; 0: not known (another host).
 					     * For display: up to a second early for an exclusive holder, because an acquire without
 					     * the agent reads no exact clock; late by one clock tick at most */
-	char program[PAXSHM_PROGRAM_BYTES]; /* /proc/PID/comm when the session was opened, or of an adopted process; any bytes; "": not known */
+	/* /proc/PID/comm when the session was opened, or of an adopted process; any bytes; "": not known */
+	char program[PAXSHM_PROGRAM_BYTES];
 };
 
 /* ---- sessions ----
@@ -120,8 +120,10 @@ typedef void paxshm_fatal_handler(paxshm_session *s, int rc, const char *message
 
 /* options.flags */
 #define PAXSHM_KEEP_LIFE 1u /* keep a descriptor for paxshm_life_fd() */
-#define PAXSHM_WAIT 2u      /* if all sessions of this host are in use, wait for one until deadline_ns, first come first served */
-#define PAXSHM_LOOK 4u      /* read-only: acquires and other changes return -EACCES. Admitted even if all sessions of this host are in
+/* if all sessions of this host are in use, wait for one until deadline_ns, first come first served */
+#define PAXSHM_WAIT 2u
+#define PAXSHM_LOOK \
+	4u /* read-only: acquires and other changes return -EACCES. Admitted even if all sessions of this host are in
 			     * use; then the session ends with the agent, and paxshm_holder() names other hosts, but not their processes */
 /* A waiting call returns -EINTR after a signal handler has run: for languages such as Python, which run their own
  * handlers only when the call has returned. Does not apply to releases, paxshm_adopt() and paxshm_close(). If the
@@ -187,7 +189,8 @@ int paxshm_adopt(paxshm_session *s, int pidfd) PAXSHM_MUST_CHECK;
 
 /* A descriptor that shows a restarted paxshmd that processes of this session are still running. An adopted process
  * should inherit it (clear FD_CLOEXEC in the child, or send it): agents up to commit d711be0 recognise adopted
- * processes only by it. It belongs to the session, which closes it. -EINVAL: opened without PAXSHM_KEEP_LIFE; -EBADF: closed by the program. */
+ * processes only by it. It belongs to the session, which closes it. -EINVAL: opened without PAXSHM_KEEP_LIFE; -EBADF:
+ * closed by the program. */
 int paxshm_life_fd(paxshm_session *s);
 
 /* ---- locks ----
@@ -208,7 +211,8 @@ int paxshm_life_fd(paxshm_session *s);
 /* Acquires `key` (a C string) for this thread and waits as long as it takes. As paxshm_lock_acquire(), or -ENOMEM. */
 int paxshm_lock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
 
-/* Undoes one paxshm_lock() of this thread. 0, also while others remain. -ESTALE: it was lost, or never acquired by this thread. */
+/* Undoes one paxshm_lock() of this thread. 0, also while others remain. -ESTALE: it was lost, or never acquired by this
+ * thread. */
 int paxshm_unlock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
 
 /* The fencing token of this thread's paxshm_lock(). -ESTALE: as above; -ENETUNREACH: as for paxshm_lock_check(). */
@@ -222,7 +226,8 @@ enum paxshm_mode { /* the six modes of the VMS and Linux DLM */
 		   PAXSHM_CW = 2,
 		   PAXSHM_PR = 3,
 		   PAXSHM_PW = 4,
-		   PAXSHM_EX = 5, /* exclusive. Only this mode and PR (shared) are implemented; the others return -ENOSYS */
+		   /* exclusive. Only this mode and PR (shared) are implemented; the others return -ENOSYS */
+		   PAXSHM_EX = 5,
 };
 
 enum paxshm_no_quorum {
@@ -296,7 +301,8 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  * keeps its locks. Until the agent answers, further acquires that need it return -ENOTCONN at once. If it answers
  * with a grant after all, that lock is released again: by the session's next call that sends a request or waits, by
  * paxshm_close(), or when the process ends. A late grant is never mistaken for that of a later acquire. */
-int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how, struct paxshm_grant *grant) PAXSHM_MUST_CHECK;
+int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how,
+			struct paxshm_grant *grant) PAXSHM_MUST_CHECK;
 
 /* Undoes one acquire. The last release frees the lock or hands it to the waiter of this host that has waited longest.
  * Does not wait for the agent, except for room in a full request ring.
@@ -330,9 +336,12 @@ int paxshm_holder(paxshm_session *s, const void *key, size_t len, uint32_t flags
  * found only if it also has a name. -ESRCH: none; -EINVAL: not an address. */
 int paxshm_resolve(paxshm_session *s, const char *address, struct paxshm_who *ret_who);
 
-/* Not implemented, -ENOSYS: converting a held lock to another mode; acquiring n locks or none; bytes stored with a lock. */
-int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how, struct paxshm_grant *grant);
-int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how, struct paxshm_grant *grants);
+/* Not implemented, -ENOSYS: converting a held lock to another mode; acquiring n locks or none; bytes stored with a
+ * lock. */
+int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,
+			struct paxshm_grant *grant);
+int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
+		     struct paxshm_grant *grants);
 int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len);
 
 /* ---- status: read from shared memory, without the agent ----
@@ -347,41 +356,51 @@ struct paxshm_status {
 	char cluster[PAXSHM_NAME_BYTES], space[PAXSHM_NAME_BYTES], host[PAXSHM_NAME_BYTES], leader[PAXSHM_NAME_BYTES];
 	uint32_t role;      /* in effect: 1 voter; 2 observer, or a voter without a vote (it lost its state) */
 	uint32_t leader_id; /* 0: none known */
-	uint32_t quorum;    /* 1: a leader is known, or was a moment ago; then this structure is no older than a host lease */
+	/* 1: a leader is known, or was a moment ago; then this structure is no older than a host lease */
+	uint32_t quorum;
 	uint32_t agent_pid;
-	uint64_t incarnation;      /* of this host; 0: not registered yet */
-	uint64_t ballot;           /* the highest one seen */
-	uint64_t applied;          /* log slots that the tables include */
-	uint64_t chosen;           /* log slots known to be chosen, without a gap */
-	uint64_t history;          /* random number that identifies this founding of the cluster */
-	uint64_t agent_starts;     /* how many agents have used this agent state */
-	uint64_t fresh_as_of_ns;   /* CLOCK_MONOTONIC */
-	uint64_t lease_until_ns;   /* end of this host's lease, CLOCK_MONOTONIC; 0: it has none; UINT64_MAX: no end (it is the only voter) */
-	uint64_t host_lease_ns;    /* length of a host lease */
-	uint32_t locks, locks_max; /* entries of the lock table in use: locks that are delegated, waited for, or marked OWNER_DIED */
+	uint64_t incarnation;    /* of this host; 0: not registered yet */
+	uint64_t ballot;         /* the highest one seen */
+	uint64_t applied;        /* log slots that the tables include */
+	uint64_t chosen;         /* log slots known to be chosen, without a gap */
+	uint64_t history;        /* random number that identifies this founding of the cluster */
+	uint64_t agent_starts;   /* how many agents have used this agent state */
+	uint64_t fresh_as_of_ns; /* CLOCK_MONOTONIC */
+	/* end of this host's lease, CLOCK_MONOTONIC; 0: it has none; UINT64_MAX: no end (it is the only voter) */
+	uint64_t lease_until_ns;
+	uint64_t host_lease_ns; /* length of a host lease */
+	/* entries of the lock table in use: locks that are delegated, waited for, or marked OWNER_DIED */
+	uint32_t locks, locks_max;
 	uint32_t waits, waits_max; /* hosts that wait, summed over all locks */
 	uint32_t sessions;         /* open on this host */
 	uint32_t cells, cells_max; /* storage for keys longer than 64 bytes */
-	uint32_t refused_by;       /* id of a host whose voter list differs, so that this host grants nothing until its configuration is corrected; 0: none */
+	/* id of a host whose voter list differs, so that this host grants nothing until its configuration is corrected;
+	 * 0: none */
+	uint32_t refused_by;
 	/* Counters of this host since its agent state was created. */
 	uint64_t grants, releases, handovers, refusals, deaths, requests;
 	uint64_t revocations; /* locks given back to the cluster because another host requested them */
 	uint64_t evictions;   /* idle locks given back because room was short */
-	uint64_t repairs;     /* gates (locks in the shared memory of this host) that the agent repaired after a process died */
-	uint64_t nonsense;    /* gates and their wait queues that a program had overwritten */
-	uint64_t state_hash;  /* of the replicated tables at `applied`, equal on all hosts; 0 without PAXSHM_STATUS_HASH */
+	/* gates (locks in the shared memory of this host) that the agent repaired after a process died */
+	uint64_t repairs;
+	uint64_t nonsense; /* gates and their wait queues that a program had overwritten */
+	/* of the replicated tables at `applied`, equal on all hosts; 0 without PAXSHM_STATUS_HASH */
+	uint64_t state_hash;
 };
 #define PAXSHM_STATUS_HASH 1u /* compute state_hash, which reads all tables */
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status);
 
-/* Why the session gets no locks now, to explain -ENETUNREACH or -ETIMEDOUT: one line, a static string. NULL: nothing is known. */
+/* Why the session gets no locks now, to explain -ENETUNREACH or -ETIMEDOUT: one line, a static string. NULL: nothing is
+ * known. */
 const char *paxshm_obstacle(paxshm_session *s);
 
 struct paxshm_host {
 	uint32_t size;
 	uint32_t id;
 	char name[PAXSHM_NAME_BYTES];
-	uint32_t role;        /* as configured: 1 voter, 2 observer; 0: not configured any more, and not stopped yet; 3: a voter without a vote (it lost its state) */
+	/* as configured: 1 voter, 2 observer; 0: not configured any more, and not stopped yet; 3: a voter without a
+	 * vote (it lost its state) */
+	uint32_t role;
 	uint32_t linked;      /* 1: connected, or this host itself */
 	uint64_t incarnation; /* 0: never registered */
 };
@@ -389,7 +408,8 @@ struct paxshm_host {
 /* Iterates over the hosts by rising id. Start with *cursor 0. 1: *ret_host is filled; 0: no more. */
 int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *ret_host);
 
-/* How this host is connected to another one: PAXSHM_LINK_UP and more; 0: not at all, or it is this host itself. -EINVAL: no such id. */
+/* How this host is connected to another one: PAXSHM_LINK_UP and more; 0: not at all, or it is this host itself.
+ * -EINVAL: no such id. */
 int paxshm_link(paxshm_session *s, uint32_t host_id);
 #define PAXSHM_LINK_UP 1
 #define PAXSHM_LINK_SEALED 2 /* encrypted: both hosts have proved that they have the cluster's key */
@@ -397,14 +417,19 @@ int paxshm_link(paxshm_session *s, uint32_t host_id);
 #define PAXSHM_LINK_OLDER 8  /* that host runs an earlier paxshmd, which does not know all that this one does */
 
 struct paxshm_era {
-	uint32_t size, era;          /* 0: the first. When a majority of the voters has lost its state, the next begins, with no locks */
-	uint64_t since_ns, opens_ns; /* CLOCK_MONOTONIC: since when it is this one; when old leases end and the next can begin, 0: none is to */
-	int32_t record, spare;       /* what a voter keeps on disk, so that it never votes twice. 1: written; 2: but a reboot removes it; -EAGAIN: not yet; 0: this host needs none */
+	/* 0: the first. When a majority of the voters has lost its state, the next begins, with no locks */
+	uint32_t size, era;
+	/* CLOCK_MONOTONIC: since when it is this one; when old leases end and the next can begin, 0: none is to */
+	uint64_t since_ns, opens_ns;
+	/* what a voter keeps on disk, so that it never votes twice. 1: written; 2: but a reboot removes it; -EAGAIN:
+	 * not yet; 0: this host needs none */
+	int32_t record, spare;
 };
 int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era); /* -ENOSYS: the agent of this host is older */
-struct paxshm_next {                                           /* the voters that the configuration asks for, while others are in force */
-	uint32_t size, waits_for, reason;                      /* for which host; because it 1: lacks tables or its record; 2: is away; 3: is silent; 4: asks for others */
-	uint32_t voters[7];                                    /* host ids, then 0 */
+struct paxshm_next { /* the voters that the configuration asks for, while others are in force */
+	/* for which host; because it 1: lacks tables or its record; 2: is away; 3: is silent; 4: asks for others */
+	uint32_t size, waits_for, reason;
+	uint32_t voters[7]; /* host ids, then 0 */
 };
 int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next); /* 1; 0: no change is wanted */
 
@@ -416,13 +441,14 @@ struct paxshm_lock_info {
 	uint32_t size;
 	uint32_t key_len;
 	unsigned char key[PAXSHM_KEY_MAX + 1]; /* followed by a NUL */
-	struct paxshm_who owner;               /* pid 0: only the host is known (ask paxshm_holder()); host_id 0: no host has the lock.
+	struct paxshm_who
+		owner;    /* pid 0: only the host is known (ask paxshm_holder()); host_id 0: no host has the lock.
 						* Shared: one of the holders, on this host if possible (paxshm_holders() returns all) */
-	uint32_t waiting;                      /* hosts that wait */
-	uint32_t flags;                        /* PAXSHM_OWNER_DIED, PAXSHM_KEPT, PAXSHM_RECALLED */
-	uint32_t mode;                         /* enum paxshm_mode in which hosts have it; 0: no host has it */
-	uint32_t holders;                      /* hosts that have it */
-	uint32_t waiters;                      /* threads of this host that wait */
+	uint32_t waiting; /* hosts that wait */
+	uint32_t flags;   /* PAXSHM_OWNER_DIED, PAXSHM_KEPT, PAXSHM_RECALLED */
+	uint32_t mode;    /* enum paxshm_mode in which hosts have it; 0: no host has it */
+	uint32_t holders; /* hosts that have it */
+	uint32_t waiters; /* threads of this host that wait */
 	/* Counters of this host, for a lock that it has exclusively or had recently; else 0. */
 	uint32_t acquired; /* acquisitions, plus times the agent took it back from the programs; wraps around */
 	uint64_t series;   /* counters of two calls may be compared if both show the same series */
@@ -484,32 +510,36 @@ enum paxshm_name_state {
 	PAXSHM_NAME_CONTINUED = 256, /* for paxshm_name_report() only: the program goes on in another process */
 };
 
-/* Why a program does not run. Below 0: it could not be started, negative errno; to 255: its exit status; above: 256 + the signal that ended it. */
+/* Why a program does not run. Below 0: it could not be started, negative errno; to 255: its exit status; above: 256 +
+ * the signal that ended it. */
 
 struct paxshm_name_info {
 	uint32_t size;
 	uint32_t key_len;
 	unsigned char key[PAXSHM_KEY_MAX + 1]; /* followed by a NUL */
-	struct paxshm_who who;                 /* the program; who.token rises with each start. pid 0: none runs just now */
-	uint32_t uid;                          /* its user */
-	uint32_t state;                        /* enum paxshm_name_state */
-	int32_t reason;                        /* of the last failed start; 0: none failed */
-	uint32_t retry_ms;                     /* WAITING */
-	uint32_t failures;                     /* starts that failed one after the other, up to 255 */
-	uint32_t waiting;                      /* hosts that wait for the name */
+	struct paxshm_who who; /* the program; who.token rises with each start. pid 0: none runs just now */
+	uint32_t uid;          /* its user */
+	uint32_t state;        /* enum paxshm_name_state */
+	int32_t reason;        /* of the last failed start; 0: none failed */
+	uint32_t retry_ms;     /* WAITING */
+	uint32_t failures;     /* starts that failed one after the other, up to 255 */
+	uint32_t waiting;      /* hosts that wait for the name */
 	uint32_t address_len;
 	char address[PAXSHM_ADDRESS_MAX + 1]; /* followed by a NUL; "": none */
 };
 
-/* The process behind the name, without starting it. No system call. -ESRCH: none; -ENETUNREACH: no quorum. flags: PAXSHM_LINEARIZABLE. */
+/* The process behind the name, without starting it. No system call. -ESRCH: none; -ENETUNREACH: no quorum. flags:
+ * PAXSHM_LINEARIZABLE. */
 int paxshm_lookup(paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret_who);
-/* 1: a process is running behind the name; 0: none. Knows of the end of a process of this host before the agent does. */
+/* 1: a process is running behind the name; 0: none. Knows of the end of a process of this host before the agent
+ * does. */
 int paxshm_alive(paxshm_session *s, const void *key, size_t len);
 
 #define PAXSHM_FIND_READY 1u  /* only a program that is ready */
 #define PAXSHM_FIND_NOWAIT 2u /* do not wait: -ESRCH */
-#define PAXSHM_FIND_ANY 4u    /* also a name whose program does not run just now, or that is only waited for: who.pid 0 */
-#define PAXSHM_FIND_FAILED 8u /* also one whose program ended with an error or could not be started: WAITING, with the reason */
+#define PAXSHM_FIND_ANY 4u /* also a name whose program does not run just now, or that is only waited for: who.pid 0 */
+/* also one whose program ended with an error or could not be started: WAITING, with the reason */
+#define PAXSHM_FIND_FAILED 8u
 
 struct paxshm_find {
 	uint32_t size;
@@ -520,10 +550,12 @@ struct paxshm_find {
 
 /* Waits until a program as asked for is behind the name, and tells all about it. how NULL: PAXSHM_FIND_NOWAIT. Set the
  * size of *ret_info. -ESRCH, -ETIMEDOUT, -ECANCELED, -ENETUNREACH. */
-int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct paxshm_find *how, struct paxshm_name_info *ret_info);
+int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct paxshm_find *how,
+		struct paxshm_name_info *ret_info);
 /* Iterates over all names of the cluster, as paxshm_next_lock() does over locks. */
 int paxshm_next_name(paxshm_session *s, uint32_t *cursor, struct paxshm_name_info *ret_info);
-int paxshm_name_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max); /* as paxshm_waiters() */
+/* as paxshm_waiters() */
+int paxshm_name_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max);
 
 struct paxshm_name_room {
 	uint32_t size;
@@ -541,16 +573,17 @@ int paxshm_register_wait(paxshm_session *s, const void *key, size_t len, const c
  * (PAXSHM_EVENT_LOST), and can be registered again now. */
 int paxshm_unregister(paxshm_session *s, const void *key, size_t len);
 
-/* Called by a started program (PAXSHM_NAME and PAXSHM_NAME_TOKEN in its environment), or by one that registered (its last
- * name is meant): it is ready, and to be found at `address`, any text that its users understand, without control
- * characters. Both appear in the same instant. NULL: no address. -ESRCH: it has no name; -ESTALE: another program has the
- * name by now; -EPERM: another user; -ENOSPC: no room for addresses. */
+/* Called by a started program (PAXSHM_NAME and PAXSHM_NAME_TOKEN in its environment), or by one that registered (its
+ * last name is meant): it is ready, and to be found at `address`, any text that its users understand, without control
+ * characters. Both appear in the same instant. NULL: no address. -ESRCH: it has no name; -ESTALE: another program has
+ * the name by now; -EPERM: another user; -ENOSPC: no room for addresses. */
 int paxshm_publish(paxshm_session *s, const char *address);
 int paxshm_ready(paxshm_session *s); /* the same without an address */
 
 #define PAXSHM_STOP_NEXT 1u /* end only the running program: the next in line takes over */
 
-/* Ends the program behind the name and all that wait to run it, and waits until it is dead. -ESRCH: none runs; -EPERM: of another user; -ETIMEDOUT. */
+/* Ends the program behind the name and all that wait to run it, and waits until it is dead. -ESRCH: none runs; -EPERM:
+ * of another user; -ETIMEDOUT. */
 int paxshm_stop(paxshm_session *s, const void *key, size_t len, uint32_t flags, uint64_t deadline_ns);
 
 /* ---- names, for a program that runs another one under a name, as `paxctl run` does ---- */
@@ -561,16 +594,18 @@ int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_
 
 struct paxshm_name_report {
 	uint32_t size;
-	uint32_t state;      /* STARTING, READY, WAITING or CONTINUED */
-	uint32_t pid;        /* of the program; 0: this process */
-	int32_t reason;      /* WAITING */
-	uint32_t retry_ms;   /* WAITING */
-	uint32_t failures;   /* starts that failed one after the other, up to 255. The next holder is told by paxshm_find() */
+	uint32_t state;    /* STARTING, READY, WAITING or CONTINUED */
+	uint32_t pid;      /* of the program; 0: this process */
+	int32_t reason;    /* WAITING */
+	uint32_t retry_ms; /* WAITING */
+	/* starts that failed one after the other, up to 255. The next holder is told by paxshm_find() */
+	uint32_t failures;
 	const char *address; /* READY; NULL: none */
 };
 
 /* Publishes what became of the program. The caller has acquired the handle. STARTING begins a new program: *ret_token
- * (may be NULL) exceeds all earlier ones, and goes to it as PAXSHM_NAME_TOKEN. -ESTALE: not held. -ESHUTDOWN: being stopped. */
+ * (may be NULL) exceeds all earlier ones, and goes to it as PAXSHM_NAME_TOKEN. -ESTALE: not held. -ESHUTDOWN: being
+ * stopped. */
 int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *report, uint64_t *ret_token);
 
 /* ---- names that are started when they are used ---- */
@@ -637,19 +672,24 @@ struct paxshm_message {
 
 /* Puts a message into the receiver's mailbox. Up to 256 of each user wait there. Waits at most agent_timeout_ms. */
 int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_t len);
-/* The same for n messages, of which up to 64 travel together. Ends with the first error; *sent counts the messages before it. */
+/* The same for n messages, of which up to 64 travel together. Ends with the first error; *sent counts the messages
+ * before it. */
 int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec *messages, size_t n, size_t *sent);
 /* Takes the next message for this session; waits for one until the deadline. -ETIMEDOUT, -ECANCELED, -EINTR. */
 int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t deadline_ns);
 /* Sends a message and waits for the reply. A reply that comes after the deadline is thrown away. */
-int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply);
-/* Replies to a message whose `call` is not 0, from the session that received it. Does not wait, nor tell whether the sender still does. */
+int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_t len, uint64_t deadline_ns,
+		struct paxshm_message *ret_reply);
+/* Replies to a message whose `call` is not 0, from the session that received it. Does not wait, nor tell whether the
+ * sender still does. */
 int paxshm_reply(paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len);
 /* The same, but the call fails with `error`: -EOVERFLOW (the reply is too long) or -EREMOTEIO (the receiver failed). */
 int paxshm_reply_error(paxshm_session *s, const struct paxshm_message *to, int error);
 /* paxshm_send() and paxshm_call() to a name, which is started if necessary (paxshm_ensure()). */
-int paxshm_name_send(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns);
-int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply);
+int paxshm_name_send(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len,
+		     uint64_t deadline_ns);
+int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len,
+		     uint64_t deadline_ns, struct paxshm_message *ret_reply);
 
 /* ---- events ---- */
 
@@ -662,8 +702,9 @@ enum paxshm_event_kind {
 	PAXSHM_EVENT_MAIL,        /* messages arrived: paxshm_recv() until it returns -ETIMEDOUT */
 };
 
-/* Compare `lock` with your own handles, but do not use it: it may belong to a thread's paxshm_lock(), or another thread may have
- * freed it and its memory may hold a new handle. Release your own handle; release a lock acquired by paxshm_lock() by its key. */
+/* Compare `lock` with your own handles, but do not use it: it may belong to a thread's paxshm_lock(), or another thread
+ * may have freed it and its memory may hold a new handle. Release your own handle; release a lock acquired by
+ * paxshm_lock() by its key. */
 struct paxshm_event {
 	uint32_t size;
 	uint32_t kind;             /* enum paxshm_event_kind */
@@ -687,7 +728,8 @@ uint64_t paxshm_deadline_ms(uint64_t ms); /* the deadline `ms` milliseconds from
 /* Describes a return value and what to do about it: one line, a static string, never NULL. */
 const char *paxshm_strerror(int rc);
 
-const char *paxshm_version(void); /* "MAJOR.MINOR.PATCH" of the library that is running, which may be newer than this header */
+/* "MAJOR.MINOR.PATCH" of the library that is running, which may be newer than this header */
+const char *paxshm_version(void);
 
 #if defined(__GNUC__)
 #pragma GCC visibility pop

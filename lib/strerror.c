@@ -18,68 +18,60 @@ const char *paxshm_strerror(int rc)
 	if (rc < -4095)
 		return "unknown error";
 	switch (-rc) {
-	case ECONNREFUSED:
-		return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
+	case ECONNREFUSED: return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
 	case ENOTCONN:
-		return "the agent has ended or does not answer (see the log of paxshmd; open a new session when it is back), or this program has closed a "
+		return "the agent has ended or does not answer (see the log of paxshmd; open a new session when it is "
+		       "back), or this program has closed a "
 		       "descriptor of the session";
 	case ENETUNREACH:
 		return "no quorum: this host cannot reach a majority of the cluster's voters (see paxctl status)";
-	case EBUSY:
-		return "held by another process or thread";
-	case ETIMEDOUT:
-		return "the deadline passed";
-	case ECANCELED:
-		return "cancelled by paxshm_cancel()";
-	case EDEADLK:
-		return "deadlock: this handle already holds the lock shared (release it first)";
-	case ESTALE:
-		return "not held: the lock or name was lost, or never acquired here";
-	case ESRCH:
-		return "no such process: nobody holds the lock, the name is free, or this program has no name";
-	case EEXIST:
-		return "the name is taken (paxctl lookup shows by whom)";
-	case ESHUTDOWN:
-		return "the name is being stopped: end the program, or try again later";
+	case EBUSY: return "held by another process or thread";
+	case ETIMEDOUT: return "the deadline passed";
+	case ECANCELED: return "cancelled by paxshm_cancel()";
+	case EDEADLK: return "deadlock: this handle already holds the lock shared (release it first)";
+	case ESTALE: return "not held: the lock or name was lost, or never acquired here";
+	case ESRCH: return "no such process: nobody holds the lock, the name is free, or this program has no name";
+	case EEXIST: return "the name is taken (paxctl lookup shows by whom)";
+	case ESHUTDOWN: return "the name is being stopped: end the program, or try again later";
 	case ECHILD:
-		return "the program ended as soon as it was started (paxctl why shows its exit status and where its output is)";
-	case EIO:
-		return "the start of the program was interrupted: try again";
-	case ENOENT:
-		return "no such program or directory (PAXSHM_PAXCTL names paxctl if it is not in PATH)";
+		return "the program ended as soon as it was started (paxctl why shows its exit status and where its "
+		       "output is)";
+	case EIO: return "the start of the program was interrupted: try again";
+	case ENOENT: return "no such program or directory (PAXSHM_PAXCTL names paxctl if it is not in PATH)";
 	case EOPNOTSUPP:
-		return "a host of the cluster runs a paxshmd without names and messages (the log of paxshmd says which: install a newer one there)";
-	case EPIPE:
-		return "the other process ended before it replied";
-	case EAGAIN:
-		return "temporarily busy, or the mailbox is full: try again";
-	case EPROTO:
-		return "library and agent have different versions (install the same version of both)";
+		return "a host of the cluster runs a paxshmd without names and messages (the log of paxshmd says "
+		       "which: install a newer one there)";
+	case EPIPE: return "the other process ended before it replied";
+	case EAGAIN: return "temporarily busy, or the mailbox is full: try again";
+	case EPROTO: return "library and agent have different versions (install the same version of both)";
 	case ENOSPC:
-		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up (raise locks, claims or sessions in paxshmd.conf), "
+		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up "
+		       "(raise locks, claims or sessions in paxshmd.conf), "
 		       "or too many calls of this session are waiting";
 	case ERANGE:
 		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in paxshmd(8))";
-	case ENOMEM:
-		return "out of memory";
+	case ENOMEM: return "out of memory";
 	case EOVERFLOW:
-		return "the receiver got the message, but its reply has more than 4,096 bytes: let it reply with the address of a file or socket";
-	case EREMOTEIO:
-		return "the receiver got the message, but failed before its reply was complete: see its log";
-	case EMSGSIZE:
-		return "the message is too long";
+		return "the receiver got the message, but its reply has more than 4,096 bytes: let it reply with the "
+		       "address of a file or socket";
+	case EREMOTEIO: return "the receiver got the message, but failed before its reply was complete: see its log";
+	case EMSGSIZE: return "the message is too long";
 	case ENAMETOOLONG:
-		return "too long: at most 255 bytes for a key, 1023 for an address, 63 for the name of a host or cluster, 107 for the path of a socket";
+		return "too long: at most 255 bytes for a key, 1023 for an address, 63 for the name of a host or "
+		       "cluster, 107 for the path of a socket";
 	case EINVAL:
-		return "bad argument: a null pointer, an empty key, an address with control characters, an unset size (PAXSHM_INIT) or an unknown flag";
+		return "bad argument: a null pointer, an empty key, an address with control characters, an unset size "
+		       "(PAXSHM_INIT) or an unknown flag";
 	case EACCES:
-		return "not allowed: no permission for the socket of the agent or for the program to start, or the session is read-only (PAXSHM_LOOK)";
-	case EINTR:
-		return "a signal ended the call";
+		return "not allowed: no permission for the socket of the agent or for the program to start, or the "
+		       "session is read-only (PAXSHM_LOOK)";
+	case EINTR: return "a signal ended the call";
 	case EPERM:
-		return "not allowed: the name is another user's, or this session belongs to another process (after fork, open a new one)";
+		return "not allowed: the name is another user's, or this session belongs to another process (after "
+		       "fork, open a new one)";
 	case ENOSYS:
-		return "not implemented in this version of paxshm, or the agent has no names and messages (install a newer paxshmd)";
+		return "not implemented in this version of paxshm, or the agent has no names and messages (install a "
+		       "newer paxshmd)";
 	}
 	const char *words = sys_strerror(-rc);
 	return words ? words : "unknown error";

@@ -23,8 +23,9 @@ bool address_same(const union address *a, const union address *b)
 		return false;
 	if (a->any.sa_family == AF_INET)
 		return a->v4.sin_port == b->v4.sin_port && a->v4.sin_addr.s_addr == b->v4.sin_addr.s_addr;
-	return a->any.sa_family != AF_INET6 || (a->v6.sin6_port == b->v6.sin6_port && a->v6.sin6_scope_id == b->v6.sin6_scope_id &&
-						IN6_ARE_ADDR_EQUAL(&a->v6.sin6_addr, &b->v6.sin6_addr));
+	return a->any.sa_family != AF_INET6 ||
+	       (a->v6.sin6_port == b->v6.sin6_port && a->v6.sin6_scope_id == b->v6.sin6_scope_id &&
+		IN6_ARE_ADDR_EQUAL(&a->v6.sin6_addr, &b->v6.sin6_addr));
 }
 
 bool address_is_loopback(const union address *a)
@@ -38,7 +39,8 @@ const char *address_text(const union address *a, char ret[ADDRESS_TEXT])
 {
 	char host[INET6_ADDRSTRLEN + IF_NAMESIZE], port[8];
 
-	if (getnameinfo(&a->any, address_size(a), host, sizeof(host), port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV))
+	if (getnameinfo(&a->any, address_size(a), host, sizeof(host), port, sizeof(port),
+			NI_NUMERICHOST | NI_NUMERICSERV))
 		snprintf(ret, ADDRESS_TEXT, "none");
 	else
 		snprintf(ret, ADDRESS_TEXT, a->any.sa_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * address: where an agent listens and others connect to: an IP address and a port. A host can have several, when its name has.
+ * address: where an agent listens and others connect to: an IP address and a port. A host can have several, when its
+ * name has.
  *
- * Zeroed: none. Who may enter: links, the configuration, the reactor.
+ * Zeroed: none. Used by: links, the configuration, the reactor.
  */
 #ifndef PAXSHM_NET_ADDRESS_H
 #define PAXSHM_NET_ADDRESS_H

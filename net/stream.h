@@ -4,7 +4,7 @@
  * A frame that was received in one piece is read where it lies; only what is not whole yet is copied,
  * and never a byte beyond the end of its frame.
  *
- * Allocates, otherwise pure. Who may enter: links.
+ * Allocates, otherwise pure. Used by: links.
  */
 #ifndef PAXSHM_NET_STREAM_H
 #define PAXSHM_NET_STREAM_H
@@ -30,6 +30,7 @@ struct stream {
 /* The next frame of what came before and *bytes, which it moves on: its length and where it lies until the next
  * call; 0: all was taken, more is needed; -EMSGSIZE: a length that is not possible or above `max`; -EPROTO: a version
  * that we do not speak, *ret_frame points to the header; -ENOMEM. After an error the stream is of no use. */
-int stream_next(struct stream *s, const unsigned char **bytes, size_t *len, size_t max, const unsigned char **ret_frame);
+int stream_next(struct stream *s, const unsigned char **bytes, size_t *len, size_t max,
+		const unsigned char **ret_frame);
 
 #endif

@@ -31,7 +31,7 @@ struct transport_ops {
 /* `arrived` and `failed` may stop the transport. */
 struct transport_handler {
 	void (*arrived)(struct transport *t, const unsigned char *bytes, size_t len, uint64_t now_ns);
-	void (*writable)(struct transport *t); /* nothing is in flight any more */
+	void (*writable)(struct transport *t);                                    /* nothing is in flight any more */
 	void (*failed)(struct transport *t, const char *reason, uint64_t now_ns); /* closes the connection */
 };
 
@@ -42,8 +42,8 @@ struct transport {
 	void *context; /* of the handler */
 	struct loop *loop;
 	int fd;
-	uint64_t tag; /* of the socket's watches in the loop */
-	bool stopped; /* the connection is closed, or will be: nothing more is delivered */
+	uint64_t tag;                   /* of the socket's watches in the loop */
+	bool stopped;                   /* the connection is closed, or will be: nothing more is delivered */
 	struct stream_buffer queued;    /* the owner appends here */
 	struct stream_buffer in_flight; /* being sent: nobody changes it */
 	uint64_t sent, received;        /* bytes by the socket */

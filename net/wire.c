@@ -206,12 +206,9 @@ static bool entries_fit(uint8_t kind, uint32_t n)
 {
 	switch (kind) {
 	case PAXOS_ACCEPT:
-	case PAXOS_LEARN:
-		return n == 1;
-	case PAXOS_PROMISE:
-		return n <= PAXOS_WINDOW_MAX;
-	default:
-		return n == 0;
+	case PAXOS_LEARN: return n == 1;
+	case PAXOS_PROMISE: return n <= PAXOS_WINDOW_MAX;
+	default: return n == 0;
 	}
 }
 

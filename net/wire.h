@@ -5,7 +5,7 @@
  *
  * Frame: length u32 (of all that follows), version u8, type u8, then the body. Little-endian.
  *
- * Pure. Who may enter: links, the agent, tests, the fuzzer. Knows no locks: what the agents say to each
+ * Pure. Used by: links, the agent, tests, the fuzzer. Knows no locks: what the agents say to each
  * other beside Paxos is opaque bytes here.
  */
 #ifndef PAXSHM_NET_WIRE_H
@@ -24,30 +24,28 @@
 #define WIRE_ENDPOINT_SIZE (WIRE_HEADER + 3u * 4 + 2 + 1 + 16)
 #define WIRE_SETTINGS_MAX (WIRE_HEADER + 1u + 2u * PAXOS_VOTERS_MAX + 3u * 4 + 2u * 8 + 4 + 2)
 
-enum wire_type { WIRE_HELLO = 1,
-		 WIRE_PAXOS,
-		 WIRE_AGENT,
-		 WIRE_SETTINGS,
-		 WIRE_ENDPOINT };
+enum wire_type { WIRE_HELLO = 1, WIRE_PAXOS, WIRE_AGENT, WIRE_SETTINGS, WIRE_ENDPOINT };
 
 /* The first frame each way. Whoever disagrees with what it says closes the connection. */
-#define WIRE_NONCE_ID_IN_USE 0u /* in a hello that refuses: the sender is linked to another machine with the receiver's id */
+/* in a hello that refuses: the sender is linked to another machine with the receiver's id */
+#define WIRE_NONCE_ID_IN_USE 0u
 
 struct wire_hello {
 	uint64_t cluster_id; /* hash of the cluster's name */
 	uint64_t history;    /* of the tables; 0: none yet. Two different ones never talk */
-	uint64_t voters_id;  /* hash of voter list, agreed capacities and lease settings: configurations that differ are found here */
-	uint16_t from;       /* host id of the sender */
-	uint16_t to;         /* host id of who is meant; 0 in an answer: the sender refuses the connection */
-	bool votes;          /* the sender is a voter with its memory */
-	uint64_t nonce;      /* the sender's memory */
-	/* What the sender's cluster uses (shm/state/level.h). Agents that do not know it take this for another version, and
-	 * refuse the connection: they could not read the log. */
+	/* hash of voter list, agreed capacities and lease settings: configurations that differ are found here */
+	uint64_t voters_id;
+	uint16_t from;  /* host id of the sender */
+	uint16_t to;    /* host id of who is meant; 0 in an answer: the sender refuses the connection */
+	bool votes;     /* the sender is a voter with its memory */
+	uint64_t nonce; /* the sender's memory */
+	/* What the sender's cluster uses (shm/state/level.h). Agents that do not know it take this for another version,
+	 * and refuse the connection: they could not read the log. */
 	uint8_t level;
 };
 
-/* What voters_id is the hash of, told when it differs: behind the hello that refuses a connection, and back. An agent that does
- * not know this frame has closed the connection before it reads it. */
+/* What voters_id is the hash of, told when it differs: behind the hello that refuses a connection, and back. An agent
+ * that does not know this frame has closed the connection before it reads it. */
 struct cluster_settings {
 	uint8_t n_voters;
 	uint16_t voters[PAXOS_VOTERS_MAX]; /* in rising order */
@@ -58,8 +56,8 @@ struct cluster_settings {
 	bool serves;    /* programs of the sender could be given locks under these terms */
 };
 
-/* For a link that could go by RDMA: where to send to. Said on a sealed link that is up, by the side that dialled it, and
- * answered. */
+/* For a link that could go by RDMA: where to send to. Said on a sealed link that is up, by the side that dialled it,
+ * and answered. */
 struct rdma_endpoint {
 	uint32_t pair, psn; /* number of the queue pair, and of its first packet; pair 0, in an answer: no */
 	uint32_t answers;   /* the pair of the card that this one answers; 0: none */

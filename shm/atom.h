@@ -51,8 +51,9 @@ static inline bool atom_cas_seq_cst(uint64_t *p, uint64_t expected, uint64_t val
 #define atom_fence_release() __atomic_thread_fence(__ATOMIC_RELEASE)
 #define atom_fence_seq_cst() __atomic_thread_fence(__ATOMIC_SEQ_CST)
 
-/* The writer's side of a sequence counter, which is odd during a change. A store, even with seq_cst, does not keep later
- * plain stores behind it on Arm or POWER: the fence does. It pairs with the acquire before a reader's second look. */
+/* The writer's side of a sequence counter, which is odd during a change. A store, even with seq_cst, does not keep
+ * later plain stores behind it on Arm or POWER: the fence does. It pairs with the acquire before a reader's second
+ * look. */
 static inline void atom_change_begin(uint64_t *counter)
 {
 	atom_store_relaxed(counter, *counter | 1);
@@ -71,20 +72,16 @@ static inline void atom_pause(void)
 	__builtin_ia32_pause();
 #elif defined(__aarch64__)
 	/* YIELD does nothing on a core without SMT. ISB waits for the pipeline to drain. */
-	__asm__ volatile("isb\n\tisb" ::
-				 : "memory");
+	__asm__ volatile("isb\n\tisb" ::: "memory");
 #elif defined(__powerpc64__)
 	/* Low SMT priority, for 16 ticks of the 512 MHz time base; then normal priority again. */
 	uint64_t begin, now;
 
-	__asm__ volatile("or 1,1,1\n\tmfspr %0,268"
-			 : "=r"(begin));
+	__asm__ volatile("or 1,1,1\n\tmfspr %0,268" : "=r"(begin));
 	do
-		__asm__ volatile("mfspr %0,268"
-				 : "=r"(now));
+		__asm__ volatile("mfspr %0,268" : "=r"(now));
 	while (now - begin < 16);
-	__asm__ volatile("or 2,2,2" ::
-				 : "memory");
+	__asm__ volatile("or 2,2,2" ::: "memory");
 #else
 	for (volatile unsigned i = 0; i < 32; i++)
 		;

@@ -29,10 +29,7 @@
 
 #define SEGMENT_MAGIC 0x314d48535841505full /* "_PAXSHM1" read as a little-endian word */
 
-enum segment_kind { SEGMENT_TABLES = 1,
-		    SEGMENT_ARENA,
-		    SEGMENT_SESSION,
-		    SEGMENT_PRIVATE };
+enum segment_kind { SEGMENT_TABLES = 1, SEGMENT_ARENA, SEGMENT_SESSION, SEGMENT_PRIVATE };
 
 struct segment_header {
 	uint64_t magic; /* written last: a segment without it was never finished */
@@ -45,7 +42,8 @@ struct segment_header {
 
 /* A row of the lock table holds one value twice and shows one of them: see table.h. */
 struct lock_value {
-	uint64_t delegation;  /* id of the grant to the host; shared: of the last one; 0: nobody has it (kept for OWNER_DIED) */
+	/* id of the grant to the host; shared: of the last one; 0: nobody has it (kept for OWNER_DIED) */
+	uint64_t delegation;
 	uint64_t incarnation; /* of that host; shared: 0 */
 	uint64_t base;        /* first token of the reserved range; shared, or without a delegation: the next one */
 	uint16_t host;        /* shared: 0 */
@@ -61,8 +59,9 @@ struct lock_value {
 #define LOCK_MODE_PR 3u /* = PAXSHM_PR */
 #define LOCK_MODE_EX 5u /* = PAXSHM_EX */
 
-#define LOCK_DIED 1u                 /* the last owner (EX) died with the lock */
-#define LOCK_RANGE (1u << 30)        /* tokens that one delegation reserves; unused ones are reserved again unless the host died */
+#define LOCK_DIED 1u /* the last owner (EX) died with the lock */
+/* tokens that one delegation reserves; unused ones are reserved again unless the host died */
+#define LOCK_RANGE (1u << 30)
 #define LOCK_SHARED_RANGE (1u << 16) /* the same of a shared one: never reserved again */
 
 #define LOCK_VALUE_WORDS (sizeof(struct lock_value) / 8)
@@ -116,27 +115,29 @@ struct host_row {
 #define LINKED_RDMA 4u
 #define LINKED_OLDER 8u /* its build has a lower level: state/level.h */
 
-enum host_role { HOST_VOTER = 1,
-		 HOST_OBSERVER = 2,
-		 HOST_VOTELESS = 3 }; /* a voter that lost its memory, and its vote with it; in host rows alone */
+enum host_role {
+	HOST_VOTER = 1,
+	HOST_OBSERVER = 2,
+	HOST_VOTELESS = 3
+}; /* a voter that lost its memory, and its vote with it; in host rows alone */
 
 /* What every host has alike at the same index, beside rows, waits, cells and host rows. */
 struct agreed {
-	uint64_t applied;                         /* the last slot that was applied as a whole */
-	uint64_t applied_part;                    /* commands of slot applied+1 already applied */
-	uint64_t history;                         /* random id of the founding; 0: not founded yet */
-	uint64_t token_floor;                     /* every token given for a key whose row is gone is below or at this */
-	uint64_t delegations;                     /* ids given so far */
-	uint64_t leads;                           /* the highest ballot that has begun to lead here */
-	uint32_t era, level;                      /* of the names: 0; level: state/level.h */
+	uint64_t applied;      /* the last slot that was applied as a whole */
+	uint64_t applied_part; /* commands of slot applied+1 already applied */
+	uint64_t history;      /* random id of the founding; 0: not founded yet */
+	uint64_t token_floor;  /* every token given for a key whose row is gone is below or at this */
+	uint64_t delegations;  /* ids given so far */
+	uint64_t leads;        /* the highest ballot that has begun to lead here */
+	uint32_t era, level;   /* of the names: 0; level: state/level.h */
 	uint32_t rows_high, rows_free, rows_used; /* indices 1..high were ever in use */
 	uint32_t cells_high, cells_free, cells_used;
 	uint32_t waits_high, waits_free, waits_used;
 	uint32_t died_head, died_tail, died_count; /* rows kept only for LOCK_DIED, oldest first */
 };
 
-/* The tables begin anew, empty, when a majority of the voters has lost its state: that is the next era. All slots, tokens
- * and delegations of an era are above those of earlier ones. */
+/* The tables begin anew, empty, when a majority of the voters has lost its state: that is the next era. All slots,
+ * tokens and delegations of an era are above those of earlier ones. */
 #define ERA_MAX 16383u
 static inline uint64_t era_begin(uint32_t era)
 {
@@ -156,12 +157,13 @@ struct session_row {
  * compares it before and after. (It cannot tell a request from one for the same key 4096 generations later.) Not in the
  * undo log: a new agent writes all rows again. */
 struct claim_row {
-	uint64_t word;     /* claim_hash() of its key 32 | gen 12 | session slot 12 | enum claim_shown 4 | LOCK_MODE_ 4; 0: neither waits nor shares */
+	/* claim_hash() of its key 32 | gen 12 | session slot 12 | enum claim_shown 4 | LOCK_MODE_ 4; 0: neither waits
+	 * nor shares */
+	uint64_t word;
 	uint64_t since_ns; /* CLOCK_MONOTONIC: since when it waits, or shares the lock */
 };
 
-enum claim_shown { CLAIM_SHOWN_WAITS = 1,
-		   CLAIM_SHOWN_SHARES };
+enum claim_shown { CLAIM_SHOWN_WAITS = 1, CLAIM_SHOWN_SHARES };
 
 struct tables {
 	struct segment_header segment;
@@ -174,24 +176,27 @@ struct tables {
 	uint32_t n_rows, n_cells, n_waits, n_hosts;                 /* capacities: agreed for the whole cluster */
 	uint64_t buckets_at, rows_at, cells_at, waits_at, hosts_at; /* byte offsets */
 	/* This host's own capacities; the gates and records themselves stand in the arena. */
-	uint32_t n_gates, n_sessions, n_records, records_each; /* session slot i has the records (i-1) * records_each + 1 .. */
+	/* session slot i has the records (i-1) * records_each + 1 .. */
+	uint32_t n_gates, n_sessions, n_records, records_each;
 	uint64_t terms_at, slots_at, sessions_at, claims_at;
 	uint32_t n_claims;
-	uint32_t refused_by; /* id of a host whose different voter list takes precedence: this host grants nothing; 0: none. Atomic */
+	/* id of a host whose different voter list takes precedence: this host grants nothing; 0: none. Atomic */
+	uint32_t refused_by;
 
 	/* Published by the agent, each word on its own; atomic. Never saved in an undo log: a rollback
 	 * would put `recoveries` back in the midst of announcing itself. */
-	uint64_t incarnation;                                  /* of this host; 0: not registered yet */
-	uint64_t deadline_ns;                                  /* host lease, CLOCK_MONOTONIC; 0: none; NEVER: it does not end */
-	uint64_t deadline_boot_ns;                             /* the same in CLOCK_BOOTTIME */
-	uint64_t clock_gap_ns;                                 /* CLOCK_REALTIME - CLOCK_MONOTONIC at the last renewal */
-	uint64_t glance_s;                                     /* before this second of CLOCK_REALTIME the lease is valid: lease_publish() */
-	uint64_t fresh_as_of_ns;                               /* the tables are no older than this, CLOCK_MONOTONIC */
-	uint64_t fresh_s;                                      /* the same, and the tables are recent enough to answer from: lease_publish_fresh() */
-	uint64_t ballot;                                       /* highest ballot seen */
-	uint64_t chosen;                                       /* highest slot known to be chosen without a gap */
-	uint32_t leader;                                       /* host id, 0: none known */
-	uint32_t quorum;                                       /* QUORUM_ in lease_check.h; 0: no message from a leader with a majority within the host lease */
+	uint64_t incarnation;      /* of this host; 0: not registered yet */
+	uint64_t deadline_ns;      /* host lease, CLOCK_MONOTONIC; 0: none; NEVER: it does not end */
+	uint64_t deadline_boot_ns; /* the same in CLOCK_BOOTTIME */
+	uint64_t clock_gap_ns;     /* CLOCK_REALTIME - CLOCK_MONOTONIC at the last renewal */
+	uint64_t glance_s;         /* before this second of CLOCK_REALTIME the lease is valid: lease_publish() */
+	uint64_t fresh_as_of_ns;   /* the tables are no older than this, CLOCK_MONOTONIC */
+	uint64_t fresh_s; /* the same, and the tables are recent enough to answer from: lease_publish_fresh() */
+	uint64_t ballot;  /* highest ballot seen */
+	uint64_t chosen;  /* highest slot known to be chosen without a gap */
+	uint32_t leader;  /* host id, 0: none known */
+	/* QUORUM_ in lease_check.h; 0: no message from a leader with a majority within the host lease */
+	uint32_t quorum;
 	uint32_t role;                                         /* enum host_role of this host, as it acts */
 	uint32_t agent_sleeps;                                 /* 1: ring the doorbell after publishing a request */
 	uint32_t recoveries;                                   /* odd while a new agent rolls back: table_recover() */
@@ -204,10 +209,10 @@ struct tables {
 	uint64_t evictions;                                    /* locks given back because nobody here used them */
 	uint64_t repairs;                                      /* gates put right after a death */
 	uint64_t nonsense;                                     /* gates that somebody had written over */
-	uint32_t claims_high, claims_shown;                    /* claim rows 1..high have been in use; how many wait or share */
-	uint64_t clock_ns;                                     /* CLOCK_MONOTONIC_COARSE when the agent last woke */
-	uint64_t agent_core;                                   /* where it ran when it last woke: a thread on that core must sleep to get an answer */
-	uint64_t changing;                                     /* odd while a command is applied: compare before and after reading several rows */
+	uint32_t claims_high, claims_shown; /* claim rows 1..high have been in use; how many wait or share */
+	uint64_t clock_ns;                  /* CLOCK_MONOTONIC_COARSE when the agent last woke */
+	uint64_t agent_core; /* where it ran when it last woke: a thread on that core must sleep to get an answer */
+	uint64_t changing;   /* odd while a command is applied: compare before and after reading several rows */
 
 	struct agreed agreed;
 };
@@ -223,11 +228,13 @@ struct tables {
 #define ADDRESS_CELL_BYTES 64u /* of it in one cell */
 #define ADDRESS_CELLS_MAX ((ADDRESS_MAX + ADDRESS_CELL_BYTES - 1) / ADDRESS_CELL_BYTES)
 
-enum name_state { NAME_STARTING = 1, /* to NAME_STOPPING: as enum paxshm_name_state, which programs see */
-		  NAME_READY,
-		  NAME_WAITING,
-		  NAME_STOPPING,        /* the program shall end, and so shall all who wait for the name */
-		  NAME_STOPPING_NEXT }; /* the program shall end, and the next in line takes over */
+enum name_state {
+	NAME_STARTING = 1, /* to NAME_STOPPING: as enum paxshm_name_state, which programs see */
+	NAME_READY,
+	NAME_WAITING,
+	NAME_STOPPING, /* the program shall end, and so shall all who wait for the name */
+	NAME_STOPPING_NEXT
+}; /* the program shall end, and the next in line takes over */
 
 struct name_row {            /* what is published of the name in the row with the same index */
 	uint32_t seq;        /* odd while the rest is written; atomic */
@@ -235,10 +242,10 @@ struct name_row {            /* what is published of the name in the row with th
 	uint64_t delegation; /* it counts only while the name's lock_value has this one */
 	uint64_t token;      /* of this start of the program */
 	uint64_t start;      /* of the process, clock ticks since its host's boot */
-	uint64_t opened;     /* which session of that slot `mailbox` is: its host's count of sessions when it was opened */
-	uint32_t pid, uid;   /* pid 0: no program runs */
-	uint32_t mailbox;    /* session slot that gets its messages; 0: none */
-	int32_t reason;      /* of the last failed start, as in paxshm.h */
+	uint64_t opened; /* which session of that slot `mailbox` is: its host's count of sessions when it was opened */
+	uint32_t pid, uid; /* pid 0: no program runs */
+	uint32_t mailbox;  /* session slot that gets its messages; 0: none */
+	int32_t reason;    /* of the last failed start, as in paxshm.h */
 	uint32_t retry_ms;
 	uint16_t address_len;
 	uint8_t state;    /* enum name_state; 0: nothing is published */
@@ -257,34 +264,43 @@ struct voters_view {
 };
 #define VOTERS_WAIT_SHIFT 10u
 
-enum voters_wait { VOTERS_AGREED,
-		   VOTERS_BEHIND, /* it lacks a part of the log, or its record */
-		   VOTERS_AWAY,   /* it is not connected */
-		   VOTERS_SILENT, /* it has not said what its configuration asks for */
-		   VOTERS_DIFFER  /* its configuration asks for others */
+enum voters_wait {
+	VOTERS_AGREED,
+	VOTERS_BEHIND, /* it lacks a part of the log, or its record */
+	VOTERS_AWAY,   /* it is not connected */
+	VOTERS_SILENT, /* it has not said what its configuration asks for */
+	VOTERS_DIFFER  /* its configuration asks for others */
 };
 
-/* What people want to know of the era, beside its number in struct agreed. Published by the agent, each word on its own; atomic. */
+/* What people want to know of the era, beside its number in struct agreed. Published by the agent, each word on its
+ * own; atomic. */
 struct era_view {
-	uint64_t since_ns; /* CLOCK_MONOTONIC: since when this host's tables are of `era`; 0: an earlier build does not say */
-	uint64_t opens_ns; /* CLOCK_MONOTONIC: before that no other era begins, because leases may be valid; 0: none is to begin */
+	/* CLOCK_MONOTONIC: since when this host's tables are of `era`; 0: an earlier build does not say */
+	uint64_t since_ns;
+	/* CLOCK_MONOTONIC: before that no other era begins, because leases may be valid; 0: none is to begin */
+	uint64_t opens_ns;
 	uint32_t era;
-	int32_t record; /* what became of this voter's record. 1: written; 2: to a directory that a reboot empties; 0: this host keeps none; -EAGAIN: not written yet; or -errno */
+	/* what became of this voter's record. 1: written; 2: to a directory that a reboot empties; 0: this host keeps
+	 * none; -EAGAIN: not written yet; or -errno */
+	int32_t record;
 };
 
 /* Why this host cannot serve its programs, whether or not the cluster has a quorum. */
-enum obstacle { OBSTACLE_NONE,
-		OBSTACLE_ID_IN_USE,   /* other hosts are linked to another machine with its id */
-		OBSTACLE_PREDECESSOR, /* an earlier incarnation is still registered */
-		OBSTACLE_WITHHELD,    /* it cannot listen, or other hosts may have another list of voters */
-		OBSTACLE_NO_LEASE,
-		OBSTACLE_BEHIND }; /* its commands are not applied */
+enum obstacle {
+	OBSTACLE_NONE,
+	OBSTACLE_ID_IN_USE,   /* other hosts are linked to another machine with its id */
+	OBSTACLE_PREDECESSOR, /* an earlier incarnation is still registered */
+	OBSTACLE_WITHHELD,    /* it cannot listen, or other hosts may have another list of voters */
+	OBSTACLE_NO_LEASE,
+	OBSTACLE_BEHIND
+}; /* its commands are not applied */
 
 struct names {
 	struct tables table; /* without gates, sessions and claims; offsets from here */
 	uint64_t published_at, addresses_at;
 	uint32_t n_addresses;
-	uint32_t addresses_high, addresses_free, addresses_used; /* all hosts have as many in use, each where it likes */
+	/* all hosts have as many in use, each where it likes */
+	uint32_t addresses_high, addresses_free, addresses_used;
 	/* Of the host, not of names: earlier builds leave this room at 0. */
 	struct voters_view voters;
 	struct era_view era;
@@ -298,8 +314,10 @@ _Static_assert(sizeof(struct names) <= NAMES_HEAD, "arrays of names stay where t
 #define BUCKET_SLOTS 7u
 
 struct table_bucket {
-	uint64_t tags;               /* reach 8 | tag of slot 6, in 8 bits | … | tag of slot 0 */
-	uint64_t slot[BUCKET_SLOTS]; /* gate 32 | row 32; 0: free. Of a name: instead of the gate, the claim of its holder, if that is on this host */
+	uint64_t tags; /* reach 8 | tag of slot 6, in 8 bits | … | tag of slot 0 */
+	/* gate 32 | row 32; 0: free. Of a name: instead of the gate, the claim of its holder, if that is on this
+	 * host */
+	uint64_t slot[BUCKET_SLOTS];
 };
 
 /* ---- arena ---- */
@@ -321,8 +339,9 @@ struct gate {          /* in the arena: sessions and agent write it */
 	uint64_t head; /* hint: link to the oldest sleeper */
 	/* For people; nothing depends on them. */
 	uint64_t since_ns; /* when its owner acquired it, CLOCK_MONOTONIC_COARSE */
-	uint64_t handed;   /* direct hand-offs to a waiter; each session adds its own once a second. In gate 0: of all gates */
-	uint64_t since;    /* which serial of its terms these counts are one key's */
+	/* direct hand-offs to a waiter; each session adds its own once a second. In gate 0: of all gates */
+	uint64_t handed;
+	uint64_t since; /* which serial of its terms these counts are one key's */
 	uint64_t spare[3];
 };
 
@@ -343,13 +362,13 @@ struct gate_terms {
 	uint64_t incarnation;     /* of this host, under which the gate was opened */
 	uint64_t base;            /* token of the first acquisition after the opening */
 	uint64_t remote_since_ns; /* closing: who waits here for longer may still be given the gate … */
-	uint64_t stop_ns;         /* … until then (the owner of `closed_at` at any time: it may have had the lock for long) … */
-	uint32_t stop_at;         /* … and up to this count */
-	uint32_t opened_at;       /* count at the opening */
-	uint32_t range;           /* tokens from `base` on */
-	uint32_t serial;          /* rises when the gate is given to another key */
-	uint32_t closed_at;       /* count when the gate was wanted back */
-	uint32_t revoked;         /* times that it was taken back because another host waited, for this key */
+	uint64_t stop_ns; /* … until then (the owner of `closed_at` at any time: it may have had the lock for long) … */
+	uint32_t stop_at;   /* … and up to this count */
+	uint32_t opened_at; /* count at the opening */
+	uint32_t range;     /* tokens from `base` on */
+	uint32_t serial;    /* rises when the gate is given to another key */
+	uint32_t closed_at; /* count when the gate was wanted back */
+	uint32_t revoked;   /* times that it was taken back because another host waited, for this key */
 };
 
 /* ---- session: rings ---- */
@@ -358,17 +377,22 @@ struct gate_terms {
 #define RING_CALLS 256u   /* calls of one session that may wait at once = room for completions */
 
 enum request_op {
-	REQUEST_ACQUIRE = 1, /* key; answered when granted or refused. Of a name, perhaps a struct name_report: published with the grant if the name is free */
-	REQUEST_RELEASE,     /* claim; answered unless call is CALL_NONE */
-	REQUEST_CANCEL,      /* target = call of the acquire; unanswered: the acquire is answered */
-	REQUEST_HOLDER,      /* key; answered with the holder */
-	REQUEST_CLOSE,       /* everything of this session is freed, then answered */
-	REQUEST_LEAD,        /* target = id of the host that shall lead; answered when the leader was asked */
-	REQUEST_GATE,        /* target = a gate that the agent has and somebody wants; unanswered */
-	REQUEST_REPORT,      /* key of a name; then a struct name_report: answered when it is published, with its token */
-	REQUEST_WATCH,       /* key of a name; claim = the name_version() that the program has seen: answered when it is another */
-	REQUEST_STOP,        /* key of a name; target = STOP_NEXT or 0: answered when the log has it */
-	REQUEST_MESSAGE,        /* a struct message_request, and the key of a lock if it goes to its holder; answered in the mailbox: mailbox.h */
+	/* key; answered when granted or refused. Of a name, perhaps a struct name_report: published with the grant if
+	 * the name is free */
+	REQUEST_ACQUIRE = 1,
+	REQUEST_RELEASE, /* claim; answered unless call is CALL_NONE */
+	REQUEST_CANCEL,  /* target = call of the acquire; unanswered: the acquire is answered */
+	REQUEST_HOLDER,  /* key; answered with the holder */
+	REQUEST_CLOSE,   /* everything of this session is freed, then answered */
+	REQUEST_LEAD,    /* target = id of the host that shall lead; answered when the leader was asked */
+	REQUEST_GATE,    /* target = a gate that the agent has and somebody wants; unanswered */
+	REQUEST_REPORT,  /* key of a name; then a struct name_report: answered when it is published, with its token */
+	/* key of a name; claim = the name_version() that the program has seen: answered when it is another */
+	REQUEST_WATCH,
+	REQUEST_STOP, /* key of a name; target = STOP_NEXT or 0: answered when the log has it */
+	/* a struct message_request, and the key of a lock if it goes to its holder; answered in the mailbox:
+	 * mailbox.h */
+	REQUEST_MESSAGE,
 };
 
 #define STOP_NEXT 1u /* the next in line takes over */
@@ -392,7 +416,8 @@ struct name_report {
 #define REQUEST_RETURN 2u       /* no quorum: answer -ENETUNREACH instead of waiting */
 #define REQUEST_LINEARIZABLE 4u /* HOLDER: agree on an index first */
 #define REQUEST_STAMPS 8u       /* ACQUIRE: the completion says when the request passed each place */
-#define REQUEST_NAME 16u        /* ACQUIRE: the key is a name's. Granted as a shared lock is: with a claim and without a gate */
+/* ACQUIRE: the key is a name's. Granted as a shared lock is: with a claim and without a gate */
+#define REQUEST_NAME 16u
 
 /* The places, in CLOCK_MONOTONIC nanoseconds; 0: it did not pass here. */
 enum stamp {
@@ -424,10 +449,11 @@ struct ring_completion {
 	int32_t result; /* 0 or -errno */
 	uint64_t claim; /* of a shared grant: index and generation, to be named in its release */
 	uint64_t token;
-	uint64_t incarnation;         /* under which it was granted */
-	uint32_t gate, serial, count; /* of an exclusive grant: the gate, which key it serves, and the acquisition there */
-	uint32_t flags;               /* COMPLETION_DIED */
-	uint32_t holder_host;         /* host id; 0: nobody */
+	uint64_t incarnation; /* under which it was granted */
+	/* of an exclusive grant: the gate, which key it serves, and the acquisition there */
+	uint32_t gate, serial, count;
+	uint32_t flags;       /* COMPLETION_DIED */
+	uint32_t holder_host; /* host id; 0: nobody */
 	uint32_t spare;
 	uint64_t holder_start;
 	uint64_t holder_token;
@@ -512,7 +538,8 @@ _Static_assert(sizeof(struct host_row) == 112 - 8, "layout");
 _Static_assert(sizeof(struct agreed) % 8 == 0, "layout");
 _Static_assert(sizeof(struct tables) % 8 == 0 && offsetof(struct tables, agreed) % 8 == 0, "layout");
 _Static_assert(sizeof(struct arena) % 8 == 0, "layout");
-_Static_assert(sizeof(struct gate) == 64 && sizeof(struct gate_record) == 64 && sizeof(struct gate_terms) == 64, "layout");
+_Static_assert(sizeof(struct gate) == 64 && sizeof(struct gate_record) == 64 && sizeof(struct gate_terms) == 64,
+	       "layout");
 _Static_assert(sizeof(struct ring_request) == 288, "layout");
 _Static_assert(sizeof(struct ring_completion) == 112, "layout");
 _Static_assert(sizeof(struct session_rings) % 64 == 0, "layout");

@@ -19,7 +19,8 @@ static inline void header_format(struct segment_header *h, enum segment_kind kin
 }
 
 /* NULL, or what is wrong, for a person. */
-static inline const char *header_verify(const struct segment_header *h, enum segment_kind kind, uint64_t need, uint64_t size)
+static inline const char *header_verify(const struct segment_header *h, enum segment_kind kind, uint64_t need,
+					uint64_t size)
 {
 	if (size < need)
 		return "the segment is too small";

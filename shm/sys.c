@@ -30,9 +30,18 @@ static uint64_t read_clock(clockid_t clock)
 	return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
-uint64_t sys_now_ns(void) { return read_clock(CLOCK_MONOTONIC); }
-uint64_t sys_boot_ns(void) { return read_clock(CLOCK_BOOTTIME); }
-uint64_t sys_coarse_ns(void) { return read_clock(CLOCK_MONOTONIC_COARSE); }
+uint64_t sys_now_ns(void)
+{
+	return read_clock(CLOCK_MONOTONIC);
+}
+uint64_t sys_boot_ns(void)
+{
+	return read_clock(CLOCK_BOOTTIME);
+}
+uint64_t sys_coarse_ns(void)
+{
+	return read_clock(CLOCK_MONOTONIC_COARSE);
+}
 
 /* ---- futexes: never PRIVATE, because the other side is another process ---- */
 
@@ -127,7 +136,8 @@ static bool yield_core(void)
 	return sys_now_ns() - before > AWAY_NS;
 }
 
-static inline __attribute__((always_inline)) bool spin_while(const uint32_t *narrow, const uint64_t *wide, uint64_t *value, unsigned turns)
+static inline __attribute__((always_inline)) bool spin_while(const uint32_t *narrow, const uint64_t *wide,
+							     uint64_t *value, unsigned turns)
 {
 	if (!holds(narrow, wide, value))
 		return true;

@@ -292,17 +292,19 @@ bench: all ## every path beside its physical limit; writes docs/measured, and th
 
 ALL_C := $(sort $(shell find lib shm net tools bench tests -name '*.[ch]'))
 
-format: ## clang-format over all sources
-	clang-format -i $(ALL_C)
+CHECKED_C := $(filter-out $(shell sed '/^\#/d' tests/house/unlinted),$(ALL_C))
+
+format: ## clang-format over all sources but those in tests/house/unlinted
+	clang-format -i $(CHECKED_C)
 
 format-check:
-	clang-format --dry-run -Werror $(ALL_C)
+	clang-format --dry-run -Werror $(CHECKED_C)
 
 # Each file is checked again when it, or a header that it includes, has changed. LINT_NODES: how far the analyser follows
 # the paths through a function. Tests are long and simple: make check leaves the analyser out for them. The tests in
 # tests/house/unlinted are older than this check.
 LINT_NODES ?= 225000
-LINTED := $(patsubst %.c,$(BUILD)/%.lint-$(LINT_NODES),$(filter-out $(shell sed '/^\#/d' tests/house/unlinted),$(filter %.c,$(ALL_C))))
+LINTED := $(patsubst %.c,$(BUILD)/%.lint-$(LINT_NODES),$(filter %.c,$(CHECKED_C)))
 
 lint: ## clang-tidy and cppcheck, for what has changed since the last time
 	@scripts/deps lint

@@ -6,19 +6,11 @@
 #include "lib/base/base.h"
 #include "bench/cases/quorum.h"
 
-enum leg { LEG_TAKEN,
-	   LEG_SENT,
-	   LEG_CHOSEN,
-	   LEG_GRANTED,
-	   LEG_RUNS,
-	   LEGS };
+enum leg { LEG_TAKEN, LEG_SENT, LEG_CHOSEN, LEG_GRANTED, LEG_RUNS, LEGS };
 
 static const char *const leg_names[LEGS] = {
-	[LEG_TAKEN] = "to agent",
-	[LEG_SENT] = "sending",
-	[LEG_CHOSEN] = "agreeing",
-	[LEG_GRANTED] = "granting",
-	[LEG_RUNS] = "to program",
+	[LEG_TAKEN] = "to agent",   [LEG_SENT] = "sending",    [LEG_CHOSEN] = "agreeing",
+	[LEG_GRANTED] = "granting", [LEG_RUNS] = "to program",
 };
 
 struct sums {
@@ -28,7 +20,8 @@ struct sums {
 /* A grant that did not pass everywhere (the leader changed under it, say) is left out. */
 static void add(struct worker *w, uint64_t start_ns, const struct paxshm_grant *grant, uint64_t end_ns)
 {
-	const uint64_t *stamp_ns = grant->stamp_ns, at[LEGS + 1] = { start_ns, stamp_ns[0], stamp_ns[1], stamp_ns[2], stamp_ns[3], end_ns };
+	const uint64_t *stamp_ns = grant->stamp_ns,
+		       at[LEGS + 1] = { start_ns, stamp_ns[0], stamp_ns[1], stamp_ns[2], stamp_ns[3], end_ns };
 	struct sums *sums = worker_shared(w);
 
 	for (unsigned i = 0; i < LEGS; i++)
@@ -48,7 +41,8 @@ static void tell(struct bench *b, const char *name, const struct sums *sums)
 		whole += (double)sums->leg_ns[i] / n / 1e3;
 	for (unsigned i = 0; i < LEGS; i++) {
 		snprintf(metric, sizeof(metric), "%s: %s", name, leg_names[i]);
-		report_value(&b->report, "breakdown", metric, "us", (double)sums->leg_ns[i] / n / 1e3, sums->n, "the whole", whole);
+		report_value(&b->report, "breakdown", metric, "us", (double)sums->leg_ns[i] / n / 1e3, sums->n,
+			     "the whole", whole);
 	}
 }
 

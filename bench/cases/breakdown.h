@@ -3,7 +3,7 @@
  * breakdown: where the time of an acquire goes, by the very loop that quorum measures. The agent of the asking host
  * stamps those requests that ask for it (PAXSHM_STAMPS); the legs between the stamps, as means, add up to the whole.
  *
- * Who may enter: quorum.
+ * Used by: quorum.
  */
 #ifndef PAXSHM_BENCH_CASES_BREAKDOWN_H
 #define PAXSHM_BENCH_CASES_BREAKDOWN_H

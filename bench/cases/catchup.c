@@ -45,8 +45,8 @@ static bool has_caught_up(const struct race *r)
 {
 	struct paxshm_status leader, behind;
 
-	return member_status(r->cluster->socket[r->leader], &leader) && member_status(r->cluster->socket[r->behind], &behind) &&
-	       behind.applied + NEAR >= leader.applied;
+	return member_status(r->cluster->socket[r->leader], &leader) &&
+	       member_status(r->cluster->socket[r->behind], &behind) && behind.applied + NEAR >= leader.applied;
 }
 
 static void fall_behind(struct race *r, unsigned n)
@@ -73,7 +73,8 @@ static void measure(struct bench *b, struct race *r)
 		uint64_t begun = now_ns();
 
 		progress("catchup", "nobody is behind");
-		while (now_ns() - begun < (uint64_t)(b->seconds * (double)NS_PER_S / ROUNDS) && series_turn(r->quiet, n, TURN_NS))
+		while (now_ns() - begun < (uint64_t)(b->seconds * (double)NS_PER_S / ROUNDS) &&
+		       series_turn(r->quiet, n, TURN_NS))
 			;
 		progress("catchup", "a snapshot is sent");
 		fall_behind(r, n);
@@ -89,7 +90,9 @@ static void measure(struct bench *b, struct race *r)
 
 static void race(struct bench *b)
 {
-	struct race r = { .cluster = &b->cluster, .leader = member_host(&b->cluster, PART_LEADER), .behind = member_host(&b->cluster, PART_OBSERVER) };
+	struct race r = { .cluster = &b->cluster,
+			  .leader = member_host(&b->cluster, PART_LEADER),
+			  .behind = member_host(&b->cluster, PART_OBSERVER) };
 	struct quorum_with with = { .cluster = &b->cluster, .part = PART_LEADER, .host = r.leader };
 	struct crew_plan plan = quorum_plan("acquire", &with);
 
@@ -111,7 +114,8 @@ static int run(struct bench *b)
 	struct fill fill;
 	char settings[64];
 
-	snprintf(settings, sizeof(settings), "locks=%u claims=%u", b->keys + b->keys / 32 + 1024, b->keys / b->voters + b->keys / 8 + 1024);
+	snprintf(settings, sizeof(settings), "locks=%u claims=%u", b->keys + b->keys / 32 + 1024,
+		 b->keys / b->voters + b->keys / 8 + 1024);
 	int rc = bench_need(b, 1, settings);
 	if (rc < 0)
 		return rc;
@@ -127,5 +131,10 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_catchup = {
-	.name = "catchup", .what = "acquire while a host that fell behind receives a snapshot of a million locks", .limit = "the same while no host is behind", .kills = true, .needs = true, .run = run
+	.name = "catchup",
+	.what = "acquire while a host that fell behind receives a snapshot of a million locks",
+	.limit = "the same while no host is behind",
+	.kills = true,
+	.needs = true,
+	.run = run
 };

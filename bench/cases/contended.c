@@ -18,10 +18,7 @@
 #define CROWD 2u
 #define NO_TURN UINT64_MAX
 
-enum kind { KIND_OURS,
-	    KIND_TICKET,
-	    KIND_MUTEX,
-	    KIND_ARRAY };
+enum kind { KIND_OURS, KIND_TICKET, KIND_MUTEX, KIND_ARRAY };
 
 struct contended_with {
 	const struct bench_cluster *cluster;
@@ -57,8 +54,7 @@ static uint64_t labour(uint64_t x, unsigned rounds)
 {
 	for (unsigned i = 0; i < rounds; i++) {
 		x = x * 0xd6e8feb86659fd93ull + 1;
-		__asm__ volatile(""
-				 : "+r"(x)); /* one after the other, whatever the compiler knows of such series */
+		__asm__ volatile("" : "+r"(x)); /* one after the other, whatever the compiler knows of such series */
 	}
 	return x;
 }
@@ -124,7 +120,8 @@ static void look_at_order(struct worker *w, struct contended_shared *shared, uin
 	store_release(&shared->waits[w->index].number, NO_TURN);
 }
 
-static bool once(struct worker *w, const struct contended_with *c, struct contended *own, struct contended_shared *shared)
+static bool once(struct worker *w, const struct contended_with *c, struct contended *own,
+		 struct contended_shared *shared)
 {
 	uint64_t mine = NO_TURN;
 
@@ -177,21 +174,16 @@ static double overtaken_in_1m(struct series *s)
 
 static void report_order(struct bench *b, const char *metric, struct series *s, struct series *ticket)
 {
-	struct drawn drawn = {
-		.value = overtaken_in_1m(s), .n = series_done(s), .limit_name = "fair ticket lock", .limit = overtaken_in_1m(ticket), .from = { s, ticket }
-	};
+	struct drawn drawn = { .value = overtaken_in_1m(s),
+			       .n = series_done(s),
+			       .limit_name = "fair ticket lock",
+			       .limit = overtaken_in_1m(ticket),
+			       .from = { s, ticket } };
 	report_drawn(&b->report, "contended", metric, "in 1M", &drawn);
 }
 
 /* One kind after the other: how fast, then in which order. */
-enum { OURS,
-       TICKET,
-       MUTEX,
-       ARRAY,
-       OURS_ORDER,
-       TICKET_ORDER,
-       MUTEX_ORDER,
-       ALL };
+enum { OURS, TICKET, MUTEX, ARRAY, OURS_ORDER, TICKET_ORDER, MUTEX_ORDER, ALL };
 
 static int run(struct bench *b)
 {
@@ -213,9 +205,16 @@ static int run(struct bench *b)
 	unsigned rounds = rounds_for(SECTION_NS);
 
 	for (unsigned i = 0; i < ALL; i++) {
-		with[i] = (struct contended_with){ .cluster = &b->cluster, .kind = runs[i].kind, .order = runs[i].order, .rounds = rounds };
-		all[i] = series_new(&(struct crew_plan){
-			.name = runs[i].name, .n = CROWD, .begin = contended_begin, .turn = contended_turn, .end = member_end, .with = &with[i], .shared_bytes = sizeof(struct contended_shared) });
+		with[i] = (struct contended_with){
+			.cluster = &b->cluster, .kind = runs[i].kind, .order = runs[i].order, .rounds = rounds
+		};
+		all[i] = series_new(&(struct crew_plan){ .name = runs[i].name,
+							 .n = CROWD,
+							 .begin = contended_begin,
+							 .turn = contended_turn,
+							 .end = member_end,
+							 .with = &with[i],
+							 .shared_bytes = sizeof(struct contended_shared) });
 	}
 	series_measure(all, ALL, b->seconds, "contended");
 	struct beside ticket = { .name = "fair ticket lock", .part = { all[TICKET] } };
@@ -234,5 +233,8 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_contended = {
-	.name = "contended", .what = "two processes of one host compete for one lock: rate, and order of the grants", .limit = "a fair ticket lock with futexes that spins as long", .run = run
+	.name = "contended",
+	.what = "two processes of one host compete for one lock: rate, and order of the grants",
+	.limit = "a fair ticket lock with futexes that spins as long",
+	.run = run
 };

@@ -71,7 +71,9 @@ static void measure(struct scene *scene, struct crew *crowd, double seconds)
 static void report(struct bench *b, const struct scene *scene)
 {
 	struct beside quiet = { .name = "nobody else runs", .part = { scene->quiet } };
-	struct drawn slowest = { .n = series_done(scene->full), .limit_name = "500 ms", .limit = LIMIT_MS, .from = { scene->full } };
+	struct drawn slowest = {
+		.n = series_done(scene->full), .limit_name = "500 ms", .limit = LIMIT_MS, .from = { scene->full }
+	};
 	char metric[40];
 
 	for (unsigned r = 0; r < ROUNDS; r++)
@@ -84,7 +86,12 @@ static void report(struct bench *b, const struct scene *scene)
 static int run(struct bench *b)
 {
 	struct scene scene = { .with = { .cluster = &b->cluster, .part = PART_ANY, .first = true } };
-	struct crew_plan many = { .name = "crowd", .n = CROWD, .begin = crowd_begin, .turn = crowd_turn, .end = member_end, .with = &b->cluster };
+	struct crew_plan many = { .name = "crowd",
+				  .n = CROWD,
+				  .begin = crowd_begin,
+				  .turn = crowd_turn,
+				  .end = member_end,
+				  .with = &b->cluster };
 	struct crew_plan asks = quorum_plan("acquire", &scene.with);
 	struct crew crowd = { .shared = NULL };
 
@@ -102,6 +109,7 @@ static int run(struct bench *b)
 	return 0;
 }
 
-const struct bench_case case_crowd = {
-	.name = "crowd", .what = "acquire while 200 programs take turns on other locks", .limit = "the same while nobody else runs; 500 ms for the slowest", .run = run
-};
+const struct bench_case case_crowd = { .name = "crowd",
+				       .what = "acquire while 200 programs take turns on other locks",
+				       .limit = "the same while nobody else runs; 500 ms for the slowest",
+				       .run = run };

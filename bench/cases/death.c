@@ -27,7 +27,8 @@ typedef bool has_ended(const void *connection);
 /* Agents are real-time processes: with few cores an ordinary one would look only when they all are done. */
 static bool rank_above_agents(bool above)
 {
-	return sched_setscheduler(0, above ? SCHED_FIFO : SCHED_OTHER, &(struct sched_param){ .sched_priority = above ? 2 : 0 }) == 0;
+	return sched_setscheduler(0, above ? SCHED_FIFO : SCHED_OTHER,
+				  &(struct sched_param){ .sched_priority = above ? 2 : 0 }) == 0;
 }
 
 static void kill_and_watch(pid_t victim, has_ended *ended, const void *connection, struct series *s, unsigned round)
@@ -41,7 +42,8 @@ static void kill_and_watch(pid_t victim, has_ended *ended, const void *connectio
 	if (seen)
 		series_saw(s, round, now_ns() - start);
 	else
-		bench_left_out("death", "one kill", "no end was seen within a second: perhaps paxbench had no core until the link was back");
+		bench_left_out("death", "one kill",
+			       "no end was seen within a second: perhaps paxbench had no core until the link was back");
 	if (above)
 		rank_above_agents(false);
 }
@@ -91,7 +93,8 @@ static pid_t start_dialler(int listener)
 	socklen_t len = sizeof(at);
 	pid_t pid;
 
-	if (bind(listener, (struct sockaddr *)&at, len) || listen(listener, 1) || getsockname(listener, (struct sockaddr *)&at, &len))
+	if (bind(listener, (struct sockaddr *)&at, len) || listen(listener, 1) ||
+	    getsockname(listener, (struct sockaddr *)&at, &len))
 		return -1;
 	pid = fork();
 	if (pid)
@@ -151,6 +154,9 @@ static int run(struct bench *b)
 	return rc;
 }
 
-const struct bench_case case_death = {
-	.name = "death", .what = "an agent is killed: time until another host knows", .limit = "the same for any process with a TCP connection", .kills = true, .needs = true, .run = run
-};
+const struct bench_case case_death = { .name = "death",
+				       .what = "an agent is killed: time until another host knows",
+				       .limit = "the same for any process with a TCP connection",
+				       .kills = true,
+				       .needs = true,
+				       .run = run };

@@ -103,7 +103,8 @@ static void start_program(struct series *s)
 static int run(struct bench *b)
 {
 	char settings[48];
-	struct series *agent = series_new(NULL), *host = series_new(NULL), *program = series_new(NULL), *election = series_new(NULL);
+	struct series *agent = series_new(NULL), *host = series_new(NULL), *program = series_new(NULL),
+		      *election = series_new(NULL);
 	int rc = 0;
 
 	snprintf(settings, sizeof(settings), "leader_lease_ms=%u", ELECTION_MS);
@@ -131,6 +132,9 @@ static int run(struct bench *b)
 	return rc;
 }
 
-const struct bench_case case_failover = {
-	.name = "failover", .what = "the leader is killed: time until the next grant", .limit = "the start of a program; leader_lease_ms of the agents", .kills = true, .needs = true, .run = run
-};
+const struct bench_case case_failover = { .name = "failover",
+					  .what = "the leader is killed: time until the next grant",
+					  .limit = "the start of a program; leader_lease_ms of the agents",
+					  .kills = true,
+					  .needs = true,
+					  .run = run };

@@ -74,9 +74,13 @@ static unsigned bound(unsigned processes, unsigned hosts)
 
 static int run(struct bench *b)
 {
-	struct crew_plan plan = {
-		.name = "waits", .n = b->processes, .begin = fairness_begin, .turn = fairness_turn, .end = member_end, .with = &b->cluster, .shared_bytes = sizeof(struct fairness_shared)
-	};
+	struct crew_plan plan = { .name = "waits",
+				  .n = b->processes,
+				  .begin = fairness_begin,
+				  .turn = fairness_turn,
+				  .end = member_end,
+				  .with = &b->cluster,
+				  .shared_bytes = sizeof(struct fairness_shared) };
 	struct series *s = series_new(&plan);
 	char metric[40], limit[48];
 	unsigned most = bound(b->processes, b->cluster.n);
@@ -91,7 +95,9 @@ static int run(struct bench *b)
 	snprintf(metric, sizeof(metric), "%u on %u host%s", b->processes, b->cluster.n, b->cluster.n == 1 ? "" : "s");
 	snprintf(limit, sizeof(limit), "%u x hosts + line", HANDOVER_MAX + 1);
 	report_latency(&b->report, "fairness", metric, "turns", s, NULL);
-	struct drawn longest = { .value = series_median(s, 0.999), .n = n, .limit_name = limit, .limit = most, .from = { s } };
+	struct drawn longest = {
+		.value = series_median(s, 0.999), .n = n, .limit_name = limit, .limit = most, .from = { s }
+	};
 	struct drawn beyond = { .value = n ? (double)above / (double)n * 1e6 : NAN, .n = n, .from = { s } };
 	report_drawn(&b->report, "fairness", "most turns, p99.9", "turns", &longest);
 	report_drawn(&b->report, "fairness", "above the bound", "in 1M", &beyond);
@@ -101,5 +107,8 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_fairness = {
-	.name = "fairness", .what = "waiters on all hosts: how many others get the lock between request and grant", .limit = "the bound: (handover_max + 1) x hosts + the local queue", .run = run
+	.name = "fairness",
+	.what = "waiters on all hosts: how many others get the lock between request and grant",
+	.limit = "the bound: (handover_max + 1) x hosts + the local queue",
+	.run = run
 };

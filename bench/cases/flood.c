@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * flood: some processes send 100,000 messages a second to one, and another one asks the same agent for locks: how much longer
- * does it wait for them? Senders sleep for a millisecond, then send what has become due: four of them with paxshm_send_many();
- * or 64 with paxshm_send(), which costs a sleep and a wake-up for each message where there are fewer cores than senders.
+ * flood: some processes send 100,000 messages a second to one, and another one asks the same agent for locks: how much
+ * longer does it wait for them? Senders sleep for a millisecond, then send what has become due: four of them with
+ * paxshm_send_many(); or 64 with paxshm_send(), which costs a sleep and a wake-up for each message where there are
+ * fewer cores than senders.
  */
 #include "bench/cases/flood.h"
 
@@ -20,9 +21,11 @@
 #define TICK_NS NS_PER_MS /* a sender that is ahead, or finds the mailbox full, sleeps so long */
 #define LOOK_MS 1u        /* how often the receiver looks whether the turn is over */
 
-enum { ACQUIRES, /* the one that is timed */
-       RECEIVES,
-       SENDS };
+enum {
+	ACQUIRES, /* the one that is timed */
+	RECEIVES,
+	SENDS
+};
 
 struct flood {
 	const char *name, *key;
@@ -110,7 +113,8 @@ static void report(struct bench *b, const struct flood *f, struct series *busy, 
 
 	for (unsigned i = 0; i < ROUNDS; i++)
 		ns += busy->round[i].ns;
-	report_value(&b->report, "message", f->name, "1/s", (double)received * NS_PER_S / (double)MAX(ns, 1u), received, "100,000 a second", RATE);
+	report_value(&b->report, "message", f->name, "1/s", (double)received * NS_PER_S / (double)MAX(ns, 1u), received,
+		     "100,000 a second", RATE);
 	snprintf(metric, sizeof(metric), "locks beside %s", f->batches ? "batches" : "singles");
 	report_latency(&b->report, "message", metric, "us", busy, &quiet);
 }
@@ -125,7 +129,12 @@ void flood_measure(struct bench *b)
 	struct crew_plan alone = quorum_plan("acquire", &acquire);
 
 	for (const struct flood *f = floods; f < floods + ARRAY_LEN(floods); f++) {
-		struct crew_plan plan = { .name = f->name, .n = SENDS + f->senders, .begin = flood_begin, .turn = flood_turn, .end = member_end, .with = f };
+		struct crew_plan plan = { .name = f->name,
+					  .n = SENDS + f->senders,
+					  .begin = flood_begin,
+					  .turn = flood_turn,
+					  .end = member_end,
+					  .with = f };
 		struct series *all[] = { series_new(&alone), series_new(&plan) };
 
 		series_measure(all, ARRAY_LEN(all), b->seconds, "message");

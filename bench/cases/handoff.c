@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * handoff: two processes pass one lock to and fro; measured from just before the release until the other one runs.
- * Waking a core that has slept costs more than anything else here, so beside the floors stand limits that sleep and hold
- * as long as the case does. On two hosts that limit wakes four processes, where a hand-over wakes three: both agents and the next
- * holder.
+ * Waking a core that has slept costs more than anything else here, so beside the floors stand limits that sleep and
+ * hold as long as the case does. On two hosts that limit wakes four processes, where a hand-over wakes three: both
+ * agents and the next holder.
  */
 #include <sched.h>
 
@@ -94,30 +94,26 @@ static void handoff_turn(struct worker *w, const void *with)
 
 static struct crew_plan handoff_plan(const struct handoff_with *with, const char *name)
 {
-	return (struct crew_plan){
-		.name = name, .n = 2, .begin = handoff_begin, .turn = handoff_turn, .end = member_end, .with = with, .shared_bytes = sizeof(struct handoff_shared)
-	};
+	return (struct crew_plan){ .name = name,
+				   .n = 2,
+				   .begin = handoff_begin,
+				   .turn = handoff_turn,
+				   .end = member_end,
+				   .with = with,
+				   .shared_bytes = sizeof(struct handoff_shared) };
 }
 
 /* What is measured together; from TCP on, with another host. */
-enum { MEMORY,
-       WAKE,
-       TICKET,
-       NEAR,
-       SLEPT,
-       TCP,
-       TCP_RESTED,
-       FUTEX_RESTED,
-       OTHER,
-       ALL,
-       ONE_HOST = TCP };
+enum { MEMORY, WAKE, TICKET, NEAR, SLEPT, TCP, TCP_RESTED, FUTEX_RESTED, OTHER, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
 {
 	static const uint64_t rest = HOLD_REMOTE_NS;
 	struct handoff_with near = { .cluster = &b->cluster, .key = "handoff/near" };
 	struct handoff_with slept = { .cluster = &b->cluster, .key = "handoff/same", .hold_ns = HOLD_NS };
-	struct handoff_with other = { .cluster = &b->cluster, .key = "handoff/other", .remote = true, .hold_ns = HOLD_REMOTE_NS };
+	struct handoff_with other = {
+		.cluster = &b->cluster, .key = "handoff/other", .remote = true, .hold_ns = HOLD_REMOTE_NS
+	};
 	struct crew_plan plans[ALL] = {
 		[MEMORY] = floor_memory(),
 		[WAKE] = baseline_wake(),
@@ -140,7 +136,9 @@ static int run(struct bench *b)
 	series_measure(all, n, b->seconds, "handoff");
 	struct beside half = { .name = "polling memory / 2", .part = { all[MEMORY] }, .weight = { 0.5 } };
 	struct beside ticket = { .name = "fair futex lock", .part = { all[TICKET] } };
-	struct beside wire = { .name = "polling tcp/2 + memory", .part = { all[TCP], all[MEMORY] }, .weight = { 0.5, 1 } };
+	struct beside wire = { .name = "polling tcp/2 + memory",
+			       .part = { all[TCP], all[MEMORY] },
+			       .weight = { 0.5, 1 } };
 	struct beside rested = { .name = "tcp + futex, rested", .part = { all[TCP_RESTED], all[FUTEX_RESTED] } };
 	report_latency(&b->report, "handoff", "same host", "us", all[NEAR], &half);
 	report_latency(&b->report, "handoff", "same host, slept", "us", all[SLEPT], &ticket);
@@ -155,5 +153,8 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_handoff = {
-	.name = "handoff", .what = "from the release until the next holder runs: same host, other host", .limit = "one way by polling; futex wake; fair futex lock; TCP and futex ping-pong", .run = run
+	.name = "handoff",
+	.what = "from the release until the next holder runs: same host, other host",
+	.limit = "one way by polling; futex wake; fair futex lock; TCP and futex ping-pong",
+	.run = run
 };

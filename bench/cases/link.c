@@ -100,7 +100,8 @@ int link_listen(const char *where)
 
 		fds[i] = listen_at(&all[i]);
 		if (fds[i] < 0) {
-			fprintf(stderr, "paxbench: cannot listen at %s: %s\n", address_text(&all[i], text), strerror(-fds[i]));
+			fprintf(stderr, "paxbench: cannot listen at %s: %s\n", address_text(&all[i], text),
+				strerror(-fds[i]));
 			return fds[i];
 		}
 		(void)getsockname(fds[i], &all[i].any, &len); /* the port, where the kernel chose it */
@@ -141,7 +142,8 @@ static pid_t start_far_end(union address *ret)
 
 static bool goes_by_rdma(const union address *to)
 {
-	struct link_end *e = link_end_new(to, &(struct link_end_plan){ .number = ARRAY_LEN(kinds), .encrypted = true, .rdma = true });
+	struct link_end *e = link_end_new(
+		to, &(struct link_end_plan){ .number = ARRAY_LEN(kinds), .encrypted = true, .rdma = true });
 	bool does = e && link_end_ask(e);
 
 	if (!does)
@@ -153,14 +155,21 @@ static bool goes_by_rdma(const union address *to)
 static void measure(struct bench *b, const union address *to, bool local)
 {
 	unsigned n_kinds = ARRAY_LEN(kinds) - (goes_by_rdma(to) ? 0 : KINDS_OF_RDMA);
-	struct crew_plan tcp[] = { [false] = baseline_tcp(PLACE_TWO), [true] = floor_tcp() }; /* by whether the ends stay awake */
+	/* by whether the ends stay awake */
+	struct crew_plan tcp[] = { [false] = baseline_tcp(PLACE_TWO), [true] = floor_tcp() };
 	struct link_with with[ARRAY_LEN(kinds)];
 	struct series *all[ARRAY_LEN(kinds) + ARRAY_LEN(tcp)];
 	unsigned n = 0;
 
 	for (; n < n_kinds; n++) {
 		with[n] = (struct link_with){ .to = to, .kind = &kinds[n] };
-		struct crew_plan plan = { .name = kinds[n].name, .n = 1, .place = PLACE_TWO, .begin = link_begin, .turn = link_turn, .end = link_stop, .with = &with[n] };
+		struct crew_plan plan = { .name = kinds[n].name,
+					  .n = 1,
+					  .place = PLACE_TWO,
+					  .begin = link_begin,
+					  .turn = link_turn,
+					  .end = link_stop,
+					  .with = &with[n] };
 		all[n] = series_new(&plan);
 	}
 	for (unsigned i = 0; local && i < ARRAY_LEN(tcp); i++)
@@ -168,10 +177,12 @@ static void measure(struct bench *b, const union address *to, bool local)
 	series_measure(all, n, b->seconds, "link");
 	for (unsigned i = 0; i < n_kinds; i++) {
 		bool awake = kinds[i].plan.awake;
-		struct beside other = { .name = awake ? tcp[true].name : "tcp ping-pong", .part = { local ? all[n_kinds + awake] : NULL } };
+		struct beside other = { .name = awake ? tcp[true].name : "tcp ping-pong",
+					.part = { local ? all[n_kinds + awake] : NULL } };
 
 		if (kinds[i].beside != NONE)
-			other = (struct beside){ .name = kinds[kinds[i].beside].name, .part = { all[kinds[i].beside] } };
+			other = (struct beside){ .name = kinds[kinds[i].beside].name,
+						 .part = { all[kinds[i].beside] } };
 		report_latency(&b->report, "link", kinds[i].name, "us", all[i], &other);
 	}
 	for (unsigned i = 0; i < n; i++)
@@ -194,5 +205,10 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_link = {
-	.name = "link", .what = "200 bytes to another host and back over each kind of link between agents", .limit = "TCP ping-pong; the plain link", .needs = true, .bare = true, .run = run
+	.name = "link",
+	.what = "200 bytes to another host and back over each kind of link between agents",
+	.limit = "TCP ping-pong; the plain link",
+	.needs = true,
+	.bare = true,
+	.run = run
 };

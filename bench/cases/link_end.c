@@ -100,7 +100,9 @@ static bool turn(struct link_end *e, uint64_t until_ns)
 
 static int open_links(struct link_end *e, struct link_config *config, uint16_t self, bool encrypted)
 {
-	config->hello = (struct wire_hello){ .cluster_id = hash_bytes(0, "paxbench", 8), .voters_id = 1, .from = self, .nonce = now_ns() };
+	config->hello = (struct wire_hello){
+		.cluster_id = hash_bytes(0, "paxbench", 8), .voters_id = 1, .from = self, .nonce = now_ns()
+	};
 	if (encrypted)
 		config->keys = known_key;
 	config->listen_fd = -1;
@@ -123,7 +125,9 @@ void link_end_answer(const int *fds, unsigned n)
 {
 	struct link_end *e = calloc(1, sizeof(*e));
 	struct link_peer peers[ASKERS] = { 0 };
-	struct link_config config = { .peers = peers, .n_peers = ASKERS, .insecure = true, .rdma = LINK_RDMA_PLAIN_TOO };
+	struct link_config config = {
+		.peers = peers, .n_peers = ASKERS, .insecure = true, .rdma = LINK_RDMA_PLAIN_TOO
+	};
 
 	for (unsigned i = 0; i < ASKERS; i++)
 		peers[i].host = (uint16_t)(FAR + 1 + i);
@@ -144,7 +148,9 @@ struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struc
 {
 	struct link_end *e = calloc(1, sizeof(*e));
 	struct link_peer far = { .host = FAR, .dial = true };
-	struct link_config config = { .peers = &far, .n_peers = 1, .rdma = plan->rdma ? LINK_RDMA_PLAIN_TOO : LINK_RDMA_NO };
+	struct link_config config = { .peers = &far,
+				      .n_peers = 1,
+				      .rdma = plan->rdma ? LINK_RDMA_PLAIN_TOO : LINK_RDMA_NO };
 	unsigned char payload[FRAME - WIRE_HEADER] = { 0 };
 
 	if (!e)
@@ -165,7 +171,8 @@ bool link_end_ask(struct link_end *e)
 	uint64_t came = e->came, until_ns = now_ns() + TIMEOUT_NS;
 
 	e->broken = false;
-	while ((!links_is_up(e->links, FAR) || (e->rdma && !e->has_rdma)) && !e->broken && now_ns() < until_ns && turn(e, until_ns))
+	while ((!links_is_up(e->links, FAR) || (e->rdma && !e->has_rdma)) && !e->broken && now_ns() < until_ns &&
+	       turn(e, until_ns))
 		;
 	if (e->rdma && !e->has_rdma)
 		return false;
@@ -177,4 +184,7 @@ bool link_end_ask(struct link_end *e)
 	return e->came != came;
 }
 
-const char *link_end_why(const struct link_end *e) { return e->why; }
+const char *link_end_why(const struct link_end *e)
+{
+	return e->why;
+}

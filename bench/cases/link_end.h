@@ -6,7 +6,7 @@
  *
  * Links are sealed with a key that everybody knows: it costs as much as a secret one, and needs no file.
  *
- * Who may enter: link.
+ * Used by: link.
  */
 #ifndef PAXSHM_BENCH_CASES_LINK_END_H
 #define PAXSHM_BENCH_CASES_LINK_END_H
@@ -25,18 +25,18 @@ struct link_end_plan {
 	bool rdma;  /* sealed, too */
 };
 
-/* "HOST:PORT", "[ADDRESS]:PORT"; `passive`: also "PORT", and where to listen. How many addresses of ret, or 0 and a line on
- * standard error. */
+/* "HOST:PORT", "[ADDRESS]:PORT"; `passive`: also "PORT", and where to listen. How many addresses of ret, or 0 and a
+ * line on standard error. */
 unsigned link_end_addresses(const char *text, bool passive, union address ret[ADDRESSES_MAX]);
 
-/* Answers at these sockets, which listen, until the process is ended. Only returns when it cannot, with a line on standard
- * error. */
+/* Answers at these sockets, which listen, until the process is ended. Only returns when it cannot, with a line on
+ * standard error. */
 void link_end_answer(const int *fds, unsigned n);
 
 /* NULL: no memory. */
 struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struct link_end_plan *plan);
-/* A frame of 200 bytes there and back; connects first where there is no link. False: nobody answered for ten seconds, or the
- * link broke. */
+/* A frame of 200 bytes there and back; connects first where there is no link. False: nobody answered for ten seconds,
+ * or the link broke. */
 bool link_end_ask(struct link_end *e);
 const char *link_end_why(const struct link_end *e); /* what happened last */
 void link_end_free(struct link_end *e);             /* NULL is fine */

@@ -74,7 +74,13 @@ static int run(struct bench *b)
 {
 	struct crew_plan mutex = baseline_mutex();
 	const struct local_with with[] = { { .cluster = &b->cluster }, { .cluster = &b->cluster, .deadline = true } };
-	struct crew_plan plain = { .name = "pair", .n = 1, .begin = local_begin, .turn = local_turn, .end = member_end, .with = &with[0] }, timed = plain;
+	struct crew_plan plain = { .name = "pair",
+				   .n = 1,
+				   .begin = local_begin,
+				   .turn = local_turn,
+				   .end = member_end,
+				   .with = &with[0] },
+			 timed = plain;
 	timed.name = "pair, deadline";
 	timed.with = &with[1];
 	struct series *all[] = { series_new(&mutex), series_new(&plain), series_new(&timed) };
@@ -89,6 +95,7 @@ static int run(struct bench *b)
 	return 0;
 }
 
-const struct bench_case case_local = {
-	.name = "local", .what = "one process acquires and releases a lock that nobody else requests", .limit = "a robust, process-shared pthread mutex; no system call", .run = run
-};
+const struct bench_case case_local = { .name = "local",
+				       .what = "one process acquires and releases a lock that nobody else requests",
+				       .limit = "a robust, process-shared pthread mutex; no system call",
+				       .run = run };

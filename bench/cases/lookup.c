@@ -67,7 +67,9 @@ static void measure(struct bench *b, unsigned keys, bool random, double bytes_a_
 	struct lookup_with with = { .cluster = &b->cluster, .keys = keys, .random = random };
 	size_t bytes = random ? (size_t)(bytes_a_lock * keys) : 0;
 	struct crew_plan loads = baseline_loads(&bytes);
-	struct crew_plan plan = { .name = name, .n = 1, .begin = lookup_begin, .turn = lookup_turn, .end = member_end, .with = &with };
+	struct crew_plan plan = {
+		.name = name, .n = 1, .begin = lookup_begin, .turn = lookup_turn, .end = member_end, .with = &with
+	};
 	struct series *all[2] = { series_new(&loads), series_new(&plan) };
 
 	series_measure(all, 2, b->seconds, "lookup");
@@ -141,5 +143,10 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_lookup = {
-	.name = "lookup", .what = "look up the holder among 1, 1000 and 1000000 locks: always the same key, random keys", .limit = "two dependent random memory loads", .alone = true, .needs = true, .run = run
+	.name = "lookup",
+	.what = "look up the holder among 1, 1000 and 1000000 locks: always the same key, random keys",
+	.limit = "two dependent random memory loads",
+	.alone = true,
+	.needs = true,
+	.run = run
 };

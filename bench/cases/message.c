@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message: 64 bytes to another process and back: paxshm_call() to the holder of a lock, which replies. On one host it stands
- * beside the alternative, a UNIX socket. Between two hosts it stands beside a floor: TCP, and shared memory at each end.
- * Many messages at once are measured in flood.c.
+ * message: 64 bytes to another process and back: paxshm_call() to the holder of a lock, which replies. On one host it
+ * stands beside the alternative, a UNIX socket. Between two hosts it stands beside a floor: TCP, and shared memory at
+ * each end. Many messages at once are measured in flood.c.
  */
 #include <stdio.h>
 
@@ -88,19 +88,15 @@ static void message_turn(struct worker *w, const void *with)
 
 static struct crew_plan message_plan(const struct message_with *with, const char *name)
 {
-	return (struct crew_plan){ .name = name, .n = 2, .begin = message_begin, .turn = message_turn, .end = member_end, .with = with };
+	return (struct crew_plan){
+		.name = name, .n = 2, .begin = message_begin, .turn = message_turn, .end = member_end, .with = with
+	};
 }
 
 /* ---- the case ---- */
 
 /* What is measured together; from TCP on, with another host. */
-enum { UNIX,
-       NEAR,
-       TCP,
-       MEMORY,
-       OTHER,
-       ALL,
-       ONE_HOST = TCP };
+enum { UNIX, NEAR, TCP, MEMORY, OTHER, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
 {
@@ -123,7 +119,9 @@ static int run(struct bench *b)
 		all[i] = series_new(&plans[i]);
 	series_measure(all, n, b->seconds, "message");
 	struct beside local = { .name = "unix socket ping-pong", .part = { all[UNIX] } };
-	struct beside wire = { .name = "polling tcp + 2 memory", .part = { all[TCP], all[MEMORY] }, .weight = { 1, 2 } };
+	struct beside wire = { .name = "polling tcp + 2 memory",
+			       .part = { all[TCP], all[MEMORY] },
+			       .weight = { 1, 2 } };
 	report_latency(&b->report, "message", "same host", "us", all[NEAR], &local);
 	if (two)
 		report_latency(&b->report, "message", "other host", "us", all[OTHER], &wire);
@@ -134,5 +132,8 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_message = {
-	.name = "message", .what = "64 bytes to another process and back: same host, other host; locks beside many messages", .limit = "UNIX socket ping-pong; polling round trips; locks alone", .run = run
+	.name = "message",
+	.what = "64 bytes to another process and back: same host, other host; locks beside many messages",
+	.limit = "UNIX socket ping-pong; polling round trips; locks alone",
+	.run = run
 };

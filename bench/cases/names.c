@@ -94,15 +94,13 @@ static void look_turn(struct worker *w, const void *with)
 	member_look(w);
 }
 
-enum { HOLDER,
-       LOOKUP,
-       LIVES,
-       ENSURE,
-       LOOKS };
+enum { HOLDER, LOOKUP, LIVES, ENSURE, LOOKS };
 
 static void measure_looks(struct bench *b, unsigned keys)
 {
-	struct look_with with[LOOKS] = { [HOLDER].look = holder, [LOOKUP].look = lookup, [LIVES].look = check_lives, [ENSURE].look = ensure };
+	struct look_with with[LOOKS] = {
+		[HOLDER].look = holder, [LOOKUP].look = lookup, [LIVES].look = check_lives, [ENSURE].look = ensure
+	};
 	struct crew_plan plan = { .name = "look", .n = 1, .begin = look_begin, .turn = look_turn, .end = member_end };
 	struct series *all[LOOKS];
 	char metric[40];
@@ -176,14 +174,17 @@ static int look_among(struct bench *b, unsigned keys)
 /* ---- registering ---- */
 
 /*
- * All three are timed in the same way: a fresh key each time, and the next round of the cluster begins when the last one has
- * ended. While the second voter's answer to the last round is still under way, the leader has to read it within the next one:
- * what is asked a moment later takes less time. So `quorum`, which does more between two acquires, is no measure for these.
+ * All three are timed in the same way: a fresh key each time, and the next round of the cluster begins when the last
+ * one has ended. While the second voter's answer to the last round is still under way, the leader has to read it within
+ * the next one: what is asked a moment later takes less time. So `quorum`, which does more between two acquires, is no
+ * measure for these.
  */
-enum timed { ACQUIRE,
-	     REGISTER,
-	     PUBLISH, /* what was registered just before */
-	     TIMED };
+enum timed {
+	ACQUIRE,
+	REGISTER,
+	PUBLISH, /* what was registered just before */
+	TIMED
+};
 
 struct register_with {
 	const struct bench_cluster *cluster;
@@ -254,13 +255,20 @@ static void register_turn(struct worker *w, const void *with)
 
 static void measure_registering(struct bench *b)
 {
-	static const char *const names[TIMED] = { [ACQUIRE] = "acquire", [REGISTER] = "register", [PUBLISH] = "publish" };
+	static const char *const names[TIMED] = {
+		[ACQUIRE] = "acquire", [REGISTER] = "register", [PUBLISH] = "publish"
+	};
 	struct register_with with[TIMED];
 	struct series *all[TIMED];
 
 	for (unsigned i = 0; i < TIMED; i++) {
 		with[i] = (struct register_with){ .cluster = &b->cluster, .timed = i };
-		struct crew_plan plan = { .name = names[i], .n = 1, .begin = register_begin, .turn = register_turn, .end = member_end, .with = &with[i] };
+		struct crew_plan plan = { .name = names[i],
+					  .n = 1,
+					  .begin = register_begin,
+					  .turn = register_turn,
+					  .end = member_end,
+					  .with = &with[i] };
 		all[i] = series_new(&plan);
 	}
 	series_measure(all, TIMED, b->seconds, "names");
@@ -286,5 +294,9 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_names = {
-	.name = "names", .what = "look up, register and publish names; 1000 programs that run under names", .limit = "the same of locks; the start of a program without a name", .needs = true, .run = run
+	.name = "names",
+	.what = "look up, register and publish names; 1000 programs that run under names",
+	.limit = "the same of locks; the start of a program without a name",
+	.needs = true,
+	.run = run
 };

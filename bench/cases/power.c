@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * power: all hosts lose their power at once, and come back. How long until the first lock is granted, from when a majority
- * of the agents runs again. Until the leases of before have ended no lock may be granted: what is left of them, and two
- * seconds, is the limit. Each round has a new cluster.
+ * power: all hosts lose their power at once, and come back. How long until the first lock is granted, from when a
+ * majority of the agents runs again. Until the leases of before have ended no lock may be granted: what is left of
+ * them, and two seconds, is the limit. Each round has a new cluster.
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -90,7 +90,8 @@ static int first_lock(const char *socket)
 
 static void one_round(const struct bench_cluster *c, struct series *locks, struct series *limit)
 {
-	uint64_t leases_ns = now_ns() + (HOST_LEASE_MS + LEADER_LEASE_MS) * NS_PER_MS, back_ns = cut(c) ? power_on(c) : 0;
+	uint64_t leases_ns = now_ns() + (HOST_LEASE_MS + LEADER_LEASE_MS) * NS_PER_MS,
+		 back_ns = cut(c) ? power_on(c) : 0;
 
 	if (!back_ns) {
 		series_fail(locks, "the hosts could not be killed and started again");
@@ -127,6 +128,9 @@ static int run(struct bench *b)
 	return rc;
 }
 
-const struct bench_case case_power = {
-	.name = "power", .what = "all hosts lose their power and come back: time until the first lock", .limit = "what is left of the leases of before, and 2 s", .kills = true, .needs = true, .run = run
-};
+const struct bench_case case_power = { .name = "power",
+				       .what = "all hosts lose their power and come back: time until the first lock",
+				       .limit = "what is left of the leases of before, and 2 s",
+				       .kills = true,
+				       .needs = true,
+				       .run = run };

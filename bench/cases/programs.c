@@ -97,7 +97,9 @@ static pid_t guard_of(const struct programs *p, const char *key)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct process_stat stat;
 
-	return paxshm_lookup(p->session, key, strlen(key), 0, &who) == 0 && process_stat((pid_t)who.pid, &stat) ? stat.parent : 0;
+	return paxshm_lookup(p->session, key, strlen(key), 0, &who) == 0 && process_stat((pid_t)who.pid, &stat)
+		       ? stat.parent
+		       : 0;
 }
 
 static bool start_named(struct programs *p)
@@ -142,7 +144,8 @@ static double memory(const struct programs *p)
 	double bytes = 0;
 
 	for (unsigned i = 0; i < p->n; i++)
-		bytes += process_bytes(p->all[i].minder, "smaps_rollup", "Pss") + process_bytes(p->all[i].guard, "smaps_rollup", "Pss");
+		bytes += process_bytes(p->all[i].minder, "smaps_rollup", "Pss") +
+			 process_bytes(p->all[i].guard, "smaps_rollup", "Pss");
 	return bytes / p->n;
 }
 
@@ -193,8 +196,10 @@ static void measure(struct bench *b, struct programs *p)
 		return;
 	struct idle after = idle(p, b->seconds);
 	report_value(&b->report, "names", "minder + guard, each", "KiB", memory(p) / 1024, p->n, NULL, NAN);
-	report_value(&b->report, "names", "agent grew, each", "KiB", (process_bytes(p->agent, "status", "VmRSS") - agent_bytes) / 1024 / p->n, p->n, NULL, NAN);
-	report_value(&b->report, "names", "agent while idle", "us/s", after.agent, ROUNDS, "without programs", before.agent);
+	report_value(&b->report, "names", "agent grew, each", "KiB",
+		     (process_bytes(p->agent, "status", "VmRSS") - agent_bytes) / 1024 / p->n, p->n, NULL, NAN);
+	report_value(&b->report, "names", "agent while idle", "us/s", after.agent, ROUNDS, "without programs",
+		     before.agent);
 	report_value(&b->report, "names", "guards while idle", "us/s", after.guards, ROUNDS, NULL, NAN);
 }
 
@@ -206,7 +211,9 @@ int programs_measure(struct bench *b)
 
 	if (!bench_status(b, &st))
 		return -ECONNREFUSED;
-	p = (struct programs){ .socket = b->cluster.socket[0], .agent = (pid_t)st.agent_pid, .wanted = MIN(PROGRAMS_MAX, b->keys) };
+	p = (struct programs){ .socket = b->cluster.socket[0],
+			       .agent = (pid_t)st.agent_pid,
+			       .wanted = MIN(PROGRAMS_MAX, b->keys) };
 	options.socket = p.socket;
 	if (paxshm_open(&p.session, &options) < 0)
 		return -ECONNREFUSED;

@@ -3,7 +3,7 @@
  * programs: a thousand programs under names on one host: how long each takes to start, the memory of what guards it,
  * and what all of them cost while nothing happens.
  *
- * Who may enter: names.
+ * Used by: names.
  */
 #ifndef PAXSHM_BENCH_CASES_PROGRAMS_H
 #define PAXSHM_BENCH_CASES_PROGRAMS_H

@@ -5,9 +5,10 @@
  * acquired, then all are released and the hosts come to rest. In a long run evicting idle delegations is part of
  * what is measured.
  *
- * The floor is one polling round trip over TCP and one in shared memory. The same round trips between processes that sleep
- * are reported as rows of their own. With --pin the asked host has a core of its own; without it the scheduler likes to put
- * two processes that wake each other on one core, so the sleeping round trips are also measured between two cores.
+ * The floor is one polling round trip over TCP and one in shared memory. The same round trips between processes that
+ * sleep are reported as rows of their own. With --pin the asked host has a core of its own; without it the scheduler
+ * likes to put two processes that wake each other on one core, so the sleeping round trips are also measured between
+ * two cores.
  */
 #include <sched.h>
 #include <stdio.h>
@@ -56,7 +57,8 @@ static bool acquire_one(struct worker *w, const struct quorum_with *q, paxshm_se
 		return false;
 	}
 	if (member_applied(w, s) <= before)
-		worker_fail(w, "an acquire was granted without a round: the applied index stayed at %llu", (unsigned long long)before);
+		worker_fail(w, "an acquire was granted without a round: the applied index stayed at %llu",
+			    (unsigned long long)before);
 	worker_saw(w, start, end);
 	if (q->stamped)
 		q->stamped(w, start, &grant, end);
@@ -108,17 +110,28 @@ static void quorum_turn(struct worker *w, const void *with)
 
 struct crew_plan quorum_plan(const char *name, const struct quorum_with *with)
 {
-	return (struct crew_plan){ .name = name, .n = 1, .begin = quorum_begin, .turn = quorum_turn, .end = member_end, .with = with };
+	return (struct crew_plan){
+		.name = name, .n = 1, .begin = quorum_begin, .turn = quorum_turn, .end = member_end, .with = with
+	};
 }
 
-static const char *const part_names[] = { [PART_LEADER] = "leader", [PART_VOTER] = "voter", [PART_OBSERVER] = "observer" };
+static const char *const part_names[] = {
+	[PART_LEADER] = "leader", [PART_VOTER] = "voter", [PART_OBSERVER] = "observer"
+};
 
-static const char *const nobody[] = { [PART_LEADER] = "no agent on this machine leads", [PART_VOTER] = "no other voter is on this machine", [PART_OBSERVER] = "no observer is on this machine" };
+static const char *const nobody[] = { [PART_LEADER] = "no agent on this machine leads",
+				      [PART_VOTER] = "no other voter is on this machine",
+				      [PART_OBSERVER] = "no observer is on this machine" };
 
 /* Those parts that somebody plays, beside the limit. */
 static void measure(struct bench *b, const enum part *parts, unsigned n_parts, bool tell_limits)
 {
-	struct crew_plan limits[LIMITS] = { floor_tcp(), floor_memory(), baseline_tcp(PLACE_AS_SAID), baseline_futex(PLACE_ONE), baseline_tcp(PLACE_TWO), baseline_futex(PLACE_TWO) };
+	struct crew_plan limits[LIMITS] = { floor_tcp(),
+					    floor_memory(),
+					    baseline_tcp(PLACE_AS_SAID),
+					    baseline_futex(PLACE_ONE),
+					    baseline_tcp(PLACE_TWO),
+					    baseline_futex(PLACE_TWO) };
 	const unsigned n_limits = crew_pins ? LIMITS_PINNED : LIMITS;
 	struct series *all[LIMITS + 3];
 	struct quorum_with with[3];
@@ -177,5 +190,9 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_quorum = {
-	.name = "quorum", .what = "acquire a lock that the cluster must grant, on leader, voter and observer", .limit = "polling round trips by TCP and in shared memory", .paced = true, .run = run
+	.name = "quorum",
+	.what = "acquire a lock that the cluster must grant, on leader, voter and observer",
+	.limit = "polling round trips by TCP and in shared memory",
+	.paced = true,
+	.run = run
 };

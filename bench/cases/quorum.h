@@ -2,7 +2,7 @@
 /*
  * quorum: the process that acquires locks on which the cluster must agree, for whoever measures it.
  *
- * Who may enter: breakdown, the cases quorum, repair, crowd, catchup, names, message and sealed.
+ * Used by: breakdown, the cases quorum, repair, crowd, catchup, names, message and sealed.
  */
 #ifndef PAXSHM_BENCH_CASES_QUORUM_H
 #define PAXSHM_BENCH_CASES_QUORUM_H

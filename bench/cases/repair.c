@@ -62,7 +62,8 @@ static void heir_turn(struct worker *w, const void *with)
 /* ---- the case ---- */
 
 struct accident {
-	struct fill_keys holder, heir; /* the heir acquires each lock once before the holder does: its first use of a lock is not measured */
+	/* the heir acquires each lock once before the holder does: its first use of a lock is not measured */
+	struct fill_keys holder, heir;
 	struct series *quiet, *busy, *last, *all;
 };
 
@@ -108,10 +109,16 @@ static void kill_holder(struct accident *a, unsigned round, struct crew *holder,
 
 static void accident(struct accident *a, unsigned round)
 {
-	struct crew_plan holds = { .name = "holder", .n = 1, .begin = fill_begin, .end = fill_close, .with = &a->holder };
-	struct crew_plan inherits = {
-		.name = "heir", .n = 1, .begin = fill_begin, .turn = heir_turn, .end = fill_close, .with = &a->heir, .shared_bytes = sizeof(struct heir_shared)
+	struct crew_plan holds = {
+		.name = "holder", .n = 1, .begin = fill_begin, .end = fill_close, .with = &a->holder
 	};
+	struct crew_plan inherits = { .name = "heir",
+				      .n = 1,
+				      .begin = fill_begin,
+				      .turn = heir_turn,
+				      .end = fill_close,
+				      .with = &a->heir,
+				      .shared_bytes = sizeof(struct heir_shared) };
 	struct crew holder = { .shared = NULL }, heir = { .shared = NULL };
 	char why[WORKER_WHY];
 
@@ -140,9 +147,11 @@ static void report(struct bench *b, const struct accident *a)
 		return;
 	}
 	snprintf(metric, sizeof(metric), "last of %u", a->heir.to);
-	report_value(&b->report, "repair", metric, "ms", series_median(a->last, 0.5) / ps_in("ms"), ROUNDS, "200 ms", LIMIT_MS);
+	report_value(&b->report, "repair", metric, "ms", series_median(a->last, 0.5) / ps_in("ms"), ROUNDS, "200 ms",
+		     LIMIT_MS);
 	snprintf(metric, sizeof(metric), "all %u", a->heir.to);
-	report_value(&b->report, "repair", metric, "ms", series_median(a->all, 0.5) / ps_in("ms"), ROUNDS, "200 ms", LIMIT_MS);
+	report_value(&b->report, "repair", metric, "ms", series_median(a->all, 0.5) / ps_in("ms"), ROUNDS, "200 ms",
+		     LIMIT_MS);
 	report_latency(&b->report, "repair", "quorum meanwhile", "us", a->busy, &quiet);
 }
 
@@ -165,7 +174,12 @@ static int run(struct bench *b)
 	struct fill_keys locks = { .cluster = &b->cluster, .to = keys, .host = (unsigned)host };
 	struct quorum_with with = { .cluster = &b->cluster, .part = PART_ANY, .host = host };
 	struct crew_plan plan = quorum_plan("acquire", &with);
-	struct accident a = { .holder = locks, .heir = locks, .quiet = series_new(&plan), .busy = series_new(&plan), .last = series_new(NULL), .all = series_new(NULL) };
+	struct accident a = { .holder = locks,
+			      .heir = locks,
+			      .quiet = series_new(&plan),
+			      .busy = series_new(&plan),
+			      .last = series_new(NULL),
+			      .all = series_new(NULL) };
 
 	a.heir.release = true;
 	for (unsigned r = 0; r < ROUNDS && !a.all->errors; r++)
@@ -180,5 +194,9 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_repair = {
-	.name = "repair", .what = "a process with 100000 locks is killed: time until another one has had them all", .limit = "200 ms; for acquires of other programs, the same without that death", .needs = true, .run = run
+	.name = "repair",
+	.what = "a process with 100000 locks is killed: time until another one has had them all",
+	.limit = "200 ms; for acquires of other programs, the same without that death",
+	.needs = true,
+	.run = run
 };

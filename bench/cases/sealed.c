@@ -12,7 +12,8 @@
 
 static void measure_acquire(struct bench *b, const struct bench_cluster *plain, enum part part, const char *name)
 {
-	const struct quorum_with with[] = { { .cluster = &b->cluster, .part = part, .host = -1 }, { .cluster = plain, .part = part, .host = -1 } };
+	const struct quorum_with with[] = { { .cluster = &b->cluster, .part = part, .host = -1 },
+					    { .cluster = plain, .part = part, .host = -1 } };
 	struct crew_plan sealed = quorum_plan(name, &with[0]), other = quorum_plan("plain links", &with[1]);
 	struct series *all[] = { series_new(&sealed), series_new(&other) };
 	struct beside beside = { .name = "plain links", .part = { all[1] } };
@@ -25,8 +26,10 @@ static void measure_acquire(struct bench *b, const struct bench_cluster *plain, 
 
 static void measure_throughput(struct bench *b, const struct bench_cluster *plain)
 {
-	const struct crowd crowds[] = { { .cluster = &b->cluster, .keys = KEYS_FRESH }, { .cluster = plain, .keys = KEYS_FRESH } };
-	struct series *all[] = { crowd_series(b, &crowds[0], "throughput"), crowd_series(b, &crowds[1], "plain links") };
+	const struct crowd crowds[] = { { .cluster = &b->cluster, .keys = KEYS_FRESH },
+					{ .cluster = plain, .keys = KEYS_FRESH } };
+	struct series *all[] = { crowd_series(b, &crowds[0], "throughput"),
+				 crowd_series(b, &crowds[1], "plain links") };
 	struct beside beside = { .name = "plain links", .part = { all[1] } };
 
 	series_measure(all, ARRAY_LEN(all), b->seconds, "sealed");
@@ -41,7 +44,8 @@ static int run(struct bench *b)
 	char settings[64];
 
 	if (b->voters < 3) {
-		bench_left_out("sealed", "all of it", "it needs agents of its own, with links between them (--cluster 3)");
+		bench_left_out("sealed", "all of it",
+			       "it needs agents of its own, with links between them (--cluster 3)");
 		return 0;
 	}
 	snprintf(settings, sizeof(settings), "key=none%s%s", b->loop ? " loop=" : "", b->loop ? b->loop : "");
@@ -55,6 +59,7 @@ static int run(struct bench *b)
 	return 0;
 }
 
-const struct bench_case case_sealed = {
-	.name = "sealed", .what = "what sealed links cost: acquire as in quorum, and throughput", .limit = "the same in a cluster with plain links", .run = run
-};
+const struct bench_case case_sealed = { .name = "sealed",
+					.what = "what sealed links cost: acquire as in quorum, and throughput",
+					.limit = "the same in a cluster with plain links",
+					.run = run };

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * table: time and memory for a million locks, and for a million others that replace them. The first stay delegated
- * to their host when they are released, so it must evict one for each new lock. Bytes are what the tables grow by with each lock,
- * without the room for a short key; of agents that were running already, all that there are for each lock. The limit is measured before and
- * after a fill, which cannot be interrupted.
+ * to their host when they are released, so it must evict one for each new lock. Bytes are what the tables grow by with
+ * each lock, without the room for a short key; of agents that were running already, all that there are for each lock.
+ * The limit is measured before and after a fill, which cannot be interrupted.
  */
 #include <math.h>
 #include <stdio.h>
@@ -43,7 +43,8 @@ static void report_fill(struct bench *b, struct around *limit, const char *what,
 
 	measure_limit(limit->us + ROUNDS);
 	snprintf(metric, sizeof(metric), "%s, each", what);
-	report_value(&b->report, "table", metric, "us", (double)ns / 1e3 / keys, keys, "futex ping-pong", median(limit->us, 2 * ROUNDS));
+	report_value(&b->report, "table", metric, "us", (double)ns / 1e3 / keys, keys, "futex ping-pong",
+		     median(limit->us, 2 * ROUNDS));
 	report_value(&b->report, "table", what, "s", (double)ns / 1e9, 1, NULL, NAN);
 	memmove(limit->us, limit->us + ROUNDS, sizeof(limit->us) / 2); /* after this one is before the next */
 }
@@ -54,7 +55,8 @@ static void report_bytes(struct bench *b, const char *what, double bytes)
 		report_value(&b->report, "table", what, "B", bytes - KEY_ROOM, b->keys, "256 bytes", BYTES_BESIDE_KEY);
 }
 
-/* What the tables grow by with each lock: two sizes are compared, because there is room for names and hosts in any table. */
+/* What the tables grow by with each lock: two sizes are compared, because there is room for names and hosts in any
+ * table. */
 static int measure_bytes(struct bench *b, bool owned, const char *what)
 {
 	unsigned few = b->keys / 2 + 1, locks[2] = { 0 };
@@ -73,7 +75,8 @@ static int measure_bytes(struct bench *b, bool owned, const char *what)
 	double each = (bytes[1] - bytes[0]) / (locks[1] - locks[0]);
 	report_bytes(b, what, each);
 	if (owned)
-		report_value(&b->report, "table", "names and hosts", "MB", (bytes[1] - each * locks[1]) / 1e6, 1, NULL, NAN);
+		report_value(&b->report, "table", "names and hosts", "MB", (bytes[1] - each * locks[1]) / 1e6, 1, NULL,
+			     NAN);
 	return 0;
 }
 
@@ -101,11 +104,13 @@ static void fill_twice(struct bench *b, struct around *limit, const struct paxsh
 		return;
 	}
 	report_fill(b, limit, "fill", fill.took_ns, b->keys);
-	double arena = member_bytes_a_lock(b->cluster.socket[0], MEMBER_ARENA), after = process_bytes((pid_t)st->agent_pid, "status", "VmRSS");
+	double arena = member_bytes_a_lock(b->cluster.socket[0], MEMBER_ARENA),
+	       after = process_bytes((pid_t)st->agent_pid, "status", "VmRSS");
 	if (arena > 0)
 		report_value(&b->report, "table", "gates, each", "B", arena, b->keys, NULL, NAN);
 	if (before > 0 && after > before)
-		report_value(&b->report, "table", "agent grew, each", "B", (after - before) / b->keys, b->keys, NULL, NAN);
+		report_value(&b->report, "table", "agent grew, each", "B", (after - before) / b->keys, b->keys, NULL,
+			     NAN);
 	fill_end(&fill);
 	fill_anew(b, limit);
 }
@@ -133,5 +138,10 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_table = {
-	.name = "table", .what = "a million locks are acquired, then a million others: bytes and time for each", .limit = "256 bytes beside the key; futex ping-pong", .alone = true, .needs = true, .run = run
+	.name = "table",
+	.what = "a million locks are acquired, then a million others: bytes and time for each",
+	.limit = "256 bytes beside the key; futex ping-pong",
+	.alone = true,
+	.needs = true,
+	.run = run
 };

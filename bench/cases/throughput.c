@@ -108,14 +108,20 @@ static void crowd_turn(struct worker *w, const void *with)
 
 struct series *crowd_series(const struct bench *b, const struct crowd *crowd, const char *name)
 {
-	struct crew_plan plan = {
-		.name = name, .n = b->processes, .begin = crowd_begin, .turn = crowd_turn, .end = member_end, .with = crowd, .shared_bytes = sizeof(uint32_t), .rate = b->rate
-	};
+	struct crew_plan plan = { .name = name,
+				  .n = b->processes,
+				  .begin = crowd_begin,
+				  .turn = crowd_turn,
+				  .end = member_end,
+				  .with = crowd,
+				  .shared_bytes = sizeof(uint32_t),
+				  .rate = b->rate };
 	return series_new(&plan);
 }
 
 /* One crowd on the cluster, and its twin on a cluster of one. */
-static void measure(struct bench *b, const struct bench_cluster *one, const char *name, enum spread spread, enum keys keys)
+static void measure(struct bench *b, const struct bench_cluster *one, const char *name, enum spread spread,
+		    enum keys keys)
 {
 	struct crowd ours = { .cluster = &b->cluster, .spread = spread, .keys = keys };
 	struct crowd theirs = { .cluster = one, .keys = keys };
@@ -153,5 +159,9 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_throughput = {
-	.name = "throughput", .what = "many processes acquire and release: distinct keys, own keys, one hot key", .limit = "the same processes on a one-host cluster", .paced = true, .run = run
+	.name = "throughput",
+	.what = "many processes acquire and release: distinct keys, own keys, one hot key",
+	.limit = "the same processes on a one-host cluster",
+	.paced = true,
+	.run = run
 };

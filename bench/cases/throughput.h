@@ -2,19 +2,16 @@
 /*
  * throughput: a crowd of processes that acquire and release locks, for whoever measures it.
  *
- * Who may enter: the cases throughput and sealed.
+ * Used by: the cases throughput and sealed.
  */
 #ifndef PAXSHM_BENCH_CASES_THROUGHPUT_H
 #define PAXSHM_BENCH_CASES_THROUGHPUT_H
 
 #include "bench/harness/case.h"
 
-enum spread { SPREAD_VOTERS,
-	      SPREAD_LEADER };
+enum spread { SPREAD_VOTERS, SPREAD_LEADER };
 
-enum keys { KEYS_FRESH,
-	    KEYS_OWN,
-	    KEYS_HOT };
+enum keys { KEYS_FRESH, KEYS_OWN, KEYS_HOT };
 
 struct crowd {
 	const struct bench_cluster *cluster;

@@ -31,8 +31,7 @@ struct socket_shared {
 	} address;
 };
 
-enum { TCP_PING = 'p',
-       TCP_END = 'e' };
+enum { TCP_PING = 'p', TCP_END = 'e' };
 
 /* The kernel chooses a free port, or a name for a UNIX socket. */
 static int socket_listen(struct socket_shared *shared, sa_family_t family)
@@ -135,16 +134,22 @@ static void tcp_turn(struct worker *w, const void *with)
 
 struct crew_plan baseline_tcp(enum place place)
 {
-	return (struct crew_plan){
-		.name = place == PLACE_TWO ? "tcp, two cores" : "tcp ping-pong", .n = 2, .place = place, .begin = tcp_begin, .turn = tcp_turn, .shared_bytes = sizeof(struct socket_shared)
-	};
+	return (struct crew_plan){ .name = place == PLACE_TWO ? "tcp, two cores" : "tcp ping-pong",
+				   .n = 2,
+				   .place = place,
+				   .begin = tcp_begin,
+				   .turn = tcp_turn,
+				   .shared_bytes = sizeof(struct socket_shared) };
 }
 
 struct crew_plan baseline_unix(enum place place)
 {
-	return (struct crew_plan){
-		.name = "unix socket ping-pong", .n = 2, .place = place, .begin = unix_begin, .turn = tcp_turn, .shared_bytes = sizeof(struct socket_shared)
-	};
+	return (struct crew_plan){ .name = "unix socket ping-pong",
+				   .n = 2,
+				   .place = place,
+				   .begin = unix_begin,
+				   .turn = tcp_turn,
+				   .shared_bytes = sizeof(struct socket_shared) };
 }
 
 /* ---- futex: the same with two words in shared memory ---- */
@@ -202,9 +207,11 @@ static void futex_turn(struct worker *w, const void *with)
 
 struct crew_plan baseline_futex(enum place place)
 {
-	return (struct crew_plan){
-		.name = place == PLACE_TWO ? "futex, two cores" : "futex ping-pong", .n = 2, .place = place, .turn = futex_turn, .shared_bytes = sizeof(struct futex_shared)
-	};
+	return (struct crew_plan){ .name = place == PLACE_TWO ? "futex, two cores" : "futex ping-pong",
+				   .n = 2,
+				   .place = place,
+				   .turn = futex_turn,
+				   .shared_bytes = sizeof(struct futex_shared) };
 }
 
 struct crew_plan baseline_rested(struct crew_plan plan, const char *name, const uint64_t *rest_ns)
@@ -277,9 +284,11 @@ static void wake_begin(struct worker *w, const void *with)
 
 struct crew_plan baseline_wake(void)
 {
-	return (struct crew_plan){
-		.name = "futex wake", .n = 2, .begin = wake_begin, .turn = wake_turn, .shared_bytes = sizeof(struct wake_shared)
-	};
+	return (struct crew_plan){ .name = "futex wake",
+				   .n = 2,
+				   .begin = wake_begin,
+				   .turn = wake_turn,
+				   .shared_bytes = sizeof(struct wake_shared) };
 }
 
 /* ---- mutex ---- */
@@ -326,9 +335,11 @@ static void mutex_turn(struct worker *w, const void *with)
 
 struct crew_plan baseline_mutex(void)
 {
-	return (struct crew_plan){
-		.name = "robust mutex", .n = 1, .begin = mutex_begin, .turn = mutex_turn, .shared_bytes = sizeof(pthread_mutex_t)
-	};
+	return (struct crew_plan){ .name = "robust mutex",
+				   .n = 1,
+				   .begin = mutex_begin,
+				   .turn = mutex_turn,
+				   .shared_bytes = sizeof(pthread_mutex_t) };
 }
 
 /* ---- ticket: who draws a ticket sleeps on its own word, and is woken alone ---- */
@@ -378,9 +389,11 @@ static void ticket_begin(struct worker *w, const void *with)
 struct crew_plan baseline_ticket(unsigned processes)
 {
 	ASSERT(processes < WORKERS_MAX);
-	return (struct crew_plan){
-		.name = "ticket lock", .n = processes, .begin = ticket_begin, .turn = ticket_turn, .shared_bytes = sizeof(struct ticket_shared)
-	};
+	return (struct crew_plan){ .name = "ticket lock",
+				   .n = processes,
+				   .begin = ticket_begin,
+				   .turn = ticket_turn,
+				   .shared_bytes = sizeof(struct ticket_shared) };
 }
 
 /* ---- loads ---- */
@@ -439,5 +452,7 @@ static void loads_turn(struct worker *w, const void *with)
 
 struct crew_plan baseline_loads(const size_t *bytes)
 {
-	return (struct crew_plan){ .name = "2 random loads", .n = 1, .begin = loads_begin, .turn = loads_turn, .with = bytes };
+	return (struct crew_plan){
+		.name = "2 random loads", .n = 1, .begin = loads_begin, .turn = loads_turn, .with = bytes
+	};
 }

@@ -13,7 +13,7 @@
  *
  * A cluster of one, as the agent without consensus, is a limit too: see throughput.c.
  *
- * Who may enter: the cases, tests.
+ * Used by: the cases, tests.
  */
 #ifndef PAXSHM_BENCH_HARNESS_BASELINE_H
 #define PAXSHM_BENCH_HARNESS_BASELINE_H

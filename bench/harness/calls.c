@@ -14,11 +14,10 @@
 #include <unistd.h>
 
 /* Where the traced process is: in memory that its tracer reads after each stop. */
-enum { BEFORE,
-       COUNTED,
-       AFTER };
+enum { BEFORE, COUNTED, AFTER };
 
-static _Noreturn void traced(void *(*prepare)(const void *), void (*work)(void *), const void *with, volatile int *phase, pid_t parent)
+static _Noreturn void traced(void *(*prepare)(const void *), void (*work)(void *), const void *with,
+			     volatile int *phase, pid_t parent)
 {
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent)
@@ -51,7 +50,8 @@ static long count(pid_t pid, int request, const volatile int *phase, long most)
 	return n;
 }
 
-static long run_traced(void *(*prepare)(const void *with), void (*work)(void *prepared), const void *with, int request, long most)
+static long run_traced(void *(*prepare)(const void *with), void (*work)(void *prepared), const void *with, int request,
+		       long most)
 {
 	volatile int *phase = mmap(NULL, sizeof(*phase), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	pid_t parent = getpid();
@@ -67,7 +67,8 @@ static long run_traced(void *(*prepare)(const void *with), void (*work)(void *pr
 	if (pid > 0 && waitpid(pid, &status, 0) == pid) {
 		if (!WIFSTOPPED(status)) /* it ended, and is reaped */
 			n = WIFEXITED(status) && WEXITSTATUS(status) == 2 ? -EPERM : -ECHILD;
-		else if (ptrace(PTRACE_SETOPTIONS, pid, NULL, (void *)(uintptr_t)(PTRACE_O_TRACESYSGOOD | PTRACE_O_EXITKILL)) < 0)
+		else if (ptrace(PTRACE_SETOPTIONS, pid, NULL,
+				(void *)(uintptr_t)(PTRACE_O_TRACESYSGOOD | PTRACE_O_EXITKILL)) < 0)
 			n = -EPERM;
 		else
 			n = count(pid, request, phase, most);

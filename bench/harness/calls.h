@@ -3,7 +3,7 @@
  * calls: how many system calls a piece of code makes, or how many instructions it runs, counted by tracing a process
  * that runs it.
  *
- * Who may enter: lookup, local, warm, tests.
+ * Used by: lookup, local, warm, tests.
  */
 #ifndef PAXSHM_BENCH_HARNESS_CALLS_H
 #define PAXSHM_BENCH_HARNESS_CALLS_H

@@ -3,7 +3,7 @@
  * case: what paxbench can measure. Each case is one file: it asks for agents in the shape it needs,
  * measures its paths together with their limits, and reports its rows.
  *
- * Who may enter: main, the cases.
+ * Used by: main, the cases.
  */
 #ifndef PAXSHM_BENCH_HARNESS_CASE_H
 #define PAXSHM_BENCH_HARNESS_CASE_H
@@ -36,7 +36,9 @@ struct bench_case {
 	int (*run)(struct bench *b);
 };
 
-extern const struct bench_case case_quorum, case_local, case_handoff, case_lookup, case_throughput, case_death, case_failover, case_power, case_table, case_catchup, case_contended, case_fairness, case_warm, case_repair, case_crowd, case_message, case_names, case_link, case_sealed;
+extern const struct bench_case case_quorum, case_local, case_handoff, case_lookup, case_throughput, case_death,
+	case_failover, case_power, case_table, case_catchup, case_contended, case_fairness, case_warm, case_repair,
+	case_crowd, case_message, case_names, case_link, case_sealed;
 
 /* Agents for a case: own ones in this shape, or those that were found. */
 int bench_need(struct bench *b, unsigned observers, const char *settings);
@@ -65,6 +67,7 @@ int bench_room(struct bench *b, unsigned keys, const char *bench, const char *me
 
 /* A row with the system calls of `work`, which does `n` operations with what `prepare` returns for b; see
  * calls_count(). */
-void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(const void *b), void (*work)(void *prepared), unsigned n);
+void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(const void *b),
+		       void (*work)(void *prepared), unsigned n);
 
 #endif

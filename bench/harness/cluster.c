@@ -65,7 +65,8 @@ static _Noreturn void become_paxcluster(unsigned voters, unsigned observers, cha
 	argv[n++] = (char *)"run";
 	argv[n++] = number[0];
 	argv[n++] = number[1];
-	for (char *word = strtok_r(settings, " ", &next); word && n < ARGUMENTS - 8; word = strtok_r(NULL, " ", &next)) {
+	for (char *word = strtok_r(settings, " ", &next); word && n < ARGUMENTS - 8;
+	     word = strtok_r(NULL, " ", &next)) {
 		argv[n++] = (char *)"--config";
 		argv[n++] = word;
 	}
@@ -131,7 +132,8 @@ static int start(struct bench_cluster *c)
 
 int bench_cluster_start(struct bench_cluster *c, unsigned voters, unsigned observers, const char *settings, bool fresh)
 {
-	if (c->pid && !fresh && c->voters == voters && c->observers == observers && strcmp(c->settings, settings) == 0) {
+	if (c->pid && !fresh && c->voters == voters && c->observers == observers &&
+	    strcmp(c->settings, settings) == 0) {
 		if (crew_pins) /* the last case may have moved them, and leaders change */
 			bench_cluster_pin(c);
 		return 0;
@@ -190,7 +192,8 @@ static pid_t parent_of(pid_t pid)
 
 bool bench_cluster_owns(const struct bench_cluster *c, unsigned i, pid_t agent)
 {
-	return c->own && i < c->n && agent > 0 && c->keeper[i] > 0 && parent_of(c->keeper[i]) == c->pid && parent_of(agent) == c->keeper[i];
+	return c->own && i < c->n && agent > 0 && c->keeper[i] > 0 && parent_of(c->keeper[i]) == c->pid &&
+	       parent_of(agent) == c->keeper[i];
 }
 
 bool bench_cluster_kill(const struct bench_cluster *c, unsigned i, pid_t agent, bool keeper_too)

@@ -7,7 +7,7 @@
  * Own agents end with paxbench, however that ends: their paxcluster runs until a pipe from here is
  * closed.
  *
- * Who may enter: main, the cases.
+ * Used by: main, the cases.
  */
 #ifndef PAXSHM_BENCH_HARNESS_CLUSTER_H
 #define PAXSHM_BENCH_HARNESS_CLUSTER_H

@@ -18,7 +18,8 @@ static bool take_lock(struct worker *w, const struct fill_keys *k, const char *k
 {
 	const struct member *m = w->own;
 
-	return member_ref(w, m->home, key, ret) == 0 && member_acquire(w, *ret) && (!k->release || member_release(w, *ret));
+	return member_ref(w, m->home, key, ret) == 0 && member_acquire(w, *ret) &&
+	       (!k->release || member_release(w, *ret));
 }
 
 static bool take_name(struct worker *w, const char *key, paxshm_lock_handle **ret)
@@ -68,9 +69,11 @@ void fill_close(struct worker *w, const void *with)
 
 int fill_start(struct fill *f, const struct fill_keys *keys)
 {
-	struct crew_plan plan = {
-		.name = "fill", .n = MAX(1u, MIN(FILLERS, keys->to - keys->from)), .begin = fill_begin, .end = fill_close, .with = &f->keys
-	};
+	struct crew_plan plan = { .name = "fill",
+				  .n = MAX(1u, MIN(FILLERS, keys->to - keys->from)),
+				  .begin = fill_begin,
+				  .end = fill_close,
+				  .with = &f->keys };
 	uint64_t begun = now_ns();
 
 	*f = (struct fill){ .keys = *keys };

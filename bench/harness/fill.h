@@ -3,7 +3,7 @@
  * fill: processes that hold, or once held, many locks or names on one host, so that a table is as full as a case wants
  * it.
  *
- * Who may enter: lookup, names, table, warm, catchup, repair.
+ * Used by: lookup, names, table, warm, catchup, repair.
  */
 #ifndef PAXSHM_BENCH_HARNESS_FILL_H
 #define PAXSHM_BENCH_HARNESS_FILL_H

@@ -19,7 +19,8 @@ static void poll_again(void)
 		sched_yield();
 }
 
-static struct crew_plan polling(struct crew_plan plan, const char *name, void (*turn)(struct worker *w, const void *with))
+static struct crew_plan polling(struct crew_plan plan, const char *name,
+				void (*turn)(struct worker *w, const void *with))
 {
 	shares_core = worker_cores() < 2;
 	plan.name = name;
@@ -123,5 +124,6 @@ static void memory_turn(struct worker *w, const void *with)
 
 struct crew_plan floor_memory(void)
 {
-	return polling((struct crew_plan){ .shared_bytes = sizeof(struct memory_shared) }, "polling memory", memory_turn);
+	return polling((struct crew_plan){ .shared_bytes = sizeof(struct memory_shared) }, "polling memory",
+		       memory_turn);
 }

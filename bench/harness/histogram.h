@@ -8,7 +8,7 @@
  * Values are picoseconds wherever paxbench uses it: a lookup takes less than 100 ns, a failover
  * seconds. What is greater than HISTOGRAM_TOP is counted in the last bucket.
  *
- * Who may enter: all of bench, and tests. Pure: no system call, clock or allocation.
+ * Used by: all of bench, and tests. Pure: no system call, clock or allocation.
  */
 #ifndef PAXSHM_BENCH_HARNESS_HISTOGRAM_H
 #define PAXSHM_BENCH_HARNESS_HISTOGRAM_H

@@ -251,7 +251,8 @@ void member_fresh_key(struct worker *w, const char *bench, char ret_key[MEMBER_K
 		clock_gettime(CLOCK_REALTIME, &now);
 		w->state[1] = (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 	}
-	snprintf(ret_key, MEMBER_KEY, "%.12s/%llx.%x/%llu", bench, (unsigned long long)w->state[1], (unsigned)getpid(), (unsigned long long)w->state[0]++);
+	snprintf(ret_key, MEMBER_KEY, "%.12s/%llx.%x/%llu", bench, (unsigned long long)w->state[1], (unsigned)getpid(),
+		 (unsigned long long)w->state[0]++);
 }
 
 uint64_t member_applied(struct worker *w, paxshm_session *s)
@@ -288,7 +289,8 @@ static size_t largest_mapped(const char *how)
 	size_t largest = 0;
 
 	while (maps && fgets(line, sizeof(line), maps))
-		if (strstr(line, "/memfd:") && sscanf(line, "%lx-%lx %7s", &from, &to, access) == 3 && strcmp(access, how) == 0)
+		if (strstr(line, "/memfd:") && sscanf(line, "%lx-%lx %7s", &from, &to, access) == 3 &&
+		    strcmp(access, how) == 0)
 			largest = MAX(largest, to - from);
 	if (maps)
 		fclose(maps);

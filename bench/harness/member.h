@@ -4,7 +4,7 @@
  * make on them; what goes wrong is said with worker_fail(). Every wait has an end, so that an agent
  * that dies under the measurement is an error of its row and never a hang.
  *
- * Who may enter: cluster, the cases.
+ * Used by: cluster, the cases.
  */
 #ifndef PAXSHM_BENCH_HARNESS_MEMBER_H
 #define PAXSHM_BENCH_HARNESS_MEMBER_H
@@ -18,11 +18,14 @@
 #define MEMBER_TIMEOUT_MS 10000u
 #define MEMBER_KEY 64u /* bytes of a fresh key with its NUL */
 
-enum part { PART_ANY,
-	    PART_LEADER,
-	    PART_VOTER, /* one that does not lead */
-	    PART_OBSERVER,
-	    PART_HOME }; /* the leader where it can be asked, else any: for a case that needs one host and no special one */
+enum part {
+	PART_ANY,
+	PART_LEADER,
+	PART_VOTER, /* one that does not lead */
+	PART_OBSERVER,
+	/* the leader where it can be asked, else any: for a case that needs one host and no special one */
+	PART_HOME
+};
 
 /* A worker keeps it as its `own`. */
 struct member {
@@ -43,10 +46,12 @@ int member_host(const struct bench_cluster *c, enum part part);
 bool member_open(struct worker *w, const struct bench_cluster *c, int host_or_minus_1);
 
 /* Also chooses the session with a host of this part, and makes room for handles of `locks` locks. */
-bool member_open_at(struct worker *w, const struct bench_cluster *c, int host_or_minus_1, enum part part, unsigned locks);
+bool member_open_at(struct worker *w, const struct bench_cluster *c, int host_or_minus_1, enum part part,
+		    unsigned locks);
 
 /* The same for a worker that uses one lock. */
-void member_open_lock(struct worker *w, const struct bench_cluster *c, int host_or_minus_1, enum part part, const char *key);
+void member_open_lock(struct worker *w, const struct bench_cluster *c, int host_or_minus_1, enum part part,
+		      const char *key);
 
 /* That lock; NULL: member_open_lock() failed. */
 paxshm_lock_handle *member_lock(const struct worker *w);
@@ -86,8 +91,10 @@ void member_rest(struct worker *w, paxshm_session *s, unsigned ms);
 /* How the host at this socket is; outside of workers. */
 bool member_status(const char *socket, struct paxshm_status *ret);
 
-enum member_segment { MEMBER_TABLES,  /* the greatest that a session maps to read */
-		      MEMBER_ARENA }; /* the greatest that it maps to write */
+enum member_segment {
+	MEMBER_TABLES, /* the greatest that a session maps to read */
+	MEMBER_ARENA
+}; /* the greatest that it maps to write */
 
 /* Bytes of this segment of the host for each lock that the table has room for; 0: not known. */
 double member_bytes_a_lock(const char *socket, enum member_segment segment);

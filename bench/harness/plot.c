@@ -70,8 +70,9 @@ static void put_begin(FILE *out, const char *dir, const char *name, const struct
 {
 	fprintf(out, "reset\nset terminal svg size 900,540 noenhanced dynamic background rgb 'white'\n");
 	fprintf(out, "set output \"%s/%s.svg\"\n", plain(dir), name);
-	fprintf(out, "set title \"%s: %s, %s, clock %s\\nloop %s\\nagents %s; pinning %s\" font ',10'\n", name, plain(r->header.machine),
-		plain(r->header.kernel), plain(r->header.clock), plain(r->header.loop), plain(r->header.agents), plain(r->header.pinning));
+	fprintf(out, "set title \"%s: %s, %s, clock %s\\nloop %s\\nagents %s; pinning %s\" font ',10'\n", name,
+		plain(r->header.machine), plain(r->header.kernel), plain(r->header.clock), plain(r->header.loop),
+		plain(r->header.agents), plain(r->header.pinning));
 	fprintf(out, "set grid\nset rmargin 6\n");
 }
 
@@ -81,20 +82,27 @@ static void plot_case(FILE *out, const struct report *r, const char *dir, const 
 	unsigned curves[ROWS_MAX], n = 0;
 
 	for (unsigned i = 0; i < r->n; i++)
-		if (strcmp(r->rows[i].bench, bench) == 0 && strcmp(r->rows[i].unit, unit) == 0 && has_curve(&r->rows[i]))
+		if (strcmp(r->rows[i].bench, bench) == 0 && strcmp(r->rows[i].unit, unit) == 0 &&
+		    has_curve(&r->rows[i]))
 			curves[n++] = i;
 	if (!n)
 		return;
 	put_begin(out, dir, bench, r);
 	for (unsigned i = 0; i < n; i++)
 		put_curve(out, i, &r->rows[curves[i]]);
-	fprintf(out, "set logscale xy\nset xlabel 'share of operations that are faster'\nset ylabel '%s'\nset key left top\n", unit);
-	fprintf(out, "set xtics ('0' 1, '50 %%%%' 2, '90 %%%%' 10, '99 %%%%' 100, '99.9 %%%%' 1000, '99.99 %%%%' 10000, '99.999 %%%%' 100000)\nplot ");
+	fprintf(out,
+		"set logscale xy\nset xlabel 'share of operations that are faster'\nset ylabel '%s'\nset key left "
+		"top\n",
+		unit);
+	fprintf(out, "set xtics ('0' 1, '50 %%%%' 2, '90 %%%%' 10, '99 %%%%' 100, '99.9 %%%%' 1000, '99.99 %%%%' "
+		     "10000, '99.999 %%%%' 100000)\nplot ");
 	for (unsigned i = 0; i < n; i++) {
 		const struct row *row = &r->rows[curves[i]];
-		fprintf(out, "%s$curve%u with lines lw 2 lc %u title \"%s\"", i ? ", " : "", i, i + 1, plain(row->metric));
+		fprintf(out, "%s$curve%u with lines lw 2 lc %u title \"%s\"", i ? ", " : "", i, i + 1,
+			plain(row->metric));
 		if (isfinite(row->limit))
-			fprintf(out, ", %g with lines dt 2 lc %u title \"limit: %s\"", row->limit, i + 1, plain(row->limit_name));
+			fprintf(out, ", %g with lines dt 2 lc %u title \"limit: %s\"", row->limit, i + 1,
+				plain(row->limit_name));
 	}
 	fputc('\n', out);
 }
@@ -111,9 +119,12 @@ static void plot_ratios(FILE *out, const struct report *r, const char *dir)
 	fputs("$ratios << END\n", out);
 	for (unsigned i = 0; i < r->n; i++)
 		if (isfinite(r->rows[i].ratio))
-			fprintf(out, "\"%s %s (%s)\" %g\n", plain(r->rows[i].bench), plain(r->rows[i].metric), plain(r->rows[i].unit), r->rows[i].ratio);
-	fputs("END\nset logscale y\nset style fill solid 0.6\nset boxwidth 0.7\nunset key\nset xtics rotate by -40 font ',8'\n"
-	      "set rmargin 12\nset ylabel 'times its limit (1/s: share of it)'\nplot $ratios using 2:xtic(1) with boxes, 1 with lines lw 2\n",
+			fprintf(out, "\"%s %s (%s)\" %g\n", plain(r->rows[i].bench), plain(r->rows[i].metric),
+				plain(r->rows[i].unit), r->rows[i].ratio);
+	fputs("END\nset logscale y\nset style fill solid 0.6\nset boxwidth 0.7\nunset key\nset xtics rotate by -40 "
+	      "font ',8'\n"
+	      "set rmargin 12\nset ylabel 'times its limit (1/s: share of it)'\nplot $ratios using 2:xtic(1) with "
+	      "boxes, 1 with lines lw 2\n",
 	      out);
 }
 

@@ -2,7 +2,7 @@
 /*
  * process: what other processes take, as the kernel tells; and where the tools are that paxbench starts.
  *
- * Who may enter: cluster, programs, table.
+ * Used by: cluster, programs, table.
  */
 #ifndef PAXSHM_BENCH_HARNESS_PROCESS_H
 #define PAXSHM_BENCH_HARNESS_PROCESS_H

@@ -43,10 +43,12 @@ void report_header_machine(struct report_header *h)
 	uname(&u);
 	proc_value("/proc/cpuinfo", "model name", model, sizeof(model));
 	long cores = sysconf(_SC_NPROCESSORS_ONLN);
-	snprintf(h->machine, sizeof(h->machine), "%s%s%s, %ld core%s", u.machine, model[0] ? ", " : "", model, cores, cores == 1 ? "" : "s");
+	snprintf(h->machine, sizeof(h->machine), "%s%s%s, %ld core%s", u.machine, model[0] ? ", " : "", model, cores,
+		 cores == 1 ? "" : "s");
 	snprintf(h->kernel, sizeof(h->kernel), "%.30s %.60s", u.sysname, u.release);
 	strcpy(h->clock, "unknown");
-	proc_value("/sys/devices/system/clocksource/clocksource0/current_clocksource", NULL, h->clock, sizeof(h->clock));
+	proc_value("/sys/devices/system/clocksource/clocksource0/current_clocksource", NULL, h->clock,
+		   sizeof(h->clock));
 }
 
 /* ---- making rows ---- */
@@ -73,7 +75,15 @@ static double beside_quantile(const struct beside *b, unsigned round, double q)
 
 static struct row row_named(const char *bench, const char *metric, const char *unit)
 {
-	struct row row = { .p50 = NAN, .p90 = NAN, .p99 = NAN, .p999 = NAN, .max = NAN, .limit = NAN, .limit_p99 = NAN, .ratio = NAN, .ratio_p99 = NAN };
+	struct row row = { .p50 = NAN,
+			   .p90 = NAN,
+			   .p99 = NAN,
+			   .p999 = NAN,
+			   .max = NAN,
+			   .limit = NAN,
+			   .limit_p99 = NAN,
+			   .ratio = NAN,
+			   .ratio_p99 = NAN };
 
 	snprintf(row.bench, sizeof(row.bench), "%s", bench);
 	snprintf(row.metric, sizeof(row.metric), "%s", metric);
@@ -129,7 +139,8 @@ void report_latency(struct report *r, const char *bench, const char *metric, con
 	report_add(r, &row);
 }
 
-void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s, const struct beside *b)
+void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s,
+		 const struct beside *b)
 {
 	struct row row = row_named(bench, metric, "1/s");
 	double rate[ROUNDS], limit[ROUNDS], ratio[ROUNDS];
@@ -172,7 +183,8 @@ void report_drawn(struct report *r, const char *bench, const char *metric, const
 void report_value(struct report *r, const char *bench, const char *metric, const char *unit, double value, uint64_t n,
 		  const char *limit_name, double limit)
 {
-	report_drawn(r, bench, metric, unit, &(struct drawn){ .value = value, .n = n, .limit_name = limit_name, .limit = limit });
+	report_drawn(r, bench, metric, unit,
+		     &(struct drawn){ .value = value, .n = n, .limit_name = limit_name, .limit = limit });
 }
 
 void report_failure(struct report *r, const char *bench, const char *metric, const char *unit, const char *why)
@@ -208,7 +220,8 @@ void report_add(struct report *r, const struct row *row)
 	report_tell_row(row, r->form, r->out, first);
 	report_flush(r);
 	if (row->errors)
-		fprintf(stderr, "paxbench: %s %s: %" PRIu64 " error%s: %s\n", row->bench, row->metric, row->errors, row->errors == 1 ? "" : "s", row->why);
+		fprintf(stderr, "paxbench: %s %s: %" PRIu64 " error%s: %s\n", row->bench, row->metric, row->errors,
+			row->errors == 1 ? "" : "s", row->why);
 	snprintf(r->last_bench, sizeof(r->last_bench), "%s", row->bench);
 	r->errors += row->errors;
 	if (r->n < ROWS_MAX)
@@ -246,9 +259,7 @@ static const char *brief(double v)
 	else if (v == floor(v) && v < 1e4)
 		snprintf(at, sizeof(text[0]), "%.0f", v);
 	else
-		snprintf(at, sizeof(text[0]), "%.*f", v < 10 ? 2 : v < 1000 ? 1
-									    : 0,
-			 v);
+		snprintf(at, sizeof(text[0]), "%.*f", v < 10 ? 2 : v < 1000 ? 1 : 0, v);
 	return at;
 }
 
@@ -257,13 +268,15 @@ static void tell_table(const struct row *row, FILE *out, bool first)
 	char name[96];
 
 	if (first)
-		fprintf(out, "\n%-29s %6s %6s %6s %6s %6s %6s %6s\n", row->bench, "p50", "p90", "p99", "p99.9", "max", "n", "ratio");
+		fprintf(out, "\n%-29s %6s %6s %6s %6s %6s %6s %6s\n", row->bench, "p50", "p90", "p99", "p99.9", "max",
+			"n", "ratio");
 	snprintf(name, sizeof(name), "  %.21s, %s", row->metric, row->unit);
 	fprintf(out, "%-29s %6s %6s %6s %6s %6s %6s %6s\n", name, brief(row->p50), brief(row->p90), brief(row->p99),
 		brief(row->p999), brief(row->max), brief((double)row->n), brief(row->ratio));
 	snprintf(name, sizeof(name), "    / %.22s", row->limit_name);
 	if (row->limit_name[0])
-		fprintf(out, "%-29s %6s %6s %6s %20s %6s\n", name, brief(row->limit), "", brief(row->limit_p99), "at p99", brief(row->ratio_p99));
+		fprintf(out, "%-29s %6s %6s %6s %20s %6s\n", name, brief(row->limit), "", brief(row->limit_p99),
+			"at p99", brief(row->ratio_p99));
 	if (row->errors)
 		fprintf(out, "    ERRORS %" PRIu64 ": %s\n", row->errors, row->why);
 }
@@ -368,8 +381,9 @@ static void tell_csv(const struct row *row, FILE *out)
 static void tell_markdown(const struct row *row, FILE *out, bool first)
 {
 	if (first)
-		fprintf(out, "\n**%s**\n\n| | unit | p50 | p90 | p99 | p99.9 | max | n | limit | is | ratio | at p99 |\n"
-			     "|---|---|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|\n",
+		fprintf(out,
+			"\n**%s**\n\n| | unit | p50 | p90 | p99 | p99.9 | max | n | limit | is | ratio | at p99 |\n"
+			"|---|---|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|\n",
 			row->bench);
 	fprintf(out, "| %s | %s | %s | %s | %s | %s | %s | ", row->metric, row->unit, brief(row->p50), brief(row->p90),
 		brief(row->p99), brief(row->p999), brief(row->max));
@@ -394,12 +408,8 @@ void report_tell_header(const struct report_header *h, enum report_form form, FI
 	const struct {
 		const char *name, *value;
 	} lines[] = {
-		{ "machine", h->machine },
-		{ "kernel", h->kernel },
-		{ "clock", h->clock },
-		{ "pinning", h->pinning },
-		{ "loop", h->loop },
-		{ "agents", h->agents },
+		{ "machine", h->machine }, { "kernel", h->kernel }, { "clock", h->clock },
+		{ "pinning", h->pinning }, { "loop", h->loop },     { "agents", h->agents },
 	};
 
 	if (form == REPORT_JSON) {
@@ -410,9 +420,9 @@ void report_tell_header(const struct report_header *h, enum report_form form, FI
 		fprintf(out, ",\"rounds\":%u,\"histogram_error\":%.4f}\n", ROUNDS, HISTOGRAM_ERROR);
 		return;
 	}
-	const char *mark = form == REPORT_CSV ? "# " : form == REPORT_MARKDOWN ? "- "
-									       : "";
-	fprintf(out, "%spaxbench %s, median of %u rounds, quantiles within %.1f %%\n", mark, h->version, ROUNDS, 100 * HISTOGRAM_ERROR);
+	const char *mark = form == REPORT_CSV ? "# " : form == REPORT_MARKDOWN ? "- " : "";
+	fprintf(out, "%spaxbench %s, median of %u rounds, quantiles within %.1f %%\n", mark, h->version, ROUNDS,
+		100 * HISTOGRAM_ERROR);
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
 		fprintf(out, "%s%-8s %.69s\n", mark, lines[i].name, lines[i].value);
 	if (form == REPORT_CSV)
@@ -469,7 +479,8 @@ static int save_as(const struct report *r, const char *dir, const char *name, en
 	if (file) {
 		report_tell_header(&r->header, form, file);
 		for (unsigned i = 0; i < r->n; i++)
-			report_tell_row(&r->rows[i], form, file, i == 0 || strcmp(r->rows[i].bench, r->rows[i - 1].bench) != 0);
+			report_tell_row(&r->rows[i], form, file,
+					i == 0 || strcmp(r->rows[i].bench, r->rows[i - 1].bench) != 0);
 	}
 	return end_file(file, path);
 }

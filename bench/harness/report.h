@@ -6,7 +6,7 @@
  * A row is one figure beside one limit. ratio: the figure's p50 by the limit's; ratio_p99: p99 by
  * p99; each the median over the rounds. What is not there is a NAN, and null in JSON.
  *
- * Who may enter: main, the cases, tests. report.c makes rows and tells them; summary.c picks those that README shows;
+ * Used by: main, the cases, tests. report.c makes rows and tells them; summary.c picks those that README shows;
  * plot.c draws.
  */
 #ifndef PAXSHM_BENCH_HARNESS_REPORT_H
@@ -38,10 +38,7 @@ struct beside {
 	double weight[BESIDE_PARTS];             /* 0: 1 */
 };
 
-enum report_form { REPORT_TABLE,
-		   REPORT_JSON,
-		   REPORT_CSV,
-		   REPORT_MARKDOWN };
+enum report_form { REPORT_TABLE, REPORT_JSON, REPORT_CSV, REPORT_MARKDOWN };
 
 struct report_header {
 	char machine[224], kernel[96], clock[48], pinning[48], loop[96], agents[96], version[16];
@@ -75,7 +72,8 @@ double ps_in(const char *unit);
 void report_latency(struct report *r, const char *bench, const char *metric, const char *unit, const struct series *s,
 		    const struct beside *beside);
 /* How many a second: p50 the median round, max the best; here a greater ratio is the better one. */
-void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s, const struct beside *beside);
+void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s,
+		 const struct beside *beside);
 /* One number, under p50. limit: NAN, none. */
 void report_value(struct report *r, const char *bench, const char *metric, const char *unit, double value, uint64_t n,
 		  const char *limit_name, double limit);

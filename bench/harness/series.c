@@ -101,8 +101,7 @@ void series_measure(struct series *const *all, unsigned n, double seconds, const
 	double turns = floor(seconds / ROUNDS / TURN_S);
 	char what[96];
 
-	turns = turns < 1 ? 1 : turns > TURNS_MAX ? TURNS_MAX
-						  : turns;
+	turns = turns < 1 ? 1 : turns > TURNS_MAX ? TURNS_MAX : turns;
 	uint64_t ns = (uint64_t)(seconds / ROUNDS / turns * (double)NS_PER_S);
 	for (unsigned r = 0; r < ROUNDS; r++)
 		for (unsigned turn = 0; turn < (unsigned)turns; turn++)

@@ -6,7 +6,7 @@
  * its five rounds; a ratio is the median of the five rounds' own ratios. In an open loop the quantiles are those of all
  * rounds together: a stall meets one round, and all who waited for its end are to be seen.
  *
- * Who may enter: the cases, report, tests.
+ * Used by: the cases, report, tests.
  */
 #ifndef PAXSHM_BENCH_HARNESS_SERIES_H
 #define PAXSHM_BENCH_HARNESS_SERIES_H
@@ -53,7 +53,7 @@ void series_fail(struct series *s, const char *why);
 double series_quantile(const struct series *s, unsigned round, double q); /* ps; NAN: nothing seen */
 double series_median(const struct series *s, double q);                   /* of all rounds' quantiles */
 double series_rate(const struct series *s, unsigned round);               /* operations a second */
-uint64_t series_done(const struct series *s);                             /* operations of all rounds, also where a value covers many */
+uint64_t series_done(const struct series *s); /* operations of all rounds, also where a value covers many */
 
 /* Of those that are no NAN; NAN when none is. */
 double median(const double *values, unsigned n);

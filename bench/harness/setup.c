@@ -55,7 +55,8 @@ int bench_need_table(struct bench *b, unsigned keys, unsigned owned)
 
 	/* Room for a few more: what else is locked, and what is looked up beside. And what was locked once is kept
 	 * for as long as a case takes. */
-	snprintf(settings, sizeof(settings), "locks=%u claims=%u keep_ms=3600000", keys + keys / 32 + 64, owned + owned / 32 + 64);
+	snprintf(settings, sizeof(settings), "locks=%u claims=%u keep_ms=3600000", keys + keys / 32 + 64,
+		 owned + owned / 32 + 64);
 	return need(b, 1, 0, settings, true);
 }
 
@@ -63,7 +64,8 @@ bool bench_status(struct bench *b, struct paxshm_status *ret)
 {
 	if (member_status(b->cluster.socket[0], ret))
 		return true;
-	fprintf(stderr, "paxbench: the agent at %s does not answer\n", b->cluster.socket[0][0] ? b->cluster.socket[0] : "the default path");
+	fprintf(stderr, "paxbench: the agent at %s does not answer\n",
+		b->cluster.socket[0][0] ? b->cluster.socket[0] : "the default path");
 	return false;
 }
 
@@ -76,17 +78,21 @@ int bench_room(struct bench *b, unsigned keys, const char *bench, const char *me
 		return -ECONNREFUSED;
 	if (keys <= st.locks_max)
 		return 1;
-	snprintf(why, sizeof(why), "the table is too small: it has room for %u locks, and %u are needed", st.locks_max, keys);
+	snprintf(why, sizeof(why), "the table is too small: it has room for %u locks, and %u are needed", st.locks_max,
+		 keys);
 	report_failure(&b->report, bench, metric, unit, why);
 	return 0;
 }
 
-void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(const void *b), void (*work)(void *prepared), unsigned n)
+void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(const void *b),
+		       void (*work)(void *prepared), unsigned n)
 {
 	long calls = calls_count(prepare, work, b);
 
 	if (calls == -EPERM)
-		fprintf(stderr, "paxbench: %s: system calls are not counted, because this process may not trace another\n", bench);
+		fprintf(stderr,
+			"paxbench: %s: system calls are not counted, because this process may not trace another\n",
+			bench);
 	else if (calls < 0)
 		report_failure(&b->report, bench, "system calls", "calls", "the traced process did not finish");
 	else

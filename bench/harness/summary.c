@@ -66,5 +66,6 @@ void report_tell_summary(const struct report *r, FILE *out)
 		if (row)
 			put_line(out, &lines[i], row);
 	}
-	fprintf(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\n", h->machine, h->kernel, h->clock, h->agents, h->pinning, h->loop);
+	fprintf(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\n", h->machine, h->kernel,
+		h->clock, h->agents, h->pinning, h->loop);
 }

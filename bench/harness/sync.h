@@ -3,7 +3,7 @@
  * sync: clock, futex and atomics as the benchmark uses them: what any program could write, so that
  * the limits owe nothing to the library they are held against.
  *
- * Who may enter: all of bench.
+ * Used by: all of bench.
  */
 #ifndef PAXSHM_BENCH_HARNESS_SYNC_H
 #define PAXSHM_BENCH_HARNESS_SYNC_H

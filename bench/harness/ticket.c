@@ -65,7 +65,8 @@ static bool spin_while(const uint32_t *word, uint32_t value)
 	return false;
 }
 
-/* Where the linker happens to put these two decides between 2 and 3.5 million turns a second. At the beginning of a line of memory they are fast. */
+/* Where the linker happens to put these two decides between 2 and 3.5 million turns a second. At the beginning of a
+ * line of memory they are fast. */
 #define STEADY __attribute__((aligned(64)))
 
 STEADY uint32_t ticket_lock(struct ticket *t, uint32_t places)
@@ -77,7 +78,8 @@ STEADY uint32_t ticket_lock(struct ticket *t, uint32_t places)
 		if (!(seen & 1) && spin_while(word, seen))
 			continue;
 		/* Who writes the next turn into this place finds the bit. */
-		if ((seen & 1) || __atomic_compare_exchange_n(word, &seen, seen | 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+		if ((seen & 1) ||
+		    __atomic_compare_exchange_n(word, &seen, seen | 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
 			futex_wait(word, seen | 1);
 	}
 	return number;

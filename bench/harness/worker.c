@@ -17,8 +17,9 @@
 
 #define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* a call of the library answers before that */
 #define READY_TIMEOUT_NS (600 * NS_PER_S) /* some fill a table first */
-#define LATE_TIMEOUT_NS (10 * NS_PER_S)   /* open loop: to catch up after a turn's end; a call of the library may last as long */
-#define SPIN_BEFORE_NS (60 * NS_PER_US)    /* open loop: no timer is more exact than this */
+/* open loop: to catch up after a turn's end; a call of the library may last as long */
+#define LATE_TIMEOUT_NS (10 * NS_PER_S)
+#define SPIN_BEFORE_NS (60 * NS_PER_US) /* open loop: no timer is more exact than this */
 
 bool crew_pins;
 
@@ -52,7 +53,8 @@ static bool is_late(struct worker *w, uint64_t now)
 		return true;
 	unsigned long long due = (now - w->next_start_ns) / w->interval_ns + 1;
 	w->gave_up = true;
-	worker_fail(w, "the rate was not reached: %llu operations were still due %llu s after their turn", due, LATE_TIMEOUT_NS / NS_PER_S);
+	worker_fail(w, "the rate was not reached: %llu operations were still due %llu s after their turn", due,
+		    LATE_TIMEOUT_NS / NS_PER_S);
 	return false;
 }
 

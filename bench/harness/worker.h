@@ -11,7 +11,7 @@
  * A turn of theirs is a loop `while (worker_goes_on(w))`. What cannot be measured is said with
  * worker_fail(), after which the function returns.
  *
- * Who may enter: limit, series, and the cases.
+ * Used by: limit, series, and the cases.
  */
 #ifndef PAXSHM_BENCH_HARNESS_WORKER_H
 #define PAXSHM_BENCH_HARNESS_WORKER_H

@@ -129,10 +129,22 @@ static inline void put_uint(struct writer *w, uint64_t value, size_t size)
 	put_bytes(w, &value, size);
 }
 
-static inline void put_u8(struct writer *w, uint8_t v) { put_uint(w, v, 1); }
-static inline void put_u16(struct writer *w, uint16_t v) { put_uint(w, v, 2); }
-static inline void put_u32(struct writer *w, uint32_t v) { put_uint(w, v, 4); }
-static inline void put_u64(struct writer *w, uint64_t v) { put_uint(w, v, 8); }
+static inline void put_u8(struct writer *w, uint8_t v)
+{
+	put_uint(w, v, 1);
+}
+static inline void put_u16(struct writer *w, uint16_t v)
+{
+	put_uint(w, v, 2);
+}
+static inline void put_u32(struct writer *w, uint32_t v)
+{
+	put_uint(w, v, 4);
+}
+static inline void put_u64(struct writer *w, uint64_t v)
+{
+	put_uint(w, v, 8);
+}
 
 /* ---- bytes in: never reads past `len`; `ok` turns false instead, stays so, and zeros come ---- */
 
@@ -168,13 +180,31 @@ static inline uint64_t get_uint(struct reader *r, size_t size)
 	return value;
 }
 
-static inline uint8_t get_u8(struct reader *r) { return (uint8_t)get_uint(r, 1); }
-static inline uint16_t get_u16(struct reader *r) { return (uint16_t)get_uint(r, 2); }
-static inline uint32_t get_u32(struct reader *r) { return (uint32_t)get_uint(r, 4); }
-static inline uint64_t get_u64(struct reader *r) { return get_uint(r, 8); }
+static inline uint8_t get_u8(struct reader *r)
+{
+	return (uint8_t)get_uint(r, 1);
+}
+static inline uint16_t get_u16(struct reader *r)
+{
+	return (uint16_t)get_uint(r, 2);
+}
+static inline uint32_t get_u32(struct reader *r)
+{
+	return (uint32_t)get_uint(r, 4);
+}
+static inline uint64_t get_u64(struct reader *r)
+{
+	return get_uint(r, 8);
+}
 
-static inline size_t reader_left(const struct reader *r) { return r->ok ? r->len - r->at : 0; }
+static inline size_t reader_left(const struct reader *r)
+{
+	return r->ok ? r->len - r->at : 0;
+}
 /* Everything was there and nothing is left over. */
-static inline bool reader_done(const struct reader *r) { return r->ok && r->at == r->len; }
+static inline bool reader_done(const struct reader *r)
+{
+	return r->ok && r->at == r->len;
+}
 
 #endif

@@ -26,7 +26,9 @@
 #endif
 
 /* For the error message when pidfd_open() is refused. */
-#define COMPAT_PIDFD_NEEDS "paxshm needs Linux 5.3 or newer, or Red Hat's 4.18, and in a container a seccomp profile that knows this call"
+#define COMPAT_PIDFD_NEEDS \
+	"paxshm needs Linux 5.3 or newer, or Red Hat's 4.18, and in a container a seccomp profile that knows this " \
+	"call"
 
 /* A descriptor of a process, close-on-exec, or -1 and errno. ENOSYS: neither Linux 5.3 nor Red Hat's 4.18. */
 static inline int compat_pidfd_open(pid_t pid)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * process_role: recognises the long-lived processes of paxctl by their names (/proc/PID/comm). They mark where the
- * process tree of a program begins (tools/paxctl/supervise/process_tree.h). paxctl uses them to end a program, and the agent to
- * find the process that receives its messages.
+ * process tree of a program begins (tools/paxctl/supervise/process_tree.h). paxctl uses them to end a program, and the
+ * agent to find the process that receives its messages.
  */
 #ifndef PAXSHM_LIB_BASE_PROCESS_ROLE_H
 #define PAXSHM_LIB_BASE_PROCESS_ROLE_H
@@ -29,7 +29,8 @@ static inline bool process_guards_name(const struct process_stat *st)
  * although the kernel makes them children of that program's guard. */
 static inline bool process_is_independent(const struct process_stat *st)
 {
-	return strcmp(st->name, ROLE_ENSURE_FRONT) == 0 || strcmp(st->name, ROLE_ENSURE_GUARD) == 0 || strcmp(st->name, ROLE_WATCHER) == 0;
+	return strcmp(st->name, ROLE_ENSURE_FRONT) == 0 || strcmp(st->name, ROLE_ENSURE_GUARD) == 0 ||
+	       strcmp(st->name, ROLE_WATCHER) == 0;
 }
 
 #endif

@@ -28,8 +28,8 @@ static inline void program_start(void)
 	signal(SIGCHLD, SIG_DFL);
 }
 
-/* Signals whose default action ends a process, though they neither ask it to end nor report a fault in it. Batch systems
- * send some of them to all processes of a job as a warning. */
+/* Signals whose default action ends a process, though they neither ask it to end nor report a fault in it. Batch
+ * systems send some of them to all processes of a job as a warning. */
 static inline void program_warning_signals(sigset_t *ret)
 {
 	static const int named[] = { SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGPWR, SIGXCPU };

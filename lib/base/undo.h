@@ -38,7 +38,8 @@ struct undo {
 		uint64_t words;
 	} area[UNDO_AREAS];
 	unsigned n_areas;
-	void (*before)(void *context, const void *at); /* called before each change: for a snapshot that is being written */
+	/* called before each change: for a snapshot that is being written */
+	void (*before)(void *context, const void *at);
 	void *before_context;
 	void (*probe)(void *context);                    /* tests: called after every save; may longjmp = die here */
 	void (*around_commit)(void *context, bool done); /* tests: called before and after every commit */
@@ -141,8 +142,8 @@ static inline bool undo_rollback(struct undo *u)
 		ASSERT(log->used <= log->capacity && n < log->used);
 		ASSERT(area < u->n_areas && offset + n <= u->area[area].words);
 		for (uint64_t i = 0; i < n; i++)
-			__atomic_store_n(&u->area[area].base[offset + i],
-					 log->words[log->used - 1 - n + i], __ATOMIC_RELEASE);
+			__atomic_store_n(&u->area[area].base[offset + i], log->words[log->used - 1 - n + i],
+					 __ATOMIC_RELEASE);
 		__atomic_signal_fence(__ATOMIC_SEQ_CST);
 		__atomic_store_n(&log->used, log->used - n - 1, __ATOMIC_RELEASE);
 	}

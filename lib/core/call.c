@@ -168,7 +168,8 @@ struct load { /* what a long request carries */
 };
 
 /* Waits while the ring is full. The caller holds the mutex; it is released during the wait. */
-static int push_load(struct paxshm_session *s, const struct ring_request *request, struct load load, struct wait_limit wait_limit)
+static int push_load(struct paxshm_session *s, const struct ring_request *request, struct load load,
+		     struct wait_limit wait_limit)
 {
 	for (unsigned turn = 0; !try_push(s, request, load.bytes, load.len); turn++) {
 		struct timespec nap = { .tv_nsec = 50000l << MIN(turn / 16, 7u) }; /* 50 us … 6 ms */
@@ -193,7 +194,8 @@ static int push(struct paxshm_session *s, const struct ring_request *request, st
 	return push_load(s, request, (struct load){ 0 }, wait_limit);
 }
 
-int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit)
+int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
+		   struct wait_limit wait_limit)
 {
 	if (session_ended(s))
 		return -ENOTCONN;
@@ -245,7 +247,8 @@ static bool must_not_block(const struct ring_request *request)
 }
 
 /* Takes a slot and sends the request. Returns the slot, or negative errno: nothing was sent. */
-static int call_begin(struct paxshm_session *s, struct ring_request *request, struct load load, struct wait_limit wait_limit)
+static int call_begin(struct paxshm_session *s, struct ring_request *request, struct load load,
+		      struct wait_limit wait_limit)
 {
 	struct wait_limit for_room = wait_limit;
 	int slot, rc;
@@ -359,7 +362,8 @@ static int call_withdraw(struct paxshm_session *s, unsigned slot, int reason)
 {
 	struct ring_request request = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = slot, .reason = reason };
 	bool interrupted = false;
-	struct wait_limit wait_limit = { .deadline_ns = sys_now_ns() + s->agent_timeout_ns, .interrupted = s->interruptible ? &interrupted : NULL };
+	struct wait_limit wait_limit = { .deadline_ns = sys_now_ns() + s->agent_timeout_ns,
+					 .interrupted = s->interruptible ? &interrupted : NULL };
 	int rc;
 
 	pthread_mutex_lock(&s->mutex);
@@ -407,8 +411,8 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 	return rc;
 }
 
-int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit,
-		  struct ring_completion *ret)
+int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
+		  struct wait_limit wait_limit, struct ring_completion *ret)
 {
 	int slot, rc, why;
 
@@ -418,14 +422,16 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 		return slot;
 	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
 	if (request->op == REQUEST_ACQUIRE && wait_limit_ended(rc))
-		rc = call_withdraw(s, (unsigned)slot, rc == -EINTR ? -ECANCELED : rc); /* the agent does not know -EINTR */
+		/* the agent does not know -EINTR */
+		rc = call_withdraw(s, (unsigned)slot, rc == -EINTR ? -ECANCELED : rc);
 	rc = call_end(s, (unsigned)slot, rc, ret);
 	if (rc == 0 && why == -EINTR && ret->result == -ECANCELED)
 		ret->result = -EINTR;
 	return rc;
 }
 
-int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit, struct ring_completion *ret)
+int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit,
+	     struct ring_completion *ret)
 {
 	return call_run_long(s, request, NULL, 0, wait_limit, ret);
 }
@@ -434,7 +440,9 @@ int call_run(struct paxshm_session *s, struct ring_request *request, struct wait
  * reads the CLOSE. */
 static unsigned slot_reuse(struct paxshm_session *s)
 {
-	const struct ring_request cancel = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ECANCELED };
+	const struct ring_request cancel = {
+		.op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ECANCELED
+	};
 	struct call *c = &s->calls.slots[0];
 	bool unanswered = c->state == CALL_GIVEN_UP;
 
@@ -460,7 +468,8 @@ void call_close(struct paxshm_session *s, uint64_t deadline_ns)
 	for (uint32_t *bell = &s->rings->bell[request.call];;) {
 		uint32_t heard = atom_load_acquire(bell);
 
-		if (call_answered(s, request.call) || atom_load_acquire(&s->rings->closed) || sys_now_ns() >= deadline_ns)
+		if (call_answered(s, request.call) || atom_load_acquire(&s->rings->closed) ||
+		    sys_now_ns() >= deadline_ns)
 			return;
 		if (!rung_soon(s, bell, heard))
 			sleep_on(bell, heard, deadline_ns, NULL);

@@ -23,11 +23,7 @@
 
 struct paxshm_session;
 
-enum call_state { CALL_FREE = 0,
-		  CALL_WAITING,
-		  CALL_ANSWERED,
-		  CALL_GIVEN_UP,
-		  CALL_LATE };
+enum call_state { CALL_FREE = 0, CALL_WAITING, CALL_ANSWERED, CALL_GIVEN_UP, CALL_LATE };
 
 struct call {
 	uint8_t state;                 /* enum call_state */
@@ -49,16 +45,18 @@ struct calls {                     /* under the session's mutex, unless marked a
  * session has ended, or the agent was silent for too long; -EACCES: a PAXSHM_LOOK session; or as wait_limit_over().
  * Past the deadline an ACQUIRE is withdrawn: the agent answers it with -ETIMEDOUT, or with the grant if that came
  * first. */
-int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit, struct ring_completion *ret);
+int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit,
+	     struct ring_completion *ret);
 
 /* The same for a request with more bytes than a key: at most REQUEST_BYTES_MAX. */
-int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit,
-		  struct ring_completion *ret);
+int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
+		  struct wait_limit wait_limit, struct ring_completion *ret);
 
 /* Sends a request that gets no answer; waits while the ring is full. 0, -ENOTCONN, or as wait_limit_over(). The caller
  * holds the mutex; it is released during the wait. */
 int call_post(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit);
-int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len, struct wait_limit wait_limit);
+int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
+		   struct wait_limit wait_limit);
 
 /* Tells the agent that it has a gate which somebody of this host wants. A waiter repeats that each second. */
 void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit);

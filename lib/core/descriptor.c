@@ -51,7 +51,8 @@ void descriptor_set_timer(int fd, uint64_t tag, int flags, uint64_t at_ns)
 	struct itimerspec at = { .it_interval = interval_of(tag), .it_value = interval_of(tag) };
 
 	if (at_ns != NEVER)
-		at.it_value = (struct timespec){ .tv_sec = (time_t)(at_ns / NS_PER_S), .tv_nsec = (long)(at_ns % NS_PER_S) };
+		at.it_value =
+			(struct timespec){ .tv_sec = (time_t)(at_ns / NS_PER_S), .tv_nsec = (long)(at_ns % NS_PER_S) };
 	timerfd_settime(fd, flags, &at, NULL);
 }
 
@@ -60,7 +61,8 @@ bool descriptor_is_timer(int fd, uint64_t tag)
 	struct timespec ours = interval_of(tag);
 	struct itimerspec now;
 
-	return fd >= 0 && timerfd_gettime(fd, &now) == 0 && now.it_interval.tv_sec == ours.tv_sec && now.it_interval.tv_nsec == ours.tv_nsec;
+	return fd >= 0 && timerfd_gettime(fd, &now) == 0 && now.it_interval.tv_sec == ours.tv_sec &&
+	       now.it_interval.tv_nsec == ours.tv_nsec;
 }
 
 static int control(int epoll_fd, int op, int member)

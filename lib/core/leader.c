@@ -18,6 +18,5 @@ int paxshm_move_leader(paxshm_session *s, uint32_t host_id)
 	rc = call_run(s, &request, session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted), &answer);
 	if (rc == 0)
 		rc = answer.result;
-	return rc == -ETIMEDOUT ? -ENOTCONN : rc > 0 ? -EPROTO
-						     : rc;
+	return rc == -ETIMEDOUT ? -ENOTCONN : rc > 0 ? -EPROTO : rc;
 }

@@ -36,6 +36,7 @@ bool tables_fresh_by_clocks(struct paxshm_session *s)
 	const struct tables *t = s->tables;
 	uint64_t incarnation = atom_load_acquire(&t->incarnation);
 
-	return atom_load_acquire(&t->quorum) && lease_check_clocks(t, incarnation, lease_margin_of(t), &s->agreed) == 0 &&
+	return atom_load_acquire(&t->quorum) &&
+	       lease_check_clocks(t, incarnation, lease_margin_of(t), &s->agreed) == 0 &&
 	       lease_coarse_ns(CLOCK_MONOTONIC_COARSE) < lease_old_ns(t);
 }

@@ -10,21 +10,29 @@ static const char *host_obstacle(const struct tables *t)
 	bool hears_leader = atom_load_acquire(&t->quorum) == QUORUM_STANDS && atom_load_relaxed(&t->leader);
 
 	if (atom_load_relaxed(&t->refused_by))
-		return "no quorum: the list of voters of this host differs from that of other hosts (see event=voters.refused in the log of paxshmd)";
+		return "no quorum: the list of voters of this host differs from that of other hosts (see "
+		       "event=voters.refused in the log of paxshmd)";
 	if (!atom_load_acquire(&t->ready))
 		return "no quorum: this host is catching up with the cluster (try again)";
 	switch (n ? atom_load_acquire(&n->obstacle) : OBSTACLE_NONE) {
 	case OBSTACLE_ID_IN_USE:
-		return "no quorum: another machine runs with this host's id (give each machine its own entry in paxshmd.conf)";
+		return "no quorum: another machine runs with this host's id (give each machine its own entry in "
+		       "paxshmd.conf)";
 	case OBSTACLE_PREDECESSOR:
-		return "no quorum: an earlier incarnation of this host is still registered (try again after a host lease; if this lasts, another "
+		return "no quorum: an earlier incarnation of this host is still registered (try again after a host "
+		       "lease; if this lasts, another "
 		       "machine runs with this host's id)";
 	case OBSTACLE_WITHHELD:
-		return "no quorum: this host cannot listen at its address, or waits for hosts that may have another list of voters (see the log of paxshmd)";
+		return "no quorum: this host cannot listen at its address, or waits for hosts that may have another "
+		       "list of voters (see the log of paxshmd)";
 	case OBSTACLE_NO_LEASE:
-		return hears_leader ? "no quorum: this host hears a leader, but has no lease from it (see the log of paxshmd)" : NULL;
+		return hears_leader ? "no quorum: this host hears a leader, but has no lease from it (see the log of "
+				      "paxshmd)"
+				    : NULL;
 	case OBSTACLE_BEHIND:
-		return hears_leader ? "no quorum: this host hears a leader, but gets no answer to its requests (see the log of paxshmd)" : NULL;
+		return hears_leader ? "no quorum: this host hears a leader, but gets no answer to its requests (see "
+				      "the log of paxshmd)"
+				    : NULL;
 	}
 	return NULL;
 }
@@ -37,10 +45,14 @@ const char *paxshm_obstacle(paxshm_session *s)
 	if (rc)
 		return paxshm_strerror(rc);
 	if (session_poll_ended(s))
-		return atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM ? "this program has closed a descriptor of the session (close the session, and open a new one)"
-									: paxshm_strerror(-ENOTCONN);
+		return atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM
+			       ? "this program has closed a descriptor of the session (close the session, and open a "
+				 "new one)"
+			       : paxshm_strerror(-ENOTCONN);
 	obstacle = host_obstacle(s->tables);
 	if (obstacle)
 		return obstacle;
-	return tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS ? NULL : paxshm_strerror(-ENETUNREACH);
+	return tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS
+		       ? NULL
+		       : paxshm_strerror(-ENETUNREACH);
 }

@@ -88,7 +88,8 @@ uint64_t since_checked_by_clock(uint64_t since_ns)
 /* Writes each field once: clearing the whole structure first would cost as much as the copy. */
 static void who_clear(uint32_t host, struct paxshm_who *ret)
 {
-	_Static_assert(sizeof(*ret) == 40 + PAXSHM_NAME_BYTES + PAXSHM_PROGRAM_BYTES, "no field but the host's name is forgotten");
+	_Static_assert(sizeof(*ret) == 40 + PAXSHM_NAME_BYTES + PAXSHM_PROGRAM_BYTES,
+		       "no field but the host's name is forgotten");
 	ret->size = sizeof(*ret);
 	ret->host_id = host;
 	ret->pid = ret->session = 0;
@@ -109,7 +110,8 @@ bool who_from_claim(const struct paxshm_session *s, const struct claim_seen *cla
 	return who_from_session(s, claim->slot, ret);
 }
 
-static enum owner_seen owner_at_gate(const struct paxshm_session *s, uint32_t gate, const struct gate_shown *shown, struct paxshm_who *ret)
+static enum owner_seen owner_at_gate(const struct paxshm_session *s, uint32_t gate, const struct gate_shown *shown,
+				     struct paxshm_who *ret)
 {
 	if (shown->owner == 0)
 		return OWNER_NONE;
@@ -123,7 +125,8 @@ static enum owner_seen owner_at_gate(const struct paxshm_session *s, uint32_t ga
 	return OWNER_KNOWN;
 }
 
-enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_value *value, struct paxshm_who *ret, struct gate_shown *ret_shown)
+enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_value *value, struct paxshm_who *ret,
+			   struct gate_shown *ret_shown)
 {
 	const struct tables *t = s->tables;
 	enum owner_seen seen = OWNER_HOST;
@@ -148,8 +151,8 @@ enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_val
 
 /* ---- shared locks and waiters ---- */
 
-bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts, uint32_t n_hosts,
-		      struct paxshm_who *ret)
+bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,
+		      uint32_t n_hosts, struct paxshm_who *ret)
 {
 	struct claim_seen claim;
 	uint32_t other = 0;
@@ -160,7 +163,8 @@ bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t 
 			ours = true;
 		else
 			other = hosts[i].host;
-	if (!ours || !table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, &claim, 1) || !who_from_claim(s, &claim, ret))
+	if (!ours || !table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, &claim, 1) ||
+	    !who_from_claim(s, &claim, ret))
 		who_from_host(s, other, ret);
 	return ours;
 }
@@ -177,5 +181,6 @@ uint32_t waiters_here(const struct paxshm_session *s, const void *key, uint32_t 
 {
 	int gate = table_read_own_gate(s->tables, key, len);
 
-	return (gate > 0 ? waiters_at_gate(s, (uint32_t)gate) : 0) + table_read_claims(s->tables, key, len, CLAIM_SHOWN_WAITS, NULL, 0);
+	return (gate > 0 ? waiters_at_gate(s, (uint32_t)gate) : 0) +
+	       table_read_claims(s->tables, key, len, CLAIM_SHOWN_WAITS, NULL, 0);
 }

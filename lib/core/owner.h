@@ -22,7 +22,8 @@ enum owner_seen {
 /* Who owns an exclusive lock, by its row: *ret names the host by its number and, when KNOWN, the process. *ret_shown
  * describes the gate, if one of this host serves the lock. A shared lock is answered with HOST: see
  * who_from_holders(). */
-enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_value *value, struct paxshm_who *ret, struct gate_shown *ret_shown);
+enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_value *value, struct paxshm_who *ret,
+			   struct gate_shown *ret_shown);
 
 /* ---- struct paxshm_who, from different sources ---- */
 
@@ -34,14 +35,15 @@ void who_from_answer(const struct paxshm_session *s, const struct ring_completio
 
 /* One holder of a shared lock: the process of this host that has shared it longest, else another host. Nobody, if it
  * is idle on this host alone. Returns whether this host has the lock. */
-bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts, uint32_t n_hosts,
-		      struct paxshm_who *ret);
+bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,
+		      uint32_t n_hosts, struct paxshm_who *ret);
 
 /* ---- parts of an answer ---- */
 
 void name_copy(char ret[PAXSHM_NAME_BYTES], const char *name);
 void host_name(const struct paxshm_session *s, uint32_t host, char ret[PAXSHM_NAME_BYTES]); /* "": unknown */
-uint32_t host_by_name(const struct paxshm_session *s, const char *name, size_t len);        /* 0: no host of the cluster is called so */
+/* 0: no host of the cluster is called so */
+uint32_t host_by_name(const struct paxshm_session *s, const char *name, size_t len);
 
 /* A time that a session wrote, or 0 if it lies in the future. The agent's clock in the tables saves reading one for
  * most. */
@@ -64,7 +66,10 @@ static inline void answers_add(struct answers *a, const void *answer, size_t siz
 	a->n++;
 }
 
-static inline size_t answers_room(const struct answers *a) { return a->n < a->max ? a->max - a->n : 0; }
+static inline size_t answers_room(const struct answers *a)
+{
+	return a->n < a->max ? a->max - a->n : 0;
+}
 
 /* How many sessions of this host wait for a lock: in the queue of a gate, and of a key, whichever host has it. */
 uint32_t waiters_at_gate(const struct paxshm_session *s, uint32_t gate);

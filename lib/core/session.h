@@ -23,8 +23,10 @@
 #include "lib/messages/message.h"
 #include "lib/paxshm.h"
 
-enum session_end { ENDED_BY_AGENT = 1, /* the socket was hung up */
-		   ENDED_BY_PROGRAM }; /* the program closed one of its descriptors; the agent still has the session */
+enum session_end {
+	ENDED_BY_AGENT = 1, /* the socket was hung up */
+	ENDED_BY_PROGRAM
+}; /* the program closed one of its descriptors; the agent still has the session */
 
 struct paxshm_session {
 	const uint32_t *mine; /* 1 in the process that opened the session; the kernel sets it to 0 in forked children */
@@ -93,10 +95,12 @@ bool session_poll_ended(struct paxshm_session *s);
 
 /* Before each use of a descriptor: whether it is still the session's (descriptor.h). If not, the session has ended. */
 bool session_has_socket(struct paxshm_session *s);
-bool session_has_events(struct paxshm_session *s); /* both of paxshm_fd(), if it was called. The caller holds the mutex */
+/* both of paxshm_fd(), if it was called. The caller holds the mutex */
+bool session_has_events(struct paxshm_session *s);
 
 /* For a call that paxshm_cancel() ends, and in a PAXSHM_INTERRUPTIBLE session a signal. */
-static inline struct wait_limit session_wait_limit(const struct paxshm_session *s, uint64_t deadline_ns, bool *interrupted)
+static inline struct wait_limit session_wait_limit(const struct paxshm_session *s, uint64_t deadline_ns,
+						   bool *interrupted)
 {
 	return (struct wait_limit){
 		.deadline_ns = deadline_ns,
@@ -118,8 +122,8 @@ void session_wake_threads(struct paxshm_session *s);
 /* Makes the descriptor of paxshm_fd() readable, if there is one. The caller holds the mutex. */
 void session_stir(struct paxshm_session *s);
 
-/* Reads from the socket what no thread waits for: SOCKET_LOOK, and answers to calls of paxshm_adopt() that were given up.
- * In adopt.c. */
+/* Reads from the socket what no thread waits for: SOCKET_LOOK, and answers to calls of paxshm_adopt() that were given
+ * up. In adopt.c. */
 void adopt_drain(struct paxshm_session *s);
 
 /* Wakes the agent, if it sleeps: a request is in the ring. */

@@ -207,10 +207,14 @@ int paxshm_link(paxshm_session *s, uint32_t host_id)
 
 	if (!rc && (host_id == 0 || host_id >= s->tables->n_hosts))
 		rc = -EINVAL;
-	return rc ? rc : (int)(atom_load_relaxed(&tables_host(s->tables, host_id)->linked) & (LINKED_UP | LINKED_ENCRYPTED | LINKED_RDMA | LINKED_OLDER));
+	return rc ? rc
+		  : (int)(atom_load_relaxed(&tables_host(s->tables, host_id)->linked) &
+			  (LINKED_UP | LINKED_ENCRYPTED | LINKED_RDMA | LINKED_OLDER));
 }
 
-_Static_assert(PAXSHM_LINK_UP == LINKED_UP && PAXSHM_LINK_SEALED == LINKED_ENCRYPTED && PAXSHM_LINK_RDMA == LINKED_RDMA && PAXSHM_LINK_OLDER == LINKED_OLDER, "programs see the agent's own bits");
+_Static_assert(PAXSHM_LINK_UP == LINKED_UP && PAXSHM_LINK_SEALED == LINKED_ENCRYPTED &&
+		       PAXSHM_LINK_RDMA == LINKED_RDMA && PAXSHM_LINK_OLDER == LINKED_OLDER,
+	       "programs see the agent's own bits");
 
 /* ---- locks ---- */
 
@@ -255,7 +259,8 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 	bool steady = false;
 
 	for (unsigned i = 0; i < TRIES && seen == OWNER_MOVED; i++) {
-		int rc = row ? table_read_row_holders(s->tables, row, out->key, &out->key_len, &value, hosts, ARRAY_LEN(hosts))
+		int rc = row ? table_read_row_holders(s->tables, row, out->key, &out->key_len, &value, hosts,
+						      ARRAY_LEN(hosts))
 			     : table_read_holders(s->tables, out->key, out->key_len, &value, hosts, ARRAY_LEN(hosts));
 
 		if (rc == -EAGAIN)
@@ -270,21 +275,24 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 	if (seen == OWNER_MOVED && !steady)
 		return -EAGAIN;
 
-	bool delegated = value.delegation != 0, ours = delegated && value.host == s->tables->self, here = ours && value.gate && seen != OWNER_MOVED;
+	bool delegated = value.delegation != 0, ours = delegated && value.host == s->tables->self,
+	     here = ours && value.gate && seen != OWNER_MOVED;
 	/* MOVED after all tries: the gate no longer serves the row's delegation, and its release is on the way. The
 	 * agent also closes a gate to serve programs of this host that wait through it: the lock is recalled only if
 	 * another host waits, too. */
-	bool recalled = here ? value.waiting && (shown.flags & GATE_CLOSING || shown.owner == GATE_AGENT) : ours && seen == OWNER_MOVED;
+	bool recalled = here ? value.waiting && (shown.flags & GATE_CLOSING || shown.owner == GATE_AGENT)
+			     : ours && seen == OWNER_MOVED;
 	/* A local waiter is in the gate's queue, or has made the agent close the gate; for another host's lock this
 	 * host is in the lock's queue. */
-	bool waited = here ? shown.queued || shown.flags & GATE_CLOSING || shown.owner == GATE_AGENT : value.waiting != 0;
+	bool waited =
+		here ? shown.queued || shown.flags & GATE_CLOSING || shown.owner == GATE_AGENT : value.waiting != 0;
 
 	out->waiting = value.waiting;
 	out->mode = delegated ? value.mode : 0;
 	out->holders = delegated; /* exclusive: one host */
 	host_name(s, out->owner.host_id, out->owner.host);
-	out->flags = (!delegated && value.flags & LOCK_DIED ? PAXSHM_OWNER_DIED : 0) | (delegated && seen == OWNER_NONE ? PAXSHM_KEPT : 0) |
-		     (recalled ? PAXSHM_RECALLED : 0);
+	out->flags = (!delegated && value.flags & LOCK_DIED ? PAXSHM_OWNER_DIED : 0) |
+		     (delegated && seen == OWNER_NONE ? PAXSHM_KEPT : 0) | (recalled ? PAXSHM_RECALLED : 0);
 	out->waiters = waited ? waiters_here(s, out->key, out->key_len) : 0;
 	show_counts(s, out, here ? (int)value.gate : table_read_own_gate(s->tables, out->key, out->key_len));
 	return 1;

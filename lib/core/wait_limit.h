@@ -13,7 +13,7 @@ struct wait_limit {
 	uint64_t deadline_ns;    /* CLOCK_MONOTONIC; NEVER: none */
 	const uint32_t *cancels; /* counts paxshm_cancel(); NULL: the wait cannot be cancelled */
 	uint32_t cancels_seen;   /* when the call began */
-	bool *interrupted;       /* set by the sleeper when a signal handler has run; NULL: signals do not end the wait */
+	bool *interrupted; /* set by the sleeper when a signal handler has run; NULL: signals do not end the wait */
 };
 
 static inline int wait_limit_over(struct wait_limit p)

@@ -37,8 +37,7 @@ static inline uint64_t bias_this_thread(void)
 #if defined(__x86_64__) && !defined(__ILP32__)
 	uint64_t thread;
 
-	__asm__("mov %%fs:0, %0"
-		: "=r"(thread));
+	__asm__("mov %%fs:0, %0" : "=r"(thread));
 	return thread;
 #elif defined(__aarch64__)
 	return (uint64_t)(uintptr_t)__builtin_thread_pointer();

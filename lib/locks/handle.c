@@ -122,13 +122,15 @@ static int turn_wait(struct paxshm_session *s, struct wait_limit wait_limit)
 	pthread_mutex_unlock(&s->mutex);
 	rc = session_poll_ended(s) ? -ENOTCONN : wait_limit_over(wait_limit);
 	if (rc == 0)
-		interrupt_futex_wait(&s->turn, turn, MIN(sys_now_ns() + TURN_EVERY_NS, wait_limit.deadline_ns), wait_limit.interrupted);
+		interrupt_futex_wait(&s->turn, turn, MIN(sys_now_ns() + TURN_EVERY_NS, wait_limit.deadline_ns),
+				     wait_limit.interrupted);
 	pthread_mutex_lock(&s->mutex);
 	s->turn_waiters--;
 	return rc;
 }
 
-int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit, uint64_t *ret_token)
+int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit,
+		 uint64_t *ret_token)
 {
 	struct paxshm_session *s = l->session;
 	int rc = 0;

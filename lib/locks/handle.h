@@ -20,8 +20,8 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	struct gate *gate_at; /* of `gate`; NULL: not known */
 	const struct gate_terms *terms;
 	/* Atomic. What is owned is written before depth leaves 0. */
-	uint32_t depth;        /* times acquired; 0: not owned */
-	uint32_t mode;         /* PAXSHM_EX: owned at the gate; PAXSHM_PR: granted by the agent: a shared lock, or a name */
+	uint32_t depth; /* times acquired; 0: not owned */
+	uint32_t mode;  /* PAXSHM_EX: owned at the gate; PAXSHM_PR: granted by the agent: a shared lock, or a name */
 	uint32_t gate, serial; /* the gate that serves the key while its terms have this serial; gate 0: not known */
 	uint64_t token, incarnation;
 	uint64_t shown;      /* EX: the second in which it last wrote into the gate what people see there */
@@ -34,9 +34,9 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	struct paxshm_lock_handle *next, **link; /* all handles of the session */
 	bool busy;                               /* a thread is acquiring or releasing it without the mutex */
 	bool told_lost;                          /* EVENT_LOST was delivered. Set in a shared handle only */
-	uint8_t told_wanted;                     /* how it is to be stopped, as EVENT_WANTED said: enum name_state; 0: it was not said */
-	bool is_name;                            /* the key is a name's. Written once: by paxshm_name_ref() */
-	const struct name_report *report;        /* of a name that is being registered: its request brings it */
+	uint8_t told_wanted; /* how it is to be stopped, as EVENT_WANTED said: enum name_state; 0: it was not said */
+	bool is_name;        /* the key is a name's. Written once: by paxshm_name_ref() */
+	const struct name_report *report; /* of a name that is being registered: its request brings it */
 	uint32_t key_len;
 	uint8_t key[KEY_MAX];
 	/* Of paxshm_register(). */
@@ -77,14 +77,14 @@ void handle_unlink(struct paxshm_lock_handle *l);
 /* Whether an owned handle still owns its lock: as lease_state(). */
 int handle_state(const struct paxshm_lock_handle *l);
 
-enum { HANDLE_ENTERED,
-       HANDLE_REENTERED };
+enum { HANDLE_ENTERED, HANDLE_REENTERED };
 
 /* Makes the handle busy: the thread's alone until handle_leave(), without the mutex; so requests about one handle
  * reach the agent in order. If another thread has acquired it meanwhile, acquires it once more: HANDLE_REENTERED and
  * the token. -EBUSY: `nowait`, and another thread has made it busy; -ENOTCONN; as wait_limit_over() or
  * handle_reenter(). */
-int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit, uint64_t *ret_token);
+int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit,
+		 uint64_t *ret_token);
 void handle_leave(struct paxshm_lock_handle *l, bool owned);
 
 /* Acquires an owned handle once more. 0; -EDEADLK: shared, and `mode` is exclusive; -ENOSPC; or as handle_state(). */

@@ -19,7 +19,8 @@
 /* The process that owns the gate while its word is `word`. false: no session does, or the word has changed. While a
  * session owns a gate, its slot goes to no other session and the range of tokens stays: an unchanged word proves that
  * everything read belongs together. */
-static inline __attribute__((always_inline)) bool read_owner(const struct paxshm_session *s, uint32_t gate_at, uint64_t word, struct paxshm_who *ret)
+static inline __attribute__((always_inline)) bool read_owner(const struct paxshm_session *s, uint32_t gate_at,
+							     uint64_t word, struct paxshm_who *ret)
 {
 	const struct gate *gate = &s->view.gates[gate_at];
 	const struct gate_terms *terms = &s->view.terms[gate_at];
@@ -50,12 +51,14 @@ static inline __attribute__((always_inline)) bool read_owner(const struct paxshm
 
 /* The fast path: a process of this host owns the lock and nothing changes. The lease is checked after the gate's
  * word was read: so it stood at that time. */
-static inline __attribute__((always_inline)) bool read_local(struct paxshm_session *s, const void *key, uint32_t len, struct paxshm_who *ret)
+static inline __attribute__((always_inline)) bool read_local(struct paxshm_session *s, const void *key, uint32_t len,
+							     struct paxshm_who *ret)
 {
 	uint64_t word;
 	uint32_t gate;
 
-	return table_gate_now(s->tables, s->view.gates, key, len, &gate, &word) && tables_fresh_at_once(s) && read_owner(s, gate, word, ret);
+	return table_gate_now(s->tables, s->view.gates, key, len, &gate, &word) && tables_fresh_at_once(s) &&
+	       read_owner(s, gate, word, ret);
 }
 
 /* As paxshm_holder(), by the tables alone; also -EAGAIN: they changed meanwhile; or ASK_AGENT. */
@@ -84,7 +87,8 @@ static int read_tables(struct paxshm_session *s, const void *key, uint32_t len, 
 }
 
 /* Not inlined: its stack frame would slow the fast path down. */
-static __attribute__((noinline)) int ask(struct paxshm_session *s, const void *key, uint32_t len, uint32_t flags, struct paxshm_who *ret)
+static __attribute__((noinline)) int ask(struct paxshm_session *s, const void *key, uint32_t len, uint32_t flags,
+					 struct paxshm_who *ret)
 {
 	struct ring_request request = {
 		.op = REQUEST_HOLDER,
@@ -126,7 +130,8 @@ static int read_host(struct paxshm_session *s, const void *key, size_t len, stru
 }
 
 /* Not inlined, as ask(). */
-static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret)
+static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
+						 struct paxshm_who *ret)
 {
 	int rc = session_check(s);
 
@@ -152,7 +157,8 @@ int paxshm_holder(paxshm_session *s, const void *key, size_t len, uint32_t flags
 {
 	if (RARELY(flags != 0))
 		return holder_slow(s, key, len, flags, ret_who);
-	bool plain = session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who && ret_who->size >= sizeof(*ret_who) && !session_ended(s);
+	bool plain = session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who &&
+		     ret_who->size >= sizeof(*ret_who) && !session_ended(s);
 
 	if (__builtin_expect(plain && read_local(s, key, (uint32_t)len, ret_who), 1))
 		return 0;

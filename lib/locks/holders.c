@@ -26,8 +26,8 @@ static int add_sessions(const struct paxshm_session *s, const void *key, uint32_
 	return 0;
 }
 
-static int add_shared(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts, uint32_t n_hosts,
-		      struct answers *l)
+static int add_shared(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,
+		      uint32_t n_hosts, struct answers *l)
 {
 	struct paxshm_who who;
 	int rc = 0;
@@ -70,7 +70,8 @@ int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm
 		if (rc != 1)
 			return rc;
 		if (value.mode == LOCK_MODE_PR && value.delegation) {
-			rc = add_shared(s, key, (uint32_t)len, hosts, MIN(value.holders, (uint32_t)ARRAY_LEN(hosts)), &l);
+			rc = add_shared(s, key, (uint32_t)len, hosts, MIN(value.holders, (uint32_t)ARRAY_LEN(hosts)),
+					&l);
 			return rc < 0 ? rc : (int)l.n;
 		}
 		seen = owner_read(s, &value, &who, &shown);

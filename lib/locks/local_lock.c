@@ -10,7 +10,8 @@
 /* ---- the gate of a key ---- */
 
 /* The row is read before and after the serial: so the gate served this key when the serial was read. */
-static bool find_gate(const struct paxshm_session *s, const void *key, uint32_t len, uint32_t *ret_gate, uint32_t *ret_serial)
+static bool find_gate(const struct paxshm_session *s, const void *key, uint32_t len, uint32_t *ret_gate,
+		      uint32_t *ret_serial)
 {
 	struct lock_gate first = table_read_gate(s->tables, key, len), again;
 

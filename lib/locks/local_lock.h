@@ -3,8 +3,8 @@
  * local_lock: the uncontended path: acquires and releases a lock that this host holds, without the agent, the mutex or
  * a system call.
  *
- * Each lock that a host holds has a gate (shm/gate/gate.h): a word in shared memory that names the session which owns the
- * lock, or 0.
+ * Each lock that a host holds has a gate (shm/gate/gate.h): a word in shared memory that names the session which owns
+ * the lock, or 0.
  *
  *   local_lock_acquire()   enter the handle (bias.h) → swap the word from 0 to this session → is it valid? → leave
  *   local_lock_release()   enter the handle → is the lease valid? → swap the word back to 0 → leave
@@ -23,9 +23,11 @@
 
 #define UNCONTENDED static inline __attribute__((always_inline))
 
-enum local_lock { LOCAL_LOCK_OWNED,
-		  LOCAL_LOCK_NOT,    /* nothing has changed: take another path */
-		  LOCAL_LOCK_VOID }; /* the acquisition was not valid: only the agent can grant the lock */
+enum local_lock {
+	LOCAL_LOCK_OWNED,
+	LOCAL_LOCK_NOT, /* nothing has changed: take another path */
+	LOCAL_LOCK_VOID
+}; /* the acquisition was not valid: only the agent can grant the lock */
 
 /* ---- rare steps, not inlined: local_lock.c ---- */
 
@@ -169,7 +171,8 @@ UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
 	uint64_t second = lease_second();
 	const struct paxshm_session *s = l->session; /* after the call: see local_lock_confirm() */
 	/* The lease first: if it is valid and the word is still ours, nobody else has owned the lock. */
-	bool released = !session_ended(s) && lease_valid_by_second(s->tables, l->incarnation, second) && local_lock_free_gate(l);
+	bool released = !session_ended(s) && lease_valid_by_second(s->tables, l->incarnation, second) &&
+			local_lock_free_gate(l);
 
 	if (released)
 		atom_store_release(&l->depth, 0u);

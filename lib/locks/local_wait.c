@@ -40,7 +40,8 @@ static int record_choose(const struct paxshm_session *s, uint32_t gate, uint64_t
 			continue;
 		}
 		const struct gate_record *r = record_of(s, record);
-		if (atom_load_relaxed(&r->gate) == gate && gate_record_state(atom_load_acquire(&r->state)) == GATE_RECORD_CANCELLED &&
+		if (atom_load_relaxed(&r->gate) == gate &&
+		    gate_record_state(atom_load_acquire(&r->state)) == GATE_RECORD_CANCELLED &&
 		    sys_coarse_ns() < atom_load_relaxed(&s->waits.left_ns[record]) + COME_BACK_NS)
 			return (int)record;
 		any = (int)record;
@@ -91,7 +92,8 @@ void local_wait_cancel(struct paxshm_session *s)
 /* ---- waiting in the queue of the gate ---- */
 
 /* The gate was handed to this thread. `since`: the host's incarnation before it waited. 0: it is valid. */
-static int accept(struct paxshm_lock_handle *l, const struct gate_place *p, uint64_t since, struct wait_limit wait_limit)
+static int accept(struct paxshm_lock_handle *l, const struct gate_place *p, uint64_t since,
+		  struct wait_limit wait_limit)
 {
 	struct paxshm_session *s = l->session;
 	/* The terms are read before gate_holds(): so the gate was handed over under these terms. In one incarnation
@@ -106,7 +108,8 @@ static int accept(struct paxshm_lock_handle *l, const struct gate_place *p, uint
 }
 
 /* When a second has passed, or the agent has the gate. 0: go on waiting. */
-static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, int because)
+static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
+		      struct wait_limit wait_limit, int because)
 {
 	struct paxshm_session *s = l->session;
 
@@ -122,7 +125,8 @@ static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_ac
 }
 
 /* As gate_wait(), and LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
-static int wait_with(const struct paxshm_lock_handle *l, struct gate_place *p, const struct paxshm_acquire *how, struct wait_limit wait_limit)
+static int wait_with(const struct paxshm_lock_handle *l, struct gate_place *p, const struct paxshm_acquire *how,
+		     struct wait_limit wait_limit)
 {
 	struct paxshm_session *s = l->session;
 	struct gate_wait_limit until = {
@@ -143,7 +147,8 @@ static int wait_with(const struct paxshm_lock_handle *l, struct gate_place *p, c
 	return rc;
 }
 
-static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, uint64_t word)
+static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
+			 uint64_t word)
 {
 	struct paxshm_session *s = l->session;
 	uint64_t tried = 0, since = atom_load_acquire(&s->tables->incarnation);
@@ -153,7 +158,9 @@ static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acqui
 		record = record_take(s, l->gate, &tried);
 		if (record < 0)
 			return LOCAL_WAIT_ASK;
-		struct gate_place p = { .gate = l->gate, .slot = s->slot, .record = first_record(s) + (uint32_t)record, .seen = word };
+		struct gate_place p = {
+			.gate = l->gate, .slot = s->slot, .record = first_record(s) + (uint32_t)record, .seen = word
+		};
 		rc = wait_with(l, &p, how, wait_limit);
 		record_give(s, record, rc == 0);
 		/* The next waiter may be first now. If the agent has the gate, no release will wake it. */
@@ -184,10 +191,12 @@ static int name_owner(const struct paxshm_lock_handle *l, uint64_t word, struct 
 	ret->token = gate_token(terms, gate_count(word));
 	ret->since_ns = since_checked(s->tables, atom_load_relaxed(&s->view.gates[l->gate].since_ns));
 	/* While a session owns the gate, its slot goes to no other session and the range of tokens stays. */
-	return gate_holds(&s->view.gates[l->gate], slot, gate_count(word)) && local_lock_known(l) ? -EBUSY : LOCAL_WAIT_ASK;
+	return gate_holds(&s->view.gates[l->gate], slot, gate_count(word)) && local_lock_known(l) ? -EBUSY
+												  : LOCAL_WAIT_ASK;
 }
 
-int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, struct paxshm_who *ret_holder)
+int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
+		       struct paxshm_who *ret_holder)
 {
 	struct paxshm_session *s = l->session;
 
@@ -198,20 +207,20 @@ int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire
 		if (l->queued && l->queued == l->gate_count && !how->flags && how->no_quorum == PAXSHM_RETRY)
 			return wait_in_queue(l, how, wait_limit, 0);
 		switch (local_lock_take(l)) {
-		case LOCAL_LOCK_OWNED:
-			return 0;
+		case LOCAL_LOCK_OWNED: return 0;
 		case LOCAL_LOCK_VOID:
-			call_give_back(s, &(struct ring_completion){ .gate = l->gate, .count = l->gate_count }, wait_limit);
+			call_give_back(s, &(struct ring_completion){ .gate = l->gate, .count = l->gate_count },
+				       wait_limit);
 			return LOCAL_WAIT_ASK;
-		case LOCAL_LOCK_NOT:
-			break;
+		case LOCAL_LOCK_NOT: break;
 		}
 		uint64_t word = gate_load_word(&s->view, l->gate);
 		if (gate_owner(word) == 0)
 			continue;
 		if (gate_owner(word) == GATE_AGENT)
 			break;
-		bool cut_off = how->no_quorum != PAXSHM_RETRY && lease_state(s, atom_load_acquire(&s->tables->incarnation));
+		bool cut_off =
+			how->no_quorum != PAXSHM_RETRY && lease_state(s, atom_load_acquire(&s->tables->incarnation));
 		if (how->flags & PAXSHM_NOWAIT)
 			return cut_off ? -ENETUNREACH : name_owner(l, word, ret_holder);
 		if (how->flags & PAXSHM_STAMPS || cut_off)

@@ -3,8 +3,8 @@
  * local_wait: acquires a lock that another process of this host owns: waits in the queue of the lock's gate, without
  * the agent.
  *
- * A waiting thread needs a record in shared memory (shm/gate/gate_wait.h). Each session has some. A record whose thread has
- * left the queue may stay in it for a while.
+ * A waiting thread needs a record in shared memory (shm/gate/gate_wait.h). Each session has some. A record whose thread
+ * has left the queue may stay in it for a while.
  */
 #ifndef PAXSHM_LIB_LOCKS_LOCAL_WAIT_H
 #define PAXSHM_LIB_LOCKS_LOCAL_WAIT_H
@@ -27,7 +27,8 @@ struct local_waits {                         /* a session's records */
 
 /* For a busy handle; notes in it what it owns. Returns 0; LOCAL_WAIT_ASK; -EBUSY and *ret_holder; -ENETUNREACH;
  * -ENOTCONN; or as wait_limit_over(). */
-int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit, struct paxshm_who *ret_holder);
+int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
+		       struct paxshm_who *ret_holder);
 
 /* For paxshm_cancel(): wakes all threads that wait in a queue. Async-signal-safe. */
 void local_wait_cancel(struct paxshm_session *s);

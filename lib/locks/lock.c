@@ -35,15 +35,14 @@ static bool at_gate(const struct paxshm_lock_handle *l, uint32_t mode)
 	return mode == PAXSHM_EX && !l->is_name;
 }
 
-static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, struct wait_limit wait_limit,
-	       struct ring_completion *ret)
+static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
+	       struct wait_limit wait_limit, struct ring_completion *ret)
 {
 	struct ring_request request = {
 		.op = REQUEST_ACQUIRE,
 		.flags = (how->flags & PAXSHM_NOWAIT ? REQUEST_TRY : 0) |
 			 (how->flags & PAXSHM_STAMPS ? REQUEST_STAMPS : 0) |
-			 (how->no_quorum != PAXSHM_RETRY ? REQUEST_RETURN : 0) |
-			 (l->is_name ? REQUEST_NAME : 0),
+			 (how->no_quorum != PAXSHM_RETRY ? REQUEST_RETURN : 0) | (l->is_name ? REQUEST_NAME : 0),
 		.mode = (uint8_t)mode,
 		.key_len = (uint8_t)l->key_len,
 	};
@@ -61,8 +60,8 @@ static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, u
 
 /* A grant is valid if the lease is valid after it came. If the host's incarnation has ended since, the agent is asked
  * again. */
-static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, struct wait_limit wait_limit,
-			    struct ring_completion *ret)
+static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
+			    struct wait_limit wait_limit, struct ring_completion *ret)
 {
 	struct paxshm_session *s = l->session;
 	int rc;
@@ -102,8 +101,8 @@ static void fail(struct paxshm_session *s, const struct paxshm_lock_handle *l)
 	const char *obstacle = paxshm_obstacle(s);
 	char message[KEY_MAX + 256];
 
-	snprintf(message, sizeof(message), "%s: cannot lock \"%.*s\"", obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len,
-		 (const char *)l->key);
+	snprintf(message, sizeof(message), "%s: cannot lock \"%.*s\"",
+		 obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len, (const char *)l->key);
 	if (s->fatal) {
 		s->fatal(s, -ENETUNREACH, message, s->fatal_context);
 		return;
@@ -112,8 +111,8 @@ static void fail(struct paxshm_session *s, const struct paxshm_lock_handle *l)
 	abort();
 }
 
-static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, bool by_agent,
-						  struct paxshm_grant *grant)
+static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
+						  uint32_t mode, bool by_agent, struct paxshm_grant *grant)
 {
 	struct paxshm_session *s = l->session;
 	bool interrupted = false;
@@ -158,7 +157,8 @@ static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, 
 static const struct paxshm_acquire defaults = PAXSHM_INIT(defaults);
 
 /* Not inlined: its stack frame would slow down calls without options. */
-static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct paxshm_grant *grant)
+static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
+						  struct paxshm_grant *grant)
 {
 	int rc = handle_check(l);
 
@@ -178,7 +178,8 @@ static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, 
 /* Whether the options are correct and say nothing that matters to the uncontended path. */
 static inline bool options_plain(const struct paxshm_acquire *how)
 {
-	return how->size >= sizeof(*how) && (how->mode == 0 || how->mode == PAXSHM_EX) && how->no_quorum <= PAXSHM_RETURN && how->flags == 0;
+	return how->size >= sizeof(*how) && (how->mode == 0 || how->mode == PAXSHM_EX) &&
+	       how->no_quorum <= PAXSHM_RETURN && how->flags == 0;
 }
 
 int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how, struct paxshm_grant *grant)
@@ -257,5 +258,6 @@ int paxshm_lock_check(paxshm_lock_handle *l)
 
 	if (rc)
 		return rc;
-	return atom_load_acquire(&l->depth) ? check_owned(l) : -ESTALE; /* acquire: pairs with the releases that set it to 1 */
+	/* acquire: pairs with the releases that set it to 1 */
+	return atom_load_acquire(&l->depth) ? check_owned(l) : -ESTALE;
 }

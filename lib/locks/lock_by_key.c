@@ -31,8 +31,7 @@ static struct thread_cache *thread_here(void)
 	static uint64_t threads;
 	struct thread_cache *t = &this_thread;
 
-	__asm__(""
-		: "+r"(t)); /* otherwise the compiler computes the address again at each use */
+	__asm__("" : "+r"(t)); /* otherwise the compiler computes the address again at each use */
 	if (!t->number)
 		t->number = atom_add_relaxed(&threads, 1) + 1;
 	return t;
@@ -99,7 +98,8 @@ static void named_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
 	*place = (struct cached){ .session = s->serial, .handle = l };
 }
 
-static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxshm_session *s, const char *key, size_t len)
+static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxshm_session *s, const char *key,
+					    size_t len)
 {
 	const struct cached *place = place_of(t, s, key, len);
 	struct paxshm_lock_handle *l = place->handle;
@@ -112,7 +112,8 @@ static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxsh
 	return l; /* it is this thread's: no other thread frees it */
 }
 
-static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxshm_session *s, const char *key, size_t len)
+static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxshm_session *s, const char *key,
+					     size_t len)
 {
 	struct paxshm_lock_handle *l = handle_new(s, key, len, t->number);
 

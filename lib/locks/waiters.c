@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * waiters: paxshm_waiters(), paxshm_name_waiters(): all who wait for a lock or a name: first the sessions of this host, in the gate's queue and through
- * the agent, then the hosts in the lock's queue. Read from shared memory.
+ * waiters: paxshm_waiters(), paxshm_name_waiters(): all who wait for a lock or a name: first the sessions of this host,
+ * in the gate's queue and through the agent, then the hosts in the lock's queue. Read from shared memory.
  */
 #include <errno.h>
 
@@ -24,7 +24,9 @@ static void add_session(const struct paxshm_session *s, const struct gate_waiter
 	struct paxshm_waiter w = {
 		.size = sizeof(w),
 		.mode = PAXSHM_EX, /* shared requests go through the agent */
-		.who = { .size = sizeof(w.who), .host_id = s->tables->self, .since_ns = since_checked(s->tables, sleeper->since_ns) },
+		.who = { .size = sizeof(w.who),
+			 .host_id = s->tables->self,
+			 .since_ns = since_checked(s->tables, sleeper->since_ns) },
 	};
 
 	/* In this order: if it still waits, the row that was read is its session's. */
@@ -59,9 +61,11 @@ static void add_by_age(const struct paxshm_session *s, const struct here *h, str
 }
 
 /* Those who wait through the agent. */
-static uint32_t read_claims(const struct paxshm_session *s, const struct awaited *a, struct claim_seen *ret, uint32_t max)
+static uint32_t read_claims(const struct paxshm_session *s, const struct awaited *a, struct claim_seen *ret,
+			    uint32_t max)
 {
-	return (a->is_name ? table_read_name_claims : table_read_claims)(s->tables, a->key, a->len, CLAIM_SHOWN_WAITS, ret, max);
+	return (a->is_name ? table_read_name_claims : table_read_claims)(s->tables, a->key, a->len, CLAIM_SHOWN_WAITS,
+									 ret, max);
 }
 
 /* Returns how many sessions of this host wait, in the queue of the gate (0: it has none) or through the agent; or
@@ -69,7 +73,8 @@ static uint32_t read_claims(const struct paxshm_session *s, const struct awaited
 static int add_here(const struct paxshm_session *s, uint32_t gate, const struct awaited *a, struct answers *l)
 {
 	uint32_t in_queue = gate ? waiters_at_gate(s, gate) : 0, claims = read_claims(s, a, NULL, 0);
-	struct here h = { .n_sleepers = (uint32_t)MIN(answers_room(l), in_queue), .n_claims = (uint32_t)MIN(answers_room(l), claims) };
+	struct here h = { .n_sleepers = (uint32_t)MIN(answers_room(l), in_queue),
+			  .n_claims = (uint32_t)MIN(answers_room(l), claims) };
 
 	if (!h.n_sleepers && !h.n_claims)
 		return (int)(in_queue + claims);
@@ -111,7 +116,8 @@ static int add_hosts(const struct paxshm_session *s, const struct awaited *a, st
 	return n;
 }
 
-static int read_waiters(struct paxshm_session *s, const struct awaited *a, struct paxshm_waiter *ret_waiters, size_t max)
+static int read_waiters(struct paxshm_session *s, const struct awaited *a, struct paxshm_waiter *ret_waiters,
+			size_t max)
 {
 	int rc, here;
 
@@ -144,7 +150,8 @@ int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm
 		rc = key_check(key, len);
 	if (rc)
 		return rc;
-	return read_waiters(s, &(const struct awaited){ .table = s->tables, .key = key, .len = (uint32_t)len }, ret_waiters, max);
+	return read_waiters(s, &(const struct awaited){ .table = s->tables, .key = key, .len = (uint32_t)len },
+			    ret_waiters, max);
 }
 
 int paxshm_name_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max)
@@ -153,6 +160,8 @@ int paxshm_name_waiters(paxshm_session *s, const void *key, size_t len, struct p
 
 	if (rc)
 		return rc;
-	const struct awaited a = { .table = &tables_names(s->tables)->table, .key = key, .len = (uint32_t)len, .is_name = true };
+	const struct awaited a = {
+		.table = &tables_names(s->tables)->table, .key = key, .len = (uint32_t)len, .is_name = true
+	};
 	return read_waiters(s, &a, ret_waiters, max);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message: paxshm_send(), paxshm_send_many(), paxshm_call(), paxshm_recv(), paxshm_reply(), and the two that start a name first.
+ * message: paxshm_send(), paxshm_send_many(), paxshm_call(), paxshm_recv(), paxshm_reply(), and the two that start a
+ * name first.
  *
  * A message that is posted has a place in the mailbox until its answer is there or its sender gives up. The agent and
  * the sender both move the place's word by compare-and-swap, so exactly one of them ends the message.
@@ -28,7 +29,8 @@ static _Thread_local struct stored_message received, replied;
 void message_begin(struct paxshm_session *s)
 {
 	s->messaging.box = s->slot ? mailbox_behind(s->rings, s->rings_segment.size) : NULL;
-	s->messaging.number = hash_mix(sys_now_ns()) % (MESSAGE_NUMBERS / 2); /* a late reply to another session finds no such number */
+	/* a late reply to another session finds no such number */
+	s->messaging.number = hash_mix(sys_now_ns()) % (MESSAGE_NUMBERS / 2);
 }
 
 static int message_check(const struct paxshm_session *s)
@@ -44,8 +46,8 @@ static int message_check(const struct paxshm_session *s)
 
 /* ---- waiting ---- */
 
-/* Polls for a moment. The agent of a host where many send at once has to wake others first: then polling only takes a core
- * from them. True: the bell was rung. */
+/* Polls for a moment. The agent of a host where many send at once has to wake others first: then polling only takes a
+ * core from them. True: the bell was rung. */
 static bool rung_soon(struct paxshm_session *s, const struct message_bell *bell, uint32_t heard)
 {
 	uint32_t sleeps = atom_load_relaxed(&s->messaging.sleeps);
@@ -63,7 +65,8 @@ static bool rung_soon(struct paxshm_session *s, const struct message_bell *bell,
 }
 
 /* Sleeps until the bell was rung since `heard`, or for a while. 0: look again; -ENOTCONN; or as wait_limit_over(). */
-static int wait_for_bell(struct paxshm_session *s, struct message_bell *bell, uint32_t heard, struct wait_limit wait_limit, bool polls)
+static int wait_for_bell(struct paxshm_session *s, struct message_bell *bell, uint32_t heard,
+			 struct wait_limit wait_limit, bool polls)
 {
 	int rc = session_ended(s) ? -ENOTCONN : wait_limit_over(wait_limit);
 	uint64_t look_at;
@@ -153,7 +156,8 @@ static void place_free(struct paxshm_session *s, unsigned place)
 	atom_and_seq_cst(&s->messaging.box->used, ~(1ull << place));
 }
 
-static int post(struct paxshm_session *s, struct ring_request *request, const struct message_request *m, struct wait_limit wait_limit)
+static int post(struct paxshm_session *s, struct ring_request *request, const struct message_request *m,
+		struct wait_limit wait_limit)
 {
 	request->op = REQUEST_MESSAGE;
 	request->call = CALL_NONE;
@@ -169,8 +173,10 @@ static bool is_answered(const struct message_place *p)
 	return message_state(atom_load_acquire(&p->word)) == MESSAGE_ANSWERED;
 }
 
-/* Posts a message and waits for its answer. A reply is copied to `replied`. *delivered: of a batch, how many were; else NULL. */
-static int deliver_once(struct paxshm_session *s, struct ring_request *request, struct message_request *m, struct wait_limit wait_limit, uint32_t *delivered)
+/* Posts a message and waits for its answer. A reply is copied to `replied`. *delivered: of a batch, how many were; else
+ * NULL. */
+static int deliver_once(struct paxshm_session *s, struct ring_request *request, struct message_request *m,
+			struct wait_limit wait_limit, uint32_t *delivered)
 {
 	int place = place_take(s, m->is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED, &m->call), rc;
 
@@ -198,7 +204,8 @@ static int deliver_once(struct paxshm_session *s, struct ring_request *request, 
 }
 
 /* The same until the lock whose holder is meant has arrived somewhere. */
-static int deliver(struct paxshm_session *s, struct ring_request *request, struct message_request *m, struct wait_limit wait_limit, uint32_t *delivered)
+static int deliver(struct paxshm_session *s, struct ring_request *request, struct message_request *m,
+		   struct wait_limit wait_limit, uint32_t *delivered)
 {
 	uint64_t until_ns = sys_now_ns() + MOVES_NS;
 	int rc;
@@ -223,7 +230,8 @@ static int write_message(struct message_request *m, const void *bytes, size_t le
 	return 0;
 }
 
-static void read_message(const struct paxshm_session *s, const struct stored_message *stored, struct paxshm_message *ret)
+static void read_message(const struct paxshm_session *s, const struct stored_message *stored,
+			 struct paxshm_message *ret)
 {
 	*ret = (struct paxshm_message){
 		.size = sizeof(*ret),
@@ -245,8 +253,8 @@ static void read_message(const struct paxshm_session *s, const struct stored_mes
 /* ---- the calls ---- */
 
 /* To an address, or to a name. */
-static int send_to(struct paxshm_session *s, const char *address, const struct paxshm_name *name, const void *bytes, size_t len,
-		   bool wants_reply, struct wait_limit wait_limit)
+static int send_to(struct paxshm_session *s, const char *address, const struct paxshm_name *name, const void *bytes,
+		   size_t len, bool wants_reply, struct wait_limit wait_limit)
 {
 	struct ring_request request;
 	struct message_request m;
@@ -257,7 +265,8 @@ static int send_to(struct paxshm_session *s, const char *address, const struct p
 	m.wants_reply = wants_reply;
 	rc = write_message(&m, bytes, len);
 	if (!rc)
-		rc = name ? message_name_address(s, name->key, name->key_len, &request, &m) : message_address(s, address, &request, &m);
+		rc = name ? message_name_address(s, name->key, name->key_len, &request, &m)
+			  : message_address(s, address, &request, &m);
 	return rc ? rc : deliver(s, &request, &m, wait_limit, NULL);
 }
 
@@ -266,7 +275,9 @@ int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_
 	bool interrupted = false;
 	int rc = message_check(s);
 
-	return rc ? rc : send_to(s, address, NULL, bytes, len, false, session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted));
+	return rc ? rc
+		  : send_to(s, address, NULL, bytes, len, false,
+			    session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted));
 }
 
 /* As many of these as one batch holds; how many. */
@@ -276,14 +287,15 @@ static uint32_t write_batch(struct message_request *m, const struct iovec *messa
 
 	m->is_batch = true;
 	m->len = 0;
-	while (i < MIN(n, MESSAGE_BATCH) && (messages[i].iov_base || !messages[i].iov_len) && message_batch_add(m, messages[i].iov_base, messages[i].iov_len))
+	while (i < MIN(n, MESSAGE_BATCH) && (messages[i].iov_base || !messages[i].iov_len) &&
+	       message_batch_add(m, messages[i].iov_base, messages[i].iov_len))
 		i++;
 	return i;
 }
 
 /* One batch, or one message; counts in *sent what was delivered. */
-static int send_some(struct paxshm_session *s, struct ring_request *request, struct message_request *m, const struct iovec *messages, size_t n,
-		     struct wait_limit wait_limit, size_t *sent)
+static int send_some(struct paxshm_session *s, struct ring_request *request, struct message_request *m,
+		     const struct iovec *messages, size_t n, struct wait_limit wait_limit, size_t *sent)
 {
 	uint32_t in_batch = write_batch(m, messages, n), delivered = 0;
 	int rc;
@@ -337,7 +349,8 @@ int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec 
 	return rc;
 }
 
-int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_t len, uint64_t deadline_ns, struct paxshm_message *ret_reply)
+int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_t len, uint64_t deadline_ns,
+		struct paxshm_message *ret_reply)
 {
 	bool interrupted = false;
 	int rc = message_check(s);
@@ -345,14 +358,16 @@ int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_
 	if (!rc && (!ret_reply || ret_reply->size < sizeof(*ret_reply)))
 		rc = -EINVAL;
 	if (!rc)
-		rc = send_to(s, address, NULL, bytes, len, true, session_wait_limit(s, deadline_ns ? deadline_ns : NEVER, &interrupted));
+		rc = send_to(s, address, NULL, bytes, len, true,
+			     session_wait_limit(s, deadline_ns ? deadline_ns : NEVER, &interrupted));
 	if (rc == 0)
 		read_message(s, &replied, ret_reply);
 	return rc;
 }
 
 /* A program that was just started is there before it has a session. */
-static int send_to_name(struct paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, bool wants_reply, uint64_t deadline_ns)
+static int send_to_name(struct paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len,
+			bool wants_reply, uint64_t deadline_ns)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 	bool interrupted = false;
@@ -369,15 +384,16 @@ static int send_to_name(struct paxshm_session *s, const struct paxshm_name *n, c
 	return rc;
 }
 
-int paxshm_name_send(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns)
+int paxshm_name_send(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len,
+		     uint64_t deadline_ns)
 {
 	int rc = message_check(s);
 
 	return rc ? rc : send_to_name(s, n, bytes, len, false, deadline_ns);
 }
 
-int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len, uint64_t deadline_ns,
-		     struct paxshm_message *ret_reply)
+int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len,
+		     uint64_t deadline_ns, struct paxshm_message *ret_reply)
 {
 	int rc = message_check(s);
 
@@ -390,7 +406,8 @@ int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void 
 	return rc;
 }
 
-static int reply_with(struct paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len, int error)
+static int reply_with(struct paxshm_session *s, const struct paxshm_message *to, const void *bytes, size_t len,
+		      int error)
 {
 	struct ring_request request = { .op = REQUEST_MESSAGE };
 	struct message_request m;
@@ -451,7 +468,8 @@ int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t 
 	}
 	if (taken)
 		read_message(s, &received, ret_message);
-	if (mailbox_waiting(box) && atom_load_relaxed(&box->bell.sleepers)) /* only this thread may have been woken for it */
+	/* only this thread may have been woken for it */
+	if (mailbox_waiting(box) && atom_load_relaxed(&box->bell.sleepers))
 		sys_futex_wake(&box->bell.rung, 1);
 	return rc;
 }

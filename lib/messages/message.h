@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message: what the files behind paxshm_send(), paxshm_call(), paxshm_recv() and paxshm_reply() share with the session and
- * its events. shm/session/mailbox.h has the mailbox.
+ * message: what the files behind paxshm_send(), paxshm_call(), paxshm_recv() and paxshm_reply() share with the session
+ * and its events. shm/session/mailbox.h has the mailbox.
  */
 #ifndef PAXSHM_LIB_MESSAGES_MESSAGE_H
 #define PAXSHM_LIB_MESSAGES_MESSAGE_H
@@ -10,7 +10,7 @@
 
 struct paxshm_session;
 
-struct messaging {                /* under the session's mutex */
+struct messaging {           /* under the session's mutex */
 	struct mailbox *box; /* NULL: the agent or the session has none */
 	uint64_t number;     /* of the last message */
 	uint32_t told;       /* letters, when the last PAXSHM_EVENT_MAIL was told */
@@ -22,15 +22,17 @@ void message_begin(struct paxshm_session *s);
 /* For paxshm_cancel(): wakes all threads that wait for mail or an answer. Async-signal-safe. */
 void message_cancel(struct paxshm_session *s);
 
-/* For events; the caller holds the mutex. Whether mail came that was not told yet, and waits. From then on the next letter
- * makes the session's socket readable (SOCKET_LOOK). message_waiting() counts it as told. */
+/* For events; the caller holds the mutex. Whether mail came that was not told yet, and waits. From then on the next
+ * letter makes the session's socket readable (SOCKET_LOOK). message_waiting() counts it as told. */
 bool message_watch(struct paxshm_session *s);
 bool message_waiting(struct paxshm_session *s);
 
 /* ---- message_address.c ---- */
 
 /* Where a message goes. request->key has the key of a lock or name. 0, or the error of paxshm_send(). */
-int message_address(struct paxshm_session *s, const char *address, struct ring_request *request, struct message_request *ret);
-int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request, struct message_request *ret);
+int message_address(struct paxshm_session *s, const char *address, struct ring_request *request,
+		    struct message_request *ret);
+int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request,
+			 struct message_request *ret);
 
 #endif

@@ -37,7 +37,8 @@ static int process_address(const struct paxshm_session *s, const char *process, 
 }
 
 /* The session that said "ready" gets the mail; before that, or when it has ended, another one of the program. */
-int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request, struct message_request *ret)
+int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request,
+			 struct message_request *ret)
 {
 	struct name_seen seen;
 	int rc = name_check(s, key, len);
@@ -57,7 +58,8 @@ int message_name_address(struct paxshm_session *s, const void *key, size_t len, 
 	return 0;
 }
 
-int message_address(struct paxshm_session *s, const char *address, struct ring_request *request, struct message_request *ret)
+int message_address(struct paxshm_session *s, const char *address, struct ring_request *request,
+		    struct message_request *ret)
 {
 	if (!address)
 		return -EINVAL;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * resolve: paxshm_resolve(): which process an address stands for: the holder of a lock, the process behind a name, or one
- * that is named by host and pid.
+ * resolve: paxshm_resolve(): which process an address stands for: the holder of a lock, the process behind a name, or
+ * one that is named by host and pid.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -16,7 +16,8 @@ static int find_session(const struct paxshm_session *s, uint32_t pid, struct pax
 
 	who_from_host(s, s->host, &who);
 	for (uint32_t slot = 1; slot <= s->tables->n_sessions; slot++)
-		if (atom_load_relaxed(&tables_session(s->tables, slot)->pid) == pid && who_from_session(s, slot, &who) && who.pid == pid) {
+		if (atom_load_relaxed(&tables_session(s->tables, slot)->pid) == pid &&
+		    who_from_session(s, slot, &who) && who.pid == pid) {
 			*ret = who;
 			return 0;
 		}

@@ -84,7 +84,8 @@ int name_publish(struct paxshm_session *s, const void *key, size_t len, struct n
 		return -EACCES;
 	memcpy(request.key, key, len);
 	memcpy(report->address, address, report->address_len);
-	int rc = call_run_long(s, &request, report, offsetof(struct name_report, address) + report->address_len, wait_limit, &answer);
+	int rc = call_run_long(s, &request, report, offsetof(struct name_report, address) + report->address_len,
+			       wait_limit, &answer);
 	if (rc == 0)
 		rc = answer.result > 0 ? -EPROTO : answer.result;
 	if (rc == 0 && ret_token)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name: what the files about names share. A name is acquired as a lock is, by a handle whose requests carry REQUEST_NAME
- * (lock.c). What is published beside it is read from shared memory (name_find.c).
+ * name: what the files about names share. A name is acquired as a lock is, by a handle whose requests carry
+ * REQUEST_NAME (lock.c). What is published beside it is read from shared memory (name_find.c).
  *
  * Included by: lib/name*.c, events.c, resolve.c, waiters.c.
  */
@@ -11,8 +11,8 @@
 #include "shm/table/table_names.h"
 #include "lib/core/session.h"
 
-/* Every call about names begins so. 0; as session_check() or key_check(); -ENOSYS: the agent has no names, and would end
- * a session that asks for one. */
+/* Every call about names begins so. 0; as session_check() or key_check(); -ENOSYS: the agent has no names, and would
+ * end a session that asks for one. */
 static inline int name_check(const struct paxshm_session *s, const void *key, size_t len)
 {
 	int rc = session_check(s);

@@ -16,7 +16,8 @@
 
 static int child_check(const struct paxshm_child *child)
 {
-	if (child && (child->size < sizeof(*child) || child->restart > PAXSHM_PERMANENT || !child->argv || !child->argv[0] || !*child->argv[0]))
+	if (child && (child->size < sizeof(*child) || child->restart > PAXSHM_PERMANENT || !child->argv ||
+		      !child->argv[0] || !*child->argv[0]))
 		return -EINVAL;
 	return 0;
 }
@@ -57,7 +58,8 @@ static int ensure_check(const struct paxshm_session *s, const struct paxshm_name
 static bool stands_by(const struct paxshm_session *s, const struct paxshm_name *n)
 {
 	struct claim_seen claims[64];
-	uint32_t have = table_read_name_claims(s->tables, n->key, n->key_len, CLAIM_SHOWN_WAITS, claims, ARRAY_LEN(claims));
+	uint32_t have =
+		table_read_name_claims(s->tables, n->key, n->key_len, CLAIM_SHOWN_WAITS, claims, ARRAY_LEN(claims));
 
 	for (uint32_t i = 0; i < MIN(have, ARRAY_LEN(claims)); i++)
 		if (atom_load_relaxed(&tables_session(s->tables, claims[i].slot)->uid) == geteuid())
@@ -67,7 +69,8 @@ static bool stands_by(const struct paxshm_session *s, const struct paxshm_name *
 
 /* As paxshm_lookup(), but knows of the end of a process of this host before the agent does. `wait_ns`: as for
  * name_read_living(). */
-static int look_up_living(struct paxshm_session *s, const struct paxshm_name *n, uint64_t wait_ns, struct paxshm_who *ret)
+static int look_up_living(struct paxshm_session *s, const struct paxshm_name *n, uint64_t wait_ns,
+			  struct paxshm_who *ret)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct name_seen seen;
@@ -102,7 +105,8 @@ static int begin(struct name_start *start, struct paxshm_session *s, const struc
 }
 
 /* Waits for what a start comes to. */
-static int end(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n, struct wait_limit wait_limit, struct paxshm_who *ret)
+static int end(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
+	       struct wait_limit wait_limit, struct paxshm_who *ret)
 {
 	int rc = name_start_await(start, wait_limit);
 	uint64_t now_ns = sys_now_ns(), left_ns = wait_limit.deadline_ns > now_ns ? wait_limit.deadline_ns - now_ns : 0;

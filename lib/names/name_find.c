@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_find: which process is behind a name: paxshm_lookup(), paxshm_alive(), paxshm_find(), and walks over all names. Read
- * from shared memory. Only who waits for a change asks the agent: it answers at the next change, and then the tables are
- * read again.
+ * name_find: which process is behind a name: paxshm_lookup(), paxshm_alive(), paxshm_find(), and walks over all names.
+ * Read from shared memory. Only who waits for a change asks the agent: it answers at the next change, and then the
+ * tables are read again.
  */
 #define _GNU_SOURCE
 #include "shm/interrupt.h"
@@ -15,27 +15,32 @@
 
 int name_catch_up(struct paxshm_session *s, const void *key, size_t len)
 {
-	struct ring_request request = { .op = REQUEST_HOLDER, .flags = REQUEST_NAME | REQUEST_LINEARIZABLE, .key_len = (uint8_t)len };
+	struct ring_request request = { .op = REQUEST_HOLDER,
+					.flags = REQUEST_NAME | REQUEST_LINEARIZABLE,
+					.key_len = (uint8_t)len };
 	bool interrupted = false;
 	struct ring_completion answer;
 
 	if (!tables_fresh(s))
 		return -ENETUNREACH;
 	memcpy(request.key, key, len);
-	int rc = call_run(s, &request, session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted), &answer);
+	int rc =
+		call_run(s, &request, session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted), &answer);
 	if (rc == -ETIMEDOUT)
 		return tables_fresh(s) ? -ENOTCONN : -ENETUNREACH;
 	return rc ? rc : MIN(answer.result, 0);
 }
 
 /* The fast path: a short name, behind which a process runs, and nothing changes. */
-static inline __attribute__((always_inline)) bool look_up_now(const struct paxshm_session *s, const void *key, uint32_t len, struct paxshm_who *ret)
+static inline __attribute__((always_inline)) bool look_up_now(const struct paxshm_session *s, const void *key,
+							      uint32_t len, struct paxshm_who *ret)
 {
 	const struct tables *t = s->tables;
 	const struct names *n = tables_names(t);
 	struct name_process is;
 
-	if (RARELY(!n || !table_process_now(n, key, len, &is) || !tables_fresh_at_once(s) || is.host - 1 >= t->n_hosts - 1))
+	if (RARELY(!n || !table_process_now(n, key, len, &is) || !tables_fresh_at_once(s) ||
+		   is.host - 1 >= t->n_hosts - 1))
 		return false;
 	const struct host_row *host = tables_host(t, is.host);
 
@@ -45,7 +50,8 @@ static inline __attribute__((always_inline)) bool look_up_now(const struct paxsh
 	return true;
 }
 
-static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret)
+static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
+						  struct paxshm_who *ret)
 {
 	struct name_seen seen;
 	int rc = name_check(s, key, len);
@@ -71,7 +77,8 @@ static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, cons
 
 int paxshm_lookup(paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret_who)
 {
-	bool plain = !flags && session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who && ret_who->size >= sizeof(*ret_who) && !session_ended(s);
+	bool plain = !flags && session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who &&
+		     ret_who->size >= sizeof(*ret_who) && !session_ended(s);
 
 	if (__builtin_expect(plain && look_up_now(s, key, (uint32_t)len, ret_who), 1))
 		return 0;
@@ -98,7 +105,8 @@ int paxshm_alive(paxshm_session *s, const void *key, size_t len)
 
 /* ---- waiting for a change ---- */
 
-int name_await_change(struct paxshm_session *s, const void *key, size_t len, uint64_t version, struct wait_limit wait_limit)
+int name_await_change(struct paxshm_session *s, const void *key, size_t len, uint64_t version,
+		      struct wait_limit wait_limit)
 {
 	struct ring_request request = { .op = REQUEST_WATCH, .key_len = (uint8_t)len, .claim = version };
 	struct ring_completion answer;
@@ -114,7 +122,8 @@ int name_nap(struct paxshm_session *s, struct wait_limit wait_limit)
 
 	if (session_poll_ended(s))
 		return -ENOTCONN;
-	interrupt_futex_wait(&never_rung, 0, MIN(sys_now_ns() + NAP_NS, wait_limit.deadline_ns), wait_limit.interrupted);
+	interrupt_futex_wait(&never_rung, 0, MIN(sys_now_ns() + NAP_NS, wait_limit.deadline_ns),
+			     wait_limit.interrupted);
 	return wait_limit_over(wait_limit);
 }
 
@@ -134,9 +143,10 @@ static bool fits(const struct paxshm_find *how, const struct name_seen *seen, bo
 	return how->flags & PAXSHM_FIND_ANY || lives;
 }
 
-/* 0 and *ret; -ESRCH: it is not as asked for, and *ret_version is what it is; or as paxshm_lookup(). Of a name whose program need not run,
- * tables of any age tell. */
-static int look(struct paxshm_session *s, const struct paxshm_find *how, struct paxshm_name_info *ret, uint64_t *ret_version)
+/* 0 and *ret; -ESRCH: it is not as asked for, and *ret_version is what it is; or as paxshm_lookup(). Of a name whose
+ * program need not run, tables of any age tell. */
+static int look(struct paxshm_session *s, const struct paxshm_find *how, struct paxshm_name_info *ret,
+		uint64_t *ret_version)
 {
 	struct name_seen seen;
 	bool lives, is_last_look = (how->flags & (PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY)) == PAXSHM_FIND_NOWAIT;
@@ -153,7 +163,8 @@ static int look(struct paxshm_session *s, const struct paxshm_find *how, struct 
 	return 0;
 }
 
-int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit, struct paxshm_name_info *ret)
+int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit,
+	      struct paxshm_name_info *ret)
 {
 	uint64_t version = 0;
 	int rc;
@@ -164,20 +175,23 @@ int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wa
 		rc = look(s, how, ret, &version);
 		if (how->flags & PAXSHM_FIND_NOWAIT || (rc != -ESRCH && rc != -ENETUNREACH && rc != -EAGAIN))
 			return rc;
-		rc = rc == -ESRCH && s->slot ? name_await_change(s, ret->key, ret->key_len, version, wait_limit) : name_nap(s, wait_limit);
+		rc = rc == -ESRCH && s->slot ? name_await_change(s, ret->key, ret->key_len, version, wait_limit)
+					     : name_nap(s, wait_limit);
 		if (rc)
 			return rc == -ETIMEDOUT && !tables_fresh(s) ? -ENETUNREACH : rc;
 	}
 }
 
-int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct paxshm_find *how, struct paxshm_name_info *ret_info)
+int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct paxshm_find *how,
+		struct paxshm_name_info *ret_info)
 {
 	const uint32_t known = PAXSHM_FIND_READY | PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY | PAXSHM_FIND_FAILED;
 	int rc = name_check(s, key, len);
 
 	if (!how)
 		how = &at_once;
-	if (rc == 0 && (how->size < sizeof(*how) || how->flags & ~known || !ret_info || ret_info->size < sizeof(*ret_info)))
+	if (rc == 0 &&
+	    (how->size < sizeof(*how) || how->flags & ~known || !ret_info || ret_info->size < sizeof(*ret_info)))
 		rc = -EINVAL;
 	if (rc)
 		return rc;

@@ -9,17 +9,16 @@ static int report_check(const struct paxshm_name_report *report)
 	switch (report->state) {
 	case PAXSHM_NAME_STARTING:
 	case PAXSHM_NAME_WAITING:
-	case PAXSHM_NAME_CONTINUED:
-		return report->address ? -EINVAL : 0;
-	case PAXSHM_NAME_READY:
-		return 0;
+	case PAXSHM_NAME_CONTINUED: return report->address ? -EINVAL : 0;
+	case PAXSHM_NAME_READY: return 0;
 	}
 	return -EINVAL;
 }
 
-/* A program may say that it is ready while this report is under way, and its command then names the previous process. So
- * the report is repeated until the agent finds nothing to change. */
-static int report_continued(const struct paxshm_lock_handle *l, struct name_report *report, struct wait_limit wait_limit, uint64_t *ret_token)
+/* A program may say that it is ready while this report is under way, and its command then names the previous process.
+ * So the report is repeated until the agent finds nothing to change. */
+static int report_continued(const struct paxshm_lock_handle *l, struct name_report *report,
+			    struct wait_limit wait_limit, uint64_t *ret_token)
 {
 	struct name_seen seen;
 	int rc = name_read(l->session, l->key, l->key_len, &seen, false);
@@ -76,5 +75,6 @@ int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *r
 
 	if (report->state == PAXSHM_NAME_CONTINUED)
 		return report_continued(l, &out, wait_limit, ret_token);
-	return name_publish(l->session, l->key, l->key_len, &out, report->address ? report->address : "", wait_limit, ret_token);
+	return name_publish(l->session, l->key, l->key_len, &out, report->address ? report->address : "", wait_limit,
+			    ret_token);
 }

@@ -24,10 +24,12 @@ int name_read(const struct paxshm_session *s, const void *key, size_t len, struc
 
 bool name_lives(const struct paxshm_session *s, const struct name_seen *seen)
 {
-	return name_runs(s, seen) && (seen->value.host != s->host || name_process_start(seen->row.pid) == seen->row.start);
+	return name_runs(s, seen) &&
+	       (seen->value.host != s->host || name_process_start(seen->row.pid) == seen->row.start);
 }
 
-int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns, struct name_seen *ret, bool with_address, bool *ret_lives)
+int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns,
+		     struct name_seen *ret, bool with_address, bool *ret_lives)
 {
 	for (uint64_t until_ns = 0;;) {
 		int rc = name_read(s, key, len, ret, with_address);
@@ -86,7 +88,8 @@ static uint64_t since_ns(const struct paxshm_session *s, const void *key, size_t
 	return since_checked(s->tables, claim.since_ns);
 }
 
-void name_describe(const struct paxshm_session *s, const struct name_seen *seen, bool lives, struct paxshm_name_info *ret)
+void name_describe(const struct paxshm_session *s, const struct name_seen *seen, bool lives,
+		   struct paxshm_name_info *ret)
 {
 	bool here = seen->value.host == s->host;
 

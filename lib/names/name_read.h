@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_read: a name as this host's tables show it: which process is behind it, in what state, and where it is reached. The
- * agent is not asked.
+ * name_read: a name as this host's tables show it: which process is behind it, in what state, and where it is reached.
+ * The agent is not asked.
  *
  * What is published counts while the name is delegated as it was then, to a host that is not down. A program of this
  * host that has ended does not count, even before the agent knows of its end.
@@ -33,8 +33,10 @@ static inline bool name_runs(const struct paxshm_session *s, const struct name_s
 bool name_lives(const struct paxshm_session *s, const struct name_seen *seen);
 
 /* As name_read(), and sets *ret_lives to name_lives(). If the published process is one of this host and has just ended,
- * the program may go on in another one, as a daemon does. Then this waits for the holder's report, for at most `wait_ns`. */
-int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns, struct name_seen *ret, bool with_address, bool *ret_lives);
+ * the program may go on in another one, as a daemon does. Then this waits for the holder's report, for at most
+ * `wait_ns`. */
+int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns,
+		     struct name_seen *ret, bool with_address, bool *ret_lives);
 #define NAME_REPORT_NS (200 * NS_PER_MS) /* `wait_ns` of calls that do not wait otherwise */
 
 /* Whether its program was told to end. */
@@ -44,14 +46,16 @@ static inline bool name_stops(const struct name_seen *seen)
 }
 
 /* Names the process. No system call. Writes each field once: paxshm_lookup() takes little longer than this. */
-static inline __attribute__((always_inline)) void name_process_who(const struct paxshm_session *s, const struct name_process *is, struct paxshm_who *ret)
+static inline __attribute__((always_inline)) void
+name_process_who(const struct paxshm_session *s, const struct name_process *is, struct paxshm_who *ret)
 {
 	bool here = is->host == s->host && is->mailbox - 1 < s->tables->n_sessions;
 	struct session_row session;
 
 	ret->size = sizeof(*ret);
 	ret->host_id = is->host;
-	memcpy(ret->host, is->host == s->host ? s->host_name : tables_host(s->tables, is->host)->name, sizeof(ret->host));
+	memcpy(ret->host, is->host == s->host ? s->host_name : tables_host(s->tables, is->host)->name,
+	       sizeof(ret->host));
 	ret->host[PAXSHM_NAME_BYTES - 1] = '\0';
 	ret->pid = is->pid;
 	ret->session = is->mailbox;
@@ -62,27 +66,32 @@ static inline __attribute__((always_inline)) void name_process_who(const struct 
 		memcpy(ret->program, session.program, sizeof(ret->program));
 	else
 		memset(ret->program, 0, sizeof(ret->program));
-	atom_store_relaxed(&ret->program[PAXSHM_PROGRAM_BYTES - 1], '\0'); /* a plain store would make the copy one of 15 bytes, which is slower */
+	/* a plain store would make the copy one of 15 bytes, which is slower */
+	atom_store_relaxed(&ret->program[PAXSHM_PROGRAM_BYTES - 1], '\0');
 }
 
 /* The same. It is there: name_runs(). */
 void name_who(const struct paxshm_session *s, const struct name_seen *seen, struct paxshm_who *ret);
 
 /* Fills in all but the size and the key, which are there. `lives`: name_lives(). */
-void name_describe(const struct paxshm_session *s, const struct name_seen *seen, bool lives, struct paxshm_name_info *ret);
+void name_describe(const struct paxshm_session *s, const struct name_seen *seen, bool lives,
+		   struct paxshm_name_info *ret);
 
 /* ---- name_find.c ---- */
 
 /* As paxshm_find(), for the key in *ret. */
-int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit, struct paxshm_name_info *ret);
+int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit,
+	      struct paxshm_name_info *ret);
 
 /* Waits until this host's tables are no older than the call. 0, -ENETUNREACH, or as call_run(). */
 int name_catch_up(struct paxshm_session *s, const void *key, size_t len);
 
-/* Waits a moment: the tables cannot be read, or are too old, or the session cannot ask the agent. 0, -ENOTCONN, or as wait_limit_over(). */
+/* Waits a moment: the tables cannot be read, or are too old, or the session cannot ask the agent. 0, -ENOTCONN, or as
+ * wait_limit_over(). */
 int name_nap(struct paxshm_session *s, struct wait_limit wait_limit);
 
 /* Waits until the name is another than when name_version() was `version`. 0, or as call_run(). */
-int name_await_change(struct paxshm_session *s, const void *key, size_t len, uint64_t version, struct wait_limit wait_limit);
+int name_await_change(struct paxshm_session *s, const void *key, size_t len, uint64_t version,
+		      struct wait_limit wait_limit);
 
 #endif

@@ -55,13 +55,14 @@ static bool is_registered(struct paxshm_session *s, const void *key, size_t len)
 	return found;
 }
 
-/* Whether the report that came with the request was published with the grant. Not if the name was taken then; and who is
- * to stop already learns it from another report. */
+/* Whether the report that came with the request was published with the grant. Not if the name was taken then; and who
+ * is to stop already learns it from another report. */
 static bool is_published(const struct paxshm_lock_handle *l)
 {
 	struct name_seen seen;
 
-	return name_read(l->session, l->key, l->key_len, &seen, false) == 1 && seen.row.token == l->token && !name_stops(&seen);
+	return name_read(l->session, l->key, l->key_len, &seen, false) == 1 && seen.row.token == l->token &&
+	       !name_stops(&seen);
 }
 
 /* The quorum may be lost between the grant and the report. A grant that came just in time still gets its report. */
@@ -73,7 +74,8 @@ static uint64_t report_deadline(const struct paxshm_session *s, const struct pax
 }
 
 /* Takes the name, and says who has it: in one round of the cluster, if the name is free. */
-static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, const char *address, size_t address_len)
+static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, const char *address,
+			      size_t address_len)
 {
 	struct name_report report = {
 		.address_len = (uint16_t)address_len,
@@ -95,7 +97,8 @@ static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_
 	return rc == -ETIMEDOUT && how->flags & PAXSHM_NOWAIT ? -ENETUNREACH : rc;
 }
 
-static int register_with(struct paxshm_session *s, const void *key, size_t len, const struct paxshm_acquire *how, const char *address)
+static int register_with(struct paxshm_session *s, const void *key, size_t len, const struct paxshm_acquire *how,
+			 const char *address)
 {
 	paxshm_lock_handle *l;
 	size_t address_len;
@@ -219,7 +222,8 @@ int paxshm_publish(paxshm_session *s, const char *address)
 	} else if ((rc = started_as(key, &len, &report.token)) < 0) {
 		return rc;
 	}
-	return name_publish(s, key, len, &report, address ? address : "", session_wait_limit(s, NEVER, &interrupted), NULL);
+	return name_publish(s, key, len, &report, address ? address : "", session_wait_limit(s, NEVER, &interrupted),
+			    NULL);
 }
 
 int paxshm_ready(paxshm_session *s)

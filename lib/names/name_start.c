@@ -69,7 +69,8 @@ static void socket_path(const struct paxshm_session *s, char *ret)
 
 	if (*s->socket_path)
 		strcpy(ret, s->socket_path);
-	else if (descriptor_is_file(s->socket, &s->socket_id) && getpeername(s->socket, (struct sockaddr *)&address, &len) == 0)
+	else if (descriptor_is_file(s->socket, &s->socket_id) &&
+		 getpeername(s->socket, (struct sockaddr *)&address, &len) == 0)
 		memcpy(ret, address.sun_path, sizeof(address.sun_path));
 }
 
@@ -80,7 +81,8 @@ static void write_key(const struct paxshm_name *n, char *ret)
 		sprintf(ret + 2ul * i, "%02x", n->key[i]);
 }
 
-static int command_line_make(struct command_line *c, const struct paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns)
+static int command_line_make(struct command_line *c, const struct paxshm_session *s, const struct paxshm_name *n,
+			     uint64_t deadline_ns)
 {
 	const struct paxshm_child *child = n->child;
 	size_t words = 0, at = 0;
@@ -93,7 +95,9 @@ static int command_line_make(struct command_line *c, const struct paxshm_session
 	c->argv = calloc(WORDS_BEFORE + words + 1, sizeof(char *));
 	if (!c->argv)
 		return -ENOMEM;
-	for (const char *const *word = (const char *const[]){ "paxctl", "ensure", "--tell", "3", "--socket", c->socket, "--hex", NULL }; *word; word++)
+	for (const char *const *word =
+		     (const char *const[]){ "paxctl", "ensure", "--tell", "3", "--socket", c->socket, "--hex", NULL };
+	     *word; word++)
 		c->argv[at++] = *word;
 	if (child->restart == PAXSHM_PERMANENT)
 		c->argv[at++] = "--restart";
@@ -104,7 +108,8 @@ static int command_line_make(struct command_line *c, const struct paxshm_session
 	if (deadline_ns != NEVER) {
 		uint64_t now_ns = sys_now_ns(), left_ms = deadline_ns > now_ns ? (deadline_ns - now_ns) / NS_PER_MS : 0;
 
-		snprintf(c->seconds, sizeof(c->seconds), "%llu.%03u", (unsigned long long)(left_ms / 1000), (unsigned)(left_ms % 1000));
+		snprintf(c->seconds, sizeof(c->seconds), "%llu.%03u", (unsigned long long)(left_ms / 1000),
+			 (unsigned)(left_ms % 1000));
 		c->argv[at++] = "-w";
 		c->argv[at++] = c->seconds;
 	}
@@ -172,7 +177,8 @@ static int pipe_above(int ret[2])
 	return rc;
 }
 
-int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns)
+int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
+		     uint64_t deadline_ns)
 {
 	struct command_line line;
 	int ends[2] = { -1, -1 }, rc;
@@ -214,8 +220,7 @@ int name_start_await(struct name_start *start, struct wait_limit wait_limit)
 		rc = wait_limit_over(wait_limit);
 	}
 	if (rc == 0)
-		rc = read(start->told, &told, sizeof(told)) != sizeof(told) ? -EIO : told > 0 ? -ECHILD
-											      : told;
+		rc = read(start->told, &told, sizeof(told)) != sizeof(told) ? -EIO : told > 0 ? -ECHILD : told;
 	close(start->told);
 	start->told = -1;
 	return rc;

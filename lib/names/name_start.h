@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_start: starts the program behind a name, by `paxctl ensure --tell`, which detaches itself, decides who starts it when
- * many ask at once, and leaves a minder that holds the name while the program runs.
+ * name_start: starts the program behind a name, by `paxctl ensure --tell`, which detaches itself, decides who starts it
+ * when many ask at once, and leaves a minder that holds the name while the program runs.
  *
  *   name_start_begin()  posix_spawn: safe beside other threads, and with memory that must not be forked
  *   name_start_await()  one number comes through a pipe: it runs, or why not
@@ -18,7 +18,8 @@ struct name_start {
 };
 
 /* 0, or negative errno. -ENOENT: there is no paxctl. */
-int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns);
+int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
+		     uint64_t deadline_ns);
 
 /* 0: the program was executed; -ECHILD: it ended at once; -EIO: paxctl was killed; another errno of the start; or as
  * wait_limit_over(): the start goes on. */

@@ -23,7 +23,8 @@ static int await_end(struct paxshm_session *s, const void *key, size_t len, stru
 			return 0;
 		if (rc == 1)
 			told = seen.value.delegation;
-		rc = rc == 1 ? name_await_change(s, key, len, name_version(&seen.value, &seen.row), wait_limit) : name_nap(s, wait_limit);
+		rc = rc == 1 ? name_await_change(s, key, len, name_version(&seen.value, &seen.row), wait_limit)
+			     : name_nap(s, wait_limit);
 		if (rc)
 			return rc;
 	}
@@ -32,13 +33,15 @@ static int await_end(struct paxshm_session *s, const void *key, size_t len, stru
 /* A holder reports its program a moment after it got the name. Until then the agent does not know whose program it is,
  * and cannot stop it. Waits for that report, but not for a holder that never makes one. *ret_delegation is the present
  * one, or 0 if nothing is published. */
-static int await_published(struct paxshm_session *s, const void *key, size_t len, struct wait_limit wait_limit, uint64_t *ret_delegation)
+static int await_published(struct paxshm_session *s, const void *key, size_t len, struct wait_limit wait_limit,
+			   uint64_t *ret_delegation)
 {
 	uint64_t until_ns = sys_now_ns() + FIRST_REPORT_NS;
 	struct name_seen seen;
 	int rc;
 
-	while ((rc = name_read(s, key, len, &seen, false)) == 1 && seen.value.delegation && !seen.row.state && sys_now_ns() < until_ns) {
+	while ((rc = name_read(s, key, len, &seen, false)) == 1 && seen.value.delegation && !seen.row.state &&
+	       sys_now_ns() < until_ns) {
 		int over = name_nap(s, wait_limit);
 
 		if (over)
@@ -49,7 +52,8 @@ static int await_published(struct paxshm_session *s, const void *key, size_t len
 }
 
 /* The name may pass to the next waiter while the request is under way. That one is meant as well. */
-static int request_stop(struct paxshm_session *s, const void *key, size_t len, uint32_t flags, struct wait_limit wait_limit)
+static int request_stop(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
+			struct wait_limit wait_limit)
 {
 	struct ring_request request = { .op = REQUEST_STOP, .key_len = (uint8_t)len, .target = flags };
 	struct ring_completion answer;
@@ -61,8 +65,7 @@ static int request_stop(struct paxshm_session *s, const void *key, size_t len, u
 		asked = present;
 		rc = call_run(s, &request, wait_limit, &answer);
 		if (rc || answer.result != -ESRCH)
-			return rc ? rc : answer.result > 0 ? -EPROTO
-							   : answer.result;
+			return rc ? rc : answer.result > 0 ? -EPROTO : answer.result;
 		rc = await_published(s, key, len, wait_limit, &present);
 		if (rc == 0 && (!present || present == asked))
 			rc = -ESRCH;

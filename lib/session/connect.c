@@ -20,7 +20,8 @@
 
 int open_nap(const struct open_how *how, unsigned ms)
 {
-	if (nanosleep(&(struct timespec){ .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l }, NULL) && how->flags & PAXSHM_INTERRUPTIBLE)
+	if (nanosleep(&(struct timespec){ .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000l }, NULL) &&
+	    how->flags & PAXSHM_INTERRUPTIBLE)
 		return open_refuse_signal();
 	return -EAGAIN;
 }
@@ -46,7 +47,8 @@ static int connect_to(const struct open_how *how, const char *path, uint64_t dea
 	int fd, rc;
 
 	if (strlen(path) >= sizeof(address.sun_path))
-		return open_refuse(-ENAMETOOLONG, "%s: a socket's path has at most %zu bytes", path, sizeof(address.sun_path) - 1);
+		return open_refuse(-ENAMETOOLONG, "%s: a socket's path has at most %zu bytes", path,
+				   sizeof(address.sun_path) - 1);
 	strcpy(address.sun_path, path);
 	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
@@ -56,7 +58,8 @@ static int connect_to(const struct open_how *how, const char *path, uint64_t dea
 			return fd;
 		rc = -errno;
 		/* EAGAIN: the socket's backlog is full, as when many programs wait for a session. */
-		if ((rc != -EAGAIN && rc != -EINTR) || sys_now_ns() >= (how->flags & PAXSHM_WAIT ? how->deadline_ns : deadline_ns))
+		if ((rc != -EAGAIN && rc != -EINTR) ||
+		    sys_now_ns() >= (how->flags & PAXSHM_WAIT ? how->deadline_ns : deadline_ns))
 			break;
 		rc = open_nap(how, OPEN_NAP_MS);
 		if (rc == -EINTR)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * events: paxshm_fd() and paxshm_next_event(): tell a program that its locks are suspended, good again, or lost, and that
- * one of its names is to be stopped.
+ * events: paxshm_fd() and paxshm_next_event(): tell a program that its locks are suspended, good again, or lost, and
+ * that one of its names is to be stopped.
  *
  * They follow from the tables and from the end of the session's socket. So they come without an agent, too. The agent
  * only wakes a program that sleeps: SOCKET_LOOK.
@@ -21,7 +21,8 @@ static void timer_set(struct paxshm_session *s)
 {
 	uint64_t deadline_ns = atom_load_acquire(&s->tables->deadline_boot_ns), now_ns = sys_boot_ns();
 
-	descriptor_set_timer(s->timer_fd, s->serial, TFD_TIMER_ABSTIME, deadline_ns > now_ns ? deadline_ns : now_ns + SUSPENDED_POLL_NS);
+	descriptor_set_timer(s->timer_fd, s->serial, TFD_TIMER_ABSTIME,
+			     deadline_ns > now_ns ? deadline_ns : now_ns + SUSPENDED_POLL_NS);
 }
 
 static int fd_make(struct paxshm_session *s)
@@ -85,12 +86,14 @@ static struct paxshm_lock_handle *find_lost(struct paxshm_session *s)
 	return NULL;
 }
 
-/* How somebody wants a name of this session to be stopped (enum name_state); 0: nobody does, or the program knows it. */
+/* How somebody wants a name of this session to be stopped (enum name_state); 0: nobody does, or the program knows
+ * it. */
 static uint8_t wanted_to(const struct paxshm_session *s, const struct paxshm_lock_handle *l)
 {
 	struct name_seen seen;
-	bool stops = l->is_name && atom_load_acquire(&l->depth) && name_read(s, l->key, l->key_len, &seen, false) == 1 &&
-		     seen.value.host == s->host && name_stops(&seen);
+	bool stops = l->is_name && atom_load_acquire(&l->depth) &&
+		     name_read(s, l->key, l->key_len, &seen, false) == 1 && seen.value.host == s->host &&
+		     name_stops(&seen);
 
 	return stops && seen.row.state != l->told_wanted ? seen.row.state : 0;
 }
@@ -156,8 +159,7 @@ int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
 	/* There may be another event: the descriptor stays readable until a call returns 0. */
 	if (event.kind)
 		session_stir(s);
-	rc = event.kind ? 1 : ended ? -ENOTCONN
-				    : 0;
+	rc = event.kind ? 1 : ended ? -ENOTCONN : 0;
 	pthread_mutex_unlock(&s->mutex);
 	if (rc == 1)
 		*ret_event = event;

@@ -43,8 +43,9 @@ static int descriptors_left(int socket)
 	fds_close(fds, n);
 	if (rc == 0)
 		return 0;
-	return open_refuse(rc, "too many open files: a session needs %u for a moment: close some, or raise the limit (ulimit -n)",
-			   WELCOME_FDS + 1);
+	return open_refuse(
+		rc, "too many open files: a session needs %u for a moment: close some, or raise the limit (ulimit -n)",
+		WELCOME_FDS + 1);
 }
 
 /* Checks a message of `len` bytes that came with n descriptors. Returns 0, WELCOME_QUEUED or negative errno. */
@@ -53,24 +54,29 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 	if (len < offsetof(struct welcome, slot) || welcome->magic != GREETING_MAGIC)
 		return open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
 	if (welcome->version != LAYOUT_VERSION)
-		return open_refuse(-EPROTO, "the agent's shared memory has layout %u, this library knows %u: "
-					    "install the same version of both",
+		return open_refuse(-EPROTO,
+				   "the agent's shared memory has layout %u, this library knows %u: "
+				   "install the same version of both",
 				   welcome->version, LAYOUT_VERSION);
 	if (len != sizeof(*welcome))
 		return open_refuse(-EPROTO, "the agent's welcome has %zu bytes, not %zu", len, sizeof(*welcome));
 	if (welcome->result < 0)
 		return open_refuse(welcome->result, "%s",
-				   *cut(welcome->reason, sizeof(welcome->reason)) ? welcome->reason : "the agent refused and did not say why");
+				   *cut(welcome->reason, sizeof(welcome->reason))
+					   ? welcome->reason
+					   : "the agent refused and did not say why");
 	cut(welcome->cluster, NAME_BYTES);
 	cut(welcome->host_name, NAME_BYTES);
 	if (*how->cluster && strcmp(how->cluster, welcome->cluster) != 0)
-		return open_refuse(-EINVAL, "the agent belongs to cluster \"%s\", not to \"%s\"", welcome->cluster, how->cluster);
+		return open_refuse(-EINVAL, "the agent belongs to cluster \"%s\", not to \"%s\"", welcome->cluster,
+				   how->cluster);
 	if (welcome->result == WELCOME_QUEUED && how->flags & PAXSHM_WAIT && n == 0)
 		return WELCOME_QUEUED;
 	bool looks = !welcome->slot && how->flags & PAXSHM_LOOK;
-	if (welcome->result || n != (looks ? LOOK_FDS : WELCOME_FDS) || (!welcome->slot && !looks) || welcome->slot > SESSIONS_MAX)
-		return open_refuse(-EPROTO, "the agent's welcome makes no sense (result %d, slot %u, %u descriptors)", welcome->result,
-				   welcome->slot, n);
+	if (welcome->result || n != (looks ? LOOK_FDS : WELCOME_FDS) || (!welcome->slot && !looks) ||
+	    welcome->slot > SESSIONS_MAX)
+		return open_refuse(-EPROTO, "the agent's welcome makes no sense (result %d, slot %u, %u descriptors)",
+				   welcome->result, welcome->slot, n);
 	return 0;
 }
 
@@ -79,7 +85,8 @@ static void greeting_for(const struct open_how *how, struct greeting *ret)
 	*ret = (struct greeting){
 		.magic = GREETING_MAGIC,
 		.version = LAYOUT_VERSION,
-		.flags = (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) | (how->flags & PAXSHM_LOOK ? GREETING_LOOKS : 0),
+		.flags = (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) |
+			 (how->flags & PAXSHM_LOOK ? GREETING_LOOKS : 0),
 		.pid_ns = sys_namespace(0, "pid"),
 		.time_ns = sys_namespace(0, "time"),
 	};
@@ -100,7 +107,8 @@ static int await(int socket, const struct open_how *how, uint64_t deadline_ns, b
 
 	if (now >= deadline_ns)
 		return queued ? open_refuse_full() : open_refuse_late(how);
-	if (poll(&p, 1, (int)MIN((deadline_ns - now) / NS_PER_MS + 1, POLL_MS)) < 0 && errno == EINTR && how->flags & PAXSHM_INTERRUPTIBLE)
+	if (poll(&p, 1, (int)MIN((deadline_ns - now) / NS_PER_MS + 1, POLL_MS)) < 0 && errno == EINTR &&
+	    how->flags & PAXSHM_INTERRUPTIBLE)
 		return open_refuse_signal();
 	return 1;
 }
@@ -119,7 +127,9 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 		return rc;
 	greeting_for(how, &greeting);
 	if (send(socket, &greeting, sizeof(greeting), MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
-		return has_hung_up(-errno) ? -EAGAIN : open_refuse(-errno, "the agent cannot be greeted: %s", sys_strerror(errno));
+		return has_hung_up(-errno)
+			       ? -EAGAIN
+			       : open_refuse(-errno, "the agent cannot be greeted: %s", sys_strerror(errno));
 	for (;;) {
 		ssize_t len = sys_recv_fds(socket, &in, sizeof(in), fds, ARRAY_LEN(fds), &n, MSG_DONTWAIT);
 
@@ -138,7 +148,8 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 		} else if (len == 0 || has_hung_up((int)len)) {
 			return -EAGAIN;
 		} else if (len != -EAGAIN) {
-			return open_refuse((int)len, "the agent's answer cannot be received: %s", sys_strerror((int)-len));
+			return open_refuse((int)len, "the agent's answer cannot be received: %s",
+					   sys_strerror((int)-len));
 		}
 		rc = await(socket, how, deadline_ns, ret->queued);
 		if (rc < 0)

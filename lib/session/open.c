@@ -141,7 +141,8 @@ static int session_map(struct paxshm_session *s, struct welcomed *in)
 
 	if ((rc = map(&s->tables_segment, &in->fds[0], false, "the agent's tables segment cannot be mapped")) ||
 	    (rc = map(&s->arena_segment, &in->fds[1], s->slot, "the agent's arena segment cannot be mapped")) ||
-	    (s->slot && (rc = map(&s->rings_segment, &in->fds[2], true, "the agent's session segment cannot be mapped"))))
+	    (s->slot &&
+	     (rc = map(&s->rings_segment, &in->fds[2], true, "the agent's session segment cannot be mapped"))))
 		return rc;
 	s->tables = s->tables_segment.at;
 	s->arena = s->arena_segment.at;

@@ -31,12 +31,14 @@ int open_refuse(int rc, const char *format, ...)
 
 int open_refuse_late(const struct open_how *how)
 {
-	return open_refuse(-ENOTCONN, "there is an agent, but it did not answer within %u ms", (unsigned)(how->timeout_ns / NS_PER_MS));
+	return open_refuse(-ENOTCONN, "there is an agent, but it did not answer within %u ms",
+			   (unsigned)(how->timeout_ns / NS_PER_MS));
 }
 
 int open_refuse_full(void)
 {
-	return open_refuse(-ETIMEDOUT, "all sessions of this host were in use until the deadline: end some, or raise \"sessions\" in the agent's configuration");
+	return open_refuse(-ETIMEDOUT, "all sessions of this host were in use until the deadline: end some, or raise "
+				       "\"sessions\" in the agent's configuration");
 }
 
 int open_refuse_signal(void)

@@ -2,8 +2,8 @@
 /*
  * connection: the life of one connection, and the frames that it sends.
  *
- * Invariants: a peer's `connection` is its only one, DIALLING or later; a connection in phase FREE has no descriptor and
- * no memory; the handler is called when the state is already what the event says.
+ * Invariants: a peer's `connection` is its only one, DIALLING or later; a connection in phase FREE has no descriptor
+ * and no memory; the handler is called when the state is already what the event says.
  */
 #include <netinet/tcp.h>
 #include <stdarg.h>
@@ -19,10 +19,8 @@ static void tune(int fd)
 	static const struct {
 		int level, name, value;
 	} options[] = {
-		{ IPPROTO_TCP, TCP_NODELAY, 1 },
-		{ IPPROTO_TCP, TCP_USER_TIMEOUT, SILENCE_MS },
-		{ SOL_SOCKET, SO_KEEPALIVE, 1 },
-		{ IPPROTO_TCP, TCP_KEEPIDLE, 2 },
+		{ IPPROTO_TCP, TCP_NODELAY, 1 },   { IPPROTO_TCP, TCP_USER_TIMEOUT, SILENCE_MS },
+		{ SOL_SOCKET, SO_KEEPALIVE, 1 },   { IPPROTO_TCP, TCP_KEEPIDLE, 2 },
 		{ IPPROTO_TCP, TCP_KEEPINTVL, 1 },
 	};
 
@@ -108,10 +106,12 @@ void link_tell_refused(struct links *ls, uint16_t host, const char *reason)
 /* Nobody may be there when we only knock, and of two connections that cross one is given up. */
 static bool is_usual(const struct connection *c, const struct peer *p)
 {
-	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED || (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
+	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED ||
+	       (c->dialled && p && !p->is.dial && c->end == DIAL_FAILED);
 }
 
-void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns, const char *format, ...)
+void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns,
+	      const char *format, ...)
 {
 	bool was_up = c->phase == UP || c->phase == BROKEN, explained = c->phase == EXPLAINING;
 	struct peer *p = find_peer(ls, c->host);

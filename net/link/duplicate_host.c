@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duplicate_host: a connection says hello as a host that is linked already, with another agent state. Either that host was
- * rebooted and its link is dead, or two machines have one id. The newcomer gets no answer until the link has shown which:
- * the linked host is sent a probe, which a rebooted machine answers with a reset, and a running agent with a frame.
+ * duplicate_host: a connection says hello as a host that is linked already, with another agent state. Either that host
+ * was rebooted and its link is dead, or two machines have one id. The newcomer gets no answer until the link has shown
+ * which: the linked host is sent a probe, which a rebooted machine answers with a reset, and a running agent with a
+ * frame.
  */
 #include "net/link/internal.h"
 
@@ -22,7 +23,9 @@ bool link_contest_begin(struct links *ls, struct connection *c, uint64_t now_ns)
 
 	if (!link || ls->config.is_registered(ls->context, &c->hello))
 		return false;
-	c->contest = (struct contest){ .until_ns = now_ns + CONTEST_MS * NS_PER_MS, .tick = ls->ticks, .frames = link->frames_in };
+	c->contest = (struct contest){ .until_ns = now_ns + CONTEST_MS * NS_PER_MS,
+				       .tick = ls->ticks,
+				       .frames = link->frames_in };
 	c->deadline_ns = MAX(c->deadline_ns, now_ns + LINK_HELLO_MS * NS_PER_MS);
 	ls->contested = true;
 	ls->config.probe(ls->context, link->host);

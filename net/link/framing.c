@@ -8,7 +8,8 @@
 
 #define FIRST_FRAME_MAX 256 /* a stranger gets no more memory than that */
 
-/* Where the lists of voters differ, a host says its second hello before it has read ours, and may refuse us behind it. */
+/* Where the lists of voters differ, a host says its second hello before it has read ours, and may refuse us behind
+ * it. */
 static bool is_refusal(const unsigned char *frame, size_t len)
 {
 	struct wire_hello hello;
@@ -16,7 +17,8 @@ static bool is_refusal(const unsigned char *frame, size_t len)
 	return wire_get_hello(frame, len, &hello) == 0 && hello.to == 0;
 }
 
-static void take_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
+static void take_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len,
+			  uint64_t now_ns)
 {
 	if (link_receive_greeting(ls, c, frame, len, now_ns) && !link_contest_begin(ls, c, now_ns))
 		link_welcome(ls, c, now_ns);
@@ -30,7 +32,8 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 	if (c->phase == GREETING || c->phase == EXPLAINING)
 		take_greeting(ls, c, frame, len, now_ns);
 	else if (wire_type_of(frame) == WIRE_HELLO)
-		end(ls, c, now_ns, "%s", is_refusal(frame, len) ? "it refused us: its log says why" : "it said hello twice");
+		end(ls, c, now_ns, "%s",
+		    is_refusal(frame, len) ? "it refused us: its log says why" : "it said hello twice");
 	else if (wire_type_of(frame) == WIRE_ENDPOINT && may_use_rdma(ls, c))
 		rdma_receive_endpoint(ls->rdma, c->host, frame, len, now_ns);
 	else
@@ -43,7 +46,9 @@ static void no_frame(struct links *ls, struct connection *c, int error, const un
 	if (error == -ENOMEM)
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	else if (c->dialled && c->phase == GREETING && header[0] == tls_required_alert[0])
-		end(ls, c, now_ns, "%s: its links are sealed, and this host has no key: copy the key file of that host here", c->address);
+		end(ls, c, now_ns,
+		    "%s: its links are sealed, and this host has no key: copy the key file of that host here",
+		    c->address);
 	else if (error == -EPROTO)
 		end(ls, c, now_ns, "%s speaks version %u of the protocol, we speak %u to %u: upgrade the older agent",
 		    c->address, header[WIRE_HEADER - 2], WIRE_VERSION_OLDEST, WIRE_VERSION);
@@ -55,7 +60,8 @@ static void no_frame(struct links *ls, struct connection *c, int error, const un
 		end(ls, c, now_ns, "it sent a frame of a length that is not possible");
 }
 
-void link_receive_frames(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+void link_receive_frames(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len,
+			 uint64_t now_ns)
 {
 	const unsigned char *frame = NULL;
 

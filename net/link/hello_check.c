@@ -9,10 +9,11 @@
 
 #include "lib/base/base.h"
 
-const char LINK_SETTINGS_DIFFER[] =
-	"its list of voters, its capacities or its lease settings are others than ours: give both hosts the same configuration";
+const char LINK_SETTINGS_DIFFER[] = "its list of voters, its capacities or its lease settings are others than ours: "
+				    "give both hosts the same configuration";
 
-const char LINK_ID_IN_USE[] = "it is linked to another machine that has this host's id: give each machine its own entry in the configuration";
+const char LINK_ID_IN_USE[] =
+	"it is linked to another machine that has this host's id: give each machine its own entry in the configuration";
 
 /* What explains most comes first: in another cluster nothing else can fit either. */
 const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
@@ -27,7 +28,8 @@ const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *
 	if (dialled && theirs->from != dialled)
 		return "another host answers at this address: compare the addresses in the configuration";
 	if (theirs->history && ours->history && theirs->history != ours->history)
-		return "its tables have another history than ours: one of us was founded a second time and must join afresh";
+		return "its tables have another history than ours: one of us was founded a second time and must join "
+		       "afresh";
 	if (theirs->to == 0)
 		return theirs->nonce == WIRE_NONCE_ID_IN_USE ? LINK_ID_IN_USE : "it refused us: its log says why";
 	if (theirs->to != ours->from)
@@ -66,12 +68,13 @@ bool link_same_voters(const struct cluster_settings *a, const struct cluster_set
 
 static bool same_settings(const struct cluster_settings *a, const struct cluster_settings *b)
 {
-	return a->rows == b->rows && a->cells == b->cells && a->waits == b->waits && a->leader_lease_ns == b->leader_lease_ns &&
-	       a->host_lease_ns == b->host_lease_ns && a->drift_ppm == b->drift_ppm;
+	return a->rows == b->rows && a->cells == b->cells && a->waits == b->waits &&
+	       a->leader_lease_ns == b->leader_lease_ns && a->host_lease_ns == b->host_lease_ns &&
+	       a->drift_ppm == b->drift_ppm;
 }
 
-bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_settings *ours, const struct wire_hello *their_hello,
-		     const struct cluster_settings *theirs)
+bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_settings *ours,
+		     const struct wire_hello *their_hello, const struct cluster_settings *theirs)
 {
 	const struct wire_hello *new = our_hello->history ? their_hello : our_hello;
 
@@ -82,7 +85,8 @@ bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_se
 	return our_hello->history == their_hello->history || (!new->history && !new->votes);
 }
 
-const char *link_settings_differ(const struct cluster_settings *ours, const struct cluster_settings *theirs, char *ret, size_t cap)
+const char *link_settings_differ(const struct cluster_settings *ours, const struct cluster_settings *theirs, char *ret,
+				 size_t cap)
 {
 	const struct {
 		const char *name;
@@ -103,8 +107,8 @@ const char *link_settings_differ(const struct cluster_settings *ours, const stru
 	}
 	for (unsigned i = 0; i < ARRAY_LEN(numbers); i++)
 		if (numbers[i].theirs != numbers[i].ours)
-			add(&t, "%sit has %s = %llu, we have %llu", t.len ? "; " : "", numbers[i].name, (unsigned long long)numbers[i].theirs,
-			    (unsigned long long)numbers[i].ours);
+			add(&t, "%sit has %s = %llu, we have %llu", t.len ? "; " : "", numbers[i].name,
+			    (unsigned long long)numbers[i].theirs, (unsigned long long)numbers[i].ours);
 	if (!t.len)
 		return LINK_SETTINGS_DIFFER;
 	add(&t, ": give both hosts the same configuration");

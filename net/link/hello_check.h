@@ -3,7 +3,7 @@
  * hello_check: do two hosts fit together? Decided from what they say first, in words that a person
  * can act on. The same for every kind of link.
  *
- * Pure. Who may enter: links.
+ * Pure. Used by: links.
  */
 #ifndef PAXSHM_NET_LINK_HELLO_CHECK_H
 #define PAXSHM_NET_LINK_HELLO_CHECK_H
@@ -20,11 +20,12 @@ const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *
 			uint16_t dialled);
 
 /* Which terms differ, with both values. Answers `ret`, or LINK_SETTINGS_DIFFER when they do not show it. */
-const char *link_settings_differ(const struct cluster_settings *ours, const struct cluster_settings *theirs, char *ret, size_t cap);
-/* Whether they may link although their terms differ: in nothing but the voters. Hosts of one history agree on the voters in its
- * log, and a host that knows none, and does not vote, learns them there. */
-bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_settings *ours, const struct wire_hello *their_hello,
-		     const struct cluster_settings *theirs);
+const char *link_settings_differ(const struct cluster_settings *ours, const struct cluster_settings *theirs, char *ret,
+				 size_t cap);
+/* Whether they may link although their terms differ: in nothing but the voters. Hosts of one history agree on the
+ * voters in its log, and a host that knows none, and does not vote, learns them there. */
+bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_settings *ours,
+		     const struct wire_hello *their_hello, const struct cluster_settings *theirs);
 /* The same list of voters. */
 bool link_same_voters(const struct cluster_settings *a, const struct cluster_settings *b);
 

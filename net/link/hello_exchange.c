@@ -69,11 +69,12 @@ void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns)
 	char differs[REASON_MAX / 2];
 
 	link_end(ls, c, c->explained ? &c->settings : NULL, now_ns, "%s: %s", c->address,
-		 c->explained ? link_settings_differ(&ls->config.settings, &c->settings, differs, sizeof(differs)) : LINK_SETTINGS_DIFFER);
+		 c->explained ? link_settings_differ(&ls->config.settings, &c->settings, differs, sizeof(differs))
+			      : LINK_SETTINGS_DIFFER);
 }
 
-/* Hosts that differ in their voters alone may link all the same: then each says hello once more. An earlier build ends the connection
- * here. */
+/* Hosts that differ in their voters alone may link all the same: then each says hello once more. An earlier build ends
+ * the connection here. */
 static void explained(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
 {
 	struct wire_hello ours = ls->config.hello;
@@ -83,7 +84,8 @@ static void explained(struct links *ls, struct connection *c, const unsigned cha
 	c->explained = wire_type_of(frame) == WIRE_SETTINGS && wire_get_settings(frame, len, &c->settings) == 0;
 	if (c->explained && c->dialled)
 		send_settings(ls, c);
-	if (!c->explained || !link_may_differ(&ours, &ls->config.settings, &c->hello, &c->settings) || !link_send_hello(ls, c, c->hello.from))
+	if (!c->explained || !link_may_differ(&ours, &ls->config.settings, &c->hello, &c->settings) ||
+	    !link_send_hello(ls, c, c->hello.from))
 		link_unexplained(ls, c, now_ns);
 }
 
@@ -93,18 +95,20 @@ static bool was_declined(const struct links *ls, const struct connection *c, con
 	struct wire_hello as_if = c->hello;
 
 	as_if.to = ls->config.hello.from;
-	return c->dialled && c->hello.to == 0 && p && (c->explained || c->crossed || !p->is.dial) && !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
+	return c->dialled && c->hello.to == 0 && p && (c->explained || c->crossed || !p->is.dial) &&
+	       !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
 }
 
-/* A host that we dial connects to us, and has our own hello to read, or will in a moment: that connection counts. If their
- * lists of voters differ, both may think that they dial: then that of the smaller id counts. */
+/* A host that we dial connects to us, and has our own hello to read, or will in a moment: that connection counts. If
+ * their lists of voters differ, both may think that they dial: then that of the smaller id counts. */
 static bool crosses(const struct links *ls, const struct connection *c, const struct peer *p, uint64_t now_ns)
 {
 	const struct connection *own = p->connection;
 	uint64_t just_now_ns = (LINK_HELLO_MS - DIAL_TAKES_MS) * NS_PER_MS;
 	bool counts = c->explained ? ls->config.hello.from < p->is.host : p->is.dial;
 
-	return !c->dialled && counts && own && own->dialled && (own->phase != DIALLING || own->deadline_ns > now_ns + just_now_ns);
+	return !c->dialled && counts && own && own->dialled &&
+	       (own->phase != DIALLING || own->deadline_ns > now_ns + just_now_ns);
 }
 
 static void end_misfit(struct links *ls, struct connection *c, const struct peer *p, const char *wrong, uint64_t now_ns)
@@ -157,14 +161,16 @@ static bool receive_probe(struct links *ls, struct connection *c, uint64_t now_n
 	return true;
 }
 
-bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
+bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len,
+			   uint64_t now_ns)
 {
 	const struct wire_hello *ours = &ls->config.hello;
 	const char *wrong;
 	struct peer *p;
 
 	if (c->contest.until_ns) {
-		end(ls, c, now_ns, "%s: it sent a frame before our hello, and another machine is linked with its host id", c->address);
+		end(ls, c, now_ns,
+		    "%s: it sent a frame before our hello, and another machine is linked with its host id", c->address);
 		return false;
 	}
 	if (c->phase == EXPLAINING && !c->explained) {
@@ -178,7 +184,8 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 	if (receive_probe(ls, c, now_ns))
 		return false;
 	if (c->tls && c->hello.from != tls_peer(c->tls)) {
-		end(ls, c, now_ns, "%s: it is host %u by its key, and says that it is host %u", c->address, tls_peer(c->tls), c->hello.from);
+		end(ls, c, now_ns, "%s: it is host %u by its key, and says that it is host %u", c->address,
+		    tls_peer(c->tls), c->hello.from);
 		return false;
 	}
 	if (c->explained)
@@ -208,7 +215,9 @@ void link_refuse_duplicate(struct links *ls, struct connection *c, const struct 
 	hello.nonce = WIRE_NONCE_ID_IN_USE;
 	say_now(ls, c, frame, wire_put_hello(frame, sizeof(frame), &hello));
 	c->host = c->hello.from;
-	end(ls, c, now_ns, "%s: two machines have host id %u, and the one at %s keeps its link: give each machine its own entry in the configuration",
+	end(ls, c, now_ns,
+	    "%s: two machines have host id %u, and the one at %s keeps its link: give each machine its own entry in "
+	    "the configuration",
 	    c->address, c->host, link->address);
 }
 

@@ -28,19 +28,10 @@
 #define PROBE_FROM UINT16_MAX /* the sender in a probe (link_encryption.c): no host has this id */
 #define CONNECTIONS_MAX (LINK_HOSTS_MAX + LINK_PENDING_MAX)
 
-enum phase { FREE,
-	     DIALLING,
-	     GREETING,
-	     EXPLAINING,
-	     UP,
-	     BROKEN };
+enum phase { FREE, DIALLING, GREETING, EXPLAINING, UP, BROKEN };
 
 /* How a connection is dialled: see link_encryption.c. */
-enum attempt { ATTEMPT_TLS,
-	       ATTEMPT_TLS_AGAIN,
-	       ATTEMPT_TLS_SHA384,
-	       ATTEMPT_PROBE,
-	       ATTEMPT_PLAIN };
+enum attempt { ATTEMPT_TLS, ATTEMPT_TLS_AGAIN, ATTEMPT_TLS_SHA384, ATTEMPT_PROBE, ATTEMPT_PLAIN };
 
 struct contest {
 	uint64_t until_ns;     /* 0: the connection waits for no other one */
@@ -59,19 +50,19 @@ struct connection {
 	uint64_t up_ns;
 	uint64_t frames_in;
 	struct contest contest;
-	bool id_in_use;          /* the other side refused us for that */
-	enum dial_end end;       /* if it ends now, for the next dial */
-	struct wire_hello hello; /* theirs, from EXPLAINING on */
+	bool id_in_use;                   /* the other side refused us for that */
+	enum dial_end end;                /* if it ends now, for the next dial */
+	struct wire_hello hello;          /* theirs, from EXPLAINING on */
 	struct cluster_settings settings; /* theirs, when they were explained */
 	bool explained;
 	bool crossed;                       /* for its sake, one that the other side dialled was refused */
 	enum attempt attempt, next_attempt; /* of this connection, if it was dialled, and of the next one */
 	bool plain;                         /* not sealed. Neither that nor a seal: nothing has come yet that tells */
 	struct tls_connection *tls;
-	struct stream in;                     /* frames; before there is a seal the begin of its first record */
-	struct stream_buffer frames;          /* queued, to be sealed */
-	char address[ADDRESS_TEXT];           /* of the other end, for reasons */
-	char broken[REASON_MAX];              /* why it is BROKEN */
+	struct stream in;            /* frames; before there is a seal the begin of its first record */
+	struct stream_buffer frames; /* queued, to be sealed */
+	char address[ADDRESS_TEXT];  /* of the other end, for reasons */
+	char broken[REASON_MAX];     /* why it is BROKEN */
 };
 
 struct peer {
@@ -96,7 +87,7 @@ struct links {
 	uint32_t n_connections;           /* that were ever in use */
 	uint32_t n_pending;
 	struct connections free, pending; /* the oldest stranger first */
-	uint32_t *dirty;                    /* connections with something queued */
+	uint32_t *dirty;                  /* connections with something queued */
 	uint32_t n_dirty;
 	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
 	uint64_t ticks;
@@ -138,8 +129,8 @@ static inline bool is_open(const struct connection *c)
 /* ---- connection.c ---- */
 
 /* Closes a connection and says so: DOWN when it was up, else REFUSED. */
-void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns, const char *format, ...)
-	__attribute__((format(printf, 5, 6)));
+void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns,
+	      const char *format, ...) __attribute__((format(printf, 5, 6)));
 #define end(ls, c, now_ns, ...) link_end(ls, c, NULL, now_ns, __VA_ARGS__)
 
 struct connection *link_begin(struct links *ls, int fd, enum phase phase, uint64_t now_ns);
@@ -191,12 +182,14 @@ void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns);
 void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns);
 void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns);
 /* Takes a frame of a connection that is GREETING or EXPLAINING. True: it is a hello that fits, and needs an answer. */
-bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns);
+bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len,
+			   uint64_t now_ns);
 
 /* ---- framing.c ---- */
 
 /* Takes decrypted bytes. May end the connection. */
-void link_receive_frames(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
+void link_receive_frames(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len,
+			 uint64_t now_ns);
 
 /* ---- link_encryption.c ---- */
 
@@ -204,7 +197,8 @@ void link_receive_frames(struct links *ls, struct connection *c, const unsigned 
 bool link_begin_dialled(struct links *ls, struct connection *c);
 /* Takes what the transport has brought. May end the connection. */
 void link_arrived(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns);
-/* For a connection that ends: if our TLS handshake got no answer, plans the next attempt and returns the reason; else NULL. */
+/* For a connection that ends: if our TLS handshake got no answer, plans the next attempt and returns the reason; else
+ * NULL. */
 const char *link_tls_unanswered(const struct links *ls, struct connection *c);
 
 #endif

@@ -8,11 +8,11 @@
  * The dialler says hello first. The other side reads it, answers with its own and is up; a hello that it
  * refuses it answers with one to nobody (`to` 0), so that both logs can say what does not fit. Nothing
  * else is sent before both hellos were read, but when the settings differ that both must agree on: then each side
- * tells its own (EXPLAINING), the one that refuses first, and the connection ends; or, if hosts may differ in them, both say
- * hello once more.
+ * tells its own (EXPLAINING), the one that refuses first, and the connection ends; or, if hosts may differ in them,
+ * both say hello once more.
  *
- * Both sides may dial at once (link_dial.h). Then the connection of the side that dials counts, unless it does not get through. The
- * dialling side alone decides that, so both keep the same one.
+ * Both sides may dial at once (link_dial.h). Then the connection of the side that dials counts, unless it does not get
+ * through. The dialling side alone decides that, so both keep the same one.
  */
 #include <errno.h>
 #include <unistd.h>
@@ -35,7 +35,8 @@ int links_send(struct links *ls, uint16_t host, const void *frame, size_t len)
 	ASSERT(len >= WIRE_HEADER && len <= WIRE_FRAME_MAX);
 	if (!c)
 		return -ENOTCONN;
-	if (c->frames.len + c->transport.queued.len + c->transport.in_flight.len + len <= LINK_BACKLOG && link_enqueue(ls, c, frame, len))
+	if (c->frames.len + c->transport.queued.len + c->transport.in_flight.len + len <= LINK_BACKLOG &&
+	    link_enqueue(ls, c, frame, len))
 		return 0;
 	link_break(c, "it takes what we send too slowly or not at all: the backlog is full");
 	return -ENOBUFS;
@@ -67,7 +68,8 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 	if (c->phase == FREE)
 		return;
 	if (c->phase == UP || c->phase == BROKEN)
-		end(ls, c, now_ns, "%s", event->result ? strerror(-event->result) : "the other side closed the connection");
+		end(ls, c, now_ns, "%s",
+		    event->result ? strerror(-event->result) : "the other side closed the connection");
 	else if (c->phase == EXPLAINING) /* an agent that cannot say what it has, or refuses it */
 		link_unexplained(ls, c, now_ns);
 	else if ((why = link_tls_unanswered(ls, c)))
@@ -76,7 +78,9 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 		end(ls, c, now_ns, "%s: %s before hello", c->address, strerror(-event->result));
 	else
 		end(ls, c, now_ns, "%s closed the connection before it said hello%s", c->address,
-		    c->dialled && ls->config.hello.level ? ": if its paxshmd is older than this one, install this version there" : "");
+		    c->dialled && ls->config.hello.level
+			    ? ": if its paxshmd is older than this one, install this version there"
+			    : "");
 }
 
 /* ---- connecting and being connected to ---- */
@@ -192,17 +196,10 @@ void links_event(struct links *ls, const struct loop_event *event, uint64_t now_
 	c = &ls->connections[slot];
 	ASSERT(c->phase != FREE); /* the loop keeps quiet about what was forgotten */
 	switch (event->kind) {
-	case LOOP_CONNECTED:
-		on_connected(ls, c, event->result, now_ns);
-		break;
-	case LOOP_RECEIVED:
-		on_received(ls, c, event, now_ns);
-		break;
-	case LOOP_SENT:
-		transport_sent(&c->transport, event->result, now_ns);
-		break;
-	default:
-		ASSERT(event->kind == LOOP_SENT);
+	case LOOP_CONNECTED: on_connected(ls, c, event->result, now_ns); break;
+	case LOOP_RECEIVED: on_received(ls, c, event, now_ns); break;
+	case LOOP_SENT: transport_sent(&c->transport, event->result, now_ns); break;
+	default: ASSERT(event->kind == LOOP_SENT);
 	}
 }
 
@@ -310,7 +307,8 @@ void links_set_settings(struct links *ls, const struct cluster_settings *setting
 	ls->config.settings = *settings;
 }
 
-int links_open(struct links **ret, struct loop *loop, const struct link_config *config, link_handler *handler, void *context)
+int links_open(struct links **ret, struct loop *loop, const struct link_config *config, link_handler *handler,
+	       void *context)
 {
 	struct links *ls = calloc(1, sizeof(*ls));
 	char why[TLS_REASON_MAX];
@@ -318,7 +316,11 @@ int links_open(struct links **ret, struct loop *loop, const struct link_config *
 
 	if (!ls)
 		return -ENOMEM;
-	*ls = (struct links){ .loop = loop, .config = *config, .handler = handler, .context = context, .transport_handler = &transport_handler };
+	*ls = (struct links){ .loop = loop,
+			      .config = *config,
+			      .handler = handler,
+			      .context = context,
+			      .transport_handler = &transport_handler };
 	TAILQ_INIT(&ls->free);
 	TAILQ_INIT(&ls->pending);
 	/* What is never used takes no memory. */
@@ -337,7 +339,8 @@ int links_open(struct links **ret, struct loop *loop, const struct link_config *
 	if (ls->peers && ls->dirty && ls->connections && ls->rdma)
 		rc = link_add_peers(ls, config->peers, config->n_peers);
 	if (rc == 0 && config->keys.n) {
-		rc = tls_context_open(&ls->tls_context, &config->keys, config->hello.cluster_id, config->hello.from, why);
+		rc = tls_context_open(&ls->tls_context, &config->keys, config->hello.cluster_id, config->hello.from,
+				      why);
 		if (rc)
 			link_tell_refused(ls, 0, why);
 	}

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * link_accept: being connected to. Who connects is a stranger until its hello fits, and strangers have LINK_PENDING_MAX
- * places. When all are taken nobody is accepted: the rest waits in the kernel, which keeps what they say. Whoever has had
- * the time to say who it is, and did not, makes room for them. So hosts that return get in, however many say nothing.
+ * places. When all are taken nobody is accepted: the rest waits in the kernel, which keeps what they say. Whoever has
+ * had the time to say who it is, and did not, makes room for them. So hosts that return get in, however many say
+ * nothing.
  */
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -11,10 +12,10 @@
 #include "lib/base/mutant.h"
 #include "net/link/internal.h"
 
-#define SPOKEN_MS 100u    /* a host that can be reached has said hello by then, … */
-#define SPOKEN_TICKS 4u   /* … and we have had the time to read it */
-#define HANDSHAKE_MS 1500u   /* for a handshake: of a thousand hosts that return at once, too */
-#define KERNEL_WAITS_S 10 /* for a first byte, before we hear of a connection */
+#define SPOKEN_MS 100u     /* a host that can be reached has said hello by then, … */
+#define SPOKEN_TICKS 4u    /* … and we have had the time to read it */
+#define HANDSHAKE_MS 1500u /* for a handshake: of a thousand hosts that return at once, too */
+#define KERNEL_WAITS_S 10  /* for a first byte, before we hear of a connection */
 
 /* ---- who listens ---- */
 
@@ -74,8 +75,10 @@ uint64_t link_make_room(struct links *ls, uint64_t now_ns)
 
 	if (!ls->full)
 		return NEVER;
-	while ((slow = find_slow(ls, false, now_ns)) || (ls->n_pending == LINK_PENDING_MAX && (slow = find_slow(ls, true, now_ns))))
-		end(ls, slow, now_ns, "%s: too many connections at once have not said hello: it made room for others", slow->address);
+	while ((slow = find_slow(ls, false, now_ns)) ||
+	       (ls->n_pending == LINK_PENDING_MAX && (slow = find_slow(ls, true, now_ns))))
+		end(ls, slow, now_ns, "%s: too many connections at once have not said hello: it made room for others",
+		    slow->address);
 	if (ls->n_pending == LINK_PENDING_MAX)
 		return now_ns + SPOKEN_MS / 10 * NS_PER_MS;
 	ls->full = false;

@@ -57,7 +57,8 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 	d->at_ns = how == DIAL_AGAIN ? now_ns : NEVER;
 	if (how == DIAL_AGAIN)
 		return;
-	if (!addresses_count(peer->addresses) || (!peer->dial && !peer->reverse) || (how == DIAL_FAILED && try_next_address(d, peer, now_ns)))
+	if (!addresses_count(peer->addresses) || (!peer->dial && !peer->reverse) ||
+	    (how == DIAL_FAILED && try_next_address(d, peer, now_ns)))
 		return;
 	if (how == DIAL_CROSSED) { /* after equal pauses they would cross again */
 		d->at_ns = now_ns + (d->yields ? LINK_REVERSE_EVERY_MS * NS_PER_MS : PAUSE_MIN_NS);

@@ -2,11 +2,11 @@
 /*
  * link_dial: when a host is connected to, and at which of its addresses. The same for every kind of link.
  *
- * Of two hosts one dials. Between voters the other one knocks: it connects too when no link has come for a while, for the one
- * that should dial may have lost that host from its configuration, or may not reach it. An eager one does not wait
- * for that, neither at first nor when the link was lost.
+ * Of two hosts one dials. Between voters the other one knocks: it connects too when no link has come for a while, for
+ * the one that should dial may have lost that host from its configuration, or may not reach it. An eager one does not
+ * wait for that, neither at first nor when the link was lost.
  *
- * Pure. Who may enter: links.
+ * Pure. Used by: links.
  */
 #ifndef PAXSHM_NET_LINK_LINK_DIAL_H
 #define PAXSHM_NET_LINK_LINK_DIAL_H
@@ -21,12 +21,13 @@ struct dial {
 };
 
 enum dial_end {
-	DIAL_FAILED,   /* nobody there, or somebody else */
-	DIAL_REFUSED,  /* its settings are others than ours */
-	DIAL_DECLINED, /* all fits, but it dials itself: an agent that knows no knocking, or one that is just doing so */
-	DIAL_CROSSED,  /* each side refused the other one: by their files, both dial */
-	DIAL_AGAIN,    /* a step in finding out how to encrypt: the next one follows at once */
-	DIAL_LOST,     /* it was up, for `up_ns` */
+	DIAL_FAILED,  /* nobody there, or somebody else */
+	DIAL_REFUSED, /* its settings are others than ours */
+	/* all fits, but it dials itself: an agent that knows no knocking, or one that is just doing so */
+	DIAL_DECLINED,
+	DIAL_CROSSED, /* each side refused the other one: by their files, both dial */
+	DIAL_AGAIN,   /* a step in finding out how to encrypt: the next one follows at once */
+	DIAL_LOST,    /* it was up, for `up_ns` */
 };
 
 /* The first time. `reverse_ns`: how long a host that knocks waits for the other to dial. */

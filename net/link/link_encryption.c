@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_encryption: whether a new connection is encrypted, and how. The accepting side sees that in the first byte. A dialling
- * side that has a key may need several connections:
+ * link_encryption: whether a new connection is encrypted, and how. The accepting side sees that in the first byte. A
+ * dialling side that has a key may need several connections:
  *
  *     TLS --"use the other hash"--> TLS_SHA384
  *      |
  *      +--no answer--> TLS_AGAIN --no answer--> PROBE --a plain hello--> PLAIN       (the last two only if insecure)
  *
- * An agent without a key closes a TLS connection without an answer, and so does an agent that is being killed. The probe
- * tells them apart: it is a plain hello that every agent refuses, with a plain hello if it has no key, else with a TLS
- * alert. Therefore two hosts that both have a key do not link without it.
+ * An agent without a key closes a TLS connection without an answer, and so does an agent that is being killed. The
+ * probe tells them apart: it is a plain hello that every agent refuses, with a plain hello if it has no key, else with
+ * a TLS alert. Therefore two hosts that both have a key do not link without it.
  */
 #include <errno.h>
 
@@ -44,7 +44,8 @@ static void receive_probe_answer(struct links *ls, struct connection *c, const u
 	if (begins_plain_hello(bytes))
 		dial_again_at_once(c, ATTEMPT_PLAIN);
 	end(ls, c, now_ns, "%s: %s", c->address,
-	    bytes[0] == tls_required_alert[0] ? "it has a key, but did not answer the TLS handshake: see its log" : "no hello of a paxshm agent");
+	    bytes[0] == tls_required_alert[0] ? "it has a key, but did not answer the TLS handshake: see its log"
+					      : "no hello of a paxshm agent");
 }
 
 bool link_begin_dialled(struct links *ls, struct connection *c)
@@ -55,7 +56,8 @@ bool link_begin_dialled(struct links *ls, struct connection *c)
 	if (c->plain)
 		return link_send_hello(ls, c, c->host);
 	c->tls = tls_dial(ls->tls_context, c->host, c->attempt == ATTEMPT_TLS_SHA384 ? TLS_SHA384 : TLS_SHA256);
-	return c->tls && tls_read(c->tls, ls->decrypted, sizeof(ls->decrypted), &c->transport.queued) == 0 && link_send_hello(ls, c, c->host);
+	return c->tls && tls_read(c->tls, ls->decrypted, sizeof(ls->decrypted), &c->transport.queued) == 0 &&
+	       link_send_hello(ls, c, c->host);
 }
 
 const char *link_tls_unanswered(const struct links *ls, struct connection *c)
@@ -69,7 +71,8 @@ const char *link_tls_unanswered(const struct links *ls, struct connection *c)
 		dial_again_at_once(c, is_second ? ATTEMPT_PROBE : ATTEMPT_TLS_AGAIN);
 	if (!is_second)
 		return "it closed the connection before it said hello";
-	return "it does not answer the TLS handshake, and its log says why: if it has no key, give that host the key file of this one";
+	return "it does not answer the TLS handshake, and its log says why: if it has no key, give that host the key "
+	       "file of this one";
 }
 
 /* ---- both sides ---- */
@@ -115,7 +118,8 @@ static void begin_plain(struct links *ls, struct connection *c, const unsigned c
 	}
 	link_demand_tls(c);
 	end(ls, c, now_ns, "%s: %s", c->address,
-	    begins_plain_hello(bytes) ? "its links are not sealed, ours are: give that host the key file of this one" : "no hello of a paxshm agent");
+	    begins_plain_hello(bytes) ? "its links are not sealed, ours are: give that host the key file of this one"
+				      : "no hello of a paxshm agent");
 }
 
 /* A host that has waited too long has closed its connection by now, and would cost a handshake. */
@@ -136,7 +140,9 @@ static void begin_tls(struct links *ls, struct connection *c, const unsigned cha
 	if (!stream_append(&first, bytes, len)) {
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	} else if (!ls->tls_context) {
-		end(ls, c, now_ns, "%s: its links are sealed, and this host has no key: copy the key file of that host here", c->address);
+		end(ls, c, now_ns,
+		    "%s: its links are sealed, and this host has no key: copy the key file of that host here",
+		    c->address);
 	} else if ((whole = tls_hello_length(first.bytes, first.len)) < 0) {
 		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
 	} else if (!whole || first.len < (size_t)whole) {
@@ -152,7 +158,8 @@ static void begin_tls(struct links *ls, struct connection *c, const unsigned cha
 	stream_release(&first);
 }
 
-static void take_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
+static void take_first_bytes(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len,
+			     uint64_t now_ns)
 {
 	if (c->attempt == ATTEMPT_PROBE)
 		receive_probe_answer(ls, c, bytes, now_ns);

@@ -41,8 +41,8 @@ bool link_is_welcome(const struct links *ls, const struct peer *p)
 
 static bool may_be_guest(const struct links *ls, const struct wire_hello *hello)
 {
-	return hello->cluster_id == ls->config.hello.cluster_id && hello->from && hello->from < LINK_HOSTS_MAX && hello->from != ls->config.hello.from &&
-	       is_admitted(ls, hello->from);
+	return hello->cluster_id == ls->config.hello.cluster_id && hello->from && hello->from < LINK_HOSTS_MAX &&
+	       hello->from != ls->config.hello.from && is_admitted(ls, hello->from);
 }
 
 struct peer *link_admit(struct links *ls, const struct wire_hello *hello)

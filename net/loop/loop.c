@@ -86,7 +86,8 @@ void loop_queue(struct loop *l, int fd, enum loop_which which, uint64_t not_befo
 	l->queue[l->n_queue++] = (struct loop_ref){ .fd = fd, .which = which };
 }
 
-static int start(struct loop *l, int fd, enum loop_which which, enum loop_op op, const void *bytes, size_t len, uint64_t tag)
+static int start(struct loop *l, int fd, enum loop_which which, enum loop_op op, const void *bytes, size_t len,
+		 uint64_t tag)
 {
 	struct loop_side *side;
 	int rc;
@@ -162,7 +163,8 @@ void loop_forget(struct loop *l, int fd)
 	if (fd < 0 || fd >= l->n_fds)
 		return;
 	watched = &l->fds[fd];
-	if (watched->interest || watched->side[LOOP_IN].state == LOOP_ARMED || watched->side[LOOP_OUT].state == LOOP_ARMED)
+	if (watched->interest || watched->side[LOOP_IN].state == LOOP_ARMED ||
+	    watched->side[LOOP_OUT].state == LOOP_ARMED)
 		l->ops->disarm(l, fd);
 	end_watch(&watched->side[LOOP_IN]);
 	end_watch(&watched->side[LOOP_OUT]);
@@ -197,7 +199,8 @@ uint64_t loop_arm_due(struct loop *l, uint64_t now_ns)
 
 /* ---- results ---- */
 
-static void tell(struct loop *l, enum loop_event_kind kind, uint64_t tag, int fd, int result, const unsigned char *bytes)
+static void tell(struct loop *l, enum loop_event_kind kind, uint64_t tag, int fd, int result,
+		 const unsigned char *bytes)
 {
 	struct loop_event event = { .kind = kind, .tag = tag, .fd = fd, .result = result, .bytes = bytes };
 
@@ -256,7 +259,8 @@ static void accept_result(struct loop *l, int fd, struct loop_side *side, int re
 	tell(l, LOOP_ACCEPTED, side->tag, fd, result, NULL);
 }
 
-static void receive_result(struct loop *l, int fd, struct loop_side *side, int result, const unsigned char *bytes, bool more)
+static void receive_result(struct loop *l, int fd, struct loop_side *side, int result, const unsigned char *bytes,
+			   bool more)
 {
 	/* Out of provided buffers: the handlers of this turn give them back. */
 	bool again = result == -ENOBUFS || result == -EINTR;
@@ -303,23 +307,12 @@ void loop_complete(struct loop *l, int fd, enum loop_which which, int result, co
 
 	ASSERT(side->state == LOOP_ARMED);
 	switch ((enum loop_op)side->op) {
-	case LOOP_OP_ACCEPT:
-		accept_result(l, fd, side, result, more);
-		break;
-	case LOOP_OP_RECEIVE:
-		receive_result(l, fd, side, result, bytes, more);
-		break;
-	case LOOP_OP_POLL:
-		poll_result(l, fd, side, result, more);
-		break;
-	case LOOP_OP_CONNECT:
-		tell_last(l, LOOP_CONNECTED, side, fd, result == -EISCONN ? 0 : result);
-		break;
-	case LOOP_OP_SEND:
-		send_result(l, fd, side, result, more);
-		break;
-	case LOOP_OP_NONE:
-		ASSERT(side->op != LOOP_OP_NONE);
+	case LOOP_OP_ACCEPT: accept_result(l, fd, side, result, more); break;
+	case LOOP_OP_RECEIVE: receive_result(l, fd, side, result, bytes, more); break;
+	case LOOP_OP_POLL: poll_result(l, fd, side, result, more); break;
+	case LOOP_OP_CONNECT: tell_last(l, LOOP_CONNECTED, side, fd, result == -EISCONN ? 0 : result); break;
+	case LOOP_OP_SEND: send_result(l, fd, side, result, more); break;
+	case LOOP_OP_NONE: ASSERT(side->op != LOOP_OP_NONE);
 	}
 }
 

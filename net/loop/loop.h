@@ -12,7 +12,7 @@
  * A watch is named by the caller's 64-bit `tag`; after loop_forget(fd) no event of that watch comes
  * any more, even when a completion was under way and even when the descriptor number is used again.
  *
- * Who may enter: link_tcp and the reactor. One thread.
+ * Used by: link_tcp and the reactor. One thread.
  */
 #ifndef PAXSHM_NET_LOOP_LOOP_H
 #define PAXSHM_NET_LOOP_LOOP_H
@@ -22,9 +22,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-enum loop_engine { LOOP_AUTO,
-		   LOOP_URING,
-		   LOOP_EPOLL };
+enum loop_engine { LOOP_AUTO, LOOP_URING, LOOP_EPOLL };
 
 enum loop_event_kind {
 	LOOP_ACCEPTED,  /* result: the new descriptor (yours, non-blocking, close-on-exec), or -errno */
@@ -40,7 +38,7 @@ struct loop_event {
 	int fd;
 	int result;
 	const unsigned char *bytes; /* valid during the handler only */
-	uint64_t now_ns;            /* CLOCK_MONOTONIC, not before what is told had happened; io_uring reads it once a turn */
+	uint64_t now_ns; /* CLOCK_MONOTONIC, not before what is told had happened; io_uring reads it once a turn */
 };
 
 typedef void loop_handler(void *context, const struct loop_event *event);
@@ -80,7 +78,8 @@ int loop_turn(struct loop *l, uint64_t deadline_ns, loop_handler *handler, void 
 
 uint64_t loop_now_ns(void); /* CLOCK_MONOTONIC */
 
-/* So far: turns run, system calls made, events handed out, watches that the kernel ended early and the loop armed again. */
+/* So far: turns run, system calls made, events handed out, watches that the kernel ended early and the loop armed
+ * again. */
 struct loop_counts {
 	uint64_t turns, enters, events, rearmed;
 };

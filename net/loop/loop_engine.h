@@ -17,7 +17,7 @@
  * and nowhere else; each side is in the queue at most once, and the queue has room for all of them,
  * so a re-arm never fails.
  *
- * Who may enter: loop*.c, and the loop's test to force a flavour of io_uring.
+ * Used by: loop*.c, and the loop's test to force a flavour of io_uring.
  */
 #ifndef PAXSHM_NET_LOOP_LOOP_ENGINE_H
 #define PAXSHM_NET_LOOP_LOOP_ENGINE_H
@@ -27,18 +27,9 @@
 #define LOOP_ACCEPT_PAUSE_MS 100u
 #define LOOP_FD_MAX (1 << 26) /* a descriptor's number fits a completion's name */
 
-enum loop_which { LOOP_IN,
-		  LOOP_OUT,
-		  LOOP_SIDES };
-enum loop_op { LOOP_OP_NONE,
-	       LOOP_OP_ACCEPT,
-	       LOOP_OP_RECEIVE,
-	       LOOP_OP_POLL,
-	       LOOP_OP_CONNECT,
-	       LOOP_OP_SEND };
-enum loop_state { LOOP_FREE,
-		  LOOP_QUEUED,
-		  LOOP_ARMED };
+enum loop_which { LOOP_IN, LOOP_OUT, LOOP_SIDES };
+enum loop_op { LOOP_OP_NONE, LOOP_OP_ACCEPT, LOOP_OP_RECEIVE, LOOP_OP_POLL, LOOP_OP_CONNECT, LOOP_OP_SEND };
+enum loop_state { LOOP_FREE, LOOP_QUEUED, LOOP_ARMED };
 
 struct loop_side {
 	uint64_t tag;
@@ -64,7 +55,8 @@ struct loop_ref {
 struct loop_ops {
 	const char *(*name)(const struct loop *l);
 	void (*close)(struct loop *l);
-	/* Hands a QUEUED side to the kernel; it is ARMED afterwards, or complete. False: no room, try in the next turn. */
+	/* Hands a QUEUED side to the kernel; it is ARMED afterwards, or complete. False: no room, try in the next
+	 * turn. */
 	bool (*arm)(struct loop *l, int fd, enum loop_which which);
 	/* Takes back what is ARMED on both sides: no buffer of theirs is touched afterwards. */
 	void (*disarm)(struct loop *l, int fd);
@@ -85,10 +77,7 @@ struct loop {
 };
 
 /* Flavours of a ring, from best to plainest; open takes the first from `flavour` on that the kernel has. */
-enum loop_flavour { LOOP_DEFERRED,
-		    LOOP_COOPERATIVE,
-		    LOOP_PLAIN,
-		    LOOP_FLAVOURS };
+enum loop_flavour { LOOP_DEFERRED, LOOP_COOPERATIVE, LOOP_PLAIN, LOOP_FLAVOURS };
 
 int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **ret_why);
 int loop_epoll_open(struct loop **ret);

@@ -20,7 +20,10 @@ struct loop_epoll {
 	unsigned char buffer[RECEIVE_MAX];
 };
 
-static struct loop_epoll *of(struct loop *l) { return (struct loop_epoll *)l; }
+static struct loop_epoll *of(struct loop *l)
+{
+	return (struct loop_epoll *)l;
+}
 
 static uint32_t wanted(const struct loop_fd *watched)
 {
@@ -34,8 +37,7 @@ static int update_interest(struct loop *l, int fd)
 	struct loop_fd *watched = &l->fds[fd];
 	uint32_t want = wanted(watched);
 	struct epoll_event event = { .events = want, .data.fd = fd };
-	int op = !watched->interest ? EPOLL_CTL_ADD : want ? EPOLL_CTL_MOD
-							   : EPOLL_CTL_DEL;
+	int op = !watched->interest ? EPOLL_CTL_ADD : want ? EPOLL_CTL_MOD : EPOLL_CTL_DEL;
 
 	if (want == watched->interest)
 		return 0;
@@ -72,7 +74,8 @@ static int try_receive(struct loop *l, int fd)
 
 static int try_send(struct loop *l, int fd, const struct loop_side *side)
 {
-	return result_of(l, send(fd, side->bytes + side->done, side->len - side->done, MSG_NOSIGNAL | MSG_DONTWAIT), EAGAIN);
+	return result_of(l, send(fd, side->bytes + side->done, side->len - side->done, MSG_NOSIGNAL | MSG_DONTWAIT),
+			 EAGAIN);
 }
 
 static int try_connect(struct loop *l, int fd, const struct loop_side *side)
@@ -96,14 +99,9 @@ static void ready_in(struct loop *l, int fd)
 	int result = 0;
 
 	switch ((enum loop_op)loop_side(l, fd, LOOP_IN)->op) {
-	case LOOP_OP_ACCEPT:
-		result = try_accept(l, fd);
-		break;
-	case LOOP_OP_RECEIVE:
-		result = try_receive(l, fd);
-		break;
-	default:
-		break;
+	case LOOP_OP_ACCEPT: result = try_accept(l, fd); break;
+	case LOOP_OP_RECEIVE: result = try_receive(l, fd); break;
+	default: break;
 	}
 	if (result != NOT_YET)
 		loop_complete(l, fd, LOOP_IN, result, of(l)->buffer, true);
@@ -183,7 +181,8 @@ static int epoll_turn(struct loop *l, uint64_t deadline_ns)
 
 	if (l->counts.events != events_before)
 		deadline_ns = 0;
-	n = result_of(l, epoll_wait(of(l)->epoll, events, EVENTS_MAX, timeout_ms(now_ns, MIN(deadline_ns, next_ns))), EINTR);
+	n = result_of(l, epoll_wait(of(l)->epoll, events, EVENTS_MAX, timeout_ms(now_ns, MIN(deadline_ns, next_ns))),
+		      EINTR);
 	for (int i = 0; i < n; i++)
 		dispatch(l, &events[i]);
 	return n < 0 && n != NOT_YET ? n : 0;

@@ -39,7 +39,8 @@ struct loop_uring {
 	enum loop_flavour flavour;
 	struct io_uring_buf_ring *provided; /* a page-aligned ring of descriptions, BUFFERS of them, then the buffers */
 	unsigned char *buffers;
-	struct io_uring_sqe *taken[SUBMIT_ENTRIES]; /* the latest entries; liburing has no call that lists those not yet submitted */
+	/* the latest entries; liburing has no call that lists those not yet submitted */
+	struct io_uring_sqe *taken[SUBMIT_ENTRIES];
 	unsigned n_taken;
 };
 
@@ -47,12 +48,16 @@ static const struct {
 	unsigned flags;
 	const char *name;
 } flavours[LOOP_FLAVOURS] = {
-	[LOOP_DEFERRED] = { IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN, "io_uring (single issuer, deferred)" },
+	[LOOP_DEFERRED] = { IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN,
+			    "io_uring (single issuer, deferred)" },
 	[LOOP_COOPERATIVE] = { IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG, "io_uring (cooperative)" },
 	[LOOP_PLAIN] = { 0, "io_uring" },
 };
 
-static struct loop_uring *of(struct loop *l) { return (struct loop_uring *)l; }
+static struct loop_uring *of(struct loop *l)
+{
+	return (struct loop_uring *)l;
+}
 
 /* ---- names of requests ---- */
 
@@ -144,17 +149,15 @@ static bool uring_arm(struct loop *l, int fd, enum loop_which which)
 		sqe->buf_group = BUFFER_GROUP;
 		break;
 	case LOOP_OP_ACCEPT:
-	case LOOP_OP_POLL:
-		io_uring_prep_poll_add(sqe, fd, which == LOOP_IN ? POLLIN : POLLOUT);
-		break;
+	case LOOP_OP_POLL: io_uring_prep_poll_add(sqe, fd, which == LOOP_IN ? POLLIN : POLLOUT); break;
 	case LOOP_OP_CONNECT:
 		io_uring_prep_connect(sqe, fd, (const struct sockaddr *)side->bytes, (socklen_t)side->len);
 		break;
 	case LOOP_OP_SEND:
-		io_uring_prep_send(sqe, fd, side->bytes + side->done, side->len - side->done, MSG_NOSIGNAL | MSG_WAITALL);
+		io_uring_prep_send(sqe, fd, side->bytes + side->done, side->len - side->done,
+				   MSG_NOSIGNAL | MSG_WAITALL);
 		break;
-	case LOOP_OP_NONE:
-		ASSERT(side->op != LOOP_OP_NONE);
+	case LOOP_OP_NONE: ASSERT(side->op != LOOP_OP_NONE);
 	}
 	io_uring_sqe_set_data64(sqe, name_of(side, fd, which));
 	side->state = LOOP_ARMED;
@@ -266,7 +269,8 @@ static void reap(struct loop_uring *u, const struct io_uring_cqe *cqe)
 	int result = cqe->res;
 
 	io_uring_cq_advance(&u->ring, 1); /* before the handler: it may enter the ring */
-	completed(&u->base, &request, result, flags & IORING_CQE_F_BUFFER ? u->buffers + (size_t)id * BUFFER_SIZE : NULL,
+	completed(&u->base, &request, result,
+		  flags & IORING_CQE_F_BUFFER ? u->buffers + (size_t)id * BUFFER_SIZE : NULL,
 		  flags & IORING_CQE_F_MORE);
 	if (flags & IORING_CQE_F_BUFFER)
 		lend_buffer(u, id);
@@ -301,7 +305,8 @@ static int uring_turn(struct loop *l, uint64_t deadline_ns)
 	for (unsigned n = io_uring_cq_ready(&u->ring); n && io_uring_peek_cqe(&u->ring, &cqe) == 0; n--)
 		reap(u, cqe);
 
-	/* Nothing came in time; a signal; short of memory or completions not yet reaped: the next turn submits the rest. */
+	/* Nothing came in time; a signal; short of memory or completions not yet reaped: the next turn submits the
+	 * rest. */
 	if (rc == -ETIME || rc == -EINTR || rc == -EAGAIN || rc == -EBUSY)
 		return 0;
 	return MIN(rc, 0);
@@ -334,7 +339,8 @@ static int open_ring(struct loop_uring *u, enum loop_flavour flavour)
 
 	for (; flavour < LOOP_FLAVOURS && rc == -EINVAL; flavour++) {
 		struct io_uring_params params = {
-			.flags = flavours[flavour].flags | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP,
+			.flags = flavours[flavour].flags | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE |
+				 IORING_SETUP_CLAMP,
 			.cq_entries = COMPLETE_ENTRIES,
 		};
 
@@ -364,7 +370,9 @@ static void note_result(void *context, const struct loop_event *event)
 /* No probe tells whether a receive may be multishot, so one is made; forgetting it tries cancelling too. */
 static bool receives_and_cancels(struct loop_uring *u)
 {
-	struct io_uring_sync_cancel_reg nothing = { .addr = UINT64_MAX, .fd = -1, .timeout = { .tv_sec = -1, .tv_nsec = -1 } };
+	struct io_uring_sync_cancel_reg nothing = { .addr = UINT64_MAX,
+						    .fd = -1,
+						    .timeout = { .tv_sec = -1, .tv_nsec = -1 } };
 	struct loop *l = &u->base;
 	bool works = false;
 	int pair[2], got = 0;
@@ -388,12 +396,9 @@ static const char *why_not(int rc)
 {
 	switch (rc) {
 	case -EPERM:
-	case -EACCES:
-		return "io_uring is forbidden here (sysctl kernel.io_uring_disabled, or a security policy)";
-	case -ENOMEM:
-		return "io_uring got no memory: the limit of locked memory is too low (ulimit -l, LimitMEMLOCK=)";
-	default:
-		return "this kernel has no io_uring, or a container's filter hides it";
+	case -EACCES: return "io_uring is forbidden here (sysctl kernel.io_uring_disabled, or a security policy)";
+	case -ENOMEM: return "io_uring got no memory: the limit of locked memory is too low (ulimit -l, LimitMEMLOCK=)";
+	default: return "this kernel has no io_uring, or a container's filter hides it";
 	}
 }
 

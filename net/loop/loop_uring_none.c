@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* loop_uring_none: stands in for loop_uring.c where the build found no liburing that is new enough (see the Makefile). */
+/* loop_uring_none: stands in for loop_uring.c where the build found no liburing that is new enough (see the
+ * Makefile). */
 #include <errno.h>
 
 #include "net/loop/loop_engine.h"

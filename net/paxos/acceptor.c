@@ -36,8 +36,7 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 	answer = paxos_say(s, from, PAXOS_PREVOTED);
 	answer->ballot = m->ballot;
 	answer->promised = memory->promised;
-	answer->flag = m->ballot > memory->promised && m->chosen >= memory->chosen &&
-		       !paxos_lease_forbids(s, m->life);
+	answer->flag = m->ballot > memory->promised && m->chosen >= memory->chosen && !paxos_lease_forbids(s, m->life);
 }
 
 /* Did the leader of what we promised last hand over to the asker? Then no lease rests on our promise any more:
@@ -87,11 +86,12 @@ static bool chosen_means_accepted(const struct paxos *p, uint64_t slot, uint64_t
 	return known ? known->ballot <= ballot : MUTANT(ACK_OTHER_VALUE);
 }
 
-/* In a list of three, the leader's acceptance and ours are a majority. Who lacks slots before this one may lack a change of the
- * list: `known` were chosen before this step, and so have been applied. */
+/* In a list of three, the leader's acceptance and ours are a majority. Who lacks slots before this one may lack a
+ * change of the list: `known` were chosen before this step, and so have been applied. */
 static bool learns_early(const struct paxos *p, const struct paxos_message *m, uint64_t known)
 {
-	return p->config.n_voters == 3 && p->config.votes && m->flag && (m->entries[0].slot == known + 1 || MUTANT(LEARN_ACROSS_GAP));
+	return p->config.n_voters == 3 && p->config.votes && m->flag &&
+	       (m->entries[0].slot == known + 1 || MUTANT(LEARN_ACROSS_GAP));
 }
 
 static void accept(struct paxos *p, const struct paxos_message *m, uint64_t known)

@@ -8,9 +8,9 @@
  * 50,000. CLOCK_MONOTONIC_RAW would spare us that, but programs compare the published end of their host's lease with
  * CLOCK_BOOTTIME, and it is their clock that must not run too slowly.
  *
- * So whoever trusts a lease counts it shorter, by what both clocks may differ (less), and says so; whoever waits for its
- * end then counts the agreed time. Agents that say nothing are of an earlier build and reckoned with their clocks' own
- * error alone: whoever waits for one of those waits longer (plus).
+ * So whoever trusts a lease counts it shorter, by what both clocks may differ (less), and says so; whoever waits for
+ * its end then counts the agreed time. Agents that say nothing are of an earlier build and reckoned with their clocks'
+ * own error alone: whoever waits for one of those waits longer (plus).
  */
 #ifndef PAXSHM_NET_PAXOS_DRIFT_H
 #define PAXSHM_NET_PAXOS_DRIFT_H
@@ -35,7 +35,13 @@ static inline uint64_t paxos_drift(uint64_t ns, uint32_t ppm, uint32_t of)
 /* What is left of a time `ns` that another clock counts, on a clock that may be slow where that one may be fast:
  * ns * (1 - d) / (1 + d). And how long to wait on one that may be fast until it has passed on one that may be slow:
  * ns * (1 + d) / (1 - d). */
-static inline uint64_t paxos_less_drift(uint64_t ns, uint32_t ppm) { return ns - paxos_drift(ns, ppm, 1000000 + ppm); }
-static inline uint64_t paxos_plus_drift(uint64_t ns, uint32_t ppm) { return ns + paxos_drift(ns, ppm, 1000000 - ppm); }
+static inline uint64_t paxos_less_drift(uint64_t ns, uint32_t ppm)
+{
+	return ns - paxos_drift(ns, ppm, 1000000 + ppm);
+}
+static inline uint64_t paxos_plus_drift(uint64_t ns, uint32_t ppm)
+{
+	return ns + paxos_drift(ns, ppm, 1000000 - ppm);
+}
 
 #endif

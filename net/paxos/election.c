@@ -126,7 +126,8 @@ static void ask(struct paxos_stepping *s)
 	if (paxos_is_majority(p, p->votes))
 		prepare(s);
 	else
-		say_candidacy(s, PAXOS_TO_ALL, PAXOS_PREVOTE); /* a new voter may not know yet that it is one: it catches up */
+		/* a new voter may not know yet that it is one: it catches up */
+		say_candidacy(s, PAXOS_TO_ALL, PAXOS_PREVOTE);
 }
 
 /* Something was in the way that will be gone within about so long. */
@@ -178,7 +179,8 @@ static void keep_highest(struct paxos *p, const struct paxos_entry *e)
 	unsigned at = e->slot % PAXOS_WINDOW_MAX;
 	struct paxos_found *found = &p->found[at];
 
-	if (e->slot <= p->memory->chosen || (found->slot == e->slot && (found->ballot >= e->ballot || MUTANT(LAST_PROMISE_WINS))))
+	if (e->slot <= p->memory->chosen ||
+	    (found->slot == e->slot && (found->ballot >= e->ballot || MUTANT(LAST_PROMISE_WINS))))
 		return;
 	*found = (struct paxos_found){ .slot = e->slot, .ballot = e->ballot, .len = e->len, .kind = e->kind };
 	if (e->len)

@@ -65,7 +65,9 @@ static void count(struct paxos_stepping *s, uint64_t slot, uint32_t vote)
 void paxos_propose(struct paxos_stepping *s, enum paxos_value_kind kind, const void *bytes, uint32_t len)
 {
 	struct paxos *p = s->p;
-	struct paxos_entry entry = { .slot = p->next_slot, .ballot = p->ballot, .kind = kind, .len = len, .bytes = bytes };
+	struct paxos_entry entry = {
+		.slot = p->next_slot, .ballot = p->ballot, .kind = kind, .len = len, .bytes = bytes
+	};
 
 	if (p->memory->promised > p->ballot) { /* our own acceptor is asked like any other */
 		paxos_step_down(s);
@@ -74,8 +76,7 @@ void paxos_propose(struct paxos_stepping *s, enum paxos_value_kind kind, const v
 	ASSERT(paxos_log_has_place(p, entry.slot));
 	paxos_log_store(p, &entry);
 	p->next_slot++;
-	p->flight[entry.slot % PAXOS_WINDOW_MAX] =
-		(struct paxos_flight){ .slot = entry.slot, .sent_ns = s->now_ns };
+	p->flight[entry.slot % PAXOS_WINDOW_MAX] = (struct paxos_flight){ .slot = entry.slot, .sent_ns = s->now_ns };
 	p->heartbeat_at_ns = MIN(p->heartbeat_at_ns, s->now_ns + p->config.heartbeat_ns);
 	if (p->config.n_voters > 1)
 		say_accept(s, PAXOS_TO_VOTERS, entry.slot);
@@ -121,8 +122,7 @@ static uint64_t last_found(const struct paxos *p)
 {
 	uint64_t slot = p->memory->chosen + p->config.window;
 
-	while (slot > p->memory->chosen && !paxos_log_find(p, slot) &&
-	       p->found[slot % PAXOS_WINDOW_MAX].slot != slot)
+	while (slot > p->memory->chosen && !paxos_log_find(p, slot) && p->found[slot % PAXOS_WINDOW_MAX].slot != slot)
 		slot--;
 	return slot;
 }
@@ -268,12 +268,13 @@ static bool unanswered(const struct paxos *p)
 	return p->config.n_voters > 1 && p->beaten_ns >= p->leader_heard_ns + timeout_ns;
 }
 
-/* Until the next heartbeat. Most of what an idle cluster costs is heartbeats: where all was known at the last one, and that was answered,
- * fewer of them keep the lease. */
+/* Until the next heartbeat. Most of what an idle cluster costs is heartbeats: where all was known at the last one, and
+ * that was answered, fewer of them keep the lease. */
 static uint64_t pace_ns(const struct paxos *p)
 {
 	uint64_t usual_ns = p->config.heartbeat_ns;
-	bool rests = p->beaten_slot == p->next_slot && p->next_slot == p->memory->chosen + 1 && p->leader_heard_ns >= p->beaten_ns;
+	bool rests = p->beaten_slot == p->next_slot && p->next_slot == p->memory->chosen + 1 &&
+		     p->leader_heard_ns >= p->beaten_ns;
 
 	return rests ? MAX(usual_ns, MIN(2 * usual_ns, p->config.leader_lease_ns / REST_PART)) : usual_ns;
 }
@@ -340,7 +341,6 @@ void paxos_leader_peer_up(struct paxos_stepping *s, uint16_t host)
 		return;
 	beat(s, host);
 	for (uint64_t slot = p->memory->chosen + 1; voter >= 0 && slot < p->next_slot; slot++)
-		if (!paxos_log_find(p, slot)->chosen &&
-		    !(p->flight[slot % PAXOS_WINDOW_MAX].accepted & 1u << voter))
+		if (!paxos_log_find(p, slot)->chosen && !(p->flight[slot % PAXOS_WINDOW_MAX].accepted & 1u << voter))
 			say_accept(s, host, slot);
 }

@@ -7,8 +7,7 @@
 
 uint64_t paxos_memory_size(uint32_t log_slots, uint32_t value_max)
 {
-	return sizeof(struct paxos_memory) +
-	       (uint64_t)log_slots * (sizeof(struct paxos_slot) + value_max);
+	return sizeof(struct paxos_memory) + (uint64_t)log_slots * (sizeof(struct paxos_slot) + value_max);
 }
 
 void paxos_format(struct paxos_memory *memory, uint32_t log_slots, uint32_t value_max)
@@ -56,7 +55,11 @@ struct paxos_entry paxos_log_entry(const struct paxos *p, uint64_t slot)
 	const struct paxos_slot *at = paxos_log_find(p, slot);
 
 	ASSERT(at != NULL);
-	return (struct paxos_entry){ .slot = slot, .ballot = at->ballot, .kind = at->kind, .len = at->len, .bytes = paxos_memory_value(p->memory, (uint32_t)(at - p->memory->slots)) };
+	return (struct paxos_entry){ .slot = slot,
+				     .ballot = at->ballot,
+				     .kind = at->kind,
+				     .len = at->len,
+				     .bytes = paxos_memory_value(p->memory, (uint32_t)(at - p->memory->slots)) };
 }
 
 bool paxos_log_has_place(const struct paxos *p, uint64_t slot)

@@ -37,7 +37,11 @@ void paxos_init(struct paxos *p, const struct paxos_config *config, struct paxos
 	assert_sane(config);
 	ASSERT(memory->log_slots == config->log_slots);
 	ASSERT(memory->value_max == config->value_max);
-	*p = (struct paxos){ .config = *config, .memory = memory, .undo = undo, .found_values = scratch, .seen_ballot = memory->promised };
+	*p = (struct paxos){ .config = *config,
+			     .memory = memory,
+			     .undo = undo,
+			     .found_values = scratch,
+			     .seen_ballot = memory->promised };
 	ASSERT(!config->votes || paxos_voter(p, config->self) >= 0);
 	p->random = hash_mix(config->seed ^ hash_mix(config->self));
 	paxos_wait_for_leader(p, now_ns);
@@ -131,18 +135,16 @@ static bool ballot_makes_sense(uint64_t ballot)
 {
 	uint64_t round = ballot >> 16;
 
-	return round > 0 && round < ROUND_MAX && paxos_ballot_host(ballot) != 0 && paxos_ballot_host(ballot) < PAXOS_TO_ALL;
+	return round > 0 && round < ROUND_MAX && paxos_ballot_host(ballot) != 0 &&
+	       paxos_ballot_host(ballot) < PAXOS_TO_ALL;
 }
 
 static bool length_makes_sense(const struct paxos *p, uint8_t kind, uint32_t len)
 {
 	switch (kind) {
-	case PAXOS_NOOP:
-		return len == 0;
-	case PAXOS_LEADS:
-		return len == PAXOS_LEADS_SIZE;
-	default:
-		return kind == PAXOS_COMMANDS && len <= p->config.value_max;
+	case PAXOS_NOOP: return len == 0;
+	case PAXOS_LEADS: return len == PAXOS_LEADS_SIZE;
+	default: return kind == PAXOS_COMMANDS && len <= p->config.value_max;
 	}
 }
 
@@ -181,7 +183,8 @@ static bool makes_sense(const struct paxos *p, const struct paxos_message *m)
 
 /* ---- the step ---- */
 
-/* Perhaps it is a voter since a slot that we lack. Or it stands for election because it lacks the slot since which it is none. */
+/* Perhaps it is a voter since a slot that we lack. Or it stands for election because it lacks the slot since which it
+ * is none. */
 static void on_pending(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	if (m->kind == PAXOS_PREVOTE && m->chosen < s->p->memory->chosen)
@@ -219,7 +222,8 @@ static void on_installed(struct paxos_stepping *s, uint64_t slot)
 	s->p->fetch_at_ns = 0;
 }
 
-/* The former life may have promised its lease to anybody a moment ago, of whatever build: that is over when one of ours is. */
+/* The former life may have promised its lease to anybody a moment ago, of whatever build: that is over when one of ours
+ * is. */
 static void on_votes(struct paxos_stepping *s, uint64_t ballot)
 {
 	struct paxos *p = s->p;
@@ -251,34 +255,21 @@ static void on_voters(struct paxos_stepping *s, const uint16_t *voters, uint32_t
 static void on_event(struct paxos_stepping *s, const struct paxos_event *event)
 {
 	switch (event->kind) {
-	case PAXOS_EVENT_TIME:
-		break;
-	case PAXOS_EVENT_MESSAGE:
-		on_message(s, event->from, event->message);
-		break;
-	case PAXOS_EVENT_PROPOSE:
-		on_propose(s, event->bytes, event->len);
-		break;
+	case PAXOS_EVENT_TIME: break;
+	case PAXOS_EVENT_MESSAGE: on_message(s, event->from, event->message); break;
+	case PAXOS_EVENT_PROPOSE: on_propose(s, event->bytes, event->len); break;
 	case PAXOS_EVENT_PEER_UP:
 		paxos_leader_peer_up(s, event->from);
 		paxos_election_peer_up(s, event->from);
 		break;
-	case PAXOS_EVENT_INSTALLED:
-		on_installed(s, event->slot);
-		break;
+	case PAXOS_EVENT_INSTALLED: on_installed(s, event->slot); break;
 	case PAXOS_EVENT_RESIGN:
 		if (s->p->role != PAXOS_FOLLOWER)
 			paxos_step_down(s);
 		break;
-	case PAXOS_EVENT_HAND_OVER:
-		paxos_hand_over(s, event->from);
-		break;
-	case PAXOS_EVENT_VOTES:
-		on_votes(s, event->ballot);
-		break;
-	case PAXOS_EVENT_VOTERS:
-		on_voters(s, event->voters, event->n_voters);
-		break;
+	case PAXOS_EVENT_HAND_OVER: paxos_hand_over(s, event->from); break;
+	case PAXOS_EVENT_VOTES: on_votes(s, event->ballot); break;
+	case PAXOS_EVENT_VOTERS: on_voters(s, event->voters, event->n_voters); break;
 	case PAXOS_EVENT_LEAVES:
 		paxos_step_down(s);
 		s->p->config.votes = false;

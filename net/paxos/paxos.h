@@ -37,9 +37,10 @@
  * knows all that is chosen, and its PREPARE passes the MOVE on; the others leave it half a lease. A MOVE
  * that is lost costs an ordinary election.
  *
- * The list of voters changes by one voter at a time, when the caller has applied a value that says so (VOTERS). Majorities of two
- * such lists have a voter in common, and whoever knows less of the log than a voter gets no promise from it. So it does not matter
- * that hosts learn of the change one after the other. The caller changes the list again only when a majority knows it.
+ * The list of voters changes by one voter at a time, when the caller has applied a value that says so (VOTERS).
+ * Majorities of two such lists have a voter in common, and whoever knows less of the log than a voter gets no promise
+ * from it. So it does not matter that hosts learn of the change one after the other. The caller changes the list again
+ * only when a majority knows it.
  *
  * Invariants (each asserted where it is kept):
  *   - `promised` never falls; nothing is accepted below it;
@@ -56,7 +57,7 @@
  * before a message was received may not be handed in with it. Clocks of hosts are never compared: what
  * matters is that each runs at most `drift_ppm` fast or slow, also while somebody sets it right.
  *
- * Who may enter: the agent, tests, the simulator. Knows no locks.
+ * Used by: the agent, tests, the simulator. Knows no locks.
  */
 #ifndef PAXSHM_NET_PAXOS_PAXOS_H
 #define PAXSHM_NET_PAXOS_PAXOS_H
@@ -77,23 +78,25 @@
 struct paxos_config {
 	uint16_t self;
 	uint16_t voters[PAXOS_VOTERS_MAX];
-	uint32_t n_voters;        /* 1 .. PAXOS_VOTERS_MAX */
-	bool votes;               /* self is in the list and has its memory; false: learn only */
-	uint32_t log_slots;       /* slots kept; a power of two, at least 2 * window */
-	uint32_t window;          /* 1 .. PAXOS_WINDOW_MAX */
-	uint32_t value_max;       /* bytes of a value; a multiple of 8 */
-	uint64_t heartbeat_ns;    /* of a leader to voters, half as often while nothing happens; observers hear every fifteenth, and each choice by LEARN */
-	uint64_t leader_lease_ns; /* what a voter promises; a follower waits one to one and a half of these; at least 3 heartbeats. The same on all hosts */
-	uint32_t drift_ppm;       /* how much a host's clock may run fast or slow, in millionths: drift_bound() */
-	uint64_t life;            /* not 0: names the memory, the same as long as it lasts, and no other host's */
-	uint64_t seed;            /* of the random timeouts */
+	uint32_t n_voters;  /* 1 .. PAXOS_VOTERS_MAX */
+	bool votes;         /* self is in the list and has its memory; false: learn only */
+	uint32_t log_slots; /* slots kept; a power of two, at least 2 * window */
+	uint32_t window;    /* 1 .. PAXOS_WINDOW_MAX */
+	uint32_t value_max; /* bytes of a value; a multiple of 8 */
+	/* of a leader to voters, half as often while nothing happens; observers hear every fifteenth, and each choice
+	 * by LEARN */
+	uint64_t heartbeat_ns;
+	/* what a voter promises; a follower waits one to one and a half of these; at least 3 heartbeats. The same on
+	 * all hosts */
+	uint64_t leader_lease_ns;
+	uint32_t drift_ppm; /* how much a host's clock may run fast or slow, in millionths: drift_bound() */
+	uint64_t life;      /* not 0: names the memory, the same as long as it lasts, and no other host's */
+	uint64_t seed;      /* of the random timeouts */
 };
 
 #define PAXOS_FEW 232u
 
-enum paxos_value_kind { PAXOS_NOOP = 1,
-			PAXOS_LEADS,
-			PAXOS_COMMANDS };
+enum paxos_value_kind { PAXOS_NOOP = 1, PAXOS_LEADS, PAXOS_COMMANDS };
 
 #define PAXOS_LEADS_SIZE 8u /* bytes of a LEADS: the ballot that it begins, little-endian. A NOOP has none */
 
@@ -118,7 +121,8 @@ struct paxos_memory {
 	uint64_t lease_until_ns; /* until then no other life than `lease_life` is helped to a ballot */
 	uint64_t lease_life;
 	uint32_t log_slots, value_max;
-	struct paxos_slot slots[]; /* log_slots of them, then log_slots places of value_max bytes for values longer than PAXOS_FEW */
+	/* log_slots of them, then log_slots places of value_max bytes for values longer than PAXOS_FEW */
+	struct paxos_slot slots[];
 };
 
 uint64_t paxos_memory_size(uint32_t log_slots, uint32_t value_max);
@@ -129,10 +133,7 @@ const unsigned char *paxos_memory_value(const struct paxos_memory *memory, uint3
 /* Bytes that one step may append to the undo log, records and their headers together. */
 uint64_t paxos_undo_size(uint32_t window, uint32_t value_max);
 
-enum paxos_role { PAXOS_FOLLOWER,
-		  PAXOS_ASKING,
-		  PAXOS_PREPARING,
-		  PAXOS_LEADING };
+enum paxos_role { PAXOS_FOLLOWER, PAXOS_ASKING, PAXOS_PREPARING, PAXOS_LEADING };
 
 /* What a process may forget. */
 struct paxos {
@@ -140,25 +141,27 @@ struct paxos {
 	struct paxos_memory *memory;
 	struct undo *undo;
 	enum paxos_role role;
-	uint64_t ballot;          /* ours, while ASKING, PREPARING or LEADING */
-	uint64_t seen_ballot;     /* highest met anywhere */
-	uint16_t leader;          /* host we follow; self when leading; 0: none */
-	uint64_t leader_ballot;   /* its ballot; 0: none */
-	uint64_t leader_heard_ns; /* last sign of that leader (as leader: the last time from which a majority was with us) */
-	uint64_t office_ns;       /* leading: since then */
-	uint64_t beaten_ns;       /* leading: when all voters were last sent a heartbeat … */
-	uint64_t beaten_slot;     /* … and next_slot then */
-	uint64_t lease_until_ns;  /* leading: our lease; 0: none yet */
-	uint64_t next_slot;       /* leading: the next to propose */
-	uint64_t leads_slot;      /* leading: where our LEADS stands */
+	uint64_t ballot;        /* ours, while ASKING, PREPARING or LEADING */
+	uint64_t seen_ballot;   /* highest met anywhere */
+	uint16_t leader;        /* host we follow; self when leading; 0: none */
+	uint64_t leader_ballot; /* its ballot; 0: none */
+	/* last sign of that leader (as leader: the last time from which a majority was with us) */
+	uint64_t leader_heard_ns;
+	uint64_t office_ns;      /* leading: since then */
+	uint64_t beaten_ns;      /* leading: when all voters were last sent a heartbeat … */
+	uint64_t beaten_slot;    /* … and next_slot then */
+	uint64_t lease_until_ns; /* leading: our lease; 0: none yet */
+	uint64_t next_slot;      /* leading: the next to propose */
+	uint64_t leads_slot;     /* leading: where our LEADS stands */
 	uint64_t election_at_ns, heartbeat_at_ns, fetch_at_ns;
 	uint32_t beats;
 	uint64_t random;
-	uint64_t call_ballot;                /* FOLLOWER, PREPARING: its leader handed over to us; 0: none did */
-	uint64_t call_slot;                  /* FOLLOWER: when all up to here is chosen here, we stand */
-	uint32_t votes;                      /* ASKING, PREPARING: bit i = voters[i] said yes */
-	uint64_t heard_ns[PAXOS_VOTERS_MAX]; /* leading: when the last heartbeat that voters[i] answered was sent; 0: none yet */
-	struct paxos_flight {                /* leading: slot s stands at s % PAXOS_WINDOW_MAX */
+	uint64_t call_ballot; /* FOLLOWER, PREPARING: its leader handed over to us; 0: none did */
+	uint64_t call_slot;   /* FOLLOWER: when all up to here is chosen here, we stand */
+	uint32_t votes;       /* ASKING, PREPARING: bit i = voters[i] said yes */
+	/* leading: when the last heartbeat that voters[i] answered was sent; 0: none yet */
+	uint64_t heard_ns[PAXOS_VOTERS_MAX];
+	struct paxos_flight { /* leading: slot s stands at s % PAXOS_WINDOW_MAX */
 		uint64_t slot, sent_ns;
 		uint32_t accepted; /* bit i = voters[i] accepted in our ballot */
 	} flight[PAXOS_WINDOW_MAX];
@@ -187,19 +190,21 @@ void paxos_init(struct paxos *p, const struct paxos_config *config, struct paxos
 enum paxos_message_kind {
 	PAXOS_PREVOTE = 1, /* ballot (would be), life, chosen: would you promise? */
 	PAXOS_PREVOTED,    /* ballot (asked), flag yes, chosen, promised */
-	PAXOS_PREPARE,     /* ballot, life, chosen; flag: the leader of ballot `promised` has handed over to the sender */
-	PAXOS_PROMISE,     /* ballot, chosen, entries accepted above `chosen` of the asker */
-	PAXOS_ACCEPT,      /* ballot, chosen, slot in entries[0]; flag: the leader has accepted it itself */
-	PAXOS_ACCEPTED,    /* ballot, slot, chosen */
-	PAXOS_REFUSED,     /* ballot (refused), promised, chosen */
-	PAXOS_LEARN,       /* chosen; entries[0] is a chosen value; flag: the last of an answer to FETCH */
-	PAXOS_BEAT,        /* ballot, life, stamp, chosen; flag: only news of `chosen`, wants no answer; slot: PAXOS_BEAT_SHORT */
-	PAXOS_BEATEN,      /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
-	PAXOS_FETCH,       /* slot: send me chosen values from here on */
-	PAXOS_MOVE,        /* ballot, chosen, slot: a leader ends its office; this host is to be the next */
+	PAXOS_PREPARE,  /* ballot, life, chosen; flag: the leader of ballot `promised` has handed over to the sender */
+	PAXOS_PROMISE,  /* ballot, chosen, entries accepted above `chosen` of the asker */
+	PAXOS_ACCEPT,   /* ballot, chosen, slot in entries[0]; flag: the leader has accepted it itself */
+	PAXOS_ACCEPTED, /* ballot, slot, chosen */
+	PAXOS_REFUSED,  /* ballot (refused), promised, chosen */
+	PAXOS_LEARN,    /* chosen; entries[0] is a chosen value; flag: the last of an answer to FETCH */
+	/* ballot, life, stamp, chosen; flag: only news of `chosen`, wants no answer; slot: PAXOS_BEAT_SHORT */
+	PAXOS_BEAT,
+	PAXOS_BEATEN, /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
+	PAXOS_FETCH,  /* slot: send me chosen values from here on */
+	PAXOS_MOVE,   /* ballot, chosen, slot: a leader ends its office; this host is to be the next */
 };
 
-/* The leader ends its lease before a voter's promise can, whatever their clocks do. Without it: an earlier build, whose lease may last longer. */
+/* The leader ends its lease before a voter's promise can, whatever their clocks do. Without it: an earlier build, whose
+ * lease may last longer. */
 #define PAXOS_BEAT_SHORT 1u
 
 struct paxos_entry {
@@ -222,18 +227,19 @@ struct paxos_message {
 /* ---- the step ---- */
 
 enum paxos_event_kind {
-	PAXOS_EVENT_TIME,      /* only time has passed */
-	PAXOS_EVENT_MESSAGE,   /* from, message */
-	PAXOS_EVENT_PROPOSE,   /* bytes, len: only when paxos_can_propose(); dropped when the lease has ended since */
-	PAXOS_EVENT_PEER_UP,   /* from: a connection to this host came up: what it may have missed is sent again */
-	PAXOS_EVENT_INSTALLED, /* slot: a snapshot at this slot was installed, the log begins behind it; void when not above `chosen` */
-	PAXOS_EVENT_RESIGN,    /* lead no longer: slots were chosen without us that only a copy of the tables can bring */
+	PAXOS_EVENT_TIME,    /* only time has passed */
+	PAXOS_EVENT_MESSAGE, /* from, message */
+	PAXOS_EVENT_PROPOSE, /* bytes, len: only when paxos_can_propose(); dropped when the lease has ended since */
+	PAXOS_EVENT_PEER_UP, /* from: a connection to this host came up: what it may have missed is sent again */
+	/* slot: a snapshot at this slot was installed, the log begins behind it; void when not above `chosen` */
+	PAXOS_EVENT_INSTALLED,
+	PAXOS_EVENT_RESIGN, /* lead no longer: slots were chosen without us that only a copy of the tables can bring */
 	PAXOS_EVENT_HAND_OVER, /* from: the voter that is to lead instead of us; dropped unless paxos_may_hand_over() */
-	PAXOS_EVENT_VOTES,     /* ballot: a voter that had lost its memory votes again, in this ballot and higher ones. The caller has seen to it that
+	PAXOS_EVENT_VOTES, /* ballot: a voter that had lost its memory votes again, in this ballot and higher ones. The caller has seen to it that
 				* nothing rests on what it forgot, and that it knows all that was chosen in lower ones */
-	PAXOS_EVENT_VOTERS,    /* voters, n_voters: the list from now on. It differs by one voter, or nobody can have a majority of either. Whoever is new
+	PAXOS_EVENT_VOTERS, /* voters, n_voters: the list from now on. It differs by one voter, or nobody can have a majority of either. Whoever is new
 			     * in it votes only after VOTES */
-	PAXOS_EVENT_LEAVES,    /* a voter votes no more, until VOTES */
+	PAXOS_EVENT_LEAVES, /* a voter votes no more, until VOTES */
 };
 
 struct paxos_event {
@@ -254,9 +260,10 @@ struct paxos_send {
 };
 
 struct paxos_update {
-	uint64_t wake_at_ns;  /* call again with TIME by then */
-	uint16_t snapshot_to; /* this host asked for values that have left the log, and will each heartbeat; 0: nobody */
-	bool leader_changed;  /* another leader than before, or the same in another ballot, or none */
+	uint64_t wake_at_ns; /* call again with TIME by then */
+	/* this host asked for values that have left the log, and will each heartbeat; 0: nobody */
+	uint16_t snapshot_to;
+	bool leader_changed; /* another leader than before, or the same in another ballot, or none */
 	unsigned n_sends;
 	struct paxos_send sends[PAXOS_SENDS_MAX];
 	struct paxos_entry entries[PAXOS_SENDS_MAX + PAXOS_WINDOW_MAX]; /* what the messages point to */
@@ -278,6 +285,9 @@ int paxos_may_hand_over(const struct paxos *p, uint16_t to, uint64_t now_ns);
 /* A chosen slot in (base, chosen]. The bytes are the log's. */
 struct paxos_entry paxos_chosen_entry(const struct paxos *p, uint64_t slot);
 
-static inline uint16_t paxos_ballot_host(uint64_t ballot) { return (uint16_t)(ballot & 0xffff); }
+static inline uint16_t paxos_ballot_host(uint64_t ballot)
+{
+	return (uint16_t)(ballot & 0xffff);
+}
 
 #endif

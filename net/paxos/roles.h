@@ -7,7 +7,7 @@
  * paxos.c calls the roles, the roles call each other, and all of them log.c. A handler is called only for a message
  * that paxos.c found well formed and from somebody who may say it.
  *
- * Who may enter: net/paxos alone.
+ * Used by: net/paxos alone.
  */
 #ifndef PAXSHM_NET_PAXOS_ROLES_H
 #define PAXSHM_NET_PAXOS_ROLES_H
@@ -66,8 +66,10 @@ void paxos_wait_for_leader(struct paxos *p, uint64_t now_ns);      /* sets the e
 void paxos_step_down(struct paxos_stepping *s);                    /* follower of nobody */
 void paxos_meet_ballot(struct paxos_stepping *s, uint64_t ballot); /* a ballot somebody uses; a higher one deposes */
 void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballot);
-void paxos_ask_again_within(struct paxos_stepping *s, uint64_t ns);   /* sets the election timer to half of it or more, if it stands later */
-void paxos_stand_for(struct paxos_stepping *s, uint64_t call_ballot); /* prepares without asking: the leader of this ballot called us */
+/* sets the election timer to half of it or more, if it stands later */
+void paxos_ask_again_within(struct paxos_stepping *s, uint64_t ns);
+/* prepares without asking: the leader of this ballot called us */
+void paxos_stand_for(struct paxos_stepping *s, uint64_t call_ballot);
 
 /* ---- leader.c ---- */
 

@@ -16,25 +16,25 @@
 #include "net/rdma/rdma.h"
 #include "net/rdma/verbs.h"
 
-#define POSITION 8u      /* bytes of a position in the stream */
-#define STALL_MS 100u    /* longer than a busy host takes; locks wait for as long when a cable is cut */
+#define POSITION 8u          /* bytes of a position in the stream */
+#define STALL_MS 100u        /* longer than a busy host takes; locks wait for as long when a cable is cut */
 #define NO_DEVICE_MS 600000u /* between searches on a host that never had a device: each takes milliseconds */
 
 /* The state of a connection that goes by RDMA, or is changing over. */
 struct rdma_path {
-	struct verbs_pair *pair;    /* NULL: falls back as soon as the other side has sent its position */
-	uint32_t number;            /* of the pair */
-	uint32_t messages;          /* received, up to 3 */
-	bool turns, out;            /* our bytes will go by RDMA; they do */
-	uint64_t in_from;           /* theirs do from this one on; NEVER: not yet */
-	struct stream_buffer early; /* those that came before the last one by TCP */
-	size_t flown;               /* bytes of `in_flight` that the pair has taken */
-	uint64_t told_ns;           /* since when it goes by RDMA both ways; 0: not yet */
-	bool sending;               /* the other side's device may not have taken everything yet */
-	uint64_t taken;             /* messages that it had taken at the last check */
-	uint64_t due_ns;            /* when it must have taken more, or when the change must be complete */
-	struct stream_buffer kept;  /* the last bytes that we sent by RDMA */
-	uint64_t kept_from;         /* their position */
+	struct verbs_pair *pair;          /* NULL: falls back as soon as the other side has sent its position */
+	uint32_t number;                  /* of the pair */
+	uint32_t messages;                /* received, up to 3 */
+	bool turns, out;                  /* our bytes will go by RDMA; they do */
+	uint64_t in_from;                 /* theirs do from this one on; NEVER: not yet */
+	struct stream_buffer early;       /* those that came before the last one by TCP */
+	size_t flown;                     /* bytes of `in_flight` that the pair has taken */
+	uint64_t told_ns;                 /* since when it goes by RDMA both ways; 0: not yet */
+	bool sending;                     /* the other side's device may not have taken everything yet */
+	uint64_t taken;                   /* messages that it had taken at the last check */
+	uint64_t due_ns;                  /* when it must have taken more, or when the change must be complete */
+	struct stream_buffer kept;        /* the last bytes that we sent by RDMA */
+	uint64_t kept_from;               /* their position */
 	unsigned char position[POSITION]; /* of the other side, as far as it has come */
 	size_t position_len;
 };

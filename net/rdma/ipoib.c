@@ -67,7 +67,8 @@ static const uint8_t *hardware_address(const struct sockaddr *a)
 {
 	const struct sockaddr_ll *link = (const struct sockaddr_ll *)a;
 
-	if (!a || a->sa_family != AF_PACKET || link->sll_hatype != ARPHRD_INFINIBAND || link->sll_halen != HARDWARE_BYTES)
+	if (!a || a->sa_family != AF_PACKET || link->sll_hatype != ARPHRD_INFINIBAND ||
+	    link->sll_halen != HARDWARE_BYTES)
 		return NULL;
 	return (const uint8_t *)a + offsetof(struct sockaddr_ll, sll_addr);
 }
@@ -85,7 +86,8 @@ bool ipoib_find_among(const struct ifaddrs *interfaces, const union address *own
 	const struct ifaddrs *ip = with_address(interfaces, own);
 
 	for (const struct ifaddrs *i = interfaces; ip && i; i = i->ifa_next) {
-		const uint8_t *port = hardware_address(i->ifa_addr), *all = port ? hardware_address(i->ifa_broadaddr) : NULL;
+		const uint8_t *port = hardware_address(i->ifa_addr),
+			      *all = port ? hardware_address(i->ifa_broadaddr) : NULL;
 
 		if (!all || !is_label_of(ip->ifa_name, i->ifa_name))
 			continue;

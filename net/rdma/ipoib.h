@@ -3,7 +3,7 @@
  * ipoib: which InfiniBand port is behind an IP address. The hardware address of an interface of IP over InfiniBand
  * ends with its port's GID, and its broadcast address holds the key of its partition (RFC 4391, 9.1.1 and 4).
  *
- * Who may enter: verbs.
+ * Used by: verbs.
  */
 #ifndef PAXSHM_NET_RDMA_IPOIB_H
 #define PAXSHM_NET_RDMA_IPOIB_H
@@ -21,7 +21,8 @@ struct ipoib {
 	union address own, mask;
 };
 
-/* False: no interface of this kind has the address. Ports do not count. May wait while a driver reconfigures its device. */
+/* False: no interface of this kind has the address. Ports do not count. May wait while a driver reconfigures its
+ * device. */
 bool ipoib_find(const union address *own, struct ipoib *ret);
 bool ipoib_find_among(const struct ifaddrs *interfaces, const union address *own, struct ipoib *ret);
 

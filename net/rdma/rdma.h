@@ -38,7 +38,7 @@ struct rdma_handler {
 };
 
 struct rdma_config {
-	bool enabled; /* false: offers of other hosts are declined */
+	bool enabled;   /* false: offers of other hosts are declined */
 	unsigned hosts; /* ids are below it */
 	struct loop *loop;
 	uint64_t completion_tag, fault_tag; /* of the device's watches in the loop */
@@ -49,7 +49,7 @@ struct rdma_config {
 struct rdma;
 
 struct rdma *rdma_new(const struct rdma_config *config); /* NULL: out of memory */
-void rdma_free(struct rdma *r); /* after all links are down; NULL is fine */
+void rdma_free(struct rdma *r);                          /* after all links are down; NULL is fine */
 
 /* The link to this host may go by RDMA. The side that has dialled offers it. */
 void rdma_link_up(struct rdma *r, uint16_t host, struct transport *t, bool dialled);

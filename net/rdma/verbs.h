@@ -12,7 +12,7 @@
  *   verbs_pair.c    queue pairs and their buffers
  *   verbs_none.c    in place of these, where the build found no headers of libibverbs
  *
- * Only verbs_open() and pair_connect() may wait. Who may enter: links. One thread, and not before a fork.
+ * Only verbs_open() and pair_connect() may wait. Used by: links. One thread, and not before a fork.
  */
 #ifndef PAXSHM_NET_RDMA_VERBS_H
 #define PAXSHM_NET_RDMA_VERBS_H
@@ -45,8 +45,8 @@ void verbs_rang(struct verbs *v);
 void verbs_faulty(struct verbs *v);
 /* The first may stay readable until this is called: a system call, for when the answers are under way. */
 void verbs_silence(struct verbs *v);
-/* To be called now and then: when somebody removes the device, all its pairs fail. Some drivers tell nobody, and the removal
- * then waits until nobody has the device open. */
+/* To be called now and then: when somebody removes the device, all its pairs fail. Some drivers tell nobody, and the
+ * removal then waits until nobody has the device open. */
 void verbs_check(struct verbs *v);
 /* To be called before sleeping: from now on the bell rings. False: something has come meanwhile: do not sleep. */
 bool verbs_arm(struct verbs *v);
@@ -60,17 +60,17 @@ struct verbs_message {
 /* A pair has failed since the last call. */
 bool verbs_failed(struct verbs *v);
 
-/* Looks what has come: false: nothing. Then the next message of that, for any pair. The time must be read between the two: a
- * message that is taken for older than it is could end a lease too late. */
+/* Looks what has come: false: nothing. Then the next message of that, for any pair. The time must be read between the
+ * two: a message that is taken for older than it is could end a lease too late. */
 bool verbs_look(struct verbs *v);
 bool verbs_next(struct verbs *v, struct verbs_message *ret);
 
 /* ---- a pair of queues, for one host ---- */
 
-/* `own` is our end of the TCP connection to that host; `tag` is the caller's. 0, or -errno as above. *ret_endpoint is for
- * the other side. */
-int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag, struct rdma_endpoint *ret_endpoint,
-	      const char **ret_why);
+/* `own` is our end of the TCP connection to that host; `tag` is the caller's. 0, or -errno as above. *ret_endpoint is
+ * for the other side. */
+int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag,
+	      struct rdma_endpoint *ret_endpoint, const char **ret_why);
 void pair_close(struct verbs_pair *p); /* NULL is fine */
 uint32_t pair_tag(const struct verbs_pair *p);
 
@@ -79,7 +79,8 @@ uint32_t pair_tag(const struct verbs_pair *p);
 int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs);
 
 /* NULL: the port of this card belongs to the host with this address, and can be reached. Else why not, for the log. */
-const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint, const union address *host);
+const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint,
+			      const union address *host);
 
 /* How many of these bytes it took; the bell rings when there is room for the rest. */
 size_t pair_send(struct verbs_pair *p, const void *bytes, size_t len);
@@ -91,8 +92,8 @@ const char *pair_failure(const struct verbs_pair *p); /* NULL: none so far */
 /* Nothing more comes but what verbs_next() has for it. */
 void pair_stop(struct verbs_pair *p);
 uint64_t pair_received(const struct verbs_pair *p); /* bytes in all messages that verbs_next() has told of */
-/* Adds the last VERBS_SLOTS messages to `out`, whether they have arrived or not: 0 or -ENOMEM. *ret_from: how many bytes
- * were sent before them. */
+/* Adds the last VERBS_SLOTS messages to `out`, whether they have arrived or not: 0 or -ENOMEM. *ret_from: how many
+ * bytes were sent before them. */
 int pair_sent_last(const struct verbs_pair *p, struct stream_buffer *out, uint64_t *ret_from);
 
 #endif

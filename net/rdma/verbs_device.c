@@ -45,9 +45,11 @@ static struct ibv_context *find_device(const union address *own, struct ipoib *k
 	}
 	if (list)
 		verbs_library->ibv_free_device_list_(list);
-	*ret_why = !n        ? "libibverbs finds no device: is its provider installed, and may this user open /dev/infiniband/uverbs*?"
+	*ret_why = !n        ? "libibverbs finds no device: is its provider installed, and may this user open "
+			       "/dev/infiniband/uverbs*?"
 		   : !opened ? "the device cannot be opened: may this user read and write /dev/infiniband/uverbs*?"
-			     : "no device has the address of this link (RoCE v2, or IP over InfiniBand on a port that has a LID)";
+			     : "no device has the address of this link (RoCE v2, or IP over InfiniBand on a port that "
+			       "has a LID)";
 	return found;
 }
 
@@ -96,7 +98,8 @@ int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, con
 		return -ENODEV;
 	}
 	if (!begin(v, pairs)) {
-		*ret_why = "the device has no room for its queues: raise the limit of locked memory (LimitMEMLOCK=, ulimit -l)";
+		*ret_why = "the device has no room for its queues: raise the limit of locked memory (LimitMEMLOCK=, "
+			   "ulimit -l)";
 		verbs_close(v);
 		return -ENOMEM;
 	}
@@ -177,8 +180,8 @@ static bool read_event(struct verbs *v)
 	return true;
 }
 
-/* What was armed rings once. To look for more than that would be a system call for each message. If only one queue can have
- * rung, not even that call is needed before its messages are answered. */
+/* What was armed rings once. To look for more than that would be a system call for each message. If only one queue can
+ * have rung, not even that call is needed before its messages are answered. */
 void verbs_rang(struct verbs *v)
 {
 	v->rings = !v->sent_armed;
@@ -243,7 +246,9 @@ bool verbs_next(struct verbs *v, struct verbs_message *ret)
 		v->told = p;
 		v->told_slot = wc->wr_id & 0xffff;
 		p->received += wc->byte_len;
-		*ret = (struct verbs_message){ .pair = p, .bytes = p->slots + (size_t)v->told_slot * VERBS_MESSAGE, .len = wc->byte_len };
+		*ret = (struct verbs_message){ .pair = p,
+					       .bytes = p->slots + (size_t)v->told_slot * VERBS_MESSAGE,
+					       .len = wc->byte_len };
 		return true;
 	}
 	return false;

@@ -91,7 +91,8 @@ struct verbs_pair {
 	uint64_t sent;               /* … and of the next */
 };
 
-/* The port of this device that has the address. 0 or -EADDRNOTAVAIL. *known: zeroed, or what earlier calls found out. */
+/* The port of this device that has the address. 0 or -EADDRNOTAVAIL. *known: zeroed, or what earlier calls found
+ * out. */
 int verbs_port_find(struct ibv_context *device, const union address *own, struct ipoib *known, struct verbs_port *ret);
 struct ibv_ah_attr verbs_port_path(const struct verbs_port *p, const struct rdma_endpoint *to);
 /* Whose completion is it? An older pair may have left some: then NULL. */

@@ -31,7 +31,8 @@ int verbs_library_open(const char **ret_why)
 		return 0;
 	so = dlopen("libibverbs.so.1", RTLD_NOW | RTLD_LOCAL);
 	if (!so) {
-		*ret_why = "libibverbs.so.1 cannot be opened: install libibverbs1 and ibverbs-providers (libibverbs, rdma-core)";
+		*ret_why = "libibverbs.so.1 cannot be opened: install libibverbs1 and ibverbs-providers (libibverbs, "
+			   "rdma-core)";
 		return -ENOENT;
 	}
 #define X(name) \

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verbs_none: stands in for verbs_device.c and verbs_pair.c where the build found no headers of libibverbs (see the Makefile). */
+/* verbs_none: stands in for verbs_device.c and verbs_pair.c where the build found no headers of libibverbs (see the
+ * Makefile). */
 #include <errno.h>
 #include <unistd.h>
 
@@ -16,16 +17,26 @@ bool verbs_exist(void)
 
 int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, const char **ret_why)
 {
-	*ret_why = "this paxshmd was built without RDMA: build it again where libibverbs-dev (rdma-core-devel) is installed";
+	*ret_why = "this paxshmd was built without RDMA: build it again where libibverbs-dev (rdma-core-devel) is "
+		   "installed";
 	return -ENOSYS;
 }
 
-void verbs_close(struct verbs *v) { ASSERT(!v); }
-void pair_close(struct verbs_pair *p) { ASSERT(!p); }
+void verbs_close(struct verbs *v)
+{
+	ASSERT(!v);
+}
+void pair_close(struct verbs_pair *p)
+{
+	ASSERT(!p);
+}
 
 /* Nothing was opened, so nobody has anything to call these with. */
 #define NONE(call) \
-	call { base_assert_failed("there is an RDMA device", __FILE__, __LINE__); }
+	call \
+	{ \
+		base_assert_failed("there is an RDMA device", __FILE__, __LINE__); \
+	}
 
 NONE(void verbs_bells(const struct verbs *v, int ret_fds[2]))
 NONE(void verbs_rang(struct verbs *v))
@@ -36,10 +47,12 @@ NONE(bool verbs_arm(struct verbs *v))
 NONE(bool verbs_failed(struct verbs *v))
 NONE(bool verbs_look(struct verbs *v))
 NONE(bool verbs_next(struct verbs *v, struct verbs_message *ret))
-NONE(int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag, struct rdma_endpoint *ret_endpoint, const char **ret_why))
+NONE(int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag,
+		   struct rdma_endpoint *ret_endpoint, const char **ret_why))
 NONE(uint32_t pair_tag(const struct verbs_pair *p))
 NONE(int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs))
-NONE(const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint, const union address *host))
+NONE(const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint,
+				   const union address *host))
 NONE(size_t pair_send(struct verbs_pair *p, const void *bytes, size_t len))
 NONE(uint64_t pair_sent(const struct verbs_pair *p))
 NONE(uint64_t pair_taken(const struct verbs_pair *p))

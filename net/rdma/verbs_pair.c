@@ -35,9 +35,15 @@ static bool make_queues(struct verbs_pair *p)
 		.recv_cq = p->verbs->received,
 		.qp_type = IBV_QPT_RC,
 		.sq_sig_all = 1,
-		.cap = { .max_send_wr = VERBS_SLOTS, .max_recv_wr = VERBS_SLOTS, .max_send_sge = 1, .max_recv_sge = 1, .max_inline_data = INLINE_BYTES },
+		.cap = { .max_send_wr = VERBS_SLOTS,
+			 .max_recv_wr = VERBS_SLOTS,
+			 .max_send_sge = 1,
+			 .max_recv_sge = 1,
+			 .max_inline_data = INLINE_BYTES },
 	};
-	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT, .port_num = p->port.number, .pkey_index = p->port.key_index };
+	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT,
+				    .port_num = p->port.number,
+				    .pkey_index = p->port.key_index };
 
 	p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
 	if (!p->qp) {
@@ -45,8 +51,8 @@ static bool make_queues(struct verbs_pair *p)
 		p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
 	}
 	p->inline_max = init.cap.max_inline_data; /* what it got */
-	return p->qp &&
-	       !verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
+	return p->qp && !verbs_library->ibv_modify_qp_(
+				p->qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
 }
 
 static bool make_slots(struct verbs_pair *p)
@@ -77,8 +83,8 @@ static struct verbs_pair *take_place(struct verbs *v)
 	return p;
 }
 
-int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag, struct rdma_endpoint *ret_endpoint,
-	      const char **ret_why)
+int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag,
+	      struct rdma_endpoint *ret_endpoint, const char **ret_why)
 {
 	struct verbs_port port;
 	struct verbs_pair *p;
@@ -102,7 +108,10 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 	p->psn &= 0xffffff;
 	for (uint32_t i = 0; i < VERBS_SLOTS; i++)
 		pair_receive(p, i);
-	*ret_endpoint = (struct rdma_endpoint){ .pair = p->qp->qp_num, .psn = p->psn, .lid = port.is_infiniband ? port.is.lid : 0, .mtu = (uint8_t)port.is.active_mtu };
+	*ret_endpoint = (struct rdma_endpoint){ .pair = p->qp->qp_num,
+						.psn = p->psn,
+						.lid = port.is_infiniband ? port.is.lid : 0,
+						.mtu = (uint8_t)port.is.active_mtu };
 	memcpy(ret_endpoint->gid, port.gid.raw, sizeof(ret_endpoint->gid));
 	*ret = p;
 	return 0;
@@ -136,13 +145,19 @@ int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs)
 	};
 	int rc;
 
-	rc = verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
+	rc = verbs_library->ibv_modify_qp_(p->qp, &attr,
+					   IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN |
+						   IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
 	if (rc)
 		return -abs(rc);
-	attr = (struct ibv_qp_attr){
-		.qp_state = IBV_QPS_RTS, .sq_psn = p->psn, .timeout = TIMEOUT, .retry_cnt = RETRIES, .rnr_retry = RNR_FOR_EVER
-	};
-	return -abs(verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE | IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC));
+	attr = (struct ibv_qp_attr){ .qp_state = IBV_QPS_RTS,
+				     .sq_psn = p->psn,
+				     .timeout = TIMEOUT,
+				     .retry_cnt = RETRIES,
+				     .rnr_retry = RNR_FOR_EVER };
+	return -abs(verbs_library->ibv_modify_qp_(p->qp, &attr,
+						  IBV_QP_STATE | IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT |
+							  IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC));
 }
 
 uint32_t pair_tag(const struct verbs_pair *p)
@@ -166,7 +181,9 @@ const char *pair_failure(const struct verbs_pair *p)
 
 void pair_receive(struct verbs_pair *p, uint32_t slot)
 {
-	struct ibv_sge where = { .addr = (uintptr_t)(p->slots + (size_t)slot * VERBS_MESSAGE), .length = VERBS_MESSAGE, .lkey = p->mr->lkey };
+	struct ibv_sge where = { .addr = (uintptr_t)(p->slots + (size_t)slot * VERBS_MESSAGE),
+				 .length = VERBS_MESSAGE,
+				 .lkey = p->mr->lkey };
 	struct ibv_recv_wr wr = { .wr_id = id_of(p, slot), .sg_list = &where, .num_sge = 1 }, *bad;
 
 	if (!p->failure && ibv_post_recv(p->qp, &wr, &bad))
@@ -178,7 +195,8 @@ void pair_stop(struct verbs_pair *p)
 	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_ERR };
 
 	pair_failed(p, "it was stopped");
-	(void)verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE); /* fails when the device is gone: nothing comes then */
+	/* fails when the device is gone: nothing comes then */
+	(void)verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE);
 }
 
 uint64_t pair_received(const struct verbs_pair *p)
@@ -284,7 +302,8 @@ int pair_sent_last(const struct verbs_pair *p, struct stream_buffer *out, uint64
 	for (uint64_t i = first; i < p->posted; i++) {
 		uint64_t end = i + 1 < p->posted ? p->begin[(i + 1) % VERBS_SLOTS] : p->sent;
 
-		if (!stream_append(out, p->slots + (VERBS_SLOTS + i % VERBS_SLOTS) * VERBS_MESSAGE, end - p->begin[i % VERBS_SLOTS]))
+		if (!stream_append(out, p->slots + (VERBS_SLOTS + i % VERBS_SLOTS) * VERBS_MESSAGE,
+				   end - p->begin[i % VERBS_SLOTS]))
 			return -ENOMEM;
 	}
 	return 0;

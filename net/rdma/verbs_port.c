@@ -26,7 +26,8 @@ static union ibv_gid gid_of(const union address *own)
 	return gid;
 }
 
-static const struct ibv_gid_entry *find_gid(const struct ibv_gid_entry *table, ssize_t n, enum ibv_gid_type type, const uint8_t gid[16])
+static const struct ibv_gid_entry *find_gid(const struct ibv_gid_entry *table, ssize_t n, enum ibv_gid_type type,
+					    const uint8_t gid[16])
 {
 	for (ssize_t i = 0; i < n; i++)
 		if (table[i].gid_type == type && memcmp(table[i].gid.raw, gid, sizeof(table[i].gid.raw)) == 0)
@@ -48,7 +49,8 @@ static bool find_partition(struct ibv_context *device, struct verbs_port *p)
 	bool found = false;
 	__be16 key;
 
-	for (int i = 0; i < p->is.pkey_tbl_len && verbs_library->ibv_query_pkey_(device, p->number, i, &key) == 0; i++) {
+	for (int i = 0; i < p->is.pkey_tbl_len && verbs_library->ibv_query_pkey_(device, p->number, i, &key) == 0;
+	     i++) {
 		if ((ntohs(key) & ~IPOIB_FULL_MEMBER) != p->ipoib.partition)
 			continue;
 		p->key_index = (uint16_t)i;
@@ -85,15 +87,19 @@ int verbs_port_find(struct ibv_context *device, const union address *own, struct
 	return 0;
 }
 
-const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint, const union address *host)
+const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint,
+			      const union address *host)
 {
 	const struct verbs_port *p = &pair->port;
 
 	if (p->is_infiniband != (endpoint->lid != 0))
 		return "one of the two hosts has InfiniBand at this address, the other one Ethernet";
 	if (!p->is_infiniband)
-		return memcmp(endpoint->gid, gid_of(host).raw, sizeof(endpoint->gid)) != 0 ? "its RDMA device has another address than the link" : NULL;
-	if (!ipoib_is_neighbour(&p->ipoib, host) || memcmp(endpoint->gid, p->gid.raw, sizeof(p->gid.global.subnet_prefix)) != 0)
+		return memcmp(endpoint->gid, gid_of(host).raw, sizeof(endpoint->gid)) != 0
+			       ? "its RDMA device has another address than the link"
+			       : NULL;
+	if (!ipoib_is_neighbour(&p->ipoib, host) ||
+	    memcmp(endpoint->gid, p->gid.raw, sizeof(p->gid.global.subnet_prefix)) != 0)
 		return "it is in another subnet, of IP or of InfiniBand";
 	return NULL;
 }

@@ -8,8 +8,8 @@
 
 #define REKEY_RECORDS 65536u /* AES-GCM seals up to 2^24 of them with one key (RFC 8446, 5.5) */
 
-/* Agents of release 0.1.0 accept a first record of 1 KiB, and a post-quantum key share alone is longer. TLS permits a handshake
- * message to span records (RFC 8446, 5.1). */
+/* Agents of release 0.1.0 accept a first record of 1 KiB, and a post-quantum key share alone is longer. TLS permits a
+ * handshake message to span records (RFC 8446, 5.1). */
 #define HANDSHAKE_FRAGMENT (1024u - RECORD_HEADER)
 
 /* ---- OpenSSL reads and writes the caller's memory ---- */
@@ -60,11 +60,12 @@ static BIO *new_bytes(struct tls_connection *s)
 static int set_up(struct tls_context *context)
 {
 	context->bytes = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "paxshm");
-	if (!context->bytes || !BIO_meth_set_write(context->bytes, bytes_write) || !BIO_meth_set_read(context->bytes, bytes_read) ||
-	    !BIO_meth_set_ctrl(context->bytes, bytes_ctrl))
+	if (!context->bytes || !BIO_meth_set_write(context->bytes, bytes_write) ||
+	    !BIO_meth_set_read(context->bytes, bytes_read) || !BIO_meth_set_ctrl(context->bytes, bytes_ctrl))
 		return -ENOSYS;
 	context->ssl = SSL_CTX_new(TLS_method());
-	if (!context->ssl || !SSL_CTX_set_num_tickets(context->ssl, 0) || !SSL_CTX_set_max_send_fragment(context->ssl, HANDSHAKE_FRAGMENT))
+	if (!context->ssl || !SSL_CTX_set_num_tickets(context->ssl, 0) ||
+	    !SSL_CTX_set_max_send_fragment(context->ssl, HANDSHAKE_FRAGMENT))
 		return -ENOSYS;
 	for (uint32_t i = 0; i < context->keys.n; i++)
 		if (tls_key_number(context->keys.key[i], &context->key_numbers[i]))
@@ -75,7 +76,8 @@ static int set_up(struct tls_context *context)
 	return tls_policy_apply(context->ssl, &context->policy);
 }
 
-int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self, char why[TLS_REASON_MAX])
+int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self,
+		     char why[TLS_REASON_MAX])
 {
 	bool has_key = keys->n && keys->n <= TLS_KEYS;
 	struct tls_context *context = has_key ? calloc(1, sizeof(*context)) : NULL;
@@ -88,9 +90,12 @@ int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint
 	*context = (struct tls_context){ .keys = *keys, .cluster_id = cluster_id, .self = self };
 	rc = set_up(context);
 	if (rc == -ENOTSUP)
-		snprintf(why, TLS_REASON_MAX, "%s is permitted no cipher suite of TLS 1.3: " CHECK_POLICY, OpenSSL_version(OPENSSL_VERSION));
+		snprintf(why, TLS_REASON_MAX, "%s is permitted no cipher suite of TLS 1.3: " CHECK_POLICY,
+			 OpenSSL_version(OPENSSL_VERSION));
 	else if (rc)
-		snprintf(why, TLS_REASON_MAX, "%s is not usable (%s): check its providers (openssl list -providers, openssl.cnf, OPENSSL_CONF)",
+		snprintf(why, TLS_REASON_MAX,
+			 "%s is not usable (%s): check its providers (openssl list -providers, openssl.cnf, "
+			 "OPENSSL_CONF)",
 			 OpenSSL_version(OPENSSL_VERSION), tls_openssl_reason());
 	ERR_clear_error();
 	if (rc)

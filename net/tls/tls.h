@@ -13,7 +13,7 @@
  * OpenSSL does all cryptography, with the cipher suites and groups that the system's policy permits (tls_policy.h).
  * Its errors end here: tls_reason() explains them.
  *
- * Who may enter: links; the configuration, for the keys. One thread.
+ * Used by: links; the configuration, for the keys. One thread.
  */
 #ifndef PAXSHM_NET_TLS_TLS_H
 #define PAXSHM_NET_TLS_TLS_H
@@ -24,15 +24,13 @@
 
 #define TLS_KEYS 2u
 #define TLS_KEY_BYTES 32u
-#define TLS_KEY_NAME 9u                    /* with its NUL */
-#define TLS_READ_MAX 16384u                /* the content of a record (RFC 8446, 5.1) */
+#define TLS_KEY_NAME 9u                   /* with its NUL */
+#define TLS_READ_MAX 16384u               /* the content of a record (RFC 8446, 5.1) */
 #define TLS_HELLO_MAX (5u + TLS_READ_MAX) /* the first record, with its header */
 #define TLS_REASON_MAX 384u
 
 /* The hash function of a cipher suite. Each has a pre-shared key of its own. */
-enum tls_hash { TLS_SHA256,
-		 TLS_SHA384,
-		 TLS_HASHES };
+enum tls_hash { TLS_SHA256, TLS_SHA384, TLS_HASHES };
 
 /* n 0: none. The first one dials, all are accepted: so a key can be replaced host by host. */
 struct tls_keys {
@@ -53,9 +51,10 @@ int tls_hello_length(const unsigned char *bytes, size_t len);
 struct stream_buffer;
 struct tls_context;
 
-/* 0; -EINVAL: no key; -ENOMEM; -ENOTSUP: the system's policy forbids TLS 1.3; -ENOSYS: OpenSSL does not work. `why` explains
- * each error. */
-int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self, char why[TLS_REASON_MAX]);
+/* 0; -EINVAL: no key; -ENOMEM; -ENOTSUP: the system's policy forbids TLS 1.3; -ENOSYS: OpenSSL does not work. `why`
+ * explains each error. */
+int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self,
+		     char why[TLS_REASON_MAX]);
 void tls_context_close(struct tls_context *sr); /* after all its seals; NULL is fine */
 
 /* ---- one connection ---- */
@@ -71,17 +70,17 @@ void tls_free(struct tls_connection *s); /* NULL is fine */
 /* Takes what was received: the bytes stay the caller's, and must stay as they are until tls_read() has answered 0 or
  * less. */
 void tls_take(struct tls_connection *s, const unsigned char *bytes, size_t len);
-/* What the other side wrote: its length, up to `cap`; 0: nothing more for now; -EPROTO: the handshake failed, or a record
- * was changed; -EAGAIN: the hosts have only suites of the other hash in common, and need a new connection; -ENOMEM.
- * What must be sent for that is added to `out`, after an error, too.
- * The handshake goes on in here: a dialling side calls it once before it has received anything. */
+/* What the other side wrote: its length, up to `cap`; 0: nothing more for now; -EPROTO: the handshake failed, or a
+ * record was changed; -EAGAIN: the hosts have only suites of the other hash in common, and need a new connection;
+ * -ENOMEM. What must be sent for that is added to `out`, after an error, too. The handshake goes on in here: a dialling
+ * side calls it once before it has received anything. */
 int tls_read(struct tls_connection *s, void *ret, size_t cap, struct stream_buffer *out);
 /* Both sides have proved that they have the key: from now on there may be something to read and to write. */
 bool tls_is_up(const struct tls_connection *s);
 /* Adds the records with these bytes to `out`: 0, or -ENOMEM: the connection is of no use then. */
 int tls_write(struct tls_connection *s, const void *bytes, size_t len, struct stream_buffer *out);
 
-uint16_t tls_peer(const struct tls_connection *s);      /* the host at the other end; 0: it has not proved anything yet */
+uint16_t tls_peer(const struct tls_connection *s); /* the host at the other end; 0: it has not proved anything yet */
 bool tls_was_answered(const struct tls_connection *s);  /* the other side speaks TLS */
 const char *tls_reason(const struct tls_connection *s); /* after an error: what happened and what to do */
 

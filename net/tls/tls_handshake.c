@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tls_handshake: both sides prove that they have the cluster's key, or the reason says why they could not. The key is an
- * external pre-shared key of TLS 1.3 (RFC 8446, 2.2). There are no certificates, tickets or stored sessions: a side that
- * has resumed no session has met a peer without the key.
+ * tls_handshake: both sides prove that they have the cluster's key, or the reason says why they could not. The key is
+ * an external pre-shared key of TLS 1.3 (RFC 8446, 2.2). There are no certificates, tickets or stored sessions: a side
+ * that has resumed no session has met a peer without the key.
  */
 #include <errno.h>
 #include <openssl/err.h>
@@ -30,7 +30,8 @@ int tls_hello_length(const unsigned char *bytes, size_t len)
 /* ---- reasons ---- */
 
 /* The first one counts: what follows from it explains less. */
-__attribute__((format(printf, 3, 4))) static int refuse(struct tls_connection *s, unsigned char alert, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static int refuse(struct tls_connection *s, unsigned char alert,
+							const char *format, ...)
 {
 	va_list args;
 
@@ -49,23 +50,31 @@ static int no_common_algorithm(struct tls_connection *s)
 
 	if (!strstr(policy->suites, TLS1_3_RFC_AES_128_GCM_SHA256))
 		return refuse(s, 0,
-			      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s, and paxshm 0.1.0 needs " TLS1_3_RFC_AES_128_GCM_SHA256
+			      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s, "
+			      "and paxshm 0.1.0 needs " TLS1_3_RFC_AES_128_GCM_SHA256
 			      "; upgrade that host, or compare the policies (openssl.cnf)",
 			      policy->suites);
-	return refuse(s, 0, "the hosts have no cipher or key exchange in common: the crypto policy here permits %s; compare the policies (openssl.cnf)",
+	return refuse(s, 0,
+		      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s; compare "
+		      "the policies (openssl.cnf)",
 		      policy->suites);
 }
 
 static int refused_by_other(struct tls_connection *s, int alert)
 {
 	switch (alert) {
-	case WRONG_KEY: return refuse(s, 0, "our key %08x is not in its key file: give both hosts the same key file", s->tls_context->key_numbers[0]);
-	case WRONG_CLUSTER: return refuse(s, 0, "it belongs to another cluster: compare the cluster's name in both configurations");
-	case WRONG_HOST: return refuse(s, 0, "another host answers at this address: compare the addresses in the configuration");
+	case WRONG_KEY:
+		return refuse(s, 0, "our key %08x is not in its key file: give both hosts the same key file",
+			      s->tls_context->key_numbers[0]);
+	case WRONG_CLUSTER:
+		return refuse(s, 0, "it belongs to another cluster: compare the cluster's name in both configurations");
+	case WRONG_HOST:
+		return refuse(s, 0, "another host answers at this address: compare the addresses in the configuration");
 	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
 	case WRONG_HASH:
 		no_common_algorithm(s);
-		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->policy.first[TLS_SHA384] ? -EAGAIN : -EPROTO;
+		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->policy.first[TLS_SHA384] ? -EAGAIN
+													      : -EPROTO;
 	default: return refuse(s, 0, "it refused the handshake (TLS alert %d): its log says why", alert);
 	}
 }
@@ -90,16 +99,20 @@ static int explain(struct tls_connection *s)
 	if (s->up)
 		return refuse(s, 0, "what came from it was damaged, or somebody else sent it");
 	if (!s->heard)
-		return refuse(s, 0, "%s cannot start a TLS handshake (%s): " CHECK_POLICY, OpenSSL_version(OPENSSL_VERSION), tls_openssl_reason());
+		return refuse(s, 0, "%s cannot start a TLS handshake (%s): " CHECK_POLICY,
+			      OpenSSL_version(OPENSSL_VERSION), tls_openssl_reason());
 	if (!s->answered)
-		return refuse(s, 0, "it does not speak TLS: if it is a paxshm agent, give that host the key file of this one");
+		return refuse(
+			s, 0,
+			"it does not speak TLS: if it is a paxshm agent, give that host the key file of this one");
 	if (s->alert == WRONG_HASH)
 		return -EAGAIN;
 	if (why > SSL_AD_REASON_OFFSET && why <= SSL_AD_REASON_OFFSET + UINT8_MAX)
 		return refused_by_other(s, why - SSL_AD_REASON_OFFSET);
 	if (why == SSL_R_NO_SHARED_CIPHER || why == SSL_R_NO_SHARED_GROUPS || why == SSL_R_NO_SUITABLE_KEY_SHARE)
 		return no_common_algorithm(s);
-	return refuse(s, 0, "the TLS handshake failed (%s): it is no paxshm agent, or does not have our key", tls_openssl_reason());
+	return refuse(s, 0, "the TLS handshake failed (%s): it is no paxshm agent, or does not have our key",
+		      tls_openssl_reason());
 }
 
 int tls_failed(struct tls_connection *s, size_t out_len)
@@ -125,7 +138,8 @@ static SSL_SESSION *new_session(const struct tls_connection *s, const uint8_t ke
 
 	if (!session)
 		return NULL;
-	if (tls_identity_key(&s->identity, key, derived) || !SSL_SESSION_set1_master_key(session, derived, sizeof(derived)) ||
+	if (tls_identity_key(&s->identity, key, derived) ||
+	    !SSL_SESSION_set1_master_key(session, derived, sizeof(derived)) ||
 	    !SSL_SESSION_set_cipher(session, s->tls_context->policy.first[s->identity.hash]) ||
 	    !SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION)) {
 		SSL_SESSION_free(session);
@@ -160,7 +174,8 @@ static bool hash_fits(const struct tls_connection *s)
 {
 	const SSL_CIPHER *agreed = SSL_get_pending_cipher(s->ssl);
 
-	return s->tls_context->policy.first[s->identity.hash] && (!agreed || tls_policy_hash(agreed) == s->identity.hash);
+	return s->tls_context->policy.first[s->identity.hash] &&
+	       (!agreed || tls_policy_hash(agreed) == s->identity.hash);
 }
 
 /* The other side looks whether that is meant for it. An error ends the handshake. */
@@ -175,11 +190,14 @@ static int look_key_up(SSL *ssl, const unsigned char *identity, size_t len, SSL_
 	if (tls_identity_get(identity, len, i) < 0)
 		refuse(s, 0, "it speaks TLS, but is no paxshm agent");
 	else if (i->cluster_id != context->cluster_id)
-		refuse(s, WRONG_CLUSTER, "it belongs to another cluster: compare the cluster's name in both configurations");
+		refuse(s, WRONG_CLUSTER,
+		       "it belongs to another cluster: compare the cluster's name in both configurations");
 	else if (i->dialled != context->self)
 		refuse(s, WRONG_HOST, "it took us for another host: compare the addresses in the configuration");
 	else if (!(key = find_key(context, i->key)))
-		refuse(s, WRONG_KEY, "host %u has the key %08x, which is not in our key file: give both hosts the same key file", i->dials, i->key);
+		refuse(s, WRONG_KEY,
+		       "host %u has the key %08x, which is not in our key file: give both hosts the same key file",
+		       i->dials, i->key);
 	else if (!hash_fits(s))
 		refuse(s, WRONG_HASH, "host %u must connect again, with a key for another hash function", i->dials);
 	else

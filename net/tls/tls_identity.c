@@ -21,8 +21,10 @@ static int derive(const uint8_t key[TLS_KEY_BYTES], const unsigned char *info, i
 {
 	EVP_PKEY_CTX *kdf = EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, NULL);
 	size_t derived = TLS_KEY_BYTES;
-	bool done = kdf && EVP_PKEY_derive_init(kdf) > 0 && EVP_PKEY_CTX_hkdf_mode(kdf, EVP_PKEY_HKDEF_MODE_EXPAND_ONLY) > 0 &&
-		    EVP_PKEY_CTX_set_hkdf_md(kdf, EVP_sha256()) > 0 && EVP_PKEY_CTX_set1_hkdf_key(kdf, key, TLS_KEY_BYTES) > 0 &&
+	bool done = kdf && EVP_PKEY_derive_init(kdf) > 0 &&
+		    EVP_PKEY_CTX_hkdf_mode(kdf, EVP_PKEY_HKDEF_MODE_EXPAND_ONLY) > 0 &&
+		    EVP_PKEY_CTX_set_hkdf_md(kdf, EVP_sha256()) > 0 &&
+		    EVP_PKEY_CTX_set1_hkdf_key(kdf, key, TLS_KEY_BYTES) > 0 &&
 		    EVP_PKEY_CTX_add1_hkdf_info(kdf, info, len) > 0 && EVP_PKEY_derive(kdf, ret, &derived) > 0;
 
 	EVP_PKEY_CTX_free(kdf);

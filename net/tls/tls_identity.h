@@ -3,7 +3,7 @@
  * tls_identity: what the dialling side of a sealed link says in the clear: which cluster, who dials whom, and by what
  * key. The key of the connection is derived from these bytes, so what they say is proven by the handshake.
  *
- * Who may enter: seal.
+ * Used by: seal.
  */
 #ifndef PAXSHM_NET_TLS_TLS_IDENTITY_H
 #define PAXSHM_NET_TLS_TLS_IDENTITY_H

@@ -19,7 +19,7 @@
 
 struct tls_policy {
 	const SSL_CIPHER *first[TLS_HASHES]; /* the first permitted suite of each hash; NULL: none */
-	char suites[TLS_SUITES_TEXT];         /* all of them, as OpenSSL writes such a list */
+	char suites[TLS_SUITES_TEXT];        /* all of them, as OpenSSL writes such a list */
 };
 
 /* Reads the policy of a new context, and restricts the context to TLS 1.3 with those suites and forward secrecy.

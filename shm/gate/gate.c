@@ -68,14 +68,12 @@ static enum gate_next record_take(const struct gate_view *v, struct gate_place *
 	enum gate_next stands;
 
 	switch (gate_record_state(state)) {
-	case GATE_RECORD_FREE:
-		break;
+	case GATE_RECORD_FREE: break;
 	case GATE_RECORD_OUT:
 		if (!out_is_old(v, r, state, p->gate))
 			return GATE_BUSY;
 		break;
-	case GATE_RECORD_CANCELLED:
-		return back_in_queue(r, p, state);
+	case GATE_RECORD_CANCELLED: return back_in_queue(r, p, state);
 	case GATE_RECORD_INVALID:
 		stands = where_it_stands(v, r);
 		if (stands != GATE_DONE)
@@ -87,8 +85,7 @@ static enum gate_next record_take(const struct gate_view *v, struct gate_place *
 			return GATE_BUSY;
 		gen++;
 		break;
-	default:
-		return GATE_BUSY; /* another thread's */
+	default: return GATE_BUSY; /* another thread's */
 	}
 	p->gen = gen & GEN_MASK;
 	atom_store_relaxed(&r->gate, p->gate);
@@ -96,7 +93,9 @@ static enum gate_next record_take(const struct gate_view *v, struct gate_place *
 	atom_store_relaxed(&r->newer, (uint64_t)0);
 	p->watches = may_watch(p->seen ? p->seen : gate_load_word(v, p->gate));
 	/* Release: a process that sees the record wait also sees its gate. */
-	return atom_cas_acq_rel(&r->state, state, state_word(gen, p->watches ? GATE_RECORD_WATCH : GATE_RECORD_WAIT, 0)) ? GATE_DONE : GATE_AGAIN;
+	return atom_cas_acq_rel(&r->state, state, state_word(gen, p->watches ? GATE_RECORD_WATCH : GATE_RECORD_WAIT, 0))
+		       ? GATE_DONE
+		       : GATE_AGAIN;
 }
 
 /* The record is in no queue; only the agent may have changed it meanwhile. */
@@ -233,7 +232,8 @@ static enum gate_next invalid(const struct gate_view *v, struct gate_record *r, 
 		atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_WAIT, 0));
 		return GATE_AGAIN;
 	}
-	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_FREE, 0)) ? GATE_ARRIVE : GATE_AGAIN;
+	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_FREE, 0)) ? GATE_ARRIVE
+												      : GATE_AGAIN;
 }
 
 /* The word says that the gate was handed to this watching waiter. MINE, AGAIN; DONE: look at the record. */
@@ -297,18 +297,13 @@ enum gate_next gate_look(const struct gate_view *v, struct gate_place *p, bool s
 	case GATE_RECORD_WAIT:
 		if (!sleep)
 			return GATE_SPIN;
-		return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_SLEEP, 0)) ? GATE_SLEEP : GATE_AGAIN;
-	case GATE_RECORD_SLEEP:
-		return GATE_SLEEP;
-	case GATE_RECORD_CHOSEN:
-		next = chosen(v, p, r, state);
-		return next == GATE_SLEEP && !sleep ? GATE_SPIN : next;
-	case GATE_RECORD_INVALID:
-		return invalid(v, r, state);
-	case GATE_RECORD_GONE:
-		return GATE_LOST;
-	default:
-		return GATE_ARRIVE; /* a faulty process has written over it */
+		return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_SLEEP, 0)) ? GATE_SLEEP
+													   : GATE_AGAIN;
+	case GATE_RECORD_SLEEP: return GATE_SLEEP;
+	case GATE_RECORD_CHOSEN: next = chosen(v, p, r, state); return next == GATE_SLEEP && !sleep ? GATE_SPIN : next;
+	case GATE_RECORD_INVALID: return invalid(v, r, state);
+	case GATE_RECORD_GONE: return GATE_LOST;
+	default: return GATE_ARRIVE; /* a faulty process has written over it */
 	}
 }
 
@@ -330,17 +325,13 @@ enum gate_next gate_cancel(const struct gate_view *v, struct gate_place *p)
 			return next;
 		break;
 	case GATE_RECORD_WAIT:
-	case GATE_RECORD_SLEEP:
-		break;
-	case GATE_RECORD_INVALID:
-		next = invalid(v, r, state);
-		return next == GATE_ARRIVE ? GATE_LEFT : next;
-	case GATE_RECORD_GONE:
-		return GATE_LOST;
-	default:
-		return GATE_LEFT;
+	case GATE_RECORD_SLEEP: break;
+	case GATE_RECORD_INVALID: next = invalid(v, r, state); return next == GATE_ARRIVE ? GATE_LEFT : next;
+	case GATE_RECORD_GONE: return GATE_LOST;
+	default: return GATE_LEFT;
 	}
-	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_CANCELLED, 0)) ? GATE_LEFT : GATE_AGAIN;
+	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_CANCELLED, 0)) ? GATE_LEFT
+												       : GATE_AGAIN;
 }
 
 /* ---- the queue, as the gate's owner sees it ---- */
@@ -394,7 +385,8 @@ static enum gate_next oldest_by_walk(const struct gate_view *v, uint64_t word, s
 static uint64_t word_left(const struct gate_pass *p, uint64_t word, bool open)
 {
 	if (p->slot == GATE_AGENT)
-		return open ? gate_word(p->count, 0, 0, gate_flags(word) & GATE_DIED) : word_surrendered(word, 0, gate_flags(word));
+		return open ? gate_word(p->count, 0, 0, gate_flags(word) & GATE_DIED)
+			    : word_surrendered(word, 0, gate_flags(word));
 	if (gate_flags(word) & GATE_CLOSING)
 		return word_surrendered(word, 0, 0);
 	return gate_word(p->count, 0, 0, 0);
@@ -411,7 +403,8 @@ static enum gate_next leave(const struct gate_view *v, const struct gate_pass *p
 
 static enum gate_next surrender(const struct gate_view *v, const struct gate_pass *p, uint64_t word)
 {
-	return atom_cas_acq_rel(&v->gates[p->gate].word, word, word_surrendered(word, gate_top(word), 0)) ? GATE_TELL : GATE_AGAIN;
+	return atom_cas_acq_rel(&v->gates[p->gate].word, word, word_surrendered(word, gate_top(word), 0)) ? GATE_TELL
+													  : GATE_AGAIN;
 }
 
 static enum gate_next corrupt(const struct gate_view *v, struct gate_pass *p, uint64_t word)
@@ -423,7 +416,8 @@ static enum gate_next corrupt(const struct gate_view *v, struct gate_pass *p, ui
 }
 
 /* Bounded local passing while another host waits (cohort locks: Dice, Marathe, Shavit 2012, section 2.2). */
-static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const struct gate_record *to, uint64_t now_ns)
+static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const struct gate_record *to,
+		     uint64_t now_ns)
 {
 	const struct gate_terms *t = &v->terms[p->gate];
 
@@ -435,7 +429,8 @@ static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const
 }
 
 /* The oldest record's thread waits no longer. */
-static enum gate_next take_out(const struct gate_view *v, const struct gate_pass *p, uint64_t word, struct standing h, bool open)
+static enum gate_next take_out(const struct gate_view *v, const struct gate_pass *p, uint64_t word, struct standing h,
+			       bool open)
 {
 	struct gate_record *r = &v->records[h.record];
 
@@ -468,7 +463,8 @@ static enum gate_next hand_over(const struct gate_view *v, struct gate_pass *p)
 		if (!owned_by(word, p->slot, p->count))
 			return GATE_DONE; /* the chosen thread has made the swap */
 		/* While the word is ours, only a waiter that enters an empty queue writes the hint. */
-		atom_store_relaxed(&g->head, gate_top(word) == p->record ? 0 : atom_load_acquire(&v->records[p->record].newer));
+		atom_store_relaxed(&g->head,
+				   gate_top(word) == p->record ? 0 : atom_load_acquire(&v->records[p->record].newer));
 		/* Release: pairs with the acquire in chosen(). */
 		if (atom_cas_acq_rel(&g->word, word, word_handed(word, v->slots[p->record], p->record)))
 			return GATE_DONE;
@@ -492,11 +488,10 @@ static enum gate_next choose(const struct gate_view *v, struct gate_pass *p, str
 	return awake ? hand_over(v, p) : GATE_WAKE;
 }
 
-enum purpose { RELEASE,
-	       OPEN,
-	       PRUNE };
+enum purpose { RELEASE, OPEN, PRUNE };
 
-static enum gate_next release_once(const struct gate_view *v, struct gate_pass *p, enum purpose purpose, uint64_t now_ns)
+static enum gate_next release_once(const struct gate_view *v, struct gate_pass *p, enum purpose purpose,
+				   uint64_t now_ns)
 {
 	uint64_t word = gate_load_word(v, p->gate);
 	struct standing h;
@@ -522,8 +517,7 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 	uint32_t to = v->slots[h.record];
 	switch (gate_record_state(h.state)) {
 	case GATE_RECORD_CANCELLED:
-	case GATE_RECORD_GONE:
-		return take_out(v, p, word, h, purpose == OPEN);
+	case GATE_RECORD_GONE: return take_out(v, p, word, h, purpose == OPEN);
 	case GATE_RECORD_WATCH:
 	case GATE_RECORD_WAIT:
 	case GATE_RECORD_SLEEP:
@@ -538,8 +532,7 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 		if (gate_flags(word) & GATE_CLOSING && !may_pass(v, p, &v->records[h.record], now_ns))
 			return surrender(v, p, word);
 		return choose(v, p, h);
-	default: /* a record that leaves has a new generation */
-		break;
+	default: /* a record that leaves has a new generation */ break;
 	}
 	return corrupt(v, p, word);
 }
@@ -610,7 +603,8 @@ enum gate_next gate_give(const struct gate_view *v, uint32_t gate, uint32_t coun
 			count = gate_count(word);
 		if ((!given || MUTANT(GIVE_ONCE)) && !owned_by(word, GATE_AGENT, count))
 			return GATE_LOST;
-		if (given || atom_cas_acq_rel(&g->word, word, gate_word(count + 1, gate_top(word), slot, gate_flags(word) & GATE_DIED)))
+		if (given || atom_cas_acq_rel(&g->word, word,
+					      gate_word(count + 1, gate_top(word), slot, gate_flags(word) & GATE_DIED)))
 			return GATE_DONE;
 	}
 	return GATE_AGAIN;
@@ -652,9 +646,11 @@ enum gate_next gate_close(const struct gate_view *v, uint32_t gate)
 			return GATE_DONE;
 		if (owner == 0 || owner == GATE_AGENT) {
 			/* Also if the agent owns it: this makes older choices void. */
-			if (atom_cas_acq_rel(&g->word, word, word_surrendered(word, gate_top(word), gate_flags(word) & GATE_DIED)))
+			if (atom_cas_acq_rel(&g->word, word,
+					     word_surrendered(word, gate_top(word), gate_flags(word) & GATE_DIED)))
 				return GATE_DONE;
-		} else if (gate_flags(word) & GATE_CLOSING || atom_cas_acq_rel(&g->word, word, (word & ~(uint64_t)GATE_WATCHED) | GATE_CLOSING)) {
+		} else if (gate_flags(word) & GATE_CLOSING ||
+			   atom_cas_acq_rel(&g->word, word, (word & ~(uint64_t)GATE_WATCHED) | GATE_CLOSING)) {
 			return MUTANT(CLOSE_HANGS) ? GATE_AGAIN : GATE_WAITS;
 		}
 	}

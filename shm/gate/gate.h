@@ -83,8 +83,9 @@ enum gate_state {
 	GATE_RECORD_GONE,      /* may be in the queue; used again when it cannot be reached from the top */
 	GATE_RECORD_INVALID,   /* its queue was cut, or its acquisition is void: its thread finds out */
 	GATE_RECORD_OUT,       /* out of the queue since this count */
-	GATE_RECORD_WATCH,     /* its thread watches the word: about to enter the queue, alone in it, or handed the gate by the word */
-	GATE_RECORD_EXPECTS,   /* an older program's, in no queue: gate_offer.h */
+	/* its thread watches the word: about to enter the queue, alone in it, or handed the gate by the word */
+	GATE_RECORD_WATCH,
+	GATE_RECORD_EXPECTS, /* an older program's, in no queue: gate_offer.h */
 };
 
 enum gate_next {
@@ -142,10 +143,22 @@ static inline uint64_t gate_word(uint32_t count, uint32_t top, uint32_t owner, u
 	return (uint64_t)count << 32 | (uint64_t)top << 16 | (uint64_t)owner << 4 | flags;
 }
 
-static inline uint32_t gate_count(uint64_t word) { return (uint32_t)(word >> 32); }
-static inline uint32_t gate_owner(uint64_t word) { return word >> 4 & 0xfffu; }
-static inline uint32_t gate_flags(uint64_t word) { return word & 0xfu; }
-static inline uint32_t gate_top(uint64_t word) { return word >> 16 & 0xffffu; }
+static inline uint32_t gate_count(uint64_t word)
+{
+	return (uint32_t)(word >> 32);
+}
+static inline uint32_t gate_owner(uint64_t word)
+{
+	return word >> 4 & 0xfffu;
+}
+static inline uint32_t gate_flags(uint64_t word)
+{
+	return word & 0xfu;
+}
+static inline uint32_t gate_top(uint64_t word)
+{
+	return word >> 16 & 0xffffu;
+}
 
 /* The word of a gate that was never opened. */
 #define GATE_WORD_FIRST gate_word(0, 0, GATE_AGENT, 0)

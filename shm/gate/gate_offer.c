@@ -13,7 +13,8 @@ static bool accepted(const struct gate_view *v, uint32_t gate, uint64_t word, ui
 		return false;
 	/* seq_cst: after the word was frozen. */
 	uint64_t state = *ret_state = atom_load_seq_cst(&r->state);
-	if (state != state_word(gen_of(state), GATE_RECORD_EXPECTS, count - 1) && state != state_word(gen_of(state), GATE_RECORD_CHOSEN, count))
+	if (state != state_word(gen_of(state), GATE_RECORD_EXPECTS, count - 1) &&
+	    state != state_word(gen_of(state), GATE_RECORD_CHOSEN, count))
 		return false;
 	/* A record changes its gate only while it is free: if the state is still the same afterwards, it was at this
 	 * gate. */
@@ -44,7 +45,8 @@ static void resolve(const struct gate_view *v, uint32_t gate, uint64_t word)
 		word = frozen;
 	}
 	bool owned = accepted(v, gate, word, &state);
-	if (owned && !atom_cas_acq_rel(&v->records[gate_top(word)].state, state, state_word(gen_of(state), GATE_RECORD_CHOSEN, gate_count(word))))
+	if (owned && !atom_cas_acq_rel(&v->records[gate_top(word)].state, state,
+				       state_word(gen_of(state), GATE_RECORD_CHOSEN, gate_count(word))))
 		return;
 	atom_cas_acq_rel(&g->word, word, plain(word, owned));
 }

@@ -73,18 +73,17 @@ static bool waits(const struct gate_view *v, uint64_t word, struct standing at)
 	case GATE_RECORD_WATCH:
 	case GATE_RECORD_WAIT:
 	case GATE_RECORD_SLEEP:
-	case GATE_RECORD_INVALID: /* its thread is about to enter the queue again */
-		return true;
+	case GATE_RECORD_INVALID: /* its thread is about to enter the queue again */ return true;
 	case GATE_RECORD_CHOSEN: /* unless it owns the gate already */
 		return !owned_by(word, atom_load_relaxed(&v->slots[at.record]), count_of(at.state));
-	default:
-		return false;
+	default: return false;
 	}
 }
 
 /* false: the walk ends here. A record leaves as the oldest and gets a new generation: if that has changed, nobody is
  * below it. */
-static bool read_record(const struct gate_view *v, uint32_t gate, struct standing at, struct gate_waiter *ret, uint64_t *ret_older)
+static bool read_record(const struct gate_view *v, uint32_t gate, struct standing at, struct gate_waiter *ret,
+			uint64_t *ret_older)
 {
 	const struct gate_record *r = &v->records[at.record];
 	bool here = atom_load_acquire(&r->gate) == gate;
@@ -101,7 +100,8 @@ static bool read_record(const struct gate_view *v, uint32_t gate, struct standin
 
 /* From the newest to the oldest. If n wait, the i-th found is the (n-1-i)-th oldest, and is written there if there
  * is room. Returns how many were found. */
-static uint32_t walk(const struct gate_view *v, uint32_t gate, uint64_t word, uint32_t n, struct gate_waiter *ret, uint32_t max)
+static uint32_t walk(const struct gate_view *v, uint32_t gate, uint64_t word, uint32_t n, struct gate_waiter *ret,
+		     uint32_t max)
 {
 	struct standing at = { .record = gate_top(word) };
 	uint32_t met = 0;
@@ -125,7 +125,8 @@ static uint32_t walk(const struct gate_view *v, uint32_t gate, uint64_t word, ui
 	return met;
 }
 
-uint32_t gate_read_queue(const struct gate_view *v, uint32_t gate, struct gate_waiter *ret, uint32_t max, uint32_t *ret_waiting)
+uint32_t gate_read_queue(const struct gate_view *v, uint32_t gate, struct gate_waiter *ret, uint32_t max,
+			 uint32_t *ret_waiting)
 {
 	uint64_t word = gate_at(v, gate) ? read_word(v, gate) : 0;
 	uint32_t n = walk(v, gate, word, 0, NULL, 0), met = n, left;

@@ -49,7 +49,8 @@ struct gate_waiter {
 
 /* *ret_waiting: how many wait; ret[]: the oldest of them, the oldest first, at most `max`. Returns how many were
  * written. Of a broken queue it shows the part up to the damage. */
-uint32_t gate_read_queue(const struct gate_view *v, uint32_t gate, struct gate_waiter *ret, uint32_t max, uint32_t *ret_waiting);
+uint32_t gate_read_queue(const struct gate_view *v, uint32_t gate, struct gate_waiter *ret, uint32_t max,
+			 uint32_t *ret_waiting);
 
 /* Whether it still waits: to be called after its session's row was read. */
 bool gate_still_waits(const struct gate_view *v, const struct gate_waiter *waiter);

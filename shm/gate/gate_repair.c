@@ -7,7 +7,8 @@
 /* ---- after a session has ended ---- */
 
 /* The record is CHOSEN(c). DONE; SLEEP: an old choice; AGAIN; TELL: the agent has taken the gate in its place. */
-static enum gate_next retire_chosen(const struct gate_view *v, struct gate_record *r, uint32_t record, uint32_t slot, uint64_t state)
+static enum gate_next retire_chosen(const struct gate_view *v, struct gate_record *r, uint32_t record, uint32_t slot,
+				    uint64_t state)
 {
 	uint32_t gate = atom_load_relaxed(&r->gate);
 	struct gate *g = gate_at(v, gate);
@@ -55,8 +56,7 @@ enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, ui
 	switch (gate_record_state(state)) {
 	case GATE_RECORD_FREE:
 	case GATE_RECORD_OUT:
-	case GATE_RECORD_GONE:
-		return GATE_DONE;
+	case GATE_RECORD_GONE: return GATE_DONE;
 	case GATE_RECORD_EXPECTS:
 		if (!offer_is_resolved(v, gate, record))
 			return GATE_AGAIN;
@@ -76,12 +76,12 @@ enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, ui
 		if (!MUTANT(BURY_WATCH) && !stop_watching(v, gate, record))
 			return GATE_AGAIN;
 		break;
-	default:
-		break;
+	default: break;
 	}
 	/* Not gate_load_word(): an offer has the same count, and was resolved above if it matters. */
 	uint32_t count = gate_at(v, gate) ? gate_count(atom_load_acquire(&v->gates[gate].word)) : 0;
-	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_GONE, count)) ? GATE_DONE : GATE_AGAIN;
+	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_GONE, count)) ? GATE_DONE
+												      : GATE_AGAIN;
 }
 
 uint32_t gate_sweep(const struct gate_view *v, uint32_t slot, uint32_t flags, uint32_t *at, uint32_t n)
@@ -122,7 +122,8 @@ enum gate_next gate_reclaim_record(const struct gate_view *v, uint32_t record)
 		return GATE_WAITS;
 	if (gate_at(v, gate))
 		next = gate_reach(v, gate, record);
-	if (next == GATE_DONE && !atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_FREE, 0)))
+	if (next == GATE_DONE &&
+	    !atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_FREE, 0)))
 		next = GATE_AGAIN;
 	return next;
 }
@@ -210,10 +211,8 @@ enum gate_next gate_repair_record(const struct gate_view *v, uint32_t record, ui
 	case GATE_RECORD_SLEEP:
 	case GATE_RECORD_CHOSEN:
 	case GATE_RECORD_CANCELLED:
-	case GATE_RECORD_INVALID: /* by an earlier cut */
-		break;
-	default:
-		return GATE_DONE;
+	case GATE_RECORD_INVALID: /* by an earlier cut */ break;
+	default: return GATE_DONE;
 	}
 	if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_INVALID, count)))
 		return GATE_AGAIN;

@@ -11,7 +11,8 @@
 
 /* A session has ended. In this order: gate_retire_record() for each of its records, until DONE; gate_sweep() over
  * all gates; gate_ring_chosen() for every record in the arena. */
-enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, uint32_t slot, uint32_t *ret_gate); /* DONE, AGAIN, TELL: the agent has *ret_gate now */
+/* DONE, AGAIN, TELL: the agent has *ret_gate now */
+enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, uint32_t slot, uint32_t *ret_gate);
 /* Looks at up to `n` gates from *at on. Returns the first that the session owned and the agent owns now, 0: none of
  * these. `flags`: GATE_DIED; or 0 after an orderly end: then only an earlier death is reported to the next owner. */
 uint32_t gate_sweep(const struct gate_view *v, uint32_t slot, uint32_t flags, uint32_t *at, uint32_t n);
@@ -24,12 +25,15 @@ enum gate_next gate_reclaim_record(const struct gate_view *v, uint32_t record);
  * for each record of that session; then gate_expire() with the same owner and count. All this before the new
  * incarnation is published. */
 bool gate_session_owner(const struct gate_view *v, uint32_t gate, uint32_t *ret_owner, uint32_t *ret_count);
-enum gate_next gate_expire_record(const struct gate_view *v, uint32_t record, uint32_t gate, uint32_t count); /* DONE, WAKE, AGAIN */
-enum gate_next gate_expire(const struct gate_view *v, uint32_t gate, uint32_t owner, uint32_t count);         /* DONE: the agent has it; AGAIN: begin with gate_session_owner() */
+/* DONE, WAKE, AGAIN */
+enum gate_next gate_expire_record(const struct gate_view *v, uint32_t record, uint32_t gate, uint32_t count);
+/* DONE: the agent has it; AGAIN: begin with gate_session_owner() */
+enum gate_next gate_expire(const struct gate_view *v, uint32_t gate, uint32_t owner, uint32_t count);
 
 /* Cuts a broken queue off a gate that the agent owns; then gate_repair_record() sends every waiter to enter it
  * again. The gate is opened only afterwards. */
-enum gate_next gate_repair_queue(const struct gate_view *v, uint32_t gate, uint32_t *ret_count);              /* DONE, AGAIN, LOST */
-enum gate_next gate_repair_record(const struct gate_view *v, uint32_t record, uint32_t gate, uint32_t count); /* DONE, WAKE, AGAIN */
+enum gate_next gate_repair_queue(const struct gate_view *v, uint32_t gate, uint32_t *ret_count); /* DONE, AGAIN, LOST */
+/* DONE, WAKE, AGAIN */
+enum gate_next gate_repair_record(const struct gate_view *v, uint32_t record, uint32_t gate, uint32_t count);
 
 #endif

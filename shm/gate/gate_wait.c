@@ -53,7 +53,8 @@ static int sleep_on(const struct gate_view *v, const struct gate_place *p, const
 	/* After the bell was read: a cancel changes its word, then rings. */
 	int rc = over(wait_limit, &until_ns);
 
-	if (rc == 0 && interrupt_futex_wait(&v->records[p->record].bell, p->value, until_ns, wait_limit->interrupted) == -ETIMEDOUT)
+	if (rc == 0 && interrupt_futex_wait(&v->records[p->record].bell, p->value, until_ns, wait_limit->interrupted) ==
+			       -ETIMEDOUT)
 		rc = until_ns == wait_limit->deadline_ns ? -ETIMEDOUT : GATE_WAIT_LOOK;
 	return rc;
 }
@@ -67,16 +68,11 @@ static int arrive(const struct gate_view *v, struct gate_place *p)
 	while (next == GATE_AGAIN);
 	p->stands = next == GATE_WAITS || next == GATE_TELL;
 	switch (next) {
-	case GATE_MINE:
-		return 0;
-	case GATE_TELL:
-		return GATE_WAIT_TELL;
-	case GATE_BUSY:
-		return -EBUSY;
-	case GATE_LOST:
-		return -ESTALE;
-	default:
-		return 0;
+	case GATE_MINE: return 0;
+	case GATE_TELL: return GATE_WAIT_TELL;
+	case GATE_BUSY: return -EBUSY;
+	case GATE_LOST: return -ESTALE;
+	default: return 0;
 	}
 }
 
@@ -102,22 +98,12 @@ int gate_wait(const struct gate_view *v, struct gate_place *p, const struct gate
 		}
 		int rc = 0;
 		switch (gate_look(v, p, sleep)) {
-		case GATE_MINE:
-			p->stands = false;
-			return 0;
-		case GATE_SPIN:
-			sleep = !spin(v, p);
-			break;
-		case GATE_SLEEP:
-			rc = sleep_on(v, p, wait_limit);
-			break;
-		case GATE_ARRIVE:
-			p->stands = false;
-			break;
-		case GATE_LOST:
-			return -ESTALE;
-		default:
-			break;
+		case GATE_MINE: p->stands = false; return 0;
+		case GATE_SPIN: sleep = !spin(v, p); break;
+		case GATE_SLEEP: rc = sleep_on(v, p, wait_limit); break;
+		case GATE_ARRIVE: p->stands = false; break;
+		case GATE_LOST: return -ESTALE;
+		default: break;
 		}
 		if (rc > 0)
 			return rc;
@@ -141,12 +127,9 @@ int gate_pass_on(const struct gate_view *v, uint32_t gate, uint32_t slot, uint32
 			gate_add_handed(v, gate, 1);
 			sys_futex_wake(&v->records[pass.record].bell, 1);
 			break;
-		case GATE_AGAIN:
-			break;
-		case GATE_TELL:
-			return GATE_WAIT_TELL;
-		case GATE_LOST:
-			return -ESTALE;
+		case GATE_AGAIN: break;
+		case GATE_TELL: return GATE_WAIT_TELL;
+		case GATE_LOST: return -ESTALE;
 		default:
 			if (pass.chosen && !counted)
 				gate_add_handed(v, gate, 1);

@@ -23,7 +23,8 @@ struct gate_wait_limit {
 };
 
 /* Returned by gate_wait() and gate_pass_on(), beside 0. */
-#define GATE_WAIT_TELL 1 /* the agent has this gate and must be told that somebody waits. gate_wait(): then call again */
+/* the agent has this gate and must be told that somebody waits. gate_wait(): then call again */
+#define GATE_WAIT_TELL 1
 #define GATE_WAIT_LOOK 2 /* a second has passed: check the session, then call again */
 
 /* Waits for a gate, or takes it if it is free. `p` as in gate.h, unchanged until this returns 0 or less:

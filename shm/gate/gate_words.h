@@ -21,15 +21,33 @@ static inline uint64_t state_word(uint32_t gen, enum gate_state state, uint32_t 
 	return (uint64_t)(gen & GEN_MASK) << 36 | (uint64_t)state << 32 | count;
 }
 
-static inline uint32_t gen_of(uint64_t state) { return (uint32_t)(state >> 36); }
-static inline uint32_t count_of(uint64_t state) { return (uint32_t)state; }
+static inline uint32_t gen_of(uint64_t state)
+{
+	return (uint32_t)(state >> 36);
+}
+static inline uint32_t count_of(uint64_t state)
+{
+	return (uint32_t)state;
+}
 
-static inline uint64_t link_to(uint32_t record, uint64_t state) { return (uint64_t)gen_of(state) << 32 | record; }
-static inline uint32_t link_record(uint64_t link) { return (uint32_t)link; }
-static inline uint32_t link_gen(uint64_t link) { return (uint32_t)(link >> 32); }
+static inline uint64_t link_to(uint32_t record, uint64_t state)
+{
+	return (uint64_t)gen_of(state) << 32 | record;
+}
+static inline uint32_t link_record(uint64_t link)
+{
+	return (uint32_t)link;
+}
+static inline uint32_t link_gen(uint64_t link)
+{
+	return (uint32_t)(link >> 32);
+}
 
 /* Counts wrap. */
-static inline bool count_before(uint32_t a, uint32_t b) { return (int32_t)(a - b) < 0; }
+static inline bool count_before(uint32_t a, uint32_t b)
+{
+	return (int32_t)(a - b) < 0;
+}
 
 static inline struct gate *gate_at(const struct gate_view *v, uint32_t i)
 {
@@ -69,9 +87,7 @@ struct standing {
 	uint64_t state;
 };
 
-enum link { LINK_END,
-	    LINK_ON,
-	    LINK_BROKEN };
+enum link { LINK_END, LINK_ON, LINK_BROKEN };
 
 static inline enum link follow(const struct gate_view *v, uint64_t link, struct standing *ret)
 {

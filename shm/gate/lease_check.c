@@ -15,7 +15,8 @@ int lease_check_clocks(const struct tables *t, uint64_t incarnation, uint64_t ma
 	uint64_t deadline_ns = atom_load_acquire(&t->deadline_ns);
 	int rc = lease_check(t, incarnation, margin_ns);
 
-	if (rc == 0 && (deadline_ns == NEVER || lease_is_far(deadline_ns, gap_ns, margin_ns, now_ns, second * NS_PER_S)))
+	if (rc == 0 &&
+	    (deadline_ns == NEVER || lease_is_far(deadline_ns, gap_ns, margin_ns, now_ns, second * NS_PER_S)))
 		atom_store_relaxed(agreed, second);
 	return rc;
 }

@@ -28,13 +28,13 @@
 #define LEASE_SECOND_NS (NS_PER_S + 2 * LEASE_GAP_NS)
 
 /* `quorum` in the tables. Older libraries only compare it with 0. */
-enum { QUORUM_NONE,
-       QUORUM_STANDS,
-       QUORUM_LEADERLESS }; /* no leader for longer than an election takes: nothing is granted */
+enum {
+	QUORUM_NONE,
+	QUORUM_STANDS,
+	QUORUM_LEADERLESS
+}; /* no leader for longer than an election takes: nothing is granted */
 
-enum lease_verdict { LEASE_VALID,
-		     LEASE_ENDED,
-		     LEASE_ASK_BOOT }; /* the exact clock decides */
+enum lease_verdict { LEASE_VALID, LEASE_ENDED, LEASE_ASK_BOOT }; /* the exact clock decides */
 
 /* So near to the deadline the exact clock decides. */
 static inline uint64_t lease_margin_ns(uint64_t lease_ns)
@@ -43,7 +43,8 @@ static inline uint64_t lease_margin_ns(uint64_t lease_ns)
 }
 
 /* What the two cheap clocks say. */
-static inline enum lease_verdict lease_judge(uint64_t deadline_ns, uint64_t gap_ns, uint64_t margin_ns, uint64_t now_ns, uint64_t real_ns)
+static inline enum lease_verdict lease_judge(uint64_t deadline_ns, uint64_t gap_ns, uint64_t margin_ns, uint64_t now_ns,
+					     uint64_t real_ns)
 {
 	uint64_t moved = real_ns - now_ns - gap_ns; /* goes round below 0 */
 
@@ -72,7 +73,8 @@ static inline uint64_t lease_second(void)
 }
 
 /* Whether the deadline is so far away that a clock in seconds is enough. false: lease_judge() decides. */
-static inline bool lease_is_far(uint64_t deadline_ns, uint64_t gap_ns, uint64_t margin_ns, uint64_t now_ns, uint64_t second_ns)
+static inline bool lease_is_far(uint64_t deadline_ns, uint64_t gap_ns, uint64_t margin_ns, uint64_t now_ns,
+				uint64_t second_ns)
 {
 	return deadline_ns > now_ns && deadline_ns - now_ns > margin_ns + LEASE_SECOND_NS &&
 	       now_ns + gap_ns + LEASE_GAP_NS - second_ns < LEASE_SECOND_NS; /* goes round below 0 */
@@ -139,7 +141,8 @@ static inline void lease_publish(struct tables *t, uint64_t deadline_ns, uint64_
  * CLOCK_REALTIME was set back since the last renewal, an ended lease may pass. */
 static inline bool lease_valid_by_second(const struct tables *t, uint64_t incarnation, uint64_t second)
 {
-	return second < atom_load_acquire(&t->glance_s) && atom_load_acquire(&t->incarnation) == incarnation; /* last: it tells whose lease was read */
+	/* last: it tells whose lease was read */
+	return second < atom_load_acquire(&t->glance_s) && atom_load_acquire(&t->incarnation) == incarnation;
 }
 
 /* As lease_check(), and notes in *agreed the second in which the clocks were found to agree with the gap published. */
@@ -150,7 +153,8 @@ int lease_check_clocks(const struct tables *t, uint64_t incarnation, uint64_t ma
  * session. A clock that was set back can hide the end of the lease only while it shows the agreed second again: for
  * less than a second. Tokens protect against that, as they do when a process is stopped right after any check.
  * lease_check(), and so paxshm_lock_check(), always reads both clocks. */
-static inline bool lease_valid_at_once(const struct tables *t, uint64_t incarnation, uint64_t second, const uint64_t *agreed)
+static inline bool lease_valid_at_once(const struct tables *t, uint64_t incarnation, uint64_t second,
+				       const uint64_t *agreed)
 {
 	return second == atom_load_relaxed(agreed) && lease_valid_by_second(t, incarnation, second);
 }
@@ -158,7 +162,8 @@ static inline bool lease_valid_at_once(const struct tables *t, uint64_t incarnat
 /* The second as CLOCK_MONOTONIC, for display: never late, and up to a second early when no agent is running. */
 static inline uint64_t lease_about_ns(const struct tables *t, uint64_t second)
 {
-	uint64_t by_second_ns = second * NS_PER_S - atom_load_relaxed(&t->clock_gap_ns), by_agent_ns = atom_load_relaxed(&t->clock_ns);
+	uint64_t by_second_ns = second * NS_PER_S - atom_load_relaxed(&t->clock_gap_ns),
+		 by_agent_ns = atom_load_relaxed(&t->clock_ns);
 
 	return MAX(by_second_ns, by_agent_ns);
 }

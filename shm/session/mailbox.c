@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mailbox: the letters in a mailbox: a ring of bytes in which no letter is split. An empty one begins anew at its start,
- * so a mailbox that is read in time uses one page.
+ * mailbox: the letters in a mailbox: a ring of bytes in which no letter is split. An empty one begins anew at its
+ * start, so a mailbox that is read in time uses one page.
  */
 #include "shm/session/mailbox.h"
 
@@ -65,7 +65,8 @@ bool mailbox_take(struct mailbox *m, struct stored_message *ret)
 	if (atom_load_acquire(&m->put) == taken) /* pairs with mailbox_put() */
 		return false;
 	uint32_t next = MUTANT(MAILBOX_NEWEST_FIRST) ? atom_load_relaxed(&m->put) - 1 : taken;
-	const struct stored_message *stored = (const struct stored_message *)(m->storage + m->slots[next % MAILBOX_SLOTS].at);
+	const struct stored_message *stored =
+		(const struct stored_message *)(m->storage + m->slots[next % MAILBOX_SLOTS].at);
 
 	if (MUTANT(MAILBOX_NEWEST_FIRST))
 		m->slots[next % MAILBOX_SLOTS] = m->slots[taken % MAILBOX_SLOTS];

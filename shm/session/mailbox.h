@@ -4,9 +4,9 @@
  *
  *   struct session_rings | struct mailbox: messages under way, letters that wait, replies
  *
- * A session posts a message through its request ring (struct message_request). Its agent, or that of the receiver's host,
- * copies it into the receiver's mailbox; a reply comes back into the place of the call that it answers. All state of a
- * message is in these segments, which outlive the agent.
+ * A session posts a message through its request ring (struct message_request). Its agent, or that of the receiver's
+ * host, copies it into the receiver's mailbox; a reply comes back into the place of the call that it answers. All state
+ * of a message is in these segments, which outlive the agent.
  *
  * A message has a place at its sender until it is answered. The state of the place and the number of the message are
  * one word, so nothing that comes late can touch the next message there:
@@ -16,8 +16,8 @@
  * SENT: to another host. DELIVERED: only a call, which waits for its reply. The next agent finds a message in TAKEN if
  * the last one died with it: it may be delivered, so it is never sent again.
  *
- * A batch is several messages to one address that travel as one: its bytes are theirs, each behind its length. It begins
- * in POSTED_BATCH, which an agent without batches leaves alone.
+ * A batch is several messages to one address that travel as one: its bytes are theirs, each behind its length. It
+ * begins in POSTED_BATCH, which an agent without batches leaves alone.
  *
  * The agent writes here and does not trust what it reads: a program can only spoil its own mail. The pages behind
  * `letters` are taken when they are first needed.
@@ -31,11 +31,11 @@
 #include "shm/atom.h"
 #include "shm/layout.h"
 
-#define MESSAGE_BYTES 4096u            /* of one message */
-#define MESSAGE_CALLS 64u              /* messages of one session that may be under way at once */
-#define MESSAGE_BATCH 64u              /* messages of one batch */
-#define MAILBOX_EACH_USER 256u              /* letters of one user that wait in a mailbox */
-#define MAILBOX_SLOTS 512u              /* of all users */
+#define MESSAGE_BYTES 4096u          /* of one message */
+#define MESSAGE_CALLS 64u            /* messages of one session that may be under way at once */
+#define MESSAGE_BATCH 64u            /* messages of one batch */
+#define MAILBOX_EACH_USER 256u       /* letters of one user that wait in a mailbox */
+#define MAILBOX_SLOTS 512u           /* of all users */
 #define MAILBOX_BYTES (1536u * 1024) /* bytes of them */
 
 /* ---- shared memory ---- */
@@ -56,13 +56,15 @@ struct message_bell {
 	uint32_t sleepers; /* threads that wait for that */
 };
 
-enum message_state { MESSAGE_FREE,
-		  MESSAGE_POSTED,
-		  MESSAGE_TAKEN,
-		  MESSAGE_SENT,
-		  MESSAGE_DELIVERED,
-		  MESSAGE_ANSWERED,
-		  MESSAGE_POSTED_BATCH };
+enum message_state {
+	MESSAGE_FREE,
+	MESSAGE_POSTED,
+	MESSAGE_TAKEN,
+	MESSAGE_SENT,
+	MESSAGE_DELIVERED,
+	MESSAGE_ANSWERED,
+	MESSAGE_POSTED_BATCH
+};
 
 struct message_place {
 	uint64_t word; /* message_word(): atomic */
@@ -77,7 +79,7 @@ struct message_place {
 	uint32_t spare[4];
 };
 
-struct message_slot {    /* of a letter that waits */
+struct message_slot { /* of a letter that waits */
 	uint32_t at;  /* its offset in `letters` */
 	uint32_t uid; /* who sent it */
 };
@@ -117,9 +119,11 @@ struct message_request {
 
 #define MESSAGE_REQUEST_HEAD offsetof(struct message_request, bytes)
 
-enum message_to { MESSAGE_TO_HOLDER = 1, /* of the lock that is the request's key */
-	       MESSAGE_TO_PROCESS,
-	       MESSAGE_TO_CALLER }; /* a reply */
+enum message_to {
+	MESSAGE_TO_HOLDER = 1, /* of the lock that is the request's key */
+	MESSAGE_TO_PROCESS,
+	MESSAGE_TO_CALLER
+}; /* a reply */
 
 /* The errors with which a receiver may end a call. No other one says that the message was delivered. */
 static inline bool message_is_reply_error(int error)

@@ -200,26 +200,18 @@ const char *ring_request_check(const struct ring_request *q)
 	if (!more_fits(q))
 		return "more or fewer bytes than belong to such a request";
 	switch (q->op) {
-	case REQUEST_ACQUIRE:
-		return acquire_check(q);
+	case REQUEST_ACQUIRE: return acquire_check(q);
 	case REQUEST_RELEASE:
 		return q->flags ? "release: unknown flags" : NULL; /* the claim is the agent's to look up */
-	case REQUEST_CANCEL:
-		return cancel_check(q);
-	case REQUEST_HOLDER:
-		return holder_check(q);
-	case REQUEST_CLOSE:
-		return q->flags ? "close: unknown flags" : NULL;
-	case REQUEST_LEAD:
-		return q->flags ? "lead: unknown flags" : NULL; /* the host is the agent's to look up */
-	case REQUEST_GATE:
-		return q->flags ? "gate: unknown flags" : NULL; /* as is the gate */
+	case REQUEST_CANCEL: return cancel_check(q);
+	case REQUEST_HOLDER: return holder_check(q);
+	case REQUEST_CLOSE: return q->flags ? "close: unknown flags" : NULL;
+	case REQUEST_LEAD: return q->flags ? "lead: unknown flags" : NULL; /* the host is the agent's to look up */
+	case REQUEST_GATE: return q->flags ? "gate: unknown flags" : NULL; /* as is the gate */
 	case REQUEST_REPORT:
 	case REQUEST_WATCH:
-	case REQUEST_STOP:
-		return name_check(q);
-	default:
-		return "no such request";
+	case REQUEST_STOP: return name_check(q);
+	default: return "no such request";
 	}
 }
 

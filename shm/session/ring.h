@@ -48,7 +48,8 @@ bool ring_take(struct session_rings *r, struct ring_completion *ret);
  * of range). The copy is checked by ring_request_check. */
 int ring_peek(const struct session_rings *r, uint32_t head, struct ring_request *ret);
 
-/* Copies the bytes that belong to the request at `head`, `more` slots of them: 0, or -EPROTO: the session did not write so many. */
+/* Copies the bytes that belong to the request at `head`, `more` slots of them: 0, or -EPROTO: the session did not write
+ * so many. */
 int ring_peek_bytes(const struct session_rings *r, uint32_t head, uint8_t more, void *ret);
 
 /* NULL, or what is wrong with a copied request. */

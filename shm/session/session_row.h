@@ -28,13 +28,14 @@ static inline void session_row_write(struct session_row *row, const struct sessi
 }
 
 /* false: no process has it, or it is being written. */
-static inline __attribute__((always_inline)) bool session_row_read(const struct session_row *row, struct session_row *ret)
+static inline __attribute__((always_inline)) bool session_row_read(const struct session_row *row,
+								   struct session_row *ret)
 {
 	const uint64_t *from = (const uint64_t *)row;
 	uint64_t seen[SESSION_ROW_WORDS], moved = 0;
 
-	/* Unrolled, so that the words stay in registers. Stored by 8 bytes and loaded by 16, they would hold up the processor
-	 * until all loads before them are done, and lookups in a row would not overlap. */
+	/* Unrolled, so that the words stay in registers. Stored by 8 bytes and loaded by 16, they would hold up the
+	 * processor until all loads before them are done, and lookups in a row would not overlap. */
 #pragma GCC unroll 4
 	for (unsigned i = 0; i < SESSION_ROW_WORDS; i++)
 		seen[i] = atom_load_acquire(&from[i]);

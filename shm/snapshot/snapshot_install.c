@@ -102,15 +102,17 @@ uint64_t snapshot_slot(const struct tables *t, const void *bytes, uint64_t len)
 
 /* ---- bites: of the records 1 .. `of` of a stage the next; true: that was the last ---- */
 
-enum { ROWS,
-       OLD_ROWS,
-       CELLS,
-       WAITS,
-       BUCKETS,
-       CHAINS,
-       PUBLISHED, /* of names alone, as the next */
-       ADDRESSES,
-       DONE };
+enum {
+	ROWS,
+	OLD_ROWS,
+	CELLS,
+	WAITS,
+	BUCKETS,
+	CHAINS,
+	PUBLISHED, /* of names alone, as the next */
+	ADDRESSES,
+	DONE
+};
 
 #define BUCKETS_A_RECORD 4u /* emptied in the time of a record */
 
@@ -122,7 +124,8 @@ static void begin_table(struct snapshot_install *i, struct tables *t, const stru
 	i->stage = i->at = 0;
 }
 
-/* Where there are none, the bytes say nothing of them: a table as the era began with, and the hosts that the locks know. */
+/* Where there are none, the bytes say nothing of them: a table as the era began with, and the hosts that the locks
+ * know. */
 static void begin_names(struct snapshot_install *i, struct names *n)
 {
 	atom_store_seq_cst(&n->table.ready, 0);
@@ -186,7 +189,9 @@ static void install_one(struct snapshot_install *i, uint32_t at)
 		break;
 	case CHAINS: table_rebuild_row(i->t, at); break;
 	case PUBLISHED: published_install_row(tables_names(i->locks), published, at); break;
-	case ADDRESSES: published_install_address(tables_names(i->locks), published, published->extent.addresses + 1 - at); break;
+	case ADDRESSES:
+		published_install_address(tables_names(i->locks), published, published->extent.addresses + 1 - at);
+		break;
 	}
 }
 

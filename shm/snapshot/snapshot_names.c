@@ -43,7 +43,8 @@ static void put_row(struct writer *w, const struct name_row *row)
 
 struct name_row published_row(const struct published_view *v, uint32_t i)
 {
-	struct reader r = reader_on(v->bytes + v->extent.rows_at + (uint64_t)(i - 1) * PUBLISHED_BYTES, PUBLISHED_BYTES);
+	struct reader r =
+		reader_on(v->bytes + v->extent.rows_at + (uint64_t)(i - 1) * PUBLISHED_BYTES, PUBLISHED_BYTES);
 	struct name_row row = { .delegation = get_u64(&r) };
 
 	row.token = get_u64(&r);
@@ -63,7 +64,8 @@ struct name_row published_row(const struct published_view *v, uint32_t i)
 
 struct address_record published_address(const struct published_view *v, uint32_t i)
 {
-	struct reader r = reader_on(v->bytes + v->extent.addresses_at + (uint64_t)(i - 1) * ADDRESS_BYTES, ADDRESS_BYTES);
+	struct reader r =
+		reader_on(v->bytes + v->extent.addresses_at + (uint64_t)(i - 1) * ADDRESS_BYTES, ADDRESS_BYTES);
 	struct address_record a = { .owner = get_u32(&r) };
 
 	a.next = get_u32(&r);
@@ -71,7 +73,8 @@ struct address_record published_address(const struct published_view *v, uint32_t
 	return a;
 }
 
-const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len, struct published_view *ret)
+const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len,
+			   struct published_view *ret)
 {
 	struct reader r = reader_on(bytes, len);
 	uint32_t addresses = get_u32(&r);
@@ -98,7 +101,8 @@ static bool not_yet_written(struct published_copy *c, uint64_t record)
 
 static void keep_address(struct published_copy *c, uint32_t i, const struct address_record *a)
 {
-	struct writer w = writer_on(c->bytes + c->extent.addresses_at + (uint64_t)(i - 1) * ADDRESS_BYTES, ADDRESS_BYTES);
+	struct writer w =
+		writer_on(c->bytes + c->extent.addresses_at + (uint64_t)(i - 1) * ADDRESS_BYTES, ADDRESS_BYTES);
 
 	if (!not_yet_written(c, (uint64_t)c->extent.rows + i - 1))
 		return;
@@ -110,7 +114,8 @@ static void keep_address(struct published_copy *c, uint32_t i, const struct addr
 static bool keep_row(struct published_copy *c, uint32_t i)
 {
 	const struct name_row *row = names_published(c->names, i);
-	struct writer w = writer_on(c->bytes + c->extent.rows_at + (uint64_t)(i - 1) * PUBLISHED_BYTES, PUBLISHED_BYTES);
+	struct writer w =
+		writer_on(c->bytes + c->extent.rows_at + (uint64_t)(i - 1) * PUBLISHED_BYTES, PUBLISHED_BYTES);
 
 	if (!not_yet_written(c, i - 1))
 		return false;
@@ -124,11 +129,14 @@ static bool keep_row(struct published_copy *c, uint32_t i)
 	return true;
 }
 
-void published_copy_begin(struct published_copy *c, const struct names *n, const struct published_extent *e, unsigned char *bytes, uint64_t *marks)
+void published_copy_begin(struct published_copy *c, const struct names *n, const struct published_extent *e,
+			  unsigned char *bytes, uint64_t *marks)
 {
 	struct writer w = writer_on(bytes, PUBLISHED_HEAD_BYTES);
 
-	*c = (struct published_copy){ .names = n, .bytes = bytes, .marks = marks, .extent = *e, .hash = SNAPSHOT_MAGIC };
+	*c = (struct published_copy){
+		.names = n, .bytes = bytes, .marks = marks, .extent = *e, .hash = SNAPSHOT_MAGIC
+	};
 	memset(marks, 0, 8 * published_marks_words(e));
 	put_u32(&w, e->addresses);
 	put_u32(&w, n->addresses_used);
@@ -143,7 +151,8 @@ uint64_t published_copy_more(struct published_copy *c, uint64_t bytes)
 	for (; c->final < e->addresses_at && c->final < until; c->final += PUBLISHED_BYTES)
 		keep_row(c, (uint32_t)((c->final - e->rows_at) / PUBLISHED_BYTES) + 1);
 	for (; c->final >= e->addresses_at && c->final < e->hash_at && c->final < until; c->final += ADDRESS_BYTES)
-		keep_address(c, (uint32_t)((c->final - e->addresses_at) / ADDRESS_BYTES) + 1, &(const struct address_record){ 0 });
+		keep_address(c, (uint32_t)((c->final - e->addresses_at) / ADDRESS_BYTES) + 1,
+			     &(const struct address_record){ 0 });
 	c->hash = snapshot_hash_on(c->hash, c->bytes, &c->hashed, c->final, e->hash_at);
 	if (c->final == e->hash_at) {
 		struct writer w = writer_on(c->bytes + e->hash_at, HASH_BYTES);
@@ -166,9 +175,7 @@ bool published_copy_before(struct published_copy *c, const void *at)
 
 /* ---- looking at one ---- */
 
-enum { HASH,
-       ROWS,
-       ADDRESSES };
+enum { HASH, ROWS, ADDRESSES };
 
 static bool zeros(const void *at, size_t len)
 {
@@ -239,7 +246,8 @@ static const char *hash_one(struct published_check *c, const struct published_vi
 	struct reader found = reader_on(v->bytes + v->extent.hash_at, HASH_BYTES);
 	uint64_t hash_at = v->extent.hash_at;
 
-	c->hash = snapshot_hash_on(c->hash, v->bytes, &c->done, c->done + MIN(hash_at - c->done, (uint64_t)HASH_PIECE), hash_at);
+	c->hash = snapshot_hash_on(c->hash, v->bytes, &c->done, c->done + MIN(hash_at - c->done, (uint64_t)HASH_PIECE),
+				   hash_at);
 	if (c->done < hash_at)
 		return NULL;
 	enter(c, ROWS);
@@ -327,7 +335,8 @@ uint64_t published_hash(const struct names *n, uint64_t h)
 		row.address = 0;
 		put_row(&w, &row);
 		h = hash_bytes(h, bytes, w.len);
-		for (uint32_t done = 0; done < row.address_len && at && at <= n->n_addresses; done += ADDRESS_CELL_BYTES) {
+		for (uint32_t done = 0; done < row.address_len && at && at <= n->n_addresses;
+		     done += ADDRESS_CELL_BYTES) {
 			h = hash_bytes(h, names_address(n, at)->bytes, ADDRESS_CELL_BYTES);
 			at = (uint32_t)names_address(n, at)->next;
 		}

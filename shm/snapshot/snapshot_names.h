@@ -3,9 +3,9 @@
  * snapshot_names: the last part of a snapshot: what is published beside the rows of the names' table, and the cells of
  * the addresses. It is written, verified and installed in bites, as the tables before it are. For snapshot*.c alone.
  *
- * Bytes: how many address cells there are and are in use, a record for each row, one for each cell, and a hash. A row is
- * written down with its address: address cells change only after their row was saved, so a cell that no row had was free.
- * Free cells are zeros: which is taken next is each host's own matter.
+ * Bytes: how many address cells there are and are in use, a record for each row, one for each cell, and a hash. A row
+ * is written down with its address: address cells change only after their row was saved, so a cell that no row had was
+ * free. Free cells are zeros: which is taken next is each host's own matter.
  *
  * Pure.
  */
@@ -28,18 +28,21 @@ struct published_extent published_extent(uint32_t rows, uint32_t addresses);
 uint64_t published_marks_words(const struct published_extent *e);
 
 /* NULL, or what is wrong. The part has `len` bytes, and fills them. */
-const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len, struct published_view *ret);
+const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len,
+			   struct published_view *ret);
 
 /* Rows and addresses 1 .. as in the table. */
 struct name_row published_row(const struct published_view *v, uint32_t i);
 struct address_record published_address(const struct published_view *v, uint32_t i);
 
-void published_copy_begin(struct published_copy *c, const struct names *n, const struct published_extent *e, unsigned char *bytes, uint64_t *marks);
+void published_copy_begin(struct published_copy *c, const struct names *n, const struct published_extent *e,
+			  unsigned char *bytes, uint64_t *marks);
 uint64_t published_copy_more(struct published_copy *c, uint64_t bytes);
 bool published_copy_before(struct published_copy *c, const void *at);
 
 void published_check_begin(struct published_check *c);
-/* Looks at one record, or some bytes of the hash, of names that stand in a verified table. *ret_done: that was the last. */
+/* Looks at one record, or some bytes of the hash, of names that stand in a verified table. *ret_done: that was the
+ * last. */
 const char *published_check_one(struct published_check *c, const struct snapshot_parts *parts, bool *ret_done);
 
 /* One record each; addresses from the last to the first. The counts at the begin. */

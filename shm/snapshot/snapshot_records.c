@@ -8,7 +8,9 @@ _Static_assert(sizeof(struct agreed) == 6 * 8 + 4 + 12 * 4 + 4, "every field is 
 
 struct table_extent table_extent(uint32_t hosts, const struct agreed *a)
 {
-	struct table_extent e = { .hosts = hosts, .rows = a->rows_high, .cells = a->cells_high, .waits = a->waits_high };
+	struct table_extent e = {
+		.hosts = hosts, .rows = a->rows_high, .cells = a->cells_high, .waits = a->waits_high
+	};
 
 	e.hosts_at = HEAD_BYTES + AGREED_BYTES;
 	e.rows_at = e.hosts_at + (uint64_t)hosts * HOST_BYTES;
@@ -217,7 +219,8 @@ const char *snapshot_open_parts(const struct tables *t, const void *bytes, uint6
 		wrong = "names where there never was one";
 	if (wrong)
 		return wrong;
-	return published_open(names, ret->names.extent.rows, at + ret->names.extent.len, len - ret->names.extent.len, &ret->published);
+	return published_open(names, ret->names.extent.rows, at + ret->names.extent.len, len - ret->names.extent.len,
+			      &ret->published);
 }
 
 struct host_record snapshot_host(const struct snapshot_view *v, uint32_t i)

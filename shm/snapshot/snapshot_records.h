@@ -26,7 +26,8 @@
 #define CELL_BYTES (2 * 4 + KEY_CELL)
 #define WAIT_BYTES (2 * 4 + 2 + 1 + 3 * 8)
 #define HASH_BYTES 8
-#define HASH_PIECE 4096u /* hashed one after the other, each with the hash so far as its seed: so that it can be done in bites */
+/* hashed one after the other, each with the hash so far as its seed: so that it can be done in bites */
+#define HASH_PIECE 4096u
 
 #define KEY_PADDED (KEY_INLINE + KEY_CELLS * KEY_CELL)
 

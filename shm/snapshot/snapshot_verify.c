@@ -15,7 +15,9 @@ static const char *check_numbers(const struct agreed *a)
 {
 	if (a->applied_part)
 		return "it was made in the midst of a slot";
-	return a->applied > COUNT_MAX || a->token_floor > COUNT_MAX || a->delegations > COUNT_MAX ? "numbers out of range" : NULL;
+	return a->applied > COUNT_MAX || a->token_floor > COUNT_MAX || a->delegations > COUNT_MAX
+		       ? "numbers out of range"
+		       : NULL;
 }
 
 static const char *check_hosts(const struct tables *t, const struct snapshot_view *v)
@@ -141,7 +143,9 @@ static const char *check_died(const struct row_record *r)
 {
 	const struct lock_value *v = &r->value;
 
-	return v->host || v->incarnation || v->mode || v->waiting || v->holders || v->holder || v->flags != LOCK_DIED ? "a died row with an owner" : NULL;
+	return v->host || v->incarnation || v->mode || v->waiting || v->holders || v->holder || v->flags != LOCK_DIED
+		       ? "a died row with an owner"
+		       : NULL;
 }
 
 /* One host in EX, or some that share it. */
@@ -177,7 +181,8 @@ static const char *check_row(const struct tables *t, const struct snapshot_view 
 	wrong = check_holding(t, value);
 	if (wrong)
 		return wrong;
-	if ((uint32_t)value->waiting + value->holders > v->agreed.waits_used || (uint32_t)value->waiting + value->holders >= t->n_hosts)
+	if ((uint32_t)value->waiting + value->holders > v->agreed.waits_used ||
+	    (uint32_t)value->waiting + value->holders >= t->n_hosts)
 		return "more waiting than there are entries";
 	wrong = check_queue(t, v, row, r, &seen);
 	return wrong ? wrong : check_holders(t, v, row, r, &seen);
@@ -209,14 +214,7 @@ static bool wait_step(const struct snapshot_view *v, uint32_t i, uint32_t *ret_n
 
 /* ---- in bites ---- */
 
-enum { HASH,
-       HOSTS,
-       ROWS,
-       DIED,
-       FREE_ROWS,
-       FREE_CELLS,
-       FREE_WAITS,
-       DONE };
+enum { HASH, HOSTS, ROWS, DIED, FREE_ROWS, FREE_CELLS, FREE_WAITS, DONE };
 
 #define RECORD_BYTES 64u /* hashed in the time of a record, about */
 
@@ -224,7 +222,11 @@ enum { HASH,
 static void enter(struct table_check *c, unsigned stage)
 {
 	const struct agreed *a = &c->view.agreed;
-	const uint32_t heads[DONE] = { [ROWS] = 1, [DIED] = a->died_head, [FREE_ROWS] = a->rows_free, [FREE_CELLS] = a->cells_free, [FREE_WAITS] = a->waits_free };
+	const uint32_t heads[DONE] = { [ROWS] = 1,
+				       [DIED] = a->died_head,
+				       [FREE_ROWS] = a->rows_free,
+				       [FREE_CELLS] = a->cells_free,
+				       [FREE_WAITS] = a->waits_free };
 
 	c->stage = stage;
 	c->at = stage < DONE ? heads[stage] : 0;
@@ -235,7 +237,8 @@ static void enter(struct table_check *c, unsigned stage)
 static const char *hash_more(struct table_check *c, uint32_t *records)
 {
 	const struct snapshot_view *v = &c->view;
-	uint64_t hash_at = v->extent.hash_at, n = MIN((uint64_t)*records * RECORD_BYTES + HASH_PIECE, hash_at - c->done);
+	uint64_t hash_at = v->extent.hash_at,
+		 n = MIN((uint64_t)*records * RECORD_BYTES + HASH_PIECE, hash_at - c->done);
 
 	*records = 0;
 	c->hash = snapshot_hash_on(c->hash, v->bytes, &c->done, c->done + n, hash_at);
@@ -264,7 +267,8 @@ static const char *row_more(struct table_check *c, uint32_t *records)
 
 	if (c->at > v->extent.rows) {
 		enter(c, DIED);
-		return c->used == a->rows_used && c->cells == a->cells_used && c->waits == a->waits_used && c->died == a->died_count
+		return c->used == a->rows_used && c->cells == a->cells_used && c->waits == a->waits_used &&
+				       c->died == a->died_count
 			       ? NULL
 			       : "counts that do not fit the rows";
 	}
@@ -357,7 +361,8 @@ static const char *check_same_hosts(const struct snapshot_parts *parts)
 	for (uint32_t i = 0; i < parts->locks.extent.hosts; i++) {
 		struct host_record a = snapshot_host(&parts->locks, i), b = snapshot_host(&parts->names, i);
 
-		if (a.host != b.host || a.incarnation != b.incarnation || a.nonce != b.nonce || a.down != b.down || b.last_number)
+		if (a.host != b.host || a.incarnation != b.incarnation || a.nonce != b.nonce || a.down != b.down ||
+		    b.last_number)
 			return "other hosts have names than locks";
 	}
 	return NULL;

@@ -22,7 +22,8 @@ static uint64_t marks_words(const struct table_extent *e)
 
 static uint64_t room(const struct snapshot_extent *e)
 {
-	return align_up(e->len, 8) + 8 * (marks_words(&e->locks) + marks_words(&e->names) + published_marks_words(&e->published));
+	return align_up(e->len, 8) +
+	       8 * (marks_words(&e->locks) + marks_words(&e->names) + published_marks_words(&e->published));
 }
 
 static struct snapshot_extent extent_now(const struct tables *t)
@@ -239,7 +240,8 @@ static void put_head(struct writer *w, const struct tables *t, uint32_t hosts, c
 	snapshot_put_agreed(w, a);
 }
 
-static void table_copy_begin(struct table_copy *c, const struct tables *t, const struct table_extent *e, unsigned char *bytes, uint64_t *marks)
+static void table_copy_begin(struct table_copy *c, const struct tables *t, const struct table_extent *e,
+			     unsigned char *bytes, uint64_t *marks)
 {
 	struct writer w = writer_on(bytes, e->rows_at);
 
@@ -270,7 +272,8 @@ void snapshot_copy_begin(struct snapshot_copy *c, const struct tables *t, void *
 		return;
 	marks += marks_words(&e.locks);
 	table_copy_begin(&c->names, &n->table, &e.names, bytes + e.locks.len, marks);
-	published_copy_begin(&c->published, n, &e.published, bytes + e.locks.len + e.names.len, marks + marks_words(&e.names));
+	published_copy_begin(&c->published, n, &e.published, bytes + e.locks.len + e.names.len,
+			     marks + marks_words(&e.names));
 }
 
 static uint32_t index_at(uint64_t at, uint64_t array_at, size_t size)

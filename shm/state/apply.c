@@ -17,8 +17,7 @@ static void apply_found(struct tables *t, struct undo *u, const struct command *
 	SET(u, t->agreed.history, c->found.history);
 }
 
-static void apply_host_up(struct tables *t, struct undo *u, const struct command *c, uint64_t slot,
-			  struct effects *ret)
+static void apply_host_up(struct tables *t, struct undo *u, const struct command *c, uint64_t slot, struct effects *ret)
 {
 	if (host_table_up(t, u, c->host, c->host_up.nonce, c->host_up.expected, c->host_up.heir_of, slot))
 		name_table_host_changed(tables_names(t), u, t, c->host);
@@ -43,31 +42,31 @@ void apply_leads(struct tables *t, struct undo *u, uint64_t ballot)
 static void apply_lock(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
 {
 	const struct lock_request q = { c->host, c->mode, c->flags & COMMAND_TRY, c->incarnation };
-	const struct lock_release r = { c->release.delegation, c->release.used, c->flags & COMMAND_DIED, c->release.next, c->release.next_life };
+	const struct lock_release r = { c->release.delegation, c->release.used, c->flags & COMMAND_DIED,
+					c->release.next, c->release.next_life };
 
 	switch (c->kind) {
-	case COMMAND_ACQUIRE:
-		ret->outcome = lock_table_acquire(t, u, &q, c->key, c->key_len, &ret->row);
-		break;
+	case COMMAND_ACQUIRE: ret->outcome = lock_table_acquire(t, u, &q, c->key, c->key_len, &ret->row); break;
 	case COMMAND_RELEASE:
 		ret->outcome = lock_table_release(t, u, c->host, c->key, c->key_len, &r, &ret->row);
 		break;
-	case COMMAND_CANCEL:
-		ret->outcome = lock_table_cancel(t, u, c->host, c->key, c->key_len, &ret->row);
-		break;
+	case COMMAND_CANCEL: ret->outcome = lock_table_cancel(t, u, c->host, c->key, c->key_len, &ret->row); break;
 	}
 }
 
 static void apply_name(struct names *n, struct undo *u, const struct command *c, struct effects *ret)
 {
 	const struct lock_request q = { c->host, c->mode, c->flags & COMMAND_TRY, c->incarnation };
-	const struct lock_release r = { .delegation = c->release.delegation, .used = c->release.used, .died = c->flags & COMMAND_DIED };
+	const struct lock_release r = { .delegation = c->release.delegation,
+					.used = c->release.used,
+					.died = c->flags & COMMAND_DIED };
 
 	switch (c->kind) {
 	case COMMAND_ACQUIRE:
 		ret->outcome = name_table_acquire(n, u, &q, c->key, c->key_len, &ret->row);
 		if (ret->outcome == LOCK_GRANTED && c->flags & COMMAND_PUBLISH)
-			name_table_publish_granted(n, u, c->host, c->key, c->key_len, &c->report.row, c->report.address);
+			name_table_publish_granted(n, u, c->host, c->key, c->key_len, &c->report.row,
+						   c->report.address);
 		break;
 	case COMMAND_RELEASE:
 		ret->outcome = name_table_release(n, u, c->host, c->key, c->key_len, &r, &ret->row);
@@ -76,7 +75,8 @@ static void apply_name(struct names *n, struct undo *u, const struct command *c,
 		ret->outcome = lock_table_cancel(&n->table, u, c->host, c->key, c->key_len, &ret->row);
 		break;
 	case COMMAND_REPORT:
-		ret->outcome = name_table_publish(n, u, c->host, c->key, c->key_len, &c->report.row, c->report.address, &ret->row);
+		ret->outcome = name_table_publish(n, u, c->host, c->key, c->key_len, &c->report.row, c->report.address,
+						  &ret->row);
 		break;
 	case COMMAND_STOP:
 		ret->outcome = name_table_stop(n, u, c->key, c->key_len, c->stop, c->flags & COMMAND_NEXT, &ret->row);
@@ -96,7 +96,8 @@ static uint64_t entries_touched(const struct tables *t, uint32_t waits, uint64_t
 }
 
 /* `names`: those whose table t is; NULL: t is the lock table. */
-static void apply_sweep(struct tables *t, struct names *names, struct undo *u, const struct command *c, struct effects *ret)
+static void apply_sweep(struct tables *t, struct names *names, struct undo *u, const struct command *c,
+			struct effects *ret)
 {
 	struct host_row *h = tables_host(t, c->host);
 	uint32_t waits = t->agreed.waits_used, row = h->sweep, end, frees = 0;
@@ -107,7 +108,8 @@ static void apply_sweep(struct tables *t, struct names *names, struct undo *u, c
 	}
 	end = MIN(t->agreed.rows_high, h->sweep + SWEEP_ROWS - 1);
 	while (row <= end && !sweep_full(frees, entries_touched(t, waits, ret->delegations))) {
-		enum lock_outcome outcome = names ? name_table_invalidate(names, u, row, c->host) : lock_table_invalidate(t, u, row, c->host);
+		enum lock_outcome outcome = names ? name_table_invalidate(names, u, row, c->host)
+						  : lock_table_invalidate(t, u, row, c->host);
 
 		if (outcome != LOCK_IGNORED)
 			frees++;
@@ -118,7 +120,8 @@ static void apply_sweep(struct tables *t, struct names *names, struct undo *u, c
 	SET(u, h->sweep, row > t->agreed.rows_high ? HOST_SWEPT : row);
 }
 
-static void apply_to(struct tables *t, struct names *names, struct undo *u, const struct command *c, struct effects *ret)
+static void apply_to(struct tables *t, struct names *names, struct undo *u, const struct command *c,
+		     struct effects *ret)
 {
 	ret->delegations = t->agreed.delegations;
 	if (c->kind == COMMAND_SWEEP) {
@@ -133,7 +136,8 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 		ret->grants[ret->n_grants++] = ret->row;
 }
 
-/* Whoever looks at several rows of the names compares `changing`; of the lock table the caller changes it, once a slot. */
+/* Whoever looks at several rows of the names compares `changing`; of the lock table the caller changes it, once a
+ * slot. */
 static void apply_to_names(struct names *n, struct undo *u, const struct command *c, struct effects *ret)
 {
 	ASSERT(n);
@@ -156,15 +160,9 @@ void apply_command(struct tables *t, struct undo *u, const struct command *c, ui
 		return;
 	}
 	switch (c->kind) {
-	case COMMAND_FOUND:
-		apply_found(t, u, c, ret);
-		break;
-	case COMMAND_HOST_UP:
-		apply_host_up(t, u, c, slot, ret);
-		break;
-	case COMMAND_HOST_DOWN:
-		apply_host_down(t, u, c, ret);
-		break;
+	case COMMAND_FOUND: apply_found(t, u, c, ret); break;
+	case COMMAND_HOST_UP: apply_host_up(t, u, c, slot, ret); break;
+	case COMMAND_HOST_DOWN: apply_host_down(t, u, c, ret); break;
 	default:
 		if (c->names)
 			apply_to_names(tables_names(t), u, c, ret);

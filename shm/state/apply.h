@@ -18,15 +18,15 @@
 /* The most undo words that one command can take: a SWEEP that frees SWEEP_FREES entries and, one waiter before
  * SWEEP_WAITS is reached, comes to a queue in which every host has ended. An entry costs most when its only share
  * ends and it is removed with all its cells, the last one outside its bucket; a waiter that is dropped costs more
- * than one that is granted the lock. So all waiters that want to share fit into the one command that makes room. Of a name, what is
- * published ends, too. */
+ * than one that is granted the lock. So all waiters that want to share fit into the one command that makes room. Of a
+ * name, what is published ends, too. */
 #define APPLY_UNDO_WORDS ((44 + 16) * SWEEP_FREES + 9 * (SWEEP_WAITS + HOSTS_MAX) + 10)
 
 enum applied {
 	APPLIED_DONE,     /* took effect: see outcome and grants */
 	APPLIED_REPEATED, /* ignored: a number applied before, of an ended incarnation, or ahead; a second FOUND; a HOST_UP,
 			    * HOST_DOWN or SWEEP whose condition does not hold (any more) */
-	APPLIED_UNFIT,    /* FOUND with other capacities than these tables have: this host cannot join */
+	APPLIED_UNFIT, /* FOUND with other capacities than these tables have: this host cannot join */
 };
 
 /* Rows and delegations are those of the table that the command is about: of the names if command.names. */

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/command.h"
 
-/* kind, host, incarnation, number; then at most what ACQUIRE with a report has: flags, mode, four words, five half ones,
- * state, failures, address, key. */
-_Static_assert(1 + 2 + 8 + 8 + 1 + 1 + 4 * 8 + 5 * 4 + 1 + 1 + 2 + ADDRESS_MAX + 1 + KEY_MAX <= COMMAND_BYTES_MAX, "a command fits");
+/* kind, host, incarnation, number; then at most what ACQUIRE with a report has: flags, mode, four words, five half
+ * ones, state, failures, address, key. */
+_Static_assert(1 + 2 + 8 + 8 + 1 + 1 + 4 * 8 + 5 * 4 + 1 + 1 + 2 + ADDRESS_MAX + 1 + KEY_MAX <= COMMAND_BYTES_MAX,
+	       "a command fits");
 
 #define COMMAND_HEAD offsetof(struct command, key)
 
@@ -19,20 +20,17 @@ static bool kind_of_names_alone(uint8_t kind)
 
 static bool kind_has_key(uint8_t kind)
 {
-	return kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind_of_names_alone(kind);
+	return kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL ||
+	       kind_of_names_alone(kind);
 }
 
 static uint8_t known_flags(const struct command *c)
 {
 	switch (c->kind) {
-	case COMMAND_ACQUIRE:
-		return c->names ? COMMAND_TRY | COMMAND_PUBLISH : COMMAND_TRY;
-	case COMMAND_RELEASE:
-		return COMMAND_DIED;
-	case COMMAND_STOP:
-		return COMMAND_NEXT;
-	default:
-		return 0;
+	case COMMAND_ACQUIRE: return c->names ? COMMAND_TRY | COMMAND_PUBLISH : COMMAND_TRY;
+	case COMMAND_RELEASE: return COMMAND_DIED;
+	case COMMAND_STOP: return COMMAND_NEXT;
+	default: return 0;
 	}
 }
 
@@ -56,8 +54,8 @@ static bool report_valid(const struct command *c)
 {
 	const struct name_row *r = &c->report.row;
 
-	return (r->delegation != 0) == (c->kind == COMMAND_REPORT) && r->state >= NAME_STARTING && r->state <= NAME_WAITING &&
-	       r->address_len <= ADDRESS_MAX;
+	return (r->delegation != 0) == (c->kind == COMMAND_REPORT) && r->state >= NAME_STARTING &&
+	       r->state <= NAME_WAITING && r->address_len <= ADDRESS_MAX;
 }
 
 /* A name has one holder, and is never handed on ahead of the log. */
@@ -66,17 +64,13 @@ static bool name_valid(const struct command *c)
 	if (has_report(c) && !report_valid(c))
 		return false;
 	switch (c->kind) {
-	case COMMAND_ACQUIRE:
-		return c->mode == LOCK_MODE_EX;
-	case COMMAND_RELEASE:
-		return !c->release.next;
+	case COMMAND_ACQUIRE: return c->mode == LOCK_MODE_EX;
+	case COMMAND_RELEASE: return !c->release.next;
 	case COMMAND_REPORT:
 	case COMMAND_CANCEL:
 	case COMMAND_SWEEP:
-	case COMMAND_STOP:
-		return true;
-	default:
-		return false;
+	case COMMAND_STOP: return true;
+	default: return false;
 	}
 }
 
@@ -97,7 +91,8 @@ static bool command_valid(const struct command *c)
 	if (c->kind == COMMAND_ACQUIRE ? c->mode != LOCK_MODE_EX && c->mode != LOCK_MODE_PR : c->mode != 0)
 		return false;
 	if (c->kind == COMMAND_RELEASE)
-		return c->release.used <= LOCK_RANGE && c->release.next < HOSTS_MAX && (c->release.next != 0) == (c->release.next_life != 0);
+		return c->release.used <= LOCK_RANGE && c->release.next < HOSTS_MAX &&
+		       (c->release.next != 0) == (c->release.next_life != 0);
 	if (c->kind == COMMAND_FOUND)
 		return c->found.history != 0;
 	if (c->kind == COMMAND_VOTERS)
@@ -162,24 +157,16 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u64(w, c->host_up.expected);
 		put_u64(w, c->host_up.heir_of);
 		break;
-	case COMMAND_HOST_DOWN:
-		put_u64(w, c->ballot);
-		break;
-	case COMMAND_SWEEP:
-		put_u32(w, c->row);
-		break;
+	case COMMAND_HOST_DOWN: put_u64(w, c->ballot); break;
+	case COMMAND_SWEEP: put_u32(w, c->row); break;
 	case COMMAND_RELEASE:
 		put_u64(w, c->release.delegation);
 		put_u32(w, c->release.used);
 		put_u16(w, c->release.next);
 		put_u64(w, c->release.next_life);
 		break;
-	case COMMAND_STOP:
-		put_u64(w, c->stop);
-		break;
-	case COMMAND_VOTERS:
-		voter_list_put(w, &c->voters);
-		break;
+	case COMMAND_STOP: put_u64(w, c->stop); break;
+	case COMMAND_VOTERS: voter_list_put(w, &c->voters); break;
 	}
 	if (known_flags(c))
 		put_u8(w, c->flags);
@@ -227,21 +214,15 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.host_up.expected = get_u64(r);
 		c.host_up.heir_of = get_u64(r);
 		break;
-	case COMMAND_HOST_DOWN:
-		c.ballot = get_u64(r);
-		break;
-	case COMMAND_SWEEP:
-		c.row = get_u32(r);
-		break;
+	case COMMAND_HOST_DOWN: c.ballot = get_u64(r); break;
+	case COMMAND_SWEEP: c.row = get_u32(r); break;
 	case COMMAND_RELEASE:
 		c.release.delegation = get_u64(r);
 		c.release.used = get_u32(r);
 		c.release.next = get_u16(r);
 		c.release.next_life = get_u64(r);
 		break;
-	case COMMAND_STOP:
-		c.stop = get_u64(r);
-		break;
+	case COMMAND_STOP: c.stop = get_u64(r); break;
 	case COMMAND_VOTERS:
 		if (!voter_list_get(r, &c.voters))
 			r->ok = false;
@@ -266,15 +247,9 @@ bool command_decode(struct reader *r, struct command *ret)
 const char *command_name(uint8_t kind)
 {
 	static const char *const names[] = {
-		[COMMAND_FOUND] = "found",
-		[COMMAND_HOST_UP] = "host-up",
-		[COMMAND_ACQUIRE] = "acquire",
-		[COMMAND_RELEASE] = "release",
-		[COMMAND_CANCEL] = "cancel",
-		[COMMAND_HOST_DOWN] = "host-down",
-		[COMMAND_SWEEP] = "sweep",
-		[COMMAND_REPORT] = "report",
-		[COMMAND_STOP] = "stop",
+		[COMMAND_FOUND] = "found",     [COMMAND_HOST_UP] = "host-up", [COMMAND_ACQUIRE] = "acquire",
+		[COMMAND_RELEASE] = "release", [COMMAND_CANCEL] = "cancel",   [COMMAND_HOST_DOWN] = "host-down",
+		[COMMAND_SWEEP] = "sweep",     [COMMAND_REPORT] = "report",   [COMMAND_STOP] = "stop",
 		[COMMAND_VOTERS] = "voters",
 	};
 

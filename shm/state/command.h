@@ -19,16 +19,21 @@ enum command_kind {
 	COMMAND_FOUND = 1, /* history, rows, cells, waits: the first of a cluster's life; unnumbered */
 	COMMAND_HOST_UP,   /* nonce, expected, heir_of: a new life of `host`, see host_table_up(); unnumbered */
 	COMMAND_ACQUIRE,   /* flags, mode, what PUBLISH brings, key: the host wants the lock */
-	COMMAND_RELEASE,   /* delegation, used, next, next_life, flags, key: the host gives the delegation back; in PR the rest but the key means nothing */
+	/* delegation, used, next, next_life, flags, key: the host gives the delegation back; in PR the rest but the key
+	 * means nothing */
+	COMMAND_RELEASE,
 	COMMAND_CANCEL,    /* key: the host no longer wants the lock */
 	COMMAND_HOST_DOWN, /* ballot: the leader of this ballot declares the incarnation of `host` dead; unnumbered */
 	COMMAND_SWEEP,     /* row: frees some of what ended incarnations of `host` held, from this row on; unnumbered */
 	COMMAND_REPORT,    /* delegation, …, address, key: publishes what became of the program behind a name */
 	COMMAND_STOP,      /* delegation, flags, key: the name shall be stopped, if it is that delegation; 0: any */
-	COMMAND_VOTERS,    /* version, added, voters: from the next slot on these vote, if the list was not changed since that version; unnumbered */
+	/* version, added, voters: from the next slot on these vote, if the list was not changed since that version;
+	 * unnumbered */
+	COMMAND_VOTERS,
 };
 
-#define COMMAND_NAMES 0x40u /* in the encoded kind: of ACQUIRE to CANCEL and SWEEP about a name, and always of REPORT and STOP */
+/* in the encoded kind: of ACQUIRE to CANCEL and SWEEP about a name, and always of REPORT and STOP */
+#define COMMAND_NAMES 0x40u
 
 #define COMMAND_TRY 1u     /* ACQUIRE: do not queue */
 #define COMMAND_DIED 2u    /* RELEASE: the owner died with it */
@@ -58,9 +63,10 @@ struct command {
 			uint16_t next;      /* this host was told to go on with the lock, 0: none was … */
 			uint64_t next_life; /* … in this incarnation */
 		} release;
-		struct {                              /* REPORT, and ACQUIRE with PUBLISH */
-			struct name_row row;          /* seq and address are 0; with ACQUIRE also delegation and token */
-			const unsigned char *address; /* row.address_len bytes; decoded: where they stand in the bytes that were read */
+		struct {                     /* REPORT, and ACQUIRE with PUBLISH */
+			struct name_row row; /* seq and address are 0; with ACQUIRE also delegation and token */
+			/* row.address_len bytes; decoded: where they stand in the bytes that were read */
+			const unsigned char *address;
 		} report;
 		uint64_t stop; /* STOP: the delegation that is meant; 0: any */
 		struct voter_list voters;

@@ -34,7 +34,8 @@ bool host_table_down(struct tables *t, struct undo *u, uint16_t host, uint64_t i
 {
 	struct host_row *h = host_at(t, host);
 
-	if (!incarnation || h->incarnation != incarnation || h->down || (ballot < t->agreed.leads && !MUTANT(OLD_LEADER_DECLARES_DOWN)))
+	if (!incarnation || h->incarnation != incarnation || h->down ||
+	    (ballot < t->agreed.leads && !MUTANT(OLD_LEADER_DECLARES_DOWN)))
 		return false;
 	SET(u, h->down, 1);
 	SET(u, h->sweep, 1);
@@ -45,7 +46,8 @@ bool host_table_take(struct tables *t, struct undo *u, uint16_t host, uint64_t i
 {
 	struct host_row *h = host_at(t, host);
 
-	if (!h->incarnation || h->down || h->incarnation != incarnation || (number != h->last_number + 1 && !(MUTANT(APPLY_TWICE) && number <= h->last_number)))
+	if (!h->incarnation || h->down || h->incarnation != incarnation ||
+	    (number != h->last_number + 1 && !(MUTANT(APPLY_TWICE) && number <= h->last_number)))
 		return false;
 	SET(u, h->last_number, number);
 	return true;

@@ -2,8 +2,9 @@
 /*
  * level: which commands a build knows, and which are in use.
  *
- * Each build has a level, LEVEL, and knows what is of that level or a lower one. The tables have one, too: the highest of
- * all commands that were applied in this era. A host whose build has a lower level could not read the log or a snapshot.
+ * Each build has a level, LEVEL, and knows what is of that level or a lower one. The tables have one, too: the highest
+ * of all commands that were applied in this era. A host whose build has a lower level could not read the log or a
+ * snapshot.
  *
  * Pure.
  */
@@ -13,10 +14,12 @@
 #include "shm/table/table.h"
 #include "shm/state/command.h"
 
-enum level { LEVEL_LOCKS,  /* builds up to commit d711be0 */
-	     LEVEL_NAMES,  /* commands about names */
-	     LEVEL_VOTERS, /* changes of the list of voters */
-	     LEVEL_END };
+enum level {
+	LEVEL_LOCKS,  /* builds up to commit d711be0 */
+	LEVEL_NAMES,  /* commands about names */
+	LEVEL_VOTERS, /* changes of the list of voters */
+	LEVEL_END
+};
 
 #define LEVEL_BATCHES LEVEL_VOTERS /* of messages: no command, but hosts must know each other's level for them, too */
 #define LEVEL (LEVEL_END - 1u)

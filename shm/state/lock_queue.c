@@ -39,8 +39,7 @@ bool lock_queue_append(struct tables *t, struct undo *u, uint32_t row, uint16_t 
 
 	if (!wait)
 		return false;
-	table_wait_set(t, u, wait,
-		       &(struct table_wait){ .incarnation = incarnation, .host = host, .mode = mode });
+	table_wait_set(t, u, wait, &(struct table_wait){ .incarnation = incarnation, .host = host, .mode = mode });
 	if (r->queue_tail)
 		SET_RELEASE(u, tables_wait(t, r->queue_tail)->next, wait);
 	else

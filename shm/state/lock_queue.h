@@ -19,7 +19,8 @@
 uint32_t lock_queue_find(const struct tables *t, uint32_t row, uint16_t host, uint32_t *ret_before);
 void lock_queue_remove(struct tables *t, struct undo *u, uint32_t row, uint32_t wait, uint32_t before);
 /* False: the pool is empty. */
-bool lock_queue_append(struct tables *t, struct undo *u, uint32_t row, uint16_t host, uint64_t incarnation, uint8_t mode);
+bool lock_queue_append(struct tables *t, struct undo *u, uint32_t row, uint16_t host, uint64_t incarnation,
+		       uint8_t mode);
 /* Whether the entry's incarnation is registered and not down. */
 bool lock_queue_alive(const struct tables *t, const struct table_wait *w);
 

@@ -127,7 +127,8 @@ static enum lock_outcome enqueue(struct tables *t, struct undo *u, uint32_t row,
 	v->waiting++;
 	lock_queue_serve(t, u, row, v);
 	table_set(t, u, row, v);
-	return lock_table_hold(t, row, q->host, &hold) && hold.incarnation == q->incarnation ? LOCK_GRANTED : LOCK_QUEUED;
+	return lock_table_hold(t, row, q->host, &hold) && hold.incarnation == q->incarnation ? LOCK_GRANTED
+											     : LOCK_QUEUED;
 }
 
 static bool waits_left(const struct tables *t)
@@ -146,13 +147,15 @@ static enum lock_outcome acquire_vacant(struct tables *t, struct undo *u, uint32
 	return LOCK_GRANTED;
 }
 
-static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const struct lock_request *q,
-				      const void *key, uint32_t len, uint32_t *ret_row)
+static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const struct lock_request *q, const void *key,
+				      uint32_t len, uint32_t *ret_row)
 {
 	*ret_row = 0;
 	if (q->mode == LOCK_MODE_PR && !waits_left(t))
 		return LOCK_FULL;
-	*ret_row = MUTANT(TABLE_FULL_EARLY) && t->self == 1 && t->agreed.rows_used + 1 == t->n_rows ? 0 : make_row(t, u, key, len);
+	*ret_row = MUTANT(TABLE_FULL_EARLY) && t->self == 1 && t->agreed.rows_used + 1 == t->n_rows
+			   ? 0
+			   : make_row(t, u, key, len);
 	if (!*ret_row)
 		return LOCK_FULL;
 	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(t->agreed.token_floor + 1, false, 0), q);
@@ -193,8 +196,8 @@ static enum lock_outcome acquire_queue(struct tables *t, struct undo *u, uint32_
 	return enqueue(t, u, row, &v, q);
 }
 
-enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q,
-				     const void *key, uint32_t len, uint32_t *ret_row)
+enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q, const void *key,
+				     uint32_t len, uint32_t *ret_row)
 {
 	uint32_t row = table_find(t, key, len);
 	struct lock_value v;
@@ -232,7 +235,8 @@ static uint32_t vacate(struct tables *t, struct undo *u, uint32_t row, const str
 }
 
 /* Grants the lock to the next waiters and publishes the value. */
-static enum lock_outcome grant_next(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v, uint32_t *ret_row)
+static enum lock_outcome grant_next(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v,
+				    uint32_t *ret_row)
 {
 	bool granted = lock_queue_serve(t, u, row, v);
 
@@ -261,7 +265,8 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
 
 /* After a direct hand-off the next host holds the lock already, with tokens of its own. If it lives, it is the first
  * waiter and is granted the lock now; if that incarnation has ended, it may have died while holding it. */
-static enum lock_outcome end_released(struct tables *t, struct undo *u, uint32_t row, const struct lock_release *r, uint32_t *ret_row)
+static enum lock_outcome end_released(struct tables *t, struct undo *u, uint32_t row, const struct lock_release *r,
+				      uint32_t *ret_row)
 {
 	bool lost = r->next && host_table_alive(t, r->next) != r->next_life && !MUTANT(HANDOFF_REUSES_TOKENS);
 
@@ -285,8 +290,8 @@ static enum lock_outcome end_holder(struct tables *t, struct undo *u, uint32_t r
 	return outcome;
 }
 
-enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key,
-				     uint32_t len, const struct lock_release *release, uint32_t *ret_row)
+enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				     const struct lock_release *release, uint32_t *ret_row)
 {
 	uint32_t holder, before, row = table_find(t, key, len);
 	struct lock_value v;
@@ -298,15 +303,16 @@ enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t 
 	if (!v.delegation)
 		return LOCK_IGNORED;
 	if (v.mode == LOCK_MODE_EX)
-		return v.delegation == release->delegation && v.host == host ? end_released(t, u, row, release, ret_row) : LOCK_IGNORED;
+		return v.delegation == release->delegation && v.host == host ? end_released(t, u, row, release, ret_row)
+									     : LOCK_IGNORED;
 	holder = lock_queue_holder(t, &v, host, &before);
 	if (!holder || tables_wait(t, holder)->delegation != release->delegation)
 		return LOCK_IGNORED;
 	return end_holder(t, u, row, holder, before, ret_row);
 }
 
-enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key,
-				    uint32_t len, uint32_t *ret_row)
+enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				    uint32_t *ret_row)
 {
 	uint32_t before, wait, row = table_find(t, key, len);
 	struct lock_value v;
@@ -339,7 +345,9 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 	if (!v.delegation)
 		return LOCK_IGNORED;
 	if (v.mode == LOCK_MODE_EX)
-		return v.host == host && (v.incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION)) ? end_owner(t, u, row, LOCK_RANGE, true, &row) : LOCK_IGNORED;
+		return v.host == host && (v.incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION))
+			       ? end_owner(t, u, row, LOCK_RANGE, true, &row)
+			       : LOCK_IGNORED;
 	holder = lock_queue_holder(t, &v, host, &before);
 	if (holder && (tables_wait(t, holder)->incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION)))
 		return end_holder(t, u, row, holder, before, &row);

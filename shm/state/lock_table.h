@@ -30,11 +30,11 @@
 #include "shm/table/table.h"
 
 enum lock_outcome {
-	LOCK_GRANTED,   /* the host holds it now (or held it already, in this incarnation) */
-	LOCK_QUEUED,    /* the host waits for it now (or did already) */
-	LOCK_BUSY,      /* not free, and the host only tried; or this incarnation holds it or waits for it in the other mode, and must release or
+	LOCK_GRANTED, /* the host holds it now (or held it already, in this incarnation) */
+	LOCK_QUEUED,  /* the host waits for it now (or did already) */
+	LOCK_BUSY, /* not free, and the host only tried; or this incarnation holds it or waits for it in the other mode, and must release or
 		       * cancel that first. Nothing has changed */
-	LOCK_FULL,      /* the table has no room: -ENOSPC */
+	LOCK_FULL, /* the table has no room: -ENOSPC */
 	LOCK_IGNORED,   /* the host does not hold it, or does not wait for it */
 	LOCK_FREED,     /* released; no host waited */
 	LOCK_PASSED,    /* released, and granted to the next waiter, or to all next ones that share */
@@ -49,25 +49,27 @@ struct lock_request {
 };
 
 /* *ret_row: the lock entry; 0: none. */
-enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q,
-				     const void *key, uint32_t len, uint32_t *ret_row);
+enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q, const void *key,
+				     uint32_t len, uint32_t *ret_row);
 
 /* What a host reports about a delegation that it releases. In PR only `delegation` counts. */
 struct lock_release {
 	uint64_t delegation;
-	uint32_t used;      /* how many of its tokens may have been given out */
-	bool died;          /* the holder died with it */
-	uint16_t next;      /* the host to which this one handed the lock directly; 0: none, */
-	uint64_t next_life; /* and its incarnation. If that has ended since, it counts as a holder that died, with a token range of its own */
+	uint32_t used; /* how many of its tokens may have been given out */
+	bool died;     /* the holder died with it */
+	uint16_t next; /* the host to which this one handed the lock directly; 0: none, */
+	/* and its incarnation. If that has ended since, it counts as a holder that died, with a token range of its
+	 * own */
+	uint64_t next_life;
 };
 
-enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key,
-				     uint32_t len, const struct lock_release *release, uint32_t *ret_row);
+enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				     const struct lock_release *release, uint32_t *ret_row);
 
 /* LOCK_FREED: the host waits no more, and others may have been granted the lock. LOCK_IGNORED: it did not wait
  * (never, or it was granted the lock meanwhile). */
-enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key,
-				    uint32_t len, uint32_t *ret_row);
+enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				    uint32_t *ret_row);
 
 /* Ends what an ended incarnation of `host` has here: exclusive mode (as a death), its share, or a place at the head
  * of the queue that keeps others from sharing. LOCK_FREED, LOCK_PASSED, or LOCK_IGNORED: nothing. */

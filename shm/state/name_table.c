@@ -94,7 +94,8 @@ static void withdraw_ended(struct names *n, struct undo *u, uint32_t i)
 {
 	struct name_row *row = names_published(n, i), left = inherited(row);
 
-	if (row->delegation && !MUTANT(OLD_PUBLICATION_STAYS) && !(tables_row(&n->table, i)->key_len && table_value(&n->table, i).delegation == row->delegation))
+	if (row->delegation && !MUTANT(OLD_PUBLICATION_STAYS) &&
+	    !(tables_row(&n->table, i)->key_len && table_value(&n->table, i).delegation == row->delegation))
 		show(n, u, i, &left, "");
 }
 
@@ -122,7 +123,8 @@ enum lock_outcome name_table_release(struct names *n, struct undo *u, uint16_t h
 	*ret_row = 0;
 	if (!i)
 		return LOCK_IGNORED;
-	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token && !MUTANT(NAME_TOKEN_REUSED))
+	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token &&
+	    !MUTANT(NAME_TOKEN_REUSED))
 		r.used = MAX(r.used, (uint32_t)(names_published(n, i)->token - table_value(&n->table, i).base + 1));
 	outcome = lock_table_release(&n->table, u, host, key, len, &r, ret_row);
 	withdraw_ended(n, u, i);
@@ -161,7 +163,8 @@ enum lock_outcome name_table_publish(struct names *n, struct undo *u, uint16_t h
 	if (!i)
 		return LOCK_IGNORED;
 	v = table_value(&n->table, i);
-	if (!v.delegation || v.delegation != report->delegation || v.host != host || !token_fits(&v, row, report->token))
+	if (!v.delegation || v.delegation != report->delegation || v.host != host ||
+	    !token_fits(&v, row, report->token))
 		return LOCK_IGNORED;
 	if (stopping(row))
 		return LOCK_BUSY;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_table: the names of the cluster. A name is a lock of a table of its own (lock_table.h works on it), always in EX.
- * Beside each row stands what is published of the name: which process it is, in what state, and its address. Readers
- * have table_names.h.
+ * name_table: the names of the cluster. A name is a lock of a table of its own (lock_table.h works on it), always in
+ * EX. Beside each row stands what is published of the name: which process it is, in what state, and its address.
+ * Readers have table_names.h.
  *
  * Invariants:
  *   - what is published counts only while the name is delegated as it was then (name_row.delegation);
@@ -37,8 +37,8 @@ enum lock_outcome name_table_invalidate(struct names *n, struct undo *u, uint32_
 enum lock_outcome name_table_publish(struct names *n, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				     const struct name_row *report, const void *address, uint32_t *ret_row);
 
-/* For a name that was granted to `host` just now: by that delegation, with its first token. Without room for the address
- * nothing is published. */
+/* For a name that was granted to `host` just now: by that delegation, with its first token. Without room for the
+ * address nothing is published. */
 void name_table_publish_granted(struct names *n, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				const struct name_row *report, const void *address);
 

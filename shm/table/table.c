@@ -69,7 +69,8 @@ uint32_t names_addresses_for(const struct table_capacity *names)
 
 static struct names_shape names_shape_of(const struct table_capacity *names)
 {
-	struct names_shape s = { .table = shape_behind(sizeof(struct names), names), .n_addresses = names_addresses_for(names) };
+	struct names_shape s = { .table = shape_behind(sizeof(struct names), names),
+				 .n_addresses = names_addresses_for(names) };
 
 	s.published = s.table.end;
 	s.addresses = align_up(s.published + ((uint64_t)names->rows + 1) * sizeof(struct name_row), 64);
@@ -80,8 +81,8 @@ static struct names_shape names_shape_of(const struct table_capacity *names)
 static bool capacity_fits(const struct table_capacity *c)
 {
 	return c->rows >= 1 && c->rows <= TABLE_ROWS_MAX && c->cells >= 1 && c->cells <= TABLE_ROWS_MAX &&
-	       c->waits >= 1 && c->waits <= TABLE_ROWS_MAX && c->gates <= TABLE_ROWS_MAX && c->sessions <= SESSIONS_MAX &&
-	       c->claims <= TABLE_ROWS_MAX;
+	       c->waits >= 1 && c->waits <= TABLE_ROWS_MAX && c->gates <= TABLE_ROWS_MAX &&
+	       c->sessions <= SESSIONS_MAX && c->claims <= TABLE_ROWS_MAX;
 }
 
 struct table_capacity table_capacity_for(uint32_t rows)
@@ -188,7 +189,12 @@ static const char *verify_header(const struct tables *t)
 
 static struct table_capacity capacity_of(const struct tables *t)
 {
-	return (struct table_capacity){ .rows = t->n_rows, .cells = t->n_cells, .waits = t->n_waits, .gates = t->n_gates, .sessions = t->n_sessions, .claims = t->n_claims };
+	return (struct table_capacity){ .rows = t->n_rows,
+					.cells = t->n_cells,
+					.waits = t->n_waits,
+					.gates = t->n_gates,
+					.sessions = t->n_sessions,
+					.claims = t->n_claims };
 }
 
 /* `size`: bytes that there are from t on. */
@@ -198,8 +204,8 @@ static const char *verify_shape(const struct tables *t, const struct shape *s, u
 		return "the segment's size does not fit its capacities";
 	if (t->n_buckets != s->n_buckets || t->buckets_at != s->buckets || t->rows_at != s->rows ||
 	    t->cells_at != s->cells || t->waits_at != s->waits || t->hosts_at != s->hosts ||
-	    t->n_records != s->n_records || t->records_each != s->records_each || t->terms_at != s->terms || t->slots_at != s->slots ||
-	    t->sessions_at != s->sessions || t->claims_at != s->claims)
+	    t->n_records != s->n_records || t->records_each != s->records_each || t->terms_at != s->terms ||
+	    t->slots_at != s->slots || t->sessions_at != s->sessions || t->claims_at != s->claims)
 		return "an offset does not fit the capacities";
 	return t->self < t->n_hosts ? NULL : "the host's id is out of range";
 }
@@ -217,7 +223,8 @@ static const char *verify_names(const struct names *n, uint32_t locks, uint64_t 
 	if (wrong)
 		return wrong;
 	has = capacity_of(&n->table);
-	if (memcmp(&has, &capacity, sizeof(has)) != 0 || n->table.n_hosts != HOSTS_MAX || n->n_addresses != s.n_addresses)
+	if (memcmp(&has, &capacity, sizeof(has)) != 0 || n->table.n_hosts != HOSTS_MAX ||
+	    n->n_addresses != s.n_addresses)
 		return "a capacity of the names does not fit the locks";
 	if (n->published_at != s.published || n->addresses_at != s.addresses)
 		return "an offset does not fit the capacities";
@@ -246,7 +253,8 @@ const char *tables_verify(const struct tables *t, uint64_t size)
 		return "a name does not end";
 	if (!t->segment.reserved)
 		return NULL; /* memory of an agent without names */
-	return t->segment.reserved == s.end ? verify_names(tables_names(t), t->n_rows, size - s.end) : "the names are not behind the locks";
+	return t->segment.reserved == s.end ? verify_names(tables_names(t), t->n_rows, size - s.end)
+					    : "the names are not behind the locks";
 }
 
 /* ---- the writer ---- */
@@ -552,8 +560,8 @@ void table_wait_free(struct tables *t, struct undo *u, uint32_t i)
 	pool_give(&waits, u, i);
 }
 
-void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot, unsigned shown, uint8_t mode, uint64_t hash,
-		      uint64_t since_ns)
+void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot, unsigned shown, uint8_t mode,
+		      uint64_t hash, uint64_t since_ns)
 {
 	struct claim_row *row = tables_claim(t, i);
 

@@ -52,8 +52,7 @@ uint32_t tables_records(const struct table_capacity *capacity);
 
 /* Makes zeroed memory of that size an empty table, ready to be read. Names are copied and cut to
  * NAME_BYTES - 1. The magic of the segment is written last. */
-void tables_format(struct tables *t, const struct table_capacity *capacity, const char *cluster,
-		   uint16_t self);
+void tables_format(struct tables *t, const struct table_capacity *capacity, const char *cluster, uint16_t self);
 
 /* Whether `size` bytes at t are tables of this layout. NULL, or what is wrong, for a person.
  * Checks offsets and capacities too, so that whoever maps a segment may trust them. */
@@ -124,7 +123,8 @@ static inline void key_short_words(const void *key, uint32_t len, uint64_t *ret_
 
 	if (len > 8) {
 		*ret_first = word_at(at);
-		*ret_second = word_at(at + len - 8) >> (8 * (KEY_SHORT - len)); /* its last 8 bytes, of which some belong to the first word */
+		/* its last 8 bytes, of which some belong to the first word */
+		*ret_second = word_at(at + len - 8) >> (8 * (KEY_SHORT - len));
 	} else {
 		*ret_first = len == 8 ? word_at(at) : word_of_tail(at, len);
 		*ret_second = 0;
@@ -212,8 +212,8 @@ void table_wait_set(struct tables *t, struct undo *u, uint32_t wait, const struc
 void table_wait_free(struct tables *t, struct undo *u, uint32_t wait);
 
 /* Shows claim i, or (shown 0) that there is nothing to be seen of it. Not undone. */
-void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot, unsigned shown, uint8_t mode, uint64_t hash,
-		      uint64_t since_ns);
+void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot, unsigned shown, uint8_t mode,
+		      uint64_t hash, uint64_t since_ns);
 
 /* What a successor of a dead writer does first: puts back what was changed since the last commit,
  * in all areas of `u`, and lets readers know; true if there was anything. May itself be interrupted
@@ -242,7 +242,9 @@ int table_read(const struct tables *t, const void *key, uint32_t len, struct loc
 /* The gate of this host that serves a lock. */
 struct lock_gate {
 	uint64_t delegation; /* which the gate's terms must name: else it does not serve the lock any more */
-	int64_t gate;        /* 0: a host has it, and none of this one's gates serves it; -ESRCH: nobody has it; -EAGAIN, -ENETUNREACH: as above */
+	/* 0: a host has it, and none of this one's gates serves it; -ESRCH: nobody has it; -EAGAIN, -ENETUNREACH: as
+	 * above */
+	int64_t gate;
 };
 
 /* Whether it names one. */
@@ -259,8 +261,7 @@ int table_read_own_gate(const struct tables *t, const void *key, uint32_t len);
 
 /* Row by row: 1 when row i (1 .. rows_high) is in use, with its key and value; 0 when it is free;
  * -EAGAIN as above. ret_key holds KEY_MAX bytes. */
-int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len,
-		   struct lock_value *ret_value);
+int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len, struct lock_value *ret_value);
 
 /* The same two, with those that share the lock at that instant: the first `cap` of ret_value->holders of them,
  * in no order that means anything. Unlike a value alone they cannot be had while a writer stands still in the midst
@@ -283,11 +284,11 @@ struct claim_seen {
 
 /* The claims on a key that show `shown`, oldest first: how many there are, and the oldest `max` of them in ret[].
  * Each was so at some instant of the call. */
-uint32_t table_read_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown, struct claim_seen *ret,
-			   uint32_t max);
+uint32_t table_read_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,
+			   struct claim_seen *ret, uint32_t max);
 /* The same of a name: who of this host waits for it (WAITS), or has it (SHARES). */
-uint32_t table_read_name_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown, struct claim_seen *ret,
-				uint32_t max);
+uint32_t table_read_name_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,
+				struct claim_seen *ret, uint32_t max);
 /* Who of this host has a name: found without a walk, as a rule. False: nobody. */
 bool table_read_name_holder(const struct tables *t, const void *key, uint32_t len, struct claim_seen *ret);
 

@@ -142,14 +142,16 @@ static const char *check_queue(const struct tables *t, const struct table_row *r
 	return n == waiting ? NULL : "a queue has another length than its row says";
 }
 
-static const char *check_holders(const struct tables *t, const struct lock_value *v, struct census *waits, struct seen *seen)
+static const char *check_holders(const struct tables *t, const struct lock_value *v, struct census *waits,
+				 struct seen *seen)
 {
 	uint32_t n = 0;
 
 	for (uint32_t i = v->holder; i; i = tables_wait(t, i)->next) {
 		if (i > t->agreed.waits_high || waits->n >= t->agreed.waits_used)
 			return "a list of holders leads astray";
-		if (!tables_wait(t, i)->delegation || tables_wait(t, i)->delegation > v->delegation || tables_wait(t, i)->mode != v->mode)
+		if (!tables_wait(t, i)->delegation || tables_wait(t, i)->delegation > v->delegation ||
+		    tables_wait(t, i)->mode != v->mode)
 			return "a holder has not what its row says";
 		if (tables_wait(t, i)->base >= v->base)
 			return "a holder's tokens are still to be given";
@@ -251,7 +253,8 @@ static const char *check_published_row(const struct names *n, uint32_t i)
 	if (row->seq & 1)
 		return "a name that is still being written";
 	if (!row->delegation)
-		return row->state || row->token || row->pid || row->address_len ? "a name without a holder shows one" : NULL;
+		return row->state || row->token || row->pid || row->address_len ? "a name without a holder shows one"
+										: NULL;
 	if (!tables_row(&n->table, i)->key_len || table_value(&n->table, i).delegation != row->delegation)
 		return "a name shows a former holder";
 	return row->state ? NULL : "a name in no state";

@@ -15,8 +15,9 @@
 
 /* For a key of 1 to KEY_SHORT bytes. true: *ret_word was the word of *ret_gate while that served this key's lock, or
  * the gate serves no lock and nobody owns it. */
-static inline __attribute__((always_inline)) bool table_gate_now(const struct tables *t, const struct gate *gates, const void *key, uint32_t len,
-								 uint32_t *ret_gate, uint64_t *ret_word)
+static inline __attribute__((always_inline)) bool table_gate_now(const struct tables *t, const struct gate *gates,
+								 const void *key, uint32_t len, uint32_t *ret_gate,
+								 uint64_t *ret_word)
 {
 	uint64_t state = tables_state(t), first, second;
 
@@ -29,15 +30,18 @@ static inline __attribute__((always_inline)) bool table_gate_now(const struct ta
 		return false;
 	uint64_t slot = atom_load_acquire(at); /* written by the agent: its row and gate exist, 0 included */
 	const struct table_row *row = tables_row(t, slot_row(slot));
-	uint32_t seq = atom_load_acquire(&row->seq); /* before the word: the row changes when a gate returns to its lock */
+	/* before the word: the row changes when a gate returns to its lock */
+	uint32_t seq = atom_load_acquire(&row->seq);
 
 	*ret_gate = slot_gate(slot);
 	*ret_word = atom_load_acquire(&gates[slot_gate(slot)].word);
 	/* A row's key is padded with zeros; cells of longer keys have another length. */
-	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second || atom_load_acquire(&row->key_len) != len))
+	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
+		   atom_load_acquire(&row->key_len) != len))
 		return false;
 	/* Unchanged: so all that was read belongs together. */
-	return !RARELY(atom_load_acquire(at) != slot || atom_load_acquire(&row->seq) != seq || tables_state(t) != state);
+	return !RARELY(atom_load_acquire(at) != slot || atom_load_acquire(&row->seq) != seq ||
+		       tables_state(t) != state);
 }
 
 #endif

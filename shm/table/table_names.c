@@ -37,7 +37,8 @@ static inline bool copy_published(const struct names *n, uint32_t i, struct name
 		return false;
 #pragma GCC unroll 8
 	for (unsigned w = 0; w < sizeof(*row) / 8; w++)
-		atom_store_relaxed(&to[w], atom_load_acquire((const undo_word *)row + w)); /* pairs with show() in name_table.c */
+		/* pairs with show() in name_table.c */
+		atom_store_relaxed(&to[w], atom_load_acquire((const undo_word *)row + w));
 	if (seen->row.delegation != seen->value.delegation)
 		seen->row = (struct name_row){ .seq = seq, .reason = seen->row.reason, .failures = seen->row.failures };
 	if (with_address && !copy_address(n, &seen->row, seen->address))
@@ -63,7 +64,9 @@ static inline enum look look_at_name(const struct tables *t, uint64_t slot, void
 	if (!row_has_key(t, row, &k->key))
 		return LOOK_NOTHING;
 	row_copy_value(row, seq, &k->seen->value);
-	return copy_published(k->names, slot_row(slot), k->seen, k->with_address) && atom_load_acquire(&row->seq) == seq ? LOOK_FOUND : LOOK_AGAIN;
+	return copy_published(k->names, slot_row(slot), k->seen, k->with_address) && atom_load_acquire(&row->seq) == seq
+		       ? LOOK_FOUND
+		       : LOOK_AGAIN;
 }
 
 int name_table_read(const struct names *n, const void *key, uint32_t len, struct name_seen *ret, bool with_address)

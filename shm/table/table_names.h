@@ -26,9 +26,10 @@ static inline uint64_t name_version(const struct lock_value *v, const struct nam
 	return v->delegation ? v->delegation << 32 | row->seq : 0;
 }
 
-/* 1: *ret is what the name was at one instant; else it means nothing. 0: no host has it; -EAGAIN, -ENETUNREACH: as table_read(). Unlike a lock
- * it cannot be had while a writer stands still in the midst of publishing: then it is -EAGAIN, until he goes on or his
- * successor has put things right. Without with_address, ret->address is left as it is. */
+/* 1: *ret is what the name was at one instant; else it means nothing. 0: no host has it; -EAGAIN, -ENETUNREACH: as
+ * table_read(). Unlike a lock it cannot be had while a writer stands still in the midst of publishing: then it is
+ * -EAGAIN, until he goes on or his successor has put things right. Without with_address, ret->address is left as it
+ * is. */
 int name_table_read(const struct names *n, const void *key, uint32_t len, struct name_seen *ret, bool with_address);
 
 /* The same of row i, as table_read_row(), always with the address. */

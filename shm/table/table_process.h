@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table_process: the fast path of paxshm_lookup(): from a name to the process behind it. It finds what table_gate.h finds, of
- * locks: short keys that are the first with their tag in their own bucket, unless the tables are being rolled back. For the
- * rest, and for names behind which no program runs, use name_table_read().
+ * table_process: the fast path of paxshm_lookup(): from a name to the process behind it. It finds what table_gate.h
+ * finds, of locks: short keys that are the first with their tag in their own bucket, unless the tables are being rolled
+ * back. For the rest, and for names behind which no program runs, use name_table_read().
  *
- * Inline, without a branch that depends on the key. What is published is loaded by the slot alone, at the same time as the
- * row; whether the slot named the right row is checked afterwards.
+ * Inline, without a branch that depends on the key. What is published is loaded by the slot alone, at the same time as
+ * the row; whether the slot named the right row is checked afterwards.
  */
 #ifndef PAXSHM_SHM_TABLE_TABLE_PROCESS_H
 #define PAXSHM_SHM_TABLE_TABLE_PROCESS_H
@@ -19,7 +19,8 @@ struct name_process {
 };
 
 /* For a key of 1 to KEY_SHORT bytes. true: *ret was the process behind this name at one instant. */
-static inline __attribute__((always_inline)) bool table_process_now(const struct names *n, const void *key, uint32_t len, struct name_process *ret)
+static inline __attribute__((always_inline)) bool table_process_now(const struct names *n, const void *key,
+								    uint32_t len, struct name_process *ret)
 {
 	const struct tables *t = &n->table;
 	uint64_t state = tables_state(t), first, second;
@@ -47,12 +48,14 @@ static inline __attribute__((always_inline)) bool table_process_now(const struct
 	uint64_t then = atom_load_acquire(&is->delegation);
 	uint8_t now = atom_load_acquire(&is->state);
 	/* A row's key is padded with zeros; cells of longer keys have another length. */
-	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second || atom_load_acquire(&row->key_len) != len))
+	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
+		   atom_load_acquire(&row->key_len) != len))
 		return false;
 	if (RARELY(delegation != then || !delegation || !ret->pid || now == NAME_WAITING || published & 1))
 		return false;
 	/* Unchanged: so all that was read belongs together. */
-	return !RARELY(atom_load_acquire(&row->seq) != seq || atom_load_acquire(&is->seq) != published || tables_state(t) != state);
+	return !RARELY(atom_load_acquire(&row->seq) != seq || atom_load_acquire(&is->seq) != published ||
+		       tables_state(t) != state);
 }
 
 #endif

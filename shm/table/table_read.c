@@ -24,7 +24,8 @@ static bool copy_holders(const struct tables *t, const struct lock_value *v, con
 		if (i == 0 || i > t->n_waits)
 			return false;
 		for (unsigned word = 0; word < ARRAY_LEN(words); word++)
-			words[word] = atom_load_acquire((const uint64_t *)tables_wait(t, i) + word); /* pairs with table_wait_set */
+			/* pairs with table_wait_set */
+			words[word] = atom_load_acquire((const uint64_t *)tables_wait(t, i) + word);
 		memcpy(&w, words, sizeof(w));
 		if (n < h->cap)
 			h->at[n] = w;
@@ -77,7 +78,8 @@ static enum look look_at_row(const struct tables *t, uint32_t i, void *ret_key, 
 }
 
 /* 1: *k tells what was found; else as table_read(). */
-static inline int find_key(const struct tables *t, const void *key, uint32_t len, const struct holders *h, struct key_look *k)
+static inline int find_key(const struct tables *t, const void *key, uint32_t len, const struct holders *h,
+			   struct key_look *k)
 {
 	k->holders = h; /* nothing is cleared: that would be half of a look */
 	if (!key_words_init(&k->key, key, len))
@@ -99,7 +101,8 @@ static inline int find_key(const struct tables *t, const void *key, uint32_t len
 	return -EAGAIN;
 }
 
-static int read_key(const struct tables *t, const void *key, uint32_t len, struct lock_value *ret_value, const struct holders *h)
+static int read_key(const struct tables *t, const void *key, uint32_t len, struct lock_value *ret_value,
+		    const struct holders *h)
 {
 	struct key_look k;
 	int rc = find_key(t, key, len, h, &k);
@@ -142,8 +145,7 @@ struct lock_gate table_read_gate(const struct tables *t, const void *key, uint32
 
 /* ---- rows ---- */
 
-int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len,
-		   struct lock_value *ret_value)
+int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len, struct lock_value *ret_value)
 {
 	return table_read_row_holders(t, i, ret_key, ret_len, ret_value, NULL, 0);
 }
@@ -257,7 +259,8 @@ static void insert_claim(struct claim_seen *ret, uint32_t n, uint32_t max, const
 	ret[at] = *c;
 }
 
-static uint32_t read_claims(const struct tables *t, uint64_t hash, enum claim_shown shown, struct claim_seen *ret, uint32_t max)
+static uint32_t read_claims(const struct tables *t, uint64_t hash, enum claim_shown shown, struct claim_seen *ret,
+			    uint32_t max)
 {
 	uint32_t high = MIN(atom_load_acquire(&t->claims_high), t->n_claims), n = 0;
 	struct claim_seen c;
@@ -270,14 +273,14 @@ static uint32_t read_claims(const struct tables *t, uint64_t hash, enum claim_sh
 	return n;
 }
 
-uint32_t table_read_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown, struct claim_seen *ret,
-			   uint32_t max)
+uint32_t table_read_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,
+			   struct claim_seen *ret, uint32_t max)
 {
 	return read_claims(t, claim_hash(key, len), shown, ret, max);
 }
 
-uint32_t table_read_name_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown, struct claim_seen *ret,
-				uint32_t max)
+uint32_t table_read_name_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,
+				struct claim_seen *ret, uint32_t max)
 {
 	return read_claims(t, name_claim_hash(key, len), shown, ret, max);
 }
@@ -288,7 +291,8 @@ bool table_read_name_holder(const struct tables *t, const void *key, uint32_t le
 	struct key_look k;
 	int rc = find_key(&tables_names(t)->table, key, len, &(const struct holders){ 0 }, &k);
 
-	if (rc == 1 && k.gate && k.gate <= t->n_claims && read_claim(tables_claim(t, k.gate), hash, CLAIM_SHOWN_SHARES, ret))
+	if (rc == 1 && k.gate && k.gate <= t->n_claims &&
+	    read_claim(tables_claim(t, k.gate), hash, CLAIM_SHOWN_SHARES, ret))
 		return true;
 	return read_claims(t, hash, CLAIM_SHOWN_SHARES, ret, 1);
 }

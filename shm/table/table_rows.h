@@ -68,7 +68,8 @@ static inline uint32_t key_cells(uint32_t len)
 
 /* ---- rows, for both sides ---- */
 
-_Static_assert(offsetof(struct tables, recoveries) % 8 == 0 && offsetof(struct tables, ready) == offsetof(struct tables, recoveries) + 4,
+_Static_assert(offsetof(struct tables, recoveries) % 8 == 0 &&
+		       offsetof(struct tables, ready) == offsetof(struct tables, recoveries) + 4,
 	       "whoever reads looks at both at once");
 
 /* `recoveries` and, in the upper half, `ready`. */

@@ -19,9 +19,18 @@
 #include "shm/atom.h"
 #include "shm/table/table.h"
 
-static inline uint64_t slot_word(uint32_t gate, uint32_t row) { return (uint64_t)gate << 32 | row; }
-static inline uint32_t slot_row(uint64_t slot) { return (uint32_t)slot; }
-static inline uint32_t slot_gate(uint64_t slot) { return (uint32_t)(slot >> 32); }
+static inline uint64_t slot_word(uint32_t gate, uint32_t row)
+{
+	return (uint64_t)gate << 32 | row;
+}
+static inline uint32_t slot_row(uint64_t slot)
+{
+	return (uint32_t)slot;
+}
+static inline uint32_t slot_gate(uint64_t slot)
+{
+	return (uint32_t)(slot >> 32);
+}
 
 /* Where a key belongs: the lower half of its hash, which is mixed best, taken for a fraction, so that any number of
  * buckets will do. */
@@ -44,7 +53,10 @@ static inline uint64_t tags_reach(uint64_t tags)
 {
 	return tags >> TAGS_REACH;
 }
-static inline uint64_t hash_tag(uint64_t hash) { return hash >> 57; }
+static inline uint64_t hash_tag(uint64_t hash)
+{
+	return hash >> 57;
+}
 
 /* Bit 8n + 7 for each slot n whose tag is the hash's. All at once: tags leave the upper bits of their bytes free, so
  * 0x80 less how two differ keeps that bit only when they do not, and no byte borrows from the next. */
@@ -73,18 +85,18 @@ static inline __attribute__((always_inline)) const uint64_t *slots_first(const s
 
 /* ---- looking ---- */
 
-enum look { LOOK_AGAIN,
-	    LOOK_FOUND,
-	    LOOK_NOTHING };
+enum look { LOOK_AGAIN, LOOK_FOUND, LOOK_NOTHING };
 
 /* What a row shows to who looks for a key. NOTHING: it is not the key's. */
 typedef enum look row_look(const struct tables *t, uint64_t slot, void *with);
 
 /* Through the slots that may lead to a key of this hash. Always inline, so that `at` is no call. */
-static inline __attribute__((always_inline)) enum look slots_look(const struct tables *t, uint64_t hash, row_look *at, void *with)
+static inline __attribute__((always_inline)) enum look slots_look(const struct tables *t, uint64_t hash, row_look *at,
+								  void *with)
 {
 	const struct table_bucket *buckets = tables_buckets(t), *b = buckets + bucket_home(t, hash);
-	uint64_t tags = atom_load_acquire(&b->tags), reach = tags_reach(tags); /* pairs with slot_take(), as all loads here do */
+	/* pairs with slot_take(), as all loads here do */
+	uint64_t tags = atom_load_acquire(&b->tags), reach = tags_reach(tags);
 
 	for (uint32_t distance = 0;; tags = atom_load_acquire(&b->tags)) {
 		for (uint64_t fitting = tags_fitting(tags, hash); fitting; fitting &= fitting - 1) {

@@ -58,7 +58,9 @@ static _Noreturn void answer_calls(struct disk *d, int calls, int keeper)
 		while ((how = __atomic_load_n(&d->how, __ATOMIC_RELAXED)) == BAD_DISK_HANGS)
 			if (poll(p, 1, HANG_MS) == 1)
 				_exit(0);
-		ioctl(calls, SECCOMP_IOCTL_NOTIF_SEND, &(struct seccomp_notif_resp){ .id = call.id, .error = -how, .flags = how ? 0 : SECCOMP_USER_NOTIF_FLAG_CONTINUE });
+		ioctl(calls, SECCOMP_IOCTL_NOTIF_SEND,
+		      &(struct seccomp_notif_resp){
+			      .id = call.id, .error = -how, .flags = how ? 0 : SECCOMP_USER_NOTIF_FLAG_CONTINUE });
 	}
 	_exit(0);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bad_disk: the disks of a rig's hosts fail, hang, and work again while their agents run. A seccomp filter hands each fsync(2) and
- * fdatasync(2) of a host to a process that answers as the test says.
+ * bad_disk: the disks of a rig's hosts fail, hang, and work again while their agents run. A seccomp filter hands each
+ * fsync(2) and fdatasync(2) of a host to a process that answers as the test says.
  *
  *   bad_disk_begin();  rig_start(&(struct rig_plan){ .in_keeper = bad_disk_attach });  bad_disk_set(1, EIO);
  */

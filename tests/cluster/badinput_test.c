@@ -111,7 +111,8 @@ Test(badinput, memory_that_is_used_up)
 	rc = paxshm_open(&refused, &options);
 	cr_assert_eq(rc, -ENOMEM, "%s (%s)", paxshm_strerror(rc), paxshm_open_reason());
 	cr_assert_null(refused);
-	cr_assert(strstr(paxshm_open_reason(), "cannot open another session: Cannot allocate memory"), "%s", paxshm_open_reason());
+	cr_assert(strstr(paxshm_open_reason(), "cannot open another session: Cannot allocate memory"), "%s",
+		  paxshm_open_reason());
 	cr_assert_gt(rig_log_count(1, "event=session.refused"), 0);
 	cr_assert(exited(rig_paxctl(said, 1, "lock", "k", "--", "true"), 69));
 	cr_assert(strstr(said, "cannot open another session"), "%s", said);
@@ -275,11 +276,13 @@ Test(badinput, another_clusters_agent)
 	options.socket = rig->host[1].socket;
 	options.cluster = "elsewhere";
 	cr_assert_eq(paxshm_open(&s, &options), -EINVAL);
-	cr_assert(strstr(paxshm_open_reason(), "elsewhere") && strstr(paxshm_open_reason(), rig->cluster), "%s", paxshm_open_reason());
+	cr_assert(strstr(paxshm_open_reason(), "elsewhere") && strstr(paxshm_open_reason(), rig->cluster), "%s",
+		  paxshm_open_reason());
 	options.cluster = NULL;
 	setenv("PAXSHM_CLUSTER", "elsewhere", 1);
 	cr_assert_eq(paxshm_open(&s, &options), -EINVAL);
-	cr_assert(strstr(paxshm_open_reason(), "elsewhere") && strstr(paxshm_open_reason(), rig->cluster), "%s", paxshm_open_reason());
+	cr_assert(strstr(paxshm_open_reason(), "elsewhere") && strstr(paxshm_open_reason(), rig->cluster), "%s",
+		  paxshm_open_reason());
 	cr_assert_null(s);
 	int status = rig_paxctl(said, 1, "status");
 	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) != 0);
@@ -303,7 +306,9 @@ static void expect_refused_in(const char *flag, const char *words)
 	if (!exited(status, 0))
 		cr_skip_test("unshare %s is not permitted here: %s", flag, said);
 	begin(&(struct rig_plan){ .voters = 1 }, 1);
-	status = rig_run(said, sizeof(said), (const char *const[]){ "unshare", flag, "--fork", rig_program("paxctl"), "lock", "--socket", rig->host[1].socket, "k", "--", "echo", "ran", NULL });
+	status = rig_run(said, sizeof(said),
+			 (const char *const[]){ "unshare", flag, "--fork", rig_program("paxctl"), "lock", "--socket",
+						rig->host[1].socket, "k", "--", "echo", "ran", NULL });
 	cr_assert(exited(status, 69), "status %x: %s", status, said);
 	cr_assert(strstr(said, words), "%s", said);
 	cr_assert_not(strstr(said, "ran\n"));
@@ -383,8 +388,10 @@ static void misbehave(void (*how)(const char *socket, uint64_t seed), const char
 
 static void leave_in_mid_request(const char *socket, uint64_t stage)
 {
-	struct ring_request wait = raw_request(REQUEST_ACQUIRE, 3, "precious"), take = raw_request(REQUEST_ACQUIRE, 4, "left"),
-			    ask = raw_request(REQUEST_HOLDER, 5, "precious"), close_it = raw_request(REQUEST_CLOSE, 6, "");
+	struct ring_request wait = raw_request(REQUEST_ACQUIRE, 3, "precious"),
+			    take = raw_request(REQUEST_ACQUIRE, 4, "left"),
+			    ask = raw_request(REQUEST_HOLDER, 5, "precious"),
+			    close_it = raw_request(REQUEST_CLOSE, 6, "");
 	struct raw_session s;
 
 	if (!raw_open(&s, socket))
@@ -462,9 +469,15 @@ static const struct nonsense {
 	{ "request 0", { .op = 0, .call = 1 }, 0 },
 	{ "an empty key", { .op = REQUEST_ACQUIRE, .mode = 5, .call = 1 }, 0 },
 	{ "no such mode", { .op = REQUEST_ACQUIRE, .mode = 77, .call = 1, .key_len = 1, .key = "k" }, 0 },
-	{ "unknown flags", { .op = REQUEST_ACQUIRE, .mode = 5, .flags = 0x8000000, .call = 1, .key_len = 1, .key = "k" }, 0 },
-	{ "a call out of range", { .op = REQUEST_ACQUIRE, .mode = 5, .call = RING_CALLS, .key_len = 1, .key = "k" }, 0 },
-	{ "a target out of range", { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 1u << 30, .reason = -ETIMEDOUT }, 0 },
+	{ "unknown flags",
+	  { .op = REQUEST_ACQUIRE, .mode = 5, .flags = 0x8000000, .call = 1, .key_len = 1, .key = "k" },
+	  0 },
+	{ "a call out of range",
+	  { .op = REQUEST_ACQUIRE, .mode = 5, .call = RING_CALLS, .key_len = 1, .key = "k" },
+	  0 },
+	{ "a target out of range",
+	  { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 1u << 30, .reason = -ETIMEDOUT },
+	  0 },
 	{ "no reason", { .op = REQUEST_CANCEL, .call = CALL_NONE, .reason = 5 }, 0 },
 	{ "a holder of nothing", { .op = REQUEST_HOLDER, .call = 1 }, 0 },
 	{ "an end beyond the ring", { 0 }, RING_REQUESTS + 1 },
@@ -528,7 +541,8 @@ static void poke(const char *socket, uint64_t seed)
 	if (!raw_open(&s, socket))
 		_exit(1);
 	for (unsigned turn = 0; turn < 200; turn++) {
-		struct ring_request r = raw_request(1 + random_next(&random) % 4, (uint32_t)(random_next(&random) % 8), "poked");
+		struct ring_request r =
+			raw_request(1 + random_next(&random) % 4, (uint32_t)(random_next(&random) % 8), "poked");
 		uint64_t where = random_next(&random), what = random_next(&random);
 
 		r.key_len = 1 + random_next(&random) % 5;

@@ -213,7 +213,10 @@ Test(badpeer, a_host_of_another_configuration)
 	write_file(rig_path("other.conf"), text);
 
 	int log = open(rig->host[3].log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	pid = rig_spawn(-1, log, (const char *const[]){ "paxshmd", "--config", rig_path("other.conf"), "--host", "h3", "--socket", rig->host[3].socket, "--state", rig->host[3].state, "--bootstrap", NULL });
+	pid = rig_spawn(-1, log,
+			(const char *const[]){ "paxshmd", "--config", rig_path("other.conf"), "--host", "h3",
+					       "--socket", rig->host[3].socket, "--state", rig->host[3].state,
+					       "--bootstrap", NULL });
 	close(log);
 	rig_start_host(1, true);
 	rig_start_host(2, true);
@@ -222,7 +225,8 @@ Test(badpeer, a_host_of_another_configuration)
 	precious.grant = puppet_lock(precious.owner, "precious");
 	cr_assert_eq(precious.grant.rc, 0);
 	for (unsigned n = 1; n <= 3; n++)
-		rig_log_wait(n, n == 3 ? "it has locks = 1024, we have 2048: give both hosts the same" : "it has locks = 2048, we have 1024: give both hosts the same");
+		rig_log_wait(n, n == 3 ? "it has locks = 1024, we have 2048: give both hosts the same"
+				       : "it has locks = 2048, we have 1024: give both hosts the same");
 	expect_untouched();
 	cr_assert_eq(kill(pid, SIGTERM), 0);
 	cr_assert(exited(rig_wait(pid), 0));

@@ -40,12 +40,16 @@ Test(badstart, a_configuration_that_cannot_be_read_or_is_wrong)
 		{ "cluster = \"c\"\nlokcs = 4\n", ":2: ", "lokcs" },
 		{ "cluster = \"c\"\nlocks = many\n", ":2: ", "locks" },
 		{ "cluster = \"c\"\nlocks = 0\n", ":2: ", "choose a number from 1" },
-		{ "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\nhost \"h2\" { id = 1 address = \"127.0.0.1:7001\" }\n",
+		{ "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\nhost \"h2\" { id = 1 address "
+		  "= \"127.0.0.1:7001\" }\n",
 		  ":3: ", "give each host its own id" },
-		{ "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1\" }\n", ":2: ", "write it as HOST:PORT" },
-		{ "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\nhost \"h2\" { id = 2 address = \"127.0.0.1:7001\" }\n",
+		{ "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1\" }\n",
+		  ":2: ", "write it as HOST:PORT" },
+		{ "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\nhost \"h2\" { id = 2 address "
+		  "= \"127.0.0.1:7001\" }\n",
 		  "2 hosts are voters", "1, 3, 5 or 7" },
-		{ "cluster = \"c\"\nhost \"h2\" { id = 1 address = \"127.0.0.1:7000\" }\n", "it has no entry for this host, \"h1\"", "--host NAME" },
+		{ "cluster = \"c\"\nhost \"h2\" { id = 1 address = \"127.0.0.1:7000\" }\n",
+		  "it has no entry for this host, \"h1\"", "--host NAME" },
 		{ "host \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\n", "the cluster has no name", "add cluster" },
 		{ "cluster = \"c\"\nhost \"h1\" { id = 1", "bad.conf", "" },
 	};
@@ -70,9 +74,11 @@ Test(badstart, a_port_in_use)
 	int fd = stranger_dial(1); /* and a connection to the one that listens harms nothing */
 
 	snprintf(port, sizeof(port), ":%u", rig->host[1].port);
-	snprintf(text, sizeof(text), "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n", rig->host[1].port);
+	snprintf(text, sizeof(text), "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
+		 rig->host[1].port);
 	write_file(rig_path("same.conf"), text);
-	expect_no_start(rig_path("same.conf"), "h1", rig_path("same.sock"), 1, "same.conf:2: ", "is in use by another program");
+	expect_no_start(rig_path("same.conf"), "h1", rig_path("same.sock"), 1,
+			"same.conf:2: ", "is in use by another program");
 	expect_no_start(rig_path("same.conf"), "h1", rig_path("same.sock"), 1, port, "choose another port");
 	close(fd);
 	end();
@@ -170,20 +176,25 @@ static void little_address_space(unsigned n)
 
 Test(badstart, memory_that_is_not_to_be_had)
 {
-	static const struct table_capacity most = { .rows = TABLE_ROWS_MAX, .cells = TABLE_ROWS_MAX, .waits = TABLE_ROWS_MAX };
+	static const struct table_capacity most = { .rows = TABLE_ROWS_MAX,
+						    .cells = TABLE_ROWS_MAX,
+						    .waits = TABLE_ROWS_MAX };
 	char text[512];
 
 	begin(&(struct rig_plan){ .voters = 1 }, 1);
-	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:7\" }\n", TABLE_ROWS_MAX);
+	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:7\" }\n",
+		 TABLE_ROWS_MAX);
 	write_file(rig_path("huge.conf"), text);
 	if (sys_memory_available() < tables_size(&most)) /* or this machine would be filled */
-		expect_no_start(rig_path("huge.conf"), "h1", rig_path("huge.sock"), 1, "bytes of memory", "lower locks");
+		expect_no_start(rig_path("huge.conf"), "h1", rig_path("huge.sock"), 1, "bytes of memory",
+				"lower locks");
 	end();
 }
 
 Test(badstart, a_host_without_memory_says_so_at_its_start)
 {
-	rig_start(&(struct rig_plan){ .voters = 1, .settings = "locks = 500000\n", .in_keeper = little_address_space, .idle = true });
+	rig_start(&(struct rig_plan){
+		.voters = 1, .settings = "locks = 500000\n", .in_keeper = little_address_space, .idle = true });
 	rig_start_host(1, true);
 	rig_log_wait(1, "not enough address space");
 	RIG_WAIT(!rig_runs(1));
@@ -237,7 +248,8 @@ Test(badstart, what_a_careless_parent_hands_on_harms_nobody)
 	rig_start(&(struct rig_plan){ .voters = 1, .in_keeper = a_careless_parent });
 	cr_assert_eq(stat(rig_path("1.state/founded"), &mark), 0);
 	cr_assert_eq(mark.st_mode & 0777, 0600, "it can be read again, by its owner");
-	cr_assert_eq(blocked_by(rig->host[1].keeper.pid), 1u << (SIGTERM - 1) | 1u << (SIGINT - 1) | 1u << (SIGHUP - 1), "what it reads");
+	cr_assert_eq(blocked_by(rig->host[1].keeper.pid), 1u << (SIGTERM - 1) | 1u << (SIGINT - 1) | 1u << (SIGHUP - 1),
+		     "what it reads");
 	cr_assert_eq(blocked_by(rig_agent(1).pid), 0);
 	cr_assert_eq(prlimit(rig_agent(1).pid, RLIMIT_CPU, NULL, &limit), 0);
 	cr_assert_eq(limit.rlim_cur, limit.rlim_max, "nor would the agent be killed for its work of weeks");

@@ -82,7 +82,9 @@ struct crowd *crowd_new(unsigned host, unsigned connections, const char *says)
 	cr_assert_neq(c, MAP_FAILED);
 	c->connections = connections;
 	snprintf(c->says, sizeof(c->says), "%s", says);
-	c->address = (struct sockaddr_in){ .sin_family = AF_INET, .sin_port = htons(rig->host[host].port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	c->address = (struct sockaddr_in){ .sin_family = AF_INET,
+					   .sin_port = htons(rig->host[host].port),
+					   .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 	fflush(NULL);
 	pid = fork();
 	if (pid == 0)
@@ -100,4 +102,7 @@ void crowd_free(struct crowd *c)
 	munmap(c, sizeof(*c));
 }
 
-uint64_t crowd_opened(const struct crowd *c) { return atom_load_acquire(&c->opened); }
+uint64_t crowd_opened(const struct crowd *c)
+{
+	return atom_load_acquire(&c->opened);
+}

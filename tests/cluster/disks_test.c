@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Disks that fail, hang, are full or read-only: no lock waits for one, and a cluster needs a majority of them to begin anew. */
+/* Disks that fail, hang, are full or read-only: no lock waits for one, and a cluster needs a majority of them to begin
+ * anew. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -121,7 +122,10 @@ static void remount(unsigned n, const char *options)
 	char said[512], pid[16];
 
 	snprintf(pid, sizeof(pid), "%d", (int)rig->host[n].keeper.pid);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "nsenter", "-t", pid, "-m", "mount", "-n", "-o", options, rig->host[n].state, NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){ "nsenter", "-t", pid, "-m", "mount", "-n", "-o", options,
+						    rig->host[n].state, NULL }),
+		     0, "%s", said);
 }
 
 static void mount_read_only(unsigned n)
@@ -131,7 +135,8 @@ static void mount_read_only(unsigned n)
 	if (!is_spoilt)
 		return;
 	own_mounts();
-	if (mount(state, state, NULL, MS_BIND, NULL) || mount("none", state, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL))
+	if (mount(state, state, NULL, MS_BIND, NULL) ||
+	    mount("none", state, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL))
 		_exit(126);
 }
 
@@ -162,7 +167,8 @@ static void mount_full(unsigned n)
 		return;
 	own_mounts();
 	snprintf(path, sizeof(path), "%s/full", rig->host[n].state);
-	if (mount("disk", rig->host[n].state, "tmpfs", 0, "size=16k") || (fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0 || posix_fallocate(fd, 0, 16384))
+	if (mount("disk", rig->host[n].state, "tmpfs", 0, "size=16k") ||
+	    (fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0 || posix_fallocate(fd, 0, 16384))
 		_exit(126);
 }
 

@@ -82,11 +82,15 @@ Test(ensure, row_17_failed_start_says_what_failed)
 		char *program;
 		const char *cwd;
 		int rc;
-	} cases[] = { { "/nowhere/server", NULL, -ENOENT }, { "/etc/passwd", NULL, -EACCES }, { "/bin/true", "/nowhere", -ENOENT } };
+	} cases[] = { { "/nowhere/server", NULL, -ENOENT },
+		      { "/etc/passwd", NULL, -EACCES },
+		      { "/bin/true", "/nowhere", -ENOENT } };
 
 	three_hosts();
 	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ cases[i].program, NULL }, .cwd = cases[i].cwd };
+		struct paxshm_child child = { .size = sizeof(child),
+					      .argv = (char *[]){ cases[i].program, NULL },
+					      .cwd = cases[i].cwd };
 		char key[8];
 		struct paxshm_who who;
 
@@ -99,7 +103,8 @@ Test(ensure, row_17_failed_start_says_what_failed)
 	end();
 }
 
-/* Its environment names no agent, the session's socket is given from this folder, and the program runs in another one. */
+/* Its environment names no agent, the session's socket is given from this folder, and the program runs in another
+ * one. */
 Test(ensure, started_program_finds_the_agent_of_its_starter)
 {
 	struct paxshm_child child = { .size = sizeof(child), .cwd = "/" };
@@ -112,7 +117,8 @@ Test(ensure, started_program_finds_the_agent_of_its_starter)
 
 	three_hosts();
 	unsetenv("PAXSHM_SOCKET");
-	snprintf(script, sizeof(script), "'%s' publish here && exec sleep 1000", realpath(rig_program("paxctl"), (char[PATH_MAX]){ 0 }));
+	snprintf(script, sizeof(script), "'%s' publish here && exec sleep 1000",
+		 realpath(rig_program("paxctl"), (char[PATH_MAX]){ 0 }));
 	child.argv = (char *[]){ "/bin/sh", "-c", script, NULL };
 	snprintf(socket, sizeof(socket), "../../../../../../..%s", rig->host[2].socket);
 	options.socket = socket;
@@ -211,13 +217,16 @@ Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
 	cr_assert_eq(ensure(lives, &n, &second), 0);
 	cr_expect_eq(second.pid, first.pid);
 	cr_assert_eq(kill((pid_t)first.pid, SIGKILL), 0);
-	RIG_WAIT(paxshm_lookup(on[dies], "n", 1, 0, &again) == 0 && again.token > first.token, "started again where it ran");
+	RIG_WAIT(paxshm_lookup(on[dies], "n", 1, 0, &again) == 0 && again.token > first.token,
+		 "started again where it ran");
 	cr_expect_eq(again.host_id, dies);
 	cr_assert_eq(paxshm_close(on[dies]), 0);
 	on[dies] = NULL;
 	rig_kill_host(dies);
-	RIG_WAIT(paxshm_lookup(on[lives], "n", 1, 0, &again) == 0 && again.host_id == lives, "the minder that waited in line has it");
-	/* The one on the host that died outlives its agent, and waits in line as soon as there is another: only so can it be stopped. */
+	RIG_WAIT(paxshm_lookup(on[lives], "n", 1, 0, &again) == 0 && again.host_id == lives,
+		 "the minder that waited in line has it");
+	/* The one on the host that died outlives its agent, and waits in line as soon as there is another: only so can
+	 * it be stopped. */
 	rig_start_host(dies, false);
 	rig_settle(dies);
 	RIG_WAIT(paxshm_name_waiters(on[lives], "n", 1, NULL, 0) == 1);
@@ -228,7 +237,8 @@ Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
 /* The command has often exited before the call looks for it. */
 Test(ensure, a_daemon_that_forks_twice_is_found)
 {
-	struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ "sh", "-c", "(sleep 1000 &) &", NULL } };
+	struct paxshm_child child = { .size = sizeof(child),
+				      .argv = (char *[]){ "sh", "-c", "(sleep 1000 &) &", NULL } };
 	struct paxshm_name n = name_of("n", &child);
 	struct paxshm_who who;
 

@@ -31,9 +31,11 @@ void files_write(const char *roles)
 		int end = (int)(strstr(line, "role = ") - line);
 
 		if (sscanf(line, "host \"h%u\"", &n) != 1)
-			len += (size_t)snprintf(text + len, sizeof(text) - len, "%.*s\n", (int)strcspn(line, "\n"), line);
+			len += (size_t)snprintf(text + len, sizeof(text) - len, "%.*s\n", (int)strcspn(line, "\n"),
+						line);
 		else if (n <= strlen(roles) && roles[n - 1] != '-')
-			len += (size_t)snprintf(text + len, sizeof(text) - len, "%.*srole = %s }\n", end, line, roles[n - 1] == 'v' ? "voter" : "observer");
+			len += (size_t)snprintf(text + len, sizeof(text) - len, "%.*srole = %s }\n", end, line,
+						roles[n - 1] == 'v' ? "voter" : "observer");
 	}
 	file = fopen(rig_path("cluster.conf"), "we");
 	cr_assert(file);

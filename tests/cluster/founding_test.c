@@ -72,7 +72,9 @@ Test(founding, voters_that_have_marks_and_no_records_come_back_after_a_power_cut
 		rig_unwatch(n);
 		rig_kill_host(n);
 	}
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "find", rig->dir, "-name", "era.*", "-delete", NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){ "find", rig->dir, "-name", "era.*", "-delete", NULL }),
+		     0, "%s", said);
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, false);
 	expect_all_vote();
@@ -93,7 +95,8 @@ Test(founding, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
 	rig_unwatch(1);
 	rig_kill_host(1);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0,
+		     "%s", said);
 	rig_start_host(1, true);
 	expect_all_vote();
 	cr_assert_eq(rig_status(1).history, history);
@@ -110,7 +113,12 @@ static void write_new_list(void)
 {
 	char said[512];
 
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sed", "-i", "s/role = voter/role = old/; s/observer/voter/; s/role = old/role = observer/", rig_path("cluster.conf"), NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){
+				     "sed", "-i",
+				     "s/role = voter/role = old/; s/observer/voter/; s/role = old/role = observer/",
+				     rig_path("cluster.conf"), NULL }),
+		     0, "%s", said);
 }
 
 Test(founding, three_new_machines_with_a_new_list_found_no_second_cluster)

@@ -46,7 +46,9 @@ static const char *diary_read(const struct diary *d)
 /* paxctl lock on host n, whose command is this script. */
 static pid_t command(unsigned n, const char *key, const char *script, const struct diary *d)
 {
-	return rig_spawn(-1, d->file, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, key, "--", "sh", "-c", script, NULL });
+	return rig_spawn(-1, d->file,
+			 (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, key, "--", "sh",
+						"-c", script, NULL });
 }
 
 /* It bows out when it is told to; or it does not. */
@@ -55,7 +57,8 @@ static pid_t command(unsigned n, const char *key, const char *script, const stru
 
 static void agent_stops_under(const char *script)
 {
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" }); /* half of it is the command's grace */
+	/* half of it is the command's grace */
+	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
 	unsigned n = rig_follower(0), other = rig_leader();
 	struct diary d = diary_new();
 	pid_t ctl = command(n, "k", script, &d);
@@ -66,7 +69,8 @@ static void agent_stops_under(const char *script)
 	RIG_WAIT(rig_waiting(other, "k") == 1);
 	rig_signal_agent(n, SIGSTOP); /* it can warn nobody */
 	cr_assert(exited(rig_wait(next), 0));
-	cr_assert_str_eq(diary_read(&d), "runs\ntold\npaxctl: k: the command was terminated because this host was cut off from the cluster and about to lose the lock\nnext\n");
+	cr_assert_str_eq(diary_read(&d), "runs\ntold\npaxctl: k: the command was terminated because this host was cut "
+					 "off from the cluster and about to lose the lock\nnext\n");
 	rig_signal_agent(n, SIGCONT);
 	cr_assert(exited(rig_wait(ctl), 70), "the lock was lost");
 	rig_end();
@@ -138,7 +142,8 @@ Test(lease, the_leader_moves_and_nobody_notices)
 	cr_assert(strstr(said, "no such host"), "%s", said);
 	unsigned down = rig_follower(0);
 	rig_signal_agent(down, SIGSTOP);
-	RIG_WAIT(rig_log_count(rig_leader(), "event=link.down") || exited(rig_paxctl(said, rig_leader(), "leader", "move", rig->host[down].name), 75));
+	RIG_WAIT(rig_log_count(rig_leader(), "event=link.down") ||
+		 exited(rig_paxctl(said, rig_leader(), "leader", "move", rig->host[down].name), 75));
 	rig_signal_agent(down, SIGCONT);
 	counter_check(c);
 	puppet_free(owner);

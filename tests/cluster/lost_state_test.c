@@ -110,7 +110,8 @@ Test(lost_state, a_voter_with_an_old_copy_of_its_disk_does_not_vote_twice)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	RIG_WAIT(in_state(1, "era.")[0], "a record");
 	snprintf(copy, sizeof(copy), "%s.old", rig->host[1].state);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "cp", "-r", rig->host[1].state, copy, NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "cp", "-r", rig->host[1].state, copy, NULL }),
+		     0, "%s", said);
 	for (unsigned n = 1; n <= 3; n++)
 		cut_power(n);
 	for (unsigned n = 1; n <= 3; n++)
@@ -120,7 +121,8 @@ Test(lost_state, a_voter_with_an_old_copy_of_its_disk_does_not_vote_twice)
 		RIG_WAIT(rig_log_count(n, "event=voter.votes era=1"), "the second life of the cluster");
 
 	cut_power(1);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0,
+		     "%s", said);
 	cr_assert_eq(rename(copy, rig->host[1].state), 0);
 	rig_start_host(1, false);
 	expect_vote_back(1);
@@ -138,7 +140,8 @@ static void mount_read_only(unsigned n)
 {
 	const char *state = rig->host[n].state;
 
-	if (is_read_only && (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) || mount(state, state, NULL, MS_BIND, NULL) ||
+	if (is_read_only && (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+			     mount(state, state, NULL, MS_BIND, NULL) ||
 			     mount("none", state, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL)))
 		_exit(126);
 }

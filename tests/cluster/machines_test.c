@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What machines find on their disks when they boot: their own record, a torn one, that of another machine, or nothing at all. */
+/* What machines find on their disks when they boot: their own record, a torn one, that of another machine, or nothing
+ * at all. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -56,7 +57,8 @@ Test(machines, the_records_of_all_voters_are_torn)
 	rig_end();
 }
 
-/* Somebody has copied the wrong file. It is not believed, and is replaced by one that is good for the next power cut. */
+/* Somebody has copied the wrong file. It is not believed, and is replaced by one that is good for the next power
+ * cut. */
 Test(machines, a_voter_has_the_record_of_another_one)
 {
 	char said[512], theirs[192];
@@ -66,7 +68,8 @@ Test(machines, a_voter_has_the_record_of_another_one)
 	expect_higher_token(1);
 	power_off();
 	strcpy(theirs, record_of(2));
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "cp", theirs, record_of(1), NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "cp", theirs, record_of(1), NULL }), 0, "%s",
+		     said);
 	power_on();
 	expect_all_vote();
 	expect_higher_token(1);
@@ -98,15 +101,18 @@ static void write_id(const char *path, unsigned n, unsigned id)
 
 static void be_machine(unsigned n)
 {
-	if (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) || mount("ids", "/sys/class", "tmpfs", 0, NULL) ||
-	    mkdir("/sys/class/dmi", 0755) || mkdir("/sys/class/dmi/id", 0755))
+	if (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+	    mount("ids", "/sys/class", "tmpfs", 0, NULL) || mkdir("/sys/class/dmi", 0755) ||
+	    mkdir("/sys/class/dmi/id", 0755))
 		_exit(126);
 	write_id("/sys/class/dmi/id/product_uuid", n, machine.board);
 	write_id("/sys/class/boot", n, machine.boot);
 	write_id("/sys/class/system", n, machine.system);
-	if (mount("/sys/class/boot", "/proc/sys/kernel/random/boot_id", NULL, MS_BIND, NULL) || mount("/sys/class/system", "/etc/machine-id", NULL, MS_BIND, NULL))
+	if (mount("/sys/class/boot", "/proc/sys/kernel/random/boot_id", NULL, MS_BIND, NULL) ||
+	    mount("/sys/class/system", "/etc/machine-id", NULL, MS_BIND, NULL))
 		_exit(126);
-	if (machine.is_diskless && ((mkdir(rig->host[n].state, 0755) && errno != EEXIST) || mount("state", rig->host[n].state, "tmpfs", 0, NULL)))
+	if (machine.is_diskless && ((mkdir(rig->host[n].state, 0755) && errno != EEXIST) ||
+				    mount("state", rig->host[n].state, "tmpfs", 0, NULL)))
 		_exit(126);
 }
 
@@ -114,7 +120,8 @@ static void start_machines(const char *settings, unsigned observers)
 {
 	if (geteuid() || access("/etc/machine-id", F_OK))
 		cr_skip_test("to mount over /etc/machine-id needs root, and that file");
-	rig_start(&(struct rig_plan){ .voters = 3, .observers = observers, .settings = settings, .in_keeper = be_machine });
+	rig_start(&(struct rig_plan){
+		.voters = 3, .observers = observers, .settings = settings, .in_keeper = be_machine });
 	expect_all_vote();
 	expect_higher_token(1);
 }

@@ -130,7 +130,8 @@ Test(members, three_voters_become_five_and_three_again)
 	take(takers[1], &token);
 	keeps(owner, "k");
 	for (unsigned n = 1; n <= 5; n++)
-		RIG_WAIT(rig_paxctl(said, n, "status", "--settled") == 0, "host %u misses no vote, its own included", n);
+		RIG_WAIT(rig_paxctl(said, n, "status", "--settled") == 0, "host %u misses no vote, its own included",
+			 n);
 
 	/* The old voters are not needed any more. */
 	puppet_free(takers[0]);
@@ -152,12 +153,18 @@ Test(members, one_file_that_was_not_copied_stops_the_change_and_not_the_cluster)
 		if (n != 2)
 			files_reload(n);
 	for (unsigned n = 1; n <= 5; n++) {
-		RIG_WAIT(rig_paxctl(said, n, "status") == 0 && strstr(said, "next      voters h1 h2 h3 h4 h5; waits for h2: its file lists other voters"), "host %u shows it: %s", n, said);
+		RIG_WAIT(rig_paxctl(said, n, "status") == 0 &&
+				 strstr(said,
+					"next      voters h1 h2 h3 h4 h5; waits for h2: its file lists other voters"),
+			 "host %u shows it: %s", n, said);
 		cr_assert_eq(rig_log_count(n, "event=voters hosts="), 0);
 	}
-	RIG_WAIT(rig_paxctl(said, 1, "status") == 0 && strstr(said, "; of the 5 voters in the file 3 have a vote\n"), "%s", said);
+	RIG_WAIT(rig_paxctl(said, 1, "status") == 0 && strstr(said, "; of the 5 voters in the file 3 have a vote\n"),
+		 "%s", said);
 	take(puppet_new(2), &(uint64_t){ 0 });
-	rig_run(said, sizeof(said), (const char *const[]){ "paxshmd", "--config", rig_path("cluster.conf"), "--host", "h2", "--state", rig->host[2].state, "--check", NULL });
+	rig_run(said, sizeof(said),
+		(const char *const[]){ "paxshmd", "--config", rig_path("cluster.conf"), "--host", "h2", "--state",
+				       rig->host[2].state, "--check", NULL });
 	cr_assert(strstr(said, "change: h5 becomes a voter when all hosts have this list of voters\n"), "%s", said);
 	files_reload(2);
 	wait_for_voters("vvvvv", "1,2,3,4,5");
@@ -203,7 +210,8 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	rig_settle(3);
 	p = puppet_new(3);
 	take(p, &(uint64_t){ 0 });
-	RIG_WAIT(rig_paxctl(said, 3, "status") == 0 && strstr(said, "next      voters h1 h2 h3; waits for h"), "%s", said);
+	RIG_WAIT(rig_paxctl(said, 3, "status") == 0 && strstr(said, "next      voters h1 h2 h3; waits for h"), "%s",
+		 said);
 	puppet_free(p);
 	files_write("vvvvv");
 	files_reload(3);
@@ -226,7 +234,8 @@ static void expect_no_next(const char *roles)
 	char said[8192];
 
 	for (unsigned n = 1; n <= strlen(roles); n++)
-		RIG_WAIT(roles[n - 1] == '-' || (rig_paxctl(said, n, "status") == 0 && !strstr(said, "next ")), "host %u: %s", n, said);
+		RIG_WAIT(roles[n - 1] == '-' || (rig_paxctl(said, n, "status") == 0 && !strstr(said, "next ")),
+			 "host %u: %s", n, said);
 }
 
 /* No election comes in between, also on a busy machine. */
@@ -442,7 +451,9 @@ static void time_change(struct stopwatch *w, const char *roles, const char *list
 	usleep(REST_US);
 	change = stopwatch_lap_us(w);
 	cr_assert(rest >= 0 && reloads >= 0 && change >= 0, "the program does not go on");
-	printf("longest cold acquire: %d us at rest, %d us while hosts reload, %d us while the voters become %s (h%u led)\n", rest, reloads, change, list, leader);
+	printf("longest cold acquire: %d us at rest, %d us while hosts reload, %d us while the voters become %s (h%u "
+	       "led)\n",
+	       rest, reloads, change, list, leader);
 }
 
 /* Printed, not judged. STOPWATCH=N: each change so many times. */

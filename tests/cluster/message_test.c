@@ -46,7 +46,9 @@ static void own_address(char address[static 64])
 /* Row 21: a server that answers each message in capitals, started by the first one. */
 Test(message, row_21_message_starts_the_name_that_it_is_for)
 {
-	struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ (char *)rig_program("paxctl"), "recv", "--", "tr", "a-z", "A-Z", NULL } };
+	struct paxshm_child child = { .size = sizeof(child),
+				      .argv = (char *[]){ (char *)rig_program("paxctl"), "recv", "--", "tr", "a-z",
+							  "A-Z", NULL } };
 	struct paxshm_message reply = PAXSHM_INIT(reply);
 	struct paxshm_name n;
 
@@ -124,7 +126,8 @@ Test(message, a_call_between_observers_ends_when_the_receivers_host_dies)
 
 	receive_from_now_on(receiver);
 	own_address(address);
-	pid_t caller = rig_spawn(-1, -1, (const char *const[]){ "paxctl", "call", "--socket", rig->host[3].socket, address, "x", NULL });
+	pid_t caller = rig_spawn(
+		-1, -1, (const char *const[]){ "paxctl", "call", "--socket", rig->host[3].socket, address, "x", NULL });
 
 	cr_assert_eq(paxshm_recv(receiver, &m, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
 	rig_kill_host(2);

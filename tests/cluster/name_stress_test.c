@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Names when one thing happens very often: their program is killed, cannot start, or is asked for by many at once; their
- * agent is killed. `make check` takes small numbers; `make names-long` (NAMES_LONG=1) the large ones, in ten minutes.
+ * Names when one thing happens very often: their program is killed, cannot start, or is asked for by many at once;
+ * their agent is killed. `make check` takes small numbers; `make names-long` (NAMES_LONG=1) the large ones, in ten
+ * minutes.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -48,7 +49,9 @@ static pid_t start(unsigned n, int (*work)(paxshm_session *s, void *with), void 
 
 static struct paxshm_who program_after(unsigned n, uint64_t token)
 {
-	struct paxshm_find how = { .size = sizeof(how), .newer = token, .deadline_ns = paxshm_deadline_ms(RIG_TIMEOUT_MS) };
+	struct paxshm_find how = { .size = sizeof(how),
+				   .newer = token,
+				   .deadline_ns = paxshm_deadline_ms(RIG_TIMEOUT_MS) };
 	struct paxshm_name_info info = PAXSHM_INIT(info);
 
 	cr_assert_eq(paxshm_find(rig_watch(n), NAME, 1, &how, &info), 0);
@@ -126,7 +129,8 @@ static bool all_were_answered(const struct watcher *watchers, uint64_t token)
 
 Test(name_stress, trap_5_tokens_never_fall_while_the_program_is_killed_again_and_again)
 {
-	struct watcher *watchers = mmap(NULL, (HOSTS + 1) * sizeof(*watchers), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct watcher *watchers =
+		mmap(NULL, (HOSTS + 1) * sizeof(*watchers), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	pid_t server[HOSTS + 1], watcher[HOSTS + 1];
 	struct paxshm_who who = { 0 };
 	unsigned moves = 0;
@@ -152,8 +156,8 @@ Test(name_stress, trap_5_tokens_never_fall_while_the_program_is_killed_again_and
 	cr_expect_gt(moves, 10);
 	for (unsigned n = 1; n <= HOSTS; n++) {
 		atom_store_release(&watchers[n].ends, 1u);
-		cr_expect_eq(rig_wait(watcher[n]), 0, "host %u saw token %llu after %llu", n, (unsigned long long)watchers[n].fell_to,
-			     (unsigned long long)watchers[n].token);
+		cr_expect_eq(rig_wait(watcher[n]), 0, "host %u saw token %llu after %llu", n,
+			     (unsigned long long)watchers[n].fell_to, (unsigned long long)watchers[n].token);
 	}
 	for (unsigned n = 1; n <= HOSTS; n++) {
 		kill(server[n], SIGKILL);
@@ -229,9 +233,13 @@ Test(name_stress, trap_7_a_program_that_dies_at_once_on_all_hosts_is_started_rar
 	if (!seconds)
 		cr_skip_test("ensure_test.sh tries its first seconds");
 	rig_start(&(struct rig_plan){ .voters = HOSTS, .settings = "host_lease_ms = 10000\n" });
-	snprintf(script, sizeof(script), "[ -e %s ] && exec sleep 1000; echo >>%s; exit 4", rig_path("cure"), rig_path("starts"));
+	snprintf(script, sizeof(script), "[ -e %s ] && exec sleep 1000; echo >>%s; exit 4", rig_path("cure"),
+		 rig_path("starts"));
 	for (unsigned n = 1; n <= HOSTS; n++)
-		fronts[n] = rig_spawn(-1, -1, (const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[n].socket, NAME, "--", "sh", "-c", script, NULL });
+		fronts[n] =
+			rig_spawn(-1, -1,
+				  (const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[n].socket,
+							 NAME, "--", "sh", "-c", script, NULL });
 	sleep(seconds);
 	fprintf(stderr, "%u starts in %u s\n", starts(), seconds);
 	cr_expect_geq(starts(), 10);
@@ -254,11 +262,15 @@ Test(name_stress, trap_9_the_program_prints_on_while_agents_are_killed)
 {
 	char said[64];
 
-	rig_start(&(struct rig_plan){ .voters = HOSTS, .settings = "host_lease_ms = 10000\n" }); /* no agent is gone for half of it */
+	/* no agent is gone for half of it */
+	rig_start(&(struct rig_plan){ .voters = HOSTS, .settings = "host_lease_ms = 10000\n" });
 	unsigned n = rig_follower(0);
 	int diary = open(rig_path("diary"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	const char *script = "i=0; trap 'echo last $i; exit 5' USR1; while :; do i=$((i + 1)); echo $i; sleep 0.005; done";
-	pid_t front = rig_spawn(-1, diary, (const char *const[]){ "paxctl", "run", "--socket", rig->host[n].socket, NAME, "--", "sh", "-c", script, NULL });
+	const char *script =
+		"i=0; trap 'echo last $i; exit 5' USR1; while :; do i=$((i + 1)); echo $i; sleep 0.005; done";
+	pid_t front = rig_spawn(-1, diary,
+				(const char *const[]){ "paxctl", "run", "--socket", rig->host[n].socket, NAME, "--",
+						       "sh", "-c", script, NULL });
 	uint32_t pid = program_after(n, 0).pid;
 
 	for (unsigned i = 0, kills = how_many(KILLS_AT_ONCE, 100); i < kills; i++) {
@@ -272,7 +284,10 @@ Test(name_stress, trap_9_the_program_prints_on_while_agents_are_killed)
 	kill(front, SIGUSR1);
 	int status = rig_wait(front);
 	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 5, "%x", (unsigned)status);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "awk", "/last/ { exit $2 != n } $1 != ++n { exit 2 }", rig_path("diary"), NULL }), 0, "a line is missing");
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){ "awk", "/last/ { exit $2 != n } $1 != ++n { exit 2 }",
+						    rig_path("diary"), NULL }),
+		     0, "a line is missing");
 	close(diary);
 	rig_end();
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Names as users of C rely on them, with real agents. Rows are those of PARITY; names on the command line: parity of paxctl. */
+/* Names as users of C rely on them, with real agents. Rows are those of PARITY; names on the command line: parity of
+ * paxctl. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <pthread.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* power: what suites do that take the power from the three voters of a rig, and look at what comes back. Everything is static. */
+/* power: what suites do that take the power from the three voters of a rig, and look at what comes back. Everything is
+ * static. */
 #ifndef PAXSHM_TESTS_CLUSTER_POWER_H
 #define PAXSHM_TESTS_CLUSTER_POWER_H
 

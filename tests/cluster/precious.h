@@ -68,10 +68,13 @@ static inline void write_file(const char *path, const char *text)
 }
 
 /* Runs a paxshmd that must not start; what it says, with the words that it must say. */
-static inline void expect_no_start(const char *config, const char *host, const char *socket, int code, const char *words, const char *more)
+static inline void expect_no_start(const char *config, const char *host, const char *socket, int code,
+				   const char *words, const char *more)
 {
 	char said[4096];
-	int status = rig_run(said, sizeof(said), (const char *const[]){ "paxshmd", "--config", config, "--host", host, "--socket", socket, "--state", rig_path("nowhere"), NULL });
+	int status = rig_run(said, sizeof(said),
+			     (const char *const[]){ "paxshmd", "--config", config, "--host", host, "--socket", socket,
+						    "--state", rig_path("nowhere"), NULL });
 
 	cr_assert(exited(status, code), "status %d: %s", status, said);
 	cr_assert(strstr(said, words), "\"%s\" is not in: %s", words, said);

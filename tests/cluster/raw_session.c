@@ -51,7 +51,8 @@ bool raw_open(struct raw_session *ret, const char *socket)
 	int fds[4], fd = raw_connect(socket);
 	unsigned n = 0;
 
-	if (fd < 0 || send(fd, &g, sizeof(g), MSG_NOSIGNAL) != sizeof(g) || sys_recv_fds(fd, &w, sizeof(w), fds, 4, &n, 0) != sizeof(w) || n != 4)
+	if (fd < 0 || send(fd, &g, sizeof(g), MSG_NOSIGNAL) != sizeof(g) ||
+	    sys_recv_fds(fd, &w, sizeof(w), fds, 4, &n, 0) != sizeof(w) || n != 4)
 		return false;
 	*ret = (struct raw_session){
 		.socket = fd,
@@ -72,7 +73,9 @@ void raw_announce(struct raw_session *s)
 
 struct ring_request raw_request(enum request_op op, uint32_t call, const char *key)
 {
-	struct ring_request r = { .op = op, .call = call, .mode = op == REQUEST_ACQUIRE ? 5 : 0, .key_len = (uint8_t)strlen(key) };
+	struct ring_request r = {
+		.op = op, .call = call, .mode = op == REQUEST_ACQUIRE ? 5 : 0, .key_len = (uint8_t)strlen(key)
+	};
 
 	memcpy(r.key, key, r.key_len);
 	return r;

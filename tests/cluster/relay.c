@@ -51,7 +51,8 @@ struct relay {
 
 struct relay *relay_new(const struct sockaddr_in *target)
 {
-	struct relay *r = mmap(NULL, sizeof(*r), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	struct relay *r =
+		mmap(NULL, sizeof(*r), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	socklen_t len = sizeof(r->address);
 
 	cr_assert_neq(r, MAP_FAILED);
@@ -67,7 +68,10 @@ struct relay *relay_new(const struct sockaddr_in *target)
 	return r;
 }
 
-struct sockaddr_in relay_address(const struct relay *r) { return r->address; }
+struct sockaddr_in relay_address(const struct relay *r)
+{
+	return r->address;
+}
 
 static void hang_up(struct pair *p)
 {
@@ -102,7 +106,10 @@ void relay_spoil(struct relay *r, enum relay_fault fault, uint64_t seed, bool fr
 	atom_store_release(&r->fault, (uint32_t)fault);
 }
 
-bool relay_has_spoilt(const struct relay *r) { return atom_load_acquire(&r->spoilt); }
+bool relay_has_spoilt(const struct relay *r)
+{
+	return atom_load_acquire(&r->spoilt);
+}
 
 static void append(struct way *w, const unsigned char *bytes, size_t len)
 {
@@ -155,11 +162,15 @@ bool relay_saw(const struct relay *r, const void *bytes, size_t len)
 	return memmem(r->record, atom_load_acquire(&r->recorded), bytes, len) != NULL;
 }
 
-uint64_t relay_passed(const struct relay *r) { return atom_load_acquire(&r->passed); }
+uint64_t relay_passed(const struct relay *r)
+{
+	return atom_load_acquire(&r->passed);
+}
 
 static bool is_meant(const struct relay *r, const struct way *w, unsigned way, size_t len)
 {
-	return atom_load_acquire(&r->fault) && r->of_way == way && r->connections >= r->of_connection && w->passed + len > r->spoil_behind;
+	return atom_load_acquire(&r->fault) && r->of_way == way && r->connections >= r->of_connection &&
+	       w->passed + len > r->spoil_behind;
 }
 
 /* Reads only when all was written: what one side does not take, the other feels. */
@@ -226,7 +237,9 @@ void relay_turn(struct relay *r, int wait_ms)
 		const struct pair *p = &r->pair[i / 2];
 		const struct way *in = &p->way[i % 2], *out = &p->way[!(i % 2)];
 
-		polls[1 + i] = (struct pollfd){ .fd = p->fd[i % 2], .events = (short)((in->at == in->len ? POLLIN : 0) | (out->at < out->len ? POLLOUT : 0)) };
+		polls[1 + i] = (struct pollfd){ .fd = p->fd[i % 2],
+						.events = (short)((in->at == in->len ? POLLIN : 0) |
+								  (out->at < out->len ? POLLOUT : 0)) };
 	}
 	if (poll(polls, ARRAY_LEN(polls), wait_ms) <= 0)
 		return;

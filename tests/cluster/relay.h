@@ -16,13 +16,15 @@
 
 #define RELAY_RECORD (4u << 20) /* so many bytes are kept of what went through, before any was spoilt */
 
-enum relay_fault { RELAY_NONE,
-		   RELAY_FLIP,    /* one bit */
-		   RELAY_REPEAT,  /* bytes come twice */
-		   RELAY_DROP,    /* bytes are missing */
-		   RELAY_REORDER, /* bytes come behind those that followed them */
-		   RELAY_CUT,     /* the connection ends in the middle */
-		   RELAY_FAULTS };
+enum relay_fault {
+	RELAY_NONE,
+	RELAY_FLIP,    /* one bit */
+	RELAY_REPEAT,  /* bytes come twice */
+	RELAY_DROP,    /* bytes are missing */
+	RELAY_REORDER, /* bytes come behind those that followed them */
+	RELAY_CUT,     /* the connection ends in the middle */
+	RELAY_FAULTS
+};
 
 struct relay;
 
@@ -36,7 +38,8 @@ void relay_turn(struct relay *r, int wait_ms);
 /* From now on a process of its own does that. */
 void relay_work(struct relay *r);
 
-/* The next bytes that pass are spoilt, once. With `fresh`, those of the next connection: somewhere in its first messages. */
+/* The next bytes that pass are spoilt, once. With `fresh`, those of the next connection: somewhere in its first
+ * messages. */
 void relay_spoil(struct relay *r, enum relay_fault fault, uint64_t seed, bool fresh);
 bool relay_has_spoilt(const struct relay *r);
 

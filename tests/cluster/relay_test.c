@@ -180,8 +180,8 @@ static bool can_make_namespaces(void)
 	return geteuid() == 0 && rig_run(said, sizeof(said), (const char *const[]){ "ip", "netns", "list", NULL }) == 0;
 }
 
-/* An observer that reaches its voter through the relay. Where it can be, each agent is in a network namespace of its own, and this
- * process, with the relay, moves into the observer's. */
+/* An observer that reaches its voter through the relay. Where it can be, each agent is in a network namespace of its
+ * own, and this process, with the relay, moves into the observer's. */
 static struct relay *start_relayed(bool plain)
 {
 	struct sockaddr_in voter = { .sin_family = AF_INET };
@@ -198,8 +198,11 @@ static struct relay *start_relayed(bool plain)
 	voter.sin_port = htons(netns ? NETNS_PORT : rig->host[1].port);
 	r = relay_new(&voter);
 	relay_work(r);
-	snprintf(sed, sizeof(sed), "s/%s:%u\"/127.0.0.1:%u\"/", address, ntohs(voter.sin_port), ntohs(relay_address(r).sin_port));
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sed", "-i", sed, rig_path("cluster.conf"), NULL }), 0, "%s", said);
+	snprintf(sed, sizeof(sed), "s/%s:%u\"/127.0.0.1:%u\"/", address, ntohs(voter.sin_port),
+		 ntohs(relay_address(r).sin_port));
+	cr_assert_eq(
+		rig_run(said, sizeof(said), (const char *const[]){ "sed", "-i", sed, rig_path("cluster.conf"), NULL }),
+		0, "%s", said);
 	rig_start_host(2, true);
 	rig_settle(2);
 	return r;

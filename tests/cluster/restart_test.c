@@ -17,7 +17,8 @@ RIG_SUITE(restart);
 
 static void start(const char *settings)
 {
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = settings, .in_keeper = service_manager_prepare, .idle = true });
+	rig_start(&(struct rig_plan){
+		.voters = 3, .settings = settings, .in_keeper = service_manager_prepare, .idle = true });
 	service_manager_open();
 	for (unsigned n = 1; n <= 3; n++)
 		service_manager_start(n, true);
@@ -40,7 +41,9 @@ Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 		waits[n] = puppet_new(n);
 		puppet_queue(waits[n], keys[n % 3 + 1]); /* for one of another host */
 	}
-	rig_spawn(-1, -1, (const char *const[]){ "paxctl", "run", "--socket", rig->host[1].socket, "program", "--", "sleep", "1000", NULL });
+	rig_spawn(-1, -1,
+		  (const char *const[]){ "paxctl", "run", "--socket", rig->host[1].socket, "program", "--", "sleep",
+					 "1000", NULL });
 	RIG_WAIT(rig_paxctl(said, 2, "lookup", "program") == 0, "%s", said);
 
 	for (unsigned turn = 0; turn < 10; turn++) {
@@ -74,7 +77,11 @@ Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 	struct puppet *owner;
 	char said[512];
 
-	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2, .settings = "host_lease_ms = 5000\n", .in_keeper = service_manager_prepare, .idle = true });
+	rig_start(&(struct rig_plan){ .voters = 3,
+				      .observers = 2,
+				      .settings = "host_lease_ms = 5000\n",
+				      .in_keeper = service_manager_prepare,
+				      .idle = true });
 	service_manager_open();
 	for (unsigned n = 1; n <= 5; n++)
 		service_manager_start(n, n <= 3);
@@ -150,7 +157,8 @@ Test(restart, many_sessions_are_kept_but_are_not_in_flight_while_the_keeper_runs
 	for (unsigned i = 1; i < MANY; i++)
 		cr_assert_eq(paxshm_close(many[i]), 0);
 	RIG_WAIT(service_manager_descriptors(1) > 0, "the store is used again");
-	cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0); /* once it is handled, the state before it is written in full */
+	/* once it is handled, the state before it is written in full */
+	cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0);
 	rig_log_wait(1, "event=config.reloaded");
 	service_manager_crash(1);
 	rig_settle(1);
@@ -206,7 +214,10 @@ Test(restart, a_changed_configuration_that_the_old_state_does_not_fit_ends_it)
 
 	start("sessions = 32\n");
 	rig_unwatch(2);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sed", "-i", "s/sessions = 32/sessions = 48/", rig_path("cluster.conf"), NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){ "sed", "-i", "s/sessions = 32/sessions = 48/",
+						    rig_path("cluster.conf"), NULL }),
+		     0, "%s", said);
 	service_manager_restart(2);
 	rig_log_wait(2, "event=state.refused sessions=0 reason=\"the configuration has changed: sessions\"");
 	rig_settle(2);
@@ -239,7 +250,8 @@ Test(restart, a_waiting_program_goes_on_and_the_time_is_shown)
 		rig_back(n);
 		service = stopwatch_lap_us(w);
 		cr_assert(agent >= 0 && service >= 0, "the program does not go on");
-		printf("longest wait of a program: %d us at a restart of the agent, %d us at one of the service\n", agent, service);
+		printf("longest wait of a program: %d us at a restart of the agent, %d us at one of the service\n",
+		       agent, service);
 	}
 	stopwatch_stop(w);
 	rig_end();

@@ -26,7 +26,7 @@
 
 #define RIG_HOSTS 7
 #define RIG_TIMEOUT_MS 30000 /* nothing that a test waits for takes so long on the slowest machine */
-#define RIG_LEASE_MS 1000     /* host_lease_ms unless the plan says otherwise */
+#define RIG_LEASE_MS 1000    /* host_lease_ms unless the plan says otherwise */
 
 /* Every suite that uses a rig is declared with this. */
 #define RIG_SUITE(name) TestSuite(name, .fini = rig_fini, .timeout = 100)
@@ -62,7 +62,8 @@ struct rig {
 	struct rig_host host[RIG_HOSTS + 1]; /* [1 .. n] */
 	bool critical_expected;              /* the test makes agents log level=crit */
 	bool ended;
-	void (*explain)(void); /* what the test knows about who waits for what; NULL: nothing. Called when a wait was in vain */
+	/* what the test knows about who waits for what; NULL: nothing. Called when a wait was in vain */
+	void (*explain)(void);
 };
 
 extern struct rig *rig;
@@ -141,7 +142,8 @@ pid_t rig_spawn(int in_fd, int out_fd, const char *const argv[]);
 int rig_wait(pid_t pid); /* its status as of waitpid() */
 /* paxctl VERB --socket host's ARGS...; as rig_run(). */
 #define rig_paxctl(out, n, verb, ...) \
-	rig_run(out, sizeof(out), (const char *const[]){ "paxctl", verb, "--socket", rig->host[n].socket, ##__VA_ARGS__, NULL })
+	rig_run(out, sizeof(out), \
+		(const char *const[]){ "paxctl", verb, "--socket", rig->host[n].socket, ##__VA_ARGS__, NULL })
 
 /* A path of the rig's directory, in one of a few buffers in turn. */
 const char *rig_path(const char *name);

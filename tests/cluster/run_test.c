@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A program under a name and its whole family have ended before another host starts its own, whoever is dead or stopped by then. */
+/* A program under a name and its whole family have ended before another host starts its own, whoever is dead or stopped
+ * by then. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <poll.h>
@@ -21,7 +22,9 @@ RIG_SUITE(run);
 /* Its output goes to `out`; -1: nowhere. */
 static pid_t run(unsigned n, int out, const char *name, const char *script)
 {
-	return rig_spawn(-1, out, (const char *const[]){ "paxctl", "run", "--socket", rig->host[n].socket, name, "--", "sh", "-c", script, NULL });
+	return rig_spawn(-1, out,
+			 (const char *const[]){ "paxctl", "run", "--socket", rig->host[n].socket, name, "--", "sh",
+						"-c", script, NULL });
 }
 
 static bool has(const char *diary, const char *word)
@@ -48,11 +51,10 @@ static bool waits(unsigned n, const char *name)
 
 /* ---- at most one, whoever is dead or stopped ---- */
 
-enum { FRONT = 1,
-       GUARD = 2,
-       PROGRAM = 4 };
+enum { FRONT = 1, GUARD = 2, PROGRAM = 4 };
 
-/* What happens to the processes of each name before their host, agent and keeper, is stopped for longer than a lease. */
+/* What happens to the processes of each name before their host, agent and keeper, is stopped for longer than a
+ * lease. */
 static const struct strike {
 	const char *name;
 	int sig;
@@ -65,15 +67,17 @@ static const struct strike {
 	{ "untouched", 0, 0 },
 };
 
-/* Three write all the time and heed no request to end: the program, which has closed all that it could, a child of it, and a worker in a
- * session of its own. */
+/* Three write all the time and heed no request to end: the program, which has closed all that it could, a child of it,
+ * and a worker in a session of its own. */
 static pid_t start_stubborn(unsigned n, const char *diary)
 {
 	char script[512];
 	const char *path = rig_path(diary);
 
-	snprintf(script, sizeof(script), "trap '' TERM; write() { while :; do echo $1 >>%s; sleep 0.02; done; }; write child & "
-					 "setsid sh -c 'trap \"\" TERM; while :; do echo worker >>%s; sleep 0.02; done' & exec <&- >&- 2>&-; write program",
+	snprintf(script, sizeof(script),
+		 "trap '' TERM; write() { while :; do echo $1 >>%s; sleep 0.02; done; }; write child & "
+		 "setsid sh -c 'trap \"\" TERM; while :; do echo worker >>%s; sleep 0.02; done' & exec <&- >&- 2>&-; "
+		 "write program",
 		 path, path);
 	return run(n, -1, diary, script);
 }
@@ -121,7 +125,8 @@ Test(run, traps_1_and_2_the_old_program_has_ended_before_the_next_one_starts)
 		const char *name = strikes[i].name;
 
 		RIG_WAIT(has(name, "program") && has(name, "child") && has(name, "worker"));
-		snprintf(script, sizeof(script), "echo next >>%s; sleep 0.3; echo end >>%s", rig_path(name), rig_path(name));
+		snprintf(script, sizeof(script), "echo next >>%s; sleep 0.3; echo end >>%s", rig_path(name),
+			 rig_path(name));
 		next[i] = run(other, -1, name, script);
 	}
 	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++)
@@ -150,7 +155,9 @@ Test(run, a_program_that_ended_with_its_hosts_lease_has_not_failed)
 
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
 	unsigned n = rig_follower(0);
-	pid_t front = rig_spawn(-1, -1, (const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[n].socket, "k", "--", "sleep", "1000", NULL });
+	pid_t front = rig_spawn(-1, -1,
+				(const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[n].socket,
+						       "k", "--", "sleep", "1000", NULL });
 
 	RIG_WAIT(program(n, "k"));
 	struct process first = process_of((pid_t)program(n, "k"));
@@ -207,7 +214,8 @@ Test(run, trap_4_nor_does_a_program_with_the_rights_of_another_group)
 		cr_skip_test("only root may lend a program another group's rights");
 	rig_start(&(struct rig_plan){ .voters = 1 });
 	const char *lent = rig_path("lent");
-	snprintf(line, sizeof(line), "cp \"$(command -v sleep)\" %s && chgrp 65534 %s && chmod 2755 %s", lent, lent, lent);
+	snprintf(line, sizeof(line), "cp \"$(command -v sleep)\" %s && chgrp 65534 %s && chmod 2755 %s", lent, lent,
+		 lent);
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", line, NULL }), 0, "%s", said);
 	cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
 	snprintf(line, sizeof(line), "exec %s 1000", lent);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stopwatch COMMAND…: runs each with sh(1), and prints in one line how long a program of this host waited at most meanwhile, in us. */
+/* stopwatch COMMAND…: runs each with sh(1), and prints in one line how long a program of this host waited at most
+ * meanwhile, in us. */
 #include <stdio.h>
 #include <stdlib.h>
 

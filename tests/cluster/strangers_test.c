@@ -112,7 +112,8 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 	rig_start_host(1, true);
 	rig_start_host(4, true);
 	rig_settle(0);
-	voter_before = rig_log_count(1, "event=link.refused"); /* either may have connected before the other one was ready */
+	/* either may have connected before the other one was ready */
+	voter_before = rig_log_count(1, "event=link.refused");
 	observer_before = rig_log_count(4, "event=link.refused");
 	half = say("\x16\x03\x01", 3);
 	cr_assert_eq(key_file_create(rig_path("another"), why), 0, "%s", why);
@@ -173,7 +174,8 @@ static void turn(struct end *e)
 	cr_assert_eq(loop_turn(e->loop, 0, on_loop, e), 0);
 }
 
-static void open_end(struct end *e, uint16_t self, bool sealed, int listen_fd, const struct link_peer *peers, unsigned n_peers)
+static void open_end(struct end *e, uint16_t self, bool sealed, int listen_fd, const struct link_peer *peers,
+		     unsigned n_peers)
 {
 	struct link_config config = {
 		.hello = { .cluster_id = 1, .voters_id = 1, .from = self, .nonce = self },
@@ -255,7 +257,8 @@ static void expect_linked_within_a_second(const char *says)
 		turn(&leader);
 		if (turns >= CROWD)
 			turn(&observers[0]);
-		cr_assert(!begun_ns || now_ns - begun_ns <= NS_PER_S, "%s: kept out", *says ? "half a handshake" : "silent");
+		cr_assert(!begun_ns || now_ns - begun_ns <= NS_PER_S, "%s: kept out",
+			  *says ? "half a handshake" : "silent");
 	}
 	for (unsigned i = 0; i < CROWD; i++)
 		close(crowd[i]);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Hosts with different lists of voters: never two owners, whoever came first, and the ones with the broken file stop. */
+/* Hosts with different lists of voters: never two owners, whoever came first, and the ones with the broken file
+ * stop. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <glob.h>
@@ -16,8 +17,8 @@ RIG_SUITE(voters);
 
 static char whole[4096];
 
-/* Host 1 is started from a copy of the configuration that lost its end, right behind its own entry: it has only itself to ask. Waits
- * until it has logged `event`. */
+/* Host 1 is started from a copy of the configuration that lost its end, right behind its own entry: it has only itself
+ * to ask. Waits until it has logged `event`. */
 static void start_with_cut_file(bool bootstrap, const char *event)
 {
 	char cut[sizeof(whole)], *beyond;
@@ -49,7 +50,8 @@ static void end_repaired(void)
 	char said[512];
 
 	cr_assert_eq(rig_stop_host(1), 0);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0,
+		     "%s", said);
 	rig_start_host(1, true);
 	rig_settle(0);
 	RIG_WAIT(rig_status(1).role == 1, "it votes");
@@ -62,7 +64,9 @@ Test(voters, a_file_without_its_last_brace_is_not_in_order)
 
 	begin_idle(NULL);
 	write_file(rig_path("cut.conf"), "cluster = p\nhost a { id = 1 address = 127.0.0.1:7400\n");
-	int status = rig_run(said, sizeof(said), (const char *const[]){ "paxshmd", "--config", rig_path("cut.conf"), "--host", "a", "--check", NULL });
+	int status = rig_run(
+		said, sizeof(said),
+		(const char *const[]){ "paxshmd", "--config", rig_path("cut.conf"), "--host", "a", "--check", NULL });
 	cr_assert(exited(status, 1), "%s", said);
 	cr_assert(strstr(said, "/cut.conf:2: the section that begins here is not closed"), "%s", said);
 	rig_end();
@@ -89,7 +93,9 @@ Test(voters, a_lone_founder_beside_a_living_cluster_gives_no_lock)
 	rig_log_wait(3, "its voters are the hosts with id 1, ours 1, 2, 3");
 	cr_assert_eq(rig_status(1).quorum, 0);
 	cr_assert(exited(rig_paxctl(said, 1, "status"), 75), "%s", said);
-	cr_assert(strstr(said, "refused   this host grants no locks, because its list of voters differs from that of host "), "%s", said);
+	cr_assert(strstr(said,
+			 "refused   this host grants no locks, because its list of voters differs from that of host "),
+		  "%s", said);
 	rig_unwatch(1);
 
 	/* An agent that starts again over the same memory does not forget. */

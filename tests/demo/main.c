@@ -136,8 +136,8 @@ static double kill_program(void)
 	const struct turn *next = first_turn_after(killed_ns, 0);
 	must(next, "the lock goes on after its owner was killed");
 	must(!next || next->owner_died, "the next owner is told that the last one died");
-	tell("kill -9 of program %u while it owned the lock: program %d got it after %.2f ms,", VICTIM, next ? next->program : -1,
-	     ms_since(next, killed_ns));
+	tell("kill -9 of program %u while it owned the lock: program %d got it after %.2f ms,", VICTIM,
+	     next ? next->program : -1, ms_since(next, killed_ns));
 	printf("           and was told that the last owner died\n");
 	return ms_since(next, killed_ns);
 }
@@ -317,9 +317,11 @@ static void print_verdict(const char *counter, double program_ms, uint64_t kille
 		violations++;
 
 	printf("\n  counter      %llu, expected %llu\n", n, expected);
-	printf("  violations   %u  (two owners at once %u, tokens that did not rise %u)\n", violations, record->overlaps, record->backwards);
-	printf("  tokens       %s with each of the %u turns, from %llu to %llu\n", record->backwards ? "did NOT rise" : "rose", record->turns,
-	       (unsigned long long)record->first_token, (unsigned long long)record->last_token);
+	printf("  violations   %u  (two owners at once %u, tokens that did not rise %u)\n", violations,
+	       record->overlaps, record->backwards);
+	printf("  tokens       %s with each of the %u turns, from %llu to %llu\n",
+	       record->backwards ? "did NOT rise" : "rose", record->turns, (unsigned long long)record->first_token,
+	       (unsigned long long)record->last_token);
 	printf("  recovery     killed owner: next owner after %.2f ms\n", program_ms);
 	printf("               killed leader: longest time without a turn %.1f ms, on its own host %.1f ms\n",
 	       longest_pause_ms(killed_ns, 0), longest_pause_ms(killed_ns, leader));
@@ -338,7 +340,8 @@ static void print_latencies(void)
 		print_alone("lock and unlock a free lock, another host", 1 + leader % HOSTS, ns);
 	}
 	printf("  (the time of a free lock holds a reading of the clock)\n");
-	printf("  (all three agents and eight programs share this machine's %ld cores)\n", sysconf(_SC_NPROCESSORS_ONLN));
+	printf("  (all three agents and eight programs share this machine's %ld cores)\n",
+	       sysconf(_SC_NPROCESSORS_ONLN));
 }
 
 static struct record *map_record(void)

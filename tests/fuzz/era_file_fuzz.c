@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* era_file_fuzz: the input is a file with the record of a voter. What is read from a place is written back byte for byte. */
+/* era_file_fuzz: the input is a file with the record of a voter. What is read from a place is written back byte for
+ * byte. */
 #include "lib/base/base.h"
 #include "tools/paxshmd/disk/era_file_format.h"
 

@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Every source names its licence in its first lines and stays one idea long; scripts parse; nothing
+# Every source names its licence in its first lines and stays one idea long (but the public header, which programs
+# include as one file); scripts parse; nothing
 # says that it will be done later; a test stands where the thing it tests stands; a suite has one time limit.
 set -u
 
@@ -18,7 +19,7 @@ awk '
 	function say(what) { print what; bad = 1 }
 	function ended() {
 		if (file && !licence) say(file ": no SPDX line")
-		if (lines > 700) say(file ": " lines " lines; 700 are too many for one idea")
+		if (lines > 700 && file != "lib/paxshm.h") say(file ": " lines " lines; 700 are too many for one idea")
 	}
 	FNR == 1 { ended(); file = FILENAME; licence = 0 }
 	{ lines = FNR }

@@ -57,9 +57,7 @@ struct fake_lock { /* i of the array has gate i + 1 */
 	unsigned reading, waiting;
 };
 
-enum fake_name_kind { FAKE_NAME_HAS = 1,
-		      FAKE_NAME_WAITS,
-		      FAKE_NAME_WATCHES };
+enum fake_name_kind { FAKE_NAME_HAS = 1, FAKE_NAME_WAITS, FAKE_NAME_WATCHES };
 
 struct fake_name { /* what a session has of a name, or asks of it: fake_names.h */
 	enum fake_name_kind kind;
@@ -108,7 +106,8 @@ struct fake {
 
 	/* Seen. */
 	struct greeting greeting;
-	unsigned welcomes, acquires, releases, stale_releases, cancels, closes, holders, leads, adopts, adopts_kept, gates, watches, requests_seen;
+	unsigned welcomes, acquires, releases, stale_releases, cancels, closes, holders, leads, adopts, adopts_kept,
+		gates, watches, requests_seen;
 	struct ring_request last_cancel, last_holder, last_lead, last_acquire;
 };
 
@@ -161,7 +160,8 @@ void fake_free(struct fake *f, const char *key);
 void fake_lease(struct fake *f, uint64_t ns);
 /* When it last heard how far the cluster is, CLOCK_MONOTONIC, and whether there is a quorum. */
 void fake_heard(struct fake *f, uint64_t as_of_ns, bool quorum);
-/* As if the machine had been suspended for so many seconds since it was published: CLOCK_MONOTONIC has not moved, the others have. */
+/* As if the machine had been suspended for so many seconds since it was published: CLOCK_MONOTONIC has not moved, the
+ * others have. */
 void fake_slept(struct fake *f, uint64_t s);
 
 /* The host was declared down, and all that was granted is void. / It has a new life, and no lease yet. */

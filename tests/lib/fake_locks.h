@@ -2,7 +2,7 @@
 /*
  * fake_locks: what the fake agent does with requests: gates and claims. See fake_agent.h.
  *
- * Who may enter: fake_agent.c.
+ * Used by: fake_agent.c.
  */
 #ifndef PAXSHM_TESTS_LIB_FAKE_LOCKS_H
 #define PAXSHM_TESTS_LIB_FAKE_LOCKS_H

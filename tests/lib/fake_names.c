@@ -36,14 +36,18 @@ static struct fake_name *holder_of(struct fake *f, const char *key)
 	return NULL;
 }
 
-static struct fake_name *remember(struct fake *f, enum fake_name_kind kind, uint32_t session, const struct ring_request *r)
+static struct fake_name *remember(struct fake *f, enum fake_name_kind kind, uint32_t session,
+				  const struct ring_request *r)
 {
 	for (unsigned i = 0; i < FAKE_NAMES; i++) {
 		struct fake_name *n = &f->names[i];
 
 		if (n->kind)
 			continue;
-		*n = (struct fake_name){ .kind = kind, .session = session, .call = r->call, .claim = kind == FAKE_NAME_WATCHES ? r->claim : ++f->last_claim };
+		*n = (struct fake_name){ .kind = kind,
+					 .session = session,
+					 .call = r->call,
+					 .claim = kind == FAKE_NAME_WATCHES ? r->claim : ++f->last_claim };
 		memcpy(n->key, r->key, r->key_len);
 		return n;
 	}
@@ -71,7 +75,9 @@ static void changed(struct fake *f)
 
 static bool delegate(struct fake *f, uint16_t host, const char *key)
 {
-	struct lock_request q = { .host = host, .mode = LOCK_MODE_EX, .try_only = true, .incarnation = FAKE_INCARNATION };
+	struct lock_request q = {
+		.host = host, .mode = LOCK_MODE_EX, .try_only = true, .incarnation = FAKE_INCARNATION
+	};
 	uint32_t row, len;
 	const void *bytes = bytes_of(key, &len);
 
@@ -98,14 +104,18 @@ static void grant(struct fake *f, struct fake_name *n)
 	cr_assert(read_name(f, n->key, &seen));
 	n->kind = FAKE_NAME_HAS;
 	n->token = seen.value.base;
-	fake_complete(f, n->session, &(struct ring_completion){ .call = n->call, .claim = n->claim, .token = n->token, .incarnation = f->tables->incarnation });
+	fake_complete(
+		f, n->session,
+		&(struct ring_completion){
+			.call = n->call, .claim = n->claim, .token = n->token, .incarnation = f->tables->incarnation });
 }
 
 /* The name is free: the next in line gets it. */
 static void settle(struct fake *f, const char *key)
 {
 	for (unsigned i = 0; i < FAKE_NAMES; i++)
-		if (f->names[i].kind == FAKE_NAME_WAITS && strcmp(f->names[i].key, key) == 0 && delegate(f, FAKE_HOST, key)) {
+		if (f->names[i].kind == FAKE_NAME_WAITS && strcmp(f->names[i].key, key) == 0 &&
+		    delegate(f, FAKE_HOST, key)) {
 			grant(f, &f->names[i]);
 			break;
 		}
@@ -163,7 +173,8 @@ static void acquire(struct fake *f, uint32_t session, const struct ring_request 
 		if (r->more) {
 			struct name_row row = row_of(session, in, 0);
 
-			name_table_publish_granted(tables_names(f->tables), NULL, FAKE_HOST, r->key, r->key_len, &row, in->address);
+			name_table_publish_granted(tables_names(f->tables), NULL, FAKE_HOST, r->key, r->key_len, &row,
+						   in->address);
 		}
 		grant(f, n);
 		changed(f);
@@ -173,7 +184,8 @@ static void acquire(struct fake *f, uint32_t session, const struct ring_request 
 	}
 }
 
-static int report(struct fake *f, uint32_t session, const struct ring_request *r, const struct name_report *in, uint64_t *ret_token)
+static int report(struct fake *f, uint32_t session, const struct ring_request *r, const struct name_report *in,
+		  uint64_t *ret_token)
 {
 	char key[KEY_MAX + 1] = { 0 };
 	struct fake_name *n;
@@ -201,7 +213,8 @@ static void stop(struct fake *f, uint32_t session, const struct ring_request *r)
 
 	memcpy(key, r->key, r->key_len);
 	struct fake_name *n = holder_of(f, key);
-	if (name_table_stop(tables_names(f->tables), NULL, r->key, r->key_len, 0, r->target & STOP_NEXT, &row) != LOCK_PUBLISHED) {
+	if (name_table_stop(tables_names(f->tables), NULL, r->key, r->key_len, 0, r->target & STOP_NEXT, &row) !=
+	    LOCK_PUBLISHED) {
 		fake_answer(f, session, r->call, -ESRCH);
 		return;
 	}
@@ -223,7 +236,8 @@ static struct fake_name *find(struct fake *f, uint32_t session, const struct rin
 		struct fake_name *n = &f->names[i];
 		bool has = n->kind == FAKE_NAME_HAS;
 
-		if (n->kind && n->session == session && (r->op == REQUEST_RELEASE ? has && n->claim == r->claim : !has && n->call == r->target))
+		if (n->kind && n->session == session &&
+		    (r->op == REQUEST_RELEASE ? has && n->claim == r->claim : !has && n->call == r->target))
 			return n;
 	}
 	return NULL;
@@ -267,9 +281,7 @@ bool fake_names_act(struct fake *f, uint32_t session, const struct ring_request 
 		remember(f, FAKE_NAME_WATCHES, session, r);
 		changed(f);
 		return true;
-	case REQUEST_STOP:
-		stop(f, session, r);
-		return true;
+	case REQUEST_STOP: stop(f, session, r); return true;
 	}
 	return false;
 }
@@ -286,7 +298,8 @@ void fake_names_bury(struct fake *f, uint32_t session)
 
 /* ---- for tests ---- */
 
-void fake_name_publish(struct fake *f, const char *key, uint8_t state, uint32_t pid, uint64_t start, const char *address)
+void fake_name_publish(struct fake *f, const char *key, uint8_t state, uint32_t pid, uint64_t start,
+		       const char *address)
 {
 	struct name_row row = { .state = state, .pid = pid, .start = start, .address_len = (uint16_t)strlen(address) };
 	struct name_seen seen;
@@ -325,7 +338,8 @@ void fake_until_watching(struct fake *f, const char *key, unsigned n)
 
 		fake_lock(f);
 		for (unsigned i = 0; i < FAKE_NAMES; i++)
-			have += f->names[i].kind && f->names[i].kind != FAKE_NAME_HAS && strcmp(f->names[i].key, key) == 0;
+			have += f->names[i].kind && f->names[i].kind != FAKE_NAME_HAS &&
+				strcmp(f->names[i].key, key) == 0;
 		pthread_mutex_unlock(&f->mutex);
 		reached = have >= n;
 		if (!reached)

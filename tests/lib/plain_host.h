@@ -36,7 +36,9 @@ struct plain_host {
 
 static inline struct plain_host *plain_host_new(void)
 {
-	static const struct table_capacity capacity = { .rows = 8, .cells = 8, .waits = 8, .gates = 4, .sessions = PLAIN_SESSIONS, .claims = 6 };
+	static const struct table_capacity capacity = {
+		.rows = 8, .cells = 8, .waits = 8, .gates = 4, .sessions = PLAIN_SESSIONS, .claims = 6
+	};
 	struct plain_host *h = calloc(1, sizeof(*h));
 	struct segment tables, arena, rings;
 
@@ -173,7 +175,9 @@ static inline uint32_t plain_take(struct plain_host *h, uint32_t slot, uint64_t 
 /* The first record of the session joins the line. */
 static inline struct gate_place plain_join(struct plain_host *h, uint32_t slot, uint64_t since_ns)
 {
-	struct gate_place place = { .gate = PLAIN_GATE, .slot = slot, .record = (slot - 1) * h->tables->records_each + 1 };
+	struct gate_place place = { .gate = PLAIN_GATE,
+				    .slot = slot,
+				    .record = (slot - 1) * h->tables->records_each + 1 };
 
 	cr_assert_eq(gate_arrive(&h->gates, &place, since_ns), GATE_WAITS);
 	return place;

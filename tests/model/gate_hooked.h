@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gate_hooked: each access to a shared word goes through hook(). Included before anything that defines such accesses, by
- * gate_hooked.c, which has the steps that ship compiled once more, and by gate_world.c. So these two have gate.c's functions
- * in them: no test may need them and the shipping objects at the same time.
+ * gate_hooked: each access to a shared word goes through hook(). Included before anything that defines such accesses,
+ * by gate_hooked.c, which has the steps that ship compiled once more, and by gate_world.c. So these two have gate.c's
+ * functions in them: no test may need them and the shipping objects at the same time.
  */
 #ifndef PAXSHM_TESTS_MODEL_GATE_HOOKED_H
 #define PAXSHM_TESTS_MODEL_GATE_HOOKED_H
@@ -19,11 +19,13 @@
 #include "lib/base/mutant.h"
 #include "shm/atom.h"
 
-enum hook_op { HOOK_LOAD,
-	       HOOK_STORE,
-	       HOOK_CAS,
-	       HOOK_TRY, /* the same; answers what stood there */
-	       HOOK_ADD };
+enum hook_op {
+	HOOK_LOAD,
+	HOOK_STORE,
+	HOOK_CAS,
+	HOOK_TRY, /* the same; answers what stood there */
+	HOOK_ADD
+};
 
 uint64_t hook(enum hook_op op, const void *p, size_t size, uint64_t x, uint64_t y);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gate_model: every interleaving of the gate's steps, operation by operation, within bounds: one owner at a time, counts
- * rise, first come first served, nobody waits for nobody, whatever is killed, stopped, cancelled, closed or lapsed.
- * And that it would be seen: each planted mistake is found. Memory is sequentially consistent here.
+ * gate_model: every interleaving of the gate's steps, operation by operation, within bounds: one owner at a time,
+ * counts rise, first come first served, nobody waits for nobody, whatever is killed, stopped, cancelled, closed or
+ * lapsed. And that it would be seen: each planted mistake is found. Memory is sequentially consistent here.
  */
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -25,7 +25,10 @@ static void holds(const char *name, struct world_bounds bounds)
 }
 
 /* make model-long: what takes many seconds, and gigabytes. */
-static bool at_length(void) { return getenv("MODEL_LONG") != NULL; }
+static bool at_length(void)
+{
+	return getenv("MODEL_LONG") != NULL;
+}
 
 Test(gate_model, two_sessions_three_turns_each)
 {
@@ -47,16 +50,19 @@ Test(gate_model, closing)
 Test(gate_model, closing_with_a_death_and_with_those_who_leave_and_come_back)
 {
 	holds("2 sessions, one asleep may cancel and come again, closed, a kill",
-	      (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .asleep = 1, .cancels = 2, .closes = 1, .kills = 1 });
+	      (struct world_bounds){
+		      .sessions = 2, .rounds = { 0, 2, 1 }, .asleep = 1, .cancels = 2, .closes = 1, .kills = 1 });
 }
 
 Test(gate_model, closing_with_a_death_and_the_death_of_the_agent)
 {
 	holds("2 sessions, one asleep, closed, a kill, the agent killed",
-	      (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asleep = 1, .closes = 1, .kills = 1, .agent_kills = 1 });
+	      (struct world_bounds){
+		      .sessions = 2, .rounds = { 0, 1, 1 }, .asleep = 1, .closes = 1, .kills = 1, .agent_kills = 1 });
 	if (at_length())
 		holds("2 sessions, closed, a kill, the agent killed",
-		      (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .kills = 1, .agent_kills = 1 });
+		      (struct world_bounds){
+			      .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .kills = 1, .agent_kills = 1 });
 }
 
 Test(gate_model, a_lapse_with_a_death)
@@ -68,7 +74,8 @@ Test(gate_model, a_lapse_with_a_death)
 Test(gate_model, a_lapse_with_the_death_of_the_agent)
 {
 	holds("2 sessions, one asleep, the lease lapses, the agent killed",
-	      (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asleep = 1, .lapses = 1, .agent_kills = 1 });
+	      (struct world_bounds){
+		      .sessions = 2, .rounds = { 0, 1, 1 }, .asleep = 1, .lapses = 1, .agent_kills = 1 });
 	if (at_length())
 		holds("2 sessions, the lease lapses, the agent killed",
 		      (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .agent_kills = 1 });
@@ -94,7 +101,12 @@ Test(gate_model, three_sessions_with_one_stopped_and_one_that_leaves)
 Test(gate_model, three_sessions_with_two_asleep_and_a_death)
 {
 	holds("3 sessions, two asleep, both may cancel, a kill, agent killed",
-	      (struct world_bounds){ .sessions = 3, .rounds = { 0, 1, 1, 1 }, .asleep = 2, .cancels = 6, .kills = 1, .agent_kills = 1 });
+	      (struct world_bounds){ .sessions = 3,
+				     .rounds = { 0, 1, 1, 1 },
+				     .asleep = 2,
+				     .cancels = 6,
+				     .kills = 1,
+				     .agent_kills = 1 });
 }
 
 Test(gate_model, three_sessions_with_one_asleep_and_two_deaths)
@@ -106,7 +118,8 @@ Test(gate_model, three_sessions_with_one_asleep_and_two_deaths)
 Test(gate_model, four_sessions_with_three_asleep)
 {
 	holds("4 sessions, three asleep, two may cancel, a kill",
-	      (struct world_bounds){ .sessions = 4, .rounds = { 0, 1, 1, 1, 1 }, .asleep = 3, .cancels = 6, .kills = 1 });
+	      (struct world_bounds){
+		      .sessions = 4, .rounds = { 0, 1, 1, 1, 1 }, .asleep = 3, .cancels = 6, .kills = 1 });
 }
 
 /* ---- two threads of one session ---- */
@@ -192,7 +205,8 @@ Test(gate_model, offers_among_two_threads_of_a_session)
 
 /* ---- given by the agent, declined to the agent ---- */
 
-/* Whoever takes over cannot know whether the gate was given already, and says it again: one owner, and he hears of it. */
+/* Whoever takes over cannot know whether the gate was given already, and says it again: one owner, and he hears of
+ * it. */
 Test(gate_model, given_by_the_agent_which_dies)
 {
 	holds("2 sessions, one asks the agent, which is killed twice",
@@ -211,13 +225,20 @@ Test(gate_model, given_while_others_come_and_leave)
 	      (struct world_bounds){ .sessions = 3, .rounds = { 0, 1, 1, 1 }, .asks = 4, .asleep = 1, .cancels = 6 });
 	if (at_length())
 		holds("3 sessions, one asks, one asleep, two may cancel, a kill, agent killed",
-		      (struct world_bounds){ .sessions = 3, .rounds = { 0, 1, 1, 1 }, .asks = 4, .asleep = 1, .cancels = 6, .kills = 1, .agent_kills = 1 });
+		      (struct world_bounds){ .sessions = 3,
+					     .rounds = { 0, 1, 1, 1 },
+					     .asks = 4,
+					     .asleep = 1,
+					     .cancels = 6,
+					     .kills = 1,
+					     .agent_kills = 1 });
 }
 
 Test(gate_model, given_and_closed)
 {
 	holds("2 sessions, one asks and may give up, closed, agent killed",
-	      (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .cancels = 4, .closes = 1, .agent_kills = 1 });
+	      (struct world_bounds){
+		      .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .cancels = 4, .closes = 1, .agent_kills = 1 });
 }
 
 Test(gate_model, declined_because_the_lease_has_lapsed)
@@ -229,7 +250,8 @@ Test(gate_model, declined_because_the_lease_has_lapsed)
 Test(gate_model, declined_because_the_gate_serves_another_key)
 {
 	holds("2 sessions, closed and given to another key, a kill",
-	      (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .asks = 4, .closes = 1, .rekeys = 1, .kills = 1 });
+	      (struct world_bounds){
+		      .sessions = 2, .rounds = { 0, 2, 1 }, .asks = 4, .closes = 1, .rekeys = 1, .kills = 1 });
 }
 
 /* ---- planted mistakes ---- */
@@ -254,7 +276,8 @@ Test(gate_model, planted_no_helping)
 
 Test(gate_model, planted_wake_after_the_swap)
 {
-	is_found("wake after the swap", (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .stops = 1, .mutant = "LATE_WAKE" });
+	is_found("wake after the swap",
+		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .stops = 1, .mutant = "LATE_WAKE" });
 }
 
 Test(gate_model, planted_sweep_before_records)
@@ -272,7 +295,8 @@ Test(gate_model, planted_no_second_look)
 Test(gate_model, planted_lapsed_gate_before_its_record)
 {
 	is_found("a lapsed gate before its record",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .agent_kills = 1, .mutant = "LAPSE_LATE" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 1, 1 }, .lapses = 1, .agent_kills = 1, .mutant = "LAPSE_LATE" });
 }
 
 /* A thread sleeps between its look at the lease and the swap: only the look after the swap counts. */
@@ -291,10 +315,12 @@ Test(gate_model, planted_terms_of_a_later_opening)
 Test(gate_model, planted_choice_that_outlives_the_closing)
 {
 	is_found("a choice that outlives the closing",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 2, .agent_kills = 1, .mutant = "NO_VOID" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 2, .agent_kills = 1, .mutant = "NO_VOID" });
 }
 
-/* A clean release races with the taking back: the release is proposed when the gate is closed and drained, not sooner. */
+/* A clean release races with the taking back: the release is proposed when the gate is closed and drained, not
+ * sooner. */
 Test(gate_model, planted_release_of_a_gate_that_is_not_drained)
 {
 	is_found("released before it is drained",
@@ -305,63 +331,92 @@ Test(gate_model, planted_release_of_a_gate_that_is_not_drained)
 Test(gate_model, planted_gate_opened_after_its_release_was_proposed)
 {
 	is_found("opened after its release was proposed",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .agent_kills = 1, .mutant = "REOPEN" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .agent_kills = 1, .mutant = "REOPEN" });
 }
 
 /* A session is stopped inside the gate's steps: the agent's call ends all the same. */
 Test(gate_model, planted_agent_that_waits_for_the_owner)
 {
 	is_found("the agent waits for the owner",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .stops = 1, .mutant = "CLOSE_HANGS" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .stops = 1, .mutant = "CLOSE_HANGS" });
 }
 
 Test(gate_model, planted_given_gate_that_counts_as_lost)
 {
 	is_found("given before counts as lost",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .agent_kills = 1, .mutant = "GIVE_ONCE" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .agent_kills = 1, .mutant = "GIVE_ONCE" });
 }
 
 Test(gate_model, planted_giving_at_any_count)
 {
-	is_found("given at any count",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .closes = 1, .agent_kills = 1, .mutant = "GIVE_ALWAYS" });
+	is_found("given at any count", (struct world_bounds){ .sessions = 2,
+							      .rounds = { 0, 1, 1 },
+							      .asks = 4,
+							      .closes = 1,
+							      .agent_kills = 1,
+							      .mutant = "GIVE_ALWAYS" });
 }
 
 Test(gate_model, planted_giving_to_one_who_was_swept)
 {
-	is_found("given to one who was swept",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .asks = 4, .kills = 1, .agent_kills = 1, .mutant = "GIVE_DEAD" });
+	is_found("given to one who was swept", (struct world_bounds){ .sessions = 2,
+								      .rounds = { 0, 1, 1 },
+								      .asks = 4,
+								      .kills = 1,
+								      .agent_kills = 1,
+								      .mutant = "GIVE_DEAD" });
 }
 
 Test(gate_model, planted_death_forgotten_by_who_declines)
 {
-	is_found("who declines forgets the death",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 2 }, .asks = 4, .cancels = 4, .kills = 1, .mutant = "FORGET_DIED" });
+	is_found("who declines forgets the death", (struct world_bounds){ .sessions = 2,
+									  .rounds = { 0, 1, 2 },
+									  .asks = 4,
+									  .cancels = 4,
+									  .kills = 1,
+									  .mutant = "FORGET_DIED" });
 }
 
 Test(gate_model, planted_death_forgotten_with_a_grant_that_came_too_late)
 {
-	is_found("a grant that came too late is released",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 2 }, .asks = 4, .cancels = 4, .kills = 1, .mutant = "LATE_FREES" });
+	is_found("a grant that came too late is released", (struct world_bounds){ .sessions = 2,
+										  .rounds = { 0, 1, 2 },
+										  .asks = 4,
+										  .cancels = 4,
+										  .kills = 1,
+										  .mutant = "LATE_FREES" });
 }
 
 /* Marked by one who dies before he takes it out; then the agent raises the count three times: sweep, close, begin. */
 Test(gate_model, planted_return_two_counts_after_the_marking)
 {
-	is_found("who is gone comes back two counts later",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .asleep = 1, .cancels = 2, .closes = 1, .kills = 1, .mutant = "GONE_SOON" });
+	is_found("who is gone comes back two counts later", (struct world_bounds){ .sessions = 2,
+										   .rounds = { 0, 2, 1 },
+										   .asleep = 1,
+										   .cancels = 2,
+										   .closes = 1,
+										   .kills = 1,
+										   .mutant = "GONE_SOON" });
 }
 
 Test(gate_model, planted_death_told_to_the_first_of_the_next_key)
 {
-	is_found("a delegation begins with an older death",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 1 }, .closes = 1, .rekeys = 1, .kills = 1, .mutant = "KEEP_DIED" });
+	is_found("a delegation begins with an older death", (struct world_bounds){ .sessions = 2,
+										   .rounds = { 0, 2, 1 },
+										   .closes = 1,
+										   .rekeys = 1,
+										   .kills = 1,
+										   .mutant = "KEEP_DIED" });
 }
 
 Test(gate_model, planted_gate_of_another_key)
 {
 	is_found("the gate serves another key",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .rekeys = 1, .mutant = "NO_SERIAL" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 1, 1 }, .closes = 1, .rekeys = 1, .mutant = "NO_SERIAL" });
 }
 
 Test(gate_model, planted_watch_that_goes_on_behind_another)
@@ -384,8 +439,12 @@ Test(gate_model, planted_watch_of_a_lapsed_acquisition)
 
 Test(gate_model, planted_watch_that_takes_what_is_another_threads)
 {
-	is_found("another thread's acquisition taken for one's own",
-		 (struct world_bounds){ .sessions = 2, .twins = 1, .rounds = { 0, 2, 1 }, .cancels = 6, .closes = 1, .mutant = "WATCH_LOW" });
+	is_found("another thread's acquisition taken for one's own", (struct world_bounds){ .sessions = 2,
+											    .twins = 1,
+											    .rounds = { 0, 2, 1 },
+											    .cancels = 6,
+											    .closes = 1,
+											    .mutant = "WATCH_LOW" });
 }
 
 Test(gate_model, planted_offer_settled_without_a_doubt)
@@ -397,7 +456,8 @@ Test(gate_model, planted_offer_settled_without_a_doubt)
 Test(gate_model, planted_death_of_one_who_had_taken_an_offer)
 {
 	is_found("what the dead had taken is not found out",
-		 (struct world_bounds){ .sessions = 2, .rounds = { 0, 2, 2 }, .offers = 6, .kills = 1, .mutant = "BURY_EXPECTS" });
+		 (struct world_bounds){
+			 .sessions = 2, .rounds = { 0, 2, 2 }, .offers = 6, .kills = 1, .mutant = "BURY_EXPECTS" });
 }
 
 /* ---- one story, which takes four sessions ---- */
@@ -409,13 +469,31 @@ static void steps_until(uint8_t actor, bool (*reached)(void))
 	cr_assert(reached());
 }
 
-static uint32_t top(void) { return gate_top(world.gates[1].word); }
-static enum gate_state state_of(unsigned record) { return gate_record_state(world.records[record].state); }
+static uint32_t top(void)
+{
+	return gate_top(world.gates[1].word);
+}
+static enum gate_state state_of(unsigned record)
+{
+	return gate_record_state(world.records[record].state);
+}
 
-static bool first_has_left(void) { return state_of(1) == GATE_RECORD_CANCELLED; }
-static bool second_is_about_to_swap(void) { return world.records[2].older != 0; }
-static bool third_stands_above(void) { return top() == 3; }
-static bool first_is_pruned(void) { return state_of(1) == GATE_RECORD_OUT || state_of(1) == GATE_RECORD_FREE; }
+static bool first_has_left(void)
+{
+	return state_of(1) == GATE_RECORD_CANCELLED;
+}
+static bool second_is_about_to_swap(void)
+{
+	return world.records[2].older != 0;
+}
+static bool third_stands_above(void)
+{
+	return top() == 3;
+}
+static bool first_is_pruned(void)
+{
+	return state_of(1) == GATE_RECORD_OUT || state_of(1) == GATE_RECORD_FREE;
+}
 
 static const char *to_the_end(void)
 {
@@ -430,8 +508,9 @@ static const char *to_the_end(void)
 	return world_wrong_end();
 }
 
-/* A record is used again while an old line still points to it. The second has read that the first is on top; the third comes, the first leaves, is pruned, and comes again: the
- * word is what the second has read, but the first is not who it was. */
+/* A record is used again while an old line still points to it. The second has read that the first is on top; the third
+ * comes, the first leaves, is pruned, and comes again: the word is what the second has read, but the first is not who
+ * it was. */
 static const char *story_of_one_who_comes_again(const char *mutant)
 {
 	struct world_bounds bounds = { .sessions = 4, .rounds = { 0, 2, 1, 1, 1 }, .asleep = 1, .mutant = mutant };

@@ -25,7 +25,10 @@ static struct gate_view view;
 static struct diary *diary;
 static const struct gate_wait_limit patient = { .deadline_ns = NEVER };
 
-static uint64_t word(void) { return atom_load_acquire(&space->gates[1].word); }
+static uint64_t word(void)
+{
+	return atom_load_acquire(&space->gates[1].word);
+}
 
 static int acquire(struct gate_place *p)
 {
@@ -47,7 +50,8 @@ static void release(const struct gate_place *p)
 
 static void enter(const struct gate_place *p)
 {
-	if (diary->inside++ || diary->n == ARRAY_LEN(diary->at) || (diary->n && diary->at[diary->n - 1].count >= p->count))
+	if (diary->inside++ || diary->n == ARRAY_LEN(diary->at) ||
+	    (diary->n && diary->at[diary->n - 1].count >= p->count))
 		diary->broken = 1;
 	diary->at[diary->n].slot = p->slot;
 	diary->at[diary->n].count = p->count;
@@ -57,10 +61,12 @@ static void enter(const struct gate_place *p)
 
 /* ---- what the victim does ---- */
 
-enum offered { NOT_OFFERED,
-	       OFFERED_TO_NOBODY, /* to one who does not come */
-	       OFFERED_TO_OWNER,  /* who has taken it */
-	       OFFERED_TO_VICTIM };
+enum offered {
+	NOT_OFFERED,
+	OFFERED_TO_NOBODY, /* to one who does not come */
+	OFFERED_TO_OWNER,  /* who has taken it */
+	OFFERED_TO_VICTIM
+};
 
 struct scenario {
 	const char *name;
@@ -76,14 +82,20 @@ struct scenario {
 	void (*act)(struct gate_place *p);    /* stepped */
 };
 
-static void nothing(struct gate_place *p) { (void)p; }
+static void nothing(struct gate_place *p)
+{
+	(void)p;
+}
 
 static void take_first(struct gate_place *p)
 {
 	gate_take(&space->gates[1], VICTIM, &p->count, &p->died);
 }
 
-static void let_go(struct gate_place *p) { release(p); }
+static void let_go(struct gate_place *p)
+{
+	release(p);
+}
 
 static void pair(struct gate_place *p)
 {
@@ -145,19 +157,49 @@ static void give(struct gate_place *p)
 	diary->given = diary->give_count + 1;
 }
 
-static const struct scenario free_gate = { .name = "acquire and release, nobody else there", .before = nothing, .act = pair };
-static const struct scenario sleepers = { .name = "release to two sleepers", .asleep = 2, .before = take_first, .act = let_go };
-static const struct scenario handing = { .name = "hand it to one who watches", .watched = true, .before = take_first, .act = let_go };
-static const struct scenario watching = { .name = "watch, be handed it, release", .owned = true, .soon = true, .before = nothing, .act = pair };
-static const struct scenario waiting = { .name = "wait behind a sleeper, acquire, release", .asleep = 1, .owned = true, .before = nothing, .act = pair };
-static const struct scenario granted = { .name = "leave, but the grant comes first", .owned = true, .before = nothing, .act = leave };
-static const struct scenario leaving = { .name = "leave the line", .asleep = 1, .owned = true, .left_first = true, .before = nothing, .act = leave };
-static const struct scenario again = { .name = "come again, acquire, release", .asleep = 1, .owned = true, .before = leave, .act = pair };
-static const struct scenario declining = { .name = "decline, with a sleeper", .asleep = 1, .before = take_first, .act = decline };
-static const struct scenario giving = { .name = "give ahead of a sleeper, by the agent", .asleep = 1, .given = true, .before = nothing, .act = give };
-static const struct scenario exchanging = { .name = "take an offer, and offer it back", .offered = OFFERED_TO_VICTIM, .before = nothing, .act = exchange };
-static const struct scenario doubting = { .name = "doubt an offer for which nobody comes", .offered = OFFERED_TO_NOBODY, .before = nothing, .act = pair };
-static const struct scenario believing = { .name = "doubt an offer that was taken, wait", .offered = OFFERED_TO_OWNER, .owned = true, .before = nothing, .act = pair };
-static const struct scenario closing = { .name = "release of a closing gate", .asleep = 1, .closing = true, .before = take_first, .act = let_go };
+static const struct scenario free_gate = { .name = "acquire and release, nobody else there",
+					   .before = nothing,
+					   .act = pair };
+static const struct scenario sleepers = {
+	.name = "release to two sleepers", .asleep = 2, .before = take_first, .act = let_go
+};
+static const struct scenario handing = {
+	.name = "hand it to one who watches", .watched = true, .before = take_first, .act = let_go
+};
+static const struct scenario watching = {
+	.name = "watch, be handed it, release", .owned = true, .soon = true, .before = nothing, .act = pair
+};
+static const struct scenario waiting = {
+	.name = "wait behind a sleeper, acquire, release", .asleep = 1, .owned = true, .before = nothing, .act = pair
+};
+static const struct scenario granted = {
+	.name = "leave, but the grant comes first", .owned = true, .before = nothing, .act = leave
+};
+static const struct scenario leaving = {
+	.name = "leave the line", .asleep = 1, .owned = true, .left_first = true, .before = nothing, .act = leave
+};
+static const struct scenario again = {
+	.name = "come again, acquire, release", .asleep = 1, .owned = true, .before = leave, .act = pair
+};
+static const struct scenario declining = {
+	.name = "decline, with a sleeper", .asleep = 1, .before = take_first, .act = decline
+};
+static const struct scenario giving = {
+	.name = "give ahead of a sleeper, by the agent", .asleep = 1, .given = true, .before = nothing, .act = give
+};
+static const struct scenario exchanging = {
+	.name = "take an offer, and offer it back", .offered = OFFERED_TO_VICTIM, .before = nothing, .act = exchange
+};
+static const struct scenario doubting = {
+	.name = "doubt an offer for which nobody comes", .offered = OFFERED_TO_NOBODY, .before = nothing, .act = pair
+};
+static const struct scenario believing = { .name = "doubt an offer that was taken, wait",
+					   .offered = OFFERED_TO_OWNER,
+					   .owned = true,
+					   .before = nothing,
+					   .act = pair };
+static const struct scenario closing = {
+	.name = "release of a closing gate", .asleep = 1, .closing = true, .before = take_first, .act = let_go
+};
 
 #endif

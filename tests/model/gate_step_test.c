@@ -7,11 +7,11 @@
  *   stopped there   nothing is repaired, and all others go on as long as the victim does not own the gate; when it does,
  *                   they go on after it was continued
  *
- * And the agent itself while it gives a gate: killed, its successor says again what it has noted; stopped, nobody is let in
- * but whom it was given to.
+ * And the agent itself while it gives a gate: killed, its successor says again what it has noted; stopped, nobody is
+ * let in but whom it was given to.
  *
- * Everything runs on one core: stepping is fastest so, and nobody spins. The victim's way is written down once, instruction by
- * instruction; later it comes to a place by breakpoints, for a step is dear in a virtual machine.
+ * Everything runs on one core: stepping is fastest so, and nobody spins. The victim's way is written down once,
+ * instruction by instruction; later it comes to a place by breakpoints, for a step is dear in a virtual machine.
  */
 #if defined(__x86_64__) /* elsewhere a stepped load-linked loop may never end */
 #define _GNU_SOURCE
@@ -65,9 +65,7 @@ static int acquire_awake(struct gate_place *p)
 	return 0;
 }
 
-enum comes { COMES,
-	     COMES_TO_SLEEP,
-	     COMES_TO_WATCH };
+enum comes { COMES, COMES_TO_SLEEP, COMES_TO_WATCH };
 
 static bool has_come(uint32_t slot, enum comes how)
 {
@@ -148,7 +146,8 @@ static void victim_main(const struct scenario *s, pid_t parent)
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent || ptrace(PTRACE_TRACEME, 0, NULL, NULL))
 		_exit(1);
-	/* What it asks once is not of interest here, and the turns of a spin are all alike: it learns that spinning is in vain. */
+	/* What it asks once is not of interest here, and the turns of a spin are all alike: it learns that spinning is
+	 * in vain. */
 	for (unsigned i = 0; i < 6; i++)
 		(void)sys_spin_while(&(uint32_t){ 0 }, 0, 1);
 	s->before(&p);
@@ -160,7 +159,9 @@ static void victim_main(const struct scenario *s, pid_t parent)
 
 static void owner_offers(struct gate_place *p, enum offered to)
 {
-	static const uint32_t heirs[] = { [OFFERED_TO_NOBODY] = GATE_SPACE_RECORDS, [OFFERED_TO_OWNER] = OWNER, [OFFERED_TO_VICTIM] = VICTIM };
+	static const uint32_t heirs[] = {
+		[OFFERED_TO_NOBODY] = GATE_SPACE_RECORDS, [OFFERED_TO_OWNER] = OWNER, [OFFERED_TO_VICTIM] = VICTIM
+	};
 
 	if (to == OFFERED_TO_OWNER)
 		cr_assert(old_expect(&view, p, p->count));
@@ -447,8 +448,8 @@ static void stopped_at(const struct scenario *s, unsigned instruction, bool *ret
 		cr_assert_eq(diary->at[i].died, 0);
 }
 
-/* The agent dies, or is stopped for so long that another one takes over: what is noted is said again. The session that it
- * is given to owns it once, and all others come after it. */
+/* The agent dies, or is stopped for so long that another one takes over: what is noted is said again. The session that
+ * it is given to owns it once, and all others come after it. */
 static void followed_at(const struct scenario *s, unsigned instruction, bool *ret_there, unsigned *owned)
 {
 	struct run r;
@@ -459,7 +460,8 @@ static void followed_at(const struct scenario *s, unsigned instruction, bool *re
 	cr_assert_eq(waitpid(r.victim, NULL, 0), r.victim);
 	*owned += gate_owner(word()) == OWNER;
 	for (unsigned i = 0; i < 2 && diary->give_to; i++) {
-		cr_assert_eq(gate_give(&view, 1, diary->give_count, diary->give_to, &died), GATE_DONE, "%s, instruction %u", s->name, instruction);
+		cr_assert_eq(gate_give(&view, 1, diary->give_count, diary->give_to, &died), GATE_DONE,
+			     "%s, instruction %u", s->name, instruction);
 		cr_assert_not(died);
 		r.owner.count = diary->give_count + 1;
 		r.owns = true;
@@ -520,7 +522,8 @@ static void agent_at_every_instruction(const struct scenario *s)
 		agent_stopped_at(s, i);
 	cr_assert_gt(given, 0);
 	cr_assert_lt(given, n);
-	printf("gate_step: %-40s %4u instructions, killed and stopped at each; given before the death at %u\n", s->name, n, given);
+	printf("gate_step: %-40s %4u instructions, killed and stopped at each; given before the death at %u\n", s->name,
+	       n, given);
 }
 
 static void at_every_instruction(const struct scenario *s)
@@ -537,24 +540,64 @@ static void at_every_instruction(const struct scenario *s)
 
 		stopped_at(s, i, &there, &held);
 	}
-	printf("gate_step: %-40s %4u instructions, killed and stopped at each; owner at %u and %u\n", s->name, n, owned, held);
+	printf("gate_step: %-40s %4u instructions, killed and stopped at each; owner at %u and %u\n", s->name, n, owned,
+	       held);
 }
 
 Test(gate_step, free_gate)
 {
 	at_every_instruction(&free_gate);
 }
-Test(gate_step, sleepers) { at_every_instruction(&sleepers); }
-Test(gate_step, handing) { at_every_instruction(&handing); }
-Test(gate_step, watching) { at_every_instruction(&watching); }
-Test(gate_step, waiting) { at_every_instruction(&waiting); }
-Test(gate_step, granted) { at_every_instruction(&granted); }
-Test(gate_step, leaving) { at_every_instruction(&leaving); }
-Test(gate_step, again) { at_every_instruction(&again); }
-Test(gate_step, closing) { at_every_instruction(&closing); }
-Test(gate_step, exchanging) { at_every_instruction(&exchanging); }
-Test(gate_step, doubting) { at_every_instruction(&doubting); }
-Test(gate_step, believing) { at_every_instruction(&believing); }
-Test(gate_step, declining) { at_every_instruction(&declining); }
-Test(gate_step, giving) { agent_at_every_instruction(&giving); }
+Test(gate_step, sleepers)
+{
+	at_every_instruction(&sleepers);
+}
+Test(gate_step, handing)
+{
+	at_every_instruction(&handing);
+}
+Test(gate_step, watching)
+{
+	at_every_instruction(&watching);
+}
+Test(gate_step, waiting)
+{
+	at_every_instruction(&waiting);
+}
+Test(gate_step, granted)
+{
+	at_every_instruction(&granted);
+}
+Test(gate_step, leaving)
+{
+	at_every_instruction(&leaving);
+}
+Test(gate_step, again)
+{
+	at_every_instruction(&again);
+}
+Test(gate_step, closing)
+{
+	at_every_instruction(&closing);
+}
+Test(gate_step, exchanging)
+{
+	at_every_instruction(&exchanging);
+}
+Test(gate_step, doubting)
+{
+	at_every_instruction(&doubting);
+}
+Test(gate_step, believing)
+{
+	at_every_instruction(&believing);
+}
+Test(gate_step, declining)
+{
+	at_every_instruction(&declining);
+}
+Test(gate_step, giving)
+{
+	agent_at_every_instruction(&giving);
+}
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * gate_stress: threads that stand for sessions, all at one gate, with deadlines, while one that stands for the agent
- * closes and opens it. What the gate guards is plain memory: ThreadSanitizer sees whether an acquisition comes after the
- * release before it, and the end shows whether one was lost.
+ * closes and opens it. What the gate guards is plain memory: ThreadSanitizer sees whether an acquisition comes after
+ * the release before it, and the end shows whether one was lost.
  *
  *	make SAN=thread threads
  */
@@ -49,7 +49,8 @@ static bool was_offered(struct gate_place *p)
 
 static void release(const struct gate_place *p, bool offers)
 {
-	if (offers && old_offer(&view, &space->gates[1], p->slot, p->count, p->stands ? p->record : 0, p->slot % THREADS + 1))
+	if (offers &&
+	    old_offer(&view, &space->gates[1], p->slot, p->count, p->stands ? p->record : 0, p->slot % THREADS + 1))
 		return;
 	if (!gate_free(&space->gates[1], p->slot, p->count) && !gate_hand(&view, &space->gates[1], p->slot, p->count))
 		must(gate_pass_on(&view, 1, p->slot, p->count) >= 0, "the owner's release is the owner's");
@@ -113,7 +114,8 @@ static void agent(void)
 {
 	for (unsigned i = 0; atom_load_seq_cst(&running); i++) {
 		if (i < CLOSINGS) {
-			atom_store_relaxed(&space->terms[1].stop_at, gate_count(atom_load_acquire(&space->gates[1].word)) + i % 4);
+			atom_store_relaxed(&space->terms[1].stop_at,
+					   gate_count(atom_load_acquire(&space->gates[1].word)) + i % 4);
 			atom_store_relaxed(&space->terms[1].remote_since_ns, NEVER);
 			atom_store_relaxed(&space->terms[1].stop_ns, NEVER);
 			gate_close(&view, 1);
@@ -140,7 +142,8 @@ int main(void)
 	}
 	must(sum == guarded, "nothing was lost");
 	must(sum + gave_up == THREADS * TURNS, "everybody had his turns");
-	must(gate_owner(gate_load_word(&view, 1)) == 0 && gate_top(space->gates[1].word) == 0, "the gate is free in the end");
+	must(gate_owner(gate_load_word(&view, 1)) == 0 && gate_top(space->gates[1].word) == 0,
+	     "the gate is free in the end");
 	printf("gate_stress: %lu acquisitions, %u given up\n", (unsigned long)sum, gave_up);
 	return failures != 0;
 }

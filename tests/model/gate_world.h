@@ -5,8 +5,8 @@
  * through a hook.
  *
  * A step of an actor runs the call that the actor is in from its beginning. The hook answers what earlier steps of this
- * call did from a log; it carries out one new operation, and stops the call at the next. What a call does depends on its
- * arguments and on what its operations answered, and on nothing else. So a state of the world is: the shared words,
+ * call did from a log; it carries out one new operation, and stops the call at the next. What a call does depends on
+ * its arguments and on what its operations answered, and on nothing else. So a state of the world is: the shared words,
  * and for each actor the call that it is in, the call's arguments, and its log.
  */
 #ifndef PAXSHM_TESTS_MODEL_GATE_WORLD_H
@@ -50,12 +50,13 @@ struct world_bounds {
 	uint8_t sessions;
 	uint8_t rounds[WORLD_SESSIONS + 1]; /* turns at the gate that each session wants */
 	uint8_t cancels;                    /* bit i: session i may leave the line, or give up what it asked for */
-	uint8_t asks;                       /* bit i: session i goes by the agent first, and when its acquisition did not count */
-	uint8_t rekeys;                     /* a drained gate may serve another key afterwards */
-	uint8_t offers;                     /* bit i: session i offers the gate to the next one when it lets go, and expects to be offered it */
-	uint8_t elsewhere;                  /* session 2 comes from another gate, where it was offered something */
-	uint8_t twins;                      /* sessions 1 and 2 are two threads of session 1 */
-	uint8_t asleep;                     /* so many sleep in the line when it begins, and the last session is inside */
+	uint8_t asks;   /* bit i: session i goes by the agent first, and when its acquisition did not count */
+	uint8_t rekeys; /* a drained gate may serve another key afterwards */
+	/* bit i: session i offers the gate to the next one when it lets go, and expects to be offered it */
+	uint8_t offers;
+	uint8_t elsewhere; /* session 2 comes from another gate, where it was offered something */
+	uint8_t twins;     /* sessions 1 and 2 are two threads of session 1 */
+	uint8_t asleep;    /* so many sleep in the line when it begins, and the last session is inside */
 	uint8_t kills, stops, agent_kills, closes, lapses;
 	const char *mutant; /* NULL: none */
 };
@@ -63,8 +64,8 @@ struct world_bounds {
 struct world_actor {
 	uint8_t pc, rounds, log_len, inside;
 	uint8_t dead, stopped, handled, checked;
-	uint32_t late;         /* a session's: it has given up what it asked for */
-	uint32_t which;        /* the agent's: the session that it buries or serves; a session's: it has stood in the line */
+	uint32_t late;  /* a session's: it has given up what it asked for */
+	uint32_t which; /* the agent's: the session that it buries or serves; a session's: it has stood in the line */
 	uint32_t owner, count; /* the agent's, while it lapses a gate */
 	uint64_t serial;       /* of the gate, as the session has it in mind; 0: not yet */
 	uint64_t incarnation;  /* as the session read it, before it stood in the line or swapped … */

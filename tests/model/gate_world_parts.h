@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gate_world_parts: what the files of gate_world have in common: where an actor stands, and what the surroundings of the
- * steps do. See gate_world.h.
+ * gate_world_parts: what the files of gate_world have in common: where an actor stands, and what the surroundings of
+ * the steps do. See gate_world.h.
  */
 #ifndef PAXSHM_TESTS_MODEL_GATE_WORLD_PARTS_H
 #define PAXSHM_TESTS_MODEL_GATE_WORLD_PARTS_H
@@ -62,10 +62,22 @@ enum pc {
 	LAPSE_END,
 };
 
-static inline bool asks(uint32_t i) { return world_bounds.asks >> i & 1; }
-static inline uint32_t slot_of(uint32_t i) { return world_bounds.twins && i == 2 ? 1 : i; }
-static inline bool offers(uint32_t i) { return world_bounds.offers >> i & 1; }
-static inline bool asked(uint32_t i) { return world.asked >> i & 1; }
+static inline bool asks(uint32_t i)
+{
+	return world_bounds.asks >> i & 1;
+}
+static inline uint32_t slot_of(uint32_t i)
+{
+	return world_bounds.twins && i == 2 ? 1 : i;
+}
+static inline bool offers(uint32_t i)
+{
+	return world_bounds.offers >> i & 1;
+}
+static inline bool asked(uint32_t i)
+{
+	return world.asked >> i & 1;
+}
 
 struct gate_view world_view(void);
 void world_promise(bool kept, const char *what);

@@ -130,7 +130,8 @@ static void fail(struct qp *q)
 {
 	q->state = IBV_QPS_ERR;
 	for (; q->used < q->posted; q->used++)
-		complete(q->is.recv_cq, &(struct ibv_wc){ .wr_id = q->to[q->used % WORK].id, .status = IBV_WC_WR_FLUSH_ERR });
+		complete(q->is.recv_cq,
+			 &(struct ibv_wc){ .wr_id = q->to[q->used % WORK].id, .status = IBV_WC_WR_FLUSH_ERR });
 }
 
 /* All that waits and for which the other side has a buffer. */
@@ -173,7 +174,8 @@ static int post_send(struct ibv_qp *qp, struct ibv_send_wr *wr, struct ibv_send_
 	cr_assert(wr->num_sge == 1 && !wr->next && wr->opcode == IBV_WR_SEND && wr->sg_list->length <= VERBS_MESSAGE);
 	if (q->state != IBV_QPS_RTS || q->under_way == WORK)
 		return ENOMEM;
-	memcpy(q->waits[i].bytes, (const void *)(uintptr_t)wr->sg_list->addr, wr->sg_list->length); // NOLINT(performance-no-int-to-ptr)
+	memcpy(q->waits[i].bytes, (const void *)(uintptr_t)wr->sg_list->addr,
+	       wr->sg_list->length); // NOLINT(performance-no-int-to-ptr)
 	q->waits[i].len = wr->sg_list->length;
 	q->waits[i].id = wr->wr_id;
 	q->waits_in++;
@@ -188,7 +190,8 @@ static int post_recv(struct ibv_qp *qp, struct ibv_recv_wr *wr, struct ibv_recv_
 
 	*bad = wr;
 	cr_assert_lt(q->posted - q->used, WORK);
-	q->to[q->posted++ % WORK] = (struct received){ wr->wr_id, (void *)(uintptr_t)wr->sg_list->addr, wr->sg_list->length }; // NOLINT(performance-no-int-to-ptr)
+	q->to[q->posted++ % WORK] = (struct received){ wr->wr_id, (void *)(uintptr_t)wr->sg_list->addr,
+						       wr->sg_list->length }; // NOLINT(performance-no-int-to-ptr)
 	if (q->state == IBV_QPS_ERR)
 		fail(q);
 	peer = peer_of(q);
@@ -215,7 +218,10 @@ static struct ibv_device **get_device_list(int *n)
 	return fake_verbs.removed ? list + 1 : list;
 }
 
-static void free_device_list(struct ibv_device **list) { (void)list; }
+static void free_device_list(struct ibv_device **list)
+{
+	(void)list;
+}
 
 static struct ibv_context *open_device(struct ibv_device *device)
 {
@@ -247,14 +253,20 @@ static int close_device(struct ibv_context *context)
 	return 0;
 }
 
-static ssize_t query_gid_table(struct ibv_context *context, struct ibv_gid_entry *ret, size_t max, uint32_t flags, size_t size)
+static ssize_t query_gid_table(struct ibv_context *context, struct ibv_gid_entry *ret, size_t max, uint32_t flags,
+			       size_t size)
 {
 	(void)context, (void)flags;
 	cr_assert(max >= 2 && size == sizeof(*ret));
 	ret[0] = (struct ibv_gid_entry){ .gid.raw = { 0xfe, 0x80 }, .port_num = 1, .gid_type = IBV_GID_TYPE_ROCE_V2 };
-	ret[1] = (struct ibv_gid_entry){ .gid.raw = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .gid_index = 1, .port_num = 1, .gid_type = IBV_GID_TYPE_ROCE_V2 };
+	ret[1] = (struct ibv_gid_entry){ .gid.raw = { [10] = 0xff, 0xff, 127, 0, 0, 1 },
+					 .gid_index = 1,
+					 .port_num = 1,
+					 .gid_type = IBV_GID_TYPE_ROCE_V2 };
 	for (uint8_t port = 1; port <= 2 && fake_verbs.infiniband; port++)
-		ret[port - 1] = (struct ibv_gid_entry){ .gid.raw = { 0xfe, 0x80, [15] = port }, .port_num = port, .gid_type = IBV_GID_TYPE_IB };
+		ret[port - 1] = (struct ibv_gid_entry){ .gid.raw = { 0xfe, 0x80, [15] = port },
+							.port_num = port,
+							.gid_type = IBV_GID_TYPE_IB };
 	return 2;
 }
 
@@ -317,7 +329,8 @@ static int destroy_comp_channel(struct ibv_comp_channel *channel)
 	return 0;
 }
 
-static struct ibv_cq *create_cq(struct ibv_context *context, int n, void *cq_context, struct ibv_comp_channel *channel, int vector)
+static struct ibv_cq *create_cq(struct ibv_context *context, int n, void *cq_context, struct ibv_comp_channel *channel,
+				int vector)
 {
 	struct context *c = (struct context *)context;
 	struct cq *cq = calloc(1, sizeof(*cq));
@@ -348,7 +361,10 @@ static int get_async_event(struct ibv_context *context, struct ibv_async_event *
 	return 0;
 }
 
-static void ack_async_event(struct ibv_async_event *event) { (void)event; }
+static void ack_async_event(struct ibv_async_event *event)
+{
+	(void)event;
+}
 
 void fake_verbs_remove(bool removed)
 {
@@ -400,7 +416,9 @@ static struct ibv_qp *create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init
 	cr_assert(init->qp_type == IBV_QPT_RC && init->cap.max_send_wr <= WORK && init->cap.max_recv_wr <= WORK);
 	while (qps[number])
 		number++;
-	q->is = (struct ibv_qp){ .context = pd->context, .send_cq = init->send_cq, .recv_cq = init->recv_cq, .qp_num = number };
+	q->is = (struct ibv_qp){
+		.context = pd->context, .send_cq = init->send_cq, .recv_cq = init->recv_cq, .qp_num = number
+	};
 	qps[number] = q;
 	return &q->is;
 }
@@ -410,7 +428,8 @@ static int modify_qp(struct ibv_qp *qp, struct ibv_qp_attr *attr, int mask)
 	struct qp *q = (struct qp *)qp;
 
 	cr_assert(mask & IBV_QP_STATE);
-	cr_assert(attr->qp_state == IBV_QPS_ERR || attr->qp_state == q->state + 1, "%d after %d", attr->qp_state, q->state);
+	cr_assert(attr->qp_state == IBV_QPS_ERR || attr->qp_state == q->state + 1, "%d after %d", attr->qp_state,
+		  q->state);
 	q->state = attr->qp_state;
 	if (q->state == IBV_QPS_INIT)
 		fake_verbs.path.key_index = attr->pkey_index;

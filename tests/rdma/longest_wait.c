@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * longest_wait SECONDS FILE SOCKET...: takes one lock in turn on each of these hosts, and says how long the longest wait
- * was. It ends early when FILE is there.
+ * longest_wait SECONDS FILE SOCKET...: takes one lock in turn on each of these hosts, and says how long the longest
+ * wait was. It ends early when FILE is there.
  */
 #include <stdint.h>
 #include <stdio.h>

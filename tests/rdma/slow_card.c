@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * slow_card: with LD_PRELOAD, queue pairs notice after 4 s that nothing gets through, as those of real cards do. Those of
- * rdma_rxe would notice after a tenth of a second.
+ * slow_card: with LD_PRELOAD, queue pairs notice after 4 s that nothing gets through, as those of real cards do. Those
+ * of rdma_rxe would notice after a tenth of a second.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

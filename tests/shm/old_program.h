@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * old_program: stands for programs linked with an older libpaxshm, which offer each other a gate before the other has asked. Today's
- * agent and programs must serve them: shm/gate/gate_offer.h has the states of word and record.
+ * old_program: stands for programs linked with an older libpaxshm, which offer each other a gate before the other has
+ * asked. Today's agent and programs must serve them: shm/gate/gate_offer.h has the states of word and record.
  *
  * `stands` of a place here: its record says that its thread has accepted an offer.
  */
@@ -12,7 +12,10 @@
 #include "shm/gate/gate_words.h"
 
 /* The record to which the gate is offered; 0: it is not. */
-static inline uint32_t old_heir(uint64_t word) { return gate_flags(word) & GATE_OFFERED ? gate_top(word) : 0; }
+static inline uint32_t old_heir(uint64_t word)
+{
+	return gate_flags(word) & GATE_OFFERED ? gate_top(word) : 0;
+}
 
 /* The gate's word as whoever only reads it understands it. */
 static inline uint64_t old_read(const struct gate_view *v, uint32_t gate)
@@ -22,14 +25,17 @@ static inline uint64_t old_read(const struct gate_view *v, uint32_t gate)
 	return gate_flags(word) & GATE_OFFERED ? gate_offer_read(v, gate, word) : word;
 }
 
-/* Ends the acquisition (slot, count) and offers the gate to `heir`. `mine`: the record with which this acquisition was accepted, 0: none. */
-static inline bool old_offer(const struct gate_view *v, struct gate *g, uint32_t slot, uint32_t count, uint32_t mine, uint32_t heir)
+/* Ends the acquisition (slot, count) and offers the gate to `heir`. `mine`: the record with which this acquisition was
+ * accepted, 0: none. */
+static inline bool old_offer(const struct gate_view *v, struct gate *g, uint32_t slot, uint32_t count, uint32_t mine,
+			     uint32_t heir)
 {
 	uint32_t to = v->slots[heir];
 
 	if (!to || to > SESSIONS_MAX)
 		return false;
-	return atom_cas_acq_rel(&g->word, gate_word(count, mine, slot, mine ? GATE_OFFERED : 0), gate_word(count + 1, heir, to, GATE_OFFERED));
+	return atom_cas_acq_rel(&g->word, gate_word(count, mine, slot, mine ? GATE_OFFERED : 0),
+				gate_word(count + 1, heir, to, GATE_OFFERED));
 }
 
 /* An accepted acquisition has ended, other than by old_offer(). false: again. */
@@ -72,7 +78,8 @@ static inline enum gate_next old_expect_look(const struct gate_view *v, struct g
 	uint32_t count = gate_count(word), owner = gate_owner(word);
 
 	if (old_heir(word) != p->record)
-		return owner && owner != GATE_AGENT && (gate_flags(word) & GATE_OFFERED || !gate_top(word)) ? GATE_SPIN : GATE_DONE;
+		return owner && owner != GATE_AGENT && (gate_flags(word) & GATE_OFFERED || !gate_top(word)) ? GATE_SPIN
+													    : GATE_DONE;
 	if (count != p->pushed + 1)
 		return old_expect(v, p, count - 1) ? GATE_AGAIN : GATE_DONE;
 	if (gate_flags(word) != GATE_OFFERED) {

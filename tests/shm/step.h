@@ -5,8 +5,8 @@
  * find if this one were stopped or killed at that instruction is what the onlooker finds.
  *
  * The function should have run once before, so that the dynamic linker has nothing left to do, and
- * makes no system call. One step costs some 20 microseconds. The onlooker must not assert (it runs in a signal handler): it notes what it
- * saw, and the test asserts afterwards.
+ * makes no system call. One step costs some 20 microseconds. The onlooker must not assert (it runs in a signal
+ * handler): it notes what it saw, and the test asserts afterwards.
  */
 #ifndef PAXSHM_TESTS_SHM_STEP_H
 #define PAXSHM_TESTS_SHM_STEP_H

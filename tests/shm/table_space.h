@@ -19,7 +19,8 @@
 #define BUCKETS 2u /* with that many rows: seven of one bucket find room there, the last one in the other */
 #define LOG_WORDS 8192u
 
-static const struct table_capacity small __attribute__((unused)) = { .rows = ROWS, .cells = 6, .waits = 5, .gates = 4, .claims = 4 };
+static const struct table_capacity small
+	__attribute__((unused)) = { .rows = ROWS, .cells = 6, .waits = 5, .gates = 4, .claims = 4 };
 
 struct space { /* one set of tables with its undo log, in memory that survives a process */
 	struct tables *t;

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * desired_voters: the configurations of the hosts are given another list of voters, host after host, while all else goes wrong. Any hosts
- * may become voters, also none of those before. Some hosts get an earlier list instead, or one that has lost its end.
+ * desired_voters: the configurations of the hosts are given another list of voters, host after host, while all else
+ * goes wrong. Any hosts may become voters, also none of those before. Some hosts get an earlier list instead, or one
+ * that has lost its end.
  *
- * What the rest of the simulator says of majorities is about a list that never changes; here only what must be in any case is
- * checked: one value for a slot, one leader lease at a time, one owner of a lock, tokens that rise. And when all is quiet, every
- * host must have the list that was wished last.
+ * What the rest of the simulator says of majorities is about a list that never changes; here only what must be in any
+ * case is checked: one value for a slot, one leader lease at a time, one owner of a lock, tokens that rise. And when
+ * all is quiet, every host must have the list that was wished last.
  */
 #include "tests/sim/sim.h"
 
@@ -50,7 +51,8 @@ void wishes_other_file(struct sim *s, struct host *h)
 	}
 	if (!configure(s, h, &f))
 		return;
-	trace(s, "host %u: its configuration has %s list of %u voters", h->id, is_stale ? "an earlier" : "a short", f.n);
+	trace(s, "host %u: its configuration has %s list of %u voters", h->id, is_stale ? "an earlier" : "a short",
+	      f.n);
 	sim_mark(s, is_stale ? MARK_FILE_STALE : MARK_FILE_SHORT);
 }
 
@@ -77,7 +79,9 @@ bool wishes_fulfilled(const struct sim *s, char *why, size_t cap)
 		struct voter_list list = agent_voters_in_force(s->host[id].agent);
 
 		if (list.n != s->wished.now.n || memcmp(list.voters, s->wished.now.voters, sizeof(list.voters)) != 0) {
-			snprintf(why, cap, "host %u has another list of voters than was wished: %u of them, version %llx", id, list.n, (unsigned long long)list.version);
+			snprintf(why, cap,
+				 "host %u has another list of voters than was wished: %u of them, version %llx", id,
+				 list.n, (unsigned long long)list.version);
 			return false;
 		}
 	}

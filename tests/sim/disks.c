@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * disks: each host's state directory, with the founding mark and the record, as keeper and scribe use it. Writes are slow, fail, or end
- * with the machine. Disks are lost, and old images of them are put back.
+ * disks: each host's state directory, with the founding mark and the record, as keeper and scribe use it. Writes are
+ * slow, fail, or end with the machine. Disks are lost, and old images of them are put back.
  *
  * The faults stay within what docs/design.md promises ("Limits"): may_forget_eras() and may_lose() say what that is.
  */
@@ -123,7 +123,8 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 	CHECK(s, !d->writes || d->writer != h->lives, "host %u writes two records at once", h->id);
 	if (d->writes) /* the child of the agent before */
 		finish_write(s, d);
-	trace(s, "host %u: writes its record: era %u, list %llx", h->id, a->era, (unsigned long long)a->voters->version);
+	trace(s, "host %u: writes its record: era %u, list %llx", h->id, a->era,
+	      (unsigned long long)a->voters->version);
 	d->written = (struct agent_era_file){ .era = a->era, .history = a->history, .voters = *a->voters };
 	d->writes = true;
 	d->writer = h->lives;
@@ -200,8 +201,8 @@ void disk_check_vote(struct sim *s, struct host *h)
 {
 	uint32_t era = era_of(agent_paxos(h->agent)->memory->promised);
 
-	CHECK(s, !era || !h->config.record.kept || h->disk.record.era >= era, "host %u votes in era %u, and its disk knows of era %u", h->id, era,
-	      h->disk.record.era);
+	CHECK(s, !era || !h->config.record.kept || h->disk.record.era >= era,
+	      "host %u votes in era %u, and its disk knows of era %u", h->id, era, h->disk.record.era);
 	h->disk.voted = MAX(h->disk.voted, era + 1);
 }
 
@@ -209,7 +210,9 @@ void disk_check_own_vote(struct sim *s, const struct host *h)
 {
 	uint32_t era = era_of(agent_paxos(h->agent)->memory->promised);
 
-	CHECK(s, era >= h->disk.voted_before, "host %u takes a vote in era %u, and an earlier state of it voted in era %u", h->id, era, h->disk.voted_before - 1);
+	CHECK(s, era >= h->disk.voted_before,
+	      "host %u takes a vote in era %u, and an earlier state of it voted in era %u", h->id, era,
+	      h->disk.voted_before - 1);
 }
 
 /* Votes of its earlier states ended when its host was removed from the list. */
@@ -242,7 +245,8 @@ void disks_founded(struct sim *s, uint64_t history)
 
 bool disk_is_left_over(const struct sim *s, const struct host *h)
 {
-	return s->disks.founding_is_forgotten && state_of(h) && h->memory.tables->agreed.history && h->memory.tables->agreed.history != s->disks.history;
+	return s->disks.founding_is_forgotten && state_of(h) && h->memory.tables->agreed.history &&
+	       h->memory.tables->agreed.history != s->disks.history;
 }
 
 /* With another list of voters, too, it is refused in each of its states. */
@@ -250,7 +254,8 @@ void disk_remove_left_over(struct sim *s, struct host *h)
 {
 	struct agent_era_file *r = &h->disk.record;
 
-	if (!s->disks.founding_is_forgotten || !r->history || r->history == s->disks.history || h->memory.tables->agreed.history || !sim_leader(s))
+	if (!s->disks.founding_is_forgotten || !r->history || r->history == s->disks.history ||
+	    h->memory.tables->agreed.history || !sim_leader(s))
 		return;
 	host_lose_memory(s, h);
 	trace(s, "host %u: its record is of a forgotten founding, and is removed", h->id);
@@ -307,7 +312,8 @@ bool disks_wait_for_person(struct sim *s)
 	}
 	if (!s->disks.stands_ns)
 		s->disks.stands_ns = s->now_ns;
-	return s->now_ns - s->disks.stands_ns > sim_era_ns(s) + 3 * SECOND; /* blank voters would have joined a founder, too */
+	/* blank voters would have joined a founder, too */
+	return s->now_ns - s->disks.stands_ns > sim_era_ns(s) + 3 * SECOND;
 }
 
 /* ---- disks that forget ---- */
@@ -343,7 +349,8 @@ static bool is_behind(const struct sim *s, const struct host *h)
 	const struct agent_era_file *r = &h->disk.record;
 	const struct agent_state_header *p = state_of(h);
 
-	if (h->id == s->plan.founder && !r->exists && !r->is_hidden) /* it is about to write a record of the first era */
+	/* it is about to write a record of the first era */
+	if (h->id == s->plan.founder && !r->exists && !r->is_hidden)
 		return true;
 	if (p && p->era_voted != NEVER && (p->era_voted < latest_era(s) || p->voters.version < s->disks.version))
 		return true;
@@ -365,7 +372,8 @@ static bool may_forget_eras(const struct sim *s, const struct host *h, const str
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *other = &s->host[id];
 
-		if (!is_minority_behind(s, h, &other->disk.record.voters) || (state_of(other) && !is_minority_behind(s, h, &state_of(other)->voters)))
+		if (!is_minority_behind(s, h, &other->disk.record.voters) ||
+		    (state_of(other) && !is_minority_behind(s, h, &state_of(other)->voters)))
 			return false;
 	}
 	return is_minority_behind(s, h, &image->voters) && voters_remember(s, h, image->era + 1);
@@ -383,7 +391,8 @@ bool disk_put_back(struct sim *s, struct host *h)
 	if (!image.history || !may_forget_eras(s, h, &image))
 		return false;
 	host_lose_memory(s, h);
-	trace(s, "host %u: an old image of its disk is put back: era %u, list %llx", h->id, image.era, (unsigned long long)image.voters.version);
+	trace(s, "host %u: an old image of its disk is put back: era %u, list %llx", h->id, image.era,
+	      (unsigned long long)image.voters.version);
 	sim_mark(s, MARK_DISK_OLD);
 	if (image.era + 1 < d->voted)
 		sim_mark(s, MARK_DISK_OLD_ERA);
@@ -400,7 +409,8 @@ static bool another_has_record(const struct sim *s, const struct host *h)
 	struct voter_list voters = latest_list(s);
 
 	for (unsigned id = 1; id <= s->plan.voters; id++)
-		if (id != h->id && voter_list_place(&voters, (uint16_t)id) >= 0 && s->host[id].disk.record.exists && s->host[id].disk.record.history)
+		if (id != h->id && voter_list_place(&voters, (uint16_t)id) >= 0 && s->host[id].disk.record.exists &&
+		    s->host[id].disk.record.history)
 			return true;
 	return false;
 }
@@ -417,15 +427,17 @@ static bool somebody_would_found(const struct sim *s)
 	return s->plan.founder;
 }
 
-/* Beside --bootstrap one record must be left, or the cluster is founded anew, as it should be. A founder writes a record of the first era:
- * that is an old one. */
+/* Beside --bootstrap one record must be left, or the cluster is founded anew, as it should be. A founder writes a
+ * record of the first era: that is an old one. */
 static bool may_lose(const struct sim *s, const struct host *h)
 {
 	struct agent_era_file first = { .voters = latest_list(s) };
 
 	if (!disks_know_history(s) || (!s->plan.loses_most_disks && !majority_knows_votes(s, h)))
 		return false;
-	return !somebody_would_found(s) || (another_has_record(s, h) && (h->id != s->plan.founder || (voters_remember(s, h, 0) && may_forget_eras(s, h, &first))));
+	return !somebody_would_found(s) ||
+	       (another_has_record(s, h) &&
+		(h->id != s->plan.founder || (voters_remember(s, h, 0) && may_forget_eras(s, h, &first))));
 }
 
 bool disk_lose(struct sim *s, struct host *h)

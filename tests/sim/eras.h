@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* eras: what outlives a cluster whose hosts have all lost their memory: their disks and configurations, and what the oracle has seen of each era. */
+/* eras: what outlives a cluster whose hosts have all lost their memory: their disks and configurations, and what the
+ * oracle has seen of each era. */
 #ifndef PAXSHM_TESTS_SIM_ERAS_H
 #define PAXSHM_TESTS_SIM_ERAS_H
 
@@ -59,18 +60,20 @@ void disk_fail(struct sim *s, struct host *h);
 bool disk_lose(struct sim *s, struct host *h);
 bool disk_put_back(struct sim *s, struct host *h);
 
-void disk_check_vote(struct sim *s, struct host *h);               /* it has got a vote in this step */
-void disk_check_own_vote(struct sim *s, const struct host *h);     /* and no leader gave it */
-void disks_voter_added(struct sim *s, uint64_t nonce);             /* this state is given a vote with a new list */
-void disks_founded(struct sim *s, uint64_t history);               /* the first command of an era is chosen */
-bool disk_founds_apart(const struct sim *s, const struct host *h); /* it missed the founding, and the list has changed since */
-bool disk_is_left_over(const struct sim *s, const struct host *h); /* its tables are of a founding that the voters forgot */
-void disk_remove_left_over(struct sim *s, struct host *h);         /* its record, if that is of such a founding */
-bool disk_knows_votes(const struct host *h);                       /* in which eras it may have voted */
-bool disks_know_history(const struct sim *s);                      /* the founding is over, also on the disks */
-bool disks_too_few(const struct sim *s);                           /* no majority of the voters could begin an era */
-bool disks_wait_for_person(struct sim *s);                         /* and nobody has led for as long as that would take */
-uint64_t disks_retry_ns(const struct sim *s);                      /* by then every write has ended, and those that failed are repeated */
+void disk_check_vote(struct sim *s, struct host *h);           /* it has got a vote in this step */
+void disk_check_own_vote(struct sim *s, const struct host *h); /* and no leader gave it */
+void disks_voter_added(struct sim *s, uint64_t nonce);         /* this state is given a vote with a new list */
+void disks_founded(struct sim *s, uint64_t history);           /* the first command of an era is chosen */
+/* it missed the founding, and the list has changed since */
+bool disk_founds_apart(const struct sim *s, const struct host *h);
+/* its tables are of a founding that the voters forgot */
+bool disk_is_left_over(const struct sim *s, const struct host *h);
+void disk_remove_left_over(struct sim *s, struct host *h); /* its record, if that is of such a founding */
+bool disk_knows_votes(const struct host *h);               /* in which eras it may have voted */
+bool disks_know_history(const struct sim *s);              /* the founding is over, also on the disks */
+bool disks_too_few(const struct sim *s);                   /* no majority of the voters could begin an era */
+bool disks_wait_for_person(struct sim *s);                 /* and nobody has led for as long as that would take */
+uint64_t disks_retry_ns(const struct sim *s); /* by then every write has ended, and those that failed are repeated */
 
 /* ---- desired_voters.c ---- */
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Who owns a gate must know it, whatever dies: asked after each step, and of what a death in the middle of a step would leave. An
- * owner that neither its program nor the agent knows of keeps the lock for ever; what is put right a moment later in
- * the same step is seen only here.
+ * Who owns a gate must know it, whatever dies: asked after each step, and of what a death in the middle of a step would
+ * leave. An owner that neither its program nor the agent knows of keeps the lock for ever; what is put right a moment
+ * later in the same step is seen only here.
  */
 #include "tests/sim/sim.h"
 
@@ -15,7 +15,8 @@ static bool thread_knows(const struct client *c, uint32_t gate, uint32_t count)
 	for (const struct thread *t = c->thread; t < c->thread + c->n_threads; t++) {
 		if (t->taken && t->answer.result == 0 && t->answer.gate == gate && t->answer.count == count)
 			return true;
-		if ((t->state == THREAD_GATE || t->state == THREAD_HOLDS || t->state == THREAD_RELEASES) && t->gate == gate && t->count == count)
+		if ((t->state == THREAD_GATE || t->state == THREAD_HOLDS || t->state == THREAD_RELEASES) &&
+		    t->gate == gate && t->count == count)
 			return true;
 	}
 	return false;
@@ -29,8 +30,10 @@ static bool record_knows(const struct host *h, uint32_t slot, uint32_t gate, uin
 
 	for (uint32_t r = (slot - 1) * each + 1; r <= slot * each; r++)
 		if (v.records[r].gate == gate && (gate_record_state(v.records[r].state) == GATE_RECORD_WATCH ||
-						  (gate_record_state(v.records[r].state) == GATE_RECORD_EXPECTS && (uint32_t)v.records[r].state + 1 == count) ||
-						  (gate_record_state(v.records[r].state) == GATE_RECORD_CHOSEN && (uint32_t)v.records[r].state == count)))
+						  (gate_record_state(v.records[r].state) == GATE_RECORD_EXPECTS &&
+						   (uint32_t)v.records[r].state + 1 == count) ||
+						  (gate_record_state(v.records[r].state) == GATE_RECORD_CHOSEN &&
+						   (uint32_t)v.records[r].state == count)))
 			return true;
 	return false;
 }
@@ -54,13 +57,17 @@ static void check_owner(struct sim *s, const struct host *h, const struct left *
 	const struct host_lock *l = &left->lines[gate];
 	const struct client *c;
 
-	CHECK(s, slot <= h->config.limits.sessions && r->state != SESSION_FREE, "host %u: gate %u is owned by session %u, which is over", h->id, gate, slot);
+	CHECK(s, slot <= h->config.limits.sessions && r->state != SESSION_FREE,
+	      "host %u: gate %u is owned by session %u, which is over", h->id, gate, slot);
 	CHECK(s, r->state != SESSION_ENDING || r->sweep_at != SWEEP_DONE,
-	      "host %u: gate %u is owned by session %u, which has ended and was swept from the gates", h->id, gate, slot);
+	      "host %u: gate %u is owned by session %u, which has ended and was swept from the gates", h->id, gate,
+	      slot);
 	c = h->session[slot];
 	if (r->state != SESSION_OPEN || !c || c->state != CLIENT_OPEN || c->closing || c->gone || c->nonsense)
 		return;
-	CHECK(s, thread_knows(c, gate, count) || (l->granting && l->granting_count + 1 == count) || record_knows(h, slot, gate, count) || ring_tells(c, r->tail, gate, count),
+	CHECK(s,
+	      thread_knows(c, gate, count) || (l->granting && l->granting_count + 1 == count) ||
+		      record_knows(h, slot, gate, count) || ring_tells(c, r->tail, gate, count),
 	      "host %u: gate %u is owned by program %u, count %u, and nobody knows of it", h->id, gate, c->id, count);
 }
 
@@ -76,10 +83,12 @@ static void check_buried(struct sim *s, const struct host *h, const struct left 
 		enum gate_state state = gate_record_state(v.records[r].state);
 
 		CHECK(s, state == GATE_RECORD_FREE || state == GATE_RECORD_OUT || state == GATE_RECORD_GONE,
-		      "host %u: session %u has ended and was swept from the gates, and may still be chosen at gate %u", h->id, slot, v.records[r].gate);
-		uint64_t word = old_read(&v, MIN(v.records[r].gate, v.n_gates));
-		CHECK(s, !(gate_flags(word) & GATE_WATCHED) || gate_top(word) != r, "host %u: session %u has ended and was swept from the gates, and may be handed gate %u",
+		      "host %u: session %u has ended and was swept from the gates, and may still be chosen at gate %u",
 		      h->id, slot, v.records[r].gate);
+		uint64_t word = old_read(&v, MIN(v.records[r].gate, v.n_gates));
+		CHECK(s, !(gate_flags(word) & GATE_WATCHED) || gate_top(word) != r,
+		      "host %u: session %u has ended and was swept from the gates, and may be handed gate %u", h->id,
+		      slot, v.records[r].gate);
 	}
 }
 
@@ -124,14 +133,16 @@ static const struct host_lock *line_at(const struct host *h, uint32_t gate)
 static bool given_back(const struct host *h, uint64_t delegation)
 {
 	const struct agent_state_header *p = h->memory.private;
-	const struct stored_command *commands = (const struct stored_command *)((const unsigned char *)p + p->commands_at);
+	const struct stored_command *commands =
+		(const struct stored_command *)((const unsigned char *)p + p->commands_at);
 
 	for (uint64_t n = p->first_number; n < p->next_number; n++) {
 		const struct stored_command *stored = &commands[n % COMMANDS_MAX];
 		struct reader r = reader_on(stored->bytes, stored->len);
 		struct command c;
 
-		if (stored->kind == COMMAND_RELEASE && command_decode(&r, &c) && !c.names && c.release.delegation == delegation)
+		if (stored->kind == COMMAND_RELEASE && command_decode(&r, &c) && !c.names &&
+		    c.release.delegation == delegation)
 			return true;
 	}
 	return false;
@@ -150,11 +161,14 @@ void gates_check(struct sim *s, const struct host *h)
 
 		if (owner == GATE_AGENT || h->scribbled)
 			continue;
-		CHECK(s, l->key_len && l->state == HOST_LOCK_DELEGATED, "host %u: gate %u is open (owner %u), and its lock is not delegated to this host", h->id, i,
+		CHECK(s, l->key_len && l->state == HOST_LOCK_DELEGATED,
+		      "host %u: gate %u is open (owner %u), and its lock is not delegated to this host", h->id, i,
 		      owner);
-		CHECK(s, v.terms[i].delegation == l->delegation, "host %u: gate %u is open under delegation %llu, and its terms say %llu", h->id, i,
+		CHECK(s, v.terms[i].delegation == l->delegation,
+		      "host %u: gate %u is open under delegation %llu, and its terms say %llu", h->id, i,
 		      (unsigned long long)l->delegation, (unsigned long long)v.terms[i].delegation);
-		CHECK(s, !given_back(h, l->delegation), "host %u: gate %u is open, and the release of its delegation is under way", h->id, i);
+		CHECK(s, !given_back(h, l->delegation),
+		      "host %u: gate %u is open, and the release of its delegation is under way", h->id, i);
 	}
 	gates_check_left(s, h, &left);
 }
@@ -176,8 +190,11 @@ void gates_check_asleep(struct sim *s, const struct host *h)
 
 			if (l->queued)
 				continue; /* it waits for the log before the lock can go to whose turn it is */
-			CHECK(s, gate_owner(v.gates[t->gate].word) != GATE_AGENT || l->state != HOST_LOCK_DELEGATED || l->sharers,
-			      "host %u goes to sleep with gate %u in its hands, and program %u waits there", h->id, t->gate, c->id);
+			CHECK(s,
+			      gate_owner(v.gates[t->gate].word) != GATE_AGENT || l->state != HOST_LOCK_DELEGATED ||
+				      l->sharers,
+			      "host %u goes to sleep with gate %u in its hands, and program %u waits there", h->id,
+			      t->gate, c->id);
 		}
 	}
 }

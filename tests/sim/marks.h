@@ -114,7 +114,8 @@
 	M(TOLD_RECORD_OLD, 1, "voters that were told that their record is old") \
 	M(LINK_REFUSED, 1, "links refused for another list of voters") \
 	M(WAITS_FOR_PERSON, 1, "clusters that stood still at the end, because most voters had no record") \
-	M(FOUNDER_RESTARTED, 0, "founders that a person restarted: they had missed the founding and a change of the list") \
+	M(FOUNDER_RESTARTED, 0, \
+	  "founders that a person restarted: they had missed the founding and a change of the list") \
 	M(FOUNDING_FORGOTTEN, 0, "foundings that the voters forgot before a majority had them on disk") \
 	M(ELECTION_SPLIT, 1, "elections with two candidates at once") \
 	M(TWO_LEADERS, 1, "moments with an old and a new leader") \
@@ -156,7 +157,8 @@
 	M(SHARE_BEFORE_WAITER, 1, "of them, older than who waited to have it alone") \
 	M(SHARE_WAITED_FOR, 1, "moments with a lock shared, and another host waiting for it") \
 	M(ALONE_AFTER_SHARED, 1, "locks granted to one alone when they had been shared") \
-	M(ALONE_AMONG_SHARERS, 1, "of clusters with broken hosts: the same, while others went on to share them again and again") \
+	M(ALONE_AMONG_SHARERS, 1, \
+	  "of clusters with broken hosts: the same, while others went on to share them again and again") \
 	M(SHARE_OWNER_DIED, 1, "grants to share that told of the last owner's death") \
 	M(SHARE_THROUGH_RESTART, 1, "programs that shared a lock while their agent was killed and came again") \
 	M(SHARE_LOST, 1, "programs that lost a shared lock with their host") \

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Programs that send, call, receive and reply, as libpaxshm does it: through their rings and mailboxes, asleep at their bells. */
+/* Programs that send, call, receive and reply, as libpaxshm does it: through their rings and mailboxes, asleep at their
+ * bells. */
 #include "tests/sim/messages.h"
 
 #include <errno.h>
@@ -120,7 +121,8 @@ static uint32_t address(struct sim *s, struct ring_request *r, struct message_re
 {
 	const struct client *to = some_program(s);
 
-	for (unsigned i = 0; i < 2 && !mailer_of(s, to)->lazy && s->host[to->host].voter; i++) /* rather a full mailbox, or an observer */
+	/* rather a full mailbox, or an observer */
+	for (unsigned i = 0; i < 2 && !mailer_of(s, to)->lazy && s->host[to->host].voter; i++)
 		to = some_program(s);
 	if (sim_chance(s, 1, 4)) {
 		ret->to = MESSAGE_TO_HOLDER;
@@ -146,7 +148,9 @@ static void agent_may_die(struct sim *s, struct host *h)
 static void send(struct sim *s, struct client *c, struct mailer *m)
 {
 	uint64_t kind = sim_pick(s, 0, 3), place = sim_pick(s, 0, 2), number = s->messaging->n + 1ull;
-	struct message_request request = { .call = message_call(c->host, c->slot, (uint32_t)place, number), .is_batch = kind == 0, .wants_reply = kind >= 2 };
+	struct message_request request = { .call = message_call(c->host, c->slot, (uint32_t)place, number),
+					   .is_batch = kind == 0,
+					   .wants_reply = kind >= 2 };
 	struct ring_request r = { 0 };
 	uint32_t to = address(s, &r, &request), n = request.is_batch ? (uint32_t)sim_pick(s, 2, MESSAGE_BATCH) : 1;
 
@@ -158,7 +162,10 @@ static void send(struct sim *s, struct client *c, struct mailer *m)
 		else
 			memcpy(request.bytes, &text, request.len = sizeof(text));
 	}
-	m->box->places[place] = (struct message_place){ .word = message_word(number, request.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED), .bell.sleepers = 1 };
+	m->box->places[place] =
+		(struct message_place){ .word = message_word(number,
+							     request.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED),
+					.bell.sleepers = 1 };
 	m->box->used = 1ull << place;
 	m->first = (uint32_t)number;
 	m->n = n;
@@ -167,7 +174,8 @@ static void send(struct sim *s, struct client *c, struct mailer *m)
 	m->answer_told = false;
 	m->lost_looks = 0;
 	m->deadline_ns = sim_chance(s, 1, 3) ? s->now_ns + sim_about(s, ONE_OF(s, 1 * MS, 300 * MS)) : NEVER;
-	trace(s, "program %u sends messages %u to %u%s to program %u", c->id, m->first, m->first + n - 1, m->wants_reply ? ", a call," : "", to);
+	trace(s, "program %u sends messages %u to %u%s to program %u", c->id, m->first, m->first + n - 1,
+	      m->wants_reply ? ", a call," : "", to);
 	if (!push(s, c, &r, &request))
 		mail_given_up(s, m);
 	agent_may_die(s, &s->host[c->host]);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * messages: programs that send each other messages (messages.c), and what must hold of those (messages_oracle.c). Each program has one more
- * thread for that. A third of the seeds has mail, if its links are streams: messages rely on what link.h promises.
+ * messages: programs that send each other messages (messages.c), and what must hold of those (messages_oracle.c). Each
+ * program has one more thread for that. A third of the seeds has mail, if its links are streams: messages rely on what
+ * link.h promises.
  */
 #ifndef PAXSHM_TESTS_SIM_MESSAGES_H
 #define PAXSHM_TESTS_SIM_MESSAGES_H
@@ -9,10 +10,7 @@
 #include "shm/session/mailbox.h"
 #include "tests/sim/sim.h"
 
-enum fate { FATE_OPEN,
-	    FATE_DELIVERED,
-	    FATE_REFUSED,
-	    FATE_PERHAPS };
+enum fate { FATE_OPEN, FATE_DELIVERED, FATE_REFUSED, FATE_PERHAPS };
 
 struct message {           /* its bytes are its number */
 	uint32_t from, to; /* programs' ids; to 0: the holder of a lock */
@@ -72,7 +70,8 @@ void mail_end(struct sim *s);
 
 /* ---- messages_oracle.c ---- */
 
-uint32_t mail_taken(struct sim *s, const struct client *by, const struct stored_message *stored); /* which message it is */
+/* which message it is */
+uint32_t mail_taken(struct sim *s, const struct client *by, const struct stored_message *stored);
 void mail_answered(struct sim *s, const struct client *c, int result);
 void mail_given_up(struct sim *s, struct mailer *m);
 void mail_check_asleep(struct sim *s, const struct host *h);

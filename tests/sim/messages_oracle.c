@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What must hold of messages: each arrives at most once, where it was meant to, and behind the earlier ones of its sender; what the
- * sender is told is true; nobody sleeps beside a letter or an answer; and nobody waits for an answer that cannot come.
+ * What must hold of messages: each arrives at most once, where it was meant to, and behind the earlier ones of its
+ * sender; what the sender is told is true; nobody sleeps beside a letter or an answer; and nobody waits for an answer
+ * that cannot come.
  */
 #include "tests/sim/messages.h"
 
@@ -52,8 +53,8 @@ static void check_order(struct sim *s, const struct client *by, const struct cli
 
 	note_way(s, mailer_of(s, from));
 	if (*last > number && message[*last].from == from->id)
-		CHECK(s, message[number].fate == FATE_PERHAPS && message[number].via != message[*last].via, "program %u gets message %u of program %u behind %u",
-		      by->id, number, from->id, *last);
+		CHECK(s, message[number].fate == FATE_PERHAPS && message[number].via != message[*last].via,
+		      "program %u gets message %u of program %u behind %u", by->id, number, from->id, *last);
 	else
 		*last = number;
 }
@@ -62,7 +63,8 @@ uint32_t mail_taken(struct sim *s, const struct client *by, const struct stored_
 {
 	uint32_t number = number_in(stored->bytes);
 
-	CHECK(s, stored->len == sizeof(number) && number && number <= s->messaging->n, "program %u gets a message that nobody sent", by->id);
+	CHECK(s, stored->len == sizeof(number) && number && number <= s->messaging->n,
+	      "program %u gets a message that nobody sent", by->id);
 	struct message *m = &s->messaging->message[number];
 	const struct client *from = client_with(s, m->from);
 
@@ -86,7 +88,8 @@ static void tell_fate(struct sim *s, uint32_t number, enum fate fate)
 	const struct client *to = m->to ? client_with(s, m->to) : NULL;
 
 	m->fate = (uint8_t)fate;
-	CHECK(s, fate != FATE_REFUSED || !m->taken_by, "message %u has arrived, and its sender is told that it has not", number);
+	CHECK(s, fate != FATE_REFUSED || !m->taken_by, "message %u has arrived, and its sender is told that it has not",
+	      number);
 	CHECK(s, fate != FATE_DELIVERED || m->taken_by || !to || is_in_mailbox(mailer_of(s, to)->box, number),
 	      "message %u is not in its mailbox, and its sender is told that it is", number);
 }
@@ -110,7 +113,9 @@ static void check_reply(struct sim *s, const struct mailer *m)
 {
 	const struct stored_message *reply = &m->box->replies[message_call_place(m->call)];
 
-	CHECK(s, number_in(reply->bytes) == m->first && number_in(reply->bytes + sizeof(uint32_t)) == s->messaging->message[m->first].taken_by,
+	CHECK(s,
+	      number_in(reply->bytes) == m->first &&
+		      number_in(reply->bytes + sizeof(uint32_t)) == s->messaging->message[m->first].taken_by,
 	      "call %u gets the reply to another one", m->first);
 	sim_mark(s, MARK_MESSAGE_REPLIED);
 }
@@ -123,11 +128,12 @@ void mail_answered(struct sim *s, const struct client *c, int result)
 	bool perhaps = result == -EPIPE || result == -ETIMEDOUT;
 
 	trace(s, "program %u: message %u is answered with %d", c->id, m->first, result);
-	CHECK(s, !result || perhaps || result == -ESRCH || result == -EAGAIN || result == -ENETUNREACH || result == MESSAGE_MOVED, "message %u is answered with %d",
-	      m->first, result);
+	CHECK(s,
+	      !result || perhaps || result == -ESRCH || result == -EAGAIN || result == -ENETUNREACH ||
+		      result == MESSAGE_MOVED,
+	      "message %u is answered with %d", m->first, result);
 	for (uint32_t i = 0; i < m->n; i++)
-		tell_fate(s, m->first + i, i < delivered ? FATE_DELIVERED : perhaps ? FATE_PERHAPS
-										    : FATE_REFUSED);
+		tell_fate(s, m->first + i, i < delivered ? FATE_DELIVERED : perhaps ? FATE_PERHAPS : FATE_REFUSED);
 	if (!result && m->wants_reply)
 		check_reply(s, m);
 	if (result && delivered)
@@ -150,9 +156,10 @@ void mail_check_asleep(struct sim *s, const struct host *h)
 			continue;
 		const struct mailer *m = mailer_of(s, c);
 
-		CHECK(s, !m->box->bell.sleepers || !mailbox_waiting(m->box) || m->letter_told, "host %u sleeps, and so does program %u beside a letter", h->id, c->id);
-		CHECK(s, !m->n || message_state(mailer_place(m)->word) != MESSAGE_ANSWERED || m->answer_told, "host %u sleeps, and so does program %u beside an answer",
-		      h->id, c->id);
+		CHECK(s, !m->box->bell.sleepers || !mailbox_waiting(m->box) || m->letter_told,
+		      "host %u sleeps, and so does program %u beside a letter", h->id, c->id);
+		CHECK(s, !m->n || message_state(mailer_place(m)->word) != MESSAGE_ANSWERED || m->answer_told,
+		      "host %u sleeps, and so does program %u beside an answer", h->id, c->id);
 	}
 }
 
@@ -162,7 +169,9 @@ static bool any_concerns_mail(const struct parcel *p)
 	size_t len;
 
 	for (; p; p = p->next)
-		if (p->kind != PARCEL_FRAME || (wire_type_of(p->bytes) == WIRE_AGENT && wire_get_agent(p->bytes, p->len, &bytes, &len) == 0 && bytes[0] >= MSG_MESSAGE))
+		if (p->kind != PARCEL_FRAME ||
+		    (wire_type_of(p->bytes) == WIRE_AGENT && wire_get_agent(p->bytes, p->len, &bytes, &len) == 0 &&
+		     bytes[0] >= MSG_MESSAGE))
 			return true;
 	return false;
 }
@@ -186,7 +195,8 @@ static bool is_with_receiver(struct sim *s, uint32_t number)
 
 		if (c->state == CLIENT_FREE || !c->kept || m->id != c->id)
 			continue;
-		if (m->owes == number || is_in_mailbox(m->box, number) || (s->messaging->message[number].taken_by == c->id && !mailer_is_sane(c)))
+		if (m->owes == number || is_in_mailbox(m->box, number) ||
+		    (s->messaging->message[number].taken_by == c->id && !mailer_is_sane(c)))
 			return true;
 	}
 	return false;
@@ -214,6 +224,7 @@ void mail_check_waits(struct sim *s)
 		if (!mailer_is_sane(c) || !m->n)
 			continue;
 		m->lost_looks = waits_in_vain(s, c, m) ? m->lost_looks + 1 : 0;
-		CHECK(s, m->lost_looks < LOST_LOOKS, "program %u waits for an answer to message %u that cannot come", c->id, m->first);
+		CHECK(s, m->lost_looks < LOST_LOOKS, "program %u waits for an answer to message %u that cannot come",
+		      c->id, m->first);
 	}
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names: programs that have names, and what must hold of them (names.c); the agreed state of names, as the reference has it
- * (reference_names.c). */
+/* names: programs that have names, and what must hold of them (names.c); the agreed state of names, as the reference
+ * has it (reference_names.c). */
 #ifndef PAXSHM_TESTS_SIM_NAMES_H
 #define PAXSHM_TESTS_SIM_NAMES_H
 
@@ -16,11 +16,7 @@ struct thread;
 #define SIM_NAME_HOSTS 8u /* more than there are */
 
 struct naming { /* what a thread does with a name */
-	enum { NAMING_WAITS,
-	       NAMING_REPORTS,
-	       NAMING_LEAVES,
-	       NAMING_WATCHES,
-	       NAMING_STOPS } step;
+	enum { NAMING_WAITS, NAMING_REPORTS, NAMING_LEAVES, NAMING_WATCHES, NAMING_STOPS } step;
 	uint8_t name, reports;
 	bool registers; /* its request brings a report */
 	uint32_t pid;   /* in its reports: no other thread's */
@@ -51,16 +47,18 @@ struct sim_names {
 	/* The reference. */
 	uint64_t token_floor, delegations;
 	uint32_t waits, rows_high, n_free, free[SIM_NAMES]; /* as in struct reference */
-	uint32_t sweep[SIM_NAME_HOSTS];                     /* [host]: the row that its next SWEEP begins with; 0: none is due */
-	bool others;                                        /* commands came of names that are not these */
+	uint32_t sweep[SIM_NAME_HOSTS]; /* [host]: the row that its next SWEEP begins with; 0: none is due */
+	bool others;                    /* commands came of names that are not these */
 	struct agreed_name at[SIM_NAMES];
 };
 
 void names_begin(struct sim *s, struct client *c, struct thread *t);
 struct ring_request names_request(struct sim *s, const struct thread *t, struct name_report *ret_report);
 void names_pushed(struct sim *s, struct client *c, struct thread *t);
-void names_answered(struct sim *s, struct client *c, struct thread *t);                                                         /* the program has read it; */
-void names_told(struct sim *s, const struct host *h, struct client *c, struct thread *t, const struct ring_completion *answer); /* it can */
+void names_answered(struct sim *s, struct client *c, struct thread *t); /* the program has read it; */
+/* it can */
+void names_told(struct sim *s, const struct host *h, struct client *c, struct thread *t,
+		const struct ring_completion *answer);
 void names_ended(struct sim *s, const struct client *c);
 void names_check(struct sim *s, const struct host *h);
 void names_check_asleep(struct sim *s, const struct host *h);

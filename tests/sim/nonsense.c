@@ -54,20 +54,17 @@ static void scribble_record(struct sim *s, const struct gate_view *v, uint32_t n
 	struct gate_record *r = &v->records[sim_pick(s, 1, v->n_records)];
 
 	switch (sim_pick(s, 0, 4)) {
-	case 0:
-		r->state = random_next(&s->random);
-		break;
+	case 0: r->state = random_next(&s->random); break;
 	case 1: /* another state, perhaps of a count that is near */
 		r->gate = (uint32_t)sim_pick(s, 0, n_gates + 1);
 		r->state = (r->state & ~0xfffffffffull) | sim_pick(s, 0, 9) << 32 |
 			   (uint32_t)(gate_count(v->gates[MIN(r->gate, n_gates)].word) + sim_pick(s, 0, 2));
 		break;
 	case 2:
-		r->older = sim_chance(s, 1, 2) ? random_next(&s->random) : (r->state >> 36) << 32 | sim_pick(s, 0, v->n_records + 1);
+		r->older = sim_chance(s, 1, 2) ? random_next(&s->random)
+					       : (r->state >> 36) << 32 | sim_pick(s, 0, v->n_records + 1);
 		break;
-	case 3: /* a line that goes round */
-		r->older = (r->state >> 36) << 32 | (uint32_t)(r - v->records);
-		break;
+	case 3: /* a line that goes round */ r->older = (r->state >> 36) << 32 | (uint32_t)(r - v->records); break;
 	default:
 		r->newer = r->since_ns = random_next(&s->random);
 		r->bell++;
@@ -103,12 +100,8 @@ static void scribble(struct sim *s, struct client *c)
 	struct arena *arena = s->host[c->host].memory.arena;
 
 	switch (sim_pick(s, 0, 8)) {
-	case 0:
-		r->request_tail += (uint32_t)sim_pick(s, 0, UINT32_MAX);
-		break;
-	case 1:
-		r->request_tail += (uint32_t)sim_pick(s, 1, RING_REQUESTS);
-		break;
+	case 0: r->request_tail += (uint32_t)sim_pick(s, 0, UINT32_MAX); break;
+	case 1: r->request_tail += (uint32_t)sim_pick(s, 1, RING_REQUESTS); break;
 	case 2:
 		for (unsigned i = 0; i < RING_CALLS; i++)
 			r->bell[i] = (uint32_t)sim_pick(s, 0, UINT32_MAX);
@@ -123,9 +116,7 @@ static void scribble(struct sim *s, struct client *c)
 		memset(r->completions, 0x5a, sizeof(r->completions));
 		break;
 	case 5:
-	case 6:
-		scribble_gates(s, &s->host[c->host]);
-		break;
+	case 6: scribble_gates(s, &s->host[c->host]); break;
 	default:
 		for (uint64_t n = sim_pick(s, 1, RING_REQUESTS); n; n--) {
 			struct ring_request odd = odd_request(s, c);

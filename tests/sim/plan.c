@@ -139,7 +139,8 @@ static void plan_crowd(struct sim *s)
 	p->p_try = p->p_deadline = p->p_close = p->p_share = p->p_name = 0;
 }
 
-/* One host and one lock, and the host has one life after the other: programs that were stopped meanwhile find the lock free. */
+/* One host and one lock, and the host has one life after the other: programs that were stopped meanwhile find the lock
+ * free. */
 static void plan_lives(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -205,7 +206,8 @@ static void plan_clocks(struct sim *s)
 
 	p->told_ppm = (uint32_t)ONE_OF(s, 0, 1000, 1000, 1000, DRIFT_OWN_MAX_PPM);
 	/* Clocks that nobody sets right, chronyd at its usual pace, and all that leases must stand. */
-	p->drift_ppm = (int64_t)ONE_OF(s, 0, MIN(p->told_ppm, 500u), CHRONYD_PPM, drift_bound(p->told_ppm), drift_bound(p->told_ppm));
+	p->drift_ppm = (int64_t)ONE_OF(s, 0, MIN(p->told_ppm, 500u), CHRONYD_PPM, drift_bound(p->told_ppm),
+				       drift_bound(p->told_ppm));
 	p->drift_ns = p->drift_ppm ? ONE_OF(s, 0, 200 * MS, 2 * SECOND) : 0;
 	p->jump_ns = sim_chance(s, 1, 5) ? ONE_OF(s, 500 * MS, 2 * SECOND) : 0;
 }
@@ -296,14 +298,17 @@ void plan_make(struct sim *s)
 	else if (sim_chance(s, 1, 8))
 		plan_crowd(s);
 	plan_ends(s);
-	if (s->options.wishes || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0)) /* draws nothing: the other seeds stay as they are */
+	/* draws nothing: the other seeds stay as they are */
+	if (s->options.wishes || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0))
 		plan_wishes(s);
 	if (s->options.disks || sim_chance(s, 1, s->plan.wish_ns ? 2 : 5))
 		plan_disks(s);
 	/* A lease counts from when the heartbeat was sent: with less than this nobody could lead at all. */
-	s->plan.leader_lease_ns = MAX(s->plan.leader_lease_ns, 3 * s->plan.heartbeat_ns + 2 * (s->plan.latency_ns + s->plan.jitter_ns));
+	s->plan.leader_lease_ns =
+		MAX(s->plan.leader_lease_ns, 3 * s->plan.heartbeat_ns + 2 * (s->plan.latency_ns + s->plan.jitter_ns));
 	s->plan.host_lease_ns = MAX(s->plan.host_lease_ns, 4 * s->plan.leader_lease_ns);
-	trace(s, "%u voters, %u observers, latency %u us, %s, log of %u slots, table of %u rows, %u programs, %u keys", s->plan.voters,
-	      s->plan.observers, (unsigned)(s->plan.latency_ns / US), s->plan.datagrams ? "datagrams" : "streams",
-	      s->plan.limits.log_slots, s->plan.limits.capacity.rows, s->plan.clients, s->plan.keys);
+	trace(s, "%u voters, %u observers, latency %u us, %s, log of %u slots, table of %u rows, %u programs, %u keys",
+	      s->plan.voters, s->plan.observers, (unsigned)(s->plan.latency_ns / US),
+	      s->plan.datagrams ? "datagrams" : "streams", s->plan.limits.log_slots, s->plan.limits.capacity.rows,
+	      s->plan.clients, s->plan.keys);
 }

@@ -34,7 +34,8 @@ struct plan {
 	bool loses_most_disks; /* also those of a majority */
 	/* clocks */
 	int64_t drift_ppm; /* no clock is faster or slower than the world by more */
-	uint32_t told_ppm; /* what the configuration says of them: that they are slewed, too, agents must know by themselves */
+	/* what the configuration says of them: that they are slewed, too, agents must know by themselves */
+	uint32_t told_ppm;
 	uint64_t drift_ns; /* mean time between changes of a clock's rate */
 	uint64_t jump_ns;  /* between jumps beyond the bound, and suspended hosts */
 	bool liveness;     /* the faults end with a part of the cluster broken for good */

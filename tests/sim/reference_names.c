@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The agreed state of names, written a second time from what name_table.h promises: who has each name, who waits for it, and
- * what is published. There is always room for as many names as programs use here. Each host that reaches the same index is
- * compared with it.
+ * The agreed state of names, written a second time from what name_table.h promises: who has each name, who waits for
+ * it, and what is published. There is always room for as many names as programs use here. Each host that reaches the
+ * same index is compared with it.
  */
 #include "tests/sim/sim.h"
 
@@ -22,7 +22,8 @@ static void row_take(struct sim *s, struct agreed_name *n)
 {
 	struct sim_names *r = &s->names;
 
-	*n = (struct agreed_name){ .row = r->n_free ? r->free[--r->n_free] : ++r->rows_high, .base = r->token_floor + 1 };
+	*n = (struct agreed_name){ .row = r->n_free ? r->free[--r->n_free] : ++r->rows_high,
+				   .base = r->token_floor + 1 };
 }
 
 static void queue_cut(struct sim *s, struct agreed_name *n, unsigned i)
@@ -111,7 +112,8 @@ static void sweep(struct sim *s, const struct command *c)
 	s->names.sweep[c->host] = 0;
 	for (uint32_t row = 1; row <= s->names.rows_high; row++)
 		for (struct agreed_name *n = s->names.at; n < s->names.at + SIM_NAMES; n++)
-			if (n->row == row && n->delegation && n->host == c->host && n->incarnation != reference_alive(s, c->host))
+			if (n->row == row && n->delegation && n->host == c->host &&
+			    n->incarnation != reference_alive(s, c->host))
 				end_delegation(s, n, LOCK_RANGE, true);
 }
 
@@ -190,8 +192,9 @@ void reference_names_apply(struct sim *s, const struct command *c)
 
 /* ---- comparing ---- */
 
-#define SAME(what, a, b) CHECK(s, (a) == (b), "host %u at slot %llu: %s of names is %llu and should be %llu", h->id, \
-			       (unsigned long long)s->reference.applied, what, (unsigned long long)(a), (unsigned long long)(b))
+#define SAME(what, a, b) \
+	CHECK(s, (a) == (b), "host %u at slot %llu: %s of names is %llu and should be %llu", h->id, \
+	      (unsigned long long)s->reference.applied, what, (unsigned long long)(a), (unsigned long long)(b))
 
 static void compare_name(struct sim *s, const struct host *h, unsigned i)
 {
@@ -216,9 +219,11 @@ static void compare_name(struct sim *s, const struct host *h, unsigned i)
 	for (unsigned q = 0; q < n->n_queue; q++, w = tables_wait(&all->table, w)->next)
 		SAME("a waiting host", tables_wait(&all->table, w)->host, n->queue[q].host);
 	published.seq = published.address = 0; /* each host's own */
-	CHECK(s, memcmp(&published, &n->published, sizeof(published)) == 0, "host %u at slot %llu: of name-%u it is published: pid %u, token %llu, state %u; and should be: %u, %llu, %u",
-	      h->id, (unsigned long long)s->reference.applied, i, published.pid, (unsigned long long)published.token, published.state, n->published.pid,
-	      (unsigned long long)n->published.token, n->published.state);
+	CHECK(s, memcmp(&published, &n->published, sizeof(published)) == 0,
+	      "host %u at slot %llu: of name-%u it is published: pid %u, token %llu, state %u; and should be: %u, "
+	      "%llu, %u",
+	      h->id, (unsigned long long)s->reference.applied, i, published.pid, (unsigned long long)published.token,
+	      published.state, n->published.pid, (unsigned long long)n->published.token, n->published.state);
 }
 
 void reference_names_compare(struct sim *s, const struct host *h)

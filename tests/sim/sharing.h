@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sharing: programs that ask for a lock in shared mode, as libpaxshm does it: by their agent, each time; and what must hold
- * of those who share (sharing_oracle.c).
+ * sharing: programs that ask for a lock in shared mode, as libpaxshm does it: by their agent, each time; and what must
+ * hold of those who share (sharing_oracle.c).
  *
  *   WAITS --granted--> HOLDS --> LEAVES (its release goes into the ring; nothing is awaited) --> IDLE
  *
- * A thread shares a lock from the moment its agent's answer can be seen until it lets go, its agent was told of its death, or
- * its host's life has ended.
+ * A thread shares a lock from the moment its agent's answer can be seen until it lets go, its agent was told of its
+ * death, or its host's life has ended.
  *
- * Who may enter: the simulator.
+ * Used by: the simulator.
  */
 #ifndef PAXSHM_TESTS_SIM_SHARING_H
 #define PAXSHM_TESTS_SIM_SHARING_H
@@ -53,7 +53,8 @@ void sharing_leave(struct sim *s, struct client *c, struct thread *t);   /* the 
 
 /* ---- sharing_oracle.c: what must hold ---- */
 
-void sharing_granted(struct sim *s, const struct host *h, struct client *c, struct thread *t, const struct ring_completion *answer);
+void sharing_granted(struct sim *s, const struct host *h, struct client *c, struct thread *t,
+		     const struct ring_completion *answer);
 /* Host `h` lets somebody have it alone. */
 void sharing_alone(struct sim *s, const struct host *h, struct key *k, uint64_t incarnation, uint64_t token);
 /* The reference takes from a host's life what it had of a shared lock. */

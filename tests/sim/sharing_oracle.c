@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What must hold of those who share a lock. As of owners (oracle.c): nobody is believed; who was told so shares it, until he lets
- * go or his agent knows of his death, and the clocks decide what a host's end takes from him.
+ * What must hold of those who share a lock. As of owners (oracle.c): nobody is believed; who was told so shares it,
+ * until he lets go or his agent knows of his death, and the clocks decide what a host's end takes from him.
  */
 #include "tests/sim/sim.h"
 
@@ -43,7 +43,8 @@ void sharing_drop(struct sim *s, struct client *c, struct thread *t)
 static void taken(struct sim *s, struct key *k, struct client *c, struct thread *t)
 {
 	CHECK(s, !sim_trusted(s) || program_check(s, c, t->sharing.incarnation),
-	      "%s was taken back by slot %llu, and program %u of host %u shares it", trace_key(k), (ull)s->reference.applied, c->id, c->host);
+	      "%s was taken back by slot %llu, and program %u of host %u shares it", trace_key(k),
+	      (ull)s->reference.applied, c->id, c->host);
 	trace(s, "program %u of host %u shares %s no more, its host has lost it", c->id, c->host, trace_key(k));
 	sim_mark(s, MARK_SHARE_TAKEN);
 	t->lost = true;
@@ -79,10 +80,12 @@ void sharing_alone(struct sim *s, const struct host *h, struct key *k, uint64_t 
 
 	for (unsigned at = 0; (t = next_sharer(s, k, &at, &c));) {
 		CHECK(s, c->host != h->id || t->sharing.incarnation != incarnation,
-		      "%s is granted to one alone by host %u while program %u there shares it", trace_key(k), h->id, c->id);
+		      "%s is granted to one alone by host %u while program %u there shares it", trace_key(k), h->id,
+		      c->id);
 		taken(s, k, c, t);
 	}
-	CHECK(s, token > k->shared_token, "%s is granted with token %llu after %llu was shared", trace_key(k), (ull)token, (ull)k->shared_token);
+	CHECK(s, token > k->shared_token, "%s is granted with token %llu after %llu was shared", trace_key(k),
+	      (ull)token, (ull)k->shared_token);
 	if (k->shared_token > k->last_token)
 		sim_mark(s, liveness_shares(s, h->id) ? MARK_ALONE_AMONG_SHARERS : MARK_ALONE_AFTER_SHARED);
 }
@@ -104,7 +107,8 @@ static const struct request *claim_at(const struct host *h, uint64_t claim)
 	const struct agent_state_header *p = h->memory.private;
 	const struct request *c = (const struct request *)((const unsigned char *)p + p->requests_at) + (uint32_t)claim;
 
-	if (!(uint32_t)claim || (uint32_t)claim > p->requests_high || c->gen != (uint32_t)(claim >> 32) || c->state != REQUEST_SHARING)
+	if (!(uint32_t)claim || (uint32_t)claim > p->requests_high || c->gen != (uint32_t)(claim >> 32) ||
+	    c->state != REQUEST_SHARING)
 		return NULL;
 	return c;
 }
@@ -115,7 +119,8 @@ static bool slept_since(const struct sim *s, const struct host *h, const struct 
 	return host_clock(s, h) - host_mono_clock(s, h) != t->sharing.asked_ns - t->sharing.asked_mono_ns;
 }
 
-/* Nobody is let in ahead of who wants the lock alone and came before: on another host, by the agent of this one, or at its gate. */
+/* Nobody is let in ahead of who wants the lock alone and came before: on another host, by the agent of this one, or at
+ * its gate. */
 static void check_order(struct sim *s, const struct host *h, const struct client *c, const struct thread *t)
 {
 	const struct left left = gates_left(h);
@@ -128,55 +133,66 @@ static void check_order(struct sim *s, const struct host *h, const struct client
 	if (!l || h->scribbled || slept_since(s, h, t))
 		return;
 	CHECK(s, !l->remote_since_ns || t->told_token == l->base || t->sharing.asked_mono_ns <= l->remote_since_ns,
-	      "program %u of host %u is let in to share %s, and another host waited for it before it asked", c->id, h->id, trace_key(&s->key[t->key]));
+	      "program %u of host %u is let in to share %s, and another host waited for it before it asked", c->id,
+	      h->id, trace_key(&s->key[t->key]));
 	for (uint32_t i = l->head; i; i = left.claims[i].next) {
 		const struct request *other = &left.claims[i];
 
-		CHECK(s, other->mode != LOCK_MODE_EX || other->flags & REQUEST_TRY || other->since_ns >= t->sharing.asked_ns,
-		      "program %u of host %u is let in to share %s, and session %u wanted it alone before it asked", c->id, h->id,
-		      trace_key(&s->key[t->key]), other->session);
+		CHECK(s,
+		      other->mode != LOCK_MODE_EX || other->flags & REQUEST_TRY ||
+			      other->since_ns >= t->sharing.asked_ns,
+		      "program %u of host %u is let in to share %s, and session %u wanted it alone before it asked",
+		      c->id, h->id, trace_key(&s->key[t->key]), other->session);
 	}
 	gate_read_queue(&v, mine->lock, &oldest, 1, &waiting);
 	if (!waiting || gate_owner(v.gates[mine->lock].word) != GATE_AGENT)
 		return;
 	CHECK(s, gate_record_state(oldest.state) == GATE_RECORD_INVALID || oldest.since_ns >= t->sharing.asked_mono_ns,
-	      "program %u of host %u is let in to share %s, and session %u waited at the gate before it asked", c->id, h->id,
-	      trace_key(&s->key[t->key]), oldest.slot);
+	      "program %u of host %u is let in to share %s, and session %u waited at the gate before it asked", c->id,
+	      h->id, trace_key(&s->key[t->key]), oldest.slot);
 	sim_mark(s, MARK_SHARE_BEFORE_WAITER);
 }
 
-/* Within a delegation they rise; those of several hosts come in any order, and never twice, as their ranges do not meet. */
+/* Within a delegation they rise; those of several hosts come in any order, and never twice, as their ranges do not
+ * meet. */
 static void check_token(struct sim *s, const struct host *h, struct key *k, const struct share *share, uint64_t token)
 {
 	struct shared_on *on = &k->shared_on[h->id];
 
-	CHECK(s, token > k->last_token, "%s is shared with token %llu after %llu was granted to one alone", trace_key(k), (ull)token, (ull)k->last_token);
+	CHECK(s, token > k->last_token, "%s is shared with token %llu after %llu was granted to one alone",
+	      trace_key(k), (ull)token, (ull)k->last_token);
 	k->shared_token = MAX(k->shared_token, token);
 	if (!share)
 		return;
-	CHECK(s, token >= share->base && token < share->base + LOCK_SHARED_RANGE, "%s is shared by host %u with token %llu, the range begins at %llu",
-	      trace_key(k), h->id, (ull)token, (ull)share->base);
-	CHECK(s, on->delegation != share->delegation || token > on->token, "%s is shared by host %u with token %llu after %llu", trace_key(k), h->id,
-	      (ull)token, (ull)on->token);
+	CHECK(s, token >= share->base && token < share->base + LOCK_SHARED_RANGE,
+	      "%s is shared by host %u with token %llu, the range begins at %llu", trace_key(k), h->id, (ull)token,
+	      (ull)share->base);
+	CHECK(s, on->delegation != share->delegation || token > on->token,
+	      "%s is shared by host %u with token %llu after %llu", trace_key(k), h->id, (ull)token, (ull)on->token);
 	*on = (struct shared_on){ share->delegation, token };
 }
 
-/* A death of the last owner is told to all who share, and to the next owner still. That one of those who share died is told to nobody. */
+/* A death of the last owner is told to all who share, and to the next owner still. That one of those who share died is
+ * told to nobody. */
 static void check_death(struct sim *s, const struct key *k, bool told)
 {
-	CHECK(s, !told || k->death || s->nonsense, "who shares %s is told of a death that did not happen", trace_key(k));
-	CHECK(s, told || !k->owner_died || k->death_forgotten || s->nonsense, "who shares %s is not told that the last owner died", trace_key(k));
+	CHECK(s, !told || k->death || s->nonsense, "who shares %s is told of a death that did not happen",
+	      trace_key(k));
+	CHECK(s, told || !k->owner_died || k->death_forgotten || s->nonsense,
+	      "who shares %s is not told that the last owner died", trace_key(k));
 	if (told)
 		sim_mark(s, MARK_SHARE_OWNER_DIED);
 }
 
 /* A successor shows what its predecessor had granted, and the host's life is over. */
-static bool told_too_late(struct sim *s, struct client *c, struct thread *t, const struct share *share, uint64_t incarnation)
+static bool told_too_late(struct sim *s, struct client *c, struct thread *t, const struct share *share,
+			  uint64_t incarnation)
 {
 	if (c->gone || c->closing || share)
 		return false;
 	CHECK(s, !sim_trusted(s) || (oracle_is_new(&s->host[c->host]) && program_check(s, c, incarnation)),
-	      "host %u, incarnation %llu, lets program %u share %s, which it has not", c->host, (ull)incarnation, c->id, trace_key(&s->key[t->key]));
+	      "host %u, incarnation %llu, lets program %u share %s, which it has not", c->host, (ull)incarnation, c->id,
+	      trace_key(&s->key[t->key]));
 	sim_mark(s, MARK_SHARE_TOO_LATE);
 	t->lost = true;
 	return true;
@@ -199,7 +215,8 @@ static void mark_beside(struct sim *s, const struct client *c, const struct key 
 		sim_mark(s, MARK_SHARE_BESIDE_THERE);
 }
 
-void sharing_granted(struct sim *s, const struct host *h, struct client *c, struct thread *t, const struct ring_completion *answer)
+void sharing_granted(struct sim *s, const struct host *h, struct client *c, struct thread *t,
+		     const struct ring_completion *answer)
 {
 	struct key *k = &s->key[t->key];
 	const struct share *share = share_of(k, h->id, answer->incarnation);
@@ -210,18 +227,20 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 	t->sharing.incarnation = answer->incarnation;
 	if (t->cancelled)
 		sim_mark(s, MARK_CANCEL_MET_GRANT);
-	CHECK(s, !answer->gate && answer->claim, "%s is granted to share by gate %u, claim %llu", trace_key(k), answer->gate, (ull)answer->claim);
+	CHECK(s, !answer->gate && answer->claim, "%s is granted to share by gate %u, claim %llu", trace_key(k),
+	      answer->gate, (ull)answer->claim);
 	if (told_too_late(s, c, t, share, answer->incarnation))
 		return;
 	if (k->owner && (k->owner->host != h->id || k->owner_incarnation != answer->incarnation))
 		oracle_take_from_owner(s, k);
-	CHECK(s, !k->owner, "program %u of host %u is let in to share %s while program %u of host %u owns it", c->id, h->id, trace_key(k),
-	      k->owner->id, k->owner->host);
-	CHECK(s, oracle_is_new(h) || host_clock(s, h) < h->memory.tables->deadline_boot_ns, "host %u lets somebody share %s after its lease has ended", h->id,
-	      trace_key(k));
+	CHECK(s, !k->owner, "program %u of host %u is let in to share %s while program %u of host %u owns it", c->id,
+	      h->id, trace_key(k), k->owner->id, k->owner->host);
+	CHECK(s, oracle_is_new(h) || host_clock(s, h) < h->memory.tables->deadline_boot_ns,
+	      "host %u lets somebody share %s after its lease has ended", h->id, trace_key(k));
 	check_token(s, h, k, share, answer->token);
 	check_death(s, k, answer->flags & COMPLETION_DIED);
-	k->shared_told[k->n_shared_told++ % SHARED_TOLD] = (struct shared_told){ .token = answer->token, .start = c->start, .pid = c->pid, .host = h->id };
+	k->shared_told[k->n_shared_told++ % SHARED_TOLD] =
+		(struct shared_told){ .token = answer->token, .start = c->start, .pid = c->pid, .host = h->id };
 	if (ended)
 		return;
 	check_order(s, h, c, t);
@@ -248,7 +267,8 @@ static bool is_released(const struct client *c, uint32_t head, uint64_t claim)
 static bool is_known(const struct client *c, const struct session_record *r, uint64_t claim)
 {
 	for (const struct thread *t = c->thread; t < c->thread + c->n_threads; t++)
-		if ((t->sharing.claim == claim && (t->sharing.shares || t->state == THREAD_LEAVES)) || (t->state == THREAD_NAME && t->naming.claim == claim))
+		if ((t->sharing.claim == claim && (t->sharing.shares || t->state == THREAD_LEAVES)) ||
+		    (t->state == THREAD_NAME && t->naming.claim == claim))
 			return true;
 	for (uint32_t at = c->scanned; at != r->tail; at++) /* granted, and not yet shown */
 		if (c->rings->completions[at % RING_CALLS].claim == claim)
@@ -263,30 +283,35 @@ static void check_claim(struct sim *s, const struct host *h, const struct left *
 	const struct session_record *r = &left->sessions[claim->session];
 	const struct client *c = claim->session <= SIM_SLOTS ? h->session[claim->session] : NULL;
 
-	CHECK(s, l->key_len && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_PR, "host %u: claim %u shares a lock that the host has not", h->id, i);
+	CHECK(s, l->key_len && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_PR,
+	      "host %u: claim %u shares a lock that the host has not", h->id, i);
 	CHECK(s, r->state != SESSION_FREE && (r->state != SESSION_ENDING || r->sweep_at != SWEEP_DONE),
 	      "host %u: claim %u shares a lock for session %u, which is over", h->id, i, claim->session);
 	if (r->state != SESSION_OPEN || !c || c->state != CLIENT_OPEN || c->closing || c->gone || c->nonsense)
 		return;
-	CHECK(s, is_known(c, r, (uint64_t)claim->gen << 32 | i), "host %u: claim %u shares a lock for program %u, and nobody knows of it", h->id, i, c->id);
+	CHECK(s, is_known(c, r, (uint64_t)claim->gen << 32 | i),
+	      "host %u: claim %u shares a lock for program %u, and nobody knows of it", h->id, i, c->id);
 }
 
-static void check_sharer(struct sim *s, const struct host *h, const struct left *left, const struct client *c, const struct thread *t)
+static void check_sharer(struct sim *s, const struct host *h, const struct left *left, const struct client *c,
+			 const struct thread *t)
 {
 	uint32_t i = (uint32_t)t->sharing.claim, other;
 	const struct request *claim = &left->claims[i];
 	const struct key *k = &s->key[t->key];
 
-	CHECK(s, i && i <= left->header->requests_high && claim->gen == (uint32_t)(t->sharing.claim >> 32) && claim->state == REQUEST_SHARING && claim->session == c->slot,
+	CHECK(s,
+	      i && i <= left->header->requests_high && claim->gen == (uint32_t)(t->sharing.claim >> 32) &&
+		      claim->state == REQUEST_SHARING && claim->session == c->slot,
 	      "program %u of host %u shares %s, and its agent does not know", c->id, h->id, trace_key(k));
 	for (other = left->lines[claim->lock].sharers; other && other != i; other = left->claims[other].next)
 		;
-	CHECK(s, other == i && left->lines[claim->lock].hash == k->hash, "program %u of host %u shares %s, and does not count there", c->id, h->id,
-	      trace_key(k));
+	CHECK(s, other == i && left->lines[claim->lock].hash == k->hash,
+	      "program %u of host %u shares %s, and does not count there", c->id, h->id, trace_key(k));
 }
 
-/* While a life of the host is being ended, its agent takes back bite by bite what is void at once. It ends with the tables of the
- * next era, which a voter makes before the reference knows of that era. */
+/* While a life of the host is being ended, its agent takes back bite by bite what is void at once. It ends with the
+ * tables of the next era, which a voter makes before the reference knows of that era. */
 static bool life_goes_on(const struct sim *s, const struct host *h, const struct left *left)
 {
 	return !left->header->invalidate_at && left->header->incarnation > era_begin(h->memory.tables->agreed.era) &&
@@ -304,7 +329,8 @@ void sharing_check_left(struct sim *s, const struct host *h, const struct left *
 		const struct client *c = h->session[slot];
 
 		for (unsigned n = 0; c && n < c->n_threads; n++)
-			if (c->thread[n].sharing.shares && c->thread[n].sharing.incarnation == left->header->incarnation)
+			if (c->thread[n].sharing.shares &&
+			    c->thread[n].sharing.incarnation == left->header->incarnation)
 				check_sharer(s, h, left, c, &c->thread[n]);
 	}
 }
@@ -323,17 +349,23 @@ static void check_line_asleep(struct sim *s, const struct host *h, const struct 
 {
 	const struct host_lock *l = &left->lines[i];
 	const struct tables *tables = h->memory.tables;
-	uint32_t row = table_find(tables, l->key, l->key_len), waiting = row ? table_value(tables, row).waiting : 0, standing;
+	uint32_t row = table_find(tables, l->key, l->key_len), waiting = row ? table_value(tables, row).waiting : 0,
+		 standing;
 	struct gate_view v = gates_view(h);
 	const struct key *k = &s->key[sim_key(s, l->key, l->key_len)];
 
-	CHECK(s, l->sharers || (!l->head && !waiting), "host %u goes to sleep with %s, which nobody shares there, and somebody waits for it", h->id,
+	CHECK(s, l->sharers || (!l->head && !waiting),
+	      "host %u goes to sleep with %s, which nobody shares there, and somebody waits for it", h->id,
 	      trace_key(k));
 	if (waiting && l->sharers)
 		sim_mark(s, MARK_SHARE_WAITED_FOR);
 	gate_read_queue(&v, i, NULL, 0, &standing);
-	if (l->head && !waiting && !standing && l->shared_tokens < LOCK_SHARED_RANGE) /* who has left a line says so to nobody: it is looked at again */
-		CHECK(s, left->claims[l->head].mode != LOCK_MODE_PR || (gate_top(old_read(&v, i)) && h->wake_ns <= host_clock(s, h) + SECOND), "host %u goes to sleep, and session %u waits to share %s, with nobody in its way", h->id,
+	/* who has left a line says so to nobody: it is looked at again */
+	if (l->head && !waiting && !standing && l->shared_tokens < LOCK_SHARED_RANGE)
+		CHECK(s,
+		      left->claims[l->head].mode != LOCK_MODE_PR ||
+			      (gate_top(old_read(&v, i)) && h->wake_ns <= host_clock(s, h) + SECOND),
+		      "host %u goes to sleep, and session %u waits to share %s, with nobody in its way", h->id,
 		      left->claims[l->head].session, trace_key(k));
 }
 
@@ -341,10 +373,12 @@ void sharing_check_asleep(struct sim *s, const struct host *h)
 {
 	struct left left = gates_left(h);
 
-	if (host_clock(s, h) >= h->memory.tables->deadline_boot_ns || !sim_trusted(s) || h->scribbled || !life_goes_on(s, h, &left))
+	if (host_clock(s, h) >= h->memory.tables->deadline_boot_ns || !sim_trusted(s) || h->scribbled ||
+	    !life_goes_on(s, h, &left))
 		return;
 	for (uint32_t i = 1; i <= left.header->locks_high; i++)
-		if (left.lines[i].key_len && left.lines[i].state == HOST_LOCK_DELEGATED && left.lines[i].mode == LOCK_MODE_PR)
+		if (left.lines[i].key_len && left.lines[i].state == HOST_LOCK_DELEGATED &&
+		    left.lines[i].mode == LOCK_MODE_PR)
 			check_line_asleep(s, h, &left, i);
 }
 
@@ -357,9 +391,11 @@ void sharing_named(struct sim *s, const struct key *k, const struct ring_complet
 
 		if (!told->pid || told->token != answer->holder_token)
 			continue;
-		CHECK(s, told->pid == answer->holder_pid && told->start == answer->holder_start && told->host == answer->holder_host,
-		      "who shares %s with token %llu is named as pid %u of host %u, and is pid %u of host %u", trace_key(k), (ull)told->token,
-		      answer->holder_pid, answer->holder_host, told->pid, told->host);
+		CHECK(s,
+		      told->pid == answer->holder_pid && told->start == answer->holder_start &&
+			      told->host == answer->holder_host,
+		      "who shares %s with token %llu is named as pid %u of host %u, and is pid %u of host %u",
+		      trace_key(k), (ull)told->token, answer->holder_pid, answer->holder_host, told->pid, told->host);
 		sim_mark(s, MARK_SHARE_NAMED);
 	}
 }
@@ -370,8 +406,9 @@ void sharing_nobody(struct sim *s, const struct key *k, uint64_t since_ns)
 	const struct thread *t;
 
 	for (unsigned at = 0; (t = next_sharer(s, k, &at, &c));)
-		CHECK(s, t->sharing.at_ns >= since_ns, "nobody is said to have %s, and program %u of host %u shared it all the while", trace_key(k), c->id,
-		      c->host);
+		CHECK(s, t->sharing.at_ns >= since_ns,
+		      "nobody is said to have %s, and program %u of host %u shared it all the while", trace_key(k),
+		      c->id, c->host);
 }
 
 bool sharing_has_token(const struct sim *s, const struct key *k, uint64_t token)

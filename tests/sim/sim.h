@@ -34,7 +34,7 @@
  *
  * Invariant: nothing here reads a clock, an address or any other thing that differs from run to run.
  *
- * Who may enter: tests.
+ * Used by: tests.
  */
 #ifndef PAXSHM_TESTS_SIM_SIM_H
 #define PAXSHM_TESTS_SIM_SIM_H
@@ -76,12 +76,7 @@ struct options {
 
 /* ---- the network ---- */
 
-enum parcel_kind { PARCEL_HELLO,
-		   PARCEL_FRAME,
-		   PARCEL_END,
-		   PARCEL_OPEN,
-		   PARCEL_GONE,
-		   PARCEL_RECORDED };
+enum parcel_kind { PARCEL_HELLO, PARCEL_FRAME, PARCEL_END, PARCEL_OPEN, PARCEL_GONE, PARCEL_RECORDED };
 
 struct client;
 
@@ -112,15 +107,17 @@ struct wiring {              /* both directions */
 
 /* ---- programs ---- */
 
-enum thread_state { THREAD_IDLE,
-		    THREAD_WAITS,
-		    THREAD_GATE, /* takes it at its gate, or waits there */
-		    THREAD_HOLDS,
-		    THREAD_RELEASES,
-		    THREAD_LEAVES, /* shared it */
-		    THREAD_ASKS,
-		    THREAD_NAME, /* names.c */
-		    THREAD_CLOSES };
+enum thread_state {
+	THREAD_IDLE,
+	THREAD_WAITS,
+	THREAD_GATE, /* takes it at its gate, or waits there */
+	THREAD_HOLDS,
+	THREAD_RELEASES,
+	THREAD_LEAVES, /* shared it */
+	THREAD_ASKS,
+	THREAD_NAME, /* names.c */
+	THREAD_CLOSES
+};
 
 struct thread {
 	uint8_t state;    /* enum thread_state */
@@ -134,13 +131,13 @@ struct thread {
 	bool again;       /* RELEASES: for a second time: it must be refused */
 	/* GATE, RELEASES, and of what it HOLDS: gates.c */
 	uint8_t step, after; /* enum step; when the agent was told: the next one */
-	uint8_t lags;        /* so many times it will look whether its host has another life, before it takes the lock */
-	bool waited;         /* it stood in the line */
-	bool sleep;          /* it will rather sleep than spin */
-	bool died;           /* GATE: the owner before died */
-	bool signal_due;     /* a signal comes while it sleeps */
-	bool told_gate;      /* the agent knows that it waits at a gate that the agent has */
-	int leaves;          /* GATE: why it leaves the line: what it answers; 0: to ask the agent */
+	uint8_t lags;    /* so many times it will look whether its host has another life, before it takes the lock */
+	bool waited;     /* it stood in the line */
+	bool sleep;      /* it will rather sleep than spin */
+	bool died;       /* GATE: the owner before died */
+	bool signal_due; /* a signal comes while it sleeps */
+	bool told_gate;  /* the agent knows that it waits at a gate that the agent has */
+	int leaves;      /* GATE: why it leaves the line: what it answers; 0: to ask the agent */
 	uint32_t gate, serial, count;
 	struct gate_place place;
 	struct gate_pass pass;
@@ -162,11 +159,7 @@ struct handle { /* what a program knows of a lock */
 	uint32_t key, gate, serial;
 };
 
-enum client_state { CLIENT_FREE,
-		    CLIENT_OPENING,
-		    CLIENT_OPEN,
-		    CLIENT_CLOSED,
-		    CLIENT_DEAD };
+enum client_state { CLIENT_FREE, CLIENT_OPENING, CLIENT_OPEN, CLIENT_CLOSED, CLIENT_DEAD };
 
 struct client {
 	uint32_t id;
@@ -202,20 +195,19 @@ struct clock {
 	uint64_t stood_ns;         /* where that one stood the last time */
 };
 
-enum broken { HEALTHY, /* liveness.c: what is wrong with a host, for good */
-	      BROKEN_CRASHED,
-	      BROKEN_LOST, /* crashed, and its memory is lost */
-	      BROKEN_STOPPED,
-	      BROKEN_CUT,
-	      BROKEN_DEAF,
-	      BROKEN_MUTE,
-	      BROKEN_BEHIND, /* of the healthy ones only one can be reached: a bridge */
-	      N_BROKEN };
+enum broken {
+	HEALTHY, /* liveness.c: what is wrong with a host, for good */
+	BROKEN_CRASHED,
+	BROKEN_LOST, /* crashed, and its memory is lost */
+	BROKEN_STOPPED,
+	BROKEN_CUT,
+	BROKEN_DEAF,
+	BROKEN_MUTE,
+	BROKEN_BEHIND, /* of the healthy ones only one can be reached: a bridge */
+	N_BROKEN
+};
 
-enum doom { DOOM_NONE,
-	    DOOM_SAVE,
-	    DOOM_COMMIT,
-	    DOOM_ACTION };
+enum doom { DOOM_NONE, DOOM_SAVE, DOOM_COMMIT, DOOM_ACTION };
 
 struct seen_slot {
 	uint64_t index, ballot;
@@ -226,19 +218,19 @@ struct seen_slot {
 struct host {
 	uint16_t id;
 	bool exists, voter, votes; /* votes: a voter with its memory */
-	bool voted;                /* it had a vote when its last step began: it may accept and then lose the vote in one step */
-	struct agent *agent;       /* NULL: dead */
+	bool voted; /* it had a vote when its last step began: it may accept and then lose the vote in one step */
+	struct agent *agent; /* NULL: dead */
 	struct agent_config config;
 	struct agent_segments memory;
 	uint64_t private_size, tables_size, arena_size;
 	struct disk disk;
 	uint64_t remembers; /* the history that its agent knew when it started */
 	struct clock clock;
-	uint64_t run_at;                        /* when its loop runs next; NEVER */
-	uint64_t wake_ns;                       /* when its agent wants TIME, by its own clock */
-	uint64_t paused_until;                  /* its agent is stopped */
-	uint64_t frozen_until;                  /* and all its programs */
-	uint64_t leave_until;                   /* its keeper was told to stop: its agent leaves, and its memory goes; 0: it was not */
+	uint64_t run_at;       /* when its loop runs next; NEVER */
+	uint64_t wake_ns;      /* when its agent wants TIME, by its own clock */
+	uint64_t paused_until; /* its agent is stopped */
+	uint64_t frozen_until; /* and all its programs */
+	uint64_t leave_until;  /* its keeper was told to stop: its agent leaves, and its memory goes; 0: it was not */
 	enum grants_paused grants_paused, withheld; /* what its agent is to be told, and was */
 	enum broken broken;
 	bool asleep; /* agent_may_sleep said so */
@@ -260,8 +252,9 @@ struct host {
 	jmp_buf grave;
 
 	/* what the oracle has seen */
-	struct agent_snapshots copies;                      /* of this life of the agent */
-	uint64_t copies_unused, copied_bites, copied_at_ns; /* begun in vain; bites in all and time when it last installed one */
+	struct agent_snapshots copies; /* of this life of the agent */
+	/* begun in vain; bites in all and time when it last installed one */
+	uint64_t copies_unused, copied_bites, copied_at_ns;
 	uint64_t promised, chosen, applied;
 	uint64_t fresh;         /* its tables said to be as of */
 	uint64_t ballot_before; /* highest that an earlier life of this memory led or prepared with */
@@ -289,7 +282,8 @@ struct lock {         /* of a key */
 	uint16_t host;
 	uint8_t mode; /* 0: nobody has it */
 	uint64_t incarnation, delegation, base;
-	uint64_t lowest; /* tokens of the present owner: `base`, or lower when the one before may have passed it on and then died */
+	/* tokens of the present owner: `base`, or lower when the one before may have passed it on and then died */
+	uint64_t lowest;
 	bool died;
 	unsigned n_shares; /* in PR: who has it; `delegation` is the last of them, `base` where the next tokens begin */
 	struct share share[SIM_HOSTS];
@@ -324,11 +318,11 @@ struct key {
 	uint64_t last_token, shared_token; /* the highest that was given to one alone, and to any who shares */
 	uint16_t last_host;
 	uint64_t last_delegation;
-	bool death;                  /* somebody with an interest in it died since the last grant: the next may say so */
-	bool owner_died;             /* the last owner died: the next grant must say so … */
-	bool death_forgotten;        /* … unless it was forgotten for want of room */
-	bool told_death;             /* the last owner was told of a death */
-	uint32_t passes;             /* grants within one delegation since its agent knows that another host waits */
+	bool death;           /* somebody with an interest in it died since the last grant: the next may say so */
+	bool owner_died;      /* the last owner died: the next grant must say so … */
+	bool death_forgotten; /* … unless it was forgotten for want of room */
+	bool told_death;      /* the last owner was told of a death */
+	uint32_t passes;      /* grants within one delegation since its agent knows that another host waits */
 	bool tainted[SIM_HOSTS + 1]; /* [host]: see oracle_tainted() */
 	uint64_t passes_since;
 	uint32_t n_grants;
@@ -387,20 +381,22 @@ struct log_entry {
 
 /* ---- the world ---- */
 
-enum event_kind { EVENT_RUN,
-		  EVENT_PUMP,
-		  EVENT_CONNECT,
-		  EVENT_START,
-		  EVENT_THREAD,
-		  EVENT_CLIENT,
-		  EVENT_FAULT,
-		  EVENT_CUT,
-		  EVENT_HEAL,
-		  EVENT_RESUME,
-		  EVENT_WRITE,
-		  EVENT_DISK,
-		  EVENT_MESSAGE,
-		  EVENT_STAGE };
+enum event_kind {
+	EVENT_RUN,
+	EVENT_PUMP,
+	EVENT_CONNECT,
+	EVENT_START,
+	EVENT_THREAD,
+	EVENT_CLIENT,
+	EVENT_FAULT,
+	EVENT_CUT,
+	EVENT_HEAL,
+	EVENT_RESUME,
+	EVENT_WRITE,
+	EVENT_DISK,
+	EVENT_MESSAGE,
+	EVENT_STAGE
+};
 
 struct event {
 	uint64_t at, order;
@@ -409,13 +405,7 @@ struct event {
 	uint64_t number;
 };
 
-enum stage { STAGE_FAULTS,
-	     STAGE_LIVENESS,
-	     STAGE_HEALING,
-	     STAGE_CLOSING,
-	     STAGE_PROBING,
-	     STAGE_LAST,
-	     STAGE_DONE };
+enum stage { STAGE_FAULTS, STAGE_LIVENESS, STAGE_HEALING, STAGE_CLOSING, STAGE_PROBING, STAGE_LAST, STAGE_DONE };
 
 #define SIM_WRITES 1024u
 
@@ -456,15 +446,15 @@ struct sim {
 	struct era_log log[SIM_ERAS];
 	uint32_t era; /* the latest in which anything was chosen */
 	uint16_t last_leader;
-	uint64_t offices, office_ns;                               /* leaderships that began; when the last one did */
-	uint64_t leader_applied;                                   /* the highest slot that any leader had applied */
-	uint64_t untrusted_until;                                  /* some clock went beyond the bound: leases prove nothing until then */
-	uint64_t live_offices;                                     /* liveness.c: leaderships when the healthy ones had had time to settle */
+	uint64_t offices, office_ns; /* leaderships that began; when the last one did */
+	uint64_t leader_applied;     /* the highest slot that any leader had applied */
+	uint64_t untrusted_until;    /* some clock went beyond the bound: leases prove nothing until then */
+	uint64_t live_offices;       /* liveness.c: leaderships when the healthy ones had had time to settle */
 	uint64_t live_since, live_settled, live_quiet, live_still; /* the parts of that stage begin; NEVER: not yet */
 	struct write write[SIM_WRITES];
 	uint32_t next_write;
 	struct sim_names names;
-	struct sim_mail *messaging;        /* NULL: none is sent */
+	struct sim_mail *messaging;   /* NULL: none is sent */
 	unsigned char *shadow, *copy; /* undo_check.c */
 	uint64_t shadow_cap;
 	bool nonsense; /* some program ever wrote any */
@@ -485,7 +475,10 @@ uint64_t sim_pick(struct sim *s, uint64_t low, uint64_t high); /* low .. high */
 bool sim_chance(struct sim *s, uint64_t of, uint64_t in);
 uint64_t sim_about(struct sim *s, uint64_t mean); /* around it, sometimes much more */
 /* Nothing breaks and nothing is lost any more. */
-static inline bool sim_smooth(const struct sim *s) { return s->stage != STAGE_FAULTS; }
+static inline bool sim_smooth(const struct sim *s)
+{
+	return s->stage != STAGE_FAULTS;
+}
 /* Programs end what they do, and begin nothing. */
 static inline bool sim_healing(const struct sim *s)
 {
@@ -514,7 +507,10 @@ void host_receive(struct sim *s, struct host *h, struct parcel *p);
 void host_die(struct sim *s, struct host *h, uint64_t back_after_ns);
 void host_lose_memory(struct sim *s, struct host *h);
 void host_end(struct host *h);
-static inline bool host_stays_dead(const struct host *h) { return h->broken == BROKEN_CRASHED || h->broken == BROKEN_LOST; }
+static inline bool host_stays_dead(const struct host *h)
+{
+	return h->broken == BROKEN_CRASHED || h->broken == BROKEN_LOST;
+}
 /* The host that acts as a leader under the highest ballot, 0: none. */
 uint16_t sim_leader(const struct sim *s);
 
@@ -578,7 +574,10 @@ uint64_t clock_when(const struct sim *s, const struct host *h, uint64_t local_ns
 void clock_drift(struct sim *s, struct host *h); /* another rate within the bound */
 void clock_leap(struct sim *s, struct host *h);  /* beyond it: forward, or suspended */
 void clock_resume(struct sim *s, struct host *h);
-static inline bool sim_trusted(const struct sim *s) { return s->now_ns >= s->untrusted_until; }
+static inline bool sim_trusted(const struct sim *s)
+{
+	return s->now_ns >= s->untrusted_until;
+}
 
 /* ---- resource.c ---- */
 
@@ -594,7 +593,8 @@ void client_nonsense(struct sim *s, struct client *c); /* nonsense.c */
 
 void plan_make(struct sim *s);
 uint64_t sim_one_of(struct sim *s, const uint64_t *from, size_t n);
-#define ONE_OF(s, ...) sim_one_of((s), (const uint64_t[]){ __VA_ARGS__ }, ARRAY_LEN(((const uint64_t[]){ __VA_ARGS__ })))
+#define ONE_OF(s, ...) \
+	sim_one_of((s), (const uint64_t[]){ __VA_ARGS__ }, ARRAY_LEN(((const uint64_t[]){ __VA_ARGS__ })))
 
 /* ---- partition.c ---- */
 
@@ -635,18 +635,20 @@ void oracle_after_step(struct sim *s, struct host *h);
 void oracle_host_started(struct sim *s, struct host *h, bool fresh);
 void oracle_host_died(struct sim *s, struct host *h);
 void oracle_may_sleep(struct sim *s, struct host *h);
-void oracle_released(struct sim *s, struct client *c, struct thread *t);                 /* the program lets go of the lock */
-void oracle_taken(struct sim *s, struct client *c, struct thread *t);                    /* at its gate, and all checks are done */
-void oracle_busy_here(struct sim *s, struct client *c, struct thread *t, uint64_t word); /* by what stands at the gate */
-void oracle_ended(struct sim *s, struct client *c, bool died);                           /* the agent may know now */
+void oracle_released(struct sim *s, struct client *c, struct thread *t); /* the program lets go of the lock */
+void oracle_taken(struct sim *s, struct client *c, struct thread *t);    /* at its gate, and all checks are done */
+/* by what stands at the gate */
+void oracle_busy_here(struct sim *s, struct client *c, struct thread *t, uint64_t word);
+void oracle_ended(struct sim *s, struct client *c, bool died); /* the agent may know now */
 void oracle_host_down(struct sim *s, uint16_t host);
 /* Somebody of that host wrote over its gates: what they say of this lock is not believed. */
 void oracle_taint(struct sim *s, struct host *h);
 bool oracle_tainted(const struct sim *s, uint16_t host, uint32_t key);
 void oracle_grant_moved(struct sim *s, struct key *k); /* the reference gave the lock to another host */
 void oracle_take_from_owner(struct sim *s, struct key *k);
-bool oracle_is_new(const struct host *h);                               /* it ends what its predecessor was giving */
-void oracle_dropped(struct sim *s, struct client *c, struct thread *t); /* it found that its lock is not its own any more */
+bool oracle_is_new(const struct host *h); /* it ends what its predecessor was giving */
+/* it found that its lock is not its own any more */
+void oracle_dropped(struct sim *s, struct client *c, struct thread *t);
 
 /* ---- log.c ---- */
 

@@ -2,7 +2,7 @@
 /*
  * tables: what must hold of the tables of each host, and of what they show to its programs.
  *
- * Who may enter: the simulator.
+ * Used by: the simulator.
  */
 #ifndef PAXSHM_TESTS_SIM_TABLES_H
 #define PAXSHM_TESTS_SIM_TABLES_H

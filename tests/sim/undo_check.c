@@ -89,7 +89,8 @@ static void put_back(unsigned char *copy, const unsigned char *address, uint64_t
 		const struct range *r = &watch.range[i];
 
 		if ((size_t)(address - r->at) < r->len && address >= r->at) {
-			memcpy(copy + r->place + (address - r->at), &word, MIN(sizeof(word), r->len - (size_t)(address - r->at)));
+			memcpy(copy + r->place + (address - r->at), &word,
+			       MIN(sizeof(word), r->len - (size_t)(address - r->at)));
 			return;
 		}
 	}
@@ -105,7 +106,8 @@ static void play_back(const struct undo *u, unsigned char *copy)
 
 		ASSERT(area < u->n_areas && n < used);
 		for (uint64_t i = 0; i < n; i++)
-			put_back(copy, (const unsigned char *)(u->area[area].base + offset + i), u->log->words[used - 1 - n + i]);
+			put_back(copy, (const unsigned char *)(u->area[area].base + offset + i),
+				 u->log->words[used - 1 - n + i]);
 		used -= n + 1;
 	}
 }
@@ -118,12 +120,8 @@ static const char *name_of(const struct host *h, const unsigned char *at, uint64
 		uint64_t at;
 		const char *name;
 	} parts[] = {
-		{ 0, "the private header" },
-		{ p->paxos_at, "Paxos' memory" },
-		{ p->sessions_at, "sessions" },
-		{ p->requests_at, "claims" },
-		{ p->locks_at, "lines" },
-		{ p->buckets_at, "line buckets" },
+		{ 0, "the private header" },    { p->paxos_at, "Paxos' memory" }, { p->sessions_at, "sessions" },
+		{ p->requests_at, "claims" },   { p->locks_at, "lines" },         { p->buckets_at, "line buckets" },
 		{ p->commands_at, "commands" },
 	};
 	const char *name = "?";
@@ -159,7 +157,8 @@ static void compare(struct sim *s, struct host *h)
 		while (was[byte] == is[byte])
 			byte++;
 		name = name_of(h, r->at + byte, &offset);
-		sim_fail(s, "host %u: a change was not saved for undo: byte %llu of %s", h->id, (unsigned long long)offset, name);
+		sim_fail(s, "host %u: a change was not saved for undo: byte %llu of %s", h->id,
+			 (unsigned long long)offset, name);
 	}
 }
 

@@ -118,7 +118,8 @@ static uint64_t sum_of(const char *line)
 	char said[1024], *end;
 	uint64_t sum = 0;
 
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", line, NULL }), 0, "%s: %s", line, said);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", line, NULL }), 0, "%s: %s", line,
+		     said);
 	for (const char *at = said;; at = end) {
 		sum += strtoull(at, &end, 10);
 		if (end == at)
@@ -135,12 +136,13 @@ static uint64_t packets_of_tcp(void)
 {
 	char line[160];
 
-	snprintf(line, sizeof(line), "ip netns exec %s-0 sh -c 'cat /sys/class/net/port*/statistics/rx_packets'", rig->tag);
+	snprintf(line, sizeof(line), "ip netns exec %s-0 sh -c 'cat /sys/class/net/port*/statistics/rx_packets'",
+		 rig->tag);
 	return sum_of(line);
 }
 
-/* The machine has one slow processor, of which the programs take all that they get. Whoever strikes or mends goes ahead of them:
- * else each start of an agent takes seconds. */
+/* The machine has one slow processor, of which the programs take all that they get. Whoever strikes or mends goes ahead
+ * of them: else each start of an agent takes seconds. */
 static void go_ahead(unsigned host)
 {
 	(void)host;
@@ -176,7 +178,8 @@ void by_rdma_after_blow(const struct blow *b)
 	bool met = seen.mostly && (!b->fault->needs_netns || cut_dropped_of_rdma() > seen.dropped_before);
 
 	if (seen.bridge)
-		fprintf(stderr, "storm: %5.1f s  %s%s\n", (double)(b->end_ns - seen.begin_ns) / NS_PER_S, b->fault->name, met ? ": by RDMA" : "");
+		fprintf(stderr, "storm: %5.1f s  %s%s\n", (double)(b->end_ns - seen.begin_ns) / NS_PER_S,
+			b->fault->name, met ? ": by RDMA" : "");
 	seen.blows++;
 	seen.blows_met += met;
 	seen.met[b->fault - faults] |= met;
@@ -204,9 +207,15 @@ void by_rdma_judge(void)
 		return;
 	rdma = packets_of_rdma() - seen.rdma_before;
 	tcp = packets_of_tcp() - seen.tcp_before;
-	fprintf(stderr, "storm: %u of %u faults struck while most links of every host went by RDMA; %u agents were reloaded for that\n", seen.blows_met, seen.blows, seen.reloads);
-	fprintf(stderr, "storm: %llu packets by RDMA, %llu of them dropped; %llu by TCP; agents logged %llu changes to RDMA and %llu to TCP\n", rdma,
-		(unsigned long long)cut_dropped_of_rdma(), tcp, in_all_logs("event=link.rdma"), in_all_logs("event=link.tcp"));
+	fprintf(stderr,
+		"storm: %u of %u faults struck while most links of every host went by RDMA; %u agents were reloaded "
+		"for that\n",
+		seen.blows_met, seen.blows, seen.reloads);
+	fprintf(stderr,
+		"storm: %llu packets by RDMA, %llu of them dropped; %llu by TCP; agents logged %llu changes to RDMA "
+		"and %llu to TCP\n",
+		rdma, (unsigned long long)cut_dropped_of_rdma(), tcp, in_all_logs("event=link.rdma"),
+		in_all_logs("event=link.tcp"));
 	cr_expect_gt(rdma, tcp, "void: links went mostly by TCP");
 	cr_expect(is_by_rdma_within(ALL, RETURNS_MS), "a link does not return to RDMA");
 }

@@ -15,8 +15,8 @@ struct cut {
 	bool from_to[RIG_HOSTS + 1][RIG_HOSTS + 1];
 };
 
-/* RDMA has a bridge of its own, with ports of the same names, in this network namespace: from now on each cut is made there, too,
- * a moment later. The name stays the caller's. */
+/* RDMA has a bridge of its own, with ports of the same names, in this network namespace: from now on each cut is made
+ * there, too, a moment later. The name stays the caller's. */
 void cut_also_rdma(const char *bridge);
 uint64_t cut_dropped_of_rdma(void); /* packets, by all cuts that have ended */
 
@@ -31,8 +31,8 @@ void cut_mute(struct cut *c, unsigned n);
 void cut_between(struct cut *c, unsigned set);
 
 void cut_begin(const struct cut *c);
-/* True: packets were dropped already of each kind that is cut, those towards a host in `to` and those from one in `from`
- * (sets; empty: not asked). */
+/* True: packets were dropped already of each kind that is cut, those towards a host in `to` and those from one in
+ * `from` (sets; empty: not asked). */
 bool cut_felt(const struct cut *c, unsigned from, unsigned to);
 uint64_t cut_end(void); /* how many packets were dropped */
 

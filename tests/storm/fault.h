@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fault: what a storm does to hosts, links and programs. A blow is one fault that happens once: it begins, proves that it
- * has happened - packets were dropped, processes are stopped or gone -, lasts, and ends with all made good as an
+ * fault: what a storm does to hosts, links and programs. A blow is one fault that happens once: it begins, proves that
+ * it has happened - packets were dropped, processes are stopped or gone -, lasts, and ends with all made good as an
  * administrator would. A blow that cannot be proven makes the run void: it fails.
  *
  * At most one blow of those that concern hosts and links at a time; those that only concern programs, and
  * kills of agents, may come on top of one.
  *
- * Who may enter: the storm. Under a started rig with a crew; asserts.
+ * Used by: the storm. Under a started rig with a crew; asserts.
  */
 #ifndef PAXSHM_TESTS_STORM_FAULT_H
 #define PAXSHM_TESTS_STORM_FAULT_H
@@ -47,7 +47,7 @@ struct blow {
 	struct process stopped[FAULT_GROUP];
 	unsigned n_stopped;
 	unsigned workers[FAULT_GROUP], n_workers;
-	unsigned clinging;                                               /* set of hosts whose owners cling to what they own */
+	unsigned clinging; /* set of hosts whose owners cling to what they own */
 	uint64_t suspensions[RIG_HOSTS + 1], incarnation[RIG_HOSTS + 1]; /* before */
 	unsigned dark;                                                   /* set of hosts that lose their power */
 	uint32_t era;                                                    /* before */
@@ -72,7 +72,8 @@ extern const unsigned n_faults;
 bool fault_possible(const struct storm *s, const struct fault *f);
 /* A blow of this kind, from beginning to end. `more`: called while it lasts, once it is proven; may be NULL.
  * False: not now. */
-bool fault_strike(struct storm *s, const struct fault *f, struct blow *ret, void (*more)(struct storm *s, struct blow *b));
+bool fault_strike(struct storm *s, const struct fault *f, struct blow *ret,
+		  void (*more)(struct storm *s, struct blow *b));
 
 uint64_t fault_up_to(struct storm *s, uint64_t n); /* 0 … n */
 uint64_t fault_now_ns(void);

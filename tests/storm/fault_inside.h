@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fault_inside: what the files of the kinds of fault share. fault_links, fault_stops, fault_leases, fault_agents, fault_hosts
- * and fault_power have the beginning, the proof and the end of each; fault.c puts them together and strikes.
+ * fault_inside: what the files of the kinds of fault share. fault_links, fault_stops, fault_leases, fault_agents,
+ * fault_hosts and fault_power have the beginning, the proof and the end of each; fault.c puts them together and
+ * strikes.
  *
- * Who may enter: fault*.c.
+ * Used by: fault*.c.
  */
 #ifndef PAXSHM_TESTS_STORM_FAULT_INSIDE_H
 #define PAXSHM_TESTS_STORM_FAULT_INSIDE_H
@@ -30,7 +31,8 @@ void fault_now_begins(struct storm *s, struct blow *b); /* and is given a time t
 
 /* ---- links ---- */
 
-fault_begin fault_isolate, fault_deafen, fault_mute, fault_part_leader_and_one, fault_halve, fault_bridge, fault_lose_some;
+fault_begin fault_isolate, fault_deafen, fault_mute, fault_part_leader_and_one, fault_halve, fault_bridge,
+	fault_lose_some;
 fault_proof fault_links_felt;
 fault_end fault_links_heal;
 

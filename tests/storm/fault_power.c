@@ -66,7 +66,8 @@ static void kill_hosts(unsigned hosts)
 		}
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1) {
-			cr_assert(process_wait_gone(&rig->host[n].keeper, RIG_TIMEOUT_MS) && process_wait_gone(&agents[n], RIG_TIMEOUT_MS));
+			cr_assert(process_wait_gone(&rig->host[n].keeper, RIG_TIMEOUT_MS) &&
+				  process_wait_gone(&agents[n], RIG_TIMEOUT_MS));
 			waitpid(rig->host[n].keeper.pid, NULL, WNOHANG);
 			rig->host[n].keeper = (struct process){ 0 };
 		}

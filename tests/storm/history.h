@@ -35,7 +35,7 @@
  *
  * Not judged: fairness, and whether a refusal was justified.
  *
- * Who may enter: the storm and its tests. No clock, no file; the caller's memory.
+ * Used by: the storm and its tests. No clock, no file; the caller's memory.
  */
 #ifndef PAXSHM_TESTS_STORM_HISTORY_H
 #define PAXSHM_TESTS_STORM_HISTORY_H
@@ -65,9 +65,10 @@ struct history_turn {
 	uint64_t proved_ns;   /* the call of the last check that answered "yours" */
 	uint64_t release_ns;  /* the call of release */
 	uint64_t released_ns; /* its return */
-	uint64_t lease_ns;    /* with leases: the end of its host's lease, the latest that was shown while the lock was its own */
-	uint64_t lost_ns;     /* the call of the first check that answered "lost" */
-	uint64_t killed_ns;   /* just before its process was killed */
+	/* with leases: the end of its host's lease, the latest that was shown while the lock was its own */
+	uint64_t lease_ns;
+	uint64_t lost_ns;   /* the call of the first check that answered "lost" */
+	uint64_t killed_ns; /* just before its process was killed */
 	uint32_t process;
 	uint16_t host;
 	uint8_t outcome; /* enum history_outcome */
@@ -79,7 +80,8 @@ enum history_fault {
 	HISTORY_TOKEN_TWICE,
 	HISTORY_TOKEN_FELL,
 	HISTORY_TWO_OWNERS,
-	HISTORY_TOO_SOON, /* granted while another was surely the owner; its own sure time was over before it is known to begin */
+	/* granted while another was surely the owner; its own sure time was over before it is known to begin */
+	HISTORY_TOO_SOON,
 	HISTORY_FAULTS,
 };
 
@@ -89,7 +91,8 @@ struct history_verdict {
 	size_t operations;            /* calls that returned */
 	bool sound;
 	size_t faults[HISTORY_FAULTS]; /* turns found guilty: each at most once a rule */
-	/* The earliest of each kind: first owned the key, second came in between. NONSENSE has one alone. Points into the turns. */
+	/* The earliest of each kind: first owned the key, second came in between. NONSENSE has one alone. Points into
+	 * the turns. */
 	const struct history_turn *first[HISTORY_FAULTS], *second[HISTORY_FAULTS];
 };
 

@@ -23,7 +23,8 @@
 
 static struct named_memory *names;
 static char file[PATH_MAX];
-static pid_t fronts[RIG_HOSTS + 1][NAMED_MINDED], callers[RIG_HOSTS + 1]; /* our children, which nobody has waited for */
+/* our children, which nobody has waited for */
+static pid_t fronts[RIG_HOSTS + 1][NAMED_MINDED], callers[RIG_HOSTS + 1];
 static unsigned programs_killed[NAMES];
 static uint64_t marked[RIG_HOSTS + 1];
 
@@ -37,7 +38,10 @@ static void stand_by(unsigned host, unsigned name)
 	named_key(name, key);
 	snprintf(hosts, sizeof(hosts), "%u", host);
 	snprintf(number, sizeof(number), "%u", name);
-	fronts[host][name] = rig_spawn(-1, log, (const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[host].socket, key, "--", getenv("NAMED_PROGRAM"), file, hosts, number, NULL });
+	fronts[host][name] =
+		rig_spawn(-1, log,
+			  (const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[host].socket, key,
+						 "--", getenv("NAMED_PROGRAM"), file, hosts, number, NULL });
 	close(log);
 }
 
@@ -142,11 +146,13 @@ void named_explain(void)
 	for (unsigned i = 0; i < NAMES; i++) {
 		const struct named_record *r = &names->name[i];
 
-		fprintf(stderr, "storm: name %u: token %llu began on host %u, pid %d%s; over before %llu\n", i, (unsigned long long)r->begun, r->host,
-			(int)r->program.pid, process_alive(&r->program) ? "" : ", is gone", (unsigned long long)r->since);
+		fprintf(stderr, "storm: name %u: token %llu began on host %u, pid %d%s; over before %llu\n", i,
+			(unsigned long long)r->begun, r->host, (int)r->program.pid,
+			process_alive(&r->program) ? "" : ", is gone", (unsigned long long)r->since);
 	}
 	for (unsigned n = 1; n <= rig->n; n++)
-		fprintf(stderr, "storm: caller on host %u, pid %d: %llu answers since the mark\n", n, (int)callers[n], (unsigned long long)(names->turns[n] - marked[n]));
+		fprintf(stderr, "storm: caller on host %u, pid %d: %llu answers since the mark\n", n, (int)callers[n],
+			(unsigned long long)(names->turns[n] - marked[n]));
 }
 
 /* ---- the end ---- */
@@ -160,15 +166,18 @@ static void tell(void)
 		moves += names->name[i].moves;
 		heard += names->name[i].messages;
 	}
-	fprintf(stderr, "storm: names: %llu programs, %llu of them on another host than the last; found %llu times, %llu times nobody, %llu times a newer one; ensured %llu times; %llu messages sent, %llu arrived\n",
-		(unsigned long long)starts, (unsigned long long)moves, (unsigned long long)names->found, (unsigned long long)names->nobody,
-		(unsigned long long)names->newer, (unsigned long long)names->ensured, (unsigned long long)names->sent, (unsigned long long)heard);
+	fprintf(stderr,
+		"storm: names: %llu programs, %llu of them on another host than the last; found %llu times, %llu times "
+		"nobody, %llu times a newer one; ensured %llu times; %llu messages sent, %llu arrived\n",
+		(unsigned long long)starts, (unsigned long long)moves, (unsigned long long)names->found,
+		(unsigned long long)names->nobody, (unsigned long long)names->newer, (unsigned long long)names->ensured,
+		(unsigned long long)names->sent, (unsigned long long)heard);
 	cr_assert_geq(moves, MOVES, "void: names did not move");
 	cr_assert(names->found && names->newer && names->ensured && heard, "void: nobody looked for names");
 }
 
-/* What a caller's ensure has started lives on. That may be any name: also one for which others stand by was free while all of
- * them were cut off. What a killed guard did not remove is removed. */
+/* What a caller's ensure has started lives on. That may be any name: also one for which others stand by was free while
+ * all of them were cut off. What a killed guard did not remove is removed. */
 static void stop_ensured(void)
 {
 	char key[16], path[OUTPUT_PATH_MAX];

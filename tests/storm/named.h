@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * named: programs under a few common names, and who looks for them. On every host `paxctl run --restart` stands by for each name but the
- * last, which runs when somebody ensures it. Callers on all hosts look names up, wait for newer programs, ensure, and send messages.
+ * named: programs under a few common names, and who looks for them. On every host `paxctl run --restart` stands by for
+ * each name but the last, which runs when somebody ensures it. Callers on all hosts look names up, wait for newer
+ * programs, ensure, and send messages.
  *
  * All judge by one word a name, `since`: every program with a smaller token is over. It never falls.
  *
@@ -24,9 +25,11 @@
 
 #include "tests/cluster/rig.h"
 
-enum { NAMED_MINDED = 2, /* by those who stand by */
-       NAMED_ENSURED = NAMED_MINDED,
-       NAMES };
+enum {
+	NAMED_MINDED = 2, /* by those who stand by */
+	NAMED_ENSURED = NAMED_MINDED,
+	NAMES
+};
 
 struct named_message {
 	uint32_t name, sender;
@@ -58,7 +61,8 @@ void named_break(struct named_memory *m, const char *format, ...) __attribute__(
 /* A caller's whole life. */
 _Noreturn void named_call(struct named_memory *m, const char *file, unsigned host, uint64_t seed);
 
-/* The judge. A program says that it begins, that it writes, and what it hears. A caller looks before it calls, and says what came of that. */
+/* The judge. A program says that it begins, that it writes, and what it hears. A caller looks before it calls, and says
+ * what came of that. */
 struct named_before {
 	uint64_t begun, since;
 };
@@ -73,7 +77,8 @@ void named_begin(uint64_t seed);
 const char *named_broken(void); /* in words, or NULL */
 /* As an init system: whoever stood by and has ended is started again. */
 void named_tend(void);
-/* Ends a program that runs under a name: kills it, its guard, or all who mind it, as `how` says (0 to 2). False: none runs. */
+/* Ends a program that runs under a name: kills it, its guard, or all who mind it, as `how` says (0 to 2). False: none
+ * runs. */
 bool named_kill(unsigned name, unsigned how, struct process *ret_program);
 void named_mark(void);
 /* Since then every caller has had so many answers. */

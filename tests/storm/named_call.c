@@ -60,7 +60,8 @@ static int find_newer(struct caller *c, unsigned name, const char *key)
 		return rc;
 	named_found(c->m, name, before, info.who.token, "a wait for a newer program");
 	if (strtoull(info.address, NULL, 10) != info.who.token)
-		named_break(c->m, "host %u: name %u, token %llu has the address \"%s\"", c->host, name, (unsigned long long)info.who.token, info.address);
+		named_break(c->m, "host %u: name %u, token %llu has the address \"%s\"", c->host, name,
+			    (unsigned long long)info.who.token, info.address);
 	count(&c->m->newer);
 	return 0;
 }
@@ -113,7 +114,10 @@ static int call_once(struct caller *c)
 		const char *what;
 		int (*call)(struct caller *c, unsigned name, const char *key);
 		unsigned names; /* the first so many */
-	} ways[] = { { "lookup", look_up, NAMES }, { "find", find_newer, NAMED_MINDED }, { "ensure", ensure, NAMES }, { "send", send_message, NAMES } };
+	} ways[] = { { "lookup", look_up, NAMES },
+		     { "find", find_newer, NAMED_MINDED },
+		     { "ensure", ensure, NAMES },
+		     { "send", send_message, NAMES } };
 	unsigned way = random_next(&c->random) % ARRAY_LEN(ways), name = random_next(&c->random) % ways[way].names;
 	char key[16];
 

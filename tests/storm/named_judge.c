@@ -22,7 +22,8 @@ static uint64_t over(struct named_record *r, uint64_t token)
 {
 	uint64_t since = __atomic_load_n(&r->since, __ATOMIC_SEQ_CST);
 
-	while (since < token && !__atomic_compare_exchange_n(&r->since, &since, token, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
+	while (since < token &&
+	       !__atomic_compare_exchange_n(&r->since, &since, token, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
 		;
 	return since;
 }
@@ -34,7 +35,8 @@ void named_begins(struct named_memory *m, unsigned name, uint64_t token)
 	uint64_t before = __atomic_exchange_n(&m->name[name].begun, token, __ATOMIC_SEQ_CST);
 
 	if (before >= token)
-		named_break(m, "name %u: a program begins with token %llu, and %llu was there before", name, (unsigned long long)token, (unsigned long long)before);
+		named_break(m, "name %u: a program begins with token %llu, and %llu was there before", name,
+			    (unsigned long long)token, (unsigned long long)before);
 }
 
 void named_writes(struct named_memory *m, unsigned name, uint64_t token)
@@ -42,7 +44,8 @@ void named_writes(struct named_memory *m, unsigned name, uint64_t token)
 	uint64_t since = over(&m->name[name], token);
 
 	if (since > token)
-		named_break(m, "name %u: the program with token %llu writes, and was over: %llu", name, (unsigned long long)token, (unsigned long long)since);
+		named_break(m, "name %u: the program with token %llu writes, and was over: %llu", name,
+			    (unsigned long long)token, (unsigned long long)since);
 }
 
 void named_hears(struct named_memory *m, unsigned name, uint64_t token, const struct paxshm_message *message)
@@ -55,10 +58,13 @@ void named_hears(struct named_memory *m, unsigned name, uint64_t token, const st
 		return;
 	}
 	memcpy(&said, message->bytes, sizeof(said));
-	uint64_t before = said.sender <= RIG_HOSTS ? __atomic_exchange_n(&r->heard[said.sender], said.number, __ATOMIC_SEQ_CST) : UINT64_MAX;
+	uint64_t before = said.sender <= RIG_HOSTS
+				  ? __atomic_exchange_n(&r->heard[said.sender], said.number, __ATOMIC_SEQ_CST)
+				  : UINT64_MAX;
 	if (said.name != name || before >= said.number)
-		named_break(m, "name %u, token %llu: message %llu to name %u from host %u, after %llu", name, (unsigned long long)token,
-			    (unsigned long long)said.number, said.name, said.sender, (unsigned long long)before);
+		named_break(m, "name %u, token %llu: message %llu to name %u from host %u, after %llu", name,
+			    (unsigned long long)token, (unsigned long long)said.number, said.name, said.sender,
+			    (unsigned long long)before);
 	r->messages++;
 }
 
@@ -75,7 +81,8 @@ struct named_before named_look(const struct named_memory *m, unsigned name)
 void named_found(struct named_memory *m, unsigned name, struct named_before before, uint64_t token, const char *what)
 {
 	if (token < before.since)
-		named_break(m, "%s of name %u finds token %llu, which was over: %llu", what, name, (unsigned long long)token, (unsigned long long)before.since);
+		named_break(m, "%s of name %u finds token %llu, which was over: %llu", what, name,
+			    (unsigned long long)token, (unsigned long long)before.since);
 	over(&m->name[name], token);
 }
 

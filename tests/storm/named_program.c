@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* named_program FILE HOST NAME: a program behind a name, started by paxctl. One thread writes all the time, the other takes messages. */
+/* named_program FILE HOST NAME: a program behind a name, started by paxctl. One thread writes all the time, the other
+ * takes messages. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -62,7 +63,8 @@ static void *take_messages(void *context)
 			continue;
 		int rc = serve(s);
 		if (rc != -ENOTCONN && rc != -ENETUNREACH && rc != -ESTALE && rc != -ESRCH)
-			named_break(m, "name %u, token %llu: publish or recv: %s", name, (unsigned long long)token, paxshm_strerror(rc));
+			named_break(m, "name %u, token %llu: publish or recv: %s", name, (unsigned long long)token,
+				    paxshm_strerror(rc));
 		paxshm_close(s);
 	}
 	return NULL;

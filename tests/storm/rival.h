@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rival: one process of the storm of kills, and the memory that all of them share with the test. A rival acquires and releases
- * as fast as it can, hot locks that all want and private ones of its seat, and is killed at any instruction. Who takes
- * its seat next has the same private locks, so that they change owners by death alone.
+ * rival: one process of the storm of kills, and the memory that all of them share with the test. A rival acquires and
+ * releases as fast as it can, hot locks that all want and private ones of its seat, and is killed at any instruction.
+ * Who takes its seat next has the same private locks, so that they change owners by death alone.
  *
  * Shared fields, and who writes them:
  *
@@ -55,9 +55,7 @@ struct rival_play {
 	uint64_t turn;     /* its place among the seat's, plus 1 */
 };
 
-enum { RIVAL_OUTER = 0,
-       RIVAL_INNER,
-       RIVAL_PLAYS };
+enum { RIVAL_OUTER = 0, RIVAL_INNER, RIVAL_PLAYS };
 
 struct rival_seat {
 	uint32_t life, doing;
@@ -68,7 +66,8 @@ struct rival_seat {
 
 struct rival_memory {
 	uint32_t stop, rest;
-	uint32_t linger; /* a lock's number plus 1: whoever is inside of it stays there for some milliseconds, or until this is 0 */
+	/* a lock's number plus 1: whoever is inside of it stays there for some milliseconds, or until this is 0 */
+	uint32_t linger;
 	uint64_t seed;
 	char socket[RIVAL_HOSTS + 1][96];
 	uint64_t disturbed_ns;
@@ -86,7 +85,10 @@ struct rival_memory {
 
 size_t rival_memory_size(uint32_t lives_max);
 uint64_t rival_now_ns(void);
-static inline unsigned rival_host(unsigned seat) { return 1 + seat % RIVAL_HOSTS; }
+static inline unsigned rival_host(unsigned seat)
+{
+	return 1 + seat % RIVAL_HOSTS;
+}
 /* A lock's key, any of the locks; up to PAXSHM_KEY_MAX bytes and a NUL. */
 void rival_key(unsigned lock, char *key, size_t cap);
 /* Whether one that does `a` may wait because another stands still in the midst of `b`. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rivals: the test's hand on the processes of the storm of kills: starts them, by fork and by exec, kills and stops them from
- * outside at whatever instruction they are, and keeps the records that the dead cannot keep themselves.
+ * rivals: the test's hand on the processes of the storm of kills: starts them, by fork and by exec, kills and stops
+ * them from outside at whatever instruction they are, and keeps the records that the dead cannot keep themselves.
  *
  * One set in a process, under a started rig. For the test's own process. All are its children, and end with it.
  */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tally: what a storm's blows meant for those who were not hit, read from the history: grants meanwhile, the longest time
- * that a healthy host waited for a decision, and how soon after the loss of a leader there was one again.
+ * tally: what a storm's blows meant for those who were not hit, read from the history: grants meanwhile, the longest
+ * time that a healthy host waited for a decision, and how soon after the loss of a leader there was one again.
  *
- * Who may enter: the storm. Pure, but for printing.
+ * Used by: the storm. Pure, but for printing.
  */
 #ifndef PAXSHM_TESTS_STORM_TALLY_H
 #define PAXSHM_TESTS_STORM_TALLY_H
@@ -21,9 +21,10 @@ struct tally_times {
 
 struct tally_kind {
 	unsigned times, quiet;
-	size_t turns;                        /* granted while it lasted */
-	uint64_t dropped;                    /* packets */
-	struct tally_times failovers, waits; /* from quiet, and nothing on top: of losses of a leader; the longest on a healthy host between two decisions */
+	size_t turns;     /* granted while it lasted */
+	uint64_t dropped; /* packets */
+	/* from quiet, and nothing on top: of losses of a leader; the longest on a healthy host between two decisions */
+	struct tally_times failovers, waits;
 };
 
 struct tally {
@@ -31,7 +32,7 @@ struct tally {
 	unsigned n_blows;
 	struct tally_kind kinds[FAULT_GROUP]; /* as faults[] */
 	struct tally_times failovers;         /* of all kinds */
-	struct tally_times freed;             /* from the end of a host's life or link until who waited had a lock of its own */
+	struct tally_times freed; /* from the end of a host's life or link until who waited had a lock of its own */
 };
 
 /* Counts. The history as crew_history() gives it, not sorted yet. A turn whose key is a probe's is a decision. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * witness: what every owner of a lock writes down inside its critical section, in memory that outlives it, and what must
- * hold of it. Unlike the history this looks at every single acquisition, at the moment at which it happens.
+ * witness: what every owner of a lock writes down inside its critical section, in memory that outlives it, and what
+ * must hold of it. Unlike the history this looks at every single acquisition, at the moment at which it happens.
  *
  *   one owner  who enters finds nobody inside, or one that was killed and is gone; who leaves finds itself inside still.
  *   rising     who enters brings a greater token than everybody before.
@@ -13,7 +13,8 @@
  * A process is a life: a number that is never used again. "Gone" is what the kernel says of it, not what its killer
  * intends: from the order to kill it until its last instruction a victim is an owner like any other.
  *
- * Who may enter: the storm of kills, its processes, and the tests of this. The caller's memory; the clock is the caller's.
+ * Used by: the storm of kills, its processes, and the tests of this. The caller's memory; the clock is the
+ * caller's.
  */
 #ifndef PAXSHM_TESTS_STORM_WITNESS_H
 #define PAXSHM_TESTS_STORM_WITNESS_H
@@ -51,7 +52,8 @@ enum witness_fault {
 };
 
 /* Both answer the faults found, bit 1 << fault. `died`: the grant said PAXSHM_OWNER_DIED. */
-uint32_t witness_enter(struct witness_lock *l, struct witness_life *lives, uint32_t me, uint64_t token, bool died, uint64_t now_ns);
+uint32_t witness_enter(struct witness_lock *l, struct witness_life *lives, uint32_t me, uint64_t token, bool died,
+		       uint64_t now_ns);
 uint32_t witness_leave(struct witness_lock *l, uint32_t me, uint64_t token);
 /* Inside: whether nobody else came. */
 bool witness_alone(const struct witness_lock *l, uint32_t me, uint64_t token);

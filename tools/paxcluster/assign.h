@@ -2,7 +2,7 @@
 /*
  * assign: the variables that tell programs where a cluster is.
  *
- * Who may enter: main.
+ * Used by: main.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_ASSIGN_H
 #define PAXSHM_TOOLS_PAXCLUSTER_ASSIGN_H

@@ -128,8 +128,7 @@ static int write_configuration(const struct cluster *c, const uint16_t *ports, c
 		fprintf(file, "\"  role = \"%s\" }\n", i <= c->voters ? "voter" : "observer");
 	}
 	int closed = file_close(file);
-	return rc < 0 ? rc : closed < 0 ? say_unwritten(closed, path)
-					: 0;
+	return rc < 0 ? rc : closed < 0 ? say_unwritten(closed, path) : 0;
 }
 
 static int save(const struct cluster *c)
@@ -163,7 +162,8 @@ static int make_folder(struct cluster *c)
 	const char *tmp = getenv("TMPDIR");
 
 	if (!c->dir[0]) {
-		if (snprintf(c->dir, sizeof(c->dir), "%s/paxcluster-XXXXXX", tmp && *tmp ? tmp : "/tmp") >= (int)sizeof(c->dir))
+		if (snprintf(c->dir, sizeof(c->dir), "%s/paxcluster-XXXXXX", tmp && *tmp ? tmp : "/tmp") >=
+		    (int)sizeof(c->dir))
 			return say(-ENAMETOOLONG, "TMPDIR");
 		return mkdtemp(c->dir) ? 0 : say_unwritten(-errno, c->dir);
 	}
@@ -188,7 +188,9 @@ static int name_folder(struct cluster *c)
 		if (strlen(cluster_path(c, cluster_size(c), "agent.sock")) < sizeof(address.sun_path))
 			return 0;
 	}
-	fprintf(stderr, "paxcluster: %s: this path is too long, because that of a socket has at most %zu bytes; choose a shorter one with --dir or TMPDIR\n",
+	fprintf(stderr,
+		"paxcluster: %s: this path is too long, because that of a socket has at most %zu bytes; choose a "
+		"shorter one with --dir or TMPDIR\n",
 		path, sizeof(address.sun_path) - 1);
 	return -ENAMETOOLONG;
 }

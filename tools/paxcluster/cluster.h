@@ -11,7 +11,7 @@
  *
  * Every command finds the cluster by this folder alone.
  *
- * Who may enter: the files of this folder.
+ * Used by: the files of this folder.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_CLUSTER_H
 #define PAXSHM_TOOLS_PAXCLUSTER_CLUSTER_H
@@ -36,7 +36,10 @@ struct cluster {
 	bool die_with_us; /* keepers end when this process does */
 };
 
-static inline unsigned cluster_size(const struct cluster *c) { return c->voters + c->observers; }
+static inline unsigned cluster_size(const struct cluster *c)
+{
+	return c->voters + c->observers;
+}
 
 /* "DIR/N/name" in one of a few buffers in turn; N 0: "DIR/name". */
 const char *cluster_path(const struct cluster *c, unsigned n, const char *name);

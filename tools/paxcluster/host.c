@@ -140,7 +140,8 @@ static void say_ended(const struct cluster *c, unsigned n)
 	bool known = keeper.pid && waitpid(keeper.pid, &status, WNOHANG) == keeper.pid;
 
 	if (known && WIFSIGNALED(status))
-		fprintf(stderr, "paxcluster: host%u was killed by signal %d (%s)\n", n, WTERMSIG(status), strsignal(WTERMSIG(status)));
+		fprintf(stderr, "paxcluster: host%u was killed by signal %d (%s)\n", n, WTERMSIG(status),
+			strsignal(WTERMSIG(status)));
 	else if (known)
 		fprintf(stderr, "paxcluster: host%u has ended, with status %d\n", n, WEXITSTATUS(status));
 	else

@@ -2,7 +2,7 @@
 /*
  * janitor: a small process that ends and removes a cluster when paxcluster is killed before it could do so itself.
  *
- * Who may enter: start.
+ * Used by: start.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_JANITOR_H
 #define PAXSHM_TOOLS_PAXCLUSTER_JANITOR_H

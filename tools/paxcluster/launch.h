@@ -3,7 +3,7 @@
  * launch: the keeper of a host becomes a process. What fails before paxshmd itself can write to the host's log is said
  * where paxcluster was called.
  *
- * Who may enter: host.
+ * Used by: host.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_LAUNCH_H
 #define PAXSHM_TOOLS_PAXCLUSTER_LAUNCH_H

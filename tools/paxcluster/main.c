@@ -18,21 +18,12 @@
 #include "tools/paxcluster/janitor.h"
 #include "tools/paxcluster/say.h"
 
-enum { EXIT_FAILED = 1,
-       EXIT_USAGE = 64,
-       EXIT_NOT_RUN = 126,
-       EXIT_NOT_FOUND = 127 };
+enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NOT_RUN = 126, EXIT_NOT_FOUND = 127 };
 
 #define SETTINGS 32
 #define WAIT_MS 30000
 
-enum { OPTION_OBSERVERS = 256,
-       OPTION_DIR,
-       OPTION_NETNS,
-       OPTION_PLAIN,
-       OPTION_CONFIG,
-       OPTION_KEEPER,
-       OPTION_KEEP };
+enum { OPTION_OBSERVERS = 256, OPTION_DIR, OPTION_NETNS, OPTION_PLAIN, OPTION_CONFIG, OPTION_KEEPER, OPTION_KEEP };
 
 struct options {
 	unsigned voters, observers;
@@ -67,9 +58,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (o->voters % 2 == 0)
 			argp_error(state, "the number of voters must be 1, 3, 5 or 7");
 		return 0;
-	case OPTION_OBSERVERS:
-		o->observers = parse_number(state, arg, 0, CLUSTER_HOSTS - 7);
-		return 0;
+	case OPTION_OBSERVERS: o->observers = parse_number(state, arg, 0, CLUSTER_HOSTS - 7); return 0;
 	case OPTION_DIR:
 		if (strlen(arg) >= CLUSTER_PATH || !*arg)
 			argp_error(state, "\"%s\" is not the name of a directory", arg);
@@ -98,8 +87,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		o->args = state->argv + state->next;
 		o->n_args = state->argc - state->next;
 		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -138,7 +126,11 @@ static bool bring_up(struct cluster *c, struct janitor *janitor, const struct op
 	sigaction(SIGINT, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
 	sigaction(SIGHUP, &act, NULL);
-	*c = (struct cluster){ .voters = o->voters, .observers = o->observers, .netns = o->netns, .plain = o->plain, .die_with_us = die_with_us };
+	*c = (struct cluster){ .voters = o->voters,
+			       .observers = o->observers,
+			       .netns = o->netns,
+			       .plain = o->plain,
+			       .die_with_us = die_with_us };
 	if (o->dir)
 		strcpy(c->dir, o->dir);
 	if (cluster_make(c, o->settings, o->n_settings) < 0)
@@ -182,14 +174,18 @@ static int command_start(struct options *o, struct cluster *c)
 		take_down(c, o); /* nobody knows of it */
 	janitor_dismiss(&janitor);
 	if (ok && isatty(STDERR_FILENO))
-		fprintf(stderr, "paxcluster: %u hosts are running; to see the first one: PAXSHM_SOCKET=$PAXSHM_SOCKET_1 paxctl status\n", cluster_size(c));
+		fprintf(stderr,
+			"paxcluster: %u hosts are running; to see the first one: PAXSHM_SOCKET=$PAXSHM_SOCKET_1 paxctl "
+			"status\n",
+			cluster_size(c));
 	return ok ? 0 : EXIT_FAILED;
 }
 
 /* A terminal sends these to its whole foreground process group, so the command has them already. */
 static bool is_from_terminal(const siginfo_t *info)
 {
-	return info->si_code == SI_KERNEL && (info->si_signo == SIGINT || info->si_signo == SIGQUIT || info->si_signo == SIGHUP);
+	return info->si_code == SI_KERNEL &&
+	       (info->si_signo == SIGINT || info->si_signo == SIGQUIT || info->si_signo == SIGHUP);
 }
 
 /* The command, with every signal for us passed on to it. Its wait status. */
@@ -308,8 +304,7 @@ static int command_restart(struct options *o, struct cluster *c)
 /* A voter that has lost its memory acts as an observer until all voters are there. */
 static const char *role_name(const struct cluster *c, unsigned n, const struct paxshm_status *status)
 {
-	return n > c->voters ? "observer" : status->role == 1 ? "voter"
-							      : "no vote";
+	return n > c->voters ? "observer" : status->role == 1 ? "voter" : "no vote";
 }
 
 static int command_status(struct options *o, struct cluster *c)
@@ -317,7 +312,8 @@ static int command_status(struct options *o, struct cluster *c)
 	bool all = true;
 
 	(void)o;
-	printf("%-8s %8s %8s  %-8s  %-6s  %-8s  %s\n", "HOST", "KEEPER", "AGENT", "ROLE", "QUORUM", "LEADER", "APPLIED");
+	printf("%-8s %8s %8s  %-8s  %-6s  %-8s  %s\n", "HOST", "KEEPER", "AGENT", "ROLE", "QUORUM", "LEADER",
+	       "APPLIED");
 	for (unsigned n = 1; n <= cluster_size(c); n++) {
 		struct process keeper = cluster_keeper(c, n), agent = cluster_agent(c, n);
 		struct paxshm_status status;
@@ -325,9 +321,9 @@ static int command_status(struct options *o, struct cluster *c)
 
 		all &= answers && status.quorum;
 		printf("host%-4u %8d %8d  %-8s  %-6s  %-8s  %llu\n", n, (int)keeper.pid, (int)agent.pid,
-		       answers ? role_name(c, n, &status) : "-",
-		       answers && status.quorum ? "yes" : "NO",
-		       answers && status.leader_id ? status.leader : "-", answers ? (unsigned long long)status.applied : 0);
+		       answers ? role_name(c, n, &status) : "-", answers && status.quorum ? "yes" : "NO",
+		       answers && status.leader_id ? status.leader : "-",
+		       answers ? (unsigned long long)status.applied : 0);
 	}
 	return all ? 0 : EXIT_FAILED;
 }
@@ -352,8 +348,14 @@ static int command_leader(struct options *o, struct cluster *c)
 #define START_OPTIONS \
 	{ "voters", 'n', "N", 0, "number of voters: 1, 3, 5 or 7 (default 3)", 0 }, \
 		{ "observers", OPTION_OBSERVERS, "M", 0, "number of observers (default 0)", 0 }, \
-		{ "dir", OPTION_DIR, "DIR", 0, "directory of the cluster, new or empty (default: a new one in $TMPDIR)", 0 }, \
-		{ "netns", OPTION_NETNS, NULL, 0, "give each host a network namespace, connected by a bridge (needs root)", 0 }, \
+		{ "dir", OPTION_DIR, "DIR", 0, "directory of the cluster, new or empty (default: a new one in $TMPDIR)", \
+		  0 }, \
+		{ "netns", \
+		  OPTION_NETNS, \
+		  NULL, \
+		  0, \
+		  "give each host a network namespace, connected by a bridge (needs root)", \
+		  0 }, \
 		{ "plain", OPTION_PLAIN, NULL, 0, "do not encrypt the links between the hosts", 0 }, \
 	{ \
 		"config", OPTION_CONFIG, "KEY=VALUE", 0, "a setting of paxshmd.conf(5)", 0 \
@@ -379,15 +381,44 @@ static const struct command {
 	bool on_cluster; /* the first argument is the folder of one */
 	struct argp argp;
 } commands[] = {
-	{ "start", command_start, false, { start_options, parse, NULL, "Starts a cluster on this machine, waits until all hosts have a quorum, and prints shell assignments that say where it is.", NULL, NULL, NULL } },
-	{ "run", command_run, false, { run_options, parse, "-- CMD [ARGUMENT...]", "Starts a cluster, runs CMD with the assignments of start in its environment, and always stops the cluster afterwards. "
-										   "Exits with the status of CMD.",
-				       NULL, NULL, NULL } },
-	{ "stop", command_stop, true, { stop_options, parse, "DIR", "Ends all processes of the cluster and removes its directory.", NULL, NULL, NULL } },
-	{ "kill", command_kill, true, { kill_options, parse, "DIR N", "Sends SIGKILL to the agent of host N; its keeper starts another one.", NULL, NULL, NULL } },
-	{ "restart", command_restart, true, { no_options, parse, "DIR N", "Stops host N if it is running, and starts it again without its earlier state.", NULL, NULL, NULL } },
-	{ "status", command_status, true, { no_options, parse, "DIR", "Lists the hosts. Exits 0 if all have a quorum.", NULL, NULL, NULL } },
-	{ "leader", command_leader, true, { no_options, parse, "DIR", "Prints the number of the leading host.", NULL, NULL, NULL } },
+	{ "start",
+	  command_start,
+	  false,
+	  { start_options, parse, NULL,
+	    "Starts a cluster on this machine, waits until all hosts have a quorum, and prints shell assignments that "
+	    "say where it is.",
+	    NULL, NULL, NULL } },
+	{ "run",
+	  command_run,
+	  false,
+	  { run_options, parse, "-- CMD [ARGUMENT...]",
+	    "Starts a cluster, runs CMD with the assignments of start in its environment, and always stops the cluster "
+	    "afterwards. "
+	    "Exits with the status of CMD.",
+	    NULL, NULL, NULL } },
+	{ "stop",
+	  command_stop,
+	  true,
+	  { stop_options, parse, "DIR", "Ends all processes of the cluster and removes its directory.", NULL, NULL,
+	    NULL } },
+	{ "kill",
+	  command_kill,
+	  true,
+	  { kill_options, parse, "DIR N", "Sends SIGKILL to the agent of host N; its keeper starts another one.", NULL,
+	    NULL, NULL } },
+	{ "restart",
+	  command_restart,
+	  true,
+	  { no_options, parse, "DIR N", "Stops host N if it is running, and starts it again without its earlier state.",
+	    NULL, NULL, NULL } },
+	{ "status",
+	  command_status,
+	  true,
+	  { no_options, parse, "DIR", "Lists the hosts. Exits 0 if all have a quorum.", NULL, NULL, NULL } },
+	{ "leader",
+	  command_leader,
+	  true,
+	  { no_options, parse, "DIR", "Prints the number of the leading host.", NULL, NULL, NULL } },
 };
 
 static error_t parse_command(int key, char *arg, struct argp_state *state)
@@ -402,11 +433,8 @@ static error_t parse_command(int key, char *arg, struct argp_state *state)
 		if (!*command)
 			argp_error(state, "unknown command \"%s\"", arg);
 		return 0;
-	case ARGP_KEY_NO_ARGS:
-		argp_error(state, "no command given");
-		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	case ARGP_KEY_NO_ARGS: argp_error(state, "no command given"); return 0;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -452,11 +480,13 @@ int main(int argc, char **argv)
 
 	if (command->on_cluster) {
 		if (!options.n_args) {
-			fprintf(stderr, "paxcluster: give the directory of the cluster: %s \"$PAXCLUSTER_DIR\"\n", name);
+			fprintf(stderr, "paxcluster: give the directory of the cluster: %s \"$PAXCLUSTER_DIR\"\n",
+				name);
 			return EXIT_USAGE;
 		}
 		if (options.n_args > 1 && command->run != command_kill && command->run != command_restart) {
-			fprintf(stderr, "%s concerns the whole cluster and takes no host; remove \"%s\"\n", name, options.args[1]);
+			fprintf(stderr, "%s concerns the whole cluster and takes no host; remove \"%s\"\n", name,
+				options.args[1]);
 			return EXIT_USAGE;
 		}
 		if (cluster_load(&cluster, options.args[0]) < 0)

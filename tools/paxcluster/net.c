@@ -48,7 +48,8 @@ bool net_reserve_port(uint16_t port)
 	int len = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "paxcluster.port.%u", port);
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-	if (fd < 0 || bind(fd, (struct sockaddr *)&name, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len)) == 0)
+	if (fd < 0 || bind(fd, (struct sockaddr *)&name,
+			   (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len)) == 0)
 		return fd >= 0;
 	close(fd);
 	return false;
@@ -77,7 +78,8 @@ bool net_loopback_up(void)
 {
 	struct ifreq lo = { .ifr_name = "lo" };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	bool up = fd < 0 || ioctl(fd, SIOCGIFFLAGS, &lo) < 0 || lo.ifr_flags & IFF_UP; /* who cannot tell lets agents try */
+	/* who cannot tell lets agents try */
+	bool up = fd < 0 || ioctl(fd, SIOCGIFFLAGS, &lo) < 0 || lo.ifr_flags & IFF_UP;
 
 	if (fd >= 0)
 		close(fd);
@@ -101,8 +103,7 @@ __attribute__((format(printf, 2, 3))) static bool ip(bool quiet, const char *for
 
 static bool netns_plug(const char *tag, unsigned i)
 {
-	return ip(false, "netns add %s-%u", tag, i) &&
-	       ip(false, "-n %s-%u link set lo up", tag, i) &&
+	return ip(false, "netns add %s-%u", tag, i) && ip(false, "-n %s-%u link set lo up", tag, i) &&
 	       ip(false, "-n %s-0 link add port%u type veth peer name eth0 netns %s-%u", tag, i, tag, i) &&
 	       ip(false, "-n %s-0 link set port%u master bridge up", tag, i) &&
 	       ip(false, "-n %s-%u addr add 10.77.0.%u/24 dev eth0", tag, i, i) &&
@@ -111,8 +112,7 @@ static bool netns_plug(const char *tag, unsigned i)
 
 bool netns_make(const char *tag, unsigned n)
 {
-	bool ok = ip(false, "netns add %s-0", tag) &&
-		  ip(false, "-n %s-0 link add bridge type bridge", tag) &&
+	bool ok = ip(false, "netns add %s-0", tag) && ip(false, "-n %s-0 link add bridge type bridge", tag) &&
 		  ip(false, "-n %s-0 link set bridge up", tag);
 
 	for (unsigned i = 1; ok && i <= n; i++)

@@ -3,7 +3,7 @@
  * net: addresses for a cluster: free ports of the loopback, or a network namespace for each host and one
  * more that holds the bridge between them. Nothing of the machine's own network is touched.
  *
- * Who may enter: cluster.
+ * Used by: cluster.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_NET_H
 #define PAXSHM_TOOLS_PAXCLUSTER_NET_H

@@ -18,7 +18,8 @@ struct process process_of_child(pid_t pid)
 {
 	struct process_stat st;
 
-	return pid > 0 && process_stat(pid, &st) ? (struct process){ .pid = pid, .start = st.start } : (struct process){ 0 };
+	return pid > 0 && process_stat(pid, &st) ? (struct process){ .pid = pid, .start = st.start }
+						 : (struct process){ 0 };
 }
 
 struct process process_of(pid_t pid)

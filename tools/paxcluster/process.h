@@ -4,7 +4,7 @@
  * its start time; whoever is sent a signal was compared with both, by a pidfd, so that a pid that was
  * used again harms nobody.
  *
- * Who may enter: the files of this folder.
+ * Used by: the files of this folder.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_PROCESS_H
 #define PAXSHM_TOOLS_PAXCLUSTER_PROCESS_H

@@ -22,17 +22,13 @@ static const char *remedy(int rc)
 {
 	switch (-rc) {
 	case ENOSPC:
-	case EDQUOT:
-		return "; free some space, or choose another directory with --dir or TMPDIR";
+	case EDQUOT: return "; free some space, or choose another directory with --dir or TMPDIR";
 	case EACCES:
 	case EPERM:
-	case EROFS:
-		return "; choose a writable directory with --dir or TMPDIR";
+	case EROFS: return "; choose a writable directory with --dir or TMPDIR";
 	case ENOENT:
-	case ENOTDIR:
-		return "; create its parent directory first, or choose another one with --dir or TMPDIR";
-	default:
-		return "";
+	case ENOTDIR: return "; create its parent directory first, or choose another one with --dir or TMPDIR";
+	default: return "";
 	}
 }
 

@@ -2,7 +2,7 @@
 /*
  * say: what did not work, on standard error, in one line that also tells what to do.
  *
- * Who may enter: the files of this folder.
+ * Used by: the files of this folder.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_SAY_H
 #define PAXSHM_TOOLS_PAXCLUSTER_SAY_H

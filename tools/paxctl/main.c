@@ -51,9 +51,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct invocation *call = state->input;
 
 	switch (key) {
-	case ARGP_KEY_INIT:
-		state->child_inputs[0] = &call->common;
-		return 0;
+	case ARGP_KEY_INIT: state->child_inputs[0] = &call->common; return 0;
 	case ARGP_KEY_ARG:
 		for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
 			if (strcmp(arg, commands[i].name) == 0)
@@ -65,11 +63,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		call->at = state->next - 1;
 		state->next = state->argc; /* the rest is the command's */
 		return 0;
-	case ARGP_KEY_NO_ARGS:
-		argp_error(state, "no command given");
-		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	case ARGP_KEY_NO_ARGS: argp_error(state, "no command given"); return 0;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -91,7 +86,8 @@ static int finish(int status)
 	if (!ferror(stdout))
 		return status;
 	if (!reader_has_left())
-		fprintf(stderr, "paxctl: cannot write to standard output%s%s\n", reason ? ": " : "", reason ? strerror(reason) : "");
+		fprintf(stderr, "paxctl: cannot write to standard output%s%s\n", reason ? ": " : "",
+			reason ? strerror(reason) : "");
 	return EXIT_OS;
 }
 

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent: what one host's agent does, as a pure step: an event goes in, actions come out. The reactor (io/) feeds it from sockets, the simulator
- * (tests/sim) from its own; both run this code.
+ * agent: what one host's agent does, as a pure step: an event goes in, actions come out. The reactor (io/) feeds it
+ * from sockets, the simulator (tests/sim) from its own; both run this code.
  *
- * All state that survives the process lies in the mapped segments that the caller passes in, and in the session segments. It changes only under undo
- * (lib/base/undo.h), in groups of changes that each end with a commit. A step does, in this order:
+ * All state that survives the process lies in the mapped segments that the caller passes in, and in the session
+ * segments. It changes only under undo (lib/base/undo.h), in groups of changes that each end with a commit. A step
+ * does, in this order:
  *
  *   1. Paxos: promises, acceptances and what they choose: one group.
- *   2. Applying what was chosen, and all that follows from it, such as grants: one group per command. Programs see the answers when the slot is applied.
+ *   2. Applying what was chosen, and all that follows from it, such as grants: one group per command. Programs see the
+ *      answers when the slot is applied.
  *   3. The actions: the caller carries them out in their order after the step.
  *
- * So no frame is sent before the state that it speaks of would survive the agent, and no command is applied before it is chosen.
+ * So no frame is sent before the state that it speaks of would survive the agent, and no command is applied before it
+ * is chosen.
  *
- * The agent may be killed at any point. The next one rolls back to the last commit, applies what is chosen, and publishes and wakes everything again: a frame
- * that was not sent counts as lost by the network, and no wake-up is missed.
+ * The agent may be killed at any point. The next one rolls back to the last commit, applies what is chosen, and
+ * publishes and wakes everything again: a frame that was not sent counts as lost by the network, and no wake-up is
+ * missed.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_H
@@ -37,7 +41,8 @@ struct agent_limits agent_limits_for(uint32_t rows);
 
 /* What a voter's disk says of its earlier states: replication/era.c. */
 struct agent_era_file {
-	bool kept;                /* the caller carries out ACTION_WRITE_ERA_FILE. Else a majority that loses its state stays without a leader */
+	/* the caller carries out ACTION_WRITE_ERA_FILE. Else a majority that loses its state stays without a leader */
+	bool kept;
 	bool is_hidden;           /* there may be one, but it cannot be read now */
 	bool is_in_memory;        /* the next reboot removes it: for people to see */
 	bool is_marked;           /* this voter has a founding mark: an earlier state of it voted */
@@ -51,30 +56,35 @@ struct agent_era_file {
 
 struct agent_config {
 	uint16_t self;
-	uint16_t voters[PAXOS_VOTERS_MAX]; /* in rising order: those that are wished. A cluster that is founded begins with them */
+	/* in rising order: those that are wished. A cluster that is founded begins with them */
+	uint16_t voters[PAXOS_VOTERS_MAX];
 	uint32_t n_voters;
-	bool founding;              /* this is the first start of the cluster: a voter without state votes at once */
+	bool founding;                /* this is the first start of the cluster: a voter without state votes at once */
 	struct agent_era_file record; /* for state that begins now */
 	char cluster[NAME_BYTES];
 	struct agent_limits limits;
 	uint64_t heartbeat_ns, leader_lease_ns;
-	uint64_t host_lease_ns;     /* so long after it asked for renewal a host may use the locks that are delegated to it */
-	uint32_t drift_ppm;         /* how much a host's clock may run too fast or too slow, in millionths, as agreed; leases use drift_bound() of it */
-	uint64_t heir_of;           /* nonce of this host's last agent state, if all processes that used it have ended; else 0 */
-	uint32_t handover_max;      /* while another host waits, local waiters get a lock at most so many times … */
-	uint64_t handover_ns;       /* … and for at most so long */
-	uint64_t keep_ns;           /* an idle lock is released after this time; 0: at once */
-	uint32_t range;             /* tokens of a delegation that are used before a new one is asked for; 0: LOCK_RANGE */
-	uint64_t ask_ns;            /* how long another host may take to say which process holds a lock */
-	uint32_t uid;               /* of the agent's process: it and root may move the leader */
-	uint32_t snapshot_part;     /* bytes of a snapshot that are copied, verified or installed per turn; 0, or more than SNAPSHOT_PART: that */
+	/* so long after it asked for renewal a host may use the locks that are delegated to it */
+	uint64_t host_lease_ns;
+	/* how much a host's clock may run too fast or too slow, in millionths, as agreed; leases use drift_bound() of
+	 * it */
+	uint32_t drift_ppm;
+	uint64_t heir_of; /* nonce of this host's last agent state, if all processes that used it have ended; else 0 */
+	uint32_t handover_max; /* while another host waits, local waiters get a lock at most so many times … */
+	uint64_t handover_ns;  /* … and for at most so long */
+	uint64_t keep_ns;      /* an idle lock is released after this time; 0: at once */
+	uint32_t range;        /* tokens of a delegation that are used before a new one is asked for; 0: LOCK_RANGE */
+	uint64_t ask_ns;       /* how long another host may take to say which process holds a lock */
+	uint32_t uid;          /* of the agent's process: it and root may move the leader */
+	/* bytes of a snapshot that are copied, verified or installed per turn; 0, or more than SNAPSHOT_PART: that */
+	uint32_t snapshot_part;
 	uint64_t snapshot_pace_ns;  /* from one part to the next; 0: SNAPSHOT_PACE_NS */
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */
 	uint64_t seed;              /* random: for timeouts */
 	uint64_t nonce;             /* random, not 0: identifies agent state that begins now */
 	uint64_t (*clock_ns)(void); /* for requests that ask for time stamps; NULL: they get the time of the event */
-	/* Takes memory for these bytes of a session's segment, before the agent writes there; false: there is none. NULL:
-	 * they have memory. */
+	/* Takes memory for these bytes of a session's segment, before the agent writes there; false: there is none.
+	 * NULL: they have memory. */
 	bool (*take_memory)(void *context, uint32_t slot, uint64_t from, uint64_t to);
 	/* Whether the process of a session belongs to the program that the session `holder` guards. `opened` tells the
 	 * sessions of one slot apart. NULL: none does. */
@@ -99,8 +109,8 @@ uint64_t agent_arena_size(const struct agent_limits *limits);
 
 struct agent;
 
-/* Formats new segments, or takes over the state that an earlier agent left in them. Allocates all that it will ever need. 0; -ENOMEM; -EPROTO: they are of another
- * layout or configuration (*ret_why says how). */
+/* Formats new segments, or takes over the state that an earlier agent left in them. Allocates all that it will ever
+ * need. 0; -ENOMEM; -EPROTO: they are of another layout or configuration (*ret_why says how). */
 int agent_new(struct agent **ret, const struct agent_config *config, const struct agent_segments *segments,
 	      uint64_t now_ns, const char **ret_why);
 void agent_free(struct agent *a); /* leaves the segments as they are; NULL is fine */
@@ -108,25 +118,31 @@ void agent_free(struct agent *a); /* leaves the segments as they are; NULL is fi
 /* ---- events ---- */
 
 enum agent_event_kind {
-	AGENT_TIME,         /* time has passed */
-	AGENT_TURN,         /* the caller has no further event: read the rings, send what has collected */
-	AGENT_FRAME,        /* from, bytes, len: a whole frame from a linked host */
-	AGENT_LEAVE,        /* this host stops for good: repeated until agent_has_left(), or until the caller gives up */
-	AGENT_PAUSE,        /* this host stops, perhaps only for a moment, and its state stays: repeated until agent_may_pause(), or likewise */
-	AGENT_LINK_UP,      /* from, hello */
-	AGENT_LINK_DOWN,    /* from */
-	AGENT_SESSION_OPEN, /* slot, rings, mailbox, identity: a new session. Without rings: another process represents this open session from now on */
-	AGENT_SESSION_MAP,  /* slot, rings, mailbox: after a restart, before all other events: the segment of a session that agent_has_session() knows */
-	AGENT_SESSION_GONE, /* slot: every process of the session has ended */
+	AGENT_TIME,  /* time has passed */
+	AGENT_TURN,  /* the caller has no further event: read the rings, send what has collected */
+	AGENT_FRAME, /* from, bytes, len: a whole frame from a linked host */
+	AGENT_LEAVE, /* this host stops for good: repeated until agent_has_left(), or until the caller gives up */
+	/* this host stops, perhaps only for a moment, and its state stays: repeated until agent_may_pause(), or
+	 * likewise */
+	AGENT_PAUSE,
+	AGENT_LINK_UP,   /* from, hello */
+	AGENT_LINK_DOWN, /* from */
+	/* slot, rings, mailbox, identity: a new session. Without rings: another process represents this open session
+	 * from now on */
+	AGENT_SESSION_OPEN,
+	/* slot, rings, mailbox: after a restart, before all other events: the segment of a session that
+	 * agent_has_session() knows */
+	AGENT_SESSION_MAP,
+	AGENT_SESSION_GONE,     /* slot: every process of the session has ended */
 	AGENT_PAUSE_GRANTS,     /* withhold: from now on */
-	AGENT_ERA_FILE_WRITTEN,     /* era, history: as in ACTION_WRITE_ERA_FILE; error: 0, or why it is not on disk */
-	AGENT_ID_IN_USE,    /* a host has refused a link, because it is linked to another machine with this host's id */
+	AGENT_ERA_FILE_WRITTEN, /* era, history: as in ACTION_WRITE_ERA_FILE; error: 0, or why it is not on disk */
+	AGENT_ID_IN_USE, /* a host has refused a link, because it is linked to another machine with this host's id */
 };
 
 /* Whether this host grants locks to its programs, if it has a lease. */
 enum grants_paused {
 	GRANTS_ALLOWED,
-	GRANTS_PAUSED, /* until it is known whether it may */
+	GRANTS_PAUSED,  /* until it is known whether it may */
 	GRANTS_REFUSED, /* programs are told that there is no quorum */
 };
 
@@ -161,16 +177,22 @@ enum agent_action_kind {
 	ACTION_WAKE,        /* slot, call: wake one sleeper on rings->bell[call] */
 	ACTION_WAKE_WAITER, /* record: wake one sleeper on the bell of this gate record */
 	ACTION_CLOSED,      /* slot: the session has ended and its slot is free: drop its descriptors */
-	ACTION_BANNED,      /* slot, text: the session wrote an invalid request: close its socket; it keeps its locks until its processes end */
-	ACTION_BAD_PEER,    /* to = host, text: it sent an invalid frame: drop the link */
-	ACTION_HELLO,       /* agent_hello() has changed */
-	ACTION_RELINK,      /* to = host: connect anew, to send it the hello */
-	ACTION_WAKE_MESSAGE,   /* slot, call: the same on the bell of this place in its mailbox; MESSAGE_CALLS: of the mailbox itself */
-	ACTION_LOOK,        /* slot: tell the program through its socket to look into shared memory: SOCKET_LOOK */
-	ACTION_STOP,        /* slot: the same, because a name of its session is to be stopped. If it has died, end the processes that the session adopted */
-	ACTION_WRITE_ERA_FILE,      /* era, history, voters: write this to the record on disk, then AGENT_ERA_FILE_WRITTEN. One at a time */
-	ACTION_LOG,         /* level (syslog), text: key=value */
-	ACTION_FATAL,       /* text: this host cannot be part of the cluster: exit, and do not start again */
+	/* slot, text: the session wrote an invalid request: close its socket; it keeps its locks until its processes
+	 * end */
+	ACTION_BANNED,
+	ACTION_BAD_PEER, /* to = host, text: it sent an invalid frame: drop the link */
+	ACTION_HELLO,    /* agent_hello() has changed */
+	ACTION_RELINK,   /* to = host: connect anew, to send it the hello */
+	/* slot, call: the same on the bell of this place in its mailbox; MESSAGE_CALLS: of the mailbox itself */
+	ACTION_WAKE_MESSAGE,
+	ACTION_LOOK, /* slot: tell the program through its socket to look into shared memory: SOCKET_LOOK */
+	/* slot: the same, because a name of its session is to be stopped. If it has died, end the processes that the
+	 * session adopted */
+	ACTION_STOP,
+	/* era, history, voters: write this to the record on disk, then AGENT_ERA_FILE_WRITTEN. One at a time */
+	ACTION_WRITE_ERA_FILE,
+	ACTION_LOG,   /* level (syslog), text: key=value */
+	ACTION_FATAL, /* text: this host cannot be part of the cluster: exit, and do not start again */
 };
 
 struct agent_action {
@@ -191,18 +213,21 @@ struct agent_actions { /* valid until the next step */
 	unsigned n;
 	uint64_t wake_at_ns; /* step with AGENT_TIME by then */
 	bool again;          /* there is more to do: step with AGENT_TURN without sleeping */
-	bool tidies;         /* part of it is long work, as the clean-up of ended sessions, some per turn: let other processes run first */
+	/* part of it is long work, as the clean-up of ended sessions, some per turn: let other processes run first */
+	bool tidies;
 };
 
 struct agent_actions agent_step(struct agent *a, const struct agent_event *event);
 
-/* Whether the caller may sleep. True: call agent_awake() before the next step. False: a program has just sent a request: step with AGENT_TURN. */
+/* Whether the caller may sleep. True: call agent_awake() before the next step. False: a program has just sent a
+ * request: step with AGENT_TURN. */
 bool agent_may_sleep(struct agent *a);
 void agent_awake(struct agent *a);
 
 /* After AGENT_LEAVE: no other host has to wait for this one any more, or there is no leader to tell. */
 bool agent_has_left(const struct agent *a);
-/* After AGENT_PAUSE: another host leads, and locks that no program here uses are released; or nobody is there for whom that matters. */
+/* After AGENT_PAUSE: another host leads, and locks that no program here uses are released; or nobody is there for whom
+ * that matters. */
 bool agent_may_pause(const struct agent *a);
 
 /* A free session slot, 0: none. SESSION_OPEN takes it. */

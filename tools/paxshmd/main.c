@@ -21,30 +21,36 @@
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/keeper.h"
 
-enum { OPTION_CONFIG = 256,
-       OPTION_HOST,
-       OPTION_SOCKET,
-       OPTION_STATE,
-       OPTION_BOOTSTRAP,
-       OPTION_LOOP,
-       OPTION_CHECK,
-       OPTION_CREATE_KEY,
-       OPTION_SINGLE };
+enum {
+	OPTION_CONFIG = 256,
+	OPTION_HOST,
+	OPTION_SOCKET,
+	OPTION_STATE,
+	OPTION_BOOTSTRAP,
+	OPTION_LOOP,
+	OPTION_CHECK,
+	OPTION_CREATE_KEY,
+	OPTION_SINGLE
+};
 
 static const struct argp_option options[] = {
 	{ "config", OPTION_CONFIG, "FILE", 0, "Join the cluster that FILE describes: paxshmd.conf(5)", 0 },
 	{ "single", OPTION_SINGLE, NULL, 0, "Run a cluster of one host, without a configuration", 0 },
 	{ "host", OPTION_HOST, "NAME", 0, "Which host of FILE this is (default: the machine's name)", 1 },
-	{ "socket", OPTION_SOCKET, "PATH", 0, "The socket for programs (default: from FILE, else $PAXSHM_SOCKET, else "
-					      "/run/paxshm/agent.sock, or $XDG_RUNTIME_DIR/paxshm/agent.sock for a user)",
+	{ "socket", OPTION_SOCKET, "PATH", 0,
+	  "The socket for programs (default: from FILE, else $PAXSHM_SOCKET, else "
+	  "/run/paxshm/agent.sock, or $XDG_RUNTIME_DIR/paxshm/agent.sock for a user)",
 	  1 },
-	{ "state", OPTION_STATE, "DIR", 0, "Directory of the founding mark (default: /var/lib/paxshm, or "
-					   "$XDG_STATE_HOME/paxshm for a user)",
+	{ "state", OPTION_STATE, "DIR", 0,
+	  "Directory of the founding mark (default: /var/lib/paxshm, or "
+	  "$XDG_STATE_HOME/paxshm for a user)",
 	  1 },
-	{ "bootstrap", OPTION_BOOTSTRAP, NULL, 0, "Begin a new cluster, if there is none: needed once, on any voter", 1 },
+	{ "bootstrap", OPTION_BOOTSTRAP, NULL, 0, "Begin a new cluster, if there is none: needed once, on any voter",
+	  1 },
 	{ "loop", OPTION_LOOP, "ENGINE", 0, "auto, io_uring or epoll", 1 },
 	{ "check", OPTION_CHECK, NULL, 0, "Check the configuration, print what it says, and exit", 1 },
-	{ "create-key", OPTION_CREATE_KEY, "FILE", OPTION_ARG_OPTIONAL, "Create a key for the links of a cluster in FILE (default: " KEY_FILE_DEFAULT "), and exit", 2 },
+	{ "create-key", OPTION_CREATE_KEY, "FILE", OPTION_ARG_OPTIONAL,
+	  "Create a key for the links of a cluster in FILE (default: " KEY_FILE_DEFAULT "), and exit", 2 },
 	{ 0 },
 };
 
@@ -78,15 +84,15 @@ static error_t parse(int key, char *value, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (o->create_key) {
-			if (o->config || o->single || o->host || o->socket || o->state || o->loop || o->bootstrap || o->check)
+			if (o->config || o->single || o->host || o->socket || o->state || o->loop || o->bootstrap ||
+			    o->check)
 				argp_error(state, "--create-key takes no other option");
 		} else if (o->single && (o->config || o->host || o->bootstrap || o->state))
 			argp_error(state, "--single needs no --config, --host, --state or --bootstrap");
 		else if (!o->single && !o->config)
 			argp_error(state, "give --config FILE, or --single for a cluster of one");
 		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -111,17 +117,21 @@ static int apply_options(struct config *c, struct options *o, char *why)
 	int rc;
 
 	if (o->socket && (!o->socket[0] || strlen(o->socket) >= sizeof(c->socket))) {
-		snprintf(why, CONFIG_WHY, "--socket %s: the path of a socket must have 1 to %zu bytes; give another", o->socket, sizeof(c->socket) - 1);
+		snprintf(why, CONFIG_WHY, "--socket %s: the path of a socket must have 1 to %zu bytes; give another",
+			 o->socket, sizeof(c->socket) - 1);
 		return -EINVAL;
 	}
 	if (o->state && (!o->state[0] || strlen(o->state) >= sizeof(c->state))) {
-		snprintf(why, CONFIG_WHY, "--state %s: this path must have 1 to %zu bytes; give another", o->state, sizeof(c->state) - 1);
+		snprintf(why, CONFIG_WHY, "--state %s: this path must have 1 to %zu bytes; give another", o->state,
+			 sizeof(c->state) - 1);
 		return -EINVAL;
 	}
 	if (o->socket && config_needs_shell(o->socket))
-		return because(why, -EINVAL, "--socket %s: the shell has not expanded this path; give it in full", o->socket);
+		return because(why, -EINVAL, "--socket %s: the shell has not expanded this path; give it in full",
+			       o->socket);
 	if (o->state && config_needs_shell(o->state))
-		return because(why, -EINVAL, "--state %s: the shell has not expanded this path; give it in full", o->state);
+		return because(why, -EINVAL, "--state %s: the shell has not expanded this path; give it in full",
+			       o->state);
 	if (o->socket)
 		strcpy(c->socket, o->socket);
 	if (o->state)
@@ -192,7 +202,8 @@ static void print_change(const struct config *c)
 			voter_list_toggle(&found.voters, h->id);
 	}
 	for (unsigned i = 0; i < found.voters.n; i++)
-		printf("change: the host with id %u votes no more when all hosts have this list of voters\n", found.voters.voters[i]);
+		printf("change: the host with id %u votes no more when all hosts have this list of voters\n",
+		       found.voters.voters[i]);
 }
 
 /* The names of its keys show whether two hosts have the same. */
@@ -226,8 +237,8 @@ static int print_config(const struct config *c)
 	if (!c->single && c->hosts[c->self].role == HOST_VOTER && files_are_in_memory(c->state))
 		printf("warning: " ERA_FILE_IN_MEMORY "\n");
 	printf("locks %u, claims %u, sessions %u\n", c->locks, limits.requests, limits.sessions);
-	printf("heartbeat %u ms, leader lease %u ms, host lease %u ms, drift %u ppm\n", c->heartbeat_ms, c->leader_lease_ms,
-	       c->host_lease_ms, c->drift_ppm);
+	printf("heartbeat %u ms, leader lease %u ms, host lease %u ms, drift %u ppm\n", c->heartbeat_ms,
+	       c->leader_lease_ms, c->host_lease_ms, c->drift_ppm);
 	printf("handovers %u within %u ms, idle locks kept %u ms\n", c->handover_max, c->handover_ms, c->keep_ms);
 	printf("loop %s\n", engines[c->engine]);
 	if (c->priority_origin == PRIORITY_LOWERED)
@@ -246,11 +257,14 @@ static int create_key(const char *path, char *why)
 	core_dump_disable();
 	if (key_file_check_tls(why) || key_file_create(path, why))
 		return refuse(why);
-	printf("%s: created. Copy this file to all hosts of the cluster, with its owner and mode 0400 (scp -p keeps the mode). ", path);
+	printf("%s: created. Copy this file to all hosts of the cluster, with its owner and mode 0400 (scp -p keeps "
+	       "the mode). ",
+	       path);
 	if (is_default)
 		printf("paxshmd uses it when it is started or reloaded.\n");
 	else
-		printf("Name it in their configuration, unless it becomes " KEY_FILE_DEFAULT " there: key = \"%s\"\n", path);
+		printf("Name it in their configuration, unless it becomes " KEY_FILE_DEFAULT " there: key = \"%s\"\n",
+		       path);
 	return EXIT_SUCCESS;
 }
 

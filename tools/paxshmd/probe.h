@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * probe: static tracepoints (USDT). Each is one no-operation instruction until a tracer attaches to it: `perf probe sdt_paxshm:*`,
- * `bpftrace -e 'usdt:paxshmd:paxshm:chosen {…}'`.
+ * probe: static tracepoints (USDT). Each is one no-operation instruction until a tracer attaches to it: `perf probe
+ * sdt_paxshm:*`, `bpftrace -e 'usdt:paxshmd:paxshm:chosen {…}'`.
  *
  *   taken(slot, call)      a request was taken from the ring of session `slot`
  *   proposed(bytes)        as leader: a batch of commands was proposed

@@ -34,13 +34,34 @@ static void measures(struct crew_plan plan)
 	crew_stop(&crew);
 }
 
-Test(baseline, tcp_measures) { measures(baseline_tcp(PLACE_AS_SAID)); }
-Test(baseline, tcp_measures_between_two_cores) { measures(baseline_tcp(PLACE_TWO)); }
-Test(baseline, the_floor_of_tcp_measures) { measures(floor_tcp()); }
-Test(baseline, the_floor_of_shared_memory_measures) { measures(floor_memory()); }
-Test(baseline, unix_measures) { measures(baseline_unix(PLACE_AS_SAID)); }
-Test(baseline, futex_measures) { measures(baseline_futex(PLACE_AS_SAID)); }
-Test(baseline, futex_measures_between_two_cores) { measures(baseline_futex(PLACE_TWO)); }
+Test(baseline, tcp_measures)
+{
+	measures(baseline_tcp(PLACE_AS_SAID));
+}
+Test(baseline, tcp_measures_between_two_cores)
+{
+	measures(baseline_tcp(PLACE_TWO));
+}
+Test(baseline, the_floor_of_tcp_measures)
+{
+	measures(floor_tcp());
+}
+Test(baseline, the_floor_of_shared_memory_measures)
+{
+	measures(floor_memory());
+}
+Test(baseline, unix_measures)
+{
+	measures(baseline_unix(PLACE_AS_SAID));
+}
+Test(baseline, futex_measures)
+{
+	measures(baseline_futex(PLACE_AS_SAID));
+}
+Test(baseline, futex_measures_between_two_cores)
+{
+	measures(baseline_futex(PLACE_TWO));
+}
 Test(baseline, tcp_and_futex_measure_after_a_rest)
 {
 	static const uint64_t rest = NS_PER_MS;
@@ -59,10 +80,22 @@ Test(baseline, a_batch_counts_each_and_is_seen_once)
 	cr_assert_eq(w.seen.greatest, 4000);
 }
 
-Test(baseline, wake_measures) { measures(baseline_wake()); }
-Test(baseline, mutex_measures) { measures(baseline_mutex()); }
-Test(baseline, ticket_measures_two) { measures(baseline_ticket(2)); }
-Test(baseline, ticket_measures_many) { measures(baseline_ticket(9)); }
+Test(baseline, wake_measures)
+{
+	measures(baseline_wake());
+}
+Test(baseline, mutex_measures)
+{
+	measures(baseline_mutex());
+}
+Test(baseline, ticket_measures_two)
+{
+	measures(baseline_ticket(2));
+}
+Test(baseline, ticket_measures_many)
+{
+	measures(baseline_ticket(9));
+}
 
 Test(baseline, loads_measure)
 {

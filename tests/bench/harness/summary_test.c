@@ -13,7 +13,12 @@ static struct row *add(const char *bench, const char *metric, const char *unit, 
 {
 	struct row *row = &report.rows[report.n++];
 
-	*row = (struct row){ .p50 = p50, .p99 = 10 * p50, .limit = limit, .limit_p99 = 5 * limit, .ratio = p50 / limit, .ratio_p99 = 2 * p50 / limit };
+	*row = (struct row){ .p50 = p50,
+			     .p99 = 10 * p50,
+			     .limit = limit,
+			     .limit_p99 = 5 * limit,
+			     .ratio = p50 / limit,
+			     .ratio_p99 = 2 * p50 / limit };
 	strcpy(row->bench, bench);
 	strcpy(row->metric, metric);
 	strcpy(row->unit, unit);
@@ -37,7 +42,8 @@ Test(summary, a_row_is_told_in_plain_words)
 	add("local", "pair", "ns", 17.2, 14.3);
 	add("quorum", "leader", "us", 77.7, 9.04);
 	add("quorum", "observer", "us", 0.5, 0.25);
-	says("\n| acquire and release a lock that this host has | 17 ns | a robust process-shared mutex: 14 ns | 1.2 |\n");
+	says("\n| acquire and release a lock that this host has | 17 ns | a robust process-shared mutex: 14 ns | 1.2 "
+	     "|\n");
 	says("on the leader's host | 78 us | floor: 9.0 us | 8.6 |\n");
 	says("on an observer | 0.50 us | floor: 0.25 us | 2.0 |\n");
 }
@@ -58,6 +64,11 @@ Test(summary, what_is_not_known_or_went_wrong_is_said)
 
 Test(summary, it_names_machine_kernel_clock_pinning_loop_and_agents)
 {
-	report.header = (struct report_header){ .machine = "MACHINE", .kernel = "KERNEL", .clock = "CLOCK", .pinning = "PINNED", .loop = "OPEN", .agents = "URING" };
+	report.header = (struct report_header){ .machine = "MACHINE",
+						.kernel = "KERNEL",
+						.clock = "CLOCK",
+						.pinning = "PINNED",
+						.loop = "OPEN",
+						.agents = "URING" };
 	says("\nMeasured on MACHINE, KERNEL, clock CLOCK.\nAgents: URING; pinning: PINNED;\nloop OPEN.\n");
 }

@@ -123,8 +123,7 @@ Test(call, waiter_sleeps_until_the_grant)
 	cr_assert_eq(atom_load_acquire(&fake.sessions[1].rings->bell[0]) & 1, 0);
 }
 
-enum { THREADS = 8,
-       ROUNDS = 100 };
+enum { THREADS = 8, ROUNDS = 100 };
 static int counter; /* not atomic: the lock guards it */
 static _Atomic int inside;
 
@@ -280,7 +279,8 @@ Test(call, who_wants_no_waiting_or_word_of_no_quorum_hears_of_an_agent_that_stan
 	step_at(1);
 	while (ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = gate }))
 		;
-	cr_expect_eq(acquire_as(handle(s[0], "k"), PAXSHM_NOWAIT, PAXSHM_RETRY), -ENOTCONN, "not even room for the request");
+	cr_expect_eq(acquire_as(handle(s[0], "k"), PAXSHM_NOWAIT, PAXSHM_RETRY), -ENOTCONN,
+		     "not even room for the request");
 	paused(false);
 	while (!ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = gate }))
 		usleep(1000);
@@ -513,7 +513,8 @@ Test(call, close_releases_locks_while_all_slots_are_in_use)
 	cr_assert_eq(paxshm_close(s), 0);
 	fake_until(&fake, &fake.closes, 1);
 	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(last_cancel.target), 0, "the agent bans a session that asks with the slot of a waiting call");
+	cr_expect_eq(FAKE_SAW(last_cancel.target), 0,
+		     "the agent bans a session that asks with the slot of a waiting call");
 	cr_expect_eq(FAKE_SAW(cancels), 1);
 }
 

@@ -77,7 +77,8 @@ Test(descriptor, a_socket_of_the_program_is_not_written_read_or_closed)
 Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 {
 	struct paxshm_event event;
-	int kept = dup(session->socket); /* the fake agent ends a session whose socket is closed; the real one does not */
+	/* the fake agent ends a session whose socket is closed; the real one does not */
+	int kept = dup(session->socket);
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	close(session->socket);
@@ -95,7 +96,8 @@ Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 
 Test(descriptor, a_timer_of_the_program_is_not_set_or_closed)
 {
-	int number = replace(session->timer_fd, timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK)), epoll = session->event_fd;
+	int number = replace(session->timer_fd, timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK)),
+	    epoll = session->event_fd;
 	struct paxshm_event event;
 	struct itimerspec now;
 

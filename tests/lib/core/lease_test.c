@@ -62,7 +62,11 @@ Test(lease, trap_12_the_clock_goes_on_while_the_machine_is_suspended)
 	fake_slept(&fake, 3600);
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH, "for CLOCK_MONOTONIC it has an hour left");
 	cr_expect_eq(paxshm_lock_release(l), -ENETUNREACH);
-	cr_expect_eq(paxshm_lock_acquire(l, &(struct paxshm_acquire){ .size = sizeof(struct paxshm_acquire), .no_quorum = PAXSHM_RETURN }, NULL), -ENETUNREACH);
+	cr_expect_eq(paxshm_lock_acquire(l,
+					 &(struct paxshm_acquire){ .size = sizeof(struct paxshm_acquire),
+								   .no_quorum = PAXSHM_RETURN },
+					 NULL),
+		     -ENETUNREACH);
 	fake_lease(&fake, 3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
 	cr_expect_eq(paxshm_lock_check(l), 0);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* owner: row, gate, session row; and paxshm_look(), paxshm_next_lock() and paxshm_holder(), which tell what it finds. */
+/* owner: row, gate, session row; and paxshm_look(), paxshm_next_lock() and paxshm_holder(), which tell what it
+ * finds. */
 #include <pthread.h>
 
 #include "lib/core/owner.h"

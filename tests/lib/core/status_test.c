@@ -86,7 +86,8 @@ Test(status, status_shows_the_lease)
 	cr_expect_leq(st.lease_until_ns, sys_now_ns() + 60 * NS_PER_S);
 	cr_expect_geq(st.lease_until_ns, sys_now_ns() + 50 * NS_PER_S);
 	cr_expect_eq(st.quorum, 1);
-	atom_store_release(&fake.tables->deadline_boot_ns, sys_boot_ns() - NS_PER_MS); /* the machine was suspended for a minute, deadline_ns stands */
+	/* the machine was suspended for a minute, deadline_ns stands */
+	atom_store_release(&fake.tables->deadline_boot_ns, sys_boot_ns() - NS_PER_MS);
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_leq(st.lease_until_ns, sys_now_ns());
 	cr_expect_gt(st.lease_until_ns, 0);

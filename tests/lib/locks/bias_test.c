@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bias: one thread's handle needs neither mutex nor system call; a second thread makes it everybody's, and loses nothing. */
+/* bias: one thread's handle needs neither mutex nor system call; a second thread makes it everybody's, and loses
+ * nothing. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -127,14 +128,14 @@ Test(bias, nor_does_it_where_leases_do_not_end)
 
 /* ---- many threads ---- */
 
-enum { THREADS = 4,
-       TURNS = 2000 };
+enum { THREADS = 4, TURNS = 2000 };
 
 /* One owner, many threads: each takes its own acquire back; the lock is free when the last has. */
 static void *come_and_go(void *context)
 {
 	for (int i = 0; i < TURNS; i++) {
-		if (paxshm_lock_acquire(shared, NULL, NULL) != 0 || paxshm_lock_check(shared) != 0 || paxshm_lock_release(shared) != 0)
+		if (paxshm_lock_acquire(shared, NULL, NULL) != 0 || paxshm_lock_check(shared) != 0 ||
+		    paxshm_lock_release(shared) != 0)
 			return context;
 	}
 	return NULL;
@@ -163,7 +164,8 @@ Test(bias, threads_of_one_handle_lose_no_count)
 	cr_expect(shared->bias.shared);
 }
 
-/* A handle that is warm in one thread when the others come, many times over: each time it turns while that one is at work. */
+/* A handle that is warm in one thread when the others come, many times over: each time it turns while that one is at
+ * work. */
 static void *keep_going(void *stop)
 {
 	while (!atom_load_acquire((uint32_t *)stop))

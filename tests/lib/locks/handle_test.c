@@ -14,7 +14,9 @@ TestSuite(handle, .init = start, .fini = stop, .timeout = 60);
 
 static struct gate_place joins(uint32_t record)
 {
-	struct gate_place p = { .gate = fake_gate(&fake, "k"), .slot = 2, .record = fake.tables->records_each + record };
+	struct gate_place p = { .gate = fake_gate(&fake, "k"),
+				.slot = 2,
+				.record = fake.tables->records_each + record };
 
 	cr_assert_eq(gate_arrive(&fake.view, &p, 1), GATE_WAITS);
 	return p;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* local_lock: what a host has, its sessions take and pass on at the gate; what does not count goes back to the agent. */
+/* local_lock: what a host has, its sessions take and pass on at the gate; what does not count goes back to the
+ * agent. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -17,7 +18,8 @@ static int acquire(paxshm_lock_handle *l)
 	return paxshm_lock_acquire(l, NULL, NULL);
 }
 
-static int acquire_as(paxshm_lock_handle *l, uint32_t flags, uint32_t mode, uint32_t no_quorum, uint64_t ms, struct paxshm_grant *grant)
+static int acquire_as(paxshm_lock_handle *l, uint32_t flags, uint32_t mode, uint32_t no_quorum, uint64_t ms,
+		      struct paxshm_grant *grant)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 

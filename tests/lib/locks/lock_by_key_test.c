@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock_by_key: what a thread remembers of its locks takes no room that the C library keeps for variables of threads. Programs that load
- * the library late, as Python, MPI and plug-ins do, may have used it up.
+ * lock_by_key: what a thread remembers of its locks takes no room that the C library keeps for variables of threads.
+ * Programs that load the library late, as Python, MPI and plug-ins do, may have used it up.
  */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
@@ -83,14 +83,17 @@ static void *library;
 
 static void *use(void *context)
 {
-	int (*open_it)(paxshm_session **, const struct paxshm_options *) = (int (*)(paxshm_session **, const struct paxshm_options *))dlsym(library, "paxshm_open");
+	int (*open_it)(paxshm_session **, const struct paxshm_options *) =
+		(int (*)(paxshm_session **, const struct paxshm_options *))dlsym(library, "paxshm_open");
 	const char *(*reason)(void) = (const char *(*)(void))dlsym(library, "paxshm_open_reason");
-	int (*lock)(paxshm_session *, const char *) = (int (*)(paxshm_session *, const char *))dlsym(library, "paxshm_lock");
+	int (*lock)(paxshm_session *, const char *) =
+		(int (*)(paxshm_session *, const char *))dlsym(library, "paxshm_lock");
 	struct paxshm_options options = PAXSHM_INIT(options);
 	paxshm_session *s;
 
 	options.socket = "/nowhere/s";
-	bool right = open_it(&s, &options) == -ECONNREFUSED && strstr(reason(), "/nowhere/s") && lock(NULL, "k") == -EINVAL;
+	bool right =
+		open_it(&s, &options) == -ECONNREFUSED && strstr(reason(), "/nowhere/s") && lock(NULL, "k") == -EINVAL;
 	return right ? context : NULL;
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message: what the library does with a mailbox. The agent is a thread here; tests/cluster/message_test.sh has real ones. */
+/* message: what the library does with a mailbox. The agent is a thread here; tests/cluster/message_test.sh has real
+ * ones. */
 #include "tests/lib/plain_host.h"
 
 #include <linux/futex.h>
@@ -27,7 +28,9 @@ static void end(void)
 
 static void arrives(const char *text, uint64_t call)
 {
-	struct stored_message stored = { .len = (uint32_t)strlen(text), .host = 2, .pid = 22, .program = "sender", .call = call };
+	struct stored_message stored = {
+		.len = (uint32_t)strlen(text), .host = 2, .pid = 22, .program = "sender", .call = call
+	};
 
 	memcpy(stored.bytes, text, stored.len);
 	int at = mailbox_find_room(host->session.messaging.box, stored.len, 0);
@@ -172,7 +175,8 @@ static void *answer_many(void *unused)
 		cr_assert_eq(ring_peek_bytes(host->session.rings, head, request.more, &in), 0);
 		struct message_place *p = &host->session.messaging.box->places[message_call_place(in.at.call)];
 
-		cr_assert_eq(message_state(atom_load_acquire(&p->word)), in.at.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED);
+		cr_assert_eq(message_state(atom_load_acquire(&p->word)),
+			     in.at.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED);
 		many.n_batches += in.at.is_batch;
 		p->result = in.at.is_batch && many.refuses_batches ? -EOPNOTSUPP : 0;
 		atom_store_release(&p->word, message_word(message_call_number(in.at.call), MESSAGE_ANSWERED));
@@ -289,5 +293,6 @@ Test(message, an_older_agent_has_no_messages, .init = begin, .fini = end)
 	free(host->session.messaging.box);
 	host->session.messaging.box = NULL;
 	cr_assert_eq(paxshm_send(&host->session, "lock:k", "x", 1), -ENOSYS);
-	cr_assert_eq(paxshm_recv(&host->session, &(struct paxshm_message)PAXSHM_INIT(struct paxshm_message), 1), -ENOSYS);
+	cr_assert_eq(paxshm_recv(&host->session, &(struct paxshm_message)PAXSHM_INIT(struct paxshm_message), 1),
+		     -ENOSYS);
 }

@@ -46,8 +46,19 @@ Test(resolve, nobody)
 
 Test(resolve, no_address)
 {
-	const char *const wrong[] = { "", "k", "lock:", "name:", "pid:", "pid:7", "pid:/7", "pid:alpha/", "pid:alpha/-7", "pid:alpha/7x",
-				      "pid:alpha/99999999999999999999", "mail:x", NULL };
+	const char *const wrong[] = { "",
+				      "k",
+				      "lock:",
+				      "name:",
+				      "pid:",
+				      "pid:7",
+				      "pid:/7",
+				      "pid:alpha/",
+				      "pid:alpha/-7",
+				      "pid:alpha/7x",
+				      "pid:alpha/99999999999999999999",
+				      "mail:x",
+				      NULL };
 
 	for (const char *const *at = wrong; *at; at++)
 		resolve(*at, -EINVAL);

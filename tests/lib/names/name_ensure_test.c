@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_ensure: with a script in place of paxctl, which writes down how it was called and says what the test has put there. */
+/* name_ensure: with a script in place of paxctl, which writes down how it was called and says what the test has put
+ * there. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -54,7 +55,8 @@ static void start_with_paxctl(void)
 	start();
 	cr_assert(mkdtemp(folder));
 	snprintf(script, sizeof(script),
-		 "#!/bin/sh\ncd %s\nfor word; do echo \"$word\"; done >called.new\necho \"$COLOUR\" >colour\nls /proc/$$/fd | wc -l >fds\nmv called.new called\n"
+		 "#!/bin/sh\ncd %s\nfor word; do echo \"$word\"; done >called.new\necho \"$COLOUR\" >colour\nls "
+		 "/proc/$$/fd | wc -l >fds\nmv called.new called\n"
 		 "(until [ -f say ] || [ \"$((n += 1))\" -gt 3000 ]; do sleep 0.01; done; cat say >&3) &\n",
 		 folder);
 	put("paxctl", script, strlen(script), 0700);
@@ -113,7 +115,8 @@ Test(name_ensure, starts_what_does_not_run_and_answers_who_it_is)
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	pthread_join(thread, NULL);
 	cr_expect_eq(who.pid, 77);
-	snprintf(expected, sizeof(expected), "ensure\n--tell\n3\n--socket\n%s\n--hex\n--cwd\n/tmp\n6e\n--\n/bin/server\n--port\n7 0\n", fake.path);
+	snprintf(expected, sizeof(expected),
+		 "ensure\n--tell\n3\n--socket\n%s\n--hex\n--cwd\n/tmp\n6e\n--\n/bin/server\n--port\n7 0\n", fake.path);
 	cr_expect_str_eq(get("called"), expected);
 	cr_expect_str_eq(get("colour"), "red\n");
 	cr_expect_eq(fake_count_fds(), fds);

@@ -39,7 +39,10 @@ static void *finder_main(void *context)
 
 static void finder_start(struct finder *f, uint32_t flags, uint64_t newer, uint64_t deadline_ns)
 {
-	*f = (struct finder){ .how = { .size = sizeof(f->how), .flags = flags, .newer = newer, .deadline_ns = deadline_ns }, .info.size = sizeof(f->info) };
+	*f = (struct finder){
+		.how = { .size = sizeof(f->how), .flags = flags, .newer = newer, .deadline_ns = deadline_ns },
+		.info.size = sizeof(f->info)
+	};
 	cr_assert_eq(pthread_create(&f->thread, NULL, finder_main, f), 0);
 }
 

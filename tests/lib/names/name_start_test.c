@@ -55,12 +55,14 @@ Test(name_start, paxctl_is_found_in_path)
 	cr_expect_eq(run(), 0);
 }
 
-/* A signal that the caller ignores or blocks would not end the program either. A shell blocks them itself while it waits, so its children look. */
+/* A signal that the caller ignores or blocks would not end the program either. A shell blocks them itself while it
+ * waits, so its children look. */
 Test(name_start, signals_and_input_are_those_of_a_new_program)
 {
 	sigset_t all;
 
-	write_paxctl("grep -q 'SigBlk:.0*$' /proc/self/status && grep -q 'SigIgn:.*0000000$' /proc/self/status && [ \"$(readlink /proc/self/fd/0)\" = /dev/null ]");
+	write_paxctl("grep -q 'SigBlk:.0*$' /proc/self/status && grep -q 'SigIgn:.*0000000$' /proc/self/status && [ "
+		     "\"$(readlink /proc/self/fd/0)\" = /dev/null ]");
 	setenv("PAXSHM_PAXCTL", file, 1);
 	signal(SIGPIPE, SIG_IGN);
 	sigfillset(&all);

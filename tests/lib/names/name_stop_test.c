@@ -69,7 +69,8 @@ Test(name_stop, all_who_wait_in_line_are_meant_or_the_next_takes_over)
 
 	cr_assert_eq(pthread_create(&thread, NULL, wait_in_line, NULL), 0);
 	fake_until_watching(&fake, "n", 1);
-	cr_expect_eq(paxshm_stop(ours, "n", 1, PAXSHM_STOP_NEXT, paxshm_deadline_ms(30)), -ETIMEDOUT, "the program does not end");
+	cr_expect_eq(paxshm_stop(ours, "n", 1, PAXSHM_STOP_NEXT, paxshm_deadline_ms(30)), -ETIMEDOUT,
+		     "the program does not end");
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	pthread_join(thread, &rc);
 	cr_expect_eq((intptr_t)rc, 0, "the next in line");

@@ -29,7 +29,8 @@ EACH_ENGINE(links_with_a_key_are_sealed_and_carry_frames_of_every_size)
 		cr_assert_eq(links_send(node_a.links, 2, a_frame, len), 0);
 		cr_assert_eq(links_send(node_b.links, 1, a_frame, len), 0);
 	}
-	TURN_NODES_UNTIL(count_told(&node_a, LINK_FRAME) == ARRAY_LEN(sizes) && count_told(&node_b, LINK_FRAME) == ARRAY_LEN(sizes));
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_FRAME) == ARRAY_LEN(sizes) &&
+			 count_told(&node_b, LINK_FRAME) == ARRAY_LEN(sizes));
 	for (unsigned i = 0; i < node_a.n_told; i++)
 		if (node_a.told[i].kind == LINK_FRAME)
 			cr_expect_eq(node_a.told[i].hash, hashes[seen++]);

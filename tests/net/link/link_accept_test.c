@@ -100,7 +100,9 @@ Test(link_accept, who_begins_a_handshake_and_stops_makes_room)
 	node_a.config.keys.n = 1;
 	node_a.config.insecure = true;
 	begin_node(&node_a, EPOLL);
-	cr_assert_eq(tls_context_open(&tls_context, &node_a.config.keys, node_a.config.hello.cluster_id, 2, (char[TLS_REASON_MAX]){ 0 }), 0);
+	cr_assert_eq(tls_context_open(&tls_context, &node_a.config.keys, node_a.config.hello.cluster_id, 2,
+				      (char[TLS_REASON_MAX]){ 0 }),
+		     0);
 	cr_assert(seal = tls_dial(tls_context, 1, TLS_SHA256));
 	cr_assert_eq(tls_read(seal, a_frame, sizeof(a_frame), &first), 0);
 	expect_room((const char *)first.bytes, first.len, 1500);

@@ -128,7 +128,8 @@ EACH_ENGINE(a_handshake_that_stops_half_way_ends)
 
 /* ---- other versions of OpenSSL ---- */
 
-static int offer_key(SSL *tls, const EVP_MD *digest, const unsigned char **ret_identity, size_t *ret_len, SSL_SESSION **ret)
+static int offer_key(SSL *tls, const EVP_MD *digest, const unsigned char **ret_identity, size_t *ret_len,
+		     SSL_SESSION **ret)
 {
 	static const unsigned char aes_128_gcm_sha256[] = { 0x13, 0x01 };
 	static unsigned char bytes[TLS_IDENTITY_SIZE];
@@ -142,7 +143,8 @@ static int offer_key(SSL *tls, const EVP_MD *digest, const unsigned char **ret_i
 	*ret_identity = bytes;
 	*ret_len = sizeof(bytes);
 	*ret = SSL_SESSION_new();
-	return SSL_SESSION_set1_master_key(*ret, key, sizeof(key)) && SSL_SESSION_set_cipher(*ret, SSL_CIPHER_find(tls, aes_128_gcm_sha256)) &&
+	return SSL_SESSION_set1_master_key(*ret, key, sizeof(key)) &&
+	       SSL_SESSION_set_cipher(*ret, SSL_CIPHER_find(tls, aes_128_gcm_sha256)) &&
 	       SSL_SESSION_set_protocol_version(*ret, TLS1_3_VERSION);
 }
 
@@ -206,8 +208,10 @@ Test(link_encryption, hosts_that_both_have_a_key_never_link_without_it)
 			drop_next_connection();
 		begin_node(&node_a, EPOLL);
 		TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
-		cr_expect(count_told(&node_a, LINK_UP) == 1 && last_told(&node_a, LINK_UP)->encrypted, "after %u", dropped);
-		cr_expect(count_told(&node_b, LINK_UP) == 1 && last_told(&node_b, LINK_UP)->encrypted, "after %u", dropped);
+		cr_expect(count_told(&node_a, LINK_UP) == 1 && last_told(&node_a, LINK_UP)->encrypted, "after %u",
+			  dropped);
+		cr_expect(count_told(&node_b, LINK_UP) == 1 && last_told(&node_b, LINK_UP)->encrypted, "after %u",
+			  dropped);
 		end_nodes();
 	}
 }

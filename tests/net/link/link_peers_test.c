@@ -53,7 +53,8 @@ Test(link_peers, a_guest_is_dialled_only_while_it_is_admitted)
 	links_drop(node_b.links, 1, "for the test");
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_DOWN));
 	node_a.skew_ns += 10 * NS_PER_S;
-	cr_expect_eq(links_tick(node_a.links, node_now_ns(&node_a)), NEVER, "no connection is being made, and none is planned");
+	cr_expect_eq(links_tick(node_a.links, node_now_ns(&node_a)), NEVER,
+		     "no connection is being made, and none is planned");
 	end_nodes();
 }
 

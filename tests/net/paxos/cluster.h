@@ -15,7 +15,8 @@
  *   - a rolled-back memory is, byte for byte, that of the last commit;
  *   - at no real time have two hosts a leader lease, each by its own clock;
  *   - while a host leads under its lease, no majority has promised another's higher ballot;
- *   - who answered a heartbeat promises nothing to another host for a lease by its clock, unless that leader hands over.
+ *   - who answered a heartbeat promises nothing to another host for a lease by its clock, unless that leader hands
+ *     over.
  * At the end all faults stop, and a value proposed then must reach everybody; a leader that hands over must be
  * followed by the host of its choice; and while a majority is well, faults of the others may change the leader at
  * most CLUSTER_CHANGES_MAX times, and not at all when it belongs to that majority.
@@ -31,7 +32,8 @@
 struct cluster_counts {
 	uint64_t lost, doubled, late, cuts, deaths_in_step, deaths_after_commit, rollbacks, memories_lost, pauses;
 	uint64_t elections, deposed, proposed, chosen, noops, early, snapshots, fetched, beyond_gap;
-	uint64_t expired, moves, calls, changes; /* leases that ran out; MOVEs said; successors that stood; of leader, watched */
+	/* leases that ran out; MOVEs said; successors that stood; of leader, watched */
+	uint64_t expired, moves, calls, changes;
 };
 
 struct cluster_plan {

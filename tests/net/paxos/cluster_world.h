@@ -7,7 +7,7 @@
  * what is true and checks what hosts believe; cluster_net.c carries messages; cluster_calm.c tries what
  * must work when nothing, or little, is in the way.
  *
- * Who may enter: these files alone.
+ * Used by: these files alone.
  */
 #ifndef PAXSHM_TESTS_NET_PAXOS_CLUSTER_WORLD_H
 #define PAXSHM_TESTS_NET_PAXOS_CLUSTER_WORLD_H
@@ -86,12 +86,30 @@ struct cluster {
 
 extern struct cluster the;
 
-static inline uint64_t below(uint64_t n) { return random_next(&the.random) % n; }
-static inline bool chance(unsigned of_1000) { return !the.calm && below(1000) < of_1000; }
-static inline struct host *host(uint16_t id) { return &the.hosts[id - 1]; }
-static inline uint16_t id_of(const struct host *h) { return (uint16_t)(h - the.hosts + 1); }
-static inline bool runs(const struct host *h) { return h->up && the.now >= h->paused_until; }
-static inline bool leads(const struct host *h) { return h->up && h->core.p.role == PAXOS_LEADING; }
+static inline uint64_t below(uint64_t n)
+{
+	return random_next(&the.random) % n;
+}
+static inline bool chance(unsigned of_1000)
+{
+	return !the.calm && below(1000) < of_1000;
+}
+static inline struct host *host(uint16_t id)
+{
+	return &the.hosts[id - 1];
+}
+static inline uint16_t id_of(const struct host *h)
+{
+	return (uint16_t)(h - the.hosts + 1);
+}
+static inline bool runs(const struct host *h)
+{
+	return h->up && the.now >= h->paused_until;
+}
+static inline bool leads(const struct host *h)
+{
+	return h->up && h->core.p.role == PAXOS_LEADING;
+}
 
 /* ---- cluster.c ---- */
 

@@ -30,7 +30,7 @@ struct core {
 struct paxos_config core_config(uint16_t self, uint32_t n_voters);
 
 void core_start(struct core *c, const struct paxos_config *config, uint64_t now); /* over fresh memory */
-void core_restart(struct core *c, bool was_leader);                               /* a new life over the same memory; rolls back first */
+void core_restart(struct core *c, bool was_leader); /* a new life over the same memory; rolls back first */
 void core_release(struct core *c);
 
 void core_step(struct core *c, const struct paxos_event *event); /* and commits */
@@ -55,35 +55,77 @@ const char *core_text(const struct core *c, uint64_t slot);
 
 #define BALLOT(round, host) ((uint64_t)(round) << 16 | (host))
 #define ENTRY(at, of, text) \
-	&(struct paxos_entry) { .slot = (at), .ballot = (of), .kind = PAXOS_COMMANDS, .len = sizeof(text) - 1, \
-				.bytes = (const unsigned char *)(text) }
+	&(struct paxos_entry) \
+	{ \
+		.slot = (at), .ballot = (of), .kind = PAXOS_COMMANDS, .len = sizeof(text) - 1, \
+		.bytes = (const unsigned char *)(text) \
+	}
 /* What others say. The life of a leader or candidate is the number of its host. */
 #define PREVOTE(b, known) \
-	(struct paxos_message) { .kind = PAXOS_PREVOTE, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_PREVOTE, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
+	}
 #define PREVOTED(b) \
-	(struct paxos_message) { .kind = PAXOS_PREVOTED, .ballot = (b), .flag = true }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_PREVOTED, .ballot = (b), .flag = true \
+	}
 #define PREPARE(b, known) \
-	(struct paxos_message) { .kind = PAXOS_PREPARE, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_PREPARE, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
+	}
 #define PROMISE(b) \
-	(struct paxos_message) { .kind = PAXOS_PROMISE, .ballot = (b) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_PROMISE, .ballot = (b) \
+	}
 #define PROMISE_WITH(b, entry) \
-	(struct paxos_message) { .kind = PAXOS_PROMISE, .ballot = (b), .n_entries = 1, .entries = (entry) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_PROMISE, .ballot = (b), .n_entries = 1, .entries = (entry) \
+	}
 #define ACCEPT(b, at, text) \
-	(struct paxos_message) { .kind = PAXOS_ACCEPT, .ballot = (b), .flag = true, .n_entries = 1, \
-				 .entries = ENTRY(at, b, text) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_ACCEPT, .ballot = (b), .flag = true, .n_entries = 1, .entries = ENTRY(at, b, text) \
+	}
 #define ACCEPTED(b, at) \
-	(struct paxos_message) { .kind = PAXOS_ACCEPTED, .ballot = (b), .slot = (at) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_ACCEPTED, .ballot = (b), .slot = (at) \
+	}
 #define REFUSED(b, higher, known) \
-	(struct paxos_message) { .kind = PAXOS_REFUSED, .ballot = (b), .promised = (higher), .chosen = (known) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_REFUSED, .ballot = (b), .promised = (higher), .chosen = (known) \
+	}
 #define LEARN(of, at, text, known) \
-	(struct paxos_message) { .kind = PAXOS_LEARN, .chosen = (known), .n_entries = 1, .entries = ENTRY(at, of, text) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_LEARN, .chosen = (known), .n_entries = 1, .entries = ENTRY(at, of, text) \
+	}
 #define BEAT(b, known) \
-	(struct paxos_message) { .kind = PAXOS_BEAT, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known), .slot = PAXOS_BEAT_SHORT }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_BEAT, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known), \
+		.slot = PAXOS_BEAT_SHORT \
+	}
 #define BEATEN(b, sent) \
-	(struct paxos_message) { .kind = PAXOS_BEATEN, .ballot = (b), .stamp = (sent) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_BEATEN, .ballot = (b), .stamp = (sent) \
+	}
 #define MOVE(b, known, to) \
-	(struct paxos_message) { .kind = PAXOS_MOVE, .ballot = (b), .chosen = (known), .slot = (to) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_MOVE, .ballot = (b), .chosen = (known), .slot = (to) \
+	}
 #define FETCH(at) \
-	(struct paxos_message) { .kind = PAXOS_FETCH, .slot = (at) }
+	(struct paxos_message) \
+	{ \
+		.kind = PAXOS_FETCH, .slot = (at) \
+	}
 
 #endif

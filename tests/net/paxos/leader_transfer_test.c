@@ -272,7 +272,8 @@ Test(leader_transfer, a_prepare_that_passes_the_move_on_is_as_good_as_the_move)
 {
 	cr_assert(promises_successor(follower_of(3), BALLOT(3, 2)));
 	core_release(&core);
-	cr_assert(promises_successor(follower_of(3), BALLOT(4, 1)), "we had not heard of the ballot that was given away");
+	cr_assert(promises_successor(follower_of(3), BALLOT(4, 1)),
+		  "we had not heard of the ballot that was given away");
 	core_release(&core);
 	cr_assert_not(promises_successor(follower_of(3), BALLOT(2, 2)), "an older one it is not");
 	core_release(&core);

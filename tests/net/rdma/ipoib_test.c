@@ -46,7 +46,9 @@ static void add_address(const char *label, const char *address, const char *mask
 
 static void set_hardware(struct sockaddr_storage *ret, unsigned short type, const uint8_t bytes[20])
 {
-	*(struct sockaddr_ll *)ret = (struct sockaddr_ll){ .sll_family = AF_PACKET, .sll_hatype = type, .sll_halen = type == ARPHRD_ETHER ? 6 : 20 };
+	*(struct sockaddr_ll *)ret = (struct sockaddr_ll){ .sll_family = AF_PACKET,
+							   .sll_hatype = type,
+							   .sll_halen = type == ARPHRD_ETHER ? 6 : 20 };
 	memcpy((char *)ret + offsetof(struct sockaddr_ll, sll_addr), bytes, 20);
 }
 
@@ -55,7 +57,9 @@ static void add_interface(const char *name, unsigned short type, uint8_t port, u
 	struct entry *e = add(name);
 
 	set_hardware(&e->address, type, (const uint8_t[20]){ 0x80, 0, 2, 8, 0xfe, 0x80, [19] = port });
-	set_hardware(&e->other, type, (const uint8_t[20]){ 0, 0xff, 0xff, 0xff, 0xff, 0x12, 0x40, 0x1b, key >> 8, key & 0xff, [16] = 0xff, 0xff, 0xff, 0xff });
+	set_hardware(&e->other, type,
+		     (const uint8_t[20]){ 0, 0xff, 0xff, 0xff, 0xff, 0x12, 0x40, 0x1b, key >> 8,
+					  key & 0xff, [16] = 0xff, 0xff, 0xff, 0xff });
 	e->is.ifa_broadaddr = (struct sockaddr *)&e->other;
 }
 
@@ -95,7 +99,10 @@ Test(ipoib, an_address_has_the_port_and_the_partition_of_its_interface)
 		const char *address;
 		uint8_t port;
 		uint16_t partition;
-	} cases[] = { { "198.51.100.1", 1, 0x7fff }, { "198.51.100.129", 1, 0x12 }, { "203.0.113.1", 2, 0x7fff }, { "2001:db8::1", 2, 0x7fff } };
+	} cases[] = { { "198.51.100.1", 1, 0x7fff },
+		      { "198.51.100.129", 1, 0x12 },
+		      { "203.0.113.1", 2, 0x7fff },
+		      { "2001:db8::1", 2, 0x7fff } };
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		const uint8_t gid[16] = { 0xfe, 0x80, [15] = cases[i].port };

@@ -128,6 +128,8 @@ Test(rdma_negotiate, a_host_that_ends_behind_its_offer_is_not_said_to_have_anoth
 
 #else
 
-Test(rdma_negotiate, needs_the_headers_of_libibverbs) {}
+Test(rdma_negotiate, needs_the_headers_of_libibverbs)
+{
+}
 
 #endif

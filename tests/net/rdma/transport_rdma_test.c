@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* transport_rdma: links change over to RDMA and back, and no frame is lost, doubled or late. The device is a fake one. */
+/* transport_rdma: links change over to RDMA and back, and no frame is lost, doubled or late. The device is a fake
+ * one. */
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -39,7 +40,10 @@ static void change_over(void)
 static uint64_t sent_hashes[2][MANY];
 static unsigned n_sent[2];
 
-static size_t length_of(unsigned i) { return i % 50 == 49 ? 300000 : i % 7 * 700; }
+static size_t length_of(unsigned i)
+{
+	return i % 50 == 49 ? 300000 : i % 7 * 700;
+}
 
 /* A frame each way, if the links are up. */
 static void send_both(void)
@@ -75,7 +79,10 @@ static void send_one_to_a(void)
 	links_flush(node_b.links);
 }
 
-static unsigned frames(const struct node *n) { return count_told(n, LINK_FRAME); }
+static unsigned frames(const struct node *n)
+{
+	return count_told(n, LINK_FRAME);
+}
 
 /* Time in which nothing happens passes faster. */
 static void turn_both(void)
@@ -112,8 +119,8 @@ Test(transport_rdma, a_link_goes_by_rdma_soon_after_it_is_up)
 	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
-/* The agent acts on frames in the turn that follows them, and nothing else would end its sleep: the bell is silent about what came
- * before it was armed. */
+/* The agent acts on frames in the turn that follows them, and nothing else would end its sleep: the bell is silent
+ * about what came before it was armed. */
 Test(transport_rdma, nobody_sleeps_on_a_frame_that_a_tick_has_found)
 {
 	uint64_t now_ns;
@@ -175,7 +182,8 @@ static void cut_after(unsigned n, bool report, bool acks_lost)
 	char when[80];
 	unsigned downs;
 
-	snprintf(when, sizeof(when), "cut after %u messages%s%s", n, report ? ", reported" : "", acks_lost ? ", acknowledgement lost" : "");
+	snprintf(when, sizeof(when), "cut after %u messages%s%s", n, report ? ", reported" : "",
+		 acks_lost ? ", acknowledgement lost" : "");
 	memset(n_sent, 0, sizeof(n_sent));
 	node_a = node_b = (struct node){ 0 };
 	begin_with_rdma();
@@ -188,7 +196,8 @@ static void cut_after(unsigned n, bool report, bool acks_lost)
 		turn_both();
 	}
 	downs = count_told(&node_a, LINK_DOWN) + count_told(&node_b, LINK_DOWN);
-	cr_assert(downs == 0 || n < 6, "%s: %s", when, downs ? last_told(count_told(&node_a, LINK_DOWN) ? &node_a : &node_b, LINK_DOWN)->reason : "");
+	cr_assert(downs == 0 || n < 6, "%s: %s", when,
+		  downs ? last_told(count_told(&node_a, LINK_DOWN) ? &node_a : &node_b, LINK_DOWN)->reason : "");
 	if (!downs) {
 		finish();
 		expect_all(&node_a, 1, when);
@@ -365,6 +374,8 @@ Test(transport_rdma, a_plain_link_goes_by_rdma_where_both_sides_are_told_that_it
 
 #else
 
-Test(transport_rdma, needs_the_headers_of_libibverbs) {}
+Test(transport_rdma, needs_the_headers_of_libibverbs)
+{
+}
 
 #endif

@@ -99,7 +99,8 @@ static const char *why_not(bool infiniband, struct rdma_endpoint card, uint32_t 
 /* In another fabric the same LID is somebody else's. */
 Test(verbs_port, nothing_is_sent_to_a_port_of_another_network)
 {
-	const struct rdma_endpoint near = { .lid = 4, .gid = { 0xfe, 0x80, [15] = 7 } }, far = { .lid = 4, .gid = { 0xfe, 0xc0, [15] = 7 } };
+	const struct rdma_endpoint near = { .lid = 4, .gid = { 0xfe, 0x80, [15] = 7 } },
+				   far = { .lid = 4, .gid = { 0xfe, 0xc0, [15] = 7 } };
 	const struct rdma_endpoint ethernet = { .gid = { [10] = 0xff, 0xff, 127, 0, 0, 7 } };
 
 	cr_expect_null(why_not(true, near, 0x7f000007));
@@ -113,6 +114,8 @@ Test(verbs_port, nothing_is_sent_to_a_port_of_another_network)
 
 #else
 
-Test(verbs_port, needs_the_headers_of_libibverbs) {}
+Test(verbs_port, needs_the_headers_of_libibverbs)
+{
+}
 
 #endif

@@ -106,7 +106,8 @@ static void shake_hands(size_t step)
 }
 
 #define EXPECT_REASON(side, words) \
-	cr_expect(strstr(tls_reason((side)->seal), words), "\"%s\" is not in the reason: %s", words, tls_reason((side)->seal))
+	cr_expect(strstr(tls_reason((side)->seal), words), "\"%s\" is not in the reason: %s", words, \
+		  tls_reason((side)->seal))
 
 /* ---- who has the key ---- */
 
@@ -152,7 +153,11 @@ Test(tls, the_first_key_dials_and_both_are_accepted)
 	static const struct {
 		const char *dials, *answers;
 		bool fits;
-	} cases[] = { { "ab", "ba", true }, { "b", "ab", true }, { "ab", "a", true }, { "ba", "a", false }, { "a", "b", false } };
+	} cases[] = { { "ab", "ba", true },
+		      { "b", "ab", true },
+		      { "ab", "a", true },
+		      { "ba", "a", false },
+		      { "a", "b", false } };
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		begin_with(cases[i].dials, cases[i].answers);
@@ -343,7 +348,9 @@ Test(tls, a_clock_that_is_wrong_by_years_changes_nothing)
 	static const time_t year = 365 * 24 * 3600L;
 	static const struct {
 		time_t begun, dials, answers, later;
-	} cases[] = { { 0, 0, 60, 60 }, { 0, 60, 0, 0 }, { 0, -50, 90, 0 }, { 0, 300, -50, -50 }, { -50, 10, 10, 300 } };
+	} cases[] = {
+		{ 0, 0, 60, 60 }, { 0, 60, 0, 0 }, { 0, -50, 90, 0 }, { 0, 300, -50, -50 }, { -50, 10, 10, 300 }
+	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		clock_wrong_by = cases[i].begun * year;
@@ -399,8 +406,14 @@ static void leave_out(struct stream_buffer *records, size_t at)
 	memmove(records->bytes + at, records->bytes + at + RECORD, records->len - at - RECORD);
 	records->len -= RECORD;
 }
-static void repeat(struct stream_buffer *records, size_t at) { memcpy(records->bytes + at + RECORD, records->bytes + at, RECORD); }
-static void cut(struct stream_buffer *records, size_t at) { records->len = at; }
+static void repeat(struct stream_buffer *records, size_t at)
+{
+	memcpy(records->bytes + at + RECORD, records->bytes + at, RECORD);
+}
+static void cut(struct stream_buffer *records, size_t at)
+{
+	records->len = at;
+}
 
 Test(tls, what_was_changed_left_out_repeated_or_cut_is_not_read)
 {
@@ -455,7 +468,8 @@ Test(tls, the_first_record_of_a_dialling_side_is_known_by_its_header)
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		cr_expect_eq(tls_hello_length((const unsigned char *)cases[i].bytes, cases[i].len), cases[i].length, "case %zu", i);
+		cr_expect_eq(tls_hello_length((const unsigned char *)cases[i].bytes, cases[i].len), cases[i].length,
+			     "case %zu", i);
 }
 
 Test(tls, records_behind_the_handshake_have_the_full_size)

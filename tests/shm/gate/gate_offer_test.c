@@ -18,9 +18,18 @@ static void setup(void)
 
 TestSuite(gate_offer, .init = setup);
 
-static uint64_t word(void) { return space->gates[1].word; }
-static uint64_t read_word(void) { return old_read(&view, 1); }
-static enum gate_state state_of(unsigned record) { return gate_record_state(space->records[record].state); }
+static uint64_t word(void)
+{
+	return space->gates[1].word;
+}
+static uint64_t read_word(void)
+{
+	return old_read(&view, 1);
+}
+static enum gate_state state_of(unsigned record)
+{
+	return gate_record_state(space->records[record].state);
+}
 
 /* Session 1 has had the gate, at count 11, and offers it to 2. */
 static void is_offered(void)

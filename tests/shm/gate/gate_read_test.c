@@ -18,7 +18,9 @@ static void setup(void)
 {
 	space = gate_space_new();
 	view = gate_space_view(space);
-	space->terms[1] = (struct gate_terms){ .delegation = 5, .base = 100, .opened_at = 10, .range = 1000, .serial = 3, .revoked = 2 };
+	space->terms[1] = (struct gate_terms){
+		.delegation = 5, .base = 100, .opened_at = 10, .range = 1000, .serial = 3, .revoked = 2
+	};
 }
 
 TestSuite(gate_read, .init = setup, .timeout = 60);
@@ -153,7 +155,7 @@ Test(gate_read, who_has_left_does_not_stand)
 
 /* Takes the gate or waits for it, and says its own slot beside each acquisition's count. */
 static uint32_t owner_at[4 * ROUNDS + 16]; /* [count - 11] */
-static uint32_t is_watched;                /* the reader has seen an owner and a waiter: else all could be over before it runs */
+static uint32_t is_watched; /* the reader has seen an owner and a waiter: else all could be over before it runs */
 
 static void *player(void *with)
 {
@@ -165,7 +167,8 @@ static void *player(void *with)
 
 		while (next != GATE_MINE) {
 			if (next == GATE_AGAIN || next == GATE_ARRIVE || next == GATE_BUSY)
-				next = next == GATE_ARRIVE || !p.gen ? gate_arrive(&view, &p, slot) : gate_look(&view, &p, false);
+				next = next == GATE_ARRIVE || !p.gen ? gate_arrive(&view, &p, slot)
+								     : gate_look(&view, &p, false);
 			else
 				next = gate_look(&view, &p, false);
 			sched_yield();

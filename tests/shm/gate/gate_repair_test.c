@@ -17,8 +17,14 @@ static void setup(void)
 
 TestSuite(gate_repair, .init = setup);
 
-static uint64_t word(void) { return space->gates[1].word; }
-static enum gate_state state_of(unsigned record) { return gate_record_state(space->records[record].state); }
+static uint64_t word(void)
+{
+	return space->gates[1].word;
+}
+static enum gate_state state_of(unsigned record)
+{
+	return gate_record_state(space->records[record].state);
+}
 
 static uint32_t take(uint32_t slot)
 {

@@ -17,9 +17,18 @@ static void setup(void)
 
 TestSuite(gate, .init = setup);
 
-static uint64_t word(void) { return space->gates[1].word; }
-static enum gate_state state_of(unsigned record) { return gate_record_state(space->records[record].state); }
-static uint32_t gen_of(unsigned record) { return (uint32_t)(space->records[record].state >> 36); }
+static uint64_t word(void)
+{
+	return space->gates[1].word;
+}
+static enum gate_state state_of(unsigned record)
+{
+	return gate_record_state(space->records[record].state);
+}
+static uint32_t gen_of(unsigned record)
+{
+	return (uint32_t)(space->records[record].state >> 36);
+}
 
 /* Session `slot` comes to the taken gate, and sleeps. */
 static struct gate_place comes(uint32_t slot)
@@ -86,7 +95,8 @@ Test(gate, a_free_gate_is_taken_and_freed_by_one_swap_each)
 
 Test(gate, release_is_for_the_owner_and_his_count_only)
 {
-	struct gate_pass other = gate_space_pass(4, 11), older = gate_space_pass(3, 10), nowhere = { .gate = 9, .slot = 3, .count = 11 };
+	struct gate_pass other = gate_space_pass(4, 11), older = gate_space_pass(3, 10),
+			 nowhere = { .gate = 9, .slot = 3, .count = 11 };
 
 	take(3);
 	cr_assert_eq(gate_release(&view, &other, 0), GATE_LOST);
@@ -579,8 +589,8 @@ Test(gate, nothing_is_given_after_the_gate_was_closed_again)
 	cr_assert_eq(space->gates[2].word, gate_word(1, 0, GATE_AGENT, 0));
 }
 
-/* Another thread of the session was chosen by an agent that died before it handed over. Both would be told that the gate
- * is theirs; after gate_close() one is. */
+/* Another thread of the session was chosen by an agent that died before it handed over. Both would be told that the
+ * gate is theirs; after gate_close() one is. */
 Test(gate, who_was_chosen_before_the_closing_has_no_part_in_what_is_given_to_his_session)
 {
 	struct gate_place p = { .gate = 2, .slot = 7, .record = 8 };

@@ -203,7 +203,8 @@ static void child_main(uint32_t slot, uint64_t *shared)
 		if (rc)
 			_exit(1);
 		shared[0]++; /* plain: the gate excludes */
-		if (!gate_free(&space->gates[1], slot, p.count) && !gate_hand(&view, &space->gates[1], slot, p.count) && gate_pass_on(&view, 1, slot, p.count))
+		if (!gate_free(&space->gates[1], slot, p.count) && !gate_hand(&view, &space->gates[1], slot, p.count) &&
+		    gate_pass_on(&view, 1, slot, p.count))
 			_exit(2);
 	}
 	_exit(0);

@@ -96,7 +96,8 @@ Test(lease_check, far_from_the_deadline_seconds_are_enough_and_what_hides_in_one
 	cr_assert_not(lease_is_far(0, 0, MARGIN, 1, 0));
 }
 
-/* In every second before that one nothing is hidden that lease_is_far() would have taken off; in the second itself something may be. */
+/* In every second before that one nothing is hidden that lease_is_far() would have taken off; in the second itself
+ * something may be. */
 Test(lease_check, a_glance_is_enough_until_a_second_that_was_published)
 {
 	struct tables t = { .incarnation = 5, .host_lease_ns = 4 * MARGIN };
@@ -104,7 +105,8 @@ Test(lease_check, a_glance_is_enough_until_a_second_that_was_published)
 	for (uint64_t end_ns = 0; end_ns < 900 * S; end_ns += 77 * S / 10) {
 		lease_publish(&t, end_ns, end_ns, 7 * S);
 		for (uint64_t second = 7; second < 1000; second++)
-			cr_assert_eq(lease_valid_by_second(&t, 5, second), second * S + LEASE_SECOND_NS - 7 * S + MARGIN < end_ns);
+			cr_assert_eq(lease_valid_by_second(&t, 5, second),
+				     second * S + LEASE_SECOND_NS - 7 * S + MARGIN < end_ns);
 	}
 	lease_publish(&t, NEVER, NEVER, 7 * S);
 	cr_assert(lease_valid_by_second(&t, 5, 1ull << 40));

@@ -112,7 +112,9 @@ Test(mailbox, nonsense_in_a_mailbox_makes_it_full_at_worst)
 		m->slots[m->taken % MAILBOX_SLOTS].at = (uint32_t)random_next(&random) >> random_next(&random) % 32;
 		int at = mailbox_find_room(m, MESSAGE_BYTES, 1);
 
-		cr_assert(at == -EAGAIN || (at >= 0 && at % 8 == 0 && (uint32_t)at + sizeof(struct stored_message) <= MAILBOX_BYTES), "at %d", at);
+		cr_assert(at == -EAGAIN || (at >= 0 && at % 8 == 0 &&
+					    (uint32_t)at + sizeof(struct stored_message) <= MAILBOX_BYTES),
+			  "at %d", at);
 	}
 	free(m);
 }

@@ -17,7 +17,8 @@ static uint64_t len, chance = 1;
 static void change(unsigned commands)
 {
 	while (commands--) {
-		struct command c = random_next(&chance) % 4 ? state_random_name(&from, &chance, HOSTS, KEYS) : state_random(&from, &chance, HOSTS, KEYS);
+		struct command c = random_next(&chance) % 4 ? state_random_name(&from, &chance, HOSTS, KEYS)
+							    : state_random(&from, &chance, HOSTS, KEYS);
 
 		state_apply(&from, &c);
 	}
@@ -41,7 +42,8 @@ static void up(void)
 	n = tables_names(from.tables);
 	do
 		change(50);
-	while (!n->addresses_free || n->addresses_used < 8 || n->table.agreed.died_count < 2 || !n->table.agreed.rows_free);
+	while (!n->addresses_free || n->addresses_used < 8 || n->table.agreed.died_count < 2 ||
+	       !n->table.agreed.rows_free);
 	take();
 }
 
@@ -137,7 +139,8 @@ Test(snapshot_names, names_that_stood_there_before_are_gone)
 
 		cr_assert_eq(name_table_read(tables_names(from.tables), key.bytes, key.len, &seen, true), 0);
 	}
-	cr_assert_eq(tables_host(&tables_names(from.tables)->table, 1)->incarnation, tables_host(empty.tables, 1)->incarnation);
+	cr_assert_eq(tables_host(&tables_names(from.tables)->table, 1)->incarnation,
+		     tables_host(empty.tables, 1)->incarnation);
 	state_release(&empty);
 }
 
@@ -251,7 +254,8 @@ Test(snapshot_names, names_count_no_slots_of_their_own)
 	struct writer hash = writer_on(names + p.names.extent.hash_at, HASH_BYTES);
 
 	names[applied_at] ^= 1;
-	put_u64(&hash, snapshot_hash_on(SNAPSHOT_MAGIC, names, &hashed, p.names.extent.hash_at, p.names.extent.hash_at));
+	put_u64(&hash,
+		snapshot_hash_on(SNAPSHOT_MAGIC, names, &hashed, p.names.extent.hash_at, p.names.extent.hash_at));
 	cr_assert_str_eq(snapshot_verify(to.tables, bytes, len), "names that count slots of their own");
 }
 

@@ -615,7 +615,8 @@ static void drain(struct model *model)
 
 		for (unsigned turns = 0; m->holding; turns++) {
 			cr_assert_leq(turns, 2 * HOSTS, "somebody waits for ever");
-			model_end(m, key, 0, hold(m->holder[0].host, key).base, 1, false, release_how(m->holder[0].host, key, 1, false));
+			model_end(m, key, 0, hold(m->holder[0].host, key).base, 1, false,
+				  release_how(m->holder[0].host, key, 1, false));
 		}
 		cr_assert_eq(m->waiting, 0);
 		compare(m, key);

@@ -59,7 +59,11 @@ static struct command report(uint16_t host, struct state_key key, uint8_t state,
 	struct lock_value v = state_name_value(&s, key);
 
 	c.report.address = (const unsigned char *)address;
-	c.report.row = (struct name_row){ .delegation = v.delegation, .token = v.base, .pid = 77, .state = state, .address_len = (uint16_t)strlen(address) };
+	c.report.row = (struct name_row){ .delegation = v.delegation,
+					  .token = v.base,
+					  .pid = 77,
+					  .state = state,
+					  .address_len = (uint16_t)strlen(address) };
 	return c;
 }
 
@@ -201,7 +205,9 @@ Test(name_table, a_free_name_is_granted_and_published_at_once)
 Test(name_table, a_name_is_granted_without_room_for_the_address)
 {
 	n->n_addresses = 1;
-	cr_assert_eq(acquire_and_publish(1, A, "0123456789012345678901234567890123456789012345678901234567890123456789"), LOCK_GRANTED);
+	cr_assert_eq(
+		acquire_and_publish(1, A, "0123456789012345678901234567890123456789012345678901234567890123456789"),
+		LOCK_GRANTED);
 	cr_assert_eq(seen(A).value.host, 1);
 	cr_assert_eq(seen(A).row.pid, 0);
 }
@@ -350,7 +356,8 @@ Test(name_table, who_waits_is_read_again_when_a_successor_has_come)
 	if (setjmp(grave) == 0)
 		apply_command(s.tables, &s.undo, &c, s.slot + 1, &effects);
 	s.undo.probe = NULL;
-	cr_assert_eq(table_read_queue(&n->table, A.bytes, A.len, waiters, 2), -EAGAIN, "the writer died in the midst of it");
+	cr_assert_eq(table_read_queue(&n->table, A.bytes, A.len, waiters, 2), -EAGAIN,
+		     "the writer died in the midst of it");
 	cr_assert(table_recover(s.tables, &s.undo));
 	cr_assert_eq(table_read_queue(&n->table, A.bytes, A.len, waiters, 2), 1);
 	cr_assert_eq(waiters[0].host, 2);
@@ -366,11 +373,13 @@ struct model { /* what is published of a name, without rows, cells and seqs */
 	uint64_t highest; /* token ever published */
 };
 
-static void model_report(struct model *m, const struct command *c, const struct lock_value *v, enum lock_outcome outcome)
+static void model_report(struct model *m, const struct command *c, const struct lock_value *v,
+			 enum lock_outcome outcome)
 {
 	const struct name_row *r = &c->report.row;
 	uint64_t last = m->row.delegation == v->delegation ? m->row.token : 0;
-	bool may = v->delegation && v->host == c->host && r->delegation == v->delegation && r->token >= MAX(v->base, last);
+	bool may =
+		v->delegation && v->host == c->host && r->delegation == v->delegation && r->token >= MAX(v->base, last);
 	bool stopping = m->row.delegation == v->delegation && m->row.state >= NAME_STOPPING;
 
 	cr_assert_eq(outcome == LOCK_IGNORED, !may);
@@ -394,7 +403,9 @@ static void model_stop(struct model *m, const struct command *c, const struct lo
 	if (!may)
 		return;
 	if (m->row.delegation != v->delegation) {
-		m->row = (struct name_row){ .delegation = v->delegation, .reason = m->row.reason, .failures = m->row.failures };
+		m->row = (struct name_row){ .delegation = v->delegation,
+					    .reason = m->row.reason,
+					    .failures = m->row.failures };
 		m->address[0] = '\0';
 	}
 	if (m->row.state != NAME_STOPPING)
@@ -433,7 +444,8 @@ Test(name_table, readers_see_what_holders_said_last_whatever_happens)
 		struct lock_value v;
 		struct effects e;
 
-		while (which < KEYS - 1 && (state_key(which).len != c.key_len || memcmp(state_key(which).bytes, c.key, c.key_len) != 0))
+		while (which < KEYS - 1 &&
+		       (state_key(which).len != c.key_len || memcmp(state_key(which).bytes, c.key, c.key_len) != 0))
 			which++;
 		v = state_name_value(&s, state_key(which));
 		e = state_apply(&s, &c);

@@ -43,9 +43,12 @@ static void acquire(const char *key, uint32_t len, uint16_t host)
 static void publish(const char *key, uint32_t len, uint32_t pid, enum name_state state)
 {
 	struct lock_value v = table_value(&stage.n->table, table_find(&stage.n->table, key, len));
-	const struct name_row report = {
-		.delegation = v.delegation, .token = v.base + pid, .start = pid * 3ull, .pid = pid, .mailbox = pid + 2, .state = (uint8_t)state
-	};
+	const struct name_row report = { .delegation = v.delegation,
+					 .token = v.base + pid,
+					 .start = pid * 3ull,
+					 .pid = pid,
+					 .mailbox = pid + 2,
+					 .state = (uint8_t)state };
 	uint32_t row;
 
 	name_table_publish(stage.n, NULL, v.host, key, len, &report, "", &row);
@@ -56,7 +59,8 @@ static void release(const char *key, uint32_t len)
 	struct lock_value v = table_value(&stage.n->table, table_find(&stage.n->table, key, len));
 	uint32_t row;
 
-	name_table_release(stage.n, NULL, v.host, key, len, &(const struct lock_release){ .delegation = v.delegation }, &row);
+	name_table_release(stage.n, NULL, v.host, key, len, &(const struct lock_release){ .delegation = v.delegation },
+			   &row);
 }
 
 static void look(void)
@@ -119,11 +123,12 @@ static void act(unsigned long n)
 
 static bool is_whole(void)
 {
-	return stage.is.start == stage.is.pid * 3ull && stage.is.mailbox == stage.is.pid + 2 && stage.is.host == (stage.is.pid == MOVED ? 2 : 1) &&
-	       stage.is.incarnation == stage.is.host;
+	return stage.is.start == stage.is.pid * 3ull && stage.is.mailbox == stage.is.pid + 2 &&
+	       stage.is.host == (stage.is.pid == MOVED ? 2 : 1) && stage.is.incarnation == stage.is.host;
 }
 
-/* Whoever is told had this name, at one instant. A load and its use are several instructions, so not each needs a look. */
+/* Whoever is told had this name, at one instant. A load and its use are several instructions, so not each needs a
+ * look. */
 static void play(void (*meanwhile)(void))
 {
 	unsigned long n = 1, found = 0;
@@ -138,7 +143,8 @@ static void play(void (*meanwhile)(void))
 		look(); /* once, for the dynamic linker */
 		stage.at = at;
 		n = step_through(look, act);
-		cr_assert(!stage.found || (is_whole() && stage.is.pid != 99), "behind instruction %lu of %lu: pid %u", at, n, stage.is.pid);
+		cr_assert(!stage.found || (is_whole() && stage.is.pid != 99), "behind instruction %lu of %lu: pid %u",
+			  at, n, stage.is.pid);
 		found += stage.found;
 	}
 	cr_expect_gt(n, 50, "the steps were really taken");
@@ -157,7 +163,10 @@ Test(table_process, two_holders_are_never_mixed)
 	play(name_goes_to_another_host);
 }
 
-static void another_process_is_published(void) { publish(KEY, 30, NAME_READY); }
+static void another_process_is_published(void)
+{
+	publish(KEY, 30, NAME_READY);
+}
 
 Test(table_process, nor_are_two_processes_of_one_holder)
 {

@@ -30,8 +30,14 @@ static inline void served_welcome(struct served *f, int socket)
 {
 	struct paxshm_session *s = &f->host->session;
 	struct greeting greeting;
-	struct welcome out = { .magic = GREETING_MAGIC, .version = LAYOUT_VERSION, .slot = 1, .host = 1, .cluster = "plain", .host_name = "host1" };
-	int fds[4] = { segment_open_readonly(&s->tables_segment), s->arena_segment.fd, s->rings_segment.fd, open("/dev/null", O_RDONLY | O_CLOEXEC) };
+	struct welcome out = { .magic = GREETING_MAGIC,
+			       .version = LAYOUT_VERSION,
+			       .slot = 1,
+			       .host = 1,
+			       .cluster = "plain",
+			       .host_name = "host1" };
+	int fds[4] = { segment_open_readonly(&s->tables_segment), s->arena_segment.fd, s->rings_segment.fd,
+		       open("/dev/null", O_RDONLY | O_CLOEXEC) };
 
 	memset(s->rings, 0, sizeof(*s->rings));
 	rings_format(s->rings, 1, PLAIN_INCARNATION);
@@ -47,7 +53,8 @@ static inline void served_answer(struct served *f, uint32_t *head)
 	struct ring_request request;
 
 	while (ring_peek(r, *head, &request) == 1) {
-		struct ring_completion completion = request.op == REQUEST_HOLDER ? f->holder : (struct ring_completion){ 0 };
+		struct ring_completion completion =
+			request.op == REQUEST_HOLDER ? f->holder : (struct ring_completion){ 0 };
 
 		completion.call = request.call;
 		ring_put(r, *head, &completion);
@@ -58,7 +65,8 @@ static inline void served_answer(struct served *f, uint32_t *head)
 	}
 }
 
-/* Held by the thread but where it waits: a child forked meanwhile could inherit locks, of an allocator for one, that nobody opens. */
+/* Held by the thread but where it waits: a child forked meanwhile could inherit locks, of an allocator for one, that
+ * nobody opens. */
 static pthread_mutex_t served_works = PTHREAD_MUTEX_INITIALIZER;
 
 static inline int served_accept(const struct served *f)

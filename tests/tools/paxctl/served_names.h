@@ -17,8 +17,10 @@ static inline void name_ask(struct served *f, const char *key, uint16_t host)
 	cr_assert(row);
 }
 
-/* Publishes what `report` says of the name that `host` has; delegation and token follow from that. Answers the token. */
-static inline uint64_t name_say(struct served *f, const char *key, uint16_t host, struct name_row report, const char *address)
+/* Publishes what `report` says of the name that `host` has; delegation and token follow from that. Answers the
+ * token. */
+static inline uint64_t name_say(struct served *f, const char *key, uint16_t host, struct name_row report,
+				const char *address)
 {
 	struct names *n = tables_names(f->host->tables);
 	uint32_t row = table_find(&n->table, key, (uint32_t)strlen(key));
@@ -27,7 +29,8 @@ static inline uint64_t name_say(struct served *f, const char *key, uint16_t host
 	report.delegation = value.delegation;
 	report.token = value.base;
 	report.address_len = (uint16_t)strlen(address);
-	cr_assert_eq(name_table_publish(n, NULL, host, key, (uint32_t)strlen(key), &report, address, &row), LOCK_PUBLISHED);
+	cr_assert_eq(name_table_publish(n, NULL, host, key, (uint32_t)strlen(key), &report, address, &row),
+		     LOCK_PUBLISHED);
 	return report.token;
 }
 

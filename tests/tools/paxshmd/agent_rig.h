@@ -38,11 +38,12 @@ struct host {
 	bool up, relinks;
 	bool closed[SLOTS + 1], banned[SLOTS + 1];
 	unsigned wakes, fatals, lines, heard; /* lines: logged; heard: of them, with `listen_for` in it */
-	unsigned refused, looks, stops;       /* peers; programs told to look into shared memory, and at a name that is to be stopped */
+	/* peers; programs told to look into shared memory, and at a name that is to be stopped */
+	unsigned refused, looks, stops;
 	unsigned message_wakes;
-	unsigned tidy_turns;        /* after which it had long work left */
+	unsigned tidy_turns;          /* after which it had long work left */
 	struct agent_era_file record; /* on its disk */
-	bool writes;                /* it has been given something to write: `written` */
+	bool writes;                  /* it has been given something to write: `written` */
 	struct agent_event written;
 	struct voter_list written_voters;
 };
@@ -52,22 +53,24 @@ static unsigned n_hosts;
 static struct frame *queue[65536];
 static unsigned queue_first, queue_end;
 static uint64_t now_ns = NS_PER_S;
-static uint32_t n_claims __attribute__((unused)) = 64, n_bite __attribute__((unused)); /* of a copy of the tables; 0: as usual */
+/* of a copy of the tables; 0: as usual */
+static uint32_t n_claims __attribute__((unused)) = 64, n_bite __attribute__((unused));
 static const char *listen_for __attribute__((unused));
 static unsigned n_voters __attribute__((unused));       /* the hosts behind them only learn; 0: all vote */
 static uint64_t clock_gap_ns __attribute__((unused));   /* of the calendar: no lease depends on it */
 static unsigned founders __attribute__((unused)) = ~0u; /* bits by host */
 static uint64_t host_lease_ns __attribute__((unused)) = NS_PER_S;
-static bool voters_change __attribute__((unused));                     /* who gets what is sent to voters: those who vote now */
-static bool keeps_records __attribute__((unused));                     /* voters have a disk … */
-static int disk_error __attribute__((unused));                         /* … which works; else why not */
-static uint32_t n_range __attribute__((unused));                       /* tokens of a delegation; 0: as usual */
-static uint64_t keep_ns __attribute__((unused));                       /* 0: a lock that nobody uses is given back at once */
+static bool voters_change __attribute__((unused)); /* who gets what is sent to voters: those who vote now */
+static bool keeps_records __attribute__((unused)); /* voters have a disk … */
+static int disk_error __attribute__((unused));     /* … which works; else why not */
+static uint32_t n_range __attribute__((unused));   /* tokens of a delegation; 0: as usual */
+static uint64_t keep_ns __attribute__((unused));   /* 0: a lock that nobody uses is given back at once */
 static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* NULL: nothing is */
 
 static inline bool is_voter(uint16_t host)
 {
-	return voters_change ? hosts[host].up && agent_paxos(hosts[host].agent)->config.votes : host <= hosts[1].config.n_voters;
+	return voters_change ? hosts[host].up && agent_paxos(hosts[host].agent)->config.votes
+			     : host <= hosts[1].config.n_voters;
 }
 
 static inline bool belongs_to(uint16_t host, uint16_t to)
@@ -110,7 +113,9 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 		case ACTION_RELINK: h->relinks = true; break;
 		case ACTION_WRITE_ERA_FILE:
 			h->writes = true;
-			h->written = (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = x->era, .history = x->history };
+			h->written = (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN,
+							   .era = x->era,
+							   .history = x->history };
 			h->written_voters = *x->voters;
 			break;
 		case ACTION_LOG:
@@ -141,7 +146,10 @@ static inline void start_agent(struct host *h)
 	h->up = true;
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		if (agent_has_session(h->agent, slot))
-			step(h, (struct agent_event){ .kind = AGENT_SESSION_MAP, .slot = slot, .rings = h->rings[slot], .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT) });
+			step(h, (struct agent_event){ .kind = AGENT_SESSION_MAP,
+						      .slot = slot,
+						      .rings = h->rings[slot],
+						      .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT) });
 }
 
 static inline void link_all(struct host *h)
@@ -221,7 +229,9 @@ static inline void deliver_all(void)
 		struct frame *f = queue[queue_first++];
 
 		if (hosts[f->to].up && hosts[f->from].up && !(is_lost && is_lost(f)))
-			step(&hosts[f->to], (struct agent_event){ .kind = AGENT_FRAME, .from = f->from, .bytes = f->bytes, .len = f->len });
+			step(&hosts[f->to],
+			     (struct agent_event){
+				     .kind = AGENT_FRAME, .from = f->from, .bytes = f->bytes, .len = f->len });
 		free(f);
 	}
 	queue_first = queue_end = 0;
@@ -232,7 +242,10 @@ static inline void write_record(struct host *h)
 	h->writes = false;
 	h->written.error = disk_error;
 	if (!disk_error)
-		h->record = (struct agent_era_file){ .exists = true, .era = h->written.era, .history = h->written.history, .voters = h->written_voters };
+		h->record = (struct agent_era_file){ .exists = true,
+						     .era = h->written.era,
+						     .history = h->written.history,
+						     .voters = h->written_voters };
 	step(h, h->written);
 }
 
@@ -284,7 +297,11 @@ static inline uint32_t open_session(struct host *h, uint32_t pid)
 	free(h->rings[slot]); /* of an ended session */
 	h->rings[slot] = calloc(1, MESSAGE_SEGMENT);
 	h->closed[slot] = false;
-	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN, .slot = slot, .rings = h->rings[slot], .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT), .identity = { .pid = pid, .start = pid * 10ull } });
+	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN,
+				      .slot = slot,
+				      .rings = h->rings[slot],
+				      .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT),
+				      .identity = { .pid = pid, .start = pid * 10ull } });
 	return slot;
 }
 

@@ -200,8 +200,7 @@ static inline int greet(struct client *c)
 	if (!wait_readable(c->socket) ||
 	    sys_recv_fds(c->socket, &c->welcome, sizeof(c->welcome), c->fds, 4, &n, 0) != sizeof(c->welcome))
 		return -EIO;
-	return c->welcome.result ? c->welcome.result : n == 4 ? 0
-							      : -EBADMSG;
+	return c->welcome.result ? c->welcome.result : n == 4 ? 0 : -EBADMSG;
 }
 
 static inline bool is_hung_up(int fd)

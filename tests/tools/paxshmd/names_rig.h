@@ -27,7 +27,8 @@ static inline bool got(uint16_t host, uint32_t slot, struct ring_completion *ret
 
 static inline void leave(uint16_t host, uint32_t slot, const struct ring_completion *c)
 {
-	request(&hosts[host], slot, (struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = c->claim });
+	request(&hosts[host], slot,
+		(struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = c->claim });
 	settle();
 }
 
@@ -45,7 +46,8 @@ static inline uint32_t holder_seen(uint16_t host)
 }
 
 /* Sends a request with a report. */
-static inline void request_with(uint16_t host, uint32_t slot, struct ring_request r, struct name_report report, const char *address)
+static inline void request_with(uint16_t host, uint32_t slot, struct ring_request r, struct name_report report,
+				const char *address)
 {
 	size_t len = strlen(address);
 
@@ -58,7 +60,8 @@ static inline void request_with(uint16_t host, uint32_t slot, struct ring_reques
 }
 
 /* Reports with an address, and answers what came of it. */
-static inline struct ring_completion say_address(uint16_t host, uint32_t slot, struct name_report report, const char *address)
+static inline struct ring_completion say_address(uint16_t host, uint32_t slot, struct name_report report,
+						 const char *address)
 {
 	struct ring_completion c = { .result = 1 };
 

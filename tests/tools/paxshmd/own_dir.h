@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_dir: a folder for each test of a suite, gone when the test has ended. For .init and .fini; one suite a program. */
+/* own_dir: a folder for each test of a suite, gone when the test has ended. For .init and .fini; one suite a
+ * program. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_OWN_DIR_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_OWN_DIR_H
 

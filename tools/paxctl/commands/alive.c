@@ -11,7 +11,8 @@ int command_alive(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_key,
 		.args_doc = "NAME",
-		.doc = "Exits 0 if a program runs under NAME, 1 if none does. Starts nothing, and prints nothing without --json.",
+		.doc = "Exits 0 if a program runs under NAME, 1 if none does. Starts nothing, and prints nothing "
+		       "without --json.",
 		.children = common_json_children,
 	};
 	char text[ESCAPED_MAX];
@@ -26,6 +27,5 @@ int command_alive(int argc, char **argv, struct common *common)
 		return fail_for_name(escape_key(common->key, len, text), rc);
 	if (common->json)
 		failed = name_answer(common->key, "alive", rc);
-	return failed ? failed : rc ? 0
-				    : EXIT_CONFLICT;
+	return failed ? failed : rc ? 0 : EXIT_CONFLICT;
 }

@@ -27,7 +27,8 @@
 #define TELL_FD 3
 #define ONLY_FD 4 /* the file of output_path(), locked as long as there is a minder of this user here */
 
-const char *background_output(const struct background *b, paxshm_session *s, const char *key, char path[OUTPUT_PATH_MAX])
+const char *background_output(const struct background *b, paxshm_session *s, const char *key,
+			      char path[OUTPUT_PATH_MAX])
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 
@@ -65,10 +66,17 @@ static void tidy_up(const char *own)
 		unlink(own);
 }
 
-static _Noreturn void background_main(const struct background *b, const struct files *files, const char *own, const char *key, uint64_t deadline_ns)
+static _Noreturn void background_main(const struct background *b, const struct files *files, const char *own,
+				      const char *key, uint64_t deadline_ns)
 {
 	struct common common = *b->common;
-	struct lock_options options = { .common = &common, .is_name = true, .restart = b->restart, .key = key, .argv = b->argv, .how = PAXSHM_INIT(options.how), .grace_ms = b->grace_ms };
+	struct lock_options options = { .common = &common,
+					.is_name = true,
+					.restart = b->restart,
+					.key = key,
+					.argv = b->argv,
+					.how = PAXSHM_INIT(options.how),
+					.grace_ms = b->grace_ms };
 	struct run_starter starter = { .tell = TELL_FD, .own_output = !b->output };
 
 	setsid();
@@ -115,7 +123,8 @@ static int hear(int fd, uint64_t deadline_ns)
 	for (;;) {
 		uint64_t now_ns = paxshm_deadline_ms(0);
 		uint64_t left_ms = deadline_ns > now_ns ? (deadline_ns - now_ns) / 1000000 + 1 : 0;
-		int n = poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, !deadline_ns || left_ms > INT_MAX ? -1 : (int)left_ms);
+		int n = poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1,
+			     !deadline_ns || left_ms > INT_MAX ? -1 : (int)left_ms);
 
 		if (n > 0)
 			return read(fd, &word, sizeof(word)) == sizeof(word) ? word : 0;
@@ -159,7 +168,8 @@ int background_start(const struct background *b, paxshm_session *s, const char *
 	without.output = NULL;
 	background_output(&without, s, key, own);
 	f.only = open_own(own);
-	f.out = b->output ? opened(open(b->output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666), b->output) : open_own(own);
+	f.out = b->output ? opened(open(b->output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666), b->output)
+			  : open_own(own);
 	int rc = flock(f.only, LOCK_EX | LOCK_NB) < 0 ? -EBUSY : start(b, &f, own, key, deadline_ns);
 	close(f.in);
 	close(f.out);

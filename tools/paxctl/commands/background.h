@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * background: a program under a name (run.h), started from here in the background: in a session of its own, with nothing
- * of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
+ * background: a program under a name (run.h), started from here in the background: in a session of its own, with
+ * nothing of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
  * (process_tree.h). The caller's control group keeps it, so it ends with the Slurm step or the unit.
  *
- * Who may enter: ensure.c.
+ * Used by: ensure.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
 #define PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
@@ -22,11 +22,12 @@ struct background {
 	char *last_argument;
 };
 
-/* Waits until it is executed. 0: it was; -EBUSY: somebody else has the name, or is about to start the program; -ETIMEDOUT:
- * the start goes on; or another error, and above 0 the reason why it ended at once. */
+/* Waits until it is executed. 0: it was; -EBUSY: somebody else has the name, or is about to start the program;
+ * -ETIMEDOUT: the start goes on; or another error, and above 0 the reason why it ended at once. */
 int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns);
 
 /* The file with its output. Fills `path` if it needs to. */
-const char *background_output(const struct background *b, paxshm_session *s, const char *key, char path[OUTPUT_PATH_MAX]);
+const char *background_output(const struct background *b, paxshm_session *s, const char *key,
+			      char path[OUTPUT_PATH_MAX]);
 
 #endif

@@ -41,14 +41,16 @@ static int call(paxshm_session *s, const struct call_options *options, struct pa
 int command_call(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds for the reply; fractions are allowed (default: as long as it takes)", 0 },
+		{ "wait", 'w', "SEC", 0,
+		  "wait at most SEC seconds for the reply; fractions are allowed (default: as long as it takes)", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "ADDRESS TEXT [-- CMD...]",
-		.doc = "Sends TEXT to the program behind ADDRESS, as paxctl send does, and prints its reply. With CMD, a name that does not run is "
+		.doc = "Sends TEXT to the program behind ADDRESS, as paxctl send does, and prints its reply. With CMD, "
+		       "a name that does not run is "
 		       "started first, as by paxctl ensure. Exits 70 if the program may "
 		       "have got the message and did not answer, or if its reply is too long or incomplete.",
 		.children = common_json_children,

@@ -54,7 +54,8 @@ int command_children(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
-		.doc = "Lists the programs that run under names on one host, and those that are about to be started again there.",
+		.doc = "Lists the programs that run under names on one host, and those that are about to be started "
+		       "again there.",
 		.children = common_json_children,
 	};
 	struct children_options options = { .common = *common };

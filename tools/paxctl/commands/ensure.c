@@ -2,8 +2,9 @@
 /*
  * paxctl ensure NAME -- CMD: the program under NAME, which is started in the background if there is none.
  *
- * paxshm_ensure() calls it, too, with --tell: then it closes what it inherited, goes on in a process of its own, and writes
- * one int32_t to that descriptor: 0: it runs; below 0: -errno; above: the reason why it ended at once (paxshm.h).
+ * paxshm_ensure() calls it, too, with --tell: then it closes what it inherited, goes on in a process of its own, and
+ * writes one int32_t to that descriptor: 0: it runs; below 0: -errno; above: the reason why it ended at once
+ * (paxshm.h).
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -25,12 +26,7 @@
 #define NAP_US 10000u
 #define TELL_FD 3
 
-enum { OPTION_RESTART = 256,
-       OPTION_OUTPUT,
-       OPTION_GRACE,
-       OPTION_TELL,
-       OPTION_CWD,
-       OPTION_HEX };
+enum { OPTION_RESTART = 256, OPTION_OUTPUT, OPTION_GRACE, OPTION_TELL, OPTION_CWD, OPTION_HEX };
 
 struct ensure {
 	struct common common;
@@ -58,7 +54,8 @@ static void set_name(struct ensure *e, const struct argp_state *state, const cha
 		argp_error(state, "\"%s\" is not a key in hexadecimal", arg);
 	for (size_t i = 0; i < len / 2; i++) {
 		if (sscanf(arg + 2 * i, "%2x", &byte) != 1 || !byte)
-			argp_error(state, "a name that is in a program's environment cannot have this byte: %.2s", arg + 2 * i);
+			argp_error(state, "a name that is in a program's environment cannot have this byte: %.2s",
+				   arg + 2 * i);
 		e->key[i] = (char)byte;
 	}
 }
@@ -91,10 +88,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (!*e->key || !program->argv || !program->argv[0])
-			argp_error(state, *e->key ? "no command given (paxctl ensure NAME -- CMD...)" : "no name given");
+			argp_error(state,
+				   *e->key ? "no command given (paxctl ensure NAME -- CMD...)" : "no name given");
 		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -124,7 +121,8 @@ static int await_quorum(const struct ensure *e, struct paxshm_status *here)
 }
 
 /* Waits for a moment, or until a program runs (and is ready), or a later start than `old` has failed. */
-static int await_news(const struct ensure *e, uint32_t flags, const struct paxshm_name_info *old, struct paxshm_name_info *ret)
+static int await_news(const struct ensure *e, uint32_t flags, const struct paxshm_name_info *old,
+		      struct paxshm_name_info *ret)
 {
 	struct paxshm_find how = PAXSHM_INIT(how);
 	uint64_t slice_ns = paxshm_deadline_ms(SLICE_MS);
@@ -139,7 +137,8 @@ static int await_news(const struct ensure *e, uint32_t flags, const struct paxsh
 /* Where a start fails, all who wait for it are answered, and who comes later waits for the next one. */
 static bool is_new_failure(const struct paxshm_name_info *name, const struct paxshm_name_info *old)
 {
-	return has_failed(name) && !(has_failed(old) && name->who.token == old->who.token && name->failures == old->failures);
+	return has_failed(name) &&
+	       !(has_failed(old) && name->who.token == old->who.token && name->failures == old->failures);
 }
 
 /* After a start. As ensure(). When the published process has ended, its guard soon names another one, reports a
@@ -173,7 +172,8 @@ static int ensure(struct ensure *e, struct paxshm_name_info *name)
 
 		if (known && is_new_failure(name, &old))
 			return name->reason;
-		if (known && name->who.pid && name->state != PAXSHM_NAME_STOPPING && (stands_by || name->who.host_id == here.host_id))
+		if (known && name->who.pid && name->state != PAXSHM_NAME_STOPPING &&
+		    (stands_by || name->who.host_id == here.host_id))
 			return 0;
 		if (known && name->state == PAXSHM_NAME_STOPPING)
 			usleep(NAP_US);
@@ -198,8 +198,7 @@ static int await_address(struct ensure *e, struct paxshm_name_info *name)
 			return -ENODATA;
 		rc = await_news(e, PAXSHM_FIND_READY, &none, name);
 		if (rc == 0)
-			rc = name_look(e->s, e->key, name) == -ESRCH ? -ECHILD : has_failed(name) ? name->reason
-												  : 0;
+			rc = name_look(e->s, e->key, name) == -ESRCH ? -ECHILD : has_failed(name) ? name->reason : 0;
 	}
 	return rc;
 }
@@ -235,18 +234,20 @@ static int say_failed(const struct ensure *e, int rc)
 	char reason[REASON_TEXT], path[OUTPUT_PATH_MAX];
 
 	if (is_about_program(rc)) {
-		fprintf(stderr, "paxctl: %s: %s: %s%s%s\n", e->text, program, reason_text(rc, reason), rc > 0 ? "; its output: " : "",
+		fprintf(stderr, "paxctl: %s: %s: %s%s%s\n", e->text, program, reason_text(rc, reason),
+			rc > 0 ? "; its output: " : "",
 			rc > 0 ? background_output(&e->program, e->s, e->key, path) : "");
-		return rc > 0 ? EXIT_CONFLICT : rc == -ENOENT ? EXIT_NOT_FOUND
-							      : EXIT_NOT_RUN;
+		return rc > 0 ? EXIT_CONFLICT : rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
 	}
 	if (rc == -ETIMEDOUT && name_look(e->s, e->key, &name) == 0 && name.who.pid) {
-		fprintf(stderr, "paxctl: %s: timed out: pid %u on %s has not published an address yet\n", e->text, name.who.pid, name.who.host);
+		fprintf(stderr, "paxctl: %s: timed out: pid %u on %s has not published an address yet\n", e->text,
+			name.who.pid, name.who.host);
 		return EXIT_CONFLICT;
 	}
 	if (rc != -ECHILD && rc != -ENODATA)
 		return fail_for_name(e->text, rc);
-	fprintf(stderr, "paxctl: %s: %s\n", e->text, rc == -ECHILD ? "the program has ended already" : "the program is ready, and has published no address");
+	fprintf(stderr, "paxctl: %s: %s\n", e->text,
+		rc == -ECHILD ? "the program has ended already" : "the program is ready, and has published no address");
 	return EXIT_CONFLICT;
 }
 
@@ -286,10 +287,13 @@ static int tell_caller(struct ensure *e)
 int command_ensure(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds; fractions are allowed (default: as long as it takes)", 0 },
+		{ "wait", 'w', "SEC", 0,
+		  "wait at most SEC seconds; fractions are allowed (default: as long as it takes)", 0 },
 		{ "address", 'a', NULL, 0, "print its address only, once it has published one", 0 },
-		{ "output", OPTION_OUTPUT, "FILE", 0, "append its output to FILE (default: a file in /tmp, which paxctl why NAME tells)", 0 },
-		{ "restart", OPTION_RESTART, NULL, 0, "start it again whenever it ends; on this host, too, when the one that runs it fails", 0 },
+		{ "output", OPTION_OUTPUT, "FILE", 0,
+		  "append its output to FILE (default: a file in /tmp, which paxctl why NAME tells)", 0 },
+		{ "restart", OPTION_RESTART, NULL, 0,
+		  "start it again whenever it ends; on this host, too, when the one that runs it fails", 0 },
 		{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when it must end (default 2)", 0 },
 		{ "tell", OPTION_TELL, "FD", OPTION_HIDDEN, NULL, 0 },
 		{ "cwd", OPTION_CWD, "FOLDER", OPTION_HIDDEN, NULL, 0 },
@@ -300,13 +304,16 @@ int command_ensure(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME -- CMD [ARGUMENT...]",
-		.doc = "Prints which program runs under NAME. If there is none in the whole cluster, CMD is started here, in the background (see paxctl run)."
+		.doc = "Prints which program runs under NAME. If there is none in the whole cluster, CMD is started "
+		       "here, in the background (see paxctl run)."
 		       "\v"
-		       "Exit status: 0: it runs; 1: it ended at once, or the wait timed out; 64 usage; 69 no agent; 71 another error; 75 no quorum; 126 CMD cannot be "
+		       "Exit status: 0: it runs; 1: it ended at once, or the wait timed out; 64 usage; 69 no agent; 71 "
+		       "another error; 75 no quorum; 126 CMD cannot be "
 		       "run; 127 CMD not found.",
 		.children = common_json_children,
 	};
-	struct ensure e = { .common = *common, .program = { .common = &e.common, .grace_ms = 2000, .last_argument = argv[argc - 1] } };
+	struct ensure e = { .common = *common,
+			    .program = { .common = &e.common, .grace_ms = 2000, .last_argument = argv[argc - 1] } };
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 
 	command_parse(&argp, argc, argv, &e);

@@ -42,8 +42,7 @@ int command_holder(int argc, char **argv, struct common *common)
 	escape_key(common->key, strlen(common->key), text);
 	paxshm_session *s = open_session(common, PAXSHM_LOOK);
 	int rc = paxshm_holder(s, common->key, strlen(common->key), common->more ? PAXSHM_LINEARIZABLE : 0, &who);
-	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc)
-							   : 0;
+	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc) : 0;
 	bool is_name = name_look(s, common->key, &name) == 0 && name.who.pid;
 	paxshm_close(s);
 	if (rc < 0 && rc != -ESRCH)
@@ -53,7 +52,8 @@ int command_holder(int argc, char **argv, struct common *common)
 		return failed ? failed : status;
 	}
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s: nobody owns it%s\n", text, is_name ? "; a program runs under this name: paxctl lookup" : "");
+		fprintf(stderr, "paxctl: %s: nobody owns it%s\n", text,
+			is_name ? "; a program runs under this name: paxctl lookup" : "");
 		return status;
 	}
 	printf("%-16s %8s %8s  %s\n", "HOST", "PID", "SESSION", "TOKEN");

@@ -23,9 +23,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct leader_options *options = state->input;
 
 	switch (key) {
-	case ARGP_KEY_INIT:
-		state->child_inputs[0] = options->common;
-		return 0;
+	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case ARGP_KEY_ARG:
 		if (!options->move && strcmp(arg, "move") == 0)
 			options->move = true;
@@ -38,8 +36,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (options->move && !options->host)
 			argp_error(state, "move needs the name of a host");
 		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -74,7 +71,9 @@ static int say_refusal(const char *name, int rc)
 	case -EPERM: why = "only root and the user that runs paxshmd may choose the leader"; break;
 	case -EAGAIN: why = "the present leader has only just taken office: try again"; break;
 	case -EHOSTUNREACH: why = "it has no connection to the leader: run paxctl status there"; break;
-	case -ETIMEDOUT: why = "it did not become the leader within 5 s: event=leader.stays in the leader's log says why"; break;
+	case -ETIMEDOUT:
+		why = "it did not become the leader within 5 s: event=leader.stays in the leader's log says why";
+		break;
 	}
 	if (!why)
 		return fail(name, rc);
@@ -116,7 +115,8 @@ int command_leader(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse,
 		.args_doc = "[move HOST]",
-		.doc = "Prints the name of the leading host. With \"move\", makes the voter HOST the leader and returns when it leads.",
+		.doc = "Prints the name of the leading host. With \"move\", makes the voter HOST the leader and "
+		       "returns when it leads.",
 		.children = common_children,
 	};
 	struct leader_options options = { .common = common };

@@ -33,7 +33,8 @@ static int acquire_for_command(struct locked_command *held, struct child *child,
 		}
 		if (foreground_begin(f)) {
 			if (held->options->verbose)
-				fprintf(stderr, "paxctl: %s: got the lock after %.3f s\n", held->key, (double)(guard_now_ms() - begin_ms) / 1000);
+				fprintf(stderr, "paxctl: %s: got the lock after %.3f s\n", held->key,
+					(double)(guard_now_ms() - begin_ms) / 1000);
 			return 0;
 		}
 		child_drop(child);
@@ -55,7 +56,8 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	if (!locked_command_begin(held)) /* lost before the command has run */
 		return 0;
 	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms)
-		fprintf(stderr, "paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key, (double)guard->grace_ms / 1000);
+		fprintf(stderr, "paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
+			(double)guard->grace_ms / 1000);
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	return guard_wait(guard, child, f);
 }
@@ -63,7 +65,8 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 #define AS_THE_COMMAND (-1)
 
 /* Returns an exit status, or AS_THE_COMMAND with *ret_status. */
-static int run_locked(struct locked_command *held, struct child *child, struct foreground *f, char *last_argument, int *ret_status)
+static int run_locked(struct locked_command *held, struct child *child, struct foreground *f, char *last_argument,
+		      int *ret_status)
 {
 	int failed = 0;
 
@@ -83,7 +86,10 @@ static int run_locked(struct locked_command *held, struct child *child, struct f
 		return EXIT_LOST;
 	}
 	if (held->guard.told) {
-		fprintf(stderr, "paxctl: %s: the command was terminated because this host was cut off from the cluster and about to lose the lock\n", held->key);
+		fprintf(stderr,
+			"paxctl: %s: the command was terminated because this host was cut off from the cluster and "
+			"about to lose the lock\n",
+			held->key);
 		return EXIT_LOST;
 	}
 	return AS_THE_COMMAND;

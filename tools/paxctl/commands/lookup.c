@@ -32,11 +32,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (options->how.deadline_ns > paxshm_deadline_ms(0)) /* not so with -w 0 */
 			options->how.flags &= ~PAXSHM_FIND_NOWAIT;
 		return 0;
-	case OPTION_NEWER:
-		options->how.newer = parse_token(state, arg);
-		return 0;
-	default:
-		return parse_key(key, arg, state);
+	case OPTION_NEWER: options->how.newer = parse_token(state, arg); return 0;
+	default: return parse_key(key, arg, state);
 	}
 }
 
@@ -48,13 +45,13 @@ static int print_found(const struct lookup_options *options, const struct paxshm
 	if (options->common.json)
 		failed = name_print_json(options->common.key, name);
 	else if (lacking)
-		fprintf(stderr, "paxctl: %s: pid %u on %s has published no address\n", text, name->who.pid, name->who.host);
+		fprintf(stderr, "paxctl: %s: pid %u on %s has published no address\n", text, name->who.pid,
+			name->who.host);
 	else if (options->address_only)
 		printf("%s\n", name->address);
 	else
 		name_print_program(name);
-	return failed ? failed : lacking ? EXIT_CONFLICT
-					 : 0;
+	return failed ? failed : lacking ? EXIT_CONFLICT : 0;
 }
 
 static void say_fails(const char *text, const struct paxshm_name_info *name)
@@ -68,7 +65,8 @@ static void say_fails(const char *text, const struct paxshm_name_info *name)
 }
 
 /* Who finds nobody is told why, if that is known. `rc`: as paxshm_find() returned it. */
-static int print_absent(paxshm_session *s, const char *key, const char *text, const struct lookup_options *options, int rc)
+static int print_absent(paxshm_session *s, const char *key, const char *text, const struct lookup_options *options,
+			int rc)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	bool known = name_look(s, key, &name) == 0;
@@ -81,9 +79,11 @@ static int print_absent(paxshm_session *s, const char *key, const char *text, co
 	if (known && name.state == PAXSHM_NAME_WAITING)
 		say_fails(text, &name);
 	else if (known && name.who.pid && options->address_only && !options->how.newer)
-		fprintf(stderr, "paxctl: %s: %spid %u on %s has not published an address yet\n", text, begin, name.who.pid, name.who.host);
+		fprintf(stderr, "paxctl: %s: %spid %u on %s has not published an address yet\n", text, begin,
+			name.who.pid, name.who.host);
 	else if (known && name.who.pid)
-		fprintf(stderr, "paxctl: %s: %spid %u on %s is %s, token %" PRIu64 "\n", text, begin, name.who.pid, name.who.host, state_name(name.state), name.who.token);
+		fprintf(stderr, "paxctl: %s: %spid %u on %s is %s, token %" PRIu64 "\n", text, begin, name.who.pid,
+			name.who.host, state_name(name.state), name.who.token);
 	else
 		fprintf(stderr, "paxctl: %s: %sno program runs under this name\n", text, begin);
 	return exit_status(rc);
@@ -93,15 +93,18 @@ int command_lookup(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "address", 'a', NULL, 0, "print its address only, once it has published one", 0 },
-		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds until it is there; fractions are allowed (default: do not wait)", 0 },
-		{ "newer", OPTION_NEWER, "TOKEN", 0, "only a program that was started after the one with this token, which was found dead", 0 },
+		{ "wait", 'w', "SEC", 0,
+		  "wait at most SEC seconds until it is there; fractions are allowed (default: do not wait)", 0 },
+		{ "newer", OPTION_NEWER, "TOKEN", 0,
+		  "only a program that was started after the one with this token, which was found dead", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME",
-		.doc = "Prints which program runs under NAME, and its address. Starts nothing. Exits 1 if there is none.",
+		.doc = "Prints which program runs under NAME, and its address. Starts nothing. Exits 1 if there is "
+		       "none.",
 		.children = common_json_children,
 	};
 	struct lookup_options options = { .common = *common, .how = PAXSHM_INIT(options.how) };

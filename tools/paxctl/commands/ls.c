@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl ls: all locks that are owned, kept, waited for, or remembered because their owner died; and who waits for them.
- * Then all names. */
+/* paxctl ls: all locks that are owned, kept, waited for, or remembered because their owner died; and who waits for
+ * them. Then all names. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,8 +48,9 @@ static void print_person(const char *does, const struct paxshm_waiter *person, u
 	const struct paxshm_who *who = &person->who;
 	char program[PROGRAM_TEXT], ago[AGO_TEXT];
 
-	printf("  %s: %-16s %8s  %-12s  %s%s\n", does, who->host, column(who->pid), who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-",
-	       program_text(who, program), person->mode == PAXSHM_PR ? " (to share)" : "");
+	printf("  %s: %-16s %8s  %-12s  %s%s\n", does, who->host, column(who->pid),
+	       who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-", program_text(who, program),
+	       person->mode == PAXSHM_PR ? " (to share)" : "");
 }
 
 /* Those who share a lock, or wait for it or for a name. `object` NULL: as text. */
@@ -122,15 +123,18 @@ static int show_names(paxshm_session *s, const struct common *common, json_t *na
 int command_ls(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "waiters", 'w', NULL, 0, "also list who waits for each lock: processes of this host, longest wait first, then hosts", 0 },
+		{ "waiters", 'w', NULL, 0,
+		  "also list who waits for each lock: processes of this host, longest wait first, then hosts", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse_no_argument,
-		.doc = "Lists every lock, then every name, that is held or waited for: its host, its process (if it is on this host), how many hosts wait, and the key. "
+		.doc = "Lists every lock, then every name, that is held or waited for: its host, its process (if it is "
+		       "on this host), how many hosts wait, and the key. "
 		       "HOST \"(died)\": the last holder died, and nobody has acquired the lock since. "
-		       "PID \"kept\": the lock is idle on this host. The holders of a shared lock follow below it: processes "
+		       "PID \"kept\": the lock is idle on this host. The holders of a shared lock follow below it: "
+		       "processes "
 		       "of this host, then hosts. Exits 75 if there is no quorum: the list may be out of date.",
 		.children = common_json_children,
 	};
@@ -160,6 +164,7 @@ int command_ls(int argc, char **argv, struct common *common)
 	json_decref(names);
 	if (failed || status.quorum)
 		return failed;
-	fprintf(stderr, "paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks (see paxctl status)\n");
+	fprintf(stderr, "paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks "
+			"(see paxctl status)\n");
 	return EXIT_NO_QUORUM;
 }

@@ -19,17 +19,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct publish_options *options = state->input;
 
 	switch (key) {
-	case ARGP_KEY_INIT:
-		state->child_inputs[0] = options->common;
-		return 0;
+	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case ARGP_KEY_ARG:
 		if (options->address)
-			argp_error(state, "give the address only, in quotes if it has blanks: the name is the one that the program was started under");
+			argp_error(state, "give the address only, in quotes if it has blanks: the name is the one that "
+					  "the program was started under");
 		check_address(state, arg);
 		options->address = arg;
 		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -47,7 +45,8 @@ int command_publish(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse,
 		.args_doc = "[ADDRESS]",
-		.doc = "Said by a program that paxctl run or ensure has started: it is ready, and others reach it at ADDRESS, any text that they understand.",
+		.doc = "Said by a program that paxctl run or ensure has started: it is ready, and others reach it at "
+		       "ADDRESS, any text that they understand.",
 		.children = common_json_children,
 	};
 	struct publish_options options = { .common = common };
@@ -59,12 +58,14 @@ int command_publish(int argc, char **argv, struct common *common)
 	size_t len = key ? strlen(key) : 0;
 
 	if (len < 1 || len > PAXSHM_KEY_MAX || !token) {
-		fprintf(stderr, "paxctl: publish: PAXSHM_NAME and PAXSHM_NAME_TOKEN are not set: only a program that paxctl run or ensure has started "
+		fprintf(stderr, "paxctl: publish: PAXSHM_NAME and PAXSHM_NAME_TOKEN are not set: only a program that "
+				"paxctl run or ensure has started "
 				"publishes its address so. One that runs already: paxctl register NAME ADDRESS\n");
 		return EXIT_USAGE;
 	}
 	if (!read_token(token, &number) || !number) {
-		fprintf(stderr, "paxctl: publish: PAXSHM_NAME_TOKEN is not a token, which is a number: pass the variable on as paxctl run or ensure has set it\n");
+		fprintf(stderr, "paxctl: publish: PAXSHM_NAME_TOKEN is not a token, which is a number: pass the "
+				"variable on as paxctl run or ensure has set it\n");
 		return EXIT_USAGE;
 	}
 	escape_key(key, len, text);

@@ -26,8 +26,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		options->command = state->argv + state->next - 1;
 		state->next = state->argc;
 		return 0;
-	default:
-		return parse_no_argument(key, arg, state);
+	default: return parse_no_argument(key, arg, state);
 	}
 }
 
@@ -55,15 +54,18 @@ static int serve(paxshm_session *s, const struct paxshm_message *message, char *
 int command_recv(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds for a message; fractions are allowed (default: as long as it takes)", 0 },
+		{ "wait", 'w', "SEC", 0,
+		  "wait at most SEC seconds for a message; fractions are allowed (default: as long as it takes)", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "[-- CMD...]",
-		.doc = "Prints the next message for this process. With CMD, runs CMD for each message, one after the other: it reads the "
-		       "message from its standard input, and what it prints is the reply. To be found, run it under a lock or a name: "
+		.doc = "Prints the next message for this process. With CMD, runs CMD for each message, one after the "
+		       "other: it reads the "
+		       "message from its standard input, and what it prints is the reply. To be found, run it under a "
+		       "lock or a name: "
 		       "paxctl lock KEY -- paxctl recv -- CMD. Exits 1 if no message came in time.",
 		.children = common_json_children,
 	};
@@ -74,11 +76,11 @@ int command_recv(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &options);
 	paxshm_session *s = open_session(&options.common, 0);
 	while ((rc = paxshm_recv(s, &message, deadline(&options))) == 0) {
-		status = options.command ? serve(s, &message, options.command) : print_message(&message, options.common.json);
+		status = options.command ? serve(s, &message, options.command)
+					 : print_message(&message, options.common.json);
 		if (status || !options.command)
 			break;
 	}
 	paxshm_close(s);
-	return rc == -ETIMEDOUT ? EXIT_CONFLICT : rc ? fail("recv", rc)
-						     : status;
+	return rc == -ETIMEDOUT ? EXIT_CONFLICT : rc ? fail("recv", rc) : status;
 }

@@ -55,8 +55,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		check_address(state, arg);
 		options->address = arg;
 		return 0;
-	default:
-		return parse_key(key, arg, state);
+	default: return parse_key(key, arg, state);
 	}
 }
 
@@ -67,7 +66,9 @@ static void hint_at_pid(const struct register_options *options)
 	bool is_pid = strspn(name, "0123456789") == strlen(name) && strlen(name) < 10 && kill(atoi(name), 0) == 0;
 
 	if (is_pid && atoi(name))
-		fprintf(stderr, "paxctl: register: process %d gets the name \"%s\"; to give process %s a name: paxctl register --pid %s NAME\n",
+		fprintf(stderr,
+			"paxctl: register: process %d gets the name \"%s\"; to give process %s a name: paxctl register "
+			"--pid %s NAME\n",
 			(int)options->pid, name, name, name);
 }
 
@@ -82,7 +83,8 @@ static int open_process(pid_t pid)
 	if (reason == ENOSYS)
 		fprintf(stderr, "paxctl: register: %s\n", COMPAT_PIDFD_NEEDS);
 	else if (reason == EPERM)
-		fprintf(stderr, "paxctl: register: process %d belongs to another user, who can register it\n", (int)pid);
+		fprintf(stderr, "paxctl: register: process %d belongs to another user, who can register it\n",
+			(int)pid);
 	else
 		fprintf(stderr, "paxctl: register: there is no process %d\n", (int)pid);
 	return -reason;
@@ -97,7 +99,8 @@ static int print_json(const struct register_options *options, uint64_t token)
 	json_object_set_new(answer, "registered", json_boolean(token));
 	json_object_set_new(answer, "pid", json_integer(options->pid));
 	json_object_set_new(answer, "token", token ? json_u64(token) : json_null());
-	json_object_set_new(answer, "address", options->address ? json_text(options->address, strlen(options->address)) : json_null());
+	json_object_set_new(answer, "address",
+			    options->address ? json_text(options->address, strlen(options->address)) : json_null());
 	return json_print(answer);
 }
 
@@ -150,16 +153,22 @@ static int start_watcher(const struct watcher_plan *plan, uint64_t *ret_token)
 int command_register(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "pid", OPTION_PID, "PID", 0, "the program (default: the one that calls paxctl, for instance a shell script)", 0 },
-		{ "kill", OPTION_KILL, NULL, 0, "if this host is cut off, end the program before another one can get the name", 0 },
-		{ "wait", 'w', "SEC", 0, "if the name is taken, wait in line for at most SEC seconds; fractions are allowed (default: do not wait)", 0 },
+		{ "pid", OPTION_PID, "PID", 0,
+		  "the program (default: the one that calls paxctl, for instance a shell script)", 0 },
+		{ "kill", OPTION_KILL, NULL, 0,
+		  "if this host is cut off, end the program before another one can get the name", 0 },
+		{ "wait", 'w', "SEC", 0,
+		  "if the name is taken, wait in line for at most SEC seconds; fractions are allowed (default: do not "
+		  "wait)",
+		  0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME [ADDRESS]",
-		.doc = "Registers a program that runs already under NAME, at ADDRESS, until it ends. Exits 1 if the name is taken.",
+		.doc = "Registers a program that runs already under NAME, at ADDRESS, until it ends. Exits 1 if the "
+		       "name is taken.",
 		.children = common_json_children,
 	};
 	struct register_options options = { .common = *common };
@@ -171,7 +180,8 @@ int command_register(int argc, char **argv, struct common *common)
 		options.pid = getppid();
 		hint_at_pid(&options);
 	}
-	struct watcher_plan plan = { &options.common, options.address, options.pid, open_process(options.pid), options.kill, options.deadline_ns };
+	struct watcher_plan plan = { &options.common,           options.address, options.pid,
+				     open_process(options.pid), options.kill,    options.deadline_ns };
 	int status = plan.pidfd < 0 ? exit_status(plan.pidfd) : start_watcher(&plan, &token);
 
 	if (options.common.json && status <= EXIT_CONFLICT && print_json(&options, token))

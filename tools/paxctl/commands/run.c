@@ -72,7 +72,8 @@ static void report_wait(struct run *r, uint64_t retry_ms)
 	waiting.failures = r->failures;
 	(void)!report(r, &waiting, NULL);
 	if (r->held.options->restart)
-		fprintf(stderr, "paxctl: %s: %s: %s; started again in %.3g s\n", r->held.key, r->held.options->argv[0], reason_text(r->reason, text), (double)retry_ms / 1000);
+		fprintf(stderr, "paxctl: %s: %s: %s; started again in %.3g s\n", r->held.key, r->held.options->argv[0],
+			reason_text(r->reason, text), (double)retry_ms / 1000);
 }
 
 /* ---- the program, once ---- */
@@ -114,7 +115,8 @@ static int32_t reason_of(int status)
 	return WIFSIGNALED(status) ? 256 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed it. */
+/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed
+ * it. */
 static bool is_told_to_end(const struct run *r)
 {
 	bool hung_up = WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGHUP && front_got(&r->foreground, SIGHUP);
@@ -143,7 +145,8 @@ static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
 	int rc = held_report_until(&r->held, &news, until_ms);
 	if (rc == -ENOSYS) {
 		news.state = PAXSHM_NAME_READY;
-		news.address = name_look(r->held.s, r->held.options->key, &info) == 0 && info.address_len ? info.address : NULL;
+		news.address = name_look(r->held.s, r->held.options->key, &info) == 0 && info.address_len ? info.address
+													  : NULL;
 		rc = held_report_until(&r->held, &news, until_ms);
 	}
 	return needs_no_retry(rc);
@@ -161,7 +164,10 @@ static bool report_ending(struct guard *guard, int status, uint64_t until_ms)
 	if (!is_told_to_end(r)) {
 		waiting.reason = reason_of(status);
 		waiting.failures = backoff_count(r->failures, guard_now_ms() - r->begin_ms);
-		waiting.retry_ms = r->held.options->restart ? (uint32_t)MIN(guard->stop_grace_ms + backoff_ms(waiting.failures), UINT32_MAX) : 0;
+		waiting.retry_ms =
+			r->held.options->restart
+				? (uint32_t)MIN(guard->stop_grace_ms + backoff_ms(waiting.failures), UINT32_MAX)
+				: 0;
 	}
 	return needs_no_retry(held_report_until(&r->held, &waiting, until_ms));
 }
@@ -171,7 +177,8 @@ static bool is_given_up(struct run *r)
 	return r->held.lost || r->held.guard.told || r->held.guard.stopping;
 }
 
-/* A program that was ended because its host was cut off has not failed: the next start, wherever, need not wait for that. */
+/* A program that was ended because its host was cut off has not failed: the next start, wherever, need not wait for
+ * that. */
 static void count_failure(struct run *r, uint64_t lived_ms)
 {
 	unsigned failures = backoff_count(r->failures, lived_ms);
@@ -214,7 +221,8 @@ static bool wait_ms(struct run *r, uint64_t ms)
 	int sig = 0;
 
 	for (;;) {
-		struct pollfd fds[] = { { .fd = r->foreground.fd, .events = POLLIN }, { .fd = guard->event_fd, .events = POLLIN } };
+		struct pollfd fds[] = { { .fd = r->foreground.fd, .events = POLLIN },
+					{ .fd = guard->event_fd, .events = POLLIN } };
 		uint64_t now_ms = guard_now_ms();
 
 		guard->must_end(guard); /* takes note of what the descriptor tells */
@@ -241,7 +249,8 @@ static bool goes_on(struct run *r)
 	if (fails || retry_ms)
 		report_wait(r, r->held.options->restart ? retry_ms : 0);
 	tell_starter(r, r->reason);
-	/* Who asks for a program that fails at once is answered from its row for so long, and does not start it again. */
+	/* Who asks for a program that fails at once is answered from its row for so long, and does not start it
+	 * again. */
 	if (!r->held.options->restart && !(fails && r->starter->own_output))
 		return false;
 	return wait_ms(r, retry_ms) && r->held.options->restart;
@@ -263,7 +272,8 @@ static int acquire(struct run *r)
 	for (; rc == 0; rc = locked_command_acquire(&r->held, &r->foreground)) {
 		if (foreground_begin(&r->foreground)) {
 			if (r->held.options->verbose)
-				fprintf(stderr, "paxctl: %s: got the name after %.3f s\n", r->held.key, (double)(guard_now_ms() - begin_ms) / 1000);
+				fprintf(stderr, "paxctl: %s: got the name after %.3f s\n", r->held.key,
+					(double)(guard_now_ms() - begin_ms) / 1000);
 			return 0;
 		}
 		(void)!paxshm_lock_release(r->held.lock);
@@ -312,11 +322,15 @@ static int give_up(struct run *r)
 	}
 	if (!h->lost && !h->guard.told)
 		return r->status;
-	fprintf(stderr, "paxctl: %s: the program was ended because the name was about to be lost: this host was cut off, or paxshmd was started anew\n", h->key);
+	fprintf(stderr,
+		"paxctl: %s: the program was ended because the name was about to be lost: this host was cut off, or "
+		"paxshmd was started anew\n",
+		h->key);
 	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
 }
 
-/* With --restart paxshmd may be started anew meanwhile. Not while somebody waits for the start, who has lost the agent, too. */
+/* With --restart paxshmd may be started anew meanwhile. Not while somebody waits for the start, who has lost the agent,
+ * too. */
 static bool waits_for_agent(const struct run *r, int rc)
 {
 	return rc == -ENOTCONN && r->held.options->restart && !r->tell && !(r->held.options->how.flags & PAXSHM_NOWAIT);
@@ -331,7 +345,8 @@ static int send_refusal(struct run *r, int rc)
 		tell_starter(r, rc);
 		return EXITED(exit_status(rc));
 	}
-	return EXITED(rc == -ENOSYS || rc == -EOPNOTSUPP ? fail_for_name(r->held.key, rc) : locked_command_refused(&r->held, rc));
+	return EXITED(rc == -ENOSYS || rc == -EOPNOTSUPP ? fail_for_name(r->held.key, rc)
+							 : locked_command_refused(&r->held, rc));
 }
 
 /* Who has had the name once waits for it as long as it takes. */
@@ -376,13 +391,14 @@ static int open_first(struct run *r)
 	const struct lock_options *options = r->held.options;
 
 	if (r->tell)
-		return try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, options->how.deadline_ns, &r->held.s);
+		return try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, options->how.deadline_ns,
+				   &r->held.s);
 	locked_command_open(&r->held);
 	return 0;
 }
 
-/* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False: the
- * time of -w is over. */
+/* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False:
+ * the time of -w is over. */
 static bool begin_again(struct run *r)
 {
 	struct lock_options *options = r->held.options;
@@ -395,7 +411,8 @@ static bool begin_again(struct run *r)
 	usleep(AGAIN_US);
 	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
 		if (!told)
-			fprintf(stderr, "paxctl: %s: %s; it waits until there is one again\n", r->held.key, paxshm_open_reason());
+			fprintf(stderr, "paxctl: %s: %s; it waits until there is one again\n", r->held.key,
+				paxshm_open_reason());
 		told = true;
 		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns) {
 			fprintf(stderr, "paxctl: %s: timed out\n", r->held.key);

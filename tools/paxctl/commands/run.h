@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * run: a name, and the program that runs under it, from the wait in line to the end of its process tree. The processes are
- * those of `paxctl lock` (tools/README.md), but the program has a session of its own, and the front ends what a killed guard
- * leaves behind.
+ * run: a name, and the program that runs under it, from the wait in line to the end of its process tree. The processes
+ * are those of `paxctl lock` (tools/README.md), but the program has a session of its own, and the front ends what a
+ * killed guard leaves behind.
  *
  *   in line --> granted --> start --> runs --> ended --> the name is free
  *      ^           ^          ^                  |
  *      |           |          `--- back-off <----+  --restart
  *      `-----------`-- the name was lost <-------'  --restart; also after stop --next
  *
- * Who may enter: the commands run and ensure.
+ * Used by: the commands run and ensure.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_RUN_H
 #define PAXSHM_TOOLS_PAXCTL_COMMANDS_RUN_H
@@ -19,7 +19,7 @@
 
 /* Who started it in the background, and waits to learn what became of that. */
 struct run_starter {
-	int tell;        /* a socket; 0: none. Gets an int32_t: negative errno, -EBUSY: somebody else has the name; or the reason why the
+	int tell; /* a socket; 0: none. Gets an int32_t: negative errno, -EBUSY: somebody else has the name; or the reason why the
 		   * program ended at once. Closed without one when the program is executed */
 	bool own_output; /* standard output is a file that begins anew with this program */
 	struct start_paths paths;

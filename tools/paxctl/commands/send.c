@@ -12,7 +12,8 @@ static int print_json(int rc)
 {
 	json_t *answer = json_object();
 
-	json_object_set_new(answer, "delivered", rc == -EPIPE || rc == -ETIMEDOUT ? json_null() : json_boolean(rc == 0));
+	json_object_set_new(answer, "delivered",
+			    rc == -EPIPE || rc == -ETIMEDOUT ? json_null() : json_boolean(rc == 0));
 	return json_print(answer);
 }
 
@@ -21,7 +22,8 @@ int command_send(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_message,
 		.args_doc = "ADDRESS TEXT",
-		.doc = "Sends TEXT to the program behind ADDRESS: a name, lock:KEY or pid:HOST/PID. TEXT - stands for standard input. "
+		.doc = "Sends TEXT to the program behind ADDRESS: a name, lock:KEY or pid:HOST/PID. TEXT - stands for "
+		       "standard input. "
 		       "Exits 1 if nobody is there or its mailbox is full; then it was surely not delivered.",
 		.children = common_json_children,
 	};

@@ -16,14 +16,12 @@
 
 static const char *role_name(uint32_t role)
 {
-	return role == VOTER || role == VOTELESS ? "voter" : role == 2 ? "observer"
-								       : "unknown";
+	return role == VOTER || role == VOTELESS ? "voter" : role == 2 ? "observer" : "unknown";
 }
 
 static const char *role_text(uint32_t role)
 {
-	return role == VOTELESS ? "voter, without a vote" : role ? role_name(role)
-								 : "not in the file";
+	return role == VOTELESS ? "voter, without a vote" : role ? role_name(role) : "not in the file";
 }
 
 struct votes {
@@ -74,12 +72,14 @@ static json_t *hosts_json(paxshm_session *s)
 	uint32_t cursor = 0;
 
 	while (paxshm_next_host(s, &cursor, &host) > 0)
-		json_array_append_new(hosts, json_pack("{s:o, s:i, s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:o}",
-						       "host", json_text(host.name, strlen(host.name)), "host_id", (int)host.id,
-						       "role", role_name(host.role), "in_file", host.role != 0, "votes", host.role == VOTER, "linked", (int)host.linked,
-						       "sealed", is_sealed(paxshm_link(s, host.id)), "older", is_older(paxshm_link(s, host.id)),
-						       "rdma", goes_by_rdma(paxshm_link(s, host.id)),
-						       "incarnation", json_u64(host.incarnation)));
+		json_array_append_new(hosts, json_pack("{s:o, s:i, s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:o}", "host",
+						       json_text(host.name, strlen(host.name)), "host_id", (int)host.id,
+						       "role", role_name(host.role), "in_file", host.role != 0, "votes",
+						       host.role == VOTER, "linked", (int)host.linked, "sealed",
+						       is_sealed(paxshm_link(s, host.id)), "older",
+						       is_older(paxshm_link(s, host.id)), "rdma",
+						       goes_by_rdma(paxshm_link(s, host.id)), "incarnation",
+						       json_u64(host.incarnation)));
 	return hosts;
 }
 
@@ -99,10 +99,10 @@ static void add_room_for_names(paxshm_session *s, json_t *out)
 static int print_json(paxshm_session *s, const struct paxshm_status *st, bool hash)
 {
 	char text[24];
-	json_t *out = json_pack("{s:o, s:s, s:o, s:i, s:s, s:b}",
-				"cluster", json_text(st->cluster, strlen(st->cluster)),
-				"space", st->space, "host", json_text(st->host, strlen(st->host)),
-				"host_id", (int)st->host_id, "role", role_name(st->role), "quorum", (int)st->quorum);
+	json_t *out =
+		json_pack("{s:o, s:s, s:o, s:i, s:s, s:b}", "cluster", json_text(st->cluster, strlen(st->cluster)),
+			  "space", st->space, "host", json_text(st->host, strlen(st->host)), "host_id",
+			  (int)st->host_id, "role", role_name(st->role), "quorum", (int)st->quorum);
 
 	struct number {
 		const char *name;
@@ -119,26 +119,16 @@ static int print_json(paxshm_session *s, const struct paxshm_status *st, bool ha
 		{ "host_lease_ns", st->host_lease_ns },
 	};
 	const struct number counts[] = {
-		{ "agent_pid", st->agent_pid },
-		{ "agent_starts", st->agent_starts },
-		{ "locks", st->locks },
-		{ "locks_max", st->locks_max },
-		{ "waits", st->waits },
-		{ "waits_max", st->waits_max },
-		{ "cells", st->cells },
-		{ "cells_max", st->cells_max },
-		{ "sessions", st->sessions },
-		{ "requests", st->requests },
-		{ "grants", st->grants },
-		{ "releases", st->releases },
-		{ "handovers", st->handovers },
-		{ "refusals", st->refusals },
-		{ "deaths", st->deaths },
-		{ "revocations", st->revocations },
-		{ "evictions", st->evictions },
-		{ "repairs", st->repairs },
-		{ "nonsense", st->nonsense },
-		{ "refused_by", st->refused_by },
+		{ "agent_pid", st->agent_pid }, { "agent_starts", st->agent_starts },
+		{ "locks", st->locks },         { "locks_max", st->locks_max },
+		{ "waits", st->waits },         { "waits_max", st->waits_max },
+		{ "cells", st->cells },         { "cells_max", st->cells_max },
+		{ "sessions", st->sessions },   { "requests", st->requests },
+		{ "grants", st->grants },       { "releases", st->releases },
+		{ "handovers", st->handovers }, { "refusals", st->refusals },
+		{ "deaths", st->deaths },       { "revocations", st->revocations },
+		{ "evictions", st->evictions }, { "repairs", st->repairs },
+		{ "nonsense", st->nonsense },   { "refused_by", st->refused_by },
 	};
 
 	json_object_set_new(out, "leader", st->leader_id ? json_text(st->leader, strlen(st->leader)) : json_null());
@@ -169,8 +159,10 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 
 	printf("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
 	print_era(s);
-	printf("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role), st->incarnation);
-	printf("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts, st->agent_starts == 1 ? " time" : " times");
+	printf("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role),
+	       st->incarnation);
+	printf("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts,
+	       st->agent_starts == 1 ? " time" : " times");
 	printf("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
 	if (v.votes < v.voters && paxshm_next_voters(s, &next) > 0) /* others are in force, and those count */
 		printf("; of the %u voters in the file %u have a vote", v.voters, v.votes);
@@ -180,22 +172,27 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 	print_older(s);
 	print_next(s);
 	if (st->refused_by)
-		printf("refused   this host grants no locks, because its list of voters differs from that of host %u: see event=voters.refused in the log\n",
+		printf("refused   this host grants no locks, because its list of voters differs from that of host %u: "
+		       "see event=voters.refused in the log\n",
 		       st->refused_by);
 	else if (obstacle)
 		printf("cause     %s\n", obstacle);
 	printf("lease     %s\n", lease_text(st, lease));
-	printf("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen, st->ballot);
+	printf("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen,
+	       st->ballot);
 	if (hash)
 		printf("state     %016" PRIx64 "\n", st->state_hash);
-	printf("room      locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max,
-	       st->waits, st->waits_max, st->cells, st->cells_max);
+	printf("room      locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max, st->waits,
+	       st->waits_max, st->cells, st->cells_max);
 	if (paxshm_name_room(s, &room) == 0)
-		printf("          names %u of %u, pieces of addresses %u of %u\n", room.names, room.names_max, room.addresses, room.addresses_max);
-	printf("sessions  %u; requests %" PRIu64 ", grants %" PRIu64 ", releases %" PRIu64 "\n", st->sessions, st->requests,
-	       st->grants, st->releases);
-	printf("          handovers %" PRIu64 ", refusals %" PRIu64 ", deaths %" PRIu64 "\n", st->handovers, st->refusals, st->deaths);
-	printf("given up  to other hosts %" PRIu64 ", for room %" PRIu64 "; gates: repaired %" PRIu64 ", nonsense %" PRIu64 "\n\n",
+		printf("          names %u of %u, pieces of addresses %u of %u\n", room.names, room.names_max,
+		       room.addresses, room.addresses_max);
+	printf("sessions  %u; requests %" PRIu64 ", grants %" PRIu64 ", releases %" PRIu64 "\n", st->sessions,
+	       st->requests, st->grants, st->releases);
+	printf("          handovers %" PRIu64 ", refusals %" PRIu64 ", deaths %" PRIu64 "\n", st->handovers,
+	       st->refusals, st->deaths);
+	printf("given up  to other hosts %" PRIu64 ", for room %" PRIu64 "; gates: repaired %" PRIu64
+	       ", nonsense %" PRIu64 "\n\n",
 	       st->revocations, st->evictions, st->repairs, st->nonsense);
 
 	printf("%-24s %4s  %-21s  %-6s  %s\n", "HOST", "ID", "ROLE", "LINK", "INCARNATION");
@@ -226,7 +223,8 @@ int command_status(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse_option,
-		.doc = "Prints the state of this host, its agent and its cluster. Exits 0; 75 if there is no quorum, 69 if there is no agent.",
+		.doc = "Prints the state of this host, its agent and its cluster. Exits 0; 75 if there is no quorum, "
+		       "69 if there is no agent.",
 		.children = common_json_children,
 	};
 	struct paxshm_status status = PAXSHM_INIT(status);

@@ -29,14 +29,17 @@ int command_stop(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "next", 'n', NULL, 0, "end only the running program: the next in line takes over", 0 },
-		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds until it is dead; fractions are allowed (default: as long as it takes)", 0 },
+		{ "wait", 'w', "SEC", 0,
+		  "wait at most SEC seconds until it is dead; fractions are allowed (default: as long as it takes)",
+		  0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME",
-		.doc = "Ends the program that runs under NAME, and all that wait to run it, on every host. Returns when it is dead. Exits 1 if none runs.",
+		.doc = "Ends the program that runs under NAME, and all that wait to run it, on every host. Returns "
+		       "when it is dead. Exits 1 if none runs.",
 		.children = common_json_children,
 	};
 	struct stop_options options = { .common = *common };
@@ -53,9 +56,10 @@ int command_stop(int argc, char **argv, struct common *common)
 	if (options.common.json && (rc == 0 || rc == -ESRCH || rc == -ETIMEDOUT))
 		status = name_answer(key, "stopped", rc == 0);
 	if (rc == -ETIMEDOUT) {
-		fprintf(stderr, "paxctl: %s: timed out: it was told to end, and still runs: paxctl why shows what it does\n", text);
+		fprintf(stderr,
+			"paxctl: %s: timed out: it was told to end, and still runs: paxctl why shows what it does\n",
+			text);
 		return EXIT_CONFLICT;
 	}
-	return status ? status : rc ? fail_for_name(text, rc)
-				    : 0;
+	return status ? status : rc ? fail_for_name(text, rc) : 0;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl top: the locks that this host uses most or waits for, what happens to them in a second, live. And its names. */
+/* paxctl top: the locks that this host uses most or waits for, what happens to them in a second, live. And its
+ * names. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <inttypes.h>
@@ -45,9 +46,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	char *end;
 
 	switch (key) {
-	case ARGP_KEY_INIT:
-		state->child_inputs[0] = options->common;
-		return 0;
+	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case 'n':
 		options->samples = strtoul(arg, &end, 10);
 		options->samples_given = true;
@@ -59,8 +58,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (options->delay_s < DELAY_LEAST)
 			argp_error(state, "\"%s\" is too short: at least %g seconds", arg, DELAY_LEAST);
 		return 0;
-	default:
-		return parse_no_argument(key, arg, state);
+	default: return parse_no_argument(key, arg, state);
 	}
 }
 
@@ -80,7 +78,8 @@ static bool is_shown(const struct hottest *h, const struct paxshm_lock_info *loc
 	return false;
 }
 
-/* A lock that hosts fight over is nobody's for a moment now and then, and stands in no table: what was hot is looked for again. */
+/* A lock that hosts fight over is nobody's for a moment now and then, and stands in no table: what was hot is looked
+ * for again. */
 static int look_again(paxshm_session *s, const struct counts *before, struct counts *now, struct sample *sample)
 {
 	const struct timespec pause = { .tv_nsec = 1000000 };
@@ -91,8 +90,8 @@ static int look_again(paxshm_session *s, const struct counts *before, struct cou
 		const struct hot *was = &sample->last.at[i];
 		struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 
-		if (!was->lock.series || (was->rate.known && !was->rate.acquired) || counts_have(now, was->lock.series) ||
-		    is_shown(&sample->hottest, &was->lock))
+		if (!was->lock.series || (was->rate.known && !was->rate.acquired) ||
+		    counts_have(now, was->lock.series) || is_shown(&sample->hottest, &was->lock))
 			continue;
 		while (!lock.series && looks-- > 1) {
 			nanosleep(&pause, NULL);
@@ -110,7 +109,8 @@ static int look_again(paxshm_session *s, const struct counts *before, struct cou
 }
 
 /* A look at every lock: *ret_now for the next sample. */
-static int look(paxshm_session *s, uint32_t host, const struct counts *before, struct counts *ret_now, struct sample *sample)
+static int look(paxshm_session *s, uint32_t host, const struct counts *before, struct counts *ret_now,
+		struct sample *sample)
 {
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 	struct counts now = { .taken_ns = paxshm_deadline_ms(0) };
@@ -171,14 +171,7 @@ static const char *rate_text(const struct rate *rate, double value, char out[16]
 }
 
 /* What stands before the key. */
-enum field { TAKEN,
-	     HANDED,
-	     LOST,
-	     WAIT,
-	     HOSTS,
-	     PID,
-	     PROGRAM,
-	     FIELDS };
+enum field { TAKEN, HANDED, LOST, WAIT, HOSTS, PID, PROGRAM, FIELDS };
 
 static const char *const names[FIELDS] = { "TAKEN/S", "HANDED/S", "LOST/S", "WAIT", "HOSTS", "PID", "PROGRAM" };
 static const int widths[FIELDS] = { 9, 8, 6, 4, 5, 8, -15 }; /* below 0: it begins at the left */
@@ -197,7 +190,8 @@ static struct layout layout_for(int columns)
 		layout.has[f] = true;
 		layout.key -= abs(widths[f]) + 1;
 	}
-	for (size_t i = 0; i < sizeof(least_useful_first) / sizeof(least_useful_first[0]) && layout.key < KEY_LEAST; i++) {
+	for (size_t i = 0; i < sizeof(least_useful_first) / sizeof(least_useful_first[0]) && layout.key < KEY_LEAST;
+	     i++) {
 		layout.has[least_useful_first[i]] = false;
 		layout.key += abs(widths[least_useful_first[i]]) + 1;
 	}
@@ -218,16 +212,18 @@ static void print_row(FILE *out, const struct layout *layout, const struct hot *
 
 	snprintf(waits[0], sizeof(waits[0]), "%u", lock->waiters);
 	snprintf(waits[1], sizeof(waits[1]), "%u", lock->waiting);
-	print_fields(out, layout, (const char *const[FIELDS]){
-					  [TAKEN] = rate_text(&hot->rate, hot->rate.acquired, rates[0]),
-					  [HANDED] = rate_text(&hot->rate, hot->rate.handed, rates[1]),
-					  [LOST] = rate_text(&hot->rate, hot->rate.revoked, rates[2]),
-					  [WAIT] = waits[0],
-					  [HOSTS] = waits[1],
-					  [PID] = lock->flags & PAXSHM_KEPT ? "kept" : column(lock->owner.pid),
-					  [PROGRAM] = program_text(&lock->owner, program),
-				  });
-	fprintf(out, "%s%s\n", lock->flags & PAXSHM_RECALLED ? "<" : " ", escape_key_within(lock->key, lock->key_len, layout->key, key));
+	print_fields(out, layout,
+		     (const char *const[FIELDS]){
+			     [TAKEN] = rate_text(&hot->rate, hot->rate.acquired, rates[0]),
+			     [HANDED] = rate_text(&hot->rate, hot->rate.handed, rates[1]),
+			     [LOST] = rate_text(&hot->rate, hot->rate.revoked, rates[2]),
+			     [WAIT] = waits[0],
+			     [HOSTS] = waits[1],
+			     [PID] = lock->flags & PAXSHM_KEPT ? "kept" : column(lock->owner.pid),
+			     [PROGRAM] = program_text(&lock->owner, program),
+		     });
+	fprintf(out, "%s%s\n", lock->flags & PAXSHM_RECALLED ? "<" : " ",
+		escape_key_within(lock->key, lock->key_len, layout->key, key));
 }
 
 static void print_page(FILE *out, const struct sample *sample, int columns)
@@ -239,8 +235,8 @@ static void print_page(FILE *out, const struct sample *sample, int columns)
 
 	fprintf(out, "%s in %s: %s, leader %s; lease %s\n", st->host, st->cluster, st->quorum ? "quorum" : "NO QUORUM",
 		st->leader_id ? st->leader : "unknown", lease_text(st, lease));
-	fprintf(out, "locks %u of %u, sessions %u; in %.1f s %" PRIu64 " given up to other hosts\n\n", st->locks, st->locks_max, st->sessions,
-		seconds, seconds > 0 ? sample->revocations : 0);
+	fprintf(out, "locks %u of %u, sessions %u; in %.1f s %" PRIu64 " given up to other hosts\n\n", st->locks,
+		st->locks_max, st->sessions, seconds, seconds > 0 ? sample->revocations : 0);
 	print_fields(out, &layout, names);
 	fprintf(out, " KEY\n");
 	for (size_t i = 0; i < sample->hottest.n && i + top_names_lines(&sample->names) < sample->hottest.max; i++)
@@ -277,10 +273,11 @@ static int print_json(const struct sample *sample)
 
 	for (size_t i = 0; i < sample->hottest.n; i++)
 		json_array_append_new(locks, hot_json(&sample->hottest.at[i]));
-	return json_print(json_pack("{s:o, s:b, s:o, s:o, s:o, s:I, s:o, s:o}", "host", json_text(st->host, strlen(st->host)), "quorum", (int)st->quorum,
-				    "interval_ns", json_u64(sample->interval_ns), "now_ns", json_u64(paxshm_deadline_ms(0)),
-				    "lease_until_ns", json_u64(st->lease_until_ns), "revocations", (json_int_t)sample->revocations,
-				    "locks", locks, "names", top_names_json(&sample->names)));
+	return json_print(json_pack(
+		"{s:o, s:b, s:o, s:o, s:o, s:I, s:o, s:o}", "host", json_text(st->host, strlen(st->host)), "quorum",
+		(int)st->quorum, "interval_ns", json_u64(sample->interval_ns), "now_ns",
+		json_u64(paxshm_deadline_ms(0)), "lease_until_ns", json_u64(st->lease_until_ns), "revocations",
+		(json_int_t)sample->revocations, "locks", locks, "names", top_names_json(&sample->names)));
 }
 
 /* `rc`: what the last look came to. */
@@ -340,7 +337,8 @@ static int show(const struct top_options *options, const struct sample *sample, 
 }
 
 /* An exit status; *ret_event: why it ended, when it was not by itself. */
-static int run(paxshm_session *s, const struct top_options *options, struct sample *sample, bool terminal, enum screen_event *ret_event)
+static int run(paxshm_session *s, const struct top_options *options, struct sample *sample, bool terminal,
+	       enum screen_event *ret_event)
 {
 	uint64_t delay_ns = (uint64_t)(options->delay_s * 1e9), at_ns = paxshm_deadline_ms(0);
 	struct counts counts = { 0 };
@@ -390,8 +388,10 @@ int command_top(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
-		.doc = "Shows the locks that this host has, shares or waits for, busiest first: how often per second each was acquired, handed directly to "
-		       "a waiter, and lost to another host; how many threads and hosts wait; and who holds it. Then the names of this host. Press q to quit.",
+		.doc = "Shows the locks that this host has, shares or waits for, busiest first: how often per second "
+		       "each was acquired, handed directly to "
+		       "a waiter, and lost to another host; how many threads and hosts wait; and who holds it. Then "
+		       "the names of this host. Press q to quit.",
 		.children = common_json_children,
 	};
 	struct top_options options = { .common = common, .delay_s = 2 };

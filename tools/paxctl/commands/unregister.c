@@ -57,7 +57,10 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 		return fail_for_name(text, -EPERM);
 	rc = watcher_dismiss(st.history, key, &name.who);
 	if (rc == -ESRCH) {
-		fprintf(stderr, "paxctl: %s: not registered by paxctl register, or its watcher was killed; the name is free when the program ends: paxctl stop\n", text);
+		fprintf(stderr,
+			"paxctl: %s: not registered by paxctl register, or its watcher was killed; the name is free "
+			"when the program ends: paxctl stop\n",
+			text);
 		return EXIT_CONFLICT;
 	}
 	if (rc == 0)
@@ -70,7 +73,8 @@ int command_unregister(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_key,
 		.args_doc = "NAME",
-		.doc = "Takes NAME from the program that paxctl register gave it to, on this host. The program runs on. Exits 1 if there is none.",
+		.doc = "Takes NAME from the program that paxctl register gave it to, on this host. The program runs "
+		       "on. Exits 1 if there is none.",
 		.children = common_json_children,
 	};
 	char text[ESCAPED_MAX];

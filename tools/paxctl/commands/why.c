@@ -113,7 +113,8 @@ static void print_owner(const struct findings *f)
 	print_for(f->owner.since_ns, f->now_ns);
 	printf("\n");
 	if (f->owner.pid)
-		printf("  owner    session %u, token %s, %s\n", f->owner.session, column(f->owner.token), mode_name(f->lock.mode));
+		printf("  owner    session %u, token %s, %s\n", f->owner.session, column(f->owner.token),
+		       mode_name(f->lock.mode));
 	if (f->asked && f->asked != -ESRCH)
 		printf("  owner    %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
 }
@@ -133,7 +134,8 @@ static void print_given(const struct findings *f)
 	else if (!ours)
 		printf("  given    to %s\n", lock->owner.host);
 	else if (lock->flags & PAXSHM_RECALLED && lock->waiting) /* the agent also wants it for programs of this host */
-		printf("  given    to this host; another host waits and gets it %s\n", f->owner.pid ? "as soon as it is released" : "now");
+		printf("  given    to this host; another host waits and gets it %s\n",
+		       f->owner.pid ? "as soon as it is released" : "now");
 	else if (lock->flags & PAXSHM_KEPT)
 		printf("  given    to this host, where it is idle\n");
 	else
@@ -181,7 +183,9 @@ static int print_json(const struct findings *f)
 	json_add_key(out, f->key, strlen(f->key));
 	json_object_set_new(out, "owner", f->owner.host_id ? who_json(&f->owner) : json_null());
 	json_object_set_new(out, "owner_state", f->state ? json_string(state) : json_null());
-	json_object_set_new(out, "given_to", f->lock.owner.host_id ? json_text(f->lock.owner.host, strlen(f->lock.owner.host)) : json_null());
+	json_object_set_new(out, "given_to",
+			    f->lock.owner.host_id ? json_text(f->lock.owner.host, strlen(f->lock.owner.host))
+						  : json_null());
 	json_object_set_new(out, "mode", f->lock.mode ? json_string(mode_name(f->lock.mode)) : json_null());
 	json_object_set_new(out, "holders", json_integer(f->lock.holders));
 	json_object_set_new(out, "shared_by", f->lock.mode == PAXSHM_PR ? people_json(&f->holders) : json_null());
@@ -202,8 +206,10 @@ int command_why(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_key,
 		.args_doc = "KEY",
-		.doc = "Explains who holds the lock KEY and for how long, who waits, which host the cluster gave it to, "
-		       "and what to check next. Of a name: which program runs, or why none does. Exits 1 if nobody has it.",
+		.doc = "Explains who holds the lock KEY and for how long, who waits, which host the cluster gave it "
+		       "to, "
+		       "and what to check next. Of a name: which program runs, or why none does. Exits 1 if nobody has "
+		       "it.",
 		.children = common_json_children,
 	};
 	struct findings f;

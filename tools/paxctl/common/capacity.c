@@ -22,12 +22,16 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
 		if (tables[i].used >= tables[i].max) {
-			snprintf(out, ROOM_TEXT, "the cluster's lock table is full: %u of %u %s; raise \"locks\" on every host, " IN_CONFIGURATION,
+			snprintf(out, ROOM_TEXT,
+				 "the cluster's lock table is full: %u of %u %s; raise \"locks\" on every "
+				 "host, " IN_CONFIGURATION,
 				 tables[i].used, tables[i].max, tables[i].what);
 			return out;
 		}
 	/* How much of its own room this host uses is not shown. Or the table was full, and is not any more. */
-	snprintf(out, ROOM_TEXT, "this host has no room for another lock or waiting program: raise \"claims\" " IN_CONFIGURATION " (the lock table of the cluster has room: %u of %u locks are in use)",
+	snprintf(out, ROOM_TEXT,
+		 "this host has no room for another lock or waiting program: raise \"claims\" " IN_CONFIGURATION
+		 " (the lock table of the cluster has room: %u of %u locks are in use)",
 		 st->locks, st->locks_max);
 	return out;
 }
@@ -46,13 +50,19 @@ int fail_for_room(paxshm_session *s, const char *what, int rc)
 char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])
 {
 	if (room->names >= room->names_max)
-		snprintf(out, ROOM_TEXT, "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); raise \"locks\" on every host, " IN_CONFIGURATION,
+		snprintf(out, ROOM_TEXT,
+			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); raise "
+			 "\"locks\" on every host, " IN_CONFIGURATION,
 			 room->names, room->names_max);
 	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
-		snprintf(out, ROOM_TEXT, "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION,
+		snprintf(out, ROOM_TEXT,
+			 "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish "
+			 "shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION,
 			 room->addresses, room->addresses_max);
 	else
-		snprintf(out, ROOM_TEXT, "this host has no room for another name or waiting program: raise \"claims\" " IN_CONFIGURATION " (the cluster has room: %u of %u names are in use)",
+		snprintf(out, ROOM_TEXT,
+			 "this host has no room for another name or waiting program: raise \"claims\" " IN_CONFIGURATION
+			 " (the cluster has room: %u of %u names are in use)",
 			 room->names, room->names_max);
 	return out;
 }

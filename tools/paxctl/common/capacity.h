@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * capacity: what a person needs to know when there is no room for a lock or a name: which limit, how much of it is in use, and the setting
- * that raises it. The library's error says only that some limit was reached.
+ * capacity: what a person needs to know when there is no room for a lock or a name: which limit, how much of it is in
+ * use, and the setting that raises it. The library's error says only that some limit was reached.
  *
- * Who may enter: the commands that ask for locks and names.
+ * Used by: the commands that ask for locks and names.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_CAPACITY_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_CAPACITY_H

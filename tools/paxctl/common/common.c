@@ -6,14 +6,18 @@
 
 #include "tools/paxctl/common/paxctl.h"
 
-enum { OPTION_SOCKET = 256,
-       OPTION_CLUSTER,
-       OPTION_JSON };
+enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_JSON };
 
 #define COMMON_OPTIONS \
-	{ "socket", OPTION_SOCKET, "PATH", 0, "socket of the agent (default: $PAXSHM_SOCKET, else the paths listed in paxshm(7))", 20 }, \
+	{ "socket", \
+	  OPTION_SOCKET, \
+	  "PATH", \
+	  0, \
+	  "socket of the agent (default: $PAXSHM_SOCKET, else the paths listed in paxshm(7))", \
+	  20 }, \
 	{ \
-		"cluster", OPTION_CLUSTER, "NAME", 0, "accept only an agent of this cluster (default: $PAXSHM_CLUSTER, else any)", 20 \
+		"cluster", OPTION_CLUSTER, "NAME", 0, \
+			"accept only an agent of this cluster (default: $PAXSHM_CLUSTER, else any)", 20 \
 	}
 
 static const struct argp_option common_options[] = {
@@ -39,8 +43,12 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 	}
 }
 
-const struct argp_child common_children[] = { { &(const struct argp){ .options = common_options, .parser = common_option }, 0, NULL, 0 }, { 0 } };
-const struct argp_child common_json_children[] = { { &(const struct argp){ .options = common_json_options, .parser = common_option }, 0, NULL, 0 }, { 0 } };
+const struct argp_child common_children[] = {
+	{ &(const struct argp){ .options = common_options, .parser = common_option }, 0, NULL, 0 }, { 0 }
+};
+const struct argp_child common_json_children[] = {
+	{ &(const struct argp){ .options = common_json_options, .parser = common_option }, 0, NULL, 0 }, { 0 }
+};
 
 void command_parse(const struct argp *argp, int argc, char **argv, void *input)
 {
@@ -55,19 +63,12 @@ error_t parse_no_argument(int key, char *arg, struct argp_state *state)
 
 	(void)arg;
 	switch (key) {
-	case ARGP_KEY_INIT:
-		state->child_inputs[0] = common;
-		return 0;
+	case ARGP_KEY_INIT: state->child_inputs[0] = common; return 0;
 	case 'l':
 	case 'w':
-	case 'H':
-		common->more = true;
-		return 0;
-	case ARGP_KEY_ARG:
-		argp_error(state, "takes no argument");
-		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	case 'H': common->more = true; return 0;
+	case ARGP_KEY_ARG: argp_error(state, "takes no argument"); return 0;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -86,8 +87,7 @@ error_t parse_key(int key, char *arg, struct argp_state *state)
 		if (!common->key)
 			argp_error(state, "no %s given", common->noun);
 		return 0;
-	default:
-		return parse_no_argument(key, arg, state);
+	default: return parse_no_argument(key, arg, state);
 	}
 }
 
@@ -147,25 +147,18 @@ void pass_socket_on(struct common *common)
 int exit_status(int rc)
 {
 	switch (rc) {
-	case 0:
-		return 0;
+	case 0: return 0;
 	case -EBUSY:
 	case -ETIMEDOUT:
-	case -ESRCH:
-		return EXIT_CONFLICT;
-	case -ESTALE:
-		return EXIT_LOST;
-	case PAXSHM_NO_QUORUM:
-		return EXIT_NO_QUORUM;
+	case -ESRCH: return EXIT_CONFLICT;
+	case -ESTALE: return EXIT_LOST;
+	case PAXSHM_NO_QUORUM: return EXIT_NO_QUORUM;
 	case -ECONNREFUSED:
 	case -ENOTCONN:
-	case -EPROTO:
-		return EXIT_NO_AGENT;
+	case -EPROTO: return EXIT_NO_AGENT;
 	case -EINVAL:
-	case -ENAMETOOLONG:
-		return EXIT_USAGE;
-	default:
-		return EXIT_OS;
+	case -ENAMETOOLONG: return EXIT_USAGE;
+	default: return EXIT_OS;
 	}
 }
 
@@ -173,7 +166,8 @@ const char *error_text(int rc)
 {
 	if (rc == PAXSHM_NO_QUORUM)
 		return no_quorum_text();
-	return rc == -ENOTCONN ? "the agent of this host has ended or does not answer (see the log of paxshmd)" : paxshm_strerror(rc);
+	return rc == -ENOTCONN ? "the agent of this host has ended or does not answer (see the log of paxshmd)"
+			       : paxshm_strerror(rc);
 }
 
 int fail(const char *what, int rc)

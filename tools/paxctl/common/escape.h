@@ -2,7 +2,7 @@
 /*
  * escape: keys may hold any bytes; these show them without harming a terminal or a JSON reader.
  *
- * Who may enter: the commands that print keys.
+ * Used by: the commands that print keys.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_ESCAPE_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_ESCAPE_H
@@ -19,7 +19,8 @@ char *escape_key(const void *key, size_t len, char *out);
 /* The same, but "..." stands for the middle of a key that would take more than so many columns of a terminal. */
 char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAPED_MAX]);
 
-/* Text that is UTF-8 as it is, other bytes escaped so that they become it: the locale, which escape_key() goes by, is no matter here. */
+/* Text that is UTF-8 as it is, other bytes escaped so that they become it: the locale, which escape_key() goes by, is
+ * no matter here. */
 json_t *json_text(const void *bytes, size_t len);
 
 /* Two hexadecimal digits for each byte. */
@@ -31,8 +32,8 @@ void json_add_key(json_t *object, const void *key, size_t len);
 /* 64-bit numbers as strings of digits: many readers of JSON lose digits above 2^53. */
 json_t *json_u64(unsigned long long n);
 
-/* One document and a newline on standard output; takes the reference. 0, or EXIT_OS when memory is short, for which NULL stands,
- * too. Whether it could be written main() sees. */
+/* One document and a newline on standard output; takes the reference. 0, or EXIT_OS when memory is short, for which
+ * NULL stands, too. Whether it could be written main() sees. */
 int json_print(json_t *document);
 
 #endif

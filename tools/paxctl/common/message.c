@@ -26,7 +26,8 @@ static void set_address(const struct argp_state *state, struct message_options *
 	int n = snprintf(options->address, sizeof(options->address), "%s%s", whole ? "" : "name:", arg);
 
 	if (!*arg || n >= (int)sizeof(options->address))
-		argp_error(state, "an address is a name, lock:KEY or pid:HOST/PID, with a key of 1 to %d bytes", PAXSHM_KEY_MAX);
+		argp_error(state, "an address is a name, lock:KEY or pid:HOST/PID, with a key of 1 to %d bytes",
+			   PAXSHM_KEY_MAX);
 }
 
 /* One byte more than a message may have: the library refuses it then. */
@@ -45,9 +46,7 @@ error_t parse_message(int key, char *arg, struct argp_state *state)
 	struct message_options *options = state->input;
 
 	switch (key) {
-	case 'w':
-		options->deadline_ns = parse_deadline(state, arg);
-		return 0;
+	case 'w': options->deadline_ns = parse_deadline(state, arg); return 0;
 	case ARGP_KEY_ARG:
 		if (options->text) {
 			argp_error(state, "give one address and one text: quote a text with blanks");
@@ -64,8 +63,7 @@ error_t parse_message(int key, char *arg, struct argp_state *state)
 		if (!options->text)
 			argp_error(state, "give an address and a text");
 		return 0;
-	default:
-		return parse_no_argument(key, arg, state);
+	default: return parse_no_argument(key, arg, state);
 	}
 }
 
@@ -94,18 +92,24 @@ static const char *words_for(const char *address, int rc)
 	switch (rc) {
 	case -ESRCH:
 		if (strncmp(address, "name:", 5) == 0)
-			return "nobody is there: no program runs under this name, or it does not receive (the holder of a lock is lock:KEY)";
+			return "nobody is there: no program runs under this name, or it does not receive (the holder "
+			       "of a lock is lock:KEY)";
 		return *address == 'l' ? "nobody is there: the lock is free, or its holder does not receive"
 				       : "nobody is there: there is no such process, or it does not receive";
 	case -EAGAIN: return "its mailbox is full: try again";
 	case -EMSGSIZE: return "a message has up to 4096 bytes: send the address of a file or socket instead";
 	case -ENETUNREACH: return "its host cannot be reached, or there is no quorum: nothing was delivered";
 	case -EPIPE: return "it ended before it answered, or the way to its host broke: it may have got the message";
-	case -EOVERFLOW: return "it got the message, but its reply has more than 4096 bytes: let it reply with the address of a file or socket";
+	case -EOVERFLOW:
+		return "it got the message, but its reply has more than 4096 bytes: let it reply with the address of a "
+		       "file or socket";
 	case -EREMOTEIO: return "it got the message, but failed before its reply was complete: see its standard error";
 	case -ETIMEDOUT: return "no answer in time: it may have got the message";
-	case -EOPNOTSUPP: return "its host runs a paxshmd without messages: install the version of the other hosts there";
-	case -ENOSYS: return "the agent of this host has no messages: install the paxshmd that belongs to this paxctl, and restart it";
+	case -EOPNOTSUPP:
+		return "its host runs a paxshmd without messages: install the version of the other hosts there";
+	case -ENOSYS:
+		return "the agent of this host has no messages: install the paxshmd that belongs to this paxctl, and "
+		       "restart it";
 	default: return error_text(rc);
 	}
 }
@@ -167,7 +171,8 @@ static int read_reply(const char *command, int status, bool wanted, int out, cha
 	bool known = fstat(out, &st) == 0;
 
 	if (known && st.st_size > PAXSHM_MESSAGE_MAX) {
-		fprintf(stderr, "paxctl: %s: wrote %lld bytes, but a reply has up to %d; the call fails\n", command, (long long)st.st_size, PAXSHM_MESSAGE_MAX);
+		fprintf(stderr, "paxctl: %s: wrote %lld bytes, but a reply has up to %d; the call fails\n", command,
+			(long long)st.st_size, PAXSHM_MESSAGE_MAX);
 		return -EOVERFLOW;
 	}
 	if (known && pread(out, reply, (size_t)st.st_size, 0) == st.st_size)

@@ -2,7 +2,7 @@
 /*
  * message: what the commands that send and receive messages share.
  *
- * Who may enter: send, call and recv.
+ * Used by: send, call and recv.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_MESSAGE_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_MESSAGE_H
@@ -23,9 +23,9 @@ error_t parse_message(int key, char *arg, struct argp_state *state);
 /* The bytes as they are, or as JSON. Only on a terminal is a missing newline added. 0, or an exit status. */
 int print_message(const struct paxshm_message *message, bool json);
 
-/* Runs a command that reads the message and writes the reply, for which `reply` has PAXSHM_MESSAGE_MAX bytes. Returns the
- * length of the reply; -EOVERFLOW: it is longer; -EREMOTEIO: the command was killed or could not be started. Errors are
- * printed. *ret_exit is the command's exit status, or 0 if it has none. */
+/* Runs a command that reads the message and writes the reply, for which `reply` has PAXSHM_MESSAGE_MAX bytes. Returns
+ * the length of the reply; -EOVERFLOW: it is longer; -EREMOTEIO: the command was killed or could not be started. Errors
+ * are printed. *ret_exit is the command's exit status, or 0 if it has none. */
 int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit);
 
 /* As fail(), in the words of messages. */

@@ -3,7 +3,7 @@
  * paxctl: the command line of paxshm. One file a command; here is what they share: the options that
  * every command takes, the way to the agent, and the exit statuses.
  *
- * Who may enter: the files of this folder. They see the public header and nothing behind it.
+ * Used by: the files of this folder. They see the public header and nothing behind it.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
@@ -59,12 +59,13 @@ bool read_token(const char *text, uint64_t *ret); /* false: it is none */
 
 /* Opens a session, with flags as in struct paxshm_options, or says why not and ends the program. */
 paxshm_session *open_session(const struct common *common, uint32_t flags);
-/* The same with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the deadline (0: none).
- * NULL: the deadline passed; the caller says so. */
+/* The same with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the deadline (0:
+ * none). NULL: the deadline passed; the caller says so. */
 paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
-/* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it runs. */
+/* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it
+ * runs. */
 void pass_socket_on(struct common *common);
 
 /* The exit status that stands for an error of the library. */

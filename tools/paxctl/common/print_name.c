@@ -20,7 +20,9 @@ void check_address(const struct argp_state *state, const char *address)
 		argp_error(state, "an address has up to %d bytes; this one has %zu", PAXSHM_ADDRESS_MAX, len);
 	for (const char *c = address; *c; c++)
 		if ((unsigned char)*c < ' ' || *c == '\177')
-			argp_error(state, "the address has a control character (\\x%02x), which scripts would stumble over", (unsigned char)*c);
+			argp_error(state,
+				   "the address has a control character (\\x%02x), which scripts would stumble over",
+				   (unsigned char)*c);
 }
 
 const char *state_name(uint32_t state)
@@ -64,11 +66,13 @@ json_t *name_json(const struct paxshm_name_info *name)
 	json_object_set_new(object, "owner", name->who.host_id ? who_json(&name->who) : json_null());
 	json_object_set_new(object, "uid", name->who.pid ? json_integer(name->uid) : json_null());
 	json_object_set_new(object, "state", name->state ? json_string(state_name(name->state)) : json_null());
-	json_object_set_new(object, "address", name->address_len ? json_text(name->address, name->address_len) : json_null());
+	json_object_set_new(object, "address",
+			    name->address_len ? json_text(name->address, name->address_len) : json_null());
 	json_object_set_new(object, "waiting_hosts", json_integer(name->waiting));
 	json_object_set_new(object, "reason", failed ? json_string(reason_text(name->reason, reason)) : json_null());
 	json_object_set_new(object, "failures", json_integer(name->failures));
-	json_object_set_new(object, "retry_ms", name->state == PAXSHM_NAME_WAITING ? json_integer(name->retry_ms) : json_null());
+	json_object_set_new(object, "retry_ms",
+			    name->state == PAXSHM_NAME_WAITING ? json_integer(name->retry_ms) : json_null());
 	return object;
 }
 
@@ -93,8 +97,8 @@ void name_print(const struct paxshm_name_info *name)
 {
 	char text[ESCAPED_MAX];
 
-	printf("%-16s %8s %5u  %-8s  %s\n", name->who.host_id ? name->who.host : "-", column(name->who.pid), name->waiting,
-	       state_name(name->state), escape_key(name->key, name->key_len, text));
+	printf("%-16s %8s %5u  %-8s  %s\n", name->who.host_id ? name->who.host : "-", column(name->who.pid),
+	       name->waiting, state_name(name->state), escape_key(name->key, name->key_len, text));
 }
 
 void name_print_program(const struct paxshm_name_info *name)
@@ -102,8 +106,8 @@ void name_print_program(const struct paxshm_name_info *name)
 	char address[ADDRESS_TEXT];
 
 	printf("%-16s %8s %-8s  %-14s  %s\n", "HOST", "PID", "STATE", "TOKEN", "ADDRESS");
-	printf("%-16s %8s %-8s  %-14s  %s\n", name->who.host, column(name->who.pid), state_name(name->state), column(name->who.token),
-	       name->address_len ? name_address_text(name, address) : "-");
+	printf("%-16s %8s %-8s  %-14s  %s\n", name->who.host, column(name->who.pid), state_name(name->state),
+	       column(name->who.token), name->address_len ? name_address_text(name, address) : "-");
 }
 
 int name_answer(const char *key, const char *what, bool yes)
@@ -125,8 +129,11 @@ static const char *words_for(int rc)
 	case -EPERM: return "not allowed: the program belongs to another user";
 	case -ESTALE: return "another program has the name by now";
 	case -ESHUTDOWN: return "the name is being stopped (paxctl stop)";
-	case -ENOSPC: return "no room for another name or its address: raise \"locks\" on every host, in paxshmd.conf(5)";
-	case -ENOSYS: return "the agent of this host has no names: install the paxshmd that belongs to this paxctl, and restart it";
+	case -ENOSPC:
+		return "no room for another name or its address: raise \"locks\" on every host, in paxshmd.conf(5)";
+	case -ENOSYS:
+		return "the agent of this host has no names: install the paxshmd that belongs to this paxctl, and "
+		       "restart it";
 	case -EOPNOTSUPP: return "a host of the cluster runs a paxshmd without names: the log of paxshmd says which";
 	default: return error_text(rc);
 	}

@@ -2,7 +2,7 @@
 /*
  * print_name: prints names as the library tells them, and says in words what may go wrong with one.
  *
- * Who may enter: the commands that are about names.
+ * Used by: the commands that are about names.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_NAME_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_NAME_H
@@ -23,7 +23,7 @@ const char *state_name(uint32_t state); /* "starting", "ready", …; "-": no pro
 
 /* Each fills `out` and answers it. */
 char *name_address_text(const struct paxshm_name_info *name, char out[ADDRESS_TEXT]); /* escaped as keys are */
-char *reason_text(int32_t reason, char out[REASON_TEXT]);                             /* "exit status 1", …: why a program does not run */
+char *reason_text(int32_t reason, char out[REASON_TEXT]); /* "exit status 1", …: why a program does not run */
 
 /* "key", "key_hex", "owner", "uid", "state", "address", "waiting_hosts", "reason", "failures", "retry_ms". */
 json_t *name_json(const struct paxshm_name_info *name);

@@ -14,14 +14,13 @@ json_t *who_json(const struct paxshm_who *who)
 {
 	bool process = who->pid != 0;
 
-	return json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o}",
-			 "host", json_text(who->host, strlen(who->host)),
-			 "host_id", (int)who->host_id,
-			 "pid", process ? json_integer(who->pid) : json_null(),
-			 "start_time", process ? json_u64(who->start_time) : json_null(),
-			 "session", process ? json_integer(who->session) : json_null(),
-			 "token", who->token ? json_u64(who->token) : json_null(),
-			 "program", who->program[0] ? json_text(who->program, strnlen(who->program, sizeof(who->program))) : json_null(),
+	return json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o}", "host", json_text(who->host, strlen(who->host)),
+			 "host_id", (int)who->host_id, "pid", process ? json_integer(who->pid) : json_null(),
+			 "start_time", process ? json_u64(who->start_time) : json_null(), "session",
+			 process ? json_integer(who->session) : json_null(), "token",
+			 who->token ? json_u64(who->token) : json_null(), "program",
+			 who->program[0] ? json_text(who->program, strnlen(who->program, sizeof(who->program)))
+					 : json_null(),
 			 "since_ns", who->since_ns ? json_u64(who->since_ns) : json_null());
 }
 
@@ -67,15 +66,18 @@ char *lease_text(const struct paxshm_status *st, char out[LEASE_TEXT])
 	if (st->lease_until_ns == UINT64_MAX)
 		snprintf(out, LEASE_TEXT, "without end: this host is the only voter");
 	else if (st->lease_until_ns > now_ns)
-		snprintf(out, LEASE_TEXT, "%.1f s of %.1f s left", (double)(st->lease_until_ns - now_ns) / 1e9, (double)st->host_lease_ns / 1e9);
+		snprintf(out, LEASE_TEXT, "%.1f s of %.1f s left", (double)(st->lease_until_ns - now_ns) / 1e9,
+			 (double)st->host_lease_ns / 1e9);
 	else
-		snprintf(out, LEASE_TEXT, "%s", st->lease_until_ns ? "ENDED: other hosts may get the locks of this host" : "none yet");
+		snprintf(out, LEASE_TEXT, "%s",
+			 st->lease_until_ns ? "ENDED: other hosts may get the locks of this host" : "none yet");
 	return out;
 }
 
 const char *mode_name(uint32_t mode)
 {
-	static const char *const names[] = { "null", "concurrent read", "concurrent write", "shared", "protected write", "exclusive" };
+	static const char *const names[] = { "null",   "concurrent read", "concurrent write",
+					     "shared", "protected write", "exclusive" };
 
 	return mode < sizeof(names) / sizeof(names[0]) ? names[mode] : "unknown";
 }

@@ -2,7 +2,7 @@
 /*
  * print_process: prints a process as the library names it, since when, and what belongs to it.
  *
- * Who may enter: the commands that print owners and waiters.
+ * Used by: the commands that print owners and waiters.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_PROCESS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_PROCESS_H
@@ -23,8 +23,9 @@ const char *column(unsigned long long n);
 #define LEASE_TEXT 96
 
 /* Each fills `out` and answers it. */
-char *program_text(const struct paxshm_who *who, char out[PROGRAM_TEXT]);   /* escaped as keys are: a program names itself as it likes */
-char *ago_text(uint64_t since_ns, uint64_t now_ns, char out[AGO_TEXT]);     /* "3.2 s", "4 min 10 s", …; "": not known */
+/* escaped as keys are: a program names itself as it likes */
+char *program_text(const struct paxshm_who *who, char out[PROGRAM_TEXT]);
+char *ago_text(uint64_t since_ns, uint64_t now_ns, char out[AGO_TEXT]); /* "3.2 s", "4 min 10 s", …; "": not known */
 char *lease_text(const struct paxshm_status *status, char out[LEASE_TEXT]); /* how much is left of it */
 
 const char *mode_name(uint32_t mode);
@@ -38,9 +39,7 @@ struct people {
 	size_t n;
 };
 
-enum people_who { SHARE_LOCK,
-		  WAIT_FOR_LOCK,
-		  WAIT_FOR_NAME };
+enum people_who { SHARE_LOCK, WAIT_FOR_LOCK, WAIT_FOR_NAME };
 
 /* 0, or -errno as paxshm_waiters(), and then *ret is unchanged. */
 int people_find(paxshm_session *s, const void *key, size_t len, enum people_who who, struct people *ret);

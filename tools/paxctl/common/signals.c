@@ -18,10 +18,8 @@ static bool is_warning(int sig)
 	case SIGVTALRM:
 	case SIGPROF:
 	case SIGIO:
-	case SIGPWR:
-		return true;
-	default:
-		return sig >= SIGRTMIN && sig <= SIGRTMAX;
+	case SIGPWR: return true;
+	default: return sig >= SIGRTMIN && sig <= SIGRTMAX;
 	}
 }
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backoff: when a program that has ended is started again. At once if it was fine; after 1 s if it died young, and after
- * twice as long each further time, up to a minute. The count passes to the next holder of the name, so this holds for
- * all hosts together: at most 30 starts in ten minutes, however long each of them lives.
+ * backoff: when a program that has ended is started again. At once if it was fine; after 1 s if it died young, and
+ * after twice as long each further time, up to a minute. The count passes to the next holder of the name, so this holds
+ * for all hosts together: at most 30 starts in ten minutes, however long each of them lives.
  *
- * Pure. Who may enter: run.c.
+ * Pure. Used by: run.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_BACKOFF_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_BACKOFF_H

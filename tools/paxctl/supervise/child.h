@@ -7,7 +7,7 @@
  *   forked --child_go()--> running
  *      `-- the parent dies, or child_drop(): exits without having run anything
  *
- * Who may enter: paxctl lock and paxctl run.
+ * Used by: paxctl lock and paxctl run.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_CHILD_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_CHILD_H
@@ -32,7 +32,9 @@ struct child {
 struct child_plan {
 	const char *key;
 	char **argv;
-	pid_t group;          /* the process group that it is to be in; 0: a session of its own. A group outside our pid namespace is 0, too */
+	/* the process group that it is to be in; 0: a session of its own. A group outside our pid namespace is 0,
+	 * too */
+	pid_t group;
 	const sigset_t *mask; /* its signal mask */
 	int tell;             /* gets -errno if it cannot be executed, and is closed when it is; 0: none */
 	bool is_name;         /* `key` is that of a name, not of a lock */

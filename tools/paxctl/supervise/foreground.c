@@ -22,9 +22,11 @@
 
 /* Messages of the guard. The front answers BEGIN and FLUSH with 0. Its other messages are signals: for the command or,
  * if negative, those that the terminal has sent to the command itself. */
-enum { BEGIN = 1, /* pass signals on */
-       WAIT,      /* pass none on: there is no command */
-       FLUSH };   /* report the pending signals */
+enum {
+	BEGIN = 1, /* pass signals on */
+	WAIT,      /* pass none on: there is no command */
+	FLUSH
+}; /* report the pending signals */
 
 static bool say(int fd, int word)
 {
@@ -74,7 +76,8 @@ static void pass_signals(const struct foreground *f, int signals, int guard)
 	while (read(signals, &info, sizeof(info)) == sizeof(info)) {
 		/* The terminal signals the whole process group, so the command has its signals already. But when it is
 		 * closed, SIGHUP and SIGCONT go to the session leader alone, which may be this process. */
-		bool from_terminal = info.ssi_code == SI_KERNEL && info.ssi_signo != SIGCONT && info.ssi_signo != SIGHUP;
+		bool from_terminal =
+			info.ssi_code == SI_KERNEL && info.ssi_signo != SIGCONT && info.ssi_signo != SIGHUP;
 		if (!from_terminal || f->apart)
 			say(guard, (int)info.ssi_signo);
 		else if ((info.ssi_signo == SIGINT || info.ssi_signo == SIGQUIT) && !is_ignored((int)info.ssi_signo))
@@ -183,7 +186,8 @@ int foreground_leave(struct foreground *f)
 	sigset_t all;
 	int pair[2];
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0 || (f->apart && pipe2(f->life, O_CLOEXEC) < 0))
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0 ||
+	    (f->apart && pipe2(f->life, O_CLOEXEC) < 0))
 		return -errno;
 	f->fd = pair[1];
 	f->pid = getpid();
@@ -280,7 +284,8 @@ void foreground_rest(struct foreground *f)
  * of its own. */
 int foreground_watch_group(const struct foreground *f, pid_t group)
 {
-	bool done = fcntl(f->life[0], F_SETOWN, -group) == 0 && fcntl(f->life[0], F_SETSIG, SIGKILL) == 0 && fcntl(f->life[0], F_SETFL, O_ASYNC) == 0;
+	bool done = fcntl(f->life[0], F_SETOWN, -group) == 0 && fcntl(f->life[0], F_SETSIG, SIGKILL) == 0 &&
+		    fcntl(f->life[0], F_SETFL, O_ASYNC) == 0;
 
 	return done ? 0 : -errno;
 }

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * foreground: the process that the caller started. It belongs to the terminal's job, receives the signals and ends as the
- * command ended. Its child, the guard, has the session, waits for the lock and is the command's parent. Ctrl-Z does not
- * stop the guard, so the command stays guarded when the front is stopped or killed.
+ * foreground: the process that the caller started. It belongs to the terminal's job, receives the signals and ends as
+ * the command ended. Its child, the guard, has the session, waits for the lock and is the command's parent. Ctrl-Z does
+ * not stop the guard, so the command stays guarded when the front is stopped or killed.
  *
  *   front  --fork-->  guard  --fork-->  command
  *   group A           its own           group A
  *
- * While the guard waits for the lock, signals act on the front as usual, and the guard ends with it. From foreground_begin()
- * on, signals are passed on to the command, and guard and command outlive the front.
+ * While the guard waits for the lock, signals act on the front as usual, and the guard ends with it. From
+ * foreground_begin() on, signals are passed on to the command, and guard and command outlive the front.
  *
  * A command that is `apart` (paxctl run) has a session of its own. Its front gets the terminal's signals for it, and
- * Ctrl-Z stops the front alone. If the guard is killed, the kernel kills the command and its process group, and the front
- * ends what is left of its process tree, before it ends itself.
+ * Ctrl-Z stops the front alone. If the guard is killed, the kernel kills the command and its process group, and the
+ * front ends what is left of its process tree, before it ends itself.
  *
- * Who may enter: paxctl lock and paxctl run.
+ * Used by: paxctl lock and paxctl run.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_FOREGROUND_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_FOREGROUND_H
@@ -48,7 +48,8 @@ bool foreground_begin(struct foreground *f);
 void foreground_await(struct foreground *f);
 /* Undoes foreground_begin(): there is no command, and will be none until the next foreground_begin(). */
 void foreground_rest(struct foreground *f);
-/* Apart: from now on the kernel kills this process group when the guard dies, even if the front is stopped. 0 or -errno. */
+/* Apart: from now on the kernel kills this process group when the guard dies, even if the front is stopped. 0 or
+ * -errno. */
 int foreground_watch_group(const struct foreground *f, pid_t group);
 
 /* The next signal for the command, or 0. Sets fd to -1 if the front is dead. */

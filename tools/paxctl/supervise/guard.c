@@ -81,7 +81,9 @@ static void timer_free(int timer)
 static void hurry(void)
 {
 	struct sched_attr real_time = { .size = sizeof(real_time), .sched_policy = SCHED_RR, .sched_priority = 1 };
-	struct sched_attr short_slice = { .size = sizeof(short_slice), .sched_nice = getpriority(PRIO_PROCESS, 0), .sched_runtime = SLICE_NS };
+	struct sched_attr short_slice = { .size = sizeof(short_slice),
+					  .sched_nice = getpriority(PRIO_PROCESS, 0),
+					  .sched_runtime = SLICE_NS };
 
 	if (syscall(SYS_sched_setattr, 0, &real_time, 0) < 0)
 		(void)!syscall(SYS_sched_setattr, 0, &short_slice, 0);
@@ -90,7 +92,9 @@ static void hurry(void)
 /* The next command must not inherit that. */
 static void calm_down(void)
 {
-	struct sched_attr usual = { .size = sizeof(usual), .sched_policy = SCHED_NORMAL, .sched_nice = getpriority(PRIO_PROCESS, 0) };
+	struct sched_attr usual = { .size = sizeof(usual),
+				    .sched_policy = SCHED_NORMAL,
+				    .sched_nice = getpriority(PRIO_PROCESS, 0) };
 
 	(void)!syscall(SYS_sched_setattr, 0, &usual, 0);
 }
@@ -204,7 +208,9 @@ static void set_timers(const struct watch *w, uint64_t at)
 
 static void sleep_until(const struct watch *w, uint64_t at)
 {
-	struct pollfd fds[] = { { .fd = w->signals, .events = POLLIN }, { .fd = w->f->fd, .events = POLLIN }, { .fd = w->g->event_fd, .events = POLLIN } };
+	struct pollfd fds[] = { { .fd = w->signals, .events = POLLIN },
+				{ .fd = w->f->fd, .events = POLLIN },
+				{ .fd = w->g->event_fd, .events = POLLIN } };
 	uint64_t now = guard_now_ms(), left = at > now ? at - now : 0, most = w->signals < 0 ? KILL_AGAIN_MS : INT_MAX;
 
 	poll(fds, ARRAY_LEN(fds), at == GUARD_NO_END && w->signals >= 0 ? -1 : (int)MIN(left, most));
@@ -236,7 +242,10 @@ static bool gives_up(struct watch *w)
 	if (guard_now_ms() <= w->kill_at + GIVE_UP_MS)
 		return false;
 	if (!w->warned)
-		fprintf(stderr, "paxctl: process %d or a descendant survives SIGKILL: it runs as another user or hangs in the kernel\n", (int)process_tree_first());
+		fprintf(stderr,
+			"paxctl: process %d or a descendant survives SIGKILL: it runs as another user or hangs in the "
+			"kernel\n",
+			(int)process_tree_first());
 	w->warned = true;
 	return !w->f->apart;
 }

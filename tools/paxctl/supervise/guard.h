@@ -10,7 +10,7 @@
  * A batch system may stop the guard with the whole job: a timer continues it when the next look is due. If the guard
  * cannot run at the deadline, another timer kills it, and the kernel kills the command with it.
  *
- * Who may enter: paxctl lock and paxctl run.
+ * Used by: paxctl lock and paxctl run.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_GUARD_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_GUARD_H
@@ -32,15 +32,15 @@ struct guard {
 	uint64_t grace_ms, margin_ms; /* between SIGTERM and the deadline; how long killing may take after it */
 	bool stopping;                /* the command is to end now, in stop_grace_ms */
 
-	/* For a command that is apart, has ended and has left processes; may be NULL. Both return by `until_ms`, and are
-	 * called again soon if they return false.
-	 * continued(): the program goes on, and `pid` stands for it. Called again when that process has ended.
-	 * ending(): the processes are being ended. `status` is the command's, as of waitpid(). */
+	/* For a command that is apart, has ended and has left processes; may be NULL. Both return by `until_ms`, and
+	 * are called again soon if they return false. continued(): the program goes on, and `pid` stands for it. Called
+	 * again when that process has ended. ending(): the processes are being ended. `status` is the command's, as of
+	 * waitpid(). */
 	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
 	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
 	uint64_t stop_grace_ms;
 	bool ends_with_foreground; /* when the front is killed the program is killed too */
-	bool told;            /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
+	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
 };
 
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */

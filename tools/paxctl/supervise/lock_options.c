@@ -10,11 +10,7 @@
 
 #define GRACE_MS 2000u
 
-enum { OPTION_NO_QUORUM = 256,
-       OPTION_GRACE,
-       OPTION_VERBOSE,
-       OPTION_FCNTL,
-       OPTION_RESTART };
+enum { OPTION_NO_QUORUM = 256, OPTION_GRACE, OPTION_VERBOSE, OPTION_FCNTL, OPTION_RESTART };
 
 static int parse_status(const struct argp_state *state, const char *text)
 {
@@ -28,7 +24,9 @@ static int parse_status(const struct argp_state *state, const char *text)
 
 static uint32_t parse_no_quorum(const struct argp_state *state, const char *text)
 {
-	static const char *const names[] = { [PAXSHM_RETRY] = "retry", [PAXSHM_FAIL] = "fail", [PAXSHM_RETURN] = "return" };
+	static const char *const names[] = {
+		[PAXSHM_RETRY] = "retry", [PAXSHM_FAIL] = "fail", [PAXSHM_RETURN] = "return"
+	};
 
 	for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (strcmp(text, names[i]) == 0)
@@ -63,8 +61,11 @@ void hint_at_forgotten(const struct argp_state *state, const char *noun, const c
 	bool is_clear = !argv[0] || strcmp(argv[-1], "--") == 0;
 
 	if (!is_clear && child_check(argv[0]) == -ENOENT && child_check(key) == 0)
-		fprintf(stderr, "%s: \"%s\" is taken as the %s, and there is no program \"%s\". To run %s, put a %s before it: %s %s -- %s %s\n",
-			state->name, key, noun, argv[0], key, noun, state->name, strcmp(noun, "key") == 0 ? "KEY" : "NAME", key, argv[0]);
+		fprintf(stderr,
+			"%s: \"%s\" is taken as the %s, and there is no program \"%s\". To run %s, put a %s before it: "
+			"%s %s -- %s %s\n",
+			state->name, key, noun, argv[0], key, noun, state->name,
+			strcmp(noun, "key") == 0 ? "KEY" : "NAME", key, argv[0]);
 }
 
 static void set_command(struct lock_options *options, const struct argp_state *state)
@@ -75,7 +76,8 @@ static void set_command(struct lock_options *options, const struct argp_state *s
 	if (argv[0] && strcmp(argv[0], "--") == 0)
 		argv++;
 	if (options->argv && argv[0])
-		argp_error(state, "-c takes the whole command as one argument: put it in quotes (unexpected \"%s\")", argv[0]);
+		argp_error(state, "-c takes the whole command as one argument: put it in quotes (unexpected \"%s\")",
+			   argv[0]);
 	if (options->argv)
 		return;
 	options->argv = argv;
@@ -87,12 +89,16 @@ static void check_end(const struct lock_options *options, const struct argp_stat
 	if (options->key && options->argv && options->argv[0])
 		return;
 	if (options->is_name)
-		argp_error(state, options->key ? "no command given (paxctl run NAME -- CMD..., or paxctl run NAME -c 'CMD...')" : "no name given");
+		argp_error(state,
+			   options->key ? "no command given (paxctl run NAME -- CMD..., or paxctl run NAME -c 'CMD...')"
+					: "no name given");
 	else if (!options->key)
 		argp_error(state, "no key given");
 	else if (options->key[strspn(options->key, "0123456789")] == '\0')
-		argp_error(state, "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as long as a command "
-				  "(paxctl lock KEY -c 'COMMANDS')",
+		argp_error(state,
+			   "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as "
+			   "long as a command "
+			   "(paxctl lock KEY -c 'COMMANDS')",
 			   options->key);
 	else
 		argp_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
@@ -110,10 +116,11 @@ static error_t parse_both(int key, char *arg, struct argp_state *state)
 	case 'x': options->how.mode = PAXSHM_EX; return 0;
 	case 'c': set_line(options, state, arg); return 0;
 	case 'F': options->ends_with_us = true; return 0;
-	case 'o': /* no descriptor is the lock: what the command leaves behind never keeps it */
-		return 0;
+	case 'o': /* no descriptor is the lock: what the command leaves behind never keeps it */ return 0;
 	case 'u': argp_error(state, "there is nothing to unlock: a lock is released when its command ends"); return 0;
-	case OPTION_FCNTL: argp_error(state, "--fcntl does not apply, because paxctl locks no file: leave it out"); return 0;
+	case OPTION_FCNTL:
+		argp_error(state, "--fcntl does not apply, because paxctl locks no file: leave it out");
+		return 0;
 	case OPTION_VERBOSE: options->verbose = true; return 0;
 	case 'E': options->conflict = parse_status(state, arg); return 0;
 	case OPTION_GRACE:
@@ -131,10 +138,10 @@ static error_t parse_both(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		check_end(options, state);
 		if (options->how.flags & PAXSHM_NOWAIT && options->how.no_quorum == PAXSHM_RETRY)
-			options->how.no_quorum = PAXSHM_RETURN; /* who does not wait for an owner does not wait for a majority */
+			/* who does not wait for an owner does not wait for a majority */
+			options->how.no_quorum = PAXSHM_RETURN;
 		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
+	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -149,13 +156,15 @@ static const struct argp_option both_options[] = {
 	{ NULL, 'e', NULL, OPTION_HIDDEN, NULL, 0 },
 	{ "conflict-exit-code", 'E', "CODE", 0, "exit status if it is held or the wait timed out (default 1)", 0 },
 	{ "command", 'c', "LINE", 0, "run LINE with $SHELL -c (or /bin/sh -c) instead of CMD", 0 },
-	{ "no-fork", 'F', NULL, 0, "if paxctl is killed (SIGKILL), kill CMD too; by default CMD goes on and keeps what it holds", 0 },
+	{ "no-fork", 'F', NULL, 0,
+	  "if paxctl is killed (SIGKILL), kill CMD too; by default CMD goes on and keeps what it holds", 0 },
 	{ "close", 'o', NULL, 0, "no effect, for compatibility with flock(1)", 0 },
 	{ "verbose", OPTION_VERBOSE, NULL, 0, "print how long the wait was", 0 },
 	{ "unlock", 'u', NULL, OPTION_HIDDEN, NULL, 0 },
 	{ "fcntl", OPTION_FCNTL, NULL, OPTION_HIDDEN, NULL, 0 },
 	{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when CMD must end (default 2)", 0 },
-	{ "no-quorum", OPTION_NO_QUORUM, "WHAT", 0, "without a majority of the voters: retry (wait, the default), return (exit 75) or fail (abort)", 0 },
+	{ "no-quorum", OPTION_NO_QUORUM, "WHAT", 0,
+	  "without a majority of the voters: retry (wait, the default), return (exit 75) or fail (abort)", 0 },
 	{ 0 },
 };
 
@@ -189,9 +198,11 @@ static const struct argp lock_argp = {
 	.options = lock_argp_options,
 	.parser = parse_own,
 	.args_doc = "KEY -- CMD [ARGUMENT...]\nKEY -c LINE",
-	.doc = "Runs CMD while holding the lock KEY, and exits with its status. CMD finds PAXSHM_KEY and PAXSHM_TOKEN in its environment."
+	.doc = "Runs CMD while holding the lock KEY, and exits with its status. CMD finds PAXSHM_KEY and PAXSHM_TOKEN "
+	       "in its environment."
 	       "\v"
-	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the lock is held, or the wait timed out; "
+	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the lock "
+	       "is held, or the wait timed out; "
 	       "64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 another error; 75 no quorum; "
 	       "126 CMD cannot be run; 127 CMD not found.",
 	.children = both_children,
@@ -201,19 +212,25 @@ static const struct argp run_argp = {
 	.options = run_argp_options,
 	.parser = parse_own,
 	.args_doc = "NAME -- CMD [ARGUMENT...]\nNAME -c LINE",
-	.doc = "Runs CMD under NAME: at most once in the whole cluster. Others find it by paxctl lookup. Waits in line while NAME is taken. The name is free "
-	       "when CMD and all that it started have ended. CMD finds PAXSHM_NAME and PAXSHM_NAME_TOKEN in its environment, and tells by paxctl "
+	.doc = "Runs CMD under NAME: at most once in the whole cluster. Others find it by paxctl lookup. Waits in line "
+	       "while NAME is taken. The name is free "
+	       "when CMD and all that it started have ended. CMD finds PAXSHM_NAME and PAXSHM_NAME_TOKEN in its "
+	       "environment, and tells by paxctl "
 	       "publish that it is ready."
 	       "\v"
-	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the name is taken, or the wait timed out; "
-	       "64 usage; 69 no agent; 70 the name was lost while CMD ran; 71 another error; 75 no quorum; 79 stopped by paxctl stop; "
+	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the name "
+	       "is taken, or the wait timed out; "
+	       "64 usage; 69 no agent; 70 the name was lost while CMD ran; 71 another error; 75 no quorum; 79 stopped "
+	       "by paxctl stop; "
 	       "126 CMD cannot be run; 127 CMD not found.",
 	.children = both_children,
 };
 
 static void options_init(struct lock_options *ret, struct common *common)
 {
-	*ret = (struct lock_options){ .common = common, .how = PAXSHM_INIT(ret->how), .grace_ms = GRACE_MS, .conflict = EXIT_CONFLICT };
+	*ret = (struct lock_options){
+		.common = common, .how = PAXSHM_INIT(ret->how), .grace_ms = GRACE_MS, .conflict = EXIT_CONFLICT
+	};
 }
 
 void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common)

@@ -2,7 +2,7 @@
 /*
  * lock_options: what a person wrote behind `paxctl lock`, or `paxctl run`, which takes the same options.
  *
- * Who may enter: lock.c, locked_command.c, run.c and ensure.c.
+ * Used by: lock.c, locked_command.c, run.c and ensure.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
@@ -31,8 +31,8 @@ struct lock_options {
 void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
 void run_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
 
-/* Says so if the key was forgotten, as in `paxctl lock sleep 1`. `argv`: what follows the key, on the command line itself, where a "--"
- * before it makes things clear. `noun`: "key" or "name". */
+/* Says so if the key was forgotten, as in `paxctl lock sleep 1`. `argv`: what follows the key, on the command line
+ * itself, where a "--" before it makes things clear. `noun`: "key" or "name". */
 void hint_at_forgotten(const struct argp_state *state, const char *noun, const char *key, char **argv);
 
 #endif

@@ -30,12 +30,12 @@ static void see_lease(struct locked_command *h)
 		h->lost = true; /* the host gave its lease up; other hosts wait until it would have ended */
 		return;
 	}
-	uint64_t lease_ms = st.host_lease_ns / 1000000, until_ms = st.lease_until_ns / 1000000, killing_ms = lease_ms / 20;
+	uint64_t lease_ms = st.host_lease_ns / 1000000, until_ms = st.lease_until_ns / 1000000,
+		 killing_ms = lease_ms / 20;
 	bool endless = st.lease_until_ns == UINT64_MAX; /* but the host may still give it up */
 
 	killing_ms = MIN(killing_ms, KILLING_MS);
-	h->until_ms = endless ? GUARD_NO_END : until_ms > killing_ms ? until_ms - killing_ms
-								     : 0;
+	h->until_ms = endless ? GUARD_NO_END : until_ms > killing_ms ? until_ms - killing_ms : 0;
 	h->guard.look_ms = endless ? MAX(lease_ms / 4, NO_LEASE_MS) : 0;
 	h->guard.margin_ms = killing_ms;
 	h->guard.grace_ms = MIN(h->guard.grace_ms, lease_ms / 2); /* more than half is left of a renewed lease */
@@ -76,7 +76,10 @@ static uint64_t must_end(struct guard *guard)
 void locked_command_init(struct locked_command *h, struct lock_options *options)
 {
 	*h = (struct locked_command){
-		.guard = { .must_end = must_end, .event_fd = -1, .grace_ms = options->grace_ms, .ends_with_foreground = options->ends_with_us },
+		.guard = { .must_end = must_end,
+			   .event_fd = -1,
+			   .grace_ms = options->grace_ms,
+			   .ends_with_foreground = options->ends_with_us },
 		.options = options,
 		.until_ms = GUARD_NO_END,
 	};
@@ -118,7 +121,8 @@ static void cancel_report(int sig)
 int held_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms)
 {
 	uint64_t now_ms = guard_now_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 1;
-	struct itimerval timer = { .it_interval = { 0, 1000 }, .it_value = { (time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000) } };
+	struct itimerval timer = { .it_interval = { 0, 1000 },
+				   .it_value = { (time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000) } };
 	struct sigaction old;
 	sigset_t alarm_only, mask;
 
@@ -192,7 +196,8 @@ static int adopt_foreground(struct locked_command *h, const struct foreground *f
 
 int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 {
-	/* Without a wait there is nothing to show; but the front of a name may outlive this process, and ends what is left. */
+	/* Without a wait there is nothing to show; but the front of a name may outlive this process, and ends what is
+	 * left. */
 	if (!h->shows_foreground && (h->options->is_name || !is_free(h) || is_cut_off(h, true)))
 		h->shows_foreground = adopt_foreground(h, f) == 0;
 	h->grant = (struct paxshm_grant)PAXSHM_INIT(h->grant);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * locked_command: a lock or a name while a command runs under it: how it is acquired, until when it is surely held, and what to
- * say when it cannot be had. guard.c asks it for the command's deadline.
+ * locked_command: a lock or a name while a command runs under it: how it is acquired, until when it is surely held, and
+ * what to say when it cannot be had. guard.c asks it for the command's deadline.
  *
- * Who may enter: lock.c and run.c.
+ * Used by: lock.c and run.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCKED_COMMAND_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCKED_COMMAND_H

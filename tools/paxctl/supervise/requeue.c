@@ -34,7 +34,8 @@ static bool is_stopped_for_all(paxshm_session *s)
 	return false;
 }
 
-/* The agent refuses a waiter that is queued when a stop comes. A stop that came earlier is an event of the old handle. */
+/* The agent refuses a waiter that is queued when a stop comes. A stop that came earlier is an event of the old
+ * handle. */
 static void *release_when_queued(void *context)
 {
 	struct requeue *q = context;

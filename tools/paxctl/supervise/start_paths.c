@@ -68,7 +68,8 @@ static void reopen_output(const char *path)
 	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_NONBLOCK | O_CLOEXEC, 0666);
 
 	if (fd < 0) {
-		fprintf(stderr, "paxctl: cannot write to %s: %s; output goes to the previous file\n", path, strerror(errno));
+		fprintf(stderr, "paxctl: cannot write to %s: %s; output goes to the previous file\n", path,
+			strerror(errno));
 		return;
 	}
 	fcntl(fd, F_SETFL, O_APPEND);

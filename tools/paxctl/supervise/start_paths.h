@@ -11,8 +11,8 @@ struct start_paths {
 	char *directory, *output;
 };
 
-/* Changes to `directory` and records the paths. Both arguments are relative to the present working directory, and may be
- * NULL. `output` is the file that standard output is already. Returns 0, or the -errno of chdir(). */
+/* Changes to `directory` and records the paths. Both arguments are relative to the present working directory, and may
+ * be NULL. `output` is the file that standard output is already. Returns 0, or the -errno of chdir(). */
 int start_paths_init(struct start_paths *p, const char *directory, const char *output);
 void start_paths_release(struct start_paths *p);
 

@@ -21,9 +21,9 @@
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/capacity.h"
 
-#define GRACE_NS (2 * NS_PER_S)      /* from SIGTERM to SIGKILL; at most half a lease */
-#define KILLING_NS (NS_PER_S / 2)    /* how long before the end of the lease SIGKILL is sent; at most 1/20 of the lease */
-#define AGAIN_NS NS_PER_S            /* between two tries to register again */
+#define GRACE_NS (2 * NS_PER_S)   /* from SIGTERM to SIGKILL; at most half a lease */
+#define KILLING_NS (NS_PER_S / 2) /* how long before the end of the lease SIGKILL is sent; at most 1/20 of the lease */
+#define AGAIN_NS NS_PER_S         /* between two tries to register again */
 #define KILL_AGAIN_NS (NS_PER_S / 5) /* the program hangs in the kernel */
 
 struct watcher {
@@ -39,12 +39,14 @@ struct watcher {
 /* ---- the socket at which it is dismissed ---- */
 
 /* A program may have several names, of which each counts its own tokens. */
-static socklen_t dismissal_address(uint64_t history, const char *key, uint32_t pid, uint64_t token, struct sockaddr_un *ret)
+static socklen_t dismissal_address(uint64_t history, const char *key, uint32_t pid, uint64_t token,
+				   struct sockaddr_un *ret)
 {
 	uint64_t name = hash_bytes(history, key, strlen(key));
 
 	*ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
-	int n = snprintf(ret->sun_path + 1, sizeof(ret->sun_path) - 1, "paxshm-name/%016" PRIx64 "/%" PRIu32 "/%" PRIu64, name, pid, token);
+	int n = snprintf(ret->sun_path + 1, sizeof(ret->sun_path) - 1,
+			 "paxshm-name/%016" PRIx64 "/%" PRIu32 "/%" PRIu64, name, pid, token);
 
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
 }
@@ -143,7 +145,8 @@ static int say_taken(const struct watcher *w, const char *text, struct paxshm_wh
 	if (rc == -ETIMEDOUT)
 		(void)!paxshm_lookup(w->s, key, strlen(key), 0, &holder);
 	if (holder.pid)
-		fprintf(stderr, "paxctl: %s: %sthe name is taken by pid %u on %s\n", text, begin, holder.pid, holder.host);
+		fprintf(stderr, "paxctl: %s: %sthe name is taken by pid %u on %s\n", text, begin, holder.pid,
+			holder.host);
 	else if (holder.host[0])
 		fprintf(stderr, "paxctl: %s: %sthe name is taken on %s\n", text, begin, holder.host);
 	else
@@ -250,7 +253,8 @@ static uint64_t heed_time(struct watcher *w)
 static void watch(struct watcher *w)
 {
 	for (;;) {
-		uint64_t at_ns = heed_time(w), now_ns = paxshm_deadline_ms(0), left_ms = at_ns > now_ns ? (at_ns - now_ns) / NS_PER_MS + 1 : 0;
+		uint64_t at_ns = heed_time(w), now_ns = paxshm_deadline_ms(0),
+			 left_ms = at_ns > now_ns ? (at_ns - now_ns) / NS_PER_MS + 1 : 0;
 		struct pollfd fds[] = {
 			{ .fd = w->plan->pidfd, .events = POLLIN },
 			{ .fd = w->listener, .events = POLLIN },

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * watcher: a process in the background that keeps a name for a program that runs already. Its session adopts the program,
- * so the name lasts as long as the program does, even if the watcher is killed.
+ * watcher: a process in the background that keeps a name for a program that runs already. Its session adopts the
+ * program, so the name lasts as long as the program does, even if the watcher is killed.
  *
  * The watcher listens at an abstract socket whose name follows from what others see of the name: who connects, and is
  * the same user or root, dismisses it.
  *
- * Who may enter: paxctl register and unregister.
+ * Used by: paxctl register and unregister.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_WATCHER_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_WATCHER_H

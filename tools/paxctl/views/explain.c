@@ -29,11 +29,16 @@ void advise_on(const struct paxshm_who *who, const char *what, bool here, char s
 	else if (state == 't')
 		snprintf(out, ADVICE_TEXT, "pid %u is stopped by a debugger", pid);
 	else if (state == 'D')
-		snprintf(out, ADVICE_TEXT, "pid %u waits in the kernel, usually for a disk or a file server: cat /proc/%u/wchan", pid, pid);
+		snprintf(out, ADVICE_TEXT,
+			 "pid %u waits in the kernel, usually for a disk or a file server: cat /proc/%u/wchan", pid,
+			 pid);
 	else if (!state)
-		snprintf(out, ADVICE_TEXT, "pid %u has ended: its %s is released soon, unless another process keeps the session", pid, what);
+		snprintf(out, ADVICE_TEXT,
+			 "pid %u has ended: its %s is released soon, unless another process keeps the session", pid,
+			 what);
 	else
-		snprintf(out, ADVICE_TEXT, "pid %u %s: ps -o pid,stat,etime,args -p %u", pid, state == 'R' ? "runs" : "sleeps", pid);
+		snprintf(out, ADVICE_TEXT, "pid %u %s: ps -o pid,stat,etime,args -p %u", pid,
+			 state == 'R' ? "runs" : "sleeps", pid);
 }
 
 void print_process(const struct paxshm_who *who)
@@ -62,7 +67,8 @@ void print_people(const char *do_what, const struct people *people, uint32_t sel
 		if (person->who.pid)
 			print_process(&person->who);
 		else
-			printf("host %s%s", person->who.host, person->mode && person->who.host_id == self ? ", this one" : "");
+			printf("host %s%s", person->who.host,
+			       person->mode && person->who.host_id == self ? ", this one" : "");
 		print_for(person->who.since_ns, now_ns);
 		printf(person->mode == PAXSHM_PR ? ", to share it\n" : "\n");
 	}

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * explain: what `why` says of locks and names alike: what a process does, since when, what to do about it, and who waits.
+ * explain: what `why` says of locks and names alike: what a process does, since when, what to do about it, and who
+ * waits.
  *
- * Who may enter: why.c and why_name.c.
+ * Used by: why.c and why_name.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_EXPLAIN_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_EXPLAIN_H

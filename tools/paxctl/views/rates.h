@@ -2,7 +2,7 @@
 /*
  * rates: how fast the counts of locks rise between two looks at all of them, and which locks are used most.
  *
- * Who may enter: top.
+ * Used by: top.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_RATES_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_RATES_H

@@ -129,7 +129,8 @@ enum screen_event screen_wait(uint64_t until_ns)
 {
 	for (;;) {
 		uint64_t now_ns = paxshm_deadline_ms(0), left_ns = until_ns > now_ns ? until_ns - now_ns : 0;
-		const struct timespec timeout = { .tv_sec = (time_t)(left_ns / 1000000000), .tv_nsec = (long)(left_ns % 1000000000) };
+		const struct timespec timeout = { .tv_sec = (time_t)(left_ns / 1000000000),
+						  .tv_nsec = (long)(left_ns % 1000000000) };
 		struct pollfd in = { .fd = keys ? STDIN_FILENO : -1, .events = POLLIN };
 		int n = ppoll(&in, 1, &timeout, &waiting_mask), got = arrived;
 
@@ -142,7 +143,8 @@ enum screen_event screen_wait(uint64_t until_ns)
 			stop();
 		if (got && terminal)
 			return SCREEN_RESIZE;
-		/* The terminal is gone. It is readable then, too, and for ever: no signal would come through any more. */
+		/* The terminal is gone. It is readable then, too, and for ever: no signal would come through any
+		 * more. */
 		if (n > 0 && (in.revents & (POLLHUP | POLLERR | POLLNVAL)))
 			return SCREEN_KILLED;
 		if (n > 0 && quit_was_pressed())

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * screen: a page of text that is shown in place on a terminal until it is to be another, or the reader has seen enough. The
- * terminal is given back as it was: on q, on SIGINT, SIGTERM, SIGHUP, and while the program is stopped.
+ * screen: a page of text that is shown in place on a terminal until it is to be another, or the reader has seen enough.
+ * The terminal is given back as it was: on q, on SIGINT, SIGTERM, SIGHUP, and while the program is stopped.
  *
- * Who may enter: top.
+ * Used by: top.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_SCREEN_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_SCREEN_H
@@ -13,7 +13,8 @@
 #include <stdint.h>
 #include <sys/ioctl.h>
 
-/* Takes the signals, and the terminal when it is wanted and standard output is one: true then, and for screen_show(). */
+/* Takes the signals, and the terminal when it is wanted and standard output is one: true then, and for
+ * screen_show(). */
 bool screen_open(bool wanted);
 void screen_close(void);
 

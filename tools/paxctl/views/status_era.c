@@ -30,7 +30,8 @@ char *era_text(const struct paxshm_era *era, uint64_t now_ns, char out[ERA_TEXT]
 	if (era->since_ns)
 		snprintf(since, sizeof(since), ", for %s", ago_text(era->since_ns, now_ns, ago));
 	if (era->opens_ns > now_ns)
-		snprintf(opens, sizeof(opens), "; the next one opens in %.1f s, when all leases of this one have ended", (double)(era->opens_ns - now_ns) / 1e9);
+		snprintf(opens, sizeof(opens), "; the next one opens in %.1f s, when all leases of this one have ended",
+			 (double)(era->opens_ns - now_ns) / 1e9);
 	snprintf(out, ERA_TEXT, "%u%s; %s%s", era->era, since, record_text(era->record, record), opens);
 	return out;
 }
@@ -65,5 +66,6 @@ void add_era(paxshm_session *s, json_t *out)
 	json_object_set_new(out, "era_since_ns", era.since_ns ? json_u64(era.since_ns) : json_null());
 	json_object_set_new(out, "era_opens_ns", era.opens_ns ? json_u64(era.opens_ns) : json_null());
 	json_object_set_new(out, "record", json_string(record_word(era.record)));
-	json_object_set_new(out, "record_error", era.record < 0 && era.record != -EAGAIN ? json_string(strerror(-era.record)) : json_null());
+	json_object_set_new(out, "record_error",
+			    era.record < 0 && era.record != -EAGAIN ? json_string(strerror(-era.record)) : json_null());
 }

@@ -85,5 +85,6 @@ void add_next(paxshm_session *s, json_t *out)
 		json_array_append_new(voters, name_json(s, next.voters[i]));
 	json_object_set_new(out, "next", voters);
 	json_object_set_new(out, "waits_for", next.waits_for ? name_json(s, next.waits_for) : json_null());
-	json_object_set_new(out, "waits_because", next.waits_for ? json_string(reason_text(s, next.reason, &host)) : json_null());
+	json_object_set_new(out, "waits_because",
+			    next.waits_for ? json_string(reason_text(s, next.reason, &host)) : json_null());
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status_versions: what an upgrade of host after host has to know: whether all voters vote, and who runs an earlier version. */
+/* status_versions: what an upgrade of host after host has to know: whether all voters vote, and who runs an earlier
+ * version. */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_VERSIONS_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_VERSIONS_H
 

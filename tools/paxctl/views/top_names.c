@@ -15,8 +15,10 @@
 /* Whether `a` needs somebody more than `b`. */
 static bool is_worse(const struct paxshm_name_info *a, const struct paxshm_name_info *b)
 {
-	static const unsigned rank[] = { 0, [PAXSHM_NAME_STARTING] = 2, [PAXSHM_NAME_READY] = 0, [PAXSHM_NAME_WAITING] = 3, [PAXSHM_NAME_STOPPING] = 1 };
-	unsigned rank_a = a->state < ARRAY_LEN(rank) ? rank[a->state] : 0, rank_b = b->state < ARRAY_LEN(rank) ? rank[b->state] : 0;
+	static const unsigned rank[] = { 0, [PAXSHM_NAME_STARTING] = 2, [PAXSHM_NAME_READY] = 0,
+					 [PAXSHM_NAME_WAITING] = 3, [PAXSHM_NAME_STOPPING] = 1 };
+	unsigned rank_a = a->state < ARRAY_LEN(rank) ? rank[a->state] : 0,
+		 rank_b = b->state < ARRAY_LEN(rank) ? rank[b->state] : 0;
 
 	return rank_a != rank_b ? rank_a > rank_b : a->failures > b->failures;
 }
@@ -62,7 +64,8 @@ void top_names_print(FILE *out, const struct top_names *names, int columns)
 		const struct paxshm_name_info *name = &names->at[i];
 
 		fprintf(out, "%-8s %5u %8s %-15s  %s\n", state_name(name->state), name->waiting, column(name->who.pid),
-			program_text(&name->who, program), escape_key_within(name->key, name->key_len, columns - NAME_AT, text));
+			program_text(&name->who, program),
+			escape_key_within(name->key, name->key_len, columns - NAME_AT, text));
 	}
 }
 

@@ -2,7 +2,7 @@
 /*
  * top_names: the names of this host, those first that need somebody: what cannot be started, then what is not ready.
  *
- * Who may enter: top.
+ * Used by: top.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_NAMES_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_NAMES_H

@@ -32,14 +32,16 @@ static void find_output(struct why_name *n)
 		return; /* another user's */
 	target[len] = '\0';
 	if (strncmp(target, "socket:", strlen("socket:")) == 0)
-		snprintf(n->output, sizeof(n->output), "a socket, usually that of the journal: journalctl _PID=%u", pid);
+		snprintf(n->output, sizeof(n->output), "a socket, usually that of the journal: journalctl _PID=%u",
+			 pid);
 	else if (strncmp(target, "pipe:", strlen("pipe:")) == 0)
 		snprintf(n->output, sizeof(n->output), "a pipe, to another program");
 	else
 		memcpy(n->output, target, (size_t)len + 1);
 }
 
-/* Since when a process of this host runs, CLOCK_MONOTONIC. It may have been started again since its minder got the name. */
+/* Since when a process of this host runs, CLOCK_MONOTONIC. It may have been started again since its minder got the
+ * name. */
 static uint64_t started_ns(const struct paxshm_who *who, uint64_t now_ns)
 {
 	struct timespec boot;
@@ -119,7 +121,9 @@ static void print_program(const struct why_name *n)
 	print_process(&name->who);
 	printf(" on %s", name->who.host);
 	print_for(name->who.since_ns, n->now_ns);
-	printf(", %s\n", name->state < sizeof(states) / sizeof(states[0]) && states[name->state] ? states[name->state] : state_name(name->state));
+	printf(", %s\n", name->state < sizeof(states) / sizeof(states[0]) && states[name->state]
+				 ? states[name->state]
+				 : state_name(name->state));
 }
 
 static void print_state(const struct why_name *n)
@@ -149,7 +153,8 @@ static void print_facts(const struct why_name *n)
 	if (name->address_len)
 		printf("  address  %s\n", name_address_text(name, address));
 	if (name->who.pid)
-		printf("  program  of user %s (%u), token %s\n", user ? user->pw_name : "unknown", name->uid, column(name->who.token));
+		printf("  program  of user %s (%u), token %s\n", user ? user->pw_name : "unknown", name->uid,
+		       column(name->who.token));
 	if (name->failures || name->state == PAXSHM_NAME_WAITING)
 		printf("  failed   %u in a row, the last: %s\n", name->failures, reason_text(name->reason, reason));
 	if (n->output[0])

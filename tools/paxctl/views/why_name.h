@@ -3,7 +3,7 @@
  * why_name: explains a name: which program, since when and where, why it does not run, when it is started again, and
  * where its output is.
  *
- * Who may enter: why.c.
+ * Used by: why.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_WHY_NAME_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_WHY_NAME_H

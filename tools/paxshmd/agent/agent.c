@@ -186,7 +186,8 @@ static uint64_t wake_at(const struct agent *a)
 
 	if (snapshot_installing(a))
 		return at;
-	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)), MIN(recheck_wake_at(a), idle_wake_at(a)));
+	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)),
+		 MIN(recheck_wake_at(a), idle_wake_at(a)));
 	at = MIN(at, obstacle_wake_at(a));
 	return MIN(MIN(at, session_ends_wake_at(a)), MIN(query_wake_at(a), quorum_wake_at(a)));
 }
@@ -211,12 +212,14 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 		stamps_step_ends(a);
 	}
 	agent_commit(a);
-	bool cleans = !snapshot_installing(a) && (session_ends_due(a) || a->state.header->invalidate_at || settle_round_goes_on(a));
+	bool cleans = !snapshot_installing(a) &&
+		      (session_ends_due(a) || a->state.header->invalidate_at || settle_round_goes_on(a));
 	return (struct agent_actions){
 		.at = a->actions.list,
 		.n = a->actions.count,
 		.wake_at_ns = wake_at(a),
-		.again = cleans || (!snapshot_installing(a) && (a->sessions.more_requests || session_has_room(a) || settle_due(a))),
+		.again = cleans || (!snapshot_installing(a) &&
+				    (a->sessions.more_requests || session_has_room(a) || settle_due(a))),
 		.tidies = cleans,
 	};
 }

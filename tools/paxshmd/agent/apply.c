@@ -26,7 +26,8 @@ static void granted(struct agent *a, bool names, const struct effects *e)
 	struct lock_hold hold;
 
 	for (unsigned i = 0; i < e->n_grants; i++)
-		if (agent_registered(a) && lock_table_hold(host_lock_table(a, names), e->grants[i], a->config.self, &hold) &&
+		if (agent_registered(a) &&
+		    lock_table_hold(host_lock_table(a, names), e->grants[i], a->config.self, &hold) &&
 		    hold.incarnation == a->state.header->incarnation && hold.delegation > e->delegations)
 			cluster_granted(a, names, e->grants[i]);
 }
@@ -49,9 +50,11 @@ static void react(struct agent *a, const struct command *c, const struct effects
 	bool ours = c->host == a->config.self;
 
 	if (e->applied == APPLIED_UNFIT) {
-		agent_fatal(a, "event=unfit reason=\"the cluster was founded for %u locks, this host is configured for %u: "
-			       "set the same `locks` on every host\"",
-			    c->found.rows, a->tables->n_rows);
+		agent_fatal(
+			a,
+			"event=unfit reason=\"the cluster was founded for %u locks, this host is configured for %u: "
+			"set the same `locks` on every host\"",
+			c->found.rows, a->tables->n_rows);
 		return;
 	}
 	if (e->applied == APPLIED_REPEATED && c->kind == COMMAND_HOST_UP && ours)

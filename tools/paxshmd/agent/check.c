@@ -21,8 +21,7 @@ static const char *check_request_row(const struct agent *a, uint32_t i)
 	const struct request *r = &a->state.requests[i];
 	const struct claim_row *row = tables_claim(a->tables, i);
 	bool waits = r->state == REQUEST_WAITING && !(r->flags & REQUEST_TRY), shares = r->state == REQUEST_SHARING;
-	unsigned shown = waits ? CLAIM_SHOWN_WAITS : shares ? CLAIM_SHOWN_SHARES
-							    : 0;
+	unsigned shown = waits ? CLAIM_SHOWN_WAITS : shares ? CLAIM_SHOWN_SHARES : 0;
 
 	if (!a->rebuilt)
 		return NULL; /* it is the previous agent's */
@@ -43,7 +42,8 @@ static const char *check_host_lock(const struct agent *a, uint32_t i)
 	for (uint32_t r = l->head; r; prev = r, r = a->state.requests[r].next) {
 		const struct request *request = &a->state.requests[r];
 
-		if (request->state != REQUEST_WAITING || request->lock != i || request->prev != prev || waiting > a->state.header->requests_used)
+		if (request->state != REQUEST_WAITING || request->lock != i || request->prev != prev ||
+		    waiting > a->state.header->requests_used)
 			return "a broken wait queue";
 		waiting++;
 		blocking += !(request->flags & REQUEST_TRY);
@@ -53,15 +53,19 @@ static const char *check_host_lock(const struct agent *a, uint32_t i)
 	for (uint32_t r = l->sharers; r; r = a->state.requests[r].next)
 		if (a->state.requests[r].state != REQUEST_SHARING || a->state.requests[r].lock != i)
 			return "a request among the sharers that does not share";
-	if (l->sharers && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR || l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE)))
+	if (l->sharers && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR ||
+			   l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE)))
 		return "a lock that is shared without a delegation";
 	if (l->name && l->sharers && a->state.requests[l->sharers].next)
 		return "two processes of this host behind a name";
-	if (l->granting && (l->state != HOST_LOCK_DELEGATED || a->state.requests[l->granting].state != REQUEST_GRANTING))
+	if (l->granting &&
+	    (l->state != HOST_LOCK_DELEGATED || a->state.requests[l->granting].state != REQUEST_GRANTING))
 		return "a grant without a delegation";
-	if ((l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_EX) && gate_owner(atom_load_relaxed(&a->gates.gates[i].word)) != GATE_AGENT)
+	if ((l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_EX) &&
+	    gate_owner(atom_load_relaxed(&a->gates.gates[i].word)) != GATE_AGENT)
 		return "a gate that is open without a delegation";
-	if (a->rebuilt && (l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX ? l->delegation : 0) != tables_terms(a->tables, i)->delegation)
+	if (a->rebuilt && (l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX ? l->delegation : 0) !=
+				  tables_terms(a->tables, i)->delegation)
 		return "terms of another delegation";
 	return NULL;
 }
@@ -92,10 +96,12 @@ const char *agent_check(const struct agent *a)
 		if (a->state.sessions[slot].state == SESSION_FREE)
 			continue;
 		sessions++;
-		for (uint32_t i = a->state.sessions[slot].requests; i && !wrong; i = a->state.requests[i].session_next) {
+		for (uint32_t i = a->state.sessions[slot].requests; i && !wrong;
+		     i = a->state.requests[i].session_next) {
 			requests++;
 			querying += a->state.requests[i].state == REQUEST_QUERYING;
-			wrong = a->state.requests[i].session == slot ? check_request(a, i) : "a request in another session's list";
+			wrong = a->state.requests[i].session == slot ? check_request(a, i)
+								     : "a request in another session's list";
 		}
 	}
 	if (!wrong && a->rebuilt && querying != a->requests.querying)

@@ -28,8 +28,10 @@ static void end_incarnation(struct agent *a)
 static void declared_down(struct agent *a)
 {
 	if (!a->leases.renounced)
-		agent_log(a, LOG_ERR, "event=declared-down incarnation=%llu text=\"this host was cut off for longer than its lease: its locks were "
-				      "released, and it registers anew\"",
+		agent_log(a, LOG_ERR,
+			  "event=declared-down incarnation=%llu text=\"this host was cut off for longer than its "
+			  "lease: its locks were "
+			  "released, and it registers anew\"",
 			  (unsigned long long)a->state.header->incarnation);
 	end_incarnation(a);
 }
@@ -44,15 +46,18 @@ void incarnation_check(struct agent *a)
 		leases_registered(a);
 		agent_log(a, LOG_NOTICE, "event=registered incarnation=%llu", (unsigned long long)p->incarnation);
 	} else if (p->incarnation && p->incarnation < era_begin(a->tables->agreed.era)) {
-		agent_log(a, LOG_ERR, "event=locks.lost era=%u text=\"a majority of the voters had lost its state: the locks of this host are lost, and it "
-				      "registers anew\"",
+		agent_log(a, LOG_ERR,
+			  "event=locks.lost era=%u text=\"a majority of the voters had lost its state: the locks of "
+			  "this host are lost, and it "
+			  "registers anew\"",
 			  a->tables->agreed.era);
 		end_incarnation(a);
 	} else if (p->incarnation && h->incarnation == p->incarnation && h->down) {
 		declared_down(a);
 	} else if (p->incarnation && h->incarnation != p->incarnation) {
-		agent_fatal(a, "event=replaced reason=\"another agent has registered with this host's id %u: "
-			       "two hosts share an id, or a second paxshmd runs for this host\"",
+		agent_fatal(a,
+			    "event=replaced reason=\"another agent has registered with this host's id %u: "
+			    "two hosts share an id, or a second paxshmd runs for this host\"",
 			    a->config.self);
 	}
 	atom_store_release(&a->tables->incarnation, p->incarnation);
@@ -63,11 +68,14 @@ void incarnation_refused(struct agent *a)
 {
 	const struct host_row *h = tables_host(a->tables, a->config.self);
 
-	if (a->state.header->incarnation || h->down || h->nonce == a->state.header->nonce || h->incarnation == a->waits_for)
+	if (a->state.header->incarnation || h->down || h->nonce == a->state.header->nonce ||
+	    h->incarnation == a->waits_for)
 		return;
 	a->waits_for = h->incarnation;
-	agent_log(a, LOG_NOTICE, "event=registration.waits incarnation=%llu text=\"an earlier incarnation of this host is still registered: acquires "
-				 "wait until its lease has ended; if that never happens, another machine has this host's id\"",
+	agent_log(a, LOG_NOTICE,
+		  "event=registration.waits incarnation=%llu text=\"an earlier incarnation of this host is still "
+		  "registered: acquires "
+		  "wait until its lease has ended; if that never happens, another machine has this host's id\"",
 		  (unsigned long long)h->incarnation);
 }
 

@@ -31,8 +31,9 @@
 /* ---- sessions.c: opens sessions and reads their requests ---- */
 
 struct sessions {
-	bool more_requests;      /* a ring was left with requests in it */
-	uint32_t need_room;      /* the same, until there is room for a command or a host lock: the first such slot; 0: none */
+	bool more_requests; /* a ring was left with requests in it */
+	/* the same, until there is room for a command or a host lock: the first such slot; 0: none */
+	uint32_t need_room;
 	uint64_t look_at_all_ns; /* when to look into every ring, announced or not */
 	uint64_t *gone;          /* [slot / 64]: sessions whose processes died while a snapshot was being installed */
 };
@@ -72,16 +73,16 @@ struct message_hosts { /* a bit for each */
 };
 
 struct messaging {
-	struct mailbox **boxes;     /* [session]; NULL: none */
-	uint32_t *storage;          /* [session]: bytes for letters that have memory … */
-	uint64_t *replies;          /* … and a bit for each place whose reply has */
+	struct mailbox **boxes;        /* [session]; NULL: none */
+	uint32_t *storage;             /* [session]: bytes for letters that have memory … */
+	uint64_t *replies;             /* … and a bit for each place whose reply has */
 	struct message_hosts *callers; /* [session]: who is told when it ends */
 	struct message_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
-	uint16_t *back;             /* [host]: the link by which its calls have come; 0: none has */
+	uint16_t *back;                /* [host]: the link by which its calls have come; 0: none has */
 	union {
 		struct message_request at;
 		unsigned char bytes[REQUEST_BYTES_MAX];
-	} request;            /* that is being served */
+	} request;                    /* that is being served */
 	struct stored_message stored; /* that is being delivered */
 	struct stored_message part;   /* of that, if it is a batch */
 	struct message_untold {
@@ -99,7 +100,7 @@ struct message_target {
 	bool is_batch; /* the letter's bytes are */
 };
 
-struct message_delivery {      /* what became of a message */
+struct message_delivery {   /* what became of a message */
 	int result;         /* 0, or -errno */
 	uint32_t delivered; /* messages of a batch, also if the rest was refused */
 	struct message_receiver by;
@@ -113,21 +114,26 @@ void message_take_over(struct agent *a); /* after a restart, when all sessions a
 const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r);
 
 /* Into a mailbox of this host. */
-struct message_delivery message_deliver(struct agent *a, const struct message_target *t, const struct stored_message *stored);
+struct message_delivery message_deliver(struct agent *a, const struct message_target *t,
+					const struct stored_message *stored);
 
 /* A call of this host: it was delivered, or not; it was answered; its receiver has ended. */
 void message_delivered(struct agent *a, uint64_t call, enum message_state from, const struct message_delivery *d);
-void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply);
+void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by,
+		     const struct stored_message *reply);
 void message_reply_failed(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
 void message_receiver_gone(struct agent *a, const struct message_receiver *gone);
-void message_link_down(struct agent *a, uint16_t host);                /* what was under way there may be lost */
-void message_way_broken(struct agent *a, uint16_t via, uint16_t host); /* and so behind that link, on the way to this host */
+void message_link_down(struct agent *a, uint16_t host); /* what was under way there may be lost */
+/* and so behind that link, on the way to this host */
+void message_way_broken(struct agent *a, uint16_t via, uint16_t host);
 
 /* ---- message_routing.c: the same to and from other hosts ---- */
 
 /* Returns the linked host that has the frame now, or -errno. */
-int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call, const struct stored_message *stored);
-void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply);
+int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call,
+		 const struct stored_message *stored);
+void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by,
+			const struct stored_message *reply);
 void message_send_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
 void message_send_gone(struct agent *a, uint16_t to, const struct message_receiver *gone);
 void message_tell_link_down(struct agent *a, uint16_t host); /* to those who reach it through this one */

@@ -67,5 +67,6 @@ bool agent_has_left(const struct agent *a)
 
 bool agent_may_pause(const struct agent *a)
 {
-	return is_alone(a) || (a->paxos.leader != a->config.self && a->state.header->first_number == a->state.header->next_number);
+	return is_alone(a) ||
+	       (a->paxos.leader != a->config.self && a->state.header->first_number == a->state.header->next_number);
 }

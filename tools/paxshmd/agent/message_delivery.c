@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message_delivery: messages that sessions of this host send or receive (shm/session/mailbox.h). message_routing.c carries them to other hosts.
+ * message_delivery: messages that sessions of this host send or receive (shm/session/mailbox.h). message_routing.c
+ * carries them to other hosts.
  *
  * A message is answered when it is in the receiver's mailbox, a call when its reply is there or can no longer come.
  * Whoever gave up waiting has taken the place back by then: a move of its word fails, and the answer is dropped.
@@ -44,11 +45,12 @@ static void ring(struct agent *a, uint32_t slot, uint32_t place, struct message_
 		wake(a, slot, place);
 }
 
-/* After letters were put into the mailbox. If an older one is still there, a thread was woken for that, has not run yet, and
- * will find them all: where many messages come, most need no wake-up. Of several threads each may take one. */
+/* After letters were put into the mailbox. If an older one is still there, a thread was woken for that, has not run
+ * yet, and will find them all: where many messages come, most need no wake-up. Of several threads each may take one. */
 static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box, uint32_t n_new)
 {
-	if (message_bell_ring(&box->bell) && (mailbox_waiting(box) <= n_new || atom_load_relaxed(&box->bell.sleepers) > 1))
+	if (message_bell_ring(&box->bell) &&
+	    (mailbox_waiting(box) <= n_new || atom_load_relaxed(&box->bell.sleepers) > 1))
 		wake(a, slot, MESSAGE_CALLS);
 }
 
@@ -77,7 +79,8 @@ static struct message_place *place_of(const struct agent *a, uint64_t call, enum
 static bool take_memory(const struct agent *a, uint32_t slot, uint64_t from, uint64_t to)
 {
 	return !a->config.take_memory ||
-	       a->config.take_memory(a->config.context, slot, sizeof(struct session_rings) + from, sizeof(struct session_rings) + to);
+	       a->config.take_memory(a->config.context, slot, sizeof(struct session_rings) + from,
+				     sizeof(struct session_rings) + to);
 }
 
 static bool mailbox_has_memory(struct agent *a, uint32_t slot, uint32_t end)
@@ -109,8 +112,9 @@ static bool receives(const struct agent *a, uint32_t slot)
 	return box_of(a, slot) && atom_load_relaxed(&a->messaging.boxes[slot]->receives);
 }
 
-/* Several sessions may stand for one process, as that of `paxctl lock` and its command's own. Only one that has asked for
- * mail gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with this pid. */
+/* Several sessions may stand for one process, as that of `paxctl lock` and its command's own. Only one that has asked
+ * for mail gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with this
+ * pid. */
 static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_t pid, uint64_t start)
 {
 	if (receives(a, slot))
@@ -132,7 +136,8 @@ static uint32_t session_of_program(const struct agent *a, uint32_t holder)
 	uint32_t oldest = 0;
 
 	for (uint32_t i = 1; holder && a->config.runs_under && i <= a->state.header->n_sessions; i++) {
-		bool candidate = receives(a, i) && sessions[i].opened > sessions[holder].opened && (!oldest || sessions[i].opened < sessions[oldest].opened);
+		bool candidate = receives(a, i) && sessions[i].opened > sessions[holder].opened &&
+				 (!oldest || sessions[i].opened < sessions[oldest].opened);
 
 		if (candidate && a->config.runs_under(a->config.context, i, sessions[i].opened, holder))
 			oldest = i;
@@ -145,13 +150,15 @@ static uint32_t session_of_program(const struct agent *a, uint32_t holder)
 static uint32_t holder_of_name(const struct agent *a, const struct message_target *t)
 {
 	if (t->key_len) {
-		uint32_t lock = snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, true, t->key, t->key_len);
+		uint32_t lock =
+			snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, true, t->key, t->key_len);
 		uint32_t request = lock ? a->state.locks[lock].sharers : 0;
 
 		return request ? a->state.requests[request].session : 0;
 	}
 	for (uint32_t i = 1; t->start && i <= a->state.header->n_sessions; i++)
-		if (box_of(a, i) && a->state.sessions[i].identity.pid == t->pid && a->state.sessions[i].identity.start == t->start)
+		if (box_of(a, i) && a->state.sessions[i].identity.pid == t->pid &&
+		    a->state.sessions[i].identity.start == t->start)
 			return i;
 	return 0;
 }
@@ -163,7 +170,8 @@ static int session_of_holder(const struct agent *a, const uint8_t *key, uint32_t
 
 	if (!lock || a->state.locks[lock].state != HOST_LOCK_DELEGATED)
 		return MESSAGE_MOVED;
-	struct holder holder = a->state.locks[lock].mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
+	struct holder holder =
+		a->state.locks[lock].mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
 	uint32_t slot = holder.pid ? session_of_process(a, holder.session, holder.pid, holder.start) : 0;
 
 	if (!slot && holder.pid)
@@ -203,7 +211,8 @@ static int put_batch(struct agent *a, uint32_t slot, const struct stored_message
 	memcpy(part, batch, STORED_MESSAGE_HEAD);
 	part->call = 0;
 	for (uint32_t at = 0; at < batch->len; ++*delivered) {
-		int rc = *delivered < MESSAGE_BATCH && message_batch_next(batch, &at, part) ? put(a, slot, part) : -EINVAL;
+		int rc = *delivered < MESSAGE_BATCH && message_batch_next(batch, &at, part) ? put(a, slot, part)
+											    : -EINVAL;
 
 		if (rc && !MUTANT(BATCH_PASSES_REFUSAL))
 			return rc;
@@ -225,7 +234,8 @@ static void tell_receiver(struct agent *a, uint32_t slot, uint32_t n_new)
 	}
 }
 
-struct message_delivery message_deliver(struct agent *a, const struct message_target *t, const struct stored_message *stored)
+struct message_delivery message_deliver(struct agent *a, const struct message_target *t,
+					const struct stored_message *stored)
 {
 	struct message_delivery d = { .result = receiver(a, t), .by.host = a->config.self };
 
@@ -269,7 +279,8 @@ static bool has_call(const struct message_place *p, const struct message_receive
 	return p->host == by->host && p->session == by->session && p->opened == by->opened;
 }
 
-void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply)
+void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by,
+		     const struct stored_message *reply)
 {
 	struct message_place *p = place_of(a, call, MESSAGE_DELIVERED);
 	uint32_t slot = message_call_session(call), place = message_call_place(call);
@@ -292,7 +303,8 @@ void message_reply_failed(struct agent *a, uint64_t call, const struct message_r
 }
 
 /* Answers with -EPIPE all calls for which `lost` is true. */
-static void fail_calls(struct agent *a, bool (*lost)(const struct agent *, const struct message_place *, const void *), const void *context)
+static void fail_calls(struct agent *a, bool (*lost)(const struct agent *, const struct message_place *, const void *),
+		       const void *context)
 {
 	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++) {
 		struct mailbox *box = box_of(a, slot);
@@ -301,7 +313,8 @@ static void fail_calls(struct agent *a, bool (*lost)(const struct agent *, const
 			uint32_t place = (uint32_t)__builtin_ctzll(used);
 			enum message_state state = message_state(atom_load_acquire(&box->places[place].word));
 
-			if ((state == MESSAGE_SENT || state == MESSAGE_DELIVERED) && lost(a, &box->places[place], context))
+			if ((state == MESSAGE_SENT || state == MESSAGE_DELIVERED) &&
+			    lost(a, &box->places[place], context))
 				finish(a, slot, place, state, -EPIPE);
 		}
 	}
@@ -384,7 +397,9 @@ static void write_message(struct agent *a, uint32_t slot, const struct message_r
 
 static void reply(struct agent *a, uint32_t slot, uint64_t call, int error)
 {
-	struct message_receiver by = { .host = a->config.self, .session = slot, .opened = a->state.sessions[slot].opened };
+	struct message_receiver by = { .host = a->config.self,
+				       .session = slot,
+				       .opened = a->state.sessions[slot].opened };
 	bool local = message_call_host(call) == a->config.self;
 
 	if (error && local)
@@ -410,7 +425,8 @@ static void post(struct agent *a, const struct message_request *m, struct messag
 	else if (p)
 		message_delivered(a, m->call, MESSAGE_TAKEN, &(struct message_delivery){ .result = -ETIMEDOUT });
 	if (MUTANT(REDELIVER_DELIVERED))
-		move(&a->messaging.boxes[message_call_session(m->call)]->places[message_call_place(m->call)], message_call_number(m->call), MESSAGE_ANSWERED, posted);
+		move(&a->messaging.boxes[message_call_session(m->call)]->places[message_call_place(m->call)],
+		     message_call_number(m->call), MESSAGE_ANSWERED, posted);
 	p = place_of(a, m->call, posted);
 	if (!p || !move(p, message_call_number(m->call), posted, MESSAGE_TAKEN))
 		return; /* its sender has given up */
@@ -439,9 +455,11 @@ const char *message_request(struct agent *a, uint32_t slot, const struct ring_re
 		return "mail: it says more bytes than it brings";
 	if (m->len > MESSAGE_BYTES || MESSAGE_REQUEST_HEAD + m->len > r->more * sizeof(*r))
 		return "mail: a message of a wrong length";
-	if (m->to != MESSAGE_TO_CALLER && (message_call_host(m->call) != a->config.self || message_call_session(m->call) != slot))
+	if (m->to != MESSAGE_TO_CALLER &&
+	    (message_call_host(m->call) != a->config.self || message_call_session(m->call) != slot))
 		return "mail: a message of another session";
-	if (m->host >= HOSTS_MAX || m->to < MESSAGE_TO_HOLDER || m->to > MESSAGE_TO_CALLER || (m->to == MESSAGE_TO_HOLDER && !r->key_len))
+	if (m->host >= HOSTS_MAX || m->to < MESSAGE_TO_HOLDER || m->to > MESSAGE_TO_CALLER ||
+	    (m->to == MESSAGE_TO_HOLDER && !r->key_len))
 		return "mail: no such address";
 	if (m->is_batch && (m->wants_reply || m->to == MESSAGE_TO_CALLER))
 		return "mail: a batch of calls or replies";
@@ -482,7 +500,9 @@ void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
 
 void message_session_ends(struct agent *a, uint32_t slot)
 {
-	struct message_receiver gone = { .host = a->config.self, .session = slot, .opened = a->state.sessions[slot].opened };
+	struct message_receiver gone = { .host = a->config.self,
+					 .session = slot,
+					 .opened = a->state.sessions[slot].opened };
 
 	a->messaging.boxes[slot] = NULL;
 	for (uint32_t word = 0; word < HOSTS_MAX / 64; word++) {

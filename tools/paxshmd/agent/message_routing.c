@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message_routing: messages to and from other hosts. Each frame goes to its host directly, or through the leader where two
- * observers have no link. A frame is never sent twice, and links keep their order.
+ * message_routing: messages to and from other hosts. Each frame goes to its host directly, or through the leader where
+ * two observers have no link. A frame is never sent twice, and links keep their order.
  *
- * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by itself,
- * of the one behind it from the host in between.
+ * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by
+ * itself, of the one behind it from the host in between.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -102,7 +102,8 @@ static struct message_receiver get_receiver(uint16_t from, struct reader *r)
 
 /* ---- sending ---- */
 
-int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call, const struct stored_message *stored)
+int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call,
+		 const struct stored_message *stored)
 {
 	enum agent_frame_kind kind = t->is_batch ? MSG_MESSAGE_BATCH : MSG_MESSAGE;
 	uint16_t hop = next_hop(a, to);
@@ -199,7 +200,8 @@ static void tell_of_calls_with(struct agent *a, uint16_t host, uint32_t session)
 			tell(a, u);
 }
 
-void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by, const struct stored_message *reply)
+void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by,
+			const struct stored_message *reply)
 {
 	uint16_t to = (uint16_t)message_call_host(call);
 
@@ -257,7 +259,8 @@ static void message_arrived(struct agent *a, uint16_t link, uint16_t from, bool 
 	t.key_len = get_u8(r);
 	t.key = get_bytes(r, t.key_len);
 	const struct stored_message *stored = get_message(a, from, r);
-	if (!stored || t.to < MESSAGE_TO_HOLDER || t.to > MESSAGE_TO_PROCESS || (t.to == MESSAGE_TO_HOLDER && !t.key_len))
+	if (!stored || t.to < MESSAGE_TO_HOLDER || t.to > MESSAGE_TO_PROCESS ||
+	    (t.to == MESSAGE_TO_HOLDER && !t.key_len))
 		return;
 	struct message_delivery d = message_deliver(a, &t, stored);
 	bool is_call = !d.result && stored->call == call && message_call_host(call) == from;
@@ -319,7 +322,8 @@ static void arrived(struct agent *a, uint16_t link, uint16_t from, enum agent_fr
 }
 
 /* A frame for another host goes on. If it cannot, the sender of a message is told why. */
-static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, enum agent_frame_kind kind, struct reader *r)
+static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, enum agent_frame_kind kind,
+		    struct reader *r)
 {
 	bool is_message = kind == MSG_MESSAGE || kind == MSG_MESSAGE_BATCH;
 	int rc = hops > 1 && a->linked[to] ? peer_reads(a, to, kind) : -ENETUNREACH;
@@ -343,7 +347,8 @@ void message_received(struct agent *a, uint16_t link, enum agent_frame_kind kind
 	uint8_t hops = get_u8(r);
 	uint16_t to = get_u16(r), from = get_u16(r);
 
-	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX || reader_left(r) > MESSAGE_FRAME_MAX)
+	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX ||
+	    reader_left(r) > MESSAGE_FRAME_MAX)
 		return;
 	if (to == a->config.self)
 		arrived(a, link, from, kind, r);

@@ -7,7 +7,8 @@
 /* The room for a report as it stands in the ring: whole slots. */
 union long_report {
 	struct name_report report;
-	struct ring_request slots[(sizeof(struct name_report) + sizeof(struct ring_request) - 1) / sizeof(struct ring_request)];
+	struct ring_request
+		slots[(sizeof(struct name_report) + sizeof(struct ring_request) - 1) / sizeof(struct ring_request)];
 };
 
 static const char *check_report(const struct name_report *r, size_t len)
@@ -36,10 +37,12 @@ static bool is_cut_off(const struct agent *a)
 /* It keeps all that follows in its ring waiting, also for locks: so only for what will soon be over. */
 bool name_request_needs_room(const struct agent *a, const struct ring_request *r)
 {
-	return (r->op == REQUEST_STOP || r->op == REQUEST_REPORT) && agent_registered(a) && !commands_room(a) && !a->quorum.none;
+	return (r->op == REQUEST_STOP || r->op == REQUEST_REPORT) && agent_registered(a) && !commands_room(a) &&
+	       !a->quorum.none;
 }
 
-static const char *take_report(const struct agent *a, uint32_t slot, const struct ring_request *r, union long_report *ret)
+static const char *take_report(const struct agent *a, uint32_t slot, const struct ring_request *r,
+			       union long_report *ret)
 {
 	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, ret))
 		return "report: its bytes are not there";

@@ -3,8 +3,8 @@
  * session_end: what happens when a session closes, or when its processes have died: its requests and gates are cleaned
  * up, some per turn, then its slot is free.
  *
- * A session may have records in wait queues of other sessions (shm/gate/gate.h). Its slot is used again only when they have
- * reached the front.
+ * A session may have records in wait queues of other sessions (shm/gate/gate.h). Its slot is used again only when they
+ * have reached the front.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"

@@ -62,7 +62,9 @@ static void holder(struct agent *a, uint32_t slot, const struct ring_request *r)
 	if (!i)
 		session_answer(a, slot, r->call, -ENOSPC);
 	else
-		request_query(a, i, r->flags & REQUEST_LINEARIZABLE && !MUTANT(READ_WITHOUT_INDEX) ? QUERY_INDEX : QUERY_LOOK);
+		request_query(a, i,
+			      r->flags & REQUEST_LINEARIZABLE && !MUTANT(READ_WITHOUT_INDEX) ? QUERY_INDEX
+											     : QUERY_LOOK);
 }
 
 static void release(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -71,8 +73,10 @@ static void release(struct agent *a, uint32_t slot, const struct ring_request *r
 	uint32_t gen = (uint32_t)(r->claim >> 32);
 	uint32_t lock;
 
-	if (i == 0 || i > a->state.header->requests_high || (a->state.requests[i].gen != gen && !MUTANT(RELEASE_ANY_GENERATION)) ||
-	    (a->state.requests[i].session != slot && !MUTANT(RELEASE_ANY_SESSION)) || a->state.requests[i].state != REQUEST_SHARING) {
+	if (i == 0 || i > a->state.header->requests_high ||
+	    (a->state.requests[i].gen != gen && !MUTANT(RELEASE_ANY_GENERATION)) ||
+	    (a->state.requests[i].session != slot && !MUTANT(RELEASE_ANY_SESSION)) ||
+	    a->state.requests[i].state != REQUEST_SHARING) {
 		session_answer(a, slot, r->call, -ESTALE);
 		return;
 	}
@@ -281,7 +285,9 @@ void session_opened(struct agent *a, const struct agent_event *e)
 	rings_format(e->rings, e->slot, a->state.header->incarnation);
 	undo_save(&a->undo, s, sizeof(*s));
 	CHANGE(a->state.header->sessions_opened, a->state.header->sessions_opened + 1);
-	*s = (struct session_record){ .state = SESSION_OPEN, .opened = a->state.header->sessions_opened, .identity = e->identity };
+	*s = (struct session_record){ .state = SESSION_OPEN,
+				      .opened = a->state.header->sessions_opened,
+				      .identity = e->identity };
 	cleanup_assign_records(a, e->slot, &e->identity);
 	CHANGE(a->state.header->sessions_used, a->state.header->sessions_used + 1);
 	agent_commit(a);

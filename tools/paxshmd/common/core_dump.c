@@ -11,8 +11,9 @@ void core_dump_disable(void)
 	int filter = open("/proc/self/coredump_filter", O_WRONLY | O_CLOEXEC);
 	struct rlimit limit;
 
-	/* The kernel ignores the limit when it pipes a dump to a program (core(5)), so the filter is needed, too. A process that
-	 * is not dumpable would do for both, but its own user could then neither trace it nor read its files in /proc. */
+	/* The kernel ignores the limit when it pipes a dump to a program (core(5)), so the filter is needed, too. A
+	 * process that is not dumpable would do for both, but its own user could then neither trace it nor read its
+	 * files in /proc. */
 	if (filter < 0 || write(filter, "0", 1) != 1)
 		(void)prctl(PR_SET_DUMPABLE, 0);
 	if (filter >= 0)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * core_dump: keeps the cluster's key out of core dumps. OpenSSL holds secrets that are as good as the key in its heap, so
- * excluding single pages would not be enough.
+ * core_dump: keeps the cluster's key out of core dumps. OpenSSL holds secrets that are as good as the key in its heap,
+ * so excluding single pages would not be enough.
  *
  * Used by: keeper and agent, as soon as they have a key.
  */

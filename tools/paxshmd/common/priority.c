@@ -21,9 +21,11 @@
 #define STARVED_NS (300 * 1000ull) /* and at least for so long */
 #define ARRIVAL_NS (100 * 1000ull) /* by then a real-time process has its core, and its wait is counted */
 
-enum aside { REALTIME,
-	     GOING, /* about to become ordinary; watched already, since it may lose its core before the next step */
-	     ORDINARY };
+enum aside {
+	REALTIME,
+	GOING, /* about to become ordinary; watched already, since it may lose its core before the next step */
+	ORDINARY
+};
 
 /* Shared by the agent's thread and the rescuer. */
 static struct {
@@ -170,9 +172,13 @@ struct attributes {
 /* An older kernel accepts the request and ignores it, so the result is read back. */
 static bool ask_for_short_slice(void)
 {
-	struct attributes a = { .size = sizeof(a), .policy = SCHED_OTHER, .nice = getpriority(PRIO_PROCESS, 0), .runtime_ns = PRIORITY_SLICE_NS };
+	struct attributes a = { .size = sizeof(a),
+				.policy = SCHED_OTHER,
+				.nice = getpriority(PRIO_PROCESS, 0),
+				.runtime_ns = PRIORITY_SLICE_NS };
 
-	return sched_getscheduler(0) == SCHED_OTHER && !syscall(SYS_sched_setattr, 0, &a, 0) && !syscall(SYS_sched_getattr, 0, &a, sizeof(a), 0) && a.runtime_ns == PRIORITY_SLICE_NS;
+	return sched_getscheduler(0) == SCHED_OTHER && !syscall(SYS_sched_setattr, 0, &a, 0) &&
+	       !syscall(SYS_sched_getattr, 0, &a, sizeof(a), 0) && a.runtime_ns == PRIORITY_SLICE_NS;
 }
 
 static int ask_for_realtime(void)
@@ -217,10 +223,14 @@ const char *priority_advice(const struct priority_answer *answer)
 	if (!answer->error)
 		return NULL;
 	if (answer->error != -EPERM && answer->error != -EACCES)
-		return "while other programs keep all cores busy, this agent, and all who wait for a lock, may wait for seconds";
-	return "while other programs keep all cores busy, this agent, and all who wait for a lock, may wait for seconds: start paxshmd as root, or with "
-	       "CAP_SYS_NICE, or with LimitRTPRIO=1 and LimitNICE=-10 in its unit. If it has that right already, its control group has no real-time budget "
-	       "(cpu.rt_runtime_us): see Real-time priority and control groups in paxshmd(8). To accept it, set priority = normal";
+		return "while other programs keep all cores busy, this agent, and all who wait for a lock, may wait "
+		       "for seconds";
+	return "while other programs keep all cores busy, this agent, and all who wait for a lock, may wait for "
+	       "seconds: start paxshmd as root, or with "
+	       "CAP_SYS_NICE, or with LimitRTPRIO=1 and LimitNICE=-10 in its unit. If it has that right already, its "
+	       "control group has no real-time budget "
+	       "(cpu.rt_runtime_us): see Real-time priority and control groups in paxshmd(8). To accept it, set "
+	       "priority = normal";
 }
 
 void priority_of_keeper(enum priority wanted)

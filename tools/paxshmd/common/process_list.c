@@ -31,8 +31,7 @@ static int write_at(int fd, off_t at, const void *bytes, size_t len)
 {
 	ssize_t n = pwrite(fd, bytes, len, at);
 
-	return n == (ssize_t)len ? 0 : n < 0 ? -errno
-					     : -ENOSPC;
+	return n == (ssize_t)len ? 0 : n < 0 ? -errno : -ENOSPC;
 }
 
 /* The word that marks a complete list. It depends on the namespaces and the boot in which pids and start times mean
@@ -83,7 +82,9 @@ int process_list_note(const struct ipc_message *m, const int *fds, unsigned n)
 			session.process[0] = entry_of(process_identity_pid(fds[0]));
 	}
 	/* Writing the word needs no new page, so it works on a full disk. */
-	return write_at(list_fd, at, &session, len) ? write_at(list_fd, PROCESS_LIST_WORD_AT, &incomplete, sizeof(incomplete)) : 0;
+	return write_at(list_fd, at, &session, len)
+		       ? write_at(list_fd, PROCESS_LIST_WORD_AT, &incomplete, sizeof(incomplete))
+		       : 0;
 }
 
 /* ---- in the next keeper ---- */
@@ -114,7 +115,8 @@ static unsigned may_hold(const struct session_entries *session, int lock_fd, boo
 	unsigned counts = opener_lives && is_open;
 
 	for (unsigned i = 1; i < IPC_PIDFDS; i++)
-		if (session->process[i].pid && is_alive(&session->process[i]) && (is_open || has_open(lock_fd, (pid_t)session->process[i].pid)))
+		if (session->process[i].pid && is_alive(&session->process[i]) &&
+		    (is_open || has_open(lock_fd, (pid_t)session->process[i].pid)))
 			counts |= 1u << i;
 	return counts;
 }
@@ -127,11 +129,13 @@ int process_list_living(int lock_fd, bool (*has_open)(int lock_fd, pid_t pid), c
 	size_t len = 0;
 
 	ret_pids[0] = '\0';
-	if (pread(lock_fd, &word, sizeof(word), PROCESS_LIST_WORD_AT) != sizeof(word) || !word || word != complete_word())
+	if (pread(lock_fd, &word, sizeof(word), PROCESS_LIST_WORD_AT) != sizeof(word) || !word ||
+	    word != complete_word())
 		return -ENODATA;
 	for (uint32_t slot = 0; slot <= SESSIONS_MAX; slot++) {
 		memset(&session, 0, sizeof(session)); /* the file may end in the middle of an entry */
-		ssize_t n = pread(lock_fd, &session, sizeof(session), PROCESS_LIST_AT + (off_t)slot * (off_t)sizeof(session));
+		ssize_t n = pread(lock_fd, &session, sizeof(session),
+				  PROCESS_LIST_AT + (off_t)slot * (off_t)sizeof(session));
 
 		if (n <= 0)
 			return n ? -errno : living;
@@ -140,7 +144,8 @@ int process_list_living(int lock_fd, bool (*has_open)(int lock_fd, pid_t pid), c
 		living += __builtin_popcount(counts);
 		for (unsigned i = 0; i < IPC_PIDFDS; i++)
 			if (counts & 1u << i && len + 16 < cap)
-				len += (size_t)snprintf(ret_pids + len, cap - len, "%s%u", len ? "," : "", session.process[i].pid);
+				len += (size_t)snprintf(ret_pids + len, cap - len, "%s%u", len ? "," : "",
+							session.process[i].pid);
 	}
 	return living;
 }

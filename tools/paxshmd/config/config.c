@@ -106,7 +106,8 @@ static int take_number(cfg_t *cfg, cfg_opt_t *opt, const char *value, void *ret)
 	if (!n || digits[n])
 		return config_wrong(line, "%s = %s is not a whole number; write it without a unit", name, value);
 	if (digits[0] == '0' && n > 1)
-		return config_wrong(line, "%s = %s begins with 0, which could mean an octal number; remove the 0", name, value);
+		return config_wrong(line, "%s = %s begins with 0, which could mean an octal number; remove the 0", name,
+				    value);
 	errno = 0;
 	number = strtol(value, NULL, 10);
 	if (errno)
@@ -164,13 +165,18 @@ bool config_needs_shell(const char *path)
 static int take_path(unsigned line, const char *name, const char *value, char *ret, size_t cap)
 {
 	if (config_needs_shell(value))
-		return config_wrong(line, "%s = \"%s\": ~ and $NAME are not expanded here; write the full path, or ${NAME} in double quotes", name, value);
+		return config_wrong(line,
+				    "%s = \"%s\": ~ and $NAME are not expanded here; write the full path, or ${NAME} "
+				    "in double quotes",
+				    name, value);
 	return take_text(line, name, value, ret, cap);
 }
 
 static int take_priority(const char *word, uint8_t *ret)
 {
-	static const char *const names[] = { [PRIORITY_REALTIME] = "realtime", [PRIORITY_NICE] = "nice", [PRIORITY_NORMAL] = "normal" };
+	static const char *const names[] = {
+		[PRIORITY_REALTIME] = "realtime", [PRIORITY_NICE] = "nice", [PRIORITY_NORMAL] = "normal"
+	};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (!strcasecmp(word, names[i])) {
@@ -206,12 +212,15 @@ static int check_word(cfg_t *cfg, cfg_opt_t *opt)
 		return take_path(line, name, value, c->key_file, sizeof(c->key_file));
 	if (!strcmp(name, "rdma")) {
 		c->rdma = !strcasecmp(value, "no") ? RDMA_NO : RDMA_AUTO;
-		return c->rdma == RDMA_AUTO && strcasecmp(value, "auto") ? config_wrong(line, "rdma = \"%s\" is not known; choose auto or no", value) : 0;
+		return c->rdma == RDMA_AUTO && strcasecmp(value, "auto")
+			       ? config_wrong(line, "rdma = \"%s\" is not known; choose auto or no", value)
+			       : 0;
 	}
 	if (!strcmp(name, "priority")) {
 		c->priority_origin = PRIORITY_GIVEN;
 		if (take_priority(value, &c->priority))
-			return config_wrong(line, "priority = \"%s\" is not known; choose realtime, nice or normal", value);
+			return config_wrong(line, "priority = \"%s\" is not known; choose realtime, nice or normal",
+					    value);
 		return 0;
 	}
 	if (config_engine(value, &c->engine))
@@ -241,8 +250,9 @@ static int check_host_role(cfg_t *cfg, cfg_opt_t *opt)
 		return -1;
 	reading->entry.observers = !strcasecmp(value, "observer");
 	if (!reading->entry.observers && strcasecmp(value, "voter") != 0)
-		return config_wrong((unsigned)cfg->line, "host \"%s\": role = \"%s\" is not known; choose voter or observer",
-				    cfg_title(cfg), value);
+		return config_wrong((unsigned)cfg->line,
+				    "host \"%s\": role = \"%s\" is not known; choose voter or observer", cfg_title(cfg),
+				    value);
 	return 0;
 }
 
@@ -314,7 +324,8 @@ static int check_hosts(void)
 	unsigned voters = 0, last_line = 0;
 
 	if (!c->n_hosts)
-		return config_wrong(0, "it names no host; add host \"NAME\" { id = 1 address = \"HOST:PORT\" } for each");
+		return config_wrong(0,
+				    "it names no host; add host \"NAME\" { id = 1 address = \"HOST:PORT\" } for each");
 	for (unsigned i = 0; i < c->n_hosts; i++)
 		if (c->hosts[i].role == HOST_VOTER) {
 			voters++;
@@ -323,7 +334,8 @@ static int check_hosts(void)
 	if (!voters)
 		return config_wrong(0, "no host is a voter; give 1, 3, 5 or 7 hosts role = voter");
 	if (voters > PAXOS_VOTERS_MAX || voters % 2 == 0)
-		return config_wrong(last_line, "%u hosts are voters; make it 1, 3, 5 or 7, and the others role = observer", voters);
+		return config_wrong(
+			last_line, "%u hosts are voters; make it 1, 3, 5 or 7, and the others role = observer", voters);
 	for (unsigned i = 0; i < c->n_hosts; i++)
 		if (config_check_address(c, &c->hosts[i]))
 			return -1;
@@ -337,12 +349,14 @@ static int check_timings(void)
 
 	if (c->leader_lease_ms < 3ull * c->heartbeat_ms)
 		return config_wrong(leader ? leader : line_of_number("heartbeat_ms"),
-				    "leader_lease_ms = %u is less than three heartbeats of %u ms, so a living leader would be deposed; "
+				    "leader_lease_ms = %u is less than three heartbeats of %u ms, so a living leader "
+				    "would be deposed; "
 				    "make it %u or more",
 				    c->leader_lease_ms, c->heartbeat_ms, 3 * c->heartbeat_ms);
 	if (c->host_lease_ms < 4ull * c->leader_lease_ms)
 		return config_wrong(lease ? lease : leader,
-				    "host_lease_ms = %u is less than four leader leases of %u ms, so hosts would be suspended in every "
+				    "host_lease_ms = %u is less than four leader leases of %u ms, so hosts would be "
+				    "suspended in every "
 				    "change of leader; make it %u or more",
 				    c->host_lease_ms, c->leader_lease_ms, 4 * c->leader_lease_ms);
 	return 0;
@@ -380,12 +394,14 @@ static int find_self(const char *host)
 		return 0;
 	for (unsigned i = 0; i < c->n_hosts; i++) {
 		if (len < sizeof(names) - NAME_BYTES - 8)
-			len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", len ? ", " : "", c->hosts[i].name);
+			len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", len ? ", " : "",
+						c->hosts[i].name);
 		else if (names[len - 1] != '.')
 			len += (size_t)snprintf(names + len, sizeof(names) - len, ", ...");
 	}
-	return config_wrong(0, "it has no entry for this host, \"%s\" (it has: %s); add one, or name the entry with --host NAME",
-			    host ? host : machine, names);
+	return config_wrong(
+		0, "it has no entry for this host, \"%s\" (it has: %s); add one, or name the entry with --host NAME",
+		host ? host : machine, names);
 }
 
 /* Some installers write "127.0.1.1 NAME" into /etc/hosts. With names as addresses each host would then listen where
@@ -403,9 +419,11 @@ static int check_self(void)
 	for (unsigned i = 0; i < c->n_hosts; i++)
 		if (c->hosts[i].address_len && !address_is_loopback(&c->hosts[i].addresses[0]))
 			return config_wrong(self->line,
-					    "host \"%s\": %s is %s on this machine, where host \"%s\" cannot reach it; write its address on the "
+					    "host \"%s\": %s is %s on this machine, where host \"%s\" cannot reach it; "
+					    "write its address on the "
 					    "network, or remove its name from the line of that address in /etc/hosts",
-					    self->name, self->address_text, config_address(self, address), c->hosts[i].name);
+					    self->name, self->address_text, config_address(self, address),
+					    c->hosts[i].name);
 	return 0;
 }
 

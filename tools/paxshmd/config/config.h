@@ -26,19 +26,13 @@
 #define CONFIG_ADDRESS (ADDRESSES_MAX * ADDRESS_TEXT) /* and for the addresses of a host in digits */
 
 /* What the agent asks the scheduler for; if that is refused, it asks for the next. */
-enum priority { PRIORITY_REALTIME,
-		PRIORITY_NICE,
-		PRIORITY_NORMAL };
+enum priority { PRIORITY_REALTIME, PRIORITY_NICE, PRIORITY_NORMAL };
 
 /* Where `priority` comes from. LOWERED: it is the default of a host on which real-time priority would do harm. */
-enum priority_origin { PRIORITY_DEFAULT,
-		       PRIORITY_GIVEN,
-		       PRIORITY_LOWERED };
+enum priority_origin { PRIORITY_DEFAULT, PRIORITY_GIVEN, PRIORITY_LOWERED };
 
 /* Whether links may go by RDMA. As long as nothing was said about it, a host without a device does not mention it. */
-enum config_rdma { RDMA_DEFAULT,
-		   RDMA_AUTO,
-		   RDMA_NO };
+enum config_rdma { RDMA_DEFAULT, RDMA_AUTO, RDMA_NO };
 
 struct config_host {
 	uint16_t id;
@@ -53,7 +47,8 @@ struct config_host {
 	};
 	uint32_t address_len; /* of the first; 0: not resolved: an observer, or the name server does not answer */
 };
-_Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_storage), "keepers and agents of two versions agree");
+_Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_storage),
+	       "keepers and agents of two versions agree");
 
 struct config {
 	uint32_t size; /* of this structure: keeper and agent must come from one build */
@@ -97,8 +92,8 @@ const char *config_fixed(const struct config *now, const struct config *next);
  * it can go on with that. */
 const char *config_misfit(const struct config *now, const struct config *next);
 
-/* Appends to the hosts of `next`, behind n_hosts, those that `now` lists or remembers and `next` does not list. They may still be
- * registered, and then their addresses are needed. */
+/* Appends to the hosts of `next`, behind n_hosts, those that `now` lists or remembers and `next` does not list. They
+ * may still be registered, and then their addresses are needed. */
 void config_remember(struct config *next, const struct config *now);
 /* How many hosts it has, with those that it remembers. */
 unsigned config_known_hosts(const struct config *c);
@@ -106,7 +101,8 @@ unsigned config_known_hosts(const struct config *c);
 /* The numeric addresses of a host: "192.0.2.7:7411, [2001:db8::7]:7411", or "not found". Returns ret. */
 const char *config_address(const struct config_host *h, char ret[CONFIG_ADDRESS]);
 
-/* Whether this host may have a link to that address: over a network only with a key, unless told that the network is trusted. */
+/* Whether this host may have a link to that address: over a network only with a key, unless told that the network is
+ * trusted. */
 bool config_permits(const struct config *c, const union address *a);
 
 /* Resolves a host's address, which may take seconds; `digits_only`: accepts only a numeric one. 0; or an error of

@@ -63,17 +63,23 @@ static int check_written(const struct config_host *h, const struct parts *p)
 	char *end;
 
 	if (!p->bracketed && strchr(p->host, ':'))
-		return config_wrong(h->line, "host \"%s\": address \"%s\" is ambiguous; write an IPv6 address as [ADDRESS]:PORT", h->name,
-				    h->address_text);
+		return config_wrong(h->line,
+				    "host \"%s\": address \"%s\" is ambiguous; write an IPv6 address as [ADDRESS]:PORT",
+				    h->name, h->address_text);
 	if (is_odd_ipv4(p->host))
-		return config_wrong(h->line, "host \"%s\": \"%s\" is not a plain IPv4 address; write four decimal numbers from 0 to 255, without leading zeros",
+		return config_wrong(h->line,
+				    "host \"%s\": \"%s\" is not a plain IPv4 address; write four decimal numbers from "
+				    "0 to 255, without leading zeros",
 				    h->name, p->host);
 	port = strtoul(p->port, &end, 10);
 	if (*end || p->port[0] < '0' || p->port[0] > '9' || port < 1 || port > 65535)
-		return config_wrong(h->line, "host \"%s\": \"%s\" is not a port; choose one from 1 to 65535", h->name, p->port);
+		return config_wrong(h->line, "host \"%s\": \"%s\" is not a port; choose one from 1 to 65535", h->name,
+				    p->port);
 	if (zone && !if_nametoindex(zone + 1) && !atoi(zone + 1))
-		return config_wrong(h->line, "host \"%s\": this machine has no network interface \"%s\" (ip link shows them); correct it", h->name,
-				    zone + 1);
+		return config_wrong(
+			h->line,
+			"host \"%s\": this machine has no network interface \"%s\" (ip link shows them); correct it",
+			h->name, zone + 1);
 	return 0;
 }
 
@@ -106,8 +112,9 @@ static bool has_room(const union address list[ADDRESSES_MAX], sa_family_t family
 
 int config_resolve(const char *address, bool digits_only, union address ret[ADDRESSES_MAX])
 {
-	struct addrinfo *found = NULL,
-			hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | (digits_only ? AI_NUMERICHOST : 0) };
+	struct addrinfo *found = NULL, hints = { .ai_family = AF_UNSPEC,
+						 .ai_socktype = SOCK_STREAM,
+						 .ai_flags = AI_NUMERICSERV | (digits_only ? AI_NUMERICHOST : 0) };
 	bool elsewhere = false;
 	struct parts p;
 	int rc;
@@ -127,7 +134,8 @@ int config_resolve(const char *address, bool digits_only, union address ret[ADDR
 	for (const struct addrinfo *at = found; at; at = at->ai_next) {
 		union address a = plain(at);
 
-		if (address_size(&a) && elsewhere != address_is_loopback(&a) && !addresses_have(ret, &a) && has_room(ret, a.any.sa_family))
+		if (address_size(&a) && elsewhere != address_is_loopback(&a) && !addresses_have(ret, &a) &&
+		    has_room(ret, a.any.sa_family))
 			ret[addresses_count(ret)] = a;
 	}
 	freeaddrinfo(found);
@@ -140,16 +148,18 @@ int config_locate(struct config_host *h, bool needed, bool *mute)
 	int rc;
 
 	if (!split(&p, h->address_text))
-		return config_wrong(h->line, "host \"%s\": address \"%s\" has no port; write it as HOST:PORT, like 192.0.2.7:7000", h->name,
-				    h->address_text);
+		return config_wrong(
+			h->line, "host \"%s\": address \"%s\" has no port; write it as HOST:PORT, like 192.0.2.7:7000",
+			h->name, h->address_text);
 	if (check_written(h, &p))
 		return -1;
 	/* A name server that does not answer costs seconds, so it is not asked again for each host. */
 	rc = config_resolve(h->address_text, *mute, h->addresses);
 	*mute |= rc == EAI_AGAIN;
 	if (rc && needed && !*mute)
-		return config_wrong(h->line, "host \"%s\": \"%s\" is not found (%s); correct the name, or write its IP address", h->name, p.host,
-				    gai_strerror(rc));
+		return config_wrong(h->line,
+				    "host \"%s\": \"%s\" is not found (%s); correct the name, or write its IP address",
+				    h->name, p.host, gai_strerror(rc));
 	h->address_len = rc ? 0 : address_size(&h->addresses[0]);
 	return 0;
 }
@@ -160,7 +170,9 @@ int config_complete(const struct config *c, char *why)
 		const struct config_host *h = &c->hosts[i];
 
 		if (!h->address_len && (h->role == HOST_VOTER || i == c->self))
-			return because(why, -EAGAIN, "%s:%u: host \"%s\": \"%s\" is not found (the name server does not answer); correct the name, or write its IP address",
+			return because(why, -EAGAIN,
+				       "%s:%u: host \"%s\": \"%s\" is not found (the name server does not answer); "
+				       "correct the name, or write its IP address",
 				       c->file, h->line, h->name, h->address_text);
 	}
 	return 0;
@@ -174,16 +186,20 @@ static const char *out_of_reach(const union address *a)
 	uint32_t v4 = ntohl(a->v4.sin_addr.s_addr);
 
 	if (a->any.sa_family == AF_INET)
-		return !v4              ? "means every address of a machine, and other hosts cannot connect to it; write the address at which they reach this host"
-		       : v4 >> 28 >= 14 ? "is not an address of a single host; write the address at which the others reach it"
-					: NULL;
+		return !v4 ? "means every address of a machine, and other hosts cannot connect to it; write the "
+			     "address at which they reach this host"
+		       : v4 >> 28 >= 14
+			       ? "is not an address of a single host; write the address at which the others reach it"
+			       : NULL;
 	if (IN6_IS_ADDR_UNSPECIFIED(&a->v6.sin6_addr))
-		return "means every address of a machine, and other hosts cannot connect to it; write the address at which they reach this host";
+		return "means every address of a machine, and other hosts cannot connect to it; write the address at "
+		       "which they reach this host";
 	if (IN6_IS_ADDR_MULTICAST(&a->v6.sin6_addr))
 		return "is not an address of a single host; write the address at which the others reach it";
 	if (IN6_IS_ADDR_LINKLOCAL(&a->v6.sin6_addr) && !a->v6.sin6_scope_id)
 		return "is a link-local address, which is valid only together with an interface; write it as "
-		       "[ADDRESS%INTERFACE]:PORT, if the interface has the same name on every host, or write another address";
+		       "[ADDRESS%INTERFACE]:PORT, if the interface has the same name on every host, or write another "
+		       "address";
 	return NULL;
 }
 
@@ -196,9 +212,11 @@ bool config_permits(const struct config *c, const union address *a)
 static void describe_missing_key(const struct config *c, char *ret, size_t cap)
 {
 	if (c->key_file[0])
-		snprintf(ret, cap, "this user may not read %s: chown %u %s", c->key_file, (unsigned)geteuid(), c->key_file);
+		snprintf(ret, cap, "this user may not read %s: chown %u %s", c->key_file, (unsigned)geteuid(),
+			 c->key_file);
 	else
-		snprintf(ret, cap, "create one on one host (paxshmd --create-key) and copy " KEY_FILE_DEFAULT " to all hosts");
+		snprintf(ret, cap,
+			 "create one on one host (paxshmd --create-key) and copy " KEY_FILE_DEFAULT " to all hosts");
 }
 
 int config_check_address(const struct config *c, const struct config_host *h)
@@ -214,7 +232,8 @@ int config_check_address(const struct config *c, const struct config_host *h)
 			continue;
 		describe_missing_key(c, remedy, sizeof(remedy));
 		return config_wrong(h->line,
-				    "host \"%s\": %s is reached over a network, and without a key whoever can reach it could take any lock; %s. "
+				    "host \"%s\": %s is reached over a network, and without a key whoever can reach it "
+				    "could take any lock; %s. "
 				    "Only on a network that you trust, set insecure = yes instead",
 				    h->name, h->address_text, remedy);
 	}
@@ -237,6 +256,7 @@ const char *config_address(const struct config_host *h, char ret[CONFIG_ADDRESS]
 
 	snprintf(ret, CONFIG_ADDRESS, "not found");
 	for (unsigned i = 0; i < n; i++)
-		len += (size_t)snprintf(ret + len, CONFIG_ADDRESS - len, "%s%s", i ? ", " : "", address_text(&h->addresses[i], text));
+		len += (size_t)snprintf(ret + len, CONFIG_ADDRESS - len, "%s%s", i ? ", " : "",
+					address_text(&h->addresses[i], text));
 	return ret;
 }

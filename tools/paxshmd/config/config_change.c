@@ -51,9 +51,11 @@ static struct fixed find_fixed(const struct config *now, const struct config *ne
 		{ !strcmp(now->state, next->state), FIXED("state", BY_RESTART) },
 		{ now->claims == next->claims, FIXED("claims", BY_RESTART) },
 		{ now->sessions == next->sessions, FIXED("sessions", BY_RESTART) },
-		{ self->id == then->id && !strcmp(self->name, then->name), FIXED("this host's name or id", BY_RESTART) },
+		{ self->id == then->id && !strcmp(self->name, then->name),
+		  FIXED("this host's name or id", BY_RESTART) },
 		/* The address behind a name may change: the agent follows it. */
-		{ !strcmp(self->address_text, then->address_text) || addresses_same(self->addresses, then->addresses), FIXED("this host's address", BY_RESTART) },
+		{ !strcmp(self->address_text, then->address_text) || addresses_same(self->addresses, then->addresses),
+		  FIXED("this host's address", BY_RESTART) },
 	};
 	unsigned i = 0;
 
@@ -66,7 +68,9 @@ const char *config_fixed(const struct config *now, const struct config *next)
 {
 	const char *text = find_fixed(now, next).text;
 
-	return text || resolves_as_many(next, now) ? text : "the address of a host cannot be resolved now: send SIGHUP again when the name server answers";
+	return text || resolves_as_many(next, now)
+		       ? text
+		       : "the address of a host cannot be resolved now: send SIGHUP again when the name server answers";
 }
 
 const char *config_misfit(const struct config *now, const struct config *next)

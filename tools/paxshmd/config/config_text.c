@@ -20,9 +20,7 @@
 #define TEXT_MAX (4u * 1024 * 1024) /* many times the largest configuration */
 
 /* What comes next: the name of a setting or section, the rest of a section's head, or a value. */
-enum place { NAME,
-	     HEAD,
-	     VALUE };
+enum place { NAME, HEAD, VALUE };
 
 struct scan {
 	const char *at, *end; /* the rest of the file */
@@ -124,7 +122,8 @@ static int skip_comment(struct scan *s)
 	}
 	for (s->at += 2; !follows(s, "*/"); s->at++) {
 		if (s->at == s->end)
-			return config_wrong(begins, "a comment begins here and does not end; add */, and check whether the end of the file is missing");
+			return config_wrong(begins, "a comment begins here and does not end; add */, and check whether "
+						    "the end of the file is missing");
 		if (*s->at == '\n') {
 			*s->out++ = '\n';
 			s->line++;
@@ -146,7 +145,8 @@ static int check_variable(const struct scan *s)
 	snprintf(name, sizeof(name), "%.*s", (int)(brace - s->at - 2), s->at + 2);
 	if (strstr(name, ":-") || getenv(name))
 		return 0;
-	return config_wrong(s->line, "the environment variable %s is not set; set it, or give a default: ${%s:-VALUE}", name, name);
+	return config_wrong(s->line, "the environment variable %s is not set; set it, or give a default: ${%s:-VALUE}",
+			    name, name);
 }
 
 /* A quoted text. One that begins with a typographic quote may end with any quote. */
@@ -158,7 +158,9 @@ static int copy_text(struct scan *s, char quote, size_t len)
 	s->at += len;
 	for (;;) {
 		if (s->at == s->end || *s->at == '\n')
-			return config_wrong(s->line, "a quote begins here and does not end in this line; add the closing %c", quote);
+			return config_wrong(s->line,
+					    "a quote begins here and does not end in this line; add the closing %c",
+					    quote);
 		if (plain_at(s, &len) == quote && (is_typed || len == 1))
 			break;
 		if (quote == '"' && check_variable(s))
@@ -185,14 +187,19 @@ static int copy_word(struct scan *s)
 	while (s->at < s->end && !strchr(" \t\n\f\v#\"'={}(),", plain_at(s, &len))) {
 		/* The parser would drop these characters. */
 		if (*s->at == '*' || (*s->at == '+' && s->at > word))
-			return config_wrong(s->line, "%c has no meaning outside quotes; remove it, or put the value in double quotes", *s->at);
+			return config_wrong(
+				s->line,
+				"%c has no meaning outside quotes; remove it, or put the value in double quotes",
+				*s->at);
 		if (s->place == NAME)
 			*s->out++ = (char)tolower((unsigned char)*s->at++);
 		else
 			copy(s, 1);
 	}
 	if (s->place == VALUE && s->at > word && s->at[-1] == ';')
-		return config_wrong(s->line, "this semicolon would be part of the value; remove it, or put the value in double quotes");
+		return config_wrong(
+			s->line,
+			"this semicolon would be part of the value; remove it, or put the value in double quotes");
 	s->place = s->place == VALUE ? NAME : HEAD;
 	return 0;
 }
@@ -200,10 +207,12 @@ static int copy_word(struct scan *s)
 static int copy_brace(struct scan *s)
 {
 	if (*s->at == '{' && s->section)
-		return config_wrong(s->line, "a section begins here inside the section of line %u; add } before this line",
+		return config_wrong(s->line,
+				    "a section begins here inside the section of line %u; add } before this line",
 				    s->section);
 	if (*s->at == '}' && !s->section)
-		return config_wrong(s->line, "this } closes no section; remove it, or add the beginning of its section");
+		return config_wrong(s->line,
+				    "this } closes no section; remove it, or add the beginning of its section");
 	s->section = *s->at == '{' ? s->line : 0;
 	s->place = NAME;
 	copy(s, 1);
@@ -264,7 +273,10 @@ static char *read_all(const char *path, size_t *ret_len)
 	if (bytes && ferror(file))
 		config_wrong(0, "cannot be read: %s; give the configuration's path with --config", strerror(errno));
 	else if (bytes && *ret_len == TEXT_MAX)
-		config_wrong(0, "is not a configuration: it is larger than %u bytes; give the configuration's path with --config", TEXT_MAX);
+		config_wrong(0,
+			     "is not a configuration: it is larger than %u bytes; give the configuration's path with "
+			     "--config",
+			     TEXT_MAX);
 	else if (bytes) {
 		fclose(file);
 		return bytes;
@@ -296,7 +308,8 @@ static int check_encoding(const char *bytes, size_t len)
 		return config_wrong(1, "the file is in UTF-16; save it as UTF-8");
 	for (const char *at = bytes; nul && at < nul; at++)
 		line += *at == '\n';
-	return nul ? config_wrong(line, "this line contains a NUL byte, so the file is not text (an editor's swap file, or a damaged disk?); give the configuration's path with --config")
+	return nul ? config_wrong(line, "this line contains a NUL byte, so the file is not text (an editor's swap "
+					"file, or a damaged disk?); give the configuration's path with --config")
 		   : 0;
 }
 
@@ -317,7 +330,8 @@ char *config_text(const char *path)
 	while (!rc && s.at < s.end)
 		rc = copy_next(&s);
 	if (!rc && s.section)
-		rc = config_wrong(s.section, "the section that begins here is not closed; add }, and check whether more of the file is missing");
+		rc = config_wrong(s.section, "the section that begins here is not closed; add }, and check whether "
+					     "more of the file is missing");
 	free(bytes);
 	if (rc || !text) {
 		free(text);

@@ -17,7 +17,8 @@ static int fill(char *ret, size_t cap, const char *option, const char *dir, cons
 	if ((size_t)snprintf(ret, cap, "%s%s", dir, rest) < cap)
 		return 0;
 	ret[0] = '\0';
-	return because(why, -ENAMETOOLONG, "%s%s is too long for %s (%zu bytes at most); give --%s", dir, rest, option, cap - 1, option);
+	return because(why, -ENAMETOOLONG, "%s%s is too long for %s (%zu bytes at most); give --%s", dir, rest, option,
+		       cap - 1, option);
 }
 
 static void temporary_folder(char ret[40])

@@ -2,8 +2,9 @@
 /*
  * hostlist: expands a host list in Slurm's notation, such as "login,rack[1-2]node[01-16,20]".
  *
- * Commas separate items. Brackets hold numbers and ranges, and a range pads with zeros to the width of its first number.
- * The rightmost bracket of an item counts fastest. Brackets with two colons or more are an IPv6 address and stay as they are.
+ * Commas separate items. Brackets hold numbers and ranges, and a range pads with zeros to the width of its first
+ * number. The rightmost bracket of an item counts fastest. Brackets with two colons or more are an IPv6 address and
+ * stay as they are.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_HOSTLIST_H
 #define PAXSHM_TOOLS_PAXSHMD_CONFIG_HOSTLIST_H
@@ -15,7 +16,8 @@
 /* Returns how many names `list` has, or -EINVAL with *ret_why: what is wrong, and what to do. */
 int hostlist_count(const char *list, const char **ret_why);
 
-/* Writes the name with that index, which is less than the count. Truncates and returns the length as snprintf() does. */
+/* Writes the name with that index, which is less than the count. Truncates and returns the length as snprintf()
+ * does. */
 size_t hostlist_name(const char *list, unsigned index, char *ret, size_t cap);
 
 #endif

@@ -54,9 +54,11 @@ static int write_key(int fd)
 
 	if (!rc && !tls_key_name(key, name))
 		rc = -ENOSYS;
-	len = snprintf(text, sizeof(text), "# Key %s of a paxshm cluster. Whoever has it can take any lock: only paxshmd's user may read it.\n"
-					   "# Every host has the same file. How to replace the key: KEYS in paxshmd(8).\n",
-		       name);
+	len = snprintf(
+		text, sizeof(text),
+		"# Key %s of a paxshm cluster. Whoever has it can take any lock: only paxshmd's user may read it.\n"
+		"# Every host has the same file. How to replace the key: KEYS in paxshmd(8).\n",
+		name);
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%02x", key[i]);
 	text[len++] = '\n';
@@ -66,8 +68,7 @@ static int write_key(int fd)
 	if (!rc) {
 		ssize_t n = write(fd, text, (size_t)len);
 
-		rc = n < 0 ? -errno : n < len ? -ENOSPC
-					      : 0;
+		rc = n < 0 ? -errno : n < len ? -ENOSPC : 0;
 	}
 	if (!rc && fsync(fd))
 		rc = -errno;
@@ -79,10 +80,14 @@ static int write_key(int fd)
 static int not_created(const char *path, int rc, char *why)
 {
 	if (rc == -EEXIST)
-		return because(why, rc, "%s: this file exists already and was not changed; to replace the key of a cluster see KEYS in paxshmd(8)", path);
+		return because(why, rc,
+			       "%s: this file exists already and was not changed; to replace the key of a cluster see "
+			       "KEYS in paxshmd(8)",
+			       path);
 	return because(why, rc, "%s: cannot create this key: %s; %s", path, strerror(-rc),
-		       rc == -EACCES || rc == -EPERM ? "run this as root, or name a file of your own: paxshmd --create-key FILE"
-						     : "name another file: paxshmd --create-key FILE");
+		       rc == -EACCES || rc == -EPERM
+			       ? "run this as root, or name a file of your own: paxshmd --create-key FILE"
+			       : "name another file: paxshmd --create-key FILE");
 }
 
 int key_file_create(const char *path, char *why)
@@ -117,11 +122,12 @@ static int check_access(const char *path, const struct stat *st, char *why)
 	if (!S_ISREG(st->st_mode))
 		return because(why, -EINVAL, "%s: this is not a file; name the file with the cluster's key", path);
 	if (st->st_uid != self && st->st_uid != 0)
-		return because(why, -EPERM, "%s: this key belongs to user %u, who can read and change it: chown %u %s", path, (unsigned)st->st_uid,
-			       (unsigned)self, path);
+		return because(why, -EPERM, "%s: this key belongs to user %u, who can read and change it: chown %u %s",
+			       path, (unsigned)st->st_uid, (unsigned)self, path);
 	if (st->st_mode & 077)
 		return because(why, -EPERM,
-			       "%s: other users may read or change this key (mode %04o): chmod 400 %s. If one of them might have read it, replace it: "
+			       "%s: other users may read or change this key (mode %04o): chmod 400 %s. If one of them "
+			       "might have read it, replace it: "
 			       "see KEYS in paxshmd(8)",
 			       path, (unsigned)st->st_mode & 07777u, path);
 	return 0;
@@ -140,13 +146,20 @@ static int take_key(struct tls_keys *keys, const char *path, unsigned line, cons
 	while (digits < len && isxdigit((unsigned char)at[digits]))
 		digits++;
 	if (digits < len)
-		return because(why, -EINVAL, "%s:%u: this line is not a key, which has %u hexadecimal digits; " COPY_AGAIN, path, line, DIGITS);
+		return because(why, -EINVAL,
+			       "%s:%u: this line is not a key, which has %u hexadecimal digits; " COPY_AGAIN, path,
+			       line, DIGITS);
 	if (len < DIGITS)
-		return because(why, -EINVAL, "%s:%u: this key is cut off: it has %zu of %u digits; " COPY_AGAIN, path, line, len, DIGITS);
+		return because(why, -EINVAL, "%s:%u: this key is cut off: it has %zu of %u digits; " COPY_AGAIN, path,
+			       line, len, DIGITS);
 	if (len > DIGITS)
-		return because(why, -EINVAL, "%s:%u: this key has %zu digits instead of %u; write each key in a line of its own", path, line, len, DIGITS);
+		return because(why, -EINVAL,
+			       "%s:%u: this key has %zu digits instead of %u; write each key in a line of its own",
+			       path, line, len, DIGITS);
 	if (keys->n == TLS_KEYS)
-		return because(why, -EINVAL, "%s:%u: this file has more than %u keys; remove those that no host uses any more", path, line, TLS_KEYS);
+		return because(why, -EINVAL,
+			       "%s:%u: this file has more than %u keys; remove those that no host uses any more", path,
+			       line, TLS_KEYS);
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		keys->key[keys->n][i] = (uint8_t)(value_of(at[2 * i]) << 4 | value_of(at[2 * i + 1]));
 	keys->n++;
@@ -189,7 +202,9 @@ static int read_text(int fd, const char *path, char text[TEXT_MAX], char *why)
 		else if (errno != EINTR)
 			return because(why, -errno, "%s: cannot read this key: %s", path, strerror(errno));
 	if (len == TEXT_MAX)
-		return because(why, -EFBIG, "%s: this file is too large for a key; name the file that paxshmd --create-key made", path);
+		return because(why, -EFBIG,
+			       "%s: this file is too large for a key; name the file that paxshmd --create-key made",
+			       path);
 	text[len] = '\0';
 	if (strlen(text) < len)
 		return because(why, -EINVAL, "%s: this file is not plain text (saved as UTF-16?); " COPY_AGAIN, path);
@@ -204,10 +219,14 @@ int key_file_read(const char *path, struct tls_keys *ret, char *why)
 
 	memset(ret, 0, sizeof(*ret));
 	if (fd < 0 && errno == ENOENT)
-		return because(why, -ENOENT, "%s: there is no such file; copy it from a host that has it, or create it: paxshmd --create-key %s", path, path);
+		return because(why, -ENOENT,
+			       "%s: there is no such file; copy it from a host that has it, or create it: paxshmd "
+			       "--create-key %s",
+			       path, path);
 	if (fd < 0 || fstat(fd, &st)) {
-		rc = because(why, -errno, "%s: cannot read this key: %s; it must belong to the user who runs paxshmd: chown %u %s", path, strerror(errno),
-			     (unsigned)geteuid(), path);
+		rc = because(why, -errno,
+			     "%s: cannot read this key: %s; it must belong to the user who runs paxshmd: chown %u %s",
+			     path, strerror(errno), (unsigned)geteuid(), path);
 	} else {
 		rc = check_access(path, &st, why);
 		if (!rc)

@@ -2,8 +2,8 @@
 /*
  * key_file: the cluster's key, which seals the links between its hosts. Whoever has it can take any lock.
  *
- * The file is text, so that it survives being copied: a line of 64 hexadecimal digits for each key, and comments behind #.
- * It may have two keys: the first one seals the links that this host makes, and hosts that use either are accepted.
+ * The file is text, so that it survives being copied: a line of 64 hexadecimal digits for each key, and comments behind
+ * #. It may have two keys: the first one seals the links that this host makes, and hosts that use either are accepted.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_KEY_FILE_H
 #define PAXSHM_TOOLS_PAXSHMD_CONFIG_KEY_FILE_H

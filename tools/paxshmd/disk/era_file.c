@@ -27,8 +27,8 @@ void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX])
 
 	for (const char *at = c->cluster; *at; at++) {
 		unsigned char byte = (unsigned char)*at;
-		bool plain = (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') || (byte >= '0' && byte <= '9') || byte == '-' ||
-			     byte == '_';
+		bool plain = (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') ||
+			     (byte >= '0' && byte <= '9') || byte == '-' || byte == '_';
 
 		len += (size_t)sprintf(ret + len, plain ? "%c" : "%%%02x", byte);
 	}
@@ -82,7 +82,12 @@ int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[
 	era_file_name(c, "era", name);
 	if (snprintf(ret_path, PATH_MAX, "%s/%s", c->state, name) >= PATH_MAX)
 		return -ENAMETOOLONG;
-	*ret = (struct era_entry){ .cluster = hash_bytes(1, c->cluster, strlen(c->cluster)), .host = c->hosts[c->self].id, .boot = hash_of_file(BOOT_ID), .machine = this_machine(), .voters = voters_of(c), .voters_hash = hash_of_voters(c) };
+	*ret = (struct era_entry){ .cluster = hash_bytes(1, c->cluster, strlen(c->cluster)),
+				   .host = c->hosts[c->self].id,
+				   .boot = hash_of_file(BOOT_ID),
+				   .machine = this_machine(),
+				   .voters = voters_of(c),
+				   .voters_hash = hash_of_voters(c) };
 	return 0;
 }
 
@@ -99,9 +104,10 @@ static int look(int fd, const struct era_entry *self, struct era_entry *ret)
 int era_file_read(const char *path, const struct era_entry *self, struct era_entry *ret)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	int rc = fd < 0 ? -errno : look(fd, self, ret) < 0                           ? -EBADMSG
-			   : !ret->voters.n && ret->voters_hash != self->voters_hash ? -EXDEV
-										     : 1;
+	int rc = fd < 0                                                    ? -errno
+		 : look(fd, self, ret) < 0                                 ? -EBADMSG
+		 : !ret->voters.n && ret->voters_hash != self->voters_hash ? -EXDEV
+									   : 1;
 
 	close_file(fd);
 	return rc == -ENOENT || rc == -ENOTDIR ? 0 : rc;
@@ -148,8 +154,7 @@ static int create(const char *path, const struct era_entry *r)
 	close_file(fd);
 	/* link() does not overwrite what another process has just made; not every file system has it. */
 	if (!rc && link(unfinished, path))
-		rc = errno == EEXIST ? -EBUSY : rename(unfinished, path) ? -errno
-									 : 0;
+		rc = errno == EEXIST ? -EBUSY : rename(unfinished, path) ? -errno : 0;
 	unlink(unfinished);
 	return rc ? rc : sync_directory_of(path);
 }

@@ -42,7 +42,9 @@ bool era_file_decode(const unsigned char bytes[ERA_ENTRY_BYTES], struct era_entr
 {
 	struct reader r = reader_on(bytes, ERA_ENTRY_BYTES);
 	uint64_t magic = get_u64(&r);
-	struct era_entry found = { .writes = get_u64(&r), .cluster = get_u64(&r), .history = get_u64(&r), .boot = get_u64(&r) };
+	struct era_entry found = {
+		.writes = get_u64(&r), .cluster = get_u64(&r), .history = get_u64(&r), .boot = get_u64(&r)
+	};
 	bool ours = magic == MAGIC || magic == MAGIC_1;
 
 	found.host = get_u32(&r);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era_file_format: what a voter keeps on disk: up to which era it may have voted (agent/replication/era.c). The file has two places
- * that are written in turn. So when the power goes while one is written, the other has what was there before.
+ * era_file_format: what a voter keeps on disk: up to which era it may have voted (agent/replication/era.c). The file
+ * has two places that are written in turn. So when the power goes while one is written, the other has what was there
+ * before.
  *
  * Pure.
  */

@@ -17,16 +17,23 @@
 static void log_unreadable(const char *path, int error)
 {
 	if (error == -EXDEV)
-		log_line(LOG_ERR, "event=record.voters file=%s text=\"this file was written by an earlier version, and the configuration had other voters then: this voter "
-				  "does not vote until all voters are connected. Start it with the earlier list, and change that when the cluster serves\"",
+		log_line(LOG_ERR,
+			 "event=record.voters file=%s text=\"this file was written by an earlier version, and the "
+			 "configuration had other voters then: this voter "
+			 "does not vote until all voters are connected. Start it with the earlier list, and change "
+			 "that when the cluster serves\"",
 			 log_quote(path));
 	else if (error == -EBADMSG)
-		log_line(LOG_ERR, "event=record.unreadable file=%s text=\"this file has no valid record of this host: this voter gets its vote when all "
-				  "other voters are connected, and the file is written anew then\"",
+		log_line(LOG_ERR,
+			 "event=record.unreadable file=%s text=\"this file has no valid record of this host: this "
+			 "voter gets its vote when all "
+			 "other voters are connected, and the file is written anew then\"",
 			 log_quote(path));
 	else
-		log_line(LOG_ERR, "event=record.unreadable file=%s error=%s text=\"give a --state that this user may read and write\"", log_quote(path),
-			 log_quote(strerror(-error)));
+		log_line(LOG_ERR,
+			 "event=record.unreadable file=%s error=%s text=\"give a --state that this user may read and "
+			 "write\"",
+			 log_quote(path), log_quote(strerror(-error)));
 }
 
 /* The file says who is to be a voter; who has a record may still be one. */
@@ -35,7 +42,8 @@ static bool may_be_voter(const struct era_file_writer *s, const struct config *c
 	return c->hosts[c->self].role == HOST_VOTER || !access(s->path, F_OK);
 }
 
-struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const struct config *c, bool is_new, uint64_t boot_ns)
+struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const struct config *c, bool is_new,
+					    uint64_t boot_ns)
 {
 	struct agent_era_file ret = { 0 };
 	char mark[PATH_MAX], why[CONFIG_WHY];
@@ -52,7 +60,8 @@ struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const str
 	ret.kept = true;
 	ret.is_in_memory = files_are_in_memory(c->state);
 	if (is_new && ret.is_in_memory)
-		log_line(LOG_WARNING, "event=record.in_memory directory=%s text=\"" ERA_FILE_IN_MEMORY "\"", log_quote(c->state));
+		log_line(LOG_WARNING, "event=record.in_memory directory=%s text=\"" ERA_FILE_IN_MEMORY "\"",
+			 log_quote(c->state));
 	ret.is_marked = founding_mark_find(c, mark, why) != 0;
 	ret.gone_ns = ret.is_marked ? boot_ns : 0;
 	rc = era_file_read(s->path, &s->record, &found);
@@ -66,9 +75,10 @@ struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const str
 	ret.history = found.history;
 	ret.voters = found.voters;
 	ret.is_current = found.boot && found.boot == s->record.boot;
-	/* No state votes before it is recorded: if none was since this machine started, none has voted since. The file may have come
-	 * from another machine, where one did until now. */
-	ret.gone_ns = found.boot && !ret.is_current && found.machine && found.machine == s->record.machine ? 0 : boot_ns;
+	/* No state votes before it is recorded: if none was since this machine started, none has voted since. The file
+	 * may have come from another machine, where one did until now. */
+	ret.gone_ns =
+		found.boot && !ret.is_current && found.machine && found.machine == s->record.machine ? 0 : boot_ns;
 	return ret;
 }
 
@@ -134,8 +144,10 @@ int era_file_writer_finish(struct era_file_writer *s)
 	s->fd = -1;
 	waitpid(s->child, NULL, is_answered ? 0 : WNOHANG); /* with its answer it ends */
 	if (rc)
-		log_line(LOG_ERR, "event=record.failed file=%s error=%s text=\"this voter votes on where it does, and takes no part in a new beginning until "
-				  "this file can be written; trying again\"",
+		log_line(LOG_ERR,
+			 "event=record.failed file=%s error=%s text=\"this voter votes on where it does, and takes no "
+			 "part in a new beginning until "
+			 "this file can be written; trying again\"",
 			 log_quote(s->path), log_quote(strerror(-rc)));
 	return rc;
 }

@@ -67,7 +67,8 @@ static int read_mark(const struct config *c, const char *path, char *why)
 	if (rc == -ENOENT || rc == -ENOTDIR)
 		return 0;
 	if (rc)
-		return because(why, rc, "%s: cannot read this file: %s; give a --state that this user may read", path, strerror(-rc));
+		return because(why, rc, "%s: cannot read this file: %s; give a --state that this user may read", path,
+			       strerror(-rc));
 	text[n] = 0;
 	return names_host(text, c);
 }
@@ -95,12 +96,11 @@ static int write_whole(const struct config *c, const char *path)
 {
 	const struct config_host *self = &c->hosts[c->self];
 	char text[512];
-	int len = snprintf(text, sizeof(text), "cluster=%s\nhost=%s\nid=%u\ntime=%lld\n", c->cluster, self->name, self->id,
-			   (long long)time(NULL));
+	int len = snprintf(text, sizeof(text), "cluster=%s\nhost=%s\nid=%u\ntime=%lld\n", c->cluster, self->name,
+			   self->id, (long long)time(NULL));
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
 	ssize_t n = fd < 0 ? -1 : write(fd, text, (size_t)len);
-	int rc = n < 0 ? -errno : n < len ? -ENOSPC
-					  : 0;
+	int rc = n < 0 ? -errno : n < len ? -ENOSPC : 0;
 
 	if (!rc && fsync(fd))
 		rc = -errno;
@@ -133,11 +133,11 @@ static int publish(const struct config *c, const char *finished, const char *fir
 		rc = founding_mark_find(c, path, why);
 	if (rc > 0)
 		return because(why, -EEXIST,
-			       "%s: another paxshmd has just founded cluster \"%s\" as host \"%s\": give each machine a host of its own (--host), or "
+			       "%s: another paxshmd has just founded cluster \"%s\" as host \"%s\": give each machine "
+			       "a host of its own (--host), or "
 			       "each cluster its own name or --state",
 			       path, c->cluster, c->hosts[c->self].name);
-	return rc ? rc : rename(finished, own) ? -errno
-					       : 0;
+	return rc ? rc : rename(finished, own) ? -errno : 0;
 }
 
 static int make(const struct config *c, const char *first, const char *own, char ret_path[PATH_MAX], char *why)
@@ -179,7 +179,8 @@ int founding_mark_make(const struct config *c, char ret_path[PATH_MAX], char *wh
 	rc = make(c, first, own, ret_path, why);
 	if (rc && !why[0])
 		because(why, rc, "%s: cannot write the founding mark: %s; %s", own, strerror(-rc),
-			rc == -ENOSPC || rc == -EDQUOT ? "make room there, or give another --state, and start again" : "give a --state that this user may write to");
+			rc == -ENOSPC || rc == -EDQUOT ? "make room there, or give another --state, and start again"
+						       : "give a --state that this user may write to");
 	return rc;
 }
 
@@ -190,7 +191,9 @@ void founding_mark_revoke(const struct config *c, const char *path)
 	const char *name = strrchr(path, '/') + 1;
 
 	if (strcmp(name, FIRST) ? unlink(path) : truncate(path, 0))
-		log_line(LOG_WARNING, "event=mark.left file=%s error=%s text=\"no cluster was founded: remove this file before the next --bootstrap\"",
+		log_line(LOG_WARNING,
+			 "event=mark.left file=%s error=%s text=\"no cluster was founded: remove this file before the "
+			 "next --bootstrap\"",
 			 log_quote(path), log_quote(strerror(errno)));
 	files_sync_directory(c->state);
 }

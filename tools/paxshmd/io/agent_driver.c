@@ -85,8 +85,8 @@ static void tell_to_look(const struct reactor *r, uint32_t slot)
 		(void)!send(r->sessions[slot].socket, look, sizeof(look), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* Whoever opened the session ends the program. If that process was killed, what it adopted still has the name, and knows
- * nothing of paxshm: it is ended from here, on whichever host somebody asked for it. */
+/* Whoever opened the session ends the program. If that process was killed, what it adopted still has the name, and
+ * knows nothing of paxshm: it is ended from here, on whichever host somebody asked for it. */
 static void tell_to_stop(const struct reactor *r, uint32_t slot)
 {
 	const struct client_session *s = &r->sessions[slot];
@@ -133,7 +133,8 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 	case ACTION_BANNED: client_session_ban(r, a->slot, a->text); break;
 	case ACTION_BAD_PEER:
 		peer = tables_host(r->tables, a->to)->name;
-		log_peer(peer, sys_now_ns(), LOG_WARNING, "event=peer.bad peer=%s reason=%s", log_quote(peer), log_quote(a->text));
+		log_peer(peer, sys_now_ns(), LOG_WARNING, "event=peer.bad peer=%s reason=%s", log_quote(peer),
+			 log_quote(a->text));
 		drop_link(r, a->to, a->text);
 		break;
 	case ACTION_HELLO:
@@ -202,7 +203,8 @@ static void check_lost_pages(struct reactor *r)
 
 	while (sigbus_hit(&area)) {
 		log_peer("memory", sys_now_ns(), LOG_ERR,
-			 "event=memory.lost slot=%u text=\"a program removed a page that it shares with the agent, and there is no free memory to replace it\"",
+			 "event=memory.lost slot=%u text=\"a program removed a page that it shares with the agent, and "
+			 "there is no free memory to replace it\"",
 			 area);
 		if (area == SIGBUS_ARENA)
 			keeper_link_exit(&r->keeper, AGENT_EXIT_FATAL);
@@ -225,7 +227,8 @@ void agent_driver_step(struct reactor *r, struct agent_event *e)
 	check_lost_pages(r);
 	for (unsigned i = 0; i < actions.n && !is_ending(r); i++)
 		carry_out(r, &actions.at[i]);
-	d->wake_at_ns = actions.wake_at_ns == NEVER ? NEVER : actions.wake_at_ns - MIN(actions.wake_at_ns, d->suspended_ns);
+	d->wake_at_ns =
+		actions.wake_at_ns == NEVER ? NEVER : actions.wake_at_ns - MIN(actions.wake_at_ns, d->suspended_ns);
 	d->again = actions.again;
 	d->tidies = actions.tidies;
 	d->stepping = false;
@@ -236,7 +239,10 @@ static void tell_recorded(struct reactor *r, int error)
 	const struct era_entry *record = &r->era_file_writer.record;
 
 	r->driver.record_error = 0;
-	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = record->era, .history = record->history, .error = error });
+	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN,
+						    .era = record->era,
+						    .history = record->history,
+						    .error = error });
 }
 
 void agent_driver_recorded(struct reactor *r)

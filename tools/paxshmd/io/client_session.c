@@ -39,7 +39,8 @@ int client_session_restore(struct reactor *r, const struct ipc_message *m, const
 	unsigned at = 0;
 	int rc;
 
-	if (!m->slot || m->slot > SESSIONS_MAX || s->used || n != 1 + (unsigned)__builtin_popcount(m->pidfds) + m->has_socket)
+	if (!m->slot || m->slot > SESSIONS_MAX || s->used ||
+	    n != 1 + (unsigned)__builtin_popcount(m->pidfds) + m->has_socket)
 		return -EPROTO;
 	rc = segment_map(&s->rings, fds[at++], true, false);
 	if (rc)
@@ -51,10 +52,13 @@ int client_session_restore(struct reactor *r, const struct ipc_message *m, const
 	return 0;
 }
 
-void client_session_open(struct reactor *r, uint32_t slot, const struct client_process *client, int socket, struct segment rings)
+void client_session_open(struct reactor *r, uint32_t slot, const struct client_process *client, int socket,
+			 struct segment rings)
 {
 	struct client_session *s = &r->sessions[slot];
-	struct ipc_message m = { .kind = IPC_SESSION_BEGINS, .slot = slot, .pid = client->identity.pid, .uid = client->identity.uid };
+	struct ipc_message m = {
+		.kind = IPC_SESSION_BEGINS, .slot = slot, .pid = client->identity.pid, .uid = client->identity.uid
+	};
 
 	s->rings = rings;
 	s->pidfd[0] = client->pidfd;
@@ -80,7 +84,8 @@ int client_session_welcome(struct reactor *r, uint32_t slot, int life_fd)
 
 	if (life_fd < 0)
 		return life_fd;
-	rc = handshake_welcome(s->socket, &r->accept.agent, slot, (int[]){ r->tables_fd, r->arena.fd, s->rings.fd, life_fd }, 4);
+	rc = handshake_welcome(s->socket, &r->accept.agent, slot,
+			       (int[]){ r->tables_fd, r->arena.fd, s->rings.fd, life_fd }, 4);
 	close(life_fd);
 	if (rc)
 		return rc;
@@ -146,9 +151,13 @@ void client_session_end_adopted(const struct client_session *s)
 		if (s->pidfd[i] < 0 || process_identity_of_pidfd(s->pidfd[i], &process))
 			continue; /* it has just ended */
 		if (compat_pidfd_signal(s->pidfd[i], (pid_t)process.pid, SIGTERM) < 0)
-			log_line(LOG_WARNING, "event=session.stop pid=%u error=%s text=\"it cannot be ended from here: end it by hand\"", process.pid, log_quote(strerror(errno)));
+			log_line(LOG_WARNING,
+				 "event=session.stop pid=%u error=%s text=\"it cannot be ended from here: end it by "
+				 "hand\"",
+				 process.pid, log_quote(strerror(errno)));
 		else
-			compat_pidfd_signal(s->pidfd[i], (pid_t)process.pid, SIGCONT); /* a stopped process does not handle SIGTERM */
+			/* a stopped process does not handle SIGTERM */
+			compat_pidfd_signal(s->pidfd[i], (pid_t)process.pid, SIGCONT);
 	}
 }
 
@@ -166,7 +175,8 @@ void client_session_ban(struct reactor *r, uint32_t slot, const char *reason)
 	char peer[32];
 
 	snprintf(peer, sizeof(peer), "uid:%u", s->uid);
-	log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.banned peer=%s pid=%u slot=%u reason=%s", peer, s->pid, slot, log_quote(reason));
+	log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.banned peer=%s pid=%u slot=%u reason=%s", peer, s->pid,
+		 slot, log_quote(reason));
 	client_session_close_socket(r, slot);
 }
 

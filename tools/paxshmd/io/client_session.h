@@ -25,7 +25,8 @@ void client_session_init(struct client_session *s);
 /* A session of an earlier agent, from the keeper: takes over its descriptors. 0 or -errno. */
 int client_session_restore(struct reactor *r, const struct ipc_message *m, const int *fds, unsigned n);
 /* A new session: takes over socket, pidfd and rings. */
-void client_session_open(struct reactor *r, uint32_t slot, const struct client_process *client, int socket, struct segment rings);
+void client_session_open(struct reactor *r, uint32_t slot, const struct client_process *client, int socket,
+			 struct segment rings);
 int client_session_watch(struct reactor *r, uint32_t slot); /* 0 or -errno */
 /* Sends the client its descriptors. Closes life_fd, which is handshake_open_life()'s answer. 0 or -errno. */
 int client_session_welcome(struct reactor *r, uint32_t slot, int life_fd);

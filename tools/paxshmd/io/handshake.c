@@ -31,28 +31,36 @@ static bool is_outside(const struct client_process *client, const char *name, ui
 	return ours && theirs && ours != theirs;
 }
 
-int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting, size_t len, uint32_t *ret_flags,
-		    char *why)
+int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting,
+		    size_t len, uint32_t *ret_flags, char *why)
 {
 	struct greeting g = { 0 };
 
 	memcpy(&g, greeting, MIN(len, sizeof(g)));
 	/* That of another version may have another length. */
 	if (len >= offsetof(struct greeting, flags) && g.magic == GREETING_MAGIC && g.version != LAYOUT_VERSION)
-		return because(why, -EPROTO, "this program's libpaxshm has layout %u, the agent has layout %u: install the same version of both",
+		return because(why, -EPROTO,
+			       "this program's libpaxshm has layout %u, the agent has layout %u: install the same "
+			       "version of both",
 			       g.version, LAYOUT_VERSION);
-	if (len != sizeof(g) || g.magic != GREETING_MAGIC || !memchr(g.cluster, 0, sizeof(g.cluster)) || !memchr(g.space, 0, sizeof(g.space)))
+	if (len != sizeof(g) || g.magic != GREETING_MAGIC || !memchr(g.cluster, 0, sizeof(g.cluster)) ||
+	    !memchr(g.space, 0, sizeof(g.space)))
 		return because(why, -EPROTO, "this message is no greeting of libpaxshm: connect with paxshm_open()");
 	if (g.cluster[0] && strcmp(g.cluster, agent->cluster))
-		return because(why, -EINVAL, "the program asks for cluster \"%.63s\", but this agent is in cluster \"%.63s\": correct one of them, or use another socket",
+		return because(why, -EINVAL,
+			       "the program asks for cluster \"%.63s\", but this agent is in cluster \"%.63s\": "
+			       "correct one of them, or use another socket",
 			       g.cluster, agent->cluster);
 	if (g.space[0] && strcmp(g.space, "default"))
-		return because(why, -EINVAL, "there is no space \"%.63s\": leave it out, or use \"default\"",
-			       g.space);
+		return because(why, -EINVAL, "there is no space \"%.63s\": leave it out, or use \"default\"", g.space);
 	if (is_outside(client, "pid", agent->pid_ns, g.pid_ns))
-		return because(why, -EPERM, "this program is in another pid namespace than the agent, which cannot identify its processes: run both in the same one");
+		return because(why, -EPERM,
+			       "this program is in another pid namespace than the agent, which cannot identify its "
+			       "processes: run both in the same one");
 	if (is_outside(client, "time", agent->time_ns, g.time_ns))
-		return because(why, -EPERM, "this program is in another time namespace than the agent, so deadlines would differ: run both in the same one");
+		return because(why, -EPERM,
+			       "this program is in another time namespace than the agent, so deadlines would differ: "
+			       "run both in the same one");
 	*ret_flags = g.flags;
 	return 0;
 }

@@ -19,8 +19,8 @@ void handshake_read_namespaces(struct agent_identity *agent);
 
 /* Whether the client that sent these bytes may have a session. 0 and its GREETING_ flags; or -errno, explained in
  * why[CONFIG_WHY]. */
-int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting, size_t len, uint32_t *ret_flags,
-		    char *why);
+int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting,
+		    size_t len, uint32_t *ret_flags, char *why);
 
 /* Gives the client its session, with the descriptors tables (read-only), arena, rings, life; or, with slot 0, tables
  * and arena alone, both read-only. 0 or -errno. */

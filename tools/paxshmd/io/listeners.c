@@ -85,9 +85,12 @@ static void log_waiting(const struct reactor *r, int rc)
 	const struct config_host *h = &c->hosts[c->self];
 
 	log_line(LOG_WARNING,
-		 "event=address.waits address=%s error=%s text=\"no address of this host is up: it joins the cluster as soon as one is. If %s:%u is wrong, "
+		 "event=address.waits address=%s error=%s text=\"no address of this host is up: it joins the cluster "
+		 "as soon as one is. If %s:%u is wrong, "
 		 "correct it, or say with --host which host this is\"",
-		 log_quote(h->address_text), log_quote(addresses_count(r->listeners.wanted) ? strerror(-rc) : "the name is not found"), c->file, h->line);
+		 log_quote(h->address_text),
+		 log_quote(addresses_count(r->listeners.wanted) ? strerror(-rc) : "the name is not found"), c->file,
+		 h->line);
 }
 
 void listeners_set_addresses(struct listeners *l, const union address addresses[ADDRESSES_MAX])

@@ -9,7 +9,8 @@ bool message_wakes_add(struct message_wakes *w, uint32_t slot, uint32_t place)
 	return true;
 }
 
-bool message_wakes_turn(struct message_wakes *w, void (*wake)(void *context, uint32_t slot, uint32_t place), void *context)
+bool message_wakes_turn(struct message_wakes *w, void (*wake)(void *context, uint32_t slot, uint32_t place),
+			void *context)
 {
 	for (unsigned n = 0; n < MESSAGE_WAKES_A_TURN && w->taken != w->put; n++) {
 		struct message_wake next = w->at[w->taken++ % MESSAGE_WAKES_MAX];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message_wakes: threads that messages wake, each by one futex. A wake-up takes some microseconds, and hundreds may be due at
- * once: so they come after all that locks wait for, and the agent looks for other events between a few of them.
+ * message_wakes: threads that messages wake, each by one futex. A wake-up takes some microseconds, and hundreds may be
+ * due at once: so they come after all that locks wait for, and the agent looks for other events between a few of them.
  *
  * Pure: the caller wakes.
  */
@@ -25,6 +25,7 @@ struct message_wakes { /* a ring */
 bool message_wakes_add(struct message_wakes *w, uint32_t slot, uint32_t place);
 
 /* Those of one turn, the oldest first. True: more are left. */
-bool message_wakes_turn(struct message_wakes *w, void (*wake)(void *context, uint32_t slot, uint32_t place), void *context);
+bool message_wakes_turn(struct message_wakes *w, void (*wake)(void *context, uint32_t slot, uint32_t place),
+			void *context);
 
 #endif

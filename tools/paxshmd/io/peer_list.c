@@ -46,8 +46,8 @@ static struct link_peer *find(struct peers *p, uint16_t host)
  * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
  * does not happen. Observers have no links to each other.
  *
- * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an observer,
- * and wait for it.
+ * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an
+ * observer, and wait for it.
  */
 void peer_list_choose(struct reactor *r)
 {
@@ -76,8 +76,8 @@ void peer_list_choose(struct reactor *r)
 	}
 }
 
-/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So does
- * a voter in force, registered or not: there may be no majority without it. */
+/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So
+ * does a voter in force, registered or not: there may be no majority without it. */
 bool peer_list_admits(void *context, uint16_t host)
 {
 	struct reactor *r = context;
@@ -131,7 +131,8 @@ void peer_list_ask_for_addresses(struct reactor *r, uint16_t to)
 
 	for (unsigned i = 0; i < now.n; i++)
 		if (now.voters[i] != to && is_sought(r, now.voters[i]))
-			send_address(r, to, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
+			send_address(r, to,
+				     &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
 }
 
 static void tell_address(struct reactor *r, uint16_t to, uint16_t host)
@@ -216,12 +217,14 @@ static void set_addresses(struct reactor *r, const struct resolved *changed)
 
 	memcpy(now.addresses, changed->addresses, sizeof(now.addresses));
 	if (!is_permitted(r, changed->addresses)) {
-		log_line(LOG_WARNING, "event=address.refused host=%s name=%s address=%s text=\"there is no key for links over a network: see key in paxshmd.conf(5)\"",
+		log_line(LOG_WARNING,
+			 "event=address.refused host=%s name=%s address=%s text=\"there is no key for links over a "
+			 "network: see key in paxshmd.conf(5)\"",
 			 log_quote(h->name), log_quote(h->address_text), log_quote(config_address(&now, text)));
 		return;
 	}
-	log_line(LOG_NOTICE, "event=address.changed host=%s name=%s address=%s", log_quote(h->name), log_quote(h->address_text),
-		 log_quote(config_address(&now, text)));
+	log_line(LOG_NOTICE, "event=address.changed host=%s name=%s address=%s", log_quote(h->name),
+		 log_quote(h->address_text), log_quote(config_address(&now, text)));
 	if (changed->host == r->config->self) {
 		listeners_set_addresses(&r->listeners, changed->addresses);
 		return;

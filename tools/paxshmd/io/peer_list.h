@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peer_list: with which hosts this one links, who connects to whom, and at which addresses: by the file, by earlier files, by
- * the name server, and by what other hosts tell. It keeps `at` of struct peers.
+ * peer_list: with which hosts this one links, who connects to whom, and at which addresses: by the file, by earlier
+ * files, by the name server, and by what other hosts tell. It keeps `at` of struct peers.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H

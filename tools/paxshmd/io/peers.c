@@ -25,7 +25,8 @@ static void set_linked(struct reactor *r, uint16_t host, uint32_t linked, bool v
 	atom_store_relaxed(&tables_host(r->tables, host)->linked, linked);
 }
 
-/* A voter without a vote makes the cluster less fault-tolerant: logged when it changes. One that is still to become a voter has none. */
+/* A voter without a vote makes the cluster less fault-tolerant: logged when it changes. One that is still to become a
+ * voter has none. */
 static void set_vote(struct reactor *r, uint16_t host, const char *name, bool votes)
 {
 	struct host_row *row = tables_host(r->tables, host);
@@ -40,7 +41,8 @@ static void set_vote(struct reactor *r, uint16_t host, const char *name, bool vo
 		return;
 	v = agent_votes(r->agent);
 	log_peer(name, r->driver.now_ns, LOG_WARNING,
-		 "event=voter.without_vote peer=%s text=\"this voter has no state of before, and does not vote until all voters are connected: %u of %u voters "
+		 "event=voter.without_vote peer=%s text=\"this voter has no state of before, and does not vote until "
+		 "all voters are connected: %u of %u voters "
 		 "vote, %u are needed; see paxshmd(8)\"",
 		 log_quote(name), v.votes, v.voters, v.needed);
 }
@@ -84,7 +86,8 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 	if (event->usual)
 		return;
 	name_limit(limit, sizeof(limit), name, event->reason);
-	log_peer_once(limit, r->driver.now_ns, LOG_WARNING, "event=link.refused peer=%s reason=%s", log_quote(name), log_quote(event->reason));
+	log_peer_once(limit, r->driver.now_ns, LOG_WARNING, "event=link.refused peer=%s reason=%s", log_quote(name),
+		      log_quote(event->reason));
 }
 
 static void handle_transport(struct reactor *r, const struct link_event *event, const char *name)
@@ -95,7 +98,8 @@ static void handle_transport(struct reactor *r, const struct link_event *event, 
 	if (event->rdma)
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.rdma peer=%s", log_quote(name));
 	else
-		log_peer(name, r->driver.now_ns, LOG_NOTICE, "event=link.tcp peer=%s reason=%s", log_quote(name), log_quote(event->reason));
+		log_peer(name, r->driver.now_ns, LOG_NOTICE, "event=link.tcp peer=%s reason=%s", log_quote(name),
+			 log_quote(event->reason));
 }
 
 static void handle_frame(struct reactor *r, const struct link_event *event)
@@ -103,14 +107,19 @@ static void handle_frame(struct reactor *r, const struct link_event *event)
 	if (event->now_ns > r->driver.now_ns)
 		agent_driver_set_time(r, event->now_ns);
 	if (!peer_list_take_frame(r, event))
-		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME, .from = event->host, .bytes = event->frame, .len = event->len });
+		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME,
+							    .from = event->host,
+							    .bytes = event->frame,
+							    .len = event->len });
 }
 
 static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
 {
 	if (!atom_load_relaxed(&tables_host(r->tables, host)->role))
 		log_peer_once(name, r->driver.now_ns, LOG_WARNING,
-			      "event=host.unlisted peer=%s text=\"this host is registered, but not in the configuration here: it stays until it stops\"", log_quote(name));
+			      "event=host.unlisted peer=%s text=\"this host is registered, but not in the "
+			      "configuration here: it stays until it stops\"",
+			      log_quote(name));
 }
 
 static void handle_link(void *context, const struct link_event *event)
@@ -129,17 +138,19 @@ static void handle_link(void *context, const struct link_event *event)
 		note_heard(p, host);
 		p->split_brain_news = true;
 		set_linked(r, host, LINKED_UP | (event->encrypted ? LINKED_ENCRYPTED : 0u), event->hello->votes);
-		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name), event->hello->votes ? "yes" : "no",
-			 event->encrypted ? "yes" : "no");
+		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name),
+			 event->hello->votes ? "yes" : "no", event->encrypted ? "yes" : "no");
 		log_unlisted(r, host, name);
 		set_vote(r, host, name, event->hello->votes);
-		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
+		agent_driver_step(r,
+				  &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
 		peer_list_ask_for_addresses(r, host);
 		break;
 	case LINK_DOWN:
 		set_linked(r, host, 0, false);
 		resolver_hurry(p->resolver);
-		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name), log_quote(event->reason));
+		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name),
+			 log_quote(event->reason));
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
 		break;
 	case LINK_TRANSPORT: handle_transport(r, event, name); break;
@@ -155,12 +166,16 @@ static void log_verdict(const struct split_brain *s, enum grants_paused verdict,
 
 	if (verdict == GRANTS_REFUSED)
 		log_line(LOG_ERR,
-			 "event=voters.refused peer=%u text=\"this host grants no locks: other hosts with another list of voters take precedence. Host %u: %s. "
-			 "Correct the configuration and restart paxshmd here; if the others are wrong, stop them and send SIGHUP here\"",
-			 s->winner.host, s->winner.host, link_settings_differ(&s->ours, &s->winner.settings, differs, sizeof(differs)));
+			 "event=voters.refused peer=%u text=\"this host grants no locks: other hosts with another list "
+			 "of voters take precedence. Host %u: %s. "
+			 "Correct the configuration and restart paxshmd here; if the others are wrong, stop them and "
+			 "send SIGHUP here\"",
+			 s->winner.host, s->winner.host,
+			 link_settings_differ(&s->ours, &s->winner.settings, differs, sizeof(differs)));
 	else if (verdict == GRANTS_PAUSED && s->wait_until_ns)
 		log_line(LOG_WARNING,
-			 "event=voters.wait wait_ms=%llu text=\"hosts with another list of voters have granted locks: this host waits until their leases have "
+			 "event=voters.wait wait_ms=%llu text=\"hosts with another list of voters have granted locks: "
+			 "this host waits until their leases have "
 			 "ended\"",
 			 (unsigned long long)(s->wait_ns / NS_PER_MS));
 	else if (verdict == GRANTS_ALLOWED && (before == GRANTS_REFUSED || s->wait_until_ns))
@@ -257,7 +272,9 @@ int peers_start(struct reactor *r)
 	listeners_set_addresses(&r->listeners, c->hosts[c->self].addresses);
 	rc = resolver_start(&p->resolver, c);
 	if (rc)
-		log_line(LOG_WARNING, "event=resolver.failed error=%s text=\"names of hosts are looked up only when paxshmd starts, and on SIGHUP\"",
+		log_line(LOG_WARNING,
+			 "event=resolver.failed error=%s text=\"names of hosts are looked up only when paxshmd starts, "
+			 "and on SIGHUP\"",
 			 log_quote(strerror(-rc)));
 	return p->resolver ? loop_poll(r->loop, resolver_fd(p->resolver), watch_tag(WATCH_RESOLVER, 0, 0)) : 0;
 }

@@ -50,7 +50,8 @@ static void handle_event(void *context, const struct loop_event *event)
 static bool leave(struct reactor *r)
 {
 	agent_driver_step(r, &(struct agent_event){ .kind = r->keeper.pauses ? AGENT_PAUSE : AGENT_LEAVE });
-	return (r->keeper.pauses ? agent_may_pause(r->agent) : agent_has_left(r->agent)) || r->driver.now_ns >= r->keeper.leave_until_ns;
+	return (r->keeper.pauses ? agent_may_pause(r->agent) : agent_has_left(r->agent)) ||
+	       r->driver.now_ns >= r->keeper.leave_until_ns;
 }
 
 /* Does all that can be done now; answers until when the process may sleep, 0: it may not. */
@@ -185,9 +186,9 @@ static void serve(struct reactor *r)
 
 	for (unsigned i = 1; i <= SESSIONS_MAX; i++)
 		sessions += r->sessions[i].used;
-	log_line(LOG_NOTICE, "event=agent.serves pid=%d cluster=%s host=%s socket=%s loop=%s sessions=%u", (int)getpid(),
-		 log_quote(r->config->cluster), log_quote(r->accept.agent.host_name), log_quote(r->config->socket),
-		 log_quote(loop_engine_name(r->loop)), sessions);
+	log_line(LOG_NOTICE, "event=agent.serves pid=%d cluster=%s host=%s socket=%s loop=%s sessions=%u",
+		 (int)getpid(), log_quote(r->config->cluster), log_quote(r->accept.agent.host_name),
+		 log_quote(r->config->socket), log_quote(loop_engine_name(r->loop)), sessions);
 	keeper_link_send(&r->keeper, &(struct ipc_message){ .kind = IPC_SERVES }, NULL, 0);
 	while (!is_ending(r)) {
 		int rc = wait_for(r, work(r));

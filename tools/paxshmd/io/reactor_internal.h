@@ -63,13 +63,15 @@ static inline bool is_ending(const struct reactor *r)
 }
 
 /* What the loop watches. Links have a byte of their own: LINK_TAG. */
-enum watch { WATCH_KEEPER = 1,
-	     WATCH_CONNECT,
-	     WATCH_GREETING,
-	     WATCH_SESSION_SOCKET,
-	     WATCH_SESSION_PROCESS,
-	     WATCH_RESOLVER,
-	     WATCH_ERA_FILE };
+enum watch {
+	WATCH_KEEPER = 1,
+	WATCH_CONNECT,
+	WATCH_GREETING,
+	WATCH_SESSION_SOCKET,
+	WATCH_SESSION_PROCESS,
+	WATCH_RESOLVER,
+	WATCH_ERA_FILE
+};
 
 static inline uint64_t watch_tag(enum watch watch, uint32_t slot, uint32_t place)
 {

@@ -44,7 +44,8 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 
 	if (life_fd < 0)
 		return life_fd;
-	rc = segment_create_partly(&rings, "paxshm-session", align_up(MESSAGE_SEGMENT, 4096), align_up(MESSAGE_SEGMENT_FIRST, 4096));
+	rc = segment_create_partly(&rings, "paxshm-session", align_up(MESSAGE_SEGMENT, 4096),
+				   align_up(MESSAGE_SEGMENT_FIRST, 4096));
 	if (rc) {
 		close(life_fd);
 		return rc;
@@ -52,7 +53,11 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 	rings_format(rings.at, slot, atom_load_acquire(&r->tables->incarnation));
 	/* The keeper first: from here on this process may be killed at any instruction. */
 	client_session_open(r, slot, client, socket, rings);
-	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_OPEN, .slot = slot, .rings = rings.at, .mailbox = mailbox_behind(rings.at, rings.size), .identity = client->identity });
+	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_OPEN,
+						    .slot = slot,
+						    .rings = rings.at,
+						    .mailbox = mailbox_behind(rings.at, rings.size),
+						    .identity = client->identity });
 	if (is_ending(r) || !s->used) {
 		close(life_fd);
 		return 0;
@@ -99,7 +104,8 @@ static int add_waiting(struct reactor *r, int socket, const char *peer, uint32_t
 		return -ENOSPC;
 	handshake_answer(socket, &r->accept.agent, WELCOME_QUEUED, "");
 	log_peer("queue", sys_now_ns(), LOG_WARNING,
-		 "event=session.waits peer=%s pid=%u waiting=%u text=\"all %u sessions of this host are in use: the program waits until one ends; see the "
+		 "event=session.waits peer=%s pid=%u waiting=%u text=\"all %u sessions of this host are in use: the "
+		 "program waits until one ends; see the "
 		 "setting sessions\"",
 		 peer, pid, session_queue_length(), config_limits(r->config).sessions);
 	return 0;
@@ -134,7 +140,9 @@ static int explain(const struct reactor *r, int rc, char *why)
 	if (rc == -EMFILE || rc == -ENFILE)
 		return because(why, rc, NO_DESCRIPTOR);
 	if (rc == -ENOSPC)
-		return because(why, rc, "all %u sessions of this host are in use: end some, or raise \"sessions\" in the agent's configuration",
+		return because(why, rc,
+			       "all %u sessions of this host are in use: end some, or raise \"sessions\" in the "
+			       "agent's configuration",
 			       config_limits(r->config).sessions);
 	return because(why, rc, "the agent cannot open another session: %s", strerror(-rc));
 }
@@ -152,7 +160,8 @@ static void handle_client(struct reactor *r, int socket, const void *greeting, s
 		if (greeting)
 			rc = handshake_check(&r->accept.agent, &client, greeting, len, &flags, why);
 		if (!rc)
-			rc = greeting ? admit(r, &client, socket, flags, peer) : open_session(r, &client, socket, free_slot(r));
+			rc = greeting ? admit(r, &client, socket, flags, peer)
+				      : open_session(r, &client, socket, free_slot(r));
 		if (!rc)
 			return;
 		close(client.pidfd);
@@ -195,7 +204,8 @@ static void add_pending(struct reactor *r, int fd)
 		i++;
 	if (i == PENDING_MAX) {
 		log_peer("pending", sys_now_ns(), LOG_WARNING,
-			 "event=session.refused peer=unknown reason=\"%u connections have not sent a greeting yet\"", PENDING_MAX);
+			 "event=session.refused peer=unknown reason=\"%u connections have not sent a greeting yet\"",
+			 PENDING_MAX);
 		close(fd);
 		return;
 	}
@@ -216,7 +226,8 @@ static void refuse_all(struct reactor *r)
 	char greeting[sizeof(struct greeting)];
 	int fd;
 
-	log_peer("descriptors", sys_now_ns(), LOG_ERR, "event=session.refused peer=unknown reason=\"" NO_DESCRIPTOR "\"");
+	log_peer("descriptors", sys_now_ns(), LOG_ERR,
+		 "event=session.refused peer=unknown reason=\"" NO_DESCRIPTOR "\"");
 	if (a->reserve_fd < 0)
 		return;
 	close(a->reserve_fd);
@@ -253,7 +264,8 @@ static uint64_t close_silent(struct reactor *r)
 		if (p->fd < 0)
 			continue;
 		if (now_ns >= p->until_ns) {
-			log_peer("silent", now_ns, LOG_WARNING, "event=session.refused peer=unknown reason=\"it sent no greeting in time\"");
+			log_peer("silent", now_ns, LOG_WARNING,
+				 "event=session.refused peer=unknown reason=\"it sent no greeting in time\"");
 			close_watched(r->loop, &p->fd);
 		} else {
 			a->check_pending_at_ns = MIN(a->check_pending_at_ns, p->until_ns);

@@ -71,7 +71,10 @@ unsigned session_events_receive(int socket, void (*adopt)(void *context, int fd)
 	for (int round = 0; round < ROUNDS_MAX; round++) {
 		for (unsigned i = 0; i < BATCH; i++) {
 			io[i] = (struct iovec){ .iov_base = bytes[i], .iov_len = 2 };
-			message[i] = (struct mmsghdr){ .msg_hdr = { .msg_iov = &io[i], .msg_iovlen = 1, .msg_control = &control[i], .msg_controllen = sizeof(control[i]) } };
+			message[i] = (struct mmsghdr){ .msg_hdr = { .msg_iov = &io[i],
+								    .msg_iovlen = 1,
+								    .msg_control = &control[i],
+								    .msg_controllen = sizeof(control[i]) } };
 		}
 		int n = recvmmsg(socket, message, BATCH, MSG_DONTWAIT | MSG_CMSG_CLOEXEC, NULL);
 
@@ -81,7 +84,8 @@ unsigned session_events_receive(int socket, void (*adopt)(void *context, int fd)
 			if (kinds & (MESSAGE_HANGUP | MESSAGE_INVALID))
 				take_fds(&message[i].msg_hdr, NULL, 0); /* ignores it, and closes its descriptors */
 			else
-				kinds |= handle_message(&message[i].msg_hdr, message[i].msg_len, bytes[i][0], adopt, context);
+				kinds |= handle_message(&message[i].msg_hdr, message[i].msg_len, bytes[i][0], adopt,
+							context);
 		if (n < BATCH || kinds & (MESSAGE_HANGUP | MESSAGE_INVALID))
 			return kinds;
 	}

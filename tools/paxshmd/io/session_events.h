@@ -14,9 +14,7 @@ struct reactor;
 void session_events_handle_socket(struct reactor *r, uint32_t slot);
 void session_events_process_ended(struct reactor *r, uint32_t slot, uint32_t place);
 
-enum { MESSAGE_RING = 1,
-       MESSAGE_HANGUP = 2,
-       MESSAGE_INVALID = 4 };
+enum { MESSAGE_RING = 1, MESSAGE_HANGUP = 2, MESSAGE_INVALID = 4 };
 
 /* Receives all messages that are there. Answers which kinds came; for each SOCKET_ADOPT calls `adopt` with a
  * descriptor, which it then owns, or with -EMFILE. *ret_more: it stopped early, more may be there. */

@@ -68,8 +68,8 @@ void shown_process_restore(struct reactor *r, uint32_t slot)
 	shown[slot] = (struct shown){ .since_ns = next_ns, .read_at_ns = next_ns };
 }
 
-/* Those that are due soon are read along with those that are due: so a thousand commands wake the agent little more often
- * than one does. */
+/* Those that are due soon are read along with those that are due: so a thousand commands wake the agent little more
+ * often than one does. */
 static bool is_due(const struct shown *s, uint64_t now_ns)
 {
 	return s->read_at_ns - MIN(s->read_at_ns - s->since_ns, READ_MAX_NS) / 4 <= now_ns;

@@ -31,7 +31,8 @@ static void on_bus(int signal_number, siginfo_t *info, void *context)
 	for (struct area *a = handler.area; a < end; a++) {
 		if (address - a->at >= a->size)
 			continue;
-		if (mmap((void *)page, handler.page, PROT_READ | PROT_WRITE, MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) == MAP_FAILED)
+		if (mmap((void *)page, handler.page, PROT_READ | PROT_WRITE, MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS,
+			 -1, 0) == MAP_FAILED)
 			break;
 		a->hit = handler.any = 1;
 		errno = saved;

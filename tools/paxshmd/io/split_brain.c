@@ -23,7 +23,8 @@ static bool same_list(const struct cluster_settings *a, const struct cluster_set
 	return a->n_voters == b->n_voters && !memcmp(a->voters, b->voters, a->n_voters * sizeof(a->voters[0]));
 }
 
-void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self, struct split_brain_past past, uint64_t now_ns)
+void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self,
+		       struct split_brain_past past, uint64_t now_ns)
 {
 	bool served = past.served && !past.stopped;
 
@@ -54,7 +55,8 @@ void split_brain_set_voters(struct split_brain *s, const struct cluster_settings
 {
 	if (same_list(&s->ours, ours))
 		return;
-	s->agree = s->served ? (1ull << ours->n_voters) - 1 : in_new_places(&s->ours, s->agree, ours) | bit_of(ours, s->self);
+	s->agree = s->served ? (1ull << ours->n_voters) - 1
+			     : in_new_places(&s->ours, s->agree, ours) | bit_of(ours, s->self);
 	s->tried = in_new_places(&s->ours, s->tried, ours);
 	s->ours.n_voters = ours->n_voters;
 	memcpy(s->ours.voters, ours->voters, sizeof(ours->voters));
@@ -120,7 +122,8 @@ static uint64_t rank(const struct cluster_settings *t, unsigned agreed)
 		return 0;
 	for (unsigned i = 0; i < t->n_voters; i++)
 		hash = hash_mix(hash ^ t->voters[i]);
-	return (uint64_t)(agreed > 1) << 63 | (uint64_t)t->serves << 62 | (uint64_t)agreed << 48 | (uint64_t)t->n_voters << 40 | hash >> 32;
+	return (uint64_t)(agreed > 1) << 63 | (uint64_t)t->serves << 62 | (uint64_t)agreed << 48 |
+	       (uint64_t)t->n_voters << 40 | hash >> 32;
 }
 
 static uint64_t highest_rank(struct split_brain *s)

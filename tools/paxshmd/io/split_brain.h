@@ -44,7 +44,8 @@ struct split_brain_past {
 	bool served;   /* its cluster has granted locks: this host counts as a majority before any link is up */
 	bool stopped;  /* … but an earlier agent had to stop */
 };
-void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self, struct split_brain_past past, uint64_t now_ns);
+void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self,
+		       struct split_brain_past past, uint64_t now_ns);
 
 /* The cluster has agreed on other voters. */
 void split_brain_set_voters(struct split_brain *s, const struct cluster_settings *ours);

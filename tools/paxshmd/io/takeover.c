@@ -149,7 +149,9 @@ static void publish_hosts(struct reactor *r)
 
 		memcpy(row->name, h->name, sizeof(row->name));
 		/* Which of the others vote is known when they are linked. */
-		atom_store_release(&row->role, h->id == t->self && h->role == HOST_VOTER && t->role != HOST_VOTER ? HOST_VOTELESS : h->role);
+		atom_store_release(&row->role, h->id == t->self && h->role == HOST_VOTER && t->role != HOST_VOTER
+						       ? HOST_VOTELESS
+						       : h->role);
 	}
 	atom_store_relaxed(&t->agent_pid, (uint32_t)getpid());
 }
@@ -162,7 +164,9 @@ static void restore_session(struct reactor *r, uint32_t slot)
 	bool is_lost = !s->used && agent_has_session(r->agent, slot);
 
 	if (is_lost)
-		log_line(LOG_ERR, "event=session.lost slot=%u text=\"the keeper has no descriptors of this session: it ends\"", slot);
+		log_line(LOG_ERR,
+			 "event=session.lost slot=%u text=\"the keeper has no descriptors of this session: it ends\"",
+			 slot);
 	if (is_lost || (s->used && !client_session_has_process(s)))
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });
 	if (!s->used)
@@ -183,7 +187,11 @@ static void restore_sessions(struct reactor *r)
 		if (s->used && !agent_has_session(r->agent, slot))
 			client_session_close(r, slot); /* it never began, or had ended */
 		else if (s->used)
-			agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_MAP, .slot = slot, .rings = s->rings.at, .mailbox = mailbox_behind(s->rings.at, s->rings.size) });
+			agent_driver_step(
+				r, &(struct agent_event){ .kind = AGENT_SESSION_MAP,
+							  .slot = slot,
+							  .rings = s->rings.at,
+							  .mailbox = mailbox_behind(s->rings.at, s->rings.size) });
 	}
 	/* Only when all are mapped may the agent answer any of them. */
 	for (uint32_t slot = 1; slot <= SESSIONS_MAX && !is_ending(r); slot++)
@@ -202,17 +210,22 @@ static void lock_memory(void)
 
 static void ask_for_priority(struct reactor *r)
 {
-	static const char *const names[] = { [PRIORITY_REALTIME] = "realtime", [PRIORITY_NICE] = "nice", [PRIORITY_NORMAL] = "normal" };
+	static const char *const names[] = {
+		[PRIORITY_REALTIME] = "realtime", [PRIORITY_NICE] = "nice", [PRIORITY_NORMAL] = "normal"
+	};
 	enum priority wanted = r->config->priority;
 	struct priority_answer answer = priority_ask(wanted);
 	const char *advice = priority_advice(&answer);
 
-	r->spin = (struct spin){ .able = sys_cores() > 1, .step_aside = answer.had == PRIORITY_REALTIME ? priority_step_aside : NULL };
+	r->spin = (struct spin){ .able = sys_cores() > 1,
+				 .step_aside = answer.had == PRIORITY_REALTIME ? priority_step_aside : NULL };
 	if (advice)
-		log_line(LOG_WARNING, "event=agent.priority wanted=%s had=%s slice=%s error=%s text=%s", names[wanted], names[answer.had],
-			 answer.short_slice ? "short" : "usual", log_quote(strerror(-answer.error)), log_quote(advice));
+		log_line(LOG_WARNING, "event=agent.priority wanted=%s had=%s slice=%s error=%s text=%s", names[wanted],
+			 names[answer.had], answer.short_slice ? "short" : "usual", log_quote(strerror(-answer.error)),
+			 log_quote(advice));
 	else if (r->config->priority_origin == PRIORITY_LOWERED)
-		log_line(LOG_NOTICE, "event=agent.priority wanted=%s had=%s text=\"" PRIORITY_LOWERED_TEXT "\"", names[wanted], names[answer.had]);
+		log_line(LOG_NOTICE, "event=agent.priority wanted=%s had=%s text=\"" PRIORITY_LOWERED_TEXT "\"",
+			 names[wanted], names[answer.had]);
 	else
 		log_line(LOG_INFO, "event=agent.priority wanted=%s had=%s", names[wanted], names[answer.had]);
 }
@@ -253,7 +266,8 @@ static int start_loop(struct reactor *r)
 		return rc == -ENOSYS ? AGENT_EXIT_FATAL : 1;
 	}
 	if (why)
-		log_line(LOG_NOTICE, "event=loop.fallback loop=%s text=%s", log_quote(loop_engine_name(r->loop)), log_quote(why));
+		log_line(LOG_NOTICE, "event=loop.fallback loop=%s text=%s", log_quote(loop_engine_name(r->loop)),
+			 log_quote(why));
 	rc = loop_poll(r->loop, IPC_FD, watch_tag(WATCH_KEEPER, 0, 0));
 	if (!rc && r->peer_fd >= 0)
 		rc = peers_start(r);

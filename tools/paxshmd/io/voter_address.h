@@ -5,7 +5,7 @@
  *
  * They are AGENT frames, so that earlier builds ignore them. The agent knows no addresses, and never gets them.
  *
- * Pure. Who may enter: peer_list.
+ * Pure. Used by: peer_list.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
@@ -28,7 +28,8 @@ struct voter_address {
 	union address addresses[ADDRESSES_MAX];
 };
 
-/* Encodes a whole frame and returns its length. An address that is valid only with an interface of this machine is left out. */
+/* Encodes a whole frame and returns its length. An address that is valid only with an interface of this machine is left
+ * out. */
 size_t voter_address_put(unsigned char frame[VOTER_ADDRESS_FRAME_MAX], const struct voter_address *m);
 
 /* Whether a whole frame is one of the two messages, and well formed. If not, *ret is undefined. */

@@ -16,7 +16,12 @@
 static const struct hierarchy {
 	const char *type, *limit, *usage, *inactive, *active, *events;
 } unified = { "cgroup2", "memory.max", "memory.current", "inactive_file ", "active_file ", "memory.events" },
-  older = { "cgroup", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file ", "total_active_file ", "memory.oom_control" };
+  older = { "cgroup",
+	    "memory.limit_in_bytes",
+	    "memory.usage_in_bytes",
+	    "total_inactive_file ",
+	    "total_active_file ",
+	    "memory.oom_control" };
 
 /* ---- the group's directory ---- */
 
@@ -100,7 +105,8 @@ static void apply_limit(const struct hierarchy *h, const char *dir, struct cgrou
 {
 	uint64_t limit, usage = 0, inactive = 0, active = 0;
 
-	if (!read_number(dir, h->limit, "", &limit) || limit >= INT64_MAX / 2 || !read_number(dir, h->usage, "", &usage))
+	if (!read_number(dir, h->limit, "", &limit) || limit >= INT64_MAX / 2 ||
+	    !read_number(dir, h->usage, "", &usage))
 		return;
 	read_number(dir, "memory.stat", h->inactive, &inactive);
 	read_number(dir, "memory.stat", h->active, &active);
@@ -174,7 +180,8 @@ static bool has_rt_group_sched(const char *root)
 	if (file_has_word(config, "CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED=y"))
 		return file_has_word(cmdline, "rt_group_sched=1");
 	/* Only a kernel that has this option, set or not, knows the parameter. */
-	return !file_has_word(cmdline, "rt_group_sched=0") || !file_has_word(config, "CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED");
+	return !file_has_word(cmdline, "rt_group_sched=0") ||
+	       !file_has_word(config, "CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED");
 }
 
 bool cgroup_realtime_blocks_cpu(const char *root)
@@ -185,7 +192,8 @@ bool cgroup_realtime_blocks_cpu(const char *root)
 	/* Under v1 the kernel itself refuses the priority to a group without a budget. */
 	if (find_path(proc, &older, "cpu", path) || !find_path(proc, &unified, "", path))
 		return false;
-	/* "/" may be the root of a container's namespace, which is no root to the kernel: only the true one has no type. */
+	/* "/" may be the root of a container's namespace, which is no root to the kernel: only the true one has no
+	 * type. */
 	if (!strcmp(path, "/")) {
 		snprintf(path, sizeof(path), "%s/sys/fs/cgroup/cgroup.type", root);
 		if (access(path, F_OK))

@@ -21,9 +21,9 @@ struct cgroup_memory {
 /* `proc`: "/proc/self", or a test's copy. */
 void cgroup_memory(const char *proc, struct cgroup_memory *ret);
 
-/* With RT_GROUP_SCHED the kernel refuses to enable the cpu controller of cgroup v2 while a real-time process is in any group
- * but the root (the kernel's cgroup-v2.rst, "CPU"). Whether this process would be such a one. False if the kernel's
- * configuration is not installed. `root`: "", or a test's copy of /. */
+/* With RT_GROUP_SCHED the kernel refuses to enable the cpu controller of cgroup v2 while a real-time process is in any
+ * group but the root (the kernel's cgroup-v2.rst, "CPU"). Whether this process would be such a one. False if the
+ * kernel's configuration is not installed. `root`: "", or a test's copy of /. */
 bool cgroup_realtime_blocks_cpu(const char *root);
 
 #endif

@@ -38,8 +38,7 @@ static void find_passed(struct fdstore *s)
 
 	for (int i = 0; i < n; i++) {
 		int fd = SD_LISTEN_FDS_START + i;
-		int *place = !strcmp(names[i], NAME_IN) ? &s->in : !strcmp(names[i], NAME_OUT) ? &s->out
-											       : &fd;
+		int *place = !strcmp(names[i], NAME_IN) ? &s->in : !strcmp(names[i], NAME_OUT) ? &s->out : &fd;
 
 		if (place != &fd && *place < 0)
 			*place = fd;
@@ -101,7 +100,9 @@ void fdstore_added(struct fdstore *s, int added)
 		s->used += (unsigned)added;
 		return;
 	}
-	log_line(LOG_WARNING, "event=store.failed error=%s text=\"the next restart of this service will end the sessions and locks of this host\"",
+	log_line(LOG_WARNING,
+		 "event=store.failed error=%s text=\"the next restart of this service will end the sessions and locks "
+		 "of this host\"",
 		 log_quote(strerror(-added)));
 	fdstore_clear(s);
 	sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=" NAME_IN);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fdstore: where a keeper leaves what the next one is to go on with: systemd's descriptor store (FDSTORE=1 in sd_notify(3)).
+ * fdstore: where a keeper leaves what the next one is to go on with: systemd's descriptor store (FDSTORE=1 in
+ * sd_notify(3)).
  *
  * systemd keeps only two descriptors: both ends of a socket pair that nobody reads. In it lie messages of
  * common/keeper_ipc.h, with all descriptors of this host attached. So systemd has no work when sessions begin and end,
@@ -11,8 +12,8 @@
  *
  * The kernel counts descriptors in a socket as "in flight" against the user who sent them. Once they exceed the
  * RLIMIT_NOFILE of any process of that user, usually 1,024, that process cannot pass a descriptor (ETOOMANYREFS in
- * unix(7)). So a running keeper leaves at most STORE_FDS_MAX descriptors of sessions here. With more sessions than fit, the
- * store is deferred: it stays empty until the keeper is told to stop, and a keeper that is killed leaves nothing.
+ * unix(7)). So a running keeper leaves at most STORE_FDS_MAX descriptors of sessions here. With more sessions than fit,
+ * the store is deferred: it stays empty until the keeper is told to stop, and a keeper that is killed leaves nothing.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FDSTORE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_FDSTORE_H
@@ -48,8 +49,8 @@ void fdstore_added(struct fdstore *s, int added);
  * any instruction. Without a store it only receives it. Answers as keeper_ipc_receive() does that does not wait. */
 int fdstore_forward(struct fdstore *s, int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 
-/* Reads from the oldest message on, and removes none. fdstore_read(): 1; 0: there are no more; -EPROTO: it is of another
- * version; or -errno. The caller owns the descriptors. */
+/* Reads from the oldest message on, and removes none. fdstore_read(): 1; 0: there are no more; -EPROTO: it is of
+ * another version; or -errno. The caller owns the descriptors. */
 void fdstore_rewind(struct fdstore *s);
 int fdstore_read(struct fdstore *s, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 

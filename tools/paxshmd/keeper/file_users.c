@@ -52,7 +52,8 @@ static bool is_mapped_in(const char *pid, const struct mapped *lock)
 	snprintf(path, sizeof(path), "/proc/%s/maps", pid);
 	maps = fopen(path, "re");
 	while (maps && !found && fgets(line, sizeof(line), maps))
-		found = read_line(line, &begin, &m) && m.inode == lock->inode && m.high == lock->high && m.low == lock->low;
+		found = read_line(line, &begin, &m) && m.inode == lock->inode && m.high == lock->high &&
+			m.low == lock->low;
 	if (maps)
 		fclose(maps);
 	return found;

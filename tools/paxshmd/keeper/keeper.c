@@ -52,10 +52,10 @@ struct keeper {
 	struct state_fds state;
 	struct fdstore store;
 	unsigned fdstore_most; /* messages in it before it is written anew */
-	unsigned starts;     /* see struct succession */
-	char mark[PATH_MAX]; /* founding mark that this keeper made and may still revoke; "": none */
-	unsigned states;     /* how many so far */
-	uint64_t oom_killed; /* as cgroup_memory() counts */
+	unsigned starts;       /* see struct succession */
+	char mark[PATH_MAX];   /* founding mark that this keeper made and may still revoke; "": none */
+	unsigned states;       /* how many so far */
+	uint64_t oom_killed;   /* as cgroup_memory() counts */
 
 	struct agent_process agent;
 	bool serves, told_ready;
@@ -76,8 +76,8 @@ static void take_signals(struct keeper *k)
 		if (info.ssi_signo == SIGHUP) {
 			k->hangup = true;
 		} else if (info.ssi_signo != SIGTERM && info.ssi_signo != SIGINT) {
-			log_peer("signals", sys_now_ns(), LOG_INFO, "event=signal.ignored signal=%s pid=%u", log_quote(strsignal((int)info.ssi_signo)),
-				 info.ssi_pid);
+			log_peer("signals", sys_now_ns(), LOG_INFO, "event=signal.ignored signal=%s pid=%u",
+				 log_quote(strsignal((int)info.ssi_signo)), info.ssi_pid);
 		} else if (!k->stop) {
 			k->stop = true;
 			log_line(LOG_NOTICE, "event=keeper.stopping signal=%s", strsignal((int)info.ssi_signo));
@@ -100,7 +100,8 @@ static void log_previous_processes(struct keeper *k, const char *what)
 	unsigned n = lock_file_previous_processes(k->lock_fd, pids, sizeof(pids));
 
 	log_line(LOG_WARNING,
-		 "event=life.waiting processes=%u pids=%s text=\"processes of the previous paxshmd are still running and may hold locks: %s\"",
+		 "event=life.waiting processes=%u pids=%s text=\"processes of the previous paxshmd are still running "
+		 "and may hold locks: %s\"",
 		 n, pids[0] ? pids : "unknown", what);
 }
 
@@ -116,7 +117,8 @@ static bool is_only_voter(const struct config *c)
 
 /* Prepares for new agent state. Returns 0, or -ECANCELED when asked to stop. Processes of the previous state get a
  * moment to end. After that their lease ends what they hold, and the cluster registers this host when it has. A host
- * that founds a cluster, or is its only voter, cannot rely on such a lease, so it waits until all of them have ended. */
+ * that founds a cluster, or is its only voter, cannot rely on such a lease, so it waits until all of them have
+ * ended. */
 static int begin_state(struct keeper *k, bool founding, char *why)
 {
 	uint64_t begin = sys_now_ns(), log_at = begin + PREVIOUS_GRACE_NS;
@@ -152,7 +154,8 @@ static int create_state(struct keeper *k, char *why)
 	do
 		rc = sys_random(&k->state.nonce, sizeof(k->state.nonce));
 	while (!rc && !k->state.nonce);
-	return rc ? because(why, rc, "cannot get a random number: %s", strerror(-rc)) : lock_file_note_state(k->lock_fd, k->state.nonce, why);
+	return rc ? because(why, rc, "cannot get a random number: %s", strerror(-rc))
+		  : lock_file_note_state(k->lock_fd, k->state.nonce, why);
 }
 
 /* ---- for the next keeper ---- */
@@ -170,8 +173,8 @@ static void keep_agent(struct keeper *k)
 		fdstore_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
 }
 
-/* All of it, in place of what is there. The lock file comes last: the next keeper refuses a state without it, so it never
- * continues with only some of the sessions. */
+/* All of it, in place of what is there. The lock file comes last: the next keeper refuses a state without it, so it
+ * never continues with only some of the sessions. */
 static void write_state(struct keeper *k)
 {
 	unsigned older = k->store.used;
@@ -196,7 +199,8 @@ static void keep_state(struct keeper *k)
 	} else if (!k->store.deferred) {
 		store_defer(&k->store);
 		log_peer("store", sys_now_ns(), LOG_INFO,
-			 "event=store.deferred sessions=%u text=\"a restart keeps these sessions; while there are so many, they end if the keeper is killed\"",
+			 "event=store.deferred sessions=%u text=\"a restart keeps these sessions; while there are so "
+			 "many, they end if the keeper is killed\"",
 			 session_fds_count(k->state.sessions));
 	}
 }
@@ -217,7 +221,8 @@ static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsi
 	}
 	sd_notify(0, k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
 	k->told_ready = true;
-	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms, sys_now_ns());
+	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms,
+		       sys_now_ns());
 	while (n)
 		close(fds[--n]);
 }
@@ -231,7 +236,8 @@ static void receive_from_agent(struct keeper *k)
 
 	while ((rc = fdstore_forward(&k->store, k->agent.control, &m, fds, &n)) > 0) {
 		handle(k, &m, fds, n);
-		if (k->store.deferred ? m.kind == IPC_SESSION_ENDED : k->store.used > k->fdstore_most || k->store.fds > STORE_FDS_MAX)
+		if (k->store.deferred ? m.kind == IPC_SESSION_ENDED
+				      : k->store.used > k->fdstore_most || k->store.fds > STORE_FDS_MAX)
 			keep_state(k);
 	}
 	if (rc != -EAGAIN && rc != 0)
@@ -265,7 +271,8 @@ static int start_agent(struct keeper *k)
 	keep_agent(k);
 	rc = hand_over(k);
 	if (rc == -EAGAIN) {
-		log_line(LOG_ERR, "event=agent.stuck pid=%d text=\"the new agent did not take over and was killed\"", (int)k->agent.pid);
+		log_line(LOG_ERR, "event=agent.stuck pid=%d text=\"the new agent did not take over and was killed\"",
+			 (int)k->agent.pid);
 		agent_process_kill(&k->agent);
 	}
 	return 0; /* if it has died meanwhile, its pidfd tells */
@@ -280,8 +287,10 @@ static void start_next_agent(struct keeper *k)
 
 	while (!k->stop && (rc = start_agent(k))) {
 		if (sys_now_ns() >= log_at) {
-			log_line(LOG_ERR, "event=agent.start error=%s text=\"cannot start an agent; trying again. Programs keep the locks that they "
-					  "hold, and get no new ones meanwhile\"",
+			log_line(LOG_ERR,
+				 "event=agent.start error=%s text=\"cannot start an agent; trying again. Programs keep "
+				 "the locks that they "
+				 "hold, and get no new ones meanwhile\"",
 				 log_quote(strerror(-rc)));
 			log_at = sys_now_ns() + RETRY_LOG_NS;
 		}
@@ -311,7 +320,8 @@ static void stop_agent(struct keeper *k, enum ipc_kind how)
 		keeper_ipc_send(k->agent.control, &m, NULL, 0);
 	/* Keeps receiving: an agent that waits for room in the socket could not end. */
 	for (;;) {
-		struct pollfd p[] = { { .fd = k->agent.pidfd, .events = POLLIN }, { .fd = k->agent.control, .events = POLLIN } };
+		struct pollfd p[] = { { .fd = k->agent.pidfd, .events = POLLIN },
+				      { .fd = k->agent.control, .events = POLLIN } };
 		uint64_t now = sys_now_ns();
 
 		if (now >= until)
@@ -343,8 +353,10 @@ static int renew_state(struct keeper *k, char *why)
 	unsigned seconds = MIN(k->states - 1, PAUSE_MAX_S);
 	int rc;
 
-	log_line(LOG_CRIT, "event=life.ended sessions=%u text=\"agents fail with the state of this host: all its sessions and locks are "
-			   "dropped\"",
+	log_line(LOG_CRIT,
+		 "event=life.ended sessions=%u text=\"agents fail with the state of this host: all its sessions and "
+		 "locks are "
+		 "dropped\"",
 		 session_fds_count(k->state.sessions));
 	fdstore_clear(&k->store);
 	state_fds_drop(&k->state);
@@ -369,10 +381,13 @@ static void log_oom_kills(struct keeper *k)
 	cgroup_memory("/proc/self", &m);
 	if (m.killed > k->oom_killed)
 		log_line(LOG_ERR,
-			 "event=memory.killed processes=%llu limit=%s text=\"the kernel has killed processes of this service or job for lack of memory: "
-			 "raise its limit (MemoryMax= of the service, the memory that a batch job or container asks for), or lower locks, claims or "
+			 "event=memory.killed processes=%llu limit=%s text=\"the kernel has killed processes of this "
+			 "service or job for lack of memory: "
+			 "raise its limit (MemoryMax= of the service, the memory that a batch job or container asks "
+			 "for), or lower locks, claims or "
 			 "sessions\"",
-			 (unsigned long long)(m.killed - k->oom_killed), log_quote(m.file[0] ? m.file : "this machine's memory"));
+			 (unsigned long long)(m.killed - k->oom_killed),
+			 log_quote(m.file[0] ? m.file : "this machine's memory"));
 	k->oom_killed = m.killed;
 }
 
@@ -389,7 +404,8 @@ static int after_agent(struct keeper *k, char *why)
 	if (exited && end.si_status == AGENT_EXIT_FATAL && !was_new)
 		return AGENT_EXIT_FATAL;
 	if (exited)
-		log_line(LOG_ERR, "event=agent.died pid=%d status=%d sessions=%u", (int)k->agent.pid, end.si_status, session_fds_count(k->state.sessions));
+		log_line(LOG_ERR, "event=agent.died pid=%d status=%d sessions=%u", (int)k->agent.pid, end.si_status,
+			 session_fds_count(k->state.sessions));
 	else
 		log_line(LOG_ERR, "event=agent.died pid=%d signal=%s sessions=%u", (int)k->agent.pid,
 			 log_quote(strsignal(end.si_status)), session_fds_count(k->state.sessions));
@@ -420,7 +436,9 @@ static void reload(struct keeper *k)
 	}
 	fixed = config_fixed(k->config, &next);
 	if (fixed) {
-		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. SIGNALS in paxshmd(8) says more\"", fixed);
+		log_line(LOG_ERR,
+			 "event=config.refused text=\"%s; nothing was changed. SIGNALS in paxshmd(8) says more\"",
+			 fixed);
 		return;
 	}
 	config_remember(&next, k->config);
@@ -441,7 +459,9 @@ static void kill_hanging_agent(struct keeper *k)
 {
 	if (!watchdog_hangs(&k->watchdog, sys_now_ns()))
 		return;
-	log_line(LOG_CRIT, "event=agent.hung pid=%d text=\"the agent made no progress and was killed; the next one takes over\"", (int)k->agent.pid);
+	log_line(LOG_CRIT,
+		 "event=agent.hung pid=%d text=\"the agent made no progress and was killed; the next one takes over\"",
+		 (int)k->agent.pid);
 	agent_process_kill(&k->agent);
 }
 
@@ -497,14 +517,17 @@ static void log_founding(const struct keeper *k, bool bootstrap)
 		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));
 	else if (bootstrap)
 		log_line(LOG_WARNING,
-			 "event=voter.memory_lost text=\"this voter took part before and has lost its state (%s): it does not vote until all other "
-			 "voters are connected or, if a majority has lost its state, until the cluster begins anew. Nothing is to be done\"",
+			 "event=voter.memory_lost text=\"this voter took part before and has lost its state (%s): it "
+			 "does not vote until all other "
+			 "voters are connected or, if a majority has lost its state, until the cluster begins anew. "
+			 "Nothing is to be done\"",
 			 k->mark);
 	else
-		log_line(LOG_WARNING,
-			 "event=voter.without_memory text=\"this voter was started without state: it does not vote until all other voters are connected or, "
-			 "if a majority has lost its state, until the cluster begins anew. A new cluster begins when one of its voters is started "
-			 "with --bootstrap\"");
+		log_line(LOG_WARNING, "event=voter.without_memory text=\"this voter was started without state: it does "
+				      "not vote until all other voters are connected or, "
+				      "if a majority has lost its state, until the cluster begins anew. A new cluster "
+				      "begins when one of its voters is started "
+				      "with --bootstrap\"");
 }
 
 /* 1: goes on with what the previous keeper left; 0: there is nothing to go on with; or -errno. */
@@ -599,7 +622,9 @@ static bool leave_state(struct keeper *k)
 		write_state(k);
 	if (!fdstore_is_open(&k->store))
 		return false;
-	log_line(LOG_NOTICE, "event=state.kept sessions=%u text=\"a restart goes on with the sessions and locks of this host; after a stop they end\"",
+	log_line(LOG_NOTICE,
+		 "event=state.kept sessions=%u text=\"a restart goes on with the sessions and locks of this host; "
+		 "after a stop they end\"",
 		 session_fds_count(k->state.sessions));
 	return true;
 }

@@ -19,8 +19,8 @@
 /* Reads the configuration again, as it was read at the start. 0, or -errno and why[CONFIG_WHY]. */
 typedef int keeper_reread(struct config *ret, void *context, char *why);
 
-/* Serves until a signal stops it; a reload changes *config. Returns the exit status: 0: stopped; 1: could not start, or could not create new
- * agent state (logged); AGENT_EXIT_FATAL: this host cannot be part of the cluster. */
+/* Serves until a signal stops it; a reload changes *config. Returns the exit status: 0: stopped; 1: could not start, or
+ * could not create new agent state (logged); AGENT_EXIT_FATAL: this host cannot be part of the cluster. */
 int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, void *context);
 
 #endif

@@ -77,9 +77,13 @@ static int guard_temporary(const char *socket_path, char *why)
 	len = (size_t)(strrchr(socket_path, '/') - socket_path);
 	snprintf(path, sizeof(path), "%.*s", (int)len, socket_path);
 	if ((mkdir(path, 0700) && errno != EEXIST) || lstat(path, &st))
-		return because(why, -errno, "%s: cannot create this directory: %s; give --socket", path, strerror(errno));
+		return because(why, -errno, "%s: cannot create this directory: %s; give --socket", path,
+			       strerror(errno));
 	if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() || (st.st_mode & 022))
-		return because(why, -EPERM, "%s: must be a directory that belongs to you and that only you may write to; remove it, or give --socket", path);
+		return because(why, -EPERM,
+			       "%s: must be a directory that belongs to you and that only you may write to; remove it, "
+			       "or give --socket",
+			       path);
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
 	if (fd >= 0)
@@ -105,11 +109,14 @@ static int open_and_lock(const char *path, int *ret_locked, char *why)
 		int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
 		if (fd < 0)
-			return because(why, -errno, "%s: cannot open this file: %s; give a --socket in a directory that you may write to", path,
-				       strerror(errno));
+			return because(
+				why, -errno,
+				"%s: cannot open this file: %s; give a --socket in a directory that you may write to",
+				path, strerror(errno));
 		if (fstat(fd, &st) || !S_ISREG(st.st_mode)) {
 			close(fd);
-			return because(why, -EINVAL, "%s: not a regular file; remove it, or give another --socket", path);
+			return because(why, -EINVAL, "%s: not a regular file; remove it, or give another --socket",
+				       path);
 		}
 		*ret_locked = lock_byte(fd, F_WRLCK, KEEPER_BYTE);
 		if (*ret_locked || is_at(fd, path))
@@ -152,7 +159,8 @@ static int take_over(const char *socket_path, int fd, const char *text, uint64_t
 
 	if (server)
 		return because(why, -EADDRINUSE,
-			       "another paxshmd (pid %d) serves %s, and its lock file was removed: stop it first, or give --socket",
+			       "another paxshmd (pid %d) serves %s, and its lock file was removed: stop it first, or "
+			       "give --socket",
 			       (int)server, socket_path);
 	sscanf(text, "%*d %16llx", &nonce);
 	rc = lock_file_note_state(fd, nonce, why);

@@ -26,8 +26,8 @@
  * another keeper has it. *ret_nonce: of the last agent state noted there; 0: none. */
 int lock_file_acquire(const char *socket_path, uint64_t *ret_nonce, char *why);
 
-/* For a descriptor that the previous keeper had acquired and handed on, with the agent state of this nonce. 0 or -errno;
- * -ENOENT: the file was removed. */
+/* For a descriptor that the previous keeper had acquired and handed on, with the agent state of this nonce. 0 or
+ * -errno; -ENOENT: the file was removed. */
 int lock_file_continue(const char *socket_path, int lock_fd, uint64_t nonce, char *why);
 
 /* Notes the nonce of the agent state that is in force from now on. 0 or -errno. */

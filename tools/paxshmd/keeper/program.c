@@ -31,11 +31,13 @@ bool program_fall_back(struct program *p)
 {
 	struct stat own, there;
 
-	if (p->own || stat(OWN, &own) || (!stat(p->path, &there) && there.st_ino == own.st_ino && there.st_dev == own.st_dev))
+	if (p->own || stat(OWN, &own) ||
+	    (!stat(p->path, &there) && there.st_ino == own.st_ino && there.st_dev == own.st_dev))
 		return false;
 	p->own = true;
 	log_line(LOG_WARNING,
-		 "event=agent.foreign file=%s text=\"this file was updated, and the new version cannot take over from the running one. "
+		 "event=agent.foreign file=%s text=\"this file was updated, and the new version cannot take over from "
+		 "the running one. "
 		 "Agents go on with the old version; to change to the new one, stop and start paxshmd\"",
 		 log_quote(p->path));
 	return true;

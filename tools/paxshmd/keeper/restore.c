@@ -84,7 +84,8 @@ static int end_agent(struct fdstore *store, const struct previous *p, struct sta
 static struct config made_for; /* large */
 
 /* NULL: it does. */
-static const char *find_misfit(struct fdstore *store, const struct config *config, struct previous *p, struct state_fds *state, char *why)
+static const char *find_misfit(struct fdstore *store, const struct config *config, struct previous *p,
+			       struct state_fds *state, char *why)
 {
 	const char *setting;
 	int rc = read_store(store, p, state);
@@ -129,7 +130,9 @@ bool restore_state(struct fdstore *store, const struct config *config, struct st
 		return true;
 	}
 	if (!is_empty)
-		log_line(LOG_WARNING, "event=state.refused sessions=%u reason=%s text=\"this paxshmd cannot go on with what the previous one left: the sessions and locks of this host have ended\"",
+		log_line(LOG_WARNING,
+			 "event=state.refused sessions=%u reason=%s text=\"this paxshmd cannot go on with what the "
+			 "previous one left: the sessions and locks of this host have ended\"",
 			 session_fds_count(state->sessions), log_quote(misfit));
 	fd_close(&p.lock_fd);
 	state_fds_release(state);

@@ -15,8 +15,8 @@ struct succession {
 	const struct config *config; /* of the previous keeper; static */
 };
 
-/* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing, or it cannot be used: then the
- * log says why, and all of it is closed. `state`: initialised. */
+/* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing,
+ * or it cannot be used: then the log says why, and all of it is closed. `state`: initialised. */
 bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state, struct succession *ret);
 
 #endif

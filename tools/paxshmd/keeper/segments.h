@@ -9,10 +9,7 @@
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/config/config.h"
 
-enum agent_segment { AGENT_SEGMENT_PRIVATE,
-		     AGENT_SEGMENT_TABLES,
-		     AGENT_SEGMENT_ARENA,
-		     AGENT_SEGMENTS };
+enum agent_segment { AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_TABLES, AGENT_SEGMENT_ARENA, AGENT_SEGMENTS };
 
 /* Creates all of them. 0; or -errno, explained in why[CONFIG_WHY]. The caller closes what is in ret, also after a
  * failure. */

@@ -122,7 +122,9 @@ void session_fds_handle(struct session_fds *sessions, const struct ipc_message *
 
 static int send_session(const struct session_fds *s, uint32_t slot, int control)
 {
-	struct ipc_message m = { .kind = IPC_SESSION, .slot = slot, .welcomed = s->welcomed, .pid = s->pid, .uid = s->uid };
+	struct ipc_message m = {
+		.kind = IPC_SESSION, .slot = slot, .welcomed = s->welcomed, .pid = s->pid, .uid = s->uid
+	};
 	int fds[IPC_FDS_MAX];
 	unsigned n = 0;
 

@@ -19,12 +19,15 @@ int sockets_listen_programs(const char *socket_path, char *why)
 	int fd, rc;
 
 	if (strlen(socket_path) >= sizeof(address.sun_path))
-		return because(why, -ENAMETOOLONG, "%s: the path of a socket can have %zu bytes at most; give a shorter --socket", socket_path,
-			       sizeof(address.sun_path) - 1);
+		return because(why, -ENAMETOOLONG,
+			       "%s: the path of a socket can have %zu bytes at most; give a shorter --socket",
+			       socket_path, sizeof(address.sun_path) - 1);
 	strcpy(address.sun_path, socket_path);
 	if (!lstat(socket_path, &st)) {
 		if (!S_ISSOCK(st.st_mode))
-			return because(why, -EEXIST, "%s: exists and is not a socket; remove it, or give another --socket", socket_path);
+			return because(why, -EEXIST,
+				       "%s: exists and is not a socket; remove it, or give another --socket",
+				       socket_path);
 		/* Stale: this keeper holds the lock file, so no other serves the socket. */
 		unlink(socket_path);
 	}
@@ -36,8 +39,8 @@ int sockets_listen_programs(const char *socket_path, char *why)
 	umask(mask);
 	if (rc) {
 		close(fd);
-		return because(why, rc, "%s: cannot listen: %s; give a --socket in a directory that you may write to", socket_path,
-			       strerror(-rc));
+		return because(why, rc, "%s: cannot listen: %s; give a --socket in a directory that you may write to",
+			       socket_path, strerror(-rc));
 	}
 	return fd;
 }
@@ -59,14 +62,16 @@ int sockets_listen_hosts(const struct config *c, char *why)
 	if (fd < 0 && rc == -EADDRNOTAVAIL)
 		fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
-		return because(why, -errno, "%s:%u: cannot create a socket for %s: %s", c->file, h->line, h->address_text, strerror(errno));
+		return because(why, -errno, "%s:%u: cannot create a socket for %s: %s", c->file, h->line,
+			       h->address_text, strerror(errno));
 	if (!rc || rc == -EADDRNOTAVAIL)
 		return fd;
 	close(fd);
 	if (rc == -EADDRINUSE)
 		return because(why, rc,
-			       "%s:%u: host \"%s\": %s is in use by another program (ss -ltnp shows which): stop it, or choose another port",
+			       "%s:%u: host \"%s\": %s is in use by another program (ss -ltnp shows which): stop it, "
+			       "or choose another port",
 			       c->file, h->line, h->name, h->address_text);
-	return because(why, rc, "%s:%u: host \"%s\": cannot listen on %s: %s; choose another address or port", c->file, h->line, h->name,
-		       h->address_text, strerror(-rc));
+	return because(why, rc, "%s:%u: host \"%s\": cannot listen on %s: %s; choose another address or port", c->file,
+		       h->line, h->name, h->address_text, strerror(-rc));
 }

@@ -11,11 +11,12 @@
 
 struct state_fds {
 	int segment[AGENT_SEGMENTS];
-	int config_fd;          /* memfd with the configuration */
-	int client_fd, peer_fd; /* listening sockets for programs and for other hosts; peer_fd -1: the cluster is one host */
-	int life_fd;            /* the lock file, locked by all who use this state */
-	uint64_t nonce;         /* of this state; before there is one, of the previous keeper's */
-	uint64_t heir_of;       /* nonce of the previous state if none of its processes is left, else 0 */
+	int config_fd; /* memfd with the configuration */
+	/* listening sockets for programs and for other hosts; peer_fd -1: the cluster is one host */
+	int client_fd, peer_fd;
+	int life_fd;      /* the lock file, locked by all who use this state */
+	uint64_t nonce;   /* of this state; before there is one, of the previous keeper's */
+	uint64_t heir_of; /* nonce of the previous state if none of its processes is left, else 0 */
 	bool founding;
 	struct session_fds sessions[SESSIONS_MAX + 1]; /* by slot */
 };

@@ -41,7 +41,8 @@ bool watchdog_excused(struct watchdog *w, const char *stat)
 	char state;
 
 	/* Fields 3, 14 and 15. */
-	if (!name_end || sscanf(name_end, ") %c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu %llu", &state, &user, &system) != 3)
+	if (!name_end ||
+	    sscanf(name_end, ") %c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu %llu", &state, &user, &system) != 3)
 		return false;
 	bool starved = state == 'R' && user + system == w->worked;
 

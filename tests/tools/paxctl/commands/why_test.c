@@ -78,7 +78,8 @@ Test(why, another_hosts_owner_is_asked_for)
 {
 	plain_ask(host, 2);
 	plain_ask(host, 1);
-	served.holder = (struct ring_completion){ .holder_host = 2, .holder_pid = 55, .holder_session = 6, .holder_token = 77 };
+	served.holder =
+		(struct ring_completion){ .holder_host = 2, .holder_pid = 55, .holder_session = 6, .holder_token = 77 };
 
 	struct said *said = why(NULL);
 
@@ -105,7 +106,8 @@ Test(why, all_who_share_are_named)
 	cr_expect_eq(said->status, 0);
 	served_says(said, "k: shared, one owner is pid 102 (prog-2) on host1 for 1 min 15 s\n");
 	served_says(said, "given    to 2 hosts, shared\n");
-	served_says(said, "shares   pid 102 (prog-2) for 1 min 15 s\n  shares   pid 104 (prog-4) for 1 min 5 s\n  shares   host host2\n");
+	served_says(said, "shares   pid 102 (prog-2) for 1 min 15 s\n  shares   pid 104 (prog-4) for 1 min 5 s\n  "
+			  "shares   host host2\n");
 	served_says(said, "waits    pid 103 (prog-3) for 1 min 1 s, to share it\n  waits    host host3\n");
 	said = why("--json");
 	served_says(said, "\"shared_by\": [\n");

@@ -8,7 +8,9 @@ TestSuite(capacity, .timeout = 30);
 
 static struct paxshm_status status(void)
 {
-	return (struct paxshm_status){ .locks = 9, .locks_max = 16, .waits = 8, .waits_max = 16, .cells = 1, .cells_max = 4 };
+	return (struct paxshm_status){
+		.locks = 9, .locks_max = 16, .waits = 8, .waits_max = 16, .cells = 1, .cells_max = 4
+	};
 }
 
 static void expect(const struct paxshm_status *st, const char *used, const char *setting)
@@ -46,14 +48,18 @@ Test(capacity, longest_text_has_room)
 static const char *names(uint32_t used, uint32_t addresses)
 {
 	static char text[ROOM_TEXT];
-	struct paxshm_name_room room = { .names = used, .names_max = 100, .addresses = addresses, .addresses_max = 200 };
+	struct paxshm_name_room room = {
+		.names = used, .names_max = 100, .addresses = addresses, .addresses_max = 200
+	};
 
 	return name_room_text(&room, text);
 }
 
 Test(capacity, setting_that_makes_room_for_names)
 {
-	cr_expect(strstr(names(100, 0), "100 of 100 are in use") && strstr(names(100, 0), "raise \"locks\" on every host"));
-	cr_expect(strstr(names(7, 190), "190 of 200 pieces of 64 bytes are in use") && strstr(names(7, 190), "raise \"locks\" on every host"));
+	cr_expect(strstr(names(100, 0), "100 of 100 are in use") &&
+		  strstr(names(100, 0), "raise \"locks\" on every host"));
+	cr_expect(strstr(names(7, 190), "190 of 200 pieces of 64 bytes are in use") &&
+		  strstr(names(7, 190), "raise \"locks\" on every host"));
 	cr_expect(strstr(names(7, 8), "raise \"claims\"") && strstr(names(7, 8), "7 of 100 names are in use"));
 }

@@ -50,8 +50,9 @@ static int print_table(int argc, char **argv, struct common *common)
 
 Test(print_name, table_is_aligned_and_harms_no_terminal)
 {
-	served_says(served_run(print_table, NULL, NULL, NULL, NULL), "HOST                  PID WAITS  STATE     NAME\n"
-								     "host2                4711     3  ready     sched\\x0auler\n");
+	served_says(served_run(print_table, NULL, NULL, NULL, NULL),
+		    "HOST                  PID WAITS  STATE     NAME\n"
+		    "host2                4711     3  ready     sched\\x0auler\n");
 }
 
 static const char *text_of(json_t *object, const char *field)

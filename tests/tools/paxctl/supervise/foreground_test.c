@@ -149,7 +149,9 @@ Test(foreground, the_command_belongs_to_the_terminal)
 	if (leader == 0) {
 		close(master);
 		login_tty(slave);
-		run("trap 'echo hup; exit 0' HUP; echo ready; read line; echo $line; for i in $(seq 500); do sleep 0.01; done", false);
+		run("trap 'echo hup; exit 0' HUP; echo ready; read line; echo $line; for i in $(seq 500); do sleep "
+		    "0.01; done",
+		    false);
 	}
 	script_await();
 	cr_assert_eq(write(master, "typed\n", 6), 6);
@@ -172,7 +174,9 @@ Test(foreground, ctrl_c_ends_what_the_command_leaves)
 		close(master);
 		login_tty(slave);
 		signal(SIGINT, SIG_DFL);
-		run("trap 'exit 0' INT; (trap '' HUP; echo ready; while kill -0 $PPID; do sleep 0.01; done; echo survived) & wait", false);
+		run("trap 'exit 0' INT; (trap '' HUP; echo ready; while kill -0 $PPID; do sleep 0.01; done; echo "
+		    "survived) & wait",
+		    false);
 	}
 	script_await();
 	cr_assert_eq(write(master, "\003", 1), 1);
@@ -180,8 +184,8 @@ Test(foreground, ctrl_c_ends_what_the_command_leaves)
 	cr_assert_str_eq(script_written(), "");
 }
 
-/* In the leader of a terminal's session, as a shell does: a job in the background that wants to read is stopped, once, and goes on in the
- * foreground. */
+/* In the leader of a terminal's session, as a shell does: a job in the background that wants to read is stopped, once,
+ * and goes on in the foreground. */
 static _Noreturn void lead_reader(int slave)
 {
 	int status;

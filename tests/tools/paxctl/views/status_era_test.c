@@ -18,7 +18,8 @@ static const char *text(struct paxshm_era era)
 
 Test(status_era, says_since_when_and_what_became_of_the_record)
 {
-	cr_expect_str_eq(text((struct paxshm_era){ .era = 2, .since_ns = 970 * NS_PER_S, .record = 1 }), "2, for 30.0 s; record written");
+	cr_expect_str_eq(text((struct paxshm_era){ .era = 2, .since_ns = 970 * NS_PER_S, .record = 1 }),
+			 "2, for 30.0 s; record written");
 	cr_expect_str_eq(text((struct paxshm_era){ .record = 0 }), "0; this host keeps no record");
 	cr_expect_str_eq(text((struct paxshm_era){ .record = -EAGAIN }), "0; record not written yet");
 	cr_expect(strstr(text((struct paxshm_era){ .record = 2 }), "a reboot removes it"));

@@ -13,7 +13,8 @@ static void setup(void)
 	name_ask(&served, "slow", 1);
 	name_say(&served, "slow", 1, name_of_ours(PAXSHM_NAME_STARTING), "");
 	name_ask(&served, "broken", 1);
-	name_say(&served, "broken", 1, (struct name_row){ .state = PAXSHM_NAME_WAITING, .reason = 1, .failures = 3 }, "");
+	name_say(&served, "broken", 1, (struct name_row){ .state = PAXSHM_NAME_WAITING, .reason = 1, .failures = 3 },
+		 "");
 	name_ask(&served, "elsewhere", 2);
 }
 
@@ -30,7 +31,8 @@ Test(top_names, who_needs_somebody_stands_first)
 	const char *heading = strstr(said->out, "\nSTATE    HOSTS      PID PROGRAM          NAME\n");
 
 	cr_assert(heading, "%s", said->out);
-	const char *broken = strstr(heading, "  broken\n"), *slow = strstr(heading, "  slow\n"), *fine = strstr(heading, "  fine\n");
+	const char *broken = strstr(heading, "  broken\n"), *slow = strstr(heading, "  slow\n"),
+		   *fine = strstr(heading, "  fine\n");
 	cr_expect(broken && slow && fine && broken < slow && slow < fine, "%s", said->out);
 	cr_expect_null(strstr(said->out, "elsewhere"));
 	served_says(served_run(command_top, "-d", "0.01", "--json", NULL), "\"reason\": \"exit status 1\"");

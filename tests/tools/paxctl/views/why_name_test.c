@@ -58,7 +58,8 @@ Test(why_name, program_of_another_host_that_is_not_ready)
 Test(why_name, failed_start_and_the_next_one)
 {
 	name_ask(&served, "n", 2);
-	name_say(&served, "n", 2, (struct name_row){ .state = PAXSHM_NAME_WAITING, .reason = 3, .retry_ms = 4000, .failures = 5 }, "");
+	name_say(&served, "n", 2,
+		 (struct name_row){ .state = PAXSHM_NAME_WAITING, .reason = 3, .retry_ms = 4000, .failures = 5 }, "");
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, EXIT_CONFLICT);

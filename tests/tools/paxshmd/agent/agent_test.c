@@ -118,7 +118,8 @@ Test(agent, a_grant_is_told_when_the_tables_show_the_slot_it_stands_in)
 	struct undo *u = agent_undo(h->agent);
 
 	cr_assert_eq(a, 1);
-	request(h, a, wish(REQUEST_ACQUIRE, 0, "k", 0)); /* both in one slot, so that something is left to save behind the first grant */
+	/* both in one slot, so that something is left to save behind the first grant */
+	request(h, a, wish(REQUEST_ACQUIRE, 0, "k", 0));
 	request(h, b, wish(REQUEST_ACQUIRE, 0, "l", 0));
 	applied_before = h->memory.tables->agreed.applied;
 	u->probe = look_whether_told;
@@ -218,7 +219,8 @@ Test(agent, trap_38_hosts_with_other_leases_are_told_apart_and_so_is_their_own_m
 		struct agent_segments fresh = h->memory;
 
 		*leases[i] /= 2;
-		cr_assert_eq(agent_new(&other, &h->config, &h->memory, now_ns, &why), -EPROTO, "what was promised under the old ones stands");
+		cr_assert_eq(agent_new(&other, &h->config, &h->memory, now_ns, &why), -EPROTO,
+			     "what was promised under the old ones stands");
 		fresh.private = calloc(1, agent_private_size(&h->config.limits));
 		fresh.tables = calloc(1, agent_tables_size(&h->config.limits));
 		cr_assert_eq(agent_new(&other, &h->config, &fresh, now_ns, &why), 0);
@@ -230,7 +232,8 @@ Test(agent, trap_38_hosts_with_other_leases_are_told_apart_and_so_is_their_own_m
 	}
 }
 
-/* Hosts are updated one after the other: a new one says of the default settings what the first build said that others may still run. */
+/* Hosts are updated one after the other: a new one says of the default settings what the first build said that others
+ * may still run. */
 Test(agent, hosts_of_an_earlier_build_with_the_same_settings_are_linked_with)
 {
 	host_lease_ns = 10 * NS_PER_S;
@@ -242,7 +245,8 @@ static uint16_t silent; /* the voter whose LEARN does not reach host 4 */
 
 static bool is_its_learn(const struct frame *f)
 {
-	return f->to == 4 && f->from == silent && wire_type_of(f->bytes) == WIRE_PAXOS && f->bytes[WIRE_HEADER] == PAXOS_LEARN;
+	return f->to == 4 && f->from == silent && wire_type_of(f->bytes) == WIRE_PAXOS &&
+	       f->bytes[WIRE_HEADER] == PAXOS_LEARN;
 }
 
 /* The leader, or the voter behind it, whichever comes first: nothing depends on one of them. */

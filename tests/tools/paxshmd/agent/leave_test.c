@@ -110,7 +110,8 @@ static bool is_left(const struct frame *f)
 	const unsigned char *bytes;
 	size_t len;
 
-	return wire_type_of(f->bytes) == WIRE_AGENT && wire_get_agent(f->bytes, f->len, &bytes, &len) >= 0 && len && bytes[0] == LEFT;
+	return wire_type_of(f->bytes) == WIRE_AGENT && wire_get_agent(f->bytes, f->len, &bytes, &len) >= 0 && len &&
+	       bytes[0] == LEFT;
 }
 
 /* Its word is lost, and before it says it again the cluster grants what its programs had waited for. */

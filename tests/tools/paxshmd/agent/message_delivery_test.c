@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message_delivery: messages reach the right session once, calls are answered or fail, and an agent's death loses none that waits. */
+/* message_delivery: messages reach the right session once, calls are answered or fail, and an agent's death loses none
+ * that waits. */
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/agent/core/frames.h"
@@ -27,7 +28,8 @@ static uint64_t post(struct host *h, uint32_t slot, const char *key, struct mess
 	if (m.to != MESSAGE_TO_CALLER) {
 		place = (place + 1) % MESSAGE_CALLS;
 		m.call = message_call(h->config.self, slot, place, ++numbers);
-		box(h, slot)->places[place].word = message_word(numbers, m.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED);
+		box(h, slot)->places[place].word =
+			message_word(numbers, m.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED);
 		box(h, slot)->used |= 1ull << place;
 	}
 	r.more = ring_slots(MESSAGE_REQUEST_HEAD + m.len);
@@ -107,7 +109,8 @@ Test(message_delivery, a_message_reaches_the_holder_of_a_lock_on_any_host)
 		struct stored_message stored;
 
 		begin(3, at, &from, &to);
-		uint64_t first = send_to_holder(&hosts[1], from, "one"), second = send_to_holder(&hosts[1], from, "two");
+		uint64_t first = send_to_holder(&hosts[1], from, "one"),
+			 second = send_to_holder(&hosts[1], from, "two");
 
 		settle();
 		cr_assert_eq(result_of(&hosts[1], first), 0);
@@ -170,8 +173,10 @@ Test(message_delivery, who_is_not_there_gets_nothing)
 
 	begin(3, 2, &from, &to);
 	uint64_t free_lock = post(&hosts[1], from, "nobody's", (struct message_request){ 0 }, "x");
-	uint64_t no_process = post(&hosts[1], from, "", (struct message_request){ .to = MESSAGE_TO_PROCESS, .host = 2, .pid = 99 }, "x");
-	uint64_t process = post(&hosts[1], from, "", (struct message_request){ .to = MESSAGE_TO_PROCESS, .host = 2, .pid = 22 }, "y");
+	uint64_t no_process = post(&hosts[1], from, "",
+				   (struct message_request){ .to = MESSAGE_TO_PROCESS, .host = 2, .pid = 99 }, "x");
+	uint64_t process = post(&hosts[1], from, "",
+				(struct message_request){ .to = MESSAGE_TO_PROCESS, .host = 2, .pid = 22 }, "y");
 
 	settle();
 	cr_assert_eq(result_of(&hosts[1], free_lock), -ESRCH);
@@ -186,7 +191,12 @@ Test(message_delivery, a_later_session_of_the_same_slot_gets_none_of_it)
 
 	begin(1, 1, &from, &to);
 	/* As a name's row says it: sessions are counted from the nonce on. */
-	struct message_request m = { .to = MESSAGE_TO_PROCESS, .host = 1, .pid = 22, .start = 220, .session = to, .opened = hosts[1].config.nonce + 2 };
+	struct message_request m = { .to = MESSAGE_TO_PROCESS,
+				     .host = 1,
+				     .pid = 22,
+				     .start = 220,
+				     .session = to,
+				     .opened = hosts[1].config.nonce + 2 };
 	uint64_t sent = post(&hosts[1], from, "", m, "for the old one");
 
 	settle();
@@ -206,7 +216,8 @@ Test(message_delivery, calls_fail_when_their_receiver_ends)
 		uint32_t from, to;
 
 		begin(3, at, &from, &to);
-		uint64_t taken = call_holder(&hosts[1], from, "taken"), waiting = call_holder(&hosts[1], from, "waiting");
+		uint64_t taken = call_holder(&hosts[1], from, "taken"),
+			 waiting = call_holder(&hosts[1], from, "waiting");
 
 		settle();
 		got(&hosts[at], to, "taken", NULL);
@@ -403,7 +414,8 @@ static bool is_announcement_of_old_host(const struct frame *f)
 	const unsigned char *bytes;
 	size_t len;
 
-	return f->from == old_host && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && len && bytes[0] == MSG_LEVEL;
+	return f->from == old_host && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && len &&
+	       bytes[0] == MSG_LEVEL;
 }
 
 Test(message_delivery, a_host_without_messages_is_refused_at_once)
@@ -551,7 +563,8 @@ Test(message_delivery, a_batch_that_is_cut_short_or_too_long_ends_with_an_error)
 
 	begin(1, 1, &from, &to);
 	cut.len--;
-	uint64_t first = post(&hosts[1], from, "k", cut, ""), second = post(&hosts[1], from, "k", batch_of(MESSAGE_BATCH + 1), "");
+	uint64_t first = post(&hosts[1], from, "k", cut, ""),
+		 second = post(&hosts[1], from, "k", batch_of(MESSAGE_BATCH + 1), "");
 
 	settle();
 	cr_expect_eq(result_of(&hosts[1], first), -EINVAL);

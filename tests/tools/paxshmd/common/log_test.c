@@ -41,7 +41,8 @@ static const char *written_at_some_time(void)
 
 	while (*from) {
 		for (const char *f = form; *f; f++, from++)
-			cr_assert(*f == 'd' && f > form + 4 ? isdigit((unsigned char)*from) : *f == *from, "at '%s'", from);
+			cr_assert(*f == 'd' && f > form + 4 ? isdigit((unsigned char)*from) : *f == *from, "at '%s'",
+				  from);
 		do
 			text[len++] = *from;
 		while (*from++ != '\n');
@@ -181,7 +182,8 @@ Test(log, what_was_suppressed_is_told_in_one_line)
 		lines++;
 	cr_assert_eq(lines, LOG_LINES_A_MINUTE);
 	log_peer("x", 62 * NS_PER_S, LOG_WARNING, "event=noise");
-	cr_assert_str_eq(written_at_some_time(), "level=warning part=agent event=log.suppressed peer=x suppressed=5\nlevel=warning part=agent event=noise\n");
+	cr_assert_str_eq(written_at_some_time(), "level=warning part=agent event=log.suppressed peer=x "
+						 "suppressed=5\nlevel=warning part=agent event=noise\n");
 }
 
 Test(log, what_goes_on_is_told_once_a_minute)
@@ -191,5 +193,6 @@ Test(log, what_goes_on_is_told_once_a_minute)
 	log_begin("agent");
 	for (unsigned s = 1; s < 120; s++)
 		log_peer_once("x", s * NS_PER_S, LOG_WARNING, "event=refused at=%u", s);
-	cr_assert_str_eq(written_at_some_time(), "level=warning part=agent event=refused at=1\nlevel=warning part=agent event=refused at=61\n");
+	cr_assert_str_eq(written_at_some_time(),
+			 "level=warning part=agent event=refused at=1\nlevel=warning part=agent event=refused at=61\n");
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* roll: the next keeper knows which processes may own a lock, and is not misled by those that only inherited a descriptor. */
+/* roll: the next keeper knows which processes may own a lock, and is not misled by those that only inherited a
+ * descriptor. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/common/process_list.h"
 
@@ -84,14 +85,16 @@ Test(process_list, names_the_processes_that_sessions_live_by)
 	snprintf(expect, sizeof(expect), "%d,%d,%d", first, adopted, first);
 	cr_assert_str_eq(pids, expect);
 	end_process(first);
-	cr_assert_eq(process_list_living(fd, holds, pids, sizeof(pids)), 1, "the adopted one may own what that session owned");
+	cr_assert_eq(process_list_living(fd, holds, pids, sizeof(pids)), 1,
+		     "the adopted one may own what that session owned");
 	end_process(adopted);
 	cr_assert_eq(process_list_living(fd, holds, pids, sizeof(pids)), 0);
 }
 
 Test(process_list, forgets_who_closed_the_session_and_lives_on)
 {
-	struct ipc_message gone = { .kind = IPC_SESSION_ENDED, .slot = 7 }, ended = { .kind = IPC_PIDFD, .slot = 8, .place = 1 };
+	struct ipc_message gone = { .kind = IPC_SESSION_ENDED, .slot = 7 },
+			   ended = { .kind = IPC_PIDFD, .slot = 8, .place = 1 };
 
 	keep(7, getpid());
 	adopt(7, 1, getpid());

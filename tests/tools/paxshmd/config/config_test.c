@@ -39,8 +39,7 @@ static int read_as(const char *text, const char *host)
 	make_file(text);
 	rc = config_read(&config, file, host, why);
 	unlink(file);
-	return rc ? rc : config_complete(&config, why) ? -EINVAL
-						       : 0;
+	return rc ? rc : config_complete(&config, why) ? -EINVAL : 0;
 }
 
 /* `text` is refused with "FILE:LINE: …", and the words of `expect` stand in the message. */
@@ -61,9 +60,11 @@ static void expect_error(const char *text, unsigned line, const char *expect)
 
 Test(config, reads_all_settings)
 {
-	cr_assert_eq(read_as(CLUSTER "locks = 100\nclaims = 200\nsessions = 30\nheartbeat_ms = 10\nleader_lease_ms = 100\n"
-				     "host_lease_ms = 5000\ndrift_ppm = 200\nhandover_max = 4\nhandover_ms = 7\nkeep_ms = 500\nloop = epoll\nrdma = no\nsocket = \"/s\"\nstate = \"/d\"\n" A B C
-				     "host \"o\" { id = 9\n address = \"[::1]:7009\"\n role = observer }\n",
+	cr_assert_eq(read_as(CLUSTER
+			     "locks = 100\nclaims = 200\nsessions = 30\nheartbeat_ms = 10\nleader_lease_ms = 100\n"
+			     "host_lease_ms = 5000\ndrift_ppm = 200\nhandover_max = 4\nhandover_ms = 7\nkeep_ms = "
+			     "500\nloop = epoll\nrdma = no\nsocket = \"/s\"\nstate = \"/d\"\n" A B C
+			     "host \"o\" { id = 9\n address = \"[::1]:7009\"\n role = observer }\n",
 			     "b"),
 		     0, "%s", why);
 	cr_assert_str_eq(config.cluster, "test");
@@ -125,7 +126,8 @@ Test(config, finds_itself_by_the_machines_name)
 Test(config, says_what_is_wrong_with_the_file_itself)
 {
 	cr_assert_eq(config_read(&config, "/nowhere/x.conf", "a", why), -EINVAL);
-	cr_assert_str_eq(why, "/nowhere/x.conf: cannot be read: No such file or directory; give the configuration's path with --config");
+	cr_assert_str_eq(why, "/nowhere/x.conf: cannot be read: No such file or directory; give the configuration's "
+			      "path with --config");
 	cr_assert_eq(config_read(&config, "/tmp", "a", why), -EINVAL);
 	cr_assert(strstr(why, "/tmp: is a directory"));
 }
@@ -153,7 +155,8 @@ Test(config, refuses_values_of_another_kind)
 	expect_error(CLUSTER "\nlocks = many\n" A, 3, "is not a whole number");
 	expect_error(CLUSTER "insecure = perhaps\n" A, 2, "write yes or no");
 	expect_error(CLUSTER "rdma = yes\n" A, 2, "choose auto or no");
-	expect_error(CLUSTER "priority = high\n" A, 2, "priority = \"high\" is not known; choose realtime, nice or normal");
+	expect_error(CLUSTER "priority = high\n" A, 2,
+		     "priority = \"high\" is not known; choose realtime, nice or normal");
 	expect_error(CLUSTER "loop = poll\n" A, 2, "loop = \"poll\" is not known; choose auto, io_uring or epoll");
 	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:1\"\n role = king }\n", 4,
 		     "role = \"king\" is not known; choose voter or observer");
@@ -169,7 +172,8 @@ Test(config, refuses_what_is_not_finished)
 Test(config, refuses_numbers_out_of_range)
 {
 	expect_error(CLUSTER "locks = 0\n" A, 2, "locks = 0 is out of range; choose a number from 1 to 134217727");
-	expect_error(CLUSTER "sessions = 4095\n" A, 2, "sessions = 4095 is out of range; choose a number from 1 to 4094");
+	expect_error(CLUSTER "sessions = 4095\n" A, 2,
+		     "sessions = 4095 is out of range; choose a number from 1 to 4094");
 	expect_error(CLUSTER "claims = -1\n" A, 2, "claims = -1 is out of range");
 	expect_error(CLUSTER "heartbeat_ms = 0\n" A, 2, "heartbeat_ms = 0 is out of range");
 	expect_error(CLUSTER "locks = 99999999999999999999999\n" A, 2, "out of range; write a smaller number");
@@ -181,7 +185,8 @@ Test(config, refuses_numbers_out_of_range)
 /* 030000 is 12288 to some, and 30000 to others. */
 Test(config, refuses_numbers_that_could_be_octal)
 {
-	expect_error(CLUSTER "keep_ms = 030000\n" A, 2, "keep_ms = 030000 begins with 0, which could mean an octal number; remove the 0");
+	expect_error(CLUSTER "keep_ms = 030000\n" A, 2,
+		     "keep_ms = 030000 begins with 0, which could mean an octal number; remove the 0");
 	expect_error(CLUSTER "host \"a\" { id = 010\n address = \"127.0.0.1:7001\" }\n", 2, "id = 010 begins with 0");
 	expect_error(CLUSTER "claims = -010\n" A, 2, "begins with 0");
 	expect_error(CLUSTER "keep_ms = 0x10\n" A, 2, "is not a whole number");
@@ -212,10 +217,12 @@ Test(config, refuses_hosts_that_lack_something)
 
 Test(config, a_host_list_has_rising_ids_and_its_addresses_in_order)
 {
-	cr_assert_eq(read_as(CLUSTER "host \"v[1-2],login\" { id = 1 address = \"127.0.0.1:[7001-7003]\" }\n"
-				     "host \"node[0001-1000]\" { id = 24 role = observer address = \"127.1.[1-4].[1-250]:7411\" }\n",
-			     "node0252"),
-		     0, "%s", why);
+	cr_assert_eq(
+		read_as(CLUSTER
+			"host \"v[1-2],login\" { id = 1 address = \"127.0.0.1:[7001-7003]\" }\n"
+			"host \"node[0001-1000]\" { id = 24 role = observer address = \"127.1.[1-4].[1-250]:7411\" }\n",
+			"node0252"),
+		0, "%s", why);
 	cr_assert_eq(config.n_hosts, 1003);
 	cr_assert_str_eq(config.hosts[2].name, "login");
 	cr_assert_str_eq(config.hosts[2].address_text, "127.0.0.1:7003");
@@ -228,43 +235,53 @@ Test(config, a_host_list_has_rising_ids_and_its_addresses_in_order)
 
 Test(config, the_name_of_a_host_is_its_default_address)
 {
-	cr_assert_eq(read_as(CLUSTER "host localhost { id = 1 }\nhost \"127.0.1.[1-2]\" { id = 2 port = 7000 }\n", "localhost"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER "host localhost { id = 1 }\nhost \"127.0.1.[1-2]\" { id = 2 port = 7000 }\n",
+			     "localhost"),
+		     0, "%s", why);
 	cr_assert_str_eq(config.hosts[0].address_text, "localhost:7411");
 	cr_assert_str_eq(config.hosts[2].address_text, "127.0.1.2:7000");
 }
 
 Test(config, refuses_host_lists_that_do_not_fit)
 {
-	expect_error(CLUSTER A "host \"n[1-2]\" { id = 5 address = \"127.0.0.2:7411\" }\n", 4, "hosts, 2, is not that of addresses, 1");
-	expect_error(CLUSTER A "host n { id = 5 address = \"127.0.0.[2-3]:7411\" }\n", 4, "hosts, 1, is not that of addresses, 2");
+	expect_error(CLUSTER A "host \"n[1-2]\" { id = 5 address = \"127.0.0.2:7411\" }\n", 4,
+		     "hosts, 2, is not that of addresses, 1");
+	expect_error(CLUSTER A "host n { id = 5 address = \"127.0.0.[2-3]:7411\" }\n", 4,
+		     "hosts, 1, is not that of addresses, 2");
 	expect_error(CLUSTER A "host \"n[1-9]\" { id = 1020 }\n", 4, "ids 1020 to 1028");
 	expect_error(CLUSTER B "host \"127.0.1.[1-2]\" { id = 1 }\n", 4, "id 2 belongs to host \"b\"");
-	expect_error(CLUSTER A "host \"n,a\" { id = 5 address = \"127.0.1.[1-2]:7411\" }\n", 4, "host \"a\" is named twice");
+	expect_error(CLUSTER A "host \"n,a\" { id = 5 address = \"127.0.1.[1-2]:7411\" }\n", 4,
+		     "host \"a\" is named twice");
 	expect_error(CLUSTER A "host \"n[2-1]\" { id = 5 }\n", 4, "lower number first");
 	expect_error(CLUSTER A "host \"n{1..2}\" { id = 5 }\n", 4, "neither a name nor a host list");
 	expect_error(CLUSTER A "host \"n*\" { id = 5 }\n", 4, "neither a name nor a host list");
 	expect_error(CLUSTER A "host \"n1 n2\" { id = 5 }\n", 4, "neither a name nor a host list");
 	expect_error(CLUSTER A "host n { id = 5 port = 65536 }\n", 4, "is not a port");
-	expect_error(CLUSTER A "host n { id = 5 port = 1 address = \"127.0.0.1:2\" }\n", 4, "both a port and an address");
+	expect_error(CLUSTER A "host n { id = 5 port = 1 address = \"127.0.0.1:2\" }\n", 4,
+		     "both a port and an address");
 }
 
 Test(config, refuses_ipv4_addresses_that_the_resolver_reads_otherwise)
 {
-	static const char *const odd[] = { "127.0.0.010", "127.0.0.08", "127.1", "127.0.258", "2130706433", "0x7f.0.0.1", "127.0.0.256" };
+	static const char *const odd[] = { "127.0.0.010", "127.0.0.08", "127.1",      "127.0.258",
+					   "2130706433",  "0x7f.0.0.1", "127.0.0.256" };
 	char text[256];
 
 	for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
-		snprintf(text, sizeof(text), CLUSTER A "host o { id = 2 role = observer address = \"%s:7002\" }\n", odd[i]);
+		snprintf(text, sizeof(text), CLUSTER A "host o { id = 2 role = observer address = \"%s:7002\" }\n",
+			 odd[i]);
 		expect_error(text, 4, "is not a plain IPv4 address");
 	}
-	cr_assert_eq(read_as(CLUSTER "host a { id = 1 address = \"127.000.000.007:7001\" }\n", "a"), 0, "it has one meaning: %s", why);
+	cr_assert_eq(read_as(CLUSTER "host a { id = 1 address = \"127.000.000.007:7001\" }\n", "a"), 0,
+		     "it has one meaning: %s", why);
 }
 
 Test(config, expands_variables_that_are_set_and_nothing_else)
 {
 	setenv("PAXSHM_TEST_SET", "/scratch", 1);
 	unsetenv("PAXSHM_TEST_UNSET");
-	cr_assert_eq(read_as(CLUSTER A "state = \"${PAXSHM_TEST_SET}/${PAXSHM_TEST_UNSET:-state}\"\n", "a"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER A "state = \"${PAXSHM_TEST_SET}/${PAXSHM_TEST_UNSET:-state}\"\n", "a"), 0, "%s",
+		     why);
 	cr_assert_str_eq(config.state, "/scratch/state");
 	expect_error(CLUSTER A "state = \"${PAXSHM_TEST_UNSET}/state\"\n", 4, "PAXSHM_TEST_UNSET is not set");
 	expect_error(CLUSTER A "state = ${PAXSHM_TEST_UNSET}\n", 4, "PAXSHM_TEST_UNSET is not set");
@@ -282,34 +299,42 @@ Test(config, refuses_punctuation_that_would_be_dropped_or_kept_by_mistake)
 
 Test(config, refuses_addresses_that_do_not_parse)
 {
-	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1\" }\n", 3, "has no port; write it as HOST:PORT");
+	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1\" }\n", 3,
+		     "has no port; write it as HOST:PORT");
 	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:\" }\n", 3, "has no port");
-	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:0\" }\n", 3, "\"0\" is not a port; choose one from 1 to 65535");
+	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:0\" }\n", 3,
+		     "\"0\" is not a port; choose one from 1 to 65535");
 	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:65536\" }\n", 3, "\"65536\" is not a port");
 	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:70x\" }\n", 3, "\"70x\" is not a port");
-	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"::1:7000\" }\n", 3, "write an IPv6 address as [ADDRESS]:PORT");
-	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"no.such.host.invalid:7000\" }\n", 3,
-		     "is not found");
+	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"::1:7000\" }\n", 3,
+		     "write an IPv6 address as [ADDRESS]:PORT");
+	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"no.such.host.invalid:7000\" }\n", 3, "is not found");
 }
 
 Test(config, refuses_a_number_of_voters_without_clear_majority)
 {
 	expect_error(CLUSTER A B, 5, "2 hosts are voters; make it 1, 3, 5 or 7, and the others role = observer");
-	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:1\"\n role = observer }\n", 0, "no host is a voter");
-	expect_error(CLUSTER A B C
-		     "host \"d\" { id = 4\n address = \"127.0.0.1:4\" }\nhost \"e\" { id = 5\n address = \"127.0.0.1:5\" }\n"
-		     "host \"f\" { id = 6\n address = \"127.0.0.1:6\" }\nhost \"g\" { id = 7\n address = \"127.0.0.1:7\" }\n"
-		     "host \"h\" { id = 8\n address = \"127.0.0.1:8\" }\nhost \"i\" { id = 9\n address = \"127.0.0.1:9\" }\n",
-		     19, "9 hosts are voters");
+	expect_error(CLUSTER "host \"a\" { id = 1\n address = \"127.0.0.1:1\"\n role = observer }\n", 0,
+		     "no host is a voter");
+	expect_error(
+		CLUSTER A B C
+		"host \"d\" { id = 4\n address = \"127.0.0.1:4\" }\nhost \"e\" { id = 5\n address = \"127.0.0.1:5\" }\n"
+		"host \"f\" { id = 6\n address = \"127.0.0.1:6\" }\nhost \"g\" { id = 7\n address = \"127.0.0.1:7\" }\n"
+		"host \"h\" { id = 8\n address = \"127.0.0.1:8\" }\nhost \"i\" { id = 9\n address = \"127.0.0.1:9\" "
+		"}\n",
+		19, "9 hosts are voters");
 }
 
 Test(config, refuses_timings_that_cannot_work)
 {
 	expect_error(CLUSTER "heartbeat_ms = 100\nleader_lease_ms = 299\n" A, 3, "make it 300 or more");
-	expect_error(CLUSTER "heartbeat_ms = 100\n" A, 2, "leader_lease_ms = 200 is less than three heartbeats of 100 ms");
-	expect_error(CLUSTER "host_lease_ms = 799\n" A, 2, "host_lease_ms = 799 is less than four leader leases of 200 ms");
+	expect_error(CLUSTER "heartbeat_ms = 100\n" A, 2,
+		     "leader_lease_ms = 200 is less than three heartbeats of 100 ms");
+	expect_error(CLUSTER "host_lease_ms = 799\n" A, 2,
+		     "host_lease_ms = 799 is less than four leader leases of 200 ms");
 	expect_error(CLUSTER "leader_lease_ms = 6000\n" A, 2, "make it 24000 or more");
-	cr_assert_eq(read_as(CLUSTER "heartbeat_ms = 100\nleader_lease_ms = 300\nhost_lease_ms = 1200\n" A, "a"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER "heartbeat_ms = 100\nleader_lease_ms = 300\nhost_lease_ms = 1200\n" A, "a"), 0,
+		     "%s", why);
 }
 
 Test(config, a_clock_may_drift_a_tenth_at_most)
@@ -323,14 +348,17 @@ Test(config, a_clock_may_drift_a_tenth_at_most)
 
 Test(config, passing_and_keeping_have_their_bounds)
 {
-	expect_error(CLUSTER "handover_ms = 60001\n" A, 2, "handover_ms = 60001 is out of range; choose a number from 0 to 60000");
+	expect_error(CLUSTER "handover_ms = 60001\n" A, 2,
+		     "handover_ms = 60001 is out of range; choose a number from 0 to 60000");
 	expect_error(CLUSTER "handover_ms = -1\n" A, 2, "handover_ms = -1 is out of range");
-	expect_error(CLUSTER "keep_ms = 86400001\n" A, 2, "keep_ms = 86400001 is out of range; choose a number from 0 to 86400000");
+	expect_error(CLUSTER "keep_ms = 86400001\n" A, 2,
+		     "keep_ms = 86400001 is out of range; choose a number from 0 to 86400000");
 	expect_error(CLUSTER "keep_ms = -1\n" A, 2, "keep_ms = -1 is out of range");
 	expect_error(CLUSTER "keep_ms = 1\nkeep_ms = 2\n" A, 3, "keep_ms was set in line 2 already");
 	expect_error(CLUSTER "handover_ms = soon\n" A, 2, "is not a whole number");
 	cr_assert_eq(read_as(CLUSTER "handover_max = 0\nhandover_ms = 0\nkeep_ms = 0\n" A, "a"), 0, "%s", why);
-	cr_assert_eq(config.handover_max + config.handover_ms + config.keep_ms, 0, "0 is a setting, and not the default");
+	cr_assert_eq(config.handover_max + config.handover_ms + config.keep_ms, 0,
+		     "0 is a setting, and not the default");
 	cr_assert_eq(read_as(CLUSTER "handover_ms = 60000\nkeep_ms = 86400000\n" A, "a"), 0, "%s", why);
 }
 
@@ -366,7 +394,8 @@ Test(config, what_a_running_host_can_take_up_and_what_not)
 
 		cr_assert_eq(!changes[i].fixed, !fixed, "%s: %s", changes[i].text, fixed ? fixed : "can change");
 		if (fixed)
-			cr_assert(strstr(fixed, changes[i].fixed) == fixed && strstr(fixed, changes[i].takes), "%s", fixed);
+			cr_assert(strstr(fixed, changes[i].fixed) == fixed && strstr(fixed, changes[i].takes), "%s",
+				  fixed);
 		const char *misfit = config_misfit(&now, &config);
 
 		cr_assert_eq(!misfit, !fixed);
@@ -383,7 +412,8 @@ Test(config, a_running_host_takes_up_other_voters)
 	cr_assert_eq(read_as(CLUSTER A B "host \"d\" { id = 4\n address = \"127.0.0.1:7004\" }\n", "a"), 0, "%s", why);
 	cr_assert_null(config_fixed(&now, &config));
 	/* Also where it is this host that votes no more. */
-	cr_assert_eq(read_as(CLUSTER B "host \"a\" { id = 1\n address = \"127.0.0.1:7001\"\n role = observer }\n", "a"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER B "host \"a\" { id = 1\n address = \"127.0.0.1:7001\"\n role = observer }\n", "a"),
+		     0, "%s", why);
 	cr_assert_null(config_fixed(&now, &config));
 }
 
@@ -403,7 +433,8 @@ Test(config, a_running_host_remembers_hosts_until_a_file_lists_them_again)
 		cr_assert_eq(ntohs(config.hosts[2].addresses[0].v4.sin_port), 7003);
 	}
 	now = config;
-	cr_assert_eq(read_as(CLUSTER A "host \"d\" { id = 2\n address = \"127.0.0.1:7004\"\n role = observer }\n", "a"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER A "host \"d\" { id = 2\n address = \"127.0.0.1:7004\"\n role = observer }\n", "a"),
+		     0, "%s", why);
 	config_remember(&config, &now);
 	cr_assert_eq(config_known_hosts(&config), 3);
 	cr_assert_str_eq(config.hosts[1].name, "d");
@@ -427,16 +458,20 @@ Test(config, refuses_names_that_are_too_long)
 Test(config, names_the_hosts_there_are_when_this_one_is_missing)
 {
 	cr_assert_eq(read_as(CLUSTER A B C, "d"), -EINVAL);
-	cr_assert(strstr(why, "it has no entry for this host, \"d\" (it has: a, b, c); add one, or name the entry with --host NAME"),
+	cr_assert(strstr(why, "it has no entry for this host, \"d\" (it has: a, b, c); add one, or name the entry with "
+			      "--host NAME"),
 		  "%s", why);
 }
 
 Test(config, refuses_networks_without_a_key_unless_told_that_they_are_trusted)
 {
-	expect_error(CLUSTER "key = none\nhost \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\n", 4, "paxshmd --create-key");
-	expect_error(CLUSTER "key = none\nhost \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\n", 4, "set insecure = yes");
+	expect_error(CLUSTER "key = none\nhost \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\n", 4,
+		     "paxshmd --create-key");
+	expect_error(CLUSTER "key = none\nhost \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\n", 4,
+		     "set insecure = yes");
 	strcpy(file, "/tmp/paxshm-config-XXXXXX");
-	cr_assert_eq(read_as(CLUSTER "host \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\ninsecure = yes\n", "a"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER "host \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\ninsecure = yes\n", "a"), 0,
+		     "%s", why);
 }
 
 /* A file with a key; the caller removes it. */
@@ -455,7 +490,8 @@ Test(config, reads_the_key_that_it_names)
 	char key[64], text[256];
 
 	make_key(key, 0400);
-	snprintf(text, sizeof(text), CLUSTER "key = \"%s\"\nhost \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\n", key);
+	snprintf(text, sizeof(text), CLUSTER "key = \"%s\"\nhost \"a\" { id = 1\n address = \"192.0.2.7:7000\" }\n",
+		 key);
 	cr_expect_eq(read_as(text, "a"), 0, "%s", why);
 	cr_expect_eq(config.keys.n, 1);
 	cr_expect_str_eq(config.key_file, key);
@@ -473,7 +509,8 @@ Test(config, reads_the_key_that_it_names)
 /* As a name in /etc/hosts does it: three hosts that each listen at home would never form a cluster. */
 Test(config, refuses_a_loopback_address_for_itself_where_others_are_elsewhere)
 {
-	const char *text = CLUSTER "insecure = yes\n" FAR("a", "1", "localhost:7000") FAR("b", "2", "192.0.2.2:7000") FAR("c", "3", "192.0.2.3:7000");
+	const char *text = CLUSTER "insecure = yes\n" FAR("a", "1", "localhost:7000") FAR("b", "2", "192.0.2.2:7000")
+		FAR("c", "3", "192.0.2.3:7000");
 
 	expect_error(text, 4, "localhost:7000 is ");
 	cr_assert(strstr(why, "where host \"b\" cannot reach it; write its address on the network"), "%s", why);
@@ -484,11 +521,14 @@ Test(config, refuses_a_loopback_address_for_itself_where_others_are_elsewhere)
 Test(config, refuses_addresses_that_no_other_host_can_use)
 {
 	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "[fe80::1]:7000"), 4, "is a link-local address");
-	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "[fe80::1%nosuch0]:7000"), 4, "has no network interface \"nosuch0\"");
+	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "[fe80::1%nosuch0]:7000"), 4,
+		     "has no network interface \"nosuch0\"");
 	cr_assert_eq(read_as(CLUSTER "insecure = yes\n" FAR("a", "1", "[fe80::1%lo]:7000"), "a"), 0, "%s", why);
 	cr_assert_eq(config.hosts[0].addresses[0].v6.sin6_scope_id, 1);
-	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "224.0.0.1:7000"), 4, "is not an address of a single host");
-	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "[ff02::1]:7000"), 4, "is not an address of a single host");
+	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "224.0.0.1:7000"), 4,
+		     "is not an address of a single host");
+	expect_error(CLUSTER "insecure = yes\n" FAR("a", "1", "[ff02::1]:7000"), 4,
+		     "is not an address of a single host");
 	cr_assert_eq(read_as(CLUSTER FAR("a", "1", "[::ffff:127.0.0.1]:7000"), "a"), 0, "%s", why);
 	cr_assert_eq(config.hosts[0].addresses[0].any.sa_family, AF_INET, "as which it can be listened at");
 }
@@ -496,8 +536,9 @@ Test(config, refuses_addresses_that_no_other_host_can_use)
 /* Nobody connects to an observer, so one that has left the name service stops nobody else. */
 Test(config, only_an_observer_itself_must_find_its_name)
 {
-	const char *text = CLUSTER A "host \"o\" { id = 8\n address = \"no.such.host.invalid:7000\"\n role = observer }\n"
-				     "host \"p\" { id = 9\n address = \"no.such.host.invalid:7000\"\n role = observer }\n";
+	const char *text =
+		CLUSTER A "host \"o\" { id = 8\n address = \"no.such.host.invalid:7000\"\n role = observer }\n"
+			  "host \"p\" { id = 9\n address = \"no.such.host.invalid:7000\"\n role = observer }\n";
 	char address[CONFIG_ADDRESS];
 
 	cr_assert_eq(read_as(text, "a"), 0, "%s", why);
@@ -510,7 +551,8 @@ Test(config, only_an_observer_itself_must_find_its_name)
 
 Test(config, refuses_addresses_that_stand_for_all)
 {
-	expect_error(CLUSTER "insecure = yes\n" A FAR("b", "2", "0.0.0.0:7000") C, 6, "0.0.0.0:7000 means every address of a machine");
+	expect_error(CLUSTER "insecure = yes\n" A FAR("b", "2", "0.0.0.0:7000") C, 6,
+		     "0.0.0.0:7000 means every address of a machine");
 	expect_error(CLUSTER FAR("a", "1", "[::]:7000"), 3, "write the address at which they reach this host");
 }
 
@@ -518,7 +560,8 @@ Test(config, capitals_do_not_matter_in_a_machines_name)
 {
 	cr_assert_eq(read_as(CLUSTER A B C, "B"), 0, "%s", why);
 	cr_assert_eq(config.self, 1);
-	cr_assert_eq(read_as(CLUSTER A FAR("B", "2", "127.0.0.1:7002") FAR("b", "3", "127.0.0.1:7003"), "b"), 0, "%s", why);
+	cr_assert_eq(read_as(CLUSTER A FAR("B", "2", "127.0.0.1:7002") FAR("b", "3", "127.0.0.1:7003"), "b"), 0, "%s",
+		     why);
 	cr_assert_eq(config.self, 2, "but where two hosts differ by them alone");
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config_text: a configuration as people, their editors and full disks leave it: read as it is meant, or refused with line and cause. */
+/* config_text: a configuration as people, their editors and full disks leave it: read as it is meant, or refused with
+ * line and cause. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -59,7 +60,8 @@ Test(config_text, files_as_editors_save_them_are_read)
 {
 	expect_plain(CLUSTER KEEP ALPHA);
 	expect_plain("\xef\xbb\xbf" CLUSTER KEEP ALPHA);
-	expect_plain("cluster = \"test\"\r\nkeep_ms = 7 # short\r\nhost \"alpha\" {\r\n\tid\t=\t1\r\n\taddress = \"127.0.0.1:7001\"\r\n}\r\n");
+	expect_plain("cluster = \"test\"\r\nkeep_ms = 7 # short\r\nhost \"alpha\" {\r\n\tid\t=\t1\r\n\taddress = "
+		     "\"127.0.0.1:7001\"\r\n}\r\n");
 	expect_plain("cluster = \"test\" # one\rkeep_ms = 7\rhost \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }\r");
 	expect_plain(CLUSTER KEEP "\xef\xbb\xbf" ALPHA); /* two files in one */
 	expect_plain(CLUSTER KEEP "host \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }");
@@ -70,14 +72,18 @@ Test(config_text, files_as_people_type_and_paste_them_are_read)
 	expect_plain("cluster = “test”\nkeep_ms = 7\nhost “alpha” { id = 1 address = „127.0.0.1:7001“ }\n");
 	expect_plain("cluster = «test»\nkeep_ms = 7\nhost ‘alpha’ { id = 1 address = '127.0.0.1:7001' }\n");
 	expect_plain("cluster = “test\"\nkeep_ms = 7\n" ALPHA);
-	expect_plain("cluster\u00a0=\u00a0test\nkeep_ms\u00a0= 7\u00a0\n\u00a0\u00a0host\u00a0alpha\u00a0{ id = 1\u202faddress = 127.0.0.1:7001\u200b}\n");
-	expect_plain("Cluster = test\nKEEP_MS = 7\nHost alpha { ID = 1 Address = 127.0.0.1:7001 Role = Voter }\nLoop = EPOLL\nInsecure = No\n");
-	expect_plain("cluster = test /* of\nthree\nlines */ keep_ms = 7 //no comment\nhost alpha { id = 1 address = 127.0.0.1:7001 }# the end");
+	expect_plain("cluster\u00a0=\u00a0test\nkeep_ms\u00a0= 7\u00a0\n\u00a0\u00a0host\u00a0alpha\u00a0{ id = "
+		     "1\u202faddress = 127.0.0.1:7001\u200b}\n");
+	expect_plain("Cluster = test\nKEEP_MS = 7\nHost alpha { ID = 1 Address = 127.0.0.1:7001 Role = Voter }\nLoop = "
+		     "EPOLL\nInsecure = No\n");
+	expect_plain("cluster = test /* of\nthree\nlines */ keep_ms = 7 //no comment\nhost alpha { id = 1 address = "
+		     "127.0.0.1:7001 }# the end");
 }
 
 Test(config_text, values_and_names_stay_as_they_are_written)
 {
-	const char *text = "cluster = \"Te{st # \\\"1\\\"\"\nstate = /Var/Lib//x\nhost Alpha { id = 1 address = 127.0.0.1:7001 }\n";
+	const char *text = "cluster = \"Te{st # \\\"1\\\"\"\nstate = /Var/Lib//x\nhost Alpha { id = 1 address = "
+			   "127.0.0.1:7001 }\n";
 
 	cr_assert_eq(read_bytes(text, strlen(text)), 0, "%s", why);
 	cr_expect_str_eq(config.cluster, "Te{st # \"1\"");
@@ -88,24 +94,30 @@ Test(config_text, values_and_names_stay_as_they_are_written)
 /* The parser would take each of these for whole. */
 Test(config_text, what_is_not_closed_is_refused_where_it_begins)
 {
-	expect_refused(CLUSTER ALPHA "host \"beta\" {\n id = 2\n address = \"127.0.0.1:7002\"\n", 3, "the section that begins here is not closed; add }");
-	expect_refused(CLUSTER ALPHA "/* hosts of\nthe second room\n", 3, "a comment begins here and does not end; add */");
+	expect_refused(CLUSTER ALPHA "host \"beta\" {\n id = 2\n address = \"127.0.0.1:7002\"\n", 3,
+		       "the section that begins here is not closed; add }");
+	expect_refused(CLUSTER ALPHA "/* hosts of\nthe second room\n", 3,
+		       "a comment begins here and does not end; add */");
 	expect_refused(CLUSTER ALPHA "socket = \"/run/pax", 3, "a quote begins here and does not end in this line");
-	expect_refused(CLUSTER ALPHA "socket = '/run/pax\n", 3, "a quote begins here and does not end in this line; add the closing '");
+	expect_refused(CLUSTER ALPHA "socket = '/run/pax\n", 3,
+		       "a quote begins here and does not end in this line; add the closing '");
 	expect_refused("cluster = “test\n" ALPHA, 1, "a quote begins here and does not end in this line");
 	expect_refused("cluster = \"test”\n" ALPHA, 1, "a quote begins here and does not end in this line");
 }
 
 Test(config_text, a_file_that_lost_its_middle_is_refused)
 {
-	expect_refused(CLUSTER "host \"beta\" {\n id = 2\n" ALPHA, 4, "a section begins here inside the section of line 2; add } before this line");
+	expect_refused(CLUSTER "host \"beta\" {\n id = 2\n" ALPHA, 4,
+		       "a section begins here inside the section of line 2; add } before this line");
 	expect_refused(CLUSTER ALPHA " address = \"127.0.0.1:7002\"\n}\n", 4, "this } closes no section");
 }
 
-/* Every place at which the end can be lost: nothing is read that is not whole, unless what is left is whole in itself. */
+/* Every place at which the end can be lost: nothing is read that is not whole, unless what is left is whole in
+ * itself. */
 Test(config_text, a_file_cut_anywhere_is_refused_or_has_only_whole_sections)
 {
-	static const char text[] = CLUSTER KEEP "host alpha { id = 1 address = 127.0.0.1:7001 }\nhost beta { id = 2 address = 127.0.0.1:7002 role = observer }\n";
+	static const char text[] = CLUSTER KEEP "host alpha { id = 1 address = 127.0.0.1:7001 }\nhost beta { id = 2 "
+						"address = 127.0.0.1:7002 role = observer }\n";
 	size_t end_of_alpha = (size_t)(strstr(text, "}\n") + 1 - text), end_of_beta = sizeof(text) - 2;
 
 	for (size_t len = 0; len < sizeof(text); len++) {
@@ -133,6 +145,8 @@ Test(config_text, what_is_no_text_is_refused)
 Test(config_text, what_nobody_sees_in_a_name_is_refused)
 {
 	expect_refused("cluster = \"test\u00a0\"\n" ALPHA, 1, "contains a non-breaking space; type it again");
-	expect_refused(CLUSTER "host \"alpha\u200b\" { id = 1 address = 127.0.0.1:7001 }\n", 2, "contains a space without width");
-	expect_refused(CLUSTER "host alpha { id = 1\n address = \"“127.0.0.1:7001”\" }\n", 3, "contains a typographic quote");
+	expect_refused(CLUSTER "host \"alpha\u200b\" { id = 1 address = 127.0.0.1:7001 }\n", 2,
+		       "contains a space without width");
+	expect_refused(CLUSTER "host alpha { id = 1\n address = \"“127.0.0.1:7001”\" }\n", 3,
+		       "contains a typographic quote");
 }

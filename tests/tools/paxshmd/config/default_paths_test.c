@@ -75,13 +75,15 @@ static int look_as_user(void)
 	setenv("XDG_STATE_HOME", "/home/x/state", 1);
 	setenv("XDG_RUNTIME_DIR", folder, 1);
 	snprintf(place, sizeof(place), "%s/paxshm/agent.sock", folder);
-	if (strcmp(socket_place(), place) || strcmp(config.state, "/home/x/state/paxshm") || default_paths_temporary(place))
+	if (strcmp(socket_place(), place) || strcmp(config.state, "/home/x/state/paxshm") ||
+	    default_paths_temporary(place))
 		return 3;
 	rmdir(folder);
 	/* Now it names a folder of another machine; and then there is no such variable. */
 	snprintf(expect, sizeof(expect), "/run/user/%u", geteuid());
 	bool has_folder = !stat(expect, &st);
-	snprintf(expect, sizeof(expect), has_folder ? "/run/user/%u/paxshm/agent.sock" : "/tmp/paxshm-%u/agent.sock", geteuid());
+	snprintf(expect, sizeof(expect), has_folder ? "/run/user/%u/paxshm/agent.sock" : "/tmp/paxshm-%u/agent.sock",
+		 geteuid());
 	if (strcmp(socket_place(), expect))
 		return 4;
 	unsetenv("XDG_RUNTIME_DIR");

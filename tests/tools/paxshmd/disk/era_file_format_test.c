@@ -4,7 +4,13 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/disk/era_file_format.h"
 
-static const struct era_entry some = { .writes = 7, .cluster = 1, .history = 2, .boot = 3, .host = 4, .era = 5, .voters = { .version = 6, .n = 3, .voters = { 2, 4, 9 } } };
+static const struct era_entry some = { .writes = 7,
+				       .cluster = 1,
+				       .history = 2,
+				       .boot = 3,
+				       .host = 4,
+				       .era = 5,
+				       .voters = { .version = 6, .n = 3, .voters = { 2, 4, 9 } } };
 
 static void put(unsigned char *file, int place, uint64_t writes, uint32_t era)
 {

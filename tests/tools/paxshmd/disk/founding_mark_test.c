@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mark: who has founded is known by cluster and host, in folders that hosts share too, and whatever happens while it is written. */
+/* mark: who has founded is known by cluster and host, in folders that hosts share too, and whatever happens while it is
+ * written. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/disk/founding_mark.h"
 
@@ -100,11 +101,13 @@ Test(founding_mark, of_another_cluster_or_host_neither_counts_nor_is_touched)
 	cr_assert_eq(make(voter("p", "a", 1)), 0, "%s", why);
 	strcpy(first, read_mark("founded"));
 	for (size_t i = 0; i < 4; i++) {
-		cr_assert_eq(marked(voter(others[i].cluster, others[i].host, others[i].id)), 0, "%s", others[i].cluster);
+		cr_assert_eq(marked(voter(others[i].cluster, others[i].host, others[i].id)), 0, "%s",
+			     others[i].cluster);
 		cr_assert_eq(make(voter(others[i].cluster, others[i].host, others[i].id)), 0, "%s", why);
 	}
 	for (size_t i = 0; i < 4; i++)
-		cr_assert_eq(marked(voter(others[i].cluster, others[i].host, others[i].id)), 1, "%s", others[i].cluster);
+		cr_assert_eq(marked(voter(others[i].cluster, others[i].host, others[i].id)), 1, "%s",
+			     others[i].cluster);
 	cr_assert_eq(marked(voter("p", "a", 1)), 1);
 	cr_assert_str_eq(read_mark("founded"), first);
 }

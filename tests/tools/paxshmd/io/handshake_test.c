@@ -99,7 +99,8 @@ Test(handshake, names_both_layout_versions)
 
 	g.version = 77;
 	cr_assert_eq(check(&h, &g, 40), -EPROTO, "another version may have another length");
-	snprintf(expect, sizeof(expect), "has layout 77, the agent has layout %u: install the same version of both", LAYOUT_VERSION);
+	snprintf(expect, sizeof(expect), "has layout 77, the agent has layout %u: install the same version of both",
+		 LAYOUT_VERSION);
 	cr_assert(strstr(reason, expect), "%s", reason);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session_accept: who connects to a real agent is let in, turned away with the reason, or shown out, and disturbs nobody. */
+/* session_accept: who connects to a real agent is let in, turned away with the reason, or shown out, and disturbs
+ * nobody. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
 #include "tools/paxshmd/io/session_accept.h"
@@ -82,7 +83,9 @@ Test(session_accept, the_last_session_is_told_of_the_limit)
 	cr_assert_eq(greet(&c), 0);
 	cr_assert_eq(greet(&c), 0);
 	cr_assert_eq(greet(&c), -ENOSPC);
-	cr_assert_str_eq(c.welcome.reason, "all 2 sessions of this host are in use: end some, or raise \"sessions\" in the agent's configuration");
+	cr_assert_str_eq(
+		c.welcome.reason,
+		"all 2 sessions of this host are in use: end some, or raise \"sessions\" in the agent's configuration");
 	cr_assert_eq(stop_keeper(&k), 0);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* shown_process: which process others see as the owner of what a session has, while its processes come, change and go. */
+/* shown_process: which process others see as the owner of what a session has, while its processes come, change and
+ * go. */
 #include "tests/tools/paxshmd/keeper_rig.h"
 
 #include <fcntl.h>

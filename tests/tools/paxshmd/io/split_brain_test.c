@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* split_brain: of groups of hosts with different lists of voters one at most gives locks, and the right one as far as that can be told. */
+/* split_brain: of groups of hosts with different lists of voters one at most gives locks, and the right one as far as
+ * that can be told. */
 #include "tools/paxshmd/io/split_brain.h"
 
 #include <criterion/criterion.h>
@@ -189,7 +190,8 @@ Test(split_brain, founders_believe_one_host_that_tells_of_a_living_majority)
 Test(split_brain, both_sides_decide_alike)
 {
 	for (uint16_t i = 1; i < 200; i++) {
-		struct split_brain a = start(list(3, i), i, lives), b = start(list(3, (uint16_t)(i + 1)), (uint16_t)(i + 3), lives);
+		struct split_brain a = start(list(3, i), i, lives),
+				   b = start(list(3, (uint16_t)(i + 1)), (uint16_t)(i + 3), lives);
 
 		hear(&a, i + 3, said(b.ours, 3, true));
 		hear(&a, i + 2, said(b.ours, 3, true));

@@ -11,12 +11,17 @@ static struct voter_address got;
 
 static union address v4(uint16_t port)
 {
-	return (union address){ .v4 = { .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = { htonl(0xc0000207) } } };
+	return (union address){
+		.v4 = { .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = { htonl(0xc0000207) } }
+	};
 }
 
 static union address v6(uint16_t port, uint32_t interface)
 {
-	return (union address){ .v6 = { .sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = IN6ADDR_LOOPBACK_INIT, .sin6_scope_id = interface } };
+	return (union address){ .v6 = { .sin6_family = AF_INET6,
+					.sin6_port = htons(port),
+					.sin6_addr = IN6ADDR_LOOPBACK_INIT,
+					.sin6_scope_id = interface } };
 }
 
 Test(voter_address, both_messages_are_read_back)
@@ -37,7 +42,9 @@ Test(voter_address, both_messages_are_read_back)
 
 Test(voter_address, an_interface_of_this_machine_is_not_told)
 {
-	cr_assert(voter_address_get(frame, voter_address_put(frame, &(struct voter_address){ MSG_ADDRESS, 5, { v6(1, 2), v4(7400) } }), &got));
+	cr_assert(voter_address_get(
+		frame, voter_address_put(frame, &(struct voter_address){ MSG_ADDRESS, 5, { v6(1, 2), v4(7400) } }),
+		&got));
 	cr_assert_eq(addresses_count(got.addresses), 1);
 	cr_assert_eq(got.addresses[0].any.sa_family, AF_INET);
 }
@@ -45,11 +52,13 @@ Test(voter_address, an_interface_of_this_machine_is_not_told)
 Test(voter_address, what_is_cut_too_long_or_another_message_is_refused)
 {
 	const size_t first = WIRE_HEADER + 3, each = 7;
-	size_t len = voter_address_put(frame, &(struct voter_address){ MSG_ADDRESS, 5, { v4(1), v4(2), v4(3), v4(4) } });
+	size_t len =
+		voter_address_put(frame, &(struct voter_address){ MSG_ADDRESS, 5, { v4(1), v4(2), v4(3), v4(4) } });
 
 	memcpy(frame + len, frame + first, each);
 	for (size_t n = WIRE_HEADER; n <= len + each; n++)
-		cr_assert_eq(voter_address_get(frame, n, &got), n >= first && n <= len && (n - first) % each == 0, "%zu bytes", n);
+		cr_assert_eq(voter_address_get(frame, n, &got), n >= first && n <= len && (n - first) % each == 0,
+			     "%zu bytes", n);
 	/* Type of the frame, kind, version of IP, port. */
 	for (const size_t *at = (const size_t[]){ WIRE_HEADER - 1, WIRE_HEADER, first, first + 1, 0 }; *at; at++) {
 		frame[*at] ^= 1;

@@ -142,7 +142,8 @@ Test(cgroup, realtime_blocks_nothing_without_rt_group_sched)
 	cr_assert_not(cgroup_realtime_blocks_cpu(dir));
 	put_kernel_config("boot/config-%s", "CONFIG_RT_GROUP_SCHED=y\n");
 	cr_assert(cgroup_realtime_blocks_cpu(dir), "this kernel does not know the parameter");
-	put_kernel_config("boot/config-%s", "CONFIG_RT_GROUP_SCHED=y\n# CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED is not set\n");
+	put_kernel_config("boot/config-%s",
+			  "CONFIG_RT_GROUP_SCHED=y\n# CONFIG_RT_GROUP_SCHED_DEFAULT_DISABLED is not set\n");
 	cr_assert_not(cgroup_realtime_blocks_cpu(dir));
 	put("proc/cmdline", "ro\n");
 	cr_assert(cgroup_realtime_blocks_cpu(dir));

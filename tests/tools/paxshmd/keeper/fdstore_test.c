@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fdstore: descriptors that a service manager keeps, and what lies between them. The next keeper is in tests/cluster/restart_test.c. */
+/* fdstore: descriptors that a service manager keeps, and what lies between them. The next keeper is in
+ * tests/cluster/restart_test.c. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/fdstore.h"
 
@@ -25,7 +26,9 @@ static void begin(void)
 
 	memcpy(address.sun_path + 1, path + 1, (size_t)len - 1);
 	manager = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	cr_assert_eq(bind(manager, (struct sockaddr *)&address, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + (size_t)len)), 0);
+	cr_assert_eq(bind(manager, (struct sockaddr *)&address,
+			  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + (size_t)len)),
+		     0);
 	setenv("NOTIFY_SOCKET", path, 1);
 	setenv("FDSTORE", "2", 1);
 }

@@ -14,9 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum how { NEITHER,
-	   OPEN,
-	   MAPPED };
+enum how { NEITHER, OPEN, MAPPED };
 
 static int new_file(void)
 {

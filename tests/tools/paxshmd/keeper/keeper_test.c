@@ -69,7 +69,8 @@ Test(keeper, a_second_one_is_told_of_the_first)
 
 	wait_agent(&k);
 	second = start_keeper(NULL);
-	snprintf(expect, sizeof(expect), "another paxshmd (pid %d) serves %s: stop it first, or give --socket", (int)k.pid, config.socket);
+	snprintf(expect, sizeof(expect), "another paxshmd (pid %d) serves %s: stop it first, or give --socket",
+		 (int)k.pid, config.socket);
 	wait_log(&second, expect);
 	cr_assert_eq(end_of(second.pid), 1);
 	cr_assert(agent_answers(), "the first is not disturbed");
@@ -280,8 +281,8 @@ Test(keeper, an_adopted_process_keeps_a_session)
 		int pidfd = (int)syscall(SYS_pidfd_open, adopted, 0);
 
 		byte = 1;
-		if (greet(&mine) == 0 && sys_send_fds(mine.socket, "a", 1, &pidfd, 1, 0) == 0 && wait_readable(mine.socket) &&
-		    recv(mine.socket, &byte, 1, 0) != 1)
+		if (greet(&mine) == 0 && sys_send_fds(mine.socket, "a", 1, &pidfd, 1, 0) == 0 &&
+		    wait_readable(mine.socket) && recv(mine.socket, &byte, 1, 0) != 1)
 			byte = 1;
 		(void)!write(way[1], &byte, 1);
 		(void)!read(go[0], &byte, 1);
@@ -342,8 +343,8 @@ Test(keeper, a_new_life_waits_for_the_clients_of_the_old_one)
 	cr_assert_eq(stop_keeper(&next), 0);
 }
 
-/* A process that had a session, ended, and left a child with its life descriptor: as `paxctl lock` of before and a command that starts a
- * daemon. Answers the child's leash. */
+/* A process that had a session, ended, and left a child with its life descriptor: as `paxctl lock` of before and a
+ * command that starts a daemon. Answers the child's leash. */
 static int leave_a_daemon(void)
 {
 	int leash[2], way[2];
@@ -419,7 +420,8 @@ Test(keeper, an_adopted_process_keeps_a_new_life_waiting)
 			_exit(0);
 		}
 		int pidfd = (int)syscall(SYS_pidfd_open, command, 0);
-		if (sys_send_fds(c.socket, "a", 1, &pidfd, 1, 0) || !wait_readable(c.socket) || recv(c.socket, &byte, 1, 0) != 1 || byte)
+		if (sys_send_fds(c.socket, "a", 1, &pidfd, 1, 0) || !wait_readable(c.socket) ||
+		    recv(c.socket, &byte, 1, 0) != 1 || byte)
 			command = 0;
 		kill(k.pid, SIGKILL);
 		(void)!write(way[1], &command, sizeof(command));

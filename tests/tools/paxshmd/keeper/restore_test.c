@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore: what a keeper takes over, from a store that the test has filled. Whole restarts are in tests/cluster/restart_test.c. */
+/* restore: what a keeper takes over, from a store that the test has filled. Whole restarts are in
+ * tests/cluster/restart_test.c. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/restore.h"
 
@@ -70,7 +71,8 @@ Test(restore, the_last_agent_is_ended_and_what_it_had_sent_counts)
 		for (;;)
 			pause();
 	}
-	fdstore_add(&store, &(struct ipc_message){ .kind = IPC_AGENT, .pid = (uint32_t)agent }, (int[]){ ends[0], compat_pidfd_open(agent) }, 2);
+	fdstore_add(&store, &(struct ipc_message){ .kind = IPC_AGENT, .pid = (uint32_t)agent },
+		    (int[]){ ends[0], compat_pidfd_open(agent) }, 2);
 	cr_assert_eq(keeper_ipc_send(ends[1], &begins, (int[]){ some_fd(), some_fd(), some_fd() }, 3), 0);
 	cr_assert(restore_state(&store, &config, &taken, &s));
 	cr_assert_eq(waitpid(agent, &status, WNOHANG), agent);

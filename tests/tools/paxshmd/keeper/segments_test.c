@@ -11,10 +11,13 @@ static char why[CONFIG_WHY];
 
 Test(segments, what_does_not_fit_into_the_group_names_its_limit)
 {
-	const struct cgroup_memory m = { .left = 300 * 1000 * 1000, .limit = 512 * 1000 * 1000, .file = "/sys/fs/cgroup/job/memory.max" };
+	const struct cgroup_memory m = { .left = 300 * 1000 * 1000,
+					 .limit = 512 * 1000 * 1000,
+					 .file = "/sys/fs/cgroup/job/memory.max" };
 
 	cr_assert_eq(segments_fits(&m, m.left + 1, why), -ENOMEM);
-	cr_assert(strstr(why, "shared memory needs 301 MB, but only 300 MB are left of the 512 MB that /sys/fs/cgroup/job/memory.max allows: raise "
+	cr_assert(strstr(why, "shared memory needs 301 MB, but only 300 MB are left of the 512 MB that "
+			      "/sys/fs/cgroup/job/memory.max allows: raise "
 			      "that limit"),
 		  "%s", why);
 	cr_assert(strstr(why, "or lower locks, claims or sessions"), "%s", why);

@@ -103,7 +103,8 @@ Test(sockets, a_port_in_use_is_told_with_its_line)
 	config_at("127.0.0.1", ntohs(in.sin_port));
 	cr_assert_eq(sockets_listen_hosts(&config, why), -EADDRINUSE);
 	cr_assert_eq(strncmp(why, "/etc/x.conf:12: host \"a\": 127.0.0.1:", 36), 0, "%s", why);
-	cr_assert(strstr(why, "is in use by another program (ss -ltnp shows which): stop it, or choose another port"), "%s", why);
+	cr_assert(strstr(why, "is in use by another program (ss -ltnp shows which): stop it, or choose another port"),
+		  "%s", why);
 }
 
 /* It may come later, as networks do when a machine starts. */

@@ -43,7 +43,8 @@ static bool held_up(struct watchdog *p, char state, unsigned user, unsigned syst
 {
 	char stat[200];
 
-	snprintf(stat, sizeof(stat), "71 (a ) R b) %c 1 71 71 0 -1 4194560 90 0 0 0 %u %u 0 0 20 0 1 0 4711 0\n", state, user, system);
+	snprintf(stat, sizeof(stat), "71 (a ) R b) %c 1 71 71 0 -1 4194560 90 0 0 0 %u %u 0 0 20 0 1 0 4711 0\n", state,
+		 user, system);
 	return watchdog_excused(p, stat);
 }
 

@@ -12,8 +12,8 @@
 #include <stdarg.h>
 
 #define SENDS_MAX 65536u
-#define WAKES_MAX 65536u             /* by mail */
-#define ENDS_EACH 5u                 /* of a session: closed, banned, the answer to its close, a look, and one to spare */
+#define WAKES_MAX 65536u /* by mail */
+#define ENDS_EACH 5u     /* of a session: closed, banned, the answer to its close, a look, and one to spare */
 #define OTHERS_MAX (64u + HOSTS_MAX) /* hellos, bad peers; links begun anew */
 
 /* Each host may go down in a step, and each session end. */
@@ -42,7 +42,8 @@ unsigned actions_max(const struct agent_limits *l)
 	 * ring holds. */
 	unsigned answers = l->sessions * (RING_CALLS + 2 * RING_REQUESTS);
 
-	return answers + ENDS_EACH * l->sessions + OTHERS_MAX + SENDS_MAX + GATE_RECORDS_MAX + 2 * WAKES_MAX + logs_max(l) + 1;
+	return answers + ENDS_EACH * l->sessions + OTHERS_MAX + SENDS_MAX + GATE_RECORDS_MAX + 2 * WAKES_MAX +
+	       logs_max(l) + 1;
 }
 
 void actions_begin(struct agent *a)
@@ -138,5 +139,7 @@ struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind)
 void agent_frame_send(struct agent *a, uint16_t to, const struct writer *w)
 {
 	ASSERT(w->ok);
-	send_bytes(a, to, wire_put_agent(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, w->bytes, w->len));
+	send_bytes(
+		a, to,
+		wire_put_agent(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, w->bytes, w->len));
 }

@@ -169,7 +169,7 @@ static void begin_voters(struct agent_state_header *p, const struct agent_config
 }
 
 const char *agent_state_attach(struct agent_state *ret, struct agent_state_header *p, const struct agent_config *config,
-				    bool *ret_fresh)
+			       bool *ret_fresh)
 {
 	const struct agent_limits *l = &config->limits;
 
@@ -181,7 +181,8 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 		p->shape = shape_of(config);
 		p->votes = votes_at_first(config);
 		p->first_number = p->next_number = 1;
-		p->era_voted = !p->votes && config->record.exists ? config->record.era : NEVER; /* who founds: see era.c */
+		/* who founds: see era.c */
+		p->era_voted = !p->votes && config->record.exists ? config->record.era : NEVER;
 		p->era_recorded = config->record.exists && config->record.is_current ? config->record.era + 1ull : 0;
 		p->history = p->votes ? 0 : config->record.history; /* a new cluster has a new one */
 		p->gone_ns = config->record.gone_ns;
@@ -197,7 +198,8 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 	if (p->segment.magic != SEGMENT_MAGIC || p->segment.kind != SEGMENT_PRIVATE)
 		return "this is not the state of an agent";
 	if (p->segment.version != LAYOUT_VERSION || p->shape != shape_of(config))
-		return "the agent's state is of another version or of other settings: this paxshmd cannot go on with it. If a new state begins, "
+		return "the agent's state is of another version or of other settings: this paxshmd cannot go on with "
+		       "it. If a new state begins, "
 		       "the sessions and locks of this host have ended, and those of no other host";
 	point(ret, p);
 	*ret_fresh = false;

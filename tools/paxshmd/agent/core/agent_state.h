@@ -36,7 +36,8 @@ struct session_record {
 	uint32_t requests;     /* list, newest first */
 	uint32_t closing_call; /* ENDING: the call that closed it; CALL_NONE: its processes died */
 	uint32_t sweep_at;     /* ENDING: it holds no gate below this one; SWEEP_DONE: none at all */
-	uint64_t opened;       /* how many sessions this host had opened then: names it for good, where its slot is used again */
+	/* how many sessions this host had opened then: names it for good, where its slot is used again */
+	uint64_t opened;
 	struct session_identity identity;
 	uint32_t call_request[RING_CALLS]; /* the request that a call waits for; 0: none */
 };
@@ -70,8 +71,8 @@ struct request {
 	uint32_t mode;     /* of an acquisition: LOCK_MODE_ */
 	uint64_t token;    /* SHARING; REPORTING: of the start that it is about */
 	uint64_t since_ns; /* when it came into its state; QUERY_SENT: when to ask again */
-	/* QUERY_INDEX_SENT: of the message; later: 1 if the holder in the tables has released it. WATCHING: the name_version()
-	 * that its program has seen. REPORTING: of the command. */
+	/* QUERY_INDEX_SENT: of the message; later: 1 if the holder in the tables has released it. WATCHING: the
+	 * name_version() that its program has seen. REPORTING: of the command. */
 	uint64_t number;
 	uint64_t give_up_ns; /* QUERYING: when to answer with what is known by then */
 };
@@ -99,7 +100,7 @@ struct host_lock {
 		uint32_t full_tries;     /* NONE: how often the lock table was full */
 		uint32_t former_key_len; /* of a free record */
 	};
-	uint32_t mode;                   /* DELEGATED: LOCK_MODE_; of a name PR, because a request holds it and not the gate */
+	uint32_t mode; /* DELEGATED: LOCK_MODE_; of a name PR, because a request holds it and not the gate */
 	uint32_t sharers, shared_tokens; /* DELEGATED in PR: SHARING requests, and how many tokens were given */
 	uint32_t watches;                /* of a name: WATCHING and REPORTING requests */
 	uint8_t name;                    /* the key is a name's: locks/name.c */
@@ -120,8 +121,8 @@ struct stored_command {
 	uint8_t bytes[COMMAND_BYTES_MAX];
 };
 
-/* Room for the header. The next build goes on with this state when the service is restarted, so new fields come at the end of
- * the header, where they are 0 then, and all other structures of this file stay as they are. */
+/* Room for the header. The next build goes on with this state when the service is restarted, so new fields come at the
+ * end of the header, where they are 0 then, and all other structures of this file stay as they are. */
 #define HEADER_BYTES 1024u
 
 struct agent_state_header {
@@ -143,11 +144,13 @@ struct agent_state_header {
 	uint32_t sessions_used, spare;
 	uint64_t sessions_opened; /* so far */
 	/* replication/era.c */
-	uint64_t era_voted;        /* this voter may have voted up to this era; NEVER: nobody knows */
-	uint64_t era_recorded;     /* the record says that this state may vote up to this era: it and 1; 0: it does not know this state */
+	uint64_t era_voted; /* this voter may have voted up to this era; NEVER: nobody knows */
+	/* the record says that this state may vote up to this era: it and 1; 0: it does not know this state */
+	uint64_t era_recorded;
 	uint64_t history_recorded; /* what it says of … */
 	uint64_t history;          /* the history of the cluster; 0: not known */
-	uint64_t gone_ns;          /* since then no state of this host has voted in an era before the next one in which it will */
+	/* since then no state of this host has voted in an era before the next one in which it will */
+	uint64_t gone_ns;
 	/* replication/voters.c */
 	struct voter_list voters;        /* in force */
 	struct voter_list voters_coming; /* with the snapshot of slot voters_coming_at */
@@ -180,7 +183,7 @@ struct agent_state {
 /* Formats a zeroed segment, or takes over the state in it; *ret_fresh says which. NULL, or a text that says what
  * does not fit. */
 const char *agent_state_attach(struct agent_state *ret, struct agent_state_header *p, const struct agent_config *config,
-				    bool *ret_fresh);
+			       bool *ret_fresh);
 
 /* The capacity of this host's tables: the agreed one, and its own gates, sessions and requests. */
 struct table_capacity agent_state_tables_capacity(const struct agent_limits *limits);

@@ -34,7 +34,9 @@ void session_complete(struct agent *a, uint32_t slot, const struct ring_completi
 
 void session_answer(struct agent *a, uint32_t slot, uint32_t call, int result)
 {
-	struct ring_completion completion = { .call = call, .result = result, .incarnation = a->state.header->incarnation };
+	struct ring_completion completion = { .call = call,
+					      .result = result,
+					      .incarnation = a->state.header->incarnation };
 
 	if (call != CALL_NONE)
 		session_complete(a, slot, &completion);

@@ -24,10 +24,15 @@ enum agent_frame_kind {
 	MSG_LEFT,         /* incarnation: to the leader: end it; no program of it holds a lock */
 	MSG_LEVEL,        /* names, lacks, heard, level, lowest: what my build can read; the leader: and all hosts */
 	MSG_ERA,          /* state, era, history: between voters: where I vote, or am ready to */
-	MSG_DESIRED_VOTERS,         /* asks, why, waits_for, voters: which hosts my configuration lists as voters; the leader: for whom the change waits */
-	MSG_VOTERS,       /* slot, list: the voters as I know them; with a slot: as they are in the snapshot of that slot, which follows */
+	/* asks, why, waits_for, voters: which hosts my configuration lists as voters; the leader: for whom the change
+	 * waits */
+	MSG_DESIRED_VOTERS,
+	/* slot, list: the voters as I know them; with a slot: as they are in the snapshot of that slot, which
+	 * follows */
+	MSG_VOTERS,
 	/* Each with the version of the list, and two more numbers: */
-	MSG_VOTERS_ASK,   /* ballot, slot: from the leader: do you have this list on disk, and nearly all up to this slot? */
+	/* ballot, slot: from the leader: do you have this list on disk, and nearly all up to this slot? */
+	MSG_VOTERS_ASK,
 	MSG_VOTERS_KNOWN, /* ballot, nonce: back: yes, and I have promised no higher ballot; the nonce of my state */
 	/* era: between voters: another state of your host took part in this one */
 	MSG_STALE_ERA_FILE = 23,

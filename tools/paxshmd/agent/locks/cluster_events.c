@@ -40,7 +40,8 @@ static void table_full(struct agent *a, uint32_t i)
 			settle_next_turn(a, i);
 		if (l->head || !gate_has_waiters(a, i))
 			return;
-		CHANGE(l->full_tries, 1); /* waiters at the gate cannot be refused: the cluster is asked for them now and then */
+		/* waiters at the gate cannot be refused: the cluster is asked for them now and then */
+		CHANGE(l->full_tries, 1);
 	}
 	recheck_pause(a, FULL_PAUSE_NS);
 	recheck_later(a, i);
@@ -78,7 +79,8 @@ static bool is_granted_here(const struct agent *a, const struct tables *t, uint3
 {
 	struct lock_hold hold;
 
-	return row && lock_table_hold(t, row, a->config.self, &hold) && hold.incarnation == a->state.header->incarnation;
+	return row && lock_table_hold(t, row, a->config.self, &hold) &&
+	       hold.incarnation == a->state.header->incarnation;
 }
 
 void cluster_cancel_applied(struct agent *a, const struct command *c)
@@ -149,7 +151,8 @@ void cluster_handed_off(struct agent *a, uint16_t from, struct reader *r)
 static bool is_queued_here(const struct agent *a, const struct tables *t, uint32_t row)
 {
 	for (uint32_t w = row ? tables_row(t, row)->queue_head : 0; w; w = tables_wait(t, w)->next)
-		if (tables_wait(t, w)->host == a->config.self && tables_wait(t, w)->incarnation == a->state.header->incarnation)
+		if (tables_wait(t, w)->host == a->config.self &&
+		    tables_wait(t, w)->incarnation == a->state.header->incarnation)
 			return true;
 	return false;
 }
@@ -160,9 +163,11 @@ static void compare_delegated(struct agent *a, uint32_t i, uint32_t row, bool gr
 	const struct tables *t = host_lock_table(a, l->name);
 	struct lock_hold hold;
 
-	if (l->queued && !granted && row && table_value(t, row).delegation == l->delegation && is_queued_here(a, t, row))
+	if (l->queued && !granted && row && table_value(t, row).delegation == l->delegation &&
+	    is_queued_here(a, t, row))
 		return; /* a direct hand-off that the log has not confirmed yet */
-	if (!granted || !lock_table_hold(t, row, a->config.self, &hold) || (hold.delegation != l->delegation && !l->queued))
+	if (!granted || !lock_table_hold(t, row, a->config.self, &hold) ||
+	    (hold.delegation != l->delegation && !l->queued))
 		agent_fatal(a, "a snapshot grants another host a %s that this host holds", l->name ? "name" : "lock");
 	else
 		cluster_granted(a, l->name, row); /* the row names the gate again */
@@ -182,7 +187,8 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 		return;
 	}
 	if (l->state == HOST_LOCK_NONE || l->number > last_number)
-		return; /* the answer is still to come, and a grant in the table is the one that this host is releasing */
+		/* the answer is still to come, and a grant in the table is the one that this host is releasing */
+		return;
 	if (granted) {
 		cluster_granted(a, l->name, row);
 		return;
@@ -204,7 +210,8 @@ void cluster_snapshot_installed(struct agent *a)
 		if (a->state.locks[i].key_len)
 			compare(a, i, last_number);
 		if (a->state.locks[i].key_len && a->state.locks[i].name)
-			settle_lock(a, i); /* it may have changed, and those who have their answer may want it no more */
+			/* it may have changed, and those who have their answer may want it no more */
+			settle_lock(a, i);
 		agent_commit(a);
 	}
 }

@@ -26,9 +26,12 @@ const struct table_wait *handoff_next(const struct agent *a, uint32_t row)
 	uint32_t at = v.waiting ? tables_row(a->tables, row)->queue_head : 0;
 
 	/* Ended incarnations are skipped. */
-	while (at && host_table_alive(a->tables, tables_wait(a->tables, at)->host) != tables_wait(a->tables, at)->incarnation)
+	while (at &&
+	       host_table_alive(a->tables, tables_wait(a->tables, at)->host) != tables_wait(a->tables, at)->incarnation)
 		at = tables_wait(a->tables, at)->next;
-	return at && v.mode == LOCK_MODE_EX && tables_wait(a->tables, at)->mode == LOCK_MODE_EX ? tables_wait(a->tables, at) : NULL;
+	return at && v.mode == LOCK_MODE_EX && tables_wait(a->tables, at)->mode == LOCK_MODE_EX
+		       ? tables_wait(a->tables, at)
+		       : NULL;
 }
 
 static bool is_delegated_to(const struct agent *a, uint32_t row, uint16_t host, uint64_t delegation)
@@ -42,7 +45,8 @@ void handoff_choose(const struct agent *a, const struct host_lock *l, struct com
 {
 	const struct table_wait *next = handoff_next(a, host_lock_row(a, l));
 
-	if (!next || !a->linked[next->host] || release->flags & COMMAND_DIED || release->release.used > LOCK_PASSED_RANGE)
+	if (!next || !a->linked[next->host] || release->flags & COMMAND_DIED ||
+	    release->release.used > LOCK_PASSED_RANGE)
 		return;
 	release->release.next = next->host;
 	release->release.next_life = next->incarnation;
@@ -70,14 +74,15 @@ uint32_t handoff_received(struct agent *a, uint16_t from, struct reader *r)
 	uint32_t len = get_u8(r);
 	const unsigned char *key = get_bytes(r, len);
 
-	if (!reader_done(r) || !len || used > LOCK_PASSED_RANGE || !agent_registered(a) || hold.incarnation != a->state.header->incarnation)
+	if (!reader_done(r) || !len || used > LOCK_PASSED_RANGE || !agent_registered(a) ||
+	    hold.incarnation != a->state.header->incarnation)
 		return 0;
 	uint32_t i = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
 	const struct table_wait *next = handoff_next(a, row);
 	uint8_t state = i ? host_lock_of(a, i)->state : HOST_LOCK_NONE;
 
-	if ((state != HOST_LOCK_ACQUIRING && !(MUTANT(HANDOFF_AFTER_CANCEL) && state == HOST_LOCK_CANCELLING)) || !next || next->host != a->config.self ||
-	    !is_delegated_to(a, row, from, hold.delegation))
+	if ((state != HOST_LOCK_ACQUIRING && !(MUTANT(HANDOFF_AFTER_CANCEL) && state == HOST_LOCK_CANCELLING)) ||
+	    !next || next->host != a->config.self || !is_delegated_to(a, row, from, hold.delegation))
 		return 0;
 	hold.base = table_value(a->tables, row).base + used;
 	delegation_begin(a, i, &hold);

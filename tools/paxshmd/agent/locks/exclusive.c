@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * While a lock is delegated to this host in EX, the word of its gate alone says who owns it (shm/gate/gate.h): a session,
- * nobody, or the agent. Sessions hand it over among themselves. The agent takes the gate back when somebody waits whom
- * the gate does not know: a request that came through the ring, or another host.
+ * While a lock is delegated to this host in EX, the word of its gate alone says who owns it (shm/gate/gate.h): a
+ * session, nobody, or the agent. Sessions hand it over among themselves. The agent takes the gate back when somebody
+ * waits whom the gate does not know: a request that came through the ring, or another host.
  *
  * The order of steps lets the successor of a killed agent do nothing twice:
  *   - a gate is opened, or given to a session, only after the host lock's state that says so is committed, and never
@@ -32,7 +32,8 @@ struct holder exclusive_holder(const struct agent *a, uint32_t i)
 
 	if (!gate_session_owns(word) || gate_owner(word) > a->state.header->n_sessions)
 		return (struct holder){ .host = a->config.self };
-	return session_holder(a, gate_owner(word), t->base + (gate_count(word) - t->opened_at) - 1, atom_load_relaxed(&a->gates.gates[i].since_ns));
+	return session_holder(a, gate_owner(word), t->base + (gate_count(word) - t->opened_at) - 1,
+			      atom_load_relaxed(&a->gates.gates[i].since_ns));
 }
 
 /* ---- granting to a request ---- */
@@ -95,10 +96,7 @@ static bool grant_oldest(struct agent *a, uint32_t i)
 
 /* ---- who is next ---- */
 
-enum next_owner { NEXT_NOBODY,
-		  NEXT_REQUEST,
-		  NEXT_AT_GATE,
-		  NEXT_ELSEWHERE };
+enum next_owner { NEXT_NOBODY, NEXT_REQUEST, NEXT_AT_GATE, NEXT_ELSEWHERE };
 
 /* Since when the oldest of those wait whom the gate does not know; NEVER: nobody does. */
 static uint64_t unseen_since_ns(struct agent *a, uint32_t i)
@@ -190,16 +188,12 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 		if (!leases_valid(a))
 			return SETTLED; /* another host may hold it; a renewed lease settles all locks */
 		switch (next_owner(a, i, word)) {
-		case NEXT_REQUEST:
-			failures += !grant_oldest(a, i);
-			break;
+		case NEXT_REQUEST: failures += !grant_oldest(a, i); break;
 		case NEXT_AT_GATE:
 			if (!gate_open_to_next(a, i))
 				return SETTLE_NEXT_TURN;
 			break;
-		case NEXT_NOBODY:
-			agent_commit(a);
-			return gate_open_to_next(a, i) ? SETTLED : SETTLE_NEXT_TURN;
+		case NEXT_NOBODY: agent_commit(a); return gate_open_to_next(a, i) ? SETTLED : SETTLE_NEXT_TURN;
 		case NEXT_ELSEWHERE:
 			if (host_lock_of(a, i)->queued)
 				return SETTLED; /* after a direct hand-off: the log's grant comes first */

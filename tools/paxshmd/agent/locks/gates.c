@@ -16,8 +16,9 @@ void gate_log_damage(struct agent *a, uint32_t i, const char *what)
 	a->tables->nonsense++;
 	if (a->actions.of_kind[ACTION_LOG] >= LOG_LINES_MAX)
 		return;
-	agent_log(a, LOG_WARNING, "event=gate.nonsense gate=%u count=%u text=\"%s: a program of this host wrote over it; repaired\"",
-		  i, gate_count(gate_word_of(a, i)), what);
+	agent_log(a, LOG_WARNING,
+		  "event=gate.nonsense gate=%u count=%u text=\"%s: a program of this host wrote over it; repaired\"", i,
+		  gate_count(gate_word_of(a, i)), what);
 }
 
 static void gate_wake(struct agent *a, uint32_t record)
@@ -40,7 +41,8 @@ bool gate_owner_is_nobody(const struct agent *a, uint64_t word)
 	uint32_t slot = gate_owner(word);
 	const struct session_record *s = &a->state.sessions[MIN(slot, a->state.header->n_sessions)];
 
-	return slot > a->state.header->n_sessions || s->state == SESSION_FREE || (s->state == SESSION_ENDING && s->sweep_at == SWEEP_DONE);
+	return slot > a->state.header->n_sessions || s->state == SESSION_FREE ||
+	       (s->state == SESSION_ENDING && s->sweep_at == SWEEP_DONE);
 }
 
 uint32_t gate_tokens_used(const struct agent *a, uint32_t i)
@@ -77,7 +79,8 @@ void gate_end_delegation(struct agent *a, uint32_t i)
 
 typedef enum gate_next record_step(const struct gate_view *v, uint32_t record, uint32_t gate, uint32_t count);
 
-static void step_records(struct agent *a, record_step *step, uint32_t first, uint32_t n_records, uint32_t i, uint32_t count)
+static void step_records(struct agent *a, record_step *step, uint32_t first, uint32_t n_records, uint32_t i,
+			 uint32_t count)
 {
 	for (uint32_t r = first; r < first + n_records; r++) {
 		enum gate_next next = GATE_AGAIN;
@@ -207,14 +210,12 @@ bool gate_open_to_next(struct agent *a, uint32_t i)
 			gate_wake(a, p.record);
 			a->tables->grants++;
 			break;
-		case GATE_AGAIN:
-			break;
+		case GATE_AGAIN: break;
 		case GATE_CORRUPT:
 			cut_damaged_queue(a, i);
 			p = gate_agent_pass(&a->gates, i);
 			break;
-		default:
-			return true;
+		default: return true;
 		}
 	return false;
 }

@@ -51,7 +51,8 @@ static void send_query(struct agent *a, uint32_t i, uint16_t to)
 	put_u16(&w, a->config.self);
 	put_u32(&w, i);
 	put_u32(&w, r->gen);
-	put_u8(&w, r->op == REQUEST_ACQUIRE || must_release_unused(a, r, to)); /* a try gets the lock if nobody uses it there */
+	/* a try gets the lock if nobody uses it there */
+	put_u8(&w, r->op == REQUEST_ACQUIRE || must_release_unused(a, r, to));
 	put_u8(&w, l->key_len);
 	put_bytes(&w, l->key, l->key_len);
 	route(a, to, &w);
@@ -142,7 +143,8 @@ static void look(struct agent *a, uint32_t i)
 		answer(a, i, 0, NULL);
 		return;
 	}
-	bool alone = l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX; /* by the tables, or by a direct hand-off */
+	/* by the tables, or by a direct hand-off */
+	bool alone = l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX;
 	uint16_t other = v.delegation && !alone ? host_to_ask(a, r, &v) : 0;
 
 	if (!v.delegation) {
@@ -192,7 +194,8 @@ static void ask_index(struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
 
-	if (a->queries.index.slot || (a->queries.index.sent_ns && a->now_ns - a->queries.index.sent_ns < 4 * a->config.heartbeat_ns))
+	if (a->queries.index.slot ||
+	    (a->queries.index.sent_ns && a->now_ns - a->queries.index.sent_ns < 4 * a->config.heartbeat_ns))
 		return;
 	if (!a->queries.index.sent_ns)
 		a->queries.index.number++;
@@ -293,9 +296,11 @@ void query_tick(struct agent *a)
 
 /* ---- messages ---- */
 
-enum query_answer { ANSWER_NOT_DELEGATED,
-		    ANSWER_HELD,
-		    ANSWER_UNUSED }; /* delegated to that host, but none of its processes holds it */
+enum query_answer {
+	ANSWER_NOT_DELEGATED,
+	ANSWER_HELD,
+	ANSWER_UNUSED
+}; /* delegated to that host, but none of its processes holds it */
 
 /* Monotonic clocks of two hosts cannot be compared, so the answer says for how long. 0: not known, or a process
  * overwrote it. */
@@ -306,7 +311,8 @@ static uint64_t held_for_ns(const struct agent *a, const struct holder *holder)
 	return holder->since_ns && holder->since_ns < now_ns ? now_ns - holder->since_ns : 0;
 }
 
-static void send_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind, const struct holder *holder)
+static void send_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind,
+			const struct holder *holder)
 {
 	struct writer w = agent_frame_begin(a, MSG_HOLDER_ANSWER);
 
@@ -339,8 +345,10 @@ static void query_arrived(struct agent *a, uint16_t from, struct reader *r)
 	bool delegated = lock && host_lock_of(a, lock)->state == HOST_LOCK_DELEGATED;
 	struct holder holder = delegated ? local_holder(a, lock) : (struct holder){ 0 };
 
-	send_answer(a, from, request, gen, !delegated ? ANSWER_NOT_DELEGATED : holder.pid ? ANSWER_HELD
-											  : ANSWER_UNUSED,
+	send_answer(a, from, request, gen,
+		    !delegated   ? ANSWER_NOT_DELEGATED
+		    : holder.pid ? ANSWER_HELD
+				 : ANSWER_UNUSED,
 		    &holder);
 	if (try && delegated && !holder.pid) {
 		release_unused(a, lock);

@@ -26,7 +26,8 @@ static bool is_short(uint32_t used, uint32_t of)
 
 static bool locks_are_short(const struct agent *a)
 {
-	return is_short(a->state.header->locks_used, a->state.header->n_requests) || is_short(a->tables->agreed.rows_used, a->tables->n_rows);
+	return is_short(a->state.header->locks_used, a->state.header->n_requests) ||
+	       is_short(a->tables->agreed.rows_used, a->tables->n_rows);
 }
 
 /* Each host that shares a lock takes an entry of the same pool as waiters: if many kept idle shared locks, nobody could
@@ -45,12 +46,16 @@ void idle_log_full(struct agent *a)
 		return;
 	a->idle.full_said_ns = a->now_ns;
 	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used < t->n_cells)
-		agent_log(a, LOG_WARNING, "event=claims.full claims=%u text=\"this host has no room for one more lock or waiting program, which is refused; "
-					  "raise claims in its configuration\"",
+		agent_log(a, LOG_WARNING,
+			  "event=claims.full claims=%u text=\"this host has no room for one more lock or waiting "
+			  "program, which is refused; "
+			  "raise claims in its configuration\"",
 			  a->state.header->n_requests);
 	else
-		agent_log(a, LOG_WARNING, "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is full, and programs are "
-					  "refused; raise locks on every host, or see with paxctl ls who has them\"",
+		agent_log(a, LOG_WARNING,
+			  "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is "
+			  "full, and programs are "
+			  "refused; raise locks on every host, or see with paxctl ls who has them\"",
 			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells);
 }
 
@@ -139,7 +144,8 @@ static bool evict_one(struct agent *a)
 	}
 	agent_commit(a);
 	idle->passed += passed;
-	idle->sweep_ns = MIN(MAX(idle->sweep_ns, a->now_ns) + passed * SWEEP_LOCK_NS, a->now_ns + 2ull * high * SWEEP_LOCK_NS);
+	idle->sweep_ns =
+		MIN(MAX(idle->sweep_ns, a->now_ns) + passed * SWEEP_LOCK_NS, a->now_ns + 2ull * high * SWEEP_LOCK_NS);
 	return evicted;
 }
 

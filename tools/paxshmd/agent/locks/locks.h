@@ -15,7 +15,7 @@ struct agent;
 #define HOST_LOCK_HEAD offsetof(struct host_lock, key) /* what changes while a host lock keeps its key */
 
 struct host_lock *host_lock_of(struct agent *a, uint32_t lock);
-struct tables *host_lock_table(const struct agent *a, bool name);                         /* which the cluster has agreed on */
+struct tables *host_lock_table(const struct agent *a, bool name); /* which the cluster has agreed on */
 uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint32_t len); /* 0: none */
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);                 /* in its table; 0: none */
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l);      /* of that row; zeros: none */
@@ -56,8 +56,9 @@ void request_free(struct agent *a, uint32_t request); /* it is in no list */
 void request_wait(struct agent *a, uint32_t request); /* at the end of the queue */
 void request_query(struct agent *a, uint32_t request, enum query_stage stage);
 void request_share(struct agent *a, uint32_t request);
-void request_watch(struct agent *a, uint32_t request, enum request_state state, uint64_t number); /* WATCHING or REPORTING */
-void request_unlink(struct agent *a, uint32_t request);                                           /* out of its list, without an answer */
+/* WATCHING or REPORTING */
+void request_watch(struct agent *a, uint32_t request, enum request_state state, uint64_t number);
+void request_unlink(struct agent *a, uint32_t request); /* out of its list, without an answer */
 
 /* Answer its call. */
 void request_complete(struct agent *a, uint32_t request, struct ring_completion *completion);    /* the request stays */
@@ -121,7 +122,8 @@ struct token_log {
 	uint64_t low_ns, exhausted_ns; /* when each was last logged */
 };
 
-bool tokens_exhausted(struct agent *a, uint32_t lock); /* this host must not ask for the lock; logs that, and warns before */
+/* this host must not ask for the lock; logs that, and warns before */
+bool tokens_exhausted(struct agent *a, uint32_t lock);
 
 /* ---- settle_queue.c: host locks to settle again ---- */
 
@@ -232,14 +234,16 @@ enum settled name_settle(struct agent *a, uint32_t lock); /* as exclusive_settle
 void name_granted(struct agent *a, uint32_t lock, uint32_t row);
 void name_holder_died(struct agent *a, uint32_t lock); /* for a lock: nothing */
 
-uint64_t name_token(const struct host_lock *l);                              /* of the present start of the program */
-const struct name_row *name_published(const struct agent *a, uint32_t lock); /* by the present holder, on whatever host; NULL: nothing */
+uint64_t name_token(const struct host_lock *l); /* of the present start of the program */
+/* by the present holder, on whatever host; NULL: nothing */
+const struct name_row *name_published(const struct agent *a, uint32_t lock);
 struct holder name_holder(const struct agent *a, uint32_t lock);
 void name_show_holder(struct agent *a, uint32_t lock); /* lets programs find its claim; after a snapshot again */
 
 bool name_refuse_tries(struct agent *a, uint32_t lock);              /* as requests_refuse() */
 void name_command_refused(struct agent *a, const struct command *c); /* by the leader: see commands.c */
-bool name_refuse_unknown(struct agent *a, uint32_t lock);            /* the same, while a host of the cluster does not know names */
+/* the same, while a host of the cluster does not know names */
+bool name_refuse_unknown(struct agent *a, uint32_t lock);
 void name_log_full(struct agent *a);
 
 /* ---- name_publish.c: what programs let the cluster know of a name ---- */
@@ -247,13 +251,14 @@ void name_log_full(struct agent *a);
 /* 0: the request is answered when its command, for which there is room, is applied. Else the error. */
 int name_report(struct agent *a, uint32_t slot, const struct ring_request *q, const struct name_report *report);
 int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q);
-/* Before settle_lock(), for a request that came with a report: if its name is free, both take effect in one command. If the
- * cluster cannot be asked just now, or asks for somebody else, the report is dropped: the program repeats it once it has the
- * name. */
+/* Before settle_lock(), for a request that came with a report: if its name is free, both take effect in one command. If
+ * the cluster cannot be asked just now, or asks for somebody else, the report is dropped: the program repeats it once
+ * it has the name. */
 void name_acquire(struct agent *a, uint32_t request, const struct name_report *report);
-void name_command_applied(struct agent *a, const struct command *c, enum lock_outcome outcome); /* this host's REPORT or STOP */
-void name_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number);             /* it may hold the answers */
-void name_reports_void(struct agent *a, uint32_t lock);                                         /* this host's incarnation has ended */
+/* this host's REPORT or STOP */
+void name_command_applied(struct agent *a, const struct command *c, enum lock_outcome outcome);
+void name_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number); /* it may hold the answers */
+void name_reports_void(struct agent *a, uint32_t lock); /* this host's incarnation has ended */
 
 /* ---- name_watch.c: programs that wait for a name to change ---- */
 

@@ -157,8 +157,10 @@ bool name_refuse_unknown(struct agent *a, uint32_t i)
 		return true;
 	if (!a->name_log.unknown_said_ns || a->now_ns >= a->name_log.unknown_said_ns + SAID_NS) {
 		a->name_log.unknown_said_ns = a->now_ns;
-		agent_log(a, LOG_WARNING, "event=names.refused host=%u text=\"that host runs a paxshmd that does not know names: nobody can have one until "
-					  "it is updated\"",
+		agent_log(a, LOG_WARNING,
+			  "event=names.refused host=%u text=\"that host runs a paxshmd that does not know names: "
+			  "nobody can have one until "
+			  "it is updated\"",
 			  level_lacking(a));
 	}
 	return requests_refuse(a, i, 0, -EOPNOTSUPP, NULL);
@@ -171,7 +173,9 @@ void name_log_full(struct agent *a)
 	if (a->name_log.full_said_ns && a->now_ns < a->name_log.full_said_ns + SAID_NS)
 		return;
 	a->name_log.full_said_ns = a->now_ns;
-	agent_log(a, LOG_WARNING, "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster has no room for more names, and programs are "
-				  "refused; raise locks on every host\"",
+	agent_log(a, LOG_WARNING,
+		  "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster has no room for more "
+		  "names, and programs are "
+		  "refused; raise locks on every host\"",
 		  t->agreed.rows_used, t->n_rows, t->agreed.waits_used, t->n_waits, t->agreed.cells_used, t->n_cells);
 }

@@ -48,7 +48,8 @@ static bool is_reporting(const struct agent *a, const struct host_lock *l)
 }
 
 /* The command repeats the published row, so it must not be issued behind one that changes the row. */
-static int may_change_process(const struct agent *a, const struct host_lock *l, const struct name_row *p, const struct name_report *report)
+static int may_change_process(const struct agent *a, const struct host_lock *l, const struct name_row *p,
+			      const struct name_report *report)
 {
 	if (is_reporting(a, l))
 		return -EAGAIN;
@@ -82,8 +83,8 @@ static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const st
 }
 
 /* The process that the report is about: the one that it names, else the one that is published, else its sender. */
-static void name_process(const struct agent *a, uint32_t slot, const struct name_report *report, const struct name_row *now,
-			 struct name_row *ret)
+static void name_process(const struct agent *a, uint32_t slot, const struct name_report *report,
+			 const struct name_row *now, struct name_row *ret)
 {
 	const struct session_identity *sender = &a->state.sessions[slot].identity;
 
@@ -99,7 +100,8 @@ static void name_process(const struct agent *a, uint32_t slot, const struct name
 }
 
 /* *ret: the delegation and the token. `now`: what is published; NULL: nothing. */
-static void describe(const struct agent *a, uint32_t slot, const struct name_report *report, const struct name_row *now, struct name_row *ret)
+static void describe(const struct agent *a, uint32_t slot, const struct name_report *report, const struct name_row *now,
+		     struct name_row *ret)
 {
 	ret->uid = user_of(a, slot);
 	ret->reason = report->reason;
@@ -131,7 +133,8 @@ static void issue_report(struct agent *a, uint32_t slot, uint32_t request, const
 	issue(a, request, &c);
 }
 
-static void issue_process_change(struct agent *a, uint32_t request, const struct name_seen *now, const struct name_report *report)
+static void issue_process_change(struct agent *a, uint32_t request, const struct name_seen *now,
+				 const struct name_report *report)
 {
 	struct request *r = request_of(a, request);
 	struct command c = { .kind = COMMAND_REPORT, .report.address = (const uint8_t *)now->address };
@@ -176,7 +179,8 @@ void name_acquire(struct agent *a, uint32_t request, const struct name_report *r
 	const struct host_lock *l = host_lock_of(a, r->lock);
 	struct command c = { .kind = COMMAND_ACQUIRE, .flags = COMMAND_PUBLISH, .report.address = report->address };
 
-	if (l->state != HOST_LOCK_NONE || l->head != request || level_known(a, LEVEL_NAMES) != KNOWN_YES || a->quorum.none)
+	if (l->state != HOST_LOCK_NONE || l->head != request || level_known(a, LEVEL_NAMES) != KNOWN_YES ||
+	    a->quorum.none)
 		return;
 	describe(a, r->session, report, NULL, &c.report.row);
 	if (settle_acquire(a, r->lock, &c))

@@ -26,9 +26,11 @@ static bool is_about_name(const struct ring_request *r)
 
 bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r)
 {
-	bool needs_one = r->op == REQUEST_ACQUIRE || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH || r->op == REQUEST_STOP;
+	bool needs_one =
+		r->op == REQUEST_ACQUIRE || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH || r->op == REQUEST_STOP;
 
-	return needs_one && !host_lock_has_room(a) && !requests_full(a) && !host_lock_find(a, is_about_name(r), r->key, r->key_len);
+	return needs_one && !host_lock_has_room(a) && !requests_full(a) &&
+	       !host_lock_find(a, is_about_name(r), r->key, r->key_len);
 }
 
 uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -211,7 +213,12 @@ void request_unlink(struct agent *a, uint32_t i)
 struct holder session_holder(const struct agent *a, uint32_t slot, uint64_t token, uint64_t since_ns)
 {
 	const struct session_identity *s = &a->state.sessions[slot].identity;
-	struct holder h = { .host = a->config.self, .pid = s->pid, .session = slot, .start = s->start, .token = token, .since_ns = since_ns };
+	struct holder h = { .host = a->config.self,
+			    .pid = s->pid,
+			    .session = slot,
+			    .start = s->start,
+			    .token = token,
+			    .since_ns = since_ns };
 
 	memcpy(h.program, tables_session(a->tables, slot)->program, sizeof(h.program));
 	return h;

@@ -120,7 +120,8 @@ bool settle_release(struct agent *a, uint32_t i)
 	if (l->name) {
 		c.flags = l->died ? COMMAND_DIED : 0;
 		c.release.used = l->shared_tokens;
-	} else if (l->mode == LOCK_MODE_EX) { /* of a shared lock the tables know the tokens, and whether a holder died */
+	} else if (l->mode == LOCK_MODE_EX) {
+		/* of a shared lock the tables know the tokens, and whether a holder died */
 		c.flags = gate_flags(gate_word_of(a, i)) & GATE_DIED ? COMMAND_DIED : 0;
 		c.release.used = gate_tokens_used(a, i);
 		handoff_choose(a, l, &c);
@@ -172,7 +173,8 @@ static enum settled settle_state(struct agent *a, uint32_t i)
 	uint8_t state = host_lock_of(a, i)->state;
 
 	/* Before the cluster is asked, and even while the lock is delegated here. */
-	if (a->quorum.none && (state == HOST_LOCK_NONE || state == HOST_LOCK_DELEGATED) && !requests_refuse(a, i, REQUEST_RETURN, -ENETUNREACH, NULL))
+	if (a->quorum.none && (state == HOST_LOCK_NONE || state == HOST_LOCK_DELEGATED) &&
+	    !requests_refuse(a, i, REQUEST_RETURN, -ENETUNREACH, NULL))
 		return SETTLE_NEXT_TURN;
 	switch (state) {
 	case HOST_LOCK_NONE: return acquire(a, i);
@@ -186,7 +188,8 @@ static bool is_unused(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 
-	return l->state == HOST_LOCK_NONE && !l->sharers && !l->granting && !l->head && !l->queries && !l->watches && !is_wanted_at_gate(a, i);
+	return l->state == HOST_LOCK_NONE && !l->sharers && !l->granting && !l->head && !l->queries && !l->watches &&
+	       !is_wanted_at_gate(a, i);
 }
 
 static enum settled settle(struct agent *a, uint32_t i)

@@ -31,9 +31,11 @@ static bool may_share(struct agent *a, uint32_t i)
 
 	if (!r || r->mode != LOCK_MODE_PR || l->shared_tokens == LOCK_SHARED_RANGE)
 		return false;
-	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns && !MUTANT(READER_PASSES_LOCAL_WRITER))
+	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns &&
+	    !MUTANT(READER_PASSES_LOCAL_WRITER))
 		return false;
-	return !l->remote_since_ns || !l->shared_tokens || since_ns <= l->remote_since_ns || MUTANT(READER_PASSES_REMOTE_WRITER);
+	return !l->remote_since_ns || !l->shared_tokens || since_ns <= l->remote_since_ns ||
+	       MUTANT(READER_PASSES_REMOTE_WRITER);
 }
 
 static void grant_oldest(struct agent *a, uint32_t i)
@@ -60,7 +62,8 @@ static bool oldest_tries_in_vain(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 
-	return l->sharers && l->head && request_of(a, l->head)->mode != LOCK_MODE_PR && request_of(a, l->head)->flags & REQUEST_TRY;
+	return l->sharers && l->head && request_of(a, l->head)->mode != LOCK_MODE_PR &&
+	       request_of(a, l->head)->flags & REQUEST_TRY;
 }
 
 static void refuse_oldest(struct agent *a, uint32_t i)

@@ -92,7 +92,8 @@ static void pending_put(const struct agent *a, uint32_t at, const void *bytes, u
 
 static void pending_move(struct agent *a, uint32_t first)
 {
-	memmove(a->commands.pending + first, a->commands.pending + a->commands.pending_first, a->commands.pending_end - a->commands.pending_first);
+	memmove(a->commands.pending + first, a->commands.pending + a->commands.pending_first,
+		a->commands.pending_end - a->commands.pending_first);
 	a->commands.pending_end = first + (a->commands.pending_end - a->commands.pending_first);
 	a->commands.pending_first = first;
 }
@@ -160,7 +161,8 @@ static void accept(struct agent *a, const struct command *c, const void *bytes, 
 	}
 	if (host_table_alive(a->tables, c->host) != c->incarnation)
 		return;
-	if (a->commands.accepted[c->host].incarnation != c->incarnation || a->commands.accepted[c->host].number < h->last_number) {
+	if (a->commands.accepted[c->host].incarnation != c->incarnation ||
+	    a->commands.accepted[c->host].number < h->last_number) {
 		a->commands.accepted[c->host].incarnation = c->incarnation;
 		a->commands.accepted[c->host].number = h->last_number;
 	}
@@ -273,9 +275,12 @@ void commands_notify_observer(struct agent *a)
 		return;
 	struct paxos_entry entry = paxos_chosen_entry(&a->paxos, slot);
 	struct reader r = reader_on(entry.bytes, entry.len);
-	if (entry.kind != PAXOS_COMMANDS || !command_decode(&r, &c) || reader_left(&r) || agent_voter(a, c.host) >= 0 || !a->linked[c.host])
+	if (entry.kind != PAXOS_COMMANDS || !command_decode(&r, &c) || reader_left(&r) || agent_voter(a, c.host) >= 0 ||
+	    !a->linked[c.host])
 		return;
-	agent_send_paxos(a, c.host, &(struct paxos_message){ .kind = PAXOS_LEARN, .chosen = slot, .n_entries = 1, .entries = &entry });
+	agent_send_paxos(
+		a, c.host,
+		&(struct paxos_message){ .kind = PAXOS_LEARN, .chosen = slot, .n_entries = 1, .entries = &entry });
 }
 
 /* ---- every host ---- */

@@ -39,7 +39,8 @@ static void publish_leader(struct agent *a)
 	if (a->consensus.update.leader_changed) {
 		a->consensus.leader_changed = true;
 		if (a->paxos.leader)
-			agent_log(a, LOG_INFO, "event=leader host=%u ballot=%llu", a->paxos.leader, (unsigned long long)a->paxos.seen_ballot);
+			agent_log(a, LOG_INFO, "event=leader host=%u ballot=%llu", a->paxos.leader,
+				  (unsigned long long)a->paxos.seen_ballot);
 		commands_forget_sent(a);
 	}
 	atom_store_release(&a->tables->leader, a->paxos.leader);
@@ -75,7 +76,9 @@ void consensus_step(struct agent *a, const struct paxos_event *event)
 
 void consensus_installed(struct agent *a)
 {
-	struct paxos_event e = { .kind = PAXOS_EVENT_INSTALLED, .now_ns = a->now_ns, .slot = a->tables->agreed.applied };
+	struct paxos_event e = { .kind = PAXOS_EVENT_INSTALLED,
+				 .now_ns = a->now_ns,
+				 .slot = a->tables->agreed.applied };
 
 	paxos_step(&a->paxos, &e, &a->consensus.update);
 	CHANGE(a->state.header->installing, 0);
@@ -106,7 +109,9 @@ void consensus_received(struct agent *a, const struct agent_event *e)
 {
 	struct paxos_message message;
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
-	struct paxos_event step = { .kind = PAXOS_EVENT_MESSAGE, .now_ns = a->now_ns, .from = e->from, .message = &message };
+	struct paxos_event step = {
+		.kind = PAXOS_EVENT_MESSAGE, .now_ns = a->now_ns, .from = e->from, .message = &message
+	};
 
 	if (wire_get_paxos(e->bytes, e->len, &message, entries, a->config.limits.value_max) < 0) {
 		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");

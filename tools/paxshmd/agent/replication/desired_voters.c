@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * desired_voters: which hosts shall be voters, as the configuration of each host says. The list in force changes only when all hosts wish
- * the same (voters.c), so one configuration that was not copied stops the change, and never the cluster.
+ * desired_voters: which hosts shall be voters, as the configuration of each host says. The list in force changes only
+ * when all hosts wish the same (voters.c), so one configuration that was not copied stops the change, and never the
+ * cluster.
  *
- * A host asks the others as soon as it wishes for another list than that in force. A wish changes only with the agent, and
- * with it the link. The leader hears all of them, and tells the others for whom the change waits; so all of them can show it.
+ * A host asks the others as soon as it wishes for another list than that in force. A wish changes only with the agent,
+ * and with it the link. The leader hears all of them, and tells the others for whom the change waits; so all of them
+ * can show it.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 
-_Static_assert(ARRAY_LEN(((struct voters_view *)0)->next) == PAXOS_VOTERS_MAX && HOSTS_MAX <= 1u << VOTERS_WAIT_SHIFT, "each list and host has room");
+_Static_assert(ARRAY_LEN(((struct voters_view *)0)->next) == PAXOS_VOTERS_MAX && HOSTS_MAX <= 1u << VOTERS_WAIT_SHIFT,
+	       "each list and host has room");
 
 #define ASK_BEATS 8u   /* from one question to the next, while somebody has not answered */
 #define TELL_BEATS 64u /* from one word of the leader to the next */
@@ -73,7 +76,8 @@ void receive_desired_voters(struct agent *a, uint16_t from, struct reader *r)
 
 	for (unsigned i = 0; i < theirs.n && i < PAXOS_VOTERS_MAX; i++)
 		theirs.voters[i] = get_u16(r);
-	if (!reader_done(r) || !theirs.n || theirs.n > PAXOS_VOTERS_MAX || why > VOTERS_DIFFER || waits_for >= HOSTS_MAX || !why != !waits_for)
+	if (!reader_done(r) || !theirs.n || theirs.n > PAXOS_VOTERS_MAX || why > VOTERS_DIFFER ||
+	    waits_for >= HOSTS_MAX || !why != !waits_for)
 		return;
 	a->desired_voters.of[from] = theirs;
 	if (from == a->paxos.leader) {
@@ -95,10 +99,12 @@ void desired_voters_link_changed(struct agent *a, uint16_t host)
 /* Whether the configuration here names that host. One that it names no more cannot read a new one. */
 static bool is_listed(const struct agent *a, uint16_t host)
 {
-	return has(a->config.voters, a->config.n_voters, host) || atom_load_relaxed(&tables_host(a->tables, host)->role);
+	return has(a->config.voters, a->config.n_voters, host) ||
+	       atom_load_relaxed(&tables_host(a->tables, host)->role);
 }
 
-/* As a file that was cut short behind this host: nobody else can confirm what it wishes, so the others are not taken for removed. */
+/* As a file that was cut short behind this host: nobody else can confirm what it wishes, so the others are not taken
+ * for removed. */
 static bool lists_nobody_else(const struct agent *a)
 {
 	if (a->config.n_voters > 1)
@@ -117,7 +123,10 @@ static enum voters_wait look_at_host(const struct agent *a, const struct desired
 	if (host == a->config.self)
 		return VOTERS_AGREED;
 	if (!a->linked[host])
-		return has(desired->voters, desired->n, host) || (a->commands.leading && host_table_alive(a->tables, host)) ? VOTERS_AWAY : VOTERS_AGREED;
+		return has(desired->voters, desired->n, host) ||
+				       (a->commands.leading && host_table_alive(a->tables, host))
+			       ? VOTERS_AWAY
+			       : VOTERS_AGREED;
 	if (!theirs->n)
 		return VOTERS_SILENT;
 	if (same_list(theirs, desired->voters, desired->n))
@@ -126,7 +135,8 @@ static enum voters_wait look_at_host(const struct agent *a, const struct desired
 }
 
 /* What a person must do something about comes first. A voter that is to leave may be away. */
-static enum voters_wait find_obstacle(const struct agent *a, const struct desired_voters_list *desired, uint16_t *ret_host)
+static enum voters_wait find_obstacle(const struct agent *a, const struct desired_voters_list *desired,
+				      uint16_t *ret_host)
 {
 	enum voters_wait why = VOTERS_AGREED;
 
@@ -166,15 +176,16 @@ static struct voter_list staying_voters(const struct agent *a, const struct desi
 
 		if (!has(desired->voters, desired->n, host))
 			continue;
-		if (host == a->config.self || !a->linked[host] || !same_list(&a->desired_voters.of[host], desired->voters, desired->n))
+		if (host == a->config.self || !a->linked[host] ||
+		    !same_list(&a->desired_voters.of[host], desired->voters, desired->n))
 			return (struct voter_list){ 0 };
 		stay.voters[stay.n++] = host;
 	}
 	return stay;
 }
 
-/* It cannot read a file that does not name it, so it would never make the change. One host alone that wishes for it may have a file that
- * was cut short: then a person decides. */
+/* It cannot read a file that does not name it, so it would never make the change. One host alone that wishes for it may
+ * have a file that was cut short: then a person decides. */
 static void open_path(struct agent *a)
 {
 	const struct voter_list *now = &a->state.header->voters;
@@ -206,11 +217,14 @@ static void log_obstacle(struct agent *a)
 
 	a->desired_voters.log_ns = NEVER;
 	if (a->desired_voters.why == VOTERS_DIFFER && lists_nobody_else(a))
-		text = "the configuration here names no other host: was it cut short? To go down to one voter, make the others observers first";
+		text = "the configuration here names no other host: was it cut short? To go down to one voter, make "
+		       "the others observers first";
 	else if (a->desired_voters.waits_for == a->paxos.leader && leader_is_unlisted(a))
 		text = "it leads, and is not in the configuration here: let another voter lead (paxctl leader move)";
 	if (a->desired_voters.waits_for)
-		agent_log(a, LOG_WARNING, "event=voters.next waits_for=%u text=\"the list of voters changes when all hosts agree: %s\"", a->desired_voters.waits_for, text);
+		agent_log(a, LOG_WARNING,
+			  "event=voters.next waits_for=%u text=\"the list of voters changes when all hosts agree: %s\"",
+			  a->desired_voters.waits_for, text);
 }
 
 /* Most obstacles last for a moment, while hosts are reloaded: the log is not told at once. */
@@ -251,20 +265,21 @@ static bool show_own(struct agent *a)
 		why = VOTERS_DIFFER;
 	} else if (!why) {
 		host = a->commands.leading ? voters_wait_for(a) : a->desired_voters.leader_waits_for;
-		why = !host ? VOTERS_AGREED : a->commands.leading ? VOTERS_BEHIND
-								  : a->desired_voters.leader_why;
+		why = !host ? VOTERS_AGREED : a->commands.leading ? VOTERS_BEHIND : a->desired_voters.leader_why;
 	}
 	show(a, &own, host, why);
 	return true;
 }
 
-/* What the leader wishes for; and if we lead, one of those who wish for a change. A host that was removed keeps its old wish. */
+/* What the leader wishes for; and if we lead, one of those who wish for a change. A host that was removed keeps its old
+ * wish. */
 static struct desired_voters_list find_change(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
 
 	for (uint16_t host = leader == a->config.self ? 1 : leader; host && host < HOSTS_MAX; host++) {
-		if (a->linked[host] && (host == leader || is_listed(a, host)) && is_change(a, &a->desired_voters.of[host]))
+		if (a->linked[host] && (host == leader || is_listed(a, host)) &&
+		    is_change(a, &a->desired_voters.of[host]))
 			return a->desired_voters.of[host];
 		if (leader != a->config.self)
 			break;

@@ -3,10 +3,11 @@
  * era: how the cluster goes on when a majority of its voters has lost its state.
  *
  * A voter that has forgotten its promises must not vote again among those who count them. If too few voters are left to
- * elect a leader, the voters begin another era: with empty tables, and ballots, slots and tokens above all earlier ones.
- * There every voter has a vote, for nobody has promised anything yet.
+ * elect a leader, the voters begin another era: with empty tables, and ballots, slots and tokens above all earlier
+ * ones. There every voter has a vote, for nobody has promised anything yet.
  *
- *   FORGOT --too few can vote, a majority is here; recorded--> READY --a majority is ready, and leases are over--> VOTES
+ *   FORGOT --too few can vote, a majority is here; recorded--> READY --a majority is ready, and leases are over-->
+ *   VOTES
  *     ^                                                          |                                                   |
  *     '------------ a leader is heard, or a later era -----------'                   too few can vote, or a later era '--> FORGOT
  *
@@ -36,7 +37,8 @@ static uint32_t present_era(const struct agent *a)
 	return era_of(a->state.paxos->promised);
 }
 
-/* A voter that has no record and is to be an observer is given none. It takes part like one whose disk cannot be written. */
+/* A voter that has no record and is to be an observer is given none. It takes part like one whose disk cannot be
+ * written. */
 static bool takes_part(const struct agent *a)
 {
 	return agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || !desired_voters_has_self(a));
@@ -95,7 +97,8 @@ static void write_record(struct agent *a)
 	if (!a->eras.write || a->eras.writing || a->now_ns < a->eras.write_ns)
 		return;
 	action = agent_act(a, ACTION_WRITE_ERA_FILE);
-	action->era = MAX(a->eras.wanted, (uint32_t)(a->state.header->era_recorded ? a->state.header->era_recorded - 1 : 0));
+	action->era =
+		MAX(a->eras.wanted, (uint32_t)(a->state.header->era_recorded ? a->state.header->era_recorded - 1 : 0));
 	action->history = a->state.header->history;
 	a->eras.voters_written = a->state.header->voters;
 	if (MUTANT(ERA_WITH_CONFIGURED_VOTERS)) {
@@ -136,9 +139,11 @@ static void keep_record(struct agent *a)
 	if (a->paxos.config.votes)
 		is_recorded(a, present_era(a));
 	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
-	if ((a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history) || (MUTANT(NEW_DISK_BEGINS_ERA) && !knows_record(a) && p->history))
+	if ((a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history) ||
+	    (MUTANT(NEW_DISK_BEGINS_ERA) && !knows_record(a) && p->history))
 		CHANGE(p->era_voted, present_era(a));
-	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded && !a->eras.writing)
+	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded &&
+	    !a->eras.writing)
 		a->eras.write = true;
 }
 
@@ -241,7 +246,8 @@ static bool follow(struct agent *a)
 		say_to_voters(a, SAY_RARELY_BEATS);
 	a->eras.silent_ns = 0;
 	a->eras.next = 0;
-	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || has_voted_in(a, era) || !is_recorded(a, era))
+	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || has_voted_in(a, era) ||
+	    !is_recorded(a, era))
 		return false;
 	vote(a, a->paxos.leader_ballot);
 	return true;
@@ -273,7 +279,8 @@ static struct count count_voters(const struct agent *a, uint32_t era)
 	struct count c = { 0 };
 
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
-		count_voter(&c, a->state.header->voters.voters[i] == a->config.self ? self_now(a) : a->eras.voters[i], era);
+		count_voter(&c, a->state.header->voters.voters[i] == a->config.self ? self_now(a) : a->eras.voters[i],
+			    era);
 	return c;
 }
 
@@ -283,11 +290,12 @@ static bool is_over(const struct agent *a, const struct count *c)
 	return a->state.header->voters.n - c->others < majority(a);
 }
 
-/* The era for which this host is ready: one that others have begun if it can vote there, else the first one where all who
- * are here can. 0: none, because the present one may go on. */
+/* The era for which this host is ready: one that others have begun if it can vote there, else the first one where all
+ * who are here can. 0: none, because the present one may go on. */
 static uint32_t next_era(const struct agent *a)
 {
-	uint32_t least = MAX((uint32_t)a->state.header->era_voted + 1, present_era(a)), new = least, begun = 0, present = 0;
+	uint32_t least = MAX((uint32_t)a->state.header->era_voted + 1, present_era(a)), new = least, begun = 0,
+		 present = 0;
 
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++) {
 		const struct era_voter *v = &a->eras.voters[i];
@@ -299,7 +307,8 @@ static uint32_t next_era(const struct agent *a)
 		if (v->state == ERA_VOTES)
 			present = MAX(present, v->era);
 	}
-	if (begun >= least) /* and the later one of two, or hosts that are ready for different ones would change places for ever */
+	/* and the later one of two, or hosts that are ready for different ones would change places for ever */
+	if (begun >= least)
 		return MAX(begun, a->eras.next);
 	struct count c = count_voters(a, present);
 
@@ -329,14 +338,15 @@ static bool begin_era(struct agent *a)
 		return false;
 	}
 	agent_log(a, LOG_WARNING, "event=era.begins era=%u text=\"%s\"", a->eras.next,
-		  a->state.header->history ? "a majority of the voters had lost its state: all locks are free, and their tokens go on above the earlier ones"
+		  a->state.header->history ? "a majority of the voters had lost its state: all locks are free, and "
+					     "their tokens go on above the earlier ones"
 					   : "the cluster is founded");
 	vote(a, (uint64_t)a->eras.next << ERA_BALLOT_SHIFT | a->config.self);
 	return true;
 }
 
-/* It votes in an era whose first command it has not applied, so its hello names no history. Hosts with another list of voters take it for
- * the founder of a second cluster, and refuse its links (net/link/hello_check.h). */
+/* It votes in an era whose first command it has not applied, so its hello names no history. Hosts with another list of
+ * voters take it for the founder of a second cluster, and refuse its links (net/link/hello_check.h). */
 static bool may_be_refused(const struct agent *a)
 {
 	return a->paxos.config.votes && present_era(a) && !a->tables->agreed.history;
@@ -348,8 +358,8 @@ static bool waits_in_vain(const struct agent *a)
 	return may_be_refused(a) || voters_are_outdated(a);
 }
 
-/* For a host lease too few voters could vote, although a majority was here or will not come. An agent that was stopped meanwhile has
- * heard nobody. */
+/* For a host lease too few voters could vote, although a majority was here or will not come. An agent that was stopped
+ * meanwhile has heard nobody. */
 static bool was_silent(struct agent *a, const struct count *c)
 {
 	bool stood_still = a->now_ns - a->eras.looked_ns > 2 * SAY_BEATS * a->config.heartbeat_ns;
@@ -458,8 +468,8 @@ void era_received(struct agent *a, uint16_t from, struct reader *r)
 		CHANGE(a->state.header->history, history);
 }
 
-/* An agent of an earlier build knows no eras. It may have voted in the one before a moment ago, so it cannot help to begin
- * one. */
+/* An agent of an earlier build knows no eras. It may have voted in the one before a moment ago, so it cannot help to
+ * begin one. */
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m)
 {
 	int i = agent_voter(a, from);
@@ -469,5 +479,6 @@ bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m)
 		return true;
 	if (!heard(a, v, era_of_message(m)) || !voters_allow(a, from, m))
 		return false;
-	return !present_era(a) || !v || v->state != ERA_UNKNOWN || (m->kind != PAXOS_PREVOTED && m->kind != PAXOS_PROMISE);
+	return !present_era(a) || !v || v->state != ERA_UNKNOWN ||
+	       (m->kind != PAXOS_PREVOTED && m->kind != PAXOS_PROMISE);
 }

@@ -19,8 +19,7 @@ static int record_now(const struct agent *a)
 	if (!a->config.record.kept)
 		return 0;
 	era = MAX(era, a->eras.wanted); /* of a leader that it follows without a vote */
-	return a->state.header->era_recorded <= era ? -EAGAIN : a->config.record.is_in_memory ? 2
-											      : 1;
+	return a->state.header->era_recorded <= era ? -EAGAIN : a->config.record.is_in_memory ? 2 : 1;
 }
 
 /* 0 also when they are over: then the era waits for voters. */

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * founding: how voters found their cluster when not all of them were started with --bootstrap, and how one that was gives way
- * to a cluster that lives.
+ * founding: how voters found their cluster when not all of them were started with --bootstrap, and how one that was
+ * gives way to a cluster that lives.
  *
- * Who founds votes at once. A blank voter, which has neither a record nor a founding mark, joins when all voters are linked and
- * nobody knows a history of the cluster. All, not a majority: a missing one could be the one that remembers. It joins the first
- * era only: in a later one it gets its vote from the leader (rejoin.c).
+ * Who founds votes at once. A blank voter, which has neither a record nor a founding mark, joins when all voters are
+ * linked and nobody knows a history of the cluster. All, not a majority: a missing one could be the one that remembers.
+ * It joins the first era only: in a later one it gets its vote from the leader (rejoin.c).
  *
- * One that has a mark and no record may have voted in the first era: it was restarted before the others came, or all hosts
- * have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
+ * One that has a mark and no record may have voted in the first era: it was restarted before the others came, or all
+ * hosts have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -19,12 +19,14 @@
 #define ALL_HERE_NS (2 * NS_PER_S)
 
 #define FOUNDED_BEFORE \
-	"a connected host belongs to a cluster of this name that was founded before: --bootstrap founds none beside it. To found anew, stop " \
+	"a connected host belongs to a cluster of this name that was founded before: --bootstrap founds none beside " \
+	"it. To found anew, stop " \
 	"paxshmd on all hosts first"
 
 static bool knows_nothing(const struct agent *a)
 {
-	return !a->config.record.is_hidden && a->state.header->era_voted == NEVER && !a->state.header->history && !a->tables->agreed.history;
+	return !a->config.record.is_hidden && a->state.header->era_voted == NEVER && !a->state.header->history &&
+	       !a->tables->agreed.history;
 }
 
 struct seen {
@@ -53,7 +55,8 @@ bool founding_joins(struct agent *a)
 	bool is_marked = a->config.record.is_marked;
 	struct seen others = { 0 };
 
-	if (!knows_nothing(a) || a->grants_paused != GRANTS_ALLOWED || a->founding.n_know || !all_are_here(a, &others)) {
+	if (!knows_nothing(a) || a->grants_paused != GRANTS_ALLOWED || a->founding.n_know ||
+	    !all_are_here(a, &others)) {
 		a->founding.all_here_ns = 0;
 		return false;
 	}
@@ -77,7 +80,10 @@ static void propose(struct agent *a)
 	struct command c = {
 		.kind = COMMAND_FOUND,
 		.host = a->config.self,
-		.found = { .history = known ? known : random_next(&random) | 1, .rows = capacity->rows, .cells = capacity->cells, .waits = capacity->waits },
+		.found = { .history = known ? known : random_next(&random) | 1,
+			   .rows = capacity->rows,
+			   .cells = capacity->cells,
+			   .waits = capacity->waits },
 	};
 
 	commands_propose_own(a, &c);
@@ -87,7 +93,8 @@ static void propose(struct agent *a)
 static bool all_are_linked(const struct agent *a)
 {
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
-		if (a->state.header->voters.voters[i] != a->config.self && !a->linked[a->state.header->voters.voters[i]])
+		if (a->state.header->voters.voters[i] != a->config.self &&
+		    !a->linked[a->state.header->voters.voters[i]])
 			return false;
 	return true;
 }
@@ -99,8 +106,10 @@ static const char *why_not(const struct agent *a)
 		return NULL;
 	if (a->founding.n_know)
 		return FOUNDED_BEFORE;
-	if (!all_are_linked(a) && a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
-		return "not all voters are connected: this takes as long as the leases of an earlier cluster could last";
+	if (!all_are_linked(a) &&
+	    a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
+		return "not all voters are connected: this takes as long as the leases of an earlier cluster could "
+		       "last";
 	return NULL;
 }
 
@@ -110,7 +119,8 @@ void founding_leads(struct agent *a)
 	a->founding.leads_ns = a->now_ns;
 }
 
-/* All voters have lost their disks, and an observer has kept running. With one --bootstrap nobody leads who could say so. */
+/* All voters have lost their disks, and an observer has kept running. With one --bootstrap nobody leads who could say
+ * so. */
 static void log_if_held(struct agent *a)
 {
 	struct seen others = { 0 };

@@ -51,7 +51,8 @@ static void publish_deadline(struct agent *a)
 {
 	bool plain = a->leases.deadline_ns == 0 || a->leases.deadline_ns == NEVER;
 
-	lease_publish(a->tables, plain ? a->leases.deadline_ns : a->leases.deadline_ns - a->suspended_ns, a->leases.deadline_ns, a->clock_gap_ns);
+	lease_publish(a->tables, plain ? a->leases.deadline_ns : a->leases.deadline_ns - a->suspended_ns,
+		      a->leases.deadline_ns, a->clock_gap_ns);
 }
 
 static void end(struct agent *a)
@@ -73,7 +74,8 @@ void leases_voters_changed(struct agent *a)
 static void resume(struct agent *a)
 {
 	if (a->leases.suspended)
-		agent_log(a, LOG_NOTICE, "event=resumed incarnation=%llu", (unsigned long long)a->state.header->incarnation);
+		agent_log(a, LOG_NOTICE, "event=resumed incarnation=%llu",
+			  (unsigned long long)a->state.header->incarnation);
 	a->leases.suspended = false;
 }
 
@@ -124,7 +126,8 @@ void leases_publish_freshness(struct agent *a)
 static bool may_renew(struct agent *a, uint16_t host, uint64_t incarnation)
 {
 	return a->commands.leading && paxos_has_lease(&a->paxos, a->now_ns) && incarnation &&
-	       host_table_alive(a->tables, host) == incarnation && (a->leases.hosts[host].condemned != incarnation || MUTANT(RENEW_CONDEMNED));
+	       host_table_alive(a->tables, host) == incarnation &&
+	       (a->leases.hosts[host].condemned != incarnation || MUTANT(RENEW_CONDEMNED));
 }
 
 static uint64_t renewal_ns(const struct agent *a)
@@ -147,7 +150,8 @@ static bool ask(struct agent *a)
 		put_u64(&w, a->now_ns | RENEW_SHORT);
 		agent_frame_send(a, leader, &w);
 	}
-	a->leases.renew_at_ns = a->now_ns + (leases_valid(a) ? renewal_ns(a) : MIN(renewal_ns(a), 4 * a->config.heartbeat_ns));
+	a->leases.renew_at_ns =
+		a->now_ns + (leases_valid(a) ? renewal_ns(a) : MIN(renewal_ns(a), 4 * a->config.heartbeat_ns));
 	return resumed;
 }
 
@@ -187,7 +191,9 @@ void leases_continue(struct agent *a)
 
 static void end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)
 {
-	struct command c = { .kind = COMMAND_HOST_DOWN, .host = host, .incarnation = incarnation, .ballot = a->paxos.ballot };
+	struct command c = {
+		.kind = COMMAND_HOST_DOWN, .host = host, .incarnation = incarnation, .ballot = a->paxos.ballot
+	};
 
 	a->leases.hosts[host].condemned = incarnation;
 	commands_propose_own(a, &c);
@@ -199,7 +205,8 @@ static void declare_down(struct agent *a, uint16_t host)
 
 	if (l->condemned != l->incarnation)
 		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
-			  (unsigned long long)l->incarnation, (unsigned long long)((a->now_ns - l->renewed_ns) / NS_PER_MS));
+			  (unsigned long long)l->incarnation,
+			  (unsigned long long)((a->now_ns - l->renewed_ns) / NS_PER_MS));
 	end_incarnation(a, host, l->incarnation);
 }
 
@@ -210,8 +217,8 @@ static void count_from_now(const struct agent *a, struct host_lease *l, uint64_t
 	l->ends_ns = MAX(l->ends_ns, a->now_ns + lease_ns);
 }
 
-/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. One of an earlier state of its own
- * host ends like any other: a voter may lead before it is registered. */
+/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. One of an
+ * earlier state of its own host ends like any other: a voter may lead before it is registered. */
 static void look_at_host(struct agent *a, uint16_t host, bool late)
 {
 	struct host_lease *l = &a->leases.hosts[host];
@@ -245,7 +252,8 @@ static bool sweep_host(struct agent *a, const struct tables *t, uint16_t host)
 static void sweep(struct agent *a)
 {
 	for (; a->leases.sweep_host && a->leases.sweep_host < HOSTS_MAX; a->leases.sweep_host++)
-		if (sweep_host(a, a->tables, a->leases.sweep_host) || sweep_host(a, &a->names->table, a->leases.sweep_host))
+		if (sweep_host(a, a->tables, a->leases.sweep_host) ||
+		    sweep_host(a, &a->names->table, a->leases.sweep_host))
 			return;
 	a->leases.sweep_host = 0;
 }
@@ -287,7 +295,8 @@ static void asked(struct agent *a, uint16_t from, struct reader *r)
 	if (!reader_done(r) || !may_renew(a, from, incarnation))
 		return;
 	a->leases.hosts[from].incarnation = incarnation;
-	count_from_now(a, &a->leases.hosts[from], stamp_ns & RENEW_SHORT ? a->config.host_lease_ns : longest_lease_ns(a));
+	count_from_now(a, &a->leases.hosts[from],
+		       stamp_ns & RENEW_SHORT ? a->config.host_lease_ns : longest_lease_ns(a));
 
 	struct writer w = agent_frame_begin(a, MSG_RENEWED);
 
@@ -301,8 +310,8 @@ static bool answered(struct agent *a, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r) & ~RENEW_SHORT, slot = get_u64(r);
 
-	return reader_done(r) && agent_registered(a) && incarnation == a->state.header->incarnation && stamp_ns && stamp_ns <= a->now_ns &&
-	       renewed(a, stamp_ns, slot);
+	return reader_done(r) && agent_registered(a) && incarnation == a->state.header->incarnation && stamp_ns &&
+	       stamp_ns <= a->now_ns && renewed(a, stamp_ns, slot);
 }
 
 /* That host has given up its lease, and no program there holds a lock. It repeats this until its incarnation has
@@ -375,7 +384,8 @@ uint64_t leases_wake_at(const struct agent *a)
 	uint64_t at = NEVER;
 
 	if (agent_registered(a))
-		at = MIN(a->leases.renew_at_ns, a->leases.suspended || !a->leases.deadline_ns ? NEVER : a->leases.deadline_ns);
+		at = MIN(a->leases.renew_at_ns,
+			 a->leases.suspended || !a->leases.deadline_ns ? NEVER : a->leases.deadline_ns);
 	return at; /* a leader wakes every heartbeat anyway */
 }
 

@@ -2,21 +2,22 @@
 /*
  * levels: whether all hosts can read a command.
  *
- * An agent of an earlier build cannot read what came later (shm/state/level.h), and its tables would differ from then on.
- * So each agent announces its level on each link, until the peer has said that it heard it. A peer that goes on talking of
- * other things knows no levels: it has 0. The leader tells all hosts the lowest level, and accepts no command above it.
- * Once a command was accepted it is the other way round: hellos say its level, and no host below it can connect (net/wire.h).
+ * An agent of an earlier build cannot read what came later (shm/state/level.h), and its tables would differ from then
+ * on. So each agent announces its level on each link, until the peer has said that it heard it. A peer that goes on
+ * talking of other things knows no levels: it has 0. The leader tells all hosts the lowest level, and accepts no
+ * command above it. Once a command was accepted it is the other way round: hellos say its level, and no host below it
+ * can connect (net/wire.h).
  *
- * So such a host never sees the command. A follower that alone is linked to it breaks that link in the step in which it applies the
- * first one, and sends no slot before it has applied it. Only if the leader dies just then can it get one from the next
- * leader, and it is cut off with it: it has no quorum any more, and so no lease, to do harm with.
+ * So such a host never sees the command. A follower that alone is linked to it breaks that link in the step in which it
+ * applies the first one, and sends no slot before it has applied it. Only if the leader dies just then can it get one
+ * from the next leader, and it is cut off with it: it has no quorum any more, and so no lease, to do harm with.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
 
 #include <syslog.h>
 
-#define AGAIN_BEATS 8u     /* from one announcement to the next, while it is not acknowledged */
+#define AGAIN_BEATS 8u    /* from one announcement to the next, while it is not acknowledged */
 #define TIMEOUT_BEATS 64u /* with a peer that announces nothing */
 
 uint32_t level_own(const struct agent *a)
@@ -35,8 +36,7 @@ uint32_t level_in_use(const struct agent *a)
 static void announce(struct agent *a, uint16_t to, bool heard)
 {
 	struct writer w = agent_frame_begin(a, MSG_LEVEL);
-	enum known names = a->levels.lowest < LEVEL_NAMES ? KNOWN_NO : a->levels.all_known ? KNOWN_YES
-											   : KNOWN_NOT_YET;
+	enum known names = a->levels.lowest < LEVEL_NAMES ? KNOWN_NO : a->levels.all_known ? KNOWN_YES : KNOWN_NOT_YET;
 
 	put_u8(&w, (uint8_t)(a->commands.leading ? names : KNOWN_NOT_YET));
 	put_u16(&w, a->levels.lacks);
@@ -61,7 +61,8 @@ static void publish(struct agent *a, uint16_t host)
 	uint32_t *linked = &tables_host(a->tables, host)->linked, now = atom_load_relaxed(linked);
 
 	if (now)
-		atom_store_relaxed(linked, a->levels.peer[host].level < level_own(a) ? now | LINKED_OLDER : now & ~LINKED_OLDER);
+		atom_store_relaxed(linked, a->levels.peer[host].level < level_own(a) ? now | LINKED_OLDER
+										     : now & ~LINKED_OLDER);
 }
 
 void levels_link_up(struct agent *a, uint16_t host)
@@ -116,7 +117,9 @@ void levels_received(struct agent *a, uint16_t from, struct reader *r)
 	p->heard |= heard;
 	publish(a, from);
 	if (level < level_in_use(a) && !MUTANT(OLD_HOST_STAYS_LINKED)) {
-		agent_bad_peer(a, from, "its paxshmd is too old for what this cluster uses: install the version of this host there");
+		agent_bad_peer(
+			a, from,
+			"its paxshmd is too old for what this cluster uses: install the version of this host there");
 		return;
 	}
 	if (!heard)
@@ -132,11 +135,15 @@ void levels_received(struct agent *a, uint16_t from, struct reader *r)
 
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	a->levels.peer[host] = (struct peer_level){ .since_ns = a->now_ns, .ahead = hello->level > level_own(a) && !MUTANT(OLD_HOST_READS_NEWER) };
+	a->levels.peer[host] =
+		(struct peer_level){ .since_ns = a->now_ns,
+				     .ahead = hello->level > level_own(a) && !MUTANT(OLD_HOST_READS_NEWER) };
 	if (!a->levels.peer[host].ahead)
 		return true;
-	agent_log(a, LOG_ERR, "event=level.refused peer=%u level=%u own=%u text=\"this paxshmd is too old for what the cluster uses: install the "
-			      "version of that host here, and restart it\"",
+	agent_log(a, LOG_ERR,
+		  "event=level.refused peer=%u level=%u own=%u text=\"this paxshmd is too old for what the cluster "
+		  "uses: install the "
+		  "version of that host here, and restart it\"",
 		  host, hello->level, level_own(a));
 	announce(a, host, false); /* so that its log says it, too; then it closes the link */
 	return false;
@@ -152,7 +159,8 @@ void levels_hosts_changed(struct agent *a)
 /* A voter that is away will be back: it counts as what it was. */
 static bool counts(const struct agent *a, uint16_t host)
 {
-	return a->linked[host] || host_table_alive(a->tables, host) || (a->levels.peer[host].known && agent_voter(a, host) >= 0);
+	return a->linked[host] || host_table_alive(a->tables, host) ||
+	       (a->levels.peer[host].known && agent_voter(a, host) >= 0);
 }
 
 static void look(struct agent *a)
@@ -174,7 +182,8 @@ static void look(struct agent *a)
 		a->levels.lowest = p->level;
 		a->levels.lacks = host;
 	}
-	if (before.all_known != a->levels.all_known || before.lowest != a->levels.lowest || before.lacks != a->levels.lacks)
+	if (before.all_known != a->levels.all_known || before.lowest != a->levels.lowest ||
+	    before.lacks != a->levels.lacks)
 		announce_to_all(a);
 }
 

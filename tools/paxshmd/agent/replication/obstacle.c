@@ -31,7 +31,8 @@ static void note_progress(struct agent *a)
 	const struct agent_state_header *p = a->state.header;
 	struct obstacles *o = &a->obstacles;
 
-	if (!o->served_ns || (leases_valid(a) && (p->first_number == p->next_number || p->first_number != o->first_number)))
+	if (!o->served_ns ||
+	    (leases_valid(a) && (p->first_number == p->next_number || p->first_number != o->first_number)))
 		o->served_ns = a->now_ns;
 	o->first_number = p->first_number;
 }
@@ -44,7 +45,8 @@ static enum obstacle find(const struct agent *a)
 		return OBSTACLE_ID_IN_USE;
 	if (a->grants_paused != GRANTS_ALLOWED)
 		return OBSTACLE_WITHHELD;
-	if (!a->state.header->incarnation && a->waits_for && host_table_alive(a->tables, a->config.self) == a->waits_for)
+	if (!a->state.header->incarnation && a->waits_for &&
+	    host_table_alive(a->tables, a->config.self) == a->waits_for)
 		return OBSTACLE_PREDECESSOR;
 	return OBSTACLE_NO_LEASE;
 }

@@ -21,7 +21,8 @@ struct agent_votes agent_votes(const struct agent *a)
 	struct agent_votes v = { .voters = a->state.header->voters.n, .needed = a->state.header->voters.n / 2 + 1 };
 
 	for (uint32_t i = 0; i < v.voters; i++)
-		v.votes += atom_load_relaxed(&tables_host(a->tables, a->state.header->voters.voters[i])->role) != HOST_VOTELESS;
+		v.votes += atom_load_relaxed(&tables_host(a->tables, a->state.header->voters.voters[i])->role) !=
+			   HOST_VOTELESS;
 	return v;
 }
 
@@ -33,8 +34,9 @@ static void log_no_quorum(struct agent *a)
 	if (v.votes == v.voters)
 		agent_log(a, LOG_WARNING, "event=no-quorum silent_ms=%llu", silent_ms);
 	else
-		agent_log(a, LOG_WARNING, "event=no-quorum silent_ms=%llu text=\"%u of %u voters vote, %u are needed: see paxshmd(8)\"", silent_ms,
-			  v.votes, v.voters, v.needed);
+		agent_log(a, LOG_WARNING,
+			  "event=no-quorum silent_ms=%llu text=\"%u of %u voters vote, %u are needed: see paxshmd(8)\"",
+			  silent_ms, v.votes, v.voters, v.needed);
 }
 
 static void show(struct agent *a, uint32_t quorum)
@@ -85,7 +87,8 @@ static bool silent(const struct agent *a)
 {
 	uint64_t timeout_ns = MAX(SILENT_LEASES * a->config.leader_lease_ns, a->config.host_lease_ns / 2);
 
-	return (a->quorum.leaderless_ns && a->now_ns >= log_leaderless_at_ns(a)) || a->now_ns - a->quorum.last_heard_ns >= timeout_ns;
+	return (a->quorum.leaderless_ns && a->now_ns >= log_leaderless_at_ns(a)) ||
+	       a->now_ns - a->quorum.last_heard_ns >= timeout_ns;
 }
 
 /* GRANTS_PAUSED lasts only a moment: no program is told. */

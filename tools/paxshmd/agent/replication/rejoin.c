@@ -46,7 +46,8 @@ static bool link_leads_to(const struct agent *a, uint16_t host, uint64_t nonce)
 }
 
 /* About the vote of `host`, whose new state has this nonce. */
-static void say(struct agent *a, uint16_t to, enum agent_frame_kind kind, uint16_t host, uint64_t nonce, uint64_t second, uint64_t third)
+static void say(struct agent *a, uint16_t to, enum agent_frame_kind kind, uint16_t host, uint64_t nonce,
+		uint64_t second, uint64_t third)
 {
 	struct writer w = agent_frame_begin(a, kind);
 
@@ -70,10 +71,11 @@ static bool all_are_clear(const struct agent *a)
 
 static void return_vote(struct agent *a)
 {
-	if (!all_are_clear(a) || !voters_settled(a) || a->rejoin.ballot != a->paxos.ballot || !a->commands.leading || !paxos_has_lease(&a->paxos, a->now_ns) ||
-	    !link_leads_to(a, a->rejoin.host, a->rejoin.nonce))
+	if (!all_are_clear(a) || !voters_settled(a) || a->rejoin.ballot != a->paxos.ballot || !a->commands.leading ||
+	    !paxos_has_lease(&a->paxos, a->now_ns) || !link_leads_to(a, a->rejoin.host, a->rejoin.nonce))
 		return;
-	say(a, a->rejoin.host, MSG_VOTE_GIVEN, a->rejoin.host, a->rejoin.nonce, a->rejoin.ballot, a->paxos.next_slot - 1);
+	say(a, a->rejoin.host, MSG_VOTE_GIVEN, a->rejoin.host, a->rejoin.nonce, a->rejoin.ballot,
+	    a->paxos.next_slot - 1);
 }
 
 /* Repeated until that host has its vote: voters that did not answer are asked again. */
@@ -110,7 +112,8 @@ static void answered(struct agent *a, uint16_t from, uint16_t host, uint64_t non
 static void look_whether_clear(struct agent *a, uint16_t from, uint16_t host, uint64_t nonce, uint64_t ballot)
 {
 	const struct paxos *p = &a->paxos;
-	bool follows = p->role == PAXOS_FOLLOWER && p->leader == from && p->leader_ballot == ballot && p->memory->promised == ballot;
+	bool follows = p->role == PAXOS_FOLLOWER && p->leader == from && p->leader_ballot == ballot &&
+		       p->memory->promised == ballot;
 
 	if (follows && link_leads_to(a, host, nonce))
 		say(a, from, MSG_VOTE_CLEARED, host, nonce, ballot, p->config.votes);
@@ -121,7 +124,8 @@ static void look_whether_clear(struct agent *a, uint16_t from, uint16_t host, ui
 /* Not with a new disk and a configuration that makes it an observer: it keeps no record. */
 static bool wants(const struct agent *a)
 {
-	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || desired_voters_has_self(a));
+	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 &&
+	       (a->config.record.kept || desired_voters_has_self(a));
 }
 
 static void ask(struct agent *a)
@@ -158,7 +162,8 @@ void rejoin_vote_changed(struct agent *a)
 	bool votes = a->paxos.config.votes;
 
 	a->tables->role = votes ? HOST_VOTER : HOST_OBSERVER;
-	atom_store_release(&tables_host(a->tables, a->config.self)->role, votes ? HOST_VOTER : HOST_VOTELESS); /* others' come with hellos */
+	/* others' come with hellos */
+	atom_store_release(&tables_host(a->tables, a->config.self)->role, votes ? HOST_VOTER : HOST_VOTELESS);
 	agent_act(a, ACTION_HELLO);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host])
@@ -188,9 +193,13 @@ bool rejoin_tick(struct agent *a)
 		return false;
 	if (era_of(a->rejoin.given_ballot) < era_of(a->state.paxos->promised)) /* that vote ended with its era */
 		rejoin_forget(a);
-	if (a->rejoin.given_slot && (a->tables->agreed.applied >= a->rejoin.given_slot || MUTANT(REJOIN_BEFORE_CATCH_UP)) && era_may_vote(a, a->rejoin.given_ballot)) {
+	if (a->rejoin.given_slot &&
+	    (a->tables->agreed.applied >= a->rejoin.given_slot || MUTANT(REJOIN_BEFORE_CATCH_UP)) &&
+	    era_may_vote(a, a->rejoin.given_ballot)) {
 		rejoin_vote(a, a->rejoin.given_ballot);
-		agent_log(a, LOG_NOTICE, "event=voter.votes_again text=\"this voter had lost its state, has caught up, and votes again\"");
+		agent_log(a, LOG_NOTICE,
+			  "event=voter.votes_again text=\"this voter had lost its state, has caught up, and votes "
+			  "again\"");
 		return true;
 	}
 	if (a->now_ns >= a->rejoin.ask_ns)

@@ -127,11 +127,9 @@ uint64_t quorum_wake_at(const struct agent *a);
 
 /* ---- obstacle.c: why this host cannot serve its programs ---- */
 
-/* Which requests are answered with -ENETUNREACH, by their flags REQUEST_TRY and REQUEST_RETURN. Each includes those before it. */
-enum refusal { REFUSE_NONE,
-	       REFUSE_TRY_AND_RETURN,
-	       REFUSE_RETURN,
-	       REFUSE_TRY_OR_RETURN };
+/* Which requests are answered with -ENETUNREACH, by their flags REQUEST_TRY and REQUEST_RETURN. Each includes those
+ * before it. */
+enum refusal { REFUSE_NONE, REFUSE_TRY_AND_RETURN, REFUSE_RETURN, REFUSE_TRY_OR_RETURN };
 
 struct obstacles {
 	uint64_t served_ns;    /* when this host last had a lease, and no command that waited */
@@ -141,9 +139,9 @@ struct obstacles {
 };
 
 void obstacle_id_in_use(struct agent *a);
-bool obstacle_check(struct agent *a);                         /* true: more requests are refused than before: cluster_no_quorum() */
+bool obstacle_check(struct agent *a); /* true: more requests are refused than before: cluster_no_quorum() */
 bool obstacle_refuses(const struct agent *a, uint32_t flags); /* of a request; also for the lack of a quorum */
-bool obstacle_lasts(const struct agent *a);                   /* this host has not served for longer than an election takes */
+bool obstacle_lasts(const struct agent *a); /* this host has not served for longer than an election takes */
 uint64_t obstacle_wake_at(const struct agent *a);
 
 /* ---- grants_paused.c: this host grants no locks for a while ---- */
@@ -153,9 +151,11 @@ void grants_paused_tick(struct agent *a); /* before leases_tick() */
 
 /* ---- levels.c: whether all hosts can read a command: shm/state/level.h ---- */
 
-enum known { KNOWN_NOT_YET, /* it will be soon */
-	     KNOWN_NO,
-	     KNOWN_YES };
+enum known {
+	KNOWN_NOT_YET, /* it will be soon */
+	KNOWN_NO,
+	KNOWN_YES
+};
 
 struct peer_level {
 	bool known;        /* its level */
@@ -183,13 +183,14 @@ uint32_t level_own(const struct agent *a);       /* of this build */
 uint32_t level_in_use(const struct agent *a);    /* hosts below it are refused */
 uint16_t level_lacking(const struct agent *a);   /* level_known() is NO: a host that cannot */
 bool level_use(struct agent *a, uint32_t level); /* leading: whether to accept a command of this level */
-/* Whether this build can read what that host's cluster uses. If not, the link counts as down, and the host will close it. */
+/* Whether this build can read what that host's cluster uses. If not, the link counts as down, and the host will close
+ * it. */
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello);
 void levels_link_up(struct agent *a, uint16_t host);
 void levels_heard(struct agent *a, uint16_t host); /* any frame but the one that follows */
 void levels_received(struct agent *a, uint16_t from, struct reader *r);
-bool levels_tick(struct agent *a);          /* true: requests for names that waited for the result have to be looked at */
-void levels_ask_again(struct agent *a);     /* the leader says otherwise */
+bool levels_tick(struct agent *a);      /* true: requests for names that waited for the result have to be looked at */
+void levels_ask_again(struct agent *a); /* the leader says otherwise */
 void levels_hosts_changed(struct agent *a); /* also when this host begins to lead */
 
 /* ---- desired_voters.c: which hosts shall be voters ---- */
@@ -242,9 +243,9 @@ struct rejoin {
 	uint64_t ask_ns, given_ballot, given_slot; /* 0: not returned yet */
 };
 
-void rejoin_vote(struct agent *a, uint64_t ballot);                               /* this host votes, in this ballot and higher ones; steps Paxos */
-void rejoin_vote_changed(struct agent *a);                                        /* tells other hosts and programs whether it does */
-void rejoin_forget(struct agent *a);                                              /* a vote that was returned and not used yet */
+void rejoin_vote(struct agent *a, uint64_t ballot); /* this host votes, in this ballot and higher ones; steps Paxos */
+void rejoin_vote_changed(struct agent *a);          /* tells other hosts and programs whether it does */
+void rejoin_forget(struct agent *a);                /* a vote that was returned and not used yet */
 void rejoin_link(struct agent *a, uint16_t host, const struct wire_hello *hello); /* NULL: the link is down */
 void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 void rejoin_voters_changed(struct agent *a); /* before Paxos has the new list */
@@ -255,7 +256,8 @@ uint64_t rejoin_wake_at(const struct agent *a);
 
 #define ERA_BALLOT_SHIFT 40u /* a ballot is era 24 | round 24 | host 16 */
 #define UNKNOWN_VOTER \
-	"it votes with a state that this cluster does not know. If it was started with --bootstrap beside a running cluster, start it again " \
+	"it votes with a state that this cluster does not know. If it was started with --bootstrap beside a running " \
+	"cluster, start it again " \
 	"without"
 
 static inline uint32_t era_of(uint64_t ballot)
@@ -263,11 +265,13 @@ static inline uint32_t era_of(uint64_t ballot)
 	return (uint32_t)(ballot >> ERA_BALLOT_SHIFT);
 }
 
-enum era_state { ERA_UNKNOWN,  /* not linked, or of an earlier build */
-		 ERA_STRANGER, /* has no vote, and no record of where it had one */
-		 ERA_FORGOT,   /* has no vote, and may have had one up to this era */
-		 ERA_READY,    /* will vote in this era when a majority is ready */
-		 ERA_VOTES };  /* in this era */
+enum era_state {
+	ERA_UNKNOWN,  /* not linked, or of an earlier build */
+	ERA_STRANGER, /* has no vote, and no record of where it had one */
+	ERA_FORGOT,   /* has no vote, and may have had one up to this era */
+	ERA_READY,    /* will vote in this era when a majority is ready */
+	ERA_VOTES
+}; /* in this era */
 
 struct era_voter {
 	uint8_t state;   /* enum era_state */
@@ -277,9 +281,9 @@ struct era_voter {
 
 struct eras {
 	struct era_voter voters[PAXOS_VOTERS_MAX]; /* [place in the list of voters] */
-	uint32_t next;                             /* this host is ready for this era, or will be when that is recorded; 0: for none */
-	uint64_t silent_ns, looked_ns;             /* since when too few of those who are here can vote; when that was looked at */
-	uint64_t say_ns;                           /* when to repeat it */
+	uint32_t next; /* this host is ready for this era, or will be when that is recorded; 0: for none */
+	uint64_t silent_ns, looked_ns; /* since when too few of those who are here can vote; when that was looked at */
+	uint64_t say_ns;               /* when to repeat it */
 
 	/* the record */
 	uint32_t wanted;
@@ -294,12 +298,12 @@ bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown);
 void era_received(struct agent *a, uint16_t from, struct reader *r);
 void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error);
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
-bool era_list_is_recorded(struct agent *a, uint32_t era);                       /* with the list in force; else it is written */
-void era_voters_changed(struct agent *a);                                       /* before Paxos has the new list */
-bool era_may_vote(struct agent *a, uint64_t ballot);                            /* false: not before that is recorded */
-void era_renounce(struct agent *a, const char *why);                            /* gives up its vote */
-void era_has_begun(struct agent *a, uint32_t era);                              /* somebody votes there, or has its tables */
-bool era_tick(struct agent *a);                                                 /* true: Paxos was stepped */
+bool era_list_is_recorded(struct agent *a, uint32_t era); /* with the list in force; else it is written */
+void era_voters_changed(struct agent *a);                 /* before Paxos has the new list */
+bool era_may_vote(struct agent *a, uint64_t ballot);      /* false: not before that is recorded */
+void era_renounce(struct agent *a, const char *why);      /* gives up its vote */
+void era_has_begun(struct agent *a, uint32_t era);        /* somebody votes there, or has its tables */
+bool era_tick(struct agent *a);                           /* true: Paxos was stepped */
 uint64_t era_wake_at(const struct agent *a);
 uint64_t era_leases_end(const struct agent *a); /* of all eras in which this host voted; since it has no vote */
 
@@ -314,8 +318,9 @@ struct founding {
 	uint64_t all_here_ns; /* since then all voters are linked; 0: they are not */
 	bool *knows;          /* [host]: it is linked, and its tables have a history: there is a cluster */
 	unsigned n_know;
-	uint64_t leads_ns;         /* since then this host leads */
-	uint64_t held_ns;          /* since then only hosts of an earlier cluster keep the voters from founding; 0: they do not; NEVER: logged */
+	uint64_t leads_ns; /* since then this host leads */
+	/* since then only hosts of an earlier cluster keep the voters from founding; 0: they do not; NEVER: logged */
+	uint64_t held_ns;
 	bool is_proposed, is_told; /* the founding; why it waits */
 };
 
@@ -350,12 +355,14 @@ void voters_applied(struct agent *a, const struct command *c, uint64_t slot);
 void voters_installed(struct agent *a);    /* a snapshot was */
 bool voters_tick_applied(struct agent *a); /* before the next step of Paxos; true: it stepped */
 void voters_tick(struct agent *a);
-void voters_tell(struct agent *a, uint16_t to, uint64_t slot); /* slot: of the snapshot that is about to be sent; else 0 */
+/* slot: of the snapshot that is about to be sent; else 0 */
+void voters_tell(struct agent *a, uint16_t to, uint64_t slot);
 void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
-bool voters_came_with(const struct agent *a, const struct agreed *snapshot);            /* or the list has not changed in its era */
-void voters_fetch_change(struct agent *a);                                              /* if a linked host has told of a later list */
-bool voters_are_outdated(const struct agent *a);                                        /* that has not helped so far */
+/* or the list has not changed in its era */
+bool voters_came_with(const struct agent *a, const struct agreed *snapshot);
+void voters_fetch_change(struct agent *a);       /* if a linked host has told of a later list */
+bool voters_are_outdated(const struct agent *a); /* that has not helped so far */
 /* No list before the present one can have a majority any more. */
 bool voters_settled(const struct agent *a);
 
@@ -404,7 +411,7 @@ void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r);
 bool snapshot_receive_turn(struct agent *a); /* true: a snapshot was installed */
 void snapshot_receive_link_down(struct agent *a, uint16_t host);
 void snapshot_receive_era(struct agent *a, uint32_t era); /* installs the empty tables with which it begins */
-void snapshot_receive_install(struct agent *a);           /* what the inbox holds; again when the agent died meanwhile */
+void snapshot_receive_install(struct agent *a); /* what the inbox holds; again when the agent died meanwhile */
 uint64_t snapshot_receive_wake_at(const struct agent *a);
 
 /* ---- snapshot_catchup.c: the slots that are chosen while a snapshot comes ---- */

@@ -65,7 +65,8 @@ void catchup_learn(struct agent *a, const struct paxos_message *m)
 	unsigned char head[RECORD_HEAD];
 	struct writer w = writer_on(head, sizeof(head));
 
-	if (!a->catchup.on || m->kind != PAXOS_LEARN || m->n_entries != 1 || e->slot != a->catchup.next_slot || !has_room(a, e->len))
+	if (!a->catchup.on || m->kind != PAXOS_LEARN || m->n_entries != 1 || e->slot != a->catchup.next_slot ||
+	    !has_room(a, e->len))
 		return;
 	put_u64(&w, e->ballot);
 	put_u8(&w, e->kind);
@@ -82,7 +83,9 @@ void catchup_learn(struct agent *a, const struct paxos_message *m)
 
 static void ask(struct agent *a)
 {
-	struct paxos_message fetch = { .kind = PAXOS_FETCH, .slot = MAX(a->catchup.next_slot, a->state.paxos->chosen + 1), .chosen = a->state.paxos->chosen };
+	struct paxos_message fetch = { .kind = PAXOS_FETCH,
+				       .slot = MAX(a->catchup.next_slot, a->state.paxos->chosen + 1),
+				       .chosen = a->state.paxos->chosen };
 
 	a->catchup.ask_ns = a->now_ns + a->config.heartbeat_ns / 4;
 	if (a->linked[a->catchup.from] && has_room(a, a->config.limits.value_max))

@@ -8,9 +8,9 @@
  *     '-- too late, or wrong: NOTHING '                    '-- the next agent, from the start
  *
  * The bytes are collected in the inbox of the private segment, verified there, and installed in place, a part per turn;
- * the agent goes on meanwhile. While agent_state_header.installing is set, the tables are inconsistent: `ready` is 0 for
- * readers, and snapshot_installing() keeps the agent from applying, granting, answering and sending snapshots. Paxos
- * goes on; snapshot_catchup.c keeps the slots that follow.
+ * the agent goes on meanwhile. While agent_state_header.installing is set, the tables are inconsistent: `ready` is 0
+ * for readers, and snapshot_installing() keeps the agent from applying, granting, answering and sending snapshots.
+ * Paxos goes on; snapshot_catchup.c keeps the slots that follow.
  *
  * The inbox survives the process. If the agent dies while it installs, `installing` is still set, and the next agent
  * installs the same bytes again. The log is trimmed in the group of changes that ends `installing`. A transfer that was
@@ -22,7 +22,7 @@
 #include <syslog.h>
 
 #define TIMEOUT_NS NS_PER_S /* with a sender that sends nothing */
-#define RECORD_BYTES 32u     /* verifying or installing one record takes as long as copying so many bytes */
+#define RECORD_BYTES 32u    /* verifying or installing one record takes as long as copying so many bytes */
 
 static uint32_t records_per_part(const struct agent *a)
 {
@@ -56,7 +56,9 @@ static void resign(struct agent *a)
 
 	if (a->paxos.role == PAXOS_FOLLOWER)
 		return;
-	agent_log(a, LOG_NOTICE, "event=leader.resigns applied=%llu text=\"this host needs a snapshot: slots that it lacks have left the logs of the others\"",
+	agent_log(a, LOG_NOTICE,
+		  "event=leader.resigns applied=%llu text=\"this host needs a snapshot: slots that it lacks have left "
+		  "the logs of the others\"",
 		  (unsigned long long)a->tables->agreed.applied);
 	consensus_step(a, &e); /* chooses nothing */
 }
@@ -87,7 +89,8 @@ static void begin(struct agent *a, uint16_t from, uint64_t slot, uint64_t len)
 
 static bool is_ours(const struct agent *a, uint16_t from, uint64_t slot, uint64_t len)
 {
-	return a->receiving.stage == RECEIVE_STREAM && from == a->receiving.from && slot == a->receiving.slot && len == a->receiving.len;
+	return a->receiving.stage == RECEIVE_STREAM && from == a->receiving.from && slot == a->receiving.slot &&
+	       len == a->receiving.len;
 }
 
 void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r)
@@ -96,9 +99,11 @@ void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r)
 	size_t n = reader_left(r);
 	const unsigned char *bytes = get_bytes(r, n);
 
-	if (!r->ok || n == 0 || n > CHUNK_BYTES || len > a->state.header->inbox_size || offset > len || n > len - offset)
+	if (!r->ok || n == 0 || n > CHUNK_BYTES || len > a->state.header->inbox_size || offset > len ||
+	    n > len - offset)
 		return;
-	if (offset == 0 && !is_ours(a, from, slot, len) && slot > a->tables->agreed.applied && snapshot_receive_may_begin(a, from))
+	if (offset == 0 && !is_ours(a, from, slot, len) && slot > a->tables->agreed.applied &&
+	    snapshot_receive_may_begin(a, from))
 		begin(a, from, slot, len);
 	if (!is_ours(a, from, slot, len)) {
 		say_have(a, from, slot, NOT_WANTED);
@@ -145,7 +150,8 @@ static void verified(struct agent *a)
 		a->receiving.counts.refused++;
 		agent_log(a, LOG_ERR, "event=snapshot-refused from=%u reason=\"%s\"", a->receiving.from, wrong);
 	}
-	if (wrong || a->receiving.slot <= a->tables->agreed.applied || !voters_came_with(a, &a->receiving.check.parts.locks.agreed)) {
+	if (wrong || a->receiving.slot <= a->tables->agreed.applied ||
+	    !voters_came_with(a, &a->receiving.check.parts.locks.agreed)) {
 		drop(a);
 		return;
 	}
@@ -162,7 +168,8 @@ void snapshot_receive_era(struct agent *a, uint32_t era)
 		return;
 	drop(a);
 	snapshot_send_stop(a);
-	CHANGE(a->state.header->installing, snapshot_write_era(a->tables, era, a->state.inbox, a->state.header->inbox_size));
+	CHANGE(a->state.header->installing,
+	       snapshot_write_era(a->tables, era, a->state.inbox, a->state.header->inbox_size));
 	agent_commit(a);
 	snapshot_receive_install(a);
 }

@@ -2,9 +2,9 @@
 /*
  * snapshot_send: sends snapshots of the tables to hosts that lack slots which have left the log, one host at a time.
  *
- * A snapshot is the tables at one slot (shm/snapshot/snapshot.h). It is made in the inbox of the private segment, a part
- * per turn. At most CHUNKS_AHEAD parts are unacknowledged, and one leaves each snapshot_pace_ns: so no program waits
- * longer than one part takes.
+ * A snapshot is the tables at one slot (shm/snapshot/snapshot.h). It is made in the inbox of the private segment, a
+ * part per turn. At most CHUNKS_AHEAD parts are unacknowledged, and one leaves each snapshot_pace_ns: so no program
+ * waits longer than one part takes.
  *
  * The log does not wait for the receiver. If the snapshot comes too late (snapshot_catchup.c says when), the host asks
  * again, and the next one is sent twice as fast, down to no pause at all. Nothing of this is persistent: the next agent
@@ -75,8 +75,9 @@ static void begin(struct agent *a, uint16_t to)
 	a->undo.before = snapshot_copy_before;
 	a->undo.before_context = &a->sending.copy;
 	a->sending.begun++;
-	agent_log(a, LOG_INFO, "event=snapshot-sent to=%u slot=%llu bytes=%llu repeats=%u", to, (unsigned long long)a->sending.copy.slot,
-		  (unsigned long long)a->sending.copy.extent.len, a->sending.repeats);
+	agent_log(a, LOG_INFO, "event=snapshot-sent to=%u slot=%llu bytes=%llu repeats=%u", to,
+		  (unsigned long long)a->sending.copy.slot, (unsigned long long)a->sending.copy.extent.len,
+		  a->sending.repeats);
 }
 
 static bool may_send(const struct agent *a)
@@ -88,7 +89,9 @@ static bool may_send(const struct agent *a)
 static void send_part(struct agent *a)
 {
 	struct snapshot_copy *c = &a->sending.copy;
-	uint64_t final = c->final - a->sending.sent < a->config.snapshot_part ? snapshot_copy_more(c, a->config.snapshot_part) : c->final;
+	uint64_t final = c->final - a->sending.sent < a->config.snapshot_part
+				 ? snapshot_copy_more(c, a->config.snapshot_part)
+				 : c->final;
 	uint64_t n = MIN(final - a->sending.sent, (uint64_t)CHUNK_BYTES);
 	struct writer w;
 
@@ -102,7 +105,9 @@ static void send_part(struct agent *a)
 	put_bytes(&w, c->bytes + a->sending.sent, n);
 	agent_frame_send(a, a->sending.to, &w);
 	a->sending.sent += n;
-	a->sending.next_ns = a->sending.repeats == REPEATS_MAX ? a->now_ns : a->now_ns + (a->config.snapshot_pace_ns >> a->sending.repeats);
+	a->sending.next_ns = a->sending.repeats == REPEATS_MAX
+				     ? a->now_ns
+				     : a->now_ns + (a->config.snapshot_pace_ns >> a->sending.repeats);
 }
 
 static bool another_waits(const struct agent *a)

@@ -2,8 +2,8 @@
 /*
  * stale_era_file: tells a voter that another state of its host took part in this era, before it hears anything else.
  *
- * It knows that from its record, as a rule. It does not when its disk is new and it founds beside the living cluster, or when
- * an old image of its disk was put back. Then it would vote a second time.
+ * It knows that from its record, as a rule. It does not when its disk is new and it founds beside the living cluster,
+ * or when an old image of its disk was put back. Then it would vote a second time.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -18,8 +18,10 @@ bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_h
 {
 	const struct host_row *h = tables_host(a->tables, host);
 
-	/* Tables of an earlier era than that of our vote know nothing of this one. An observer may not know the latest state. */
-	return a->paxos.config.votes && h->incarnation && h->incarnation >= era_begin(present_era(a)) && h->nonce != hello->nonce;
+	/* Tables of an earlier era than that of our vote know nothing of this one. An observer may not know the latest
+	 * state. */
+	return a->paxos.config.votes && h->incarnation && h->incarnation >= era_begin(present_era(a)) &&
+	       h->nonce != hello->nonce;
 }
 
 void send_stale_era_file(struct agent *a, uint16_t host)
@@ -40,7 +42,8 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	if (a->paxos.config.votes) {
 		if (!era && !present_era(a) && agent_voter(a, from) >= 0)
-			era_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds nothing here. It votes when all other "
+			era_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds "
+					"nothing here. It votes when all other "
 					"voters are connected");
 		return;
 	}
@@ -48,7 +51,9 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	CHANGE(a->state.header->era_voted, era);
 	era_list_is_recorded(a, era); /* its next state need not be told */
-	agent_log(a, LOG_WARNING, "event=record.old era=%u text=\"this host took part in a later era than its record says: an old copy of its disk was put back, "
-				  "perhaps. It votes when all other voters are connected\"",
+	agent_log(a, LOG_WARNING,
+		  "event=record.old era=%u text=\"this host took part in a later era than its record says: an old copy "
+		  "of its disk was put back, "
+		  "perhaps. It votes when all other voters are connected\"",
 		  era);
 }

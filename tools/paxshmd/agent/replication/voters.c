@@ -2,27 +2,28 @@
 /*
  * voters: the list of voters changes while the cluster runs.
  *
- * The list is agreed on in the log (VOTERS) and counts from the slot behind. Each time one voter is added or removed, so any
- * majority of the list before and any of the one after have a voter in common. The leader goes step by step towards the list that
- * the hosts' files have (desired_voters.c):
+ * The list is agreed on in the log (VOTERS) and counts from the slot behind. Each time one voter is added or removed,
+ * so any majority of the list before and any of the one after have a voter in common. The leader goes step by step
+ * towards the list that the hosts' files have (desired_voters.c):
  *
- *   the files have another list --a new voter is ready--> VOTERS is proposed --applied--> a majority knows it --> the next step
+ *   the files have another list --a new voter is ready--> VOTERS is proposed --applied--> a majority knows it --> the
+ *   next step
  *
  * What makes it safe, whoever believes what:
  *
- *   - Nobody helps a candidate that knows less of the log than he does. So hosts that have not heard of a change are led on by
- *     those who have, or hold no majority.
- *   - Before the next change, a majority of the voters has applied this one, has it on disk, and follows the leader in the highest
- *     ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss of memory, one
- *     follows the other.
- *     Nor does the leader go on before its lease rests on promises to this list.
+ *   - Nobody helps a candidate that knows less of the log than he does. So hosts that have not heard of a change are
+ *     led on by those who have, or hold no majority.
+ *   - Before the next change, a majority of the voters has applied this one, has it on disk, and follows the leader in
+ *     the highest ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss
+ *     of memory, one follows the other. Nor does the leader go on before its lease rests on promises to this list.
  *   - Who has applied a slot has the list of that slot, or a later one: a snapshot is installed only with its list.
  *   - A new voter has its vote from VOTERS, which names its state: another state of that host does not vote.
- *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on it anew
- *     before anything is changed.
+ *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on
+ *     it anew before anything is changed.
  *
- * tests/model/voters.pml explores this. One change at a time, with overlapping majorities: Ongaro's thesis (2014), 4.1, with the
- * correction of 2015 that the leader must have chosen a value of its own ballot first: it proposes nothing before.
+ * tests/model/voters.pml explores this. One change at a time, with overlapping majorities: Ongaro's thesis (2014), 4.1,
+ * with the correction of 2015 that the leader must have chosen a value of its own ballot first: it proposes nothing
+ * before.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -129,8 +130,8 @@ static void take_vote(struct agent *a)
 
 	if (p->voters.version < era_begin(MAX(era_of(a->state.paxos->promised), a->tables->agreed.era)))
 		return;
-	if (p->voters.version <= p->vote_given || p->voters.version > a->tables->agreed.applied || voter_list_place(&p->voters, a->config.self) < 0 ||
-	    p->voters.added != p->nonce)
+	if (p->voters.version <= p->vote_given || p->voters.version > a->tables->agreed.applied ||
+	    voter_list_place(&p->voters, a->config.self) < 0 || p->voters.added != p->nonce)
 		return;
 	CHANGE(p->vote_given, p->voters.version);
 	if (!a->paxos.config.votes)
@@ -148,7 +149,9 @@ static bool is_news(const struct agent *a)
 bool voters_tick_applied(struct agent *a)
 {
 	const struct voter_list *l = in_force(a);
-	struct paxos_event e = { .kind = PAXOS_EVENT_VOTERS, .now_ns = a->now_ns, .voters = l->voters, .n_voters = l->n };
+	struct paxos_event e = {
+		.kind = PAXOS_EVENT_VOTERS, .now_ns = a->now_ns, .voters = l->voters, .n_voters = l->n
+	};
 	bool leaves = a->paxos.config.votes && voter_list_place(l, a->config.self) < 0;
 
 	if (!a->voters.changed)
@@ -166,7 +169,8 @@ bool voters_tick_applied(struct agent *a)
 	take_vote(a);
 	if (leaves)
 		rejoin_vote_changed(a);
-	if (voter_list_place(l, a->config.self) < 0 && !desired_voters_has_self(a)) /* it is no voter that lacks its vote */
+	/* it is no voter that lacks its vote */
+	if (voter_list_place(l, a->config.self) < 0 && !desired_voters_has_self(a))
 		atom_store_release(&tables_host(a->tables, a->config.self)->role, HOST_OBSERVER);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host])
@@ -188,18 +192,21 @@ void voters_tell(struct agent *a, uint16_t to, uint64_t slot)
 	agent_frame_send(a, to, &w);
 }
 
-/* Between hosts that wait for a leader, the latest list that one of them knows counts. Who follows a leader has it from the log. */
+/* Between hosts that wait for a leader, the latest list that one of them knows counts. Who follows a leader has it from
+ * the log. */
 static bool may_take_over(const struct agent *a, const struct voter_list *list)
 {
 	if (a->state.header->voters_guessed)
 		return true;
 	if (list->version <= in_force(a)->version || a->paxos.role == PAXOS_LEADING)
 		return false;
-	return !a->paxos.config.votes || (!is_agreed_here(a) && list->version < era_begin(era_of(a->state.paxos->promised)));
+	return !a->paxos.config.votes ||
+	       (!is_agreed_here(a) && list->version < era_begin(era_of(a->state.paxos->promised)));
 }
 
-/* It has neither a record nor tables, so it cannot tell of which cluster a list is: the teller may be left over from one that is
- * founded anew just now. Such a list only says whom to listen to. Its version comes with the log, or with a snapshot. */
+/* It has neither a record nor tables, so it cannot tell of which cluster a list is: the teller may be left over from
+ * one that is founded anew just now. Such a list only says whom to listen to. Its version comes with the log, or with a
+ * snapshot. */
 static bool is_blank(const struct agent *a)
 {
 	return a->state.header->era_voted == NEVER && !a->tables->agreed.history;
@@ -243,16 +250,18 @@ void voters_installed(struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;
 
-	if (p->voters_coming_at == a->tables->agreed.applied && (p->voters_coming.version > p->voters.version || p->voters_guessed))
+	if (p->voters_coming_at == a->tables->agreed.applied &&
+	    (p->voters_coming.version > p->voters.version || p->voters_guessed))
 		adopt(a, &p->voters_coming);
 	a->voters.changed = true; /* it may have been told before; now it may vote */
 }
 
-/* In an era that has not agreed on a list yet, all begin at one slot. So who knows a later list says so by not helping. */
+/* In an era that has not agreed on a list yet, all begin at one slot. So who knows a later list says so by not
+ * helping. */
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m)
 {
-	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) || a->voters.peers[from].version >= in_force(a)->version ||
-	       MUTANT(HELP_OUTDATED_CANDIDATE);
+	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) ||
+	       a->voters.peers[from].version >= in_force(a)->version || MUTANT(HELP_OUTDATED_CANDIDATE);
 }
 
 /* ---- a voter without a leader has missed a change ---- */
@@ -268,8 +277,8 @@ bool voters_are_outdated(const struct agent *a)
 	return has_later_list(a, a->voters.teacher) && !a->catchup.on;
 }
 
-/* The voters that it asks for a vote may have none any more, or be gone for good. It asks one host after another, because some have
- * the list and not the log. */
+/* The voters that it asks for a vote may have none any more, or be gone for good. It asks one host after another,
+ * because some have the list and not the log. */
 void voters_fetch_change(struct agent *a)
 {
 	uint64_t chosen = a->state.paxos->chosen;
@@ -318,8 +327,9 @@ static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t bal
 {
 	struct agent_state_header *p = a->state.header;
 
-	if (!may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version || p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot ||
-	    !a->config.record.kept || !era_list_is_recorded(a, era_of(ballot)))
+	if (!may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version || p->voters_guessed ||
+	    a->tables->agreed.applied + BEHIND_MAX < slot || !a->config.record.kept ||
+	    !era_list_is_recorded(a, era_of(ballot)))
 		return;
 	/* As its next state would read it from the record. The next era may need it, although its vote never came. */
 	if (p->era_voted == NEVER && !a->paxos.config.votes)
@@ -327,7 +337,8 @@ static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t bal
 	say(a, from, MSG_VOTERS_KNOWN, ballot, p->nonce);
 }
 
-/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder (stale_era_file.c). */
+/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder
+ * (stale_era_file.c). */
 static void answered(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t nonce)
 {
 	if (!a->commands.leading || ballot != a->paxos.ballot || version != in_force(a)->version)
@@ -398,7 +409,8 @@ static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *
 	uint16_t remove = 0;
 
 	for (uint32_t i = 0; i < l->n; i++)
-		if (voter_list_place(desired, l->voters[i]) < 0 && (!remove || remove == a->config.self || !is_ready(a, l->voters[i])))
+		if (voter_list_place(desired, l->voters[i]) < 0 &&
+		    (!remove || remove == a->config.self || !is_ready(a, l->voters[i])))
 			remove = l->voters[i];
 	return remove;
 }
@@ -407,12 +419,14 @@ static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *
 static void go_on(struct agent *a, const struct voter_list *desired)
 {
 	struct voter_list next = *in_force(a);
-	uint16_t add = voter_to_add(a, desired), remove = voter_to_remove(a, desired), change = add && next.n < VOTERS_MAX ? add : remove;
+	uint16_t add = voter_to_add(a, desired), remove = voter_to_remove(a, desired),
+		 change = add && next.n < VOTERS_MAX ? add : remove;
 
 	a->voters.waits_for = add && !is_ready(a, add) ? add : 0;
 	if (!change || a->voters.waits_for)
 		return;
-	/* The next leader removes this host. Without a record it must not be left for last: it cannot confirm a list. */
+	/* The next leader removes this host. Without a record it must not be left for last: it cannot confirm a
+	 * list. */
 	if (change == a->config.self || (change == remove && !a->config.record.kept)) {
 		leader_transfer_to_one_of(a, desired);
 		return;
@@ -423,10 +437,12 @@ static void go_on(struct agent *a, const struct voter_list *desired)
 		propose(a, &next);
 }
 
-/* What voters of the list before promised to this leader no longer matters: two lists further on, others could elect the next one. */
+/* What voters of the list before promised to this leader no longer matters: two lists further on, others could elect
+ * the next one. */
 static bool has_lease_of_this_list(const struct agent *a)
 {
-	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(CHANGE_ON_OLD_PROMISES)) && paxos_has_lease(&a->paxos, a->now_ns);
+	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(CHANGE_ON_OLD_PROMISES)) &&
+	       paxos_has_lease(&a->paxos, a->now_ns);
 }
 
 static void ask(struct agent *a, const struct voter_list *desired)
@@ -437,7 +453,8 @@ static void ask(struct agent *a, const struct voter_list *desired)
 	if (era_list_is_recorded(a, era_of(a->paxos.ballot)))
 		a->voters.peers[a->config.self].known = in_force(a)->version + 1;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (a->linked[host] && !knows(a, host) && (voter_list_place(in_force(a), host) >= 0 || voter_list_place(desired, host) >= 0))
+		if (a->linked[host] && !knows(a, host) &&
+		    (voter_list_place(in_force(a), host) >= 0 || voter_list_place(desired, host) >= 0))
 			say(a, host, MSG_VOTERS_ASK, a->paxos.ballot, a->tables->agreed.applied);
 }
 
@@ -461,7 +478,8 @@ void voters_tick(struct agent *a)
 
 	if (!a->commands.leading || !paxos_can_propose(&a->paxos) || a->now_ns < a->voters.again_ns)
 		return;
-	a->voters.again_ns = a->now_ns + a->config.heartbeat_ns; /* a change may wait for days, and each look goes through all hosts */
+	/* a change may wait for days, and each look goes through all hosts */
+	a->voters.again_ns = a->now_ns + a->config.heartbeat_ns;
 	if (a->voters.ballot != a->paxos.ballot)
 		begin_leading(a);
 	if (has_to_agree_anew(a)) {

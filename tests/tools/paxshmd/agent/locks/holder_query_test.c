@@ -58,7 +58,8 @@ Test(holder_query, holder_answers_from_the_owners_host_and_also_linearizably)
 		cr_assert_eq(c.holder_pid, 41);
 		cr_assert_eq(c.holder_token, owner.token);
 		cr_assert_str_eq(c.holder_program, "solver");
-		cr_assert_eq(c.holder_since_ns, gates_of(&hosts[1]).gates[owner.gate].since_ns, "both have one clock here");
+		cr_assert_eq(c.holder_since_ns, gates_of(&hosts[1]).gates[owner.gate].since_ns,
+			     "both have one clock here");
 		request(&hosts[2], b, wish(REQUEST_HOLDER, 5, "nobody's", flags));
 		pass(50);
 		cr_assert(answered(&hosts[2], b, &c));
@@ -69,7 +70,8 @@ Test(holder_query, holder_answers_from_the_owners_host_and_also_linearizably)
 Test(holder_query, a_question_on_its_way_to_another_host_may_be_as_long_as_a_frame)
 {
 	ready(3, 64);
-	static unsigned char frame[WIRE_FRAME_MAX], body[WIRE_FRAME_MAX - WIRE_HEADER] = { 2 /* MSG_HOLDER_QUERY */, 2, 3, 0, 1, 0 };
+	static unsigned char frame[WIRE_FRAME_MAX],
+		body[WIRE_FRAME_MAX - WIRE_HEADER] = { 2 /* MSG_HOLDER_QUERY */, 2, 3, 0, 1, 0 };
 	int len = wire_put_agent(frame, sizeof(frame), body, sizeof(body));
 
 	cr_assert_gt(len, 0);

@@ -52,8 +52,8 @@ Test(host_lock, three_hosts_take_turns_first_come_first_served)
 Test(host_lock, trap_8_a_cancelled_or_dead_waiter_does_not_swallow_the_grant)
 {
 	ready(3, 64);
-	uint32_t owner = open_session(&hosts[1], 1), gone = open_session(&hosts[2], 2), late = open_session(&hosts[2], 3),
-		 last = open_session(&hosts[3], 4);
+	uint32_t owner = open_session(&hosts[1], 1), gone = open_session(&hosts[2], 2),
+		 late = open_session(&hosts[2], 3), last = open_session(&hosts[3], 4);
 	struct ring_completion held = acquire(&hosts[1], owner, "k"), c;
 
 	request(&hosts[2], gone, wish(REQUEST_ACQUIRE, 0, "k", 0));
@@ -63,7 +63,8 @@ Test(host_lock, trap_8_a_cancelled_or_dead_waiter_does_not_swallow_the_grant)
 	settle();
 	/* Release, death and time-out at one instant, in whichever order they are met. */
 	let_go(&hosts[1], owner, &held);
-	request(&hosts[2], late, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+	request(&hosts[2], late,
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
 	step(&hosts[2], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = gone });
 	settle();
 	cr_assert(answered(&hosts[2], late, &c));
@@ -298,7 +299,9 @@ Test(host_lock, the_row_names_this_hosts_gate_until_another_lock_has_that)
 	struct host *one = &hosts[1], *two = &hosts[2];
 	uint32_t a = open_session(one, 1), b = open_session(one, 2), c = open_session(two, 3);
 	struct ring_completion first = acquire(one, a, "k"), second, third;
-	struct gate_place p = { .gate = first.gate, .slot = b, .record = (b - 1) * one->memory.tables->records_each + 1 };
+	struct gate_place p = { .gate = first.gate,
+				.slot = b,
+				.record = (b - 1) * one->memory.tables->records_each + 1 };
 	struct gate_view v = gates_of(one);
 
 	cr_assert_eq(table_read_own_gate(one->memory.tables, "k", 1), (int)first.gate);

@@ -21,14 +21,18 @@ static uint32_t open_as(uint16_t host, uint32_t uid)
 	uint32_t slot = agent_free_slot(h->agent);
 
 	h->rings[slot] = calloc(1, sizeof(struct session_rings));
-	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN, .slot = slot, .rings = h->rings[slot], .identity = { .pid = 900 + slot, .uid = uid, .start = 1 } });
+	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN,
+				      .slot = slot,
+				      .rings = h->rings[slot],
+				      .identity = { .pid = 900 + slot, .uid = uid, .start = 1 } });
 	return slot;
 }
 
 Test(name_publish, state_process_and_address_are_seen_on_every_host)
 {
 	hold_name();
-	struct ring_completion c = say(1, holder, &(struct name_report){ .state = NAME_STARTING, .pid = 500, .start = 9 });
+	struct ring_completion c =
+		say(1, holder, &(struct name_report){ .state = NAME_STARTING, .pid = 500, .start = 9 });
 
 	cr_assert_eq(c.result, 0);
 	cr_assert_gt(c.token, held.token);
@@ -44,7 +48,10 @@ Test(name_publish, state_process_and_address_are_seen_on_every_host)
 	cr_assert_eq(seen(3).row.state, NAME_READY);
 	cr_assert_eq(seen(3).row.pid, 500, "it is another process now");
 	cr_assert_eq(seen(3).row.mailbox, holder);
-	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_WAITING, .reason = 3, .retry_ms = 1000, .failures = 2 }).result, 0);
+	cr_assert_eq(say(1, holder,
+			 &(struct name_report){ .state = NAME_WAITING, .reason = 3, .retry_ms = 1000, .failures = 2 })
+			     .result,
+		     0);
 	cr_assert_eq(seen(3).row.pid, 0);
 	cr_assert_eq(seen(3).row.reason, 3);
 	cr_assert_str_eq(seen(3).address, "");
@@ -62,7 +69,8 @@ Test(name_publish, each_start_has_a_greater_token)
 
 		cr_assert_gt(c.token, last);
 		last = c.token;
-		cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_READY }).token, last, "the same start has another token");
+		cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_READY }).token, last,
+			     "the same start has another token");
 	}
 	leave(1, holder, &held);
 	want_name(2, open_session(&hosts[2], 1), 0, 0);
@@ -77,11 +85,13 @@ Test(name_publish, the_program_itself_says_that_it_is_ready)
 	uint32_t program = open_session(&hosts[1], 500), stranger = open_as(1, 7);
 
 	cr_assert_eq(say(1, program, &(struct name_report){ .state = NAME_READY, .token = token - 1 }).result, -ESTALE);
-	cr_assert_eq(say(1, program, &(struct name_report){ .state = NAME_READY }).result, -ESTALE, "it has the token of nobody");
+	cr_assert_eq(say(1, program, &(struct name_report){ .state = NAME_READY }).result, -ESTALE,
+		     "it has the token of nobody");
 	cr_assert_eq(say(1, stranger, &(struct name_report){ .state = NAME_READY, .token = token }).result, -EPERM);
 	cr_assert_eq(say(1, program, &(struct name_report){ .state = NAME_STARTING, .token = token }).result, -EINVAL);
 	cr_assert_eq(seen(1).row.state, NAME_STARTING, "a refused report was published");
-	cr_assert_eq(say_address(1, program, (struct name_report){ .state = NAME_READY, .token = token }, "here").result, 0);
+	cr_assert_eq(
+		say_address(1, program, (struct name_report){ .state = NAME_READY, .token = token }, "here").result, 0);
 	cr_assert_str_eq(seen(2).address, "here");
 	cr_assert_eq(seen(2).row.pid, 500);
 	cr_assert_eq(seen(2).row.mailbox, program);
@@ -222,7 +232,9 @@ Test(name_publish, without_room_for_an_address_nothing_changes)
 
 Test(name_publish, nonsense_ends_the_session_and_no_other)
 {
-	struct name_report bad[] = { { .state = 0 }, { .state = NAME_STOPPING }, { .state = NAME_READY, .address_len = ADDRESS_MAX } };
+	struct name_report bad[] = { { .state = 0 },
+				     { .state = NAME_STOPPING },
+				     { .state = NAME_READY, .address_len = ADDRESS_MAX } };
 
 	hold_name();
 	for (unsigned i = 0; i < 3; i++) {
@@ -314,7 +326,8 @@ Test(name_publish, of_a_host_that_has_no_incarnation_is_stale_at_once)
 
 static void register_name(uint16_t host, uint32_t slot, uint32_t flags)
 {
-	request_with(host, slot, wish(REQUEST_ACQUIRE, 0, "k", flags | REQUEST_NAME), (struct name_report){ .state = NAME_READY, .pid = 500 + slot }, "here");
+	request_with(host, slot, wish(REQUEST_ACQUIRE, 0, "k", flags | REQUEST_NAME),
+		     (struct name_report){ .state = NAME_READY, .pid = 500 + slot }, "here");
 }
 
 static uint64_t slots_applied(void)
@@ -338,7 +351,8 @@ Test(name_publish, with_the_request_for_a_free_name_takes_no_slot_of_its_own)
 		cr_assert_eq(seen(host).row.mailbox, holder);
 		cr_assert_str_eq(seen(host).address, "here");
 	}
-	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_READY }).token, held.token, "the same start has another token");
+	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_READY }).token, held.token,
+		     "the same start has another token");
 	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_STARTING }).token, held.token + 1);
 	equal_tables();
 }
@@ -368,7 +382,8 @@ static void turn(uint16_t host)
 
 static void cancels(uint16_t host, uint32_t slot)
 {
-	request(&hosts[host], slot, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+	request(&hosts[host], slot,
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
 }
 
 static void dies(uint16_t host, uint32_t slot)
@@ -442,7 +457,8 @@ Test(name_publish, another_process_stands_for_the_program_and_nothing_else_chang
 	cr_assert_eq(seen(2).row.state, NAME_STARTING);
 	cr_assert_eq(seen(2).row.pid, 501);
 	cr_assert_eq(say(1, holder, &change).result, -EALREADY);
-	cr_assert_eq(say_address(1, program, (struct name_report){ .state = NAME_READY, .token = token }, "here").result, 0);
+	cr_assert_eq(
+		say_address(1, program, (struct name_report){ .state = NAME_READY, .token = token }, "here").result, 0);
 	change.pid = 503;
 	cr_assert_eq(say(1, holder, &change).result, 0);
 	cr_assert_eq(seen(2).row.pid, 503);
@@ -458,7 +474,11 @@ Test(name_publish, a_change_of_process_does_not_overwrite_an_address_that_is_und
 	hold_name();
 	uint64_t token = say(1, holder, &(struct name_report){ .state = NAME_STARTING, .pid = 500, .start = 9 }).token;
 
-	request_with(1, holder, wish(REQUEST_REPORT, 101, "k", 0), (struct name_report){ .state = NAME_READY, .token = token }, "here");
-	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_STARTING, .token = token, .pid = 501, .start = 10 }).result, -EAGAIN);
+	request_with(1, holder, wish(REQUEST_REPORT, 101, "k", 0),
+		     (struct name_report){ .state = NAME_READY, .token = token }, "here");
+	cr_assert_eq(
+		say(1, holder, &(struct name_report){ .state = NAME_STARTING, .token = token, .pid = 501, .start = 10 })
+			.result,
+		-EAGAIN);
 	cr_assert_str_eq(seen(2).address, "here");
 }

@@ -114,7 +114,8 @@ Test(name, who_waits_may_give_up)
 	want_name(1, a, 0, 0);
 	cr_assert(got(1, a, &c));
 	want_name(2, b, 0, 0);
-	request(&hosts[2], b, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+	request(&hosts[2], b,
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert(answered(&hosts[2], b, &d));
 	cr_assert_eq(d.result, -ETIMEDOUT);

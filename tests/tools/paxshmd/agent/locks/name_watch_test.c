@@ -179,7 +179,8 @@ Test(name_watch, a_cancelled_one_is_answered_with_its_reason)
 	struct ring_completion c;
 
 	watch(1, w, 4, 0);
-	request(&hosts[1], w, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 4, .reason = -ETIMEDOUT });
+	request(&hosts[1], w,
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 4, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert(answered(&hosts[1], w, &c));
 	cr_assert_eq(c.result, -ETIMEDOUT);

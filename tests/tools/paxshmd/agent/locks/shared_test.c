@@ -21,7 +21,8 @@ static bool got(uint16_t host, uint32_t slot, struct ring_completion *ret)
 
 static void leave(uint16_t host, uint32_t slot, const struct ring_completion *c)
 {
-	request(&hosts[host], slot, (struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = c->claim });
+	request(&hosts[host], slot,
+		(struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = c->claim });
 	settle();
 }
 
@@ -170,7 +171,8 @@ static struct frame *caught(uint16_t from, uint16_t to)
 
 static void hand_in(struct frame *f)
 {
-	step(&hosts[f->to], (struct agent_event){ .kind = AGENT_FRAME, .from = f->from, .bytes = f->bytes, .len = f->len });
+	step(&hosts[f->to],
+	     (struct agent_event){ .kind = AGENT_FRAME, .from = f->from, .bytes = f->bytes, .len = f->len });
 	free(f);
 }
 
@@ -178,7 +180,8 @@ Test(shared, who_does_not_share_it_cannot_say_so_for_who_is_left)
 {
 	keep_ns = 100 * NS_PER_S;
 	ready(3, 64);
-	uint32_t unused = open_session(&hosts[2], 2), used = open_session(&hosts[3], 3), asker = open_session(&hosts[1], 9);
+	uint32_t unused = open_session(&hosts[2], 2), used = open_session(&hosts[3], 3),
+		 asker = open_session(&hosts[1], 9);
 	struct ring_completion c, answer;
 	struct frame *question = NULL, *late;
 
@@ -230,7 +233,8 @@ Test(shared, when_who_wanted_it_alone_on_another_host_gives_up_those_behind_him_
 	struct ring_completion c;
 
 	wait_behind(2, &a, &b, &alone);
-	request(&hosts[2], alone, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+	request(&hosts[2], alone,
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert(answered(&hosts[2], alone, &c));
 	cr_assert_eq(c.result, -ETIMEDOUT);
@@ -257,7 +261,9 @@ Test(shared, when_who_waited_at_the_gate_leaves_those_behind_him_come_in)
 	uint32_t w = open_session(&hosts[1], 1), a = open_session(&hosts[1], 2), b = open_session(&hosts[1], 3);
 	struct gate_view v = gates_of(&hosts[1]);
 	struct ring_completion c = acquire(&hosts[1], w, "k");
-	struct gate_place place = { .gate = c.gate, .slot = w, .record = (w - 1) * hosts[1].memory.tables->records_each + 1 };
+	struct gate_place place = { .gate = c.gate,
+				    .slot = w,
+				    .record = (w - 1) * hosts[1].memory.tables->records_each + 1 };
 	enum gate_next next;
 
 	want(1, a, 0, LOCK_MODE_PR, 0);

@@ -171,7 +171,8 @@ Test(era, each_loss_begins_another_one)
 	}
 }
 
-/* The third one has a disk that cannot be read. The first one votes, and connects anew to say so, before the second one may. */
+/* The third one has a disk that cannot be read. The first one votes, and connects anew to say so, before the second one
+ * may. */
 Test(era, who_votes_first_waits_for_one_that_has_not_heard_of_its_era)
 {
 	lose_memory(1);
@@ -244,7 +245,8 @@ static size_t said_len;
 
 static bool is_heard(const struct frame *f)
 {
-	if (f->from == 2 && f->to == 1 && f->len <= sizeof(said) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_ERA) {
+	if (f->from == 2 && f->to == 1 && f->len <= sizeof(said) && wire_type_of(f->bytes) == WIRE_AGENT &&
+	    f->bytes[WIRE_HEADER] == MSG_ERA) {
 		said_len = f->len;
 		memcpy(said, f->bytes, f->len);
 	}
@@ -382,7 +384,8 @@ Test(era, a_voter_with_a_new_disk_makes_no_majority_for_one)
 
 static bool tells_the_third_of_eras(const struct frame *f)
 {
-	return f->to == 3 && wire_type_of(f->bytes) == WIRE_AGENT && (f->bytes[WIRE_HEADER] == MSG_ERA || f->bytes[WIRE_HEADER] == MSG_VOTE_GIVEN);
+	return f->to == 3 && wire_type_of(f->bytes) == WIRE_AGENT &&
+	       (f->bytes[WIRE_HEADER] == MSG_ERA || f->bytes[WIRE_HEADER] == MSG_VOTE_GIVEN);
 }
 
 /* Its disk was slow, and another era has begun meanwhile. */
@@ -405,7 +408,8 @@ Test(era, a_vote_that_was_given_back_in_the_one_before_counts_for_nothing)
 	link_all(&hosts[3]);
 	pass(500);
 	cr_assert_eq(era(3), 1);
-	step(&hosts[3], (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = 0, .history = hosts[3].record.history });
+	step(&hosts[3],
+	     (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN, .era = 0, .history = hosts[3].record.history });
 	cr_assert(!votes(3));
 }
 

@@ -80,7 +80,8 @@ Test(founding, is_not_for_hosts_that_meet_one_of_a_living_cluster)
 		listen_for = "event=founding.waits";
 		hosts[1].heard = hosts[2].heard = hosts[3].heard = 0;
 		pass(5000);
-		cr_assert_eq(hosts[1].heard + hosts[2].heard + hosts[3].heard, all ? 1 : 3, "the leader says why, or else each voter");
+		cr_assert_eq(hosts[1].heard + hosts[2].heard + hosts[3].heard, all ? 1 : 3,
+			     "the leader says why, or else each voter");
 		cr_assert_eq(votes(), all ? 3 : 1);
 		cr_assert_eq(hosts[1].memory.tables->agreed.history, 0);
 		for (uint16_t i = 1; i <= 3; i++)

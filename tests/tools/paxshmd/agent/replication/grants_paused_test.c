@@ -64,7 +64,8 @@ static bool is_accept(const struct frame *f)
 	struct paxos_message m;
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
 
-	return wire_type_of(f->bytes) == WIRE_PAXOS && !wire_get_paxos(f->bytes, f->len, &m, entries, 1024) && m.kind == PAXOS_ACCEPT;
+	return wire_type_of(f->bytes) == WIRE_PAXOS && !wire_get_paxos(f->bytes, f->len, &m, entries, 1024) &&
+	       m.kind == PAXOS_ACCEPT;
 }
 
 /* That it is down may still be chosen, and then its locks go to others. */

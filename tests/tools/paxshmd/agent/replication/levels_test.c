@@ -11,7 +11,8 @@ static bool is_unknown(const struct frame *f)
 	const unsigned char *bytes;
 	size_t len;
 
-	return (f->from == old_host || f->to == old_host) && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && len && bytes[0] == MSG_LEVEL;
+	return (f->from == old_host || f->to == old_host) && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 &&
+	       len && bytes[0] == MSG_LEVEL;
 }
 
 static int asks(uint16_t host)

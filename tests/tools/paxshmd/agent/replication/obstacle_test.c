@@ -42,7 +42,8 @@ static void expect(unsigned refused, enum obstacle obstacle)
 	while (answered(host, slot, &c))
 		results[c.call] = c.result;
 	for (unsigned call = 0; call < ARRAY_LEN(results); call++)
-		cr_expect_eq(results[call], call < refused ? -ENETUNREACH : WAITS, "%u refused: call %u has %d", refused, call, results[call]);
+		cr_expect_eq(results[call], call < refused ? -ENETUNREACH : WAITS, "%u refused: call %u has %d",
+			     refused, call, results[call]);
 	cr_expect_eq(tables_names(host->memory.tables)->obstacle, obstacle);
 }
 
@@ -61,7 +62,8 @@ static void expect_recovery(void)
 
 static bool is_of_lost_kind(const struct frame *f)
 {
-	return f->from == host->config.self && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == lost_kind;
+	return f->from == host->config.self && wire_type_of(f->bytes) == WIRE_AGENT &&
+	       f->bytes[WIRE_HEADER] == lost_kind;
 }
 
 static void lose(enum agent_frame_kind kind)

@@ -30,9 +30,15 @@ static void lose_memory(uint16_t host)
 	link_all(h);
 }
 
-static bool votes(uint16_t host) { return agent_paxos(hosts[host].agent)->config.votes; }
+static bool votes(uint16_t host)
+{
+	return agent_paxos(hosts[host].agent)->config.votes;
+}
 
-static void freeze(uint16_t host) { hosts[host].up = false; }
+static void freeze(uint16_t host)
+{
+	hosts[host].up = false;
+}
 
 static void thaw(uint16_t host)
 {
@@ -112,7 +118,8 @@ static bool is_its_vote(const struct frame *f)
 	const unsigned char *bytes;
 	size_t len;
 
-	return f->to == lost && wire_type_of(f->bytes) == WIRE_AGENT && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && bytes[0] == MSG_VOTE_GIVEN;
+	return f->to == lost && wire_type_of(f->bytes) == WIRE_AGENT &&
+	       wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && bytes[0] == MSG_VOTE_GIVEN;
 }
 
 /* Heartbeats come, and nothing of what is chosen. */
@@ -121,7 +128,8 @@ static bool is_news(const struct frame *f)
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
 	struct paxos_message m;
 
-	return f->to == lost && wire_type_of(f->bytes) == WIRE_PAXOS && wire_get_paxos(f->bytes, f->len, &m, entries, 1024) == 0 && m.n_entries;
+	return f->to == lost && wire_type_of(f->bytes) == WIRE_PAXOS &&
+	       wire_get_paxos(f->bytes, f->len, &m, entries, 1024) == 0 && m.n_entries;
 }
 
 Test(rejoin, not_before_it_knows_what_was_chosen)
@@ -148,7 +156,8 @@ Test(rejoin, who_misses_the_quorum_is_told_of_lost_votes)
 {
 	ready(3, 64);
 	for (uint16_t i = 1; i <= 3; i++)
-		tables_host(hosts[1].memory.tables, i)->role = i == 3 ? HOST_VOTELESS : HOST_VOTER; /* as its links say */
+		/* as its links say */
+		tables_host(hosts[1].memory.tables, i)->role = i == 3 ? HOST_VOTELESS : HOST_VOTER;
 	freeze(2);
 	freeze(3);
 	listen_for = "2 of 3 voters vote, 2 are needed";

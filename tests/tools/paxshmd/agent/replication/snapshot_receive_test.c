@@ -155,7 +155,8 @@ Test(snapshot_receive, requests_wait_for_the_end_and_are_answered_then)
 	uint32_t t = leave_an_owner_behind("held here");
 	struct ring_completion c;
 
-	request(&hosts[away], t, wish(REQUEST_ACQUIRE, 1, "held here", REQUEST_TRY)); /* this host alone could answer it */
+	/* this host alone could answer it */
+	request(&hosts[away], t, wish(REQUEST_ACQUIRE, 1, "held here", REQUEST_TRY));
 	request(&hosts[away], t, wish(REQUEST_ACQUIRE, 2, "mine", 0));
 	while (not_ready()) {
 		cr_assert(!answered(&hosts[away], t, &c));
@@ -175,7 +176,9 @@ Test(snapshot_receive, a_session_that_ends_meanwhile_is_seen_to_afterwards)
 	struct ring_completion c;
 	uint32_t s, taken, t = leave_an_owner_behind("dies with it");
 
-	request(&hosts[away], t, (struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = 1ull << 40 }); /* its last words */
+	/* its last words */
+	request(&hosts[away], t,
+		(struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = 1ull << 40 });
 	taken = hosts[away].rings[t]->request_head;
 	step(&hosts[away], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = t });
 	cr_assert_eq(hosts[away].rings[t]->request_head, taken);
@@ -225,7 +228,8 @@ static bool is_holder_answer(const struct frame *f)
 	const unsigned char *body;
 	size_t len;
 
-	return wire_type_of(f->bytes) == WIRE_AGENT && wire_get_agent(f->bytes, f->len, &body, &len) == 0 && body[0] == MSG_HOLDER_ANSWER;
+	return wire_type_of(f->bytes) == WIRE_AGENT && wire_get_agent(f->bytes, f->len, &body, &len) == 0 &&
+	       body[0] == MSG_HOLDER_ANSWER;
 }
 
 /* agent_check() compares the requests with what the agent counts. */
@@ -266,7 +270,8 @@ static uint64_t said_have(struct host *h)
 }
 
 /* Host h is sent n of `len` bytes, from `offset` on, as of the copy of the tables at `slot`. */
-static void send_chunk(struct host *h, uint16_t from, uint64_t slot, uint64_t len, uint64_t offset, const void *copy, uint64_t n)
+static void send_chunk(struct host *h, uint16_t from, uint64_t slot, uint64_t len, uint64_t offset, const void *copy,
+		       uint64_t n)
 {
 	unsigned char *body = malloc(n + 64), *frame = malloc(n + 128);
 	struct writer w = writer_on(body, n + 64);

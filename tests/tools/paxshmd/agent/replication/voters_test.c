@@ -38,7 +38,10 @@ static void configure(uint16_t id, unsigned n, const uint16_t *voters)
 }
 
 #define LIST(...) \
-	sizeof((uint16_t[]){ __VA_ARGS__ }) / sizeof(uint16_t), (uint16_t[]) { __VA_ARGS__ }
+	sizeof((uint16_t[]){ __VA_ARGS__ }) / sizeof(uint16_t), (uint16_t[]) \
+	{ \
+		__VA_ARGS__ \
+	}
 
 static void configure_all(unsigned n, const uint16_t *voters)
 {
@@ -233,7 +236,8 @@ Test(voters, the_leader_dies_before_the_new_voter_knows_of_its_vote)
 	cr_expect_eq(hosts[other].memory.tables->agreed.era, 0, "all locks were lost");
 }
 
-/* It was restarted without its state: it is here and knows the list, but cannot vote until its former incarnation has ended. */
+/* It was restarted without its state: it is here and knows the list, but cannot vote until its former incarnation has
+ * ended. */
 Test(voters, who_has_lost_its_vote_does_not_count_for_the_next_list)
 {
 	uint16_t first, other;
@@ -255,7 +259,8 @@ static bool is_paxos(const struct frame *f, uint8_t kind)
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
 	struct paxos_message m;
 
-	return wire_type_of(f->bytes) == WIRE_PAXOS && wire_get_paxos(f->bytes, f->len, &m, entries, WIRE_FRAME_MAX) == 0 && m.kind == kind;
+	return wire_type_of(f->bytes) == WIRE_PAXOS &&
+	       wire_get_paxos(f->bytes, f->len, &m, entries, WIRE_FRAME_MAX) == 0 && m.kind == kind;
 }
 
 static bool is_message(const struct frame *f, enum agent_frame_kind kind)
@@ -286,7 +291,8 @@ Test(voters, a_step_waits_until_the_lease_of_the_leader_rests_on_the_last_one)
 	all_have(3, wish);
 }
 
-/* A leader that gets no answer proposes again, and perhaps for another host: the two lists have no majority in common. */
+/* A leader that gets no answer proposes again, and perhaps for another host: the two lists have no majority in
+ * common. */
 Test(voters, of_two_changes_of_one_list_the_first_counts)
 {
 	struct command c = { .kind = COMMAND_VOTERS, .host = 1, .voters = { .n = 2, .voters = { 1, 2 } } };
@@ -413,10 +419,12 @@ static bool misses_the_last_change(const struct frame *f)
 {
 	if (agent_voters_in_force(hosts[stays].agent).n != 2)
 		return false;
-	return (f->to == stays && (is_paxos(f, PAXOS_ACCEPTED) || is_message(f, MSG_ERA))) || (f->from == stays && (is_paxos(f, PAXOS_PREVOTE) || is_paxos(f, PAXOS_FETCH)));
+	return (f->to == stays && (is_paxos(f, PAXOS_ACCEPTED) || is_message(f, MSG_ERA))) ||
+	       (f->from == stays && (is_paxos(f, PAXOS_PREVOTE) || is_paxos(f, PAXOS_FETCH)));
 }
 
-/* Of two voters, `stays` proposes to remove the other one. That one leads next, finds the proposal, and has it chosen. Answers its id. */
+/* Of two voters, `stays` proposes to remove the other one. That one leads next, finds the proposal, and has it chosen.
+ * Answers its id. */
 static uint16_t leader_removes_itself(void)
 {
 	struct voter_list two;
@@ -556,7 +564,10 @@ static bool adds_a_second_sender(const struct frame *f)
 	put_u8(&w, MSG_VOTERS);
 	put_u64(&w, 1000);
 	voter_list_put(&w, &list);
-	step(&hosts[behind], (struct agent_event){ .kind = AGENT_FRAME, .from = 5, .bytes = bytes, .len = (size_t)wire_put_agent(bytes, sizeof(bytes), body, w.len) });
+	step(&hosts[behind], (struct agent_event){ .kind = AGENT_FRAME,
+						   .from = 5,
+						   .bytes = bytes,
+						   .len = (size_t)wire_put_agent(bytes, sizeof(bytes), body, w.len) });
 	return false;
 }
 
@@ -597,7 +608,8 @@ Test(voters, a_snapshot_of_a_later_era_ends_the_vote)
 
 static bool hides_the_change(const struct frame *f)
 {
-	return f->to > n_voters && agent_voters_in_force(hosts[f->from].agent).version && wire_type_of(f->bytes) == WIRE_PAXOS;
+	return f->to > n_voters && agent_voters_in_force(hosts[f->from].agent).version &&
+	       wire_type_of(f->bytes) == WIRE_PAXOS;
 }
 
 /* The first step towards five voters, of which observers hear only the list. Answers who was added. */
