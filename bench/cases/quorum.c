@@ -10,9 +10,7 @@
  * likes to put two processes that wake each other on one core, so the sleeping round trips are also measured between
  * two cores.
  */
-#include <sched.h>
 #include <stdio.h>
-#include <sys/resource.h>
 
 #include "bench/cases/breakdown.h"
 #include "bench/harness/case.h"
@@ -22,98 +20,8 @@
 #include "bench/cases/quorum.h"
 #include "bench/harness/sync.h"
 
-#define HELD 256u /* acquired before they are released */
-#define REST_MS 50u
-#define ELECTION_MS 2000u /* so long nobody may lead */
 #define LIMITS 6u
 #define LIMITS_PINNED 4u
-
-static void quorum_begin(struct worker *w, const void *with)
-{
-	const struct quorum_with *q = with;
-
-	if (q->first && sched_setscheduler(0, SCHED_RR, &(struct sched_param){ .sched_priority = 1 }))
-		setpriority(PRIO_PROCESS, 0, -20);
-	member_open(w, q->cluster, q->host);
-}
-
-static bool acquire_one(struct worker *w, const struct quorum_with *q, paxshm_session *s, paxshm_lock_handle **ret_lock)
-{
-	struct paxshm_grant grant = PAXSHM_INIT(grant);
-	char key[MEMBER_KEY];
-
-	member_fresh_key(w, "quorum", key);
-	if (member_ref(w, s, key, ret_lock) < 0)
-		return false;
-	uint64_t before = member_applied(w, s);
-	uint64_t start = worker_start_ns(w);
-	struct paxshm_acquire how = member_options();
-	how.flags = q->stamped ? PAXSHM_STAMPS : 0;
-	int rc = paxshm_lock_acquire(*ret_lock, &how, &grant);
-	uint64_t end = now_ns();
-	if (rc < 0) {
-		worker_fail(w, "acquire: %s", paxshm_strerror(rc));
-		paxshm_lock_unref(*ret_lock);
-		return false;
-	}
-	if (member_applied(w, s) <= before)
-		worker_fail(w, "an acquire was granted without a round: the applied index stayed at %llu",
-			    (unsigned long long)before);
-	worker_saw(w, start, end);
-	if (q->stamped)
-		q->stamped(w, start, &grant, end);
-	return true;
-}
-
-/* A moment may be between two leaders. */
-static paxshm_session *await_part(struct worker *w, enum part part)
-{
-	paxshm_session *s = member_find(w, part);
-
-	for (unsigned ms = 0; !s && w->own && ms < ELECTION_MS; ms += 10) {
-		sleep_ns(10 * NS_PER_MS);
-		s = member_find(w, part);
-	}
-	return s;
-}
-
-static void quorum_turn(struct worker *w, const void *with)
-{
-	const struct quorum_with *q = with;
-	struct member *m = w->own;
-	paxshm_session *s = await_part(w, q->part);
-	paxshm_lock_handle *held[HELD];
-	uint64_t errors = w->errors;
-
-	if (!s) {
-		if (m)
-			worker_fail(w, "no host has this role now");
-		return;
-	}
-	m->home = s;
-	member_alone(w);
-	while (w->errors == errors && worker_goes_on(w)) {
-		unsigned n = 0;
-
-		while (n < HELD && w->errors == errors && worker_goes_on(w) && acquire_one(w, q, s, &held[n]))
-			n++;
-		uint64_t from = now_ns();
-		for (unsigned i = 0; i < n; i++)
-			if (member_release(w, held[i]))
-				paxshm_lock_unref(held[i]);
-		member_rest(w, s, REST_MS);
-		if (w->interval_ns) /* releasing all at once, and resting, was not the system's doing */
-			w->next_start_ns += now_ns() - from;
-	}
-	member_look(w);
-}
-
-struct crew_plan quorum_plan(const char *name, const struct quorum_with *with)
-{
-	return (struct crew_plan){
-		.name = name, .n = 1, .begin = quorum_begin, .turn = quorum_turn, .end = member_end, .with = with
-	};
-}
 
 static const char *const part_names[] = {
 	[PART_LEADER] = "leader", [PART_VOTER] = "voter", [PART_OBSERVER] = "observer"

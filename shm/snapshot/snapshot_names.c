@@ -73,8 +73,9 @@ struct address_record published_address(const struct published_view *v, uint32_t
 	return a;
 }
 
-const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len,
-			   struct published_view *ret)
+/* NULL, or what is wrong. The part has `len` bytes, and fills them. */
+static const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len,
+				  struct published_view *ret)
 {
 	struct reader r = reader_on(bytes, len);
 	uint32_t addresses = get_u32(&r);
@@ -87,6 +88,27 @@ const char *published_open(const struct names *n, uint32_t rows, const unsigned 
 	ret->bytes = bytes;
 	ret->extent = published_extent(rows, addresses);
 	return ret->extent.len == len ? NULL : "cut short or too long";
+}
+
+const char *snapshot_open_parts(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_parts *ret)
+{
+	const struct names *names = tables_names(t);
+	const unsigned char *at = bytes;
+	const char *wrong = snapshot_open(t, at, len, &ret->locks);
+
+	ret->names = (struct snapshot_view){ 0 };
+	ret->published = (struct published_view){ 0 };
+	if (wrong || ret->locks.extent.len == len)
+		return wrong;
+	at += ret->locks.extent.len;
+	len -= ret->locks.extent.len;
+	wrong = snapshot_open(&names->table, at, len, &ret->names);
+	if (!wrong && !ret->names.extent.rows)
+		wrong = "names where there never was one";
+	if (wrong)
+		return wrong;
+	return published_open(names, ret->names.extent.rows, at + ret->names.extent.len, len - ret->names.extent.len,
+			      &ret->published);
 }
 
 /* ---- making one ---- */

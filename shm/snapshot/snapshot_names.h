@@ -27,10 +27,6 @@ struct address_record {
 struct published_extent published_extent(uint32_t rows, uint32_t addresses);
 uint64_t published_marks_words(const struct published_extent *e);
 
-/* NULL, or what is wrong. The part has `len` bytes, and fills them. */
-const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len,
-			   struct published_view *ret);
-
 /* Rows and addresses 1 .. as in the table. */
 struct name_row published_row(const struct published_view *v, uint32_t i);
 struct address_record published_address(const struct published_view *v, uint32_t i);

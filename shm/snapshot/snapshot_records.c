@@ -202,27 +202,6 @@ const char *snapshot_open(const struct tables *t, const void *bytes, uint64_t le
 	return ret->extent.len <= len ? NULL : "cut short";
 }
 
-const char *snapshot_open_parts(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_parts *ret)
-{
-	const struct names *names = tables_names(t);
-	const unsigned char *at = bytes;
-	const char *wrong = snapshot_open(t, at, len, &ret->locks);
-
-	ret->names = (struct snapshot_view){ 0 };
-	ret->published = (struct published_view){ 0 };
-	if (wrong || ret->locks.extent.len == len)
-		return wrong;
-	at += ret->locks.extent.len;
-	len -= ret->locks.extent.len;
-	wrong = snapshot_open(&names->table, at, len, &ret->names);
-	if (!wrong && !ret->names.extent.rows)
-		wrong = "names where there never was one";
-	if (wrong)
-		return wrong;
-	return published_open(names, ret->names.extent.rows, at + ret->names.extent.len, len - ret->names.extent.len,
-			      &ret->published);
-}
-
 struct host_record snapshot_host(const struct snapshot_view *v, uint32_t i)
 {
 	struct reader r = reader_on(v->bytes + v->extent.hosts_at + (uint64_t)i * HOST_BYTES, HOST_BYTES);

@@ -80,7 +80,7 @@ uint32_t snapshot_hosts_registered(const struct tables *t);
  * After it the records below may be asked for: hosts 0 .. hosts-1, the others 1 .. high. What they say is not
  * checked yet. */
 const char *snapshot_open(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_view *ret);
-/* The same of all parts, which fill the bytes. */
+/* The same of all parts, which fill the bytes (snapshot_names.c). */
 const char *snapshot_open_parts(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_parts *ret);
 
 struct host_record snapshot_host(const struct snapshot_view *v, uint32_t i);

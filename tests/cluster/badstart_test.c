@@ -25,6 +25,7 @@
 #include "tests/cluster/counter.h"
 #include "tests/cluster/precious.h"
 #include "tests/cluster/puppet.h"
+#include "lib/base/program_start.h"
 #include "tests/cluster/rig.h"
 #include "tests/cluster/stranger.h"
 
@@ -240,6 +241,18 @@ static unsigned long long blocked_by(pid_t pid)
 	return mask;
 }
 
+static unsigned long long read_by_keeper(void)
+{
+	unsigned long long mask = 1u << (SIGTERM - 1) | 1u << (SIGINT - 1) | 1u << (SIGHUP - 1);
+	sigset_t warnings;
+
+	program_warning_signals(&warnings);
+	for (int number = 1; number <= 64; number++)
+		if (sigismember(&warnings, number) == 1)
+			mask |= 1ull << (number - 1);
+	return mask;
+}
+
 Test(badstart, what_a_careless_parent_hands_on_harms_nobody)
 {
 	struct rlimit limit;
@@ -248,8 +261,7 @@ Test(badstart, what_a_careless_parent_hands_on_harms_nobody)
 	rig_start(&(struct rig_plan){ .voters = 1, .in_keeper = a_careless_parent });
 	cr_assert_eq(stat(rig_path("1.state/founded"), &mark), 0);
 	cr_assert_eq(mark.st_mode & 0777, 0600, "it can be read again, by its owner");
-	cr_assert_eq(blocked_by(rig->host[1].keeper.pid), 1u << (SIGTERM - 1) | 1u << (SIGINT - 1) | 1u << (SIGHUP - 1),
-		     "what it reads");
+	cr_assert_eq(blocked_by(rig->host[1].keeper.pid), read_by_keeper(), "what it reads");
 	cr_assert_eq(blocked_by(rig_agent(1).pid), 0);
 	cr_assert_eq(prlimit(rig_agent(1).pid, RLIMIT_CPU, NULL, &limit), 0);
 	cr_assert_eq(limit.rlim_cur, limit.rlim_max, "nor would the agent be killed for its work of weeks");

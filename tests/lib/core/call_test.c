@@ -8,24 +8,9 @@
 #include "lib/core/session.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(call, .init = start, .fini = stop, .timeout = 60);
+TestSuite(call, .init = start_session, .fini = stop_session, .timeout = 60);
 
 static paxshm_lock_handle *handle(paxshm_session *s, const char *key)
 {

@@ -9,10 +9,7 @@
 #include <unistd.h>
 
 #include "lib/core/session.h"
-#include "tests/lib/fake_agent.h"
-
-static struct fake fake;
-static paxshm_session *session;
+#include "tests/lib/one_session.h"
 
 static paxshm_session *open_with_all_descriptors(void)
 {
@@ -32,12 +29,7 @@ static void start(void)
 	session = open_with_all_descriptors();
 }
 
-static void stop(void)
-{
-	fake_stop(&fake);
-}
-
-TestSuite(descriptor, .init = start, .fini = stop, .timeout = 60);
+TestSuite(descriptor, .init = start, .fini = stop_agent, .timeout = 60);
 
 static int replace(int number, int by)
 {

@@ -4,24 +4,9 @@
 #include <errno.h>
 
 #include "lib/core/session.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(leader, .init = start, .fini = stop, .timeout = 30);
+TestSuite(leader, .init = start_session, .fini = stop_session, .timeout = 30);
 
 static void agent_says(int result)
 {

@@ -8,26 +8,11 @@
 #include "shm/atom.h"
 #include "shm/sys.h"
 #include "tests/shm/step.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
 #define LIFE ((uint64_t)FAKE_INCARNATION)
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(lease, .init = start, .fini = stop, .timeout = 60);
+TestSuite(lease, .init = start_session, .fini = stop_session, .timeout = 60);
 
 static paxshm_lock_handle *acquired(const char *key)
 {

@@ -5,23 +5,9 @@
 
 #include "lib/core/session.h"
 #include "shm/table/table_names.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	fake_stop(&fake);
-}
-
-TestSuite(obstacle, .init = start, .fini = stop, .timeout = 60);
+TestSuite(obstacle, .init = start_session, .fini = stop_agent, .timeout = 60);
 
 static void expect_words(const char *words)
 {

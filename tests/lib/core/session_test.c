@@ -9,23 +9,9 @@
 
 #include "lib/core/session.h"
 #include "shm/atom.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	fake_stop(&fake);
-}
-
-TestSuite(session, .init = start, .fini = stop, .timeout = 60);
+TestSuite(session, .init = start_session, .fini = stop_agent, .timeout = 60);
 
 static paxshm_lock_handle *handle(const char *key)
 {

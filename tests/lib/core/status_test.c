@@ -7,24 +7,9 @@
 #include "shm/atom.h"
 #include "shm/snapshot/snapshot.h"
 #include "shm/sys.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(status, .init = start, .fini = stop, .timeout = 30);
+TestSuite(status, .init = start_session, .fini = stop_session, .timeout = 30);
 
 Test(status, status_shows_the_tables)
 {

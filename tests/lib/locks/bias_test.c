@@ -14,10 +14,8 @@
 
 #include "lib/core/session.h"
 #include "shm/atom.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
 static paxshm_lock_handle *shared;
 
 static void start(void)

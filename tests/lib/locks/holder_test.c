@@ -7,26 +7,17 @@
 #include "lib/core/session.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
 static struct paxshm_who who;
 
 static void start(void)
 {
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
+	start_session();
 	who = (struct paxshm_who)PAXSHM_INIT(who);
 }
 
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(holder, .init = start, .fini = stop, .timeout = 30);
+TestSuite(holder, .init = start, .fini = stop_session, .timeout = 30);
 
 static int ask(uint32_t flags)
 {

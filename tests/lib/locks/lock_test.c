@@ -7,24 +7,9 @@
 
 #include "lib/core/session.h"
 #include "shm/atom.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
-static struct fake fake;
-static paxshm_session *session;
-
-static void start(void)
-{
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
-}
-
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(lock, .init = start, .fini = stop, .timeout = 60);
+TestSuite(lock, .init = start_session, .fini = stop_session, .timeout = 60);
 
 static paxshm_lock_handle *handle(const char *key)
 {

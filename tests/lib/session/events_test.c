@@ -7,28 +7,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/one_session.h"
 
 #define LIFE ((uint64_t)FAKE_INCARNATION)
 
-static struct fake fake;
-static paxshm_session *session;
 static struct paxshm_event event;
 
 static void start(void)
 {
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
+	start_session();
 	event = (struct paxshm_event)PAXSHM_INIT(event);
 }
 
-static void stop(void)
-{
-	paxshm_close(session);
-	fake_stop(&fake);
-}
-
-TestSuite(events, .init = start, .fini = stop, .timeout = 60);
+TestSuite(events, .init = start, .fini = stop_session, .timeout = 60);
 
 static paxshm_lock_handle *acquired(const char *key)
 {

@@ -25,7 +25,7 @@ static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 	case MSG_HOLDER_QUERY:
 	case MSG_HOLDER_ANSWER:
 		if (!snapshot_installing(a)) /* it is repeated */
-			query_received(a, e->from, kind, &r);
+			route_query_frame(a, e->from, kind, &r);
 		break;
 	case MSG_RENEW:
 	case MSG_RENEWED:
@@ -34,9 +34,12 @@ static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 			settle_all_soon(a);
 		break;
 	case MSG_INDEX:
+		if (!snapshot_installing(a))
+			receive_index(a, e->from, &r);
+		break;
 	case MSG_INDEX_ANSWER:
 		if (!snapshot_installing(a))
-			query_index_received(a, e->from, kind, &r);
+			receive_index_answer(a, &r);
 		break;
 	case MSG_LEAD: leader_transfer_received(a, e->from, &r); break;
 	case MSG_HANDOFF:
@@ -47,7 +50,7 @@ static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 	case MSG_MESSAGE_BATCH:
 	case MSG_MESSAGE_DELIVERED:
 	case MSG_MESSAGE_REPLY:
-	case MSG_MESSAGE_GONE: message_received(a, e->from, kind, &r); break;
+	case MSG_MESSAGE_GONE: route_message_frame(a, e->from, kind, &r); break;
 	case MSG_VOTE_WANTED:
 	case MSG_VOTE_CLEAR:
 	case MSG_VOTE_CLEARED:
@@ -102,12 +105,6 @@ static void check_quorum(struct agent *a)
 
 	if (obstacle_check(a) || lost)
 		cluster_no_quorum(a);
-}
-
-void flush_commands(struct agent *a)
-{
-	while (commands_flush(a))
-		apply_chosen(a); /* which may issue more */
 }
 
 /* All events that were there have been handed in: requests of programs, a part of a snapshot. */

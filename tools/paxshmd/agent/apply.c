@@ -173,3 +173,9 @@ void apply_after_install(struct agent *a)
 	sessions_gone_meanwhile(a);
 	agent_act(a, ACTION_HELLO);
 }
+
+void flush_commands(struct agent *a)
+{
+	while (commands_flush(a))
+		apply_chosen(a); /* which may issue more */
+}

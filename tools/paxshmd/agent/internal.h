@@ -40,8 +40,6 @@ struct sessions {
 
 void session_scan(struct agent *a);           /* in each turn */
 bool session_has_room(const struct agent *a); /* there is room now for a request that needed some */
-/* `report`: what came with a request for a name; NULL: nothing. */
-void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *r, const struct name_report *report);
 void session_opened(struct agent *a, const struct agent_event *e);
 void session_mapped(struct agent *a, const struct agent_event *e);
 void session_gone(struct agent *a, uint32_t slot);
@@ -49,10 +47,18 @@ void sessions_gone_meanwhile(struct agent *a); /* after a snapshot was installed
 
 /* ---- name_requests.c: reads what programs ask about names ---- */
 
+/* The room for a report as it stands in the ring: whole slots. */
+union long_report {
+	struct name_report report;
+	struct ring_request
+		slots[(sizeof(struct name_report) + sizeof(struct ring_request) - 1) / sizeof(struct ring_request)];
+};
+
 /* Becomes a command for which there is no room now: it stays in its ring until then. */
 bool name_request_needs_room(const struct agent *a, const struct ring_request *r);
-/* NULL, or why it is invalid. ACQUIRE: one that brings a report. */
-const char *name_request_acquire(struct agent *a, uint32_t slot, const struct ring_request *r);
+/* These two return NULL, or why the request is invalid. */
+const char *name_request_take_report(const struct agent *a, uint32_t slot, const struct ring_request *r,
+				     union long_report *ret);
 const char *name_request_report(struct agent *a, uint32_t slot, const struct ring_request *r);
 void name_request_watch(struct agent *a, uint32_t slot, const struct ring_request *r);
 void name_request_stop(struct agent *a, uint32_t slot, const struct ring_request *r);
@@ -74,7 +80,7 @@ struct message_hosts { /* a bit for each */
 
 struct messaging {
 	struct mailbox **boxes;        /* [session]; NULL: none */
-	uint32_t *storage;             /* [session]: bytes for letters that have memory … */
+	uint32_t *storage;             /* [session]: bytes for messages that have memory … */
 	uint64_t *replies;             /* … and a bit for each place whose reply has */
 	struct message_hosts *callers; /* [session]: who is told when it ends */
 	struct message_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
@@ -97,7 +103,7 @@ struct message_target {
 	uint64_t start, opened;
 	const uint8_t *key; /* of a lock */
 	uint32_t key_len;
-	bool is_batch; /* the letter's bytes are */
+	bool is_batch; /* the message's bytes are */
 };
 
 struct message_delivery {   /* what became of a message */
@@ -107,11 +113,11 @@ struct message_delivery {   /* what became of a message */
 };
 
 void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box); /* NULL: it has none */
-void message_session_ends(struct agent *a, uint32_t slot);
 void message_take_over(struct agent *a); /* after a restart, when all sessions are known */
 
-/* NULL, or why the request is invalid. */
-const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r);
+/* The place of a call of this host while it is in this state; NULL: its sender no longer waits for it. */
+struct message_place *message_place_of(const struct agent *a, uint64_t call, enum message_state state);
+bool message_move(struct message_place *p, uint64_t number, enum message_state from, enum message_state to);
 
 /* Into a mailbox of this host. */
 struct message_delivery message_deliver(struct agent *a, const struct message_target *t,
@@ -123,21 +129,27 @@ void message_replied(struct agent *a, uint64_t call, const struct message_receiv
 		     const struct stored_message *reply);
 void message_reply_failed(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
 void message_receiver_gone(struct agent *a, const struct message_receiver *gone);
-void message_link_down(struct agent *a, uint16_t host); /* what was under way there may be lost */
+void message_link_broken(struct agent *a, uint16_t host); /* what was under way there may be lost */
 /* and so behind that link, on the way to this host */
 void message_way_broken(struct agent *a, uint16_t via, uint16_t host);
 
 /* ---- message_routing.c: the same to and from other hosts ---- */
 
 /* Returns the linked host that has the frame now, or -errno. */
-int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call,
+int send_message(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call,
 		 const struct stored_message *stored);
-void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by,
+void send_message_reply(struct agent *a, uint64_t call, const struct message_receiver *by,
 			const struct stored_message *reply);
-void message_send_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
-void message_send_gone(struct agent *a, uint16_t to, const struct message_receiver *gone);
-void message_tell_link_down(struct agent *a, uint16_t host); /* to those who reach it through this one */
-void message_received(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r);
+void send_message_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error);
+void message_link_down(struct agent *a,
+		       uint16_t host); /* fails its calls, also those of hosts that reach it through this one */
+void message_session_ends(struct agent *a, uint32_t slot);
+void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r);
+
+/* ---- message_requests.c: what sessions send ---- */
+
+/* NULL, or why the request is invalid. */
+const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r);
 
 /* ---- session_end.c: cleans up after sessions ---- */
 
@@ -165,6 +177,7 @@ void incarnation_tick(struct agent *a);
 
 void apply_chosen(struct agent *a);        /* after each step of Paxos, and before the next */
 void apply_after_install(struct agent *a); /* also after a restart: compares everything with the tables */
+void flush_commands(struct agent *a);      /* to the leader; on the leader, until all are applied */
 
 /* ---- the agent ---- */
 
@@ -266,10 +279,6 @@ static inline uint64_t agent_monotonic_ns(const struct agent *a, uint64_t at_ns)
 {
 	return at_ns > a->suspended_ns ? at_ns - a->suspended_ns : 0;
 }
-
-/* ---- agent.c ---- */
-
-void flush_commands(struct agent *a); /* to the leader; on the leader, until all are applied */
 
 /* ---- leave.c ---- */
 

@@ -23,7 +23,7 @@ static struct mailbox *box_of(const struct agent *a, uint32_t slot)
 
 /* ---- places ---- */
 
-static bool move(struct message_place *p, uint64_t number, enum message_state from, enum message_state to)
+bool message_move(struct message_place *p, uint64_t number, enum message_state from, enum message_state to)
 {
 	return atom_cas_acq_rel(&p->word, message_word(number, from), message_word(number, to));
 }
@@ -45,7 +45,7 @@ static void ring(struct agent *a, uint32_t slot, uint32_t place, struct message_
 		wake(a, slot, place);
 }
 
-/* After letters were put into the mailbox. If an older one is still there, a thread was woken for that, has not run
+/* After messages were put into the mailbox. If an older one is still there, a thread was woken for that, has not run
  * yet, and will find them all: where many messages come, most need no wake-up. Of several threads each may take one. */
 static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box, uint32_t n_new)
 {
@@ -60,12 +60,11 @@ static void finish(struct agent *a, uint32_t slot, uint32_t place, enum message_
 	struct message_place *p = &a->messaging.boxes[slot]->places[place];
 
 	p->result = result;
-	if (move(p, atom_load_relaxed(&p->word) >> 8, from, MESSAGE_ANSWERED))
+	if (message_move(p, atom_load_relaxed(&p->word) >> 8, from, MESSAGE_ANSWERED))
 		ring(a, slot, place, &p->bell);
 }
 
-/* The place of a call of this host while it is in this state; NULL: nobody waits for it any more. */
-static struct message_place *place_of(const struct agent *a, uint64_t call, enum message_state state)
+struct message_place *message_place_of(const struct agent *a, uint64_t call, enum message_state state)
 {
 	struct mailbox *box = box_of(a, message_call_session(call));
 	struct message_place *p = box ? &box->places[message_call_place(call)] : NULL;
@@ -113,7 +112,7 @@ static bool receives(const struct agent *a, uint32_t slot)
 }
 
 /* Several sessions may stand for one process, as that of `paxctl lock` and its command's own. Only one that has asked
- * for mail gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with this
+ * for messages gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with this
  * pid. */
 static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_t pid, uint64_t start)
 {
@@ -258,7 +257,7 @@ struct message_delivery message_deliver(struct agent *a, const struct message_ta
 
 void message_delivered(struct agent *a, uint64_t call, enum message_state from, const struct message_delivery *d)
 {
-	struct message_place *p = place_of(a, call, from);
+	struct message_place *p = message_place_of(a, call, from);
 
 	if (!p)
 		return;
@@ -270,7 +269,7 @@ void message_delivered(struct agent *a, uint64_t call, enum message_state from, 
 	p->host = d->by.host;
 	p->session = d->by.session;
 	p->opened = d->by.opened;
-	move(p, message_call_number(call), from, MESSAGE_DELIVERED);
+	message_move(p, message_call_number(call), from, MESSAGE_DELIVERED);
 }
 
 /* Only the session that has the call may answer it. */
@@ -282,7 +281,7 @@ static bool has_call(const struct message_place *p, const struct message_receive
 void message_replied(struct agent *a, uint64_t call, const struct message_receiver *by,
 		     const struct stored_message *reply)
 {
-	struct message_place *p = place_of(a, call, MESSAGE_DELIVERED);
+	struct message_place *p = message_place_of(a, call, MESSAGE_DELIVERED);
 	uint32_t slot = message_call_session(call), place = message_call_place(call);
 
 	if (!p || !has_call(p, by))
@@ -296,7 +295,7 @@ void message_replied(struct agent *a, uint64_t call, const struct message_receiv
 
 void message_reply_failed(struct agent *a, uint64_t call, const struct message_receiver *by, int error)
 {
-	const struct message_place *p = place_of(a, call, MESSAGE_DELIVERED);
+	const struct message_place *p = message_place_of(a, call, MESSAGE_DELIVERED);
 
 	if (p && has_call(p, by))
 		finish(a, message_call_session(call), message_call_place(call), MESSAGE_DELIVERED, error);
@@ -337,10 +336,9 @@ static bool went_through(const struct agent *a, const struct message_place *p, c
 	return p->via == *(const uint16_t *)host;
 }
 
-void message_link_down(struct agent *a, uint16_t host)
+void message_link_broken(struct agent *a, uint16_t host)
 {
 	fail_calls(a, went_through, &host);
-	message_tell_link_down(a, host);
 }
 
 struct way {
@@ -360,130 +358,6 @@ void message_way_broken(struct agent *a, uint16_t via, uint16_t host)
 	fail_calls(a, went_this_way, &(struct way){ via, host });
 }
 
-/* ---- requests ---- */
-
-/* The host to which the tables say that the lock is delegated; -ESRCH: none. */
-static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
-{
-	uint32_t lock = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
-
-	if (lock && a->state.locks[lock].state == HOST_LOCK_DELEGATED)
-		return a->config.self;
-	if (a->quorum.none)
-		return -ENETUNREACH;
-	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
-
-	if (!v.delegation)
-		return -ESRCH;
-	return v.holders ? tables_wait(a->tables, v.holder)->host : v.host;
-}
-
-static void write_message(struct agent *a, uint32_t slot, const struct message_request *m)
-{
-	const struct session_identity *from = &a->state.sessions[slot].identity;
-	struct stored_message *stored = &a->messaging.stored;
-
-	memset(stored, 0, STORED_MESSAGE_HEAD);
-	stored->len = m->len;
-	stored->host = a->config.self;
-	stored->session = slot;
-	stored->pid = from->pid;
-	stored->uid = from->uid;
-	stored->start = from->start;
-	stored->call = m->wants_reply ? m->call : 0;
-	memcpy(stored->program, from->program, sizeof(stored->program));
-	memcpy(stored->bytes, m->bytes, m->len);
-}
-
-static void reply(struct agent *a, uint32_t slot, uint64_t call, int error)
-{
-	struct message_receiver by = { .host = a->config.self,
-				       .session = slot,
-				       .opened = a->state.sessions[slot].opened };
-	bool local = message_call_host(call) == a->config.self;
-
-	if (error && local)
-		message_reply_failed(a, call, &by, error);
-	else if (error)
-		message_send_reply_error(a, call, &by, error);
-	else if (local)
-		message_replied(a, call, &by, &a->messaging.stored);
-	else
-		message_send_reply(a, call, &by, &a->messaging.stored);
-}
-
-/* A message in TAKEN was begun by an agent that died: it may be delivered. */
-static void post(struct agent *a, const struct message_request *m, struct message_target *t)
-{
-	enum message_state posted = m->is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED;
-	struct message_place *p = place_of(a, m->call, MESSAGE_TAKEN);
-	int host = t->to == MESSAGE_TO_HOLDER ? host_of_lock(a, t->key, t->key_len) : (int)m->host;
-	struct message_delivery d = { .result = host };
-
-	if (p && MUTANT(REDELIVER_TAKEN))
-		move(p, message_call_number(m->call), MESSAGE_TAKEN, posted);
-	else if (p)
-		message_delivered(a, m->call, MESSAGE_TAKEN, &(struct message_delivery){ .result = -ETIMEDOUT });
-	if (MUTANT(REDELIVER_DELIVERED))
-		move(&a->messaging.boxes[message_call_session(m->call)]->places[message_call_place(m->call)],
-		     message_call_number(m->call), MESSAGE_ANSWERED, posted);
-	p = place_of(a, m->call, posted);
-	if (!p || !move(p, message_call_number(m->call), posted, MESSAGE_TAKEN))
-		return; /* its sender has given up */
-	p->wants_reply = m->wants_reply;
-	p->via = 0;
-	if (host == a->config.self)
-		d = message_deliver(a, t, &a->messaging.stored);
-	else if (host >= 0)
-		d.result = message_send(a, (uint16_t)host, t, m->call, &a->messaging.stored);
-	if (d.result > 0) {
-		p->via = (uint32_t)d.result;
-		p->host = (uint32_t)host;
-		move(p, message_call_number(m->call), MESSAGE_TAKEN, MESSAGE_SENT);
-	} else {
-		message_delivered(a, m->call, MESSAGE_TAKEN, &d);
-	}
-}
-
-const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r)
-{
-	struct message_request *m = &a->messaging.request.at;
-
-	if (!a->messaging.boxes[slot])
-		return "mail: its segment has no mailbox";
-	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, m))
-		return "mail: it says more bytes than it brings";
-	if (m->len > MESSAGE_BYTES || MESSAGE_REQUEST_HEAD + m->len > r->more * sizeof(*r))
-		return "mail: a message of a wrong length";
-	if (m->to != MESSAGE_TO_CALLER &&
-	    (message_call_host(m->call) != a->config.self || message_call_session(m->call) != slot))
-		return "mail: a message of another session";
-	if (m->host >= HOSTS_MAX || m->to < MESSAGE_TO_HOLDER || m->to > MESSAGE_TO_CALLER ||
-	    (m->to == MESSAGE_TO_HOLDER && !r->key_len))
-		return "mail: no such address";
-	if (m->is_batch && (m->wants_reply || m->to == MESSAGE_TO_CALLER))
-		return "mail: a batch of calls or replies";
-	if (m->error && (m->to != MESSAGE_TO_CALLER || !message_is_reply_error(-m->error)))
-		return "mail: no such error of a reply";
-	struct message_target target = {
-		.to = m->to,
-		.pid = m->pid,
-		.start = m->start,
-		.session = m->session,
-		.opened = m->opened,
-		.key = r->key,
-		.key_len = r->key_len,
-		.is_batch = m->is_batch,
-	};
-
-	write_message(a, slot, m);
-	if (m->to == MESSAGE_TO_CALLER)
-		reply(a, slot, m->call, -m->error);
-	else
-		post(a, m, &target);
-	return NULL;
-}
-
 /* ---- sessions ---- */
 
 void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
@@ -496,28 +370,6 @@ void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
 	a->messaging.storage[slot] = align_up(MESSAGE_SEGMENT_FIRST, 4096) - MESSAGE_SEGMENT_FIRST;
 	a->messaging.replies[slot] = 0;
 	memset(&a->messaging.callers[slot], 0, sizeof(a->messaging.callers[slot]));
-}
-
-void message_session_ends(struct agent *a, uint32_t slot)
-{
-	struct message_receiver gone = { .host = a->config.self,
-					 .session = slot,
-					 .opened = a->state.sessions[slot].opened };
-
-	a->messaging.boxes[slot] = NULL;
-	for (uint32_t word = 0; word < HOSTS_MAX / 64; word++) {
-		uint64_t hosts = a->messaging.callers[slot].hosts[word];
-
-		a->messaging.callers[slot].hosts[word] = 0;
-		for (; hosts; hosts &= hosts - 1) {
-			uint16_t host = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(hosts));
-
-			if (host == a->config.self)
-				message_receiver_gone(a, &gone);
-			else
-				message_send_gone(a, host, &gone);
-		}
-	}
 }
 
 /* ---- after a restart ---- */

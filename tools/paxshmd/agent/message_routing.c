@@ -49,7 +49,7 @@ static struct writer begin(struct agent *a, enum agent_frame_kind kind, uint16_t
 	return begin_for(a, kind, to, a->config.self);
 }
 
-/* ---- letters and receivers in frames ---- */
+/* ---- messages and receivers in frames ---- */
 
 static void put_message(struct writer *w, const struct stored_message *l)
 {
@@ -63,7 +63,7 @@ static void put_message(struct writer *w, const struct stored_message *l)
 	put_bytes(w, l->bytes, l->len);
 }
 
-/* Into a->mail.letter; NULL: it does not decode. */
+/* Into a->messaging.stored; NULL: it does not decode. */
 static const struct stored_message *get_message(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct stored_message *l = &a->messaging.stored;
@@ -102,7 +102,7 @@ static struct message_receiver get_receiver(uint16_t from, struct reader *r)
 
 /* ---- sending ---- */
 
-int message_send(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call,
+int send_message(struct agent *a, uint16_t to, const struct message_target *t, uint64_t call,
 		 const struct stored_message *stored)
 {
 	enum agent_frame_kind kind = t->is_batch ? MSG_MESSAGE_BATCH : MSG_MESSAGE;
@@ -135,7 +135,8 @@ static void send_back(struct agent *a, uint16_t link, const struct writer *w)
 		agent_frame_send(a, link, w);
 }
 
-static void send_delivered(struct agent *a, uint16_t link, uint16_t to, uint64_t call, const struct message_delivery *d)
+static void send_message_delivered(struct agent *a, uint16_t link, uint16_t to, uint64_t call,
+				   const struct message_delivery *d)
 {
 	struct writer w = begin(a, MSG_MESSAGE_DELIVERED, to);
 
@@ -156,10 +157,11 @@ static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_
 	send_back(a, link, &w);
 }
 
-void message_tell_link_down(struct agent *a, uint16_t host)
+void message_link_down(struct agent *a, uint16_t host)
 {
 	struct message_hosts *senders = &a->messaging.relayed[host];
 
+	message_link_broken(a, host);
 	for (uint16_t to = 1; to < HOSTS_MAX; to++)
 		if (senders->hosts[to / 64] >> to % 64 & 1 && !MUTANT(BROKEN_ROUTE_UNTOLD))
 			send_way_broken(a, to, to, host);
@@ -180,7 +182,7 @@ static void tell(struct agent *a, struct message_untold *u)
 {
 	uint16_t to = (uint16_t)message_call_host(u->call);
 
-	send_delivered(a, to, to, u->call, &(struct message_delivery){ .by = u->by });
+	send_message_delivered(a, to, to, u->call, &(struct message_delivery){ .by = u->by });
 	u->call = 0;
 }
 
@@ -200,7 +202,7 @@ static void tell_of_calls_with(struct agent *a, uint16_t host, uint32_t session)
 			tell(a, u);
 }
 
-void message_send_reply(struct agent *a, uint64_t call, const struct message_receiver *by,
+void send_message_reply(struct agent *a, uint64_t call, const struct message_receiver *by,
 			const struct stored_message *reply)
 {
 	uint16_t to = (uint16_t)message_call_host(call);
@@ -216,7 +218,7 @@ void message_send_reply(struct agent *a, uint64_t call, const struct message_rec
 }
 
 /* The error takes the place of a delivery that was not told yet. An older agent understands it only then. */
-void message_send_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error)
+void send_message_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error)
 {
 	uint16_t to = (uint16_t)message_call_host(call);
 	struct message_untold *u = untold(a, call);
@@ -225,16 +227,39 @@ void message_send_reply_error(struct agent *a, uint64_t call, const struct messa
 		return; /* only the session that has the call may end it */
 	if (u->call == call)
 		u->call = 0;
-	send_delivered(a, a->messaging.back[to], to, call, &(struct message_delivery){ .result = error, .by = *by });
+	send_message_delivered(a, a->messaging.back[to], to, call,
+			       &(struct message_delivery){ .result = error, .by = *by });
 }
 
-void message_send_gone(struct agent *a, uint16_t to, const struct message_receiver *gone)
+static void send_message_gone(struct agent *a, uint16_t to, const struct message_receiver *gone)
 {
 	tell_of_calls_with(a, to, gone->session);
 	struct writer w = begin(a, MSG_MESSAGE_GONE, to);
 
 	put_receiver(&w, gone);
 	send_back(a, a->messaging.back[to], &w);
+}
+
+void message_session_ends(struct agent *a, uint32_t slot)
+{
+	struct message_receiver gone = { .host = a->config.self,
+					 .session = slot,
+					 .opened = a->state.sessions[slot].opened };
+
+	a->messaging.boxes[slot] = NULL;
+	for (uint32_t word = 0; word < HOSTS_MAX / 64; word++) {
+		uint64_t hosts = a->messaging.callers[slot].hosts[word];
+
+		a->messaging.callers[slot].hosts[word] = 0;
+		for (; hosts; hosts &= hosts - 1) {
+			uint16_t host = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(hosts));
+
+			if (host == a->config.self)
+				message_receiver_gone(a, &gone);
+			else
+				send_message_gone(a, host, &gone);
+		}
+	}
 }
 
 /* ---- receiving ---- */
@@ -247,7 +272,7 @@ static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
 	a->messaging.back[from] = link;
 }
 
-static void message_arrived(struct agent *a, uint16_t link, uint16_t from, bool is_batch, struct reader *r)
+static void receive_message(struct agent *a, uint16_t link, uint16_t from, bool is_batch, struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	struct message_target t = { .to = (enum message_to)get_u8(r), .is_batch = is_batch };
@@ -270,10 +295,10 @@ static void message_arrived(struct agent *a, uint16_t link, uint16_t from, bool 
 	if (is_call && link == from) /* if this agent dies, so does that link, and the sender's host knows enough */
 		tell_with_reply(a, call, &d.by);
 	else
-		send_delivered(a, link, from, call, &d);
+		send_message_delivered(a, link, from, call, &d);
 }
 
-static void delivered_arrived(struct agent *a, uint16_t from, struct reader *r)
+static void receive_message_delivered(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	uint32_t error = get_u32(r);
@@ -288,7 +313,7 @@ static void delivered_arrived(struct agent *a, uint16_t from, struct reader *r)
 		message_reply_failed(a, call, &d.by, d.result);
 }
 
-static void reply_arrived(struct agent *a, uint16_t from, struct reader *r)
+static void receive_message_reply(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	struct message_receiver by = get_receiver(from, r);
@@ -298,7 +323,7 @@ static void reply_arrived(struct agent *a, uint16_t from, struct reader *r)
 		message_replied(a, call, &by, reply);
 }
 
-static void gone_arrived(struct agent *a, uint16_t link, uint16_t from, struct reader *r)
+static void receive_message_gone(struct agent *a, uint16_t link, uint16_t from, struct reader *r)
 {
 	struct message_receiver gone = get_receiver(from, r);
 
@@ -310,14 +335,14 @@ static void gone_arrived(struct agent *a, uint16_t link, uint16_t from, struct r
 		message_way_broken(a, link, from);
 }
 
-static void arrived(struct agent *a, uint16_t link, uint16_t from, enum agent_frame_kind kind, struct reader *r)
+static void dispatch(struct agent *a, uint16_t link, uint16_t from, enum agent_frame_kind kind, struct reader *r)
 {
 	switch (kind) {
 	case MSG_MESSAGE:
-	case MSG_MESSAGE_BATCH: message_arrived(a, link, from, kind == MSG_MESSAGE_BATCH, r); break;
-	case MSG_MESSAGE_DELIVERED: delivered_arrived(a, from, r); break;
-	case MSG_MESSAGE_REPLY: reply_arrived(a, from, r); break;
-	default: gone_arrived(a, link, from, r);
+	case MSG_MESSAGE_BATCH: receive_message(a, link, from, kind == MSG_MESSAGE_BATCH, r); break;
+	case MSG_MESSAGE_DELIVERED: receive_message_delivered(a, from, r); break;
+	case MSG_MESSAGE_REPLY: receive_message_reply(a, from, r); break;
+	default: receive_message_gone(a, link, from, r);
 	}
 }
 
@@ -338,11 +363,11 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 		agent_frame_send(a, to, &w);
 		a->messaging.relayed[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
 	} else if (is_message) {
-		send_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = rc });
+		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = rc });
 	}
 }
 
-void message_received(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r)
+void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r)
 {
 	uint8_t hops = get_u8(r);
 	uint16_t to = get_u16(r), from = get_u16(r);
@@ -351,7 +376,7 @@ void message_received(struct agent *a, uint16_t link, enum agent_frame_kind kind
 	    reader_left(r) > MESSAGE_FRAME_MAX)
 		return;
 	if (to == a->config.self)
-		arrived(a, link, from, kind, r);
+		dispatch(a, link, from, kind, r);
 	else
 		forward(a, from, to, hops, kind, r);
 }

@@ -4,13 +4,6 @@
 
 #include <errno.h>
 
-/* The room for a report as it stands in the ring: whole slots. */
-union long_report {
-	struct name_report report;
-	struct ring_request
-		slots[(sizeof(struct name_report) + sizeof(struct ring_request) - 1) / sizeof(struct ring_request)];
-};
-
 static const char *check_report(const struct name_report *r, size_t len)
 {
 	if (r->state < NAME_STARTING || r->state > NAME_WAITING)
@@ -41,28 +34,18 @@ bool name_request_needs_room(const struct agent *a, const struct ring_request *r
 	       !a->quorum.none;
 }
 
-static const char *take_report(const struct agent *a, uint32_t slot, const struct ring_request *r,
-			       union long_report *ret)
+const char *name_request_take_report(const struct agent *a, uint32_t slot, const struct ring_request *r,
+				     union long_report *ret)
 {
 	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, ret))
 		return "report: its bytes are not there";
 	return check_report(&ret->report, r->more * sizeof(*r));
 }
 
-const char *name_request_acquire(struct agent *a, uint32_t slot, const struct ring_request *r)
-{
-	union long_report bytes;
-	const char *wrong = take_report(a, slot, r, &bytes);
-
-	if (!wrong)
-		session_acquire(a, slot, r, &bytes.report);
-	return wrong;
-}
-
 const char *name_request_report(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
 	union long_report bytes;
-	const char *wrong = take_report(a, slot, r, &bytes);
+	const char *wrong = name_request_take_report(a, slot, r, &bytes);
 	int rc;
 
 	if (wrong)

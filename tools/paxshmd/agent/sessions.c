@@ -25,7 +25,9 @@ static struct session_record *session_of(struct agent *a, uint32_t slot)
 
 /* ---- requests ---- */
 
-void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *r, const struct name_report *report)
+/* `report`: what came with a request for a name; NULL: nothing. */
+static void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *r,
+			    const struct name_report *report)
 {
 	bool known = !r->mode || r->mode == LOCK_MODE_EX || r->mode == LOCK_MODE_PR;
 	uint32_t i = known ? request_new(a, slot, r) : 0;
@@ -48,6 +50,16 @@ void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *
 		request_answer(a, i, -ENETUNREACH, NULL);
 		settle_lock(a, lock);
 	}
+}
+
+static const char *acquire_with_report(struct agent *a, uint32_t slot, const struct ring_request *r)
+{
+	union long_report bytes;
+	const char *wrong = name_request_take_report(a, slot, r, &bytes);
+
+	if (!wrong)
+		session_acquire(a, slot, r, &bytes.report);
+	return wrong;
 }
 
 static void holder(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -136,7 +148,7 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 	switch (r->op) {
 	case REQUEST_ACQUIRE:
 		if (r->more)
-			return name_request_acquire(a, slot, r);
+			return acquire_with_report(a, slot, r);
 		session_acquire(a, slot, r, NULL);
 		break;
 	case REQUEST_HOLDER: holder(a, slot, r); break;

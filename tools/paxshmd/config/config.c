@@ -40,26 +40,10 @@ static const char *const words[] = { "cluster", "socket", "state", "loop", "prio
 /* libconfuse passes no context to its callbacks. */
 static struct reading {
 	struct config *c;
-	char *why;
 	unsigned number_line[ARRAY_LEN(numbers)], word_line[ARRAY_LEN(words)];
 	struct config_entry entry; /* the host entry being read */
 	bool mute;                 /* the name server does not answer */
 } * reading;
-
-int config_wrong(unsigned line, const char *format, ...)
-{
-	va_list arguments;
-	int n;
-
-	if (reading->why[0])
-		return -1;
-	n = line ? snprintf(reading->why, CONFIG_WHY, "%s:%u: ", reading->c->file, line)
-		 : snprintf(reading->why, CONFIG_WHY, "%s: ", reading->c->file);
-	va_start(arguments, format);
-	vsnprintf(reading->why + n, CONFIG_WHY - (size_t)n, format, arguments);
-	va_end(arguments);
-	return -1;
-}
 
 static bool contains(const char *text, const char *part)
 {
@@ -132,28 +116,6 @@ static int check_number(cfg_t *cfg, cfg_opt_t *opt)
 	return 0;
 }
 
-static int take_text(unsigned line, const char *name, const char *value, char *ret, size_t cap)
-{
-	if (!value[0])
-		return config_wrong(line, "%s is empty; give it a value", name);
-	if (strlen(value) >= cap)
-		return config_wrong(line, "%s is %zu bytes long; use %zu at most", name, strlen(value), cap - 1);
-	for (const char *at = value; *at; at++)
-		if ((unsigned char)*at < ' ' || *at == 127)
-			return config_wrong(line, "%s contains a control character; remove it", name);
-	snprintf(ret, cap, "%s", value);
-	return 0;
-}
-
-int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap)
-{
-	const char *unseen = config_unseen(value);
-
-	if (unseen)
-		return config_wrong(line, "%s \"%s\" contains %s; type it again", name, value, unseen);
-	return take_text(line, name, value, ret, cap);
-}
-
 bool config_needs_shell(const char *path)
 {
 	for (const char *at = path; (at = strchr(at, '$')); at++)
@@ -169,7 +131,7 @@ static int take_path(unsigned line, const char *name, const char *value, char *r
 				    "%s = \"%s\": ~ and $NAME are not expanded here; write the full path, or ${NAME} "
 				    "in double quotes",
 				    name, value);
-	return take_text(line, name, value, ret, cap);
+	return config_take_text(line, name, value, ret, cap);
 }
 
 static int take_priority(const char *word, uint8_t *ret)
@@ -494,7 +456,7 @@ static cfg_t *new_parser(void)
 
 int config_read(struct config *ret, const char *path, const char *host, char *why)
 {
-	struct reading now = { .c = ret, .why = why };
+	struct reading now = { .c = ret };
 	cfg_t *cfg = NULL;
 	char *text;
 
@@ -502,6 +464,7 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	snprintf(ret->file, sizeof(ret->file), "%s", path);
 	why[0] = 0;
 	reading = &now;
+	config_errors_to(ret->file, why);
 	text = config_text(path);
 	if (text)
 		cfg = new_parser();
@@ -515,6 +478,7 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 		cfg_free(cfg);
 	free(text);
 	reading = NULL;
+	config_errors_to(NULL, NULL);
 	return why[0] ? -EINVAL : 0;
 }
 
@@ -553,14 +517,4 @@ struct agent_limits config_limits(const struct config *c)
 	if (c->sessions)
 		limits.sessions = c->sessions;
 	return limits;
-}
-
-int because(char *why, int rc, const char *format, ...)
-{
-	va_list arguments;
-
-	va_start(arguments, format);
-	vsnprintf(why, CONFIG_WHY, format, arguments);
-	va_end(arguments);
-	return rc;
 }

@@ -6,18 +6,21 @@
  *   config_text.c     the text of the file, before the parser reads it
  *   config_hosts.c    the hosts that one entry names
  *   config_address.c  the addresses of hosts
+ *   config_error.c    what is wrong, with file and line
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_INTERNAL_H
 #define PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_INTERNAL_H
 
 #include "tools/paxshmd/config/config.h"
 
+/* ---- config_error.c ---- */
+
+/* Until the next call, errors are about this file and go to why[CONFIG_WHY]. */
+void config_errors_to(const char *file, char *why);
+
 /* Reports an error in the file that is being read, and its line (0: none). Only the first error counts, not what
  * follows from it. Returns -1. */
 int config_wrong(unsigned line, const char *format, ...) __attribute__((format(printf, 2, 3)));
-
-/* Checks and copies a text that people type again elsewhere; `name` says what it is. 0 or -1. */
-int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap);
 
 /* ---- config_hosts.c ---- */
 
@@ -40,6 +43,11 @@ char *config_text(const char *path);
 
 /* Names an invisible or typographic character in a text; NULL: there is none. */
 const char *config_unseen(const char *text);
+
+/* Checks and copies a value; `name` says what it is. 0 or -1. */
+int config_take_text(unsigned line, const char *name, const char *value, char *ret, size_t cap);
+/* The same for a text that people type again elsewhere. */
+int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap);
 
 /* ---- config_address.c ---- */
 

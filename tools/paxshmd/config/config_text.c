@@ -340,3 +340,25 @@ char *config_text(const char *path)
 	*s.out = 0;
 	return text;
 }
+
+int config_take_text(unsigned line, const char *name, const char *value, char *ret, size_t cap)
+{
+	if (!value[0])
+		return config_wrong(line, "%s is empty; give it a value", name);
+	if (strlen(value) >= cap)
+		return config_wrong(line, "%s is %zu bytes long; use %zu at most", name, strlen(value), cap - 1);
+	for (const char *at = value; *at; at++)
+		if ((unsigned char)*at < ' ' || *at == 127)
+			return config_wrong(line, "%s contains a control character; remove it", name);
+	snprintf(ret, cap, "%s", value);
+	return 0;
+}
+
+int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap)
+{
+	const char *unseen = config_unseen(value);
+
+	if (unseen)
+		return config_wrong(line, "%s \"%s\" contains %s; type it again", name, value, unseen);
+	return config_take_text(line, name, value, ret, cap);
+}

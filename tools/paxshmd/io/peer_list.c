@@ -117,7 +117,7 @@ static bool is_sought(struct reactor *r, uint16_t host)
 	return host != r->tables->self && is_in_force(r, host) && (!p || p->guest || (!p->dial && !p->reverse));
 }
 
-static void send_address(struct reactor *r, uint16_t to, const struct voter_address *m)
+static void send_address_frame(struct reactor *r, uint16_t to, const struct voter_address *m)
 {
 	unsigned char frame[VOTER_ADDRESS_FRAME_MAX];
 
@@ -131,11 +131,11 @@ void peer_list_ask_for_addresses(struct reactor *r, uint16_t to)
 
 	for (unsigned i = 0; i < now.n; i++)
 		if (now.voters[i] != to && is_sought(r, now.voters[i]))
-			send_address(r, to,
-				     &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
+			send_address_frame(
+				r, to, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = now.voters[i] });
 }
 
-static void tell_address(struct reactor *r, uint16_t to, uint16_t host)
+static void receive_address_wanted(struct reactor *r, uint16_t to, uint16_t host)
 {
 	const struct link_peer *p = find(&r->peers, host);
 	struct voter_address answer = { .kind = MSG_ADDRESS, .host = host };
@@ -143,10 +143,10 @@ static void tell_address(struct reactor *r, uint16_t to, uint16_t host)
 	if (!p)
 		return;
 	memcpy(answer.addresses, p->addresses, sizeof(answer.addresses));
-	send_address(r, to, &answer);
+	send_address_frame(r, to, &answer);
 }
 
-static void learn_address(struct reactor *r, const struct voter_address *m)
+static void receive_address(struct reactor *r, const struct voter_address *m)
 {
 	if (!is_sought(r, m->host) || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
 		return;
@@ -160,9 +160,9 @@ bool peer_list_take_frame(struct reactor *r, const struct link_event *event)
 	if (!voter_address_get(event->frame, event->len, &m))
 		return false;
 	if (m.kind == MSG_ADDRESS_WANTED)
-		tell_address(r, event->host, m.host);
+		receive_address_wanted(r, event->host, m.host);
 	else
-		learn_address(r, &m);
+		receive_address(r, &m);
 	return true;
 }
 
@@ -202,7 +202,8 @@ void peer_list_probe(void *context, uint16_t host)
 {
 	struct reactor *r = context;
 
-	send_address(r, host, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = (uint16_t)r->tables->self });
+	send_address_frame(r, host,
+			   &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = (uint16_t)r->tables->self });
 }
 
 /* ---- addresses that change ---- */

@@ -64,7 +64,7 @@ void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock
 		}
 	} else if (outcome == LOCK_BUSY && l->state == HOST_LOCK_TRYING) {
 		CHANGE(l->state, HOST_LOCK_NONE);
-		if (!requests_query_tries(a, i))
+		if (!settle_query_tries(a, i))
 			settle_next_turn(a, i);
 	} else if (outcome == LOCK_FULL && (l->state == HOST_LOCK_ACQUIRING || l->state == HOST_LOCK_TRYING)) {
 		CHANGE(l->state, HOST_LOCK_NONE);
@@ -140,7 +140,7 @@ void cluster_swept(struct agent *a, const struct command *c)
 
 void cluster_handed_off(struct agent *a, uint16_t from, struct reader *r)
 {
-	uint32_t i = handoff_received(a, from, r);
+	uint32_t i = receive_handoff(a, from, r);
 
 	if (i)
 		settle_lock_now(a, i);

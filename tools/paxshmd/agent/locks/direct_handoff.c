@@ -52,7 +52,7 @@ void handoff_choose(const struct agent *a, const struct host_lock *l, struct com
 	release->release.next_life = next->incarnation;
 }
 
-void handoff_send(struct agent *a, const struct command *release)
+void send_handoff(struct agent *a, const struct command *release)
 {
 	if (!release->release.next)
 		return;
@@ -66,7 +66,7 @@ void handoff_send(struct agent *a, const struct command *release)
 	agent_frame_send(a, release->release.next, &w);
 }
 
-uint32_t handoff_received(struct agent *a, uint16_t from, struct reader *r)
+uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct lock_hold hold = { .delegation = get_u64(r), .range = LOCK_PASSED_RANGE, .mode = LOCK_MODE_EX };
 	uint32_t used = get_u32(r);

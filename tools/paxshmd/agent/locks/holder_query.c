@@ -40,7 +40,7 @@ static bool must_release_unused(const struct agent *a, const struct request *r, 
 	return v.holders > 1 || r->flags & REQUEST_LINEARIZABLE || tables_wait(a->tables, v.holder)->host != host;
 }
 
-static void send_query(struct agent *a, uint32_t i, uint16_t to)
+static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 {
 	const struct request *r = &a->state.requests[i];
 	const struct host_lock *l = host_lock_of(a, r->lock);
@@ -161,7 +161,7 @@ static void look(struct agent *a, uint32_t i)
 		if (must_release_unused(a, r, a->config.self))
 			release_unused(a, r->lock);
 		CHANGE(r->stage, QUERY_SENT);
-		send_query(a, i, other);
+		send_holder_query(a, i, other);
 	} else if (!alone && !v.holders && v.incarnation != a->state.header->incarnation) {
 		struct holder unknown = { .host = v.host }; /* an earlier incarnation of this host: not swept yet */
 
@@ -189,7 +189,15 @@ static void index_known(struct agent *a, uint64_t slot)
 	query_applied(a);
 }
 
-/* One message serves all requests that wait for it. Those that arrive while it is under way wait for the next. */
+static void send_index(struct agent *a, uint16_t leader)
+{
+	struct writer w = agent_frame_begin(a, MSG_INDEX);
+
+	put_u64(&w, a->queries.index.number);
+	agent_frame_send(a, leader, &w);
+}
+
+/* One frame serves all requests that wait for it. Those that arrive while it is under way wait for the next. */
 static void ask_index(struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
@@ -203,10 +211,7 @@ static void ask_index(struct agent *a)
 	if (know_index(a)) {
 		index_known(a, a->paxos.next_slot - 1);
 	} else if (leader && leader != a->config.self && a->linked[leader]) {
-		struct writer w = agent_frame_begin(a, MSG_INDEX);
-
-		put_u64(&w, a->queries.index.number);
-		agent_frame_send(a, leader, &w);
+		send_index(a, leader);
 	}
 }
 
@@ -251,21 +256,29 @@ uint64_t query_wake_at(const struct agent *a)
 	return a->queries.seen != a->requests.queries ? a->now_ns : a->queries.at_ns;
 }
 
-void query_index_received(struct agent *a, uint16_t from, uint8_t word, struct reader *r)
+static void send_index_answer(struct agent *a, uint16_t to, uint64_t number)
 {
-	uint64_t number = get_u64(r), slot = word == MSG_INDEX_ANSWER ? get_u64(r) : 0;
+	struct writer w = agent_frame_begin(a, MSG_INDEX_ANSWER);
 
-	if (!reader_done(r))
-		return;
-	if (word == MSG_INDEX && know_index(a)) {
-		struct writer w = agent_frame_begin(a, MSG_INDEX_ANSWER);
+	put_u64(&w, number);
+	put_u64(&w, a->paxos.next_slot - 1);
+	agent_frame_send(a, to, &w);
+}
 
-		put_u64(&w, number);
-		put_u64(&w, a->paxos.next_slot - 1);
-		agent_frame_send(a, from, &w);
-	} else if (word == MSG_INDEX_ANSWER && a->queries.index.sent_ns && number == a->queries.index.number && slot) {
+void receive_index(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t number = get_u64(r);
+
+	if (reader_done(r) && know_index(a))
+		send_index_answer(a, from, number);
+}
+
+void receive_index_answer(struct agent *a, struct reader *r)
+{
+	uint64_t number = get_u64(r), slot = get_u64(r);
+
+	if (reader_done(r) && a->queries.index.sent_ns && number == a->queries.index.number && slot)
 		index_known(a, slot);
-	}
 }
 
 void query_tick(struct agent *a)
@@ -311,8 +324,8 @@ static uint64_t held_for_ns(const struct agent *a, const struct holder *holder)
 	return holder->since_ns && holder->since_ns < now_ns ? now_ns - holder->since_ns : 0;
 }
 
-static void send_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind,
-			const struct holder *holder)
+static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind,
+			       const struct holder *holder)
 {
 	struct writer w = agent_frame_begin(a, MSG_HOLDER_ANSWER);
 
@@ -331,7 +344,7 @@ static void send_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t
 	route(a, to, &w);
 }
 
-static void query_arrived(struct agent *a, uint16_t from, struct reader *r)
+static void receive_holder_query(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t request = get_u32(r), gen = get_u32(r);
 	bool try = get_u8(r);
@@ -345,18 +358,18 @@ static void query_arrived(struct agent *a, uint16_t from, struct reader *r)
 	bool delegated = lock && host_lock_of(a, lock)->state == HOST_LOCK_DELEGATED;
 	struct holder holder = delegated ? local_holder(a, lock) : (struct holder){ 0 };
 
-	send_answer(a, from, request, gen,
-		    !delegated   ? ANSWER_NOT_DELEGATED
-		    : holder.pid ? ANSWER_HELD
-				 : ANSWER_UNUSED,
-		    &holder);
+	send_holder_answer(a, from, request, gen,
+			   !delegated   ? ANSWER_NOT_DELEGATED
+			   : holder.pid ? ANSWER_HELD
+					: ANSWER_UNUSED,
+			   &holder);
 	if (try && delegated && !holder.pid) {
 		release_unused(a, lock);
 		agent_commit(a);
 	}
 }
 
-static void answer_arrived(struct agent *a, uint16_t from, struct reader *r)
+static void receive_holder_answer(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t i = get_u32(r), gen = get_u32(r);
 	uint8_t kind = get_u8(r);
@@ -391,7 +404,7 @@ static void answer_arrived(struct agent *a, uint16_t from, struct reader *r)
 	agent_commit(a);
 }
 
-void query_received(struct agent *a, uint16_t from, uint8_t word, struct reader *r)
+void route_query_frame(struct agent *a, uint16_t from, uint8_t word, struct reader *r)
 {
 	struct reader whole = *r;
 	uint8_t hops = get_u8(r);
@@ -410,8 +423,8 @@ void query_received(struct agent *a, uint16_t from, uint8_t word, struct reader 
 		if (hops > 1)
 			route(a, to, &w);
 	} else if (word == MSG_HOLDER_QUERY) {
-		query_arrived(a, origin, r);
+		receive_holder_query(a, origin, r);
 	} else {
-		answer_arrived(a, origin, r);
+		receive_holder_answer(a, origin, r);
 	}
 }

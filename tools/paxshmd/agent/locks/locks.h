@@ -68,8 +68,6 @@ void request_answer(struct agent *a, uint32_t request, int result, const struct 
 bool requests_group_has_room(struct agent *a);
 /* Answers the waiting requests that have this flag (0: all). False: the rest needs another group of changes. */
 bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, const struct holder *holder);
-/* The same for tries while another host has the lock: they ask which process holds it first. */
-bool requests_query_tries(struct agent *a, uint32_t lock);
 
 void requests_rebuild(struct agent *a); /* after a restart */
 
@@ -201,6 +199,9 @@ bool settle_acquire(struct agent *a, uint32_t lock, struct command *acquire);
 /* Releases a delegated lock whose gate the agent owns; false: no room for the command. settle_lock() it afterwards. */
 bool settle_release(struct agent *a, uint32_t lock);
 
+/* While another host has the lock, tries ask which process holds it before they are refused. As requests_refuse(). */
+bool settle_query_tries(struct agent *a, uint32_t lock);
+
 /* ---- cluster_events.c: what the log, a snapshot or the loss of the quorum changes here ---- */
 
 /* A command was applied: this host's … */
@@ -240,9 +241,8 @@ const struct name_row *name_published(const struct agent *a, uint32_t lock);
 struct holder name_holder(const struct agent *a, uint32_t lock);
 void name_show_holder(struct agent *a, uint32_t lock); /* lets programs find its claim; after a snapshot again */
 
-bool name_refuse_tries(struct agent *a, uint32_t lock);              /* as requests_refuse() */
-void name_command_refused(struct agent *a, const struct command *c); /* by the leader: see commands.c */
-/* the same, while a host of the cluster does not know names */
+bool name_refuse_tries(struct agent *a, uint32_t lock); /* as requests_refuse() */
+/* As requests_refuse(), while a host of the cluster does not know names */
 bool name_refuse_unknown(struct agent *a, uint32_t lock);
 void name_log_full(struct agent *a);
 
@@ -265,8 +265,12 @@ void name_reports_void(struct agent *a, uint32_t lock); /* this host's incarnati
 /* Answers who waits for a change that has come, and refuses who waits for a name that was stopped. False: the rest
  * needs another group of changes. */
 bool name_tell(struct agent *a, uint32_t lock);
-void names_changed(struct agent *a, const struct command *c); /* a command about names was applied */
-void name_wake_holder(struct agent *a, uint32_t lock);        /* its name is to be stopped */
+
+/* ---- name_events.c: what commands about names change here ---- */
+
+void name_command_refused(struct agent *a, const struct command *c); /* by the leader: see commands.c */
+void names_changed(struct agent *a, const struct command *c);        /* a command about names was applied */
+void name_wake_holder(struct agent *a, uint32_t lock);               /* its name is to be stopped */
 
 /* ---- direct_handoff.c: a released lock goes to the first waiter before the log says so ---- */
 
@@ -280,10 +284,10 @@ const struct table_wait *handoff_next(const struct agent *a, uint32_t row);
 /* Names in RELEASE the host that gets the lock directly, if one can. Then, in the group that issues the command, tell
  * that host. */
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release);
-void handoff_send(struct agent *a, const struct command *release);
+void send_handoff(struct agent *a, const struct command *release);
 
 /* The host lock that is delegated to this host by it; settle_lock_now() it. 0: none. */
-uint32_t handoff_received(struct agent *a, uint16_t from, struct reader *r);
+uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- idle.c: releases locks that no process uses ---- */
 
@@ -350,8 +354,9 @@ void query_tick(struct agent *a);
 uint64_t query_wake_at(const struct agent *a);
 void query_applied(struct agent *a); /* the applied index has risen */
 void query_leader_changed(struct agent *a);
-void query_index_received(struct agent *a, uint16_t from, uint8_t word, struct reader *r);
-void query_received(struct agent *a, uint16_t from, uint8_t word, struct reader *r);
+void receive_index(struct agent *a, uint16_t from, struct reader *r);
+void receive_index_answer(struct agent *a, struct reader *r);
+void route_query_frame(struct agent *a, uint16_t from, uint8_t word, struct reader *r);
 
 /* ---- session_cleanup.c: removes an ended session from gates and wait queues ---- */
 

@@ -139,17 +139,6 @@ bool name_refuse_tries(struct agent *a, uint32_t i)
 	return requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder);
 }
 
-void name_command_refused(struct agent *a, const struct command *c)
-{
-	uint32_t i = host_lock_find(a, true, c->key, c->key_len);
-
-	if (!i || host_lock_of(a, i)->number != c->number)
-		return;
-	levels_ask_again(a);
-	CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
-	settle_lock(a, i);
-}
-
 /* Until it is known whether all hosts can read commands about names, programs wait. */
 bool name_refuse_unknown(struct agent *a, uint32_t i)
 {

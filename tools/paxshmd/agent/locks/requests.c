@@ -267,7 +267,7 @@ bool requests_group_has_room(struct agent *a)
 	return a->requests.answered++ < GROUP_REQUESTS;
 }
 
-/* With result 0 they query instead: requests_query_tries(). */
+/* With result 0 they query instead: settle_query_tries(). */
 bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, const struct holder *holder)
 {
 	struct host_lock *l = host_lock_of(a, lock);
@@ -287,13 +287,6 @@ bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, c
 		}
 	}
 	return true;
-}
-
-bool requests_query_tries(struct agent *a, uint32_t lock)
-{
-	if (host_lock_of(a, lock)->name) /* the table says which process has it */
-		return name_refuse_tries(a, lock);
-	return requests_refuse(a, lock, REQUEST_TRY, 0, NULL);
 }
 
 /* ---- after a restart ---- */

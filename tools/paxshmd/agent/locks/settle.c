@@ -98,7 +98,7 @@ static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
 	struct host_lock *l = host_lock_of(a, i);
 	struct command c = { .kind = COMMAND_CANCEL };
 
-	if (l->queued && !requests_query_tries(a, i)) /* another host has it: which process? */
+	if (l->queued && !settle_query_tries(a, i)) /* another host has it: which process? */
 		return SETTLE_NEXT_TURN;
 	if (is_wanted(a, i))
 		return SETTLED;
@@ -128,7 +128,7 @@ bool settle_release(struct agent *a, uint32_t i)
 	}
 	if (!issue(a, l, &c))
 		return false;
-	handoff_send(a, &c);
+	send_handoff(a, &c);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_NONE;
 	l->queued = l->release_unused = 0;
@@ -215,6 +215,13 @@ static void settle_one(struct agent *a, uint32_t i)
 		if (is_unused(a, i))
 			host_lock_free(a, i);
 	}
+}
+
+bool settle_query_tries(struct agent *a, uint32_t lock)
+{
+	if (host_lock_of(a, lock)->name) /* the table says which process has it */
+		return name_refuse_tries(a, lock);
+	return requests_refuse(a, lock, REQUEST_TRY, 0, NULL);
 }
 
 void settle_lock(struct agent *a, uint32_t i)

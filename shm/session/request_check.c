@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* request_check: refuses a request from a program's ring that makes no sense, before the agent acts on it. */
+#include "shm/session/ring.h"
+
+#include <errno.h>
+
+#include "lib/base/base.h"
+
+#define MODES 6u /* NL CR CW PR PW EX: enum paxshm_mode */
+
+static const char *acquire_check(const struct ring_request *q)
+{
+	if (q->key_len == 0)
+		return "acquire: a key of length 0";
+	if (q->mode >= MODES)
+		return "acquire: no such mode";
+	if (q->flags & ~(REQUEST_TRY | REQUEST_RETURN | REQUEST_STAMPS | REQUEST_NAME))
+		return "acquire: unknown flags";
+	if (q->flags & REQUEST_NAME && q->mode && q->mode != LOCK_MODE_EX)
+		return "acquire: a name is always exclusive";
+	return NULL;
+}
+
+static const char *cancel_check(const struct ring_request *q)
+{
+	if (q->target >= RING_CALLS)
+		return "cancel: the target is no call";
+	if (q->reason != -ETIMEDOUT && q->reason != -ECANCELED)
+		return "cancel: not a reason";
+	return q->flags ? "cancel: unknown flags" : NULL;
+}
+
+static const char *holder_check(const struct ring_request *q)
+{
+	if (q->key_len == 0)
+		return "holder: a key of length 0";
+	if (q->flags & ~(REQUEST_RETURN | REQUEST_LINEARIZABLE | REQUEST_NAME))
+		return "holder: unknown flags";
+	return NULL;
+}
+
+static const char *name_check(const struct ring_request *q)
+{
+	if (q->key_len == 0)
+		return "about a name: a key of length 0";
+	if (q->flags & ~REQUEST_RETURN)
+		return "about a name: unknown flags";
+	if (q->op == REQUEST_STOP && q->target & ~STOP_NEXT)
+		return "stop: unknown target";
+	return NULL;
+}
+
+/* What a request may bring beside its key. */
+static bool more_fits(const struct ring_request *q)
+{
+	bool may_report = q->op == REQUEST_REPORT || (q->op == REQUEST_ACQUIRE && q->flags & REQUEST_NAME);
+
+	if (!q->more)
+		return q->op != REQUEST_REPORT;
+	return may_report && q->more <= ring_slots(sizeof(struct name_report));
+}
+
+/* It is answered in the mailbox: mailbox.h. */
+static const char *message_check(const struct ring_request *q)
+{
+	if (q->call != CALL_NONE)
+		return "mail: no call waits for it";
+	if (!q->more || q->more > REQUEST_MORE_MAX)
+		return "mail: more or fewer bytes than a message has";
+	return q->flags ? "mail: unknown flags" : NULL;
+}
+
+const char *ring_request_check(const struct ring_request *q)
+{
+	if (q->op == REQUEST_MESSAGE)
+		return message_check(q);
+
+	bool may_be_unanswered = q->op == REQUEST_RELEASE || q->op == REQUEST_CANCEL || q->op == REQUEST_GATE;
+
+	if (q->call >= RING_CALLS && !(may_be_unanswered && q->call == CALL_NONE))
+		return "the call is out of range";
+	if (!more_fits(q))
+		return "more or fewer bytes than belong to such a request";
+	switch (q->op) {
+	case REQUEST_ACQUIRE: return acquire_check(q);
+	case REQUEST_RELEASE:
+		return q->flags ? "release: unknown flags" : NULL; /* the claim is the agent's to look up */
+	case REQUEST_CANCEL: return cancel_check(q);
+	case REQUEST_HOLDER: return holder_check(q);
+	case REQUEST_CLOSE: return q->flags ? "close: unknown flags" : NULL;
+	case REQUEST_LEAD: return q->flags ? "lead: unknown flags" : NULL; /* the host is the agent's to look up */
+	case REQUEST_GATE: return q->flags ? "gate: unknown flags" : NULL; /* as is the gate */
+	case REQUEST_REPORT:
+	case REQUEST_WATCH:
+	case REQUEST_STOP: return name_check(q);
+	default: return "no such request";
+	}
+}
