@@ -36,7 +36,7 @@ for name in $header; do
 	fi
 done
 
-later=$(sed -n 's/^LATER(\(paxshm_[a-z_]*\),.*/\1/p' lib/unimplemented.c | sort)
+later=$(sed -n 's/^UNIMPLEMENTED(\(paxshm_[a-z_]*\),.*/\1/p' lib/unimplemented.c | sort)
 same docs/paxshm_unimplemented.3 "$(sed -n 's/^\.BR \(paxshm_[a-z_]*\) ().*/\1/p' docs/paxshm_unimplemented.3 | sort)" lib/unimplemented.c "$later"
 [ ! -f tests/lib/unimplemented_test.c ] ||
 	same tests/lib/unimplemented_test.c "$(grep -oE 'paxshm_[a-z_]+\(' tests/lib/unimplemented_test.c | tr -d '(' | sort)" lib/unimplemented.c "$later"
