@@ -65,7 +65,8 @@ both_log() {
 links() {
 	pair "$@"
 	both_log 'event=link.up .*sealed=yes'
-	grep event=link.refused "$work"/*/log && fail "a refusal was logged: $pair"
+	# Apple may have dialled, too, and closes that connection when banana's comes up.
+	grep event=link.refused "$work"/*/log | grep -v 'banana/log:.*peer=stranger.*closed the connection' && fail "a refusal was logged: $pair"
 }
 
 stays_down() {
