@@ -126,7 +126,7 @@ int wire_get_hello(const void *frame, size_t len, struct wire_hello *ret)
 	return reader_done(&r) && ret->from != 0 ? 0 : -EPROTO;
 }
 
-/* ---- terms ---- */
+/* ---- cluster settings ---- */
 
 int wire_put_settings(void *buf, size_t cap, const struct cluster_settings *settings)
 {
@@ -167,7 +167,7 @@ int wire_get_settings(const void *frame, size_t len, struct cluster_settings *re
 	return reader_done(&r) ? 0 : -EPROTO;
 }
 
-/* ---- card ---- */
+/* ---- RDMA endpoint ---- */
 
 int wire_put_endpoint(void *buf, size_t cap, const struct rdma_endpoint *endpoint)
 {

@@ -53,14 +53,14 @@ struct cluster_settings {
 	uint64_t leader_lease_ns, host_lease_ns;
 	uint32_t drift_ppm;
 	uint8_t agreed; /* voters of that list that have the same, as far as the sender has heard; itself included */
-	bool serves;    /* programs of the sender could be given locks under these terms */
+	bool serves;    /* programs of the sender could be given locks under these settings */
 };
 
-/* For a link that could go by RDMA: where to send to. Said on a sealed link that is up, by the side that dialled it,
- * and answered. */
+/* For a link that could go by RDMA: where to send to. Said on an encrypted link that is up, by the side that dialled
+ * it, and answered. */
 struct rdma_endpoint {
 	uint32_t pair, psn; /* number of the queue pair, and of its first packet; pair 0, in an answer: no */
-	uint32_t answers;   /* the pair of the card that this one answers; 0: none */
+	uint32_t answers;   /* the pair of the endpoint that this one answers; 0: none */
 	uint16_t lid;       /* InfiniBand */
 	uint8_t mtu;        /* as verbs write it: 1 (256 bytes) to 5 (4096) */
 	uint8_t gid[16];

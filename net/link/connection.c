@@ -45,7 +45,7 @@ struct connection *link_begin(struct links *ls, int fd, enum phase phase, uint64
 	if (c) {
 		TAILQ_REMOVE(&ls->free, c, among);
 	} else {
-		ASSERT(ls->n_connections < CONNECTIONS_MAX); /* one for each peer and each stranger */
+		ASSERT(ls->n_connections < CONNECTIONS_MAX); /* one for each peer and each pending connection */
 		c = &ls->connections[ls->n_connections++];
 	}
 	*c = (struct connection){
@@ -103,7 +103,7 @@ void link_tell_refused(struct links *ls, uint16_t host, const char *reason)
 	ls->handler(ls->context, &event);
 }
 
-/* Nobody may be there when we only knock, and of two connections that cross one is given up. */
+/* A reverse connect may find no listener, and one of two crossing connections is closed. */
 static bool is_usual(const struct connection *c, const struct peer *p)
 {
 	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED ||

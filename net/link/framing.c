@@ -6,7 +6,7 @@
 
 #include "net/link/internal.h"
 
-#define FIRST_FRAME_MAX 256 /* a stranger gets no more memory than that */
+#define FIRST_FRAME_MAX 256 /* a pending connection gets no more memory than that */
 
 /* Where the lists of voters differ, a host says its second hello before it has read ours, and may refuse us behind
  * it. */
@@ -33,7 +33,8 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 		take_greeting(ls, c, frame, len, now_ns);
 	else if (wire_type_of(frame) == WIRE_HELLO)
 		end(ls, c, now_ns, "%s",
-		    is_refusal(frame, len) ? "it refused us: its log says why" : "it said hello twice");
+		    is_refusal(frame, len) ? "the peer refused this host: see the peer's log"
+					   : "the peer sent a second hello");
 	else if (wire_type_of(frame) == WIRE_ENDPOINT && may_use_rdma(ls, c))
 		rdma_receive_endpoint(ls->rdma, c->host, frame, len, now_ns);
 	else
@@ -47,17 +48,17 @@ static void no_frame(struct links *ls, struct connection *c, int error, const un
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	else if (c->dialled && c->phase == GREETING && header[0] == tls_required_alert[0])
 		end(ls, c, now_ns,
-		    "%s: its links are sealed, and this host has no key: copy the key file of that host here",
+		    "%s: the peer uses TLS, and this host has no key: copy the peer's key file to this host",
 		    c->address);
 	else if (error == -EPROTO)
-		end(ls, c, now_ns, "%s speaks version %u of the protocol, we speak %u to %u: upgrade the older agent",
+		end(ls, c, now_ns, "%s uses protocol version %u, this host supports %u to %u: upgrade the older agent",
 		    c->address, header[WIRE_HEADER - 2], WIRE_VERSION_OLDEST, WIRE_VERSION);
 	else if (c->phase == GREETING)
-		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
+		end(ls, c, now_ns, "%s: the peer sent no valid paxshm hello", c->address);
 	else if (c->phase == EXPLAINING)
 		end(ls, c, now_ns, "%s: %s", c->address, LINK_SETTINGS_DIFFER);
 	else
-		end(ls, c, now_ns, "it sent a frame of a length that is not possible");
+		end(ls, c, now_ns, "the peer sent a frame with an invalid length");
 }
 
 void link_receive_frames(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len,

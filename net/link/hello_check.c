@@ -9,31 +9,32 @@
 
 #include "lib/base/base.h"
 
-const char LINK_SETTINGS_DIFFER[] = "its list of voters, its capacities or its lease settings are others than ours: "
-				    "give both hosts the same configuration";
+const char LINK_SETTINGS_DIFFER[] =
+	"the peer has a different list of voters, capacity or lease setting: give both hosts the same configuration";
 
-const char LINK_ID_IN_USE[] =
-	"it is linked to another machine that has this host's id: give each machine its own entry in the configuration";
+const char LINK_ID_IN_USE[] = "the peer is linked to another machine that has this host's id: give each machine its "
+			      "own entry in the configuration";
 
 /* What explains most comes first: in another cluster nothing else can fit either. */
 const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
 			uint16_t dialled)
 {
 	if (theirs->cluster_id != ours->cluster_id)
-		return "it belongs to another cluster: compare the cluster's name in both configurations";
+		return "the peer belongs to another cluster: compare the cluster name in both configurations";
 	if (theirs->voters_id != ours->voters_id)
 		return LINK_SETTINGS_DIFFER;
 	if (!peer)
-		return "its host id is not in our configuration: give both hosts the same one";
+		return "the peer's host id is not in this host's configuration: give both hosts the same configuration";
 	if (dialled && theirs->from != dialled)
 		return "another host answers at this address: compare the addresses in the configuration";
 	if (theirs->history && ours->history && theirs->history != ours->history)
-		return "its tables have another history than ours: one of us was founded a second time and must join "
-		       "afresh";
+		return "the peer belongs to another instance of this cluster, which was bootstrapped twice: stop the "
+		       "hosts of the wrong instance, empty their state directories, and start them without --bootstrap";
 	if (theirs->to == 0)
-		return theirs->nonce == WIRE_NONCE_ID_IN_USE ? LINK_ID_IN_USE : "it refused us: its log says why";
+		return theirs->nonce == WIRE_NONCE_ID_IN_USE ? LINK_ID_IN_USE
+							     : "the peer refused this host: see the peer's log";
 	if (theirs->to != ours->from)
-		return "it took us for another host: compare the addresses in the configuration";
+		return "the peer expected another host at this address: compare the addresses in the configuration";
 	return NULL;
 }
 
@@ -100,14 +101,14 @@ const char *link_settings_differ(const struct cluster_settings *ours, const stru
 	struct text t = { ret, cap, 0 };
 
 	if (!link_same_voters(ours, theirs)) {
-		add(&t, "its voters are the hosts with id ");
+		add(&t, "the peer's voters have the ids ");
 		add_voters(&t, theirs);
-		add(&t, ", ours ");
+		add(&t, ", this host's voters ");
 		add_voters(&t, ours);
 	}
 	for (unsigned i = 0; i < ARRAY_LEN(numbers); i++)
 		if (numbers[i].theirs != numbers[i].ours)
-			add(&t, "%sit has %s = %llu, we have %llu", t.len ? "; " : "", numbers[i].name,
+			add(&t, "%sthe peer has %s = %llu, this host has %llu", t.len ? "; " : "", numbers[i].name,
 			    (unsigned long long)numbers[i].theirs, (unsigned long long)numbers[i].ours);
 	if (!t.len)
 		return LINK_SETTINGS_DIFFER;

@@ -19,10 +19,10 @@ extern const char LINK_ID_IN_USE[];
 const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
 			uint16_t dialled);
 
-/* Which terms differ, with both values. Answers `ret`, or LINK_SETTINGS_DIFFER when they do not show it. */
+/* Which settings differ, with both values. Answers `ret`, or LINK_SETTINGS_DIFFER when they do not show it. */
 const char *link_settings_differ(const struct cluster_settings *ours, const struct cluster_settings *theirs, char *ret,
 				 size_t cap);
-/* Whether they may link although their terms differ: in nothing but the voters. Hosts of one history agree on the
+/* Whether they may link although their settings differ: in nothing but the voters. Hosts of one history agree on the
  * voters in its log, and a host that knows none, and does not vote, learns them there. */
 bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_settings *ours,
 		     const struct wire_hello *their_hello, const struct cluster_settings *theirs);

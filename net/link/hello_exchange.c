@@ -30,7 +30,7 @@ static void say_now(struct links *ls, struct connection *c, const unsigned char 
 		link_push(c);
 }
 
-/* With our terms behind it, when it is they that differ. */
+/* Followed by our settings, if the settings are what differs. */
 static void send_refusal(struct links *ls, struct connection *c, bool explain)
 {
 	unsigned char frames[WIRE_HELLO_SIZE + WIRE_SETTINGS_MAX];
@@ -131,7 +131,7 @@ static void come_up(struct links *ls, struct connection *c, struct peer *p, uint
 	if (other && other != c) {
 		if (other->phase != UP && other->phase != BROKEN)
 			other->end = DIAL_DECLINED;
-		end(ls, other, now_ns, "it connected anew");
+		end(ls, other, now_ns, "the peer opened a new connection");
 	}
 	if (is_pending(c))
 		link_remove_pending(ls, c);
@@ -144,7 +144,7 @@ static void come_up(struct links *ls, struct connection *c, struct peer *p, uint
 	ls->handler(ls->context, &event);
 	/* Else the other host would count with a vote that we do not have any more, as long as this link lasts. */
 	if (c->phase == UP && c->said_votes != ls->config.hello.votes)
-		link_break(c, "this host connects again to announce its new state");
+		link_break(c, "this host reconnects to announce its new state");
 }
 
 /* If this hello asks whether we have a key (link_encryption.c), answers it and ends the connection. */
@@ -170,7 +170,9 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 
 	if (c->contest.until_ns) {
 		end(ls, c, now_ns,
-		    "%s: it sent a frame before our hello, and another machine is linked with its host id", c->address);
+		    "%s: the peer sent a frame before this host's hello, and another machine with the peer's host id "
+		    "is linked",
+		    c->address);
 		return false;
 	}
 	if (c->phase == EXPLAINING && !c->explained) {
@@ -178,13 +180,13 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 		return false;
 	}
 	if (wire_type_of(frame) != WIRE_HELLO || wire_get_hello(frame, len, &c->hello) < 0) {
-		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
+		end(ls, c, now_ns, "%s: the peer sent no valid paxshm hello", c->address);
 		return false;
 	}
 	if (receive_probe(ls, c, now_ns))
 		return false;
 	if (c->tls && c->hello.from != tls_peer(c->tls)) {
-		end(ls, c, now_ns, "%s: it is host %u by its key, and says that it is host %u", c->address,
+		end(ls, c, now_ns, "%s: the peer authenticated as host %u, but its hello says host %u", c->address,
 		    tls_peer(c->tls), c->hello.from);
 		return false;
 	}
@@ -229,7 +231,7 @@ void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns)
 		p->connection->crossed = true;
 		c->end = DIAL_DECLINED;
 		send_refusal(ls, c, false);
-		end(ls, c, now_ns, "%s: we connect to it ourselves", c->address);
+		end(ls, c, now_ns, "%s: this host opens the connection to that peer itself", c->address);
 	} else if (!c->dialled && !c->explained && !link_send_hello(ls, c, c->hello.from)) {
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	} else {

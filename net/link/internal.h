@@ -43,8 +43,8 @@ struct connection {
 	enum phase phase;
 	bool dialled, dirty;
 	bool said_votes;               /* in our hello */
-	uint16_t host;                 /* 0: a stranger */
-	TAILQ_ENTRY(connection) among; /* those that are free, or strangers */
+	uint16_t host;                 /* 0: a pending connection */
+	TAILQ_ENTRY(connection) among; /* in the list of free or of pending connections */
 	uint64_t begun_ns, begun_tick;
 	uint64_t deadline_ns; /* for hello */
 	uint64_t up_ns;
@@ -57,10 +57,10 @@ struct connection {
 	bool explained;
 	bool crossed;                       /* for its sake, one that the other side dialled was refused */
 	enum attempt attempt, next_attempt; /* of this connection, if it was dialled, and of the next one */
-	bool plain;                         /* not sealed. Neither that nor a seal: nothing has come yet that tells */
+	bool plain;                         /* not encrypted. Neither this nor `tls` is set before the first bytes */
 	struct tls_connection *tls;
-	struct stream in;            /* frames; before there is a seal the begin of its first record */
-	struct stream_buffer frames; /* queued, to be sealed */
+	struct stream in;            /* frames; before TLS starts, the start of the first TLS record */
+	struct stream_buffer frames; /* queued, to be encrypted */
 	char address[ADDRESS_TEXT];  /* of the other end, for reasons */
 	char broken[REASON_MAX];     /* why it is BROKEN */
 };
@@ -83,10 +83,10 @@ struct links {
 	struct peer *peers;
 	unsigned n_peers;
 	uint16_t peer_of[LINK_HOSTS_MAX]; /* host id -> place in peers + 1 */
-	struct connection *connections;   /* one for each peer, and the strangers */
+	struct connection *connections;   /* one for each peer, and the pending ones */
 	uint32_t n_connections;           /* that were ever in use */
 	uint32_t n_pending;
-	struct connections free, pending; /* the oldest stranger first */
+	struct connections free, pending; /* the oldest pending connection first */
 	uint32_t *dirty;                  /* connections with something queued */
 	uint32_t n_dirty;
 	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
@@ -95,7 +95,7 @@ struct links {
 	bool contested; /* a connection may be in a contest */
 	int listening[1 + 2 * ADDRESSES_MAX];
 	unsigned n_listening;
-	bool full;                             /* of strangers: nobody is accepted */
+	bool full;                             /* of pending connections: no more are accepted */
 	unsigned char decrypted[TLS_READ_MAX]; /* what is read just now */
 	const struct transport_handler *transport_handler;
 	struct rdma *rdma;
@@ -155,7 +155,7 @@ void link_demand_tls(struct connection *c);
 
 void link_accepted(struct links *ls, int result, uint64_t now_ns); /* a descriptor, or -errno */
 void link_add_pending(struct links *ls, struct connection *c);
-/* Once a tick: ends strangers when others wait for their places; answers when to be called next. */
+/* Once a tick: closes stalled pending connections if others wait. Returns when to be called next. */
 uint64_t link_make_room(struct links *ls, uint64_t now_ns);
 
 /* ---- duplicate_host.c ---- */

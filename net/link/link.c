@@ -3,7 +3,7 @@
  * link: links to other hosts. One TCP connection for each peer, dialled by one side:
  *
  *     dialling side:   FREE -> DIALLING -> GREETING -> UP -> (BROKEN) -> FREE, and again after a pause
- *     accepting side:  FREE -> GREETING (a stranger)   -> UP -> (BROKEN) -> FREE
+ *     accepting side:  FREE -> GREETING (pending)      -> UP -> (BROKEN) -> FREE
  *
  * The dialler says hello first. The other side reads it, answers with its own and is up; a hello that it
  * refuses it answers with one to nobody (`to` 0), so that both logs can say what does not fit. Nothing
@@ -38,7 +38,7 @@ int links_send(struct links *ls, uint16_t host, const void *frame, size_t len)
 	if (c->frames.len + c->transport.queued.len + c->transport.in_flight.len + len <= LINK_BACKLOG &&
 	    link_enqueue(ls, c, frame, len))
 		return 0;
-	link_break(c, "it takes what we send too slowly or not at all: the backlog is full");
+	link_break(c, "the peer reads too slowly or not at all: the send backlog is full");
 	return -ENOBUFS;
 }
 
@@ -68,8 +68,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 	if (c->phase == FREE)
 		return;
 	if (c->phase == UP || c->phase == BROKEN)
-		end(ls, c, now_ns, "%s",
-		    event->result ? strerror(-event->result) : "the other side closed the connection");
+		end(ls, c, now_ns, "%s", event->result ? strerror(-event->result) : "the peer closed the connection");
 	else if (c->phase == EXPLAINING) /* an agent that cannot say what it has, or refuses it */
 		link_unexplained(ls, c, now_ns);
 	else if ((why = link_tls_unanswered(ls, c)))
@@ -77,7 +76,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 	else if (event->result)
 		end(ls, c, now_ns, "%s: %s before hello", c->address, strerror(-event->result));
 	else
-		end(ls, c, now_ns, "%s closed the connection before it said hello%s", c->address,
+		end(ls, c, now_ns, "%s closed the connection before sending a hello%s", c->address,
 		    c->dialled && ls->config.hello.level
 			    ? ": if its paxshmd is older than this one, install this version there"
 			    : "");
@@ -88,7 +87,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 static void on_connected(struct links *ls, struct connection *c, int result, uint64_t now_ns)
 {
 	if (result == -ECONNREFUSED) {
-		end(ls, c, now_ns, "nobody listens at %s: is paxshmd running there?", c->address);
+		end(ls, c, now_ns, "nothing listens at %s: is paxshmd running there?", c->address);
 		return;
 	}
 	if (result < 0) {
@@ -132,7 +131,7 @@ static void end_silent(struct links *ls, struct connection *c, uint64_t now_ns)
 	else if (c->phase == EXPLAINING)
 		link_unexplained(ls, c, now_ns);
 	else
-		end(ls, c, now_ns, "%s said no hello within %u ms", c->address, LINK_HELLO_MS);
+		end(ls, c, now_ns, "%s sent no hello within %u ms", c->address, LINK_HELLO_MS);
 }
 
 static uint64_t tick(struct links *ls, uint64_t now_ns)

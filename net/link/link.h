@@ -20,13 +20,13 @@
 #define LINK_HELLO_MS 2000u            /* a connection that has not said hello by then is closed */
 #define LINK_HOSTS_MAX 1024u           /* host ids are below it */
 #define LINK_PENDING_MAX 256u          /* connections at once that have not said hello; more are not accepted */
-/* a host that waits to be connected to knocks when it has had no link for so long … */
+/* the accepting side starts a reverse connect after so long without a link … */
 #define LINK_REVERSE_AFTER_MS 1000u
 #define LINK_REVERSE_EVERY_MS 250u /* … and so often while nobody answers */
 
 enum link_rdma {
 	LINK_RDMA_NO,
-	/* sealed links, where both hosts can. At the end of a plain one may be an agent that knows no CARD */
+	/* for encrypted links, if both hosts can. The peer of a plain link may not know the endpoint frame */
 	LINK_RDMA_AUTO,
 	LINK_RDMA_PLAIN_TOO
 }; /* for paxbench, which has its like at the other end */
@@ -37,7 +37,7 @@ struct link_peer {
 	union address addresses[ADDRESSES_MAX]; /* may be none yet: links_moved() */
 	bool dial;                              /* this side connects; otherwise it is connected to */
 	bool reverse;                           /* is connected to, and connects itself when no link comes */
-	bool eager; /* knocks without waiting for that: the other side may not know that it should connect */
+	bool eager; /* reverse connects at once: the other side may not know that it should connect */
 	bool guest; /* links only while link_admits says so */
 };
 
@@ -62,7 +62,7 @@ struct link_config {
 	int listen_fd;     /* bound and listening, -1: none; stays the caller's */
 	enum link_rdma rdma;
 	uint32_t first_reverse_ms; /* after so long, when nobody has connected by then */
-	struct tls_keys keys;      /* n 0: links are not sealed. Else all are, … */
+	struct tls_keys keys;      /* n 0: links are not encrypted. Else all are, … */
 	bool insecure;             /* … but those to hosts that know no key */
 };
 
@@ -72,7 +72,7 @@ enum link_event_kind {
 	LINK_FRAME, /* a whole frame, not a hello; valid during the handler only */
 	/* a link that is up goes by RDMA now; or by TCP, reason, which is told once while nothing changes */
 	LINK_TRANSPORT,
-	/* a connection was closed before it was up; host 0 when nobody knows which; reason; perhaps hello, terms */
+	/* a connection was closed before it was up; host 0 when nobody knows which; reason; perhaps hello, settings */
 	LINK_REFUSED,
 };
 
@@ -82,9 +82,9 @@ struct link_event {
 	bool encrypted;                          /* UP */
 	const struct wire_hello *hello;          /* UP; REFUSED: NULL unless it came */
 	const struct cluster_settings *settings; /* REFUSED: of a host with other ones that said which; else NULL */
-	bool usual;      /* REFUSED: not worth a line in the log: nobody answered a knock, or two connections crossed */
+	bool usual;      /* REFUSED: not logged: a reverse connect got no answer, or two connections crossed */
 	bool id_in_use;  /* REFUSED: by that host, which is linked to another machine with our id */
-	bool rdma;       /* WAY */
+	bool rdma;       /* TRANSPORT */
 	uint64_t now_ns; /* FRAME: CLOCK_MONOTONIC, not before it had come */
 	const unsigned char *frame; /* FRAME */
 	size_t len;
@@ -110,8 +110,8 @@ void links_set_settings(struct links *ls, const struct cluster_settings *setting
 /* A host is somewhere else now. A link that is up stays; else it is dialled there at once, if this side dials. */
 void links_moved(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX]);
 
-/* Knocks eagerly at a host from now on, at these addresses. One that is no peer yet becomes a guest. `host`: a valid
- * id, not ours. */
+/* Makes eager reverse connects to a host from now on, at these addresses. One that is no peer yet becomes a guest.
+ * `host`: a valid id, not ours. */
 void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX]);
 
 /* From now on this side waits to be connected to, however long. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_accept: being connected to. Who connects is a stranger until its hello fits, and strangers have LINK_PENDING_MAX
- * places. When all are taken nobody is accepted: the rest waits in the kernel, which keeps what they say. Whoever has
- * had the time to say who it is, and did not, makes room for them. So hosts that return get in, however many say
- * nothing.
+ * link_accept: accepts connections. A connection is pending until its hello fits, and at most LINK_PENDING_MAX are
+ * pending. At that limit, further connections wait in the kernel, which buffers their data. A pending connection that
+ * has had time to identify itself is then closed to make room. So returning hosts get in, however many connections
+ * stay silent.
  */
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -49,7 +49,7 @@ void links_unlisten(struct links *ls, int fd)
 		}
 }
 
-/* ---- strangers ---- */
+/* ---- pending connections ---- */
 
 /* The oldest one that has had its time. */
 static struct connection *find_slow(const struct links *ls, bool encrypted, uint64_t now_ns)
@@ -77,7 +77,7 @@ uint64_t link_make_room(struct links *ls, uint64_t now_ns)
 		return NEVER;
 	while ((slow = find_slow(ls, false, now_ns)) ||
 	       (ls->n_pending == LINK_PENDING_MAX && (slow = find_slow(ls, true, now_ns))))
-		end(ls, slow, now_ns, "%s: too many connections at once have not said hello: it made room for others",
+		end(ls, slow, now_ns, "%s: closed to make room, because too many connections have not sent a hello",
 		    slow->address);
 	if (ls->n_pending == LINK_PENDING_MAX)
 		return now_ns + SPOKEN_MS / 10 * NS_PER_MS;

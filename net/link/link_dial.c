@@ -68,7 +68,7 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 		d->pause_ns = PAUSE_MIN_NS;
 		d->at_ns = now_ns;
 	} else if (!peer->dial && d->yields) {
-		/* Two knocks that cross end each other. After equal pauses they would cross again. */
+		/* Two reverse connects that cross end each other. After equal pauses they would cross again. */
 		d->at_ns = now_ns + LINK_REVERSE_EVERY_MS * NS_PER_MS;
 	} else {
 		if (how == DIAL_LOST) /* it had been away for long, perhaps, and connects anew to say that it votes */

@@ -2,9 +2,9 @@
 /*
  * link_dial: when a host is connected to, and at which of its addresses. The same for every kind of link.
  *
- * Of two hosts one dials. Between voters the other one knocks: it connects too when no link has come for a while, for
- * the one that should dial may have lost that host from its configuration, or may not reach it. An eager one does not
- * wait for that, neither at first nor when the link was lost.
+ * Of two hosts one dials. Between voters, the other host makes a reverse connect when no link has come for a while,
+ * because the dialling host may have lost it from its configuration, or may not reach it. An eager host makes the
+ * reverse connect at once, both at first and when the link was lost.
  *
  * Pure. Used by: links.
  */
@@ -23,14 +23,14 @@ struct dial {
 enum dial_end {
 	DIAL_FAILED,  /* nobody there, or somebody else */
 	DIAL_REFUSED, /* its settings are others than ours */
-	/* all fits, but it dials itself: an agent that knows no knocking, or one that is just doing so */
+	/* all fits, but it dials itself: an agent that knows no reverse connect, or is just dialling */
 	DIAL_DECLINED,
 	DIAL_CROSSED, /* each side refused the other one: by their files, both dial */
 	DIAL_AGAIN,   /* a step in finding out how to encrypt: the next one follows at once */
 	DIAL_LOST,    /* it was up, for `up_ns` */
 };
 
-/* The first time. `reverse_ns`: how long a host that knocks waits for the other to dial. */
+/* The first time. `reverse_ns`: how long to wait for the other host before a reverse connect. */
 void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t reverse_ns, uint64_t now_ns);
 /* The next time, after a connection has ended. */
 void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how, uint64_t up_ns, uint64_t now_ns);

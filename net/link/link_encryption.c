@@ -44,8 +44,9 @@ static void receive_probe_answer(struct links *ls, struct connection *c, const u
 	if (begins_plain_hello(bytes))
 		dial_again_at_once(c, ATTEMPT_PLAIN);
 	end(ls, c, now_ns, "%s: %s", c->address,
-	    bytes[0] == tls_required_alert[0] ? "it has a key, but did not answer the TLS handshake: see its log"
-					      : "no hello of a paxshm agent");
+	    bytes[0] == tls_required_alert[0]
+		    ? "the peer has a key, but did not answer the TLS handshake: see the peer's log"
+		    : "the peer sent no valid paxshm hello");
 }
 
 bool link_begin_dialled(struct links *ls, struct connection *c)
@@ -70,9 +71,9 @@ const char *link_tls_unanswered(const struct links *ls, struct connection *c)
 	if (ls->config.insecure)
 		dial_again_at_once(c, is_second ? ATTEMPT_PROBE : ATTEMPT_TLS_AGAIN);
 	if (!is_second)
-		return "it closed the connection before it said hello";
-	return "it does not answer the TLS handshake, and its log says why: if it has no key, give that host the key "
-	       "file of this one";
+		return "the peer closed the connection before sending a hello";
+	return "the peer does not answer the TLS handshake: see the peer's log; if the peer has no key, copy this "
+	       "host's key file there";
 }
 
 /* ---- both sides ---- */
@@ -118,8 +119,9 @@ static void begin_plain(struct links *ls, struct connection *c, const unsigned c
 	}
 	link_demand_tls(c);
 	end(ls, c, now_ns, "%s: %s", c->address,
-	    begins_plain_hello(bytes) ? "its links are not sealed, ours are: give that host the key file of this one"
-				      : "no hello of a paxshm agent");
+	    begins_plain_hello(bytes)
+		    ? "the peer does not use TLS, and this host requires it: copy this host's key file there"
+		    : "the peer sent no valid paxshm hello");
 }
 
 /* A host that has waited too long has closed its connection by now, and would cost a handshake. */
@@ -141,15 +143,15 @@ static void begin_tls(struct links *ls, struct connection *c, const unsigned cha
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	} else if (!ls->tls_context) {
 		end(ls, c, now_ns,
-		    "%s: its links are sealed, and this host has no key: copy the key file of that host here",
+		    "%s: the peer uses TLS, and this host has no key: copy the peer's key file to this host",
 		    c->address);
 	} else if ((whole = tls_hello_length(first.bytes, first.len)) < 0) {
-		end(ls, c, now_ns, "%s: no hello of a paxshm agent", c->address);
+		end(ls, c, now_ns, "%s: the peer sent no valid paxshm hello", c->address);
 	} else if (!whole || first.len < (size_t)whole) {
 		c->in.part = first;
 		return;
 	} else if (has_gone(c)) {
-		end(ls, c, now_ns, "%s closed the connection before it said hello", c->address);
+		end(ls, c, now_ns, "%s closed the connection before sending a hello", c->address);
 	} else if (!(c->tls = tls_accept(ls->tls_context))) {
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	} else {

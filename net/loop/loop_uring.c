@@ -397,7 +397,9 @@ static const char *why_not(int rc)
 	switch (rc) {
 	case -EPERM:
 	case -EACCES: return "io_uring is forbidden here (sysctl kernel.io_uring_disabled, or a security policy)";
-	case -ENOMEM: return "io_uring got no memory: the limit of locked memory is too low (ulimit -l, LimitMEMLOCK=)";
+	case -ENOMEM:
+		return "io_uring cannot allocate memory: the limit of locked memory is too low (ulimit -l, "
+		       "LimitMEMLOCK=)";
 	default: return "this kernel has no io_uring, or a container's filter hides it";
 	}
 }
@@ -420,7 +422,7 @@ int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **r
 	}
 	if (!has_operations(&u->ring) || provide_buffers(u) < 0 || !receives_and_cancels(u)) {
 		loop_close(&u->base);
-		*ret_why = "this kernel's io_uring lacks multishot receive or cancelling: Linux 6.0 brings them";
+		*ret_why = "this kernel's io_uring lacks multishot receive or cancelling: both need Linux 6.0";
 		return -ENOSYS;
 	}
 	(void)io_uring_register_ring_fd(&u->ring); /* saves looking the ring up in each call; not vital */

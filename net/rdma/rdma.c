@@ -62,7 +62,7 @@ static void watch_progress(struct rdma_link *l, uint64_t now_ns)
 	} else if (taken != p->taken) {
 		path_due_at(l, now_ns + STALL_MS * NS_PER_MS);
 	} else if (now_ns >= p->due_ns) {
-		rdma_fall_back(l, false, "nothing gets through", now_ns);
+		rdma_fall_back(l, false, "no data arrives over RDMA", now_ns);
 		return;
 	} else {
 		path_due_at(l, p->due_ns);
@@ -85,7 +85,7 @@ static void check_path(struct rdma_link *l, uint64_t now_ns)
 		}
 		watch_progress(l, now_ns);
 	} else if (now_ns >= p->due_ns) {
-		rdma_fall_back(l, false, "RDMA does not get through", now_ns);
+		rdma_fall_back(l, false, "the RDMA probe got no answer", now_ns);
 	} else {
 		path_due_at(l, p->due_ns);
 	}

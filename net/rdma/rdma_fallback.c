@@ -45,7 +45,7 @@ static void continue_by_tcp(struct rdma_link *l, uint64_t from, uint64_t now_ns)
 
 	t->received += POSITION;
 	if (!good) {
-		rdma_link_fail(l, "RDMA failed, and more was lost than can be sent again", now_ns);
+		rdma_link_fail(l, "RDMA failed, and too much data was lost to resend it over TCP", now_ns);
 		return;
 	}
 	good = stream_append(&rest, p->kept.bytes + (from - p->kept_from), p->kept_from + p->kept.len - from) &&
@@ -74,7 +74,7 @@ size_t rdma_receive_position(struct rdma_link *l, const unsigned char *bytes, si
 		return n;
 	memcpy(&from, p->position, POSITION);
 	if (p->pair)
-		rdma_fall_back(l, true, "the other side has returned to TCP", now_ns);
+		rdma_fall_back(l, true, "the peer fell back to TCP", now_ns);
 	if (rdma_link_is_up(l) && l->path)
 		continue_by_tcp(l, from, now_ns);
 	return n;

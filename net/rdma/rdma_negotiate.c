@@ -51,7 +51,7 @@ static int connect_to(const struct rdma_link *l, const struct rdma_endpoint *the
 	socklen_t len = sizeof(peer);
 
 	ASSERT(l->path);
-	*ret_why = "its connection has ended";
+	*ret_why = "the TCP connection has ended";
 	if (getpeername(l->transport->fd, &peer.any, &len))
 		return -ENOTCONN;
 	*ret_why = pair_cannot_reach(l->path->pair, theirs, &peer);
@@ -82,7 +82,7 @@ static void receive_offer(struct rdma_link *l, const struct rdma_endpoint *their
 
 static void receive_answer(struct rdma_link *l, const struct rdma_endpoint *theirs, uint64_t now_ns)
 {
-	const char *why = "the other host has no RDMA device, or does not use it: its log says why";
+	const char *why = "the peer has no RDMA device, or does not use it: see the peer's log";
 
 	if (!l->path || l->path->number != theirs->answers || l->path->messages)
 		return; /* to an offer that was given up */
@@ -102,7 +102,7 @@ void rdma_receive_endpoint(struct rdma *r, uint16_t host, const unsigned char *f
 
 	ASSERT(l->transport);
 	if (wire_get_endpoint(frame, len, &endpoint) < 0 || (l->path && (l->path->out || l->path->in_from != NEVER)))
-		rdma_link_fail(l, "it offered RDMA at a time or in a way that makes no sense", now_ns);
+		rdma_link_fail(l, "the peer sent an invalid or unexpected RDMA offer", now_ns);
 	else if (l->dialled)
 		receive_answer(l, &endpoint, now_ns);
 	else

@@ -88,7 +88,7 @@ int path_open(struct rdma_link *l, struct rdma_endpoint *ret_endpoint, const cha
 	int rc = 0;
 
 	if (!has_room(l)) {
-		*ret_why = "as much memory as may be pinned for RDMA is in use (64 MiB): other links go by TCP";
+		*ret_why = "the limit of pinned memory for RDMA (64 MiB) is reached: further links use TCP";
 		return -ENOSPC;
 	}
 	(void)getsockname(l->transport->fd, &own.any, &len);

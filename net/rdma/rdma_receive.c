@@ -19,7 +19,7 @@ static void receive_tcp_end(struct rdma_link *l, const struct verbs_message *m, 
 	if (m->len == POSITION)
 		memcpy(&p->in_from, m->bytes, POSITION);
 	if (m->len != POSITION || p->in_from < l->transport->received) {
-		rdma_link_fail(l, "it sent an invalid position by RDMA", now_ns);
+		rdma_link_fail(l, "the peer sent an invalid stream position over RDMA", now_ns);
 		return;
 	}
 	p->turns = true;

@@ -74,11 +74,12 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 void pair_close(struct verbs_pair *p); /* NULL is fine */
 uint32_t pair_tag(const struct verbs_pair *p);
 
-/* To the pair of that card. 0 or -errno. Over Ethernet the kernel waits up to a second for the other host's hardware
- * address, if it does not have it: so TCP must have gone the same way just before. */
+/* To the pair of that endpoint. 0 or -errno. Over Ethernet the kernel waits up to a second for the other host's
+ * hardware address, if it does not have it: so TCP must have gone the same way just before. */
 int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs);
 
-/* NULL: the port of this card belongs to the host with this address, and can be reached. Else why not, for the log. */
+/* NULL: the port of this endpoint belongs to the host with this address, and can be reached. Else why not, for the
+ * log. */
 const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint,
 			      const union address *host);
 

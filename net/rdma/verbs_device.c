@@ -98,7 +98,7 @@ int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, con
 		return -ENODEV;
 	}
 	if (!begin(v, pairs)) {
-		*ret_why = "the device has no room for its queues: raise the limit of locked memory (LimitMEMLOCK=, "
+		*ret_why = "the device cannot allocate its queues: raise the limit of locked memory (LimitMEMLOCK=, "
 			   "ulimit -l)";
 		verbs_close(v);
 		return -ENOMEM;

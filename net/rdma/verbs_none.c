@@ -17,8 +17,8 @@ bool verbs_exist(void)
 
 int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, const char **ret_why)
 {
-	*ret_why = "this paxshmd was built without RDMA: build it again where libibverbs-dev (rdma-core-devel) is "
-		   "installed";
+	*ret_why = "this paxshmd was built without RDMA: rebuild it on a machine where libibverbs-dev "
+		   "(rdma-core-devel) is installed";
 	return -ENOSYS;
 }
 

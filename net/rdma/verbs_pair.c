@@ -90,12 +90,12 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 	struct verbs_pair *p;
 
 	if (verbs_port_find(v->device, own, &v->ipoib, &port) < 0) {
-		*ret_why = "the RDMA device has not the address of this link";
+		*ret_why = "the RDMA device does not have the address of this link";
 		return -EADDRNOTAVAIL;
 	}
 	p = take_place(v);
 	if (!p) {
-		*ret_why = "all memory that may be pinned for RDMA is in use";
+		*ret_why = "the limit of pinned memory for RDMA is reached";
 		return -ENOSPC;
 	}
 	p->tag = tag;
@@ -187,14 +187,14 @@ void pair_receive(struct verbs_pair *p, uint32_t slot)
 	struct ibv_recv_wr wr = { .wr_id = id_of(p, slot), .sg_list = &where, .num_sge = 1 }, *bad;
 
 	if (!p->failure && ibv_post_recv(p->qp, &wr, &bad))
-		pair_failed(p, "the device takes no more buffers to receive into");
+		pair_failed(p, "the device accepts no more receive buffers");
 }
 
 void pair_stop(struct verbs_pair *p)
 {
 	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_ERR };
 
-	pair_failed(p, "it was stopped");
+	pair_failed(p, "the queue pair was stopped");
 	/* fails when the device is gone: nothing comes then */
 	(void)verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE);
 }
@@ -248,7 +248,7 @@ static bool send_one(struct verbs_pair *p, const void *bytes, uint32_t len)
 
 	memcpy(at, bytes, len);
 	if (ibv_post_send(p->qp, &wr, &bad)) {
-		pair_failed(p, "the device takes no more messages");
+		pair_failed(p, "the device accepts no more messages");
 		return false;
 	}
 	p->begin[slot] = p->sent;

@@ -96,11 +96,11 @@ const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_e
 		return "one of the two hosts has InfiniBand at this address, the other one Ethernet";
 	if (!p->is_infiniband)
 		return memcmp(endpoint->gid, gid_of(host).raw, sizeof(endpoint->gid)) != 0
-			       ? "its RDMA device has another address than the link"
+			       ? "the peer's RDMA device does not have the address of the link"
 			       : NULL;
 	if (!ipoib_is_neighbour(&p->ipoib, host) ||
 	    memcmp(endpoint->gid, p->gid.raw, sizeof(p->gid.global.subnet_prefix)) != 0)
-		return "it is in another subnet, of IP or of InfiniBand";
+		return "the peer is in another IP subnet or InfiniBand subnet";
 	return NULL;
 }
 

@@ -6,7 +6,7 @@
 #include "lib/base/base.h"
 #include "net/tls/internal.h"
 
-#define REKEY_RECORDS 65536u /* AES-GCM seals up to 2^24 of them with one key (RFC 8446, 5.5) */
+#define REKEY_RECORDS 65536u /* AES-GCM encrypts up to 2^24 of them with one key (RFC 8446, 5.5) */
 
 /* Agents of release 0.1.0 accept a first record of 1 KiB, and a post-quantum key share alone is longer. TLS permits a
  * handshake message to span records (RFC 8446, 5.1). */
@@ -90,7 +90,7 @@ int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint
 	*context = (struct tls_context){ .keys = *keys, .cluster_id = cluster_id, .self = self };
 	rc = set_up(context);
 	if (rc == -ENOTSUP)
-		snprintf(why, TLS_REASON_MAX, "%s is permitted no cipher suite of TLS 1.3: " CHECK_POLICY,
+		snprintf(why, TLS_REASON_MAX, "%s permits no TLS 1.3 cipher suite: " CHECK_POLICY,
 			 OpenSSL_version(OPENSSL_VERSION));
 	else if (rc)
 		snprintf(why, TLS_REASON_MAX,

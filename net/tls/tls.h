@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * tls: what keeps a link between two hosts secret and unchanged: TLS 1.3 with a key that all hosts of a cluster
- * have. Bytes in, bytes out: it knows no socket, so whatever carries bytes can carry a sealed link.
+ * have. Bytes in, bytes out: it knows no socket, so whatever carries bytes can carry an encrypted link.
  *
  *     frames -> tls_write() -> records -> TCP or verbs -> tls_take(), tls_read() -> frames
  *
@@ -43,7 +43,7 @@ struct tls_keys {
 const char *tls_key_name(const uint8_t key[TLS_KEY_BYTES], char ret[TLS_KEY_NAME]);
 
 /* How long the record is with which a dialling side begins: 0: not known yet, more is needed; -EPROTO: these bytes
- * begin none. Pure: this alone looks at what a stranger sent before OpenSSL does. */
+ * begin none. Pure: this alone looks at what a pending connection sent before OpenSSL does. */
 int tls_hello_length(const unsigned char *bytes, size_t len);
 
 /* ---- what all links of a host share ---- */
@@ -55,7 +55,7 @@ struct tls_context;
  * explains each error. */
 int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self,
 		     char why[TLS_REASON_MAX]);
-void tls_context_close(struct tls_context *sr); /* after all its seals; NULL is fine */
+void tls_context_close(struct tls_context *sr); /* after all its connections; NULL is fine */
 
 /* ---- one connection ---- */
 
@@ -84,7 +84,7 @@ uint16_t tls_peer(const struct tls_connection *s); /* the host at the other end;
 bool tls_was_answered(const struct tls_connection *s);  /* the other side speaks TLS */
 const char *tls_reason(const struct tls_connection *s); /* after an error: what happened and what to do */
 
-/* What a side that takes sealed links only answers to a plain one, so that both logs can say what is wrong. */
+/* What a side that takes encrypted links only answers to a plain one, so that both logs can say what is wrong. */
 #define TLS_ALERT_BYTES 7u
 extern const unsigned char tls_required_alert[TLS_ALERT_BYTES];
 

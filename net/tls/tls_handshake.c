@@ -64,10 +64,12 @@ static int refused_by_other(struct tls_connection *s, int alert)
 {
 	switch (alert) {
 	case WRONG_KEY:
-		return refuse(s, 0, "our key %08x is not in its key file: give both hosts the same key file",
+		return refuse(s, 0,
+			      "this host's key %08x is not in the peer's key file: give both hosts the same key file",
 			      s->tls_context->key_numbers[0]);
 	case WRONG_CLUSTER:
-		return refuse(s, 0, "it belongs to another cluster: compare the cluster's name in both configurations");
+		return refuse(s, 0,
+			      "the peer belongs to another cluster: compare the cluster name in both configurations");
 	case WRONG_HOST:
 		return refuse(s, 0, "another host answers at this address: compare the addresses in the configuration");
 	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
@@ -75,7 +77,7 @@ static int refused_by_other(struct tls_connection *s, int alert)
 		no_common_algorithm(s);
 		return s->dials && s->identity.hash == TLS_SHA256 && s->tls_context->policy.first[TLS_SHA384] ? -EAGAIN
 													      : -EPROTO;
-	default: return refuse(s, 0, "it refused the handshake (TLS alert %d): its log says why", alert);
+	default: return refuse(s, 0, "the peer refused the handshake (TLS alert %d): see the peer's log", alert);
 	}
 }
 
@@ -97,21 +99,21 @@ static int explain(struct tls_connection *s)
 		return -ENOMEM;
 	}
 	if (s->up)
-		return refuse(s, 0, "what came from it was damaged, or somebody else sent it");
+		return refuse(s, 0, "data from the peer was damaged or forged");
 	if (!s->heard)
 		return refuse(s, 0, "%s cannot start a TLS handshake (%s): " CHECK_POLICY,
 			      OpenSSL_version(OPENSSL_VERSION), tls_openssl_reason());
 	if (!s->answered)
-		return refuse(
-			s, 0,
-			"it does not speak TLS: if it is a paxshm agent, give that host the key file of this one");
+		return refuse(s, 0,
+			      "the peer does not use TLS: if it is a paxshm agent, copy this host's key file there");
 	if (s->alert == WRONG_HASH)
 		return -EAGAIN;
 	if (why > SSL_AD_REASON_OFFSET && why <= SSL_AD_REASON_OFFSET + UINT8_MAX)
 		return refused_by_other(s, why - SSL_AD_REASON_OFFSET);
 	if (why == SSL_R_NO_SHARED_CIPHER || why == SSL_R_NO_SHARED_GROUPS || why == SSL_R_NO_SUITABLE_KEY_SHARE)
 		return no_common_algorithm(s);
-	return refuse(s, 0, "the TLS handshake failed (%s): it is no paxshm agent, or does not have our key",
+	return refuse(s, 0,
+		      "the TLS handshake failed (%s): the peer is not a paxshm agent, or does not have this host's key",
 		      tls_openssl_reason());
 }
 
@@ -188,18 +190,20 @@ static int look_key_up(SSL *ssl, const unsigned char *identity, size_t len, SSL_
 
 	*ret = NULL;
 	if (tls_identity_get(identity, len, i) < 0)
-		refuse(s, 0, "it speaks TLS, but is no paxshm agent");
+		refuse(s, 0, "the peer uses TLS, but is not a paxshm agent");
 	else if (i->cluster_id != context->cluster_id)
 		refuse(s, WRONG_CLUSTER,
-		       "it belongs to another cluster: compare the cluster's name in both configurations");
+		       "the peer belongs to another cluster: compare the cluster name in both configurations");
 	else if (i->dialled != context->self)
-		refuse(s, WRONG_HOST, "it took us for another host: compare the addresses in the configuration");
+		refuse(s, WRONG_HOST,
+		       "the peer expected another host at this address: compare the addresses in the configuration");
 	else if (!(key = find_key(context, i->key)))
 		refuse(s, WRONG_KEY,
-		       "host %u has the key %08x, which is not in our key file: give both hosts the same key file",
+		       "host %u has the key %08x, which is not in this host's key file: give both hosts the same key "
+		       "file",
 		       i->dials, i->key);
 	else if (!hash_fits(s))
-		refuse(s, WRONG_HASH, "host %u must connect again, with a key for another hash function", i->dials);
+		refuse(s, WRONG_HASH, "host %u must reconnect with a key for another hash function", i->dials);
 	else
 		*ret = new_session(s, key);
 	return *ret != NULL;
@@ -219,7 +223,8 @@ int tls_handshake(struct tls_connection *s)
 	if (rc != 1)
 		return SSL_get_error(s->ssl, rc) == SSL_ERROR_WANT_READ ? 0 : tls_failed(s, out_len);
 	if (!SSL_session_reused(s->ssl)) {
-		refuse(s, WRONG_KEY, "it does not have our key: it is no paxshm agent, or somebody else");
+		refuse(s, WRONG_KEY,
+		       "the peer does not have this host's key: it is not a paxshm agent of this cluster");
 		return tls_failed(s, out_len);
 	}
 	if (!SSL_set_max_send_fragment(s->ssl, TLS_READ_MAX) || !SSL_set_split_send_fragment(s->ssl, TLS_READ_MAX))

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tls_identity: what the dialling side of a sealed link says in the clear: which cluster, who dials whom, and by what
- * key. The key of the connection is derived from these bytes, so what they say is proven by the handshake.
+ * tls_identity: what the dialling side of an encrypted link says in the clear: which cluster, who dials whom, and by
+ * what key. The key of the connection is derived from these bytes, so what they say is proven by the handshake.
  *
- * Used by: seal.
+ * Used by: tls.
  */
 #ifndef PAXSHM_NET_TLS_TLS_IDENTITY_H
 #define PAXSHM_NET_TLS_TLS_IDENTITY_H

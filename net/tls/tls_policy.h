@@ -6,7 +6,7 @@
  * A pre-shared key belongs to one hash function, and OpenSSL offers one such key in a handshake. A dialling host
  * therefore starts with the key for SHA-256, if it may use such a suite, and lists those suites first.
  *
- * Used by: seal.
+ * Used by: tls.
  */
 #ifndef PAXSHM_NET_TLS_TLS_POLICY_H
 #define PAXSHM_NET_TLS_TLS_POLICY_H

@@ -107,7 +107,7 @@ Test(addresses, a_host_is_found_where_its_name_leads_now)
 	rig_start_host(1, true);
 	rig_settle(1);
 	rig_start_host(2, false);
-	rig_log_wait(2, "nobody listens at 127.0.0.2:");
+	rig_log_wait(2, "nothing listens at 127.0.0.2:");
 	write_hosts(2, "127.0.0.3 voter.test\n");
 	rig_log_wait(2, "event=address.changed host=h1 name=voter.test:");
 	rig_settle(2);

@@ -366,7 +366,7 @@ Test(badinput, strangers_at_the_door)
 	/* Who says nothing is shown out after a while. */
 	stranger_expect_end(silent);
 	close(silent);
-	cr_assert_eq(rig_log_count(1, "it sent no greeting in time"), 1);
+	cr_assert_eq(rig_log_count(1, "the program sent no handshake in time"), 1);
 	end();
 }
 

@@ -97,21 +97,21 @@ Test(badpeer, strangers_at_the_port)
 	/* One line for each, but not without end, wherever they come from. */
 	char other[64];
 
-	snprintf(other, sizeof(other), "speaks version %u of the protocol", WIRE_VERSION ^ 0x10);
+	snprintf(other, sizeof(other), "uses protocol version %u", WIRE_VERSION ^ 0x10);
 	rig_log_wait(3, other);
-	rig_log_wait(3, "its host id is not in our configuration");
-	rig_log_wait(3, "its tables have another history than ours");
-	rig_log_wait(3, "no hello of a paxshm agent");
-	rig_log_wait(3, "closed the connection before it said hello");
-	cr_assert_leq(rig_log_count(3, "closed the connection before it said hello"), LOG_LINES_A_MINUTE);
-	cr_assert_leq(rig_log_count(3, "no hello of a paxshm agent"), LOG_LINES_A_MINUTE);
+	rig_log_wait(3, "the peer's host id is not in this host's configuration");
+	rig_log_wait(3, "the peer belongs to another instance of this cluster");
+	rig_log_wait(3, "no valid paxshm hello");
+	rig_log_wait(3, "closed the connection before sending a hello");
+	cr_assert_leq(rig_log_count(3, "closed the connection before sending a hello"), LOG_LINES_A_MINUTE);
+	cr_assert_leq(rig_log_count(3, "no valid paxshm hello"), LOG_LINES_A_MINUTE);
 	/* Who says nothing, or half of it, is closed after a while. */
 	fd = stranger_dial(3);
 	stranger_say(fd, frame, 10);
 	stranger_expect_end(silent);
 	stranger_expect_end(fd);
 	close(fd), close(silent);
-	rig_log_wait(3, "said no hello within");
+	rig_log_wait(3, "sent no hello within");
 	for (unsigned n = 1; n <= 3; n++)
 		cr_assert_eq(rig_log_count(n, "event=link.down"), 0, "no link between agents broke");
 	end();
@@ -225,8 +225,8 @@ Test(badpeer, a_host_of_another_configuration)
 	precious.grant = puppet_lock(precious.owner, "precious");
 	cr_assert_eq(precious.grant.rc, 0);
 	for (unsigned n = 1; n <= 3; n++)
-		rig_log_wait(n, n == 3 ? "it has locks = 1024, we have 2048: give both hosts the same"
-				       : "it has locks = 2048, we have 1024: give both hosts the same");
+		rig_log_wait(n, n == 3 ? "the peer has locks = 1024, this host has 2048: give both hosts the same"
+				       : "the peer has locks = 2048, this host has 1024: give both hosts the same");
 	expect_untouched();
 	cr_assert_eq(kill(pid, SIGTERM), 0);
 	cr_assert(exited(rig_wait(pid), 0));

@@ -50,7 +50,7 @@ Test(badstart, a_configuration_that_cannot_be_read_or_is_wrong)
 		  "= \"127.0.0.1:7001\" }\n",
 		  "2 hosts are voters", "1, 3, 5 or 7" },
 		{ "cluster = \"c\"\nhost \"h2\" { id = 1 address = \"127.0.0.1:7000\" }\n",
-		  "it has no entry for this host, \"h1\"", "--host NAME" },
+		  "there is no entry for this host, \"h1\"", "--host NAME" },
 		{ "host \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\n", "the cluster has no name", "add cluster" },
 		{ "cluster = \"c\"\nhost \"h1\" { id = 1", "bad.conf", "" },
 	};

@@ -183,7 +183,7 @@ static void start_beside_an_observer(unsigned founders)
 	for (uint64_t until = paxshm_deadline_ms(3500); paxshm_deadline_ms(0) < until; rig_nap())
 		cr_assert_neq(rig_paxctl(said, 7, "lock", "-w", "0.5", "k", "--", "true"), 0, "two owners");
 	cr_assert_eq(puppet_check(owner, "k"), 0, "the cluster serves on");
-	cr_assert_eq(rig_log_count(7, "hello twice"), 0);
+	cr_assert_eq(rig_log_count(7, "a second hello"), 0);
 	puppet_free(owner);
 	for (unsigned n = 5; n <= 7; n++)
 		cr_assert_eq(rig_stop_host(n), 0);

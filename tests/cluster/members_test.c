@@ -63,7 +63,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 	/* It does not come back with its old file. */
 	files_write("vvvo");
 	rig_start_host(4, false);
-	rig_log_wait(1, "its host id is not in our configuration");
+	rig_log_wait(1, "the peer's host id is not in this host's configuration");
 	cr_assert_eq(rig_stop_host(4), 0);
 	rig_end();
 }

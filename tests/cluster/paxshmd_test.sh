@@ -54,7 +54,7 @@ printf 'cluster = p\nhost a { id = 1 address = 127.0.0.1:7400 }\n' >"$work/conf"
 
 cat /dev/zero >"$state/full" 2>/dev/null
 (found 2>"$work/log1") && fail 'it founds without a mark'
-grep -q 'cannot write the founding mark: No space left on device; make room there' "$work/log1" ||
+grep -q 'cannot write the founding mark: No space left on device; free some space there' "$work/log1" ||
 	fail 'it does not say what is wrong'
 rm "$state/full"
 

@@ -174,7 +174,8 @@ Test(restart, a_keeper_that_is_killed_with_many_sessions_leaves_no_stale_state)
 	rig_log_wait(1, "event=store.deferred");
 	rig_unwatch(1);
 	service_manager_crash(1);
-	rig_log_wait(1, "event=state.refused sessions=0 reason=\"it was killed while it had too many sessions");
+	rig_log_wait(1, "event=state.refused sessions=0 reason=\"the previous keeper was killed while it had too many "
+			"sessions");
 	for (unsigned i = 0; i < MANY; i++)
 		paxshm_close(many[i]);
 	rig_settle(1);

@@ -98,11 +98,11 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 		const char *says;
 	} lines[] = {
 		{ 1, "host 2 has the key" },
-		{ 2, "is not in its key file: give both hosts the same key file" },
-		{ 1, "its links are not sealed, ours are: give that host the key file of this one" },
-		{ 3, "this host has no key: copy the key file of that host here" },
-		{ 1, "no hello of a paxshm agent" },
-		{ 1, "said no hello within" },
+		{ 2, "is not in the peer's key file: give both hosts the same key file" },
+		{ 1, "the peer does not use TLS, and this host requires it: copy this host's key file there" },
+		{ 3, "this host has no key: copy the peer's key file to this host" },
+		{ 1, "no valid paxshm hello" },
+		{ 1, "sent no hello within" },
 	};
 	char why[CONFIG_WHY], line[128];
 	unsigned voter_before, observer_before;

@@ -88,9 +88,9 @@ Test(voters, a_lone_founder_beside_a_living_cluster_gives_no_lock)
 	other = puppet_new(1);
 	puppet_begin(other, DO_LOCK, "k");
 	rig_log_wait(1, "event=voters.refused");
-	rig_log_wait(1, "its voters are the hosts with id 1, 2, 3, ours 1");
-	rig_log_wait(2, "its voters are the hosts with id 1, ours 1, 2, 3");
-	rig_log_wait(3, "its voters are the hosts with id 1, ours 1, 2, 3");
+	rig_log_wait(1, "the peer's voters have the ids 1, 2, 3, this host's voters 1");
+	rig_log_wait(2, "the peer's voters have the ids 1, this host's voters 1, 2, 3");
+	rig_log_wait(3, "the peer's voters have the ids 1, this host's voters 1, 2, 3");
 	cr_assert_eq(rig_status(1).quorum, 0);
 	cr_assert(exited(rig_paxctl(said, 1, "status"), 75), "%s", said);
 	cr_assert(strstr(said,

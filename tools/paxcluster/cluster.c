@@ -71,7 +71,7 @@ static int write_key(const char *path)
 	FILE *file;
 
 	if (getrandom(key, sizeof(key), 0) != sizeof(key))
-		return say(-errno, "no random number");
+		return say(-errno, "cannot get a random number");
 	file = fopen(path, "wex");
 	if (!file)
 		return say_unwritten(-errno, path);
@@ -189,7 +189,7 @@ static int name_folder(struct cluster *c)
 			return 0;
 	}
 	fprintf(stderr,
-		"paxcluster: %s: this path is too long, because that of a socket has at most %zu bytes; choose a "
+		"paxcluster: %s: this path is too long, because a socket path can have at most %zu bytes; choose a "
 		"shorter one with --dir or TMPDIR\n",
 		path, sizeof(address.sun_path) - 1);
 	return -ENAMETOOLONG;
@@ -224,7 +224,7 @@ int cluster_make(struct cluster *c, const char *const *settings, unsigned n_sett
 	if (rc < 0)
 		return rc;
 	if (getrandom(&random, sizeof(random), 0) != sizeof(random))
-		rc = say(-errno, "no random number");
+		rc = say(-errno, "cannot get a random number");
 	snprintf(c->tag, sizeof(c->tag), "paxcluster-%08x", random);
 	if (rc == 0)
 		rc = name_folder(c);

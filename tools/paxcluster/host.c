@@ -127,7 +127,7 @@ static void show_log(const struct cluster *c, unsigned n)
 		count++;
 	if (log)
 		fclose(log);
-	fprintf(stderr, count ? "paxcluster: its log ends with\n" : "paxcluster: its log is empty\n");
+	fprintf(stderr, count ? "paxcluster: the host's log ends with\n" : "paxcluster: the host's log is empty\n");
 	for (unsigned i = count > LOG_LINES ? count - LOG_LINES : 0; i < count; i++)
 		fprintf(stderr, "  %s%s", lines[i % LOG_LINES], strchr(lines[i % LOG_LINES], '\n') ? "" : "\n");
 }

@@ -92,7 +92,7 @@ static _Noreturn void become_keeper(const struct cluster *c, unsigned n, bool bo
 		give_up("paxcluster has ended");
 	int rc = c->netns ? netns_enter(c->tag, n) : 0;
 	if (rc < 0)
-		give_up("cannot enter its network namespace %s-%u: %s", c->tag, n, strerror(-rc));
+		give_up("cannot enter the network namespace %s-%u: %s", c->tag, n, strerror(-rc));
 	execlp(program, "paxshmd", "--config", cluster_path(c, 0, "cluster.conf"), "--host", name, "--socket",
 	       cluster_path(c, n, "agent.sock"), "--state", cluster_path(c, n, "state"),
 	       bootstrap ? "--bootstrap" : NULL, NULL);

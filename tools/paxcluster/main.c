@@ -385,16 +385,15 @@ static const struct command {
 	  command_start,
 	  false,
 	  { start_options, parse, NULL,
-	    "Starts a cluster on this machine, waits until all hosts have a quorum, and prints shell assignments that "
-	    "say where it is.",
+	    "Starts a cluster on this machine, waits until all hosts have a quorum, and prints shell assignments with "
+	    "its directory and sockets.",
 	    NULL, NULL, NULL } },
 	{ "run",
 	  command_run,
 	  false,
 	  { run_options, parse, "-- CMD [ARGUMENT...]",
 	    "Starts a cluster, runs CMD with the assignments of start in its environment, and always stops the cluster "
-	    "afterwards. "
-	    "Exits with the status of CMD.",
+	    "afterwards. Exits with the status of CMD.",
 	    NULL, NULL, NULL } },
 	{ "stop",
 	  command_stop,
@@ -404,7 +403,7 @@ static const struct command {
 	{ "kill",
 	  command_kill,
 	  true,
-	  { kill_options, parse, "DIR N", "Sends SIGKILL to the agent of host N; its keeper starts another one.", NULL,
+	  { kill_options, parse, "DIR N", "Sends SIGKILL to the agent of host N; the keeper starts a new agent.", NULL,
 	    NULL, NULL } },
 	{ "restart",
 	  command_restart,
@@ -418,7 +417,7 @@ static const struct command {
 	{ "leader",
 	  command_leader,
 	  true,
-	  { no_options, parse, "DIR", "Prints the number of the leading host.", NULL, NULL, NULL } },
+	  { no_options, parse, "DIR", "Prints the host number of the leader.", NULL, NULL, NULL } },
 };
 
 static error_t parse_command(int key, char *arg, struct argp_state *state)

@@ -36,19 +36,21 @@ enum {
 static const struct argp_option options[] = {
 	{ "config", OPTION_CONFIG, "FILE", 0, "Join the cluster that FILE describes: paxshmd.conf(5)", 0 },
 	{ "single", OPTION_SINGLE, NULL, 0, "Run a cluster of one host, without a configuration", 0 },
-	{ "host", OPTION_HOST, "NAME", 0, "Which host of FILE this is (default: the machine's name)", 1 },
+	{ "host", OPTION_HOST, "NAME", 0, "This host's entry in FILE (default: the machine's host name)", 1 },
 	{ "socket", OPTION_SOCKET, "PATH", 0,
-	  "The socket for programs (default: from FILE, else $PAXSHM_SOCKET, else "
-	  "/run/paxshm/agent.sock, or $XDG_RUNTIME_DIR/paxshm/agent.sock for a user)",
+	  "The socket for programs (default: from FILE, else $PAXSHM_SOCKET, else /run/paxshm/agent.sock, or "
+	  "$XDG_RUNTIME_DIR/paxshm/agent.sock for a user)",
 	  1 },
 	{ "state", OPTION_STATE, "DIR", 0,
-	  "Directory of the founding mark (default: /var/lib/paxshm, or "
-	  "$XDG_STATE_HOME/paxshm for a user)",
+	  "Directory of a voter's founding mark and era file (default: /var/lib/paxshm, or $XDG_STATE_HOME/paxshm for "
+	  "a user)",
 	  1 },
-	{ "bootstrap", OPTION_BOOTSTRAP, NULL, 0, "Begin a new cluster, if there is none: needed once, on any voter",
+	{ "bootstrap", OPTION_BOOTSTRAP, NULL, 0,
+	  "Create a new cluster: needed once, on one voter. Warning: if no host of a running cluster is reachable, "
+	  "this creates a second cluster",
 	  1 },
 	{ "loop", OPTION_LOOP, "ENGINE", 0, "auto, io_uring or epoll", 1 },
-	{ "check", OPTION_CHECK, NULL, 0, "Check the configuration, print what it says, and exit", 1 },
+	{ "check", OPTION_CHECK, NULL, 0, "Check the configuration, print its settings, and exit", 1 },
 	{ "create-key", OPTION_CREATE_KEY, "FILE", OPTION_ARG_OPTIONAL,
 	  "Create a key for the links of a cluster in FILE (default: " KEY_FILE_DEFAULT "), and exit", 2 },
 	{ 0 },
@@ -88,7 +90,7 @@ static error_t parse(int key, char *value, struct argp_state *state)
 			    o->check)
 				argp_error(state, "--create-key takes no other option");
 		} else if (o->single && (o->config || o->host || o->bootstrap || o->state))
-			argp_error(state, "--single needs no --config, --host, --state or --bootstrap");
+			argp_error(state, "--single cannot be combined with --config, --host, --state or --bootstrap");
 		else if (!o->single && !o->config)
 			argp_error(state, "give --config FILE, or --single for a cluster of one");
 		return 0;
@@ -100,8 +102,8 @@ static const struct argp argp = {
 	.options = options,
 	.parser = parse,
 	.args_doc = "--config FILE\n--single\n--create-key [FILE]",
-	.doc = "The agent of one host: locks for the processes of a cluster.\v"
-	       "paxshmd stays in the foreground, logs to standard error, and ends on SIGTERM.",
+	.doc = "The agent of one host: locks for the processes of a cluster.\vpaxshmd stays in the foreground, logs to "
+	       "standard error, and ends on SIGTERM.",
 };
 
 static int refuse(const char *why)
@@ -202,7 +204,7 @@ static void print_change(const struct config *c)
 			voter_list_toggle(&found.voters, h->id);
 	}
 	for (unsigned i = 0; i < found.voters.n; i++)
-		printf("change: the host with id %u votes no more when all hosts have this list of voters\n",
+		printf("change: the host with id %u stops voting when all hosts have this list of voters\n",
 		       found.voters.voters[i]);
 }
 
@@ -263,7 +265,8 @@ static int create_key(const char *path, char *why)
 	if (is_default)
 		printf("paxshmd uses it when it is started or reloaded.\n");
 	else
-		printf("Name it in their configuration, unless it becomes " KEY_FILE_DEFAULT " there: key = \"%s\"\n",
+		printf("Add this setting to their configuration, unless you install the file as " KEY_FILE_DEFAULT
+		       " there: key = \"%s\"\n",
 		       path);
 	return EXIT_SUCCESS;
 }

@@ -62,7 +62,7 @@ Test(framing, who_refuses_a_sealed_hello_says_why)
 	node_a.config.settings.rows = 1;
 	begin_both(EPOLL);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) && count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "it has locks = 0, we have 1");
-	EXPECT_REASON(&node_b, LINK_REFUSED, "it has locks = 1, we have 0");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "the peer has locks = 0, this host has 1");
+	EXPECT_REASON(&node_b, LINK_REFUSED, "the peer has locks = 1, this host has 0");
 	end_nodes();
 }

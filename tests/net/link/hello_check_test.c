@@ -51,12 +51,12 @@ static void our_own_id(struct wire_hello *h) { h->from = 1; }
 
 static const struct misfit misfits[] = {
 	{ "another cluster", 0, other_cluster },
-	{ "another history", 2, other_history },
+	{ "another instance of this cluster", 2, other_history },
 	{ "list of voters", 2, other_voters },
-	{ "took us for another host", 2, other_target },
+	{ "expected another host at this address", 2, other_target },
 	{ "refused", 2, no_target },
-	{ "not in our configuration", 0, unknown_sender },
-	{ "not in our configuration", 0, our_own_id },
+	{ "not in this host's configuration", 0, unknown_sender },
+	{ "not in this host's configuration", 0, our_own_id },
 };
 
 EACH_ENGINE(who_does_not_fit_is_refused_and_told_so)
@@ -103,7 +103,7 @@ EACH_ENGINE(a_dialler_that_is_not_known_there_does_not_come_up)
 	node_a.peers[0].host = 9;
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED) >= 3);
-	EXPECT_REASON(&node_b, LINK_REFUSED, "its log says why");
+	EXPECT_REASON(&node_b, LINK_REFUSED, "see the peer's log");
 	cr_expect_eq(count_told(&node_b, LINK_UP), 0);
 	end_nodes();
 }
@@ -128,13 +128,13 @@ struct nonsense {
 };
 
 static const struct nonsense nonsense[] = {
-	{ "no hello of a paxshm agent", "GET / HTTP/1.1\r\n\r\n", 18 },
-	{ "no hello of a paxshm agent", { 0xff, 0xff, 0xff, 0xff }, 4 },
-	{ "no hello of a paxshm agent", { 0, 0, 0, 0, 0, 0 }, 6 },
-	{ "no hello of a paxshm agent", { 3, 0, 0, 0, WIRE_VERSION, WIRE_AGENT, 1 }, 7 },
-	{ "no hello of a paxshm agent", { 2, 0, 0, 0, WIRE_VERSION, WIRE_HELLO }, 6 },
-	{ "no hello of a paxshm agent", { 0, 4, 0, 0, WIRE_VERSION, WIRE_HELLO }, 6 }, /* a hello of 1 KiB */
-	{ "speaks version 9", { 43, 0, 0, 0, 9, WIRE_HELLO }, 6 },
+	{ "no valid paxshm hello", "GET / HTTP/1.1\r\n\r\n", 18 },
+	{ "no valid paxshm hello", { 0xff, 0xff, 0xff, 0xff }, 4 },
+	{ "no valid paxshm hello", { 0, 0, 0, 0, 0, 0 }, 6 },
+	{ "no valid paxshm hello", { 3, 0, 0, 0, WIRE_VERSION, WIRE_AGENT, 1 }, 7 },
+	{ "no valid paxshm hello", { 2, 0, 0, 0, WIRE_VERSION, WIRE_HELLO }, 6 },
+	{ "no valid paxshm hello", { 0, 4, 0, 0, WIRE_VERSION, WIRE_HELLO }, 6 }, /* a hello of 1 KiB */
+	{ "uses protocol version 9", { 43, 0, 0, 0, 9, WIRE_HELLO }, 6 },
 };
 
 EACH_ENGINE(nonsense_before_hello_is_refused)
@@ -160,7 +160,7 @@ EACH_ENGINE(a_connection_that_is_closed_before_hello_is_told)
 	begin_node(&node_a, *engine);
 	close(connect_bare(&node_a));
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "closed the connection before it said hello");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "closed the connection before sending a hello");
 	end_nodes();
 }
 
@@ -180,7 +180,7 @@ EACH_ENGINE(a_silent_connection_ends)
 	node_a.skew_ns = LINK_HELLO_MS * NS_PER_MS;
 	settle_nodes();
 	cr_expect_eq(count_told(&node_a, LINK_REFUSED), 1);
-	EXPECT_REASON(&node_a, LINK_REFUSED, "said no hello within 2000 ms");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "sent no hello within 2000 ms");
 	cr_expect(is_closed(fd));
 	cr_expect_eq(links_tick(node_a.links, node_now_ns(&node_a)), NEVER, "idle costs nothing");
 	end_nodes();

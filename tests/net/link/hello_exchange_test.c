@@ -25,9 +25,9 @@ Test(hello_exchange, all_that_differs_is_named_and_nothing_else)
 	other.leader_lease_ns = 300 * NS_PER_MS;
 	other.host_lease_ns = 5 * NS_PER_S;
 	cr_expect_str_eq(link_settings_differ(&settings, &other, text, sizeof(text)),
-			 "its voters are the hosts with id 1, 2, 4, ours 1, 2, 3; it has leader_lease_ms = 300, we have 200; "
-			 "it has host_lease_ms = 5000, we have 10000: give both hosts the same configuration");
-	cr_expect_str_eq(link_settings_differ(&settings, &other, little, sizeof(little)), "its voters are ");
+			 "the peer's voters have the ids 1, 2, 4, this host's voters 1, 2, 3; the peer has leader_lease_ms = 300, this host has 200; "
+			 "the peer has host_lease_ms = 5000, this host has 10000: give both hosts the same configuration");
+	cr_expect_str_eq(link_settings_differ(&settings, &other, little, sizeof(little)), "the peer's vote");
 }
 
 static void prepare_terms(const struct cluster_settings *of_b)
@@ -47,8 +47,8 @@ EACH_ENGINE(both_say_which_setting_differs)
 	prepare_terms(&other);
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) && count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "it has locks = 2048, we have 1024; it has drift_ppm = 500, we have 1000: give both hosts the same");
-	EXPECT_REASON(&node_b, LINK_REFUSED, "it has locks = 1024, we have 2048; it has drift_ppm = 1000, we have 500: give both hosts the same");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "the peer has locks = 2048, this host has 1024; the peer has drift_ppm = 500, this host has 1000: give both hosts the same");
+	EXPECT_REASON(&node_b, LINK_REFUSED, "the peer has locks = 1024, this host has 2048; the peer has drift_ppm = 1000, this host has 500: give both hosts the same");
 	cr_expect_eq(last_told(&node_a, LINK_REFUSED)->host, 2);
 	cr_expect_eq(last_told(&node_a, LINK_REFUSED)->settings.rows, 2048);
 	cr_expect_eq(last_told(&node_b, LINK_REFUSED)->settings.agreed, 2);
@@ -65,8 +65,8 @@ EACH_ENGINE(a_host_that_is_not_known_is_told_what_differs_too)
 	node_a.peers[0].host = 9;
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) && count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "its voters are the hosts with id 1, ours 1, 2, 3");
-	EXPECT_REASON(&node_b, LINK_REFUSED, "its voters are the hosts with id 1, 2, 3, ours 1");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "the peer's voters have the ids 1, this host's voters 1, 2, 3");
+	EXPECT_REASON(&node_b, LINK_REFUSED, "the peer's voters have the ids 1, 2, 3, this host's voters 1");
 	cr_expect_eq(last_told(&node_a, LINK_REFUSED)->host, 0);
 	cr_expect_eq(last_told(&node_a, LINK_REFUSED)->hello.from, 2);
 	end_nodes();
@@ -91,7 +91,7 @@ EACH_ENGINE(an_agent_that_cannot_say_what_differs_is_refused_all_the_same)
 		else
 			node_a.skew_ns = NS_PER_S;
 		TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) == i + 1);
-		EXPECT_REASON(&node_a, LINK_REFUSED, "its list of voters, its capacities or its lease settings are others than ours");
+		EXPECT_REASON(&node_a, LINK_REFUSED, "the peer has a different list of voters, capacity or lease setting");
 		cr_expect_eq(last_told(&node_a, LINK_REFUSED)->settings.n_voters, 0);
 	}
 	end_nodes();
@@ -129,7 +129,7 @@ static void expect_refused(int engine)
 {
 	begin_both(engine);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) && count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "its voters are the hosts with id 1, 2, 3, 4, ours 1, 2, 3");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "the peer's voters have the ids 1, 2, 3, 4, this host's voters 1, 2, 3");
 	cr_expect_eq(count_told(&node_a, LINK_UP) + count_told(&node_b, LINK_UP), 0);
 	cr_expect(last_told(&node_a, LINK_REFUSED)->settings.n_voters);
 	end_nodes();

@@ -79,7 +79,7 @@ static void expect_room(const char *word, size_t len, unsigned patience_ms)
 		node_a.still_ns += patience_ms * NS_PER_MS;
 		turn_times(2 * LINK_PENDING_MAX);
 	}
-	EXPECT_REASON(&node_a, LINK_REFUSED, "too many connections at once");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "too many connections have not sent a hello");
 }
 
 EACH_ENGINE(who_begins_a_hello_and_stops_makes_room)

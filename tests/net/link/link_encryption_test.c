@@ -43,8 +43,8 @@ EACH_ENGINE(a_host_without_a_key_is_told_to_get_it)
 	give_key(&node_a, 'k', false);
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) && count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "give that host the key file of this one");
-	EXPECT_REASON(&node_b, LINK_REFUSED, "copy the key file of that host here");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "copy this host's key file there");
+	EXPECT_REASON(&node_b, LINK_REFUSED, "copy the peer's key file to this host");
 	end_nodes();
 }
 
@@ -56,8 +56,8 @@ EACH_ENGINE(a_host_without_a_key_that_is_dialled_is_told_to_get_it)
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED));
 	EXPECT_REASON(&node_b, LINK_REFUSED, "closed the connection"); /* as one that is just killed does */
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED) > 1);
-	EXPECT_REASON(&node_a, LINK_REFUSED, "copy the key file of that host here");
-	EXPECT_REASON(&node_b, LINK_REFUSED, "give that host the key file of this one");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "copy the peer's key file to this host");
+	EXPECT_REASON(&node_b, LINK_REFUSED, "copy this host's key file there");
 	cr_expect_eq(count_told(&node_a, LINK_UP) + count_told(&node_b, LINK_UP), 0);
 	end_nodes();
 }
@@ -69,9 +69,9 @@ struct nonsense {
 };
 
 static const struct nonsense nonsense[] = {
-	{ "no hello of a paxshm agent", "GET / HTTP/1.1\r\n\r\n", 18 },
-	{ "no hello of a paxshm agent", "\x16\x03\x01\xff\xff", 5 },
-	{ "it is no paxshm agent", "\x16\x03\x01\x00\x04\x01\x00\x00\x00", 9 },
+	{ "no valid paxshm hello", "GET / HTTP/1.1\r\n\r\n", 18 },
+	{ "no valid paxshm hello", "\x16\x03\x01\xff\xff", 5 },
+	{ "is not a paxshm agent", "\x16\x03\x01\x00\x04\x01\x00\x00\x00", 9 },
 	{ "its links are not sealed", "\x2b\x00\x00\x00", 4 },
 };
 
@@ -118,7 +118,7 @@ EACH_ENGINE(a_handshake_that_stops_half_way_ends)
 		cr_expect_eq(count_told(&node_a, LINK_REFUSED), 0);
 		node_a.skew_ns += LINK_HELLO_MS * NS_PER_MS;
 		turn_node(&node_a, 2);
-		EXPECT_REASON(&node_a, LINK_REFUSED, "said no hello");
+		EXPECT_REASON(&node_a, LINK_REFUSED, "sent no hello");
 		node_a.n_told = 0;
 		close(fd);
 	}

@@ -22,7 +22,7 @@ EACH_ENGINE(a_host_that_is_no_peer_links_while_it_is_admitted)
 	node_a.config.admits = admits;
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED));
-	EXPECT_REASON(&node_a, LINK_REFUSED, "not in our configuration");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "not in this host's configuration");
 	cr_expect_geq(asked, 1);
 
 	welcome = true;
@@ -33,7 +33,7 @@ EACH_ENGINE(a_host_that_is_no_peer_links_while_it_is_admitted)
 	welcome = false;
 	links_drop(node_a.links, 2, "for the test");
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) >= 2);
-	EXPECT_REASON(&node_a, LINK_REFUSED, "not in our configuration");
+	EXPECT_REASON(&node_a, LINK_REFUSED, "not in this host's configuration");
 	cr_expect_not(links_is_up(node_a.links, 2));
 	end_nodes();
 }

@@ -414,7 +414,7 @@ EACH_ENGINE(frames_that_cannot_be_close_the_link)
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_UP) == 2);
 	write_hello(fd, &hello);
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_DOWN) == 2);
-	EXPECT_REASON(&node_a, LINK_DOWN, "hello twice");
+	EXPECT_REASON(&node_a, LINK_DOWN, "a second hello");
 	cr_expect_eq(count_told(&node_a, LINK_FRAME), 0);
 	end_nodes();
 }

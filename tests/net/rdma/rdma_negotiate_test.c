@@ -121,7 +121,7 @@ Test(rdma_negotiate, a_host_that_ends_behind_its_offer_is_not_said_to_have_anoth
 	node_b.links = NULL;
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_DOWN));
 	cr_expect_eq(count_told(&node_a, LINK_TRANSPORT), 1);
-	EXPECT_REASON(&node_a, LINK_TRANSPORT, "its connection has ended");
+	EXPECT_REASON(&node_a, LINK_TRANSPORT, "the TCP connection has ended");
 	end_nodes();
 	cr_expect_eq(fake_verbs.pinned, 0);
 }

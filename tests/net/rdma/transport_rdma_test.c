@@ -336,7 +336,7 @@ Test(transport_rdma, a_host_that_wants_no_rdma_gets_none)
 	node_b.config.rdma = LINK_RDMA_AUTO;
 	begin_both(EPOLL);
 	TURN_NODES_UNTIL(ways(&node_b, false));
-	EXPECT_REASON(&node_b, LINK_TRANSPORT, "the other host");
+	EXPECT_REASON(&node_b, LINK_TRANSPORT, "the peer has no RDMA device");
 	pass(60000);
 	cr_expect_eq(fake_verbs.opened, 1, "to open a device takes milliseconds, in which locks wait");
 	cr_expect_eq(count_told(&node_a, LINK_TRANSPORT), 0);

@@ -199,7 +199,7 @@ Test(tls, another_cluster_and_another_host_are_refused_and_both_sides_say_so)
 	begin();
 	shake_hands(SIZE_MAX);
 	EXPECT_REASON(&dialling, "another host answers");
-	EXPECT_REASON(&answering, "took us for another host");
+	EXPECT_REASON(&answering, "expected another host at this address");
 	end();
 }
 
@@ -258,7 +258,7 @@ Test(tls, a_server_with_a_certificate_and_no_key_is_refused)
 	give(&dialling, answer, (size_t)n, SIZE_MAX);
 	cr_expect_eq(dialling.error, -EPROTO);
 	cr_expect_not(tls_is_up(dialling.seal));
-	EXPECT_REASON(&dialling, "does not have our key");
+	EXPECT_REASON(&dialling, "does not have this host's key");
 	SSL_free(tls);
 	SSL_CTX_free(context);
 	end();
@@ -272,7 +272,7 @@ Test(tls, who_does_not_speak_tls_is_told_from_who_does)
 	give(&dialling, (const unsigned char *)"HTTP/1.1 400 Bad Request\r\n", 26, SIZE_MAX);
 	cr_expect_eq(dialling.error, -EPROTO);
 	cr_expect_not(tls_was_answered(dialling.seal));
-	EXPECT_REASON(&dialling, "does not speak TLS");
+	EXPECT_REASON(&dialling, "does not use TLS");
 	end();
 
 	begin_with("a", "b");

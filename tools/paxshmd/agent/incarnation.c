@@ -30,8 +30,7 @@ static void declared_down(struct agent *a)
 	if (!a->leases.renounced)
 		agent_log(a, LOG_ERR,
 			  "event=declared-down incarnation=%llu text=\"this host was cut off for longer than its "
-			  "lease: its locks were "
-			  "released, and it registers anew\"",
+			  "lease: its locks were released, and the host registers again\"",
 			  (unsigned long long)a->state.header->incarnation);
 	end_incarnation(a);
 }
@@ -47,9 +46,8 @@ void incarnation_check(struct agent *a)
 		agent_log(a, LOG_NOTICE, "event=registered incarnation=%llu", (unsigned long long)p->incarnation);
 	} else if (p->incarnation && p->incarnation < era_begin(a->tables->agreed.era)) {
 		agent_log(a, LOG_ERR,
-			  "event=locks.lost era=%u text=\"a majority of the voters had lost its state: the locks of "
-			  "this host are lost, and it "
-			  "registers anew\"",
+			  "event=locks.lost era=%u text=\"a majority of the voters lost its state: the locks of this "
+			  "host are lost, and the host registers again\"",
 			  a->tables->agreed.era);
 		end_incarnation(a);
 	} else if (p->incarnation && h->incarnation == p->incarnation && h->down) {

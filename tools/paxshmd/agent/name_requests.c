@@ -7,11 +7,11 @@
 static const char *check_report(const struct name_report *r, size_t len)
 {
 	if (r->state < NAME_STARTING || r->state > NAME_WAITING)
-		return "report: no such state";
+		return "publish: invalid state";
 	if (r->address_len > ADDRESS_MAX || offsetof(struct name_report, address) + r->address_len > len)
-		return "report: the address is too long";
+		return "publish: the address is too long";
 	if (r->address_len && r->state != NAME_READY)
-		return "report: an address of a program that is not ready";
+		return "publish: an address for a program that is not ready";
 	return NULL;
 }
 
@@ -38,7 +38,7 @@ const char *name_request_take_report(const struct agent *a, uint32_t slot, const
 				     union long_report *ret)
 {
 	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, ret))
-		return "report: its bytes are not there";
+		return "publish: the data is missing";
 	return check_report(&ret->report, r->more * sizeof(*r));
 }
 

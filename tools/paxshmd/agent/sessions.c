@@ -144,7 +144,7 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 		return wrong;
 	PROBE2(taken, slot, r->call);
 	if (r->call != CALL_NONE && session_of(a, slot)->call_request[r->call])
-		return "a call that waits already asked again";
+		return "the program repeated a request that is still waiting";
 	switch (r->op) {
 	case REQUEST_ACQUIRE:
 		if (r->more)
@@ -199,7 +199,7 @@ static void take_requests(struct agent *a, uint32_t slot, bool lives)
 		}
 		n++;
 		if (rc < 0)
-			wrong = "the end of its request ring is out of range";
+			wrong = "the tail of the program's request ring is out of range";
 		else
 			wrong = act_on(a, slot, &r);
 		CHANGE(s->head, s->head + 1 + (wrong ? 0 : r.more));

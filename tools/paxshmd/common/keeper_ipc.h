@@ -47,7 +47,7 @@ enum ipc_kind {
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
 	IPC_LINK,           /* ignored: an agent of release 0.1.0 may have left one in the socket pair */
 
-	/* Only in the keeper's store (keeper/fdstore.h), beside those above. */
+	/* Only in the keeper's fdstore (keeper/fdstore.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
 	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
 	IPC_DEFERRED,     /* the state was too large to be kept up to date here */

@@ -223,14 +223,12 @@ const char *priority_advice(const struct priority_answer *answer)
 	if (!answer->error)
 		return NULL;
 	if (answer->error != -EPERM && answer->error != -EACCES)
-		return "while other programs keep all cores busy, this agent, and all who wait for a lock, may wait "
-		       "for seconds";
-	return "while other programs keep all cores busy, this agent, and all who wait for a lock, may wait for "
-	       "seconds: start paxshmd as root, or with "
-	       "CAP_SYS_NICE, or with LimitRTPRIO=1 and LimitNICE=-10 in its unit. If it has that right already, its "
-	       "control group has no real-time budget "
-	       "(cpu.rt_runtime_us): see Real-time priority and control groups in paxshmd(8). To accept it, set "
-	       "priority = normal";
+		return "while other programs keep all cores busy, the agent and all acquires may be delayed for "
+		       "seconds";
+	return "while other programs keep all cores busy, the agent and all acquires may be delayed for seconds: start "
+	       "paxshmd as root, or with CAP_SYS_NICE, or with LimitRTPRIO=1 and LimitNICE=-10 in its unit. If paxshmd "
+	       "already has that permission, its control group has no real-time budget (cpu.rt_runtime_us): see "
+	       "Real-time priority and control groups in paxshmd(8). To accept the delays, set priority = normal";
 }
 
 void priority_of_keeper(enum priority wanted)

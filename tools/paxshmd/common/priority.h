@@ -29,9 +29,8 @@
 #define PRIORITY_RESCUE_NS 5000000ull
 
 #define PRIORITY_LOWERED_TEXT \
-	"this kernel has RT_GROUP_SCHED, so a real-time paxshmd would keep the cpu controller of cgroup v2 from " \
-	"Slurm and systemd: see " \
-	"Real-time priority and control groups in paxshmd(8)"
+	"this kernel has RT_GROUP_SCHED, so a real-time paxshmd would block the cpu controller of cgroup v2 for " \
+	"Slurm and systemd: see Real-time priority and control groups in paxshmd(8)"
 
 struct priority_answer {
 	enum priority had;

@@ -286,8 +286,8 @@ static int check_hosts(void)
 	unsigned voters = 0, last_line = 0;
 
 	if (!c->n_hosts)
-		return config_wrong(0,
-				    "it names no host; add host \"NAME\" { id = 1 address = \"HOST:PORT\" } for each");
+		return config_wrong(0, "the configuration names no host; add host \"NAME\" { id = 1 address = "
+				       "\"HOST:PORT\" } for each");
 	for (unsigned i = 0; i < c->n_hosts; i++)
 		if (c->hosts[i].role == HOST_VOTER) {
 			voters++;
@@ -311,9 +311,8 @@ static int check_timings(void)
 
 	if (c->leader_lease_ms < 3ull * c->heartbeat_ms)
 		return config_wrong(leader ? leader : line_of_number("heartbeat_ms"),
-				    "leader_lease_ms = %u is less than three heartbeats of %u ms, so a living leader "
-				    "would be deposed; "
-				    "make it %u or more",
+				    "leader_lease_ms = %u is less than three heartbeats of %u ms, so a healthy leader "
+				    "would be replaced; make it %u or more",
 				    c->leader_lease_ms, c->heartbeat_ms, 3 * c->heartbeat_ms);
 	if (c->host_lease_ms < 4ull * c->leader_lease_ms)
 		return config_wrong(lease ? lease : leader,
@@ -361,9 +360,10 @@ static int find_self(const char *host)
 		else if (names[len - 1] != '.')
 			len += (size_t)snprintf(names + len, sizeof(names) - len, ", ...");
 	}
-	return config_wrong(
-		0, "it has no entry for this host, \"%s\" (it has: %s); add one, or name the entry with --host NAME",
-		host ? host : machine, names);
+	return config_wrong(0,
+			    "there is no entry for this host, \"%s\" (the entries are: %s); add one, or name the entry "
+			    "with --host NAME",
+			    host ? host : machine, names);
 }
 
 /* Some installers write "127.0.1.1 NAME" into /etc/hosts. With names as addresses each host would then listen where

@@ -149,7 +149,7 @@ int config_locate(struct config_host *h, bool needed, bool *mute)
 
 	if (!split(&p, h->address_text))
 		return config_wrong(
-			h->line, "host \"%s\": address \"%s\" has no port; write it as HOST:PORT, like 192.0.2.7:7000",
+			h->line, "host \"%s\": address \"%s\" has no port; write it as HOST:PORT, like 192.0.2.7:7411",
 			h->name, h->address_text);
 	if (check_written(h, &p))
 		return -1;
@@ -231,11 +231,11 @@ int config_check_address(const struct config *c, const struct config_host *h)
 		if (config_permits(c, &h->addresses[i]))
 			continue;
 		describe_missing_key(c, remedy, sizeof(remedy));
-		return config_wrong(h->line,
-				    "host \"%s\": %s is reached over a network, and without a key whoever can reach it "
-				    "could take any lock; %s. "
-				    "Only on a network that you trust, set insecure = yes instead",
-				    h->name, h->address_text, remedy);
+		return config_wrong(
+			h->line,
+			"host \"%s\": %s is reached over a network, and without a key anyone who can reach it could "
+			"take any lock; %s. Only on a network that you trust, set insecure = yes instead",
+			h->name, h->address_text, remedy);
 	}
 	return 0;
 }

@@ -15,8 +15,10 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 
 /* Remedies. What all hosts must agree on cannot change by restarting one host after the other: no majority would
  * keep its state. */
-#define BY_RESTART " cannot change while paxshmd runs: restart it, one voter after the other: see SIGNALS in paxshmd(8)"
-#define BY_FOUNDING " cannot change in a running cluster, because all hosts must agree on it: found the cluster anew"
+#define BY_RESTART " cannot change while paxshmd runs: restart paxshmd, one voter at a time: see SIGNALS in paxshmd(8)"
+#define BY_FOUNDING \
+	" cannot change in a running cluster, because all hosts must agree on it. Warning: a change needs a new " \
+	"cluster, which restarts the fencing tokens (CHANGING CLUSTER-WIDE SETTINGS in paxshmd(8))"
 
 /* Otherwise links to hosts would be lost. */
 static bool resolves_as_many(const struct config *next, const struct config *now)

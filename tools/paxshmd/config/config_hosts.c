@@ -56,8 +56,8 @@ static int check_addresses(const struct config_entry *e, int count)
 	if (addresses != count)
 		return config_wrong(
 			e->address_line,
-			"host \"%s\": the number of hosts, %d, is not that of addresses, %d; give each host one, like "
-			"\"192.0.2.[1-4]:7411\", or remove the address to use the hosts' names",
+			"host \"%s\": the number of hosts, %d, differs from the number of addresses, %d; give each "
+			"host one address, like \"192.0.2.[1-4]:7411\", or remove the address to use the hosts' names",
 			e->names, count, addresses);
 	return 0;
 }

@@ -54,8 +54,8 @@ static const struct typed {
 	{ "\xe2\x80\x82", ' ', "a wide space" },
 	{ "\xe2\x80\x83", ' ', "a wide space" },
 	{ "\xe2\x80\x89", ' ', "a narrow space" },
-	{ "\xe2\x80\x8b", ' ', "a space without width" },
-	{ "\xe2\x81\xa0", ' ', "a space without width" },
+	{ "\xe2\x80\x8b", ' ', "a zero-width space" },
+	{ "\xe2\x81\xa0", ' ', "a zero-width space" },
 	{ "\xef\xbb\xbf", ' ', "a byte order mark" },
 	{ "\xc2\xad", ' ', "a soft hyphen" },
 };

@@ -13,7 +13,7 @@
 
 #define DIGITS "0123456789"
 #define DIGITS_MAX 9u
-#define TOO_MANY "it names too many hosts; correct its ranges"
+#define TOO_MANY "the list names too many hosts; correct its ranges"
 
 struct range {
 	uint32_t first, count;

@@ -91,7 +91,7 @@ int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[
 	return 0;
 }
 
-/* Returns the place of the newest record; -1: there is none of this cluster and host. */
+/* Returns the place of the newest entry; -1: there is none of this cluster and host. */
 static int look(int fd, const struct era_entry *self, struct era_entry *ret)
 {
 	unsigned char file[ERA_FILE_SIZE];

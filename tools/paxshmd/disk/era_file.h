@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era_file: the file in the state directory with the record of this voter: `era.CLUSTER.ID`.
+ * era_file: the file in the state directory that says in which era this voter may have voted: `era.CLUSTER.ID`.
  *
  * era_file_write() makes system calls only, so a child of a process with threads may call it.
  */
@@ -13,23 +13,22 @@
 #include "tools/paxshmd/disk/era_file_format.h"
 
 #define ERA_FILE_IN_MEMORY \
-	"the state directory is in memory, and gone after a reboot. When all voters reboot at once, nothing is left " \
-	"of the cluster: it begins again " \
-	"when a voter has --bootstrap, and fencing tokens begin again, too"
+	"the state directory is in memory, so a reboot empties it. If all voters reboot at once, the cluster is " \
+	"lost: a voter with --bootstrap then creates a new cluster, and fencing tokens restart"
 
 /* NAME.CLUSTER.ID: hosts and clusters may share the directory. */
 void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX]);
 
-/* A record of this voter as it would be written now, and the path of its file. 0 or -errno. */
+/* An entry of this voter as it would be written now, and the path of its file. 0 or -errno. */
 int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[PATH_MAX]);
 
-/* 1; 0: there is no file; -EBADMSG: it has no valid record of this cluster and host; -EXDEV: it is of version 1, which
+/* 1; 0: there is no file; -EBADMSG: it has no valid entry of this cluster and host; -EXDEV: it is of version 1, which
  * does not say who the voters were, and they were not those of the configuration; or -errno. */
 int era_file_read(const char *path, const struct era_entry *self, struct era_entry *ret);
 
 /* On disk before it returns: 0. A later era stays, and a later list: a voter may have voted up to there, and a process
  * that was held up may still write an earlier one. -EBUSY: another process writes at this moment. Or -errno, and the
- * last valid record is as it was. */
+ * last valid entry is as it was. */
 int era_file_write(const char *path, const struct era_entry *r);
 
 #endif

@@ -25,7 +25,7 @@ struct era_entry {
 	uint64_t history;         /* 0: not known */
 	uint64_t boot;            /* hash of the boot in which it was written */
 	uint64_t machine;         /* hash of what names the machine; 0: not known */
-	struct voter_list voters; /* in force; n 0: the record is of version 1, which has only … */
+	struct voter_list voters; /* in force; n 0: the entry is of version 1, which has only … */
 	uint64_t voters_hash;     /* … this of them */
 	uint32_t host;
 	uint32_t era; /* the last one in which this voter may have voted */
@@ -34,7 +34,7 @@ struct era_entry {
 void era_file_encode(const struct era_entry *r, unsigned char ret[ERA_ENTRY_BYTES]);
 bool era_file_decode(const unsigned char bytes[ERA_ENTRY_BYTES], struct era_entry *ret);
 
-/* The newer of the valid records in these bytes, which may be cut short: its place, 0 or 1; -1: there is none. */
+/* The newer of the valid entries in these bytes, which may be cut short: its place, 0 or 1; -1: there is none. */
 int era_file_newest(const unsigned char *file, size_t len, struct era_entry *ret);
 
 #endif

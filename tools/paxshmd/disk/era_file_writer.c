@@ -18,25 +18,23 @@ static void log_unreadable(const char *path, int error)
 {
 	if (error == -EXDEV)
 		log_line(LOG_ERR,
-			 "event=record.voters file=%s text=\"this file was written by an earlier version, and the "
-			 "configuration had other voters then: this voter "
-			 "does not vote until all voters are connected. Start it with the earlier list, and change "
-			 "that when the cluster serves\"",
+			 "event=record.voters file=%s text=\"an earlier version wrote this era file under another list "
+			 "of voters: this voter does not vote until all voters are connected. Start paxshmd with the "
+			 "earlier list, and change the list once the cluster grants locks\"",
 			 log_quote(path));
 	else if (error == -EBADMSG)
 		log_line(LOG_ERR,
-			 "event=record.unreadable file=%s text=\"this file has no valid record of this host: this "
-			 "voter gets its vote when all "
-			 "other voters are connected, and the file is written anew then\"",
+			 "event=record.unreadable file=%s text=\"this era file has no valid entry for this host: this "
+			 "voter votes again when all other voters are connected, and then rewrites the file\"",
 			 log_quote(path));
 	else
 		log_line(LOG_ERR,
-			 "event=record.unreadable file=%s error=%s text=\"give a --state that this user may read and "
-			 "write\"",
+			 "event=record.unreadable file=%s error=%s text=\"cannot read the era file: give a --state "
+			 "that this user may read and write\"",
 			 log_quote(path), log_quote(strerror(-error)));
 }
 
-/* The file says who is to be a voter; who has a record may still be one. */
+/* The configuration lists the desired voters; a host with an era file may still be a voter. */
 static bool may_be_voter(const struct era_file_writer *s, const struct config *c)
 {
 	return c->hosts[c->self].role == HOST_VOTER || !access(s->path, F_OK);
@@ -82,7 +80,7 @@ struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const str
 	return ret;
 }
 
-/* With a mark --bootstrap founds no second cluster here, also in an earlier version, which knows no records. */
+/* With a mark --bootstrap founds no second cluster here, also in an earlier version, which knows no era file. */
 static int write_all(const struct era_file_writer *s)
 {
 	char mark[PATH_MAX], why[CONFIG_WHY];
@@ -145,9 +143,8 @@ int era_file_writer_finish(struct era_file_writer *s)
 	waitpid(s->child, NULL, is_answered ? 0 : WNOHANG); /* with its answer it ends */
 	if (rc)
 		log_line(LOG_ERR,
-			 "event=record.failed file=%s error=%s text=\"this voter votes on where it does, and takes no "
-			 "part in a new beginning until "
-			 "this file can be written; trying again\"",
+			 "event=record.failed file=%s error=%s text=\"cannot write the era file: this voter keeps its "
+			 "vote, but cannot help to recover from a power cut until the file is writable; trying again\"",
 			 log_quote(s->path), log_quote(strerror(-rc)));
 	return rc;
 }

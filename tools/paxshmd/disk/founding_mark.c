@@ -133,9 +133,8 @@ static int publish(const struct config *c, const char *finished, const char *fir
 		rc = founding_mark_find(c, path, why);
 	if (rc > 0)
 		return because(why, -EEXIST,
-			       "%s: another paxshmd has just founded cluster \"%s\" as host \"%s\": give each machine "
-			       "a host of its own (--host), or "
-			       "each cluster its own name or --state",
+			       "%s: another paxshmd has just bootstrapped cluster \"%s\" as host \"%s\": give each "
+			       "machine its own host entry (--host), or each cluster its own name or --state",
 			       path, c->cluster, c->hosts[c->self].name);
 	return rc ? rc : rename(finished, own) ? -errno : 0;
 }
@@ -179,8 +178,9 @@ int founding_mark_make(const struct config *c, char ret_path[PATH_MAX], char *wh
 	rc = make(c, first, own, ret_path, why);
 	if (rc && !why[0])
 		because(why, rc, "%s: cannot write the founding mark: %s; %s", own, strerror(-rc),
-			rc == -ENOSPC || rc == -EDQUOT ? "make room there, or give another --state, and start again"
-						       : "give a --state that this user may write to");
+			rc == -ENOSPC || rc == -EDQUOT
+				? "free some space there, or give another --state, and start again"
+				: "give a --state that this user may write to");
 	return rc;
 }
 
@@ -192,8 +192,8 @@ void founding_mark_revoke(const struct config *c, const char *path)
 
 	if (strcmp(name, FIRST) ? unlink(path) : truncate(path, 0))
 		log_line(LOG_WARNING,
-			 "event=mark.left file=%s error=%s text=\"no cluster was founded: remove this file before the "
-			 "next --bootstrap\"",
+			 "event=mark.left file=%s error=%s text=\"no cluster was created: remove this founding mark "
+			 "before the next --bootstrap\"",
 			 log_quote(path), log_quote(strerror(errno)));
 	files_sync_directory(c->state);
 }

@@ -21,7 +21,7 @@ struct agent_driver {
 	bool stepping;
 	bool again;       /* more can be done at once */
 	bool tidies;      /* and part of it is clean-up after dead sessions, which need not be done at once */
-	int record_error; /* the record could not be written, and the agent does not know yet */
+	int record_error; /* the era file could not be written, and the agent does not know yet */
 	bool asleep;      /* agent_may_sleep() said yes: doorbells must be rung */
 	struct message_wakes message_wakes;
 };

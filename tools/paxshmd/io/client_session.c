@@ -152,8 +152,8 @@ void client_session_end_adopted(const struct client_session *s)
 			continue; /* it has just ended */
 		if (compat_pidfd_signal(s->pidfd[i], (pid_t)process.pid, SIGTERM) < 0)
 			log_line(LOG_WARNING,
-				 "event=session.stop pid=%u error=%s text=\"it cannot be ended from here: end it by "
-				 "hand\"",
+				 "event=session.stop pid=%u error=%s text=\"the agent may not signal this program: "
+				 "kill the program manually\"",
 				 process.pid, log_quote(strerror(errno)));
 		else
 			/* a stopped process does not handle SIGTERM */

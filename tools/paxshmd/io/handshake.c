@@ -45,7 +45,7 @@ int handshake_check(const struct agent_identity *agent, const struct client_proc
 			       g.version, LAYOUT_VERSION);
 	if (len != sizeof(g) || g.magic != GREETING_MAGIC || !memchr(g.cluster, 0, sizeof(g.cluster)) ||
 	    !memchr(g.space, 0, sizeof(g.space)))
-		return because(why, -EPROTO, "this message is no greeting of libpaxshm: connect with paxshm_open()");
+		return because(why, -EPROTO, "this message is not a libpaxshm handshake: connect with paxshm_open()");
 	if (g.cluster[0] && strcmp(g.cluster, agent->cluster))
 		return because(why, -EINVAL,
 			       "the program asks for cluster \"%.63s\", but this agent is in cluster \"%.63s\": "

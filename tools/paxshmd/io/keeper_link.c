@@ -42,7 +42,7 @@ void keeper_link_receive(struct keeper_link *k)
 			close(fds[--n]);
 	}
 	if (rc != -EAGAIN && !k->exits) {
-		log_line(LOG_ERR, "event=agent.orphaned text=\"the keeper has ended: the agent ends, too\"");
+		log_line(LOG_ERR, "event=agent.orphaned text=\"the keeper has ended, so the agent exits\"");
 		keeper_link_exit(k, 1);
 	}
 }

@@ -85,9 +85,9 @@ static void log_waiting(const struct reactor *r, int rc)
 	const struct config_host *h = &c->hosts[c->self];
 
 	log_line(LOG_WARNING,
-		 "event=address.waits address=%s error=%s text=\"no address of this host is up: it joins the cluster "
-		 "as soon as one is. If %s:%u is wrong, "
-		 "correct it, or say with --host which host this is\"",
+		 "event=address.waits address=%s error=%s text=\"no address of this host is up: the host joins the "
+		 "cluster as soon as an address is up. If %s:%u is wrong, correct that line, or choose this host's "
+		 "entry with --host\"",
 		 log_quote(h->address_text),
 		 log_quote(addresses_count(r->listeners.wanted) ? strerror(-rc) : "the name is not found"), c->file,
 		 h->line);

@@ -219,8 +219,8 @@ static void set_addresses(struct reactor *r, const struct resolved *changed)
 	memcpy(now.addresses, changed->addresses, sizeof(now.addresses));
 	if (!is_permitted(r, changed->addresses)) {
 		log_line(LOG_WARNING,
-			 "event=address.refused host=%s name=%s address=%s text=\"there is no key for links over a "
-			 "network: see key in paxshmd.conf(5)\"",
+			 "event=address.refused host=%s name=%s address=%s text=\"this address is not used, because "
+			 "links over a network need a key: see key in paxshmd.conf(5)\"",
 			 log_quote(h->name), log_quote(h->address_text), log_quote(config_address(&now, text)));
 		return;
 	}

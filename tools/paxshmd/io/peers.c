@@ -41,9 +41,8 @@ static void set_vote(struct reactor *r, uint16_t host, const char *name, bool vo
 		return;
 	v = agent_votes(r->agent);
 	log_peer(name, r->driver.now_ns, LOG_WARNING,
-		 "event=voter.without_vote peer=%s text=\"this voter has no state of before, and does not vote until "
-		 "all voters are connected: %u of %u voters "
-		 "vote, %u are needed; see paxshmd(8)\"",
+		 "event=voter.without_vote peer=%s text=\"the peer is a voter without its earlier state, and does not "
+		 "vote until all voters are connected: %u of %u voters vote, %u are needed; see paxshmd(8)\"",
 		 log_quote(name), v.votes, v.voters, v.needed);
 }
 
@@ -117,8 +116,8 @@ static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
 {
 	if (!atom_load_relaxed(&tables_host(r->tables, host)->role))
 		log_peer_once(name, r->driver.now_ns, LOG_WARNING,
-			      "event=host.unlisted peer=%s text=\"this host is registered, but not in the "
-			      "configuration here: it stays until it stops\"",
+			      "event=host.unlisted peer=%s text=\"the peer is registered, but missing from this host's "
+			      "configuration: the peer keeps its link and its locks until it stops\"",
 			      log_quote(name));
 }
 
@@ -167,16 +166,14 @@ static void log_verdict(const struct split_brain *s, enum grants_paused verdict,
 	if (verdict == GRANTS_REFUSED)
 		log_line(LOG_ERR,
 			 "event=voters.refused peer=%u text=\"this host grants no locks: other hosts with another list "
-			 "of voters take precedence. Host %u: %s. "
-			 "Correct the configuration and restart paxshmd here; if the others are wrong, stop them and "
-			 "send SIGHUP here\"",
+			 "of voters take precedence. Host %u: %s. Correct the configuration and restart paxshmd here; "
+			 "if the others are wrong, stop them and send SIGHUP here\"",
 			 s->winner.host, s->winner.host,
 			 link_settings_differ(&s->ours, &s->winner.settings, differs, sizeof(differs)));
 	else if (verdict == GRANTS_PAUSED && s->wait_until_ns)
 		log_line(LOG_WARNING,
 			 "event=voters.wait wait_ms=%llu text=\"hosts with another list of voters have granted locks: "
-			 "this host waits until their leases have "
-			 "ended\"",
+			 "this host waits until their leases have ended\"",
 			 (unsigned long long)(s->wait_ns / NS_PER_MS));
 	else if (verdict == GRANTS_ALLOWED && (before == GRANTS_REFUSED || s->wait_until_ns))
 		log_line(LOG_NOTICE, "event=voters.agreed text=\"this host grants locks again\"");
@@ -273,8 +270,8 @@ int peers_start(struct reactor *r)
 	rc = resolver_start(&p->resolver, c);
 	if (rc)
 		log_line(LOG_WARNING,
-			 "event=resolver.failed error=%s text=\"names of hosts are looked up only when paxshmd starts, "
-			 "and on SIGHUP\"",
+			 "event=resolver.failed error=%s text=\"host names are resolved only when paxshmd starts, and "
+			 "on SIGHUP\"",
 			 log_quote(strerror(-rc)));
 	return p->resolver ? loop_poll(r->loop, resolver_fd(p->resolver), watch_tag(WATCH_RESOLVER, 0, 0)) : 0;
 }

@@ -105,8 +105,7 @@ static int add_waiting(struct reactor *r, int socket, const char *peer, uint32_t
 	handshake_answer(socket, &r->accept.agent, WELCOME_QUEUED, "");
 	log_peer("queue", sys_now_ns(), LOG_WARNING,
 		 "event=session.waits peer=%s pid=%u waiting=%u text=\"all %u sessions of this host are in use: the "
-		 "program waits until one ends; see the "
-		 "setting sessions\"",
+		 "program waits until a session ends; to allow more, raise the setting sessions\"",
 		 peer, pid, session_queue_length(), config_limits(r->config).sessions);
 	return 0;
 }
@@ -204,7 +203,7 @@ static void add_pending(struct reactor *r, int fd)
 		i++;
 	if (i == PENDING_MAX) {
 		log_peer("pending", sys_now_ns(), LOG_WARNING,
-			 "event=session.refused peer=unknown reason=\"%u connections have not sent a greeting yet\"",
+			 "event=session.refused peer=unknown reason=\"%u connections have not sent a handshake yet\"",
 			 PENDING_MAX);
 		close(fd);
 		return;
@@ -265,7 +264,7 @@ static uint64_t close_silent(struct reactor *r)
 			continue;
 		if (now_ns >= p->until_ns) {
 			log_peer("silent", now_ns, LOG_WARNING,
-				 "event=session.refused peer=unknown reason=\"it sent no greeting in time\"");
+				 "event=session.refused peer=unknown reason=\"the program sent no handshake in time\"");
 			close_watched(r->loop, &p->fd);
 		} else {
 			a->check_pending_at_ns = MIN(a->check_pending_at_ns, p->until_ns);

@@ -136,7 +136,7 @@ void session_events_handle_socket(struct reactor *r, uint32_t slot)
 	unsigned kinds = session_events_receive(s->socket, adopt, &(struct adoption){ r, slot }, &more);
 
 	if (kinds & MESSAGE_INVALID) {
-		client_session_ban(r, slot, "invalid message on its socket");
+		client_session_ban(r, slot, "invalid message on the program's socket");
 	} else if (kinds & MESSAGE_HANGUP) {
 		client_session_close_socket(r, slot);
 	} else if (more) {

@@ -6,7 +6,7 @@
 
 /* Hosts with another list try to connect every LINK_REVERSE_EVERY_MS; one that has just started needs longer. */
 #define ALONE_NS (3 * LINK_REVERSE_EVERY_MS * NS_PER_MS)
-/* By then a group that must stop has received our terms. */
+/* By then a group that must stop has received our settings. */
 #define SETTLE_NS (3 * LINK_REVERSE_AFTER_MS * NS_PER_MS)
 
 /* Of a voter, in `agree` and `tried`; 0: the host is not in the list. */

@@ -165,7 +165,8 @@ static void restore_session(struct reactor *r, uint32_t slot)
 
 	if (is_lost)
 		log_line(LOG_ERR,
-			 "event=session.lost slot=%u text=\"the keeper has no descriptors of this session: it ends\"",
+			 "event=session.lost slot=%u text=\"the keeper has no descriptors of this session, so the "
+			 "session ends\"",
 			 slot);
 	if (is_lost || (s->used && !client_session_has_process(s)))
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });

@@ -13,7 +13,7 @@
  * The kernel counts descriptors in a socket as "in flight" against the user who sent them. Once they exceed the
  * RLIMIT_NOFILE of any process of that user, usually 1,024, that process cannot pass a descriptor (ETOOMANYREFS in
  * unix(7)). So a running keeper leaves at most STORE_FDS_MAX descriptors of sessions here. With more sessions than fit,
- * the store is deferred: it stays empty until the keeper is told to stop, and a keeper that is killed leaves nothing.
+ * the fdstore is deferred: it stays empty until the keeper is told to stop, and a keeper that is killed leaves nothing.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FDSTORE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_FDSTORE_H
@@ -21,18 +21,19 @@
 #include "tools/paxshmd/common/keeper_ipc.h"
 
 /* Descriptors of sessions. During a rewrite the old messages and the new state are in flight together. */
-#define STORE_FDS_MAX 512u    /* with more in it, the store is rewritten */
-#define STORE_FDS_DEFER 384u  /* with more in the state, the store is deferred */
+#define STORE_FDS_MAX 512u    /* with more in it, the fdstore is rewritten */
+#define STORE_FDS_DEFER 384u  /* with more in the state, the fdstore is deferred */
 #define STORE_FDS_RESUME 288u /* and with no more than this, it is kept up to date again */
 
 struct fdstore {
-	int in, out;   /* -1: there is no store */
+	int in, out;   /* -1: there is no fdstore */
 	unsigned used; /* messages in it */
 	unsigned fds;  /* descriptors of sessions in it, or a few more */
 	bool deferred; /* messages are not added */
 };
 
-/* Opens the store that the service manager has kept, or gives it a new one; if it keeps nothing, there is no store. */
+/* Opens the fdstore that the service manager has kept, or gives it a new one; if it keeps nothing, there is no
+ * fdstore. */
 void fdstore_open(struct fdstore *s);
 void fdstore_close(struct fdstore *s);
 static inline bool fdstore_is_open(const struct fdstore *s)
@@ -40,13 +41,14 @@ static inline bool fdstore_is_open(const struct fdstore *s)
 	return s->in >= 0;
 }
 
-/* Adds a message. If that is impossible, the store is given up, and the log says so. */
+/* Adds a message. If that is impossible, the fdstore is given up, and the log says so. */
 void fdstore_add(struct fdstore *s, const struct ipc_message *m, const int *fds, unsigned n);
 /* The same, for `added` messages that were sent to s->in, or an -errno. */
 void fdstore_added(struct fdstore *s, int added);
 
-/* Receives the next message of an agent, which is in the store before it leaves `socket`: this process may be killed at
- * any instruction. Without a store it only receives it. Answers as keeper_ipc_receive() does that does not wait. */
+/* Receives the next message of an agent, which is in the fdstore before it leaves `socket`: this process may be killed
+ * at any instruction. Without an fdstore it only receives it. Answers as keeper_ipc_receive() does that does not
+ * wait. */
 int fdstore_forward(struct fdstore *s, int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 
 /* Reads from the oldest message on, and removes none. fdstore_read(): 1; 0: there are no more; -EPROTO: it is of

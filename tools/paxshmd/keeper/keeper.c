@@ -199,8 +199,8 @@ static void keep_state(struct keeper *k)
 	} else if (!k->store.deferred) {
 		store_defer(&k->store);
 		log_peer("store", sys_now_ns(), LOG_INFO,
-			 "event=store.deferred sessions=%u text=\"a restart keeps these sessions; while there are so "
-			 "many, they end if the keeper is killed\"",
+			 "event=store.deferred sessions=%u text=\"this host has too many sessions to keep them if the "
+			 "keeper is killed; an orderly restart still keeps them\"",
 			 session_fds_count(k->state.sessions));
 	}
 }
@@ -288,9 +288,8 @@ static void start_next_agent(struct keeper *k)
 	while (!k->stop && (rc = start_agent(k))) {
 		if (sys_now_ns() >= log_at) {
 			log_line(LOG_ERR,
-				 "event=agent.start error=%s text=\"cannot start an agent; trying again. Programs keep "
-				 "the locks that they "
-				 "hold, and get no new ones meanwhile\"",
+				 "event=agent.start error=%s text=\"cannot start an agent; trying again. Meanwhile "
+				 "programs keep their locks, but cannot acquire new ones\"",
 				 log_quote(strerror(-rc)));
 			log_at = sys_now_ns() + RETRY_LOG_NS;
 		}
@@ -354,9 +353,8 @@ static int renew_state(struct keeper *k, char *why)
 	int rc;
 
 	log_line(LOG_CRIT,
-		 "event=life.ended sessions=%u text=\"agents fail with the state of this host: all its sessions and "
-		 "locks are "
-		 "dropped\"",
+		 "event=life.ended sessions=%u text=\"no agent can run with this host's agent state: the keeper "
+		 "discards the state, with all sessions and locks\"",
 		 session_fds_count(k->state.sessions));
 	fdstore_clear(&k->store);
 	state_fds_drop(&k->state);
@@ -382,10 +380,8 @@ static void log_oom_kills(struct keeper *k)
 	if (m.killed > k->oom_killed)
 		log_line(LOG_ERR,
 			 "event=memory.killed processes=%llu limit=%s text=\"the kernel has killed processes of this "
-			 "service or job for lack of memory: "
-			 "raise its limit (MemoryMax= of the service, the memory that a batch job or container asks "
-			 "for), or lower locks, claims or "
-			 "sessions\"",
+			 "service or job for lack of memory: raise its limit (MemoryMax= of the service, the memory "
+			 "that a batch job or container asks for), or lower locks, claims or sessions\"",
 			 (unsigned long long)(m.killed - k->oom_killed),
 			 log_quote(m.file[0] ? m.file : "this machine's memory"));
 	k->oom_killed = m.killed;
@@ -436,8 +432,7 @@ static void reload(struct keeper *k)
 	}
 	fixed = config_fixed(k->config, &next);
 	if (fixed) {
-		log_line(LOG_ERR,
-			 "event=config.refused text=\"%s; nothing was changed. SIGNALS in paxshmd(8) says more\"",
+		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. See SIGNALS in paxshmd(8)\"",
 			 fixed);
 		return;
 	}
@@ -460,7 +455,7 @@ static void kill_hanging_agent(struct keeper *k)
 	if (!watchdog_hangs(&k->watchdog, sys_now_ns()))
 		return;
 	log_line(LOG_CRIT,
-		 "event=agent.hung pid=%d text=\"the agent made no progress and was killed; the next one takes over\"",
+		 "event=agent.hung pid=%d text=\"the agent made no progress and was killed; a new agent takes over\"",
 		 (int)k->agent.pid);
 	agent_process_kill(&k->agent);
 }
@@ -517,17 +512,15 @@ static void log_founding(const struct keeper *k, bool bootstrap)
 		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));
 	else if (bootstrap)
 		log_line(LOG_WARNING,
-			 "event=voter.memory_lost text=\"this voter took part before and has lost its state (%s): it "
-			 "does not vote until all other "
-			 "voters are connected or, if a majority has lost its state, until the cluster begins anew. "
-			 "Nothing is to be done\"",
+			 "event=voter.memory_lost text=\"this voter was a member before and has lost its state (%s): "
+			 "it does not vote until all other voters are connected or, if a majority has lost its state, "
+			 "until a new era begins. No action is needed\"",
 			 k->mark);
 	else
-		log_line(LOG_WARNING, "event=voter.without_memory text=\"this voter was started without state: it does "
-				      "not vote until all other voters are connected or, "
-				      "if a majority has lost its state, until the cluster begins anew. A new cluster "
-				      "begins when one of its voters is started "
-				      "with --bootstrap\"");
+		log_line(LOG_WARNING,
+			 "event=voter.without_memory text=\"this voter was started without state: it does not vote "
+			 "until all other voters are connected or, if a majority has lost its state, until a new era "
+			 "begins. If the cluster does not exist yet, start one of its voters with --bootstrap\"");
 }
 
 /* 1: goes on with what the previous keeper left; 0: there is nothing to go on with; or -errno. */
@@ -613,8 +606,8 @@ static int begin(struct keeper *k, bool bootstrap, char *why)
 	return rc;
 }
 
-/* systemd says the same for a stop as for a restart. After a stop it drops the store, and with it all that is left.
- * False: the store did not take the state. */
+/* systemd says the same for a stop as for a restart. After a stop it drops the fdstore, and with it all that is left.
+ * False: the fdstore did not take the state. */
 static bool leave_state(struct keeper *k)
 {
 	stop_agent(k, IPC_PAUSE);
@@ -623,8 +616,8 @@ static bool leave_state(struct keeper *k)
 	if (!fdstore_is_open(&k->store))
 		return false;
 	log_line(LOG_NOTICE,
-		 "event=state.kept sessions=%u text=\"a restart goes on with the sessions and locks of this host; "
-		 "after a stop they end\"",
+		 "event=state.kept sessions=%u text=\"a restart of the service keeps the sessions and locks of this "
+		 "host; a stop ends them\"",
 		 session_fds_count(k->state.sessions));
 	return true;
 }

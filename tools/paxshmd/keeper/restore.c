@@ -91,17 +91,17 @@ static const char *find_misfit(struct fdstore *store, const struct config *confi
 	int rc = read_store(store, p, state);
 
 	if (rc)
-		return rc == -EPROTO ? "it is of another version" : strerror(-rc);
+		return rc == -EPROTO ? "the stored state has another format version" : strerror(-rc);
 	if (p->lock_fd < 0 && p->deferred)
-		return "it was killed while it had too many sessions to keep them in the store";
+		return "the previous keeper was killed while it had too many sessions to store";
 	if (p->lock_fd < 0 || !state_fds_complete(state))
-		return "it is incomplete";
+		return "the stored state is incomplete";
 	rc = config_from_segment(&made_for, state->config_fd);
 	state->config_fd = -1;
 	if (rc)
-		return "its configuration has another format";
+		return "the stored configuration has another format";
 	if (p->starts >= RESTORE_STARTS)
-		return "paxshmd has failed with it several times";
+		return "paxshmd has failed several times with the stored state";
 	setting = config_misfit(&made_for, config);
 	if (setting) {
 		because(why, 0, "the configuration has changed: %s", setting);
@@ -109,7 +109,7 @@ static const char *find_misfit(struct fdstore *store, const struct config *confi
 	}
 	if (lock_file_continue(config->socket, p->lock_fd, state->nonce, why))
 		return why;
-	return end_agent(store, p, state) ? "its agent does not end" : NULL;
+	return end_agent(store, p, state) ? "the previous agent does not exit" : NULL;
 }
 
 bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state, struct succession *ret)
@@ -131,8 +131,8 @@ bool restore_state(struct fdstore *store, const struct config *config, struct st
 	}
 	if (!is_empty)
 		log_line(LOG_WARNING,
-			 "event=state.refused sessions=%u reason=%s text=\"this paxshmd cannot go on with what the "
-			 "previous one left: the sessions and locks of this host have ended\"",
+			 "event=state.refused sessions=%u reason=%s text=\"this paxshmd cannot use the state that the "
+			 "previous paxshmd stored: the sessions and locks of this host have ended\"",
 			 session_fds_count(state->sessions), log_quote(misfit));
 	fd_close(&p.lock_fd);
 	state_fds_release(state);

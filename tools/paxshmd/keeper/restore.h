@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore: takes over what the previous keeper left in the store, if this one can go on with it. */
+/* restore: takes over what the previous keeper left in the fdstore, if this one can go on with it. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
 

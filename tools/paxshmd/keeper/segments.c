@@ -25,11 +25,11 @@ static int check_address_space(uint64_t bytes, char *why)
 
 	if (getrlimit(RLIMIT_AS, &most) || most.rlim_cur == RLIM_INFINITY || bytes + REST_ADDRESSES <= most.rlim_cur)
 		return 0;
-	return because(why, -ENOMEM,
-		       "not enough address space for %llu MB of shared memory: the limit is %llu MB, the agent needs "
-		       "%llu MB: raise that limit (ulimit -v; "
-		       "LimitAS= of the service), or lower locks, claims or sessions",
-		       in_mb(bytes), (unsigned long long)most.rlim_cur / MB, in_mb(bytes + REST_ADDRESSES));
+	return because(
+		why, -ENOMEM,
+		"not enough address space for %llu MB of shared memory: the limit is %llu MB, the agent needs %llu MB: "
+		"raise that limit (ulimit -v; LimitAS= of the service), or lower locks, claims or sessions",
+		in_mb(bytes), (unsigned long long)most.rlim_cur / MB, in_mb(bytes + REST_ADDRESSES));
 }
 
 /* To the kernel a segment is a file. process_reset() has raised this limit as far as allowed. */
@@ -41,8 +41,7 @@ static int check_file_size(const char *name, uint64_t size, const char *settings
 		return 0;
 	return because(why, -EFBIG,
 		       "the segment of the %s has %llu MB, and the limit for the size of a file is %llu MB: raise it "
-		       "(ulimit -f; "
-		       "LimitFSIZE= of the service), or lower %s",
+		       "(ulimit -f; LimitFSIZE= of the service), or lower %s",
 		       name, in_mb(size), (unsigned long long)most.rlim_cur / MB, settings);
 }
 
@@ -51,18 +50,16 @@ int segments_fits(const struct cgroup_memory *m, uint64_t bytes, char *why)
 	if (bytes > m->left)
 		return because(why, -ENOMEM,
 			       "shared memory needs %llu MB, but only %llu MB are left of the %llu MB that %s allows: "
-			       "raise that limit (MemoryMax= of "
-			       "the service, the memory that a batch job or container asks for), or lower locks, "
-			       "claims or sessions",
+			       "raise that limit (MemoryMax= of the service, the memory that a batch job or container "
+			       "asks for), or lower locks, claims or sessions",
 			       in_mb(bytes), (unsigned long long)m->left / MB, (unsigned long long)m->limit / MB,
 			       m->file);
 	if (m->left - bytes < REST_BYTES)
 		log_line(LOG_WARNING,
 			 "event=memory.short mb=%llu left_mb=%llu limit=%s text=\"little memory is left beside the "
-			 "shared memory. When it is "
-			 "used up, the kernel kills the agent or programs: raise that limit (MemoryMax= of the "
-			 "service, the memory that a batch "
-			 "job or container asks for), or lower locks, claims or sessions\"",
+			 "shared memory. When it is used up, the kernel kills the agent or programs: raise that limit "
+			 "(MemoryMax= of the service, the memory that a batch job or container asks for), or lower "
+			 "locks, claims or sessions\"",
 			 in_mb(bytes), (unsigned long long)(m->left - bytes) / MB, log_quote(m->file));
 	return 0;
 }

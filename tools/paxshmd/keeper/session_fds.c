@@ -6,7 +6,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 
-/* For its program, too: the store may have a copy of this descriptor for a while. */
+/* For its program, too: the fdstore may have a copy of this descriptor for a while. */
 static void end_socket(struct session_fds *s)
 {
 	if (s->socket >= 0)

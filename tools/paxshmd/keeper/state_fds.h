@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * state_fds: the descriptors of a host's agent state, and what belongs to it. The keeper hands them to each agent and,
- * through its store (fdstore.h), to the next keeper, both times as messages of common/keeper_ipc.h.
+ * through its fdstore (fdstore.h), to the next keeper, both times as messages of common/keeper_ipc.h.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_STATE_FDS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_STATE_FDS_H

@@ -211,7 +211,7 @@ Test(config, refuses_hosts_that_are_alike)
 Test(config, refuses_hosts_that_lack_something)
 {
 	expect_error(CLUSTER "host \"a\" {\n address = \"127.0.0.1:7001\"\n}\n", 4, "host \"a\" has no id; add id = N");
-	expect_error(CLUSTER, 0, "it names no host");
+	expect_error(CLUSTER, 0, "the configuration names no host");
 	expect_error(A, 0, "the cluster has no name; add cluster = \"NAME\"");
 }
 
@@ -245,9 +245,9 @@ Test(config, the_name_of_a_host_is_its_default_address)
 Test(config, refuses_host_lists_that_do_not_fit)
 {
 	expect_error(CLUSTER A "host \"n[1-2]\" { id = 5 address = \"127.0.0.2:7411\" }\n", 4,
-		     "hosts, 2, is not that of addresses, 1");
+		     "hosts, 2, differs from the number of addresses, 1");
 	expect_error(CLUSTER A "host n { id = 5 address = \"127.0.0.[2-3]:7411\" }\n", 4,
-		     "hosts, 1, is not that of addresses, 2");
+		     "hosts, 1, differs from the number of addresses, 2");
 	expect_error(CLUSTER A "host \"n[1-9]\" { id = 1020 }\n", 4, "ids 1020 to 1028");
 	expect_error(CLUSTER B "host \"127.0.1.[1-2]\" { id = 1 }\n", 4, "id 2 belongs to host \"b\"");
 	expect_error(CLUSTER A "host \"n,a\" { id = 5 address = \"127.0.1.[1-2]:7411\" }\n", 4,
@@ -364,7 +364,7 @@ Test(config, passing_and_keeping_have_their_bounds)
 
 Test(config, what_a_running_host_can_take_up_and_what_not)
 {
-	static const char restart[] = "restart it, one voter after the other", anew[] = "found the cluster anew";
+	static const char restart[] = "restart paxshmd, one voter at a time", anew[] = "a change needs a new cluster";
 	static const struct {
 		const char *text, *fixed, *takes;
 	} changes[] = {
@@ -458,7 +458,8 @@ Test(config, refuses_names_that_are_too_long)
 Test(config, names_the_hosts_there_are_when_this_one_is_missing)
 {
 	cr_assert_eq(read_as(CLUSTER A B C, "d"), -EINVAL);
-	cr_assert(strstr(why, "it has no entry for this host, \"d\" (it has: a, b, c); add one, or name the entry with "
+	cr_assert(strstr(why, "there is no entry for this host, \"d\" (the entries are: a, b, c); add one, or name the "
+			      "entry with "
 			      "--host NAME"),
 		  "%s", why);
 }

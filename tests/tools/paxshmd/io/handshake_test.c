@@ -75,7 +75,7 @@ static void expect_no_greeting(const void *bytes, size_t len, const char *what)
 
 	reason[0] = 0;
 	cr_expect_eq(check(&h, bytes, len), -EPROTO, "%s", what);
-	cr_expect(strstr(reason, "no greeting"), "%s: %s", what, reason);
+	cr_expect(strstr(reason, "not a libpaxshm handshake"), "%s: %s", what, reason);
 }
 
 Test(handshake, refuses_what_is_no_greeting)

@@ -17,7 +17,7 @@ Test(session_accept, who_says_nothing_is_shown_out)
 	cr_assert(agent_answers(), "nobody waits for him");
 	cr_assert(wait_readable(silent));
 	cr_assert(is_hung_up(silent));
-	wait_log(&k, "it sent no greeting in time");
+	wait_log(&k, "the program sent no handshake in time");
 	cr_assert_eq(stop_keeper(&k), 0);
 }
 
@@ -30,7 +30,7 @@ Test(session_accept, strangers_are_bounded)
 	for (unsigned i = 0; i <= PENDING_MAX; i++)
 		fd[i] = dial();
 	cr_assert(wait_readable(fd[PENDING_MAX]));
-	wait_log(&k, "have not sent a greeting yet");
+	wait_log(&k, "have not sent a handshake yet");
 	cr_assert(wait_readable(fd[0]), "they go when their time is over");
 	cr_assert(agent_answers());
 	cr_assert_eq(stop_keeper(&k), 0);
@@ -66,7 +66,7 @@ Test(session_accept, nonsense_on_a_sessions_socket_closes_it_alone)
 	cr_assert_eq(send(c.socket, "what?", 5, 0), 5);
 	cr_assert(wait_readable(c.socket));
 	cr_assert(is_hung_up(c.socket));
-	wait_log(&k, "invalid message on its socket");
+	wait_log(&k, "invalid message on the program's socket");
 	cr_assert_not(is_hung_up(other.socket));
 	cr_assert_eq(map_tables(&other)->sessions, 2u, "its locks stay until its process ends");
 	cr_assert_eq(stop_keeper(&k), 0);

@@ -626,7 +626,7 @@ Test(keeper, an_agent_that_refuses_its_state_gets_a_new_one_at_once)
 
 	kill(wait_agent(&k), SIGUSR2);
 	wait_log(&k, "event=agent.died");
-	wait_log(&k, "event=life.ended sessions=0 text=\"agents fail with the state of this host: ");
+	wait_log(&k, "event=life.ended sessions=0 text=\"no agent can run with this host's agent state: ");
 	wait_agent(&k);
 	cr_assert_eq(stop_keeper(&k), 0);
 }

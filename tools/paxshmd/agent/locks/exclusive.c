@@ -53,7 +53,7 @@ static bool finish_grant(struct agent *a, uint32_t i)
 	CHANGE(l->granting, 0);
 	CHANGE(r->state, REQUEST_FREE);
 	if (next != GATE_DONE) {
-		gate_log_damage(a, i, "its word was changed");
+		gate_log_damage(a, i, "the lock word was changed");
 		request_wait(a, request);
 		agent_commit(a);
 		return false;
@@ -152,7 +152,7 @@ static enum settled settle_held(struct agent *a, uint32_t i, uint64_t word)
 	bool all_told = true;
 
 	if (gate_owner_is_nobody(a, word)) {
-		gate_log_damage(a, i, "its owner is no session");
+		gate_log_damage(a, i, "the lock's owner is not a session");
 		gate_sweep(&a->gates, gate_owner(word), GATE_DIED, &(uint32_t){ i }, 1);
 		return SETTLE_NEXT_TURN;
 	}

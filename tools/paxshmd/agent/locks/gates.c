@@ -17,8 +17,9 @@ void gate_log_damage(struct agent *a, uint32_t i, const char *what)
 	if (a->actions.of_kind[ACTION_LOG] >= LOG_LINES_MAX)
 		return;
 	agent_log(a, LOG_WARNING,
-		  "event=gate.nonsense gate=%u count=%u text=\"%s: a program of this host wrote over it; repaired\"", i,
-		  gate_count(gate_word_of(a, i)), what);
+		  "event=gate.nonsense gate=%u count=%u text=\"%s: a program of this host overwrote shared memory; the "
+		  "agent repaired it\"",
+		  i, gate_count(gate_word_of(a, i)), what);
 }
 
 static void gate_wake(struct agent *a, uint32_t record)
@@ -179,7 +180,7 @@ static uint32_t steps_through_queue(const struct agent *a)
 
 static void cut_damaged_queue(struct agent *a, uint32_t i)
 {
-	gate_log_damage(a, i, "its wait queue is damaged");
+	gate_log_damage(a, i, "the lock's wait queue is damaged");
 	gate_dismiss_waiters(a, i);
 }
 

@@ -47,15 +47,14 @@ void idle_log_full(struct agent *a)
 	a->idle.full_said_ns = a->now_ns;
 	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used < t->n_cells)
 		agent_log(a, LOG_WARNING,
-			  "event=claims.full claims=%u text=\"this host has no room for one more lock or waiting "
-			  "program, which is refused; "
-			  "raise claims in its configuration\"",
+			  "event=claims.full claims=%u text=\"this host's table of locks and waiters is full, and "
+			  "further acquires fail; raise claims in its configuration\"",
 			  a->state.header->n_requests);
 	else
 		agent_log(a, LOG_WARNING,
 			  "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is "
-			  "full, and programs are "
-			  "refused; raise locks on every host, or see with paxctl ls who has them\"",
+			  "full, and acquires fail; paxctl ls shows the holders. To raise locks, see WARNINGS in "
+			  "paxshmd(8)\"",
 			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells);
 }
 

@@ -163,8 +163,7 @@ void name_log_full(struct agent *a)
 		return;
 	a->name_log.full_said_ns = a->now_ns;
 	agent_log(a, LOG_WARNING,
-		  "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster has no room for more "
-		  "names, and programs are "
-		  "refused; raise locks on every host\"",
+		  "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's name table is full, "
+		  "and new names are refused. To raise locks, see WARNINGS in paxshmd(8)\"",
 		  t->agreed.rows_used, t->n_rows, t->agreed.waits_used, t->n_waits, t->agreed.cells_used, t->n_cells);
 }
