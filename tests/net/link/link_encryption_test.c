@@ -72,7 +72,7 @@ static const struct nonsense nonsense[] = {
 	{ "no valid paxshm hello", "GET / HTTP/1.1\r\n\r\n", 18 },
 	{ "no valid paxshm hello", "\x16\x03\x01\xff\xff", 5 },
 	{ "is not a paxshm agent", "\x16\x03\x01\x00\x04\x01\x00\x00\x00", 9 },
-	{ "its links are not sealed", "\x2b\x00\x00\x00", 4 },
+	{ "the peer does not use TLS, and this host requires it", "\x2b\x00\x00\x00", 4 },
 };
 
 EACH_ENGINE(nonsense_at_a_sealed_port_is_refused)

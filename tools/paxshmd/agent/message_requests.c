@@ -94,21 +94,21 @@ const char *message_request(struct agent *a, uint32_t slot, const struct ring_re
 	struct message_request *m = &a->messaging.request.at;
 
 	if (!a->messaging.boxes[slot])
-		return "message: its segment has no mailbox";
+		return "message: the session has no mailbox";
 	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, m))
-		return "message: it says more bytes than it brings";
+		return "message: the length exceeds the data";
 	if (m->len > MESSAGE_BYTES || MESSAGE_REQUEST_HEAD + m->len > r->more * sizeof(*r))
-		return "message: a message of a wrong length";
+		return "message: invalid length";
 	if (m->to != MESSAGE_TO_CALLER &&
 	    (message_call_host(m->call) != a->config.self || message_call_session(m->call) != slot))
-		return "message: a message of another session";
+		return "message: the sender is another session";
 	if (m->host >= HOSTS_MAX || m->to < MESSAGE_TO_HOLDER || m->to > MESSAGE_TO_CALLER ||
 	    (m->to == MESSAGE_TO_HOLDER && !r->key_len))
-		return "message: no such address";
+		return "message: invalid address";
 	if (m->is_batch && (m->wants_reply || m->to == MESSAGE_TO_CALLER))
-		return "message: a batch of calls or replies";
+		return "message: calls and replies cannot be batched";
 	if (m->error && (m->to != MESSAGE_TO_CALLER || !message_is_reply_error(-m->error)))
-		return "message: no such error of a reply";
+		return "message: invalid error code in a reply";
 	struct message_target target = {
 		.to = m->to,
 		.pid = m->pid,

@@ -146,7 +146,7 @@ Test(config_text, what_nobody_sees_in_a_name_is_refused)
 {
 	expect_refused("cluster = \"test\u00a0\"\n" ALPHA, 1, "contains a non-breaking space; type it again");
 	expect_refused(CLUSTER "host \"alpha\u200b\" { id = 1 address = 127.0.0.1:7001 }\n", 2,
-		       "contains a space without width");
+		       "contains a zero-width space");
 	expect_refused(CLUSTER "host alpha { id = 1\n address = \"“127.0.0.1:7001”\" }\n", 3,
 		       "contains a typographic quote");
 }
