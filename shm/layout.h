@@ -4,8 +4,12 @@
  *
  * Rules: magic, version and size first; fixed width; offsets from the start of the segment, never
  * pointers; index 0 means none, so arrays have one element more than they hold; multiples of 8, so
- * that undo.h can save whole words. A change of any of this raises LAYOUT_VERSION, and so does one of
- * the commands in the log, which outlives its agent.
+ * that undo.h can save whole words.
+ *
+ * Warning: the agent refuses a library with another LAYOUT_VERSION, so raising it locks out every program that is
+ * linked with an earlier library. Extend the layout instead: move no field, use padding or append, and let the library
+ * detect the feature and return -ENOSYS without it (CONTRIBUTING.md). A new command of the log needs a level
+ * (state/level.h).
  *
  *   segment   written by          read by                          contents
  *   tables    agent               every session, read-only         struct tables, then its arrays
@@ -521,7 +525,7 @@ struct welcome {
 #define SOCKET_RING 'r'
 #define SOCKET_ADOPT 'a'
 
-/* Agent -> library, followed by a zero: one of the session's names is to be stopped, or mail came. It makes paxshm_fd()
+/* Agent -> library, followed by a zero: one of the session's names is to be stopped, or a message came. It makes paxshm_fd()
  * readable; libraries without names skip messages of two bytes. */
 #define SOCKET_LOOK 'l'
 

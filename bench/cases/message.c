@@ -31,7 +31,8 @@ static void message_begin(struct worker *w, const void *with)
 	member_open_lock(w, m->cluster, -1, m->remote && w->index == 1 ? PART_VOTER : PART_HOME, m->key);
 	if (w->index == 1 && member_lock(w)) {
 		member_acquire(w, member_lock(w));
-		paxshm_recv(((struct member *)w->own)->home, &none, 1); /* only who has asked for mail gets any */
+		paxshm_recv(((struct member *)w->own)->home, &none,
+			    1); /* only a session that has asked gets messages */
 	}
 	if (m->remote)
 		member_stay(w);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mailbox: the letters in a mailbox: a ring of bytes in which no letter is split. An empty one begins anew at its
+ * mailbox: the messages in a mailbox: a ring of bytes in which no message is split. An empty one begins anew at its
  * start, so a mailbox that is read in time uses one page.
  */
 #include "shm/session/mailbox.h"

@@ -2,7 +2,7 @@
 /*
  * mailbox: messages between sessions. The mailbox of a session lies behind its rings in the same segment:
  *
- *   struct session_rings | struct mailbox: messages under way, letters that wait, replies
+ *   struct session_rings | struct mailbox: messages under way, messages that wait, replies
  *
  * A session posts a message through its request ring (struct message_request). Its agent, or that of the receiver's
  * host, copies it into the receiver's mailbox; a reply comes back into the place of the call that it answers. All state
@@ -19,8 +19,8 @@
  * A batch is several messages to one address that travel as one: its bytes are theirs, each behind its length. It
  * begins in POSTED_BATCH, which an agent without batches leaves alone.
  *
- * The agent writes here and does not trust what it reads: a program can only spoil its own mail. The pages behind
- * `letters` are taken when they are first needed.
+ * The agent writes here and does not trust what it reads: a program can only spoil its own messages. The pages behind
+ * `storage` are taken when they are first needed.
  */
 #ifndef PAXSHM_SHM_SESSION_MAILBOX_H
 #define PAXSHM_SHM_SESSION_MAILBOX_H
@@ -34,7 +34,7 @@
 #define MESSAGE_BYTES 4096u          /* of one message */
 #define MESSAGE_CALLS 64u            /* messages of one session that may be under way at once */
 #define MESSAGE_BATCH 64u            /* messages of one batch */
-#define MAILBOX_EACH_USER 256u       /* letters of one user that wait in a mailbox */
+#define MAILBOX_EACH_USER 256u       /* messages of one user that wait in a mailbox */
 #define MAILBOX_SLOTS 512u           /* of all users */
 #define MAILBOX_BYTES (1536u * 1024) /* bytes of them */
 
@@ -79,18 +79,18 @@ struct message_place {
 	uint32_t spare[4];
 };
 
-struct message_slot { /* of a letter that waits */
-	uint32_t at;  /* its offset in `letters` */
+struct message_slot { /* of a message that waits */
+	uint32_t at;  /* its offset in `storage` */
 	uint32_t uid; /* who sent it */
 };
 
 struct mailbox {
-	uint32_t put;                /* letters so far; the agent writes */
-	uint32_t end;                /* of the newest one in `letters` */
+	uint32_t put;                /* messages so far; the agent writes */
+	uint32_t end;                /* of the newest one in `storage` */
 	uint32_t reply_errors;       /* tables.agent_starts of the last agent that reads message_request.error */
-	_Alignas(64) uint32_t taken; /* letters so far; the session writes */
-	uint32_t receives;           /* the program has asked for mail */
-	uint32_t watched;            /* 1: the next letter shall make paxshm_fd() readable; the agent sets it to 0 */
+	_Alignas(64) uint32_t taken; /* messages so far; the session writes */
+	uint32_t receives;           /* the program has asked for messages */
+	uint32_t watched;            /* 1: the next message shall make paxshm_fd() readable; the agent sets it to 0 */
 	uint32_t batches;            /* tables.agent_starts of the last agent that takes them */
 	struct message_bell bell;
 	uint64_t used; /* a bit for each place that is not free; atomic */
@@ -107,7 +107,7 @@ struct message_request {
 	uint32_t host, pid;
 	uint64_t start;   /* of the process; 0: not known */
 	uint64_t opened;  /* of that session */
-	uint32_t session; /* the one that gets its mail, if it still has this slot; 0: not known */
+	uint32_t session; /* the one that gets its messages, if it still has this slot; 0: not known */
 	uint32_t len;
 	uint8_t to; /* enum message_to */
 	uint8_t wants_reply;
@@ -197,12 +197,12 @@ static inline uint32_t mailbox_waiting(const struct mailbox *m)
 	return atom_load_acquire(&m->put) - atom_load_relaxed(&m->taken);
 }
 
-/* Agent: where in `letters` a letter of `len` bytes from this user goes. -EAGAIN: the mailbox is full, or has as many
- * of his as it may. */
+/* Agent: where in `storage` a message of `len` bytes from this user goes. -EAGAIN: the mailbox is full, or has as many
+ * of this user's messages as it may. */
 int mailbox_find_room(const struct mailbox *m, uint32_t len, uint32_t uid);
 void mailbox_put(struct mailbox *m, uint32_t at, const struct stored_message *stored);
 
-/* Session: takes the oldest letter. False: none waits. */
+/* Session: takes the oldest message. False: none waits. */
 bool mailbox_take(struct mailbox *m, struct stored_message *ret);
 
 /* ---- batches ---- */
