@@ -525,8 +525,8 @@ struct welcome {
 #define SOCKET_RING 'r'
 #define SOCKET_ADOPT 'a'
 
-/* Agent -> library, followed by a zero: one of the session's names is to be stopped, or a message came. It makes paxshm_fd()
- * readable; libraries without names skip messages of two bytes. */
+/* Agent -> library, followed by a zero: one of the session's names is to be stopped, or a message came. It makes
+ * paxshm_fd() readable; libraries without names skip messages of two bytes. */
 #define SOCKET_LOOK 'l'
 
 _Static_assert(sizeof(struct segment_header) == 32, "layout");

@@ -4,7 +4,7 @@
  * that what is measured is what they use. One end asks, the far one sends each frame back. Both also do so when they
  * stay awake all the time.
  *
- * Links are sealed with a key that everybody knows: it costs as much as a secret one, and needs no file.
+ * Links are encrypted with a fixed, public key: it costs as much as a secret one, and needs no file.
  *
  * Used by: link.
  */
@@ -22,7 +22,7 @@ struct link_end_plan {
 	uint16_t number; /* from 0: of those that ask the same far end, each has another one */
 	bool encrypted;
 	bool awake; /* neither end sleeps while it waits */
-	bool rdma;  /* sealed, too */
+	bool rdma;  /* encrypted, too */
 };
 
 /* "HOST:PORT", "[ADDRESS]:PORT"; `passive`: also "PORT", and where to listen. How many addresses of ret, or 0 and a

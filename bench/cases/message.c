@@ -31,8 +31,7 @@ static void message_begin(struct worker *w, const void *with)
 	member_open_lock(w, m->cluster, -1, m->remote && w->index == 1 ? PART_VOTER : PART_HOME, m->key);
 	if (w->index == 1 && member_lock(w)) {
 		member_acquire(w, member_lock(w));
-		paxshm_recv(((struct member *)w->own)->home, &none,
-			    1); /* only a session that has asked gets messages */
+		paxshm_recv(((struct member *)w->own)->home, &none, 1); /* enables delivery to this session */
 	}
 	if (m->remote)
 		member_stay(w);

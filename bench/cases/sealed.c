@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sealed: what sealed links cost a cluster: the same acquires, by the same processes, in two clusters that take turns.
- * The links of one are sealed, as paxcluster makes them; those of the other are plain.
+ * sealed: what encryption costs a cluster: the same acquires, by the same processes, in two clusters that take turns.
+ * The links of one are encrypted, as paxcluster makes them; those of the other are plain.
  */
 #include <stdio.h>
 

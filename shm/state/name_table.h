@@ -9,7 +9,7 @@
  *   - it changes in one instant for readers: state, process and address together;
  *   - tokens of a name rise: each start has one from its delegation's range, and none is given again, whatever the
  *     host says of how many it used;
- *   - the wish to stop (NAME_STOPPING) stays until the delegation ends, and nothing is published after it;
+ *   - a request to stop (NAME_STOPPING) stays until the delegation ends, and nothing is published after it;
  *   - address and process end with the delegation. The count of failures and the last reason stay for the next holder,
  *     as long as the row is in use.
  *
