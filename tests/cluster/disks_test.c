@@ -75,12 +75,12 @@ static void cut_power_with_one(int how, const char *shown)
 
 Test(disks, after_a_power_cut_a_voter_whose_disk_fails_serves_and_votes_when_it_works)
 {
-	cut_power_with_one(EIO, "record NOT WRITTEN: Input/output error");
+	cut_power_with_one(EIO, "era file NOT WRITTEN: Input/output error");
 }
 
 Test(disks, so_does_one_whose_disk_hangs)
 {
-	cut_power_with_one(BAD_DISK_HANGS, "record not written yet");
+	cut_power_with_one(BAD_DISK_HANGS, "era file not written yet");
 }
 
 Test(disks, while_most_of_them_fail_nothing_begins_anew)
@@ -94,7 +94,7 @@ Test(disks, while_most_of_them_fail_nothing_begins_anew)
 	bad_disk_set(2, EIO);
 	power_on();
 	for (unsigned n = 1; n <= 2; n++)
-		expect_in_status(n, "record NOT WRITTEN: Input/output error");
+		expect_in_status(n, "era file NOT WRITTEN: Input/output error");
 	cr_assert_gt(rig_log_count(1, "event=record.failed"), 0);
 	expect_in_status(3, "quorum    NO");
 	p = puppet_new(3);
@@ -150,7 +150,7 @@ Test(disks, all_are_read_only_after_a_power_cut_until_somebody_mends_them)
 	is_spoilt = true;
 	power_on();
 	for (unsigned n = 1; n <= 3; n++)
-		expect_in_status(n, "record NOT WRITTEN: Read-only file system");
+		expect_in_status(n, "era file NOT WRITTEN: Read-only file system");
 	for (unsigned n = 1; n <= 3; n++)
 		remount(n, "remount,bind,rw");
 	expect_all_vote();
@@ -181,7 +181,7 @@ Test(disks, a_new_machine_whose_disk_is_full_says_so_and_writes_its_record_when_
 	power_off_host(1);
 	is_spoilt = true;
 	rig_start_host(1, false);
-	expect_in_status(1, "record NOT WRITTEN: No space left on device");
+	expect_in_status(1, "era file NOT WRITTEN: No space left on device");
 	expect_higher_token(1);
 	remount(1, "remount,size=1m");
 	expect_all_vote();

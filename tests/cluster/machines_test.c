@@ -161,7 +161,7 @@ static void move_disks(unsigned *id)
 	leases_end = paxshm_deadline_ms(LONG_LEASE_S * 1000ull);
 	power_on();
 	for (unsigned n = 1; n <= 3; n++) {
-		expect_in_status(n, "the next one opens in");
+		expect_in_status(n, "the next era opens in");
 		RIG_WAIT(era_on(n).opens_ns >= leases_end, "host %u waits for a whole lease", n);
 		cr_assert_not(rig_status(n).quorum);
 	}
@@ -216,7 +216,7 @@ Test(machines, without_disks_say_what_that_means_and_are_rebooted_one_by_one)
 	cr_assert_eq(puppet_lock(owner, "held").rc, 0);
 	for (unsigned n = 1; n <= 3; n++) {
 		cr_assert_eq(rig_log_count(n, "event=record.in_memory"), 1);
-		expect_in_status(n, "record in memory: a reboot removes it");
+		expect_in_status(n, "era file in memory: a reboot removes it");
 		power_off_host(n);
 		boot_diskless(n, n == 1); /* it has stayed in the image of one */
 		expect_all_vote();

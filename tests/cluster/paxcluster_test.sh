@@ -73,7 +73,7 @@ status 'stop' 0 '' $paxcluster stop "$PAXCLUSTER_DIR"
 [ $? = 1 ] || fail 'a shell with set -e goes on after eval of a start that failed'
 
 said_name=$($paxcluster run -n 1 --config 'cluster=my "own" \one' -- sh -c "PAXSHM_SOCKET=\$PAXSHM_SOCKET_1 '$BUILD/paxctl' status" 2>"$said")
-case $said_name in 'cluster   my "own" \one,'*) ;; *) fail "--config with quotes: $said_name" ;; esac
+case $(printf '%s\n' "$said_name" | grep '^cluster ') in 'cluster   my "own" \one,'*) ;; *) fail "--config with quotes: $said_name" ;; esac
 
 status 'a directory with characters that the configuration quotes' 0 '' $paxcluster run -n 1 --config LOCKS=64 --dir="$TMPDIR"/'a"b\n${c}' -- true
 

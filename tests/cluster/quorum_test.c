@@ -27,6 +27,7 @@ Test(quorum, without_a_majority_nobody_says_that_there_is_one_until_the_lease_en
 	RIG_WAIT(!rig_status(1).quorum, "no leader is left");
 	cr_assert_gt(rig_status(1).lease_until_ns, paxshm_deadline_ms(RIG_TIMEOUT_MS), "its lease stands for long");
 	cr_assert(says(1, 75, "quorum    NO, leader unknown", "\"quorum\": false"));
+	cr_assert(says(1, 75, "health    FAILED: this host has no quorum\ncluster ", "\"quorum\": false"));
 	cr_assert_eq(rig_log_count(1, "event=no-quorum"), 1);
 	rig_signal_agent(2, SIGCONT);
 	RIG_WAIT(rig_status(1).quorum, "two of three are a majority");
@@ -42,12 +43,14 @@ Test(quorum, a_voter_that_votes_again_says_so_itself)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	rig_unwatch(2);
 	cr_assert_eq(rig_stop_host(2), 0);
+	RIG_WAIT(says(1, 0, "health    WARNING: locks work, but a voter is not connected", "\"linked\": false"));
 	rig_start_host(2, false);
 	rig_log_wait(2, "event=voter.votes_again");
 	for (unsigned n = 1; n <= 3; n++) {
 		char said[4096];
 
 		RIG_WAIT(rig_paxctl(said, n, "status") == 0 && !strstr(said, "without a vote") && !strstr(said, "voters vote"), "host %u shows three votes", n);
+		RIG_WAIT(says(n, 0, "health    OK: ", "\"quorum\": true"));
 	}
 	rig_end();
 }

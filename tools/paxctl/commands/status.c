@@ -7,21 +7,19 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/views/status_era.h"
+#include "tools/paxctl/views/status_health.h"
 #include "tools/paxctl/views/status_next.h"
 #include "tools/paxctl/views/status_versions.h"
 #include "tools/paxctl/common/print_process.h"
 
-#define VOTER 1u
-#define VOTELESS 3u
-
 static const char *role_name(uint32_t role)
 {
-	return role == VOTER || role == VOTELESS ? "voter" : role == 2 ? "observer" : "unknown";
+	return role == ROLE_VOTER || role == ROLE_VOTELESS ? "voter" : role == 2 ? "observer" : "unknown";
 }
 
 static const char *role_text(uint32_t role)
 {
-	return role == VOTELESS ? "voter, without a vote" : role ? role_name(role) : "not in the file";
+	return role == ROLE_VOTELESS ? "voter, without a vote" : role ? role_name(role) : "not in the file";
 }
 
 struct votes {
@@ -36,8 +34,8 @@ static struct votes count_votes(paxshm_session *s, uint32_t self)
 	uint32_t cursor = 0;
 
 	while (paxshm_next_host(s, &cursor, &host) > 0) {
-		v.voters += host.role == VOTER || host.role == VOTELESS;
-		v.votes += host.role == VOTER;
+		v.voters += is_voter(&host);
+		v.votes += host.role == ROLE_VOTER;
 		if (host.id == self)
 			v.own_role = host.role;
 	}
@@ -75,7 +73,7 @@ static json_t *hosts_json(paxshm_session *s)
 		json_array_append_new(hosts, json_pack("{s:o, s:i, s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:o}", "host",
 						       json_text(host.name, strlen(host.name)), "host_id", (int)host.id,
 						       "role", role_name(host.role), "in_file", host.role != 0, "votes",
-						       host.role == VOTER, "linked", (int)host.linked, "sealed",
+						       host.role == ROLE_VOTER, "linked", (int)host.linked, "sealed",
 						       is_sealed(paxshm_link(s, host.id)), "older",
 						       is_older(paxshm_link(s, host.id)), "rdma",
 						       goes_by_rdma(paxshm_link(s, host.id)), "incarnation",
@@ -157,6 +155,7 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 	char lease[LEASE_TEXT];
 	uint32_t cursor = 0;
 
+	print_health(s, st, obstacle);
 	printf("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
 	print_era(s);
 	printf("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role),
@@ -223,8 +222,8 @@ int command_status(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse_option,
-		.doc = "Prints the state of this host, its agent and its cluster. Exits 0; 75 if there is no quorum, "
-		       "69 if there is no agent.",
+		.doc = "Prints whether all is well, then the state of this host, its agent and its cluster. Exits 0; "
+		       "75 if there is no quorum, 69 if there is no agent.",
 		.children = common_json_children,
 	};
 	struct paxshm_status status = PAXSHM_INIT(status);

@@ -14,12 +14,12 @@
 static char *record_text(int record, char out[RECORD_TEXT])
 {
 	if (record == 0)
-		return strcpy(out, "this host keeps no record");
+		return strcpy(out, "this host needs no era file");
 	if (record == 1 || record == -EAGAIN)
-		return strcpy(out, record == 1 ? "record written" : "record not written yet");
+		return strcpy(out, record == 1 ? "era file written" : "era file not written yet");
 	if (record == 2)
-		return strcpy(out, "record in memory: a reboot removes it (see event=record.in_memory in the log)");
-	snprintf(out, RECORD_TEXT, "record NOT WRITTEN: %s (see event=record.failed in the log)", strerror(-record));
+		return strcpy(out, "era file in memory: a reboot removes it (see event=record.in_memory in the log)");
+	snprintf(out, RECORD_TEXT, "era file NOT WRITTEN: %s (see event=record.failed in the log)", strerror(-record));
 	return out;
 }
 
@@ -30,7 +30,7 @@ char *era_text(const struct paxshm_era *era, uint64_t now_ns, char out[ERA_TEXT]
 	if (era->since_ns)
 		snprintf(since, sizeof(since), ", for %s", ago_text(era->since_ns, now_ns, ago));
 	if (era->opens_ns > now_ns)
-		snprintf(opens, sizeof(opens), "; the next one opens in %.1f s, when all leases of this one have ended",
+		snprintf(opens, sizeof(opens), "; the next era opens in %.1f s, when all leases of this era have ended",
 			 (double)(era->opens_ns - now_ns) / 1e9);
 	snprintf(out, ERA_TEXT, "%u%s; %s%s", era->era, since, record_text(era->record, record), opens);
 	return out;

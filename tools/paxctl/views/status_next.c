@@ -35,14 +35,15 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 {
 	static const char *const texts[] = {
 		"its log says why",
-		"it has not received the lock tables yet, or cannot write its record",
+		"it has not received the lock tables yet, or cannot write its era file",
 		"it is not connected",
-		"it has not said which voters its file lists",
+		"it has not reported which voters its file lists",
 		"its file lists other voters: copy the file there, and reload paxshmd",
 	};
 
 	if (reason == DESIRES_OTHERS && hosts_in_file(s) == 1)
-		return "the file here names no other host: if it is whole, make the others observers first";
+		return "the file here names no other host: if the file is complete, make the other voters observers "
+		       "first";
 	if (reason == DESIRES_OTHERS && !host->role) /* the file of any other such host does not count */
 		return "it leads, and is not in the file: let another voter lead (paxctl leader move)";
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];

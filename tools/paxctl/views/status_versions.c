@@ -3,15 +3,18 @@
 
 #include <stdio.h>
 
+bool is_voter(const struct paxshm_host *host)
+{
+	return host->role == ROLE_VOTER || host->role == ROLE_VOTELESS;
+}
+
 bool is_settled(paxshm_session *s, const struct paxshm_status *st)
 {
 	struct paxshm_host host = PAXSHM_INIT(host);
 	uint32_t cursor = 0;
 
 	while (paxshm_next_host(s, &cursor, &host) > 0) {
-		bool is_voter = host.role == 1 || host.role == 3; /* 3: without a vote */
-
-		if (is_voter && (host.role == 3 || (!host.linked && host.id != st->host_id)))
+		if (is_voter(&host) && (host.role == ROLE_VOTELESS || (!host.linked && host.id != st->host_id)))
 			return false;
 	}
 	return st->quorum;
@@ -32,5 +35,5 @@ void print_older(paxshm_session *s)
 		if (is_older(paxshm_link(s, host.id)))
 			printf("%s%s", n++ ? ", " : "versions  ", host.name);
 	if (n)
-		printf(" %s an earlier paxshmd: upgrade, and what is new can be used\n", n == 1 ? "runs" : "run");
+		printf(" %s an earlier paxshmd: upgrade to use the new features\n", n == 1 ? "runs" : "run");
 }

@@ -8,6 +8,12 @@
 
 #include "lib/paxshm.h"
 
+/* Values of paxshm_host.role. */
+#define ROLE_VOTER 1u
+#define ROLE_VOTELESS 3u
+
+bool is_voter(const struct paxshm_host *host); /* with or without a vote */
+
 /* This host has a leader, is linked with all voters, and all of them vote. */
 bool is_settled(paxshm_session *s, const struct paxshm_status *st);
 

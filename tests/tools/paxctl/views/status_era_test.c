@@ -16,12 +16,12 @@ static const char *text(struct paxshm_era era)
 	return era_text(&era, 1000 * NS_PER_S, out);
 }
 
-Test(status_era, says_since_when_and_what_became_of_the_record)
+Test(status_era, says_since_when_and_what_became_of_the_era_file)
 {
 	cr_expect_str_eq(text((struct paxshm_era){ .era = 2, .since_ns = 970 * NS_PER_S, .record = 1 }),
-			 "2, for 30.0 s; record written");
-	cr_expect_str_eq(text((struct paxshm_era){ .record = 0 }), "0; this host keeps no record");
-	cr_expect_str_eq(text((struct paxshm_era){ .record = -EAGAIN }), "0; record not written yet");
+			 "2, for 30.0 s; era file written");
+	cr_expect_str_eq(text((struct paxshm_era){ .record = 0 }), "0; this host needs no era file");
+	cr_expect_str_eq(text((struct paxshm_era){ .record = -EAGAIN }), "0; era file not written yet");
 	cr_expect(strstr(text((struct paxshm_era){ .record = 2 }), "a reboot removes it"));
 	cr_expect(strstr(text((struct paxshm_era){ .record = -ENOSPC }), "NOT WRITTEN: No space left on device (see"));
 }
@@ -30,9 +30,9 @@ Test(status_era, says_when_the_next_one_opens)
 {
 	struct paxshm_era era = { .record = 1, .opens_ns = 1002500000000ull };
 
-	cr_expect(strstr(text(era), "; the next one opens in 2.5 s"), "%s", text(era));
+	cr_expect(strstr(text(era), "; the next era opens in 2.5 s"), "%s", text(era));
 	era.opens_ns = 999 * NS_PER_S;
-	cr_expect_str_eq(text(era), "0; record written");
+	cr_expect_str_eq(text(era), "0; era file written");
 }
 
 Test(status_era, longest_text_has_room)

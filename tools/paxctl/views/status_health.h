@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status_health: the first line of `paxctl status`, which says whether all is well. */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_HEALTH_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_HEALTH_H
+
+#include <stdbool.h>
+
+#include "lib/paxshm.h"
+
+/* What can be wrong. All fields are false on a healthy host. */
+struct health {
+	bool refused, no_quorum, obstacle, no_lease;
+	bool voter_down, voter_without_vote, no_era_file, voters_change, older_host;
+};
+
+/* "OK: ...", "WARNING: ..." or "FAILED: ...", for the most serious problem. A static string. */
+const char *health_text(const struct health *h);
+
+/* `obstacle`: what paxshm_obstacle() returned. */
+void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle);
+
+#endif
