@@ -30,8 +30,8 @@ const char *paxshm_strerror(int rc)
 	case ECANCELED: return "cancelled by paxshm_cancel()";
 	case EDEADLK: return "deadlock: this handle already holds the lock shared (release it first)";
 	case ESTALE: return "not held: the lock or name was lost, or never acquired here";
-	case ESRCH: return "no such process: nobody holds the lock, the name is free, or this program has no name";
-	case EEXIST: return "the name is taken (paxctl lookup shows by whom)";
+	case ESRCH: return "no such process: the lock has no holder, the name is free, or this program has no name";
+	case EEXIST: return "the name is taken (paxctl lookup shows its program)";
 	case ESHUTDOWN: return "the name is being stopped: end the program, or try again later";
 	case ECHILD:
 		return "the program ended as soon as it was started (paxctl why shows its exit status and where its "
@@ -46,14 +46,14 @@ const char *paxshm_strerror(int rc)
 	case EPROTO: return "library and agent have different versions (install the same version of both)";
 	case ENOSPC:
 		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up "
-		       "(raise locks, claims or sessions in paxshmd.conf), "
-		       "or too many calls of this session are waiting";
+		       "(see locks, claims and sessions in paxshmd.conf(5)), or too many calls of this session are "
+		       "waiting";
 	case ERANGE:
 		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in paxshmd(8))";
 	case ENOMEM: return "out of memory";
 	case EOVERFLOW:
-		return "the receiver got the message, but its reply has more than 4,096 bytes: let it reply with the "
-		       "address of a file or socket";
+		return "the receiver got the message, but its reply has more than 4,096 bytes: reply with the address "
+		       "of a file or socket";
 	case EREMOTEIO: return "the receiver got the message, but failed before its reply was complete: see its log";
 	case EMSGSIZE: return "the message is too long";
 	case ENAMETOOLONG:
@@ -70,8 +70,8 @@ const char *paxshm_strerror(int rc)
 		return "not allowed: the name is another user's, or this session belongs to another process (after "
 		       "fork, open a new one)";
 	case ENOSYS:
-		return "not implemented in this version of paxshm, or the agent has no names and messages (install a "
-		       "newer paxshmd)";
+		return "not implemented in this version of paxshm, or the agent does not support names and messages "
+		       "(install a newer paxshmd)";
 	}
 	const char *words = sys_strerror(-rc);
 	return words ? words : "unknown error";

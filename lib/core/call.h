@@ -61,7 +61,7 @@ int call_post_long(struct paxshm_session *s, struct ring_request *request, const
 /* Tells the agent that it has a gate which somebody of this host wants. A waiter repeats that each second. */
 void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit);
 
-/* Gives a grant back that is not valid or that nobody wants. When `patience` ends before the ring has room, a
+/* Gives a grant back that is not valid or that nobody wants. When the wait limit ends before the ring has room, a
  * later call sends it. */
 void call_give_back(struct paxshm_session *s, const struct ring_completion *grant, struct wait_limit wait_limit);
 

@@ -26,11 +26,11 @@ static const char *host_obstacle(const struct tables *t)
 		return "no quorum: this host cannot listen at its address, or waits for hosts that may have another "
 		       "list of voters (see the log of paxshmd)";
 	case OBSTACLE_NO_LEASE:
-		return hears_leader ? "no quorum: this host hears a leader, but has no lease from it (see the log of "
+		return hears_leader ? "no quorum: this host knows a leader, but has no lease from it (see the log of "
 				      "paxshmd)"
 				    : NULL;
 	case OBSTACLE_BEHIND:
-		return hears_leader ? "no quorum: this host hears a leader, but gets no answer to its requests (see "
+		return hears_leader ? "no quorum: this host knows a leader, but gets no answer to its requests (see "
 				      "the log of paxshmd)"
 				    : NULL;
 	}

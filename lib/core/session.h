@@ -110,7 +110,7 @@ static inline struct wait_limit session_wait_limit(const struct paxshm_session *
 	};
 }
 
-/* For what must be sent although the caller's patience has ended: as long as the agent may be silent. */
+/* For what must be sent although the caller's wait limit has ended: as long as the agent may be silent. */
 static inline struct wait_limit session_agent_wait_limit(const struct paxshm_session *s)
 {
 	return (struct wait_limit){ .deadline_ns = sys_now_ns() + s->agent_timeout_ns };

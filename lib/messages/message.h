@@ -13,17 +13,17 @@ struct paxshm_session;
 struct messaging {           /* under the session's mutex */
 	struct mailbox *box; /* NULL: the agent or the session has none */
 	uint64_t number;     /* of the last message */
-	uint32_t told;       /* letters, when the last PAXSHM_EVENT_MAIL was told */
+	uint32_t told;       /* count of messages at the last PAXSHM_EVENT_MAIL */
 	uint32_t sleeps;     /* atomic: so many messages wait asleep before one polls again */
 };
 
 void message_begin(struct paxshm_session *s);
 
-/* For paxshm_cancel(): wakes all threads that wait for mail or an answer. Async-signal-safe. */
+/* For paxshm_cancel(): wakes all threads that wait for a message or an answer. Async-signal-safe. */
 void message_cancel(struct paxshm_session *s);
 
-/* For events; the caller holds the mutex. Whether mail came that was not told yet, and waits. From then on the next
- * letter makes the session's socket readable (SOCKET_LOOK). message_waiting() counts it as told. */
+/* For events; the caller holds the mutex. Whether an unreported message is waiting. From then on the next
+ * message makes the session's socket readable (SOCKET_LOOK). message_waiting() counts it as reported. */
 bool message_watch(struct paxshm_session *s);
 bool message_waiting(struct paxshm_session *s);
 

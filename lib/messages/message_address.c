@@ -36,7 +36,7 @@ static int process_address(const struct paxshm_session *s, const char *process, 
 	return ret->host ? 0 : -ESRCH;
 }
 
-/* The session that said "ready" gets the mail; before that, or when it has ended, another one of the program. */
+/* The session that said "ready" gets messages; before that, or when it has ended, another one of the program. */
 int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request,
 			 struct message_request *ret)
 {

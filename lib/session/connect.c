@@ -125,5 +125,6 @@ int connect_agent(const struct open_how *how, uint64_t deadline_ns)
 	}
 	if (worst != -ECONNREFUSED)
 		return open_refuse(worst, "%s", tried);
-	return open_refuse(worst, "no agent at %s (is paxshmd running? PAXSHM_SOCKET names another place)", tried);
+	return open_refuse(worst, "no agent at %s (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)",
+			   tried);
 }

@@ -43,9 +43,10 @@ static int descriptors_left(int socket)
 	fds_close(fds, n);
 	if (rc == 0)
 		return 0;
-	return open_refuse(
-		rc, "too many open files: a session needs %u for a moment: close some, or raise the limit (ulimit -n)",
-		WELCOME_FDS + 1);
+	return open_refuse(rc,
+			   "too many open files: opening a session needs %u descriptors: close some, or raise the "
+			   "limit (ulimit -n)",
+			   WELCOME_FDS + 1);
 }
 
 /* Checks a message of `len` bytes that came with n descriptors. Returns 0, WELCOME_QUEUED or negative errno. */
@@ -55,16 +56,17 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 		return open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
 	if (welcome->version != LAYOUT_VERSION)
 		return open_refuse(-EPROTO,
-				   "the agent's shared memory has layout %u, this library knows %u: "
-				   "install the same version of both",
+				   "the agent's shared memory has layout %u, but this library needs layout %u: install "
+				   "the same version of both",
 				   welcome->version, LAYOUT_VERSION);
 	if (len != sizeof(*welcome))
-		return open_refuse(-EPROTO, "the agent's welcome has %zu bytes, not %zu", len, sizeof(*welcome));
+		return open_refuse(-EPROTO, "the agent's handshake reply has %zu bytes, not %zu", len,
+				   sizeof(*welcome));
 	if (welcome->result < 0)
 		return open_refuse(welcome->result, "%s",
 				   *cut(welcome->reason, sizeof(welcome->reason))
 					   ? welcome->reason
-					   : "the agent refused and did not say why");
+					   : "the agent refused the session without giving a reason");
 	cut(welcome->cluster, NAME_BYTES);
 	cut(welcome->host_name, NAME_BYTES);
 	if (*how->cluster && strcmp(how->cluster, welcome->cluster) != 0)
@@ -75,7 +77,8 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 	bool looks = !welcome->slot && how->flags & PAXSHM_LOOK;
 	if (welcome->result || n != (looks ? LOOK_FDS : WELCOME_FDS) || (!welcome->slot && !looks) ||
 	    welcome->slot > SESSIONS_MAX)
-		return open_refuse(-EPROTO, "the agent's welcome makes no sense (result %d, slot %u, %u descriptors)",
+		return open_refuse(-EPROTO,
+				   "the agent's handshake reply is invalid (result %d, slot %u, %u descriptors)",
 				   welcome->result, welcome->slot, n);
 	return 0;
 }
@@ -127,9 +130,9 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 		return rc;
 	greeting_for(how, &greeting);
 	if (send(socket, &greeting, sizeof(greeting), MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
-		return has_hung_up(-errno)
-			       ? -EAGAIN
-			       : open_refuse(-errno, "the agent cannot be greeted: %s", sys_strerror(errno));
+		return has_hung_up(-errno) ? -EAGAIN
+					   : open_refuse(-errno, "the handshake cannot be sent to the agent: %s",
+							 sys_strerror(errno));
 	for (;;) {
 		ssize_t len = sys_recv_fds(socket, &in, sizeof(in), fds, ARRAY_LEN(fds), &n, MSG_DONTWAIT);
 

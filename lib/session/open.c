@@ -153,7 +153,7 @@ static int session_map(struct paxshm_session *s, struct welcomed *in)
 		return open_refuse(-EPROTO, "the agent's shared memory does not fit this library: %s", wrong);
 	if (s->rings->slot != in->welcome.slot || s->tables->self != in->welcome.host ||
 	    (s->tables->n_records && in->welcome.slot > s->tables->n_sessions))
-		return open_refuse(-EPROTO, "the agent's welcome does not fit the memory that came with it");
+		return open_refuse(-EPROTO, "the agent's handshake reply does not match its shared memory");
 	s->view = arena_view(s->arena, s->tables);
 	message_begin(s);
 	return 0;
@@ -294,7 +294,7 @@ int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *optio
 
 	open_clear_reason();
 	if (!ret_session)
-		return open_refuse(-EINVAL, "nowhere to put the session: ret_session is NULL");
+		return open_refuse(-EINVAL, "the argument ret_session is NULL");
 	rc = options_check(options, &how);
 	if (!rc)
 		rc = open_retry(&how, &socket, &in);

@@ -73,7 +73,7 @@ status 'stop' 0 paxctl stop shell
 # ---- nobody answers ----
 
 status 'nobody is there' 1 paxctl send lock:nobody x
-says 'nobody is there' '^paxctl: lock:nobody: nobody is there'
+says 'nobody is there' '^paxctl: lock:nobody: no receiver'
 status 'no such name' 1 paxctl send --json nobody x
 says 'no such name' '"delivered": false'
 status 'no such process' 1 paxctl send pid:host2/1 x
@@ -90,7 +90,7 @@ paxctl lock deaf -- paxctl recv -- sh -c 'while [ -d "$PAXCLUSTER_DIR" ]; do sle
 deaf=$!
 until_true 'the program receives' paxctl send lock:deaf x
 status 'no answer in time' 70 paxctl call -w 0.2 lock:deaf x
-says 'no answer in time' 'it may have got the message'
+says 'no answer in time' 'the receiver may have got the message'
 status 'no answer in time from another host' 70 on "$two" paxctl call -w 0.2 lock:deaf x
 kill $deaf
 
@@ -105,7 +105,7 @@ for caller in "$one" "$two"; do
 		rc=$?
 	done
 	[ $rc = 70 ] || fail "the receiver dies: exit $rc"
-	says 'the receiver dies' 'it ended before it answered'
+	says 'the receiver dies' 'the receiver ended before it answered'
 	wait $dying
 done
 PAXSHM_SOCKET=$one

@@ -42,7 +42,7 @@ for socket in "$one" "$two"; do
 done
 PAXSHM_SOCKET=$one
 status 'a lock with the same key is free' 1 paxctl holder scheduler
-says 'a lock with the same key is free' 'nobody owns it; a program runs under this name: paxctl lookup'
+says 'a lock with the same key is free' 'the lock has no holder; a program runs under this name: paxctl lookup'
 paxctl lookup --json scheduler >lookup.json
 grep -q "\"pid\": $scheduler" lookup.json || fail "lookup --json: $(cat lookup.json)"
 token=$(sed -n 's/.*"token": "\([0-9]*\)".*/\1/p' lookup.json)
@@ -126,7 +126,7 @@ status 'why, from another host' 0 on "$one" paxctl why scheduler
 says 'why, from another host' "^scheduler: pid $scheduler on host2, ready\$"
 says 'why, from another host: what to do' "^  look at  on host2: ps .* -p $scheduler\$"
 paxctl lock scheduler -- paxctl why scheduler >out
-grep -q '^scheduler: owned by pid' out && grep -q '^The name scheduler: pid' out || fail "why, of a lock and a name: $(cat out)"
+grep -q '^scheduler: held by pid' out && grep -q '^The name scheduler: pid' out || fail "why, of a lock and a name: $(cat out)"
 
 paxctl why --json scheduler >why.json
 paxctl ls --json >ls.json
@@ -185,14 +185,14 @@ says 'publish with a bad token' 'PAXSHM_NAME_TOKEN is not a token'
 status 'publish' 0 publish server "$now" second
 [ "$(paxctl lookup -a server)" = second ] || fail 'publish: the address is the new one'
 status 'publish with the token of an earlier start' 70 publish server $((now - 1)) third
-says 'publish with the token of an earlier start' 'another program has the name by now'
+says 'publish with the token of an earlier start' 'another program has the name now'
 
 status 'a program that fails' 1 paxctl run broken -- sh -c 'exit 1'
 paxctl ensure --restart broken -- sh -c 'echo no such port; exit 3' >out 2>&1
 until_true 'why: the reason, and the next start' sh -c 'paxctl why broken | grep -q "^broken: does not run; host1 starts it again within "'
 paxctl why broken >out
 says 'why: the reason' 'in a row, the last: exit status 3$'
-says 'why: where its output is' '^  look at  what it wrote last: tail /'
+says 'why: where its output is' '^  look at  its latest output: tail /'
 grep -q 'no such port' "$(sed -n 's/^  output   //p' out)" || fail "why: its output is elsewhere: $(cat out)"
 status 'stop what is about to be started again' 0 paxctl stop broken
 
@@ -219,7 +219,7 @@ program=$!
 until_true 'a program that ignores SIGTERM' test -e deaf
 paxctl register --pid "$program" deaf
 status 'stop in vain' 1 paxctl stop -w 0.3 deaf
-says 'stop in vain' 'timed out: it was told to end, and still runs'
+says 'stop in vain' 'timed out: the program was told to end, but still runs'
 status 'stop --json in vain' 1 paxctl stop --json -w 0.1 deaf
 says 'stop --json in vain' '"stopped": false'
 status 'why tells that it was to end' 0 paxctl why deaf

@@ -232,7 +232,7 @@ if lend "$(command -v id)" lent_id 2>/dev/null && [ "$(./lent_id -u)" = 65534 ];
 	lend "$BUILD/paxctl" lent
 	./lent status >out 2>err
 	grep -F "$one" out err && fail 'a set-user-ID program obeyed PAXSHM_SOCKET'
-	[ "$(head -n 1 out)" != "$(paxctl status | head -n 1)" ] || fail 'a set-user-ID program is let in by PAXSHM_SOCKET'
+	[ "$(grep '^cluster ' out)" != "$(paxctl status | grep '^cluster ')" ] || fail 'a set-user-ID program is let in by PAXSHM_SOCKET'
 fi
 
 # ---- looking around ----
@@ -246,6 +246,7 @@ paxctl ls >out
 [ "$(head -n 1 out)" = "$(printf '%-16s %8s %5s  %s' HOST PID WAITS KEY)" ] || fail "ls: columns: $(cat out)"
 short() { ! grep -v 0000 "$1" | grep -qE '.{81}'; } # but for the longest key, which is kept
 short out || fail 'ls does not fit 80 columns'
+until_true 'status says first that all is well' sh -c 'paxctl status | head -n 1 | grep "^health    OK: "'
 paxctl status >out
 awk 'length($0) > 80 { exit 1 }' out || fail 'status does not fit 80 columns'
 share for_all here "$one"
@@ -260,7 +261,7 @@ paxctl lock for_all -- true &
 alone=$!
 until_true 'it waits' sh -c "paxctl why for_all | grep -qE 'waits +pid $alone '"
 status 'why names who shares' 0 paxctl why for_all
-says 'why names who shares' '^for_all: shared, one owner is pid [0-9]+ \(sh\) on host1 for [0-9.]+ s$'
+says 'why names who shares' '^for_all: shared, one holder is pid [0-9]+ \(sh\) on host1 for [0-9.]+ s$'
 says 'why names who shares' 'shares +pid [0-9]+ \(sh\) for [0-9.]+ s$'
 says 'why names who shares' 'shares +host host2$'
 says 'why names who waits through the agent' "waits +pid $alone \(paxctl\) for [0-9.]+ s\$"
@@ -314,13 +315,13 @@ paxctl ls --waiters >out
 short out || fail 'ls --waiters does not fit 80 columns'
 
 status 'why' 0 paxctl why wanted
-says 'why: owner' "^wanted: owned by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
+says 'why: owner' "^wanted: held by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
 says 'why: who waits here' "waits +pid $here \(paxctl\) for [0-9.]+ s\$"
 says 'why: which host waits' 'waits +host host2$'
 says 'why: the lease' 'lease +of this host: [0-9.]+ s of 2.0 s left'
 says 'why: where to look' "look at +pid $owner (sleeps|runs|waits in the kernel)"
 status 'why, from another host' 0 on "$two" paxctl why wanted
-says 'why, from another host' "^wanted: owned by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
+says 'why, from another host' "^wanted: held by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
 says 'why, from another host: this host waits' 'waits +host host2, this one$'
 says 'why, from another host: and this process of it' "waits +pid $there \(paxctl\) for [0-9.]+ s\$"
 says 'why, from another host: where to look' "look at +on host1: ps .* -p $owner\$"
@@ -350,7 +351,7 @@ touch go.back
 wait $there $here
 
 status 'why: nobody' 1 paxctl why never-seen
-says 'why: nobody' '^never-seen: nobody owns it'
+says 'why: nobody' '^never-seen: the lock has no holder'
 status 'why: no key' 64 paxctl why
 
 (while [ ! -e go.top ]; do paxctl lock hot -- true; done) &
@@ -397,6 +398,7 @@ says '-w without a quorum is no conflict' 'timed out: no quorum'
 (paxctl lock --no-quorum=fail unknown -- touch wrong) >out 2>err
 [ $? = 134 ] || fail 'row 4: fail ends by SIGABRT'
 status 'status without a quorum' 75 paxctl status
+head -n 1 out | grep -q '^health    FAILED: .*no quorum' || fail "status without a quorum begins: $(head -n 1 out)"
 status 'ls without a quorum' 75 paxctl ls
 says 'ls without a quorum' ' key$'
 [ "$(grep -c 'no quorum' err)" = 1 ] || fail "ls without a quorum says: $(cat err)"

@@ -11,8 +11,8 @@ int command_alive(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_key,
 		.args_doc = "NAME",
-		.doc = "Exits 0 if a program runs under NAME, 1 if none does. Starts nothing, and prints nothing "
-		       "without --json.",
+		.doc = "Exits 0 if a program runs under NAME, 1 if none does. The command starts nothing, and prints "
+		       "nothing without --json.",
 		.children = common_json_children,
 	};
 	char text[ESCAPED_MAX];

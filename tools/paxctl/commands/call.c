@@ -42,16 +42,15 @@ int command_call(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "wait", 'w', "SEC", 0,
-		  "wait at most SEC seconds for the reply; fractions are allowed (default: as long as it takes)", 0 },
+		  "wait at most SEC seconds for the reply; fractions are allowed (default: no limit)", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "ADDRESS TEXT [-- CMD...]",
-		.doc = "Sends TEXT to the program behind ADDRESS, as paxctl send does, and prints its reply. With CMD, "
-		       "a name that does not run is "
-		       "started first, as by paxctl ensure. Exits 70 if the program may "
+		.doc = "Sends TEXT to the program at ADDRESS, as paxctl send does, and prints its reply. If no program "
+		       "runs under the name, CMD is started first, as by paxctl ensure. Exits 70 if the program may "
 		       "have got the message and did not answer, or if its reply is too long or incomplete.",
 		.children = common_json_children,
 	};

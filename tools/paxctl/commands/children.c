@@ -48,14 +48,15 @@ static int show(paxshm_session *s, uint32_t host, json_t *names)
 int command_children(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "host", OPTION_HOST, "HOST", 0, "of this host, a name or an id (default: where paxctl runs)", 0 },
+		{ "host", OPTION_HOST, "HOST", 0, "list the programs of HOST, a name or an id (default: this host)",
+		  0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
-		.doc = "Lists the programs that run under names on one host, and those that are about to be started "
-		       "again there.",
+		.doc = "Lists the programs that run under names on one host, and those that are about to be restarted "
+		       "there.",
 		.children = common_json_children,
 	};
 	struct children_options options = { .common = *common };

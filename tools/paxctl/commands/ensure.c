@@ -287,14 +287,15 @@ static int tell_caller(struct ensure *e)
 int command_ensure(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "wait", 'w', "SEC", 0,
-		  "wait at most SEC seconds; fractions are allowed (default: as long as it takes)", 0 },
-		{ "address", 'a', NULL, 0, "print its address only, once it has published one", 0 },
+		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds; fractions are allowed (default: no limit)", 0 },
+		{ "address", 'a', NULL, 0, "print only the program's address, once it is published", 0 },
 		{ "output", OPTION_OUTPUT, "FILE", 0,
-		  "append its output to FILE (default: a file in /tmp, which paxctl why NAME tells)", 0 },
+		  "append the program's output to FILE (default: a file in /tmp; paxctl why NAME prints its path)", 0 },
 		{ "restart", OPTION_RESTART, NULL, 0,
-		  "start it again whenever it ends; on this host, too, when the one that runs it fails", 0 },
-		{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when it must end (default 2)", 0 },
+		  "restart the program whenever it ends; if it runs on another host, take over when that host fails",
+		  0 },
+		{ "grace", OPTION_GRACE, "SEC", 0,
+		  "time between SIGTERM and SIGKILL when the program must end (default 2)", 0 },
 		{ "tell", OPTION_TELL, "FD", OPTION_HIDDEN, NULL, 0 },
 		{ "cwd", OPTION_CWD, "FOLDER", OPTION_HIDDEN, NULL, 0 },
 		{ "hex", OPTION_HEX, NULL, OPTION_HIDDEN, NULL, 0 },
@@ -305,11 +306,9 @@ int command_ensure(int argc, char **argv, struct common *common)
 		.parser = parse,
 		.args_doc = "NAME -- CMD [ARGUMENT...]",
 		.doc = "Prints which program runs under NAME. If there is none in the whole cluster, CMD is started "
-		       "here, in the background (see paxctl run)."
-		       "\v"
-		       "Exit status: 0: it runs; 1: it ended at once, or the wait timed out; 64 usage; 69 no agent; 71 "
-		       "another error; 75 no quorum; 126 CMD cannot be "
-		       "run; 127 CMD not found.",
+		       "here, in the background (see paxctl run).\vExit status: 0: the program runs; 1: the program "
+		       "ended at once, or the wait timed out; 64 usage; 69 no agent; 71 another error; 75 no quorum; "
+		       "126 CMD cannot be run; 127 CMD not found.",
 		.children = common_json_children,
 	};
 	struct ensure e = { .common = *common,

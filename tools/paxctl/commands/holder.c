@@ -31,7 +31,7 @@ int command_holder(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse_key,
 		.args_doc = "KEY",
-		.doc = "Prints which process holds the lock KEY. Exits 1 if nobody does.",
+		.doc = "Prints which process holds the lock KEY. Exits 1 if the lock has no holder.",
 		.children = common_json_children,
 	};
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -52,7 +52,7 @@ int command_holder(int argc, char **argv, struct common *common)
 		return failed ? failed : status;
 	}
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s: nobody owns it%s\n", text,
+		fprintf(stderr, "paxctl: %s: the lock has no holder%s\n", text,
 			is_name ? "; a program runs under this name: paxctl lookup" : "");
 		return status;
 	}

@@ -67,12 +67,12 @@ static int say_refusal(const char *name, int rc)
 	const char *why = NULL;
 
 	switch (rc) {
-	case -EINVAL: why = "it is not a voter, and only voters can lead"; break;
+	case -EINVAL: why = "that host is not a voter, and only voters can lead"; break;
 	case -EPERM: why = "only root and the user that runs paxshmd may choose the leader"; break;
-	case -EAGAIN: why = "the present leader has only just taken office: try again"; break;
-	case -EHOSTUNREACH: why = "it has no connection to the leader: run paxctl status there"; break;
+	case -EAGAIN: why = "the current leader was only just elected: try again"; break;
+	case -EHOSTUNREACH: why = "that host has no connection to the leader: run paxctl status there"; break;
 	case -ETIMEDOUT:
-		why = "it did not become the leader within 5 s: event=leader.stays in the leader's log says why";
+		why = "that host did not become the leader within 5 s: event=leader.stays in the leader's log says why";
 		break;
 	}
 	if (!why)

@@ -12,8 +12,9 @@
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/common/capacity.h"
 
-/* Acquires the lock and ties it to a new child. While the front is stopped no command may run: the lock is released
- * to the next waiter, and acquired again when the front continues. 0, or an error with its exit status in *ret_exit. */
+/* Acquires the lock and ties it to a new child. While the foreground process is stopped no command may run: the lock
+ * is released to the next waiter, and acquired again when the foreground process continues. 0, or an error with its
+ * exit status in *ret_exit. */
 static int acquire_for_command(struct locked_command *held, struct child *child, struct foreground *f, int *ret_exit)
 {
 	struct child_plan plan = { held->options->key, held->options->argv, f->group, &f->mask, 0, false };
@@ -78,8 +79,8 @@ static int run_locked(struct locked_command *held, struct child *child, struct f
 	*ret_status = run(held, child, f);
 	while (foreground_signal(f))
 		;
-	/* If the front is dead, nobody learns how the command ended. So the lock is not released but ends with this
-	 * process, and the next holder finds PAXSHM_OWNER_DIED. */
+	/* If the foreground process is dead, nobody learns how the command ended. So the lock is not released but
+	 * ends with this process, and the next holder finds PAXSHM_OWNER_DIED. */
 	int rc = f->fd < 0 ? paxshm_lock_check(held->lock) : paxshm_lock_release(held->lock);
 	if (rc == -ESTALE || held->lost) {
 		fprintf(stderr, "paxctl: %s: the lock was lost while the command ran\n", held->key);

@@ -92,11 +92,11 @@ static int print_absent(paxshm_session *s, const char *key, const char *text, co
 int command_lookup(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "address", 'a', NULL, 0, "print its address only, once it has published one", 0 },
+		{ "address", 'a', NULL, 0, "print only the program's address, once it is published", 0 },
 		{ "wait", 'w', "SEC", 0,
-		  "wait at most SEC seconds until it is there; fractions are allowed (default: do not wait)", 0 },
+		  "wait at most SEC seconds for the program; fractions are allowed (default: do not wait)", 0 },
 		{ "newer", OPTION_NEWER, "TOKEN", 0,
-		  "only a program that was started after the one with this token, which was found dead", 0 },
+		  "match only a program started after the one with this token, to wait for a replacement", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {

@@ -124,18 +124,17 @@ int command_ls(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "waiters", 'w', NULL, 0,
-		  "also list who waits for each lock: processes of this host, longest wait first, then hosts", 0 },
+		  "also list the waiters of each lock: processes of this host, longest wait first, then hosts", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse_no_argument,
 		.doc = "Lists every lock, then every name, that is held or waited for: its host, its process (if it is "
-		       "on this host), how many hosts wait, and the key. "
-		       "HOST \"(died)\": the last holder died, and nobody has acquired the lock since. "
-		       "PID \"kept\": the lock is idle on this host. The holders of a shared lock follow below it: "
-		       "processes "
-		       "of this host, then hosts. Exits 75 if there is no quorum: the list may be out of date.",
+		       "on this host), how many hosts wait, and the key. HOST \"(died)\": the last holder died, and no "
+		       "process has acquired the lock since. PID \"kept\": the lock is idle on this host. The holders "
+		       "of a shared lock follow below it: processes of this host, then hosts. Exits 75 if there is no "
+		       "quorum: the list may be out of date.",
 		.children = common_json_children,
 	};
 	struct paxshm_status status = PAXSHM_INIT(status);

@@ -22,8 +22,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case ARGP_KEY_ARG:
 		if (options->address)
-			argp_error(state, "give the address only, in quotes if it has blanks: the name is the one that "
-					  "the program was started under");
+			argp_error(state, "give the address only, in quotes if it contains spaces: the name is the one "
+					  "that the program was started under");
 		check_address(state, arg);
 		options->address = arg;
 		return 0;
@@ -45,8 +45,8 @@ int command_publish(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse,
 		.args_doc = "[ADDRESS]",
-		.doc = "Said by a program that paxctl run or ensure has started: it is ready, and others reach it at "
-		       "ADDRESS, any text that they understand.",
+		.doc = "Marks the name as ready and publishes ADDRESS, any text that the program's clients understand. "
+		       "Call it from a program that paxctl run or ensure has started, or from a child.",
 		.children = common_json_children,
 	};
 	struct publish_options options = { .common = common };
@@ -59,8 +59,8 @@ int command_publish(int argc, char **argv, struct common *common)
 
 	if (len < 1 || len > PAXSHM_KEY_MAX || !token) {
 		fprintf(stderr, "paxctl: publish: PAXSHM_NAME and PAXSHM_NAME_TOKEN are not set: only a program that "
-				"paxctl run or ensure has started "
-				"publishes its address so. One that runs already: paxctl register NAME ADDRESS\n");
+				"paxctl run or ensure has started can publish an address. For another running program, "
+				"use paxctl register NAME ADDRESS\n");
 		return EXIT_USAGE;
 	}
 	if (!read_token(token, &number) || !number) {

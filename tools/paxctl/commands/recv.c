@@ -55,7 +55,7 @@ int command_recv(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "wait", 'w', "SEC", 0,
-		  "wait at most SEC seconds for a message; fractions are allowed (default: as long as it takes)", 0 },
+		  "wait at most SEC seconds for a message; fractions are allowed (default: no limit)", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -63,10 +63,9 @@ int command_recv(int argc, char **argv, struct common *common)
 		.parser = parse,
 		.args_doc = "[-- CMD...]",
 		.doc = "Prints the next message for this process. With CMD, runs CMD for each message, one after the "
-		       "other: it reads the "
-		       "message from its standard input, and what it prints is the reply. To be found, run it under a "
-		       "lock or a name: "
-		       "paxctl lock KEY -- paxctl recv -- CMD. Exits 1 if no message came in time.",
+		       "other: CMD reads the message from its standard input, and its output is the reply. So that "
+		       "senders can address the receiver, run it under a lock or a name: paxctl lock KEY -- paxctl "
+		       "recv -- CMD. Exits 1 if no message came in time.",
 		.children = common_json_children,
 	};
 	struct recv_options options = { .common = *common };

@@ -51,7 +51,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (!options->common.key)
 			return parse_key(key, arg, state);
 		if (options->address)
-			argp_error(state, "give one name and one address only; what has blanks belongs in quotes");
+			argp_error(state, "give one name and one address only; quote an argument that contains spaces");
 		check_address(state, arg);
 		options->address = arg;
 		return 0;
@@ -83,7 +83,7 @@ static int open_process(pid_t pid)
 	if (reason == ENOSYS)
 		fprintf(stderr, "paxctl: register: %s\n", COMPAT_PIDFD_NEEDS);
 	else if (reason == EPERM)
-		fprintf(stderr, "paxctl: register: process %d belongs to another user, who can register it\n",
+		fprintf(stderr, "paxctl: register: process %d belongs to another user; register it as that user\n",
 			(int)pid);
 	else
 		fprintf(stderr, "paxctl: register: there is no process %d\n", (int)pid);
@@ -154,12 +154,12 @@ int command_register(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "pid", OPTION_PID, "PID", 0,
-		  "the program (default: the one that calls paxctl, for instance a shell script)", 0 },
+		  "the process to register (default: the caller of paxctl, for instance a shell script)", 0 },
 		{ "kill", OPTION_KILL, NULL, 0,
 		  "if this host is cut off, end the program before another one can get the name", 0 },
 		{ "wait", 'w', "SEC", 0,
-		  "if the name is taken, wait in line for at most SEC seconds; fractions are allowed (default: do not "
-		  "wait)",
+		  "if the name is taken, wait in the queue for at most SEC seconds; fractions are allowed (default: do "
+		  "not wait)",
 		  0 },
 		{ 0 },
 	};
@@ -167,8 +167,8 @@ int command_register(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME [ADDRESS]",
-		.doc = "Registers a program that runs already under NAME, at ADDRESS, until it ends. Exits 1 if the "
-		       "name is taken.",
+		.doc = "Registers a running program under NAME and publishes ADDRESS. The name is freed when the "
+		       "program ends. Exits 1 if the name is taken.",
 		.children = common_json_children,
 	};
 	struct register_options options = { .common = *common };

@@ -142,12 +142,12 @@ static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
 	news.pid = (uint32_t)pid;
 	news.failures = r->failures;
 	news.reason = r->reason;
-	int rc = held_report_until(&r->held, &news, until_ms);
+	int rc = locked_command_report_until(&r->held, &news, until_ms);
 	if (rc == -ENOSYS) {
 		news.state = PAXSHM_NAME_READY;
 		news.address = name_look(r->held.s, r->held.options->key, &info) == 0 && info.address_len ? info.address
 													  : NULL;
-		rc = held_report_until(&r->held, &news, until_ms);
+		rc = locked_command_report_until(&r->held, &news, until_ms);
 	}
 	return needs_no_retry(rc);
 }
@@ -169,7 +169,7 @@ static bool report_ending(struct guard *guard, int status, uint64_t until_ms)
 				? (uint32_t)MIN(guard->stop_grace_ms + backoff_ms(waiting.failures), UINT32_MAX)
 				: 0;
 	}
-	return needs_no_retry(held_report_until(&r->held, &waiting, until_ms));
+	return needs_no_retry(locked_command_report_until(&r->held, &waiting, until_ms));
 }
 
 static bool is_given_up(struct run *r)
@@ -258,7 +258,7 @@ static bool goes_on(struct run *r)
 
 /* ---- the name ---- */
 
-/* While the front is stopped no program may be started: the next in line gets the name. */
+/* While the foreground process is stopped no program may be started: the next in line gets the name. */
 static int acquire(struct run *r)
 {
 	uint64_t begin_ms = guard_now_ms();
@@ -324,7 +324,7 @@ static int give_up(struct run *r)
 		return r->status;
 	fprintf(stderr,
 		"paxctl: %s: the program was ended because the name was about to be lost: this host was cut off, or "
-		"paxshmd was started anew\n",
+		"paxshmd was restarted and lost its state\n",
 		h->key);
 	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
 }
@@ -411,8 +411,7 @@ static bool begin_again(struct run *r)
 	usleep(AGAIN_US);
 	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
 		if (!told)
-			fprintf(stderr, "paxctl: %s: %s; it waits until there is one again\n", r->held.key,
-				paxshm_open_reason());
+			fprintf(stderr, "paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
 		told = true;
 		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns) {
 			fprintf(stderr, "paxctl: %s: timed out\n", r->held.key);

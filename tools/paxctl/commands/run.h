@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * run: a name, and the program that runs under it, from the wait in line to the end of its process tree. The processes
- * are those of `paxctl lock` (tools/README.md), but the program has a session of its own, and the front ends what a
- * killed guard leaves behind.
+ * run: a name, and the program that runs under it, from the wait in line to the end of its process tree. The
+ * processes are those of `paxctl lock` (tools/README.md), but the program has a session of its own, and the
+ * foreground process ends what a killed guard leaves behind.
  *
  *   in line --> granted --> start --> runs --> ended --> the name is free
  *      ^           ^          ^                  |

@@ -28,18 +28,17 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 int command_stop(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "next", 'n', NULL, 0, "end only the running program: the next in line takes over", 0 },
+		{ "next", 'n', NULL, 0, "end only the running program: the next waiter takes over", 0 },
 		{ "wait", 'w', "SEC", 0,
-		  "wait at most SEC seconds until it is dead; fractions are allowed (default: as long as it takes)",
-		  0 },
+		  "wait at most SEC seconds for the program to end; fractions are allowed (default: no limit)", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME",
-		.doc = "Ends the program that runs under NAME, and all that wait to run it, on every host. Returns "
-		       "when it is dead. Exits 1 if none runs.",
+		.doc = "Ends the program that runs under NAME, and all waiters for the name on every host. Returns "
+		       "when the program has ended. Exits 1 if no program runs.",
 		.children = common_json_children,
 	};
 	struct stop_options options = { .common = *common };
@@ -57,7 +56,8 @@ int command_stop(int argc, char **argv, struct common *common)
 		status = name_answer(key, "stopped", rc == 0);
 	if (rc == -ETIMEDOUT) {
 		fprintf(stderr,
-			"paxctl: %s: timed out: it was told to end, and still runs: paxctl why shows what it does\n",
+			"paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its "
+			"state\n",
 			text);
 		return EXIT_CONFLICT;
 	}

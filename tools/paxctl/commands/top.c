@@ -389,9 +389,8 @@ int command_top(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse,
 		.doc = "Shows the locks that this host has, shares or waits for, busiest first: how often per second "
-		       "each was acquired, handed directly to "
-		       "a waiter, and lost to another host; how many threads and hosts wait; and who holds it. Then "
-		       "the names of this host. Press q to quit.",
+		       "each was acquired, handed directly to a waiter, and lost to another host; how many threads and "
+		       "hosts wait; and the holder. The names of this host follow. Press q to quit.",
 		.children = common_json_children,
 	};
 	struct top_options options = { .common = common, .delay_s = 2 };

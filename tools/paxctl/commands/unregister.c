@@ -73,8 +73,8 @@ int command_unregister(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_key,
 		.args_doc = "NAME",
-		.doc = "Takes NAME from the program that paxctl register gave it to, on this host. The program runs "
-		       "on. Exits 1 if there is none.",
+		.doc = "Undoes paxctl register for NAME on this host. The program continues. Exits 1 if there is no "
+		       "such program.",
 		.children = common_json_children,
 	};
 	char text[ESCAPED_MAX];

@@ -100,10 +100,10 @@ static void print_owner(const struct findings *f)
 {
 	printf("%s: ", f->key_text);
 	if (!f->owner.host_id) {
-		printf("nobody owns it\n");
+		printf("the lock has no holder\n");
 		return;
 	}
-	printf(f->lock.mode == PAXSHM_PR ? "shared, one owner is " : "owned by ");
+	printf(f->lock.mode == PAXSHM_PR ? "shared, one holder is " : "held by ");
 	if (f->owner.pid) {
 		print_process(&f->owner);
 		printf(" on %s", f->owner.host);
@@ -113,10 +113,10 @@ static void print_owner(const struct findings *f)
 	print_for(f->owner.since_ns, f->now_ns);
 	printf("\n");
 	if (f->owner.pid)
-		printf("  owner    session %u, token %s, %s\n", f->owner.session, column(f->owner.token),
+		printf("  holder   session %u, token %s, %s\n", f->owner.session, column(f->owner.token),
 		       mode_name(f->lock.mode));
 	if (f->asked && f->asked != -ESRCH)
-		printf("  owner    %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
+		printf("  holder   %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
 }
 
 /* What is known of how the cluster gave the lock to a host. */
@@ -126,7 +126,7 @@ static void print_given(const struct findings *f)
 	bool ours = lock->owner.host_id == f->status.host_id;
 
 	if (lock->flags & PAXSHM_OWNER_DIED)
-		printf("  given    to no host; its last owner died, and the next one will be told\n");
+		printf("  given    to no host; its last holder died, and the next holder will be told\n");
 	else if (!lock->owner.host_id)
 		printf("  given    to no host\n");
 	else if (lock->holders > 1)
@@ -206,10 +206,9 @@ int command_why(int argc, char **argv, struct common *common)
 	static const struct argp argp = {
 		.parser = parse_key,
 		.args_doc = "KEY",
-		.doc = "Explains who holds the lock KEY and for how long, who waits, which host the cluster gave it "
-		       "to, "
-		       "and what to check next. Of a name: which program runs, or why none does. Exits 1 if nobody has "
-		       "it.",
+		.doc = "Shows the holder of the lock KEY, its waiters, the host to which the cluster granted it, and "
+		       "what to check next. For a name, shows which program runs, or why none does. Exits 1 if neither "
+		       "the lock nor the name has a holder.",
 		.children = common_json_children,
 	};
 	struct findings f;

@@ -8,6 +8,7 @@
 #include "tools/paxctl/common/paxctl.h"
 
 #define IN_CONFIGURATION "in paxshmd.conf(5)"
+#define TOKENS_RESTART " (warning: that restarts the fencing tokens)"
 
 char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 {
@@ -24,7 +25,7 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 		if (tables[i].used >= tables[i].max) {
 			snprintf(out, ROOM_TEXT,
 				 "the cluster's lock table is full: %u of %u %s; raise \"locks\" on every "
-				 "host, " IN_CONFIGURATION,
+				 "host, " IN_CONFIGURATION TOKENS_RESTART,
 				 tables[i].used, tables[i].max, tables[i].what);
 			return out;
 		}
@@ -52,12 +53,12 @@ char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])
 	if (room->names >= room->names_max)
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); raise "
-			 "\"locks\" on every host, " IN_CONFIGURATION,
+			 "\"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
 			 room->names, room->names_max);
 	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish "
-			 "shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION,
+			 "shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
 			 room->addresses, room->addresses_max);
 	else
 		snprintf(out, ROOM_TEXT,

@@ -79,7 +79,7 @@ error_t parse_key(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case ARGP_KEY_ARG:
 		if (common->key)
-			argp_error(state, "give one %s only; one with blanks belongs in quotes", common->noun);
+			argp_error(state, "give one %s only; quote it if it contains spaces", common->noun);
 		check_key(state, common->noun, arg);
 		common->key = arg;
 		return 0;

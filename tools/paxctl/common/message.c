@@ -49,7 +49,7 @@ error_t parse_message(int key, char *arg, struct argp_state *state)
 	case 'w': options->deadline_ns = parse_deadline(state, arg); return 0;
 	case ARGP_KEY_ARG:
 		if (options->text) {
-			argp_error(state, "give one address and one text: quote a text with blanks");
+			argp_error(state, "give one address and one text: quote a text that contains spaces");
 		} else if (!*options->address) {
 			set_address(state, options, arg);
 		} else {
@@ -92,21 +92,23 @@ static const char *words_for(const char *address, int rc)
 	switch (rc) {
 	case -ESRCH:
 		if (strncmp(address, "name:", 5) == 0)
-			return "nobody is there: no program runs under this name, or it does not receive (the holder "
-			       "of a lock is lock:KEY)";
-		return *address == 'l' ? "nobody is there: the lock is free, or its holder does not receive"
-				       : "nobody is there: there is no such process, or it does not receive";
-	case -EAGAIN: return "its mailbox is full: try again";
+			return "no receiver: no program runs under this name, or the program does not receive messages "
+			       "(the holder of a lock is lock:KEY)";
+		return *address == 'l' ? "no receiver: the lock is free, or its holder does not receive messages"
+				       : "no receiver: there is no such process, or it does not receive messages";
+	case -EAGAIN: return "the receiver's mailbox is full: try again";
 	case -EMSGSIZE: return "a message has up to 4096 bytes: send the address of a file or socket instead";
-	case -ENETUNREACH: return "its host cannot be reached, or there is no quorum: nothing was delivered";
-	case -EPIPE: return "it ended before it answered, or the way to its host broke: it may have got the message";
+	case -ENETUNREACH: return "the receiver's host cannot be reached, or there is no quorum: nothing was delivered";
+	case -EPIPE:
+		return "the receiver ended before it answered, or the connection to its host broke: it may have got "
+		       "the message";
 	case -EOVERFLOW:
-		return "it got the message, but its reply has more than 4096 bytes: let it reply with the address of a "
-		       "file or socket";
-	case -EREMOTEIO: return "it got the message, but failed before its reply was complete: see its standard error";
-	case -ETIMEDOUT: return "no answer in time: it may have got the message";
-	case -EOPNOTSUPP:
-		return "its host runs a paxshmd without messages: install the version of the other hosts there";
+		return "the receiver got the message, but its reply has more than 4096 bytes: reply with the address "
+		       "of a file or socket";
+	case -EREMOTEIO:
+		return "the receiver got the message, but failed before its reply was complete: see its standard error";
+	case -ETIMEDOUT: return "no answer in time: the receiver may have got the message";
+	case -EOPNOTSUPP: return "the receiver's host runs a paxshmd without messages: upgrade that host";
 	case -ENOSYS:
 		return "the agent of this host has no messages: install the paxshmd that belongs to this paxctl, and "
 		       "restart it";

@@ -20,8 +20,7 @@ void check_address(const struct argp_state *state, const char *address)
 		argp_error(state, "an address has up to %d bytes; this one has %zu", PAXSHM_ADDRESS_MAX, len);
 	for (const char *c = address; *c; c++)
 		if ((unsigned char)*c < ' ' || *c == '\177')
-			argp_error(state,
-				   "the address has a control character (\\x%02x), which scripts would stumble over",
+			argp_error(state, "the address has a control character (\\x%02x), which is not allowed",
 				   (unsigned char)*c);
 }
 
@@ -127,7 +126,7 @@ static const char *words_for(int rc)
 	case -EBUSY: return "the name is taken";
 	case -ETIMEDOUT: return "timed out";
 	case -EPERM: return "not allowed: the program belongs to another user";
-	case -ESTALE: return "another program has the name by now";
+	case -ESTALE: return "another program has the name now";
 	case -ESHUTDOWN: return "the name is being stopped (paxctl stop)";
 	case -ENOSPC:
 		return "no room for another name or its address: raise \"locks\" on every host, in paxshmd.conf(5)";

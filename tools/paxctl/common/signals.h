@@ -3,7 +3,7 @@
  * signals: paxctl ignores the signals that are no request to end, but whose default action would end it. Batch systems
  * send some of them to all processes of a job as a warning (SIGUSR1, SIGUSR2, SIGXCPU).
  *
- * A front still passes them on to its command: Linux queues a blocked signal even if it is ignored.
+ * A foreground process still passes them on to its command: Linux queues a blocked signal even if it is ignored.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H

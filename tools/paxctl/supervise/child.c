@@ -125,8 +125,8 @@ int child_fork(struct child *c, const struct child_plan *plan)
 void child_drop(struct child *c)
 {
 	if (c->pid > 0) {
-		/* First out of the front's process group: its exit may orphan that group, and the kernel then sends
-		 * SIGHUP and SIGCONT to a front that is stopped. */
+		/* First out of the foreground process's group: its exit may orphan that group, and the kernel then
+		 * sends SIGHUP and SIGCONT to a foreground process that is stopped. */
 		setpgid(c->pid, getpgrp());
 		kill(c->pid, SIGKILL); /* it may be stopped, and would not see that the pipe is closed */
 		while (waitpid(c->pid, NULL, 0) < 0 && errno == EINTR)

@@ -17,11 +17,11 @@
 #include "lib/base/process_stat.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
-#define LOOK_MS 10 /* how often the guard checks whether a front that does not answer is stopped */
+#define LOOK_MS 10 /* how often the guard checks whether a foreground process that does not answer is stopped */
 #define FLUSH_LOOKS 50u
 
-/* Messages of the guard. The front answers BEGIN and FLUSH with 0. Its other messages are signals: for the command or,
- * if negative, those that the terminal has sent to the command itself. */
+/* Messages of the guard. The foreground process answers BEGIN and FLUSH with 0. Its other messages are signals: for
+ * the command or, if negative, those that the terminal has sent to the command itself. */
 enum {
 	BEGIN = 1, /* pass signals on */
 	WAIT,      /* pass none on: there is no command */
@@ -45,7 +45,7 @@ static bool hear(int fd, int *ret_word, int flags)
 	return n == sizeof(*ret_word);
 }
 
-/* ---- in the front ---- */
+/* ---- in the foreground process ---- */
 
 static const int stops[] = { SIGTSTP, SIGTTIN, SIGTTOU };
 
@@ -166,8 +166,8 @@ _Noreturn void exit_like(int status)
 
 /* ---- in the guard ---- */
 
-/* The guard ends when the front is killed. Ctrl-Z does not stop it, nor does SIGTTOU when it writes to the terminal.
- * A closed pipe as its standard error does not end it. */
+/* The guard ends when the foreground process is killed. Ctrl-Z does not stop it, nor does SIGTTOU when it writes to
+ * the terminal. A closed pipe as its standard error does not end it. */
 static void depend_on(const struct foreground *f)
 {
 	sigset_t mask = f->mask;
@@ -177,7 +177,7 @@ static void depend_on(const struct foreground *f)
 	sigaddset(&mask, SIGPIPE);
 	sigprocmask(SIG_SETMASK, &mask, NULL);
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != f->pid) /* the front died before prctl() */
+	if (getppid() != f->pid) /* the foreground process died before prctl() */
 		_exit(0);
 }
 
@@ -220,7 +220,8 @@ int foreground_leave(struct foreground *f)
 	return 0;
 }
 
-/* Whether the front has answered BEGIN. Signals that it passed on before were meant for itself, and are sent back. */
+/* Whether the foreground process has answered BEGIN. Signals that it passed on before were meant for itself, and are
+ * sent back. */
 static bool answered(struct foreground *f, int flags)
 {
 	int word;
@@ -280,8 +281,8 @@ void foreground_rest(struct foreground *f)
 	depend_on(f);
 }
 
-/* The front has a descriptor of the same open file, so it stays open when the guard dies and the command has closed all
- * of its own. */
+/* The foreground process has a descriptor of the same open file, so it stays open when the guard dies and the
+ * command has closed all of its own. */
 int foreground_watch_group(const struct foreground *f, pid_t group)
 {
 	bool done = fcntl(f->life[0], F_SETOWN, -group) == 0 && fcntl(f->life[0], F_SETSIG, SIGKILL) == 0 &&

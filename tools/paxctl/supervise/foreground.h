@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * foreground: the process that the caller started. It belongs to the terminal's job, receives the signals and ends as
- * the command ended. Its child, the guard, has the session, waits for the lock and is the command's parent. Ctrl-Z does
- * not stop the guard, so the command stays guarded when the front is stopped or killed.
+ * foreground: the process that the caller started. It belongs to the terminal's job, receives the signals and ends
+ * as the command ended. Its child, the guard, has the session, waits for the lock and is the command's parent.
+ * Ctrl-Z does not stop the guard, so the command stays guarded when the foreground process is stopped or killed.
  *
- *   front  --fork-->  guard  --fork-->  command
- *   group A           its own           group A
+ *   foreground  --fork-->  guard  --fork-->  command
+ *   group A                its own           group A
  *
- * While the guard waits for the lock, signals act on the front as usual, and the guard ends with it. From
- * foreground_begin() on, signals are passed on to the command, and guard and command outlive the front.
+ * While the guard waits for the lock, signals act on the foreground process as usual, and the guard ends with it.
+ * From foreground_begin() on, signals are passed on to the command, and guard and command outlive the foreground
+ * process.
  *
- * A command that is `apart` (paxctl run) has a session of its own. Its front gets the terminal's signals for it, and
- * Ctrl-Z stops the front alone. If the guard is killed, the kernel kills the command and its process group, and the
- * front ends what is left of its process tree, before it ends itself.
+ * A command that is `apart` (paxctl run) has a session of its own. Its foreground process gets the terminal's
+ * signals for it, and Ctrl-Z stops the foreground process alone. If the guard is killed, the kernel kills the
+ * command and its process group, and the foreground process ends what is left of its process tree, before it ends
+ * itself.
  *
  * Used by: paxctl lock and paxctl run.
  */
@@ -24,45 +26,47 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The guard's view of the front. */
+/* The guard's view of the foreground process. */
 struct foreground {
 	bool apart;  /* set by the caller, as is `closes` */
 	int closes;  /* a descriptor that is the guard's alone; 0: none */
 	int life[2]; /* apart: a pipe. Only the guard can write to it, so its end shows that the guard is dead */
-	int fd;      /* -1: the front is dead */
+	int fd;      /* -1: the foreground process is dead */
 	pid_t pid, group;
-	sigset_t mask;    /* the front's signal mask, which the command inherits */
+	sigset_t mask;    /* the foreground process's signal mask, which the command inherits */
 	bool asked;       /* BEGIN was sent and is not answered yet */
-	uint64_t signals; /* that the front has reported so far: a bit each */
+	uint64_t signals; /* that the foreground process has reported so far: a bit each */
 };
 
-/* Forks the guard and returns 0 there. The caller becomes the front, and returns only if it cannot fork (-errno). Until
- * foreground_begin() each of the two ends when the other is killed. */
+/* Forks the guard and returns 0 there. The caller becomes the foreground process, and returns only if it cannot fork
+ * (-errno). Until foreground_begin() each of the two ends when the other is killed. */
 int foreground_leave(struct foreground *f);
 
-/* Makes the front pass signals on. The command must be in the front's process group already, because the front
- * ignores the terminal's signals from then on. True: all signals are blocked in the guard. False: the front is
- * stopped (Ctrl-Z, SIGSTOP). */
+/* Makes the foreground process pass signals on. The command must be in the foreground process's group already,
+ * because the foreground process ignores the terminal's signals from then on. True: all signals are blocked in the
+ * guard. False: the foreground process is stopped (Ctrl-Z, SIGSTOP). */
 bool foreground_begin(struct foreground *f);
-/* Waits until a stopped front continues. */
+/* Waits until a stopped foreground process continues. */
 void foreground_await(struct foreground *f);
 /* Undoes foreground_begin(): there is no command, and will be none until the next foreground_begin(). */
 void foreground_rest(struct foreground *f);
-/* Apart: from now on the kernel kills this process group when the guard dies, even if the front is stopped. 0 or
- * -errno. */
+/* Apart: from now on the kernel kills this process group when the guard dies, even if the foreground process is
+ * stopped. 0 or -errno. */
 int foreground_watch_group(const struct foreground *f, pid_t group);
 
-/* The next signal for the command, or 0. Sets fd to -1 if the front is dead. */
+/* The next signal for the command, or 0. Sets fd to -1 if the foreground process is dead. */
 int foreground_signal(struct foreground *f);
-/* Whether the front has reported this signal, which is not a real-time signal. */
+/* Whether the foreground process has reported this signal, which is not a real-time signal. */
 bool front_got(const struct foreground *f, int sig);
 /* Whether it has reported SIGTERM, SIGINT or SIGQUIT. */
 bool front_asked_to_end(const struct foreground *f);
-/* Waits until the front has reported all signals that it has got. They are not passed on. A front that is stopped is
- * not waited for. Only the last use of a front, because its answer may come later. */
+/* Waits until the foreground process has reported all signals that it has got. They are not passed on. A foreground
+ * process that is stopped is not waited for. Only the last use of a foreground process, because its answer may come
+ * later. */
 void front_flush(struct foreground *f);
-/* Stops the front after the command, so that the shell sees a stopped job. SIGCONT continues the front, which passes
- * it on. Not by a message: the front might read it only after that SIGCONT. */
+/* Stops the foreground process after the command, so that the shell sees a stopped job. SIGCONT continues the
+ * foreground process, which passes it on. Not by a message: the foreground process might read it only after that
+ * SIGCONT. */
 void foreground_stop(struct foreground *f);
 
 /* Ends this process as `status` of waitpid() says: with the same exit status, or by the same signal. */

@@ -109,8 +109,8 @@ static void pass_on(const struct watch *w, int sig)
 		process_tree_signal(sig);
 }
 
-/* Stops the front when terminal or shell have stopped the command, so that the shell sees a stopped job. Not after
- * SIGSTOP: whoever stops the command alone continues it alone. */
+/* Stops the foreground process when terminal or shell have stopped the command, so that the shell sees a stopped
+ * job. Not after SIGSTOP: whoever stops the command alone continues it alone. */
 static void reap(struct watch *w)
 {
 	int status;

@@ -39,14 +39,15 @@ struct guard {
 	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
 	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
 	uint64_t stop_grace_ms;
-	bool ends_with_foreground; /* when the front is killed the program is killed too */
+	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
 };
 
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
 
-/* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the front's
- * signals, and stops the front when the command is stopped. The caller has all signals blocked. */
+/* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the foreground
+ * process's signals, and stops the foreground process when the command is stopped. The caller has all signals
+ * blocked. */
 int guard_wait(struct guard *g, struct child *c, struct foreground *f);
 
 /* What ps(1) shows of this process from now on; overwrites the strings of the command line up to `last_argument`. For

@@ -147,17 +147,18 @@ static error_t parse_both(int key, char *arg, struct argp_state *state)
 
 /* Of `lock` and `run` alike. */
 static const struct argp_option both_options[] = {
-	{ "nonblock", 'n', NULL, 0, "do not wait: exit at once if it is held", 0 },
+	{ "nonblock", 'n', NULL, 0, "do not wait: exit at once if the lock or name is held", 0 },
 	{ "nonblocking", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
 	{ "nb", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
 	{ "wait", 'w', "SEC", 0, "wait at most SEC seconds; fractions are allowed", 0 },
 	{ "timeout", 0, NULL, OPTION_ALIAS, NULL, 0 },
 	{ "exclusive", 'x', NULL, 0, "only one holder (the default)", 0 },
 	{ NULL, 'e', NULL, OPTION_HIDDEN, NULL, 0 },
-	{ "conflict-exit-code", 'E', "CODE", 0, "exit status if it is held or the wait timed out (default 1)", 0 },
+	{ "conflict-exit-code", 'E', "CODE", 0,
+	  "exit status if the lock or name is held or the wait timed out (default 1)", 0 },
 	{ "command", 'c', "LINE", 0, "run LINE with $SHELL -c (or /bin/sh -c) instead of CMD", 0 },
 	{ "no-fork", 'F', NULL, 0,
-	  "if paxctl is killed (SIGKILL), kill CMD too; by default CMD goes on and keeps what it holds", 0 },
+	  "if paxctl is killed (SIGKILL), kill CMD too; by default CMD continues and keeps the lock or name", 0 },
 	{ "close", 'o', NULL, 0, "no effect, for compatibility with flock(1)", 0 },
 	{ "verbose", OPTION_VERBOSE, NULL, 0, "print how long the wait was", 0 },
 	{ "unlock", 'u', NULL, OPTION_HIDDEN, NULL, 0 },
@@ -212,17 +213,12 @@ static const struct argp run_argp = {
 	.options = run_argp_options,
 	.parser = parse_own,
 	.args_doc = "NAME -- CMD [ARGUMENT...]\nNAME -c LINE",
-	.doc = "Runs CMD under NAME: at most once in the whole cluster. Others find it by paxctl lookup. Waits in line "
-	       "while NAME is taken. The name is free "
-	       "when CMD and all that it started have ended. CMD finds PAXSHM_NAME and PAXSHM_NAME_TOKEN in its "
-	       "environment, and tells by paxctl "
-	       "publish that it is ready."
-	       "\v"
-	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the name "
-	       "is taken, or the wait timed out; "
-	       "64 usage; 69 no agent; 70 the name was lost while CMD ran; 71 another error; 75 no quorum; 79 stopped "
-	       "by paxctl stop; "
-	       "126 CMD cannot be run; 127 CMD not found.",
+	.doc = "Runs CMD under NAME: at most once in the whole cluster. Clients find the program with paxctl lookup. "
+	       "Waits in the queue while NAME is taken. The name is free when CMD and all its descendants have ended. "
+	       "CMD finds PAXSHM_NAME and PAXSHM_NAME_TOKEN in its environment, and calls paxctl publish when it is "
+	       "ready.\vExit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: "
+	       "the name is taken, or the wait timed out; 64 usage; 69 no agent; 70 the name was lost while CMD ran; "
+	       "71 another error; 75 no quorum; 79 stopped by paxctl stop; 126 CMD cannot be run; 127 CMD not found.",
 	.children = both_children,
 };
 

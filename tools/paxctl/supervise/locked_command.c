@@ -118,7 +118,7 @@ static void cancel_report(int sig)
 }
 
 /* The timer repeats, because a cancel does not affect a call that begins later. */
-int held_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms)
+int locked_command_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms)
 {
 	uint64_t now_ms = guard_now_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 1;
 	struct itimerval timer = { .it_interval = { 0, 1000 },
@@ -196,8 +196,8 @@ static int adopt_foreground(struct locked_command *h, const struct foreground *f
 
 int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 {
-	/* Without a wait there is nothing to show; but the front of a name may outlive this process, and ends what is
-	 * left. */
+	/* Without a wait there is nothing to show; but the foreground process of a name may outlive this process,
+	 * and ends what is left. */
 	if (!h->shows_foreground && (h->options->is_name || !is_free(h) || is_cut_off(h, true)))
 		h->shows_foreground = adopt_foreground(h, f) == 0;
 	h->grant = (struct paxshm_grant)PAXSHM_INIT(h->grant);

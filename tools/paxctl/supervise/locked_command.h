@@ -29,11 +29,11 @@ struct locked_command {
 };
 
 void locked_command_init(struct locked_command *h, struct lock_options *options);
-/* Opens its session, or says why not and ends the process, and the front with it. */
+/* Opens its session, or says why not and ends the process, and the foreground process with it. */
 void locked_command_open(struct locked_command *h);
 
-/* Waits for it, as the options say. Lists of waiters show the front, which the user started, and not this process.
- * Returns what the library returns. */
+/* Waits for it, as the options say. Lists of waiters show the foreground process, which the user started, and not
+ * this process. Returns what the library returns. */
 int locked_command_acquire(struct locked_command *h, const struct foreground *f);
 /* Says why locked_command_acquire() returned `rc`, and answers the exit status. */
 int locked_command_refused(struct locked_command *h, int rc);
@@ -43,7 +43,7 @@ int locked_command_adopt(struct locked_command *h, int pidfd);
 
 /* As paxshm_name_report(), but returns -ECANCELED at `until_ms`: without a quorum no answer comes, and the guard must
  * end the program in time. */
-int held_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms);
+int locked_command_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms);
 
 /* Before a command may run: false if the lock is lost already. From here on guard_wait() may be called. */
 bool locked_command_begin(struct locked_command *h);

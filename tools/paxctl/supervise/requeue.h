@@ -25,8 +25,8 @@ struct requeue {
 	bool stopped;
 };
 
-/* Replaces *name, which is held, by a new handle that the caller acquires next. The session is shown as `front` or as
- * this process. The caller has all signals blocked. False: nothing was changed, because resources are short. */
+/* Replaces *name, which is held, by a new handle that the caller acquires next. The session is shown as `foreground`
+ * or as this process. The caller has all signals blocked. False: nothing was changed, because resources are short. */
 bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key, pid_t foreground);
 
 /* Called with the result of that acquire, and returns it; -ESHUTDOWN if the name was stopped for all in the meantime.

@@ -104,7 +104,7 @@ static void advise(const struct why_name *n, char out[ADVICE_TEXT])
 	else if (n->name.state == PAXSHM_NAME_WAITING && !is_here(n))
 		snprintf(out, ADVICE_TEXT, "on %s: paxctl why NAME shows where its output is", who->host);
 	else if (n->name.state == PAXSHM_NAME_WAITING && n->output[0])
-		snprintf(out, ADVICE_TEXT, "what it wrote last: tail %.*s", OUTPUT_PATH_MAX, n->output);
+		snprintf(out, ADVICE_TEXT, "its latest output: tail %.*s", OUTPUT_PATH_MAX, n->output);
 	else if (n->name.state == PAXSHM_NAME_WAITING)
 		snprintf(out, ADVICE_TEXT, "the output of the paxctl run that starts it on this host");
 }
@@ -112,7 +112,7 @@ static void advise(const struct why_name *n, char out[ADVICE_TEXT])
 static void print_program(const struct why_name *n)
 {
 	static const char *const states[] = {
-		[PAXSHM_NAME_STARTING] = "it has not said yet that it is ready",
+		[PAXSHM_NAME_STARTING] = "the program has not reported that it is ready",
 		[PAXSHM_NAME_READY] = "ready",
 		[PAXSHM_NAME_STOPPING] = "told to end by paxctl stop",
 	};
@@ -135,7 +135,7 @@ static void print_state(const struct why_name *n)
 	if (name->who.pid)
 		print_program(n);
 	else if (name->state == PAXSHM_NAME_WAITING && !name->retry_ms)
-		printf("it ended on %s, and is started again when somebody ensures it\n", name->who.host);
+		printf("the program ended on %s; the next paxctl ensure starts it again\n", name->who.host);
 	else if (name->state == PAXSHM_NAME_WAITING)
 		printf("does not run; %s starts it again within %.1f s\n", name->who.host, name->retry_ms / 1000.0);
 	else if (name->who.host_id)

@@ -38,7 +38,7 @@ Test(why, owner_waiters_and_where_to_look)
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, 0);
-	snprintf(text, sizeof(text), "k: owned by pid %d (prog-2) on host1 for 1 min 15 s\n", getpid());
+	snprintf(text, sizeof(text), "k: held by pid %d (prog-2) on host1 for 1 min 15 s\n", getpid());
 	served_says(said, text);
 	served_says(said, "session 2, token 501, exclusive\n");
 	served_says(said, "waits    pid 103 (prog-3) for 3.");
@@ -84,7 +84,7 @@ Test(why, another_hosts_owner_is_asked_for)
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, 0);
-	served_says(said, "k: owned by pid 55 on host2\n");
+	served_says(said, "k: held by pid 55 on host2\n");
 	served_says(said, "given    to host2\n");
 	served_says(said, "waits    host host1, this one\n");
 	served_says(said, "look at  on host2: ps -o pid,stat,etime,args -p 55\n");
@@ -104,7 +104,7 @@ Test(why, all_who_share_are_named)
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, 0);
-	served_says(said, "k: shared, one owner is pid 102 (prog-2) on host1 for 1 min 15 s\n");
+	served_says(said, "k: shared, one holder is pid 102 (prog-2) on host1 for 1 min 15 s\n");
 	served_says(said, "given    to 2 hosts, shared\n");
 	served_says(said, "shares   pid 102 (prog-2) for 1 min 15 s\n  shares   pid 104 (prog-4) for 1 min 5 s\n  "
 			  "shares   host host2\n");
@@ -122,7 +122,7 @@ Test(why, silence_of_the_other_host_is_said)
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, EXIT_NO_QUORUM);
-	served_says(said, "owned by a process on host2 that is not known here");
+	served_says(said, "held by a process on host2 that is not known here");
 	served_says(said, "host2 was asked: ");
 }
 
@@ -133,7 +133,7 @@ Test(why, kept_lock_is_nobodys)
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, EXIT_CONFLICT);
-	served_says(said, "k: nobody owns it\n");
+	served_says(said, "k: the lock has no holder\n");
 	served_says(said, "to this host, where it is idle\n");
 	served_says(said, "waits    nobody\n");
 	cr_expect_null(strstr(said->out, "look at"));
@@ -168,7 +168,7 @@ Test(why, free_and_remembered_locks)
 	served_says(why(NULL), "given    to no host\n");
 	table_set(host->tables, NULL, table_insert(host->tables, NULL, "k", 1), &value);
 	cr_expect_eq(why(NULL)->status, EXIT_CONFLICT);
-	served_says(why(NULL), "its last owner died");
+	served_says(why(NULL), "its last holder died");
 	served_says(why("--json"), "\"owner_died\": true");
 }
 

@@ -41,7 +41,7 @@ Test(why_name, program_of_this_host)
 	served_says(said, "  waits    host host3\n");
 	snprintf(text, sizeof(text), "  look at  pid %d ", getpid());
 	served_says(said, text);
-	cr_expect_null(strstr(said->out, "nobody owns it"), "there is no such lock");
+	cr_expect_null(strstr(said->out, "the lock has no holder"), "there is no such lock");
 }
 
 Test(why_name, program_of_another_host_that_is_not_ready)
@@ -51,7 +51,7 @@ Test(why_name, program_of_another_host_that_is_not_ready)
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, 0);
-	served_says(said, "n: pid 55 on host2, it has not said yet that it is ready\n");
+	served_says(said, "n: pid 55 on host2, the program has not reported that it is ready\n");
 	served_says(said, "look at  on host2: ps -o pid,stat,etime,args -p 55\n");
 }
 
@@ -102,7 +102,7 @@ Test(why_name, lock_and_name_with_the_same_key_are_both_explained)
 	name_say(&served, key, 1, name_of_ours(PAXSHM_NAME_READY), "");
 	struct said *said = served_run(command_why, key, NULL, NULL, NULL);
 
-	served_says(said, "k: owned by pid 102");
+	served_says(said, "k: held by pid 102");
 	served_says(said, "\nThe name k: pid ");
 	cr_expect_null(strstr(said->out, "address"));
 	said = served_run(command_why, key, "--json", NULL, NULL);
