@@ -64,10 +64,10 @@ static bool more_fits(const struct ring_request *q)
 static const char *message_check(const struct ring_request *q)
 {
 	if (q->call != CALL_NONE)
-		return "mail: no call waits for it";
+		return "message: no call waits for it";
 	if (!q->more || q->more > REQUEST_MORE_MAX)
-		return "mail: more or fewer bytes than a message has";
-	return q->flags ? "mail: unknown flags" : NULL;
+		return "message: more or fewer bytes than a message has";
+	return q->flags ? "message: unknown flags" : NULL;
 }
 
 const char *ring_request_check(const struct ring_request *q)

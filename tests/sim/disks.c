@@ -3,7 +3,7 @@
  * disks: each host's state directory, with the founding mark and the record, as keeper and scribe use it. Writes are
  * slow, fail, or end with the machine. Disks are lost, and old images of them are put back.
  *
- * The faults stay within what docs/design.md promises ("Limits"): may_forget_eras() and may_lose() say what that is.
+ * The faults stay within what docs/design.md promises ("Corner cases"): may_forget_eras() and may_lose() say what that is.
  */
 #include "tests/sim/sim.h"
 
