@@ -243,8 +243,6 @@ struct agent_votes agent_votes(const struct agent *a);
 
 /* The list of voters that the cluster has agreed on, as far as this host knows. */
 struct voter_list agent_voters_in_force(const struct agent *a);
-/* A wished voter that the leader, this host, waits for before it changes the list; 0: none. */
-uint16_t voters_wait_for(const struct agent *a);
 
 /* What this host sends first on each link (`to` is 0). */
 struct wire_hello agent_hello(const struct agent *a);

@@ -75,7 +75,7 @@ static void frame(struct agent *a, const struct agent_event *e)
 	switch (wire_type_of(e->bytes)) {
 	case WIRE_PAXOS:
 		levels_heard(a, e->from);
-		consensus_received(a, e);
+		receive_paxos(a, e);
 		break;
 	case WIRE_AGENT: agent_frame_kind(a, e); break;
 	default: agent_bad_peer(a, e->from, "it sent a frame of a type that is not known"); break;
@@ -153,7 +153,7 @@ static void tick(struct agent *a)
 {
 	if (leader_transfer_tick(a))
 		apply_chosen(a);
-	if (consensus_tick(a))
+	if (step_tick(a))
 		apply_chosen(a);
 	grants_paused_tick(a);
 	incarnation_tick(a);

@@ -176,6 +176,8 @@ void apply_after_install(struct agent *a)
 
 void flush_commands(struct agent *a)
 {
-	while (commands_flush(a))
+	while (commands_flush(a)) {
+		step_propose(a);
 		apply_chosen(a); /* which may issue more */
+	}
 }

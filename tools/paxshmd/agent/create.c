@@ -35,8 +35,8 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 
 	a->paxos.found_values = array_new(a, paxos_scratch_size(&sizes), 1);
 	a->linked = array_new(a, HOSTS_MAX, sizeof(*a->linked));
-	a->commands.accepted = array_new(a, HOSTS_MAX, sizeof(*a->commands.accepted));
-	a->commands.pending = array_new(a, PENDING_BYTES, 1);
+	a->proposals.accepted = array_new(a, HOSTS_MAX, sizeof(*a->proposals.accepted));
+	a->proposals.pending = array_new(a, PENDING_BYTES, 1);
 	a->founding.knows = array_new(a, HOSTS_MAX, sizeof(*a->founding.knows));
 	a->levels.peer = array_new(a, HOSTS_MAX, sizeof(*a->levels.peer));
 	a->voters.peers = array_new(a, HOSTS_MAX, sizeof(*a->voters.peers));

@@ -204,10 +204,12 @@ struct agent {
 	bool *linked;         /* [host]: links.c */
 	uint16_t next_leader; /* leading: who leads from the end of this step on; 0: no change: leader_transfer.c */
 	struct commands commands;
+	struct proposals proposals;
 	struct leases leases;
 	struct quorum quorum;
 	struct obstacles obstacles;
 	enum grants_paused grants_paused;
+	struct vote vote;
 	struct rejoin rejoin;
 	struct eras eras;
 	struct founding founding;

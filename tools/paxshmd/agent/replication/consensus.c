@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * consensus: steps Paxos and carries out what the step asks for: commits, then sends.
+ * consensus: steps Paxos, commits what the step changed, and then sends its messages.
  *
- * A step may choose slots of the log. The caller applies them (apply_chosen()) before it steps Paxos again.
+ * It calls no other file of this folder. It returns what happened, and step.c passes that on.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -32,22 +32,50 @@ void consensus_begin(struct agent *a)
 	a->consensus.update.wake_at_ns = a->now_ns;
 }
 
+static bool stands_behind_leader(const struct agent *a)
+{
+	const uint16_t *voters = a->state.header->voters.voters;
+
+	for (unsigned i = 0; i < 3; i++)
+		if (voters[i] == a->paxos.leader)
+			return voters[(i + 1) % 3] == a->config.self;
+	return false;
+}
+
+/* Tells an observer one message delay earlier that its command was chosen. The leader tells it once a voter's
+ * acknowledgement has arrived; with three voters, the acknowledging voter knows the choice already, so one of the
+ * two tells the observer, too. Only where the command is the whole value: in a batch the delay does not matter.
+ * Nothing depends on this message. */
+static void notify_observer(struct agent *a)
+{
+	uint64_t slot = a->state.paxos->chosen;
+	struct command c;
+
+	if (a->state.header->voters.n != 3 || slot != a->tables->agreed.applied + 1 || !stands_behind_leader(a))
+		return;
+	struct paxos_entry entry = paxos_chosen_entry(&a->paxos, slot);
+	struct reader r = reader_on(entry.bytes, entry.len);
+	if (entry.kind != PAXOS_COMMANDS || !command_decode(&r, &c) || reader_left(&r) || agent_voter(a, c.host) >= 0 ||
+	    !a->linked[c.host])
+		return;
+	agent_send_paxos(
+		a, c.host,
+		&(struct paxos_message){ .kind = PAXOS_LEARN, .chosen = slot, .n_entries = 1, .entries = &entry });
+}
+
 static void publish_leader(struct agent *a)
 {
-	if (a->paxos.role != PAXOS_LEADING)
-		commands_stop_leading(a);
 	if (a->consensus.update.leader_changed) {
 		a->consensus.leader_changed = true;
 		if (a->paxos.leader)
 			agent_log(a, LOG_INFO, "event=leader host=%u ballot=%llu", a->paxos.leader,
 				  (unsigned long long)a->paxos.seen_ballot);
-		commands_forget_sent(a);
 	}
 	atom_store_release(&a->tables->leader, a->paxos.leader);
 	atom_store_release(&a->tables->ballot, a->paxos.seen_ballot);
 }
 
-static void carry_out(struct agent *a)
+static struct consensus_outcome carry_out(struct agent *a)
 {
 	const struct paxos_update *u = &a->consensus.update;
 
@@ -55,26 +83,30 @@ static void carry_out(struct agent *a)
 		CHANGE(a->state.header->leading, a->paxos.role == PAXOS_LEADING);
 	undo_commit(&a->undo); /* what is promised and accepted survives before any host hears of it */
 
-	commands_notify_observer(a);
+	notify_observer(a);
 	for (unsigned i = 0; i < u->n_sends; i++) {
 		if (u->sends[i].message.kind == PAXOS_FETCH && a->catchup.on)
 			continue; /* a snapshot comes, and snapshot_catchup.c fetches the slots behind it */
 		agent_send_paxos(a, u->sends[i].to, &u->sends[i].message);
 	}
 	publish_leader(a);
+	return (struct consensus_outcome){ .leads = a->paxos.role == PAXOS_LEADING,
+					   .leader_changed = u->leader_changed,
+					   .snapshot_to = u->snapshot_to };
 }
 
-void consensus_step(struct agent *a, const struct paxos_event *event)
+struct consensus_outcome consensus_step(struct agent *a, const struct paxos_event *event)
 {
+	struct consensus_outcome outcome;
+
 	ASSERT(snapshot_installing(a) || a->tables->agreed.applied == a->state.paxos->chosen);
 	paxos_step(&a->paxos, event, &a->consensus.update);
-	carry_out(a);
+	outcome = carry_out(a);
 	stamps_chosen(a, event->kind == PAXOS_EVENT_MESSAGE ? a->now_ns - a->suspended_ns : agent_stamp(a));
-	if (a->consensus.update.snapshot_to)
-		snapshot_send_wanted(a, a->consensus.update.snapshot_to);
+	return outcome;
 }
 
-void consensus_installed(struct agent *a)
+struct consensus_outcome consensus_installed(struct agent *a)
 {
 	struct paxos_event e = { .kind = PAXOS_EVENT_INSTALLED,
 				 .now_ns = a->now_ns,
@@ -82,46 +114,7 @@ void consensus_installed(struct agent *a)
 
 	paxos_step(&a->paxos, &e, &a->consensus.update);
 	CHANGE(a->state.header->installing, 0);
-	carry_out(a);
-}
-
-bool consensus_tick(struct agent *a)
-{
-	struct paxos_event e = { .kind = PAXOS_EVENT_TIME, .now_ns = a->now_ns };
-	bool due = a->now_ns >= a->consensus.update.wake_at_ns;
-
-	if (due)
-		consensus_step(a, &e);
-	return due;
-}
-
-/* While a snapshot is being installed nothing is applied, so no slot may be stored that pushes an unapplied one out
- * of the log. Such a message is dropped: it is sent again. */
-static bool must_wait(const struct agent *a, const struct paxos_message *m)
-{
-	uint64_t chosen = a->state.paxos->chosen;
-
-	return snapshot_installing(a) && (m->kind == PAXOS_ACCEPT || m->kind == PAXOS_LEARN) && m->n_entries &&
-	       m->entries[0].slot > chosen && m->entries[0].slot - chosen <= a->config.limits.window;
-}
-
-void consensus_received(struct agent *a, const struct agent_event *e)
-{
-	struct paxos_message message;
-	struct paxos_entry entries[PAXOS_WINDOW_MAX];
-	struct paxos_event step = {
-		.kind = PAXOS_EVENT_MESSAGE, .now_ns = a->now_ns, .from = e->from, .message = &message
-	};
-
-	if (wire_get_paxos(e->bytes, e->len, &message, entries, a->config.limits.value_max) < 0) {
-		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
-		return;
-	}
-	if (!era_allows(a, e->from, &message))
-		return;
-	catchup_learn(a, &message);
-	if (!must_wait(a, &message))
-		consensus_step(a, &step);
+	return carry_out(a);
 }
 
 bool consensus_leader_changed(struct agent *a)

@@ -264,7 +264,7 @@ static bool show_own(struct agent *a)
 		host = a->paxos.leader;
 		why = VOTERS_DIFFER;
 	} else if (!why) {
-		host = a->commands.leading ? voters_wait_for(a) : a->desired_voters.leader_waits_for;
+		host = a->commands.leading ? a->voters.waits_for : a->desired_voters.leader_waits_for;
 		why = !host ? VOTERS_AGREED : a->commands.leading ? VOTERS_BEHIND : a->desired_voters.leader_why;
 	}
 	show(a, &own, host, why);

@@ -213,24 +213,11 @@ bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown)
 
 /* ---- the vote ---- */
 
-/* For good, as long as this era lasts: unless its leader returns it (rejoin.c). */
-void era_renounce(struct agent *a, const char *why)
-{
-	struct paxos_event leaves = { .kind = PAXOS_EVENT_LEAVES, .now_ns = a->now_ns };
-
-	agent_log(a, LOG_WARNING, "event=voter.leaves era=%u text=\"%s\"", present_era(a), why);
-	CHANGE(a->state.header->votes, 0);
-	if (!MUTANT(RENOUNCED_LONG_AGO))
-		CHANGE(a->state.header->gone_ns, a->now_ns);
-	consensus_step(a, &leaves);
-	rejoin_vote_changed(a);
-}
-
 static void vote(struct agent *a, uint64_t ballot)
 {
 	a->eras.next = 0;
 	a->eras.silent_ns = 0; /* that was the era before */
-	rejoin_vote(a, ballot);
+	vote_take(a, ballot);
 	agent_log(a, LOG_NOTICE, "event=voter.votes era=%u", present_era(a));
 	say_to_voters(a, SAY_BEATS);
 }
@@ -378,7 +365,7 @@ static bool search(struct agent *a)
 
 	if (a->paxos.config.votes) {
 		if (silent || (c.here >= majority(a) && is_over(a, &c)))
-			era_renounce(a, "too few voters are left that have their state: this one helps to begin anew");
+			vote_renounce(a, "too few voters are left that have their state: this one helps to begin anew");
 		else if (a->now_ns >= a->eras.say_ns)
 			voters_fetch_change(a);
 	} else if (knows_record(a)) {
@@ -387,7 +374,7 @@ static bool search(struct agent *a)
 		if (next || c.here >= majority(a)) /* a link that begins anew takes nothing back */
 			a->eras.next = next;
 		if (a->eras.next)
-			rejoin_forget(a);
+			vote_forget_returned(a);
 		if (a->eras.next && is_recorded(a, a->eras.next) && begin_era(a))
 			return true;
 	} else if (founding_joins(a) && is_recorded(a, 0)) {
@@ -434,17 +421,10 @@ static uint32_t era_of_message(const struct paxos_message *m)
 	return MAX(era_of(ballot), (uint32_t)(m->chosen / era_begin(1)));
 }
 
-/* If it is a later one, a majority was ready for it, and this one is over. */
-void era_has_begun(struct agent *a, uint32_t era)
-{
-	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(VOTE_IN_OLD_ERA))
-		era_renounce(a, "a majority of the voters had lost its state and has begun anew: this host follows");
-}
-
 /* False: the frame is to be ignored. */
 static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
 {
-	era_has_begun(a, era);
+	vote_era_has_begun(a, era);
 	/* Not before it has said that its record lets it vote in this era. */
 	return !v || !v->is_unknown || !a->paxos.config.votes;
 }

@@ -86,7 +86,7 @@ static void propose(struct agent *a)
 			   .waits = capacity->waits },
 	};
 
-	commands_propose_own(a, &c);
+	proposals_add_own(a, &c);
 	a->founding.is_proposed = true;
 }
 

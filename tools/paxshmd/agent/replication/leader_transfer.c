@@ -65,6 +65,6 @@ bool leader_transfer_tick(struct agent *a)
 		return false;
 	agent_log(a, LOG_NOTICE, "event=leader.moves to=%u", a->next_leader);
 	a->next_leader = 0;
-	consensus_step(a, &e);
+	step_paxos(a, &e);
 	return true;
 }

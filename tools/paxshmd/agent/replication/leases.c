@@ -196,7 +196,7 @@ static void end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation
 	};
 
 	a->leases.hosts[host].condemned = incarnation;
-	commands_propose_own(a, &c);
+	proposals_add_own(a, &c);
 }
 
 static void declare_down(struct agent *a, uint16_t host)
@@ -243,7 +243,7 @@ static bool sweep_host(struct agent *a, const struct tables *t, uint16_t host)
 
 	if (!h->incarnation || h->sweep == HOST_SWEPT)
 		return false;
-	commands_propose_own(a, &c);
+	proposals_add_own(a, &c);
 	a->leases.sweep_again_ns = a->now_ns + 4 * a->config.heartbeat_ns;
 	return true;
 }

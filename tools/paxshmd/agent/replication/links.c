@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* links: what happens when a link to another host goes up or down, and when a Paxos message arrives on it. */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
 
@@ -29,7 +30,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	desired_voters_link_changed(a, host);
 	voters_tell(a, host, 0);
 	rejoin_link(a, host, hello);
-	consensus_step(a, &e);
+	step_paxos(a, &e);
 	if (host == a->paxos.leader)
 		commands_forget_sent(a);
 }
@@ -45,4 +46,33 @@ void link_down(struct agent *a, uint16_t host)
 	era_link(a, host, false, false);
 	snapshot_send_link_down(a, host);
 	snapshot_receive_link_down(a, host);
+}
+
+/* While a snapshot is being installed nothing is applied, so no slot may be stored that pushes an unapplied one out
+ * of the log. Such a message is dropped: it is sent again. */
+static bool must_wait(const struct agent *a, const struct paxos_message *m)
+{
+	uint64_t chosen = a->state.paxos->chosen;
+
+	return snapshot_installing(a) && (m->kind == PAXOS_ACCEPT || m->kind == PAXOS_LEARN) && m->n_entries &&
+	       m->entries[0].slot > chosen && m->entries[0].slot - chosen <= a->config.limits.window;
+}
+
+void receive_paxos(struct agent *a, const struct agent_event *e)
+{
+	struct paxos_message message;
+	struct paxos_entry entries[PAXOS_WINDOW_MAX];
+	struct paxos_event step = {
+		.kind = PAXOS_EVENT_MESSAGE, .now_ns = a->now_ns, .from = e->from, .message = &message
+	};
+
+	if (wire_get_paxos(e->bytes, e->len, &message, entries, a->config.limits.value_max) < 0) {
+		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
+		return;
+	}
+	if (!era_allows(a, e->from, &message))
+		return;
+	catchup_learn(a, &message);
+	if (!must_wait(a, &message))
+		step_paxos(a, &step);
 }

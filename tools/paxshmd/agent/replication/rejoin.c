@@ -151,52 +151,15 @@ void rejoin_voters_changed(struct agent *a)
 	a->rejoin.host = 0; /* its voters are asked anew */
 }
 
-void rejoin_forget(struct agent *a)
-{
-	a->rejoin.given_slot = 0;
-}
-
-/* The other hosts learn it from the next hello. */
-void rejoin_vote_changed(struct agent *a)
-{
-	bool votes = a->paxos.config.votes;
-
-	a->tables->role = votes ? HOST_VOTER : HOST_OBSERVER;
-	/* others' come with hellos */
-	atom_store_release(&tables_host(a->tables, a->config.self)->role, votes ? HOST_VOTER : HOST_VOTELESS);
-	agent_act(a, ACTION_HELLO);
-	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (a->linked[host])
-			agent_act(a, ACTION_RELINK)->to = host;
-}
-
-void rejoin_vote(struct agent *a, uint64_t ballot)
-{
-	struct paxos_event step = { .kind = PAXOS_EVENT_VOTES, .now_ns = a->now_ns, .ballot = ballot };
-
-	ASSERT(era_of(ballot) >= era_of(a->state.paxos->promised)); /* else it would vote in another era than it may */
-	CHANGE(a->state.header->votes, 1);
-	if (a->state.header->voters_guessed) { /* it founds the cluster with others that have the same list */
-		CHANGE(a->state.header->voters_guessed, 0);
-		a->voters.changed = true; /* tells them */
-	}
-	if (a->state.header->era_voted == NEVER || a->state.header->era_voted < era_of(ballot))
-		CHANGE(a->state.header->era_voted, era_of(ballot));
-	consensus_step(a, &step);
-	rejoin_forget(a);
-	rejoin_vote_changed(a);
-}
-
 bool rejoin_tick(struct agent *a)
 {
 	if (!wants(a))
 		return false;
-	if (era_of(a->rejoin.given_ballot) < era_of(a->state.paxos->promised)) /* that vote ended with its era */
-		rejoin_forget(a);
-	if (a->rejoin.given_slot &&
-	    (a->tables->agreed.applied >= a->rejoin.given_slot || MUTANT(REJOIN_BEFORE_CATCH_UP)) &&
-	    era_may_vote(a, a->rejoin.given_ballot)) {
-		rejoin_vote(a, a->rejoin.given_ballot);
+	if (era_of(a->vote.given_ballot) < era_of(a->state.paxos->promised)) /* that vote ended with its era */
+		vote_forget_returned(a);
+	if (a->vote.given_slot && (a->tables->agreed.applied >= a->vote.given_slot || MUTANT(REJOIN_BEFORE_CATCH_UP)) &&
+	    era_may_vote(a, a->vote.given_ballot)) {
+		vote_take(a, a->vote.given_ballot);
 		agent_log(a, LOG_NOTICE,
 			  "event=voter.votes_again text=\"this voter had lost its state, has caught up, and votes "
 			  "again\"");
@@ -229,9 +192,7 @@ void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind,
 	case MSG_VOTE_CLEAR: look_whether_clear(a, from, host, nonce, second); break;
 	case MSG_VOTE_CLEARED: answered(a, from, host, nonce, second, third == 1); break;
 	default: /* MSG_VOTE_GIVEN */
-		if (host == a->config.self && nonce == a->state.header->nonce && wants(a)) {
-			a->rejoin.given_ballot = second;
-			a->rejoin.given_slot = third;
-		}
+		if (host == a->config.self && nonce == a->state.header->nonce && wants(a))
+			vote_returned(a, second, third);
 	}
 }

@@ -18,29 +18,54 @@ struct consensus {
 	bool leader_changed;
 };
 
+struct consensus_outcome { /* of one step */
+	bool leads;
+	bool leader_changed;  /* or its ballot */
+	uint16_t snapshot_to; /* this host asked for slots that have left the log; 0: none did */
+};
+
 void consensus_begin(struct agent *a);
-void consensus_step(struct agent *a, const struct paxos_event *event);
-void consensus_received(struct agent *a, const struct agent_event *e); /* a WIRE_PAXOS frame */
-bool consensus_tick(struct agent *a);                                  /* true: it stepped */
-/* A snapshot stands in the tables: the log begins behind it. Ends agent_state_header.installing in the same group. */
-void consensus_installed(struct agent *a);
+/* Only step.c calls these two. */
+struct consensus_outcome consensus_step(struct agent *a, const struct paxos_event *event);
+struct consensus_outcome consensus_installed(struct agent *a);
 /* Whether the leader or its ballot changed since the last call. */
 bool consensus_leader_changed(struct agent *a);
 
-/* ---- commands.c: gets commands into the log ---- */
+/* ---- step.c: steps consensus, and passes on what happened ---- */
+
+void step_paxos(struct agent *a, const struct paxos_event *event);
+/* A snapshot is in the tables: the log begins behind it. Ends agent_state_header.installing in the same group. */
+void step_installed(struct agent *a);
+void step_propose(struct agent *a); /* one batch, after commands_flush() has returned true */
+bool step_tick(struct agent *a);    /* true: it stepped */
+
+/* ---- proposals.c: the leader's queue of commands ---- */
 
 #define PENDING_BYTES (1u << 20)
+
+struct proposals {
+	struct {
+		uint64_t incarnation, number;
+	} * accepted;           /* [host]: its last command that was accepted */
+	unsigned char *pending; /* accepted and not proposed yet, each with its u16 length */
+	uint32_t pending_first, pending_end;
+};
+
+void proposals_begin(struct agent *a); /* this host begins to lead */
+void proposals_drop(struct agent *a);
+void proposals_accept(struct agent *a, const struct command *c, const void *bytes, size_t len);
+void proposals_add_own(struct agent *a, const struct command *c); /* of the leader; dropped if there is no room */
+bool proposals_pending(const struct agent *a);
+uint32_t proposals_take(struct agent *a, unsigned char *value); /* at most BODY_BYTES; returns the length */
+void commands_received(struct agent *a, uint16_t from, struct reader *r);
+
+/* ---- commands.c: gets this host's commands into the log ---- */
 
 struct commands {
 	uint64_t sent_number; /* commands below were sent to the present leader */
 	uint64_t resend_at_ns;
 	uint64_t register_at_ns; /* when to send HOST_UP (again) */
 	bool leading;            /* this host leads and has applied its own LEADS entry: it accepts commands */
-	struct {
-		uint64_t incarnation, number;
-	} * accepted;           /* [host]: leading: its last command that was accepted */
-	unsigned char *pending; /* leading: accepted and not proposed yet, each with its u16 length */
-	uint32_t pending_first, pending_end;
 };
 
 /* Numbers and stores a command, to be sent by commands_flush(). Its number; 0: no room, or this host is not
@@ -50,17 +75,14 @@ bool commands_room(const struct agent *a);
 void commands_applied(struct agent *a, uint64_t number);
 void commands_forget_sent(struct agent *a); /* they may have been lost: send all again */
 
-/* Sends what was issued to the leader. On the leader: proposes a batch; true: apply what was chosen, and call again. */
+/* Sends what was issued to the leader. True: this host leads, and can propose a batch now. */
 bool commands_flush(struct agent *a);
 
 void commands_begin_incarnation(struct agent *a); /* registers it with the next tick */
 void commands_end_incarnation(struct agent *a);   /* its commands are void */
-void commands_notify_observer(struct agent *a);   /* what this step of Paxos chose is committed, and not applied yet */
 void commands_tick(struct agent *a);
-void commands_received(struct agent *a, uint16_t from, struct reader *r);
 void commands_leads_applied(struct agent *a, uint64_t slot);
 void commands_stop_leading(struct agent *a);
-void commands_propose_own(struct agent *a, const struct command *c); /* leading; dropped if there is no room */
 uint64_t commands_wake_at(const struct agent *a);
 
 /* ---- leases.c: how long this host may use its locks, and which hosts are alive ---- */
@@ -216,6 +238,7 @@ bool desired_voters_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX]
 
 void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello);
 void link_down(struct agent *a, uint16_t host);
+void receive_paxos(struct agent *a, const struct agent_event *e); /* a WIRE_PAXOS frame */
 
 /* ---- leader_transfer.c: moves leadership to another voter ---- */
 
@@ -226,6 +249,20 @@ void leader_transfer_to_any(struct agent *a); /* if this host leads */
 void leader_transfer_to_one_of(struct agent *a, const struct voter_list *list);
 void leader_transfer_received(struct agent *a, uint16_t from, struct reader *r);
 bool leader_transfer_tick(struct agent *a); /* between groups; true: it stepped Paxos */
+
+/* ---- vote.c: this host starts or stops voting ---- */
+
+struct vote {
+	/* The leader has returned the vote in this ballot, for when this slot is applied. Slot 0: it has not. */
+	uint64_t given_ballot, given_slot;
+};
+
+void vote_take(struct agent *a, uint64_t ballot);     /* this host votes, in this ballot and higher ones; steps Paxos */
+void vote_renounce(struct agent *a, const char *why); /* steps Paxos */
+void vote_era_has_begun(struct agent *a, uint32_t era); /* another host votes in that era, or has its tables */
+void vote_announce(struct agent *a);                    /* tells other hosts and programs whether this host votes */
+void vote_returned(struct agent *a, uint64_t ballot, uint64_t slot);
+void vote_forget_returned(struct agent *a); /* a vote that was returned and not used yet */
 
 /* ---- rejoin.c: how a voter that lost its state gets its vote back ---- */
 
@@ -239,13 +276,9 @@ struct rejoin {
 	uint64_t nonce, ballot;
 	uint32_t clear, voting; /* of these, who votes */
 
-	/* without a vote: when to ask for it, and what this host must have applied before it votes */
-	uint64_t ask_ns, given_ballot, given_slot; /* 0: not returned yet */
+	uint64_t ask_ns; /* without a vote: when to ask for it */
 };
 
-void rejoin_vote(struct agent *a, uint64_t ballot); /* this host votes, in this ballot and higher ones; steps Paxos */
-void rejoin_vote_changed(struct agent *a);          /* tells other hosts and programs whether it does */
-void rejoin_forget(struct agent *a);                /* a vote that was returned and not used yet */
 void rejoin_link(struct agent *a, uint16_t host, const struct wire_hello *hello); /* NULL: the link is down */
 void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 void rejoin_voters_changed(struct agent *a); /* before Paxos has the new list */
@@ -301,8 +334,6 @@ bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m); 
 bool era_list_is_recorded(struct agent *a, uint32_t era); /* with the list in force; else it is written */
 void era_voters_changed(struct agent *a);                 /* before Paxos has the new list */
 bool era_may_vote(struct agent *a, uint64_t ballot);      /* false: not before that is recorded */
-void era_renounce(struct agent *a, const char *why);      /* gives up its vote */
-void era_has_begun(struct agent *a, uint32_t era);        /* somebody votes there, or has its tables */
 bool era_tick(struct agent *a);                           /* true: Paxos was stepped */
 uint64_t era_wake_at(const struct agent *a);
 uint64_t era_leases_end(const struct agent *a); /* of all eras in which this host voted; since it has no vote */
@@ -335,7 +366,7 @@ bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_h
 void send_stale_era_file(struct agent *a, uint16_t host);
 void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r);
 
-/* ---- voters.c: the list of voters changes ---- */
+/* ---- voters_in_force.c, voters.c: the list of voters, and how it changes ---- */
 
 struct voters_change {
 	bool changed;         /* the list in agent_state_header is another than that of Paxos */
@@ -351,13 +382,12 @@ struct voters_change {
 	uint16_t teacher; /* was last asked for a change that this host has missed */
 };
 
+/* voters_in_force.c */
+void voters_adopt(struct agent *a, const struct voter_list *list);
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot);
-void voters_installed(struct agent *a);    /* a snapshot was */
-bool voters_tick_applied(struct agent *a); /* before the next step of Paxos; true: it stepped */
-void voters_tick(struct agent *a);
+void voters_installed(struct agent *a); /* a snapshot was */
 /* slot: of the snapshot that is about to be sent; else 0 */
 void voters_tell(struct agent *a, uint16_t to, uint64_t slot);
-void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
 /* or the list has not changed in its era */
 bool voters_came_with(const struct agent *a, const struct agreed *snapshot);
@@ -365,6 +395,14 @@ void voters_fetch_change(struct agent *a);       /* if a linked host has told of
 bool voters_are_outdated(const struct agent *a); /* that has not helped so far */
 /* No list before the present one can have a majority any more. */
 bool voters_settled(const struct agent *a);
+bool voters_agreed_in_era(const struct agent *a);
+bool voters_known_to(const struct agent *a, uint16_t host); /* leading: that host has the list on disk */
+bool voters_known_to_majority(const struct agent *a);
+
+/* voters.c */
+bool voters_tick_applied(struct agent *a); /* before the next step of Paxos; true: it stepped */
+void voters_tick(struct agent *a);
+void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
 
 /* ---- snapshot_send.c: the tables for hosts that fell behind the log ---- */
 

@@ -108,7 +108,7 @@ static void replay_one(struct agent *a)
 	get(a, a->actions.body, entry.len);
 	entry.slot = a->catchup.first_slot++;
 	if (entry.slot > a->state.paxos->chosen) /* else it came another way */
-		consensus_step(a, &e);
+		step_paxos(a, &e);
 }
 
 bool catchup_turn(struct agent *a)

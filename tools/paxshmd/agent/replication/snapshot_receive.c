@@ -60,7 +60,7 @@ static void resign(struct agent *a)
 		  "event=leader.resigns applied=%llu text=\"this host needs a snapshot: slots that it lacks have left "
 		  "the logs of the others\"",
 		  (unsigned long long)a->tables->agreed.applied);
-	consensus_step(a, &e); /* chooses nothing */
+	step_paxos(a, &e); /* chooses nothing */
 }
 
 /* Not while slots behind the last snapshot are still handed to Paxos: that snapshot may be enough. */
@@ -156,7 +156,7 @@ static void verified(struct agent *a)
 		return;
 	}
 	resign(a); /* elected meanwhile */
-	era_has_begun(a, a->receiving.check.parts.locks.agreed.era);
+	vote_era_has_begun(a, a->receiving.check.parts.locks.agreed.era);
 	CHANGE(a->state.header->installing, a->receiving.len);
 	agent_commit(a);
 	snapshot_receive_install(a);
@@ -182,7 +182,7 @@ static void installed(struct agent *a)
 	if (MUTANT(TOKENS_RESTART) && a->tables->agreed.applied == era_begin(a->tables->agreed.era))
 		a->tables->agreed.token_floor = 0;
 	voters_installed(a);
-	consensus_installed(a);
+	step_installed(a);
 	agent_log(a, LOG_NOTICE, "event=snapshot-installed slot=%llu", (unsigned long long)a->tables->agreed.applied);
 }
 

@@ -42,9 +42,9 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	if (a->paxos.config.votes) {
 		if (!era && !present_era(a) && agent_voter(a, from) >= 0)
-			era_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds "
-					"nothing here. It votes when all other "
-					"voters are connected");
+			vote_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds "
+					 "nothing here. It votes when all other "
+					 "voters are connected");
 		return;
 	}
 	if (voted == NEVER || voted >= era)

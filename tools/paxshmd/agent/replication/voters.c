@@ -33,11 +33,6 @@
 #define ASK_BEATS 4u
 #define BEHIND_MAX 64u /* slots that a new voter may lack */
 
-struct voter_list agent_voters_in_force(const struct agent *a)
-{
-	return a->state.header->voters;
-}
-
 static const struct voter_list *in_force(const struct agent *a)
 {
 	return &a->state.header->voters;
@@ -48,69 +43,7 @@ static uint32_t majority(uint32_t n)
 	return n / 2 + 1;
 }
 
-/* An era that began from nothing has agreed on no list yet. */
-static bool is_agreed_here(const struct agent *a)
-{
-	uint32_t era = era_of(a->state.paxos->promised);
-
-	return !era || in_force(a)->version > era_begin(era);
-}
-
-static bool knows(const struct agent *a, uint16_t host)
-{
-	return a->voters.peers[host].known == in_force(a)->version + 1 || MUTANT(CHANGE_BEFORE_DISKS);
-}
-
-static bool is_known(const struct agent *a)
-{
-	uint32_t n = 0;
-
-	for (uint32_t i = 0; i < in_force(a)->n; i++)
-		n += knows(a, in_force(a)->voters[i]);
-	return n >= majority(in_force(a)->n);
-}
-
-bool voters_settled(const struct agent *a)
-{
-	return !in_force(a)->version || (is_agreed_here(a) && is_known(a));
-}
-
-/* ---- what this host takes for the list ---- */
-
-static void adopt(struct agent *a, const struct voter_list *list)
-{
-	struct agent_state_header *p = a->state.header;
-
-	undo_save(&a->undo, &p->voters, sizeof(*list));
-	p->voters = *list;
-	CHANGE(p->voters_guessed, 0);
-	if (p->votes && voter_list_place(list, a->config.self) < 0) { /* it has not voted in a later era since */
-		CHANGE(p->votes, 0);
-		CHANGE(p->gone_ns, a->now_ns);
-	}
-	a->voters.changed = true;
-}
-
-/* Two leaders may propose changes of one list; the second one is void. */
-static bool is_void(const struct agent *a, const struct voter_list *proposed, uint64_t slot)
-{
-	if (in_force(a)->version >= slot)
-		return true;
-	if (proposed->version == VOTERS_ANEW)
-		return in_force(a)->version > era_begin(a->tables->agreed.era);
-	return proposed->version != in_force(a)->version && !MUTANT(APPLY_STALE_CHANGE);
-}
-
-void voters_applied(struct agent *a, const struct command *c, uint64_t slot)
-{
-	struct voter_list list = c->voters;
-
-	a->voters.changed |= in_force(a)->version == slot; /* it was told before; now it may vote */
-	if (is_void(a, &list, slot))
-		return;
-	list.version = slot;
-	adopt(a, &list);
-}
+/* ---- the list has changed ---- */
 
 static void log_change(struct agent *a)
 {
@@ -135,7 +68,7 @@ static void take_vote(struct agent *a)
 		return;
 	CHANGE(p->vote_given, p->voters.version);
 	if (!a->paxos.config.votes)
-		rejoin_vote(a, a->state.paxos->promised);
+		vote_take(a, a->state.paxos->promised);
 }
 
 static bool is_news(const struct agent *a)
@@ -165,10 +98,10 @@ bool voters_tick_applied(struct agent *a)
 		log_change(a);
 		agent_act(a, ACTION_HELLO); /* it names the list */
 	}
-	consensus_step(a, &e);
+	step_paxos(a, &e);
 	take_vote(a);
 	if (leaves)
-		rejoin_vote_changed(a);
+		vote_announce(a);
 	/* it is no voter that lacks its vote */
 	if (voter_list_place(l, a->config.self) < 0 && !desired_voters_has_self(a))
 		atom_store_release(&tables_host(a->tables, a->config.self)->role, HOST_OBSERVER);
@@ -180,18 +113,6 @@ bool voters_tick_applied(struct agent *a)
 
 /* ---- VOTERS: what the list is: on each new link, and with a snapshot, which does not have it ---- */
 
-void voters_tell(struct agent *a, uint16_t to, uint64_t slot)
-{
-	struct writer w;
-
-	if (a->state.header->voters_guessed)
-		return;
-	w = agent_frame_begin(a, MSG_VOTERS);
-	put_u64(&w, slot);
-	voter_list_put(&w, in_force(a));
-	agent_frame_send(a, to, &w);
-}
-
 /* Between hosts that wait for a leader, the latest list that one of them knows counts. Who follows a leader has it from
  * the log. */
 static bool may_take_over(const struct agent *a, const struct voter_list *list)
@@ -201,7 +122,7 @@ static bool may_take_over(const struct agent *a, const struct voter_list *list)
 	if (list->version <= in_force(a)->version || a->paxos.role == PAXOS_LEADING)
 		return false;
 	return !a->paxos.config.votes ||
-	       (!is_agreed_here(a) && list->version < era_begin(era_of(a->state.paxos->promised)));
+	       (!voters_agreed_in_era(a) && list->version < era_begin(era_of(a->state.paxos->promised)));
 }
 
 /* It has neither a record nor tables, so it cannot tell of which cluster a list is: the teller may be left over from
@@ -218,7 +139,7 @@ static void take_over(struct agent *a, struct voter_list list)
 
 	if (is_guess)
 		list.version = list.added = 0;
-	adopt(a, &list);
+	voters_adopt(a, &list);
 	CHANGE(a->state.header->voters_guessed, is_guess);
 }
 
@@ -238,62 +159,6 @@ static void told(struct agent *a, uint16_t from, struct reader *r)
 		undo_save(&a->undo, &p->voters_coming, sizeof(list));
 		p->voters_coming = list;
 		CHANGE(p->voters_coming_at, slot);
-	}
-}
-
-bool voters_came_with(const struct agent *a, const struct agreed *snapshot)
-{
-	return snapshot->level < LEVEL_VOTERS || a->state.header->voters_coming_at == snapshot->applied;
-}
-
-void voters_installed(struct agent *a)
-{
-	const struct agent_state_header *p = a->state.header;
-
-	if (p->voters_coming_at == a->tables->agreed.applied &&
-	    (p->voters_coming.version > p->voters.version || p->voters_guessed))
-		adopt(a, &p->voters_coming);
-	a->voters.changed = true; /* it may have been told before; now it may vote */
-}
-
-/* In an era that has not agreed on a list yet, all begin at one slot. So who knows a later list says so by not
- * helping. */
-bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m)
-{
-	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || is_agreed_here(a) ||
-	       a->voters.peers[from].version >= in_force(a)->version || MUTANT(HELP_OUTDATED_CANDIDATE);
-}
-
-/* ---- a voter without a leader has missed a change ---- */
-
-/* A founder asks nobody: the other host may be left over from an earlier cluster. */
-static bool has_later_list(const struct agent *a, uint16_t host)
-{
-	return a->linked[host] && a->voters.peers[host].version > in_force(a)->version && a->tables->agreed.history;
-}
-
-bool voters_are_outdated(const struct agent *a)
-{
-	return has_later_list(a, a->voters.teacher) && !a->catchup.on;
-}
-
-/* The voters that it asks for a vote may have none any more, or be gone for good. It asks one host after another,
- * because some have the list and not the log. */
-void voters_fetch_change(struct agent *a)
-{
-	uint64_t chosen = a->state.paxos->chosen;
-	struct paxos_message fetch = { .kind = PAXOS_FETCH, .slot = chosen + 1, .chosen = chosen };
-
-	if (a->catchup.on)
-		return;
-	for (uint32_t n = 1; n <= HOSTS_MAX; n++) {
-		uint16_t host = (uint16_t)((a->voters.teacher + n) % HOSTS_MAX);
-
-		if (!has_later_list(a, host))
-			continue;
-		a->voters.teacher = host;
-		agent_send_paxos(a, host, &fetch);
-		return;
 	}
 }
 
@@ -373,12 +238,12 @@ static void propose(struct agent *a, const struct voter_list *list)
 
 	a->voters.again_ns = a->now_ns + 16 * a->config.heartbeat_ns; /* it may be dropped */
 	if (level_use(a, LEVEL_VOTERS))
-		commands_propose_own(a, &c);
+		proposals_add_own(a, &c);
 }
 
 static bool is_ready(const struct agent *a, uint16_t host)
 {
-	return host == a->config.self || (a->linked[host] && knows(a, host));
+	return host == a->config.self || (a->linked[host] && voters_known_to(a, host));
 }
 
 /* Enough of them are here to go on with this list. */
@@ -453,7 +318,7 @@ static void ask(struct agent *a, const struct voter_list *desired)
 	if (era_list_is_recorded(a, era_of(a->paxos.ballot)))
 		a->voters.peers[a->config.self].known = in_force(a)->version + 1;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (a->linked[host] && !knows(a, host) &&
+		if (a->linked[host] && !voters_known_to(a, host) &&
 		    (voter_list_place(in_force(a), host) >= 0 || voter_list_place(desired, host) >= 0))
 			say(a, host, MSG_VOTERS_ASK, a->paxos.ballot, a->tables->agreed.applied);
 }
@@ -461,7 +326,7 @@ static void ask(struct agent *a, const struct voter_list *desired)
 /* Somebody knows of a change that this era may not know. */
 static bool has_to_agree_anew(const struct agent *a)
 {
-	return (in_force(a)->version || a->voters.heard_of_change) && !is_agreed_here(a);
+	return (in_force(a)->version || a->voters.heard_of_change) && !voters_agreed_in_era(a);
 }
 
 static void begin_leading(struct agent *a)
@@ -493,11 +358,6 @@ void voters_tick(struct agent *a)
 		desired = *in_force(a);
 	if (is_desired || !voters_settled(a))
 		ask(a, &desired);
-	if (is_desired && is_known(a) && has_lease_of_this_list(a))
+	if (is_desired && voters_known_to_majority(a) && has_lease_of_this_list(a))
 		go_on(a, &desired);
-}
-
-uint16_t voters_wait_for(const struct agent *a)
-{
-	return a->voters.waits_for;
 }

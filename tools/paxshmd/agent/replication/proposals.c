@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* proposals: the leader's queue of commands that it has accepted from all hosts and not proposed to Paxos yet. */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+static void pending_put(const struct agent *a, uint32_t at, const void *bytes, uint16_t len)
+{
+	memcpy(a->proposals.pending + at, &len, 2);
+	memcpy(a->proposals.pending + at + 2, bytes, len);
+}
+
+static void pending_move(struct agent *a, uint32_t first)
+{
+	memmove(a->proposals.pending + first, a->proposals.pending + a->proposals.pending_first,
+		a->proposals.pending_end - a->proposals.pending_first);
+	a->proposals.pending_end = first + (a->proposals.pending_end - a->proposals.pending_first);
+	a->proposals.pending_first = first;
+}
+
+static bool pending_append(struct agent *a, const void *bytes, size_t len)
+{
+	if (a->proposals.pending_first && a->proposals.pending_end + 2 + len > PENDING_BYTES)
+		pending_move(a, 0);
+	if (a->proposals.pending_end + 2 + len > PENDING_BYTES)
+		return false; /* its host sends it again */
+	pending_put(a, a->proposals.pending_end, bytes, (uint16_t)len);
+	a->proposals.pending_end += 2 + (uint32_t)len;
+	return true;
+}
+
+static size_t encode(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *c)
+{
+	struct writer w = writer_on(bytes, COMMAND_BYTES_MAX);
+
+	command_encode(&w, c);
+	ASSERT(w.ok);
+	return w.len;
+}
+
+/* Ahead of the commands of hosts. Under overload those wait for seconds, and so would every lock of a dead host. */
+void proposals_add_own(struct agent *a, const struct command *c)
+{
+	unsigned char bytes[COMMAND_BYTES_MAX];
+	uint16_t len = (uint16_t)encode(bytes, c);
+	uint32_t size = 2u + len, all = a->proposals.pending_end - a->proposals.pending_first + size;
+
+	if (!a->commands.leading || all > PENDING_BYTES)
+		return;
+	if (a->proposals.pending_first < size) /* with as much room behind it as before it */
+		pending_move(a, size + (PENDING_BYTES - all) / 2);
+	a->proposals.pending_first -= size;
+	pending_put(a, a->proposals.pending_first, bytes, len);
+}
+
+/* In the place of a command about a name that not every host can read: the release of nothing. Its host sees by the
+ * number that it was refused. */
+static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *refused)
+{
+	struct command c = {
+		.kind = COMMAND_RELEASE,
+		.host = refused->host,
+		.incarnation = refused->incarnation,
+		.number = refused->number,
+		.key_len = refused->key_len,
+	};
+
+	memcpy(c.key, refused->key, refused->key_len);
+	return encode(bytes, &c);
+}
+
+/* Accepts a command only if it is unnumbered, or the next one of its host's registered incarnation. */
+void proposals_accept(struct agent *a, const struct command *c, const void *bytes, size_t len)
+{
+	const struct host_row *h = tables_host(a->tables, c->host);
+	unsigned char instead[COMMAND_BYTES_MAX];
+
+	if (c->number == 0) {
+		pending_append(a, bytes, len);
+		return;
+	}
+	if (host_table_alive(a->tables, c->host) != c->incarnation)
+		return;
+	if (a->proposals.accepted[c->host].incarnation != c->incarnation ||
+	    a->proposals.accepted[c->host].number < h->last_number) {
+		a->proposals.accepted[c->host].incarnation = c->incarnation;
+		a->proposals.accepted[c->host].number = h->last_number;
+	}
+	if (command_level(c) && !level_use(a, command_level(c))) {
+		len = encode_void(instead, c);
+		bytes = instead;
+	}
+	if (MUTANT(APPLY_TWICE) && c->number <= a->proposals.accepted[c->host].number)
+		pending_append(a, bytes, len);
+	if (c->number == a->proposals.accepted[c->host].number + 1 && pending_append(a, bytes, len))
+		a->proposals.accepted[c->host].number++;
+}
+
+void commands_received(struct agent *a, uint16_t from, struct reader *r)
+{
+	while (a->commands.leading && reader_left(r)) {
+		struct command c;
+		size_t begin = r->at;
+
+		if (!command_decode(r, &c) || c.host != from || command_is_leaders(c.kind)) {
+			agent_bad_peer(a, from, "it sent commands that do not decode or are not its own");
+			return;
+		}
+		proposals_accept(a, &c, r->bytes + begin, r->at - begin);
+	}
+}
+
+void proposals_drop(struct agent *a)
+{
+	a->proposals.pending_first = a->proposals.pending_end = 0;
+}
+
+void proposals_begin(struct agent *a)
+{
+	memset(a->proposals.accepted, 0, HOSTS_MAX * sizeof(a->proposals.accepted[0]));
+	proposals_drop(a);
+}
+
+bool proposals_pending(const struct agent *a)
+{
+	return a->proposals.pending_first != a->proposals.pending_end;
+}
+
+/* One value: as many whole commands as fit. */
+uint32_t proposals_take(struct agent *a, unsigned char *value)
+{
+	uint32_t len = 0, cap = MIN(a->config.limits.value_max, BODY_BYTES);
+
+	while (a->proposals.pending_first < a->proposals.pending_end) {
+		uint16_t n;
+
+		memcpy(&n, a->proposals.pending + a->proposals.pending_first, 2);
+		ASSERT(n <= cap);
+		if (len + n > cap)
+			break;
+		memcpy(value + len, a->proposals.pending + a->proposals.pending_first + 2, n);
+		len += n;
+		a->proposals.pending_first += 2 + n;
+	}
+	return len;
+}
