@@ -6,7 +6,7 @@
 
 /* ---- frames from other hosts ---- */
 
-static void agent_frame_kind(struct agent *a, const struct agent_event *e)
+static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 {
 	const unsigned char *bytes;
 	size_t len;
@@ -21,17 +21,23 @@ static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 	if (kind != MSG_LEVEL)
 		levels_heard(a, e->from);
 	switch (kind) {
-	case MSG_COMMANDS: commands_received(a, e->from, &r); break;
+	case MSG_COMMANDS: receive_commands(a, e->from, &r); break;
 	case MSG_HOLDER_QUERY:
 	case MSG_HOLDER_ANSWER:
 		if (!snapshot_installing(a)) /* it is repeated */
 			route_query_frame(a, e->from, kind, &r);
 		break;
 	case MSG_RENEW:
+		if (!a->grants_paused)
+			receive_renew(a, e->from, &r);
+		break;
 	case MSG_RENEWED:
-	case MSG_LEFT:
-		if (!a->grants_paused && leases_received(a, e->from, kind, &r))
+		if (!a->grants_paused && receive_renewed(a, &r))
 			settle_all_soon(a);
+		break;
+	case MSG_LEFT:
+		if (!a->grants_paused)
+			receive_left(a, e->from, &r);
 		break;
 	case MSG_INDEX:
 		if (!snapshot_installing(a))
@@ -41,7 +47,7 @@ static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 		if (!snapshot_installing(a))
 			receive_index_answer(a, &r);
 		break;
-	case MSG_LEAD: leader_transfer_received(a, e->from, &r); break;
+	case MSG_LEAD: receive_lead(a, e->from, &r); break;
 	case MSG_HANDOFF:
 		if (!snapshot_installing(a)) /* the log confirms it later */
 			cluster_handed_off(a, e->from, &r);
@@ -51,19 +57,19 @@ static void agent_frame_kind(struct agent *a, const struct agent_event *e)
 	case MSG_MESSAGE_DELIVERED:
 	case MSG_MESSAGE_REPLY:
 	case MSG_MESSAGE_GONE: route_message_frame(a, e->from, kind, &r); break;
-	case MSG_VOTE_WANTED:
-	case MSG_VOTE_CLEAR:
-	case MSG_VOTE_CLEARED:
-	case MSG_VOTE_GIVEN: rejoin_received(a, e->from, kind, &r); break;
-	case MSG_LEVEL: levels_received(a, e->from, &r); break;
-	case MSG_ERA: era_received(a, e->from, &r); break;
+	case MSG_VOTE_WANTED: receive_vote_wanted(a, e->from, &r); break;
+	case MSG_VOTE_CLEAR: receive_vote_clear(a, e->from, &r); break;
+	case MSG_VOTE_CLEARED: receive_vote_cleared(a, e->from, &r); break;
+	case MSG_VOTE_GIVEN: receive_vote_given(a, &r); break;
+	case MSG_LEVEL: receive_level(a, e->from, &r); break;
+	case MSG_ERA: receive_era(a, e->from, &r); break;
 	case MSG_DESIRED_VOTERS: receive_desired_voters(a, e->from, &r); break;
-	case MSG_VOTERS:
-	case MSG_VOTERS_ASK:
-	case MSG_VOTERS_KNOWN: voters_received(a, e->from, kind, &r); break;
+	case MSG_VOTERS: receive_voters(a, e->from, &r); break;
+	case MSG_VOTERS_ASK: receive_voters_ask(a, e->from, &r); break;
+	case MSG_VOTERS_KNOWN: receive_voters_known(a, e->from, &r); break;
 	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, e->from, &r); break;
-	case MSG_SNAPSHOT_CHUNK: snapshot_receive_chunk(a, e->from, &r); break;
-	case MSG_SNAPSHOT_HAVE: snapshot_send_received(a, e->from, &r); break;
+	case MSG_SNAPSHOT_CHUNK: receive_snapshot_chunk(a, e->from, &r); break;
+	case MSG_SNAPSHOT_HAVE: receive_snapshot_have(a, e->from, &r); break;
 	default: break; /* of a newer version, which does not rely on an answer */
 	}
 }
@@ -77,7 +83,7 @@ static void frame(struct agent *a, const struct agent_event *e)
 		levels_heard(a, e->from);
 		receive_paxos(a, e);
 		break;
-	case WIRE_AGENT: agent_frame_kind(a, e); break;
+	case WIRE_AGENT: receive_agent_frame(a, e); break;
 	default: agent_bad_peer(a, e->from, "it sent a frame of a type that is not known"); break;
 	}
 }

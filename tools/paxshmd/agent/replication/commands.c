@@ -120,7 +120,7 @@ static void accept_stored(struct agent *a)
 
 /* ---- every host ---- */
 
-static void send_stored(struct agent *a)
+static void send_commands(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
 	uint16_t leader = a->paxos.leader;
@@ -148,7 +148,7 @@ bool commands_flush(struct agent *a)
 
 	if (!a->commands.leading) {
 		if (leader && leader != a->config.self && a->linked[leader])
-			send_stored(a);
+			send_commands(a);
 		return false;
 	}
 	accept_stored(a);

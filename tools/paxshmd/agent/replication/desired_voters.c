@@ -53,7 +53,7 @@ static bool is_change(const struct agent *a, const struct desired_voters_list *l
 
 /* ---- messages ---- */
 
-static void say(struct agent *a, uint16_t to, bool asks)
+static void send_desired_voters(struct agent *a, uint16_t to, bool asks)
 {
 	struct writer w = agent_frame_begin(a, MSG_DESIRED_VOTERS);
 	struct desired_voters_list own = own_desired_voters(a);
@@ -85,7 +85,7 @@ void receive_desired_voters(struct agent *a, uint16_t from, struct reader *r)
 		a->desired_voters.leader_waits_for = waits_for;
 	}
 	if (asks)
-		say(a, from, false);
+		send_desired_voters(a, from, false);
 }
 
 void desired_voters_link_changed(struct agent *a, uint16_t host)
@@ -248,7 +248,7 @@ static void ask_silent(struct agent *a)
 {
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host] && !a->desired_voters.of[host].n)
-			say(a, host, true);
+			send_desired_voters(a, host, true);
 }
 
 static bool show_own(struct agent *a)
@@ -311,6 +311,6 @@ void desired_voters_tick(struct agent *a)
 	ask_silent(a);
 	if (a->commands.leading && a->now_ns >= w->tell_ns) {
 		w->tell_ns = a->now_ns + TELL_BEATS * a->config.heartbeat_ns;
-		say(a, PAXOS_TO_ALL, false);
+		send_desired_voters(a, PAXOS_TO_ALL, false);
 	}
 }

@@ -162,7 +162,7 @@ static struct era_voter self_now(const struct agent *a)
 	return (struct era_voter){ .state = ERA_FORGOT, .era = (uint32_t)p->era_voted };
 }
 
-static void say(struct agent *a, uint16_t to)
+static void send_era(struct agent *a, uint16_t to)
 {
 	struct era_voter self = self_now(a);
 	struct writer w = agent_frame_begin(a, MSG_ERA);
@@ -187,12 +187,12 @@ void era_voters_changed(struct agent *a)
 	a->eras.say_ns = 0; /* new voters have heard nothing yet */
 }
 
-static void say_to_voters(struct agent *a, unsigned beats)
+static void send_era_to_voters(struct agent *a, unsigned beats)
 {
 	a->eras.say_ns = a->now_ns + beats * a->config.heartbeat_ns;
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
 		if (a->linked[a->state.header->voters.voters[i]])
-			say(a, a->state.header->voters.voters[i]);
+			send_era(a, a->state.header->voters.voters[i]);
 }
 
 bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown)
@@ -206,7 +206,7 @@ bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown)
 	a->eras.voters[i] = (struct era_voter){ .is_unknown = is_unknown };
 	if (up) {
 		a->eras.silent_ns = 0; /* with this one there may be a leader soon */
-		say(a, host);
+		send_era(a, host);
 	}
 	return true;
 }
@@ -219,7 +219,7 @@ static void vote(struct agent *a, uint64_t ballot)
 	a->eras.silent_ns = 0; /* that was the era before */
 	vote_take(a, ballot);
 	agent_log(a, LOG_NOTICE, "event=voter.votes era=%u", present_era(a));
-	say_to_voters(a, SAY_BEATS);
+	send_era_to_voters(a, SAY_BEATS);
 }
 
 /* ---- there is a leader ---- */
@@ -230,7 +230,7 @@ static bool follow(struct agent *a)
 	uint32_t era = era_of(a->paxos.leader_ballot);
 
 	if (a->now_ns >= a->eras.say_ns)
-		say_to_voters(a, SAY_RARELY_BEATS);
+		send_era_to_voters(a, SAY_RARELY_BEATS);
 	a->eras.silent_ns = 0;
 	a->eras.next = 0;
 	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || has_voted_in(a, era) ||
@@ -383,7 +383,7 @@ static bool search(struct agent *a)
 	}
 	now = self_now(a);
 	if (a->now_ns >= a->eras.say_ns || now.state != before.state || now.era != before.era)
-		say_to_voters(a, SAY_BEATS);
+		send_era_to_voters(a, SAY_BEATS);
 	return false;
 }
 
@@ -429,7 +429,7 @@ static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
 	return !v || !v->is_unknown || !a->paxos.config.votes;
 }
 
-void era_received(struct agent *a, uint16_t from, struct reader *r)
+void receive_era(struct agent *a, uint16_t from, struct reader *r)
 {
 	int i = agent_voter(a, from);
 	uint8_t state = get_u8(r);

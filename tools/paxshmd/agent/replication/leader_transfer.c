@@ -4,6 +4,14 @@
 #include <errno.h>
 #include <syslog.h>
 
+static void send_lead(struct agent *a, uint16_t leader, uint16_t to)
+{
+	struct writer w = agent_frame_begin(a, MSG_LEAD);
+
+	put_u16(&w, to);
+	agent_frame_send(a, leader, &w);
+}
+
 int leader_transfer(struct agent *a, uint16_t to)
 {
 	uint16_t leader = a->paxos.leader;
@@ -23,10 +31,7 @@ int leader_transfer(struct agent *a, uint16_t to)
 	}
 	if (!a->linked[leader])
 		return -ENETUNREACH;
-	struct writer w = agent_frame_begin(a, MSG_LEAD);
-
-	put_u16(&w, to);
-	agent_frame_send(a, leader, &w);
+	send_lead(a, leader, to);
 	return 0;
 }
 
@@ -42,7 +47,7 @@ void leader_transfer_to_any(struct agent *a)
 	leader_transfer_to_one_of(a, &a->state.header->voters);
 }
 
-void leader_transfer_received(struct agent *a, uint16_t from, struct reader *r)
+void receive_lead(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint16_t to = get_u16(r);
 	int rc;

@@ -135,6 +135,15 @@ static uint64_t renewal_ns(const struct agent *a)
 	return a->config.host_lease_ns / RENEWALS;
 }
 
+static void send_renew(struct agent *a, uint16_t leader)
+{
+	struct writer w = agent_frame_begin(a, MSG_RENEW);
+
+	put_u64(&w, a->state.header->incarnation);
+	put_u64(&w, a->now_ns | RENEW_SHORT);
+	agent_frame_send(a, leader, &w);
+}
+
 static bool ask(struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
@@ -144,11 +153,7 @@ static bool ask(struct agent *a)
 		if (may_renew(a, leader, a->state.header->incarnation))
 			resumed = renewed(a, a->now_ns, a->paxos.next_slot - 1);
 	} else if (leader && a->linked[leader]) {
-		struct writer w = agent_frame_begin(a, MSG_RENEW);
-
-		put_u64(&w, a->state.header->incarnation);
-		put_u64(&w, a->now_ns | RENEW_SHORT);
-		agent_frame_send(a, leader, &w);
+		send_renew(a, leader);
 	}
 	a->leases.renew_at_ns =
 		a->now_ns + (leases_valid(a) ? renewal_ns(a) : MIN(renewal_ns(a), 4 * a->config.heartbeat_ns));
@@ -288,7 +293,17 @@ static void lead(struct agent *a)
 
 /* ---- frames ---- */
 
-static void asked(struct agent *a, uint16_t from, struct reader *r)
+static void send_renewed(struct agent *a, uint16_t to, uint64_t incarnation, uint64_t stamp_ns)
+{
+	struct writer w = agent_frame_begin(a, MSG_RENEWED);
+
+	put_u64(&w, incarnation);
+	put_u64(&w, stamp_ns);
+	put_u64(&w, a->paxos.next_slot - 1);
+	agent_frame_send(a, to, &w);
+}
+
+void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r);
 
@@ -297,16 +312,10 @@ static void asked(struct agent *a, uint16_t from, struct reader *r)
 	a->leases.hosts[from].incarnation = incarnation;
 	count_from_now(a, &a->leases.hosts[from],
 		       stamp_ns & RENEW_SHORT ? a->config.host_lease_ns : longest_lease_ns(a));
-
-	struct writer w = agent_frame_begin(a, MSG_RENEWED);
-
-	put_u64(&w, incarnation);
-	put_u64(&w, stamp_ns);
-	put_u64(&w, a->paxos.next_slot - 1);
-	agent_frame_send(a, from, &w);
+	send_renewed(a, from, incarnation, stamp_ns);
 }
 
-static bool answered(struct agent *a, struct reader *r)
+bool receive_renewed(struct agent *a, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r) & ~RENEW_SHORT, slot = get_u64(r);
 
@@ -316,21 +325,12 @@ static bool answered(struct agent *a, struct reader *r)
 
 /* That host has given up its lease, and no program there holds a lock. It repeats this until its incarnation has
  * ended. */
-static void left(struct agent *a, uint16_t from, struct reader *r)
+void receive_left(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r);
 
 	if (reader_done(r) && a->commands.leading && incarnation && host_table_alive(a->tables, from) == incarnation)
 		end_incarnation(a, from, incarnation);
-}
-
-bool leases_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r)
-{
-	switch (kind) {
-	case MSG_RENEW: asked(a, from, r); return false;
-	case MSG_LEFT: left(a, from, r); return false;
-	default: return answered(a, r);
-	}
 }
 
 /* ---- this host's incarnation ---- */

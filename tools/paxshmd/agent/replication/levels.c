@@ -33,7 +33,7 @@ uint32_t level_in_use(const struct agent *a)
 /* ---- announcements ---- */
 
 /* Builds of level 1 read the first three fields, and ignore a frame with more. */
-static void announce(struct agent *a, uint16_t to, bool heard)
+static void send_level(struct agent *a, uint16_t to, bool heard)
 {
 	struct writer w = agent_frame_begin(a, MSG_LEVEL);
 	enum known names = a->levels.lowest < LEVEL_NAMES ? KNOWN_NO : a->levels.all_known ? KNOWN_YES : KNOWN_NOT_YET;
@@ -52,7 +52,7 @@ static void announce_to_all(struct agent *a)
 {
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host])
-			announce(a, host, false);
+			send_level(a, host, false);
 }
 
 /* For programs that look at links. */
@@ -69,7 +69,7 @@ void levels_link_up(struct agent *a, uint16_t host)
 {
 	a->levels.peer[host] = (struct peer_level){ .since_ns = a->now_ns };
 	a->levels.look = true;
-	announce(a, host, false);
+	send_level(a, host, false);
 }
 
 /* Also to a peer of which this host hears nothing: it may hear us. */
@@ -83,7 +83,7 @@ static void repeat(struct agent *a)
 		bool asks = host == a->paxos.leader && !a->levels.all_known;
 
 		if (a->linked[host] && (!p->heard || asks))
-			announce(a, host, p->known && p->level && !asks);
+			send_level(a, host, p->known && p->level && !asks);
 	}
 }
 
@@ -98,7 +98,7 @@ void levels_heard(struct agent *a, uint16_t host)
 	a->levels.look = true;
 }
 
-void levels_received(struct agent *a, uint16_t from, struct reader *r)
+void receive_level(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct peer_level *p = &a->levels.peer[from];
 	uint8_t names = get_u8(r), level = LEVEL_NAMES, lowest = names == KNOWN_NO ? LEVEL_LOCKS : LEVEL_NAMES;
@@ -123,7 +123,7 @@ void levels_received(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	}
 	if (!heard)
-		announce(a, from, true);
+		send_level(a, from, true);
 	if (from != a->paxos.leader)
 		return;
 	a->levels.all_known = names != KNOWN_NOT_YET;
@@ -145,7 +145,7 @@ bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		  "uses: install the "
 		  "version of that host here, and restart it\"",
 		  host, hello->level, level_own(a));
-	announce(a, host, false); /* so that its log says it, too; then it closes the link */
+	send_level(a, host, false); /* so that its log says it, too; then it closes the link */
 	return false;
 }
 

@@ -28,7 +28,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	founding_link(a, host, hello->history);
 	levels_link_up(a, host);
 	desired_voters_link_changed(a, host);
-	voters_tell(a, host, 0);
+	send_voters(a, host, 0);
 	rejoin_link(a, host, hello);
 	step_paxos(a, &e);
 	if (host == a->paxos.leader)

@@ -95,7 +95,7 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 		a->proposals.accepted[c->host].number++;
 }
 
-void commands_received(struct agent *a, uint16_t from, struct reader *r)
+void receive_commands(struct agent *a, uint16_t from, struct reader *r)
 {
 	while (a->commands.leading && reader_left(r)) {
 		struct command c;

@@ -45,17 +45,56 @@ static bool link_leads_to(const struct agent *a, uint16_t host, uint64_t nonce)
 	return i >= 0 && nonce && a->rejoin.learns[i] == nonce && tables_host(a->tables, host)->nonce == nonce;
 }
 
-/* About the vote of `host`, whose new state has this nonce. */
-static void say(struct agent *a, uint16_t to, enum agent_frame_kind kind, uint16_t host, uint64_t nonce,
-		uint64_t second, uint64_t third)
+/* ---- frames ---- */
+
+/* All four frames are about the vote of `host`, whose new state has this nonce. */
+struct vote_frame {
+	uint16_t host;
+	uint64_t nonce, ballot;
+	uint64_t value; /* VOTE_CLEARED: 1 if the sender votes; VOTE_GIVEN: the slot to apply first */
+};
+
+static void send_frame(struct agent *a, uint16_t to, enum agent_frame_kind kind, struct vote_frame f)
 {
 	struct writer w = agent_frame_begin(a, kind);
 
-	put_u16(&w, host);
-	put_u64(&w, nonce);
-	put_u64(&w, second);
-	put_u64(&w, third);
+	put_u16(&w, f.host);
+	put_u64(&w, f.nonce);
+	put_u64(&w, f.ballot);
+	put_u64(&w, f.value);
 	agent_frame_send(a, to, &w);
+}
+
+static bool get_frame(struct reader *r, struct vote_frame *f)
+{
+	f->host = get_u16(r);
+	f->nonce = get_u64(r);
+	f->ballot = get_u64(r);
+	f->value = get_u64(r);
+	return reader_done(r);
+}
+
+static void send_vote_wanted(struct agent *a, uint16_t leader)
+{
+	send_frame(a, leader, MSG_VOTE_WANTED, (struct vote_frame){ a->config.self, a->state.header->nonce, 0, 0 });
+}
+
+static void send_vote_clear(struct agent *a, uint16_t to)
+{
+	send_frame(a, to, MSG_VOTE_CLEAR, (struct vote_frame){ a->rejoin.host, a->rejoin.nonce, a->rejoin.ballot, 0 });
+}
+
+static void send_vote_cleared(struct agent *a, uint16_t leader, struct vote_frame question)
+{
+	question.value = a->paxos.config.votes;
+	send_frame(a, leader, MSG_VOTE_CLEARED, question);
+}
+
+static void send_vote_given(struct agent *a)
+{
+	struct vote_frame f = { a->rejoin.host, a->rejoin.nonce, a->rejoin.ballot, a->paxos.next_slot - 1 };
+
+	send_frame(a, f.host, MSG_VOTE_GIVEN, f);
 }
 
 /* ---- leader ---- */
@@ -74,49 +113,56 @@ static void return_vote(struct agent *a)
 	if (!all_are_clear(a) || !voters_settled(a) || a->rejoin.ballot != a->paxos.ballot || !a->commands.leading ||
 	    !paxos_has_lease(&a->paxos, a->now_ns) || !link_leads_to(a, a->rejoin.host, a->rejoin.nonce))
 		return;
-	say(a, a->rejoin.host, MSG_VOTE_GIVEN, a->rejoin.host, a->rejoin.nonce, a->rejoin.ballot,
-	    a->paxos.next_slot - 1);
+	send_vote_given(a);
 }
 
 /* Repeated until that host has its vote: voters that did not answer are asked again. */
-static void wanted(struct agent *a, uint16_t from, uint64_t nonce)
+void receive_vote_wanted(struct agent *a, uint16_t from, struct reader *r)
 {
-	if (!a->commands.leading || !link_leads_to(a, from, nonce))
+	struct vote_frame f;
+
+	if (!get_frame(r, &f) || f.host != from || !a->commands.leading || !link_leads_to(a, from, f.nonce))
 		return;
-	if (a->rejoin.host != from || a->rejoin.nonce != nonce || a->rejoin.ballot != a->paxos.ballot) {
+	if (a->rejoin.host != from || a->rejoin.nonce != f.nonce || a->rejoin.ballot != a->paxos.ballot) {
 		a->rejoin.host = from;
-		a->rejoin.nonce = nonce;
+		a->rejoin.nonce = f.nonce;
 		a->rejoin.ballot = a->paxos.ballot;
 		a->rejoin.clear = 1u << agent_voter(a, from) | 1u << agent_voter(a, a->config.self);
 		a->rejoin.voting = 0;
 	}
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
 		if (!(a->rejoin.clear >> i & 1))
-			say(a, a->state.header->voters.voters[i], MSG_VOTE_CLEAR, from, nonce, a->rejoin.ballot, 0);
+			send_vote_clear(a, a->state.header->voters.voters[i]);
 	return_vote(a);
 }
 
-static void answered(struct agent *a, uint16_t from, uint16_t host, uint64_t nonce, uint64_t ballot, bool votes)
+void receive_vote_cleared(struct agent *a, uint16_t from, struct reader *r)
 {
 	int i = agent_voter(a, from);
+	struct vote_frame f;
 
-	if (i < 0 || host != a->rejoin.host || nonce != a->rejoin.nonce || ballot != a->rejoin.ballot)
+	if (!get_frame(r, &f) || i < 0 || f.host != a->rejoin.host || f.nonce != a->rejoin.nonce ||
+	    f.ballot != a->rejoin.ballot)
 		return;
 	a->rejoin.clear |= 1u << i;
-	a->rejoin.voting |= (uint32_t)votes << i;
+	a->rejoin.voting |= (uint32_t)(f.value == 1) << i;
 	return_vote(a);
 }
 
 /* ---- the other voters ---- */
 
-static void look_whether_clear(struct agent *a, uint16_t from, uint16_t host, uint64_t nonce, uint64_t ballot)
+static bool follows(const struct paxos *p, uint16_t leader, uint64_t ballot)
 {
-	const struct paxos *p = &a->paxos;
-	bool follows = p->role == PAXOS_FOLLOWER && p->leader == from && p->leader_ballot == ballot &&
-		       p->memory->promised == ballot;
+	return p->role == PAXOS_FOLLOWER && p->leader == leader && p->leader_ballot == ballot &&
+	       p->memory->promised == ballot;
+}
 
-	if (follows && link_leads_to(a, host, nonce))
-		say(a, from, MSG_VOTE_CLEARED, host, nonce, ballot, p->config.votes);
+void receive_vote_clear(struct agent *a, uint16_t from, struct reader *r)
+{
+	struct vote_frame f;
+
+	if (get_frame(r, &f) && follows(&a->paxos, from, f.ballot) && link_leads_to(a, f.host, f.nonce))
+		send_vote_cleared(a, from, f);
 }
 
 /* ---- the voter without a vote ---- */
@@ -134,7 +180,15 @@ static void ask(struct agent *a)
 
 	a->rejoin.ask_ns = a->now_ns + a->config.host_lease_ns / ASKS;
 	if (leader && a->linked[leader] && agent_registered(a))
-		say(a, leader, MSG_VOTE_WANTED, a->config.self, a->state.header->nonce, 0, 0);
+		send_vote_wanted(a, leader);
+}
+
+void receive_vote_given(struct agent *a, struct reader *r)
+{
+	struct vote_frame f;
+
+	if (get_frame(r, &f) && f.host == a->config.self && f.nonce == a->state.header->nonce && wants(a))
+		vote_returned(a, f.ballot, f.value);
 }
 
 void rejoin_voters_changed(struct agent *a)
@@ -173,26 +227,4 @@ bool rejoin_tick(struct agent *a)
 uint64_t rejoin_wake_at(const struct agent *a)
 {
 	return wants(a) ? a->rejoin.ask_ns : NEVER;
-}
-
-/* ---- frames ---- */
-
-void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r)
-{
-	uint16_t host = get_u16(r);
-	uint64_t nonce = get_u64(r), second = get_u64(r), third = get_u64(r);
-
-	if (!reader_done(r))
-		return;
-	switch (kind) {
-	case MSG_VOTE_WANTED:
-		if (host == from)
-			wanted(a, from, nonce);
-		break;
-	case MSG_VOTE_CLEAR: look_whether_clear(a, from, host, nonce, second); break;
-	case MSG_VOTE_CLEARED: answered(a, from, host, nonce, second, third == 1); break;
-	default: /* MSG_VOTE_GIVEN */
-		if (host == a->config.self && nonce == a->state.header->nonce && wants(a))
-			vote_returned(a, second, third);
-	}
 }

@@ -57,7 +57,7 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 void proposals_add_own(struct agent *a, const struct command *c); /* of the leader; dropped if there is no room */
 bool proposals_pending(const struct agent *a);
 uint32_t proposals_take(struct agent *a, unsigned char *value); /* at most BODY_BYTES; returns the length */
-void commands_received(struct agent *a, uint16_t from, struct reader *r);
+void receive_commands(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- commands.c: gets this host's commands into the log ---- */
 
@@ -113,7 +113,7 @@ struct leases {
 bool leases_valid(const struct agent *a); /* no other host can have been granted what is delegated to this one */
 
 /* These two return true when a suspended host may grant locks again: its waiters have to be served. */
-bool leases_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
+bool receive_renewed(struct agent *a, struct reader *r);
 bool leases_tick(struct agent *a);
 uint64_t leases_wake_at(const struct agent *a);
 
@@ -130,6 +130,8 @@ void leases_voters_changed(struct agent *a);
 void leases_continue(struct agent *a); /* after leases_pause() */
 
 /* leading */
+void receive_renew(struct agent *a, uint16_t from, struct reader *r);
+void receive_left(struct agent *a, uint16_t from, struct reader *r);
 void leases_begin_leading(struct agent *a);
 void leases_host_changed(struct agent *a); /* an incarnation of some host has begun or ended */
 void leases_swept(struct agent *a);
@@ -210,7 +212,7 @@ bool level_use(struct agent *a, uint32_t level); /* leading: whether to accept a
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello);
 void levels_link_up(struct agent *a, uint16_t host);
 void levels_heard(struct agent *a, uint16_t host); /* any frame but the one that follows */
-void levels_received(struct agent *a, uint16_t from, struct reader *r);
+void receive_level(struct agent *a, uint16_t from, struct reader *r);
 bool levels_tick(struct agent *a);      /* true: requests for names that waited for the result have to be looked at */
 void levels_ask_again(struct agent *a); /* the leader says otherwise */
 void levels_hosts_changed(struct agent *a); /* also when this host begins to lead */
@@ -247,7 +249,7 @@ void receive_paxos(struct agent *a, const struct agent_event *e); /* a WIRE_PAXO
 int leader_transfer(struct agent *a, uint16_t to);
 void leader_transfer_to_any(struct agent *a); /* if this host leads */
 void leader_transfer_to_one_of(struct agent *a, const struct voter_list *list);
-void leader_transfer_received(struct agent *a, uint16_t from, struct reader *r);
+void receive_lead(struct agent *a, uint16_t from, struct reader *r);
 bool leader_transfer_tick(struct agent *a); /* between groups; true: it stepped Paxos */
 
 /* ---- vote.c: this host starts or stops voting ---- */
@@ -280,7 +282,10 @@ struct rejoin {
 };
 
 void rejoin_link(struct agent *a, uint16_t host, const struct wire_hello *hello); /* NULL: the link is down */
-void rejoin_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
+void receive_vote_wanted(struct agent *a, uint16_t from, struct reader *r);
+void receive_vote_clear(struct agent *a, uint16_t from, struct reader *r);
+void receive_vote_cleared(struct agent *a, uint16_t from, struct reader *r);
+void receive_vote_given(struct agent *a, struct reader *r);
 void rejoin_voters_changed(struct agent *a); /* before Paxos has the new list */
 bool rejoin_tick(struct agent *a);           /* true: this host votes again, and Paxos was stepped */
 uint64_t rejoin_wake_at(const struct agent *a);
@@ -328,7 +333,7 @@ struct eras {
 
 /* False: the link cannot be used, because the host votes with an unknown state. */
 bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown);
-void era_received(struct agent *a, uint16_t from, struct reader *r);
+void receive_era(struct agent *a, uint16_t from, struct reader *r);
 void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error);
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
 bool era_list_is_recorded(struct agent *a, uint32_t era); /* with the list in force; else it is written */
@@ -387,7 +392,7 @@ void voters_adopt(struct agent *a, const struct voter_list *list);
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot);
 void voters_installed(struct agent *a); /* a snapshot was */
 /* slot: of the snapshot that is about to be sent; else 0 */
-void voters_tell(struct agent *a, uint16_t to, uint64_t slot);
+void send_voters(struct agent *a, uint16_t to, uint64_t slot);
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
 /* or the list has not changed in its era */
 bool voters_came_with(const struct agent *a, const struct agreed *snapshot);
@@ -402,7 +407,9 @@ bool voters_known_to_majority(const struct agent *a);
 /* voters.c */
 bool voters_tick_applied(struct agent *a); /* before the next step of Paxos; true: it stepped */
 void voters_tick(struct agent *a);
-void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r);
+void receive_voters(struct agent *a, uint16_t from, struct reader *r);
+void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r);
+void receive_voters_known(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- snapshot_send.c: the tables for hosts that fell behind the log ---- */
 
@@ -420,7 +427,7 @@ struct snapshot_send {
 };
 
 void snapshot_send_wanted(struct agent *a, uint16_t host); /* it asked for slots that have left the log */
-void snapshot_send_received(struct agent *a, uint16_t from, struct reader *r);
+void receive_snapshot_have(struct agent *a, uint16_t from, struct reader *r);
 void snapshot_send_turn(struct agent *a);
 void snapshot_send_stop(struct agent *a); /* if one is under way */
 void snapshot_send_link_down(struct agent *a, uint16_t host);
@@ -445,7 +452,7 @@ struct snapshot_receive {
 };
 
 bool snapshot_receive_may_begin(const struct agent *a, uint16_t from);
-void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r);
+void receive_snapshot_chunk(struct agent *a, uint16_t from, struct reader *r);
 bool snapshot_receive_turn(struct agent *a); /* true: a snapshot was installed */
 void snapshot_receive_link_down(struct agent *a, uint16_t host);
 void snapshot_receive_era(struct agent *a, uint32_t era); /* installs the empty tables with which it begins */

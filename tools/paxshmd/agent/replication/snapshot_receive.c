@@ -29,7 +29,7 @@ static uint32_t records_per_part(const struct agent *a)
 	return MAX(a->config.snapshot_part / RECORD_BYTES, 1u);
 }
 
-static void say_have(struct agent *a, uint16_t to, uint64_t slot, uint64_t have)
+static void send_snapshot_have(struct agent *a, uint16_t to, uint64_t slot, uint64_t have)
 {
 	struct writer w = agent_frame_begin(a, MSG_SNAPSHOT_HAVE);
 
@@ -93,7 +93,7 @@ static bool is_ours(const struct agent *a, uint16_t from, uint64_t slot, uint64_
 	       len == a->receiving.len;
 }
 
-void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r)
+void receive_snapshot_chunk(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t slot = get_u64(r), len = get_u64(r), offset = get_u64(r);
 	size_t n = reader_left(r);
@@ -106,7 +106,7 @@ void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r)
 	    snapshot_receive_may_begin(a, from))
 		begin(a, from, slot, len);
 	if (!is_ours(a, from, slot, len)) {
-		say_have(a, from, slot, NOT_WANTED);
+		send_snapshot_have(a, from, slot, NOT_WANTED);
 		return;
 	}
 	if (offset == a->receiving.have) {
@@ -116,7 +116,7 @@ void snapshot_receive_chunk(struct agent *a, uint16_t from, struct reader *r)
 	} else if (a->now_ns - a->receiving.said_ns < a->config.heartbeat_ns) {
 		return; /* after a gap, one answer is enough */
 	}
-	say_have(a, from, slot, a->receiving.have);
+	send_snapshot_have(a, from, slot, a->receiving.have);
 	if (a->receiving.have < a->receiving.len)
 		return;
 	a->receiving.stage = RECEIVE_VERIFY;

@@ -86,7 +86,7 @@ static bool may_send(const struct agent *a)
 	       a->sending.sent < a->sending.acked + CHUNKS_AHEAD * (uint64_t)a->config.snapshot_part;
 }
 
-static void send_part(struct agent *a)
+static void send_snapshot_chunk(struct agent *a)
 {
 	struct snapshot_copy *c = &a->sending.copy;
 	uint64_t final = c->final - a->sending.sent < a->config.snapshot_part
@@ -96,7 +96,7 @@ static void send_part(struct agent *a)
 	struct writer w;
 
 	if (!a->sending.sent)
-		voters_tell(a, a->sending.to, c->slot);
+		send_voters(a, a->sending.to, c->slot);
 	w = agent_frame_begin(a, MSG_SNAPSHOT_CHUNK);
 
 	put_u64(&w, c->slot);
@@ -141,11 +141,11 @@ void snapshot_send_turn(struct agent *a)
 			begin(a, host);
 	}
 	if (may_send(a) && a->now_ns >= a->sending.next_ns)
-		send_part(a);
+		send_snapshot_chunk(a);
 }
 
 /* A repeated acknowledgement means that what followed was lost: it is sent again. */
-void snapshot_send_received(struct agent *a, uint16_t from, struct reader *r)
+void receive_snapshot_have(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t slot = get_u64(r), have = get_u64(r);
 

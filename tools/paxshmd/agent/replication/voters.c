@@ -107,7 +107,7 @@ bool voters_tick_applied(struct agent *a)
 		atom_store_release(&tables_host(a->tables, a->config.self)->role, HOST_OBSERVER);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host])
-			voters_tell(a, host, 0);
+			send_voters(a, host, 0);
 	return true;
 }
 
@@ -143,7 +143,7 @@ static void take_over(struct agent *a, struct voter_list list)
 	CHANGE(a->state.header->voters_guessed, is_guess);
 }
 
-static void told(struct agent *a, uint16_t from, struct reader *r)
+void receive_voters(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct agent_state_header *p = a->state.header;
 	struct voter_list list;
@@ -164,14 +164,24 @@ static void told(struct agent *a, uint16_t from, struct reader *r)
 
 /* ---- KNOWN: this host has the list on disk, and follows ---- */
 
-static void say(struct agent *a, uint16_t to, enum agent_frame_kind kind, uint64_t ballot, uint64_t third)
+static void send_voters_ask(struct agent *a, uint16_t to)
 {
-	struct writer w = agent_frame_begin(a, kind);
+	struct writer w = agent_frame_begin(a, MSG_VOTERS_ASK);
+
+	put_u64(&w, in_force(a)->version);
+	put_u64(&w, a->paxos.ballot);
+	put_u64(&w, a->tables->agreed.applied);
+	agent_frame_send(a, to, &w);
+}
+
+static void send_voters_known(struct agent *a, uint16_t leader, uint64_t ballot)
+{
+	struct writer w = agent_frame_begin(a, MSG_VOTERS_KNOWN);
 
 	put_u64(&w, in_force(a)->version);
 	put_u64(&w, ballot);
-	put_u64(&w, third);
-	agent_frame_send(a, to, &w);
+	put_u64(&w, a->state.header->nonce);
+	agent_frame_send(a, leader, &w);
 }
 
 static bool follows(const struct agent *a, uint16_t leader, uint64_t ballot)
@@ -188,46 +198,33 @@ static bool may_serve(const struct agent *a)
 }
 
 /* It is asked again until it can say yes. */
-static void asked(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t slot)
+void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct agent_state_header *p = a->state.header;
+	uint64_t version = get_u64(r), ballot = get_u64(r), slot = get_u64(r);
 
-	if (!may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version || p->voters_guessed ||
-	    a->tables->agreed.applied + BEHIND_MAX < slot || !a->config.record.kept ||
+	if (!reader_done(r) || !may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version ||
+	    p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot || !a->config.record.kept ||
 	    !era_list_is_recorded(a, era_of(ballot)))
 		return;
 	/* As its next state would read it from the record. The next era may need it, although its vote never came. */
 	if (p->era_voted == NEVER && !a->paxos.config.votes)
 		CHANGE(p->era_voted, era_of(ballot));
-	say(a, from, MSG_VOTERS_KNOWN, ballot, p->nonce);
+	send_voters_known(a, from, ballot);
 }
 
 /* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder
  * (stale_era_file.c). */
-static void answered(struct agent *a, uint16_t from, uint64_t version, uint64_t ballot, uint64_t nonce)
+void receive_voters_known(struct agent *a, uint16_t from, struct reader *r)
 {
-	if (!a->commands.leading || ballot != a->paxos.ballot || version != in_force(a)->version)
+	uint64_t version = get_u64(r), ballot = get_u64(r), nonce = get_u64(r);
+
+	if (!reader_done(r) || !a->commands.leading || ballot != a->paxos.ballot || version != in_force(a)->version)
 		return;
 	if (voter_list_place(in_force(a), from) < 0 && tables_host(a->tables, from)->nonce != nonce)
 		return;
 	a->voters.peers[from].known = version + 1;
 	a->voters.peers[from].nonce = nonce;
-}
-
-void voters_received(struct agent *a, uint16_t from, enum agent_frame_kind kind, struct reader *r)
-{
-	if (kind == MSG_VOTERS) {
-		told(a, from, r);
-		return;
-	}
-	uint64_t version = get_u64(r), ballot = get_u64(r), third = get_u64(r);
-
-	if (!reader_done(r))
-		return;
-	if (kind == MSG_VOTERS_ASK)
-		asked(a, from, version, ballot, third);
-	else
-		answered(a, from, version, ballot, third);
 }
 
 /* ---- the leader ---- */
@@ -320,7 +317,7 @@ static void ask(struct agent *a, const struct voter_list *desired)
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host] && !voters_known_to(a, host) &&
 		    (voter_list_place(in_force(a), host) >= 0 || voter_list_place(desired, host) >= 0))
-			say(a, host, MSG_VOTERS_ASK, a->paxos.ballot, a->tables->agreed.applied);
+			send_voters_ask(a, host);
 }
 
 /* Somebody knows of a change that this era may not know. */

@@ -86,7 +86,7 @@ void voters_applied(struct agent *a, const struct command *c, uint64_t slot)
 	voters_adopt(a, &list);
 }
 
-void voters_tell(struct agent *a, uint16_t to, uint64_t slot)
+void send_voters(struct agent *a, uint16_t to, uint64_t slot)
 {
 	struct writer w;
 
