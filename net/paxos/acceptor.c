@@ -135,12 +135,6 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 	paxos_catch_up(s, from, m->chosen);
 }
 
-/* How long a leader may believe that we keep to it. */
-static uint64_t promised_ns(const struct paxos_config *c, const struct paxos_message *beat)
-{
-	return beat->slot == PAXOS_BEAT_SHORT ? c->leader_lease_ns : paxos_plus_drift(c->leader_lease_ns, c->drift_ppm);
-}
-
 /* "From when it received it": `now` is not before that. What was promised to another life is replaced although
  * it may not have run out here: this ballot was won from a majority whose promises had, in which stands one of
  * every majority that the other could have had its lease from. So that lease is over. */
@@ -149,7 +143,7 @@ static void promise_lease(struct paxos_stepping *s, uint16_t from, const struct 
 	struct paxos *p = s->p;
 	struct paxos_message *answer = paxos_say(s, from, PAXOS_BEATEN);
 
-	paxos_log_lease(p, s->now_ns + promised_ns(&p->config, m), m->life);
+	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, m->life);
 	answer->ballot = m->ballot;
 	answer->stamp = m->stamp;
 }

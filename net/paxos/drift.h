@@ -8,9 +8,9 @@
  * 50,000. CLOCK_MONOTONIC_RAW would spare us that, but programs compare the published end of their host's lease with
  * CLOCK_BOOTTIME, and it is their clock that must not run too slowly.
  *
- * So whoever trusts a lease counts it shorter, by what both clocks may differ (less), and says so; whoever waits for
- * its end then counts the agreed time. Agents that say nothing are of an earlier build and reckoned with their clocks'
- * own error alone: whoever waits for one of those waits longer (plus).
+ * So the host that trusts a lease counts it shorter, by what both clocks may differ (less), and the host that waits for
+ * its end counts the agreed time. The first build of 0.1.0 counted the whole lease; waiting for such a lease takes
+ * longer (plus).
  */
 #ifndef PAXSHM_NET_PAXOS_DRIFT_H
 #define PAXSHM_NET_PAXOS_DRIFT_H

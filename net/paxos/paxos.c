@@ -222,8 +222,9 @@ static void on_installed(struct paxos_stepping *s, uint64_t slot)
 	s->p->fetch_at_ns = 0;
 }
 
-/* The former life may have promised its lease to anybody a moment ago, of whatever build: that is over when one of ours
- * is. */
+/* The lost state of this host may have promised its lease to any leader a moment ago. An agent of 0.1.0 promises the
+ * first build of 0.1.0 a longer one. Compatibility: the longer wait ends with the first release that refuses all agents
+ * of 0.1.0. */
 static void on_votes(struct paxos_stepping *s, uint64_t ballot)
 {
 	struct paxos *p = s->p;

@@ -203,8 +203,8 @@ enum paxos_message_kind {
 	PAXOS_MOVE,   /* ballot, chosen, slot: a leader ends its office; this host is to be the next */
 };
 
-/* The leader ends its lease before a voter's promise can, whatever their clocks do. Without it: an earlier build, whose
- * lease may last longer. */
+/* The leader ends its lease before a voter's promise can, whatever their clocks do. The caller must not pass on a
+ * heartbeat without it. Compatibility: ends with the first release that refuses all agents of 0.1.0, which read it. */
 #define PAXOS_BEAT_SHORT 1u
 
 struct paxos_entry {

@@ -15,13 +15,13 @@
 #include "shm/state/command.h"
 
 enum level {
-	LEVEL_LOCKS,  /* builds up to commit d711be0 */
+	LEVEL_LOCKS,  /* commands about locks and hosts */
 	LEVEL_NAMES,  /* commands about names */
-	LEVEL_VOTERS, /* changes of the list of voters */
+	LEVEL_VOTERS, /* changes of the list of voters; batches of messages */
 	LEVEL_END
 };
 
-#define LEVEL_BATCHES LEVEL_VOTERS /* of messages: no command, but hosts must know each other's level for them, too */
+#define LEVEL_OLDEST LEVEL_VOTERS /* of the builds that this one links with; the first build of 0.1.0 has level 0 */
 #define LEVEL (LEVEL_END - 1u)
 #define LEVEL_MAX 7u /* what fits into a hello */
 

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of the version that knew no keys, with insecure = yes, gets this version, then a key, then loses that line, host by host, as
-# paxshmd(8) tells. No host is cut off, and who holds a lock keeps it. The old version is built from the history of this repository.
+# A cluster of release 0.1.0 without a key, with insecure = yes, gets this version, then a key, then loses that line,
+# host by host, as paxshmd(8) describes. No host is cut off, and the holder of a lock keeps it.
 set -u
 
 . tests/cluster/old_release.sh

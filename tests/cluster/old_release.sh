@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that run hosts of an earlier release ($old_commit, else the first one) beside those of this version: "$old/build/paxshmd", from the history of this repository.
+# Read by tests that run hosts of release 0.1.0 beside those of this version. Builds $old_programs of $old_commit, from
+# the history of this repository, into "$old/build".
 # shellcheck shell=sh disable=SC2034
 
-: "${old_commit:=d711be0}"
+: "${old_commit:=5bef4d2}" "${old_programs:=build/paxshmd}"
 old=$(realpath "${BUILD:-build}")/$old_commit
 
 build_old() {
-	[ ! -x "$old/build/paxshmd" ] || return 0
+	[ ! -x "$old/${old_programs##* }" ] || return 0
 	rm -rf "$old" && mkdir -p "$old" && git archive "$old_commit" | tar -x -C "$old" || return 1
-	env -u MAKEFLAGS -u MAKELEVEL -u BUILD -u CFLAGS -u WERROR make -s -C "$old" -j2 CFLAGS='-O0 -w' build/paxshmd >"$old/said" 2>&1 && return 0
+	# shellcheck disable=SC2086
+	env -u MAKEFLAGS -u MAKELEVEL -u BUILD -u CFLAGS -u WERROR make -s -C "$old" -j2 CFLAGS='-O0 -w' $old_programs \
+		>"$old/said" 2>&1 && return 0
 	cat "$old/said"
 	return 1
 }

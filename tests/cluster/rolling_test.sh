@@ -1,20 +1,22 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of the first version is upgraded host by host, and one host goes back and forth between. Locks of other hosts stay with their
-# holders, programs take turns all the time, and what is new can be used when the last host was upgraded.
+# A cluster of release 0.1.0 with encrypted links is upgraded host by host, and one host goes back and forth. Locks of
+# other hosts stay with their holders, programs take turns all the time, and names work between both versions.
 set -u
 
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
-{ printed README.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' && echo 'insecure = yes'; } >"$work/conf"
+printed README.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' >"$work/conf"
+paxshmd --create-key "$work/key" >/dev/null || exit 1
 n=0
 for name in apple banana cherry damson; do
 	n=$((n + 1))
 	add_host $name 10.0.0.$n
 	cp "$work/conf" "$work/$name/$config"
+	cp -p "$work/key" "$work/$name/etc/paxshm/key"
 	first=--bootstrap
 	[ $name = damson ] && first=
 	start $name "$old/build/paxshmd" --config $config $first
@@ -34,7 +36,6 @@ install() {
 	done
 	on "$1" paxctl lock -w 20 free -- true || fail "$1 gets no lock after the restart"
 }
-older() { on "$1" paxctl status | grep -q "^versions *$2 runs an earlier paxshmd"; }
 
 # The observer is upgraded last. Until then its program has a lock, and another one takes turns with one on each voter.
 # shellcheck disable=SC2016
@@ -58,9 +59,10 @@ install cherry paxshmd
 for name in apple banana cherry; do
 	on $name paxctl lock -w 20 turn -- sh -c "$take_turns" || fail "$name does not get its turn"
 done
-until_true 'apple shows who runs the earlier version' older apple damson
-on apple paxctl run job -- true 2>"$work/said" && fail 'a name is used that one host does not know'
-grep -q 'event=names.refused host=4' "$work/apple/log" || fail "apple's log does not say which host is to be upgraded"
+until_true 'the links of both versions are encrypted' sealed_links apple 3
+for name in apple damson; do
+	on $name paxctl run "job-$name" -- true || fail "$name cannot use a name while the versions differ"
+done
 
 : >"$work/done"
 wait $turns
@@ -74,10 +76,8 @@ wait $holder || fail 'the holder on damson was ended'
 install damson paxshmd
 on damson paxctl run job -- true || fail 'names cannot be used when all hosts are upgraded'
 
-# Now the first version could not read the log.
-kill "$(cat "$work/banana/keeper")" && wait "$(cat "$work/banana/keeper")"
-start banana "$old/build/paxshmd" --config $config
-until_true "apple's log says what to do with banana" grep -q 'event=link.refused peer=banana.*install this version there' "$work/apple/log"
-settled apple && fail 'paxctl status --settled overlooks a voter'
-install banana paxshmd
+# A host can still go back.
+install banana "$old/build/paxshmd"
+on banana paxctl run job -- true || fail 'a host that went back cannot use a name'
+grep -E 'event=peer.(bad|too_old)' "$work"/*/log && fail 'a host of 0.1.0 was refused'
 exit $bad

@@ -5,7 +5,6 @@
 # that does not work is refused at the start. Processes that have the key leave no memory in a core dump.
 set -u
 
-old_commit=5bef4d2
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 

@@ -196,20 +196,6 @@ Test(acceptor, a_lease_forbids_others_for_one_leader_lease)
 	cr_assert(promises(c, 2, BALLOT(6, 2)));
 }
 
-/* One of an earlier build trusts its lease for nearly as long as it was promised, by a clock that may run slowly. */
-Test(acceptor, a_leader_that_does_not_say_how_it_counts_its_lease_is_waited_for_longer)
-{
-	struct core *c = host(1, 3);
-	struct paxos_message m = BEAT(BALLOT(2, 3), 0);
-
-	m.slot = 0;
-	core_hear(c, 3, m);
-	c->now += paxos_plus_drift(CORE_LEASE, CORE_DRIFT) - 1;
-	cr_assert_not(promises(c, 2, BALLOT(6, 2)));
-	c->now += 1;
-	cr_assert(promises(c, 2, BALLOT(6, 2)));
-}
-
 Test(acceptor, a_lease_counts_from_receipt_whatever_the_leaders_clock_says)
 {
 	static const uint64_t stamps[] = { 1, NS_PER_S, 3600 * NS_PER_S, UINT64_MAX };

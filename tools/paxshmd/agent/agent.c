@@ -18,8 +18,6 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	struct reader r = reader_on(bytes, len);
 	enum agent_frame_kind kind = get_u8(&r);
 
-	if (kind != MSG_LEVEL)
-		levels_heard(a, e->from);
 	switch (kind) {
 	case MSG_COMMANDS: receive_commands(a, e->from, &r); break;
 	case MSG_HOLDER_QUERY:
@@ -79,10 +77,7 @@ static void frame(struct agent *a, const struct agent_event *e)
 	if (e->from == 0 || e->from >= HOSTS_MAX || e->len < WIRE_HEADER || a->levels.peer[e->from].ahead)
 		return;
 	switch (wire_type_of(e->bytes)) {
-	case WIRE_PAXOS:
-		levels_heard(a, e->from);
-		receive_paxos(a, e);
-		break;
+	case WIRE_PAXOS: receive_paxos(a, e); break;
 	case WIRE_AGENT: receive_agent_frame(a, e); break;
 	default: agent_bad_peer(a, e->from, "it sent a frame of a type that is not known"); break;
 	}
@@ -95,7 +90,6 @@ static void frame(struct agent *a, const struct agent_event *e)
 static void start(struct agent *a)
 {
 	a->started = true;
-	leases_publish_inherited(a);
 	message_take_over(a);
 	if (MUTANT(INSTALL_NOT_RESUMED))
 		a->state.header->installing = 0;

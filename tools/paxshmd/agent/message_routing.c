@@ -24,16 +24,6 @@ static uint16_t next_hop(const struct agent *a, uint16_t to)
 	return leader && leader != a->config.self && a->linked[leader] ? leader : 0;
 }
 
-/* An agent of an earlier build drops messages, and nobody would ever hear of them. */
-static int peer_reads(const struct agent *a, uint16_t peer, enum agent_frame_kind kind)
-{
-	switch (level_of_peer(a, peer, kind == MSG_MESSAGE_BATCH ? LEVEL_BATCHES : LEVEL_NAMES)) {
-	case KNOWN_YES: return 0;
-	case KNOWN_NO: return -EOPNOTSUPP;
-	default: return MESSAGE_MOVED; /* the link is new: it says so in a moment */
-	}
-}
-
 static struct writer begin_for(struct agent *a, enum agent_frame_kind kind, uint16_t to, uint16_t from)
 {
 	struct writer w = agent_frame_begin(a, kind);
@@ -107,10 +97,9 @@ int send_message(struct agent *a, uint16_t to, const struct message_target *t, u
 {
 	enum agent_frame_kind kind = t->is_batch ? MSG_MESSAGE_BATCH : MSG_MESSAGE;
 	uint16_t hop = next_hop(a, to);
-	int rc = hop ? peer_reads(a, hop, kind) : -ENETUNREACH;
 
-	if (rc)
-		return rc;
+	if (!hop)
+		return -ENETUNREACH;
 	if (a->actions.len > a->actions.cap / 2) /* the rest of this step's frames is for the cluster */
 		return -EAGAIN;
 	struct writer w = begin(a, kind, to);
@@ -351,9 +340,8 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 		    struct reader *r)
 {
 	bool is_message = kind == MSG_MESSAGE || kind == MSG_MESSAGE_BATCH;
-	int rc = hops > 1 && a->linked[to] ? peer_reads(a, to, kind) : -ENETUNREACH;
 
-	if (!rc) {
+	if (hops > 1 && a->linked[to]) {
 		struct writer w = agent_frame_begin(a, kind);
 
 		put_u8(&w, hops - 1);
@@ -363,7 +351,7 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 		agent_frame_send(a, to, &w);
 		a->messaging.relayed[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
 	} else if (is_message) {
-		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = rc });
+		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = -ENETUNREACH });
 	}
 }
 

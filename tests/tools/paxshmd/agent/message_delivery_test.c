@@ -407,33 +407,6 @@ Test(message_delivery, a_call_through_a_former_leader_is_answered_until_one_come
 	cr_assert_eq(result_of(&hosts[4], later), 0);
 }
 
-static uint16_t old_host; /* its agent does not know messages, and so does not announce that it does */
-
-static bool is_announcement_of_old_host(const struct frame *f)
-{
-	const unsigned char *bytes;
-	size_t len;
-
-	return f->from == old_host && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && len &&
-	       bytes[0] == MSG_LEVEL;
-}
-
-Test(message_delivery, a_host_without_messages_is_refused_at_once)
-{
-	uint32_t from, to;
-
-	old_host = 2;
-	is_lost = is_announcement_of_old_host;
-	begin(3, 2, &from, &to);
-	pass(1500);
-	uint64_t sent = send_to_holder(&hosts[1], from, "x"), call = call_holder(&hosts[1], from, "y");
-
-	settle();
-	cr_assert_eq(result_of(&hosts[1], sent), -EOPNOTSUPP);
-	cr_assert_eq(result_of(&hosts[1], call), -EOPNOTSUPP);
-	got_nothing(&hosts[2], to);
-}
-
 /* As a command under `paxctl lock`, whose own session nobody reads. */
 Test(message_delivery, the_session_that_asks_for_mail_gets_that_of_its_process)
 {
@@ -572,34 +545,6 @@ Test(message_delivery, a_batch_that_is_cut_short_or_too_long_ends_with_an_error)
 	got_batch_of(&hosts[1], to, 2);
 	got_batch_of(&hosts[1], to, MESSAGE_BATCH);
 	got_nothing(&hosts[1], to);
-}
-
-/* As an agent of level 1 says it: without the last two fields. */
-static void announce_level_1(struct host *h, uint16_t from)
-{
-	const unsigned char said[] = { MSG_LEVEL, 0, 0, 0, 1 };
-	unsigned char frame[64];
-	int len = wire_put_agent(frame, sizeof(frame), said, sizeof(said));
-
-	cr_assert_gt(len, 0);
-	step(h, (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)len });
-}
-
-Test(message_delivery, a_host_without_batches_is_sent_none)
-{
-	uint32_t from, to;
-
-	old_host = 2;
-	is_lost = is_announcement_of_old_host;
-	begin(3, 2, &from, &to);
-	announce_level_1(&hosts[1], 2);
-	uint64_t batch = post(&hosts[1], from, "k", batch_of(2), ""), single = send_to_holder(&hosts[1], from, "x");
-
-	settle();
-	cr_assert_eq(result_of(&hosts[1], batch), -EOPNOTSUPP);
-	cr_assert_eq(result_of(&hosts[1], single), 0);
-	got(&hosts[2], to, "x", NULL);
-	got_nothing(&hosts[2], to);
 }
 
 Test(message_delivery, nonsense_bans_its_writer)

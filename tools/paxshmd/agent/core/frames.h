@@ -46,8 +46,8 @@ enum agent_frame_kind {
 
 #define NOT_WANTED UINT64_MAX
 /* A flag in the stamp of a RENEW, which the leader returns unchanged: this host's lease ends before the leader's
- * count of it, whatever their clocks do. Hosts of an earlier build do not set it; their lease may last longer. No
- * clock reaches this bit. */
+ * count of it, whatever their clocks do. A peer that does not set it is dropped. No clock reaches this bit.
+ * Compatibility: ends with the first release that refuses all agents of 0.1.0, which read it. */
 #define RENEW_SHORT (1ull << 63)
 
 #endif

@@ -227,8 +227,7 @@ void host_lock_invalidate(struct agent *a, uint32_t lock);
 /* ---- name.c: which process of this host has a name ---- */
 
 struct name_log {
-	uint64_t full_said_ns;    /* when it was last logged that there is no room for names, */
-	uint64_t unknown_said_ns; /* and that a host does not know them */
+	uint64_t full_said_ns; /* when it was last logged that there is no room for names */
 };
 
 enum settled name_settle(struct agent *a, uint32_t lock); /* as exclusive_settle() */
@@ -242,8 +241,6 @@ struct holder name_holder(const struct agent *a, uint32_t lock);
 void name_show_holder(struct agent *a, uint32_t lock); /* lets programs find its claim; after a snapshot again */
 
 bool name_refuse_tries(struct agent *a, uint32_t lock); /* as requests_refuse() */
-/* As requests_refuse(), while a host of the cluster does not know names */
-bool name_refuse_unknown(struct agent *a, uint32_t lock);
 void name_log_full(struct agent *a);
 
 /* ---- name_publish.c: what programs let the cluster know of a name ---- */

@@ -139,22 +139,6 @@ bool name_refuse_tries(struct agent *a, uint32_t i)
 	return requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder);
 }
 
-/* Until it is known whether all hosts can read commands about names, programs wait. */
-bool name_refuse_unknown(struct agent *a, uint32_t i)
-{
-	if (!host_lock_of(a, i)->head || level_known(a, LEVEL_NAMES) != KNOWN_NO)
-		return true;
-	if (!a->name_log.unknown_said_ns || a->now_ns >= a->name_log.unknown_said_ns + SAID_NS) {
-		a->name_log.unknown_said_ns = a->now_ns;
-		agent_log(a, LOG_WARNING,
-			  "event=names.refused host=%u text=\"that host runs a paxshmd that does not know names: "
-			  "nobody can have one until "
-			  "it is updated\"",
-			  level_lacking(a));
-	}
-	return requests_refuse(a, i, 0, -EOPNOTSUPP, NULL);
-}
-
 void name_log_full(struct agent *a)
 {
 	const struct tables *t = &a->names->table;

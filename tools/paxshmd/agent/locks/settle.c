@@ -198,9 +198,11 @@ static enum settled settle(struct agent *a, uint32_t i)
 
 	if (l->name && !name_tell(a, i))
 		return SETTLE_NEXT_TURN;
+	/* The leader accepts the first command about a name only when it knows the level of every host. Compatibility:
+	 * ends with the first release that refuses all agents of 0.1.0, whose leaders serve hosts without names. */
 	if (l->name && l->state == HOST_LOCK_NONE && level_known(a, LEVEL_NAMES) != KNOWN_YES) {
 		settle_with_level(a);
-		return name_refuse_unknown(a, i) ? SETTLED : SETTLE_NEXT_TURN;
+		return SETTLED;
 	}
 	return settle_state(a, i);
 }

@@ -448,8 +448,8 @@ void receive_era(struct agent *a, uint16_t from, struct reader *r)
 		CHANGE(a->state.header->history, history);
 }
 
-/* An agent of an earlier build knows no eras. It may have voted in the one before a moment ago, so it cannot help to
- * begin one. */
+/* A voter that has sent no ERA may keep no era file. It may have voted in the era before a moment ago, so it cannot
+ * help to elect a leader in a later one. */
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m)
 {
 	int i = agent_voter(a, from);

@@ -34,7 +34,8 @@ static uint64_t own_lease_ns(const struct agent *a)
 	return paxos_less_drift(a->config.host_lease_ns, a->paxos.config.drift_ppm);
 }
 
-/* The longest lease that a host of an earlier build may count, by our clock. */
+/* The longest lease that a former leader can have renewed, by our clock: a leader of 0.1.0 also serves the first build
+ * of 0.1.0, which trusts leases longer. Compatibility: ends with the first release that refuses all agents of 0.1.0. */
 static uint64_t longest_lease_ns(const struct agent *a)
 {
 	return paxos_plus_drift(a->config.host_lease_ns, a->paxos.config.drift_ppm);
@@ -307,11 +308,16 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r);
 
-	if (!reader_done(r) || !may_renew(a, from, incarnation))
+	if (!reader_done(r))
+		return;
+	if (!(stamp_ns & RENEW_SHORT)) {
+		agent_bad_peer(a, from, LONG_LEASES);
+		return;
+	}
+	if (!may_renew(a, from, incarnation))
 		return;
 	a->leases.hosts[from].incarnation = incarnation;
-	count_from_now(a, &a->leases.hosts[from],
-		       stamp_ns & RENEW_SHORT ? a->config.host_lease_ns : longest_lease_ns(a));
+	count_from_now(a, &a->leases.hosts[from], a->config.host_lease_ns);
 	send_renewed(a, from, incarnation, stamp_ns);
 }
 
@@ -389,9 +395,7 @@ uint64_t leases_wake_at(const struct agent *a)
 	return at; /* a leader wakes every heartbeat anyway */
 }
 
-/* The lease that the previous agent published goes on, by the same clock. But an agent of an earlier build counted a
- * longer one, and a new leader does not wait that long for a host of which it hears only requests. So the inherited
- * lease ends no later than one that this agent would ask for now. */
+/* The lease that the previous agent published goes on, by the same clock. */
 uint64_t leases_inherit(struct agent *a)
 {
 	uint64_t length = own_lease_ns(a);
@@ -400,12 +404,5 @@ uint64_t leases_inherit(struct agent *a)
 	a->leases.deadline_ns = a->state.header->incarnation ? a->tables->deadline_boot_ns : 0;
 	if (!a->leases.deadline_ns || a->leases.deadline_ns == NEVER)
 		return a->now_ns;
-	a->leases.deadline_ns = MIN(a->leases.deadline_ns, a->now_ns + length);
 	return MIN(a->now_ns, a->leases.deadline_ns - MIN(a->leases.deadline_ns, length));
-}
-
-void leases_publish_inherited(struct agent *a)
-{
-	if (a->leases.deadline_ns && a->leases.deadline_ns != NEVER && !MUTANT(INHERIT_LONG_LEASE))
-		publish_deadline(a);
 }

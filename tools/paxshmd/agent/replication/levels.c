@@ -2,23 +2,25 @@
 /*
  * levels: whether all hosts can read a command.
  *
- * An agent of an earlier build cannot read what came later (shm/state/level.h), and its tables would differ from then
- * on. So each agent announces its level on each link, until the peer has said that it heard it. A peer that goes on
- * talking of other things knows no levels: it has 0. The leader tells all hosts the lowest level, and accepts no
- * command above it. Once a command was accepted it is the other way round: hellos say its level, and no host below it
- * can connect (net/wire.h).
+ * An agent of an earlier build cannot read later commands (shm/state/level.h), and its tables would differ from then
+ * on. So each agent announces its level on each link, until the peer acknowledges it. The leader tells all hosts the
+ * lowest level, and accepts no command above it. Once a command was accepted, hellos carry its level, and no host below
+ * it can connect (net/wire.h).
  *
- * So such a host never sees the command. A follower that alone is linked to it breaks that link in the step in which it
- * applies the first one, and sends no slot before it has applied it. Only if the leader dies just then can it get one
- * from the next leader, and it is cut off with it: it has no quorum any more, and so no lease, to do harm with.
+ * So such a host never sees the command. If only a follower is linked to it, that follower closes the link in the step
+ * in which it applies the first such command, and sends no slot before it has applied it. The host can get one only
+ * from the next leader, if the leader dies just then. It is then cut off, and without a quorum it has no lease.
+ *
+ * A hello never carries less than LEVEL_OLDEST. The first build of 0.1.0 takes such a hello for an unknown version and
+ * closes the connection, so no frame is ever exchanged with it.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
 
 #include <syslog.h>
 
-#define AGAIN_BEATS 8u    /* from one announcement to the next, while it is not acknowledged */
-#define TIMEOUT_BEATS 64u /* with a peer that announces nothing */
+#define AGAIN_BEATS 8u  /* from one announcement to the next, while it is not acknowledged */
+#define SILENT_LINKS 3u /* in a row that end before LEVEL: the peer cannot read our hello */
 
 uint32_t level_own(const struct agent *a)
 {
@@ -30,9 +32,13 @@ uint32_t level_in_use(const struct agent *a)
 	return MAX(a->levels.used, tables_level(a->tables));
 }
 
+uint32_t level_required(const struct agent *a)
+{
+	return MAX(level_in_use(a), (uint32_t)LEVEL_OLDEST);
+}
+
 /* ---- announcements ---- */
 
-/* Builds of level 1 read the first three fields, and ignore a frame with more. */
 static void send_level(struct agent *a, uint16_t to, bool heard)
 {
 	struct writer w = agent_frame_begin(a, MSG_LEVEL);
@@ -41,10 +47,8 @@ static void send_level(struct agent *a, uint16_t to, bool heard)
 	put_u8(&w, (uint8_t)(a->commands.leading ? names : KNOWN_NOT_YET));
 	put_u16(&w, a->levels.lacks);
 	put_u8(&w, heard);
-	if (a->levels.peer[to].level != LEVEL_NAMES) {
-		put_u8(&w, (uint8_t)level_own(a));
-		put_u8(&w, a->levels.lowest);
-	}
+	put_u8(&w, (uint8_t)level_own(a));
+	put_u8(&w, a->levels.lowest);
 	agent_frame_send(a, to, &w);
 }
 
@@ -67,7 +71,6 @@ static void publish(struct agent *a, uint16_t host)
 
 void levels_link_up(struct agent *a, uint16_t host)
 {
-	a->levels.peer[host] = (struct peer_level){ .since_ns = a->now_ns };
 	a->levels.look = true;
 	send_level(a, host, false);
 }
@@ -83,40 +86,43 @@ static void repeat(struct agent *a)
 		bool asks = host == a->paxos.leader && !a->levels.all_known;
 
 		if (a->linked[host] && (!p->heard || asks))
-			send_level(a, host, p->known && p->level && !asks);
+			send_level(a, host, p->known && !asks);
 	}
 }
 
-void levels_heard(struct agent *a, uint16_t host)
+/* An agent that connects to this host and cannot read its hello closes the link before it sends anything. */
+void levels_link_down(struct agent *a, uint16_t host)
 {
 	struct peer_level *p = &a->levels.peer[host];
 
-	if (p->known || a->now_ns - p->since_ns < TIMEOUT_BEATS * a->config.heartbeat_ns)
-		return;
-	p->known = true; /* and its level is 0 */
-	publish(a, host);
 	a->levels.look = true;
+	if (!a->linked[host] || p->known || !p->may_be_too_old || p->silent_links == SILENT_LINKS)
+		return;
+	if (++p->silent_links == SILENT_LINKS)
+		agent_log(
+			a, LOG_ERR,
+			"event=peer.too_old host=%u text=\"that host closes every link after this host's hello, as the "
+			"first build of 0.1.0 does. This version refuses that build: install this version there\"",
+			host);
 }
 
 void receive_level(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct peer_level *p = &a->levels.peer[from];
-	uint8_t names = get_u8(r), level = LEVEL_NAMES, lowest = names == KNOWN_NO ? LEVEL_LOCKS : LEVEL_NAMES;
+	uint8_t names = get_u8(r);
 	uint16_t lacks = get_u16(r);
 	bool heard = get_u8(r);
+	uint8_t level = get_u8(r), lowest = get_u8(r);
 
-	if (reader_left(r)) {
-		level = get_u8(r);
-		lowest = get_u8(r);
-	}
-	if (!reader_done(r) || names > KNOWN_YES || level < LEVEL_NAMES)
+	if (!reader_done(r) || names > KNOWN_YES)
 		return;
 	a->levels.look |= !p->known || p->level != level;
 	p->known = true;
 	p->level = level;
 	p->heard |= heard;
+	p->silent_links = 0;
 	publish(a, from);
-	if (level < level_in_use(a) && !MUTANT(OLD_HOST_STAYS_LINKED)) {
+	if (level < level_required(a) && !MUTANT(OLD_HOST_STAYS_LINKED)) {
 		agent_bad_peer(
 			a, from,
 			"its paxshmd is too old for what this cluster uses: install the version of this host there");
@@ -135,9 +141,11 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	a->levels.peer[host] =
-		(struct peer_level){ .since_ns = a->now_ns,
-				     .ahead = hello->level > level_own(a) && !MUTANT(OLD_HOST_READS_NEWER) };
+	a->levels.peer[host] = (struct peer_level){
+		.ahead = hello->level > level_own(a) && !MUTANT(OLD_HOST_READS_NEWER),
+		.may_be_too_old = !hello->level,
+		.silent_links = a->levels.peer[host].silent_links,
+	};
 	if (!a->levels.peer[host].ahead)
 		return true;
 	agent_log(a, LOG_ERR,
@@ -223,12 +231,7 @@ void levels_ask_again(struct agent *a)
 	a->levels.lowest = LEVEL_MAX;
 }
 
-uint16_t level_lacking(const struct agent *a)
-{
-	return a->levels.lacks ? a->levels.lacks : a->paxos.leader;
-}
-
-/* Who connected before and has not said that it can read this has to do so anew. */
+/* A linked host that has not announced this level must connect again, and read it in the hello. */
 static void tell_in_use(struct agent *a)
 {
 	a->levels.told = level_in_use(a);

@@ -37,9 +37,9 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 
 void link_down(struct agent *a, uint16_t host)
 {
+	levels_link_down(a, host);
 	a->linked[host] = false;
 	founding_link(a, host, false);
-	levels_hosts_changed(a);
 	desired_voters_link_changed(a, host);
 	a->voters.peers[host].version = a->voters.peers[host].known = 0;
 	rejoin_link(a, host, NULL);
@@ -68,6 +68,10 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 
 	if (wire_get_paxos(e->bytes, e->len, &message, entries, a->config.limits.value_max) < 0) {
 		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
+		return;
+	}
+	if (message.kind == PAXOS_BEAT && !message.flag && message.slot != PAXOS_BEAT_SHORT) {
+		agent_bad_peer(a, e->from, LONG_LEASES);
 		return;
 	}
 	if (!era_allows(a, e->from, &message))

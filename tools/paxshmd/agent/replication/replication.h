@@ -87,6 +87,9 @@ uint64_t commands_wake_at(const struct agent *a);
 
 /* ---- leases.c: how long this host may use its locks, and which hosts are alive ---- */
 
+/* Why a peer is dropped whose heartbeat lacks PAXOS_BEAT_SHORT, or whose RENEW lacks RENEW_SHORT. */
+#define LONG_LEASES "it trusts leases for too long, as the first build of 0.1.0 does: install this version there"
+
 /* The leader's view of another host. */
 struct host_lease {
 	uint64_t incarnation, renewed_ns;
@@ -117,8 +120,7 @@ bool receive_renewed(struct agent *a, struct reader *r);
 bool leases_tick(struct agent *a);
 uint64_t leases_wake_at(const struct agent *a);
 
-uint64_t leases_inherit(struct agent *a);       /* when this host's lease was last renewed; now, if it has none */
-void leases_publish_inherited(struct agent *a); /* to programs, before any host hears of this agent */
+uint64_t leases_inherit(struct agent *a); /* when this host's lease was last renewed; now, if it has none */
 void leases_renew_now(struct agent *a);
 void leases_publish_freshness(struct agent *a);
 
@@ -182,11 +184,12 @@ enum known {
 };
 
 struct peer_level {
-	bool known;        /* its level */
-	uint8_t level;     /* of its build; 0: it does not say any */
-	bool heard;        /* it has heard our announcement */
-	bool ahead;        /* its cluster uses a level that this build does not have: nothing that it says is read */
-	uint64_t since_ns; /* the link stands */
+	bool known;           /* its level */
+	uint8_t level;        /* of its build */
+	bool heard;           /* it has acknowledged our announcement */
+	bool ahead;           /* its cluster uses a level that this build does not have: its frames are ignored */
+	bool may_be_too_old;  /* its hello carries no level */
+	uint8_t silent_links; /* in a row that ended before it announced its level */
 };
 
 struct levels {
@@ -204,14 +207,14 @@ struct levels {
 enum known level_known(const struct agent *a, uint32_t level); /* whether all hosts can read what has this level */
 enum known level_of_peer(const struct agent *a, uint16_t host, uint32_t level);
 uint32_t level_own(const struct agent *a);       /* of this build */
-uint32_t level_in_use(const struct agent *a);    /* hosts below it are refused */
-uint16_t level_lacking(const struct agent *a);   /* level_known() is NO: a host that cannot */
+uint32_t level_in_use(const struct agent *a);    /* the highest of an accepted command */
+uint32_t level_required(const struct agent *a);  /* hosts below it are refused */
 bool level_use(struct agent *a, uint32_t level); /* leading: whether to accept a command of this level */
 /* Whether this build can read what that host's cluster uses. If not, the link counts as down, and the host will close
  * it. */
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello);
 void levels_link_up(struct agent *a, uint16_t host);
-void levels_heard(struct agent *a, uint16_t host); /* any frame but the one that follows */
+void levels_link_down(struct agent *a, uint16_t host); /* while the host still counts as linked */
 void receive_level(struct agent *a, uint16_t from, struct reader *r);
 bool levels_tick(struct agent *a);      /* true: requests for names that waited for the result have to be looked at */
 void levels_ask_again(struct agent *a); /* the leader says otherwise */
@@ -304,7 +307,7 @@ static inline uint32_t era_of(uint64_t ballot)
 }
 
 enum era_state {
-	ERA_UNKNOWN,  /* not linked, or of an earlier build */
+	ERA_UNKNOWN,  /* not linked, or it has sent no ERA yet */
 	ERA_STRANGER, /* has no vote, and no record of where it had one */
 	ERA_FORGOT,   /* has no vote, and may have had one up to this era */
 	ERA_READY,    /* will vote in this era when a majority is ready */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Until when a host may trust its delegations; as leader, which hosts are alive. */
 #include "tests/tools/paxshmd/agent_rig.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 #define LEASE_MS (host_lease_ns / NS_PER_MS)
 
@@ -307,50 +308,30 @@ Test(leases, it_ends_before_the_leader_gives_it_up_though_one_clock_be_slewed_up
 	cr_assert_leq(now_ns - asked, host_lease_ns + 200 * NS_PER_MS, "that costs the host, and not those who wait for its locks");
 }
 
-/* It does not say how it counts: for the whole lease, by a clock that may run slowly. */
-Test(leases, a_host_of_an_earlier_build_is_given_up_later)
+/* The first build of 0.1.0 trusts the whole lease, by a clock that may run slowly. */
+Test(leases, a_host_that_asks_for_a_long_lease_is_dropped)
 {
-	host_lease_ns = 20 * NS_PER_S;
 	ready(3, 64);
-	uint16_t lead = leader(), silent = other_than(lead, 0);
-	uint32_t a = open_session(&hosts[silent], 41), b = open_session(&hosts[lead], 42);
-	uint64_t asked = now_ns;
+	uint16_t lead = leader(), host = other_than(lead, 0);
+	unsigned before = queue_end;
 
-	acquire(&hosts[silent], a, "k");
-	want(lead, b, "k");
-	freeze(silent);
-	say(lead, silent, RENEW, tables(silent)->incarnation, now_ns, 0);
-	passes_until_granted(lead, b, 2 * LEASE_MS);
-	cr_assert(outlasts(now_ns - asked, host_lease_ns));
+	say(lead, host, RENEW, tables(host)->incarnation, now_ns, 0);
+	cr_assert_eq(hosts[lead].refused, 1);
+	cr_assert_eq(queue_end, before, "it was answered");
 }
 
-/* The one that it inherits lasts longer than the leader expects from now on. */
-Test(leases, an_agent_that_follows_one_of_an_earlier_build_shortens_its_lease)
+Test(leases, a_leader_that_counts_a_long_lease_is_dropped)
 {
 	ready(3, 64);
-	uint16_t host = other_than(leader(), 0);
-	uint64_t late = now_ns + host_lease_ns;
+	uint16_t lead = leader(), host = other_than(lead, 0);
+	struct paxos_message beat = { .kind = PAXOS_BEAT, .ballot = agent_paxos(hosts[lead].agent)->ballot, .life = 7 };
+	unsigned char frame[128];
+	int n = wire_put_paxos(frame, sizeof(frame), &beat);
+	unsigned before = queue_end;
 
-	tables(host)->deadline_boot_ns = tables(host)->deadline_ns = late;
-	restart(host);
-	pass(LEASE_MS / 8);
-	cr_assert_lt(tables(host)->deadline_boot_ns, late);
-	cr_assert_gt(tables(host)->deadline_boot_ns, now_ns);
-}
-
-/* A new leader may hear nothing of it but the first request of the new agent, whose answer is lost: by that one it waits. */
-Test(leases, such_an_agent_tells_programs_before_it_asks_anybody)
-{
-	ready(3, 64);
-	uint16_t host = other_than(leader(), 0);
-
-	tables(host)->deadline_boot_ns = tables(host)->deadline_ns = now_ns + host_lease_ns;
-	lose_links(host);
-	agent_free(hosts[host].agent);
-	start_agent(&hosts[host]);
-	step(&hosts[host], (struct agent_event){ .kind = AGENT_TIME });
-	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
-	cr_assert_eq(tables(host)->deadline_ns, now_ns + trusted());
+	step(&hosts[host], (struct agent_event){ .kind = AGENT_FRAME, .from = lead, .bytes = frame, .len = (size_t)n });
+	cr_assert_eq(hosts[host].refused, 1);
+	cr_assert_eq(queue_end, before, "it was answered");
 }
 
 Test(leases, only_the_registered_life_is_renewed)
@@ -370,10 +351,10 @@ Test(leases, only_the_registered_life_is_renewed)
 	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
 
 	before = queue_end;
-	say(lead, host, RENEW, life - 1, now_ns, 0);
-	say(lead, host, RENEW, 0, now_ns, 0);
+	say(lead, host, RENEW, life - 1, now_ns | RENEW_SHORT, 0);
+	say(lead, host, RENEW, 0, now_ns | RENEW_SHORT, 0);
 	cr_assert_eq(queue_end, before, "it renewed another life");
-	say(lead, host, RENEW, life, now_ns, 0);
+	say(lead, host, RENEW, life, now_ns | RENEW_SHORT, 0);
 	cr_assert_gt(queue_end, before);
 }
 
@@ -413,7 +394,7 @@ Test(leases, a_leader_without_its_own_lease_renews_nothing)
 	unsigned before = queue_end;
 
 	now_ns += 300 * NS_PER_MS; /* it stood still so long */
-	say(lead, host, RENEW, life, now_ns, 0);
+	say(lead, host, RENEW, life, now_ns | RENEW_SHORT, 0);
 	for (unsigned i = before; i < queue_end; i++)
 		cr_assert(wire_type_of(queue[i]->bytes) != WIRE_AGENT || queue[i]->to != host, "it renewed");
 }

@@ -1,116 +1,73 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A cluster in which some hosts run an agent of an earlier build. */
+/* A cluster whose hosts run agents of different builds. */
 #define HOSTS 4
 #include "tests/tools/paxshmd/names_rig.h"
 #include "tools/paxshmd/agent/internal.h"
 
-static uint16_t old_host; /* it announces nothing, and hears nothing of it */
+static uint16_t silent_host; /* it announces nothing, and hears nothing of it */
 
 static bool is_unknown(const struct frame *f)
 {
 	const unsigned char *bytes;
 	size_t len;
 
-	return (f->from == old_host || f->to == old_host) && wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 &&
-	       len && bytes[0] == MSG_LEVEL;
+	return (f->from == silent_host || f->to == silent_host) &&
+	       wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && len && bytes[0] == MSG_LEVEL;
 }
 
-static int asks(uint16_t host)
-{
-	struct ring_completion c = { .result = 1 };
-
-	uint32_t slot = open_session(&hosts[host], 1);
-
-	want_name(host, slot, 0, 0);
-	pass(1500);
-	answered(&hosts[host], slot, &c);
-	return c.result;
-}
-
-Test(levels, one_host_without_names_keeps_all_from_having_any)
-{
-	listen_for = "event=names.refused";
-	is_lost = is_unknown;
-	for (old_host = 1; old_host <= 3; old_host++) {
-		uint16_t other = old_host == 3 ? 1 : old_host + 1;
-
-		free_cluster();
-		ready(3, 64);
-		cr_assert_eq(asks(other), -EOPNOTSUPP);
-		cr_assert_gt(hosts[other].heard, 0, "nobody is told why");
-		hosts[other].heard = 0;
-		acquire_and_release(&hosts[other], 1, "k");
-		cr_assert_eq(names_of(other)->table.agreed.rows_high, 0);
-	}
-}
-
-/* Its agent refuses such a hello: tests/net/wire_test.c. */
-Test(levels, where_names_are_used_an_old_host_cannot_join)
+/* The first build of 0.1.0 refuses such a hello: tests/net/wire_test.c, tests/cluster/first_build_test.sh. */
+Test(levels, every_hello_carries_a_level)
 {
 	ready(3, 64);
 	for (uint16_t i = 1; i <= 3; i++)
-		cr_assert_not(agent_hello(hosts[i].agent).level);
-	want_name(1, open_session(&hosts[1], 1), 0, 0);
-	cr_assert(got(1, 1, &(struct ring_completion){ 0 }));
-	restart(&hosts[2]);
-	for (uint16_t i = 1; i <= 3; i++)
-		cr_assert(agent_hello(hosts[i].agent).level);
+		cr_assert_eq(agent_hello(hosts[i].agent).level, LEVEL_OLDEST);
+}
+
+static void link_ends_after_hello(uint8_t level)
+{
+	struct wire_hello hello = agent_hello(hosts[2].agent);
+
+	hello.level = level;
+	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_UP, .from = 2, .hello = &hello });
+	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 2 });
+}
+
+Test(levels, a_host_that_closes_each_link_after_the_hello_is_named_once)
+{
+	listen_for = "event=peer.too_old host=2";
+	ready(3, 64);
+	for (unsigned i = 0; i < 5; i++)
+		link_ends_after_hello(LEVEL_OLDEST);
+	link_ends_after_hello(0);
+	cr_assert_eq(hosts[1].heard, 0);
+	for (unsigned i = 0; i < 10; i++)
+		link_ends_after_hello(0);
+	cr_assert_eq(hosts[1].heard, 1);
 }
 
 /* The leader hears of it when a command about a name is under way. */
-Test(levels, a_host_that_asked_too_early_goes_on_with_locks)
+Test(levels, a_name_waits_until_the_leader_knows_every_level)
 {
 	ready(3, 64);
 	uint16_t asker = leader() == 3 ? 1 : 3;
 	uint32_t s = open_session(&hosts[asker], 1);
 	struct ring_completion c;
 
-	old_host = (uint16_t)(6 - leader() - asker);
+	silent_host = (uint16_t)(6 - leader() - asker);
 	is_lost = is_unknown;
-	link_all(&hosts[old_host]);
+	link_all(&hosts[silent_host]);
 	request(&hosts[asker], s, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_NAME));
 	step(&hosts[asker], (struct agent_event){ .kind = AGENT_TURN }); /* before it hears that it may not */
 	settle();
 	pass(1500);
-	cr_assert(answered(&hosts[asker], s, &c));
-	cr_assert_eq(c.result, -EOPNOTSUPP);
-	acquire_and_release(&hosts[asker], s, "k");
+	cr_assert_not(answered(&hosts[asker], s, &c));
+	acquire_and_release(&hosts[asker], open_session(&hosts[asker], 2), "k");
 	cr_assert_eq(names_of(1)->table.agreed.rows_high, 0);
-	equal_tables();
-}
-
-static void loses(uint16_t host)
-{
-	hosts[host].up = false;
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
-	pass(3000);
-}
-
-Test(levels, when_an_old_observer_is_gone_names_work)
-{
-	is_lost = is_unknown;
-	old_host = 4;
-	n_voters = 3;
-	ready(4, 64);
-	cr_assert_eq(asks(3), -EOPNOTSUPP);
-	loses(4);
-	cr_assert_eq(asks(3), 0);
-}
-
-Test(levels, an_old_voter_that_is_away_counts_until_it_is_back_with_a_later_build)
-{
-	is_lost = is_unknown;
-	old_host = 2;
-	ready(3, 64);
-	cr_assert_eq(asks(3), -EOPNOTSUPP);
-	loses(2);
-	cr_assert_eq(asks(3), -EOPNOTSUPP);
 	is_lost = NULL;
-	restart(&hosts[2]);
-	pass(100);
-	cr_assert_eq(asks(3), 0);
+	pass(1500);
+	cr_assert(answered(&hosts[asker], s, &c));
+	cr_assert_eq(c.result, 0);
+	equal_tables();
 }
 
 /* ---- a later build, with one level more than this one ---- */
@@ -147,7 +104,7 @@ Test(levels, what_is_later_can_be_used_when_the_last_host_was_upgraded)
 	ready(3, 64);
 	if (leader() != 2) {
 		cr_assert_not(level_use(hosts[leader()].agent, UNIMPLEMENTED));
-		cr_assert_eq(level_lacking(hosts[leader()].agent), 2);
+		cr_assert_eq(hosts[leader()].agent->levels.lacks, 2);
 	}
 	cr_assert_eq(level_known(hosts[leader() == 1 ? 3 : 1].agent, UNIMPLEMENTED), KNOWN_NO);
 	install(&hosts[2], 1);
@@ -156,6 +113,34 @@ Test(levels, what_is_later_can_be_used_when_the_last_host_was_upgraded)
 	cr_assert(level_use(hosts[leader()].agent, UNIMPLEMENTED));
 	install(&hosts[leader() == 1 ? 3 : 1], 1);
 	cr_assert_eq(hosts[2].memory.tables->quorum, 1);
+}
+
+static void loses(uint16_t host)
+{
+	hosts[host].up = false;
+	for (unsigned i = 1; i <= n_hosts; i++)
+		if (hosts[i].up)
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
+	pass(3000);
+}
+
+Test(levels, an_older_observer_that_is_gone_does_not_count)
+{
+	for (uint16_t i = 1; i <= 3; i++)
+		hosts[i].config.levels_planted = 1;
+	n_voters = 3;
+	ready(4, 64);
+	cr_assert_eq(level_known(hosts[3].agent, UNIMPLEMENTED), KNOWN_NO);
+	loses(4);
+	cr_assert_eq(level_known(hosts[3].agent, UNIMPLEMENTED), KNOWN_YES);
+}
+
+Test(levels, an_older_voter_that_is_away_still_counts)
+{
+	hosts[1].config.levels_planted = hosts[3].config.levels_planted = 1;
+	ready(3, 64);
+	loses(2);
+	cr_assert_eq(level_known(hosts[3].agent, UNIMPLEMENTED), KNOWN_NO);
 }
 
 Test(levels, a_host_can_go_back_until_something_later_was_used)
