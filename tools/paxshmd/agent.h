@@ -56,7 +56,7 @@ struct agent_era_file {
 
 struct agent_config {
 	uint16_t self;
-	/* in rising order: those that are wished. A cluster that is founded begins with them */
+	/* in rising order: the desired voters. A new cluster begins with them */
 	uint16_t voters[PAXOS_VOTERS_MAX];
 	uint32_t n_voters;
 	bool founding;                /* this is the first start of the cluster: a voter without state votes at once */
@@ -134,7 +134,7 @@ enum agent_event_kind {
 	 * agent_has_session() knows */
 	AGENT_SESSION_MAP,
 	AGENT_SESSION_GONE,     /* slot: every process of the session has ended */
-	AGENT_PAUSE_GRANTS,     /* withhold: from now on */
+	AGENT_PAUSE_GRANTS,     /* grants_paused: from now on */
 	AGENT_ERA_FILE_WRITTEN, /* era, history: as in ACTION_WRITE_ERA_FILE; error: 0, or why it is not on disk */
 	AGENT_ID_IN_USE, /* a host has refused a link, because it is linked to another machine with this host's id */
 };
@@ -189,7 +189,7 @@ enum agent_action_kind {
 	/* slot: the same, because a name of its session is to be stopped. If it has died, end the processes that the
 	 * session adopted */
 	ACTION_STOP,
-	/* era, history, voters: write this to the record on disk, then AGENT_ERA_FILE_WRITTEN. One at a time */
+	/* era, history, voters: write this to the era file, then AGENT_ERA_FILE_WRITTEN. One at a time */
 	ACTION_WRITE_ERA_FILE,
 	ACTION_LOG,   /* level (syslog), text: key=value */
 	ACTION_FATAL, /* text: this host cannot be part of the cluster: exit, and do not start again */
@@ -248,7 +248,7 @@ struct voter_list agent_voters_in_force(const struct agent *a);
 struct wire_hello agent_hello(const struct agent *a);
 /* The settings that its voters_id is a hash of. */
 struct cluster_settings agent_cluster_settings(const struct agent *a);
-/* Of the cluster that this host belongs to, also when only its record knows that. */
+/* Of the cluster that this host belongs to, also when only its era file knows that. */
 uint64_t agent_history(const struct agent *a);
 
 /* ---- for tests and the simulator ---- */

@@ -79,7 +79,7 @@ static void frame(struct agent *a, const struct agent_event *e)
 	switch (wire_type_of(e->bytes)) {
 	case WIRE_PAXOS: receive_paxos(a, e); break;
 	case WIRE_AGENT: receive_agent_frame(a, e); break;
-	default: agent_bad_peer(a, e->from, "it sent a frame of a type that is not known"); break;
+	default: agent_bad_peer(a, e->from, "it sent a frame of an unknown type"); break;
 	}
 }
 

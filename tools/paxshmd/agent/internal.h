@@ -8,7 +8,7 @@
  *   agent/              events in, actions out; sessions; applying what the log chose
  *   agent/locks/        the locks of this host
  *   agent/replication/  what this host agrees on with others
- *   agent/core/         actions, answers to programs, persistent state
+ *   agent/core/         actions, answers to programs, agent state
  *
  * What a lower folder needs from a higher one, it returns. This structure is lost with the process; the next agent
  * takes over `state` and the tables.
@@ -242,7 +242,7 @@ struct agent {
 	uint64_t waits_for; /* an earlier incarnation that is still registered, and was logged: incarnation.c */
 };
 
-/* Changes persistent state or the tables in the current group. */
+/* Changes the agent state or the tables in the current group. */
 #define CHANGE(lvalue, value) SET(&a->undo, lvalue, value)
 
 /* Meanwhile the tables are a mix of two states: nothing reads their rows. */

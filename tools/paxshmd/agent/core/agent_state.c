@@ -156,7 +156,7 @@ static bool votes_at_first(const struct agent_config *c)
 	return false;
 }
 
-/* Those of the configuration are what is wished: they count only until this host knows better. */
+/* The configuration lists the desired voters: they count only until this host knows better. */
 static void begin_voters(struct agent_state_header *p, const struct agent_config *c)
 {
 	if (!p->votes && c->record.exists && c->record.voters.n) {
@@ -198,9 +198,8 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 	if (p->segment.magic != SEGMENT_MAGIC || p->segment.kind != SEGMENT_PRIVATE)
 		return "this is not the state of an agent";
 	if (p->segment.version != LAYOUT_VERSION || p->shape != shape_of(config))
-		return "the agent's state is of another version or of other settings: this paxshmd cannot go on with "
-		       "it. If a new state begins, "
-		       "the sessions and locks of this host have ended, and those of no other host";
+		return "the agent state was created by another version or with other settings, and this paxshmd cannot "
+		       "use it. Starting with a new state ends the sessions and locks of this host only";
 	point(ret, p);
 	*ret_fresh = false;
 	return NULL;

@@ -145,7 +145,7 @@ struct agent_state_header {
 	uint64_t sessions_opened; /* so far */
 	/* replication/era.c */
 	uint64_t era_voted; /* this voter may have voted up to this era; NEVER: nobody knows */
-	/* the record says that this state may vote up to this era: it and 1; 0: it does not know this state */
+	/* the era up to which the era file lets this state vote, plus 1; 0: the file does not know this state */
 	uint64_t era_recorded;
 	uint64_t history_recorded; /* what it says of … */
 	uint64_t history;          /* the history of the cluster; 0: not known */

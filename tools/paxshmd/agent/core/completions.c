@@ -2,7 +2,7 @@
 /*
  * completions: the answers to programs, and the commit that makes them visible.
  *
- * Persistent state changes in groups. Until a group is committed, the successor of a killed agent takes all of it back,
+ * The agent state changes in groups. Until a group is committed, the successor of a killed agent takes all of it back,
  * and no program sees an answer of it.
  */
 #include "tools/paxshmd/agent/internal.h"

@@ -34,14 +34,14 @@ enum agent_frame_kind {
 	/* ballot, slot: from the leader: do you have this list on disk, and nearly all up to this slot? */
 	MSG_VOTERS_ASK,
 	MSG_VOTERS_KNOWN, /* ballot, nonce: back: yes, and I have promised no higher ballot; the nonce of my state */
-	/* era: between voters: another state of your host took part in this one */
+	/* era: between voters: another state of your host was registered in this era */
 	MSG_STALE_ERA_FILE = 23,
 	/* Messages of programs, each with hops, to, from: */
-	MSG_MESSAGE = 32,      /* call, address, letter: put it into this mailbox */
+	MSG_MESSAGE = 32,      /* call, address, message: put it into this mailbox */
 	MSG_MESSAGE_DELIVERED, /* call, error, receiver, and of a batch how many: done; or why not */
-	MSG_MESSAGE_REPLY,     /* call, receiver, letter */
+	MSG_MESSAGE_REPLY,     /* call, receiver, message */
 	MSG_MESSAGE_GONE,      /* receiver: this session has ended, and answers no call any more */
-	MSG_MESSAGE_BATCH,     /* as MSG_MESSAGE; the letter's bytes are a batch */
+	MSG_MESSAGE_BATCH,     /* as MSG_MESSAGE; the message's bytes are a batch */
 };
 
 #define NOT_WANTED UINT64_MAX

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * desired_voters: which hosts shall be voters, as the configuration of each host says. The list in force changes only
- * when all hosts wish the same (voters.c), so one configuration that was not copied stops the change, and never the
- * cluster.
+ * when all configurations agree (voters.c), so one that was not copied stops the change, and never the cluster.
  *
- * A host asks the others as soon as it wishes for another list than that in force. A wish changes only with the agent,
- * and with it the link. The leader hears all of them, and tells the others for whom the change waits; so all of them
- * can show it.
+ * A host asks the others as soon as its desired voters differ from the list in force. They change only with a new
+ * agent, and so with a new link. The leader hears from all hosts, and tells them for which host the change waits.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -103,7 +101,7 @@ static bool is_listed(const struct agent *a, uint16_t host)
 	       atom_load_relaxed(&tables_host(a->tables, host)->role);
 }
 
-/* As a file that was cut short behind this host: nobody else can confirm what it wishes, so the others are not taken
+/* As a file that was cut short behind this host: no other host can confirm its list, so the others are not taken
  * for removed. */
 static bool lists_nobody_else(const struct agent *a)
 {
@@ -165,7 +163,7 @@ bool desired_voters_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX]
 
 /* ---- a leader that was taken out of the configuration ---- */
 
-/* The voters in force that this list keeps, if all of them wish for it. */
+/* The voters in force that this list keeps, if all of them desire it. */
 static struct voter_list staying_voters(const struct agent *a, const struct desired_voters_list *desired)
 {
 	const struct voter_list *now = &a->state.header->voters;
@@ -184,9 +182,9 @@ static struct voter_list staying_voters(const struct agent *a, const struct desi
 	return stay;
 }
 
-/* It cannot read a file that does not name it, so it would never make the change. One host alone that wishes for it may
+/* It cannot read a file that does not name it, so it would never make the change. A single host that desires it may
  * have a file that was cut short: then a person decides. */
-static void open_path(struct agent *a)
+static void give_way(struct agent *a)
 {
 	const struct voter_list *now = &a->state.header->voters;
 
@@ -208,10 +206,11 @@ static bool leader_is_unlisted(const struct agent *a)
 static void log_obstacle(struct agent *a)
 {
 	static const char *const texts[] = {
-		[VOTERS_BEHIND] = "it has not received the lock tables yet, or cannot write its record",
-		[VOTERS_AWAY] = "it is not connected",
-		[VOTERS_SILENT] = "it has not said which voters its configuration lists: does it run an older version?",
-		[VOTERS_DIFFER] = "its configuration lists other voters: copy the file there, and reload paxshmd",
+		[VOTERS_BEHIND] = "that host has not received the lock tables yet, or cannot write its era file",
+		[VOTERS_AWAY] = "that host is not connected",
+		[VOTERS_SILENT] = "that host has not reported which voters its configuration lists",
+		[VOTERS_DIFFER] =
+			"that host's configuration lists other voters: copy the file there, and reload paxshmd",
 	};
 	const char *text = texts[a->desired_voters.why];
 
@@ -271,8 +270,8 @@ static bool show_own(struct agent *a)
 	return true;
 }
 
-/* What the leader wishes for; and if we lead, one of those who wish for a change. A host that was removed keeps its old
- * wish. */
+/* The leader's desired voters; on the leader, those of a host that desires a change. A host that was removed keeps its
+ * old list. */
 static struct desired_voters_list find_change(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
@@ -305,7 +304,7 @@ void desired_voters_tick(struct agent *a)
 	if (!show_own(a)) {
 		show_others(a);
 		if (a->commands.leading)
-			open_path(a);
+			give_way(a);
 		return;
 	}
 	ask_silent(a);

@@ -6,14 +6,14 @@
  * elect a leader, the voters begin another era: with empty tables, and ballots, slots and tokens above all earlier
  * ones. There every voter has a vote, for nobody has promised anything yet.
  *
- *   FORGOT --too few can vote, a majority is here; recorded--> READY --a majority is ready, and leases are over-->
- *   VOTES
- *     ^                                                          |                                                   |
- *     '------------ a leader is heard, or a later era -----------'                   too few can vote, or a later era '--> FORGOT
+ *   FORGOT --> READY    too few can vote, a majority is linked, and the era file is written
+ *   READY  --> VOTES    a majority is ready, and all leases are over
+ *   READY  --> FORGOT   a leader is heard, or a later era
+ *   VOTES  --> FORGOT   too few can vote, or a later era has begun
  *
- * Three rules make this safe, whoever believes what of the others:
+ * Three rules make this safe, whatever each host believes of the others:
  *
- *   - A state votes in an era only when the record on this host's disk says so, and none does that began later: so no
+ *   - A state votes in an era only when this host's era file says so, and none does that began later: so no
  *     voter has two votes in an era.
  *   - A voter votes in one era at a time, and in no earlier one again. Any two majorities have a voter in common, so
  *     when one votes in this era no earlier one has a leader.
@@ -37,7 +37,7 @@ static uint32_t present_era(const struct agent *a)
 	return era_of(a->state.paxos->promised);
 }
 
-/* A voter that has no record and is to be an observer is given none. It takes part like one whose disk cannot be
+/* A voter that has no era file and is to be an observer is given none. It acts like a voter whose disk cannot be
  * written. */
 static bool takes_part(const struct agent *a)
 {
@@ -51,7 +51,7 @@ static bool has_voted_in(const struct agent *a, uint32_t era)
 	return era <= a->state.header->era_voted;
 }
 
-static bool knows_record(const struct agent *a)
+static bool knows_last_era(const struct agent *a)
 {
 	return a->state.header->era_voted != NEVER;
 }
@@ -61,7 +61,7 @@ static uint64_t majority(const struct agent *a)
 	return a->state.header->voters.n / 2 + 1;
 }
 
-/* ---- the record ---- */
+/* ---- the era file ---- */
 
 /* Whether the disk says that this state may vote in this era. If not, it is written. */
 static bool is_recorded(struct agent *a, uint32_t era)
@@ -83,13 +83,13 @@ bool era_list_is_recorded(struct agent *a, uint32_t era)
 
 bool era_may_vote(struct agent *a, uint64_t ballot)
 {
-	/* Without a record, the next state of this host will not count on one. */
-	bool has_none = !knows_record(a) && !a->config.record.is_hidden;
+	/* Without an era file, the next state of this host will not count on one. */
+	bool has_none = !knows_last_era(a) && !a->config.record.is_hidden;
 
 	return !takes_part(a) || (!era_of(ballot) && has_none) || is_recorded(a, era_of(ballot));
 }
 
-static void write_record(struct agent *a)
+static void write_era_file(struct agent *a)
 {
 	struct agent_action *action;
 
@@ -130,7 +130,7 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 }
 
 /* What a later state must know: that this one votes, and the name of the cluster's history. */
-static void keep_record(struct agent *a)
+static void update_era_file(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
 
@@ -139,8 +139,8 @@ static void keep_record(struct agent *a)
 	if (a->paxos.config.votes)
 		is_recorded(a, present_era(a));
 	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
-	if ((a->paxos.config.votes && !knows_record(a) && a->tables->agreed.history) ||
-	    (MUTANT(NEW_DISK_BEGINS_ERA) && !knows_record(a) && p->history))
+	if ((a->paxos.config.votes && !knows_last_era(a) && a->tables->agreed.history) ||
+	    (MUTANT(NEW_DISK_BEGINS_ERA) && !knows_last_era(a) && p->history))
 		CHANGE(p->era_voted, present_era(a));
 	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded &&
 	    !a->eras.writing)
@@ -155,8 +155,8 @@ static struct era_voter self_now(const struct agent *a)
 
 	if (a->paxos.config.votes)
 		return (struct era_voter){ .state = ERA_VOTES, .era = present_era(a) };
-	if (!knows_record(a))
-		return (struct era_voter){ .state = ERA_STRANGER, .era = 0 };
+	if (!knows_last_era(a))
+		return (struct era_voter){ .state = ERA_BLANK, .era = 0 };
 	if (a->eras.next && p->era_recorded > a->eras.next)
 		return (struct era_voter){ .state = ERA_READY, .era = a->eras.next };
 	return (struct era_voter){ .state = ERA_FORGOT, .era = (uint32_t)p->era_voted };
@@ -233,7 +233,7 @@ static bool follow(struct agent *a)
 		send_era_to_voters(a, SAY_RARELY_BEATS);
 	a->eras.silent_ns = 0;
 	a->eras.next = 0;
-	if (a->paxos.config.votes || !knows_record(a) || era != present_era(a) || has_voted_in(a, era) ||
+	if (a->paxos.config.votes || !knows_last_era(a) || era != present_era(a) || has_voted_in(a, era) ||
 	    !is_recorded(a, era))
 		return false;
 	vote(a, a->paxos.leader_ballot);
@@ -256,7 +256,7 @@ static void count_voter(struct count *c, struct era_voter v, uint32_t era)
 
 	if (v.state == ERA_UNKNOWN)
 		return;
-	c->here += v.state != ERA_STRANGER;
+	c->here += v.state != ERA_BLANK;
 	c->with += with;
 	c->others += !with && !may_come;
 }
@@ -325,9 +325,9 @@ static bool begin_era(struct agent *a)
 		return false;
 	}
 	agent_log(a, LOG_WARNING, "event=era.begins era=%u text=\"%s\"", a->eras.next,
-		  a->state.header->history ? "a majority of the voters had lost its state: all locks are free, and "
-					     "their tokens go on above the earlier ones"
-					   : "the cluster is founded");
+		  a->state.header->history ? "a majority of the voters lost its state: all locks are free, and new "
+					     "tokens are higher than all earlier ones"
+					   : "the cluster is bootstrapped");
 	vote(a, (uint64_t)a->eras.next << ERA_BALLOT_SHIFT | a->config.self);
 	return true;
 }
@@ -365,10 +365,11 @@ static bool search(struct agent *a)
 
 	if (a->paxos.config.votes) {
 		if (silent || (c.here >= majority(a) && is_over(a, &c)))
-			vote_renounce(a, "too few voters are left that have their state: this one helps to begin anew");
+			vote_renounce(a, "too few voters still have their state: this voter gives up its vote to help "
+					 "begin a new era");
 		else if (a->now_ns >= a->eras.say_ns)
 			voters_fetch_change(a);
-	} else if (knows_record(a)) {
+	} else if (knows_last_era(a)) {
 		uint32_t next = next_era(a);
 
 		if (next || c.here >= majority(a)) /* a link that begins anew takes nothing back */
@@ -392,12 +393,12 @@ bool era_tick(struct agent *a)
 	bool stepped;
 
 	if (!takes_part(a)) {
-		write_record(a); /* it may be asked to before it is a voter */
+		write_era_file(a); /* it may be asked to before it is a voter */
 		return false;
 	}
 	stepped = a->paxos.leader ? follow(a) : search(a);
-	keep_record(a);
-	write_record(a);
+	update_era_file(a);
+	write_era_file(a);
 	return stepped;
 }
 
@@ -425,7 +426,7 @@ static uint32_t era_of_message(const struct paxos_message *m)
 static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
 {
 	vote_era_has_begun(a, era);
-	/* Not before it has said that its record lets it vote in this era. */
+	/* Not before it has said that its era file lets it vote in this era. */
 	return !v || !v->is_unknown || !a->paxos.config.votes;
 }
 

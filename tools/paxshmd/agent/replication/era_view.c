@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era_view: shows programs which era this is, since when, what became of the record, and how long the next era waits.
+ * era_view: shows programs which era this is, since when, the state of the era file, and how long the next era waits.
  * Nothing depends on it.
  */
 #include "tools/paxshmd/agent/internal.h"

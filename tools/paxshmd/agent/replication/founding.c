@@ -3,11 +3,11 @@
  * founding: how voters found their cluster when not all of them were started with --bootstrap, and how one that was
  * gives way to a cluster that lives.
  *
- * Who founds votes at once. A blank voter, which has neither a record nor a founding mark, joins when all voters are
- * linked and nobody knows a history of the cluster. All, not a majority: a missing one could be the one that remembers.
+ * A voter with --bootstrap votes at once. A blank voter, which has neither an era file nor a founding mark, joins when
+ * all voters are linked and no host knows a history. All, not a majority: a missing voter could be the one that does.
  * It joins the first era only: in a later one it gets its vote from the leader (rejoin.c).
  *
- * One that has a mark and no record may have voted in the first era: it was restarted before the others came, or all
+ * A voter with a mark and no era file may have voted in the first era: it restarted before the others came, or all
  * hosts have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
  */
 #include "tools/paxshmd/agent/internal.h"
@@ -19,9 +19,8 @@
 #define ALL_HERE_NS (2 * NS_PER_S)
 
 #define FOUNDED_BEFORE \
-	"a connected host belongs to a cluster of this name that was founded before: --bootstrap founds none beside " \
-	"it. To found anew, stop " \
-	"paxshmd on all hosts first"
+	"a connected host belongs to an existing cluster of this name, so --bootstrap does not create another. To " \
+	"bootstrap again, first stop paxshmd on all hosts"
 
 static bool knows_nothing(const struct agent *a)
 {
@@ -108,8 +107,8 @@ static const char *why_not(const struct agent *a)
 		return FOUNDED_BEFORE;
 	if (!all_are_linked(a) &&
 	    a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
-		return "not all voters are connected: this takes as long as the leases of an earlier cluster could "
-		       "last";
+		return "not all voters are connected: the bootstrap waits until the leases of an earlier cluster would "
+		       "have ended";
 	return NULL;
 }
 

@@ -57,9 +57,9 @@ void receive_lead(struct agent *a, uint16_t from, struct reader *r)
 	rc = leader_transfer(a, to);
 	if (rc)
 		agent_log(a, LOG_WARNING, "event=leader.stays asked_by=%u for=%u reason=\"%s\"", from, to,
-			  rc == -EINVAL         ? "it is no voter"
-			  : rc == -EHOSTUNREACH ? "it does not answer heartbeats"
-						: "this host has only just begun to lead");
+			  rc == -EINVAL         ? "that host is not a voter"
+			  : rc == -EHOSTUNREACH ? "that host does not answer heartbeats"
+						: "this host has only just become the leader: try again");
 }
 
 bool leader_transfer_tick(struct agent *a)

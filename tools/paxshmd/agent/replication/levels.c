@@ -150,8 +150,7 @@ bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		return true;
 	agent_log(a, LOG_ERR,
 		  "event=level.refused peer=%u level=%u own=%u text=\"this paxshmd is too old for what the cluster "
-		  "uses: install the "
-		  "version of that host here, and restart it\"",
+		  "uses: install the peer's version here, and restart paxshmd\"",
 		  host, hello->level, level_own(a));
 	send_level(a, host, false); /* so that its log says it, too; then it closes the link */
 	return false;

@@ -167,7 +167,7 @@ void receive_vote_clear(struct agent *a, uint16_t from, struct reader *r)
 
 /* ---- the voter without a vote ---- */
 
-/* Not with a new disk and a configuration that makes it an observer: it keeps no record. */
+/* Not with a new disk and a configuration that makes it an observer: it keeps no era file. */
 static bool wants(const struct agent *a)
 {
 	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 &&
@@ -215,7 +215,7 @@ bool rejoin_tick(struct agent *a)
 	    era_may_vote(a, a->vote.given_ballot)) {
 		vote_take(a, a->vote.given_ballot);
 		agent_log(a, LOG_NOTICE,
-			  "event=voter.votes_again text=\"this voter had lost its state, has caught up, and votes "
+			  "event=voter.votes_again text=\"this voter has caught up after losing its state, and votes "
 			  "again\"");
 		return true;
 	}

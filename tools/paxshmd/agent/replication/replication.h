@@ -297,9 +297,8 @@ uint64_t rejoin_wake_at(const struct agent *a);
 
 #define ERA_BALLOT_SHIFT 40u /* a ballot is era 24 | round 24 | host 16 */
 #define UNKNOWN_VOTER \
-	"it votes with a state that this cluster does not know. If it was started with --bootstrap beside a running " \
-	"cluster, start it again " \
-	"without"
+	"it votes with an agent state that this cluster does not know. If it was started with --bootstrap while the " \
+	"cluster was running, restart it without that option"
 
 static inline uint32_t era_of(uint64_t ballot)
 {
@@ -307,10 +306,10 @@ static inline uint32_t era_of(uint64_t ballot)
 }
 
 enum era_state {
-	ERA_UNKNOWN,  /* not linked, or it has sent no ERA yet */
-	ERA_STRANGER, /* has no vote, and no record of where it had one */
-	ERA_FORGOT,   /* has no vote, and may have had one up to this era */
-	ERA_READY,    /* will vote in this era when a majority is ready */
+	ERA_UNKNOWN, /* not linked, or it has sent no ERA yet */
+	ERA_BLANK,   /* has no vote, and no era file that says where it had one */
+	ERA_FORGOT,  /* has no vote, and may have had one up to this era */
+	ERA_READY,   /* will vote in this era when a majority is ready */
 	ERA_VOTES
 }; /* in this era */
 
@@ -326,7 +325,7 @@ struct eras {
 	uint64_t silent_ns, looked_ns; /* since when too few of those who are here can vote; when that was looked at */
 	uint64_t say_ns;               /* when to repeat it */
 
-	/* the record */
+	/* the era file */
 	uint32_t wanted;
 	bool write;                       /* it has to be written … */
 	uint64_t writing;                 /* and is: with this era and 1; 0: it is not */
@@ -349,7 +348,7 @@ uint64_t era_leases_end(const struct agent *a); /* of all eras in which this hos
 /* ---- era_view.c: what programs see of all this ---- */
 
 void era_view_tick(struct agent *a);
-void era_view_recorded(struct agent *a, int error); /* 0, or why the record was not written */
+void era_view_recorded(struct agent *a, int error); /* 0, or why the era file was not written */
 
 /* ---- founding.c: how voters found their cluster when not all of them were started with --bootstrap ---- */
 
@@ -363,12 +362,12 @@ struct founding {
 	bool is_proposed, is_told; /* the founding; why it waits */
 };
 
-bool founding_joins(struct agent *a); /* true: this voter, which has no record, votes as those do that found */
+bool founding_joins(struct agent *a); /* true: this voter, which has no era file, votes like those that bootstrap */
 void founding_leads(struct agent *a);
 void founding_tick(struct agent *a); /* the leader founds the cluster, or its next era */
 void founding_link(struct agent *a, uint16_t host, bool knows);
 
-/* ---- stale_era_file.c: tells a voter that another state of its host took part in this era ---- */
+/* ---- stale_era_file.c: tells a voter that its era file is outdated ---- */
 
 bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_hello *hello);
 void send_stale_era_file(struct agent *a, uint16_t host);

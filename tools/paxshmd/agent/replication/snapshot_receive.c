@@ -57,8 +57,8 @@ static void resign(struct agent *a)
 	if (a->paxos.role == PAXOS_FOLLOWER)
 		return;
 	agent_log(a, LOG_NOTICE,
-		  "event=leader.resigns applied=%llu text=\"this host needs a snapshot: slots that it lacks have left "
-		  "the logs of the others\"",
+		  "event=leader.resigns applied=%llu text=\"this host needs a snapshot, because the other hosts' logs "
+		  "no longer have the slots that it lacks\"",
 		  (unsigned long long)a->tables->agreed.applied);
 	step_paxos(a, &e); /* chooses nothing */
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stale_era_file: tells a voter that another state of its host took part in this era, before it hears anything else.
+ * stale_era_file: tells a voter that another state of its host was registered in this era, before anything else.
  *
- * It knows that from its record, as a rule. It does not when its disk is new and it founds beside the living cluster,
- * or when an old image of its disk was put back. Then it would vote a second time.
+ * Normally the voter knows that from its era file. It does not when it bootstraps with a new disk beside the running
+ * cluster, or when its disk was restored from an old image. Then it would vote a second time.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -32,7 +32,7 @@ void send_stale_era_file(struct agent *a, uint16_t host)
 	agent_frame_send(a, host, &w);
 }
 
-/* The sender may be a voter that an old record does not list. */
+/* The sender may be a voter that an old era file does not list. */
 void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t era = get_u32(r);
@@ -42,9 +42,9 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	if (a->paxos.config.votes) {
 		if (!era && !present_era(a) && agent_voter(a, from) >= 0)
-			vote_renounce(a, "the cluster lives, and knows another state of this host: --bootstrap founds "
-					 "nothing here. It votes when all other "
-					 "voters are connected");
+			vote_renounce(
+				a, "the cluster already exists and knows an earlier state of this host, so --bootstrap "
+				   "is ignored. This host votes again when all other voters are connected");
 		return;
 	}
 	if (voted == NEVER || voted >= era)
@@ -52,8 +52,7 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 	CHANGE(a->state.header->era_voted, era);
 	era_list_is_recorded(a, era); /* its next state need not be told */
 	agent_log(a, LOG_WARNING,
-		  "event=record.old era=%u text=\"this host took part in a later era than its record says: an old copy "
-		  "of its disk was put back, "
-		  "perhaps. It votes when all other voters are connected\"",
+		  "event=record.old era=%u text=\"this host's era file is outdated, perhaps because its disk was "
+		  "restored from an old copy. This host votes again when all other voters are connected\"",
 		  era);
 }

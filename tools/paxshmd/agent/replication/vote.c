@@ -73,5 +73,5 @@ void vote_renounce(struct agent *a, const char *why)
 void vote_era_has_begun(struct agent *a, uint32_t era)
 {
 	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(VOTE_IN_OLD_ERA))
-		vote_renounce(a, "a majority of the voters had lost its state and has begun anew: this host follows");
+		vote_renounce(a, "a majority of the voters lost its state and has begun a new era: this host joins it");
 }

@@ -9,14 +9,14 @@
  *   the files have another list --a new voter is ready--> VOTERS is proposed --applied--> a majority knows it --> the
  *   next step
  *
- * What makes it safe, whoever believes what:
+ * What makes it safe, whatever each host believes:
  *
- *   - Nobody helps a candidate that knows less of the log than he does. So hosts that have not heard of a change are
- *     led on by those who have, or hold no majority.
+ *   - No voter helps a candidate that knows less of the log than the voter does. So hosts that have missed a change
+ *     follow a leader that has it, or have no majority.
  *   - Before the next change, a majority of the voters has applied this one, has it on disk, and follows the leader in
  *     the highest ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss
  *     of memory, one follows the other. Nor does the leader go on before its lease rests on promises to this list.
- *   - Who has applied a slot has the list of that slot, or a later one: a snapshot is installed only with its list.
+ *   - A host that has applied a slot has its list, or a later one: a snapshot is installed only with its list.
  *   - A new voter has its vote from VOTERS, which names its state: another state of that host does not vote.
  *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on
  *     it anew before anything is changed.
@@ -113,7 +113,7 @@ bool voters_tick_applied(struct agent *a)
 
 /* ---- VOTERS: what the list is: on each new link, and with a snapshot, which does not have it ---- */
 
-/* Between hosts that wait for a leader, the latest list that one of them knows counts. Who follows a leader has it from
+/* Between hosts that wait for a leader, the latest list that one of them knows counts. A follower has it from
  * the log. */
 static bool may_take_over(const struct agent *a, const struct voter_list *list)
 {
@@ -125,9 +125,9 @@ static bool may_take_over(const struct agent *a, const struct voter_list *list)
 	       (!voters_agreed_in_era(a) && list->version < era_begin(era_of(a->state.paxos->promised)));
 }
 
-/* It has neither a record nor tables, so it cannot tell of which cluster a list is: the teller may be left over from
- * one that is founded anew just now. Such a list only says whom to listen to. Its version comes with the log, or with a
- * snapshot. */
+/* A host with neither an era file nor tables cannot tell which cluster a list belongs to: the sender may be left over
+ * from a cluster that is being bootstrapped again. Such a list only says which hosts to listen to. Its version comes
+ * with the log, or with a snapshot. */
 static bool is_blank(const struct agent *a)
 {
 	return a->state.header->era_voted == NEVER && !a->tables->agreed.history;
@@ -191,7 +191,7 @@ static bool follows(const struct agent *a, uint16_t leader, uint64_t ballot)
 	return p->leader == leader && p->leader_ballot == ballot && p->memory->promised == ballot;
 }
 
-/* Who has lost its vote is of no help in the list to come. A voter to be has none yet. */
+/* A voter that has lost its vote is of no help in the list to come. A voter to be has none yet. */
 static bool may_serve(const struct agent *a)
 {
 	return a->paxos.config.votes || voter_list_place(in_force(a), a->config.self) < 0;
@@ -207,7 +207,7 @@ void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r)
 	    p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot || !a->config.record.kept ||
 	    !era_list_is_recorded(a, era_of(ballot)))
 		return;
-	/* As its next state would read it from the record. The next era may need it, although its vote never came. */
+	/* As its next state would read it from the era file. The next era may need it, although its vote never came. */
 	if (p->era_voted == NEVER && !a->paxos.config.votes)
 		CHANGE(p->era_voted, era_of(ballot));
 	send_voters_known(a, from, ballot);
@@ -253,7 +253,7 @@ static bool can_serve(const struct agent *a, const struct voter_list *list)
 	return n >= majority(list->n);
 }
 
-/* A wished voter that is none yet, one that is ready if there is one; 0: there is none. */
+/* A desired voter that is not a voter yet, preferably one that is ready; 0: there is none. */
 static uint16_t voter_to_add(const struct agent *a, const struct voter_list *desired)
 {
 	uint16_t add = 0;
@@ -264,7 +264,7 @@ static uint16_t voter_to_add(const struct agent *a, const struct voter_list *des
 	return add;
 }
 
-/* One that is wished no more, those first that do not answer, and this host last. */
+/* A voter that is no longer desired: first those that do not answer, and this host last. */
 static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *desired)
 {
 	const struct voter_list *l = in_force(a);
@@ -287,7 +287,7 @@ static void go_on(struct agent *a, const struct voter_list *desired)
 	a->voters.waits_for = add && !is_ready(a, add) ? add : 0;
 	if (!change || a->voters.waits_for)
 		return;
-	/* The next leader removes this host. Without a record it must not be left for last: it cannot confirm a
+	/* The next leader removes this host. Without an era file it must not be left for last: it cannot confirm a
 	 * list. */
 	if (change == a->config.self || (change == remove && !a->config.record.kept)) {
 		leader_transfer_to_one_of(a, desired);
