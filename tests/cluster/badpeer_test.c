@@ -43,6 +43,7 @@ Test(badpeer, strangers_at_the_port)
 
 	good.from = 1;
 	good.to = 3;
+	good.level = 0; /* it shares a byte with the version */
 	/* Lengths that are not possible, or more than a hello needs. */
 	static const uint32_t lengths[] = { UINT32_MAX, WIRE_FRAME_MAX, WIRE_FRAME_MAX - 4, 1024, 1, 0 };
 	for (size_t i = 0; i < ARRAY_LEN(lengths); i++) {
