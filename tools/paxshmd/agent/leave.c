@@ -25,10 +25,17 @@ static bool may_hold_locks(const struct agent *a)
 	return false;
 }
 
+static void send_left(struct agent *a, uint16_t leader)
+{
+	struct writer w = agent_frame_begin(a, MSG_LEFT);
+
+	put_u64(&w, a->state.header->incarnation);
+	agent_frame_send(a, leader, &w);
+}
+
 static void ask_to_end(struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
-	struct writer w;
 
 	if (!leader || leader == a->config.self || !a->linked[leader] || !agent_registered(a))
 		return;
@@ -37,9 +44,7 @@ static void ask_to_end(struct agent *a)
 	if (!a->leases.renounced && may_hold_locks(a) && !MUTANT(LEAVE_WITH_LOCKS))
 		return;
 	leases_renounce(a);
-	w = agent_frame_begin(a, MSG_LEFT);
-	put_u64(&w, a->state.header->incarnation);
-	agent_frame_send(a, leader, &w);
+	send_left(a, leader);
 }
 
 void agent_leave(struct agent *a, bool returns)
