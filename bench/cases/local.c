@@ -28,8 +28,8 @@ static void local_turn(struct worker *w, const void *with)
 	paxshm_lock_handle *lock = member_lock(w);
 
 	while (lock && worker_goes_on(w)) {
-		struct paxshm_acquire wish = member_options();
-		const struct paxshm_acquire *how = wanted->deadline ? &wish : NULL;
+		struct paxshm_acquire options = member_options();
+		const struct paxshm_acquire *how = wanted->deadline ? &options : NULL;
 		int wrong = 0;
 
 		uint64_t start = now_ns();
@@ -37,7 +37,7 @@ static void local_turn(struct worker *w, const void *with)
 			wrong |= paxshm_lock_acquire(lock, how, NULL) | paxshm_lock_release(lock);
 		uint64_t end = now_ns();
 		if (wrong) { /* of many answers: once more, to say which */
-			if (member_acquire_as(w, lock, &wish) && member_release(w, lock))
+			if (member_acquire_as(w, lock, &options) && member_release(w, lock))
 				worker_fail(w, "an acquire or a release failed, and the next one did not");
 			break;
 		}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_stop: paxshm_stop(): ends the program behind a name. The cluster agrees on the wish, which the program's minder
+ * name_stop: paxshm_stop(): ends the program behind a name. The cluster agrees on the request, which the program's minder
  * carries out; the name is free of it when no process of the program is left.
  */
 #include "lib/names/name_read.h"
