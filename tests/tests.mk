@@ -322,7 +322,7 @@ $(LINTED): $(BUILD)/%.lint-$(LINT_NODES): %.c .clang-tidy
 	@mkdir -p $(@D)
 	@$(CC) -MM -MP -MT $@ -MF $@-d $(LINT_CFLAGS) $<
 	@clang-tidy --quiet --warnings-as-errors='*' $(LINT_CHECKS) $< -- $(LINT_CFLAGS) -Xclang -analyzer-config -Xclang max-nodes=$(LINT_NODES) 2>/dev/null
-	@cppcheck --quiet --std=c11 --enable=warning,portability --inline-suppr --suppress=missingIncludeSystem --suppress=uninitvar \
+	@cppcheck --quiet --std=c11 -I . --enable=warning,portability --inline-suppr --suppress=missingIncludeSystem --suppress=uninitvar \
 		--suppress=legacyUninitvar --suppress=ctuuninitvar --library=tests/house/criterion.cfg --error-exitcode=1 $<
 	@touch $@
 
