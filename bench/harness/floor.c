@@ -77,8 +77,9 @@ struct crew_plan floor_tcp(void)
 /* ---- shared memory ---- */
 
 struct memory_shared {
-	_Alignas(APART) uint64_t ask; /* rises with each round trip; odd: the turn is over */
-	_Alignas(APART) uint64_t answer;
+	uint64_t ask; /* rises with each round trip; odd: the turn is over */
+	unsigned char gap[APART];
+	uint64_t answer;
 };
 
 static uint64_t await_change(const uint64_t *word, uint64_t from)
