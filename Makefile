@@ -64,6 +64,10 @@ SAN_FLAGS := -fsanitize=$(SAN) -fno-omit-frame-pointer
 ifneq ($(findstring undefined,$(SAN)),)
 SAN_FLAGS += -fno-sanitize-recover=undefined
 endif
+# gcc warns at each fence that ThreadSanitizer does not model it.
+ifneq ($(findstring thread,$(SAN)),)
+BASE_CFLAGS += -Wno-unknown-warning-option -Wno-tsan
+endif
 BASE_CFLAGS += $(SAN_FLAGS)
 BASE_LDFLAGS += $(SAN_FLAGS)
 endif

@@ -170,9 +170,10 @@ output=$(readlink "/proc/$pid/fd/1")
 paxctl why collector | grep -qF "$output" || fail 'why tells where its output is'
 status 'stop' 0 paxctl stop collector
 rm -f "$output"
+# The file is cut to 16 MiB whenever it is found above 32, perhaps while the program still writes: the rest is added to that.
 status 'talkative' 0 paxctl ensure talkative -- sh -c 'head -c 40000000 /dev/zero; echo last; exec sleep 1000'
 output=$(paxctl why talkative | sed -n 's/^  output   //p')
-is_short() { [ "$(du -k "$output" | cut -f 1)" -lt 20000 ] && [ "$(tail -c 5 "$output")" = last ]; }
+is_short() { [ "$(du -k "$output" | cut -f 1)" -le 32768 ] && [ "$(tail -c 5 "$output")" = last ]; }
 until_true 'the output of a talkative program does not fill the disk' is_short
 status 'stop' 0 paxctl stop talkative
 rm -f "$output"
