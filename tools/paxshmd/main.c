@@ -20,6 +20,7 @@
 #include "tools/paxshmd/io/reactor.h"
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/keeper.h"
+#include "tools/paxshmd/keeper/systemd.h"
 
 enum {
 	OPTION_CONFIG = 256,
@@ -93,6 +94,8 @@ static error_t parse(int key, char *value, struct argp_state *state)
 			argp_error(state, "--single cannot be combined with --config, --host, --state or --bootstrap");
 		else if (!o->single && !o->config)
 			argp_error(state, "give --config FILE, or --single for a cluster of one");
+		else if (!o->check && systemd_obstacle())
+			argp_failure(state, EX_USAGE, 0, "%s", systemd_obstacle());
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}

@@ -2,7 +2,6 @@
 #include "tools/paxshmd/config/config_internal.h"
 
 #include <confuse.h>
-#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +11,6 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "net/loop/loop.h"
 
 /* ---- settings that are whole numbers ---- */
 
@@ -114,14 +112,6 @@ static int check_number(cfg_t *cfg, cfg_opt_t *opt)
 				    numbers[i].name, value, numbers[i].least, numbers[i].most);
 	*(uint32_t *)((char *)reading->c + numbers[i].at) = (uint32_t)value;
 	return 0;
-}
-
-bool config_needs_shell(const char *path)
-{
-	for (const char *at = path; (at = strchr(at, '$')); at++)
-		if ((at == path || at[-1] == '/') && (isalpha((unsigned char)at[1]) || (at[1] && strchr("_{(", at[1]))))
-			return true;
-	return path[0] == '~';
 }
 
 static int take_path(unsigned line, const char *name, const char *value, char *ret, size_t cap)
@@ -391,21 +381,6 @@ static int check_self(void)
 
 /* ---- reading a file ---- */
 
-static void set_defaults(struct config *c)
-{
-	memset(c, 0, sizeof(*c));
-	c->size = sizeof(*c);
-	c->engine = LOOP_AUTO;
-	c->locks = 65536;
-	c->heartbeat_ms = 20;
-	c->leader_lease_ms = 200;
-	c->host_lease_ms = 10000;
-	c->drift_ppm = 1000;
-	c->handover_max = 16;
-	c->handover_ms = 10;
-	c->keep_ms = 30000;
-}
-
 static cfg_t *new_parser(void)
 {
 	static cfg_opt_t host[] = {
@@ -460,7 +435,7 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	cfg_t *cfg = NULL;
 	char *text;
 
-	set_defaults(ret);
+	config_defaults(ret);
 	snprintf(ret->file, sizeof(ret->file), "%s", path);
 	why[0] = 0;
 	reading = &now;
@@ -480,41 +455,4 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	reading = NULL;
 	config_errors_to(NULL, NULL);
 	return why[0] ? -EINVAL : 0;
-}
-
-void config_single(struct config *ret)
-{
-	set_defaults(ret);
-	ret->single = 1;
-	ret->n_hosts = 1;
-	ret->hosts[0].id = 1;
-	ret->hosts[0].role = HOST_VOTER;
-	snprintf(ret->cluster, sizeof(ret->cluster), "single");
-	gethostname(ret->hosts[0].name, sizeof(ret->hosts[0].name) - 1);
-	if (!ret->hosts[0].name[0])
-		snprintf(ret->hosts[0].name, sizeof(ret->hosts[0].name), "localhost");
-}
-
-int config_engine(const char *word, uint8_t *ret)
-{
-	if (!strcasecmp(word, "auto"))
-		*ret = LOOP_AUTO;
-	else if (!strcasecmp(word, "io_uring"))
-		*ret = LOOP_URING;
-	else if (!strcasecmp(word, "epoll"))
-		*ret = LOOP_EPOLL;
-	else
-		return -EINVAL;
-	return 0;
-}
-
-struct agent_limits config_limits(const struct config *c)
-{
-	struct agent_limits limits = agent_limits_for(c->locks);
-
-	if (c->claims)
-		limits.requests = c->claims;
-	if (c->sessions)
-		limits.sessions = c->sessions;
-	return limits;
 }

@@ -82,6 +82,9 @@ int config_complete(const struct config *c, char *why);
  * Closes `fd`. 0; -EPROTO: it is not readable here; or another -errno. */
 int config_from_segment(struct config *ret, int fd);
 
+/* The default of every setting, with no name and no host. */
+void config_defaults(struct config *ret);
+
 /* A cluster of one host, without a file. */
 void config_single(struct config *ret);
 

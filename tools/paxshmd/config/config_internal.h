@@ -3,6 +3,7 @@
  * config_internal: shared by the files that read a configuration.
  *
  *   config.c          the settings, and how they must relate to each other
+ *   config_defaults.c their defaults
  *   config_text.c     the text of the file, before the parser reads it
  *   config_hosts.c    the hosts that one entry names
  *   config_address.c  the addresses of hosts

@@ -5,15 +5,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <systemd/sd-daemon.h>
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/keeper/systemd.h"
 
 #define NAME_IN "paxshm-in"
 #define NAME_OUT "paxshm-out"
@@ -34,10 +33,10 @@ static bool is_offered(void)
 static void find_passed(struct fdstore *s)
 {
 	char **names = NULL;
-	int n = sd_listen_fds_with_names(1, &names);
+	int n = systemd_take_fds(&names);
 
 	for (int i = 0; i < n; i++) {
-		int fd = SD_LISTEN_FDS_START + i;
+		int fd = SYSTEMD_FIRST_FD + i;
 		int *place = !strcmp(names[i], NAME_IN) ? &s->in : !strcmp(names[i], NAME_OUT) ? &s->out : &fd;
 
 		if (place != &fd && *place < 0)
@@ -48,14 +47,6 @@ static void find_passed(struct fdstore *s)
 	}
 	if (n > 0)
 		free(names);
-}
-
-static int give(const char *name, int fd)
-{
-	char text[64];
-
-	snprintf(text, sizeof(text), "FDSTORE=1\nFDNAME=%s", name);
-	return sd_pid_notify_with_fds(0, 0, text, &fd, 1);
 }
 
 static void make_room(int fd)
@@ -81,7 +72,7 @@ void fdstore_open(struct fdstore *s)
 	s->in = pair[0];
 	s->out = pair[1];
 	make_room(s->in);
-	if (give(NAME_IN, s->in) <= 0 || give(NAME_OUT, s->out) <= 0)
+	if (systemd_store_fd(NAME_IN, s->in) <= 0 || systemd_store_fd(NAME_OUT, s->out) <= 0)
 		fdstore_close(s);
 }
 
@@ -105,8 +96,8 @@ void fdstore_added(struct fdstore *s, int added)
 		 "of this host\"",
 		 log_quote(strerror(-added)));
 	fdstore_clear(s);
-	sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=" NAME_IN);
-	sd_notify(0, "FDSTOREREMOVE=1\nFDNAME=" NAME_OUT);
+	systemd_notify("FDSTOREREMOVE=1\nFDNAME=" NAME_IN);
+	systemd_notify("FDSTOREREMOVE=1\nFDNAME=" NAME_OUT);
 	fdstore_close(s);
 }
 

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -28,6 +27,7 @@
 #include "tools/paxshmd/keeper/sockets.h"
 #include "tools/paxshmd/keeper/fdstore.h"
 #include "tools/paxshmd/keeper/restore.h"
+#include "tools/paxshmd/keeper/systemd.h"
 #include "tools/paxshmd/keeper/watchdog.h"
 
 #define DEATHS_MAX 5u
@@ -130,7 +130,7 @@ static int begin_state(struct keeper *k, bool founding, char *why)
 				break;
 			log_at = sys_now_ns() + PREVIOUS_LOG_NS;
 			log_previous_processes(k, "this host starts when they have ended");
-			sd_notify(0, "STATUS=waiting for processes of the previous paxshmd to end");
+			systemd_notify("STATUS=waiting for processes of the previous paxshmd to end");
 		}
 		pause_ms(k, PREVIOUS_POLL_MS);
 	}
@@ -219,7 +219,7 @@ static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsi
 		k->starts = 0;
 		keep_lock_file(k);
 	}
-	sd_notify(0, k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
+	systemd_notify(k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
 	k->told_ready = true;
 	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms,
 		       sys_now_ns());
@@ -672,7 +672,7 @@ int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, voi
 	}
 	if (why[0])
 		log_line(LOG_ERR, "event=keeper.failed text=%s", log_quote(why));
-	sd_notify(0, "STOPPING=1");
+	systemd_notify("STOPPING=1");
 	if (!k->stop || status || !k->store.used || !leave_state(k))
 		finish(k);
 	if (!status)

@@ -7,12 +7,12 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
 #include "lib/base/program_start.h"
+#include "tools/paxshmd/keeper/systemd.h"
 
 /* To the hard limits. RLIMIT_FSIZE applies to shared segments and to a log file, and RLIMIT_CPU adds up as long as a
  * daemon runs. */
@@ -35,7 +35,7 @@ int process_reset(void)
 	int fd;
 
 	/* The standard descriptors are open: lib/base/program_start.h. Those that systemd passes come next. */
-	compat_close_from(SD_LISTEN_FDS_START + MAX(sd_listen_fds(0), 0));
+	compat_close_from(SYSTEMD_FIRST_FD + systemd_count_fds());
 	raise_limits();
 	/* Keeps the restrictions for group and others, and none for the owner. */
 	umask(umask(0) & 077);

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* config_defaults: the defaults, and what the command line shares with the file. It needs no parser. */
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "net/loop/loop.h"
+#include "tools/paxshmd/config/config.h"
+
+void config_defaults(struct config *ret)
+{
+	memset(ret, 0, sizeof(*ret));
+	ret->size = sizeof(*ret);
+	ret->engine = LOOP_AUTO;
+	ret->locks = 65536;
+	ret->heartbeat_ms = 20;
+	ret->leader_lease_ms = 200;
+	ret->host_lease_ms = 10000;
+	ret->drift_ppm = 1000;
+	ret->handover_max = 16;
+	ret->handover_ms = 10;
+	ret->keep_ms = 30000;
+}
+
+void config_single(struct config *ret)
+{
+	config_defaults(ret);
+	ret->single = 1;
+	ret->n_hosts = 1;
+	ret->hosts[0].id = 1;
+	ret->hosts[0].role = HOST_VOTER;
+	snprintf(ret->cluster, sizeof(ret->cluster), "single");
+	gethostname(ret->hosts[0].name, sizeof(ret->hosts[0].name) - 1);
+	if (!ret->hosts[0].name[0])
+		snprintf(ret->hosts[0].name, sizeof(ret->hosts[0].name), "localhost");
+}
+
+int config_engine(const char *word, uint8_t *ret)
+{
+	if (!strcasecmp(word, "auto"))
+		*ret = LOOP_AUTO;
+	else if (!strcasecmp(word, "io_uring"))
+		*ret = LOOP_URING;
+	else if (!strcasecmp(word, "epoll"))
+		*ret = LOOP_EPOLL;
+	else
+		return -EINVAL;
+	return 0;
+}
+
+struct agent_limits config_limits(const struct config *c)
+{
+	struct agent_limits limits = agent_limits_for(c->locks);
+
+	if (c->claims)
+		limits.requests = c->claims;
+	if (c->sessions)
+		limits.sessions = c->sessions;
+	return limits;
+}
+
+bool config_needs_shell(const char *path)
+{
+	for (const char *at = path; (at = strchr(at, '$')); at++)
+		if ((at == path || at[-1] == '/') && (isalpha((unsigned char)at[1]) || (at[1] && strchr("_{(", at[1]))))
+			return true;
+	return path[0] == '~';
+}
