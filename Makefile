@@ -168,7 +168,7 @@ $(BUILD)/libpaxshm.a: $(LIB_OBJ)
 # Before glibc 2.34 dlopen() was in a library of its own.
 link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) $(OPENSSL_RPATH) -pie -o $@ $(1) -Wl,--as-needed -ldl
 
-$(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC))
+$(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^ $(call packages,--libs,$(PAXSHMD_PACKAGES)))
 
 $(BUILD)/paxctl: $(call objects,$(PAXCTL_SRC)) $(BUILD)/libpaxshm.a

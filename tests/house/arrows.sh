@@ -10,7 +10,8 @@ set -eu
 paxshmd_may() {
 	case $2 in agent.h | probe.h | shm/*) return 0 ;; esac
 	case $1 in
-	main.c) case $2 in keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
+	job/*) case $2 in job/* | keeper/* | config/* | common/* | net/address.h | lib/paxshm.h) return 0 ;; esac ;;
+	main.c) case $2 in job/* | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
 	keeper/* | io/*) case $2 in "${1%%/*}"/* | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	disk/*) case $2 in disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	config/* | common/*) case $2 in config/* | common/* | net/*) return 0 ;; esac ;;

@@ -60,6 +60,7 @@ struct agent_config {
 	uint16_t voters[PAXOS_VOTERS_MAX];
 	uint32_t n_voters;
 	bool founding;                /* this is the first start of the cluster: a voter without state votes at once */
+	bool stands_first;            /* no leader can exist yet, so this voter does not wait for one */
 	struct agent_era_file record; /* for state that begins now */
 	char cluster[NAME_BYTES];
 	struct agent_limits limits;

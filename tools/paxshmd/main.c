@@ -10,7 +10,6 @@
 
 #include "lib/base/base.h"
 #include "lib/base/program_start.h"
-#include "lib/base/compat.h"
 #include "lib/base/version.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/config/default_paths.h"
@@ -18,6 +17,8 @@
 #include "tools/paxshmd/common/priority.h"
 #include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/io/reactor.h"
+#include "tools/paxshmd/job/job.h"
+#include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/systemd.h"
@@ -31,12 +32,14 @@ enum {
 	OPTION_LOOP,
 	OPTION_CHECK,
 	OPTION_CREATE_KEY,
-	OPTION_SINGLE
+	OPTION_SINGLE,
+	OPTION_JOB
 };
 
 static const struct argp_option options[] = {
 	{ "config", OPTION_CONFIG, "FILE", 0, "Join the cluster that FILE describes: paxshmd.conf(5)", 0 },
 	{ "single", OPTION_SINGLE, NULL, 0, "Run a cluster of one host, without a configuration", 0 },
+	{ "job", OPTION_JOB, NULL, 0, "Be the agent of a batch job on this node; paxctl job starts it so", 0 },
 	{ "host", OPTION_HOST, "NAME", 0, "This host's entry in FILE (default: the machine's host name)", 1 },
 	{ "socket", OPTION_SOCKET, "PATH", 0,
 	  "The socket for programs (default: from FILE, else $PAXSHM_SOCKET, else /run/paxshm/agent.sock, or "
@@ -59,7 +62,7 @@ static const struct argp_option options[] = {
 
 struct options {
 	const char *config, *host, *socket, *state, *loop, *key_file;
-	bool single, bootstrap, check, create_key;
+	bool single, job, bootstrap, check, create_key;
 	char found_socket[CONFIG_SOCKET]; /* the default found at the start; "": none yet, or the path was given */
 };
 
@@ -74,6 +77,7 @@ static error_t parse(int key, char *value, struct argp_state *state)
 	case OPTION_STATE: o->state = value; return 0;
 	case OPTION_LOOP: o->loop = value; return 0;
 	case OPTION_SINGLE: o->single = true; return 0;
+	case OPTION_JOB: o->job = true; return 0;
 	case OPTION_BOOTSTRAP: o->bootstrap = true; return 0;
 	case OPTION_CHECK: o->check = true; return 0;
 	case OPTION_CREATE_KEY:
@@ -86,7 +90,11 @@ static error_t parse(int key, char *value, struct argp_state *state)
 		o->key_file = value;
 		return 0;
 	case ARGP_KEY_END:
-		if (o->create_key) {
+		if (o->job) {
+			if (o->config || o->single || o->socket || o->state || o->loop || o->bootstrap || o->check ||
+			    o->create_key)
+				argp_error(state, "--job takes no other option than --host");
+		} else if (o->create_key) {
 			if (o->config || o->single || o->host || o->socket || o->state || o->loop || o->bootstrap ||
 			    o->check)
 				argp_error(state, "--create-key takes no other option");
@@ -274,17 +282,6 @@ static int create_key(const char *path, char *why)
 	return EXIT_SUCCESS;
 }
 
-/* All other new system calls have a replacement. */
-static int check_kernel(char *why)
-{
-	int fd = compat_pidfd_open(getpid());
-
-	if (fd < 0)
-		return because(why, -errno, "pidfd_open(2): %s; " COMPAT_PIDFD_NEEDS, strerror(errno));
-	close(fd);
-	return 0;
-}
-
 /* Resolving names may take seconds. A SIGHUP of that time stays pending until the keeper reads it. */
 static void defer_reload(void)
 {
@@ -316,11 +313,21 @@ int main(int argc, char **argv)
 	argp_parse(&argp, argc, argv, 0, NULL, &given);
 	if (given.create_key)
 		return create_key(given.key_file, why);
+	if (given.job)
+		return job_run(given.host);
 	if (!given.check)
 		defer_reload();
 	if (read_config(&config, &given, why))
 		return refuse(why);
 	if (given.check)
 		return config_complete(&config, why) ? refuse(why) : print_config(&config);
-	return check_kernel(why) ? refuse(why) : keeper_run(&config, given.bootstrap, read_config, &given);
+	if (agent_process_check_kernel(why))
+		return refuse(why);
+	return keeper_run(&config,
+			  &(struct keeper_options){ .bootstrap = given.bootstrap,
+						    .reread = read_config,
+						    .context = &given,
+						    .peer_fd = -1,
+						    .parent_fd = -1 },
+			  why);
 }

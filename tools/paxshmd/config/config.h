@@ -56,7 +56,7 @@ struct config {
 	char file[CONFIG_PATH]; /* "": none */
 	char cluster[NAME_BYTES];
 	char socket[CONFIG_SOCKET];
-	char state[CONFIG_PATH];
+	char state[CONFIG_PATH]; /* "": this host keeps nothing on disk, because its cluster is started only once */
 	uint32_t locks, claims, sessions; /* claims, sessions 0: as agent_limits_for() says */
 	uint32_t heartbeat_ms, leader_lease_ms, host_lease_ms, drift_ppm, handover_max, handover_ms, keep_ms;
 	uint32_t self; /* index in hosts */
@@ -67,6 +67,7 @@ struct config {
 	char key_file[CONFIG_PATH]; /* "": none is used. With no keys: the default file, which this user may not read */
 	uint8_t rdma;               /* enum config_rdma */
 	uint8_t priority_origin;    /* enum priority_origin */
+	uint8_t lean;               /* the log is shorter, and shared memory gets its pages when they are first used */
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)
 
@@ -84,6 +85,13 @@ int config_from_segment(struct config *ret, int fd);
 
 /* The default of every setting, with no name and no host. */
 void config_defaults(struct config *ret);
+
+/* The defaults for the agent of a batch job, which shares the job's memory and cores and has no privileges. */
+void config_job(struct config *ret);
+
+/* Appends a host whose addresses are known in digits. The caller ensures that there is room. */
+struct config_host *config_add_host(struct config *c, uint16_t id, const char *name, enum host_role role,
+				    const union address *addresses, unsigned n);
 
 /* A cluster of one host, without a file. */
 void config_single(struct config *ret);

@@ -7,8 +7,11 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "lib/base/base.h"
 #include "net/loop/loop.h"
 #include "tools/paxshmd/config/config.h"
+
+#define LEAN_LOG_SLOTS 1024u /* of 4 KiB each */
 
 void config_defaults(struct config *ret)
 {
@@ -23,6 +26,35 @@ void config_defaults(struct config *ret)
 	ret->handover_max = 16;
 	ret->handover_ms = 10;
 	ret->keep_ms = 30000;
+}
+
+void config_job(struct config *ret)
+{
+	config_defaults(ret);
+	ret->lean = 1;
+	ret->locks = 16384;
+	ret->priority = PRIORITY_NORMAL;
+	ret->priority_origin = PRIORITY_GIVEN;
+	/* Beside ranks that compute on all cores the leader may wait long for one. */
+	ret->heartbeat_ms = 200;
+	ret->leader_lease_ms = 2000;
+}
+
+struct config_host *config_add_host(struct config *c, uint16_t id, const char *name, enum host_role role,
+				    const union address *addresses, unsigned n)
+{
+	struct config_host *h = &c->hosts[c->n_hosts];
+
+	ASSERT(c->n_hosts < CONFIG_HOSTS);
+	ASSERT(n <= ADDRESSES_MAX);
+	c->n_hosts++;
+	*h = (struct config_host){ .id = id, .role = (uint8_t)role };
+	snprintf(h->name, sizeof(h->name), "%s", name);
+	for (unsigned i = 0; i < n; i++)
+		h->addresses[i] = addresses[i];
+	h->address_len = address_size(&h->addresses[0]);
+	address_text(&h->addresses[0], h->address_text);
+	return h;
 }
 
 void config_single(struct config *ret)
@@ -55,6 +87,10 @@ struct agent_limits config_limits(const struct config *c)
 {
 	struct agent_limits limits = agent_limits_for(c->locks);
 
+	if (c->lean) {
+		limits.log_slots = LEAN_LOG_SLOTS;
+		limits.requests = MAX(limits.requests, c->locks); /* one node may need all of a job's locks */
+	}
 	if (c->claims)
 		limits.requests = c->claims;
 	if (c->sessions)

@@ -138,6 +138,18 @@ static int value_of(char digit)
 	return isdigit((unsigned char)digit) ? digit - '0' : tolower((unsigned char)digit) - 'a' + 10;
 }
 
+int key_file_decode(const char *digits, size_t len, uint8_t ret[TLS_KEY_BYTES])
+{
+	if (len != DIGITS)
+		return -EINVAL;
+	for (size_t i = 0; i < DIGITS; i += 2) {
+		if (!isxdigit((unsigned char)digits[i]) || !isxdigit((unsigned char)digits[i + 1]))
+			return -EINVAL;
+		ret[i / 2] = (uint8_t)(value_of(digits[i]) << 4 | value_of(digits[i + 1]));
+	}
+	return 0;
+}
+
 /* One key of `len` characters, which may be anything. */
 static int take_key(struct tls_keys *keys, const char *path, unsigned line, const char *at, size_t len, char *why)
 {
@@ -160,10 +172,7 @@ static int take_key(struct tls_keys *keys, const char *path, unsigned line, cons
 		return because(why, -EINVAL,
 			       "%s:%u: this file has more than %u keys; remove those that no host uses any more", path,
 			       line, TLS_KEYS);
-	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
-		keys->key[keys->n][i] = (uint8_t)(value_of(at[2 * i]) << 4 | value_of(at[2 * i + 1]));
-	keys->n++;
-	return 0;
+	return key_file_decode(at, len, keys->key[keys->n++]);
 }
 
 static int take_text(struct tls_keys *keys, const char *path, const char *at, char *why)

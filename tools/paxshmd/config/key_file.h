@@ -22,4 +22,7 @@ int key_file_create(const char *path, char *why);
 /* 0; or -errno with no key, explained in why[CONFIG_WHY]. */
 int key_file_read(const char *path, struct tls_keys *ret, char *why);
 
+/* A key from its hexadecimal digits. 0 or -EINVAL. */
+int key_file_decode(const char *digits, size_t len, uint8_t ret[TLS_KEY_BYTES]);
+
 #endif

@@ -132,7 +132,7 @@ static bool touch_ahead(const struct reactor *r, uint64_t now_ns)
 {
 	const struct segment *all[] = { &r->public_tables, &r->private_state, &r->arena };
 
-	if (!spin_is_quiet(&r->spin, now_ns))
+	if (r->config->lean || !spin_is_quiet(&r->spin, now_ns))
 		return false;
 	for (; idle.touching < ARRAY_LEN(all); idle.touching++) {
 		if (segment_touch(all[idle.touching], &idle.touched))

@@ -133,6 +133,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		config.voters[at] = c->hosts[i].id;
 		config.n_voters++;
 	}
+	config.stands_first = !c->state[0] && m->founding && !state->magic && config.self == config.voters[0];
 	return agent_new(&r->agent, &config, &segments, sys_boot_ns(), ret_why);
 }
 

@@ -16,9 +16,21 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/config/config.h"
 
 #define SPARE_FILES ((rlim_t)16)
 #define SEND_TIMEOUT_S 5 /* an agent that does not read for so long is killed */
+
+/* All other new system calls have a replacement. */
+int agent_process_check_kernel(char *why)
+{
+	int fd = compat_pidfd_open(getpid());
+
+	if (fd < 0)
+		return because(why, -errno, "pidfd_open(2): %s; " COMPAT_PIDFD_NEEDS, strerror(errno));
+	close(fd);
+	return 0;
+}
 
 static _Noreturn void become_agent(const char *file, int control, pid_t keeper)
 {

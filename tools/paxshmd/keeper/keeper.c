@@ -44,8 +44,7 @@
 
 struct keeper {
 	struct config *config;
-	keeper_reread *reread;
-	void *reread_context;
+	struct keeper_options options;
 	struct program program;
 	int lock_fd;   /* the lock file, locked by this keeper alone */
 	int signal_fd; /* signalfd(2) */
@@ -68,14 +67,20 @@ struct keeper {
 
 /* ---- processes of the previous agent state ---- */
 
-static void take_signals(struct keeper *k)
+static void take_orders(struct keeper *k)
 {
+	struct pollfd parent = { .fd = k->options.parent_fd, .events = POLLIN };
+	bool obeys_signals = parent.fd < 0;
 	struct signalfd_siginfo info;
 
+	if (!obeys_signals && poll(&parent, 1, 0) == 1) {
+		k->stop |= parent.revents != POLLIN;
+		k->hangup = true;
+	}
 	while (read(k->signal_fd, &info, sizeof(info)) == sizeof(info)) {
-		if (info.ssi_signo == SIGHUP) {
+		if (obeys_signals && info.ssi_signo == SIGHUP) {
 			k->hangup = true;
-		} else if (info.ssi_signo != SIGTERM && info.ssi_signo != SIGINT) {
+		} else if (!obeys_signals || (info.ssi_signo != SIGTERM && info.ssi_signo != SIGINT)) {
 			log_peer("signals", sys_now_ns(), LOG_INFO, "event=signal.ignored signal=%s pid=%u",
 				 log_quote(strsignal((int)info.ssi_signo)), info.ssi_pid);
 		} else if (!k->stop) {
@@ -91,7 +96,7 @@ static void pause_ms(struct keeper *k, int ms)
 	struct pollfd p = { .fd = k->signal_fd, .events = POLLIN };
 
 	poll(&p, 1, ms);
-	take_signals(k);
+	take_orders(k);
 }
 
 static void log_previous_processes(struct keeper *k, const char *what)
@@ -426,7 +431,7 @@ static void reload(struct keeper *k)
 	int fd = -1;
 
 	k->hangup = false;
-	if (k->reread(&next, k->reread_context, wrong)) {
+	if (k->options.reread(&next, k->options.context, wrong)) {
 		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
 		return;
 	}
@@ -467,12 +472,13 @@ static int serve(struct keeper *k, char *why)
 	while (status < 0 && !k->stop) {
 		struct pollfd p[] = { { .fd = k->signal_fd, .events = POLLIN },
 				      { .fd = k->agent.pidfd, .events = POLLIN },
-				      { .fd = k->agent.control, .events = POLLIN } };
+				      { .fd = k->agent.control, .events = POLLIN },
+				      { .fd = k->options.parent_fd, .events = POLLIN } };
 
 		poll(p, ARRAY_LEN(p), watchdog_wait_ms(&k->watchdog, sys_now_ns()));
 		kill_hanging_agent(k);
-		if (p[0].revents)
-			take_signals(k);
+		if (p[0].revents || p[3].revents)
+			take_orders(k);
 		if (p[2].revents)
 			receive_from_agent(k);
 		if (p[1].revents && !k->stop)
@@ -486,7 +492,7 @@ static int serve(struct keeper *k, char *why)
 /* ---- beginning and end ---- */
 
 /* Whether this start founds the cluster. 1: --bootstrap and no founding mark; 0: no; or -errno. */
-static int may_found(struct keeper *k, bool bootstrap, char *why)
+static int may_found(struct keeper *k, char *why)
 {
 	const struct config *c = k->config;
 	int marked;
@@ -495,14 +501,16 @@ static int may_found(struct keeper *k, bool bootstrap, char *why)
 		return 1;
 	if (c->hosts[c->self].role != HOST_VOTER)
 		return 0;
+	if (!c->state[0])
+		return k->options.bootstrap;
 	marked = founding_mark_find(c, k->mark, why);
-	if (bootstrap)
+	if (k->options.bootstrap)
 		return marked < 0 ? marked : !marked;
 	why[0] = '\0'; /* it founds nothing, whatever the mark says */
 	return 0;
 }
 
-static void log_founding(const struct keeper *k, bool bootstrap)
+static void log_founding(const struct keeper *k)
 {
 	const struct config *c = k->config;
 
@@ -510,7 +518,7 @@ static void log_founding(const struct keeper *k, bool bootstrap)
 		return;
 	if (k->state.founding)
 		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));
-	else if (bootstrap)
+	else if (k->options.bootstrap)
 		log_line(LOG_WARNING,
 			 "event=voter.memory_lost text=\"this voter was a member before and has lost its state (%s): "
 			 "it does not vote until all other voters are connected or, if a majority has lost its state, "
@@ -553,8 +561,10 @@ static int continue_state(struct keeper *k, char *why)
 static int listen_for_hosts(struct keeper *k, char *why)
 {
 	uint64_t until = k->state.nonce ? sys_now_ns() + PREVIOUS_PORT_NS : 0;
-	int fd;
+	int fd = k->options.peer_fd;
 
+	if (fd >= 0)
+		return fd;
 	while ((fd = sockets_listen_hosts(k->config, why)) == -EADDRINUSE && sys_now_ns() < until && !k->stop) {
 		why[0] = '\0';
 		pause_ms(k, PREVIOUS_POLL_MS);
@@ -562,10 +572,10 @@ static int listen_for_hosts(struct keeper *k, char *why)
 	return fd;
 }
 
-static int new_state(struct keeper *k, bool bootstrap, char *why)
+static int new_state(struct keeper *k, char *why)
 {
 	const struct config *c = k->config;
-	int founding = may_found(k, bootstrap, why);
+	int founding = may_found(k, why);
 	int rc = founding;
 
 	if (rc >= 0)
@@ -585,23 +595,23 @@ static int new_state(struct keeper *k, bool bootstrap, char *why)
 		rc = create_state(k, why);
 	/* As the last step, so a failed start can be repeated; and before an agent can vote, or this host could
 	 * found, and vote, a second time. */
-	if (!rc && founding && !c->single)
+	if (!rc && founding && c->state[0])
 		rc = founding_mark_make(c, k->mark, why);
 	return rc;
 }
 
-static int begin(struct keeper *k, bool bootstrap, char *why)
+static int begin(struct keeper *k, char *why)
 {
 	int rc = program_find(&k->program, why), continues = rc ? rc : continue_state(k, why);
 
 	if (continues < 0)
 		return continues;
 	if (!continues)
-		rc = new_state(k, bootstrap, why);
+		rc = new_state(k, why);
 	if (rc >= 0)
 		keep_state(k);
 	if (rc >= 0 && !continues)
-		log_founding(k, bootstrap);
+		log_founding(k);
 	k->states = 1;
 	return rc;
 }
@@ -640,25 +650,24 @@ static void finish(struct keeper *k)
 	fd_close(&k->lock_fd);
 }
 
-int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, void *context)
+int keeper_run(struct config *config, const struct keeper_options *options, char *why)
 {
 	static struct keeper keeper; /* large, and one a process */
 	struct keeper *k = &keeper;
-	char why[CONFIG_WHY] = "";
 	int rc, status = 1;
 
+	why[0] = '\0';
 	memset(k, 0, sizeof(*k));
 	k->config = config;
-	k->reread = reread;
-	k->reread_context = context;
+	k->options = *options;
 	k->lock_fd = -1;
 	k->agent = AGENT_PROCESS_NONE;
 	state_fds_init(&k->state);
 	log_begin("keeper");
-	k->signal_fd = process_reset();
+	k->signal_fd = process_reset(MAX(options->parent_fd, options->peer_fd));
 	fdstore_open(&k->store);
 
-	rc = begin(k, bootstrap, why);
+	rc = begin(k, why);
 	if (rc >= 0) {
 		if (k->starts) /* programs depend on it */
 			start_next_agent(k);

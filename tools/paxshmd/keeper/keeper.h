@@ -19,8 +19,19 @@
 /* Reads the configuration again, as it was read at the start. 0, or -errno and why[CONFIG_WHY]. */
 typedef int keeper_reread(struct config *ret, void *context, char *why);
 
-/* Serves until a signal stops it; a reload changes *config. Returns the exit status: 0: stopped; 1: could not start, or
- * could not create new agent state (logged); AGENT_EXIT_FATAL: this host cannot be part of the cluster. */
-int keeper_run(struct config *config, bool bootstrap, keeper_reread *reread, void *context);
+struct keeper_options {
+	bool bootstrap;
+	keeper_reread *reread;
+	void *context;
+	int peer_fd; /* a socket that listens at this host's address already; -1: the keeper creates one */
+	/* A socket whose orders the keeper obeys instead of signals, which a batch system sends to all processes of a
+	 * job: input means reload, and its end means stop. -1: none. */
+	int parent_fd;
+};
+
+/* Serves until it is stopped; a reload changes *config. Returns the exit status: 0: stopped; 1: could not start, or
+ * could not create new agent state (logged, and explained in why[CONFIG_WHY]); AGENT_EXIT_FATAL: this host cannot be
+ * part of the cluster. */
+int keeper_run(struct config *config, const struct keeper_options *options, char *why);
 
 #endif

@@ -29,13 +29,13 @@ static void raise_limits(void)
 	}
 }
 
-int process_reset(void)
+int process_reset(int last_kept_fd)
 {
 	sigset_t ours;
 	int fd;
 
 	/* The standard descriptors are open: lib/base/program_start.h. Those that systemd passes come next. */
-	compat_close_from(SYSTEMD_FIRST_FD + systemd_count_fds());
+	compat_close_from(MAX(SYSTEMD_FIRST_FD + systemd_count_fds(), last_kept_fd + 1));
 	raise_limits();
 	/* Keeps the restrictions for group and others, and none for the owner. */
 	umask(umask(0) & 077);

@@ -64,14 +64,15 @@ int segments_fits(const struct cgroup_memory *m, uint64_t bytes, char *why)
 	return 0;
 }
 
-static int make_segment(int *ret, const char *name, uint64_t size, const char *settings, char *why)
+static int make_segment(int *ret, const struct config *c, const char *name, uint64_t size, const char *settings,
+			char *why)
 {
 	struct segment s = SEGMENT_NONE;
 	int rc = check_file_size(name, size, settings, why);
 
 	if (rc)
 		return rc;
-	rc = segment_create(&s, name, size);
+	rc = segment_create_partly(&s, name, size, c->lean ? sizeof(struct segment_header) : size);
 	if (rc)
 		return because(why, rc,
 			       "cannot allocate %llu bytes of memory for the %s: %s; lower %s, or give this machine "
@@ -95,10 +96,10 @@ int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why)
 	if (!rc)
 		rc = segments_fits(&group, tables + arena + own, why);
 	if (!rc)
-		rc = make_segment(&ret[AGENT_SEGMENT_TABLES], "tables", tables, "locks", why);
+		rc = make_segment(&ret[AGENT_SEGMENT_TABLES], c, "tables", tables, "locks", why);
 	if (!rc)
-		rc = make_segment(&ret[AGENT_SEGMENT_PRIVATE], "agent", own, "locks, claims or sessions", why);
-	return rc ? rc : make_segment(&ret[AGENT_SEGMENT_ARENA], "arena", arena, "claims or sessions", why);
+		rc = make_segment(&ret[AGENT_SEGMENT_PRIVATE], c, "agent", own, "locks, claims or sessions", why);
+	return rc ? rc : make_segment(&ret[AGENT_SEGMENT_ARENA], c, "arena", arena, "claims or sessions", why);
 }
 
 int segments_create_config(const struct config *c, int *ret, char *why)

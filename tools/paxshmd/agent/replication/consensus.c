@@ -27,7 +27,8 @@ void consensus_begin(struct agent *a)
 	};
 
 	memcpy(p.voters, a->state.header->voters.voters, sizeof(p.voters));
-	paxos_init(&a->paxos, &p, a->state.paxos, a->paxos.found_values, &a->undo, a->state.header->leading, a->now_ns);
+	paxos_init(&a->paxos, &p, a->state.paxos, a->paxos.found_values, &a->undo,
+		   a->state.header->leading || c->stands_first, a->now_ns);
 	undo_commit(&a->undo);
 	a->consensus.update.wake_at_ns = a->now_ns;
 }

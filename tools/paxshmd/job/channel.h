@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* channel: the agent's end of lib/base/job_channel.h: lines on standard input and output. */
+#ifndef PAXSHM_TOOLS_PAXSHMD_JOB_CHANNEL_H
+#define PAXSHM_TOOLS_PAXSHMD_JOB_CHANNEL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "lib/base/job_channel.h"
+#include "shm/layout.h"
+
+struct channel {
+	char node[NAME_BYTES]; /* this node's name in its lines */
+	bool closed;           /* no more input will come */
+	bool told_to_end;      /* the starter has sent "end" */
+	size_t used;
+	char input[4 * JOB_LINE_MAX];
+};
+
+/* The descriptor to poll; -1 after the end of the input. */
+int channel_fd(const struct channel *c);
+
+/* Takes the next line, without its newline. Does not wait. False: there is none now. The line "end" is not returned. */
+bool channel_read(struct channel *c, char ret[JOB_LINE_MAX]);
+
+static inline bool channel_is_over(const struct channel *c)
+{
+	return c->closed || c->told_to_end;
+}
+
+/* Writes "paxshm KIND NODE", and the formatted words, which are cut to fit. `format` may be NULL. */
+void channel_write(const struct channel *c, const char *kind, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
+/* If `line` is an agent's line of that kind: its node's name, with *ret_words behind it. Else NULL. Changes the line. */
+char *channel_parse(char *line, const char *kind, char **ret_words);
+
+#endif

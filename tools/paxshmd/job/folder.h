@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * folder: the private folder of a job's socket on this node. It holds no secret.
+ *
+ * Its owner keeps it locked with flock(2). So a folder that can be locked was left by a job that was killed, and the
+ * user's next job on this node removes it.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_JOB_FOLDER_H
+#define PAXSHM_TOOLS_PAXSHMD_JOB_FOLDER_H
+
+/* Removes the stale folders beside `path`, which is absolute, and creates it. Returns the descriptor that holds its
+ * lock; or -errno, explained in why[CONFIG_WHY]. */
+int job_folder_create(const char *path, char *why);
+
+/* Removes the folder with its files, and closes `fd`. */
+void job_folder_remove(const char *path, int fd);
+
+#endif

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/job/job.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/job/channel.h"
+#include "tools/paxshmd/job/folder.h"
+#include "tools/paxshmd/job/keeper_child.h"
+#include "tools/paxshmd/job/wind_down.h"
+#include "tools/paxshmd/job/rendezvous.h"
+#include "tools/paxshmd/job/settings.h"
+
+#define READY_POLL_MAX_MS 50
+
+struct job {
+	struct channel channel;
+	int signal_fd;
+	bool terminated; /* by SIGTERM */
+	struct job_settings settings;
+	struct config config;
+	struct keeper_child keeper;
+};
+
+static void name_node(struct channel *c, const char *given)
+{
+	const char *name = given ? given : getenv("SLURMD_NODENAME");
+	struct utsname machine;
+
+	uname(&machine);
+	snprintf(c->node, sizeof(c->node), "%.*s", (int)sizeof(c->node) - 1, name && *name ? name : machine.nodename);
+	for (char *at = c->node; *at; at++)
+		if ((unsigned char)*at <= ' ')
+			*at = '_';
+}
+
+/* Sleeps until there is input, a signal or the keeper's end, for at most `ms`. 0; or -ECHILD: the keeper has ended. */
+static int wait_ms(struct job *j, int ms, char *why)
+{
+	struct pollfd p[] = { { .fd = channel_fd(&j->channel), .events = POLLIN },
+			      { .fd = j->signal_fd, .events = POLLIN },
+			      { .fd = j->keeper.fd, .events = POLLIN } };
+	struct signalfd_siginfo info;
+
+	poll(p, ARRAY_LEN(p), ms);
+	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
+		j->terminated |= info.ssi_signo == SIGTERM;
+	return p[2].revents ? keeper_child_failed(&j->keeper, why) : 0;
+}
+
+static bool is_cancelled(const struct job *j)
+{
+	return channel_is_over(&j->channel) || j->terminated;
+}
+
+/* After the rounds the starter sends nothing but "end". */
+static void skip_input(struct job *j)
+{
+	char line[JOB_LINE_MAX];
+
+	while (channel_read(&j->channel, line))
+		;
+}
+
+/* ---- the start ---- */
+
+static int read_settings(struct job *j, char *why)
+{
+	char line[JOB_LINE_MAX];
+	int rc = 0;
+
+	while (!rc) {
+		if (channel_read(&j->channel, line))
+			rc = job_settings_take(&j->settings, line, why);
+		else
+			rc = is_cancelled(j) ? -ECANCELED : wait_ms(j, -1, why);
+	}
+	return MIN(rc, 0);
+}
+
+static int start_keeper(struct job *j, char *why)
+{
+	const struct job_settings *s = &j->settings;
+	struct config *c = &j->config;
+	int rc, peer_fd = -1;
+
+	config_job(c);
+	strcpy(c->cluster, s->cluster);
+	strcat(strcpy(c->socket, s->folder), "/" JOB_SOCKET);
+	if (s->locks)
+		c->locks = s->locks;
+	if (s->join[0])
+		return because(why, -ENOSYS, "this paxshmd cannot join");
+	if (s->nodes == 1) {
+		c->single = 1;
+		config_add_host(c, 1, j->channel.node, HOST_VOTER, NULL, 0);
+	} else {
+		c->keys = s->keys;
+		rc = key_file_check_tls(why);
+		if (!rc)
+			rc = peer_fd = rendezvous(&j->channel, j->signal_fd, s, c, why);
+		if (rc < 0)
+			return rc;
+	}
+	return keeper_child_start(&j->keeper, c, true, peer_fd, why);
+}
+
+static int await_ready(struct job *j, char *why)
+{
+	int rc = 0;
+
+	for (int ms = 1; !rc && !keeper_child_is_ready(&j->keeper); ms = MIN(ms + 1, READY_POLL_MAX_MS)) {
+		skip_input(j);
+		rc = is_cancelled(j) ? -ECANCELED : wait_ms(j, ms, why);
+	}
+	return rc;
+}
+
+/* ---- while the job runs ---- */
+
+static int outlast_programs(struct job *j, char *why)
+{
+	struct wind_down wind_down;
+	int rc = 0;
+
+	wind_down_begin(&wind_down, &j->keeper, j->settings.folder, j->channel.node);
+	while (!rc && !j->channel.told_to_end && !wind_down_is_over(&wind_down)) {
+		rc = wait_ms(j, WIND_DOWN_TICK_MS, why);
+		skip_input(j);
+	}
+	return rc;
+}
+
+static int serve(struct job *j, char *why)
+{
+	int rc = 0;
+
+	keeper_child_close_session(&j->keeper);
+	channel_write(&j->channel, "ready", NULL);
+	for (skip_input(j); !rc && !is_cancelled(j); skip_input(j))
+		rc = wait_ms(j, -1, why);
+	return rc ? rc : outlast_programs(j, why);
+}
+
+static int run_in_folder(struct job *j, char *why)
+{
+	int folder_fd = job_folder_create(j->settings.folder, why), rc;
+
+	if (folder_fd < 0)
+		return folder_fd;
+	rc = start_keeper(j, why);
+	if (!rc)
+		rc = await_ready(j, why);
+	if (!rc)
+		rc = serve(j, why);
+	keeper_child_kill(&j->keeper); /* the whole cluster ends, so no host is left to take leave of */
+	job_folder_remove(j->settings.folder, folder_fd);
+	return rc;
+}
+
+int job_run(const char *node)
+{
+	static struct job job; /* large */
+	struct job *j = &job;
+	char why[CONFIG_WHY] = "";
+	int rc;
+
+	name_node(&j->channel, node);
+	j->keeper.fd = -1;
+	rc = j->signal_fd = keeper_child_prepare();
+	if (rc < 0)
+		because(why, rc, "signalfd(2): %s", strerror(-rc));
+	else if (isatty(STDIN_FILENO))
+		rc = because(why, -EINVAL, "paxshmd --job must be started by paxctl job, and not on a terminal");
+	else if (!(rc = read_settings(j, why)))
+		rc = run_in_folder(j, why);
+	if (rc && rc != -ECANCELED) {
+		channel_write(&j->channel, "failed", "%s", why);
+		return EXIT_FAILURE;
+	}
+	channel_write(&j->channel, "ended", NULL);
+	return EXIT_SUCCESS;
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * job: `paxshmd --job`, the agent of a batch job on one node. This process talks to the job's starter
+ * (lib/base/job_channel.h), owns the socket's folder, and runs an ordinary keeper as its child.
+ *
+ * The job's cluster has a new name and key, and is started only once. So its voters keep nothing on disk.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_JOB_JOB_H
+#define PAXSHM_TOOLS_PAXSHMD_JOB_JOB_H
+
+/* `node`: this node's name; NULL: Slurm's name for it, else the host name. Returns the exit status. */
+int job_run(const char *node);
+
+#endif

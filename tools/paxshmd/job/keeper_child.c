@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/job/keeper_child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/core_dump.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/keeper/agent_process.h"
+#include "tools/paxshmd/keeper/keeper.h"
+#include "tools/paxshmd/keeper/segments.h"
+
+/* In the keeper, which closes all higher descriptors. */
+#define PARENT_FD 3
+#define PEER_FD 4
+
+#define OPEN_TIMEOUT_MS 1000u
+
+int keeper_child_prepare(void)
+{
+	static const int signals[] = { SIGTERM, SIGINT, SIGHUP };
+	/* The first two are meant for slurmd or sshd, from which this process descends. */
+	static const char *const variables[] = { "NOTIFY_SOCKET", "FDSTORE", "PAXSHM_CLUSTER", "PAXSHM_JOB",
+						 "PAXSHM_SPACE" };
+	sigset_t set;
+	int fd;
+
+	core_dump_disable();
+	for (size_t i = 0; i < ARRAY_LEN(variables); i++)
+		unsetenv(variables[i]);
+	sigemptyset(&set);
+	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+		sigaddset(&set, signals[i]);
+	/* Linux queues a blocked signal even if it is ignored. Agents unblock all, and go on ignoring these. */
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+		signal(signals[i], SIG_IGN);
+	signal(SIGQUIT, SIG_IGN);
+	signal(SIGPIPE, SIG_IGN);
+	prctl(PR_SET_CHILD_SUBREAPER, 1); /* to wait for the agent of a killed keeper */
+	fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	return fd < 0 ? -errno : fd;
+}
+
+/* ---- in the keeper ---- */
+
+static int receive_config(struct config *ret, void *context, char *why)
+{
+	struct ipc_message m;
+	int fds[IPC_FDS_MAX];
+	unsigned n = 0;
+
+	(void)context;
+	if (keeper_ipc_receive(PARENT_FD, false, &m, fds, &n) <= 0 || n != 1 || config_from_segment(ret, fds[0]))
+		return because(why, -EPROTO, "the new configuration did not arrive");
+	return 0;
+}
+
+static _Noreturn void become_keeper(struct config *config, bool bootstrap, int parent_fd, int peer_fd)
+{
+	struct keeper_options options = { .bootstrap = bootstrap,
+					  .reread = receive_config,
+					  .parent_fd = PARENT_FD,
+					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD };
+	int null = open("/dev/null", O_RDWR), status;
+	char why[CONFIG_WHY];
+
+	/* Standard input and output may be the parent's channel, whose end the starter must see. */
+	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0)
+		_exit(EXIT_FAILURE);
+	parent_fd = fcntl(parent_fd, F_DUPFD, PEER_FD + 1);
+	peer_fd = fcntl(peer_fd, F_DUPFD, PEER_FD + 1);
+	if (dup3(parent_fd, PARENT_FD, O_CLOEXEC) < 0 ||
+	    (options.peer_fd >= 0 && dup3(peer_fd, PEER_FD, O_CLOEXEC) < 0))
+		_exit(EXIT_FAILURE);
+	status = keeper_run(config, &options, why);
+	send(PARENT_FD, why, strlen(why), MSG_NOSIGNAL | MSG_DONTWAIT);
+	_exit(status);
+}
+
+/* ---- in the parent ---- */
+
+static int fork_keeper(struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd)
+{
+	int pair[2], rc;
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	k->pid = fork();
+	if (k->pid == 0)
+		become_keeper(config, bootstrap, pair[1], peer_fd);
+	rc = k->pid < 0 ? -errno : 0;
+	k->fd = pair[0];
+	close(pair[1]);
+	if (rc) {
+		k->pid = 0;
+		fd_close(&k->fd);
+	}
+	return rc;
+}
+
+int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why)
+{
+	int rc = agent_process_check_kernel(why);
+
+	*ret = (struct keeper_child){ .fd = -1 };
+	memcpy(ret->socket, config->socket, sizeof(ret->socket));
+	if (!rc && (rc = fork_keeper(ret, config, bootstrap, peer_fd)))
+		because(why, rc, "cannot start a process: %s", strerror(-rc));
+	fd_close(&peer_fd);
+	return rc;
+}
+
+bool keeper_child_is_ready(struct keeper_child *k)
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+	struct paxshm_status st = PAXSHM_INIT(st);
+
+	options.socket = k->socket;
+	options.agent_timeout_ms = OPEN_TIMEOUT_MS;
+	if (!k->session && paxshm_open(&k->session, &options))
+		return false;
+	if (paxshm_status(k->session, 0, &st)) {
+		keeper_child_close_session(k);
+		return false;
+	}
+	return st.incarnation && st.lease_until_ns > sys_now_ns();
+}
+
+void keeper_child_close_session(struct keeper_child *k)
+{
+	if (k->session)
+		paxshm_close(k->session);
+	k->session = NULL;
+}
+
+int keeper_child_reload(const struct keeper_child *k, const struct config *config, char *why)
+{
+	int fd, rc = segments_create_config(config, &fd, why);
+
+	if (rc)
+		return rc;
+	rc = keeper_ipc_send(k->fd, &(struct ipc_message){ .kind = IPC_CONFIG }, &fd, 1);
+	close(fd);
+	return rc ? because(why, rc, "the keeper does not answer: %s", strerror(-rc)) : 0;
+}
+
+/* Closing the socket tells the keeper to stop. Returns its status as wait(2) gives it. */
+static int reap(struct keeper_child *k)
+{
+	int status = 0;
+
+	keeper_child_close_session(k);
+	fd_close(&k->fd);
+	if (!k->pid)
+		return 0;
+	waitpid(k->pid, &status, 0);
+	k->pid = 0;
+	while (wait(NULL) > 0)
+		;
+	return status;
+}
+
+int keeper_child_failed(struct keeper_child *k, char *why)
+{
+	ssize_t n = recv(k->fd, why, CONFIG_WHY - 1, MSG_DONTWAIT);
+	int status = reap(k);
+
+	if (n > 0)
+		why[n] = '\0';
+	else if (WIFSIGNALED(status))
+		because(why, 0, "paxshmd was ended by a signal (%s), perhaps for lack of memory",
+			strsignal(WTERMSIG(status)));
+	else
+		because(why, 0, "paxshmd ended with status %d; its log says why", WEXITSTATUS(status));
+	return -ECHILD;
+}
+
+void keeper_child_stop(struct keeper_child *k)
+{
+	reap(k);
+}
+
+void keeper_child_kill(struct keeper_child *k)
+{
+	keeper_child_close_session(k); /* while the agent can answer */
+	if (k->pid)
+		kill(k->pid, SIGKILL);
+	reap(k);
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * plan: the cluster of a job: its voters, and the networks that all nodes share. Each node computes the same plan from
+ * the same lines, so nothing here depends on the node that it runs on.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_JOB_PLAN_H
+#define PAXSHM_TOOLS_PAXSHMD_JOB_PLAN_H
+
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/job/interfaces.h"
+
+struct plan_node {
+	char name[NAME_BYTES];
+	unsigned n;
+	struct interface at[INTERFACES_MAX];
+};
+
+struct plan {
+	unsigned n_nodes;
+	struct plan_node nodes[CONFIG_HOSTS]; /* by name, after plan_finish(); a node's host id is its index plus 1 */
+	unsigned n_networks;
+	unsigned networks[INTERFACES_MAX]; /* the best first; each is an interface of the first node */
+};
+
+/* Adds a node with its interfaces, which are the words of interface_text(). False: they are malformed. */
+bool plan_add(struct plan *p, const char *name, char *words);
+
+/* After the last node. 0, with at least one network; or -errno, explained in why[CONFIG_WHY]. */
+int plan_finish(struct plan *p, char *why);
+
+/* The index of a node, or -1. */
+int plan_find(const struct plan *p, const char *name);
+
+bool plan_is_voter(const struct plan *p, unsigned node);
+
+/* The interface that a node has in one of the plan's networks. */
+const struct interface *plan_interface(const struct plan *p, unsigned network, unsigned node);
+
+/* Puts all nodes into a configuration without hosts. */
+void plan_configure(const struct plan *p, unsigned network, struct config *c);
+
+#endif

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/job/settings.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "lib/base/job_channel.h"
+
+#define SAME_VERSION "use paxctl, libpaxshm and paxshmd of one installation"
+#define FOLDER_MAX (CONFIG_SOCKET - sizeof("/" JOB_SOCKET))
+
+_Static_assert(JOB_NODES_MAX == CONFIG_HOSTS, "each node is a host");
+_Static_assert(JOB_KEY_BYTES == TLS_KEY_BYTES, "the job's key is the cluster's");
+
+/* What follows the first word, if that is `name`. */
+static const char *value_of(const char *line, const char *name)
+{
+	size_t len = strlen(name);
+
+	return !strncmp(line, name, len) && line[len] == ' ' ? line + len + 1 : NULL;
+}
+
+static int take_text(const char *what, const char *value, char *ret, size_t most, char *why)
+{
+	if (!*value || strlen(value) > most)
+		return because(why, -EINVAL, "%s \"%s\" must have 1 to %zu bytes; choose a shorter one", what, value,
+			       most);
+	strcpy(ret, value);
+	return 0;
+}
+
+static int take_number(const char *what, const char *value, uint32_t *ret, uint32_t most, char *why)
+{
+	char *end;
+	unsigned long n = strtoul(value, &end, 10);
+
+	if (!isdigit((unsigned char)*value) || *end || n < 1 || n > most)
+		return because(why, -EINVAL, "the number of %s is \"%s\"; it must be from 1 to %u", what, value, most);
+	*ret = (uint32_t)n;
+	return 0;
+}
+
+static int take_ports(const char *value, struct interface_choice *ret, char *why)
+{
+	unsigned first, last;
+	char more;
+
+	if (sscanf(value, "%6u %6u%c", &first, &last, &more) != 2 || !first || first > last || last > UINT16_MAX)
+		return because(why, -EINVAL, "\"%s\" is not a range of ports from 1 to 65535", value);
+	ret->first_port = (uint16_t)first;
+	ret->last_port = (uint16_t)last;
+	return 0;
+}
+
+static int take_key(const char *value, struct tls_keys *ret, char *why)
+{
+	if (key_file_decode(value, strlen(value), ret->key[0]))
+		return because(why, -EINVAL, "the job's key is damaged; " SAME_VERSION);
+	ret->n = 1;
+	return 0;
+}
+
+static int check_complete(const struct job_settings *s, char *why)
+{
+	if (s->folder[0] != '/' || !s->nodes || (!s->join[0] && (!s->cluster[0] || !s->keys.n)))
+		return because(why, -EINVAL, "the job's settings are incomplete; " SAME_VERSION);
+	return 1;
+}
+
+int job_settings_take(struct job_settings *s, const char *line, char *why)
+{
+	const char *value;
+
+	if (!s->greeted) {
+		s->greeted = !strcmp(line, JOB_CHANNEL_GREETING);
+		return s->greeted ? 0
+				  : because(why, -EINVAL, "paxshmd --job must be started by paxctl job; " SAME_VERSION);
+	}
+	if ((value = value_of(line, "cluster")))
+		return take_text("the cluster's name", value, s->cluster, sizeof(s->cluster) - 1, why);
+	if ((value = value_of(line, "key")))
+		return take_key(value, &s->keys, why);
+	if ((value = value_of(line, "join")))
+		return take_text("the folder", value, s->join, sizeof(s->join) - 1, why);
+	if ((value = value_of(line, "folder")))
+		return take_text("the socket's folder", value, s->folder, FOLDER_MAX, why);
+	if ((value = value_of(line, "nodes")))
+		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
+	if ((value = value_of(line, "locks")))
+		return take_number("locks", value, &s->locks, TABLE_ROWS_MAX, why);
+	if ((value = value_of(line, "interface")))
+		return take_text("the interface", value, s->listen.name, sizeof(s->listen.name) - 1, why);
+	if ((value = value_of(line, "ports")))
+		return take_ports(value, &s->listen, why);
+	if (!strcmp(line, "start"))
+		return check_complete(s, why);
+	if (strcmp(line, "report") != 0)
+		return because(why, -EINVAL, "the setting \"%.*s\" is not known; " SAME_VERSION,
+			       (int)strcspn(line, " "), line);
+	s->report = true;
+	return 0;
+}

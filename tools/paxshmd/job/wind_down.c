@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/job/wind_down.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+
+#define QUIET_NS (2 * NS_PER_S) /* for SIGTERM to reach all nodes, and for them to register */
+
+/* The kernel lets this process read the environment of its own user's processes only. */
+static bool has_in_environment(const char *pid, const char *setting)
+{
+	char path[PATH_MAX], *entry = NULL;
+	bool found = false;
+	size_t room = 0;
+	FILE *file;
+
+	snprintf(path, sizeof(path), "/proc/%s/environ", pid);
+	file = fopen(path, "re");
+	if (!file)
+		return false;
+	while (!found && getdelim(&entry, &room, '\0', file) > 0)
+		found = !strcmp(entry, setting);
+	free(entry);
+	fclose(file);
+	return found;
+}
+
+static bool has_programs(const struct wind_down *w)
+{
+	char setting[sizeof("PAXSHM_SOCKET=") + CONFIG_SOCKET];
+	struct paxshm_status st = PAXSHM_INIT(st);
+	const struct dirent *process;
+	bool found = w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > 1;
+	DIR *processes = opendir("/proc");
+
+	if (!processes)
+		return found;
+	snprintf(setting, sizeof(setting), "PAXSHM_SOCKET=%s", w->keeper->socket);
+	while (!found && (process = readdir(processes)))
+		found = isdigit((unsigned char)process->d_name[0]) && has_in_environment(process->d_name, setting);
+	closedir(processes);
+	return found;
+}
+
+/* Both calls return at once if they have nothing to do. What fails is tried again at the next tick. */
+static void tell_others(const struct wind_down *w, bool programs)
+{
+	paxshm_session *s = w->keeper->session;
+	size_t len = strlen(w->name);
+
+	if (programs)
+		paxshm_register_wait(s, w->name, len, NULL, sys_now_ns() + QUIET_NS);
+	else
+		paxshm_unregister(s, w->name, len);
+}
+
+static bool any_node_has_programs(const struct wind_down *w)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	uint32_t cursor = 0;
+
+	while (paxshm_next_name(w->keeper->session, &cursor, &name) == 1)
+		if (!strncmp((const char *)name.key, w->name, w->prefix_len))
+			return true;
+	return false;
+}
+
+void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const char *folder, const char *node)
+{
+	const char *job = strrchr(folder, '/') + 1;
+
+	*w = (struct wind_down){ .keeper = keeper, .prefix_len = strlen(job) + 1, .needed_ns = sys_now_ns() };
+	snprintf(w->name, sizeof(w->name), "%s/%s", job, node);
+}
+
+bool wind_down_is_over(struct wind_down *w)
+{
+	/* A host without a lease is of no use to others, and would never see their names go. */
+	bool has_lease = keeper_child_is_ready(w->keeper), programs = has_programs(w);
+
+	if (has_lease)
+		tell_others(w, programs);
+	if (programs || (has_lease && any_node_has_programs(w)))
+		w->needed_ns = sys_now_ns();
+	return sys_now_ns() - w->needed_ns >= QUIET_NS;
+}
