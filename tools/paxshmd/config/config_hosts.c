@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "tools/paxshmd/config/config_internal.h"
-#include "tools/paxshmd/config/hostlist.h"
+#include "lib/base/hostlist.h"
 
 #define ITEM_BYTES 256u /* more than any name or address may have */
 

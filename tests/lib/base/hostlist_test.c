@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hostlist: the names of a list, in their order, and what is no list. */
-#include "tools/paxshmd/config/hostlist.h"
+#include "lib/base/hostlist.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
