@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hosts: lists and host files as people and batch systems write them. */
+#include "tools/paxctl/job/hosts.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static struct hosts h;
+
+static void expect_names(const char *names)
+{
+	char all[256] = "", *end = all;
+
+	for (unsigned i = 0; i < h.count; i++)
+		end = stpcpy(stpcpy(end, i ? " " : ""), h.names[i]);
+	cr_expect_str_eq(all, names);
+}
+
+static void expect(const char *text, const char *names)
+{
+	cr_assert(hosts_parse(&h, text), "%s: %s", text, h.error);
+	expect_names(names);
+}
+
+static void expect_refusal(const char *text, const char *why)
+{
+	cr_assert_not(hosts_parse(&h, text), "%s", text);
+	cr_expect(strstr(h.error, why), "%s: %s", text, h.error);
+}
+
+static bool read_bytes(const char *bytes, size_t len)
+{
+	FILE *file = tmpfile();
+	char path[32];
+
+	cr_assert(file);
+	cr_assert_eq(write(fileno(file), bytes, len), (ssize_t)len);
+	snprintf(path, sizeof(path), "/dev/fd/%d", fileno(file));
+	bool ok = hosts_from_argument(&h, path);
+	fclose(file);
+	return ok;
+}
+
+Test(hosts, reads_lists)
+{
+	expect("a", "a");
+	expect("login,n[08-10,12]", "login n08 n09 n10 n12");
+	expect("a, b ,c,", "a b c");
+	expect("a:4,b[1-2]:2", "a b1 b2");
+	expect("10.0.0.1,10.0.0.2", "10.0.0.1 10.0.0.2");
+	expect("a 16 b 16", "a b"); /* LSB_MCPU_HOSTS */
+}
+
+Test(hosts, names_each_host_once)
+{
+	expect("a a b A a.example.org b", "a b");
+	expect("a.example.org a.invalid ab", "a.example.org a.invalid ab");
+}
+
+Test(hosts, reads_a_file_as_an_editor_saves_it)
+{
+	static const char text[] =
+		"\xef\xbb\xbf# rack 1\r\n\r\na slots=4 max_slots=8\r\n\tb:4:ifhn=b-ib # spare\r\na\rc";
+
+	cr_assert(read_bytes(text, strlen(text)), "%s", h.error);
+	expect_names("a b c");
+}
+
+Test(hosts, refuses_a_file_without_names)
+{
+	cr_expect_not(read_bytes("", 0));
+	cr_expect_str_eq(h.error, "no host is named");
+	cr_expect_not(read_bytes("\xff\xfen\0001\0", 6));
+	cr_expect(strstr(h.error, "UTF-8"));
+	cr_expect_not(hosts_from_argument(&h, "/"));
+	cr_expect(strstr(h.error, "cannot read"));
+	cr_expect_not(hosts_from_argument(&h, "/dev/null/hosts"));
+	cr_expect(strstr(h.error, "cannot open"));
+}
+
+Test(hosts, refuses_what_a_shell_or_ssh_would_not_take_as_a_name)
+{
+	expect_refusal("a;b", "\"a;b\": a host name has");
+	expect_refusal("-v", "a host name has");
+	expect_refusal("fe80::1", "a host name has");
+	expect_refusal("a\033b", "\"a\\x1bb\"");
+	expect_refusal("n[1-", "brackets");
+	expect_refusal("a123456789b123456789c123456789d123456789e123456789f123456789g123", "1 to 63");
+}
+
+Test(hosts, takes_as_many_as_a_cluster_can_have)
+{
+	cr_assert(hosts_parse(&h, "n[1-1023],n[1-1023]"));
+	cr_expect_eq(h.count, 1023);
+	expect_refusal("n[1-1024]", "at most 1023 nodes");
+}

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl job -- CMD: runs CMD with agents of its own on the nodes of a batch job. */
+#define _GNU_SOURCE
+#include "tools/paxctl/job/job.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <net/if.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/job_names.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/job/environment.h"
+#include "tools/paxctl/job/process.h"
+#include "tools/paxctl/supervise/child.h"
+#include "tools/paxctl/supervise/foreground.h"
+
+#define TIMEOUT_S 60.0
+#define TIMEOUT_PER_NODE_S 0.25
+#define SOCKET_BYTES sizeof(((struct sockaddr_un *)0)->sun_path)
+
+enum {
+	OPTION_LAUNCHER = 256,
+	OPTION_HOSTS,
+	OPTION_JOIN,
+	OPTION_REPORT,
+	OPTION_LOCKS,
+	OPTION_INTERFACE,
+	OPTION_PORTS,
+	OPTION_TMPDIR,
+	OPTION_TIMEOUT,
+};
+
+static const struct argp_option option_list[] = {
+	{ "join", OPTION_JOIN, "NAME", 0, "share locks with all jobs that join the cluster of \"paxctl serve NAME\"",
+	  0 },
+	{ "report", OPTION_REPORT, NULL, 0, "print acquires, time waited and the busiest keys at the end", 0 },
+	{ "locks", OPTION_LOCKS, "N", 0, "room for N locks at once (default: 16384)", 0 },
+	{ "launcher", OPTION_LAUNCHER, "HOW", 0,
+	  "slurm, ssh, pbs, lsf, flux, local, or a command, in which {host} stands for each host (default: that of the "
+	  "batch system)",
+	  1 },
+	{ "hosts", OPTION_HOSTS, "LIST", 0, "the nodes: a list such as a,b[1-4], or a file (default: those of the job)",
+	  1 },
+	{ "interface", OPTION_INTERFACE, "NAME", 0, "network interface for the agents (default: the fastest)", 1 },
+	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the agents may use (default: any)", 1 },
+	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder on each node for the agent's socket (default: /tmp)", 1 },
+	{ "timeout", OPTION_TIMEOUT, "SEC", 0, "limit for the start (default: 60, and 0.25 for each node)", 1 },
+	{ "verbose", 'v', NULL, 0, "show the launcher's command and the agents' log", 1 },
+	{ 0 },
+};
+
+struct job_options {
+	struct job_plan plan;
+	const char *launcher, *join, *tmpdir;
+	char join_folder[JOB_LINE_MAX - sizeof("join \n")];
+	struct job_names names;
+	char folder[SOCKET_BYTES - sizeof(JOB_SOCKET)], socket[SOCKET_BYTES];
+};
+
+/* ---- options ---- */
+
+static unsigned parse_locks(const struct argp_state *state, const char *text)
+{
+	uint64_t locks;
+
+	if (!read_token(text, &locks) || locks < 1 || locks > UINT32_MAX)
+		argp_error(state, "--locks takes the number of locks that are in use at once, such as 100000");
+	return (unsigned)locks;
+}
+
+static void parse_ports(const struct argp_state *state, const char *text, struct job_settings *settings)
+{
+	char *end;
+	unsigned long first = strtoul(text, &end, 10), last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
+
+	if (*end || first < 1 || first > last || last > UINT16_MAX)
+		argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+	settings->first_port = (unsigned)first;
+	settings->last_port = (unsigned)last;
+}
+
+static void parse_join(const struct argp_state *state, const char *name, struct job_options *o)
+{
+	const char *home = environment_get("HOME");
+	size_t len;
+
+	if (!*name || (*name != '/' && strchr(name, '/')))
+		argp_error(state, "--join takes the name that paxctl serve was given, or an absolute path");
+	if (*name != '/' && !home)
+		argp_error(state, "HOME is not set; give --join the absolute path of ~/.paxshm/%s", name);
+	if (*name == '/')
+		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s", name);
+	else
+		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s/.paxshm/%s", home, name);
+	if (len >= sizeof(o->join_folder) || strchr(o->join_folder, '\n'))
+		argp_error(state, "the path for --join is too long, or has a newline");
+	o->join = name;
+	o->plan.settings.join = o->join_folder;
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct job_options *o = state->input;
+	struct job_plan *plan = &o->plan;
+
+	switch (key) {
+	case OPTION_JOIN: parse_join(state, arg, o); return 0;
+	case OPTION_REPORT: plan->settings.report = true; return 0;
+	case OPTION_LOCKS: plan->settings.locks = parse_locks(state, arg); return 0;
+	case OPTION_PORTS: parse_ports(state, arg, &plan->settings); return 0;
+	case 'v': plan->verbose = true; return 0;
+	case OPTION_LAUNCHER:
+		if (!arg[strspn(arg, " \t\n")])
+			argp_error(state, "--launcher takes slurm, ssh, pbs, lsf, flux, local, or a command");
+		o->launcher = arg;
+		return 0;
+	case OPTION_HOSTS:
+		if (!hosts_from_argument(&plan->launcher.hosts, arg))
+			argp_failure(state, EXIT_USAGE, 0, "--hosts: %s", plan->launcher.hosts.error);
+		return 0;
+	case OPTION_INTERFACE:
+		if (!*arg || strlen(arg) >= IF_NAMESIZE || strpbrk(arg, " \t\n"))
+			argp_error(state, "--interface takes the name of a network interface, such as ib0");
+		plan->settings.interface = arg;
+		return 0;
+	case OPTION_TMPDIR:
+		if (*arg != '/' || strchr(arg, '\n'))
+			argp_error(state, "--tmpdir takes an absolute path, which all nodes have");
+		o->tmpdir = arg;
+		return 0;
+	case OPTION_TIMEOUT:
+		plan->timeout_s = parse_seconds(state, arg);
+		if (plan->timeout_s == 0)
+			argp_error(state, "--timeout takes a time above 0");
+		return 0;
+	case ARGP_KEY_ARG:
+		plan->argv = state->argv + state->next - 1;
+		state->next = state->argc;
+		return 0;
+	case ARGP_KEY_END:
+		if (!plan->argv)
+			argp_error(state, "no command given; write paxctl job -- srun ./program");
+		else if (o->join && plan->settings.locks)
+			argp_error(state, "with --join, paxctl serve sets the number of locks; leave out --locks");
+		return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
+}
+
+/* ---- where paxctl job was started ---- */
+
+static bool enclosing_agent_answers(const struct job_options *o)
+{
+	paxshm_session *s;
+
+	if (!environment_is_enclosed(o->plan.settings.join))
+		return false;
+	if (try_session(&(struct common){ 0 }, PAXSHM_LOOK, 0, &s) < 0) {
+		fprintf(stderr, "paxctl: the enclosing paxctl job has no agent here (%s); starting new agents%s\n",
+			getenv("PAXSHM_SOCKET"), o->join ? "" : ", which share no locks with it");
+		return false;
+	}
+	paxshm_close(s);
+	return true;
+}
+
+/* Each task would get a cluster of its own, and no lock would exclude another task. */
+static bool is_one_of_several_tasks(const char *program)
+{
+	const char *variable = environment_task_variable();
+	uint64_t tasks;
+
+	if (!variable || !read_token(getenv(variable), &tasks) || tasks <= 1)
+		return false;
+	fprintf(stderr,
+		"paxctl: paxctl job was started as one of %" PRIu64 " tasks (%s); start it once, before the launcher: "
+		"paxctl job -- srun %s, or paxctl job -- mpirun %s\n",
+		tasks, variable, program, program);
+	return true;
+}
+
+static bool can_join(const struct job_options *o)
+{
+	if (access(o->join_folder, F_OK) == 0)
+		return true;
+	if (errno == ENOENT)
+		fprintf(stderr,
+			"paxctl: there is no cluster in %s; start it first, on a login node: paxctl serve %s &\n",
+			o->join_folder, o->join);
+	else
+		fprintf(stderr, "paxctl: %s: %m; only the user who ran paxctl serve can join\n", o->join_folder);
+	return false;
+}
+
+/* ---- names ---- */
+
+/* They are new for each start, so a requeued job never meets an agent of its earlier run. */
+static bool choose_names(struct job_options *o)
+{
+	struct job_settings *settings = &o->plan.settings;
+	int dir_len = (int)strlen(o->tmpdir), rc = job_names_make(&o->names);
+
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
+		return false;
+	}
+	while (dir_len && o->tmpdir[dir_len - 1] == '/')
+		dir_len--;
+	if ((size_t)snprintf(o->folder, sizeof(o->folder), "%.*s%s", dir_len, o->tmpdir,
+			     strrchr(o->names.folder, '/')) >= sizeof(o->folder)) {
+		fprintf(stderr, "paxctl: %s is too long for the path of a socket; choose a shorter --tmpdir\n",
+			o->tmpdir);
+		return false;
+	}
+	snprintf(o->socket, sizeof(o->socket), "%s/" JOB_SOCKET, o->folder);
+	settings->cluster = o->names.cluster;
+	settings->key = o->names.key;
+	settings->folder = o->folder;
+	o->plan.socket = o->socket;
+	return true;
+}
+
+int command_job(int argc, char **argv, struct common *common)
+{
+	static const struct argp argp = {
+		.options = option_list,
+		.parser = parse,
+		.args_doc = "-- CMD [ARGUMENT...]",
+		.doc = "Starts an agent on each node of this batch job, or else on this machine, runs CMD, and ends "
+		       "the "
+		       "agents. The programs that CMD starts share locks and names with each other, and with no other "
+		       "job.\v"
+		       "Example, in a job script: paxctl job -- srun ./simulation\n"
+		       "Exit status: that of CMD; 125 if the agents could not be started. More: paxctl-job(1).",
+	};
+	struct job_options o = { .tmpdir = "/tmp" };
+	struct job_plan *plan = &o.plan;
+
+	command_parse(&argp, argc, argv, &o);
+	if (common->socket || common->cluster) {
+		fprintf(stderr, "paxctl: paxctl job starts agents of its own; leave out --socket and --cluster\n");
+		return EXIT_USAGE;
+	}
+	int rc = child_check(plan->argv[0]);
+	if (rc < 0)
+		return process_refuse(plan->argv[0], rc);
+	if (enclosing_agent_answers(&o))
+		return process_exec(plan->argv);
+	if (is_one_of_several_tasks(plan->argv[0]) || (o.join && !can_join(&o)) || !choose_names(&o) ||
+	    !launcher_init(&plan->launcher, o.launcher))
+		return EXIT_NO_CLUSTER;
+	if (plan->timeout_s == 0)
+		plan->timeout_s = TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
+	exit_like(job_run(plan));
+}

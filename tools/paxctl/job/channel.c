@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/job/channel.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/job/process.h"
+
+#define SPARE_DESCRIPTORS 16u
+#define LAST_READS 1024u /* after a launcher has ended; a process that it left behind may write for ever */
+
+/* ---- starting ---- */
+
+static void close_reader(struct line_reader *r)
+{
+	if (r->fd >= 0)
+		close(r->fd);
+	r->fd = -1;
+}
+
+/* One socket is both input and output, which saves a descriptor for each host. */
+static int start(struct launch *l, const char *command)
+{
+	int pair[2], errors[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+		return -errno;
+	pid_t pid = pipe2(errors, O_CLOEXEC) < 0 ? -errno : 0;
+	l->output.fd = pair[0];
+	if (pid == 0) {
+		l->errors.fd = errors[0];
+		pid = process_start_launcher(command, pair[1], errors[1]);
+		close(errors[1]);
+	}
+	close(pair[1]);
+	if (pid < 0) {
+		close_reader(&l->output);
+		close_reader(&l->errors);
+		return pid;
+	}
+	l->pid = pid;
+	fcntl(l->output.fd, F_SETFL, O_NONBLOCK);
+	fcntl(l->errors.fd, F_SETFL, O_NONBLOCK);
+	return 0;
+}
+
+static int add_launch(struct channel *c, const struct launcher *launcher, const char *host)
+{
+	struct launch *l = &c->launches[c->count];
+	char *command = launcher_command(launcher, host);
+
+	if (!command)
+		return -ENOMEM;
+	if (c->verbose)
+		fprintf(stderr, "paxctl: %s\n", command);
+	*l = (struct launch){ .host = host, .output.fd = -1, .errors.fd = -1 };
+	int rc = start(l, command);
+	free(command);
+	c->count += rc == 0;
+	c->running += rc == 0;
+	return rc;
+}
+
+bool channel_open(struct channel *c, const struct launcher *l)
+{
+	unsigned count = l->per_host ? l->hosts.count : 1, descriptors = 2 * count + SPARE_DESCRIPTORS;
+
+	if (!process_allow_descriptors(descriptors)) {
+		fprintf(stderr, "paxctl: starting %u agents takes %u open files; raise the limit (ulimit -Hn)\n", count,
+			descriptors);
+		return false;
+	}
+	c->input = open_memstream(&c->text, &c->len);
+	c->launches = calloc(count, sizeof(*c->launches));
+	c->polled = calloc(2 * count + 1, sizeof(*c->polled));
+
+	int rc = c->input && c->launches && c->polled ? 0 : -ENOMEM;
+	for (unsigned i = 0; rc == 0 && i < count; i++)
+		rc = add_launch(c, l, l->per_host ? l->hosts.names[i] : NULL);
+	if (rc < 0)
+		fprintf(stderr, "paxctl: cannot start %s: %s; check the limits of this job (ulimit -a)\n", l->name,
+			strerror(-rc));
+	return rc == 0;
+}
+
+void channel_release(struct channel *c)
+{
+	channel_close_input(c);
+	for (unsigned i = 0; i < c->count; i++) {
+		close_reader(&c->launches[i].output);
+		close_reader(&c->launches[i].errors);
+	}
+	free(c->text);
+	free(c->launches);
+	free(c->polled);
+	*c = (struct channel){ 0 };
+}
+
+/* ---- the log ---- */
+
+static void print_line(const struct launch *l, const char *line, size_t len)
+{
+	fprintf(stderr, "%s%s%.*s\n", l->host ? l->host : "", l->host ? ": " : "", (int)len, line);
+}
+
+static void log_line(const struct channel *c, struct launch *l, const char *line)
+{
+	size_t len = strnlen(line, sizeof(l->log) / 2);
+	const char *kept = l->log;
+
+	if (c->verbose) {
+		print_line(l, line, strlen(line));
+		return;
+	}
+	while (strlen(kept) + len + 2 > sizeof(l->log))
+		kept = strchr(kept, '\n') + 1;
+	size_t used = strlen(kept);
+	memmove(l->log, kept, used);
+	snprintf(l->log + used, sizeof(l->log) - used, "%.*s\n", (int)len, line);
+}
+
+void launch_print_log(struct launch *l)
+{
+	for (const char *line = l->log; *line; line = strchr(line, '\n') + 1)
+		print_line(l, line, strcspn(line, "\n"));
+	l->log[0] = '\0';
+}
+
+/* ---- receiving ---- */
+
+static void end_line(struct channel *c, struct launch *l, struct line_reader *r)
+{
+	if (r->len && r->text[r->len - 1] == '\r')
+		r->len--;
+	r->text[r->len] = '\0';
+	if (r->len && (r == &l->errors || !c->line(c->context, l, r->text)))
+		log_line(c, l, r->text);
+	r->len = 0;
+}
+
+/* Reads once. False: nothing has arrived. */
+static bool receive(struct channel *c, struct launch *l, struct line_reader *r)
+{
+	char bytes[16384];
+	ssize_t n = r->fd < 0 ? 0 : read(r->fd, bytes, sizeof(bytes));
+
+	for (ssize_t i = 0; i < n; i++) {
+		if (bytes[i] != '\n')
+			r->text[r->len++] = bytes[i];
+		if (bytes[i] == '\n' || r->len == sizeof(r->text) - 1)
+			end_line(c, l, r);
+	}
+	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
+		end_line(c, l, r);
+		close_reader(r);
+	}
+	return n > 0;
+}
+
+static void receive_rest(struct channel *c, struct launch *l, struct line_reader *r)
+{
+	for (unsigned i = 0; i < LAST_READS && receive(c, l, r); i++)
+		;
+	end_line(c, l, r);
+	close_reader(r);
+}
+
+void channel_reap(struct channel *c)
+{
+	for (struct launch *l = c->launches; l < c->launches + c->count; l++) {
+		if (!l->pid || waitpid(l->pid, &l->status, WNOHANG) <= 0)
+			continue;
+		l->pid = 0;
+		c->running--;
+		receive_rest(c, l, &l->errors);
+		receive_rest(c, l, &l->output);
+		c->ended(c->context, l);
+	}
+}
+
+/* ---- sending ---- */
+
+static void send_text(const struct channel *c, struct launch *l)
+{
+	if (l->output.fd < 0)
+		return;
+	if (l->sent < c->len) {
+		ssize_t n = send(l->output.fd, c->text + l->sent, c->len - l->sent, MSG_NOSIGNAL);
+
+		if (n >= 0)
+			l->sent += (size_t)n;
+		else if (errno != EAGAIN && errno != EINTR) /* it reads no more */
+			l->sent = c->len;
+	}
+	if (!c->input && l->sent == c->len)
+		shutdown(l->output.fd, SHUT_WR);
+}
+
+void channel_close_input(struct channel *c)
+{
+	if (c->input)
+		fclose(c->input);
+	c->input = NULL;
+	for (unsigned i = 0; i < c->count; i++)
+		send_text(c, &c->launches[i]);
+}
+
+static int timeout_ms(uint64_t deadline_ns)
+{
+	uint64_t now_ns = paxshm_deadline_ms(0);
+
+	if (deadline_ns == NEVER)
+		return -1;
+	return deadline_ns <= now_ns ? 0 : (int)MIN((deadline_ns - now_ns) / NS_PER_MS + 1, INT_MAX);
+}
+
+void channel_wait(struct channel *c, int wake_fd, uint64_t deadline_ns)
+{
+	struct pollfd *p = c->polled;
+
+	if (c->input)
+		fflush(c->input);
+	for (const struct launch *l = c->launches; l < c->launches + c->count; l++) {
+		*p++ = (struct pollfd){ .fd = l->output.fd, .events = POLLIN | (l->sent < c->len ? POLLOUT : 0) };
+		*p++ = (struct pollfd){ .fd = l->errors.fd, .events = POLLIN };
+	}
+	*p = (struct pollfd){ .fd = wake_fd, .events = POLLIN };
+	if (poll(c->polled, 2 * c->count + 1, timeout_ms(deadline_ns)) <= 0)
+		return;
+
+	/* All sending comes first: handlers write to `input`, which may move the text. */
+	for (unsigned i = 0; i < c->count; i++)
+		if (c->polled[2 * i].revents & POLLOUT)
+			send_text(c, &c->launches[i]);
+	for (unsigned i = 0; i < c->count; i++) {
+		struct launch *l = &c->launches[i];
+
+		if (c->polled[2 * i + 1].revents)
+			receive(c, l, &l->errors);
+		if (c->polled[2 * i].revents & ~POLLOUT)
+			receive(c, l, &l->output);
+	}
+}
+
+void channel_kill(const struct channel *c, int sig)
+{
+	for (unsigned i = 0; i < c->count; i++)
+		if (c->launches[i].pid)
+			kill(-c->launches[i].pid, sig);
+}

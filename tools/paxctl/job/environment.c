@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/job/environment.h"
+
+#include <fcntl.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/batch_job.h"
+#include "lib/base/process_stat.h"
+
+static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_JOB", "PAXSHM_JOIN" };
+
+const char *environment_get(const char *name)
+{
+	return batch_first_set(&name, 1);
+}
+
+/* sbatch passes all variables on, so the script of a job that was submitted by a task has those of that task's step.
+ * Only the title of the script's parent tells the difference: "slurmstepd: [12.batch]". */
+static bool in_batch_script(void)
+{
+	const char *task = environment_get("SLURM_TASK_PID");
+	char path[64], title[128] = "";
+	struct process_stat st;
+
+	if (!task || !process_stat((pid_t)strtol(task, NULL, 10), &st))
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)st.parent);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	(void)!read(fd, title, sizeof(title) - 1);
+	close(fd);
+	return strstr(title, ".batch]");
+}
+
+/* `srun -N3 --pty bash` has three tasks, but only one shell. Steps that this shell starts inherit the variable, but
+ * have no terminal. */
+static bool in_interactive_step(void)
+{
+	int terminal = environment_get("SLURM_PTY_PORT") ? open("/dev/tty", O_RDONLY | O_CLOEXEC) : -1;
+
+	if (terminal >= 0)
+		close(terminal);
+	return terminal >= 0;
+}
+
+const char *environment_task_variable(void)
+{
+	/* The innermost launcher first: mpirun starts its own daemons by srun. */
+	static const char *const names[] = { "OMPI_COMM_WORLD_SIZE", "FLUX_JOB_SIZE", "PMI_SIZE" };
+
+	if (in_interactive_step())
+		return NULL;
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (environment_get(names[i]))
+			return names[i];
+	/* In `srun flux start SCRIPT` the tasks are Flux's brokers, and the script runs once. */
+	if (!environment_get("SLURM_STEP_NUM_TASKS") || environment_get("FLUX_URI") || in_batch_script())
+		return NULL;
+	return "SLURM_STEP_NUM_TASKS";
+}
+
+static const char *this_job(void)
+{
+	const char *id = batch_job_id();
+
+	return id ? id : "none";
+}
+
+static bool has_value(const char *name, const char *value)
+{
+	const char *present = environment_get(name);
+
+	return present && strcmp(present, value) == 0;
+}
+
+bool environment_is_enclosed(const char *join)
+{
+	return environment_get("PAXSHM_SOCKET") && has_value("PAXSHM_JOB", this_job()) &&
+	       (!join || has_value("PAXSHM_JOIN", join));
+}
+
+void environment_clear(void)
+{
+	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
+		unsetenv(exported[i]);
+}
+
+static bool is_exported(const char *name, size_t len)
+{
+	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
+		if (strlen(exported[i]) == len && memcmp(exported[i], name, len) == 0)
+			return true;
+	return false;
+}
+
+/* Sets `variable` to the list `others`, which may be NULL, and the names of those exported variables that are set. */
+static void set_list(const char *variable, const char *others, char separator)
+{
+	char *list = NULL;
+	size_t size;
+	FILE *out = open_memstream(&list, &size);
+
+	if (!out)
+		return;
+	for (const char *end; others && *others; others = end + (*end != '\0')) {
+		end = strchrnul(others, separator);
+		if (!is_exported(others, (size_t)(end - others)))
+			fprintf(out, "%.*s%c", (int)(end - others), others, separator);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
+		if (getenv(exported[i]))
+			fprintf(out, "%s%c", exported[i], separator);
+	if (fclose(out) == 0 && size) {
+		list[size - 1] = '\0';
+		setenv(variable, list, 1);
+	}
+	free(list);
+}
+
+/* After `sbatch --export=NONE` or `--export=A,B`, srun passes on only the variables that this one lists. */
+static void tell_srun(const char *variable)
+{
+	const char *list = environment_get(variable);
+
+	if (!list || strcasecmp(list, "ALL") == 0 || strncasecmp(list, "ALL,", 4) == 0)
+		return;
+	set_list(variable, strcasecmp(list, "NONE") == 0 || strcasecmp(list, "NIL") == 0 ? NULL : list, ',');
+}
+
+/* Over ssh, Open MPI passes on only the variables that one of two lists names. It refuses `mpirun -x` while the
+ * documented list is set, so that one is used only if the user has set it. The other is filled by -x in a --tune file. */
+static void tell_open_mpi(void)
+{
+	const char *documented = "OMPI_MCA_mca_base_env_list", *internal = "OMPI_MCA_mca_base_env_list_internal";
+	const char *separator = environment_get("OMPI_MCA_mca_base_env_list_delimiter");
+
+	if (environment_get(documented))
+		set_list(documented, getenv(documented), *(separator ? separator : ";"));
+	else
+		set_list(internal, getenv(internal), ';');
+}
+
+void environment_export(const char *socket, const char *cluster, const char *join)
+{
+	setenv("PAXSHM_SOCKET", socket, 1);
+	setenv("PAXSHM_JOB", this_job(), 1);
+	if (join)
+		setenv("PAXSHM_JOIN", join, 1);
+	else
+		setenv("PAXSHM_CLUSTER", cluster, 1);
+	tell_srun("SLURM_EXPORT_ENV");
+	tell_srun("SRUN_EXPORT_ENV");
+	tell_open_mpi();
+}

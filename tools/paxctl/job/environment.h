@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * environment: the variables that tell paxctl job where it was started, and those that it sets for the job's programs.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_JOB_ENVIRONMENT_H
+#define PAXSHM_TOOLS_PAXCTL_JOB_ENVIRONMENT_H
+
+#include <stdbool.h>
+
+/* The value of a variable; NULL if it is not set or empty. */
+const char *environment_get(const char *name);
+
+/* If srun, mpirun or the like has started this process as a task: the variable that says how many tasks there are.
+ * Else NULL. */
+const char *environment_task_variable(void);
+
+/* Whether this process runs below a paxctl job of the same batch job. `join`: and only if that one has joined the
+ * cluster of this folder. */
+bool environment_is_enclosed(const char *join);
+
+/* Removes the variables of an enclosing or earlier job. The agents recognise the job's programs by them, so neither
+ * the agents nor their launchers may have them. */
+void environment_clear(void);
+
+/* Sets the variables, and tells srun and mpirun to pass them on. `join` is NULL or replaces `cluster`. */
+void environment_export(const char *socket, const char *cluster, const char *join);
+
+#endif

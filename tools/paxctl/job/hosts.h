@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * hosts: the nodes of a job, from a list or a host file as batch systems and MPI users write them.
+ *
+ * White space and commas separate names, and brackets hold ranges (lib/base/hostlist.h). What tells MPI how many ranks
+ * to start is left out: "slots=4", a number, ":4" behind a name, and the repetition of a name. So are comments.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
+#define PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
+
+#include <stdbool.h>
+
+#include "lib/base/job_channel.h"
+#include "lib/paxshm.h"
+
+struct hosts {
+	unsigned count;
+	char names[JOB_NODES_MAX][PAXSHM_NAME_BYTES]; /* no shell changes them, and none looks like an option */
+	char error[256];                              /* after a failure: what is wrong, and what to do */
+};
+
+/* Each of these replaces the names. False: see `error`; there is at least one name otherwise. */
+bool hosts_parse(struct hosts *h, const char *text);
+bool hosts_read(struct hosts *h, const char *path);
+/* The argument of --hosts: a file if it has a slash or if there is such a file, else a list. */
+bool hosts_from_argument(struct hosts *h, const char *argument);
+
+/* Whether both name the same host. A name without a domain equals that name in any domain. */
+bool host_is(const char *a, const char *b);
+
+#endif

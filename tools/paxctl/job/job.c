@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/job/job.h"
+
+#include <sys/wait.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/job/environment.h"
+#include "tools/paxctl/job/process.h"
+
+#define END_MS 10000u    /* for the agents to end after the command, */
+#define GIVE_UP_MS 3000u /* or after a failed start, */
+#define PER_NODE_MS 20u  /* and so much more for each node */
+#define KILL_MS 1000u    /* for a launcher to end after a signal */
+
+struct job {
+	struct starter starter;
+	int signal_fd;
+	pid_t command; /* 0: it is not running */
+	int status;
+	int interrupted_by; /* a signal that asked paxctl to end while the command was not running */
+};
+
+static void handle_signal(struct job *job, const struct received_signal *sig)
+{
+	if (sig->number == SIGCHLD) {
+		if (job->command && waitpid(job->command, &job->status, WNOHANG) > 0)
+			job->command = 0;
+		channel_reap(&job->starter.channel);
+		return;
+	}
+	job->starter.job_is_ending |= sig->number == SIGTERM;
+	if (!job->command && !sig->is_ignored)
+		job->interrupted_by = sig->number;
+	if (job->command && !sig->from_terminal)
+		kill(job->command, sig->number);
+}
+
+/* Waits for events and handles them. False: the deadline has passed, or paxctl was asked to end. */
+static bool step(struct job *job, uint64_t deadline_ns)
+{
+	struct received_signal sig;
+
+	channel_wait(&job->starter.channel, job->signal_fd, deadline_ns);
+	while (process_next_signal(&sig))
+		handle_signal(job, &sig);
+	return !job->interrupted_by && paxshm_deadline_ms(0) < deadline_ns;
+}
+
+static bool start_agents(struct job *job, const struct job_plan *plan)
+{
+	uint64_t deadline_ns = paxshm_deadline_ms((uint64_t)(plan->timeout_s * 1000));
+	struct starter *s = &job->starter;
+
+	environment_clear();
+	starter_begin(s, &plan->launcher, &plan->settings, plan->verbose);
+	while (s->state == STARTER_STARTING && step(job, deadline_ns))
+		;
+	if (job->interrupted_by) {
+		fprintf(stderr, "paxctl: interrupted while the agents were starting; %s was not run\n", plan->argv[0]);
+		job->status = W_EXITCODE(0, job->interrupted_by);
+		return false;
+	}
+	if (s->state == STARTER_STARTING)
+		starter_give_up(s, plan->timeout_s);
+	return s->state == STARTER_SERVING;
+}
+
+static void run_command(struct job *job, const struct job_plan *plan)
+{
+	environment_export(plan->socket, plan->settings.cluster, plan->settings.join);
+	pid_t pid = process_start_command(plan->argv);
+	if (pid < 0) {
+		job->status = W_EXITCODE(process_refuse(plan->argv[0], pid), 0);
+		return;
+	}
+	for (job->command = pid; job->command;)
+		step(job, NEVER);
+}
+
+/* A signal cuts the wait short. */
+static void await_launchers(struct job *job, unsigned limit_ms)
+{
+	uint64_t deadline_ns = paxshm_deadline_ms(limit_ms);
+
+	job->interrupted_by = 0;
+	while (job->starter.channel.running && step(job, deadline_ns))
+		;
+}
+
+static void end_agents(struct job *job, unsigned nodes)
+{
+	struct starter *s = &job->starter;
+	bool has_served = s->state == STARTER_SERVING;
+	/* SIGTERM may have ended a script whose programs are still writing a checkpoint under a lock. */
+	bool may_linger = has_served && (s->job_is_ending || job->status == W_EXITCODE(0, SIGTERM));
+
+	starter_end(s, !may_linger);
+	await_launchers(job, (has_served ? END_MS : GIVE_UP_MS) + nodes * PER_NODE_MS);
+	if (may_linger)
+		return;
+	starter_name_remaining(s);
+	channel_kill(&s->channel, SIGTERM); /* lets srun cancel its step */
+	await_launchers(job, KILL_MS);
+	channel_kill(&s->channel, SIGKILL);
+	await_launchers(job, KILL_MS);
+}
+
+int job_run(const struct job_plan *plan)
+{
+	struct job job = { .signal_fd = process_init(), .status = W_EXITCODE(EXIT_NO_CLUSTER, 0) };
+	unsigned nodes = plan->launcher.hosts.count;
+
+	if (job.signal_fd < 0) {
+		fprintf(stderr, "paxctl: cannot wait for signals: %s\n", strerror(-job.signal_fd));
+		return job.status;
+	}
+	bool started = start_agents(&job, plan);
+	if (started)
+		run_command(&job, plan);
+	end_agents(&job, nodes);
+	if (started && plan->settings.report)
+		report_print(&job.starter.report, nodes, stderr);
+	starter_release(&job.starter);
+	return job.status;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job: the course of paxctl job: start the agents, run the command, end the agents. Each wait has a limit but that for
+ * the command. */
+#ifndef PAXSHM_TOOLS_PAXCTL_JOB_JOB_H
+#define PAXSHM_TOOLS_PAXCTL_JOB_JOB_H
+
+#include "tools/paxctl/job/starter.h"
+
+enum { EXIT_NO_CLUSTER = 125 }; /* as with env(1) and timeout(1): the command was not run */
+
+struct job_plan {
+	struct launcher launcher;
+	struct job_settings settings;
+	const char *socket;
+	double timeout_s; /* of the start */
+	bool verbose;
+	char **argv;
+};
+
+/* Returns a status as waitpid() does: that of the command, EXIT_NO_CLUSTER, or the signal that ended the start. */
+int job_run(const struct job_plan *plan);
+
+#endif

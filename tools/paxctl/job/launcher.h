@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * launcher: on which nodes a job's agents run, and the shell commands that start them there.
+ *
+ * A launcher either runs once for each host, as ssh does, or once for all, and then copies its input to every agent.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_JOB_LAUNCHER_H
+#define PAXSHM_TOOLS_PAXCTL_JOB_LAUNCHER_H
+
+#include <limits.h>
+#include <stdbool.h>
+
+#include "tools/paxctl/job/hosts.h"
+
+enum launcher_kind {
+	LAUNCHER_LOCAL,
+	LAUNCHER_SLURM,
+	LAUNCHER_SSH,
+	LAUNCHER_PBS,
+	LAUNCHER_LSF,
+	LAUNCHER_FLUX,
+	LAUNCHER_COMMAND, /* the user's own */
+};
+
+struct launcher {
+	enum launcher_kind kind;
+	const char *command; /* LAUNCHER_COMMAND */
+	const char *name;    /* for messages */
+	bool per_host;
+	struct hosts hosts;
+	char agent[PATH_MAX]; /* the absolute path of paxshmd, which is the same on all nodes */
+};
+
+/* `choice` is the argument of --launcher, or NULL for what the batch system suggests. Unless `hosts` has names already,
+ * they are those of the batch job. False: the agents cannot be started, and the reason was printed. */
+bool launcher_init(struct launcher *l, const char *choice);
+
+/* The command for /bin/sh, which the caller frees, or NULL without memory. `host` is NULL unless `per_host`. */
+char *launcher_command(const struct launcher *l, const char *host);
+
+#endif

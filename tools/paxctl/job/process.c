@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/job/process.h"
+
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "lib/base/program_start.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/signals.h"
+
+static int signal_fd = -1;
+static sigset_t callers_mask;
+static struct rlimit callers_files;
+
+int process_init(void)
+{
+	static const int handled[] = { SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGCHLD };
+	sigset_t set;
+
+	program_warning_signals(&set);
+	for (size_t i = 0; i < ARRAY_LEN(handled); i++)
+		sigaddset(&set, handled[i]);
+	signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	if (signal_fd < 0 || getrlimit(RLIMIT_NOFILE, &callers_files) < 0)
+		return -errno;
+	sigaddset(&set, SIGPIPE); /* a closed standard error does not end the job */
+	sigprocmask(SIG_BLOCK, &set, &callers_mask);
+	return signal_fd;
+}
+
+bool process_next_signal(struct received_signal *ret)
+{
+	struct signalfd_siginfo info;
+	struct sigaction action;
+
+	if (read(signal_fd, &info, sizeof(info)) != sizeof(info))
+		return false;
+	int number = (int)info.ssi_signo;
+	*ret = (struct received_signal){
+		.number = number,
+		/* SIGHUP of a closed terminal goes to the session leader alone, which may be this process. */
+		.from_terminal = info.ssi_code == SI_KERNEL && (number == SIGINT || number == SIGQUIT),
+		.is_ignored = sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN,
+	};
+	return true;
+}
+
+bool process_allow_descriptors(unsigned count)
+{
+	struct rlimit raised = { callers_files.rlim_max, callers_files.rlim_max };
+
+	return count <= raised.rlim_max && (setrlimit(RLIMIT_NOFILE, &raised) == 0 || count <= callers_files.rlim_cur);
+}
+
+static void restore_for_child(void)
+{
+	setrlimit(RLIMIT_NOFILE, &callers_files);
+	sigprocmask(SIG_SETMASK, &callers_mask, NULL);
+}
+
+pid_t process_start_launcher(const char *command, int channel, int log)
+{
+	pid_t pid = fork();
+
+	if (pid != 0)
+		return pid < 0 ? -errno : pid;
+	setsid();
+	dup2(channel, STDIN_FILENO);
+	dup2(channel, STDOUT_FILENO);
+	dup2(log, STDERR_FILENO);
+	compat_close_from(STDERR_FILENO + 1);
+	restore_for_child();
+	execl("/bin/sh", "sh", "-c", command, (char *)NULL);
+	_exit(process_refuse("/bin/sh", -errno));
+}
+
+pid_t process_start_command(char **argv)
+{
+	pid_t pid = fork();
+
+	if (pid != 0)
+		return pid < 0 ? -errno : pid;
+	signals_restore(); /* first, or a signal that was passed on early would be discarded */
+	restore_for_child();
+	_exit(process_exec(argv));
+}
+
+int process_exec(char **argv)
+{
+	signals_restore();
+	execvp(argv[0], argv);
+	return process_refuse(argv[0], -errno);
+}
+
+int process_refuse(const char *program, int rc)
+{
+	fprintf(stderr, "paxctl: %s: %s\n", program, strerror(-rc));
+	return rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+}

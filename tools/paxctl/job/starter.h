@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * starter: paxctl's side of lib/base/job_channel.h. It relays the agents' rounds and knows which node has answered.
+ *
+ *   STARTING --all are ready--> SERVING --starter_end()--> ENDING
+ *       `--an agent fails, a launcher ends, starter_give_up()--> FAILED --starter_end()--> FAILED
+ *
+ * The caller drives it with channel_wait() and channel_reap(). Only the first failure of a start is printed.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_JOB_STARTER_H
+#define PAXSHM_TOOLS_PAXCTL_JOB_STARTER_H
+
+#include "tools/paxctl/job/channel.h"
+#include "tools/paxctl/job/report.h"
+
+/* The settings of the channel. Optional ones are NULL or 0. */
+struct job_settings {
+	const char *cluster, *key; /* not used with `join` */
+	const char *join, *folder, *interface;
+	unsigned locks, first_port, last_port;
+	bool report;
+};
+
+enum starter_state { STARTER_STARTING, STARTER_SERVING, STARTER_ENDING, STARTER_FAILED };
+
+struct node {
+	char name[PAXSHM_NAME_BYTES]; /* as its agent reports it */
+	char *line;                   /* its line of this round; NULL: none yet, or it is ready */
+	bool answered;                /* in this round */
+	bool gone;                    /* its agent has ended or failed, or its launcher has ended */
+};
+
+struct starter {
+	enum starter_state state;
+	const struct launcher *launcher;
+	struct channel channel;
+	struct report report;
+	bool job_is_ending; /* set by the caller after SIGTERM: launchers that end now are no news */
+	unsigned round, answers;
+	/* With a launcher for each host, the nodes are in the order of the hosts, else in that of their first lines. */
+	unsigned named;
+	struct node nodes[JOB_NODES_MAX];
+};
+
+/* Starts the launchers and sends the settings. `s` is zeroed. The state is STARTING or FAILED afterwards. */
+void starter_begin(struct starter *s, const struct launcher *l, const struct job_settings *settings, bool verbose);
+/* The start has taken so long: names the nodes that have not answered. */
+void starter_give_up(struct starter *s, double seconds);
+/* Tells the agents to end: at once, or else when the job's programs have ended. */
+void starter_end(struct starter *s, bool at_once);
+/* After the end: names the nodes whose agents have not confirmed it. */
+void starter_name_remaining(struct starter *s);
+void starter_release(struct starter *s);
+
+#endif
