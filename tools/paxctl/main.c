@@ -18,6 +18,7 @@ static const struct command {
 	bool json;    /* it takes --json */
 	bool is_name; /* its argument is a NAME, not a KEY */
 } commands[] = {
+	{ "job", command_job, false, false },
 	{ "lock", command_lock, false, false },
 	{ "run", command_run, false, true },
 	{ "ensure", command_ensure, true, true },
@@ -97,6 +98,9 @@ int main(int argc, char **argv)
 		.parser = parse,
 		.args_doc = "COMMAND [ARGUMENT...]",
 		.doc = "Locks and names of a paxshm cluster from the command line.\v"
+		       "Batch jobs:\n"
+		       "  job -- CMD...        run CMD with agents on the nodes of this job\n"
+		       "\n"
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD while holding the lock KEY\n"
 		       "  holder KEY           show which process holds KEY\n"
