@@ -45,6 +45,10 @@ await() {
 	done
 }
 
+program() { # program NAME <SCRIPT
+	{ echo '#!/bin/sh' && cat; } >"$1" && chmod +x "$1"
+}
+
 # run_cases CASE...: calls each function in an empty folder, then after_case. ONLY="CASE..." selects some.
 run_cases() {
 	local top=$PWD began

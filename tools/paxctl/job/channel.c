@@ -175,6 +175,8 @@ void channel_reap(struct channel *c)
 	for (struct launch *l = c->launches; l < c->launches + c->count; l++) {
 		if (!l->pid || waitpid(l->pid, &l->status, WNOHANG) <= 0)
 			continue;
+		if (c->killing) /* a shell may have ended without its children */
+			kill(-l->pid, SIGKILL);
 		l->pid = 0;
 		c->running--;
 		receive_rest(c, l, &l->errors);
@@ -247,8 +249,9 @@ void channel_wait(struct channel *c, int wake_fd, uint64_t deadline_ns)
 	}
 }
 
-void channel_kill(const struct channel *c, int sig)
+void channel_kill(struct channel *c, int sig)
 {
+	c->killing = true;
 	for (unsigned i = 0; i < c->count; i++)
 		if (c->launches[i].pid)
 			kill(-c->launches[i].pid, sig);

@@ -46,6 +46,7 @@ struct channel {
 	size_t len;
 	struct launch *launches;
 	unsigned count, running;
+	bool killing;
 	struct pollfd *polled;
 };
 
@@ -61,7 +62,7 @@ void channel_wait(struct channel *c, int wake_fd, uint64_t deadline_ns);
 /* Call it after SIGCHLD. */
 void channel_reap(struct channel *c);
 /* Signals the launchers that still run. */
-void channel_kill(const struct channel *c, int sig);
+void channel_kill(struct channel *c, int sig);
 
 void launch_print_log(struct launch *l);
 

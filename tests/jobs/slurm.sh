@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by tests that are root on the login node of tests/jobs/nodes, with three nodes: they submit jobs as the user, and
+# look at the nodes. Such a test sets $cluster to the options for that script, and is run again inside it. It also sets
+# $old_commit, a release whose programs must work in a job.
+# shellcheck shell=bash disable=SC2016,SC2034,SC2154
+
+if [ -z "${NODES_HOME:-}" ]; then
+	why=$(tests/jobs/nodes -q "${cluster[@]}") || { echo "not tried: paxctl job under Slurm ($why)" && exit 0; }
+	(old_programs='build/paxshmd build/paxctl' && . tests/cluster/old_release.sh) || exit 1
+	exec tests/jobs/nodes "${cluster[@]}" -l -- "$0" "$@"
+fi
+. tests/jobs/expect.sh
+old=$(realpath "${BUILD:-build}")/$old_commit/build
+cd "$NODES_HOME" || exit 1
+
+# count TIMES: without the lock, ranks would overwrite each other's sums in the file "sum".
+program /run/nodes/bin/count <<'END'
+for _ in $(seq "$1"); do
+	paxctl lock -w 60 sum -- sh -c 'n=$(cat sum 2>/dev/null); sleep 0.01; echo $((n + 1)) >sum' || exit
+done
+END
+
+# hold: says that it runs, and waits for the file "go".
+program /run/nodes/bin/hold <<'END'
+touch "running.$(hostname)"
+until [ -e go ]; do sleep 0.05; done
+END
+
+# checkpoint: a rank that takes its time after SIGTERM, and only then opens a session.
+program /run/nodes/bin/checkpoint <<'END'
+trap 'trap "" TERM; sleep 1; count 2; exit' TERM
+trap 'count 1' USR1
+touch "running.$(hostname)"
+while :; do sleep 0.1; done 2>/dev/null
+END
+
+submit() { # submit OPTION... <SCRIPT: sets $id; the job's output goes to the file "output"
+	id=$({ echo '#!/bin/bash' && cat; } | as-user sbatch --parsable --nodes=3 --output=output "$@")
+}
+
+has_ended() { [ -z "$(squeue -h -j "$1")" ]; }
+
+finish() { # finish [ID]: waits for a job, prints its output and returns its status
+	await has_ended "${1:-$id}" || scancel "${1:-$id}"
+	cat output
+	return "$(scontrol show job "${1:-$id}" | sed -n 's/.* ExitCode=\([0-9]*\).*/\1/p')"
+}
+
+batch() { submit "$@" && finish; }
+
+all_run() { [ -e running.node1 ] && [ -e running.node2 ] && [ -e running.node3 ]; }
+
+sum_is() { [ "$(cat sum 2>/dev/null)" = "$1" ]; }
+
+expect_sum() {
+	sum_is "$1" || fail "the sum is $(cat sum), not $1: $(cat output)"
+	rm -f sum
+}
+
+# The user's processes and files on the nodes.
+leftovers() {
+	pgrep -a -u nobody
+	for n in ${alive:-1 2 3}; do on-node "$n" find /tmp /dev/shm -xdev -user nobody; done
+}
+
+is_tidy() { [ -z "$(leftovers)" ]; }
+
+after_case() { patience=20 await is_tidy || leftovers; }
+
+# ---- cases that are run under both ways to track processes ----
+
+# Slurm signals the script, or everything below it; paxctl job may be the script itself.
+outlasts_warnings_and_scancel() {
+	for start in exec ''; do
+		rm -f running.*
+		submit <<<"$start paxctl job -- srun checkpoint"
+		await all_run
+		for step in 0 1; do scancel --signal=USR1 "$id.$step"; done
+		await sum_is 3
+		scancel "$id"
+		finish >out
+		expect_sum 9
+		! grep '^paxctl' out || fail 'paxctl complained'
+		after_case
+	done
+}
+
+removes_the_folder_of_a_killed_job() {
+	submit <<<'paxctl job -- srun hold'
+	await all_run
+	local agents
+	agents=$(pgrep -u nobody -x paxshmd)
+	# shellcheck disable=SC2086
+	kill -STOP $agents && kill -KILL $agents
+	scancel --signal=KILL "$id"
+	finish >out
+	[ "$(leftovers | grep -c '^/tmp/paxshm-job-[^/]*$')" = 3 ] || fail "not one folder on each node: $(leftovers)"
+	status 0 batch <<<'paxctl job -- true'
+}
+
+# paxctl has the library of its release inside. One node runs the present release.
+runs_programs_of_an_old_release() {
+	[ -x "$old/paxctl" ] || return
+	install -D -t old "$old/paxctl"
+	status 0 batch <<'END'
+paxctl job -- srun sh -c '[ $SLURM_PROCID = 0 ] || PATH=$PWD/old:$PATH; count 3'
+END
+	says_only ''
+	expect_sum 9
+}

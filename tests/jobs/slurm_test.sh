@@ -1,0 +1,178 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl job as an ordinary user's job on three nodes, with Slurm's own daemons and a real sshd. After each case, the
+# user has no process and no file on any node.
+# shellcheck disable=SC2016,SC2317
+set -u
+cluster=(-S -o JobRequeue=1) old_commit=d711be0
+. tests/jobs/slurm.sh
+
+counts_across_nodes() {
+	status 3 batch --ntasks-per-node=2 <<'END'
+paxctl job -- sh -c 'srun count 5; srun paxctl job -- count 1; paxctl status >status; exit 3'
+END
+	says_only ''
+	expect_sum 36
+	grep -q 'node3 .*10\.78\.0\.3' status || fail "not the fast network: $(cat status)"
+}
+
+works_with_any_options_of_the_job() {
+	status 0 batch --export=NONE --gpus-per-node=1 --mem-per-cpu=100 --cpus-per-task=2 <<'END'
+export PATH=/run/nodes/bin:$PATH SLURM_LABELIO=1
+paxctl job --report --interface eth0 -- srun /bin/sh -c "PATH=$PATH count 2"
+END
+	expect_sum 6
+	says '^paxctl: 6 acquires on 3 nodes'
+	says '^ +6 .* sum$'
+}
+
+# The second job is submitted from inside the first, by a task, and inherits all its variables.
+keeps_two_jobs_apart() {
+	program second <<<'paxctl job -- srun paxctl lock -w 60 k -- touch go'
+	status 0 batch <<'END'
+paxctl job -- paxctl lock k -- srun sh -c '[ $SLURM_PROCID != 0 ] || sbatch -Q -N3 -o second.out second; hold'
+END
+	await has_ended $((id + 1))
+	[ ! -s second.out ] || fail "$(cat second.out)"
+}
+
+keeps_the_key_in_no_file_or_command_line() {
+	# This srun notes the key backwards.
+	program srun <<'END'
+exec bash -c 'exec /usr/bin/srun "$@" < <(tee >(sed -un "s/^key //p" | head -n 1 | rev >yek))' srun "$@"
+END
+	submit <<<'PATH=$PWD:$PATH paxctl job -- /usr/bin/srun hold'
+	await all_run
+	[ "$(wc -c <yek)" = 65 ] || fail 'the key was not seen'
+	rev yek | grep -lsaF -f - /proc/[0-9]*/{cmdline,environ} >out
+	rev yek | grep -rlsaF -D skip -f - /run/nodes/{home,log,state,spool.*} >>out
+	for n in 1 2 3; do
+		on-node $n sh -c 'find /tmp /dev/shm -xdev -type f -exec sh -c "rev yek | grep -laF -f - \"\$@\"" sh {} +'
+	done >>out
+	says_only ''
+	touch go
+	status 0 finish
+}
+
+refuses_the_wrong_order() {
+	status 125 batch <<<'srun paxctl job -- count 1'
+	says 'one of 3 tasks .*paxctl job -- srun count'
+	[ ! -e sum ] || fail 'the command has run'
+}
+
+runs_mpirun() {
+	command -v mpirun.openmpi >/dev/null || { echo 'not tried: paxctl job with Open MPI' && return; }
+	status 125 batch <<<'paxctl job -- mpirun.openmpi count 2 && mpirun.openmpi paxctl job -- count 1'
+	says 'one of 3 tasks'
+	expect_sum 6
+	status 0 on-node 1 as-user paxctl job --hosts 'node[1-3]' -- \
+		mpirun.openmpi -x PATH --host node1,node2,node3 count 2
+	says_only ''
+	expect_sum 6
+}
+
+starts_one_node_without_srun() {
+	status 0 batch --nodes=1 <<<'PATH=/run/nodes/bin paxctl job -- paxctl lock k -- /bin/true'
+	refused 'srun is not in PATH' batch <<<'PATH=/run/nodes/bin paxctl job -- /bin/true'
+	status 0 as-user salloc --quiet --nodes=1 paxctl job -- srun count 1
+}
+
+starts_by_ssh() {
+	local folder="it's \$here"
+	install -D -t "$folder" /run/nodes/bin/pax{ctl,shmd}
+	printf '# nodes\r\nnode1 slots=2\r\nnode2:2\r\nnode3\r\nnode3\r\n' >hosts
+	status 0 as-user "$folder/paxctl" job --hosts hosts -- sh -c 'for n in 1 2 3; do
+		ssh node$n "cd $PWD && PATH=$PATH PAXSHM_SOCKET=$PAXSHM_SOCKET count 2" & done; wait'
+	says_only ''
+	expect_sum 6
+	refused 'no answer from login: ssh ended with status 255' on-node 1 as-user paxctl job --hosts node2,login -- true
+}
+
+starts_anew_after_a_requeue() {
+	submit <<<'paxctl job -- sh -c "echo \$PAXSHM_CLUSTER >>clusters; srun count 1; exec paxctl lock k srun hold"'
+	await all_run
+	scontrol requeue "$id"
+	await sh -c "[ \$(squeue -h -j $id -o %T) = PENDING ]"
+	after_case
+	touch go
+	sleep 1 # Slurm refuses a launch in the second in which it revoked the job's credential
+	scontrol update JobId="$id" StartTime=now
+	status 0 finish
+	expect_sum 6
+	[ "$(sort -u clusters | wc -l)" = 2 ] || fail "not two clusters: $(cat clusters)"
+}
+
+names_a_node_without_the_program() {
+	for n in 1 3; do on-node $n install -D -t /tmp/local /run/nodes/bin/pax{ctl,shmd}; done
+	refused '^paxctl: node2: cannot run /tmp/local/paxshmd; install' batch <<<'/tmp/local/paxctl job -- true'
+	refused '^paxctl: node2: cannot run /tmp/local/paxshmd; install' \
+		on-node 1 as-user /tmp/local/paxctl job --hosts 'node[1-3]' -- true
+}
+
+names_a_node_with_a_full_tmp() {
+	on-node 2 sh -c 'mount -t tmpfs -o nr_inodes=1 full /tmp'
+	refused '^paxctl: node2: .*--tmpdir' batch <<<'paxctl job -- true'
+	status 0 batch <<<'paxctl job --tmpdir /dev/shm -- srun count 1'
+	on-node 2 umount /tmp
+}
+
+# Slurm's own connections come from the login node, or are opened by node3.
+names_a_firewall() {
+	command -v nft >/dev/null || { echo 'not tried: paxctl job behind a firewall (nft is missing)' && return; }
+	on-node 3 nft -f - <<'END'
+table inet wall {
+	chain input {
+		type filter hook input priority 0
+		iifname != lo tcp flags & (syn | ack) == syn tcp dport != { 22, 6818, 7000-7009 } drop
+	}
+}
+END
+	refused 'node3.*--ports|--ports.*node3' batch <<<'paxctl job -- true'
+	status 0 batch <<<'paxctl job --ports 7000-7009 -- srun count 1'
+	on-node 3 nft delete table inet wall
+}
+
+has_folder() { on-node "$1" sh -c 'ls -d /tmp/paxshm-job-*'; }
+
+# The agent of node3 does not get as far as its first line.
+program_with_slow_node() {
+	install /run/nodes/bin/paxctl .
+	program paxshmd <<'END'
+[ "$(hostname) $1" != 'node3 --job' ] || exec sleep 100
+exec /run/nodes/bin/paxshmd "$@"
+END
+}
+
+is_interrupted_during_the_start() {
+	program_with_slow_node
+	submit <<<'exec ./paxctl job -- touch ran'
+	await has_folder 1 && await has_folder 2
+	scancel --batch --signal=INT "$id"
+	finish >out
+	says_only 'paxctl: interrupted while the agents were starting; touch was not run'
+}
+
+# The lost node is a voter, and holds the lock.
+survives_a_lost_node() {
+	program rank <<'END'
+[ "$(hostname)" != node3 ] || exec paxctl lock sum -- hold
+hold && count 2 && touch "done.$(hostname)"
+END
+	submit --no-kill <<<'paxctl job -- srun --no-kill ./rank'
+	await all_run
+	lose-node 3
+	alive='1 2'
+	touch go
+	await test -e done.node1 -a -e done.node2
+	expect_sum 4
+	scontrol update NodeName=node3 State=DOWN Reason=lost # or after SlurmdTimeout, five minutes
+	finish >out
+	cat out
+}
+
+run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart \
+	keeps_the_key_in_no_file_or_command_line refuses_the_wrong_order runs_mpirun starts_one_node_without_srun \
+	runs_programs_of_an_old_release starts_by_ssh outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job starts_anew_after_a_requeue \
+	names_a_node_without_the_program names_a_node_with_a_full_tmp names_a_firewall is_interrupted_during_the_start \
+	survives_a_lost_node

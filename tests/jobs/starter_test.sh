@@ -1,0 +1,202 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl job without a batch system: with one real agent, and with launchers that only play agents.
+# shellcheck disable=SC2016,SC2317
+set -u
+. tests/jobs/expect.sh
+
+PATH=$(realpath "${BUILD:-build}"):$PATH
+work=$(mktemp -d) && cd "$work" && mkdir tmp || exit 1
+trap 'rm -rf "$work"' EXIT
+unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+export HOME=$work
+job=(paxctl job --tmpdir "$work/tmp")
+
+is_tidy() { [ -z "$(ls "$work/tmp")" ]; }
+after_case() { is_tidy || fail "left behind: $(ls "$work/tmp")"; }
+
+# Plays the agent of the host that is its last argument, and records how it was called.
+program "$work/agent" <<'END'
+for host; do :; done
+printf '%s|' "${0##*/}" "$@" >"called.$host"
+echo "paxshm ready $host"
+while read -r line && [ "$line" != end ]; do :; done
+echo "paxshm ended $host"
+END
+
+runs_the_command() {
+	status 0 "${job[@]}" -- paxctl lock k -- cat <<<input
+	says_only input
+	status 7 "${job[@]}" sh -c 'exit 7'
+	says_only ''
+	status 127 "${job[@]}" -- ./missing
+	status 0 "${job[@]}" --report --locks 20000 -- sh -c 'paxctl lock a true; paxctl lock a true; paxctl status'
+	says '^paxctl: 2 acquires on 1 node, '
+	says '^ +2 .* s  a$'
+	says 'of 20000'
+}
+
+leaves_the_command_as_it_would_be() {
+	local look='grep -E "^Sig(Blk|Ign)" /proc/self/status; ulimit -n; ls /proc/self/fd'
+	status 0 prlimit --nofile=100: nohup "${job[@]}" -- sh -c "$look" </dev/null
+	says_only "$(prlimit --nofile=100: nohup sh -c "$look" </dev/null)"
+}
+
+refuses_wrong_options() {
+	local options
+	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--tmpdir here' '--timeout 0' \
+		'--hosts n[1-' '--hosts ./missing' '--hosts n[1-1024]' '--join a/b' '--join a --locks 9' '--launcher=' \
+		'--interface='; do
+		# shellcheck disable=SC2086
+		status 64 "${job[@]}" $options -- true
+	done
+	status 64 "${job[@]}"
+	refused 'shorter --tmpdir' paxctl job --tmpdir "/$(printf %0100d 0)" -- true
+	refused '--tmpdir' paxctl job --tmpdir "$PWD/missing" -- true
+	refused 'paxctl serve pool &' "${job[@]}" --join pool -- true
+	refused 'name the nodes with --hosts' "${job[@]}" --launcher ssh -- true
+	refused 'only inside a job' "${job[@]}" --launcher slurm --hosts a,b -- true
+	refused 'at most 1023 nodes' env SLURM_JOB_NODELIST='n[1-1024]' "${job[@]}" -- true
+	refused 'one of 4 tasks' env PMI_SIZE=4 "${job[@]}" -- true
+	cp "$(command -v paxctl)" .
+	refused 'install both' env PATH=/nowhere ./paxctl job -- /bin/true
+}
+
+reuses_only_the_agents_of_its_own_job() {
+	local same='[ "$PAXSHM_SOCKET" = "$0" ]'
+	export same
+	status 0 "${job[@]}" -- sh -c '"$@" -- sh -c "$same" "$PAXSHM_SOCKET"' sh "${job[@]}"
+	status 1 "${job[@]}" -- sh -c 'PBS_JOBID=7 "$@" -- sh -c "$same" "$PAXSHM_SOCKET"' sh "${job[@]}"
+	says_only ''
+	status 0 env PAXSHM_JOB=none PAXSHM_SOCKET="$PWD/gone" PAXSHM_CLUSTER=gone "${job[@]}" -- paxctl lock k true
+	says 'share no locks'
+}
+
+passes_signals_on_once() {
+	program command <<'END'
+for signal in USR1 USR2 XCPU HUP INT; do trap "echo $signal >>got" $signal; done
+trap 'paxctl lock k echo checkpoint; exit 3' TERM
+: >got
+while :; do sleep 0.02; done
+END
+	env --default-signal "${job[@]}" -- ./command >out 2>&1 &
+	await test -e got
+	for signal in USR1 USR2 XCPU HUP INT; do kill -$signal $! && await grep $signal got; done
+	kill -TERM $!
+	wait $!
+	[ $? = 3 ] || fail 'not the status of the command'
+	says_only checkpoint
+	[ "$(xargs <got)" = 'USR1 USR2 XCPU HUP INT' ] || fail "got $(xargs <got)"
+}
+
+# The command leaves the terminal's process group, so only a signal that paxctl passes on reaches it.
+does_not_repeat_ctrl_c() {
+	program command <<'END'
+trap 'echo INT' INT
+trap 'paxctl lock k echo still served; exit' USR1
+echo $PPID >paxctl
+while :; do sleep 0.02; done
+END
+	: >out
+	{ await test -s paxctl && printf '\3' && await grep -F '^C' out && kill -USR1 "$(cat paxctl)" &&
+		await grep served out; } |
+		env --default-signal script -qfec "exec ${job[*]} -- setsid ./command" /dev/null >out
+	says 'still served'
+	! grep -q INT out || fail 'Ctrl-C was passed on'
+}
+
+serves_the_programs_when_paxctl_is_killed() {
+	"${job[@]}" -- sh -c 'kill -KILL $PPID; sleep 1; paxctl lock k touch locked' &
+	wait $! 2>/dev/null
+	await test -e locked
+	await is_tidy
+}
+
+is_interrupted_during_the_start() {
+	program launcher <<'END'
+echo $$ >silent
+trap '' TERM
+exec sleep 100
+END
+	env --default-signal "${job[@]}" --launcher './launcher {host}' --hosts b -- touch ran >out 2>&1 &
+	await test -s silent
+	kill -USR1 $!
+	kill -INT $!
+	wait $!
+	[ $? = 130 ] || fail 'did not end by SIGINT'
+	says_only 'paxctl: interrupted while the agents were starting; touch was not run'
+	await sh -c '! grep -q "(sleep) [^Z]" /proc/$(cat silent)/stat'
+}
+
+names_the_nodes_that_fail() {
+	program launcher <<END
+case \$1 in
+mute*) exec sed -n '/^end$/q' ;;
+dies) echo 'no route' >&2 && exit 255 ;;
+fails) echo 'paxshm failed fails do this instead' && exit 1 ;;
+esac
+printf 'paxshm module loaded\nwithout a newline'
+exec "$work/agent" "\$@"
+END
+	local launch=("${job[@]}" --launcher './launcher {host}')
+	status 0 "${launch[@]}" --hosts a,b -- true
+	says_only ''
+	status 0 "${launch[@]}" --hosts a,b --verbose -- true
+	says '^b: paxshm module loaded$'
+	refused 'no answer from mute1, mute2 within 2 s' "${launch[@]}" --timeout 2 --hosts 'a,mute[1-2]' -- true
+	refused 'no answer from dies: the launcher ended with status 255' "${launch[@]}" --hosts a,dies -- true
+	says '^dies: no route$'
+	refused '^paxctl: fails: do this instead$' "${launch[@]}" --hosts a,fails -- true
+	refused 'two agents on a' "${job[@]}" --hosts a,b --launcher 'printf "paxshm x a\npaxshm x a\n"; :' -- true
+}
+
+# The launcher writes a megabyte to each stream before it reads, and again while paxctl is sending.
+relays_the_rounds_of_1023_nodes() {
+	program launcher <<'END'
+round() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
+round log >&2
+round first
+round log >&2
+round second
+round ready
+cat >input
+round ended
+{ round first; round second; echo end; } >expected
+END
+	status 0 "${job[@]}" --launcher ./launcher --hosts 'n[1-1023]' --interface ib0 --ports 7-9 -- true
+	says_only ''
+	sed '1,/^start$/d' input | cmp - expected || fail 'the rounds were not relayed'
+	sed '/^start$/q' input | xargs >out
+	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7 9 start$'
+}
+
+raises_the_limit_of_descriptors() {
+	local launch=("${job[@]}" --launcher "exec $work/agent {host}" --hosts 'n[1-100]' -- true)
+	status 0 prlimit --nofile=64:256 "${launch[@]}"
+	refused 'ulimit -Hn' prlimit --nofile=64:128 "${launch[@]}"
+}
+
+# These systems are not run by any test, so this compares the commands with their manuals.
+calls_pbs_lsf_and_flux() {
+	local agent
+	agent=$(command -v paxshmd)
+	for name in ssh blaunch pbs_attach; do cp "$work/agent" $name; done
+	printf 'a\na\nb\n' >nodes
+	status 0 env PATH="$PWD:$PATH" PBS_NODEFILE=nodes PBS_JOBID='7[1].x' "${job[@]}" -- cat called.b
+	says_only "ssh|-T|-x|-o|BatchMode=yes|b|$(realpath pbs_attach)|-j|'7[1].x'|$agent|--job|--host|b|"
+	status 0 env PATH="$PWD:$PATH" LSB_MCPU_HOSTS='a 2 b 2' "${job[@]}" -- cat called.b
+	says_only "blaunch|b|-no-shell|$agent|--job|--host|b|"
+	program flux <<'END'
+[ "$*" != 'getattr hostlist' ] || exec echo 'n[1-2]'
+echo "$1 $2 ${SLURMD_NODENAME:-}" >called
+printf 'paxshm ready n%d\n' 1 2 && cat >/dev/null && printf 'paxshm ended n%d\n' 1 2
+END
+	status 0 env PATH="$PWD:$PATH" FLUX_URI=x SLURMD_NODENAME=n1 SLURM_STEP_NUM_TASKS=2 "${job[@]}" -- cat called
+	says_only 'exec --rank=all '
+}
+
+run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_options \
+	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
+	serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start names_the_nodes_that_fail \
+	relays_the_rounds_of_1023_nodes raises_the_limit_of_descriptors calls_pbs_lsf_and_flux
