@@ -3,7 +3,7 @@
 # Read by tests that are root on the login node of tests/jobs/nodes, with three nodes: they submit jobs as the user, and
 # look at the nodes. Such a test sets $cluster to the options for that script, and is run again inside it. It also sets
 # $old_commit, a release whose programs must work in a job.
-# shellcheck shell=bash disable=SC2016,SC2034,SC2154
+# shellcheck shell=bash disable=SC2016,SC2031,SC2034,SC2154
 
 if [ -z "${NODES_HOME:-}" ]; then
 	why=$(tests/jobs/nodes -q "${cluster[@]}") || { echo "not tried: paxctl job under Slurm ($why)" && exit 0; }
@@ -41,10 +41,11 @@ submit() { # submit OPTION... <SCRIPT: sets $id; the job's output goes to the fi
 
 has_ended() { [ -z "$(squeue -h -j "$1")" ]; }
 
-finish() { # finish [ID]: waits for a job, prints its output and returns its status
-	await has_ended "${1:-$id}" || scancel "${1:-$id}"
+# Waits for the job, prints its output and returns its status.
+finish() {
+	await has_ended "$id" >&2 || scancel "$id"
 	cat output
-	return "$(scontrol show job "${1:-$id}" | sed -n 's/.* ExitCode=\([0-9]*\).*/\1/p')"
+	return "$(scontrol show job "$id" | sed -n 's/.* ExitCode=\([0-9]*\).*/\1/p')"
 }
 
 batch() { submit "$@" && finish; }

@@ -3,7 +3,7 @@
 #
 # paxctl job as an ordinary user's job on three nodes, with Slurm's own daemons and a real sshd. After each case, the
 # user has no process and no file on any node.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2016,SC2062,SC2086,SC2317
 set -u
 cluster=(-S -o JobRequeue=1) old_commit=d711be0
 . tests/jobs/slurm.sh
