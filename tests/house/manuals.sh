@@ -23,7 +23,8 @@ program() {
 		say "$program has no $page"
 		return 0
 	fi
-	taken=$({ "$BUILD/$program" --help; for sub in "$@"; do "$BUILD/$program" "$sub" --help; done; } 2>&1 | long_options | grep -vxE -- '--(help|usage|version)')
+	# The page of one command, such as paxctl-job.1, tells only of that command's options.
+	taken=$({ [ "${page#*-}" != "$page" ] || "$BUILD/$program" --help; for sub in "$@"; do "$BUILD/$program" "$sub" --help; done; } 2>&1 | long_options | grep -vxE -- '--(help|usage|version)')
 	# Not those of other programs in an example.
 	told=$(sed -e '/^systemctl /d' -e "/^[a-z ]*paxctl /{/$program/!d;}" -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(help|usage|version)')
 	for option in $taken; do
@@ -35,6 +36,7 @@ program() {
 }
 
 program paxctl docs/paxctl.1 lock run ensure holder lookup publish register unregister alive stop children ls why top status leader version send call recv
+program paxctl docs/paxctl-job.1 job
 program paxcluster docs/paxcluster.1 start stop kill restart status leader run
 program paxshmd docs/paxshmd.8
 program paxbench docs/paxbench.1
