@@ -181,7 +181,7 @@ bool launcher_init(struct launcher *l, const char *choice)
 		fprintf(stderr, "paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
 		return false;
 	}
-	if (l->kind == LAUNCHER_COMMAND) {
+	if (choice && l->kind == LAUNCHER_COMMAND) {
 		l->command = choice;
 		l->name = "the launcher";
 		l->per_host = strstr(choice, PLACEHOLDER);
