@@ -199,6 +199,51 @@ int paxshm_adopt(paxshm_session *s, int pidfd) PAXSHM_MUST_CHECK;
  *   -EBADF   the program has closed the descriptor */
 int paxshm_life_fd(paxshm_session *s);
 
+/* Returns the path of the agent's socket, for options.socket or a child's PAXSHM_SOCKET. The string belongs to the
+ * session. Returns NULL if `s` is NULL. */
+const char *paxshm_socket(const paxshm_session *s);
+
+/* ---- sessions for the ranks of a parallel program ----
+ *
+ * A C or C++ program calls paxshm_mpi_open() of <paxshm_mpi.h>. The calls below are what that header and the bindings
+ * of other languages are made of: the caller supplies one collective operation, so the library needs no MPI. */
+
+#define PAXSHM_AMONG_RANKS 0 /* all ranks take part */
+#define PAXSHM_AMONG_NODES 1 /* the first rank of each node takes part */
+
+struct paxshm_group {
+	uint32_t size;
+	int32_t rank;  /* of this process: 0 and up */
+	int32_t node;  /* on the first rank of a node, the node's number: 0 and up, and 0 on rank 0. Elsewhere -1 */
+	int32_t nodes; /* on the first rank of a node, the number of nodes */
+	/* Begins to replace each of `count` values with its maximum over the ranks that take part, as MPI_Iallreduce()
+	 * does with MPI_IN_PLACE, MPI_INT32_T and MPI_MAX. One operation runs at a time. Returns 0, or -1 on failure. */
+	int (*begin_max)(void *context, int among, int32_t *values, int count);
+	/* Returns 1 if the operation is complete, 0 if not yet, and -1 on failure. The library sleeps between calls. A
+	 * caller without non-blocking operations does all the work in begin_max(), and always returns 1 here. */
+	int (*test)(void *context);
+	void *context;       /* passed to both functions, which run in the calling thread and only during the call */
+	const char *paxshmd; /* the agent's program; NULL: the places listed in paxshm_mpi_open(3) */
+};
+
+/* Opens a session on every rank of the group; all ranks must call it. If the ranks find agents, as paxshm_open()
+ * does, it uses them. If no rank finds one, it starts an agent on each node, for this group alone. `options` is that
+ * of paxshm_open(), and may be NULL. Either all ranks succeed, or all return the same error and have the same
+ * paxshm_open_reason(), which names the node. Errors, besides those of paxshm_open():
+ *   -EXDEV      the agents that the ranks found are not of one cluster, or only some ranks found one
+ *   -ENOENT     paxshmd was not found
+ *   -EHOSTDOWN  an agent could not start
+ *   -ETIMEDOUT  the agents were not ready in time
+ *   -E2BIG      the group has more nodes than a cluster can have
+ *   -ECOMM      begin_max() or test() failed; only the ranks where it failed return */
+int paxshm_group_open(paxshm_session **ret_session, const struct paxshm_group *group,
+		      const struct paxshm_options *options) PAXSHM_MUST_CHECK;
+
+/* Closes the session like paxshm_close(), waits until all ranks have done so, and ends the agents that
+ * paxshm_group_open() started. All ranks must call it. It uses only PAXSHM_AMONG_RANKS, and reads neither `node` nor
+ * `nodes`. Returns 0 or -ECOMM. */
+int paxshm_group_close(paxshm_session *s, const struct paxshm_group *group);
+
 /* ---- locks ----
  *
  * A key has at most one exclusive holder in the whole cluster. The holder is a handle (paxshm_lock_ref()).
