@@ -151,11 +151,12 @@ struct paxshm_options {
 
 /* Opens a session with this host's agent. options NULL: defaults. The caller closes *ret_session with paxshm_close().
  * Without a socket in the options or the environment, the first default path that admits this process is used. A
- * set-user-ID program ignores the environment.
+ * set-user-ID program ignores the environment. In a batch job, the call warns once on standard error if the agent
+ * cannot exclude the job's other nodes.
  *   -ECONNREFUSED  no agent is running
  *   -ENOTCONN      the agent did not accept or answer within agent_timeout_ms
  *   -EPROTO        versions of library and agent do not match, or the socket is not an agent's
- *   -EINVAL        the agent serves another cluster or space; a size is not set; unknown flags
+ *   -EINVAL        the agent serves another cluster or space, or another batch job; a size is not set; unknown flags
  *   -EACCES        no permission for the socket or its directory
  *   -EPERM         refused by the agent, for instance because this process is in another PID or time namespace
  *   -ENAMETOOLONG  the socket's path or a name
@@ -398,6 +399,27 @@ int paxshm_holder(paxshm_session *s, const void *key, size_t len, uint32_t flags
  *   "pid:HOST/PID"  a process that has a session; on another host it is found only if it also has a name
  * Returns -ESRCH if there is no such process, and -EINVAL if `address` has none of these forms. */
 int paxshm_resolve(paxshm_session *s, const char *address, struct paxshm_who *ret_who);
+
+#define PAXSHM_JOB_BYTES 28 /* of a job's id, including the NUL */
+
+/* The batch job of a process, as its environment named it when it opened its session. Use it for display only. */
+struct paxshm_job {
+	uint32_t size;
+	uint32_t pid;
+	int32_t rank;              /* in its MPI program or job step; -1: none */
+	char id[PAXSHM_JOB_BYTES]; /* "4711", or "4711_3" for a task of an array. It may contain any bytes. "": none */
+};
+
+/* Finds the job of the process `who`, on any host. If who->pid is 0, the process is the one that holds the lock `key`
+ * on the host who->host_id; otherwise `key` is ignored. Deadline 0: agent_timeout_ms from now.
+ *   -ESRCH      there is no such process, or it has neither a job nor a rank
+ *   -ENODATA    the same holds for all processes of that host
+ *   -ETIMEDOUT  no answer came by the deadline: that host is cut off, or an agent on the way is too old
+ *   -ENOSYS     this host's agent is too old
+ *   -EACCES     an extra session of PAXSHM_LOOK cannot ask
+ * Other errors: -ENOTCONN, -ECANCELED, -EINTR, -ENOSPC. */
+int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key, size_t len, uint64_t deadline_ns,
+	       struct paxshm_job *ret_job);
 
 /* Not implemented; returns -ENOSYS. Reserved for converting a held lock to another mode. */
 int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,

@@ -17,8 +17,7 @@
 
 #include <errno.h>
 #include <mpi.h>
-
-#include "paxshm.h"
+#include <paxshm.h>
 
 /* Not part of the interface: the context of a struct paxshm_group, and its two functions. */
 struct paxshm_mpi_context {

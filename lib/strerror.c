@@ -6,6 +6,7 @@
 
 #include "shm/sys.h"
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/paxshm.h"
 #include "lib/base/version.h"
 
@@ -18,7 +19,12 @@ const char *paxshm_strerror(int rc)
 	if (rc < -4095)
 		return "unknown error";
 	switch (-rc) {
-	case ECONNREFUSED: return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
+	case ECONNREFUSED:
+		if (batch_job_id())
+			return "no agent on this host (in a batch job, start the program with \"paxctl job -- "
+			       "COMMAND\"; "
+			       "or start paxshmd, or set PAXSHM_SOCKET to its socket)";
+		return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
 	case ENOTCONN:
 		return "the agent has ended or does not answer (see the log of paxshmd; open a new session when it is "
 		       "back), or this program has closed a "
@@ -37,7 +43,11 @@ const char *paxshm_strerror(int rc)
 		return "the program ended as soon as it was started (paxctl why shows its exit status and where its "
 		       "output is)";
 	case EIO: return "the start of the program was interrupted: try again";
-	case ENOENT: return "no such program or directory (PAXSHM_PAXCTL names paxctl if it is not in PATH)";
+	case EXDEV: return "the ranks found agents that are not of one cluster (paxshm_open_reason() names the node)";
+	case EHOSTDOWN: return "the agent of a node could not start (paxshm_open_reason() says where and why)";
+	case ENOENT:
+		return "no such program or directory (PAXSHM_PAXCTL names paxctl, and PAXSHM_PAXSHMD names paxshmd, if "
+		       "they are not in PATH)";
 	case EOPNOTSUPP:
 		return "a host of the cluster runs a paxshmd without names and messages (the log of paxshmd says "
 		       "which: install a newer one there)";

@@ -21,6 +21,7 @@
 #ifndef PAXSHM_SHM_LAYOUT_H
 #define PAXSHM_SHM_LAYOUT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -397,6 +398,26 @@ enum request_op {
 	/* a struct message_request, and the key of a lock if it goes to its holder; answered in the mailbox:
 	 * mailbox.h */
 	REQUEST_MESSAGE,
+	/* These two only if session_rings.takes_jobs says so: */
+	REQUEST_TELL_JOB, /* key = the struct job_label of this session; unanswered */
+	/* target = a host; then a struct job_process, or one of zeros and the key of a lock for its holder there;
+	 * claim = a number of the question. Answered with the label, or with -EAGAIN: repeat the question */
+	REQUEST_ASK_JOB,
+};
+
+struct job_label {     /* all zeros: the process belongs to no job */
+	uint32_t rank; /* plus 1; 0: none */
+	char id[28];   /* the writer ends it with a NUL; a reader does not rely on that */
+};
+
+static inline bool job_label_is_set(const struct job_label *label)
+{
+	return label->rank || label->id[0];
+}
+
+struct job_process {
+	uint32_t pid, session; /* session 0: not known */
+	uint64_t start;        /* 0: not known */
 };
 
 #define STOP_NEXT 1u /* the next in line takes over */
@@ -464,6 +485,7 @@ struct ring_completion {
 	uint32_t holder_pid, holder_session; /* 0: that host did not answer */
 	union {
 		uint64_t stamp_ns[STAMPS]; /* of a grant */
+		struct job_label job;      /* of the process holder_pid */
 		struct {
 			uint64_t holder_since_ns; /* CLOCK_MONOTONIC of this host, about; 0: not known */
 			char holder_program[sizeof(((struct session_row *)0)->program)];
@@ -479,10 +501,13 @@ struct session_rings {
 	uint32_t closed;      /* the agent ended this session: -errno as a positive number; atomic */
 	uint64_t incarnation; /* of the host when the session was opened, 0: not registered then */
 	/* Each on its own line: producer's and consumer's ends. */
-	_Alignas(64) uint32_t request_tail;    /* session writes */
-	uint32_t sleeper_core;                 /* the session writes: where the thread ran that slept last */
-	_Alignas(64) uint32_t request_head;    /* agent writes */
+	_Alignas(64) uint32_t request_tail; /* session writes */
+	uint32_t sleeper_core;              /* the session writes: where the thread ran that slept last */
+	_Alignas(64) uint32_t request_head; /* agent writes */
+	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
+	struct job_label job;               /* as the session told it; agent writes */
 	_Alignas(64) uint32_t completion_tail; /* agent writes */
+	struct job_label agent_job;            /* in which the agent was started; written before the welcome */
 	_Alignas(64) uint32_t completion_head; /* session writes; the agent never reads it */
 	/* One a call: a futex word. Bit 0: somebody sleeps on it; the agent adds 2. */
 	_Alignas(64) uint32_t bell[RING_CALLS];
@@ -546,7 +571,7 @@ _Static_assert(sizeof(struct gate) == 64 && sizeof(struct gate_record) == 64 && 
 	       "layout");
 _Static_assert(sizeof(struct ring_request) == 288, "layout");
 _Static_assert(sizeof(struct ring_completion) == 112, "layout");
-_Static_assert(sizeof(struct session_rings) % 64 == 0, "layout");
+_Static_assert(sizeof(struct session_rings) % 64 == 0 && offsetof(struct session_rings, bell) == 320, "layout");
 _Static_assert(sizeof(struct name_row) == 64 && sizeof(struct address_cell) == 72, "layout");
 _Static_assert(sizeof(struct names) % 8 == 0, "layout");
 _Static_assert(sizeof(struct name_report) <= REQUEST_BYTES_MAX, "a request can carry it");

@@ -77,6 +77,8 @@ static void close_descriptors(const struct paxshm_session *s)
 		close(s->timer_fd);
 	if (socket)
 		close(s->socket);
+	if (s->agent.pid && descriptor_is_file(s->agent.channel, &s->agent.channel_id))
+		close(s->agent.channel); /* the agents then end with the last session of the group */
 }
 
 void session_free(struct paxshm_session *s)

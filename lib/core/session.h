@@ -18,6 +18,7 @@
 #include "shm/segment.h"
 #include "lib/core/call.h"
 #include "lib/core/descriptor.h"
+#include "lib/group/agent_child.h"
 #include "lib/locks/handle.h"
 #include "lib/locks/local_wait.h"
 #include "lib/messages/message.h"
@@ -48,11 +49,12 @@ struct paxshm_session {
 	void *fatal_context;
 	char cluster[NAME_BYTES], host_name[NAME_BYTES];
 	struct segment tables_segment, arena_segment, rings_segment;
-	char socket_path[108]; /* as the program or its environment named it; "": one of the usual places */
+	char socket_path[108]; /* to which it is connected */
 	int socket;            /* non-blocking */
 	void *life;            /* a mapping that holds the life descriptor's open file description, or NULL */
 	int life_fd;           /* the descriptor itself, if the program asked for it, or -1 */
 	struct file_id socket_id, life_id;
+	struct agent_child agent; /* that paxshm_group_open() started on this rank */
 
 	/* Written by any thread. Apart from what every acquisition reads. */
 	uint32_t cancels;      /* atomic: counts paxshm_cancel() */

@@ -4,75 +4,29 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <link.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "lib/core/installed.h"
 
 #define TELL_FD 3
 #define LOOK_MS 20u /* how often a waiting thread looks whether paxshm_cancel() was called */
 
 extern char **environ;
 
-/* ---- where is paxctl? ---- */
-
-/* The file that this code was loaded from. */
-static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
-{
-	uintptr_t here = (uintptr_t)find_own_file;
-
-	(void)size;
-	for (unsigned i = 0; i < info->dlpi_phnum; i++) {
-		uintptr_t from = info->dlpi_addr + info->dlpi_phdr[i].p_vaddr;
-
-		if (info->dlpi_phdr[i].p_type == PT_LOAD && here - from < info->dlpi_phdr[i].p_memsz)
-			return realpath(*info->dlpi_name ? info->dlpi_name : "/proc/self/exe", ret) != NULL;
-	}
-	return 0;
-}
-
-/* Beside the library or the program that contains it, as they are built and installed. */
-static bool find_installed(char ret[PATH_MAX])
-{
-	static const char *const from_there[] = { "paxctl", "../bin/paxctl", "../../bin/paxctl" };
-	char own[PATH_MAX];
-
-	if (!dl_iterate_phdr(find_own_file, own))
-		return false;
-	*strrchr(own, '/') = '\0';
-	for (unsigned i = 0; i < ARRAY_LEN(from_there); i++)
-		if (snprintf(ret, PATH_MAX, "%s/%s", own, from_there[i]) < PATH_MAX && access(ret, X_OK) == 0)
-			return true;
-	return false;
-}
-
 /* ---- its command line ---- */
 
 #define WORDS_BEFORE 16u /* at most, before the program's own */
 
 struct command_line {
-	char socket[sizeof(((struct sockaddr_un *)0)->sun_path) + 1], seconds[32], key[2 * KEY_MAX + 1];
+	char seconds[32], key[2 * KEY_MAX + 1];
 	const char **argv;
 };
-
-/* The agent's socket as this session knows it. */
-static void socket_path(const struct paxshm_session *s, char *ret)
-{
-	struct sockaddr_un address = { 0 };
-	socklen_t len = sizeof(address);
-
-	if (*s->socket_path)
-		strcpy(ret, s->socket_path);
-	else if (descriptor_is_file(s->socket, &s->socket_id) &&
-		 getpeername(s->socket, (struct sockaddr *)&address, &len) == 0)
-		memcpy(ret, address.sun_path, sizeof(address.sun_path));
-}
 
 /* In hexadecimal: a key may contain any byte. */
 static void write_key(const struct paxshm_name *n, char *ret)
@@ -90,13 +44,12 @@ static int command_line_make(struct command_line *c, const struct paxshm_session
 	while (child->argv[words])
 		words++;
 	*c = (struct command_line){ 0 };
-	socket_path(s, c->socket);
 	write_key(n, c->key);
 	c->argv = calloc(WORDS_BEFORE + words + 1, sizeof(char *));
 	if (!c->argv)
 		return -ENOMEM;
-	for (const char *const *word =
-		     (const char *const[]){ "paxctl", "ensure", "--tell", "3", "--socket", c->socket, "--hex", NULL };
+	for (const char *const *word = (const char *const[]){ "paxctl", "ensure", "--tell", "3", "--socket",
+							      s->socket_path, "--hex", NULL };
 	     *word; word++)
 		c->argv[at++] = *word;
 	if (child->restart == PAXSHM_PERMANENT)
@@ -146,7 +99,7 @@ static int spawn(const char **argv, char *const *envp, int tell, pid_t *ret_pid)
 		rc = posix_spawn_file_actions_adddup2(&files, tell, TELL_FD);
 	if (rc == 0 && named && *named)
 		rc = posix_spawn(ret_pid, named, &files, &attr, (char **)argv, envp);
-	else if (rc == 0 && find_installed(installed))
+	else if (rc == 0 && installed_program("paxctl", installed))
 		rc = posix_spawn(ret_pid, installed, &files, &attr, (char **)argv, envp);
 	else if (rc == 0 && secure_getenv("PATH"))
 		rc = posix_spawnp(ret_pid, "paxctl", &files, &attr, (char **)argv, envp);

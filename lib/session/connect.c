@@ -16,6 +16,8 @@
 
 #include "shm/sys.h"
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
+#include "lib/base/job_channel.h"
 #include "lib/session/open.h"
 
 int open_nap(const struct open_how *how, unsigned ms)
@@ -26,14 +28,24 @@ int open_nap(const struct open_how *how, unsigned ms)
 	return -EAGAIN;
 }
 
+/* What to do inside a batch job that has no agent; "" outside one. */
+static const char *job_advice(void)
+{
+	return batch_job_id() ? "; in a batch job, start the program with \"paxctl job -- COMMAND\"" : "";
+}
+
 static int explain(const char *path, int rc)
 {
 	struct stat st;
 
 	if (rc == -ECONNREFUSED && stat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
 		return open_refuse(rc, "%s: not a socket, so no agent is there", path);
+	if ((rc == -ENOENT || rc == -ECONNREFUSED) && strstr(path, "/" JOB_FOLDER_PREFIX))
+		return open_refuse(-ECONNREFUSED,
+				   "%s: no agent is there: its \"paxctl job\" has ended, or started none on this node",
+				   path);
 	if (rc == -ENOENT || rc == -ENOTDIR || rc == -ECONNREFUSED)
-		return open_refuse(-ECONNREFUSED, "%s: no agent is there (is paxshmd running?)", path);
+		return open_refuse(-ECONNREFUSED, "%s: no agent is there (is paxshmd running?)%s", path, job_advice());
 	if (rc == -EPROTOTYPE)
 		return open_refuse(-EPROTO, "%s: this socket does not belong to a paxshm agent", path);
 	if (rc == -EAGAIN)
@@ -41,7 +53,8 @@ static int explain(const char *path, int rc)
 	return open_refuse(rc, "%s: %s", path, sys_strerror(-rc));
 }
 
-static int connect_to(const struct open_how *how, const char *path, uint64_t deadline_ns)
+static int connect_to(const struct open_how *how, const char *path, uint64_t deadline_ns,
+		      char ret_path[SOCKET_PATH_BYTES])
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	int fd, rc;
@@ -50,6 +63,7 @@ static int connect_to(const struct open_how *how, const char *path, uint64_t dea
 		return open_refuse(-ENAMETOOLONG, "%s: a socket's path has at most %zu bytes", path,
 				   sizeof(address.sun_path) - 1);
 	strcpy(address.sun_path, path);
+	strcpy(ret_path, path);
 	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return open_refuse(-errno, "a socket: %s", sys_strerror(errno));
@@ -102,17 +116,17 @@ static unsigned usual_places(char place[PLACES][PATH_BYTES])
 
 /* Connects to the first agent that accepts. When none does, the reason names the first place with another error than
  * "no agent", if any. */
-int connect_agent(const struct open_how *how, uint64_t deadline_ns)
+int connect_agent(const struct open_how *how, uint64_t deadline_ns, char ret_path[SOCKET_PATH_BYTES])
 {
 	char place[PLACES][PATH_BYTES], tried[512] = "";
 	int worst = -ECONNREFUSED;
 
 	if (how->socket)
-		return connect_to(how, how->socket, deadline_ns);
+		return connect_to(how, how->socket, deadline_ns, ret_path);
 	unsigned n = usual_places(place), at = 0;
 
 	for (unsigned i = 0; i < n; i++) {
-		int fd = connect_to(how, place[i], deadline_ns);
+		int fd = connect_to(how, place[i], deadline_ns, ret_path);
 
 		if (fd >= 0 || fd == -EINTR || fd == -EMFILE || fd == -ENFILE)
 			return fd;
@@ -125,6 +139,6 @@ int connect_agent(const struct open_how *how, uint64_t deadline_ns)
 	}
 	if (worst != -ECONNREFUSED)
 		return open_refuse(worst, "%s", tried);
-	return open_refuse(worst, "no agent at %s (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)",
-			   tried);
+	return open_refuse(worst, "no agent at %s (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)%s",
+			   tried, job_advice());
 }

@@ -16,6 +16,7 @@
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
+#include "lib/core/job.h"
 #include "lib/core/session.h"
 
 #define AGENT_TIMEOUT_MS 10000u
@@ -35,7 +36,7 @@ static const char *first_set(const char *option, const char *variable, const cha
 	return value && *value ? value : otherwise;
 }
 
-static int options_check(const struct paxshm_options *options, struct open_how *ret)
+int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 {
 	struct paxshm_options o = { .size = sizeof(o) };
 
@@ -58,6 +59,7 @@ static int options_check(const struct paxshm_options *options, struct open_how *
 		.fatal = o.fatal,
 		.fatal_context = o.fatal_context,
 	};
+	ret->socket_inherited = ret->socket && ret->socket != o.socket;
 	if (strlen(ret->cluster) >= NAME_BYTES || strlen(ret->space) >= NAME_BYTES)
 		return open_refuse(-ENAMETOOLONG, "names of clusters and spaces have at most %u bytes", NAME_BYTES - 1);
 	return 0;
@@ -181,8 +183,7 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 	s->look_only = how->flags & PAXSHM_LOOK;
 	s->fatal = how->fatal;
 	s->fatal_context = how->fatal_context;
-	if (how->socket)
-		snprintf(s->socket_path, sizeof(s->socket_path), "%s", how->socket);
+	memcpy(s->socket_path, in->path, sizeof(s->socket_path));
 	s->biased = bias_register();
 	return s;
 }
@@ -237,7 +238,7 @@ static int session_new(struct paxshm_session **ret, const struct open_how *how, 
 
 static int attempt(const struct open_how *how, uint64_t deadline_ns, int *ret_socket, struct welcomed *in)
 {
-	int socket = connect_agent(how, deadline_ns), rc;
+	int socket = connect_agent(how, deadline_ns, in->path), rc;
 
 	if (socket < 0)
 		return socket;
@@ -286,21 +287,14 @@ static int open_retry(const struct open_how *how, int *ret_socket, struct welcom
 	}
 }
 
-int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
+int open_plain(paxshm_session **ret, const struct open_how *how)
 {
 	struct welcomed in = { 0 };
-	struct open_how how = { 0 };
-	int socket = -1, rc;
+	int socket = -1, rc = open_retry(how, &socket, &in);
 
-	open_clear_reason();
-	if (!ret_session)
-		return open_refuse(-EINVAL, "the argument ret_session is NULL");
-	rc = options_check(options, &how);
-	if (!rc)
-		rc = open_retry(&how, &socket, &in);
 	if (rc)
 		return rc;
-	rc = session_new(ret_session, &how, socket, &in);
+	rc = session_new(ret, how, socket, &in);
 	for (unsigned i = 0; rc && i < WELCOME_FDS; i++)
 		if (in.fds[i] >= 0)
 			close(in.fds[i]);
@@ -309,6 +303,48 @@ int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *optio
 	else
 		open_clear_reason(); /* of earlier attempts */
 	return rc;
+}
+
+int open_checked(paxshm_session **ret, const struct open_how *how)
+{
+	paxshm_session *s = NULL;
+	int rc = job_check_environment(how);
+
+	if (rc == 0)
+		rc = open_plain(&s, how);
+	if (rc)
+		return rc;
+	rc = job_check_cluster(how, s);
+	if (rc) {
+		paxshm_close(s);
+		return rc;
+	}
+	job_warn_of_other_job(how, s);
+	*ret = s;
+	return 0;
+}
+
+int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
+{
+	struct open_how how = { 0 };
+
+	open_clear_reason();
+	if (!ret_session)
+		return open_refuse(-EINVAL, "the argument ret_session is NULL");
+	int rc = open_how_from(options, &how);
+
+	if (rc == 0)
+		rc = open_checked(ret_session, &how);
+	if (rc)
+		return rc;
+	job_warn_of_one_host(&how, *ret_session);
+	job_tell(*ret_session, -1);
+	return 0;
+}
+
+const char *paxshm_socket(const paxshm_session *s)
+{
+	return s ? s->socket_path : NULL;
 }
 
 int paxshm_close(paxshm_session *s)

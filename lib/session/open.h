@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * open: what the files behind paxshm_open() share. open.c asks connect.c for a socket and handshake.c for the agent's
- * shared memory; each explains a failure to open_reason.c.
+ * shared memory; job_check.c compares the agent with the batch job; each explains a failure to open_reason.c.
  *
- * Included by: those four files.
+ * Included by: those files, and lib/group.
  */
 #ifndef PAXSHM_LIB_SESSION_OPEN_H
 #define PAXSHM_LIB_SESSION_OPEN_H
@@ -15,6 +15,7 @@
 
 struct open_how {                             /* the caller's options, checked, with those from the environment */
 	const char *socket, *cluster, *space; /* socket NULL: the usual places; cluster "": any */
+	bool socket_inherited;                /* it is PAXSHM_SOCKET */
 	uint32_t flags;
 	uint64_t timeout_ns;  /* how long the agent may stay silent */
 	uint64_t deadline_ns; /* of the wait for a free session; NEVER: none */
@@ -22,7 +23,27 @@ struct open_how {                             /* the caller's options, checked, 
 	void *fatal_context;
 };
 
+/* ---- open.c ---- */
+
+int open_how_from(const struct paxshm_options *options, struct open_how *ret);
+
+/* paxshm_open() without job_check.c, and without telling the agent of the job. */
+int open_plain(paxshm_session **ret, const struct open_how *how);
+/* The same, but it refuses the agents of another job, and warns of one that another job started. */
+int open_checked(paxshm_session **ret, const struct open_how *how);
+
+/* ---- job_check.c ---- */
+
+/* Before and after connecting: 0, or -EINVAL if the agent was started for another job. */
+int job_check_environment(const struct open_how *how);
+int job_check_cluster(const struct open_how *how, const paxshm_session *s);
+
+void job_warn_of_one_host(const struct open_how *how, const paxshm_session *s);
+void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s);
+
 /* ---- open_reason.c ---- */
+
+#define OPEN_REASON_BYTES 512u
 
 /* Stores the text for paxshm_open_reason(). Returns rc. */
 int open_refuse(int rc, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -39,17 +60,20 @@ void open_clear_reason(void);
 /* Sleeps between two attempts. Returns -EAGAIN: try again; -EINTR: a signal ended a PAXSHM_INTERRUPTIBLE open. */
 int open_nap(const struct open_how *how, unsigned ms);
 
-/* Returns a connected socket, or negative errno. */
-int connect_agent(const struct open_how *how, uint64_t deadline_ns);
+#define SOCKET_PATH_BYTES 108u
+
+/* Returns a connected socket and stores its path, or returns negative errno. */
+int connect_agent(const struct open_how *how, uint64_t deadline_ns, char ret_path[SOCKET_PATH_BYTES]);
 
 /* ---- handshake.c ---- */
 
 #define WELCOME_FDS 4u
 
 struct welcomed {
-	struct welcome welcome; /* slot 0: a PAXSHM_LOOK session */
-	int fds[WELCOME_FDS];   /* tables, arena, rings, life; -1: none */
-	bool queued;            /* all sessions are in use, and the agent has queued this connection */
+	struct welcome welcome;       /* slot 0: a PAXSHM_LOOK session */
+	int fds[WELCOME_FDS];         /* tables, arena, rings, life; -1: none */
+	char path[SOCKET_PATH_BYTES]; /* of the socket */
+	bool queued;                  /* all sessions are in use, and the agent has queued this connection */
 };
 
 /* Sends the greeting and waits for the agent's welcome. Returns 0; -EAGAIN: the agent hung up first because it died

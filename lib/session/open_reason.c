@@ -7,7 +7,7 @@
 #include "lib/base/base.h"
 #include "lib/session/open.h"
 
-static __thread char reason[512];
+static __thread char reason[OPEN_REASON_BYTES];
 
 const char *paxshm_open_reason(void)
 {

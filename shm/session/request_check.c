@@ -55,6 +55,8 @@ static bool more_fits(const struct ring_request *q)
 {
 	bool may_report = q->op == REQUEST_REPORT || (q->op == REQUEST_ACQUIRE && q->flags & REQUEST_NAME);
 
+	if (q->op == REQUEST_ASK_JOB)
+		return q->more == ring_slots(sizeof(struct job_process));
 	if (!q->more)
 		return q->op != REQUEST_REPORT;
 	return may_report && q->more <= ring_slots(sizeof(struct name_report));
@@ -70,10 +72,28 @@ static const char *message_check(const struct ring_request *q)
 	return q->flags ? "message: unknown flags" : NULL;
 }
 
+static const char *tell_job_check(const struct ring_request *q)
+{
+	if (q->call != CALL_NONE)
+		return "tell job: no call waits for it";
+	if (q->key_len != sizeof(struct job_label) || q->more)
+		return "tell job: more or fewer bytes than a label has";
+	return q->flags ? "tell job: unknown flags" : NULL;
+}
+
+static const char *ask_job_check(const struct ring_request *q)
+{
+	if (q->target == 0 || q->target >= HOSTS_MAX)
+		return "ask job: the target is no host";
+	return q->flags ? "ask job: unknown flags" : NULL;
+}
+
 const char *ring_request_check(const struct ring_request *q)
 {
 	if (q->op == REQUEST_MESSAGE)
 		return message_check(q);
+	if (q->op == REQUEST_TELL_JOB)
+		return tell_job_check(q);
 
 	bool may_be_unanswered = q->op == REQUEST_RELEASE || q->op == REQUEST_CANCEL || q->op == REQUEST_GATE;
 
@@ -93,6 +113,7 @@ const char *ring_request_check(const struct ring_request *q)
 	case REQUEST_REPORT:
 	case REQUEST_WATCH:
 	case REQUEST_STOP: return name_check(q);
+	case REQUEST_ASK_JOB: return ask_job_check(q);
 	default: return "no such request";
 	}
 }

@@ -11,12 +11,13 @@
 #include "tools/paxctl/common/print_process.h"
 
 /* `name` NULL: there is none with this key. */
-static int print_json(const char *key, const struct paxshm_who *who, const struct paxshm_name_info *name)
+static int print_json(const char *key, const struct paxshm_who *who, const struct paxshm_job *job,
+		      const struct paxshm_name_info *name)
 {
 	json_t *answer = json_object();
 
 	json_add_key(answer, key, strlen(key));
-	json_object_set_new(answer, "owner", who ? who_json(who) : json_null());
+	json_object_set_new(answer, "owner", who ? json_add_job(who_json(who), job) : json_null());
 	json_object_set_new(answer, "name", name ? name_json(name) : json_null());
 	return json_print(answer);
 }
@@ -44,11 +45,12 @@ int command_holder(int argc, char **argv, struct common *common)
 	int rc = paxshm_holder(s, common->key, strlen(common->key), common->more ? PAXSHM_LINEARIZABLE : 0, &who);
 	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc) : 0;
 	bool is_name = name_look(s, common->key, &name) == 0 && name.who.pid;
+	struct paxshm_job job = rc == 0 && common->json ? job_find(s, &who, NULL, 0) : NO_JOB;
 	paxshm_close(s);
 	if (rc < 0 && rc != -ESRCH)
 		return status;
 	if (common->json) {
-		int failed = print_json(common->key, rc < 0 ? NULL : &who, is_name ? &name : NULL);
+		int failed = print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL);
 		return failed ? failed : status;
 	}
 	if (rc < 0) {

@@ -10,13 +10,13 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
 
-static json_t *lock_json(const struct paxshm_lock_info *lock)
+static json_t *lock_json(const struct paxshm_lock_info *lock, const struct paxshm_job *job)
 {
 	bool died = lock->flags & PAXSHM_OWNER_DIED, kept = lock->flags & PAXSHM_KEPT;
 	json_t *object = json_object();
 
 	json_add_key(object, lock->key, lock->key_len);
-	json_object_set_new(object, "owner", died || kept ? json_null() : who_json(&lock->owner));
+	json_object_set_new(object, "owner", died || kept ? json_null() : json_add_job(who_json(&lock->owner), job));
 	json_object_set_new(object, "owner_died", json_boolean(died));
 	json_object_set_new(object, "kept", json_boolean(kept));
 	json_object_set_new(object, "recalled", json_boolean(lock->flags & PAXSHM_RECALLED));
@@ -43,14 +43,24 @@ static void print_lock(const struct paxshm_lock_info *lock)
 	       escape_key(lock->key, lock->key_len, text));
 }
 
-static void print_person(const char *does, const struct paxshm_waiter *person, uint64_t now_ns)
+/* A line of its own, so that the columns are the same with and without jobs. */
+static void print_holder(const struct paxshm_job *job)
+{
+	char text[JOB_TEXT];
+
+	if (job_is_known(job))
+		printf("  holds: pid %u; %s\n", job->pid, job_text("", job, text));
+}
+
+static void print_person(const char *does, const struct person *person, uint64_t now_ns)
 {
 	const struct paxshm_who *who = &person->who;
-	char program[PROGRAM_TEXT], ago[AGO_TEXT];
+	char program[PROGRAM_TEXT], ago[AGO_TEXT], job[JOB_TEXT];
 
-	printf("  %s: %-16s %8s  %-12s  %s%s\n", does, who->host, column(who->pid),
+	printf("  %s: %-16s %8s  %-12s  %s%s%s\n", does, who->host, column(who->pid),
 	       who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-", program_text(who, program),
-	       person->mode == PAXSHM_PR ? " (to share)" : "");
+	       person->mode == PAXSHM_PR ? " (to share)" : "",
+	       job_text(who->program[0] ? "; " : "", &person->job, job));
 }
 
 /* Those who share a lock, or wait for it or for a name. `object` NULL: as text. */
@@ -78,12 +88,15 @@ static int show_locks(paxshm_session *s, const struct common *common, json_t *lo
 	int rc;
 
 	while ((rc = paxshm_next_lock(s, &cursor, &lock)) > 0) {
-		json_t *object = common->json ? lock_json(&lock) : NULL;
+		struct paxshm_job job = job_find_holder(s, &lock);
+		json_t *object = common->json ? lock_json(&lock, &job) : NULL;
 
-		if (object)
+		if (object) {
 			json_array_append_new(locks, object);
-		else
+		} else {
 			print_lock(&lock);
+			print_holder(&job);
+		}
 		if (lock.mode == PAXSHM_PR)
 			rc = show_people(s, lock.key, lock.key_len, SHARE_LOCK, object);
 		if (rc >= 0 && common->more)
@@ -102,16 +115,19 @@ static int show_names(paxshm_session *s, const struct common *common, json_t *na
 	int rc;
 
 	while ((rc = paxshm_next_name(s, &cursor, &name)) > 0) {
-		json_t *object = common->json ? name_json(&name) : NULL;
+		struct paxshm_job job = job_find(s, &name.who, NULL, 0);
+		json_t *object = common->json ? name_json_with_job(&name, &job) : NULL;
 
 		if (!object && !n++) {
 			printf("\n");
 			name_print_head();
 		}
-		if (object)
+		if (object) {
 			json_array_append_new(names, object);
-		else
+		} else {
 			name_print(&name);
+			print_holder(&job);
+		}
 		if (common->more)
 			rc = show_people(s, name.key, name.key_len, WAIT_FOR_NAME, object);
 		if (rc < 0)
@@ -133,7 +149,8 @@ int command_ls(int argc, char **argv, struct common *common)
 		.doc = "Lists every lock, then every name, that is held or waited for: its host, its process (if it is "
 		       "on this host), how many hosts wait, and the key. HOST \"(died)\": the last holder died, and no "
 		       "process has acquired the lock since. PID \"kept\": the lock is idle on this host. The holders "
-		       "of a shared lock follow below it: processes of this host, then hosts. Exits 75 if there is no "
+		       "of a shared lock follow below it: processes of this host, then hosts. So do the job and the "
+		       "rank of a holder. Exits 75 if there is no "
 		       "quorum: the list may be out of date.",
 		.children = common_json_children,
 	};
@@ -161,6 +178,9 @@ int command_ls(int argc, char **argv, struct common *common)
 		failed = json_print(json_pack("{s:O, s:O}", "locks", locks, "names", names));
 	json_decref(locks);
 	json_decref(names);
+	if (job_view_is_cut())
+		fprintf(stderr,
+			"paxctl: ls: the jobs of some holders are left out to save time (see paxctl why KEY)\n");
 	if (failed || status.quorum)
 		return failed;
 	fprintf(stderr, "paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks "

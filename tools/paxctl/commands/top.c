@@ -152,6 +152,9 @@ static int take(paxshm_session *s, struct counts *counts, struct sample *sample)
 		rc = look(s, status.host_id, counts, &now, sample);
 	if (rc < 0)
 		return rc;
+	job_view_begin();
+	for (size_t i = 0; i < sample->hottest.n; i++)
+		sample->hottest.at[i].job = job_find_holder(s, &sample->hottest.at[i].lock);
 	sample->interval_ns = counts->taken_ns ? now.taken_ns - counts->taken_ns : 0;
 	sample->revocations = status.revocations - sample->status.revocations;
 	sample->status = status;
@@ -171,29 +174,39 @@ static const char *rate_text(const struct rate *rate, double value, char out[16]
 }
 
 /* What stands before the key. */
-enum field { TAKEN, HANDED, LOST, WAIT, HOSTS, PID, PROGRAM, FIELDS };
+enum field { TAKEN, HANDED, LOST, WAIT, HOSTS, PID, PROGRAM, JOB, RANK, FIELDS };
 
-static const char *const names[FIELDS] = { "TAKEN/S", "HANDED/S", "LOST/S", "WAIT", "HOSTS", "PID", "PROGRAM" };
-static const int widths[FIELDS] = { 9, 8, 6, 4, 5, 8, -15 }; /* below 0: it begins at the left */
+static const char *const names[FIELDS] = { "TAKEN/S", "HANDED/S", "LOST/S", "WAIT", "HOSTS",
+					   "PID",     "PROGRAM",  "JOB",    "RANK" };
+static const int widths[FIELDS] = { 9, 8, 6, 4, 5, 8, -15, -13, 5 }; /* below 0: it begins at the left */
 
 struct layout {
 	bool has[FIELDS];
 	int key; /* columns that are left for it */
 };
 
-static struct layout layout_for(int columns)
+static bool has_jobs(const struct hottest *h)
 {
-	static const enum field least_useful_first[] = { HANDED, PROGRAM, LOST, PID, HOSTS, WAIT };
+	for (size_t i = 0; i < h->n; i++)
+		if (job_is_known(&h->at[i].job))
+			return true;
+	return false;
+}
+
+static struct layout layout_for(int columns, bool jobs)
+{
+	static const enum field least_useful_first[] = { HANDED, PROGRAM, LOST, PID, JOB, RANK, HOSTS, WAIT };
 	struct layout layout = { .key = columns - 1 }; /* the mark before it */
 
 	for (int f = 0; f < FIELDS; f++) {
-		layout.has[f] = true;
-		layout.key -= abs(widths[f]) + 1;
+		layout.has[f] = jobs || (f != JOB && f != RANK);
+		layout.key -= layout.has[f] ? abs(widths[f]) + 1 : 0;
 	}
-	for (size_t i = 0; i < sizeof(least_useful_first) / sizeof(least_useful_first[0]) && layout.key < KEY_LEAST;
-	     i++) {
-		layout.has[least_useful_first[i]] = false;
-		layout.key += abs(widths[least_useful_first[i]]) + 1;
+	for (size_t i = 0; i < ARRAY_LEN(least_useful_first) && layout.key < KEY_LEAST; i++) {
+		enum field f = least_useful_first[i];
+
+		layout.key += layout.has[f] ? abs(widths[f]) + 1 : 0;
+		layout.has[f] = false;
 	}
 	return layout;
 }
@@ -208,8 +221,9 @@ static void print_fields(FILE *out, const struct layout *layout, const char *con
 static void print_row(FILE *out, const struct layout *layout, const struct hot *hot)
 {
 	const struct paxshm_lock_info *lock = &hot->lock;
-	char key[ESCAPED_MAX], program[PROGRAM_TEXT], rates[3][16], waits[2][16];
+	char key[ESCAPED_MAX], program[PROGRAM_TEXT], rates[3][16], waits[2][16], job[JOB_ID_TEXT], rank[16];
 
+	snprintf(rank, sizeof(rank), "%d", hot->job.rank);
 	snprintf(waits[0], sizeof(waits[0]), "%u", lock->waiters);
 	snprintf(waits[1], sizeof(waits[1]), "%u", lock->waiting);
 	print_fields(out, layout,
@@ -221,6 +235,8 @@ static void print_row(FILE *out, const struct layout *layout, const struct hot *
 			     [HOSTS] = waits[1],
 			     [PID] = lock->flags & PAXSHM_KEPT ? "kept" : column(lock->owner.pid),
 			     [PROGRAM] = program_text(&lock->owner, program),
+			     [JOB] = hot->job.id[0] ? job_id_text(&hot->job, job) : "-",
+			     [RANK] = hot->job.rank >= 0 ? rank : "-",
 		     });
 	fprintf(out, "%s%s\n", lock->flags & PAXSHM_RECALLED ? "<" : " ",
 		escape_key_within(lock->key, lock->key_len, layout->key, key));
@@ -229,7 +245,7 @@ static void print_row(FILE *out, const struct layout *layout, const struct hot *
 static void print_page(FILE *out, const struct sample *sample, int columns)
 {
 	const struct paxshm_status *st = &sample->status;
-	const struct layout layout = layout_for(columns);
+	const struct layout layout = layout_for(columns, has_jobs(&sample->hottest));
 	double seconds = (double)sample->interval_ns / 1e9;
 	char lease[LEASE_TEXT];
 
@@ -260,7 +276,8 @@ static json_t *hot_json(const struct hot *hot)
 	json_object_set_new(object, "lost_per_s", rate_json(&hot->rate, hot->rate.revoked));
 	json_object_set_new(object, "waiting_here", json_integer(lock->waiters));
 	json_object_set_new(object, "waiting_hosts", json_integer(lock->waiting));
-	json_object_set_new(object, "owner", lock->flags & PAXSHM_KEPT ? json_null() : who_json(&lock->owner));
+	json_object_set_new(object, "owner",
+			    lock->flags & PAXSHM_KEPT ? json_null() : json_add_job(who_json(&lock->owner), &hot->job));
 	json_object_set_new(object, "kept", json_boolean(lock->flags & PAXSHM_KEPT));
 	json_object_set_new(object, "recalled", json_boolean(lock->flags & PAXSHM_RECALLED));
 	return object;

@@ -16,6 +16,7 @@ struct findings {
 	struct paxshm_status status;
 	struct paxshm_lock_info lock; /* all zeros: no host has it */
 	struct paxshm_who owner;      /* host_id 0: nobody owns it; pid 0: only the host is known */
+	struct paxshm_job job;        /* of the owner */
 	int asked;                    /* what asking for the owner on its host came to, when that was needed */
 	struct people holders;        /* when it is shared */
 	struct people waiters;
@@ -66,6 +67,7 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 		rc = 0;
 	if (rc == 0)
 		find_owner(s, f);
+	f->job = f->asked ? NO_JOB : job_find(s, &f->owner, key, len);
 	if (is_here(f))
 		f->state = who_state(&f->owner);
 	f->now_ns = paxshm_deadline_ms(0);
@@ -98,6 +100,8 @@ static void advise(const struct findings *f, char out[ADVICE_TEXT])
 
 static void print_owner(const struct findings *f)
 {
+	char job[JOB_TEXT];
+
 	printf("%s: ", f->key_text);
 	if (!f->owner.host_id) {
 		printf("the lock has no holder\n");
@@ -111,7 +115,7 @@ static void print_owner(const struct findings *f)
 		printf("a process on %s that is not known here", f->owner.host);
 	}
 	print_for(f->owner.since_ns, f->now_ns);
-	printf("\n");
+	printf("%s\n", job_text("; ", &f->job, job));
 	if (f->owner.pid)
 		printf("  holder   session %u, token %s, %s\n", f->owner.session, column(f->owner.token),
 		       mode_name(f->lock.mode));
@@ -181,7 +185,7 @@ static int print_json(const struct findings *f)
 
 	advise(f, text);
 	json_add_key(out, f->key, strlen(f->key));
-	json_object_set_new(out, "owner", f->owner.host_id ? who_json(&f->owner) : json_null());
+	json_object_set_new(out, "owner", f->owner.host_id ? json_add_job(who_json(&f->owner), &f->job) : json_null());
 	json_object_set_new(out, "owner_state", f->state ? json_string(state) : json_null());
 	json_object_set_new(out, "given_to",
 			    f->lock.owner.host_id ? json_text(f->lock.owner.host, strlen(f->lock.owner.host))

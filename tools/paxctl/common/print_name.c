@@ -75,6 +75,15 @@ json_t *name_json(const struct paxshm_name_info *name)
 	return object;
 }
 
+json_t *name_json_with_job(const struct paxshm_name_info *name, const struct paxshm_job *job)
+{
+	json_t *object = name_json(name);
+
+	if (name->who.host_id)
+		json_object_set_new(object, "owner", json_add_job(who_json(&name->who), job));
+	return object;
+}
+
 int name_print_json(const char *key, const struct paxshm_name_info *name)
 {
 	json_t *answer = name ? name_json(name) : json_object();

@@ -27,6 +27,7 @@ char *reason_text(int32_t reason, char out[REASON_TEXT]); /* "exit status 1", â€
 
 /* "key", "key_hex", "owner", "uid", "state", "address", "waiting_hosts", "reason", "failures", "retry_ms". */
 json_t *name_json(const struct paxshm_name_info *name);
+json_t *name_json_with_job(const struct paxshm_name_info *name, const struct paxshm_job *job);
 
 /* The same of a name that may be nobody's: `name` NULL. 0, or an exit status. */
 int name_print_json(const char *key, const struct paxshm_name_info *name);

@@ -109,6 +109,20 @@ static int find_holders(paxshm_session *s, const void *key, size_t len, struct p
 	return n;
 }
 
+/* `key`: that of the lock which they hold; NULL: they wait, and a waiting host has no job. */
+static int add_jobs(paxshm_session *s, const void *key, size_t len, const struct paxshm_waiter *found, size_t n,
+		    struct people *ret)
+{
+	struct person *at = calloc(n + 1, sizeof(*at));
+
+	if (!at)
+		return -ENOMEM;
+	for (size_t i = 0; i < n; i++)
+		at[i] = (struct person){ found[i].mode, found[i].who, job_find(s, &found[i].who, key, len) };
+	*ret = (struct people){ .at = at, .n = n };
+	return 0;
+}
+
 int people_find(paxshm_session *s, const void *key, size_t len, enum people_who who, struct people *ret)
 {
 	static int (*const finders[])(paxshm_session *, const void *, size_t, struct paxshm_waiter *, size_t) = {
@@ -128,12 +142,10 @@ int people_find(paxshm_session *s, const void *key, size_t len, enum people_who 
 		return -ENOMEM;
 	at->size = sizeof(*at);
 	n = find(s, key, len, at, room);
-	if (n < 0) {
-		free(at);
-		return n;
-	}
-	*ret = (struct people){ .at = at, .n = MIN((size_t)n, room) };
-	return 0;
+	if (n >= 0)
+		n = add_jobs(s, who == SHARE_LOCK ? key : NULL, len, at, MIN((size_t)n, room), ret);
+	free(at);
+	return n;
 }
 
 json_t *people_json(const struct people *people)
@@ -141,7 +153,7 @@ json_t *people_json(const struct people *people)
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < people->n; i++) {
-		json_t *person = who_json(&people->at[i].who);
+		json_t *person = json_add_job(who_json(&people->at[i].who), &people->at[i].job);
 
 		if (people->at[i].mode)
 			json_object_set_new(person, "mode", json_string(mode_name(people->at[i].mode)));

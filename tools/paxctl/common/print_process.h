@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #include "lib/paxshm.h"
+#include "tools/paxctl/common/print_job.h"
 
 /* "host", "host_id", "pid", "start_time", "session", "token", "program", "since_ns"; what is not known is null. */
 json_t *who_json(const struct paxshm_who *who);
@@ -35,7 +36,11 @@ bool find_host(paxshm_session *s, const char *name, struct paxshm_host *ret);
 
 /* All who have a lock, or all who wait for it. */
 struct people {
-	struct paxshm_waiter *at; /* for free(); mode 0: has it */
+	struct person {
+		uint32_t mode; /* 0: has it */
+		struct paxshm_who who;
+		struct paxshm_job job;
+	} * at; /* for free() */
 	size_t n;
 };
 
@@ -44,7 +49,7 @@ enum people_who { SHARE_LOCK, WAIT_FOR_LOCK, WAIT_FOR_NAME };
 /* 0, or -errno as paxshm_waiters(), and then *ret is unchanged. */
 int people_find(paxshm_session *s, const void *key, size_t len, enum people_who who, struct people *ret);
 
-/* A list with who_json() of each, and the "mode" that a waiter requested. */
+/* A list with who_json() and the job of each, and the "mode" that a waiter requested. */
 json_t *people_json(const struct people *people);
 
 #endif

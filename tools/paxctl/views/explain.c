@@ -61,7 +61,8 @@ void print_for(uint64_t since_ns, uint64_t now_ns)
 void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns)
 {
 	for (size_t i = 0; i < people->n && i < SHOWN; i++) {
-		const struct paxshm_waiter *person = &people->at[i];
+		const struct person *person = &people->at[i];
+		char job[JOB_TEXT];
 
 		printf("  %-8s ", do_what);
 		if (person->who.pid)
@@ -70,7 +71,7 @@ void print_people(const char *do_what, const struct people *people, uint32_t sel
 			printf("host %s%s", person->who.host,
 			       person->mode && person->who.host_id == self ? ", this one" : "");
 		print_for(person->who.since_ns, now_ns);
-		printf(person->mode == PAXSHM_PR ? ", to share it\n" : "\n");
+		printf("%s%s\n", person->mode == PAXSHM_PR ? ", to share it" : "", job_text("; ", &person->job, job));
 	}
 	if (people->n > SHOWN)
 		printf("  %-8s and %zu more\n", do_what, people->n - SHOWN);

@@ -37,6 +37,7 @@ struct rate rate_since(const struct counts *before, const struct paxshm_lock_inf
 struct hot {
 	struct paxshm_lock_info lock;
 	struct rate rate;
+	struct paxshm_job job; /* of its holder; the caller fills it */
 };
 
 /* The hottest first, at most `max`: those acquired most often, then those for which most wait. */

@@ -73,6 +73,7 @@ int why_name_find(paxshm_session *s, const char *key, const struct paxshm_status
 	if (rc == -ESRCH || rc == -ENOSYS)
 		return 0;
 	ret->exists = rc == 0;
+	ret->job = job_find(s, &ret->name.who, NULL, 0);
 	ret->now_ns = paxshm_deadline_ms(0);
 	if (rc == 0 && is_here(ret))
 		ret->state = who_state(&ret->name.who);
@@ -117,13 +118,15 @@ static void print_program(const struct why_name *n)
 		[PAXSHM_NAME_STOPPING] = "told to end by paxctl stop",
 	};
 	const struct paxshm_name_info *name = &n->name;
+	char job[JOB_TEXT];
 
 	print_process(&name->who);
 	printf(" on %s", name->who.host);
 	print_for(name->who.since_ns, n->now_ns);
-	printf(", %s\n", name->state < sizeof(states) / sizeof(states[0]) && states[name->state]
-				 ? states[name->state]
-				 : state_name(name->state));
+	printf(", %s%s\n",
+	       name->state < sizeof(states) / sizeof(states[0]) && states[name->state] ? states[name->state]
+										       : state_name(name->state),
+	       job_text("; ", &n->job, job));
 }
 
 static void print_state(const struct why_name *n)
@@ -176,7 +179,7 @@ void why_name_print(const struct why_name *n)
 json_t *why_name_json(const struct why_name *n)
 {
 	char text[ADVICE_TEXT], state[2] = { n->state, '\0' };
-	json_t *object = name_json(&n->name);
+	json_t *object = name_json_with_job(&n->name, &n->job);
 
 	advise(n, text);
 	json_object_set_new(object, "owner_state", n->state ? json_string(state) : json_null());

@@ -15,6 +15,7 @@
 
 struct why_name {
 	struct paxshm_name_info name;
+	struct paxshm_job job; /* of its program */
 	struct people waiters;
 	uint32_t self; /* id of this host */
 	bool quorum;

@@ -23,7 +23,12 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	case MSG_HOLDER_QUERY:
 	case MSG_HOLDER_ANSWER:
 		if (!snapshot_installing(a)) /* it is repeated */
-			route_query_frame(a, e->from, kind, &r);
+			route_query_frame(a, kind, &r);
+		break;
+	case MSG_JOB_QUERY:
+	case MSG_JOB_ANSWER:
+		if (!snapshot_installing(a)) /* it is repeated */
+			route_job_frame(a, kind, &r);
 		break;
 	case MSG_RENEW:
 		if (!a->grants_paused)

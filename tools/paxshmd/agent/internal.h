@@ -151,6 +151,23 @@ void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind k
 /* NULL, or why the request is invalid. */
 const char *message_request(struct agent *a, uint32_t slot, const struct ring_request *r);
 
+/* ---- jobs.c: the batch job and the rank of each session ---- */
+
+struct jobs {
+	struct job_answer {
+		uint64_t number; /* of the question that the session `slot` of this host asked */
+		uint32_t slot, pid;
+		struct job_label label;
+		uint8_t error; /* 0, or a positive errno */
+	} answers[64];         /* from other hosts; one that is overwritten is asked for again */
+};
+
+void job_session_begins(struct agent *a, struct session_rings *rings);
+void job_request_tell(struct agent *a, uint32_t slot, const struct ring_request *r);
+/* NULL, or why the request is invalid. */
+const char *job_request_ask(struct agent *a, uint32_t slot, const struct ring_request *r);
+void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r);
+
 /* ---- session_end.c: cleans up after sessions ---- */
 
 struct session_ends {
@@ -237,6 +254,7 @@ struct agent {
 	struct sessions sessions;
 	struct session_ends session_ends;
 	struct messaging messaging;
+	struct jobs jobs;
 	bool started;       /* start() was called: agent.c */
 	bool rebuilt;       /* host_locks_rebuild() was done: apply.c */
 	uint64_t waits_for; /* an earlier incarnation that is still registered, and was logged: incarnation.c */

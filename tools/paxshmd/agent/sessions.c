@@ -161,6 +161,8 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 	case REQUEST_WATCH: name_request_watch(a, slot, r); break;
 	case REQUEST_STOP: name_request_stop(a, slot, r); break;
 	case REQUEST_MESSAGE: return message_request(a, slot, r);
+	case REQUEST_TELL_JOB: job_request_tell(a, slot, r); break;
+	case REQUEST_ASK_JOB: return job_request_ask(a, slot, r);
 	}
 	return NULL;
 }
@@ -305,6 +307,7 @@ void session_opened(struct agent *a, const struct agent_event *e)
 	agent_commit(a);
 	session_map_rings(a, e->slot, e->rings);
 	message_session_begins(a, e->slot, e->mailbox);
+	job_session_begins(a, e->rings);
 	a->tables->sessions = a->state.header->sessions_used;
 }
 
@@ -317,6 +320,7 @@ void session_mapped(struct agent *a, const struct agent_event *e)
 	ASSERT(s->state != SESSION_FREE);
 	session_map_rings(a, e->slot, e->rings);
 	message_session_begins(a, e->slot, e->mailbox);
+	job_session_begins(a, e->rings);
 	show_process(a, e->slot);
 	if (s->state == SESSION_BANNED) {
 		session_close_rings(a, e->slot, EPROTO);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "shm/atom.h"
 #include "shm/session/ring.h"
 #include "shm/sys.h"
@@ -50,7 +51,10 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 		close(life_fd);
 		return rc;
 	}
-	rings_format(rings.at, slot, atom_load_acquire(&r->tables->incarnation));
+	struct session_rings *at = rings.at;
+
+	rings_format(at, slot, atom_load_acquire(&r->tables->incarnation));
+	batch_job_name(at->agent_job.id, sizeof(at->agent_job.id));
 	/* The keeper first: from here on this process may be killed at any instruction. */
 	client_session_open(r, slot, client, socket, rings);
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_OPEN,

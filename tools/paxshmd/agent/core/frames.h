@@ -42,6 +42,9 @@ enum agent_frame_kind {
 	MSG_MESSAGE_REPLY,     /* call, receiver, message */
 	MSG_MESSAGE_GONE,      /* receiver: this session has ended, and answers no call any more */
 	MSG_MESSAGE_BATCH,     /* as MSG_MESSAGE; the message's bytes are a batch */
+	/* Each with hops, to, from, and the session and number of the question: */
+	MSG_JOB_QUERY = 40, /* process, key: to which job does this process, or the holder of this lock, belong? */
+	MSG_JOB_ANSWER,     /* error, pid, label */
 };
 
 #define NOT_WANTED UINT64_MAX

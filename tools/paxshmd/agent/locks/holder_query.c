@@ -17,8 +17,19 @@
 #define HOPS_MAX 2u
 #define FRAME_MAX 512u /* bytes of a query or an answer */
 
-/* Directly, or through the leader, to which every host is linked. */
-static void route(struct agent *a, uint16_t to, const struct writer *w)
+/* ---- frames to any host: directly, or through the leader, to which every host is linked ---- */
+
+struct writer query_frame_begin(struct agent *a, enum agent_frame_kind kind, uint16_t to)
+{
+	struct writer w = agent_frame_begin(a, kind);
+
+	put_u8(&w, HOPS_MAX);
+	put_u16(&w, to);
+	put_u16(&w, a->config.self);
+	return w;
+}
+
+void query_frame_send(struct agent *a, uint16_t to, const struct writer *w)
 {
 	uint16_t leader = a->paxos.leader;
 
@@ -27,6 +38,29 @@ static void route(struct agent *a, uint16_t to, const struct writer *w)
 	else if (leader && leader != a->config.self && a->linked[leader])
 		agent_frame_send(a, leader, w);
 }
+
+uint16_t query_frame_receive(struct agent *a, enum agent_frame_kind kind, struct reader *r)
+{
+	struct reader whole = *r;
+	uint8_t hops = get_u8(r);
+	uint16_t to = get_u16(r);
+	uint16_t origin = get_u16(r);
+
+	if (!r->ok || to == 0 || to >= HOSTS_MAX || origin == 0 || origin >= HOSTS_MAX || hops == 0 ||
+	    reader_left(r) > FRAME_MAX)
+		return 0;
+	if (to == a->config.self)
+		return origin;
+	struct writer w = agent_frame_begin(a, kind);
+
+	put_u8(&w, hops - 1);
+	put_bytes(&w, whole.bytes + whole.at + 1, whole.len - whole.at - 1);
+	if (hops > 1)
+		query_frame_send(a, to, &w);
+	return 0;
+}
+
+/* ---- queries ---- */
 
 /* Hosts that share a lock are asked one after the other, so their answers alone cannot show that none of them used it
  * at one instant. Therefore each host that does not use the lock releases it when asked, until one names a process, or
@@ -44,18 +78,15 @@ static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 {
 	const struct request *r = &a->state.requests[i];
 	const struct host_lock *l = host_lock_of(a, r->lock);
-	struct writer w = agent_frame_begin(a, MSG_HOLDER_QUERY);
+	struct writer w = query_frame_begin(a, MSG_HOLDER_QUERY, to);
 
-	put_u8(&w, HOPS_MAX);
-	put_u16(&w, to);
-	put_u16(&w, a->config.self);
 	put_u32(&w, i);
 	put_u32(&w, r->gen);
 	/* a try gets the lock if nobody uses it there */
 	put_u8(&w, r->op == REQUEST_ACQUIRE || must_release_unused(a, r, to));
 	put_u8(&w, l->key_len);
 	put_bytes(&w, l->key, l->key_len);
-	route(a, to, &w);
+	query_frame_send(a, to, &w);
 }
 
 static void answer(struct agent *a, uint32_t i, int result, const struct holder *holder)
@@ -98,6 +129,13 @@ static struct holder local_holder(const struct agent *a, uint32_t lock)
 	if (l->state != HOST_LOCK_DELEGATED)
 		return (struct holder){ .host = a->config.self };
 	return l->mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
+}
+
+struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint32_t len)
+{
+	uint32_t lock = host_lock_find(a, false, key, len);
+
+	return lock ? local_holder(a, lock) : (struct holder){ .host = a->config.self };
 }
 
 /* Another host to which the lock is delegated; of several, another one in each heartbeat. */
@@ -327,11 +365,8 @@ static uint64_t held_for_ns(const struct agent *a, const struct holder *holder)
 static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind,
 			       const struct holder *holder)
 {
-	struct writer w = agent_frame_begin(a, MSG_HOLDER_ANSWER);
+	struct writer w = query_frame_begin(a, MSG_HOLDER_ANSWER, to);
 
-	put_u8(&w, HOPS_MAX);
-	put_u16(&w, to);
-	put_u16(&w, a->config.self);
 	put_u32(&w, request);
 	put_u32(&w, gen);
 	put_u8(&w, (uint8_t)kind);
@@ -341,7 +376,7 @@ static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, u
 	put_u64(&w, holder->token);
 	put_u64(&w, held_for_ns(a, holder));
 	put_bytes(&w, holder->program, sizeof(holder->program));
-	route(a, to, &w);
+	query_frame_send(a, to, &w);
 }
 
 static void receive_holder_query(struct agent *a, uint16_t from, struct reader *r)
@@ -404,27 +439,12 @@ static void receive_holder_answer(struct agent *a, uint16_t from, struct reader 
 	agent_commit(a);
 }
 
-void route_query_frame(struct agent *a, uint16_t from, uint8_t word, struct reader *r)
+void route_query_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
 {
-	struct reader whole = *r;
-	uint8_t hops = get_u8(r);
-	uint16_t to = get_u16(r);
-	uint16_t origin = get_u16(r);
+	uint16_t origin = query_frame_receive(a, kind, r);
 
-	(void)from;
-	if (!r->ok || to == 0 || to >= HOSTS_MAX || origin == 0 || origin >= HOSTS_MAX || hops == 0 ||
-	    reader_left(r) > FRAME_MAX)
-		return;
-	if (to != a->config.self) {
-		struct writer w = agent_frame_begin(a, word);
-
-		put_u8(&w, hops - 1);
-		put_bytes(&w, whole.bytes + whole.at + 1, whole.len - whole.at - 1);
-		if (hops > 1)
-			route(a, to, &w);
-	} else if (word == MSG_HOLDER_QUERY) {
+	if (origin && kind == MSG_HOLDER_QUERY)
 		receive_holder_query(a, origin, r);
-	} else {
+	else if (origin)
 		receive_holder_answer(a, origin, r);
-	}
 }

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/group/agent_child.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/core/installed.h"
+#include "lib/session/open.h"
+#include "shm/sys.h"
+
+#define STOP_NS (10 * NS_PER_S)
+#define POLL_MS 60000u /* at most */
+#define LOG_TAIL 300   /* bytes of the log that may explain a failure */
+#define CPUS_MAX 8192u
+
+/* ---- starting ---- */
+
+/* MPI's sockets and devices are seldom close-on-exec. An agent that held them would hide a rank's death from its
+ * launcher. glibc has a single call for this only since 2.34. */
+static int close_others(posix_spawn_file_actions_t *files)
+{
+	DIR *open_now = opendir("/proc/self/fd");
+	int rc = 0;
+
+	if (!open_now)
+		return errno;
+	for (struct dirent *entry; rc != ENOMEM && (entry = readdir(open_now));) {
+		int fd = atoi(entry->d_name); /* "." and ".." are 0 */
+
+		if (fd > STDERR_FILENO && fd != dirfd(open_now))
+			rc = posix_spawn_file_actions_addclose(files,
+							       fd); /* EBADF: above the limit, as valgrind's are */
+	}
+	closedir(open_now);
+	return rc == ENOMEM ? rc : 0;
+}
+
+/* A child inherits the affinity of the calling thread, often one core on which the rank computes. The kernel cuts the
+ * full set down to the processors of the job. */
+static int spawn_on_all_processors(pid_t *ret, const char *program, const posix_spawn_file_actions_t *files,
+				   const posix_spawnattr_t *attr)
+{
+	cpu_set_t own[CPUS_MAX / CPU_SETSIZE], all[CPUS_MAX / CPU_SETSIZE];
+	char *const argv[] = { (char *)program, "--job", NULL };
+
+	memset(all, 0xff, sizeof(all));
+	bool widened = sched_getaffinity(0, sizeof(own), own) == 0 && sched_setaffinity(0, sizeof(all), all) == 0;
+	int rc = posix_spawnp(ret, program, files, attr, argv, environ);
+
+	if (widened)
+		sched_setaffinity(0, sizeof(own), own);
+	return rc;
+}
+
+/* In a session of its own, so that it outlives the signal with which a launcher ends the rank's process group, and can
+ * remove its folder. Returns 0 or a positive errno. */
+static int spawn(pid_t *ret, const char *program, int channel, int log)
+{
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attr;
+	sigset_t all, none;
+	int rc;
+
+	sigfillset(&all);
+	sigemptyset(&none);
+	posix_spawn_file_actions_init(&files);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setsigdefault(&attr, &all);
+	rc = posix_spawn_file_actions_adddup2(&files, channel, STDIN_FILENO);
+	if (rc == 0)
+		rc = posix_spawn_file_actions_adddup2(&files, channel, STDOUT_FILENO);
+	if (rc == 0)
+		rc = posix_spawn_file_actions_adddup2(&files, log, STDERR_FILENO);
+	if (rc == 0)
+		rc = close_others(&files);
+	if (rc == 0)
+		rc = spawn_on_all_processors(ret, program, &files, &attr);
+	posix_spawnattr_destroy(&attr);
+	posix_spawn_file_actions_destroy(&files);
+	return rc;
+}
+
+/* NULL: a set-user-ID program must not search PATH. */
+static const char *find_program(const char *given, char installed[PATH_MAX])
+{
+	const char *named = secure_getenv("PAXSHM_PAXSHMD");
+
+	if (named && *named)
+		return named;
+	if (given && *given)
+		return given;
+	if (installed_program("paxshmd", installed))
+		return installed;
+	return secure_getenv("PATH") ? "paxshmd" : NULL;
+}
+
+int agent_child_start(struct agent_child *ret, const char *program, struct agent_output *output)
+{
+	char installed[PATH_MAX];
+	int ends[2], error;
+	pid_t pid = 0;
+
+	output->len = 0;
+	output->log = descriptor_above_stdio(memfd_create("paxshmd-log", MFD_CLOEXEC));
+	if (output->log < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
+		return open_refuse(-errno, "no descriptor for the agent: %s", sys_strerror(errno));
+	for (unsigned i = 0; i < 2; i++)
+		ends[i] = descriptor_above_stdio(ends[i]);
+	program = find_program(program, installed);
+	error = program ? spawn(&pid, program, ends[1], output->log) : ENOENT;
+	close(ends[1]);
+	if (error) {
+		close(ends[0]);
+		return open_refuse(
+			-error,
+			"cannot start %s: %s; install paxshm where all nodes find it, or set PAXSHM_PAXSHMD to "
+			"the path of paxshmd",
+			program ? program : "paxshmd", sys_strerror(error));
+	}
+	*ret = (struct agent_child){ .pid = pid, .channel = ends[0], .channel_id = descriptor_identify(ends[0], 0) };
+	return 0;
+}
+
+/* ---- the channel ---- */
+
+/* Returns false if the deadline came first. */
+static bool await(int channel, short events, uint64_t deadline_ns)
+{
+	struct pollfd p = { .fd = channel, .events = events };
+
+	for (uint64_t now_ns = sys_now_ns(); now_ns < deadline_ns; now_ns = sys_now_ns())
+		if (poll(&p, 1, (int)MIN((deadline_ns - now_ns) / NS_PER_MS + 1, POLL_MS)) > 0)
+			return true;
+	return false;
+}
+
+int agent_child_send(const struct agent_child *child, const char *text, size_t len, uint64_t deadline_ns)
+{
+	for (size_t at = 0; at < len;) {
+		ssize_t n = send(child->channel, text + at, len - at, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+		if (n >= 0)
+			at += (size_t)n;
+		else if (errno != EAGAIN)
+			break;
+		else if (!await(child->channel, POLLOUT, deadline_ns))
+			return -ETIMEDOUT;
+	}
+	return 0;
+}
+
+/* The agent wrote no "failed" line, so it is too old, lacks a library or was killed: its last words may say which. */
+static int refuse_ended(const struct agent_output *output)
+{
+	char tail[LOG_TAIL + 1];
+	off_t end = lseek(output->log, 0, SEEK_CUR);
+	ssize_t len = pread(output->log, tail, LOG_TAIL, MAX(end - LOG_TAIL, 0));
+
+	while (len > 0 && tail[len - 1] == '\n')
+		len--;
+	if (len <= 0)
+		return open_refuse(-EHOSTDOWN,
+				   "paxshmd --job ended without a message: was it killed for lack of memory?");
+	tail[len] = '\0';
+	const char *newline = strrchr(tail, '\n');
+
+	return open_refuse(-EHOSTDOWN, "paxshmd --job ended (is it of version %s, as the library is?): %s",
+			   paxshm_version(), newline ? newline + 1 : tail);
+}
+
+/* Returns the length of the first line, or 0 if it is not complete. A line that is too long comes in pieces. */
+static size_t take_line(struct agent_output *output, char ret_line[JOB_LINE_MAX + 1])
+{
+	const char *newline = memchr(output->bytes, '\n', output->len);
+
+	if (!newline && output->len < sizeof(output->bytes))
+		return 0;
+	size_t len = newline ? (size_t)(newline - output->bytes) + 1 : output->len;
+
+	memcpy(ret_line, output->bytes, len);
+	ret_line[len - 1] = '\n';
+	ret_line[len] = '\0';
+	output->len -= len;
+	memmove(output->bytes, output->bytes + len, output->len);
+	return len;
+}
+
+int agent_child_read(const struct agent_child *child, struct agent_output *output, uint64_t deadline_ns,
+		     char ret_line[JOB_LINE_MAX + 1])
+{
+	for (;;) {
+		size_t len = take_line(output, ret_line);
+
+		if (len && strncmp(ret_line, JOB_CHANNEL_PREFIX, strlen(JOB_CHANNEL_PREFIX)) == 0)
+			return (int)len;
+		if (len) /* of a wrapper script */
+			continue;
+		if (!await(child->channel, POLLIN, deadline_ns))
+			return 0;
+		ssize_t n = recv(child->channel, output->bytes + output->len, sizeof(output->bytes) - output->len,
+				 MSG_DONTWAIT);
+
+		if (n > 0)
+			output->len += (size_t)n;
+		else if (n == 0 || errno != EAGAIN)
+			return refuse_ended(output);
+	}
+}
+
+/* ---- ending ---- */
+
+static void await_hang_up(int channel, uint64_t deadline_ns)
+{
+	char ignored[JOB_LINE_MAX];
+
+	while (await(channel, POLLIN, deadline_ns) && recv(channel, ignored, sizeof(ignored), MSG_DONTWAIT) > 0)
+		;
+}
+
+/* The program may reap its children by itself, so the pid is used only while waitpid() says that it is a child's. */
+static void reap(pid_t pid, uint64_t deadline_ns)
+{
+	while (waitpid(pid, NULL, WNOHANG) == 0) {
+		uint64_t now_ns = sys_now_ns();
+
+		if (now_ns >= deadline_ns + NS_PER_S)
+			return; /* it hangs in the kernel */
+		if (now_ns >= deadline_ns)
+			kill(-pid, SIGKILL);
+		nanosleep(&(struct timespec){ .tv_nsec = NS_PER_MS }, NULL);
+	}
+}
+
+void agent_child_stop(struct agent_child *child)
+{
+	uint64_t deadline_ns = sys_now_ns() + STOP_NS;
+
+	if (!child->pid)
+		return;
+	if (descriptor_is_file(child->channel, &child->channel_id)) {
+		(void)agent_child_send(child, "end\n", strlen("end\n"), deadline_ns);
+		shutdown(child->channel, SHUT_WR);
+		await_hang_up(child->channel, deadline_ns);
+		close(child->channel);
+	}
+	reap(child->pid, deadline_ns);
+	child->pid = 0;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * agent_child: the `paxshmd --job` that the first rank of a node starts, and the lines of lib/base/job_channel.h that
+ * pass between them. Failures are explained to open_refuse().
+ *
+ * If the rank dies, the kernel closes the channel. The agent then ends with the last program of the group.
+ */
+#ifndef PAXSHM_LIB_GROUP_AGENT_CHILD_H
+#define PAXSHM_LIB_GROUP_AGENT_CHILD_H
+
+#include <stddef.h>
+#include <sys/types.h>
+
+#include "lib/base/job_channel.h"
+#include "lib/core/descriptor.h"
+
+struct agent_child {
+	pid_t pid; /* 0: there is none */
+	int channel;
+	struct file_id channel_id;
+};
+
+/* What is needed only until the agent is ready. */
+struct agent_output {
+	int log; /* its standard error: a file in memory; -1: none */
+	size_t len;
+	char bytes[JOB_LINE_MAX];
+};
+
+/* `program` NULL: the places listed in paxshm_mpi_open(3). The caller closes output->log, also after a failure. */
+int agent_child_start(struct agent_child *ret, const char *program, struct agent_output *output);
+
+/* Returns 0, or -ETIMEDOUT without an explanation. That the agent has ended shows in agent_child_read(). */
+int agent_child_send(const struct agent_child *child, const char *text, size_t len, uint64_t deadline_ns);
+
+/* Stores the agent's next line with its newline and a NUL, and returns its length; 0: the deadline came first.
+ * -EHOSTDOWN: the agent has ended. */
+int agent_child_read(const struct agent_child *child, struct agent_output *output, uint64_t deadline_ns,
+		     char ret_line[JOB_LINE_MAX + 1]);
+
+/* Tells the agent to end, and waits until it has. Accepts a zeroed structure. */
+void agent_child_stop(struct agent_child *child);
+
+#endif

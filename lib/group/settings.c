@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/group/settings.h"
+
+#include <net/if.h>
+#include <stdarg.h>
+
+#include "lib/base/base.h"
+#include "lib/base/job_names.h"
+#include "shm/sys.h"
+
+#define TIMEOUT_S 60u
+#define TIMEOUT_MAX_S 86400u
+
+static __attribute__((format(printf, 2, 3))) void add_line(struct settings *settings, const char *format, ...)
+{
+	size_t len = strlen(settings->lines), room = sizeof(settings->lines) - len;
+	va_list args;
+
+	va_start(args, format);
+	int n = vsnprintf(settings->lines + len, room, format, args);
+
+	va_end(args);
+	ASSERT(n > 0 && (size_t)n < room);
+}
+
+static const char *variable(const char *name)
+{
+	const char *value = secure_getenv(name);
+
+	return value && *value ? value : NULL;
+}
+
+/* Reads a number from 1 to `max` that ends with the character `last`. Returns what follows that; NULL: it is none. */
+static const char *read_number(const char *text, char last, uint32_t max, uint32_t *ret)
+{
+	char *end;
+	unsigned long long n = strtoull(text, &end, 10);
+
+	if (*text < '0' || *text > '9' || *end != last || n < 1 || n > max)
+		return NULL;
+	*ret = (uint32_t)n;
+	return end + 1;
+}
+
+static int refuse_variable(const char *name, const char *expected)
+{
+	return open_refuse(-EINVAL, "%s=%.40s: expected %s", name, variable(name), expected);
+}
+
+static int add_options(struct settings *settings)
+{
+	const char *locks = variable("PAXSHM_JOB_LOCKS"), *interface = variable("PAXSHM_JOB_INTERFACE");
+	const char *ports = variable("PAXSHM_JOB_PORTS"), *timeout = variable("PAXSHM_JOB_TIMEOUT");
+	uint32_t n = 0, first = 0, last = 0;
+
+	if (timeout && !read_number(timeout, '\0', TIMEOUT_MAX_S, &settings->ranks.timeout_s))
+		return refuse_variable("PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400");
+	if (locks && !read_number(locks, '\0', UINT32_MAX, &n))
+		return refuse_variable("PAXSHM_JOB_LOCKS", "a number of locks");
+	if (interface && (strlen(interface) >= IFNAMSIZ || strpbrk(interface, " \t\r\n")))
+		return refuse_variable("PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0");
+	if (ports) {
+		const char *rest = read_number(ports, '-', UINT16_MAX, &first);
+
+		if (!rest || !read_number(rest, '\0', UINT16_MAX, &last) || last < first)
+			return refuse_variable("PAXSHM_JOB_PORTS", "a range of ports, such as 50000-50099");
+		add_line(settings, "ports %u %u\n", first, last);
+	}
+	if (locks)
+		add_line(settings, "locks %u\n", n);
+	if (interface)
+		add_line(settings, "interface %s\n", interface);
+	return 0;
+}
+
+int settings_make(struct settings *ret, int32_t nodes)
+{
+	struct job_names names;
+
+	if (nodes > (int32_t)JOB_NODES_MAX)
+		return open_refuse(-E2BIG,
+				   "the ranks run on %d nodes, but a cluster has at most %u: use fewer nodes, or a "
+				   "smaller communicator",
+				   nodes, JOB_NODES_MAX);
+	int rc = job_names_make(&names);
+
+	if (rc)
+		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
+	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S };
+	snprintf(ret->ranks.socket, sizeof(ret->ranks.socket), "%s/" JOB_SOCKET, names.folder);
+	add_line(ret, JOB_CHANNEL_GREETING "\ncluster %s\nkey %s\nfolder %s\nnodes %d\n", names.cluster, names.key,
+		 names.folder, nodes);
+	explicit_bzero(names.key, sizeof(names.key));
+	rc = add_options(ret);
+	add_line(ret, "start\n");
+	return rc;
+}

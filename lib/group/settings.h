@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* settings: what rank 0 decides for all agents of a group, from its environment. */
+#ifndef PAXSHM_LIB_GROUP_SETTINGS_H
+#define PAXSHM_LIB_GROUP_SETTINGS_H
+
+#include <stdint.h>
+
+#include "lib/session/open.h"
+
+struct settings {
+	struct settings_of_ranks {
+		uint32_t timeout_s; /* of the start */
+		char socket[SOCKET_PATH_BYTES];
+	} ranks;
+	char lines[512]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
+};
+
+/* Failures are explained to open_refuse(). */
+int settings_make(struct settings *ret, int32_t nodes);
+
+#endif

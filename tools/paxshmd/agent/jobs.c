@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * jobs: the batch job and the rank of each session, for people who look for the holder of a lock.
+ *
+ * A session's label lies in its segment, which outlives the agent. A question about another host is answered with
+ * -EAGAIN and passed on; the program repeats it until the answer has arrived. So a lost frame, a restart or an older
+ * agent that ignores the frame leaves nothing to clean up.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <errno.h>
+
+struct job_question {
+	struct job_process process; /* pid 0: the holder of the key */
+	const uint8_t *key;
+	uint8_t key_len;
+};
+
+void job_session_begins(struct agent *a, struct session_rings *rings)
+{
+	atom_store_relaxed(&rings->takes_jobs, (uint32_t)a->tables->agent_starts);
+}
+
+void job_request_tell(struct agent *a, uint32_t slot, const struct ring_request *r)
+{
+	memcpy(&a->completions.rings[slot]->job, r->key, sizeof(struct job_label));
+}
+
+/* ---- processes of this host ---- */
+
+static bool label_of(const struct agent *a, uint32_t slot, struct job_label *ret)
+{
+	if (!agent_has_session(a, slot) || !a->completions.rings[slot])
+		return false;
+	*ret = a->completions.rings[slot]->job;
+	return job_label_is_set(ret);
+}
+
+static bool is_process(const struct agent *a, uint32_t slot, const struct job_process *p)
+{
+	const struct session_identity *identity = &a->state.sessions[slot].identity;
+
+	return identity->pid == p->pid && (!p->start || identity->start == p->start);
+}
+
+static struct job_answer answer_here(const struct agent *a, const struct job_question *q)
+{
+	struct job_process p = q->process;
+	struct job_answer answer = { 0 };
+	bool any = false;
+
+	if (!p.pid) {
+		struct holder holder = query_holder_here(a, q->key, q->key_len);
+
+		p = (struct job_process){ .pid = holder.pid, .session = holder.session };
+	}
+	answer.pid = p.pid;
+	if (label_of(a, p.session, &answer.label) && is_process(a, p.session, &p))
+		return answer;
+	for (uint32_t slot = 1; slot <= a->state.header->n_sessions && (p.pid || !any); slot++) {
+		if (!label_of(a, slot, &answer.label))
+			continue;
+		if (is_process(a, slot, &p))
+			return answer;
+		any = true;
+	}
+	return (struct job_answer){ .error = any ? ESRCH : ENODATA };
+}
+
+/* ---- other hosts ---- */
+
+static struct job_answer *arrived(struct agent *a, uint32_t slot, uint64_t number)
+{
+	return &a->jobs.answers[hash_mix(number + slot) % ARRAY_LEN(a->jobs.answers)];
+}
+
+static void send_job_query(struct agent *a, uint16_t to, uint32_t slot, uint64_t number, const struct job_question *q)
+{
+	struct writer w = query_frame_begin(a, MSG_JOB_QUERY, to);
+
+	put_u32(&w, slot);
+	put_u64(&w, number);
+	put_u32(&w, q->process.pid);
+	put_u32(&w, q->process.session);
+	put_u64(&w, q->process.start);
+	put_u8(&w, q->key_len);
+	put_bytes(&w, q->key, q->key_len);
+	query_frame_send(a, to, &w);
+}
+
+static void send_job_answer(struct agent *a, uint16_t to, uint32_t slot, uint64_t number,
+			    const struct job_answer *answer)
+{
+	struct writer w = query_frame_begin(a, MSG_JOB_ANSWER, to);
+
+	put_u32(&w, slot);
+	put_u64(&w, number);
+	put_u8(&w, answer->error);
+	put_u32(&w, answer->pid);
+	put_bytes(&w, &answer->label, sizeof(answer->label));
+	query_frame_send(a, to, &w);
+}
+
+static void receive_job_query(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint32_t slot = get_u32(r);
+	uint64_t number = get_u64(r);
+	struct job_question q;
+
+	q.process.pid = get_u32(r);
+	q.process.session = get_u32(r);
+	q.process.start = get_u64(r);
+	q.key_len = get_u8(r);
+	q.key = get_bytes(r, q.key_len);
+	if (!reader_done(r) || (!q.process.pid && !q.key_len))
+		return;
+	struct job_answer answer = answer_here(a, &q);
+
+	send_job_answer(a, from, slot, number, &answer);
+}
+
+static void receive_job_answer(struct agent *a, struct reader *r)
+{
+	struct job_answer answer;
+
+	answer.slot = get_u32(r);
+	answer.number = get_u64(r);
+	answer.error = get_u8(r);
+	answer.pid = get_u32(r);
+	const unsigned char *label = get_bytes(r, sizeof(answer.label));
+
+	if (!reader_done(r) || (answer.error && answer.error != ESRCH && answer.error != ENODATA))
+		return;
+	memcpy(&answer.label, label, sizeof(answer.label));
+	*arrived(a, answer.slot, answer.number) = answer;
+}
+
+void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
+{
+	uint16_t origin = query_frame_receive(a, kind, r);
+
+	if (origin && kind == MSG_JOB_QUERY)
+		receive_job_query(a, origin, r);
+	else if (origin)
+		receive_job_answer(a, r);
+}
+
+/* ---- the question of a program ---- */
+
+static struct job_answer answer_from(struct agent *a, uint32_t host, uint32_t slot, uint64_t number,
+				     const struct job_question *q)
+{
+	const struct job_answer *answer = arrived(a, slot, number);
+
+	if (host == a->config.self)
+		return answer_here(a, q);
+	if (answer->slot == slot && answer->number == number)
+		return *answer;
+	send_job_query(a, (uint16_t)host, slot, number, q);
+	return (struct job_answer){ .error = EAGAIN };
+}
+
+const char *job_request_ask(struct agent *a, uint32_t slot, const struct ring_request *r)
+{
+	union {
+		struct job_process process;
+		struct ring_request slot;
+	} bytes;
+
+	if (ring_peek_bytes(a->completions.rings[slot], a->state.sessions[slot].head, r->more, &bytes))
+		return "ask job: the process is missing";
+	if (!bytes.process.pid && !r->key_len)
+		return "ask job: neither a process nor a key";
+	struct job_question q = { .process = bytes.process, .key = r->key, .key_len = r->key_len };
+	struct job_answer answer = answer_from(a, r->target, slot, r->claim, &q);
+	struct ring_completion completion = {
+		.call = r->call,
+		.result = -answer.error,
+		.holder_pid = answer.pid,
+		.job = answer.label,
+	};
+
+	session_complete(a, slot, &completion);
+	return NULL;
+}
