@@ -74,6 +74,19 @@ static int add_options(struct settings *settings)
 	return 0;
 }
 
+/* `made`: the folder in /tmp, of which the name is kept. */
+static int add_folder(struct settings *settings, const char *made)
+{
+	const char *parent = variable("PAXSHM_JOB_TMPDIR") ? variable("PAXSHM_JOB_TMPDIR") : "/tmp";
+	const char *name = strrchr(made, '/');
+	int len = snprintf(settings->ranks.socket, SOCKET_PATH_BYTES, "%s%s/" JOB_SOCKET, parent, name);
+
+	if (*parent != '/' || strchr(parent, '\n') || len >= (int)SOCKET_PATH_BYTES)
+		return refuse_variable("PAXSHM_JOB_TMPDIR", "an absolute path of at most 50 bytes");
+	add_line(settings, "folder %s%s\n", parent, name);
+	return 0;
+}
+
 int settings_make(struct settings *ret, int32_t nodes)
 {
 	struct job_names names;
@@ -88,11 +101,12 @@ int settings_make(struct settings *ret, int32_t nodes)
 	if (rc)
 		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
 	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S };
-	snprintf(ret->ranks.socket, sizeof(ret->ranks.socket), "%s/" JOB_SOCKET, names.folder);
-	add_line(ret, JOB_CHANNEL_GREETING "\ncluster %s\nkey %s\nfolder %s\nnodes %d\n", names.cluster, names.key,
-		 names.folder, nodes);
+	add_line(ret, JOB_CHANNEL_GREETING "\ncluster %s\nkey %s\n", names.cluster, names.key);
 	explicit_bzero(names.key, sizeof(names.key));
-	rc = add_options(ret);
+	rc = add_folder(ret, names.folder);
+	add_line(ret, "nodes %d\n", nodes);
+	if (rc == 0)
+		rc = add_options(ret);
 	add_line(ret, "start\n");
 	return rc;
 }

@@ -160,6 +160,22 @@ Test(ring, sound_requests_pass)
 	accepts(.op = REQUEST_GATE, .call = CALL_NONE, .target = 1);
 }
 
+Test(ring, requests_about_jobs_are_checked)
+{
+	accepts(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label));
+	rejects(.op = REQUEST_TELL_JOB, .call = 0, .key_len = sizeof(struct job_label));
+	rejects(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label) - 1);
+	rejects(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label), .more = 1);
+	rejects(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label), .flags = 1);
+	accepts(.op = REQUEST_ASK_JOB, .target = HOSTS_MAX - 1, .more = 1);
+	rejects(.op = REQUEST_ASK_JOB, .target = HOSTS_MAX, .more = 1);
+	rejects(.op = REQUEST_ASK_JOB, .target = 0, .more = 1);
+	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 0);
+	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 2);
+	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 1, .call = CALL_NONE);
+	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 1, .flags = 1);
+}
+
 Test(ring, nonsense_is_refused)
 {
 	rejects(.op = 0);
