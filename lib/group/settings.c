@@ -77,8 +77,7 @@ static int add_options(struct settings *settings)
 /* `made`: the folder in /tmp, of which the name is kept. */
 static int add_folder(struct settings *settings, const char *made)
 {
-	const char *parent = variable("PAXSHM_JOB_TMPDIR") ? variable("PAXSHM_JOB_TMPDIR") : "/tmp";
-	const char *name = strrchr(made, '/');
+	const char *given = variable("PAXSHM_JOB_TMPDIR"), *parent = given ? given : "/tmp", *name = strrchr(made, '/');
 	int len = snprintf(settings->ranks.socket, SOCKET_PATH_BYTES, "%s%s/" JOB_SOCKET, parent, name);
 
 	if (*parent != '/' || strchr(parent, '\n') || len >= (int)SOCKET_PATH_BYTES)

@@ -111,7 +111,7 @@ static bool job_has_several_nodes(void)
 static __attribute__((format(printf, 1, 2))) void warn(const char *format, ...)
 {
 	static uint32_t warned;
-	const char *quiet = getenv("PAXSHM_QUIET");
+	const char *quiet = secure_getenv("PAXSHM_QUIET");
 	char text[400];
 	va_list args;
 

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The fake agent does not take requests about jobs. tests/cluster/job_label_test.sh has agents that do. */
+#include <criterion/criterion.h>
+
+#include "lib/core/job.h"
+#include "tests/lib/one_session.h"
+
+TestSuite(job, .init = start_session, .fini = stop_session, .timeout = 60);
+
+static const struct paxshm_who process = { .size = sizeof(process), .host_id = FAKE_OTHER, .pid = 5 };
+
+Test(job, an_older_agent_gets_no_request)
+{
+	struct paxshm_job job = PAXSHM_INIT(job);
+
+	fake_lock(&fake);
+	fake.tables->agent_starts = 2;
+	session->rings->takes_jobs = 1; /* a newer agent ran before it */
+	fake_unlock(&fake);
+	job_tell(session, 3);
+	cr_assert_eq(paxshm_job(session, &process, NULL, 0, 0, &job), -ENOSYS);
+	cr_assert_eq(session->rings->request_tail, 0);
+}
+
+Test(job, mistakes_of_the_caller_are_refused)
+{
+	const struct paxshm_who host = { .size = sizeof(host), .host_id = FAKE_OTHER };
+	struct paxshm_job job = PAXSHM_INIT(job);
+
+	cr_assert_eq(paxshm_job(NULL, &process, NULL, 0, 0, &job), -EINVAL);
+	cr_assert_eq(paxshm_job(session, NULL, NULL, 0, 0, &job), -EINVAL);
+	cr_assert_eq(paxshm_job(session, &(struct paxshm_who){ .pid = 5 }, NULL, 0, 0, &job), -EINVAL);
+	cr_assert_eq(paxshm_job(session, &process, NULL, 0, 0, &(struct paxshm_job){ 0 }), -EINVAL);
+	cr_assert_eq(paxshm_job(session, &host, NULL, 0, 0, &job), -EINVAL);
+	cr_assert_eq(paxshm_job(session, &host, "k", PAXSHM_KEY_MAX + 1, 0, &job), -ENAMETOOLONG);
+}
