@@ -3,8 +3,8 @@
 # paxshm. `make help` lists the verbs.
 #
 # Sources are found by folder: a new file needs no line here. Objects lie under $(BUILD), which
-# each kind of build has for itself. Plain `make` needs libconfuse, libsystemd, OpenSSL and jansson, and wants liburing;
-# Criterion and clang are needed only by the targets of tests/tests.mk (scripts/deps).
+# each kind of build has for itself. The library needs only a compiler, and the tools need OpenSSL. docs/install.md
+# lists what is optional. Criterion and clang are needed only by the targets of tests/tests.mk (scripts/deps).
 
 comma := ,
 MAKEFLAGS += --no-builtin-rules
@@ -34,7 +34,7 @@ BUILD ?= build-asan
 endif
 
 ifeq ($(origin CC),default)
-CC := gcc
+CC := $(if $(shell command -v gcc),gcc,cc)
 endif
 CLANG      ?= clang
 OBJCOPY    ?= objcopy
@@ -72,33 +72,65 @@ BASE_CFLAGS += $(SAN_FLAGS)
 BASE_LDFLAGS += $(SAN_FLAGS)
 endif
 
+# ---- what there is ----
+
+packages = $(shell $(PKG_CONFIG) $(1) $(2) 2>/dev/null)
+
 # An OpenSSL other than the system's, as a module or `make install` provides it. Programs find it again by their run path.
 OPENSSL_PREFIX ?=
 ifneq ($(OPENSSL_PREFIX),)
-OPENSSL_PC := $(firstword $(wildcard $(addprefix $(abspath $(OPENSSL_PREFIX))/,lib64/pkgconfig/openssl.pc lib/pkgconfig/openssl.pc)))
-ifeq ($(OPENSSL_PC),)
-$(error OPENSSL_PREFIX=$(OPENSSL_PREFIX) has no lib/pkgconfig/openssl.pc or lib64/pkgconfig/openssl.pc)
+OPENSSL_DIR := $(dir $(firstword $(foreach lib,lib64 lib,$(wildcard $(abspath $(OPENSSL_PREFIX))/$(lib)/libssl.*))))
+ifeq ($(OPENSSL_DIR),)
+$(error OPENSSL_PREFIX=$(OPENSSL_PREFIX) has no libssl in lib or lib64)
 endif
-override PKG_CONFIG := PKG_CONFIG_PATH='$(dir $(OPENSSL_PC))$(if $(PKG_CONFIG_PATH),:$(PKG_CONFIG_PATH))' $(PKG_CONFIG)
-OPENSSL_RPATH := -Wl,-rpath,$(shell $(PKG_CONFIG) --variable=libdir openssl)
+OPENSSL_CFLAGS := -I$(abspath $(OPENSSL_PREFIX))/include
+OPENSSL_LIBS   := -L$(OPENSSL_DIR) -Wl,-rpath,$(OPENSSL_DIR:/=) -lssl -lcrypto
+else
+# Without pkg-config the compiler looks where it always does.
+OPENSSL_CFLAGS := $(call packages,--cflags,openssl)
+OPENSSL_LIBS   := $(or $(call packages,--libs,openssl),-lssl -lcrypto)
 endif
 
-# ---- what there is ----
+# Each of these is used if pkg-config finds it. WITH="jansson …" makes its absence an error, and WITHOUT="…" leaves it out.
+OPTIONAL := libconfuse jansson libsystemd liburing libibverbs
+WITH     ?=
+WITHOUT  ?=
+ifneq ($(filter-out $(OPTIONAL),$(WITH) $(WITHOUT)),)
+$(error WITH and WITHOUT do not know $(filter-out $(OPTIONAL),$(WITH) $(WITHOUT)); choose from $(OPTIONAL))
+endif
 
-# Synchronous cancelling and multishot receive came with liburing 2.3. Without it paxshmd waits with epoll.
-LIBURING := $(shell $(PKG_CONFIG) --exists 'liburing >= 2.3' 2>/dev/null && echo liburing)
+lacks.libconfuse := paxshmd has no --config, which paxcluster and paxbench --cluster need too
+lacks.jansson    := paxctl has no --json
+lacks.libsystemd := paxshmd cannot run as a service of systemd
+lacks.liburing   := paxshmd waits with epoll instead of io_uring, which costs more system calls
+lacks.libibverbs := paxshmd has no RDMA and uses TCP
 
-# RDMA: the headers are enough. paxshmd opens libibverbs itself, where a device is.
-VERBS := $(shell $(PKG_CONFIG) --exists 'libibverbs >= 1.11' 2>/dev/null && echo verbs)
+# Synchronous cancelling and multishot receive came with liburing 2.3.
+least.liburing   := 2.3
+least.libibverbs := 1.11
+wanted = $(1)$(if $(least.$(1)), >= $(least.$(1)))
+exists = $(shell $(PKG_CONFIG) --exists '$(call wanted,$(1))' 2>/dev/null && echo $(1))
 
-sources = $(wildcard $(foreach folder,$(1),$(folder)/*.c $(folder)/*/*.c $(folder)/*/*/*.c))
-NOT_BUILT := net/loop/loop_uring$(if $(LIBURING),_none).c \
-	$(if $(VERBS),net/rdma/verbs_none.c,$(filter-out %_none.c,$(wildcard net/rdma/verbs_*.c)))
+FOUND   := $(strip $(foreach name,$(filter-out $(WITHOUT),$(OPTIONAL)),$(call exists,$(name))))
+MISSING := $(filter-out $(FOUND),$(OPTIONAL))
+found = $(filter $(FOUND),$(1))
+ifneq ($(filter $(WITH),$(MISSING)),)
+$(error WITH asks for $(filter $(WITH),$(MISSING)), which pkg-config does not find or WITHOUT leaves out; see scripts/deps)
+endif
+
+# $(call unused,LIBRARY,SOURCES,STAND-IN): what is not built. The sources need the library; the stand-in replaces them.
+unused = $(if $(call found,$(1)),$(3),$(filter-out $(3),$(2)))
+NOT_BUILT := $(call unused,liburing,net/loop/loop_uring.c,net/loop/loop_uring_none.c) \
+	$(call unused,libibverbs,$(wildcard net/rdma/verbs_*.c),net/rdma/verbs_none.c) \
+	$(call unused,libconfuse,tools/paxshmd/config/config.c,tools/paxshmd/config/config_none.c) \
+	$(call unused,libsystemd,tools/paxshmd/keeper/systemd.c,tools/paxshmd/keeper/systemd_none.c)
+
+sources = $(filter-out $(NOT_BUILT),$(sort $(wildcard $(foreach folder,$(1),$(folder)/*.c $(folder)/*/*.c $(folder)/*/*/*.c))))
 
 LIB_SRC        := $(call sources,lib)
 SHM_SRC        := $(call sources,shm)
-NET_SRC        := $(filter-out $(NOT_BUILT),$(call sources,net))
-PAXSHMD_SRC    := $(filter-out %_none.c,$(call sources,tools/paxshmd))
+NET_SRC        := $(call sources,net)
+PAXSHMD_SRC    := $(call sources,tools/paxshmd)
 PAXCTL_SRC     := $(call sources,tools/paxctl)
 PAXCLUSTER_SRC := $(call sources,tools/paxcluster)
 PAXBENCH_SRC   := $(call sources,bench)
@@ -107,39 +139,42 @@ objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
 PROGRAMS  := $(addprefix $(BUILD)/,paxshmd paxctl paxcluster paxbench)
 LIBRARIES := $(BUILD)/libpaxshm.so.$(VERSION) $(BUILD)/libpaxshm.a
 
-NET_PACKAGES     := $(LIBURING) openssl
-PAXSHMD_PACKAGES := $(NET_PACKAGES) libconfuse libsystemd
-PAXCTL_PACKAGES  := jansson
-BUILD_PACKAGES   := $(PAXSHMD_PACKAGES) $(PAXCTL_PACKAGES)
-packages = $(shell $(PKG_CONFIG) $(1) $(2) 2>/dev/null)
+# Of libibverbs the headers are enough: paxshmd opens that library itself, where a device is.
+NET_LIBS       := $(OPENSSL_LIBS) $(call packages,--libs,$(call found,liburing))
+PAXSHMD_CFLAGS := $(OPENSSL_CFLAGS) $(call packages,--cflags,$(call found,liburing libibverbs libconfuse libsystemd))
+PAXSHMD_LIBS   := $(NET_LIBS) $(call packages,--libs,$(call found,libconfuse libsystemd))
+PAXCTL_CFLAGS  := $(if $(call found,jansson),$(call packages,--cflags,jansson),-Itools/paxctl/jansson_none)
+PAXCTL_LIBS    := $(call packages,--libs,$(call found,jansson))
 
 .PHONY: all lib tools install install-files uninstall clean help
 
 all: lib tools ## the library and the tools, into build/
-lib: $(LIBRARIES)
+lib: $(LIBRARIES) ## the library alone, which needs nothing but a compiler
 tools: $(PROGRAMS)
+	@$(foreach name,$(MISSING),echo 'Built without $(call wanted,$(name)): $(lacks.$(name)).' >&2;)
 
 # ---- compiling ----
 
 # Rewritten only when it says something new: other flags compile everything again.
-FLAGS := $(CC) $(BASE_CFLAGS) $(CFLAGS) $(CPPFLAGS) / $(BASE_LDFLAGS) $(LDFLAGS) $(OPENSSL_RPATH)
+FLAGS := $(CC) $(BASE_CFLAGS) $(CFLAGS) $(CPPFLAGS) / $(BASE_LDFLAGS) $(LDFLAGS) / $(OPENSSL_PREFIX) $(FOUND)
 $(BUILD)/flags: force
 	@mkdir -p $(@D)
 	@echo '$(FLAGS)' | cmp -s - $@ || echo '$(FLAGS)' >$@
 .PHONY: force
 
+# One line instead of the compiler's errors for each file.
 $(BUILD)/packages: $(BUILD)/flags
-	@$(PKG_CONFIG) --exists --print-errors $(BUILD_PACKAGES) || \
-		{ echo 'Libraries are missing: scripts/deps build' >&2; exit 1; }
-	@$(if $(LIBURING),:,echo 'No liburing 2.3 or newer: this paxshmd will wait with epoll instead of io_uring, which costs more system calls.' >&2)
-	@touch $@
+	@echo 'int main(void) { return !TLS_method(); }' | $(CC) $(CPPFLAGS) $(OPENSSL_CFLAGS) -include openssl/ssl.h -x c - \
+		$(LDFLAGS) $(OPENSSL_LIBS) -pthread -ldl -o $@ 2>$@.log || { echo 'The tools need OpenSSL with its headers ($@.log):' \
+		'run scripts/deps build, or set OPENSSL_PREFIX=folder. make lib needs neither.' >&2; exit 1; }
 
-$(BUILD)/%.o: %.c $(BUILD)/flags | $(BUILD)/packages
+$(BUILD)/%.o: %.c $(BUILD)/flags
 	@mkdir -p $(@D)
 	$(CC) $(BASE_CFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c $< -o $@
 
-$(call objects,$(PAXSHMD_SRC) $(NET_SRC)): BASE_CFLAGS += $(call packages,--cflags,$(PAXSHMD_PACKAGES))
-$(call objects,$(PAXCTL_SRC) $(PAXBENCH_SRC)): BASE_CFLAGS += $(call packages,--cflags,$(PAXCTL_PACKAGES))
+$(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): BASE_CFLAGS += $(PAXSHMD_CFLAGS)
+$(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): | $(BUILD)/packages
+$(call objects,$(PAXCTL_SRC)): BASE_CFLAGS += $(PAXCTL_CFLAGS)
 
 -include $(shell find $(BUILD) -type f -name '*.d' 2>/dev/null)
 
@@ -166,19 +201,19 @@ $(BUILD)/libpaxshm.a: $(LIB_OBJ)
 # ---- tools ----
 
 # Before glibc 2.34 dlopen() was in a library of its own.
-link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) $(OPENSSL_RPATH) -pie -o $@ $(1) -Wl,--as-needed -ldl
+link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) -pie -o $@ $(1) -Wl,--as-needed -ldl
 
 $(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC)) $(BUILD)/libpaxshm.a
-	$(call link,$^ $(call packages,--libs,$(PAXSHMD_PACKAGES)))
+	$(call link,$^ $(PAXSHMD_LIBS))
 
 $(BUILD)/paxctl: $(call objects,$(PAXCTL_SRC)) $(BUILD)/libpaxshm.a
-	$(call link,$^ $(call packages,--libs,$(PAXCTL_PACKAGES)))
+	$(call link,$^ $(PAXCTL_LIBS))
 
 $(BUILD)/paxcluster: $(call objects,$(PAXCLUSTER_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)
 
 $(BUILD)/paxbench: $(call objects,$(PAXBENCH_SRC) $(NET_SRC)) $(BUILD)/libpaxshm.a
-	$(call link,$^ $(call packages,--libs,$(PAXCTL_PACKAGES) $(NET_PACKAGES)) -lm)
+	$(call link,$^ $(NET_LIBS) -lm)
 
 # ---- installing ----
 
@@ -187,26 +222,38 @@ MAN_PAGES := $(wildcard docs/*.[1-8])
 # What was installed may be moved as a whole: paxshm.pc names its folders as seen from its own. Not so in /usr, which nobody
 # moves, and which pkg-config leaves out of a compiler's flags only when it is named plainly.
 PC_PREFIX = $(if $(filter /usr,$(PREFIX)),/usr,$${pcfiledir}/$(shell realpath -m --relative-to='$(LIBDIR)/pkgconfig' '$(PREFIX)'))
+# A program finds the library by its run path, except in /usr, where the loader looks anyway.
+PC_RPATH = $(if $(filter /usr,$(PREFIX)),, -Wl$(comma)-rpath$(comma)$${libdir})
 below_prefix = $(patsubst $(PREFIX)/%,$${prefix}/%,$(1))
 
 install: all ## PREFIX=/usr/local DESTDIR=: library, header, pkg-config, manual pages, tools, unit, completion
 	@$(MAKE) -s install-files
 	@if [ -z '$(DESTDIR)' ] && [ "$$(id -u)" = 0 ]; then PATH="$$PATH:/usr/sbin:/sbin" ldconfig || true; fi
+ifeq ($(DESTDIR),)
+	@[ "$$(command -v paxctl)" -ef $(BINDIR)/paxctl ] || echo 'To run the programs: export PATH=$(BINDIR):$$PATH'
+	@! command -v $(PKG_CONFIG) >/dev/null || [ "$$($(PKG_CONFIG) --variable=libdir paxshm 2>/dev/null)" -ef $(LIBDIR) ] || \
+		echo 'To build with the library: export PKG_CONFIG_PATH=$(LIBDIR)/pkgconfig:$$PKG_CONFIG_PATH'
+endif
 
 install-files: # what is built, as it is
-	$(INSTALL) -d $(DESTDIR)$(BINDIR) $(DESTDIR)$(SBINDIR) $(DESTDIR)$(LIBDIR)/pkgconfig $(DESTDIR)$(INCLUDEDIR) $(DESTDIR)$(UNITDIR)
+	$(INSTALL) -d $(DESTDIR)$(BINDIR) $(DESTDIR)$(SBINDIR) $(DESTDIR)$(LIBDIR)/pkgconfig $(DESTDIR)$(INCLUDEDIR)
 	$(INSTALL) -m 755 $(BUILD)/libpaxshm.so.$(VERSION) $(DESTDIR)$(LIBDIR)
 	ln -sf libpaxshm.so.$(VERSION) $(DESTDIR)$(LIBDIR)/libpaxshm.so.$(SOVERSION)
 	ln -sf libpaxshm.so.$(VERSION) $(DESTDIR)$(LIBDIR)/libpaxshm.so
 	$(INSTALL) -m 644 $(BUILD)/libpaxshm.a $(DESTDIR)$(LIBDIR)
 	sed -e 's|@PREFIX@|$(PC_PREFIX)|' -e 's|@LIBDIR@|$(call below_prefix,$(LIBDIR))|' \
-		-e 's|@INCLUDEDIR@|$(call below_prefix,$(INCLUDEDIR))|' -e 's|@VERSION@|$(VERSION)|' lib/paxshm.pc.in >$(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc
+		-e 's|@INCLUDEDIR@|$(call below_prefix,$(INCLUDEDIR))|' -e 's|@VERSION@|$(VERSION)|' -e 's|@RPATH@|$(PC_RPATH)|' \
+		lib/paxshm.pc.in >$(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc
 	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc
 	$(INSTALL) -m 644 lib/paxshm.h $(DESTDIR)$(INCLUDEDIR)
 	$(INSTALL) -m 755 $(filter-out %/paxshmd,$(PROGRAMS)) $(DESTDIR)$(BINDIR)
 	$(INSTALL) -m 755 $(BUILD)/paxshmd $(DESTDIR)$(SBINDIR)
+	[ $(DESTDIR)$(BINDIR) -ef $(DESTDIR)$(SBINDIR) ] || ln -sfr $(DESTDIR)$(SBINDIR)/paxshmd $(DESTDIR)$(BINDIR)/paxshmd
+ifeq ($(filter libconfuse libsystemd,$(MISSING)),)
+	$(INSTALL) -d $(DESTDIR)$(UNITDIR)
 	sed 's|@SBINDIR@|$(SBINDIR)|' tools/paxshmd/paxshmd.service.in >$(DESTDIR)$(UNITDIR)/paxshmd.service
 	chmod 644 $(DESTDIR)$(UNITDIR)/paxshmd.service
+endif
 	$(INSTALL) -D -m 644 docs/paxshmd.conf.example $(DESTDIR)$(DOCDIR)/paxshmd.conf.example
 	$(INSTALL) -D -m 644 tools/paxctl/completion.bash $(DESTDIR)$(COMPLETIONDIR)/paxctl
 	for page in $(MAN_PAGES); do \
@@ -214,7 +261,7 @@ install-files: # what is built, as it is
 
 uninstall: ## takes away what install put there
 	rm -f $(DESTDIR)$(LIBDIR)/libpaxshm.so* $(DESTDIR)$(LIBDIR)/libpaxshm.a $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc \
-		$(DESTDIR)$(INCLUDEDIR)/paxshm.h $(patsubst $(BUILD)/%,$(DESTDIR)$(BINDIR)/%,$(filter-out %/paxshmd,$(PROGRAMS))) \
+		$(DESTDIR)$(INCLUDEDIR)/paxshm.h $(patsubst $(BUILD)/%,$(DESTDIR)$(BINDIR)/%,$(PROGRAMS)) \
 		$(DESTDIR)$(SBINDIR)/paxshmd $(DESTDIR)$(UNITDIR)/paxshmd.service \
 		$(DESTDIR)$(DOCDIR)/paxshmd.conf.example $(DESTDIR)$(COMPLETIONDIR)/paxctl
 	for page in $(MAN_PAGES); do rm -f $(DESTDIR)$(MANDIR)/man$${page##*.}/$${page##*/}; done
@@ -227,5 +274,5 @@ clean: ## takes away every build folder
 	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain build-aarch64
 
 help: ## this list
-	@awk -F '[:#]+ *' '/^[a-z0-9-]+:.*## / { sub(/:.*## /, "#"); split($$0, f, "#"); printf "  make %-12s %s\n", f[1], f[2] }' Makefile tests/tests.mk
-	@echo 'Settings: SAN=address,undefined | SAN=thread, WERROR=1, BUILD=folder, PREFIX=, DESTDIR=, OPENSSL_PREFIX=, SEED='
+	@awk -F '[:#]+ *' '/^[a-z0-9-]+:.*## / { sub(/:.*## /, "#"); split($$0, f, "#"); printf "  make %-12s %s\n", f[1], f[2] }' $(filter Makefile %.mk,$(MAKEFILE_LIST))
+	@echo 'Settings: SAN=address,undefined | SAN=thread, WERROR=1, BUILD=folder, PREFIX=, DESTDIR=, OPENSSL_PREFIX=, WITH=, WITHOUT=, SEED='

@@ -38,7 +38,8 @@ SLOW_SCRIPTS := $(sort $(wildcard tests/model/*_test.sh tests/cluster/*_test.sh 
 .PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma rdma-storm rdma-bench storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz \
 	format format-check lint deps
 
-$(call objects,$(TEST_SRC) $(HELPER_SRC) $(HOOKED_SRC)): BASE_CFLAGS += $(call packages,--cflags,$(BUILD_PACKAGES) criterion)
+TEST_CFLAGS := $(PAXSHMD_CFLAGS) $(PAXCTL_CFLAGS) $(call packages,--cflags,criterion)
+$(call objects,$(TEST_SRC) $(HELPER_SRC) $(HOOKED_SRC)): BASE_CFLAGS += $(TEST_CFLAGS)
 
 # Most of the compiler's time goes into the suites, which run for moments: what they test is optimised, they are not.
 $(call objects,$(TEST_SRC)): CFLAGS += -O0 -U_FORTIFY_SOURCE
@@ -65,7 +66,7 @@ threads: threads-built ## many threads in one session; with SAN=thread, watched 
 	@$(BUILD)/paxcluster run -n 1 -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 $(BUILD)/threads'
 
 demo: ## three agents, eight programs, three kills; what happened, in plain words
-	@scripts/deps build
+	@scripts/deps demo
 	@$(MAKE) -s all $(DEMO_PROGRAMS)
 	@$(BUILD)/paxcluster run --config host_lease_ms=3000 -- $(BUILD)/demo
 
@@ -93,10 +94,10 @@ $(BUILD)/helpers.a: $(call objects,$(HELPER_SRC))
 $(BUILD)/tests/model/gate_model_test: $(call objects,$(HOOKED_SRC))
 $(call tests_of,$(TEST_SRC)): %: %.o $(NO_CERTIFICATES) $(TEST_ARCHIVES)
 	$(call link,$(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) -Wl$(comma)--end-group \
-		$(call packages,--libs,$(BUILD_PACKAGES) criterion) -lm)
+		$(PAXSHMD_LIBS) $(PAXCTL_LIBS) $(call packages,--libs,criterion) -lm)
 
 $(BUILD)/sim: $(call objects,$(SIM_SRC) $(MUTANT_SRC)) $(BUILD)/all.a
-	$(call link,$^ $(call packages,--libs,$(BUILD_PACKAGES)))
+	$(call link,$^ $(PAXSHMD_LIBS) $(PAXCTL_LIBS))
 
 RUN := BUILD=$(BUILD) tests/run
 
@@ -120,7 +121,7 @@ suites: $(call tests_of,$(QUICK_SRC)) ## the quick suites without the house: mak
 test-toolchain: ## builds without warnings, runs the quick suites and encrypted clusters: make test-toolchain OPENSSL_PREFIX=folder CC=compiler
 	@$(MAKE) -s BUILD=build-toolchain WERROR=1 all suites
 	@BUILD=build-toolchain tests/run tests/cluster/tls_test.sh tests/cluster/keys_test.sh
-	@echo "test-toolchain: passed with OpenSSL $$($(PKG_CONFIG) --modversion openssl) and $$($(CC) --version | head -n 1)"
+	@echo "test-toolchain: passed with OpenSSL $(or $(OPENSSL_PREFIX),$$($(PKG_CONFIG) --modversion openssl)) and $$($(CC) --version | head -n 1)"
 
 # qemu-user shows what depends on the instruction set, such as an unsigned char. It keeps the memory order of the machine that it runs on.
 CROSS_BUILD ?= build-aarch64
@@ -262,7 +263,7 @@ $(FUZZ_BUILD)/all.a: $(FUZZ_OBJ)
 
 .SECONDARY: $(patsubst %.c,$(FUZZ_BUILD)/%.o,$(FUZZ_SRC))
 $(FUZZERS): $(FUZZ_BUILD)/%: $(FUZZ_BUILD)/tests/fuzz/%.o $(FUZZ_BUILD)/all.a
-	$(CLANG) -fsanitize=fuzzer,address,undefined -pthread -o $@ $^ $(call packages,--libs,$(PAXSHMD_PACKAGES))
+	$(CLANG) -fsanitize=fuzzer,address,undefined -pthread -o $@ $^ $(PAXSHMD_LIBS)
 
 -include $(shell find $(FUZZ_BUILD) -name '*.d' 2>/dev/null)
 
@@ -315,7 +316,7 @@ lint: ## clang-tidy and cppcheck, for what has changed since the last time
 .PHONY: lint-files
 lint-files: $(LINTED)
 ifneq ($(filter lint-files,$(MAKECMDGOALS)),)
-LINT_CFLAGS := -std=gnu11 -iquote . $(call packages,--cflags,$(BUILD_PACKAGES) criterion)
+LINT_CFLAGS := -std=gnu11 -iquote . $(TEST_CFLAGS)
 -include $(shell find $(BUILD) -name '*.lint-*-d' 2>/dev/null)
 endif
 $(filter $(BUILD)/tests/%,$(LINTED)): LINT_NODES := 5000

@@ -8,7 +8,8 @@ set -eu
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
-bad=0
+bad=0 goal=lint
+unset CC OPENSSL_PREFIX
 
 # machine USER [PACKAGER…]: a new one, on which jansson alone is missing.
 machine() {
@@ -59,28 +60,28 @@ holds() { # holds FILE PATTERN
 # asked WHAT STATUS SAYS CALLED ANSWER: the same at a terminal, where it is answered.
 asked() {
 	what=$1 status=$2 says=$3 called=$4 rc=0
-	echo "$5" | script -qec "env PATH=$work/bin scripts/deps build" /dev/null >"$work/said" 2>&1 || rc=$?
+	echo "$5" | script -qec "env PATH=$work/bin scripts/deps $goal" /dev/null >"$work/said" 2>&1 || rc=$?
 	right "$rc"
 }
 
 machine 0 dnf
-expect 'dnf' 1 'missing: jansson$' '' scripts/deps build
-expect 'dnf' 1 'dnf install jansson-devel$' '' scripts/deps build
+expect 'dnf' 1 'missing: jansson;' '' scripts/deps lint
+expect 'dnf' 1 'dnf install jansson-devel$' '' scripts/deps lint
 machine 0 zypper
-expect 'zypper' 1 'zypper install libjansson-devel$' '' scripts/deps build
+expect 'zypper' 1 'zypper install libjansson-devel$' '' scripts/deps lint
 machine 0 pacman
-expect 'pacman' 1 'pacman -S jansson$' '' scripts/deps build
+expect 'pacman' 1 'pacman -S jansson$' '' scripts/deps lint
 machine 0
-expect 'no packager' 1 'names are: libjansson-dev$' '' scripts/deps build
+expect 'no packager' 1 'names are: libjansson-dev$' '' scripts/deps lint
 rm "$work/bin/spin"
-expect 'what building does not need' 1 'names are: libjansson-dev$' '' scripts/deps build
+expect 'what lint does not need' 1 'names are: libjansson-dev$' '' scripts/deps lint
 expect 'what testing needs too' 1 'names are: libjansson-dev spin$' '' scripts/deps test
 
 machine 0 apt-get
-expect 'root' 0 'installing libjansson-dev$' '^apt-get install -y .* libjansson-dev$' scripts/deps build
+expect 'root' 0 'installing libjansson-dev$' '^apt-get install -y .* libjansson-dev$' scripts/deps lint
 fake apt-get "echo \"apt-get \$*\" >>$work/called; [ \$1 = update ] || [ \$(grep -c install $work/called) = 2 ]"
 : >"$work/called"
-expect 'old lists' 0 'installing' '^apt-get update' scripts/deps build
+expect 'old lists' 0 'installing' '^apt-get update' scripts/deps lint
 
 # Another apt-get has a lock: of dpkg for two looks, then of the lists for one.
 machine 0 apt-get
@@ -92,7 +93,7 @@ case \$(grep -c apt-get $work/called) in
 3) echo 'E: Unable to locate package libjansson-dev' >&2; exit 100 ;;
 4) held /var/lib/apt/lists/lock ;;
 esac"
-expect 'a lock' 0 'waiting, .*/dpkg/lock-frontend\. It is held by process 7' 'sleep 5' scripts/deps build
+expect 'a lock' 0 'waiting, .*/dpkg/lock-frontend\. It is held by process 7' 'sleep 5' scripts/deps lint
 said=$(grep -c waiting "$work/said") calls=$(sed 's/^\([a-z-]*\) .*\(install\|update\).*/\2/' "$work/called" | tr '\n' ' ')
 if [ "$said" != 2 ] || [ "$calls" != 'install sleep 5 install sleep 5 install update sleep 5 update install ' ]; then
 	echo "a lock: said $said times, called $calls"
@@ -100,21 +101,39 @@ if [ "$said" != 2 ] || [ "$calls" != 'install sleep 5 install sleep 5 install up
 fi
 fake seq 'echo 0 1'
 fake apt-get "echo 'E: Could not get lock /x. It is held by process 7' >&2; exit 100"
-expect 'a lock for ever' 1 '^E: Could not get lock' 'sleep 5' scripts/deps build
+expect 'a lock for ever' 1 '^E: Could not get lock' 'sleep 5' scripts/deps lint
 fake apt-get "echo 'E: no space left' >&2; exit 100"
 : >"$work/called"
-expect 'another error' 1 '^E: no space left' '' scripts/deps build
+expect 'another error' 1 '^E: no space left' '' scripts/deps lint
 
 machine 0 apt-get
 fake pkg-config 'exit 0'
-expect 'nothing is missing' 0 '' '' scripts/deps build
+expect 'nothing is missing' 0 '' '' scripts/deps lint
 expect 'no such goal' 64 'usage: ' '' scripts/deps everything
 
 machine 1000 apt-get
-expect 'a user without sudo' 1 'as root: apt-get install libjansson-dev$' '' scripts/deps build
+expect 'a user without sudo' 1 'as root: apt-get install libjansson-dev$' '' scripts/deps lint
 fake sudo "echo \"sudo \$*\" >>$work/called"
-expect 'a user without a terminal' 1 'as root: apt-get install libjansson-dev$' '' scripts/deps build
+expect 'a user without a terminal' 1 'as root: apt-get install libjansson-dev$' '' scripts/deps lint
 asked 'a user who says no' 1 'Run "sudo apt-get install libjansson-dev"' '' n
 asked 'a user who says yes' 0 'installing libjansson-dev' '^sudo env .* apt-get install .* libjansson-dev$' y
+
+# Building needs a compiler, make and OpenSSL. All else is named, and nobody is asked for it.
+machine 1000 apt-get sudo
+rm "$work/bin/pkg-config"
+expect 'only what is optional' 0 'works without .* pkg-config .* jansson .*: apt-get install pkg-config ' '' scripts/deps build
+expect 'the demo' 1 'missing: pkg-config libconfuse, for make demo' '' scripts/deps demo
+goal=build
+asked 'only what is optional, at a terminal' 0 'works without' '' y
+fake gcc '! grep -q openssl'
+expect 'no OpenSSL' 1 'missing: openssl/ssl.h; optional: pkg-config ' '' scripts/deps build
+expect 'an OpenSSL elsewhere' 0 'works without' '' env OPENSSL_PREFIX=/opt/openssl scripts/deps build
+machine 0 dnf
+expect 'only what is optional, elsewhere' 0 'works without .*: dnf install jansson-devel$' '' scripts/deps build
+machine 0 apt-get
+expect 'root gets what is optional' 0 'installing' '^apt-get install .* libjansson-dev$' scripts/deps build
+fake apt-get 'exit 100'
+: >"$work/called"
+expect 'or goes without' 0 'works without' '' scripts/deps build
 
 exit $bad

@@ -32,7 +32,7 @@ int main(void)
 }
 END
 ${CC:-gcc} -Wall -Werror "$work/program.c" -o "$work/shared" $(pkg-config --cflags --libs paxshm)
-LD_LIBRARY_PATH="$work/usr/lib" "$work/shared"
+env -u LD_LIBRARY_PATH "$work/shared"
 ${CC:-gcc} -Wall -Werror "$work/program.c" -o "$work/static" $(pkg-config --cflags paxshm) "$work/usr/lib/libpaxshm.a" -pthread
 "$work/static"
 readelf -d "$work/shared" | grep -q 'NEEDED.*\[libpaxshm\.so\.[0-9]*\]$' || {
@@ -49,12 +49,13 @@ fi
 mv "$work/usr" "$work/moved"
 moved=$(PKG_CONFIG_PATH="$work/moved/lib/pkgconfig" pkg-config --cflags --libs paxshm)
 ${CC:-gcc} "$work/program.c" -o "$work/program" $moved
-LD_LIBRARY_PATH="$work/moved/lib" "$work/program"
+env -u LD_LIBRARY_PATH "$work/program"
+"$work/moved/bin/paxshmd" --version >/dev/null
 mv "$work/moved" "$work/usr"
 
 # One version, which every program tells.
 version=$(pkg-config --modversion paxshm)
-for program in bin/paxctl bin/paxcluster bin/paxbench sbin/paxshmd; do
+for program in bin/paxctl bin/paxcluster bin/paxbench bin/paxshmd sbin/paxshmd; do
 	told=$("$work/usr/$program" --version)
 	[ "$told" = "${program#*/} $version" ] && continue
 	echo "paxshm.pc says $version, $program --version: $told"
@@ -100,7 +101,17 @@ if [ -e "$work/ldconfig" ]; then
 	exit 1
 fi
 grep -qx 'prefix=/usr' "$work/cache/usr/lib/pkgconfig/paxshm.pc"
-PATH="$work/bin:$PATH" make -s -o all install BUILD="$BUILD" PREFIX="$work/cache" DESTDIR=
+if grep rpath "$work/cache/usr/lib/pkgconfig/paxshm.pc"; then
+	exit 1
+fi
+
+# Where sbin is a link to bin, paxshmd is no link to itself. A user is told how to find what was installed.
+mkdir "$work/cache/bin"
+ln -s bin "$work/cache/sbin"
+PATH="$work/bin:$PATH" make -s -o all install BUILD="$BUILD" PREFIX="$work/cache" DESTDIR= >"$work/said"
+"$work/cache/bin/paxshmd" --version >/dev/null
+grep -qF "export PATH=$work/cache/bin:" "$work/said"
+grep -qF "export PKG_CONFIG_PATH=$work/cache/lib/pkgconfig:" "$work/said"
 if [ "$(id -u)" = 0 ] && [ ! -e "$work/ldconfig" ]; then
 	echo 'install does not run ldconfig'
 	exit 1

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 #include <time.h>
 
 #include "tools/paxcluster/cluster.h"
@@ -132,6 +133,21 @@ static void show_log(const struct cluster *c, unsigned n)
 		fprintf(stderr, "  %s%s", lines[i % LOG_LINES], strchr(lines[i % LOG_LINES], '\n') ? "" : "\n");
 }
 
+/* A paxshmd that refuses its command line, as one without --config does, says all in its first line. */
+static bool say_refused(const struct cluster *c, unsigned n)
+{
+	char line[1024];
+	FILE *log = fopen(cluster_path(c, n, "log"), "re");
+	bool has_line = log && fgets(line, sizeof(line), log);
+
+	if (log)
+		fclose(log);
+	if (!has_line || strncmp(line, "paxshmd: ", strlen("paxshmd: ")))
+		return false;
+	fprintf(stderr, "paxcluster: cannot start host%u: %s", n, line);
+	return true;
+}
+
 /* A host whose keeper has ended: how, if it was our child. */
 static void say_ended(const struct cluster *c, unsigned n)
 {
@@ -139,6 +155,8 @@ static void say_ended(const struct cluster *c, unsigned n)
 	int status = 0;
 	bool known = keeper.pid && waitpid(keeper.pid, &status, WNOHANG) == keeper.pid;
 
+	if (known && WIFEXITED(status) && WEXITSTATUS(status) == EX_USAGE && say_refused(c, n))
+		return;
 	if (known && WIFSIGNALED(status))
 		fprintf(stderr, "paxcluster: host%u was killed by signal %d (%s)\n", n, WTERMSIG(status),
 			strsignal(WTERMSIG(status)));

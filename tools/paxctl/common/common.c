@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +39,13 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case OPTION_SOCKET: common->socket = arg; return 0;
 	case OPTION_CLUSTER: common->cluster = arg; return 0;
-	case OPTION_JSON: common->json = true; return 0;
+	case OPTION_JSON:
+		if (!JANSSON_VERSION_HEX)
+			argp_failure(state, EXIT_USAGE, 0,
+				     "--json is missing because this paxctl was built without jansson; rebuild it with "
+				     "that library");
+		common->json = true;
+		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
