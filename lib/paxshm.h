@@ -537,6 +537,27 @@ struct paxshm_next {
 /* Returns 1 and fills *ret_next while a change of the voters is pending, and 0 otherwise. */
 int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next);
 
+#define PAXSHM_BUCKETS 15
+
+struct paxshm_histogram {
+	uint64_t count, sum_us;
+	uint64_t buckets[PAXSHM_BUCKETS]; /* cumulative: how many took at most bounds_us[i]; the last is `count` */
+};
+
+/* How long the lock acquires of this host's programs took, since its agent state was created. An acquire is counted
+ * once, when it is granted, times out or is interrupted. Not counted: warm acquires, those that get the lock while
+ * they still spin, other errors, names, and programs that are linked with an earlier library. */
+struct paxshm_timings {
+	uint32_t size;
+	uint32_t spare;
+	uint64_t bounds_us[PAXSHM_BUCKETS]; /* rising; the last is UINT64_MAX */
+	struct paxshm_histogram cold;       /* the agent was asked for a lock that was free at that moment */
+	struct paxshm_histogram wait;       /* another thread had the lock, or a host had it, in use or idle */
+};
+
+/* Fills *ret_timings. Returns -ENOSYS if an earlier paxshmd made this host's shared memory without room for them. */
+int paxshm_timings(paxshm_session *s, struct paxshm_timings *ret_timings);
+
 /* lock_info.flags. PAXSHM_OWNER_DIED means there that the lock has no holder and its last holder died. */
 #define PAXSHM_KEPT 2u     /* the lock is idle: it is delegated to this host and has no holder */
 #define PAXSHM_RECALLED 4u /* this host is giving the lock back, usually because another host requested it */

@@ -334,6 +334,20 @@ struct arena {
 	uint32_t n_gates, n_records;
 };
 
+/* How long acquires took that were not served at once. Sessions count, each word by an atomic addition; the agent
+ * never looks. For people: nothing depends on them. They stand behind the last record, where earlier builds do not
+ * look, and may reach beyond segment.size: arena_histograms(). */
+#define HISTOGRAM_BUCKETS 15u
+
+struct histogram_words {
+	uint64_t buckets[HISTOGRAM_BUCKETS]; /* not cumulative; their bounds: lib/locks/timing.c */
+	uint64_t sum_us;                     /* in nanoseconds, 4,000 waiters would make it wrap within two months */
+};
+
+struct histograms {
+	struct histogram_words cold, wait;
+};
+
 /* ---- gates: what their words mean stands in gate.h ---- */
 
 #define GATE_RECORDS_MAX 65535u /* 16 bits in a gate's word; index 0: none */
@@ -567,6 +581,7 @@ _Static_assert(sizeof(struct host_row) == 112 - 8, "layout");
 _Static_assert(sizeof(struct agreed) % 8 == 0, "layout");
 _Static_assert(sizeof(struct tables) % 8 == 0 && offsetof(struct tables, agreed) % 8 == 0, "layout");
 _Static_assert(sizeof(struct arena) % 8 == 0, "layout");
+_Static_assert(sizeof(struct histograms) == 256, "layout");
 _Static_assert(sizeof(struct gate) == 64 && sizeof(struct gate_record) == 64 && sizeof(struct gate_terms) == 64,
 	       "layout");
 _Static_assert(sizeof(struct ring_request) == 288, "layout");

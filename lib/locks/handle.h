@@ -13,6 +13,11 @@
 #include "lib/core/wait_limit.h"
 #include "lib/paxshm.h"
 
+struct timing {            /* of the acquire in progress: timing.h */
+	uint64_t since_ns; /* 0: the clock does not run */
+	bool cold;         /* otherwise it is a wait */
+};
+
 struct paxshm_lock_handle { /* the uncontended path needs the first two cache lines */
 	struct paxshm_session *session;
 	const uint32_t *mine; /* the session's */
@@ -37,6 +42,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint8_t told_wanted; /* how it is to be stopped, as EVENT_WANTED said: enum name_state; 0: it was not said */
 	bool is_name;        /* the key is a name's. Written once: by paxshm_name_ref() */
 	const struct name_report *report; /* of a name that is being registered: its request brings it */
+	struct timing timing;
 	uint32_t key_len;
 	uint8_t key[KEY_MAX];
 	/* Of paxshm_register(). */

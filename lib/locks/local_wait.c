@@ -125,7 +125,7 @@ static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_ac
 }
 
 /* As gate_wait(), and LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
-static int wait_with(const struct paxshm_lock_handle *l, struct gate_place *p, const struct paxshm_acquire *how,
+static int wait_with(struct paxshm_lock_handle *l, struct gate_place *p, const struct paxshm_acquire *how,
 		     struct wait_limit wait_limit)
 {
 	struct paxshm_session *s = l->session;
@@ -136,6 +136,7 @@ static int wait_with(const struct paxshm_lock_handle *l, struct gate_place *p, c
 		.serial = &s->view.terms[l->gate].serial,
 		.serial_seen = l->serial,
 		.interrupted = wait_limit.interrupted,
+		.slept_ns = &l->timing.since_ns,
 	};
 	int rc;
 

@@ -12,6 +12,7 @@
 #include "shm/sys.h"
 #include "lib/core/lease.h"
 #include "lib/locks/local_lock.h"
+#include "lib/locks/timing.h"
 #include "lib/core/owner.h"
 
 /* ---- through the agent ---- */
@@ -137,10 +138,13 @@ static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, 
 	if (rc == HANDLE_ENTERED) {
 		rc = at_gate(l, mode) && !by_agent ? local_wait_acquire(l, how, wait_limit, &holder) : LOCAL_WAIT_ASK;
 		if (rc == LOCAL_WAIT_ASK) {
+			timing_before_request(l, mode);
 			rc = acquire_by_agent(l, how, mode, wait_limit, &answer);
 			if (rc == -EBUSY)
 				who_from_answer(s, &answer, &holder);
 		}
+		if (l->timing.since_ns)
+			timing_end(l, rc);
 		if (grant && rc == 0) {
 			local_lock_describe(l, grant);
 			memcpy(grant->stamp_ns, answer.stamp_ns, sizeof(grant->stamp_ns));

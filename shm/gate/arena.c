@@ -14,9 +14,27 @@ static uint64_t records_at(uint32_t n_gates)
 	return gates_at() + (n_gates + 1ull) * sizeof(struct gate);
 }
 
+static uint64_t histograms_at(uint32_t n_gates, uint32_t n_records)
+{
+	return records_at(n_gates) + (n_records + 1ull) * sizeof(struct gate_record);
+}
+
+/* The size in the header. All builds of this layout version demand the same one, and accept a larger segment. */
+static uint64_t header_size(const struct tables *t)
+{
+	return align_up(histograms_at(t->n_gates, t->n_records), 4096);
+}
+
 uint64_t arena_size(uint32_t n_gates, uint32_t n_records)
 {
-	return align_up(records_at(n_gates) + (n_records + 1ull) * sizeof(struct gate_record), 4096);
+	return align_up(histograms_at(n_gates, n_records) + sizeof(struct histograms), 4096);
+}
+
+struct histograms *arena_histograms(struct arena *a, uint64_t size, const struct tables *t)
+{
+	uint64_t at = histograms_at(t->n_gates, t->n_records);
+
+	return at + sizeof(struct histograms) <= size ? (struct histograms *)((char *)a + at) : NULL;
 }
 
 struct gate_view arena_view(struct arena *a, const struct tables *t)
@@ -42,12 +60,12 @@ void arena_format(struct arena *a, const struct tables *t)
 
 	for (uint32_t i = 1; i <= t->n_gates; i++)
 		v.gates[i].word = GATE_WORD_FIRST;
-	header_format(&a->segment, SEGMENT_ARENA, arena_size(t->n_gates, t->n_records));
+	header_format(&a->segment, SEGMENT_ARENA, header_size(t));
 }
 
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t)
 {
-	const char *wrong = header_verify(&a->segment, SEGMENT_ARENA, arena_size(t->n_gates, t->n_records), size);
+	const char *wrong = header_verify(&a->segment, SEGMENT_ARENA, header_size(t), size);
 
 	if (!wrong && (a->n_gates != t->n_gates || a->n_records != t->n_records))
 		wrong = "the gates do not fit the tables";

@@ -16,6 +16,9 @@ void arena_format(struct arena *a, const struct tables *t);
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t);
 /* Where gates and records stand, for whoever has mapped both; the arena was verified. */
 struct gate_view arena_view(struct arena *a, const struct tables *t);
+/* The histograms in a verified arena of `size` bytes. In an arena that an earlier build made they use the rest of the
+ * last page; NULL if that is too short. */
+struct histograms *arena_histograms(struct arena *a, uint64_t size, const struct tables *t);
 
 /* ---- doorbells, session side ---- */
 

@@ -53,6 +53,8 @@ static int sleep_on(const struct gate_view *v, const struct gate_place *p, const
 	/* After the bell was read: a cancel changes its word, then rings. */
 	int rc = over(wait_limit, &until_ns);
 
+	if (wait_limit->slept_ns && !*wait_limit->slept_ns)
+		*wait_limit->slept_ns = sys_now_ns();
 	if (rc == 0 && interrupt_futex_wait(&v->records[p->record].bell, p->value, until_ns, wait_limit->interrupted) ==
 			       -ETIMEDOUT)
 		rc = until_ns == wait_limit->deadline_ns ? -ETIMEDOUT : GATE_WAIT_LOOK;

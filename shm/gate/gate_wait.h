@@ -20,6 +20,7 @@ struct gate_wait_limit {
 	const uint32_t *serial; /* in the gate's terms: changes when the gate serves another key; NULL: not checked */
 	uint32_t serial_seen;
 	bool *interrupted; /* becomes true, and ends the wait, when a signal handler has run; NULL: no signal ends it */
+	uint64_t *slept_ns; /* if 0, it gets the time at which the thread first sleeps; NULL: not noted */
 };
 
 /* Returned by gate_wait() and gate_pass_on(), beside 0. */

@@ -88,6 +88,30 @@ Test(arena, verify_refuses_what_does_not_go_with_the_tables)
 	free(t);
 }
 
+/* 64 numbers of gates put the end of the records at every place of a page. */
+Test(arena, the_histograms_fit_behind_the_records_and_the_header_has_the_size_of_earlier_builds)
+{
+	struct tables *t = tables_with_gates();
+	unsigned without_room = 0;
+
+	for (t->n_gates = 1; t->n_gates <= 64; t->n_gates++) {
+		struct arena *a = arena_new(t);
+		struct gate_view v = arena_view(a, t);
+		char *end = (char *)(v.records + v.n_records + 1);
+		uint64_t size = arena_size(t->n_gates, t->n_records), earlier = align_up(end - (char *)a, 4096);
+
+		cr_assert_eq(a->segment.size, earlier);
+		cr_assert_null(arena_verify(a, earlier, t));
+		cr_assert_eq((char *)arena_histograms(a, size, t), end);
+		cr_assert_leq(end + sizeof(struct histograms), (char *)a + size);
+		cr_assert_eq(arena_histograms(a, earlier, t) == NULL, size > earlier);
+		without_room += size > earlier;
+		free(a);
+	}
+	cr_assert_eq(without_room, 4);
+	free(t);
+}
+
 Test(arena, announcing_marks_the_session_and_says_whether_to_ring)
 {
 	static struct tables t;
