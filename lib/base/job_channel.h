@@ -26,7 +26,7 @@
  *     paxshm ready NODE                         the last round: programs can take locks on this node
  *     paxshm failed NODE TEXT                   at any time; TEXT says what to do. The agent then ends
  *     paxshm acquires NODE COUNT WAIT_NS        after `end`, with `report`: the node's sums,
- *     paxshm key NODE COUNT WAIT_NS HEX         and its busiest keys
+ *     paxshm key NODE COUNT HEX                 and its busiest keys
  *     paxshm ended NODE                         the folder is removed
  *
  * Other output comes from the launcher or a login script. An agent logs to standard error.

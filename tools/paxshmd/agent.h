@@ -90,6 +90,8 @@ struct agent_config {
 	/* Whether the process of a session belongs to the program that the session `holder` guards. `opened` tells the
 	 * sessions of one slot apart. NULL: none does. */
 	bool (*runs_under)(void *context, uint32_t slot, uint64_t opened, uint32_t holder);
+	/* Is told of the acquires of a lock's key, some time after them. NULL: they are not counted. */
+	void (*count_acquires)(void *context, const void *key, uint32_t len, uint32_t acquires);
 	void *context;
 };
 
@@ -224,6 +226,9 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *event
  * request: step with AGENT_TURN. */
 bool agent_may_sleep(struct agent *a);
 void agent_awake(struct agent *a);
+
+/* Tells agent_config.count_acquires of all acquires so far. */
+void agent_count_acquires(struct agent *a);
 
 /* After AGENT_LEAVE: no other host has to wait for this one any more, or there is no leader to tell. */
 bool agent_has_left(const struct agent *a);

@@ -9,19 +9,11 @@
 
 #define KEYS_SHOWN 10u
 
-/* Returns what follows the two numbers, or NULL. */
-static const char *read_sums(const char *text, uint64_t *ret_acquires, uint64_t *ret_wait_ns)
-{
-	int len = 0;
-
-	return sscanf(text, "%" SCNu64 " %" SCNu64 " %n", ret_acquires, ret_wait_ns, &len) == 2 ? text + len : NULL;
-}
-
 bool report_add_node(struct report *r, const char *text)
 {
 	uint64_t acquires, wait_ns;
 
-	if (!read_sums(text, &acquires, &wait_ns))
+	if (sscanf(text, "%" SCNu64 " %" SCNu64, &acquires, &wait_ns) != 2)
 		return false;
 	r->nodes++;
 	r->acquires += acquires;
@@ -32,7 +24,8 @@ bool report_add_node(struct report *r, const char *text)
 bool report_add_key(struct report *r, const char *text)
 {
 	struct report_key key = { 0 };
-	const char *hex = read_sums(text, &key.acquires, &key.wait_ns);
+	int skip = 0;
+	const char *hex = sscanf(text, "%" SCNu64 " %n", &key.acquires, &skip) == 1 ? text + skip : NULL;
 	size_t digits = hex ? strspn(hex, "0123456789abcdefABCDEF") : 0;
 
 	if (!digits || digits % 2 || digits > 2 * sizeof(key.bytes))
@@ -79,7 +72,6 @@ static void merge_keys(struct report *r)
 			continue;
 		}
 		last->acquires += key->acquires;
-		last->wait_ns += key->wait_ns;
 	}
 	r->count = (size_t)(last - r->keys) + 1;
 }
@@ -96,10 +88,9 @@ void report_print(struct report *r, unsigned nodes, FILE *out)
 		return;
 	merge_keys(r);
 	qsort(r->keys, r->count, sizeof(*r->keys), busiest_first);
-	fprintf(out, "%12s %12s  KEY\n", "ACQUIRES", "WAITED");
+	fprintf(out, "%12s  KEY\n", "ACQUIRES");
 	for (const struct report_key *key = r->keys; key < r->keys + MIN(r->count, KEYS_SHOWN); key++)
-		fprintf(out, "%12" PRIu64 " %10.3f s  %s\n", key->acquires, (double)key->wait_ns / NS_PER_S,
-			escape_key(key->bytes, key->len, shown));
+		fprintf(out, "%12" PRIu64 "  %s\n", key->acquires, escape_key(key->bytes, key->len, shown));
 }
 
 void report_release(struct report *r)

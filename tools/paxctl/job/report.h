@@ -10,7 +10,7 @@
 #include "lib/paxshm.h"
 
 struct report_key {
-	uint64_t acquires, wait_ns;
+	uint64_t acquires;
 	size_t len;
 	unsigned char bytes[PAXSHM_KEY_MAX];
 };
@@ -22,7 +22,7 @@ struct report {
 	size_t count, cap;
 };
 
-/* Both take what follows NODE in an agent's line: "COUNT WAIT_NS", and "COUNT WAIT_NS HEX". False: it is malformed. */
+/* Both take what follows NODE in an agent's line: "COUNT WAIT_NS", and "COUNT HEX". False: it is malformed. */
 bool report_add_node(struct report *r, const char *text);
 bool report_add_key(struct report *r, const char *text);
 

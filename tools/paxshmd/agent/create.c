@@ -52,6 +52,7 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->recheck.queued = array_new(a, locks, 1);
 	a->reuse.last_count = array_new(a, locks, sizeof(*a->reuse.last_count));
 	a->reuse.counter = array_new(a, REUSE_SLOTS, 1);
+	a->tally = array_new(a, locks, sizeof(*a->tally));
 	a->idle.waits = array_new(a, sessions, sizeof(*a->idle.waits));
 
 	a->session_ends.lingers = array_new(a, sessions, 1);

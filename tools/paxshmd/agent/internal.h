@@ -242,6 +242,7 @@ struct agent {
 	struct settle_queue settle_queue;
 	struct recheck recheck;
 	struct reuse reuse;
+	struct gate_tally *tally; /* by host lock */
 	struct idle idle;
 	struct queries queries;
 	struct name_log name_log;

@@ -68,6 +68,7 @@ struct config {
 	uint8_t rdma;               /* enum config_rdma */
 	uint8_t priority_origin;    /* enum priority_origin */
 	uint8_t lean;               /* the log is shorter, and shared memory gets its pages when they are first used */
+	uint8_t report;             /* an agent that ends writes its busiest keys to standard output */
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)
 

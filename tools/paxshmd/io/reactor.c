@@ -199,6 +199,10 @@ static void serve(struct reactor *r)
 			keeper_link_exit(&r->keeper, 1);
 		}
 	}
+	if (r->config->report) {
+		agent_count_acquires(r->agent);
+		busiest_keys_print(&r->busiest_keys, stdout);
+	}
 }
 
 int reactor_run(void)

@@ -22,6 +22,7 @@
 #include "shm/segment.h"
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/io/agent_driver.h"
+#include "tools/paxshmd/io/busiest_keys.h"
 #include "tools/paxshmd/io/client_session.h"
 #include "tools/paxshmd/io/keeper_link.h"
 #include "tools/paxshmd/io/listeners.h"
@@ -51,6 +52,7 @@ struct reactor {
 	struct peers peers;
 	struct era_file_writer era_file_writer;
 	struct spin spin;
+	struct busiest_keys busiest_keys;
 };
 
 /* takeover.c: starts with the configuration, agent state and sessions that the keeper hands over. The process

@@ -91,6 +91,11 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 
 /* ---- the agent ---- */
 
+static void count_acquires(void *context, const void *key, uint32_t len, uint32_t acquires)
+{
+	busiest_keys_add(&((struct reactor *)context)->busiest_keys, key, len, acquires);
+}
+
 static int start_agent(struct reactor *r, const struct ipc_message *m, const char **ret_why)
 {
 	const struct config *c = r->config;
@@ -113,6 +118,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		.clock_ns = sys_now_ns,
 		.take_memory = agent_driver_take_memory,
 		.runs_under = program_guards_runs_under,
+		.count_acquires = c->report ? count_acquires : NULL,
 		.context = r,
 	};
 	const struct segment_header *state = r->private_state.at;

@@ -17,6 +17,7 @@
 #include "tools/paxshmd/job/keeper_child.h"
 #include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/job/rendezvous.h"
+#include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/settings.h"
 
 #define READY_POLL_MAX_MS 50
@@ -95,6 +96,7 @@ static int start_keeper(struct job *j, char *why)
 	config_job(c);
 	strcpy(c->cluster, s->cluster);
 	strcat(strcpy(c->socket, s->folder), "/" JOB_SOCKET);
+	c->report = s->report;
 	if (s->locks)
 		c->locks = s->locks;
 	if (s->join[0])
@@ -161,6 +163,8 @@ static int run_in_folder(struct job *j, char *why)
 		rc = await_ready(j, why);
 	if (!rc)
 		rc = serve(j, why);
+	if (!rc && j->settings.report)
+		report_stop_and_send(&j->keeper, &j->channel);
 	keeper_child_kill(&j->keeper); /* the whole cluster ends, so no host is left to take leave of */
 	job_folder_remove(j->settings.folder, folder_fd);
 	return rc;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
@@ -68,7 +69,7 @@ static int receive_config(struct config *ret, void *context, char *why)
 	return 0;
 }
 
-static _Noreturn void become_keeper(struct config *config, bool bootstrap, int parent_fd, int peer_fd)
+static _Noreturn void become_keeper(struct config *config, bool bootstrap, int parent_fd, int peer_fd, int out)
 {
 	struct keeper_options options = { .bootstrap = bootstrap,
 					  .reread = receive_config,
@@ -78,7 +79,7 @@ static _Noreturn void become_keeper(struct config *config, bool bootstrap, int p
 	char why[CONFIG_WHY];
 
 	/* Standard input and output may be the parent's channel, whose end the starter must see. */
-	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0)
+	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(out < 0 ? null : out, STDOUT_FILENO) < 0)
 		_exit(EXIT_FAILURE);
 	parent_fd = fcntl(parent_fd, F_DUPFD, PEER_FD + 1);
 	peer_fd = fcntl(peer_fd, F_DUPFD, PEER_FD + 1);
@@ -100,7 +101,7 @@ static int fork_keeper(struct keeper_child *k, struct config *config, bool boots
 		return -errno;
 	k->pid = fork();
 	if (k->pid == 0)
-		become_keeper(config, bootstrap, pair[1], peer_fd);
+		become_keeper(config, bootstrap, pair[1], peer_fd, k->report_fd);
 	rc = k->pid < 0 ? -errno : 0;
 	k->fd = pair[0];
 	close(pair[1]);
@@ -115,7 +116,8 @@ int keeper_child_start(struct keeper_child *ret, struct config *config, bool boo
 {
 	int rc = agent_process_check_kernel(why);
 
-	*ret = (struct keeper_child){ .fd = -1 };
+	*ret = (struct keeper_child){ .fd = -1,
+				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1 };
 	memcpy(ret->socket, config->socket, sizeof(ret->socket));
 	if (!rc && (rc = fork_keeper(ret, config, bootstrap, peer_fd)))
 		because(why, rc, "cannot start a process: %s", strerror(-rc));

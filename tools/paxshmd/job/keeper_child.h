@@ -17,6 +17,7 @@ struct keeper_child {
 	pid_t pid;               /* 0: none runs */
 	int fd;                  /* becomes readable when the keeper ends */
 	paxshm_session *session; /* with its agent; NULL: none is open */
+	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
 	char socket[CONFIG_SOCKET];
 };
 

@@ -22,14 +22,14 @@ Test(report, adds_up_the_nodes)
 	struct report r = { 0 };
 
 	cr_assert(report_add_node(&r, "7 1000000000"));
-	cr_assert(report_add_key(&r, "4 250000000 611b"));
-	cr_assert(report_add_key(&r, "3 750000000 61"));
+	cr_assert(report_add_key(&r, "4 611b"));
+	cr_assert(report_add_key(&r, "3 61"));
 	cr_assert(report_add_node(&r, "2 500000000"));
-	cr_assert(report_add_key(&r, "2 500000000 61"));
+	cr_assert(report_add_key(&r, "2 61"));
 	cr_expect_str_eq(printed(&r, 2), "paxctl: 9 acquires on 2 nodes, 1.500 s waited\n"
-					 "    ACQUIRES       WAITED  KEY\n"
-					 "           5      1.250 s  a\n"
-					 "           4      0.250 s  a\\x1b\n");
+					 "    ACQUIRES  KEY\n"
+					 "           5  a\n"
+					 "           4  a\\x1b\n");
 }
 
 Test(report, says_that_nodes_are_missing)
@@ -46,7 +46,7 @@ Test(report, shows_ten_keys)
 	char line[32];
 
 	for (int key = 'a'; key <= 'z'; key++) {
-		snprintf(line, sizeof(line), "%d 0 %02x", key, key);
+		snprintf(line, sizeof(line), "%d %02x", key, key);
 		cr_assert(report_add_key(&r, line));
 	}
 	const char *text = printed(&r, 1);
@@ -57,12 +57,12 @@ Test(report, shows_ten_keys)
 Test(report, refuses_malformed_lines)
 {
 	struct report r = { 0 };
-	char long_key[4 + 2 * (PAXSHM_KEY_MAX + 1) + 1] = "1 1 ";
+	char long_key[2 + 2 * (PAXSHM_KEY_MAX + 1) + 1] = "1 ";
 
-	memset(long_key + 4, '6', sizeof(long_key) - 5);
+	memset(long_key + 2, '6', sizeof(long_key) - 3);
 	cr_expect_not(report_add_node(&r, "1"));
-	cr_expect_not(report_add_key(&r, "1 1"));
-	cr_expect_not(report_add_key(&r, "1 1 616"));
+	cr_expect_not(report_add_key(&r, "1"));
+	cr_expect_not(report_add_key(&r, "1 616"));
 	cr_expect_not(report_add_key(&r, long_key));
 	cr_expect_eq(r.count + r.nodes, 0);
 	report_release(&r);

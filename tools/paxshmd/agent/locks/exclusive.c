@@ -48,6 +48,7 @@ static bool finish_grant(struct agent *a, uint32_t i)
 	bool died = false;
 	enum gate_next next = GATE_AGAIN;
 
+	tally_give(a, i);
 	for (unsigned n = 0; n < GATE_TRIES_SURE && next == GATE_AGAIN; n++)
 		next = gate_give(&a->gates, i, l->granting_count, r->session, &died);
 	CHANGE(l->granting, 0);

@@ -57,6 +57,7 @@ uint32_t gate_tokens_used(const struct agent *a, uint32_t i)
 
 bool gate_start(struct agent *a, uint32_t i, bool died, uint32_t *ret_count)
 {
+	tally_gate(a, i);
 	for (unsigned n = 0; n < GATE_TRIES; n++) {
 		enum gate_next next = gate_begin(&a->gates, i, died, ret_count);
 
@@ -73,6 +74,7 @@ bool gate_start(struct agent *a, uint32_t i, bool died, uint32_t *ret_count)
  * the lock. */
 void gate_end_delegation(struct agent *a, uint32_t i)
 {
+	tally_gate(a, i);
 	atom_store_relaxed(&gate_terms_of(a, i)->range, 0u);
 	atom_store_release(&gate_terms_of(a, i)->delegation, (uint64_t)0);
 	atom_fence_release(); /* before the next terms: pairs with the second look at `delegation` in gate_read.c */
@@ -118,6 +120,7 @@ enum gate_next gate_take_back(struct agent *a, uint32_t i, uint64_t since_ns)
 	atom_store_relaxed(&t->remote_since_ns, closing ? MIN(since_ns, t->remote_since_ns) : since_ns);
 	if (!closing)
 		recheck_pause(a, MAX(a->config.handover_ns, NS_PER_MS));
+	tally_gate(a, i);
 	for (unsigned n = 0; n < GATE_TRIES && next == GATE_AGAIN; n++)
 		next = gate_close(&a->gates, i);
 	if (next == GATE_DONE)
@@ -205,6 +208,7 @@ bool gate_open_to_next(struct agent *a, uint32_t i)
 {
 	struct gate_pass p = gate_agent_pass(&a->gates, i);
 
+	tally_give(a, i);
 	for (uint32_t n = steps_through_queue(a); n; n--)
 		switch (gate_open(&a->gates, &p)) {
 		case GATE_WAKE:

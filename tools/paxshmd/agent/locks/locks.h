@@ -374,4 +374,15 @@ bool cleanup_records_free(struct agent *a, uint32_t slot);
 /* Shows programs who has the records of this slot; NULL: nobody. */
 void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session_identity *identity);
 
+/* ---- tally.c ---- */
+
+struct gate_tally {
+	uint32_t count; /* of the gate, up to which its acquires are counted */
+	bool given;     /* programs may have acquired it since */
+};
+
+void tally_add(const struct agent *a, uint32_t lock, uint32_t acquires);
+void tally_give(struct agent *a, uint32_t lock); /* before the agent lets programs have the gate */
+void tally_gate(struct agent *a, uint32_t lock); /* before the agent raises the gate's count, or changes its key */
+
 #endif

@@ -53,6 +53,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	completion.token = r->token;
 	completion.flags = gate_flags(gate_word_of(a, i)) & GATE_DIED ? COMPLETION_DIED : 0;
 	a->tables->grants++;
+	tally_add(a, i, 1);
 	request_complete(a, first, &completion);
 	agent_commit(a);
 }

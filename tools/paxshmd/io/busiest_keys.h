@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * busiest_keys: the acquires of this agent, in all and for the keys that had most, for `paxctl job --report`.
+ *
+ * Each key has a few places in a table of fixed size. A new key replaces the one with the fewest acquires there, so the
+ * count of a key may be too low. The sum is exact.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_BUSIEST_KEYS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_BUSIEST_KEYS_H
+
+#include <stdint.h>
+#include <stdio.h>
+
+#include "shm/layout.h"
+
+#define BUSIEST_KEYS_PLACES 1024u
+#define BUSIEST_KEYS_PRINTED 32u
+
+struct busiest_keys {
+	uint64_t acquires;
+	struct busy_key {
+		uint64_t acquires; /* 0: free */
+		uint32_t len;
+		unsigned char bytes[KEY_MAX];
+	} at[BUSIEST_KEYS_PLACES];
+};
+
+void busiest_keys_add(struct busiest_keys *b, const void *key, uint32_t len, uint32_t acquires);
+
+/* Writes a line with the sum, then "COUNT HEX" for each of the busiest keys. The table is of no use afterwards. */
+void busiest_keys_print(struct busiest_keys *b, FILE *out);
+
+#endif
