@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -50,7 +49,6 @@ int keeper_child_prepare(void)
 		signal(signals[i], SIG_IGN);
 	signal(SIGQUIT, SIG_IGN);
 	signal(SIGPIPE, SIG_IGN);
-	prctl(PR_SET_CHILD_SUBREAPER, 1); /* to wait for the agent of a killed keeper */
 	fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	return fd < 0 ? -errno : fd;
 }
@@ -78,8 +76,9 @@ static _Noreturn void become_keeper(struct config *config, bool bootstrap, int p
 	int null = open("/dev/null", O_RDWR), status;
 	char why[CONFIG_WHY];
 
-	/* Standard input and output may be the parent's channel, whose end the starter must see. */
-	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(out < 0 ? null : out, STDOUT_FILENO) < 0)
+	/* Standard input and output may be the parent's channel, whose end the starter must see. Agents inherit the new
+	 * input, so that socket stays open until they have ended, too. */
+	if (null < 0 || dup2(parent_fd, STDIN_FILENO) < 0 || dup2(out < 0 ? null : out, STDOUT_FILENO) < 0)
 		_exit(EXIT_FAILURE);
 	parent_fd = fcntl(parent_fd, F_DUPFD, PEER_FD + 1);
 	peer_fd = fcntl(peer_fd, F_DUPFD, PEER_FD + 1);
@@ -159,19 +158,20 @@ int keeper_child_reload(const struct keeper_child *k, const struct config *confi
 	return rc ? because(why, rc, "the keeper does not answer: %s", strerror(-rc)) : 0;
 }
 
-/* Closing the socket tells the keeper to stop. Returns its status as wait(2) gives it. */
+/* The end of its input tells the keeper to stop. Returns its status as wait(2) gives it. */
 static int reap(struct keeper_child *k)
 {
 	int status = 0;
 
 	keeper_child_close_session(k);
-	fd_close(&k->fd);
 	if (!k->pid)
 		return 0;
+	shutdown(k->fd, SHUT_WR);
+	while (recv(k->fd, &(char){ 0 }, 1, 0) > 0)
+		;
+	fd_close(&k->fd);
 	waitpid(k->pid, &status, 0);
 	k->pid = 0;
-	while (wait(NULL) > 0)
-		;
 	return status;
 }
 

@@ -69,7 +69,7 @@ struct keeper {
 
 static void take_orders(struct keeper *k)
 {
-	struct pollfd parent = { .fd = k->options.parent_fd, .events = POLLIN };
+	struct pollfd parent = { .fd = k->options.parent_fd, .events = POLLIN | POLLRDHUP };
 	bool obeys_signals = parent.fd < 0;
 	struct signalfd_siginfo info;
 
