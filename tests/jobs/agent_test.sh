@@ -1,0 +1,109 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# The agents of a job, four of them on this machine's loopback interface: what they count, their memory, and their end.
+# shellcheck disable=SC2016,SC2317
+set -u
+. tests/jobs/expect.sh
+
+top=$PWD build=$(realpath "${BUILD:-build}")
+PATH=$build:$PATH
+work=$(mktemp -d) && cd "$work" && mkdir n{1,2,3,4} || exit 1
+trap 'rm -rf "$work"' EXIT
+unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+export work
+PATH=$work:$PATH
+
+# Each node has a folder in place of a /tmp of its own. n4 is the observer.
+program launcher <<'END'
+node=$1 && shift
+echo $$ >"$work/$node.pid"
+mkfifo "$work/$node.in"
+exec 3<&0
+sed -u "s|^folder /tmp|folder $work/$node|" <&3 >"$work/$node.in" &
+exec "$@" <"$work/$node.in" 3<&-
+END
+program on <<'END'
+PAXSHM_SOCKET=$work/$1${PAXSHM_SOCKET#/tmp} && shift && exec "$@"
+END
+job=(paxctl job --interface lo --hosts 'n[1-4]' --launcher 'launcher {host}')
+
+# locker KEYS ROUNDS [COMMAND]: takes so many locks and releases them, so often. COMMAND runs while it has them all.
+cat >locker.c <<'END'
+#include <paxshm.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static int each(paxshm_session *s, int keys, int (*call)(paxshm_session *, const char *))
+{
+	int rc = 0;
+
+	for (char key[32]; keys-- && !rc; rc = call(s, key))
+		sprintf(key, "key%d", keys);
+	return rc;
+}
+
+int main(int argc, char **argv)
+{
+	paxshm_session *s;
+	int rc = paxshm_open(&s, NULL);
+
+	for (int i = 0; i < atoi(argv[2]) && !rc; i++)
+		rc = each(s, atoi(argv[1]), paxshm_lock) || (argc > 3 && system(argv[3])) ||
+		     each(s, atoi(argv[1]), paxshm_unlock);
+	return rc != 0;
+}
+END
+${CC:-cc} -I"$top/lib" -o locker locker.c "$build/libpaxshm.a" -pthread || exit 1
+
+is_tidy() { [ -z "$(find "$work"/n? -mindepth 1)" ]; }
+after_case() {
+	is_tidy || fail "left behind: $(find "$work"/n? -mindepth 1)"
+	rm -f "$work"/n?.in
+}
+
+counts_warm_contended_and_shared_acquires() {
+	status 0 "${job[@]}" --report -- sh -c '
+		for node in n1 n1 n2 n4; do on $node locker 1 5000 & done
+		for node in n1 n3 n3; do on $node paxctl lock -s key0 true & done
+		on n3 paxctl run name -- true
+		wait
+		on n2 locker 3000 1'
+	says '^paxctl: 23003 acquires on 4 nodes'
+	says '^ +20004  key0$'
+}
+
+# The segments, and the private memory of the node's three processes. The programs' code is shared with other jobs.
+stays_below_32_mb_with_all_locks_in_use() {
+	program measure <<'END'
+job=$(cat "$work/n1.pid") && keeper=$(pgrep -x -P "$job" paxshmd) && agent=$(pgrep -P "$keeper") || exit
+{
+	find "/proc/$keeper/fd" -lname '/memfd:*' -exec stat -L -c %b {} + | awk '{ print $1 / 2 }'
+	for pid in $job $keeper $agent; do awk '/^Pss_Anon:/ { print $2 }' "/proc/$pid/smaps_rollup"; done
+} | awk '{ kb += $1 } END { printf "%d\n", kb * 1024 / 1e6 + 1 }'
+END
+	status 0 "${job[@]}" -- on n1 locker 16384 1 ./measure
+	echo "a voter with 16,384 locks takes $(cat out) MB"
+	[[ $(cat out) -ge 10 && $(cat out) -le 32 ]] || fail "$(cat out) MB"
+}
+
+# The voters have no program, and the observer's has no session until they have had time to leave.
+voters_outlast_the_programs_of_other_nodes() {
+	program last <<'END'
+for node in 1 2 3 4; do
+	job=$(cat "$work/n$node.pid") && keeper=$(pgrep -x -P "$job" paxshmd)
+	for signal in TERM INT HUP USR1; do kill -$signal "$job" "$keeper" "$(pgrep -P "$keeper")"; done
+done
+sleep 3
+paxctl lock -w 5 checkpoint paxctl status
+END
+	"${job[@]}" -- sh -c "on n4 ./last; until [ -e end ]; do sleep 0.05; done" >out 2>&1 &
+	await grep . out
+	await is_tidy
+	touch end && wait $!
+	says '^health +OK'
+	says 'started 1 time'
+}
+
+run_cases counts_warm_contended_and_shared_acquires stays_below_32_mb_with_all_locks_in_use \
+	voters_outlast_the_programs_of_other_nodes
