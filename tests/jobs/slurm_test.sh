@@ -10,11 +10,11 @@ cluster=(-S -o JobRequeue=1) old_commit=d711be0
 
 counts_across_nodes() {
 	status 3 batch --ntasks-per-node=2 <<'END'
-paxctl job -- sh -c 'srun count 5; srun paxctl job -- count 1; paxctl status >status; exit 3'
+paxctl job -- sh -c 'srun count 5; srun paxctl job -- count 1; ss -Hltn >listening; exit 3'
 END
 	says_only ''
 	expect_sum 36
-	grep -q 'node3 .*10\.78\.0\.3' status || fail "not the fast network: $(cat status)"
+	grep -q ' 10\.78\.0\.1:' listening || fail "not the fast network: $(cat listening)"
 }
 
 works_with_any_options_of_the_job() {
@@ -168,7 +168,7 @@ END
 	expect_sum 4
 	scontrol update NodeName=node3 State=DOWN Reason=lost # or after SlurmdTimeout, five minutes
 	finish >out
-	cat out
+	says '^paxctl: no answer from node3 at the end'
 }
 
 run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart \

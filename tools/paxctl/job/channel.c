@@ -117,6 +117,8 @@ static void log_line(const struct channel *c, struct launch *l, const char *line
 		print_line(l, line, strlen(line));
 		return;
 	}
+	if (strstr(line, " level=info ") || strstr(line, " level=notice ")) /* they would displace what went wrong */
+		return;
 	while (strlen(kept) + len + 2 > sizeof(l->log))
 		kept = strchr(kept, '\n') + 1;
 	size_t used = strlen(kept);
