@@ -27,10 +27,10 @@ touch "running.$(hostname)"
 until [ -e go ]; do sleep 0.05; done
 END
 
-# checkpoint: a rank that takes its time after SIGTERM, and only then opens a session.
+# checkpoint: a rank that counts 1 at the first warning, and 2 a second after SIGTERM.
 program /run/nodes/bin/checkpoint <<'END'
 trap 'trap "" TERM; sleep 1; count 2; exit' TERM
-trap 'count 1' USR1
+trap 'trap "" USR1; count 1' USR1
 touch "running.$(hostname)"
 while :; do sleep 0.1; done 2>/dev/null
 END
@@ -75,9 +75,9 @@ after_case() { patience=20 await is_tidy || leftovers; }
 outlasts_warnings_and_scancel() {
 	for start in exec ''; do
 		rm -f running.*
-		submit <<<"$start paxctl job -- srun checkpoint"
+		submit <<<"trap : USR1; $start paxctl job -- srun checkpoint"
 		await all_run
-		for step in 0 1; do scancel --signal=USR1 "$id.$step"; done
+		scancel --full --signal=USR1 "$id"
 		await sum_is 3
 		scancel "$id"
 		finish >out

@@ -78,6 +78,13 @@ starts_one_node_without_srun() {
 	status 0 as-user salloc --quiet --nodes=1 paxctl job -- srun count 1
 }
 
+# The step has three tasks, but only the first has the terminal.
+runs_in_an_interactive_step() {
+	program shell <<<'[ ! -t 0 ] || paxctl job -- srun --overlap count 1'
+	status 0 as-user script -qec 'srun --nodes=3 --pty ./shell' /dev/null < <(await sum_is 3)
+	expect_sum 3
+}
+
 starts_by_ssh() {
 	local folder="it's \$here"
 	install -D -t "$folder" /run/nodes/bin/pax{ctl,shmd}
@@ -173,6 +180,6 @@ END
 
 run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart \
 	keeps_the_key_in_no_file_or_command_line refuses_the_wrong_order runs_mpirun starts_one_node_without_srun \
-	runs_programs_of_an_old_release starts_by_ssh outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job starts_anew_after_a_requeue \
-	names_a_node_without_the_program names_a_node_with_a_full_tmp names_a_firewall is_interrupted_during_the_start \
-	survives_a_lost_node
+	runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release outlasts_warnings_and_scancel \
+	removes_the_folder_of_a_killed_job starts_anew_after_a_requeue names_a_node_without_the_program \
+	names_a_node_with_a_full_tmp names_a_firewall is_interrupted_during_the_start survives_a_lost_node
