@@ -55,12 +55,29 @@ static const char *after_kind(const char *line, const char *kind)
 	return strncmp(line, kind, strlen(kind)) == 0 ? line + strlen(kind) : NULL;
 }
 
+/* An agent's advice names the options of `paxctl job`. A program has variables instead: "--ports" becomes
+ * "PAXSHM_JOB_PORTS". */
+static void put_advice(struct writer *w, const char *text)
+{
+	for (bool in_option = false; *text != '\n'; text++) {
+		if (strncmp(text, "--", 2) == 0 && settings_have_option(text + 2)) {
+			put_bytes(w, "PAXSHM_JOB_", strlen("PAXSHM_JOB_"));
+			text += 2;
+			in_option = true;
+		}
+		in_option &= *text >= 'a' && *text <= 'z';
+		put_u8(w, (uint8_t)(in_option ? *text - 'a' + 'A' : *text));
+	}
+}
+
 /* `rest`: "NODE TEXT". */
 static int refuse_failed(const char *rest)
 {
-	const char *text = strchr(rest, ' ') ? strchr(rest, ' ') + 1 : rest;
+	char text[OPEN_REASON_BYTES];
+	struct writer w = writer_on(text, sizeof(text));
 
-	return open_refuse(-EHOSTDOWN, "the agent cannot start: %.*s", (int)strcspn(text, "\n"), text);
+	put_advice(&w, strchr(rest, ' ') ? strchr(rest, ' ') + 1 : rest);
+	return open_refuse(-EHOSTDOWN, "the agent cannot start: %.*s", (int)w.len, text);
 }
 
 static bool is_waiting(const struct rounds *r)
@@ -108,6 +125,7 @@ static int pass_lines(struct rounds *r, const struct tally *tally)
 {
 	size_t words = 0;
 
+	ASSERT(r->all); /* else this node has reported a failure */
 	for (int32_t node = 0; node < r->g->nodes; node++) {
 		bool ours = node == r->g->node;
 

@@ -10,6 +10,7 @@
 #include "shm/sys.h"
 
 #define TIMEOUT_S 60u
+#define NODES_A_SECOND 4u /* by which the default timeout grows */
 #define TIMEOUT_MAX_S 86400u
 
 static __attribute__((format(printf, 2, 3))) void add_line(struct settings *settings, const char *format, ...)
@@ -46,6 +47,16 @@ static const char *read_number(const char *text, char last, uint32_t max, uint32
 static int refuse_variable(const char *name, const char *expected)
 {
 	return open_refuse(-EINVAL, "%s=%.40s: expected %s", name, variable(name), expected);
+}
+
+bool settings_have_option(const char *text)
+{
+	static const char *const options[] = { "locks", "interface", "ports", "tmpdir", "timeout" };
+
+	for (size_t i = 0; i < ARRAY_LEN(options); i++)
+		if (strncmp(text, options[i], strlen(options[i])) == 0)
+			return true;
+	return false;
 }
 
 static int add_options(struct settings *settings)
@@ -99,7 +110,7 @@ int settings_make(struct settings *ret, int32_t nodes)
 
 	if (rc)
 		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
-	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S };
+	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S + (uint32_t)nodes / NODES_A_SECOND };
 	add_line(ret, JOB_CHANNEL_GREETING "\ncluster %s\nkey %s\n", names.cluster, names.key);
 	explicit_bzero(names.key, sizeof(names.key));
 	rc = add_folder(ret, names.folder);

@@ -18,4 +18,7 @@ struct settings {
 /* Failures are explained to open_refuse(). */
 int settings_make(struct settings *ret, int32_t nodes);
 
+/* Whether `text` begins with the name of an option of `paxctl job` that has a variable. */
+bool settings_have_option(const char *text);
+
 #endif

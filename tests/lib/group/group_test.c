@@ -302,7 +302,8 @@ Test(group, a_node_without_the_program)
 
 Test(group, an_agent_that_reports_a_failure)
 {
-	expect_of_node_2("echo a login script; echo paxshm failed n /tmp is full", -EHOSTDOWN, "start: /tmp is full");
+	expect_of_node_2("echo a login script; echo paxshm failed n --job: /tmp is full: use --tmpdir now", -EHOSTDOWN,
+			 "start: --job: /tmp is full: use PAXSHM_JOB_TMPDIR now");
 }
 
 Test(group, an_agent_that_ends_without_a_line)

@@ -1,0 +1,109 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# What the library does in an ordinary user's job on three Slurm nodes: paxshm_mpi_open(), and what it says of a wrong
+# agent. MPI=mpich selects MPICH instead of Open MPI. After each case, the user has no process and no file on any node.
+# shellcheck disable=SC2016,SC2317
+set -u
+mpi=${MPI:-openmpi} cluster=() old_commit=d711be0
+command -v "mpicc.$mpi" >/dev/null || { echo "not tried: paxshm_mpi_open() (there is no mpicc.$mpi here)" && exit 0; }
+top=$PWD build=$(realpath "${BUILD:-build}")
+. tests/jobs/slurm.sh
+
+"mpicc.$mpi" -Wall -Wextra -Werror -I"$top/lib" -o /run/nodes/bin/ranks "$top/tests/jobs/mpi_ranks.c" \
+	-L"$build" -Wl,-rpath,"$build" -lpaxshm || exit 1
+
+# All nodes share two processors, so a rank that spins in MPI must give way.
+case $mpi in
+openmpi)
+	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0'
+	mpirun='mpirun.openmpi --bind-to none' srun='srun --mpi=pmix'
+	;;
+mpich) settings='UCX_TLS=tcp,self UCX_NET_DEVICES=eth0' mpirun=mpiexec.mpich srun='' ;;
+esac
+
+mpi_submit() { submit --ntasks-per-node=2 <<<"export $settings; $1"; }
+mpi_batch() { mpi_submit "$1" && finish; }
+
+all_ranks_say() { # all_ranks_say PATTERN
+	says "$1"
+	[[ $(wc -l <out) = 6 && $(sort -u out | wc -l) = 1 ]] || fail "not the same line from six ranks: $(cat out)"
+}
+
+counts_and_shows_the_holder() {
+	mpi_submit "$mpirun ranks hold"
+	await test -L socket
+	status 0 on-node 1 as-user paxctl --socket "$(readlink socket)" why last
+	says "^last: held by pid [0-9]+ \(ranks\) on node3 .*; job $id, rank 5$"
+	touch go
+	status 0 finish
+	says_only ''
+	expect_sum 30
+}
+
+# The library finds paxshmd beside itself.
+counts_under_srun_without_path() {
+	[ -n "$srun" ] || { echo "not tried: $mpi under srun (Debian builds it without Slurm's PMI)" && return; }
+	status 0 mpi_batch "$srun env PATH=/nowhere /run/nodes/bin/ranks count"
+	says_only ''
+	expect_sum 30
+}
+
+uses_the_agents_of_paxctl_job() {
+	status 0 mpi_batch "paxctl job -- env PAXSHM_PAXSHMD=/nowhere $mpirun ranks count"
+	says_only ''
+	expect_sum 30
+}
+
+has_no_agents() { ! leftovers | grep -q paxshm; }
+
+# The job goes on, so Slurm does not clean up.
+leaves_nothing_after_a_crash_or_an_abort() {
+	for how in crash abort; do
+		mpi_submit "$mpirun ranks $how; echo \$? >ended.$how; hold"
+		await test -s ended.$how
+		[ "$(cat ended.$how)" != 0 ] || fail "$how: exit 0: $(cat output)"
+		await has_no_agents || leftovers
+		touch go
+		finish >out
+		rm go
+	done
+}
+
+names_a_node_with_a_full_tmp() {
+	mkdir -m 777 local
+	for n in 1 3; do on-node $n mount -t tmpfs room "$PWD/local"; done
+	on-node 2 mount -t tmpfs -o nr_inodes=1 full "$PWD/local"
+	status 0 mpi_batch "PAXSHM_JOB_TMPDIR=$PWD/local $mpirun ranks count"
+	all_ranks_say '^error 112: rank 2 on node2: the agent cannot start: .*No space left.*PAXSHM_JOB_TMPDIR$'
+}
+
+# The job that starts the agents stands for any other job that shares the nodes.
+tells_of_single_agents() {
+	submit --output=/dev/null <<'END'
+srun sh -c 'paxshmd --single & until paxctl status; do sleep 0.05; done; hold; kill $!; wait; rm -r /tmp/paxshm-*'
+END
+	local agents=$id
+	await all_run
+	status 0 batch <<<'srun paxctl lock k -- true'
+	says "^paxshm: warning: this program runs in job $id, but job $agents started the agent at /tmp/paxshm-"
+	status 0 batch <<<'srun sh -c "PAXSHM_SOCKET=/tmp/paxshm-$(id -u)/agent.sock paxctl lock k -- true"'
+	[ "$(grep -c '^paxshm: warning: this job has several nodes, but .* only the host' out)" = 3 ] || fail "$(cat out)"
+	status 0 batch <<<"export $settings PAXSHM_QUIET=1; $mpirun ranks count"
+	says '^error 18: rank 1 on node2: the agent at .* shares no locks with that of rank 0'
+	touch go && await has_ended "$agents"
+}
+
+refuses_the_agents_of_another_job() {
+	status 69 batch <<<'paxctl lock k -- true'
+	says '^paxctl: no agent at .*in a batch job, start the program with "paxctl job -- COMMAND"$'
+	program second <<<'paxctl lock k -- true; echo $? >second.status'
+	status 0 batch <<<'paxctl job -- sh -c "sbatch -Q -o second.out second; until [ -s second.status ]; do sleep 0.05; done"'
+	cp second.out out
+	says "^paxctl: this program runs in job $((id + 1)), but its agent belongs to job $id: "
+	[ "$(cat second.status)" = 69 ] || fail "the second job ended with $(cat second.status)"
+}
+
+run_cases counts_and_shows_the_holder counts_under_srun_without_path uses_the_agents_of_paxctl_job \
+	leaves_nothing_after_a_crash_or_an_abort names_a_node_with_a_full_tmp tells_of_single_agents \
+	refuses_the_agents_of_another_job
