@@ -125,7 +125,9 @@ static void end_misfit(struct links *ls, struct connection *c, const struct peer
 
 static void come_up(struct links *ls, struct connection *c, struct peer *p, uint64_t now_ns)
 {
-	struct link_event event = { .kind = LINK_UP, .host = c->hello.from, .encrypted = c->tls, .hello = &c->hello };
+	struct link_event event = {
+		.kind = LINK_UP, .host = c->hello.from, .encrypted = c->tls, .address = c->address, .hello = &c->hello
+	};
 	struct connection *other = p->connection;
 
 	if (other && other != c) {
@@ -161,6 +163,24 @@ static bool receive_probe(struct links *ls, struct connection *c, uint64_t now_n
 	return true;
 }
 
+/* If this connection brings a query instead of a hello (link_query.h), answers it and ends the connection. */
+static bool receive_query(struct links *ls, struct connection *c, const unsigned char *frame, size_t len,
+			  uint64_t now_ns)
+{
+	unsigned char answer[LINK_QUERY_MAX];
+	size_t answer_len;
+
+	if (!c->tls || tls_peer(c->tls) != LINK_QUERY_FROM || !ls->config.answer)
+		return false;
+	answer_len = ls->config.answer(ls->context, frame, len, answer);
+	if (answer_len) {
+		say_now(ls, c, answer, (int)answer_len);
+		c->end = DIAL_AGAIN; /* no refusal to report */
+	}
+	end(ls, c, now_ns, "%s sent a query that this host does not know", c->address);
+	return true;
+}
+
 bool link_receive_greeting(struct links *ls, struct connection *c, const unsigned char *frame, size_t len,
 			   uint64_t now_ns)
 {
@@ -179,6 +199,8 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 		explained(ls, c, frame, len, now_ns);
 		return false;
 	}
+	if (receive_query(ls, c, frame, len, now_ns))
+		return false;
 	if (wire_type_of(frame) != WIRE_HELLO || wire_get_hello(frame, len, &c->hello) < 0) {
 		end(ls, c, now_ns, "%s: the peer sent no valid paxshm hello", c->address);
 		return false;
@@ -192,7 +214,7 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 	}
 	if (c->explained)
 		c->hello.voters_id = ours->voters_id;
-	p = link_admit(ls, &c->hello);
+	p = link_admit(ls, &c->hello, c->tls);
 	wrong = link_misfit(ours, &c->hello, p ? &p->is : NULL, c->dialled ? c->host : 0);
 	if (wrong && !c->dialled && p && c->hello.cluster_id == ours->cluster_id)
 		c->host = c->hello.from;

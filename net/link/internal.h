@@ -170,7 +170,7 @@ uint64_t link_contest_tick(struct links *ls, uint64_t now_ns); /* returns when t
 int link_add_peers(struct links *ls, const struct link_peer *peers, unsigned n);
 bool link_is_welcome(const struct links *ls, const struct peer *p);
 /* The peer that says this hello; NULL: it may not link. */
-struct peer *link_admit(struct links *ls, const struct wire_hello *hello);
+struct peer *link_admit(struct links *ls, const struct wire_hello *hello, bool has_key);
 
 /* ---- hello_exchange.c ---- */
 

@@ -50,6 +50,12 @@ typedef bool link_admits(void *context, uint16_t host);
 typedef bool link_is_registered(void *context, const struct wire_hello *hello);
 typedef void link_probe(void *context, uint16_t host);
 
+/* Answers the frame of a process that has the key and no host id: link_query.h. Returns the length of the frame in
+ * `ret`; 0: there is no answer. */
+#define LINK_QUERY_FROM (UINT16_MAX - 1) /* in the TLS identity of such a process */
+#define LINK_QUERY_MAX 256u              /* bytes of either frame */
+typedef size_t link_answer(void *context, const unsigned char *frame, size_t len, unsigned char ret[LINK_QUERY_MAX]);
+
 struct link_config {
 	struct wire_hello hello; /* ours, but for `to`; history and votes may change later: links_set_hello() */
 	uint64_t remembers;      /* the history that this host knew before it lost its state; 0: none */
@@ -57,6 +63,7 @@ struct link_config {
 	const struct link_peer *peers;    /* copied */
 	unsigned n_peers;
 	link_admits *admits; /* NULL: nobody else */
+	link_answer *answer; /* not NULL: membership is open: any host that has the key may connect */
 	link_is_registered *is_registered;
 	link_probe *probe; /* both NULL: the later connection always replaces the link */
 	int listen_fd;     /* bound and listening, -1: none; stays the caller's */
@@ -80,6 +87,7 @@ struct link_event {
 	enum link_event_kind kind;
 	uint16_t host;
 	bool encrypted;                          /* UP */
+	const char *address;                     /* UP: of the other end */
 	const struct wire_hello *hello;          /* UP; REFUSED: NULL unless it came */
 	const struct cluster_settings *settings; /* REFUSED: of a host with other ones that said which; else NULL */
 	bool usual;      /* REFUSED: not logged: a reverse connect got no answer, or two connections crossed */

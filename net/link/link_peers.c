@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests: whoever
- * uses the links says each time whether they may. A guest is dialled only if they have given its address.
+ * uses the links says each time whether they may; with open membership the key is enough. A guest is dialled only if
+ * they have given its address.
  */
 #include <errno.h>
 
@@ -39,19 +40,20 @@ bool link_is_welcome(const struct links *ls, const struct peer *p)
 	return !p->is.guest || is_admitted(ls, p->is.host);
 }
 
-static bool may_be_guest(const struct links *ls, const struct wire_hello *hello)
+static bool may_be_guest(const struct links *ls, const struct wire_hello *hello, bool has_key)
 {
 	return hello->cluster_id == ls->config.hello.cluster_id && hello->from && hello->from < LINK_HOSTS_MAX &&
-	       hello->from != ls->config.hello.from && is_admitted(ls, hello->from);
+	       hello->from != ls->config.hello.from &&
+	       ((has_key && ls->config.answer) || is_admitted(ls, hello->from));
 }
 
-struct peer *link_admit(struct links *ls, const struct wire_hello *hello)
+struct peer *link_admit(struct links *ls, const struct wire_hello *hello, bool has_key)
 {
 	struct peer *p = find_peer(ls, hello->from);
 
 	if (p && !p->is.guest)
 		return p;
-	if (!may_be_guest(ls, hello))
+	if (!may_be_guest(ls, hello, has_key))
 		return NULL;
 	return p ? p : add_peer(ls, &(struct link_peer){ .host = hello->from, .guest = true });
 }

@@ -93,6 +93,8 @@ void config_remember(struct config *next, const struct config *now)
 {
 	unsigned known = config_known_hosts(now), at = next->n_hosts;
 
+	if (next->is_open) /* their ids go to other hosts */
+		return;
 	for (unsigned i = 0; i < known && at < CONFIG_HOSTS; i++)
 		if (!host_of(next, now->hosts[i].id))
 			next->hosts[at++] = now->hosts[i];

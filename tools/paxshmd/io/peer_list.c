@@ -76,19 +76,25 @@ void peer_list_choose(struct reactor *r)
 	}
 }
 
+void peer_list_add_guest(struct reactor *r, uint16_t host)
+{
+	struct host_row *row = tables_host(r->tables, host);
+
+	if (!row->name[0])
+		snprintf(row->name, sizeof(row->name), "host-%u", host);
+	if (!find(&r->peers, host))
+		r->peers.at[r->peers.n++] = (struct link_peer){ .host = host, .guest = true };
+}
+
 /* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So
  * does a voter in force, registered or not: there may be no majority without it. */
 bool peer_list_admits(void *context, uint16_t host)
 {
 	struct reactor *r = context;
-	struct host_row *row = tables_host(r->tables, host);
 
 	if (!host_table_alive(r->tables, host) && !is_in_force(r, host))
 		return false;
-	if (!row->name[0])
-		snprintf(row->name, sizeof(row->name), "host-%u", host);
-	if (!find(&r->peers, host))
-		r->peers.at[r->peers.n++] = (struct link_peer){ .host = host, .guest = true };
+	peer_list_add_guest(r, host);
 	return true;
 }
 

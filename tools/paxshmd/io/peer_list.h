@@ -14,6 +14,7 @@ void peer_list_choose(struct reactor *r);                                    /* 
 bool peer_list_admits(void *context, uint16_t host);                         /* link_admits, with the reactor */
 bool peer_list_is_registered(void *context, const struct wire_hello *hello); /* link_is_registered */
 void peer_list_probe(void *context, uint16_t host);                          /* link_probe */
+void peer_list_add_guest(struct reactor *r, uint16_t host);                  /* it gets the frames that go to all */
 void peer_list_end_search(struct reactor *r);
 
 /* On a new link; and when other voters are in force. */

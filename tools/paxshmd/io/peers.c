@@ -8,6 +8,7 @@
 #include "shm/atom.h"
 #include "net/link/hello_check.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/guests.h"
 #include "tools/paxshmd/io/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/resolver.h"
@@ -94,6 +95,8 @@ static void handle_transport(struct reactor *r, const struct link_event *event, 
 	uint32_t *linked = &tables_host(r->tables, event->host)->linked, before = atom_load_relaxed(linked);
 
 	atom_store_relaxed(linked, event->rdma ? before | LINKED_RDMA : before & ~LINKED_RDMA);
+	if (guests_has(r, event->host))
+		return;
 	if (event->rdma)
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.rdma peer=%s", log_quote(name));
 	else
@@ -105,7 +108,7 @@ static void handle_frame(struct reactor *r, const struct link_event *event)
 {
 	if (event->now_ns > r->driver.now_ns)
 		agent_driver_set_time(r, event->now_ns);
-	if (!peer_list_take_frame(r, event))
+	if (!peer_list_take_frame(r, event) && !guests_take_frame(r, event))
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME,
 							    .from = event->host,
 							    .bytes = event->frame,
@@ -121,39 +124,50 @@ static void log_unlisted(struct reactor *r, uint16_t host, const char *name)
 			      log_quote(name));
 }
 
-static void handle_link(void *context, const struct link_event *event)
+static void handle_up(struct reactor *r, const struct link_event *event, const char *name)
 {
-	struct reactor *r = context;
 	struct peers *p = &r->peers;
 	uint16_t host = event->host;
-	const char *name;
 
-	ASSERT(host < HOSTS_MAX);
-	name = host ? tables_host(r->tables, host)->name : "stranger";
-	switch (event->kind) {
-	case LINK_FRAME: handle_frame(r, event); break;
-	case LINK_UP:
-		split_brain_link_up(&p->split_brain, host);
-		note_heard(p, host);
-		p->split_brain_news = true;
-		set_linked(r, host, LINKED_UP | (event->encrypted ? LINKED_ENCRYPTED : 0u), event->hello->votes);
+	split_brain_link_up(&p->split_brain, host);
+	note_heard(p, host);
+	p->split_brain_news = true;
+	set_linked(r, host, LINKED_UP | (event->encrypted ? LINKED_ENCRYPTED : 0u), event->hello->votes);
+	if (!guests_has(r, host)) {
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name),
 			 event->hello->votes ? "yes" : "no", event->encrypted ? "yes" : "no");
 		log_unlisted(r, host, name);
-		set_vote(r, host, name, event->hello->votes);
-		agent_driver_step(r,
-				  &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
-		peer_list_ask_for_addresses(r, host);
-		break;
-	case LINK_DOWN:
-		set_linked(r, host, 0, false);
-		resolver_hurry(p->resolver);
+	}
+	guests_link_up(r, event);
+	set_vote(r, host, name, event->hello->votes);
+	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
+	peer_list_ask_for_addresses(r, host);
+}
+
+static void handle_down(struct reactor *r, const struct link_event *event, const char *name)
+{
+	set_linked(r, event->host, 0, false);
+	resolver_hurry(r->peers.resolver);
+	if (!guests_has(r, event->host))
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name),
 			 log_quote(event->reason));
-		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
-		break;
+	guests_link_down(r, event->host);
+	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = event->host });
+}
+
+static void handle_link(void *context, const struct link_event *event)
+{
+	struct reactor *r = context;
+	const char *name;
+
+	ASSERT(event->host < HOSTS_MAX);
+	name = event->host ? tables_host(r->tables, event->host)->name : "stranger";
+	switch (event->kind) {
+	case LINK_FRAME: handle_frame(r, event); break;
+	case LINK_UP: handle_up(r, event, name); break;
+	case LINK_DOWN: handle_down(r, event, name); break;
 	case LINK_TRANSPORT: handle_transport(r, event, name); break;
-	case LINK_REFUSED: handle_refused(r, event, name); break;
+	case LINK_REFUSED: handle_refused(r, event, guests_has(r, event->host) ? "guest" : name); break;
 	}
 }
 
@@ -221,6 +235,7 @@ static int open_links(struct reactor *r)
 		.peers = p->at,
 		.n_peers = p->n,
 		.admits = peer_list_admits,
+		.answer = r->config->is_open ? guests_answer : NULL,
 		.is_registered = peer_list_is_registered,
 		.probe = peer_list_probe,
 		.listen_fd = -1,
@@ -295,6 +310,7 @@ uint64_t peers_tick(struct reactor *r)
 		keeper_link_exit(&r->keeper, 1);
 		return 0;
 	}
+	guests_tick(r);
 	follow_voters(r);
 	check_split_brain(r);
 	return MIN(until, p->split_brain_at_ns);

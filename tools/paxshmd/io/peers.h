@@ -8,6 +8,7 @@
 
 #include "net/link/link.h"
 #include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/io/guests.h"
 #include "tools/paxshmd/io/split_brain.h"
 
 struct reactor;
@@ -18,6 +19,7 @@ struct peers {
 	unsigned n;
 	bool votes[HOSTS_MAX]; /* linked hosts that vote */
 	struct resolver *resolver;
+	struct guests guests;
 
 	bool searches;           /* for a cluster that lives, at the observers of the file, too */
 	bool unheard[HOSTS_MAX]; /* of these: it has not said yet which voters it knows */

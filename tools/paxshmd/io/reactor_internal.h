@@ -6,6 +6,7 @@
  *   reactor.c                           the event loop
  *   takeover.c                          start: what the keeper hands over, sessions included
  *   peers.c, session_accept.c           links to other hosts; programs that connect
+ *   guests.c                            hosts that no configuration lists
  *   peer_list.c                         which hosts those are, and where
  *   session_events.c, shown_process.c   open sessions: messages, adopted processes, ends
  *   agent_driver.c                      steps the agent, carries its actions out

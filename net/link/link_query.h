@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * link_query: one question to the agents of a cluster, from a process that has the key and no host id.
+ *
+ * The question is the only frame of an encrypted connection to an agent's port, and takes the place of the hello. The
+ * agent answers with one frame and closes the connection: see link_answer in link.h.
+ *
+ * It blocks, and needs no event loop. Used by: a host that joins a cluster with open membership.
+ */
+#ifndef PAXSHM_NET_LINK_LINK_QUERY_H
+#define PAXSHM_NET_LINK_LINK_QUERY_H
+
+#include "net/link/link.h"
+
+#define LINK_QUERY_HOSTS 16u
+
+struct link_query_host {
+	uint16_t id;
+	union address addresses[ADDRESSES_MAX]; /* the preferred one first */
+	/* Results. */
+	union address reached;       /* where the host has answered; none: it has not */
+	char reason[TLS_REASON_MAX]; /* why not */
+};
+
+/* Returns true if this frame is the answer that the caller waits for. */
+typedef bool link_query_handler(void *context, const unsigned char *frame, size_t len);
+
+struct link_query {
+	const struct tls_keys *keys;
+	uint64_t cluster_id;
+	const unsigned char *frame;
+	size_t len;
+	struct link_query_host *hosts;
+	unsigned n_hosts;
+	link_query_handler *handler;
+	void *context;
+	int wait_ms;
+};
+
+/* Asks all hosts at once, so that a lost host delays nothing. Returns the index of the host whose answer the handler
+ * took; -EAGAIN: it took none of the answers; -EHOSTUNREACH: no host answered; or an error of tls_context_open(), which
+ * the first host's reason explains. */
+int link_query_run(const struct link_query *q);
+
+#endif

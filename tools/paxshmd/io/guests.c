@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/io/guests.h"
+
+#include "shm/atom.h"
+#include "shm/state/host_table.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/guest_frame.h"
+#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+
+_Static_assert(GUEST_FRAME_MAX <= LINK_QUERY_MAX, "a query and its answer fit");
+
+static bool is_listed(const struct reactor *r, uint16_t host)
+{
+	return atom_load_relaxed(&tables_host(r->tables, host)->role);
+}
+
+bool guests_has(const struct reactor *r, uint16_t host)
+{
+	return r->config->is_open && host && !is_listed(r, host);
+}
+
+static void send_frame(struct reactor *r, uint16_t to, const struct guest_frame *m)
+{
+	unsigned char frame[GUEST_FRAME_MAX];
+
+	links_send(r->peers.links, to, frame, guest_frame_put(frame, m));
+}
+
+static void send_to_all(struct reactor *r, const struct guest_frame *m)
+{
+	for (unsigned i = 0; i < r->peers.n; i++)
+		if (links_is_up(r->peers.links, r->peers.at[i].host))
+			send_frame(r, r->peers.at[i].host, m);
+}
+
+/* ---- ids ---- */
+
+/* Only the leader offers ids, so offers do not collide. With a lease its tables are up to date. */
+static bool may_offer(const struct reactor *r)
+{
+	return r->tables->leader == r->tables->self && r->tables->incarnation &&
+	       r->driver.boot_ns < r->tables->deadline_boot_ns;
+}
+
+static void find_used(const struct reactor *r, bool ret[HOSTS_MAX])
+{
+	struct voter_list voters = agent_voters_in_force(r->agent);
+
+	ret[0] = true;
+	for (uint16_t host = 1; host < HOSTS_MAX; host++)
+		ret[host] = is_listed(r, host) || host_table_alive(r->tables, host) ||
+			    links_is_up(r->peers.links, host) || voter_list_place(&voters, host) >= 0;
+}
+
+static bool is_name_taken(const struct reactor *r, const bool used[HOSTS_MAX], uint16_t asker, const char *name)
+{
+	const struct guests *g = &r->peers.guests;
+
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		bool is_held = used[host] || host_ids_is_reserved(&g->ids, host, r->driver.now_ns);
+
+		if (host != asker && is_held &&
+		    (!strcmp(g->at[host].name, name) || (used[host] && !strcmp(tables_host(r->tables, host)->name, name))))
+			return true;
+	}
+	return false;
+}
+
+/* Of several jobs on one node, the first gets the node's name, and the others get their id appended. */
+static void offer(struct reactor *r, const struct guest_frame *wanted, struct guest_frame *ret)
+{
+	struct guests *g = &r->peers.guests;
+	bool used[HOSTS_MAX];
+	uint16_t host;
+
+	find_used(r, used);
+	host = host_ids_offer(&g->ids, used, wanted->ticket, r->driver.now_ns);
+	if (!host) {
+		log_peer_once("ids", r->driver.now_ns, LOG_WARNING,
+			      "event=guest.refused text=\"all %u host ids are in use: further jobs cannot join until "
+			      "others have ended\"",
+			      HOSTS_MAX - 1);
+		ret->host = GUEST_NO_ID_FREE;
+		return;
+	}
+	ret->host = host;
+	if (is_name_taken(r, used, host, wanted->name))
+		snprintf(ret->name, sizeof(ret->name), "%.*s+%u", (int)(NAME_BYTES - sizeof("+65535")), wanted->name,
+			 host);
+	else
+		memcpy(ret->name, wanted->name, sizeof(ret->name));
+	memcpy(g->at[host].name, ret->name, sizeof(ret->name));
+}
+
+size_t guests_answer(void *context, const unsigned char *frame, size_t len, unsigned char ret[LINK_QUERY_MAX])
+{
+	struct guest_frame wanted, answer = { .kind = MSG_ID };
+	struct reactor *r = context;
+
+	if (!guest_frame_get(frame, len, &wanted) || wanted.kind != MSG_ID_WANTED || !wanted.name[0])
+		return 0;
+	if (may_offer(r))
+		offer(r, &wanted, &answer);
+	return guest_frame_put(ret, &answer);
+}
+
+void guests_tick(struct reactor *r)
+{
+	struct guests *g = &r->peers.guests;
+
+	if (!r->keeper.leave_until_ns || !r->config->is_open || g->has_returned_id)
+		return;
+	g->has_returned_id = true;
+	send_to_all(r, &(struct guest_frame){ .kind = MSG_ID_RETURNED });
+}
+
+/* ---- names ---- */
+
+static void send_host_name(struct reactor *r, uint16_t to, uint16_t host)
+{
+	struct guest_frame m = { .kind = MSG_HOST_NAME, .host = host };
+
+	memcpy(m.name, tables_host(r->tables, host)->name, sizeof(m.name));
+	send_frame(r, to, &m);
+}
+
+/* Programs look a host up by its name, so a host that has left must not keep that name. */
+static void set_name(struct reactor *r, uint16_t host, const char name[NAME_BYTES])
+{
+	for (uint16_t other = 1; other < HOSTS_MAX; other++) {
+		char *has = tables_host(r->tables, other)->name;
+
+		if (other != host && !strcmp(has, name) && !is_listed(r, other))
+			snprintf(has, NAME_BYTES, "host-%u", other);
+	}
+	memcpy(tables_host(r->tables, host)->name, name, NAME_BYTES);
+}
+
+static void receive_host_name(struct reactor *r, uint16_t from, const struct guest_frame *m)
+{
+	struct guest *guest = &r->peers.guests.at[from];
+
+	if (m->host >= HOSTS_MAX || !guests_has(r, m->host) || !m->name[0])
+		return;
+	set_name(r, m->host, m->name);
+	if (m->host != from)
+		return;
+	guest->has_told_name = true;
+	memcpy(guest->name, m->name, sizeof(guest->name));
+	log_peer("guests", r->driver.now_ns, LOG_INFO, "event=guest.linked host=%u name=%s address=%s", from,
+		 log_quote(m->name), log_quote(guest->address));
+	send_to_all(r, m);
+}
+
+/* A guest that has vanished holds its locks until its lease ends, and then its name is wanted most. */
+static bool knows_name(const struct reactor *r, uint16_t host)
+{
+	const struct guest *guest = &r->peers.guests.at[host];
+
+	return guest->has_told_name &&
+	       (links_is_up(r->peers.links, host) ||
+		(host_table_alive(r->tables, host) && tables_host(r->tables, host)->nonce == guest->nonce));
+}
+
+/* ---- links ---- */
+
+void guests_link_up(struct reactor *r, const struct link_event *event)
+{
+	struct guests *g = &r->peers.guests;
+	struct guest *guest = &g->at[event->host];
+
+	if (!r->config->is_open)
+		return;
+	peer_list_add_guest(r, event->host);
+	host_ids_linked(&g->ids, event->host);
+	guest->nonce = event->hello->nonce;
+	guest->has_told_name = false;
+	snprintf(guest->address, sizeof(guest->address), "%s", event->address);
+	send_host_name(r, event->host, (uint16_t)r->tables->self);
+	for (uint16_t host = 1; host < HOSTS_MAX; host++)
+		if (knows_name(r, host))
+			send_host_name(r, event->host, host);
+}
+
+void guests_link_down(struct reactor *r, uint16_t host)
+{
+	if (r->config->is_open)
+		host_ids_unlinked(&r->peers.guests.ids, host, r->driver.now_ns);
+}
+
+bool guests_take_frame(struct reactor *r, const struct link_event *event)
+{
+	struct guest_frame m;
+
+	if (!r->config->is_open || !guest_frame_get(event->frame, event->len, &m))
+		return false;
+	if (m.kind == MSG_HOST_NAME)
+		receive_host_name(r, event->host, &m);
+	else if (m.kind == MSG_ID_RETURNED)
+		host_ids_returned(&r->peers.guests.ids, event->host);
+	return true;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * guests: open membership. A guest is an observer that no configuration lists: the agent of a job that has joined the
+ * cluster of `paxctl serve`.
+ *
+ * A process that has the key asks the leader for an id and a name (net/link/link_query.h), and starts an agent with
+ * them. That agent tells its name to the voters, and the voters tell it to all other hosts. The id is free again when
+ * the guest's link and incarnation have ended.
+ *
+ * Ids and names are not replicated. Only the replicated host table decides which agent is registered under an id.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_GUESTS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_GUESTS_H
+
+#include "net/link/link.h"
+#include "tools/paxshmd/io/host_ids.h"
+
+struct reactor;
+
+struct guests {
+	struct host_ids ids;
+	struct guest {
+		uint64_t nonce;        /* of its last link to this host */
+		bool has_told_name;    /* on that link */
+		char name[NAME_BYTES]; /* as offered with the id, or as told */
+		char address[ADDRESS_TEXT];
+	} at[HOSTS_MAX];
+	bool has_returned_id;
+};
+
+/* Whether this host id is that of a guest. Guests come and go by the thousand, so their links are not logged. */
+bool guests_has(const struct reactor *r, uint16_t host);
+
+link_answer guests_answer; /* with the reactor */
+
+/* For every link, whether of a guest or not. */
+void guests_link_up(struct reactor *r, const struct link_event *event);
+void guests_link_down(struct reactor *r, uint16_t host);
+bool guests_take_frame(struct reactor *r, const struct link_event *event); /* false: the frame is for the agent */
+
+void guests_tick(struct reactor *r); /* once a turn */
+
+#endif
