@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/base/base.h"
 #include "tools/paxshmd/common/files.h"
 
 #include <errno.h>
@@ -72,4 +73,14 @@ bool files_are_in_memory(const char *path)
 		*slash = '\0';
 	}
 	return fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC;
+}
+
+uint64_t files_hash(const char *path)
+{
+	char text[64] = "";
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? 0 : read(fd, text, sizeof(text));
+
+	fd_close(&fd);
+	return n > 0 ? hash_bytes(1, text, (size_t)n) : 0;
 }

@@ -4,6 +4,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_FILES_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 #include <unistd.h>
 
@@ -15,6 +16,11 @@ int files_sync_directory(const char *path);
 
 /* Whether this directory, which may not be there yet, is gone with each reboot. */
 bool files_are_in_memory(const char *path);
+
+#define FILES_BOOT_ID "/proc/sys/kernel/random/boot_id"
+
+/* A hash of the first 64 bytes of a file; 0: it cannot be read. */
+uint64_t files_hash(const char *path);
 
 static inline void fd_close(int *fd)
 {

@@ -11,8 +11,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/mutant.h"
-
-#define BOOT_ID "/proc/sys/kernel/random/boot_id"
+#include "tools/paxshmd/common/files.h"
 
 static void close_file(int fd)
 {
@@ -35,21 +34,10 @@ void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX])
 	sprintf(ret + len, ".%u", c->hosts[c->self].id);
 }
 
-/* 0: it cannot be read. */
-static uint64_t hash_of_file(const char *path)
-{
-	char text[64] = "";
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? 0 : read(fd, text, sizeof(text));
-
-	close_file(fd);
-	return n > 0 ? hash_bytes(1, text, (size_t)n) : 0;
-}
-
 /* Images of machines share the first, and containers of one machine the second. */
 static uint64_t this_machine(void)
 {
-	uint64_t system = hash_of_file("/etc/machine-id"), board = hash_of_file("/sys/class/dmi/id/product_uuid");
+	uint64_t system = files_hash("/etc/machine-id"), board = files_hash("/sys/class/dmi/id/product_uuid");
 
 	return system && board ? hash_mix(system ^ hash_mix(board)) : 0;
 }
@@ -84,7 +72,7 @@ int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[
 		return -ENAMETOOLONG;
 	*ret = (struct era_entry){ .cluster = hash_bytes(1, c->cluster, strlen(c->cluster)),
 				   .host = c->hosts[c->self].id,
-				   .boot = hash_of_file(BOOT_ID),
+				   .boot = files_hash(FILES_BOOT_ID),
 				   .machine = this_machine(),
 				   .voters = voters_of(c),
 				   .voters_hash = hash_of_voters(c) };
@@ -172,8 +160,6 @@ static int replace(int fd, const struct era_entry *r)
 	struct era_entry old, new = *r;
 	int place;
 
-	if (flock(fd, LOCK_EX | LOCK_NB))
-		return errno == EWOULDBLOCK ? -EBUSY : -errno;
 	place = look(fd, r, &old);
 	if (place >= 0)
 		keep_later(&new, &old);
@@ -182,13 +168,34 @@ static int replace(int fd, const struct era_entry *r)
 	return write_at(fd, bytes, sizeof(bytes), place == 0);
 }
 
-int era_file_write(const char *path, const struct era_entry *r)
+static int lock_file(int fd)
+{
+	if (!flock(fd, LOCK_EX | LOCK_NB))
+		return 0;
+	if (errno == EWOULDBLOCK)
+		return -EBUSY;
+	return errno == ENOSYS || errno == EOPNOTSUPP ? -ENOLCK : -errno;
+}
+
+static int write_entry(const char *path, const struct era_entry *r, bool locks)
 {
 	int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW), rc;
 
 	if (fd < 0)
 		return errno == ENOENT ? create(path, r) : -errno;
-	rc = replace(fd, r);
+	rc = locks ? lock_file(fd) : 0;
+	if (!rc)
+		rc = replace(fd, r);
 	close_file(fd);
 	return rc;
+}
+
+int era_file_write(const char *path, const struct era_entry *r)
+{
+	return write_entry(path, r, true);
+}
+
+int era_file_write_unlocked(const char *path, const struct era_entry *r)
+{
+	return write_entry(path, r, false);
 }

@@ -30,5 +30,7 @@ int era_file_read(const char *path, const struct era_entry *self, struct era_ent
  * that was held up may still write an earlier one. -EBUSY: another process writes at this moment. Or -errno, and the
  * last valid entry is as it was. */
 int era_file_write(const char *path, const struct era_entry *r);
+/* For a file system without flock(2), where era_file_write() returns -ENOLCK. The caller excludes other writers. */
+int era_file_write_unlocked(const char *path, const struct era_entry *r);
 
 #endif

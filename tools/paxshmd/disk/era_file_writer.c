@@ -4,7 +4,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -80,31 +82,43 @@ struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const str
 	return ret;
 }
 
+/* The servers of an open cluster keep their era files in a home directory, which may have no flock(2). There a writer
+ * ends with its agent instead, so it cannot overwrite what a later agent has written. */
+static int write_entry(const struct era_file_writer *s, pid_t agent)
+{
+	int rc = era_file_write(s->path, &s->record);
+
+	if (rc != -ENOLCK || !s->config->is_open || prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != agent)
+		return rc;
+	return era_file_write_unlocked(s->path, &s->record);
+}
+
 /* With a mark --bootstrap founds no second cluster here, also in an earlier version, which knows no era file. */
-static int write_all(const struct era_file_writer *s)
+static int write_all(const struct era_file_writer *s, pid_t agent)
 {
 	char mark[PATH_MAX], why[CONFIG_WHY];
 	int marked = founding_mark_find(s->config, mark, why);
 
 	if (!marked)
 		marked = founding_mark_make(s->config, mark, why);
-	return marked < 0 ? marked : era_file_write(s->path, &s->record);
+	return marked < 0 ? marked : write_entry(s, agent);
 }
 
 /* Without the agent's descriptors: sockets and locks would stay open as long as the disk hangs. */
-static void write_and_exit(const struct era_file_writer *s, int answer)
+static void write_and_exit(const struct era_file_writer *s, int answer, pid_t agent)
 {
 	int rc;
 
 	if (dup2(answer, 0) < 0)
 		_exit(1);
 	compat_close_from(1);
-	rc = write_all(s);
+	rc = write_all(s, agent);
 	_exit(write(0, &rc, sizeof(rc)) != sizeof(rc));
 }
 
 int era_file_writer_write(struct era_file_writer *s, uint32_t era, uint64_t history, const struct voter_list *voters)
 {
+	pid_t agent = getpid();
 	int answer[2];
 
 	ASSERT(s->fd < 0 && s->path[0]);
@@ -115,7 +129,7 @@ int era_file_writer_write(struct era_file_writer *s, uint32_t era, uint64_t hist
 		return -errno;
 	s->child = fork();
 	if (s->child == 0)
-		write_and_exit(s, answer[1]);
+		write_and_exit(s, answer[1], agent);
 	int rc = s->child < 0 ? -errno : 0;
 
 	close(answer[1]);
