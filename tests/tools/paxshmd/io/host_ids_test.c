@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* host_ids: no id is offered twice while a host may use it, and every id comes back. */
+#include "tools/paxshmd/io/host_ids.h"
+
+#include <criterion/criterion.h>
+
+static struct host_ids ids;
+static bool used[HOSTS_MAX];
+
+static void use_all_but(uint16_t a, uint16_t b, uint16_t c)
+{
+	memset(used, true, sizeof(used));
+	used[a] = used[b] = used[c] = false;
+}
+
+Test(host_ids, hosts_that_ask_at_once_get_different_ids_until_none_is_left)
+{
+	bool offered[HOSTS_MAX] = { false };
+
+	used[1] = used[500] = true;
+	for (uint64_t ticket = 1; ticket <= HOSTS_MAX - 3; ticket++) {
+		uint16_t host = host_ids_offer(&ids, used, ticket, 1);
+
+		cr_assert(host && !used[host] && !offered[host]);
+		offered[host] = true;
+	}
+	cr_expect_eq(host_ids_offer(&ids, used, HOSTS_MAX, HOST_ID_RESERVED_NS), 0);
+	cr_expect_neq(host_ids_offer(&ids, used, HOSTS_MAX, HOST_ID_RESERVED_NS + 1), 0, "no host has linked in time");
+}
+
+Test(host_ids, a_repeated_query_gets_the_same_id)
+{
+	uint16_t host = host_ids_offer(&ids, used, 7, 1);
+
+	cr_expect_eq(host_ids_offer(&ids, used, 7, 2), host);
+}
+
+Test(host_ids, a_returned_id_is_offered_first_and_the_latest_vanished_one_last)
+{
+	use_all_but(10, 20, 30);
+	for (uint64_t ticket = 1; ticket < 100; ticket += 3) {
+		for (uint16_t host = 10; host <= 30; host += 10)
+			host_ids_linked(&ids, host);
+		host_ids_unlinked(&ids, 20, 1);
+		host_ids_unlinked(&ids, 10, 2);
+		host_ids_returned(&ids, 30);
+		host_ids_unlinked(&ids, 30, 3);
+		cr_expect_eq(host_ids_offer(&ids, used, ticket, 4), 30);
+		cr_expect_eq(host_ids_offer(&ids, used, ticket + 1, 4), 20);
+		cr_expect_eq(host_ids_offer(&ids, used, ticket + 2, 4), 10);
+	}
+}
+
+Test(host_ids, a_new_leader_rarely_repeats_the_offer_of_its_predecessor)
+{
+	unsigned repeated = 0;
+
+	for (uint64_t ticket = 1; ticket < 2000; ticket += 2) {
+		uint16_t host = host_ids_offer(&ids, used, ticket, 1);
+
+		memset(&ids, 0, sizeof(ids));
+		repeated += host_ids_offer(&ids, used, ticket + 1, 1) == host;
+		memset(&ids, 0, sizeof(ids));
+	}
+	cr_expect_lt(repeated, 10);
+}

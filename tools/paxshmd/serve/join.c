@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/serve/join.h"
+
+#include <errno.h>
+
+#include "lib/base/base.h"
+#include "net/link/link_query.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/io/guest_frame.h"
+#include "tools/paxshmd/serve/roster_file.h"
+
+_Static_assert(ROSTER_SERVERS <= LINK_QUERY_HOSTS, "all servers can be asked at once");
+
+#define QUERY_MS 3000
+#define PAUSE_MIN_MS 50u
+#define PAUSE_MAX_MS 2000u
+#define LEADER_LEASES 5u /* in a host lease */
+#define HEARTBEATS 10u   /* in a leader lease */
+
+const char *join_voter_hosts(const struct roster *r, char ret[JOIN_HOSTS_TEXT])
+{
+	size_t len = 0;
+
+	ret[0] = '\0';
+	for (unsigned i = 0; i < r->n_servers && len < JOIN_HOSTS_TEXT; i++)
+		if (r->servers[i].is_voter)
+			len += (size_t)snprintf(ret + len, JOIN_HOSTS_TEXT - len, "%s%s", len ? ", " : "",
+						r->servers[i].host);
+	return ret;
+}
+
+/* ---- time ---- */
+
+/* A restart takes a host lease and a leader lease. */
+uint64_t join_deadline_ns(const struct join *j)
+{
+	return j->begun_ns + (2ull * j->roster.lease_s + 5) * NS_PER_S;
+}
+
+/* The pause grows, because a thousand jobs may be asking. */
+int join_pause_ms(const struct join *j)
+{
+	uint64_t waited_ms = (sys_now_ns() - j->begun_ns) / NS_PER_MS;
+
+	return (int)MIN(MAX(waited_ms / 8, PAUSE_MIN_MS), PAUSE_MAX_MS);
+}
+
+static int retry_until(uint64_t deadline_ns, int rc)
+{
+	return sys_now_ns() < deadline_ns ? -EAGAIN : rc;
+}
+
+/* ---- asking ---- */
+
+static bool take_answer(void *context, const unsigned char *frame, size_t len)
+{
+	struct guest_frame *answer = context;
+
+	return guest_frame_get(frame, len, answer) && answer->kind == MSG_ID && answer->host;
+}
+
+static int explain_unreachable(const struct join *j, const struct link_query_host *hosts, char *why)
+{
+	const char *name = roster_file_name(j->folder), *reason = "";
+	char voters[JOIN_HOSTS_TEXT];
+
+	for (unsigned i = j->roster.n_servers; i--;)
+		if (j->roster.servers[i].is_voter && !address_size(&hosts[i].reached))
+			reason = hosts[i].reason;
+	join_voter_hosts(&j->roster, voters);
+	if (j->is_server)
+		return because(why, -EHOSTUNREACH,
+			       "the cluster %s may still be running on %s, which does not answer (%s); run paxctl serve "
+			       "there, or add --force if it has ended for certain",
+			       name, voters, reason);
+	return because(why, -EHOSTUNREACH,
+		       "paxctl serve %s on %s does not answer (%s); start it again there, or check that no firewall "
+		       "blocks that port",
+		       name, voters, reason);
+}
+
+static int explain_leaderless(const struct join *j, char *why)
+{
+	char voters[JOIN_HOSTS_TEXT];
+
+	return because(why, -ENETUNREACH,
+		       "no leader of the cluster %s can be reached; paxctl serve must be running on a majority of its "
+		       "voters: %s",
+		       roster_file_name(j->folder), join_voter_hosts(&j->roster, voters));
+}
+
+/* Standbys are asked, too: one of them may lead until a change of voters has taken effect. */
+static int ask_servers(struct join *j, const char *name, char *why)
+{
+	const struct roster *r = &j->roster;
+	struct guest_frame wanted = { .kind = MSG_ID_WANTED, .ticket = j->ticket }, answer;
+	struct link_query_host hosts[ROSTER_SERVERS] = { 0 };
+	unsigned char frame[GUEST_FRAME_MAX];
+	struct tls_keys keys = { .n = 1 };
+	int leader;
+
+	snprintf(wanted.name, sizeof(wanted.name), "%s", name);
+	memcpy(keys.key[0], r->key, sizeof(r->key));
+	for (unsigned i = 0; i < r->n_servers; i++) {
+		hosts[i].id = r->servers[i].id;
+		memcpy(hosts[i].addresses, r->servers[i].addresses, sizeof(hosts[i].addresses));
+	}
+	leader = link_query_run(&(struct link_query){ .keys = &keys,
+						      .cluster_id = hash_bytes(0, r->cluster, strlen(r->cluster)),
+						      .frame = frame,
+						      .len = guest_frame_put(frame, &wanted),
+						      .hosts = hosts,
+						      .n_hosts = r->n_servers,
+						      .handler = take_answer,
+						      .context = &answer,
+						      .wait_ms = QUERY_MS });
+	if (leader == -EHOSTUNREACH)
+		return explain_unreachable(j, hosts, why);
+	if (leader == -EAGAIN)
+		return explain_leaderless(j, why);
+	if (leader < 0)
+		return because(why, leader, "cannot encrypt a connection: %s", hosts[0].reason);
+	if (answer.host == GUEST_NO_ID_FREE)
+		return because(why, -EUSERS,
+			       "the cluster %s is full: it has room for %u nodes; run fewer jobs at once (with Slurm: "
+			       "sbatch --array=1-5000%%500)",
+			       roster_file_name(j->folder), HOSTS_MAX - 1 - r->n_servers);
+	j->id = answer.host;
+	j->reached = hosts[leader].reached;
+	memcpy(j->name, answer.name, sizeof(j->name));
+	return 0;
+}
+
+static bool have_all_ended(const struct roster *r)
+{
+	for (unsigned i = 0; i < r->n_servers; i++)
+		if (!r->servers[i].has_ended)
+			return false;
+	return true;
+}
+
+int join_ask(struct join *j, const char *name, char *why)
+{
+	uint64_t absent_ns = j->begun_ns + JOIN_ABSENT_S * NS_PER_S;
+	char voters[JOIN_HOSTS_TEXT];
+	int rc = roster_file_read(j->folder, &j->roster, why);
+
+	if (rc)
+		return rc == -ENOENT ? retry_until(absent_ns, rc) : rc;
+	if (have_all_ended(&j->roster))
+		return retry_until(absent_ns, because(why, -ECONNREFUSED, "paxctl serve %s has ended on %s; start it again",
+						      roster_file_name(j->folder), join_voter_hosts(&j->roster, voters)));
+	if (!j->ticket && (rc = sys_random(&j->ticket, sizeof(j->ticket))))
+		return because(why, rc, "cannot get a random number: %s", strerror(-rc));
+	if (!j->roster.is_founded)
+		rc = because(why, -EHOSTUNREACH,
+			     "paxctl serve %s on %s has not finished its first start; run it again there, or with "
+			     "--force on another host",
+			     roster_file_name(j->folder), j->roster.servers[0].host);
+	else
+		rc = ask_servers(j, name, why);
+	if (!rc)
+		j->ticket = 0; /* a host that asks again has found this id in use */
+	return rc == -EHOSTUNREACH || rc == -ENETUNREACH || rc == -EUSERS ? retry_until(join_deadline_ns(j), rc) : rc;
+}
+
+/* ---- the configuration ---- */
+
+static unsigned common_bits(const union address *a, const union address *b)
+{
+	bool is_v4 = a->any.sa_family == AF_INET;
+	const uint8_t *x = is_v4 ? (const uint8_t *)&a->v4.sin_addr : a->v6.sin6_addr.s6_addr;
+	const uint8_t *y = is_v4 ? (const uint8_t *)&b->v4.sin_addr : b->v6.sin6_addr.s6_addr;
+	unsigned n = 0;
+
+	if (a->any.sa_family != b->any.sa_family)
+		return 0;
+	while (n < (is_v4 ? 32u : 128u) && !((x[n / 8] ^ y[n / 8]) & 0x80u >> n % 8))
+		n++;
+	return n;
+}
+
+/* An agent waits two seconds for each address that it cannot reach. So the one in the network of `reached` goes first. */
+static void prefer_nearest(union address addresses[ADDRESSES_MAX], const union address *reached)
+{
+	union address nearest;
+	unsigned best = 0;
+
+	for (unsigned i = 1; i < addresses_count(addresses); i++)
+		if (common_bits(&addresses[i], reached) > common_bits(&addresses[best], reached))
+			best = i;
+	nearest = addresses[best];
+	memmove(addresses + 1, addresses, best * sizeof(nearest));
+	addresses[0] = nearest;
+}
+
+static struct config_host host_of(const struct server *s, const union address *reached)
+{
+	struct config_host h = { .id = s->id, .role = s->is_voter ? HOST_VOTER : HOST_OBSERVER };
+
+	snprintf(h.name, sizeof(h.name), "%s" ROSTER_SERVER_SUFFIX, s->host);
+	memcpy(h.addresses, s->addresses, sizeof(h.addresses));
+	prefer_nearest(h.addresses, reached);
+	address_text(&h.addresses[0], h.address_text);
+	h.address_len = address_size(&h.addresses[0]);
+	return h;
+}
+
+void join_configure(const struct join *j, uint64_t state, struct config *c)
+{
+	const struct roster *r = &j->roster;
+	struct config_host self = c->hosts[c->self];
+	int own = roster_find(r, state);
+
+	memcpy(c->cluster, r->cluster, sizeof(c->cluster));
+	c->keys = (struct tls_keys){ .n = 1 };
+	memcpy(c->keys.key[0], r->key, sizeof(r->key));
+	c->is_open = 1;
+	c->locks = r->locks;
+	c->host_lease_ms = r->lease_s * 1000;
+	c->leader_lease_ms = c->host_lease_ms / LEADER_LEASES;
+	c->heartbeat_ms = c->leader_lease_ms / HEARTBEATS;
+
+	self.id = j->id;
+	self.role = own >= 0 && r->servers[own].is_voter ? HOST_VOTER : HOST_OBSERVER;
+	memcpy(self.name, j->name, sizeof(self.name));
+	memset(c->hosts, 0, c->n_hosts * sizeof(self));
+	c->self = 0;
+	c->hosts[0] = self;
+	c->n_hosts = 1;
+	for (unsigned i = 0; i < r->n_servers; i++)
+		if (r->servers[i].id != j->id)
+			c->hosts[c->n_hosts++] = host_of(&r->servers[i], &j->reached);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/serve/predecessor.h"
+
+#include <errno.h>
+#include <ifaddrs.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/common/files.h"
+
+struct place predecessor_place_here(const char *host)
+{
+	struct stat st;
+
+	return (struct place){ .machine = hash_bytes(files_hash("/etc/machine-id"), host, strlen(host)),
+			       .boot = files_hash(FILES_BOOT_ID),
+			       .network = stat("/proc/self/ns/net", &st) ? 0 : st.st_ino };
+}
+
+/* A listener at any address of a family keeps others from listening at all of its addresses. */
+static bool is_port_free(const union address *a)
+{
+	union address any = { .v6 = { .sin6_family = a->any.sa_family, .sin6_port = a->v6.sin6_port } };
+	int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	bool is_free = fd >= 0 && !address_listen(&any, fd);
+
+	fd_close(&fd);
+	return is_free;
+}
+
+static bool is_own_address(const union address *a)
+{
+	struct ifaddrs *all;
+	bool is_own = false;
+
+	if (getifaddrs(&all))
+		return false;
+	for (const struct ifaddrs *i = all; i && !is_own; i = i->ifa_next) {
+		union address has = { 0 };
+
+		if (!i->ifa_addr || i->ifa_addr->sa_family != a->any.sa_family)
+			continue;
+		memcpy(&has, i->ifa_addr, address_size(a));
+		has.v4.sin_port = a->v4.sin_port;
+		is_own = address_same(&has, a);
+	}
+	freeifaddrs(all);
+	return is_own;
+}
+
+/* Nodes that boot one image may share their machine id, their name, and the address of a local bridge. They cannot
+ * share all their addresses. */
+static bool is_this_machine(const struct server *s, const struct place *here)
+{
+	for (unsigned i = 0; i < addresses_count(s->addresses); i++)
+		if (!is_own_address(&s->addresses[i]))
+			return false;
+	return s->place.machine == here->machine;
+}
+
+enum predecessor predecessor_check(const struct server *s, const struct place *here)
+{
+	if (s->has_ended)
+		return PREDECESSOR_ENDED;
+	if (!s->place.boot || !here->boot)
+		return PREDECESSOR_UNKNOWN;
+	if (s->place.boot != here->boot)
+		return is_this_machine(s, here) ? PREDECESSOR_ENDED : PREDECESSOR_UNKNOWN;
+	if (!here->network || s->place.network != here->network)
+		return PREDECESSOR_UNKNOWN;
+	return is_port_free(&s->addresses[0]) ? PREDECESSOR_ENDED : PREDECESSOR_PORT_IN_USE;
+}
