@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by tests of `paxctl serve`, after hosts.sh: hosts that share a home directory, with servers and jobs on them.
+# shellcheck shell=sh disable=SC2154
+
+HOME=$work/home
+export HOME
+mkdir "$HOME"
+unset SLURM_JOB_ID SLURM_JOB_NODELIST PAXSHM_CLUSTER
+
+# serve HOST NAME [OPTION…]: starts a server. $work/HOST.NAME/ gets its pid, its log and, in the end, its exit status.
+serve() {
+	server=$work/$1.$2 host=$1
+	shift
+	rm -rf "$server" && mkdir "$server"
+	(
+		# shellcheck disable=SC2016
+		on "$host" sh -c 'echo $$ >"$0/pid" && exec paxctl serve "$@"' "$server" "$@" >"$server/log" 2>&1
+		echo $? >"$server/status"
+	) 2>/dev/null &
+}
+
+# says HOST.NAME PATTERN
+says() { until_true "$1 says \"$2\"" grep -q -- "$2" "$work/$1/log"; }
+
+# ends HOST.NAME STATUS
+ends() {
+	until_true "$1 ends" [ -s "$work/$1/status" ]
+	[ "$(cat "$work/$1/status")" = "$2" ] || fail "$1 ends with $(cat "$work/$1/status"), not $2: $(cat "$work/$1/log")"
+}
+
+# signal HOST.NAME SIGNAL
+signal() { kill -s "$2" "$(cat "$work/$1/pid")"; }
+
+stop() { signal "$1" TERM && ends "$1" 0; }
+
+# job HOST NAME LABEL: a job that stays until end_job LABEL. `inside LABEL COMMAND…` runs a command in it.
+job() {
+	mkdir "$work/$3" && mkfifo "$work/$3/end"
+	(
+		# shellcheck disable=SC2016
+		on "$1" paxctl job --join "$2" -- sh -c 'echo "$PAXSHM_SOCKET" >"$0/socket" && cat "$0/end"' "$work/$3" >"$work/$3/log" 2>&1
+		echo $? >"$work/$3/status"
+	) &
+	until_true "the job $3 starts" [ -s "$work/$3/socket" ]
+}
+
+inside() {
+	socket=$(cat "$work/$1/socket")
+	shift
+	PAXSHM_SOCKET=$socket "$@"
+}
+
+end_job() { : >"$work/$1/end" && ends "$1" 0; }
+
+# token LABEL: the fencing token with which that job gets the lock "k".
+token() {
+	# shellcheck disable=SC2016
+	inside "$1" paxctl lock -w 25 --no-quorum wait k -- sh -c 'echo "$PAXSHM_TOKEN"'
+}
+
+# roster NAME: the latest one.
+roster() { cat "$HOME/.paxshm/$1/roster.$(find "$HOME/.paxshm/$1" -name 'roster.*' | sed 's/.*\.//' | sort -n | tail -n 1)"; }
+
+# has_voters LABEL HOSTS: that job is linked to exactly these voters, "a b c", and all of them vote.
+has_voters() {
+	inside "$1" paxctl status >"$work/status" && grep -q '^health *OK' "$work/status" &&
+		[ "$(sed -n 's/^\([a-z0-9]*\)+serve  *[0-9]*  voter .*/\1/p' "$work/status" | sort | xargs)" = "$2" ]
+}
