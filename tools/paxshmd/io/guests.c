@@ -36,11 +36,15 @@ static void send_to_all(struct reactor *r, const struct guest_frame *m)
 
 /* ---- ids ---- */
 
+static bool has_lease(const struct reactor *r)
+{
+	return r->tables->incarnation && r->driver.boot_ns < r->tables->deadline_boot_ns;
+}
+
 /* Only the leader offers ids, so offers do not collide. With a lease its tables are up to date. */
 static bool may_offer(const struct reactor *r)
 {
-	return r->tables->leader == r->tables->self && r->tables->incarnation &&
-	       r->driver.boot_ns < r->tables->deadline_boot_ns;
+	return r->tables->leader == r->tables->self && has_lease(r);
 }
 
 static void find_used(const struct reactor *r, bool ret[HOSTS_MAX])
@@ -103,6 +107,14 @@ size_t guests_answer(void *context, const unsigned char *frame, size_t len, unsi
 	if (may_offer(r))
 		offer(r, &wanted, &answer);
 	return guest_frame_put(ret, &answer);
+}
+
+void guests_id_in_use(struct reactor *r)
+{
+	if (!r->config->is_open || r->config->hosts[r->config->self].role == HOST_VOTER || has_lease(r))
+		return;
+	log_line(LOG_WARNING, "event=guest.id_lost text=\"another host has this host's id: this host joins again\"");
+	keeper_link_exit(&r->keeper, AGENT_EXIT_FATAL);
 }
 
 void guests_tick(struct reactor *r)

@@ -81,8 +81,10 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 	p->split_brain_news = true;
 	if (event->host && !event->settings)
 		resolver_hurry(p->resolver);
-	if (event->id_in_use)
+	if (event->id_in_use) {
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ID_IN_USE });
+		guests_id_in_use(r);
+	}
 	if (event->usual)
 		return;
 	name_limit(limit, sizeof(limit), name, event->reason);

@@ -14,8 +14,6 @@ _Static_assert(ROSTER_SERVERS <= LINK_QUERY_HOSTS, "all servers can be asked at 
 #define QUERY_MS 3000
 #define PAUSE_MIN_MS 50u
 #define PAUSE_MAX_MS 2000u
-#define LEADER_LEASES 5u /* in a host lease */
-#define HEARTBEATS 10u   /* in a leader lease */
 
 const char *join_voter_hosts(const struct roster *r, char ret[JOIN_HOSTS_TEXT])
 {
@@ -162,73 +160,4 @@ int join_ask(struct join *j, const char *name, char *why)
 	if (!rc)
 		j->ticket = 0; /* a host that asks again has found this id in use */
 	return rc == -EHOSTUNREACH || rc == -ENETUNREACH || rc == -EUSERS ? retry_until(join_deadline_ns(j), rc) : rc;
-}
-
-/* ---- the configuration ---- */
-
-static unsigned common_bits(const union address *a, const union address *b)
-{
-	bool is_v4 = a->any.sa_family == AF_INET;
-	const uint8_t *x = is_v4 ? (const uint8_t *)&a->v4.sin_addr : a->v6.sin6_addr.s6_addr;
-	const uint8_t *y = is_v4 ? (const uint8_t *)&b->v4.sin_addr : b->v6.sin6_addr.s6_addr;
-	unsigned n = 0;
-
-	if (a->any.sa_family != b->any.sa_family)
-		return 0;
-	while (n < (is_v4 ? 32u : 128u) && !((x[n / 8] ^ y[n / 8]) & 0x80u >> n % 8))
-		n++;
-	return n;
-}
-
-/* An agent waits two seconds for each address that it cannot reach. So the one in the network of `reached` goes first. */
-static void prefer_nearest(union address addresses[ADDRESSES_MAX], const union address *reached)
-{
-	union address nearest;
-	unsigned best = 0;
-
-	for (unsigned i = 1; i < addresses_count(addresses); i++)
-		if (common_bits(&addresses[i], reached) > common_bits(&addresses[best], reached))
-			best = i;
-	nearest = addresses[best];
-	memmove(addresses + 1, addresses, best * sizeof(nearest));
-	addresses[0] = nearest;
-}
-
-static struct config_host host_of(const struct server *s, const union address *reached)
-{
-	struct config_host h = { .id = s->id, .role = s->is_voter ? HOST_VOTER : HOST_OBSERVER };
-
-	snprintf(h.name, sizeof(h.name), "%s" ROSTER_SERVER_SUFFIX, s->host);
-	memcpy(h.addresses, s->addresses, sizeof(h.addresses));
-	prefer_nearest(h.addresses, reached);
-	address_text(&h.addresses[0], h.address_text);
-	h.address_len = address_size(&h.addresses[0]);
-	return h;
-}
-
-void join_configure(const struct join *j, uint64_t state, struct config *c)
-{
-	const struct roster *r = &j->roster;
-	struct config_host self = c->hosts[c->self];
-	int own = roster_find(r, state);
-
-	memcpy(c->cluster, r->cluster, sizeof(c->cluster));
-	c->keys = (struct tls_keys){ .n = 1 };
-	memcpy(c->keys.key[0], r->key, sizeof(r->key));
-	c->is_open = 1;
-	c->locks = r->locks;
-	c->host_lease_ms = r->lease_s * 1000;
-	c->leader_lease_ms = c->host_lease_ms / LEADER_LEASES;
-	c->heartbeat_ms = c->leader_lease_ms / HEARTBEATS;
-
-	self.id = j->id;
-	self.role = own >= 0 && r->servers[own].is_voter ? HOST_VOTER : HOST_OBSERVER;
-	memcpy(self.name, j->name, sizeof(self.name));
-	memset(c->hosts, 0, c->n_hosts * sizeof(self));
-	c->self = 0;
-	c->hosts[0] = self;
-	c->n_hosts = 1;
-	for (unsigned i = 0; i < r->n_servers; i++)
-		if (r->servers[i].id != j->id)
-			c->hosts[c->n_hosts++] = host_of(&r->servers[i], &j->reached);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * join: how a host gets into the cluster of a roster: it asks the leader for an id, and configures its agent from the
- * roster.
+ * join: how a host gets into the cluster of a roster: it asks the leader for an id and a name.
  *
  * Used by: the agents of `paxctl job --join`, and servers.
  */
@@ -33,10 +32,6 @@ int join_pause_ms(const struct join *j);
 
 /* When a host gives up that cannot reach a leader. The limit outlasts a restart of the servers. */
 uint64_t join_deadline_ns(const struct join *j);
-
-/* Sets cluster, key, shared settings and hosts. This host keeps its address, and is an observer unless the roster lists
- * `state` as a voter's. */
-void join_configure(const struct join *j, uint64_t state, struct config *c);
 
 /* "login1, login2": the hosts of the voters. Returns ret. */
 #define JOIN_HOSTS_TEXT 400u

@@ -26,6 +26,12 @@ unsigned roster_count_voters(const struct roster *r)
 	return n;
 }
 
+const char *roster_server_name(const char *host, char ret[NAME_BYTES])
+{
+	snprintf(ret, NAME_BYTES, "%s" ROSTER_SERVER_SUFFIX, host);
+	return ret;
+}
+
 /* ---- writing ---- */
 
 static void print_server(FILE *out, const struct server *s)
@@ -166,7 +172,7 @@ int roster_parse(char *text, struct roster *ret)
 	begin_line(&s, "locks");
 	ret->locks = (uint32_t)number(&s, 10, 1, TABLE_ROWS_MAX);
 	begin_line(&s, "lease");
-	ret->lease_s = (uint32_t)number(&s, 10, ROSTER_LEASE_MIN_S, ROSTER_LEASE_MAX_S);
+	ret->lease_s = (uint32_t)number(&s, 10, 1, ROSTER_LEASE_MAX_S);
 	begin_line(&s, "founded");
 	ret->is_founded = either(&s, "yes", "no");
 	while (ret->n_servers < ROSTER_SERVERS && next_line_is(&s, "server"))

@@ -17,7 +17,6 @@
 #define ROSTER_TEXT_MAX 16384u
 #define ROSTER_SERVER_SUFFIX "+serve" /* of the name of a server, so that a job on its host gets the plain name */
 #define ROSTER_HOST_BYTES (NAME_BYTES - sizeof(ROSTER_SERVER_SUFFIX) + 1)
-#define ROSTER_LEASE_MIN_S 1u
 #define ROSTER_LEASE_MAX_S 600u
 
 /* Where a process runs. Each field is 0 if it is not known. */
@@ -57,6 +56,7 @@ int roster_parse(char *text, struct roster *ret);
 
 int roster_find(const struct roster *r, uint64_t state); /* the server's index; -1: none has this state */
 unsigned roster_count_voters(const struct roster *r);
+const char *roster_server_name(const char *host, char ret[NAME_BYTES]); /* in the cluster; returns ret */
 
 /* What the leader knows of a server. LOST: it has been away for a host lease. */
 enum presence { SERVER_PRESENT, SERVER_AWAY, SERVER_LOST };

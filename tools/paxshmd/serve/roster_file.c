@@ -13,16 +13,15 @@
 #include "tools/paxshmd/common/files.h"
 
 #define PREFIX "roster."
-#define HOME_FOLDER "/.paxshm/"
 
 const char *roster_file_name(const char *folder)
 {
 	const char *home = getenv("HOME");
 	size_t len = home ? strlen(home) : 0;
 
-	if (!len || strncmp(folder, home, len) != 0 || strncmp(folder + len, HOME_FOLDER, strlen(HOME_FOLDER)) != 0)
+	if (!len || strncmp(folder, home, len) != 0 || strncmp(folder + len, ROSTER_HOME_FOLDER, strlen(ROSTER_HOME_FOLDER)) != 0)
 		return folder;
-	return folder + len + strlen(HOME_FOLDER);
+	return folder + len + strlen(ROSTER_HOME_FOLDER);
 }
 
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
@@ -50,9 +49,9 @@ static int check_private(int fd, const char *path, const char *folder, char *why
 			       (unsigned)st.st_uid);
 	if (st.st_mode & 077)
 		return because(why, -EPERM,
-			       "other users have access to %s, where the cluster's key is; run chmod -R go= %s, and "
+			       "other users have access to %s, where the cluster's key is; run chmod go= %s, and "
 			       "paxctl serve %s --force if they may have read the key",
-			       path, folder, roster_file_name(folder));
+			       path, path, roster_file_name(folder));
 	return 0;
 }
 

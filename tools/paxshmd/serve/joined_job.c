@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/serve/joined_job.h"
+
+#include <errno.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+
+#define TICK_NS NS_PER_S
+/* A thousand jobs share one file server. While all is well, they need the roster only for a server that has moved. */
+#define READ_RARELY_NS (30 * NS_PER_S)
+
+/* Observers only connect, but an agent needs a listening socket. On loopback it opens no port to the network. */
+static int start_keeper(struct joined_job *j, char *why)
+{
+	struct interface_choice choice = j->listen.name[0] ? j->listen : (struct interface_choice){ .name = "lo" };
+	struct member *m = &j->member;
+	struct interfaces own;
+	int rc = interfaces_listen(&own, &choice, why);
+
+	if (rc)
+		return rc;
+	if (j->listen.name[0])
+		m->join.reached = own.at[0].address;
+	member_configure(m, &own.at[0].address, 1);
+	return keeper_child_start(m->keeper, m->config, false, interfaces_keep(&own, 0), why);
+}
+
+static int join(struct joined_job *j, char *why)
+{
+	struct join *asking = &j->member.join;
+	int rc;
+
+	if (!asking->begun_ns)
+		asking->begun_ns = sys_now_ns();
+	rc = join_ask(asking, j->node, why);
+	j->read_ns = sys_now_ns();
+	j->tick_ns = j->read_ns + (rc ? (uint64_t)join_pause_ms(asking) * NS_PER_MS : TICK_NS);
+	if (rc)
+		return rc == -EAGAIN ? 0 : rc;
+	return start_keeper(j, why);
+}
+
+/* The agent has no leader, or its voters are not those in force. */
+static bool is_outdated(const struct keeper_child *k)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	struct paxshm_next next = PAXSHM_INIT(next);
+
+	return !k->session || paxshm_status(k->session, 0, &st) || !st.quorum || paxshm_next_voters(k->session, &next);
+}
+
+static int follow(struct joined_job *j, char *why)
+{
+	struct member *m = &j->member;
+	uint64_t now_ns = sys_now_ns();
+
+	j->tick_ns = now_ns + TICK_NS;
+	j->was_ready |= keeper_child_is_ready(m->keeper);
+	if (!j->was_ready && now_ns >= join_deadline_ns(&m->join))
+		return member_explain_unregistered(m, why);
+	if (!is_outdated(m->keeper) && now_ns - j->read_ns < READ_RARELY_NS)
+		return 0;
+	j->read_ns = now_ns;
+	/* A job goes on without its home directory. */
+	return member_follow(m, why) == -ECANCELED ? -ESTALE : 0;
+}
+
+int joined_job_tick(struct joined_job *j, char *why)
+{
+	if (sys_now_ns() < j->tick_ns)
+		return 0;
+	return j->member.keeper->pid ? follow(j, why) : join(j, why);
+}
+
+int joined_job_wait_ms(const struct joined_job *j)
+{
+	uint64_t now_ns = sys_now_ns();
+
+	return j->tick_ns > now_ns ? (int)((j->tick_ns - now_ns) / NS_PER_MS) + 1 : 0;
+}
+
+int joined_job_keeper_ended(struct joined_job *j, char *why)
+{
+	struct member *m = &j->member;
+	int rc = keeper_child_failed(m->keeper, why);
+
+	if (j->was_ready)
+		m->join.begun_ns = sys_now_ns();
+	if (!member_has_lost_id(m) || sys_now_ns() >= join_deadline_ns(&m->join))
+		return rc;
+	j->was_ready = false;
+	j->tick_ns = sys_now_ns() + (uint64_t)join_pause_ms(&m->join) * NS_PER_MS;
+	return 0;
+}

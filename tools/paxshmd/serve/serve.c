@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/serve/serve.h"
+
+#include <argp.h>
+#include <ctype.h>
+#include <errno.h>
+#include <sys/utsname.h>
+#include <sysexits.h>
+
+#include "lib/base/base.h"
+#include "lib/base/job_names.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/job/folder.h"
+#include "tools/paxshmd/serve/internal.h"
+#include "tools/paxshmd/serve/predecessor.h"
+#include "tools/paxshmd/serve/roster_file.h"
+
+#define SOCKET_FOLDER_MAX (CONFIG_SOCKET - sizeof("/" JOB_SOCKET))
+
+/* ---- the command line ---- */
+
+enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_LEASE, OPTION_TMPDIR };
+
+static const struct argp_option options[] = {
+	{ "force", OPTION_FORCE, NULL, 0, "replace the cluster by a new one. Warning: fencing tokens start again", 0 },
+	{ "locks", OPTION_LOCKS, "N", 0, "of a new cluster: room for N locks at once (default: 16384)", 0 },
+	{ "lease", OPTION_LEASE, "SEC", 0, "of a new cluster: how long a silent node keeps its locks (default: 10)", 0 },
+	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
+	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
+	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder for the agent's socket (default: /tmp)", 1 },
+	{ 0 },
+};
+
+/* Moves *text behind the number; 0: there is none. */
+static unsigned long take_number(const char **text)
+{
+	char *end;
+	unsigned long n = isdigit((unsigned char)**text) ? strtoul(*text, &end, 10) : 0;
+
+	if (n)
+		*text = end;
+	return n;
+}
+
+static uint32_t parse_number(const struct argp_state *state, const char *option, const char *text, uint32_t most)
+{
+	unsigned long n = take_number(&text);
+
+	if (!n || n > most || *text)
+		argp_error(state, "%s takes a whole number from 1 to %u", option, most);
+	return (uint32_t)n;
+}
+
+static void parse_ports(const struct argp_state *state, const char *text, struct interface_choice *ret)
+{
+	unsigned long first = take_number(&text), last = first;
+
+	if (*text == '-') {
+		text++;
+		last = take_number(&text);
+	}
+	if (*text || !first || first > last || last > UINT16_MAX)
+		argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+	ret->first_port = (uint16_t)first;
+	ret->last_port = (uint16_t)last;
+}
+
+static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
+{
+	const char *home = getenv("HOME");
+	int len = 0;
+
+	if (*ret_folder)
+		argp_error(state, "unexpected argument: %s", name);
+	else if (*name == '/')
+		len = snprintf(ret_folder, CONFIG_PATH, "%s", name);
+	else if (!*name || *name == '.' || strchr(name, '/'))
+		argp_error(state, "NAME must be a word such as pool, or an absolute path");
+	else if (!home || *home != '/')
+		argp_error(state, "HOME is not set; give the absolute path of ~/.paxshm/%s", name);
+	else
+		len = snprintf(ret_folder, CONFIG_PATH, "%s" ROSTER_HOME_FOLDER "%s", home, name);
+	if ((size_t)len > ROSTER_FOLDER_MAX)
+		argp_error(state, "the path of the cluster's folder can have %zu bytes at most", ROSTER_FOLDER_MAX);
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct serve_options *o = state->input;
+
+	switch (key) {
+	case OPTION_FORCE: o->force = true; return 0;
+	case OPTION_LOCKS: o->locks = parse_number(state, "--locks", arg, TABLE_ROWS_MAX); return 0;
+	case OPTION_LEASE: o->lease_s = parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S); return 0;
+	case OPTION_PORTS: parse_ports(state, arg, &o->listen); return 0;
+	case OPTION_INTERFACE:
+		if (!*arg || snprintf(o->listen.name, IF_NAMESIZE, "%s", arg) >= IF_NAMESIZE)
+			argp_error(state, "--interface takes the name of a network interface, such as ib0");
+		return 0;
+	case OPTION_TMPDIR:
+		if (*arg != '/')
+			argp_error(state, "--tmpdir takes an absolute path");
+		o->tmpdir = arg;
+		return 0;
+	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
+	case ARGP_KEY_NO_ARGS: argp_error(state, "give the cluster a NAME, such as pool"); return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
+}
+
+static const struct argp argp = {
+	.options = options,
+	.parser = parse,
+	.args_doc = "NAME",
+	.doc = "Runs a cluster whose locks all batch jobs share that join it.\vIt stays in the foreground, outlasts a "
+	       "logout, and ends on SIGTERM. Jobs find it through ~/.paxshm/NAME. More: paxctl-serve(1).",
+};
+
+/* ---- the process ---- */
+
+static void describe_self(struct server *ret)
+{
+	struct utsname machine;
+
+	uname(&machine);
+	snprintf(ret->host, sizeof(ret->host), "%.*s", (int)sizeof(ret->host) - 1,
+		 machine.nodename[0] ? machine.nodename : "localhost");
+	for (char *at = ret->host; *at; at++)
+		if (!isgraph((unsigned char)*at) || *at == '/')
+			*at = '_';
+	ret->place = predecessor_place_here(machine.nodename);
+	ret->pid = (uint32_t)getpid();
+}
+
+static int run_rounds(struct serve *s)
+{
+	struct join *j = &s->member.join;
+	int rc;
+
+	*j = (struct join){ .folder = s->options.folder, .is_server = true, .begun_ns = sys_now_ns() };
+	do {
+		rc = server_enter(s);
+		if (!rc) {
+			rc = server_attend(s);
+			j->begun_ns = sys_now_ns();
+		}
+		server_leave(s);
+	} while (rc == -EAGAIN && !(rc = server_wait(s, join_pause_ms(j))));
+	return rc;
+}
+
+/* Only this process knows the socket. A program there could keep a lock for ever, because the lease of an only voter
+ * has no end. */
+static int run_in_folder(struct serve *s)
+{
+	struct job_names names;
+	char folder[SOCKET_FOLDER_MAX + 1];
+	int fd, rc = job_names_make(&names);
+
+	if (rc)
+		return because(s->why, rc, "cannot get a random number: %s", strerror(-rc));
+	if ((size_t)snprintf(folder, sizeof(folder), "%s%s", s->options.tmpdir, strrchr(names.folder, '/')) >=
+	    sizeof(folder))
+		return because(s->why, -ENAMETOOLONG, "--tmpdir is too long for the path of a socket; choose another");
+	fd = job_folder_create(folder, s->why);
+	if (fd < 0)
+		return fd;
+	config_job(&s->config);
+	snprintf(s->config.socket, sizeof(s->config.socket), "%s/" JOB_SOCKET, folder);
+	rc = run_rounds(s);
+	job_folder_remove(folder, fd);
+	return rc;
+}
+
+int serve_main(int argc, char **argv)
+{
+	static struct serve serve; /* large */
+	struct serve *s = &serve;
+	int rc;
+
+	s->options.tmpdir = "/tmp";
+	argv[0] = (char *)"paxctl serve";
+	argp_err_exit_status = EX_USAGE;
+	argp_parse(&argp, argc, argv, 0, NULL, &s->options);
+
+	s->name = roster_file_name(s->options.folder);
+	s->listen_fd = s->keeper.fd = -1;
+	s->member = (struct member){ .config = &s->config, .keeper = &s->keeper };
+	describe_self(&s->self);
+	rc = s->signal_fd = keeper_child_prepare();
+	if (rc >= 0)
+		rc = server_log_open(&s->log, s->options.folder, s->self.host);
+	if (rc) {
+		fprintf(stderr, "paxctl: cannot start the server: %s\n", strerror(-rc));
+		return EXIT_FAILURE;
+	}
+	rc = key_file_check_tls(s->why);
+	if (!rc)
+		rc = run_in_folder(s);
+	if (rc == -EINTR)
+		return EXIT_SUCCESS;
+	server_tell(s, "%s", s->why);
+	return EXIT_FAILURE;
+}
