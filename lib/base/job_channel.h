@@ -43,6 +43,7 @@
 #define JOB_NODES_MAX 1023u
 #define JOB_KEY_BYTES 32u
 #define JOB_CLUSTER_PREFIX "job-"
+#define SERVE_CLUSTER_PREFIX "serve-" /* of a cluster that jobs join */
 #define JOB_FOLDER_PREFIX "paxshm-job-"
 #define JOB_SOCKET "agent.sock"
 

@@ -7,6 +7,7 @@
 #include "shm/atom.h"
 #include "shm/snapshot/snapshot.h"
 #include "shm/sys.h"
+#include "lib/base/job_channel.h"
 #include "lib/core/lease.h"
 #include "lib/core/owner.h"
 
@@ -193,6 +194,9 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 		/* Not configured any more, and stopped. */
 		if (!out.role && !out.linked && (!out.incarnation || atom_load_relaxed(&row->down)))
 			continue;
+		/* No configuration lists the jobs that join a server. */
+		if (!out.role && !strncmp(s->tables->cluster, SERVE_CLUSTER_PREFIX, strlen(SERVE_CLUSTER_PREFIX)))
+			out.role = HOST_OBSERVER;
 		host_name(s, id, out.name);
 		*cursor = id;
 		*ret_host = out;

@@ -19,6 +19,7 @@ static const struct command {
 	bool is_name; /* its argument is a NAME, not a KEY */
 } commands[] = {
 	{ "job", command_job, false, false },
+	{ "serve", command_serve, false, false },
 	{ "lock", command_lock, false, false },
 	{ "run", command_run, false, true },
 	{ "ensure", command_ensure, true, true },
@@ -100,6 +101,7 @@ int main(int argc, char **argv)
 		.doc = "Locks and names of a paxshm cluster from the command line.\v"
 		       "Batch jobs:\n"
 		       "  job -- CMD...        run CMD with agents on the nodes of this job\n"
+		       "  serve NAME           keep locks that several jobs share\n"
 		       "\n"
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD while holding the lock KEY\n"

@@ -22,6 +22,7 @@
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/systemd.h"
+#include "tools/paxshmd/serve/serve.h"
 
 enum {
 	OPTION_CONFIG = 256,
@@ -307,6 +308,9 @@ int main(int argc, char **argv)
 		signal(SIGHUP, SIG_IGN);
 		return reactor_run();
 	}
+
+	if (argc >= 2 && !strcmp(argv[1], "--serve")) /* only for paxctl serve */
+		return serve_main(argc - 1, argv + 1);
 
 	argp_program_version = "paxshmd " PAXSHM_VERSION;
 	argp_err_exit_status = EX_USAGE;

@@ -79,6 +79,7 @@ int fail(const char *what, int rc);
 
 /* Each: argv[0] is "paxctl COMMAND"; answers the exit status. */
 int command_job(int argc, char **argv, struct common *common);
+int command_serve(int argc, char **argv, struct common *common);
 int command_lock(int argc, char **argv, struct common *common);
 int command_run(int argc, char **argv, struct common *common);
 int command_ensure(int argc, char **argv, struct common *common);

@@ -48,7 +48,7 @@ static bool find_in_path(const char *program, char ret[PATH_MAX])
 }
 
 /* The agent of paxctl's own installation comes first: an older one in PATH may not know --job. */
-static bool find_agent(char ret[PATH_MAX])
+bool launcher_find_agent(char ret[PATH_MAX])
 {
 	char self[PATH_MAX];
 
@@ -59,7 +59,10 @@ static bool find_agent(char ret[PATH_MAX])
 		    find_in(folder, strlen(folder), "../sbin/paxshmd", ret))
 			return true;
 	}
-	return find_in_path("paxshmd", ret);
+	if (find_in_path("paxshmd", ret))
+		return true;
+	fprintf(stderr, "paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
+	return false;
 }
 
 /* ---- nodes ---- */
@@ -177,10 +180,8 @@ bool launcher_init(struct launcher *l, const char *choice)
 	l->kind = choice ? named_kind(choice) : default_kind(l->hosts.count);
 	if (!choose_hosts(l))
 		return false;
-	if (!find_agent(l->agent)) {
-		fprintf(stderr, "paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
+	if (!launcher_find_agent(l->agent))
 		return false;
-	}
 	if (choice && l->kind == LAUNCHER_COMMAND) {
 		l->command = choice;
 		l->name = "the launcher";

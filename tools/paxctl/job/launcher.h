@@ -35,6 +35,9 @@ struct launcher {
  * they are those of the batch job. False: the agents cannot be started, and the reason was printed. */
 bool launcher_init(struct launcher *l, const char *choice);
 
+/* The absolute path of paxshmd. False: there is none, and that was printed. */
+bool launcher_find_agent(char ret[PATH_MAX]);
+
 /* The command for /bin/sh, which the caller frees, or NULL without memory. `host` is NULL unless `per_host`. */
 char *launcher_command(const struct launcher *l, const char *host);
 

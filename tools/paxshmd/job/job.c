@@ -19,6 +19,7 @@
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/settings.h"
+#include "tools/paxshmd/serve/joined_job.h"
 
 #define READY_POLL_MAX_MS 50
 
@@ -29,6 +30,7 @@ struct job {
 	struct job_settings settings;
 	struct config config;
 	struct keeper_child keeper;
+	struct joined_job *joined; /* NULL: the job has a cluster of its own */
 };
 
 static void name_node(struct channel *c, const char *given)
@@ -43,7 +45,7 @@ static void name_node(struct channel *c, const char *given)
 			*at = '_';
 }
 
-/* Sleeps until there is input, a signal or the keeper's end, for at most `ms`. 0; or -ECHILD: the keeper has ended. */
+/* Sleeps until there is input, a signal or the keeper's end, for at most `ms`. 0; or -errno: there is no agent. */
 static int wait_ms(struct job *j, int ms, char *why)
 {
 	struct pollfd p[] = { { .fd = channel_fd(&j->channel), .events = POLLIN },
@@ -51,9 +53,13 @@ static int wait_ms(struct job *j, int ms, char *why)
 			      { .fd = j->keeper.fd, .events = POLLIN } };
 	struct signalfd_siginfo info;
 
+	if (j->joined && (ms < 0 || ms > joined_job_wait_ms(j->joined)))
+		ms = joined_job_wait_ms(j->joined);
 	poll(p, ARRAY_LEN(p), ms);
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
+	if (j->joined)
+		return p[2].revents ? joined_job_keeper_ended(j->joined, why) : joined_job_tick(j->joined, why);
 	return p[2].revents ? keeper_child_failed(&j->keeper, why) : 0;
 }
 
@@ -87,6 +93,20 @@ static int read_settings(struct job *j, char *why)
 	return MIN(rc, 0);
 }
 
+/* The keeper is started from wait_ms(), when the cluster has answered. */
+static int begin_joining(struct job *j, char *why)
+{
+	static struct joined_job joined;
+
+	joined = (struct joined_job){
+		.member = { .join.folder = j->settings.join, .config = &j->config, .keeper = &j->keeper },
+		.node = j->channel.node,
+		.listen = j->settings.listen,
+	};
+	j->joined = &joined;
+	return key_file_check_tls(why);
+}
+
 static int start_keeper(struct job *j, char *why)
 {
 	const struct job_settings *s = &j->settings;
@@ -100,7 +120,7 @@ static int start_keeper(struct job *j, char *why)
 	if (s->locks)
 		c->locks = s->locks;
 	if (s->join[0])
-		return because(why, -ENOSYS, "this paxshmd cannot join");
+		return begin_joining(j, why);
 	if (s->nodes == 1) {
 		c->single = 1;
 		config_add_host(c, 1, j->channel.node, HOST_VOTER, NULL, 0);
@@ -165,7 +185,10 @@ static int run_in_folder(struct job *j, char *why)
 		rc = serve(j, why);
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
-	keeper_child_kill(&j->keeper); /* the whole cluster ends, so no host is left to take leave of */
+	if (j->joined)
+		keeper_child_stop(&j->keeper);
+	else
+		keeper_child_kill(&j->keeper); /* the whole cluster ends, so no host is left to take leave of */
 	job_folder_remove(j->settings.folder, folder_fd);
 	return rc;
 }

@@ -131,7 +131,7 @@ bool keeper_child_is_ready(struct keeper_child *k)
 
 	options.socket = k->socket;
 	options.agent_timeout_ms = OPEN_TIMEOUT_MS;
-	if (!k->session && paxshm_open(&k->session, &options))
+	if (!k->pid || (!k->session && paxshm_open(&k->session, &options)))
 		return false;
 	if (paxshm_status(k->session, 0, &st)) {
 		keeper_child_close_session(k);
@@ -158,35 +158,32 @@ int keeper_child_reload(const struct keeper_child *k, const struct config *confi
 	return rc ? because(why, rc, "the keeper does not answer: %s", strerror(-rc)) : 0;
 }
 
-/* The end of its input tells the keeper to stop. Returns its status as wait(2) gives it. */
-static int reap(struct keeper_child *k)
+/* The end of its input tells the keeper to stop. */
+static void reap(struct keeper_child *k)
 {
-	int status = 0;
-
 	keeper_child_close_session(k);
 	if (!k->pid)
-		return 0;
+		return;
 	shutdown(k->fd, SHUT_WR);
 	while (recv(k->fd, &(char){ 0 }, 1, 0) > 0)
 		;
 	fd_close(&k->fd);
-	waitpid(k->pid, &status, 0);
+	waitpid(k->pid, &k->status, 0);
 	k->pid = 0;
-	return status;
 }
 
 int keeper_child_failed(struct keeper_child *k, char *why)
 {
 	ssize_t n = recv(k->fd, why, CONFIG_WHY - 1, MSG_DONTWAIT);
-	int status = reap(k);
 
+	reap(k);
 	if (n > 0)
 		why[n] = '\0';
-	else if (WIFSIGNALED(status))
+	else if (WIFSIGNALED(k->status))
 		because(why, 0, "paxshmd was ended by a signal (%s), perhaps for lack of memory",
-			strsignal(WTERMSIG(status)));
+			strsignal(WTERMSIG(k->status)));
 	else
-		because(why, 0, "paxshmd ended with status %d; its log says why", WEXITSTATUS(status));
+		because(why, 0, "paxshmd ended with status %d; its log says why", WEXITSTATUS(k->status));
 	return -ECHILD;
 }
 

@@ -16,6 +16,7 @@
 struct keeper_child {
 	pid_t pid;               /* 0: none runs */
 	int fd;                  /* becomes readable when the keeper ends */
+	int status;              /* when it has ended: as wait(2) gives it */
 	paxshm_session *session; /* with its agent; NULL: none is open */
 	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
 	char socket[CONFIG_SOCKET];
