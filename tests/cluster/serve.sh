@@ -56,14 +56,32 @@ end_job() { : >"$work/$1/end" && ends "$1" 0; }
 # token LABEL: the fencing token with which that job gets the lock "k".
 token() {
 	# shellcheck disable=SC2016
-	inside "$1" paxctl lock -w 25 --no-quorum wait k -- sh -c 'echo "$PAXSHM_TOKEN"'
+	inside "$1" paxctl lock -w 25 k -- sh -c 'echo "$PAXSHM_TOKEN"'
 }
 
 # roster NAME: the latest one.
 roster() { cat "$HOME/.paxshm/$1/roster.$(find "$HOME/.paxshm/$1" -name 'roster.*' | sed 's/.*\.//' | sort -n | tail -n 1)"; }
 
+# lists NAME PATTERN
+lists() { roster "$1" | grep -q -- "$2"; }
+
 # has_voters LABEL HOSTS: that job is linked to exactly these voters, "a b c", and all of them vote.
 has_voters() {
-	inside "$1" paxctl status >"$work/status" && grep -q '^health *OK' "$work/status" &&
-		[ "$(sed -n 's/^\([a-z0-9]*\)+serve  *[0-9]*  voter .*/\1/p' "$work/status" | sort | xargs)" = "$2" ]
+	inside "$1" paxctl status >"$work/$1/shown" && grep -q '^health *OK' "$work/$1/shown" &&
+		[ "$(sed -n 's/^\([a-z0-9]*\)+serve  *[0-9]*  voter .*/\1/p' "$work/$1/shown" | sort | xargs)" = "$2" ]
+}
+
+# run_cases FUNCTION…: all at once, or only $ONLY.
+run_cases() {
+	cases=
+	for name in ${ONLY:-"$@"}; do
+		(
+			$name
+			exit $bad
+		) >"$work/$name.out" 2>&1 &
+		cases="$cases $!:$name"
+	done
+	for one in $cases; do
+		wait "${one%:*}" || { fail "${one#*:}" && cat "$work/${one#*:}.out"; }
+	done
 }
