@@ -182,19 +182,6 @@ static bool is_one_of_several_tasks(const char *program)
 	return true;
 }
 
-static bool can_join(const struct job_options *o)
-{
-	if (access(o->join_folder, F_OK) == 0)
-		return true;
-	if (errno == ENOENT)
-		fprintf(stderr,
-			"paxctl: there is no cluster in %s; start it first, on a login node: paxctl serve %s &\n",
-			o->join_folder, o->join);
-	else
-		fprintf(stderr, "paxctl: %s: %m; only the user who ran paxctl serve can join\n", o->join_folder);
-	return false;
-}
-
 /* ---- names ---- */
 
 /* They are new for each start, so a requeued job never meets an agent of its earlier run. */
@@ -249,7 +236,7 @@ int command_job(int argc, char **argv, struct common *common)
 		return process_refuse(plan->argv[0], rc);
 	if (enclosing_agent_answers(&o))
 		return process_exec(plan->argv);
-	if (is_one_of_several_tasks(plan->argv[0]) || (o.join && !can_join(&o)) || !choose_names(&o) ||
+	if (is_one_of_several_tasks(plan->argv[0]) || !choose_names(&o) ||
 	    !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;
 	if (plan->timeout_s == 0)
