@@ -29,7 +29,7 @@ rises() {
 is_held() { inside "$1" paxctl holder "$2"; }
 
 jobs_share_locks_and_know_each_other_by_name() {
-	serve a names --lease $LEASE
+	serve h1 names --lease $LEASE
 	job n1 names first
 	job n1 names second
 	job n2 names third
@@ -38,7 +38,7 @@ jobs_share_locks_and_know_each_other_by_name() {
 	inside third paxctl lock -n k -- true 2>/dev/null && fail "two jobs hold one lock"
 	name=$(inside second paxctl status | sed -n 's/^host *\([^ ]*\) .*/\1/p')
 	case $name in n1+[0-9]*) ;; *) fail "the second job on n1 is called $name" ;; esac
-	on b paxctl job --join names -- paxctl ls | grep -qF "$name" || fail "a later job does not see who holds the lock"
+	on h2 paxctl job --join names -- paxctl ls | grep -qF "$name" || fail "a later job does not see who holds the lock"
 	[ "$(inside first paxctl status | grep -cE '^(n1|n1\+[0-9]+|n2) +[0-9]+ +observer')" = 3 ] ||
 		fail "the hosts of a job: $(inside first paxctl status)"
 	PAXSHM_SOCKET=$(cat "$work/first/socket") paxctl recv -w 25 >"$work/received" &
@@ -46,50 +46,50 @@ jobs_share_locks_and_know_each_other_by_name() {
 	until_true "a message reaches pid:n1" inside third paxctl send "pid:n1/$receiver" hello
 	wait $receiver
 	grep -q hello "$work/received" || fail "the message to pid:n1 was lost"
-	grep -q 'event=guest.linked .*name=n2 address=10.9.0.12:' "$HOME/.paxshm/names/log.a" ||
+	grep -q 'event=guest.linked .*name=n2 address=10.9.0.12:' "$HOME/.paxshm/names/log.h1" ||
 		fail "the server does not know the address of n2"
 	end_job third
 	end_job second
 	end_job first
-	refuses 1 'already running on a, as process' a paxctl serve names
-	refuses 1 'created with --locks 16384 --lease 2' b paxctl serve names --locks 7
-	signal a.names HUP
+	refuses 1 'already running on h1, as process' h1 paxctl serve names
+	refuses 1 'created with --locks 16384 --lease 2' h2 paxctl serve names --locks 7
+	signal h1.names HUP
 	on n1 paxctl job --join names -- paxctl lock -n k -- true || fail "the lock of an ended job is not free after SIGHUP"
-	stop a.names
-	[ "$(wc -l <"$work/a.names/log")" = 1 ] || fail "the server printed: $(cat "$work/a.names/log")"
-	refuses 125 'has ended on a; start it again' n1 paxctl job --join names -- true
+	stop h1.names
+	[ "$(wc -l <"$work/h1.names/log")" = 1 ] || fail "the server printed: $(cat "$work/h1.names/log")"
+	refuses 125 'has ended on h1; start it again' n1 paxctl job --join names -- true
 }
 
 a_restart_keeps_tokens_rising_and_jobs_running() {
-	serve a restart --lease $LEASE --ports 7000
+	serve h1 restart --lease $LEASE --ports 7000
 	job n1 restart survivor
 	rises survivor
-	signal a.restart KILL
-	ends a.restart 137
-	serve a restart --ports 7000
-	says a.restart serving
+	signal h1.restart KILL
+	ends h1.restart 137
+	serve h1 restart --ports 7000
+	says h1.restart serving
 	rises survivor
-	pid=$(cat "$work/a.restart/pid")
+	pid=$(cat "$work/h1.restart/pid")
 	keeper=$(pgrep -P "$pid")
 	kill -KILL "$pid" "$keeper" "$(pgrep -P "$keeper")"
-	ends a.restart 137
-	serve a restart
-	says a.restart serving
+	ends h1.restart 137
+	serve h1 restart
+	says h1.restart serving
 	rises survivor
-	stop a.restart
-	serve b restart
+	stop h1.restart
+	serve h2 restart
 	rises survivor
 	end_job survivor
-	stop b.restart
+	stop h2.restart
 	rm "$HOME"/.paxshm/restart/state.*/era.*
-	refuses 1 'keeps the fencing tokens rising' a paxctl serve restart
+	refuses 1 'keeps the fencing tokens rising' h1 paxctl serve restart
 }
 
 two_starts_at_once_make_one_cluster() {
-	serve a twice --lease $LEASE
-	serve b twice --lease $LEASE
-	says a.twice serving
-	says b.twice serving
+	serve h1 twice --lease $LEASE
+	serve h2 twice --lease $LEASE
+	says h1.twice serving
+	says h2.twice serving
 	[ "$(cat "$HOME"/.paxshm/twice/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail "two clusters were created"
 	voter=$(roster twice | awk '$4 == "voter" { print $6 }')
 	standby=$(roster twice | awk '$4 == "standby" { print $6 }')
@@ -113,24 +113,24 @@ a_server_behind_a_partition_is_not_replaced() {
 		exit $bad
 	) &
 	far=$!
-	refuses 1 'may still be running on apart' a paxctl serve parted
+	refuses 1 'may still be running on apart' h1 paxctl serve parted
 	wait $far || bad=1
 	[ "$(roster parted)" = "$before" ] || fail "a server that was refused has changed the roster"
 	rises near
 
 	inside near paxctl lock --grace 0 k -- sh -c 'touch "$0"; while :; do sleep 0.05; touch "$0"; done' "$work/holds" 2>/dev/null &
 	until_true "the old cluster's lock is held" [ -e "$work/holds" ]
-	serve a parted --force --lease $LEASE
-	says a.parted 'warning: --force'
+	serve h1 parted --force --lease $LEASE
+	says h1.parted 'warning: --force'
 	on n1 paxctl job --join parted --timeout 25 -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
 		fail "after --force the old and the new cluster grant one lock"
 	ends apart.parted 1
-	says apart.parted 'on a has replaced the cluster parted'
-	says near 'on a has replaced the cluster parted'
+	says apart.parted 'on h1 has replaced the cluster parted'
+	says near 'on h1 has replaced the cluster parted'
 	: >"$work/near/end"
 	roster parted | grep -qF "$(echo "$before" | grep '^key')" && fail "--force has kept the key"
 	rm -r "$HOME/.paxshm/parted"
-	ends a.parted 1
+	ends h1.parted 1
 }
 
 three_servers_survive_the_loss_of_one() {
@@ -138,16 +138,16 @@ three_servers_survive_the_loss_of_one() {
 	job n1 three holder
 	inside holder paxctl lock held -- cat "$work/holder/end" &
 	holder=$!
-	serve a three
-	serve b three
-	until_true "three voters" has_voters holder "a b lost"
+	serve h1 three
+	serve h2 three
+	until_true "three voters" has_voters holder "h1 h2 lost"
 	rises holder
 	ip link set lost down
 	rises holder
 	job n2 three late
 	rises late
-	serve c three
-	until_true "the lost voter is replaced" has_voters late "a b c"
+	serve h3 three
+	until_true "the lost voter is replaced" has_voters late "h1 h2 h3"
 	until_true "the lost server leaves the roster" sh -c '! ls "$HOME"/.paxshm/three/state.*/era.*.1'
 	ip link set lost up
 	until_true "the lost server returns as a standby" lists three 'standby started lost'
@@ -156,8 +156,8 @@ three_servers_survive_the_loss_of_one() {
 	end_job holder
 	wait $holder || fail "the holder has lost its lock"
 
-	for host in a b c; do signal $host.three TERM; done
-	for host in a b c; do ends $host.three 0; done
+	for host in h1 h2 h3; do signal $host.three TERM; done
+	for host in h1 h2 h3; do ends $host.three 0; done
 	serve n1 three
 	serve n2 three
 	rises late
@@ -176,33 +176,34 @@ a_job_uses_the_address_that_it_reaches() {
 
 faulty_files_are_refused() {
 	folder=$HOME/.paxshm/faulty
-	refuses 125 'there is no cluster in .*; start it with paxctl serve faulty' n1 paxctl job --join faulty -- true
-	serve a faulty --lease $LEASE
-	says a.faulty serving
-	stop a.faulty
+	refuses 125 'there is no cluster in .*; start it first.*: paxctl serve faulty' n1 paxctl job --join faulty -- true
+	serve h1 faulty --lease $LEASE
+	says h1.faulty serving
+	stop h1.faulty
 	for path in "$folder" "$folder/roster.3"; do
 		chmod g+r "$path"
 		refuses 125 "other users have access to $path," n1 paxctl job --join faulty -- true
-		refuses 1 "chmod go= $path," a paxctl serve faulty
+		refuses 1 "chmod go= $path," h1 paxctl serve faulty
 		chmod go= "$path"
 	done
 	sed -i '$d' "$folder/roster.3"
 	refuses 125 'roster.3 is damaged' n1 paxctl job --join "$folder" -- true
-	refuses 1 'is damaged; create a new cluster with paxctl serve faulty --force' a paxctl serve faulty
-	serve a faulty --force --lease $LEASE
+	refuses 1 'is damaged; create a new cluster with paxctl serve faulty --force' h1 paxctl serve faulty
+	serve h1 faulty --force --lease $LEASE
+	says h1.faulty warning
 	on n1 paxctl job --join faulty -- true || fail "--force does not replace a damaged roster"
-	stop a.faulty
-	refuses 1 'the interface eth9 does not exist' a paxctl serve faulty --interface eth9
+	stop h1.faulty
+	refuses 1 'the interface eth9 does not exist' h1 paxctl serve faulty --interface eth9
 	for wrong in '' 'a/b' 'a b' 'a --lease 0' 'a --ports 9-1' 'a --locks 1x'; do
 		# shellcheck disable=SC2086
-		on a paxctl serve $wrong 2>/dev/null
+		on h1 paxctl serve $wrong 2>/dev/null
 		[ $? = 64 ] || fail "paxctl serve $wrong is not a usage error"
 	done
 }
 
-add_host a 10.9.0.1
-add_host b 10.9.0.2
-add_host c 10.9.0.3
+add_host h1 10.9.0.1
+add_host h2 10.9.0.2
+add_host h3 10.9.0.3
 add_host lost 10.9.0.4
 add_host apart 10.9.0.5 && ip link set apart nomaster
 add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0

@@ -125,8 +125,8 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 
 	if (!rc && !latest)
 		rc = because(why, -ENOENT,
-			     "there is no cluster in %s; start it with paxctl serve %s, on a host that shares this "
-			     "folder",
+			     "there is no cluster in %s; start it first, on a host that shares this folder: paxctl "
+			     "serve %s &",
 			     folder, roster_file_name(folder));
 	if (!rc)
 		rc = read_text(path_of(folder, latest, path), folder, text, why);

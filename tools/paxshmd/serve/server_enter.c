@@ -102,9 +102,9 @@ static void name_cluster(const struct serve *s, char ret[NAME_BYTES])
 
 /* Nothing tells the new cluster when the old one's locks are free. So it waits until servers that see the new roster
  * have stopped, and the leases that they gave have ended. */
-static void warn_of_force(struct serve *s, const struct roster *before)
+static void warn_of_force(struct serve *s, unsigned lease_s)
 {
-	unsigned wait_s = (before->lease_s ? before->lease_s : SERVE_LEASE_S) + NOTICE_S;
+	unsigned wait_s = lease_s + NOTICE_S;
 
 	s->opens_ns = sys_now_ns() + wait_s * NS_PER_S;
 	server_tell(s,
@@ -137,7 +137,7 @@ static int create_cluster(struct serve *s, const struct roster *before)
 	if (rc)
 		return rc;
 	if (o->force && before->generation)
-		warn_of_force(s, before);
+		warn_of_force(s, before->lease_s ? before->lease_s : next.lease_s);
 	s->options.force = false;
 	configure(s, &next);
 	return start_keeper(s, true);
