@@ -269,6 +269,7 @@ uninstall: ## takes away what install put there
 # ---- the rest ----
 
 include tests/tests.mk
+include tools/packaging/packaging.mk
 
 clean: ## takes away every build folder
 	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain build-aarch64

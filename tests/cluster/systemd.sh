@@ -3,6 +3,8 @@
 # Read by tests that need a real systemd: a machine in namespaces of its own, with systemd as its first process. Of this machine it
 # has /usr, which it cannot write, and one new control group. It knows the units that the test gives it, and the journal's.
 # Its /etc and /var outlast a power cut. The test ends with `exit $bad`.
+#
+# With for_packages=yes the machine has real user ids, and its writes to /usr go to an overlay.
 # shellcheck shell=sh disable=SC2034
 
 # As the first process of the machine: its files, and then systemd.
@@ -22,6 +24,12 @@ if [ "${1:-}" = boot ]; then
 	mkdir etc var proc sys dev run tmp old
 	mount --bind "$work/etc" etc
 	mount --bind "$work/var" var
+	unit_path=/etc/systemd/system:/usr/local/lib/systemd/system
+	if [ -d "$work/usr" ]; then
+		mount -t overlay -o "lowerdir=/usr,upperdir=$work/usr/changes,workdir=$work/usr/work" usr usr
+		mount --bind "$work/usr/units" usr/lib/systemd/system
+		unit_path=$unit_path:/usr/lib/systemd/system
+	fi
 	mount --bind "$work/local" usr/local
 	mount -t proc proc proc
 	mount --bind -o ro proc/sys proc/sys
@@ -34,7 +42,7 @@ if [ "${1:-}" = boot ]; then
 	: >dev/console && mount --bind "$work/console" dev/console
 	pivot_root . old
 	umount -l /old
-	exec env -i container=paxshm-test SYSTEMD_UNIT_PATH=/etc/systemd/system:/usr/local/lib/systemd/system SYSTEMD_GENERATOR_PATH=/none \
+	exec env -i container=paxshm-test SYSTEMD_UNIT_PATH=$unit_path SYSTEMD_GENERATOR_PATH=/none \
 		SYSTEMD_ENVIRONMENT_GENERATOR_PATH=/none /lib/systemd/systemd --unit=multi-user.target
 fi
 
@@ -45,7 +53,8 @@ not_tried() {
 
 BUILD=$(realpath "${BUILD:-build}")
 top=$PWD bad=0 machine='' first=''
-alone='unshare -r -mnpuiC --fork --kill-child'
+alone='unshare -mnpuiC --fork --kill-child'
+[ "${for_packages:-}" ] || alone="$alone -r"
 groups=$(awk '/ - cgroup2 / { print $5; exit }' /proc/self/mountinfo)
 
 [ -x /lib/systemd/systemd ] || not_tried 'it is not installed'
@@ -110,6 +119,7 @@ trap 'exit 130' INT TERM
 
 units=$work/etc/systemd/system
 mkdir -p "$work/root" "$work/var" "$work/local" "$units/sysinit.target.wants" "$work/etc/paxshm" "$work/etc/default"
+[ -z "${for_packages:-}" ] || mkdir -p "$work/usr/changes" "$work/usr/work" "$work/usr/units"
 : >"$work/console"
 echo 'root:x:0:0::/:/bin/sh' >"$work/etc/passwd"
 echo 'root:x:0:' >"$work/etc/group"

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -114,6 +115,14 @@ int key_file_create(const char *path, char *why)
 
 /* ---- reading ---- */
 
+/* The packaged service owns its key, and root must still be able to check the configuration. */
+static bool is_of_service(const struct stat *st)
+{
+	const struct passwd *account = geteuid() == 0 ? getpwnam("paxshm") : NULL;
+
+	return account && account->pw_uid == st->st_uid;
+}
+
 /* The kernel shows an access control list in the bits of the group. */
 static int check_access(const char *path, const struct stat *st, char *why)
 {
@@ -121,7 +130,7 @@ static int check_access(const char *path, const struct stat *st, char *why)
 
 	if (!S_ISREG(st->st_mode))
 		return because(why, -EINVAL, "%s: this is not a file; name the file with the cluster's key", path);
-	if (st->st_uid != self && st->st_uid != 0)
+	if (st->st_uid != self && st->st_uid != 0 && !is_of_service(st))
 		return because(why, -EPERM, "%s: this key belongs to user %u, who can read and change it: chown %u %s",
 			       path, (unsigned)st->st_uid, (unsigned)self, path);
 	if (st->st_mode & 077)

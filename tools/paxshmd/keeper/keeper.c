@@ -20,6 +20,7 @@
 #include "tools/paxshmd/common/priority.h"
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/state_fds.h"
+#include "tools/paxshmd/keeper/capabilities.h"
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/lock_file.h"
 #include "tools/paxshmd/keeper/process_reset.h"
@@ -608,6 +609,8 @@ static int begin(struct keeper *k, char *why)
 		return continues;
 	if (!continues)
 		rc = new_state(k, why);
+	if (rc >= 0 && (rc = capabilities_drop()))
+		because(why, rc, "cannot give up its capabilities: %s", strerror(-rc));
 	if (rc >= 0)
 		keep_state(k);
 	if (rc >= 0 && !continues)

@@ -3,9 +3,12 @@
 #include "tools/paxshmd/keeper/restore.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -83,6 +86,23 @@ static int end_agent(struct fdstore *store, const struct previous *p, struct sta
 
 static struct config made_for; /* large */
 
+/* The agent opens the segments again for each session, which only their owner may. The seals show that a descriptor
+ * is a segment, and not one of root's files. */
+static bool adopt_segments(const struct state_fds *state)
+{
+	struct stat st;
+
+	for (unsigned i = 0; i < AGENT_SEGMENTS && geteuid() != 0; i++) {
+		int fd = state->segment[i], seals = fcntl(fd, F_GET_SEALS);
+
+		if (seals < 0 || !(seals & F_SEAL_SHRINK) || fstat(fd, &st))
+			return false;
+		if (st.st_uid != geteuid() && fchown(fd, geteuid(), getegid()))
+			return false;
+	}
+	return true;
+}
+
 /* NULL: it does. */
 static const char *find_misfit(struct fdstore *store, const struct config *config, struct previous *p,
 			       struct state_fds *state, char *why)
@@ -107,6 +127,8 @@ static const char *find_misfit(struct fdstore *store, const struct config *confi
 		because(why, 0, "the configuration has changed: %s", setting);
 		return why;
 	}
+	if (!adopt_segments(state))
+		return "the stored state belongs to another user";
 	if (lock_file_continue(config->socket, p->lock_fd, state->nonce, why))
 		return why;
 	return end_agent(store, p, state) ? "the previous agent does not exit" : NULL;

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * capabilities: the packaged service runs under an account of its own (tools/packaging/service). Its keeper starts with
+ * three capabilities, and gives them up before it starts an agent:
+ *
+ *   CAP_NET_ADMIN    gives the fdstore room for all sessions, whatever net.core.wmem_max says
+ *   CAP_CHOWN        takes over the agent state that a paxshmd of root has stored
+ *   CAP_SYS_PTRACE   is kept if /proc hides the processes of other users (hidepid=): the agent identifies them there
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_CAPABILITIES_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_CAPABILITIES_H
+
+/* Leaves root, and all other capabilities, as they are. 0 or -errno. */
+int capabilities_drop(void);
+
+#endif
