@@ -1,0 +1,19 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The Debian packages: lintian has nothing to say, they contain all that make install does, the first example runs, and they
+# leave nothing when purged. service_test.sh tests their service.
+set -u
+
+. tests/packages/machine.sh
+
+step 'lintian' lintian --fail-on error,warning "$BUILD"/deb/*.changes
+step 'the packages are installed' inside sh -c 'dpkg -i $(ls /var/dist/*.deb | grep -v dbgsym)'
+! inside systemctl -q is-enabled paxshmd && ! inside systemctl -q is-active paxshmd || fail 'a service without a configuration is started'
+has_all_files "/usr/lib/$(dpkg-architecture -q DEB_HOST_MULTIARCH)"
+example_runs :
+
+step 'the packages are purged' inside dpkg --purge paxshm-tools paxshmd libpaxshm-dev libpaxshm0
+left=$(find "$work/usr/changes" "$work/usr/units" ! -type d -path '*pax*' -printf '%P\n' | grep pax)
+[ -z "$left" ] || fail "left after a purge: $left"
+exit $bad

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by the tests of packages: the machine of tests/cluster/systemd.sh, switched on, with a copy of this machine's list of
+# packages, the users alice and bob, and $BUILD/dist as /var/dist. It cannot see the checkout, and this machine is not changed.
+# shellcheck shell=sh disable=SC2034
+
+for_packages=yes
+. tests/cluster/systemd.sh
+
+version=$(sed -n 's/^Version: *//p' "$BUILD/dist/paxshm.spec")
+chmod 755 "$work/etc" "$work/var" "$work/local"
+mkdir -p "$work/var/lib" "$work/var/log" "$work/var/example" "$work/var/dist"
+mkdir -m 1777 "$work/var/tmp"
+rmdir "$work/etc/paxshm"
+find "$BUILD/dist" -maxdepth 1 -type f -exec cp -t "$work/var/dist" {} +
+cp -a /etc/ld.so.conf /etc/ld.so.conf.d /etc/login.defs /etc/lmod /etc/manpath.config "$work/etc" 2>/dev/null
+# Without what refers to this machine's users and caches.
+cp -a /var/lib/dpkg "$work/var/lib" 2>/dev/null && rm -f "$work/var/lib/dpkg/statoverride" "$work/var/lib/dpkg/triggers/File"
+echo '127.0.0.1 localhost apple' >"$work/etc/hosts"
+uid=1000
+for user in alice bob; do
+	uid=$((uid + 1))
+	echo "$user:x:$uid:$uid::/var/$user:/bin/sh" >>"$work/etc/passwd"
+	echo "$user:x:$uid:" >>"$work/etc/group"
+	install -d -o $uid -g $uid "$work/var/$user"
+done
+
+# as USER SCRIPT: runs it in the user's home.
+as() {
+	inside setpriv --reuid "$1" --regid "$1" --clear-groups env HOME="/var/$1" USER="$1" PATH=/usr/local/bin:/usr/bin:/bin \
+		sh -ec "cd; $2"
+}
+
+# step WHAT COMMAND…: the test ends if it fails. What it has printed is in $work/said.
+step() {
+	what=$1
+	shift
+	"$@" >"$work/said" 2>&1 && return 0
+	echo "FAILED: $what:"
+	tail -n 40 "$work/said"
+	exit 1
+}
+
+# says PATTERN: the last step has printed it.
+says() {
+	grep -q -- "$1" "$work/said" && return 0
+	echo "FAILED: $what: \"$1\" is not in:"
+	tail -n 40 "$work/said"
+	exit 1
+}
+
+cp tests/packages/example/* "$work/var/example"
+
+# example_runs SETUP [PROGRAMS]: after the shell command SETUP, alice builds the first example with pkg-config and with CMake, and
+# runs it in a job. CMake builds 4 programs, or 3 without the compiled Fortran module.
+example_runs() {
+	step 'the example, with pkg-config' as alice "$1
+		cc /var/example/first.c -o first \$(pkg-config --cflags --libs paxshm)
+		paxctl job -- ./first"
+	says 'token [1-9]'
+	step 'the example, with CMake' as alice "$1
+		rm -rf made; cmake -S /var/example -B made; cmake --build made
+		for program in made/first made/first_*; do paxctl job -- \$program; done | grep -c 'token [1-9]'"
+	says "^${2:-4}\$"
+}
+
+# has_all_files LIBDIR: whatever make install puts down is installed. The packages compress manuals, and move documents.
+has_all_files() {
+	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" DESTDIR="$work/var/stage"
+	step 'files of make install are in no package' inside sh -c 'cd /var/stage; status=0
+		for file in $(find . ! -type d ! -name "*.mod" ! -path "./usr/share/doc/*"); do
+			[ -e "/$file" ] || [ -e "/$file.gz" ] || { echo "$file"; status=1; }
+		done
+		for file in $(find usr/share/doc -type f -printf "%f\n"); do
+			find /usr/share/doc/*paxshm* -name "$file*" | grep -q . || { echo "$file"; status=1; }
+		done
+		exit $status'
+}
+
+power_on
+inside chmod 1777 /tmp
+inside rm -f /usr/sbin/policy-rc.d # of a container's image, where it keeps packages from restarting services

@@ -1,0 +1,35 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The RPM packages, installed by rpm with their scriptlets: they contain all that make install does, the first example runs, and
+# the service runs under its account and keeps a lock through an upgrade. On Debian this says nothing about their dependencies.
+set -u
+
+. tests/packages/machine.sh
+
+libdir=$(rpm --eval '%{_libdir}')
+install='rpm -U --nodeps --replacepkgs $(ls /var/dist/*.rpm | grep -v "\.src\.\|-debug")'
+# Debian's loader, pkg-config and CMake do not look in lib64.
+echo "$libdir" >"$work/etc/ld.so.conf.d/rpm.conf"
+step 'the packages are installed' inside sh -c "$install"
+has_all_files "$libdir"
+example_runs "export PKG_CONFIG_PATH=$libdir/pkgconfig paxshm_DIR=$libdir/cmake/paxshm"
+
+printf 'cluster = physics\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
+echo PAXSHMD_OPTIONS=--bootstrap >"$work/etc/default/paxshmd"
+step 'the service starts' inside sh -ec 'paxshmd --create-key; systemctl enable --now paxshmd'
+was=$(inside systemctl show -P MainPID paxshmd)
+[ "$(inside stat -c %U "/proc/$was")" = paxshm ] || fail 'the service does not run under its account'
+as alice 'exec paxctl lock --grace 0 results -- sh -c "until [ -e /run/free ]; do sleep 0.1; done"' &
+holder=$!
+until_true 'alice holds a lock' inside paxctl holder results
+
+# The scriptlets of an upgrade, which rpm does not run for the same version.
+step 'an upgrade' inside sh -c "$install && rpm -q --qf '%{POSTUN}' paxshmd | sh -s 1"
+[ "$(inside systemctl show -P MainPID paxshmd)" != "$was" ] || fail 'an upgrade does not restart the service'
+inside touch /run/free
+wait $holder || fail 'the holder has lost its lock'
+
+step 'the packages are removed' inside rpm -e --nodeps paxshm-tools paxshmd libpaxshm-devel libpaxshm
+! inside systemctl -q is-active paxshmd || fail 'the service outlasts its package'
+exit $bad

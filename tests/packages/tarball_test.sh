@@ -1,0 +1,43 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# A user builds the tarball on a login node that has a compiler, make and OpenSSL, and no other library, pkg-config or git. The
+# first example then runs by each way to find the installation: pkg-config, CMake and Lmod, and after it was moved.
+# shellcheck disable=SC2016
+set -u
+
+. tests/packages/machine.sh
+
+step 'the machine becomes a login node' inside sh -ec 'cd /usr; mkdir put-aside
+	mv bin/pkg-config bin/pkgconf bin/git bin/gfortran include/openssl put-aside
+	rm -rf include/confuse.h include/jansson* include/systemd include/liburing* include/infiniband include/rdma/rdma_*.h \
+		include/sys/sdt* include/*/sys/sdt* lib/*/libconfuse* lib/*/liburing* lib/*/libibverbs* lib/*/libsystemd.so lib/*/libjansson.so'
+
+source=paxshm-$version
+step 'the tarball makes the same tarball' as alice "umask 077; tar -xf /var/dist/$source.tar.gz; make -C $source dist
+	cmp $source/build/dist/$source.tar.gz /var/dist/$source.tar.gz"
+step 'the library, without OpenSSL' as alice "make -s -C $source lib"
+step 'the tools need OpenSSL' as alice "! make -s -C $source"
+says '^The tools need OpenSSL'
+
+inside mv /usr/put-aside/openssl /usr/include
+step 'scripts/deps' as alice "$source/scripts/deps"
+says 'works without'
+step 'make install' as alice "make -s -C $source WERROR=1 install PREFIX=\$HOME/.local"
+says '^Built without libconfuse'
+says 'export PATH=/var/alice/.local/bin:'
+step 'make demo' as alice "! make -s -C $source demo && rm -r $source"
+says 'missing: pkg-config libconfuse, for make demo'
+
+path='export PATH=$HOME/.local/bin:$PATH'
+step 'a lock in a job' as alice "$path; paxctl job -- paxctl lock results -- printenv PAXSHM_TOKEN"
+says '^[1-9]'
+step 'the example, with Lmod' as alice 'bash -ec ". /usr/share/lmod/lmod/init/bash; module use ~/.local/share/modulefiles
+	module load paxshm; cc /var/example/first.c -o first -lpaxshm; paxctl job -- ./first; module unload paxshm; ! command -v paxctl"'
+says 'token [1-9]'
+
+inside mv /usr/put-aside/pkg-config /usr/put-aside/pkgconf /usr/bin
+example_runs "$path PKG_CONFIG_PATH=\$HOME/.local/lib/pkgconfig" 3
+as alice 'mv .local moved'
+example_runs 'export PATH=$HOME/moved/bin:$PATH PKG_CONFIG_PATH=$HOME/moved/lib/pkgconfig' 3
+exit $bad
