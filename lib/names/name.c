@@ -46,6 +46,15 @@ uint64_t name_process_start(uint32_t pid)
 	return stat.start;
 }
 
+/* /proc may hide the processes of other users (hidepid=), but anybody can open a pidfd. If the pid was used again, the
+ * agent is about to withdraw the name. */
+bool name_process_lives(uint32_t pid, uint64_t start)
+{
+	uint64_t seen = name_process_start(pid);
+
+	return seen ? seen == start : !has_ended(pid);
+}
+
 /* The agent has read when this process began, and shows it in the session's row unless the session has adopted another
  * process. To read /proc costs as much as a sixth of a round of the cluster. */
 void name_report_self(const struct paxshm_session *s, struct name_report *report)

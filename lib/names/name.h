@@ -28,6 +28,8 @@ int name_address_check(const char *address, size_t *ret_len);
 /* When a process of this host began, clock ticks since boot; 0: it has ended. A process whose first thread alone has
  * ended lives on. */
 uint64_t name_process_start(uint32_t pid);
+/* Whether the process that began then still runs. */
+bool name_process_lives(uint32_t pid, uint64_t start);
 
 /* Says in a report that this process is behind the name. */
 void name_report_self(const struct paxshm_session *s, struct name_report *report);
