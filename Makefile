@@ -217,6 +217,8 @@ $(BUILD)/paxbench: $(call objects,$(PAXBENCH_SRC) $(NET_SRC)) $(BUILD)/libpaxshm
 
 # ---- installing ----
 
+HEADERS   := $(wildcard lib/paxshm*.h)
+EXAMPLES  := $(wildcard docs/examples/*.*)
 MAN_PAGES := $(wildcard docs/*.[1-8])
 
 # What was installed may be moved as a whole: paxshm.pc names its folders as seen from its own. Not so in /usr, which nobody
@@ -226,7 +228,7 @@ PC_PREFIX = $(if $(filter /usr,$(PREFIX)),/usr,$${pcfiledir}/$(shell realpath -m
 PC_RPATH = $(if $(filter /usr,$(PREFIX)),, -Wl$(comma)-rpath$(comma)$${libdir})
 below_prefix = $(patsubst $(PREFIX)/%,$${prefix}/%,$(1))
 
-install: all ## PREFIX=/usr/local DESTDIR=: library, header, pkg-config, manual pages, tools, unit, completion
+install: all ## PREFIX=/usr/local DESTDIR=: libraries, headers, tools, manual pages, examples, unit
 	@$(MAKE) -s install-files
 	@if [ -z '$(DESTDIR)' ] && [ "$$(id -u)" = 0 ]; then PATH="$$PATH:/usr/sbin:/sbin" ldconfig || true; fi
 ifeq ($(DESTDIR),)
@@ -245,7 +247,7 @@ install-files: # what is built, as it is
 		-e 's|@INCLUDEDIR@|$(call below_prefix,$(INCLUDEDIR))|' -e 's|@VERSION@|$(VERSION)|' -e 's|@RPATH@|$(PC_RPATH)|' \
 		lib/paxshm.pc.in >$(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc
 	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc
-	$(INSTALL) -m 644 lib/paxshm.h $(DESTDIR)$(INCLUDEDIR)
+	$(INSTALL) -m 644 $(HEADERS) $(DESTDIR)$(INCLUDEDIR)
 	$(INSTALL) -m 755 $(filter-out %/paxshmd,$(PROGRAMS)) $(DESTDIR)$(BINDIR)
 	$(INSTALL) -m 755 $(BUILD)/paxshmd $(DESTDIR)$(SBINDIR)
 	[ $(DESTDIR)$(BINDIR) -ef $(DESTDIR)$(SBINDIR) ] || ln -sfr $(DESTDIR)$(SBINDIR)/paxshmd $(DESTDIR)$(BINDIR)/paxshmd
@@ -255,15 +257,16 @@ ifeq ($(filter libconfuse libsystemd,$(MISSING)),)
 	chmod 644 $(DESTDIR)$(UNITDIR)/paxshmd.service
 endif
 	$(INSTALL) -D -m 644 docs/paxshmd.conf.example $(DESTDIR)$(DOCDIR)/paxshmd.conf.example
+	$(if $(EXAMPLES),$(INSTALL) -D -m 644 -t $(DESTDIR)$(DOCDIR)/examples $(EXAMPLES))
 	$(INSTALL) -D -m 644 tools/paxctl/completion.bash $(DESTDIR)$(COMPLETIONDIR)/paxctl
 	for page in $(MAN_PAGES); do \
 		$(INSTALL) -D -m 644 $$page $(DESTDIR)$(MANDIR)/man$${page##*.}/$${page##*/} || exit 1; done
 
 uninstall: ## takes away what install put there
 	rm -f $(DESTDIR)$(LIBDIR)/libpaxshm.so* $(DESTDIR)$(LIBDIR)/libpaxshm.a $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc \
-		$(DESTDIR)$(INCLUDEDIR)/paxshm.h $(patsubst $(BUILD)/%,$(DESTDIR)$(BINDIR)/%,$(PROGRAMS)) \
+		$(HEADERS:lib/%=$(DESTDIR)$(INCLUDEDIR)/%) $(patsubst $(BUILD)/%,$(DESTDIR)$(BINDIR)/%,$(PROGRAMS)) \
 		$(DESTDIR)$(SBINDIR)/paxshmd $(DESTDIR)$(UNITDIR)/paxshmd.service \
-		$(DESTDIR)$(DOCDIR)/paxshmd.conf.example $(DESTDIR)$(COMPLETIONDIR)/paxctl
+		$(DESTDIR)$(DOCDIR)/paxshmd.conf.example $(EXAMPLES:docs/%=$(DESTDIR)$(DOCDIR)/%) $(DESTDIR)$(COMPLETIONDIR)/paxctl
 	for page in $(MAN_PAGES); do rm -f $(DESTDIR)$(MANDIR)/man$${page##*.}/$${page##*/}; done
 
 # ---- the rest ----
