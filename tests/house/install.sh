@@ -47,6 +47,14 @@ fi
 
 # What was installed works where it is moved to.
 mv "$work/usr" "$work/moved"
+if command -v cmake >/dev/null 2>&1; then
+	printf '%s\n' 'cmake_minimum_required(VERSION 3.10)' 'project(program C)' 'find_package(paxshm 0.1 REQUIRED)' \
+		'add_executable(program program.c)' 'target_link_libraries(program paxshm::paxshm)' >"$work/CMakeLists.txt"
+	(unset MAKEFLAGS && cmake -S "$work" -B "$work/made" -DCMAKE_PREFIX_PATH="$work/moved" && cmake --build "$work/made") >/dev/null
+	env -u LD_LIBRARY_PATH "$work/made/program"
+else
+	echo 'not tried: find_package(paxshm) (cmake is missing)'
+fi
 moved=$(PKG_CONFIG_PATH="$work/moved/lib/pkgconfig" pkg-config --cflags --libs paxshm)
 ${CC:-gcc} "$work/program.c" -o "$work/program" $moved
 env -u LD_LIBRARY_PATH "$work/program"
@@ -119,7 +127,7 @@ fi
 
 make -s install-files BUILD="$BUILD" PREFIX=/opt/planted DESTDIR="$work/stage"
 outside=$(find "$work/stage" ! -type d ! -path "$work/stage/opt/planted/*")
-inside=$(grep -rlF "$work" "$work/stage" --include='*.pc' --include='*.service' || true)
+inside=$(grep -rlF "$work" "$work/stage" --include='*.pc' --include='*.service' --include='*.cmake' --include='*.lua' || true)
 if [ -n "$outside$inside" ]; then
 	echo "DESTDIR: outside of PREFIX lies $outside; named in $inside"
 	exit 1

@@ -5,7 +5,7 @@
 # installed, make says what is missing, each missing part is refused with one line, and locks work.
 #
 # Headers that stop the compiler stand for the missing ones. Only paxctl and the stand-ins are compiled, the rest is from $BUILD;
-# tests/packages/login_node.sh builds all from nothing.
+# tests/packages/tarball_test.sh builds all from nothing.
 set -eu
 BUILD=${BUILD:-build}
 [ -e "$BUILD/paxshmd" ] || exit 0
@@ -64,7 +64,7 @@ for name in libconfuse jansson libsystemd liburing libibverbs; do
 done
 readelf -d "$bin"/* | grep NEEDED | grep -vE '\[(libssl|libcrypto|libc|libm|libdl|libpthread|ld-linux.*)\.so' >"$work/said" &&
 	fail 'the programs need other libraries:'
-[ ! -e "$work/home/lib/systemd" ] || fail 'a unit is installed that cannot work'
+[ ! -e "$work/home/lib/systemd/system/paxshmd.service" ] || fail 'a unit is installed that cannot work'
 
 refused 64 'built without libconfuse' "$bin/paxshmd" --config docs/paxshmd.conf.example
 refused 64 'built without libsystemd' env NOTIFY_SOCKET="$work/notify" sh -c \
@@ -85,6 +85,7 @@ for _ in $(seq 600); do
 done
 "$bin/paxctl" lock -w 30 results -- sh -c '"$0" why results && "$0" ls' "$bin/paxctl" >"$work/said" 2>&1 || fail 'no lock:'
 [ "$(grep -c results "$work/said")" -ge 2 ] || fail 'why and ls do not show the lock:'
+env -u PAXSHM_SOCKET -u SLURM_JOB_ID "$bin/paxctl" job -- "$bin/paxctl" lock -w 30 results -- true >"$work/said" 2>&1 || fail 'no lock in a job:'
 
 # A library that is too old counts as missing; one can be left out, and one can be insisted on.
 printf 'Name: liburing\nDescription: stand-in\nVersion: 2.1\nLibs: -lold-uring\n' >"$work/pc/liburing.pc"

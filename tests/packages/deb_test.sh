@@ -11,7 +11,7 @@ step 'lintian' lintian --fail-on error,warning "$BUILD"/deb/*.changes
 step 'the packages are installed' inside sh -c 'dpkg -i $(ls /var/dist/*.deb | grep -v dbgsym)'
 ! inside systemctl -q is-enabled paxshmd && ! inside systemctl -q is-active paxshmd || fail 'a service without a configuration is started'
 has_all_files "/usr/lib/$(dpkg-architecture -q DEB_HOST_MULTIARCH)"
-example_runs :
+example_runs /usr 4 :
 
 step 'the packages are purged' inside dpkg --purge paxshm-tools paxshmd libpaxshm-dev libpaxshm0
 left=$(find "$work/usr/changes" "$work/usr/units" ! -type d -path '*pax*' -printf '%P\n' | grep pax)

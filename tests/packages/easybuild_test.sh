@@ -11,11 +11,12 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
-cp "${BUILD:-build}"/dist/*.eb "${BUILD:-build}"/dist/*.tar.gz tests/packages/example/first.c "$work"
+cp "${BUILD:-build}"/dist/*.eb "${BUILD:-build}"/dist/*.tar.gz docs/examples/first.c "$work"
 cd "$work"
 env -u MAKEFLAGS -u MAKELEVEL -u BUILD HOME="$work" bash -ec '. /usr/share/lmod/lmod/init/bash
 	eb --prefix "$PWD/site" --allow-use-as-root-and-accept-consequences --tmpdir "$PWD/tmp" ./*.eb
 	module use site/modules/all
 	module load paxshm
 	cc first.c -o first -lpaxshm
-	paxctl job -- ./first | grep "token [1-9]"'
+	paxctl job -- ./first
+	grep "^hello from process" results.txt'

@@ -51,17 +51,18 @@ says() {
 
 cp tests/packages/example/* "$work/var/example"
 
-# example_runs SETUP [PROGRAMS]: after the shell command SETUP, alice builds the first example with pkg-config and with CMake, and
-# runs it in a job. CMake builds 4 programs, or 3 without the compiled Fortran module.
+# example_runs PREFIX PROGRAMS SETUP: after the shell command SETUP, alice builds the installed first example with pkg-config, and so
+# many programs with CMake. Each appends one line under a lock, in a job.
 example_runs() {
-	step 'the example, with pkg-config' as alice "$1
-		cc /var/example/first.c -o first \$(pkg-config --cflags --libs paxshm)
-		paxctl job -- ./first"
-	says 'token [1-9]'
-	step 'the example, with CMake' as alice "$1
-		rm -rf made; cmake -S /var/example -B made; cmake --build made
-		for program in made/first made/first_*; do paxctl job -- \$program; done | grep -c 'token [1-9]'"
-	says "^${2:-4}\$"
+	step 'the example, with pkg-config' as alice "$3
+		rm -f results.txt; cp $1/share/doc/paxshm/examples/first.c .
+		cc first.c -o first \$(pkg-config --cflags --libs paxshm)
+		paxctl job -- ./first; cat results.txt"
+	says '^hello from process'
+	step 'the example, with CMake' as alice "$3
+		rm -rf made results.txt; cmake -S /var/example -B made; cmake --build made
+		for program in made/first*; do paxctl job -- \$program; done; grep -c '^hello' results.txt"
+	says "^$2\$"
 }
 
 # has_all_files LIBDIR: whatever make install puts down is installed. The packages compress manuals, and move documents.

@@ -13,7 +13,7 @@ install='rpm -U --nodeps --replacepkgs $(ls /var/dist/*.rpm | grep -v "\.src\.\|
 echo "$libdir" >"$work/etc/ld.so.conf.d/rpm.conf"
 step 'the packages are installed' inside sh -c "$install"
 has_all_files "$libdir"
-example_runs "export PKG_CONFIG_PATH=$libdir/pkgconfig paxshm_DIR=$libdir/cmake/paxshm"
+example_runs /usr 4 "export PKG_CONFIG_PATH=$libdir/pkgconfig paxshm_DIR=$libdir/cmake/paxshm"
 
 printf 'cluster = physics\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
 echo PAXSHMD_OPTIONS=--bootstrap >"$work/etc/default/paxshmd"

@@ -33,11 +33,12 @@ path='export PATH=$HOME/.local/bin:$PATH'
 step 'a lock in a job' as alice "$path; paxctl job -- paxctl lock results -- printenv PAXSHM_TOKEN"
 says '^[1-9]'
 step 'the example, with Lmod' as alice 'bash -ec ". /usr/share/lmod/lmod/init/bash; module use ~/.local/share/modulefiles
-	module load paxshm; cc /var/example/first.c -o first -lpaxshm; paxctl job -- ./first; module unload paxshm; ! command -v paxctl"'
-says 'token [1-9]'
+	module load paxshm; cc .local/share/doc/paxshm/examples/first.c -o first -lpaxshm; paxctl job -- ./first; cat results.txt
+	module unload paxshm; ! command -v paxctl"'
+says '^hello from process'
 
 inside mv /usr/put-aside/pkg-config /usr/put-aside/pkgconf /usr/bin
-example_runs "$path PKG_CONFIG_PATH=\$HOME/.local/lib/pkgconfig" 3
+example_runs .local 3 "$path PKG_CONFIG_PATH=\$HOME/.local/lib/pkgconfig"
 as alice 'mv .local moved'
-example_runs 'export PATH=$HOME/moved/bin:$PATH PKG_CONFIG_PATH=$HOME/moved/lib/pkgconfig' 3
+example_runs moved 3 'export PATH=$HOME/moved/bin:$PATH PKG_CONFIG_PATH=$HOME/moved/lib/pkgconfig'
 exit $bad
