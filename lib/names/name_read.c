@@ -24,7 +24,8 @@ int name_read(const struct paxshm_session *s, const void *key, size_t len, struc
 
 bool name_lives(const struct paxshm_session *s, const struct name_seen *seen)
 {
-	return name_runs(s, seen) && (seen->value.host != s->host || name_process_lives(seen->row.pid, seen->row.start));
+	return name_runs(s, seen) &&
+	       (seen->value.host != s->host || name_process_lives(seen->row.pid, seen->row.start));
 }
 
 int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns,
