@@ -94,7 +94,7 @@ rpm: dist ## packages for RHEL 8 and 9, into build/dist
 	cp $(RPM_BUILD)/RPMS/*/*.rpm $(RPM_BUILD)/SRPMS/*.rpm $(DIST)
 
 PACKAGE_TESTS := $(or $(ONLY:%=tests/packages/%_test.sh),$(sort $(wildcard tests/packages/*_test.sh)))
-test-packages: dist ## installs each form in a machine of namespaces, and runs the first example there; takes ONLY=
+test-packages: all dist ## installs each form in a machine of namespaces, and runs the first example there; takes ONLY=
 	@scripts/deps packages
 	@$(if $(filter %/deb_test.sh %/service_test.sh,$(PACKAGE_TESTS)),$(MAKE) -s deb >$(DIST)/deb.log 2>&1 || { tail -n 40 $(DIST)/deb.log; exit 1; })
 	@$(if $(filter %/rpm_test.sh,$(PACKAGE_TESTS)),$(MAKE) -s rpm >$(DIST)/rpm.log 2>&1 || { tail -n 40 $(DIST)/rpm.log; exit 1; })
