@@ -271,6 +271,7 @@ uninstall: ## takes away what install put there
 
 # ---- the rest ----
 
+include tools/monitoring/monitoring.mk
 include tests/tests.mk
 include tools/packaging/packaging.mk
 

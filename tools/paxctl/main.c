@@ -28,6 +28,7 @@ static const struct command {
 	{ "why", command_why, true, false },
 	{ "top", command_top, true, false },
 	{ "status", command_status, true, false },
+	{ "metrics", command_metrics, false, false },
 	{ "lookup", command_lookup, true, true },
 	{ "publish", command_publish, true, false },
 	{ "register", command_register, true, true },
@@ -128,6 +129,7 @@ int main(int argc, char **argv)
 		       "  why KEY              show the holder and waiters of KEY, and what to check\n"
 		       "  top                  show the busiest locks of this host, live\n"
 		       "  status               show the state of this host, its agent and its cluster\n"
+		       "  metrics              print the metrics of this host for Prometheus\n"
 		       "  leader [move HOST]   show the leading host, or make HOST the leader\n"
 		       "  version              show the versions of paxctl and of the library\n"
 		       "\n"

@@ -99,6 +99,7 @@ int command_call(int argc, char **argv, struct common *common);
 int command_recv(int argc, char **argv, struct common *common);
 int command_leader(int argc, char **argv, struct common *common);
 int command_status(int argc, char **argv, struct common *common);
+int command_metrics(int argc, char **argv, struct common *common);
 int command_version(int argc, char **argv, struct common *common);
 
 #endif
