@@ -71,6 +71,9 @@ sed -n 's/^# TYPE \([a-z_]*\) .*/\1/p' all | sort >printed
 sed -n '/^\.SH METRICS/,/^\.SH EXIT/p' "$top/docs/paxctl-metrics.1" | grep -A1 '^\.TP' | grep -oE 'paxshm_[a-z_]+' | sort >told
 cmp -s printed told || fail "the manual lists other metrics: $(diff printed told)"
 grep -q "at most $(grep -vc '^#' all) series" "$top/docs/paxctl-metrics.1" || fail 'the manual has another number of series'
+for option in $(paxctl metrics --help | grep -oE -- '--[a-z]+' | grep -vxE -- '--(help|usage|version)'); do
+	sed 's/\\-/-/g' "$top/docs/paxctl-metrics.1" | grep -q -- "^\.B.* $option " || fail "the manual lacks $option"
+done
 for name in $(cat "$top/tools/monitoring/alerts.yml" "$top/tools/monitoring/grafana.json" | grep -oE 'paxshm_[a-z_]+' | sort -u); do
 	grep -qE "^$name\{|[{,]$name=" all || fail "a rule or the board uses $name, which is not printed"
 done
@@ -99,7 +102,7 @@ status 'an argument' 64 paxctl metrics file
 
 # ---- earlier builds ----
 
-# alone PAXSHMD CLAIMS: a cluster of one host. With 1077 claims the arena's records end with a page.
+# alone PAXSHMD CLAIMS FOLDER: a cluster of one host. With 1077 claims the arena's records end with a page.
 alone() {
 	mkdir "$work/$3" && cp "$1" "$work/$3/paxshmd" || exit 1
 	printf 'cluster = c\nkey = none\nlocks = 2048\nclaims = %s\nsessions = 16\nhost h { id = 1 address = "127.0.0.1:%s" }\n' \
