@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/python/extension/claim.h"
+
+#include "lib/locks/local_lock.h"
+
+/* A thread keeps this many holders without a claim, so that `with Lock(key):` finds its handle again. */
+#define HOLDERS_KEPT 1024
+
+/* Python frees it with the thread's state, before join() returns. */
+struct thread {
+	struct claim_list claims;
+	PyObject *holders; /* dict: key → capsule of struct holder */
+	uint64_t forks;    /* of the process in which it was made */
+};
+
+static _Thread_local struct thread *this_thread;
+static uint64_t forks;
+
+void claim_after_fork(void)
+{
+	this_thread = NULL;
+	forks++;
+}
+
+/* ---- holders ---- */
+
+static void holder_free(PyObject *capsule)
+{
+	struct holder *holder = PyCapsule_GetPointer(capsule, NULL);
+
+	if (holder->generation == session_generation)
+		paxshm_lock_unref(holder->handle);
+	Py_DECREF(holder->key);
+	free(holder);
+}
+
+static struct holder *holder_new(struct thread *thread, PyObject *key)
+{
+	struct holder *holder = calloc(1, sizeof(*holder));
+	PyObject *capsule = holder ? PyCapsule_New(holder, NULL, holder_free) : PyErr_NoMemory();
+
+	if (!capsule) {
+		free(holder);
+		return NULL;
+	}
+	Py_INCREF(key);
+	holder->key = key;
+	int rc = PyDict_SetItem(thread->holders, key, capsule);
+
+	Py_DECREF(capsule);
+	return rc == 0 ? holder : NULL;
+}
+
+static struct holder *holder_get(struct thread *thread, const struct key *key)
+{
+	PyObject *bytes = PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len);
+
+	if (!bytes)
+		return NULL;
+	PyObject *capsule = PyDict_GetItem(thread->holders, bytes);
+	struct holder *holder = capsule ? PyCapsule_GetPointer(capsule, NULL) : holder_new(thread, bytes);
+
+	Py_DECREF(bytes);
+	return holder;
+}
+
+/* ---- the end of a claim ---- */
+
+/* The GIL stays locked, because the claim's thread may be another one, which could end meanwhile. */
+static void release_all(struct claim *claim)
+{
+	struct holder *holder = claim->holder;
+
+	for (; claim->count; claim->count--) {
+		holder->depth--;
+		(void)!paxshm_lock_release(holder->handle);
+		session_unref(holder->session);
+	}
+}
+
+/* The program may believe that it still holds the lock, so the warning is one that Python shows by default. */
+static void claim_end(struct claim *claim, const char *cause)
+{
+	struct thread *thread = claim->thread;
+	struct holder *holder = claim->holder;
+	PyObject *key = holder->key, *type, *value, *traceback;
+	bool held = claim->count && thread->forks == forks;
+
+	PyErr_Fetch(&type, &value, &traceback);
+	Py_INCREF(key);
+	if (held)
+		release_all(claim);
+	LIST_REMOVE(claim, of_object);
+	LIST_REMOVE(claim, of_thread);
+	free(claim);
+	if (--holder->claims == 0 && PyDict_Size(thread->holders) > HOLDERS_KEPT)
+		PyDict_DelItem(thread->holders, key);
+	/* Last, because it runs Python code, which may end other claims. */
+	if (held && PyErr_WarnFormat(PyExc_RuntimeWarning, 1, "paxshm released the lock %R because %s", key, cause) < 0)
+		PyErr_WriteUnraisable(key);
+	Py_DECREF(key);
+	PyErr_Restore(type, value, traceback);
+}
+
+/* While the interpreter shuts down, locks stay held: a daemon thread may still be writing. The end of the process
+ * releases them, and tells the next holder that their owner died. */
+void claim_end_all(struct claim_list *claims)
+{
+	while (!LIST_EMPTY(claims)) {
+		struct claim *claim = LIST_FIRST(claims);
+
+		if (Py_IsInitialized())
+			claim_end(claim, "its Lock object was garbage collected: keep a reference to it");
+		else
+			LIST_REMOVE(claim, of_object);
+	}
+}
+
+/* ---- threads ---- */
+
+static void thread_free(PyObject *capsule)
+{
+	struct thread *thread = PyCapsule_GetPointer(capsule, NULL);
+
+	if (!Py_IsInitialized())
+		return;
+	while (!LIST_EMPTY(&thread->claims))
+		claim_end(LIST_FIRST(&thread->claims), "its thread ended");
+	if (thread == this_thread)
+		this_thread = NULL;
+	Py_XDECREF(thread->holders);
+	free(thread);
+}
+
+static struct thread *thread_get(void)
+{
+	if (this_thread)
+		return this_thread;
+	struct thread *thread = calloc(1, sizeof(*thread));
+	PyObject *capsule = thread ? PyCapsule_New(thread, NULL, thread_free) : PyErr_NoMemory();
+
+	if (!capsule) {
+		free(thread);
+		return NULL;
+	}
+	thread->forks = forks;
+	thread->holders = PyDict_New();
+	PyObject *state = thread->holders ? PyThreadState_GetDict() : NULL;
+	/* The capsule is its own key, so that a forked child keeps the claims of its parent. */
+	bool kept = state && PyDict_SetItem(state, capsule, Py_None) == 0;
+
+	Py_DECREF(capsule);
+	if (!kept) {
+		PyErr_NoMemory();
+		return NULL;
+	}
+	if (!this_thread) /* else a finalizer has used a lock during one of the allocations */
+		this_thread = thread;
+	return this_thread;
+}
+
+/* ---- claims ---- */
+
+struct claim *claim_find(struct claim_list *claims)
+{
+	const struct thread *thread = this_thread;
+	struct claim *claim = LIST_FIRST(claims);
+
+	while (claim && claim->thread != thread)
+		claim = LIST_NEXT(claim, of_object);
+	if (RARELY(claim && claim != LIST_FIRST(claims))) {
+		LIST_REMOVE(claim, of_object);
+		LIST_INSERT_HEAD(claims, claim, of_object);
+	}
+	return claim;
+}
+
+struct claim *claim_get(struct claim_list *claims, const struct key *key)
+{
+	struct thread *thread = thread_get();
+	struct claim *claim = claim_find(claims);
+
+	if (claim || !thread)
+		return claim;
+	struct holder *holder = holder_get(thread, key);
+
+	if (!holder)
+		return NULL;
+	claim = malloc(sizeof(*claim));
+	if (!claim) {
+		PyErr_NoMemory();
+		return NULL;
+	}
+	*claim = (struct claim){ .thread = thread, .holder = holder };
+	holder->claims++;
+	LIST_INSERT_HEAD(claims, claim, of_object);
+	LIST_INSERT_HEAD(&thread->claims, claim, of_thread);
+	return claim;
+}
+
+int claim_release(struct claim *claim)
+{
+	struct session *session = claim->holder->session;
+	paxshm_lock_handle *handle = claim->holder->handle;
+	int rc = 0;
+
+	claim->count--;
+	claim->holder->depth--;
+	if (RARELY(handle_check(handle) || !local_lock_release(handle))) {
+		WITHOUT_GIL(rc, paxshm_lock_release(handle));
+		if (rc)
+			session_drop_if_ended(session);
+	}
+	session_unref(session);
+	return rc;
+}
+
+bool claim_release_inherited(struct claim_list *claims)
+{
+	for (struct claim *claim = LIST_FIRST(claims); claim; claim = LIST_NEXT(claim, of_object)) {
+		if (claim->count && claim->thread->forks != forks) {
+			claim->count--;
+			return true;
+		}
+	}
+	return false;
+}

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/python/extension/convert.h"
+
+#include "shm/sys.h"
+#include "lib/base/base.h"
+
+#define SECONDS_MAX 1e9 /* a longer timeout is no limit, so that its nanoseconds cannot overflow */
+
+static PyObject *process_class, *message_class, *make_error;
+
+static PyObject *import_from(const char *module_name, const char *name)
+{
+	PyObject *module = PyImport_ImportModule(module_name);
+	PyObject *object = module ? PyObject_GetAttrString(module, name) : NULL;
+
+	Py_XDECREF(module);
+	return object;
+}
+
+int convert_init(void)
+{
+	process_class = import_from("paxshm._records", "Process");
+	message_class = process_class ? import_from("paxshm._records", "Message") : NULL;
+	make_error = message_class ? import_from("paxshm._errors", "make_error") : NULL;
+	return make_error ? 0 : -1;
+}
+
+/* ---- arguments ---- */
+
+/* With "surrogateescape", a word of sys.argv that is not UTF-8 is the same key as in the shell. */
+static PyObject *key_bytes(PyObject *object)
+{
+	if (PyUnicode_Check(object))
+		return PyUnicode_AsEncodedString(object, "utf-8", "surrogateescape");
+	PyObject *path = PyOS_FSPath(object);
+
+	if (!path || PyBytes_Check(path))
+		return path;
+	PyObject *bytes = PyUnicode_EncodeFSDefault(path);
+
+	Py_DECREF(path);
+	return bytes;
+}
+
+int convert_key(PyObject *object, void *ret_key)
+{
+	struct key *key = ret_key;
+	PyObject *bytes = key_bytes(object);
+
+	if (!bytes)
+		return 0;
+	Py_ssize_t len = PyBytes_Size(bytes);
+	bool fits = len >= 1 && len <= PAXSHM_KEY_MAX;
+
+	if (fits) {
+		key->len = (size_t)len;
+		memcpy(key->bytes, PyBytes_AsString(bytes), key->len);
+	} else {
+		PyErr_Format(PyExc_ValueError, "a key has 1 to %d bytes, not %zd", PAXSHM_KEY_MAX, len);
+	}
+	Py_DECREF(bytes);
+	return fits;
+}
+
+int convert_timeout(PyObject *object, void *ret_seconds)
+{
+	/* threading's acquire(True) waits without a limit. Here it would silently mean one second. */
+	if (PyBool_Check(object)) {
+		PyErr_SetString(PyExc_TypeError, "timeout must be a number of seconds, not a bool");
+		return 0;
+	}
+	double seconds = object == Py_None ? -1 : PyFloat_AsDouble(object);
+
+	if (isnan(seconds))
+		PyErr_SetString(PyExc_ValueError, "timeout must be a number of seconds, not NaN");
+	if (PyErr_Occurred())
+		return 0;
+	*(double *)ret_seconds = seconds;
+	return 1;
+}
+
+uint64_t deadline_after(double seconds)
+{
+	return seconds < 0 || seconds > SECONDS_MAX ? 0 : sys_now_ns() + (uint64_t)(seconds * NS_PER_S);
+}
+
+int convert_deadline(PyObject *object, void *ret_deadline)
+{
+	double seconds;
+
+	if (!convert_timeout(object, &seconds))
+		return 0;
+	*(uint64_t *)ret_deadline = deadline_after(seconds);
+	return 1;
+}
+
+/* ---- results ---- */
+
+/* Not Py_RETURN_NONE: in the headers of Python 3.12 it takes no reference, which older interpreters need. */
+PyObject *convert_none(void)
+{
+	Py_INCREF(Py_None);
+	return Py_None;
+}
+
+PyObject *convert_text(const char *text)
+{
+	return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "backslashreplace");
+}
+
+PyObject *convert_process(const struct paxshm_who *who)
+{
+	return PyObject_CallFunction(process_class, "NINK", convert_text(who->host), who->pid,
+				     convert_text(who->program), (unsigned long long)who->token);
+}
+
+PyObject *convert_message(const struct paxshm_message *message)
+{
+	/* The bytes first: Python code that runs meanwhile may receive another message into the same buffer. */
+	PyObject *data = PyBytes_FromStringAndSize(message->bytes, message->len);
+
+	return data ? PyObject_CallFunction(message_class, "NNK", data, convert_process(&message->from),
+					    (unsigned long long)message->call)
+		    : NULL;
+}
+
+PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder)
+{
+	if (PyErr_Occurred())
+		return NULL;
+	PyObject *text = convert_text(reason);
+	PyObject *process = holder && holder->host_id ? convert_process(holder) : convert_none();
+	PyObject *bytes = key ? PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len) : convert_none();
+	PyObject *error = PyObject_CallFunction(make_error, "iNNN", -rc, text, bytes, process);
+
+	if (error)
+		PyErr_SetObject((PyObject *)Py_TYPE(error), error);
+	Py_XDECREF(error);
+	return NULL;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * convert: Python's arguments as C values, and the library's results and errors as Python objects. Each file of the
+ * extension includes this header first, because Python.h must precede the system's headers.
+ */
+#ifndef PAXSHM_LIB_PYTHON_EXTENSION_CONVERT_H
+#define PAXSHM_LIB_PYTHON_EXTENSION_CONVERT_H
+
+#define Py_LIMITED_API 0x03060000
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+
+#include <stdbool.h>
+
+#include "lib/paxshm.h"
+
+/* Imports the classes of results and errors. Returns 0, or -1 with an exception. */
+int convert_init(void);
+
+struct key {
+	size_t len;
+	char bytes[PAXSHM_KEY_MAX];
+};
+
+/* For "O&" of PyArg_ParseTuple(): they return 1, or 0 with an exception. */
+int convert_key(PyObject *object, void *ret_key);           /* struct key */
+int convert_timeout(PyObject *object, void *ret_seconds);   /* double; below 0: no limit */
+int convert_deadline(PyObject *object, void *ret_deadline); /* uint64_t, as the library takes it */
+
+uint64_t deadline_after(double seconds);
+
+/* These return a new reference, or NULL with an exception. */
+PyObject *convert_none(void);
+PyObject *convert_text(const char *text);
+PyObject *convert_process(const struct paxshm_who *who);
+PyObject *convert_message(const struct paxshm_message *message);
+
+/* Raises the exception for `rc`, unless a signal handler has raised one, and returns NULL. `key` and `holder` may be
+ * NULL. */
+PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder);
+
+#endif

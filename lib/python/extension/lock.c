@@ -1,0 +1,443 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock: the base class of paxshm.Lock. Acquire and release are in C, so that no KeyboardInterrupt can come between a
+ * grant and the `with` block that will release it.
+ *
+ * The library's uncontended path (local_lock.h) never waits, so it runs with the GIL. A thread that gave up the GIL
+ * would wait 5 ms for it whenever another thread computes.
+ */
+#include "lib/python/extension/module.h"
+
+#include "lib/locks/local_lock.h"
+#include "lib/python/extension/claim.h"
+
+/* METH_FASTCALL, which saves the tuple of arguments, and the first Python 3 that has it in the stable ABI. */
+#define FASTCALL 0x80
+#define FASTCALL_MINOR 10
+
+struct lock {
+	PyObject base;
+	struct claim_list claims;
+	double timeout;
+	uint32_t mode;
+	bool blocking;
+	struct key key; /* len 0: __init__() was not called */
+};
+
+/* What acquire() returns. */
+struct acquired {
+	PyObject base;
+	struct lock *lock;
+};
+
+static PyObject *acquired_type;
+static long python_minor; /* of the running interpreter */
+
+/* ---- acquire ---- */
+
+/* Returns a reference to the session of the holder's handle, or NULL with an exception. */
+static struct session *holder_bind(struct holder *holder, const struct key *key, uint64_t deadline_ns)
+{
+	if (holder->depth) {
+		holder->session->refs++;
+		return holder->session;
+	}
+	struct session *session = session_ref(deadline_ns);
+
+	if (!session || holder->generation == session_generation)
+		return session;
+	int rc = paxshm_lock_ref(session->s, key->bytes, key->len, &holder->handle);
+
+	if (rc) {
+		session_finish(session, rc, key);
+		return NULL;
+	}
+	holder->session = session;
+	holder->generation = session_generation;
+	return session;
+}
+
+/* Reads only shared memory, because the caller's time is up. */
+static void raise_timeout(paxshm_session *s, const struct key *key)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	const char *obstacle = paxshm_obstacle(s);
+	bool known = !obstacle && paxshm_look(s, key->bytes, key->len, &info) == 0;
+
+	convert_error(-ETIMEDOUT, obstacle ? obstacle : paxshm_strerror(-ETIMEDOUT), key, known ? &info.owner : NULL);
+}
+
+/* Returns 0; -EINTR: a signal came; or another error, with an exception. */
+static int acquire_once(struct lock *lock, const struct paxshm_acquire *how, uint64_t deadline_ns)
+{
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+	struct claim *claim = claim_get(&lock->claims, &lock->key);
+	struct session *session = claim ? holder_bind(claim->holder, &lock->key, deadline_ns) : NULL;
+	int rc;
+
+	if (!session)
+		return -ENOTCONN;
+	paxshm_lock_handle *handle = claim->holder->handle;
+
+	WITHOUT_GIL(rc, paxshm_lock_acquire(handle, how, &grant));
+	if (rc == 0)
+		claim_acquired(claim);
+	else if (rc == -ETIMEDOUT)
+		raise_timeout(session->s, &lock->key);
+	else if (rc == -EBUSY)
+		convert_error(rc, "not free", &lock->key, &grant.holder);
+	else if (rc == -ESTALE)
+		convert_error(rc, "the lock was lost: release it before you acquire it again", &lock->key, NULL);
+	session_finish(session, rc == -EINTR ? 0 : rc, &lock->key);
+	return rc;
+}
+
+static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, double timeout)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	uint64_t deadline_ns = deadline_after(timeout);
+	int rc;
+
+	how.mode = lock->mode;
+	if (timeout == 0) {
+		how.flags = PAXSHM_NOWAIT;
+		how.no_quorum = PAXSHM_RETURN;
+	} else {
+		how.deadline_ns = deadline_ns;
+	}
+	do
+		rc = acquire_once(lock, &how, deadline_ns);
+	while (rc == -EINTR && PyErr_CheckSignals() == 0);
+	return rc == 0;
+}
+
+/* Returns false with an exception. */
+static inline bool acquire(struct lock *lock, double timeout, bool blocking)
+{
+	struct claim *claim = claim_find(&lock->claims);
+
+	if (RARELY(!claim) && !(claim = claim_get(&lock->claims, &lock->key)))
+		return false;
+	const struct holder *holder = claim->holder;
+
+	if (holder->generation != session_generation || handle_check(holder->handle) ||
+	    local_lock_acquire(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
+		return acquire_waiting(lock, blocking ? timeout : 0);
+	claim_acquired(claim);
+	return true;
+}
+
+static PyObject *lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	struct lock *lock = (struct lock *)self;
+
+	if (!acquire(lock, lock->timeout, lock->blocking))
+		return NULL;
+	Py_INCREF(self);
+	return self;
+}
+
+static PyObject *lock_acquire(PyObject *self, PyObject *arguments, PyObject *keywords)
+{
+	static char *names[] = { "timeout", "blocking", NULL };
+	struct lock *lock = (struct lock *)self;
+	PyObject *timeout = Py_None, *blocking = Py_None;
+	double seconds = lock->timeout;
+
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|OO:acquire", names, &timeout, &blocking) ||
+	    (timeout != Py_None && !convert_timeout(timeout, &seconds)))
+		return NULL;
+	int blocks = blocking == Py_None ? lock->blocking : PyObject_IsTrue(blocking);
+	PyObject *acquired = blocks < 0 ? NULL : PyType_GenericAlloc((PyTypeObject *)acquired_type, 0);
+
+	if (!acquired)
+		return NULL;
+	Py_INCREF(self);
+	((struct acquired *)acquired)->lock = lock;
+	if (!acquire(lock, seconds, blocks))
+		Py_CLEAR(acquired);
+	return acquired;
+}
+
+/* ---- release ---- */
+
+static PyObject *raise_not_held(void)
+{
+	PyErr_SetString(PyExc_RuntimeError, "this thread has not acquired this Lock");
+	return NULL;
+}
+
+static PyObject *raise_lost(const struct lock *lock, int rc)
+{
+	if (rc == -ENETUNREACH)
+		return convert_error(-ESTALE,
+				     "the lock may have been lost: this host has no quorum (see paxctl status)",
+				     &lock->key, NULL);
+	return convert_error(rc,
+			     rc == -ESTALE
+				     ? "the lock was lost: this host was cut off for longer than its lease, or its "
+				       "agent ended"
+				     : paxshm_strerror(rc),
+			     &lock->key, NULL);
+}
+
+static struct claim *held_claim(PyObject *self)
+{
+	struct claim *claim = claim_find(&((struct lock *)self)->claims);
+
+	return claim && claim->count ? claim : NULL;
+}
+
+static PyObject *lock_exit(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	struct lock *lock = (struct lock *)self;
+	struct claim *claim = held_claim(self);
+
+	if (!claim)
+		return claim_release_inherited(&lock->claims) ? convert_none() : raise_not_held();
+	int rc = claim_release(claim);
+
+	return rc ? raise_lost(lock, rc) : convert_none();
+}
+
+static PyObject *lock_exit_fast(PyObject *self, PyObject *const *Py_UNUSED(arguments), Py_ssize_t Py_UNUSED(count))
+{
+	return lock_exit(self, NULL);
+}
+
+static PyObject *lock_release(PyObject *self, PyObject *arguments, PyObject *keywords)
+{
+	static char *names[] = { "force", NULL };
+	int force = 0, failure = 0;
+
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|p:release", names, &force))
+		return NULL;
+	if (!force)
+		return lock_exit(self, NULL);
+	for (struct claim *claim; (claim = held_claim(self));) {
+		int rc = claim_release(claim);
+
+		failure = failure ? failure : rc;
+	}
+	return failure ? raise_lost((struct lock *)self, failure) : convert_none();
+}
+
+/* ---- what the calling thread holds ---- */
+
+static PyObject *lock_check(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	const struct lock *lock = (struct lock *)self;
+	const struct claim *claim = held_claim(self);
+
+	if (!claim)
+		return raise_not_held();
+	int rc = paxshm_lock_check(claim->holder->handle);
+
+	if (rc == -ENETUNREACH)
+		return convert_error(rc, paxshm_strerror(rc), &lock->key, NULL);
+	return rc ? raise_lost(lock, rc) : convert_none();
+}
+
+static PyObject *get_is_locked(PyObject *self, void *Py_UNUSED(closure))
+{
+	const struct claim *claim = held_claim(self);
+
+	return PyBool_FromLong(claim && paxshm_lock_check(claim->holder->handle) != -ESTALE);
+}
+
+static PyObject *get_lock_counter(PyObject *self, void *Py_UNUSED(closure))
+{
+	const struct claim *claim = held_claim(self);
+
+	return PyLong_FromSize_t(claim ? claim->count : 0);
+}
+
+static PyObject *get_token(PyObject *self, void *Py_UNUSED(closure))
+{
+	const struct claim *claim = held_claim(self);
+
+	return claim ? PyLong_FromUnsignedLongLong(claim->holder->handle->token) : raise_not_held();
+}
+
+static PyObject *get_owner_died(PyObject *self, void *Py_UNUSED(closure))
+{
+	const struct claim *claim = held_claim(self);
+
+	return claim ? PyBool_FromLong(claim->holder->handle->died) : raise_not_held();
+}
+
+/* ---- settings ---- */
+
+static PyObject *get_key(PyObject *self, void *Py_UNUSED(closure))
+{
+	const struct key *key = &((struct lock *)self)->key;
+
+	return PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len);
+}
+
+static PyObject *get_shared(PyObject *self, void *Py_UNUSED(closure))
+{
+	return PyBool_FromLong(((struct lock *)self)->mode == PAXSHM_PR);
+}
+
+static PyObject *get_timeout(PyObject *self, void *Py_UNUSED(closure))
+{
+	return PyFloat_FromDouble(((struct lock *)self)->timeout);
+}
+
+static PyObject *get_blocking(PyObject *self, void *Py_UNUSED(closure))
+{
+	return PyBool_FromLong(((struct lock *)self)->blocking);
+}
+
+static int refuse_deletion(void)
+{
+	PyErr_SetString(PyExc_AttributeError, "this attribute cannot be deleted");
+	return -1;
+}
+
+static int set_timeout(PyObject *self, PyObject *value, void *Py_UNUSED(closure))
+{
+	if (!value)
+		return refuse_deletion();
+	return convert_timeout(value, &((struct lock *)self)->timeout) ? 0 : -1;
+}
+
+static int set_blocking(PyObject *self, PyObject *value, void *Py_UNUSED(closure))
+{
+	int blocking = value ? PyObject_IsTrue(value) : refuse_deletion();
+
+	if (blocking < 0)
+		return -1;
+	((struct lock *)self)->blocking = blocking;
+	return 0;
+}
+
+/* ---- the types ---- */
+
+static int lock_init(PyObject *self, PyObject *arguments, PyObject *keywords)
+{
+	static char *names[] = { "key", "timeout", "shared", "blocking", NULL };
+	struct lock *lock = (struct lock *)self;
+	int shared = 0, blocking = 1;
+
+	if (!LIST_EMPTY(&lock->claims)) {
+		PyErr_SetString(PyExc_RuntimeError, "a Lock that was used cannot be initialized again");
+		return -1;
+	}
+	lock->timeout = -1;
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "O&|O&$pp:Lock", names, convert_key, &lock->key,
+					 convert_timeout, &lock->timeout, &shared, &blocking))
+		return -1;
+	lock->mode = shared ? PAXSHM_PR : PAXSHM_EX;
+	lock->blocking = blocking;
+	return 0;
+}
+
+static void object_free(PyObject *self)
+{
+	PyTypeObject *type = Py_TYPE(self);
+
+	((freefunc)PyType_GetSlot(type, Py_tp_free))(self);
+	if (python_minor >= 8) /* before that, the interpreter did it for a subclass */
+		Py_DECREF((PyObject *)type);
+}
+
+static void lock_dealloc(PyObject *self)
+{
+	claim_end_all(&((struct lock *)self)->claims);
+	object_free(self);
+}
+
+static PyMethodDef lock_methods[] = {
+	{ "__exit__", lock_exit, METH_VARARGS, NULL }, /* first: see lock_add_types() */
+	{ "__enter__", lock_enter, METH_NOARGS, NULL },
+	{ "acquire", (PyCFunction)(void (*)(void))lock_acquire, METH_VARARGS | METH_KEYWORDS,
+	  "acquire($self, /, timeout=None, blocking=None)\n--\n\n"
+	  "Acquire the lock, or raise Timeout. None selects the setting of this object.\n"
+	  "The result is true, and releases the lock if it is used in a with statement." },
+	{ "release", (PyCFunction)(void (*)(void))lock_release, METH_VARARGS | METH_KEYWORDS,
+	  "release($self, /, force=False)\n--\n\n"
+	  "Undo one acquire of this thread, or with force all of them. Raise LockLost if the lock was lost." },
+	{ "check", lock_check, METH_NOARGS,
+	  "check($self, /)\n--\n\nRaise LockLost if the lock was lost, and NoQuorum while this host is cut off." },
+	{ 0 },
+};
+
+static PyGetSetDef lock_attributes[] = {
+	{ "is_locked", get_is_locked, NULL, "Whether this thread has acquired the lock and has not lost it.", NULL },
+	{ "lock_counter", get_lock_counter, NULL, "How many releases this thread owes.", NULL },
+	{ "token", get_token, NULL, "The fencing token of this thread's acquisition.", NULL },
+	{ "owner_died", get_owner_died, NULL, "Whether the last exclusive holder died with the lock.", NULL },
+	{ "key", get_key, NULL, "The key, as bytes.", NULL },
+	{ "shared", get_shared, NULL, "Whether several holders are allowed.", NULL },
+	{ "timeout", get_timeout, set_timeout, "Seconds that an acquire waits. Below 0: no limit.", NULL },
+	{ "blocking", get_blocking, set_blocking, "Whether an acquire waits for another holder.", NULL },
+	{ 0 },
+};
+
+static PyObject *acquired_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	PyObject *lock = (PyObject *)((struct acquired *)self)->lock;
+
+	Py_INCREF(lock);
+	return lock;
+}
+
+static PyObject *acquired_exit(PyObject *self, PyObject *arguments)
+{
+	return lock_exit((PyObject *)((struct acquired *)self)->lock, arguments);
+}
+
+static PyObject *acquired_new(PyTypeObject *Py_UNUSED(type), PyObject *Py_UNUSED(arguments),
+			      PyObject *Py_UNUSED(keywords))
+{
+	PyErr_SetString(PyExc_TypeError, "only Lock.acquire() makes these objects");
+	return NULL;
+}
+
+static void acquired_dealloc(PyObject *self)
+{
+	Py_XDECREF((PyObject *)((struct acquired *)self)->lock);
+	object_free(self);
+}
+
+static PyMethodDef acquired_methods[] = {
+	{ "__enter__", acquired_enter, METH_NOARGS, NULL },
+	{ "__exit__", acquired_exit, METH_VARARGS, NULL },
+	{ 0 },
+};
+
+/* Returns a reference that the module owns, or NULL with an exception. */
+static PyObject *add_type(PyObject *module, const char *name, int size, unsigned flags, PyType_Slot *slots)
+{
+	PyObject *type = PyType_FromSpec(&(PyType_Spec){ name, size, 0, Py_TPFLAGS_DEFAULT | flags, slots });
+
+	if (type && PyModule_AddObject(module, strrchr(name, '.') + 1, type) < 0)
+		Py_CLEAR(type);
+	return type;
+}
+
+int lock_add_types(PyObject *module)
+{
+	PyType_Slot lock_slots[] = {
+		{ Py_tp_new, PyType_GenericNew }, { Py_tp_init, lock_init },         { Py_tp_dealloc, lock_dealloc },
+		{ Py_tp_methods, lock_methods },  { Py_tp_getset, lock_attributes }, { 0 },
+	};
+	PyType_Slot acquired_slots[] = {
+		{ Py_tp_new, acquired_new },
+		{ Py_tp_dealloc, acquired_dealloc },
+		{ Py_tp_methods, acquired_methods },
+		{ 0 },
+	};
+
+	python_minor = strtol(Py_GetVersion() + strlen("3."), NULL, 10);
+	if (python_minor >= FASTCALL_MINOR)
+		lock_methods[0] =
+			(PyMethodDef){ "__exit__", (PyCFunction)(void (*)(void))lock_exit_fast, FASTCALL, NULL };
+	if (!add_type(module, "paxshm._paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots))
+		return -1;
+	acquired_type = add_type(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
+	Py_XINCREF(acquired_type);
+	return acquired_type ? 0 : -1;
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* messages: the calls behind paxshm/_messages.py. */
+#include "lib/python/extension/module.h"
+
+#include "lib/python/extension/session.h"
+
+#define NAME_PREFIX "name:"
+
+struct outgoing {
+	const char *address, *bytes;
+	Py_ssize_t len;
+	uint64_t deadline_ns;
+};
+
+/* `reply` is NULL if none is expected. A program has its name before its first receive(), and only the calls that take
+ * a name wait for that. */
+static int deliver(paxshm_session *s, const struct outgoing *out, struct paxshm_message *reply)
+{
+	size_t len = (size_t)out->len;
+	struct paxshm_name name;
+
+	if (strncmp(out->address, NAME_PREFIX, strlen(NAME_PREFIX)) != 0)
+		return reply ? paxshm_call(s, out->address, out->bytes, len, out->deadline_ns, reply)
+			     : paxshm_send(s, out->address, out->bytes, len);
+	const char *key = out->address + strlen(NAME_PREFIX);
+	int rc = paxshm_name_init(&name, key, strlen(key), NULL);
+
+	if (rc)
+		return rc;
+	return reply ? paxshm_name_call(s, &name, out->bytes, len, out->deadline_ns, reply)
+		     : paxshm_name_send(s, &name, out->bytes, len, out->deadline_ns);
+}
+
+/* Once a message is posted, only a handler that raises ends the wait (session.c). So a restart never repeats it. */
+static bool send_message(PyObject *arguments, struct paxshm_message *reply)
+{
+	struct session *session;
+	struct outgoing out;
+	struct key subject;
+	int rc;
+
+	if (!PyArg_ParseTuple(arguments, "yy#O&", &out.address, &out.bytes, &out.len, convert_deadline,
+			      &out.deadline_ns) ||
+	    !(session = session_ref(out.deadline_ns)))
+		return false;
+	RESTARTED(rc, deliver(session->s, &out, reply));
+	subject.len = strnlen(out.address, sizeof(subject.bytes));
+	memcpy(subject.bytes, out.address, subject.len);
+	return session_finish(session, rc, &subject);
+}
+
+static PyObject *messages_send(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	return send_message(arguments, NULL) ? convert_none() : NULL;
+}
+
+static PyObject *messages_call(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct paxshm_message reply = PAXSHM_INIT(reply);
+
+	return send_message(arguments, &reply) ? PyBytes_FromStringAndSize(reply.bytes, reply.len) : NULL;
+}
+
+static PyObject *messages_receive(PyObject *Py_UNUSED(module), PyObject *timeout)
+{
+	struct paxshm_message message = PAXSHM_INIT(message);
+	struct session *session;
+	uint64_t deadline_ns;
+	int rc;
+
+	if (!convert_deadline(timeout, &deadline_ns) || !(session = session_ref(deadline_ns)))
+		return NULL;
+	RESTARTED(rc, paxshm_recv(session->s, &message, deadline_ns));
+	return session_finish(session, rc, NULL) ? convert_message(&message) : NULL;
+}
+
+/* Without bytes, the sender's call fails. */
+static PyObject *messages_reply(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct paxshm_message to = PAXSHM_INIT(to);
+	struct session *session;
+	const char *bytes = NULL;
+	unsigned long long call;
+	Py_ssize_t len = 0;
+	int rc;
+
+	if (!PyArg_ParseTuple(arguments, "K|y#:reply", &call, &bytes, &len) || !(session = session_ref(0)))
+		return NULL;
+	to.call = call;
+	WITHOUT_GIL(rc, bytes ? paxshm_reply(session->s, &to, bytes, (size_t)len)
+			      : paxshm_reply_error(session->s, &to, -EREMOTEIO));
+	return session_finish(session, rc, NULL) ? convert_none() : NULL;
+}
+
+PyMethodDef message_functions[] = {
+	{ "send", messages_send, METH_VARARGS, NULL },
+	{ "call", messages_call, METH_VARARGS, NULL },
+	{ "receive", messages_receive, METH_O, NULL },
+	{ "reply", messages_reply, METH_VARARGS, NULL },
+	{ 0 },
+};

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/python/extension/module.h"
+
+#include <pthread.h>
+
+#include "lib/python/extension/claim.h"
+
+/* A thread that does not hold the GIL may have forked, so this follows no pointer. */
+static void after_fork(void)
+{
+	session_forget();
+	claim_after_fork();
+}
+
+static int fill(PyObject *module)
+{
+	PyMethodDef *const functions[] = { name_functions, message_functions, status_functions, NULL };
+
+	for (unsigned i = 0; functions[i]; i++)
+		if (PyModule_AddFunctions(module, functions[i]) < 0)
+			return -1;
+	if (pthread_atfork(NULL, NULL, after_fork) != 0) {
+		PyErr_NoMemory();
+		return -1;
+	}
+	if (convert_init() < 0 || lock_add_types(module) < 0)
+		return -1;
+	return PyModule_AddStringConstant(module, "version", paxshm_version());
+}
+
+/* The headers of Python 3.8 and older do not export this function under -fvisibility=hidden. */
+__attribute__((visibility("default"))) PyObject *PyInit__paxshm(void)
+{
+	static PyModuleDef definition = { PyModuleDef_HEAD_INIT, .m_name = "paxshm._paxshm", .m_size = -1 };
+	PyObject *module = PyModule_Create(&definition);
+
+	if (module && fill(module) < 0)
+		Py_CLEAR(module);
+	return module;
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* module: what the other files contribute to the module paxshm._paxshm. paxshm/_paxshm.pyi has its interface. */
+#ifndef PAXSHM_LIB_PYTHON_EXTENSION_MODULE_H
+#define PAXSHM_LIB_PYTHON_EXTENSION_MODULE_H
+
+#include "lib/python/extension/convert.h"
+
+/* Adds the types of lock.c. Returns 0, or -1 with an exception. */
+int lock_add_types(PyObject *module);
+
+extern PyMethodDef name_functions[], message_functions[], status_functions[];
+
+#endif

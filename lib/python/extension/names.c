@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* names: the calls behind paxshm/_names.py. */
+#include "lib/python/extension/module.h"
+
+#include "lib/python/extension/session.h"
+
+/* paxshm_register() takes no address. */
+static int register_now(paxshm_session *s, const struct key *key, const char *address)
+{
+	int rc = paxshm_register(s, key->bytes, key->len);
+
+	if (rc == 0 && address && (rc = paxshm_publish(s, address)) < 0)
+		paxshm_unregister(s, key->bytes, key->len);
+	return rc;
+}
+
+static PyObject *names_register(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct session *session;
+	const char *address;
+	struct key key;
+	double timeout;
+	int rc;
+
+	if (!PyArg_ParseTuple(arguments, "O&zO&:register", convert_key, &key, &address, convert_timeout, &timeout))
+		return NULL;
+	uint64_t deadline_ns = deadline_after(timeout);
+
+	if (!(session = session_ref(deadline_ns)))
+		return NULL;
+	RESTARTED(rc, timeout == 0 ? register_now(session->s, &key, address)
+				   : paxshm_register_wait(session->s, key.bytes, key.len, address, deadline_ns));
+	return session_finish(session, rc, &key) ? convert_none() : NULL;
+}
+
+static PyObject *names_unregister(PyObject *Py_UNUSED(module), PyObject *name)
+{
+	struct session *session;
+	struct key key;
+	int rc;
+
+	if (!convert_key(name, &key) || !(session = session_ref(0)))
+		return NULL;
+	WITHOUT_GIL(rc, paxshm_unregister(session->s, key.bytes, key.len));
+	return session_finish(session, rc, &key) ? convert_none() : NULL;
+}
+
+static PyObject *names_publish(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct session *session;
+	const char *address;
+	int rc;
+
+	if (!PyArg_ParseTuple(arguments, "z:publish", &address) || !(session = session_ref(0)))
+		return NULL;
+	RESTARTED(rc, paxshm_publish(session->s, address));
+	return session_finish(session, rc, NULL) ? convert_none() : NULL;
+}
+
+/* Returns the fields of Program. */
+static PyObject *names_find(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+	struct paxshm_find how = PAXSHM_INIT(how);
+	struct session *session;
+	unsigned long long newer;
+	struct key key;
+	int ready, rc;
+
+	if (!PyArg_ParseTuple(arguments, "O&O&pK:find", convert_key, &key, convert_deadline, &how.deadline_ns, &ready,
+			      &newer) ||
+	    !(session = session_ref(how.deadline_ns)))
+		return NULL;
+	how.flags = ready ? PAXSHM_FIND_READY : 0;
+	how.newer = newer;
+	RESTARTED(rc, paxshm_find(session->s, key.bytes, key.len, &how, &info));
+	if (!session_finish(session, rc, &key))
+		return NULL;
+	return Py_BuildValue("NNN", convert_process(&info.who), PyBool_FromLong(info.state == PAXSHM_NAME_READY),
+			     info.address_len ? convert_text(info.address) : convert_none());
+}
+
+static PyObject *names_lookup(PyObject *Py_UNUSED(module), PyObject *name)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct session *session;
+	struct key key;
+	int rc;
+
+	if (!convert_key(name, &key) || !(session = session_ref(0)))
+		return NULL;
+	RESTARTED(rc, paxshm_lookup(session->s, key.bytes, key.len, PAXSHM_LINEARIZABLE, &who));
+	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key))
+		return NULL;
+	return rc ? convert_none() : convert_process(&who);
+}
+
+/* For "O&": a tuple of bytes as a NULL-terminated array, which the caller frees. The strings stay the tuple's. */
+static int convert_strings(PyObject *tuple, void *ret_strings)
+{
+	Py_ssize_t count = PyTuple_Size(tuple);
+
+	if (count < 0)
+		return 0;
+	char **strings = *(char ***)ret_strings = calloc((size_t)count + 1, sizeof(char *));
+
+	if (!strings) {
+		PyErr_NoMemory();
+		return 0;
+	}
+	for (Py_ssize_t i = 0; i < count; i++)
+		if (PyBytes_AsStringAndSize(PyTuple_GetItem(tuple, i), &strings[i], NULL) < 0)
+			return 0;
+	return 1;
+}
+
+static PyObject *ensure(const struct key *key, const struct paxshm_child *child, uint64_t deadline_ns)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct session *session = session_ref(deadline_ns);
+	struct paxshm_name name;
+
+	if (!session)
+		return NULL;
+	int rc = paxshm_name_init(&name, key->bytes, key->len, child);
+
+	if (rc == 0)
+		RESTARTED(rc, paxshm_ensure(session->s, &name, deadline_ns, &who));
+	return session_finish(session, rc, key) ? convert_process(&who) : NULL;
+}
+
+static PyObject *names_ensure(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct paxshm_child child = PAXSHM_INIT(child);
+	char **argv = NULL, **envp = NULL;
+	PyObject *process = NULL;
+	uint64_t deadline_ns;
+	struct key key;
+	int restart;
+
+	if (PyArg_ParseTuple(arguments, "O&O&O&ypO&:ensure", convert_key, &key, convert_strings, &argv, convert_strings,
+			     &envp, &child.cwd, &restart, convert_deadline, &deadline_ns)) {
+		child.argv = argv;
+		child.envp = envp;
+		child.restart = restart ? PAXSHM_PERMANENT : PAXSHM_TEMPORARY;
+		process = ensure(&key, &child, deadline_ns);
+	}
+	free(argv);
+	free(envp);
+	return process;
+}
+
+static PyObject *names_stop(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct session *session;
+	uint64_t deadline_ns;
+	unsigned calls = 0;
+	struct key key;
+	int rc;
+
+	if (!PyArg_ParseTuple(arguments, "O&O&:stop", convert_key, &key, convert_deadline, &deadline_ns) ||
+	    !(session = session_ref(deadline_ns)))
+		return NULL;
+	RESTARTED(rc, (calls++, paxshm_stop(session->s, key.bytes, key.len, 0, deadline_ns)));
+	if (rc == -ESRCH && calls > 1) /* the interrupted call has stopped the program */
+		rc = 0;
+	return session_finish(session, rc, &key) ? convert_none() : NULL;
+}
+
+PyMethodDef name_functions[] = {
+	{ "register", names_register, METH_VARARGS, NULL }, { "unregister", names_unregister, METH_O, NULL },
+	{ "publish", names_publish, METH_VARARGS, NULL },   { "find", names_find, METH_VARARGS, NULL },
+	{ "lookup", names_lookup, METH_O, NULL },           { "ensure", names_ensure, METH_VARARGS, NULL },
+	{ "stop", names_stop, METH_VARARGS, NULL },         { 0 },
+};

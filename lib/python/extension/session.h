@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * session: the one session of a Python process. It is opened on first use, and again after fork() or after it has
+ * ended. The GIL protects everything here.
+ */
+#ifndef PAXSHM_LIB_PYTHON_EXTENSION_SESSION_H
+#define PAXSHM_LIB_PYTHON_EXTENSION_SESSION_H
+
+#include "lib/python/extension/convert.h"
+
+/* A session is closed only when no thread is in a call on it and none holds one of its locks. So each call and each
+ * acquisition has a reference, and the current session has one more. */
+struct session {
+	paxshm_session *s;
+	size_t refs;
+};
+
+/* Changes whenever a session stops being the current one. Never 0. */
+extern uint64_t session_generation;
+
+/* Returns a reference to the current session, or NULL with an exception. If all sessions of this host are in use, it
+ * waits for one until the deadline. */
+struct session *session_ref(uint64_t deadline_ns);
+void session_unref(struct session *session);
+
+/* The next call opens another session. In a forked child, which must leave its parent's session alone: _forget(). */
+void session_drop(void);
+void session_forget(void);
+
+/* Drops the session if it has ended. */
+void session_drop_if_ended(struct session *session);
+
+/* Ends a call that returned `rc`, and gives up its reference. Returns true if the call succeeded, else false with an
+ * exception. `key` may be NULL. */
+bool session_finish(struct session *session, int rc, const struct key *key);
+
+/* Stores the result of `call` in `rc`, and lets other threads run meanwhile. */
+#define WITHOUT_GIL(rc, call) \
+	do { \
+		PyThreadState *saved_state = PyEval_SaveThread(); \
+		(rc) = (call); \
+		PyEval_RestoreThread(saved_state); \
+	} while (0)
+
+/* The same, and repeats the call after each signal whose handler raises no exception (PEP 475). */
+#define RESTARTED(rc, call) \
+	do \
+		WITHOUT_GIL(rc, call); \
+	while ((rc) == -EINTR && !PyErr_Occurred() && PyErr_CheckSignals() == 0)
+
+#endif

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status: the calls behind paxshm/_status.py. */
+#include "lib/python/extension/module.h"
+
+#include "lib/python/extension/session.h"
+
+#define VOTER 1u /* paxshm_status.role */
+
+static PyObject *status_holder(PyObject *Py_UNUSED(module), PyObject *name)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct session *session;
+	struct key key;
+	int rc;
+
+	if (!convert_key(name, &key) || !(session = session_ref(0)))
+		return NULL;
+	RESTARTED(rc, paxshm_holder(session->s, key.bytes, key.len, PAXSHM_LINEARIZABLE, &who));
+	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key))
+		return NULL;
+	return rc ? convert_none() : convert_process(&who);
+}
+
+/* Returns the fields of Status. */
+static PyObject *status_status(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+	struct session *session = session_ref(0);
+
+	if (!session)
+		return NULL;
+	int rc = paxshm_status(session->s, 0, &status);
+	const char *obstacle = paxshm_obstacle(session->s);
+
+	if (!session_finish(session, rc, NULL))
+		return NULL;
+	return Py_BuildValue("NNNNNzIII", convert_text(status.cluster), convert_text(status.host),
+			     status.leader_id ? convert_text(status.leader) : convert_none(),
+			     PyBool_FromLong(status.role == VOTER), PyBool_FromLong(status.quorum), obstacle,
+			     status.locks, status.locks_max, status.sessions);
+}
+
+PyMethodDef status_functions[] = {
+	{ "holder", status_holder, METH_O, NULL },
+	{ "status", status_status, METH_NOARGS, NULL },
+	{ 0 },
+};

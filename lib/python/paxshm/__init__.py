@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cluster-wide locks, names and messages.
+
+    with paxshm.Lock("results.h5", timeout=30) as lock:
+        write(token=lock.token)
+
+Start the program with `paxctl job -- COMMAND`, unless this host runs an agent already.
+"""
+
+from ._errors import Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, Timeout
+from ._lock import Lock
+from ._messages import call, receive, reply, reply_error, send
+from ._names import ensure, find, lookup, publish, register, stop, unregister
+from ._paxshm import version as _version
+from ._records import Message, Process, Program, Status
+from ._status import holder, status
+
+__version__ = _version
+__all__ = [
+    "Lock", "holder", "status",
+    "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
+    "call", "receive", "reply", "reply_error", "send",
+    "Message", "Process", "Program", "Status",
+    "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "Timeout",
+]
+
+# Tracebacks and pickles name the public module.
+for _name in __all__:
+    globals()[_name].__module__ = __name__

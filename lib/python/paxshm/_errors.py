@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The exceptions."""
+
+import errno
+from typing import Dict, Optional, Type
+
+from ._records import Process
+
+
+class Error(OSError):
+    """A call failed. errno is the library's code, and strerror its reason in words."""
+
+    key: Optional[bytes] = None  # the lock, name or address
+
+
+class Timeout(Error, TimeoutError):
+    """The time is up, or an acquire that must not block found another holder."""
+
+    holder: Optional[Process] = None
+
+
+class LockLost(Error):
+    """Another process may have had the lock or name while this one believed that it held it."""
+
+
+class NoAgent(Error, ConnectionError):
+    """No agent runs on this host, or it has ended or does not answer."""
+
+
+class NoQuorum(Error):
+    """This host cannot reach a majority of the cluster's voters."""
+
+
+class NotFound(Error, LookupError):
+    """No process has this name or address."""
+
+
+class NameTaken(Error):
+    """A process has this name already."""
+
+
+_CLASSES: Dict[int, Type[Error]] = {
+    errno.ETIMEDOUT: Timeout,
+    errno.EBUSY: Timeout,
+    errno.ESTALE: LockLost,
+    errno.ECONNREFUSED: NoAgent,
+    errno.ENOTCONN: NoAgent,
+    errno.ENETUNREACH: NoQuorum,
+    errno.ESRCH: NotFound,
+    errno.EEXIST: NameTaken,
+}
+
+
+def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Process]) -> Error:
+    """Return the exception for an error of the library. The extension calls this."""
+    if key is not None:
+        reason = f"{key.decode(errors='backslashreplace')!r}: {reason}"
+    if holder is not None:
+        reason += f": held by {holder}"
+    error = _CLASSES.get(code, Error)(code, reason)
+    error.key = key
+    if isinstance(error, Timeout):
+        error.holder = holder
+    return error

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Messages of up to 4,096 bytes. An address is "name:KEY", "lock:KEY" (its holder) or "pid:HOST/PID"."""
+
+from typing import Optional, Union
+
+from . import _paxshm
+from ._records import Message
+
+Address = Union[str, bytes]
+Data = Union[bytes, bytearray, memoryview]
+
+_SEND_SECONDS = 10  # as long as the library waits for a silent agent
+
+
+def _encode(address: Address) -> bytes:
+    encoded = address.encode(errors="surrogateescape") if isinstance(address, str) else address
+    if not isinstance(encoded, bytes):
+        raise TypeError(f"an address is a str or bytes, not {type(address).__name__}")
+    if not encoded.startswith((b"name:", b"lock:", b"pid:")):
+        raise ValueError(f"an address is name:KEY, lock:KEY or pid:HOST/PID, not {address!r}")
+    return encoded
+
+
+def _call_of(message: Message) -> int:
+    if not message.call:
+        raise ValueError("the sender used send(), and expects no reply")
+    return message.call
+
+
+def send(address: Address, data: Data) -> None:
+    """Put a message into the receiver's mailbox."""
+    _paxshm.send(_encode(address), memoryview(data).tobytes(), _SEND_SECONDS)
+
+
+def call(address: Address, data: Data, timeout: Optional[float] = -1) -> bytes:
+    """Send a message, and return the reply."""
+    return _paxshm.call(_encode(address), memoryview(data).tobytes(), timeout)
+
+
+def receive(timeout: Optional[float] = -1) -> Message:
+    """Wait for the next message to this process."""
+    return _paxshm.receive(timeout)
+
+
+def reply(message: Message, data: Data) -> None:
+    """Answer a message that came from call()."""
+    _paxshm.reply(_call_of(message), memoryview(data).tobytes())
+
+
+def reply_error(message: Message) -> None:
+    """Make the sender's call() raise an Error with errno EREMOTEIO."""
+    _paxshm.reply(_call_of(message))

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The types of arguments and results."""
+
+import os
+from typing import NamedTuple, Optional, Union
+
+Key = Union[str, bytes, "os.PathLike[str]", "os.PathLike[bytes]"]
+
+
+class Process(NamedTuple):
+    """A process of the cluster. If only its host is known, pid is 0."""
+
+    host: str
+    pid: int
+    program: str
+    token: int
+
+    def __str__(self) -> str:
+        if not self.pid:
+            return f"a process on {self.host}"
+        return f"{self.program or 'a process'} (pid {self.pid}) on {self.host}"
+
+
+class Program(NamedTuple):
+    """The process that has a name, and what it has published."""
+
+    process: Process
+    ready: bool
+    address: Optional[str]
+
+
+class Message(NamedTuple):
+    """A message that was received. If its sender expects no reply, call is 0."""
+
+    data: bytes
+    sender: Process
+    call: int
+
+
+class Status(NamedTuple):
+    """What this host knows of the cluster. If it can grant no lock, obstacle says why."""
+
+    cluster: str
+    host: str
+    leader: Optional[str]
+    voter: bool
+    quorum: bool
+    obstacle: Optional[str]
+    locks: int
+    locks_max: int
+    sessions: int
