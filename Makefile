@@ -127,7 +127,7 @@ NOT_BUILT := $(call unused,liburing,net/loop/loop_uring.c,net/loop/loop_uring_no
 
 sources = $(filter-out $(NOT_BUILT),$(sort $(wildcard $(foreach folder,$(1),$(folder)/*.c $(folder)/*/*.c $(folder)/*/*/*.c))))
 
-LIB_SRC        := $(call sources,lib)
+LIB_SRC        := $(filter-out lib/python/%,$(call sources,lib))
 SHM_SRC        := $(call sources,shm)
 NET_SRC        := $(call sources,net)
 PAXSHMD_SRC    := $(call sources,tools/paxshmd)
@@ -274,6 +274,7 @@ uninstall: ## takes away what install put there
 include tools/monitoring/monitoring.mk
 include tests/tests.mk
 include tools/packaging/packaging.mk
+include lib/python/python.mk
 
 clean: ## takes away every build folder
 	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain build-aarch64
