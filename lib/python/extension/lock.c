@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock: the base class of paxshm.Lock. Acquire and release are in C, so that no KeyboardInterrupt can come between a
+ * lock: the class paxshm.Lock. Acquire and release are in C, so that no KeyboardInterrupt can come between a
  * grant and the `with` block that will release it.
  *
  * The library's uncontended path (local_lock.h) never waits, so it runs with the GIL. A thread that gave up the GIL
  * would wait 5 ms for it whenever another thread computes.
  */
 #include "lib/python/extension/module.h"
+
+#include <structmember.h>
 
 #include "lib/locks/local_lock.h"
 #include "lib/python/extension/claim.h"
@@ -18,6 +20,7 @@
 struct lock {
 	PyObject base;
 	struct claim_list claims;
+	PyObject *weak_references;
 	double timeout;
 	uint32_t mode;
 	bool blocking;
@@ -345,7 +348,11 @@ static void object_free(PyObject *self)
 
 static void lock_dealloc(PyObject *self)
 {
-	claim_end_all(&((struct lock *)self)->claims);
+	struct lock *lock = (struct lock *)self;
+
+	if (lock->weak_references)
+		PyObject_ClearWeakRefs(self);
+	claim_end_all(&lock->claims);
 	object_free(self);
 }
 
@@ -375,6 +382,18 @@ static PyGetSetDef lock_attributes[] = {
 	{ "blocking", get_blocking, set_blocking, "Whether an acquire waits for another holder.", NULL },
 	{ 0 },
 };
+
+/* Older interpreters than Python 3.9 ignore this, and allow no weak reference. */
+static PyMemberDef lock_members[] = {
+	{ "__weaklistoffset__", T_PYSSIZET, offsetof(struct lock, weak_references), READONLY, NULL },
+	{ 0 },
+};
+
+static const char lock_doc[] = "Lock(key, timeout=-1, *, shared=False, blocking=True)\n--\n\n"
+			       "A lock that all processes of the cluster know by its key: a str, bytes or a path.\n\n"
+			       "Threads exclude each other, and a thread that holds the lock may acquire it again.\n"
+			       "An acquire raises Timeout after timeout seconds, or at once if blocking is false.\n"
+			       "With shared, the lock admits other shared holders.";
 
 static PyObject *acquired_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
@@ -421,8 +440,10 @@ static PyObject *add_type(PyObject *module, const char *name, int size, unsigned
 int lock_add_types(PyObject *module)
 {
 	PyType_Slot lock_slots[] = {
-		{ Py_tp_new, PyType_GenericNew }, { Py_tp_init, lock_init },         { Py_tp_dealloc, lock_dealloc },
-		{ Py_tp_methods, lock_methods },  { Py_tp_getset, lock_attributes }, { 0 },
+		{ Py_tp_new, PyType_GenericNew }, { Py_tp_init, lock_init },
+		{ Py_tp_dealloc, lock_dealloc },  { Py_tp_methods, lock_methods },
+		{ Py_tp_members, lock_members },  { Py_tp_getset, lock_attributes },
+		{ Py_tp_doc, (void *)lock_doc },  { 0 },
 	};
 	PyType_Slot acquired_slots[] = {
 		{ Py_tp_new, acquired_new },
@@ -435,7 +456,7 @@ int lock_add_types(PyObject *module)
 	if (python_minor >= FASTCALL_MINOR)
 		lock_methods[0] =
 			(PyMethodDef){ "__exit__", (PyCFunction)(void (*)(void))lock_exit_fast, FASTCALL, NULL };
-	if (!add_type(module, "paxshm._paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots))
+	if (!add_type(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots))
 		return -1;
 	acquired_type = add_type(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
 	Py_XINCREF(acquired_type);

@@ -1,44 +1,41 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What Lock adds to its base class in the extension."""
+"""The methods of Lock that are not in the extension.
+
+They are added to its class, because the interpreter calls a method in C more slowly on the instance of a subclass.
+"""
 
 import functools
-from typing import Any, Callable, Tuple, Type, TypeVar, cast
+from typing import Any, Callable, Tuple, Type
 
-from . import _paxshm
+from ._paxshm import Lock
 
-_Function = TypeVar("_Function", bound=Callable[..., Any])
+__all__ = ["Lock"]
 
 
-class Lock(_paxshm.Lock):
-    """Lock(key, timeout=-1, *, shared=False, blocking=True)
+def _decorate(lock: Lock, function: Callable[..., Any]) -> Callable[..., Any]:
+    """As a decorator: hold the lock during each call of the function."""
+    import inspect  # slow to import, and rarely needed
 
-    A lock that all processes of the cluster know by its key: a str, bytes or a path. Threads exclude each other, and
-    a thread that holds the lock may acquire it again. An acquire raises Timeout after `timeout` seconds, or at once
-    if `blocking` is false. With `shared`, the lock admits other shared holders.
-    """
+    if (inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function)
+            or inspect.isasyncgenfunction(function)):
+        raise TypeError("the body of a generator or coroutine would run without the lock: use a with statement")
 
-    def __call__(self, function: _Function) -> _Function:
-        """As a decorator: hold the lock during each call of the function."""
-        import inspect  # slow to import, and rarely needed
+    @functools.wraps(function)
+    def locked(*args: Any, **kwargs: Any) -> Any:
+        with lock:
+            return function(*args, **kwargs)
 
-        if (inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function)
-                or inspect.isasyncgenfunction(function)):
-            raise TypeError("the body of a generator or coroutine would run without the lock: use a with statement")
+    return locked
 
-        @functools.wraps(function)
-        def locked(*args: Any, **kwargs: Any) -> Any:
-            with self:
-                return function(*args, **kwargs)
 
-        return cast(_Function, locked)
+def _describe(lock: Lock) -> str:
+    return (f"{type(lock).__name__}({lock.key!r}, timeout={lock.timeout:g}, shared={lock.shared}, "
+            f"blocking={lock.blocking})")
 
-    def __reduce__(self) -> Tuple[Any, ...]:
-        """A copy has the same key and settings, and is not acquired."""
-        return _restore, (type(self), self.key, self.timeout, self.shared, self.blocking), vars(self) or None
 
-    def __repr__(self) -> str:
-        return (f"{type(self).__name__}({self.key!r}, timeout={self.timeout:g}, shared={self.shared}, "
-                f"blocking={self.blocking})")
+def _reduce(lock: Lock) -> Tuple[Any, ...]:
+    """A copy has the same key and settings, and is not acquired."""
+    return _restore, (type(lock), lock.key, lock.timeout, lock.shared, lock.blocking), getattr(lock, "__dict__", None)
 
 
 def _restore(cls: Type[Lock], key: bytes, timeout: float, shared: bool, blocking: bool) -> Lock:
@@ -46,3 +43,8 @@ def _restore(cls: Type[Lock], key: bytes, timeout: float, shared: bool, blocking
     lock = cls.__new__(cls)
     Lock.__init__(lock, key, timeout, shared=shared, blocking=blocking)
     return lock
+
+
+setattr(Lock, "__call__", _decorate)
+setattr(Lock, "__repr__", _describe)
+setattr(Lock, "__reduce__", _reduce)

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Errors that carry the library's reason, on clusters that these tests may break."""
+
+import errno
+import os
+import subprocess
+
+import paxshm
+from support import PATIENCE, TestCase, wait_until
+
+
+class Failures(TestCase):
+    def cluster(self, *options):
+        """Start a cluster that ends with the test, and return a peer on its host 1."""
+        self.directory = os.path.join(self.folder(), "c")
+        command = ["paxcluster", "run", "--dir", self.directory, *options, "--", "sh", "-c",
+                   "echo $PAXSHM_SOCKET_1; cat"]
+        cluster = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, universal_newlines=True)
+        self.addCleanup(cluster.communicate, timeout=PATIENCE)
+        return self.peer(environment=dict(os.environ, PAXSHM_SOCKET=cluster.stdout.readline().strip()))
+
+    def paxcluster(self, command, host, *options):
+        subprocess.run(["paxcluster", command, *options, self.directory, str(host)], check=True, stdout=subprocess.PIPE)
+
+    def test_no_agent(self):
+        socket = os.path.join(self.folder(), "none")
+        peer = self.peer(environment=dict(os.environ, PAXSHM_SOCKET=socket))
+        with self.assertRaisesRegex(paxshm.NoAgent, socket) as caught:
+            peer.run("lock.acquire()")
+        self.assertEqual(caught.exception.errno, errno.ECONNREFUSED)
+        peer.run(f"os.environ['PAXSHM_SOCKET'] = {os.environ['PAXSHM_SOCKET']!r}")
+        peer.run("with lock: pass")
+
+    def test_another_cluster(self):
+        peer = self.peer(environment=dict(os.environ, PAXSHM_CLUSTER="elsewhere"))
+        self.assertRaisesRegex(paxshm.Error, "elsewhere", peer.run, "lock.acquire()")
+
+    def test_a_lost_lock_and_a_new_session(self):
+        peer = self.cluster("-n", "1")
+        peer.run("lock.acquire(); lock.acquire(); idle = paxshm.Lock('idle'); idle.acquire(); idle.release()")
+        self.paxcluster("kill", 1, "--keeper")
+        self.assertRaises(paxshm.NoAgent, peer.run, f"paxshm.receive({PATIENCE})")
+        self.assertFalse(peer.run("lock.is_locked"))
+        for use in "lock.check()", "lock.acquire()", "lock.release()", "lock.__exit__()":
+            self.assertRaisesRegex(paxshm.LockLost, f"'{self.key}': the lock was lost", peer.run, use)
+        self.assertRaises(paxshm.NoAgent, peer.run, "lock.acquire()")
+        self.paxcluster("restart", 1)
+        peer.run("with lock, idle: pass")
+
+    def test_no_quorum(self):
+        peer = self.cluster("--config", "host_lease_ms=2000")
+        peer.run("_ = lock.acquire()")
+        self.paxcluster("kill", 2, "--keeper")
+        self.paxcluster("kill", 3, "--keeper")
+
+        def is_suspended():
+            try:
+                peer.run("lock.check()")
+            except paxshm.NoQuorum:
+                return True
+
+        wait_until(is_suspended)
+        self.assertRaisesRegex(paxshm.LockLost, "may have been lost", peer.run, "lock.release()")
+        self.assertRaisesRegex(paxshm.NoQuorum, "no quorum", peer.run, "lock.acquire(blocking=False)")
+        self.assertRaisesRegex(paxshm.Timeout, "no quorum", peer.run, "lock.acquire(0.05)")
+        self.assertIn("no quorum", peer.run("paxshm.status().obstacle"))

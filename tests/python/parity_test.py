@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Row 25 of the rows in tests/cluster/parity_test.c: the same locks from a second language."""
+
+import subprocess
+
+import paxshm
+from support import PATIENCE, TestCase, on_host
+
+
+class Parity(TestCase):
+    def test_row_25_python_and_the_command_line_share_a_lock(self):
+        self.key = "größe-25".encode()
+        with paxshm.Lock("größe-25") as lock:
+            self.assert_held()
+            first = lock.token
+        command = ["paxctl", "lock", self.key, "--", "sh", "-c", "echo $PAXSHM_TOKEN; cat"]
+        with subprocess.Popen(command, env=on_host(2), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+            second = int(shell.stdout.readline())
+            self.assertRaises(paxshm.Timeout, lock.acquire, blocking=False)
+            self.assertEqual(paxshm.holder(self.key).host, "host2")
+        with lock.acquire(PATIENCE):
+            self.assertTrue(first < second < lock.token)

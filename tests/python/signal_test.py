@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ctrl-C ends every wait. A handler that returns does not."""
+
+import os
+import select
+import signal
+
+import paxshm
+from support import PATIENCE, TestCase, sleeps_in_futex, wait_until, waiters
+
+
+class Signals(TestCase):
+    def signal_when_asleep(self, peer, number):
+        wait_until(lambda: sleeps_in_futex(peer.pid))
+        os.kill(peer.pid, number)
+
+    def assert_interrupted(self, peer):
+        self.signal_when_asleep(peer, signal.SIGINT)
+        self.assertRaises(KeyboardInterrupt, peer.result)
+
+    def peer_with_handler(self):
+        """Return a peer, and a function that returns when the peer's handler has run."""
+        path = os.path.join(self.folder(), "handled")
+        os.mkfifo(path)
+        handled = os.open(path, os.O_RDWR)
+        self.addCleanup(os.close, handled)
+        peer = self.peer(1)
+        peer.run(f"fifo = os.open({path!r}, os.O_RDWR); signal.signal(signal.SIGUSR1, lambda *_: os.write(fifo, b'x'))")
+        peer.run("paxshm.status()")
+
+        def handle():
+            self.signal_when_asleep(peer, signal.SIGUSR1)
+            self.assertTrue(select.select([handled], [], [], PATIENCE)[0])
+            os.read(handled, 1)
+
+        return peer, handle
+
+    def test_ctrl_c_ends_an_acquire(self):
+        for host in 1, 2:  # the wait for a process of this host, and that for another host
+            holder, peer = self.holding_peer(host), self.peer(1)
+            peer.start("with lock: pass")
+            wait_until(lambda: peer.pid in waiters(self.key))
+            self.assert_interrupted(peer)
+            holder.run("lock.release()")
+            self.assert_free()
+            peer.run("with lock: pass")
+
+    def test_ctrl_c_ends_the_other_waits(self):
+        paxshm.register(self.key)
+        self.addCleanup(paxshm.unregister, self.key)
+        peer = self.peer(1)
+        peer.start("paxshm.call('name:' + key, b'')")
+        paxshm.receive(PATIENCE)
+        self.assert_interrupted(peer)
+        peer.start("paxshm.receive()")
+        self.assert_interrupted(peer)
+
+    def test_an_acquire_goes_on_after_a_handler(self):
+        peer, handle = self.peer_with_handler()
+        with paxshm.Lock(self.key):
+            peer.start("lock.acquire() and lock.lock_counter")
+            wait_until(lambda: peer.pid in waiters(self.key))
+            handle()
+        self.assertEqual(peer.result(), 1)
+
+    def test_handlers_do_not_extend_a_timeout(self):
+        peer = self.peer(1)
+        peer.run("signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(signal.ITIMER_REAL, 0.02, 0.02)")
+        with paxshm.Lock(self.key):
+            for wait in "lock.acquire(0.1)", "paxshm.receive(0.1)", "paxshm.find(key, 0.1)":
+                self.assertRaises(paxshm.Timeout, peer.run, wait)
+
+    def test_a_call_goes_on_after_a_handler_and_is_delivered_once(self):
+        paxshm.register(self.key)
+        self.addCleanup(paxshm.unregister, self.key)
+        peer, handle = self.peer_with_handler()
+        peer.start("paxshm.call('name:' + key, b'question')")
+        message = paxshm.receive(PATIENCE)
+        handle()
+        paxshm.reply(message, b"answer")
+        self.assertEqual(peer.result(), b"answer")
+        self.assertRaises(paxshm.Timeout, paxshm.receive, 0)

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the suites share. They run below paxcluster, and this process uses the agent of host 1."""
+
+import itertools
+import json
+import os
+import pickle
+import select
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+from concurrent.futures import Future
+from typing import Any, Callable, Dict, List, Optional
+
+PATIENCE = 60  # seconds until a test gives up waiting
+HERE = os.path.dirname(os.path.abspath(__file__))
+TOP = os.path.dirname(os.path.dirname(HERE))
+
+os.environ["PAXSHM_SOCKET"] = os.environ["PAXSHM_SOCKET_1"]
+os.environ.pop("PAXSHM_CLUSTER", None)
+_serials = itertools.count()
+
+
+def on_host(host: int) -> Dict[str, str]:
+    return dict(os.environ, PAXSHM_SOCKET=os.environ[f"PAXSHM_SOCKET_{host}"])
+
+
+def without_agent(folder: str) -> Dict[str, str]:
+    """Return the environment of a user who has started no agent, outside a batch job."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(("PAXSHM_", "SLURM_"))}
+    return dict(kept, XDG_RUNTIME_DIR=folder)
+
+
+def wait_until(condition: Callable[[], Any]) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        if time.monotonic() > deadline:
+            raise AssertionError(f"waited {PATIENCE} s in vain")
+        time.sleep(0.005)
+
+
+def sleeps_in_futex(task: int) -> bool:
+    """A signal interrupts a wait only while the thread sleeps."""
+    with open(f"/proc/{task}/stat") as stat, open(f"/proc/{task}/wchan") as wchan:
+        return stat.read().rsplit(")", 1)[1].split()[0] == "S" and wchan.read().startswith(("futex", "__futex", "0"))
+
+
+def waiters(key: str) -> List[int]:
+    """Return the pids that wait on host 1."""
+    shown = subprocess.run(["paxctl", "why", "--json", key], stdout=subprocess.PIPE).stdout
+    return [waiter["pid"] for waiter in json.loads(shown)["waiters"]]
+
+
+def in_thread(function: Callable[[], Any]) -> "Future[Any]":
+    """Run the function in a new thread. Unlike that of an executor, a thread that hangs does not block the exit."""
+    future: "Future[Any]" = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(function())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
+
+
+class Peer:
+    """Another Python process, which runs the code that it is given: see peer.py."""
+
+    def __init__(self, environment: Dict[str, str]) -> None:
+        self.process = subprocess.Popen([sys.executable, os.path.join(HERE, "peer.py")], env=environment,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.pid = self.process.pid
+
+    def start(self, code: str) -> None:
+        pickle.dump(code, self.process.stdin)
+        self.process.stdin.flush()
+
+    def result(self) -> Any:
+        """Return the value of the code, or raise its exception."""
+        if not select.select([self.process.stdout], [], [], PATIENCE)[0]:
+            raise AssertionError(f"the peer did not answer within {PATIENCE} s")
+        value, error = pickle.load(self.process.stdout)
+        if error:
+            raise error
+        return value
+
+    def run(self, code: str) -> Any:
+        self.start(code)
+        return self.result()
+
+    def kill(self) -> None:
+        with self.process:
+            self.process.kill()
+
+
+class TestCase(unittest.TestCase):
+    def setUp(self) -> None:
+        self.key = f"key-{next(_serials)}"
+
+    def peer(self, host: int = 2, environment: Optional[Dict[str, str]] = None) -> Peer:
+        """Start a peer that has the variables `key` and `lock`."""
+        peer = Peer(environment or on_host(host))
+        self.addCleanup(peer.kill)
+        peer.run(f"key = {self.key!r}; lock = paxshm.Lock(key)")
+        return peer
+
+    def holding_peer(self, host: int = 2) -> Peer:
+        peer = self.peer(host)
+        peer.run("_ = lock.acquire()")
+        return peer
+
+    def folder(self) -> str:
+        return tempfile.mkdtemp(dir=os.environ["PAXCLUSTER_DIR"])
+
+    def needs(self, what: str, *programs: str) -> None:
+        for program in programs:
+            if not shutil.which(program):
+                self.not_tried(f"{what} (there is no {program} here)")
+
+    def not_tried(self, what: str) -> None:
+        print(f"\nnot tried: {what}", flush=True)
+        self.skipTest(what)
+
+    def assert_free(self, free: bool = True) -> None:
+        """Ask for the lock from a shell on host 3."""
+        wait = ["-w", str(PATIENCE)] if free else ["-n"]
+        done = subprocess.run(["paxctl", "lock", *wait, self.key, "--", "true"], env=on_host(3), stderr=subprocess.PIPE)
+        self.assertEqual(done.returncode, 0 if free else 1, done.stderr)
+
+    def assert_held(self) -> None:
+        self.assert_free(False)
