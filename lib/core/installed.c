@@ -22,6 +22,11 @@ static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 	return 0;
 }
 
+static bool is_program(const char *folder, const char *from_there, const char *name, char ret[PATH_MAX])
+{
+	return snprintf(ret, PATH_MAX, "%s/%s%s", folder, from_there, name) < PATH_MAX && access(ret, X_OK) == 0;
+}
+
 bool installed_program(const char *name, char ret[PATH_MAX])
 {
 	static const char *const from_there[] = { "", "../bin/", "../../bin/", "../sbin/", "../../sbin/" };
@@ -30,8 +35,11 @@ bool installed_program(const char *name, char ret[PATH_MAX])
 	if (!dl_iterate_phdr(find_own_file, own))
 		return false;
 	*strrchr(own, '/') = '\0';
+	/* pip puts the library into PREFIX/lib/pythonX.Y/site-packages/paxshm, and the programs into PREFIX/bin. */
+	if (strstr(own, "-packages/paxshm") && is_program(own, "../../../../bin/", name, ret))
+		return true;
 	for (unsigned i = 0; i < ARRAY_LEN(from_there); i++)
-		if (snprintf(ret, PATH_MAX, "%s/%s%s", own, from_there[i], name) < PATH_MAX && access(ret, X_OK) == 0)
+		if (is_program(own, from_there[i], name, ret))
 			return true;
 	return false;
 }

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the two ranks of mpi_test.py do. The argument names the function."""
+
+import errno
+import os
+import subprocess
+import sys
+import unittest
+
+from mpi4py import MPI
+
+import paxshm
+
+world = MPI.COMM_WORLD
+check = unittest.TestCase()
+
+
+def share():
+    socket = os.environ.get("PAXSHM_SOCKET")
+    check.assertRaises(TypeError, paxshm.mpi_open, "world")
+    with paxshm.mpi_open() as session:
+        lock = world.bcast(paxshm.Lock("ranks"))
+        if world.rank == 1:
+            lock.acquire()
+            check.assertRaisesRegex(RuntimeError, "still held", session.close)
+        pids = world.allgather(os.getpid())
+        if world.rank == 0:
+            check.assertRaises(paxshm.Timeout, lock.acquire, blocking=False)
+            holder = paxshm.holder("ranks")
+            check.assertEqual((holder.pid, holder.rank), (pids[1], 1))
+            check.assertEqual(subprocess.call(["paxctl", "lock", "-n", "ranks", "--", "true"],
+                                              stderr=subprocess.DEVNULL), 1)
+        world.barrier()
+        lock.release(force=True)
+        with lock:
+            used = os.environ["PAXSHM_SOCKET"]
+    session.close()
+    check.assertEqual(os.environ.get("PAXSHM_SOCKET"), socket)
+    if socket:
+        with lock:
+            pass
+    else:
+        world.barrier()
+        check.assertFalse(os.path.exists(used))
+
+
+def refused():
+    with check.assertRaisesRegex(paxshm.Error, "rank 0 found one") as caught:
+        paxshm.mpi_open(world)
+    check.assertEqual(caught.exception.errno, errno.EXDEV)
+
+
+def fail():
+    with paxshm.mpi_open(world):
+        world.recv(source=1) if world.rank == 0 else 1 / 0
+
+
+globals()[sys.argv[1]]()

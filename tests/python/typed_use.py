@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+"""mypy checks this file, and nothing runs it. With --strict, each `type: ignore` must hide a real error."""
+
+import pathlib
+
+import paxshm
+
+lock = paxshm.Lock(pathlib.Path("results.h5"), timeout=30, shared=True)
+
+
+@lock
+def token(offset: int) -> int:
+    with lock.acquire(blocking=False) as held:
+        return held.token + offset
+
+
+token("one")  # type: ignore[arg-type]
+paxshm.Lock(7)  # type: ignore[arg-type]
+lock.token = 7  # type: ignore[misc]
+paxshm.send("name:server", "text")  # type: ignore[arg-type]
+paxshm.holder("results.h5").pid  # type: ignore[union-attr]
