@@ -4,14 +4,15 @@
 
 PYTHON ?= python3
 # The folder of Python.h. Any Python from 3.6 on will do, because the extension uses only the stable ABI.
-PYTHON_CFLAGS = -isystem $(shell $(PYTHON) -c 'import sysconfig; print(sysconfig.get_path("include"))')
+# Python is asked once, and only if a recipe needs the answer.
+PYTHON_CFLAGS = $(eval PYTHON_CFLAGS := -isystem '$(shell '$(PYTHON)' -c 'import sysconfig; print(sysconfig.get_path("include"))')')$(PYTHON_CFLAGS)
 
 PYTHON_SRC     := $(wildcard lib/python/extension/*.c)
 PYTHON_OBJ     := $(call objects,$(PYTHON_SRC))
 PYTHON_PACKAGE := $(BUILD)/python/paxshm
 PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%,$(wildcard $(addprefix lib/python/paxshm/*.,py pyi typed)))
 
-.PHONY: python python-headers wheel
+.PHONY: python python-headers wheel python-test python-install-test python-bench
 
 python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## the Python package, for PYTHONPATH=build/python
 
@@ -30,3 +31,25 @@ $(PYTHON_PACKAGE)/_paxshm.abi3.so: $(PYTHON_OBJ) $(LIB_OBJ) lib/python/extension
 $(PYTHON_FILES): $(PYTHON_PACKAGE)/%: lib/python/paxshm/%
 	@mkdir -p $(@D)
 	cp $< $@
+
+# A build of its own, without the optional libraries that a compute node may lack. libibverbs is opened only if it is there.
+WHEEL_BUILD   := $(BUILD)/wheel
+WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing
+
+wheel: python-headers ## a Python wheel with paxctl and paxshmd, into build/dist
+	@$(MAKE) -s BUILD=$(WHEEL_BUILD) WITH= WITHOUT='$(WHEEL_WITHOUT)' CFLAGS='$(filter-out -g,$(CFLAGS))' \
+		$(addprefix $(WHEEL_BUILD)/,paxctl paxshmd) python
+	@'$(PYTHON)' -B lib/python/wheel_builder.py $(VERSION) $(WHEEL_BUILD) $(BUILD)/dist
+
+# ---- tests ----
+
+$(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
+
+python-test: python $(addprefix $(BUILD)/,paxctl paxshmd paxcluster) ## the Python package with real agents; flake8 and mypy
+	@PYTHON='$(PYTHON)' TEST_TIMEOUT=300 $(RUN) tests/python/lint_test.sh tests/python/python_test.sh
+
+python-install-test: wheel $(BUILD)/paxcluster $(BUILD)/paxshmd ## installs the wheel, and from git with pip: compiles everything twice
+	@PYTHON='$(PYTHON)' TEST_TIMEOUT=1800 $(RUN) tests/python/install.sh
+
+python-bench: python $(addprefix $(BUILD)/,paxshmd paxcluster) ## a warm with block of paxshm.Lock beside that of threading.Lock
+	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'

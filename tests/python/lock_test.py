@@ -252,6 +252,14 @@ class Questions(TestCase):
         with paxshm.Lock(self.key):
             self.assertEqual(peer.run("paxshm.holder(key).pid"), os.getpid())
 
+    def test_holder_has_job_and_rank(self):
+        plain = {name: value for name, value in on_host(2).items() if not name.startswith("SLURM_")}
+        for variables, expected in ({}, (None, None)), ({"SLURM_JOB_ID": "4711", "PMI_RANK": "3"}, ("4711", 3)):
+            peer = self.peer(environment=dict(plain, **variables))
+            peer.run("_ = lock.acquire()")
+            self.assertEqual(paxshm.holder(self.key)[-2:], expected)
+            peer.run("lock.release()")
+
     def test_status(self):
         with paxshm.Lock(self.key):
             status = paxshm.status()

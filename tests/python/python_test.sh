@@ -2,12 +2,23 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # python_test.sh [ARGUMENT...]: the Python package against three real agents. The arguments are those of unittest, such as
-# lock_test.Keys. PYTHON names the interpreter. With PYTHONPATH set to nothing, the installed package is tested.
+# lock_test.Keys. PYTHON names the interpreter. If PYTHONPATH is set to nothing, the installed package is tested.
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
-export PYTHONPATH="${PYTHONPATH-$BUILD/python}" PYTHONDONTWRITEBYTECODE=1 PATH="$PATH:$BUILD" BUILD
-[ -z "$PYTHONPATH" ] || PATH=$BUILD:$PATH
+export BUILD PATH="$BUILD:$PATH" PYTHONDONTWRITEBYTECODE=1
+[ "${PYTHONPATH-unset}" = '' ] || export PYTHONPATH="$BUILD/python"
+
+# In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.
+[ "$(id -u)" = 0 ] && alone='unshare -mn' || alone='unshare -rmn'
+if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
+	IN_NAMESPACES=1 exec $alone "$0" "$@"
+elif [ -n "${IN_NAMESPACES:-}" ]; then
+	output=/tmp/paxshm-$(id -u) # of programs that ensure() starts
+	mkdir -p "$output"
+	PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs tmpfs /run && mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
+fi
+
 [ $# -gt 0 ] || set -- discover --pattern '*_test.py'
 cd "$(dirname "$0")" || exit 1
-exec "$BUILD/paxcluster" run -- "${PYTHON:-python3}" -m unittest "$@"
+exec paxcluster run -- "${PYTHON:-python3}" -m unittest "$@"

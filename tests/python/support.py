@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the suites share. They run below paxcluster, and this process uses the agent of host 1."""
 
+import functools
 import itertools
 import json
 import os
 import pickle
 import select
+import shlex
 import shutil
 import subprocess
 import sys
@@ -14,11 +16,15 @@ import threading
 import time
 import unittest
 from concurrent.futures import Future
+from pathlib import Path
 from typing import Any, Callable, Dict, List, Optional
 
 PATIENCE = 60  # seconds until a test gives up waiting
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
+# Two ranks on any machine, also as root, which look for no network.
+OPEN_MPI = {"OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1", "OMPI_MCA_pml": "ob1",
+            "OMPI_MCA_btl": "self,vader", "OMPI_MCA_rmaps_base_oversubscribe": "1", "OMPI_MCA_mpi_yield_when_idle": "1"}
 
 os.environ["PAXSHM_SOCKET"] = os.environ["PAXSHM_SOCKET_1"]
 os.environ.pop("PAXSHM_CLUSTER", None)
@@ -27,12 +33,6 @@ _serials = itertools.count()
 
 def on_host(host: int) -> Dict[str, str]:
     return dict(os.environ, PAXSHM_SOCKET=os.environ[f"PAXSHM_SOCKET_{host}"])
-
-
-def without_agent(folder: str) -> Dict[str, str]:
-    """Return the environment of a user who has started no agent, outside a batch job."""
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(("PAXSHM_", "SLURM_"))}
-    return dict(kept, XDG_RUNTIME_DIR=folder)
 
 
 def wait_until(condition: Callable[[], Any]) -> None:
@@ -53,6 +53,11 @@ def waiters(key: str) -> List[int]:
     """Return the pids that wait on host 1."""
     shown = subprocess.run(["paxctl", "why", "--json", key], stdout=subprocess.PIPE).stdout
     return [waiter["pid"] for waiter in json.loads(shown)["waiters"]]
+
+
+@functools.lru_cache()
+def has_mpi4py(python: str) -> bool:
+    return os.path.exists(python) and subprocess.call([python, "-c", "import mpi4py"], stderr=subprocess.DEVNULL) == 0
 
 
 def in_thread(function: Callable[[], Any]) -> "Future[Any]":
@@ -118,14 +123,28 @@ class TestCase(unittest.TestCase):
     def folder(self) -> str:
         return tempfile.mkdtemp(dir=os.environ["PAXCLUSTER_DIR"])
 
-    def needs(self, what: str, *programs: str) -> None:
-        for program in programs:
-            if not shutil.which(program):
-                self.not_tried(f"{what} (there is no {program} here)")
-
     def not_tried(self, what: str) -> None:
         print(f"\nnot tried: {what}", flush=True)
         self.skipTest(what)
+
+    def without_agent(self, python: str = sys.executable) -> Dict[str, str]:
+        """Return the environment of a user outside a batch job, who has no agent and whose python3 is `python`."""
+        if not os.environ.get("IN_NAMESPACES"):
+            self.not_tried("Python programs that start their own agents (unshare is not allowed here)")
+        folder = self.folder()
+        Path(folder, "python3").write_text(f'#!/bin/sh\nexec {shlex.quote(python)} "$@"\n')
+        Path(folder, "python3").chmod(0o755)
+        installed = [] if os.environ["PYTHONPATH"] else [os.path.dirname(python)]
+        kept = {name: value for name, value in os.environ.items() if not name.startswith(("PAXSHM_", "SLURM_"))}
+        return dict(kept, XDG_RUNTIME_DIR=folder, PATH=os.pathsep.join([folder, *installed, kept["PATH"]]))
+
+    def with_mpi(self) -> Dict[str, str]:
+        """The same with a Python that has mpi4py. That of the system will do, unless the package is installed."""
+        candidates = [sys.executable, "/usr/bin/python3"] if os.environ["PYTHONPATH"] else [sys.executable]
+        python = next(filter(has_mpi4py, candidates), None)
+        if not python or not shutil.which("mpirun"):
+            self.not_tried("mpi4py (it or mpirun is missing: scripts/deps recipes)")
+        return dict(self.without_agent(python), TMPDIR=self.folder(), **OPEN_MPI)
 
     def assert_free(self, free: bool = True) -> None:
         """Ask for the lock from a shell on host 3."""

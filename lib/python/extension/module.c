@@ -8,13 +8,13 @@
 /* A thread that does not hold the GIL may have forked, so this follows no pointer. */
 static void after_fork(void)
 {
-	session_forget();
+	session_after_fork();
 	claim_after_fork();
 }
 
 static int fill(PyObject *module)
 {
-	PyMethodDef *const functions[] = { name_functions, message_functions, status_functions, NULL };
+	PyMethodDef *const functions[] = { name_functions, message_functions, status_functions, group_functions, NULL };
 
 	for (unsigned i = 0; functions[i]; i++)
 		if (PyModule_AddFunctions(module, functions[i]) < 0)

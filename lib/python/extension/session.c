@@ -16,29 +16,42 @@ static bool run_signal_handlers(void)
 	return resumes;
 }
 
-/* Threads may open at the same time: a mutex could be left locked by fork(). The first session is kept. */
+void session_adopt(struct session *session)
+{
+	session->refs = 1;
+	session->s->messaging.resumes = run_signal_handlers;
+	if (current) {
+		struct session *older = current;
+
+		older->refs++;
+		session_drop_if_ended(older);
+		session_unref(older);
+	}
+	if (!current) {
+		current = session;
+		current->refs++;
+	}
+}
+
+/* Threads may open at the same time, because fork() could leave a mutex locked. The first session is kept. */
 static bool open_current(uint64_t deadline_ns)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
-	paxshm_session *s;
+	struct session *session = malloc(sizeof(*session));
 	int rc;
 
+	if (!session)
+		return PyErr_NoMemory();
 	options.flags = PAXSHM_INTERRUPTIBLE | PAXSHM_WAIT;
 	options.deadline_ns = deadline_ns;
-	RESTARTED(rc, paxshm_open(&s, &options));
+	RESTARTED(rc, paxshm_open(&session->s, &options));
 	if (rc) {
-		convert_error(rc, paxshm_open_reason(), NULL, NULL);
-		return false;
+		free(session);
+		return convert_error(rc, paxshm_open_reason(), NULL, NULL);
 	}
-	if (!current && (current = malloc(sizeof(*current)))) {
-		*current = (struct session){ .s = s, .refs = 1 };
-		s->messaging.resumes = run_signal_handlers;
-		return true;
-	}
-	paxshm_close(s);
-	if (!current)
-		PyErr_NoMemory();
-	return current;
+	session_adopt(session);
+	session_unref(session);
+	return true;
 }
 
 struct session *session_ref(uint64_t deadline_ns)
@@ -57,27 +70,30 @@ void session_unref(struct session *session)
 	free(session);
 }
 
-void session_forget(void)
+void session_after_fork(void)
 {
 	current = NULL;
 	session_generation++;
 }
 
-void session_drop(void)
+bool session_is_current(const struct session *session)
 {
-	struct session *session = current;
+	return session == current;
+}
 
-	session_forget();
-	if (session)
-		session_unref(session);
+void session_drop(struct session *session)
+{
+	if (session != current)
+		return;
+	current = NULL;
+	session_generation++;
+	session->refs--;
 }
 
 void session_drop_if_ended(struct session *session)
 {
-	if (session == current && session_poll_ended(session->s)) {
-		session_forget();
-		session->refs--; /* the caller has another reference */
-	}
+	if (session == current && session_poll_ended(session->s))
+		session_drop(session);
 }
 
 bool session_finish(struct session *session, int rc, const struct key *key)

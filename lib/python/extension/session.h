@@ -23,12 +23,18 @@ extern uint64_t session_generation;
 struct session *session_ref(uint64_t deadline_ns);
 void session_unref(struct session *session);
 
-/* The next call opens another session. In a forked child, which must leave its parent's session alone: _forget(). */
-void session_drop(void);
-void session_forget(void);
+/* For a session that has just been opened into session->s: gives the caller a reference. The session becomes the current
+ * one, unless another one is in use. */
+void session_adopt(struct session *session);
 
-/* Drops the session if it has ended. */
+bool session_is_current(const struct session *session);
+
+/* If this is the current session, the next call opens another one. The caller has a reference. */
+void session_drop(struct session *session);
 void session_drop_if_ended(struct session *session);
+
+/* In a forked child, which must leave its parent's session alone. */
+void session_after_fork(void);
 
 /* Ends a call that returned `rc`, and gives up its reference. Returns true if the call succeeded, else false with an
  * exception. `key` may be NULL. */

@@ -4,21 +4,32 @@
 
 #include "lib/python/extension/session.h"
 
-#define VOTER 1u /* paxshm_status.role */
+#define JOB_MS 2000u /* an agent that is too old to know jobs never answers */
+#define VOTER 1u     /* paxshm_status.role */
 
+/* Returns the fields of Holder, or None. */
 static PyObject *status_holder(PyObject *Py_UNUSED(module), PyObject *name)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
+	struct paxshm_job job = PAXSHM_INIT(job);
 	struct session *session;
 	struct key key;
-	int rc;
+	int rc, job_rc = -ESRCH;
 
 	if (!convert_key(name, &key) || !(session = session_ref(0)))
 		return NULL;
 	RESTARTED(rc, paxshm_holder(session->s, key.bytes, key.len, PAXSHM_LINEARIZABLE, &who));
-	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key))
+	uint64_t deadline_ns = paxshm_deadline_ms(JOB_MS);
+
+	if (rc == 0)
+		RESTARTED(job_rc, paxshm_job(session->s, &who, key.bytes, key.len, deadline_ns, &job));
+	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key) || PyErr_Occurred())
 		return NULL;
-	return rc ? convert_none() : convert_process(&who);
+	if (rc)
+		return convert_none();
+	return Py_BuildValue("NNN", convert_process(&who),
+			     job_rc == 0 && *job.id ? convert_text(job.id) : convert_none(),
+			     job_rc == 0 && job.rank >= 0 ? PyLong_FromLong(job.rank) : convert_none());
 }
 
 /* Returns the fields of Status. */

@@ -10,17 +10,18 @@ Start the program with `paxctl job -- COMMAND`, unless this host runs an agent a
 from ._errors import Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, Timeout
 from ._lock import Lock
 from ._messages import call, receive, reply, reply_error, send
+from ._mpi import MPISession, mpi_open
 from ._names import ensure, find, lookup, publish, register, stop, unregister
 from ._paxshm import version as _version
-from ._records import Message, Process, Program, Status
+from ._records import Holder, Message, Process, Program, Status
 from ._status import holder, status
 
 __version__ = _version
 __all__ = [
-    "Lock", "holder", "status",
+    "Lock", "holder", "mpi_open", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
-    "Message", "Process", "Program", "Status",
+    "Holder", "Message", "MPISession", "Process", "Program", "Status",
     "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "Timeout",
 ]
 

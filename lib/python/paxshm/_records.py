@@ -21,6 +21,17 @@ class Process(NamedTuple):
         return f"{self.program or 'a process'} (pid {self.pid}) on {self.host}"
 
 
+class Holder(NamedTuple):
+    """The Process that holds a lock, with its batch job and its rank if these are known."""
+
+    host: str
+    pid: int
+    program: str
+    token: int
+    job: Optional[str]
+    rank: Optional[int]
+
+
 class Program(NamedTuple):
     """The process that has a name, and what it has published."""
 

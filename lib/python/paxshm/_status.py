@@ -4,12 +4,16 @@
 from typing import Optional
 
 from . import _paxshm
-from ._records import Key, Process, Status
+from ._records import Holder, Key, Status
 
 
-def holder(key: Key) -> Optional[Process]:
+def holder(key: Key) -> Optional[Holder]:
     """Return the process that holds the lock, or None. Of a shared lock, return one of the holders."""
-    return _paxshm.holder(key)
+    found = _paxshm.holder(key)
+    if found is None:
+        return None
+    process, job, rank = found
+    return Holder(*process, job, rank)
 
 
 def status() -> Status:
