@@ -45,10 +45,12 @@ wheel: python-headers ## a Python wheel with paxctl and paxshmd, into build/dist
 
 $(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
 
+cluster-agents: python
+
 python-test: python $(addprefix $(BUILD)/,paxctl paxshmd paxcluster) ## the Python package with real agents; flake8 and mypy
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=300 $(RUN) tests/python/lint_test.sh tests/python/python_test.sh
 
-python-install-test: wheel $(BUILD)/paxcluster $(BUILD)/paxshmd ## installs the wheel, and from git with pip: compiles everything twice
+python-install-test: $(addprefix $(BUILD)/,paxctl paxshmd paxcluster) ## installs the wheel, and from git with pip: compiles everything twice
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=1800 $(RUN) tests/python/install.sh
 
 python-bench: python $(addprefix $(BUILD)/,paxshmd paxcluster) ## a warm with block of paxshm.Lock beside that of threading.Lock

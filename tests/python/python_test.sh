@@ -9,6 +9,11 @@ BUILD=$(realpath "${BUILD:-build}")
 export BUILD PATH="$BUILD:$PATH" PYTHONDONTWRITEBYTECODE=1
 [ "${PYTHONPATH-unset}" = '' ] || export PYTHONPATH="$BUILD/python"
 
+if readelf -d "$BUILD/paxctl" | grep -q 'NEEDED.*lib[at]san'; then
+	echo 'not tried: Python (it cannot load an extension that is built with a sanitizer)'
+	exit 0
+fi
+
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.
 [ "$(id -u)" = 0 ] && alone='unshare -mn' || alone='unshare -rmn'
 if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
