@@ -33,7 +33,7 @@ KILLS_SRC  := $(wildcard tests/storm/kills_test.c)
 SLOW_SRC   := $(filter tests/cluster/% tests/model/%,$(TEST_SRC))
 QUICK_SRC  := $(filter-out $(SLOW_SRC) $(STORM_SRC) $(KILLS_SRC),$(TEST_SRC))
 tests_of   = $(patsubst %.c,$(BUILD)/%,$(1))
-SLOW_SCRIPTS := $(sort $(wildcard tests/model/*_test.sh tests/cluster/*_test.sh tests/recipes/*_test.sh tests/jobs/*_test.sh tests/bench/*_test.sh))
+SLOW_SCRIPTS := $(sort $(wildcard tests/model/*_test.sh tests/cluster/*_test.sh tests/python/*_test.sh tests/recipes/*_test.sh tests/jobs/*_test.sh tests/bench/*_test.sh))
 
 .PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma rdma-storm rdma-bench storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz \
 	format format-check lint deps
