@@ -191,7 +191,7 @@ static int deliver_once(struct paxshm_session *s, struct ring_request *request, 
 		if (is_answered(p))
 			break;
 		rc = wait_for_bell(s, &p->bell, heard, wait_limit, !m->wants_reply);
-		if (rc == -EINTR && s->messaging.resumes) {
+		if (rc == -EINTR && wait_limit.interrupted && s->messaging.resumes) {
 			*wait_limit.interrupted = false;
 			rc = s->messaging.resumes() ? 0 : -EINTR;
 			if (session_check(s)) /* a handler has forked, and the place is the parent's */
