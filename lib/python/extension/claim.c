@@ -22,6 +22,18 @@ void claim_after_fork(void)
 	forks++;
 }
 
+/* Takes over what calloc() has returned. Returns NULL with an exception. */
+static PyObject *capsule_of(void *memory, PyCapsule_Destructor destructor)
+{
+	PyObject *capsule = memory ? PyCapsule_New(memory, NULL, destructor) : NULL;
+
+	if (!capsule) {
+		free(memory);
+		PyErr_NoMemory();
+	}
+	return capsule;
+}
+
 /* ---- holders ---- */
 
 static void holder_free(PyObject *capsule)
@@ -37,12 +49,10 @@ static void holder_free(PyObject *capsule)
 static struct holder *holder_new(struct thread *thread, PyObject *key)
 {
 	struct holder *holder = calloc(1, sizeof(*holder));
-	PyObject *capsule = holder ? PyCapsule_New(holder, NULL, holder_free) : PyErr_NoMemory();
+	PyObject *capsule = capsule_of(holder, holder_free);
 
-	if (!capsule) {
-		free(holder);
+	if (!capsule)
 		return NULL;
-	}
 	Py_INCREF(key);
 	holder->key = key;
 	int rc = PyDict_SetItem(thread->holders, key, capsule);
@@ -106,14 +116,9 @@ static void claim_end(struct claim *claim, const char *cause)
  * releases them, and tells the next holder that their owner died. */
 void claim_end_all(struct claim_list *claims)
 {
-	while (!LIST_EMPTY(claims)) {
-		struct claim *claim = LIST_FIRST(claims);
-
-		if (Py_IsInitialized())
-			claim_end(claim, "its Lock object was garbage collected: keep a reference to it");
-		else
-			LIST_REMOVE(claim, of_object);
-	}
+	while (!LIST_EMPTY(claims) && Py_IsInitialized())
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see that LIST_REMOVE() changes the head */
+		claim_end(LIST_FIRST(claims), "its Lock object was garbage collected: keep a reference to it");
 }
 
 /* ---- threads ---- */
@@ -122,12 +127,13 @@ static void thread_free(PyObject *capsule)
 {
 	struct thread *thread = PyCapsule_GetPointer(capsule, NULL);
 
-	if (!Py_IsInitialized())
-		return;
-	while (!LIST_EMPTY(&thread->claims))
+	while (!LIST_EMPTY(&thread->claims) && Py_IsInitialized())
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): as in claim_end_all() */
 		claim_end(LIST_FIRST(&thread->claims), "its thread ended");
 	if (thread == this_thread)
 		this_thread = NULL;
+	if (!Py_IsInitialized()) /* see claim_end_all() */
+		return;
 	Py_XDECREF(thread->holders);
 	free(thread);
 }
@@ -137,12 +143,10 @@ static struct thread *thread_get(void)
 	if (this_thread)
 		return this_thread;
 	struct thread *thread = calloc(1, sizeof(*thread));
-	PyObject *capsule = thread ? PyCapsule_New(thread, NULL, thread_free) : PyErr_NoMemory();
+	PyObject *capsule = capsule_of(thread, thread_free);
 
-	if (!capsule) {
-		free(thread);
+	if (!capsule)
 		return NULL;
-	}
 	thread->forks = forks;
 	thread->holders = PyDict_New();
 	PyObject *state = thread->holders ? PyThreadState_GetDict() : NULL;

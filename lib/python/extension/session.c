@@ -40,14 +40,17 @@ static bool open_current(uint64_t deadline_ns)
 	struct session *session = malloc(sizeof(*session));
 	int rc;
 
-	if (!session)
-		return PyErr_NoMemory();
+	if (!session) {
+		PyErr_NoMemory();
+		return false;
+	}
 	options.flags = PAXSHM_INTERRUPTIBLE | PAXSHM_WAIT;
 	options.deadline_ns = deadline_ns;
 	RESTARTED(rc, paxshm_open(&session->s, &options));
 	if (rc) {
 		free(session);
-		return convert_error(rc, paxshm_open_reason(), NULL, NULL);
+		convert_error(rc, paxshm_open_reason(), NULL, NULL);
+		return false;
 	}
 	session_adopt(session);
 	session_unref(session);
