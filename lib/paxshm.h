@@ -265,6 +265,12 @@ int paxshm_group_close(paxshm_session *s, const struct paxshm_group *group);
  * paxshm_lock_acquire() returns, or -ENOMEM. */
 int paxshm_lock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
 
+/* Like paxshm_lock(), with the options and results of paxshm_lock_acquire(): a deadline, the shared mode, the grant. */
+struct paxshm_acquire;
+struct paxshm_grant;
+int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how,
+		     struct paxshm_grant *grant) PAXSHM_MUST_CHECK;
+
 /* Undoes one paxshm_lock() of this thread. Returns 0, also if recursive acquisitions remain. Returns -ESTALE if the
  * lock was lost, or this thread never acquired it. */
 int paxshm_unlock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;

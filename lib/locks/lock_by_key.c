@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock_by_key: paxshm_lock(), paxshm_unlock() and paxshm_token(): a handle for each key and thread.
+ * lock_by_key: paxshm_lock(), paxshm_lock_with(), paxshm_unlock() and paxshm_token(): a handle for each key and thread.
  *
  * The session's table has all these handles. Each thread also has a small cache of those that it used last: there it
  * finds a handle without the mutex, and one that knows its gate. A handle that is displaced from the cache is freed.
@@ -141,7 +141,9 @@ static int named_check(const struct paxshm_session *s, const char *key)
 	return rc ? rc : (int)len;
 }
 
-int paxshm_lock(paxshm_session *s, const char *key)
+static inline __attribute__((always_inline)) int named_acquire(struct paxshm_session *s, const char *key,
+							       const struct paxshm_acquire *how,
+							       struct paxshm_grant *grant)
 {
 	struct thread_cache *t = thread_here();
 	struct paxshm_lock_handle *l;
@@ -154,9 +156,19 @@ int paxshm_lock(paxshm_session *s, const char *key)
 		l = named_make(t, s, key, (size_t)rc);
 	if (!l)
 		return -ENOMEM;
-	rc = paxshm_lock_acquire(l, NULL, NULL);
+	rc = paxshm_lock_acquire(l, how, grant);
 	named_keep(t, l);
 	return rc;
+}
+
+int paxshm_lock(paxshm_session *s, const char *key)
+{
+	return named_acquire(s, key, NULL, NULL);
+}
+
+int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
+{
+	return named_acquire(s, key, how, grant);
 }
 
 int paxshm_unlock(paxshm_session *s, const char *key)
