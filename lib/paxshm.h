@@ -40,6 +40,12 @@
 extern "C" {
 #endif
 
+/* Some functions have the name of a structure, as stat(2) has, and g++ warns of each. Write "struct paxshm_status". */
+#if defined(__cplusplus) && defined(__GNUC__)
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wshadow"
+#endif
+
 #if defined(__GNUC__)
 #pragma GCC visibility push(default)
 #define PAXSHM_MUST_CHECK __attribute__((warn_unused_result))
@@ -917,6 +923,10 @@ const char *paxshm_version(void);
 
 #if defined(__GNUC__)
 #pragma GCC visibility pop
+#endif
+
+#if defined(__cplusplus) && defined(__GNUC__)
+#pragma GCC diagnostic pop
 #endif
 
 #ifdef __cplusplus

@@ -14,7 +14,7 @@ int main(void) { struct paxshm_acquire how = PAXSHM_INIT(how); return (int)how.f
 echo "$use" | ${CC:-gcc} -std=c11 -Wall -Wextra -Wpedantic -Wstrict-prototypes -Werror -I. -fsyntax-only -x c - || bad=1
 use='#include "lib/paxshm.h"
 int main() { return paxshm_version() == nullptr; }'
-echo "$use" | ${CXX:-g++} -std=c++11 -Wall -Wextra -Wpedantic -Werror -I. -fsyntax-only -x c++ - || bad=1
+echo "$use" | ${CXX:-g++} -std=c++11 -Wall -Wextra -Wshadow -Wpedantic -Werror -I. -fsyntax-only -x c++ - || bad=1
 
 use='#include <paxshm_mpi.h>
 int main(void) { paxshm_session *s; return paxshm_mpi_open(MPI_COMM_WORLD, &s) || paxshm_mpi_close(MPI_COMM_WORLD, s); }'
