@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The Fortran modules. Their source is always installed. The module paxshm is also compiled if FC can do that; a missing
+# or failing compiler is an error only with WERROR=1. FC= leaves the compiled module out.
+
+ifeq ($(origin FC),default)
+FC := gfortran
+endif
+FFLAGS  ?= -O2 -g
+# Not INCLUDEDIR: pkg-config omits -I/usr/include, and gfortran does not look for modules there.
+FMODDIR ?= $(LIBDIR)/fortran/paxshm
+
+FORTRAN_SRC   := lib/fortran/paxshm.f90 lib/fortran/paxshm_mpi.f90
+FORTRAN_BUILD := $(BUILD)/fortran
+FORTRAN_LIB   := $(FORTRAN_BUILD)/libpaxshm_fortran.a
+FORTRAN_PC    := $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm-fortran.pc
+
+.PHONY: install-fortran uninstall-fortran
+all: $(if $(SAN),,$(if $(FC),$(if $(shell command -v $(firstword $(FC))),$(FORTRAN_LIB))))
+install-files: install-fortran
+uninstall: uninstall-fortran
+
+$(FORTRAN_BUILD)/flags: force
+	@mkdir -p $(@D)
+	@echo '$(FC) $(FFLAGS)' | cmp -s - $@ || echo '$(FC) $(FFLAGS)' >$@
+
+# Compilers disagree on the option that names a folder for modules, but all write them to the present one.
+$(FORTRAN_LIB): lib/fortran/paxshm.f90 $(FORTRAN_BUILD)/flags
+	@rm -f $@
+	cd $(@D) && $(FC) -fPIC $(FFLAGS) -c $(abspath $<) -o paxshm.o && $(AR) rcs $(@F) paxshm.o || \
+		{ echo 'Built without the compiled Fortran module: $(FC) failed. Its source is installed.' >&2; [ -z '$(WERROR)' ]; }
+
+install-fortran:
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(INCLUDEDIR) $(FORTRAN_SRC)
+ifneq ($(and $(FC),$(wildcard $(FORTRAN_LIB))),)
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(FMODDIR) $(FORTRAN_BUILD)/paxshm.mod $(FORTRAN_BUILD)/paxshm_c.mod
+	$(INSTALL) -d $(dir $(FORTRAN_PC))
+	$(INSTALL) -m 644 $(FORTRAN_LIB) $(DESTDIR)$(LIBDIR)
+	sed -e 's|@PREFIX@|$(PC_PREFIX)|' -e 's|@LIBDIR@|$(call below_prefix,$(LIBDIR))|' -e 's|@VERSION@|$(VERSION)|' \
+		-e 's|@FMODDIR@|$(call below_prefix,$(FMODDIR))|' lib/fortran/paxshm-fortran.pc.in >$(FORTRAN_PC)
+	chmod 644 $(FORTRAN_PC)
+endif
+
+uninstall-fortran:
+	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(notdir $(FORTRAN_SRC))) $(DESTDIR)$(LIBDIR)/$(notdir $(FORTRAN_LIB)) \
+		$(DESTDIR)$(FMODDIR)/paxshm.mod $(DESTDIR)$(FMODDIR)/paxshm_c.mod $(FORTRAN_PC)
