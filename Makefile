@@ -272,6 +272,7 @@ uninstall: ## takes away what install put there
 # ---- the rest ----
 
 include tools/monitoring/monitoring.mk
+include lib/cxx/cxx.mk lib/fortran/fortran.mk
 include tests/tests.mk
 include tools/packaging/packaging.mk
 include lib/python/python.mk
