@@ -132,8 +132,15 @@ int paxshm_register_wait(paxshm_session *s, const void *key, size_t len, const c
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 
-	how.deadline_ns = deadline_ns;
-	return register_with(s, key, len, &how, address);
+	if (!deadline_ns || deadline_ns > sys_now_ns()) {
+		how.deadline_ns = deadline_ns;
+		return register_with(s, key, len, &how, address);
+	}
+	/* One attempt: with the deadline, the request would be cancelled before even a free name is granted. */
+	how.flags = PAXSHM_NOWAIT;
+	how.no_quorum = PAXSHM_RETURN;
+	int rc = register_with(s, key, len, &how, address);
+	return rc == -ENETUNREACH || (rc == -EEXIST && !is_registered(s, key, len)) ? -ETIMEDOUT : rc;
 }
 
 /* Waits until nobody finds this process by the name any more, or the agent is silent. */
