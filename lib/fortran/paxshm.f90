@@ -495,7 +495,8 @@ contains
     character(*), intent(inout), optional :: errmsg
     class(*), intent(in), optional :: timeout
     type(struct_find) :: how
-    type(struct_name_info), target :: info
+    type(struct_name_info) :: info
+    character(PAXSHM_ADDRESS_MAX) :: text
     integer(c_int) :: rc
 
     how%size = int(c_sizeof(how), c_int32_t)
@@ -504,7 +505,8 @@ contains
     info%address_len = 0
     rc = deadline_after(timeout, how%deadline_ns)
     if (rc == 0) rc = c_find(s%handle, name, len_trim(name, c_size_t), how, info)
-    call copy_bytes(c_loc(info%address), int(info%address_len), address)
+    text = transfer(info%address, text)
+    address = text(:info%address_len)
     call finish(s, rc, 'find', name, ierr, errmsg)
   end subroutine
 
