@@ -1,0 +1,348 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// paxshm.hpp against a cluster of three hosts; cxx_test.sh runs it. The last tests end two of the hosts.
+#include <paxshm.hpp>
+
+#include <condition_variable>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <functional>
+#include <vector>
+
+#include <sys/wait.h>
+
+using namespace std::chrono_literals;
+using std::chrono::steady_clock;
+
+#define CHECK(condition) check(static_cast<bool>(condition), #condition, __LINE__)
+#define THROWS(code, words, statement) check(throws(code, words, [&] { statement; }), #statement, __LINE__)
+
+static_assert(!std::is_copy_constructible_v<paxshm::mutex> && !std::is_move_assignable_v<paxshm::shared_mutex>);
+static_assert(noexcept(std::declval<paxshm::shared_mutex>().unlock_shared()));
+static_assert(std::is_nothrow_copy_constructible_v<paxshm::error>);
+
+namespace
+{
+
+void check(bool holds, const char *text, int line)
+{
+	if (holds)
+		return;
+	std::fprintf(stderr, "mutex.cpp:%d: %s\n", line, text);
+	std::_Exit(1);
+}
+
+bool throws(int code, const char *words, const std::function<void()> &action)
+{
+	try {
+		action();
+	} catch (const std::system_error &e) {
+		if (e.code() == std::errc(code) && std::strstr(e.what(), words))
+			return true;
+		std::fprintf(stderr, "%d: %s\n", e.code().value(), e.what());
+	}
+	return false;
+}
+
+void in_threads(unsigned n, const std::function<void()> &action)
+{
+	std::vector<std::thread> threads(n);
+
+	for (std::thread &t : threads)
+		t = std::thread(action);
+	for (std::thread &t : threads)
+		t.join();
+}
+
+void in_child(const std::function<void()> &action)
+{
+	const pid_t pid = fork();
+	int status = -1;
+
+	if (pid == 0) {
+		action();
+		std::_Exit(0);
+	}
+	CHECK(waitpid(pid, &status, 0) == pid && status == 0);
+}
+
+const char *socket_of(const std::string &host)
+{
+	return std::getenv(("PAXSHM_SOCKET_" + host).c_str());
+}
+
+void use_host(const std::string &host)
+{
+	setenv("PAXSHM_SOCKET", socket_of(host), 1);
+}
+
+void end_host(const std::string &host)
+{
+	CHECK(std::system(("paxcluster kill --keeper \"$PAXCLUSTER_DIR\" " + host).c_str()) == 0);
+}
+
+paxshm_session *open_on_host(const std::string &host)
+{
+	paxshm_options options = PAXSHM_INIT(options);
+	paxshm_session *s = nullptr;
+
+	options.socket = socket_of(host);
+	CHECK(paxshm_open(&s, &options) == 0);
+	return s;
+}
+
+// Runs at half speed, and counts in a floating-point type.
+struct slow_clock {
+	using duration = std::chrono::duration<double, std::milli>;
+	using rep = duration::rep;
+	using period = duration::period;
+	using time_point = std::chrono::time_point<slow_clock>;
+	[[maybe_unused]] static constexpr bool is_steady = false;
+
+	static time_point now()
+	{
+		return time_point(duration(steady_clock::now().time_since_epoch()) / 2);
+	}
+};
+
+void errors_give_the_reason()
+{
+	paxshm::mutex m("key");
+
+	setenv("PAXSHM_SOCKET", "no-agent.sock", 1);
+	THROWS(ECONNREFUSED, "no-agent.sock", m.lock());
+	THROWS(ESTALE, "\"key\": not held", m.token());
+	THROWS(EINVAL, "empty", paxshm::mutex(""));
+	THROWS(EINVAL, "NUL", paxshm::mutex(std::string("a\0b", 3)));
+	THROWS(ENAMETOOLONG, "255 bytes", paxshm::mutex(std::string(256, 'k')));
+	THROWS(EINVAL, "null pointer", paxshm::mutex("key", nullptr));
+	use_host("1");
+}
+
+void threads_open_one_default_session()
+{
+	std::atomic<paxshm_session *> seen{ nullptr };
+
+	in_threads(16, [&] {
+		paxshm_session *s = paxshm::session().native_handle(), *before = seen.exchange(s);
+		CHECK(!before || before == s);
+	});
+}
+
+void threads_exclude_each_other(paxshm_session *remote)
+{
+	const std::string key(PAXSHM_KEY_MAX, 'k');
+	paxshm::mutex common(key), far(key, remote);
+	std::atomic<int> inside{ 0 };
+	std::uint64_t last = 0;
+	const auto enter = [&](auto &m) {
+		std::lock_guard hold(m);
+		CHECK(++inside == 1);
+		CHECK(std::exchange(last, m.token()) < m.token());
+		std::this_thread::sleep_for(50us);
+		inside--;
+	};
+
+	in_threads(4, [&] {
+		for (int i = 0; i < 20; i++) {
+			paxshm::shared_mutex own(key);
+			enter(common);
+			enter(own);
+			enter(far);
+		}
+		CHECK(!paxshm::lock_was_lost());
+	});
+}
+
+void a_mutex_is_not_recursive()
+{
+	paxshm::shared_mutex a("twice"), b("twice");
+
+	a.lock();
+	THROWS(EDEADLK, "holds it already", a.lock());
+	THROWS(EDEADLK, "holds it already", b.lock_shared());
+	a.unlock();
+	THROWS(EDEADLK, "holds it already", std::scoped_lock both(a, b));
+	a.lock_shared();
+	THROWS(EDEADLK, "holds it already", a.lock());
+	a.unlock_shared();
+	in_threads(1, [&] { CHECK(std::unique_lock(a, 60s)); });
+	CHECK(!paxshm::lock_was_lost());
+}
+
+void scoped_lock_takes_any_order()
+{
+	paxshm::mutex a("a"), b("b");
+	std::atomic<int> next{ 0 };
+
+	in_threads(2, [&] {
+		const bool forward = next++ == 0;
+		for (int i = 0; i < 200; i++)
+			std::scoped_lock both(forward ? a : b, forward ? b : a);
+	});
+}
+
+template <class Clock> void times_out_by(paxshm::shared_mutex &m)
+{
+	const auto end = Clock::now() + 20ms;
+
+	CHECK(!m.try_lock_until(end) && Clock::now() >= end);
+	CHECK(!m.try_lock_shared_until(Clock::time_point::min()));
+}
+
+void waits_end_at_their_time(paxshm_session *remote)
+{
+	using coarse = std::chrono::time_point<std::chrono::system_clock, std::chrono::hours>;
+	paxshm::shared_mutex m("timed"), far("timed", remote);
+
+	CHECK(m.try_lock_for(-1s)); // no time left still means one attempt
+	m.unlock();
+	CHECK(far.try_lock_until(steady_clock::now() - 1h));
+	const auto start = steady_clock::now();
+	CHECK(!m.try_lock() && !m.try_lock_shared() && !m.try_lock_for(20ms) && !m.try_lock_shared_for(0.02s));
+	CHECK(steady_clock::now() - start >= 40ms);
+	times_out_by<steady_clock>(m);
+	times_out_by<std::chrono::system_clock>(m);
+	times_out_by<slow_clock>(m);
+
+	std::thread a([&] { CHECK(std::unique_lock(m, std::chrono::hours::max())); });
+	std::thread b([&] { CHECK(std::shared_lock(m, coarse::max())); });
+	std::this_thread::sleep_for(50ms);
+	far.unlock();
+	a.join();
+	b.join();
+}
+
+void readers_share(paxshm_session *remote)
+{
+	paxshm::shared_mutex m("table"), far("table", remote);
+	std::shared_lock here(m), there(far);
+
+	in_threads(2, [&] {
+		CHECK(std::shared_lock(m, 60s));
+		CHECK(!m.try_lock());
+	});
+	there.unlock();
+	CHECK(!far.try_lock_for(20ms));
+	here.unlock();
+	CHECK(std::unique_lock(far, 60s));
+}
+
+void a_condition_variable_releases_the_lock()
+{
+	paxshm::mutex m("queue");
+	std::condition_variable_any changed;
+	bool ready = false;
+	std::unique_lock hold(m);
+	std::thread producer([&] {
+		std::lock_guard producing(m);
+		ready = true;
+		changed.notify_one();
+	});
+
+	CHECK(changed.wait_for(hold, 60s, [&] { return ready; }));
+	producer.join();
+}
+
+void a_child_has_its_own_session()
+{
+	paxshm::mutex held("parent"), left("child");
+	std::lock_guard hold(held);
+
+	in_child([&] {
+		CHECK(!held.try_lock());
+		held.unlock();
+		CHECK(paxshm::lock_was_lost() && !held.try_lock());
+		left.lock();
+		CHECK(!left.owner_died());
+	});
+	CHECK(held.token() > 0);
+	for (const bool died : { true, false }) {
+		std::lock_guard repair(left);
+		CHECK(left.owner_died() == died);
+	}
+}
+
+void a_fork_while_a_thread_opens_the_session_does_not_hang()
+{
+	paxshm::detail::opener = getpid();
+	in_child([] { paxshm::session().native_handle(); });
+	paxshm::detail::opener = 0;
+}
+
+void names_and_messages(paxshm::session remote)
+{
+	const std::string bytes("a\0b ", 4);
+	paxshm::session s;
+
+	CHECK(!s.find("echo", 0s));
+	THROWS(ESRCH, "call \"echo\"", s.call("echo", ""));
+	CHECK(remote.register_name("echo", "port 1", 0s));
+	CHECK(s.find("echo") == "port 1" && s.find("echo", 0s) == "port 1");
+	CHECK(!s.register_name("echo", "", 0s) && !s.register_name("echo", "", 20ms));
+	THROWS(EEXIST, "taken", (void)remote.register_name("echo"));
+	std::thread echo([&] {
+		std::this_thread::sleep_for(50ms); // the sender must wait for the first receive
+		const paxshm::message note = remote.receive().value(), request = remote.receive().value();
+		CHECK(note.call == 0 && note.bytes.empty() && static_cast<pid_t>(note.from.pid) == getpid());
+		remote.reply(request, request.bytes);
+	});
+	s.send("echo", "");
+	CHECK(s.call("echo", bytes) == bytes);
+	echo.join();
+	CHECK(!remote.receive(0s));
+	THROWS(ETIMEDOUT, "deadline", s.call("echo", "", 20ms));
+	THROWS(EMSGSIZE, "too long", s.send("echo", std::string(PAXSHM_MESSAGE_MAX + 1, 'x')));
+	remote.unregister_name("echo");
+	CHECK(s.register_name("echo"));
+}
+
+void a_lost_lock_is_reported_and_the_session_renewed()
+{
+	in_child([] {
+		use_host("3");
+		paxshm_session *ended = paxshm::session().native_handle();
+		paxshm::mutex m("lost"), next("next"), given("given", ended);
+		{
+			std::lock_guard hold(m);
+			end_host("3");
+			for (struct paxshm_status st = PAXSHM_INIT(st); paxshm_status(ended, 0, &st) != -ENOTCONN;)
+				std::this_thread::sleep_for(10ms);
+			THROWS(ESTALE, "lost", m.token());
+		}
+		use_host("1");
+		CHECK(std::unique_lock(next));
+		CHECK(paxshm::lock_was_lost() && !paxshm::lock_was_lost());
+		THROWS(ENOTCONN, "has ended", given.lock());
+	});
+}
+
+void without_a_quorum_attempts_fail()
+{
+	paxshm::mutex m("cold");
+
+	end_host("2");
+	CHECK(!m.try_lock_for(50ms) && !m.try_lock());
+}
+
+} // namespace
+
+int main()
+{
+	paxshm_session *remote = open_on_host("2");
+
+	errors_give_the_reason();
+	threads_open_one_default_session();
+	threads_exclude_each_other(remote);
+	a_mutex_is_not_recursive();
+	scoped_lock_takes_any_order();
+	waits_end_at_their_time(remote);
+	readers_share(remote);
+	a_condition_variable_releases_the_lock();
+	a_child_has_its_own_session();
+	a_fork_while_a_thread_opens_the_session_does_not_hang();
+	names_and_messages(remote);
+	a_lost_lock_is_reported_and_the_session_renewed();
+	without_a_quorum_attempts_fail();
+}

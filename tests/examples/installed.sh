@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by the tests of the languages. They run on a cluster of three hosts, and build their programs against an
+# installation, as users do.
+# shellcheck shell=sh disable=SC2154
+
+BUILD=$(realpath "${BUILD:-build}")
+export BUILD
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
+
+make -s install-files BUILD="$BUILD" PREFIX="$PAXCLUSTER_DIR/usr" DESTDIR= || exit 1
+export PKG_CONFIG_PATH="$PAXCLUSTER_DIR/usr/lib/pkgconfig" LD_LIBRARY_PATH="$PAXCLUSTER_DIR/usr/lib"
+. tests/recipes/shown.sh
+. tests/cluster/expect.sh
+flags=$(pkg-config --cflags --libs paxshm)
+
+# has WHAT PROGRAM...: whether the programs are there.
+has() {
+	what=$1
+	shift
+	for program in "$@"; do
+		command -v "$program" >/dev/null && continue
+		echo "not tried: $what (there is no $program here)"
+		return 1
+	done
+}
+
+# has_python WHAT: whether $PYTHON can use the package that `make python` has built.
+has_python() {
+	export PYTHON="${PYTHON:-python3}" PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
+	has "$1" "$PYTHON" || return 1
+	[ -d "$PYTHONPATH" ] && return 0
+	echo "not tried: $1 (make python has not run)"
+	return 1
+}
+
+# waits_for_lock KEY COMMAND...: the command on host 2 must queue for KEY while host 1 holds it, and then succeed.
+waits_for_lock() {
+	key=$1
+	shift
+	rm -f held free
+	paxctl lock "$key" -- sh -c 'touch held; until [ -e free ]; do sleep 0.02; done' &
+	holder=$!
+	until_true "paxctl holds $key" test -e held
+	PAXSHM_SOCKET=$two "$@" >waiter.out 2>&1 &
+	waiter=$!
+	until_true "$* waits for $key" sh -c 'paxctl why "$0" | grep -q host2' "$key"
+	touch free
+	wait $holder
+	wait $waiter || fail "$*: $(cat waiter.out)"
+}
+
+# hands_out_tickets PROGRAM: a server on host 1 answers clients on host 2, of which the first is early.
+hands_out_tickets() {
+	PAXSHM_SOCKET=$two timeout 60 "$1" >tickets.out 2>&1 &
+	client=$!
+	"$1" serve &
+	server=$!
+	wait $client
+	PAXSHM_SOCKET=$two timeout 60 "$1" >>tickets.out 2>&1
+	kill $server
+	wait $server 2>/dev/null
+	[ "$(xargs <tickets.out)" = '1 2' ] || fail "$1: $(cat tickets.out)"
+}
