@@ -1,0 +1,48 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The Fortran module agrees with paxshm.h and is clean under strict warnings, the programs of docs/fortran.md work as
+# printed, and module.f90 passes. FC and STRICT select another compiler and its options.
+# shellcheck disable=SC2086
+. tests/examples/installed.sh
+page=docs/fortran.md
+export FC="${FC:-gfortran}"
+src=$(pkg-config --variable=includedir paxshm)
+
+# Without a compiler, or with one that fails, the source is still installed.
+for compiler in no-such-compiler false; do
+	status "FC=$compiler" 0 make -s -C "$top" -o lib -o tools all install-fortran FORTRAN_BUILD="$work/unbuilt" \
+		FC=$compiler WERROR= PREFIX="$work/$compiler" DESTDIR=
+	[ "$(cd $compiler && find . -type f | sort | xargs)" = './include/paxshm.f90 ./include/paxshm_mpi.f90' ] ||
+		fail "FC=$compiler installs $(find $compiler -type f)"
+done
+
+has Fortran "$FC" gfortran || exit $bad
+strict="${STRICT:--std=f2008 -Wall -Wextra -Wpedantic -Wimplicit-interface -Werror -fcheck=all} -fopenmp"
+
+awk -f "$top/tests/fortran/compare.awk" "$src/paxshm.f90" "$src/paxshm_mpi.f90"
+status layout.c 0 sh -c "${CC:-gcc} layout.c -o layout $flags && ./layout >layout.c.out"
+status layout.f90 0 sh -c "$FC layout.f90 -o layout && ./layout >layout.f90.out"
+status 'constants and structures are those of paxshm.h' 0 diff layout.c.out layout.f90.out
+grep -q '^struct_grant.token 8$' layout.c.out && grep -q '^PAXSHM_ESTALE -' layout.c.out || fail 'nothing was compared'
+
+for file in append.f90 'Build and run' 'compile the source' threads.f90 tickets.f90; do recipe "$file"; done
+status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
+[ "$(wc -l <results.txt)" = 3 ] || fail "three programs wrote: $(cat results.txt)"
+status 'compile the source' 0 sh -e 'compile the source'
+waits_for_lock results.txt ./append
+status 'an error without ierr' 1 env PAXSHM_SOCKET="$work/none" ./append
+says 'an error without ierr' "^paxshm: .*$work/none"
+
+status paxshm.f90 0 $FC $strict -c "$src/paxshm.f90"
+# gfortran keeps some hidden variables in static memory, where threads would share them.
+! nm paxshm.o | grep ' b ' || fail 'the module has static variables'
+for program in threads.f90 tickets.f90 "$top/tests/fortran/module.f90"; do
+	status "$program" 0 $FC $strict "$program" paxshm.o -o "$(basename "$program" .f90)" $flags
+done
+status threads.f90 0 env OMP_NUM_THREADS=4 ./threads
+[ "$(sort -u out | grep -c '^writing with token')" = 4 ] || fail "four threads wrote: $(cat out)"
+hands_out_tickets ./tickets
+
+status module.f90 0 env OMP_WAIT_POLICY=passive timeout 100 ./module
+exit $bad

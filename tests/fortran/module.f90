@@ -1,0 +1,196 @@
+! SPDX-License-Identifier: Apache-2.0
+!
+! The module paxshm against a cluster of three hosts; fortran_test.sh runs it. The last test ends two of the hosts.
+program module_test
+  use, intrinsic :: iso_fortran_env, only: int64, real32, real64
+  use paxshm
+  implicit none
+  type(paxshm_session) :: here, there
+  character(400) :: why
+  integer :: ierr
+
+  if (command_argument_count() > 0) then
+    call paxshm_open(here)
+    call paxshm_lock(here, 'table')
+    stop
+  end if
+  call opening()
+  call keys()
+  call timeouts()
+  call shared_locks_and_tokens()
+  call threads()
+  call names_and_messages()
+  call lost_locks()
+
+contains
+
+  recursive subroutine check(holds, what)
+    logical, intent(in) :: holds
+    character(*), intent(in) :: what
+
+    if (holds) return
+    print '(3a, i0, 2a)', 'FAILED: ', what, '; ierr ', ierr, ', ', trim(why)
+    error stop 1
+  end subroutine
+
+  subroutine failed(expected, words, what)
+    integer, intent(in) :: expected
+    character(*), intent(in) :: words, what
+
+    call check(ierr == expected .and. index(why, words) > 0, what)
+    why = ''
+  end subroutine
+
+  subroutine opening()
+    character(200) :: socket
+
+    call paxshm_lock(here, 'k', ierr, why)
+    call failed(PAXSHM_EINVAL, 'not open', 'a session that is not open')
+    call paxshm_open(here, ierr, why, socket='no-agent.sock')
+    call failed(PAXSHM_ECONNREFUSED, 'no-agent.sock', 'no agent')
+    call paxshm_open(here, ierr, why, cluster='other  ')
+    call failed(PAXSHM_EINVAL, 'other', 'another cluster')
+    why = 'untouched'
+    call paxshm_open(here, ierr, why)
+    call check(ierr == 0 .and. why == 'untouched', 'opening')
+    call get_environment_variable('PAXSHM_SOCKET_2', socket)
+    call paxshm_open(there, socket=socket)
+  end subroutine
+
+  subroutine keys()
+    character(1000) :: padded
+
+    padded = repeat('k', PAXSHM_KEY_MAX)
+    call paxshm_lock(here, padded)
+    call paxshm_lock(there, trim(padded), ierr, why, timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, 'cannot lock "kkk', 'a padded key is the same lock')
+    call paxshm_lock(there, ' '//padded(2:), timeout=0)
+    call paxshm_unlock(here, trim(padded))
+    call paxshm_lock(here, trim(padded)//'k', ierr, why)
+    call failed(PAXSHM_ENAMETOOLONG, '255 bytes', 'a long key')
+    call paxshm_lock(here, '   ', ierr, why)
+    call failed(PAXSHM_EINVAL, 'blank key', 'a blank key')
+    call paxshm_lock(here, 'a'//achar(0)//'b', ierr, why)
+    call failed(PAXSHM_EINVAL, 'NUL', 'a key with a NUL')
+    call paxshm_unlock(here, 'never', ierr, why)
+    call failed(PAXSHM_ESTALE, 'cannot unlock "never": not held', 'a lock that is not held')
+  end subroutine
+
+  subroutine timeouts()
+    integer(int64) :: before, after, rate
+
+    call paxshm_lock(there, 'timed', timeout=huge(1.0_real64))
+    call system_clock(before, rate)
+    call paxshm_lock(here, 'timed', ierr, why, timeout=0.05_real32)
+    call failed(PAXSHM_ETIMEDOUT, 'deadline', 'a timeout of 4 bytes')
+    call paxshm_lock(here, 'timed', ierr, why, timeout=0.05_real64)
+    call failed(PAXSHM_ETIMEDOUT, 'deadline', 'a timeout of 8 bytes')
+    call system_clock(after)
+    call check((after - before) * 10 >= rate, 'a timeout is in seconds')
+    call paxshm_lock(here, 'timed', ierr, why, timeout=-1)
+    call failed(PAXSHM_EINVAL, 'negative', 'a negative timeout')
+    call paxshm_lock(here, 'timed', ierr, why, timeout='1')
+    call failed(PAXSHM_EINVAL, 'no number', 'a timeout that is text')
+    call paxshm_unlock(there, 'timed')
+    call paxshm_lock(here, 'timed', timeout=huge(1_int64))
+  end subroutine
+
+  subroutine shared_locks_and_tokens()
+    integer(int64) :: first, second, again
+    logical :: died
+
+    call paxshm_lock(here, 'table', shared=.true.)
+    call paxshm_lock(there, 'table', shared=.true., timeout=60)
+    call paxshm_lock(here, 'table', ierr, why)
+    call failed(PAXSHM_EDEADLK, 'shared', 'a reader asks to write')
+    call paxshm_unlock(here, 'table')
+    call paxshm_lock(here, 'table', ierr, why, shared=.false., timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, 'table', 'a reader excludes a writer')
+    call paxshm_unlock(there, 'table')
+
+    call paxshm_lock(here, 'table', token=first, owner_died=died)
+    call paxshm_token(here, 'table', again)
+    call check(again == first .and. .not. died, 'the token of an acquisition')
+    call paxshm_unlock(here, 'table')
+    call execute_command_line('./module die')
+    call paxshm_lock(there, 'table', token=second, owner_died=died)
+    call check(second > first .and. died, 'the holder died')
+  end subroutine
+
+  subroutine threads()
+    integer, volatile :: total
+    integer :: i, seen, members
+
+    total = 0
+    members = 0
+    !$omp parallel num_threads(4) private(i, seen) reduction(+:members)
+    members = members + 1
+    do i = 1, 20
+      call paxshm_lock(here, 'total')
+      seen = total
+      call pause_briefly()
+      total = seen + 1
+      call paxshm_unlock(here, 'total')
+    end do
+    !$omp end parallel
+    call check(members == 4 .and. total == 80, 'threads exclude each other')
+  end subroutine
+
+  recursive subroutine pause_briefly()
+    character(:), allocatable :: address
+    character(100) :: own_why
+    integer :: own_ierr
+
+    call paxshm_find(here, 'nobody', address, own_ierr, own_why, timeout=0.001)
+    call check(own_why == 'paxshm: cannot find "nobody": the deadline passed', 'the error of a thread')
+  end subroutine
+
+  subroutine names_and_messages()
+    character(*), parameter :: bytes = 'a'//achar(0)//'b  '
+    character(:), allocatable :: address, reply
+    type(paxshm_message) :: message
+
+    call paxshm_send(here, 'echo', '', ierr, why)
+    call failed(PAXSHM_ESRCH, 'cannot send to "echo"', 'a free name')
+    call paxshm_register(there, 'echo  ', address='port 1  ', timeout=0)
+    call paxshm_find(here, 'echo ', address)
+    call check(address == 'port 1' .and. len(address) == 6, 'the address')
+    call paxshm_register(here, 'echo', ierr, why, timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, 'cannot register', 'a name that is taken')
+    call paxshm_recv(there, message, ierr, why, timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, 'cannot receive', 'no message')
+
+    call paxshm_send(here, 'echo', '')
+    call paxshm_recv(there, message)
+    call check(len(message%bytes) == 0 .and. message%host == 'host1' .and. message%pid > 0, 'an empty message')
+    call paxshm_reply(there, message, '', ierr, why)
+    call failed(PAXSHM_EINVAL, 'nobody expects', 'a reply to what is no call')
+    !$omp parallel sections num_threads(2)
+    !$omp section
+    call paxshm_recv(there, message, timeout=60)
+    call paxshm_reply(there, message, message%bytes)
+    !$omp section
+    call paxshm_call(here, 'echo', bytes, reply, timeout=60)
+    !$omp end parallel sections
+    call check(reply == bytes .and. len(reply) == len(bytes), 'a message keeps its blanks')
+    call paxshm_call(here, 'echo', repeat('x', PAXSHM_MESSAGE_MAX + 1), reply, ierr, why)
+    call failed(PAXSHM_EMSGSIZE, 'too long', 'a long message')
+    call check(len(reply) == 0, 'no reply')
+    call paxshm_unregister(there, 'echo ')
+    call paxshm_register(here, 'echo')
+  end subroutine
+
+  subroutine lost_locks()
+    call paxshm_lock(there, 'lost')
+    call execute_command_line('for n in 2 3; do paxcluster kill --keeper "$PAXCLUSTER_DIR" $n; done')
+    call paxshm_lock(there, 'cold', ierr, why)
+    call failed(PAXSHM_ENOTCONN, 'has ended', 'an agent that has ended')
+    call paxshm_unlock(there, 'lost', ierr, why)
+    call failed(PAXSHM_ESTALE, 'was lost', 'a lost lock')
+    call paxshm_lock(here, 'cold', ierr, why, timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, 'no quorum', 'no quorum')
+    call paxshm_close(here)
+    call paxshm_close(here, ierr, why)
+    call failed(PAXSHM_EINVAL, 'not open', 'closing twice')
+  end subroutine
+end program
