@@ -1,0 +1,13 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#SBATCH --array=1-6
+#
+# All tasks of the array need words.txt sorted. The first sorts it; the others wait for that, and use the result.
+set -eu
+
+paxctl job --join pool -- paxctl lock words.sorted -- sh -ec '
+	[ ! -e words.sorted ] || exit 0
+	sort words.txt >words.part
+	mv words.part words.sorted'
+
+sed -n "${SLURM_ARRAY_TASK_ID}p" words.sorted
