@@ -141,9 +141,8 @@ static int named_check(const struct paxshm_session *s, const char *key)
 	return rc ? rc : (int)len;
 }
 
-static inline __attribute__((always_inline)) int named_acquire(struct paxshm_session *s, const char *key,
-							       const struct paxshm_acquire *how,
-							       struct paxshm_grant *grant)
+static inline __attribute__((always_inline)) int
+named_acquire(struct paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
 {
 	struct thread_cache *t = thread_here();
 	struct paxshm_lock_handle *l;
