@@ -318,7 +318,7 @@ public:
 		return value;
 	}
 
-	// Whether the last exclusive holder died while it held the lock. Ask while holding the lock through this object.
+	// Whether the last exclusive holder died while it held the lock. Valid while this object holds it.
 	bool owner_died() const noexcept
 	{
 		return owner_died_.load(std::memory_order_relaxed);
@@ -344,8 +344,8 @@ protected:
 			how.flags = PAXSHM_NOWAIT;
 			how.no_quorum = PAXSHM_RETURN;
 		}
-		const int rc =
-			session_.run([&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
+		const int rc = session_.run(
+			[&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
 		// No quorum is no error for try_lock(): std::scoped_lock then calls lock(), which waits for a quorum.
 		if (rc == -EBUSY || rc == -ETIMEDOUT || (rc == -ENETUNREACH && how.flags == PAXSHM_NOWAIT))
 			return false;

@@ -28,7 +28,7 @@ $(FORTRAN_BUILD)/flags: force
 $(FORTRAN_LIB): lib/fortran/paxshm.f90 $(FORTRAN_BUILD)/flags
 	@rm -f $@
 	cd $(@D) && $(FC) -fPIC $(FFLAGS) -c $(abspath $<) -o paxshm.o && $(AR) rcs $(@F) paxshm.o || \
-		{ echo 'Built without the compiled Fortran module: $(FC) failed. Its source is installed.' >&2; [ -z '$(WERROR)' ]; }
+		{ echo 'Built without the compiled Fortran module: $(FC) failed.' >&2; [ -z '$(WERROR)' ]; }
 
 install-fortran:
 	$(INSTALL) -D -m 644 -t $(DESTDIR)$(INCLUDEDIR) $(FORTRAN_SRC)
@@ -42,5 +42,5 @@ ifneq ($(and $(FC),$(wildcard $(FORTRAN_LIB))),)
 endif
 
 uninstall-fortran:
-	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(notdir $(FORTRAN_SRC))) $(DESTDIR)$(LIBDIR)/$(notdir $(FORTRAN_LIB)) \
-		$(DESTDIR)$(FMODDIR)/paxshm.mod $(DESTDIR)$(FMODDIR)/paxshm_c.mod $(FORTRAN_PC)
+	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(notdir $(FORTRAN_SRC))) $(FORTRAN_PC) \
+		$(DESTDIR)$(LIBDIR)/$(notdir $(FORTRAN_LIB)) $(addprefix $(DESTDIR)$(FMODDIR)/,paxshm.mod paxshm_c.mod)

@@ -18,7 +18,8 @@ for program in store.cpp tickets.cpp "$top/tests/cxx/mutex.cpp"; do
 	status "$program" 0 "$CXX" -std=c++17 $strict "$program" -o "$(basename "$program" .cpp)" $flags
 done
 if has 'C++ with clang' clang++; then
-	status clang++ 0 clang++ -std=c++17 $strict -fsyntax-only "$top/tests/cxx/mutex.cpp" $(pkg-config --cflags paxshm)
+	status clang++ 0 clang++ -std=c++17 $strict -fsyntax-only $(pkg-config --cflags paxshm) \
+		"$top/tests/cxx/mutex.cpp"
 fi
 
 status store.cpp 0 ./store

@@ -44,7 +44,7 @@ waits_for_lock() {
 	until_true "paxctl holds $key" test -e held
 	PAXSHM_SOCKET=$two "$@" >waiter.out 2>&1 &
 	waiter=$!
-	until_true "$* waits for $key" sh -c 'paxctl why "$0" | grep -q host2' "$key"
+	until_true "$* waits for $key" sh -c 'paxctl why "$0" | grep -q "waits  *host host2"' "$key"
 	touch free
 	wait $holder
 	wait $waiter || fail "$*: $(cat waiter.out)"

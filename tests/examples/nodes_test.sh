@@ -22,8 +22,8 @@ fail() {
 }
 
 user() {
-	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 300 "$@"' user "$@" >out 2>&1 ||
-		fail "$*: $(cat out slurm-*.out)"
+	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 300 "$@"' \
+		user "$@" >out 2>&1 || fail "$*: $(cat out slurm-*.out)"
 }
 
 # Six ranks write 20 datasets each.
@@ -33,7 +33,8 @@ results() {
 	user python3 -c 'if True:
 		import h5py
 		found = {name: list(dataset[:]) for name, dataset in h5py.File("results.h5").items()}
-		assert found == {f"rank{r}-step{s}": [r + s * i for i in range(1000)] for r in range(6) for s in range(20)}'
+		assert found == {f"rank{r}-step{s}": [r + s * i for i in range(1000)]
+				 for r in range(6) for s in range(20)}'
 
 	# The program must see a holder's death, which it can only through the lock.
 	as-user paxctl job -- sh -c 'python3 -c "$0"; rm results.h5; ! "$@" && ! "$@" && [ ! -e results.h5 ]' \
@@ -55,7 +56,7 @@ fi
 cat >bin/sort <<'END'
 #!/bin/sh
 echo >>sorts
-until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why words.sorted | grep -qi waiting; do sleep 0.1; done
+until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why words.sorted | grep '^  waits' | grep -qv nobody; do sleep 0.1; done
 command -p sort "$@"
 END
 chmod 755 bin/sort
@@ -70,7 +71,8 @@ user sh -e Submit
 if command -v mpifort >/dev/null; then
 	page=docs/fortran.md
 	for file in ranks.f90 'Build it with MPI'; do recipe "$file"; done
-	user sbatch --wait -N 3 --output=ranks.out --wrap 'sh -e "Build it with MPI" && mpirun -n 6 --oversubscribe ./ranks'
+	user sbatch --wait -N 3 --output=ranks.out \
+		--wrap 'sh -e "Build it with MPI" && mpirun -n 6 --oversubscribe ./ranks'
 	[ "$(grep -c '^one rank at a time' ranks.out)" = 9 ] || fail "Fortran ranks: $(cat ranks.out)"
 else
 	echo 'not tried: Fortran ranks on three nodes (there is no mpifort here)'
