@@ -1,38 +1,45 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The MPI programs of docs/fortran.md and docs/cxx.md work as printed, with the MPI that is first in PATH.
-# shellcheck disable=SC2086
-. tests/examples/installed.sh
-has 'MPI in Fortran and C++' mpifort mpicxx mpirun || exit 0
-src=$(pkg-config --variable=includedir paxshm)
+# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. MPI=mpich selects
+# MPICH instead of Open MPI.
+# shellcheck disable=SC2016
+mpi=${MPI:-openmpi}
+command -v "mpifort.$mpi" >/dev/null || { echo "not tried: MPI (there is no mpifort.$mpi here)" && exit 0; }
+. tests/examples/nodes.sh
+for program in mpifort mpicxx mpirun; do ln -s "$(command -v "$program.$mpi")" bin/$program; done
 
-# Open MPI refuses root, more ranks than cores, and networks that are loopback, unless told otherwise.
-export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
-	OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_btl_tcp_if_include=lo
+# job LINES: all nodes share two processors, so a rank that spins in MPI must give way.
+job() {
+	user env OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_hwloc_base_binding_policy=none OMPI_MCA_pml=ob1 \
+		OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0 UCX_TLS=tcp,self UCX_NET_DEVICES=eth0 \
+		sbatch --wait --nodes=3 --ntasks=6 --wrap "$1"
+}
 
-# three_ranks WHAT COMMAND...: the ranks find no agent, and start one.
-three_ranks() {
-	what=$1
-	shift
-	status "$what" 0 env -u PAXSHM_SOCKET timeout 60 "$@"
-	[ "$(grep -c '^one rank at a time' out)" = 3 ] || fail "$what: $(cat out err)"
+# printed N PATTERN
+printed() {
+	[ "$(grep -c "$2" out)" = "$1" ] || fail "not $1 times \"$2\": $(cat out)"
 }
 
 page=docs/fortran.md
 for file in ranks.f90 'Build it with MPI'; do recipe "$file"; done
-three_ranks 'use mpi_f08' sh -e 'Build it with MPI'
+job 'sh -e "Build it with MPI"'
+printed 3 '^one rank at a time'
 
-status paxshm_mpi.f90 0 mpifort -std=f2008 -Wall -Wextra -Wpedantic -Werror -c "$src/paxshm.f90" "$src/paxshm_mpi.f90"
-sed 's/use mpi_f08/use mpi/' ranks.f90 >older.f90
-status older.f90 0 mpifort older.f90 paxshm.o paxshm_mpi.o -o older $flags
-three_ranks 'use mpi' mpirun -n 3 ./older
-waits_for_lock output mpirun -n 2 ./older
-status 'an agent is missing' 1 timeout 60 mpirun -n 1 ./older : -n 1 env PAXSHM_SOCKET="$work/none" ./older
-says 'an agent is missing' '^paxshm: .*none'
+# The same with integers for communicators. Each rank keeps the lock for a while, and fails if another is inside.
+sed "s/use mpi_f08/use mpi/; s/^  print .*/&; call execute_command_line('mkdir in \&\& sleep 0.2 \&\& rmdir in')/" \
+	ranks.f90 >older.f90
+user sh -ec 'mpifort -std=f2008 -Wall -Wextra -Werror -c usr/include/paxshm.f90 usr/include/paxshm_mpi.f90
+	mpifort older.f90 paxshm.o paxshm_mpi.o -o older $(pkg-config --libs paxshm)'
+job 'mpirun ./older'
+printed 6 '^one rank at a time'
+printed 0 mkdir
+job '! PAXSHM_PAXSHMD=/nowhere mpirun ./older'
+grep -q '^paxshm: .*/nowhere' out || fail "without paxshmd: $(cat out)"
 
 page=docs/cxx.md
 recipe ranks.cpp
-status ranks.cpp 0 mpicxx -std=c++17 ranks.cpp -o ranks $flags
-three_ranks C++ mpirun -n 3 ./ranks
+user sh -c 'mpicxx -std=c++17 ranks.cpp -o ranks $(pkg-config --cflags --libs paxshm)'
+job 'mpirun ./ranks'
+printed 6 '^one rank at a time'
 exit $bad

@@ -1,0 +1,50 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# docs/examples as its README prints it, as an ordinary user's jobs on three Slurm nodes.
+# shellcheck disable=SC2016
+. tests/examples/nodes.sh
+page=docs/examples/README.md
+cp -r "$top"/docs/examples/* "$BUILD/python/paxshm" . || exit 1
+
+# Six ranks write 20 datasets each.
+results() {
+	rm -f results.h5
+	user sbatch --wait -N 3 results.sh "$@"
+	user python3 -c 'if True:
+		import h5py
+		found = {name: list(dataset[:]) for name, dataset in h5py.File("results.h5").items()}
+		assert found == {f"rank{r}-step{s}": [r + s * i for i in range(1000)]
+				 for r in range(6) for s in range(20)}'
+
+	# Only through the lock can the program learn of a holder's death, and it must leave that news to the next.
+	rm -f results.h5
+	user paxctl job -- sh -c 'python3 -c "$0" && ! "$@" && ! "$@" && [ ! -e results.h5 ]' \
+		'import os, paxshm; lock = paxshm.Lock("results.h5"); lock.acquire(); os._exit(0)' "$@"
+	grep -q 'a rank died' out || fail "$*: after a death: $(cat out)"
+}
+
+if command -v h5fc >/dev/null && as-user python3 -c 'import h5py' 2>/dev/null; then
+	for file in Build results.sh; do recipe $file; done
+	user sh -e Build
+	results ./results-c
+	results ./results-fortran
+	results python3 results.py
+else
+	echo 'not tried: the HDF5 examples (h5fc or h5py is missing: scripts/deps recipes)'
+fi
+
+# This sort goes on only when a second task waits for the lock, or has begun to sort as well.
+cat >bin/sort <<'END'
+#!/bin/sh
+echo >>sorts
+until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why words.sorted | grep '^  waits' | grep -qv nobody; do sleep 0.1; done
+command -p sort "$@"
+END
+chmod 755 bin/sort
+printf '%s\n' f e d c b a >words.txt
+recipe Submit
+user sh -e Submit
+[ "$(wc -l <sorts)" = 1 ] || fail "the cache was built $(wc -l <sorts) times"
+[ "$(cat slurm-*_[1-6].out | xargs)" = 'a b c d e f' ] || fail "the tasks wrote: $(cat out)"
+exit $bad

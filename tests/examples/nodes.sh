@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by the tests that run as an ordinary user on the three Slurm nodes of tests/jobs/nodes. paxshm is installed in
+# the user's home, which is the present folder. The test ends with `exit $bad`.
+# shellcheck shell=sh disable=SC2016,SC2034
+
+if [ -z "${NODES_HOME:-}" ]; then
+	why=$(tests/jobs/nodes -q) || { echo "not tried: $0 ($why)" && exit 0; }
+	exec tests/jobs/nodes -l -- "$0"
+fi
+
+top=$PWD bad=0 BUILD=$(realpath "${BUILD:-build}")
+. tests/recipes/shown.sh
+make -s install-files BUILD="$BUILD" PREFIX="$NODES_HOME/usr" DESTDIR= || exit 1
+cd "$NODES_HOME" && mkdir bin || exit 1
+
+fail() {
+	echo "FAILED: $*"
+	bad=1
+}
+
+# user COMMAND...: must succeed. Its output and that of its jobs go to the file "out".
+user() {
+	rm -f slurm-*.out
+	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 300 "$@"' - "$@" >out 2>&1
+	rc=$?
+	cat slurm-*.out >>out 2>/dev/null
+	[ $rc = 0 ] || fail "$*: exit $rc: $(cat out)"
+}
