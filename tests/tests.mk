@@ -101,6 +101,8 @@ $(BUILD)/sim: $(call objects,$(SIM_SRC) $(MUTANT_SRC)) $(BUILD)/all.a
 
 RUN := BUILD=$(BUILD) tests/run
 
+include tests/examples/examples.mk
+
 house:
 	@$(RUN) $(sort $(wildcard tests/house/*.sh))
 
@@ -295,13 +297,14 @@ bench: all ## every path beside its physical limit; writes docs/measured, and th
 
 ALL_C := $(sort $(shell find lib shm net tools bench tests -name '*.[ch]'))
 
+FORMATTED := lib/cxx/paxshm.hpp tests/cxx/mutex.cpp $(wildcard docs/examples/*.c)
 CHECKED_C := $(filter-out $(shell sed '/^\#/d' tests/house/unlinted),$(ALL_C))
 
 format: ## clang-format over all sources but those in tests/house/unlinted
-	clang-format -i $(CHECKED_C)
+	clang-format -i $(CHECKED_C) $(FORMATTED)
 
 format-check:
-	clang-format --dry-run -Werror $(CHECKED_C)
+	clang-format --dry-run -Werror $(CHECKED_C) $(FORMATTED)
 
 # Each file is checked again when it, or a header that it includes, has changed. LINT_NODES: how far the analyser follows
 # the paths through a function. Tests are long and simple: make check leaves the analyser out for them. The tests in

@@ -13,7 +13,7 @@ say() {
 }
 
 # Neither a name nor a path of ours has a blank in it.
-files=$(find lib shm net tools bench tests scripts .ci Makefile -type f \( -name '*.[ch]' -o -name '*.sh' -o -name Makefile -o -name '*.mk' -o -perm -100 \) | sort)
+files=$(find lib shm net tools bench tests scripts .ci Makefile -type f \( -name '*.[ch]' -o -name '*.[ch]pp' -o -name '*.f90' -o -name '*.sh' -o -name Makefile -o -name '*.mk' -o -perm -100 \) | sort)
 # shellcheck disable=SC2086
 awk '
 	function say(what) { print what; bad = 1 }
