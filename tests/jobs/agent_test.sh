@@ -87,14 +87,14 @@ END
 	[[ $(cat out) -ge 10 && $(cat out) -le 32 ]] || fail "$(cat out) MB"
 }
 
-# The voters have no program, and the observer's has no session until they have had time to leave.
+# The voters have no program. They have time to leave before SIGTERM reaches the observer, and before its program has a session.
 voters_outlast_the_programs_of_other_nodes() {
 	program last <<'END'
 for node in 1 2 3 4; do
 	job=$(cat "$work/n$node.pid") && keeper=$(pgrep -x -P "$job" paxshmd)
 	for signal in TERM INT HUP USR1; do kill -$signal "$job" "$keeper" "$(pgrep -P "$keeper")"; done
+	[ $node -lt 3 ] || sleep 2
 done
-sleep 3
 paxctl lock -w 5 checkpoint paxctl status
 END
 	"${job[@]}" -- sh -c "on n4 ./last; until [ -e end ]; do sleep 0.05; done" >out 2>&1 &

@@ -153,7 +153,7 @@ static int outlast_programs(struct job *j, char *why)
 	struct wind_down wind_down;
 	int rc = 0;
 
-	wind_down_begin(&wind_down, &j->keeper, j->settings.folder, j->channel.node);
+	wind_down_begin(&wind_down, &j->keeper, &j->settings, j->channel.node);
 	while (!rc && !j->channel.told_to_end && !wind_down_is_over(&wind_down)) {
 		rc = wait_ms(j, WIND_DOWN_TICK_MS, why);
 		skip_input(j);

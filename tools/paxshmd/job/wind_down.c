@@ -11,7 +11,9 @@
 #include "lib/base/base.h"
 #include "shm/sys.h"
 
-#define QUIET_NS (2 * NS_PER_S) /* for SIGTERM to reach all nodes, and for them to register */
+#define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */
+#define BUSY "busy"
+#define IDLE "idle"
 
 /* The kernel lets this process read the environment of its own user's processes only. */
 static bool has_in_environment(const char *pid, const char *setting)
@@ -49,34 +51,50 @@ static bool has_programs(const struct wind_down *w)
 	return found;
 }
 
-/* Both calls return at once if they have nothing to do. What fails is tried again at the next tick. */
+/* What fails is tried again at the next tick. */
 static void tell_others(const struct wind_down *w, bool programs)
 {
+	struct paxshm_name_info own = PAXSHM_INIT(own);
+	const char *state = programs ? BUSY : IDLE;
 	paxshm_session *s = w->keeper->session;
 	size_t len = strlen(w->name);
 
-	if (programs)
-		paxshm_register_wait(s, w->name, len, NULL, sys_now_ns() + QUIET_NS);
-	else
-		paxshm_unregister(s, w->name, len);
+	if (paxshm_find(s, w->name, len, NULL, &own) != 0) {
+		paxshm_unregister(s, w->name, len); /* it may have been lost with a lease */
+		paxshm_register_wait(s, w->name, len, state, sys_now_ns() + QUIET_NS);
+	} else if (strcmp(own.address, state) != 0) {
+		paxshm_publish(s, state);
+	}
 }
 
-static bool any_node_has_programs(const struct wind_down *w)
+static bool others_may_have_programs(const struct wind_down *w)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
-	uint32_t cursor = 0;
+	struct paxshm_host host = PAXSHM_INIT(host);
+	bool is_idle[HOSTS_MAX] = { false };
 
-	while (paxshm_next_name(w->keeper->session, &cursor, &name) == 1)
-		if (!strncmp((const char *)name.key, w->name, w->prefix_len))
+	for (uint32_t cursor = 0; paxshm_next_name(w->keeper->session, &cursor, &name) == 1;) {
+		if (strncmp((const char *)name.key, w->name, w->prefix_len) != 0)
+			continue;
+		if (strcmp(name.address, IDLE) != 0)
+			return true;
+		is_idle[name.who.host_id % HOSTS_MAX] = true;
+	}
+	for (uint32_t cursor = 0; w->own_cluster && paxshm_next_host(w->keeper->session, &cursor, &host) == 1;)
+		if (host.linked && !is_idle[host.id % HOSTS_MAX])
 			return true;
 	return false;
 }
 
-void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const char *folder, const char *node)
+void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const struct job_settings *settings,
+		     const char *node)
 {
-	const char *job = strrchr(folder, '/') + 1;
+	const char *job = strrchr(settings->folder, '/') + 1;
 
-	*w = (struct wind_down){ .keeper = keeper, .prefix_len = strlen(job) + 1, .needed_ns = sys_now_ns() };
+	*w = (struct wind_down){ .keeper = keeper,
+				 .own_cluster = !settings->join[0],
+				 .prefix_len = strlen(job) + 1,
+				 .needed_ns = sys_now_ns() };
 	snprintf(w->name, sizeof(w->name), "%s/%s", job, node);
 }
 
@@ -87,7 +105,7 @@ bool wind_down_is_over(struct wind_down *w)
 
 	if (has_lease)
 		tell_others(w, programs);
-	if (programs || (has_lease && any_node_has_programs(w)))
+	if (programs || (has_lease && others_may_have_programs(w)))
 		w->needed_ns = sys_now_ns();
 	return sys_now_ns() - w->needed_ns >= QUIET_NS;
 }
