@@ -75,4 +75,17 @@ if [ -x "$BUILD/paxshmd" ]; then
 	example "$work/README.conf" damson
 	rm -rf "$work"
 fi
+# The README shows parts of programs that other tests run.
+excerpt() { # excerpt BEGIN FILE: the lines of the README's block below BEGIN are in FILE
+	awk -v begin="$1" 'index($0, begin) == 1 { found = 1; next } found && /^[^ ]/ { exit } found && NF' README.md |
+		sed 's/^ *//' >"$work/excerpt"
+	[ -s "$work/excerpt" ] || say "README.md has no lines below \"$1\""
+	! sed 's/^[[:space:]]*//' "$2" | grep -vxFf - "$work/excerpt" || say "README.md: $2 does not have those lines"
+}
+
+excerpt 'In C (' docs/examples/first.c
+excerpt 'From Python:' docs/python.md
+excerpt 'From Fortran:' docs/fortran.md
+excerpt 'From C++:' docs/cxx.md
+
 exit $bad
