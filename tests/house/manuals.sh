@@ -77,10 +77,10 @@ if [ -x "$BUILD/paxshmd" ]; then
 fi
 # The README shows parts of programs that other tests run.
 excerpt() { # excerpt BEGIN FILE: the lines of the README's block below BEGIN are in FILE
-	awk -v begin="$1" 'index($0, begin) == 1 { found = 1; next } found && /^[^ ]/ { exit } found && NF' README.md |
-		sed 's/^ *//' >"$work/excerpt"
-	[ -s "$work/excerpt" ] || say "README.md has no lines below \"$1\""
-	! sed 's/^[[:space:]]*//' "$2" | grep -vxFf - "$work/excerpt" || say "README.md: $2 does not have those lines"
+	lines=$(awk -v begin="$1" 'index($0, begin) == 1 { found = 1; next } found && /^[^ ]/ { exit } found' README.md)
+	[ -n "$lines" ] || say "README.md has no lines below \"$1\""
+	missing=$(echo "$lines" | sed 's/^ *//; /^$/d' | grep -vxF -e "$(sed 's/^[[:space:]]*//' "$2")" || true)
+	[ -z "$missing" ] || say "README.md: $2 does not have: $missing"
 }
 
 excerpt 'In C (' docs/examples/first.c
