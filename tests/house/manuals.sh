@@ -79,7 +79,7 @@ fi
 excerpt() { # excerpt BEGIN FILE: the lines of the README's block below BEGIN are in FILE
 	lines=$(awk -v begin="$1" 'index($0, begin) == 1 { found = 1; next } found && /^[^ ]/ { exit } found' README.md)
 	[ -n "$lines" ] || say "README.md has no lines below \"$1\""
-	missing=$(echo "$lines" | sed 's/^ *//; /^$/d' | grep -vxF -e "$(sed 's/^[[:space:]]*//' "$2")" || true)
+	missing=$(printf '%s\n' "$lines" | sed 's/^ *//; /^$/d' | grep -vxF -e "$(sed 's/^[[:space:]]*//' "$2")" || true)
 	[ -z "$missing" ] || say "README.md: $2 does not have: $missing"
 }
 
