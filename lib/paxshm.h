@@ -222,7 +222,7 @@ struct paxshm_group {
 	uint32_t size;
 	int32_t rank;  /* of this process: 0 and up */
 	int32_t node;  /* on the first rank of a node, the node's number: 0 and up, and 0 on rank 0. Elsewhere -1 */
-	int32_t nodes; /* on the first rank of a node, the number of nodes */
+	int32_t nodes; /* on the first rank of a node, the number of nodes. Several may be one machine */
 	/* Begins to replace each of `count` values with its maximum over the ranks that take part, as MPI_Iallreduce()
 	 * does with MPI_IN_PLACE, MPI_INT32_T and MPI_MAX. One operation runs at a time. Returns 0, or -1 on failure. */
 	int (*begin_max)(void *context, int among, int32_t *values, int count);

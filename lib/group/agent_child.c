@@ -11,6 +11,7 @@
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -53,8 +54,11 @@ static int spawn_on_all_processors(pid_t *ret, const char *program, const posix_
 				   const posix_spawnattr_t *attr)
 {
 	cpu_set_t own[CPUS_MAX / CPU_SETSIZE], all[CPUS_MAX / CPU_SETSIZE];
-	char *const argv[] = { (char *)program, "--job", NULL };
+	struct utsname machine;
+	/* The agent would trust SLURMD_NODENAME, but MPICH gives every rank that of the first node. */
+	char *const argv[] = { (char *)program, "--job", "--host", machine.nodename, NULL };
 
+	uname(&machine);
 	memset(all, 0xff, sizeof(all));
 	bool widened = sched_getaffinity(0, sizeof(own), own) == 0 && sched_setaffinity(0, sizeof(all), all) == 0;
 	int rc = posix_spawnp(ret, program, files, attr, argv, environ);

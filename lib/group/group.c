@@ -94,8 +94,11 @@ static int open_existing(const struct paxshm_group *g, const struct open_how *ho
 
 static int start_agents(const struct paxshm_group *g, struct settings *settings, struct agent_child *ret_child)
 {
-	int rc = collective_agree(g, g->rank == 0 ? settings_make(settings, g->nodes) : 0);
+	struct nodes nodes = { 0 };
+	int rc = g->node >= 0 ? nodes_find(g, &nodes) : 0;
 
+	if (rc == 0)
+		rc = collective_agree(g, g->rank == 0 ? settings_make(settings, nodes.count) : 0);
 	if (rc == 0)
 		rc = collective_share(g, PAXSHM_AMONG_RANKS, g->rank == 0, &settings->ranks, sizeof(settings->ranks));
 	if (rc)
@@ -103,7 +106,7 @@ static int start_agents(const struct paxshm_group *g, struct settings *settings,
 	if (g->node >= 0) {
 		rc = collective_share(g, PAXSHM_AMONG_NODES, g->rank == 0, settings->lines, sizeof(settings->lines));
 		if (rc == 0)
-			rc = rounds_run(g, settings, ret_child);
+			rc = rounds_run(g, nodes, settings, ret_child);
 	}
 	return collective_agree(g, rc);
 }

@@ -18,12 +18,13 @@
 
 struct rounds {
 	const struct paxshm_group *g;
+	struct nodes nodes;
 	struct agent_child *child;
 	struct agent_output output;
 	uint32_t timeout_s;
 	uint64_t deadline_ns;
 	int rc;     /* the failure of this node */
-	bool ready; /* its agent has said so */
+	bool ready; /* its agent has said so, or this rank starts none */
 	size_t len; /* of its agent's line in this round; 0: none yet */
 	char line[JOB_LINE_MAX + 1];
 	int32_t *all; /* room for a line of each node */
@@ -104,9 +105,10 @@ static void listen_to_agent(struct rounds *r)
 static int take_tally(struct rounds *r, struct tally *ret)
 {
 	*ret = (struct tally){ .failed = r->rc != 0, .waiting = is_waiting(r) };
-	ret->words[r->g->node] = (int32_t)(align_up(r->len, WORD) / WORD);
+	if (r->len)
+		ret->words[r->nodes.own] = (int32_t)(align_up(r->len, WORD) / WORD);
 	return collective_max(r->g, PAXSHM_AMONG_NODES, (int32_t *)ret,
-			      offsetof(struct tally, words) / WORD + (size_t)r->g->nodes);
+			      offsetof(struct tally, words) / WORD + (size_t)r->nodes.count);
 }
 
 /* Removes the NULs that fill each line up to a whole word. Returns the new length. */
@@ -126,8 +128,8 @@ static int pass_lines(struct rounds *r, const struct tally *tally)
 	size_t words = 0;
 
 	ASSERT(r->all); /* else this node has reported a failure */
-	for (int32_t node = 0; node < r->g->nodes; node++) {
-		bool ours = node == r->g->node;
+	for (int32_t node = 0; node < r->nodes.count; node++) {
+		bool ours = node == r->nodes.own;
 
 		for (int32_t i = 0; i < tally->words[node]; i++)
 			r->all[words + (size_t)i] = ours ? 0 : COLLECTIVE_NOTHING;
@@ -165,20 +167,25 @@ static int run(struct rounds *r)
 	}
 }
 
-int rounds_run(const struct paxshm_group *g, const struct settings *settings, struct agent_child *ret_child)
+int rounds_run(const struct paxshm_group *g, struct nodes nodes, const struct settings *settings,
+	       struct agent_child *ret_child)
 {
 	struct rounds r = {
 		.g = g,
+		.nodes = nodes,
+		.ready = nodes.own < 0,
 		.child = ret_child,
 		.output.log = -1,
 		.timeout_s = settings->ranks.timeout_s,
 		.deadline_ns = sys_now_ns() + settings->ranks.timeout_s * NS_PER_S,
-		.all = calloc((size_t)g->nodes, JOB_LINE_MAX),
+		.all = calloc((size_t)nodes.count, JOB_LINE_MAX),
 	};
 
-	r.rc = r.all ? agent_child_start(ret_child, g->paxshmd, &r.output)
-		     : open_refuse(-ENOMEM, "no memory for the addresses of the nodes");
-	if (!r.rc)
+	if (!r.all)
+		r.rc = open_refuse(-ENOMEM, "no memory for the addresses of the nodes");
+	if (is_waiting(&r))
+		r.rc = agent_child_start(ret_child, g->paxshmd, &r.output);
+	if (is_waiting(&r))
 		send_to_agent(&r, settings->lines, strlen(settings->lines));
 	int rc = run(&r);
 

@@ -4,10 +4,12 @@
 #define PAXSHM_LIB_GROUP_ROUNDS_H
 
 #include "lib/group/agent_child.h"
+#include "lib/group/nodes.h"
 #include "lib/group/settings.h"
 
 /* Returns when all agents are ready, or when any has failed. Only the node that failed returns the error, so a
  * collective_agree() must follow. The caller stops *ret_child in either case. */
-int rounds_run(const struct paxshm_group *g, const struct settings *settings, struct agent_child *ret_child);
+int rounds_run(const struct paxshm_group *g, struct nodes nodes, const struct settings *settings,
+	       struct agent_child *ret_child);
 
 #endif

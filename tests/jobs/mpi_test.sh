@@ -2,27 +2,31 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # What the library does in an ordinary user's job on three Slurm nodes: paxshm_mpi_open(), and what it says of a wrong
-# agent. MPI=mpich selects MPICH instead of Open MPI. After each case, the user has no process and no file on any node.
+# agent. After each case, the user has no process and no file on any node.
+#
+# The MPI is Open MPI. MPICH=debian selects Debian's MPICH instead, and MPICH=FOLDER one that is installed there.
 # shellcheck disable=SC2016,SC2317
 set -u
-mpi=${MPI:-openmpi} cluster=() old_commit=d711be0
-command -v "mpicc.$mpi" >/dev/null || { echo "not tried: paxshm_mpi_open() (there is no mpicc.$mpi here)" && exit 0; }
-top=$PWD build=$(realpath "${BUILD:-build}")
+cluster=() old_commit=d711be0 top=$PWD build=$(realpath "${BUILD:-build}")
+case ${MPICH:-} in
+'') # all nodes share a few processors, so a rank that spins must give way
+	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0'
+	mpicc=mpicc.openmpi mpirun='mpirun.openmpi --bind-to none' srun='srun --mpi=pmix'
+	;;
+debian) settings='UCX_TLS=tcp,self UCX_NET_DEVICES=eth0' mpicc=mpicc.mpich mpirun=mpiexec.mpich srun='' ;;
+*)
+	settings='MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp FI_TCP_IFACE=eth0' cluster=(-k "$MPICH")
+	mpicc=$MPICH/bin/mpicc mpirun=$MPICH/bin/mpiexec srun='srun --mpi=pmi2'
+	export MPICH_CC=gcc
+	;;
+esac
+command -v "$mpicc" >/dev/null || { echo "not tried: paxshm_mpi_open() (there is no $mpicc here)" && exit 0; }
 . tests/jobs/slurm.sh
 
-"mpicc.$mpi" -Wall -Wextra -Werror -I"$top/lib" -o /run/nodes/bin/ranks "$top/tests/jobs/mpi_ranks.c" \
-	-L"$build" -Wl,-rpath,"$build" -lpaxshm || exit 1
+"$mpicc" -Wall -Wextra -Werror -I"$top/lib" -o /run/nodes/bin/ranks "$top/tests/jobs/mpi_ranks.c" -L"$build" \
+	-Wl,-rpath,"$build" -lpaxshm || exit 1
 
-# All nodes share two processors, so a rank that spins in MPI must give way.
-case $mpi in
-openmpi)
-	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0'
-	mpirun='mpirun.openmpi --bind-to none' srun='srun --mpi=pmix'
-	;;
-mpich) settings='UCX_TLS=tcp,self UCX_NET_DEVICES=eth0' mpirun=mpiexec.mpich srun='' ;;
-esac
-
-mpi_submit() { submit --ntasks-per-node=2 <<<"export $settings; $1"; }
+mpi_submit() { submit --ntasks=6 <<<"export $settings; $1"; }
 mpi_batch() { mpi_submit "$1" && finish; }
 
 all_ranks_say() { # all_ranks_say PATTERN
@@ -43,8 +47,15 @@ counts_and_shows_the_holder() {
 
 # The library finds paxshmd beside itself.
 counts_under_srun_without_path() {
-	[ -n "$srun" ] || { echo "not tried: $mpi under srun (Debian builds it without Slurm's PMI)" && return; }
+	[ -n "$srun" ] || { echo "not tried: Debian's MPICH under srun" && return; }
 	status 0 mpi_batch "$srun env PATH=/nowhere /run/nodes/bin/ranks count"
+	says_only ''
+	expect_sum 30
+}
+
+starts_one_agent_where_mpi_sees_several_nodes() {
+	[ -n "${MPICH:-}" ] || return # Open MPI has no such setting
+	status 0 mpi_batch "MPIR_CVAR_NOLOCAL=1 $mpirun ranks count"
 	says_only ''
 	expect_sum 30
 }
@@ -104,6 +115,6 @@ refuses_the_agents_of_another_job() {
 	[ "$(cat second.status)" = 69 ] || fail "the second job ended with $(cat second.status)"
 }
 
-run_cases counts_and_shows_the_holder counts_under_srun_without_path uses_the_agents_of_paxctl_job \
-	leaves_nothing_after_a_crash_or_an_abort names_a_node_with_a_full_tmp tells_of_single_agents \
-	refuses_the_agents_of_another_job
+run_cases counts_and_shows_the_holder counts_under_srun_without_path starts_one_agent_where_mpi_sees_several_nodes \
+	uses_the_agents_of_paxctl_job leaves_nothing_after_a_crash_or_an_abort names_a_node_with_a_full_tmp \
+	tells_of_single_agents refuses_the_agents_of_another_job

@@ -10,12 +10,14 @@
 #include <sched.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "lib/base/job_channel.h"
+#include "lib/group/settings.h"
 #include "tests/lib/fake_agent.h"
 
 /* The words of a script, in their order. Each agent appends to the file "seen". */
@@ -45,11 +47,19 @@ static struct rank {
 	struct communicator *in;
 	unsigned awaited;
 	pthread_t thread;
-	int rc, closed;
+	int machine, rc, closed;
 	char reason[512], socket[128];
 } * ranks;
 
 static int n_ranks;
+static __thread int machine;
+
+int uname(struct utsname *ret)
+{
+	*ret = (struct utsname){ 0 };
+	snprintf(ret->nodename, sizeof(ret->nodename), "node%d", machine);
+	return 0;
+}
 
 static void complete(struct communicator *c, int count)
 {
@@ -98,6 +108,7 @@ static void make_group(int nodes, int each)
 	for (unsigned i = 0; i < ARRAY_LEN(communicators); i++)
 		communicators[i].values = calloc((size_t)n_ranks, sizeof(int32_t *));
 	for (int i = 0; i < n_ranks; i++) {
+		ranks[i].machine = i % nodes;
 		ranks[i].options.size = sizeof(ranks[i].options);
 		ranks[i].group = (struct paxshm_group){
 			.size = sizeof(struct paxshm_group),
@@ -117,6 +128,7 @@ static void *open_and_close(void *context)
 	struct rank *r = context;
 	paxshm_session *s = NULL;
 
+	machine = r->machine;
 	r->rc = paxshm_group_open(&s, &r->group, &r->options);
 	snprintf(r->reason, sizeof(r->reason), "%s", paxshm_open_reason());
 	if (r->rc == 0) {
@@ -202,6 +214,15 @@ Test(group, the_first_rank_of_each_node_starts_an_agent)
 	cr_assert_str_eq(ranks[5].socket, ranks[0].socket);
 	cr_assert(shell("[ $(wc -l <seen) = 6 ] && [ $(sort -u seen | wc -l) = 1 ]"), "all got the same lines");
 	cr_assert(shell("[ $(grep -cx end ends) = 3 ]"));
+}
+
+Test(group, a_machine_that_mpi_takes_for_several_nodes_gets_one_agent)
+{
+	make_group(6, 1);
+	for (int i = 0; i < n_ranks; i++)
+		ranks[i].machine = i / 3;
+	expect(0, "");
+	cr_assert(shell("[ $(wc -l <seen) = 4 ] && [ $(sort -u seen | wc -l) = 1 ] && [ $(wc -l <ends) = 2 ]"));
 }
 
 /* The fake agent has few sessions, so these agents get ready without a socket. GROUP_NODES=1023 tries the limit. */
@@ -291,7 +312,8 @@ static void expect_of_node_2(const char *script, int rc, const char *reason)
 	make_group(3, 2);
 	ranks[2].group.paxshmd = "./bad";
 	expect(rc, reason);
-	cr_assert(strncmp(ranks[0].reason, "rank 2 on ", strlen("rank 2 on ")) == 0, "%s", ranks[0].reason);
+	cr_assert(strncmp(ranks[0].reason, "rank 2 on node2: ", strlen("rank 2 on node2: ")) == 0, "%s",
+		  ranks[0].reason);
 	cr_assert(shell("[ $(grep -cx end ends) = 2 ]"));
 }
 
@@ -321,9 +343,10 @@ Test(group, an_agent_that_is_late)
 
 Test(group, too_many_nodes)
 {
-	make_group(1, 2);
-	ranks[0].group.nodes = JOB_NODES_MAX + 1;
-	expect(-E2BIG, "1024 nodes");
+	struct settings settings;
+
+	cr_assert_eq(settings_make(&settings, JOB_NODES_MAX), 0);
+	cr_assert_eq(settings_make(&settings, JOB_NODES_MAX + 1), -E2BIG);
 }
 
 /* ---- agents that exist ---- */
