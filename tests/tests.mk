@@ -320,6 +320,7 @@ lint: ## clang-tidy and cppcheck, for what has changed since the last time
 lint-files: $(LINTED)
 ifneq ($(filter lint-files,$(MAKECMDGOALS)),)
 LINT_CFLAGS := -std=gnu11 -iquote . $(TEST_CFLAGS)
+$(BUILD)/tests/jobs/mpi_ranks.lint-$(LINT_NODES): LINT_CFLAGS += -Ilib $(call packages,--cflags,ompi-c)
 -include $(shell find $(BUILD) -name '*.lint-*-d' 2>/dev/null)
 endif
 $(filter $(BUILD)/tests/%,$(LINTED)): LINT_NODES := 5000
