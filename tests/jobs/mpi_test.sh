@@ -4,22 +4,19 @@
 # What the library does in an ordinary user's job on three Slurm nodes: paxshm_mpi_open(), and what it says of a wrong
 # agent. After each case, the user has no process and no file on any node.
 #
-# The MPI is Open MPI. MPICH=debian selects Debian's MPICH instead, and MPICH=FOLDER one that is installed there.
+# The MPI is Open MPI, or the MPICH that is installed below the folder $MPICH. That of Debian 12 hangs in MPI_Finalize()
+# over TCP, in any program.
 # shellcheck disable=SC2016,SC2317
 set -u
 cluster=() old_commit=d711be0 top=$PWD build=$(realpath "${BUILD:-build}")
-case ${MPICH:-} in
-'') # all nodes share a few processors, so a rank that spins must give way
-	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0'
-	mpicc=mpicc.openmpi mpirun='mpirun.openmpi --bind-to none' srun='srun --mpi=pmix'
-	;;
-debian) settings='UCX_TLS=tcp,self UCX_NET_DEVICES=eth0' mpicc=mpicc.mpich mpirun=mpiexec.mpich srun='' ;;
-*)
-	settings='MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp FI_TCP_IFACE=eth0' cluster=(-k "$MPICH")
+if [ -n "${MPICH:-}" ]; then
+	settings="LD_LIBRARY_PATH=$MPICH/lib MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp FI_TCP_IFACE=eth0" cluster=(-k "$MPICH")
 	mpicc=$MPICH/bin/mpicc mpirun=$MPICH/bin/mpiexec srun='srun --mpi=pmi2'
 	export MPICH_CC=gcc
-	;;
-esac
+else # all nodes share a few processors, so a rank that spins must give way
+	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0'
+	mpicc=mpicc.openmpi mpirun='mpirun.openmpi --bind-to none' srun='srun --mpi=pmix'
+fi
 command -v "$mpicc" >/dev/null || { echo "not tried: paxshm_mpi_open() (there is no $mpicc here)" && exit 0; }
 . tests/jobs/slurm.sh
 
@@ -47,7 +44,6 @@ counts_and_shows_the_holder() {
 
 # The library finds paxshmd beside itself.
 counts_under_srun_without_path() {
-	[ -n "$srun" ] || { echo "not tried: Debian's MPICH under srun" && return; }
 	status 0 mpi_batch "$srun env PATH=/nowhere /run/nodes/bin/ranks count"
 	says_only ''
 	expect_sum 30
@@ -74,10 +70,11 @@ leaves_nothing_after_a_crash_or_an_abort() {
 		mpi_submit "$mpirun ranks $how; echo \$? >ended.$how; hold"
 		await test -s ended.$how
 		[ "$(cat ended.$how)" != 0 ] || fail "$how: exit 0: $(cat output)"
+		[ "$(cat sum)" -ge 5 ] || fail "$how: the last rank has not counted: $(cat output)"
 		await has_no_agents || leftovers
 		touch go
 		finish >out
-		rm go
+		rm go sum
 	done
 }
 
