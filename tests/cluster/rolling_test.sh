@@ -62,7 +62,11 @@ done
 until_true 'the links of both versions are encrypted' sealed_links apple 3
 for name in apple damson; do
 	on $name paxctl run "job-$name" -- true || fail "$name cannot use a name while the versions differ"
+	on $name env SLURM_JOB_ID=7 paxctl lock -w 20 in-job -- paxctl why in-job >"$work/why.$name" ||
+		fail "a program of a batch job fails on $name"
 done
+grep -q 'job 7' "$work/why.apple" || fail "the upgraded host does not show the job: $(cat "$work/why.apple")"
+on apple paxctl ls | grep -q ' held$' || fail 'ls fails to list a lock of a host that cannot tell its job'
 
 : >"$work/done"
 wait $turns

@@ -76,6 +76,7 @@ leaves_nothing_after_a_crash_or_an_abort() {
 		finish >out
 		rm go sum
 	done
+	for n in 1 2 3; do on-node $n sh -c 'rm -f /tmp/hydra_* /dev/shm/mpich_*'; done # MPICH leaves its own files
 }
 
 names_a_node_with_a_full_tmp() {
