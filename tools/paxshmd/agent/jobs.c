@@ -23,14 +23,16 @@ void job_session_begins(struct agent *a, struct session_rings *rings)
 
 void job_request_tell(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
-	memcpy(&a->completions.rings[slot]->job, r->key, sizeof(struct job_label));
+	struct session_rings *rings = a->completions.rings[slot];
+
+	memcpy(&rings->job, r->key, sizeof(rings->job));
 }
 
 /* ---- processes of this host ---- */
 
 static bool label_of(const struct agent *a, uint32_t slot, struct job_label *ret)
 {
-	if (!agent_has_session(a, slot) || !a->completions.rings[slot])
+	if (slot == 0 || slot > a->state.header->n_sessions || !a->completions.rings[slot])
 		return false;
 	*ret = a->completions.rings[slot]->job;
 	return job_label_is_set(ret);

@@ -7,6 +7,7 @@
 #include "shm/session/ring.h"
 #include "shm/state/lock_table.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 struct agent;
 
