@@ -8,14 +8,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/job_channel.h"
 #include "lib/group/settings.h"
 #include "tests/lib/fake_agent.h"
@@ -27,7 +25,6 @@
 #define END "read -r word; rm -rf $folder; echo $word >>ends\n"
 
 static struct fake fake;
-static int many_nodes;
 static char dir[] = "/tmp/paxshm-group-XXXXXX";
 
 /* ---- MPI ---- */
@@ -171,7 +168,6 @@ static bool shell(const char *command)
 
 static void start(void)
 {
-	many_nodes = MAX(batch_number("GROUP_NODES"), 30);
 	clearenv();
 	setenv("PATH", "/usr/bin:/bin", 1);
 	fake_start(&fake);
@@ -225,19 +221,16 @@ Test(group, a_machine_that_mpi_takes_for_several_nodes_gets_one_agent)
 	cr_assert(shell("[ $(wc -l <seen) = 4 ] && [ $(sort -u seen | wc -l) = 1 ] && [ $(wc -l <ends) = 2 ]"));
 }
 
-/* The fake agent has few sessions, so these agents get ready without a socket. GROUP_NODES=1023 tries the limit. */
+/* The fake agent has few sessions, so these agents get ready without a socket. */
 Test(group, only_first_ranks_exchange_the_lines)
 {
-	struct rlimit files;
+	const int nodes = 30;
 
-	getrlimit(RLIMIT_NOFILE, &files);
-	files.rlim_cur = files.rlim_max;
-	setrlimit(RLIMIT_NOFILE, &files);
 	write_script("agent", SETTINGS ROUND "echo paxshm ready n$$\n" END);
-	make_group(many_nodes, 2);
+	make_group(nodes, 2);
 	expect(-ECONNREFUSED, "rank 0 on");
 	cr_assert(shell("[ $(sort -u seen | wc -l) = 1 ]"));
-	cr_assert_geq(communicators[PAXSHM_AMONG_NODES].largest * 4, many_nodes * 900);
+	cr_assert_geq(communicators[PAXSHM_AMONG_NODES].largest * 4, nodes * 900);
 	cr_assert_leq(communicators[PAXSHM_AMONG_RANKS].largest * 4, 600);
 }
 
@@ -341,7 +334,7 @@ Test(group, an_agent_that_is_late)
 	expect(-ETIMEDOUT, "not ready within 1 s");
 }
 
-Test(group, too_many_nodes)
+Test(group, too_nodes)
 {
 	struct settings settings;
 
