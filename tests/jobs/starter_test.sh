@@ -33,7 +33,7 @@ runs_the_command() {
 	status 127 "${job[@]}" -- ./missing
 	status 0 "${job[@]}" --report --locks 20000 -- sh -c 'paxctl lock a true; paxctl lock a true; paxctl status'
 	says '^paxctl: 2 acquires on 1 node, '
-	says '^ +2 .* s  a$'
+	says '^ +2  a$'
 	says 'of 20000'
 }
 
