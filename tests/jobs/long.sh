@@ -15,5 +15,13 @@ ends_at_the_time_limit() {
 	expect_sum 9
 }
 
+names_a_node_that_hangs() {
+	local slurmd
+	slurmd=$(on-node 3 pgrep -x slurmd)
+	on-node 3 kill -STOP "$slurmd"
+	refused '^paxctl: no answer from node3 within 8 s' as-user salloc -Q --nodes=3 paxctl job --timeout 8 -- true
+	on-node 3 kill -CONT "$slurmd"
+}
+
 run_cases runs_programs_of_an_old_release outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job \
-	ends_at_the_time_limit
+	names_a_node_that_hangs ends_at_the_time_limit

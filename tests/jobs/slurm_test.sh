@@ -55,6 +55,23 @@ END
 	status 0 finish
 }
 
+# The tasks reuse the agents that have joined, and those replace the agents of the outer paxctl job.
+joins_from_inside_a_job() {
+	as-user paxctl serve pool >server 2>&1 &
+	local server=$!
+	await grep serving server
+	status 0 batch --export=NONE <<'END'
+export PATH=/run/nodes/bin:$PATH
+paxctl job -- paxctl job --join pool -- srun /usr/bin/env PATH="$PATH" paxctl job -- paxctl job --join pool -- \
+	sh -c 'count 2 && echo "$PAXSHM_SOCKET ${PAXSHM_CLUSTER-unset} $(paxctl status | grep -c "^login ")" >>seen'
+END
+	says_only ''
+	expect_sum 6
+	[[ $(sort -u seen) =~ ^[^\ ]*' unset 1'$ ]] || fail "not the same agents, or not the server's cluster: $(cat seen)"
+	kill $server
+	wait $server
+}
+
 refuses_the_wrong_order() {
 	status 125 batch <<<'srun paxctl job -- count 1'
 	says 'one of 3 tasks .*paxctl job -- srun count'
@@ -179,7 +196,8 @@ END
 }
 
 run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart \
-	keeps_the_key_in_no_file_or_command_line refuses_the_wrong_order runs_mpirun starts_one_node_without_srun \
-	runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release outlasts_warnings_and_scancel \
-	removes_the_folder_of_a_killed_job starts_anew_after_a_requeue names_a_node_without_the_program \
-	names_a_node_with_a_full_tmp names_a_firewall is_interrupted_during_the_start survives_a_lost_node
+	keeps_the_key_in_no_file_or_command_line joins_from_inside_a_job refuses_the_wrong_order runs_mpirun \
+	starts_one_node_without_srun runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release \
+	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job starts_anew_after_a_requeue \
+	names_a_node_without_the_program names_a_node_with_a_full_tmp names_a_firewall \
+	is_interrupted_during_the_start survives_a_lost_node

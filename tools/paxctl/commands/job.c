@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <net/if.h>
+#include <pwd.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -82,9 +83,18 @@ static void parse_ports(const struct argp_state *state, const char *text, struct
 	settings->last_port = (unsigned)last;
 }
 
-static void parse_join(const struct argp_state *state, const char *name, struct job_options *o)
+/* A task of a job that was submitted without its environment has no HOME. */
+static const char *home_folder(void)
 {
 	const char *home = environment_get("HOME");
+	const struct passwd *user = home ? NULL : getpwuid(geteuid());
+
+	return user ? user->pw_dir : home;
+}
+
+static void parse_join(const struct argp_state *state, const char *name, struct job_options *o)
+{
+	const char *home = home_folder();
 	size_t len;
 
 	if (!*name || (*name != '/' && strchr(name, '/')))
@@ -236,8 +246,7 @@ int command_job(int argc, char **argv, struct common *common)
 		return process_refuse(plan->argv[0], rc);
 	if (enclosing_agent_answers(&o))
 		return process_exec(plan->argv);
-	if (is_one_of_several_tasks(plan->argv[0]) || !choose_names(&o) ||
-	    !launcher_init(&plan->launcher, o.launcher))
+	if (is_one_of_several_tasks(plan->argv[0]) || !choose_names(&o) || !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;
 	if (plan->timeout_s == 0)
 		plan->timeout_s = TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;

@@ -131,8 +131,8 @@ static void tell_srun(const char *variable)
 	set_list(variable, strcasecmp(list, "NONE") == 0 || strcasecmp(list, "NIL") == 0 ? NULL : list, ',');
 }
 
-/* Over ssh, Open MPI passes on only the variables that one of two lists names. It refuses `mpirun -x` while the
- * documented list is set, so that one is used only if the user has set it. The other is filled by -x in a --tune file. */
+/* Over ssh, Open MPI passes on only the variables that one of two lists names, and refuses to run if both are set.
+ * `mpirun -x` counts as the internal list, and is far more common than the documented one. */
 static void tell_open_mpi(void)
 {
 	const char *documented = "OMPI_MCA_mca_base_env_list", *internal = "OMPI_MCA_mca_base_env_list_internal";
@@ -144,7 +144,7 @@ static void tell_open_mpi(void)
 		set_list(internal, getenv(internal), ';');
 }
 
-void environment_export(const char *socket, const char *cluster, const char *join)
+void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh)
 {
 	setenv("PAXSHM_SOCKET", socket, 1);
 	setenv("PAXSHM_JOB", this_job(), 1);
@@ -154,5 +154,6 @@ void environment_export(const char *socket, const char *cluster, const char *joi
 		setenv("PAXSHM_CLUSTER", cluster, 1);
 	tell_srun("SLURM_EXPORT_ENV");
 	tell_srun("SRUN_EXPORT_ENV");
-	tell_open_mpi();
+	if (by_ssh)
+		tell_open_mpi();
 }

@@ -22,7 +22,8 @@ bool environment_is_enclosed(const char *join);
  * the agents nor their launchers may have them. */
 void environment_clear(void);
 
-/* Sets the variables, and tells srun and mpirun to pass them on. `join` is NULL or replaces `cluster`. */
-void environment_export(const char *socket, const char *cluster, const char *join);
+/* Sets the variables, and tells srun and mpirun to pass them on. `join` is NULL or replaces `cluster`.
+ * `by_ssh`: mpirun may reach the nodes by ssh, which passes on no environment. */
+void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh);
 
 #endif

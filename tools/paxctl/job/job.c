@@ -68,7 +68,10 @@ static bool start_agents(struct job *job, const struct job_plan *plan)
 
 static void run_command(struct job *job, const struct job_plan *plan)
 {
-	environment_export(plan->socket, plan->settings.cluster, plan->settings.join);
+	enum launcher_kind kind = plan->launcher.kind;
+	bool by_ssh = kind != LAUNCHER_LOCAL && kind != LAUNCHER_SLURM && kind != LAUNCHER_FLUX;
+
+	environment_export(plan->socket, plan->settings.cluster, plan->settings.join, by_ssh);
 	pid_t pid = process_start_command(plan->argv);
 	if (pid < 0) {
 		job->status = W_EXITCODE(process_refuse(plan->argv[0], pid), 0);

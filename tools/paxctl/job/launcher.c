@@ -225,13 +225,14 @@ static void put_agent(FILE *out, const struct launcher *l, const char *host, uns
 		fprintf(out, " --host %s", host);
 }
 
-/* srun and flux keep running when one task cannot be executed, so such a node must report that itself. The shell does
- * not stay as the agent's parent, because the batch system's signals would end it, and with it the task. */
+/* srun and flux keep running when one task cannot be executed, so such a node must report that itself. And srun holds
+ * back the input of all tasks while one node hangs, so the others must be heard before they have their settings. The
+ * shell does not stay as the agent's parent: the batch system's signals would end it, and with it the task. */
 static void put_checked_agent(FILE *out, const struct launcher *l)
 {
-	fputs(" /bin/sh -c '\"$0\" --version >/dev/null && exec \"$0\" --job; echo \"" JOB_CHANNEL_PREFIX
-	      "failed ${SLURMD_NODENAME:-$(uname -n)} cannot run $0; install paxshm in a folder that all nodes "
-	      "share\"'",
+	fputs(" /bin/sh -c 'node=${SLURMD_NODENAME:-$(uname -n)}; echo " JOB_CHANNEL_PREFIX LAUNCHER_ARRIVED " $node;"
+	      " \"$0\" --version >/dev/null && exec \"$0\" --job;"
+	      " echo \"" JOB_CHANNEL_PREFIX "failed $node cannot run $0; " LAUNCHER_INSTALL "\"'",
 	      out);
 	put_word(out, l->agent, 1);
 }

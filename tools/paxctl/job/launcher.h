@@ -12,6 +12,9 @@
 
 #include "tools/paxctl/job/hosts.h"
 
+#define LAUNCHER_ARRIVED "arrived" /* the kind of a line that a node may write before its agent runs */
+#define LAUNCHER_INSTALL "install paxshm in a folder that all nodes share"
+
 enum launcher_kind {
 	LAUNCHER_LOCAL,
 	LAUNCHER_SLURM,

@@ -38,6 +38,11 @@ static __attribute__((format(printf, 3, 4))) void trouble(struct starter *s, str
 
 /* ---- naming nodes ---- */
 
+static bool has_arrived(const struct node *n)
+{
+	return n->name[0];
+}
+
 static bool has_answered(const struct node *n)
 {
 	return n->answered;
@@ -79,10 +84,16 @@ static struct launch *name_others(const struct starter *s, bool (*is_done)(const
 	return count ? &s->channel.launches[s->launcher->per_host ? first : 0] : NULL;
 }
 
+/* The nodes that the start waits for. */
+static struct launch *name_silent(const struct starter *s, char ret[NAMES_BYTES])
+{
+	return name_others(s, s->named < s->launcher->hosts.count ? has_arrived : has_answered, ret);
+}
+
 void starter_give_up(struct starter *s, double seconds)
 {
 	char names[NAMES_BYTES];
-	struct launch *l = name_others(s, has_answered, names);
+	struct launch *l = name_silent(s, names);
 
 	if (s->round == 0)
 		trouble(s, l,
@@ -199,7 +210,7 @@ static bool on_line(void *context, struct launch *from, const char *line)
 		return report_add_node(&s->report, m.rest);
 	} else if (strcmp(m.kind, "key") == 0) {
 		return report_add_key(&s->report, m.rest);
-	} else if (s->state == STARTER_STARTING) {
+	} else if (s->state == STARTER_STARTING && strcmp(m.kind, LAUNCHER_ARRIVED) != 0) {
 		take_answer(s, from, n, &m);
 	}
 	return true;
@@ -215,10 +226,9 @@ static void say_start_ended(struct starter *s, struct launch *l, const char *how
 	if (l->host)
 		snprintf(names, sizeof(names), "%s", l->host);
 	else
-		name_others(s, has_answered, names);
+		name_silent(s, names);
 	if ((code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND) && s->launcher->kind != LAUNCHER_COMMAND)
-		trouble(s, l, "%s: cannot run %s; install paxshm in a folder that all nodes share", names,
-			s->launcher->agent);
+		trouble(s, l, "%s: cannot run %s; " LAUNCHER_INSTALL, names, s->launcher->agent);
 	else
 		trouble(s, l, "no answer from %s: %s %s; check that it can start programs there without a question",
 			names, s->launcher->name, how);
