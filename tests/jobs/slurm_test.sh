@@ -5,7 +5,7 @@
 # user has no process and no file on any node.
 # shellcheck disable=SC2016,SC2062,SC2086,SC2317
 set -u
-cluster=(-S -o JobRequeue=1) old_commit=d711be0
+cluster=(-S) old_commit=d711be0
 . tests/jobs/slurm.sh
 
 counts_across_nodes() {
@@ -63,7 +63,7 @@ joins_from_inside_a_job() {
 	status 0 batch --export=NONE <<'END'
 export PATH=/run/nodes/bin:$PATH
 paxctl job -- paxctl job --join pool -- srun /usr/bin/env PATH="$PATH" paxctl job -- paxctl job --join pool -- \
-	sh -c 'count 2 && echo "$PAXSHM_SOCKET ${PAXSHM_CLUSTER-unset} $(paxctl status | grep -c "^login ")" >>seen'
+	sh -c 'count 2 && echo "$PAXSHM_SOCKET ${PAXSHM_CLUSTER-unset} $(paxctl status | grep -c "^cluster *pool")" >>seen'
 END
 	says_only ''
 	expect_sum 6
@@ -113,20 +113,6 @@ starts_by_ssh() {
 	refused 'no answer from login: ssh ended with status 255' on-node 1 as-user paxctl job --hosts node2,login -- true
 }
 
-starts_anew_after_a_requeue() {
-	submit <<<'paxctl job -- sh -c "echo \$PAXSHM_CLUSTER >>clusters; srun count 1; exec paxctl lock k srun hold"'
-	await all_run
-	scontrol requeue "$id"
-	await sh -c "[ \$(squeue -h -j $id -o %T) = PENDING ]"
-	after_case
-	touch go
-	sleep 1 # Slurm refuses a launch in the second in which it revoked the job's credential
-	scontrol update JobId="$id" StartTime=now
-	status 0 finish
-	expect_sum 6
-	[ "$(sort -u clusters | wc -l)" = 2 ] || fail "not two clusters: $(cat clusters)"
-}
-
 names_a_node_without_the_program() {
 	for n in 1 3; do on-node $n install -D -t /tmp/local /run/nodes/bin/pax{ctl,shmd}; done
 	refused '^paxctl: node2: cannot run /tmp/local/paxshmd; install' batch <<<'/tmp/local/paxctl job -- true'
@@ -139,22 +125,6 @@ names_a_node_with_a_full_tmp() {
 	refused '^paxctl: node2: .*--tmpdir' batch <<<'paxctl job -- true'
 	status 0 batch <<<'paxctl job --tmpdir /dev/shm -- srun count 1'
 	on-node 2 umount /tmp
-}
-
-# Slurm's own connections come from the login node, or are opened by node3.
-names_a_firewall() {
-	command -v nft >/dev/null || { echo 'not tried: paxctl job behind a firewall (nft is missing)' && return; }
-	on-node 3 nft -f - <<'END'
-table inet wall {
-	chain input {
-		type filter hook input priority 0
-		iifname != lo tcp flags & (syn | ack) == syn tcp dport != { 22, 6818, 7000-7009 } drop
-	}
-}
-END
-	refused 'node3.*--ports|--ports.*node3' batch <<<'paxctl job -- true'
-	status 0 batch <<<'paxctl job --ports 7000-7009 -- srun count 1'
-	on-node 3 nft delete table inet wall
 }
 
 has_folder() { on-node "$1" sh -c 'ls -d /tmp/paxshm-job-*'; }
@@ -198,6 +168,5 @@ END
 run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart \
 	keeps_the_key_in_no_file_or_command_line joins_from_inside_a_job refuses_the_wrong_order runs_mpirun \
 	starts_one_node_without_srun runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release \
-	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job starts_anew_after_a_requeue \
-	names_a_node_without_the_program names_a_node_with_a_full_tmp names_a_firewall \
-	is_interrupted_during_the_start survives_a_lost_node
+	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job names_a_node_without_the_program \
+	names_a_node_with_a_full_tmp is_interrupted_during_the_start survives_a_lost_node

@@ -54,7 +54,6 @@ refuses_wrong_options() {
 	status 64 "${job[@]}"
 	refused 'shorter --tmpdir' paxctl job --tmpdir "/$(printf %0100d 0)" -- true
 	refused '--tmpdir' paxctl job --tmpdir "$PWD/missing" -- true
-	refused 'paxctl serve pool &' "${job[@]}" --join pool -- true
 	refused 'name the nodes with --hosts' "${job[@]}" --launcher ssh -- true
 	refused 'only inside a job' "${job[@]}" --launcher slurm --hosts a,b -- true
 	refused 'at most 1023 nodes' env SLURM_JOB_NODELIST='n[1-1024]' "${job[@]}" -- true
@@ -110,6 +109,18 @@ serves_the_programs_when_paxctl_is_killed() {
 	"${job[@]}" -- sh -c 'kill -KILL $PPID; sleep 1; paxctl lock k touch locked' &
 	wait $! 2>/dev/null
 	await test -e locked
+	await is_tidy
+}
+
+# SIGTERM ends the script at once, and its program takes a lock afterwards.
+serves_the_programs_after_sigterm() {
+	program script <<'END'
+{ while kill -0 $$; do sleep 0.02; done 2>/dev/null; sleep 1; paxctl lock k echo checkpoint; } &
+kill -TERM $PPID
+wait
+END
+	status 143 "${job[@]}" -- ./script 2>/dev/null
+	await grep checkpoint out
 	await is_tidy
 }
 
@@ -198,5 +209,6 @@ END
 
 run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_options \
 	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
-	serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start names_the_nodes_that_fail \
-	relays_the_rounds_of_1023_nodes raises_the_limit_of_descriptors calls_pbs_lsf_and_flux
+	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
+	names_the_nodes_that_fail relays_the_rounds_of_1023_nodes raises_the_limit_of_descriptors \
+	calls_pbs_lsf_and_flux

@@ -220,6 +220,7 @@ static bool on_line(void *context, struct launch *from, const char *line)
 
 static void say_start_ended(struct starter *s, struct launch *l, const char *how)
 {
+	enum launcher_kind kind = s->launcher->kind;
 	int code = WIFEXITED(l->status) ? WEXITSTATUS(l->status) : 0;
 	char names[NAMES_BYTES];
 
@@ -227,11 +228,14 @@ static void say_start_ended(struct starter *s, struct launch *l, const char *how
 		snprintf(names, sizeof(names), "%s", l->host);
 	else
 		name_silent(s, names);
-	if ((code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND) && s->launcher->kind != LAUNCHER_COMMAND)
+	if ((code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND) && kind != LAUNCHER_COMMAND)
 		trouble(s, l, "%s: cannot run %s; " LAUNCHER_INSTALL, names, s->launcher->agent);
+	else if (kind == LAUNCHER_SSH || kind == LAUNCHER_PBS)
+		trouble(s, l, "no answer from %s: ssh %s; check that \"ssh %s\" logs in without a question", names, how,
+			names);
 	else
-		trouble(s, l, "no answer from %s: %s %s; check that it can start programs there without a question",
-			names, s->launcher->name, how);
+		trouble(s, l, "no answer from %s: %s %s; correct what it reports, or choose another --launcher", names,
+			s->launcher->name, how);
 }
 
 static void on_launcher_ended(void *context, struct launch *l)
