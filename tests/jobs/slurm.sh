@@ -93,7 +93,7 @@ removes_the_folder_of_a_killed_job() {
 	local agents
 	agents=$(pgrep -u nobody -x paxshmd)
 	# shellcheck disable=SC2086
-	kill -STOP $agents && kill -KILL $agents
+	kill -STOP $agents && kill -KILL $agents 2>/dev/null # Slurm may be quicker with the last of them
 	scancel --signal=KILL "$id"
 	finish >out
 	[ "$(leftovers | grep -c '^/tmp/paxshm-job-[^/]*$')" = 3 ] || fail "not one folder on each node: $(leftovers)"

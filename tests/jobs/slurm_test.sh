@@ -48,7 +48,8 @@ END
 	rev yek | grep -lsaF -f - /proc/[0-9]*/{cmdline,environ} >out
 	rev yek | grep -rlsaF -D skip -f - /run/nodes/{home,log,state,spool.*} >>out
 	for n in 1 2 3; do
-		on-node $n sh -c 'find /tmp /dev/shm -xdev -type f -exec sh -c "rev yek | grep -laF -f - \"\$@\"" sh {} +'
+		on-node $n sh -c 'find /tmp /dev/shm -xdev -type f \
+			-exec sh -c "rev yek | grep -laF -f - \"\$@\"" sh {} +'
 	done >>out
 	says_only ''
 	touch go
@@ -63,11 +64,11 @@ joins_from_inside_a_job() {
 	status 0 batch --export=NONE <<'END'
 export PATH=/run/nodes/bin:$PATH
 paxctl job -- paxctl job --join pool -- srun /usr/bin/env PATH="$PATH" paxctl job -- paxctl job --join pool -- \
-	sh -c 'count 2 && echo "$PAXSHM_SOCKET ${PAXSHM_CLUSTER-unset} $(paxctl status | grep -c "^cluster *pool")" >>seen'
+	sh -c 'count 2 && echo $PAXSHM_SOCKET ${PAXSHM_CLUSTER-unset} $(paxctl status | grep -c ^cluster.*pool) >>seen'
 END
 	says_only ''
 	expect_sum 6
-	[[ $(sort -u seen) =~ ^[^\ ]*' unset 1'$ ]] || fail "not the same agents, or not the server's cluster: $(cat seen)"
+	[[ $(sort -u seen) =~ ^[^\ ]*' unset 1'$ ]] || fail "not the same agents, or not the server's: $(cat seen)"
 	kill $server
 	wait $server
 }
@@ -110,7 +111,8 @@ starts_by_ssh() {
 		ssh node$n "cd $PWD && PATH=$PATH PAXSHM_SOCKET=$PAXSHM_SOCKET count 2" & done; wait'
 	says_only ''
 	expect_sum 6
-	refused 'no answer from login: ssh ended with status 255' on-node 1 as-user paxctl job --hosts node2,login -- true
+	refused 'no answer from login: ssh ended with status 255' \
+		on-node 1 as-user paxctl job --hosts node2,login -- true
 }
 
 names_a_node_without_the_program() {

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl job without a batch system: with one real agent, and with launchers that only play agents.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2016,SC2086,SC2089,SC2090,SC2094,SC2317
 set -u
 . tests/jobs/expect.sh
 
@@ -45,10 +45,9 @@ leaves_the_command_as_it_would_be() {
 
 refuses_wrong_options() {
 	local options
-	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--tmpdir here' '--timeout 0' \
-		'--hosts n[1-' '--hosts ./missing' '--hosts n[1-1024]' '--join a/b' '--join a --locks 9' '--launcher=' \
-		'--interface='; do
-		# shellcheck disable=SC2086
+	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--tmpdir here' \
+		'--timeout 0' '--hosts n[1-' '--hosts ./missing' '--hosts n[1-1024]' '--join a/b' \
+		'--join a --locks 9' '--launcher=' '--interface='; do
 		status 64 "${job[@]}" $options -- true
 	done
 	status 64 "${job[@]}"
