@@ -53,6 +53,16 @@ inside() {
 
 end_job() { : >"$work/$1/end" && ends "$1" 0; }
 
+# refuses STATUS PATTERN HOST COMMAND…: with one line.
+refuses() {
+	status=$1 pattern=$2
+	shift 2
+	said=$(on "$@" 2>&1)
+	if [ $? != "$status" ] || [ "$(echo "$said" | wc -l)" != 1 ] || ! echo "$said" | grep -q -- "$pattern"; then
+		fail "$*: expected status $status and \"$pattern\", but got: $said"
+	fi
+}
+
 # token LABEL: the fencing token with which that job gets the lock "k".
 token() {
 	# shellcheck disable=SC2016

@@ -9,16 +9,6 @@
 
 LEASE=2
 
-# refuses STATUS PATTERN HOST COMMAND…: with one line.
-refuses() {
-	status=$1 pattern=$2
-	shift 2
-	said=$(on "$@" 2>&1)
-	if [ $? != "$status" ] || [ "$(echo "$said" | wc -l)" != 1 ] || ! echo "$said" | grep -q -- "$pattern"; then
-		fail "$*: expected status $status and \"$pattern\", but got: $said"
-	fi
-}
-
 # rises LABEL: that job gets a token above $last.
 rises() {
 	now=$(token "$1")
@@ -134,9 +124,9 @@ a_server_behind_a_partition_is_not_replaced() {
 }
 
 three_servers_survive_the_loss_of_one() {
-	serve lost three --lease $LEASE
+	serve lost three --lease $((2 * LEASE)) # the holder must outlast an election
 	job n1 three holder
-	inside holder paxctl lock held -- cat "$work/holder/end" &
+	inside holder paxctl lock --grace 0 held -- cat "$work/holder/end" &
 	holder=$!
 	serve h1 three
 	serve h2 three

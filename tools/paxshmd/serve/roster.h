@@ -58,7 +58,7 @@ int roster_find(const struct roster *r, uint64_t state); /* the server's index; 
 unsigned roster_count_voters(const struct roster *r);
 const char *roster_server_name(const char *host, char ret[NAME_BYTES]); /* in the cluster; returns ret */
 
-/* What the leader knows of a server. LOST: it has been away for a host lease. */
+/* What the leader knows of a server. LOST: it has been away for longer than a host lease. */
 enum presence { SERVER_PRESENT, SERVER_AWAY, SERVER_LOST };
 
 /* Makes the change that is due, and returns whether there was one. A standby replaces a lost voter. Three present

@@ -88,7 +88,8 @@ static enum presence find_presence(struct attendance *a, unsigned index, bool vo
 		a->present_ns[index] = now_ns;
 	if (is_present)
 		return SERVER_PRESENT;
-	return now_ns - a->present_ns[index] < lease_ns(a) ? SERVER_AWAY : SERVER_LOST;
+	/* A change of voters waits until the lost host is declared down, and the reload would restart that wait. */
+	return now_ns - a->present_ns[index] < lease_ns(a) * 3 / 2 ? SERVER_AWAY : SERVER_LOST;
 }
 
 /* Only the leader chooses: it is in a majority, and has a link to every server. */

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Tests of paxctl serve that take too long for `make check`.
+
+$(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
+	$(call link,$^ $(PAXSHMD_LIBS))
+
+.PHONY: serve-long
+serve-long: all $(BUILD)/reserve_ids ## paxctl serve with more jobs than host ids: make serve-long JOINS=1200 AT_ONCE=100
+	@BUILD=$(BUILD) tests/cluster/serve_long.sh

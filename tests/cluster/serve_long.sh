@@ -1,0 +1,90 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl serve with more jobs than host ids: `make serve-long`. ONLY=CASE runs one case.
+# shellcheck disable=SC2016,SC2317
+. tests/cluster/hosts.sh
+. tests/cluster/serve.sh
+
+JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100}
+
+agent_of() { pgrep -P "$(pgrep -P "$(cat "$work/$1/pid")")"; }
+descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
+has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
+memory_kb() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$1/status"; }
+id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
+has_other_id() { now=$(id_of "$1") && [ -n "$now" ] && [ "$now" != "$2" ]; }
+
+# count JOBS AT_ONCE: each job adds one to $work/sum, which would lose additions without the lock.
+count() {
+	seq "$1" | on n1 xargs -P "$2" -I{} paxctl job --join many -- paxctl lock sum -- \
+		sh -c 'n=$(cat "$0"); echo $((n + 1)) >"$0"' "$work/sum" || fail "a job has failed"
+}
+
+ids_are_used_again() {
+	for host in h1 h2 h3; do serve $host many; done
+	job n1 many watcher
+	until_true "three voters" has_voters watcher "h1 h2 h3"
+	agent=$(agent_of "$(inside watcher paxctl leader | grep -o 'h[1-3]' | head -n 1).many")
+	before=$(descriptors "$agent")
+	echo 0 >"$work/sum"
+	count "$AT_ONCE" "$AT_ONCE"
+	memory=$(memory_kb "$agent") begin=$(date +%s)
+	count "$JOINS" 8
+	echo "$JOINS jobs took $(($(date +%s) - begin)) s; the leader's heap grew from $memory to $(memory_kb "$agent") KiB"
+	[ "$(cat "$work/sum")" = $((AT_ONCE + JOINS)) ] || fail "the sum is $(cat "$work/sum")"
+	kill -0 "$agent" || fail "the leader's agent was replaced"
+	until_true "the leader closes its connections" has_descriptors "$agent" $((before + 2))
+	[ "$(memory_kb "$agent")" -lt $((memory + 2048)) ] || fail "the leader leaks memory"
+	[ "$(inside watcher paxctl status | grep -c ' observer  ')" = 1 ] || fail "jobs that have ended are still listed"
+	lines=$(cat "$HOME"/.paxshm/many/log.* | wc -l)
+	echo "three servers logged $lines lines"
+	[ "$lines" -lt $((JOINS / 2)) ] || fail "the log is flooded"
+	end_job watcher
+	for host in h1 h2 h3; do stop $host.many; done
+}
+
+a_full_cluster_is_reported() {
+	serve h1 full --lease 1
+	[ "$(on n1 reserve_ids "$HOME/.paxshm/full")" = 1022 ] || fail "not all ids were given out"
+	refuses 125 'the cluster full is full: it has room for 1022 nodes' n1 paxctl job --join full -- true
+	until_true "reserved ids return" on n1 paxctl job --join full -- true
+	stop h1.full
+}
+
+# After a restart the server knows nothing of the suspended job, and its id is the only one that is not reserved.
+a_suspended_job_joins_again_if_its_id_was_given_away() {
+	serve h1 taken --lease 2
+	job n1 taken sleeper
+	id=$(id_of sleeper)
+	agent=$(inside sleeper paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
+	keeper=$(ps -o ppid= -p "$agent")
+	# shellcheck disable=SC2086
+	kill -STOP $keeper "$agent"
+	stop h1.taken
+	serve h1 taken
+	says h1.taken serving
+	on n1 reserve_ids "$HOME/.paxshm/taken" "$id" >/dev/null
+	job n1 taken taker
+	[ "$(id_of taker)" = "$id" ] || fail "the second job has not got the id $id"
+	inside taker paxctl lock k -- cat "$work/taker/end" &
+	holder=$!
+	until_true "the lock is held" inside taker paxctl holder k
+	# shellcheck disable=SC2086
+	kill -CONT "$agent" $keeper
+	inside sleeper paxctl lock -w 1 k -- true 2>/dev/null && fail "two hosts with one id hold one lock"
+	end_job taker
+	wait $holder || fail "the host that had the id has lost its lock"
+	until_true "the first job has another id" has_other_id sleeper "$id"
+	until_true "the first job takes locks again" inside sleeper paxctl lock -n k -- true
+	end_job sleeper
+	stop h1.taken
+}
+
+for i in 1 2 3; do add_host h$i 10.9.0.$i; done
+add_host n1 10.9.0.11
+for name in ${ONLY:-ids_are_used_again a_full_cluster_is_reported a_suspended_job_joins_again_if_its_id_was_given_away}; do
+	echo "$name"
+	$name
+done
+exit $bad
