@@ -283,6 +283,7 @@ $(addsuffix .run,$(FUZZERS)): %.run: %
 		"$$(sed -n 's/^stat::number_of_executed_units: *//p' $(FUZZ_BUILD)/$$name.log)"
 
 include tests/jobs/jobs.mk
+include tests/cluster/serve.mk
 
 # ---- measuring ----
 

@@ -37,6 +37,23 @@ END
 	[ ! -s second.out ] || fail "$(cat second.out)"
 }
 
+# The server is a job, too. Array tasks on one node and a job on all nodes count under one lock.
+counts_across_jobs() {
+	submit --nodes=1 --output=served <<<'exec paxctl serve pool'
+	local server=$id
+	await grep -qs serving served
+	submit --nodes=1 --array=1-6 --open-mode=append <<<'paxctl job --join pool -- count 5'
+	local array=$id
+	status 0 batch --open-mode=append <<<'paxctl job --join pool -- srun count 5'
+	await has_ended $array
+	expect_sum 45
+	status 0 as-user paxctl job --join pool -- paxctl ls
+	scancel $server
+	await has_ended $server
+	status 125 as-user paxctl job --join pool -- true
+	says 'paxctl serve pool has ended on node'
+}
+
 keeps_the_key_in_no_file_or_command_line() {
 	# This srun notes the key backwards.
 	program srun <<'END'
@@ -167,7 +184,7 @@ END
 	says '^paxctl: no answer from node3 at the end'
 }
 
-run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart \
+run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart counts_across_jobs \
 	keeps_the_key_in_no_file_or_command_line joins_from_inside_a_job refuses_the_wrong_order runs_mpirun \
 	starts_one_node_without_srun runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release \
 	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job names_a_node_without_the_program \
