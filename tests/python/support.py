@@ -29,6 +29,7 @@ OPEN_MPI = {"OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1"
 os.environ["PAXSHM_SOCKET"] = os.environ["PAXSHM_SOCKET_1"]
 os.environ.pop("PAXSHM_CLUSTER", None)
 _serials = itertools.count()
+_not_tried = set()
 
 
 def on_host(host: int) -> Dict[str, str]:
@@ -124,7 +125,9 @@ class TestCase(unittest.TestCase):
         return tempfile.mkdtemp(dir=os.environ["PAXCLUSTER_DIR"])
 
     def not_tried(self, what: str) -> None:
-        print(f"\nnot tried: {what}", flush=True)
+        if what not in _not_tried:
+            _not_tried.add(what)
+            print(f"\nnot tried: {what}", flush=True)
         self.skipTest(what)
 
     def without_agent(self, python: str = sys.executable) -> Dict[str, str]:

@@ -96,10 +96,10 @@ int convert_deadline(PyObject *object, void *ret_deadline)
 
 /* ---- results ---- */
 
-/* Not Py_RETURN_NONE: in the headers of Python 3.12 it takes no reference, which older interpreters need. */
+/* None is immortal since Python 3.12. The macros know only what was true for the headers that they come from. */
 PyObject *convert_none(void)
 {
-	Py_INCREF(Py_None);
+	Py_IncRef(Py_None);
 	return Py_None;
 }
 
