@@ -20,9 +20,9 @@ STATEMENTS = [YARDSTICK, WARM, "with paxshm.Lock('new'): pass"]
 
 
 def measure() -> Dict[str, List[float]]:
-    """Return the nanoseconds of one block in each round. Statements take turns, so that a busy machine slows all."""
+    """Return the processor time of one block in each round, in nanoseconds. The statements take turns."""
     names = {"paxshm": paxshm, "threading_lock": threading.Lock(), "paxshm_lock": paxshm.Lock("warm")}
-    timers = {statement: timeit.Timer(statement, timer=time.perf_counter, globals=names) for statement in STATEMENTS}
+    timers = {statement: timeit.Timer(statement, timer=time.process_time, globals=names) for statement in STATEMENTS}
     for timer in timers.values():
         timer.timeit(BLOCKS)
     rounds = [{text: timer.timeit(BLOCKS) / BLOCKS * 1e9 for text, timer in timers.items()} for _ in range(ROUNDS)]
