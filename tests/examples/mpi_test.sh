@@ -1,13 +1,16 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. MPI=mpich selects
-# MPICH instead of Open MPI.
+# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. MPICH=debian
+# selects Debian's MPICH instead of Open MPI.
 # shellcheck disable=SC2016
-mpi=${MPI:-openmpi}
+[ "${MPICH:-}" = debian ] && mpi=mpich || mpi=openmpi
 command -v "mpifort.$mpi" >/dev/null || { echo "not tried: MPI (there is no mpifort.$mpi here)" && exit 0; }
 . tests/examples/nodes.sh
-for program in mpifort mpicxx mpirun; do ln -s "$(command -v "$program.$mpi")" bin/$program; done
+for program in mpifort mpicxx mpirun; do
+	printf '#!/bin/sh\nexec %s "$@"\n' "$program.$mpi" >bin/$program
+	chmod 755 bin/$program
+done
 
 # job LINES: all nodes share two processors, so a rank that spins in MPI must give way.
 job() {

@@ -22,7 +22,7 @@ fail() {
 # user COMMAND...: must succeed. Its output and that of its jobs go to the file "out".
 user() {
 	rm -f slurm-*.out
-	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 300 "$@"' - "$@" >out 2>&1
+	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 180 "$@"' - "$@" >out 2>&1
 	rc=$?
 	cat slurm-*.out >>out 2>/dev/null
 	[ $rc = 0 ] || fail "$*: exit $rc: $(cat out)"
