@@ -1,22 +1,28 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. MPICH=debian
-# selects Debian's MPICH instead of Open MPI.
+# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. The MPI is Open
+# MPI, or the MPICH that is installed below the folder $MPICH; FC is then the compiler that built its modules.
 # shellcheck disable=SC2016
-[ "${MPICH:-}" = debian ] && mpi=mpich || mpi=openmpi
-command -v "mpifort.$mpi" >/dev/null || { echo "not tried: MPI (there is no mpifort.$mpi here)" && exit 0; }
+if [ -n "${MPICH:-}" ]; then
+	tool=$MPICH/bin/%s visible=$MPICH
+	settings="LD_LIBRARY_PATH=$MPICH/lib MPICH_CXX=g++ MPICH_FC=${FC:-gfortran}"
+	settings="$settings MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp"
+else # all nodes share a few processors, so a rank that spins must give way
+	command -v mpifort.openmpi >/dev/null || { echo 'not tried: MPI (there is no mpifort.openmpi here)' && exit 0; }
+	tool=%s.openmpi
+	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_hwloc_base_binding_policy=none OMPI_MCA_pml=ob1'
+	settings="$settings OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0"
+fi
 . tests/examples/nodes.sh
 for program in mpifort mpicxx mpirun; do
-	printf '#!/bin/sh\nexec %s "$@"\n' "$program.$mpi" >bin/$program
+	# shellcheck disable=SC2059
+	printf "#!/bin/sh\n$settings exec $tool \"\$@\"\n" $program >bin/$program
 	chmod 755 bin/$program
 done
 
-# job LINES: all nodes share two processors, so a rank that spins in MPI must give way.
 job() {
-	user env OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_hwloc_base_binding_policy=none OMPI_MCA_pml=ob1 \
-		OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0 UCX_TLS=tcp,self UCX_NET_DEVICES=eth0 \
-		sbatch --wait --nodes=3 --ntasks=6 --wrap "$1"
+	user sbatch --wait --nodes=3 --ntasks=6 --wrap "$1"
 }
 
 # printed N PATTERN

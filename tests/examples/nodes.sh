@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Read by the tests that run as an ordinary user on the three Slurm nodes of tests/jobs/nodes. paxshm is installed in
-# the user's home, which is the present folder. The test ends with `exit $bad`.
+# the user's home, which is the present folder. $visible may name a further folder for the nodes. The test
+# ends with `exit $bad`.
 # shellcheck shell=sh disable=SC2016,SC2034
 
 if [ -z "${NODES_HOME:-}" ]; then
 	why=$(tests/jobs/nodes -q) || { echo "not tried: $0 ($why)" && exit 0; }
-	exec tests/jobs/nodes -l -- "$0"
+	exec tests/jobs/nodes ${visible:+-k "$visible"} -l -- "$0"
 fi
 
 top=$PWD bad=0 BUILD=$(realpath "${BUILD:-build}")
@@ -22,7 +23,8 @@ fail() {
 # user COMMAND...: must succeed. Its output and that of its jobs go to the file "out".
 user() {
 	rm -f slurm-*.out
-	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 180 "$@"' - "$@" >out 2>&1
+	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 180 "$@"' \
+		user "$@" >out 2>&1
 	rc=$?
 	cat slurm-*.out >>out 2>/dev/null
 	[ $rc = 0 ] || fail "$*: exit $rc: $(cat out)"
