@@ -5,6 +5,6 @@
 set -eu
 
 flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E704' \
-	lib/python bench/python_lock.py tests/python
+	lib/python bench/python_lock.py tests/python docs/examples
 MYPYPATH=lib/python mypy --strict --cache-dir "${BUILD:-build}/mypy" \
 	lib/python/paxshm lib/python/wheel_builder.py bench/python_lock.py tests/python/typed_use.py
