@@ -8,14 +8,16 @@ page=docs/examples/README.md
 cp -r "$top"/docs/examples/* "$BUILD/python/paxshm" . || exit 1
 
 # Six ranks write 20 datasets each.
+cat >complete.py <<'END'
+import h5py
+found = {name: list(dataset[:]) for name, dataset in h5py.File("results.h5").items()}
+assert found == {f"rank{r}-step{s}": [r + s * i for i in range(1000)] for r in range(6) for s in range(20)}
+END
+
 results() {
 	rm -f results.h5
 	user sbatch --wait -N 3 results.sh "$@"
-	user python3 -c 'if True:
-		import h5py
-		found = {name: list(dataset[:]) for name, dataset in h5py.File("results.h5").items()}
-		assert found == {f"rank{r}-step{s}": [r + s * i for i in range(1000)]
-				 for r in range(6) for s in range(20)}'
+	user python3 complete.py
 
 	# Only through the lock can the program learn of a holder's death, and it must leave that news to the next.
 	rm -f results.h5
@@ -27,6 +29,8 @@ results() {
 if command -v h5fc >/dev/null && as-user python3 -c 'import h5py' 2>/dev/null; then
 	for file in Build results.sh; do recipe $file; done
 	user sh -e Build
+	user h5cc -Wall -Wextra -Wpedantic -Werror -Iusr/include -c results.c
+	user h5fc -std=f2008 -Wall -Wextra -Werror -Iusr/lib/fortran/paxshm -c results.f90
 	results ./results-c
 	results ./results-fortran
 	results python3 results.py

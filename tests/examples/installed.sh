@@ -36,15 +36,15 @@ has_python() {
 
 # waits_for_lock KEY COMMAND...: the command on host 2 must queue for KEY while host 1 holds it, and then succeed.
 waits_for_lock() {
-	key=$1
+	held_key=$1
 	shift
 	rm -f held free
-	paxctl lock "$key" -- sh -c 'touch held; until [ -e free ]; do sleep 0.02; done' &
+	paxctl lock "$held_key" -- sh -c 'touch held; until [ -e free ]; do sleep 0.02; done' &
 	holder=$!
-	until_true "paxctl holds $key" test -e held
+	until_true "paxctl holds $held_key" test -e held
 	PAXSHM_SOCKET=$two "$@" >waiter.out 2>&1 &
 	waiter=$!
-	until_true "$* waits for $key" sh -c 'paxctl why "$0" | grep -q "waits  *host host2"' "$key"
+	until_true "$* waits for $held_key" sh -c 'paxctl why "$0" | grep -q "waits  *host host2"' "$held_key"
 	touch free
 	wait $holder
 	wait $waiter || fail "$*: $(cat waiter.out)"
