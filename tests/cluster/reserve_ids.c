@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * reserve_ids FOLDER [ID]: asks the cluster of `paxctl serve` for every free host id but ID, as a thousand jobs would,
- * and starts no agent. Prints how many ids it was given. Used by: serve_long.sh.
+ * and starts no agent. Used by: serve_long.sh.
  */
 #include <errno.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/serve/join.h"
+
+#define WORKERS 32u /* the last id must be reserved long before the first reservation ends */
 
 /* The leader begins its search at an id that follows from the ticket: host_ids.c. */
 static uint64_t ticket_for(unsigned id)
@@ -19,19 +23,13 @@ static uint64_t ticket_for(unsigned id)
 	return ticket;
 }
 
-int main(int argc, char **argv)
+static int reserve(const char *folder, unsigned first, unsigned long spared)
 {
-	static struct join j;
-	unsigned long spared = argc > 2 ? strtoul(argv[2], NULL, 10) : 0;
+	struct join j = { .folder = folder };
 	char why[CONFIG_WHY];
-	unsigned given = 0;
+	int rc = 0;
 
-	if (argc < 2)
-		return 2;
-	j.folder = argv[1];
-	for (unsigned id = 2; id < HOSTS_MAX; id++) { /* the first server has id 1 */
-		int rc;
-
+	for (unsigned id = first; id < HOSTS_MAX && !rc; id += WORKERS) {
 		if (id == spared)
 			continue;
 		j.begun_ns = sys_now_ns();
@@ -39,12 +37,24 @@ int main(int argc, char **argv)
 			j.ticket = ticket_for(id);
 			rc = join_ask(&j, "reserved", why);
 		} while (rc == -EAGAIN);
-		if (rc) {
-			fprintf(stderr, "reserve_ids: %s\n", why);
-			return 1;
-		}
-		given++;
 	}
-	printf("%u\n", given);
-	return 0;
+	if (rc)
+		fprintf(stderr, "reserve_ids: %s\n", why);
+	return rc;
+}
+
+int main(int argc, char **argv)
+{
+	int status, failed = argc < 2;
+
+	for (unsigned i = 0; i < WORKERS && !failed; i++) {
+		pid_t pid = fork();
+
+		if (!pid) /* the first server has id 1 */
+			_exit(reserve(argv[1], 2 + i, argc > 2 ? strtoul(argv[2], NULL, 10) : 0) != 0);
+		failed = pid < 0;
+	}
+	while (wait(&status) > 0)
+		failed |= status != 0;
+	return failed;
 }

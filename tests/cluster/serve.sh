@@ -66,7 +66,7 @@ refuses() {
 # token LABEL: the fencing token with which that job gets the lock "k".
 token() {
 	# shellcheck disable=SC2016
-	inside "$1" paxctl lock -w 25 k -- sh -c 'echo "$PAXSHM_TOKEN"'
+	inside "$1" paxctl lock -w 25 --grace 0 k -- sh -c 'echo "$PAXSHM_TOKEN"'
 }
 
 # roster NAME: the latest one.

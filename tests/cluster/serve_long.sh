@@ -12,6 +12,7 @@ agent_of() { pgrep -P "$(pgrep -P "$(cat "$work/$1/pid")")"; }
 descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
 has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
 memory_kb() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$1/status"; }
+logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
 id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
 has_other_id() { now=$(id_of "$1") && [ -n "$now" ] && [ "$now" != "$2" ]; }
 
@@ -29,7 +30,7 @@ ids_are_used_again() {
 	before=$(descriptors "$agent")
 	echo 0 >"$work/sum"
 	count "$AT_ONCE" "$AT_ONCE"
-	memory=$(memory_kb "$agent") begin=$(date +%s)
+	memory=$(memory_kb "$agent") begin=$(date +%s) lines=$(logged)
 	count "$JOINS" 8
 	echo "$JOINS jobs took $(($(date +%s) - begin)) s; the leader's heap grew from $memory to $(memory_kb "$agent") KiB"
 	[ "$(cat "$work/sum")" = $((AT_ONCE + JOINS)) ] || fail "the sum is $(cat "$work/sum")"
@@ -37,16 +38,15 @@ ids_are_used_again() {
 	until_true "the leader closes its connections" has_descriptors "$agent" $((before + 2))
 	[ "$(memory_kb "$agent")" -lt $((memory + 2048)) ] || fail "the leader leaks memory"
 	[ "$(inside watcher paxctl status | grep -c ' observer  ')" = 1 ] || fail "jobs that have ended are still listed"
-	lines=$(cat "$HOME"/.paxshm/many/log.* | wc -l)
-	echo "three servers logged $lines lines"
-	[ "$lines" -lt $((JOINS / 2)) ] || fail "the log is flooded"
+	echo "three servers logged $(($(logged) - lines)) lines for them"
+	[ $(($(logged) - lines)) -lt $((JOINS / 2)) ] || fail "the log is flooded"
 	end_job watcher
 	for host in h1 h2 h3; do stop $host.many; done
 }
 
 a_full_cluster_is_reported() {
 	serve h1 full --lease 1
-	[ "$(on n1 reserve_ids "$HOME/.paxshm/full")" = 1022 ] || fail "not all ids were given out"
+	on n1 reserve_ids "$HOME/.paxshm/full" || fail "not all ids were given out"
 	refuses 125 'the cluster full is full: it has room for 1022 nodes' n1 paxctl job --join full -- true
 	until_true "reserved ids return" on n1 paxctl job --join full -- true
 	stop h1.full
@@ -64,7 +64,7 @@ a_suspended_job_joins_again_if_its_id_was_given_away() {
 	stop h1.taken
 	serve h1 taken
 	says h1.taken serving
-	on n1 reserve_ids "$HOME/.paxshm/taken" "$id" >/dev/null
+	on n1 reserve_ids "$HOME/.paxshm/taken" "$id" || fail "not all ids were given out"
 	job n1 taken taker
 	[ "$(id_of taker)" = "$id" ] || fail "the second job has not got the id $id"
 	inside taker paxctl lock k -- cat "$work/taker/end" &

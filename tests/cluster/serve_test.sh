@@ -9,8 +9,11 @@
 
 LEASE=2
 
-# rises LABEL: that job gets a token above $last.
+is_in_era() { inside "$1" paxctl status | grep -q "^era *$2,"; }
+
+# rises LABEL [ERA]: that job gets a token above $last, in that era.
 rises() {
+	until_true "$1 is in era ${2:-0}" is_in_era "$1" "${2:-0}"
 	now=$(token "$1")
 	[ "${now:-0}" -gt "${last:-0}" ] || fail "the token \"$now\" of $1 is not above $last"
 	last=$now
@@ -57,18 +60,16 @@ a_restart_keeps_tokens_rising_and_jobs_running() {
 	signal h1.restart KILL
 	ends h1.restart 137
 	serve h1 restart --ports 7000
-	says h1.restart serving
-	rises survivor
+	rises survivor 1
 	pid=$(cat "$work/h1.restart/pid")
 	keeper=$(pgrep -P "$pid")
 	kill -KILL "$pid" "$keeper" "$(pgrep -P "$keeper")"
 	ends h1.restart 137
 	serve h1 restart
-	says h1.restart serving
-	rises survivor
+	rises survivor 2
 	stop h1.restart
 	serve h2 restart
-	rises survivor
+	rises survivor 3
 	end_job survivor
 	stop h2.restart
 	rm "$HOME"/.paxshm/restart/state.*/era.*
@@ -87,7 +88,7 @@ two_starts_at_once_make_one_cluster() {
 	until_true "one voter" has_voters mover "$voter"
 	rises mover
 	stop "$voter.twice"
-	rises mover
+	rises mover 1
 	until_true "the standby has continued the voter" has_voters mover "$standby"
 	end_job mover
 	stop "$standby.twice"
@@ -150,7 +151,7 @@ three_servers_survive_the_loss_of_one() {
 	for host in h1 h2 h3; do ends $host.three 0; done
 	serve n1 three
 	serve n2 three
-	rises late
+	rises late 1
 	end_job late
 	stop n1.three
 	stop n2.three

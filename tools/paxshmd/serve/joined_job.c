@@ -41,25 +41,22 @@ static int join(struct joined_job *j, char *why)
 	return start_keeper(j, why);
 }
 
-/* The agent has no leader, or its voters are not those in force. */
-static bool is_outdated(const struct keeper_child *k)
+static int follow(struct joined_job *j, char *why)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 	struct paxshm_next next = PAXSHM_INIT(next);
-
-	return !k->session || paxshm_status(k->session, 0, &st) || !st.quorum || paxshm_next_voters(k->session, &next);
-}
-
-static int follow(struct joined_job *j, char *why)
-{
 	struct member *m = &j->member;
+	bool is_ready = keeper_child_is_ready(m->keeper);
 	uint64_t now_ns = sys_now_ns();
 
 	j->tick_ns = now_ns + TICK_NS;
-	j->was_ready |= keeper_child_is_ready(m->keeper);
-	if (!j->was_ready && now_ns >= join_deadline_ns(&m->join))
+	if (m->keeper->session)
+		paxshm_status(m->keeper->session, 0, &st);
+	j->was_registered |= st.incarnation != 0;
+	if (!j->was_registered && now_ns >= join_deadline_ns(&m->join))
 		return member_explain_unregistered(m, why);
-	if (!is_outdated(m->keeper) && now_ns - j->read_ns < READ_RARELY_NS)
+	if (is_ready && st.quorum && !paxshm_next_voters(m->keeper->session, &next) &&
+	    now_ns - j->read_ns < READ_RARELY_NS)
 		return 0;
 	j->read_ns = now_ns;
 	/* A job goes on without its home directory. */
@@ -85,11 +82,11 @@ int joined_job_keeper_ended(struct joined_job *j, char *why)
 	struct member *m = &j->member;
 	int rc = keeper_child_failed(m->keeper, why);
 
-	if (j->was_ready)
+	if (j->was_registered)
 		m->join.begun_ns = sys_now_ns();
 	if (!member_has_lost_id(m) || sys_now_ns() >= join_deadline_ns(&m->join))
 		return rc;
-	j->was_ready = false;
+	j->was_registered = false;
 	j->tick_ns = sys_now_ns() + (uint64_t)join_pause_ms(&m->join) * NS_PER_MS;
 	return 0;
 }
