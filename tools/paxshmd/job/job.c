@@ -165,6 +165,8 @@ static int serve(struct job *j, char *why)
 {
 	int rc = 0;
 
+	if (j->joined)
+		j->joined->was_registered = true;
 	keeper_child_close_session(&j->keeper);
 	channel_write(&j->channel, "ready", NULL);
 	for (skip_input(j); !rc && !is_cancelled(j); skip_input(j))
