@@ -48,6 +48,7 @@ a_full_cluster_is_reported() {
 	serve h1 full --lease 1
 	on n1 reserve_ids "$HOME/.paxshm/full" || fail "not all ids were given out"
 	refuses 125 'the cluster full is full: it has room for 1022 nodes' n1 paxctl job --join full -- true
+	sleep 35 # of the minute for which ids are reserved
 	until_true "reserved ids return" on n1 paxctl job --join full -- true
 	stop h1.full
 }

@@ -20,7 +20,7 @@
 #include "lib/base/base.h"
 #include "shm/layout.h"
 
-#define HOST_ID_RESERVED_NS (20 * NS_PER_S)
+#define HOST_ID_RESERVED_NS (60 * NS_PER_S) /* longer than a host tries to join */
 
 /* Zeroed: no id was used yet. */
 struct host_ids {

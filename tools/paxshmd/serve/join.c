@@ -30,9 +30,14 @@ const char *join_voter_hosts(const struct roster *r, char ret[JOIN_HOSTS_TEXT])
 /* ---- time ---- */
 
 /* A restart takes a host lease and a leader lease. */
+uint64_t join_patience_ns(const struct roster *r)
+{
+	return (2ull * r->lease_s + 5) * NS_PER_S;
+}
+
 uint64_t join_deadline_ns(const struct join *j)
 {
-	return j->begun_ns + (2ull * j->roster.lease_s + 5) * NS_PER_S;
+	return j->begun_ns + join_patience_ns(&j->roster);
 }
 
 /* The pause grows, because a thousand jobs may be asking. */

@@ -30,7 +30,8 @@ struct join {
 int join_ask(struct join *j, const char *name, char *why);
 int join_pause_ms(const struct join *j);
 
-/* When a host gives up that cannot reach a leader. The limit outlasts a restart of the servers. */
+/* How long a host tries to reach a leader, and until when. That outlasts a restart of the servers. */
+uint64_t join_patience_ns(const struct roster *r);
 uint64_t join_deadline_ns(const struct join *j);
 
 /* "login1, login2": the hosts of the voters. Returns ret. */

@@ -17,7 +17,7 @@ struct joined_job {
 	const char *node;
 	struct interface_choice listen;
 
-	bool was_registered; /* under its present id */
+	bool was_registered; /* under its present id; the caller sets it, too, when it finds the keeper ready */
 	uint64_t tick_ns; /* when to call joined_job_tick() */
 	uint64_t read_ns; /* when the roster was last read */
 };

@@ -136,7 +136,7 @@ static void tell_state(struct attendance *a, bool is_ready)
 			    s->self.host, s->name);
 		a->has_told_ready = true;
 		a->has_told_waiting = false;
-	} else if (sys_now_ns() - a->ready_ns > 2 * lease_ns(a) && !a->has_told_waiting) {
+	} else if (sys_now_ns() - a->ready_ns > join_patience_ns(roster_of(a)) && !a->has_told_waiting) {
 		server_tell(s,
 			    "warning: %s grants no locks until a majority of its voters can be reached: %s; start paxctl "
 			    "serve there, or replace the cluster with --force",
