@@ -14,7 +14,7 @@ has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
 memory_kb() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$1/status"; }
 logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
 id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
-has_other_id() { now=$(id_of "$1") && [ -n "$now" ] && [ "$now" != "$2" ]; }
+has_ended() { ! kill -0 "$1"; }
 
 # count JOBS AT_ONCE: each job adds one to $work/sum, which would lose additions without the lock.
 count() {
@@ -74,17 +74,44 @@ a_suspended_job_joins_again_if_its_id_was_given_away() {
 	# shellcheck disable=SC2086
 	kill -CONT "$agent" $keeper
 	inside sleeper paxctl lock -w 1 k -- true 2>/dev/null && fail "two hosts with one id hold one lock"
+	until_true "the first job's agent ends" has_ended "$agent"
 	end_job taker
 	wait $holder || fail "the host that had the id has lost its lock"
-	until_true "the first job has another id" has_other_id sleeper "$id"
 	until_true "the first job takes locks again" inside sleeper paxctl lock -n k -- true
 	end_job sleeper
 	stop h1.taken
 }
 
+# As Lustre without the mount option flock, for all files in the home directory.
+a_restart_needs_no_flock() {
+	${CC:-cc} -shared -fPIC -x c -o "$work/no_flock.so" - <<'END' || exit 1
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int flock(int fd, int how)
+{
+	struct stat st;
+
+	if (!fstat(fd, &st) && S_ISDIR(st.st_mode)) /* the socket's folder, which is local */
+		return syscall(SYS_flock, fd, how);
+	errno = ENOSYS;
+	return -1;
+}
+END
+	export LD_PRELOAD="$work/no_flock.so"
+	for _ in 1 2; do
+		serve h1 lustre --lease 2
+		says h1.lustre serving
+		stop h1.lustre
+	done
+	unset LD_PRELOAD
+}
+
 for i in 1 2 3; do add_host h$i 10.9.0.$i; done
 add_host n1 10.9.0.11
-for name in ${ONLY:-ids_are_used_again a_full_cluster_is_reported a_suspended_job_joins_again_if_its_id_was_given_away}; do
+for name in ${ONLY:-ids_are_used_again a_full_cluster_is_reported a_restart_needs_no_flock \
+	a_suspended_job_joins_again_if_its_id_was_given_away}; do
 	echo "$name"
 	$name
 done
