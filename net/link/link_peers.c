@@ -43,8 +43,7 @@ bool link_is_welcome(const struct links *ls, const struct peer *p)
 static bool may_be_guest(const struct links *ls, const struct wire_hello *hello, bool has_key)
 {
 	return hello->cluster_id == ls->config.hello.cluster_id && hello->from && hello->from < LINK_HOSTS_MAX &&
-	       hello->from != ls->config.hello.from &&
-	       ((has_key && ls->config.answer) || is_admitted(ls, hello->from));
+	       hello->from != ls->config.hello.from && ((has_key && ls->config.answer) || is_admitted(ls, hello->from));
 }
 
 struct peer *link_admit(struct links *ls, const struct wire_hello *hello, bool has_key)

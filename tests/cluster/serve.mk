@@ -6,5 +6,5 @@ $(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
 .PHONY: serve-long
-serve-long: all $(BUILD)/reserve_ids ## paxctl serve with more jobs than host ids: make serve-long JOINS=1200 AT_ONCE=100
+serve-long: all $(BUILD)/reserve_ids ## paxctl serve with more jobs than host ids; some minutes
 	@BUILD=$(BUILD) tests/cluster/serve_long.sh

@@ -39,7 +39,8 @@ job() {
 	mkdir "$work/$3" && mkfifo "$work/$3/end"
 	(
 		# shellcheck disable=SC2016
-		on "$1" paxctl job --join "$2" -- sh -c 'echo "$PAXSHM_SOCKET" >"$0/socket" && cat "$0/end"' "$work/$3" >"$work/$3/log" 2>&1
+		on "$1" paxctl job --join "$2" -- sh -c 'echo "$PAXSHM_SOCKET" >"$0/socket" && cat "$0/end"' \
+			"$work/$3" >"$work/$3/log" 2>&1
 		echo $? >"$work/$3/status"
 	) &
 	until_true "the job $3 starts" [ -s "$work/$3/socket" ]
@@ -70,7 +71,7 @@ token() {
 }
 
 # roster NAME: the latest one.
-roster() { cat "$HOME/.paxshm/$1/roster.$(find "$HOME/.paxshm/$1" -name 'roster.*' | sed 's/.*\.//' | sort -n | tail -n 1)"; }
+roster() { cat "$(find "$HOME/.paxshm/$1" -name 'roster.*' | sort -V | tail -n 1)"; }
 
 # lists NAME PATTERN
 lists() { roster "$1" | grep -q -- "$2"; }

@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl serve with more jobs than host ids: `make serve-long`. ONLY=CASE runs one case.
+# paxctl serve with more jobs than host ids: `make serve-long`. ONLY=CASE runs one case; JOINS and AT_ONCE set the
+# number of jobs.
 # shellcheck disable=SC2016,SC2317
 . tests/cluster/hosts.sh
 . tests/cluster/serve.sh

@@ -109,11 +109,11 @@ a_server_behind_a_partition_is_not_replaced() {
 	[ "$(roster parted)" = "$before" ] || fail "a server that was refused has changed the roster"
 	rises near
 
-	inside near paxctl lock --grace 0 k -- sh -c 'touch "$0"; while :; do sleep 0.05; touch "$0"; done' "$work/holds" 2>/dev/null &
+	inside near paxctl lock --grace 0 k -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/holds" 2>/dev/null &
 	until_true "the old cluster's lock is held" [ -e "$work/holds" ]
 	serve h1 parted --force --lease $LEASE
 	says h1.parted 'warning: --force'
-	on n1 paxctl job --join parted --timeout 25 -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
+	on n1 paxctl job --join parted -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
 		fail "after --force the old and the new cluster grant one lock"
 	ends apart.parted 1
 	says apart.parted 'on h1 has replaced the cluster parted'

@@ -65,7 +65,8 @@ static bool is_name_taken(const struct reactor *r, const bool used[HOSTS_MAX], u
 		bool is_held = used[host] || host_ids_is_reserved(&g->ids, host, r->driver.now_ns);
 
 		if (host != asker && is_held &&
-		    (!strcmp(g->at[host].name, name) || (used[host] && !strcmp(tables_host(r->tables, host)->name, name))))
+		    (!strcmp(g->at[host].name, name) ||
+		     (used[host] && !strcmp(tables_host(r->tables, host)->name, name))))
 			return true;
 	}
 	return false;

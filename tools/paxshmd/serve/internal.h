@@ -39,8 +39,8 @@ struct serve {
 	/* Listens at the first address of `self` from before the roster lists it until the keeper has ended:
 	 * predecessor.h. -1: none. */
 	int listen_fd;
-	bool is_listed;     /* the roster lists this process */
-	uint64_t opens_ns;  /* a new cluster admits no host before */
+	bool is_listed;    /* the roster lists this process */
+	uint64_t opens_ns; /* a new cluster admits no host before */
 	struct member member;
 	struct config config;
 	struct keeper_child keeper;

@@ -72,10 +72,11 @@ static int explain_unreachable(const struct join *j, const struct link_query_hos
 			reason = hosts[i].reason;
 	join_voter_hosts(&j->roster, voters);
 	if (j->is_server)
-		return because(why, -EHOSTUNREACH,
-			       "the cluster %s may still be running on %s, which does not answer (%s); run paxctl serve "
-			       "there, or add --force if it has ended for certain",
-			       name, voters, reason);
+		return because(
+			why, -EHOSTUNREACH,
+			"the cluster %s may still be running on %s, which does not answer (%s); run paxctl serve "
+			"there, or add --force if it has ended for certain",
+			name, voters, reason);
 	return because(why, -EHOSTUNREACH,
 		       "paxctl serve %s on %s does not answer (%s); start it again there, or check that no firewall "
 		       "blocks that port",
@@ -151,8 +152,9 @@ int join_ask(struct join *j, const char *name, char *why)
 	if (rc)
 		return rc == -ENOENT ? retry_until(absent_ns, rc) : rc;
 	if (have_all_ended(&j->roster))
-		return retry_until(absent_ns, because(why, -ECONNREFUSED, "paxctl serve %s has ended on %s; start it again",
-						      roster_file_name(j->folder), join_voter_hosts(&j->roster, voters)));
+		return retry_until(absent_ns,
+				   because(why, -ECONNREFUSED, "paxctl serve %s has ended on %s; start it again",
+					   roster_file_name(j->folder), join_voter_hosts(&j->roster, voters)));
 	if (!j->ticket && (rc = sys_random(&j->ticket, sizeof(j->ticket))))
 		return because(why, rc, "cannot get a random number: %s", strerror(-rc));
 	if (!j->roster.is_founded)

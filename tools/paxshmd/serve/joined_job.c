@@ -7,8 +7,8 @@
 #include "shm/sys.h"
 
 #define TICK_NS NS_PER_S
-/* A thousand jobs share one file server. While all is well, they need the roster only for a server that has moved. */
 #define READ_RARELY_NS (30 * NS_PER_S)
+#define READ_IN_OUTAGE_NS (5 * NS_PER_S)
 
 /* Observers only connect, but an agent needs a listening socket. On loopback it opens no port to the network. */
 static int start_keeper(struct joined_job *j, char *why)
@@ -34,11 +34,20 @@ static int join(struct joined_job *j, char *why)
 	if (!asking->begun_ns)
 		asking->begun_ns = sys_now_ns();
 	rc = join_ask(asking, j->node, why);
-	j->read_ns = sys_now_ns();
+	j->read_ns = j->well_ns = sys_now_ns();
 	j->tick_ns = j->read_ns + (rc ? (uint64_t)join_pause_ms(asking) * NS_PER_MS : TICK_NS);
 	if (rc)
 		return rc == -EAGAIN ? 0 : rc;
 	return start_keeper(j, why);
+}
+
+/* A thousand jobs share one file server. So they read at each tick only when they have just lost their leader, or their
+ * voters are not those in force. */
+static uint64_t read_interval_ns(const struct joined_job *j, uint64_t now_ns)
+{
+	if (j->well_ns == now_ns)
+		return READ_RARELY_NS;
+	return now_ns - j->well_ns < READ_RARELY_NS ? 0 : READ_IN_OUTAGE_NS;
 }
 
 static int follow(struct joined_job *j, char *why)
@@ -55,8 +64,9 @@ static int follow(struct joined_job *j, char *why)
 	j->was_registered |= st.incarnation != 0;
 	if (!j->was_registered && now_ns >= join_deadline_ns(&m->join))
 		return member_explain_unregistered(m, why);
-	if (is_ready && st.quorum && !paxshm_next_voters(m->keeper->session, &next) &&
-	    now_ns - j->read_ns < READ_RARELY_NS)
+	if (is_ready && st.quorum && !paxshm_next_voters(m->keeper->session, &next))
+		j->well_ns = now_ns;
+	if (now_ns - j->read_ns < read_interval_ns(j, now_ns))
 		return 0;
 	j->read_ns = now_ns;
 	/* A job goes on without its home directory. */

@@ -18,8 +18,9 @@ struct joined_job {
 	struct interface_choice listen;
 
 	bool was_registered; /* under its present id; the caller sets it, too, when it finds the keeper ready */
-	uint64_t tick_ns; /* when to call joined_job_tick() */
-	uint64_t read_ns; /* when the roster was last read */
+	uint64_t tick_ns;    /* when to call joined_job_tick() */
+	uint64_t read_ns;    /* when the roster was last read */
+	uint64_t well_ns;    /* when the agent last had a leader, and the voters of the roster */
 };
 
 /* Starts the keeper once it has an id. 0 or -errno. */

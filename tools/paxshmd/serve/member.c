@@ -116,10 +116,11 @@ int member_follow(struct member *m, char *why)
 	if (rc)
 		return rc;
 	if (strcmp(next.cluster, m->join.roster.cluster) != 0)
-		return because(why, -ECANCELED,
-			       "paxctl serve on %s has replaced the cluster %s by a new one; the old one grants no more "
-			       "locks",
-			       next.servers[0].host, roster_file_name(m->join.folder));
+		return because(
+			why, -ECANCELED,
+			"paxctl serve on %s has replaced the cluster %s by a new one; the old one grants no more "
+			"locks",
+			next.servers[0].host, roster_file_name(m->join.folder));
 	return next.generation > m->join.roster.generation ? member_apply(m, &next, why) : 0;
 }
 

@@ -19,7 +19,8 @@ const char *roster_file_name(const char *folder)
 	const char *home = getenv("HOME");
 	size_t len = home ? strlen(home) : 0;
 
-	if (!len || strncmp(folder, home, len) != 0 || strncmp(folder + len, ROSTER_HOME_FOLDER, strlen(ROSTER_HOME_FOLDER)) != 0)
+	if (!len || strncmp(folder, home, len) != 0 ||
+	    strncmp(folder + len, ROSTER_HOME_FOLDER, strlen(ROSTER_HOME_FOLDER)) != 0)
 		return folder;
 	return folder + len + strlen(ROSTER_HOME_FOLDER);
 }
@@ -107,7 +108,8 @@ static int parse(char *text, const char *path, const char *folder, struct roster
 	int rc = roster_parse(text, ret);
 
 	if (rc == -EPROTONOSUPPORT)
-		return because(why, rc, "%s was written by a later version of paxshm; use that version here, too", path);
+		return because(why, rc, "%s was written by a later version of paxshm; use that version here, too",
+			       path);
 	if (rc)
 		return because(why, rc, "%s is damaged; create a new cluster with paxctl serve %s --force", path,
 			       roster_file_name(folder));
@@ -120,8 +122,8 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 	uint64_t latest = 0;
 	int rc = strlen(folder) <= ROSTER_FOLDER_MAX
 			 ? find_latest(folder, &latest, why)
-			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one", folder,
-				   ROSTER_FOLDER_MAX);
+			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one",
+				   folder, ROSTER_FOLDER_MAX);
 
 	if (!rc && !latest)
 		rc = because(why, -ENOENT,

@@ -16,7 +16,7 @@
 
 #define ROSTER_HOME_FOLDER "/.paxshm/"
 #define ROSTER_FOLDER_MAX (CONFIG_PATH - sizeof("/state.0123456789abcdef")) /* bytes of the folder's path */
-#define ROSTER_KEPT 32u                                                      /* generations */
+#define ROSTER_KEPT 32u                                                     /* generations */
 
 /* What the user calls the cluster: NAME for ~/.paxshm/NAME, else the whole path. Points into `folder`. */
 const char *roster_file_name(const char *folder);

@@ -24,7 +24,8 @@ enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_
 static const struct argp_option options[] = {
 	{ "force", OPTION_FORCE, NULL, 0, "replace the cluster by a new one. Warning: fencing tokens start again", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "of a new cluster: room for N locks at once (default: 16384)", 0 },
-	{ "lease", OPTION_LEASE, "SEC", 0, "of a new cluster: how long a silent node keeps its locks (default: 10)", 0 },
+	{ "lease", OPTION_LEASE, "SEC", 0, "of a new cluster: how long a silent node keeps its locks (default: 10)",
+	  0 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
 	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder for the agent's socket (default: /tmp)", 1 },

@@ -23,7 +23,7 @@ struct attendance {
 	bool has_told_ready, has_told_waiting;
 	int told_error;
 
-	uint64_t generation;               /* of the roster to which present_ns belongs */
+	uint64_t generation;                 /* of the roster to which present_ns belongs */
 	uint64_t present_ns[ROSTER_SERVERS]; /* when the leader last had no reason to miss each server */
 };
 
@@ -137,10 +137,11 @@ static void tell_state(struct attendance *a, bool is_ready)
 		a->has_told_ready = true;
 		a->has_told_waiting = false;
 	} else if (sys_now_ns() - a->ready_ns > join_patience_ns(roster_of(a)) && !a->has_told_waiting) {
-		server_tell(s,
-			    "warning: %s grants no locks until a majority of its voters can be reached: %s; start paxctl "
-			    "serve there, or replace the cluster with --force",
-			    s->name, join_voter_hosts(roster_of(a), voters));
+		server_tell(
+			s,
+			"warning: %s grants no locks until a majority of its voters can be reached: %s; start paxctl "
+			"serve there, or replace the cluster with --force",
+			s->name, join_voter_hosts(roster_of(a), voters));
 		a->has_told_waiting = true;
 		a->has_told_ready = false;
 	}

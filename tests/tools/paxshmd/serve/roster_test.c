@@ -7,15 +7,16 @@
 
 #include "lib/base/base.h"
 
-static const char version_1[] = "paxshm-roster 1\n"
-				"cluster serve-pool-0a1b2c3d\n"
-				"key 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
-				"locks 16384\n"
-				"lease 10\n"
-				"founded yes\n"
-				"server 1 00000000000000aa voter ended login1 a1 b1 c1 4711 192.0.2.1:40000\n"
-				"server 77 00000000000000bb standby started login2 a2 b2 0 12 192.0.2.2:9 [2001:db8::2]:9\n"
-				"end\n";
+static const char version_1[] =
+	"paxshm-roster 1\n"
+	"cluster serve-pool-0a1b2c3d\n"
+	"key 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
+	"locks 16384\n"
+	"lease 10\n"
+	"founded yes\n"
+	"server 1 00000000000000aa voter ended login1 a1 b1 c1 4711 192.0.2.1:40000\n"
+	"server 77 00000000000000bb standby started login2 a2 b2 0 12 192.0.2.2:9 [2001:db8::2]:9\n"
+	"end\n";
 
 static char text[ROSTER_TEXT_MAX];
 static struct roster r;
@@ -50,12 +51,18 @@ Test(roster, a_truncated_text_is_refused)
 Test(roster, a_wrong_field_is_refused)
 {
 	static const char *const changes[][2] = {
-		{ "1e1f", "1e1" },         { "1e1f", "1e1g" },
-		{ "locks 16384", "locks 0" }, { "lease 10", "lease -1" },
-		{ "lease 10", "lease 10 s" }, { "server 77", "server 1" },
-		{ "server 77", "server 1024" }, { "00bb", "00aa" },
-		{ "voter", "standby" },    { "ended", "dead" },
-		{ " 192.0.2.1:40000", "" }, { "192.0.2.1:", "login1:" },
+		{ "1e1f", "1e1" },
+		{ "1e1f", "1e1g" },
+		{ "locks 16384", "locks 0" },
+		{ "lease 10", "lease -1" },
+		{ "lease 10", "lease 10 s" },
+		{ "server 77", "server 1" },
+		{ "server 77", "server 1024" },
+		{ "00bb", "00aa" },
+		{ "voter", "standby" },
+		{ "ended", "dead" },
+		{ " 192.0.2.1:40000", "" },
+		{ "192.0.2.1:", "login1:" },
 		{ "\nend\n", "\nend\nend\n" },
 	};
 
