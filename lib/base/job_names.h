@@ -41,7 +41,7 @@ static inline void job_id_in_cluster(const char *id, char ret[JOB_ID_MAX + 1])
 	static const char allowed[] = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-";
 	size_t n = 0;
 
-	for (; id[n] && n < JOB_ID_MAX; n++)
+	for (; n < JOB_ID_MAX && id[n]; n++)
 		ret[n] = (char)(strchr(allowed, id[n]) ? id[n] : '_');
 	ret[n] = '\0';
 }
