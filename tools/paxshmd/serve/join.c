@@ -11,6 +11,7 @@
 
 _Static_assert(ROSTER_SERVERS <= LINK_QUERY_HOSTS, "all servers can be asked at once");
 
+#define ABSENT_NS (3 * NS_PER_S) /* for a server that is just being started */
 #define QUERY_MS 3000
 #define PAUSE_MIN_MS 50u
 #define PAUSE_MAX_MS 2000u
@@ -145,7 +146,7 @@ static bool have_all_ended(const struct roster *r)
 
 int join_ask(struct join *j, const char *name, char *why)
 {
-	uint64_t absent_ns = j->begun_ns + JOIN_ABSENT_S * NS_PER_S;
+	uint64_t absent_ns = j->begun_ns + ABSENT_NS;
 	char voters[JOIN_HOSTS_TEXT];
 	int rc = roster_file_read(j->folder, &j->roster, why);
 

@@ -10,8 +10,6 @@
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/serve/roster.h"
 
-#define JOIN_ABSENT_S 3u /* for a server that is just being started */
-
 struct join {
 	/* Set by the caller. */
 	const char *folder;

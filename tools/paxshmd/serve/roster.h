@@ -2,8 +2,6 @@
 /*
  * roster: what servers and jobs must know about the cluster of one name: its key, its settings and its servers.
  * docs/protocol.md describes the text.
- *
- * Pure.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_SERVE_ROSTER_H
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_ROSTER_H
