@@ -130,6 +130,16 @@ static int start(struct bench_cluster *c)
 	return read_hosts(c, out[0]) ? 0 : -ECHILD;
 }
 
+/* A paxcluster that exits with an error has explained it. */
+static bool has_said_why(struct bench_cluster *c)
+{
+	siginfo_t end;
+
+	close(c->hold);
+	c->hold = -1;
+	return !waitid(P_PID, (id_t)c->pid, &end, WEXITED | WNOWAIT) && end.si_code == CLD_EXITED && end.si_status;
+}
+
 int bench_cluster_start(struct bench_cluster *c, unsigned voters, unsigned observers, const char *settings, bool fresh)
 {
 	if (c->pid && !fresh && c->voters == voters && c->observers == observers &&
@@ -143,7 +153,8 @@ int bench_cluster_start(struct bench_cluster *c, unsigned voters, unsigned obser
 	snprintf(c->settings, sizeof(c->settings), "%s", settings);
 	int rc = start(c);
 	if (rc < 0) {
-		fprintf(stderr, "paxbench: paxcluster did not start %u agents\n", voters + observers);
+		if (rc != -ECHILD || !has_said_why(c))
+			fprintf(stderr, "paxbench: paxcluster did not start %u agents\n", voters + observers);
 		bench_cluster_stop(c);
 		return rc;
 	}

@@ -72,6 +72,7 @@ refused 64 'built without libsystemd' env NOTIFY_SOCKET="$work/notify" sh -c \
 refused 64 'built without jansson' "$bin/paxctl" ls --json
 refused 64 'built without jansson' "$bin/paxctl" --json status
 refused 1 'built without libconfuse' "$bin/paxcluster" run -- true
+refused 69 'built without libconfuse' "$bin/paxbench" warm --cluster 3
 ! "$bin/paxshmd" --single --loop io_uring --socket "$work/agent.sock" >"$work/said" 2>&1 || fail 'io_uring works without liburing:'
 grep -q 'event=loop.unavailable .*built without io_uring' "$work/said" || fail 'the agent does not say why it has no io_uring, but:'
 

@@ -93,10 +93,9 @@ static bool adopt_segments(const struct state_fds *state)
 
 	for (unsigned i = 0; i < AGENT_SEGMENTS && geteuid() != 0; i++) {
 		int fd = state->segment[i], seals = fcntl(fd, F_GET_SEALS);
+		bool is_segment = seals >= 0 && (seals & F_SEAL_SHRINK);
 
-		if (seals < 0 || !(seals & F_SEAL_SHRINK) || fstat(fd, &st))
-			return false;
-		if (st.st_uid != geteuid() && fchown(fd, geteuid(), getegid()))
+		if (is_segment && !fstat(fd, &st) && st.st_uid != geteuid() && fchown(fd, geteuid(), getegid()))
 			return false;
 	}
 	return true;
