@@ -5,20 +5,23 @@
 PYTHON ?= python3
 # The folder of Python.h. Any Python from 3.6 on will do, because the extension uses only the stable ABI.
 # Python is asked once, and only if a recipe needs the answer.
-PYTHON_CFLAGS = $(eval PYTHON_CFLAGS := -isystem '$(shell '$(PYTHON)' -c 'import sysconfig; print(sysconfig.get_path("include"))')')$(PYTHON_CFLAGS)
+python_include = $(shell '$(PYTHON)' -c 'import sysconfig; print(sysconfig.get_path("include"))')
+PYTHON_CFLAGS  = $(eval PYTHON_CFLAGS := -isystem '$(python_include)')$(PYTHON_CFLAGS)
 
 PYTHON_SRC     := $(wildcard lib/python/extension/*.c)
 PYTHON_OBJ     := $(call objects,$(PYTHON_SRC))
 PYTHON_PACKAGE := $(BUILD)/python/paxshm
-PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%,$(wildcard $(addprefix lib/python/paxshm/*.,py pyi typed)))
+PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%, \
+	$(wildcard $(addprefix lib/python/paxshm/*.,py pyi typed)))
 
 .PHONY: python python-headers wheel python-test python-install-test python-bench
 
 python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## the Python package, for PYTHONPATH=build/python
 
 python-headers:
-	@echo '#include <Python.h>' | $(CC) $(PYTHON_CFLAGS) -E - >/dev/null 2>&1 || { echo '$(PYTHON) is missing or has no Python.h:' \
-		'install python3-dev or python3-devel, or choose another Python with PYTHON=program.' >&2; exit 1; }
+	@echo '#include <Python.h>' | $(CC) $(PYTHON_CFLAGS) -E - >/dev/null 2>&1 || \
+		{ echo '$(PYTHON) is missing or has no Python.h: install python3-dev or python3-devel,' \
+		'or choose another Python with PYTHON=program.' >&2; exit 1; }
 
 $(PYTHON_OBJ): BASE_CFLAGS += $(PYTHON_CFLAGS) -fno-plt
 $(PYTHON_OBJ): | python-headers
@@ -32,7 +35,7 @@ $(PYTHON_FILES): $(PYTHON_PACKAGE)/%: lib/python/paxshm/%
 	@mkdir -p $(@D)
 	cp $< $@
 
-# A build of its own, without the optional libraries that a compute node may lack. libibverbs is opened only if it is there.
+# A build of its own, without the optional libraries that a compute node may lack.
 WHEEL_BUILD   := $(BUILD)/wheel
 WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing
 
@@ -47,11 +50,14 @@ $(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
 
 cluster-agents: python
 
-python-test: python $(addprefix $(BUILD)/,paxctl paxshmd paxcluster) ## the Python package with real agents; flake8 and mypy
+PYTHON_TEST_PROGRAMS := $(addprefix $(BUILD)/,paxctl paxshmd paxcluster)
+
+python-test: python $(PYTHON_TEST_PROGRAMS) ## the Python package with real agents; flake8 and mypy
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=300 $(RUN) tests/python/lint_test.sh tests/python/python_test.sh
 
-python-install-test: $(addprefix $(BUILD)/,paxctl paxshmd paxcluster) ## installs the wheel, and from git with pip: compiles everything twice
+python-install-test: $(PYTHON_TEST_PROGRAMS) ## pip installs the wheel, and from git; compiles everything twice
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=1800 $(RUN) tests/python/install.sh
 
-python-bench: python $(addprefix $(BUILD)/,paxshmd paxcluster) ## a warm with block of paxshm.Lock beside that of threading.Lock
-	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'
+python-bench: python $(PYTHON_TEST_PROGRAMS) ## a warm with block of paxshm.Lock beside that of threading.Lock
+	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- \
+		sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'

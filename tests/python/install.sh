@@ -30,7 +30,8 @@ check() { # check ENVIRONMENT
 	bin=$work/$1/bin
 	for program in "$bin/paxctl" "$bin/paxshmd" "$work/$1"/lib/*/site-packages/paxshm/_paxshm.abi3.so; do
 		needed=$(readelf -d "$program")
-		! echo "$needed" | grep NEEDED | grep -vE '\[(libc|libm|libdl|librt|libpthread|libssl|libcrypto|ld-linux.*)\.so' || exit 1
+		! echo "$needed" | grep NEEDED |
+			grep -vE '\[(libc|libm|libdl|librt|libpthread|libssl|libcrypto|ld-linux.*)\.so' || exit 1
 	done
 	ls "$work/$1"/lib/*/site-packages/paxshm/py.typed
 	env -i PATH="$work/nothing" "$bin/paxctl" job -- "$bin/python" -c '

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# python_test.sh [ARGUMENT...]: the Python package against three real agents. The arguments are those of unittest, such as
-# lock_test.Keys. PYTHON names the interpreter. If PYTHONPATH is set to nothing, the installed package is tested.
+# python_test.sh [ARGUMENT...]: the Python package against three real agents. The arguments are those of unittest, such
+# as lock_test.Keys. PYTHON names the interpreter. If PYTHONPATH is set to nothing, the installed package is tested.
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
@@ -21,7 +21,8 @@ if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
 elif [ -n "${IN_NAMESPACES:-}" ]; then
 	output=/tmp/paxshm-$(id -u) # of programs that ensure() starts
 	mkdir -p "$output"
-	PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs tmpfs /run && mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
+	PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs tmpfs /run &&
+		mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
 fi
 
 [ $# -gt 0 ] || set -- discover --pattern '*_test.py'

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock: the class paxshm.Lock. Acquire and release are in C, so that no KeyboardInterrupt can come between a
- * grant and the `with` block that will release it.
+ * lock: the class paxshm.Lock. Acquire and release are in C, so that no KeyboardInterrupt can come between a grant and
+ * the `with` block that will release it.
  *
- * The library's uncontended path (local_lock.h) never waits, so it runs with the GIL. A thread that gave up the GIL
- * would wait 5 ms for it whenever another thread computes.
+ * The library's uncontended path (local_lock.h) waits for no holder and no answer, so it keeps the GIL. A thread that
+ * gave up the GIL would wait 5 ms for it whenever another thread computes.
  */
 #include "lib/python/extension/module.h"
 
@@ -41,7 +41,9 @@ static long python_minor; /* of the running interpreter */
 /* Returns a reference to the session of the holder's handle, or NULL with an exception. */
 static struct session *holder_bind(struct holder *holder, const struct key *key, uint64_t deadline_ns)
 {
-	if (holder->depth) {
+	if (!holder->depth && !session_open(deadline_ns))
+		return NULL;
+	if (holder->depth) { /* also if a signal handler has just acquired the lock */
 		holder->session->refs++;
 		return holder->session;
 	}

@@ -57,9 +57,18 @@ static bool open_current(uint64_t deadline_ns)
 	return true;
 }
 
+/* A Ctrl-C that came while the session was set up would not interrupt the wait that follows. */
+bool session_open(uint64_t deadline_ns)
+{
+	while (!current)
+		if (!open_current(deadline_ns) || PyErr_CheckSignals() < 0)
+			return false;
+	return true;
+}
+
 struct session *session_ref(uint64_t deadline_ns)
 {
-	if (!current && !open_current(deadline_ns))
+	if (!session_open(deadline_ns))
 		return NULL;
 	current->refs++;
 	return current;

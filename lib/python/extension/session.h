@@ -18,13 +18,16 @@ struct session {
 /* Changes whenever a session stops being the current one. Never 0. */
 extern uint64_t session_generation;
 
-/* Returns a reference to the current session, or NULL with an exception. If all sessions of this host are in use, it
- * waits for one until the deadline. */
+/* Opens a session unless there is a current one; signal handlers may run meanwhile. If all sessions of this host are in
+ * use, it waits for one until the deadline. Returns false with an exception. */
+bool session_open(uint64_t deadline_ns);
+
+/* The same, and returns a reference to the current session, or NULL with an exception. */
 struct session *session_ref(uint64_t deadline_ns);
 void session_unref(struct session *session);
 
-/* For a session that has just been opened into session->s: gives the caller a reference. The session becomes the current
- * one, unless another one is in use. */
+/* For a session that has just been opened into session->s: gives the caller a reference. The session becomes the
+ * current one, unless another one is in use. */
 void session_adopt(struct session *session);
 
 bool session_is_current(const struct session *session);
