@@ -48,7 +48,8 @@ ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
 MAKEFLAGS += -j$(if $(filter check,$(MAKECMDGOALS)),$(shell expr $(JOBS) + 1),$(JOBS))
 endif
 
-CFLAGS  ?= $(if $(SAN),-O1,-O2) -g
+# Sanitizers need only line numbers, which take a quarter less time to compile.
+CFLAGS  ?= $(if $(SAN),-O1 -g1,-O2 -g)
 LDFLAGS ?=
 
 # Shared memory is looked at as structures and as words: no optimisation may assume otherwise.

@@ -155,8 +155,8 @@ gate-step:
 # They mostly wait, so two go side by side, the longest first.
 AGENT_SCRIPTS := $(filter-out tests/model/%,$(SLOW_SCRIPTS))
 cluster-agents:
-	@TEST_JOBS=2 TEST_TIMEOUT=300 $(RUN) $(filter tests/bench/%,$(AGENT_SCRIPTS)) $(call tests_of,$(filter tests/cluster/%,$(SLOW_SRC))) \
-		$(filter-out tests/bench/%,$(AGENT_SCRIPTS))
+	@TEST_JOBS=2 TEST_TIMEOUT=300 $(RUN) $(filter tests/bench/% tests/jobs/%,$(AGENT_SCRIPTS)) \
+		$(call tests_of,$(filter tests/cluster/%,$(SLOW_SRC))) $(filter-out tests/bench/% tests/jobs/%,$(AGENT_SCRIPTS))
 
 cluster-models:
 	@TEST_JOBS=2 TEST_TIMEOUT=600 $(RUN) $(filter tests/model/%,$(SLOW_SCRIPTS)) $(filter-out $(GATE_STEP),$(call tests_of,$(filter tests/model/%,$(SLOW_SRC))))
@@ -215,7 +215,8 @@ check-agents:
 
 # What only computes, and takes what real agents beside it leave.
 check-computing:
-	@nice -n 19 $(MAKE) -s lint-files LINT_NODES=5000 LINT_TESTS=--checks=-clang-analyzer-*
+	@nice -n 19 $(MAKE) -s lint-files LINT_NODES=5000 LINT_TESTS=--checks=-clang-analyzer-* \
+		LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
 	@nice -n 19 $(MAKE) -s campaign SIM_SEEDS=400 SIM_SECONDS=300 SIM_LEAST=200
 	@nice -n 19 $(MAKE) -s cluster-models
 	@nice -n 19 $(MAKE) -s WERROR= SAN=thread threads-built
@@ -309,7 +310,8 @@ format-check:
 
 # Each file is checked again when it, or a header that it includes, has changed. LINT_NODES: how far the analyser follows
 # the paths through a function. Tests are long and simple: make check leaves the analyser out for them. The tests in
-# tests/house/unlinted are older than this check.
+# tests/house/unlinted are older than this check. cppcheck reads each file once for each processor that a header knows, unless
+# LINT_DEFINES selects one, as make check does.
 LINT_NODES ?= 225000
 LINTED := $(patsubst %.c,$(BUILD)/%.lint-$(LINT_NODES),$(filter %.c,$(CHECKED_C)))
 
@@ -331,7 +333,7 @@ $(LINTED): $(BUILD)/%.lint-$(LINT_NODES): %.c .clang-tidy
 	@$(CC) -MM -MP -MT $@ -MF $@-d $(LINT_CFLAGS) $<
 	@clang-tidy --quiet --warnings-as-errors='*' $(LINT_CHECKS) $< -- $(LINT_CFLAGS) -Xclang -analyzer-config -Xclang max-nodes=$(LINT_NODES) 2>/dev/null
 	@cppcheck --quiet --std=c11 -I . --enable=warning,portability --inline-suppr --suppress=missingIncludeSystem --suppress=uninitvar \
-		--suppress=legacyUninitvar --suppress=ctuuninitvar --library=tests/house/criterion.cfg --error-exitcode=1 $<
+		--suppress=legacyUninitvar --suppress=ctuuninitvar $(LINT_DEFINES) --library=tests/house/criterion.cfg --error-exitcode=1 $<
 	@touch $@
 
 deps: ## get missing packages for everything

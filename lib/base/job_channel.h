@@ -29,7 +29,8 @@
  *     paxshm key NODE COUNT HEX                 and its busiest keys
  *     paxshm ended NODE                         the folder is removed
  *
- * Other output comes from the launcher or a login script. An agent logs to standard error.
+ * paxctl's own wrapper writes "paxshm arrived NODE" before it starts an agent. Other output comes from the launcher or
+ * a login script. An agent logs to standard error.
  *
  * The starter sends "end" when the job's command has ended, or to give up the start. If the channel is closed without
  * that, or after SIGTERM, the agents serve until the job's programs have ended on all nodes.
