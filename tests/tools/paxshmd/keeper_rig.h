@@ -115,7 +115,9 @@ static inline struct keeper_process start_keeper(const struct rlimit *files)
 		prctl(PR_SET_PDEATHSIG, SIGKILL); /* a test that fails leaves nothing behind */
 		if (files)
 			setrlimit(RLIMIT_NOFILE, files);
-		_exit(keeper_run(&config, &(struct keeper_options){ bootstrap, reread, NULL, -1, -1 },
+		_exit(keeper_run(&config,
+				 &(struct keeper_options){
+					 .bootstrap = bootstrap, .reread = reread, .peer_fd = -1, .parent_fd = -1 },
 				 (char[CONFIG_WHY]){ 0 }));
 	}
 	close(way[1]);

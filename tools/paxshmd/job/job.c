@@ -187,10 +187,7 @@ static int run_in_folder(struct job *j, char *why)
 		rc = serve(j, why);
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
-	if (j->joined)
-		keeper_child_stop(&j->keeper);
-	else
-		keeper_child_kill(&j->keeper); /* the whole cluster ends, so no host is left to take leave of */
+	keeper_child_stop(&j->keeper);
 	job_folder_remove(j->settings.folder, folder_fd);
 	return rc;
 }

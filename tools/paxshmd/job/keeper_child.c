@@ -70,6 +70,7 @@ static int receive_config(struct config *ret, void *context, char *why)
 static _Noreturn void become_keeper(struct config *config, bool bootstrap, int parent_fd, int peer_fd, int out)
 {
 	struct keeper_options options = { .bootstrap = bootstrap,
+					  .ends_with_cluster = bootstrap && !config->state[0],
 					  .reread = receive_config,
 					  .parent_fd = PARENT_FD,
 					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD };
@@ -159,7 +160,7 @@ int keeper_child_reload(const struct keeper_child *k, const struct config *confi
 }
 
 /* The end of its input tells the keeper to stop. */
-static void reap(struct keeper_child *k)
+void keeper_child_stop(struct keeper_child *k)
 {
 	keeper_child_close_session(k);
 	if (!k->pid)
@@ -176,7 +177,7 @@ int keeper_child_failed(struct keeper_child *k, char *why)
 {
 	ssize_t n = recv(k->fd, why, CONFIG_WHY - 1, MSG_DONTWAIT);
 
-	reap(k);
+	keeper_child_stop(k);
 	if (n > 0)
 		why[n] = '\0';
 	else if (WIFSIGNALED(k->status))
@@ -185,17 +186,4 @@ int keeper_child_failed(struct keeper_child *k, char *why)
 	else
 		because(why, 0, "paxshmd ended with status %d; its log says why", WEXITSTATUS(k->status));
 	return -ECHILD;
-}
-
-void keeper_child_stop(struct keeper_child *k)
-{
-	reap(k);
-}
-
-void keeper_child_kill(struct keeper_child *k)
-{
-	keeper_child_close_session(k); /* while the agent can answer */
-	if (k->pid)
-		kill(k->pid, SIGKILL);
-	reap(k);
 }

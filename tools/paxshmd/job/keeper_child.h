@@ -40,8 +40,7 @@ int keeper_child_reload(const struct keeper_child *k, const struct config *confi
 /* After `fd` became readable: waits for the keeper, and explains its end in why[CONFIG_WHY]. Returns -ECHILD. */
 int keeper_child_failed(struct keeper_child *k, char *why);
 
-/* Both return when keeper and agent have ended. The first lets the host leave its cluster, which takes up to 2 s. */
+/* Returns when keeper and agent have ended. A host of a cluster that goes on leaves it first, which takes up to 2 s. */
 void keeper_child_stop(struct keeper_child *k);
-void keeper_child_kill(struct keeper_child *k);
 
 #endif

@@ -639,7 +639,7 @@ static void finish(struct keeper *k)
 {
 	struct stat st;
 
-	stop_agent(k, IPC_LEAVE);
+	stop_agent(k, k->options.ends_with_cluster ? IPC_END : IPC_LEAVE);
 	fdstore_clear(&k->store);
 	if (k->state.client_fd >= 0 && !lstat(k->config->socket, &st) && S_ISSOCK(st.st_mode))
 		unlink(k->config->socket);

@@ -122,7 +122,9 @@ Test(keeper, without_memory_it_says_how_much_and_what_to_lower)
 		dup2(way[1], STDERR_FILENO);
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		setrlimit(RLIMIT_AS, &space);
-		_exit(keeper_run(&config, &(struct keeper_options){ bootstrap, reread, NULL, -1, -1 },
+		_exit(keeper_run(&config,
+				 &(struct keeper_options){
+					 .bootstrap = bootstrap, .reread = reread, .peer_fd = -1, .parent_fd = -1 },
 				 (char[CONFIG_WHY]){ 0 }));
 	}
 	close(way[1]);
@@ -144,7 +146,9 @@ Test(keeper, a_file_limit_below_the_segments_is_named)
 	if (k.pid == 0) {
 		dup2(way[1], STDERR_FILENO);
 		setrlimit(RLIMIT_FSIZE, &least);
-		_exit(keeper_run(&config, &(struct keeper_options){ bootstrap, reread, NULL, -1, -1 },
+		_exit(keeper_run(&config,
+				 &(struct keeper_options){
+					 .bootstrap = bootstrap, .reread = reread, .peer_fd = -1, .parent_fd = -1 },
 				 (char[CONFIG_WHY]){ 0 }));
 	}
 	close(way[1]);
