@@ -167,8 +167,9 @@ int interfaces_listen(struct interfaces *ret, const struct interface_choice *cho
 	ret->n = 0;
 	if (getifaddrs(&all))
 		return because(why, -errno, "cannot list the network interfaces: %s", strerror(errno));
-	if (!choice->name[0] && !gethostname(host, sizeof(host) - 1))
-		getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name);
+	if (choice->name[0] || gethostname(host, sizeof(host) - 1) ||
+	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name))
+		of_host_name = NULL;
 	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++)
 		for (const struct ifaddrs *a = all; a && ret->n < INTERFACES_MAX; a = a->ifa_next)
 			if (is_usable(a, choice) && rank_of(a, of_host_name) == rank)
