@@ -36,6 +36,7 @@ stop() { signal "$1" TERM && ends "$1" 0; }
 
 # job HOST NAME LABEL: a job that stays until end_job LABEL. `inside LABEL COMMAND…` runs a command in it.
 job() {
+	until_true "the cluster $2 is created" lists "$2" '^founded yes'
 	mkdir "$work/$3" && mkfifo "$work/$3/end"
 	(
 		# shellcheck disable=SC2016
@@ -80,6 +81,35 @@ lists() { roster "$1" | grep -q -- "$2"; }
 has_voters() {
 	inside "$1" paxctl status >"$work/$1/shown" && grep -q '^health *OK' "$work/$1/shown" &&
 		[ "$(sed -n 's/^\([a-z0-9]*\)+serve  *[0-9]*  voter .*/\1/p' "$work/$1/shown" | sort | xargs)" = "$2" ]
+}
+
+is_in_era() { inside "$1" paxctl status | grep -q "^era *$2,"; }
+
+# rises LABEL [ERA]: that job gets a token above $last, in that era.
+rises() {
+	until_true "$1 is in era ${2:-0}" is_in_era "$1" "${2:-0}"
+	now=$(token "$1")
+	[ "${now:-0}" -gt "${last:-0}" ] || fail "the token \"$now\" of $1 is not above $last"
+	last=$now
+}
+
+is_held() { inside "$1" paxctl holder "$2"; }
+
+# The cluster "three" loses its first server, on the host "lost", while process $holder of the job "holder" holds the
+# lock "held". The job "late" joins afterwards.
+lose_one_of_three() {
+	serve lost three --lease 4 # the holder must outlast an election
+	job n1 three holder
+	inside holder paxctl lock --grace 0 held -- cat "$work/holder/end" &
+	holder=$!
+	serve h1 three
+	serve h2 three
+	until_true "three voters" has_voters holder "h1 h2 lost"
+	rises holder
+	ip link set lost down
+	rises holder
+	job n2 three late
+	rises late
 }
 
 # run_cases FUNCTION…: all at once, or only $ONLY.

@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl serve with more jobs than host ids: `make serve-long`. ONLY=CASE runs one case; JOINS and AT_ONCE set the
-# number of jobs.
-# shellcheck disable=SC2016,SC2317
+# The slow tests of paxctl serve, such as more jobs than host ids: `make serve-long`. ONLY=CASE runs one case; JOINS and
+# AT_ONCE set the number of jobs.
+# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/hosts.sh
 . tests/cluster/serve.sh
 
@@ -47,6 +47,7 @@ ids_are_used_again() {
 
 a_full_cluster_is_reported() {
 	serve h1 full --lease 1
+	says h1.full serving
 	on n1 reserve_ids "$HOME/.paxshm/full" || fail "not all ids were given out"
 	refuses 125 'the cluster full is full: it has room for 1022 nodes' n1 paxctl job --join full -- true
 	sleep 35 # of the minute for which ids are reserved
@@ -83,6 +84,28 @@ a_suspended_job_joins_again_if_its_id_was_given_away() {
 	stop h1.taken
 }
 
+a_lost_server_is_replaced() {
+	lose_one_of_three
+	serve h3 three
+	until_true "the lost voter is replaced" has_voters late "h1 h2 h3"
+	until_true "the lost server leaves the roster" sh -c '! ls "$HOME"/.paxshm/three/state.*/era.*.1'
+	ip link set lost up
+	until_true "the lost server returns as a standby" lists three 'standby started lost'
+	stop lost.three
+	is_held late held >/dev/null && kill -0 $holder || fail "the lock did not outlast the changes of voters"
+	end_job holder
+	wait $holder || fail "the holder has lost its lock"
+
+	for host in h1 h2 h3; do signal $host.three TERM; done
+	for host in h1 h2 h3; do ends $host.three 0; done
+	serve n1 three
+	serve n2 three
+	rises late 1
+	end_job late
+	stop n1.three
+	stop n2.three
+}
+
 # As Lustre without the mount option flock, for all files in the home directory.
 a_restart_needs_no_flock() {
 	${CC:-cc} -shared -fPIC -x c -o "$work/no_flock.so" - <<'END' || exit 1
@@ -110,9 +133,11 @@ END
 }
 
 for i in 1 2 3; do add_host h$i 10.9.0.$i; done
+add_host lost 10.9.0.4
 add_host n1 10.9.0.11
+add_host n2 10.9.0.12
 for name in ${ONLY:-ids_are_used_again a_full_cluster_is_reported a_restart_needs_no_flock \
-	a_suspended_job_joins_again_if_its_id_was_given_away}; do
+	a_suspended_job_joins_again_if_its_id_was_given_away a_lost_server_is_replaced}; do
 	echo "$name"
 	$name
 done

@@ -3,23 +3,11 @@
 #
 # paxctl serve and paxctl job --join, on hosts that share a home directory. Each case has a cluster of its own, and
 # mostly waits for leases, so all cases run at once. ONLY=CASE runs one.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/hosts.sh
 . tests/cluster/serve.sh
 
 LEASE=2
-
-is_in_era() { inside "$1" paxctl status | grep -q "^era *$2,"; }
-
-# rises LABEL [ERA]: that job gets a token above $last, in that era.
-rises() {
-	until_true "$1 is in era ${2:-0}" is_in_era "$1" "${2:-0}"
-	now=$(token "$1")
-	[ "${now:-0}" -gt "${last:-0}" ] || fail "the token \"$now\" of $1 is not above $last"
-	last=$now
-}
-
-is_held() { inside "$1" paxctl holder "$2"; }
 
 jobs_share_locks_and_know_each_other_by_name() {
 	serve h1 names --lease $LEASE
@@ -125,41 +113,18 @@ a_server_behind_a_partition_is_not_replaced() {
 }
 
 three_servers_survive_the_loss_of_one() {
-	serve lost three --lease $((2 * LEASE)) # the holder must outlast an election
-	job n1 three holder
-	inside holder paxctl lock --grace 0 held -- cat "$work/holder/end" &
-	holder=$!
-	serve h1 three
-	serve h2 three
-	until_true "three voters" has_voters holder "h1 h2 lost"
-	rises holder
-	ip link set lost down
-	rises holder
-	job n2 three late
-	rises late
-	serve h3 three
-	until_true "the lost voter is replaced" has_voters late "h1 h2 h3"
-	until_true "the lost server leaves the roster" sh -c '! ls "$HOME"/.paxshm/three/state.*/era.*.1'
-	ip link set lost up
-	until_true "the lost server returns as a standby" lists three 'standby started lost'
-	stop lost.three
-	is_held late held >/dev/null && kill -0 $holder || fail "the lock did not outlast the changes of voters"
+	lose_one_of_three
 	end_job holder
-	wait $holder || fail "the holder has lost its lock"
-
-	for host in h1 h2 h3; do signal $host.three TERM; done
-	for host in h1 h2 h3; do ends $host.three 0; done
-	serve n1 three
-	serve n2 three
-	rises late 1
+	wait "$holder" || fail "the holder has lost its lock"
 	end_job late
-	stop n1.three
-	stop n2.three
+	for host in lost h1 h2; do signal "$host.three" TERM; done
+	for host in lost h1 h2; do ends "$host.three" 0; done
 }
 
 # The first address of "split" is one that no other host reaches, and that answers nothing.
 a_job_uses_the_address_that_it_reaches() {
 	serve split reach --lease $LEASE
+	says split.reach serving
 	on n2 paxctl job --join reach -- paxctl lock k -- true || fail "a job does not find the second address"
 	lists reach ' 10.8.0.1:[0-9]* 10.9.0.7:' || fail "the roster: $(roster reach)"
 	stop split.reach
@@ -181,7 +146,7 @@ faulty_files_are_refused() {
 	refuses 125 'roster.3 is damaged' n1 paxctl job --join "$folder" -- true
 	refuses 1 'is damaged; create a new cluster with paxctl serve faulty --force' h1 paxctl serve faulty
 	serve h1 faulty --force --lease $LEASE
-	says h1.faulty warning
+	says h1.faulty serving
 	on n1 paxctl job --join faulty -- true || fail "--force does not replace a damaged roster"
 	stop h1.faulty
 	refuses 1 'the interface eth9 does not exist' h1 paxctl serve faulty --interface eth9
@@ -194,7 +159,6 @@ faulty_files_are_refused() {
 
 add_host h1 10.9.0.1
 add_host h2 10.9.0.2
-add_host h3 10.9.0.3
 add_host lost 10.9.0.4
 add_host apart 10.9.0.5 && ip link set apart nomaster
 add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0

@@ -11,7 +11,7 @@
 
 _Static_assert(ROSTER_SERVERS <= LINK_QUERY_HOSTS, "all servers can be asked at once");
 
-#define ABSENT_NS (3 * NS_PER_S) /* for a server that is just being started */
+#define ABSENT_NS (5 * NS_PER_S) /* for a server that is just being started */
 #define QUERY_MS 3000
 #define PAUSE_MIN_MS 50u
 #define PAUSE_MAX_MS 2000u
