@@ -271,7 +271,8 @@ int paxshm_group_close(paxshm_session *s, const struct paxshm_group *group);
  * paxshm_lock_acquire() returns, or -ENOMEM. */
 int paxshm_lock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
 
-/* Like paxshm_lock(), with the options and results of paxshm_lock_acquire(): a deadline, the shared mode, the grant. */
+/* Like paxshm_lock(), with the options and results of paxshm_lock_acquire(): a deadline, the shared mode, the grant.
+ * PAXSHM_ASYNC gives -EINVAL: it needs a handle. */
 struct paxshm_acquire;
 struct paxshm_grant;
 int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how,
@@ -309,7 +310,7 @@ enum paxshm_no_quorum {
 };
 
 #define PAXSHM_NOWAIT 1u /* do not wait for another holder: return -EBUSY and name it in grant->holder */
-#define PAXSHM_ASYNC 2u  /* return at once and report the grant as an event: not implemented, -ENOSYS */
+#define PAXSHM_ASYNC 2u  /* do not wait: return -EINPROGRESS, and report the outcome as an event */
 #define PAXSHM_STAMPS 4u /* fill grant->stamp_ns: how long each step took */
 
 struct paxshm_acquire {
@@ -366,8 +367,16 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  *                  share of it is full; or the handle was acquired 2^32-1 times
  *   -ERANGE        the fencing tokens of this era are used up: see event=tokens.exhausted in paxshmd(8)
  *   -EDEADLK       this handle holds the lock shared and asks for it exclusively: release it first
- *   -ENOSYS        PAXSHM_CR, PAXSHM_CW, PAXSHM_PW or PAXSHM_ASYNC. Warning: PAXSHM_NL gives an exclusive lock
+ *   -ENOSYS        PAXSHM_CR, PAXSHM_CW or PAXSHM_PW. Warning: PAXSHM_NL gives an exclusive lock
  *   -EINVAL        unknown mode, flags or no_quorum; a size is not set
+ *   -EINPROGRESS   with PAXSHM_ASYNC: an event will report the outcome
+ *   -EALREADY      another acquire of this handle is in progress, and one of the two has PAXSHM_ASYNC
+ *
+ * With PAXSHM_ASYNC the call returns 0 or an error if it can decide without the agent, and -EINPROGRESS otherwise.
+ * Exactly one event follows each -EINPROGRESS: PAXSHM_EVENT_GRANTED or PAXSHM_EVENT_REFUSED. Until then the acquire
+ * counts against PAXSHM_CALLS_MAX. Call paxshm_next_event() whenever paxshm_fd() is readable: that call also sends
+ * requests that found no room, and acts on deadlines. Warning: a granted lock excludes others even before the program
+ * takes the event.
  *
  * The agent may not answer because it is stopped, hangs or was not restarted. An acquire then returns -ENOTCONN after
  * agent_timeout_ms if it has PAXSHM_NOWAIT, PAXSHM_RETURN or PAXSHM_FAIL, has passed its deadline, or was cancelled.
@@ -376,6 +385,22 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  * waits, by paxshm_close(), or when the process ends. A late grant is never mistaken for that of a later acquire. */
 int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how,
 			struct paxshm_grant *grant) PAXSHM_MUST_CHECK;
+
+/* Withdraws the handle's PAXSHM_ASYNC acquire, and does not wait. After 0, its event is PAXSHM_EVENT_REFUSED with
+ * ECANCELED, even if the grant came first. paxshm_cancel() does not affect such acquires.
+ *   -ESRCH  the handle has no such acquire, or its event was taken already */
+int paxshm_lock_cancel(paxshm_lock_handle *l);
+
+/* Acquires n locks of one session, all or none, with one mode and one deadline. Release each with
+ * paxshm_lock_release(). The call waits for one lock at a time, in the order of the keys (memcmp(3), a prefix first;
+ * locks before names), and holds the earlier ones meanwhile. So callers that hold no other lock cannot deadlock.
+ * `grants` is NULL, or has n elements with their sizes set; grants[i] belongs to locks[i]. If a lock cannot be acquired,
+ * the flags of its grant are the positive errno and those of the others 0; on -EBUSY its holder is filled, too.
+ * Returns what paxshm_lock_acquire() returns, and:
+ *   -EINVAL  a key is given twice; the handles are of different sessions; PAXSHM_ASYNC
+ *   -ENOMEM */
+int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
+		     struct paxshm_grant *grants);
 
 /* Undoes one acquire. The last release frees the lock or hands it to the waiter of this host that has waited
  * longest. The call waits for the agent only if the request ring is full.
@@ -436,10 +461,6 @@ int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key,
 /* Not implemented; returns -ENOSYS. Reserved for converting a held lock to another mode. */
 int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,
 			struct paxshm_grant *grant);
-
-/* Not implemented; returns -ENOSYS. Reserved for acquiring n locks, all or none. */
-int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
-		     struct paxshm_grant *grants);
 
 /* Not implemented; returns -ENOSYS. Reserved for reading bytes that are stored with a lock. */
 int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len);
@@ -878,27 +899,30 @@ int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void 
 /* ---- events ---- */
 
 enum paxshm_event_kind {
-	PAXSHM_EVENT_GRANTED = 1, /* a PAXSHM_ASYNC acquire was granted. Not implemented */
+	PAXSHM_EVENT_GRANTED = 1, /* a PAXSHM_ASYNC acquire was granted */
 	PAXSHM_EVENT_LOST,        /* a lock was lost; reported once for each handle that held one */
 	PAXSHM_EVENT_SUSPENDED,   /* this host is cut off: stop using what its locks protect */
 	PAXSHM_EVENT_RESUMED,     /* the lease was renewed: locks not reported LOST are still held */
 	PAXSHM_EVENT_WANTED,      /* paxshm_stop() was called for a name of this session; `lock` is its handle */
 	PAXSHM_EVENT_MAIL,        /* messages arrived: call paxshm_recv() until it returns -ETIMEDOUT */
+	PAXSHM_EVENT_REFUSED,     /* a PAXSHM_ASYNC acquire failed; grant.flags is the positive errno */
 };
 
-/* Warning: compare `lock` with your own handles, but do not pass it to any call. It may be the internal handle of a
- * thread's paxshm_lock(), or another thread may have freed it and its memory may hold a new handle. Release your own
- * handle; release a lock acquired by paxshm_lock() by its key. */
+/* Warning: for LOST and WANTED, compare `lock` with your own handles, but do not pass it to any call. It may be the
+ * internal handle of a thread's paxshm_lock(), or another thread may have freed it and its memory may hold a new handle.
+ * Release your own handle; release a lock acquired by paxshm_lock() by its key. */
 struct paxshm_event {
 	uint32_t size;
-	uint32_t kind;             /* enum paxshm_event_kind */
-	paxshm_lock_handle *lock;  /* GRANTED, LOST, WANTED: for comparison only */
-	struct paxshm_grant grant; /* GRANTED. For WANTED, flags has PAXSHM_STOP_NEXT if the next waiter takes over */
+	uint32_t kind;            /* enum paxshm_event_kind */
+	paxshm_lock_handle *lock; /* GRANTED, REFUSED: the handle of the acquire. LOST, WANTED: for comparison only */
+	/* GRANTED, REFUSED: as from paxshm_lock_acquire(). WANTED: flags has PAXSHM_STOP_NEXT if the next waiter takes
+	 * over */
+	struct paxshm_grant grant;
 };
 
 /* Returns a descriptor for poll(2) that is readable while events are pending. The first call creates the descriptor,
- * and the session closes it. The descriptor can be readable without an event: about once in a host lease, and ten
- * times a second while the host is suspended.
+ * and the session closes it. The descriptor can be readable without an event: about once in a host lease, ten
+ * times a second while the host is suspended, and at any time while PAXSHM_ASYNC is in use.
  *   -ENOTCONN  the program has closed a descriptor of the session
  * Other errors: -EMFILE, -ENFILE, -ENOMEM. */
 int paxshm_fd(paxshm_session *s);
@@ -907,7 +931,7 @@ int paxshm_fd(paxshm_session *s);
  * readable, repeat the call as long as it returns 1.
  *   1          *ret_event is filled
  *   0          no event is pending
- *   -ENOTCONN  the session is over, and every LOST event was reported */
+ *   -ENOTCONN  the session is over, and every LOST and REFUSED event was reported */
 int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event);
 
 /* ---- helpers ---- */
