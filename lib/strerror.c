@@ -33,7 +33,9 @@ const char *paxshm_strerror(int rc)
 		return "no quorum: this host cannot reach a majority of the cluster's voters (see paxctl status)";
 	case EBUSY: return "held by another process or thread";
 	case ETIMEDOUT: return "the deadline passed";
-	case ECANCELED: return "cancelled by paxshm_cancel()";
+	case ECANCELED: return "cancelled by paxshm_cancel() or paxshm_lock_cancel()";
+	case EINPROGRESS: return "the acquire is in progress: paxshm_next_event() will report its outcome";
+	case EALREADY: return "this handle is acquiring its lock already: wait for that acquire, or use another handle";
 	case EDEADLK: return "deadlock: this handle already holds the lock shared (release it first)";
 	case ESTALE: return "not held: the lock or name was lost, or never acquired here";
 	case ESRCH: return "no such process: the lock has no holder, the name is free, or this program has no name";
@@ -71,7 +73,7 @@ const char *paxshm_strerror(int rc)
 		       "cluster, 107 for the path of a socket";
 	case EINVAL:
 		return "bad argument: a null pointer, an empty key, an address with control characters, an unset size "
-		       "(PAXSHM_INIT) or an unknown flag";
+		       "(PAXSHM_INIT), an unknown flag or a key that is given twice";
 	case EACCES:
 		return "not allowed: no permission for the socket of the agent or for the program to start, or the "
 		       "session is read-only (PAXSHM_LOOK)";

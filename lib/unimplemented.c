@@ -12,9 +12,7 @@
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
-/* Modes, several at once, the value beside a lock. */
+/* Conversion between modes, the value beside a lock. */
 UNIMPLEMENTED(paxshm_lock_convert, paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,
 	      struct paxshm_grant *grant)
-UNIMPLEMENTED(paxshm_lock_many, paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
-	      struct paxshm_grant *grants)
 UNIMPLEMENTED(paxshm_lock_value, paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len)

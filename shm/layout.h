@@ -509,6 +509,11 @@ struct ring_completion {
 
 #define COMPLETION_DIED 1u
 
+/* What the agent is to report, once, by SOCKET_LOOK. A bit that is set without need costs one message. */
+#define RING_WATCH_ANSWERS 1u /* it has published a completion */
+#define RING_WATCH_ROOM 2u    /* it has taken requests */
+#define RING_WATCH_EVER 4u    /* a new agent has taken over: its predecessor may have owed a report. Never cleared */
+
 struct session_rings {
 	struct segment_header segment;
 	uint32_t slot;        /* this session's slot */
@@ -520,8 +525,10 @@ struct session_rings {
 	_Alignas(64) uint32_t request_head; /* agent writes */
 	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
 	struct job_label job;               /* as the session told it; agent writes */
+	uint32_t reads_watch;               /* tables.agent_starts of the last agent that reads `watch` */
 	_Alignas(64) uint32_t completion_tail; /* agent writes */
 	struct job_label agent_job;            /* in which the agent was started; written before the welcome */
+	uint32_t watch; /* RING_WATCH_ bits: the session sets them, the agent clears them; atomic */
 	_Alignas(64) uint32_t completion_head; /* session writes; the agent never reads it */
 	/* One a call: a futex word. Bit 0: somebody sleeps on it; the agent adds 2. */
 	_Alignas(64) uint32_t bell[RING_CALLS];
@@ -564,8 +571,8 @@ struct welcome {
 #define SOCKET_RING 'r'
 #define SOCKET_ADOPT 'a'
 
-/* Agent -> library, followed by a zero: one of the session's names is to be stopped, or a message came. It makes
- * paxshm_fd() readable; libraries without names skip messages of two bytes. */
+/* Agent -> library, followed by a zero: one of the session's names is to be stopped, a message came, or what
+ * session_rings.watch asks for has happened. It makes paxshm_fd() readable; libraries without names skip messages of two bytes. */
 #define SOCKET_LOOK 'l'
 
 _Static_assert(sizeof(struct segment_header) == 32, "layout");

@@ -31,7 +31,7 @@ static int slot_take(struct paxshm_session *s, uint8_t op)
 	return -ENOSPC;
 }
 
-static void slot_free(struct paxshm_session *s, unsigned slot)
+void call_free(struct paxshm_session *s, unsigned slot)
 {
 	ASSERT(s->calls.slots[slot].state != CALL_FREE);
 	s->calls.slots[slot].state = CALL_FREE;
@@ -67,9 +67,7 @@ static void send_owed(struct paxshm_session *s)
 		if (c->state == CALL_LATE) {
 			request = give_back_request(&c->answer);
 		} else if (c->state == CALL_GIVEN_UP && c->uncancelled) {
-			request.op = REQUEST_CANCEL;
-			request.target = i;
-			request.reason = c->reason;
+			request = call_cancel_request(i, c->reason);
 		} else {
 			continue;
 		}
@@ -78,7 +76,7 @@ static void send_owed(struct paxshm_session *s)
 		pushed = true;
 		s->calls.owed--;
 		if (c->state == CALL_LATE)
-			slot_free(s, i);
+			call_free(s, i);
 		else
 			c->uncancelled = false;
 	}
@@ -115,7 +113,7 @@ static void answer_late(struct paxshm_session *s, unsigned slot, const struct ri
 	if (c->uncancelled)
 		s->calls.owed--;
 	if (c->op != REQUEST_ACQUIRE) {
-		slot_free(s, slot);
+		call_free(s, slot);
 		return;
 	}
 	ASSERT(s->calls.unanswered);
@@ -125,12 +123,11 @@ static void answer_late(struct paxshm_session *s, unsigned slot, const struct ri
 		c->answer = *answer;
 		s->calls.owed++;
 	} else {
-		slot_free(s, slot);
+		call_free(s, slot);
 	}
 }
 
-/* Stores each answer in the ring in its call, whichever thread waits for it. */
-static void take_answers(struct paxshm_session *s)
+void call_take_answers(struct paxshm_session *s)
 {
 	struct ring_completion answer;
 
@@ -143,6 +140,8 @@ static void take_answers(struct paxshm_session *s)
 		} else if (c->state == CALL_WAITING) {
 			c->answer = answer;
 			c->state = CALL_ANSWERED;
+			if (c->async)
+				slot_queue_push(&s->calls.answered, answer.call);
 		} else if (c->state == CALL_GIVEN_UP) {
 			answer_late(s, answer.call, &answer);
 		} /* else no call has this slot */
@@ -156,8 +155,48 @@ void call_settle(struct paxshm_session *s)
 	if (!atom_load_relaxed(&s->calls.unanswered))
 		return;
 	pthread_mutex_lock(&s->mutex);
-	take_answers(s);
+	call_take_answers(s);
 	pthread_mutex_unlock(&s->mutex);
+}
+
+/* ---- calls that no thread waits for ---- */
+
+int call_reserve(struct paxshm_session *s)
+{
+	if (s->calls.unanswered || s->calls.owed)
+		call_take_answers(s);
+	int slot = session_ended(s) || s->calls.unanswered ? -ENOTCONN : slot_take(s, REQUEST_ACQUIRE);
+
+	if (slot >= 0)
+		s->calls.slots[slot].async = true;
+	return slot;
+}
+
+void call_decline(struct paxshm_session *s, unsigned slot)
+{
+	struct call *c = &s->calls.slots[slot];
+
+	ASSERT(c->state == CALL_ANSWERED);
+	if (c->answer.gate && !surrender(s, c->answer.gate, c->answer.count)) {
+		call_free(s, slot);
+		return;
+	}
+	c->state = CALL_LATE;
+	s->calls.owed++;
+	send_owed(s);
+}
+
+void call_abandon(struct paxshm_session *s, unsigned slot)
+{
+	struct call *c = &s->calls.slots[slot];
+
+	ASSERT(c->state == CALL_WAITING);
+	c->state = CALL_GIVEN_UP;
+	c->uncancelled = true;
+	c->reason = -ECANCELED;
+	atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered + 1);
+	s->calls.owed++;
+	send_owed(s);
 }
 
 /* ---- requests ---- */
@@ -199,7 +238,7 @@ int call_post_long(struct paxshm_session *s, struct ring_request *request, const
 {
 	if (session_ended(s))
 		return -ENOTCONN;
-	take_answers(s);
+	call_take_answers(s);
 	request->more = ring_slots(len);
 	int rc = push_load(s, request, (struct load){ bytes, len }, wait_limit);
 	if (rc == 0)
@@ -259,7 +298,7 @@ static int call_begin(struct paxshm_session *s, struct ring_request *request, st
 	if (must_not_block(request))
 		for_room.deadline_ns = MIN(wait_limit.deadline_ns, sys_now_ns() + s->agent_timeout_ns);
 	pthread_mutex_lock(&s->mutex);
-	take_answers(s);
+	call_take_answers(s);
 	if (session_ended(s) || (s->calls.unanswered && request->op == REQUEST_ACQUIRE))
 		slot = -ENOTCONN;
 	else
@@ -268,7 +307,7 @@ static int call_begin(struct paxshm_session *s, struct ring_request *request, st
 		request->call = (uint32_t)slot;
 		rc = push_load(s, request, load, for_room);
 		if (rc) {
-			slot_free(s, (unsigned)slot);
+			call_free(s, (unsigned)slot);
 			slot = rc == -ETIMEDOUT && for_room.deadline_ns < wait_limit.deadline_ns ? -ENOTCONN : rc;
 		}
 	}
@@ -284,7 +323,7 @@ static bool call_answered(struct paxshm_session *s, unsigned slot)
 
 	pthread_mutex_lock(&s->mutex);
 	if (s->calls.slots[slot].state == CALL_WAITING)
-		take_answers(s);
+		call_take_answers(s);
 	answered = s->calls.slots[slot].state == CALL_ANSWERED;
 	pthread_mutex_unlock(&s->mutex);
 	return answered;
@@ -302,13 +341,7 @@ static void sleep_on(uint32_t *bell, uint32_t heard, uint64_t deadline_ns, bool 
 	atom_and_seq_cst(bell, ~1u);
 }
 
-struct agent_seen {
-	uint64_t step_ns, at_ns; /* the agent's clock at its last step, and when this was first seen */
-};
-
-/* Whether the agent has taken no step for agent_timeout_ns. It is woken each time: an agent that works takes a step
- * then. */
-static bool agent_hangs(struct paxshm_session *s, struct agent_seen *seen)
+bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen)
 {
 	uint64_t step_ns = atom_load_relaxed(&s->tables->clock_ns), now_ns = sys_now_ns();
 
@@ -351,7 +384,7 @@ static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit
 		if (sys_now_ns() < look_at)
 			continue;
 		session_poll_ended(s);
-		if (watch_agent && agent_hangs(s, &seen))
+		if (watch_agent && call_agent_hangs(s, &seen))
 			return AGENT_SILENT;
 	}
 }
@@ -360,7 +393,7 @@ static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit
  * If it is silent, the timeout or another signal ends the wait. */
 static int call_withdraw(struct paxshm_session *s, unsigned slot, int reason)
 {
-	struct ring_request request = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = slot, .reason = reason };
+	struct ring_request request = call_cancel_request(slot, reason);
 	bool interrupted = false;
 	struct wait_limit wait_limit = { .deadline_ns = sys_now_ns() + s->agent_timeout_ns,
 					 .interrupted = s->interruptible ? &interrupted : NULL };
@@ -387,10 +420,10 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 
 	pthread_mutex_lock(&s->mutex);
 	if (c->state == CALL_WAITING)
-		take_answers(s);
+		call_take_answers(s);
 	if (c->state == CALL_ANSWERED) {
 		*ret = c->answer;
-		slot_free(s, slot);
+		call_free(s, slot);
 		rc = 0;
 	} else {
 		c->state = CALL_GIVEN_UP;
@@ -440,9 +473,7 @@ int call_run(struct paxshm_session *s, struct ring_request *request, struct wait
  * reads the CLOSE. */
 static unsigned slot_reuse(struct paxshm_session *s)
 {
-	const struct ring_request cancel = {
-		.op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ECANCELED
-	};
+	const struct ring_request cancel = call_cancel_request(0, -ECANCELED);
 	struct call *c = &s->calls.slots[0];
 	bool unanswered = c->state == CALL_GIVEN_UP;
 
@@ -459,7 +490,7 @@ void call_close(struct paxshm_session *s, uint64_t deadline_ns)
 	int slot;
 
 	pthread_mutex_lock(&s->mutex);
-	take_answers(s);
+	call_take_answers(s);
 	slot = slot_take(s, REQUEST_CLOSE);
 	request.call = slot < 0 ? slot_reuse(s) : (unsigned)slot;
 	(void)ring_push(s->rings, &request);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * call: requests to the agent and its answers, through the session's rings. The caller does not hold the session's
- * mutex, except in call_post().
+ * mutex, except in call_post() and where stated.
  *
  * A call has a slot, which its request names and its answer repeats:
  *
@@ -16,6 +16,7 @@
 #define PAXSHM_LIB_CORE_CALL_H
 
 #include "shm/layout.h"
+#include "lib/core/slot_queue.h"
 #include "lib/core/wait_limit.h"
 
 #define CALL_WORDS (RING_CALLS / 64)
@@ -28,6 +29,7 @@ enum call_state { CALL_FREE = 0, CALL_WAITING, CALL_ANSWERED, CALL_GIVEN_UP, CAL
 struct call {
 	uint8_t state;                 /* enum call_state */
 	uint8_t op;                    /* of its request */
+	bool async;                    /* no thread waits for it: its answer puts it into `answered` */
 	bool uncancelled;              /* GIVEN_UP: its CANCEL is not yet in the ring */
 	bool reused;                   /* by call_close(): the next answer belongs to the abandoned call */
 	int32_t reason;                /* of that CANCEL */
@@ -37,9 +39,19 @@ struct call {
 struct calls {                     /* under the session's mutex, unless marked atomic */
 	uint64_t used[CALL_WORDS]; /* atomic: a bit for each slot that is not FREE */
 	struct call slots[RING_CALLS];
-	uint32_t unanswered; /* atomic: acquires that are GIVEN_UP; meanwhile new ones are refused */
-	uint32_t owed;       /* slots that are LATE or uncancelled: requests that wait for room in the ring */
+	uint32_t unanswered;        /* atomic: acquires that are GIVEN_UP; meanwhile new ones are refused */
+	uint32_t owed;              /* slots that are LATE or uncancelled: requests that wait for room in the ring */
+	struct slot_queue answered; /* asynchronous calls that are ANSWERED */
 };
+
+struct agent_seen {
+	uint64_t step_ns, at_ns; /* the agent's clock at its last step, and when this was first seen */
+};
+
+static inline struct ring_request call_cancel_request(unsigned slot, int reason)
+{
+	return (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = slot, .reason = reason };
+}
 
 /* Sends a request and waits for its answer. 0 and *ret; -ENOSPC: RING_CALLS calls wait already; -ENOTCONN: the
  * session has ended, or the agent was silent for too long; -EACCES: a PAXSHM_LOOK session; or as wait_limit_over().
@@ -75,5 +87,22 @@ void call_close(struct paxshm_session *s, uint64_t deadline_ns);
 
 /* For paxshm_cancel(): wakes all threads that wait for an answer. Async-signal-safe. */
 void call_cancel(struct paxshm_session *s);
+
+/* Whether the agent has taken no step for agent_timeout_ns. It is woken each time: an agent that works takes a step
+ * then. */
+bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen);
+
+/* ---- for acquires that no thread waits for; the caller holds the mutex ---- */
+
+/* Returns a WAITING slot, whose request the caller sends; or -ENOSPC or -ENOTCONN, as call_run(). */
+int call_reserve(struct paxshm_session *s);
+
+/* Stores each answer in the ring in its call, whichever thread waits for it, and sends what abandoned calls owe. */
+void call_take_answers(struct paxshm_session *s);
+
+/* Each ends a call: one that was answered or never sent; one whose grant nobody wants; one that is still WAITING. */
+void call_free(struct paxshm_session *s, unsigned slot);
+void call_decline(struct paxshm_session *s, unsigned slot);
+void call_abandon(struct paxshm_session *s, unsigned slot);
 
 #endif

@@ -66,6 +66,12 @@ void session_wake_agent(struct paxshm_session *s)
 		(void)!send(s->socket, &ring, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
+void session_wake_agent_once(struct paxshm_session *s)
+{
+	if (!arena_is_announced(s->arena, s->slot))
+		session_wake_agent(s);
+}
+
 /* Closes those that are still the session's. The epoll instance is recognised by what it watches. */
 static void close_descriptors(const struct paxshm_session *s)
 {

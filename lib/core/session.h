@@ -19,6 +19,7 @@
 #include "lib/core/call.h"
 #include "lib/core/descriptor.h"
 #include "lib/group/agent_child.h"
+#include "lib/locks/async.h"
 #include "lib/locks/handle.h"
 #include "lib/locks/local_wait.h"
 #include "lib/messages/message.h"
@@ -62,6 +63,7 @@ struct paxshm_session {
 	uint32_t turn_waiters; /* how many */
 	pthread_mutex_t mutex;
 	struct calls calls;
+	struct async_acquires async;
 	struct local_waits waits;
 	struct paxshm_lock_handle *handles; /* all */
 	struct named_handles named;
@@ -76,6 +78,7 @@ struct paxshm_session {
 	/* events.c */
 	int event_fd, timer_fd; /* of paxshm_fd(), or -1 */
 	bool told_suspended;    /* what the last SUSPENDED or RESUMED event said */
+	uint32_t quick_events;  /* outcomes of acquires that were reported since the last look for other events */
 };
 
 /* 0; -EINVAL: no session; -EPERM: another process's. First in every public call. */
@@ -130,6 +133,9 @@ void adopt_drain(struct paxshm_session *s);
 
 /* Wakes the agent, if it sleeps: a request is in the ring. */
 void session_wake_agent(struct paxshm_session *s);
+
+/* The same, but requests that follow each other before the agent runs share one system call. */
+void session_wake_agent_once(struct paxshm_session *s);
 
 /* Accepts half-built sessions. */
 void session_free(struct paxshm_session *s);

@@ -129,7 +129,7 @@ static int turn_wait(struct paxshm_session *s, struct wait_limit wait_limit)
 	return rc;
 }
 
-int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit,
+int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags, struct wait_limit wait_limit,
 		 uint64_t *ret_token)
 {
 	struct paxshm_session *s = l->session;
@@ -146,8 +146,12 @@ int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struc
 	}
 	pthread_mutex_lock(&s->mutex);
 	bias_claim(&l->bias);
-	while (l->busy && rc == 0)
-		rc = nowait ? -EBUSY : turn_wait(s, wait_limit);
+	while (l->busy && rc == 0) {
+		if (l->async_slot || flags & PAXSHM_ASYNC)
+			rc = -EALREADY;
+		else
+			rc = flags & PAXSHM_NOWAIT ? -EBUSY : turn_wait(s, wait_limit);
+	}
 	bool owned = rc == 0 && l->depth;
 	if (owned) {
 		rc = handle_reenter(l, mode);
@@ -163,7 +167,7 @@ int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struc
 	return owned && rc == -ENETUNREACH && session_poll_ended(s) ? -ESTALE : rc;
 }
 
-static inline void end_busy(struct paxshm_lock_handle *l, bool owned)
+void handle_leave_locked(struct paxshm_lock_handle *l, bool owned)
 {
 	ASSERT(l->busy && !l->depth);
 	if (owned) {
@@ -180,12 +184,12 @@ void handle_leave(struct paxshm_lock_handle *l, bool owned)
 
 	/* Still one thread's alone: so no other waits for it. */
 	if (bias_enter(&l->bias)) {
-		end_busy(l, owned);
+		handle_leave_locked(l, owned);
 		bias_leave(&l->bias);
 		return;
 	}
 	pthread_mutex_lock(&s->mutex);
-	end_busy(l, owned);
+	handle_leave_locked(l, owned);
 	bool waited = s->turn_waiters;
 	pthread_mutex_unlock(&s->mutex);
 	if (waited)

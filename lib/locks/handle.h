@@ -38,7 +38,8 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint64_t claim;                          /* PR: the agent's number of this request */
 	struct paxshm_lock_handle *next, **link; /* all handles of the session */
 	bool busy;                               /* a thread is acquiring or releasing it without the mutex */
-	bool told_lost;                          /* EVENT_LOST was delivered. Set in a shared handle only */
+	uint16_t async_slot; /* 1 + the call slot of its asynchronous acquire, which keeps it busy; 0: none */
+	bool told_lost;      /* EVENT_LOST was delivered. Set in a shared handle only */
 	uint8_t told_wanted; /* how it is to be stopped, as EVENT_WANTED said: enum name_state; 0: it was not said */
 	bool is_name;        /* the key is a name's. Written once: by paxshm_name_ref() */
 	const struct name_report *report; /* of a name that is being registered: its request brings it */
@@ -87,11 +88,14 @@ enum { HANDLE_ENTERED, HANDLE_REENTERED };
 
 /* Makes the handle busy: the thread's alone until handle_leave(), without the mutex; so requests about one handle
  * reach the agent in order. If another thread has acquired it meanwhile, acquires it once more: HANDLE_REENTERED and
- * the token. -EBUSY: `nowait`, and another thread has made it busy; -ENOTCONN; as wait_limit_over() or
- * handle_reenter(). */
-int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, bool nowait, struct wait_limit wait_limit,
+ * the token. -EBUSY: `flags` has PAXSHM_NOWAIT, and another thread has made it busy; -EALREADY: it is busy, and this
+ * acquire or that one is asynchronous; -ENOTCONN; as wait_limit_over() or handle_reenter(). */
+int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags, struct wait_limit wait_limit,
 		 uint64_t *ret_token);
 void handle_leave(struct paxshm_lock_handle *l, bool owned);
+
+/* The same for a caller that is alone in the handle (bias.h). It wakes no thread. */
+void handle_leave_locked(struct paxshm_lock_handle *l, bool owned);
 
 /* Acquires an owned handle once more. 0; -EDEADLK: shared, and `mode` is exclusive; -ENOSPC; or as handle_state(). */
 int handle_reenter(struct paxshm_lock_handle *l, uint32_t mode);

@@ -224,7 +224,7 @@ int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire
 			how->no_quorum != PAXSHM_RETRY && lease_state(s, atom_load_acquire(&s->tables->incarnation));
 		if (how->flags & PAXSHM_NOWAIT)
 			return cut_off ? -ENETUNREACH : name_owner(l, word, ret_holder);
-		if (how->flags & PAXSHM_STAMPS || cut_off)
+		if (how->flags & (PAXSHM_STAMPS | PAXSHM_ASYNC) || cut_off)
 			break;
 		return wait_in_queue(l, how, wait_limit, word);
 	}

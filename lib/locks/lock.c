@@ -2,61 +2,34 @@
 /*
  * lock: acquire, release and check. Each call tries the uncontended path first (local_lock.h). The slow path makes the
  * handle busy, then waits for a process of this host (local_wait.h), or asks the agent for a lock that this host does
- * not hold or that is shared.
+ * not hold or that is shared. With PAXSHM_ASYNC it leaves the request to async.h.
  *
  * The owner is a handle, not a thread. The handle counts how often it was acquired; gate and agent see one acquisition.
  */
 #define _GNU_SOURCE
+#include "lib/locks/lock.h"
+
 #include <errno.h>
 
 #include "shm/sys.h"
 #include "lib/core/lease.h"
+#include "lib/locks/agent_grant.h"
 #include "lib/locks/local_lock.h"
 #include "lib/locks/timing.h"
 #include "lib/core/owner.h"
 
 /* ---- through the agent ---- */
 
-/* Notes in a busy handle what the agent granted. */
-static void note_grant(struct paxshm_lock_handle *l, const struct ring_completion *got)
-{
-	if (got->gate)
-		local_lock_set_gate(l, got->gate, got->serial);
-	l->claim = got->claim;
-	l->died = got->flags & COMPLETION_DIED;
-	atom_store_relaxed(&l->mode, (uint32_t)(got->gate ? PAXSHM_EX : PAXSHM_PR));
-	atom_store_relaxed(&l->gate_count, got->count);
-	atom_store_relaxed(&l->token, got->token);
-	atom_store_relaxed(&l->incarnation, got->incarnation);
-}
-
-/* Whether the lock is owned at a gate. The agent grants and releases shared locks and names itself. */
-static bool at_gate(const struct paxshm_lock_handle *l, uint32_t mode)
-{
-	return mode == PAXSHM_EX && !l->is_name;
-}
-
 static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 	       struct wait_limit wait_limit, struct ring_completion *ret)
 {
-	struct ring_request request = {
-		.op = REQUEST_ACQUIRE,
-		.flags = (how->flags & PAXSHM_NOWAIT ? REQUEST_TRY : 0) |
-			 (how->flags & PAXSHM_STAMPS ? REQUEST_STAMPS : 0) |
-			 (how->no_quorum != PAXSHM_RETRY ? REQUEST_RETURN : 0) | (l->is_name ? REQUEST_NAME : 0),
-		.mode = (uint8_t)mode,
-		.key_len = (uint8_t)l->key_len,
-	};
 	size_t report_len = l->report ? offsetof(struct name_report, address) + l->report->address_len : 0;
-	int rc;
+	struct ring_request request;
 
-	memcpy(request.key, l->key, l->key_len);
-	rc = call_run_long(l->session, &request, l->report, report_len, wait_limit, ret);
-	if (rc == 0)
-		rc = ret->result > 0 ? -EPROTO : ret->result;
-	if (rc == 0 && (ret->gate > l->session->view.n_gates || (ret->gate != 0) != at_gate(l, mode)))
-		rc = -EPROTO;
-	return rc;
+	agent_grant_request(l, how, mode, &request);
+	int rc = call_run_long(l->session, &request, l->report, report_len, wait_limit, ret);
+
+	return rc ? rc : agent_grant_result(l, mode, ret);
 }
 
 /* A grant is valid if the lease is valid after it came. If the host's incarnation has ended since, the agent is asked
@@ -72,52 +45,33 @@ static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_ac
 		if (rc)
 			return rc;
 		rc = lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
-		if (rc == 0 && ret->gate && !gate_holds(&s->view.gates[ret->gate], s->slot, ret->count))
+		if (rc == 0 && !agent_grant_stands(s, ret))
 			rc = -ESTALE;
 	} while (rc == -ESTALE);
 	if (rc)
 		call_give_back(s, ret, session_agent_wait_limit(s));
-	else if (ret->gate)
-		atom_store_relaxed(&s->view.gates[ret->gate].since_ns, sys_coarse_ns());
-	if (rc == 0)
-		note_grant(l, ret);
+	else
+		agent_grant_accept(l, ret);
 	return rc;
 }
 
 /* ---- acquire ---- */
 
-static int options_check(const struct paxshm_acquire *how)
+int lock_options_check(const struct paxshm_acquire *how)
 {
 	if (how->size < sizeof(*how) || how->mode > PAXSHM_EX || how->no_quorum > PAXSHM_RETURN ||
 	    how->flags & ~(PAXSHM_NOWAIT | PAXSHM_ASYNC | PAXSHM_STAMPS))
 		return -EINVAL;
-	if ((how->mode && how->mode != PAXSHM_EX && how->mode != PAXSHM_PR) || how->flags & PAXSHM_ASYNC)
+	if (how->mode && how->mode != PAXSHM_EX && how->mode != PAXSHM_PR)
 		return -ENOSYS;
 	return 0;
 }
 
-/* PAXSHM_FAIL */
-static void fail(struct paxshm_session *s, const struct paxshm_lock_handle *l)
-{
-	const char *obstacle = paxshm_obstacle(s);
-	char message[KEY_MAX + 256];
-
-	snprintf(message, sizeof(message), "%s: cannot lock \"%.*s\"",
-		 obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len, (const char *)l->key);
-	if (s->fatal) {
-		s->fatal(s, -ENETUNREACH, message, s->fatal_context);
-		return;
-	}
-	fprintf(stderr, "paxshm: %s\n", message);
-	abort();
-}
-
-static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
-						  uint32_t mode, bool by_agent, struct paxshm_grant *grant)
+/* `by_agent`: the uncontended path has found that only the agent can grant the lock. */
+static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
+			     bool by_agent, struct wait_limit wait_limit, struct paxshm_grant *grant)
 {
 	struct paxshm_session *s = l->session;
-	bool interrupted = false;
-	struct wait_limit wait_limit = session_wait_limit(s, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted);
 	struct paxshm_who holder = { .size = sizeof(holder) };
 	struct ring_completion answer = { 0 };
 	uint64_t token = 0;
@@ -126,7 +80,7 @@ static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, 
 		return -EACCES;
 	if (l->is_name && mode != PAXSHM_EX)
 		return -EINVAL;
-	int rc = handle_enter(l, mode, how->flags & PAXSHM_NOWAIT, wait_limit, &token);
+	int rc = handle_enter(l, mode, how->flags, wait_limit, &token);
 
 	if (rc == HANDLE_REENTERED) {
 		if (grant) {
@@ -136,10 +90,14 @@ static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, 
 		return 0;
 	}
 	if (rc == HANDLE_ENTERED) {
-		rc = at_gate(l, mode) && !by_agent ? local_wait_acquire(l, how, wait_limit, &holder) : LOCAL_WAIT_ASK;
+		rc = agent_grant_at_gate(l, mode) && !by_agent ? local_wait_acquire(l, how, wait_limit, &holder)
+							       : LOCAL_WAIT_ASK;
 		if (rc == LOCAL_WAIT_ASK) {
 			timing_before_request(l, mode);
-			rc = acquire_by_agent(l, how, mode, wait_limit, &answer);
+			rc = how->flags & PAXSHM_ASYNC ? async_begin(l, how, mode)
+						       : acquire_by_agent(l, how, mode, wait_limit, &answer);
+			if (rc == -EINPROGRESS)
+				return rc;
 			if (rc == -EBUSY)
 				who_from_answer(s, &answer, &holder);
 		}
@@ -153,9 +111,30 @@ static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, 
 	}
 	if (grant && rc == -EBUSY)
 		grant->holder = holder;
-	if (rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL)
-		fail(s, l);
 	return rc;
+}
+
+static __attribute__((noinline)) int acquire_slow(struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
+						  uint32_t mode, bool by_agent, struct paxshm_grant *grant)
+{
+	bool interrupted = false;
+	/* An asynchronous acquire waits for nothing: async.c keeps its deadline. */
+	uint64_t deadline_ns = how->flags & PAXSHM_ASYNC ? 0 : how->deadline_ns ? how->deadline_ns : NEVER;
+	int rc = acquire_contended(l, how, mode, by_agent, session_wait_limit(l->session, deadline_ns, &interrupted),
+				   grant);
+
+	if (rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL)
+		agent_grant_fail(l);
+	return rc;
+}
+
+int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
+			struct paxshm_grant *grant)
+{
+	uint32_t mode = how->mode ? how->mode : PAXSHM_EX;
+	enum local_lock got = local_lock_acquire(l, mode, grant);
+
+	return got == LOCAL_LOCK_OWNED ? 0 : acquire_contended(l, how, mode, got == LOCAL_LOCK_VOID, wait_limit, grant);
 }
 
 static const struct paxshm_acquire defaults = PAXSHM_INIT(defaults);
@@ -169,7 +148,7 @@ static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, 
 	if (rc == 0 && grant && grant->size < sizeof(*grant))
 		rc = -EINVAL;
 	if (rc == 0 && how)
-		rc = options_check(how);
+		rc = lock_options_check(how);
 	if (rc)
 		return rc;
 	uint32_t mode = how && how->mode ? how->mode : PAXSHM_EX;
@@ -254,6 +233,24 @@ int paxshm_lock_release(paxshm_lock_handle *l)
 	if (rc)
 		return rc;
 	return RARELY(!local_lock_release(l)) ? release_slow(l) : 0;
+}
+
+void lock_undo(struct paxshm_lock_handle *l)
+{
+	struct paxshm_session *s = l->session;
+
+	pthread_mutex_lock(&s->mutex);
+	bias_claim(&l->bias);
+	struct ring_completion grant = { .gate = l->gate, .count = l->gate_count };
+	bool hides_death = l->depth == 1 && l->mode == PAXSHM_EX && l->died && handle_state(l) != -ESTALE;
+
+	if (hides_death)
+		atom_store_release(&l->depth, 0u);
+	pthread_mutex_unlock(&s->mutex);
+	if (hides_death)
+		call_give_back(s, &grant, session_agent_wait_limit(s));
+	else
+		(void)release_slow(l);
 }
 
 int paxshm_lock_check(paxshm_lock_handle *l)

@@ -5,7 +5,7 @@
  * The clock starts when a thread first sleeps in the queue of a gate, or asks the agent. Both cost microseconds anyway.
  * So an acquire that is warm, or that gets the lock while it spins, reads no clock and writes no counter.
  *
- * Used by: lock.c, while the handle is busy.
+ * Used by: lock.c and async.c, while the handle is busy.
  */
 #ifndef PAXSHM_LIB_LOCKS_TIMING_H
 #define PAXSHM_LIB_LOCKS_TIMING_H

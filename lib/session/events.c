@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * events: paxshm_fd() and paxshm_next_event(): tell a program that its locks are suspended, good again, or lost, and
- * that one of its names is to be stopped.
+ * events: paxshm_fd() and paxshm_next_event(): tell a program that its locks are suspended, good again, or lost,
+ * that one of its names is to be stopped, and how an asynchronous acquire has ended (async.h).
  *
- * They follow from the tables and from the end of the session's socket. So they come without an agent, too. The agent
+ * Most follow from the tables and from the end of the session's socket. So they come without an agent, too. The agent
  * only wakes a program that sleeps: SOCKET_LOOK.
  */
 #define _GNU_SOURCE
@@ -12,17 +12,22 @@
 #include <unistd.h>
 
 #include "lib/core/lease.h"
+#include "lib/locks/agent_grant.h"
 #include "lib/names/name_read.h"
 
 #define SUSPENDED_POLL_NS (100 * NS_PER_MS)
+#define QUICK_EVENTS_MAX PAXSHM_CALLS_MAX /* then other kinds of events get their turn */
 
-/* The timer expires with the lease; while the lease is suspended, again and again. The caller holds the mutex. */
-static void timer_set(struct paxshm_session *s)
+/* The timer expires with the lease; while the lease is suspended, again and again; and at `look_ns` (CLOCK_MONOTONIC).
+ * The caller holds the mutex. */
+static void timer_set(struct paxshm_session *s, uint64_t look_ns)
 {
-	uint64_t deadline_ns = atom_load_acquire(&s->tables->deadline_boot_ns), now_ns = sys_boot_ns();
+	uint64_t deadline_ns = atom_load_acquire(&s->tables->deadline_boot_ns);
+	uint64_t in_ns = look_ns - MIN(look_ns, sys_now_ns()), now_ns = sys_boot_ns();
+	uint64_t at_ns = deadline_ns > now_ns ? deadline_ns : now_ns + SUSPENDED_POLL_NS;
 
 	descriptor_set_timer(s->timer_fd, s->serial, TFD_TIMER_ABSTIME,
-			     deadline_ns > now_ns ? deadline_ns : now_ns + SUSPENDED_POLL_NS);
+			     in_ns < at_ns - now_ns ? now_ns + in_ns : at_ns);
 }
 
 static int fd_make(struct paxshm_session *s)
@@ -38,8 +43,9 @@ static int fd_make(struct paxshm_session *s)
 	if (rc == 0)
 		rc = descriptor_watch(s->event_fd, s->socket); /* SOCKET_LOOK; the session has ended */
 	if (rc == 0) {
-		timer_set(s);
-		if (message_watch(s))
+		timer_set(s, NEVER);
+		s->async.timer_ns = 0;
+		if (message_watch(s) || s->async.count)
 			session_stir(s);
 		return 0;
 	}
@@ -117,25 +123,38 @@ static bool host_suspended(const struct paxshm_session *s)
 	return !incarnation || lease_state(s, incarnation) != 0;
 }
 
-int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
+/* Takes the outcome of an acquire without a system call. Socket and timer stay as they are, so the descriptor stays
+ * readable for further events. */
+static enum async_outcome next_quickly(struct paxshm_session *s, struct paxshm_event *event)
 {
-	struct paxshm_event event = { .size = sizeof(event) };
+	enum async_outcome outcome = ASYNC_NONE;
+
+	if (!atom_load_relaxed(&s->async.count))
+		return ASYNC_NONE;
+	pthread_mutex_lock(&s->mutex);
+	if (!s->told_suspended && s->quick_events++ < QUICK_EVENTS_MAX) /* RESUMED comes before a grant */
+		outcome = async_next_answered(s, event);
+	pthread_mutex_unlock(&s->mutex);
+	return outcome;
+}
+
+/* As paxshm_next_event(). */
+static int next_of_any_kind(struct paxshm_session *s, struct paxshm_event *event, enum async_outcome *outcome)
+{
 	struct paxshm_lock_handle *gone, *wanted;
 	uint64_t times;
 	uint8_t how;
-	int rc = session_check(s);
 
-	if (rc)
-		return rc;
-	if (!ret_event || ret_event->size < sizeof(*ret_event))
-		return -EINVAL;
 	session_poll_ended(s);
 	if (session_has_socket(s))
 		adopt_drain(s); /* before the checks, as the timer */
 	pthread_mutex_lock(&s->mutex);
+	s->quick_events = 0;
+	uint64_t look_ns = async_tend(s);
+
 	if (session_has_events(s)) {
 		(void)!read(s->timer_fd, &times, sizeof(times));
-		timer_set(s); /* before the checks: any later change makes the descriptor readable again */
+		timer_set(s, look_ns); /* before the checks: any later change makes the descriptor readable again */
 	}
 	/* Before find_lost(): it sees a new incarnation, or the end of the session, if this line does. So no RESUMED
 	 * comes before a LOST. */
@@ -143,24 +162,44 @@ int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
 
 	if ((gone = find_lost(s))) {
 		gone->told_lost = true;
-		event.kind = PAXSHM_EVENT_LOST;
-		event.lock = gone;
+		event->kind = PAXSHM_EVENT_LOST;
+		event->lock = gone;
 	} else if ((wanted = find_wanted(s, &how))) {
 		wanted->told_wanted = how;
-		event.kind = PAXSHM_EVENT_WANTED;
-		event.grant.flags = how == NAME_STOPPING_NEXT ? PAXSHM_STOP_NEXT : 0;
-		event.lock = wanted;
+		event->kind = PAXSHM_EVENT_WANTED;
+		event->grant.flags = how == NAME_STOPPING_NEXT ? PAXSHM_STOP_NEXT : 0;
+		event->lock = wanted;
 	} else if (!ended && suspended != s->told_suspended) {
 		s->told_suspended = suspended;
-		event.kind = suspended ? PAXSHM_EVENT_SUSPENDED : PAXSHM_EVENT_RESUMED;
+		event->kind = suspended ? PAXSHM_EVENT_SUSPENDED : PAXSHM_EVENT_RESUMED;
 	}
-	if (!event.kind && message_waiting(s))
-		event.kind = PAXSHM_EVENT_MAIL;
+	if (!event->kind && message_waiting(s))
+		event->kind = PAXSHM_EVENT_MAIL;
+	if (!event->kind)
+		*outcome = async_next_answered(s, event);
+	if (!event->kind)
+		*outcome = async_next_unanswered(s, event);
 	/* There may be another event: the descriptor stays readable until a call returns 0. */
-	if (event.kind)
+	if (event->kind)
 		session_stir(s);
-	rc = event.kind ? 1 : ended ? -ENOTCONN : 0;
 	pthread_mutex_unlock(&s->mutex);
+	return event->kind ? 1 : ended ? -ENOTCONN : 0;
+}
+
+int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
+{
+	struct paxshm_event event = { .size = sizeof(event) };
+	int rc = session_check(s);
+
+	if (rc)
+		return rc;
+	if (!ret_event || ret_event->size < sizeof(*ret_event))
+		return -EINVAL;
+	enum async_outcome outcome = next_quickly(s, &event);
+
+	rc = outcome ? 1 : next_of_any_kind(s, &event, &outcome);
+	if (outcome == ASYNC_FATAL)
+		agent_grant_fail(event.lock);
 	if (rc == 1)
 		*ret_event = event;
 	return rc;

@@ -355,8 +355,12 @@ int paxshm_close(paxshm_session *s)
 		return rc;
 	/* Without an answer within a second the request stays in the ring, which the agent holds too: it is served
 	 * later, or the end of this process makes it needless. */
-	if (s->slot && (!session_poll_ended(s) || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM))
-		call_close(s, sys_now_ns() + CLOSE_WAIT_NS);
+	if (s->slot && (!session_poll_ended(s) || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM)) {
+		uint64_t deadline_ns = sys_now_ns() + CLOSE_WAIT_NS;
+
+		async_close(s, deadline_ns);
+		call_close(s, deadline_ns);
+	}
 	session_free(s);
 	return 0;
 }

@@ -74,6 +74,12 @@ const char *arena_verify(const struct arena *a, uint64_t size, const struct tabl
 
 /* ---- doorbells ---- */
 
+bool arena_is_announced(const struct arena *a, uint32_t slot)
+{
+	atom_fence_seq_cst(); /* the agent clears the bit before it reads the ring: so it sees the caller's request */
+	return atom_load_seq_cst(&a->pending[slot / 64]) >> slot % 64 & 1;
+}
+
 bool arena_announce(struct arena *a, const struct tables *t, uint32_t slot)
 {
 	ASSERT(slot >= 1 && slot <= SESSIONS_MAX);

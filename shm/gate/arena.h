@@ -28,4 +28,7 @@ struct histograms *arena_histograms(struct arena *a, uint64_t size, const struct
  * atom_exchange_seq_cst before it reads the rings. */
 bool arena_announce(struct arena *a, const struct tables *t, uint32_t slot);
 
+/* Whether the agent has yet to act on an earlier arena_announce(). It then also takes the requests written since. */
+bool arena_is_announced(const struct arena *a, uint32_t slot);
+
 #endif

@@ -79,6 +79,15 @@ bool ring_take(struct session_rings *r, struct ring_completion *ret)
 	return true;
 }
 
+bool ring_watch(struct session_rings *r, uint32_t what)
+{
+	if (atom_load_seq_cst(&r->watch) & what)
+		return false;
+	atom_or_seq_cst(&r->watch, what | RING_WATCH_EVER);
+	atom_fence_seq_cst(); /* pairs with ring_take_watch(): one of the two sees the other */
+	return true;
+}
+
 /* ---- agent side ---- */
 
 typedef uint64_t __attribute__((may_alias)) any_word;
@@ -144,4 +153,16 @@ bool ring_bell(struct session_rings *r, uint32_t call)
 	ASSERT(call < RING_CALLS);
 	/* Adding changes the word under a sleeper that is just about to sleep: its futex wait returns. */
 	return atom_add_seq_cst(&r->bell[call], 2) & 1;
+}
+
+bool ring_take_watch(struct session_rings *r, uint32_t what)
+{
+	/* A session's first watch precedes the requests that it is for. So other sessions need no fence. */
+	if (!atom_load_relaxed(&r->watch))
+		return false;
+	atom_fence_seq_cst(); /* pairs with ring_watch() */
+	if (!(atom_load_relaxed(&r->watch) & what))
+		return false;
+	atom_and_seq_cst(&r->watch, RING_WATCH_EVER);
+	return true;
 }

@@ -42,6 +42,10 @@ bool ring_push_long(struct session_rings *r, const struct ring_request *request,
 /* Takes the next completion; false: none. */
 bool ring_take(struct session_rings *r, struct ring_completion *ret);
 
+/* Asks for a report of `what`, a RING_WATCH_ bit; true: it was not asked for yet. Afterwards the caller must check whether
+ * it has happened already. */
+bool ring_watch(struct session_rings *r, uint32_t what);
+
 /* ---- agent side; `head` and `tail` are the agent's own copies ---- */
 
 /* Copies the request at `head`: 1; none: 0; -EPROTO: the session wrote nonsense (a tail out
@@ -68,5 +72,8 @@ void ring_publish_tail(struct session_rings *r, uint32_t tail);
 /* Rings the bell of a call after its completion is visible; true: somebody sleeps, wake one on
  * &r->bell[call]. */
 bool ring_bell(struct session_rings *r, uint32_t call);
+
+/* Call after `what` has happened and is visible; true: send SOCKET_LOOK. One report ends all watches. */
+bool ring_take_watch(struct session_rings *r, uint32_t what);
 
 #endif

@@ -36,6 +36,7 @@ static void scan(struct fake *f)
 			cr_assert_eq(ring_peek_bytes(s->rings, s->head, r.more, more), 0);
 			s->head += 1u + r.more;
 			ring_publish_head(s->rings, s->head);
+			fake_report(f, i, RING_WATCH_ROOM);
 			fake_act(f, i, &r, more);
 		}
 		cr_assert_eq(rc, 0);
@@ -168,6 +169,7 @@ static void let_in(struct fake *f)
 	cr_assert_eq(segment_create(&s->segment, "session", sizeof(*s->rings)), 0);
 	s->rings = s->segment.at;
 	rings_format(s->rings, slot, FAKE_INCARNATION);
+	s->rings->reads_watch = (uint32_t)f->tables->agent_starts - f->old;
 	cr_assert_eq(recv(socket, &f->greeting, sizeof(f->greeting), 0), sizeof(f->greeting));
 	if (f->welcome == FAKE_SILENT)
 		return;

@@ -5,6 +5,7 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "shm/atom.h"
@@ -94,6 +95,15 @@ static void undelegate(struct fake *f, struct fake_lock *l)
 	atom_store_release(&tables_terms(f->tables, gate_of(f, l))->delegation, 0ull);
 }
 
+void fake_report(struct fake *f, uint32_t session, uint32_t what)
+{
+	const struct fake_session *s = &f->sessions[session];
+	const char look[] = { SOCKET_LOOK, 0 };
+
+	if (!f->old && ring_take_watch(s->rings, what))
+		(void)!send(s->socket, look, sizeof(look), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
 void fake_complete(struct fake *f, uint32_t session, const struct ring_completion *completion)
 {
 	struct fake_session *s = &f->sessions[session];
@@ -102,6 +112,7 @@ void fake_complete(struct fake *f, uint32_t session, const struct ring_completio
 	ring_publish_tail(s->rings, s->tail);
 	if (ring_bell(s->rings, completion->call))
 		sys_futex_wake(&s->rings->bell[completion->call], 1);
+	fake_report(f, session, RING_WATCH_ANSWERS);
 }
 
 void fake_answer(struct fake *f, uint32_t session, uint32_t call, int result)

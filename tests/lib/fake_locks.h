@@ -18,4 +18,7 @@ void fake_answer(struct fake *f, uint32_t session, uint32_t call, int result);
 /* Which records are the session's, and whose process it is. */
 void fake_session_show(struct fake *f, uint32_t slot, bool open);
 
+/* Sends SOCKET_LOOK if the session watches for `what`. */
+void fake_report(struct fake *f, uint32_t session, uint32_t what);
+
 #endif

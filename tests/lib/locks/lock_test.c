@@ -247,8 +247,6 @@ Test(lock, wrong_arguments_are_refused_before_anybody_is_asked)
 	grant.size = sizeof(grant);
 	how.flags = 1u << 31;
 	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), -EINVAL);
-	how.flags = PAXSHM_ASYNC;
-	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), -ENOSYS);
 	how.flags = 0;
 	for (how.mode = PAXSHM_CR; how.mode < PAXSHM_EX; how.mode++)
 		cr_expect_eq(how.mode == PAXSHM_PR ? -ENOSYS : paxshm_lock_acquire(l, &how, &grant), -ENOSYS);

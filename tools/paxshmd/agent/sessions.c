@@ -213,6 +213,8 @@ static void take_requests(struct agent *a, uint32_t slot, bool lives)
 		return;
 	a->tables->requests += n;
 	ring_publish_head(rings, s->head);
+	if (!MUTANT(ROOM_UNREPORTED))
+		session_report(a, slot, RING_WATCH_ROOM);
 	if (n == REQUESTS_A_TURN) {
 		atom_or_seq_cst(&a->arena->pending[slot / 64], 1ull << slot % 64);
 		a->sessions.more_requests = true;
@@ -331,6 +333,8 @@ void session_mapped(struct agent *a, const struct agent_event *e)
 		ring_publish_tail(e->rings, s->tail);
 	for (uint32_t call = 0; call < RING_CALLS && !MUTANT(OWED_WAKES_LOST); call++)
 		session_ring(a, e->slot, call);
+	if (!MUTANT(OWED_REPORT_LOST))
+		session_report(a, e->slot, RING_WATCH_EVER);
 	atom_or_seq_cst(&a->arena->pending[e->slot / 64], 1ull << e->slot % 64);
 	a->sessions.more_requests = true;
 }

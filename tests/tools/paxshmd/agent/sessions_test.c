@@ -131,3 +131,49 @@ Test(sessions, a_ring_that_is_still_written_when_its_processes_have_ended_stops_
 	cr_assert(h->closed[dead]);
 	acquire(h, other, "k");
 }
+
+Test(sessions, an_answer_is_reported_once_for_each_watch)
+{
+	ready(1, 64);
+	struct host *h = &hosts[1];
+	uint32_t slot = open_session(h, 1);
+
+	cr_expect_eq(h->rings[slot]->reads_watch, h->memory.tables->agent_starts);
+	acquire(h, slot, "a");
+	cr_expect_eq(h->looks, 0);
+	ring_watch(h->rings[slot], RING_WATCH_ANSWERS);
+	request(h, slot, wish(REQUEST_ACQUIRE, 1, "a", 0));
+	settle();
+	cr_expect_eq(h->looks, 0, "that request waits");
+	acquire(h, slot, "b");
+	acquire(h, slot, "c");
+	cr_expect_eq(h->looks, 1);
+}
+
+Test(sessions, room_in_the_ring_is_reported_without_an_answer)
+{
+	ready(1, 64);
+	struct host *h = &hosts[1];
+	uint32_t slot = open_session(h, 1);
+
+	acquire(h, slot, "a");
+	ring_watch(h->rings[slot], RING_WATCH_ROOM);
+	request(h, slot, wish(REQUEST_ACQUIRE, 1, "a", 0));
+	settle();
+	cr_expect_eq(h->looks, 1);
+}
+
+Test(sessions, a_new_agent_repeats_the_report_that_its_predecessor_may_have_owed)
+{
+	ready(1, 64);
+	struct host *h = &hosts[1];
+	uint32_t slot = open_session(h, 1);
+
+	open_session(h, 2); /* which never watched */
+	ring_watch(h->rings[slot], RING_WATCH_ANSWERS);
+	acquire(h, slot, "a");
+	agent_free(h->agent);
+	start_agent(h);
+	cr_expect_eq(h->looks, 2);
+	cr_expect_eq(h->rings[slot]->reads_watch, h->memory.tables->agent_starts);
+}

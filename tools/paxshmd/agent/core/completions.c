@@ -6,10 +6,13 @@
  * and no program sees an answer of it.
  */
 #include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings)
 {
 	a->completions.rings[slot] = rings;
+	if (rings)
+		atom_store_relaxed(&rings->reads_watch, (uint32_t)a->tables->agent_starts);
 }
 
 void session_close_rings(struct agent *a, uint32_t slot, int error)
@@ -52,6 +55,15 @@ void session_ring(struct agent *a, uint32_t slot, uint32_t call)
 	wake->call = call;
 }
 
+void session_report(struct agent *a, uint32_t slot, uint32_t what)
+{
+	struct session_rings *rings = a->completions.rings[slot];
+	struct agent_action *look = rings && ring_take_watch(rings, what) ? agent_act(a, ACTION_LOOK) : NULL;
+
+	if (look)
+		look->slot = slot;
+}
+
 void session_publish(struct agent *a)
 {
 	for (unsigned i = 0; i < a->completions.count; i++) {
@@ -60,6 +72,8 @@ void session_publish(struct agent *a)
 		if (a->completions.rings[slot])
 			ring_publish_tail(a->completions.rings[slot], a->state.sessions[slot].tail);
 		session_ring(a, slot, a->completions.list[i].call);
+		if (!MUTANT(ANSWER_UNREPORTED))
+			session_report(a, slot, RING_WATCH_ANSWERS);
 	}
 	a->completions.count = 0;
 }

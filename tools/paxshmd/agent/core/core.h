@@ -68,6 +68,9 @@ void session_publish(struct agent *a);
 /* Wakes the thread that waits for this call, if it sleeps. */
 void session_ring(struct agent *a, uint32_t slot, uint32_t call);
 
+/* Makes the program's descriptor readable if it watches for `what`: a RING_WATCH_ bit of shm/layout.h. */
+void session_report(struct agent *a, uint32_t slot, uint32_t what);
+
 /* ---- stamps.c: when a request passed each stage of an acquisition (REQUEST_STAMPS) ---- */
 
 struct stamps {

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/locks/async.h"
+
+#include "shm/session/ring.h"
+#include "lib/core/lease.h"
+#include "lib/core/owner.h"
+#include "lib/locks/agent_grant.h"
+#include "lib/locks/local_lock.h"
+#include "lib/locks/timing.h"
+
+#define RING_RESERVE 8u       /* places of the request ring that stay free for calls that would wait for one */
+#define PROBE_NS NS_PER_S     /* as often as a waiting thread checks on its agent */
+#define POLL_MIN_NS 100000ull /* for an agent that sends no SOCKET_LOOK for answers */
+#define POLL_MAX_NS (20 * NS_PER_MS)
+
+/* ---- waking the program ---- */
+
+/* When the timer must expire even if the agent sends nothing. Agents of 0.1.0 and of early 0.2.0 builds never do, and
+ * one of them may take over at any time: they are polled, less often the longer the wait lasts. */
+static uint64_t next_look_ns(const struct paxshm_session *s, uint64_t now_ns)
+{
+	if (atom_load_relaxed(&s->rings->reads_watch) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts))
+		return now_ns + PROBE_NS;
+	return now_ns + MIN(POLL_MIN_NS + (now_ns - s->async.active_ns) / 4, POLL_MAX_NS);
+}
+
+/* Setting the timer here would clear an expiry that stands for another event. So the program is woken, and
+ * paxshm_next_event() sets it. */
+static void wake_by(struct paxshm_session *s, uint64_t at_ns)
+{
+	if (s->async.timer_ns && s->async.timer_ns <= at_ns)
+		return;
+	s->async.timer_ns = 1;
+	session_stir(s);
+}
+
+/* ---- sending ---- */
+
+static void post(struct paxshm_session *s, unsigned slot)
+{
+	struct async_acquire *a = &s->async.acquires[slot];
+
+	ASSERT(!a->in_outbox);
+	a->in_outbox = true;
+	slot_queue_push(&s->async.outbox, slot);
+}
+
+static void unpost(struct paxshm_session *s, unsigned slot)
+{
+	if (s->async.acquires[slot].in_outbox)
+		slot_queue_remove(&s->async.outbox, slot);
+	s->async.acquires[slot].in_outbox = false;
+}
+
+static bool send_first(struct paxshm_session *s)
+{
+	unsigned slot = slot_queue_first(&s->async.outbox);
+	struct async_acquire *a = &s->async.acquires[slot];
+	struct ring_request request;
+
+	if (ring_room(s->rings) <= RING_RESERVE)
+		return false;
+	if (a->stage == ASYNC_UNSENT) {
+		agent_grant_request(a->handle, &a->how, a->how.mode, &request);
+		request.call = slot;
+	} else {
+		request = call_cancel_request(slot, a->withdrawn);
+	}
+	if (!ring_push(s->rings, &request))
+		return false;
+	slot_queue_pop(&s->async.outbox);
+	a->in_outbox = false;
+	a->stage = ASYNC_SENT;
+	return true;
+}
+
+static void send_posted(struct paxshm_session *s)
+{
+	uint32_t before = s->async.outbox.count;
+
+	while (s->async.outbox.count && send_first(s))
+		;
+	if (s->async.outbox.count != before)
+		session_wake_agent_once(s);
+}
+
+/* Sends as much as the ring has room for. For the rest, the agent reports when it has taken requests. */
+static void flush(struct paxshm_session *s)
+{
+	send_posted(s);
+	if ((s->async.outbox.count || s->calls.owed) && ring_watch(s->rings, RING_WATCH_ROOM)) {
+		call_take_answers(s); /* the agent may have emptied the ring before it could see the bit */
+		send_posted(s);
+	}
+}
+
+/* ---- beginning and withdrawing ---- */
+
+int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode)
+{
+	struct paxshm_session *s = l->session;
+	struct async_acquires *all = &s->async;
+
+	pthread_mutex_lock(&s->mutex);
+	/* The check of the socket is a system call: paxshm_next_event() repeats it while acquires are in flight. */
+	int slot = all->count || session_has_socket(s) ? call_reserve(s) : -ENOTCONN;
+
+	if (slot >= 0) {
+		struct async_acquire *a = &all->acquires[slot];
+
+		*a = (struct async_acquire){ .handle = l, .how = *how };
+		a->how.mode = mode;
+		a->due_ns = how->deadline_ns ? how->deadline_ns : NEVER;
+		l->async_slot = (uint16_t)(slot + 1);
+		local_lock_set_gate(l, 0, 0); /* the uncontended path does not check that a handle is busy */
+		all->active_ns = sys_now_ns();
+		if (!all->count) {
+			all->agent = (struct agent_seen){ 0 };
+			all->agent_hangs = false;
+			all->probe_ns = all->active_ns + PROBE_NS;
+		}
+		atom_store_relaxed(&all->count, all->count + 1);
+		if (!all->armed)
+			ring_watch(s->rings, RING_WATCH_ANSWERS);
+		all->armed = true;
+		post(s, (unsigned)slot);
+		flush(s);
+		wake_by(s, MIN(a->due_ns, next_look_ns(s, all->active_ns)));
+	}
+	bool waited = s->turn_waiters;
+	pthread_mutex_unlock(&s->mutex);
+	if (waited)
+		session_wake_threads(s);
+	return slot < 0 ? slot : -EINPROGRESS;
+}
+
+static void make_due(struct paxshm_session *s, unsigned slot)
+{
+	s->async.acquires[slot].stage = ASYNC_DUE;
+	slot_queue_push(&s->calls.answered, slot);
+}
+
+/* A request that was sent ends with the agent's answer, because only the agent knows whether the grant came first. */
+static void withdraw(struct paxshm_session *s, unsigned slot, int reason)
+{
+	struct async_acquire *a = &s->async.acquires[slot];
+	struct call *c = &s->calls.slots[slot];
+	bool again = a->withdrawn;
+
+	a->withdrawn = reason;
+	if (again)
+		return;
+	a->due_ns = sys_now_ns() + s->agent_timeout_ns;
+	if (a->stage == ASYNC_UNSENT) {
+		unpost(s, slot);
+		c->state = CALL_ANSWERED;
+		c->answer = (struct ring_completion){ .result = reason };
+		make_due(s, slot);
+	} else if (a->stage == ASYNC_PARKED) {
+		make_due(s, slot);
+	} else if (c->state == CALL_WAITING) {
+		post(s, slot);
+	}
+}
+
+int paxshm_lock_cancel(paxshm_lock_handle *l)
+{
+	int rc = handle_check(l);
+
+	if (rc)
+		return rc;
+	struct paxshm_session *s = l->session;
+	pthread_mutex_lock(&s->mutex);
+	if (l->async_slot) {
+		const struct async_acquire *a = &s->async.acquires[l->async_slot - 1];
+
+		withdraw(s, l->async_slot - 1u, -ECANCELED);
+		wake_by(s, a->stage == ASYNC_DUE ? 1 : a->due_ns);
+		flush(s);
+	} else {
+		rc = -ESRCH;
+	}
+	pthread_mutex_unlock(&s->mutex);
+	return rc;
+}
+
+/* Whether an acquire is in flight, or has left something for the library to do. */
+static bool has_work(const struct paxshm_session *s)
+{
+	return s->async.count || (s->async.active_ns && (s->calls.owed || s->calls.unanswered));
+}
+
+uint64_t async_tend(struct paxshm_session *s)
+{
+	struct async_acquires *all = &s->async;
+	uint64_t now_ns = all->active_ns ? sys_now_ns() : 0;
+
+	all->armed = has_work(s);
+	if (!all->armed) {
+		/* Another acquire is likely soon after the last one. It then finds the timer running. */
+		all->timer_ns = all->active_ns && now_ns < all->active_ns + PROBE_NS ? now_ns + PROBE_NS : NEVER;
+		return all->timer_ns;
+	}
+	ring_watch(s->rings, RING_WATCH_ANSWERS);
+	call_take_answers(s);
+	all->timer_ns = next_look_ns(s, now_ns);
+	for (unsigned slot = 0; slot < RING_CALLS; slot++) {
+		const struct async_acquire *a = &all->acquires[slot];
+
+		if (!a->handle)
+			continue;
+		if (a->stage == ASYNC_PARKED)
+			make_due(s, slot);
+		if (!a->withdrawn && now_ns >= a->due_ns)
+			withdraw(s, slot, -ETIMEDOUT);
+		all->timer_ns = MIN(all->timer_ns, a->due_ns);
+	}
+	if (now_ns >= all->probe_ns) {
+		all->agent_hangs = call_agent_hangs(s, &all->agent);
+		all->probe_ns = now_ns + PROBE_NS;
+	}
+	flush(s);
+	return all->timer_ns;
+}
+
+/* ---- ending ---- */
+
+/* Frees the handle for other calls, and describes the outcome. `answer` may be NULL unless rc is 0 or -EBUSY. */
+static enum async_outcome finish(struct paxshm_session *s, unsigned slot, int rc, const struct ring_completion *answer,
+				 struct paxshm_event *event)
+{
+	struct async_acquire *a = &s->async.acquires[slot];
+	struct paxshm_lock_handle *l = a->handle;
+
+	bias_claim(&l->bias); /* this may not be the thread that began the acquire */
+	event->kind = rc ? PAXSHM_EVENT_REFUSED : PAXSHM_EVENT_GRANTED;
+	event->lock = l;
+	event->grant.size = sizeof(event->grant);
+	event->grant.flags = (uint32_t)-rc;
+	if (rc == 0) {
+		agent_grant_accept(l, answer);
+		local_lock_describe(l, &event->grant);
+		memcpy(event->grant.stamp_ns, answer->stamp_ns, sizeof(answer->stamp_ns));
+	} else if (rc == -EBUSY) {
+		event->grant.holder.size = sizeof(event->grant.holder);
+		who_from_answer(s, answer, &event->grant.holder);
+	}
+	if (l->timing.since_ns)
+		timing_end(l, rc);
+	l->async_slot = 0;
+	handle_leave_locked(l, rc == 0);
+	a->handle = NULL;
+	atom_store_relaxed(&s->async.count, s->async.count - 1);
+	return rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_FAIL ? ASYNC_FATAL : ASYNC_EVENT;
+}
+
+enum { ASK_AGAIN = 1, AWAIT_LEASE }; /* beside 0 and negative errno */
+
+/* As in an acquire that waits, a grant is valid if the lease is valid after it came. */
+static int judge_grant(const struct paxshm_session *s, const struct async_acquire *a,
+		       const struct ring_completion *grant)
+{
+	int rc = lease_state(s, grant->incarnation);
+
+	if (rc == 0 && agent_grant_stands(s, grant))
+		return 0;
+	if (session_ended(s))
+		return -ENOTCONN;
+	if (rc == -ENETUNREACH && a->how.no_quorum != PAXSHM_RETRY)
+		return rc;
+	if (a->withdrawn)
+		return a->withdrawn;
+	return rc == -ENETUNREACH ? AWAIT_LEASE : ASK_AGAIN;
+}
+
+static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
+{
+	struct async_acquire *a = &s->async.acquires[slot];
+	struct call *c = &s->calls.slots[slot];
+	int result = agent_grant_result(a->handle, a->how.mode, &c->answer);
+	int rc = a->withdrawn == -ECANCELED ? -ECANCELED : result ? result : judge_grant(s, a, &c->answer);
+
+	unpost(s, slot); /* a CANCEL must not meet the next request in this slot */
+	if (rc == AWAIT_LEASE) {
+		a->stage = ASYNC_PARKED;
+		return ASYNC_NONE;
+	}
+	if (rc == ASK_AGAIN) {
+		c->state = CALL_WAITING;
+		a->stage = ASYNC_UNSENT;
+		post(s, slot);
+		return ASYNC_NONE;
+	}
+	enum async_outcome outcome = finish(s, slot, rc, &c->answer, event);
+
+	if (rc && result == 0)
+		call_decline(s, slot);
+	else
+		call_free(s, slot);
+	return outcome;
+}
+
+enum async_outcome async_next_answered(struct paxshm_session *s, struct paxshm_event *event)
+{
+	enum async_outcome outcome = ASYNC_NONE;
+
+	if (!s->async.count)
+		return ASYNC_NONE;
+	call_take_answers(s);
+	while (!outcome && s->calls.answered.count)
+		outcome = act_on_answer(s, slot_queue_pop(&s->calls.answered), event);
+	flush(s);
+	return outcome;
+}
+
+static bool gets_no_answer(const struct paxshm_session *s, const struct async_acquire *a, uint64_t now_ns)
+{
+	bool must_not_block = a->how.flags & PAXSHM_NOWAIT || a->how.no_quorum != PAXSHM_RETRY;
+
+	return session_ended(s) || (a->withdrawn && now_ns >= a->due_ns) || (must_not_block && s->async.agent_hangs);
+}
+
+/* The slot stays in use until the agent has answered; a late grant then goes back. */
+static void abandon(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
+{
+	const struct async_acquire *a = &s->async.acquires[slot];
+
+	unpost(s, slot);
+	if (a->stage == ASYNC_UNSENT)
+		call_free(s, slot);
+	else
+		call_abandon(s, slot);
+	finish(s, slot, a->withdrawn == -ECANCELED ? -ECANCELED : -ENOTCONN, NULL, event);
+}
+
+enum async_outcome async_next_unanswered(struct paxshm_session *s, struct paxshm_event *event)
+{
+	if (!s->async.count)
+		return ASYNC_NONE;
+	uint64_t now_ns = sys_now_ns();
+
+	for (unsigned slot = 0; slot < RING_CALLS; slot++) {
+		const struct async_acquire *a = &s->async.acquires[slot];
+
+		if (a->handle && s->calls.slots[slot].state == CALL_WAITING && gets_no_answer(s, a, now_ns)) {
+			abandon(s, slot, event);
+			return ASYNC_EVENT;
+		}
+	}
+	return ASYNC_NONE;
+}
+
+void async_close(struct paxshm_session *s, uint64_t deadline_ns)
+{
+	struct paxshm_event unread = { 0 };
+
+	if (!has_work(s))
+		return;
+	pthread_mutex_lock(&s->mutex);
+	for (unsigned slot = 0; slot < RING_CALLS; slot++)
+		if (s->async.acquires[slot].handle)
+			withdraw(s, slot, -ECANCELED);
+	for (;;) {
+		call_take_answers(s);
+		if (async_next_answered(s, &unread))
+			continue;
+		if ((!s->async.count && !s->calls.owed) || sys_now_ns() >= deadline_ns ||
+		    atom_load_acquire(&s->rings->closed))
+			break;
+		pthread_mutex_unlock(&s->mutex);
+		nanosleep(&(struct timespec){ .tv_nsec = POLL_MIN_NS }, NULL);
+		pthread_mutex_lock(&s->mutex);
+	}
+	for (unsigned slot = 0; slot < RING_CALLS; slot++) /* call_close() can take the slot of an abandoned call */
+		if (s->async.acquires[slot].handle)
+			abandon(s, slot, &unread);
+	pthread_mutex_unlock(&s->mutex);
+}

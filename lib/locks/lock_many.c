@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock_many: paxshm_lock_many(): acquires several locks, all or none.
+ *
+ * Every caller acquires in the same order, one key at a time, so callers that hold nothing else cannot deadlock
+ * (Havender 1968). Programs with different releases of the library rely on that order: it must never change.
+ */
+#include "lib/core/session.h"
+#include "lib/locks/agent_grant.h"
+#include "lib/locks/lock.h"
+
+struct wanted {
+	struct paxshm_lock_handle *handle;
+	size_t index; /* in the caller's arrays */
+	struct paxshm_grant grant;
+};
+
+/* Locks before names; then by bytes, and a prefix before the longer key. */
+static int compare(const void *left, const void *right)
+{
+	const struct paxshm_lock_handle *a = ((const struct wanted *)left)->handle;
+	const struct paxshm_lock_handle *b = ((const struct wanted *)right)->handle;
+	int order = a->is_name - b->is_name;
+
+	if (order == 0)
+		order = memcmp(a->key, b->key, MIN(a->key_len, b->key_len));
+	return order ? order : (int)a->key_len - (int)b->key_len;
+}
+
+/* The caller's structure may be longer than this library's. */
+static struct paxshm_grant *grant_at(struct paxshm_grant *grants, size_t i)
+{
+	return (struct paxshm_grant *)((char *)grants + i * grants->size);
+}
+
+static int arguments_check(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
+			   struct paxshm_grant *grants)
+{
+	int rc = lock_options_check(how);
+
+	if (rc == 0 && (how->flags & PAXSHM_ASYNC || (n && !locks)))
+		rc = -EINVAL;
+	for (size_t i = 0; rc == 0 && i < n; i++) {
+		rc = handle_check(locks[i]);
+		if (rc == 0 && locks[i]->session != locks[0]->session)
+			rc = -EINVAL;
+		if (rc == 0 && grants && (grants->size < sizeof(*grants) || grant_at(grants, i)->size != grants->size))
+			rc = -EINVAL;
+	}
+	return rc;
+}
+
+/* -EINVAL: a key is there twice. */
+static int sort(struct wanted *all, paxshm_lock_handle *const *locks, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		all[i] = (struct wanted){ .handle = locks[i], .index = i };
+	qsort(all, n, sizeof(*all), compare);
+	for (size_t i = 1; i < n; i++)
+		if (compare(&all[i - 1], &all[i]) == 0)
+			return -EINVAL;
+	return 0;
+}
+
+static bool any_is_lost(const struct wanted *all, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (handle_state(all[i].handle) == -ESTALE)
+			return true;
+	return false;
+}
+
+/* On failure nothing is held, and *ret_failed is the lock that could not be acquired. */
+static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire *how, const struct wanted **ret_failed)
+{
+	bool interrupted = false;
+	struct wait_limit wait_limit =
+		session_wait_limit(all->handle->session, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted);
+	int rc = 0;
+
+	while (rc == 0) {
+		size_t held = 0;
+
+		while (held < n && (rc = lock_acquire_within(all[held].handle, how, wait_limit, &all[held].grant)) == 0)
+			held++;
+		/* The host may have lost the first locks while it waited for later ones. */
+		if (rc == 0 && !any_is_lost(all, n))
+			return 0;
+		if (rc)
+			*ret_failed = &all[held];
+		while (held)
+			lock_undo(all[--held].handle);
+	}
+	return rc;
+}
+
+static void report(struct paxshm_grant *grants, const struct wanted *w, int rc, bool failed)
+{
+	struct paxshm_grant *grant = grant_at(grants, w->index);
+
+	if (rc == 0) {
+		grant->flags = w->grant.flags;
+		grant->token = w->grant.token;
+		memcpy(grant->stamp_ns, w->grant.stamp_ns, sizeof(grant->stamp_ns));
+		return;
+	}
+	grant->flags = failed ? (uint32_t)-rc : 0;
+	if (failed && rc == -EBUSY)
+		grant->holder = w->grant.holder;
+}
+
+int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
+		     struct paxshm_grant *grants)
+{
+	static const struct paxshm_acquire defaults = PAXSHM_INIT(defaults);
+	const struct wanted *failed = NULL;
+
+	how = how ? how : &defaults;
+	int rc = arguments_check(locks, n, how, grants);
+
+	if (rc || !n)
+		return rc;
+	struct wanted *all = calloc(n, sizeof(*all));
+
+	if (!all)
+		return -ENOMEM;
+	rc = sort(all, locks, n);
+	if (rc == 0) {
+		rc = acquire_all(all, n, how, &failed);
+		for (size_t i = 0; grants && i < n; i++)
+			report(grants, &all[i], rc, &all[i] == failed);
+	}
+	const struct paxshm_lock_handle *fatal =
+		failed && rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL ? failed->handle : NULL;
+
+	free(all);
+	if (fatal) /* last: the handler need not return */
+		agent_grant_fail(fatal);
+	return rc;
+}

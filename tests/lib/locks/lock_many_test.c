@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lock_many: all or none, one key at a time, in one order. */
+#include "lib/core/session.h"
+#include "tests/lib/async_events.h"
+#include "tests/lib/one_session.h"
+
+enum { B, AB, A, N }; /* not in the order of their keys */
+
+static paxshm_lock_handle *locks[N];
+static struct paxshm_grant grants[N];
+static struct paxshm_acquire how;
+static int result;
+
+static void start(void)
+{
+	start_session();
+	locks[B] = handle_of(session, "b");
+	locks[AB] = handle_of(session, "ab");
+	locks[A] = handle_of(session, "a");
+	how.size = sizeof(how);
+	for (unsigned i = 0; i < N; i++)
+		grants[i].size = sizeof(grants[i]);
+}
+
+TestSuite(lock_many, .init = start, .fini = stop_session, .timeout = 60);
+
+static void *lock_all(void *unused)
+{
+	result = paxshm_lock_many(locks, N, &how, grants);
+	return unused;
+}
+
+static pthread_t waiting_for(const char *key)
+{
+	pthread_t thread;
+
+	fake_hold(&fake, key);
+	cr_assert_eq(pthread_create(&thread, NULL, lock_all, NULL), 0);
+	fake_until_waiting(&fake, key, 1);
+	return thread;
+}
+
+static unsigned held(void)
+{
+	return !!fake_owner(&fake, "a") + !!fake_owner(&fake, "ab") + !!fake_owner(&fake, "b");
+}
+
+Test(lock_many, it_waits_for_one_key_at_a_time_in_sorted_order)
+{
+	pthread_t thread = waiting_for("ab");
+
+	cr_expect_neq(fake_owner(&fake, "a"), 0);
+	cr_expect_eq(FAKE_SAW(acquires), 2, "b is not requested yet");
+	fake_free(&fake, "ab");
+	pthread_join(thread, NULL);
+	cr_assert_eq(result, 0);
+	cr_expect_eq(grants[B].token, fake_token(&fake, "b"));
+	cr_expect_eq(grants[A].token, fake_token(&fake, "a"));
+	for (unsigned i = 0; i < N; i++)
+		cr_expect_eq(paxshm_lock_release(locks[i]), 0);
+}
+
+Test(lock_many, a_failure_holds_nothing_and_names_the_lock)
+{
+	fake_hold(&fake, "b");
+	how.flags = PAXSHM_NOWAIT;
+	cr_expect_eq(paxshm_lock_many(locks, N, &how, grants), -EBUSY);
+	cr_expect(grants[B].flags == EBUSY && grants[B].holder.pid == 1234 && grants[A].flags == 0);
+	how = (struct paxshm_acquire){ .size = sizeof(how), .deadline_ns = paxshm_deadline_ms(20) };
+	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -ETIMEDOUT);
+	cr_expect_eq(held(), 0);
+}
+
+Test(lock_many, a_cancel_keeps_what_the_caller_held_before)
+{
+	cr_assert_eq(paxshm_lock_acquire(locks[A], NULL, NULL), 0);
+	pthread_t thread = waiting_for("b");
+
+	paxshm_cancel(session);
+	pthread_join(thread, NULL);
+	cr_expect_eq(result, -ECANCELED);
+	cr_expect_eq(held(), 1);
+	cr_expect_eq(paxshm_lock_release(locks[A]), 0);
+	cr_expect_eq(held(), 0);
+}
+
+Test(lock_many, it_begins_again_if_a_lock_was_lost_meanwhile)
+{
+	pthread_t thread = waiting_for("b");
+
+	fake_down(&fake);
+	fake_up(&fake, FAKE_INCARNATION + 1);
+	fake_lease(&fake, NEVER);
+	fake_free(&fake, "b");
+	pthread_join(thread, NULL);
+	cr_assert_eq(result, 0);
+	for (unsigned i = 0; i < N; i++)
+		cr_expect_eq(paxshm_lock_release(locks[i]), 0);
+	cr_expect_eq(held(), 0);
+}
+
+static void expect_nothing_held(paxshm_session *s, int rc, const char *message, void *context)
+{
+	(void)s, (void)context;
+	cr_expect(strstr(message, "\"ab\"") && held() == 0, "%s", message);
+	result = rc;
+}
+
+Test(lock_many, the_fatal_handler_finds_nothing_held)
+{
+	cr_assert(paxshm_lock_acquire(locks[A], NULL, NULL) == 0 && paxshm_lock_release(locks[A]) == 0);
+	fake_lock(&fake);
+	fake.no_quorum = true;
+	fake_unlock(&fake);
+	session->fatal = expect_nothing_held;
+	how.no_quorum = PAXSHM_FAIL;
+	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -ENETUNREACH);
+	cr_expect_eq(result, -ENETUNREACH);
+}
+
+Test(lock_many, grants_may_be_longer_than_this_library_knows)
+{
+	struct {
+		struct paxshm_grant grant;
+		uint64_t later;
+	} longer[2] = { { .grant.size = sizeof(longer[0]) }, { .grant.size = sizeof(longer[0]) } };
+
+	cr_assert_eq(paxshm_lock_many(locks, 2, NULL, &longer[0].grant), 0);
+	cr_expect_eq(longer[AB].grant.token, fake_token(&fake, "ab"));
+	cr_expect_eq(longer[0].later, 0);
+}
+
+Test(lock_many, bad_arguments_acquire_nothing)
+{
+	paxshm_session *other = fake_open(&fake, 10000);
+	paxshm_lock_handle *seconds[] = { locks[A], handle_of(session, "a"), handle_of(other, "b"), NULL };
+
+	for (unsigned i = 0; i < ARRAY_LEN(seconds); i++)
+		cr_expect_eq(paxshm_lock_many((paxshm_lock_handle *[]){ locks[A], seconds[i] }, 2, NULL, NULL),
+			     -EINVAL);
+	cr_expect_eq(paxshm_lock_many(NULL, 1, NULL, NULL), -EINVAL);
+	cr_expect_eq(paxshm_lock_many(NULL, 0, NULL, NULL), 0);
+	how.flags = PAXSHM_ASYNC;
+	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -EINVAL);
+	grants[N - 1].size = 0;
+	cr_expect_eq(paxshm_lock_many(locks, N, NULL, grants), -EINVAL);
+	cr_expect_eq(FAKE_SAW(acquires), 0);
+	paxshm_close(other);
+}
