@@ -9,6 +9,7 @@
 #include <syslog.h>
 
 #include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
 
 #define ROUND_STEPS 16u /* a round has at least so many steps, */
 #define STEP_LOCKS 512u /* and none of them looks at more locks */
@@ -164,12 +165,27 @@ static bool make_room(struct agent *a, const struct ring_request *r, uint64_t si
 	return false;
 }
 
+/* A program with many requests in flight fills the cluster's table faster than the sweep of each turn empties it. So
+ * once the commands under way could fill it, each new key displaces an idle lock, whose RELEASE goes first. */
+static void make_room_in_cluster(struct agent *a, const struct ring_request *r)
+{
+	uint64_t under_way = a->state.header->next_number - a->state.header->first_number;
+
+	if (a->tables->agreed.rows_used + under_way < a->tables->n_rows || MUTANT(NEW_KEY_DISPLACES_NOTHING))
+		return;
+	if (r->op == REQUEST_ACQUIRE && !(r->flags & REQUEST_NAME) && r->key_len && a->config.keep_ns &&
+	    commands_room(a) && !host_lock_find(a, false, r->key, r->key_len))
+		evict_one(a);
+}
+
 bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait)
 {
 	struct room_wait *wait = &a->idle.waits[slot];
 
-	if (!wait->waits)
+	if (!wait->waits) {
+		make_room_in_cluster(a, r);
 		wait->since = a->idle.passed;
+	}
 	wait->waits = make_room(a, r, wait->since) && may_wait;
 	return wait->waits;
 }

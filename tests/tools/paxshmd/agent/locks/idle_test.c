@@ -110,3 +110,28 @@ Test(idle, a_request_does_not_block_its_ring_while_the_cluster_is_silent)
 	settle();
 	cr_expect_eq(result_of(call), -ENOSPC);
 }
+
+Test(idle, many_requests_for_new_keys_displace_idle_locks_from_the_clusters_table)
+{
+	enum { ROWS = 256, WINDOW = 60 };
+	struct host *h = &hosts[1];
+	struct ring_completion c;
+	char key[16];
+
+	keep_ns = 30 * NS_PER_S;
+	n_claims = 16 * ROWS;
+	ready(1, ROWS);
+	uint32_t slot = open_session(h, 1);
+
+	for (unsigned i = 0; i < 20 * WINDOW;) {
+		for (unsigned call = 0; call < WINDOW; call++) {
+			snprintf(key, sizeof(key), "k%u", i++);
+			request(h, slot, wish(REQUEST_ACQUIRE, call, key, 0));
+		}
+		settle();
+		for (unsigned call = 0; call < WINDOW; call++) {
+			cr_assert(answered(h, slot, &c) && c.result == 0, "after %u requests", i);
+			cr_assert(let_go(h, slot, &c));
+		}
+	}
+}
