@@ -278,6 +278,11 @@ struct paxshm_grant;
 int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how,
 		     struct paxshm_grant *grant) PAXSHM_MUST_CHECK;
 
+/* Like paxshm_lock_with() for n keys, all or none, as paxshm_lock_many() acquires them. Release each with
+ * paxshm_unlock(). */
+int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const struct paxshm_acquire *how,
+		     struct paxshm_grant *grants) PAXSHM_MUST_CHECK;
+
 /* Undoes one paxshm_lock() of this thread. Returns 0, also if recursive acquisitions remain. Returns -ESTALE if the
  * lock was lost, or this thread never acquired it. */
 int paxshm_unlock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
