@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock_by_key: paxshm_lock(), paxshm_lock_with(), paxshm_unlock() and paxshm_token(): a handle for each key and thread.
+ * lock_by_key: paxshm_lock() and the other calls that take a key: a handle for each key and thread.
  *
  * The session's table has all these handles. Each thread also has a small cache of those that it used last: there it
  * finds a handle without the mutex, and one that knows its gate. A handle that is displaced from the cache is freed.
@@ -171,6 +171,40 @@ int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acq
 	if (session_check(s) == 0 && how && how->size >= sizeof(*how) && how->flags & PAXSHM_ASYNC)
 		return -EINVAL;
 	return named_acquire(s, key, how, grant);
+}
+
+int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const struct paxshm_acquire *how,
+		     struct paxshm_grant *grants)
+{
+	struct thread_cache *t = thread_here();
+	int rc = session_check(s);
+
+	if (rc == 0 && n && !keys)
+		rc = -EINVAL;
+	for (size_t i = 0; rc >= 0 && i < n; i++)
+		rc = named_check(s, keys[i]);
+	if (rc < 0 || !n)
+		return rc;
+	struct paxshm_lock_handle **handles = calloc(n, sizeof(struct paxshm_lock_handle *));
+	size_t found = 0;
+
+	for (; handles && found < n; found++) {
+		size_t len = strlen(keys[found]);
+
+		if (!(handles[found] = named_get(t, s, keys[found], len)) &&
+		    !(handles[found] = named_make(t, s, keys[found], len)))
+			break;
+	}
+	rc = found == n ? paxshm_lock_many(handles, n, how, grants) : -ENOMEM;
+	free(handles);
+	/* Keeping one handle may free another, so each is looked up again. */
+	for (size_t i = 0; i < found; i++) {
+		struct paxshm_lock_handle *l = named_get(t, s, keys[i], strlen(keys[i]));
+
+		if (l)
+			named_keep(t, l);
+	}
+	return rc;
 }
 
 int paxshm_unlock(paxshm_session *s, const char *key)

@@ -147,3 +147,17 @@ Test(lock_many, bad_arguments_acquire_nothing)
 	cr_expect_eq(FAKE_SAW(acquires), 0);
 	paxshm_close(other);
 }
+
+Test(lock_many, keys_are_locked_for_the_calling_thread)
+{
+	const char *keys[] = { "b", "ab", "a", "b" };
+
+	cr_expect_eq(paxshm_lock_keys(session, keys, 4, NULL, NULL), -EINVAL);
+	cr_expect_eq(paxshm_lock_keys(session, (const char *[]){ "a", "" }, 2, NULL, NULL), -EINVAL);
+	cr_assert_eq(paxshm_lock_keys(session, keys, N, NULL, grants), 0);
+	for (unsigned i = 0; i < N; i++) {
+		cr_expect_eq(grants[i].token, fake_token(&fake, keys[i]));
+		cr_expect_eq(paxshm_unlock(session, keys[i]), 0);
+	}
+	cr_expect_eq(held(), 0);
+}
