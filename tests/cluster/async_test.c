@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PAXSHM_ASYNC and paxshm_lock_many() with real agents. */
+/* PAXSHM_ASYNC, paxshm_lock_many() and paxctl lock --also with real agents. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include "shm/gate/arena.h"
+#include "shm/table/table.h"
 #include "tests/cluster/puppet.h"
+#include "tests/cluster/raw_session.h"
 #include "tests/cluster/rig.h"
 #include "tests/lib/async_events.h"
 
@@ -115,5 +120,29 @@ Test(async, hosts_that_name_two_locks_in_opposite_order_do_not_deadlock)
 	pthread_join(thread, NULL);
 	paxshm_close(one);
 	paxshm_close(two);
+	rig_end();
+}
+
+Test(async, a_command_is_ended_when_only_its_second_lock_is_lost)
+{
+	struct raw_session raw;
+
+	rig_start(&(struct rig_plan){ 0 });
+	const char *runs = rig_path("runs");
+	pid_t paxctl =
+		rig_spawn(-1, -1,
+			  (const char *const[]){ "paxctl", "lock", "--socket", rig->host[1].socket, "a", "--also", "b",
+						 "--", "sh", "-c", ": >$0; exec sleep 600", runs, NULL });
+
+	RIG_WAIT(access(runs, F_OK) == 0);
+	cr_assert(raw_open(&raw, rig->host[1].socket));
+	struct gate_view view = arena_view(raw.arena, raw.tables);
+	uint32_t gate = (uint32_t)table_read_gate(raw.tables, "b", 1).gate;
+	uint64_t word = gate_load_word(&view, gate);
+
+	cr_assert_eq(gate_decline(&view, gate, gate_owner(word), gate_count(word)), GATE_TELL);
+	int status = rig_wait(paxctl);
+
+	cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 70, "%x", (unsigned)status);
 	rig_end();
 }

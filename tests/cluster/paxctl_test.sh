@@ -82,6 +82,28 @@ t3=$(on "$one" paxctl lock tokens -- sh -c 'echo $PAXSHM_TOKEN')
 [ "$t1" -lt "$t2" ] && [ "$t2" -lt "$t3" ] || fail "tokens rise: $t1 $t2 $t3"
 PAXSHM_SOCKET=$one
 
+# ---- several locks ----
+
+status '--also' 0 paxctl lock out --also in --also=log -c 'echo "$PAXSHM_KEY $PAXSHM_TOKEN/$PAXSHM_TOKENS"
+	for key in out in log; do paxctl lock -n $key true 2>/dev/null && exit 1; done; exit 0'
+says '--also: tokens' '^out ([0-9]+)/\1 [0-9]+ [0-9]+$'
+status '--also -s' 0 paxctl lock -s in --also out -- env PAXSHM_SOCKET="$two" paxctl lock -s -w 30 out --also in -- true
+hold out "$two"
+status '--also -n' 1 paxctl lock -n in --also out -- touch wrong
+says '--also -n names the lock that is held' "^paxctl: out: held by pid $owner on host2"
+status '--also -w' 1 paxctl lock -w 0.5 in --also out -- touch wrong
+says '--also -w names the lock that is held' '^paxctl: out: timed out'
+let_go out
+status '--also: a key twice' 64 paxctl lock --also in in -- true
+says '--also: a key twice' '"in" is given twice'
+status '--also: no key' 64 paxctl lock --also in
+# shellcheck disable=SC2046
+status '--also: the most keys' 0 paxctl lock 0 $(seq -f --also=%g 63) -- true
+# shellcheck disable=SC2046
+status '--also: too many keys' 64 paxctl lock 0 $(seq -f --also=%g 64) -- true
+paxctl lock out -c 'kill -9 $PPID; sleep 60' 2>/dev/null
+status '--also: a death' 0 paxctl lock -w 30 in --also out -c 'test "$PAXSHM_OWNER_DIED" = 1'
+
 # ---- held by another ----
 
 hold busy

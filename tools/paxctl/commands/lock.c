@@ -39,7 +39,7 @@ static int acquire_for_command(struct locked_command *held, struct child *child,
 			return 0;
 		}
 		child_drop(child);
-		(void)!paxshm_lock_release(held->lock);
+		(void)locked_command_release(held);
 		foreground_await(f);
 	}
 	*ret_exit = locked_command_refused(held, rc);
@@ -51,9 +51,13 @@ static int acquire_for_command(struct locked_command *held, struct child *child,
 /* Returns the command's status as of waitpid(). */
 static int run(struct locked_command *held, struct child *child, struct foreground *f)
 {
-	struct child_word word = { .token = held->grant.token, .owner_died = held->grant.flags & PAXSHM_OWNER_DIED };
+	struct child_word word = { .n_also = held->n_locks - 1 };
 	struct guard *guard = &held->guard;
 
+	for (unsigned i = 0; i < held->n_locks; i++) {
+		word.tokens[i] = held->grants[i].token;
+		word.owner_died |= held->grants[i].flags & PAXSHM_OWNER_DIED;
+	}
 	if (!locked_command_begin(held)) /* lost before the command has run */
 		return 0;
 	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms)
@@ -71,8 +75,12 @@ static int run_locked(struct locked_command *held, struct child *child, struct f
 {
 	int failed = 0;
 
-	if ((failed = paxshm_lock_ref(held->s, held->options->key, strlen(held->options->key), &held->lock)) < 0)
-		return fail_for_room(held->s, held->key, failed);
+	for (unsigned i = 0; i < held->n_locks; i++) {
+		const char *key = lock_options_key(held->options, i);
+
+		if ((failed = paxshm_lock_ref(held->s, key, strlen(key), &held->locks[i])) < 0)
+			return fail_for_room(held->s, held->key, failed);
+	}
 	if (acquire_for_command(held, child, f, &failed) < 0)
 		return failed;
 	guard_rename(ROLE_LOCK_GUARD, last_argument);
@@ -81,7 +89,7 @@ static int run_locked(struct locked_command *held, struct child *child, struct f
 		;
 	/* If the foreground process is dead, nobody learns how the command ended. So the lock is not released but
 	 * ends with this process, and the next holder finds PAXSHM_OWNER_DIED. */
-	int rc = f->fd < 0 ? paxshm_lock_check(held->lock) : paxshm_lock_release(held->lock);
+	int rc = f->fd < 0 ? locked_command_check(held) : locked_command_release(held);
 	if (rc == -ESTALE || held->lost) {
 		fprintf(stderr, "paxctl: %s: the lock was lost while the command ran\n", held->key);
 		return EXIT_LOST;

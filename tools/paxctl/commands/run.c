@@ -54,7 +54,7 @@ static void tell_starter(struct run *r, int rc)
 /* Publishes what became of the program. 0: the program may run, or go on waiting. */
 static int report(struct run *r, const struct paxshm_name_report *report, uint64_t *ret_token)
 {
-	int rc = paxshm_name_report(r->held.lock, report, ret_token);
+	int rc = paxshm_name_report(r->held.locks[0], report, ret_token);
 
 	r->held.guard.stopping |= rc == -ESHUTDOWN;
 	r->held.lost |= rc == -ESTALE || rc == -ENOTCONN;
@@ -104,7 +104,7 @@ static int start(struct run *r)
 	if (rc == 0)
 		rc = locked_command_adopt(&r->held, r->child.pidfd);
 	if (rc == 0)
-		rc = report(r, &starting, &word.token);
+		rc = report(r, &starting, &word.tokens[0]);
 	if (rc == 0 && locked_command_begin(&r->held))
 		(void)!child_go(&r->child, &word); /* fails if it was killed: guard_wait() returns how */
 	return rc;
@@ -276,7 +276,7 @@ static int acquire(struct run *r)
 					(double)(guard_now_ms() - begin_ms) / 1000);
 			return 0;
 		}
-		(void)!paxshm_lock_release(r->held.lock);
+		(void)!paxshm_lock_release(r->held.locks[0]);
 		foreground_await(&r->foreground);
 	}
 	return rc;
@@ -307,12 +307,13 @@ static int give_up(struct run *r)
 		h->guard.must_end(&h->guard); /* takes note of how, if that was not read yet */
 	bool makes_way = h->guard.stopping && h->stopped_for_next && stands_by;
 
-	if (makes_way && !h->lost && requeue_begin(&r->requeue, h->s, &h->lock, h->options->key, r->foreground.pid)) {
+	if (makes_way && !h->lost &&
+	    requeue_begin(&r->requeue, h->s, &h->locks[0], h->options->key, r->foreground.pid)) {
 		h->guard.stopping = h->guard.told = h->stopped_for_next = false;
 		foreground_rest(&r->foreground);
 		return REQUEUED;
 	}
-	(void)!paxshm_lock_release(h->lock);
+	(void)!paxshm_lock_release(h->locks[0]);
 	if (makes_way)
 		return IN_LINE_AGAIN;
 	if (h->guard.stopping) {
@@ -367,7 +368,7 @@ static int hold(struct run *r)
 	const char *key = h->options->key;
 
 	h->limits_output = r->starter->own_output;
-	int rc = h->lock ? 0 : paxshm_name_ref(h->s, key, strlen(key), &h->lock);
+	int rc = h->locks[0] ? 0 : paxshm_name_ref(h->s, key, strlen(key), &h->locks[0]);
 	if (rc == 0)
 		rc = acquire(r);
 	if (waits_for_agent(r, rc))

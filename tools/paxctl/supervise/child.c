@@ -29,11 +29,23 @@ static bool word_receive(int fd, struct child_word *word)
 	return n == sizeof(*word);
 }
 
+_Static_assert(sizeof(struct child_word) <= PIPE_BUF, "one read gets all of it");
+
+static void tell_tokens(const struct child_word *word)
+{
+	char text[LOCK_KEYS_MAX * sizeof(" 18446744073709551615")];
+	size_t len = 0;
+
+	for (unsigned i = 0; i <= word->n_also; i++)
+		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%" PRIu64, i ? " " : "", word->tokens[i]);
+	setenv("PAXSHM_TOKENS", text, 1);
+}
+
 static void tell_environment(const char *key, const struct child_word *word, bool is_name)
 {
 	char token[24];
 
-	snprintf(token, sizeof(token), "%" PRIu64, word->token);
+	snprintf(token, sizeof(token), "%" PRIu64, word->tokens[0]);
 	if (is_name) {
 		setenv("PAXSHM_NAME", key, 1);
 		setenv("PAXSHM_NAME_TOKEN", token, 1);
@@ -41,6 +53,7 @@ static void tell_environment(const char *key, const struct child_word *word, boo
 	}
 	setenv("PAXSHM_KEY", key, 1);
 	setenv("PAXSHM_TOKEN", token, 1);
+	tell_tokens(word);
 	if (word->owner_died)
 		setenv("PAXSHM_OWNER_DIED", "1", 1);
 	else

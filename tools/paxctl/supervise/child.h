@@ -17,6 +17,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "tools/paxctl/supervise/lock_options.h"
+
 struct child {
 	pid_t pid;
 	int pidfd; /* -1: this kernel has none */
@@ -40,9 +42,10 @@ struct child_plan {
 	bool is_name;         /* `key` is that of a name, not of a lock */
 };
 
-/* Sent to the child when it may run, for PAXSHM_TOKEN and PAXSHM_OWNER_DIED, or PAXSHM_NAME_TOKEN. */
+/* Sent to the child when it may run, for PAXSHM_TOKEN, PAXSHM_TOKENS and PAXSHM_OWNER_DIED, or PAXSHM_NAME_TOKEN. */
 struct child_word {
-	uint64_t token;
+	uint64_t tokens[LOCK_KEYS_MAX];
+	unsigned n_also; /* tokens behind the first */
 	bool owner_died;
 };
 

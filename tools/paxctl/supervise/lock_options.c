@@ -6,11 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/base/base.h"
 #include "tools/paxctl/supervise/child.h"
 
 #define GRACE_MS 2000u
 
-enum { OPTION_NO_QUORUM = 256, OPTION_GRACE, OPTION_VERBOSE, OPTION_FCNTL, OPTION_RESTART };
+enum { OPTION_NO_QUORUM = 256, OPTION_GRACE, OPTION_VERBOSE, OPTION_FCNTL, OPTION_RESTART, OPTION_ALSO };
 
 static int parse_status(const struct argp_state *state, const char *text)
 {
@@ -171,6 +172,7 @@ static const struct argp_option both_options[] = {
 
 static const struct argp_option lock_argp_options[] = {
 	{ "shared", 's', NULL, 0, "shared lock: any number of shared holders, and no exclusive one", 0 },
+	{ "also", OPTION_ALSO, "KEY", 0, "hold this lock, too: all or none, and without deadlock; may be repeated", 0 },
 	{ 0 },
 };
 
@@ -179,13 +181,31 @@ static const struct argp_option run_argp_options[] = {
 	{ 0 },
 };
 
+static void add_key(struct lock_options *options, const struct argp_state *state, const char *key)
+{
+	check_key(state, "key", key);
+	if (options->n_also == ARRAY_LEN(options->also))
+		argp_error(state, "a command can hold at most %u locks", LOCK_KEYS_MAX);
+	else
+		options->also[options->n_also++] = key;
+}
+
+static void check_keys_differ(const struct lock_options *options, const struct argp_state *state)
+{
+	for (unsigned i = 1; i <= options->n_also; i++)
+		for (unsigned j = 0; j < i; j++)
+			if (strcmp(lock_options_key(options, i), lock_options_key(options, j)) == 0)
+				argp_error(state, "the key \"%s\" is given twice", lock_options_key(options, i));
+}
+
 static error_t parse_own(int key, char *arg, struct argp_state *state)
 {
 	struct lock_options *options = state->input;
 
-	(void)arg;
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = options; return 0;
+	case ARGP_KEY_SUCCESS: check_keys_differ(options, state); return 0;
+	case OPTION_ALSO: add_key(options, state, arg); return 0;
 	case 's': options->how.mode = PAXSHM_PR; return 0;
 	case OPTION_RESTART: options->restart = true; return 0;
 	default: return ARGP_ERR_UNKNOWN;
@@ -200,7 +220,7 @@ static const struct argp lock_argp = {
 	.parser = parse_own,
 	.args_doc = "KEY -- CMD [ARGUMENT...]\nKEY -c LINE",
 	.doc = "Runs CMD while holding the lock KEY, and exits with its status. CMD finds PAXSHM_KEY and PAXSHM_TOKEN "
-	       "in its environment."
+	       "in its environment; with --also, the tokens of all keys are in PAXSHM_TOKENS."
 	       "\v"
 	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the lock "
 	       "is held, or the wait timed out; "

@@ -12,11 +12,15 @@
 
 #include "tools/paxctl/common/paxctl.h"
 
+#define LOCK_KEYS_MAX 64u /* of one command */
+
 struct lock_options {
 	struct common *common;
 	bool is_name; /* run: the key is a name */
 	bool restart; /* run: CMD is started again when it ends */
 	const char *key;
+	const char *also[LOCK_KEYS_MAX - 1]; /* lock: further keys, all different */
+	unsigned n_also;
 	char **argv;    /* of the command, NULL at its end */
 	char *shell[4]; /* the same of one that is a line for a shell (-c) */
 	struct paxshm_acquire how;
@@ -26,6 +30,12 @@ struct lock_options {
 	bool verbose;
 	int conflict; /* exit status when it is held or timed out */
 };
+
+/* 0 to n_also, in the order of the command line with KEY first. */
+static inline const char *lock_options_key(const struct lock_options *options, unsigned i)
+{
+	return i ? options->also[i - 1] : options->key;
+}
 
 /* Fills *ret. Ends the process on --help, and on what it does not understand (exit status 64). */
 void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);

@@ -18,6 +18,39 @@
 #define KILLING_MS 500u  /* how long before the end of the lease the command is killed; at most 1/20 of the lease */
 #define NO_LEASE_MS 750u /* how often a lease without end is read; at least 1/4 of the lease */
 
+/* ---- all of its locks ---- */
+
+static void set_subject(struct locked_command *h, unsigned i)
+{
+	h->subject = i;
+	h->key = h->keys[i];
+}
+
+static int for_each_lock(struct locked_command *h, int (*call)(paxshm_lock_handle *l))
+{
+	int worst = 0;
+
+	for (unsigned i = 0; i < h->n_locks; i++) {
+		int rc = call(h->locks[i]);
+
+		if (rc && worst != -ESTALE && (!worst || rc == -ESTALE)) {
+			worst = rc;
+			set_subject(h, i);
+		}
+	}
+	return worst;
+}
+
+int locked_command_check(struct locked_command *h)
+{
+	return for_each_lock(h, paxshm_lock_check);
+}
+
+int locked_command_release(struct locked_command *h)
+{
+	return for_each_lock(h, paxshm_lock_release);
+}
+
 /* ---- until when ---- */
 
 static void see_lease(struct locked_command *h)
@@ -67,7 +100,7 @@ static uint64_t must_end(struct guard *guard)
 		output_limit(STDOUT_FILENO);
 	take_events(h);
 	see_lease(h);
-	h->lost |= paxshm_lock_check(h->lock) == -ESTALE;
+	h->lost |= locked_command_check(h) == -ESTALE;
 	if (h->lost) /* a new lease of the host does not cover this lock */
 		h->until_ms = MIN(h->until_ms, until_ms);
 	return h->lost ? MIN(h->until_ms, guard_now_ms() + guard->grace_ms) : h->until_ms;
@@ -81,10 +114,13 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 			   .grace_ms = options->grace_ms,
 			   .ends_with_foreground = options->ends_with_us },
 		.options = options,
+		.n_locks = 1 + options->n_also,
 		.until_ms = GUARD_NO_END,
 	};
 	h->guard.stop_grace_ms = options->grace_ms;
-	escape_key(options->key, strlen(options->key), h->key);
+	for (unsigned i = 0; i < h->n_locks; i++)
+		escape_key(lock_options_key(options, i), strlen(lock_options_key(options, i)), h->keys[i]);
+	set_subject(h, 0);
 }
 
 void locked_command_open(struct locked_command *h)
@@ -105,7 +141,7 @@ bool locked_command_begin(struct locked_command *h)
 {
 	h->guard.event_fd = paxshm_fd(h->s);
 	see_lease(h); /* limits grace_ms to half of the lease */
-	h->lost |= paxshm_lock_check(h->lock) != 0;
+	h->lost |= locked_command_check(h) != 0;
 	return !h->lost;
 }
 
@@ -132,7 +168,7 @@ int locked_command_report_until(struct locked_command *h, const struct paxshm_na
 	sigaction(SIGALRM, &(struct sigaction){ .sa_handler = cancel_report }, &old);
 	setitimer(ITIMER_REAL, &timer, NULL);
 	sigprocmask(SIG_UNBLOCK, &alarm_only, &mask);
-	int rc = paxshm_name_report(h->lock, report, NULL);
+	int rc = paxshm_name_report(h->locks[0], report, NULL);
 
 	setitimer(ITIMER_REAL, &(struct itimerval){ 0 }, NULL);
 	sigprocmask(SIG_SETMASK, &mask, NULL);
@@ -153,15 +189,23 @@ static int find_name_holder(struct locked_command *h, struct paxshm_who *ret)
 }
 
 /* This host knows of no holder: with a quorum, the lock is granted at once. */
-static bool is_free(struct locked_command *h)
+static bool is_free(struct locked_command *h, unsigned i)
 {
-	const char *key = h->options->key;
+	const char *key = lock_options_key(h->options, i);
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 
 	if (h->options->is_name)
 		return find_name_holder(h, &(struct paxshm_who){ 0 }) == -ESRCH;
 	int rc = paxshm_look(h->s, key, strlen(key), &info);
 	return rc == -ESRCH || (rc == 0 && (info.flags & PAXSHM_KEPT || (!info.holders && !info.owner.host_id)));
+}
+
+static bool all_are_free(struct locked_command *h)
+{
+	for (unsigned i = 0; i < h->n_locks; i++)
+		if (!is_free(h, i))
+			return false;
+	return true;
 }
 
 #define QUIET 4 /* leases are renewed after 1/8 of their length: after 1/4 without news, the host is cut off */
@@ -198,17 +242,23 @@ int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 {
 	/* Without a wait there is nothing to show; but the foreground process of a name may outlive this process,
 	 * and ends what is left. */
-	if (!h->shows_foreground && (h->options->is_name || !is_free(h) || is_cut_off(h, true)))
+	if (!h->shows_foreground && (h->options->is_name || !all_are_free(h) || is_cut_off(h, true)))
 		h->shows_foreground = adopt_foreground(h, f) == 0;
-	h->grant = (struct paxshm_grant)PAXSHM_INIT(h->grant);
-	return paxshm_lock_acquire(h->lock, &h->options->how, &h->grant);
+	for (unsigned i = 0; i < h->n_locks; i++)
+		h->grants[i] = (struct paxshm_grant)PAXSHM_INIT(h->grants[i]);
+	int rc = paxshm_lock_many(h->locks, h->n_locks, &h->options->how, h->grants);
+
+	for (unsigned i = 0; rc && i < h->n_locks; i++)
+		if (h->grants[i].flags)
+			set_subject(h, i);
+	return rc;
 }
 
 /* ---- what to say ---- */
 
 static int find_holder(struct locked_command *h, struct paxshm_who *ret)
 {
-	const char *key = h->options->key;
+	const char *key = lock_options_key(h->options, h->subject);
 
 	ret->size = sizeof(*ret);
 	return h->options->is_name ? find_name_holder(h, ret) : paxshm_holder(h->s, key, strlen(key), 0, ret);
@@ -217,11 +267,11 @@ static int find_holder(struct locked_command *h, struct paxshm_who *ret)
 /* Says who holds the lock, if known, or that there is no quorum, which is no conflict. Returns the exit status. */
 static int say_conflict(struct locked_command *h, int rc)
 {
-	struct paxshm_who who = h->grant.holder;
+	struct paxshm_who who = h->grants[h->subject].holder;
 	bool late = rc == -ETIMEDOUT;
 	const char *begin = late ? "timed out: " : "";
 
-	if (is_cut_off(h, !late) || (late && is_free(h))) {
+	if (is_cut_off(h, !late) || (late && is_free(h, h->subject))) {
 		fprintf(stderr, "paxctl: %s: %s%s\n", h->key, begin, no_quorum_text());
 		return EXIT_NO_QUORUM;
 	}

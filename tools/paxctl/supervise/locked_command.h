@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * locked_command: a lock or a name while a command runs under it: how it is acquired, until when it is surely held, and
+ * locked_command: a name, or one or several locks, while a command runs under it: how it is acquired, until when it is surely held, and
  * what to say when it cannot be had. guard.c asks it for the command's deadline.
  *
  * Used by: lock.c and run.c.
@@ -19,10 +19,13 @@ struct locked_command {
 	struct guard guard; /* first: guard.c passes it back to this file */
 	struct lock_options *options;
 	paxshm_session *s;
-	paxshm_lock_handle *lock;
-	struct paxshm_grant grant;
-	char key[ESCAPED_MAX];
-	uint64_t until_ms; /* end of the host's lease, as last read, less the time for killing */
+	paxshm_lock_handle *locks[LOCK_KEYS_MAX]; /* as lock_options_key() */
+	struct paxshm_grant grants[LOCK_KEYS_MAX];
+	unsigned n_locks;
+	unsigned subject;                      /* the lock that messages are about: the one that was refused or lost */
+	const char *key;                       /* its element of `keys` */
+	char keys[LOCK_KEYS_MAX][ESCAPED_MAX]; /* copies, because the guard overwrites its command line */
+	uint64_t until_ms;                     /* end of the host's lease, as last read, less the time for killing */
 	bool lost, shows_foreground;
 	bool stopped_for_next; /* guard.stopping: only this program, not all who wait for the name */
 	bool limits_output;    /* of the command: standard output is a file of output_open() */
@@ -37,6 +40,10 @@ void locked_command_open(struct locked_command *h);
 int locked_command_acquire(struct locked_command *h, const struct foreground *f);
 /* Says why locked_command_acquire() returned `rc`, and answers the exit status. */
 int locked_command_refused(struct locked_command *h, int rc);
+
+/* Checks all locks, or releases them. Returns the worst result, and makes that lock the subject. */
+int locked_command_check(struct locked_command *h);
+int locked_command_release(struct locked_command *h);
 
 /* Ties session and lock to another process, too. Without pidfds (Linux before 5.3) they end with this process. */
 int locked_command_adopt(struct locked_command *h, int pidfd);
