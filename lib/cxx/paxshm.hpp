@@ -10,10 +10,13 @@
 #ifndef PAXSHM_HPP
 #define PAXSHM_HPP
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
+#include <deque>
+#include <initializer_list>
 #include <mutex>
 #include <optional>
 #include <shared_mutex>
@@ -23,6 +26,7 @@
 #include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include <paxshm.h>
 #include <unistd.h>
@@ -108,6 +112,8 @@ template <class Clock, class Duration> seconds time_left(const std::chrono::time
 class key_lock;
 
 } // namespace detail
+
+class multi_mutex;
 
 // Refers to a session, and does not own it: the process's default session, or one that the caller has opened. The
 // default session opens on first use, and again in a forked child or after it has ended.
@@ -204,6 +210,7 @@ public:
 
 private:
 	friend class detail::key_lock;
+	friend class multi_mutex;
 
 	// Null before the first use of the default session.
 	paxshm_session *current() const noexcept
@@ -263,8 +270,101 @@ private:
 namespace detail
 {
 
+inline paxshm_acquire options(paxshm_mode mode, seconds timeout)
+{
+	paxshm_acquire how = PAXSHM_INIT(how);
+
+	how.mode = mode;
+	if (timeout > seconds::zero()) {
+		how.deadline_ns = deadline_after(timeout);
+	} else {
+		how.flags = PAXSHM_NOWAIT;
+		how.no_quorum = PAXSHM_RETURN;
+	}
+	return how;
+}
+
+// No quorum is no error for try_lock(): std::scoped_lock then calls lock(), which waits for a quorum.
+inline bool is_not_free(int rc, const paxshm_acquire &how)
+{
+	return rc == -EBUSY || rc == -ETIMEDOUT || (rc == -ENETUNREACH && how.flags == PAXSHM_NOWAIT);
+}
+
+// The standard's ways to lock, made of `bool Mutex::acquire(mode, timeout)`. A mutex decides which ones are public.
+template <class Mutex> class lockable
+{
+public:
+	void lock()
+	{
+		self().acquire(PAXSHM_EX, forever);
+	}
+
+	[[nodiscard]] bool try_lock()
+	{
+		return self().acquire(PAXSHM_EX, seconds::zero());
+	}
+
+	[[nodiscard]] bool try_lock_for(seconds timeout)
+	{
+		return self().acquire(PAXSHM_EX, timeout);
+	}
+
+	template <class Clock, class Duration>
+	[[nodiscard]] bool try_lock_until(const std::chrono::time_point<Clock, Duration> &end)
+	{
+		return acquire_until(PAXSHM_EX, end);
+	}
+
+protected:
+	~lockable() = default;
+
+	void lock_shared()
+	{
+		self().acquire(PAXSHM_PR, forever);
+	}
+
+	[[nodiscard]] bool try_lock_shared()
+	{
+		return self().acquire(PAXSHM_PR, seconds::zero());
+	}
+
+	[[nodiscard]] bool try_lock_shared_for(seconds timeout)
+	{
+		return self().acquire(PAXSHM_PR, timeout);
+	}
+
+	template <class Clock, class Duration>
+	[[nodiscard]] bool try_lock_shared_until(const std::chrono::time_point<Clock, Duration> &end)
+	{
+		return acquire_until(PAXSHM_PR, end);
+	}
+
+	void unlock_shared() noexcept
+	{
+		self().unlock();
+	}
+
+private:
+	Mutex &self() noexcept
+	{
+		return static_cast<Mutex &>(*this);
+	}
+
+	// The library waits by the monotonic clock. `Clock` may be slower, or may have been set back meanwhile.
+	template <class Clock, class Duration>
+	bool acquire_until(paxshm_mode mode, const std::chrono::time_point<Clock, Duration> &end)
+	{
+		seconds left = time_left(end);
+
+		while (!self().acquire(mode, left))
+			if ((left = time_left(end)) <= seconds::zero())
+				return false;
+		return true;
+	}
+};
+
 // What mutex and shared_mutex have in common.
-class key_lock
+class key_lock : public lockable<key_lock>
 {
 public:
 	// Contacts no agent, so a mutex may be a global variable. The key has 1 to 255 bytes, none of them NUL.
@@ -277,27 +377,6 @@ public:
 	}
 	key_lock(const key_lock &) = delete;
 	key_lock &operator=(const key_lock &) = delete;
-
-	void lock()
-	{
-		acquire(PAXSHM_EX, forever);
-	}
-
-	[[nodiscard]] bool try_lock()
-	{
-		return acquire(PAXSHM_EX, seconds::zero());
-	}
-
-	[[nodiscard]] bool try_lock_for(seconds timeout)
-	{
-		return acquire(PAXSHM_EX, timeout);
-	}
-
-	template <class Clock, class Duration>
-	[[nodiscard]] bool try_lock_until(const std::chrono::time_point<Clock, Duration> &end)
-	{
-		return acquire_until(PAXSHM_EX, end);
-	}
 
 	// See lock_was_lost().
 	void unlock() noexcept
@@ -332,22 +411,17 @@ public:
 protected:
 	~key_lock() = default;
 
+private:
+	friend class lockable<key_lock>;
+	friend class paxshm::multi_mutex;
+
 	bool acquire(paxshm_mode mode, seconds timeout)
 	{
-		paxshm_acquire how = PAXSHM_INIT(how);
+		const paxshm_acquire how = options(mode, timeout);
 		paxshm_grant grant = PAXSHM_INIT(grant);
-
-		how.mode = mode;
-		if (timeout > seconds::zero()) {
-			how.deadline_ns = deadline_after(timeout);
-		} else {
-			how.flags = PAXSHM_NOWAIT;
-			how.no_quorum = PAXSHM_RETURN;
-		}
 		const int rc = session_.run(
 			[&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
-		// No quorum is no error for try_lock(): std::scoped_lock then calls lock(), which waits for a quorum.
-		if (rc == -EBUSY || rc == -ETIMEDOUT || (rc == -ENETUNREACH && how.flags == PAXSHM_NOWAIT))
+		if (is_not_free(rc, how))
 			return false;
 		if (rc < 0 && rc != -EDEADLK)
 			session_.fail(rc, "lock", key_);
@@ -360,19 +434,6 @@ protected:
 		return true;
 	}
 
-	// The library waits by the monotonic clock. `Clock` may be slower, or may have been set back meanwhile.
-	template <class Clock, class Duration>
-	bool acquire_until(paxshm_mode mode, const std::chrono::time_point<Clock, Duration> &end)
-	{
-		seconds left = time_left(end);
-
-		while (!acquire(mode, left))
-			if ((left = time_left(end)) <= seconds::zero())
-				return false;
-		return true;
-	}
-
-private:
 	const std::string key_;
 	const session session_;
 	std::atomic<bool> owner_died_{ false }; // the same for all threads that hold the lock at one time
@@ -392,32 +453,85 @@ class shared_mutex : public detail::key_lock
 {
 public:
 	using key_lock::key_lock;
+	using lockable::lock_shared;
+	using lockable::try_lock_shared;
+	using lockable::try_lock_shared_for;
+	using lockable::try_lock_shared_until;
+	using lockable::unlock_shared;
+};
 
-	void lock_shared()
+// Like shared_mutex, for several keys: it locks all or none. It waits for them in the order of the keys, so threads that
+// hold no other lock cannot deadlock. Unlike std::scoped_lock of several mutexes, it keeps its place in each queue.
+class multi_mutex : public detail::lockable<multi_mutex>
+{
+public:
+	// Contacts no agent. The keys are as for mutex, and differ from each other.
+	explicit multi_mutex(const std::vector<std::string> &keys, session in = session()) : session_(in)
 	{
-		acquire(PAXSHM_PR, forever);
+		for (const std::string &key : keys) {
+			keys_.push_back(mutexes_.emplace_back(key, in).key().c_str());
+			if (std::count(keys.begin(), keys.end(), key) > 1)
+				throw error(-EINVAL, "the key \"" + key + "\" is given twice");
+		}
 	}
 
-	[[nodiscard]] bool try_lock_shared()
+	// Without it, {"a", "b"} would be taken for a pair of iterators.
+	explicit multi_mutex(std::initializer_list<std::string> keys, session in = session())
+	    : multi_mutex(std::vector<std::string>(keys), in)
 	{
-		return acquire(PAXSHM_PR, seconds::zero());
 	}
 
-	[[nodiscard]] bool try_lock_shared_for(seconds timeout)
+	using lockable::lock_shared;
+	using lockable::try_lock_shared;
+	using lockable::try_lock_shared_for;
+	using lockable::try_lock_shared_until;
+	using lockable::unlock_shared;
+
+	void unlock() noexcept
 	{
-		return acquire(PAXSHM_PR, timeout);
+		// No other thread can lock all keys, and then destroy this object, before the last one is free.
+		for (std::size_t n = keys_.size(); n; n--)
+			mutexes_[n - 1].unlock();
 	}
 
-	template <class Clock, class Duration>
-	[[nodiscard]] bool try_lock_shared_until(const std::chrono::time_point<Clock, Duration> &end)
+	// The mutex of the i-th key, for its token() and owner_died().
+	const mutex &operator[](std::size_t i) const
 	{
-		return acquire_until(PAXSHM_PR, end);
+		return mutexes_.at(i);
 	}
 
-	void unlock_shared() noexcept
+private:
+	friend class lockable<multi_mutex>;
+
+	bool acquire(paxshm_mode mode, seconds timeout)
 	{
-		unlock();
+		const paxshm_acquire how = detail::options(mode, timeout);
+		std::vector<paxshm_grant> grants(keys_.size(), paxshm_fresh<paxshm_grant>::make());
+		const int rc = session_.run([&](paxshm_session *s) {
+			return paxshm_lock_keys(s, keys_.data(), keys_.size(), &how, grants.data());
+		});
+
+		if (detail::is_not_free(rc, how))
+			return false;
+		for (std::size_t i = 0; i < grants.size(); i++) {
+			if (rc < 0 && grants[i].flags)
+				session_.fail(rc, "lock", keys_[i]);
+			if (grants[i].flags & PAXSHM_REENTERED) {
+				unlock();
+				throw error(-EDEADLK,
+					    "cannot lock \"" + mutexes_[i].key() + "\": this thread holds it already");
+			}
+		}
+		if (rc < 0)
+			session_.fail(rc, "lock", {});
+		for (std::size_t i = 0; i < grants.size(); i++)
+			mutexes_[i].owner_died_.store(grants[i].flags & PAXSHM_OWNER_DIED, std::memory_order_relaxed);
+		return true;
 	}
+
+	const session session_;
+	std::deque<mutex> mutexes_; // a mutex cannot be moved
+	std::vector<const char *> keys_;
 };
 
 } // namespace paxshm

@@ -161,6 +161,15 @@ module paxshm_c
       type(struct_grant), intent(inout) :: grant
     end function
 
+    integer(c_int) function c_lock_keys(s, keys, n, how, grants) bind(c, name='paxshm_lock_keys')
+      import
+      type(c_ptr), value :: s
+      type(c_ptr), intent(in) :: keys(*)
+      integer(c_size_t), value :: n
+      type(struct_acquire), intent(in) :: how
+      type(struct_grant), intent(inout) :: grants(*)
+    end function
+
     integer(c_int) function c_unlock(s, key) bind(c, name='paxshm_unlock')
       import
       type(c_ptr), value :: s
@@ -327,8 +336,8 @@ contains
     if (rc == PAXSHM_ETIMEDOUT .or. rc == PAXSHM_ENETUNREACH) text = c_obstacle(s%handle)
     if (.not. c_associated(text)) text = c_strerror(rc)
     call copy_string(text, reason)
-    if (rc == PAXSHM_EINVAL) reason = 'bad argument: a blank key, a NUL or control character, a timeout that is &
-      &negative or no number, or a reply that nobody expects'
+    if (rc == PAXSHM_EINVAL) reason = 'bad argument: a blank key or one given twice, a NUL or control &
+      &character, a timeout that is negative or no number, or a reply that nobody expects'
     if (rc == PAXSHM_EINVAL .and. .not. c_associated(s%handle)) reason = 'the session is not open (call paxshm_open)'
     if (len_trim(key) == 0) then
       call fail(rc, 'cannot '//verb//': '//reason, ierr, errmsg)
@@ -347,7 +356,7 @@ module paxshm
   implicit none
   private
 
-  public :: paxshm_session, paxshm_open, paxshm_close, paxshm_lock, paxshm_unlock, paxshm_token
+  public :: paxshm_session, paxshm_open, paxshm_close, paxshm_lock, paxshm_lock_many, paxshm_unlock, paxshm_token
   public :: paxshm_register, paxshm_unregister, paxshm_find
   public :: paxshm_message, paxshm_send, paxshm_call, paxshm_recv, paxshm_reply
   public :: PAXSHM_VERSION_MAJOR, PAXSHM_VERSION_MINOR, PAXSHM_VERSION_PATCH
@@ -411,25 +420,45 @@ contains
     type(struct_grant) :: grant
     integer(c_int) :: rc
 
-    how%size = int(c_sizeof(how), c_int32_t)
     grant%size = int(c_sizeof(grant), c_int32_t)
-    if (present(shared)) then
-      if (shared) how%mode = PAXSHM_PR
-    end if
-    if (milliseconds(timeout) == 0) then
-      how%flags = PAXSHM_NOWAIT
-      how%no_quorum = PAXSHM_RETURN
-      rc = 0
-    else
-      rc = deadline_after(timeout, how%deadline_ns)
-    end if
+    rc = acquire_options(timeout, shared, how)
     call terminate(key, c_key)
     if (rc == 0) rc = c_lock_with(s%handle, c_key, how, grant)
-    ! A timeout that was computed gives the same error whether or not it happens to be 0.
-    if (how%flags == PAXSHM_NOWAIT .and. (rc == PAXSHM_EBUSY .or. rc == PAXSHM_ENETUNREACH)) rc = PAXSHM_ETIMEDOUT
     if (rc == 0 .and. present(token)) token = grant%token
     if (rc == 0 .and. present(owner_died)) owner_died = iand(int(grant%flags), PAXSHM_OWNER_DIED) /= 0
-    call finish(s, rc, 'lock', key, ierr, errmsg)
+    call finish(s, acquire_result(rc, how), 'lock', key, ierr, errmsg)
+  end subroutine
+
+  ! Acquires all locks or none, in an order that cannot deadlock. owner_died has an element for each key.
+  recursive subroutine paxshm_lock_many(s, keys, ierr, errmsg, timeout, shared, owner_died)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: keys(:)
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    class(*), intent(in), optional :: timeout
+    logical, intent(in), optional :: shared
+    logical, intent(inout), optional :: owner_died(size(keys))
+    character(PAXSHM_KEY_MAX + 2, c_char), target :: c_keys(size(keys))
+    type(c_ptr) :: pointers(size(keys))
+    type(struct_grant) :: grants(size(keys))
+    type(struct_acquire) :: how
+    integer(c_int) :: rc
+    integer :: i
+
+    do i = 1, size(keys)
+      call terminate(keys(i), c_keys(i))
+      pointers(i) = c_loc(c_keys(i)(1:1))
+    end do
+    grants%size = int(storage_size(grants) / 8, c_int32_t)
+    grants%flags = 0
+    rc = acquire_options(timeout, shared, how)
+    if (rc == 0) rc = c_lock_keys(s%handle, pointers, size(keys, kind=c_size_t), how, grants)
+    if (rc == 0 .and. present(owner_died)) owner_died = iand(int(grants%flags), PAXSHM_OWNER_DIED) /= 0
+    if (rc == 0 .or. all(grants%flags == 0)) then
+      call finish(s, rc, 'lock', '', ierr, errmsg)
+    else
+      call finish(s, acquire_result(rc, how), 'lock', keys(maxloc(grants%flags, 1)), ierr, errmsg)
+    end if
   end subroutine
 
   ! Undoes one paxshm_lock of this thread. PAXSHM_ESTALE: the lock was lost, or is not this thread's.
@@ -582,6 +611,26 @@ contains
     m%call = message%call
     call finish(s, c_reply(s%handle, m, bytes, len(bytes, c_size_t)), 'reply', '', ierr, errmsg)
   end subroutine
+
+  recursive integer(c_int) function acquire_options(timeout, shared, how) result(rc)
+    class(*), intent(in), optional :: timeout
+    logical, intent(in), optional :: shared
+    type(struct_acquire), intent(out) :: how
+
+    how%size = int(c_sizeof(how), c_int32_t)
+    rc = deadline_after(timeout, how%deadline_ns)
+    if (milliseconds(timeout) == 0) how = struct_acquire(how%size, flags=PAXSHM_NOWAIT, no_quorum=PAXSHM_RETURN)
+    if (present(shared)) how%mode = merge(PAXSHM_PR, 0, shared)
+  end function
+
+  ! A timeout that was computed gives the same error whether or not it happens to be 0.
+  recursive integer(c_int) function acquire_result(rc, how)
+    integer(c_int), intent(in) :: rc
+    type(struct_acquire), intent(in) :: how
+
+    acquire_result = rc
+    if (how%flags /= 0 .and. any(rc == [PAXSHM_EBUSY, PAXSHM_ENETUNREACH])) acquire_result = PAXSHM_ETIMEDOUT
+  end function
 
   ! Makes a C string of a key. The library then refuses a key that is too long, or empty because it contained a NUL.
   recursive subroutine terminate(key, c_key)

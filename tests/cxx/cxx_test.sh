@@ -9,12 +9,12 @@ CXX=${CXX:-g++}
 has C++ "$CXX" c++ || exit 0
 strict='-Wall -Wextra -Wshadow -Wpedantic -Wconversion -Wsign-conversion -Wold-style-cast -Werror -pthread'
 
-for file in count.cpp 'Build and run' store.cpp tickets.cpp; do recipe "$file"; done
+for file in count.cpp 'Build and run' store.cpp move.cpp tickets.cpp; do recipe "$file"; done
 status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(cat count.txt)" = 3 ] || fail "three programs counted to $(cat count.txt)"
 waits_for_lock count.txt ./count
 
-for program in store.cpp tickets.cpp "$top/tests/cxx/mutex.cpp"; do
+for program in store.cpp move.cpp tickets.cpp "$top/tests/cxx/mutex.cpp"; do
 	status "$program" 0 "$CXX" -std=c++17 $strict "$program" -o "$(basename "$program" .cpp)" $flags
 done
 if has 'C++ with clang' clang++; then
@@ -22,6 +22,8 @@ if has 'C++ with clang' clang++; then
 		"$top/tests/cxx/mutex.cpp"
 fi
 
+status move.cpp 0 ./move
+says move.cpp '^writing with token [1-9]'
 status store.cpp 0 ./store
 says store.cpp '^writing with token [1-9]'
 status 'store.cpp without an agent' 1 env PAXSHM_SOCKET="$work/none" ./store

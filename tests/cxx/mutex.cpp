@@ -183,6 +183,31 @@ void scoped_lock_takes_any_order()
 	});
 }
 
+void a_multi_mutex_locks_all_or_none(paxshm_session *remote)
+{
+	paxshm::multi_mutex ab({ "all a", "all b" }), ba(std::vector<std::string>{ "all b", "all a" }, remote);
+	paxshm::mutex a("all a", remote), b("all b", remote), b_here("all b");
+	std::atomic<int> next{ 0 };
+
+	THROWS(EINVAL, "twice", paxshm::multi_mutex({ "k", "k" }));
+	in_threads(2, [&] {
+		paxshm::multi_mutex &both = next++ ? ab : ba;
+		for (int i = 0; i < 50; i++) {
+			std::lock_guard hold(both);
+			CHECK(both[0].token() > 0 && !both[1].owner_died());
+		}
+	});
+	b.lock();
+	CHECK(!ab.try_lock() && !ab.try_lock_shared_for(20ms) && std::unique_lock(a, 60s));
+	b.unlock();
+	b_here.lock();
+	THROWS(EDEADLK, "\"all b\": this thread", ab.lock());
+	b_here.unlock();
+	CHECK(std::unique_lock(ba, 60s));
+	std::shared_lock here(ab), there(ba);
+	CHECK(!paxshm::lock_was_lost());
+}
+
 template <class Clock> void times_out_by(paxshm::shared_mutex &m)
 {
 	const auto end = Clock::now() + 20ms;
@@ -337,6 +362,7 @@ int main()
 	threads_exclude_each_other(remote);
 	a_mutex_is_not_recursive();
 	scoped_lock_takes_any_order();
+	a_multi_mutex_locks_all_or_none(remote);
 	waits_end_at_their_time(remote);
 	readers_share(remote);
 	a_condition_variable_releases_the_lock();

@@ -18,6 +18,7 @@ program module_test
   call keys()
   call timeouts()
   call shared_locks_and_tokens()
+  call several_locks()
   call threads()
   call names_and_messages()
   call lost_locks()
@@ -93,6 +94,28 @@ contains
     call failed(PAXSHM_EINVAL, 'no number', 'a timeout that is text')
     call paxshm_unlock(there, 'timed')
     call paxshm_lock(here, 'timed', timeout=huge(1_int64))
+  end subroutine
+
+  subroutine several_locks()
+    character(8), parameter :: both(2) = [character(8) :: 'output', 'in']
+    logical :: died(2)
+
+    call paxshm_lock(there, 'output')
+    call paxshm_lock_many(here, both, ierr, why, timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, 'cannot lock "output"', 'one of several locks is held')
+    call paxshm_lock(there, 'in', timeout=60)
+    call paxshm_unlock(there, 'in')
+    call paxshm_unlock(there, 'output')
+    died = .true.
+    call paxshm_lock_many(here, both, owner_died=died)
+    call check(.not. any(died), 'no holder of several locks died')
+    call paxshm_unlock(here, 'in')
+    call paxshm_unlock(here, 'output')
+    call paxshm_lock_many(here, both, shared=.true.)
+    call paxshm_lock_many(there, both, shared=.true., timeout=60)
+    call paxshm_lock_many(here, ['k', 'k'], ierr, why)
+    call failed(PAXSHM_EINVAL, 'twice', 'a key twice')
+    call paxshm_lock_many(here, both(:0))
   end subroutine
 
   subroutine shared_locks_and_tokens()
