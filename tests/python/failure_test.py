@@ -47,6 +47,20 @@ class Failures(TestCase):
         self.paxcluster("restart", 1)
         peer.run("with lock, idle: pass")
 
+    def test_a_task_loses_its_lock_and_another_its_wait(self):
+        peer = self.cluster("-n", "1", "--config", "host_lease_ms=1000")
+        peer.run("""import asyncio
+loop = asyncio.new_event_loop()
+loop.run_until_complete(lock.__aenter__())
+waiting = loop.create_task(paxshm.Lock(key).__aenter__())
+loop.run_until_complete(asyncio.sleep(0))""")
+        self.paxcluster("kill", 1, "--keeper")
+        self.assertRaises(paxshm.NoAgent, peer.run, "loop.run_until_complete(waiting)")
+        self.assertRaises(paxshm.LockLost, peer.run, "loop.run_until_complete(lock.__aexit__())")
+        self.assertRaises(paxshm.NoAgent, peer.run, "loop.run_until_complete(lock.__aenter__())")
+        self.paxcluster("restart", 1)
+        peer.run("_ = loop.run_until_complete(lock.__aenter__())")
+
     def test_no_quorum(self):
         peer = self.cluster("--config", "host_lease_ms=2000")
         peer.run("_ = lock.acquire()")

@@ -14,6 +14,11 @@ def token(offset: int) -> int:
         return held.token + offset
 
 
+async def tokens() -> int:
+    async with lock as held, paxshm.MultiLock(["in", b"out"]) as (first, _):
+        return held.token + first.token
+
+
 token("one")  # type: ignore[arg-type]
 paxshm.Lock(7)  # type: ignore[arg-type]
 lock.token = 7  # type: ignore[misc]

@@ -12,6 +12,7 @@
 
 #include "lib/locks/local_lock.h"
 #include "lib/python/extension/claim.h"
+#include "lib/python/extension/lock.h"
 
 /* METH_FASTCALL, which saves the tuple of arguments, and the first Python 3 that has it in the stable ABI. */
 #define FASTCALL 0x80
@@ -33,8 +34,9 @@ struct acquired {
 	struct lock *lock;
 };
 
-static PyObject *acquired_type;
-static long python_minor; /* of the running interpreter */
+static PyObject *lock_type, *acquired_type;
+static PyObject *task_lookup; /* Lock → what the running task holds of it, or None. NULL: no task has used a Lock */
+static long python_minor;     /* of the running interpreter */
 
 /* ---- acquire ---- */
 
@@ -63,13 +65,41 @@ static struct session *holder_bind(struct holder *holder, const struct key *key,
 }
 
 /* Reads only shared memory, because the caller's time is up. */
-static void raise_timeout(paxshm_session *s, const struct key *key)
+static PyObject *raise_timeout(paxshm_session *s, const struct key *key)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 	const char *obstacle = paxshm_obstacle(s);
 	bool known = !obstacle && paxshm_look(s, key->bytes, key->len, &info) == 0;
 
-	convert_error(-ETIMEDOUT, obstacle ? obstacle : paxshm_strerror(-ETIMEDOUT), key, known ? &info.owner : NULL);
+	return convert_error(-ETIMEDOUT, obstacle ? obstacle : paxshm_strerror(-ETIMEDOUT), key,
+			     known ? &info.owner : NULL);
+}
+
+PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, const struct paxshm_grant *grant)
+{
+	const char *obstacle = rc == -ENETUNREACH ? paxshm_obstacle(s) : NULL;
+
+	if (rc == -ETIMEDOUT)
+		return raise_timeout(s, key);
+	if (rc == -EBUSY)
+		return convert_error(rc, "not free", key, &grant->holder);
+	if (rc == -ESTALE)
+		return convert_error(rc, "the lock was lost: release it before you acquire it again", key, NULL);
+	return convert_error(rc, obstacle ? obstacle : paxshm_strerror(rc), key, NULL);
+}
+
+struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+
+	how.mode = mode;
+	if (timeout == 0) {
+		how.flags = PAXSHM_NOWAIT;
+		how.no_quorum = PAXSHM_RETURN;
+	} else {
+		how.deadline_ns = deadline_ns;
+	}
+	return how;
 }
 
 /* Returns 0; -EINTR: a signal came; or another error, with an exception. */
@@ -87,29 +117,18 @@ static int acquire_once(struct lock *lock, const struct paxshm_acquire *how, uin
 	WITHOUT_GIL(rc, paxshm_lock_acquire(handle, how, &grant));
 	if (rc == 0)
 		claim_acquired(claim);
-	else if (rc == -ETIMEDOUT)
-		raise_timeout(session->s, &lock->key);
-	else if (rc == -EBUSY)
-		convert_error(rc, "not free", &lock->key, &grant.holder);
-	else if (rc == -ESTALE)
-		convert_error(rc, "the lock was lost: release it before you acquire it again", &lock->key, NULL);
+	else if (rc != -EINTR)
+		lock_raise_refused(session->s, rc, &lock->key, &grant);
 	session_finish(session, rc == -EINTR ? 0 : rc, &lock->key);
 	return rc;
 }
 
 static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, double timeout)
 {
-	struct paxshm_acquire how = PAXSHM_INIT(how);
 	uint64_t deadline_ns = deadline_after(timeout);
+	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns);
 	int rc;
 
-	how.mode = lock->mode;
-	if (timeout == 0) {
-		how.flags = PAXSHM_NOWAIT;
-		how.no_quorum = PAXSHM_RETURN;
-	} else {
-		how.deadline_ns = deadline_ns;
-	}
 	do
 		rc = acquire_once(lock, &how, deadline_ns);
 	while (rc == -EINTR && PyErr_CheckSignals() == 0);
@@ -164,6 +183,104 @@ static PyObject *lock_acquire(PyObject *self, PyObject *arguments, PyObject *key
 	return acquired;
 }
 
+/* ---- several at once ---- */
+
+struct many {
+	PyObject *locks; /* a tuple of Lock objects */
+	size_t n;
+	struct claim **claims;
+	paxshm_lock_handle **handles;
+	struct paxshm_grant *grants;
+};
+
+static struct lock *many_lock(const struct many *m, size_t i)
+{
+	return (struct lock *)PyTuple_GetItem(m->locks, (Py_ssize_t)i);
+}
+
+/* Finds the calling thread's handles. Returns how many it found, each with a reference to its session; fewer than all
+ * with an exception. */
+static size_t many_bind(struct many *m, uint64_t deadline_ns)
+{
+	for (size_t i = 0; i < m->n; i++) {
+		struct lock *lock = many_lock(m, i);
+
+		m->claims[i] = claim_get(&lock->claims, &lock->key);
+		if (!m->claims[i] || !holder_bind(m->claims[i]->holder, &lock->key, deadline_ns))
+			return i;
+		m->handles[i] = m->claims[i]->holder->handle;
+		m->grants[i] = (struct paxshm_grant)PAXSHM_INIT(m->grants[i]);
+	}
+	return m->n;
+}
+
+static void many_raise(const struct many *m, int rc)
+{
+	size_t i = m->n - 1;
+
+	while (i && !m->grants[i].flags)
+		i--;
+	struct session *session = m->claims[i]->holder->session;
+
+	lock_raise_refused(session->s, rc, &many_lock(m, i)->key, &m->grants[i]);
+	if (rc == -ENOTCONN)
+		session_drop_if_ended(session);
+}
+
+/* As acquire_once(). */
+static int many_acquire_once(struct many *m, const struct paxshm_acquire *how, uint64_t deadline_ns)
+{
+	size_t bound = many_bind(m, deadline_ns);
+	int rc = -ENOTCONN;
+
+	if (bound == m->n) {
+		WITHOUT_GIL(rc, paxshm_lock_many(m->handles, m->n, how, m->grants));
+		if (rc && rc != -EINTR)
+			many_raise(m, rc);
+	}
+	for (size_t i = 0; i < bound; i++) {
+		if (rc == 0)
+			claim_acquired(m->claims[i]);
+		session_unref(m->claims[i]->holder->session);
+	}
+	return rc;
+}
+
+static void many_acquire(struct many *m, double timeout)
+{
+	uint64_t deadline_ns = deadline_after(timeout);
+	struct paxshm_acquire how = lock_options(many_lock(m, 0)->mode, timeout, deadline_ns);
+
+	while (many_acquire_once(m, &how, deadline_ns) == -EINTR && PyErr_CheckSignals() == 0)
+		;
+}
+
+static PyObject *acquire_many(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct many m;
+	double timeout;
+
+	if (!PyArg_ParseTuple(arguments, "O!O&", &PyTuple_Type, &m.locks, convert_timeout, &timeout))
+		return NULL;
+	m.n = (size_t)PyTuple_Size(m.locks);
+	if (!m.n)
+		return convert_none();
+	for (size_t i = 0; i < m.n; i++)
+		if (!PyType_IsSubtype(Py_TYPE((PyObject *)many_lock(&m, i)), (PyTypeObject *)lock_type))
+			return PyErr_Format(PyExc_TypeError, "item %zu is no Lock", i);
+	m.claims = calloc(m.n, sizeof(struct claim *));
+	m.handles = calloc(m.n, sizeof(paxshm_lock_handle *));
+	m.grants = calloc(m.n, sizeof(*m.grants));
+	if (m.claims && m.handles && m.grants)
+		many_acquire(&m, timeout);
+	else
+		PyErr_NoMemory();
+	free(m.claims);
+	free(m.handles);
+	free(m.grants);
+	return PyErr_Occurred() ? NULL : convert_none();
+}
+
 /* ---- release ---- */
 
 static PyObject *raise_not_held(void)
@@ -172,18 +289,22 @@ static PyObject *raise_not_held(void)
 	return NULL;
 }
 
-static PyObject *raise_lost(const struct lock *lock, int rc)
+PyObject *lock_raise_lost(int rc, const struct key *key)
 {
 	if (rc == -ENETUNREACH)
-		return convert_error(-ESTALE,
-				     "the lock may have been lost: this host has no quorum (see paxctl status)",
-				     &lock->key, NULL);
+		return convert_error(
+			-ESTALE, "the lock may have been lost: this host has no quorum (see paxctl status)", key, NULL);
 	return convert_error(rc,
 			     rc == -ESTALE
 				     ? "the lock was lost: this host was cut off for longer than its lease, or its "
 				       "agent ended"
 				     : paxshm_strerror(rc),
-			     &lock->key, NULL);
+			     key, NULL);
+}
+
+PyObject *lock_raise_unchecked(int rc, const struct key *key)
+{
+	return rc == -ENETUNREACH ? convert_error(rc, paxshm_strerror(rc), key, NULL) : lock_raise_lost(rc, key);
 }
 
 static struct claim *held_claim(PyObject *self)
@@ -202,7 +323,7 @@ static PyObject *lock_exit(PyObject *self, PyObject *Py_UNUSED(arguments))
 		return claim_release_inherited(&lock->claims) ? convert_none() : raise_not_held();
 	int rc = claim_release(claim);
 
-	return rc ? raise_lost(lock, rc) : convert_none();
+	return rc ? lock_raise_lost(rc, &lock->key) : convert_none();
 }
 
 static PyObject *lock_exit_fast(PyObject *self, PyObject *const *Py_UNUSED(arguments), Py_ssize_t Py_UNUSED(count))
@@ -224,52 +345,94 @@ static PyObject *lock_release(PyObject *self, PyObject *arguments, PyObject *key
 
 		failure = failure ? failure : rc;
 	}
-	return failure ? raise_lost((struct lock *)self, failure) : convert_none();
+	return failure ? lock_raise_lost(failure, &((struct lock *)self)->key) : convert_none();
 }
 
-/* ---- what the calling thread holds ---- */
+/* ---- what the calling thread or task holds ---- */
+
+static PyObject *set_task_lookup(PyObject *Py_UNUSED(module), PyObject *function)
+{
+	Py_INCREF(function);
+	Py_XDECREF(task_lookup);
+	task_lookup = function;
+	return convert_none();
+}
+
+/* For a Lock that the calling thread has not acquired: the attribute of the running task's acquisition. If there is
+ * none either, `otherwise` gives the result. */
+static PyObject *of_task(PyObject *self, const char *attribute, PyObject *(*otherwise)(void))
+{
+	PyObject *held = task_lookup ? PyObject_CallFunctionObjArgs(task_lookup, self, NULL) : convert_none();
+
+	if (!held)
+		return NULL;
+	PyObject *value = held == Py_None ? otherwise() : PyObject_GetAttrString(held, attribute);
+
+	Py_DECREF(held);
+	return value;
+}
+
+static PyObject *new_false(void)
+{
+	return PyBool_FromLong(0);
+}
+
+static PyObject *new_zero(void)
+{
+	return PyLong_FromLong(0);
+}
 
 static PyObject *lock_check(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
-	const struct lock *lock = (struct lock *)self;
 	const struct claim *claim = held_claim(self);
 
-	if (!claim)
-		return raise_not_held();
+	if (!claim) {
+		PyObject *check = of_task(self, "check", raise_not_held);
+		PyObject *result = check ? PyObject_CallObject(check, NULL) : NULL;
+
+		Py_XDECREF(check);
+		return result;
+	}
 	int rc = paxshm_lock_check(claim->holder->handle);
 
-	if (rc == -ENETUNREACH)
-		return convert_error(rc, paxshm_strerror(rc), &lock->key, NULL);
-	return rc ? raise_lost(lock, rc) : convert_none();
+	return rc ? lock_raise_unchecked(rc, &((struct lock *)self)->key) : convert_none();
 }
 
 static PyObject *get_is_locked(PyObject *self, void *Py_UNUSED(closure))
 {
 	const struct claim *claim = held_claim(self);
 
-	return PyBool_FromLong(claim && paxshm_lock_check(claim->holder->handle) != -ESTALE);
+	return claim ? PyBool_FromLong(paxshm_lock_check(claim->holder->handle) != -ESTALE)
+		     : of_task(self, "is_locked", new_false);
 }
 
 static PyObject *get_lock_counter(PyObject *self, void *Py_UNUSED(closure))
 {
 	const struct claim *claim = held_claim(self);
 
-	return PyLong_FromSize_t(claim ? claim->count : 0);
+	return claim ? PyLong_FromSize_t(claim->count) : of_task(self, "lock_counter", new_zero);
 }
 
 static PyObject *get_token(PyObject *self, void *Py_UNUSED(closure))
 {
 	const struct claim *claim = held_claim(self);
 
-	return claim ? PyLong_FromUnsignedLongLong(claim->holder->handle->token) : raise_not_held();
+	return claim ? PyLong_FromUnsignedLongLong(claim->holder->handle->token)
+		     : of_task(self, "token", raise_not_held);
 }
 
 static PyObject *get_owner_died(PyObject *self, void *Py_UNUSED(closure))
 {
 	const struct claim *claim = held_claim(self);
 
-	return claim ? PyBool_FromLong(claim->holder->handle->died) : raise_not_held();
+	return claim ? PyBool_FromLong(claim->holder->handle->died) : of_task(self, "owner_died", raise_not_held);
 }
+
+PyMethodDef lock_functions[] = {
+	{ "acquire_many", acquire_many, METH_VARARGS, "Acquire a tuple of Lock objects of one mode, all or none." },
+	{ "set_task_lookup", set_task_lookup, METH_O, "Set the function that finds what the running task holds." },
+	{ 0 },
+};
 
 /* ---- settings ---- */
 
@@ -393,7 +556,8 @@ static PyMemberDef lock_members[] = {
 
 static const char lock_doc[] = "Lock(key, timeout=-1, *, shared=False, blocking=True)\n--\n\n"
 			       "A lock that all processes of the cluster know by its key: a str, bytes or a path.\n\n"
-			       "Threads exclude each other, and a thread that holds the lock may acquire it again.\n"
+			       "Threads exclude each other, and so do tasks in `async with`.\n"
+			       "A thread or task that holds the lock may acquire it again.\n"
 			       "An acquire raises Timeout after timeout seconds, or at once if blocking is false.\n"
 			       "With shared, the lock admits other shared holders.";
 
@@ -458,8 +622,10 @@ int lock_add_types(PyObject *module)
 	if (python_minor >= FASTCALL_MINOR)
 		lock_methods[0] =
 			(PyMethodDef){ "__exit__", (PyCFunction)(void (*)(void))lock_exit_fast, FASTCALL, NULL };
-	if (!add_type(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots))
+	lock_type = add_type(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots);
+	if (!lock_type)
 		return -1;
+	Py_INCREF(lock_type);
 	acquired_type = add_type(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
 	Py_XINCREF(acquired_type);
 	return acquired_type ? 0 : -1;

@@ -8,6 +8,7 @@
 /* Adds the types of lock.c. Returns 0, or -1 with an exception. */
 int lock_add_types(PyObject *module);
 
-extern PyMethodDef name_functions[], message_functions[], status_functions[], group_functions[];
+extern PyMethodDef lock_functions[], task_functions[], name_functions[], message_functions[], status_functions[],
+	group_functions[];
 
 #endif

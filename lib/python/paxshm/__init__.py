@@ -11,6 +11,7 @@ from ._errors import Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, Ti
 from ._lock import Lock
 from ._messages import call, receive, reply, reply_error, send
 from ._mpi import MPISession, mpi_open
+from ._multi_lock import MultiLock
 from ._names import ensure, find, lookup, publish, register, stop, unregister
 from ._paxshm import version as _version
 from ._records import Holder, Message, Process, Program, Status
@@ -18,7 +19,7 @@ from ._status import holder, status
 
 __version__ = _version
 __all__ = [
-    "Lock", "holder", "mpi_open", "status",
+    "Lock", "MultiLock", "holder", "mpi_open", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
     "Holder", "Message", "MPISession", "Process", "Program", "Status",

@@ -18,7 +18,7 @@ def _decorate(lock: Lock, function: Callable[..., Any]) -> Callable[..., Any]:
 
     if (inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function)
             or inspect.isasyncgenfunction(function)):
-        raise TypeError("the body of a generator or coroutine would run without the lock: use a with statement")
+        raise TypeError("the body of a generator or coroutine would run without the lock: use with or async with")
 
     @functools.wraps(function)
     def locked(*args: Any, **kwargs: Any) -> Any:
@@ -26,6 +26,19 @@ def _decorate(lock: Lock, function: Callable[..., Any]) -> Callable[..., Any]:
             return function(*args, **kwargs)
 
     return locked
+
+
+async def _enter_task(lock: Lock) -> Lock:
+    from . import _tasks  # asyncio is slow to import
+
+    await _tasks.acquire(lock, lock.timeout if lock.blocking else 0)
+    return lock
+
+
+async def _exit_task(lock: Lock, *exception: object) -> None:
+    from . import _tasks
+
+    _tasks.release(lock)
 
 
 def _describe(lock: Lock) -> str:
@@ -45,6 +58,8 @@ def _restore(cls: Type[Lock], key: bytes, timeout: float, shared: bool, blocking
     return lock
 
 
+setattr(Lock, "__aenter__", _enter_task)
+setattr(Lock, "__aexit__", _exit_task)
 setattr(Lock, "__call__", _decorate)
 setattr(Lock, "__repr__", _describe)
 setattr(Lock, "__reduce__", _reduce)

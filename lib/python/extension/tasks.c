@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tasks: sessions and handles for the tasks of an asyncio loop; paxshm/_tasks.py uses them. Both are capsules.
+ *
+ * A loop has sessions of its own. So its events need not cross threads, and it opens one more when it has
+ * PAXSHM_CALLS_MAX acquires in flight. No call here waits for a lock, so they keep the GIL.
+ */
+#include "lib/python/extension/module.h"
+
+#include "lib/core/session.h"
+#include "lib/locks/lock.h"
+#include "lib/python/extension/lock.h"
+#include "lib/python/extension/session.h"
+
+#define SESSION "paxshm task session"
+#define HANDLE "paxshm task handle"
+
+struct task_session {
+	paxshm_session *s;   /* NULL: closed, which has freed its handles */
+	uint64_t generation; /* of the process's session, whose agent it uses */
+};
+
+static struct key key_of(const paxshm_lock_handle *l)
+{
+	struct key key = { .len = l->key_len };
+
+	memcpy(key.bytes, l->key, key.len);
+	return key;
+}
+
+/* For "O&". */
+static int convert_session(PyObject *capsule, void *ret)
+{
+	return (*(struct task_session **)ret = PyCapsule_GetPointer(capsule, SESSION)) != NULL;
+}
+
+static bool is_open(PyObject *handle)
+{
+	return ((struct task_session *)PyCapsule_GetPointer(PyCapsule_GetContext(handle), SESSION))->s;
+}
+
+static int convert_handle(PyObject *capsule, void *ret)
+{
+	if (!(*(paxshm_lock_handle **)ret = PyCapsule_GetPointer(capsule, HANDLE)))
+		return 0;
+	return is_open(capsule) || convert_error(-ENOTCONN, paxshm_strerror(-ENOTCONN), NULL, NULL);
+}
+
+/* ---- sessions ---- */
+
+/* While the interpreter shuts down, locks stay held, as those of threads do: claim_end_all(). */
+static void session_close(PyObject *capsule)
+{
+	struct task_session *session = PyCapsule_GetPointer(capsule, SESSION);
+
+	if (Py_IsInitialized())
+		paxshm_close(session->s);
+	free(session);
+}
+
+static PyObject *session_capsule(paxshm_session *s)
+{
+	struct task_session *session = malloc(sizeof(*session));
+
+	if (!session)
+		return PyErr_NoMemory();
+	*session = (struct task_session){ .s = s, .generation = session_generation };
+	PyObject *capsule = PyCapsule_New(session, SESSION, session_close);
+
+	if (!capsule)
+		free(session);
+	return capsule;
+}
+
+/* Does not wait for a free session: that would block the loop. */
+static PyObject *task_open(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+	struct session *process = session_ref(paxshm_deadline_ms(0));
+	paxshm_session *s = NULL;
+	int rc;
+
+	if (!process)
+		return NULL;
+	options.socket = paxshm_socket(process->s);
+	WITHOUT_GIL(rc, paxshm_open(&s, &options));
+	if (rc) {
+		convert_error(rc, paxshm_open_reason(), NULL, NULL);
+		session_drop_if_ended(process);
+	}
+	session_unref(process);
+	if (rc)
+		return NULL;
+	int fd = paxshm_fd(s);
+	PyObject *capsule = fd < 0 ? convert_error(fd, paxshm_strerror(fd), NULL, NULL) : session_capsule(s);
+
+	if (!capsule)
+		paxshm_close(s);
+	return capsule ? Py_BuildValue("Ni", capsule, fd) : NULL;
+}
+
+static bool is_in_use(const paxshm_session *s)
+{
+	for (const paxshm_lock_handle *l = s->handles; l; l = l->next)
+		if (l->depth || l->busy)
+			return true;
+	return false;
+}
+
+/* An ended session delays the restart of its host while it is open, and a traceback may refer to it for long. So it is
+ * closed here if possible. */
+static PyObject *task_usable(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	struct task_session *session;
+
+	if (!convert_session(capsule, &session))
+		return NULL;
+	bool usable = session->s && session->generation == session_generation && !session_ended(session->s);
+
+	if (!usable && session->s && !is_in_use(session->s)) {
+		paxshm_close(session->s);
+		session->s = NULL;
+	}
+	return PyBool_FromLong(usable);
+}
+
+/* Returns the exception that lock_raise_refused() raises. */
+static PyObject *refusal(paxshm_session *s, const struct paxshm_event *event)
+{
+	struct key key = key_of(event->lock);
+	PyObject *type, *value, *traceback;
+
+	lock_raise_refused(s, -(int)event->grant.flags, &key, &event->grant);
+	PyErr_Fetch(&type, &value, &traceback);
+	PyErr_NormalizeException(&type, &value, &traceback);
+	Py_XDECREF(type);
+	Py_XDECREF(traceback);
+	return value;
+}
+
+static PyObject *task_outcome(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	struct paxshm_event event = PAXSHM_INIT(event);
+	struct task_session *session;
+
+	if (!convert_session(capsule, &session))
+		return NULL;
+	while (paxshm_next_event(session->s, &event) == 1)
+		if (event.kind == PAXSHM_EVENT_GRANTED || event.kind == PAXSHM_EVENT_REFUSED)
+			return Py_BuildValue("NN", PyLong_FromVoidPtr(event.lock),
+					     event.kind == PAXSHM_EVENT_GRANTED ? convert_none()
+										: refusal(session->s, &event));
+	return convert_none();
+}
+
+static PyObject *task_time_out(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct task_session *session;
+	struct key key;
+
+	if (!PyArg_ParseTuple(arguments, "O&O&", convert_session, &session, convert_key, &key))
+		return NULL;
+	return lock_raise_refused(session->s, -ETIMEDOUT, &key, NULL);
+}
+
+/* ---- handles ---- */
+
+/* The capsule's context is a reference to its session. */
+static void handle_free(PyObject *capsule)
+{
+	if (is_open(capsule))
+		paxshm_lock_unref(PyCapsule_GetPointer(capsule, HANDLE));
+	Py_XDECREF((PyObject *)PyCapsule_GetContext(capsule));
+}
+
+static PyObject *task_handle(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct task_session *session;
+	paxshm_lock_handle *l;
+	PyObject *owner;
+	struct key key;
+
+	if (!PyArg_ParseTuple(arguments, "OO&", &owner, convert_key, &key) || !convert_session(owner, &session))
+		return NULL;
+	int rc = paxshm_lock_ref(session->s, key.bytes, key.len, &l);
+
+	if (rc)
+		return convert_error(rc, paxshm_strerror(rc), &key, NULL);
+	PyObject *capsule = PyCapsule_New(l, HANDLE, handle_free);
+
+	if (!capsule) {
+		paxshm_lock_unref(l);
+		return NULL;
+	}
+	Py_INCREF(owner);
+	PyCapsule_SetContext(capsule, owner);
+	return capsule;
+}
+
+static PyObject *task_begin(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+	paxshm_lock_handle *l;
+	double timeout;
+	int shared;
+
+	if (!PyArg_ParseTuple(arguments, "O&pO&", convert_handle, &l, &shared, convert_timeout, &timeout))
+		return NULL;
+	struct paxshm_acquire how = lock_options(shared ? PAXSHM_PR : PAXSHM_EX, timeout, deadline_after(timeout));
+
+	how.flags |= PAXSHM_ASYNC;
+	int rc = paxshm_lock_acquire(l, &how, &grant);
+
+	if (rc == 0 || rc == -EINPROGRESS)
+		return PyLong_FromVoidPtr(rc ? l : NULL);
+	struct key key = key_of(l);
+
+	return lock_raise_refused(l->session, rc, &key, &grant);
+}
+
+static PyObject *task_cancel(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	paxshm_lock_handle *l;
+
+	return convert_handle(capsule, &l) ? PyBool_FromLong(paxshm_lock_cancel(l) == 0) : NULL;
+}
+
+static PyObject *task_undo(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	paxshm_lock_handle *l;
+
+	if (!convert_handle(capsule, &l))
+		return NULL;
+	if (handle_check(l) == 0)
+		lock_undo(l);
+	return convert_none();
+}
+
+/* In a forked child it has no effect, and is no error. */
+static PyObject *task_release(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	paxshm_lock_handle *l;
+
+	if (!convert_handle(capsule, &l))
+		return NULL;
+	int rc = paxshm_lock_release(l);
+
+	if (rc == 0 || rc == -EPERM)
+		return convert_none();
+	struct key key = key_of(l);
+
+	return lock_raise_lost(rc, &key);
+}
+
+static PyObject *task_check(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	paxshm_lock_handle *l;
+
+	if (!convert_handle(capsule, &l))
+		return NULL;
+	struct key key = key_of(l);
+	int rc = paxshm_lock_check(l);
+
+	return rc ? lock_raise_unchecked(rc, &key) : convert_none();
+}
+
+static PyObject *task_grant(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	paxshm_lock_handle *l;
+
+	if (!convert_handle(capsule, &l))
+		return NULL;
+	if (handle_check(l))
+		return convert_none();
+	return Py_BuildValue("KNN", (unsigned long long)l->token, PyBool_FromLong(l->died),
+			     PyBool_FromLong(paxshm_lock_check(l) != -ESTALE));
+}
+
+PyMethodDef task_functions[] = {
+	{ "task_open", task_open, METH_NOARGS, "Return a new session and its descriptor." },
+	{ "task_usable", task_usable, METH_O, "Return whether new acquires should use the session." },
+	{ "task_outcome", task_outcome, METH_O, "Return the number and the error of an acquire that ended, or None." },
+	{ "task_time_out", task_time_out, METH_VARARGS, "Raise Timeout for the key." },
+	{ "task_handle", task_handle, METH_VARARGS, "Return a new handle for the key." },
+	{ "task_begin", task_begin, METH_VARARGS, "Return 0 if the lock is acquired, else the number of the acquire." },
+	{ "task_cancel", task_cancel, METH_O, "Withdraw the acquire. Return whether its outcome is still to come." },
+	{ "task_undo", task_undo, METH_O, "Release a lock that the program has not used." },
+	{ "task_release", task_release, METH_O, "Release the lock." },
+	{ "task_check", task_check, METH_O, "Raise an exception unless the lock is held." },
+	{ "task_grant", task_grant, METH_O, "Return token, owner_died and is_locked; in a forked child None." },
+	{ 0 },
+};

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How a task waits for a lock: the loop watches the descriptor of a session, and no thread is needed."""
+
+import asyncio
+import select
+import weakref
+from typing import Callable, Deque, Dict, List, Optional
+
+from . import _paxshm
+
+_CALLS_MAX = 256  # PAXSHM_CALLS_MAX
+
+
+def _wake(future: "asyncio.Future[None]") -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+def time_left(loop: asyncio.AbstractEventLoop, timeout: float, start: float) -> float:
+    """Keep the meaning of 0 (do not wait for a holder) and of a negative timeout (no limit)."""
+    return max(start + timeout - loop.time(), 1e-9) if timeout > 0 else timeout
+
+
+class _Request:
+    def __init__(self, future: "asyncio.Future[None]") -> None:
+        self.future = future
+        self.ended = False
+        self.error: Optional[BaseException] = None
+
+
+class _Requests:
+    """Those of one session that are in flight. The loop's reader keeps this object, and so their tasks, alive."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, session: object, fd: int) -> None:
+        self.loop, self.session, self.fd = loop, session, fd
+        self.by_number: Dict[int, _Request] = {}
+
+    def collect(self) -> None:
+        while self.by_number:
+            outcome = _paxshm.task_outcome(self.session)
+            if not outcome:
+                return
+            request = self.by_number.pop(outcome[0])
+            request.ended, request.error = True, outcome[1]
+            if not self.loop.is_closed():
+                _wake(request.future)
+        self.loop.remove_reader(self.fd)
+
+    async def outcome(self, handle: object, number: int) -> None:
+        """Return with the lock, or raise without it."""
+        if not self.by_number:
+            self.loop.add_reader(self.fd, self.collect)
+        request = self.by_number[number] = _Request(self.loop.create_future())
+        try:
+            await request.future
+        except BaseException as error:
+            if not request.ended and _paxshm.task_cancel(handle):
+                await self._refusal(request, may_await=isinstance(error, asyncio.CancelledError))
+            elif request.ended and not request.error:
+                _paxshm.task_undo(handle)
+            raise
+        if request.error:
+            raise request.error
+
+    async def _refusal(self, request: _Request, may_await: bool) -> None:
+        """A grant that came first goes back only when the outcome is taken, and the loop may end with this task."""
+        while may_await and not request.ended:
+            request.future = self.loop.create_future()
+            try:
+                await request.future
+            except asyncio.CancelledError:
+                pass
+            except GeneratorExit:
+                break
+        readable = select.poll()
+        readable.register(self.fd, select.POLLIN)
+        while not request.ended:
+            readable.poll()
+            self.collect()
+
+
+class _Session:
+    def __init__(self) -> None:
+        self.session, self.fd = _paxshm.task_open()
+        self._requests: Callable[[], Optional[_Requests]] = lambda: None
+
+    def requests(self, loop: asyncio.AbstractEventLoop) -> _Requests:
+        requests = self._requests() or _Requests(loop, self.session, self.fd)
+        self._requests = weakref.ref(requests)
+        return requests
+
+
+class _Line(Deque["asyncio.Future[None]"]):
+    """The tasks of a loop that want one key. Only the first has a request, so their number has no limit."""
+
+
+class _Loop:
+    """What the tasks of one loop share. It has no strong reference to the loop, and ends with it."""
+
+    def __init__(self) -> None:
+        self.sessions: List[_Session] = []
+        self.lines: "weakref.WeakValueDictionary[bytes, _Line]" = weakref.WeakValueDictionary()
+
+    def with_room(self, loop: asyncio.AbstractEventLoop) -> _Requests:
+        """A wait for room could deadlock: the holders of the awaited locks may need room, too."""
+        self.sessions = [session for session in self.sessions if _paxshm.task_usable(session.session)]
+        for session in self.sessions:
+            requests = session.requests(loop)
+            if len(requests.by_number) < _CALLS_MAX:
+                return requests
+        self.sessions.append(_Session())
+        return self.sessions[-1].requests(loop)
+
+    async def request(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, timeout: float) -> object:
+        requests = self.with_room(loop)
+        handle = _paxshm.task_handle(requests.session, key)
+        number = _paxshm.task_begin(handle, shared, timeout)
+        if number:
+            await requests.outcome(handle, number)
+        return handle
+
+    async def request_in_turn(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool,
+                              timeout: float) -> object:
+        start = loop.time()
+        line = self.lines.get(key) or self.lines.setdefault(key, _Line())
+        turn = loop.create_future()
+        line.append(turn)
+        timer = loop.call_later(timeout, _wake, turn) if line[0] is not turn and 0 < timeout < 1e9 else None
+        try:
+            if line[0] is not turn:
+                await turn
+            if line[0] is not turn:
+                _paxshm.task_time_out(self.with_room(loop).session, key)
+            return await self.request(loop, key, shared, time_left(loop, timeout, start))
+        finally:
+            if timer:
+                timer.cancel()
+            line.remove(turn)
+            if line and not loop.is_closed():
+                _wake(line[0])
+
+
+_loops: "weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Loop]" = weakref.WeakKeyDictionary()
+
+
+async def acquire(key: bytes, shared: bool, timeout: float) -> object:
+    """Return a new handle that holds the lock."""
+    loop = asyncio.get_event_loop()
+    state = _loops.get(loop) or _loops.setdefault(loop, _Loop())
+    return await (state.request_in_turn if timeout else state.request)(loop, key, shared, timeout)
