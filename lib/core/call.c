@@ -215,7 +215,7 @@ static int push_load(struct paxshm_session *s, const struct ring_request *reques
 		int rc;
 
 		pthread_mutex_unlock(&s->mutex);
-		session_wake_agent(s);
+		session_wake_agent_once(s);
 		if (turn < 16)
 			sched_yield();
 		else if (nanosleep(&nap, NULL) && wait_limit.interrupted)
@@ -242,7 +242,7 @@ int call_post_long(struct paxshm_session *s, struct ring_request *request, const
 	request->more = ring_slots(len);
 	int rc = push_load(s, request, (struct load){ bytes, len }, wait_limit);
 	if (rc == 0)
-		session_wake_agent(s);
+		session_wake_agent_once(s);
 	return rc;
 }
 

@@ -62,7 +62,7 @@ static inline void script_await(void)
 
 static inline int script_go(struct child *c)
 {
-	return child_go(c, &(struct child_word){ .token = 77, .owner_died = true });
+	return child_go(c, &(struct child_word){ .tokens = { 77 }, .owner_died = true });
 }
 
 #endif
