@@ -168,7 +168,7 @@ int paxshm_lock(paxshm_session *s, const char *key)
 int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
 {
 	/* An event names a handle, and the caller has none. */
-	if (session_check(s) == 0 && how && how->size >= sizeof(*how) && how->flags & PAXSHM_ASYNC)
+	if (RARELY(how && how->flags & PAXSHM_ASYNC))
 		return -EINVAL;
 	return named_acquire(s, key, how, grant);
 }
