@@ -59,8 +59,10 @@ bool read_token(const char *text, uint64_t *ret); /* false: it is none */
 
 /* Opens a session, with flags as in struct paxshm_options, or says why not and ends the program. */
 paxshm_session *open_session(const struct common *common, uint32_t flags);
-/* The same with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the deadline (0:
- * none). NULL: the deadline passed; the caller says so. */
+/* The same with PAXSHM_LOOK, for a command that shows locks: an observer first gets what the leader holds back. */
+paxshm_session *open_for_locks(const struct common *common);
+/* As open_session(), with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the
+ * deadline (0: none). NULL: the deadline passed; the caller says so. */
 paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
