@@ -18,6 +18,7 @@ enum level {
 	LEVEL_LOCKS,  /* commands about locks and hosts */
 	LEVEL_NAMES,  /* commands about names */
 	LEVEL_VOTERS, /* changes of the list of voters; batches of messages */
+	LEVEL_FEED,   /* observers get the log in batches and through relays; no new command */
 	LEVEL_END
 };
 

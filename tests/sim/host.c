@@ -265,6 +265,9 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 	case ACTION_RELINK:
 		network_reset(s, h->id, a->to);
 		break;
+	case ACTION_LINK:
+		network_connect(s, MIN(h->id, a->to), MAX(h->id, a->to));
+		break;
 	case ACTION_WRITE_ERA_FILE:
 		disk_write(s, h, a);
 		break;

@@ -186,7 +186,10 @@ enum agent_action_kind {
 	ACTION_BAD_PEER, /* to = host, text: it sent an invalid frame: drop the link */
 	ACTION_HELLO,    /* agent_hello() has changed */
 	ACTION_RELINK,   /* to = host: connect anew, to send it the hello */
-	/* slot, call: the same on the bell of this place in its mailbox; MESSAGE_CALLS: of the mailbox itself */
+	/* to = host: try once to connect to this observer, unless a link stands or is being made. AGENT_LINK_UP follows
+	 * on both hosts, or nothing does. The link stays until it breaks, and is not made again unasked */
+	ACTION_LINK,
+	/* slot, call: wake one sleeper on this place in the session's mailbox; MESSAGE_CALLS: on the mailbox itself */
 	ACTION_WAKE_MESSAGE,
 	ACTION_LOOK, /* slot: tell the program through its socket to look into shared memory: SOCKET_LOOK */
 	/* slot: the same, because a name of its session is to be stopped. If it has died, end the processes that the

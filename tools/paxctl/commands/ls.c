@@ -158,7 +158,7 @@ int command_ls(int argc, char **argv, struct common *common)
 	int failed = 0;
 
 	command_parse(&argp, argc, argv, common);
-	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	paxshm_session *s = open_for_locks(common);
 	json_t *locks = json_array(), *names = json_array();
 
 	if (!common->json)

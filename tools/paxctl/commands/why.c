@@ -219,7 +219,7 @@ int command_why(int argc, char **argv, struct common *common)
 	int status = 0;
 
 	command_parse(&argp, argc, argv, common);
-	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	paxshm_session *s = open_for_locks(common);
 	int rc = find_out(s, common->key, &f);
 	paxshm_close(s);
 	if (rc < 0)

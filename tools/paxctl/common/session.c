@@ -5,8 +5,10 @@
 #include <stdlib.h>
 
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/views/status_versions.h"
 
 #define OBSTACLE_MS 500u /* an error message waits no longer for the agent */
+#define CATCH_UP_MS 500u /* nor does a look at the locks for a leader */
 
 static struct paxshm_options last_options; /* size 0: no session was opened */
 
@@ -56,4 +58,29 @@ paxshm_session *await_session(const struct common *common, uint32_t flags, uint6
 paxshm_session *open_session(const struct common *common, uint32_t flags)
 {
 	return await_session(common, flags, 0);
+}
+
+/* A linearizable lookup of any name brings this host's tables up to date. It has a session of its own, whose timeout is
+ * short: without a leader, the command shows what this host knows. */
+static void catch_up(void)
+{
+	struct paxshm_options options = last_options;
+	struct paxshm_who who = PAXSHM_INIT(who);
+	paxshm_session *s;
+
+	options.agent_timeout_ms = CATCH_UP_MS;
+	if (paxshm_open(&s, &options))
+		return;
+	(void)paxshm_lookup(s, "-", 1, PAXSHM_LINEARIZABLE, &who);
+	paxshm_close(s);
+}
+
+paxshm_session *open_for_locks(const struct common *common)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+
+	if (paxshm_status(s, 0, &status) == 0 && status.role != ROLE_VOTER && status.leader_id)
+		catch_up();
+	return s;
 }

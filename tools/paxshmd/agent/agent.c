@@ -71,6 +71,7 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	case MSG_VOTERS_ASK: receive_voters_ask(a, e->from, &r); break;
 	case MSG_VOTERS_KNOWN: receive_voters_known(a, e->from, &r); break;
 	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, e->from, &r); break;
+	case MSG_FEED_WANTED: receive_feed_wanted(a, e->from, &r); break;
 	case MSG_SNAPSHOT_CHUNK: receive_snapshot_chunk(a, e->from, &r); break;
 	case MSG_SNAPSHOT_HAVE: receive_snapshot_have(a, e->from, &r); break;
 	default: break; /* of a newer version, which does not rely on an answer */
@@ -190,7 +191,7 @@ static uint64_t wake_at(const struct agent *a)
 		return at;
 	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)),
 		 MIN(recheck_wake_at(a), idle_wake_at(a)));
-	at = MIN(at, obstacle_wake_at(a));
+	at = MIN(at, MIN(obstacle_wake_at(a), feed_wake_at(a)));
 	return MIN(MIN(at, session_ends_wake_at(a)), MIN(query_wake_at(a), quorum_wake_at(a)));
 }
 
@@ -209,8 +210,10 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 	if (a->started) {
 		apply_chosen(a);
 		tick(a);
-		if (e->kind == AGENT_TURN && !snapshot_installing(a))
+		if (e->kind == AGENT_TURN && !snapshot_installing(a)) {
 			flush_commands(a);
+			feed_turn(a);
+		}
 		stamps_step_ends(a);
 	}
 	agent_commit(a);

@@ -98,6 +98,7 @@ static void apply_commands(struct agent *a, const struct paxos_entry *entry)
 			continue;
 		apply_command(a->tables, &a->undo, &c, entry->slot, &e);
 		react(a, &c, &e, entry->slot);
+		feed_command_applied(a, &c, &e, entry->slot);
 		CHANGE(agreed->applied_part, part + 1);
 		agent_commit_silently(a);
 	}
@@ -126,6 +127,7 @@ static void apply_slot(struct agent *a, const struct paxos_entry *entry)
 	atom_change_end(&a->tables->changing);
 	session_publish(a);
 	PROBE1(applied, entry->slot);
+	feed_slot_applied(a, entry);
 	if (entry->kind == PAXOS_LEADS)
 		commands_leads_applied(a, entry->slot);
 }
@@ -148,6 +150,7 @@ void apply_chosen(struct agent *a)
 		}
 	} while (voters_tick_applied(a));
 	atom_store_release(&a->tables->chosen, a->state.paxos->chosen);
+	feed_flush(a);
 	leases_publish_freshness(a);
 	query_applied(a);
 }

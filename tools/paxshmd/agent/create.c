@@ -35,6 +35,8 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 
 	a->paxos.found_values = array_new(a, paxos_scratch_size(&sizes), 1);
 	a->linked = array_new(a, HOSTS_MAX, sizeof(*a->linked));
+	a->feed.hosts = array_new(a, HOSTS_MAX, sizeof(*a->feed.hosts));
+	a->feed.urged = array_new(a, HOSTS_MAX, sizeof(*a->feed.urged));
 	a->proposals.accepted = array_new(a, HOSTS_MAX, sizeof(*a->proposals.accepted));
 	a->proposals.pending = array_new(a, PENDING_BYTES, 1);
 	a->founding.knows = array_new(a, HOSTS_MAX, sizeof(*a->founding.knows));

@@ -207,7 +207,7 @@ struct agent {
 	struct gate_view gates; /* in the arena: gate i is that of host lock i */
 	struct undo undo;
 	uint64_t groups;  /* of changes that agent_commit() has ended */
-	void *arrays[40]; /* all that was allocated */
+	void *arrays[48]; /* all that was allocated */
 	unsigned n_arrays;
 
 	/* core */
@@ -220,6 +220,7 @@ struct agent {
 	struct consensus consensus;
 	bool *linked;         /* [host]: links.c */
 	uint16_t next_leader; /* leading: who leads from the end of this step on; 0: no change: leader_transfer.c */
+	struct feed feed;
 	struct commands commands;
 	struct proposals proposals;
 	struct leases leases;

@@ -162,13 +162,20 @@ static uint32_t holder_of_name(const struct agent *a, const struct message_targe
 	return 0;
 }
 
+static bool is_free_at_leader(const struct agent *a, const uint8_t *key, uint32_t len)
+{
+	uint32_t row = a->commands.leading ? table_find(a->tables, key, len) : 0;
+
+	return a->commands.leading && (!row || !table_value(a->tables, row).delegation);
+}
+
 /* The session that holds the lock at this instant, or -errno. */
 static int session_of_holder(const struct agent *a, const uint8_t *key, uint32_t len)
 {
 	uint32_t lock = snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, false, key, len);
 
 	if (!lock || a->state.locks[lock].state != HOST_LOCK_DELEGATED)
-		return MESSAGE_MOVED;
+		return is_free_at_leader(a, key, len) ? -ESRCH : MESSAGE_MOVED;
 	struct holder holder =
 		a->state.locks[lock].mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
 	uint32_t slot = holder.pid ? session_of_process(a, holder.session, holder.pid, holder.start) : 0;

@@ -6,7 +6,8 @@
 
 #include "lib/base/mutant.h"
 
-/* The host to which the tables say that the lock is delegated; -ESRCH: none. */
+/* The host to which the tables say that the lock is delegated; -ESRCH: none. If the leader may hold back the grant, it
+ * gets the message, and answers that the lock has moved or that no host has it. */
 static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 {
 	uint32_t lock = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
@@ -18,7 +19,7 @@ static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
 
 	if (!v.delegation)
-		return -ESRCH;
+		return feed_may_lag(a) && !MUTANT(NO_HOLDER_BY_OLD_TABLES) ? a->paxos.leader : -ESRCH;
 	return v.holders ? tables_wait(a->tables, v.holder)->host : v.host;
 }
 

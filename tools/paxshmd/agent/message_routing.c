@@ -297,6 +297,8 @@ static void receive_message_delivered(struct agent *a, uint16_t from, struct rea
 	if (!reader_done(r) || error >= 4096)
 		return;
 	d.result = -(int)error;
+	if (d.result == MESSAGE_MOVED) /* the library sends again, to the host that the tables name then */
+		send_feed_wanted(a);
 	message_delivered(a, call, MESSAGE_SENT, &d);
 	if (message_is_reply_error(d.result))
 		message_reply_failed(a, call, &d.by, d.result);

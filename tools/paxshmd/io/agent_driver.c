@@ -143,6 +143,7 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 			links_set_hello(r->peers.links, &hello);
 		break;
 	case ACTION_RELINK: drop_link(r, a->to, "this host reconnects to announce its new state"); break;
+	case ACTION_LINK: break;
 	case ACTION_WAKE_MESSAGE:
 		if (!message_wakes_add(&r->driver.message_wakes, a->slot, a->call))
 			wake_for_message(r, a->slot, a->call);

@@ -11,7 +11,6 @@
 #include <limits.h>
 #include <stdarg.h>
 
-#define SENDS_MAX 65536u
 #define WAKES_MAX 65536u /* for messages */
 #define ENDS_EACH 5u     /* of a session: closed, banned, the answer to its close, a look, and one to spare */
 #define OTHERS_MAX (64u + HOSTS_MAX) /* hellos, bad peers; links begun anew */

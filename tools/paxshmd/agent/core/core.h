@@ -13,6 +13,7 @@ struct agent;
 
 #define CHUNK_BYTES (64u * 1024) /* of a snapshot in one frame */
 #define BODY_BYTES (CHUNK_BYTES + 4096)
+#define SENDS_MAX 65536u /* frames of one step */
 
 struct actions { /* of this step */
 	struct agent_action *list;

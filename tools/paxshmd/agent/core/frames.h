@@ -45,6 +45,7 @@ enum agent_frame_kind {
 	/* Each with hops, to, from, and the session and number of the question: */
 	MSG_JOB_QUERY = 40, /* process, key: to which job does this process, or the holder of this lock, belong? */
 	MSG_JOB_ANSWER,     /* error, pid, label */
+	MSG_FEED_WANTED = 48, /* to the leader: send the slots that you hold back for me */
 };
 
 #define NOT_WANTED UINT64_MAX

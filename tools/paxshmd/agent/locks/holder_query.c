@@ -307,8 +307,11 @@ void receive_index(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t number = get_u64(r);
 
-	if (reader_done(r) && know_index(a))
-		send_index_answer(a, from, number);
+	if (!reader_done(r) || !know_index(a))
+		return;
+	send_index_answer(a, from, number);
+	if (!MUTANT(READ_INDEX_BATCHED))
+		feed_urge(a, from, a->paxos.next_slot - 1);
 }
 
 void receive_index_answer(struct agent *a, struct reader *r)
@@ -432,6 +435,7 @@ static void receive_holder_answer(struct agent *a, uint16_t from, struct reader 
 	} else if (kind == ANSWER_UNUSED && request->op == REQUEST_HOLDER && !must_release_unused(a, request, from)) {
 		answer_not_held(a, i);
 	} else {
+		send_feed_wanted(a);
 		CHANGE(request->stage, QUERY_LOOK);
 		CHANGE(request->number, kind == ANSWER_NOT_DELEGATED && !request->number);
 		a->queries.at_ns = MIN(a->queries.at_ns, a->now_ns + LOOK_AGAIN_NS);

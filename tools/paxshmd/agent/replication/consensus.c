@@ -46,7 +46,7 @@ static bool stands_behind_leader(const struct agent *a)
 /* Tells an observer one message delay earlier that its command was chosen. The leader tells it once a voter's
  * acknowledgement has arrived; with three voters, the acknowledging voter knows the choice already, so one of the
  * two tells the observer, too. Only where the command is the whole value: in a batch the delay does not matter.
- * Nothing depends on this message. */
+ * Nothing depends on this message. It calls no other slot chosen: the leader may hold those back (feed.c). */
 static void notify_observer(struct agent *a)
 {
 	uint64_t slot = a->state.paxos->chosen;
@@ -59,9 +59,37 @@ static void notify_observer(struct agent *a)
 	if (entry.kind != PAXOS_COMMANDS || !command_decode(&r, &c) || reader_left(&r) || agent_voter(a, c.host) >= 0 ||
 	    !a->linked[c.host])
 		return;
-	agent_send_paxos(
-		a, c.host,
-		&(struct paxos_message){ .kind = PAXOS_LEARN, .chosen = slot, .n_entries = 1, .entries = &entry });
+	agent_send_paxos(a, c.host, &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
+}
+
+void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t last)
+{
+	for (uint64_t slot = MAX(after, a->state.paxos->base) + 1; slot <= last; slot++) {
+		struct paxos_entry entry = paxos_chosen_entry(&a->paxos, slot);
+		struct paxos_message learn = { .kind = PAXOS_LEARN, .chosen = slot, .n_entries = 1, .entries = &entry };
+
+		agent_send_paxos(a, to, &learn);
+	}
+}
+
+static void send_heartbeat_to_all(struct agent *a, struct paxos_message beat)
+{
+	agent_send_paxos(a, PAXOS_TO_VOTERS, &beat);
+	if (!MUTANT(HEARTBEAT_AHEAD_OF_FEED))
+		beat.chosen = feed_announced(&a->feed, a->now_ns);
+	agent_send_paxos(a, PAXOS_TO_OBSERVERS, &beat);
+}
+
+static void send_message_of_step(struct agent *a, const struct paxos_send *s)
+{
+	if (s->message.kind == PAXOS_FETCH && a->catchup.on)
+		return; /* a snapshot comes, and snapshot_catchup.c fetches the slots behind it */
+	if (s->message.kind == PAXOS_LEARN && s->to == PAXOS_TO_OBSERVERS)
+		return; /* feed.c decides when each of them gets the slot */
+	if (s->message.kind == PAXOS_BEAT && s->to == PAXOS_TO_ALL)
+		send_heartbeat_to_all(a, s->message);
+	else
+		agent_send_paxos(a, s->to, &s->message);
 }
 
 static void publish_leader(struct agent *a)
@@ -85,11 +113,8 @@ static struct consensus_outcome carry_out(struct agent *a)
 	undo_commit(&a->undo); /* what is promised and accepted survives before any host hears of it */
 
 	notify_observer(a);
-	for (unsigned i = 0; i < u->n_sends; i++) {
-		if (u->sends[i].message.kind == PAXOS_FETCH && a->catchup.on)
-			continue; /* a snapshot comes, and snapshot_catchup.c fetches the slots behind it */
-		agent_send_paxos(a, u->sends[i].to, &u->sends[i].message);
-	}
+	for (unsigned i = 0; i < u->n_sends; i++)
+		send_message_of_step(a, &u->sends[i]);
 	publish_leader(a);
 	return (struct consensus_outcome){ .leads = a->paxos.role == PAXOS_LEADING,
 					   .leader_changed = u->leader_changed,

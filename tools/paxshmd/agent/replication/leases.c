@@ -105,6 +105,8 @@ static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 	publish_deadline(a);
 	if (valid || !leases_valid(a))
 		return false;
+	if (a->leases.fresh.stamp_ns) /* programs can read the tables only when that slot is applied */
+		send_feed_wanted(a);
 	resume(a);
 	return true;
 }

@@ -27,6 +27,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	a->linked[host] = true;
 	founding_link(a, host, hello->history);
 	levels_link_up(a, host);
+	feed_link(a, host, !hello->votes);
 	desired_voters_link_changed(a, host);
 	send_voters(a, host, 0);
 	rejoin_link(a, host, hello);
@@ -39,6 +40,7 @@ void link_down(struct agent *a, uint16_t host)
 {
 	levels_link_down(a, host);
 	a->linked[host] = false;
+	feed_link(a, host, false);
 	founding_link(a, host, false);
 	desired_voters_link_changed(a, host);
 	a->voters.peers[host].version = a->voters.peers[host].known = 0;

@@ -30,6 +30,59 @@ struct consensus_outcome consensus_step(struct agent *a, const struct paxos_even
 struct consensus_outcome consensus_installed(struct agent *a);
 /* Whether the leader or its ballot changed since the last call. */
 bool consensus_leader_changed(struct agent *a);
+/* Sends the chosen slots in (after, last] that are still in the log. */
+void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t last);
+
+/* ---- feed.c: the leader sends the chosen slots to hosts that do not vote ---- */
+
+#define FEED_DELAY_NS (50 * NS_PER_MS) /* the longest pause between rounds, which paxshm(7) states */
+#define FEED_ROUND_BYTES (256u * 1024) /* so much volume begins a round without a pause */
+
+struct feed {
+	struct fed_host {
+		bool is_fed;       /* it is linked, and does not vote */
+		bool is_urged;     /* it is in `urged` … */
+		uint64_t urged_to; /* … until it has been told this slot */
+		uint64_t told;     /* the last slot that was sent */
+	} * hosts;                 /* [host] */
+	uint16_t hosts_end;        /* no host from this id on is fed */
+	unsigned n_fed;
+	uint16_t *urged;
+	unsigned n_urged;
+	bool leads;
+	bool is_cut_short; /* urged hosts wait for room in the next step */
+	bool hurries;      /* the next round begins and ends in this step */
+	/* bytes of all slots that were applied while leading. Slots count as so large that FEED_ROUND_BYTES are at most
+	 * a quarter of the log */
+	uint64_t volume;
+	struct feed_round {
+		uint64_t slot, ns, volume;
+	} round, done;      /* the last one that began; that ended, with the time of its end */
+	uint64_t announced; /* the slot of an earlier round, which all hosts should have by now */
+	uint64_t paced_ns;
+	uint16_t cursor, left; /* the host that was served last; how many ids the round has still to visit */
+};
+
+/* What a heartbeat to these hosts calls chosen. A later slot would make them fetch what is held back, or on its way. */
+static inline uint64_t feed_announced(const struct feed *f, uint64_t now_ns)
+{
+	return now_ns - f->done.ns >= FEED_DELAY_NS ? f->done.slot : f->announced;
+}
+
+struct effects;
+
+void feed_lead(struct agent *a, bool leads); /* after each step of Paxos */
+void feed_link(struct agent *a, uint16_t host, bool is_fed);
+void feed_command_applied(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot);
+void feed_slot_applied(struct agent *a, const struct paxos_entry *entry);
+/* On the leader: this host gets each slot up to that one as soon as it is chosen. Any id below HOSTS_MAX is fine. */
+void feed_urge(struct agent *a, uint16_t host, uint64_t slot);
+void feed_flush(struct agent *a); /* sends what must not wait; after apply_chosen() */
+void feed_turn(struct agent *a);
+uint64_t feed_wake_at(const struct agent *a);
+bool feed_may_lag(const struct agent *a); /* the leader may hold back slots for this host */
+void send_feed_wanted(struct agent *a);   /* then: asks for them */
+void receive_feed_wanted(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- step.c: steps consensus, and passes on what happened ---- */
 

@@ -9,6 +9,7 @@
 
 static void follow_leader(struct agent *a, struct consensus_outcome outcome)
 {
+	feed_lead(a, outcome.leads);
 	if (!outcome.leads)
 		commands_stop_leading(a);
 	if (outcome.leader_changed)

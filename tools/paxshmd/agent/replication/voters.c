@@ -166,6 +166,8 @@ void receive_voters(struct agent *a, uint16_t from, struct reader *r)
 
 static void send_voters_ask(struct agent *a, uint16_t to)
 {
+	feed_urge(a, to, 0);
+	feed_flush(a); /* it must have nearly all slots when it is asked */
 	struct writer w = agent_frame_begin(a, MSG_VOTERS_ASK);
 
 	put_u64(&w, in_force(a)->version);

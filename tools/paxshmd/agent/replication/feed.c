@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * feed: how the leader sends the chosen slots to hosts that do not vote.
+ *
+ * The leader remembers up to which slot it has told each host, and sends the rest from its log
+ *
+ *   - at once, if the host is urged: a command concerns it, or it has asked;
+ *   - otherwise in the next round, which serves all hosts. A round follows a slot at once while slots are rare. Under
+ *     load the rounds are paced, so that their cost for each second does not depend on the number of slots.
+ *
+ * Only chosen values travel this way, as in an answer to FETCH. So the feed decides when a host learns a slot, and
+ * nothing else. A host that misses a frame sees the gap in the next one, or in a heartbeat, and fetches the slots.
+ */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#define PAUSE_EACH_NS NS_PER_MS /* between paced rounds, for each host; at most FEED_DELAY_NS */
+#define BURST_ROUNDS 16u        /* that need no pause, after a quiet time */
+#define TURN_LINKS 4u           /* that a paced round serves in one turn: commands are handled in between */
+
+/* ---- one host ---- */
+
+/* A step has limited room for frames. What does not fit is sent in the next turn. */
+static bool has_room(const struct agent *a)
+{
+	return a->actions.len < a->actions.cap / 2 && a->actions.of_kind[ACTION_SEND] < SENDS_MAX / 2;
+}
+
+/* False: it lacked nothing. */
+static bool tell(struct agent *a, uint16_t host)
+{
+	struct fed_host *h = &a->feed.hosts[host];
+	uint64_t told = h->told;
+
+	h->told = a->state.paxos->chosen;
+	consensus_send_slots(a, host, told, h->told);
+	return told < h->told;
+}
+
+/* ---- hosts that must not wait ---- */
+
+/* A voter without a vote is about to get one. An agent of 0.1.0 cannot ask for what it lacks. Compatibility: the second
+ * ends with the first release that refuses all agents of 0.1.0. */
+static bool is_always_urged(const struct agent *a, uint16_t host)
+{
+	return agent_voter(a, host) >= 0 || (level_of_peer(a, host, LEVEL_FEED) != KNOWN_YES && !MUTANT(OLD_HOST_BATCHED));
+}
+
+void feed_urge(struct agent *a, uint16_t host, uint64_t slot)
+{
+	struct fed_host *h = &a->feed.hosts[host];
+
+	if (!a->feed.leads || !h->is_fed)
+		return;
+	h->urged_to = MAX(h->urged_to, slot);
+	if (!h->is_urged)
+		a->feed.urged[a->feed.n_urged++] = host;
+	h->is_urged = true;
+}
+
+static void urge_all(struct agent *a)
+{
+	for (uint16_t host = 1; host < a->feed.hosts_end; host++)
+		feed_urge(a, host, 0);
+}
+
+static void serve_urged(struct agent *a)
+{
+	struct feed *f = &a->feed;
+	unsigned kept = 0;
+
+	f->is_cut_short = false;
+	for (unsigned i = 0; i < f->n_urged; i++) {
+		uint16_t host = f->urged[i];
+		struct fed_host *h = &f->hosts[host];
+
+		f->is_cut_short |= !has_room(a);
+		if (h->is_fed && !f->is_cut_short)
+			tell(a, host);
+		h->is_urged = f->leads && h->is_fed && (h->told < h->urged_to || is_always_urged(a, host));
+		if (h->is_urged)
+			f->urged[kept++] = host;
+	}
+	f->n_urged = kept;
+}
+
+/* ---- whom a command concerns ---- */
+
+static uint16_t first_waiter(const struct agent *a, uint32_t row)
+{
+	uint32_t at = table_value(a->tables, row).waiting ? tables_row(a->tables, row)->queue_head : 0;
+
+	for (; at; at = tables_wait(a->tables, at)->next) {
+		const struct table_wait *w = tables_wait(a->tables, at);
+
+		if (host_table_alive(a->tables, w->host) == w->incarnation)
+			return w->host;
+	}
+	return 0;
+}
+
+/* Those whose delegation is later than `after`. */
+static void urge_holders(struct agent *a, uint32_t row, uint64_t after, uint64_t slot)
+{
+	struct lock_value v = table_value(a->tables, row);
+
+	if (v.delegation > after)
+		feed_urge(a, v.host, slot);
+	for (uint32_t at = v.holders ? v.holder : 0; at; at = tables_wait(a->tables, at)->next)
+		if (tables_wait(a->tables, at)->delegation > after)
+			feed_urge(a, tables_wait(a->tables, at)->host, slot);
+}
+
+/* Holders act on the head of the queue only. The first waiter must know that it is the first, and who has the lock,
+ * before it can accept a direct hand-off. */
+static void urge_concerned(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot)
+{
+	for (unsigned i = 0; i < e->n_grants; i++) {
+		if (!MUTANT(GRANT_BATCHED))
+			urge_holders(a, e->grants[i], e->delegations, slot);
+		if (!MUTANT(FIRST_WAITER_BATCHED))
+			feed_urge(a, first_waiter(a, e->grants[i]), slot);
+	}
+	if (!e->row)
+		return;
+	uint16_t first = first_waiter(a, e->row);
+
+	if (c->kind == COMMAND_CANCEL)
+		feed_urge(a, first, slot);
+	if (c->kind == COMMAND_CANCEL || (c->kind == COMMAND_ACQUIRE && first == c->host && !MUTANT(REVOKE_BATCHED)))
+		urge_holders(a, e->row, 0, slot);
+}
+
+/* Programs of any host may wait for a name, and a name ends with the incarnation of its host. When the table is full,
+ * all hosts release idle locks. */
+static bool concerns_all(const struct agent *a, const struct command *c, const struct effects *e)
+{
+	switch (c->kind) {
+	case COMMAND_FOUND:
+	case COMMAND_VOTERS: return true;
+	case COMMAND_HOST_UP: return c->host_up.expected && a->names->table.agreed.rows_used;
+	case COMMAND_HOST_DOWN: return a->names->table.agreed.rows_used;
+	default: return (c->names && !MUTANT(NAMES_BATCHED)) || e->outcome == LOCK_FULL;
+	}
+}
+
+void feed_command_applied(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot)
+{
+	if (!a->feed.leads || !a->feed.n_fed)
+		return;
+	feed_urge(a, c->host, slot);
+	if (e->applied != APPLIED_DONE)
+		return;
+	a->feed.hurries |= concerns_all(a, c, e);
+	if (!c->names)
+		urge_concerned(a, c, e, slot);
+	if (c->kind == COMMAND_VOTERS)
+		urge_all(a); /* is_always_urged() has changed */
+}
+
+/* A round begins in time for its slots to be in the log, and to fit into the backlog of a link. */
+void feed_slot_applied(struct agent *a, const struct paxos_entry *entry)
+{
+	struct feed *f = &a->feed;
+
+	if (!f->leads)
+		return;
+	f->volume += MAX(entry->len, 4 * FEED_ROUND_BYTES / a->config.limits.log_slots);
+	f->hurries |= entry->kind == PAXOS_LEADS ||
+		      (f->volume - f->round.volume >= FEED_ROUND_BYTES && !MUTANT(FEED_LEAVES_LOG));
+}
+
+/* ---- rounds ---- */
+
+static uint64_t pause_ns(const struct agent *a)
+{
+	return MIN(a->feed.n_fed * PAUSE_EACH_NS, FEED_DELAY_NS);
+}
+
+/* A token bucket: each round moves `paced_ns` on by a pause. */
+static uint64_t next_round_ns(const struct agent *a)
+{
+	const struct feed *f = &a->feed;
+
+	if (!f->leads || !f->n_fed || f->round.slot == a->state.paxos->chosen)
+		return NEVER;
+	return MIN(f->paced_ns - MIN(f->paced_ns, (BURST_ROUNDS - 1) * pause_ns(a)), f->round.ns + pause_ns(a));
+}
+
+/* A round that is under way goes on from where it is, once more around. */
+static void begin_round(struct agent *a)
+{
+	struct feed *f = &a->feed;
+
+	f->round = (struct feed_round){ .slot = a->state.paxos->chosen, .ns = a->now_ns, .volume = f->volume };
+	f->left = f->hosts_end;
+	f->paced_ns = MIN(MAX(f->paced_ns, a->now_ns) + pause_ns(a), a->now_ns + BURST_ROUNDS * pause_ns(a));
+}
+
+static void continue_round(struct agent *a, unsigned links)
+{
+	struct feed *f = &a->feed;
+
+	for (; f->left && links && has_room(a); f->left--) {
+		f->cursor = (uint16_t)((f->cursor + 1) % f->hosts_end);
+		if (f->hosts[f->cursor].is_fed)
+			links -= tell(a, f->cursor);
+	}
+	if (f->left)
+		return;
+	f->announced = feed_announced(f, a->now_ns);
+	f->done = f->round;
+	f->done.ns = a->now_ns;
+}
+
+void feed_flush(struct agent *a)
+{
+	if (a->feed.n_urged)
+		serve_urged(a);
+	if (!a->feed.hurries)
+		return;
+	a->feed.hurries = false;
+	begin_round(a);
+	continue_round(a, HOSTS_MAX);
+}
+
+void feed_turn(struct agent *a)
+{
+	feed_flush(a);
+	if (!a->feed.left && a->now_ns >= next_round_ns(a))
+		begin_round(a);
+	if (a->feed.left)
+		continue_round(a, TURN_LINKS);
+}
+
+uint64_t feed_wake_at(const struct agent *a)
+{
+	return a->feed.left || (a->feed.is_cut_short && a->feed.n_urged) ? a->now_ns : next_round_ns(a);
+}
+
+/* ---- leadership and links ---- */
+
+void feed_lead(struct agent *a, bool leads)
+{
+	struct feed *f = &a->feed;
+
+	if (leads == f->leads)
+		return;
+	f->leads = leads;
+	f->hurries = true; /* a leader's last round has what it has held back */
+	if (!leads)
+		return;
+	for (uint16_t host = 1; host < f->hosts_end; host++) {
+		f->hosts[host].told = a->tables->agreed.applied;
+		f->hosts[host].urged_to = 0;
+	}
+	urge_all(a);
+}
+
+/* The heartbeat on a new link makes the host fetch what was chosen before. */
+void feed_link(struct agent *a, uint16_t host, bool is_fed)
+{
+	struct feed *f = &a->feed;
+	struct fed_host *h = &f->hosts[host];
+
+	f->n_fed = f->n_fed - h->is_fed + is_fed;
+	*h = (struct fed_host){ .is_fed = is_fed, .is_urged = h->is_urged, .told = a->state.paxos->chosen };
+	if (is_fed)
+		f->hosts_end = MAX(f->hosts_end, (uint16_t)(host + 1));
+	feed_urge(a, host, 0);
+}
+
+/* ---- a host that finds its tables too old ---- */
+
+bool feed_may_lag(const struct agent *a)
+{
+	uint16_t leader = a->paxos.leader;
+
+	return agent_voter(a, a->config.self) < 0 && a->linked[leader] && level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
+}
+
+void send_feed_wanted(struct agent *a)
+{
+	if (!feed_may_lag(a) || MUTANT(FEED_NEVER_WANTED))
+		return;
+	struct writer w = agent_frame_begin(a, MSG_FEED_WANTED);
+
+	agent_frame_send(a, a->paxos.leader, &w);
+}
+
+void receive_feed_wanted(struct agent *a, uint16_t from, struct reader *r)
+{
+	if (reader_done(r))
+		feed_urge(a, from, a->paxos.next_slot - 1);
+}
