@@ -93,6 +93,7 @@ void link_plan_dial(struct links *ls, struct peer *p, enum dial_end how, uint64_
 {
 	p->connection = NULL;
 	dial_again(&p->dial, &p->is, how, up_ns, now_ns);
+	p->is.once &= p->dial.at_ns != NEVER;
 	ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
 }
 

@@ -100,12 +100,12 @@ static bool was_declined(const struct links *ls, const struct connection *c, con
 }
 
 /* A host that we dial connects to us, and has our own hello to read, or will in a moment: that connection counts. If
- * their lists of voters differ, both may think that they dial: then that of the smaller id counts. */
+ * their lists of voters differ, or both connect once, both may dial: then that of the smaller id counts. */
 static bool crosses(const struct links *ls, const struct connection *c, const struct peer *p, uint64_t now_ns)
 {
 	const struct connection *own = p->connection;
 	uint64_t just_now_ns = (LINK_HELLO_MS - DIAL_TAKES_MS) * NS_PER_MS;
-	bool counts = c->explained ? ls->config.hello.from < p->is.host : p->is.dial;
+	bool counts = c->explained || p->is.once ? ls->config.hello.from < p->is.host : p->is.dial;
 
 	return !c->dialled && counts && own && own->dialled &&
 	       (own->phase != DIALLING || own->deadline_ns > now_ns + just_now_ns);

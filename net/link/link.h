@@ -38,6 +38,7 @@ struct link_peer {
 	bool dial;                              /* this side connects; otherwise it is connected to */
 	bool reverse;                           /* is connected to, and connects itself when no link comes */
 	bool eager; /* reverse connects at once: the other side may not know that it should connect */
+	bool once;  /* links_connect_once() has asked for the connection that is being made */
 	bool guest; /* links only while link_admits says so */
 };
 
@@ -121,6 +122,10 @@ void links_moved(struct links *ls, uint16_t host, const union address addresses[
 /* Makes eager reverse connects to a host from now on, at these addresses. One that is no peer yet becomes a guest.
  * `host`: a valid id, not ours. */
 void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX]);
+
+/* Tries each of these addresses once, unless there is a connection to that host, or this side makes one anyway. One
+ * that is no peer yet becomes a guest. `host`: a valid id, not ours. */
+void links_connect_once(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX]);
 
 /* From now on this side waits to be connected to, however long. */
 void links_stop_reverse_connect(struct links *ls, uint16_t host);

@@ -14,8 +14,8 @@
 void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t reverse_ns, uint64_t now_ns)
 {
 	*d = (struct dial){ .at_ns = NEVER, .pause_ns = PAUSE_MIN_NS, .yields = d->yields };
-	if (addresses_count(peer->addresses) && (peer->dial || peer->reverse))
-		d->at_ns = now_ns + (peer->dial || peer->eager ? 0 : reverse_ns);
+	if (addresses_count(peer->addresses) && (peer->dial || peer->reverse || peer->once))
+		d->at_ns = now_ns + (peer->dial || peer->eager || peer->once ? 0 : reverse_ns);
 }
 
 static void dial_later(struct dial *d, uint64_t now_ns)
@@ -57,8 +57,11 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 	d->at_ns = how == DIAL_AGAIN ? now_ns : NEVER;
 	if (how == DIAL_AGAIN)
 		return;
-	if (!addresses_count(peer->addresses) || (!peer->dial && !peer->reverse) ||
-	    (how == DIAL_FAILED && try_next_address(d, peer, now_ns)))
+	bool persists = peer->dial || peer->reverse;
+
+	if (how == DIAL_FAILED && (persists || peer->once) && try_next_address(d, peer, now_ns))
+		return;
+	if (!addresses_count(peer->addresses) || !persists)
 		return;
 	if (how == DIAL_CROSSED) { /* after equal pauses they would cross again */
 		d->at_ns = now_ns + (d->yields ? LINK_REVERSE_EVERY_MS * NS_PER_MS : PAUSE_MIN_NS);

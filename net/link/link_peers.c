@@ -83,6 +83,20 @@ void links_seek(struct links *ls, uint16_t host, const union address addresses[A
 	links_moved(ls, host, addresses);
 }
 
+void links_connect_once(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
+{
+	struct peer *p = find_peer(ls, host);
+
+	ASSERT(host && host < LINK_HOSTS_MAX);
+	ASSERT(host != ls->config.hello.from);
+	if (!p)
+		p = add_peer(ls, &(struct link_peer){ .host = host, .guest = true });
+	if (p->connection || p->is.dial || p->is.reverse)
+		return;
+	p->is.once = true;
+	links_moved(ls, host, addresses);
+}
+
 void links_stop_reverse_connect(struct links *ls, uint16_t host)
 {
 	struct peer *p = find_peer(ls, host);

@@ -25,6 +25,7 @@ enum { FAULT_RESET,
        FAULT_DRIFT,
        FAULT_JUMP,
        FAULT_TEAR,
+       FAULT_RELAY,
        N_FAULTS };
 
 /* ---- single faults ---- */
@@ -194,6 +195,30 @@ static void happen_slow(struct sim *s)
 		sim_mark(s, MARK_FRAME_LATE);
 }
 
+/* A relay dies, stalls, or loses one host of its group. Each of these ends again. */
+static void happen_relay(struct sim *s)
+{
+	uint16_t leader = sim_leader(s), host = (uint16_t)sim_pick(s, 1, s->n_hosts), relay = 0;
+
+	for (unsigned n = 0; leader && n < s->n_hosts && !relay; n++) {
+		host = (uint16_t)(host % s->n_hosts + 1);
+		relay = agent_relay_of(s->host[leader].agent, host);
+	}
+	if (!relay || !s->host[relay].agent)
+		return;
+	struct host *h = &s->host[relay];
+	enum mark what = (enum mark)ONE_OF(s, MARK_RELAY_DIED, MARK_RELAY_STALLED, MARK_RELAY_LOST_LINK);
+
+	trace(s, "host %u, the relay of %u: %s", relay, host, mark_texts[what].text);
+	sim_mark(s, what);
+	if (what == MARK_RELAY_DIED)
+		host_die(s, h, sim_about(s, ONE_OF(s, 20 * MS, 500 * MS)));
+	else if (what == MARK_RELAY_STALLED)
+		h->paused_until = MAX(h->paused_until, s->now_ns + sim_about(s, 2 * s->plan.leader_lease_ns));
+	else
+		network_reset(s, relay, host);
+}
+
 /* ---- when ---- */
 
 static uint64_t mean_of(const struct sim *s, uint8_t what)
@@ -222,6 +247,7 @@ static uint64_t mean_of(const struct sim *s, uint8_t what)
 		[FAULT_WITHHOLD] = p->withhold_ns,
 		[FAULT_KILL] = p->kill_ns,
 		[FAULT_NONSENSE] = p->nonsense_ns,
+		[FAULT_RELAY] = p->relay_fault_ns,
 	};
 
 	return means[what];
@@ -296,6 +322,9 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		break;
 	case FAULT_TEAR:
 		happen_tear(s);
+		break;
+	case FAULT_RELAY:
+		happen_relay(s);
 		break;
 	case FAULT_DISK_FAILS:
 		disk_fail(s, some_host(s));

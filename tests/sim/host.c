@@ -37,6 +37,7 @@ void host_init(struct sim *s, uint16_t id)
 		.handover_ns = s->plan.handover_ns,
 		.keep_ns = s->plan.keep_ns,
 		.range = s->plan.range,
+		.relay_group = s->plan.relay_group,
 		.snapshot_part = s->plan.snapshot_part,
 		.snapshot_pace_ns = s->plan.snapshot_pace_ns,
 	};
@@ -215,9 +216,32 @@ static void act_send(struct sim *s, struct host *h, const struct agent_action *a
 	CHECK(s, a->to != h->id, "host %u sends to itself", h->id);
 	if (wire_type_of(a->bytes) == WIRE_PAXOS)
 		log_check_said(s, h, a->bytes, a->len);
+	if (wire_type_of(a->bytes) == WIRE_PAXOS && a->bytes[WIRE_HEADER] == PAXOS_LEARN && !h->voter && !s->plan.wish_ns)
+		sim_mark(s, MARK_RELAYED_SLOT);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (id != h->id && goes_to(h, a->to, id))
 			network_send(s, h, id, a->bytes, a->len);
+}
+
+static void mark_log_line(struct sim *s, const struct host *h, const char *text)
+{
+	static const struct {
+		const char *event;
+		enum mark mark;
+	} events[] = {
+		{ "event=record.old", MARK_TOLD_RECORD_OLD },
+		{ "event=gate.nonsense", MARK_GATE_MENDED },
+		{ "event=relay.chosen", MARK_RELAY_CHOSEN },
+		{ "event=relay.silent", MARK_RELAY_SILENT },
+		{ "event=relay.unreachable", MARK_RELAY_UNREACHABLE },
+		{ "event=feed.slowed", MARK_FEED_SLOWED },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(events); i++)
+		if (strstr(text, events[i].event))
+			sim_mark(s, events[i].mark);
+	if (!h->voter && !s->plan.wish_ns && strstr(text, "event=snapshot-sent"))
+		sim_mark(s, MARK_RELAYED_SNAPSHOT);
 }
 
 static void act(struct sim *s, struct host *h, const struct agent_action *a)
@@ -266,7 +290,7 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 		network_reset(s, h->id, a->to);
 		break;
 	case ACTION_LINK:
-		network_connect(s, MIN(h->id, a->to), MAX(h->id, a->to));
+		network_ask_for_link(s, h->id, a->to);
 		break;
 	case ACTION_WRITE_ERA_FILE:
 		disk_write(s, h, a);
@@ -275,10 +299,7 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 		trace(s, "host %u: log: %s", h->id, a->text);
 		if (strstr(a->text, "event=voter.votes "))
 			disk_check_own_vote(s, h);
-		if (strstr(a->text, "event=record.old"))
-			sim_mark(s, MARK_TOLD_RECORD_OLD);
-		if (strstr(a->text, "event=gate.nonsense"))
-			sim_mark(s, MARK_GATE_MENDED);
+		mark_log_line(s, h, a->text);
 		CHECK(s, h->scribbled || !strstr(a->text, "event=gate.nonsense"), "host %u finds nonsense at a gate, and nobody wrote any: %s", h->id, a->text);
 		break;
 	case ACTION_FATAL:

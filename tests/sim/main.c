@@ -44,6 +44,7 @@ enum { KEY_SEED = 's',
        KEY_SECONDS,
        KEY_HOSTS,
        KEY_WISHES,
+       KEY_RELAYS,
        KEY_DISKS,
        KEY_FAILURES,
        KEY_LEAST,
@@ -57,6 +58,7 @@ static const struct argp_option argp_options[] = {
 	{ "from", KEY_FROM, "N", 0, "Begin with this seed (1; 0: a random one)", 0 },
 	{ "hosts", KEY_HOSTS, "N", 0, "So many voters: 1, 3 or 5 (the seed decides)", 0 },
 	{ "wishes", KEY_WISHES, NULL, 0, "Change the list of voters in every seed", 0 },
+	{ "relays", KEY_RELAYS, NULL, 0, "Feed observers through relays in every seed", 0 },
 	{ "disks", KEY_DISKS, NULL, 0, "Cut the power, lose disks and put old ones back in every seed", 0 },
 	{ "failures", KEY_FAILURES, "N", 0, "Stop after so many failed seeds (10)", 0 },
 	{ "least", KEY_LEAST, "N", 0, "Fail when time was short for so many seeds", 0 },
@@ -82,6 +84,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case KEY_FROM: settings.first = n; break;
 	case KEY_LEAST: settings.least = n; break;
 	case KEY_WISHES: settings.options.wishes = true; break;
+	case KEY_RELAYS: settings.options.relays = true; break;
 	case KEY_DISKS: settings.options.disks = true; break;
 	case KEY_FAILURES: settings.failures = (unsigned)n; break;
 	case KEY_JOBS: settings.jobs = (unsigned)n; break;
@@ -103,8 +106,9 @@ static void say_replay(uint64_t seed)
 
 	if (o->hosts)
 		snprintf(hosts, sizeof(hosts), " --hosts %u", o->hosts);
-	if (o->hosts || o->wishes || o->disks)
-		fprintf(stderr, "replay: build/sim --seed %" PRIu64 "%s%s%s --trace\n", seed, hosts, o->wishes ? " --wishes" : "", o->disks ? " --disks" : "");
+	if (o->hosts || o->wishes || o->disks || o->relays)
+		fprintf(stderr, "replay: build/sim --seed %" PRIu64 "%s%s%s%s --trace\n", seed, hosts,
+			o->wishes ? " --wishes" : "", o->disks ? " --disks" : "", o->relays ? " --relays" : "");
 	else
 		fprintf(stderr, "replay: make sim SEED=%" PRIu64 "\n", seed);
 }
@@ -280,7 +284,8 @@ static unsigned print_marks(const struct tally *sum, const char *title, unsigned
 static int report(const struct board *b, uint64_t began, unsigned failed)
 {
 	struct tally sum = add_up(b);
-	bool full = sum.seeds >= FULL_CAMPAIGN && !settings.options.hosts && !settings.options.wishes && !settings.options.disks;
+	bool full = sum.seeds >= FULL_CAMPAIGN && !settings.options.hosts && !settings.options.wishes &&
+		    !settings.options.disks && !settings.options.relays;
 	unsigned missing;
 
 	printf("seeds %" PRIu64 " .. %" PRIu64 ": %.0f simulated seconds in %" PRIu64 " s, %" PRIu64 " steps, %" PRIu64 " operations of programs, %" PRIu64

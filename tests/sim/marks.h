@@ -32,6 +32,9 @@
 	M(AGENT_PAUSED_LONG, 1, "agents stopped for longer than elections take") \
 	M(LEADER_PAUSED_LONG, 1, "leaders stopped for longer than elections take") \
 	M(AGENT_PAUSED_LEASE, 1, "agents stopped for longer than the host lease") \
+	M(RELAY_DIED, 1, "relays that were killed") \
+	M(RELAY_STALLED, 1, "relays that stood still") \
+	M(RELAY_LOST_LINK, 1, "relays that lost the link to a host of their group") \
 	M(HOST_FROZEN, 1, "hosts that stood still, agent and programs") \
 	M(HOST_SUSPENDED, 1, "hosts suspended: the monotonic clock stood still") \
 	M(CLOCK_DRIFT, 1, "clocks that changed their rate within the bound") \
@@ -215,6 +218,12 @@
 	M(GATE_MENDED, 1, "gates put right that somebody had written over") \
 	/* Releases do not go through rings: a program that waits fills none. tests/lib/core/call_test does. */ \
 	M(RING_FULL, 0, "requests that found their ring full") \
+	M(RELAY_CHOSEN, 1, "relays that began to feed a host") \
+	M(RELAY_SILENT, 1, "relays replaced because they did not answer") \
+	M(RELAY_UNREACHABLE, 1, "relays replaced because they reached no host") \
+	M(RELAYED_SLOT, 1, "slots that one observer sent to another") \
+	M(RELAYED_SNAPSHOT, 0, "snapshots that one observer sent to another") \
+	M(FEED_SLOWED, 1, "leaders that waited for their observers") \
 	M(ROLLED_BACK, 1, "groups rolled back by a successor") \
 	M(ROLLBACK_COMPARED, 1, "groups rolled back in a copy and compared") \
 	M(SUCCESSOR_LED, 0, "leaders that led again after their death")

@@ -137,15 +137,29 @@ void network_block(struct sim *s, uint16_t from, uint16_t to, int more)
 
 /* ---- connections ---- */
 
-static void try_later(struct sim *s, uint16_t a, uint16_t b)
+static void try_once(struct sim *s, uint16_t a, uint16_t b)
 {
-	sim_at(s, s->now_ns + sim_about(s, CONNECT_NS), (struct event){ .kind = EVENT_CONNECT, .a = MIN(a, b), .b = MAX(a, b) });
+	sim_at(s, s->now_ns + sim_about(s, CONNECT_NS),
+	       (struct event){ .kind = EVENT_CONNECT, .a = MIN(a, b), .b = MAX(a, b) });
 }
 
-/* Observers do not talk to each other. */
+/* Two hosts that can never be voters connect only when one of them asks. */
+static void try_later(struct sim *s, uint16_t a, uint16_t b)
+{
+	if (s->plan.wish_ns || MIN(a, b) <= s->plan.voters)
+		try_once(s, a, b);
+}
+
+void network_ask_for_link(struct sim *s, uint16_t from, uint16_t to)
+{
+	CHECK(s, to && to <= s->n_hosts && to != from, "host %u asks for a link to host %u", from, to);
+	if (!s->plan.firewall && !s->plan.wish_ns)
+		try_once(s, from, to);
+}
+
 void network_start(struct sim *s)
 {
-	for (uint16_t a = 1; a <= (s->plan.wish_ns ? s->n_hosts : s->plan.voters); a++)
+	for (uint16_t a = 1; a <= s->n_hosts; a++)
 		for (uint16_t b = (uint16_t)(a + 1); b <= s->n_hosts; b++)
 			try_later(s, a, b);
 }

@@ -251,7 +251,8 @@ static void plan_wishes(struct sim *s)
 	struct plan *p = &s->plan;
 
 	p->wish_ns = ONE_OF(s, 300 * MS, 1 * SECOND, 3 * SECOND);
-	p->observers = (unsigned)sim_pick(s, 1, MIN(4u, SIM_HOSTS - p->voters));
+	if (!p->relay_group)
+		p->observers = (unsigned)sim_pick(s, 1, MIN(4u, SIM_HOSTS - p->voters));
 	p->duration_ns = MAX(p->duration_ns, 4 * SECOND);
 	p->liveness = false;
 	p->limits.log_slots = SIM_LOG_SLOTS; /* as in plan_cluster(): one voter may be left */
@@ -278,6 +279,21 @@ static void plan_disks(struct sim *s)
 	}
 }
 
+/* As many observers as fit, in groups of two or three. A log of a few slots leaves a relay no time to answer. */
+static void plan_relays(struct sim *s)
+{
+	struct plan *p = &s->plan;
+	uint32_t log_slots = (uint32_t)ONE_OF(s, 16, 32, 64);
+
+	if (!s->options.hosts)
+		p->voters = MIN(p->voters, 3u);
+	p->observers = SIM_HOSTS - p->voters;
+	p->relay_group = (uint32_t)ONE_OF(s, 2, 3, 3, 3);
+	p->firewall = sim_chance(s, 1, 8);
+	p->limits.log_slots = MAX(p->limits.log_slots, log_slots);
+	p->relay_fault_ns = ONE_OF(s, 0, 300 * MS, 1 * SECOND);
+}
+
 void plan_make(struct sim *s)
 {
 	plan_cluster(s);
@@ -297,6 +313,8 @@ void plan_make(struct sim *s)
 		plan_elections(s);
 	else if (sim_chance(s, 1, 8))
 		plan_crowd(s);
+	if (s->options.relays || hash_mix(s->options.seed) % 5 == 1)
+		plan_relays(s);
 	plan_ends(s);
 	/* draws nothing: the other seeds stay as they are */
 	if (s->options.wishes || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0))

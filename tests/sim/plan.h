@@ -15,6 +15,8 @@ struct plan {
 	uint64_t heartbeat_ns, leader_lease_ns, host_lease_ns, ask_ns;
 	uint32_t handover_max, range;
 	uint64_t handover_ns, keep_ns;
+	uint32_t relay_group; /* 0: the cluster is too small for relays */
+	bool firewall;        /* observers cannot connect to each other */
 	uint32_t snapshot_part;
 	uint64_t snapshot_pace_ns;
 	/* programs */
@@ -27,7 +29,7 @@ struct plan {
 	uint64_t partition_for_ns; /* how long they last, about; 0: anything */
 	uint64_t reset_ns, partition_ns, depose_ns, clog_ns, pause_ns, freeze_ns, slow_ns, crash_ns, lose_memory_ns;
 	uint64_t kill_ns, stop_ns, nonsense_ns, leave_ns, withhold_ns, power_ns, wish_ns;
-	uint64_t disk_fails_ns, lose_disk_ns, old_disk_ns, other_file_ns;
+	uint64_t disk_fails_ns, lose_disk_ns, old_disk_ns, other_file_ns, relay_fault_ns;
 	/* disks */
 	uint16_t founder;      /* --bootstrap stays in the unit of this voter; 0: of none */
 	bool one_founds;       /* no other one has it at first; else all voters do */

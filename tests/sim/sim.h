@@ -71,7 +71,7 @@ struct options {
 	uint64_t seed;
 	unsigned hosts; /* voters; 0: the seed decides */
 	bool trace;
-	bool wishes, disks; /* other voters, and faults of disks, in every seed; else in some */
+	bool wishes, disks, relays; /* other voters, faults of disks, and relays in every seed; else in some */
 };
 
 /* ---- the network ---- */
@@ -490,6 +490,7 @@ static inline bool sim_healing(const struct sim *s)
 void network_start(struct sim *s);
 void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len);
 void network_pump(struct sim *s, uint16_t from, uint16_t to);
+void network_ask_for_link(struct sim *s, uint16_t from, uint16_t to);
 void network_connect(struct sim *s, uint16_t a, uint16_t b);
 void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other);
 void network_reset(struct sim *s, uint16_t a, uint16_t b);

@@ -80,6 +80,8 @@ struct agent_config {
 	/* bytes of a snapshot that are copied, verified or installed per turn; 0, or more than SNAPSHOT_PART: that */
 	uint32_t snapshot_part;
 	uint64_t snapshot_pace_ns;  /* from one part to the next; 0: SNAPSHOT_PACE_NS */
+	/* leading: so many host ids share a relay, if there are more observers than that; 1: no relays; 0: the most */
+	uint32_t relay_group;
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */
 	uint64_t seed;              /* random: for timeouts */
 	uint64_t nonce;             /* random, not 0: identifies agent state that begins now */
@@ -98,6 +100,8 @@ struct agent_config {
 /* Some 60 us of work per part, one each 500 us: 64 MB a second, and no program waits longer than one part takes. */
 #define SNAPSHOT_PART (32u * 1024)
 #define SNAPSHOT_PACE_NS (500 * 1000ull)
+
+#define RELAY_GROUP_MAX 32u /* so the leader of HOSTS_MAX hosts has as many relays as each of them has hosts */
 
 struct agent_segments { /* mapped; `private` and `tables` zeroed when they are new */
 	void *private;
@@ -263,6 +267,7 @@ uint64_t agent_history(const struct agent *a);
 /* ---- for tests and the simulator ---- */
 
 const struct paxos *agent_paxos(const struct agent *a);
+uint16_t agent_relay_of(const struct agent *a, uint16_t host); /* through which this leader feeds it; 0: none */
 struct undo *agent_undo(struct agent *a);
 struct agent_snapshots {    /* since the agent started */
 	uint64_t sent;      /* or begun to be */

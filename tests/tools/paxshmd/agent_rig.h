@@ -41,6 +41,7 @@ struct host {
 	/* peers; programs told to look into shared memory, and at a name that is to be stopped */
 	unsigned refused, looks, stops;
 	unsigned message_wakes;
+	unsigned link_attempts, wanted_links; /* ACTION_LINK: all so far; bits by host, of those not carried out */
 	unsigned tidy_turns;          /* after which it had long work left */
 	struct agent_era_file record; /* on its disk */
 	bool writes;                  /* it has been given something to write: `written` */
@@ -65,6 +66,9 @@ static bool keeps_records __attribute__((unused)); /* voters have a disk … */
 static int disk_error __attribute__((unused));     /* … which works; else why not */
 static uint32_t n_range __attribute__((unused));   /* tokens of a delegation; 0: as usual */
 static uint64_t keep_ns __attribute__((unused));   /* 0: a lock that nobody uses is given back at once */
+static uint32_t n_log_slots __attribute__((unused)) = 64, n_relay_group __attribute__((unused));
+static bool observers_link_on_demand __attribute__((unused)); /* else all hosts are linked from the start */
+static unsigned firewall __attribute__((unused));             /* bits by host: no link to it is made on demand */
 static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* NULL: nothing is */
 
 static inline bool is_voter(uint16_t host)
@@ -111,6 +115,10 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 		case ACTION_FATAL: h->fatals++; break;
 		case ACTION_BAD_PEER: h->refused++; break;
 		case ACTION_RELINK: h->relinks = true; break;
+		case ACTION_LINK:
+			h->link_attempts++;
+			h->wanted_links |= 1u << x->to;
+			break;
 		case ACTION_WRITE_ERA_FILE:
 			h->writes = true;
 			h->written = (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN,
@@ -152,15 +160,31 @@ static inline void start_agent(struct host *h)
 						      .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT) });
 }
 
+static inline void link_to(struct host *h, uint16_t other)
+{
+	if (other == h->config.self || !hosts[other].up)
+		return;
+	struct wire_hello theirs = agent_hello(hosts[other].agent), ours = agent_hello(h->agent);
+
+	step(h, (struct agent_event){ .kind = AGENT_LINK_UP, .from = other, .hello = &theirs });
+	step(&hosts[other], (struct agent_event){ .kind = AGENT_LINK_UP, .from = h->config.self, .hello = &ours });
+}
+
 static inline void link_all(struct host *h)
 {
-	for (uint16_t i = 1; i <= n_hosts; i++) {
-		if (i == h->config.self || !hosts[i].up)
-			continue;
-		struct wire_hello theirs = agent_hello(hosts[i].agent), ours = agent_hello(h->agent);
-		step(h, (struct agent_event){ .kind = AGENT_LINK_UP, .from = i, .hello = &theirs });
-		step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_UP, .from = h->config.self, .hello = &ours });
-	}
+	for (uint16_t i = 1; i <= n_hosts; i++)
+		if (!observers_link_on_demand || is_voter(i) || is_voter(h->config.self))
+			link_to(h, i);
+}
+
+static inline void make_wanted_links(struct host *h)
+{
+	unsigned wanted = firewall >> h->config.self & 1 ? 0 : h->wanted_links & ~firewall;
+
+	h->wanted_links = 0;
+	for (uint16_t i = 1; i <= n_hosts; i++)
+		if (wanted >> i & 1)
+			link_to(h, i);
 }
 
 static inline void make_cluster(unsigned n, uint32_t rows)
@@ -173,7 +197,7 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		*l = agent_limits_for(rows);
 		l->sessions = SLOTS;
 		l->requests = n_claims;
-		l->log_slots = 64;
+		l->log_slots = n_log_slots;
 		l->window = 8;
 		l->value_max = 2048;
 		h->config.self = i;
@@ -193,6 +217,7 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		h->config.range = n_range;
 		h->config.ask_ns = NS_PER_S;
 		h->config.snapshot_part = n_bite;
+		h->config.relay_group = n_relay_group;
 		h->config.seed = 7 + i;
 		h->config.nonce = 100 + i;
 		h->memory.private = calloc(1, agent_private_size(l));
@@ -262,6 +287,9 @@ static inline void settle(void)
 		for (uint16_t i = 1; i <= n_hosts; i++)
 			if (hosts[i].up && hosts[i].writes)
 				write_record(&hosts[i]);
+		for (uint16_t i = 1; i <= n_hosts; i++)
+			if (hosts[i].up && hosts[i].wanted_links)
+				make_wanted_links(&hosts[i]);
 		more |= queue_end > 0;
 		deliver_all();
 	}

@@ -72,6 +72,9 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	case MSG_VOTERS_KNOWN: receive_voters_known(a, e->from, &r); break;
 	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, e->from, &r); break;
 	case MSG_FEED_WANTED: receive_feed_wanted(a, e->from, &r); break;
+	case MSG_PASS_ON: receive_pass_on(a, e->from, &r); break;
+	case MSG_PASSED: receive_passed(a, e->from, &r); break;
+	case MSG_PASS_SNAPSHOT: receive_pass_snapshot(a, &r); break;
 	case MSG_SNAPSHOT_CHUNK: receive_snapshot_chunk(a, e->from, &r); break;
 	case MSG_SNAPSHOT_HAVE: receive_snapshot_have(a, e->from, &r); break;
 	default: break; /* of a newer version, which does not rely on an answer */
@@ -191,7 +194,7 @@ static uint64_t wake_at(const struct agent *a)
 		return at;
 	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)),
 		 MIN(recheck_wake_at(a), idle_wake_at(a)));
-	at = MIN(at, MIN(obstacle_wake_at(a), feed_wake_at(a)));
+	at = MIN(MIN(at, obstacle_wake_at(a)), MIN(feed_wake_at(a), pace_wake_at(a)));
 	return MIN(MIN(at, session_ends_wake_at(a)), MIN(query_wake_at(a), quorum_wake_at(a)));
 }
 
@@ -253,6 +256,11 @@ void agent_awake(struct agent *a)
 const struct paxos *agent_paxos(const struct agent *a)
 {
 	return &a->paxos;
+}
+
+uint16_t agent_relay_of(const struct agent *a, uint16_t host)
+{
+	return a->relays.hosts[host].through;
 }
 
 struct undo *agent_undo(struct agent *a)

@@ -37,6 +37,10 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->linked = array_new(a, HOSTS_MAX, sizeof(*a->linked));
 	a->feed.hosts = array_new(a, HOSTS_MAX, sizeof(*a->feed.hosts));
 	a->feed.urged = array_new(a, HOSTS_MAX, sizeof(*a->feed.urged));
+	a->pace.hosts = array_new(a, HOSTS_MAX, sizeof(*a->pace.hosts));
+	a->relays.groups = array_new(a, HOSTS_MAX / a->config.relay_group + 1, sizeof(*a->relays.groups));
+	a->relays.hosts = array_new(a, HOSTS_MAX, sizeof(*a->relays.hosts));
+	a->observer_links = array_new(a, HOSTS_MAX, sizeof(*a->observer_links));
 	a->proposals.accepted = array_new(a, HOSTS_MAX, sizeof(*a->proposals.accepted));
 	a->proposals.pending = array_new(a, PENDING_BYTES, 1);
 	a->founding.knows = array_new(a, HOSTS_MAX, sizeof(*a->founding.knows));
@@ -127,6 +131,8 @@ int agent_new(struct agent **ret, const struct agent_config *config, const struc
 		a->config.snapshot_part = SNAPSHOT_PART;
 	if (!a->config.snapshot_pace_ns)
 		a->config.snapshot_pace_ns = SNAPSHOT_PACE_NS;
+	if (!a->config.relay_group || a->config.relay_group > RELAY_GROUP_MAX)
+		a->config.relay_group = RELAY_GROUP_MAX;
 	a->tables = segments->tables;
 	a->arena = segments->arena;
 	a->now_ns = now_ns;

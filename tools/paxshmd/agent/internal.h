@@ -207,7 +207,7 @@ struct agent {
 	struct gate_view gates; /* in the arena: gate i is that of host lock i */
 	struct undo undo;
 	uint64_t groups;  /* of changes that agent_commit() has ended */
-	void *arrays[48]; /* all that was allocated */
+	void *arrays[56]; /* all that was allocated */
 	unsigned n_arrays;
 
 	/* core */
@@ -221,6 +221,9 @@ struct agent {
 	bool *linked;         /* [host]: links.c */
 	uint16_t next_leader; /* leading: who leads from the end of this step on; 0: no change: leader_transfer.c */
 	struct feed feed;
+	struct pace pace;
+	struct relays relays;
+	struct observer_link *observer_links; /* [host] */
 	struct commands commands;
 	struct proposals proposals;
 	struct leases leases;
@@ -283,6 +286,20 @@ static inline bool agent_registered(const struct agent *a)
 static inline int agent_voter(const struct agent *a, uint16_t host)
 {
 	return voter_list_place(&a->state.header->voters, host);
+}
+
+/* Whether the leader may hold back slots for this host. A voter without a vote is about to get one, and an agent of
+ * 0.1.0 cannot ask for what it lacks. Compatibility: that ends with the first release that refuses all such agents. */
+static inline bool feed_is_batched(const struct agent *a, uint16_t host)
+{
+	return agent_voter(a, host) < 0 && level_of_peer(a, host, LEVEL_FEED) == KNOWN_YES;
+}
+
+/* The slot of a round that ended a leader lease ago, which every host should have by now. A heartbeat to observers
+ * calls only that one chosen: a later one would make them fetch what is held back, or on its way through a relay. */
+static inline uint64_t feed_announced(const struct agent *a)
+{
+	return a->now_ns - a->feed.ended.ns >= a->config.leader_lease_ns ? a->feed.ended.slot : a->feed.announced;
 }
 
 static inline uint64_t gate_word_of(const struct agent *a, uint32_t lock)

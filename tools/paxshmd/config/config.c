@@ -29,6 +29,7 @@ static const struct number {
 	{ "handover_max", offsetof(struct config, handover_max), 0, 1000 * 1000 },
 	{ "handover_ms", offsetof(struct config, handover_ms), 0, 60 * 1000 },
 	{ "keep_ms", offsetof(struct config, keep_ms), 0, 24 * 3600 * 1000 },
+	{ "relay_group", offsetof(struct config, relay_group), 1, RELAY_GROUP_MAX },
 };
 
 static const char *const words[] = { "cluster", "socket", "state", "loop", "priority", "key", "insecure", "rdma" };
@@ -409,6 +410,7 @@ static cfg_t *new_parser(void)
 		CFG_INT_CB("handover_max", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("handover_ms", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("keep_ms", 0, CFGF_NODEFAULT, take_number),
+		CFG_INT_CB("relay_group", 0, CFGF_NODEFAULT, take_number),
 		CFG_SEC("host", host, CFGF_MULTI | CFGF_TITLE | CFGF_NO_TITLE_DUPES),
 		CFG_END(),
 	};

@@ -26,6 +26,7 @@ void config_defaults(struct config *ret)
 	ret->handover_max = 16;
 	ret->handover_ms = 10;
 	ret->keep_ms = 30000;
+	ret->relay_group = RELAY_GROUP_MAX;
 }
 
 void config_job(struct config *ret)

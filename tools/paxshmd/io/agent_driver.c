@@ -12,6 +12,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/probe.h"
+#include "tools/paxshmd/io/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/sigbus.h"
 
@@ -143,7 +144,7 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 			links_set_hello(r->peers.links, &hello);
 		break;
 	case ACTION_RELINK: drop_link(r, a->to, "this host reconnects to announce its new state"); break;
-	case ACTION_LINK: break;
+	case ACTION_LINK: peer_list_link_to_observer(r, a->to); break;
 	case ACTION_WAKE_MESSAGE:
 		if (!message_wakes_add(&r->driver.message_wakes, a->slot, a->call))
 			wake_for_message(r, a->slot, a->call);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "shm/atom.h"
 #include "shm/state/host_table.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/reactor_internal.h"
@@ -22,6 +23,22 @@ static bool is_in_force(const struct reactor *r, uint16_t host)
 static bool is_voter(const struct reactor *r, const struct config_host *h)
 {
 	return h->role == HOST_VOTER || is_in_force(r, h->id);
+}
+
+/* 0: the file here does not list it. */
+static uint32_t role_of(const struct reactor *r, uint16_t host)
+{
+	return atom_load_relaxed(&tables_host(r->tables, host)->role);
+}
+
+static bool is_observer(const struct reactor *r, uint16_t host)
+{
+	return !is_in_force(r, host) && (!role_of(r, host) || role_of(r, host) == HOST_OBSERVER);
+}
+
+bool peer_list_both_observe(const struct reactor *r, uint16_t host)
+{
+	return is_observer(r, host) && is_observer(r, (uint16_t)r->tables->self);
 }
 
 static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
@@ -44,7 +61,7 @@ static struct link_peer *find(struct peers *p, uint16_t host)
 
 /*
  * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
- * does not happen. Observers have no links to each other.
+ * does not happen. Two observers have a link only when one of them has asked for it.
  *
  * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an
  * observer, and wait for it.
@@ -87,12 +104,13 @@ void peer_list_add_guest(struct reactor *r, uint16_t host)
 }
 
 /* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So
- * does a voter in force, registered or not: there may be no majority without it. */
+ * does a voter in force, registered or not: there may be no majority without it. An observer
+ * admits the other observers of its file, too. */
 bool peer_list_admits(void *context, uint16_t host)
 {
 	struct reactor *r = context;
 
-	if (!host_table_alive(r->tables, host) && !is_in_force(r, host))
+	if (!host_table_alive(r->tables, host) && !is_in_force(r, host) && !role_of(r, host) && !r->peers.wanted[host])
 		return false;
 	peer_list_add_guest(r, host);
 	return true;
@@ -148,15 +166,24 @@ static void receive_address_wanted(struct reactor *r, uint16_t to, uint16_t host
 
 	if (!p)
 		return;
-	memcpy(answer.addresses, p->addresses, sizeof(answer.addresses));
+	bool is_told = !is_in_force(r, host) && addresses_count(r->peers.told[host]);
+
+	memcpy(answer.addresses, is_told ? r->peers.told[host] : p->addresses, sizeof(answer.addresses));
 	send_address_frame(r, to, &answer);
 }
 
-static void receive_address(struct reactor *r, const struct voter_address *m)
+static void receive_address(struct reactor *r, uint16_t from, const struct voter_address *m)
 {
-	if (!is_sought(r, m->host) || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
+	if (m->host == from) {
+		memcpy(r->peers.told[from], m->addresses, sizeof(m->addresses));
 		return;
-	links_seek(r->peers.links, m->host, m->addresses);
+	}
+	if (m->host >= HOSTS_MAX || !addresses_count(m->addresses) || !is_permitted(r, m->addresses))
+		return;
+	if (is_sought(r, m->host))
+		links_seek(r->peers.links, m->host, m->addresses);
+	else if (r->peers.wanted[m->host])
+		links_connect_once(r->peers.links, m->host, m->addresses);
 }
 
 bool peer_list_take_frame(struct reactor *r, const struct link_event *event)
@@ -168,7 +195,7 @@ bool peer_list_take_frame(struct reactor *r, const struct link_event *event)
 	if (m.kind == MSG_ADDRESS_WANTED)
 		receive_address_wanted(r, event->host, m.host);
 	else
-		receive_address(r, &m);
+		receive_address(r, event->host, &m);
 	return true;
 }
 
@@ -192,6 +219,34 @@ void peer_list_follow_voters(struct reactor *r)
 	for (unsigned i = 0; i < p->n; i++)
 		if (p->votes[p->at[i].host])
 			peer_list_ask_for_addresses(r, p->at[i].host);
+}
+
+/* ---- links between observers ---- */
+
+/* No host resolves the names of observers, and a guest is in no file. A loopback address means this machine only to a
+ * voter that is reached by one. */
+void peer_list_tell_address(struct reactor *r, uint16_t to)
+{
+	const struct link_peer *p = find(&r->peers, to);
+	struct voter_address own = { .kind = MSG_ADDRESS, .host = (uint16_t)r->tables->self };
+	unsigned n = 0;
+
+	if (!p || !is_observer(r, own.host))
+		return;
+	for (unsigned i = 0; i < r->listeners.n && n < ADDRESSES_MAX; i++)
+		if (!address_is_loopback(&r->listeners.at[i].address) || address_is_loopback(&p->addresses[0]))
+			own.addresses[n++] = r->listeners.at[i].address;
+	send_address_frame(r, to, &own);
+}
+
+void peer_list_link_to_observer(struct reactor *r, uint16_t host)
+{
+	uint16_t leader = (uint16_t)r->tables->leader;
+
+	if (!r->peers.links || links_is_up(r->peers.links, host))
+		return;
+	r->peers.wanted[host] = true;
+	send_address_frame(r, leader, &(struct voter_address){ .kind = MSG_ADDRESS_WANTED, .host = host });
 }
 
 /* ---- two machines with one id ---- */

@@ -23,6 +23,10 @@ void peer_list_follow_voters(struct reactor *r);
 /* False: the frame is for the agent. */
 bool peer_list_take_frame(struct reactor *r, const struct link_event *event);
 
+bool peer_list_both_observe(const struct reactor *r, uint16_t host); /* neither this host nor that one is a voter */
+void peer_list_tell_address(struct reactor *r, uint16_t to);         /* on a new link to a voter */
+void peer_list_link_to_observer(struct reactor *r, uint16_t host);   /* ACTION_LINK */
+
 void peer_list_handle_resolver(struct reactor *r);
 
 #endif

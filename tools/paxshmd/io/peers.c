@@ -26,6 +26,12 @@ static void set_linked(struct reactor *r, uint16_t host, uint32_t linked, bool v
 	atom_store_relaxed(&tables_host(r->tables, host)->linked, linked);
 }
 
+/* Guests, and links between observers, come and go by the thousand. */
+static bool is_logged(const struct reactor *r, uint16_t host)
+{
+	return !guests_has(r, host) && !peer_list_both_observe(r, host);
+}
+
 /* A voter without a vote makes the cluster less fault-tolerant: logged when it changes. One that is still to become a
  * voter has none. */
 static void set_vote(struct reactor *r, uint16_t host, const char *name, bool votes)
@@ -97,7 +103,7 @@ static void handle_transport(struct reactor *r, const struct link_event *event, 
 	uint32_t *linked = &tables_host(r->tables, event->host)->linked, before = atom_load_relaxed(linked);
 
 	atom_store_relaxed(linked, event->rdma ? before | LINKED_RDMA : before & ~LINKED_RDMA);
-	if (guests_has(r, event->host))
+	if (!is_logged(r, event->host))
 		return;
 	if (event->rdma)
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.rdma peer=%s", log_quote(name));
@@ -135,12 +141,17 @@ static void handle_up(struct reactor *r, const struct link_event *event, const c
 	note_heard(p, host);
 	p->split_brain_news = true;
 	set_linked(r, host, LINKED_UP | (event->encrypted ? LINKED_ENCRYPTED : 0u), event->hello->votes);
-	if (!guests_has(r, host)) {
+	if (is_logged(r, host)) {
 		log_peer(name, r->driver.now_ns, LOG_INFO, "event=link.up peer=%s votes=%s sealed=%s", log_quote(name),
 			 event->hello->votes ? "yes" : "no", event->encrypted ? "yes" : "no");
 		log_unlisted(r, host, name);
 	}
-	guests_link_up(r, event);
+	if (peer_list_both_observe(r, host)) {
+		peer_list_add_guest(r, host);
+	} else {
+		guests_link_up(r, event);
+		peer_list_tell_address(r, host);
+	}
 	set_vote(r, host, name, event->hello->votes);
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
 	peer_list_ask_for_addresses(r, host);
@@ -149,8 +160,10 @@ static void handle_up(struct reactor *r, const struct link_event *event, const c
 static void handle_down(struct reactor *r, const struct link_event *event, const char *name)
 {
 	set_linked(r, event->host, 0, false);
+	memset(r->peers.told[event->host], 0, sizeof(r->peers.told[0]));
+	r->peers.wanted[event->host] = false;
 	resolver_hurry(r->peers.resolver);
-	if (!guests_has(r, event->host))
+	if (is_logged(r, event->host))
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name),
 			 log_quote(event->reason));
 	guests_link_down(r, event->host);

@@ -18,6 +18,8 @@ struct peers {
 	struct link_peer at[CONFIG_HOSTS];
 	unsigned n;
 	bool votes[HOSTS_MAX]; /* linked hosts that vote */
+	union address told[HOSTS_MAX][ADDRESSES_MAX]; /* [host]: where it has said that it listens */
+	bool wanted[HOSTS_MAX];               /* observers whose address this host has asked for */
 	struct resolver *resolver;
 	struct guests guests;
 

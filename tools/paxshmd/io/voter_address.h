@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * voter_address: two messages by which a host learns the address of a voter that its own file does not name. Without
- * them a host with an old file could not renew its lease while such a voter leads.
+ * them a host with an old file could not renew its lease while such a voter leads. An observer learns the address of
+ * another observer in the same way, from the leader, to which each observer tells its own.
  *
  * They are AGENT frames, so that earlier builds ignore them. The agent knows no addresses, and never gets them.
  *
@@ -18,8 +19,8 @@
 
 /* Above those of enum agent_frame_kind. */
 enum voter_address_kind {
-	MSG_ADDRESS_WANTED = 128, /* host: where does this voter listen? */
-	MSG_ADDRESS,              /* host, addresses: back */
+	MSG_ADDRESS_WANTED = 128, /* host: where does it listen? */
+	MSG_ADDRESS,              /* host, addresses: back; or unasked, from an observer about itself */
 };
 
 struct voter_address {

@@ -74,6 +74,8 @@ static bool is_usable(const struct ifaddrs *a, const struct interface_choice *ch
 {
 	if (!a->ifa_addr || !a->ifa_netmask || !(a->ifa_flags & IFF_RUNNING))
 		return false;
+	if (address_size(&choice->only))
+		return begin_alike(a->ifa_addr, &choice->only.any, 128);
 	if (choice->name[0] ? strcmp(a->ifa_name, choice->name) != 0 : a->ifa_flags & IFF_LOOPBACK)
 		return false;
 	if (a->ifa_addr->sa_family == AF_INET6)
@@ -108,6 +110,18 @@ static struct interface describe(const struct ifaddrs *a, const struct addrinfo 
 	while (len)
 		i.prefix += (uint8_t)__builtin_popcount(mask[--len]);
 	return i;
+}
+
+union address interfaces_address_towards(const union address *peer)
+{
+	int fd = socket(peer->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	union address own = { 0 };
+	socklen_t len = sizeof(own);
+
+	if (fd < 0 || connect(fd, &peer->any, address_size(peer)) || getsockname(fd, &own.any, &len))
+		own = (union address){ 0 };
+	fd_close(&fd);
+	return own;
 }
 
 /* ---- listening ---- */
@@ -167,7 +181,7 @@ int interfaces_listen(struct interfaces *ret, const struct interface_choice *cho
 	ret->n = 0;
 	if (getifaddrs(&all))
 		return because(why, -errno, "cannot list the network interfaces: %s", strerror(errno));
-	if (choice->name[0] || gethostname(host, sizeof(host) - 1) ||
+	if (choice->name[0] || address_size(&choice->only) || gethostname(host, sizeof(host) - 1) ||
 	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name))
 		of_host_name = NULL;
 	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++)

@@ -25,6 +25,7 @@ struct interface {
 
 struct interface_choice {
 	char name[IF_NAMESIZE];         /* "": all but loopback */
+	union address only;             /* if it is one: this address, whatever the name is */
 	uint16_t first_port, last_port; /* 0: the kernel chooses */
 };
 
@@ -36,6 +37,9 @@ struct interfaces {
 
 /* 0, with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */
 int interfaces_listen(struct interfaces *ret, const struct interface_choice *choice, char *why);
+
+/* The address from which this node connects to `peer`; none, if there is no route. Sends nothing. */
+union address interfaces_address_towards(const union address *peer);
 
 /* Accepts and closes the connections that wait at any of the sockets. */
 void interfaces_drain(const struct interfaces *s);

@@ -10,13 +10,25 @@
 #define READ_RARELY_NS (30 * NS_PER_S)
 #define READ_IN_OUTAGE_NS (5 * NS_PER_S)
 
-/* Observers only connect, but an agent needs a listening socket. On loopback it opens no port to the network. */
+/* Other observers connect to this one in the network in which it reaches the leader. The job does not need their links,
+ * so loopback will do if it cannot listen there. */
+static int listen_for_observers(const struct joined_job *j, struct interfaces *ret, char *why)
+{
+	struct interface_choice choice = j->listen;
+
+	if (choice.name[0])
+		return interfaces_listen(ret, &choice, why);
+	choice.only = interfaces_address_towards(&j->member.join.reached);
+	if (address_size(&choice.only) && !interfaces_listen(ret, &choice, why))
+		return 0;
+	return interfaces_listen(ret, &(struct interface_choice){ .name = "lo" }, why);
+}
+
 static int start_keeper(struct joined_job *j, char *why)
 {
-	struct interface_choice choice = j->listen.name[0] ? j->listen : (struct interface_choice){ .name = "lo" };
 	struct member *m = &j->member;
 	struct interfaces own;
-	int rc = interfaces_listen(&own, &choice, why);
+	int rc = listen_for_observers(j, &own, why);
 
 	if (rc)
 		return rc;

@@ -27,7 +27,7 @@ struct actions { /* of this step */
 unsigned actions_max(const struct agent_limits *limits);
 void actions_begin(struct agent *a);
 
-/* Appends one, zeroed. NULL (SEND, WAKE_WAITER, WAKE_MAIL, LOOK, LOG and FATAL only): this step has enough of its
+/* Appends one, zeroed. NULL (SEND, WAKE_WAITER, WAKE_MAIL, LOOK, LINK, LOG and FATAL only): this step has enough of its
  * kind. */
 struct agent_action *agent_act(struct agent *a, enum agent_action_kind kind);
 void agent_bad_peer(struct agent *a, uint16_t host, const char *text); /* text: a literal */

@@ -46,6 +46,9 @@ enum agent_frame_kind {
 	MSG_JOB_QUERY = 40, /* process, key: to which job does this process, or the holder of this lock, belong? */
 	MSG_JOB_ANSWER,     /* error, pid, label */
 	MSG_FEED_WANTED = 48, /* to the leader: send the slots that you hold back for me */
+	MSG_PASS_ON,          /* volume, slot, then host and count: from the leader: send each of them so many slots */
+	MSG_PASSED,           /* volume, slot, then host and linked: back */
+	MSG_PASS_SNAPSHOT,    /* host: from the leader: send it a snapshot */
 };
 
 #define NOT_WANTED UINT64_MAX

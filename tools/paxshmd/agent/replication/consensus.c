@@ -76,7 +76,7 @@ static void send_heartbeat_to_all(struct agent *a, struct paxos_message beat)
 {
 	agent_send_paxos(a, PAXOS_TO_VOTERS, &beat);
 	if (!MUTANT(HEARTBEAT_AHEAD_OF_FEED))
-		beat.chosen = feed_announced(&a->feed, a->now_ns);
+		beat.chosen = feed_announced(a);
 	agent_send_paxos(a, PAXOS_TO_OBSERVERS, &beat);
 }
 

@@ -8,11 +8,15 @@
  *   - otherwise in the next round, which serves all hosts. A round follows a slot at once while slots are rare. Under
  *     load the rounds are paced, so that their cost for each second does not depend on the number of slots.
  *
+ * In a large cluster most hosts get their slots through a relay (relays.c), which sends them from its own log.
+ *
  * Only chosen values travel this way, as in an answer to FETCH. So the feed decides when a host learns a slot, and
  * nothing else. A host that misses a frame sees the gap in the next one, or in a heartbeat, and fetches the slots.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
+
+#include <limits.h>
 
 #define PAUSE_EACH_NS NS_PER_MS /* between paced rounds, for each host; at most FEED_DELAY_NS */
 #define BURST_ROUNDS 16u        /* that need no pause, after a quiet time */
@@ -26,36 +30,81 @@ static bool has_room(const struct agent *a)
 	return a->actions.len < a->actions.cap / 2 && a->actions.of_kind[ACTION_SEND] < SENDS_MAX / 2;
 }
 
-/* False: it lacked nothing. */
-static bool tell(struct agent *a, uint16_t host)
+/* Counts the slots up to `last` as told. Returns how many the host lacked. */
+static uint64_t advance(struct agent *a, uint16_t host, uint64_t last)
 {
 	struct fed_host *h = &a->feed.hosts[host];
-	uint64_t told = h->told;
+	uint64_t lacks = last - MIN(last, h->told);
 
-	h->told = a->state.paxos->chosen;
-	consensus_send_slots(a, host, told, h->told);
-	return told < h->told;
+	h->told += lacks;
+	return lacks;
+}
+
+/* False: it lacked nothing. */
+static bool tell(struct agent *a, uint16_t host, uint64_t last)
+{
+	uint64_t lacks = advance(a, host, last);
+
+	consensus_send_slots(a, host, last - lacks, last);
+	return lacks;
+}
+
+/* Brings the relay up to date, and through it those of these hosts that it feeds. It links to the others. */
+static void tell_through(struct agent *a, uint16_t relay, struct host_range hosts)
+{
+	uint64_t chosen = a->state.paxos->chosen;
+
+	tell(a, relay, chosen);
+	struct writer w = relays_pass_on_begin(a, relay, chosen);
+
+	for (uint16_t host = hosts.first; host < hosts.end; host++)
+		if (a->relays.hosts[host].through)
+			relays_pass_on_add(&w, host, advance(a, host, chosen));
+		else if (host != relay && relays_may_feed(a, host))
+			relays_pass_on_add(&w, host, 0);
+	agent_frame_send(a, relay, &w);
+}
+
+/* A few slots go directly, which saves the host the hop. Many go through the relay, which needs them anyway: otherwise
+ * a leader of many busy hosts would send the whole log to each of them. */
+static void tell_urged(struct agent *a, uint16_t host)
+{
+	uint16_t relay = a->relays.hosts[host].through;
+	uint64_t chosen = a->state.paxos->chosen;
+	bool is_far = chosen - a->feed.hosts[host].told > a->config.relay_group;
+
+	if (!a->feed.leads)
+		tell(a, host, MIN(chosen, a->feed.hosts[host].urged_to));
+	else if (relay && (is_far || MUTANT(URGED_ALWAYS_RELAYED)) && !MUTANT(URGED_NEVER_RELAYED))
+		tell_through(a, relay, (struct host_range){ host, (uint16_t)(host + 1) });
+	else
+		tell(a, host, chosen);
 }
 
 /* ---- hosts that must not wait ---- */
 
-/* A voter without a vote is about to get one. An agent of 0.1.0 cannot ask for what it lacks. Compatibility: the second
- * ends with the first release that refuses all agents of 0.1.0. */
-static bool is_always_urged(const struct agent *a, uint16_t host)
-{
-	return agent_voter(a, host) >= 0 || (level_of_peer(a, host, LEVEL_FEED) != KNOWN_YES && !MUTANT(OLD_HOST_BATCHED));
-}
-
-void feed_urge(struct agent *a, uint16_t host, uint64_t slot)
+static void urge(struct agent *a, uint16_t host, uint64_t slot)
 {
 	struct fed_host *h = &a->feed.hosts[host];
 
-	if (!a->feed.leads || !h->is_fed)
-		return;
 	h->urged_to = MAX(h->urged_to, slot);
 	if (!h->is_urged)
 		a->feed.urged[a->feed.n_urged++] = host;
 	h->is_urged = true;
+}
+
+void feed_urge(struct agent *a, uint16_t host, uint64_t slot)
+{
+	if (a->feed.leads && a->feed.hosts[host].is_fed)
+		urge(a, host, slot);
+}
+
+void feed_pass_on(struct agent *a, uint16_t host, uint64_t after, uint64_t last)
+{
+	struct fed_host *h = &a->feed.hosts[host];
+
+	h->told = h->is_urged ? MIN(h->told, after) : after;
+	urge(a, host, last);
 }
 
 static void urge_all(struct agent *a)
@@ -76,10 +125,12 @@ static void serve_urged(struct agent *a)
 
 		f->is_cut_short |= !has_room(a);
 		if (h->is_fed && !f->is_cut_short)
-			tell(a, host);
-		h->is_urged = f->leads && h->is_fed && (h->told < h->urged_to || is_always_urged(a, host));
+			tell_urged(a, host);
+		h->is_urged = h->is_fed && (h->told < h->urged_to || (f->leads && !feed_is_batched(a, host)));
 		if (h->is_urged)
 			f->urged[kept++] = host;
+		else
+			h->urged_to = 0;
 	}
 	f->n_urged = kept;
 }
@@ -155,7 +206,7 @@ void feed_command_applied(struct agent *a, const struct command *c, const struct
 	if (!c->names)
 		urge_concerned(a, c, e, slot);
 	if (c->kind == COMMAND_VOTERS)
-		urge_all(a); /* is_always_urged() has changed */
+		urge_all(a); /* feed_is_batched() has changed */
 }
 
 /* A round begins in time for its slots to be in the log, and to fit into the backlog of a link. */
@@ -195,22 +246,63 @@ static void begin_round(struct agent *a)
 	f->round = (struct feed_round){ .slot = a->state.paxos->chosen, .ns = a->now_ns, .volume = f->volume };
 	f->left = f->hosts_end;
 	f->paced_ns = MIN(MAX(f->paced_ns, a->now_ns) + pause_ns(a), a->now_ns + BURST_ROUNDS * pause_ns(a));
+	relays_look(a);
+	pace_look(a);
 }
 
-static void continue_round(struct agent *a, unsigned links)
+/* An empty PASS_ON only asks for the answer. */
+static void ask_progress(struct agent *a, uint16_t host)
+{
+	struct writer w = relays_pass_on_begin(a, host, a->feed.hosts[host].told);
+
+	agent_frame_send(a, host, &w);
+}
+
+/* Returns to how many links it has sent. */
+static unsigned serve_in_round(struct agent *a, uint16_t host)
+{
+	struct feed *f = &a->feed;
+	uint16_t relay = relays_of_group(a, host);
+	bool is_relayed = a->relays.hosts[host].through;
+	unsigned links = 0;
+
+	/* Once a round; and again for a host that the relay has taken over since. */
+	if (relay && (f->hosts[relay].passed < f->round.slot || (is_relayed && f->hosts[host].told < f->round.slot))) {
+		f->hosts[relay].passed = f->round.slot;
+		tell_through(a, relay, relays_group(a, host));
+		links++;
+	}
+	if (is_relayed)
+		return links;
+	links += tell(a, host, a->state.paxos->chosen);
+	if (pace_is_due(a, host) && feed_is_batched(a, host))
+		ask_progress(a, host);
+	return links;
+}
+
+static void end_round(struct agent *a)
 {
 	struct feed *f = &a->feed;
 
-	for (; f->left && links && has_room(a); f->left--) {
+	f->announced = feed_announced(a);
+	f->ended = (struct feed_round){ .slot = f->round.slot, .ns = a->now_ns };
+	if (a->now_ns - f->aging.ns < a->config.leader_lease_ns)
+		return;
+	f->announced = MAX(f->announced, f->aging.slot);
+	f->aging = f->ended;
+}
+
+static void continue_round(struct agent *a, unsigned links_max)
+{
+	struct feed *f = &a->feed;
+
+	for (unsigned links = 0; f->left && links < links_max && has_room(a); f->left--) {
 		f->cursor = (uint16_t)((f->cursor + 1) % f->hosts_end);
 		if (f->hosts[f->cursor].is_fed)
-			links -= tell(a, f->cursor);
+			links += serve_in_round(a, f->cursor);
 	}
-	if (f->left)
-		return;
-	f->announced = feed_announced(f, a->now_ns);
-	f->done = f->round;
-	f->done.ns = a->now_ns;
+	if (!f->left)
+		end_round(a);
 }
 
 void feed_flush(struct agent *a)
@@ -221,11 +313,12 @@ void feed_flush(struct agent *a)
 		return;
 	a->feed.hurries = false;
 	begin_round(a);
-	continue_round(a, HOSTS_MAX);
+	continue_round(a, UINT_MAX);
 }
 
 void feed_turn(struct agent *a)
 {
+	relays_tick(a);
 	feed_flush(a);
 	if (!a->feed.left && a->now_ns >= next_round_ns(a))
 		begin_round(a);
@@ -253,6 +346,7 @@ void feed_lead(struct agent *a, bool leads)
 	for (uint16_t host = 1; host < f->hosts_end; host++) {
 		f->hosts[host].told = a->tables->agreed.applied;
 		f->hosts[host].urged_to = 0;
+		pace_forget(a, host);
 	}
 	urge_all(a);
 }
@@ -263,6 +357,7 @@ void feed_link(struct agent *a, uint16_t host, bool is_fed)
 	struct feed *f = &a->feed;
 	struct fed_host *h = &f->hosts[host];
 
+	relays_link_changed(a, host);
 	f->n_fed = f->n_fed - h->is_fed + is_fed;
 	*h = (struct fed_host){ .is_fed = is_fed, .is_urged = h->is_urged, .told = a->state.paxos->chosen };
 	if (is_fed)

@@ -27,6 +27,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	a->linked[host] = true;
 	founding_link(a, host, hello->history);
 	levels_link_up(a, host);
+	observer_link_up(a, host);
 	feed_link(a, host, !hello->votes);
 	desired_voters_link_changed(a, host);
 	send_voters(a, host, 0);
@@ -78,6 +79,8 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 	}
 	if (!era_allows(a, e->from, &message))
 		return;
+	if (message.kind == PAXOS_FETCH)
+		relays_fetched(a, e->from, message.slot);
 	catchup_learn(a, &message);
 	if (!must_wait(a, &message))
 		step_paxos(a, &step);

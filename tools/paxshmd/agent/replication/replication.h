@@ -43,7 +43,8 @@ struct feed {
 		bool is_fed;       /* it is linked, and does not vote */
 		bool is_urged;     /* it is in `urged` … */
 		uint64_t urged_to; /* … until it has been told this slot */
-		uint64_t told;     /* the last slot that was sent */
+		uint64_t told;     /* the last slot that was sent, or that its relay was asked to send */
+		uint64_t passed;   /* a relay: the slot of the last round in which it served its group */
 	} * hosts;                 /* [host] */
 	uint16_t hosts_end;        /* no host from this id on is fed */
 	unsigned n_fed;
@@ -57,17 +58,12 @@ struct feed {
 	uint64_t volume;
 	struct feed_round {
 		uint64_t slot, ns, volume;
-	} round, done;      /* the last one that began; that ended, with the time of its end */
-	uint64_t announced; /* the slot of an earlier round, which all hosts should have by now */
+	} round;                        /* the last one that began */
+	struct feed_round ended, aging; /* with the time of their end: the last one; the next to be announced */
+	uint64_t announced;             /* see feed_announced() */
 	uint64_t paced_ns;
 	uint16_t cursor, left; /* the host that was served last; how many ids the round has still to visit */
 };
-
-/* What a heartbeat to these hosts calls chosen. A later slot would make them fetch what is held back, or on its way. */
-static inline uint64_t feed_announced(const struct feed *f, uint64_t now_ns)
-{
-	return now_ns - f->done.ns >= FEED_DELAY_NS ? f->done.slot : f->announced;
-}
 
 struct effects;
 
@@ -77,12 +73,85 @@ void feed_command_applied(struct agent *a, const struct command *c, const struct
 void feed_slot_applied(struct agent *a, const struct paxos_entry *entry);
 /* On the leader: this host gets each slot up to that one as soon as it is chosen. Any id below HOSTS_MAX is fine. */
 void feed_urge(struct agent *a, uint16_t host, uint64_t slot);
+/* On a relay: sends this host the slots in (after, last]. */
+void feed_pass_on(struct agent *a, uint16_t host, uint64_t after, uint64_t last);
 void feed_flush(struct agent *a); /* sends what must not wait; after apply_chosen() */
 void feed_turn(struct agent *a);
 uint64_t feed_wake_at(const struct agent *a);
 bool feed_may_lag(const struct agent *a); /* the leader may hold back slots for this host */
 void send_feed_wanted(struct agent *a);   /* then: asks for them */
 void receive_feed_wanted(struct agent *a, uint16_t from, struct reader *r);
+
+/* ---- feed_pace.c: the leader waits for observers that fall behind ---- */
+
+struct pace {
+	struct host_pace {
+		uint64_t silent_ns;     /* since then it owes an answer; 0: it owes none */
+		uint64_t asked;         /* feed.volume at the last question */
+		uint64_t has, has_slot; /* the same, and the slot, of its last answer or of the first open question */
+	} * hosts;                      /* [host] */
+	bool waits, look;               /* for most hosts; that may have changed */
+	uint64_t propose_ns, log_ns;    /* when a leader that waits may propose, and log, again */
+};
+
+void pace_forget(struct agent *a, uint16_t host);
+bool pace_is_due(const struct agent *a, uint16_t host); /* it has not been asked for much of the log */
+void pace_asked(struct agent *a, uint16_t host, uint64_t slot);
+void pace_answered(struct agent *a, uint16_t host, uint64_t volume, uint64_t slot);
+void pace_look(struct agent *a);
+bool pace_allows_proposal(struct agent *a); /* asked once for each */
+uint64_t pace_wake_at(const struct agent *a);
+
+/* ---- relays.c: the leader chooses observers that feed others ---- */
+
+struct relays {
+	struct relay_group {
+		uint16_t relay, former; /* 0: none */
+		uint16_t n_hosts;       /* that are fed through the relay */
+		uint8_t doublings;      /* relays in a row that reached no host */
+		bool is_logged;
+		uint64_t futile_ns; /* since then this relay reaches no host; 0: it does, or has not said */
+	} * groups;
+	struct relayed_host {
+		uint16_t through;   /* the relay that feeds it; 0: the leader does */
+		uint64_t after;     /* the last slot that it was told before that */
+		uint64_t direct_ns; /* until then no relay feeds it */
+	} * hosts;                  /* [host] */
+	unsigned n;
+	uint64_t look_ns;
+};
+
+struct host_range {
+	uint16_t first, end;
+};
+
+struct host_range relays_group(const struct agent *a, uint16_t host); /* the ids of its group */
+uint16_t relays_of_group(const struct agent *a, uint16_t host);       /* the relay of its group; 0: none */
+bool relays_may_feed(const struct agent *a, uint16_t host);
+void relays_look(struct agent *a); /* dismisses and chooses */
+void relays_tick(struct agent *a);
+void relays_link_changed(struct agent *a, uint16_t host);
+void relays_fetched(struct agent *a, uint16_t host, uint64_t slot); /* it has asked for the slots from there on */
+bool relays_pass_snapshot(struct agent *a, uint16_t host);          /* false: this host has to send it */
+/* Begins a PASS_ON. Each host that is added gets so many slots, of which `slot` is the last; 0: only a link. */
+struct writer relays_pass_on_begin(struct agent *a, uint16_t to, uint64_t slot);
+void relays_pass_on_add(struct writer *w, uint16_t host, uint64_t slots);
+void receive_passed(struct agent *a, uint16_t from, struct reader *r);
+
+/* ---- relay_duty.c: this host passes the log on ---- */
+
+void receive_pass_on(struct agent *a, uint16_t from, struct reader *r);
+void receive_pass_snapshot(struct agent *a, struct reader *r);
+
+/* ---- observer_links.c: links between observers ---- */
+
+struct observer_link {
+	uint64_t again_ns, pause_ns; /* of the next attempt */
+};
+
+/* Asks for a link to this observer, unless there is one or the last attempt was a short time ago. */
+void observer_link_wanted(struct agent *a, uint16_t host);
+void observer_link_up(struct agent *a, uint16_t host);
 
 /* ---- step.c: steps consensus, and passes on what happened ---- */
 
@@ -482,6 +551,7 @@ struct snapshot_send {
 };
 
 void snapshot_send_wanted(struct agent *a, uint16_t host); /* it asked for slots that have left the log */
+void snapshot_send_unwanted(struct agent *a, uint16_t host); /* another host sends it one */
 void receive_snapshot_have(struct agent *a, uint16_t from, struct reader *r);
 void snapshot_send_turn(struct agent *a);
 void snapshot_send_stop(struct agent *a); /* if one is under way */

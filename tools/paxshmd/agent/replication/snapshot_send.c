@@ -41,6 +41,11 @@ void snapshot_send_wanted(struct agent *a, uint16_t host)
 	a->sending.asked = true;
 }
 
+void snapshot_send_unwanted(struct agent *a, uint16_t host)
+{
+	a->sending.asked_ns[host] = 0;
+}
+
 /* A host that still waits repeats its request. */
 static bool waits(const struct agent *a, uint16_t host)
 {

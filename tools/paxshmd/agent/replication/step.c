@@ -21,7 +21,9 @@ void step_paxos(struct agent *a, const struct paxos_event *event)
 	struct consensus_outcome outcome = consensus_step(a, event);
 
 	follow_leader(a, outcome);
-	if (outcome.snapshot_to)
+	if (outcome.snapshot_to && relays_pass_snapshot(a, outcome.snapshot_to))
+		snapshot_send_unwanted(a, outcome.snapshot_to);
+	else if (outcome.snapshot_to)
 		snapshot_send_wanted(a, outcome.snapshot_to);
 }
 

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* feed: which observers get a slot at once, and when the others get it. Time passes only where a test says so. */
+#include "tests/tools/paxshmd/feed_rig.h"
+#include "shm/state/level.h"
+
+static void ready_under_load(void)
+{
+	ready_with_observers(0);
+	use_up_rounds();
+}
+
+Test(feed, a_rare_slot_reaches_all_hosts_at_once)
+{
+	ready_with_observers(0);
+	pairs_at(4, 2);
+	equal_tables();
+}
+
+Test(feed, under_load_unconcerned_hosts_get_the_slots_after_a_pause)
+{
+	ready_under_load();
+	pairs_at(4, 10);
+	cr_assert_not(lags(4));
+	cr_assert_eq(slots_sent[leader()][5], 0);
+	pass(10); /* a millisecond for each observer */
+	finish_round();
+	equal_tables();
+	cr_assert_eq(slots_sent[leader()][5], 20);
+}
+
+Test(feed, the_leader_wakes_for_the_next_round)
+{
+	ready_under_load();
+	pairs_at(4, 1);
+	cr_assert_leq(step(&hosts[leader()], (struct agent_event){ .kind = AGENT_TURN }).wake_at_ns,
+		      now_ns + (HOSTS - 3) * NS_PER_MS);
+}
+
+Test(feed, a_round_begins_before_its_slots_leave_the_log)
+{
+	ready_under_load();
+	pairs_at(4, LOG_SLOTS);
+	cr_assert_gt(applied(5) + ROUND_SLOTS, applied(leader()));
+	cr_assert_eq(fetches[5], 0);
+}
+
+Test(feed, a_heartbeat_makes_no_host_fetch_what_is_held_back)
+{
+	ready_under_load();
+	for (unsigned i = 0; i < 150; i++) {
+		pairs_at(4, 1);
+		pass(5);
+	}
+	for (uint16_t host = FIRST_OBSERVER; host <= HOSTS; host++)
+		cr_assert_eq(fetches[host], 0, "host %u", host);
+}
+
+Test(feed, a_heartbeat_repairs_a_lost_round)
+{
+	ready_under_load();
+	is_cut[leader()][5] = true;
+	pairs_at(4, 1);
+	pass(20);
+	is_cut[leader()][5] = false;
+	cr_assert(lags(5));
+	pass(900);
+	equal_tables();
+}
+
+Test(feed, a_holder_hears_at_once_that_its_idle_lock_is_wanted)
+{
+	struct ring_completion c;
+
+	keep_ns = 10 * NS_PER_S;
+	ready_with_observers(0);
+	acquire_and_release(&hosts[5], sessions[5], "k");
+	for (unsigned i = 0; !lags(HOSTS); i++)
+		acquire(&hosts[1], sessions[1], (char[]){ (char)('A' + i), 0 });
+	ask(6, REQUEST_ACQUIRE, "k", 0);
+	cr_assert_eq(result_at(6, &c), 0);
+	cr_assert(lags(7));
+}
+
+Test(feed, the_next_holder_and_the_first_waiter_hear_of_a_grant_at_once)
+{
+	ready_under_load();
+	struct ring_completion c = acquire(&hosts[4], sessions[4], "k");
+
+	for (uint16_t host = 5; host <= 7; host++)
+		ask(host, REQUEST_ACQUIRE, "k", 0);
+	cr_assert(lags(4), "only the first waiter concerns the holder");
+	release(&hosts[4], sessions[4], &c);
+	cr_assert_not(lags(5));
+	cr_assert_eq(result_at(5, &c), 0);
+	cr_assert_not(lags(6));
+	cr_assert(lags(7));
+}
+
+Test(feed, a_name_reaches_all_hosts_at_once)
+{
+	ready_under_load();
+	acquire_and_release(&hosts[4], sessions[4], "lock");
+	ask(4, REQUEST_ACQUIRE, "name", REQUEST_NAME);
+	equal_tables();
+}
+
+Test(feed, a_new_leader_reaches_all_hosts_at_once)
+{
+	ready_under_load();
+	pairs_at(4, 3);
+	move_leader();
+	equal_tables();
+}
+
+Test(feed, a_linearizable_read_does_not_wait_for_the_next_round)
+{
+	struct ring_completion c;
+
+	ready_under_load();
+	acquire(&hosts[4], sessions[4], "k");
+	ask(5, REQUEST_HOLDER, "k", REQUEST_LINEARIZABLE);
+	cr_assert_eq(result_at(5, &c), 0);
+	cr_assert_eq(c.holder_pid, 104);
+}
+
+Test(feed, a_host_that_asks_the_former_holder_gets_the_slots_that_it_lacks)
+{
+	ready_with_observers(0);
+	struct ring_completion c = acquire(&hosts[4], sessions[4], "k");
+
+	use_up_rounds();
+	release(&hosts[4], sessions[4], &c);
+	cr_assert(lags(5));
+	ask(5, REQUEST_HOLDER, "k", 0);
+	cr_assert_not(lags(5));
+}
+
+/* As the library does it, once. Returns the result. */
+static int send_to_holder(uint16_t host, const char *key)
+{
+	struct ring_request r = wish(REQUEST_MESSAGE, CALL_NONE, key, 0);
+	struct session_rings *rings = hosts[host].rings[sessions[host]];
+	struct mailbox *box = mailbox_behind(rings, MESSAGE_SEGMENT);
+	static uint64_t number;
+	struct message_request m = { .to = MESSAGE_TO_HOLDER, .call = message_call(host, sessions[host], 0, ++number) };
+
+	box->places[0].word = message_word(number, MESSAGE_POSTED);
+	box->used = 1;
+	r.mode = 0;
+	r.more = ring_slots(MESSAGE_REQUEST_HEAD);
+	cr_assert(ring_push_long(rings, &r, &m, MESSAGE_REQUEST_HEAD));
+	arena_announce(hosts[host].memory.arena, hosts[host].memory.tables, sessions[host]);
+	finish_round();
+	cr_assert_eq(message_state(box->places[0].word), MESSAGE_ANSWERED);
+	return box->places[0].result;
+}
+
+Test(feed, a_message_finds_a_holder_whose_grant_is_held_back)
+{
+	ready_under_load();
+	mailbox_behind(hosts[4].rings[sessions[4]], MESSAGE_SEGMENT)->receives = 1;
+	acquire(&hosts[4], sessions[4], "k");
+	cr_assert_eq(send_to_holder(5, "free"), -ESRCH);
+	cr_assert(lags(5));
+	cr_assert_eq(send_to_holder(5, "k"), MESSAGE_MOVED, "the library sends again then");
+	cr_assert_eq(send_to_holder(5, "k"), 0);
+}
+
+Test(feed, a_host_of_the_release_before_gets_each_slot_at_once)
+{
+	ready_with_observers(0);
+	agent_free(hosts[5].agent);
+	hosts[5].config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
+	start_agent(&hosts[5]);
+	link_all(&hosts[5]);
+	pass(100);
+	use_up_rounds();
+	pairs_at(4, 3);
+	cr_assert_not(lags(5));
+	cr_assert(lags(6));
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* feed_rig: three voters and nine observers of agent_rig.h, a load for the leader, and counts of what each link carries. */
+#ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_FEED_RIG_H
+#define PAXSHM_TESTS_TOOLS_PAXSHMD_FEED_RIG_H
+
+#define HOSTS 12
+#include "tests/tools/paxshmd/agent_rig.h"
+#include "tools/paxshmd/agent/core/frames.h"
+
+#define FIRST_OBSERVER 4
+#define LOG_SLOTS 256
+#define ROUND_SLOTS (LOG_SLOTS / 4) /* begin a round without a pause */
+
+static unsigned slots_sent[HOSTS + 1][HOSTS + 1], chunks_sent[HOSTS + 1][HOSTS + 1], fetches[HOSTS + 1];
+static bool is_cut[HOSTS + 1][HOSTS + 1]; /* from, to: frames are lost, and neither host notices */
+static bool is_slow[HOSTS + 1];           /* frames to it wait in `held` */
+static struct frame *held[65536];
+static unsigned n_held;
+static uint32_t sessions[HOSTS + 1];
+
+static inline bool is_of_kind(const struct frame *f, enum wire_type type, uint8_t kind)
+{
+	return wire_type_of(f->bytes) == type && f->bytes[WIRE_HEADER] == kind;
+}
+
+static inline bool count_frame(const struct frame *f)
+{
+	slots_sent[f->from][f->to] += is_of_kind(f, WIRE_PAXOS, PAXOS_LEARN);
+	chunks_sent[f->from][f->to] += is_of_kind(f, WIRE_AGENT, MSG_SNAPSHOT_CHUNK);
+	fetches[f->from] += is_of_kind(f, WIRE_PAXOS, PAXOS_FETCH);
+	if (is_slow[f->to]) {
+		cr_assert_lt(n_held, ARRAY_LEN(held));
+		held[n_held++] = memcpy(malloc(sizeof(*f) + f->len), f, sizeof(*f) + f->len);
+	}
+	return is_slow[f->to] || is_cut[f->from][f->to];
+}
+
+static inline void forget_counts(void)
+{
+	memset(slots_sent, 0, sizeof(slots_sent));
+	memset(chunks_sent, 0, sizeof(chunks_sent));
+	memset(fetches, 0, sizeof(fetches));
+}
+
+/* No host is slow any more. */
+static inline void deliver_held(void)
+{
+	memset(is_slow, 0, sizeof(is_slow));
+	for (unsigned i = 0; i < n_held; i++)
+		queue[queue_end++] = held[i];
+	n_held = 0;
+	settle();
+}
+
+static inline uint64_t applied(uint16_t host)
+{
+	return hosts[host].memory.tables->agreed.applied;
+}
+
+static inline bool lags(uint16_t host)
+{
+	return applied(host) < applied(leader());
+}
+
+/* As settle(), with the further turns that a round takes. No time passes. */
+static inline void finish_round(void)
+{
+	for (unsigned i = 0; i < HOSTS; i++)
+		settle();
+}
+
+/* Two slots for each pair, which concern no other host. */
+static inline void pairs_at(uint16_t host, unsigned n)
+{
+	while (n--)
+		acquire_and_release(&hosts[host], sessions[host], "load");
+	finish_round();
+}
+
+/* The rounds that need no pause are used up, and all hosts are up to date. The next round is a pause away. */
+static inline void use_up_rounds(void)
+{
+	for (unsigned i = 0; i < 2 * ROUND_SLOTS && !lags(HOSTS); i++)
+		pairs_at(leader(), 1);
+	cr_assert(lags(HOSTS), "every slot goes to all hosts at once");
+	while (lags(HOSTS)) {
+		now_ns += NS_PER_MS;
+		finish_round();
+	}
+	forget_counts();
+}
+
+static inline void ready_with_observers(uint32_t relay_group)
+{
+	n_voters = 3;
+	n_log_slots = LOG_SLOTS;
+	n_relay_group = relay_group;
+	observers_link_on_demand = true;
+	is_lost = count_frame;
+	ready(HOSTS, 64);
+	for (uint16_t host = 1; host <= HOSTS; host++)
+		sessions[host] = open_session(&hosts[host], 100u + host);
+}
+
+static inline uint16_t relay_of(uint16_t host)
+{
+	return agent_relay_of(hosts[leader()].agent, host);
+}
+
+/* Some rounds, in which relays link to their hosts and say so. */
+static inline void rounds(unsigned n)
+{
+	while (n--) {
+		pairs_at(leader(), 1);
+		pass(10);
+	}
+}
+
+/* Host 5 feeds 6 to 8, and host 9 feeds 10 to 12. */
+static inline void ready_with_relays(void)
+{
+	ready_with_observers(4);
+	rounds(3);
+	for (uint16_t host = 5; host <= HOSTS; host++)
+		cr_assert_eq(relay_of(host), host % 4 == 1 ? 0 : host < 9 ? 5 : 9, "host %u", host);
+}
+
+static inline void unlink_hosts(uint16_t x, uint16_t y)
+{
+	step(&hosts[x], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = y });
+	step(&hosts[y], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = x });
+}
+
+/* Returns its result; 1: the call still waits. No time passes. */
+static inline int result_at(uint16_t host, struct ring_completion *ret)
+{
+	finish_round();
+	return answered(&hosts[host], sessions[host], ret) ? ret->result : 1;
+}
+
+static inline void move_leader(void)
+{
+	uint16_t next = leader() % 3 + 1;
+	struct ring_completion c;
+
+	request(&hosts[next], sessions[next], (struct ring_request){ .op = REQUEST_LEAD, .target = next });
+	cr_assert_eq(result_at(next, &c), 0);
+	cr_assert_eq(leader(), next);
+}
+
+static inline void ask(uint16_t host, uint32_t op, const char *key, uint32_t flags)
+{
+	request(&hosts[host], sessions[host], wish(op, 0, key, flags));
+	finish_round();
+}
+
+#endif

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * relays: which observers pass the log on to others, as the leader decides.
+ *
+ * The host ids are divided into groups. In a large cluster one observer of each group is its relay. The leader feeds a
+ * host through the relay only while the relay says that it is linked to that host:
+ *
+ *     direct -- PASSED: linked --> through the relay
+ *        ^-- PASSED: not linked; the relay is silent or gone; the host fetches what the relay should have brought --'
+ *
+ * So a relay that dies, stalls or cannot reach its group delays these hosts for a moment, and then the leader feeds
+ * them itself. Commands, leases and heartbeats never pass a relay. Only the leader knows the relays, and the next
+ * leader chooses its own.
+ */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#include <syslog.h>
+
+#define DIRECT_BEATS 200u /* for which the leader feeds a host itself after its relay has failed it */
+#define DOUBLINGS_MAX 6u  /* of the time that a relay gets to reach its group */
+
+static struct relay_group *group_of(const struct agent *a, uint16_t host)
+{
+	return &a->relays.groups[(host - 1u) / a->config.relay_group];
+}
+
+struct host_range relays_group(const struct agent *a, uint16_t host)
+{
+	unsigned first = host - (host - 1u) % a->config.relay_group;
+
+	return (struct host_range){ (uint16_t)first, (uint16_t)MIN(first + a->config.relay_group, HOSTS_MAX) };
+}
+
+uint16_t relays_of_group(const struct agent *a, uint16_t host)
+{
+	return group_of(a, host)->relay;
+}
+
+/* ---- hosts ---- */
+
+bool relays_may_feed(const struct agent *a, uint16_t host)
+{
+	return a->feed.hosts[host].is_fed && feed_is_batched(a, host) && a->now_ns >= a->relays.hosts[host].direct_ns;
+}
+
+static void hand_to_relay(struct agent *a, uint16_t host)
+{
+	struct relay_group *g = group_of(a, host);
+
+	a->relays.hosts[host].through = g->relay;
+	a->relays.hosts[host].after = a->feed.hosts[host].told;
+	pace_forget(a, host);
+	g->n_hosts++;
+	g->futile_ns = g->doublings = 0;
+	if (!g->is_logged)
+		agent_log(a, LOG_INFO, "event=relay.chosen host=%u", g->relay);
+	g->is_logged = true;
+}
+
+/* Nobody knows what the relay has passed on. The last slot shows the host what it lacks, and it fetches that. */
+static void take_back(struct agent *a, uint16_t host)
+{
+	uint64_t chosen = a->state.paxos->chosen;
+
+	if (!a->relays.hosts[host].through)
+		return;
+	a->relays.hosts[host].through = 0;
+	group_of(a, host)->n_hosts--;
+	if (a->feed.leads && a->linked[host] && chosen && !MUTANT(RELAYED_SLOTS_FORGOTTEN))
+		consensus_send_slots(a, host, chosen - 1, chosen);
+}
+
+/* A heartbeat calls only those slots chosen that every host should have. */
+void relays_fetched(struct agent *a, uint16_t host, uint64_t slot)
+{
+	struct relayed_host *h = &a->relays.hosts[host];
+
+	if (!h->through || slot <= h->after || slot > feed_announced(a) || MUTANT(RELAY_BELIEVED))
+		return;
+	h->direct_ns = a->now_ns + DIRECT_BEATS * a->config.heartbeat_ns;
+	take_back(a, host);
+}
+
+/* ---- choosing ---- */
+
+/* Its group must be taken back while the log still has what they lack. */
+static bool is_silent(const struct agent *a, uint16_t host)
+{
+	const struct host_pace *h = &a->pace.hosts[host];
+
+	return h->silent_ns && !MUTANT(SILENT_RELAY_STAYS) &&
+	       (a->now_ns - h->silent_ns >= a->config.leader_lease_ns ||
+		a->state.paxos->chosen - h->has_slot > a->config.limits.log_slots / 4 * 3);
+}
+
+/* A registered host has the tables. */
+static bool may_relay(const struct agent *a, uint16_t host)
+{
+	return relays_may_feed(a, host) && host_table_alive(a->tables, host) && !is_silent(a, host);
+}
+
+static void dismiss(struct agent *a, struct relay_group *g)
+{
+	struct host_range hosts = relays_group(a, g->relay);
+
+	for (uint16_t host = hosts.first; host < hosts.end; host++)
+		take_back(a, host);
+	*g = (struct relay_group){ .former = g->relay, .doublings = g->doublings };
+	a->relays.n--;
+}
+
+/* The hosts take turns, so a relay that has failed is the last to be chosen again. */
+static void choose(struct agent *a, struct relay_group *g, struct host_range hosts)
+{
+	for (uint16_t host = hosts.first; host < hosts.end; host++)
+		if (may_relay(a, host) && (!g->relay || (g->relay <= g->former && host > g->former)))
+			g->relay = host;
+	a->relays.n += g->relay != 0;
+}
+
+static void look_at_group(struct agent *a, struct host_range hosts, bool wants_relay)
+{
+	struct relay_group *g = group_of(a, hosts.first);
+
+	if (g->n_hosts && wants_relay && is_silent(a, g->relay))
+		agent_log(a, LOG_NOTICE,
+			  "event=relay.silent host=%u text=\"this host does not pass the log on in time; another one "
+			  "takes over\"",
+			  g->relay);
+	if (g->relay && (!wants_relay || !may_relay(a, g->relay)))
+		dismiss(a, g);
+	if (!g->relay && wants_relay)
+		choose(a, g, hosts);
+}
+
+/* A leader that has stepped down keeps its relays for its last round. */
+void relays_look(struct agent *a)
+{
+	uint32_t size = a->config.relay_group;
+	bool wanted = (a->feed.leads || a->feed.left) && size > 1 && a->feed.n_fed > size;
+
+	a->relays.look_ns = a->now_ns + a->config.heartbeat_ns;
+	for (uint32_t host = 1; host < a->feed.hosts_end && (wanted || a->relays.n); host += size)
+		look_at_group(a, relays_group(a, (uint16_t)host), wanted);
+}
+
+void relays_tick(struct agent *a)
+{
+	if (a->relays.n && a->now_ns >= a->relays.look_ns)
+		relays_look(a);
+}
+
+void relays_link_changed(struct agent *a, uint16_t host)
+{
+	take_back(a, host);
+	if (group_of(a, host)->relay == host)
+		dismiss(a, group_of(a, host));
+	a->relays.hosts[host] = (struct relayed_host){ 0 };
+	pace_forget(a, host);
+}
+
+/* ---- frames ---- */
+
+struct writer relays_pass_on_begin(struct agent *a, uint16_t to, uint64_t slot)
+{
+	struct writer w = agent_frame_begin(a, MSG_PASS_ON);
+
+	put_u64(&w, a->feed.volume);
+	put_u64(&w, slot);
+	pace_asked(a, to, slot);
+	return w;
+}
+
+void relays_pass_on_add(struct writer *w, uint16_t host, uint64_t slots)
+{
+	put_u16(w, host);
+	put_u16(w, (uint16_t)MIN(slots, UINT16_MAX));
+}
+
+/* A firewall may separate this one host from the others, or all observers from each other. So the next host tries, but
+ * each gets twice as long as the last. */
+static void reaches_nobody(struct agent *a, struct relay_group *g)
+{
+	if (!g->futile_ns)
+		g->futile_ns = a->now_ns;
+	if (a->now_ns - g->futile_ns < a->config.host_lease_ns << g->doublings || MUTANT(CUT_OFF_RELAY_STAYS))
+		return;
+	if (!g->doublings)
+		agent_log(a, LOG_NOTICE,
+			  "event=relay.unreachable host=%u text=\"this observer cannot connect to other observers, so the "
+			  "leader sends them the log itself, which is slower. Let the observers reach each other's ports\"",
+			  g->relay);
+	g->doublings = (uint8_t)MIN(g->doublings + 1u, DOUBLINGS_MAX);
+	dismiss(a, g);
+}
+
+void receive_passed(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t volume = get_u64(r), slot = get_u64(r);
+	struct relay_group *g = group_of(a, from);
+
+	if (!r->ok || slot > a->state.paxos->chosen)
+		return;
+	pace_answered(a, from, volume, slot);
+	if (g->relay != from || !reader_left(r))
+		return;
+	while (reader_left(r)) {
+		uint16_t host = get_u16(r);
+		bool is_linked = get_u8(r) || MUTANT(RELAY_WITHOUT_LINK);
+
+		if (!r->ok || !host || host >= HOSTS_MAX || host == from || group_of(a, host) != g)
+			return;
+		if (!is_linked)
+			take_back(a, host);
+		else if (!a->relays.hosts[host].through && relays_may_feed(a, host))
+			hand_to_relay(a, host);
+	}
+	if (!g->n_hosts)
+		reaches_nobody(a, g);
+}
+
+/* ---- snapshots ---- */
+
+/* A leader that sends no snapshot now sends this one itself. So no host depends on its relay for one. */
+bool relays_pass_snapshot(struct agent *a, uint16_t host)
+{
+	uint16_t relay = relays_of_group(a, host);
+	struct writer w;
+
+	if (!relay || relay == host || !a->sending.to || a->sending.to == host || MUTANT(SNAPSHOTS_BY_LEADER_ONLY))
+		return false;
+	if (!a->relays.hosts[host].through) { /* by its next request the relay has a link */
+		w = relays_pass_on_begin(a, relay, a->feed.hosts[relay].told);
+		relays_pass_on_add(&w, host, 0);
+		agent_frame_send(a, relay, &w);
+		return false;
+	}
+	w = agent_frame_begin(a, MSG_PASS_SNAPSHOT);
+	put_u16(&w, host);
+	agent_frame_send(a, relay, &w);
+	return true;
+}
