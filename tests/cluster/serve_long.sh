@@ -132,12 +132,35 @@ END
 	unset LD_PRELOAD
 }
 
+# Guests are in no file: a relay learns from the leader where the hosts of its group listen.
+guests_are_fed_through_relays() {
+	serve h1 relays --locks 1024
+	for i in $(seq 17); do
+		job n1 relays "a$i"
+		job h2 relays "b$i"
+	done
+	until_true "a relay feeds its group" has_relay
+	until_true "guests of two nodes are linked" guests_are_linked
+	echo 0 >"$work/sum"
+	for i in $(seq 17); do
+		for label in "a$i" "b$i"; do
+			inside "$label" paxctl lock -w 25 sum -- sh -c 'n=$(cat "$0"); echo $((n + 1)) >"$0"' "$work/sum"
+		done
+		end_job "a$i" # the first of them is the relay
+	done
+	[ "$(cat "$work/sum")" = 34 ] || fail "the sum is $(cat "$work/sum")"
+	for i in $(seq 17); do end_job "b$i"; done
+	stop h1.relays
+}
+has_relay() { inside b1 paxctl lock "key$(date +%s%N)" -- true && grep -q relay.chosen "$HOME"/.paxshm/relays/log.*; }
+guests_are_linked() { on n1 ss -tnH state established dst 10.9.0.2 | grep -q .; }
+
 for i in 1 2 3; do add_host h$i 10.9.0.$i; done
 add_host lost 10.9.0.4
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 for name in ${ONLY:-ids_are_used_again a_full_cluster_is_reported a_restart_needs_no_flock \
-	a_suspended_job_joins_again_if_its_id_was_given_away a_lost_server_is_replaced}; do
+	a_suspended_job_joins_again_if_its_id_was_given_away a_lost_server_is_replaced guests_are_fed_through_relays}; do
 	echo "$name"
 	$name
 done

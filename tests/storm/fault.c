@@ -3,10 +3,14 @@
 #include "tests/storm/fault_inside.h"
 
 #include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "lib/base/base.h"
 
+#define RELAY_CHOSEN "event=relay.chosen host="
 #define LONG_MS 1300
 
 uint64_t fault_up_to(struct storm *s, uint64_t n)
@@ -49,10 +53,30 @@ unsigned fault_one_of(struct storm *s, unsigned set)
 	return (unsigned)__builtin_ctz(set);
 }
 
-/* A host, every other time the leader. */
+/* The last one that this leader has chosen; 0: none. */
+static unsigned relay_of(unsigned leader)
+{
+	FILE *log = leader ? fopen(rig->host[leader].log, "re") : NULL;
+	char line[4096], *event;
+	unsigned relay = 0;
+
+	while (log && fgets(line, sizeof(line), log))
+		if ((event = strstr(line, RELAY_CHOSEN)))
+			relay = (unsigned)strtoul(event + strlen(RELAY_CHOSEN), NULL, 10);
+	if (log)
+		fclose(log);
+	return relay;
+}
+
+/* A host, every other time the leader; of the rest, every other time a relay if there is one. */
 unsigned fault_some_host(struct storm *s)
 {
-	return s->leader && fault_up_to(s, 1) ? s->leader : fault_one_of(s, fault_all());
+	unsigned relay = relay_of(s->leader), any = fault_one_of(s, fault_all());
+	uint64_t which = fault_up_to(s, 3);
+
+	if (s->leader && which < 2)
+		return s->leader;
+	return relay && which == 2 ? relay : any;
 }
 
 /* How long: mostly short; long enough that a leader is missed; with leases sometimes longer than those of hosts. */

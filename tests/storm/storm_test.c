@@ -35,6 +35,7 @@ TestSuite(storm, .fini = rig_fini);
 
 #define SECONDS 20u
 #define HOST_LEASE_MS 1000u
+#define RELAY_GROUP 3u /* one of hosts 4 to 6 feeds the other two, if there are more observers than that */
 #define ROOM ((size_t)4 << 20) /* turns; taken as they are used */
 #define RATE 200u              /* operations a second: slower, and the run says nothing */
 #define EACH_AFTERWARDS 5      /* grants to every program once all is made good */
@@ -297,6 +298,15 @@ static void explain(void)
 	named_explain();
 }
 
+/* By the log of whichever host led. */
+static bool relay_has_served(void)
+{
+	for (unsigned n = 1; n <= rig->n; n++)
+		if (rig_log_count(n, "event=relay.chosen"))
+			return true;
+	return false;
+}
+
 static void blow_over(unsigned voters, unsigned observers)
 {
 	const char *no_netns = why_no_netns(), *rdma = getenv("STORM_RDMA");
@@ -305,7 +315,8 @@ static void blow_over(unsigned voters, unsigned observers)
 
 	alarm((unsigned)seconds + WATCHDOG_S);
 	/* With one processor, a real-time agent that starts would keep the kernel's RDMA device from working, for all hosts. */
-	snprintf(settings, sizeof(settings), "host_lease_ms = %u\n%s", HOST_LEASE_MS, rdma ? "priority = normal\n" : "");
+	snprintf(settings, sizeof(settings), "host_lease_ms = %u\nrelay_group = %u\n%s", HOST_LEASE_MS, RELAY_GROUP,
+		 rdma ? "priority = normal\n" : "");
 	storm = (struct storm){ .random = seed, .netns = !no_netns, .leases = LEASES, .host_lease_ms = HOST_LEASE_MS, .voting = ((1u << voters) - 1) << 1 };
 	rig_start(&(struct rig_plan){ .voters = voters, .observers = observers, .netns = !no_netns, .settings = settings });
 	by_rdma_begin(rdma);
@@ -336,12 +347,14 @@ static void blow_over(unsigned voters, unsigned observers)
 	by_rdma_judge();
 	judge(took);
 	cr_assert_null(kind_missing(), "void: never happened: %s", kind_missing());
+	cr_assert(observers <= RELAY_GROUP || relay_has_served(), "void: no host was fed through a relay");
 	rig_end();
 }
 
-Test(storm, three_voters_and_an_observer)
+/* The virtual machine of the RDMA storm has one processor, which is too little for seven hosts. */
+Test(storm, three_voters_and_observers_with_a_relay)
 {
-	blow_over(3, 1);
+	blow_over(3, getenv("STORM_RDMA") ? 1 : RELAY_GROUP + 1);
 }
 
 Test(storm, five_voters_and_an_observer)

@@ -77,6 +77,54 @@ Test(link_peers, a_host_that_is_sought_becomes_a_guest)
 	end_nodes();
 }
 
+static bool admits_any(void *context, uint16_t host)
+{
+	(void)context;
+	return host;
+}
+
+/* Neither is among the other's peers, as two observers. */
+static void begin_apart(union address ret_a[ADDRESSES_MAX], union address ret_b[ADDRESSES_MAX])
+{
+	prepare_both();
+	node_a.config.n_peers = node_b.config.n_peers = 0;
+	node_a.config.admits = node_b.config.admits = admits_any;
+	begin_both(EPOLL);
+	settle_nodes();
+	ret_a[0].v4 = node_a.address;
+	ret_b[0].v4 = node_b.address;
+}
+
+Test(link_peers, a_link_that_was_asked_for_once_is_not_made_again)
+{
+	union address a[ADDRESSES_MAX] = { 0 }, b[ADDRESSES_MAX] = { 0 };
+
+	begin_apart(a, b);
+	links_connect_once(node_a.links, 2, b);
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	links_drop(node_b.links, 1, "for the test");
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_DOWN));
+	node_a.skew_ns += 10 * NS_PER_S;
+	settle_nodes();
+	cr_expect_eq(count_told(&node_a, LINK_UP), 1);
+	links_connect_once(node_a.links, 2, b);
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2));
+	end_nodes();
+}
+
+Test(link_peers, two_hosts_that_connect_once_at_the_same_time_keep_one_link)
+{
+	union address a[ADDRESSES_MAX] = { 0 }, b[ADDRESSES_MAX] = { 0 };
+
+	begin_apart(a, b);
+	links_connect_once(node_a.links, 2, b);
+	links_connect_once(node_b.links, 1, a);
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	settle_nodes();
+	cr_expect(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	end_nodes();
+}
+
 Test(link_peers, who_stops_knocking_waits)
 {
 	prepare_both();

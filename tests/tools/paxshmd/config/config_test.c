@@ -62,6 +62,7 @@ Test(config, reads_all_settings)
 {
 	cr_assert_eq(read_as(CLUSTER
 			     "locks = 100\nclaims = 200\nsessions = 30\nheartbeat_ms = 10\nleader_lease_ms = 100\n"
+			     "relay_group = 8\n"
 			     "host_lease_ms = 5000\ndrift_ppm = 200\nhandover_max = 4\nhandover_ms = 7\nkeep_ms = "
 			     "500\nloop = epoll\nrdma = no\nsocket = \"/s\"\nstate = \"/d\"\n" A B C
 			     "host \"o\" { id = 9\n address = \"[::1]:7009\"\n role = observer }\n",
@@ -80,6 +81,7 @@ Test(config, reads_all_settings)
 	cr_assert_eq(config.handover_max, 4);
 	cr_assert_eq(config.handover_ms, 7);
 	cr_assert_eq(config.keep_ms, 500);
+	cr_assert_eq(config.relay_group, 8);
 	cr_assert_eq(config.rdma, RDMA_NO);
 	cr_assert_eq(config.engine, LOOP_EPOLL);
 	cr_assert_eq(config.n_hosts, 4);
@@ -104,6 +106,7 @@ Test(config, has_the_stated_defaults)
 	cr_assert_eq(config.handover_max, 16);
 	cr_assert_eq(config.handover_ms, 10);
 	cr_assert_eq(config.keep_ms, 30000);
+	cr_assert_eq(config.relay_group, 32);
 	cr_assert_eq(config.engine, LOOP_AUTO);
 	cr_assert_not(config.insecure);
 	cr_assert_eq(config.size, sizeof(config));
