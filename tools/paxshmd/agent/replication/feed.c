@@ -113,6 +113,11 @@ static void urge_all(struct agent *a)
 		feed_urge(a, host, 0);
 }
 
+static bool is_always_urged(const struct agent *a, uint16_t host)
+{
+	return a->feed.leads && !feed_is_batched(a, host) && !MUTANT(OLD_HOST_BATCHED);
+}
+
 static void serve_urged(struct agent *a)
 {
 	struct feed *f = &a->feed;
@@ -126,7 +131,7 @@ static void serve_urged(struct agent *a)
 		f->is_cut_short |= !has_room(a);
 		if (h->is_fed && !f->is_cut_short)
 			tell_urged(a, host);
-		h->is_urged = h->is_fed && (h->told < h->urged_to || (f->leads && !feed_is_batched(a, host)));
+		h->is_urged = h->is_fed && (h->told < h->urged_to || is_always_urged(a, host));
 		if (h->is_urged)
 			f->urged[kept++] = host;
 		else
