@@ -71,5 +71,6 @@ until_true 'h2 has a relay' has_relay h2
 on h5 ip route add blackhole 10.0.0.6 && on h6 ip route add blackhole 10.0.0.5 || exit 1
 take_turns 'a firewall between two observers'
 
-grep -E 'event=(peer.bad|link.refused.*id is not|suspended|host-down)' "$work"/*/log && fail 'a host was refused or cut off'
+grep -E 'event=(peer.bad|link.refused.*id is not|suspended|host-down)' "$work"/*/log &&
+	fail 'a host was refused or cut off'
 exit $bad

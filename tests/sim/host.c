@@ -209,6 +209,11 @@ static bool goes_to(const struct host *h, uint16_t to, uint16_t id)
 	}
 }
 
+static bool is_always_observer(const struct sim *s, const struct host *h)
+{
+	return !h->voter && !s->plan.wish_ns;
+}
+
 static void act_send(struct sim *s, struct host *h, const struct agent_action *a)
 {
 	CHECK(s, a->len == (size_t)wire_frame_length(a->bytes, a->len), "host %u sends a frame of %zu bytes that says %d", h->id,
@@ -216,7 +221,7 @@ static void act_send(struct sim *s, struct host *h, const struct agent_action *a
 	CHECK(s, a->to != h->id, "host %u sends to itself", h->id);
 	if (wire_type_of(a->bytes) == WIRE_PAXOS)
 		log_check_said(s, h, a->bytes, a->len);
-	if (wire_type_of(a->bytes) == WIRE_PAXOS && a->bytes[WIRE_HEADER] == PAXOS_LEARN && !h->voter && !s->plan.wish_ns)
+	if (is_always_observer(s, h) && wire_type_of(a->bytes) == WIRE_PAXOS && a->bytes[WIRE_HEADER] == PAXOS_LEARN)
 		sim_mark(s, MARK_RELAYED_SLOT);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (id != h->id && goes_to(h, a->to, id))
@@ -240,7 +245,7 @@ static void mark_log_line(struct sim *s, const struct host *h, const char *text)
 	for (size_t i = 0; i < ARRAY_LEN(events); i++)
 		if (strstr(text, events[i].event))
 			sim_mark(s, events[i].mark);
-	if (!h->voter && !s->plan.wish_ns && strstr(text, "event=snapshot-sent"))
+	if (is_always_observer(s, h) && strstr(text, "event=snapshot-sent"))
 		sim_mark(s, MARK_RELAYED_SNAPSHOT);
 }
 

@@ -79,7 +79,7 @@ struct agent_config {
 	uint32_t uid;          /* of the agent's process: it and root may move the leader */
 	/* bytes of a snapshot that are copied, verified or installed per turn; 0, or more than SNAPSHOT_PART: that */
 	uint32_t snapshot_part;
-	uint64_t snapshot_pace_ns;  /* from one part to the next; 0: SNAPSHOT_PACE_NS */
+	uint64_t snapshot_pace_ns; /* from one part to the next; 0: SNAPSHOT_PACE_NS */
 	/* leading: so many host ids share a relay, if there are more observers than that; 1: no relays; 0: the most */
 	uint32_t relay_group;
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */

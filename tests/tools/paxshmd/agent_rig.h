@@ -42,9 +42,9 @@ struct host {
 	unsigned refused, looks, stops;
 	unsigned message_wakes;
 	unsigned link_attempts, wanted_links; /* ACTION_LINK: all so far; bits by host, of those not carried out */
-	unsigned tidy_turns;          /* after which it had long work left */
-	struct agent_era_file record; /* on its disk */
-	bool writes;                  /* it has been given something to write: `written` */
+	unsigned tidy_turns;                  /* after which it had long work left */
+	struct agent_era_file record;         /* on its disk */
+	bool writes;                          /* it has been given something to write: `written` */
 	struct agent_event written;
 	struct voter_list written_voters;
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* feed_rig: three voters and nine observers of agent_rig.h, a load for the leader, and counts of what each link carries. */
+/* feed_rig: three voters and nine observers of agent_rig.h, a load for the leader, and counts for each link. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_FEED_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_FEED_RIG_H
 

@@ -17,9 +17,9 @@ struct peers {
 	struct links *links; /* NULL: a cluster of one host, or no address of this host is up yet */
 	struct link_peer at[CONFIG_HOSTS];
 	unsigned n;
-	bool votes[HOSTS_MAX]; /* linked hosts that vote */
+	bool votes[HOSTS_MAX];                        /* linked hosts that vote */
 	union address told[HOSTS_MAX][ADDRESSES_MAX]; /* [host]: where it has said that it listens */
-	bool wanted[HOSTS_MAX];               /* observers whose address this host has asked for */
+	bool wanted[HOSTS_MAX];                       /* observers whose address this host has asked for */
 	struct resolver *resolver;
 	struct guests guests;
 

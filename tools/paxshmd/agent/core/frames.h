@@ -43,8 +43,8 @@ enum agent_frame_kind {
 	MSG_MESSAGE_GONE,      /* receiver: this session has ended, and answers no call any more */
 	MSG_MESSAGE_BATCH,     /* as MSG_MESSAGE; the message's bytes are a batch */
 	/* Each with hops, to, from, and the session and number of the question: */
-	MSG_JOB_QUERY = 40, /* process, key: to which job does this process, or the holder of this lock, belong? */
-	MSG_JOB_ANSWER,     /* error, pid, label */
+	MSG_JOB_QUERY = 40,   /* process, key: to which job does this process, or the holder of this lock, belong? */
+	MSG_JOB_ANSWER,       /* error, pid, label */
 	MSG_FEED_WANTED = 48, /* to the leader: send the slots that you hold back for me */
 	MSG_PASS_ON,          /* volume, slot, then host and count: from the leader: send each of them so many slots */
 	MSG_PASSED,           /* volume, slot, then host and linked: back */

@@ -376,7 +376,8 @@ bool feed_may_lag(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
 
-	return agent_voter(a, a->config.self) < 0 && a->linked[leader] && level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
+	return agent_voter(a, a->config.self) < 0 && a->linked[leader] &&
+	       level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
 }
 
 void send_feed_wanted(struct agent *a)

@@ -81,8 +81,8 @@ void pace_look(struct agent *a)
 		return;
 	p->log_ns = a->now_ns + LOG_AGAIN_NS;
 	agent_log(a, LOG_NOTICE,
-		  "event=feed.slowed text=\"most observers cannot apply commands as fast as programs issue them, so the "
-		  "leader waits for them. If that lasts, see whether their agents get enough processor time\"");
+		  "event=feed.slowed text=\"most observers cannot keep up with the commands, so the leader waits "
+		  "for them. If that lasts, give their agents more processor time\"");
 }
 
 bool pace_allows_proposal(struct agent *a)

@@ -188,8 +188,8 @@ static void reaches_nobody(struct agent *a, struct relay_group *g)
 		return;
 	if (!g->doublings)
 		agent_log(a, LOG_NOTICE,
-			  "event=relay.unreachable host=%u text=\"this observer cannot connect to other observers, so the "
-			  "leader sends them the log itself, which is slower. Let the observers reach each other's ports\"",
+			  "event=relay.unreachable host=%u text=\"this observer cannot connect to the others, so "
+			  "the leader sends them the log itself, which is slower. Open the port between observers\"",
 			  g->relay);
 	g->doublings = (uint8_t)MIN(g->doublings + 1u, DOUBLINGS_MAX);
 	dismiss(a, g);

@@ -550,7 +550,7 @@ struct snapshot_send {
 	uint64_t begun, early; /* see struct agent_snapshots */
 };
 
-void snapshot_send_wanted(struct agent *a, uint16_t host); /* it asked for slots that have left the log */
+void snapshot_send_wanted(struct agent *a, uint16_t host);   /* it asked for slots that have left the log */
 void snapshot_send_unwanted(struct agent *a, uint16_t host); /* another host sends it one */
 void receive_snapshot_have(struct agent *a, uint16_t from, struct reader *r);
 void snapshot_send_turn(struct agent *a);
