@@ -52,7 +52,7 @@ mkdir "$out" "$work/pc"
 rm -r "$out/tools/paxctl"
 hide "$work/hidden" confuse.h jansson.h liburing.h systemd/sd-daemon.h infiniband/verbs.h
 build() {
-	make -s -o "$out/flags" BUILD="$out" CFLAGS='-O0 -U_FORTIFY_SOURCE -Werror' CPPFLAGS="-isystem $work/hidden" DESTDIR= "$@"
+	MAKEFLAGS='' make -s -o "$out/flags" BUILD="$out" CFLAGS='-O0 -U_FORTIFY_SOURCE -Werror' CPPFLAGS="-isystem $work/hidden" DESTDIR= "$@"
 }
 
 mkdir "$work/root"
