@@ -112,6 +112,20 @@ a_server_behind_a_partition_is_not_replaced() {
 	ends h1.parted 1
 }
 
+# The old lease is so long that no server here can finish the wait for it.
+an_interrupted_force_still_waits() {
+	serve h1 forced --lease 600
+	says h1.forced serving
+	stop h1.forced
+	for force in --force '' --force; do
+		# shellcheck disable=SC2086
+		serve h1 forced $force --lease 1
+		says h1.forced 'Waiting 602 s'
+		[ -n "$force" ] || refuses 125 'has not finished its first start' n1 paxctl job --join forced -- true
+		stop h1.forced
+	done
+}
+
 three_servers_survive_the_loss_of_one() {
 	lose_one_of_three
 	end_job holder
@@ -167,5 +181,6 @@ add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 
 run_cases jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
 	two_starts_at_once_make_one_cluster a_server_behind_a_partition_is_not_replaced \
-	three_servers_survive_the_loss_of_one a_job_uses_the_address_that_it_reaches faulty_files_are_refused
+	an_interrupted_force_still_waits three_servers_survive_the_loss_of_one \
+	a_job_uses_the_address_that_it_reaches faulty_files_are_refused
 exit $bad

@@ -56,6 +56,7 @@ size_t roster_format(const struct roster *r, char ret[ROSTER_TEXT_MAX])
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		fprintf(out, "%02x", r->key[i]);
 	fprintf(out, "\nlocks %u\nlease %u\nfounded %s\n", r->locks, r->lease_s, r->is_founded ? "yes" : "no");
+	fprintf(out, "wait %u\n", r->wait_s);
 	for (unsigned i = 0; i < r->n_servers; i++)
 		print_server(out, &r->servers[i]);
 	fputs("end\n", out);
@@ -175,6 +176,8 @@ int roster_parse(char *text, struct roster *ret)
 	ret->lease_s = (uint32_t)number(&s, 10, 1, ROSTER_LEASE_MAX_S);
 	begin_line(&s, "founded");
 	ret->is_founded = either(&s, "yes", "no");
+	begin_line(&s, "wait");
+	ret->wait_s = (uint32_t)number(&s, 10, 0, ROSTER_LEASE_MAX_S + ROSTER_NOTICE_S);
 	while (ret->n_servers < ROSTER_SERVERS && next_line_is(&s, "server"))
 		scan_server(&s, &ret->servers[ret->n_servers++]);
 	begin_line(&s, "end");

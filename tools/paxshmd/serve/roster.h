@@ -16,6 +16,7 @@
 #define ROSTER_SERVER_SUFFIX "+serve" /* of the name of a server, so that a job on its host gets the plain name */
 #define ROSTER_HOST_BYTES (NAME_BYTES - sizeof(ROSTER_SERVER_SUFFIX) + 1)
 #define ROSTER_LEASE_MAX_S 600u
+#define ROSTER_NOTICE_S 2u /* until a running server has read a new roster and stopped */
 
 /* Where a process runs. Each field is 0 if it is not known. */
 struct place {
@@ -43,6 +44,7 @@ struct roster {
 	uint8_t key[TLS_KEY_BYTES];
 	uint32_t locks, lease_s;
 	bool is_founded; /* the first server has written its era file. Until then no other host joins */
+	uint32_t wait_s; /* before founding: the locks of a cluster that this one replaces can be held for so long */
 	unsigned n_servers;
 	struct server servers[ROSTER_SERVERS];
 };

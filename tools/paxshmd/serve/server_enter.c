@@ -22,7 +22,6 @@
 #include "tools/paxshmd/serve/roster_file.h"
 
 #define PORT_FREE_NS (5 * NS_PER_S) /* the keeper of a killed server takes up to 2 s to stop */
-#define NOTICE_S 2u                 /* until a running server has read the roster */
 #define REGISTERED_POLL_MS 20
 
 static int make_random(struct serve *s, void *ret, size_t len)
@@ -101,16 +100,15 @@ static void name_cluster(const struct serve *s, char ret[NAME_BYTES])
 }
 
 /* Nothing tells the new cluster when the old one's locks are free. So it waits until servers that see the new roster
- * have stopped, and the leases that they gave have ended. */
-static void warn_of_force(struct serve *s, unsigned lease_s)
+ * have stopped, and the leases that they gave have ended. A cluster that was never founded has granted no lock, but may
+ * not have finished that wait. A damaged roster tells no lease. */
+static uint32_t wait_for_replaced(const struct roster *before, const struct roster *next)
 {
-	unsigned wait_s = lease_s + NOTICE_S;
-
-	s->opens_ns = sys_now_ns() + wait_s * NS_PER_S;
-	server_tell(s,
-		    "warning: --force has replaced the cluster %s: its fencing tokens start again, and its jobs lose "
-		    "their locks. Waiting %u s for that",
-		    s->name, wait_s);
+	if (!before->generation)
+		return 0;
+	if (!before->lease_s)
+		return next->lease_s + ROSTER_NOTICE_S;
+	return before->is_founded ? before->lease_s + ROSTER_NOTICE_S : before->wait_s;
 }
 
 static int create_cluster(struct serve *s, const struct roster *before)
@@ -132,12 +130,18 @@ static int create_cluster(struct serve *s, const struct roster *before)
 	s->self.id = 1;
 	s->self.is_voter = true;
 	next.servers[0] = s->self;
+	next.wait_s = wait_for_replaced(before, &next);
 	name_cluster(s, next.cluster);
 	rc = commit(s, before, &next);
 	if (rc)
 		return rc;
-	if (o->force && before->generation)
-		warn_of_force(s, before->lease_s ? before->lease_s : next.lease_s);
+	s->opens_ns = sys_now_ns() + next.wait_s * NS_PER_S;
+	if (next.wait_s)
+		server_tell(
+			s,
+			"warning: --force has replaced the cluster %s: its fencing tokens start again, and its jobs "
+			"lose their locks. Waiting %u s for that",
+			s->name, next.wait_s);
 	s->options.force = false;
 	configure(s, &next);
 	return start_keeper(s, true);

@@ -14,6 +14,7 @@ static const char version_1[] =
 	"locks 16384\n"
 	"lease 10\n"
 	"founded yes\n"
+	"wait 12\n"
 	"server 1 00000000000000aa voter ended login1 a1 b1 c1 4711 192.0.2.1:40000\n"
 	"server 77 00000000000000bb standby started login2 a2 b2 0 12 192.0.2.2:9 [2001:db8::2]:9\n"
 	"end\n";
@@ -56,6 +57,7 @@ Test(roster, a_wrong_field_is_refused)
 		{ "locks 16384", "locks 0" },
 		{ "lease 10", "lease -1" },
 		{ "lease 10", "lease 10 s" },
+		{ "wait 12", "wait 603" },
 		{ "server 77", "server 1" },
 		{ "server 77", "server 1024" },
 		{ "00bb", "00aa" },
