@@ -320,10 +320,16 @@ lint: ## clang-tidy and cppcheck, for what has changed since the last time
 	@$(MAKE) -sk $(if $(findstring -j,$(MAKEFLAGS)),,-j$(JOBS)) lint-files
 
 .PHONY: lint-files
-lint-files: $(LINTED)
+MPI_LINTED := $(BUILD)/tests/jobs/mpi_ranks.lint-$(LINT_NODES)
+lint-files: $(filter-out $(MPI_LINTED),$(LINTED))
 ifneq ($(filter lint-files,$(MAKECMDGOALS)),)
 LINT_CFLAGS := -std=gnu11 -iquote . $(TEST_CFLAGS)
-$(BUILD)/tests/jobs/mpi_ranks.lint-$(LINT_NODES): LINT_CFLAGS += -Ilib $(call packages,--cflags,ompi-c)
+ifneq ($(call exists,ompi-c),)
+lint-files: $(MPI_LINTED)
+else
+$(info not tried: lint of tests/jobs/mpi_ranks.c (pkg-config finds no Open MPI: scripts/deps recipes))
+endif
+$(MPI_LINTED): LINT_CFLAGS += -Ilib $(call packages,--cflags,ompi-c)
 -include $(shell find $(BUILD) -name '*.lint-*-d' 2>/dev/null)
 endif
 $(filter $(BUILD)/tests/%,$(LINTED)): LINT_NODES := 5000
