@@ -15,7 +15,7 @@
  *     nodes N
  *     locks N             optional, as are the next three
  *     interface NAME
- *     ports FIRST LAST
+ *     ports FIRST-LAST
  *     report              the agents keep statistics
  *     start
  *

@@ -2,11 +2,11 @@
 #define _GNU_SOURCE
 #include "lib/group/settings.h"
 
-#include <net/if.h>
 #include <stdarg.h>
 
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
+#include "lib/base/job_options.h"
 #include "shm/sys.h"
 
 #define TIMEOUT_S 60u
@@ -32,18 +32,6 @@ static const char *variable(const char *name)
 	return value && *value ? value : NULL;
 }
 
-/* Reads a number from 1 to `max` that ends with the character `last`. Returns what follows that; NULL: it is none. */
-static const char *read_number(const char *text, char last, uint32_t max, uint32_t *ret)
-{
-	char *end;
-	unsigned long long n = strtoull(text, &end, 10);
-
-	if (*text < '0' || *text > '9' || *end != last || n < 1 || n > max)
-		return NULL;
-	*ret = (uint32_t)n;
-	return end + 1;
-}
-
 static int refuse_variable(const char *name, const char *expected)
 {
 	return open_refuse(-EINVAL, "%s=%.40s: expected %s", name, variable(name), expected);
@@ -63,21 +51,19 @@ static int add_options(struct settings *settings)
 {
 	const char *locks = variable("PAXSHM_JOB_LOCKS"), *interface = variable("PAXSHM_JOB_INTERFACE");
 	const char *ports = variable("PAXSHM_JOB_PORTS"), *timeout = variable("PAXSHM_JOB_TIMEOUT");
-	uint32_t n = 0, first = 0, last = 0;
+	uint16_t first = 0, last = 0;
+	uint32_t n = 0;
 
-	if (timeout && !read_number(timeout, '\0', TIMEOUT_MAX_S, &settings->ranks.timeout_s))
+	if (timeout && !job_parse_number(timeout, TIMEOUT_MAX_S, &settings->ranks.timeout_s))
 		return refuse_variable("PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400");
-	if (locks && !read_number(locks, '\0', UINT32_MAX, &n))
+	if (locks && !job_parse_number(locks, UINT32_MAX, &n))
 		return refuse_variable("PAXSHM_JOB_LOCKS", "a number of locks");
-	if (interface && (strlen(interface) >= IFNAMSIZ || strpbrk(interface, " \t\r\n")))
+	if (interface && !job_is_interface(interface))
 		return refuse_variable("PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0");
-	if (ports) {
-		const char *rest = read_number(ports, '-', UINT16_MAX, &first);
-
-		if (!rest || !read_number(rest, '\0', UINT16_MAX, &last) || last < first)
-			return refuse_variable("PAXSHM_JOB_PORTS", "a range of ports, such as 50000-50099");
-		add_line(settings, "ports %u %u\n", first, last);
-	}
+	if (ports && !job_parse_ports(ports, &first, &last))
+		return refuse_variable("PAXSHM_JOB_PORTS", "a range of ports, such as 50000-50099");
+	if (ports)
+		add_line(settings, "ports %u-%u\n", first, last);
 	if (locks)
 		add_line(settings, "locks %u\n", n);
 	if (interface)

@@ -47,7 +47,7 @@ refuses_wrong_options() {
 	local options
 	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--tmpdir here' \
 		'--timeout 0' '--hosts n[1-' '--hosts ./missing' '--hosts n[1-1024]' '--join a/b' \
-		'--join a --locks 9' '--launcher=' '--interface='; do
+		'--join ..' '--join a --locks 9' '--launcher=' '--interface='; do
 		status 64 "${job[@]}" $options -- true
 	done
 	status 64 "${job[@]}"
@@ -178,13 +178,20 @@ END
 	says_only ''
 	sed '1,/^start$/d' input | cmp - expected || fail 'the rounds were not relayed'
 	sed '/^start$/q' input | xargs >out
-	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7 9 start$'
+	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7-9 start$'
 }
 
 raises_the_limit_of_descriptors() {
 	local launch=("${job[@]}" --launcher "exec $work/agent {host}" --hosts 'n[1-100]' -- true)
 	status 0 prlimit --nofile=64:256 "${launch[@]}"
 	refused 'ulimit -Hn' prlimit --nofile=64:128 "${launch[@]}"
+}
+
+# As MPICH's mpiexec does. Each agent would then have the name of the first node.
+hides_the_node_from_a_launcher_that_copies_variables() {
+	status 0 env SLURMD_NODENAME=n1 "${job[@]}" --hosts n1,n2 \
+		--launcher 'echo "${SLURMD_NODENAME-unset}" >>node; '"exec $work/agent {host}" -- cat node
+	says_only $'unset\nunset'
 }
 
 # These systems are not run by any test, so this compares the commands with their manuals.
@@ -210,4 +217,4 @@ run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_optio
 	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
 	names_the_nodes_that_fail relays_the_rounds_of_1023_nodes raises_the_limit_of_descriptors \
-	calls_pbs_lsf_and_flux
+	hides_the_node_from_a_launcher_that_copies_variables calls_pbs_lsf_and_flux

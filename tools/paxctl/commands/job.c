@@ -5,13 +5,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <net/if.h>
 #include <pwd.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
+#include "lib/base/job_options.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
@@ -63,26 +63,6 @@ struct job_options {
 
 /* ---- options ---- */
 
-static unsigned parse_locks(const struct argp_state *state, const char *text)
-{
-	uint64_t locks;
-
-	if (!read_token(text, &locks) || locks < 1 || locks > UINT32_MAX)
-		argp_error(state, "--locks takes the number of locks that are in use at once, such as 100000");
-	return (unsigned)locks;
-}
-
-static void parse_ports(const struct argp_state *state, const char *text, struct job_settings *settings)
-{
-	char *end;
-	unsigned long first = strtoul(text, &end, 10), last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
-
-	if (*end || first < 1 || first > last || last > UINT16_MAX)
-		argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
-	settings->first_port = (unsigned)first;
-	settings->last_port = (unsigned)last;
-}
-
 /* A task of a job that was submitted without its environment has no HOME. */
 static const char *home_folder(void)
 {
@@ -97,14 +77,14 @@ static void parse_join(const struct argp_state *state, const char *name, struct 
 	const char *home = home_folder();
 	size_t len;
 
-	if (!*name || (*name != '/' && strchr(name, '/')))
+	if (!job_is_serve_name(name))
 		argp_error(state, "--join takes the name that paxctl serve was given, or an absolute path");
 	if (*name != '/' && !home)
 		argp_error(state, "HOME is not set; give --join the absolute path of ~/.paxshm/%s", name);
 	if (*name == '/')
 		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s", name);
 	else
-		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s/.paxshm/%s", home, name);
+		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s" JOB_HOME_FOLDER "%s", home, name);
 	if (len >= sizeof(o->join_folder) || strchr(o->join_folder, '\n'))
 		argp_error(state, "the path for --join is too long, or has a newline");
 	o->join = name;
@@ -119,8 +99,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case OPTION_JOIN: parse_join(state, arg, o); return 0;
 	case OPTION_REPORT: plan->settings.report = true; return 0;
-	case OPTION_LOCKS: plan->settings.locks = parse_locks(state, arg); return 0;
-	case OPTION_PORTS: parse_ports(state, arg, &plan->settings); return 0;
+	case OPTION_LOCKS:
+		if (!job_parse_number(arg, UINT32_MAX, &plan->settings.locks))
+			argp_error(state, "--locks takes the number of locks that are in use at once, such as 100000");
+		return 0;
+	case OPTION_PORTS:
+		if (!job_parse_ports(arg, &plan->settings.first_port, &plan->settings.last_port))
+			argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+		return 0;
 	case 'v': plan->verbose = true; return 0;
 	case OPTION_LAUNCHER:
 		if (!arg[strspn(arg, " \t\n")])
@@ -132,7 +118,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			argp_failure(state, EXIT_USAGE, 0, "--hosts: %s", plan->launcher.hosts.error);
 		return 0;
 	case OPTION_INTERFACE:
-		if (!*arg || strlen(arg) >= IF_NAMESIZE || strpbrk(arg, " \t\n"))
+		if (!job_is_interface(arg))
 			argp_error(state, "--interface takes the name of a network interface, such as ib0");
 		plan->settings.interface = arg;
 		return 0;

@@ -274,7 +274,7 @@ static void send_settings(FILE *out, const struct job_settings *settings, unsign
 	if (settings->interface)
 		fprintf(out, "interface %s\n", settings->interface);
 	if (settings->first_port)
-		fprintf(out, "ports %u %u\n", settings->first_port, settings->last_port);
+		fprintf(out, "ports %u-%u\n", settings->first_port, settings->last_port);
 	if (settings->report)
 		fputs("report\n", out);
 	fputs("start\n", out);

@@ -17,7 +17,8 @@
 struct job_settings {
 	const char *cluster, *key; /* not used with `join` */
 	const char *join, *folder, *interface;
-	unsigned locks, first_port, last_port;
+	uint32_t locks;
+	uint16_t first_port, last_port;
 	bool report;
 };
 

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/job/settings.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "lib/base/job_channel.h"
+#include "lib/base/job_options.h"
 
 #define SAME_VERSION "use paxctl, libpaxshm and paxshmd of one installation"
 #define FOLDER_MAX (CONFIG_SOCKET - sizeof("/" JOB_SOCKET))
@@ -34,24 +32,15 @@ static int take_text(const char *what, const char *value, char *ret, size_t most
 
 static int take_number(const char *what, const char *value, uint32_t *ret, uint32_t most, char *why)
 {
-	char *end;
-	unsigned long n = strtoul(value, &end, 10);
-
-	if (!isdigit((unsigned char)*value) || *end || n < 1 || n > most)
+	if (!job_parse_number(value, most, ret))
 		return because(why, -EINVAL, "the number of %s is \"%s\"; it must be from 1 to %u", what, value, most);
-	*ret = (uint32_t)n;
 	return 0;
 }
 
 static int take_ports(const char *value, struct interface_choice *ret, char *why)
 {
-	unsigned first, last;
-	char more;
-
-	if (sscanf(value, "%6u %6u%c", &first, &last, &more) != 2 || !first || first > last || last > UINT16_MAX)
+	if (!job_parse_ports(value, &ret->first_port, &ret->last_port))
 		return because(why, -EINVAL, "\"%s\" is not a range of ports from 1 to 65535", value);
-	ret->first_port = (uint16_t)first;
-	ret->last_port = (uint16_t)last;
 	return 0;
 }
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "lib/base/base.h"
+#include "lib/base/job_options.h"
 #include "tools/paxshmd/common/files.h"
 
 #define PREFIX "roster."
@@ -20,9 +21,9 @@ const char *roster_file_name(const char *folder)
 	size_t len = home ? strlen(home) : 0;
 
 	if (!len || strncmp(folder, home, len) != 0 ||
-	    strncmp(folder + len, ROSTER_HOME_FOLDER, strlen(ROSTER_HOME_FOLDER)) != 0)
+	    strncmp(folder + len, JOB_HOME_FOLDER, strlen(JOB_HOME_FOLDER)) != 0)
 		return folder;
-	return folder + len + strlen(ROSTER_HOME_FOLDER);
+	return folder + len + strlen(JOB_HOME_FOLDER);
 }
 
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])

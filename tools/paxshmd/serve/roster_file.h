@@ -14,7 +14,6 @@
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/serve/roster.h"
 
-#define ROSTER_HOME_FOLDER "/.paxshm/"
 #define ROSTER_FOLDER_MAX (CONFIG_PATH - sizeof("/state.0123456789abcdef")) /* bytes of the folder's path */
 #define ROSTER_KEPT 32u                                                     /* generations */
 

@@ -9,6 +9,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
+#include "lib/base/job_options.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/folder.h"
 #include "tools/paxshmd/serve/internal.h"
@@ -32,38 +33,11 @@ static const struct argp_option options[] = {
 	{ 0 },
 };
 
-/* Moves *text behind the number; 0: there is none. */
-static unsigned long take_number(const char **text)
+static void parse_number(const struct argp_state *state, const char *option, const char *text, uint32_t most,
+			 uint32_t *ret)
 {
-	char *end;
-	unsigned long n = isdigit((unsigned char)**text) ? strtoul(*text, &end, 10) : 0;
-
-	if (n)
-		*text = end;
-	return n;
-}
-
-static uint32_t parse_number(const struct argp_state *state, const char *option, const char *text, uint32_t most)
-{
-	unsigned long n = take_number(&text);
-
-	if (!n || n > most || *text)
+	if (!job_parse_number(text, most, ret))
 		argp_error(state, "%s takes a whole number from 1 to %u", option, most);
-	return (uint32_t)n;
-}
-
-static void parse_ports(const struct argp_state *state, const char *text, struct interface_choice *ret)
-{
-	unsigned long first = take_number(&text), last = first;
-
-	if (*text == '-') {
-		text++;
-		last = take_number(&text);
-	}
-	if (*text || !first || first > last || last > UINT16_MAX)
-		argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
-	ret->first_port = (uint16_t)first;
-	ret->last_port = (uint16_t)last;
 }
 
 static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
@@ -73,14 +47,14 @@ static void parse_name(const struct argp_state *state, const char *name, char re
 
 	if (*ret_folder)
 		argp_error(state, "unexpected argument: %s", name);
+	else if (!job_is_serve_name(name))
+		argp_error(state, "NAME must be a word such as pool, or an absolute path");
 	else if (*name == '/')
 		len = snprintf(ret_folder, CONFIG_PATH, "%s", name);
-	else if (!*name || *name == '.' || strchr(name, '/'))
-		argp_error(state, "NAME must be a word such as pool, or an absolute path");
 	else if (!home || *home != '/')
 		argp_error(state, "HOME is not set; give the absolute path of ~/.paxshm/%s", name);
 	else
-		len = snprintf(ret_folder, CONFIG_PATH, "%s" ROSTER_HOME_FOLDER "%s", home, name);
+		len = snprintf(ret_folder, CONFIG_PATH, "%s" JOB_HOME_FOLDER "%s", home, name);
 	if ((size_t)len > ROSTER_FOLDER_MAX)
 		argp_error(state, "the path of the cluster's folder can have %zu bytes at most", ROSTER_FOLDER_MAX);
 }
@@ -91,12 +65,16 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case OPTION_FORCE: o->force = true; return 0;
-	case OPTION_LOCKS: o->locks = parse_number(state, "--locks", arg, TABLE_ROWS_MAX); return 0;
-	case OPTION_LEASE: o->lease_s = parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S); return 0;
-	case OPTION_PORTS: parse_ports(state, arg, &o->listen); return 0;
+	case OPTION_LOCKS: parse_number(state, "--locks", arg, TABLE_ROWS_MAX, &o->locks); return 0;
+	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->lease_s); return 0;
+	case OPTION_PORTS:
+		if (!job_parse_ports(arg, &o->listen.first_port, &o->listen.last_port))
+			argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+		return 0;
 	case OPTION_INTERFACE:
-		if (!*arg || snprintf(o->listen.name, IF_NAMESIZE, "%s", arg) >= IF_NAMESIZE)
+		if (!job_is_interface(arg))
 			argp_error(state, "--interface takes the name of a network interface, such as ib0");
+		snprintf(o->listen.name, IF_NAMESIZE, "%s", arg);
 		return 0;
 	case OPTION_TMPDIR:
 		if (*arg != '/')

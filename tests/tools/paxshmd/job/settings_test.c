@@ -22,7 +22,7 @@ static int take(const char *line)
 Test(settings, are_complete_only_with_a_key)
 {
 	static const char *const lines[] = { JOB_CHANNEL_GREETING, "cluster job-7", "folder /a b/c", "nodes 1023",
-					     "ports 7 9" };
+					     "ports 7-9" };
 
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
 		cr_assert_eq(take(lines[i]), 0, "%s", why);
@@ -37,8 +37,8 @@ Test(settings, are_complete_only_with_a_key)
 Test(settings, of_another_version_or_out_of_range_are_refused)
 {
 	static const char *const lines[] = {
-		"nodes 0",       "nodes 1024", "nodes +3", "locks 9x",   "ports 9 7",
-		"ports 1 65536", "ports 1",    "cluster ", "colour red", "interface sixteen-bytes-xx"
+		"nodes 0",       "nodes 1024", "nodes +3", "locks 9x",   "ports 9-7",
+		"ports 1-65536", "ports 1-",   "cluster ", "colour red", "interface sixteen-bytes-xx"
 	};
 
 	cr_expect_eq(take("paxshm-job 2"), -EINVAL);
