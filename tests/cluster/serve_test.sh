@@ -121,7 +121,7 @@ an_interrupted_force_still_waits() {
 		# shellcheck disable=SC2086
 		serve h1 forced $force --lease 1
 		says h1.forced 'Waiting 602 s'
-		[ -n "$force" ] || refuses 125 'has not finished its first start' n1 paxctl job --join forced -- true
+		[ -n "$force" ] || refuses 125 'admits no host for 602 s' n1 paxctl job --join forced -- true
 		stop h1.forced
 	done
 }
@@ -142,6 +142,13 @@ a_job_uses_the_address_that_it_reaches() {
 	on n2 paxctl job --join reach -- paxctl lock k -- true || fail "a job does not find the second address"
 	lists reach ' 10.8.0.1:[0-9]* 10.9.0.7:' || fail "the roster: $(roster reach)"
 	stop split.reach
+}
+
+a_server_needs_no_standard_error() {
+	on h1 sh -c 'exec paxctl serve mute 2>&-' &
+	until_true "the cluster is created" lists mute '^founded yes'
+	kill "$(roster mute | awk '$1 == "server" { print $10 }')"
+	wait $! || fail "the server has ended with $?"
 }
 
 faulty_files_are_refused() {
@@ -182,5 +189,5 @@ add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 run_cases jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
 	two_starts_at_once_make_one_cluster a_server_behind_a_partition_is_not_replaced \
 	an_interrupted_force_still_waits three_servers_survive_the_loss_of_one \
-	a_job_uses_the_address_that_it_reaches faulty_files_are_refused
+	a_job_uses_the_address_that_it_reaches a_server_needs_no_standard_error faulty_files_are_refused
 exit $bad

@@ -94,6 +94,21 @@ static int explain_leaderless(const struct join *j, char *why)
 		       roster_file_name(j->folder), join_voter_hosts(&j->roster, voters));
 }
 
+static int explain_unfounded(const struct join *j, char *why)
+{
+	const char *name = roster_file_name(j->folder), *host = j->roster.servers[0].host;
+
+	if (j->roster.wait_s)
+		return because(why, -EHOSTUNREACH,
+			       "paxctl serve %s on %s admits no host for %u s after --force; try again later, and "
+			       "check that it is still running",
+			       name, host, j->roster.wait_s);
+	return because(why, -EHOSTUNREACH,
+		       "paxctl serve %s on %s has not finished its first start; run it again there, or with --force on "
+		       "another host",
+		       name, host);
+}
+
 /* Standbys are asked, too: one of them may lead until a change of voters has taken effect. */
 static int ask_servers(struct join *j, const char *name, char *why)
 {
@@ -158,13 +173,7 @@ int join_ask(struct join *j, const char *name, char *why)
 					   roster_file_name(j->folder), join_voter_hosts(&j->roster, voters)));
 	if (!j->ticket && (rc = sys_random(&j->ticket, sizeof(j->ticket))))
 		return because(why, rc, "cannot get a random number: %s", strerror(-rc));
-	if (!j->roster.is_founded)
-		rc = because(why, -EHOSTUNREACH,
-			     "paxctl serve %s on %s has not finished its first start; run it again there, or with "
-			     "--force on another host",
-			     roster_file_name(j->folder), j->roster.servers[0].host);
-	else
-		rc = ask_servers(j, name, why);
+	rc = j->roster.is_founded ? ask_servers(j, name, why) : explain_unfounded(j, why);
 	if (!rc)
 		j->ticket = 0; /* a host that asks again has found this id in use */
 	return rc == -EHOSTUNREACH || rc == -ENETUNREACH || rc == -EUSERS ? retry_until(join_deadline_ns(j), rc) : rc;

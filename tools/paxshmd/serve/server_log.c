@@ -8,10 +8,14 @@
 
 int server_log_open(struct server_log *ret, const char *folder, const char *host)
 {
-	int ends[2];
+	int ends[2], user = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
 
 	snprintf(ret->path, sizeof(ret->path), "%s/log.%s", folder, host);
-	ret->user = fdopen(fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0), "w");
+	ret->user = fdopen(user, "w");
+	if (!ret->user) { /* after 2>&- it is open for reading: lib/base/program_start.h */
+		close(user);
+		ret->user = fopen("/dev/null", "we");
+	}
 	if (!ret->user || pipe2(ends, O_CLOEXEC | O_NONBLOCK) || dup2(ends[1], STDERR_FILENO) < 0)
 		return -errno;
 	setlinebuf(ret->user);
