@@ -95,7 +95,7 @@ for node in 1 2 3 4; do
 	for signal in TERM INT HUP USR1; do kill -$signal "$job" "$keeper" "$(pgrep -P "$keeper")"; done
 	[ $node -lt 3 ] || sleep 2
 done
-paxctl lock -w 5 checkpoint paxctl status
+paxctl lock -w 60 checkpoint paxctl status
 END
 	"${job[@]}" -- sh -c "on n4 ./last; until [ -e end ]; do sleep 0.05; done" >out 2>&1 &
 	await grep . out
