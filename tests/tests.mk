@@ -320,7 +320,7 @@ lint: ## clang-tidy and cppcheck, for what has changed since the last time
 	@$(MAKE) -sk $(if $(findstring -j,$(MAKEFLAGS)),,-j$(JOBS)) lint-files
 
 .PHONY: lint-files
-MPI_LINTED := $(BUILD)/tests/jobs/mpi_ranks.lint-$(LINT_NODES)
+MPI_LINTED := $(filter $(BUILD)/tests/jobs/mpi_ranks.%,$(LINTED))
 lint-files: $(filter-out $(MPI_LINTED),$(LINTED))
 ifneq ($(filter lint-files,$(MAKECMDGOALS)),)
 LINT_CFLAGS := -std=gnu11 -iquote . $(TEST_CFLAGS)
