@@ -192,7 +192,7 @@ planted docs 'README.md: nowhere.md is not there' 'docs/README.md#nowhere: no su
 	'shm/planted.c is not in the source' 'struct planted is not in the source' 'PLANTED_''NAME is not in the source' 'no row for PLANTED'
 
 # What gets missing packages.
-sed -i 's/install them: dnf install/install them: dnf/; s/y | Y | yes/n/' scripts/deps
+sed -i 's/: dnf install/: dnf/; s/y | Y | yes/n/' scripts/deps
 planted deps '^dnf: exit 1' '^a user who says no: ' '^a user who says yes: '
 
 exit $bad
