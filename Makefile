@@ -134,7 +134,7 @@ NET_SRC        := $(call sources,net)
 PAXSHMD_SRC    := $(call sources,tools/paxshmd)
 PAXCTL_SRC     := $(call sources,tools/paxctl)
 PAXCLUSTER_SRC := $(call sources,tools/paxcluster)
-PAXBENCH_SRC   := $(call sources,bench)
+PAXBENCH_SRC   := $(filter-out bench/peers/mpi_ranks.c,$(call sources,bench))
 
 objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
 PROGRAMS  := $(addprefix $(BUILD)/,paxshmd paxctl paxcluster paxbench)
@@ -275,6 +275,7 @@ uninstall: ## takes away what install put there
 include tools/monitoring/monitoring.mk
 include lib/cxx/cxx.mk lib/fortran/fortran.mk
 include tests/tests.mk
+include bench/peers/peers.mk
 include tools/packaging/packaging.mk
 include lib/python/python.mk
 

@@ -38,7 +38,7 @@ enum {
 static const struct bench_case *const cases[] = {
 	&case_quorum, &case_local, &case_contended, &case_handoff, &case_fairness, &case_lookup, &case_throughput,
 	&case_warm,   &case_table, &case_repair,    &case_crowd,   &case_message,  &case_names,  &case_link,
-	&case_sealed, &case_death, &case_failover,  &case_power,   &case_catchup,
+	&case_sealed, &case_death, &case_failover,  &case_power,   &case_catchup,  &case_peers,
 };
 
 static const struct argp_option options[] = {
@@ -48,7 +48,8 @@ static const struct argp_option options[] = {
 	{ "pin", OPTION_PIN, NULL, 0, "Give each started host a core, shared with the programs that use it", 0 },
 	{ "seconds", OPTION_SECONDS, "S", 0, "Time to measure each figure, and each limit (default 2)", 1 },
 	{ "rate", OPTION_RATE, "R", 0, "Open loop: R operations per second, each timed from when it was due", 1 },
-	{ "processes", OPTION_PROCESSES, "N", 0, "Number of processes in throughput and fairness (default 16)", 1 },
+	{ "processes", OPTION_PROCESSES, "N", 0, "Number of processes in throughput, fairness and peers (default 16)",
+	  1 },
 	{ "keys", OPTION_KEYS, "N", 0,
 	  "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 1000000)", 1 },
 	{ "breakdown", OPTION_BREAKDOWN, NULL, 0, "In quorum, also show the mean time of each step", 1 },
@@ -99,7 +100,7 @@ static void choose(struct options *w, const char *name)
 	bool all = strcmp(name, "all") == 0, known = all;
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		if (all || strcmp(cases[i]->name, name) == 0) {
+		if (all ? !cases[i]->apart : strcmp(cases[i]->name, name) == 0) {
 			choose_one(w, cases[i]);
 			known = true;
 		}
@@ -143,6 +144,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (!w->n_chosen && !w->listen)
 			argp_error(state, "no case given: --list shows them, \"all\" runs every one");
+		if (!w->bench.voters && w->n_chosen == 1 && w->chosen[0]->apart)
+			w->bench.voters = 3;
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -287,6 +290,8 @@ int main(int argc, char **argv)
 		return EXIT_NO_OUTPUT;
 	if (w.plot && !report_can_plot())
 		w.plot = NULL;
+	b->save = w.save;
+	b->plot = w.plot;
 	if (w.listen)
 		return link_listen(w.listen) < 0 ? EXIT_FAILED : 0;
 	begin_header(&w);

@@ -23,6 +23,8 @@ struct bench {
 	bool breakdown;      /* quorum: also the mean of each leg */
 	char own_voters[64]; /* how the header describes started agents */
 	const char *link_to; /* link: HOST:PORT of the far end; NULL: on this machine */
+	const char *save;    /* the folder of --save, for a case that writes files of its own; NULL: none */
+	const char *plot;    /* the same for --plot */
 };
 
 struct bench_case {
@@ -32,13 +34,14 @@ struct bench_case {
 	bool paced; /* --rate is for it */
 	bool bare;  /* it uses no agents */
 	bool needs; /* it calls one of the bench_need functions itself; the others get agents with default settings */
+	bool apart; /* "all" leaves it out, and it starts its agents also without --cluster */
 	/* 0, also when rows have errors; -errno: the run cannot go on (no agents), which was said. */
 	int (*run)(struct bench *b);
 };
 
 extern const struct bench_case case_quorum, case_local, case_handoff, case_lookup, case_throughput, case_death,
 	case_failover, case_power, case_table, case_catchup, case_contended, case_fairness, case_warm, case_repair,
-	case_crowd, case_message, case_names, case_link, case_sealed;
+	case_crowd, case_message, case_names, case_link, case_sealed, case_peers;
 
 /* Agents for a case: own ones in this shape, or those that were found. */
 int bench_need(struct bench *b, unsigned observers, const char *settings);

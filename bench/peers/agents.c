@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * agents: paxshm as a peer, twice: programs on three voters, and programs on three observers beside three voters. The
+ * first program is never on the leader's host.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+
+#include "bench/harness/member.h"
+#include "bench/peers/server.h"
+#include "lib/base/base.h"
+
+#define CLAIMS 16384u /* the default of the setting */
+#define ROLE_OBSERVER 2u
+
+struct agents {
+	struct bench_cluster cluster;
+	unsigned observers;
+	int host[PEER_HOSTS]; /* of program i, counted round */
+};
+
+static struct agents voters = { .cluster.hold = -1 }, observers = { .cluster.hold = -1, .observers = PEER_HOSTS };
+
+/* ---- in paxbench ---- */
+
+static bool choose_hosts(struct agents *a)
+{
+	int leader = member_host(&a->cluster, PART_LEADER);
+	struct paxshm_status st;
+	unsigned n = 0;
+
+	for (int i = 0; leader >= 0 && i < (int)a->cluster.n && n < PEER_HOSTS; i++) {
+		if (i == leader || !member_status(a->cluster.socket[i], &st))
+			continue;
+		if (a->observers && st.role != ROLE_OBSERVER)
+			continue;
+		server_pin((pid_t)st.agent_pid, peer_core(n));
+		a->host[n++] = i;
+	}
+	if (!a->observers && n == PEER_HOSTS - 1)
+		a->host[n++] = leader;
+	return n == PEER_HOSTS;
+}
+
+static void start(struct agents *a, const struct bench *b, struct peer_status *status)
+{
+	char settings[128];
+
+	/* A host that released its idle locks by the clock would do that work in another peer's turn. And the
+	 * agents get no higher priority than the other servers have. */
+	snprintf(settings, sizeof(settings), "keep_ms=86400000 priority=normal%s%s", b->loop ? " loop=" : "",
+		 b->loop ? b->loop : "");
+	snprintf(status->version, sizeof(status->version), "%s", paxshm_version());
+	if (bench_cluster_start(&a->cluster, PEER_HOSTS, a->observers, settings, true) < 0)
+		peer_unavailable(status, PEER_FAILED, "paxcluster did not start the agents");
+	else if (!choose_hosts(a))
+		peer_unavailable(status, PEER_FAILED, "the agents have no leader, or one of them does not answer");
+}
+
+static void start_voters(const struct bench *b, struct peer_status *status)
+{
+	start(&voters, b, status);
+}
+
+static void start_observers(const struct bench *b, struct peer_status *status)
+{
+	start(&observers, b, status);
+}
+
+static void stop_voters(void)
+{
+	bench_cluster_stop(&voters.cluster);
+}
+
+static void stop_observers(void)
+{
+	bench_cluster_stop(&observers.cluster);
+}
+
+/* ---- in a worker ---- */
+
+/* The hot key has one handle for good, which member_lock() returns. A fresh key gets its handle in acquire(). */
+static bool open_at(const struct agents *a, struct worker *w, enum work work)
+{
+	int host = a->host[w->index % PEER_HOSTS];
+
+	if (work != WORK_HOT)
+		return member_open_at(w, &a->cluster, host, PART_ANY, PEER_BATCH);
+	member_open_lock(w, &a->cluster, host, PART_ANY, PEER_HOT_KEY);
+	return member_lock(w);
+}
+
+static bool open_voter(struct worker *w, enum work work)
+{
+	return open_at(&voters, w, work);
+}
+
+static bool open_observer(struct worker *w, enum work work)
+{
+	return open_at(&observers, w, work);
+}
+
+static bool acquire(struct worker *w, const char *key)
+{
+	struct member *m = w->own;
+
+	return (member_lock(w) || member_ref(w, m->home, key, m->lock) == 0) && member_acquire(w, m->lock[0]);
+}
+
+static bool release(struct worker *w, const char *key)
+{
+	struct member *m = w->own;
+
+	(void)key;
+	return member_release(w, m->lock[0]) && (member_lock(w) || paxshm_lock_unref(m->lock[0]) == 0);
+}
+
+/* The deadline of the acquires ends this wait, with PAXSHM_EVENT_REFUSED. */
+static int await_grants(paxshm_session *s, unsigned n)
+{
+	struct pollfd events = { .fd = paxshm_fd(s), .events = POLLIN };
+	struct paxshm_event event = PAXSHM_INIT(event);
+
+	if (events.fd < 0)
+		return events.fd;
+	while (n > 0) {
+		int rc = paxshm_next_event(s, &event);
+
+		if (rc < 0)
+			return rc;
+		if (rc == 0)
+			poll(&events, 1, -1);
+		else if (event.kind == PAXSHM_EVENT_REFUSED)
+			return -(int)event.grant.flags;
+		else
+			n -= event.kind == PAXSHM_EVENT_GRANTED;
+	}
+	return 0;
+}
+
+static bool pairs(struct worker *w, const struct peer_batch *batch)
+{
+	struct paxshm_acquire how = member_options();
+	struct member *m = w->own;
+	unsigned in_flight = 0;
+	int rc = 0;
+
+	how.flags = PAXSHM_ASYNC;
+	for (unsigned i = 0; i < PEER_BATCH && rc == 0; i++) {
+		if (member_ref(w, m->home, batch->key[i], &m->lock[i]) < 0)
+			return false;
+		rc = paxshm_lock_acquire(m->lock[i], &how, NULL);
+		if (rc == -EINPROGRESS) {
+			in_flight++;
+			rc = 0;
+		}
+	}
+	if (rc == 0)
+		rc = await_grants(m->home, in_flight);
+	if (rc < 0) {
+		worker_fail(w, "acquire: %s", paxshm_strerror(rc));
+		return false;
+	}
+	for (unsigned i = 0; i < PEER_BATCH; i++) {
+		if (!member_release(w, m->lock[i]))
+			return false;
+		paxshm_lock_unref(m->lock[i]);
+	}
+	return true;
+}
+
+#define PAXSHM_PEER \
+	.replicates = true, .encrypts = true, .after_death = "freed at once", .keeps = CLAIMS, .acquire = acquire, \
+	.release = release, .pairs = pairs, .after_turn = member_look, .close = member_end
+
+const struct peer peer_voters = {
+	.name = "paxshm, voters", .start = start_voters, .stop = stop_voters, .open = open_voter, PAXSHM_PEER
+};
+
+const struct peer peer_observers = { .name = "paxshm, observers",
+				     .start = start_observers,
+				     .stop = stop_observers,
+				     .open = open_observer,
+				     PAXSHM_PEER };

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "bench/peers/peer.h"
+
+#include <dlfcn.h>
+#include <stdarg.h>
+#include <string.h>
+
+bool peer_unavailable(struct peer_status *status, enum peer_state state, const char *format, ...)
+{
+	va_list args;
+
+	status->state = state;
+	va_start(args, format);
+	vsnprintf(status->why, sizeof(status->why), format, args);
+	va_end(args);
+	return false;
+}
+
+bool peer_load(const char *soname, const char *package, const struct peer_symbol *symbols, size_t n,
+	       struct peer_status *status)
+{
+	void *library = dlopen(soname, RTLD_NOW);
+
+	for (size_t i = 0; i < n; i++) {
+		void *function = library ? dlsym(library, symbols[i].name) : NULL;
+
+		if (!function)
+			return peer_unavailable(status, PEER_MISSING, "%s cannot be loaded (Debian: %s)", soname,
+						package);
+		memcpy(symbols[i].pointer, (const void *)&function, sizeof(function));
+	}
+	return true;
+}

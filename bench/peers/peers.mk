@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxbench peers. Of the client libraries the headers are enough: paxbench opens the libraries itself, when it needs them.
+
+PEERS_FOUND  := $(call exists,hiredis) $(call exists,libnghttp2)
+PEERS_CFLAGS := $(if $(filter hiredis,$(PEERS_FOUND)),-DHAVE_HIREDIS) $(if $(filter libnghttp2,$(PEERS_FOUND)),-DHAVE_LIBNGHTTP2) \
+	$(if $(strip $(PEERS_FOUND)),$(call packages,--cflags,$(PEERS_FOUND)))
+PEERS_CLIENTS := $(BUILD)/bench/peers/redis $(BUILD)/bench/peers/grpc
+
+# Rewritten only when it says something new, so that a library which is installed later takes effect.
+$(BUILD)/bench/peers/flags: force
+	@mkdir -p $(@D)
+	@echo '$(PEERS_CFLAGS)' | cmp -s - $@ || echo '$(PEERS_CFLAGS)' >$@
+
+$(PEERS_CLIENTS:=.o): $(BUILD)/bench/peers/flags
+$(PEERS_CLIENTS:=.o): BASE_CFLAGS += $(PEERS_CFLAGS)
+$(PEERS_CLIENTS:=.lint-$(LINT_NODES)): LINT_CFLAGS += $(PEERS_CFLAGS)
+
+# mpi.o carries the text of this program and of its headers.
+$(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c
+$(BUILD)/bench/peers/mpi_ranks.lint-$(LINT_NODES): LINT_CFLAGS += $(call packages,--cflags,ompi-c)
+
+.PHONY: bench-peers
+bench-peers: all ## paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
+	$(BUILD)/paxbench peers --save docs/measured/peers --plot docs/measured/peers

@@ -1,0 +1,133 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxbench peers against the real peers that are installed (scripts/deps peers): each brings its rows, one that is missing
+# or broken is named, and nothing is left behind. Nothing here looks at how fast anything is.
+set -u
+
+# Open MPI listens on all addresses, so the test has a network of its own where that is allowed.
+if [ "${1:-}" != inside ] && unshare -rn ip link set lo up 2>/dev/null; then
+	exec unshare -rn sh -c 'ip link set lo up && exec "$0" inside' "$0"
+fi
+
+BUILD=$(realpath "${BUILD:-build}")
+work=$(mktemp -d) || exit 1
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT TERM
+cd "$work" || exit 1
+mkdir tmp bin
+export TMPDIR="$work/tmp"
+quick='--seconds 0.01 --keys 50 --processes 2'
+bad=0
+
+fail() {
+	echo "FAILED: $*"
+	sed 's/^/    /' out err | tail -n 30
+	bad=1
+}
+
+says() { grep -q -- "$2" "$1" || fail "$1 does not say \"$2\""; }
+
+# Servers and ranks run in the private folder.
+is_clean() { [ -z "$(ls tmp)$(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work/tmp/*" 2>/dev/null)" ]; }
+
+left_nothing() {
+	for _ in $(seq 600); do
+		is_clean && return
+		sleep 0.1
+	done
+	fail "$1: files or processes are left: $(ls tmp)"
+}
+
+# measured PEER WORK…: each row has a figure above 0, and the peer is in the table.
+measured() {
+	peer=$1
+	shift
+	for row in "$@"; do says out "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\",\"unit\":\"[^\"]*\",\"p50\":[0-9.]*[1-9]"; done
+	says out "^{\"peer\":\"$peer\",\"state\":\"measured\""
+	says saved/peers.md "^| $peer | "
+}
+
+ratio() { says out "^{\"bench\":\"peers-ratios\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9]"; }
+
+# ---- all that are installed ----
+
+# shellcheck disable=SC2086
+"$BUILD/paxbench" peers $quick --json --save saved --plot saved >out 2>err || fail "exit $?"
+left_nothing 'a whole run'
+measured 'paxshm, voters' cold programs flight hot
+measured 'paxshm, observers' cold programs flight hot
+measured 'flock, one host' cold programs hot
+says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
+says saved/peers.md '^| flock, one host | .* | no | no | freed at once |$'
+
+if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
+	measured Redis cold programs flight hot
+	measured 'Redis, replicated' cold programs flight hot
+	measured 'Redis, queue' hot
+	ratio 'cold, voter' Redis
+	ratio 'cold, observer' 'Redis, replicated'
+	ratio 'programs, observers' Redis
+	ratio 'in flight, observers' Redis
+	redis=yes
+else
+	echo 'not tried: paxbench peers with Redis (no redis-server or no hiredis)'
+	redis=
+fi
+if command -v etcd >/dev/null && pkg-config --exists libnghttp2; then
+	measured etcd cold programs hot
+else
+	echo 'not tried: paxbench peers with etcd (no etcd or no nghttp2)'
+fi
+echo '#include <mpi.h>' >mpi.c
+if mpirun --version 2>/dev/null | grep -q '(Open MPI) [34]' && mpicc -E mpi.c >/dev/null 2>&1; then
+	measured 'MPI_Win_lock, TCP' cold programs hot
+	ratio 'one key, observers' 'MPI_Win_lock, TCP'
+else
+	echo 'not tried: paxbench peers with MPI (no Open MPI 4)'
+fi
+if command -v gnuplot >/dev/null; then
+	says saved/peers.svg 'paxshm, observers'
+	says saved/peers.svg '</svg>'
+else
+	echo 'not tried: the picture of paxbench peers (no gnuplot)'
+fi
+
+# ---- none is installed, but for a Redis that does not start ----
+
+cat >bin/redis-server <<'END'
+#!/bin/sh
+[ "$1" != --version ] || { echo 'Redis server v=1.2.3' && exit; }
+echo 'out of order' >&2
+exit 1
+END
+chmod +x bin/redis-server
+# shellcheck disable=SC2086
+PATH=$work/bin "$BUILD/paxbench" peers $quick --pin >out 2>err
+status=$?
+if [ -n "$redis" ]; then
+	[ $status = 1 ] || fail "a Redis that does not start: exit $status"
+	says out '^Not measured: Redis: redis-[0-9]* has ended: out of order$'
+fi
+says out '^Not measured: etcd: .*(Debian: .*etcd-server)$'
+says out '^Not measured: MPI_Win_lock, TCP: mpirun is not installed (Debian: openmpi-bin libopenmpi-dev)$'
+says out '^paxshm, observers  *[0-9][0-9.,]*  *[0-9][0-9.,]*  *[0-9][0-9.,]*  *[0-9][0-9.,]*$'
+says out '^pinning  *each host has a core'
+left_nothing 'a failed start'
+
+# ---- paxbench is killed while servers run ----
+
+if [ -n "$redis" ]; then
+	"$BUILD/paxbench" peers --keys 50 >out 2>err &
+	until grep -qs 'Ready to accept' tmp/paxbench.*/redis-*.log || ! kill -0 $!; do sleep 0.1; done
+	is_clean && fail 'a running server is not seen'
+	kill -9 $!
+	wait $! 2>/dev/null
+	left_nothing 'kill -9'
+fi
+
+TMPDIR=$work/none "$BUILD/paxbench" peers >out 2>err
+[ $? = 73 ] || fail 'no folder: not exit 73'
+says err "cannot make a folder in $work/none"
+
+exit $bad
