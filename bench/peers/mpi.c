@@ -143,7 +143,7 @@ static void begin(struct cell *c)
 			series_fail(c->series, status.why);
 			return;
 		}
-	/* Two ranks that poll on one core would wait for each other's time slices, so they are bound also without --pin. */
+	/* Ranks that poll on one core wait for each other's time slices, so they are bound also without --pin. */
 	for (unsigned rank = 0; rank < ranks; rank++)
 		if (crew_pins)
 			server_pin(board->rank[rank].pid, rank ? peer_core(rank - 1) : 0);
