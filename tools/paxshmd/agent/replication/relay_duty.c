@@ -42,6 +42,8 @@ void receive_pass_snapshot(struct agent *a, struct reader *r)
 {
 	uint16_t host = get_u16(r);
 
-	if (reader_done(r) && is_other_host(a, host))
-		snapshot_send_wanted(a, host);
+	if (!reader_done(r) || !is_other_host(a, host))
+		return;
+	observer_link_wanted(a, host);
+	snapshot_send_wanted(a, host); /* it begins when the link is up */
 }

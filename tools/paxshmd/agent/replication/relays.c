@@ -225,19 +225,15 @@ void receive_passed(struct agent *a, uint16_t from, struct reader *r)
 /* A leader that sends no snapshot now sends this one itself. So no host depends on its relay for one. */
 bool relays_pass_snapshot(struct agent *a, uint16_t host)
 {
-	uint16_t relay = relays_of_group(a, host);
-	struct writer w;
+	const struct relay_group *g = group_of(a, host);
+	bool is_busy = (a->sending.to || a->sending.asked) && a->sending.to != host;
 
-	if (!relay || relay == host || !a->sending.to || a->sending.to == host || MUTANT(SNAPSHOTS_BY_LEADER_ONLY))
+	if (!is_busy || !g->n_hosts || g->relay == host || !relays_may_feed(a, host) ||
+	    MUTANT(SNAPSHOTS_BY_LEADER_ONLY))
 		return false;
-	if (!a->relays.hosts[host].through) { /* by its next request the relay has a link */
-		w = relays_pass_on_begin(a, relay, a->feed.hosts[relay].told);
-		relays_pass_on_add(&w, host, 0);
-		agent_frame_send(a, relay, &w);
-		return false;
-	}
-	w = agent_frame_begin(a, MSG_PASS_SNAPSHOT);
+	struct writer w = agent_frame_begin(a, MSG_PASS_SNAPSHOT);
+
 	put_u16(&w, host);
-	agent_frame_send(a, relay, &w);
+	agent_frame_send(a, g->relay, &w);
 	return true;
 }

@@ -179,7 +179,7 @@ Test(relays, relays_send_snapshots_while_the_leader_sends_one)
 	static const uint16_t absent[] = { 7, 8, 11, 12 };
 	unsigned by_relays = 0;
 
-	n_bite = 128;
+	n_bite = 32;
 	ready_with_relays();
 	for (unsigned i = 0; i < 30; i++)
 		acquire(&hosts[1], sessions[1], (char[]){ (char)('A' + i), 0 });
@@ -189,7 +189,7 @@ Test(relays, relays_send_snapshots_while_the_leader_sends_one)
 	pass(250);
 	for (unsigned i = 0; i < ARRAY_LEN(absent); i++)
 		return_from_death(absent[i]);
-	rounds(200);
+	pass(5000); /* without rounds, in which these hosts would find their relays by themselves */
 	equal_tables();
 	for (unsigned i = 0; i < ARRAY_LEN(absent); i++) {
 		cr_assert_eq(agent_snapshots(hosts[absent[i]].agent).installed, 1);
