@@ -34,6 +34,27 @@ double process_bytes(pid_t pid, const char *file, const char *key)
 	return strtod(kb, NULL) * 1024;
 }
 
+double process_free_bytes(void)
+{
+	char kb[32] = "0", group[256] = "", path[sizeof(group) + 32];
+	double bytes;
+
+	proc_value("/proc/meminfo", "MemAvailable", kb, sizeof(kb));
+	bytes = strtod(kb, NULL) * 1024;
+	proc_value("/proc/self/cgroup", "0:", group, sizeof(group)); /* the line is "0::/PATH" */
+	strncat(group, "/", sizeof(group) - strlen(group) - 1);
+	for (char *slash; (slash = strrchr(group, '/'));) {
+		char limit[32] = "max";
+
+		*slash = '\0';
+		snprintf(path, sizeof(path), "/sys/fs/cgroup%s/memory.max", group + strspn(group, ":"));
+		proc_value(path, NULL, limit, sizeof(limit));
+		if (strcmp(limit, "max") != 0)
+			bytes = MIN(bytes, strtod(limit, NULL));
+	}
+	return bytes;
+}
+
 uint64_t process_cpu_ns(pid_t pid)
 {
 	struct timespec t;

@@ -2,7 +2,7 @@
 /*
  * process: what other processes take, as the kernel tells; and where the tools are that paxbench starts.
  *
- * Used by: cluster, programs, table.
+ * Used by: cluster, programs, scale, table.
  */
 #ifndef PAXSHM_BENCH_HARNESS_PROCESS_H
 #define PAXSHM_BENCH_HARNESS_PROCESS_H
@@ -15,6 +15,9 @@ const char *process_tool(const char *name);
 
 /* What /proc/PID/FILE tells in kB behind "KEY:". Bytes; 0: not known. */
 double process_bytes(pid_t pid, const char *file, const char *key);
+
+/* Memory that the machine has available, but no more than this process's control groups (version 2) allow. */
+double process_free_bytes(void);
 
 /* Processor time that all its threads have taken; 0: not known. */
 uint64_t process_cpu_ns(pid_t pid);

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/scale/census.h"
+
+#include <err.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "lib/base/base.h"
+#include "shm/gate/arena.h"
+#include "shm/session/ring.h"
+#include "shm/snapshot/snapshot.h"
+#include "tests/scale/fleet.h"
+
+#define PATIENCE_NS (60 * NS_PER_S)
+#define IDLE_S 10u /* a host lease, so every periodic message is in it */
+#define WARM_UP_NS \
+	(200 * NS_PER_MS) /* then batches leave as fast as they fill, and the count needs no end of its own */
+
+/* ---- counting ---- */
+
+static void count_anew(struct fleet *f)
+{
+	for (unsigned host = 1; host <= f->n_hosts; host++)
+		f->hosts[host].traffic = (struct traffic){ 0 };
+}
+
+static struct costs counted(const struct fleet *f, double units)
+{
+	struct costs c = { 0 };
+
+	for (unsigned host = 1; host <= f->n_hosts; host++) {
+		const struct traffic *t = &f->hosts[host].traffic;
+		struct cost own = { (double)t->messages / units, (double)t->bytes / units,
+				    (double)t->received / units };
+		struct cost *most = host == f->hosts[1].segments.tables->leader ? &c.leader : &c.other;
+
+		most->messages = MAX(most->messages, own.messages);
+		most->bytes = MAX(most->bytes, own.bytes);
+		most->received = MAX(most->received, own.received);
+		c.all.messages += own.messages;
+		c.all.bytes += own.bytes;
+		c.all.received += own.received;
+	}
+	return c;
+}
+
+/* ---- the start ---- */
+
+static void run_until(struct fleet *f, uint64_t end_ns)
+{
+	while (f->now_ns < end_ns)
+		fleet_tick(f);
+}
+
+/* The first of the hosts 1 to `last` that is not registered, or has applied other slots than host 1; 0: none. */
+static unsigned first_behind(const struct fleet *f, unsigned last)
+{
+	for (unsigned host = 1; host <= last; host++) {
+		const struct tables *t = f->hosts[host].segments.tables;
+
+		if (!t->quorum || !t->incarnation || t->agreed.applied != f->hosts[1].segments.tables->agreed.applied)
+			return host;
+	}
+	return 0;
+}
+
+static void await_equal_tables(struct fleet *f, unsigned last)
+{
+	uint64_t end_ns = f->now_ns + PATIENCE_NS, hash;
+
+	do {
+		if (f->now_ns > end_ns)
+			errx(1, "host %u does not catch up", first_behind(f, last));
+		run_until(f, f->now_ns + NS_PER_MS);
+	} while (first_behind(f, last));
+	hash = snapshot_state_hash(f->hosts[1].segments.tables);
+	for (unsigned host = 2; host <= last; host++)
+		if (snapshot_state_hash(f->hosts[host].segments.tables) != hash)
+			errx(1, "the tables of host %u differ from those of host 1", host);
+}
+
+static void start_hosts(struct fleet *f)
+{
+	unsigned observers = f->n_hosts - FLEET_VOTERS;
+	uint64_t begin_ns;
+
+	for (uint16_t host = 1; host <= FLEET_VOTERS; host++)
+		fleet_start(f, host);
+	await_equal_tables(f, FLEET_VOTERS);
+	begin_ns = f->now_ns;
+	for (unsigned i = 1; i <= observers; i++) {
+		run_until(f, begin_ns + i * NS_PER_S / observers);
+		fleet_start(f, (uint16_t)(FLEET_VOTERS + i));
+	}
+	await_equal_tables(f, f->n_hosts);
+}
+
+/* ---- pairs ---- */
+
+struct program {
+	struct fleet *fleet;
+	uint16_t host;
+	uint32_t slot;
+	struct session_rings *rings;
+	unsigned keys; /* used so far */
+};
+
+static struct program program_open(struct fleet *f, uint16_t host)
+{
+	struct program p = { f, host, agent_free_slot(f->hosts[host].agent), calloc(1, MESSAGE_SEGMENT), 0 };
+
+	ASSERT(p.rings);
+	fleet_step(f, host,
+		   (struct agent_event){ .kind = AGENT_SESSION_OPEN,
+					 .slot = p.slot,
+					 .rings = p.rings,
+					 .identity = { .pid = 1000, .start = 1 } });
+	return p;
+}
+
+static void ask_agent(const struct program *p, const struct ring_request *r)
+{
+	struct fleet_host *h = &p->fleet->hosts[p->host];
+
+	if (!ring_push(p->rings, r))
+		errx(1, "the agent does not read its ring");
+	arena_announce(h->segments.arena, h->segments.tables, p->slot);
+	h->is_due = true;
+}
+
+static struct ring_completion acquire_fresh_key(struct program *p)
+{
+	struct ring_request r = { .op = REQUEST_ACQUIRE, .mode = LOCK_MODE_EX };
+	uint64_t end_ns = p->fleet->now_ns + PATIENCE_NS;
+	struct ring_completion c;
+
+	r.key_len = (uint8_t)snprintf((char *)r.key, sizeof(r.key), "census/fresh/%011u", p->keys++);
+	ask_agent(p, &r);
+	while (!ring_take(p->rings, &c)) {
+		if (p->fleet->now_ns > end_ns)
+			errx(1, "an acquire gets no answer");
+		fleet_tick(p->fleet);
+	}
+	if (c.result)
+		errx(1, "an acquire failed: %s", strerror(-c.result));
+	return c;
+}
+
+static void release(const struct program *p, const struct ring_completion *c)
+{
+	const struct agent_segments *s = &p->fleet->hosts[p->host].segments;
+	struct gate_view gates = arena_view(s->arena, s->tables);
+	struct gate_pass pass = { .gate = c->gate, .slot = p->slot, .count = c->count };
+
+	if (gate_release(&gates, &pass, p->fleet->now_ns) != GATE_TELL)
+		errx(1, "a released lock stays on its host");
+	ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = c->gate });
+}
+
+/* Returns their number. */
+static unsigned run_pairs(struct program *p, uint64_t for_ns)
+{
+	uint64_t end_ns = p->fleet->now_ns + for_ns;
+	unsigned pairs = 0;
+
+	for (; p->fleet->now_ns < end_ns; pairs++) {
+		struct ring_completion c = acquire_fresh_key(p);
+
+		release(p, &c);
+	}
+	return pairs;
+}
+
+struct census census_take(unsigned n_hosts, unsigned pairs_ms)
+{
+	struct fleet *f = fleet_new(n_hosts);
+	uint64_t begin_ns = f->now_ns;
+	struct program program;
+	struct census c;
+	unsigned pairs;
+
+	start_hosts(f);
+	c.start = counted(f, 1);
+	c.start_ms = (double)(f->now_ns - begin_ns) / NS_PER_MS;
+
+	run_until(f, f->now_ns + NS_PER_S);
+	count_anew(f);
+	run_until(f, f->now_ns + IDLE_S * NS_PER_S);
+	c.idle = counted(f, IDLE_S);
+
+	program = program_open(f, (uint16_t)n_hosts);
+	run_pairs(&program, WARM_UP_NS);
+	count_anew(f);
+	pairs = run_pairs(&program, pairs_ms * NS_PER_MS);
+	c.pair = counted(f, pairs);
+	c.pairs_per_s = pairs * 1000.0 / pairs_ms;
+
+	await_equal_tables(f, n_hosts);
+	fleet_free(f);
+	free(program.rings);
+	return c;
+}

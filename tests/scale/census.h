@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * census: what a fleet of hosts sends for its start, when it is idle, and for locks. The counts are the same in each run.
+ *
+ * Used by: main, census_test.
+ */
+#ifndef PAXSHM_TESTS_SCALE_CENSUS_H
+#define PAXSHM_TESTS_SCALE_CENSUS_H
+
+struct cost {
+	double messages, bytes; /* sent */
+	double received;        /* messages */
+};
+
+struct costs {
+	struct cost leader;
+	struct cost other; /* the most of any other host, for each figure by itself */
+	struct cost all;
+};
+
+struct census {
+	/* The observers start one by one within a second. Counted until all are registered and have equal tables. */
+	struct costs start;
+	struct costs idle; /* in a second */
+	/* A program on the last host acquires and releases one fresh key after the other. Heartbeats and renewals of
+	 * that time are included. */
+	struct costs pair;
+	double start_ms, pairs_per_s;
+};
+
+/* Counts pairs for `pairs_ms` of simulated time. Ends the process if an acquire fails, or the hosts' tables differ. */
+struct census census_take(unsigned n_hosts, unsigned pairs_ms);
+
+#endif

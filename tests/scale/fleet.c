@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/scale/fleet.h"
+
+#include <err.h>
+#include <malloc.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/config/config.h"
+
+#define BESIDE_LOG_BYTES (1u << 20) /* an agent allocates far more, but touches less than this */
+#define TURNS_MAX 16u               /* in a row, as in the reactor */
+
+/* One direction of a link. */
+struct fleet_link {
+	uint64_t sent_ns, changed_ns;
+	bool is_up;
+	bool votes; /* the other end, by its hello */
+};
+
+struct delivery {
+	struct delivery *next;
+	uint16_t from, to;
+	size_t len; /* 0: no frame; `from` connects */
+	unsigned char bytes[];
+};
+
+static void *zeroed(size_t size)
+{
+	void *memory = calloc(1, size);
+
+	if (!memory)
+		err(1, "cannot allocate %zu bytes", size);
+	return memory;
+}
+
+/* The log has as many slots as in a job, because the leader's batches depend on that. It is most of the memory. */
+static struct agent_limits small_limits(void)
+{
+	struct agent_limits l = agent_limits_for(256);
+
+	l.sessions = 2;
+	l.requests = 64;
+	l.log_slots = 1024;
+	l.value_max = 1408; /* the longest command fits */
+	return l;
+}
+
+uint64_t fleet_bytes(unsigned n_hosts)
+{
+	struct agent_limits l = small_limits();
+
+	return n_hosts * (paxos_memory_size(l.log_slots, l.value_max) + BESIDE_LOG_BYTES);
+}
+
+struct fleet *fleet_new(unsigned n_hosts)
+{
+	struct fleet *f = zeroed(sizeof(*f));
+
+	ASSERT(n_hosts > FLEET_VOTERS && n_hosts < HOSTS_MAX);
+	/* Only the pages that are touched may take memory. */
+	mallopt(M_MMAP_THRESHOLD, 16 * 1024);
+	prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+	f->n_hosts = n_hosts;
+	f->now_ns = NS_PER_S;
+	f->links = zeroed((n_hosts + 1ul) * (n_hosts + 1) * sizeof(*f->links));
+	f->last = &f->first;
+	return f;
+}
+
+void fleet_free(struct fleet *f)
+{
+	for (unsigned host = 1; host <= f->n_hosts; host++) {
+		struct fleet_host *h = &f->hosts[host];
+
+		agent_free(h->agent);
+		free(h->segments.private);
+		free(h->segments.tables);
+		free(h->segments.arena);
+	}
+	for (struct delivery *d = f->first, *next; d; d = next) {
+		next = d->next;
+		free(d);
+	}
+	free(f->links);
+	free(f);
+}
+
+/* ---- the network ---- */
+
+static struct fleet_link *link_of(const struct fleet *f, uint16_t from, uint16_t to)
+{
+	ASSERT(to && to <= f->n_hosts);
+	return &f->links[from * (f->n_hosts + 1) + to];
+}
+
+static void post(struct fleet *f, uint16_t from, uint16_t to, const void *bytes, size_t len)
+{
+	struct delivery *d = zeroed(sizeof(*d) + len);
+
+	*d = (struct delivery){ .from = from, .to = to, .len = len };
+	if (len)
+		memcpy(d->bytes, bytes, len);
+	*f->last = d;
+	f->last = &d->next;
+}
+
+static void send_to(struct fleet *f, uint16_t from, uint16_t to, const struct agent_action *a)
+{
+	struct fleet_link *l = link_of(f, from, to);
+
+	if (!l->is_up)
+		return;
+	if (l->sent_ns != f->now_ns) {
+		f->hosts[from].traffic.messages++;
+		f->hosts[to].traffic.received++;
+	}
+	l->sent_ns = f->now_ns;
+	f->hosts[from].traffic.bytes += a->len;
+	post(f, from, to, a->bytes, a->len);
+}
+
+static void send_frame(struct fleet *f, uint16_t from, const struct agent_action *a)
+{
+	if (a->to < HOSTS_MAX) {
+		send_to(f, from, a->to, a);
+		return;
+	}
+	for (uint16_t to = 1; to <= f->n_hosts; to++)
+		if (a->to == PAXOS_TO_ALL || link_of(f, from, to)->votes == (a->to == PAXOS_TO_VOTERS))
+			send_to(f, from, to, a);
+}
+
+/* A link that stands is broken first. */
+static void connect_hosts(struct fleet *f, uint16_t a, uint16_t b)
+{
+	const uint16_t ends[2] = { a, b };
+	struct wire_hello hellos[2];
+
+	for (unsigned i = 0; i < 2; i++) {
+		struct fleet_link *l = link_of(f, ends[i], ends[!i]);
+		bool was_up = l->is_up;
+
+		l->is_up = false;
+		if (was_up)
+			fleet_step(f, ends[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = ends[!i] });
+		hellos[i] = agent_hello(f->hosts[ends[i]].agent);
+	}
+	for (unsigned i = 0; i < 2; i++) {
+		*link_of(f, ends[i], ends[!i]) =
+			(struct fleet_link){ .changed_ns = f->now_ns, .is_up = true, .votes = hellos[!i].votes };
+		fleet_step(f, ends[i],
+			   (struct agent_event){ .kind = AGENT_LINK_UP, .from = ends[!i], .hello = &hellos[!i] });
+	}
+}
+
+/* What was under way on a link is lost when that is made anew. Two hosts that connect to each other get one link. */
+static void deliver(struct fleet *f, const struct delivery *d)
+{
+	if (link_of(f, d->from, d->to)->changed_ns == f->now_ns || !f->hosts[d->to].agent)
+		return;
+	if (!d->len)
+		connect_hosts(f, d->from, d->to);
+	else
+		fleet_step(
+			f, d->to,
+			(struct agent_event){ .kind = AGENT_FRAME, .from = d->from, .bytes = d->bytes, .len = d->len });
+}
+
+/* ---- hosts ---- */
+
+static void carry_out(struct fleet *f, uint16_t host, const struct agent_action *a)
+{
+	switch (a->kind) {
+	case ACTION_SEND: send_frame(f, host, a); break;
+	case ACTION_LINK:
+		if (!link_of(f, host, a->to)->is_up)
+			post(f, host, a->to, NULL, 0);
+		break;
+	case ACTION_RELINK: post(f, host, a->to, NULL, 0); break;
+	case ACTION_BAD_PEER: errx(1, "host %u refuses host %u: %s", host, a->to, a->text);
+	case ACTION_BANNED:
+	case ACTION_FATAL: errx(1, "host %u: %s", host, a->text);
+	default: break;
+	}
+}
+
+void fleet_step(struct fleet *f, uint16_t host, struct agent_event event)
+{
+	struct fleet_host *h = &f->hosts[host];
+	struct agent_actions actions;
+
+	event.now_ns = f->now_ns;
+	actions = agent_step(h->agent, &event);
+	for (unsigned i = 0; i < actions.n; i++)
+		carry_out(f, host, &actions.at[i]);
+	h->wake_at_ns = actions.wake_at_ns;
+	h->is_due = event.kind != AGENT_TURN || actions.again;
+}
+
+/* The default settings, but an idle lock is released at once: so each acquire is followed by its release. */
+static struct agent_config config_of(uint16_t host)
+{
+	static struct config defaults;
+
+	config_defaults(&defaults);
+	return (struct agent_config){
+		.self = host,
+		.voters = { 1, 2, 3 },
+		.n_voters = FLEET_VOTERS,
+		.founding = host <= FLEET_VOTERS,
+		.stands_first = host == 1,
+		.cluster = "fleet",
+		.limits = small_limits(),
+		.heartbeat_ns = defaults.heartbeat_ms * NS_PER_MS,
+		.leader_lease_ns = defaults.leader_lease_ms * NS_PER_MS,
+		.host_lease_ns = defaults.host_lease_ms * NS_PER_MS,
+		.drift_ppm = defaults.drift_ppm,
+		.handover_max = defaults.handover_max,
+		.handover_ns = defaults.handover_ms * NS_PER_MS,
+		.ask_ns = NS_PER_S,
+		.seed = host,
+		.nonce = host,
+	};
+}
+
+void fleet_start(struct fleet *f, uint16_t host)
+{
+	struct fleet_host *h = &f->hosts[host];
+	struct agent_config config = config_of(host);
+	const char *why = NULL;
+
+	h->segments.private = zeroed(agent_private_size(&config.limits));
+	h->segments.tables = zeroed(agent_tables_size(&config.limits));
+	h->segments.arena = zeroed(agent_arena_size(&config.limits));
+	if (agent_new(&h->agent, &config, &h->segments, f->now_ns, &why))
+		errx(1, "host %u does not start: %s", host, why ? why : "out of memory");
+	for (uint16_t voter = 1; voter <= FLEET_VOTERS; voter++)
+		if (voter != host && f->hosts[voter].agent)
+			post(f, host, voter, NULL, 0);
+}
+
+static void run_host(struct fleet *f, uint16_t host)
+{
+	const struct fleet_host *h = &f->hosts[host];
+
+	if (f->now_ns >= h->wake_at_ns)
+		fleet_step(f, host, (struct agent_event){ .kind = AGENT_TIME });
+	for (unsigned i = 0; i < TURNS_MAX && h->is_due; i++)
+		fleet_step(f, host, (struct agent_event){ .kind = AGENT_TURN });
+}
+
+void fleet_tick(struct fleet *f)
+{
+	struct delivery *d = f->first, *next;
+
+	f->now_ns += FLEET_HOP_NS;
+	f->first = NULL;
+	f->last = &f->first;
+	for (; d; d = next) {
+		next = d->next;
+		deliver(f, d);
+		free(d);
+	}
+	for (uint16_t host = 1; host <= f->n_hosts; host++)
+		if (f->hosts[host].agent)
+			run_host(f, host);
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* build/census HOSTS...: what clusters of these sizes send, side by side. README.md explains the figures. */
+#include <err.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "bench/harness/process.h"
+#include "lib/base/base.h"
+#include "tests/scale/census.h"
+#include "tests/scale/fleet.h"
+
+#define SIZES_MAX 8
+#define PAIRS_MS 600u /* observers get a heartbeat every 300 ms */
+#define MB 1e6
+
+static const struct figure {
+	const char *title;
+	size_t offset;
+} figures[] = {
+	{ "a pair: messages from the leader", offsetof(struct census, pair.leader.messages) },
+	{ "        bytes from the leader", offsetof(struct census, pair.leader.bytes) },
+	{ "        messages to the leader", offsetof(struct census, pair.leader.received) },
+	{ "        messages from the busiest other host", offsetof(struct census, pair.other.messages) },
+	{ "        bytes from the busiest other host", offsetof(struct census, pair.other.bytes) },
+	{ "        messages of all hosts", offsetof(struct census, pair.all.messages) },
+	{ "        pairs in a simulated second", offsetof(struct census, pairs_per_s) },
+	{ "start:  messages from the leader", offsetof(struct census, start.leader.messages) },
+	{ "        bytes from the leader", offsetof(struct census, start.leader.bytes) },
+	{ "        messages of all hosts", offsetof(struct census, start.all.messages) },
+	{ "        simulated ms", offsetof(struct census, start_ms) },
+	{ "an idle second: messages from the leader", offsetof(struct census, idle.leader.messages) },
+	{ "        messages to the leader", offsetof(struct census, idle.leader.received) },
+	{ "        messages of all hosts", offsetof(struct census, idle.all.messages) },
+};
+
+static double value_of(const struct census *c, const struct figure *f)
+{
+	return *(const double *)((const char *)c + f->offset);
+}
+
+static unsigned size_of(const char *word)
+{
+	char *end;
+	unsigned long n = strtoul(word, &end, 10);
+	double free_bytes = process_free_bytes();
+
+	if (*end || n <= FLEET_VOTERS || n >= HOSTS_MAX)
+		errx(2, "\"%s\" is not a number of hosts from %u to %u", word, FLEET_VOTERS + 1, HOSTS_MAX - 1);
+	if ((double)fleet_bytes((unsigned)n) > free_bytes / 2)
+		errx(1, "%lu hosts need %.0f MB, more than half of the %.0f MB that are free; choose fewer", n,
+		     (double)fleet_bytes((unsigned)n) / MB, free_bytes / MB);
+	return (unsigned)n;
+}
+
+int main(int argc, char **argv)
+{
+	struct census results[SIZES_MAX];
+	unsigned sizes[SIZES_MAX], largest = 0;
+	int n = argc - 1;
+	struct rusage usage;
+
+	if (n < 1 || n > SIZES_MAX)
+		errx(2, "give 1 to %d numbers of hosts, such as: census 32 1000", SIZES_MAX);
+	for (int i = 0; i < n; i++) {
+		sizes[i] = size_of(argv[i + 1]);
+		largest = MAX(largest, sizes[i]);
+	}
+	for (int i = 0; i < n; i++)
+		results[i] = census_take(sizes[i], PAIRS_MS);
+
+	printf("%-45s", "hosts");
+	for (int i = 0; i < n; i++)
+		printf(" %12u", sizes[i]);
+	printf(" %13s\n", "last to first");
+	for (const struct figure *f = figures; f < figures + ARRAY_LEN(figures); f++) {
+		printf("%-45s", f->title);
+		for (int i = 0; i < n; i++)
+			printf(" %12.*f", value_of(&results[i], f) < 100 ? 2 : 0, value_of(&results[i], f));
+		printf(" %13.2f\n", value_of(&results[n - 1], f) / value_of(&results[0], f));
+	}
+	getrusage(RUSAGE_SELF, &usage);
+	printf("memory: %.0f MB, of %.0f MB that were allowed for\n", (double)usage.ru_maxrss * 1024 / MB,
+	       (double)fleet_bytes(largest) / MB);
+	return 0;
+}

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The counting harness: README.md.
+
+$(BUILD)/census: $(call objects,$(addprefix tests/scale/,main.c census.c fleet.c)) $(BUILD)/all.a
+	$(call link,$^ $(PAXSHMD_LIBS) $(PAXCTL_LIBS) -lm)
+
+CENSUS_HOSTS ?= 32 1000
+.PHONY: census
+census: $(BUILD)/census ## counts the messages and bytes of simulated clusters: make census CENSUS_HOSTS="32 250 1000"
+	@$(BUILD)/census $(CENSUS_HOSTS)
