@@ -107,7 +107,7 @@ static bool crosses(const struct links *ls, const struct connection *c, const st
 	uint64_t just_now_ns = (LINK_HELLO_MS - DIAL_TAKES_MS) * NS_PER_MS;
 	bool counts = c->explained || p->is.once ? ls->config.hello.from < p->is.host : p->is.dial;
 
-	return !c->dialled && counts && own && own->dialled &&
+	return !c->dialled && counts && own && own->dialled && !own->is_patient &&
 	       (own->phase != DIALLING || own->deadline_ns > now_ns + just_now_ns);
 }
 
@@ -135,6 +135,8 @@ static void come_up(struct links *ls, struct connection *c, struct peer *p, uint
 			other->end = DIAL_DECLINED;
 		end(ls, other, now_ns, "the peer opened a new connection");
 	}
+	if (is_pending(c) && c->is_patient)
+		ls->admitted_ns = now_ns;
 	if (is_pending(c))
 		link_remove_pending(ls, c);
 	p->connection = c;

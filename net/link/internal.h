@@ -42,6 +42,7 @@ struct connection {
 	struct transport transport;
 	enum phase phase;
 	bool dialled, dirty;
+	bool is_patient;               /* it has LINK_CROWD_MS for its hello */
 	bool said_votes;               /* in our hello */
 	uint16_t host;                 /* 0: a pending connection */
 	TAILQ_ENTRY(connection) among; /* in the list of free or of pending connections */
@@ -91,6 +92,7 @@ struct links {
 	uint32_t n_dirty;
 	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
 	uint64_t ticks;
+	uint64_t admitted_ns; /* when a patient connection was last accepted as a link */
 	bool begun;
 	bool contested; /* a connection may be in a contest */
 	int listening[1 + 2 * ADDRESSES_MAX];
@@ -114,6 +116,11 @@ static inline struct peer *find_peer(const struct links *ls, uint16_t host)
 static inline bool is_pending(const struct connection *c)
 {
 	return !c->dialled && (c->phase == GREETING || c->phase == EXPLAINING);
+}
+
+static inline bool deserves_patience(const struct connection *c)
+{
+	return c->phase == GREETING && !c->is_patient && c->tls && tls_has_shown_key(c->tls);
 }
 
 static inline bool may_use_rdma(const struct links *ls, const struct connection *c)
@@ -155,6 +162,10 @@ void link_demand_tls(struct connection *c);
 
 void link_accepted(struct links *ls, int result, uint64_t now_ns); /* a descriptor, or -errno */
 void link_add_pending(struct links *ls, struct connection *c);
+/* For a connection that deserves_patience(), in the next tick: the answer to its handshake leaves then. */
+void link_await_handshake(struct links *ls, struct connection *c, uint64_t now_ns);
+/* Whether this host has had the turns to read what a pending connection has sent. */
+bool link_was_read(const struct links *ls, const struct connection *c);
 /* Once a tick: closes stalled pending connections if others wait. Returns when to be called next. */
 uint64_t link_make_room(struct links *ls, uint64_t now_ns);
 

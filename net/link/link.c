@@ -131,7 +131,42 @@ static void end_silent(struct links *ls, struct connection *c, uint64_t now_ns)
 	else if (c->phase == EXPLAINING)
 		link_unexplained(ls, c, now_ns);
 	else
-		end(ls, c, now_ns, "%s sent no hello within %u ms", c->address, LINK_HELLO_MS);
+		end(ls, c, now_ns, "%s sent no hello within %u ms", c->address,
+		    c->is_patient ? LINK_CROWD_MS : LINK_HELLO_MS);
+}
+
+/* The peer's machine has taken the connection, and TCP notices if that machine goes away. If its agent is busy with a
+ * crowd, a new connection would cost both sides another handshake, and wait at the end of the same queue. */
+static bool is_worth_waiting(const struct links *ls, const struct connection *c)
+{
+	const struct peer *p = find_peer(ls, c->host);
+
+	return c->dialled && c->phase == GREETING && c->tls && !c->is_patient &&
+	       (tls_was_answered(c->tls) || p->dial.address + 1 >= addresses_count(p->is.addresses));
+}
+
+/* The handler hears of it now, because this host may be waiting to learn whether the peer can be reached. */
+static void wait_longer(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	char reason[REASON_MAX];
+
+	c->is_patient = true;
+	c->deadline_ns = now_ns + (LINK_CROWD_MS - LINK_HELLO_MS) * NS_PER_MS;
+	snprintf(reason, sizeof(reason), "%s sent no hello within %u ms: it may be busy, so this host keeps waiting",
+		 c->address, LINK_HELLO_MS);
+	link_tell_refused(ls, c->host, reason);
+}
+
+static void check_deadline(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	if (deserves_patience(c))
+		link_await_handshake(ls, c, now_ns);
+	else if (c->deadline_ns <= now_ns && is_worth_waiting(ls, c))
+		wait_longer(ls, c, now_ns);
+	if (c->deadline_ns <= now_ns && (c->dialled || c->is_patient || link_was_read(ls, c)))
+		end_silent(ls, c, now_ns);
+	else
+		ls->next_ns = MIN(ls->next_ns, c->deadline_ns);
 }
 
 static uint64_t tick(struct links *ls, uint64_t now_ns)
@@ -146,12 +181,8 @@ static uint64_t tick(struct links *ls, uint64_t now_ns)
 	for (uint32_t i = 0; i < ls->n_connections; i++) {
 		struct connection *c = &ls->connections[i];
 
-		if (c->phase != DIALLING && c->phase != GREETING && c->phase != EXPLAINING)
-			continue;
-		if (c->deadline_ns <= now_ns)
-			end_silent(ls, c, now_ns);
-		else
-			ls->next_ns = MIN(ls->next_ns, c->deadline_ns);
+		if (c->phase == DIALLING || c->phase == GREETING || c->phase == EXPLAINING)
+			check_deadline(ls, c, now_ns);
 	}
 	for (unsigned i = 0; i < ls->n_peers; i++) {
 		struct peer *p = &ls->peers[i];

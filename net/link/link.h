@@ -18,6 +18,7 @@
 
 #define LINK_BACKLOG TRANSPORT_BACKLOG /* bytes that may wait for one host; then its connection is closed */
 #define LINK_HELLO_MS 2000u            /* a connection that has not said hello by then is closed */
+#define LINK_CROWD_MS 30000u           /* the same for a TLS handshake that may be waiting in a crowd */
 #define LINK_HOSTS_MAX 1024u           /* host ids are below it */
 #define LINK_PENDING_MAX 256u          /* connections at once that have not said hello; more are not accepted */
 /* the accepting side starts a reverse connect after so long without a link … */

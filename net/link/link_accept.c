@@ -4,6 +4,9 @@
  * pending. At that limit, further connections wait in the kernel, which buffers their data. A pending connection that
  * has had time to identify itself is then closed to make room. So returning hosts get in, however many connections
  * stay silent.
+ *
+ * A handshake is expensive, and a host whose connection is closed begins another one. So a crowd of hosts must not be
+ * hurried: a connection that has shown the key gets LINK_CROWD_MS, and makes room only when no other one gets through.
  */
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -51,19 +54,36 @@ void links_unlisten(struct links *ls, int fd)
 
 /* ---- pending connections ---- */
 
+bool link_was_read(const struct links *ls, const struct connection *c)
+{
+	return ls->ticks - c->begun_tick >= SPOKEN_TICKS;
+}
+
+/* The time that it has waited for this host does not count against it. */
+void link_await_handshake(struct links *ls, struct connection *c, uint64_t now_ns)
+{
+	c->is_patient = true;
+	c->begun_ns = now_ns;
+	c->begun_tick = ls->ticks;
+	c->deadline_ns = now_ns + LINK_CROWD_MS * NS_PER_MS;
+	TAILQ_REMOVE(&ls->pending, c, among);
+	TAILQ_INSERT_TAIL(&ls->pending, c, among);
+}
+
 /* The oldest one that has had its time. */
 static struct connection *find_slow(const struct links *ls, bool encrypted, uint64_t now_ns)
 {
 	uint64_t timeout_ns = (encrypted ? HANDSHAKE_MS : SPOKEN_MS) * NS_PER_MS;
+	bool crowd_moves = now_ns < ls->admitted_ns + timeout_ns;
 	struct connection *c;
 
 	TAILQ_FOREACH(c, &ls->pending, among)
 	{
-		bool had_time = c->begun_ns + timeout_ns <= now_ns && ls->ticks - c->begun_tick >= SPOKEN_TICKS;
+		bool had_time = c->begun_ns + timeout_ns <= now_ns && link_was_read(ls, c);
 
 		if (!had_time && !MUTANT(EVICT_NEW_CONNECTION))
 			return NULL;
-		if (!c->tls != encrypted)
+		if (!c->tls != encrypted && !(c->is_patient && crowd_moves))
 			return c;
 	}
 	return NULL;

@@ -102,9 +102,13 @@ static void decrypt(struct links *ls, struct connection *c, const unsigned char 
 		if (!is_open(c))
 			return;
 	}
-	if (n < 0)
+	if (n < 0) {
 		end_after_tls_error(ls, c, n, now_ns);
-	else if (c->transport.queued.len || c->frames.len)
+		return;
+	}
+	if (deserves_patience(c))
+		ls->next_ns = 0;
+	if (c->transport.queued.len || c->frames.len)
 		link_make_dirty(ls, c);
 }
 

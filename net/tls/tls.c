@@ -240,6 +240,12 @@ int tls_write(struct tls_connection *s, const void *bytes, size_t len, struct st
 	return -ENOMEM;
 }
 
+/* OpenSSL takes the key for a resumed session, once it has verified the binder (RFC 8446, 4.2.11.2). */
+bool tls_has_shown_key(const struct tls_connection *s)
+{
+	return !s->dials && SSL_session_reused(s->ssl);
+}
+
 uint16_t tls_peer(const struct tls_connection *s)
 {
 	if (!s->up)

@@ -80,6 +80,10 @@ bool tls_is_up(const struct tls_connection *s);
 /* Adds the records with these bytes to `out`: 0, or -ENOMEM: the connection is of no use then. */
 int tls_write(struct tls_connection *s, const void *bytes, size_t len, struct stream_buffer *out);
 
+/* The other side's first message names the cluster's key and is signed with it. That is no proof yet: it may be a
+ * recording. */
+bool tls_has_shown_key(const struct tls_connection *s);
+
 uint16_t tls_peer(const struct tls_connection *s); /* the host at the other end; 0: it has not proved anything yet */
 bool tls_was_answered(const struct tls_connection *s);  /* the other side speaks TLS */
 const char *tls_reason(const struct tls_connection *s); /* after an error: what happened and what to do */

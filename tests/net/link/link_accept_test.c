@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* link_accept: however many connect and say nothing, or little, a host that says who it is gets in. */
 #define _GNU_SOURCE
+#include <poll.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -131,5 +132,131 @@ EACH_ENGINE(a_crowd_of_hosts_gets_in)
 	}
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_UP) == HOSTS);
 	cr_expect_eq(count_told(&node_a, LINK_REFUSED), 0);
+	end_nodes();
+}
+
+/* ---- a crowd of handshakes ---- */
+
+/* A host that makes one handshake, as slowly as the test likes. */
+struct caller {
+	int fd;
+	uint16_t host;
+	struct tls_context *context;
+	struct tls_connection *tls;
+	struct stream_buffer out;
+};
+
+static void caller_begin(struct caller *c, uint16_t host, int fd)
+{
+	char why[TLS_REASON_MAX];
+
+	*c = (struct caller){ .fd = fd, .host = host };
+	cr_assert_eq(tls_context_open(&c->context, &node_a.config.keys, node_a.config.hello.cluster_id, host, why), 0);
+	c->tls = tls_dial(c->context, 1, TLS_SHA256);
+	cr_assert_eq(tls_read(c->tls, a_frame, sizeof(a_frame), &c->out), 0);
+	write_all(fd, c->out.bytes, c->out.len);
+	stream_empty(&c->out);
+}
+
+static void caller_finish(struct caller *c)
+{
+	struct wire_hello hello = good_hello();
+	unsigned char bytes[TLS_HELLO_MAX];
+
+	while (!tls_is_up(c->tls)) {
+		TURN_NODES_UNTIL(poll(&(struct pollfd){ .fd = c->fd, .events = POLLIN }, 1, 0) == 1);
+		ssize_t len = recv(c->fd, bytes, sizeof(bytes), 0);
+
+		cr_assert_gt(len, 0, "host %u would have to begin a second handshake", c->host);
+		tls_take(c->tls, bytes, (size_t)len);
+		cr_assert_eq(tls_read(c->tls, a_frame, sizeof(a_frame), &c->out), 0);
+	}
+	hello.from = c->host;
+	cr_assert_eq(tls_write(c->tls, bytes, (size_t)wire_put_hello(bytes, sizeof(bytes), &hello), &c->out), 0);
+	write_all(c->fd, c->out.bytes, c->out.len);
+	stream_release(&c->out);
+	tls_free(c->tls);
+	tls_context_close(c->context);
+}
+
+/* More hosts than places. Each turn of the voter takes a second at first, and the last host answers after 13 s. */
+Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
+{
+	enum { HOSTS = LINK_PENDING_MAX + 10 };
+	static struct link_peer peers[HOSTS];
+	static struct caller callers[HOSTS];
+
+	prepare_node(&node_a, 1);
+	give_key(&node_a, 'k', false);
+	node_a.config.peers = peers;
+	node_a.config.n_peers = HOSTS;
+	for (unsigned i = 0; i < HOSTS; i++)
+		peers[i].host = (uint16_t)(i + 2);
+	node_a.still_ns = loop_now_ns();
+	begin_node(&node_a, EPOLL);
+	connect_strangers("", 0);
+	for (unsigned i = 0; i < HOSTS; i++)
+		caller_begin(&callers[i], peers[i].host, strangers[i]);
+	for (unsigned turn = 0; turn < 3; turn++) {
+		turn_times(1);
+		node_a.still_ns += NS_PER_S;
+	}
+	for (unsigned i = 0; i < HOSTS; i++) {
+		caller_finish(&callers[i]);
+		TURN_NODES_UNTIL(links_is_up(node_a.links, peers[i].host));
+		node_a.still_ns += 40 * NS_PER_MS;
+	}
+	cr_expect_eq(count_told(&node_a, LINK_UP), HOSTS);
+	cr_expect_eq(count_told(&node_a, LINK_REFUSED), 0);
+	end_nodes();
+}
+
+/* Host 2 has dialled host 1, whose agent does not get to its listener. */
+static void dial_busy_host(int engine)
+{
+	give_key(&node_a, 'k', false);
+	give_key(&node_b, 'k', false);
+	node_b.still_ns = loop_now_ns();
+	begin_both(engine);
+	while (poll(&(struct pollfd){ .fd = node_a.config.listen_fd, .events = POLLIN }, 1, 1) == 0)
+		turn_node(&node_b, 0);
+}
+
+static void let_dialler_wait(unsigned ms)
+{
+	for (unsigned waited = 0; waited < ms; waited += 100) {
+		node_b.still_ns += 100 * NS_PER_MS;
+		turn_node(&node_b, 0);
+	}
+}
+
+EACH_ENGINE(a_busy_host_is_dialled_once)
+{
+	prepare_both();
+	dial_busy_host(*engine);
+	let_dialler_wait(LINK_CROWD_MS - 100);
+	cr_assert_eq(count_told(&node_b, LINK_REFUSED), 1);
+	EXPECT_REASON(&node_b, LINK_REFUSED, "keeps waiting");
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	cr_expect_eq(node_a.n_told, 1, "no abandoned connection was in the queue");
+	end_nodes();
+}
+
+Test(link_accept, the_wait_for_a_busy_host_ends)
+{
+	prepare_both();
+	dial_busy_host(EPOLL);
+	let_dialler_wait(LINK_CROWD_MS);
+	EXPECT_REASON(&node_b, LINK_REFUSED, "sent no hello within 30000 ms");
+	end_nodes();
+}
+
+Test(link_accept, a_silent_address_does_not_delay_the_next_one)
+{
+	prepare_both();
+	node_b.peers[0].addresses[1] = node_b.peers[0].addresses[0];
+	dial_busy_host(EPOLL);
+	let_dialler_wait(LINK_HELLO_MS);
+	cr_expect_not(strstr(last_told(&node_b, LINK_REFUSED)->reason, "keeps waiting"));
 	end_nodes();
 }

@@ -116,7 +116,7 @@ EACH_ENGINE(a_handshake_that_stops_half_way_ends)
 		for (int i = 0; i < 4; i++)
 			turn_node(&node_a, 2);
 		cr_expect_eq(count_told(&node_a, LINK_REFUSED), 0);
-		node_a.skew_ns += LINK_HELLO_MS * NS_PER_MS;
+		node_a.skew_ns += (part == len ? LINK_CROWD_MS : LINK_HELLO_MS) * NS_PER_MS;
 		turn_node(&node_a, 2);
 		EXPECT_REASON(&node_a, LINK_REFUSED, "sent no hello");
 		node_a.n_told = 0;
