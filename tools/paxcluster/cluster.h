@@ -22,7 +22,8 @@
 #include "lib/paxshm.h"
 #include "tools/paxcluster/process.h"
 
-#define CLUSTER_HOSTS 64
+#define CLUSTER_HOSTS 257
+#define CLUSTER_NETNS_HOSTS 254 /* the addresses of their network */
 #define CLUSTER_PATH 256
 #define CLUSTER_TAG 32
 

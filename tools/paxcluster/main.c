@@ -22,6 +22,7 @@ enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NOT_RUN = 126, EXIT_NOT_FOUND = 12
 
 #define SETTINGS 32
 #define WAIT_MS 30000
+#define WAIT_EACH_MS 500 /* more for each observer: all share this machine's cores */
 
 enum { OPTION_OBSERVERS = 256, OPTION_DIR, OPTION_NETNS, OPTION_PLAIN, OPTION_CONFIG, OPTION_KEEPER, OPTION_KEEP };
 
@@ -87,6 +88,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		o->args = state->argv + state->next;
 		o->n_args = state->argc - state->next;
 		return 0;
+	case ARGP_KEY_SUCCESS:
+		if (o->netns && o->voters + o->observers > CLUSTER_NETNS_HOSTS)
+			argp_error(state, "--netns has addresses for %d hosts; choose fewer observers",
+				   CLUSTER_NETNS_HOSTS);
+		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -104,7 +110,7 @@ static bool start_all(const struct cluster *c)
 	for (unsigned n = 1; n <= cluster_size(c); n++)
 		if (cluster_interrupted || host_start(c, n, n <= c->voters) < 0)
 			return false;
-	return cluster_wait(c, WAIT_MS);
+	return cluster_wait(c, WAIT_MS + c->observers * WAIT_EACH_MS);
 }
 
 static void take_down(const struct cluster *c, const struct options *o)
