@@ -29,6 +29,7 @@ enum {
 	OPTION_LIST,
 	OPTION_PROCESSES,
 	OPTION_KEYS,
+	OPTION_OBSERVERS,
 	OPTION_BREAKDOWN,
 	OPTION_LOOP,
 	OPTION_LISTEN,
@@ -38,7 +39,7 @@ enum {
 static const struct bench_case *const cases[] = {
 	&case_quorum, &case_local, &case_contended, &case_handoff, &case_fairness, &case_lookup, &case_throughput,
 	&case_warm,   &case_table, &case_repair,    &case_crowd,   &case_message,  &case_names,  &case_link,
-	&case_sealed, &case_death, &case_failover,  &case_power,   &case_catchup,  &case_peers,
+	&case_sealed, &case_death, &case_failover,  &case_power,   &case_catchup,  &case_scale,  &case_peers,
 };
 
 static const struct argp_option options[] = {
@@ -52,6 +53,7 @@ static const struct argp_option options[] = {
 	  1 },
 	{ "keys", OPTION_KEYS, "N", 0,
 	  "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 1000000)", 1 },
+	{ "observers", OPTION_OBSERVERS, "N", 0, "Maximum number of observers in scale (default 250)", 1 },
 	{ "breakdown", OPTION_BREAKDOWN, NULL, 0, "In quorum, also show the mean time of each step", 1 },
 	{ "to", OPTION_TO, "HOST:PORT", 0, "In link, measure to another host, on which paxbench --listen runs", 1 },
 	{ "listen", OPTION_LISTEN, "PORT", 0, "Only answer link on another host, until stopped", 1 },
@@ -129,6 +131,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_RATE: w->bench.rate = parse_number(state, arg, 0.1, 1e7); return 0;
 	case OPTION_PROCESSES: w->bench.processes = (unsigned)parse_number(state, arg, 1, WORKERS_MAX); return 0;
 	case OPTION_KEYS: w->bench.keys = (unsigned)parse_number(state, arg, 1, 1000000); return 0;
+	case OPTION_OBSERVERS: w->bench.observers = (unsigned)parse_number(state, arg, 1, BENCH_OBSERVERS); return 0;
 	case OPTION_TO: w->bench.link_to = arg; return 0;
 	case OPTION_LISTEN: w->listen = arg; return 0;
 	case OPTION_BREAKDOWN: w->bench.breakdown = true; return 0;
@@ -277,9 +280,12 @@ int main(int argc, char **argv)
 		       "\vExit status: 0 success; 1 a row has errors, or gnuplot failed; 64 usage; 69 no agents; 73 "
 		       "cannot write a directory or the output.",
 	};
-	struct options w = {
-		.bench = { .seconds = 2, .processes = 16, .keys = 1000000, .report.out = stdout, .cluster.hold = -1 }
-	};
+	struct options w = { .bench = { .seconds = 2,
+					.processes = 16,
+					.keys = 1000000,
+					.observers = BENCH_OBSERVERS,
+					.report.out = stdout,
+					.cluster.hold = -1 } };
 	struct bench *b = &w.bench;
 
 	program_start();

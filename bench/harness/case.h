@@ -20,6 +20,7 @@ struct bench {
 	double rate;         /* operations a second; 0: closed loop */
 	unsigned processes;  /* of throughput */
 	unsigned keys;       /* the most that lookup and table hold */
+	unsigned observers;  /* the most that scale starts */
 	bool breakdown;      /* quorum: also the mean of each leg */
 	char own_voters[64]; /* how the header describes started agents */
 	const char *link_to; /* link: HOST:PORT of the far end; NULL: on this machine */
@@ -41,7 +42,7 @@ struct bench_case {
 
 extern const struct bench_case case_quorum, case_local, case_handoff, case_lookup, case_throughput, case_death,
 	case_failover, case_power, case_table, case_catchup, case_contended, case_fairness, case_warm, case_repair,
-	case_crowd, case_message, case_names, case_link, case_sealed, case_peers;
+	case_crowd, case_message, case_names, case_link, case_sealed, case_scale, case_peers;
 
 /* Agents for a case: own ones in this shape, or those that were found. */
 int bench_need(struct bench *b, unsigned observers, const char *settings);

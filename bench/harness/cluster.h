@@ -15,7 +15,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define BENCH_HOSTS 16u
+#define BENCH_OBSERVERS 250u
+#define BENCH_HOSTS (7 + BENCH_OBSERVERS)
 #define BENCH_SOCKET 108u
 
 struct bench_cluster {

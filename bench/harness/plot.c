@@ -128,6 +128,34 @@ static void plot_ratios(FILE *out, const struct report *r, const char *dir)
 	      out);
 }
 
+/* The rows of scale are named "OBSERVERS: FIGURE". Those of the smallest cluster have no baseline. */
+static void plot_growth(FILE *out, const struct report *r, const char *dir)
+{
+	const char *figures[ROWS_MAX];
+	unsigned n = 0;
+
+	for (const struct row *row = r->rows; row < r->rows + r->n; row++)
+		if (strcmp(row->bench, "scale") == 0 && strchr(row->metric, ':') && !row->limit_name[0] && !row->errors)
+			figures[n++] = strchr(row->metric, ':');
+	if (!n)
+		return;
+	put_begin(out, dir, "scale-growth", r);
+	for (unsigned i = 0; i < n; i++) {
+		fprintf(out, "$growth%u << END\n", i);
+		for (const struct row *row = r->rows; row < r->rows + r->n; row++)
+			if (strcmp(row->bench, "scale") == 0 && strstr(row->metric, figures[i]) && !row->errors)
+				fprintf(out, "%d %g\n", atoi(row->metric), row->limit_name[0] ? row->ratio : 1);
+		fputs("END\n", out);
+	}
+	fputs("set logscale x\nset xrange [*:300]\nset yrange [0:]\nset key left top\nset xlabel 'observers'\n"
+	      "set ylabel 'times the cost in the smallest cluster'\nplot ",
+	      out);
+	for (unsigned i = 0; i < n; i++)
+		fprintf(out, "%s$growth%u using 1:2:xtic(1) with linespoints lw 2 pt 7 title \"%s\"", i ? ", " : "", i,
+			plain(figures[i] + strlen(": ")));
+	fputc('\n', out);
+}
+
 static bool is_earlier(const struct report *r, unsigned row)
 {
 	for (unsigned i = 0; i < row; i++)
@@ -167,6 +195,7 @@ int report_plot(const struct report *r, const char *dir)
 	for (unsigned i = 0; i < r->n; i++)
 		if (!is_earlier(r, i))
 			plot_case(out, r, dir, r->rows[i].bench, unit_of(r, r->rows[i].bench));
+	plot_growth(out, r, dir);
 	plot_ratios(out, r, dir);
 	int status = pclose(out);
 	signal(SIGPIPE, before);

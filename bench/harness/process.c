@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "bench/harness/process.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,6 +55,22 @@ double process_free_bytes(void)
 			bytes = MIN(bytes, strtod(limit, NULL));
 	}
 	return bytes;
+}
+
+int process_each_file(pid_t pid, void (*visit)(void *context, const struct stat *file), void *context)
+{
+	char path[32];
+	struct stat file;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
+	DIR *dir = opendir(path);
+	if (!dir)
+		return -errno;
+	for (const struct dirent *entry; (entry = readdir(dir));)
+		if (entry->d_name[0] != '.' && fstatat(dirfd(dir), entry->d_name, &file, 0) == 0)
+			visit(context, &file);
+	closedir(dir);
+	return 0;
 }
 
 uint64_t process_cpu_ns(pid_t pid)

@@ -17,7 +17,7 @@
 
 #include "bench/harness/series.h"
 
-#define ROWS_MAX 128u
+#define ROWS_MAX 256u
 #define BESIDE_PARTS 3u
 
 struct row {

@@ -49,7 +49,7 @@ ended() {
 says() { grep -q -- "$2" "$1" || fail "$what: $1 does not say \"$2\""; }
 
 unset PAXSHM_SOCKET PAXCLUSTER_HOSTS
-quick='--seconds 0.1 --keys 50 --processes 4'
+quick='--seconds 0.1 --keys 50 --processes 4 --observers 1'
 
 # ---- what is asked for ----
 
