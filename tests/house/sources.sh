@@ -34,7 +34,7 @@ for script in $(grep -l '^#!/bin/sh' $files); do
 done
 
 for test in $(find tests -name '*_test.c' | sort); do
-	case $test in tests/cluster/* | tests/storm/* | tests/sim/* | tests/fuzz/* | tests/model/*) continue ;; esac
+	case $test in tests/cluster/* | tests/storm/* | tests/sim/* | tests/scale/* | tests/fuzz/* | tests/model/*) continue ;; esac
 	module=${test#tests/}
 	module=${module%_test.c}
 	[ -f "$module.c" ] || [ -f "$module.h" ] || say "$test: tests $module, which is not there"
