@@ -6,11 +6,14 @@
 
 #define PAIRS_MS 100u
 
-Test(census, the_leaders_cost_of_a_pair_does_not_grow_with_the_hosts)
+Test(census, three_times_the_hosts_cost_the_leader_no_more_and_start_in_proportion)
 {
-	struct cost few = census_take(32, PAIRS_MS).pair.leader, many = census_take(96, PAIRS_MS).pair.leader;
+	struct census small = census_take(32, PAIRS_MS), large = census_take(96, PAIRS_MS);
+	struct cost few = small.pair.leader, many = large.pair.leader;
 
 	cr_expect_geq(few.messages, 2, "the leader must tell a voter and the program's host");
 	cr_expect_leq(many.messages, 1.5 * few.messages, "%.2f messages, after %.2f", many.messages, few.messages);
 	cr_expect_leq(many.bytes, 1.5 * few.bytes, "%.0f bytes, after %.0f", many.bytes, few.bytes);
+	cr_expect_leq(large.start.all.messages, 1.5 * 3 * small.start.all.messages,
+		      "a start takes %.0f messages, after %.0f", large.start.all.messages, small.start.all.messages);
 }
