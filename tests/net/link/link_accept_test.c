@@ -179,10 +179,10 @@ static void caller_finish(struct caller *c)
 	tls_context_close(c->context);
 }
 
-/* More hosts than places. Each turn of the voter takes a second at first, and the last host answers after 13 s. */
+/* More hosts than places. The voter's first turn takes two seconds; then ten hosts a second finish. */
 Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
 {
-	enum { HOSTS = LINK_PENDING_MAX + 10 };
+	enum { HOSTS = LINK_PENDING_MAX + 20 };
 	static struct link_peer peers[HOSTS];
 	static struct caller callers[HOSTS];
 
@@ -197,14 +197,14 @@ Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
 	connect_strangers("", 0);
 	for (unsigned i = 0; i < HOSTS; i++)
 		caller_begin(&callers[i], peers[i].host, strangers[i]);
-	for (unsigned turn = 0; turn < 3; turn++) {
-		turn_times(1);
-		node_a.still_ns += NS_PER_S;
-	}
+	turn_times(1);
+	node_a.still_ns += LINK_HELLO_MS * NS_PER_MS;
+	turn_times(2 * LINK_PENDING_MAX);
 	for (unsigned i = 0; i < HOSTS; i++) {
 		caller_finish(&callers[i]);
 		TURN_NODES_UNTIL(links_is_up(node_a.links, peers[i].host));
-		node_a.still_ns += 40 * NS_PER_MS;
+		node_a.still_ns += 100 * NS_PER_MS;
+		turn_times(5);
 	}
 	cr_expect_eq(count_told(&node_a, LINK_UP), HOSTS);
 	cr_expect_eq(count_told(&node_a, LINK_REFUSED), 0);
