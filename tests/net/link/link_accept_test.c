@@ -146,15 +146,15 @@ struct caller {
 	struct stream_buffer out;
 };
 
-static void caller_begin(struct caller *c, uint16_t host, int fd)
+static void caller_begin(struct caller *c, uint16_t host)
 {
 	char why[TLS_REASON_MAX];
 
-	*c = (struct caller){ .fd = fd, .host = host };
+	*c = (struct caller){ .fd = connect_bare(&node_a), .host = host };
 	cr_assert_eq(tls_context_open(&c->context, &node_a.config.keys, node_a.config.hello.cluster_id, host, why), 0);
 	c->tls = tls_dial(c->context, 1, TLS_SHA256);
 	cr_assert_eq(tls_read(c->tls, a_frame, sizeof(a_frame), &c->out), 0);
-	write_all(fd, c->out.bytes, c->out.len);
+	write_all(c->fd, c->out.bytes, c->out.len);
 	stream_empty(&c->out);
 }
 
@@ -194,9 +194,8 @@ Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
 		peers[i].host = (uint16_t)(i + 2);
 	node_a.still_ns = loop_now_ns();
 	begin_node(&node_a, EPOLL);
-	connect_strangers("", 0);
 	for (unsigned i = 0; i < HOSTS; i++)
-		caller_begin(&callers[i], peers[i].host, strangers[i]);
+		caller_begin(&callers[i], peers[i].host);
 	turn_times(1);
 	node_a.still_ns += LINK_HELLO_MS * NS_PER_MS;
 	turn_times(2 * LINK_PENDING_MAX);
