@@ -52,8 +52,9 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 		break;
 	case MSG_LEAD: receive_lead(a, e->from, &r); break;
 	case MSG_HANDOFF:
+	case MSG_HANDOFF_ROUTED:
 		if (!snapshot_installing(a)) /* the log confirms it later */
-			cluster_handed_off(a, e->from, &r);
+			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : route_handoff(a, &r), &r);
 		break;
 	case MSG_MESSAGE:
 	case MSG_MESSAGE_BATCH:

@@ -36,6 +36,7 @@ enum agent_frame_kind {
 	MSG_VOTERS_KNOWN, /* ballot, nonce: back: yes, and I have promised no higher ballot; the nonce of my state */
 	/* era: between voters: another state of your host was registered in this era */
 	MSG_STALE_ERA_FILE = 23,
+	MSG_HANDOFF_ROUTED, /* hops, to, from, and as MSG_HANDOFF: through the leader, where there is no link */
 	/* Messages of programs, each with hops, to, from: */
 	MSG_MESSAGE = 32,      /* call, address, message: put it into this mailbox */
 	MSG_MESSAGE_DELIVERED, /* call, error, receiver, and of a batch how many: done; or why not */

@@ -41,11 +41,23 @@ static bool is_delegated_to(const struct agent *a, uint32_t row, uint16_t host, 
 	return v.host == host && (v.delegation == delegation || MUTANT(LATE_HANDOFF_BELIEVED));
 }
 
+/* A leader of 0.1.0 drops a routed hand-off. Compatibility: that condition ends with the first release that refuses all
+ * agents of 0.1.0. */
+static bool can_reach(const struct agent *a, uint16_t host)
+{
+	uint16_t leader = a->paxos.leader;
+
+	if (a->linked[host])
+		return true;
+	return host != a->config.self && a->linked[leader] && !MUTANT(HANDOFF_NEVER_ROUTED) &&
+	       (level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES || MUTANT(HANDOFF_THROUGH_OLD_LEADER));
+}
+
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release)
 {
 	const struct table_wait *next = handoff_next(a, host_lock_row(a, l));
 
-	if (!next || !a->linked[next->host] || release->flags & COMMAND_DIED ||
+	if (!next || !can_reach(a, next->host) || release->flags & COMMAND_DIED ||
 	    release->release.used > LOCK_PASSED_RANGE)
 		return;
 	release->release.next = next->host;
@@ -54,16 +66,30 @@ void handoff_choose(const struct agent *a, const struct host_lock *l, struct com
 
 void send_handoff(struct agent *a, const struct command *release)
 {
-	if (!release->release.next)
+	uint16_t to = release->release.next;
+
+	if (!to)
 		return;
-	struct writer w = agent_frame_begin(a, MSG_HANDOFF);
+	struct writer w = a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : query_frame_begin(a, MSG_HANDOFF_ROUTED, to);
 
 	put_u64(&w, release->release.delegation);
 	put_u32(&w, release->release.used);
 	put_u64(&w, release->release.next_life);
 	put_u8(&w, release->key_len);
 	put_bytes(&w, release->key, release->key_len);
-	agent_frame_send(a, release->release.next, &w);
+	query_frame_send(a, to, &w);
+}
+
+/* The receiver's tables must show the sender's delegation, so the leader first sends the slots that it holds back. */
+uint16_t route_handoff(struct agent *a, struct reader *r)
+{
+	uint16_t to = query_frame_target(r);
+
+	if (!MUTANT(HANDOFF_AHEAD_OF_FEED)) {
+		feed_urge(a, to, 0);
+		feed_flush(a);
+	}
+	return query_frame_receive(a, MSG_HANDOFF_ROUTED, r);
 }
 
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)
