@@ -54,7 +54,7 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	case MSG_HANDOFF:
 	case MSG_HANDOFF_ROUTED:
 		if (!snapshot_installing(a)) /* the log confirms it later */
-			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : route_handoff(a, &r), &r);
+			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : query_frame_receive(a, kind, &r), &r);
 		break;
 	case MSG_MESSAGE:
 	case MSG_MESSAGE_BATCH:
@@ -196,6 +196,7 @@ static uint64_t wake_at(const struct agent *a)
 	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)),
 		 MIN(recheck_wake_at(a), idle_wake_at(a)));
 	at = MIN(MIN(at, obstacle_wake_at(a)), MIN(feed_wake_at(a), pace_wake_at(a)));
+	at = MIN(at, proposals_wake_at(a));
 	return MIN(MIN(at, session_ends_wake_at(a)), MIN(query_wake_at(a), quorum_wake_at(a)));
 }
 

@@ -15,7 +15,12 @@
  * RELEASE said when it names an ended incarnation (lock_table.h). So no host hands off a delegation after it used half
  * of its range, and no host uses more than the other half before the log confirms.
  *
- * A hand-off that is lost, late, or meets tables that are behind does no harm: the log says the same.
+ * A hand-off that is lost, late, or meets tables that are behind does no harm: the log says the same. Old tables cannot
+ * mislead the receiver: only its own CANCEL, the grant or the end of its incarnation takes it from the head of the queue.
+ * The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are seldom too old.
+ *
+ * Without a link to the first waiter, the frame goes through the leader. The leader only forwards it, so none of the
+ * above depends on that host.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -78,18 +83,6 @@ void send_handoff(struct agent *a, const struct command *release)
 	put_u8(&w, release->key_len);
 	put_bytes(&w, release->key, release->key_len);
 	query_frame_send(a, to, &w);
-}
-
-/* The receiver's tables must show the sender's delegation, so the leader first sends the slots that it holds back. */
-uint16_t route_handoff(struct agent *a, struct reader *r)
-{
-	uint16_t to = query_frame_target(r);
-
-	if (!MUTANT(HANDOFF_AHEAD_OF_FEED)) {
-		feed_urge(a, to, 0);
-		feed_flush(a);
-	}
-	return query_frame_receive(a, MSG_HANDOFF_ROUTED, r);
 }
 
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)

@@ -39,16 +39,6 @@ void query_frame_send(struct agent *a, uint16_t to, const struct writer *w)
 		agent_frame_send(a, leader, w);
 }
 
-uint16_t query_frame_target(const struct reader *r)
-{
-	struct reader head = *r;
-
-	(void)get_u8(&head);
-	uint16_t to = get_u16(&head);
-
-	return to < HOSTS_MAX ? to : 0;
-}
-
 uint16_t query_frame_receive(struct agent *a, enum agent_frame_kind kind, struct reader *r)
 {
 	struct reader whole = *r;

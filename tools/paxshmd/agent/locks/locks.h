@@ -284,9 +284,6 @@ const struct table_wait *handoff_next(const struct agent *a, uint32_t row);
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release);
 void send_handoff(struct agent *a, const struct command *release);
 
-/* The sender of a routed hand-off for this host, whose rest is that of a direct one. 0: invalid, or passed on. */
-uint16_t route_handoff(struct agent *a, struct reader *r);
-
 /* The host lock that is delegated to this host by it; settle_lock_now() it. 0: none. */
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r);
 
@@ -364,7 +361,6 @@ struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint3
  * for another host and was passed on. */
 struct writer query_frame_begin(struct agent *a, enum agent_frame_kind kind, uint16_t to);
 void query_frame_send(struct agent *a, uint16_t to, const struct writer *w);
-uint16_t query_frame_target(const struct reader *r); /* `to`, before the frame is received; 0: invalid */
 uint16_t query_frame_receive(struct agent *a, enum agent_frame_kind kind, struct reader *r);
 
 /* ---- session_cleanup.c: removes an ended session from gates and wait queues ---- */

@@ -152,7 +152,7 @@ bool commands_flush(struct agent *a)
 		return false;
 	}
 	accept_stored(a);
-	return proposals_pending(a) && paxos_can_propose(&a->paxos) && pace_allows_proposal(a);
+	return proposals_due(a) && paxos_can_propose(&a->paxos) && pace_allows_proposal(a);
 }
 
 /* Registers this incarnation. `expected` makes it a compare-and-set, so that a late message of an earlier

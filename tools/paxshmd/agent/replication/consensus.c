@@ -9,6 +9,8 @@
 
 #include <syslog.h>
 
+#define SMALL_BATCH 3u /* commands: a RELEASE, and the ACQUIREs of this holder and the one before */
+
 void consensus_begin(struct agent *a)
 {
 	const struct agent_config *c = &a->config;
@@ -43,23 +45,37 @@ static bool stands_behind_leader(const struct agent *a)
 	return false;
 }
 
-/* Tells an observer one message delay earlier that its command was chosen. The leader tells it once a voter's
+/* The host that waits most for this slot: one that was handed a lock, which it cannot release before the log grants
+ * it; or the host of the only command. 0: none; in a larger batch the delay does not matter. */
+static uint16_t host_that_waits(const struct paxos_entry *entry)
+{
+	struct reader r = reader_on(entry->bytes, entry->kind == PAXOS_COMMANDS ? entry->len : 0);
+	struct command c;
+
+	for (unsigned n = 0; n < SMALL_BATCH && reader_left(&r) && command_decode(&r, &c); n++) {
+		if (c.kind == COMMAND_RELEASE && c.release.next && !MUTANT(HANDOFF_CONFIRMED_LATE))
+			return c.release.next;
+		if (n == 0 && !reader_left(&r))
+			return c.host;
+	}
+	return 0;
+}
+
+/* Tells an observer one message delay earlier that a slot was chosen. The leader tells it once a voter's
  * acknowledgement has arrived; with three voters, the acknowledging voter knows the choice already, so one of the
- * two tells the observer, too. Only where the command is the whole value: in a batch the delay does not matter.
+ * two tells the observer, too.
  * Nothing depends on this message. It calls no other slot chosen: the leader may hold those back (feed.c). */
 static void notify_observer(struct agent *a)
 {
 	uint64_t slot = a->state.paxos->chosen;
-	struct command c;
 
 	if (a->state.header->voters.n != 3 || slot != a->tables->agreed.applied + 1 || !stands_behind_leader(a))
 		return;
 	struct paxos_entry entry = paxos_chosen_entry(&a->paxos, slot);
-	struct reader r = reader_on(entry.bytes, entry.len);
-	if (entry.kind != PAXOS_COMMANDS || !command_decode(&r, &c) || reader_left(&r) || agent_voter(a, c.host) >= 0 ||
-	    !a->linked[c.host])
-		return;
-	agent_send_paxos(a, c.host, &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
+	uint16_t host = host_that_waits(&entry);
+
+	if (a->linked[host] && agent_voter(a, host) < 0)
+		agent_send_paxos(a, host, &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
 }
 
 void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t last)

@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* proposals: the leader's queue of commands that it has accepted from all hosts and not proposed to Paxos yet. */
+/*
+ * proposals: the leader's queue of commands that it has accepted from all hosts and not proposed to Paxos yet.
+ *
+ * A host that has handed a lock off often asks for it again a moment later. While another host waits ahead of it, that
+ * ACQUIRE changes nothing for any program. So the leader defers it, and it shares a slot with the next RELEASE: a turn
+ * of a contended lock takes one slot instead of two. The order of the commands stays the same.
+ */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
+
+#define DEFER_NS NS_PER_MS /* at most; a lock that is held for longer gains little from one slot less */
 
 static void pending_put(const struct agent *a, uint32_t at, const void *bytes, uint16_t len)
 {
@@ -24,6 +32,7 @@ static bool pending_append(struct agent *a, const void *bytes, size_t len)
 	if (a->proposals.pending_end + 2 + len > PENDING_BYTES)
 		return false; /* its host sends it again */
 	pending_put(a, a->proposals.pending_end, bytes, (uint16_t)len);
+	a->proposals.deferred_until_ns = 0;
 	a->proposals.pending_end += 2 + (uint32_t)len;
 	return true;
 }
@@ -49,6 +58,7 @@ void proposals_add_own(struct agent *a, const struct command *c)
 	if (a->proposals.pending_first < size) /* with as much room behind it as before it */
 		pending_move(a, size + (PENDING_BYTES - all) / 2);
 	a->proposals.pending_first -= size;
+	a->proposals.deferred_until_ns = 0;
 	pending_put(a, a->proposals.pending_first, bytes, len);
 }
 
@@ -66,6 +76,20 @@ static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct c
 
 	memcpy(c.key, refused->key, refused->key_len);
 	return encode(bytes, &c);
+}
+
+static void accept_next(struct agent *a, const struct command *c, const void *bytes, size_t len)
+{
+	struct accepted_command *last = &a->proposals.accepted[c->host];
+	bool asks_again = last->is_handoff && c->kind == COMMAND_ACQUIRE && !c->names && !(c->flags & COMMAND_TRY);
+	bool is_alone = a->proposals.pending_first == a->proposals.pending_end;
+
+	if (!pending_append(a, bytes, len))
+		return;
+	last->number++;
+	last->is_handoff = c->kind == COMMAND_RELEASE && c->release.next;
+	if (asks_again && is_alone && !MUTANT(ACQUIRE_NEVER_DEFERRED))
+		a->proposals.deferred_until_ns = MUTANT(ACQUIRE_DEFERRED_FOREVER) ? NEVER : a->now_ns + DEFER_NS;
 }
 
 /* Accepts a command only if it is unnumbered, or the next one of its host's registered incarnation. */
@@ -91,8 +115,8 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 	}
 	if (MUTANT(APPLY_TWICE) && c->number <= a->proposals.accepted[c->host].number)
 		pending_append(a, bytes, len);
-	if (c->number == a->proposals.accepted[c->host].number + 1 && pending_append(a, bytes, len))
-		a->proposals.accepted[c->host].number++;
+	if (c->number == a->proposals.accepted[c->host].number + 1)
+		accept_next(a, c, bytes, len);
 }
 
 void receive_commands(struct agent *a, uint16_t from, struct reader *r)
@@ -112,6 +136,7 @@ void receive_commands(struct agent *a, uint16_t from, struct reader *r)
 void proposals_drop(struct agent *a)
 {
 	a->proposals.pending_first = a->proposals.pending_end = 0;
+	a->proposals.deferred_until_ns = 0;
 }
 
 void proposals_begin(struct agent *a)
@@ -120,9 +145,34 @@ void proposals_begin(struct agent *a)
 	proposals_drop(a);
 }
 
-bool proposals_pending(const struct agent *a)
+/* Whether the deferred ACQUIRE would queue behind another waiter. While the tables name its own host as the holder, the
+ * RELEASE is under way, and the first waiter has the lock. */
+static bool queues_behind_waiter(const struct agent *a)
 {
-	return a->proposals.pending_first != a->proposals.pending_end;
+	const struct proposals *p = &a->proposals;
+	struct reader r = reader_on(p->pending + p->pending_first + 2, p->pending_end - p->pending_first - 2);
+	struct command c;
+
+	ASSERT(command_decode(&r, &c));
+	uint32_t row = table_find(a->tables, c.key, c.key_len);
+	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
+
+	return v.waiting > (v.host == c.host ? 1u : 0u) || MUTANT(FIRST_WAITER_DEFERRED);
+}
+
+bool proposals_due(struct agent *a)
+{
+	struct proposals *p = &a->proposals;
+
+	if (a->now_ns < p->deferred_until_ns && queues_behind_waiter(a))
+		return false;
+	p->deferred_until_ns = 0;
+	return p->pending_first != p->pending_end;
+}
+
+uint64_t proposals_wake_at(const struct agent *a)
+{
+	return a->proposals.deferred_until_ns ? a->proposals.deferred_until_ns : NEVER;
 }
 
 /* One value: as many whole commands as fit. */

@@ -166,18 +166,21 @@ bool step_tick(struct agent *a);    /* true: it stepped */
 #define PENDING_BYTES (1u << 20)
 
 struct proposals {
-	struct {
+	struct accepted_command {
 		uint64_t incarnation, number;
+		bool is_handoff; /* a RELEASE that names the next host */
 	} * accepted;           /* [host]: its last command that was accepted */
 	unsigned char *pending; /* accepted and not proposed yet, each with its u16 length */
 	uint32_t pending_first, pending_end;
+	uint64_t deferred_until_ns; /* the only pending command is an ACQUIRE that may wait until then; else 0 */
 };
 
 void proposals_begin(struct agent *a); /* this host begins to lead */
 void proposals_drop(struct agent *a);
 void proposals_accept(struct agent *a, const struct command *c, const void *bytes, size_t len);
 void proposals_add_own(struct agent *a, const struct command *c); /* of the leader; dropped if there is no room */
-bool proposals_pending(const struct agent *a);
+bool proposals_due(struct agent *a); /* commands are pending, and not deferred */
+uint64_t proposals_wake_at(const struct agent *a);
 uint32_t proposals_take(struct agent *a, unsigned char *value); /* at most BODY_BYTES; returns the length */
 void receive_commands(struct agent *a, uint16_t from, struct reader *r);
 
