@@ -26,6 +26,7 @@ enum { FAULT_RESET,
        FAULT_JUMP,
        FAULT_TEAR,
        FAULT_RELAY,
+       FAULT_FORWARDER,
        N_FAULTS };
 
 /* ---- single faults ---- */
@@ -219,6 +220,22 @@ static void happen_relay(struct sim *s)
 		network_reset(s, relay, host);
 }
 
+/* The voter through which a hand-off goes stalls, or dies at one of its next actions: it may forward the hand-off and
+ * never propose the RELEASE. */
+static void happen_forwarder(struct sim *s, struct host *h)
+{
+	if (!h->agent || h->doom != DOOM_NONE)
+		return;
+	if (s->plan.crash_ns && sim_chance(s, 1, 2)) {
+		sim_mark(s, MARK_FORWARDER_DIED);
+		h->doom = DOOM_ACTION;
+		h->doom_after = sim_pick(s, 0, 2);
+	} else if (s->plan.pause_ns) {
+		sim_mark(s, MARK_FORWARDER_STALLED);
+		h->paused_until = MAX(h->paused_until, s->now_ns + sim_about(s, 2 * s->plan.leader_lease_ns));
+	}
+}
+
 /* ---- when ---- */
 
 static uint64_t mean_of(const struct sim *s, uint8_t what)
@@ -271,8 +288,18 @@ void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to)
 {
 	uint16_t leader = sim_leader(s);
 
+	if (!s->host[to].up[from])
+		sim_mark(s, MARK_PASSED_AHEAD_ROUTED);
 	if (leader && s->pipe[from][leader].blocked && s->plan.lose_memory_ns)
 		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_LOSE_MEMORY, .a = to });
+}
+
+void fault_handoff_routed(struct sim *s, uint16_t through)
+{
+	struct event fault = { .kind = EVENT_FAULT, .what = FAULT_FORWARDER, .a = through };
+
+	if (sim_chance(s, 1, 12))
+		sim_at(s, s->now_ns + sim_pick(s, 0, s->plan.latency_ns), fault);
 }
 
 /* A list of voters was agreed on. Few know it so far, and fewer have it on disk: chance alone seldom hits that moment. */
@@ -322,6 +349,9 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		break;
 	case FAULT_TEAR:
 		happen_tear(s);
+		break;
+	case FAULT_FORWARDER:
+		happen_forwarder(s, &s->host[host]);
 		break;
 	case FAULT_RELAY:
 		happen_relay(s);

@@ -5,6 +5,7 @@
  * to: between steps, between two actions of one step, after a commit, or inside a group of changes.
  */
 #include "tests/sim/messages.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 #define LOOP_NS (2 * US) /* one turn of the loop */
 #define LEAVE_PAUSE_NS (5 * MS)
@@ -214,11 +215,18 @@ static bool is_always_observer(const struct sim *s, const struct host *h)
 	return !h->voter && !s->plan.wish_ns;
 }
 
+static bool is_routed_handoff(const struct agent_action *a)
+{
+	return wire_type_of(a->bytes) == WIRE_AGENT && ((const uint8_t *)a->bytes)[WIRE_HEADER] == MSG_HANDOFF_ROUTED;
+}
+
 static void act_send(struct sim *s, struct host *h, const struct agent_action *a)
 {
 	CHECK(s, a->len == (size_t)wire_frame_length(a->bytes, a->len), "host %u sends a frame of %zu bytes that says %d", h->id,
 	      a->len, wire_frame_length(a->bytes, a->len));
 	CHECK(s, a->to != h->id, "host %u sends to itself", h->id);
+	if (is_routed_handoff(a) && h->up_votes[a->to])
+		fault_handoff_routed(s, a->to);
 	if (wire_type_of(a->bytes) == WIRE_PAXOS)
 		log_check_said(s, h, a->bytes, a->len);
 	if (is_always_observer(s, h) && wire_type_of(a->bytes) == WIRE_PAXOS && a->bytes[WIRE_HEADER] == PAXOS_LEARN)

@@ -35,6 +35,8 @@
 	M(RELAY_DIED, 1, "relays that were killed") \
 	M(RELAY_STALLED, 1, "relays that stood still") \
 	M(RELAY_LOST_LINK, 1, "relays that lost the link to a host of their group") \
+	M(FORWARDER_DIED, 1, "voters killed with a hand-off on its way through them") \
+	M(FORWARDER_STALLED, 1, "voters stopped with a hand-off on its way through them") \
 	M(HOST_FROZEN, 1, "hosts that stood still, agent and programs") \
 	M(HOST_SUSPENDED, 1, "hosts suspended: the monotonic clock stood still") \
 	M(CLOCK_DRIFT, 1, "clocks that changed their rate within the bound") \
@@ -144,6 +146,7 @@
 	M(GRANTED, 1, "locks granted") \
 	M(GRANT_PASSED, 1, "locks passed from host to host in the release") \
 	M(PASSED_AHEAD, 1, "locks granted by the next host in line before the log said so") \
+	M(PASSED_AHEAD_ROUTED, 1, "of them, after a hand-off through the leader") \
 	M(PASSED_AHEAD_SWEPT, 0, "of them, when the host that passed them on had died before it could say so") \
 	M(PASSED_TO_ENDED, 1, "locks given back and passed on to a host whose life had ended") \
 	M(GRANT_LOCAL, 1, "locks handed over within a host") \

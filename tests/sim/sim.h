@@ -614,6 +614,7 @@ void partition_unblock(struct sim *s, struct partition *p, uint16_t from, uint16
 void faults_start(struct sim *s);
 void fault_happen(struct sim *s, uint8_t what, uint16_t host); /* host 0: some */
 void fault_change_chosen(struct sim *s);
+void fault_handoff_routed(struct sim *s, uint16_t through);
 void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to); /* before the log says so */
 void faults_heal(struct sim *s);
 

@@ -106,7 +106,7 @@ static void say_agent(char *out, size_t cap, const void *frame, size_t len)
 {
 	static const char *const words[] = { "?", "commands", "ask", "tell", "chunk", "have", "renew", "renewed", "index", "indexed", "lead", "handoff",
 					     "vote wanted", "vote clear", "vote cleared", "vote given", "left", "level", "era", "wish", "voters", "voters ask",
-					     "voters known", "took part" };
+					     "voters known", "took part", "routed handoff" };
 	const unsigned char *bytes;
 	size_t n, size;
 

@@ -75,7 +75,8 @@ void send_handoff(struct agent *a, const struct command *release)
 
 	if (!to)
 		return;
-	struct writer w = a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : query_frame_begin(a, MSG_HANDOFF_ROUTED, to);
+	struct writer w =
+		a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : query_frame_begin(a, MSG_HANDOFF_ROUTED, to);
 
 	put_u64(&w, release->release.delegation);
 	put_u32(&w, release->release.used);

@@ -75,7 +75,8 @@ static void notify_observer(struct agent *a)
 	uint16_t host = host_that_waits(&entry);
 
 	if (a->linked[host] && agent_voter(a, host) < 0)
-		agent_send_paxos(a, host, &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
+		agent_send_paxos(a, host,
+				 &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
 }
 
 void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t last)

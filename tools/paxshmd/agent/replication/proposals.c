@@ -82,7 +82,7 @@ static void accept_next(struct agent *a, const struct command *c, const void *by
 {
 	struct accepted_command *last = &a->proposals.accepted[c->host];
 	bool asks_again = last->is_handoff && c->kind == COMMAND_ACQUIRE && !c->names && !(c->flags & COMMAND_TRY);
-	bool is_alone = a->proposals.pending_first == a->proposals.pending_end;
+	bool is_alone = !proposals_pending(a);
 
 	if (!pending_append(a, bytes, len))
 		return;
@@ -145,6 +145,11 @@ void proposals_begin(struct agent *a)
 	proposals_drop(a);
 }
 
+bool proposals_pending(const struct agent *a)
+{
+	return a->proposals.pending_first != a->proposals.pending_end;
+}
+
 /* Whether the deferred ACQUIRE would queue behind another waiter. While the tables name its own host as the holder, the
  * RELEASE is under way, and the first waiter has the lock. */
 static bool queues_behind_waiter(const struct agent *a)
@@ -167,7 +172,7 @@ bool proposals_due(struct agent *a)
 	if (a->now_ns < p->deferred_until_ns && queues_behind_waiter(a))
 		return false;
 	p->deferred_until_ns = 0;
-	return p->pending_first != p->pending_end;
+	return proposals_pending(a);
 }
 
 uint64_t proposals_wake_at(const struct agent *a)

@@ -169,8 +169,8 @@ struct proposals {
 	struct accepted_command {
 		uint64_t incarnation, number;
 		bool is_handoff; /* a RELEASE that names the next host */
-	} * accepted;           /* [host]: its last command that was accepted */
-	unsigned char *pending; /* accepted and not proposed yet, each with its u16 length */
+	} * accepted;            /* [host]: its last command that was accepted */
+	unsigned char *pending;  /* accepted and not proposed yet, each with its u16 length */
 	uint32_t pending_first, pending_end;
 	uint64_t deferred_until_ns; /* the only pending command is an ACQUIRE that may wait until then; else 0 */
 };
@@ -179,6 +179,7 @@ void proposals_begin(struct agent *a); /* this host begins to lead */
 void proposals_drop(struct agent *a);
 void proposals_accept(struct agent *a, const struct command *c, const void *bytes, size_t len);
 void proposals_add_own(struct agent *a, const struct command *c); /* of the leader; dropped if there is no room */
+bool proposals_pending(const struct agent *a);
 bool proposals_due(struct agent *a); /* commands are pending, and not deferred */
 uint64_t proposals_wake_at(const struct agent *a);
 uint32_t proposals_take(struct agent *a, unsigned char *value); /* at most BODY_BYTES; returns the length */
@@ -312,6 +313,7 @@ struct peer_level {
 	bool known;           /* its level */
 	uint8_t level;        /* of its build */
 	bool heard;           /* it has acknowledged our announcement */
+	bool waits;           /* our last announcement said that the lowest level is not known yet */
 	bool ahead;           /* its cluster uses a level that this build does not have: its frames are ignored */
 	bool may_be_too_old;  /* its hello carries no level */
 	uint8_t silent_links; /* in a row that ended before it announced its level */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A lock goes straight to the next host in line, ahead of the log. */
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/observers_rig.h"
+#include "tools/paxshmd/agent/core/frames.h"
 
 /* Of three hosts one leads; one has the lock "k", and the other waits for it. */
 static struct host *has, *waits;
@@ -242,4 +243,95 @@ Test(direct_handoff, a_word_is_for_one_life_of_a_host)
 	cr_assert(answered(waits, late, &c));
 	cr_assert_gt(c.token, last);
 	cr_assert_eq(c.flags, COMPLETION_DIED);
+}
+
+/* ---- between observers ---- */
+
+static unsigned routed;
+
+static bool is_routed(const struct frame *f)
+{
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_HANDOFF_ROUTED;
+}
+
+static bool counts_routed(const struct frame *f)
+{
+	routed += is_routed(f);
+	return false;
+}
+
+Test(direct_handoff, an_observer_has_the_lock_after_two_hops_and_the_grant_after_three)
+{
+	struct contender *next = &contenders[1];
+
+	observers_contend(1);
+	releases(&contenders[0]);
+	cr_assert_eq(hops_until_granted(next), 2);
+	cr_assert_gt(next->grant.token, contenders[0].grant.token);
+	cr_assert_eq(lock_on(next->host).host, contenders[0].host->config.self);
+	hop();
+	cr_assert_eq(lock_on(next->host).host, next->host->config.self);
+}
+
+Test(direct_handoff, the_log_grants_the_lock_when_a_routed_frame_is_lost)
+{
+	observers_contend(1);
+	is_lost = is_routed;
+	releases(&contenders[0]);
+	cr_assert_eq(hops_until_granted(&contenders[1]), 3);
+}
+
+/* Its ACCEPTs are lost with it. */
+static bool is_paxos(const struct frame *f)
+{
+	return wire_type_of(f->bytes) == WIRE_PAXOS;
+}
+
+Test(direct_handoff, the_receiver_keeps_the_lock_when_the_leader_dies_after_forwarding)
+{
+	observers_contend(2);
+	is_lost = is_paxos;
+	releases(&contenders[0]);
+	cr_assert_eq(hops_until_granted(&contenders[1]), 2);
+	hosts[leader()].up = false;
+	is_lost = NULL;
+	pass(900);
+	cr_assert_eq(lock_on(contenders[1].host).host, contenders[1].host->config.self);
+	cr_assert_not(is_granted(&contenders[2]));
+	releases(&contenders[1]);
+	cr_assert_eq(hops_until_granted(&contenders[2]), 2, "through the next leader");
+	cr_assert_gt(contenders[2].grant.token, contenders[1].grant.token);
+	cr_assert_eq(contenders[2].grant.flags, 0);
+}
+
+static bool log_to_third(const struct frame *f)
+{
+	return is_paxos(f) && f->to == contenders[2].host->config.self;
+}
+
+Test(direct_handoff, a_receiver_whose_tables_are_behind_waits_for_the_log)
+{
+	observers_contend(2);
+	is_lost = log_to_third;
+	releases(&contenders[0]);
+	settle();
+	cr_assert(is_granted(&contenders[1]));
+	releases(&contenders[1]);
+	settle();
+	cr_assert_not(is_granted(&contenders[2]));
+	is_lost = NULL;
+	pass(600);
+	cr_assert(is_granted(&contenders[2]));
+	cr_assert_gt(contenders[2].grant.token, contenders[1].grant.token);
+}
+
+Test(direct_handoff, nothing_is_routed_through_a_leader_of_the_release_before)
+{
+	for (uint16_t i = 1; i <= 3; i++)
+		hosts[i].config.levels_planted = (uint32_t)-1;
+	observers_contend(1);
+	is_lost = counts_routed;
+	releases(&contenders[0]);
+	hops_until_granted(&contenders[1]);
+	cr_assert_eq(routed, 0);
 }

@@ -1,0 +1,68 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Three observers take turns with one lock. One of them is of release 0.1.0, as sender and as receiver of a hand-off.
+# The leader in between is first of that release, and then of this version.
+set -u
+
+. tests/cluster/old_release.sh
+. tests/cluster/hosts.sh
+
+config=/etc/paxshm/paxshmd.conf
+voters='apple banana cherry' observers='damson elder fig' turns=8
+echo 'cluster = "mixed"' >"$work/conf"
+paxshmd --create-key "$work/key" >/dev/null || exit 1
+n=0
+for name in $voters $observers; do
+	n=$((n + 1))
+	[ $n -le 3 ] && role=voter || role=observer
+	echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = $role }" >>"$work/conf"
+	add_host "$name" 10.0.0.$n
+done
+for name in $hosts; do
+	cp "$work/conf" "$work/$name/$config"
+	cp -p "$work/key" "$work/$name/etc/paxshm/key"
+done
+start apple "$old/build/paxshmd" --config $config --bootstrap
+start banana paxshmd --config $config --bootstrap
+start cherry paxshmd --config $config --bootstrap
+start damson "$old/build/paxshmd" --config $config
+start elder paxshmd --config $config
+start fig paxshmd --config $config
+for name in $hosts; do
+	until_true "$name serves" on "$name" paxctl status --settled
+done
+
+# One turn. It lasts until another host waits or is done, so each release has a next host.
+cat >"$work/turn" <<'END'
+mkdir "$work/inside" || exit 1
+echo "$PAXSHM_TOKEN" >>"$work/tokens"
+for _ in $(seq 500); do
+	[ -e "$work/done" ] && break
+	paxctl ls --json | grep -q '"waiting_hosts": *[1-9]' && break
+done
+rmdir "$work/inside"
+END
+
+for leader in apple banana; do
+	until_true "$leader leads" on cherry paxctl leader move $leader
+	rm -f "$work/done"
+	programs=
+	for name in $observers; do
+		(
+			for _ in $(seq $turns); do
+				on "$name" paxctl lock -w 20 turn -- sh "$work/turn" || echo "$name $?" >>"$work/failed"
+			done
+			: >"$work/done"
+		) &
+		programs="$programs $!"
+	done
+	# shellcheck disable=SC2086
+	wait $programs
+done
+
+[ -e "$work/failed" ] && fail "a turn failed, or two programs had the lock at once: $(cat "$work/failed")"
+[ "$(wc -l <"$work/tokens")" = $((2 * 3 * turns)) ] || fail 'turns are missing'
+sort -ncu "$work/tokens" || fail 'the tokens do not rise'
+grep -E 'event=peer.(bad|too_old)' "$work"/*/log && fail 'a host was refused'
+exit $bad
