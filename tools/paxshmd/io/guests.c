@@ -118,11 +118,11 @@ void guests_id_in_use(struct reactor *r)
 	keeper_link_exit(&r->keeper, AGENT_EXIT_FATAL);
 }
 
-void guests_tick(struct reactor *r)
+static void return_id(struct reactor *r)
 {
 	struct guests *g = &r->peers.guests;
 
-	if (!r->keeper.leave_until_ns || !r->config->is_open || g->has_returned_id)
+	if (g->has_returned_id)
 		return;
 	g->has_returned_id = true;
 	send_to_all(r, &(struct guest_frame){ .kind = MSG_ID_RETURNED });
@@ -141,6 +141,8 @@ static void send_host_name(struct reactor *r, uint16_t to, uint16_t host)
 /* Programs look a host up by its name, so a host that has left must not keep that name. */
 static void set_name(struct reactor *r, uint16_t host, const char name[NAME_BYTES])
 {
+	if (!strcmp(tables_host(r->tables, host)->name, name)) /* each voter tells it */
+		return;
 	for (uint16_t other = 1; other < HOSTS_MAX; other++) {
 		char *has = tables_host(r->tables, other)->name;
 
@@ -163,7 +165,25 @@ static void receive_host_name(struct reactor *r, uint16_t from, const struct gue
 	memcpy(guest->name, m->name, sizeof(guest->name));
 	log_peer("guests", r->driver.now_ns, LOG_INFO, "event=guest.linked host=%u name=%s address=%s", from,
 		 log_quote(m->name), log_quote(guest->address));
-	send_to_all(r, m);
+	new_names_add(&r->peers.guests.new_names, from);
+}
+
+/* A link sends the frames of one turn together. */
+static void send_new_names(struct reactor *r)
+{
+	struct new_names *names = &r->peers.guests.new_names;
+	unsigned linked = 0;
+
+	for (unsigned i = 0; i < r->peers.n; i++) {
+		uint16_t to = r->peers.at[i].host;
+
+		if (!links_is_up(r->peers.links, to))
+			continue;
+		linked++;
+		for (unsigned k = 0; k < names->n; k++)
+			send_host_name(r, to, names->hosts[k]);
+	}
+	new_names_sent(names, linked, r->driver.now_ns);
 }
 
 /* A guest that has vanished holds its locks until its lease ends, and then its name is wanted most. */
@@ -213,4 +233,17 @@ bool guests_take_frame(struct reactor *r, const struct link_event *event)
 	else if (m.kind == MSG_ID_RETURNED)
 		host_ids_returned(&r->peers.guests.ids, event->host);
 	return true;
+}
+
+uint64_t guests_tick(struct reactor *r)
+{
+	struct new_names *names = &r->peers.guests.new_names;
+
+	if (!r->config->is_open)
+		return NEVER;
+	if (r->keeper.leave_until_ns)
+		return_id(r);
+	if (r->driver.now_ns >= new_names_due_at(names))
+		send_new_names(r);
+	return new_names_due_at(names);
 }

@@ -14,11 +14,13 @@
 
 #include "net/link/link.h"
 #include "tools/paxshmd/io/host_ids.h"
+#include "tools/paxshmd/io/new_names.h"
 
 struct reactor;
 
 struct guests {
 	struct host_ids ids;
+	struct new_names new_names;
 	struct guest {
 		uint64_t nonce;        /* of its last link to this host */
 		bool has_told_name;    /* on that link */
@@ -41,6 +43,6 @@ bool guests_take_frame(struct reactor *r, const struct link_event *event); /* fa
 /* A voter is linked to another host with this host's id. A guest without a lease ends, and its starter asks again. */
 void guests_id_in_use(struct reactor *r);
 
-void guests_tick(struct reactor *r); /* once a turn */
+uint64_t guests_tick(struct reactor *r); /* once a turn; returns when it has more to send */
 
 #endif

@@ -309,7 +309,7 @@ int peers_start(struct reactor *r)
 uint64_t peers_tick(struct reactor *r)
 {
 	struct peers *p = &r->peers;
-	uint64_t until;
+	uint64_t until, guests_ns;
 	int rc;
 
 	if (r->peer_fd < 0)
@@ -325,8 +325,8 @@ uint64_t peers_tick(struct reactor *r)
 		keeper_link_exit(&r->keeper, 1);
 		return 0;
 	}
-	guests_tick(r);
+	guests_ns = guests_tick(r);
 	follow_voters(r);
 	check_split_brain(r);
-	return MIN(until, p->split_brain_at_ns);
+	return MIN(MIN(until, guests_ns), p->split_brain_at_ns);
 }

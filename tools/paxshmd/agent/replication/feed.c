@@ -187,14 +187,14 @@ static void urge_concerned(struct agent *a, const struct command *c, const struc
 		urge_holders(a, e->row, 0, slot);
 }
 
-/* Programs of any host may wait for a name, and a name ends with the incarnation of its host. When the table is full,
- * all hosts release idle locks. */
+/* Programs of any host may wait for a name, and a name ends with the incarnation of its host. HOST_UP ends one only if
+ * it comes from the heir. When the table is full, all hosts release idle locks. */
 static bool concerns_all(const struct agent *a, const struct command *c, const struct effects *e)
 {
 	switch (c->kind) {
 	case COMMAND_FOUND:
 	case COMMAND_VOTERS: return true;
-	case COMMAND_HOST_UP: return c->host_up.expected && a->names->table.agreed.rows_used;
+	case COMMAND_HOST_UP: return (c->host_up.heir_of || MUTANT(HOST_UP_TO_ALL)) && a->names->table.agreed.rows_used;
 	case COMMAND_HOST_DOWN: return a->names->table.agreed.rows_used;
 	default: return (c->names && !MUTANT(NAMES_BATCHED)) || e->outcome == LOCK_FULL;
 	}

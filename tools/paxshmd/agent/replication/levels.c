@@ -7,7 +7,10 @@
  * lowest level, and accepts no command above it. Once a command was accepted, hellos carry its level, and no host below
  * it can connect (net/wire.h).
  *
- * So such a host never sees the command. If only a follower is linked to it, that follower closes the link in the step
+ * Each host that joins makes the lowest level unknown for a moment. The leader does not announce that, or the start of a
+ * cluster would take messages in the square of its size. It refuses a command that comes too early, and its host asks.
+ *
+ * A host below that level never sees the command. If only a follower is linked to it, that follower closes the link in the step
  * in which it applies the first such command, and sends no slot before it has applied it. The host can get one only
  * from the next leader, if the leader dies just then. It is then cut off, and without a quorum it has no lease.
  *
@@ -44,7 +47,10 @@ static void send_level(struct agent *a, uint16_t to, bool heard)
 	struct writer w = agent_frame_begin(a, MSG_LEVEL);
 	enum known names = a->levels.lowest < LEVEL_NAMES ? KNOWN_NO : a->levels.all_known ? KNOWN_YES : KNOWN_NOT_YET;
 
-	put_u8(&w, (uint8_t)(a->commands.leading ? names : KNOWN_NOT_YET));
+	if (!a->commands.leading)
+		names = KNOWN_NOT_YET;
+	a->levels.peer[to].waits = names == KNOWN_NOT_YET;
+	put_u8(&w, (uint8_t)names);
 	put_u16(&w, a->levels.lacks);
 	put_u8(&w, heard);
 	put_u8(&w, (uint8_t)level_own(a));
@@ -52,10 +58,11 @@ static void send_level(struct agent *a, uint16_t to, bool heard)
 	agent_frame_send(a, to, &w);
 }
 
-static void announce_to_all(struct agent *a)
+/* To all hosts, or to those that wait for the result. */
+static void announce(struct agent *a, bool to_all)
 {
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (a->linked[host])
+		if (a->linked[host] && (to_all || (a->levels.peer[host].waits && !MUTANT(LEVEL_WAITER_UNTOLD))))
 			send_level(a, host, false);
 }
 
@@ -189,9 +196,11 @@ static void look(struct agent *a)
 		a->levels.lowest = p->level;
 		a->levels.lacks = host;
 	}
-	if (before.all_known != a->levels.all_known || before.lowest != a->levels.lowest ||
-	    before.lacks != a->levels.lacks)
-		announce_to_all(a);
+	if (before.lowest != a->levels.lowest ||
+	    (MUTANT(LEVEL_TO_ALL_ON_JOIN) && before.all_known != a->levels.all_known))
+		announce(a, true);
+	else if (a->levels.all_known)
+		announce(a, false);
 }
 
 bool level_use(struct agent *a, uint32_t level)
@@ -228,6 +237,8 @@ void levels_ask_again(struct agent *a)
 {
 	a->levels.all_known = false;
 	a->levels.lowest = LEVEL_MAX;
+	if (!MUTANT(LEVEL_ASKED_LATE))
+		a->levels.again_ns = 0;
 }
 
 /* A linked host that has not announced this level must connect again, and read it in the hello. */

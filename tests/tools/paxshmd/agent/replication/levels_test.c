@@ -70,6 +70,26 @@ Test(levels, a_name_waits_until_the_leader_knows_every_level)
 	equal_tables();
 }
 
+/* The leader does not announce that a host has joined, so the asking host believes that it may use names. */
+Test(levels, a_name_that_was_refused_is_granted_as_soon_as_the_leader_knows_every_level)
+{
+	ready(3, 64);
+	uint16_t asker = leader() == 3 ? 1 : 3;
+	uint32_t s = open_session(&hosts[asker], 1);
+	struct ring_completion c;
+
+	silent_host = (uint16_t)(6 - leader() - asker);
+	is_lost = is_unknown;
+	link_to(&hosts[silent_host], leader());
+	request(&hosts[asker], s, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_NAME));
+	settle();
+	cr_assert_not(answered(&hosts[asker], s, &c));
+	is_lost = NULL;
+	link_to(&hosts[silent_host], leader());
+	settle();
+	cr_assert(answered(&hosts[asker], s, &c));
+}
+
 /* ---- a later build, with one level more than this one ---- */
 
 #define UNIMPLEMENTED (LEVEL + 1)

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* links: what hosts that join one after the other cost the cluster. */
+#define HOSTS 31
+#include "tests/tools/paxshmd/names_rig.h"
+#include "tools/paxshmd/agent/internal.h"
+
+#define FEW 7u
+#define MANY (HOSTS - 3u)
+
+static unsigned frames;
+
+/* All but the log itself, which each host needs, and which the feed sends in rounds. */
+static bool counts(const struct frame *f)
+{
+	frames += wire_type_of(f->bytes) != WIRE_PAXOS || f->bytes[WIRE_HEADER] != PAXOS_LEARN;
+	return false;
+}
+
+static void start_voters_alone(unsigned observers)
+{
+	free_cluster();
+	n_voters = 3;
+	n_log_slots = agent_limits_for(64).log_slots; /* the feed serves all hosts before slots leave the log */
+	observers_link_on_demand = true;
+	make_cluster(n_voters + observers, 64);
+	for (uint16_t i = 4; i <= n_hosts; i++) {
+		hosts[i].up = false;
+		for (uint16_t voter = 1; voter <= n_voters; voter++) {
+			step(&hosts[voter], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = i });
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = voter });
+		}
+	}
+	pass(1500);
+}
+
+/* No time passes, so no heartbeat or renewal is counted but those of the joins. */
+static unsigned frames_for_each(unsigned observers)
+{
+	is_lost = NULL;
+	start_voters_alone(observers);
+	frames = 0;
+	is_lost = counts;
+	for (uint16_t i = 4; i <= n_hosts; i++) {
+		hosts[i].up = true;
+		link_all(&hosts[i]);
+		settle();
+		cr_assert(agent_registered(hosts[i].agent));
+		cr_assert_eq(level_known(hosts[i].agent, LEVEL_NAMES), KNOWN_YES);
+	}
+	return frames / observers;
+}
+
+Test(links, a_host_that_joins_costs_the_same_in_a_cluster_of_four_times_the_size)
+{
+	unsigned few = frames_for_each(FEW), many = frames_for_each(MANY);
+
+	cr_assert_leq(many, few + 1, "%u frames for each of few hosts, %u for each of many", few, many);
+}
+
+/* As when a job gets the ids of an earlier one. The names of that incarnation have ended with its HOST_DOWN. */
+Test(links, a_host_that_was_down_registers_without_a_message_to_all)
+{
+	struct host *returns = &hosts[4], *bystander = &hosts[5];
+
+	n_voters = 3;
+	n_log_slots = agent_limits_for(64).log_slots;
+	observers_link_on_demand = true;
+	ready(5, 64);
+	returns->up = false;
+	pass(3000);
+	uint32_t session = open_session(&hosts[1], 1);
+
+	request(&hosts[1], session, wish(REQUEST_ACQUIRE, 1, "name", REQUEST_NAME));
+	settle();
+	cr_assert(answered(&hosts[1], session, &(struct ring_completion){ 0 }));
+	for (unsigned i = 0; i < 20; i++) /* the feed's rounds are paced from now on */
+		acquire_and_release(&hosts[1], session, "k");
+	uint64_t applied = bystander->memory.tables->agreed.applied;
+
+	returns->up = true;
+	link_all(returns);
+	settle();
+	cr_assert(host_table_alive(hosts[1].memory.tables, returns->config.self));
+	cr_assert_eq(bystander->memory.tables->agreed.applied, applied);
+}
