@@ -22,6 +22,7 @@ struct handoff_with {
 	const struct bench_cluster *cluster;
 	const char *key;
 	bool remote;      /* worker 1 is on another voter's host */
+	const int *hosts; /* or each worker is on this observer */
 	uint64_t hold_ns; /* once the other asks; 0: HOLD_NEAR_NS, awake */
 };
 
@@ -35,7 +36,10 @@ static void handoff_begin(struct worker *w, const void *with)
 {
 	const struct handoff_with *h = with;
 
-	member_open_lock(w, h->cluster, -1, h->remote && w->index == 1 ? PART_VOTER : PART_HOME, h->key);
+	if (h->hosts)
+		member_open_lock(w, h->cluster, h->hosts[w->index], PART_OBSERVER, h->key);
+	else
+		member_open_lock(w, h->cluster, -1, h->remote && w->index == 1 ? PART_VOTER : PART_HOME, h->key);
 	if (h->remote)
 		member_stay(w);
 }
@@ -104,15 +108,24 @@ static struct crew_plan handoff_plan(const struct handoff_with *with, const char
 }
 
 /* What is measured together; from TCP on, with another host. */
-enum { MEMORY, WAKE, TICKET, NEAR, SLEPT, TCP, TCP_RESTED, FUTEX_RESTED, OTHER, ALL, ONE_HOST = TCP };
+enum { MEMORY, WAKE, TICKET, NEAR, SLEPT, TCP, TCP_RESTED, FUTEX_RESTED, OTHER, OBSERVERS, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
 {
 	static const uint64_t rest = HOLD_REMOTE_NS;
+	int observers[2], rc = bench_need(b, ARRAY_LEN(observers), "");
+
+	if (rc < 0)
+		return rc;
+	observers[0] = member_next_host(&b->cluster, PART_OBSERVER, -1);
+	observers[1] = member_next_host(&b->cluster, PART_OBSERVER, observers[0]);
 	struct handoff_with near = { .cluster = &b->cluster, .key = "handoff/near" };
 	struct handoff_with slept = { .cluster = &b->cluster, .key = "handoff/same", .hold_ns = HOLD_NS };
 	struct handoff_with other = {
 		.cluster = &b->cluster, .key = "handoff/other", .remote = true, .hold_ns = HOLD_REMOTE_NS
+	};
+	struct handoff_with observed = {
+		.cluster = &b->cluster, .key = "handoff/observers", .hosts = observers, .hold_ns = HOLD_REMOTE_NS
 	};
 	struct crew_plan plans[ALL] = {
 		[MEMORY] = floor_memory(),
@@ -124,13 +137,16 @@ static int run(struct bench *b)
 		[TCP_RESTED] = baseline_rested(baseline_tcp(PLACE_AS_SAID), "tcp, rested", &rest),
 		[FUTEX_RESTED] = baseline_rested(baseline_futex(PLACE_ONE), "futex, rested", &rest),
 		[OTHER] = handoff_plan(&other, "other host"),
+		[OBSERVERS] = handoff_plan(&observed, "between observers"),
 	};
 	struct series *all[ALL] = { 0 };
 	bool two = member_host(&b->cluster, PART_LEADER) >= 0 && member_host(&b->cluster, PART_VOTER) >= 0;
-	unsigned n = two ? ALL : ONE_HOST;
+	unsigned n = !two ? ONE_HOST : observers[1] < 0 ? OBSERVERS : ALL;
 
 	if (!two)
 		bench_left_out("handoff", "other host", "the leader and another voter are not both on this machine");
+	if (n < ALL)
+		bench_left_out("handoff", "between observers", "it needs two voters and two observers on this machine");
 	for (unsigned i = 0; i < n; i++)
 		all[i] = series_new(&plans[i]);
 	series_measure(all, n, b->seconds, "handoff");
@@ -140,12 +156,15 @@ static int run(struct bench *b)
 			       .part = { all[TCP], all[MEMORY] },
 			       .weight = { 0.5, 1 } };
 	struct beside rested = { .name = "tcp + futex, rested", .part = { all[TCP_RESTED], all[FUTEX_RESTED] } };
+	struct beside voters = { .name = "between voters", .part = { all[OTHER] } };
 	report_latency(&b->report, "handoff", "same host", "us", all[NEAR], &half);
 	report_latency(&b->report, "handoff", "same host, slept", "us", all[SLEPT], &ticket);
 	if (two) {
 		report_latency(&b->report, "handoff", "other host", "us", all[OTHER], &wire);
 		report_latency(&b->report, "handoff", "other host, rested", "us", all[OTHER], &rested);
 	}
+	if (n == ALL)
+		report_latency(&b->report, "handoff", "between observers", "us", all[OBSERVERS], &voters);
 	report_limit(&b->report, "us", all[WAKE]);
 	for (unsigned i = 0; i < n; i++)
 		series_free(all[i]);
@@ -154,7 +173,8 @@ static int run(struct bench *b)
 
 const struct bench_case case_handoff = {
 	.name = "handoff",
-	.what = "from the release until the next holder runs: same host, other host",
+	.what = "from the release until the next holder runs: same host, other host, between observers",
 	.limit = "one way by polling; futex wake; fair futex lock; TCP and futex ping-pong",
+	.needs = true,
 	.run = run
 };

@@ -147,6 +147,16 @@ int member_host(const struct bench_cluster *c, enum part part)
 	return host < 0 && part == PART_HOME ? look_for(c, PART_ANY, &led) : host;
 }
 
+int member_next_host(const struct bench_cluster *c, enum part part, int after)
+{
+	struct paxshm_status st;
+
+	for (int i = after + 1; i < (int)c->n; i++)
+		if (member_status(c->socket[i], &st) && plays(&st, part))
+			return i;
+	return -1;
+}
+
 paxshm_session *member_find(const struct worker *w, enum part part)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);

@@ -41,6 +41,9 @@ struct member {
 /* The first host of the cluster that plays this part now, by its index; -1: none does. */
 int member_host(const struct bench_cluster *c, enum part part);
 
+/* The same among the hosts behind this index. */
+int member_next_host(const struct bench_cluster *c, enum part part, int after);
+
 /* Opens a session with host i of the cluster, or with all (-1), as w->own. False: failed, and worker_fail() was
  * called. */
 bool member_open(struct worker *w, const struct bench_cluster *c, int host_or_minus_1);
