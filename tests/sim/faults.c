@@ -298,7 +298,7 @@ void fault_handoff_routed(struct sim *s, uint16_t through)
 {
 	struct event fault = { .kind = EVENT_FAULT, .what = FAULT_FORWARDER, .a = through };
 
-	if (sim_chance(s, 1, 12))
+	if (sim_chance(s, 1, 4))
 		sim_at(s, s->now_ns + sim_pick(s, 0, s->plan.latency_ns), fault);
 }
 

@@ -16,8 +16,8 @@
  * of its range, and no host uses more than the other half before the log confirms.
  *
  * A hand-off that is lost, late, or meets tables that are behind does no harm: the log says the same. Old tables cannot
- * mislead the receiver: only its own CANCEL, the grant or the end of its incarnation takes it from the head of the queue.
- * The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are seldom too old.
+ * mislead the receiver: only its own CANCEL, the grant or the end of its incarnation takes it from the head of the
+ * queue. The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are seldom too old.
  *
  * Without a link to the first waiter, the frame goes through the leader. The leader only forwards it, so none of the
  * above depends on that host.

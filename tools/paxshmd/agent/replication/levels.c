@@ -7,12 +7,13 @@
  * lowest level, and accepts no command above it. Once a command was accepted, hellos carry its level, and no host below
  * it can connect (net/wire.h).
  *
- * Each host that joins makes the lowest level unknown for a moment. The leader does not announce that, or the start of a
- * cluster would take messages in the square of its size. It refuses a command that comes too early, and its host asks.
- *
- * A host below that level never sees the command. If only a follower is linked to it, that follower closes the link in the step
+ * So such a host never sees the command. If only a follower is linked to it, that follower closes the link in the step
  * in which it applies the first such command, and sends no slot before it has applied it. The host can get one only
  * from the next leader, if the leader dies just then. It is then cut off, and without a quorum it has no lease.
+ *
+ * Each host that joins makes the lowest level unknown for a moment. The leader does not announce that, or the start of
+ * a cluster would take messages in the square of its size. It refuses a command that comes in that moment, and the host
+ * of the command then asks for the level.
  *
  * A hello never carries less than LEVEL_OLDEST. The first build of 0.1.0 takes such a hello for an unknown version and
  * closes the connection, so no frame is ever exchanged with it.

@@ -3,8 +3,8 @@
  * proposals: the leader's queue of commands that it has accepted from all hosts and not proposed to Paxos yet.
  *
  * A host that has handed a lock off often asks for it again a moment later. While another host waits ahead of it, that
- * ACQUIRE changes nothing for any program. So the leader defers it, and it shares a slot with the next RELEASE: a turn
- * of a contended lock takes one slot instead of two. The order of the commands stays the same.
+ * ACQUIRE matters only from the next RELEASE on. So the leader defers it, and both share a slot: a turn of a contended
+ * lock takes one slot instead of two. The order of the commands stays the same.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
