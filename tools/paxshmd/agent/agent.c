@@ -54,7 +54,7 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	case MSG_HANDOFF:
 	case MSG_HANDOFF_ROUTED:
 		if (!snapshot_installing(a)) /* the log confirms it later */
-			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : query_frame_receive(a, kind, &r), &r);
+			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : routed_frame_receive(a, kind, &r), &r);
 		break;
 	case MSG_MESSAGE:
 	case MSG_MESSAGE_BATCH:

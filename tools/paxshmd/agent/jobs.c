@@ -78,7 +78,7 @@ static struct job_answer *arrived(struct agent *a, uint32_t slot, uint64_t numbe
 
 static void send_job_query(struct agent *a, uint16_t to, uint32_t slot, uint64_t number, const struct job_question *q)
 {
-	struct writer w = query_frame_begin(a, MSG_JOB_QUERY, to);
+	struct writer w = routed_frame_begin(a, MSG_JOB_QUERY, to);
 
 	put_u32(&w, slot);
 	put_u64(&w, number);
@@ -87,20 +87,20 @@ static void send_job_query(struct agent *a, uint16_t to, uint32_t slot, uint64_t
 	put_u64(&w, q->process.start);
 	put_u8(&w, q->key_len);
 	put_bytes(&w, q->key, q->key_len);
-	query_frame_send(a, to, &w);
+	routed_frame_send(a, to, &w);
 }
 
 static void send_job_answer(struct agent *a, uint16_t to, uint32_t slot, uint64_t number,
 			    const struct job_answer *answer)
 {
-	struct writer w = query_frame_begin(a, MSG_JOB_ANSWER, to);
+	struct writer w = routed_frame_begin(a, MSG_JOB_ANSWER, to);
 
 	put_u32(&w, slot);
 	put_u64(&w, number);
 	put_u8(&w, answer->error);
 	put_u32(&w, answer->pid);
 	put_bytes(&w, &answer->label, sizeof(answer->label));
-	query_frame_send(a, to, &w);
+	routed_frame_send(a, to, &w);
 }
 
 static void receive_job_query(struct agent *a, uint16_t from, struct reader *r)
@@ -139,7 +139,7 @@ static void receive_job_answer(struct agent *a, struct reader *r)
 
 void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
 {
-	uint16_t origin = query_frame_receive(a, kind, r);
+	uint16_t origin = routed_frame_receive(a, kind, r);
 
 	if (origin && kind == MSG_JOB_QUERY)
 		receive_job_query(a, origin, r);

@@ -76,14 +76,14 @@ void send_handoff(struct agent *a, const struct command *release)
 	if (!to)
 		return;
 	struct writer w =
-		a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : query_frame_begin(a, MSG_HANDOFF_ROUTED, to);
+		a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : routed_frame_begin(a, MSG_HANDOFF_ROUTED, to);
 
 	put_u64(&w, release->release.delegation);
 	put_u32(&w, release->release.used);
 	put_u64(&w, release->release.next_life);
 	put_u8(&w, release->key_len);
 	put_bytes(&w, release->key, release->key_len);
-	query_frame_send(a, to, &w);
+	routed_frame_send(a, to, &w);
 }
 
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)

@@ -14,51 +14,6 @@
 #include <errno.h>
 
 #define LOOK_AGAIN_NS (2 * NS_PER_MS) /* "not mine": its release is on its way to this host's tables */
-#define HOPS_MAX 2u
-#define FRAME_MAX 512u /* bytes of a query or an answer */
-
-/* ---- frames to any host: directly, or through the leader, to which every host is linked ---- */
-
-struct writer query_frame_begin(struct agent *a, enum agent_frame_kind kind, uint16_t to)
-{
-	struct writer w = agent_frame_begin(a, kind);
-
-	put_u8(&w, HOPS_MAX);
-	put_u16(&w, to);
-	put_u16(&w, a->config.self);
-	return w;
-}
-
-void query_frame_send(struct agent *a, uint16_t to, const struct writer *w)
-{
-	uint16_t leader = a->paxos.leader;
-
-	if (a->linked[to])
-		agent_frame_send(a, to, w);
-	else if (leader && leader != a->config.self && a->linked[leader])
-		agent_frame_send(a, leader, w);
-}
-
-uint16_t query_frame_receive(struct agent *a, enum agent_frame_kind kind, struct reader *r)
-{
-	struct reader whole = *r;
-	uint8_t hops = get_u8(r);
-	uint16_t to = get_u16(r);
-	uint16_t origin = get_u16(r);
-
-	if (!r->ok || to == 0 || to >= HOSTS_MAX || origin == 0 || origin >= HOSTS_MAX || hops == 0 ||
-	    reader_left(r) > FRAME_MAX)
-		return 0;
-	if (to == a->config.self)
-		return origin;
-	struct writer w = agent_frame_begin(a, kind);
-
-	put_u8(&w, hops - 1);
-	put_bytes(&w, whole.bytes + whole.at + 1, whole.len - whole.at - 1);
-	if (hops > 1)
-		query_frame_send(a, to, &w);
-	return 0;
-}
 
 /* ---- queries ---- */
 
@@ -78,7 +33,7 @@ static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 {
 	const struct request *r = &a->state.requests[i];
 	const struct host_lock *l = host_lock_of(a, r->lock);
-	struct writer w = query_frame_begin(a, MSG_HOLDER_QUERY, to);
+	struct writer w = routed_frame_begin(a, MSG_HOLDER_QUERY, to);
 
 	put_u32(&w, i);
 	put_u32(&w, r->gen);
@@ -86,7 +41,7 @@ static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 	put_u8(&w, r->op == REQUEST_ACQUIRE || must_release_unused(a, r, to));
 	put_u8(&w, l->key_len);
 	put_bytes(&w, l->key, l->key_len);
-	query_frame_send(a, to, &w);
+	routed_frame_send(a, to, &w);
 }
 
 static void answer(struct agent *a, uint32_t i, int result, const struct holder *holder)
@@ -368,7 +323,7 @@ static uint64_t held_for_ns(const struct agent *a, const struct holder *holder)
 static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind,
 			       const struct holder *holder)
 {
-	struct writer w = query_frame_begin(a, MSG_HOLDER_ANSWER, to);
+	struct writer w = routed_frame_begin(a, MSG_HOLDER_ANSWER, to);
 
 	put_u32(&w, request);
 	put_u32(&w, gen);
@@ -379,7 +334,7 @@ static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, u
 	put_u64(&w, holder->token);
 	put_u64(&w, held_for_ns(a, holder));
 	put_bytes(&w, holder->program, sizeof(holder->program));
-	query_frame_send(a, to, &w);
+	routed_frame_send(a, to, &w);
 }
 
 static void receive_holder_query(struct agent *a, uint16_t from, struct reader *r)
@@ -445,7 +400,7 @@ static void receive_holder_answer(struct agent *a, uint16_t from, struct reader 
 
 void route_query_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
 {
-	uint16_t origin = query_frame_receive(a, kind, r);
+	uint16_t origin = routed_frame_receive(a, kind, r);
 
 	if (origin && kind == MSG_HOLDER_QUERY)
 		receive_holder_query(a, origin, r);
