@@ -57,18 +57,27 @@ static inline void undo_add_area(struct undo *u, void *base, size_t bytes)
 	u->n_areas++;
 }
 
-/* Which area holds `words` words from address `from` on, and where in it; asserts that one does.
- * On addresses, not pointers: the difference of pointers into different objects means nothing. */
-static inline unsigned undo_locate(const struct undo *u, uintptr_t from, uint64_t words, uint64_t *ret_offset)
+/* Appends a record of the `n` words from address `from` on; asserts that one area holds them. On addresses, not
+ * pointers: the difference of pointers into different objects means nothing. */
+static inline __attribute__((always_inline)) void undo_append(struct undo *u, uintptr_t from, uint64_t n)
 {
-	unsigned i = 0;
+	struct undo_log *log = u->log;
+	uint64_t used = log->used, area = 0, offset;
 
-	while (i < u->n_areas && (from - (uintptr_t)u->area[i].base) / 8 >= u->area[i].words)
-		i++;
-	ASSERT(i < u->n_areas);
-	*ret_offset = (from - (uintptr_t)u->area[i].base) / 8;
-	ASSERT(words <= u->area[i].words - *ret_offset);
-	return i;
+	while ((offset = (from - (uintptr_t)u->area[area].base) / 8) >= u->area[area].words) {
+		area++;
+		ASSERT(area < u->n_areas);
+	}
+	ASSERT(n <= u->area[area].words - offset);
+	ASSERT(n < 1u << 24);
+	ASSERT(used < log->capacity && n < log->capacity - used);
+	memcpy(&log->words[used], &u->area[area].base[offset], n * 8);
+	log->words[used + n] = area << 56 | n << 32 | offset;
+	__atomic_signal_fence(__ATOMIC_SEQ_CST);
+	__atomic_store_n(&log->used, used + n + 1, __ATOMIC_RELEASE);
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the record before the change */
+	if (RARELY(u->probe != NULL))
+		u->probe(u->probe_context);
 }
 
 /* Remembers `len` bytes at `at` (widened to whole words), which lie within one area. The other
@@ -76,41 +85,41 @@ static inline unsigned undo_locate(const struct undo *u, uintptr_t from, uint64_
 static inline void undo_save(struct undo *u, const void *at, size_t len)
 {
 	uintptr_t from = (uintptr_t)at & ~(uintptr_t)7;
-	uint64_t n = ((uintptr_t)at + len - from + 7) / 8, offset;
 
 	if (!u)
 		return;
-	if (__builtin_expect(u->before != NULL, 0))
+	if (RARELY(u->before != NULL))
 		u->before(u->before_context, at);
-	if (!u->log)
-		return;
-
-	struct undo_log *log = u->log;
-	uint64_t used = log->used;
-	unsigned area = undo_locate(u, from, n, &offset);
-
-	ASSERT(n < 1u << 24);
-	ASSERT(used <= log->capacity && n + 1 <= log->capacity - used);
-	memcpy(&log->words[used], &u->area[area].base[offset], n * 8);
-	log->words[used + n] = (uint64_t)area << 56 | n << 32 | offset;
-	__atomic_signal_fence(__ATOMIC_SEQ_CST);
-	__atomic_store_n(&log->used, used + n + 1, __ATOMIC_RELEASE);
-	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the record before the change */
-	if (__builtin_expect(u->probe != NULL, 0))
-		u->probe(u->probe_context);
+	if (u->log)
+		undo_append(u, from, ((uintptr_t)at + len - from + 7) / 8);
 }
+
+/* The same for the one word that holds `at`, as most changes need it: without a copy of unknown length it takes half
+ * the instructions. Not inlined: an agent that has slept waits for each cache line of its code. */
+static __attribute__((noinline, unused)) void undo_save_word(struct undo *u, const void *at)
+{
+	if (RARELY(!u || u->before || !u->log))
+		undo_save(u, at, 1);
+	else
+		undo_append(u, (uintptr_t)at & ~(uintptr_t)7, 1);
+}
+
+/* A field that is no larger than its alignment does not cross into the next word. */
+#define UNDO_SAVE(u, lvalue) \
+	(sizeof(lvalue) <= MIN(__alignof__(lvalue), 8u) ? undo_save_word((u), &(lvalue)) \
+							: undo_save((u), &(lvalue), sizeof(lvalue)))
 
 /* Saves, then assigns: the usual way to change a field that must survive. */
 #define SET(u, lvalue, value) \
 	do { \
-		undo_save((u), &(lvalue), sizeof(lvalue)); \
+		UNDO_SAVE(u, lvalue); \
 		(lvalue) = (value); \
 	} while (0)
 
 /* The same for a field that other processes read meanwhile: one store, with release. */
 #define SET_RELEASE(u, lvalue, value) \
 	do { \
-		undo_save((u), &(lvalue), sizeof(lvalue)); \
+		UNDO_SAVE(u, lvalue); \
 		__atomic_store_n(&(lvalue), (value), __ATOMIC_RELEASE); \
 	} while (0)
 

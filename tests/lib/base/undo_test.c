@@ -94,6 +94,18 @@ Test(undo, death_at_any_save_is_taken_back_byte_for_byte)
 	cr_assert(as_before());
 }
 
+Test(undo, a_small_field_across_two_words_is_taken_back_whole)
+{
+	struct halves {
+		uint32_t low, high;
+	} *field = (struct halves *)((uint32_t *)memory.first + 1);
+
+	init();
+	SET(&undo, *field, ((struct halves){ 1, 2 }));
+	cr_assert(undo_rollback(&undo));
+	cr_expect(as_before());
+}
+
 Test(undo, what_was_committed_stays)
 {
 	init();
