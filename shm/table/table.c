@@ -310,7 +310,7 @@ static void pool_give(struct pool *p, struct undo *u, uint32_t i)
 }
 
 struct finding {
-	struct key_words key;
+	const struct key_words *key;
 	uint32_t row;
 };
 
@@ -320,16 +320,21 @@ static inline enum look find_at(const struct tables *t, uint64_t slot, void *wit
 
 	f->row = slot_row(slot);
 	row_prefetch(tables_row(t, f->row));
-	return row_has_key(t, tables_row(t, f->row), &f->key) ? LOOK_FOUND : LOOK_NOTHING;
+	return row_has_key(t, tables_row(t, f->row), f->key) ? LOOK_FOUND : LOOK_NOTHING;
+}
+
+static uint32_t find_row(const struct tables *t, const struct key_words *key)
+{
+	struct finding f = { .key = key };
+
+	return slots_look(t, key->hash, find_at, &f) == LOOK_FOUND ? f.row : 0;
 }
 
 uint32_t table_find(const struct tables *t, const void *key, uint32_t len)
 {
-	struct finding f;
+	struct key_words k;
 
-	if (!key_words_init(&f.key, key, len))
-		return 0;
-	return slots_look(t, f.key.hash, find_at, &f) == LOOK_FOUND ? f.row : 0;
+	return key_words_init(&k, key, len) ? find_row(t, &k) : 0;
 }
 
 /* Fills the hidden copy and shows it. Each word with release: a reader who meets one of them in a
@@ -367,7 +372,8 @@ static void row_write_key(struct tables *t, struct undo *u, struct table_row *ro
 			pool_take(&cells, u, (uint32_t)*tables_cell(t, i));
 			store_words(u, tables_cell(t, i), rest, KEY_CELL_WORDS);
 		}
-		SET_RELEASE(u, row->cell[c], i);
+		if (row->cell[c] != i)
+			SET_RELEASE(u, row->cell[c], i);
 	}
 }
 
@@ -455,7 +461,7 @@ uint32_t table_insert(struct tables *t, struct undo *u, const void *key, uint32_
 	bool fits = key_words_init(&k, key, len);
 
 	ASSERT(fits);
-	ASSERT(table_find(t, key, len) == 0);
+	ASSERT(find_row(t, &k) == 0);
 	if (pool_left(&rows) == 0 || pool_left(&cells) < key_cells(len))
 		return 0;
 

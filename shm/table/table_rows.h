@@ -153,6 +153,8 @@ static inline uint64_t row_hash(const struct tables *t, const struct table_row *
 
 	if (row->key_len <= KEY_SHORT)
 		return key_short_hash(row->key[0], row->key[1], row->key_len);
+	if (row->key_len <= KEY_INLINE)
+		return key_hash(row->key, row->key_len);
 	row_copy_key(t, row, row->key_len, key);
 	return key_hash(key, row->key_len);
 }
