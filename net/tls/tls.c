@@ -71,7 +71,7 @@ static int set_up(struct tls_context *context)
 		if (tls_key_number(context->keys.key[i], &context->key_numbers[i]))
 			return -ENOSYS;
 	SSL_CTX_set_session_cache_mode(context->ssl, SSL_SESS_CACHE_OFF);
-	SSL_CTX_set_mode(context->ssl, SSL_MODE_RELEASE_BUFFERS); /* 33 KiB less for each idle connection */
+	SSL_CTX_set_mode(context->ssl, SSL_MODE_RELEASE_BUFFERS); /* 33 KiB less, until the peer has proved its key */
 	tls_handshake_set_up(context->ssl);
 	return tls_policy_apply(context->ssl, &context->policy);
 }

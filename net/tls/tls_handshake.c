@@ -229,6 +229,7 @@ int tls_handshake(struct tls_connection *s)
 	}
 	if (!SSL_set_max_send_fragment(s->ssl, TLS_READ_MAX) || !SSL_set_split_send_fragment(s->ssl, TLS_READ_MAX))
 		return tls_failed(s, out_len);
+	SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS); /* it would cost a malloc() and a free() for each record */
 	s->up = true;
 	return 0;
 }
