@@ -186,18 +186,33 @@ static void tick(struct agent *a)
 	voters_tick(a);
 }
 
+/* MIN() would call each function twice, and twice again for each MIN() around it. */
+static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
+{
+	return MIN(a_ns, b_ns);
+}
+
 static uint64_t wake_at(const struct agent *a)
 {
-	uint64_t at = MIN(MIN(a->consensus.update.wake_at_ns, leases_wake_at(a)),
-			  MIN(snapshot_send_wake_at(a), MIN(snapshot_receive_wake_at(a), catchup_wake_at(a))));
+	uint64_t at = earlier(a->consensus.update.wake_at_ns, leases_wake_at(a));
 
+	at = earlier(at, snapshot_send_wake_at(a));
+	at = earlier(at, snapshot_receive_wake_at(a));
+	at = earlier(at, catchup_wake_at(a));
 	if (snapshot_installing(a))
 		return at;
-	at = MIN(MIN(MIN(at, MIN(rejoin_wake_at(a), era_wake_at(a))), commands_wake_at(a)),
-		 MIN(recheck_wake_at(a), idle_wake_at(a)));
-	at = MIN(MIN(at, obstacle_wake_at(a)), MIN(feed_wake_at(a), pace_wake_at(a)));
-	at = MIN(at, proposals_wake_at(a));
-	return MIN(MIN(at, session_ends_wake_at(a)), MIN(query_wake_at(a), quorum_wake_at(a)));
+	at = earlier(at, rejoin_wake_at(a));
+	at = earlier(at, era_wake_at(a));
+	at = earlier(at, commands_wake_at(a));
+	at = earlier(at, recheck_wake_at(a));
+	at = earlier(at, idle_wake_at(a));
+	at = earlier(at, obstacle_wake_at(a));
+	at = earlier(at, feed_wake_at(a));
+	at = earlier(at, pace_wake_at(a));
+	at = earlier(at, proposals_wake_at(a));
+	at = earlier(at, session_ends_wake_at(a));
+	at = earlier(at, query_wake_at(a));
+	return earlier(at, quorum_wake_at(a));
 }
 
 struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
@@ -239,13 +254,10 @@ bool agent_may_sleep(struct agent *a)
 	atom_store_seq_cst(&a->tables->agent_sleeps, 1);
 	atom_fence_seq_cst(); /* pairs with arena_announce(): it sets the bit, then looks at agent_sleeps */
 	/* While a snapshot is being installed no request is taken, and the agent sleeps between two parts of it. */
-	for (uint32_t i = 0; i < ARRAY_LEN(a->arena->pending) && !snapshot_installing(a); i++) {
-		if (atom_load_seq_cst(&a->arena->pending[i])) {
-			agent_awake(a);
-			return false;
-		}
-	}
-	return true;
+	if (snapshot_installing(a) || !session_any_pending(a))
+		return true;
+	agent_awake(a);
+	return false;
 }
 
 void agent_awake(struct agent *a)

@@ -38,8 +38,9 @@ struct sessions {
 	uint64_t *gone;          /* [slot / 64]: sessions whose processes died while a snapshot was being installed */
 };
 
-void session_scan(struct agent *a);           /* in each turn */
-bool session_has_room(const struct agent *a); /* there is room now for a request that needed some */
+bool session_any_pending(const struct agent *a); /* a program has announced a request */
+void session_scan(struct agent *a);              /* in each turn */
+bool session_has_room(const struct agent *a);    /* there is room now for a request that needed some */
 void session_opened(struct agent *a, const struct agent_event *e);
 void session_mapped(struct agent *a, const struct agent_event *e);
 void session_gone(struct agent *a, uint32_t slot);

@@ -241,11 +241,25 @@ static void look_at_all(struct agent *a)
 			take_requests(a, slot, true);
 }
 
+/* A bit in a later word names no session. */
+static uint32_t pending_words(const struct agent *a)
+{
+	return a->completions.highest_slot / 64 + 1;
+}
+
+bool session_any_pending(const struct agent *a)
+{
+	for (uint32_t word = 0, n = pending_words(a); word < n; word++)
+		if (atom_load_seq_cst(&a->arena->pending[word]))
+			return true;
+	return false;
+}
+
 void session_scan(struct agent *a)
 {
 	a->sessions.more_requests = false;
 	look_at_all(a);
-	for (uint32_t word = 0; word < ARRAY_LEN(a->arena->pending); word++) {
+	for (uint32_t word = 0, n = pending_words(a); word < n; word++) {
 		uint64_t bits;
 
 		if (atom_load_relaxed(&a->arena->pending[word]) == 0)

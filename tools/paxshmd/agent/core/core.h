@@ -43,6 +43,7 @@ void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *
 
 struct completions {
 	struct session_rings **rings; /* [session]; NULL: not mapped */
+	uint32_t highest_slot;        /* no later one has had rings in this process */
 	struct {
 		uint32_t slot, call;
 	} * list; /* written and not visible yet */
