@@ -92,7 +92,7 @@ static inline int session_check(const struct paxshm_session *s)
 /* Whether the session is known to have ended: reads memory only. */
 static inline bool session_ended(const struct paxshm_session *s)
 {
-	return atom_load_acquire(&s->ended) || atom_load_acquire(&s->rings->closed);
+	return RARELY(atom_load_acquire(&s->ended)) || RARELY(atom_load_acquire(&s->rings->closed));
 }
 
 /* The same after a look at the socket: two system calls. */

@@ -52,14 +52,15 @@ bool bias_register(void);
 /* true: this thread is alone in the handle until bias_leave(). */
 static inline bool bias_enter(struct bias *b)
 {
-	if (atom_load_relaxed(&b->thread) != bias_this_thread() || atom_load_relaxed(&b->shared))
+	if (RARELY(atom_load_relaxed(&b->thread) != bias_this_thread()) || RARELY(atom_load_relaxed(&b->shared)))
 		return false;
 	atom_store_relaxed(&b->inside, 1u);
 	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* for the compiler; for the processor: see above */
-	if (!atom_load_relaxed(&b->shared))
-		return true;
-	atom_store_release(&b->inside, 0u);
-	return false;
+	if (RARELY(atom_load_relaxed(&b->shared))) {
+		atom_store_release(&b->inside, 0u);
+		return false;
+	}
+	return true;
 }
 
 static inline void bias_leave(struct bias *b)

@@ -13,6 +13,9 @@
  * host's lease is valid in the incarnation in which the word was swapped. An invalid one is given back to the agent,
  * not released: so the next owner still learns that the last one died.
  *
+ * Each test that leaves the path is marked RARELY(), one by one: the path then runs straight, and a jump that is taken
+ * costs more than the test.
+ *
  * Everything else is lock.c's: several threads with one handle, waiting, and locks that this host does not hold.
  */
 #ifndef PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
@@ -61,19 +64,19 @@ bool local_lock_find(struct paxshm_lock_handle *l);
 /* Whether the handle knows the gate that serves its key. */
 static inline bool local_lock_known(const struct paxshm_lock_handle *l)
 {
-	return l->terms && atom_load_acquire(&l->terms->serial) == l->serial;
+	return l->terms && !RARELY(atom_load_acquire(&l->terms->serial) != l->serial);
 }
 
 /* A store that would change nothing is left out: the compare-and-swap of the release waits for all stores before it. */
 static inline void update_u32(uint32_t *at, uint32_t value)
 {
-	if (atom_load_relaxed(at) != value)
+	if (RARELY(atom_load_relaxed(at) != value))
 		atom_store_relaxed(at, value);
 }
 
 static inline void update_u64(uint64_t *at, uint64_t value)
 {
-	if (atom_load_relaxed(at) != value)
+	if (RARELY(atom_load_relaxed(at) != value))
 		atom_store_relaxed(at, value);
 }
 
@@ -81,7 +84,7 @@ static inline void update_u64(uint64_t *at, uint64_t value)
  * valid. */
 UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count, bool died, uint64_t incarnation)
 {
-	if (l->died != died)
+	if (RARELY(l->died != died))
 		l->died = died;
 	update_u32(&l->mode, PAXSHM_EX);
 	update_u64(&l->incarnation, incarnation);
@@ -94,12 +97,12 @@ UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count
 
 	incarnation = atom_load_relaxed(&l->incarnation);
 	atom_store_relaxed(&l->token, atom_load_acquire(&terms->base) + nth);
-	if (atom_load_acquire(&terms->serial) != l->serial || nth >= atom_load_acquire(&terms->range) ||
-	    atom_load_acquire(&terms->incarnation) != incarnation || session_ended(s))
+	if (RARELY(atom_load_acquire(&terms->serial) != l->serial) || RARELY(nth >= atom_load_acquire(&terms->range)) ||
+	    RARELY(atom_load_acquire(&terms->incarnation) != incarnation) || session_ended(s))
 		return false;
-	if (!lease_valid_at_once(s->tables, incarnation, second, &s->agreed))
+	if (RARELY(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)))
 		return local_lock_lease_valid(l);
-	if (l->shown != second) /* once a second: a waiter may be reading the gate's cache line */
+	if (RARELY(l->shown != second)) /* once a second: a waiter may be reading the gate's cache line */
 		local_lock_show(l, second);
 	return true;
 }
@@ -113,7 +116,7 @@ UNCONTENDED enum local_lock local_lock_take(struct paxshm_lock_handle *l)
 	uint32_t count;
 	bool died;
 
-	if (!gate_take(l->gate_at, s->slot, &count, &died))
+	if (RARELY(!gate_take(l->gate_at, s->slot, &count, &died)))
 		return LOCAL_LOCK_NOT;
 	return local_lock_confirm(l, count, died, incarnation) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_VOID;
 }
@@ -132,7 +135,7 @@ UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, uin
 
 	if (!bias_enter(&l->bias))
 		return LOCAL_LOCK_NOT;
-	if (atom_load_relaxed(&l->depth))
+	if (RARELY(atom_load_relaxed(&l->depth)))
 		return local_lock_reenter(l, mode, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 	if (mode == PAXSHM_EX && local_lock_known(l))
 		got = local_lock_take(l);
@@ -157,7 +160,9 @@ UNCONTENDED bool local_lock_free_gate(struct paxshm_lock_handle *l)
 {
 	if (RARELY(l->handed != 0) && local_lock_hand_over(l))
 		return true;
-	return gate_free(l->gate_at, l->session->slot, l->gate_count) || local_lock_hand_over(l);
+	if (RARELY(!gate_free(l->gate_at, l->session->slot, l->gate_count)))
+		return local_lock_hand_over(l);
+	return true;
 }
 
 /* false: nothing has changed: take another path. */
@@ -166,7 +171,7 @@ UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
 	if (!bias_enter(&l->bias))
 		return false;
 	/* Two loads: one of both words would wait for the stores that wrote them a moment ago. */
-	if (atom_load_relaxed(&l->depth) != 1 || atom_load_relaxed(&l->mode) != PAXSHM_EX)
+	if (RARELY(atom_load_relaxed(&l->depth) != 1) || RARELY(atom_load_relaxed(&l->mode) != PAXSHM_EX))
 		return local_lock_release_once(l);
 	uint64_t second = lease_second();
 	const struct paxshm_session *s = l->session; /* after the call: see local_lock_confirm() */

@@ -141,8 +141,10 @@ static inline void lease_publish(struct tables *t, uint64_t deadline_ns, uint64_
  * CLOCK_REALTIME was set back since the last renewal, an ended lease may pass. */
 static inline bool lease_valid_by_second(const struct tables *t, uint64_t incarnation, uint64_t second)
 {
+	if (RARELY(second >= atom_load_acquire(&t->glance_s)))
+		return false;
 	/* last: it tells whose lease was read */
-	return second < atom_load_acquire(&t->glance_s) && atom_load_acquire(&t->incarnation) == incarnation;
+	return atom_load_acquire(&t->incarnation) == incarnation;
 }
 
 /* As lease_check(), and notes in *agreed the second in which the clocks were found to agree with the gap published. */
@@ -156,7 +158,9 @@ int lease_check_clocks(const struct tables *t, uint64_t incarnation, uint64_t ma
 static inline bool lease_valid_at_once(const struct tables *t, uint64_t incarnation, uint64_t second,
 				       const uint64_t *agreed)
 {
-	return second == atom_load_relaxed(agreed) && lease_valid_by_second(t, incarnation, second);
+	if (RARELY(second != atom_load_relaxed(agreed)))
+		return false;
+	return lease_valid_by_second(t, incarnation, second);
 }
 
 /* The second as CLOCK_MONOTONIC, for display: never late, and up to a second early when no agent is running. */
