@@ -1,6 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions: their rings, their nonsense, their end. */
+#define SLOTS 64 /* the last one has its doorbell in the second word */
 #include "tests/tools/paxshmd/agent_rig.h"
+
+Test(sessions, a_request_from_any_slot_keeps_the_agent_awake_and_is_taken_at_once)
+{
+	struct host *h = &hosts[1];
+	struct ring_completion c;
+
+	ready(1, 64);
+	for (uint32_t pid = 1; pid <= SLOTS; pid++) {
+		uint32_t slot = open_session(h, pid);
+
+		request(h, slot, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_TRY));
+		cr_assert_not(agent_may_sleep(h->agent));
+		settle();
+		cr_assert(answered(h, slot, &c), "slot %u", slot);
+		cr_assert(agent_may_sleep(h->agent));
+	}
+}
 
 Test(sessions, a_release_just_before_the_end_is_a_release)
 {
