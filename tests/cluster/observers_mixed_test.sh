@@ -3,7 +3,7 @@
 #
 # Relays beside a voter and an observer of release 0.1.0, under leaders of both versions, and with an observer that the
 # others cannot reach. Programs on all observers take turns in each of these states.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2016,SC2086,SC2317
 set -u
 
 . tests/cluster/old_release.sh

@@ -203,12 +203,12 @@ Test(relays, frames_with_impossible_hosts_and_slots_change_nothing)
 	static const uint16_t ids[] = { 0, 5, 9, HOSTS_MAX, UINT16_MAX };
 
 	ready_with_relays();
-	for (uint8_t kind = MSG_FEED_WANTED; kind <= MSG_PASS_SNAPSHOT; kind++)
+	for (unsigned kind = MSG_FEED_WANTED; kind <= MSG_PASS_SNAPSHOT; kind++)
 		for (unsigned i = 0; i < 2 * ARRAY_LEN(ids); i++) {
 			unsigned char body[32], frame[64];
 			struct writer w = writer_on(body, sizeof(body));
 
-			put_u8(&w, kind);
+			put_u8(&w, (uint8_t)kind);
 			if (kind != MSG_PASS_SNAPSHOT) {
 				put_u64(&w, UINT64_MAX);
 				put_u64(&w, i % 2 ? UINT64_MAX : 1);
