@@ -117,7 +117,9 @@ says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
 fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*}'
 [ "$(sed 1d out | grep -cvx "$fields")" = 0 ] || fail 'all: a row has other fields'
 for row in leader voter observer 'voter, two cores'; do says out "\"quorum\",\"metric\":\"$row\""; done
-for row in 'same host' 'same host, slept' 'other host' 'other host, rested' 'between observers'; do says out "\"handoff\",\"metric\":\"$row\""; done
+for row in 'same host' 'same host, slept' 'other host' 'other host, rested' 'between observers'; do
+	says out "\"handoff\",\"metric\":\"$row\""
+done
 for row in 'same host' 'other host' 'batches, 4 to one' 'locks beside batches' 'singles, 64 to one' 'locks beside singles'; do says out "\"message\",\"metric\":\"$row\""; done
 for row in 'distinct keys' 'own keys, warm' 'hot key' 'hot key, one host'; do says out "\"throughput\",\"metric\":\"$row\",\"unit\":\"1/s\""; done
 for row in '50 names, lookup' '50 names, ensure' register publish '50 programs, start' 'minder + guard, each' 'agent while idle'; do says out "\"names\",\"metric\":\"$row\""; done
