@@ -23,11 +23,11 @@ static void start_voters_alone(unsigned observers)
 	n_log_slots = agent_limits_for(64).log_slots; /* the feed serves all hosts before slots leave the log */
 	observers_link_on_demand = true;
 	make_cluster(n_voters + observers, 64);
-	for (uint16_t i = 4; i <= n_hosts; i++) {
+	for (unsigned i = 4; i <= n_hosts; i++) {
 		hosts[i].up = false;
-		for (uint16_t voter = 1; voter <= n_voters; voter++) {
-			step(&hosts[voter], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = i });
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = voter });
+		for (unsigned voter = 1; voter <= n_voters; voter++) {
+			step(&hosts[voter], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = (uint16_t)i });
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = (uint16_t)voter });
 		}
 	}
 	pass(1500);
@@ -40,7 +40,7 @@ static unsigned frames_for_each(unsigned observers)
 	start_voters_alone(observers);
 	frames = 0;
 	is_lost = counts;
-	for (uint16_t i = 4; i <= n_hosts; i++) {
+	for (unsigned i = 4; i <= n_hosts; i++) {
 		hosts[i].up = true;
 		link_all(&hosts[i]);
 		settle();
