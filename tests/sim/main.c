@@ -20,9 +20,6 @@
 #define FAILURES_MAX 10u
 #define TWICE_EVERY 32u
 
-#define MARK_TEXT(name, required, text) { text, required },
-const struct mark_text mark_texts[N_MARKS] = { FAULT_MARKS(MARK_TEXT) STATE_MARKS(MARK_TEXT) };
-
 static struct settings {
 	struct options options;
 	bool one;
