@@ -41,6 +41,7 @@ static inline void served_welcome(struct served *f, int socket)
 
 	memset(s->rings, 0, sizeof(*s->rings));
 	rings_format(s->rings, 1, PLAIN_INCARNATION);
+	s->rings->takes_jobs = (uint32_t)f->host->tables->agent_starts - 1; /* this agent does not */
 	if (recv(socket, &greeting, sizeof(greeting), 0) == sizeof(greeting))
 		sys_send_fds(socket, &out, sizeof(out), fds, 4, MSG_NOSIGNAL);
 	close(fds[0]);

@@ -52,7 +52,7 @@ struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const str
 
 	s->fd = -1;
 	s->path[0] = '\0';
-	if (!c->state[0] || era_file_begin(c, &s->record, s->path) || !may_be_voter(s, c)) {
+	if (c->single || !c->state[0] || era_file_begin(c, &s->record, s->path) || !may_be_voter(s, c)) {
 		s->path[0] = '\0';
 		return ret;
 	}

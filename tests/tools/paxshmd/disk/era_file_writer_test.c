@@ -110,4 +110,7 @@ Test(era_file_writer, only_voters_of_a_cluster_keep_a_record)
 	config.hosts[0].role = HOST_VOTER;
 	config.single = true;
 	cr_assert_not(era_file_writer_begin(&era_file_writer, &config, true, 100).kept);
+	config.single = false;
+	config.state[0] = '\0'; /* the cluster of a job */
+	cr_assert_not(era_file_writer_begin(&era_file_writer, &config, true, 100).kept);
 }
