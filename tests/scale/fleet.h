@@ -30,7 +30,7 @@ struct fleet_host {
 };
 
 struct fleet {
-	unsigned n_hosts;
+	uint16_t n_hosts;
 	struct fleet_host hosts[HOSTS_MAX]; /* [1 .. n_hosts] */
 	uint64_t now_ns;
 	struct fleet_link *links;

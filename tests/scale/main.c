@@ -36,7 +36,10 @@ static const struct figure {
 
 static double value_of(const struct census *c, const struct figure *f)
 {
-	return *(const double *)((const char *)c + f->offset);
+	double value;
+
+	memcpy(&value, (const char *)c + f->offset, sizeof(value));
+	return value;
 }
 
 static unsigned size_of(const char *word)
