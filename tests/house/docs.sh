@@ -57,6 +57,6 @@ kinds() {
 	done
 }
 kinds tools/paxshmd/agent/core/frames.h MSG
-kinds tools/paxshmd/io/voter_address.h MSG
+kinds tools/paxshmd/io/peers/voter_address.h MSG
 kinds shm/state/command.h COMMAND
 exit $bad

@@ -69,7 +69,7 @@ struct config {
 	uint8_t priority_origin;    /* enum priority_origin */
 	uint8_t lean;               /* the log is shorter, and shared memory gets its pages when they are first used */
 	uint8_t report;             /* an agent that ends writes its busiest keys to standard output */
-	uint8_t is_open;            /* hosts that have the key may join without being listed: io/guests.h */
+	uint8_t is_open;            /* hosts that have the key may join without being listed: io/peers/guests.h */
 	uint32_t relay_group;       /* 0: the default */
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)

@@ -12,7 +12,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/probe.h"
-#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/sigbus.h"
 

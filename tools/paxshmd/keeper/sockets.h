@@ -14,7 +14,7 @@
 int sockets_listen_programs(const char *socket_path, char *why);
 
 /* For other hosts: TCP at the first address of this host that is up. If none is, the socket does not listen, and the
- * agent waits for an address (io/listeners.h). */
+ * agent waits for an address (io/peers/listeners.h). */
 int sockets_listen_hosts(const struct config *config, char *why);
 
 #endif

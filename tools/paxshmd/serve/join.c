@@ -6,7 +6,7 @@
 #include "lib/base/base.h"
 #include "net/link/link_query.h"
 #include "shm/sys.h"
-#include "tools/paxshmd/io/guest_frame.h"
+#include "tools/paxshmd/io/peers/guest_frame.h"
 #include "tools/paxshmd/serve/roster_file.h"
 
 _Static_assert(ROSTER_SERVERS <= LINK_QUERY_HOSTS, "all servers can be asked at once");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* frames: what agents send each other beside Paxos: the first byte of a WIRE_AGENT frame's body. docs/protocol.md
- * describes each. Numbers from 128 on belong to io/voter_address.h. */
+ * describes each. Numbers from 128 on belong to io/peers/voter_address.h. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_FRAMES_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_FRAMES_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * grants_paused: this host grants no locks while the reactor says so (AGENT_PAUSE_GRANTS): there may be hosts with
- * another list of voters, or some that take precedence (io/split_brain.h).
+ * another list of voters, or some that take precedence (io/peers/split_brain.h).
  *
  * Meanwhile it has no lease, so its programs may not use the locks that they hold. Nor does it renew the leases of
  * other hosts: if it leads, all hosts that follow it stop within a host lease. Paxos goes on, and no lock is lost.

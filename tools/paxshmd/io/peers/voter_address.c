@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/voter_address.h"
+#include "tools/paxshmd/io/peers/voter_address.h"
 
 #include "lib/base/base.h"
 

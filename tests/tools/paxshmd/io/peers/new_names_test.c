@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* new_names: every name is passed on, and the messages for it do not grow with the square of the guests. */
-#include "tools/paxshmd/io/new_names.h"
+#include "tools/paxshmd/io/peers/new_names.h"
 
 #include <criterion/criterion.h>
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/guests.h"
+#include "tools/paxshmd/io/peers/guests.h"
 
 #include "shm/atom.h"
 #include "shm/state/host_table.h"
 #include "tools/paxshmd/common/log.h"
-#include "tools/paxshmd/io/guest_frame.h"
-#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/peers/guest_frame.h"
+#include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 _Static_assert(GUEST_FRAME_MAX <= LINK_QUERY_MAX, "a query and its answer fit");

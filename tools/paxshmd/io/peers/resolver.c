@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/io/resolver.h"
+#include "tools/paxshmd/io/peers/resolver.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* guest_frame: frames are read as they were written, and nothing else is taken for one. */
-#include "tools/paxshmd/io/guest_frame.h"
+#include "tools/paxshmd/io/peers/guest_frame.h"
 
 #include <criterion/criterion.h>
 

@@ -3,8 +3,8 @@
  * peer_list: with which hosts this one links, who connects to whom, and at which addresses: by the file, by earlier
  * files, by the name server, and by what other hosts tell. It keeps `at` of struct peers.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_PEER_LIST_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEER_LIST_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEER_LIST_H
 
 #include "net/link/link.h"
 

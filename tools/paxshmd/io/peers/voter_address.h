@@ -8,8 +8,8 @@
  *
  * Pure. Used by: peer_list.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_VOTER_ADDRESS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_VOTER_ADDRESS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_VOTER_ADDRESS_H
 
 #include "net/address.h"
 #include "net/wire.h"

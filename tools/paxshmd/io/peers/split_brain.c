@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/split_brain.h"
+#include "tools/paxshmd/io/peers/split_brain.h"
 
 #include "lib/base/base.h"
 #include "net/link/link.h"

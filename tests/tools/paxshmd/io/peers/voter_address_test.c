@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voter_address: addresses are read as they were written, and nothing else is taken for one. */
-#include "tools/paxshmd/io/voter_address.h"
+#include "tools/paxshmd/io/peers/voter_address.h"
 
 #include <criterion/criterion.h>
 

@@ -3,13 +3,13 @@
  * peers: the links to other hosts: what log and tables say of them, and whether their lists of voters allow this host
  * to grant locks. Which hosts those are: peer_list.h.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEERS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEERS_H
 
 #include "net/link/link.h"
 #include "tools/paxshmd/config/config.h"
-#include "tools/paxshmd/io/guests.h"
-#include "tools/paxshmd/io/split_brain.h"
+#include "tools/paxshmd/io/peers/guests.h"
+#include "tools/paxshmd/io/peers/split_brain.h"
 
 struct reactor;
 

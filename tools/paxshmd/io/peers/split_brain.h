@@ -16,8 +16,8 @@
  *
  * Pure: events and time come in, a verdict goes out.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPLIT_BRAIN_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_SPLIT_BRAIN_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_SPLIT_BRAIN_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_SPLIT_BRAIN_H
 
 #include "net/wire.h"
 #include "tools/paxshmd/agent.h"

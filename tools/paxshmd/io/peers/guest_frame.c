@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/guest_frame.h"
+#include "tools/paxshmd/io/peers/guest_frame.h"
 
 #include "lib/base/base.h"
 

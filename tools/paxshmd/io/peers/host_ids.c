@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/host_ids.h"
+#include "tools/paxshmd/io/peers/host_ids.h"
 
 bool host_ids_is_reserved(const struct host_ids *ids, uint16_t host, uint64_t now_ns)
 {

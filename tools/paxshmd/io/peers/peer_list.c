@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/peers/peer_list.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,8 +9,8 @@
 #include "shm/state/host_table.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/io/resolver.h"
-#include "tools/paxshmd/io/voter_address.h"
+#include "tools/paxshmd/io/peers/resolver.h"
+#include "tools/paxshmd/io/peers/voter_address.h"
 
 static bool is_in_force(const struct reactor *r, uint16_t host)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/listeners.h"
+#include "tools/paxshmd/io/peers/listeners.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/peers.h"
+#include "tools/paxshmd/io/peers/peers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -8,10 +8,10 @@
 #include "shm/atom.h"
 #include "net/link/hello_check.h"
 #include "tools/paxshmd/common/log.h"
-#include "tools/paxshmd/io/guests.h"
-#include "tools/paxshmd/io/peer_list.h"
+#include "tools/paxshmd/io/peers/guests.h"
+#include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/io/resolver.h"
+#include "tools/paxshmd/io/peers/resolver.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 

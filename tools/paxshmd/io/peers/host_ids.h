@@ -11,8 +11,8 @@
  *
  * Pure. Used by: guests.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_HOST_IDS_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_HOST_IDS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_HOST_IDS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_HOST_IDS_H
 
 #include <stdbool.h>
 #include <stdint.h>

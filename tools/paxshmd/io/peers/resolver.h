@@ -3,8 +3,8 @@
  * resolver: looks up the names of hosts again and again, and reports changed addresses. A name server may take seconds
  * to answer, so a thread asks it. There is none if the configuration has no names, only addresses.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_RESOLVER_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_RESOLVER_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_RESOLVER_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_RESOLVER_H
 
 #include "tools/paxshmd/config/config.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/new_names.h"
+#include "tools/paxshmd/io/peers/new_names.h"
 
 #include "lib/base/mutant.h"
 

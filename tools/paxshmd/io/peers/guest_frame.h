@@ -4,8 +4,8 @@
  *
  * Pure. Used by: guests, and a host that asks for an id.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_GUEST_FRAME_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_GUEST_FRAME_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUEST_FRAME_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUEST_FRAME_H
 
 #include "net/wire.h"
 #include "shm/layout.h"

@@ -5,8 +5,8 @@
  *
  * Pure: time comes in. Used by: guests.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_NEW_NAMES_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_NEW_NAMES_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_NEW_NAMES_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_NEW_NAMES_H
 
 #include "lib/base/base.h"
 #include "shm/layout.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* host_ids: no id is offered twice while a host may use it, and every id comes back. */
-#include "tools/paxshmd/io/host_ids.h"
+#include "tools/paxshmd/io/peers/host_ids.h"
 
 #include <criterion/criterion.h>
 

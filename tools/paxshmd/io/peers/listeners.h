@@ -6,8 +6,8 @@
  *
  * The first address is bound to the keeper's socket, which outlives the agent.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_LISTENERS_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_LISTENERS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_LISTENERS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_LISTENERS_H
 
 #include "net/address.h"
 

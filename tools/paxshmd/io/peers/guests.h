@@ -9,12 +9,12 @@
  *
  * Ids and names are not replicated. Only the replicated host table decides which agent is registered under an id.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_IO_GUESTS_H
-#define PAXSHM_TOOLS_PAXSHMD_IO_GUESTS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUESTS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUESTS_H
 
 #include "net/link/link.h"
-#include "tools/paxshmd/io/host_ids.h"
-#include "tools/paxshmd/io/new_names.h"
+#include "tools/paxshmd/io/peers/host_ids.h"
+#include "tools/paxshmd/io/peers/new_names.h"
 
 struct reactor;
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* guests: a frame that decodes, but makes no sense, gets no answer and renames no host. */
-#include "tools/paxshmd/io/guests.h"
+#include "tools/paxshmd/io/peers/guests.h"
 
 #include "tests/tools/paxshmd/agent_rig.h"
-#include "tools/paxshmd/io/guest_frame.h"
+#include "tools/paxshmd/io/peers/guest_frame.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #define LISTED 1u

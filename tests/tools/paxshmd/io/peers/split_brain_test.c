@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* split_brain: of groups of hosts with different lists of voters one at most gives locks, and the right one as far as
  * that can be told. */
-#include "tools/paxshmd/io/split_brain.h"
+#include "tools/paxshmd/io/peers/split_brain.h"
 
 #include <criterion/criterion.h>
 
