@@ -23,3 +23,4 @@ $(BUILD)/bench/peers/mpi_ranks.lint-$(LINT_NODES): LINT_CFLAGS += $(call package
 .PHONY: bench-peers
 bench-peers: all ## paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
 	$(BUILD)/paxbench peers --save docs/measured/peers --plot docs/measured/peers
+	@scripts/fill-in README.md docs/measured/peers/peers.md bench-peers
