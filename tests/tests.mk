@@ -321,14 +321,14 @@ lint: ## clang-tidy and cppcheck, for what has changed since the last time
 	@$(MAKE) -sk $(if $(findstring -j,$(MAKEFLAGS)),,-j$(JOBS)) lint-files
 
 .PHONY: lint-files
-MPI_LINTED := $(filter $(BUILD)/tests/jobs/mpi_ranks.%,$(LINTED))
+MPI_LINTED := $(filter %/mpi_ranks.lint-$(LINT_NODES),$(LINTED))
 lint-files: $(filter-out $(MPI_LINTED),$(LINTED))
 ifneq ($(filter lint-files,$(MAKECMDGOALS)),)
 LINT_CFLAGS := -std=gnu11 -iquote . $(TEST_CFLAGS)
 ifneq ($(call exists,ompi-c),)
 lint-files: $(MPI_LINTED)
 else
-$(info not tried: lint of tests/jobs/mpi_ranks.c (pkg-config finds no Open MPI: scripts/deps recipes))
+$(info not tried: lint of the MPI programs (pkg-config finds no Open MPI: scripts/deps recipes))
 endif
 $(MPI_LINTED): LINT_CFLAGS += -Ilib $(call packages,--cflags,ompi-c)
 -include $(shell find $(BUILD) -name '*.lint-*-d' 2>/dev/null)

@@ -18,7 +18,6 @@ $(PEERS_CLIENTS:=.lint-$(LINT_NODES)): LINT_CFLAGS += $(PEERS_CFLAGS)
 
 # mpi.o carries the text of this program and of its headers.
 $(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c
-$(BUILD)/bench/peers/mpi_ranks.lint-$(LINT_NODES): LINT_CFLAGS += $(call packages,--cflags,ompi-c)
 
 .PHONY: bench-peers
 bench-peers: all ## paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
