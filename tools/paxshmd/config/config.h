@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 
 #include "net/address.h"
+#include "shm/space.h"
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/config/key_file.h"
 
@@ -50,6 +51,14 @@ struct config_host {
 _Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_storage),
 	       "keepers and agents of two versions agree");
 
+/* An entry `space "NAME" { … }`: for a group, for one user, or with the name SPACE_USER for all other users. */
+struct config_space {
+	char name[NAME_BYTES];
+	uint32_t gid;                     /* UINT32_MAX: it is for users */
+	uint32_t locks, claims, sessions; /* 0: the default */
+	uint32_t is_closed;
+};
+
 struct config {
 	uint32_t size; /* of this structure: keeper and agent must come from one build */
 	uint8_t single, insecure, engine /* enum loop_engine */, priority /* enum priority */;
@@ -71,6 +80,13 @@ struct config {
 	uint8_t report;             /* an agent that ends writes its busiest keys to standard output */
 	uint8_t is_open;            /* hosts that have the key may join without being listed: io/peers/guests.h */
 	uint32_t relay_group;       /* 0: the default */
+	/* Spaces: space.h. */
+	uint32_t spaces;          /* at most so many; 0: this site has none */
+	uint32_t default_is_user; /* default_space = user */
+	uint32_t space_idle_ms;   /* an observer stops a space that has had no program for so long */
+	uint32_t n_declared;
+	uint64_t space; /* which space this process serves; 0: the site itself */
+	struct config_space declared[SPACES_DECLARED_MAX];
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)
 
