@@ -859,7 +859,8 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
  *   -ENOSYS       this host's agent does not support messages
  */
 
-#define PAXSHM_MESSAGE_MAX 4096 /* bytes; for more, send the address of a socket */
+#define PAXSHM_MESSAGE_MAX 4096        /* bytes; for more, send the address of a socket */
+#define PAXSHM_UID_UNKNOWN 0xffffffffu /* no user has this id */
 
 struct paxshm_message {
 	uint32_t size;
@@ -867,6 +868,11 @@ struct paxshm_message {
 	const void *bytes;      /* valid until this thread's next call of the function that filled the structure */
 	struct paxshm_who from; /* the sender */
 	uint64_t call;          /* for paxshm_reply(); 0: the sender expects no reply */
+	/* The sender's effective user id, as the kernel reported it to the sender's agent. PAXSHM_UID_UNKNOWN: the
+	 * message passed a link that is not encrypted, or an agent of release 0.1.0. The library of that release does
+	 * not write this field, and reduces `size`. */
+	uint32_t uid;
+	uint32_t reserved;
 };
 
 /* Puts a message into the receiver's mailbox, which holds up to 256 messages from each user. Waits at most

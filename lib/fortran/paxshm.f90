@@ -135,6 +135,8 @@ module paxshm_c
     type(c_ptr) :: bytes
     type(struct_who) :: from
     integer(c_int64_t) :: call
+    integer(c_int32_t) :: uid
+    integer(c_int32_t) :: reserved
   end type
 
   interface
@@ -370,6 +372,7 @@ module paxshm
     character(PAXSHM_NAME_BYTES) :: host = '' ! of the sender
     integer :: pid = 0                        ! of the sender
     integer(int64) :: call = 0                ! 0: the sender expects no reply
+    integer(int64) :: uid = -1                ! of the sender; -1: not known
   end type
 
 contains
@@ -596,6 +599,7 @@ contains
     message%host(index(message%host, c_null_char):) = ''
     message%pid = m%from%pid
     message%call = m%call
+    if (m%uid /= -1) message%uid = modulo(int(m%uid, int64), 2_int64**32)
     call finish(s, rc, 'receive', '', ierr, errmsg)
   end subroutine
 
@@ -684,7 +688,7 @@ contains
   end function
 
   recursive type(struct_message) function empty_message() result(m)
-    m = struct_message(0, 0, c_null_ptr, struct_who(0, 0, c_null_char, 0, 0, 0, 0, 0, c_null_char), 0)
+    m = struct_message(0, 0, c_null_ptr, struct_who(0, 0, c_null_char, 0, 0, 0, 0, 0, c_null_char), 0, -1, 0)
     m%size = int(c_sizeof(m), c_int32_t)
   end function
 end module

@@ -20,6 +20,7 @@
 #define SPIN_RESTS 31u         /* messages that do not poll after one that polled in vain */
 #define MOVES_NS NS_PER_S      /* a lock that changes hosts has arrived by then */
 #define MOVE_NAP_NS 1000000l
+#define MESSAGE_SIZE_OLDEST offsetof(struct paxshm_message, uid) /* in the header of release 0.1.0 */
 
 _Static_assert(PAXSHM_MESSAGE_MAX == MESSAGE_BYTES, "one limit");
 
@@ -236,24 +237,33 @@ static int write_message(struct message_request *m, const void *bytes, size_t le
 	return 0;
 }
 
+static bool is_message(const struct paxshm_message *m)
+{
+	return m && m->size >= MESSAGE_SIZE_OLDEST;
+}
+
+/* Writes no more than the caller's structure holds. */
 static void read_message(const struct paxshm_session *s, const struct stored_message *stored,
 			 struct paxshm_message *ret)
 {
-	*ret = (struct paxshm_message){
-		.size = sizeof(*ret),
+	struct paxshm_message m = {
+		.size = MIN(ret->size, (uint32_t)sizeof(m)),
 		.len = MIN(stored->len, MESSAGE_BYTES),
 		.bytes = stored->bytes,
 		.from = {
-			.size = sizeof(ret->from),
+			.size = sizeof(m.from),
 			.host_id = stored->host,
 			.pid = stored->pid,
 			.session = stored->session,
 			.start_time = stored->start,
 		},
 		.call = stored->call,
+		.uid = stored->uid_trusted ? stored->uid : PAXSHM_UID_UNKNOWN,
 	};
-	host_name(s, stored->host, ret->from.host);
-	memcpy(ret->from.program, stored->program, sizeof(ret->from.program) - 1);
+
+	host_name(s, stored->host, m.from.host);
+	memcpy(m.from.program, stored->program, sizeof(m.from.program) - 1);
+	memcpy(ret, &m, m.size);
 }
 
 /* ---- the calls ---- */
@@ -361,7 +371,7 @@ int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_
 	bool interrupted = false;
 	int rc = message_check(s);
 
-	if (!rc && (!ret_reply || ret_reply->size < sizeof(*ret_reply)))
+	if (!rc && !is_message(ret_reply))
 		rc = -EINVAL;
 	if (!rc)
 		rc = send_to(s, address, NULL, bytes, len, true,
@@ -403,7 +413,7 @@ int paxshm_name_call(paxshm_session *s, const struct paxshm_name *n, const void 
 {
 	int rc = message_check(s);
 
-	if (!rc && (!ret_reply || ret_reply->size < sizeof(*ret_reply)))
+	if (!rc && !is_message(ret_reply))
 		rc = -EINVAL;
 	if (!rc)
 		rc = send_to_name(s, n, bytes, len, true, deadline_ns);
@@ -418,7 +428,7 @@ static int reply_with(struct paxshm_session *s, const struct paxshm_message *to,
 	struct ring_request request = { .op = REQUEST_MESSAGE };
 	struct message_request m;
 
-	if (!to || to->size < sizeof(*to) || !to->call)
+	if (!is_message(to) || !to->call)
 		return -EINVAL;
 	memset(&m, 0, MESSAGE_REQUEST_HEAD);
 	m.to = MESSAGE_TO_CALLER;
@@ -454,7 +464,7 @@ int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t 
 	bool interrupted = false, taken = false;
 	int rc = message_check(s);
 
-	if (!rc && (!ret_message || ret_message->size < sizeof(*ret_message)))
+	if (!rc && !is_message(ret_message))
 		rc = -EINVAL;
 	if (rc)
 		return rc;

@@ -42,7 +42,8 @@
 
 struct stored_message { /* a message, or a reply, and who sent it */
 	uint32_t len;
-	uint32_t host, session, pid, uid, spare;
+	uint32_t host, session, pid, uid;
+	uint32_t uid_trusted; /* 1: only agents can have written `uid`. An agent of 0.1.0 writes 0 */
 	uint64_t start;
 	uint64_t call; /* to be named in the reply; 0: the sender expects none */
 	char program[16];

@@ -132,7 +132,7 @@ enum agent_event_kind {
 	/* this host stops, perhaps only for a moment, and its state stays: repeated until agent_may_pause(), or
 	 * likewise */
 	AGENT_PAUSE,
-	AGENT_LINK_UP,   /* from, hello */
+	AGENT_LINK_UP,   /* from, hello, encrypted */
 	AGENT_LINK_DOWN, /* from */
 	/* slot, rings, mailbox, identity: a new session. Without rings: another process represents this open session
 	 * from now on */
@@ -163,6 +163,7 @@ struct agent_event {
 	const void *bytes;
 	size_t len;
 	const struct wire_hello *hello;
+	bool encrypted;
 	enum grants_paused grants_paused;
 	uint32_t era;
 	uint64_t history;

@@ -139,7 +139,10 @@ static void handle(struct agent *a, const struct agent_event *e)
 	case AGENT_SESSION_MAP: session_mapped(a, e); break;
 	case AGENT_SESSION_OPEN: session_opened(a, e); break;
 	case AGENT_SESSION_GONE: session_gone(a, e->slot); break;
-	case AGENT_LINK_UP: link_up(a, e->from, e->hello); break;
+	case AGENT_LINK_UP:
+		a->messaging.encrypted[e->from] = e->encrypted;
+		link_up(a, e->from, e->hello);
+		break;
 	case AGENT_LINK_DOWN:
 		link_down(a, e->from);
 		message_link_down(a, e->from);

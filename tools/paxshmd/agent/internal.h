@@ -86,6 +86,7 @@ struct messaging {
 	struct message_hosts *callers; /* [session]: who is told when it ends */
 	struct message_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
 	uint16_t *back;                /* [host]: the link by which its calls have come; 0: none has */
+	bool encrypted[HOSTS_MAX];     /* the link to that host is */
 	union {
 		struct message_request at;
 		unsigned char bytes[REQUEST_BYTES_MAX];

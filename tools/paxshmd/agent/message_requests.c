@@ -34,6 +34,7 @@ static void write_message(struct agent *a, uint32_t slot, const struct message_r
 	stored->session = slot;
 	stored->pid = from->pid;
 	stored->uid = from->uid;
+	stored->uid_trusted = true;
 	stored->start = from->start;
 	stored->call = m->wants_reply ? m->call : 0;
 	memcpy(stored->program, from->program, sizeof(stored->program));

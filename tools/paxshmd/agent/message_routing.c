@@ -5,6 +5,9 @@
  *
  * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by
  * itself, of the one behind it from the host in between.
+ *
+ * Programs decide by the sender's uid whom they obey, and anybody can write to a link that is not encrypted. So the
+ * uid is trusted only if every link on the way was encrypted. A forwarding host reports on the link behind it.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -13,6 +16,7 @@
 #include "lib/base/mutant.h"
 
 #define HOPS_MAX 2u
+#define HOPS_UNTRUSTED 0x80u /* a flag beside the hops: the forwarding host does not trust the sender's uid */
 
 /* The linked host through which `to` is reached; 0: none. */
 static uint16_t next_hop(const struct agent *a, uint16_t to)
@@ -54,7 +58,7 @@ static void put_message(struct writer *w, const struct stored_message *l)
 }
 
 /* Into a->messaging.stored; NULL: it does not decode. */
-static const struct stored_message *get_message(struct agent *a, uint16_t from, struct reader *r)
+static const struct stored_message *get_message(struct agent *a, uint16_t from, bool trusted, struct reader *r)
 {
 	struct stored_message *l = &a->messaging.stored;
 
@@ -63,6 +67,7 @@ static const struct stored_message *get_message(struct agent *a, uint16_t from, 
 	l->session = get_u32(r);
 	l->pid = get_u32(r);
 	l->uid = get_u32(r);
+	l->uid_trusted = trusted;
 	l->start = get_u64(r);
 	l->call = get_u64(r);
 	const unsigned char *program = get_bytes(r, sizeof(l->program));
@@ -261,7 +266,8 @@ static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
 	a->messaging.back[from] = link;
 }
 
-static void receive_message(struct agent *a, uint16_t link, uint16_t from, bool is_batch, struct reader *r)
+static void receive_message(struct agent *a, uint16_t link, uint16_t from, bool trusted, bool is_batch,
+			    struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	struct message_target t = { .to = (enum message_to)get_u8(r), .is_batch = is_batch };
@@ -272,7 +278,7 @@ static void receive_message(struct agent *a, uint16_t link, uint16_t from, bool 
 	t.opened = get_u64(r);
 	t.key_len = get_u8(r);
 	t.key = get_bytes(r, t.key_len);
-	const struct stored_message *stored = get_message(a, from, r);
+	const struct stored_message *stored = get_message(a, from, trusted, r);
 	if (!stored || t.to < MESSAGE_TO_HOLDER || t.to > MESSAGE_TO_PROCESS ||
 	    (t.to == MESSAGE_TO_HOLDER && !t.key_len))
 		return;
@@ -304,11 +310,11 @@ static void receive_message_delivered(struct agent *a, uint16_t from, struct rea
 		message_reply_failed(a, call, &d.by, d.result);
 }
 
-static void receive_message_reply(struct agent *a, uint16_t from, struct reader *r)
+static void receive_message_reply(struct agent *a, uint16_t from, bool trusted, struct reader *r)
 {
 	uint64_t call = get_u64(r);
 	struct message_receiver by = get_receiver(from, r);
-	const struct stored_message *reply = get_message(a, from, r);
+	const struct stored_message *reply = get_message(a, from, trusted, r);
 
 	if (reply)
 		message_replied(a, call, &by, reply);
@@ -326,19 +332,20 @@ static void receive_message_gone(struct agent *a, uint16_t link, uint16_t from, 
 		message_way_broken(a, link, from);
 }
 
-static void dispatch(struct agent *a, uint16_t link, uint16_t from, enum agent_frame_kind kind, struct reader *r)
+static void dispatch(struct agent *a, uint16_t link, uint16_t from, bool trusted, enum agent_frame_kind kind,
+		     struct reader *r)
 {
 	switch (kind) {
 	case MSG_MESSAGE:
-	case MSG_MESSAGE_BATCH: receive_message(a, link, from, kind == MSG_MESSAGE_BATCH, r); break;
+	case MSG_MESSAGE_BATCH: receive_message(a, link, from, trusted, kind == MSG_MESSAGE_BATCH, r); break;
 	case MSG_MESSAGE_DELIVERED: receive_message_delivered(a, from, r); break;
-	case MSG_MESSAGE_REPLY: receive_message_reply(a, from, r); break;
+	case MSG_MESSAGE_REPLY: receive_message_reply(a, from, trusted, r); break;
 	default: receive_message_gone(a, link, from, r);
 	}
 }
 
 /* A frame for another host goes on. If it cannot, the sender of a message is told why. */
-static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, enum agent_frame_kind kind,
+static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, bool trusted, enum agent_frame_kind kind,
 		    struct reader *r)
 {
 	bool is_message = kind == MSG_MESSAGE || kind == MSG_MESSAGE_BATCH;
@@ -346,7 +353,7 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 	if (hops > 1 && a->linked[to]) {
 		struct writer w = agent_frame_begin(a, kind);
 
-		put_u8(&w, hops - 1);
+		put_u8(&w, (uint8_t)((hops - 1u) | (trusted ? 0 : HOPS_UNTRUSTED)));
 		put_u16(&w, to);
 		put_u16(&w, from);
 		put_bytes(&w, r->bytes + r->at, reader_left(r));
@@ -357,16 +364,23 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, e
 	}
 }
 
+/* An agent of release 0.1.0 forwards frames without HOPS_UNTRUSTED, wherever they came from. */
+static bool is_trusted_link(const struct agent *a, uint16_t link)
+{
+	return a->messaging.encrypted[link] && level_of_peer(a, link, LEVEL_FEED) == KNOWN_YES;
+}
+
 void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r)
 {
-	uint8_t hops = get_u8(r);
+	uint8_t first = get_u8(r), hops = first & (uint8_t)~HOPS_UNTRUSTED;
 	uint16_t to = get_u16(r), from = get_u16(r);
+	bool trusted = !(first & HOPS_UNTRUSTED) && is_trusted_link(a, link);
 
 	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX ||
 	    reader_left(r) > MESSAGE_FRAME_MAX)
 		return;
 	if (to == a->config.self)
-		dispatch(a, link, from, kind, r);
+		dispatch(a, link, from, trusted, kind, r);
 	else
-		forward(a, from, to, hops, kind, r);
+		forward(a, from, to, hops, trusted, kind, r);
 }

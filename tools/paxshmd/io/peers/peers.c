@@ -153,7 +153,9 @@ static void handle_up(struct reactor *r, const struct link_event *event, const c
 		peer_list_tell_address(r, host);
 	}
 	set_vote(r, host, name, event->hello->votes);
-	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_UP, .from = host, .hello = event->hello });
+	agent_driver_step(
+		r, &(struct agent_event){
+			   .kind = AGENT_LINK_UP, .from = host, .hello = event->hello, .encrypted = event->encrypted });
 	peer_list_ask_for_addresses(r, host);
 }
 
