@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_channel: what `paxshmd --job` reads and writes. Its starter is `paxctl job`, or the library on behalf of MPI.
+ * job_channel: what `paxshmd --job` reads and writes. Its coordinator is `paxctl job`, or the library on behalf of MPI.
  *
  * The channel is the agent's standard input and output, so it passes through srun and ssh, and the key is in no file
  * and on no command line. It carries lines of text, whose words are separated by one space.
  *
- * First the starter sends the same settings to all agents. Paths, which may contain spaces, fill the rest of a line:
+ * First the coordinator sends the same settings to all agents. Paths, which may contain spaces, fill the rest of a
+ * line:
  *
  *     paxshm-job 1        the version of this channel
  *     cluster NAME        "job-ID-RANDOM", or "job-RANDOM" outside a batch job; not with `join`
@@ -19,9 +20,9 @@
  *     report              the agents keep statistics
  *     start
  *
- * Then come rounds. In each, every agent writes one line, "paxshm KIND NODE ...". The starter collects the lines of all
- * nodes, and sends all of them to every agent, in the same order. So each agent computes the same plan, and the starter
- * needs to know only these kinds, which it does not send on:
+ * Then come rounds. In each, every agent writes one line, "paxshm KIND NODE ...". The coordinator collects the lines of
+ * all nodes, and sends all of them to every agent, in the same order. So each agent computes the same plan, and the
+ * coordinator needs to know only these kinds, which it does not send on:
  *
  *     paxshm ready NODE                         the last round: programs can take locks on this node
  *     paxshm failed NODE TEXT                   at any time; TEXT says what to do. The agent then ends
@@ -32,8 +33,8 @@
  * paxctl's own wrapper writes "paxshm arrived NODE" before it starts an agent. Other output comes from the launcher or
  * a login script. An agent logs to standard error.
  *
- * The starter sends "end" when the job's command has ended, or to give up the start. If the channel is closed without
- * that, or after SIGTERM, the agents serve until the job's programs have ended on all nodes.
+ * The coordinator sends "end" when the job's command has ended, or to give up the start. If the channel is closed
+ * without that, or after SIGTERM, the agents serve until the job's programs have ended on all nodes.
  */
 #ifndef PAXSHM_LIB_BASE_JOB_CHANNEL_H
 #define PAXSHM_LIB_BASE_JOB_CHANNEL_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_names: the cluster name, the folder and the key that a starter of job_channel.h makes up. The library reads the
- * job's id back from a cluster name.
+ * job_names: the cluster name, the folder and the key that a coordinator of job_channel.h makes up. The library reads
+ * the job's id back from a cluster name.
  */
 #ifndef PAXSHM_LIB_BASE_JOB_NAMES_H
 #define PAXSHM_LIB_BASE_JOB_NAMES_H

@@ -30,7 +30,7 @@ struct launch {
 	int status;       /* of waitpid(), once it has ended */
 	size_t sent;      /* of the channel's text */
 	struct line_reader output, errors;
-	char log[CHANNEL_LOG_BYTES]; /* the last lines that were not for the starter, without the agents' routine */
+	char log[CHANNEL_LOG_BYTES]; /* the last lines that were not for the coordinator, without the agents' routine */
 };
 
 struct channel {

@@ -14,7 +14,7 @@
 #define KILL_MS 1000u    /* for a launcher to end after a signal */
 
 struct job {
-	struct starter starter;
+	struct coordinator coordinator;
 	int signal_fd;
 	pid_t command; /* 0: it is not running */
 	int status;
@@ -26,10 +26,10 @@ static void handle_signal(struct job *job, const struct received_signal *sig)
 	if (sig->number == SIGCHLD) {
 		if (job->command && waitpid(job->command, &job->status, WNOHANG) > 0)
 			job->command = 0;
-		channel_reap(&job->starter.channel);
+		channel_reap(&job->coordinator.channel);
 		return;
 	}
-	job->starter.job_is_ending |= sig->number == SIGTERM;
+	job->coordinator.job_is_ending |= sig->number == SIGTERM;
 	if (!job->command && !sig->is_ignored)
 		job->interrupted_by = sig->number;
 	if (job->command && !sig->from_terminal)
@@ -41,7 +41,7 @@ static bool step(struct job *job, uint64_t deadline_ns)
 {
 	struct received_signal sig;
 
-	channel_wait(&job->starter.channel, job->signal_fd, deadline_ns);
+	channel_wait(&job->coordinator.channel, job->signal_fd, deadline_ns);
 	while (process_next_signal(&sig))
 		handle_signal(job, &sig);
 	return !job->interrupted_by && paxshm_deadline_ms(0) < deadline_ns;
@@ -50,20 +50,20 @@ static bool step(struct job *job, uint64_t deadline_ns)
 static bool start_agents(struct job *job, const struct job_plan *plan)
 {
 	uint64_t deadline_ns = paxshm_deadline_ms((uint64_t)(plan->timeout_s * 1000));
-	struct starter *s = &job->starter;
+	struct coordinator *c = &job->coordinator;
 
 	environment_clear();
-	starter_begin(s, &plan->launcher, &plan->settings, plan->verbose);
-	while (s->state == STARTER_STARTING && step(job, deadline_ns))
+	coordinator_begin(c, &plan->launcher, &plan->settings, plan->verbose);
+	while (c->state == COORDINATOR_STARTING && step(job, deadline_ns))
 		;
 	if (job->interrupted_by) {
 		fprintf(stderr, "paxctl: interrupted while the agents were starting; %s was not run\n", plan->argv[0]);
 		job->status = W_EXITCODE(0, job->interrupted_by);
 		return false;
 	}
-	if (s->state == STARTER_STARTING)
-		starter_give_up(s, plan->timeout_s);
-	return s->state == STARTER_SERVING;
+	if (c->state == COORDINATOR_STARTING)
+		coordinator_give_up(c, plan->timeout_s);
+	return c->state == COORDINATOR_SERVING;
 }
 
 static void run_command(struct job *job, const struct job_plan *plan)
@@ -87,25 +87,25 @@ static void await_launchers(struct job *job, unsigned limit_ms)
 	uint64_t deadline_ns = paxshm_deadline_ms(limit_ms);
 
 	job->interrupted_by = 0;
-	while (job->starter.channel.running && step(job, deadline_ns))
+	while (job->coordinator.channel.running && step(job, deadline_ns))
 		;
 }
 
 static void end_agents(struct job *job, unsigned nodes)
 {
-	struct starter *s = &job->starter;
-	bool has_served = s->state == STARTER_SERVING;
+	struct coordinator *c = &job->coordinator;
+	bool has_served = c->state == COORDINATOR_SERVING;
 	/* SIGTERM may have ended a script whose programs are still writing a checkpoint under a lock. */
-	bool may_linger = has_served && (s->job_is_ending || job->status == W_EXITCODE(0, SIGTERM));
+	bool may_linger = has_served && (c->job_is_ending || job->status == W_EXITCODE(0, SIGTERM));
 
-	starter_end(s, !may_linger);
+	coordinator_end(c, !may_linger);
 	await_launchers(job, (has_served ? END_MS : GIVE_UP_MS) + nodes * PER_NODE_MS);
 	if (may_linger)
 		return;
-	starter_name_remaining(s);
-	channel_kill(&s->channel, SIGTERM); /* lets srun cancel its step */
+	coordinator_name_remaining(c);
+	channel_kill(&c->channel, SIGTERM); /* lets srun cancel its step */
 	await_launchers(job, KILL_MS);
-	channel_kill(&s->channel, SIGKILL);
+	channel_kill(&c->channel, SIGKILL);
 	await_launchers(job, KILL_MS);
 }
 
@@ -123,7 +123,7 @@ int job_run(const struct job_plan *plan)
 		run_command(&job, plan);
 	end_agents(&job, nodes);
 	if (started && plan->settings.report)
-		report_print(&job.starter.report, nodes, stderr);
-	starter_release(&job.starter);
+		report_print(&job.coordinator.report, nodes, stderr);
+	coordinator_release(&job.coordinator);
 	return job.status;
 }

@@ -4,7 +4,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_JOB_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_JOB_H
 
-#include "tools/paxctl/job/starter.h"
+#include "tools/paxctl/job/coordinator.h"
 
 enum { EXIT_NO_CLUSTER = 125 }; /* as with env(1) and timeout(1): the command was not run */
 

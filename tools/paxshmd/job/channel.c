@@ -36,7 +36,7 @@ bool channel_read(struct channel *c, char ret[JOB_LINE_MAX])
 	size_t len;
 
 	while (!(end = memchr(c->input, '\n', MIN(c->used, JOB_LINE_MAX)))) {
-		c->closed |= c->used >= JOB_LINE_MAX; /* no starter writes such a line */
+		c->closed |= c->used >= JOB_LINE_MAX; /* no coordinator writes such a line */
 		if (!read_more(c))
 			return false;
 	}
@@ -63,7 +63,7 @@ void channel_write(const struct channel *c, const char *kind, const char *format
 		len = strcspn(line, "\n");
 	}
 	line[len++] = '\n';
-	/* One write, so that the lines of several agents do not mix. It fails only when the starter has gone. */
+	/* One write, so that the lines of several agents do not mix. It fails only when the coordinator has gone. */
 	(void)!write(STDOUT_FILENO, line, len);
 }
 

@@ -12,7 +12,7 @@
 struct channel {
 	char node[NAME_BYTES]; /* this node's name in its lines */
 	bool closed;           /* no more input will come */
-	bool told_to_end;      /* the starter has sent "end" */
+	bool told_to_end;      /* the coordinator has sent "end" */
 	size_t used;
 	char input[4 * JOB_LINE_MAX];
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job: `paxshmd --job`, the agent of a batch job on one node. This process talks to the job's starter
+ * job: `paxshmd --job`, the agent of a batch job on one node. This process talks to the job's coordinator
  * (lib/base/job_channel.h), owns the socket's folder, and runs an ordinary keeper as its child.
  *
  * The job's cluster has a new name and key, and is started only once. So its voters keep nothing on disk.

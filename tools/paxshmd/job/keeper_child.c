@@ -77,8 +77,8 @@ static _Noreturn void become_keeper(struct config *config, bool bootstrap, int p
 	int null = open("/dev/null", O_RDWR), status;
 	char why[CONFIG_WHY];
 
-	/* Standard input and output may be the parent's channel, whose end the starter must see. Agents inherit the new
-	 * input, so that socket stays open until they have ended, too. */
+	/* Standard input and output may be the parent's channel, whose end the coordinator must see. Agents inherit the
+	 * new input, so that socket stays open until they have ended, too. */
 	if (null < 0 || dup2(parent_fd, STDIN_FILENO) < 0 || dup2(out < 0 ? null : out, STDOUT_FILENO) < 0)
 		_exit(EXIT_FAILURE);
 	parent_fd = fcntl(parent_fd, F_DUPFD, PEER_FD + 1);

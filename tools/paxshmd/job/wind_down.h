@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wind_down: when an agent may end although its starter has not said so. After scancel or at the time limit the starter may
- * be dead while ranks still write a checkpoint. They need the voters, which run on other nodes.
+ * wind_down: when an agent may end although its coordinator has not said so. After scancel or at the time limit the
+ * coordinator may be dead while ranks still write a checkpoint. They need the voters, which run on other nodes.
  *
  * So each node registers a name, "FOLDER/NODE", whose address says whether the node still has programs of the job. A
  * node stays while any name says so, or while it is linked to a node that SIGTERM has not reached yet.

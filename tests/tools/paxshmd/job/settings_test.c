@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* settings: what a job's agent accepts from its starter. */
+/* settings: what a job's agent accepts from its coordinator. */
 #include "tools/paxshmd/job/settings.h"
 
 #include <criterion/criterion.h>

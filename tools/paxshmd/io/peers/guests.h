@@ -40,7 +40,7 @@ void guests_link_up(struct reactor *r, const struct link_event *event);
 void guests_link_down(struct reactor *r, uint16_t host);
 bool guests_take_frame(struct reactor *r, const struct link_event *event); /* false: the frame is for the agent */
 
-/* A voter is linked to another host with this host's id. A guest without a lease ends, and its starter asks again. */
+/* A voter is linked to another host with this host's id. A guest without a lease ends, and its parent asks again. */
 void guests_id_in_use(struct reactor *r);
 
 uint64_t guests_tick(struct reactor *r); /* once a turn; returns when it has more to send */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxctl/job/starter.h"
+#include "tools/paxctl/job/coordinator.h"
 
 #include <stdarg.h>
 #include <sys/wait.h>
@@ -19,15 +19,16 @@ struct message {
 };
 
 /* Prints the launcher's log, which may explain the trouble, and then one line. Trouble ends a start. */
-static __attribute__((format(printf, 3, 4))) void trouble(struct starter *s, struct launch *l, const char *format, ...)
+static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c, struct launch *l, const char *format,
+							  ...)
 {
 	char text[NAMES_BYTES + PATH_MAX];
 	va_list arguments;
 
-	if (s->state == STARTER_FAILED)
+	if (c->state == COORDINATOR_FAILED)
 		return;
-	if (s->state == STARTER_STARTING)
-		s->state = STARTER_FAILED;
+	if (c->state == COORDINATOR_STARTING)
+		c->state = COORDINATOR_FAILED;
 	if (l)
 		launch_print_log(l);
 	va_start(arguments, format);
@@ -53,25 +54,26 @@ static bool is_gone(const struct node *n)
 	return n->gone;
 }
 
-static bool has_node(const struct starter *s, const char *host, bool (*is_done)(const struct node *))
+static bool has_node(const struct coordinator *c, const char *host, bool (*is_done)(const struct node *))
 {
-	for (const struct node *n = s->nodes; n < s->nodes + s->named; n++)
+	for (const struct node *n = c->nodes; n < c->nodes + c->named; n++)
 		if (host_is(n->name, host) && is_done(n))
 			return true;
 	return false;
 }
 
 /* Writes the names of the nodes that are not done, and returns the launcher of the first. NULL: all are done. */
-static struct launch *name_others(const struct starter *s, bool (*is_done)(const struct node *), char ret[NAMES_BYTES])
+static struct launch *name_others(const struct coordinator *c, bool (*is_done)(const struct node *),
+				  char ret[NAMES_BYTES])
 {
-	const struct hosts *hosts = &s->launcher->hosts;
+	const struct hosts *hosts = &c->launcher->hosts;
 	unsigned count = 0, first = 0;
 
 	for (unsigned i = 0; i < hosts->count; i++) {
 		/* Until all agents have reported their names, only the list of hosts can tell which are missing. */
-		const char *name = s->named == hosts->count ? s->nodes[i].name : hosts->names[i];
+		const char *name = c->named == hosts->count ? c->nodes[i].name : hosts->names[i];
 
-		if (has_node(s, name, is_done))
+		if (has_node(c, name, is_done))
 			continue;
 		first = count ? first : i;
 		if (count < NAMES_SHOWN)
@@ -81,37 +83,37 @@ static struct launch *name_others(const struct starter *s, bool (*is_done)(const
 	*ret = '\0';
 	if (count > NAMES_SHOWN)
 		sprintf(ret, " and %u more", count - NAMES_SHOWN);
-	return count ? &s->channel.launches[s->launcher->per_host ? first : 0] : NULL;
+	return count ? &c->channel.launches[c->launcher->per_host ? first : 0] : NULL;
 }
 
 /* The nodes that the start waits for. */
-static struct launch *name_silent(const struct starter *s, char ret[NAMES_BYTES])
+static struct launch *name_silent(const struct coordinator *c, char ret[NAMES_BYTES])
 {
-	return name_others(s, s->named < s->launcher->hosts.count ? has_arrived : has_answered, ret);
+	return name_others(c, c->named < c->launcher->hosts.count ? has_arrived : has_answered, ret);
 }
 
-void starter_give_up(struct starter *s, double seconds)
+void coordinator_give_up(struct coordinator *c, double seconds)
 {
 	char names[NAMES_BYTES];
-	struct launch *l = name_silent(s, names);
+	struct launch *l = name_silent(c, names);
 
-	if (s->round == 0)
-		trouble(s, l,
+	if (c->round == 0)
+		trouble(c, l,
 			"no answer from %s within %g s; check that %s can start programs there, or raise --timeout",
-			names, seconds, s->launcher->name);
+			names, seconds, c->launcher->name);
 	else
-		trouble(s, l,
+		trouble(c, l,
 			"no cluster within %g s, still waiting for %s; try another --interface, or raise --timeout",
 			seconds, names);
 }
 
-void starter_name_remaining(struct starter *s)
+void coordinator_name_remaining(struct coordinator *c)
 {
 	char names[NAMES_BYTES];
-	struct launch *l = s->state == STARTER_ENDING ? name_others(s, is_gone, names) : NULL;
+	struct launch *l = c->state == COORDINATOR_ENDING ? name_others(c, is_gone, names) : NULL;
 
 	if (l)
-		trouble(s, l, "no answer from %s at the end of the job; your next job there removes what is left",
+		trouble(c, l, "no answer from %s at the end of the job; your next job there removes what is left",
 			names);
 }
 
@@ -142,124 +144,124 @@ static bool find_message(const struct launch *from, const char *line, struct mes
 }
 
 /* NULL: there are more agents than nodes. */
-static struct node *node_named(struct starter *s, const char name[PAXSHM_NAME_BYTES])
+static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAME_BYTES])
 {
-	for (struct node *n = s->nodes; n < s->nodes + s->named; n++)
+	for (struct node *n = c->nodes; n < c->nodes + c->named; n++)
 		if (strcmp(n->name, name) == 0)
 			return n;
-	if (s->named == s->launcher->hosts.count)
+	if (c->named == c->launcher->hosts.count)
 		return NULL;
-	memcpy(s->nodes[s->named].name, name, PAXSHM_NAME_BYTES);
-	return &s->nodes[s->named++];
+	memcpy(c->nodes[c->named].name, name, PAXSHM_NAME_BYTES);
+	return &c->nodes[c->named++];
 }
 
 /* In the order of the nodes, not of the lines' arrival, so that a start can be repeated. */
-static void end_round(struct starter *s)
+static void end_round(struct coordinator *c)
 {
 	bool all_ready = true;
 
-	for (struct node *n = s->nodes; n < s->nodes + s->named; n++) {
+	for (struct node *n = c->nodes; n < c->nodes + c->named; n++) {
 		if (n->line)
-			fprintf(s->channel.input, "%s\n", n->line);
+			fprintf(c->channel.input, "%s\n", n->line);
 		all_ready &= !n->line;
 		free(n->line);
 		n->line = NULL;
 		n->answered = false;
 	}
-	s->answers = 0;
-	s->round++;
+	c->answers = 0;
+	c->round++;
 	if (all_ready)
-		s->state = STARTER_SERVING;
+		c->state = COORDINATOR_SERVING;
 }
 
-static void take_answer(struct starter *s, struct launch *from, struct node *n, const struct message *m)
+static void take_answer(struct coordinator *c, struct launch *from, struct node *n, const struct message *m)
 {
 	if (n->answered) {
-		trouble(s, from, "%s has started two agents on %s; it must start one on each node", s->launcher->name,
+		trouble(c, from, "%s has started two agents on %s; it must start one on each node", c->launcher->name,
 			n->name);
 		return;
 	}
 	if (strcmp(m->kind, "ready") != 0 && !(n->line = strdup(m->line))) {
-		trouble(s, NULL, "%m");
+		trouble(c, NULL, "%m");
 		return;
 	}
 	n->answered = true;
-	if (++s->answers == s->launcher->hosts.count)
-		end_round(s);
+	if (++c->answers == c->launcher->hosts.count)
+		end_round(c);
 }
 
 static bool on_line(void *context, struct launch *from, const char *line)
 {
-	struct starter *s = context;
+	struct coordinator *c = context;
 	struct message m;
 
 	if (!find_message(from, line, &m))
 		return false;
-	struct node *n = node_named(s, m.node);
+	struct node *n = node_named(c, m.node);
 	if (!n) {
-		trouble(s, from, "%s has started more than %u agents; name all its nodes with --hosts",
-			s->launcher->name, s->named);
+		trouble(c, from, "%s has started more than %u agents; name all its nodes with --hosts",
+			c->launcher->name, c->named);
 	} else if (strcmp(m.kind, "failed") == 0) {
 		n->gone = true;
-		trouble(s, from, "%s: %s", n->name, m.rest);
+		trouble(c, from, "%s: %s", n->name, m.rest);
 	} else if (strcmp(m.kind, "ended") == 0) {
 		n->gone = true;
-		if (s->state == STARTER_STARTING)
-			trouble(s, from, "%s: the agent was ended during the start", n->name);
+		if (c->state == COORDINATOR_STARTING)
+			trouble(c, from, "%s: the agent was ended during the start", n->name);
 	} else if (strcmp(m.kind, "acquires") == 0) {
-		return report_add_node(&s->report, m.rest);
+		return report_add_node(&c->report, m.rest);
 	} else if (strcmp(m.kind, "key") == 0) {
-		return report_add_key(&s->report, m.rest);
-	} else if (s->state == STARTER_STARTING && strcmp(m.kind, LAUNCHER_ARRIVED) != 0) {
-		take_answer(s, from, n, &m);
+		return report_add_key(&c->report, m.rest);
+	} else if (c->state == COORDINATOR_STARTING && strcmp(m.kind, LAUNCHER_ARRIVED) != 0) {
+		take_answer(c, from, n, &m);
 	}
 	return true;
 }
 
 /* ---- launchers that end ---- */
 
-static void say_start_ended(struct starter *s, struct launch *l, const char *how)
+static void say_start_ended(struct coordinator *c, struct launch *l, const char *how)
 {
-	enum launcher_kind kind = s->launcher->kind;
+	enum launcher_kind kind = c->launcher->kind;
 	int code = WIFEXITED(l->status) ? WEXITSTATUS(l->status) : 0;
 	char names[NAMES_BYTES];
 
 	if (l->host)
 		snprintf(names, sizeof(names), "%s", l->host);
 	else
-		name_silent(s, names);
+		name_silent(c, names);
 	if ((code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND) && kind != LAUNCHER_COMMAND)
-		trouble(s, l, "%s: cannot run %s; " LAUNCHER_INSTALL, names, s->launcher->agent);
+		trouble(c, l, "%s: cannot run %s; " LAUNCHER_INSTALL, names, c->launcher->agent);
 	else if (kind == LAUNCHER_SSH || kind == LAUNCHER_PBS)
-		trouble(s, l, "no answer from %s: ssh %s; check that \"ssh %s\" logs in without a question", names, how,
+		trouble(c, l, "no answer from %s: ssh %s; check that \"ssh %s\" logs in without a question", names, how,
 			names);
 	else
-		trouble(s, l, "no answer from %s: %s %s; correct what it reports, or choose another --launcher", names,
-			s->launcher->name, how);
+		trouble(c, l, "no answer from %s: %s %s; correct what it reports, or choose another --launcher", names,
+			c->launcher->name, how);
 }
 
 static void on_launcher_ended(void *context, struct launch *l)
 {
-	struct starter *s = context;
-	struct node *n = l->host ? &s->nodes[l - s->channel.launches] : NULL;
+	struct coordinator *c = context;
+	struct node *n = l->host ? &c->nodes[l - c->channel.launches] : NULL;
 	char how[64], names[NAMES_BYTES];
 
 	if (WIFEXITED(l->status))
 		snprintf(how, sizeof(how), "ended with status %d", WEXITSTATUS(l->status));
 	else
 		snprintf(how, sizeof(how), "was killed by signal %d", WTERMSIG(l->status));
-	if (s->state == STARTER_STARTING)
-		say_start_ended(s, l, how);
-	if (s->state != STARTER_SERVING)
+	if (c->state == COORDINATOR_STARTING)
+		say_start_ended(c, l, how);
+	if (c->state != COORDINATOR_SERVING)
 		return;
-	if (!s->job_is_ending && (n ? !n->gone : name_others(s, is_gone, names) != NULL))
-		trouble(s, l, "lost contact with %s: %s %s; programs there may get no more locks", n ? n->name : names,
-			s->launcher->name, how);
-	for (unsigned i = 0; i < s->named; i++)
-		s->nodes[i].gone |= !n || n == &s->nodes[i];
+	if (!c->job_is_ending && (n ? !n->gone : name_others(c, is_gone, names) != NULL))
+		trouble(c, l, "lost contact with %s: %s %s; programs there may get no more locks", n ? n->name : names,
+			c->launcher->name, how);
+	for (unsigned i = 0; i < c->named; i++)
+		c->nodes[i].gone |= !n || n == &c->nodes[i];
 }
 
-/* ---- what the starter writes ---- */
+/* ---- what the coordinator writes ---- */
 
 static void send_settings(FILE *out, const struct job_settings *settings, unsigned nodes)
 {
@@ -280,30 +282,31 @@ static void send_settings(FILE *out, const struct job_settings *settings, unsign
 	fputs("start\n", out);
 }
 
-void starter_begin(struct starter *s, const struct launcher *l, const struct job_settings *settings, bool verbose)
+void coordinator_begin(struct coordinator *c, const struct launcher *l, const struct job_settings *settings,
+		       bool verbose)
 {
-	s->launcher = l;
-	s->channel = (struct channel){ .line = on_line, .ended = on_launcher_ended, .context = s, .verbose = verbose };
+	c->launcher = l;
+	c->channel = (struct channel){ .line = on_line, .ended = on_launcher_ended, .context = c, .verbose = verbose };
 	for (unsigned i = 0; l->per_host && i < l->hosts.count; i++)
-		node_named(s, l->hosts.names[i]);
-	if (channel_open(&s->channel, l))
-		send_settings(s->channel.input, settings, l->hosts.count);
+		node_named(c, l->hosts.names[i]);
+	if (channel_open(&c->channel, l))
+		send_settings(c->channel.input, settings, l->hosts.count);
 	else
-		s->state = STARTER_FAILED;
+		c->state = COORDINATOR_FAILED;
 }
 
-void starter_end(struct starter *s, bool at_once)
+void coordinator_end(struct coordinator *c, bool at_once)
 {
-	s->state = s->state == STARTER_SERVING ? STARTER_ENDING : STARTER_FAILED;
-	if (at_once && s->channel.input)
-		fputs("end\n", s->channel.input);
-	channel_close_input(&s->channel);
+	c->state = c->state == COORDINATOR_SERVING ? COORDINATOR_ENDING : COORDINATOR_FAILED;
+	if (at_once && c->channel.input)
+		fputs("end\n", c->channel.input);
+	channel_close_input(&c->channel);
 }
 
-void starter_release(struct starter *s)
+void coordinator_release(struct coordinator *c)
 {
-	for (unsigned i = 0; i < s->named; i++)
-		free(s->nodes[i].line);
-	channel_release(&s->channel);
-	report_release(&s->report);
+	for (unsigned i = 0; i < c->named; i++)
+		free(c->nodes[i].line);
+	channel_release(&c->channel);
+	report_release(&c->report);
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * starter: paxctl's side of lib/base/job_channel.h. It relays the agents' rounds and knows which node has answered.
+ * coordinator: paxctl's side of lib/base/job_channel.h. It relays the agents' rounds and knows which node has answered.
  *
- *   STARTING --all are ready--> SERVING --starter_end()--> ENDING
- *       `--an agent fails, a launcher ends, starter_give_up()--> FAILED --starter_end()--> FAILED
+ *   STARTING --all are ready--> SERVING --coordinator_end()--> ENDING
+ *       `--an agent fails, a launcher ends, coordinator_give_up()--> FAILED --coordinator_end()--> FAILED
  *
  * The caller drives it with channel_wait() and channel_reap(). Only the first failure of a start is printed.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_JOB_STARTER_H
-#define PAXSHM_TOOLS_PAXCTL_JOB_STARTER_H
+#ifndef PAXSHM_TOOLS_PAXCTL_JOB_COORDINATOR_H
+#define PAXSHM_TOOLS_PAXCTL_JOB_COORDINATOR_H
 
 #include "tools/paxctl/job/channel.h"
 #include "tools/paxctl/job/report.h"
@@ -22,7 +22,7 @@ struct job_settings {
 	bool report;
 };
 
-enum starter_state { STARTER_STARTING, STARTER_SERVING, STARTER_ENDING, STARTER_FAILED };
+enum coordinator_state { COORDINATOR_STARTING, COORDINATOR_SERVING, COORDINATOR_ENDING, COORDINATOR_FAILED };
 
 struct node {
 	char name[PAXSHM_NAME_BYTES]; /* as its agent reports it */
@@ -31,8 +31,8 @@ struct node {
 	bool gone;                    /* its agent has ended or failed, or its launcher has ended */
 };
 
-struct starter {
-	enum starter_state state;
+struct coordinator {
+	enum coordinator_state state;
 	const struct launcher *launcher;
 	struct channel channel;
 	struct report report;
@@ -43,14 +43,15 @@ struct starter {
 	struct node nodes[JOB_NODES_MAX];
 };
 
-/* Starts the launchers and sends the settings. `s` is zeroed. The state is STARTING or FAILED afterwards. */
-void starter_begin(struct starter *s, const struct launcher *l, const struct job_settings *settings, bool verbose);
+/* Starts the launchers and sends the settings. `c` is zeroed. The state is STARTING or FAILED afterwards. */
+void coordinator_begin(struct coordinator *c, const struct launcher *l, const struct job_settings *settings,
+		       bool verbose);
 /* The start has taken so long: names the nodes that have not answered. */
-void starter_give_up(struct starter *s, double seconds);
+void coordinator_give_up(struct coordinator *c, double seconds);
 /* Tells the agents to end: at once, or else when the job's programs have ended. */
-void starter_end(struct starter *s, bool at_once);
+void coordinator_end(struct coordinator *c, bool at_once);
 /* After the end: names the nodes whose agents have not confirmed it. */
-void starter_name_remaining(struct starter *s);
-void starter_release(struct starter *s);
+void coordinator_name_remaining(struct coordinator *c);
+void coordinator_release(struct coordinator *c);
 
 #endif
