@@ -6,6 +6,7 @@
  */
 #define _GNU_SOURCE
 #include "shm/interrupt.h"
+#include "lib/base/starter_name.h"
 #include "lib/core/lease.h"
 #include "lib/names/name_read.h"
 
@@ -208,6 +209,12 @@ int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct pax
 
 /* ---- all names ---- */
 
+/* A user who holds the name of another user's starter is listed. */
+static bool is_unlisted(const char *key, const struct name_seen *seen)
+{
+	return starter_name_is_reserved(key) && (!seen->row.state || starter_name_belongs_to(key, seen->row.uid));
+}
+
 /* 1: *ret_seen is the next name behind *cursor, with its key in *ret; 0: none; or negative errno. */
 static int next(struct paxshm_session *s, uint32_t *cursor, struct name_seen *ret_seen, struct paxshm_name_info *ret)
 {
@@ -222,13 +229,15 @@ static int next(struct paxshm_session *s, uint32_t *cursor, struct name_seen *re
 	for (uint32_t row = *cursor; row < high;) {
 		int rc = name_table_read_row(n, ++row, ret->key, &ret->key_len, ret_seen);
 
+		if (rc < 0)
+			return rc;
 		if (rc == 0)
 			continue;
-		if (rc == 1) {
+		ret->key[ret->key_len] = '\0';
+		if (!is_unlisted((const char *)ret->key, ret_seen)) {
 			*cursor = row;
-			ret->key[ret->key_len] = '\0';
+			return 1;
 		}
-		return rc;
 	}
 	return 0;
 }

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/starter/client.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "lib/base/starter_name.h"
+#include "tools/paxctl/common/paxctl.h"
+
+uint32_t starter_own_uid(paxshm_session *s)
+{
+	(void)s;
+	return geteuid();
+}
+
+int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxshm_name_info *ret)
+{
+	char name[STARTER_NAME_BYTES];
+
+	starter_name(uid, host, name);
+	*ret = (struct paxshm_name_info)PAXSHM_INIT(*ret);
+	int rc = paxshm_find(s, name, strlen(name), NULL, ret);
+
+	if (rc)
+		return rc == -ESRCH ? -EHOSTUNREACH : rc;
+	return ret->uid == uid && strcmp(ret->who.host, host) == 0 ? 0 : -EPERM;
+}
+
+const char *starter_job(const struct paxshm_name_info *starter)
+{
+	size_t len = strlen(STARTER_JOB_PREFIX);
+
+	return strncmp(starter->address, STARTER_JOB_PREFIX, len) == 0 ? starter->address + len : "";
+}
+
+static bool is_host(paxshm_session *s, const char *name)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;)
+		if (strcmp(host.name, name) == 0)
+			return true;
+	return false;
+}
+
+/* This host's tables may lack a starter that has just begun. */
+static int find_own(paxshm_session *s, const char *host, struct paxshm_name_info *ret, struct starter_reply *reply)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	uint32_t uid = starter_own_uid(s);
+	char name[STARTER_NAME_BYTES];
+	int rc = starter_find(s, uid, host, ret);
+
+	starter_name(uid, host, name);
+	if (rc == -EHOSTUNREACH && paxshm_lookup(s, name, strlen(name), PAXSHM_LINEARIZABLE, &who) == 0)
+		rc = starter_find(s, uid, host, ret);
+	if (rc == -EHOSTUNREACH && !is_host(s, host))
+		return starter_reply_fail(reply, rc,
+					  "this cluster has no host \"%s\"; paxctl status -H lists the hosts", host);
+	if (rc == -EHOSTUNREACH)
+		return starter_reply_fail(reply, rc, "no starter of user %u runs on %s; run paxctl starter there", uid,
+					  host);
+	if (rc == -EPERM)
+		return starter_reply_fail(reply, rc,
+					  "the name %s is held by pid %u of user %u on %s, which is not your starter; "
+					  "nothing was sent to it",
+					  name, ret->who.pid, ret->uid, ret->who.host);
+	return rc ? starter_reply_fail(reply, rc, "%s", error_text(rc)) : 0;
+}
+
+int starter_call(paxshm_session *s, const char *host, const struct starter_request *request, uint64_t deadline_ns,
+		 struct starter_reply *reply)
+{
+	char bytes[PAXSHM_MESSAGE_MAX], address[sizeof("pid:/4294967295") + PAXSHM_NAME_BYTES];
+	struct paxshm_message answer = PAXSHM_INIT(answer);
+	struct paxshm_name_info starter;
+	int len = starter_request_encode(request, bytes);
+
+	if (len < 0)
+		return starter_reply_fail(reply, len,
+					  "command, directory and environment exceed the %d bytes that can be sent to "
+					  "another host; put the command into a script",
+					  PAXSHM_MESSAGE_MAX);
+	int rc = find_own(s, host, &starter, reply);
+
+	if (rc)
+		return rc;
+	/* Not to the name: another user may hold it by now. */
+	snprintf(address, sizeof(address), "pid:%s/%u", starter.who.host, starter.who.pid);
+	rc = paxshm_call(s, address, bytes, (size_t)len, deadline_ns, &answer);
+	if (rc == -ESRCH)
+		return starter_reply_fail(reply, -EHOSTUNREACH, "the starter on %s has ended; run paxctl starter there",
+					  host);
+	if (rc == 0)
+		rc = starter_reply_decode(answer.bytes, answer.len, reply);
+	return rc ? starter_reply_fail(reply, rc, "the starter on %s: %s", host, error_text(rc)) : reply->rc;
+}

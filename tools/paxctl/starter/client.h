@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* client: finds the starter of a user on a host, and sends it a request. */
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_CLIENT_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_CLIENT_H
+
+#include "tools/paxctl/starter/request.h"
+
+#define STARTER_JOB_PREFIX "job=" /* of a starter's address; its batch job follows, if it is in one */
+
+/* The user of this session, as the agent publishes it. In a user namespace that is not geteuid(). */
+uint32_t starter_own_uid(paxshm_session *s);
+
+/* Fills *ret from this host's tables.
+ *   -EHOSTUNREACH  no starter of `uid` runs on `host`
+ *   -EPERM         its name is held by another user, or on another host; *ret describes that process
+ * Other errors are those of paxshm_find(). */
+int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxshm_name_info *ret);
+
+/* The batch job of a starter that was found; "": none. */
+const char *starter_job(const struct paxshm_name_info *starter);
+
+/* Sends the request once to the caller's own starter on `host`, and returns reply->rc. After a failure, reply->bytes
+ * is a line for the user; it is empty only if the starter gave no explanation. Errors that arise here:
+ *   -EHOSTUNREACH  there is no such host or starter; nothing was sent
+ *   -EPERM         another user holds the starter's name; nothing was sent
+ *   -E2BIG         the request does not fit into a message
+ *   -EPIPE, -ETIMEDOUT and the other errors of paxshm_call() */
+int starter_call(paxshm_session *s, const char *host, const struct starter_request *request, uint64_t deadline_ns,
+		 struct starter_reply *reply);
+
+#endif

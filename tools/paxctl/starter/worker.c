@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/starter/worker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/supervise/child.h"
+
+static int (*const handlers[STARTER_KINDS])(struct worker *w) = {
+	[STARTER_START] = NULL,
+};
+
+static void take_descriptors(int reply_fd, int lifeline_fd)
+{
+	reply_fd = fcntl(reply_fd, F_DUPFD, WORKER_LIFELINE_FD + 1);
+	lifeline_fd = fcntl(lifeline_fd, F_DUPFD, WORKER_LIFELINE_FD + 1);
+	if (dup3(reply_fd, WORKER_REPLY_FD, O_CLOEXEC) < 0 || dup3(lifeline_fd, WORKER_LIFELINE_FD, O_CLOEXEC) < 0)
+		_exit(EXIT_OS);
+	compat_close_from(WORKER_LIFELINE_FD + 1);
+}
+
+/* The variables that lead to the agent stay the starter's: the caller's are those of another host. */
+static void take_environment(char **envp)
+{
+	static const char *const kept[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE" };
+	const char *values[ARRAY_LEN(kept)];
+
+	for (unsigned i = 0; i < ARRAY_LEN(kept); i++)
+		values[i] = getenv(kept[i]);
+	environ = envp;
+	for (unsigned i = 0; i < ARRAY_LEN(kept); i++)
+		if (values[i])
+			setenv(kept[i], values[i], 1);
+		else
+			unsetenv(kept[i]);
+}
+
+/* Enters the request's environment and directory, and checks that its program can be executed there. */
+static int prepare(struct worker *w)
+{
+	const struct starter_request *request = &w->request;
+
+	if (request->envp)
+		take_environment(request->envp);
+	if (request->directory && chdir(request->directory) < 0)
+		return starter_reply_fail(&w->reply, -errno, "working directory %s on %s: %s", request->directory,
+					  w->host, strerror(errno));
+	if (request->directory)
+		setenv("PWD", request->directory, 1);
+	int rc = request->argv[0] ? child_check(request->argv[0]) : 0;
+
+	return rc ? starter_reply_fail(&w->reply, rc, "%s on %s: %s", request->argv[0], w->host, strerror(-rc)) : 0;
+}
+
+static int work(struct worker *w, char *bytes, size_t len)
+{
+	int rc = starter_request_decode(bytes, len, &w->request);
+
+	if (rc == 0 && !handlers[w->request.kind])
+		rc = -EPROTONOSUPPORT;
+	if (rc == -EPROTONOSUPPORT)
+		return starter_reply_fail(&w->reply, rc, "the starter on %s is too old for this request; restart it",
+					  w->host);
+	if (rc)
+		return starter_reply_fail(&w->reply, rc, "the starter on %s cannot read the request: %s", w->host,
+					  strerror(-rc));
+	rc = try_session(&w->common, 0, 0, &w->s);
+	if (rc)
+		return starter_reply_fail(&w->reply, rc, "on %s: %s", w->host, paxshm_open_reason());
+	rc = prepare(w);
+	if (rc == 0)
+		rc = handlers[w->request.kind](w);
+	paxshm_close(w->s);
+	return rc;
+}
+
+_Noreturn void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd)
+{
+	char request[PAXSHM_MESSAGE_MAX], reply[PAXSHM_MESSAGE_MAX];
+
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	signals_forget_caller();
+	take_descriptors(reply_fd, lifeline_fd);
+	memcpy(request, message->bytes, message->len);
+	w->from = message->from;
+	w->reply.rc = work(w, request, message->len);
+	(void)!send(WORKER_REPLY_FD, reply, starter_reply_encode(&w->reply, reply), MSG_NOSIGNAL);
+	_exit(0);
+}
