@@ -57,7 +57,8 @@ inline constexpr seconds forever = seconds::max();
 struct message {
 	std::string bytes;
 	paxshm_who from;
-	std::uint64_t call; // 0: the sender expects no reply
+	std::uint64_t call;               // 0: the sender expects no reply
+	std::optional<std::uint32_t> uid; // of the sender, if it is known
 };
 
 namespace detail
@@ -193,9 +194,11 @@ public:
 		const std::uint64_t deadline = detail::deadline_after(timeout);
 		paxshm_message m = PAXSHM_INIT(m);
 
+		m.uid = PAXSHM_UID_UNKNOWN; // an older library does not write it
 		if (!in_time("receive", {}, [&](paxshm_session *s) { return paxshm_recv(s, &m, deadline); }))
 			return std::nullopt;
-		return message{ std::string(static_cast<const char *>(m.bytes), m.len), m.from, m.call };
+		return message{ std::string(static_cast<const char *>(m.bytes), m.len), m.from, m.call,
+				m.uid == PAXSHM_UID_UNKNOWN ? std::nullopt : std::make_optional(m.uid) };
 	}
 
 	void reply(const message &to, std::string_view bytes) const

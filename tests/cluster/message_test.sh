@@ -70,6 +70,34 @@ answers shell 'echo on; exit 1' on || fail 'the server goes on, and a command th
 status 'stop' 0 paxctl stop echo
 status 'stop' 0 paxctl stop shell
 
+# ---- the sender's user ----
+
+# shellcheck disable=SC2016
+on "$two" paxctl lock who -- paxctl recv -- sh -c 'echo "uid $PAXSHM_SENDER_UID"' 2>who.log &
+servers="$servers $!"
+until_true 'the receiver learns the user' answers lock:who '' "uid $(id -u)"
+status 'the user of a reply' 0 paxctl call --json -w 5 lock:who ''
+says 'the user of a reply' "\"uid\": $(id -u),"
+if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+x "$PAXCLUSTER_DIR" "$PAXCLUSTER_DIR"/[12] . &&
+	setpriv --reuid 65534 --clear-groups ./paxctl status >/dev/null 2>&1; then
+	for caller in "$two" "$one"; do
+		for uid in 65534 4000000000; do
+			status 'another user' 0 on "$caller" setpriv --reuid $uid --clear-groups ./paxctl call lock:who ''
+			says 'another user' "^uid $uid$"
+		done
+	done
+else
+	echo 'not tried: messages from other users (needs root and setpriv)'
+fi
+# shellcheck disable=SC2016
+status 'links that are not encrypted' 0 paxcluster run --plain -- sh -c '
+	export PAXSHM_SOCKET=$PAXSHM_SOCKET_1
+	PAXSHM_SENDER_UID=0 paxctl call -w 20 who "" -- paxctl recv -- sh -c "echo here: \$PAXSHM_SENDER_UID." &&
+	PAXSHM_SOCKET=$PAXSHM_SOCKET_2 paxctl call --json -w 20 who "" -- false && paxctl stop who'
+says 'a sender of the same host is known without encryption' "^here: $(id -u)\.$"
+says 'a sender behind a plain link is not known' '"text": "here: \.'
+says 'nor is the user of its reply' '"uid": null'
+
 # ---- nobody answers ----
 
 status 'nobody is there' 1 paxctl send lock:nobody x

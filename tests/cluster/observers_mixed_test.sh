@@ -58,6 +58,17 @@ has_relay() {
 
 leads() { on h1 paxctl leader move "$1" && on h6 paxctl leader | grep -q "$1"; }
 
+# user_seen SENDER RECEIVER REPLY: the receiver replies with the sender's uid, if it knows it.
+user_seen() { [ "$(on "$1" paxctl call -w 5 "who-$2" '')" = "$3" ]; }
+
+for name in h5 h8; do
+	on $name paxctl ensure "who-$name" -- paxctl recv -- sh -c 'echo "uid=$PAXSHM_SENDER_UID"' >/dev/null
+done
+until_true 'a message from a host of 0.1.0 has no user' user_seen h3 h5 uid=
+until_true 'a message to a host of 0.1.0 has no user' user_seen h1 h8 uid=
+until_true 'a message between new hosts has a user' user_seen h1 h5 uid=0
+on h1 paxctl stop who-h5 && on h1 paxctl stop who-h8 || fail 'the receivers do not stop'
+
 until_true 'h1 leads' leads h1
 until_true 'h1 has a relay' has_relay h1
 take_turns 'a new leader'

@@ -311,6 +311,7 @@ void names_and_messages(paxshm::session remote)
 		std::this_thread::sleep_for(50ms); // the sender must wait for the first receive
 		const paxshm::message note = remote.receive().value(), request = remote.receive().value();
 		CHECK(note.call == 0 && note.bytes.empty() && static_cast<pid_t>(note.from.pid) == getpid());
+		CHECK(note.uid == geteuid());
 		remote.reply(request, request.bytes);
 	});
 	s.send("echo", "");

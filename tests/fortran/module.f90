@@ -186,6 +186,7 @@ contains
     call paxshm_send(here, 'echo', '')
     call paxshm_recv(there, message)
     call check(len(message%bytes) == 0 .and. message%host == 'host1' .and. message%pid > 0, 'an empty message')
+    call check(message%uid >= 0, 'the user of the sender')
     call paxshm_reply(there, message, '', ierr, why)
     call failed(PAXSHM_EINVAL, 'nobody expects', 'a reply to what is no call')
     !$omp parallel sections num_threads(2)

@@ -88,6 +88,7 @@ class Messages(TestCase):
             paxshm.send(address, data)
             message = peer.run("paxshm.receive()")
             self.assertEqual((message.data, message.sender.pid, message.call), (bytes(data), os.getpid(), 0))
+            self.assertEqual(message.uid, os.geteuid())
         self.assertRaisesRegex(ValueError, "no reply", paxshm.reply, message, b"")
 
     def test_a_call_waits_for_the_first_receive(self):

@@ -119,9 +119,13 @@ PyObject *convert_message(const struct paxshm_message *message)
 	/* The bytes first: Python code that runs meanwhile may receive another message into the same buffer. */
 	PyObject *data = PyBytes_FromStringAndSize(message->bytes, message->len);
 
-	return data ? PyObject_CallFunction(message_class, "NNK", data, convert_process(&message->from),
-					    (unsigned long long)message->call)
-		    : NULL;
+	if (!data)
+		return NULL;
+	bool known = message->size == sizeof(*message) && message->uid != PAXSHM_UID_UNKNOWN;
+
+	return PyObject_CallFunction(message_class, "NNKN", data, convert_process(&message->from),
+				     (unsigned long long)message->call,
+				     known ? PyLong_FromUnsignedLong(message->uid) : convert_none());
 }
 
 PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder)

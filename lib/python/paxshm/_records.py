@@ -41,11 +41,12 @@ class Program(NamedTuple):
 
 
 class Message(NamedTuple):
-    """A message that was received. If its sender expects no reply, call is 0."""
+    """A message that was received. If its sender expects no reply, call is 0. uid is None if it is not known."""
 
     data: bytes
     sender: Process
     call: int
+    uid: Optional[int]
 
 
 class Status(NamedTuple):

@@ -4,9 +4,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -77,6 +79,8 @@ int print_message(const struct paxshm_message *message, bool json)
 		json_t *answer = json_object();
 
 		json_object_set_new(answer, "from", who_json(&message->from));
+		json_object_set_new(answer, "uid",
+				    message->uid == PAXSHM_UID_UNKNOWN ? json_null() : json_integer(message->uid));
 		json_object_set_new(answer, "text", json_text(bytes, message->len));
 		json_object_set_new(answer, "text_hex", json_hex(bytes, message->len));
 		return json_print(answer);
@@ -147,8 +151,14 @@ static int file_with(const void *bytes, size_t len)
 	return fd;
 }
 
-static _Noreturn void exec_command(char **command, int in, int out)
+static _Noreturn void exec_command(char **command, uint32_t uid, int in, int out)
 {
+	char number[sizeof("4294967295")] = "";
+
+	if (uid != PAXSHM_UID_UNKNOWN)
+		snprintf(number, sizeof(number), "%" PRIu32, uid);
+	if (setenv("PAXSHM_SENDER_UID", number, 1) < 0) /* an inherited value would name another sender */
+		_exit(EXIT_NOT_RUN);
 	signals_restore();
 	signal(SIGPIPE, SIG_DFL);
 	if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
@@ -189,7 +199,7 @@ int run_with_message(char **command, const struct paxshm_message *message, char 
 	pid_t pid = in >= 0 && out >= 0 ? fork() : -1;
 
 	if (pid == 0)
-		exec_command(command, in, out);
+		exec_command(command, message->uid, in, out);
 	if (pid < 0) {
 		fprintf(stderr, "paxctl: %s: cannot be started: %s\n", command[0], strerror(errno));
 	} else {

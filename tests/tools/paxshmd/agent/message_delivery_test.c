@@ -4,6 +4,7 @@
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/agent/internal.h"
 
 static struct mailbox *box(struct host *h, uint32_t slot)
 {
@@ -353,6 +354,29 @@ Test(message_delivery, two_observers_without_a_link_reach_each_other_through_the
 	call = call_holder(&hosts[4], from, "question");
 	settle();
 	cr_assert_eq(result_of(&hosts[4], call), -ENETUNREACH);
+}
+
+Test(message_delivery, a_uid_is_trusted_only_if_every_link_on_the_way_is_encrypted_and_ends_at_a_new_agent)
+{
+	enum { ALL_IS_WELL, FIRST_IS_PLAIN, SECOND_IS_PLAIN, SENDER_IS_OLD, LEADER_IS_OLD, CASES };
+	struct stored_message stored;
+	uint32_t from, to;
+
+	for (unsigned c = 0; c < CASES; c++) {
+		begin_on_observers(&from, &to);
+		struct agent *between = hosts[leader()].agent, *receiver = hosts[5].agent;
+
+		between->messaging.encrypted[4] = c != FIRST_IS_PLAIN;
+		receiver->messaging.encrypted[leader()] = c != SECOND_IS_PLAIN;
+		if (c == SENDER_IS_OLD)
+			between->levels.peer[4].level = LEVEL_VOTERS;
+		if (c == LEADER_IS_OLD)
+			receiver->levels.peer[leader()].level = LEVEL_VOTERS;
+		send_to_holder(&hosts[4], from, "order");
+		settle();
+		got(&hosts[5], to, "order", &stored);
+		cr_assert_eq(stored.uid_trusted, c == ALL_IS_WELL, "case %u", c);
+	}
 }
 
 Test(message_delivery, a_call_through_the_leader_fails_when_the_link_behind_it_breaks)
