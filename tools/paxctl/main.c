@@ -36,6 +36,7 @@ static const struct command {
 	{ "alive", command_alive, true, true },
 	{ "stop", command_stop, true, true },
 	{ "children", command_children, true, false },
+	{ "exec", command_exec, false, false },
 	{ "starter", command_starter, false, false },
 	{ "send", command_send, true, false },
 	{ "call", command_call, true, false },
@@ -119,6 +120,7 @@ int main(int argc, char **argv)
 		       "  alive NAME           exit 0 if a program runs under NAME\n"
 		       "  stop NAME            end the program under NAME, and all waiters for NAME\n"
 		       "  children             list the programs that run under names on this host\n"
+		       "  exec -- CMD...       run CMD on the host given by --host, with output here\n"
 		       "  starter              start programs here for your processes on other hosts\n"
 		       "\n"
 		       "Messages, to a name, lock:KEY or pid:HOST/PID:\n"

@@ -96,6 +96,7 @@ int command_unregister(int argc, char **argv, struct common *common);
 int command_alive(int argc, char **argv, struct common *common);
 int command_stop(int argc, char **argv, struct common *common);
 int command_children(int argc, char **argv, struct common *common);
+int command_exec(int argc, char **argv, struct common *common);
 int command_starter(int argc, char **argv, struct common *common);
 int command_send(int argc, char **argv, struct common *common);
 int command_call(int argc, char **argv, struct common *common);

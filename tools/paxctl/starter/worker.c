@@ -14,10 +14,12 @@
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
 #include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/starter/exec_relay.h"
 #include "tools/paxctl/supervise/child.h"
 
 static int (*const handlers[STARTER_KINDS])(struct worker *w) = {
 	[STARTER_START] = NULL,
+	[STARTER_EXEC] = exec_launch,
 };
 
 static void take_descriptors(int reply_fd, int lifeline_fd)

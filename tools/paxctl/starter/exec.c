@@ -1,0 +1,433 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * paxctl exec --host HOST -- CMD: the caller's side of exec_protocol.h. Output, input and signals have a thread each,
+ * so that none waits while another one is blocked. Any of them may end the process.
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/starter/client.h"
+#include "tools/paxctl/starter/exec_protocol.h"
+#include "tools/paxctl/starter/exec_relay.h"
+#include "tools/paxctl/supervise/foreground.h"
+
+#define START_SECONDS 30 /* default of --wait */
+#define CALL_MS 1000     /* then the caller looks whether the relay is still there, and repeats the call */
+#define RETRY_US 50000   /* before a call that has failed, or a read of the terminal, is repeated */
+#define SIGNAL_MS 2000   /* how long the caller tries to pass on a signal that asks it to end */
+
+enum { OPTION_HOST = 256, OPTION_CWD, OPTION_RELAY };
+
+struct exec {
+	struct common common; /* first: parse_no_argument() is given this structure */
+	const char *host, *directory;
+	char **command;
+	uint64_t deadline_ns;
+	bool no_input, is_relay;
+
+	paxshm_session *s;
+	paxshm_lock_handle *lock;
+	char key[PAXSHM_KEY_MAX + 1], relay[sizeof("pid:/4294967295") + PAXSHM_NAME_BYTES];
+	uint32_t uid;
+	uint64_t token;                    /* of the relay's name */
+	uint64_t numbers[EXEC_OPERATIONS]; /* of the last calls; each belongs to one thread */
+	sigset_t signals;                  /* that are passed on */
+	atomic_uint writes;                /* of output, begun and ended: odd during one */
+};
+
+struct reply {
+	enum exec_answer answer;
+	const unsigned char *data; /* valid until this thread's next call */
+	size_t len;
+};
+
+/* ---- the end ---- */
+
+/* Returns in the first thread only. The session stays open, because the other threads are in calls. */
+static void begin_exit(const struct exec *e)
+{
+	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+	pthread_mutex_lock(&mutex);
+	(void)!paxshm_lock_release(e->lock);
+}
+
+static _Noreturn void give_up(const struct exec *e, int status, const char *why)
+{
+	begin_exit(e);
+	fprintf(stderr, "paxctl: %s on %s: %s\n", e->command[0], e->host, why);
+	exit(status);
+}
+
+static _Noreturn void end_as(const struct exec *e, const struct reply *reply)
+{
+	int number = reply->len ? reply->data[0] : 0;
+
+	switch (reply->answer) {
+	case EXEC_EXITED:
+	case EXEC_KILLED:
+		begin_exit(e);
+		exit_like(reply->answer == EXEC_KILLED ? W_EXITCODE(0, number) : W_EXITCODE(number, 0));
+	case EXEC_STARTER_ENDED: give_up(e, EXIT_LOST, "the command was ended because the starter has ended");
+	case EXEC_TERMINATED:
+		give_up(e, EXIT_LOST,
+			"the command was ended by paxctl stop, by SIGTERM to paxctl there, or because that host's "
+			"lease was ending");
+	default: give_up(e, EXIT_LOST, "the reply is not understood; use the same version of paxctl on both hosts");
+	}
+}
+
+/* ---- calls ---- */
+
+static void check_both_hosts(const struct exec *e)
+{
+	struct paxshm_who relay = PAXSHM_INIT(relay);
+	int rc = paxshm_lookup(e->s, e->key, strlen(e->key), 0, &relay);
+
+	if (paxshm_lock_check(e->lock))
+		give_up(e, EXIT_LOST,
+			"this host was cut off or its agent has ended; the command is ended and its exit status is not "
+			"known");
+	if (rc == -ESRCH || (rc == 0 && relay.token != e->token))
+		give_up(e, EXIT_LOST,
+			"that host was lost, or paxctl was killed there; the command's exit status is not known");
+}
+
+/* Repeats the call until it is answered. False: the deadline (0: none) has passed. */
+static bool ask(struct exec *e, enum exec_operation operation, const void *data, size_t len, uint64_t deadline_ns,
+		struct reply *ret)
+{
+	struct paxshm_message message = PAXSHM_INIT(message);
+	unsigned char call[PAXSHM_MESSAGE_MAX];
+	struct writer w = writer_on(call, sizeof(call));
+	int rc;
+
+	put_u8(&w, EXEC_VERSION);
+	put_u8(&w, (uint8_t)operation);
+	put_u64(&w, ++e->numbers[operation]);
+	put_bytes(&w, data, len);
+	while ((rc = paxshm_call(e->s, e->relay, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
+		if (rc == -EREMOTEIO)
+			give_up(e, EXIT_LOST,
+				"that host refuses the calls; see there whether its paxctl is of this version and its "
+				"links are encrypted");
+		check_both_hosts(e);
+		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns)
+			return false;
+		if (rc != -ETIMEDOUT)
+			usleep(RETRY_US);
+	}
+	struct reader in = reader_on(message.bytes, message.len);
+	uint8_t version = get_u8(&in), answer = get_u8(&in);
+
+	if (!in.ok || version != EXEC_VERSION || message.uid != e->uid)
+		give_up(e, EXIT_LOST, "a reply came from another user or from another version of paxctl");
+	*ret = (struct reply){ .answer = answer, .data = in.bytes + in.at, .len = reader_left(&in) };
+	return true;
+}
+
+/* ---- the threads ---- */
+
+/* Another process may have made a shared descriptor non-blocking. */
+static bool is_worth_repeating(int fd, short events)
+{
+	return errno == EINTR || (errno == EAGAIN && poll(&(struct pollfd){ .fd = fd, .events = events }, 1, -1) != 0);
+}
+
+static void write_output(struct exec *e, int fd, const unsigned char *bytes, size_t len)
+{
+	char why[128];
+
+	e->writes++;
+	while (len) {
+		ssize_t n = write(fd, bytes, len);
+
+		if (n >= 0) {
+			bytes += n;
+			len -= (size_t)n;
+		} else if (!is_worth_repeating(fd, POLLOUT)) {
+			snprintf(why, sizeof(why), "cannot write its output here, so it is ended: %s", strerror(errno));
+			give_up(e, EXIT_OS, why);
+		}
+	}
+	e->writes++;
+}
+
+static _Noreturn void pass_output(struct exec *e)
+{
+	struct reply reply;
+
+	while (ask(e, EXEC_READ, "", 0, 0, &reply) && (reply.answer == EXEC_STDOUT || reply.answer == EXEC_STDERR))
+		write_output(e, reply.answer == EXEC_STDOUT ? STDOUT_FILENO : STDERR_FILENO, reply.data, reply.len);
+	end_as(e, &reply);
+}
+
+/* With SIGTTIN blocked, a job in the background is not stopped for input that its command may never want. Its reads
+ * fail with EIO until it is in the foreground. */
+static size_t read_input(const struct exec *e, unsigned char bytes[EXEC_DATA_MAX])
+{
+	char why[128];
+	ssize_t n;
+
+	while ((n = read(STDIN_FILENO, bytes, EXEC_DATA_MAX)) < 0) {
+		int error = errno;
+
+		if (is_worth_repeating(STDIN_FILENO, POLLIN))
+			continue;
+		if (error == EBADF) /* nohup(1) leaves it so */
+			return 0;
+		if (error != EIO || !isatty(STDIN_FILENO)) {
+			snprintf(why, sizeof(why), "cannot read its input here, so it is ended: %s", strerror(error));
+			give_up(e, EXIT_OS, why);
+		}
+		usleep(RETRY_US);
+	}
+	return (size_t)n;
+}
+
+static void *pass_input(void *context)
+{
+	struct exec *e = context;
+	unsigned char bytes[EXEC_DATA_MAX];
+	struct reply reply;
+
+	while (ask(e, EXEC_WRITE, bytes, e->no_input ? 0 : read_input(e, bytes), 0, &reply) &&
+	       reply.answer == EXEC_DONE)
+		;
+	return NULL;
+}
+
+/* Once a signal has asked for the end, the caller does not wait for a host that does not answer, nor for a reader that
+ * does not take the output of a killed command. */
+static void *pass_signals(void *context)
+{
+	struct exec *e = context;
+	int ending = 0;
+
+	for (;;) {
+		unsigned writes = e->writes;
+		int sig = sigtimedwait(&e->signals, NULL, ending ? &(struct timespec){ .tv_sec = 1 } : NULL);
+		bool asks_to_end = sig > 0 && sig != SIGUSR1 && sig != SIGUSR2;
+		struct reply reply;
+
+		if (asks_to_end)
+			ending = sig;
+		if (!ask(e, EXEC_SIGNAL, &(uint8_t){ (uint8_t)MAX(sig, 0) }, 1,
+			 asks_to_end ? paxshm_deadline_ms(SIGNAL_MS) : 0, &reply)) {
+			begin_exit(e);
+			exit_like(W_EXITCODE(0, ending));
+		}
+		if (sig < 0 && reply.answer == EXEC_KILLED && writes % 2 && writes == e->writes)
+			end_as(e, &reply);
+	}
+	return NULL;
+}
+
+/* A signal that the caller's parent has ignored, as nohup(1) does, stays so. paxctl itself ignores the user signals. */
+static void block_signals(struct exec *e)
+{
+	static const int ending[] = { SIGHUP, SIGINT, SIGQUIT, SIGTERM };
+	struct sigaction action;
+
+	sigemptyset(&e->signals);
+	sigaddset(&e->signals, SIGUSR1);
+	sigaddset(&e->signals, SIGUSR2);
+	for (size_t i = 0; i < ARRAY_LEN(ending); i++)
+		if (sigaction(ending[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+			sigaddset(&e->signals, ending[i]);
+	sigset_t blocked = e->signals;
+
+	sigaddset(&blocked, SIGTTIN);
+	pthread_sigmask(SIG_BLOCK, &blocked, NULL);
+}
+
+/* Then one pipe on the other host keeps the order of the two. */
+static bool outputs_are_one_file(void)
+{
+	struct stat out, err;
+
+	return fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 && out.st_dev == err.st_dev &&
+	       out.st_ino == err.st_ino;
+}
+
+static _Noreturn void run_command(struct exec *e)
+{
+	struct reply reply;
+	pthread_t thread;
+
+	if (!ask(e, EXEC_START, &(uint8_t){ outputs_are_one_file() }, 1, 0, &reply) || reply.answer != EXEC_DONE)
+		give_up(e, EXIT_OS, "cannot start it: a limit of processes or descriptors is reached there");
+	block_signals(e);
+	if (pthread_create(&thread, NULL, pass_signals, e) || pthread_create(&thread, NULL, pass_input, e))
+		give_up(e, EXIT_OS, "cannot start a thread here, so the command is ended");
+	pass_output(e);
+}
+
+/* ---- before the command starts ---- */
+
+/* Shared, because the death of an exclusive holder would keep the entry in the lock table. */
+static int take_lock(struct exec *e)
+{
+	struct paxshm_status here = PAXSHM_INIT(here);
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	int rc = paxshm_status(e->s, 0, &here);
+
+	snprintf(e->key, sizeof(e->key), "paxshm.exec/%s/%d.%08" PRIx32, here.host, (int)getpid(),
+		 (uint32_t)hash_mix(paxshm_deadline_ms(0)));
+	how.mode = PAXSHM_PR;
+	how.deadline_ns = e->deadline_ns;
+	if (rc == 0)
+		rc = paxshm_lock_ref(e->s, e->key, strlen(e->key), &e->lock);
+	if (rc == 0)
+		rc = paxshm_lock_acquire(e->lock, &how, NULL);
+	if (rc == -ETIMEDOUT && paxshm_obstacle(e->s))
+		rc = PAXSHM_NO_QUORUM;
+	return rc ? fail("exec", rc) : 0;
+}
+
+static int status_for_refusal(int rc)
+{
+	switch (rc) {
+	case -E2BIG: return EXIT_USAGE;
+	case -EHOSTUNREACH:
+	case -EPROTONOSUPPORT: return EXIT_NO_AGENT;
+	case -ENOENT:
+	case -ENOTDIR: return EXIT_NOT_FOUND;
+	case -EACCES: return EXIT_NOT_RUN;
+	case -EPIPE:
+	case -ETIMEDOUT:
+	case PAXSHM_NO_QUORUM: return EXIT_NO_QUORUM;
+	default: return EXIT_OS;
+	}
+}
+
+/* The relay waits for EXEC_START, so no failure here leaves a doubt whether the command has run. */
+static int start_relay(struct exec *e)
+{
+	struct starter_request request = {
+		.kind = STARTER_EXEC, .key = e->key, .directory = e->directory, .argv = e->command
+	};
+	struct paxshm_name_info relay = PAXSHM_INIT(relay);
+	struct paxshm_find how = PAXSHM_INIT(how);
+	struct starter_reply reply;
+	int rc = starter_call(e->s, e->host, &request, e->deadline_ns, &reply);
+
+	if (rc) {
+		fprintf(stderr, "paxctl: exec: %s\n", reply.len ? reply.bytes : error_text(rc));
+		return status_for_refusal(rc);
+	}
+	how.flags = PAXSHM_FIND_READY;
+	how.deadline_ns = e->deadline_ns;
+	rc = paxshm_find(e->s, e->key, strlen(e->key), &how, &relay);
+	e->uid = starter_own_uid(e->s);
+	if (rc == 0 && relay.uid != e->uid)
+		rc = -EPERM;
+	if (rc) {
+		fprintf(stderr, "paxctl: exec: the command was not started on %s: %s\n", e->host, error_text(rc));
+		return status_for_refusal(rc);
+	}
+	e->token = relay.who.token;
+	snprintf(e->relay, sizeof(e->relay), "pid:%s/%" PRIu32, e->host, relay.who.pid);
+	return 0;
+}
+
+/* ---- the command line ---- */
+
+/* Not resolved here: the directory need only exist on the other host. NULL: errno says why. */
+static const char *absolute_directory(const char *given)
+{
+	char *path = NULL;
+
+	if (given && *given == '/')
+		return given;
+	char *here = get_current_dir_name();
+
+	if (!here || !given)
+		return here;
+	int len = asprintf(&path, "%s/%s", here, given);
+
+	free(here);
+	return len < 0 ? NULL : path;
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct exec *e = state->input;
+
+	switch (key) {
+	case OPTION_HOST: e->host = arg; return 0;
+	case OPTION_CWD: e->directory = arg; return 0;
+	case OPTION_RELAY: e->is_relay = true; return 0;
+	case 'n': e->no_input = true; return 0;
+	case 'w': e->deadline_ns = parse_deadline(state, arg); return 0;
+	case ARGP_KEY_ARG:
+		e->command = state->argv + state->next - 1;
+		state->next = state->argc;
+		return 0;
+	case ARGP_KEY_END:
+		if (!e->command || (!e->host && !e->is_relay))
+			argp_error(state, "give a host and a command: paxctl exec --host HOST -- CMD");
+		return 0;
+	default: return parse_no_argument(key, arg, state);
+	}
+}
+
+int command_exec(int argc, char **argv, struct common *common)
+{
+	static const struct argp_option argp_options[] = {
+		{ "host", OPTION_HOST, "HOST", 0, "run CMD on HOST, a name or an id", 0 },
+		{ "cwd", OPTION_CWD, "DIR", 0, "run CMD in DIR (default: the current directory)", 0 },
+		{ "no-input", 'n', NULL, 0, "give CMD an empty standard input, and read none", 0 },
+		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds until CMD can start (default: 30)", 0 },
+		{ "relay", OPTION_RELAY, NULL, OPTION_HIDDEN, NULL, 0 },
+		{ 0 },
+	};
+	static const struct argp argp = {
+		.options = argp_options,
+		.parser = parse,
+		.args_doc = "--host=HOST -- CMD...",
+		.doc = "Runs CMD under your starter on HOST, with its input, output and exit status here. CMD and its "
+		       "descendants are ended when this process is gone.\vMore: paxctl-exec(1).",
+		.children = common_children,
+	};
+	static struct exec e;
+	static struct paxshm_host host;
+
+	e = (struct exec){ .common = *common, .deadline_ns = paxshm_deadline_ms(START_SECONDS * 1000ul) };
+	command_parse(&argp, argc, argv, &e);
+	if (e.is_relay)
+		return exec_relay(&e.common, e.command);
+	e.directory = absolute_directory(e.directory);
+	if (!e.directory) {
+		fprintf(stderr, "paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
+		return EXIT_OS;
+	}
+	e.s = open_session(&e.common, 0);
+	host.size = sizeof(host);
+	if (!find_host(e.s, e.host, &host)) {
+		fprintf(stderr, "paxctl: %s: no such host; paxctl status lists them\n", e.host);
+		return EXIT_USAGE;
+	}
+	e.host = host.name;
+	int status = take_lock(&e);
+
+	if (status == 0)
+		status = start_relay(&e);
+	if (status == 0)
+		run_command(&e);
+	paxshm_close(e.s);
+	return status;
+}

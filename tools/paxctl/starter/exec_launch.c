@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* exec_launch: a starter's worker runs "paxctl run KEY -- paxctl exec --relay -- CMD". */
+#define _GNU_SOURCE
+#include "tools/paxctl/starter/exec_relay.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/common/signals.h"
+
+#define LOOK_MS 50 /* how often the worker looks whether paxctl run has failed */
+#define OWN_PROGRAM "/proc/self/exe"
+
+/* The real path makes lists of processes show "paxctl". It is gone after an upgrade. */
+static const char *own_program(char path[PATH_MAX])
+{
+	return realpath(OWN_PROGRAM, path) ? path : OWN_PROGRAM;
+}
+
+static _Noreturn void become_run(const struct starter_request *request, int log)
+{
+	char path[PATH_MAX];
+	const char *paxctl = own_program(path);
+	const char *before[] = { "paxctl", "run", "-n", request->key, "--", paxctl, "exec", "--relay", "--" };
+	size_t n = 0;
+
+	while (request->argv[n])
+		n++;
+	const char **argv = calloc(ARRAY_LEN(before) + n + 1, sizeof(*argv));
+	int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+
+	if (argv && dup2(null, STDIN_FILENO) >= 0 && dup2(log, STDOUT_FILENO) >= 0 && dup2(log, STDERR_FILENO) >= 0 &&
+	    fcntl(WORKER_LIFELINE_FD, F_SETFD, 0) == 0) {
+		memcpy(argv, before, sizeof(before));
+		memcpy(argv + ARRAY_LEN(before), request->argv, n * sizeof(*argv));
+		setsid();
+		signals_restore();
+		execv(paxctl, (char **)argv);
+	}
+	dprintf(log, "%s: %s\n", paxctl, strerror(errno));
+	_exit(EXIT_OS);
+}
+
+/* The first line that paxctl run or the relay has written says why. */
+static int refuse(struct worker *w, int log)
+{
+	char line[512] = "";
+	const char *prefix = "paxctl: ";
+
+	(void)!pread(log, line, sizeof(line) - 1, 0);
+	line[strcspn(line, "\n")] = '\0';
+	return starter_reply_fail(&w->reply, -EIO, "cannot start the command on %s: %s", w->host,
+				  strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : line);
+}
+
+static int await_relay(struct worker *w, pid_t run, int log)
+{
+	struct paxshm_name_info relay = PAXSHM_INIT(relay);
+	struct paxshm_find how = PAXSHM_INIT(how);
+	int rc;
+
+	how.flags = PAXSHM_FIND_READY;
+	do {
+		if (waitpid(run, NULL, WNOHANG) != 0)
+			return refuse(w, log);
+		how.deadline_ns = paxshm_deadline_ms(LOOK_MS);
+		rc = paxshm_find(w->s, w->request.key, strlen(w->request.key), &how, &relay);
+	} while (rc == -ETIMEDOUT);
+	return rc ? starter_reply_fail(&w->reply, rc, "on %s: %s", w->host, error_text(rc)) : 0;
+}
+
+int exec_launch(struct worker *w)
+{
+	if (!w->request.key || *w->request.key == '-' || !w->request.argv[0])
+		return starter_reply_fail(&w->reply, -EINVAL, "the request has no valid key, or no command");
+	int log = memfd_create("exec", MFD_CLOEXEC);
+	pid_t run = log < 0 ? -1 : fork();
+
+	if (run == 0)
+		become_run(&w->request, log);
+	int rc = run > 0 ? await_relay(w, run, log)
+			 : starter_reply_fail(&w->reply, -errno, "cannot start a process on %s: %s", w->host,
+					      strerror(errno));
+
+	if (log >= 0)
+		close(log);
+	return rc;
+}

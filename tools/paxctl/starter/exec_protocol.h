@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * exec_protocol: the calls between paxctl exec (exec.c) and its relay on the other host (exec_relay.c).
+ *
+ *   paxctl exec --request--> starter --> paxctl run KEY --> relay --> command
+ *        `------------------------ calls --------------------^
+ *
+ * KEY is unique to the caller. The relay has the name KEY, so a guard ends the command before the cluster gives its host
+ * up. The caller holds the lock KEY and the relay waits for it, so the relay learns when the caller or its host is gone.
+ *
+ * Only the caller calls, and it has at most one call of each operation under way. So nothing is buffered but one
+ * message, and a slow reader slows the writer. The calls of each operation are numbered from 1. A call whose outcome is
+ * not known is repeated with its number, and the relay acts on each number once.
+ *
+ *   call  = version 1 | operation 1 | number 8 | data
+ *   reply = version 1 | answer 1 | data
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_EXEC_PROTOCOL_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_EXEC_PROTOCOL_H
+
+#include "lib/paxshm.h"
+
+#define EXEC_VERSION 1u
+#define EXEC_CALL_HEAD 10u
+#define EXEC_REPLY_HEAD 2u
+#define EXEC_DATA_MAX (PAXSHM_MESSAGE_MAX - EXEC_CALL_HEAD)
+
+enum exec_operation {
+	EXEC_START,  /* data: one byte; 1: standard error is to share the pipe of standard output */
+	EXEC_READ,   /* answered when there is output, or when the process tree has ended and all output was read */
+	EXEC_WRITE,  /* data: input; none: its end. Answered when the command's pipe has taken all of it */
+	EXEC_SIGNAL, /* data: one byte, the signal; 0 only asks whether the command has been killed */
+	EXEC_OPERATIONS
+};
+
+enum exec_answer {
+	EXEC_DONE,
+	EXEC_STDOUT,        /* data: output */
+	EXEC_STDERR,        /* data: output */
+	EXEC_INPUT_CLOSED,  /* the command reads no more */
+	EXEC_EXITED,        /* data: one byte, the exit status */
+	EXEC_KILLED,        /* data: one byte, the signal */
+	EXEC_STARTER_ENDED, /* the relay has ended the command for that reason */
+	EXEC_TERMINATED,    /* the same after SIGTERM, which the guard sends for paxctl stop and before a lease ends */
+};
+
+#endif

@@ -1,0 +1,411 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The relay is the command's parent, and answers the calls of exec_protocol.h.
+ *
+ * It ends the process tree itself and does not leave that to its guard: without a reader of their pipes, the processes
+ * would die of SIGPIPE while they clean up.
+ */
+#define _GNU_SOURCE
+#include "tools/paxctl/starter/exec_relay.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/starter/client.h"
+#include "tools/paxctl/starter/exec_protocol.h"
+#include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/process_tree.h"
+
+#define GRACE_MS 2000 /* between SIGTERM and SIGKILL, as for paxctl run */
+
+/* The newest call of one operation. */
+struct call {
+	uint64_t number;
+	struct paxshm_message message; /* for the reply; its bytes are not valid */
+	bool waits;                    /* it has no reply yet */
+	unsigned char reply[PAXSHM_MESSAGE_MAX];
+	size_t reply_len;
+};
+
+struct relay {
+	paxshm_session *s;
+	paxshm_lock_handle *lock; /* the caller's */
+	uint32_t uid;
+	char **command;
+	int events, signals, lifeline;
+	int pipes[3]; /* this process's ends, by the command's descriptor; -1: closed */
+	struct call calls[EXEC_OPERATIONS];
+	unsigned char input[EXEC_DATA_MAX];
+	size_t input_at, input_len;
+	int next_output;            /* the pipe that is read first, so that neither starves the other */
+	pid_t pid;                  /* of the command; 0: it is not started, or has ended */
+	int status;                 /* as of waitpid() */
+	enum exec_answer ended_for; /* why the relay has ended the command; EXEC_DONE: it has not */
+	bool started, ending, caller_gone;
+	uint64_t kill_at_ms; /* if `ending` */
+};
+
+static void close_pipe(struct relay *r, int i)
+{
+	if (r->pipes[i] >= 0)
+		close(r->pipes[i]);
+	r->pipes[i] = -1;
+}
+
+static void send_reply(struct relay *r, const struct call *call)
+{
+	(void)!paxshm_reply(r->s, &call->message, call->reply,
+			    call->reply_len); /* if it is lost, the call is repeated */
+}
+
+static void answer(struct relay *r, enum exec_operation operation, enum exec_answer what, const void *data, size_t len)
+{
+	struct call *call = &r->calls[operation];
+	struct writer w = writer_on(call->reply, sizeof(call->reply));
+
+	put_u8(&w, EXEC_VERSION);
+	put_u8(&w, (uint8_t)what);
+	put_bytes(&w, data, len);
+	call->reply_len = w.len;
+	call->waits = false;
+	send_reply(r, call);
+}
+
+static void answer_with_end(struct relay *r, enum exec_operation operation)
+{
+	bool killed = WIFSIGNALED(r->status);
+	uint8_t number = (uint8_t)(killed ? WTERMSIG(r->status) : WEXITSTATUS(r->status));
+
+	answer(r, operation, r->ended_for ? r->ended_for : killed ? EXEC_KILLED : EXEC_EXITED, &number, 1);
+}
+
+/* ---- the process tree ---- */
+
+static _Noreturn void become_command(char **command, int in, int out, int err)
+{
+	setsid();
+	signals_forget_caller();
+	signals_restore();
+	unsetenv("PAXSHM_NAME"); /* the name is the relay's */
+	unsetenv("PAXSHM_NAME_TOKEN");
+	if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0 && dup2(err, STDERR_FILENO) >= 0)
+		execvp(command[0], command);
+	int error = errno;
+
+	dprintf(err, "paxctl: %s: %s\n", command[0], strerror(error));
+	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
+}
+
+static bool start_command(struct relay *r, bool one_pipe)
+{
+	int theirs[3], ends[2], n;
+
+	for (n = 0; n < 3 && pipe2(ends, O_CLOEXEC) == 0; n++) {
+		theirs[n] = ends[n != STDIN_FILENO];
+		r->pipes[n] = ends[n == STDIN_FILENO];
+		fcntl(r->pipes[n], F_SETFL, O_NONBLOCK);
+	}
+	pid_t pid = n == 3 ? fork() : -1;
+
+	if (pid == 0)
+		become_command(r->command, theirs[0], theirs[1], theirs[one_pipe ? 1 : 2]);
+	while (n--)
+		close(theirs[n]);
+	r->pid = MAX(pid, 0);
+	r->started = true;
+	return pid > 0;
+}
+
+/* To the process group, as a terminal does: a shell that waits for a step would not pass it on. */
+static void signal_command(const struct relay *r, int sig)
+{
+	if (!r->pid)
+		process_tree_signal(sig);
+	else if (kill(-r->pid, sig) < 0) /* it has not called setsid() yet, and has the signal blocked */
+		kill(r->pid, sig);
+}
+
+static void end_tree(struct relay *r, enum exec_answer why)
+{
+	if (r->ending)
+		return;
+	r->ending = true;
+	r->ended_for = why;
+	r->kill_at_ms = guard_now_ms() + GRACE_MS;
+	process_tree_signal(SIGTERM);
+}
+
+static void reap(struct relay *r)
+{
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		if (pid == r->pid) {
+			r->pid = 0;
+			r->status = status;
+		}
+	}
+}
+
+static bool has_output(const struct relay *r)
+{
+	return r->pipes[STDOUT_FILENO] >= 0 || r->pipes[STDERR_FILENO] >= 0;
+}
+
+/* As in $(...), the processes that a command leaves may go on writing, unless it was killed. */
+static void watch_tree(struct relay *r)
+{
+	if (r->caller_gone || (r->started && !r->pid && (WIFSIGNALED(r->status) || !has_output(r))))
+		end_tree(r, EXEC_DONE);
+	if (r->ending && guard_now_ms() >= r->kill_at_ms && !process_tree_is_empty()) {
+		process_tree_kill();
+		if (r->pid)
+			r->status = W_EXITCODE(0, SIGKILL);
+		r->pid = 0;
+	}
+}
+
+static bool tree_has_ended(const struct relay *r)
+{
+	return r->ending && process_tree_is_empty();
+}
+
+/* ---- the pipes ---- */
+
+static void pass_input(struct relay *r)
+{
+	if (!r->calls[EXEC_WRITE].waits)
+		return;
+	ssize_t n = write(r->pipes[STDIN_FILENO], r->input + r->input_at, r->input_len - r->input_at);
+
+	if (n < 0 && errno == EAGAIN)
+		return;
+	if (n <= 0) {
+		close_pipe(r, STDIN_FILENO);
+		answer(r, EXEC_WRITE, EXEC_INPUT_CLOSED, "", 0);
+	} else if ((r->input_at += (size_t)n) == r->input_len) {
+		answer(r, EXEC_WRITE, EXEC_DONE, "", 0);
+	}
+}
+
+static bool wants_output(const struct relay *r)
+{
+	return r->calls[EXEC_READ].waits || r->caller_gone;
+}
+
+/* Once the tree has ended, an empty pipe counts as closed: a process outside the tree may have got its other end. */
+static void pass_output(struct relay *r)
+{
+	bool is_last = tree_has_ended(r);
+	unsigned char bytes[EXEC_DATA_MAX];
+
+	for (unsigned turn = 0; turn < 2 && wants_output(r); turn++) {
+		int i = r->next_output;
+
+		r->next_output = i == STDOUT_FILENO ? STDERR_FILENO : STDOUT_FILENO;
+		ssize_t n = r->pipes[i] < 0 ? 0 : read(r->pipes[i], bytes, sizeof(bytes));
+
+		if (n == 0 || (n < 0 && (errno != EAGAIN || is_last)))
+			close_pipe(r, i);
+		else if (n > 0 && !r->caller_gone)
+			answer(r, EXEC_READ, i == STDOUT_FILENO ? EXEC_STDOUT : EXEC_STDERR, bytes, (size_t)n);
+	}
+}
+
+/* ---- what arrives ---- */
+
+static void act_on(struct relay *r, enum exec_operation operation, const unsigned char *data, size_t len)
+{
+	int byte = len ? data[0] : 0;
+
+	switch (operation) {
+	case EXEC_START:
+		if (r->started || r->ending || start_command(r, byte))
+			answer(r, operation, EXEC_DONE, "", 0);
+		else
+			answer(r, operation, EXEC_EXITED, &(uint8_t){ EXIT_OS }, 1);
+		break;
+	case EXEC_WRITE:
+		memcpy(r->input, data, len);
+		r->input_at = 0;
+		r->input_len = len;
+		break;
+	case EXEC_SIGNAL:
+		if (byte)
+			signal_command(r, byte);
+		if (!r->pid && WIFSIGNALED(r->status))
+			answer_with_end(r, operation);
+		else
+			answer(r, operation, EXEC_DONE, "", 0);
+		break;
+	default: break; /* pass_output() answers */
+	}
+}
+
+static void take_call(struct relay *r, const struct paxshm_message *message)
+{
+	struct reader in = reader_on(message->bytes, message->len);
+	uint8_t version = get_u8(&in), operation = get_u8(&in);
+	uint64_t number = get_u64(&in);
+
+	if (message->uid != r->uid || !in.ok || version != EXEC_VERSION || operation >= EXEC_OPERATIONS || !number) {
+		(void)!paxshm_reply_error(r->s, message, -EREMOTEIO);
+		return;
+	}
+	struct call *call = &r->calls[operation];
+
+	if (number < call->number)
+		return; /* it was overtaken by its repetition */
+	call->message = *message;
+	if (number > call->number) {
+		call->number = number;
+		call->waits = true;
+		act_on(r, operation, in.bytes + in.at, reader_left(&in));
+	} else if (!call->waits) {
+		send_reply(r, call);
+	}
+}
+
+static void take_events(struct relay *r)
+{
+	struct paxshm_message message = PAXSHM_INIT(message);
+	struct paxshm_event event = PAXSHM_INIT(event);
+	int rc;
+
+	while ((rc = paxshm_next_event(r->s, &event)) == 1)
+		r->caller_gone |= event.kind == PAXSHM_EVENT_GRANTED || event.kind == PAXSHM_EVENT_REFUSED;
+	r->caller_gone |= rc < 0;
+	while (paxshm_recv(r->s, &message, 1) == 0)
+		take_call(r, &message);
+}
+
+static void take_signals(struct relay *r)
+{
+	struct signalfd_siginfo info;
+
+	while (read(r->signals, &info, sizeof(info)) == sizeof(info))
+		if (info.ssi_signo == SIGTERM)
+			end_tree(r, EXEC_TERMINATED);
+	reap(r);
+}
+
+/* ---- the loop ---- */
+
+static int timeout_ms(const struct relay *r)
+{
+	uint64_t now_ms = guard_now_ms();
+
+	if (!r->ending)
+		return -1;
+	if (process_tree_is_empty())
+		return wants_output(r) ? 0 : -1;
+	return r->kill_at_ms > now_ms ? (int)(r->kill_at_ms - now_ms) : 0;
+}
+
+static void await_work(struct relay *r)
+{
+	struct pollfd fds[] = {
+		{ .fd = r->signals, .events = POLLIN },
+		{ .fd = r->lifeline, .events = POLLIN },
+		{ .fd = r->caller_gone ? -1 : r->events, .events = POLLIN },
+		{ .fd = r->calls[EXEC_WRITE].waits ? r->pipes[STDIN_FILENO] : -1, .events = POLLOUT },
+		{ .fd = wants_output(r) ? r->pipes[STDOUT_FILENO] : -1, .events = POLLIN },
+		{ .fd = wants_output(r) ? r->pipes[STDERR_FILENO] : -1, .events = POLLIN },
+	};
+
+	poll(fds, ARRAY_LEN(fds), timeout_ms(r));
+	if (fds[0].revents)
+		take_signals(r);
+	if (fds[1].revents) {
+		r->lifeline = -1;
+		end_tree(r, EXEC_STARTER_ENDED);
+	}
+	if (fds[2].revents)
+		take_events(r);
+}
+
+/* The relay stays after the last answer, which may be lost, until the caller releases its lock. */
+static void serve(struct relay *r)
+{
+	take_events(r);
+	for (;;) {
+		pass_input(r);
+		pass_output(r);
+		watch_tree(r);
+		if (r->caller_gone && tree_has_ended(r))
+			return;
+		if (r->calls[EXEC_READ].waits && !has_output(r) && tree_has_ended(r))
+			answer_with_end(r, EXEC_READ);
+		await_work(r);
+	}
+}
+
+/* Signals for the command stay blocked in its process until it has given up this process's actions. */
+static int open_signals(void)
+{
+	sigset_t set;
+
+	sigfillset(&set);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	sigemptyset(&set);
+	sigaddset(&set, SIGCHLD);
+	sigaddset(&set, SIGTERM);
+	int fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+
+	return fd < 0 ? -errno : fd;
+}
+
+static int begin(struct relay *r, const char *key)
+{
+	struct paxshm_message none = PAXSHM_INIT(none);
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	int rc;
+
+	r->uid = starter_own_uid(r->s);
+	r->events = paxshm_fd(r->s);
+	if (r->events < 0)
+		return r->events;
+	r->signals = open_signals();
+	if (r->signals < 0)
+		return r->signals;
+	process_tree_init();
+	(void)!paxshm_recv(r->s, &none, 1); /* a process can be sent messages from its first paxshm_recv() on */
+	how.flags = PAXSHM_ASYNC;
+	rc = paxshm_lock_ref(r->s, key, strlen(key), &r->lock);
+	if (rc == 0)
+		rc = paxshm_lock_acquire(r->lock, &how, NULL);
+	r->caller_gone = rc == 0;
+	return rc == -EINPROGRESS ? paxshm_ready(r->s) : rc;
+}
+
+int exec_relay(const struct common *common, char **command)
+{
+	struct relay r = { .command = command,
+			   .lifeline = WORKER_LIFELINE_FD,
+			   .pipes = { -1, -1, -1 },
+			   .next_output = STDOUT_FILENO };
+	const char *key = getenv("PAXSHM_NAME");
+
+	if (!key || fcntl(r.lifeline, F_SETFD, FD_CLOEXEC) < 0) {
+		fprintf(stderr, "paxctl: exec: --relay is for starters only\n");
+		return EXIT_USAGE;
+	}
+	r.s = open_session(common, 0);
+	int rc = begin(&r, key);
+
+	if (rc == 0)
+		serve(&r);
+	paxshm_close(r.s);
+	return rc ? fail_for_name(key, rc) : 0;
+}
