@@ -38,6 +38,7 @@ program() {
 program paxctl docs/paxctl.1 lock run ensure holder lookup publish register unregister alive stop children ls why top status leader version send call recv
 program paxctl docs/paxctl-job.1 job
 program paxctl docs/paxctl-serve.1 serve
+program paxctl docs/paxctl-exec.1 exec
 program paxctl docs/paxctl-metrics.1 metrics
 program paxcluster docs/paxcluster.1 start stop kill restart status leader run
 program paxshmd docs/paxshmd.8
