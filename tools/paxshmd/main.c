@@ -31,6 +31,7 @@ enum {
 	OPTION_STATE,
 	OPTION_BOOTSTRAP,
 	OPTION_LOOP,
+	OPTION_NO_STARTER,
 	OPTION_CHECK,
 	OPTION_CREATE_KEY,
 	OPTION_SINGLE,
@@ -55,6 +56,8 @@ static const struct argp_option options[] = {
 	  "this creates a second cluster",
 	  1 },
 	{ "loop", OPTION_LOOP, "ENGINE", 0, "auto, io_uring or epoll", 1 },
+	{ "no-starter", OPTION_NO_STARTER, NULL, 0,
+	  "Do not run paxctl starter (default: run it for an ordinary user who owns the key file)", 1 },
 	{ "check", OPTION_CHECK, NULL, 0, "Check the configuration, print its settings, and exit", 1 },
 	{ "create-key", OPTION_CREATE_KEY, "FILE", OPTION_ARG_OPTIONAL,
 	  "Create a key for the links of a cluster in FILE (default: " KEY_FILE_DEFAULT "), and exit", 2 },
@@ -63,7 +66,7 @@ static const struct argp_option options[] = {
 
 struct options {
 	const char *config, *host, *socket, *state, *loop, *key_file;
-	bool single, job, bootstrap, check, create_key;
+	bool single, job, bootstrap, no_starter, check, create_key;
 	char found_socket[CONFIG_SOCKET]; /* the default found at the start; "": none yet, or the path was given */
 };
 
@@ -80,6 +83,7 @@ static error_t parse(int key, char *value, struct argp_state *state)
 	case OPTION_SINGLE: o->single = true; return 0;
 	case OPTION_JOB: o->job = true; return 0;
 	case OPTION_BOOTSTRAP: o->bootstrap = true; return 0;
+	case OPTION_NO_STARTER: o->no_starter = true; return 0;
 	case OPTION_CHECK: o->check = true; return 0;
 	case OPTION_CREATE_KEY:
 		o->create_key = true;
@@ -93,11 +97,11 @@ static error_t parse(int key, char *value, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (o->job) {
 			if (o->config || o->single || o->socket || o->state || o->loop || o->bootstrap || o->check ||
-			    o->create_key)
+			    o->create_key || o->no_starter)
 				argp_error(state, "--job takes no other option than --host");
 		} else if (o->create_key) {
 			if (o->config || o->single || o->host || o->socket || o->state || o->loop || o->bootstrap ||
-			    o->check)
+			    o->check || o->no_starter)
 				argp_error(state, "--create-key takes no other option");
 		} else if (o->single && (o->config || o->host || o->bootstrap || o->state))
 			argp_error(state, "--single cannot be combined with --config, --host, --state or --bootstrap");
@@ -329,6 +333,7 @@ int main(int argc, char **argv)
 		return refuse(why);
 	return keeper_run(&config,
 			  &(struct keeper_options){ .bootstrap = given.bootstrap,
+						    .may_run_starter = !given.no_starter,
 						    .reread = read_config,
 						    .context = &given,
 						    .peer_fd = -1,

@@ -2,24 +2,58 @@
 #include "tools/paxshmd/common/core_dump.h"
 
 #include <fcntl.h>
+#include <stdbool.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#define FILTER "/proc/self/coredump_filter"
+
+static struct {
+	bool is_saved;
+	struct rlimit limit;
+	char filter[16]; /* the kernel shows it in hexadecimal, but needs "0x" to read it so */
+} before = { .filter = "0x" };
+
+static void save(void)
+{
+	int fd = open(FILTER, O_RDONLY | O_CLOEXEC);
+
+	before.is_saved = getrlimit(RLIMIT_CORE, &before.limit) == 0;
+	if (fd < 0)
+		return;
+	(void)!read(fd, before.filter + strlen("0x"), sizeof(before.filter) - sizeof("0x"));
+	close(fd);
+}
+
+static bool set_filter(const char *mask)
+{
+	int fd = open(FILTER, O_WRONLY | O_CLOEXEC);
+	bool is_set = fd >= 0 && write(fd, mask, strlen(mask)) > 0;
+
+	if (fd >= 0)
+		close(fd);
+	return is_set;
+}
+
 void core_dump_disable(void)
 {
-	int filter = open("/proc/self/coredump_filter", O_WRONLY | O_CLOEXEC);
-	struct rlimit limit;
-
+	if (!before.is_saved)
+		save();
 	/* The kernel ignores the limit when it pipes a dump to a program (core(5)), so the filter is needed, too. A
 	 * process that is not dumpable would do for both, but its own user could then neither trace it nor read its
 	 * files in /proc. */
-	if (filter < 0 || write(filter, "0", 1) != 1)
+	if (!set_filter("0"))
 		(void)prctl(PR_SET_DUMPABLE, 0);
-	if (filter >= 0)
-		close(filter);
-	if (getrlimit(RLIMIT_CORE, &limit) == 0) {
-		limit.rlim_cur = 0;
-		(void)setrlimit(RLIMIT_CORE, &limit);
-	}
+	if (before.is_saved)
+		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){ .rlim_max = before.limit.rlim_max });
+}
+
+void core_dump_restore(void)
+{
+	if (!before.is_saved)
+		return;
+	(void)set_filter(before.filter);
+	(void)setrlimit(RLIMIT_CORE, &before.limit);
 }

@@ -12,4 +12,7 @@
  * debugger has no memory in it. */
 void core_dump_disable(void);
 
+/* Undoes that, for a child that is about to execute a program without the key. */
+void core_dump_restore(void);
+
 #endif

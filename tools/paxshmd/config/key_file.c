@@ -118,7 +118,7 @@ int key_file_create(const char *path, char *why)
 /* The packaged service owns its key, and root must still be able to check the configuration. */
 static bool is_of_service(const struct stat *st)
 {
-	const struct passwd *account = geteuid() == 0 ? getpwnam("paxshm") : NULL;
+	const struct passwd *account = geteuid() == 0 ? getpwnam(SERVICE_ACCOUNT) : NULL;
 
 	return account && account->pw_uid == st->st_uid;
 }

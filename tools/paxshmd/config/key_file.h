@@ -11,6 +11,7 @@
 #include "net/tls/tls.h"
 
 #define KEY_FILE_DEFAULT "/etc/paxshm/key"
+#define SERVICE_ACCOUNT "paxshm" /* of the packaged service, which owns its key */
 
 /* Whether this system's OpenSSL can encrypt links with a key. 0; or -errno, explained in why[CONFIG_WHY]. */
 int key_file_check_tls(char *why);

@@ -28,6 +28,7 @@
 #include "tools/paxshmd/keeper/sockets.h"
 #include "tools/paxshmd/keeper/fdstore.h"
 #include "tools/paxshmd/keeper/restore.h"
+#include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/keeper/systemd.h"
 #include "tools/paxshmd/keeper/watchdog.h"
 
@@ -60,6 +61,7 @@ struct keeper {
 	struct agent_process agent;
 	bool serves, told_ready;
 	struct watchdog watchdog;
+	struct starter_guard starter;
 	uint64_t death_ns[DEATHS_MAX];
 	unsigned deaths;
 
@@ -221,6 +223,8 @@ static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsi
 		return;
 	}
 	k->serves = true;
+	if (k->options.may_run_starter && !k->stop)
+		starter_guard_follow(&k->starter, k->config);
 	if (k->starts) {
 		k->starts = 0;
 		keep_lock_file(k);
@@ -685,6 +689,7 @@ int keeper_run(struct config *config, const struct keeper_options *options, char
 	if (why[0])
 		log_line(LOG_ERR, "event=keeper.failed text=%s", log_quote(why));
 	systemd_notify("STOPPING=1");
+	starter_guard_stop(&k->starter); /* first: a host on which a name is held cannot leave */
 	if (!k->stop || status || !k->store.used || !leave_state(k))
 		finish(k);
 	if (!status)

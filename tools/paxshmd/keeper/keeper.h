@@ -27,6 +27,7 @@ struct keeper_options {
 	/* A socket whose orders the keeper obeys instead of signals, which a batch system sends to all processes of a
 	 * job: input means reload, and its end means stop. -1: none. */
 	int parent_fd;
+	bool may_run_starter;   /* starter_guard_follow() decides */
 	bool ends_with_cluster; /* all hosts stop together, so this one need not leave the cluster first */
 };
 

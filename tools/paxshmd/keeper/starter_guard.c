@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/keeper/starter_guard.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <pwd.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+#include "lib/base/process_role.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/core_dump.h"
+#include "tools/paxshmd/common/log.h"
+
+/* In the guard, which closes all higher descriptors. */
+#define PARENT_FD 3
+#define KEPT_FD 4
+
+#define PAUSE_FIRST_NS (100 * NS_PER_MS) /* before the next starter; it doubles while starters end early */
+#define PAUSE_MAX_NS (10 * NS_PER_S)
+#define GRACE_NS (2 * NS_PER_S)
+#define KILL_AGAIN_NS (20 * NS_PER_MS)
+#define STOP_MS 4000 /* after that, a process hangs in the kernel */
+
+/* Exit statuses of the starter after which no other follows, besides EX_USAGE from an older paxctl. */
+#define STOPPED 79 /* by paxctl stop */
+#define NOT_EXECUTED 127
+
+struct guard {
+	const struct config *config;
+	int children_fd; /* signalfd(2) for SIGCHLD */
+	pid_t starter;   /* 0: none runs */
+	uint64_t begun_ns, pause_ns;
+	uint64_t next_ns; /* of the next start; NEVER: none is planned */
+	bool is_dismissed;
+};
+
+/* ---- in the starter ---- */
+
+/* These describe the service or the MPI rank from which paxshmd descends. An MPI program would take itself for that
+ * rank. */
+static bool is_of_ancestor(const char *variable)
+{
+	static const char *const prefixes[] = { "NOTIFY_SOCKET=", "FDSTORE=", "LISTEN_",         "PAXSHM_SPACE=",
+						"PMI_",           "PMIX_",    "OMPI_COMM_WORLD_" };
+
+	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+		if (!strncmp(variable, prefixes[i], strlen(prefixes[i])))
+			return true;
+	return false;
+}
+
+static void set_environment(const struct config *c)
+{
+	char socket[PATH_MAX], **kept = environ;
+
+	for (char **at = environ; *at; at++)
+		if (!is_of_ancestor(*at))
+			*kept++ = *at;
+	*kept = NULL;
+	/* Programs run in other directories. */
+	setenv("PAXSHM_SOCKET", c->socket[0] != '/' && realpath(c->socket, socket) ? socket : c->socket, 1);
+	if (!getenv("PAXSHM_JOIN"))
+		setenv("PAXSHM_CLUSTER", c->cluster, 1);
+}
+
+/* The paxctl of this installation comes first: an older one in PATH may have no starter. */
+static const char *find_paxctl(char path[PATH_MAX])
+{
+	static const char *const places[] = { "paxctl", "../bin/paxctl" };
+	const char *named = getenv("PAXSHM_PAXCTL");
+	char own[PATH_MAX];
+
+	if (named && *named)
+		return named;
+	if (!realpath("/proc/self/exe", own))
+		return "paxctl";
+	*strrchr(own, '/') = '\0';
+	for (size_t i = 0; i < ARRAY_LEN(places); i++)
+		if (snprintf(path, PATH_MAX, "%s/%s", own, places[i]) < PATH_MAX && !access(path, X_OK))
+			return path;
+	return "paxctl";
+}
+
+static _Noreturn void become_starter(const struct config *config, pid_t guard)
+{
+	char path[PATH_MAX];
+	sigset_t none;
+
+	prctl(PR_SET_PDEATHSIG, SIGTERM);
+	if (getppid() != guard)
+		_exit(EXIT_FAILURE);
+	for (int sig = 1; sig < NSIG; sig++)
+		signal(sig, SIG_DFL);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	set_environment(config);
+	core_dump_restore();
+	execlp(find_paxctl(path), "paxctl", "starter", NULL);
+	_exit(NOT_EXECUTED);
+}
+
+/* ---- in the guard ---- */
+
+static void plan_next_start(struct guard *g)
+{
+	uint64_t now_ns = sys_now_ns();
+
+	g->pause_ns = now_ns - g->begun_ns > PAUSE_MAX_NS ? 0 : MIN(2 * g->pause_ns, PAUSE_MAX_NS);
+	g->pause_ns = MAX(g->pause_ns, PAUSE_FIRST_NS);
+	g->next_ns = now_ns + g->pause_ns;
+}
+
+static void start_starter(struct guard *g)
+{
+	pid_t self = getpid(), pid = fork();
+
+	if (pid == 0)
+		become_starter(g->config, self);
+	g->starter = MAX(pid, 0);
+	g->begun_ns = sys_now_ns();
+	g->next_ns = NEVER;
+	if (pid < 0)
+		plan_next_start(g);
+}
+
+static void starter_ended(struct guard *g, int status)
+{
+	int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+
+	g->starter = 0;
+	g->is_dismissed |= code == STOPPED;
+	if (g->is_dismissed)
+		return;
+	g->is_dismissed = code == NOT_EXECUTED || code == EX_USAGE;
+	if (g->is_dismissed) {
+		log_line(LOG_WARNING,
+			 "event=starter.missing text=\"found no paxctl that has the command starter, so other hosts "
+			 "cannot start programs here: install paxctl beside paxshmd, or set PAXSHM_PAXCTL to its "
+			 "path\"");
+		return;
+	}
+	plan_next_start(g);
+	log_line(LOG_NOTICE, "event=starter.ended status=%d again_ms=%u", code, (unsigned)(g->pause_ns / NS_PER_MS));
+}
+
+/* False: no child is left. */
+static bool reap(struct guard *g)
+{
+	struct signalfd_siginfo info;
+	int status;
+	pid_t pid;
+
+	while (read(g->children_fd, &info, sizeof(info)) > 0)
+		;
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
+		if (pid == g->starter)
+			starter_ended(g, status);
+	return pid == 0;
+}
+
+/* Sleeps until a child ends, `fd` (-1: none) is readable, or the deadline. Returns whether `fd` is readable. */
+static bool await(const struct guard *g, int fd, uint64_t deadline_ns)
+{
+	struct pollfd p[] = { { .fd = g->children_fd, .events = POLLIN }, { .fd = fd, .events = POLLIN } };
+	uint64_t left_ns = deadline_ns - MIN(deadline_ns, sys_now_ns());
+
+	poll(p, ARRAY_LEN(p), deadline_ns == NEVER ? -1 : (int)(left_ns / NS_PER_MS) + 1);
+	return p[1].revents;
+}
+
+static void dismiss(struct guard *g)
+{
+	g->is_dismissed = true;
+	g->next_ns = NEVER;
+	if (g->starter)
+		kill(g->starter, SIGTERM);
+}
+
+/* Returns when the parent has closed its socket, or when nothing is left to guard. */
+static void keep_starter(struct guard *g)
+{
+	while (reap(g) || !g->is_dismissed) {
+		if (sys_now_ns() >= g->next_ns)
+			start_starter(g);
+		if (!await(g, PARENT_FD, g->next_ns))
+			continue;
+		if (read(PARENT_FD, &(char){ 0 }, 1) <= 0)
+			return;
+		dismiss(g);
+	}
+}
+
+/* A child keeps its pid until reap(), so the signal reaches no other process. */
+static void signal_children(int sig)
+{
+	DIR *processes = opendir("/proc");
+	const struct dirent *entry;
+	struct process_stat st;
+	pid_t self = getpid();
+
+	while (processes && (entry = readdir(processes))) {
+		pid_t pid = atoi(entry->d_name);
+
+		if (pid > 0 && process_stat(pid, &st) && st.parent == self)
+			kill(pid, sig);
+	}
+	if (processes)
+		closedir(processes);
+}
+
+/* Each child passes SIGTERM on to its program. What a killed child leaves becomes a child in turn. */
+static void end_descendants(struct guard *g)
+{
+	uint64_t kill_ns = sys_now_ns() + GRACE_NS;
+
+	/* The starter goes first, so that it starts nothing that misses the signal. */
+	dismiss(g);
+	while (reap(g) && g->starter && sys_now_ns() < kill_ns)
+		await(g, -1, kill_ns);
+	if (reap(g))
+		signal_children(SIGTERM);
+	while (reap(g) && sys_now_ns() < kill_ns)
+		await(g, -1, kill_ns);
+	while (reap(g)) {
+		signal_children(SIGKILL);
+		await(g, -1, sys_now_ns() + KILL_AGAIN_NS);
+	}
+}
+
+/* Standard input and output may be a job's channel. Standard error stays the log. */
+static bool take_files(int parent_fd, int kept_fd)
+{
+	int null = open("/dev/null", O_RDWR);
+
+	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0)
+		return false;
+	parent_fd = fcntl(parent_fd, F_DUPFD, KEPT_FD + 1);
+	kept_fd = fcntl(kept_fd < 0 ? null : kept_fd, F_DUPFD, KEPT_FD + 1);
+	if (dup3(parent_fd, PARENT_FD, O_CLOEXEC) < 0 || dup3(kept_fd, KEPT_FD, O_CLOEXEC) < 0)
+		return false;
+	compat_close_from(KEPT_FD + 1);
+	return true;
+}
+
+static _Noreturn void become_guard(const struct config *config, int parent_fd, int kept_fd)
+{
+	struct guard g = { .config = config };
+	sigset_t signals;
+
+	prctl(PR_SET_NAME, ROLE_STARTER_GUARD);
+	sigfillset(&signals);
+	sigprocmask(SIG_SETMASK, &signals, NULL);
+	setsid();
+	if (sched_getscheduler(0) == SCHED_RR) /* the keeper's, which no program must inherit */
+		sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 });
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGCHLD);
+	if (!take_files(parent_fd, kept_fd) || (g.children_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) < 0)
+		_exit(EXIT_FAILURE);
+	log_begin("starter-guard");
+	keep_starter(&g);
+	end_descendants(&g);
+	_exit(EXIT_SUCCESS);
+}
+
+/* ---- in the parent ---- */
+
+static int fork_guard(struct starter_guard *g, const struct config *config, int kept_fd)
+{
+	int pair[2], rc;
+	pid_t pid;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	pid = fork();
+	if (pid == 0)
+		become_guard(config, pair[1], kept_fd);
+	rc = pid < 0 ? -errno : 0;
+	close(pair[1]);
+	if (rc)
+		close(pair[0]);
+	else
+		*g = (struct starter_guard){ .pid = pid, .fd = pair[0] };
+	return rc;
+}
+
+void starter_guard_start(struct starter_guard *g, const struct config *config, int kept_fd)
+{
+	const char *unwanted = getenv("PAXSHM_NO_STARTER");
+	int rc = g->pid || (unwanted && *unwanted) ? 0 : fork_guard(g, config, kept_fd);
+
+	if (rc)
+		log_line(LOG_WARNING,
+			 "event=starter.missing error=%s text=\"cannot start a process, so other hosts cannot start "
+			 "programs here\"",
+			 log_quote(strerror(-rc)));
+}
+
+/* The packages create a local account. getpwuid(3) may ask a directory server, which could hang the keeper. */
+static bool is_service_account(uid_t uid)
+{
+	FILE *accounts = fopen("/etc/passwd", "re");
+	const struct passwd *account;
+	bool found = false;
+
+	if (!accounts)
+		return false;
+	while (!found && (account = fgetpwent(accounts)))
+		found = account->pw_uid == uid && !strcmp(account->pw_name, SERVICE_ACCOUNT);
+	fclose(accounts);
+	return found;
+}
+
+/* Whoever has the key can claim any uid. Only its owner may read a key file, so then that is this user anyway. */
+static bool is_private_cluster(const struct config *c)
+{
+	uid_t uid = geteuid();
+	struct stat key;
+
+	return uid != 0 && !c->spaces && c->keys.n && !stat(c->key_file, &key) && key.st_uid == uid &&
+	       !is_service_account(uid);
+}
+
+void starter_guard_follow(struct starter_guard *g, const struct config *config)
+{
+	if (is_private_cluster(config))
+		starter_guard_start(g, config, -1);
+	else
+		starter_guard_stop(g);
+}
+
+static bool has_ended(const struct starter_guard *g, int wait_ms)
+{
+	return poll(&(struct pollfd){ .fd = g->fd, .events = POLLIN }, 1, wait_ms) == 1;
+}
+
+bool starter_guard_runs(const struct starter_guard *g)
+{
+	return g->pid && !has_ended(g, 0);
+}
+
+void starter_guard_dismiss(const struct starter_guard *g)
+{
+	if (g->pid)
+		send(g->fd, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+void starter_guard_stop(struct starter_guard *g)
+{
+	if (!g->pid)
+		return;
+	shutdown(g->fd, SHUT_WR);
+	waitpid(g->pid, NULL, has_ended(g, STOP_MS) ? 0 : WNOHANG);
+	close(g->fd);
+	*g = (struct starter_guard){ 0 };
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * starter_guard: the process that keeps `paxctl starter` running for the owner of a private cluster.
+ *
+ *   keeper, job or server  --fork-->  starter-guard  --exec-->  paxctl starter  -->  stand-bys and programs
+ *
+ * The guard adopts all that the starter leaves behind (PR_SET_CHILD_SUBREAPER), and ends it when its parent stops it or
+ * dies. A stand-by would otherwise wait for the next agent for ever. The guard ignores signals, which a batch system
+ * sends to all processes of a job, and sleeps until a child ends or its parent speaks.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_STARTER_GUARD_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_STARTER_GUARD_H
+
+#include <sys/types.h>
+
+#include "tools/paxshmd/config/config.h"
+
+/* All zero: none runs. */
+struct starter_guard {
+	pid_t pid;
+	int fd; /* becomes readable when the guard has ended, for example because there is no paxctl */
+};
+
+/* Does nothing if `g` was started before, or if PAXSHM_NO_STARTER is set. A failure is logged. The guard keeps
+ * `kept_fd` (-1: none) open until all its descendants have ended. The caller has no session. */
+void starter_guard_start(struct starter_guard *g, const struct config *config, int kept_fd);
+
+/* For a keeper, whenever an agent serves. Starts the guard if this process is neither root nor the packaged service,
+ * owns the cluster's key file and serves no spaces. Otherwise stops it, since a reload may have removed the key. */
+void starter_guard_follow(struct starter_guard *g, const struct config *config);
+
+bool starter_guard_runs(const struct starter_guard *g);
+
+/* Ends the starter for good, and leaves what it has started. */
+void starter_guard_dismiss(const struct starter_guard *g);
+
+/* Ends the starter and what it has started: SIGTERM, and SIGKILL two seconds later. Returns when they have ended. */
+void starter_guard_stop(struct starter_guard *g);
+
+#endif
