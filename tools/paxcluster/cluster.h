@@ -71,8 +71,8 @@ bool host_status(const struct cluster *c, unsigned n, struct paxshm_status *ret)
 /* SIGINT, SIGTERM or SIGHUP came: whoever waits gives up and cleans up. */
 extern volatile sig_atomic_t cluster_interrupted;
 
-/* Waits until every host has a quorum. False: one has ended, or the time is over, and that was said with the end of its
- * log; or it was interrupted. */
+/* Waits until every host has a quorum, and a while for its starter. False: one has ended, or the time is over, and that
+ * was said with the end of its log; or it was interrupted. */
 bool cluster_wait(const struct cluster *c, unsigned timeout_ms);
 void cluster_stop(const struct cluster *c);
 

@@ -7,7 +7,10 @@
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "lib/base/process_role.h"
+#include "lib/base/starter_name.h"
 #include "tools/paxcluster/cluster.h"
 #include "tools/paxcluster/launch.h"
 #include "tools/paxcluster/say.h"
@@ -15,6 +18,7 @@
 #define ASK_MS 10000 /* from a request to end until it is not a request any more */
 #define INSIST_MS 5000
 #define LOOK_MS 20 /* between two looks at something that takes a while */
+#define STARTER_MS 5000
 #define CHILDREN 8
 #define LOG_LINES 10u /* of an agent that does not start */
 
@@ -25,16 +29,25 @@ struct process cluster_keeper(const struct cluster *c, unsigned n)
 	return process_alive(&keeper) ? keeper : (struct process){ 0 };
 }
 
-struct process cluster_agent(const struct cluster *c, unsigned n)
+/* A keeper's children are its agent and, for an ordinary user, the guard of its starter. */
+static struct process keeper_child(const struct cluster *c, unsigned n, bool is_starter_guard)
 {
-	struct process keeper = cluster_keeper(c, n), agent = { 0 };
+	struct process keeper = cluster_keeper(c, n), children[CHILDREN];
+	unsigned n_children = keeper.pid ? process_children(keeper.pid, children, CHILDREN) : 0;
+	struct process_stat st;
 
-	if (keeper.pid)
-		process_children(keeper.pid, &agent, 1);
-	return agent;
+	for (unsigned i = 0; i < n_children; i++)
+		if (process_stat(children[i].pid, &st) && is_starter_guard == !strcmp(st.name, ROLE_STARTER_GUARD))
+			return children[i];
+	return (struct process){ 0 };
 }
 
-/* An agent ends when its keeper has. */
+struct process cluster_agent(const struct cluster *c, unsigned n)
+{
+	return keeper_child(c, n, false);
+}
+
+/* They end when their keeper has. */
 static void end_orphans(const struct process *children, unsigned n)
 {
 	for (unsigned i = 0; i < n; i++)
@@ -100,16 +113,24 @@ void cluster_stop(const struct cluster *c)
 		host_stop(c, n);
 }
 
-bool host_status(const struct cluster *c, unsigned n, struct paxshm_status *ret)
+/* NULL: no agent answers. */
+static paxshm_session *look_at(const struct cluster *c, unsigned n)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 	paxshm_session *s;
 
-	*ret = (struct paxshm_status)PAXSHM_INIT(*ret);
 	options.socket = cluster_path(c, n, "agent.sock");
 	options.flags = PAXSHM_LOOK;
 	options.agent_timeout_ms = 1000;
-	if (paxshm_open(&s, &options) < 0)
+	return paxshm_open(&s, &options) < 0 ? NULL : s;
+}
+
+bool host_status(const struct cluster *c, unsigned n, struct paxshm_status *ret)
+{
+	paxshm_session *s = look_at(c, n);
+
+	*ret = (struct paxshm_status)PAXSHM_INIT(*ret);
+	if (!s)
 		return false;
 	bool ok = paxshm_status(s, 0, ret) == 0;
 	paxshm_close(s);
@@ -179,9 +200,30 @@ static bool all_run(const struct cluster *c)
 
 volatile sig_atomic_t cluster_interrupted;
 
+static void pause_briefly(void)
+{
+	nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+}
+
+/* The user's first command may need the starters. The cluster is of use without them, so this cannot fail. */
+static void await_starter(const struct cluster *c, unsigned n, const char *host, uint64_t deadline_ns)
+{
+	struct process guard = geteuid() ? keeper_child(c, n, true) : (struct process){ 0 };
+	paxshm_session *s = guard.pid ? look_at(c, n) : NULL;
+	char name[STARTER_NAME_BYTES];
+
+	if (!s)
+		return;
+	starter_name(geteuid(), host, name);
+	while (paxshm_alive(s, name, strlen(name)) != 1 && process_alive(&guard) && !cluster_interrupted &&
+	       paxshm_deadline_ms(0) < deadline_ns)
+		pause_briefly();
+	paxshm_close(s);
+}
+
 bool cluster_wait(const struct cluster *c, unsigned timeout_ms)
 {
-	uint64_t deadline = paxshm_deadline_ms(timeout_ms);
+	uint64_t deadline = paxshm_deadline_ms(timeout_ms), starters_deadline = 0;
 
 	for (unsigned n = 1; n <= cluster_size(c); n++) {
 		struct paxshm_status status;
@@ -194,8 +236,11 @@ bool cluster_wait(const struct cluster *c, unsigned timeout_ms)
 				show_log(c, n);
 				return false;
 			}
-			nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+			pause_briefly();
 		}
+		if (!starters_deadline)
+			starters_deadline = paxshm_deadline_ms(STARTER_MS);
+		await_starter(c, n, status.host, starters_deadline);
 	}
 	return true;
 }

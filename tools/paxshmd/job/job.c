@@ -12,6 +12,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
+#include "lib/base/starter_name.h"
+#include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/folder.h"
 #include "tools/paxshmd/job/keeper_child.h"
@@ -19,9 +22,12 @@
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/settings.h"
+#include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/serve/joined_job.h"
 
 #define READY_POLL_MAX_MS 50
+#define NAMES_PER_NODE 2u /* the starter's and that of wind_down.h; there is room for as many names as locks */
+#define STARTER_WAIT_NS (5 * NS_PER_S)
 
 struct job {
 	struct channel channel;
@@ -30,6 +36,7 @@ struct job {
 	struct job_settings settings;
 	struct config config;
 	struct keeper_child keeper;
+	struct starter_guard starter;
 	struct joined_job *joined; /* NULL: the job has a cluster of its own */
 };
 
@@ -118,7 +125,7 @@ static int start_keeper(struct job *j, char *why)
 	strcat(strcpy(c->socket, s->folder), "/" JOB_SOCKET);
 	c->report = s->report;
 	if (s->locks)
-		c->locks = s->locks;
+		c->locks = MAX(s->locks, NAMES_PER_NODE * s->nodes);
 	if (s->join[0])
 		return begin_joining(j, why);
 	if (s->nodes == 1) {
@@ -146,6 +153,43 @@ static int await_ready(struct job *j, char *why)
 	return rc;
 }
 
+/* What the starter starts has the variables that `paxctl job` gives its command, so a `paxctl job` there uses this
+ * agent. */
+static void start_starter(struct job *j)
+{
+	const char *id = batch_job_id();
+
+	setenv("PAXSHM_JOB", id ? id : "none", 1);
+	if (j->joined)
+		setenv("PAXSHM_JOIN", j->settings.join, 1);
+	keeper_child_close_session(&j->keeper);
+	starter_guard_start(&j->starter, &j->config, -1);
+}
+
+static bool lacks_starter(struct job *j)
+{
+	char name[STARTER_NAME_BYTES];
+
+	if (!starter_guard_runs(&j->starter))
+		return false;
+	starter_name(geteuid(), j->config.hosts[j->config.self].name, name);
+	return !keeper_child_is_ready(&j->keeper) || paxshm_alive(j->keeper.session, name, strlen(name)) != 1;
+}
+
+/* The job's first command may need the starters. Locks work without them, so the wait is limited. */
+static int await_starter(struct job *j, char *why)
+{
+	uint64_t until_ns = sys_now_ns() + STARTER_WAIT_NS;
+	int rc = 0;
+
+	start_starter(j);
+	for (int ms = 1; !rc && lacks_starter(j) && sys_now_ns() < until_ns; ms = MIN(ms + 1, READY_POLL_MAX_MS)) {
+		skip_input(j);
+		rc = is_cancelled(j) ? -ECANCELED : wait_ms(j, ms, why);
+	}
+	return rc;
+}
+
 /* ---- while the job runs ---- */
 
 static int outlast_programs(struct job *j, char *why)
@@ -153,6 +197,8 @@ static int outlast_programs(struct job *j, char *why)
 	struct wind_down wind_down;
 	int rc = 0;
 
+	/* New stand-bys would miss the batch system's SIGTERM, and keep a permanent name and the job alive. */
+	starter_guard_dismiss(&j->starter);
 	wind_down_begin(&wind_down, &j->keeper, &j->settings, j->channel.node);
 	while (!rc && !j->channel.told_to_end && !wind_down_is_over(&wind_down)) {
 		rc = wait_ms(j, WIND_DOWN_TICK_MS, why);
@@ -184,10 +230,17 @@ static int run_in_folder(struct job *j, char *why)
 	if (!rc)
 		rc = await_ready(j, why);
 	if (!rc)
+		rc = await_starter(j, why);
+	if (!rc)
 		rc = serve(j, why);
+	/* A host can leave a cluster that goes on only when its names are free. In the job's own cluster they stay
+	 * held, so that no stand-by takes over on a node that ends a moment later. */
+	if (j->joined)
+		starter_guard_stop(&j->starter);
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
 	keeper_child_stop(&j->keeper);
+	starter_guard_stop(&j->starter);
 	job_folder_remove(j->settings.folder, folder_fd);
 	return rc;
 }

@@ -32,8 +32,8 @@ int keeper_child_prepare(void)
 {
 	static const int signals[] = { SIGTERM, SIGINT, SIGHUP };
 	/* The first two are meant for slurmd or sshd, from which this process descends. */
-	static const char *const variables[] = { "NOTIFY_SOCKET", "FDSTORE", "PAXSHM_CLUSTER", "PAXSHM_JOB",
-						 "PAXSHM_SPACE" };
+	static const char *const variables[] = { "NOTIFY_SOCKET", "FDSTORE",     "PAXSHM_CLUSTER",
+						 "PAXSHM_JOB",    "PAXSHM_JOIN", "PAXSHM_SPACE" };
 	sigset_t set;
 	int fd;
 

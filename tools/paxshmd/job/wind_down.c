@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/process_role.h"
 #include "shm/sys.h"
 
 #define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */
@@ -16,14 +17,14 @@
 #define IDLE "idle"
 
 /* The kernel lets this process read the environment of its own user's processes only. */
-static bool has_in_environment(const char *pid, const char *setting)
+static bool has_in_environment(pid_t pid, const char *setting)
 {
 	char path[PATH_MAX], *entry = NULL;
 	bool found = false;
 	size_t room = 0;
 	FILE *file;
 
-	snprintf(path, sizeof(path), "/proc/%s/environ", pid);
+	snprintf(path, sizeof(path), "/proc/%d/environ", (int)pid);
 	file = fopen(path, "re");
 	if (!file)
 		return false;
@@ -34,21 +35,42 @@ static bool has_in_environment(const char *pid, const char *setting)
 	return found;
 }
 
+/* The two processes with which `paxctl ensure` keeps a name, or waits for it. The child has the session. */
+static bool is_minder(const struct process_stat *st)
+{
+	return !strcmp(st->name, ROLE_ENSURE_FRONT) || !strcmp(st->name, ROLE_ENSURE_GUARD);
+}
+
+/* Minders are no programs, but what they run is, whatever its environment. Counts their sessions. */
+static bool is_program(pid_t pid, const char *setting, unsigned *minder_sessions)
+{
+	struct process_stat st, parent;
+
+	if (!process_stat(pid, &st))
+		return false;
+	if (!process_stat(st.parent, &parent) || !is_minder(&parent) || !has_in_environment(st.parent, setting))
+		return !is_minder(&st) && has_in_environment(pid, setting);
+	*minder_sessions += is_minder(&st) && !strcmp(parent.name, ROLE_ENSURE_FRONT);
+	return !is_minder(&st);
+}
+
 static bool has_programs(const struct wind_down *w)
 {
 	char setting[sizeof("PAXSHM_SOCKET=") + CONFIG_SOCKET];
 	struct paxshm_status st = PAXSHM_INIT(st);
+	unsigned other_sessions = 1; /* this process has one */
 	const struct dirent *process;
-	bool found = w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > 1;
 	DIR *processes = opendir("/proc");
+	bool found = false;
 
-	if (!processes)
-		return found;
 	snprintf(setting, sizeof(setting), "PAXSHM_SOCKET=%s", w->keeper->socket);
-	while (!found && (process = readdir(processes)))
-		found = isdigit((unsigned char)process->d_name[0]) && has_in_environment(process->d_name, setting);
-	closedir(processes);
-	return found;
+	while (processes && !found && (process = readdir(processes)))
+		found = isdigit((unsigned char)process->d_name[0]) &&
+			is_program(atoi(process->d_name), setting, &other_sessions);
+	if (processes)
+		closedir(processes);
+	return found ||
+	       (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > other_sessions);
 }
 
 /* What fails is tried again at the next tick. */

@@ -7,7 +7,7 @@
  * node stays while any name says so, or while it is linked to a node that SIGTERM has not reached yet.
  *
  * A program of the job is a process that has a session, or the job's socket in its environment: a script that handles
- * SIGTERM has no session yet.
+ * SIGTERM has no session yet. A stand-by that only waits for its name is none. The starter has been dismissed.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_WIND_DOWN_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_WIND_DOWN_H

@@ -50,12 +50,13 @@ struct guard {
 
 /* ---- in the starter ---- */
 
-/* These describe the service or the MPI rank from which paxshmd descends. An MPI program would take itself for that
- * rank. */
+/* These describe the service or the rank from which paxshmd descends. A program would take itself for that rank. */
 static bool is_of_ancestor(const char *variable)
 {
-	static const char *const prefixes[] = { "NOTIFY_SOCKET=", "FDSTORE=", "LISTEN_",         "PAXSHM_SPACE=",
-						"PMI_",           "PMIX_",    "OMPI_COMM_WORLD_" };
+	static const char *const prefixes[] = {
+		"NOTIFY_SOCKET=", "FDSTORE=",         "LISTEN_",      "PAXSHM_SPACE=",   "PMI_",
+		"PMIX_",          "OMPI_COMM_WORLD_", "PALS_RANKID=", "FLUX_TASK_RANK=", "SLURM_PROCID="
+	};
 
 	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
 		if (!strncmp(variable, prefixes[i], strlen(prefixes[i])))

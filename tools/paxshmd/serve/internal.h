@@ -14,6 +14,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_INTERNAL_H
 
 #include "tools/paxshmd/job/interfaces.h"
+#include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/serve/member.h"
 #include "tools/paxshmd/serve/server_log.h"
 
@@ -23,7 +24,7 @@
 struct serve_options {
 	char folder[CONFIG_PATH];
 	const char *tmpdir;
-	bool force;
+	bool force, starter;
 	uint32_t locks, lease_s; /* 0: not given */
 	struct interface_choice listen;
 };
@@ -44,6 +45,7 @@ struct serve {
 	struct member member;
 	struct config config;
 	struct keeper_child keeper;
+	struct starter_guard starter;
 };
 
 int server_enter(struct serve *s);  /* 0: the roster lists this process, and its keeper runs */
@@ -57,7 +59,7 @@ void server_tell(const struct serve *s, const char *format, ...) __attribute__((
 
 int server_find_self(const struct serve *s, const struct roster *r); /* the index of this process, or -1 */
 
-/* Stops the keeper, and reports that in the roster. Takes what server_enter() has left half done, too. */
+/* Stops starter and keeper, and reports that in the roster. Takes what server_enter() has left half done, too. */
 void server_leave(struct serve *s);
 
 #endif

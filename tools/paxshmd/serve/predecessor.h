@@ -9,7 +9,7 @@
  *   - It ran on this machine before the last boot.
  *   - It ran in this network namespace since the last boot, and its port is free. All three processes keep the listening
  *     socket open until they end. A pid would say less, because it names only one of them, and only in one pid
- *     namespace.
+ *     namespace. With --starter, so does the starter's guard, until the programs that were started have ended.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_SERVE_PREDECESSOR_H
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_PREDECESSOR_H

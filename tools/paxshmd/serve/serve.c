@@ -20,13 +20,14 @@
 
 /* ---- the command line ---- */
 
-enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_LEASE, OPTION_TMPDIR };
+enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_LEASE, OPTION_TMPDIR, OPTION_STARTER };
 
 static const struct argp_option options[] = {
 	{ "force", OPTION_FORCE, NULL, 0, "replace the cluster by a new one. Warning: fencing tokens start again", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "of a new cluster: room for N locks at once (default: 16384)", 0 },
 	{ "lease", OPTION_LEASE, "SEC", 0, "of a new cluster: how long a silent node keeps its locks (default: 10)",
 	  0 },
+	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
 	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder for the agent's socket (default: /tmp)", 1 },
@@ -65,6 +66,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case OPTION_FORCE: o->force = true; return 0;
+	case OPTION_STARTER: o->starter = true; return 0;
 	case OPTION_LOCKS: parse_number(state, "--locks", arg, TABLE_ROWS_MAX, &o->locks); return 0;
 	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->lease_s); return 0;
 	case OPTION_PORTS:
@@ -128,8 +130,8 @@ static int run_rounds(struct serve *s)
 	return rc;
 }
 
-/* Only this process knows the socket. A program there could keep a lock for ever, because the lease of an only voter
- * has no end. */
+/* Only this process and its starter know the socket. Another program there could outlast the server and keep a lock for
+ * ever, because the lease of an only voter has no end. */
 static int run_in_folder(struct serve *s)
 {
 	struct job_names names;

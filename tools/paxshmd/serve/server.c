@@ -71,6 +71,7 @@ void server_leave(struct serve *s)
 	char why[CONFIG_WHY];
 	int rc = 0;
 
+	starter_guard_stop(&s->starter);
 	keeper_child_stop(&s->keeper);
 	server_log_flush(&s->log);
 	while (s->is_listed && (rc = report_end(s, why)) == -EEXIST)

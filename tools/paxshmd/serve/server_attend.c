@@ -194,6 +194,10 @@ int server_attend(struct serve *s)
 	struct attendance a = { .serve = s, .ready_ns = sys_now_ns() };
 	int rc;
 
+	if (s->options.starter) {
+		keeper_child_close_session(&s->keeper);
+		starter_guard_start(&s->starter, &s->config, s->listen_fd); /* see predecessor.h */
+	}
 	while (!(rc = tick(&a)) &&
 	       !(rc = server_wait(s, a.has_told_ready || a.has_told_waiting ? TICK_MS : STARTING_TICK_MS)))
 		;
