@@ -117,6 +117,7 @@ static void apply_sweep(struct tables *t, struct names *names, struct undo *u, c
 			ret->grants[ret->n_grants++] = row;
 		row++;
 	}
+	ret->swept = frees;
 	SET(u, h->sweep, row > t->agreed.rows_high ? HOST_SWEPT : row);
 }
 
@@ -151,6 +152,7 @@ void apply_command(struct tables *t, struct undo *u, const struct command *c, ui
 	ret->applied = APPLIED_DONE;
 	ret->outcome = LOCK_IGNORED;
 	ret->row = 0;
+	ret->swept = 0;
 	ret->n_grants = 0;
 	ret->delegations = t->agreed.delegations;
 

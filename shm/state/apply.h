@@ -37,6 +37,7 @@ struct effects {
 	/* Entries whose lock this command granted, to one host in EX or to several in PR. A host was granted it if
 	 * its lock_table_hold() has a delegation above `delegations`, the last id before this command. */
 	uint64_t delegations;
+	unsigned swept; /* SWEEP: entries that it has changed */
 	unsigned n_grants;
 	uint32_t grants[SWEEP_FREES];
 };

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "lib/base/base.h"
+#include "lib/base/starter_name.h"
 #include "shm/gate/arena.h"
 #include "shm/session/ring.h"
 #include "shm/snapshot/snapshot.h"
@@ -171,10 +172,34 @@ static unsigned run_pairs(struct program *p, uint64_t for_ns)
 	return pairs;
 }
 
+/* ---- starters ---- */
+
+/* As in a job: each observer registers a name, within a second. */
+static void register_starters(struct fleet *f, struct program programs[HOSTS_MAX])
+{
+	unsigned observers = f->n_hosts - FLEET_VOTERS;
+	uint64_t begin_ns = f->now_ns;
+	struct ring_completion c;
+
+	for (unsigned i = 1; i <= observers; i++) {
+		struct ring_request r = { .op = REQUEST_ACQUIRE, .mode = LOCK_MODE_EX, .flags = REQUEST_NAME };
+
+		run_until(f, begin_ns + i * NS_PER_S / observers);
+		r.key_len = (uint8_t)snprintf((char *)r.key, sizeof(r.key), STARTER_NAME_PREFIX "1/%u", i);
+		programs[i] = program_open(f, (uint16_t)(FLEET_VOTERS + i));
+		ask_agent(&programs[i], &r);
+	}
+	await_equal_tables(f, f->n_hosts);
+	for (unsigned i = 1; i <= observers; i++)
+		if (!ring_take(programs[i].rings, &c) || c.result)
+			errx(1, "host %u does not get its starter's name", programs[i].host);
+}
+
 struct census census_take(unsigned n_hosts, unsigned pairs_ms)
 {
 	struct fleet *f = fleet_new(n_hosts);
 	uint64_t begin_ns = f->now_ns;
+	static struct program starters[HOSTS_MAX];
 	struct program program;
 	struct census c;
 	unsigned pairs;
@@ -196,7 +221,13 @@ struct census census_take(unsigned n_hosts, unsigned pairs_ms)
 	c.pairs_per_s = pairs * 1000.0 / pairs_ms;
 
 	await_equal_tables(f, n_hosts);
+	count_anew(f);
+	register_starters(f, starters);
+	c.starters = counted(f, 1);
+
 	fleet_free(f);
+	for (unsigned i = 1; i <= n_hosts - FLEET_VOTERS; i++)
+		free(starters[i].rings);
 	free(program.rings);
 	return c;
 }

@@ -25,6 +25,7 @@ struct census {
 	/* A program on the last host acquires and releases one fresh key after the other. Heartbeats and renewals of
 	 * that time are included. */
 	struct costs pair;
+	struct costs starters; /* each observer registers a starter's name, within a second */
 	double start_ms, pairs_per_s;
 };
 

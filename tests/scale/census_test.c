@@ -16,4 +16,7 @@ Test(census, three_times_the_hosts_cost_the_leader_no_more_and_start_in_proporti
 	cr_expect_leq(many.bytes, 1.5 * few.bytes, "%.0f bytes, after %.0f", many.bytes, few.bytes);
 	cr_expect_leq(large.start.all.messages, 1.5 * 3 * small.start.all.messages,
 		      "a start takes %.0f messages, after %.0f", large.start.all.messages, small.start.all.messages);
+	cr_expect_leq(large.starters.all.messages, 1.5 * 3 * small.starters.all.messages,
+		      "starters take %.0f messages, after %.0f", large.starters.all.messages,
+		      small.starters.all.messages);
 }

@@ -38,7 +38,7 @@ static void *zeroed(size_t size)
 /* The log has as many slots as in a job, because the leader's batches depend on that. It is most of the memory. */
 static struct agent_limits small_limits(void)
 {
-	struct agent_limits l = agent_limits_for(256);
+	struct agent_limits l = agent_limits_for(HOSTS_MAX); /* a name for each host */
 
 	l.sessions = 2;
 	l.requests = 64;

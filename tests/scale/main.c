@@ -29,6 +29,8 @@ static const struct figure {
 	{ "        bytes from the leader", offsetof(struct census, start.leader.bytes) },
 	{ "        messages of all hosts", offsetof(struct census, start.all.messages) },
 	{ "        simulated ms", offsetof(struct census, start_ms) },
+	{ "starters: messages from the leader", offsetof(struct census, starters.leader.messages) },
+	{ "        messages of all hosts", offsetof(struct census, starters.all.messages) },
 	{ "an idle second: messages from the leader", offsetof(struct census, idle.leader.messages) },
 	{ "        messages to the leader", offsetof(struct census, idle.leader.received) },
 	{ "        messages of all hosts", offsetof(struct census, idle.all.messages) },

@@ -15,6 +15,7 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
+#include "lib/base/starter_name.h"
 
 #include <limits.h>
 
@@ -187,6 +188,30 @@ static void urge_concerned(struct agent *a, const struct command *c, const struc
 		urge_holders(a, e->row, 0, slot);
 }
 
+/* Also those of an ended incarnation, until they are swept. */
+static bool has_names(const struct agent *a, uint16_t host)
+{
+	const struct tables *t = &a->names->table;
+
+	for (uint32_t row = 1; t->agreed.rows_used && row <= t->agreed.rows_high; row++)
+		if (tables_row(t, row)->key_len && table_value(t, row).host == host)
+			return true;
+	return false;
+}
+
+/* PREFIX UID/HOST. Each host of a job registers one, and no other host waits for it. */
+static bool is_starters_name(const struct command *c)
+{
+	size_t len = strlen(STARTER_NAME_PREFIX);
+	unsigned slashes = 0;
+
+	if (c->key_len < len || memcmp(c->key, STARTER_NAME_PREFIX, len) != 0)
+		return false;
+	for (size_t i = len; i < c->key_len; i++)
+		slashes += c->key[i] == '/';
+	return slashes == 1;
+}
+
 /* Programs of any host may wait for a name, and a name ends with the incarnation of its host. HOST_UP ends one only if
  * it comes from the heir. When the table is full, all hosts release idle locks. */
 static bool concerns_all(const struct agent *a, const struct command *c, const struct effects *e)
@@ -195,8 +220,9 @@ static bool concerns_all(const struct agent *a, const struct command *c, const s
 	case COMMAND_FOUND:
 	case COMMAND_VOTERS: return true;
 	case COMMAND_HOST_UP: return (c->host_up.heir_of || MUTANT(HOST_UP_TO_ALL)) && a->names->table.agreed.rows_used;
-	case COMMAND_HOST_DOWN: return a->names->table.agreed.rows_used;
-	default: return (c->names && !MUTANT(NAMES_BATCHED)) || e->outcome == LOCK_FULL;
+	case COMMAND_HOST_DOWN: return has_names(a, c->host);
+	case COMMAND_SWEEP: return c->names && e->swept;
+	default: return (c->names && !is_starters_name(c) && !MUTANT(NAMES_BATCHED)) || e->outcome == LOCK_FULL;
 	}
 }
 

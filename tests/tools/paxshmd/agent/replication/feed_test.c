@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* feed: which observers get a slot at once, and when the others get it. Time passes only where a test says so. */
 #include "tests/tools/paxshmd/feed_rig.h"
+#include "lib/base/starter_name.h"
+#include "shm/state/host_table.h"
 #include "shm/state/level.h"
 
 static void ready_under_load(void)
@@ -102,6 +104,43 @@ Test(feed, a_name_reaches_all_hosts_at_once)
 	acquire_and_release(&hosts[4], sessions[4], "lock");
 	ask(4, REQUEST_ACQUIRE, "name", REQUEST_NAME);
 	equal_tables();
+}
+
+Test(feed, a_starters_name_waits_for_the_next_round)
+{
+	ready_under_load();
+	ask(4, REQUEST_ACQUIRE, STARTER_NAME_PREFIX "1/host4", REQUEST_NAME);
+	cr_assert_not(lags(4));
+	cr_assert(lags(5));
+}
+
+static void leave(uint16_t host)
+{
+	step(&hosts[host], (struct agent_event){ .kind = AGENT_LEAVE });
+	finish_round();
+	cr_assert_not(host_table_alive(hosts[leader()].memory.tables, host));
+}
+
+Test(feed, the_end_of_a_host_without_names_waits_for_the_next_round)
+{
+	ready_with_observers(0);
+	ask(4, REQUEST_ACQUIRE, "name", REQUEST_NAME);
+	use_up_rounds();
+	leave(6);
+	cr_assert_eq(slots_sent[leader()][5], 0);
+}
+
+Test(feed, the_end_of_a_host_with_a_name_reaches_all_hosts_at_once)
+{
+	ready_with_observers(0);
+	ask(4, REQUEST_ACQUIRE, "name", REQUEST_NAME);
+	hosts[4].up = false;
+	for (unsigned ms = 0; host_table_alive(hosts[leader()].memory.tables, 4); ms++) {
+		cr_assert_lt(ms, 60000);
+		now_ns += NS_PER_MS;
+		pairs_at(leader(), 1); /* the rounds stay paced */
+	}
+	cr_assert_not(host_table_alive(hosts[5].memory.tables, 4));
 }
 
 Test(feed, a_new_leader_reaches_all_hosts_at_once)
