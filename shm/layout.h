@@ -526,6 +526,9 @@ struct session_rings {
 	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
 	struct job_label job;               /* as the session told it; agent writes */
 	uint32_t reads_watch;               /* tables.agent_starts of the last agent that reads `watch` */
+	uint32_t identifies;                /* tables.agent_starts of the last agent that takes SOCKET_IDENTIFY */
+	uint64_t identified_start;          /* the answer to the last one; agent writes */
+	uint32_t identified_pid;
 	_Alignas(64) uint32_t completion_tail; /* agent writes */
 	struct job_label agent_job;            /* in which the agent was started; written before the welcome */
 	uint32_t watch; /* RING_WATCH_ bits: the session sets them, the agent clears them; atomic */
@@ -552,6 +555,8 @@ struct greeting { /* library -> agent */
 /* What to do where all sessions are in use; without one of these the answer is -ENOSPC. */
 #define GREETING_WAITS 1u /* WELCOME_QUEUED, and another welcome when one is free */
 #define GREETING_LOOKS 2u /* slot 0 and two descriptors: tables and arena, both read-only */
+/* The library does not take the agent's pids for its own, so it may be in another PID namespace. */
+#define GREETING_ANY_PID_NS 4u
 
 /* Agent -> library. result 0: with four descriptors: tables (read-only), arena, session, life
  * (held open until the process ends, so that a later keeper knows that it has not). */
@@ -570,6 +575,9 @@ struct welcome {
  * long as the process behind this pidfd" (with one descriptor; answered by one byte, 0 or errno). */
 #define SOCKET_RING 'r'
 #define SOCKET_ADOPT 'a'
+/* "Which pid and start time has the process behind this pidfd for the agent?" Sent and answered as SOCKET_ADOPT is,
+ * after both were stored in the rings. Only if session_rings.identifies says so. */
+#define SOCKET_IDENTIFY 'i'
 
 /* Agent -> library, followed by a zero: one of the session's names is to be stopped, a message came, or what
  * session_rings.watch asks for has happened. It makes paxshm_fd() readable; libraries without names skip messages of two bytes. */

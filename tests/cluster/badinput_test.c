@@ -297,35 +297,6 @@ Test(badinput, another_clusters_agent)
 	end();
 }
 
-/* What paxctl is answered in a namespace of its own. */
-static void expect_refused_in(const char *flag, const char *words)
-{
-	char said[512];
-	int status = rig_run(said, sizeof(said), (const char *const[]){ "unshare", flag, "--fork", "true", NULL });
-
-	if (!exited(status, 0))
-		cr_skip_test("unshare %s is not permitted here: %s", flag, said);
-	begin(&(struct rig_plan){ .voters = 1 }, 1);
-	status = rig_run(said, sizeof(said),
-			 (const char *const[]){ "unshare", flag, "--fork", rig_program("paxctl"), "lock", "--socket",
-						rig->host[1].socket, "k", "--", "echo", "ran", NULL });
-	cr_assert(exited(status, 69), "status %x: %s", status, said);
-	cr_assert(strstr(said, words), "%s", said);
-	cr_assert_not(strstr(said, "ran\n"));
-	cr_assert_gt(rig_log_count(1, "event=session.refused"), 0);
-	end();
-}
-
-Test(badinput, a_program_of_another_pid_namespace)
-{
-	expect_refused_in("--pid", "another pid namespace");
-}
-
-Test(badinput, a_program_of_another_time_namespace)
-{
-	expect_refused_in("--time", "another time namespace");
-}
-
 /* ---- at the UNIX socket ---- */
 
 Test(badinput, strangers_at_the_door)

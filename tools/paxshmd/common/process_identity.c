@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/base/proc_pids.h"
 #include "shm/sys.h"
 
 #ifndef SO_PEERPIDFD
@@ -126,4 +127,35 @@ int process_identity_check(int fd, uint32_t uid)
 	if (owner < 0 || has_ended(fd))
 		return -ESRCH;
 	return uid == 0 || (uint32_t)owner == uid ? 0 : -EPERM;
+}
+
+/* ---- namespaces ---- */
+
+bool process_identity_is_nested(pid_t pid)
+{
+	pid_t pids[PID_LEVELS];
+
+	return proc_pids(pid, pids) > 1;
+}
+
+/* The kernel prints the offsets from the machine's clocks, whoever reads them: time_namespaces(7). */
+static bool read_time_offsets(pid_t pid, char *ret, size_t cap)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/timens_offsets", (int)pid);
+	FILE *file = fopen(path, "re");
+	if (!file)
+		return false;
+	ret[fread(ret, 1, cap - 1, file)] = '\0';
+	fclose(file);
+	return true;
+}
+
+bool process_identity_has_our_clocks(pid_t pid)
+{
+	char ours[128], theirs[128];
+
+	return read_time_offsets(getpid(), ours, sizeof(ours)) && read_time_offsets(pid, theirs, sizeof(theirs)) &&
+	       !strcmp(ours, theirs);
 }

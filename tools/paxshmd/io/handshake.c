@@ -22,13 +22,38 @@ void handshake_read_namespaces(struct agent_identity *agent)
 	agent->time_ns = sys_namespace(0, "time");
 }
 
-/* Without permission to ask the kernel, what the client says counts. An unknown namespace (0) passes. */
-static bool is_outside(const struct client_process *client, const char *name, uint64_t ours, uint64_t said)
+/* Without permission to ask the kernel, what the client says counts. 0: neither knows. */
+static uint64_t namespace_of(pid_t pid, const char *name, uint64_t said)
 {
-	uint64_t seen = sys_namespace((pid_t)client->identity.pid, name);
-	uint64_t theirs = seen ? seen : said;
+	uint64_t seen = sys_namespace(pid, name);
 
-	return ours && theirs && ours != theirs;
+	return seen ? seen : said;
+}
+
+static bool has_other_pids(const struct agent_identity *agent, pid_t pid, const struct greeting *g)
+{
+	uint64_t theirs = namespace_of(pid, "pid", g->pid_ns);
+
+	return agent->pid_ns && theirs ? theirs != agent->pid_ns : process_identity_is_nested(pid);
+}
+
+static bool has_other_clocks(const struct agent_identity *agent, pid_t pid, const struct greeting *g)
+{
+	return agent->time_ns && namespace_of(pid, "time", g->time_ns) != agent->time_ns &&
+	       !process_identity_has_our_clocks(pid);
+}
+
+static int check_namespaces(const struct agent_identity *agent, pid_t pid, const struct greeting *g, char *why)
+{
+	if (!(g->flags & GREETING_ANY_PID_NS) && has_other_pids(agent, pid, g))
+		return because(why, -EPERM,
+			       "this program's libpaxshm is too old for a PID namespace of its own: use libpaxshm "
+			       "0.2.0 or later, or start the container with the host's PID namespace");
+	if (has_other_clocks(agent, pid, g))
+		return because(why, -EPERM,
+			       "this program's time namespace shifts its clocks against the agent's, so deadlines "
+			       "would differ: start the container without time offsets");
+	return 0;
 }
 
 int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting,
@@ -53,16 +78,11 @@ int handshake_check(const struct agent_identity *agent, const struct client_proc
 			       g.cluster, agent->cluster);
 	if (g.space[0] && strcmp(g.space, "default"))
 		return because(why, -EINVAL, "there is no space \"%.63s\": leave it out, or use \"default\"", g.space);
-	if (is_outside(client, "pid", agent->pid_ns, g.pid_ns))
-		return because(why, -EPERM,
-			       "this program is in another pid namespace than the agent, which cannot identify its "
-			       "processes: run both in the same one");
-	if (is_outside(client, "time", agent->time_ns, g.time_ns))
-		return because(why, -EPERM,
-			       "this program is in another time namespace than the agent, so deadlines would differ: "
-			       "run both in the same one");
-	*ret_flags = g.flags;
-	return 0;
+	int rc = check_namespaces(agent, (pid_t)client->identity.pid, &g, why);
+
+	if (!rc)
+		*ret_flags = g.flags;
+	return rc;
 }
 
 /* ---- the answer ---- */

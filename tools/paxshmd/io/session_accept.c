@@ -139,7 +139,9 @@ static int admit(struct reactor *r, const struct client_process *client, int soc
 static int explain(const struct reactor *r, int rc, char *why)
 {
 	if (rc == -ESRCH)
-		return because(why, -EPERM, "the agent cannot see this process: run both in the same pid namespace");
+		return because(why, -EPERM,
+			       "the agent runs in a PID namespace from which it cannot see this program: start the "
+			       "agent outside its container, or the program inside");
 	if (rc == -EMFILE || rc == -ENFILE)
 		return because(why, rc, NO_DESCRIPTOR);
 	if (rc == -ENOSPC)

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "lib/base/base.h"
+#include "shm/atom.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/shown_process.h"
@@ -41,7 +42,7 @@ static unsigned take_fds(struct msghdr *m, int *ret, unsigned max)
 	return n;
 }
 
-static unsigned handle_message(struct msghdr *m, size_t len, char first, void (*adopt)(void *, int), void *context)
+static unsigned handle_message(struct msghdr *m, size_t len, char first, session_events_serve *serve, void *context)
 {
 	int fds[4];
 	unsigned n = take_fds(m, fds, ARRAY_LEN(fds));
@@ -50,8 +51,8 @@ static unsigned handle_message(struct msghdr *m, size_t len, char first, void (*
 		return MESSAGE_RING;
 	/* This process may open no more files. */
 	bool cut_off = !n && m->msg_flags & MSG_CTRUNC;
-	if (len == 1 && first == SOCKET_ADOPT && (n == 1 || cut_off)) {
-		adopt(context, cut_off ? -EMFILE : fds[0]);
+	if (len == 1 && (first == SOCKET_ADOPT || first == SOCKET_IDENTIFY) && (n == 1 || cut_off)) {
+		serve(context, first, cut_off ? -EMFILE : fds[0]);
 		return 0;
 	}
 	while (n)
@@ -59,7 +60,7 @@ static unsigned handle_message(struct msghdr *m, size_t len, char first, void (*
 	return len ? MESSAGE_INVALID : MESSAGE_HANGUP;
 }
 
-unsigned session_events_receive(int socket, void (*adopt)(void *context, int fd), void *context, bool *ret_more)
+unsigned session_events_receive(int socket, session_events_serve *serve, void *context, bool *ret_more)
 {
 	struct mmsghdr message[BATCH];
 	struct iovec io[BATCH];
@@ -84,7 +85,7 @@ unsigned session_events_receive(int socket, void (*adopt)(void *context, int fd)
 			if (kinds & (MESSAGE_HANGUP | MESSAGE_INVALID))
 				take_fds(&message[i].msg_hdr, NULL, 0); /* ignores it, and closes its descriptors */
 			else
-				kinds |= handle_message(&message[i].msg_hdr, message[i].msg_len, bytes[i][0], adopt,
+				kinds |= handle_message(&message[i].msg_hdr, message[i].msg_len, bytes[i][0], serve,
 							context);
 		if (n < BATCH || kinds & (MESSAGE_HANGUP | MESSAGE_INVALID))
 			return kinds;
@@ -103,26 +104,47 @@ void session_events_process_ended(struct reactor *r, uint32_t slot, uint32_t pla
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });
 }
 
-struct adoption {
+static int adopt(struct reactor *r, uint32_t slot, int pidfd)
+{
+	int rc = process_identity_check(pidfd, r->sessions[slot].uid);
+
+	if (!rc)
+		rc = client_session_add_process(r, slot, pidfd);
+	if (rc)
+		close(pidfd);
+	else
+		shown_process_update(r, slot);
+	return rc;
+}
+
+static int identify(struct session_rings *rings, int pidfd)
+{
+	struct session_identity process;
+	int rc = process_identity_of_pidfd(pidfd, &process);
+
+	close(pidfd);
+	if (rc)
+		return rc;
+	atom_store_relaxed(&rings->identified_start, process.start);
+	atom_store_release(&rings->identified_pid, process.pid); /* pairs with the load in adopt_identify() */
+	return 0;
+}
+
+struct sender {
 	struct reactor *r;
 	uint32_t slot;
 };
 
-/* `pidfd` below 0: -errno. */
-static void adopt(void *context, int pidfd)
+static void serve_pidfd(void *context, char kind, int pidfd)
 {
-	const struct adoption *a = context;
+	const struct sender *a = context;
 	const struct client_session *s = &a->r->sessions[a->slot];
-	int rc = pidfd < 0 ? pidfd : process_identity_check(pidfd, s->uid);
-	unsigned char answer;
+	int rc = pidfd;
 
-	if (!rc)
-		rc = client_session_add_process(a->r, a->slot, pidfd);
-	if (!rc)
-		shown_process_update(a->r, a->slot);
-	else if (pidfd >= 0)
-		close(pidfd);
-	answer = (unsigned char)-rc;
+	if (pidfd >= 0)
+		rc = kind == SOCKET_ADOPT ? adopt(a->r, a->slot, pidfd) : identify(s->rings.at, pidfd);
+	unsigned char answer = (unsigned char)-rc;
+
 	/* The program waits for this byte: there is room for it, unless the program never reads its answers. */
 	if (send(s->socket, &answer, 1, MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
 		log_line(LOG_DEBUG, "event=session.answer slot=%u error=%s", a->slot, log_quote(strerror(errno)));
@@ -133,7 +155,7 @@ void session_events_handle_socket(struct reactor *r, uint32_t slot)
 {
 	const struct client_session *s = &r->sessions[slot];
 	bool more;
-	unsigned kinds = session_events_receive(s->socket, adopt, &(struct adoption){ r, slot }, &more);
+	unsigned kinds = session_events_receive(s->socket, serve_pidfd, &(struct sender){ r, slot }, &more);
 
 	if (kinds & MESSAGE_INVALID) {
 		client_session_ban(r, slot, "invalid message on the program's socket");

@@ -16,8 +16,10 @@ void session_events_process_ended(struct reactor *r, uint32_t slot, uint32_t pla
 
 enum { MESSAGE_RING = 1, MESSAGE_HANGUP = 2, MESSAGE_INVALID = 4 };
 
-/* Receives all messages that are there. Answers which kinds came; for each SOCKET_ADOPT calls `adopt` with a
- * descriptor, which it then owns, or with -EMFILE. *ret_more: it stopped early, more may be there. */
-unsigned session_events_receive(int socket, void (*adopt)(void *context, int fd), void *context, bool *ret_more);
+/* Handles SOCKET_ADOPT or SOCKET_IDENTIFY. `fd` is a descriptor, which it then owns, or -EMFILE. */
+typedef void session_events_serve(void *context, char kind, int fd);
+
+/* Receives all messages that are there. Answers which kinds came. *ret_more: it stopped early, more may be there. */
+unsigned session_events_receive(int socket, session_events_serve *serve, void *context, bool *ret_more);
 
 #endif

@@ -13,6 +13,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/base/proc_pids.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/common/log.h"
@@ -29,6 +30,10 @@ int agent_process_check_kernel(char *why)
 	if (fd < 0)
 		return because(why, -errno, "pidfd_open(2): %s; " COMPAT_PIDFD_NEEDS, strerror(errno));
 	close(fd);
+	if (proc_self() && proc_self() != getpid())
+		return because(why, -EINVAL,
+			       "/proc belongs to another PID namespace, so programs cannot be identified: mount a new "
+			       "/proc (unshare --mount-proc)");
 	return 0;
 }
 

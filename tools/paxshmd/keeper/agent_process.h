@@ -20,7 +20,7 @@ void agent_process_kill(const struct agent_process *p);
 /* Waits for its end, and closes the descriptors. */
 siginfo_t agent_process_reap(struct agent_process *p);
 
-/* Whether this kernel can run an agent. 0; or -errno, explained in why[CONFIG_WHY]. */
+/* Whether this kernel and /proc can run an agent. 0; or -errno, explained in why[CONFIG_WHY]. */
 int agent_process_check_kernel(char *why);
 
 #endif

@@ -124,20 +124,29 @@ Test(handshake, refuses_an_unknown_space)
 	cr_assert(strstr(reason, "there is no space \"cellar\""), "%s", reason);
 }
 
-Test(handshake, refuses_other_namespaces_by_what_the_kernel_says)
+Test(handshake, admits_another_pid_namespace_only_with_a_library_that_knows_of_it)
 {
 	struct agent_identity h = an_agent();
+	struct client_process v = myself();
 	struct greeting g = a_greeting();
+	uint32_t flags;
 
 	h.pid_ns++;
 	g.pid_ns = h.pid_ns; /* what the client says itself does not help it */
 	cr_assert_eq(check(&h, &g, sizeof(g)), -EPERM);
-	cr_assert(strstr(reason, "another pid namespace"), "%s", reason);
-	h = an_agent();
-	h.time_ns++;
-	cr_assert_eq(check(&h, &g, sizeof(g)), -EPERM);
-	cr_assert(strstr(reason, "another time namespace"), "%s", reason);
-	h.time_ns = 0; /* a kernel without them */
+	cr_assert(strstr(reason, "too old for a PID namespace"), "%s", reason);
+	g.flags |= GREETING_ANY_PID_NS;
+	cr_assert_eq(handshake_check(&h, &v, &g, sizeof(g), &flags, reason), 0);
+}
+
+/* Other offsets: tests/cluster/containers_test.sh. */
+Test(handshake, admits_another_time_namespace_with_the_same_offsets)
+{
+	struct agent_identity h = an_agent();
+	struct greeting g = a_greeting();
+
+	if (h.time_ns) /* else the kernel has none */
+		h.time_ns++;
 	cr_assert_eq(check(&h, &g, sizeof(g)), 0);
 }
 

@@ -24,9 +24,10 @@ TestSuite(session_events, .init = make_pair);
 static int adopted[64];
 static unsigned n_adopted;
 
-static void adopt(void *context, int fd)
+static void adopt(void *context, char kind, int fd)
 {
 	(void)context;
+	(void)kind;
 	if (n_adopted < 64)
 		adopted[n_adopted++] = fd;
 }
