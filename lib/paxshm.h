@@ -164,7 +164,7 @@ struct paxshm_options {
  *   -EPROTO        versions of library and agent do not match, or the socket is not an agent's
  *   -EINVAL        the agent serves another cluster or space, or another batch job; a size is not set; unknown flags
  *   -EACCES        no permission for the socket or its directory
- *   -EPERM         refused by the agent, for instance because this process is in another PID or time namespace
+ *   -EPERM         refused by the agent, for instance because a time namespace shifts this process's clocks
  *   -ENAMETOOLONG  the socket's path or a name
  *   -ENOSPC, -ENOMEM, -EMFILE, -ENFILE  no session of this host, memory or descriptor is left
  *   -ETIMEDOUT     with PAXSHM_WAIT: all sessions were in use until deadline_ns
@@ -512,6 +512,12 @@ struct paxshm_status {
 	uint64_t nonsense; /* gates and their wait queues that a program had overwritten */
 	/* hash of the replicated tables at `applied`, equal on all hosts; 0 without PAXSHM_STATUS_HASH */
 	uint64_t state_hash;
+	/* The caller as others see it: its session, and the pid and uid that the agent knows it by. In a container
+	 * these may differ from getpid() and geteuid(). All are 0 in a PAXSHM_LOOK session that found all sessions in
+	 * use. */
+	uint32_t session, pid, uid;
+	/* 1: the pids that this library shows are not those of the caller's kill(2) and /proc */
+	uint32_t foreign_pids;
 };
 
 #define PAXSHM_STATUS_HASH 1u /* compute state_hash, which reads all tables */
@@ -775,7 +781,7 @@ int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_
 struct paxshm_name_report {
 	uint32_t size;
 	uint32_t state;      /* STARTING, READY, WAITING or CONTINUED */
-	uint32_t pid;        /* of the program; 0: this process */
+	uint32_t pid;        /* of the program, as fork() returned it; 0: this process */
 	int32_t reason;      /* WAITING: as in struct paxshm_name_info */
 	uint32_t retry_ms;   /* WAITING: time until the next start */
 	uint32_t failures;   /* consecutive failed starts, up to 255; the next holder reads it with paxshm_find() */

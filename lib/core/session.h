@@ -18,6 +18,7 @@
 #include "shm/segment.h"
 #include "lib/core/call.h"
 #include "lib/core/descriptor.h"
+#include "lib/core/identity.h"
 #include "lib/group/agent_child.h"
 #include "lib/locks/async.h"
 #include "lib/locks/handle.h"
@@ -46,6 +47,7 @@ struct paxshm_session {
 	/* Written when the session is opened. */
 	uint64_t serial; /* among the sessions of this process; from 1, never used again */
 	uint64_t agent_timeout_ns;
+	struct identity self;
 	paxshm_fatal_handler *fatal;
 	void *fatal_context;
 	char cluster[NAME_BYTES], host_name[NAME_BYTES];
@@ -130,6 +132,10 @@ void session_stir(struct paxshm_session *s);
 /* Reads from the socket what no thread waits for: SOCKET_LOOK, and answers to calls of paxshm_adopt() that were given
  * up. In adopt.c. */
 void adopt_drain(struct paxshm_session *s);
+
+/* The pid and start time that the agent knows the process `pid` of this PID namespace by. 0; -ESRCH; -ENOSYS: the
+ * agent is too old to tell; -ENOTCONN. In adopt.c. */
+int adopt_identify(struct paxshm_session *s, pid_t pid, uint32_t *ret_pid, uint64_t *ret_start);
 
 /* Wakes the agent, if it sleeps: a request is in the ring. */
 void session_wake_agent(struct paxshm_session *s);

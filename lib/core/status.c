@@ -12,6 +12,7 @@
 #include "lib/core/owner.h"
 
 #define TRIES 100u
+#define STATUS_0_1 offsetof(struct paxshm_status, session) /* size in programs built before this field */
 
 /* The lease's end on CLOCK_MONOTONIC, the clock of programs. Good for now only: a suspended machine stops that clock
  * and not the lease. */
@@ -72,7 +73,8 @@ static bool has_quorum(struct paxshm_session *s)
 
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status)
 {
-	int rc = check_call(s, ret_status, ret_status ? ret_status->size : 0, sizeof(*ret_status));
+	uint32_t size = ret_status ? ret_status->size : 0, known = size == STATUS_0_1 ? size : sizeof(*ret_status);
+	int rc = check_call(s, ret_status, size, known);
 	uint64_t hash = 0, applied = 0;
 
 	if (rc == 0 && flags & ~PAXSHM_STATUS_HASH)
@@ -88,7 +90,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 		return rc;
 
 	struct paxshm_status out = {
-		.size = sizeof(out),
+		.size = known,
 		.host_id = t->self,
 		.role = atom_load_relaxed(&t->role),
 		.leader_id = atom_load_relaxed(&t->leader),
@@ -122,12 +124,16 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 		.repairs = atom_load_relaxed(&t->repairs),
 		.nonsense = atom_load_relaxed(&t->nonsense),
 		.state_hash = hash,
+		.session = s->slot,
+		.pid = s->self.pid,
+		.uid = s->self.uid,
+		.foreign_pids = s->self.foreign_pids,
 	};
 	name_copy(out.cluster, t->cluster);
 	name_copy(out.space, t->space);
 	host_name(s, t->self, out.host);
 	host_name(s, out.leader_id, out.leader);
-	*ret_status = out;
+	memcpy(ret_status, &out, known);
 	return 0;
 }
 

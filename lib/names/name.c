@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "shm/session/session_row.h"
 #include "lib/base/compat.h"
 #include "lib/base/process_stat.h"
 
@@ -55,17 +54,19 @@ bool name_process_lives(uint32_t pid, uint64_t start)
 	return seen ? seen == start : !has_ended(pid);
 }
 
-/* The agent has read when this process began, and shows it in the session's row unless the session has adopted another
- * process. To read /proc costs as much as a sixth of a round of the cluster. */
 void name_report_self(const struct paxshm_session *s, struct name_report *report)
 {
-	struct session_row row;
+	report->pid = s->self.pid;
+	report->start = s->self.start;
+}
 
-	report->pid = (uint32_t)getpid();
-	if (session_row_read(tables_session(s->tables, s->slot), &row) && row.pid == report->pid)
-		report->start = row.start;
-	else
-		report->start = name_process_start(report->pid);
+int name_report_process(struct paxshm_session *s, uint32_t pid, struct name_report *report)
+{
+	if (s->self.foreign_pids)
+		return adopt_identify(s, (pid_t)pid, &report->pid, &report->start);
+	report->pid = pid;
+	report->start = name_process_start(pid);
+	return report->start ? 0 : -ESRCH;
 }
 
 /* ---- the handle ---- */

@@ -33,6 +33,8 @@ bool name_process_lives(uint32_t pid, uint64_t start);
 
 /* Says in a report that this process is behind the name. */
 void name_report_self(const struct paxshm_session *s, struct name_report *report);
+/* The same of a process of the caller's PID namespace. 0, or as adopt_identify(). */
+int name_report_process(struct paxshm_session *s, uint32_t pid, struct name_report *report);
 
 /* Publishes `report` about a name and waits until it is. `address` as name_address_check() has passed it. */
 int name_publish(struct paxshm_session *s, const void *key, size_t len, struct name_report *report, const char *address,

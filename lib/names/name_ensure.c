@@ -62,7 +62,7 @@ static bool stands_by(const struct paxshm_session *s, const struct paxshm_name *
 		table_read_name_claims(s->tables, n->key, n->key_len, CLAIM_SHOWN_WAITS, claims, ARRAY_LEN(claims));
 
 	for (uint32_t i = 0; i < MIN(have, ARRAY_LEN(claims)); i++)
-		if (atom_load_relaxed(&tables_session(s->tables, claims[i].slot)->uid) == geteuid())
+		if (atom_load_relaxed(&tables_session(s->tables, claims[i].slot)->uid) == s->self.uid)
 			return true;
 	return false;
 }

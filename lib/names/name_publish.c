@@ -63,14 +63,12 @@ int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *r
 		.state = (uint8_t)report->state,
 		.failures = (uint8_t)report->failures,
 	};
-	if (runs && report->pid) {
-		out.pid = report->pid;
-		out.start = name_process_start(out.pid);
-	} else if (runs) {
+	if (runs && report->pid)
+		rc = name_report_process(l->session, report->pid, &out);
+	else if (runs)
 		name_report_self(l->session, &out);
-	}
-	if (runs && !out.start)
-		return -ESRCH;
+	if (rc)
+		return rc;
 	struct wait_limit wait_limit = session_wait_limit(l->session, NEVER, &interrupted);
 
 	if (report->state == PAXSHM_NAME_CONTINUED)

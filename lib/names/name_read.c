@@ -24,8 +24,8 @@ int name_read(const struct paxshm_session *s, const void *key, size_t len, struc
 
 bool name_lives(const struct paxshm_session *s, const struct name_seen *seen)
 {
-	return name_runs(s, seen) &&
-	       (seen->value.host != s->host || name_process_lives(seen->row.pid, seen->row.start));
+	return name_runs(s, seen) && (seen->value.host != s->host || s->self.foreign_pids ||
+				      name_process_lives(seen->row.pid, seen->row.start));
 }
 
 int name_read_living(const struct paxshm_session *s, const void *key, size_t len, uint64_t wait_ns,
@@ -78,14 +78,17 @@ static void add_program(struct paxshm_who *who)
 		who->program[n - 1] = '\0'; /* a newline */
 }
 
-/* Since when a session of this host has the name. */
-static uint64_t since_ns(const struct paxshm_session *s, const void *key, size_t len)
+/* What the session of this host that has the name tells: since when, and perhaps which program runs. */
+static void add_holder(const struct paxshm_session *s, struct paxshm_name_info *info)
 {
+	struct paxshm_who holder = PAXSHM_INIT(holder);
 	struct claim_seen claim;
 
-	if (!table_read_name_holder(s->tables, key, (uint32_t)len, &claim))
-		return 0;
-	return since_checked(s->tables, claim.since_ns);
+	if (!table_read_name_holder(s->tables, info->key, info->key_len, &claim))
+		return;
+	info->who.since_ns = since_checked(s->tables, claim.since_ns);
+	if (info->who.pid && who_from_session(s, claim.slot, &holder) && holder.pid == info->who.pid)
+		memcpy(info->who.program, holder.program, sizeof(holder.program));
 }
 
 void name_describe(const struct paxshm_session *s, const struct name_seen *seen, bool lives,
@@ -98,9 +101,11 @@ void name_describe(const struct paxshm_session *s, const struct name_seen *seen,
 	else
 		who_from_host(s, seen->value.host, &ret->who);
 	ret->who.token = seen->row.token; /* also of a start that failed: the next one has a greater one */
-	if (lives && here)
+	ret->who.since_ns = 0;
+	if (here)
+		add_holder(s, ret);
+	if (lives && here && !s->self.foreign_pids)
 		add_program(&ret->who);
-	ret->who.since_ns = here ? since_ns(s, ret->key, ret->key_len) : 0;
 	ret->uid = seen->row.uid;
 	ret->state = seen->row.state == NAME_STOPPING_NEXT ? PAXSHM_NAME_STOPPING : seen->row.state;
 	ret->reason = seen->row.reason;

@@ -4,7 +4,8 @@
  * The agent is not asked.
  *
  * What is published counts while the name is delegated as it was then, to a host that is not down. A program of this
- * host that has ended does not count, even before the agent knows of its end.
+ * host that has ended does not count, even before the agent knows of its end. A caller in another PID
+ * namespace cannot tell that, and learns of the end from the agent, as those on other hosts do.
  *
  * Included by: lib/name*.c and resolve.c.
  */

@@ -15,6 +15,8 @@
 
 #define LOOK_FDS 2u    /* a PAXSHM_LOOK session gets tables and arena */
 #define POLL_MS 60000u /* at most */
+/* Agents of release 0.1.0 refuse every other PID or time namespace with these words. */
+#define OLD_AGENT_REFUSES "namespace than the agent"
 
 static void fds_close(int *fds, unsigned n)
 {
@@ -49,6 +51,13 @@ static int descriptors_left(int socket)
 			   WELCOME_FDS + 1);
 }
 
+static int refused(int rc, const char *reason)
+{
+	if (strstr(reason, OLD_AGENT_REFUSES))
+		return open_refuse(rc, "%s, or upgrade paxshmd to 0.2.0 or later", reason);
+	return open_refuse(rc, "%s", *reason ? reason : "the agent refused the session without giving a reason");
+}
+
 /* Checks a message of `len` bytes that came with n descriptors. Returns 0, WELCOME_QUEUED or negative errno. */
 static int welcome_check(const struct open_how *how, struct welcome *welcome, size_t len, unsigned n)
 {
@@ -63,10 +72,7 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 		return open_refuse(-EPROTO, "the agent's handshake reply has %zu bytes, not %zu", len,
 				   sizeof(*welcome));
 	if (welcome->result < 0)
-		return open_refuse(welcome->result, "%s",
-				   *cut(welcome->reason, sizeof(welcome->reason))
-					   ? welcome->reason
-					   : "the agent refused the session without giving a reason");
+		return refused(welcome->result, cut(welcome->reason, sizeof(welcome->reason)));
 	cut(welcome->cluster, NAME_BYTES);
 	cut(welcome->host_name, NAME_BYTES);
 	if (*how->cluster && strcmp(how->cluster, welcome->cluster) != 0)
@@ -88,7 +94,7 @@ static void greeting_for(const struct open_how *how, struct greeting *ret)
 	*ret = (struct greeting){
 		.magic = GREETING_MAGIC,
 		.version = LAYOUT_VERSION,
-		.flags = (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) |
+		.flags = GREETING_ANY_PID_NS | (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) |
 			 (how->flags & PAXSHM_LOOK ? GREETING_LOOKS : 0),
 		.pid_ns = sys_namespace(0, "pid"),
 		.time_ns = sys_namespace(0, "time"),

@@ -230,6 +230,7 @@ static int session_new(struct paxshm_session **ret, const struct open_how *how, 
 	}
 	s->socket = descriptor_above_stdio(socket);
 	s->socket_id = descriptor_identify(s->socket, 0);
+	s->self = identity_read(s);
 	*ret = s;
 	return 0;
 }

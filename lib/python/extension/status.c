@@ -45,10 +45,10 @@ static PyObject *status_status(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(
 
 	if (!session_finish(session, rc, NULL))
 		return NULL;
-	return Py_BuildValue("NNNNNzIII", convert_text(status.cluster), convert_text(status.host),
+	return Py_BuildValue("NNNNNzIIIII", convert_text(status.cluster), convert_text(status.host),
 			     status.leader_id ? convert_text(status.leader) : convert_none(),
 			     PyBool_FromLong(status.role == VOTER), PyBool_FromLong(status.quorum), obstacle,
-			     status.locks, status.locks_max, status.sessions);
+			     status.locks, status.locks_max, status.sessions, status.pid, status.uid);
 }
 
 PyMethodDef status_functions[] = {

@@ -50,7 +50,10 @@ class Message(NamedTuple):
 
 
 class Status(NamedTuple):
-    """What this host knows of the cluster. If it can grant no lock, obstacle says why."""
+    """What this host knows of the cluster. If it can grant no lock, obstacle says why.
+
+    pid and uid are the caller's, as other programs see them. In a container they may differ from its own.
+    """
 
     cluster: str
     host: str
@@ -61,3 +64,5 @@ class Status(NamedTuple):
     locks: int
     locks_max: int
     sessions: int
+    pid: int
+    uid: int

@@ -238,3 +238,16 @@ Test(status, bad_arguments)
 	info.size = 0;
 	cr_expect_eq(paxshm_next_lock(session, &cursor, &info), -EINVAL);
 }
+
+Test(status, shows_the_caller_and_writes_nothing_behind_an_older_structure)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+
+	cr_assert_eq(paxshm_status(session, 0, &st), 0);
+	cr_expect_eq(st.session, session->slot);
+	st.size = offsetof(struct paxshm_status, session);
+	st.session = 4711;
+	cr_assert_eq(paxshm_status(session, 0, &st), 0);
+	cr_expect_eq(st.session, 4711);
+	cr_expect_eq(st.size, offsetof(struct paxshm_status, session));
+}

@@ -55,17 +55,17 @@ Test(name_register, takes_one_request_where_the_name_is_free)
 	cr_expect_str_eq(info.address, "beta:7000");
 }
 
-/* From the session's row, if that is about this process: /proc is slow. */
+/* As the session's row said when it was opened. */
 Test(name_register, says_when_this_process_began)
 {
 	struct session_row *row = tables_session(fake.tables, 1);
 	struct name_seen seen;
 
-	row->start = 4711;
 	cr_assert_eq(paxshm_register(ours, "n", 1), 0);
 	cr_assert_eq(name_read(theirs, "n", 1, &seen, false), 1);
-	cr_expect_eq(seen.row.start, 4711);
+	cr_expect_eq(seen.row.start, fake_began());
 	row->pid++; /* the session has adopted another process */
+	row->start++;
 	cr_expect_eq(paxshm_publish(ours, NULL), 0);
 	cr_assert_eq(name_read(theirs, "n", 1, &seen, false), 1);
 	cr_expect_eq(seen.row.pid, (uint32_t)getpid());

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/core/identity.h"
+
+#include <sys/socket.h>
+
+#include "shm/session/session_row.h"
+#include "shm/table/table.h"
+#include "lib/base/proc_pids.h"
+#include "lib/core/session.h"
+
+#define PAUSE_US 1000u
+
+/* The kernel gives pid 0 for a peer in an outer namespace, and the agent refuses programs from outside its own. */
+static bool is_nested(int socket)
+{
+	struct ucred agent;
+	socklen_t len = sizeof(agent);
+
+	return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &agent, &len) == 0 && agent.pid == 0;
+}
+
+struct identity identity_read(const struct paxshm_session *s)
+{
+	struct session_row row = { 0 };
+
+	if (s->slot) {
+		uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;
+
+		/* An agent that takes over writes all rows again. */
+		while (!session_row_read(tables_session(s->tables, s->slot), &row) && !session_ended(s) &&
+		       sys_now_ns() < deadline_ns)
+			usleep(PAUSE_US);
+	}
+	return (struct identity){ .start = row.start,
+				  .pid = row.pid,
+				  .uid = row.uid,
+				  .foreign_pids = is_nested(s->socket) || proc_self() != getpid() };
+}
