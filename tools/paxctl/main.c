@@ -145,6 +145,7 @@ int main(int argc, char **argv)
 
 	program_start();
 	signals_ignore_warnings();
+	signals_end_first_process();
 	argp_program_version = "paxctl " PAXSHM_VERSION;
 	setlocale(LC_CTYPE, "");
 	command_parse(&argp, argc, argv, &call);

@@ -178,6 +178,12 @@ int command_register(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &options);
 	if (!options.pid) {
 		options.pid = getppid();
+		if (!options.pid) {
+			fprintf(stderr,
+				"paxctl: register: its parent is outside this PID namespace: give --pid PID, or "
+				"use paxctl run\n");
+			return EXIT_USAGE;
+		}
 		hint_at_pid(&options);
 	}
 	struct watcher_plan plan = { &options.common,           options.address, options.pid,

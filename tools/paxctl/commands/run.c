@@ -307,8 +307,7 @@ static int give_up(struct run *r)
 		h->guard.must_end(&h->guard); /* takes note of how, if that was not read yet */
 	bool makes_way = h->guard.stopping && h->stopped_for_next && stands_by;
 
-	if (makes_way && !h->lost &&
-	    requeue_begin(&r->requeue, h->s, &h->locks[0], h->options->key, r->foreground.pid)) {
+	if (makes_way && !h->lost && requeue_begin(&r->requeue, h->s, &h->locks[0], h->options->key)) {
 		h->guard.stopping = h->guard.told = h->stopped_for_next = false;
 		foreground_rest(&r->foreground);
 		return REQUEUED;

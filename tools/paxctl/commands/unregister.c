@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
@@ -53,18 +52,24 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 		fprintf(stderr, "paxctl: %s: the program runs on %s: unregister it there\n", text, name.who.host);
 		return EXIT_CONFLICT;
 	}
-	if (geteuid() != 0 && geteuid() != name.uid) /* the watcher would not heed it */
+	if (st.uid != 0 && st.uid != name.uid) /* the watcher would not heed it */
 		return fail_for_name(text, -EPERM);
 	rc = watcher_dismiss(st.history, key, &name.who);
 	if (rc == -ESRCH) {
 		fprintf(stderr,
-			"paxctl: %s: not registered by paxctl register, or its watcher was killed; the name is free "
-			"when the program ends: paxctl stop\n",
+			"paxctl: %s: not registered by paxctl register, or its watcher was killed or is in another "
+			"network "
+			"namespace; the name is free when the program ends: paxctl stop\n",
 			text);
 		return EXIT_CONFLICT;
 	}
 	if (rc == 0)
 		rc = await_free(s, key, name.who.token);
+	if (rc == -ETIMEDOUT && st.session && st.uid != name.uid) {
+		fprintf(stderr, "paxctl: %s: still registered: in a user namespace its watcher obeys only uid %u\n",
+			text, name.uid);
+		return EXIT_CONFLICT;
+	}
 	return rc < 0 ? fail_for_name(text, rc) : 0;
 }
 

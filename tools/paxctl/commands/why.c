@@ -69,7 +69,7 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 		find_owner(s, f);
 	f->job = f->asked ? NO_JOB : job_find(s, &f->owner, key, len);
 	if (is_here(f))
-		f->state = who_state(&f->owner);
+		f->state = who_state(&f->status, &f->owner);
 	f->now_ns = paxshm_deadline_ms(0);
 	return rc == 0 ? why_name_find(s, key, &f->status, &f->name) : rc;
 }
@@ -186,7 +186,8 @@ static int print_json(const struct findings *f)
 	advise(f, text);
 	json_add_key(out, f->key, strlen(f->key));
 	json_object_set_new(out, "owner", f->owner.host_id ? json_add_job(who_json(&f->owner), &f->job) : json_null());
-	json_object_set_new(out, "owner_state", f->state ? json_string(state) : json_null());
+	json_object_set_new(out, "owner_state",
+			    f->state && f->state != STATE_UNSEEN ? json_string(state) : json_null());
 	json_object_set_new(out, "given_to",
 			    f->lock.owner.host_id ? json_text(f->lock.owner.host, strlen(f->lock.owner.host))
 						  : json_null());

@@ -31,11 +31,12 @@ static bool is_plain(unsigned char byte)
 	return byte && byte < 128 && (isalnum(byte) || strchr("-_+=@,.", byte));
 }
 
+/* The folder has the uid that the agent sees: containers share /tmp with the host, and many users are root in theirs. */
 char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX])
 {
 	unsigned char name[2 * PAXSHM_NAME_BYTES + PAXSHM_KEY_MAX];
 	size_t n = (size_t)snprintf((char *)name, sizeof(name), "%s.%s.", st->cluster, st->host);
-	char *at = out + sprintf(out, "/tmp/paxshm-%u/", (unsigned)geteuid());
+	char *at = out + sprintf(out, "/tmp/paxshm-%u/", st->session ? st->uid : (unsigned)geteuid());
 	const char *end = at + READABLE_MAX;
 
 	memcpy(name + n, key, len);

@@ -5,6 +5,9 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
 
 static bool had_default[NSIG];
 
@@ -32,6 +35,26 @@ void signals_ignore_warnings(void)
 		if (had_default[sig])
 			signal(sig, SIG_IGN);
 	}
+}
+
+/* Forked children inherit this handler, and die of the signal itself. */
+static void end_by(int sig)
+{
+	raise(sig);
+	_exit(128 + sig);
+}
+
+void signals_end_first_process(void)
+{
+	static const int ending[] = { SIGHUP, SIGINT, SIGQUIT, SIGPIPE, SIGALRM, SIGTERM };
+	const struct sigaction end = { .sa_handler = end_by, .sa_flags = (int)(SA_RESETHAND | SA_NODEFER) };
+	struct sigaction old;
+
+	if (getpid() != 1)
+		return;
+	for (size_t i = 0; i < ARRAY_LEN(ending); i++)
+		if (sigaction(ending[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL)
+			sigaction(ending[i], &end, NULL);
 }
 
 void signals_restore(void)

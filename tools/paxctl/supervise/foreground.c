@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/proc_pids.h"
 #include "lib/base/process_stat.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
@@ -191,6 +192,7 @@ int foreground_leave(struct foreground *f)
 		return -errno;
 	f->fd = pair[1];
 	f->pid = getpid();
+	f->proc_pid = proc_self();
 	f->group = getpgrp();
 	f->asked = false;
 	fflush(NULL);
@@ -252,7 +254,7 @@ static bool is_stopped(const struct foreground *f)
 {
 	struct process_stat st;
 
-	return process_stat(f->pid, &st) && st.state == 'T';
+	return process_stat(f->proc_pid, &st) && st.state == 'T';
 }
 
 bool foreground_begin(struct foreground *f)
@@ -303,7 +305,7 @@ int foreground_signal(struct foreground *f)
 
 	while (f->fd >= 0 && hear(f->fd, &word, MSG_DONTWAIT)) {
 		note_signal(f, abs(word));
-		if (word > 0)
+		if (word > 0 || !f->group)
 			return word;
 	}
 	if (f->fd >= 0 && errno != EAGAIN) {

@@ -32,7 +32,9 @@ struct foreground {
 	int closes;  /* a descriptor that is the guard's alone; 0: none */
 	int life[2]; /* apart: a pipe. Only the guard can write to it, so its end shows that the guard is dead */
 	int fd;      /* -1: the foreground process is dead */
-	pid_t pid, group;
+	pid_t pid;
+	pid_t proc_pid;   /* its number in /proc: proc_pids.h */
+	pid_t group;      /* 0: it began outside this PID namespace, so the command gets a session of its own */
 	sigset_t mask;    /* the foreground process's signal mask, which the command inherits */
 	bool asked;       /* BEGIN was sent and is not answered yet */
 	uint64_t signals; /* that the foreground process has reported so far: a bit each */
@@ -54,7 +56,8 @@ void foreground_rest(struct foreground *f);
  * stopped. 0 or -errno. */
 int foreground_watch_group(const struct foreground *f, pid_t group);
 
-/* The next signal for the command, or 0. Sets fd to -1 if the foreground process is dead. */
+/* The next signal for the command, or 0. Negative: the terminal sent it, and the command's process group is to get it
+ * because it is not the terminal's. Sets fd to -1 if the foreground process is dead. */
 int foreground_signal(struct foreground *f);
 /* Whether the foreground process has reported this signal, which is not a real-time signal. */
 bool front_got(const struct foreground *f, int sig);

@@ -101,12 +101,13 @@ static void calm_down(void)
 
 /* ---- the command ---- */
 
+/* `sig` as from foreground_signal(). */
 static void pass_on(const struct watch *w, int sig)
 {
 	if (w->c->pid > 0) /* not reaped yet, so the pid is still this child's */
-		kill(w->c->pid, sig);
+		kill(sig < 0 ? -w->c->pid : w->c->pid, abs(sig));
 	else if (w->rest_ends || (w->f->apart && sig != SIGTERM)) /* end_rest() sends the first SIGTERM */
-		process_tree_signal(sig);
+		process_tree_signal(abs(sig));
 }
 
 /* Stops the foreground process when terminal or shell have stopped the command, so that the shell sees a stopped

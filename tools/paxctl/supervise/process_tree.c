@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/proc_pids.h"
 #include "lib/base/process_role.h"
 
 enum process_tree_fate process_tree_fate(const struct command_end *end)
@@ -25,6 +26,19 @@ enum process_tree_fate process_tree_fate(const struct command_end *end)
 void process_tree_init(void)
 {
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+/* The tree is read with the pids of /proc. This is the pid that a descendant has for kill(); 0: it is gone. */
+static pid_t own_pid(pid_t in_proc)
+{
+	static unsigned levels; /* namespaces from that of /proc to this one; 0: not known */
+	pid_t pids[PID_LEVELS];
+
+	if (!levels)
+		levels = proc_pids(proc_self(), pids);
+	if (levels <= 1 && proc_self() == getpid())
+		return in_proc;
+	return levels && proc_pids(in_proc, pids) >= levels ? pids[levels - 1] : 0;
 }
 
 /* ---- the children of one process ---- */
@@ -70,6 +84,8 @@ static void visit_found(pid_t parent, visit_fn *visit, void *context)
 
 static void visit_children(pid_t parent, visit_fn *visit, void *context)
 {
+	if (!parent) /* /proc does not show this process */
+		return;
 	if (access("/proc/thread-self/children", F_OK) == 0)
 		visit_listed(parent, visit, context);
 	else
@@ -84,8 +100,12 @@ struct recipients {
 	int sig;
 };
 
-static void send_signal(pid_t pid, int sig)
+static void send_signal(pid_t in_proc, int sig)
 {
+	pid_t pid = own_pid(in_proc);
+
+	if (!pid)
+		return;
 	kill(pid, sig);
 	if (sig != SIGKILL)
 		kill(pid, SIGCONT);
@@ -124,7 +144,7 @@ void process_tree_signal(int sig)
 {
 	struct recipients r = { .sig = sig };
 
-	visit_children(getpid(), add_recipient, &r);
+	visit_children(proc_self(), add_recipient, &r);
 	for (size_t i = 0; i < r.len; i++)
 		visit_children(r.pids[i], add_recipient, &r);
 	for (size_t i = 0; i < r.len; i++)
@@ -160,7 +180,7 @@ static struct census count_children(void)
 {
 	struct census c = { 0 };
 
-	visit_children(getpid(), count_child, &c);
+	visit_children(proc_self(), count_child, &c);
 	return c;
 }
 
@@ -181,7 +201,7 @@ pid_t process_tree_first(void)
 {
 	struct census c = count_children();
 
-	return c.first ? c.first : c.first_zombie;
+	return own_pid(c.first ? c.first : c.first_zombie);
 }
 
 void process_tree_kill(void)

@@ -19,7 +19,7 @@ static bool is_queued(const struct requeue *q)
 	waiters->size = sizeof(*waiters);
 	(void)!paxshm_name_waiters(q->s, q->key, strlen(q->key), waiters, (size_t)n);
 	for (int i = 0; i < n; i++)
-		found |= (pid_t)waiters[i].who.pid == q->foreground || (pid_t)waiters[i].who.pid == getpid();
+		found |= waiters[i].who.host_id == q->host_id && waiters[i].who.session == q->session;
 	free(waiters);
 	return found;
 }
@@ -51,13 +51,14 @@ static void *release_when_queued(void *context)
 	return NULL;
 }
 
-bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key, pid_t foreground)
+bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key)
 {
+	struct paxshm_status st = PAXSHM_INIT(st);
 	paxshm_lock_handle *next;
 
-	if (paxshm_name_ref(s, key, strlen(key), &next) < 0)
+	if (paxshm_status(s, 0, &st) < 0 || paxshm_name_ref(s, key, strlen(key), &next) < 0)
 		return false;
-	*q = (struct requeue){ .s = s, .old = *name, .key = key, .foreground = foreground };
+	*q = (struct requeue){ .s = s, .old = *name, .key = key, .host_id = st.host_id, .session = st.session };
 	if (pthread_create(&q->thread, NULL, release_when_queued, q) != 0) {
 		paxshm_lock_unref(next);
 		q->old = NULL;

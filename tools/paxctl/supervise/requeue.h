@@ -11,7 +11,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
-#include <sys/types.h>
 
 #include "lib/paxshm.h"
 
@@ -19,15 +18,15 @@ struct requeue {
 	paxshm_session *s;
 	paxshm_lock_handle *old; /* NULL: no thread runs */
 	const char *key;
-	pid_t foreground;
+	uint32_t host_id, session; /* of `s`, as the list of waiters shows it */
 	pthread_t thread;
 	atomic_bool wait_ended;
 	bool stopped;
 };
 
-/* Replaces *name, which is held, by a new handle that the caller acquires next. The session is shown as `foreground`
- * or as this process. The caller has all signals blocked. False: nothing was changed, because resources are short. */
-bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key, pid_t foreground);
+/* Replaces *name, which is held, by a new handle that the caller acquires next. The caller has all signals
+ * blocked. False: nothing was changed, because resources are short. */
+bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key);
 
 /* Called with the result of that acquire, and returns it; -ESHUTDOWN if the name was stopped for all in the meantime.
  * The old handle is released and freed. Does nothing without requeue_begin(). */

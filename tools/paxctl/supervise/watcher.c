@@ -25,6 +25,7 @@
 #define KILLING_NS (NS_PER_S / 2) /* how long before the end of the lease SIGKILL is sent; at most 1/20 of the lease */
 #define AGAIN_NS NS_PER_S         /* between two tries to register again */
 #define KILL_AGAIN_NS (NS_PER_S / 5) /* the program hangs in the kernel */
+#define OVERFLOW_UID 65534u /* stands for every user that a user namespace does not map, perhaps for this one too */
 
 struct watcher {
 	const struct watcher_plan *plan;
@@ -32,6 +33,7 @@ struct watcher {
 	paxshm_lock_handle *name;
 	uint64_t token;
 	int listener;
+	uid_t uid;                          /* of this process, as the agent sees it */
 	uint64_t end_ns, grace_ns, look_ns; /* of the lease, as last read; NEVER: it has no end */
 	uint64_t kill_at_ns;                /* SIGTERM was sent, and SIGKILL follows; 0: neither */
 };
@@ -55,13 +57,16 @@ static socklen_t dismissal_address(uint64_t history, const char *key, uint32_t p
 static int listen_for_dismissal(struct watcher *w)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
+	struct paxshm_name_info name = PAXSHM_INIT(name); /* has the pid that others see */
 	struct sockaddr_un at;
+
+	if (paxshm_status(w->s, 0, &st) < 0 || name_look(w->s, w->plan->common->key, &name) < 0)
+		return -1;
+	w->uid = st.uid;
+	socklen_t len = dismissal_address(st.history, w->plan->common->key, name.who.pid, w->token, &at);
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	if (fd < 0 || paxshm_status(w->s, 0, &st) < 0)
-		return fd;
-	socklen_t len = dismissal_address(st.history, w->plan->common->key, (uint32_t)w->plan->pid, w->token, &at);
-	if (bind(fd, (struct sockaddr *)&at, len) == 0 && listen(fd, 4) == 0)
+	if (fd < 0 || (bind(fd, (struct sockaddr *)&at, len) == 0 && listen(fd, 4) == 0))
 		return fd;
 	close(fd);
 	return -1;
@@ -77,6 +82,8 @@ static bool is_dismissed(const struct watcher *w)
 		return false;
 	getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len);
 	close(fd);
+	if (peer.uid == OVERFLOW_UID && w->uid != OVERFLOW_UID)
+		return false;
 	return peer.uid == 0 || peer.uid == geteuid();
 }
 

@@ -7,10 +7,12 @@
 
 #define SHOWN 20u /* of those who share or wait; --json shows all */
 
-char who_state(const struct paxshm_who *who)
+char who_state(const struct paxshm_status *status, const struct paxshm_who *who)
 {
 	struct process_stat st;
 
+	if (who->pid && status->foreign_pids)
+		return STATE_UNSEEN;
 	if (!who->pid || !process_stat((pid_t)who->pid, &st) || st.start != who->start_time)
 		return 0;
 	return st.state == 'Z' || st.state == 'X' ? 0 : st.state;
@@ -24,6 +26,8 @@ void advise_on(const struct paxshm_who *who, const char *what, bool here, char s
 		snprintf(out, ADVICE_TEXT, "on %s: paxctl why KEY shows the process", who->host);
 	else if (!here)
 		snprintf(out, ADVICE_TEXT, "on %s: ps -o pid,stat,etime,args -p %u", who->host, pid);
+	else if (state == STATE_UNSEEN)
+		snprintf(out, ADVICE_TEXT, "outside this container: ps -o pid,stat,etime,args -p %u", pid);
 	else if (state == 'T')
 		snprintf(out, ADVICE_TEXT, "pid %u is stopped: kill -CONT %u continues it", pid, pid);
 	else if (state == 't')

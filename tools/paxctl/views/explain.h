@@ -15,7 +15,8 @@
 #define OLD_NEWS "no quorum: nothing is granted, and this answer may be out of date: paxctl status"
 
 /* What a process of this host does: R, S, D, T or t, as in /proc/PID/stat; 0: not known, or it has ended. */
-char who_state(const struct paxshm_who *who);
+char who_state(const struct paxshm_status *status, const struct paxshm_who *who);
+#define STATE_UNSEEN '?' /* this process is in a container, and its /proc has other pids */
 
 /* What to do about the process that has a `what` ("lock", "name"). `here`: it is on this host, in `state`. */
 void advise_on(const struct paxshm_who *who, const char *what, bool here, char state, char out[ADVICE_TEXT]);

@@ -76,13 +76,13 @@ int why_name_find(paxshm_session *s, const char *key, const struct paxshm_status
 	ret->job = job_find(s, &ret->name.who, NULL, 0);
 	ret->now_ns = paxshm_deadline_ms(0);
 	if (rc == 0 && is_here(ret))
-		ret->state = who_state(&ret->name.who);
-	if (ret->state) {
+		ret->state = who_state(status, &ret->name.who);
+	if (ret->state)
 		ret->name.who.since_ns = started_ns(&ret->name.who, ret->now_ns);
+	if (ret->state && ret->state != STATE_UNSEEN)
 		find_output(ret);
-	} else if (rc == 0 && is_here(ret)) {
+	else if (rc == 0 && is_here(ret))
 		find_last_output(status, ret);
-	}
 	return rc;
 }
 
@@ -182,7 +182,8 @@ json_t *why_name_json(const struct why_name *n)
 	json_t *object = name_json_with_job(&n->name, &n->job);
 
 	advise(n, text);
-	json_object_set_new(object, "owner_state", n->state ? json_string(state) : json_null());
+	json_object_set_new(object, "owner_state",
+			    n->state && n->state != STATE_UNSEEN ? json_string(state) : json_null());
 	json_object_set_new(object, "output", n->output[0] ? json_text(n->output, strlen(n->output)) : json_null());
 	json_object_set_new(object, "waiters", people_json(&n->waiters));
 	json_object_set_new(object, "look_at", text[0] ? json_string(text) : json_null());
