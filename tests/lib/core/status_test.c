@@ -244,7 +244,7 @@ Test(status, shows_the_caller_and_writes_nothing_behind_an_older_structure)
 	struct paxshm_status st = PAXSHM_INIT(st);
 
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
-	cr_expect_eq(st.session, session->slot);
+	cr_expect_eq(st.session, 1);
 	st.size = offsetof(struct paxshm_status, session);
 	st.session = 4711;
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
