@@ -165,6 +165,11 @@ int background_start(const struct background *b, paxshm_session *s, const char *
 	struct files f = { .in = open("/dev/null", O_RDONLY | O_CLOEXEC) };
 	char own[OUTPUT_PATH_MAX];
 
+	if (getpid() == 1) {
+		fprintf(stderr, "paxctl: this is the first process of its container, so the program would end with it: "
+				"use paxctl run\n");
+		exit(EXIT_USAGE);
+	}
 	without.output = NULL;
 	background_output(&without, s, key, own);
 	f.only = open_own(own);
