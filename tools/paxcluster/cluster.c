@@ -48,6 +48,10 @@ static void write_setting(FILE *file, const char *setting)
 {
 	const char *value = strchr(setting, '=') + 1;
 
+	if (memchr(setting, '{', (size_t)(value - setting))) { /* a whole entry */
+		fprintf(file, "%s\n", setting);
+		return;
+	}
 	fprintf(file, "%.*s = ", (int)(value - 1 - setting), setting);
 	if (*value == '"') {
 		fprintf(file, "%s\n", value);
@@ -116,6 +120,8 @@ static int write_configuration(const struct cluster *c, const uint16_t *ports, c
 		return say_unwritten(-errno, path);
 	write_default(file, settings, n, "cluster", c->tag);
 	write_default(file, settings, n, "locks", "4096");
+	if (c->spaces)
+		fprintf(file, "spaces = %u\n", c->spaces);
 	for (unsigned i = 0; i < n; i++)
 		write_setting(file, settings[i]);
 	int rc = write_links(c, file, settings, n);
@@ -203,6 +209,15 @@ static int make_hosts(const struct cluster *c)
 	return 0;
 }
 
+/* The key, the logs and the state directories have modes of their own. */
+static int admit_other_users(const struct cluster *c)
+{
+	for (unsigned i = 0; i <= cluster_size(c); i++)
+		if (chmod(cluster_path(c, i, ""), 0711) < 0)
+			return say(-errno, "cannot open %s to other users", cluster_path(c, i, ""));
+	return 0;
+}
+
 static int make_network(const struct cluster *c, uint16_t *ret_ports)
 {
 	if (!c->netns && !net_loopback_up())
@@ -236,6 +251,8 @@ int cluster_make(struct cluster *c, const char *const *settings, unsigned n_sett
 		rc = write_configuration(c, ports, settings, n_settings);
 	if (rc == 0)
 		rc = save(c);
+	if (rc == 0 && c->spaces)
+		rc = admit_other_users(c);
 	if (rc < 0)
 		cluster_remove(c);
 	return rc;

@@ -24,6 +24,7 @@
 
 #define CLUSTER_HOSTS 257
 #define CLUSTER_NETNS_HOSTS 254 /* the addresses of their network */
+#define CLUSTER_SPACES 1000
 #define CLUSTER_PATH 256
 #define CLUSTER_TAG 32
 
@@ -34,6 +35,7 @@ struct cluster {
 	bool netns;
 	/* Not stored: */
 	bool plain;       /* links are not sealed */
+	unsigned spaces;  /* so many at most; if there are any, other users may reach the sockets */
 	bool die_with_us; /* keepers end when this process does */
 };
 
@@ -46,7 +48,7 @@ static inline unsigned cluster_size(const struct cluster *c)
 const char *cluster_path(const struct cluster *c, unsigned n, const char *name);
 
 /* Makes the folder (dir "": a new one under TMPDIR), its namespaces and its configuration; starts nothing.
- * `settings`: lines "key=value" for the configuration. 0, or -errno after saying why; then nothing is left. */
+ * `settings`: "key=value", or whole entries with braces. 0, or -errno after saying why; then nothing is left. */
 int cluster_make(struct cluster *c, const char *const *settings, unsigned n_settings);
 /* Reads DIR/paxcluster. 0, or -errno after saying why. */
 int cluster_load(struct cluster *c, const char *dir);
@@ -56,7 +58,7 @@ void cluster_unplug(const struct cluster *c);
 void cluster_remove(const struct cluster *c);
 
 struct process cluster_keeper(const struct cluster *c, unsigned n);
-/* The agent: the keeper's child. */
+/* The site's agent: a child of the keeper, as the keepers of spaces are. */
 struct process cluster_agent(const struct cluster *c, unsigned n);
 
 /* Starts the keeper of host n. 0, or -errno after saying why. */

@@ -19,8 +19,8 @@
 #define INSIST_MS 5000
 #define LOOK_MS 20 /* between two looks at something that takes a while */
 #define STARTER_MS 5000
-#define CHILDREN 8
-#define LOG_LINES 10u /* of an agent that does not start */
+#define CHILDREN (CLUSTER_SPACES + 8) /* of a keeper */
+#define LOG_LINES 10u                 /* of an agent that does not start */
 
 struct process cluster_keeper(const struct cluster *c, unsigned n)
 {
@@ -37,7 +37,8 @@ static struct process keeper_child(const struct cluster *c, unsigned n, bool is_
 	struct process_stat st;
 
 	for (unsigned i = 0; i < n_children; i++)
-		if (process_stat(children[i].pid, &st) && is_starter_guard == !strcmp(st.name, ROLE_STARTER_GUARD))
+		if (process_stat(children[i].pid, &st) && is_starter_guard == !strcmp(st.name, ROLE_STARTER_GUARD) &&
+		    !process_has_option(&children[i], "--space"))
 			return children[i];
 	return (struct process){ 0 };
 }
@@ -47,12 +48,21 @@ struct process cluster_agent(const struct cluster *c, unsigned n)
 	return keeper_child(c, n, false);
 }
 
-/* They end when their keeper has. */
+/* An agent ends when its keeper has, and so does the keeper of a space. All of them share one time limit. */
 static void end_orphans(const struct process *children, unsigned n)
 {
-	for (unsigned i = 0; i < n; i++)
-		if (!process_wait_gone(&children[i], INSIST_MS))
-			process_signal(&children[i], SIGKILL);
+	uint64_t deadline = paxshm_deadline_ms(INSIST_MS);
+
+	for (unsigned i = 0; i < n; i++) {
+		uint64_t now = paxshm_deadline_ms(0);
+		struct process agent;
+
+		if (process_wait_gone(&children[i], now < deadline ? (int)((deadline - now) / 1000000) : 0))
+			continue;
+		if (process_has_option(&children[i], "--space") && process_children(children[i].pid, &agent, 1))
+			process_signal(&agent, SIGKILL);
+		process_signal(&children[i], SIGKILL);
+	}
 }
 
 static void end_keeper(const struct process *keeper, unsigned n)
@@ -120,6 +130,7 @@ static paxshm_session *look_at(const struct cluster *c, unsigned n)
 	paxshm_session *s;
 
 	options.socket = cluster_path(c, n, "agent.sock");
+	options.space = "default";
 	options.flags = PAXSHM_LOOK;
 	options.agent_timeout_ms = 1000;
 	return paxshm_open(&s, &options) < 0 ? NULL : s;

@@ -24,10 +24,19 @@ enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NOT_RUN = 126, EXIT_NOT_FOUND = 12
 #define WAIT_MS 30000
 #define WAIT_EACH_MS 500 /* more for each observer: all share this machine's cores */
 
-enum { OPTION_OBSERVERS = 256, OPTION_DIR, OPTION_NETNS, OPTION_PLAIN, OPTION_CONFIG, OPTION_KEEPER, OPTION_KEEP };
+enum {
+	OPTION_OBSERVERS = 256,
+	OPTION_DIR,
+	OPTION_NETNS,
+	OPTION_PLAIN,
+	OPTION_SPACES,
+	OPTION_CONFIG,
+	OPTION_KEEPER,
+	OPTION_KEEP
+};
 
 struct options {
-	unsigned voters, observers;
+	unsigned voters, observers, spaces;
 	const char *dir;
 	bool netns, plain, keeper, keep;
 	const char *settings[SETTINGS];
@@ -69,6 +78,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPTION_NETNS: o->netns = true; return 0;
 	case OPTION_PLAIN: o->plain = true; return 0;
+	case OPTION_SPACES: o->spaces = parse_number(state, arg, 1, CLUSTER_SPACES); return 0;
 	case OPTION_KEEPER: o->keeper = true; return 0;
 	case OPTION_KEEP: o->keep = true; return 0;
 	case OPTION_CONFIG:
@@ -92,6 +102,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (o->netns && o->voters + o->observers > CLUSTER_NETNS_HOSTS)
 			argp_error(state, "--netns has addresses for %d hosts; choose fewer observers",
 				   CLUSTER_NETNS_HOSTS);
+		if (o->spaces && o->plain)
+			argp_error(state, "spaces need encrypted links; remove --plain");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -136,6 +148,7 @@ static bool bring_up(struct cluster *c, struct janitor *janitor, const struct op
 			       .observers = o->observers,
 			       .netns = o->netns,
 			       .plain = o->plain,
+			       .spaces = o->spaces,
 			       .die_with_us = die_with_us };
 	if (o->dir)
 		strcpy(c->dir, o->dir);
@@ -245,6 +258,8 @@ static int command_run(struct options *o, struct cluster *c)
 	if (!bring_up(c, &janitor, o, true))
 		return EXIT_FAILED;
 	assign_environment(c);
+	if (!c->spaces)
+		unsetenv("PAXSHM_SPACE"); /* it was meant for the agent of a site */
 	int status = run_command(o->args, &o->mask);
 	take_down(c, o);
 	janitor_dismiss(&janitor);
@@ -363,6 +378,7 @@ static int command_leader(struct options *o, struct cluster *c)
 		  "give each host a network namespace, connected by a bridge (needs root)", \
 		  0 }, \
 		{ "plain", OPTION_PLAIN, NULL, 0, "do not encrypt the links between the hosts", 0 }, \
+		{ "spaces", OPTION_SPACES, "N", 0, "allow N spaces, and let other users reach the sockets", 0 }, \
 	{ \
 		"config", OPTION_CONFIG, "KEY=VALUE", 0, "a setting of paxshmd.conf(5)", 0 \
 	}

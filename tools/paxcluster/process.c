@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -97,6 +98,23 @@ unsigned process_children(pid_t parent, struct process *ret, unsigned max)
 	if (proc)
 		closedir(proc);
 	return n;
+}
+
+bool process_has_option(const struct process *p, const char *option)
+{
+	size_t size = 0, len = strlen(option);
+	char path[64], *word = NULL;
+	bool found = false;
+
+	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)p->pid);
+	FILE *words = fopen(path, "re");
+	if (!words)
+		return false;
+	while (!found && getdelim(&word, &size, '\0', words) > 0)
+		found = strncmp(word, option, len) == 0 && (word[len] == '\0' || word[len] == '=');
+	free(word);
+	fclose(words);
+	return found;
 }
 
 int file_flush(FILE *file)

@@ -32,6 +32,8 @@ bool process_wait_gone(const struct process *p, int timeout_ms);
 
 /* Children of a process, up to max of them. */
 unsigned process_children(pid_t parent, struct process *ret, unsigned max);
+/* Whether its command line has this long option, with or without a value. */
+bool process_has_option(const struct process *p, const char *option);
 
 /* What was written to a file so far is there: 0, or -errno of whatever is not. */
 int file_flush(FILE *file);
