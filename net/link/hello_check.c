@@ -20,7 +20,7 @@ const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *
 			uint16_t dialled)
 {
 	if (theirs->cluster_id != ours->cluster_id)
-		return "the peer belongs to another cluster: compare the cluster name in both configurations";
+		return "the peer belongs to another cluster: compare cluster and default_space in both configurations";
 	if (theirs->voters_id != ours->voters_id)
 		return LINK_SETTINGS_DIFFER;
 	if (!peer)

@@ -58,6 +58,10 @@ typedef void link_probe(void *context, uint16_t host);
 #define LINK_QUERY_MAX 256u              /* bytes of either frame */
 typedef size_t link_answer(void *context, const unsigned char *frame, size_t len, unsigned char ret[LINK_QUERY_MAX]);
 
+/* For a connection whose first TLS record names another cluster. True: the caller has dealt with it, perhaps by passing
+ * a copy of `fd` to links_adopt() in another process; it is closed here without a word. */
+typedef bool link_divert(void *context, uint64_t cluster_id, int fd, const unsigned char *record, size_t len);
+
 struct link_config {
 	struct wire_hello hello; /* ours, but for `to`; history and votes may change later: links_set_hello() */
 	uint64_t remembers;      /* the history that this host knew before it lost its state; 0: none */
@@ -66,6 +70,7 @@ struct link_config {
 	unsigned n_peers;
 	link_admits *admits; /* NULL: nobody else */
 	link_answer *answer; /* not NULL: membership is open: any host that has the key may connect */
+	link_divert *divert; /* NULL: such connections are refused */
 	link_is_registered *is_registered;
 	link_probe *probe; /* both NULL: the later connection always replaces the link */
 	int listen_fd;     /* bound and listening, -1: none; stays the caller's */
@@ -135,7 +140,10 @@ void links_stop_reverse_connect(struct links *ls, uint16_t host);
 int links_listen(struct links *ls, int fd);
 void links_unlisten(struct links *ls, int fd);
 
-/* After links_open(), only links_event(), links_tick() and links_poll() call the handler; send and drop may be called
+/* Takes over a connection that another process has accepted, and from which it has read these bytes. */
+void links_adopt(struct links *ls, int fd, const unsigned char *bytes, size_t len, uint64_t now_ns);
+
+/* After links_open(), only links_event(), links_adopt(), links_tick() and links_poll() call the handler; send and drop may be called
  * from it. A link that they close is not up any more when they return; its DOWN comes from the next turn of the loop,
  * which does not wait. */
 

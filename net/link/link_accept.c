@@ -119,11 +119,22 @@ void link_add_pending(struct links *ls, struct connection *c)
 	ls->next_ns = 0;
 }
 
-void link_accepted(struct links *ls, int result, uint64_t now_ns)
+static struct connection *begin_pending(struct links *ls, int fd, uint64_t now_ns)
 {
+	struct connection *c = link_begin(ls, fd, GREETING, now_ns);
 	union address address = { 0 };
 	socklen_t len = sizeof(address);
-	struct connection *c;
+
+	link_add_pending(ls, c);
+	(void)getpeername(c->transport.fd, &address.any, &len);
+	address_text(&address, c->address);
+	if (loop_receive(ls->loop, c->transport.fd, c->transport.tag) < 0)
+		end(ls, c, now_ns, "%s: out of memory", c->address);
+	return c;
+}
+
+void link_accepted(struct links *ls, int result, uint64_t now_ns)
+{
 	char reason[REASON_MAX];
 
 	if (result < 0) {
@@ -133,10 +144,13 @@ void link_accepted(struct links *ls, int result, uint64_t now_ns)
 		return;
 	}
 	ASSERT(ls->n_pending < LINK_PENDING_MAX); /* else nobody listens */
-	c = link_begin(ls, result, GREETING, now_ns);
-	link_add_pending(ls, c);
-	(void)getpeername(c->transport.fd, &address.any, &len);
-	address_text(&address, c->address);
-	if (loop_receive(ls->loop, c->transport.fd, c->transport.tag) < 0)
-		end(ls, c, now_ns, "%s: out of memory", c->address);
+	begin_pending(ls, result, now_ns);
+}
+
+void links_adopt(struct links *ls, int fd, const unsigned char *bytes, size_t len, uint64_t now_ns)
+{
+	if (ls->n_pending == LINK_PENDING_MAX)
+		close(fd);
+	else
+		link_arrived(ls, begin_pending(ls, fd, now_ns), bytes, len, now_ns);
 }

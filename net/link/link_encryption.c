@@ -136,6 +136,15 @@ static bool has_gone(const struct connection *c)
 	return recv(c->transport.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
 
+static bool is_diverted(const struct links *ls, const struct connection *c, const struct stream_buffer *first)
+{
+	uint64_t cluster_id;
+
+	return ls->config.divert && tls_hello_cluster(first->bytes, first->len, &cluster_id) &&
+	       cluster_id != ls->config.hello.cluster_id &&
+	       ls->config.divert(ls->context, cluster_id, c->transport.fd, first->bytes, first->len);
+}
+
 /* OpenSSL gets nothing before the first record is whole: a connection that sends less costs only those bytes. */
 static void begin_tls(struct links *ls, struct connection *c, const unsigned char *bytes, size_t len, uint64_t now_ns)
 {
@@ -156,6 +165,8 @@ static void begin_tls(struct links *ls, struct connection *c, const unsigned cha
 		return;
 	} else if (has_gone(c)) {
 		end(ls, c, now_ns, "%s closed the connection before sending a hello", c->address);
+	} else if (is_diverted(ls, c, &first)) {
+		link_free_connection(ls, c);
 	} else if (!(c->tls = tls_accept(ls->tls_context))) {
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	} else {

@@ -43,8 +43,11 @@ struct tls_keys {
 const char *tls_key_name(const uint8_t key[TLS_KEY_BYTES], char ret[TLS_KEY_NAME]);
 
 /* How long the record is with which a dialling side begins: 0: not known yet, more is needed; -EPROTO: these bytes
- * begin none. Pure: this alone looks at what a pending connection sent before OpenSSL does. */
+ * begin none. Pure. */
 int tls_hello_length(const unsigned char *bytes, size_t len);
+
+/* Which cluster that record names. It proves nothing before the handshake. False: none. Pure. */
+bool tls_hello_cluster(const unsigned char *record, size_t len, uint64_t *ret_cluster_id);
 
 /* ---- what all links of a host share ---- */
 

@@ -69,7 +69,8 @@ static int refused_by_other(struct tls_connection *s, int alert)
 			      s->tls_context->key_numbers[0]);
 	case WRONG_CLUSTER:
 		return refuse(s, 0,
-			      "the peer belongs to another cluster: compare the cluster name in both configurations");
+			      "the peer belongs to another cluster: compare cluster and default_space in both "
+			      "configurations");
 	case WRONG_HOST:
 		return refuse(s, 0, "another host answers at this address: compare the addresses in the configuration");
 	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
@@ -193,7 +194,7 @@ static int look_key_up(SSL *ssl, const unsigned char *identity, size_t len, SSL_
 		refuse(s, 0, "the peer uses TLS, but is not a paxshm agent");
 	else if (i->cluster_id != context->cluster_id)
 		refuse(s, WRONG_CLUSTER,
-		       "the peer belongs to another cluster: compare the cluster name in both configurations");
+		       "the peer belongs to another cluster: compare cluster and default_space in both configurations");
 	else if (i->dialled != context->self)
 		refuse(s, WRONG_HOST,
 		       "the peer expected another host at this address: compare the addresses in the configuration");

@@ -91,3 +91,20 @@ int tls_identity_key(const struct tls_identity *i, const uint8_t key[TLS_KEY_BYT
 	tls_identity_put(i, bytes);
 	return derive(key, bytes, sizeof(bytes), ret);
 }
+
+/* The identity stands in the record's last extension, in the clear (RFC 8446, 4.2.11). A search finds it without a
+ * parser for the rest. */
+bool tls_hello_cluster(const unsigned char *record, size_t len, uint64_t *ret_cluster_id)
+{
+	struct tls_identity i;
+
+	for (size_t end = len; end >= TLS_IDENTITY_SIZE; end--) {
+		const unsigned char *at = record + end - TLS_IDENTITY_SIZE;
+
+		if (at[0] == (unsigned char)magic_of[0][0] && !tls_identity_get(at, TLS_IDENTITY_SIZE, &i)) {
+			*ret_cluster_id = i.cluster_id;
+			return true;
+		}
+	}
+	return false;
+}

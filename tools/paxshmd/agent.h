@@ -63,6 +63,8 @@ struct agent_config {
 	bool stands_first;            /* no leader can exist yet, so this voter does not wait for one */
 	struct agent_era_file record; /* for state that begins now */
 	char cluster[NAME_BYTES];
+	char space[NAME_BYTES]; /* "": the default one */
+	uint64_t cluster_id;    /* 0: the hash of `cluster` */
 	struct agent_limits limits;
 	uint64_t heartbeat_ns, leader_lease_ns;
 	/* so long after it asked for renewal a host may use the locks that are delegated to it */

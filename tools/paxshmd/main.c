@@ -13,6 +13,7 @@
 #include "lib/base/version.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/config/default_paths.h"
+#include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/priority.h"
 #include "tools/paxshmd/disk/era_file.h"
@@ -21,6 +22,7 @@
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/keeper.h"
+#include "tools/paxshmd/keeper/space_main.h"
 #include "tools/paxshmd/keeper/systemd.h"
 #include "tools/paxshmd/serve/serve.h"
 
@@ -165,7 +167,7 @@ static int apply_options(struct config *c, struct options *o, char *why)
 	rc = default_paths_fill(c, why);
 	if (!rc && !is_given)
 		strcpy(o->found_socket, c->socket);
-	return rc;
+	return rc ? rc : space_check_paths(c, why);
 }
 
 static int read_config(struct config *ret, void *context, char *why)
@@ -239,6 +241,19 @@ static void print_key(const struct config *c)
 	printf("\n");
 }
 
+static void print_spaces(const struct config *c)
+{
+	printf("spaces at most %u, default_space %s\n", c->spaces, c->default_is_user ? "user" : "shared");
+	for (unsigned i = 0; i < c->n_declared; i++) {
+		const struct config_space *entry = &c->declared[i];
+
+		printf("space %s: ", entry->name);
+		if (entry->gid != SPACE_NO_ID)
+			printf("group %u, ", entry->gid);
+		printf("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
+	}
+}
+
 static int print_config(const struct config *c)
 {
 	static const char *const engines[] = { "auto", "io_uring", "epoll" };
@@ -263,6 +278,8 @@ static int print_config(const struct config *c)
 		printf("priority nice: " PRIORITY_LOWERED_TEXT "\n");
 	if (!c->single)
 		print_key(c);
+	if (c->spaces)
+		print_spaces(c);
 	return EXIT_SUCCESS;
 }
 
@@ -313,6 +330,10 @@ int main(int argc, char **argv)
 		return reactor_run();
 	}
 
+	if (argc == 3 && !strcmp(argv[1], "--space")) { /* likewise */
+		prctl(PR_SET_NAME, "paxshmd");
+		return space_main(argv[2]);
+	}
 	if (argc >= 2 && !strcmp(argv[1], "--serve")) /* only for paxctl serve */
 		return serve_main(argc - 1, argv + 1);
 

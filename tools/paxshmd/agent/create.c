@@ -104,6 +104,10 @@ static const char *attach(struct agent *a, const struct agent_segments *segments
 	undo_add_area(&a->undo, segments->tables, tables_size(&capacity));
 	if (fresh) {
 		tables_format(segments->tables, &capacity, a->config.cluster, a->config.self);
+		if (a->config.space[0])
+			memcpy(segments->tables->space, a->config.space, NAME_BYTES);
+		if (a->config.cluster_id)
+			segments->tables->cluster_id = a->config.cluster_id;
 		arena_format(segments->arena, segments->tables);
 		segments->tables->ready = 1;
 		atom_store_release(&p->segment.magic, SEGMENT_MAGIC);

@@ -3,8 +3,10 @@
  * keeper_ipc: the messages between keeper and agent over their socket pair. The keeper sends an agent all it needs,
  * then GO. The agent sends the keeper each descriptor that must outlive it, before its first use.
  *
- *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* GO ......................... END, LEAVE or PAUSE
- *   agent -> keeper                                        SERVES (SESSION_BEGINS ... SESSION_ENDED | LINK)*
+ *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* GO ....... SPACE_ENDED* ....... END, LEAVE or PAUSE
+ *   agent -> keeper                                    SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED)* IDLE
+ *
+ * The site's keeper sends a space's keeper CONFIG and SPACE, and another CONFIG for each reload.
  *
  * A message that was sent is never lost: after an agent's death the keeper first empties the socket. What a later
  * keeper must know is written to the process list (process_list.h) before the message is sent.
@@ -32,12 +34,15 @@
 enum ipc_kind {
 	IPC_CONFIG = 1, /* fd: struct config in a memfd */
 	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding */
-	IPC_LISTEN,     /* fds: UNIX socket, lock file, and TCP socket unless the cluster is one host */
+	IPC_LISTEN,     /* fds: UNIX socket or a space's channel, lock file, and perhaps a TCP socket */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
 	IPC_GO,         /* a keeper of release 0.1.0 adds an fd, which is not used */
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
+	/* space; fd: the site's end of its channel. To its keeper: founding; fds: the other end, perhaps its store */
+	IPC_SPACE,
+	IPC_SPACE_ENDED, /* space */
 
 	IPC_SERVES = 100,
 	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */
@@ -46,11 +51,14 @@ enum ipc_kind {
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
 	IPC_LINK,           /* ignored: an agent of release 0.1.0 may have left one in the socket pair */
+	IPC_SPACE_WANTED,   /* space, founding; fds: both ends of a new channel: start this space */
+	IPC_IDLE,           /* stop this space */
 
 	/* Only in the keeper's fdstore (keeper/fdstore.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
 	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
 	IPC_DEFERRED,     /* the state was too large to be kept up to date here */
+	IPC_SPACE_STORE,  /* space; fds: both ends of its store */
 };
 
 struct ipc_message {
@@ -60,13 +68,17 @@ struct ipc_message {
 	uint32_t has_socket, welcomed, founding;
 	uint32_t pid, uid; /* of the session's opener */
 	uint32_t starts;   /* of keepers in a row whose agents did not come to serve */
-	uint64_t nonce, heir_of;
+	union {
+		uint64_t nonce;
+		uint64_t space; /* its id: config/space.h */
+	};
+	uint64_t heir_of;
 };
 
 /* Whether it matters beyond the life of this agent. */
 static inline bool keeper_ipc_is_lasting(const struct ipc_message *m)
 {
-	return m->kind != IPC_SERVES && m->kind != IPC_LINK;
+	return m->kind != IPC_SERVES && m->kind != IPC_LINK && m->kind != IPC_SPACE_WANTED && m->kind != IPC_IDLE;
 }
 
 /* The descriptors stay the caller's. 0 or -errno; -EPIPE: the other end has closed. */

@@ -16,6 +16,7 @@
 #define QUOTES 8
 
 static const char *log_part = "paxshmd";
+static char log_space[80]; /* with its key and a blank */
 static bool log_journal;
 
 /* JOURNAL_STREAM=DEVICE:INODE names the journal's stream (systemd.exec(5)). The variable may be inherited, and
@@ -34,6 +35,11 @@ void log_begin(const char *part)
 {
 	log_part = part;
 	log_journal = is_journal(STDERR_FILENO);
+}
+
+void log_set_space(const char *name)
+{
+	snprintf(log_space, sizeof(log_space), "space=%s ", name);
 }
 
 static const char *level_word(int level)
@@ -63,9 +69,9 @@ static size_t begin_line(char *line, size_t size, int level)
 	char time[48];
 
 	if (log_journal) /* it shows its own time */
-		return (size_t)snprintf(line, size, "<%d>part=%s ", level, log_part);
+		return (size_t)snprintf(line, size, "<%d>part=%s %s", level, log_part, log_space);
 	stamp(time, sizeof(time));
-	return (size_t)snprintf(line, size, "%slevel=%s part=%s ", time, level_word(level), log_part);
+	return (size_t)snprintf(line, size, "%slevel=%s part=%s %s", time, level_word(level), log_part, log_space);
 }
 
 static void write_line(int level, const char *format, va_list arguments)

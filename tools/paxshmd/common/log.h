@@ -21,6 +21,9 @@
 /* `part`: "keeper" or "agent"; not copied. Checks whether standard error is the journal. */
 void log_begin(const char *part);
 
+/* From now on each line has space=NAME behind the part. `name` is copied. */
+void log_set_space(const char *name);
+
 /* `format`: the rest of the line: event=… and more pairs. */
 void log_line(int level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tools/paxshmd/config/space.h"
 
 /* ---- settings that are whole numbers ---- */
 
@@ -30,9 +31,19 @@ static const struct number {
 	{ "handover_ms", offsetof(struct config, handover_ms), 0, 60 * 1000 },
 	{ "keep_ms", offsetof(struct config, keep_ms), 0, 24 * 3600 * 1000 },
 	{ "relay_group", offsetof(struct config, relay_group), 1, RELAY_GROUP_MAX },
+	{ "spaces", offsetof(struct config, spaces), 0, SPACES_MAX },
+	{ "space_idle_ms", offsetof(struct config, space_idle_ms), 100, 24 * 3600 * 1000 },
 };
 
-static const char *const words[] = { "cluster", "socket", "state", "loop", "priority", "key", "insecure", "rdma" };
+static const struct number space_numbers[] = {
+	{ "gid", offsetof(struct config_space, gid), 0, SPACE_NO_ID - 1L },
+	{ "locks", offsetof(struct config_space, locks), 1, TABLE_ROWS_MAX },
+	{ "claims", offsetof(struct config_space, claims), 1, TABLE_ROWS_MAX },
+	{ "sessions", offsetof(struct config_space, sessions), 1, SESSIONS_MAX },
+};
+
+static const char *const words[] = { "cluster", "socket",   "state", "loop",         "priority",
+				     "key",     "insecure", "rdma",  "default_space" };
 
 /* ---- one reading ---- */
 
@@ -41,7 +52,11 @@ static struct reading {
 	struct config *c;
 	unsigned number_line[ARRAY_LEN(numbers)], word_line[ARRAY_LEN(words)];
 	struct config_entry entry; /* the host entry being read */
-	bool mute;                 /* the name server does not answer */
+	struct space_reading {     /* and the space entry */
+		struct config_space entry;
+		unsigned number_line[ARRAY_LEN(space_numbers)], closed_line;
+	} space;
+	bool mute; /* the name server does not answer */
 } * reading;
 
 static bool contains(const char *text, const char *part)
@@ -61,7 +76,7 @@ static void parser_error(cfg_t *cfg, const char *format, va_list arguments)
 	else if (contains(what, "boolean value"))
 		remedy = "write yes or no";
 	else if (contains(what, "duplicate title"))
-		remedy = "give each host one entry";
+		remedy = "give each host and each space one entry";
 	else if (contains(what, "missing title"))
 		remedy = "write host \"NAME\" { … }";
 	else if (contains(what, "premature end"))
@@ -99,20 +114,26 @@ static int take_number(cfg_t *cfg, cfg_opt_t *opt, const char *value, void *ret)
 	return 0;
 }
 
-static int check_number(cfg_t *cfg, cfg_opt_t *opt)
+/* `table` has the setting, and lines[] its line so far. */
+static int store_number(cfg_t *cfg, cfg_opt_t *opt, const struct number *table, unsigned *lines, void *ret)
 {
 	unsigned i = 0;
 	long value = cfg_opt_getnint(opt, 0);
 
-	while (strcmp(numbers[i].name, cfg_opt_name(opt)))
+	while (strcmp(table[i].name, cfg_opt_name(opt)))
 		i++;
-	if (once(&reading->number_line[i], cfg, opt))
+	if (once(&lines[i], cfg, opt))
 		return -1;
-	if (value < numbers[i].least || value > numbers[i].most)
+	if (value < table[i].least || value > table[i].most)
 		return config_wrong((unsigned)cfg->line, "%s = %ld is out of range; choose a number from %ld to %ld",
-				    numbers[i].name, value, numbers[i].least, numbers[i].most);
-	*(uint32_t *)((char *)reading->c + numbers[i].at) = (uint32_t)value;
+				    table[i].name, value, table[i].least, table[i].most);
+	*(uint32_t *)((char *)ret + table[i].at) = (uint32_t)value;
 	return 0;
+}
+
+static int check_number(cfg_t *cfg, cfg_opt_t *opt)
+{
+	return store_number(cfg, opt, numbers, reading->number_line, reading->c);
 }
 
 static int take_path(unsigned line, const char *name, const char *value, char *ret, size_t cap)
@@ -169,6 +190,13 @@ static int check_word(cfg_t *cfg, cfg_opt_t *opt)
 			       ? config_wrong(line, "rdma = \"%s\" is not known; choose auto or no", value)
 			       : 0;
 	}
+	if (!strcmp(name, "default_space")) {
+		c->default_is_user = !strcasecmp(value, "user");
+		return c->default_is_user || !strcasecmp(value, "shared")
+			       ? 0
+			       : config_wrong(line, "default_space = \"%s\" is not known; choose shared or user",
+					      value);
+	}
 	if (!strcmp(name, "priority")) {
 		c->priority_origin = PRIORITY_GIVEN;
 		if (take_priority(value, &c->priority))
@@ -223,6 +251,28 @@ static int check_host_end(cfg_t *cfg, cfg_opt_t *opt)
 	entry.line = (unsigned)cfg->line;
 	reading->entry = (struct config_entry){ 0 };
 	return config_add_hosts(reading->c, &entry, &reading->mute);
+}
+
+/* ---- spaces ---- */
+
+static int check_space_number(cfg_t *cfg, cfg_opt_t *opt)
+{
+	return store_number(cfg, opt, space_numbers, reading->space.number_line, &reading->space.entry);
+}
+
+static int check_space_closed(cfg_t *cfg, cfg_opt_t *opt)
+{
+	reading->space.entry.is_closed = cfg_opt_getnbool(opt, 0) == cfg_true;
+	return once(&reading->space.closed_line, cfg, opt);
+}
+
+static int check_space_end(cfg_t *cfg, cfg_opt_t *opt)
+{
+	struct config_space entry = reading->space.entry;
+
+	reading->space = (struct space_reading){ .entry = SPACE_DEFAULTS };
+	return config_add_space(reading->c, cfg_title(cfg_opt_getnsec(opt, cfg_opt_size(opt) - 1)), entry,
+				(unsigned)cfg->line);
 }
 
 /* ---- the key ---- */
@@ -391,6 +441,14 @@ static cfg_t *new_parser(void)
 		CFG_STR("role", 0, CFGF_NODEFAULT),
 		CFG_END(),
 	};
+	static cfg_opt_t space[] = {
+		CFG_INT_CB("gid", 0, CFGF_NODEFAULT, take_number),
+		CFG_INT_CB("locks", 0, CFGF_NODEFAULT, take_number),
+		CFG_INT_CB("claims", 0, CFGF_NODEFAULT, take_number),
+		CFG_INT_CB("sessions", 0, CFGF_NODEFAULT, take_number),
+		CFG_BOOL("closed", cfg_false, CFGF_NODEFAULT),
+		CFG_END(),
+	};
 	static cfg_opt_t settings[] = {
 		CFG_STR("cluster", 0, CFGF_NODEFAULT),
 		CFG_STR("socket", 0, CFGF_NODEFAULT),
@@ -411,6 +469,10 @@ static cfg_t *new_parser(void)
 		CFG_INT_CB("handover_ms", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("keep_ms", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("relay_group", 0, CFGF_NODEFAULT, take_number),
+		CFG_INT_CB("spaces", 0, CFGF_NODEFAULT, take_number),
+		CFG_INT_CB("space_idle_ms", 0, CFGF_NODEFAULT, take_number),
+		CFG_STR("default_space", 0, CFGF_NODEFAULT),
+		CFG_SEC("space", space, CFGF_MULTI | CFGF_TITLE | CFGF_NO_TITLE_DUPES),
 		CFG_SEC("host", host, CFGF_MULTI | CFGF_TITLE | CFGF_NO_TITLE_DUPES),
 		CFG_END(),
 	};
@@ -428,12 +490,18 @@ static cfg_t *new_parser(void)
 	cfg_set_validate_func(cfg, "host|port", check_host_port);
 	cfg_set_validate_func(cfg, "host|role", check_host_role);
 	cfg_set_validate_func(cfg, "host", check_host_end);
+	cfg_set_validate_func(cfg, "space|gid", check_space_number);
+	cfg_set_validate_func(cfg, "space|locks", check_space_number);
+	cfg_set_validate_func(cfg, "space|claims", check_space_number);
+	cfg_set_validate_func(cfg, "space|sessions", check_space_number);
+	cfg_set_validate_func(cfg, "space|closed", check_space_closed);
+	cfg_set_validate_func(cfg, "space", check_space_end);
 	return cfg;
 }
 
 int config_read(struct config *ret, const char *path, const char *host, char *why)
 {
-	struct reading now = { .c = ret };
+	struct reading now = { .c = ret, .space.entry = SPACE_DEFAULTS };
 	cfg_t *cfg = NULL;
 	char *text;
 
@@ -449,7 +517,8 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 		config_wrong(0, "cannot be parsed; paxshmd.conf(5) describes the file");
 	else if (!ret->cluster[0])
 		config_wrong(0, "the cluster has no name; add cluster = \"NAME\"");
-	else if (!read_key() && !check_hosts() && !check_timings() && !find_self(host))
+	else if (!read_key() && !config_check_spaces(ret, line_of_number("spaces")) && !check_hosts() &&
+		 !check_timings() && !find_self(host))
 		check_self();
 	if (cfg)
 		cfg_free(cfg);

@@ -55,7 +55,7 @@ _Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_s
 struct config_space {
 	char name[NAME_BYTES];
 	uint32_t gid;                     /* UINT32_MAX: it is for users */
-	uint32_t locks, claims, sessions; /* 0: the default */
+	uint32_t locks, claims, sessions; /* claims 0: as many as locks */
 	uint32_t is_closed;
 };
 
@@ -125,6 +125,8 @@ const char *config_misfit(const struct config *now, const struct config *next);
 /* Appends to the hosts of `next`, behind n_hosts, those that `now` lists or remembers and `next` does not list. They
  * may still be registered, and then their addresses are needed. */
 void config_remember(struct config *next, const struct config *now);
+/* The voters that the file lists. */
+struct voter_list config_voters(const struct config *c);
 /* How many hosts it has, with those that it remembers. */
 unsigned config_known_hosts(const struct config *c);
 

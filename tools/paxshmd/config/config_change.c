@@ -20,6 +20,9 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 	" cannot change in a running cluster, because all hosts must agree on it. Warning: a change needs a new " \
 	"cluster, which restarts the fencing tokens (CHANGING CLUSTER-WIDE SETTINGS in paxshmd(8))"
 
+#define BY_STOPPING \
+	" cannot change while paxshmd runs: stop paxshmd on all hosts, change it there, and start them again"
+
 /* Otherwise links to hosts would be lost. */
 static bool resolves_as_many(const struct config *next, const struct config *now)
 {
@@ -45,6 +48,7 @@ static struct fixed find_fixed(const struct config *now, const struct config *ne
 	const struct config_host *self = &now->hosts[now->self], *then = &next->hosts[next->self];
 	const struct fixed fixed[] = {
 		{ !strcmp(now->cluster, next->cluster) && now->single == next->single, FIXED("cluster", BY_FOUNDING) },
+		{ now->default_is_user == next->default_is_user, FIXED("default_space", BY_STOPPING) },
 		{ now->locks == next->locks, FIXED("locks", BY_FOUNDING) },
 		{ now->leader_lease_ms == next->leader_lease_ms, FIXED("leader_lease_ms", BY_FOUNDING) },
 		{ now->host_lease_ms == next->host_lease_ms, FIXED("host_lease_ms", BY_FOUNDING) },
@@ -78,6 +82,16 @@ const char *config_fixed(const struct config *now, const struct config *next)
 const char *config_misfit(const struct config *now, const struct config *next)
 {
 	return find_fixed(now, next).name;
+}
+
+struct voter_list config_voters(const struct config *c)
+{
+	struct voter_list l = { 0 };
+
+	for (unsigned i = 0; i < c->n_hosts && l.n < VOTERS_MAX; i++)
+		if (c->hosts[i].role == HOST_VOTER)
+			voter_list_toggle(&l, c->hosts[i].id);
+	return l;
 }
 
 unsigned config_known_hosts(const struct config *c)

@@ -27,6 +27,7 @@ void config_defaults(struct config *ret)
 	ret->handover_ms = 10;
 	ret->keep_ms = 30000;
 	ret->relay_group = RELAY_GROUP_MAX;
+	ret->space_idle_ms = 300000;
 }
 
 void config_job(struct config *ret)

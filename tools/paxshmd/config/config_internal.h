@@ -6,6 +6,7 @@
  *   config_defaults.c their defaults
  *   config_text.c     the text of the file, before the parser reads it
  *   config_hosts.c    the hosts that one entry names
+ *   config_spaces.c   the entries that declare spaces
  *   config_address.c  the addresses of hosts
  *   config_error.c    what is wrong, with file and line
  */
@@ -36,6 +37,11 @@ struct config_entry {
 
 /* Appends its hosts to those of `c`. `mute`: see config_locate(). 0 or -1. */
 int config_add_hosts(struct config *c, const struct config_entry *e, bool *mute);
+
+/* ---- config_spaces.c ---- */
+
+int config_add_space(struct config *c, const char *name, struct config_space entry, unsigned line); /* 0 or -1 */
+int config_check_spaces(const struct config *c, unsigned line); /* when the key was read; 0 or -1 */
 
 /* ---- config_text.c ---- */
 

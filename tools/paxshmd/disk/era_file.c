@@ -53,16 +53,6 @@ static uint64_t hash_of_voters(const struct config *c)
 	return sum;
 }
 
-static struct voter_list voters_of(const struct config *c)
-{
-	struct voter_list l = { 0 };
-
-	for (unsigned i = 0; i < c->n_hosts && l.n < VOTERS_MAX; i++)
-		if (c->hosts[i].role == HOST_VOTER)
-			voter_list_toggle(&l, c->hosts[i].id);
-	return l;
-}
-
 int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[PATH_MAX])
 {
 	char name[NAME_MAX];
@@ -74,7 +64,7 @@ int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[
 				   .host = c->hosts[c->self].id,
 				   .boot = files_hash(FILES_BOOT_ID),
 				   .machine = this_machine(),
-				   .voters = voters_of(c),
+				   .voters = config_voters(c),
 				   .voters_hash = hash_of_voters(c) };
 	return 0;
 }

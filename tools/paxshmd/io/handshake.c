@@ -43,7 +43,7 @@ static bool has_other_clocks(const struct agent_identity *agent, pid_t pid, cons
 	       !process_identity_has_our_clocks(pid);
 }
 
-static int check_namespaces(const struct agent_identity *agent, pid_t pid, const struct greeting *g, char *why)
+int handshake_check(const struct agent_identity *agent, pid_t pid, const struct greeting *g, char *why)
 {
 	if (!(g->flags & GREETING_ANY_PID_NS) && has_other_pids(agent, pid, g))
 		return because(why, -EPERM,
@@ -56,12 +56,11 @@ static int check_namespaces(const struct agent_identity *agent, pid_t pid, const
 	return 0;
 }
 
-int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting,
-		    size_t len, uint32_t *ret_flags, char *why)
+int handshake_read(const struct agent_identity *agent, const void *bytes, size_t len, struct greeting *ret, char *why)
 {
 	struct greeting g = { 0 };
 
-	memcpy(&g, greeting, MIN(len, sizeof(g)));
+	memcpy(&g, bytes, MIN(len, sizeof(g)));
 	/* That of another version may have another length. */
 	if (len >= offsetof(struct greeting, flags) && g.magic == GREETING_MAGIC && g.version != LAYOUT_VERSION)
 		return because(why, -EPROTO,
@@ -76,38 +75,37 @@ int handshake_check(const struct agent_identity *agent, const struct client_proc
 			       "the program asks for cluster \"%.63s\", but this agent is in cluster \"%.63s\": "
 			       "correct one of them, or use another socket",
 			       g.cluster, agent->cluster);
-	if (g.space[0] && strcmp(g.space, "default"))
-		return because(why, -EINVAL, "there is no space \"%.63s\": leave it out, or use \"default\"", g.space);
-	int rc = check_namespaces(agent, (pid_t)client->identity.pid, &g, why);
-
-	if (!rc)
-		*ret_flags = g.flags;
-	return rc;
+	*ret = g;
+	return 0;
 }
 
 /* ---- the answer ---- */
 
-static int answer(int socket, const struct agent_identity *agent, struct welcome *w, const int *fds, unsigned n)
+struct welcome handshake_welcome_for(const struct agent_identity *agent, int result)
 {
-	w->magic = GREETING_MAGIC;
-	w->version = LAYOUT_VERSION;
-	w->host = agent->host;
-	snprintf(w->cluster, sizeof(w->cluster), "%s", agent->cluster);
-	snprintf(w->host_name, sizeof(w->host_name), "%s", agent->host_name);
-	return sys_send_fds(socket, w, sizeof(*w), fds, n, MSG_DONTWAIT | MSG_NOSIGNAL);
+	struct welcome w = {
+		.magic = GREETING_MAGIC, .version = LAYOUT_VERSION, .result = result, .host = agent->host
+	};
+
+	snprintf(w.cluster, sizeof(w.cluster), "%s", agent->cluster);
+	snprintf(w.host_name, sizeof(w.host_name), "%s", agent->host_name);
+	return w;
 }
 
 int handshake_welcome(int socket, const struct agent_identity *agent, uint32_t slot, const int *fds, unsigned n)
 {
-	return answer(socket, agent, &(struct welcome){ .slot = slot }, fds, n);
+	struct welcome w = handshake_welcome_for(agent, 0);
+
+	w.slot = slot;
+	return sys_send_fds(socket, &w, sizeof(w), fds, n, MSG_DONTWAIT);
 }
 
 void handshake_answer(int socket, const struct agent_identity *agent, int result, const char *reason)
 {
-	struct welcome w = { .result = result };
+	struct welcome w = handshake_welcome_for(agent, result);
 
 	snprintf(w.reason, sizeof(w.reason), "%s", reason);
-	(void)answer(socket, agent, &w, NULL, 0);
+	(void)sys_send_fds(socket, &w, sizeof(w), NULL, 0, MSG_DONTWAIT);
 }
 
 int handshake_open_life(int life_fd)

@@ -17,10 +17,12 @@ struct agent_identity {
 
 void handshake_read_namespaces(struct agent_identity *agent);
 
-/* Whether the client that sent these bytes may have a session. 0 and its GREETING_ flags; or -errno, explained in
- * why[CONFIG_WHY]. */
-int handshake_check(const struct agent_identity *agent, const struct client_process *client, const void *greeting,
-		    size_t len, uint32_t *ret_flags, char *why);
+/* Each returns 0; or -errno, explained in why[CONFIG_WHY]. Whether these bytes are a greeting for this site: */
+int handshake_read(const struct agent_identity *agent, const void *bytes, size_t len, struct greeting *ret, char *why);
+/* Whether the agent can serve that process: */
+int handshake_check(const struct agent_identity *agent, pid_t pid, const struct greeting *g, char *why);
+
+struct welcome handshake_welcome_for(const struct agent_identity *agent, int result);
 
 /* Gives the client its session, with the descriptors tables (read-only), arena, rings, life; or, with slot 0, tables
  * and arena alone, both read-only. 0 or -errno. */

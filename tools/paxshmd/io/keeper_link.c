@@ -2,7 +2,6 @@
 #include "tools/paxshmd/io/keeper_link.h"
 
 #include <errno.h>
-#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "shm/sys.h"
@@ -23,26 +22,25 @@ void keeper_link_send(struct keeper_link *k, const struct ipc_message *m, const 
 		keeper_link_exit(k, 0);
 }
 
-void keeper_link_receive(struct keeper_link *k)
+bool keeper_link_receive(struct keeper_link *k, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
 {
-	struct ipc_message m;
-	int fds[IPC_FDS_MAX], rc;
-	unsigned n = 0;
+	int rc;
 
-	while ((rc = keeper_ipc_receive(IPC_FD, false, &m, fds, &n)) > 0) {
-		if (m.kind == IPC_LEAVE)
+	while ((rc = keeper_ipc_receive(IPC_FD, false, ret, fds, ret_n)) > 0) {
+		if (ret->kind == IPC_LEAVE) {
 			k->leave_until_ns = sys_now_ns() + LEAVE_NS;
-		if (m.kind == IPC_PAUSE) {
+		} else if (ret->kind == IPC_PAUSE) {
 			k->leave_until_ns = sys_now_ns() + PAUSE_NS;
 			k->pauses = true;
-		}
-		if (m.kind == IPC_END)
+		} else if (ret->kind == IPC_END) {
 			keeper_link_exit(k, 0);
-		while (n)
-			close(fds[--n]);
+		} else {
+			return true;
+		}
 	}
 	if (rc != -EAGAIN && !k->exits) {
 		log_line(LOG_ERR, "event=agent.orphaned text=\"the keeper has ended, so the agent exits\"");
 		keeper_link_exit(k, 1);
 	}
+	return false;
 }

@@ -22,6 +22,16 @@
 
 /* ---- events ---- */
 
+static void handle_keeper(struct reactor *r)
+{
+	struct ipc_message m;
+	int fds[IPC_FDS_MAX];
+	unsigned n;
+
+	while (keeper_link_receive(&r->keeper, &m, fds, &n))
+		space_channels_take(&r->space_channels, &m, fds, n);
+}
+
 static void handle_event(void *context, const struct loop_event *event)
 {
 	struct reactor *r = context;
@@ -33,9 +43,11 @@ static void handle_event(void *context, const struct loop_event *event)
 		agent_driver_set_time(r, event->now_ns);
 	switch (event->tag >> 56) {
 	case LINK_TAG: links_event(r->peers.links, event, r->driver.now_ns); break;
-	case WATCH_KEEPER: keeper_link_receive(&r->keeper); break;
+	case WATCH_KEEPER: handle_keeper(r); break;
 	case WATCH_CONNECT: session_accept_handle_connect(r, event->result); break;
 	case WATCH_GREETING: session_accept_handle_greeting(r, slot); break;
+	case WATCH_CHANNEL: space_service_handle_channel(r); break;
+	case WATCH_ACCOUNTS: space_start_handle_accounts(r); break;
 	case WATCH_RESOLVER: peer_list_handle_resolver(r); break;
 	case WATCH_ERA_FILE: agent_driver_recorded(r); break;
 	case WATCH_SESSION_SOCKET: session_events_handle_socket(r, slot); break;
@@ -57,7 +69,7 @@ static bool leave(struct reactor *r)
 /* Does all that can be done now; answers until when the process may sleep, 0: it may not. */
 static uint64_t work(struct reactor *r)
 {
-	uint64_t peers_ns, clients_ns, links_ns = NEVER, until;
+	uint64_t peers_ns, clients_ns, space_ns, links_ns = NEVER, until;
 	bool has_left;
 
 	agent_driver_read_clocks(r);
@@ -66,6 +78,7 @@ static uint64_t work(struct reactor *r)
 	agent_driver_run(r);
 	has_left = r->keeper.leave_until_ns && !is_ending(r) && leave(r);
 	clients_ns = session_accept_tick(r);
+	space_ns = space_service_tick(r);
 	if (r->peers.links) {
 		links_ns = links_tick(r->peers.links, r->driver.now_ns);
 		links_flush(r->peers.links);
@@ -76,7 +89,7 @@ static uint64_t work(struct reactor *r)
 	if (r->driver.again || more_message || is_ending(r))
 		return 0;
 	until = MIN(peers_ns, clients_ns);
-	until = MIN(until, links_ns);
+	until = MIN(until, MIN(space_ns, links_ns));
 	if (r->keeper.leave_until_ns)
 		return MIN(until, r->driver.now_ns + LEAVE_PAUSE_NS);
 	return agent_driver_may_sleep(r) ? MIN(until, r->driver.wake_at_ns) : 0;

@@ -5,13 +5,16 @@
  *
  *   reactor.c                           the event loop
  *   takeover.c                          start: what the keeper hands over, sessions included
+ *   space_service.c                     in a space: connections from the site's agent
  *   peers.c, session_accept.c           links to other hosts; programs that connect
+ *   space_route.c, space_start.c        at a site: connections for spaces; which spaces start
  *   guests.c                            hosts that no configuration lists
  *   peer_list.c                         which hosts those are, and where
  *   session_events.c, shown_process.c   open sessions: messages, adopted processes, ends
  *   agent_driver.c                      steps the agent, carries its actions out
  *   message_wakes.c                        whom messages wake
  *   client_session.c, listeners.c       descriptors
+ *   space_channels.c                    at a site: the spaces that run
  *   keeper_link.c                       messages to the keeper
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_REACTOR_INTERNAL_H
@@ -30,6 +33,9 @@
 #include "tools/paxshmd/io/peers/peers.h"
 #include "tools/paxshmd/disk/era_file_writer.h"
 #include "tools/paxshmd/io/session_accept.h"
+#include "tools/paxshmd/io/spaces/space_channels.h"
+#include "tools/paxshmd/io/spaces/space_service.h"
+#include "tools/paxshmd/io/spaces/space_start.h"
 #include "tools/paxshmd/io/spin.h"
 
 struct reactor {
@@ -40,8 +46,8 @@ struct reactor {
 	struct segment private_state, public_tables, arena;
 	struct tables *tables; /* in public_tables */
 	int tables_fd;         /* the same, read-only: for programs */
-	int client_fd;         /* listening UNIX socket */
-	int peer_fd;           /* TCP socket, perhaps not bound yet; -1: a cluster of one host */
+	int client_fd;         /* listening UNIX socket; in a space, its channel */
+	int peer_fd;           /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
 	int life_fd;           /* lock file: see handshake_open_life() */
 	bool founding;
 
@@ -51,6 +57,9 @@ struct reactor {
 	struct agent_driver driver;
 	struct session_accept accept;
 	struct peers peers;
+	struct space_channels space_channels;
+	struct space_start space_start;
+	struct space_service space_service;
 	struct era_file_writer era_file_writer;
 	struct spin spin;
 	struct busiest_keys busiest_keys;
@@ -73,7 +82,9 @@ enum watch {
 	WATCH_SESSION_SOCKET,
 	WATCH_SESSION_PROCESS,
 	WATCH_RESOLVER,
-	WATCH_ERA_FILE
+	WATCH_ERA_FILE,
+	WATCH_CHANNEL,
+	WATCH_ACCOUNTS
 };
 
 static inline uint64_t watch_tag(enum watch watch, uint32_t slot, uint32_t place)

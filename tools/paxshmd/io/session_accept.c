@@ -17,6 +17,7 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
+#include "tools/paxshmd/io/spaces/space_route.h"
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
 #define ADMITTED_A_TURN 16u /* of those that wait for a session: each costs some 50 us */
@@ -37,9 +38,10 @@ void session_accept_start(struct reactor *r)
 /* ---- a session for the client ---- */
 
 /* Gives the client a session. On success it has taken over `socket` and the client's pidfd. 0 or -errno. */
-static int open_session(struct reactor *r, const struct client_process *client, int socket, uint32_t slot)
+static int open_session(struct reactor *r, const struct client_process *client, int socket, uint32_t slot,
+			bool only_looks)
 {
-	const struct client_session *s = &r->sessions[slot];
+	struct client_session *s = &r->sessions[slot];
 	struct segment rings = SEGMENT_NONE;
 	int life_fd = handshake_open_life(r->life_fd), rc;
 
@@ -57,6 +59,9 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 	batch_job_name(at->agent_job.id, sizeof(at->agent_job.id));
 	/* The keeper first: from here on this process may be killed at any instruction. */
 	client_session_open(r, slot, client, socket, rings);
+	s->only_looks = only_looks;
+	if (!only_looks)
+		r->accept.used_ns = r->driver.now_ns;
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_OPEN,
 						    .slot = slot,
 						    .rings = rings.at,
@@ -102,25 +107,26 @@ static int add_reader(struct reactor *r, int socket)
 	return 0;
 }
 
-static int add_waiting(struct reactor *r, int socket, const char *peer, uint32_t pid)
+static int add_waiting(struct reactor *r, int socket, const struct session_identity *who)
 {
 	if (!session_queue_add(socket, false))
 		return -ENOSPC;
 	handshake_answer(socket, &r->accept.agent, WELCOME_QUEUED, "");
-	log_peer("queue", sys_now_ns(), LOG_WARNING,
-		 "event=session.waits peer=%s pid=%u waiting=%u text=\"all %u sessions of this host are in use: the "
-		 "program waits until a session ends; to allow more, raise the setting sessions\"",
-		 peer, pid, session_queue_length(), config_limits(r->config).sessions);
+	log_peer(
+		"queue", sys_now_ns(), LOG_WARNING,
+		"event=session.waits peer=uid:%u pid=%u waiting=%u text=\"all %u sessions of this host are in use: the "
+		"program waits until a session ends; to allow more, raise the setting sessions\"",
+		who->uid, who->pid, session_queue_length(), config_limits(r->config).sessions);
 	return 0;
 }
 
 /* ---- greetings ---- */
 
 /* A session, or what the greeting asks for if there is none. On success `socket` is taken over. */
-static int admit(struct reactor *r, const struct client_process *client, int socket, uint32_t flags, const char *peer)
+static int admit(struct reactor *r, const struct client_process *client, int socket, uint32_t flags)
 {
 	uint32_t slot = session_queue_length() ? 0 : free_slot(r); /* those that wait come first */
-	int rc = slot ? open_session(r, client, socket, slot) : -ENOSPC;
+	int rc = slot ? open_session(r, client, socket, slot, flags & GREETING_LOOKS) : -ENOSPC;
 
 	/* If the agent lacks memory or descriptors for a session, a reader is admitted without one. */
 	if (!rc || (slot && !(flags & GREETING_LOOKS)))
@@ -129,7 +135,7 @@ static int admit(struct reactor *r, const struct client_process *client, int soc
 	if (flags & GREETING_LOOKS)
 		rc = add_reader(r, socket);
 	else if (flags & GREETING_WAITS)
-		rc = add_waiting(r, socket, peer, client->identity.pid);
+		rc = add_waiting(r, socket, &client->identity);
 	if (!rc)
 		close(client->pidfd);
 	return rc;
@@ -152,30 +158,62 @@ static int explain(const struct reactor *r, int rc, char *why)
 	return because(why, rc, "the agent cannot open another session: %s", strerror(-rc));
 }
 
+/* -1: unknown. */
+static uid_t user_of(int socket)
+{
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len) ? (uid_t)-1 : peer.uid;
+}
+
+/* Takes `socket` over. */
+static void refuse(struct reactor *r, int socket, int rc, const char *why)
+{
+	char peer[48];
+
+	snprintf(peer, sizeof(peer), "uid:%u", (unsigned)user_of(socket));
+	log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.refused peer=%s reason=%s", peer, log_quote(why));
+	handshake_answer(socket, &r->accept.agent, rc, why);
+	close_watched(r->loop, &socket);
+}
+
 /* `greeting` NULL: a program that has waited for a session. Takes `socket` over. */
-static void handle_client(struct reactor *r, int socket, const void *greeting, size_t len)
+static void handle_client(struct reactor *r, int socket, const struct greeting *greeting)
 {
 	struct client_process client = { .pidfd = -1 };
-	char why[CONFIG_WHY] = "", peer[48] = "uid:unknown";
-	uint32_t flags;
+	char why[CONFIG_WHY] = "";
 	int rc = process_identity_of_peer(socket, &client);
 
 	if (!rc) {
-		snprintf(peer, sizeof(peer), "uid:%u", client.identity.uid);
 		if (greeting)
-			rc = handshake_check(&r->accept.agent, &client, greeting, len, &flags, why);
+			rc = handshake_check(&r->accept.agent, (pid_t)client.identity.pid, greeting, why);
 		if (!rc)
-			rc = greeting ? admit(r, &client, socket, flags, peer)
-				      : open_session(r, &client, socket, free_slot(r));
+			rc = greeting ? admit(r, &client, socket, greeting->flags)
+				      : open_session(r, &client, socket, free_slot(r), false);
 		if (!rc)
 			return;
 		close(client.pidfd);
 	}
 	if (!why[0])
 		rc = explain(r, rc, why);
-	log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.refused peer=%s reason=%s", peer, log_quote(why));
-	handshake_answer(socket, &r->accept.agent, rc, why);
-	close_watched(r->loop, &socket);
+	refuse(r, socket, rc, why);
+}
+
+void session_accept_take(struct reactor *r, int socket, const void *bytes, size_t len)
+{
+	struct greeting greeting;
+	char why[CONFIG_WHY];
+	int rc = handshake_read(&r->accept.agent, bytes, len, &greeting, why);
+
+	if (!rc)
+		rc = space_route_program(r, socket, &greeting, why);
+	if (rc == ROUTE_HERE)
+		handle_client(r, socket, &greeting);
+	else if (rc == ROUTE_DONE)
+		close_watched(r->loop, &socket);
+	else
+		refuse(r, socket, rc, why);
 }
 
 void session_accept_handle_greeting(struct reactor *r, uint32_t place)
@@ -195,10 +233,34 @@ void session_accept_handle_greeting(struct reactor *r, uint32_t place)
 	while (n_fds && n > 0)
 		close(fds[--n_fds]); /* a greeting brings none */
 	p->fd = -1;
-	handle_client(r, socket, bytes, n > 0 ? (size_t)n : 0);
+	session_accept_take(r, socket, bytes, n > 0 ? (size_t)n : 0);
 }
 
 /* ---- new connections ---- */
+
+/* Closes the oldest silent connection of the user who has the most, so that no user can keep another one out. Returns
+ * its place. The library connects again. */
+static unsigned make_room(struct reactor *r)
+{
+	struct pending_connection *all = r->accept.pending;
+	unsigned chosen = 0, most = 0;
+
+	for (unsigned i = 0; i < PENDING_MAX; i++) {
+		unsigned same = 0;
+
+		for (unsigned j = 0; j < PENDING_MAX; j++)
+			same += all[j].uid == all[i].uid;
+		if (same > most || (same == most && all[i].until_ns < all[chosen].until_ns)) {
+			most = same;
+			chosen = i;
+		}
+	}
+	log_peer("pending", sys_now_ns(), LOG_WARNING,
+		 "event=session.refused peer=uid:%u reason=\"%u connections have not sent a handshake yet\"",
+		 all[chosen].uid, PENDING_MAX);
+	close_watched(r->loop, &all[chosen].fd);
+	return chosen;
+}
 
 static void add_pending(struct reactor *r, int fd)
 {
@@ -207,14 +269,11 @@ static void add_pending(struct reactor *r, int fd)
 
 	while (i < PENDING_MAX && a->pending[i].fd >= 0)
 		i++;
-	if (i == PENDING_MAX) {
-		log_peer("pending", sys_now_ns(), LOG_WARNING,
-			 "event=session.refused peer=unknown reason=\"%u connections have not sent a handshake yet\"",
-			 PENDING_MAX);
-		close(fd);
-		return;
-	}
-	a->pending[i] = (struct pending_connection){ .fd = fd, .until_ns = sys_now_ns() + GREETING_TIMEOUT_NS };
+	if (i == PENDING_MAX)
+		i = make_room(r);
+	a->pending[i] = (struct pending_connection){ .fd = fd,
+						     .uid = user_of(fd),
+						     .until_ns = sys_now_ns() + GREETING_TIMEOUT_NS };
 	a->check_pending_at_ns = MIN(a->check_pending_at_ns, a->pending[i].until_ns);
 	if (loop_poll(r->loop, fd, watch_tag(WATCH_GREETING, i, 0))) {
 		a->pending[i].fd = -1;
@@ -286,7 +345,7 @@ static void admit_waiting(struct reactor *r)
 		int socket = session_queue_next();
 
 		if (socket >= 0)
-			handle_client(r, socket, NULL, 0);
+			handle_client(r, socket, NULL);
 	}
 }
 

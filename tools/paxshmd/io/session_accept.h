@@ -14,15 +14,19 @@ struct session_accept {
 	int reserve_fd; /* closed to answer clients when no other descriptor is left */
 	struct pending_connection {
 		int fd; /* -1: unused */
+		uint32_t uid;
 		uint64_t until_ns;
 	} pending[PENDING_MAX];
 	uint64_t check_pending_at_ns; /* none times out before; 0: check */
+	uint64_t used_ns;             /* when a program last had a session that does more than look */
 };
 
 void session_accept_start(struct reactor *r);
 
 void session_accept_handle_connect(struct reactor *r, int fd_or_error);
 void session_accept_handle_greeting(struct reactor *r, uint32_t place);
+/* A connection with its first message. Takes `socket` over. */
+void session_accept_take(struct reactor *r, int socket, const void *bytes, size_t len);
 /* Once a turn: closes silent connections, gives free sessions to programs that wait; answers when to be called next. */
 uint64_t session_accept_tick(struct reactor *r);
 

@@ -12,6 +12,7 @@
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/program_guards.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/shown_process.h"
@@ -25,10 +26,13 @@ static int take_config(struct reactor *r, int fd)
 {
 	static struct config config; /* large, and one a process */
 	int rc = config_from_segment(&config, fd);
+	char name[NAME_BYTES];
 
 	r->config = &config;
 	if (!rc && config.keys.n)
 		core_dump_disable();
+	if (!rc && config.space)
+		log_set_space(space_name(&config, config.space, name));
 	return rc; /* -EPROTO: the keeper is of another build, and starts an agent of its own */
 }
 
@@ -77,6 +81,8 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 			rc = take_config(r, fds[0]);
 		else if (m.kind == IPC_SESSION)
 			rc = client_session_restore(r, &m, fds, n);
+		else if (m.kind == IPC_SPACE)
+			rc = space_channels_take(&r->space_channels, &m, fds, n);
 		else if (m.kind == IPC_LISTEN && n >= 2)
 			rc = take_sockets(r, fds, n);
 		else if (m.kind == IPC_SEGMENTS && n == 3)
@@ -103,6 +109,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	struct agent_config config = {
 		.self = c->hosts[c->self].id,
 		.founding = m->founding,
+		.cluster_id = space_cluster_id(c),
 		.limits = config_limits(c),
 		.heartbeat_ns = c->heartbeat_ms * NS_PER_MS,
 		.leader_lease_ns = c->leader_lease_ms * NS_PER_MS,
@@ -123,24 +130,19 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		.context = r,
 	};
 	const struct segment_header *state = r->private_state.at;
+	struct voter_list voters = config_voters(c);
 	int rc = sys_random(&config.seed, sizeof(config.seed));
 
 	if (rc)
 		return rc;
 	config.record = era_file_writer_begin(&r->era_file_writer, c, !state->magic, sys_boot_ns());
 	snprintf(config.cluster, sizeof(config.cluster), "%s", c->cluster);
-	/* By id, in whatever order the file lists them. */
-	for (unsigned i = 0; i < c->n_hosts; i++) {
-		unsigned at = config.n_voters;
-
-		if (c->hosts[i].role != HOST_VOTER)
-			continue;
-		for (; at && config.voters[at - 1] > c->hosts[i].id; at--)
-			config.voters[at] = config.voters[at - 1];
-		config.voters[at] = c->hosts[i].id;
-		config.n_voters++;
-	}
-	config.stands_first = !c->state[0] && m->founding && !state->magic && config.self == config.voters[0];
+	space_name(c, c->space, config.space);
+	config.n_voters = voters.n;
+	memcpy(config.voters, voters.voters, voters.n * sizeof(voters.voters[0]));
+	/* The voters of a job or of a space found it together. The leaders of spaces are spread over the voters. */
+	config.stands_first = (!c->state[0] || c->space) && m->founding && !state->magic &&
+			      config.self == voters.voters[(uint32_t)c->space % voters.n];
 	return agent_new(&r->agent, &config, &segments, sys_boot_ns(), ret_why);
 }
 
@@ -278,12 +280,15 @@ static int start_loop(struct reactor *r)
 		log_line(LOG_NOTICE, "event=loop.fallback loop=%s text=%s", log_quote(loop_engine_name(r->loop)),
 			 log_quote(why));
 	rc = loop_poll(r->loop, IPC_FD, watch_tag(WATCH_KEEPER, 0, 0));
-	if (!rc && r->peer_fd >= 0)
+	if (!rc && !r->config->single)
 		rc = peers_start(r);
+	if (!rc)
+		rc = space_start_begin(r);
 	if (!rc)
 		restore_sessions(r);
 	if (!rc)
-		rc = loop_accept(r->loop, r->client_fd, watch_tag(WATCH_CONNECT, 0, 0));
+		rc = r->config->space ? loop_poll(r->loop, r->client_fd, watch_tag(WATCH_CHANNEL, 0, 0))
+				      : loop_accept(r->loop, r->client_fd, watch_tag(WATCH_CONNECT, 0, 0));
 	if (rc) {
 		log_line(LOG_ERR, "event=loop.failed error=%s", log_quote(strerror(-rc)));
 		return 1;

@@ -23,7 +23,7 @@
 #include "tools/paxshmd/keeper/segments.h"
 
 /* In the keeper, which closes all higher descriptors. */
-#define PARENT_FD 3
+#define PARENT_FD IPC_FD
 #define PEER_FD 4
 
 #define OPEN_TIMEOUT_MS 1000u
@@ -55,23 +55,11 @@ int keeper_child_prepare(void)
 
 /* ---- in the keeper ---- */
 
-static int receive_config(struct config *ret, void *context, char *why)
-{
-	struct ipc_message m;
-	int fds[IPC_FDS_MAX];
-	unsigned n = 0;
-
-	(void)context;
-	if (keeper_ipc_receive(PARENT_FD, false, &m, fds, &n) <= 0 || n != 1 || config_from_segment(ret, fds[0]))
-		return because(why, -EPROTO, "the new configuration did not arrive");
-	return 0;
-}
-
 static _Noreturn void become_keeper(struct config *config, bool bootstrap, int parent_fd, int peer_fd, int out)
 {
 	struct keeper_options options = { .bootstrap = bootstrap,
 					  .ends_with_cluster = bootstrap && !config->state[0],
-					  .reread = receive_config,
+					  .reread = keeper_receive_config,
 					  .parent_fd = PARENT_FD,
 					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD };
 	int null = open("/dev/null", O_RDWR), status;

@@ -37,9 +37,8 @@ int agent_process_check_kernel(char *why)
 	return 0;
 }
 
-static _Noreturn void become_agent(const char *file, int control, pid_t keeper)
+static _Noreturn void become_agent(const char *file, char *const argv[], int control, pid_t keeper)
 {
-	char *argv[] = { (char *)"paxshmd", (char *)"--agent", NULL };
 	struct rlimit files;
 	sigset_t none;
 
@@ -65,8 +64,9 @@ static _Noreturn void become_agent(const char *file, int control, pid_t keeper)
 	_exit(127);
 }
 
-int agent_process_start(struct agent_process *ret, const char *file)
+int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value)
 {
+	char *const argv[] = { (char *)"paxshmd", (char *)option, (char *)value, NULL };
 	const struct timeval wait_limit = { .tv_sec = SEND_TIMEOUT_S };
 	struct agent_process p = AGENT_PROCESS_NONE;
 	pid_t self = getpid();
@@ -78,7 +78,7 @@ int agent_process_start(struct agent_process *ret, const char *file)
 	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &wait_limit, sizeof(wait_limit));
 	p.pid = fork();
 	if (p.pid == 0)
-		become_agent(file, pair[1], self);
+		become_agent(file, argv, pair[1], self);
 	rc = -errno;
 	close(pair[1]);
 	if (p.pid < 0) {

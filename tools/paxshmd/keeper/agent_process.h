@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_process: the keeper's child, from fork(2) to waitid(2). It ends with its keeper. */
+/* agent_process: a keeper's child, from fork(2) to waitid(2): its agent, or a space's keeper. It ends with its parent. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_AGENT_PROCESS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_AGENT_PROCESS_H
 
@@ -14,8 +14,9 @@ struct agent_process {
 
 #define AGENT_PROCESS_NONE ((struct agent_process){ .pidfd = -1, .control = -1 })
 
-/* Runs this program file as an agent, which waits for its keeper's messages. 0; or -errno: none was started. */
-int agent_process_start(struct agent_process *ret, const char *file);
+/* Runs this program file with one option and perhaps its value. The process waits for this keeper's messages. 0; or
+ * -errno: none was started. */
+int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value);
 void agent_process_kill(const struct agent_process *p);
 /* Waits for its end, and closes the descriptors. */
 siginfo_t agent_process_reap(struct agent_process *p);

@@ -58,21 +58,28 @@ static void make_room(int fd)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &most, sizeof(most));
 }
 
-void fdstore_open(struct fdstore *s)
+void fdstore_create(struct fdstore *s)
 {
 	int pair[2];
 
-	*s = (struct fdstore){ .in = -1, .out = -1 };
-	find_passed(s);
-	if (s->in >= 0 && s->out >= 0)
-		return;
-	fdstore_close(s);
-	if (!is_offered() || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
+	*s = FDSTORE_NONE;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
 		return;
 	s->in = pair[0];
 	s->out = pair[1];
 	make_room(s->in);
-	if (systemd_store_fd(NAME_IN, s->in) <= 0 || systemd_store_fd(NAME_OUT, s->out) <= 0)
+}
+
+void fdstore_open(struct fdstore *s)
+{
+	*s = FDSTORE_NONE;
+	find_passed(s);
+	if (s->in >= 0 && s->out >= 0)
+		return;
+	fdstore_close(s);
+	if (is_offered())
+		fdstore_create(s);
+	if (fdstore_is_open(s) && (systemd_store_fd(NAME_IN, s->in) <= 0 || systemd_store_fd(NAME_OUT, s->out) <= 0))
 		fdstore_close(s);
 }
 
@@ -81,6 +88,7 @@ void fdstore_close(struct fdstore *s)
 	fd_close(&s->in);
 	fd_close(&s->out);
 	s->used = 0;
+	s->deferred = false;
 }
 
 /* ---- messages ---- */

@@ -32,9 +32,13 @@ struct fdstore {
 	bool deferred; /* messages are not added */
 };
 
+#define FDSTORE_NONE ((struct fdstore){ .in = -1, .out = -1 })
+
 /* Opens the fdstore that the service manager has kept, or gives it a new one; if it keeps nothing, there is no
  * fdstore. */
 void fdstore_open(struct fdstore *s);
+/* An empty one that the service manager does not know. If that is impossible, *s is not open. */
+void fdstore_create(struct fdstore *s);
 void fdstore_close(struct fdstore *s);
 static inline bool fdstore_is_open(const struct fdstore *s)
 {

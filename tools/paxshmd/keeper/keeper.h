@@ -15,9 +15,17 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_KEEPER_H
 
 #include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/keeper/fdstore.h"
 
 /* Reads the configuration again, as it was read at the start. 0, or -errno and why[CONFIG_WHY]. */
 typedef int keeper_reread(struct config *ret, void *context, char *why);
+
+keeper_reread keeper_receive_config; /* from a parent whose socket is IPC_FD */
+
+struct keeper_space { /* what the keeper of a space has from the site's: space_keepers.h */
+	int channel;
+	struct fdstore store;
+};
 
 struct keeper_options {
 	bool bootstrap;
@@ -27,8 +35,9 @@ struct keeper_options {
 	/* A socket whose orders the keeper obeys instead of signals, which a batch system sends to all processes of a
 	 * job: input means reload, and its end means stop. -1: none. */
 	int parent_fd;
-	bool may_run_starter;   /* starter_guard_follow() decides */
-	bool ends_with_cluster; /* all hosts stop together, so this one need not leave the cluster first */
+	const struct keeper_space *space; /* NULL: the keeper is no space's */
+	bool may_run_starter;             /* starter_guard_follow() decides */
+	bool ends_with_cluster;           /* all hosts stop together, so this one need not leave the cluster first */
 };
 
 /* Serves until it is stopped; a reload changes *config. Returns the exit status: 0: stopped; 1: could not start, or

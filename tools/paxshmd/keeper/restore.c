@@ -24,6 +24,7 @@ struct previous {
 	int control, agent_pidfd; /* of the last agent */
 	pid_t agent;
 	bool deferred;
+	struct space_keepers *spaces;
 };
 
 /* ---- reading ---- */
@@ -40,6 +41,8 @@ static void take(struct previous *p, struct state_fds *state, const struct ipc_m
 		p->control = fds[0];
 		p->agent_pidfd = fds[1];
 		p->agent = (pid_t)m->pid;
+	} else if (m->kind == IPC_SPACE_STORE && n == 2) {
+		space_keepers_restore(p->spaces, m->space, fds);
 	} else if (m->kind == IPC_DEFERRED && !n) {
 		p->deferred = true;
 	} else {
@@ -76,8 +79,9 @@ static int end_agent(struct fdstore *store, const struct previous *p, struct sta
 	while (fdstore_forward(store, p->control, &m, fds, &n) > 0)
 		if (keeper_ipc_is_lasting(&m))
 			state_fds_take(state, &m, fds, n);
-		else if (n)
-			close(fds[0]);
+		else
+			while (n)
+				close(fds[--n]);
 	return 0;
 }
 
@@ -132,9 +136,10 @@ static const char *find_misfit(struct fdstore *store, const struct config *confi
 	return end_agent(store, p, state) ? "the previous agent does not exit" : NULL;
 }
 
-bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state, struct succession *ret)
+bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state,
+		   struct space_keepers *spaces, struct succession *ret)
 {
-	struct previous p = { .lock_fd = -1, .control = -1, .agent_pidfd = -1 };
+	struct previous p = { .lock_fd = -1, .control = -1, .agent_pidfd = -1, .spaces = spaces };
 	char why[CONFIG_WHY];
 	const char *misfit;
 	bool is_empty;

@@ -4,6 +4,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
 
 #include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/keeper/space_keepers.h"
 #include "tools/paxshmd/keeper/state_fds.h"
 #include "tools/paxshmd/keeper/fdstore.h"
 
@@ -16,7 +17,9 @@ struct succession {
 };
 
 /* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing,
- * or it cannot be used: then the log says why, and all of it is closed. `state`: initialised. */
-bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state, struct succession *ret);
+ * or it cannot be used: then the log says why, and all of it is closed. `state`: initialised. What spaces have
+ * left goes to `spaces` in either case. */
+bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state,
+		   struct space_keepers *spaces, struct succession *ret);
 
 #endif

@@ -99,6 +99,15 @@ void listeners_set_addresses(struct listeners *l, const union address addresses[
 	l->retry_at_ns = 0;
 }
 
+const union address *listeners_address(const struct reactor *r, unsigned i)
+{
+	const struct listeners *l = &r->listeners;
+
+	if (r->config->space) /* the site's agent listens for it */
+		return i < addresses_count(l->wanted) ? &l->wanted[i] : NULL;
+	return i < l->n ? &l->at[i].address : NULL;
+}
+
 uint64_t listeners_tick(struct reactor *r)
 {
 	struct listeners *l = &r->listeners;

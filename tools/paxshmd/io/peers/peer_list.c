@@ -229,13 +229,14 @@ void peer_list_tell_address(struct reactor *r, uint16_t to)
 {
 	const struct link_peer *p = find(&r->peers, to);
 	struct voter_address own = { .kind = MSG_ADDRESS, .host = (uint16_t)r->tables->self };
+	const union address *address;
 	unsigned n = 0;
 
 	if (!p || !is_observer(r, own.host))
 		return;
-	for (unsigned i = 0; i < r->listeners.n && n < ADDRESSES_MAX; i++)
-		if (!address_is_loopback(&r->listeners.at[i].address) || address_is_loopback(&p->addresses[0]))
-			own.addresses[n++] = r->listeners.at[i].address;
+	for (unsigned i = 0; n < ADDRESSES_MAX && (address = listeners_address(r, i)); i++)
+		if (!address_is_loopback(address) || address_is_loopback(&p->addresses[0]))
+			own.addresses[n++] = *address;
 	send_address_frame(r, to, &own);
 }
 

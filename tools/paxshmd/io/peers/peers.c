@@ -12,6 +12,7 @@
 #include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/peers/resolver.h"
+#include "tools/paxshmd/io/spaces/space_route.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
@@ -116,7 +117,7 @@ static void handle_frame(struct reactor *r, const struct link_event *event)
 {
 	if (event->now_ns > r->driver.now_ns)
 		agent_driver_set_time(r, event->now_ns);
-	if (!peer_list_take_frame(r, event) && !guests_take_frame(r, event))
+	if (!peer_list_take_frame(r, event) && !guests_take_frame(r, event) && !space_start_take_frame(r, event))
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME,
 							    .from = event->host,
 							    .bytes = event->frame,
@@ -157,6 +158,7 @@ static void handle_up(struct reactor *r, const struct link_event *event, const c
 		r, &(struct agent_event){
 			   .kind = AGENT_LINK_UP, .from = host, .hello = event->hello, .encrypted = event->encrypted });
 	peer_list_ask_for_addresses(r, host);
+	space_start_link_up(r, host);
 }
 
 static void handle_down(struct reactor *r, const struct link_event *event, const char *name)
@@ -253,6 +255,7 @@ static int open_links(struct reactor *r)
 		.n_peers = p->n,
 		.admits = peer_list_admits,
 		.answer = r->config->is_open ? guests_answer : NULL,
+		.divert = r->config->space ? NULL : space_route_host,
 		.is_registered = peer_list_is_registered,
 		.probe = peer_list_probe,
 		.listen_fd = -1,
@@ -294,9 +297,10 @@ int peers_start(struct reactor *r)
 	int rc;
 
 	p->past.served = r->tables->agreed.history != 0;
-	p->past.founding = r->founding && !p->past.served;
+	/* A space relies on its site to find hosts with other voters: most hosts do not run the space. */
+	p->past.founding = r->founding && !p->past.served && !c->space;
 	p->past.stopped = atom_load_relaxed(&r->tables->refused_by) != 0;
-	p->searches = !p->past.served || p->past.stopped;
+	p->searches = (!p->past.served || p->past.stopped) && !c->space;
 	peer_list_choose(r);
 	listeners_set_addresses(&r->listeners, c->hosts[c->self].addresses);
 	rc = resolver_start(&p->resolver, c);
@@ -314,10 +318,10 @@ uint64_t peers_tick(struct reactor *r)
 	uint64_t until, guests_ns;
 	int rc;
 
-	if (r->peer_fd < 0)
+	if (r->config->single)
 		return NEVER;
-	until = listeners_tick(r);
-	if (!p->links && !r->listeners.n) {
+	until = r->config->space ? NEVER : listeners_tick(r);
+	if (!p->links && !r->listeners.n && !r->config->space) {
 		set_verdict(r, GRANTS_PAUSED);
 		return until;
 	}

@@ -5,14 +5,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tools/paxshmd/common/thread.h"
 
 #define PAUSE_MS 30000    /* between two rounds, unless resolver_hurry() was called */
 #define PAUSE_MIN_S 2     /* … and even then */
@@ -68,24 +67,6 @@ static void *run(void *context)
 	return NULL;
 }
 
-/* The thread blocks all signals: the main thread handles them. */
-static int start_thread(struct resolver *r)
-{
-	pthread_attr_t detached;
-	sigset_t all, before;
-	pthread_t thread;
-	int rc;
-
-	pthread_attr_init(&detached);
-	pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	rc = pthread_create(&thread, &detached, run, r);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	pthread_attr_destroy(&detached);
-	return -rc;
-}
-
 static void add_names(struct resolver *r)
 {
 	const struct config *c = r->config;
@@ -114,7 +95,7 @@ int resolver_start(struct resolver **ret, const struct config *config)
 	if (r->n && (pipe2(r->results, O_CLOEXEC | O_NONBLOCK) || pipe2(r->wakeups, O_CLOEXEC | O_NONBLOCK)))
 		rc = -errno;
 	if (r->n && !rc)
-		rc = start_thread(r);
+		rc = thread_start(run, r);
 	if (!r->n || rc) {
 		free(r); /* its pipes stay open until the process ends */
 		return rc;

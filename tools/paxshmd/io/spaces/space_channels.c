@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/io/spaces/space_channels.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+
+/* s->n: it does not run. */
+static unsigned place_of(const struct space_channels *s, uint64_t space)
+{
+	unsigned i = 0;
+
+	while (i < s->n && s->at[i].space != space)
+		i++;
+	return i;
+}
+
+bool space_channels_has(const struct space_channels *s, uint64_t space)
+{
+	return place_of(s, space) < s->n;
+}
+
+int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, bool is_new)
+{
+	int pair[2];
+
+	ASSERT(!space_channels_has(s, space));
+	if (s->n == SPACES_MAX)
+		return -ENOSPC;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
+		return -errno;
+	keeper_link_send(keeper, &(struct ipc_message){ .kind = IPC_SPACE_WANTED, .space = space, .founding = is_new },
+			 pair, 2);
+	close(pair[1]);
+	s->at[s->n++] = (struct space_channel){ .space = space, .fd = pair[0] };
+	return 0;
+}
+
+int space_channels_take(struct space_channels *s, const struct ipc_message *m, const int *fds, unsigned n)
+{
+	bool is_about_space = m->kind == IPC_SPACE || m->kind == IPC_SPACE_ENDED;
+	unsigned place = place_of(s, m->space);
+
+	if (is_about_space && place < s->n) {
+		close(s->at[place].fd);
+		s->at[place] = s->at[--s->n];
+	}
+	if (m->kind == IPC_SPACE && n && s->n < SPACES_MAX)
+		s->at[s->n++] = (struct space_channel){ .space = m->space, .fd = fds[--n] };
+	while (n)
+		close(fds[--n]);
+	return is_about_space ? 0 : -EPROTO;
+}
+
+void space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
+			      const void *bytes, size_t len)
+{
+	unsigned place = place_of(s, space);
+	struct handed_connection m;
+
+	if (place == s->n || len > sizeof(m.bytes))
+		return;
+	m.kind = kind;
+	memcpy(m.bytes, bytes, len);
+	(void)sys_send_fds(s->at[place].fd, &m, offsetof(struct handed_connection, bytes) + len, &fd, 1, MSG_DONTWAIT);
+}

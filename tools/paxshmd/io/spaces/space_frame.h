@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_frame: the frames by which the agents of a site start a space (space_start.h). They are AGENT frames, which
+ * the agent itself never gets, and which earlier builds ignore.
+ *
+ * Pure.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_FRAME_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_FRAME_H
+
+#include "net/wire.h"
+
+#define SPACE_FRAME_SIZE (WIRE_HEADER + 12u)
+
+/* Above those of enum guest_frame_kind. */
+enum space_frame_kind {
+	MSG_SPACE_WANTED = 136, /* space: to the voters: a program of this host asks for it */
+	MSG_SPACE,              /* answer, host, space: back; or unasked, between voters */
+	MSG_SPACES_TOLD,        /* voters: between voters, on a new link: I have told you all my spaces */
+};
+
+enum space_answer {
+	SPACE_UNANSWERED,
+	SPACE_EXISTS,        /* start it */
+	SPACE_NEW,           /* from the leader to the voters: start it, and found its cluster */
+	SPACE_FULL,          /* the rest comes from the leader, about a space that no voter is known to have */
+	SPACE_UNDECLARED,    /* the configuration of `host` lacks it, or closes it */
+	SPACE_VOTER_AWAY,    /* `host` is not connected */
+	SPACE_VOTER_WITHOUT, /* `host` has no spaces */
+	SPACE_VOTERS_DIFFER, /* the configuration of `host` has other voters than those in force */
+	SPACE_ANSWERS
+};
+
+struct space_frame {
+	enum space_frame_kind kind;
+	enum space_answer answer;
+	uint16_t host;
+	union {
+		uint64_t space;
+		uint64_t voters; /* a hash of those in the sender's configuration */
+	};
+};
+
+void space_frame_put(unsigned char frame[SPACE_FRAME_SIZE], const struct space_frame *m);
+
+/* Whether a whole frame is one of these, and well formed. If not, *ret is undefined. */
+bool space_frame_get(const unsigned char *frame, size_t len, struct space_frame *ret);
+
+#endif

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/io/spaces/space_route.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+
+#ifndef SO_PEERGROUPS
+#define SO_PEERGROUPS 59 /* Linux 4.13 */
+#endif
+
+/* As they were when the program connected. The groups are valid until the next call. */
+static int read_caller(const struct config *c, int socket, struct space_caller *ret)
+{
+	static gid_t groups[NGROUPS_MAX];
+	struct ucred peer;
+	socklen_t len = sizeof(peer), groups_len = sizeof(groups);
+
+	if (getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len))
+		return -errno;
+	if (!c->n_declared || getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups, &groups_len))
+		groups_len = 0;
+	*ret = (struct space_caller){ .uid = peer.uid,
+				      .gid = peer.gid,
+				      .groups = groups,
+				      .n_groups = groups_len / sizeof(groups[0]),
+				      .is_administrator = peer.uid == 0 || peer.uid == geteuid() };
+	return 0;
+}
+
+/* ---- the list of spaces ---- */
+
+struct listing {
+	const struct reactor *r;
+	const struct space_caller *caller;
+	struct space_list *list;
+	unsigned n;
+};
+
+static void add_row(struct listing *l, uint64_t space, bool runs)
+{
+	const struct config *c = l->r->config;
+	const struct config_space *entry = space_entry(c, space);
+	struct space_row *row = &l->list->rows[l->n];
+
+	if (!space_admits(c, space, l->caller) || l->n == ARRAY_LEN(l->list->rows))
+		return;
+	*row = (struct space_row){ .uid = space_uid(space),
+				   .gid = entry ? entry->gid : SPACE_NO_ID,
+				   .flags = (runs ? SPACE_RUNS : 0) |
+					    (space == space_default(c, l->caller) ? SPACE_CALLERS : 0) };
+	space_name(c, space, row->name);
+	l->n++;
+}
+
+static void add_if_stopped(struct listing *l, uint64_t space)
+{
+	if (space && !space_channels_has(&l->r->space_channels, space))
+		add_row(l, space, false);
+}
+
+static void send_list(const struct reactor *r, int socket, const struct space_caller *caller)
+{
+	static struct space_list list; /* large */
+	const struct config *c = r->config;
+	struct listing l = { .r = r, .caller = caller, .list = &list };
+
+	add_row(&l, 0, true);
+	for (unsigned i = 0; i < r->space_channels.n; i++)
+		add_row(&l, r->space_channels.at[i].space, true);
+	add_if_stopped(&l, space_default(c, caller));
+	for (unsigned i = 0; i < c->n_declared; i++)
+		if (c->declared[i].gid != SPACE_NO_ID)
+			add_if_stopped(&l, space_id(c->declared[i].name));
+	list.welcome = handshake_welcome_for(&r->accept.agent, WELCOME_SPACES);
+	send(socket, &list, offsetof(struct space_list, rows) + l.n * sizeof(list.rows[0]),
+	     MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/* ---- connections ---- */
+
+int space_route_program(struct reactor *r, int socket, const struct greeting *greeting, char *why)
+{
+	struct space_caller caller;
+	uint64_t space;
+	int rc = read_caller(r->config, socket, &caller);
+
+	if (rc)
+		return because(why, rc, "the agent cannot learn this program's user: %s", strerror(-rc));
+	if (!strcmp(greeting->space, SPACE_LIST)) {
+		send_list(r, socket, &caller);
+		return ROUTE_DONE;
+	}
+	rc = space_choose(r->config, &caller, greeting->space, &space, why);
+	if (rc || space == r->config->space)
+		return rc ? rc : ROUTE_HERE;
+	if (r->config->space) /* a reload has changed what the name means; the program tries again */
+		return ROUTE_DONE;
+	if (space_channels_has(&r->space_channels, space))
+		space_channels_hand_over(&r->space_channels, space, HANDED_PROGRAM, socket, greeting,
+					 sizeof(*greeting));
+	else
+		rc = space_start_wanted(r, space, why);
+	return rc ? rc : ROUTE_DONE;
+}
+
+/* Anybody can claim any cluster id, so a connection starts no space. The space's agent does the handshake. */
+bool space_route_host(void *context, uint64_t cluster_id, int fd, const unsigned char *record, size_t len)
+{
+	const struct reactor *r = context;
+	uint64_t space = space_of_cluster_id(r->config, cluster_id);
+
+	if (space)
+		space_channels_hand_over(&r->space_channels, space, HANDED_HOST, fd, record, len);
+	return space;
+}

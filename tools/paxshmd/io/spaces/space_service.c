@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/io/spaces/space_service.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+
+#define CONNECTIONS_A_TURN 16u
+#define CHECKS 4u /* in space_idle_ms */
+
+/* Takes `fd` over. */
+static void take(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
+{
+	if (m->kind == HANDED_PROGRAM && !r->space_service.ends)
+		session_accept_take(r, fd, m->bytes, len);
+	else if (m->kind == HANDED_HOST && r->peers.links)
+		links_adopt(r->peers.links, fd, m->bytes, len, r->driver.now_ns);
+	else
+		close(fd);
+}
+
+void space_service_handle_channel(struct reactor *r)
+{
+	const size_t head = offsetof(struct handed_connection, bytes);
+	struct handed_connection m;
+
+	for (unsigned i = 0; i < CONNECTIONS_A_TURN && !is_ending(r); i++) {
+		unsigned n = 0;
+		int fd;
+		ssize_t len = sys_recv_fds(r->client_fd, &m, sizeof(m), &fd, 1, &n, MSG_DONTWAIT);
+
+		if (len == 0) /* the site's keeper has ended, and this process ends with it */
+			loop_forget(r->loop, r->client_fd);
+		if (len <= 0)
+			return;
+		if (n && (size_t)len > head)
+			take(r, &m, (size_t)len - head, fd);
+		else if (n)
+			close(fd);
+	}
+}
+
+static bool is_voter(const struct reactor *r)
+{
+	struct voter_list now = agent_voters_in_force(r->agent);
+	const struct config_host *self = &r->config->hosts[r->config->self];
+
+	return self->role == HOST_VOTER || voter_list_place(&now, self->id) >= 0;
+}
+
+static bool has_programs(const struct reactor *r)
+{
+	for (uint32_t slot = 1; slot <= r->tables->n_sessions; slot++)
+		if (r->sessions[slot].used && !r->sessions[slot].only_looks)
+			return true;
+	return false;
+}
+
+/* Monitoring opens a session every few seconds, which must not keep the space running. */
+uint64_t space_service_tick(struct reactor *r)
+{
+	struct space_service *s = &r->space_service;
+	uint64_t now_ns = r->driver.now_ns, idle_ns = r->config->space_idle_ms * NS_PER_MS;
+
+	if (!r->config->space || s->ends)
+		return NEVER;
+	if (now_ns < s->check_at_ns)
+		return s->check_at_ns;
+	if (!s->check_at_ns || is_voter(r) || has_programs(r))
+		r->accept.used_ns = now_ns;
+	s->check_at_ns = now_ns + idle_ns / CHECKS;
+	if (r->tables->sessions || now_ns < r->accept.used_ns + idle_ns)
+		return s->check_at_ns;
+	s->ends = true;
+	log_line(LOG_INFO, "event=space.idle text=\"no program of this host uses the space, so it stops here\"");
+	keeper_link_send(&r->keeper, &(struct ipc_message){ .kind = IPC_IDLE }, NULL, 0);
+	return NEVER;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What the files behind keeper.h share. Each calls only those below it:
+ *
+ *   keeper.c   starts agents, and handles their messages and deaths
+ *   state.c    begins the agent state or continues it, and stores it for the next keeper
+ *   orders.c   signals, and the orders of a parent
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
+
+#include "tools/paxshmd/keeper/agent_process.h"
+#include "tools/paxshmd/keeper/fdstore.h"
+#include "tools/paxshmd/keeper/keeper.h"
+#include "tools/paxshmd/keeper/program.h"
+#include "tools/paxshmd/keeper/space_keepers.h"
+#include "tools/paxshmd/keeper/starter_guard.h"
+#include "tools/paxshmd/keeper/state_fds.h"
+#include "tools/paxshmd/keeper/watchdog.h"
+
+#define DEATHS_MAX 5u
+
+struct keeper {
+	struct config *config;
+	struct keeper_options options;
+	struct program program;
+	int lock_fd;   /* the lock file, locked by this keeper alone */
+	int signal_fd; /* signalfd(2) */
+	struct state_fds state;
+	struct fdstore store;
+	unsigned fdstore_most; /* messages in it before it is written anew */
+	unsigned starts;       /* see struct succession */
+	char mark[PATH_MAX];   /* founding mark that this keeper made and may still revoke; "": none */
+	unsigned states;       /* how many so far */
+	uint64_t oom_killed;   /* as cgroup_memory() counts */
+
+	struct agent_process agent;
+	bool serves, told_ready;
+	struct watchdog watchdog;
+	struct starter_guard starter;
+	uint64_t death_ns[DEATHS_MAX];
+	unsigned deaths;
+
+	bool stop, hangup;
+	struct space_keepers spaces; /* last: most of it is never written, and takes no memory */
+};
+
+/* ---- orders.c ---- */
+
+void orders_take(struct keeper *k);          /* sets `stop` and `hangup` */
+void orders_await(struct keeper *k, int ms); /* sleeps until the time is over or a signal comes */
+
+/* ---- state.c ---- */
+
+/* Each returns 0; -ECANCELED when asked to stop; or -errno, explained in why[CONFIG_WHY]. */
+int state_open(struct keeper *k, char *why);  /* continues what the previous keeper left, or begins anew */
+int state_renew(struct keeper *k, char *why); /* drops the agent state and creates a new one */
+
+void state_store(struct keeper *k);     /* all of it, or defers that: see fdstore.h */
+void state_store_now(struct keeper *k); /* without deferring */
+void state_store_lock_file(struct keeper *k);
+void state_store_agent(struct keeper *k);
+
+#endif

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/keeper/space_keepers.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/disk/era_file.h"
+#include "tools/paxshmd/disk/founding_mark.h"
+#include "tools/paxshmd/keeper/segments.h"
+
+#define START_EVERY_NS (5 * NS_PER_MS) /* hundreds at once would leave the site's agent without a core */
+#define PAUSE_MIN_NS (250 * NS_PER_MS) /* before a keeper that failed is started again; it doubles … */
+#define PAUSE_MAX_NS (30 * NS_PER_S)   /* … up to this, unless the keeper has lasted as long */
+#define STOP_NS (5 * NS_PER_S)
+
+static struct config derived; /* large */
+
+/* ---- entries ---- */
+
+void space_keepers_init(struct space_keepers *s, const struct config *site)
+{
+	s->site = site;
+	s->high = 0;
+	s->epoll_fd = -1;
+	s->has_stores = false;
+	s->start_at_ns = NEVER;
+}
+
+static struct space_keeper *find(struct space_keepers *s, uint64_t space)
+{
+	for (unsigned i = 0; i < s->high; i++)
+		if (s->at[i].space == space && !s->at[i].is_closed)
+			return &s->at[i];
+	return NULL;
+}
+
+static void clear(struct space_keeper *k, struct fdstore store)
+{
+	*k = (struct space_keeper){ .process = AGENT_PROCESS_NONE, .channel = { -1, -1 }, .store = store };
+}
+
+static struct space_keeper *append(struct space_keepers *s)
+{
+	if (s->high == SPACES_MAX)
+		return NULL;
+	clear(&s->at[s->high], FDSTORE_NONE);
+	return &s->at[s->high++];
+}
+
+/* Returns the entry that it has already, if any; NULL: there is no room. */
+static struct space_keeper *add(struct space_keepers *s, uint64_t space)
+{
+	struct space_keeper *k = find(s, space);
+
+	if (!k && !(k = find(s, 0)) && !(k = append(s)))
+		return NULL;
+	k->space = space;
+	s->start_at_ns = 0;
+	return k;
+}
+
+static void remove_entry(struct space_keeper *k)
+{
+	fd_close(&k->channel[0]);
+	fd_close(&k->channel[1]);
+	fdstore_clear(&k->store);
+	clear(k, k->store);
+}
+
+static bool is_running(const struct space_keeper *k)
+{
+	return k->process.pidfd >= 0;
+}
+
+void space_keepers_restore(struct space_keepers *s, uint64_t space, const int fds[2])
+{
+	struct fdstore store = { .in = fds[0], .out = fds[1] };
+	struct space_keeper *k = add(s, space);
+
+	fdstore_close(k ? &k->store : &store);
+	if (k)
+		k->store = store;
+}
+
+void space_keepers_make_stores(struct space_keepers *s)
+{
+	s->has_stores = true;
+	for (unsigned i = 0; i < s->site->spaces && (i < s->high || append(s)); i++)
+		if (!fdstore_is_open(&s->at[i].store))
+			fdstore_create(&s->at[i].store);
+}
+
+/* ---- the configuration ---- */
+
+static int send_config(const struct space_keepers *s, const struct space_keeper *k)
+{
+	char why[CONFIG_WHY];
+	int fd, rc;
+
+	space_configure(&derived, s->site, k->space);
+	rc = segments_create_config(&derived, &fd, why);
+	if (rc)
+		return rc;
+	rc = keeper_ipc_send(k->process.control, &(struct ipc_message){ .kind = IPC_CONFIG }, &fd, 1);
+	close(fd);
+	return rc;
+}
+
+/* Whether this host may have voted in that space. A file that cannot be read counts. */
+static bool has_files(const struct config *site, uint64_t space)
+{
+	char path[PATH_MAX], why[CONFIG_WHY];
+	struct era_entry entry;
+
+	space_configure(&derived, site, space);
+	if (founding_mark_find(&derived, path, why))
+		return true;
+	return era_file_begin(&derived, &entry, path) || !access(path, F_OK) || errno != ENOENT;
+}
+
+/* The site's agent tells the other voters which spaces this host has. If one were missing, it could be founded twice. */
+static int add_spaces_with_files(struct space_keepers *s, char *why)
+{
+	char path[PATH_MAX];
+	const struct dirent *entry;
+	DIR *folder;
+	int rc;
+
+	snprintf(path, sizeof(path), "%s/" SPACE_FOLDER, s->site->state);
+	folder = opendir(path);
+	while (folder && (errno = 0, entry = readdir(folder))) {
+		uint64_t space = space_id(entry->d_name);
+
+		if (space_is_open(s->site, space) && !find(s, space) && has_files(s->site, space))
+			add(s, space);
+	}
+	rc = errno == ENOENT ? 0 : -errno;
+	if (folder)
+		closedir(folder);
+	if (!rc || s->site->hosts[s->site->self].role != HOST_VOTER)
+		return 0;
+	return because(why, rc, "%s: cannot read this directory: %s; give it to the user of paxshmd", path,
+		       strerror(-rc));
+}
+
+static void follow_config(const struct space_keepers *s, struct space_keeper *k)
+{
+	char name[NAME_BYTES];
+	int rc;
+
+	if (!space_is_open(s->site, k->space)) {
+		k->is_closed = true;
+		if (is_running(k))
+			shutdown(k->process.control, SHUT_WR);
+		else
+			remove_entry(k);
+	} else if (is_running(k) && (rc = send_config(s, k))) {
+		log_line(LOG_ERR, "event=config.refused space=%s text=%s", space_name(s->site, k->space, name),
+			 log_quote(strerror(-rc)));
+	}
+}
+
+int space_keepers_configure(struct space_keepers *s, char *why)
+{
+	int rc = s->site->spaces ? add_spaces_with_files(s, why) : 0;
+
+	for (unsigned i = 0; i < s->high; i++) {
+		struct space_keeper *k = &s->at[i];
+
+		if (k->space && !k->is_closed)
+			follow_config(s, k);
+		if (!k->space || k->channel[0] >= 0 ||
+		    !socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, k->channel))
+			continue;
+		rc = because(why, -errno, "cannot create a socket for a space: %s; raise LimitNOFILE", strerror(errno));
+		remove_entry(k);
+	}
+	return rc;
+}
+
+/* ---- the site's agent ---- */
+
+int space_keepers_send(const struct space_keepers *s, int agent)
+{
+	int rc = 0;
+
+	for (unsigned i = 0; i < s->high && !rc; i++)
+		if (s->at[i].space && !s->at[i].is_closed)
+			rc = keeper_ipc_send(agent, &(struct ipc_message){ .kind = IPC_SPACE, .space = s->at[i].space },
+					     &s->at[i].channel[0], 1);
+	return rc;
+}
+
+/* If this fails, the agent is ending, and the next one gets the whole list. */
+static void send_ended(int agent, uint64_t space)
+{
+	keeper_ipc_send(agent, &(struct ipc_message){ .kind = IPC_SPACE_ENDED, .space = space }, NULL, 0);
+}
+
+void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, const int fds[2], int agent)
+{
+	struct space_keeper *k = space_is_open(s->site, m->space) && !find(s, m->space) ? add(s, m->space) : NULL;
+
+	if (k) {
+		k->founds = m->founding;
+		memcpy(k->channel, fds, sizeof(k->channel));
+		return;
+	}
+	close(fds[0]);
+	close(fds[1]);
+	send_ended(agent, m->space);
+}
+
+/* ---- the processes ---- */
+
+static void start_later(struct space_keepers *s, struct space_keeper *k, const char *reason, uint64_t now_ns)
+{
+	char name[NAME_BYTES];
+
+	k->pause_ns = now_ns > k->started_ns + PAUSE_MAX_NS ? 0 : k->pause_ns;
+	k->pause_ns = MIN(MAX(2 * k->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
+	k->start_at_ns = now_ns + k->pause_ns;
+	s->start_at_ns = MIN(s->start_at_ns, k->start_at_ns);
+	log_line(LOG_ERR,
+		 "event=space.failed space=%s reason=%s retry_ms=%llu text=\"the space's keeper has ended, with the "
+		 "sessions of that space on this host; it is started again\"",
+		 space_name(s->site, k->space, name), log_quote(reason), (unsigned long long)(k->pause_ns / NS_PER_MS));
+}
+
+static int send_start(struct space_keepers *s, struct space_keeper *k)
+{
+	const struct ipc_message m = { .kind = IPC_SPACE, .space = k->space, .founding = k->founds };
+	struct epoll_event end = { .events = EPOLLIN, .data.ptr = k };
+	int rc;
+
+	if (s->has_stores && !fdstore_is_open(&k->store))
+		fdstore_create(&k->store);
+	if (s->epoll_fd < 0)
+		s->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (s->epoll_fd < 0 || epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, k->process.pidfd, &end))
+		return -errno;
+	rc = send_config(s, k);
+	return rc ? rc
+		  : keeper_ipc_send(k->process.control, &m, (int[]){ k->channel[1], k->store.in, k->store.out },
+				    fdstore_is_open(&k->store) ? 3 : 1);
+}
+
+/* A child that has not called exec yet has a copy of the pidfd, so closing it would not end the watch. */
+static siginfo_t reap(const struct space_keepers *s, struct space_keeper *k)
+{
+	epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, k->process.pidfd, NULL);
+	return agent_process_reap(&k->process);
+}
+
+static void start(struct space_keepers *s, struct space_keeper *k, const char *file, uint64_t now_ns)
+{
+	char name[NAME_BYTES];
+	int rc = agent_process_start(&k->process, file, "--space", space_name(s->site, k->space, name));
+
+	k->started_ns = now_ns;
+	if (!rc && (rc = send_start(s, k))) {
+		agent_process_kill(&k->process);
+		reap(s, k);
+	}
+	if (rc)
+		start_later(s, k, strerror(-rc), now_ns);
+	else
+		log_line(LOG_INFO, "event=space.started space=%s pid=%d", name, (int)k->process.pid);
+}
+
+static void handle_end(struct space_keepers *s, struct space_keeper *k, int agent, uint64_t now_ns)
+{
+	siginfo_t end = reap(s, k);
+	bool exited = end.si_code == CLD_EXITED;
+
+	if (!k->is_closed && (!exited || end.si_status)) {
+		start_later(s, k, exited ? "see its last lines" : strsignal(end.si_status), now_ns);
+		return;
+	}
+	if (!k->is_closed)
+		send_ended(agent, k->space);
+	remove_entry(k);
+}
+
+uint64_t space_keepers_tick(struct space_keepers *s, const char *file, int agent, uint64_t now_ns)
+{
+	struct epoll_event end;
+
+	while (s->epoll_fd >= 0 && epoll_wait(s->epoll_fd, &end, 1, 0) == 1)
+		handle_end(s, end.data.ptr, agent, now_ns);
+	if (now_ns < s->start_at_ns)
+		return s->start_at_ns;
+	s->start_at_ns = NEVER;
+	for (unsigned i = 0; i < s->high; i++) {
+		struct space_keeper *k = &s->at[i];
+
+		if (!k->space || is_running(k))
+			continue;
+		if (k->start_at_ns <= now_ns) {
+			start(s, k, file, now_ns);
+			return s->start_at_ns = now_ns + START_EVERY_NS;
+		}
+		s->start_at_ns = MIN(s->start_at_ns, k->start_at_ns);
+	}
+	return s->start_at_ns;
+}
+
+/* ---- the end ---- */
+
+/* The end of its input tells a keeper to stop. */
+void space_keepers_stop(struct space_keepers *s)
+{
+	for (unsigned i = 0; i < s->high; i++)
+		if (is_running(&s->at[i]))
+			shutdown(s->at[i].process.control, SHUT_WR);
+}
+
+void space_keepers_wait(struct space_keepers *s, struct fdstore *store)
+{
+	uint64_t until_ns = sys_now_ns() + STOP_NS;
+
+	for (unsigned i = 0; i < s->high; i++) {
+		struct space_keeper *k = &s->at[i];
+		struct pollfd end = { .fd = k->process.pidfd, .events = POLLIN };
+
+		if (is_running(k)) {
+			poll(&end, 1, (int)((until_ns - MIN(until_ns, sys_now_ns())) / NS_PER_MS));
+			agent_process_kill(&k->process);
+			reap(s, k);
+		}
+		if (store && k->space && !k->is_closed && fdstore_is_open(&k->store))
+			fdstore_add(store, &(struct ipc_message){ .kind = IPC_SPACE_STORE, .space = k->space },
+				    (int[]){ k->store.in, k->store.out }, 2);
+	}
+}

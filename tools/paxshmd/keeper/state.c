@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* state: begins a host's agent state or continues the previous keeper's, and stores it for the next keeper. */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "lib/base/base.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/disk/founding_mark.h"
+#include "tools/paxshmd/keeper/internal.h"
+#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/restore.h"
+#include "tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/systemd.h"
+
+#define STORE_SPARE 64u
+#define PREVIOUS_POLL_MS 50        /* how often to look whether processes of the previous state have ended */
+#define PREVIOUS_GRACE_NS NS_PER_S /* for those that are just ending */
+#define PREVIOUS_LOG_NS (10 * NS_PER_S)
+#define PREVIOUS_PORT_NS (3 * NS_PER_S)
+#define PAUSE_MAX_S 30u /* between agent states that end in crashes */
+
+/* ---- processes of the previous agent state ---- */
+
+static void log_previous_processes(struct keeper *k, const char *what)
+{
+	char pids[128];
+	unsigned n = lock_file_previous_processes(k->lock_fd, pids, sizeof(pids));
+
+	log_line(LOG_WARNING,
+		 "event=life.waiting processes=%u pids=%s text=\"processes of the previous paxshmd are still running "
+		 "and may hold locks: %s\"",
+		 n, pids[0] ? pids : "unknown", what);
+}
+
+/* The lease of such a host has no end. */
+static bool is_only_voter(const struct config *c)
+{
+	unsigned voters = 0;
+
+	for (unsigned i = 0; i < c->n_hosts; i++)
+		voters += c->hosts[i].role == HOST_VOTER;
+	return voters == 1 && c->hosts[c->self].role == HOST_VOTER;
+}
+
+/* Prepares for new agent state. Returns 0, or -ECANCELED when asked to stop. Processes of the previous state get a
+ * moment to end. After that their lease ends what they hold, and the cluster registers this host when it has. A host
+ * that founds a cluster, or is its only voter, cannot rely on such a lease, so it waits until all of them have
+ * ended. */
+static int begin_state(struct keeper *k, bool founding, char *why)
+{
+	uint64_t begin = sys_now_ns(), log_at = begin + PREVIOUS_GRACE_NS;
+	int rc;
+
+	while ((rc = lock_file_previous_ended(k->lock_fd)) == -EAGAIN && !k->stop) {
+		if (sys_now_ns() >= log_at) {
+			if (!founding && !is_only_voter(k->config))
+				break;
+			log_at = sys_now_ns() + PREVIOUS_LOG_NS;
+			log_previous_processes(k, "this host starts when they have ended");
+			systemd_notify("STATUS=waiting for processes of the previous paxshmd to end");
+		}
+		orders_await(k, PREVIOUS_POLL_MS);
+	}
+	if (k->stop)
+		return -ECANCELED;
+	if (rc == -EAGAIN)
+		log_previous_processes(k, "this host grants locks again when their lease has ended");
+	else if (rc)
+		return because(why, rc, "%s.lock: cannot lock this file: %s", k->config->socket, strerror(-rc));
+	k->state.heir_of = rc ? 0 : k->state.nonce;
+	rc = k->state.life_fd = lock_file_begin_state(k->lock_fd, !rc, why);
+	return rc < 0 ? rc : 0;
+}
+
+static int create_state(struct keeper *k, char *why)
+{
+	int rc = segments_create(k->config, k->state.segment, why);
+
+	if (rc)
+		return rc;
+	do
+		rc = sys_random(&k->state.nonce, sizeof(k->state.nonce));
+	while (!rc && !k->state.nonce);
+	return rc ? because(why, rc, "cannot get a random number: %s", strerror(-rc))
+		  : lock_file_note_state(k->lock_fd, k->state.nonce, why);
+}
+
+/* ---- for the next keeper ---- */
+
+void state_store_lock_file(struct keeper *k)
+{
+	fdstore_add(&k->store, &(struct ipc_message){ .kind = IPC_KEEPER, .starts = k->starts }, &k->lock_fd, 1);
+}
+
+void state_store_agent(struct keeper *k)
+{
+	const struct ipc_message m = { .kind = IPC_AGENT, .pid = (uint32_t)k->agent.pid };
+
+	if (k->agent.control >= 0)
+		fdstore_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
+}
+
+/* All of it, in place of what is there. The lock file comes last: the next keeper refuses a state without it, so it
+ * never continues with only some of the sessions. */
+void state_store_now(struct keeper *k)
+{
+	unsigned older = k->store.used;
+
+	k->store.deferred = false;
+	if (fdstore_is_open(&k->store))
+		fdstore_added(&k->store, state_fds_send(&k->state, k->store.in));
+	state_store_agent(k);
+	state_store_lock_file(k);
+	fdstore_remove(&k->store, older);
+	k->store.fds = session_fds_descriptors(k->state.sessions);
+	k->fdstore_most = 2 * k->store.used + STORE_SPARE;
+}
+
+void state_store(struct keeper *k)
+{
+	if (!fdstore_is_open(&k->store))
+		return;
+	if (k->config->space) { /* the descriptors of hundreds of spaces would be too many */
+		fdstore_clear(&k->store);
+		k->store.deferred = true;
+	} else if (session_fds_descriptors(k->state.sessions) <=
+		   (k->store.deferred ? STORE_FDS_RESUME : STORE_FDS_DEFER)) {
+		state_store_now(k);
+	} else if (!k->store.deferred) {
+		store_defer(&k->store);
+		log_peer("store", sys_now_ns(), LOG_INFO,
+			 "event=store.deferred sessions=%u text=\"this host has too many sessions to keep them if the "
+			 "keeper is killed; an orderly restart still keeps them\"",
+			 session_fds_count(k->state.sessions));
+	}
+}
+
+/* ---- the start ---- */
+
+/* Whether this start founds the cluster. 1: --bootstrap and no founding mark; 0: no; or -errno. */
+static int may_found(struct keeper *k, char *why)
+{
+	const struct config *c = k->config;
+	int marked;
+
+	if (c->single)
+		return 1;
+	if (c->hosts[c->self].role != HOST_VOTER)
+		return 0;
+	if (!c->state[0])
+		return k->options.bootstrap;
+	marked = founding_mark_find(c, k->mark, why);
+	if (k->options.bootstrap)
+		return marked < 0 ? marked : !marked;
+	why[0] = '\0'; /* it founds nothing, whatever the mark says */
+	return 0;
+}
+
+static void log_founding(const struct keeper *k)
+{
+	const struct config *c = k->config;
+
+	if (c->single || c->hosts[c->self].role != HOST_VOTER)
+		return;
+	if (k->state.founding)
+		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));
+	else if (c->space)
+		log_line(LOG_NOTICE, "event=voter.without_memory text=\"this voter was started without state: it does "
+				     "not vote until "
+				     "all other voters are connected, or a new era begins. No action is needed\"");
+	else if (k->options.bootstrap)
+		log_line(LOG_WARNING,
+			 "event=voter.memory_lost text=\"this voter was a member before and has lost its state (%s): "
+			 "it does not vote until all other voters are connected or, if a majority has lost its state, "
+			 "until a new era begins. No action is needed\"",
+			 k->mark);
+	else
+		log_line(LOG_WARNING,
+			 "event=voter.without_memory text=\"this voter was started without state: it does not vote "
+			 "until all other voters are connected or, if a majority has lost its state, until a new era "
+			 "begins. If the cluster does not exist yet, start one of its voters with --bootstrap\"");
+}
+
+static int listen_for_programs(const struct keeper *k, char *why)
+{
+	return k->options.space ? k->options.space->channel : sockets_listen_programs(k->config->socket, why);
+}
+
+/* 1: goes on with what the previous keeper left; 0: there is nothing to go on with; or -errno. */
+static int continue_state(struct keeper *k, char *why)
+{
+	struct succession from;
+	struct stat st;
+	int rc = 0, config_fd = -1;
+
+	if (!restore_state(&k->store, k->config, &k->state, &k->spaces, &from))
+		return 0;
+	k->lock_fd = from.lock_fd;
+	k->starts = from.starts;
+	config_remember(k->config, from.config);
+	if (k->config->space || lstat(k->config->socket, &st)) { /* a new channel; or somebody has removed the socket */
+		fd_close(&k->state.client_fd);
+		rc = k->state.client_fd = listen_for_programs(k, why);
+	}
+	if (rc >= 0)
+		rc = segments_create_config(k->config, &config_fd, why);
+	if (rc < 0)
+		return rc;
+	fd_close(&k->state.config_fd);
+	k->state.config_fd = config_fd;
+	log_line(LOG_NOTICE, "event=state.continues sessions=%u", session_fds_count(k->state.sessions));
+	return 1;
+}
+
+/* The kernel closes the sockets in a killed agent's io_uring some time after that process has ended. */
+static int listen_for_hosts(struct keeper *k, char *why)
+{
+	uint64_t until = k->state.nonce ? sys_now_ns() + PREVIOUS_PORT_NS : 0;
+	int fd = k->options.peer_fd;
+
+	if (fd >= 0)
+		return fd;
+	while ((fd = sockets_listen_hosts(k->config, why)) == -EADDRINUSE && sys_now_ns() < until && !k->stop) {
+		why[0] = '\0';
+		orders_await(k, PREVIOUS_POLL_MS);
+	}
+	return fd;
+}
+
+static int new_state(struct keeper *k, char *why)
+{
+	const struct config *c = k->config;
+	int founding = may_found(k, why);
+	int rc = founding;
+
+	if (rc >= 0)
+		rc = k->lock_fd = lock_file_acquire(c->socket, &k->state.nonce, why);
+	if (rc < 0)
+		return rc;
+	k->state.founding = founding > 0;
+	/* First of all: a process of the previous state may still have the port. */
+	rc = begin_state(k, k->state.founding, why);
+	if (!rc && !c->single && !c->space)
+		rc = k->state.peer_fd = listen_for_hosts(k, why);
+	if (rc >= 0)
+		rc = k->state.client_fd = listen_for_programs(k, why);
+	if (rc >= 0)
+		rc = segments_create_config(k->config, &k->state.config_fd, why);
+	if (!rc)
+		rc = create_state(k, why);
+	/* As the last step, so a failed start can be repeated; and before an agent can vote, or this host could
+	 * found, and vote, a second time. */
+	if (!rc && founding && c->state[0])
+		rc = founding_mark_make(c, k->mark, why);
+	return rc;
+}
+
+int state_open(struct keeper *k, char *why)
+{
+	int rc = continue_state(k, why);
+
+	if (!rc && !(rc = new_state(k, why)))
+		log_founding(k);
+	return MIN(rc, 0);
+}
+
+int state_renew(struct keeper *k, char *why)
+{
+	unsigned seconds = MIN(k->states - 1, PAUSE_MAX_S);
+	int rc;
+
+	log_line(LOG_CRIT,
+		 "event=life.ended sessions=%u text=\"no agent can run with this host's agent state: the keeper "
+		 "discards the state, with all sessions and locks\"",
+		 session_fds_count(k->state.sessions));
+	fdstore_clear(&k->store);
+	state_fds_drop(&k->state);
+	for (unsigned i = 0; i < seconds && !k->stop; i++)
+		orders_await(k, 1000);
+	k->state.founding = k->config->single;
+	rc = begin_state(k, k->state.founding, why);
+	if (!rc)
+		rc = create_state(k, why);
+	if (!rc)
+		state_store(k);
+	k->deaths = 0;
+	k->states++;
+	return rc;
+}
