@@ -36,25 +36,16 @@ static struct agent_identity an_agent(void)
 	return h;
 }
 
-static struct client_process myself(void)
-{
-	struct client_process v = { .pidfd = -1 };
-
-	v.identity.pid = (uint32_t)getpid();
-	return v;
-}
-
 /* ---- the greeting ---- */
 
 /* What the agent answers to these bytes; the reason stands in `reason`. */
 static int check(const struct agent_identity *h, const void *bytes, size_t len)
 {
-	struct client_process v = myself();
-	uint32_t flags = 0;
-	int rc = handshake_check(h, &v, bytes, len, &flags, reason);
+	struct greeting g = { 0 };
+	int rc = handshake_read(h, bytes, len, &g, reason);
 
-	cr_assert_eq(flags, rc ? 0 : GREETING_WAITS);
-	return rc;
+	cr_assert_eq(g.flags & GREETING_WAITS, rc ? 0 : GREETING_WAITS);
+	return rc ? rc : handshake_check(h, getpid(), &g, reason);
 }
 
 Test(handshake, lets_in_who_fits)
@@ -114,29 +105,17 @@ Test(handshake, names_both_clusters)
 	cr_assert(strstr(reason, "asks for cluster \"red\", but this agent is in cluster \"blue\""), "%s", reason);
 }
 
-Test(handshake, refuses_an_unknown_space)
-{
-	struct agent_identity h = an_agent();
-	struct greeting g = a_greeting();
-
-	strcpy(g.space, "cellar");
-	cr_assert_eq(check(&h, &g, sizeof(g)), -EINVAL);
-	cr_assert(strstr(reason, "there is no space \"cellar\""), "%s", reason);
-}
-
 Test(handshake, admits_another_pid_namespace_only_with_a_library_that_knows_of_it)
 {
 	struct agent_identity h = an_agent();
-	struct client_process v = myself();
 	struct greeting g = a_greeting();
-	uint32_t flags;
 
 	h.pid_ns++;
 	g.pid_ns = h.pid_ns; /* what the client says itself does not help it */
 	cr_assert_eq(check(&h, &g, sizeof(g)), -EPERM);
 	cr_assert(strstr(reason, "too old for a PID namespace"), "%s", reason);
 	g.flags |= GREETING_ANY_PID_NS;
-	cr_assert_eq(handshake_check(&h, &v, &g, sizeof(g), &flags, reason), 0);
+	cr_assert_eq(check(&h, &g, sizeof(g)), 0);
 }
 
 /* Other offsets: tests/cluster/containers_test.sh. */

@@ -29,10 +29,10 @@ Test(session_accept, strangers_are_bounded)
 	wait_agent(&k);
 	for (unsigned i = 0; i <= PENDING_MAX; i++)
 		fd[i] = dial();
-	cr_assert(wait_readable(fd[PENDING_MAX]));
 	wait_log(&k, "have not sent a handshake yet");
-	cr_assert(wait_readable(fd[0]), "they go when their time is over");
+	cr_assert(wait_readable(fd[0]), "the oldest makes room");
 	cr_assert(agent_answers());
+	cr_assert(wait_readable(fd[PENDING_MAX]), "the others go when their time is over");
 	cr_assert_eq(stop_keeper(&k), 0);
 }
 

@@ -23,6 +23,7 @@ TestSuite(restore, .init = make_dir, .fini = remove_dir, .timeout = 20);
 
 static struct config config;
 static struct state_fds left, taken; /* large */
+static struct space_keepers spaces;
 static struct fdstore store;
 
 static int some_fd(void)
@@ -74,7 +75,7 @@ Test(restore, the_last_agent_is_ended_and_what_it_had_sent_counts)
 	fdstore_add(&store, &(struct ipc_message){ .kind = IPC_AGENT, .pid = (uint32_t)agent },
 		    (int[]){ ends[0], compat_pidfd_open(agent) }, 2);
 	cr_assert_eq(keeper_ipc_send(ends[1], &begins, (int[]){ some_fd(), some_fd(), some_fd() }, 3), 0);
-	cr_assert(restore_state(&store, &config, &taken, &s));
+	cr_assert(restore_state(&store, &config, &taken, &spaces, &s));
 	cr_assert_eq(waitpid(agent, &status, WNOHANG), agent);
 	cr_assert_eq(taken.nonce, 42u);
 	cr_assert(taken.sessions[5].used);
@@ -86,14 +87,14 @@ Test(restore, a_state_with_which_keepers_fail_is_given_up)
 	struct succession s;
 
 	fill_store(RESTORE_STARTS - 1);
-	cr_assert(restore_state(&store, &config, &taken, &s));
+	cr_assert(restore_state(&store, &config, &taken, &spaces, &s));
 	cr_assert_eq(s.starts, RESTORE_STARTS);
 	close(s.lock_fd);
 	state_fds_release(&taken);
 	fdstore_clear(&store);
 
 	fill_store(RESTORE_STARTS);
-	cr_assert_not(restore_state(&store, &config, &taken, &s));
+	cr_assert_not(restore_state(&store, &config, &taken, &spaces, &s));
 	cr_assert_eq(store.used, 0u);
 	cr_assert_lt(taken.client_fd, 0);
 }
@@ -106,5 +107,5 @@ Test(restore, a_state_without_its_lock_file_is_given_up)
 	fill_store(0);
 	snprintf(path, sizeof(path), "%s.lock", config.socket);
 	cr_assert_eq(unlink(path), 0);
-	cr_assert_not(restore_state(&store, &config, &taken, &s));
+	cr_assert_not(restore_state(&store, &config, &taken, &spaces, &s));
 }

@@ -144,6 +144,8 @@ void founding_tick(struct agent *a)
 	why = why_not(a);
 	if (!why)
 		propose(a);
+	else if (a->config.stands_first && a->now_ns - a->founding.leads_ns < ALL_HERE_NS)
+		return; /* the other voters are just starting */
 	else if (!a->founding.is_told)
 		agent_log(a, LOG_WARNING, "event=founding.waits text=\"%s\"", why);
 	a->founding.is_told = why;
