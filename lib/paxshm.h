@@ -724,7 +724,8 @@ struct paxshm_find {
 int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct paxshm_find *how,
 		struct paxshm_name_info *ret_info);
 
-/* Iterates over all names of the cluster, as paxshm_next_lock() does over locks. */
+/* Iterates over the names of the cluster, as paxshm_next_lock() does over locks. Like paxshm_children(), it leaves out
+ * the names of starters, which begin with "paxshm.starter/". */
 int paxshm_next_name(paxshm_session *s, uint32_t *cursor, struct paxshm_name_info *ret_info);
 
 /* Lists the waiters of a name, as paxshm_waiters() does for a lock. */
@@ -800,8 +801,8 @@ int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *r
 enum paxshm_restart {
 	/* When the program ends, the name is free, and the next use starts the program again. */
 	PAXSHM_TEMPORARY = 0,
-	/* The program is restarted whenever it ends. If its host fails, another host that has asked for the name
-	 * starts it. */
+	/* The program is restarted whenever it ends. If its host is lost, another host starts it: one with a starter of
+	 * this user in the caller's batch job (paxctl-starter(1)), or one that has asked for the name. */
 	PAXSHM_PERMANENT = 1,
 };
 
@@ -810,9 +811,9 @@ struct paxshm_child {
 	uint32_t size;
 	uint32_t restart;      /* enum paxshm_restart; does not change a program that is already running */
 	char *const *argv;     /* NULL-terminated; argv[0] is the path of the program */
-	char *const *envp;     /* NULL-terminated; NULL: the caller's environment */
+	char *const *envp;     /* NULL-terminated; NULL: the caller's environment; on another host, the starter's */
 	const char *cwd;       /* NULL: the caller's working directory */
-	const char *placement; /* host name; NULL: this host. Another host gives -ENOSYS */
+	const char *placement; /* the host that starts the program, by its starter; NULL: this host */
 };
 
 /* A name and how to start its program. The caller allocates the structure; paxshm_name_init() fills it. */
@@ -827,8 +828,11 @@ struct paxshm_name {
 int paxshm_name_init(struct paxshm_name *n, const void *key, size_t len, const struct paxshm_child *child);
 
 /* Finds the process that has the name, and starts the program if none is running.
- *   -ESRCH   no program is running, and n->child is NULL
- *   -ECHILD  the program was started and has already ended
+ *   -ESRCH         no program is running, and n->child is NULL
+ *   -ECHILD        the program was started and has already ended
+ *   -EHOSTUNREACH  `placement` is no host of the cluster, or no starter of this user runs there
+ *   -EPERM         another user holds that starter's name, or the links between the hosts are not encrypted
+ *   -E2BIG         key, directory, argv and envp are too long for another host: about 4,000 bytes in all
  * Other errors: -ETIMEDOUT, -ECANCELED, -ENETUNREACH, and the errno with which the start failed. */
 int paxshm_ensure(paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns, struct paxshm_who *ret_who);
 

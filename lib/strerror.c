@@ -44,6 +44,13 @@ const char *paxshm_strerror(int rc)
 	case ECHILD:
 		return "the program ended as soon as it was started (paxctl why shows its exit status and where its "
 		       "output is)";
+	case EHOSTUNREACH:
+		return "that host cannot be reached, or no starter of this user runs there (see paxctl status and "
+		       "paxctl "
+		       "starter --list)";
+	case E2BIG:
+		return "too many or too long: another host can be sent about 4,000 bytes of arguments and environment, "
+		       "and a cluster has at most 1,023 hosts";
 	case EIO: return "the start of the program was interrupted: try again";
 	case EXDEV: return "the ranks found agents that are not of one cluster (paxshm_open_reason() names the node)";
 	case EHOSTDOWN: return "the agent of a node could not start (paxshm_open_reason() says where and why)";

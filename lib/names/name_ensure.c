@@ -47,8 +47,6 @@ static int ensure_check(const struct paxshm_session *s, const struct paxshm_name
 		rc = child_check(n->child);
 	if (rc == 0 && n->child && memchr(n->key, '\0', n->key_len)) /* the program finds its name in its environment */
 		rc = -EINVAL;
-	if (rc == 0 && n->child && n->child->placement && strcmp(n->child->placement, s->host_name) != 0)
-		rc = -ENOSYS;
 	return rc;
 }
 
@@ -92,7 +90,8 @@ static int find_running(struct paxshm_session *s, const struct paxshm_name *n, s
 	struct paxshm_who who;
 	int rc = look_up_living(s, n, n->child ? 0 : NAME_REPORT_NS, &who);
 
-	if (rc == 0 && n->child && n->child->restart == PAXSHM_PERMANENT && who.host_id != s->host && !stands_by(s, n))
+	if (rc == 0 && n->child && n->child->restart == PAXSHM_PERMANENT && who.host_id != s->host &&
+	    !name_is_placed(s, n->child) && !stands_by(s, n))
 		return -ESRCH;
 	if (rc == 0)
 		*ret = who;

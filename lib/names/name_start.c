@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/base/batch_job.h"
 #include "lib/core/installed.h"
 
 #define TELL_FD 3
@@ -21,10 +22,10 @@ extern char **environ;
 
 /* ---- its command line ---- */
 
-#define WORDS_BEFORE 16u /* at most, before the program's own */
+#define WORDS_BEFORE 24u /* at most, before the program's own */
 
 struct command_line {
-	char seconds[32], key[2 * KEY_MAX + 1];
+	char seconds[32], key[2 * KEY_MAX + 1], job[PAXSHM_JOB_BYTES];
 	const char **argv;
 };
 
@@ -33,6 +34,26 @@ static void write_key(const struct paxshm_name *n, char *ret)
 {
 	for (uint32_t i = 0; i < n->key_len; i++)
 		sprintf(ret + 2ul * i, "%02x", n->key[i]);
+}
+
+/* What paxctl needs to ask starters on other hosts. Returns the number of words. */
+static size_t write_starter_options(struct command_line *c, const struct paxshm_session *s,
+				    const struct paxshm_child *child, size_t at)
+{
+	if (name_is_placed(s, child)) {
+		c->argv[at++] = "--host";
+		c->argv[at++] = child->placement;
+	} else if (child->restart != PAXSHM_PERMANENT) {
+		return at;
+	}
+	if (!child->envp) {
+		c->argv[at++] = "--starter-env";
+		return at;
+	}
+	batch_job_name(c->job, sizeof(c->job)); /* paxctl runs with `envp`, which may not name the job */
+	c->argv[at++] = "--job";
+	c->argv[at++] = c->job;
+	return at;
 }
 
 static int command_line_make(struct command_line *c, const struct paxshm_session *s, const struct paxshm_name *n,
@@ -54,6 +75,7 @@ static int command_line_make(struct command_line *c, const struct paxshm_session
 		c->argv[at++] = *word;
 	if (child->restart == PAXSHM_PERMANENT)
 		c->argv[at++] = "--restart";
+	at = write_starter_options(c, s, child, at);
 	if (child->cwd) {
 		c->argv[at++] = "--cwd";
 		c->argv[at++] = child->cwd;

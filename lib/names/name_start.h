@@ -17,6 +17,12 @@ struct name_start {
 	int told; /* the pipe; -1: nothing was started */
 };
 
+/* Whether another host is to start the program. */
+static inline bool name_is_placed(const struct paxshm_session *s, const struct paxshm_child *child)
+{
+	return child->placement && strcmp(child->placement, s->host_name) != 0;
+}
+
 /* 0, or negative errno. -ENOENT: there is no paxctl. */
 int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
 		     uint64_t deadline_ns);

@@ -114,6 +114,11 @@ static int convert_strings(PyObject *tuple, void *ret_strings)
 	return 1;
 }
 
+static int convert_environment(PyObject *tuple, void *ret_strings)
+{
+	return tuple == Py_None || convert_strings(tuple, ret_strings);
+}
+
 static PyObject *ensure(const struct key *key, const struct paxshm_child *child, uint64_t deadline_ns)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -138,8 +143,9 @@ static PyObject *names_ensure(PyObject *Py_UNUSED(module), PyObject *arguments)
 	struct key key;
 	int restart;
 
-	if (PyArg_ParseTuple(arguments, "O&O&O&ypO&:ensure", convert_key, &key, convert_strings, &argv, convert_strings,
-			     &envp, &child.cwd, &restart, convert_deadline, &deadline_ns)) {
+	if (PyArg_ParseTuple(arguments, "O&O&O&ypzO&:ensure", convert_key, &key, convert_strings, &argv,
+			     convert_environment, &envp, &child.cwd, &restart, &child.placement, convert_deadline,
+			     &deadline_ns)) {
 		child.argv = argv;
 		child.envp = envp;
 		child.restart = restart ? PAXSHM_PERMANENT : PAXSHM_TEMPORARY;

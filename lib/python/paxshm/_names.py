@@ -37,18 +37,21 @@ def lookup(name: Key) -> Optional[Process]:
 
 
 def ensure(name: Key, command: Sequence[Key], timeout: Optional[float] = -1, *, restart: bool = False,
-           cwd: Key = ".", env: Optional[Mapping[str, str]] = None) -> Process:
-    """Return the process that has the name. If there is none in the cluster, first start `command` on this host.
+           cwd: Key = ".", env: Optional[Mapping[str, str]] = None, host: Optional[str] = None) -> Process:
+    """Return the process that has the name. If there is none in the cluster, first start `command`, here or on `host`.
 
-    The program outlives the caller. With `restart`, it is started again whenever it ends.
+    The program outlives the caller. With `restart`, it is started again whenever it ends, and on another host if its
+    host is lost. Without `env`, a program on another host has the environment of the starter there.
     """
     if isinstance(command, (str, bytes)):
         raise TypeError("command must be a list of the program and its arguments, not a string")
     if not command:
         raise ValueError("command is empty")
     words = tuple(os.fsencode(word) for word in command)
-    variables = tuple(os.fsencode(f"{key}={value}") for key, value in (os.environ if env is None else env).items())
-    return _paxshm.ensure(name, words, variables, os.path.abspath(os.fsencode(cwd)), restart, timeout)
+    if env is None and not restart and host is None:
+        env = os.environ  # a copy is safe from other threads
+    variables = None if env is None else tuple(os.fsencode(f"{key}={value}") for key, value in env.items())
+    return _paxshm.ensure(name, words, variables, os.path.abspath(os.fsencode(cwd)), restart, host, timeout)
 
 
 def stop(name: Key, timeout: Optional[float] = -1) -> None:

@@ -232,7 +232,7 @@ Test(name_ensure, a_session_that_only_looks_starts_nothing)
 
 Test(name_ensure, arguments_are_checked)
 {
-	struct paxshm_child child = { .size = sizeof(child), .argv = argv, .placement = "beta" }, unset = { 0 };
+	struct paxshm_child child = { .size = sizeof(child), .argv = argv, .placement = "alpha" }, unset = { 0 };
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct paxshm_name n;
 
@@ -240,8 +240,6 @@ Test(name_ensure, arguments_are_checked)
 	cr_expect_eq(paxshm_name_init(&n, "", 0, NULL), -EINVAL);
 	cr_expect_eq(paxshm_name_init(NULL, "n", 1, NULL), -EINVAL);
 	n = name_of("n", &child);
-	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), -ENOSYS, "placement on another host");
-	child.placement = "alpha";
 	say(-EPERM);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), -EPERM);
 	cr_expect_eq(paxshm_ensure(ours, NULL, 0, &who), -EINVAL);

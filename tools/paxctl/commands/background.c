@@ -23,9 +23,11 @@
 #include "tools/paxctl/supervise/foreground.h"
 #include "tools/paxctl/commands/run.h"
 #include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/starter/client.h"
 
 #define TELL_FD 3
 #define ONLY_FD 4 /* the file of output_path(), locked as long as there is a minder of this user here */
+#define LIFELINE_FD 5
 
 const char *background_output(const struct background *b, paxshm_session *s, const char *key,
 			      char path[OUTPUT_PATH_MAX])
@@ -38,16 +40,29 @@ const char *background_output(const struct background *b, paxshm_session *s, con
 	return output_path(&st, key, strlen(key), path);
 }
 
+/* What another host needs to start the program, but for key and paths. */
+static struct starter_request request_for(const struct background *b)
+{
+	return (struct starter_request){
+		.kind = STARTER_START,
+		.job = b->job && *b->job ? b->job : NULL,
+		.restart = b->restart,
+		.grace_ms = b->grace_ms,
+		.argv = b->argv,
+		.envp = b->sends_environment ? environ : NULL,
+	};
+}
+
 /* ---- in the new process ---- */
 
 struct files {
-	int in, out, tell, only;
+	int in, out, tell, only, lifeline;
 };
 
-/* Leaves descriptors 0 to 4 open, and no other: none of the caller's. */
+/* Leaves descriptors 0 to 5 open, and no other: none of the caller's. */
 static void take_files(const struct files *f)
 {
-	int given[] = { f->in, f->out, f->out, f->tell, f->only };
+	int given[] = { f->in, f->out, f->out, f->tell, f->only, f->lifeline ? f->lifeline : f->in };
 
 	for (unsigned fd = 0; fd < ARRAY_LEN(given); fd++)
 		given[fd] = fcntl(given[fd], F_DUPFD, ARRAY_LEN(given)); /* else the next one could be overwritten */
@@ -77,21 +92,33 @@ static _Noreturn void background_main(const struct background *b, const struct f
 					.argv = b->argv,
 					.how = PAXSHM_INIT(options.how),
 					.grace_ms = b->grace_ms };
-	struct run_starter starter = { .tell = TELL_FD, .own_output = !b->output };
+	struct run_caller caller = { .tell = TELL_FD,
+				     .own_output = !b->output,
+				     .lifeline = b->lifeline ? LIFELINE_FD : 0,
+				     .recruited_for = b->recruited_for };
 
 	setsid();
 	signals_forget_caller();
 	take_files(files);
 	pass_socket_on(&common);
-	int32_t rc = start_paths_init(&starter.paths, b->folder, b->output);
+	int32_t rc = start_paths_init(&caller.paths, b->folder, b->output);
 	if (rc < 0) {
 		(void)!write(TELL_FD, &rc, sizeof(rc));
 		tidy_up(own);
 		_exit(EXIT_NOT_RUN);
 	}
-	options.how.flags = PAXSHM_NOWAIT;
+	struct starter_request request = request_for(b);
+
+	/* Copies, because the guard overwrites its command line. */
+	request.job = request.job ? strdup(request.job) : NULL;
+	request.output = b->output && *b->output == '/' ? strdup(b->output) : caller.paths.output;
+	request.directory = caller.paths.directory;
+	caller.request = b->restart && request.directory ? &request : NULL;
+	if (b->recruited_for && !caller.request) /* the directory was removed just now */
+		_exit(EXIT_NOT_RUN);
+	options.how.flags = b->recruited_for ? 0 : PAXSHM_NOWAIT;
 	options.how.deadline_ns = deadline_ns;
-	int status = run_name(&options, &starter, b->last_argument);
+	int status = run_name(&options, &caller, b->last_argument);
 	tidy_up(own);
 	exit_like(status);
 }
@@ -162,7 +189,7 @@ static int start(const struct background *b, struct files *f, const char *own, c
 int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns)
 {
 	struct background without = *b;
-	struct files f = { .in = open("/dev/null", O_RDONLY | O_CLOEXEC) };
+	struct files f = { .in = open("/dev/null", O_RDONLY | O_CLOEXEC), .lifeline = b->lifeline };
 	char own[OUTPUT_PATH_MAX];
 
 	if (getpid() == 1) {
@@ -180,4 +207,22 @@ int background_start(const struct background *b, paxshm_session *s, const char *
 	close(f.out);
 	close(f.only);
 	return rc;
+}
+
+int background_start_on(const struct background *b, paxshm_session *s, const char *key, const char *host,
+			uint64_t deadline_ns, struct starter_reply *reply)
+{
+	struct starter_request request = request_for(b);
+	char *directory = start_paths_absolute(b->folder), *output = b->output ? start_paths_absolute(b->output) : NULL;
+
+	request.key = key;
+	request.directory = directory;
+	request.output = output;
+	if (!directory || (b->output && !output))
+		starter_reply_fail(reply, -errno, "working directory: %s", strerror(errno));
+	else
+		(void)starter_call(s, host, &request, deadline_ns, reply);
+	free(directory);
+	free(output);
+	return reply->rc;
 }

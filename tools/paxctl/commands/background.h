@@ -4,13 +4,14 @@
  * nothing of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
  * (process_tree.h). The caller's control group keeps it, so it ends with the Slurm step or the unit.
  *
- * Used by: ensure.c.
+ * Used by: ensure.c, and a starter (start.c).
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
 #define PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
 
 #include "tools/paxctl/common/output.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/starter/request.h"
 
 struct background {
 	const struct common *common;
@@ -18,13 +19,21 @@ struct background {
 	const char *output; /* a file; NULL: that of output_path() */
 	const char *folder; /* where it runs; NULL: here */
 	uint64_t grace_ms;
-	bool restart; /* where it does not get the name it stands by: one for each host, name and user */
+	bool restart;           /* where it does not get the name it stands by: one for each host, name and user */
+	const char *job;        /* the batch job in which stand-bys are recruited; NULL: none */
+	bool sends_environment; /* other hosts use this process's environment, not that of their starter */
+	int lifeline;           /* as in struct standby */
+	uint64_t recruited_for; /* the same: it only stands by, and the result is -EBUSY once it is queued */
 	char *last_argument;
 };
 
 /* Waits until it is executed. 0: it was; -EBUSY: somebody else has the name, or is about to start the program;
  * -ETIMEDOUT: the start goes on; or another error, and above 0 the reason why it ended at once. */
 int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns);
+
+/* Like background_start(), by the starter on `host`. Returns reply->rc; errors are also those of starter_call(). */
+int background_start_on(const struct background *b, paxshm_session *s, const char *key, const char *host,
+			uint64_t deadline_ns, struct starter_reply *reply);
 
 /* The file with its output. Fills `path` if it needs to. */
 const char *background_output(const struct background *b, paxshm_session *s, const char *key,

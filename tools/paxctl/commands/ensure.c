@@ -4,7 +4,8 @@
  *
  * paxshm_ensure() calls it, too, with --tell: then it closes what it inherited, goes on in a process of its own, and
  * writes one int32_t to that descriptor: 0: it runs; below 0: -errno; above: the reason why it ended at once
- * (paxshm.h).
+ * (paxshm.h). The library passes --starter-env if the caller gave no environment. Without that option, and so for the
+ * library of 0.1.0, other hosts are sent the environment of this process.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -16,6 +17,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
 #include "tools/paxctl/commands/background.h"
 #include "tools/paxctl/common/escape.h"
@@ -26,16 +28,28 @@
 #define NAP_US 10000u
 #define TELL_FD 3
 
-enum { OPTION_RESTART = 256, OPTION_OUTPUT, OPTION_GRACE, OPTION_TELL, OPTION_CWD, OPTION_HEX };
+enum {
+	OPTION_RESTART = 256,
+	OPTION_OUTPUT,
+	OPTION_GRACE,
+	OPTION_TELL,
+	OPTION_CWD,
+	OPTION_HEX,
+	OPTION_HOST,
+	OPTION_JOB,
+	OPTION_STARTER_ENV
+};
 
 struct ensure {
 	struct common common;
 	struct background program;
-	bool address_only, hex;
+	const char *host; /* where the program is started; NULL: here */
+	bool address_only, hex, starter_env;
 	int tell; /* 0: a person reads the answer */
 	uint64_t deadline_ns;
 	paxshm_session *s;
-	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX];
+	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX], job[PAXSHM_JOB_BYTES];
+	struct starter_reply reply; /* of the starter on `host` */
 };
 
 /* ---- what was asked for ---- */
@@ -75,6 +89,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_TELL: e->tell = atoi(arg); return 0;
 	case OPTION_CWD: program->folder = arg; return 0;
 	case OPTION_HEX: e->hex = true; return 0;
+	case OPTION_HOST: e->host = arg; return 0;
+	case OPTION_JOB: program->job = arg; return 0;
+	case OPTION_STARTER_ENV: e->starter_env = true; return 0;
 	case ARGP_KEY_ARG:
 		if (*e->key)
 			return ARGP_ERR_UNKNOWN; /* the rest, as ARGP_KEY_ARGS */
@@ -157,13 +174,35 @@ static int await_process(const struct ensure *e, struct paxshm_name_info *name)
 	return -ECHILD;
 }
 
+/* As background_start(), here or on the chosen host. */
+static int start(struct ensure *e)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+
+	if (!e->host)
+		return background_start(&e->program, e->s, e->key, e->deadline_ns);
+	int rc = background_start_on(&e->program, e->s, e->key, e->host, e->deadline_ns, &e->reply);
+
+	if (rc == -ETIMEDOUT && !is_over(e->deadline_ns)) /* the starter's own limit; the start goes on */
+		rc = -EBUSY;
+	if (rc == 0 || rc == -EBUSY) {
+		e->reply.len = 0;
+		/* Brings this host's tables up to date. */
+		(void)paxshm_lookup(e->s, e->key, strlen(e->key), PAXSHM_LINEARIZABLE, &who);
+	}
+	return rc;
+}
+
 /* 0: a program runs under the name; above 0: it ended at once, for this reason; below: -errno. */
 static int ensure(struct ensure *e, struct paxshm_name_info *name)
 {
 	struct paxshm_name_info old = PAXSHM_INIT(old);
 	struct paxshm_status here = PAXSHM_INIT(here);
-	bool stands_by = !e->program.restart;
 	int rc = await_quorum(e, &here);
+
+	if (e->host && strcmp(e->host, here.host) == 0)
+		e->host = NULL;
+	bool stands_by = !e->program.restart || e->host; /* or need not */
 
 	if (rc == 0 && name_look(e->s, e->key, &old) < 0)
 		old = (struct paxshm_name_info)PAXSHM_INIT(old);
@@ -177,7 +216,7 @@ static int ensure(struct ensure *e, struct paxshm_name_info *name)
 			return 0;
 		if (known && name->state == PAXSHM_NAME_STOPPING)
 			usleep(NAP_US);
-		rc = known && has_failed(name) ? -EBUSY : background_start(&e->program, e->s, e->key, e->deadline_ns);
+		rc = known && has_failed(name) ? -EBUSY : start(e);
 		if (rc == 0)
 			return await_process(e, name);
 		stands_by = true;
@@ -233,6 +272,18 @@ static int say_failed(const struct ensure *e, int rc)
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	char reason[REASON_TEXT], path[OUTPUT_PATH_MAX];
 
+	if (e->reply.len) {
+		fprintf(stderr, "paxctl: %s: %s\n", e->text, e->reply.bytes);
+		return rc == -ENOENT          ? EXIT_NOT_FOUND
+		       : is_about_program(rc) ? EXIT_NOT_RUN
+		       : rc == -EHOSTUNREACH  ? EXIT_NO_AGENT
+					      : exit_status(rc);
+	}
+	if (rc > 0 && e->host) {
+		fprintf(stderr, "paxctl: %s: %s: %s; on %s, paxctl why shows where its output is\n", e->text, program,
+			reason_text(rc, reason), e->host);
+		return EXIT_CONFLICT;
+	}
 	if (is_about_program(rc)) {
 		fprintf(stderr, "paxctl: %s: %s: %s%s%s\n", e->text, program, reason_text(rc, reason),
 			rc > 0 ? "; its output: " : "",
@@ -292,13 +343,15 @@ int command_ensure(int argc, char **argv, struct common *common)
 		{ "output", OPTION_OUTPUT, "FILE", 0,
 		  "append the program's output to FILE (default: a file in /tmp; paxctl why NAME prints its path)", 0 },
 		{ "restart", OPTION_RESTART, NULL, 0,
-		  "restart the program whenever it ends; if it runs on another host, take over when that host fails",
-		  0 },
+		  "restart the program whenever it ends, and on another host if its host is lost", 0 },
+		{ "host", OPTION_HOST, "HOST", 0, "start the program on HOST, where paxctl starter must run", 0 },
 		{ "grace", OPTION_GRACE, "SEC", 0,
 		  "time between SIGTERM and SIGKILL when the program must end (default 2)", 0 },
 		{ "tell", OPTION_TELL, "FD", OPTION_HIDDEN, NULL, 0 },
 		{ "cwd", OPTION_CWD, "FOLDER", OPTION_HIDDEN, NULL, 0 },
 		{ "hex", OPTION_HEX, NULL, OPTION_HIDDEN, NULL, 0 },
+		{ "job", OPTION_JOB, "ID", OPTION_HIDDEN, NULL, 0 },
+		{ "starter-env", OPTION_STARTER_ENV, NULL, OPTION_HIDDEN, NULL, 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -307,7 +360,8 @@ int command_ensure(int argc, char **argv, struct common *common)
 		.args_doc = "NAME -- CMD [ARGUMENT...]",
 		.doc = "Prints which program runs under NAME. If there is none in the whole cluster, CMD is started "
 		       "here, in the background (see paxctl run).\vExit status: 0: the program runs; 1: the program "
-		       "ended at once, or the wait timed out; 64 usage; 69 no agent; 71 another error; 75 no quorum; "
+		       "ended at once, or the wait timed out; 64 usage; 69 no agent or no starter; 71 another error; "
+		       "75 no quorum; "
 		       "126 CMD cannot be run; 127 CMD not found.",
 		.children = common_json_children,
 	};
@@ -315,7 +369,10 @@ int command_ensure(int argc, char **argv, struct common *common)
 			    .program = { .common = &e.common, .grace_ms = 2000, .last_argument = argv[argc - 1] } };
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 
+	batch_job_name(e.job, sizeof(e.job));
+	e.program.job = e.job;
 	command_parse(&argp, argc, argv, &e);
+	e.program.sends_environment = e.tell && !e.starter_env;
 	if (e.tell)
 		return tell_caller(&e);
 	escape_key(e.key, strlen(e.key), e.text);

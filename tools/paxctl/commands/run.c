@@ -14,6 +14,8 @@
 
 #include "lib/base/base.h"
 #include "lib/base/process_role.h"
+#include "tools/paxctl/starter/recruiter.h"
+#include "tools/paxctl/starter/standby.h"
 #include "tools/paxctl/supervise/backoff.h"
 #include "tools/paxctl/supervise/locked_command.h"
 #include "tools/paxctl/common/print_name.h"
@@ -25,9 +27,11 @@ struct run {
 	struct foreground foreground;
 	struct child child;
 	struct requeue requeue;
+	struct recruiter recruiter;
+	struct standby standby;
 	uint64_t begin_ms; /* of the last program */
-	const struct run_starter *starter;
-	int tell;          /* as starter->tell, while nobody was told */
+	const struct run_caller *caller;
+	int tell;          /* as caller->tell, while nobody was told */
 	unsigned failures; /* of programs under this name, one after the other, on whatever host */
 	int status;        /* of the last program, as of waitpid() */
 	int32_t reason;    /* the same as the name's row has it, or why it could not be started */
@@ -42,7 +46,7 @@ struct run {
 
 /* ---- what others are told ---- */
 
-static void tell_starter(struct run *r, int rc)
+static void tell_caller(struct run *r, int rc)
 {
 	if (!r->tell)
 		return;
@@ -86,7 +90,7 @@ static int start(struct run *r)
 	struct paxshm_name_report starting = PAXSHM_INIT(starting);
 	struct child_word word = { 0 };
 
-	int rc = start_paths_resolve(&r->starter->paths);
+	int rc = start_paths_resolve(&r->caller->paths);
 	if (rc < 0)
 		return rc;
 	rc = child_check(options->argv[0]);
@@ -238,6 +242,15 @@ static bool wait_ms(struct run *r, uint64_t ms)
 	}
 }
 
+/* A recruited host that cannot execute the program does not keep the name from the hosts that wait. */
+static bool leaves_it_to_others(struct run *r)
+{
+	struct queue queue;
+
+	return r->caller->recruited_for && r->reason < 0 && queue_read(r->held.s, r->held.options->key, &queue) == 0 &&
+	       queue.n;
+}
+
 /* After a program has ended: whether there will be another. */
 static bool goes_on(struct run *r)
 {
@@ -246,30 +259,53 @@ static bool goes_on(struct run *r)
 	if (is_given_up(r) || is_told_to_end(r))
 		return false;
 	uint64_t retry_ms = backoff_ms(r->failures);
-	if (fails || retry_ms)
+	bool leaves = leaves_it_to_others(r);
+
+	/* The next host waits for a failure that is reported. After the first one it need not. */
+	if (leaves ? r->failures > 1 : fails || retry_ms)
 		report_wait(r, r->held.options->restart ? retry_ms : 0);
-	tell_starter(r, r->reason);
+	if (leaves)
+		return false;
+	tell_caller(r, r->reason);
 	/* Who asks for a program that fails at once is answered from its row for so long, and does not start it
 	 * again. */
-	if (!r->held.options->restart && !(fails && r->starter->own_output))
+	if (!r->held.options->restart && !(fails && r->caller->own_output))
 		return false;
 	return wait_ms(r, retry_ms) && r->held.options->restart;
 }
 
 /* ---- the name ---- */
 
+static int acquire_once(struct run *r)
+{
+	if (!r->caller->request || r->held.options->how.flags & PAXSHM_NOWAIT)
+		return locked_command_acquire(&r->held, &r->foreground);
+	int rc = standby_begin(&r->standby, r->held.s);
+
+	return rc ? rc : standby_end(&r->standby, locked_command_acquire(&r->held, &r->foreground));
+}
+
+static void wait_without_limit(struct run *r)
+{
+	struct paxshm_acquire *how = &r->held.options->how;
+
+	how->flags &= ~PAXSHM_NOWAIT;
+	how->deadline_ns = 0;
+	how->no_quorum = PAXSHM_RETRY;
+}
+
 /* While the foreground process is stopped no program may be started: the next in line gets the name. */
 static int acquire(struct run *r)
 {
 	uint64_t begin_ms = guard_now_ms();
-	int rc = requeue_end(&r->requeue, locked_command_acquire(&r->held, &r->foreground));
+	int rc = requeue_end(&r->requeue, acquire_once(r));
 
 	if (rc == -EBUSY && r->tell && r->held.options->restart) { /* it stands by from now on */
-		tell_starter(r, rc);
-		r->held.options->how.flags &= ~PAXSHM_NOWAIT;
-		rc = locked_command_acquire(&r->held, &r->foreground);
+		tell_caller(r, rc);
+		wait_without_limit(r);
+		rc = acquire_once(r);
 	}
-	for (; rc == 0; rc = locked_command_acquire(&r->held, &r->foreground)) {
+	for (; rc == 0; rc = acquire_once(r)) {
 		if (foreground_begin(&r->foreground)) {
 			if (r->held.options->verbose)
 				fprintf(stderr, "paxctl: %s: got the name after %.3f s\n", r->held.key,
@@ -290,7 +326,7 @@ static bool take_over(struct run *r)
 	r->held.guard.event_fd = paxshm_fd(r->held.s);
 	if (name_look(r->held.s, r->held.options->key, &info) < 0)
 		return true;
-	r->failures = info.failures;
+	r->failures = backoff_forgive(info.failures, r->standby.watched_ms);
 	if (!r->failures)
 		return true;
 	r->reason = info.reason;
@@ -316,7 +352,7 @@ static int give_up(struct run *r)
 	if (makes_way)
 		return IN_LINE_AGAIN;
 	if (h->guard.stopping) {
-		if (!r->starter->own_output) /* else that file would stay for nothing more than this */
+		if (!r->caller->own_output) /* else that file would stay for nothing more than this */
 			fprintf(stderr, "paxctl: %s: stopped by paxctl stop\n", h->key);
 		return EXITED(EXIT_STOPPED);
 	}
@@ -341,23 +377,24 @@ static int send_refusal(struct run *r, int rc)
 {
 	if (rc == -ESHUTDOWN)
 		return EXITED(EXIT_STOPPED);
-	if (r->starter->tell) {
-		tell_starter(r, rc);
+	if (r->caller->tell) {
+		tell_caller(r, rc);
 		return EXITED(exit_status(rc));
 	}
 	return EXITED(rc == -ENOSYS || rc == -EOPNOTSUPP ? fail_for_name(r->held.key, rc)
 							 : locked_command_refused(&r->held, rc));
 }
 
-/* Who has had the name once waits for it as long as it takes. */
-static void keep_at_it(struct run *r)
+static void begin_recruiting(struct run *r)
 {
-	struct paxshm_acquire *how = &r->held.options->how;
+	struct starter_request request = *r->caller->request;
 
-	how->flags &= ~PAXSHM_NOWAIT;
-	how->deadline_ns = 0;
-	how->no_quorum = PAXSHM_RETRY;
-	r->had_name = true;
+	request.key = r->held.options->key;
+	request.argv = r->held.options->argv;
+	int rc = recruiter_start(&r->recruiter, r->held.s, r->held.locks[0], &request);
+
+	if (rc < 0)
+		fprintf(stderr, "paxctl: %s: cannot recruit stand-bys: %s\n", r->held.key, strerror(-rc));
 }
 
 /* From the wait in line to the end of the name. Returns a status as of waitpid(). */
@@ -366,7 +403,7 @@ static int hold(struct run *r)
 	struct locked_command *h = &r->held;
 	const char *key = h->options->key;
 
-	h->limits_output = r->starter->own_output;
+	h->limits_output = r->caller->own_output;
 	int rc = h->locks[0] ? 0 : paxshm_name_ref(h->s, key, strlen(key), &h->locks[0]);
 	if (rc == 0)
 		rc = acquire(r);
@@ -374,14 +411,18 @@ static int hold(struct run *r)
 		return IN_LINE_AGAIN;
 	if (rc < 0)
 		return send_refusal(r, rc);
-	guard_rename(r->starter->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
-	if (r->starter->own_output && !r->had_name)
+	guard_rename(r->caller->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
+	if (r->caller->own_output && !r->had_name)
 		(void)!ftruncate(STDOUT_FILENO, 0);
-	keep_at_it(r);
+	wait_without_limit(r); /* from now on, whatever -w said */
+	r->had_name = true;
+	if (r->caller->request)
+		begin_recruiting(r);
 	if (take_over(r))
 		do
 			run_once(r);
 		while (goes_on(r));
+	recruiter_stop(&r->recruiter);
 	return give_up(r);
 }
 
@@ -398,18 +439,21 @@ static int open_first(struct run *r)
 }
 
 /* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False:
- * the time of -w is over. */
+ * the time of -w is over, or the starter that made this guard has ended. */
 static bool begin_again(struct run *r)
 {
 	struct lock_options *options = r->held.options;
 	uint64_t deadline_ns = options->how.deadline_ns;
-	bool told = r->starter->own_output; /* else that file would stay for nothing more than this */
+	bool told = r->caller->own_output; /* else that file would stay for nothing more than this */
 
 	paxshm_close(r->held.s);
 	foreground_rest(&r->foreground);
 	locked_command_init(&r->held, options);
+	r->standby.lost_place = true;
 	usleep(AGAIN_US);
 	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
+		if (standby_starter_has_ended(&r->standby))
+			return false;
 		if (!told)
 			fprintf(stderr, "paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
 		told = true;
@@ -437,13 +481,13 @@ static void keep_words(struct lock_options *options, char *words[])
 	common->cluster = common->cluster ? strdup(common->cluster) : NULL;
 }
 
-int run_name(struct lock_options *options, const struct run_starter *starter, char *last_argument)
+int run_name(struct lock_options *options, const struct run_caller *caller, char *last_argument)
 {
 	struct run r = {
-		.foreground = { .apart = true, .closes = starter->tell },
+		.foreground = { .apart = true, .closes = caller->tell },
 		.child = CHILD_NONE,
-		.starter = starter,
-		.tell = starter->tell,
+		.caller = caller,
+		.tell = caller->tell,
 		.last_argument = last_argument,
 	};
 	size_t n = 1;
@@ -458,6 +502,11 @@ int run_name(struct lock_options *options, const struct run_starter *starter, ch
 	char *words[n];
 	keep_words(options, words);
 	locked_command_init(&r.held, options);
+	r.standby = (struct standby){ .key = options->key,
+				      .lifeline = caller->lifeline,
+				      .recruited_for = caller->recruited_for,
+				      .tell = &r.tell,
+				      .successors = &r.recruiter.queue };
 	rc = open_first(&r);
 	if (rc < 0)
 		return send_refusal(&r, rc);
@@ -472,10 +521,10 @@ int run_name(struct lock_options *options, const struct run_starter *starter, ch
 int command_run(int argc, char **argv, struct common *common)
 {
 	struct lock_options options;
-	struct run_starter starter = { 0 };
+	struct run_caller caller = { 0 };
 
 	run_options_parse(&options, argc, argv, common);
 	pass_socket_on(common);
-	(void)!start_paths_init(&starter.paths, NULL, NULL);
-	exit_like(run_name(&options, &starter, argv[argc - 1]));
+	(void)!start_paths_init(&caller.paths, NULL, NULL);
+	exit_like(run_name(&options, &caller, argv[argc - 1]));
 }

@@ -14,19 +14,25 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_RUN_H
 #define PAXSHM_TOOLS_PAXCTL_COMMANDS_RUN_H
 
+#include "tools/paxctl/starter/request.h"
 #include "tools/paxctl/supervise/lock_options.h"
 #include "tools/paxctl/supervise/start_paths.h"
 
 /* Who started it in the background, and waits to learn what became of that. */
-struct run_starter {
+struct run_caller {
 	int tell; /* a socket; 0: none. Gets an int32_t: negative errno, -EBUSY: somebody else has the name; or the reason why the
 		   * program ended at once. Closed without one when the program is executed */
 	bool own_output; /* standard output is a file that begins anew with this program */
 	struct start_paths paths;
+	/* Of a permanent name that paxctl ensure or a starter has started; else NULL. The guard adds key and command, and
+	 * asks other hosts for stand-bys with it (recruiter.h). */
+	const struct starter_request *request;
+	int lifeline;           /* as in struct standby */
+	uint64_t recruited_for; /* the same */
 };
 
 /* Returns in another process, the guard: how the program ended, or an exit status of paxctl, both as of waitpid(), for
  * exit_like(). `last_argument`: of this process's command line, which is overwritten. */
-int run_name(struct lock_options *options, const struct run_starter *starter, char *last_argument);
+int run_name(struct lock_options *options, const struct run_caller *caller, char *last_argument);
 
 #endif

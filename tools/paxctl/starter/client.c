@@ -9,8 +9,12 @@
 
 uint32_t starter_own_uid(paxshm_session *s)
 {
-	(void)s;
-	return geteuid();
+	struct paxshm_status here = PAXSHM_INIT(here);
+	int rc;
+
+	while ((rc = paxshm_status(s, 0, &here)) == -EAGAIN)
+		;
+	return rc == 0 && here.session ? here.uid : geteuid(); /* an extra session of PAXSHM_LOOK has no row */
 }
 
 int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxshm_name_info *ret)
@@ -31,6 +35,13 @@ const char *starter_job(const struct paxshm_name_info *starter)
 	size_t len = strlen(STARTER_JOB_PREFIX);
 
 	return strncmp(starter->address, STARTER_JOB_PREFIX, len) == 0 ? starter->address + len : "";
+}
+
+int starter_reply_other_job(struct starter_reply *reply, const char *host, const char *its_job, const char *callers_job)
+{
+	return starter_reply_fail(reply, -EXDEV, "the starter on %s is in %s%s, and the name was started in %s%s", host,
+				  *its_job ? "job " : "no batch job", its_job, *callers_job ? "job " : "no batch job",
+				  callers_job);
 }
 
 static bool is_host(paxshm_session *s, const char *name)
@@ -55,8 +66,8 @@ static int find_own(paxshm_session *s, const char *host, struct paxshm_name_info
 	if (rc == -EHOSTUNREACH && paxshm_lookup(s, name, strlen(name), PAXSHM_LINEARIZABLE, &who) == 0)
 		rc = starter_find(s, uid, host, ret);
 	if (rc == -EHOSTUNREACH && !is_host(s, host))
-		return starter_reply_fail(reply, rc,
-					  "this cluster has no host \"%s\"; paxctl status -H lists the hosts", host);
+		return starter_reply_fail(reply, rc, "this cluster has no host \"%s\"; paxctl status lists the hosts",
+					  host);
 	if (rc == -EHOSTUNREACH)
 		return starter_reply_fail(reply, rc, "no starter of user %u runs on %s; run paxctl starter there", uid,
 					  host);

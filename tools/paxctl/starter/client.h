@@ -19,6 +19,11 @@ int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxsh
 /* The batch job of a starter that was found; "": none. */
 const char *starter_job(const struct paxshm_name_info *starter);
 
+/* Makes *reply the explanation why the starter on `host` provides no stand-by for a caller in another batch job, and
+ * returns -EXDEV. */
+int starter_reply_other_job(struct starter_reply *reply, const char *host, const char *its_job,
+			    const char *callers_job);
+
 /* Sends the request once to the caller's own starter on `host`, and returns reply->rc. After a failure, reply->bytes
  * is a line for the user; it is empty only if the starter gave no explanation. Errors that arise here:
  *   -EHOSTUNREACH  there is no such host or starter; nothing was sent

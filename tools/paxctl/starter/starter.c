@@ -31,7 +31,7 @@ struct task {
 struct starter {
 	struct common common; /* first: parse_no_argument() is given this structure */
 	paxshm_session *s;
-	uint32_t uid;
+	uint32_t uid, pid; /* as the agent publishes them */
 	char host[PAXSHM_NAME_BYTES], job[PAXSHM_JOB_BYTES], name[STARTER_NAME_BYTES];
 	int lifeline[2]; /* only this process has the writing end */
 	struct task tasks[WORKERS_MAX];
@@ -119,7 +119,7 @@ static int take_name(struct starter *st)
 	char address[sizeof(STARTER_JOB_PREFIX) + PAXSHM_JOB_BYTES];
 	struct paxshm_name_info other = PAXSHM_INIT(other);
 
-	if (paxshm_find(st->s, st->name, strlen(st->name), NULL, &other) == 0 && other.who.pid != (uint32_t)getpid())
+	if (paxshm_find(st->s, st->name, strlen(st->name), NULL, &other) == 0 && other.who.pid != st->pid)
 		fprintf(stderr,
 			"paxctl: %s is held by pid %u of user %u; this starter takes over when that process ends\n",
 			st->name, other.who.pid, other.uid);
@@ -221,7 +221,8 @@ static int run_starter(struct starter *st)
 		return fail("starter", rc);
 	st->common.socket = paxshm_socket(st->s);
 	pass_socket_on(&st->common);
-	st->uid = starter_own_uid(st->s);
+	st->uid = here.uid;
+	st->pid = here.pid;
 	memcpy(st->host, here.host, sizeof(st->host));
 	batch_job_name(st->job, sizeof(st->job));
 	starter_name(st->uid, st->host, st->name);

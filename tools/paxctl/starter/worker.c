@@ -14,11 +14,13 @@
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
 #include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/starter/start.h"
 #include "tools/paxctl/starter/exec_relay.h"
 #include "tools/paxctl/supervise/child.h"
 
 static int (*const handlers[STARTER_KINDS])(struct worker *w) = {
-	[STARTER_START] = NULL,
+	[STARTER_START] = start_program,
+	[STARTER_STAND_BY] = start_stand_by,
 	[STARTER_EXEC] = exec_launch,
 };
 

@@ -8,14 +8,19 @@
 #define FAILURES_MAX 255u
 
 /* Each minute that it ran makes up for one failure: a program that lives for a minute now and then is not fine. */
-unsigned backoff_count(unsigned failures, uint64_t lived_ms)
+unsigned backoff_forgive(unsigned failures, uint64_t lived_ms)
 {
 	uint64_t minutes = lived_ms / MINUTE_MS;
 
 	if (minutes == 0)
-		return MIN(failures + 1, FAILURES_MAX);
+		return failures;
 	failures = MIN(failures, LONGEST_AFTER);
 	return minutes < failures ? failures - (unsigned)minutes : 0;
+}
+
+unsigned backoff_count(unsigned failures, uint64_t lived_ms)
+{
+	return lived_ms < MINUTE_MS ? MIN(failures + 1, FAILURES_MAX) : backoff_forgive(failures, lived_ms);
 }
 
 uint64_t backoff_ms(unsigned failures)

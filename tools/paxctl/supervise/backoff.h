@@ -13,6 +13,8 @@
 
 /* How many failures there are now that a program has ended which ran for `lived_ms`. */
 unsigned backoff_count(unsigned failures, uint64_t lived_ms);
+/* The same for a program that has not failed: its host was lost. */
+unsigned backoff_forgive(unsigned failures, uint64_t lived_ms);
 /* How long to wait after so many failures. */
 uint64_t backoff_ms(unsigned failures);
 

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /* Symbolic links stay in the path: get_current_dir_name() returns $PWD if that is right. */
-static char *absolute(const char *path)
+char *start_paths_absolute(const char *path)
 {
 	char *joined = NULL;
 
@@ -43,8 +43,8 @@ int start_paths_init(struct start_paths *p, const char *directory, const char *o
 	struct stat st;
 	bool is_file = output && fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode);
 
-	p->output = is_file ? keep_if_same(absolute(output), &st) : NULL;
-	p->directory = absolute(directory);
+	p->output = is_file ? keep_if_same(start_paths_absolute(output), &st) : NULL;
+	p->directory = start_paths_absolute(directory);
 	if (directory && chdir(directory) < 0) {
 		int rc = -errno;
 

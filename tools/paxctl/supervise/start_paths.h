@@ -11,6 +11,9 @@ struct start_paths {
 	char *directory, *output;
 };
 
+/* `path` from the root, for free(); NULL stands for the working directory. Returns NULL and sets errno on failure. */
+char *start_paths_absolute(const char *path);
+
 /* Changes to `directory` and records the paths. Both arguments are relative to the present working directory, and may
  * be NULL. `output` is the file that standard output is already. Returns 0, or the -errno of chdir(). */
 int start_paths_init(struct start_paths *p, const char *directory, const char *output);

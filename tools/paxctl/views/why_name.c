@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/views/explain.h"
 #include "tools/paxctl/common/output.h"
 
@@ -63,6 +64,41 @@ static void find_last_output(const struct paxshm_status *st, struct why_name *n)
 		memcpy(n->output, path, strlen(path) + 1);
 }
 
+static bool is_stand_by(const struct why_name *n, const struct paxshm_who *waiter)
+{
+	return !waiter->pid && waiter->host_id != n->name.who.host_id;
+}
+
+static size_t count_stand_bys(const struct why_name *n)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < n->waiters.n; i++)
+		count += is_stand_by(n, &n->waiters.at[i].who);
+	return count;
+}
+
+static bool has_starter_elsewhere(paxshm_session *s, const struct paxshm_name_info *name)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	struct paxshm_name_info starter;
+
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;)
+		if (host.id != name->who.host_id && starter_find(s, name->uid, host.name, &starter) == 0)
+			return true;
+	return false;
+}
+
+/* The tables do not show whether a name is permanent. */
+static void find_lack(paxshm_session *s, struct why_name *n)
+{
+	if (!n->name.state || n->name.state == PAXSHM_NAME_STOPPING || recruiter_find_note(s, &n->name, n->lacks) ||
+	    count_stand_bys(n))
+		return;
+	snprintf(n->lacks, sizeof(n->lacks), "no host stands by; that needs paxctl ensure --restart%s",
+		 has_starter_elsewhere(s, &n->name) ? "" : ", and paxctl starter on another host");
+}
+
 int why_name_find(paxshm_session *s, const char *key, const struct paxshm_status *status, struct why_name *ret)
 {
 	*ret = (struct why_name){ .name = PAXSHM_INIT(ret->name), .self = status->host_id, .quorum = status->quorum };
@@ -75,6 +111,8 @@ int why_name_find(paxshm_session *s, const char *key, const struct paxshm_status
 	ret->exists = rc == 0;
 	ret->job = job_find(s, &ret->name.who, NULL, 0);
 	ret->now_ns = paxshm_deadline_ms(0);
+	if (rc == 0)
+		find_lack(s, ret);
 	if (rc == 0 && is_here(ret))
 		ret->state = who_state(status, &ret->name.who);
 	if (ret->state)
@@ -164,12 +202,40 @@ static void print_facts(const struct why_name *n)
 		printf("  output   %s\n", n->output);
 }
 
+static void print_moves(const struct why_name *n)
+{
+	size_t count = count_stand_bys(n), shown = 0;
+
+	if (!count) {
+		if (n->lacks[0])
+			printf("  moves    nowhere: %s\n", n->lacks);
+		return;
+	}
+	printf("  moves    ");
+	for (size_t i = 0; i < n->waiters.n && shown < RECRUITER_STAND_BYS; i++)
+		if (is_stand_by(n, &n->waiters.at[i].who))
+			printf("%sto %s", shown++ ? ", then " : "", n->waiters.at[i].who.host);
+	printf("%s%s\n", n->lacks[0] ? "; no further: " : "", n->lacks);
+}
+
+static json_t *stand_bys_json(const struct why_name *n)
+{
+	json_t *hosts = json_array();
+
+	for (size_t i = 0; i < n->waiters.n; i++)
+		if (is_stand_by(n, &n->waiters.at[i].who))
+			json_array_append_new(hosts,
+					      json_text(n->waiters.at[i].who.host, strlen(n->waiters.at[i].who.host)));
+	return hosts;
+}
+
 void why_name_print(const struct why_name *n)
 {
 	char text[ADVICE_TEXT];
 
 	print_state(n);
 	print_facts(n);
+	print_moves(n);
 	print_people("waits", &n->waiters, n->self, n->now_ns);
 	advise(n, text);
 	if (text[0])
@@ -186,6 +252,9 @@ json_t *why_name_json(const struct why_name *n)
 			    n->state && n->state != STATE_UNSEEN ? json_string(state) : json_null());
 	json_object_set_new(object, "output", n->output[0] ? json_text(n->output, strlen(n->output)) : json_null());
 	json_object_set_new(object, "waiters", people_json(&n->waiters));
+	json_object_set_new(object, "moves_to", stand_bys_json(n));
+	json_object_set_new(object, "lacks_stand_by",
+			    n->lacks[0] ? json_text(n->lacks, strlen(n->lacks)) : json_null());
 	json_object_set_new(object, "look_at", text[0] ? json_string(text) : json_null());
 	return object;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * why_name: explains a name: which program, since when and where, why it does not run, when it is started again, and
- * where its output is.
+ * why_name: explains a name: which program, since when and where, why it does not run, when it is started again, where
+ * it can move to, and where its output is.
  *
  * Used by: why.c.
  */
@@ -12,6 +12,7 @@
 
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/starter/recruiter.h"
 
 struct why_name {
 	struct paxshm_name_info name;
@@ -20,9 +21,10 @@ struct why_name {
 	uint32_t self; /* id of this host */
 	bool quorum;
 	uint64_t now_ns;
-	char state;            /* of the process, when it is here; 0: not known */
-	char output[PATH_MAX]; /* where the program writes; "": not known */
-	bool exists;           /* false: no host has the name or waits for it, and nothing else is filled */
+	char state;                       /* of the process, when it is here; 0: not known */
+	char output[PATH_MAX];            /* where the program writes; "": not known */
+	char lacks[RECRUITER_NOTE_BYTES]; /* why a stand-by is missing; "": none is, or the reason is not known */
+	bool exists;                      /* false: no host has the name or waits for it, and nothing else is filled */
 };
 
 /* 0, also when there is no such name; else -errno. */

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/starter/standby.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/supervise/guard.h"
+
+#define LOOK_MS 1000
+#define QUICK_LOOK_MS 2
+#define QUEUED_WITHIN_MS 10000u
+#define STATUS_TRIES 100u
+
+bool standby_starter_has_ended(const struct standby *sb)
+{
+	return sb->lifeline && poll(&(struct pollfd){ .fd = sb->lifeline, .events = POLLIN }, 1, 0) == 1;
+}
+
+static bool is_unconfirmed(const struct standby *sb)
+{
+	return sb->recruited_for && !sb->is_confirmed;
+}
+
+/* Returns this host's id; 0: the tables cannot be read just now. */
+static uint32_t check_incarnation(struct standby *sb)
+{
+	struct paxshm_status here = PAXSHM_INIT(here);
+	int rc = -EAGAIN;
+
+	for (unsigned i = 0; i < STATUS_TRIES && rc == -EAGAIN; i++)
+		rc = paxshm_status(sb->s, 0, &here);
+	if (rc)
+		return 0;
+	sb->lost_place |= sb->incarnation && here.incarnation != sb->incarnation;
+	sb->incarnation = here.incarnation;
+	return here.host_id;
+}
+
+/* The queue is read before the name: a stop that the name does not show yet will find this guard queued. */
+static void confirm(struct standby *sb)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	struct queue queue;
+
+	if (queue_read(sb->s, sb->key, &queue) < 0 || !queue.has_session || !queue.has_host ||
+	    name_look(sb->s, sb->key, &name) < 0) {
+		sb->leaves = guard_now_ms() - sb->begin_ms > QUEUED_WITHIN_MS;
+		return;
+	}
+	sb->is_confirmed = name.who.token == sb->recruited_for && name.state != PAXSHM_NAME_STOPPING;
+	sb->leaves = !sb->is_confirmed;
+	if (sb->is_confirmed) {
+		(void)!send(*sb->tell, &(int32_t){ -EBUSY }, sizeof(int32_t), MSG_NOSIGNAL);
+		close(*sb->tell);
+		*sb->tell = 0;
+	}
+}
+
+/* Whether another host has published a program, or a failure to start one. */
+static bool watch_program(struct standby *sb, uint32_t self)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+
+	if (name_look(sb->s, sb->key, &name) < 0 || !name.state || name.who.host_id == self)
+		return false;
+	if (name.who.token != sb->token || name.state == PAXSHM_NAME_WAITING)
+		sb->token_since_ms = guard_now_ms();
+	sb->token = name.who.token;
+	sb->watched_ms = guard_now_ms() - sb->token_since_ms;
+	return true;
+}
+
+/* `is_settled`: the stand-bys of a guard that has lost its place have had their turn. */
+static bool must_leave(const struct standby *sb, bool is_settled)
+{
+	if (standby_starter_has_ended(sb))
+		return true;
+	if (!sb->lost_place)
+		return false;
+	return sb->recruited_for || (is_settled && queue_has_survivor(sb->successors, sb->s));
+}
+
+static void *standby_main(void *context)
+{
+	struct standby *sb = context;
+
+	do {
+		uint32_t self = check_incarnation(sb);
+
+		sb->leaves = must_leave(sb, self && watch_program(sb, self));
+		if (!sb->leaves && is_unconfirmed(sb))
+			confirm(sb);
+	} while (!sb->leaves && helper_thread_sleep(&sb->thread, is_unconfirmed(sb) ? QUICK_LOOK_MS : LOOK_MS,
+						    sb->lifeline ? sb->lifeline : -1));
+	while (sb->leaves && helper_thread_sleep(&sb->thread, QUICK_LOOK_MS, -1))
+		paxshm_cancel(sb->s); /* again and again: the acquire may not have begun */
+	return NULL;
+}
+
+int standby_begin(struct standby *sb, paxshm_session *s)
+{
+	sb->s = s;
+	sb->begin_ms = guard_now_ms();
+	sb->incarnation = sb->token = sb->watched_ms = 0;
+	(void)check_incarnation(sb);
+	return helper_thread_start(&sb->thread, standby_main, sb);
+}
+
+int standby_end(struct standby *sb, int rc)
+{
+	helper_thread_stop(&sb->thread, sb->s);
+	if (rc == 0) {
+		sb->lost_place |= !check_incarnation(sb);
+		sb->leaves |= is_unconfirmed(sb) || must_leave(sb, true);
+	}
+	if (sb->leaves)
+		return -ESTALE;
+	if (rc == 0) {
+		sb->recruited_for = 0;
+		sb->lost_place = false;
+	}
+	return rc;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * standby: decides whether the guard of a permanent name may still take the name that it waits for. The agent refuses
+ * the waiters that are queued when `paxctl stop` comes. A guard that was not queued then must not start the program
+ * either, so it leaves in these cases:
+ *
+ *   - It was recruited, and when it is first queued, the program for which it was recruited has ended or is stopping.
+ *   - It was recruited, has never had the name, and has lost its place because its host lost its lease.
+ *   - It had the name, has lost the name or its place, and the host of one of its stand-bys has kept its lease. That
+ *     stand-by has taken over: either the name runs and recruits anew, or it was stopped.
+ *
+ * A guard that a starter has made also leaves when that starter has ended.
+ *
+ * An acquire blocks, so a thread checks these rules meanwhile, and cancels the acquire.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_STANDBY_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_STANDBY_H
+
+#include "tools/paxctl/starter/helper_thread.h"
+#include "tools/paxctl/starter/queue.h"
+
+struct standby {
+	/* Set by the guard. */
+	const char *key;
+	int lifeline;                   /* readable when its starter has ended; 0: it has no starter */
+	uint64_t recruited_for;         /* a token; 0: it was not recruited, or has had the name since */
+	int *tell;                      /* as in struct run_caller: a recruit tells -EBUSY once it is queued */
+	const struct queue *successors; /* who waited when the guard last had the name */
+	bool lost_place;
+
+	uint64_t watched_ms; /* for how long the last program was seen to run on another host */
+
+	struct helper_thread thread;
+	paxshm_session *s;
+	uint64_t incarnation, token, token_since_ms, begin_ms;
+	bool is_confirmed, leaves;
+};
+
+/* Before the acquire. Returns 0 or a negative errno. */
+int standby_begin(struct standby *sb, paxshm_session *s);
+
+/* Called with the result of that acquire, and returns it; -ESTALE if the guard must leave, even if it was granted the
+ * name. */
+int standby_end(struct standby *sb, int rc);
+
+bool standby_starter_has_ended(const struct standby *sb);
+
+#endif

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* start: the handlers of the requests that start a program under a name, or a stand-by for it (background.h). */
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_START_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_START_H
+
+#include "tools/paxctl/starter/worker.h"
+
+/* Returns what background_start() returns. */
+int start_program(struct worker *w);
+
+/* 0: a guard of this host waits for the name; -ESTALE: the program for which it was asked has ended or is stopping;
+ * -EXDEV: the starter is in another batch job; or another error. */
+int start_stand_by(struct worker *w);
+
+#endif
