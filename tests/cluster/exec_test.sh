@@ -24,7 +24,7 @@ start_starter() { # start_starter N: sets $starter
 }
 there() { paxctl exec --host host2 "$@"; }
 is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
-none_is_left() { ! paxctl ls | grep -E 'paxshm.exec/' | grep -qv ' kept \|^host[0-9] *- '; }
+none_is_left() { ! paxctl ls | grep -q paxshm.exec/; }
 
 # ends_with WHAT STATUS PID: a caller in the background, which writes to out and err
 ends_with() {
@@ -152,7 +152,7 @@ ends_with 'the starter is killed' 70 $!
 says 'the starter is killed' '^paxctl: ./tree on host2: the command was ended because the starter has ended$'
 says 'the last output' cleaning
 tree_ends orphan
-until_true 'no name and no holder is left' none_is_left
+until_true 'nothing is left in the tables' none_is_left
 
 # ---- refusals ----
 

@@ -39,7 +39,7 @@ struct exec {
 	bool no_input, is_relay;
 
 	paxshm_session *s;
-	paxshm_lock_handle *lock;
+	paxshm_lock_handle *name; /* the caller's */
 	char key[PAXSHM_KEY_MAX + 1], relay[sizeof("pid:/4294967295") + PAXSHM_NAME_BYTES];
 	uint32_t uid;
 	uint64_t token;                    /* of the relay's name */
@@ -62,7 +62,7 @@ static void begin_exit(const struct exec *e)
 	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
 	pthread_mutex_lock(&mutex);
-	(void)!paxshm_lock_release(e->lock);
+	(void)!paxshm_lock_release(e->name);
 }
 
 static _Noreturn void give_up(const struct exec *e, int status, const char *why)
@@ -97,7 +97,7 @@ static void check_both_hosts(const struct exec *e)
 	struct paxshm_who relay = PAXSHM_INIT(relay);
 	int rc = paxshm_lookup(e->s, e->key, strlen(e->key), 0, &relay);
 
-	if (paxshm_lock_check(e->lock))
+	if (paxshm_lock_check(e->name))
 		give_up(e, EXIT_LOST,
 			"this host was cut off or its agent has ended; the command is ended and its exit status is not "
 			"known");
@@ -268,35 +268,15 @@ static _Noreturn void run_command(struct exec *e)
 	struct reply reply;
 	pthread_t thread;
 
+	block_signals(e);
 	if (!ask(e, EXEC_START, &(uint8_t){ outputs_are_one_file() }, 1, 0, &reply) || reply.answer != EXEC_DONE)
 		give_up(e, EXIT_OS, "cannot start it: a limit of processes or descriptors is reached there");
-	block_signals(e);
 	if (pthread_create(&thread, NULL, pass_signals, e) || pthread_create(&thread, NULL, pass_input, e))
 		give_up(e, EXIT_OS, "cannot start a thread here, so the command is ended");
 	pass_output(e);
 }
 
 /* ---- before the command starts ---- */
-
-/* Shared, because the death of an exclusive holder would keep the entry in the lock table. */
-static int take_lock(struct exec *e)
-{
-	struct paxshm_status here = PAXSHM_INIT(here);
-	struct paxshm_acquire how = PAXSHM_INIT(how);
-	int rc = paxshm_status(e->s, 0, &here);
-
-	snprintf(e->key, sizeof(e->key), "paxshm.exec/%s/%d.%08" PRIx32, here.host, (int)getpid(),
-		 (uint32_t)hash_mix(paxshm_deadline_ms(0)));
-	how.mode = PAXSHM_PR;
-	how.deadline_ns = e->deadline_ns;
-	if (rc == 0)
-		rc = paxshm_lock_ref(e->s, e->key, strlen(e->key), &e->lock);
-	if (rc == 0)
-		rc = paxshm_lock_acquire(e->lock, &how, NULL);
-	if (rc == -ETIMEDOUT && paxshm_obstacle(e->s))
-		rc = PAXSHM_NO_QUORUM;
-	return rc ? fail("exec", rc) : 0;
-}
 
 static int status_for_refusal(int rc)
 {
@@ -312,6 +292,31 @@ static int status_for_refusal(int rc)
 	case PAXSHM_NO_QUORUM: return EXIT_NO_QUORUM;
 	default: return EXIT_OS;
 	}
+}
+
+static int not_started(const struct exec *e, int rc)
+{
+	const char *obstacle = rc == -ETIMEDOUT ? paxshm_obstacle(e->s) : NULL;
+
+	fprintf(stderr, "paxctl: exec: the command was not started on %s: %s\n", e->host,
+		obstacle ? obstacle : error_text(rc));
+	return status_for_refusal(rc);
+}
+
+static int take_name(struct exec *e)
+{
+	struct paxshm_status here = PAXSHM_INIT(here);
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	int rc = paxshm_status(e->s, 0, &here);
+
+	snprintf(e->key, sizeof(e->key), "paxshm.exec/%s/%d.%08" PRIx32, here.host, (int)getpid(),
+		 (uint32_t)hash_mix(paxshm_deadline_ms(0)));
+	how.deadline_ns = e->deadline_ns;
+	if (rc == 0)
+		rc = exec_caller_name_ref(e->s, e->key, &e->name);
+	if (rc == 0)
+		rc = paxshm_lock_acquire(e->name, &how, NULL);
+	return rc ? not_started(e, rc) : 0;
 }
 
 /* The relay waits for EXEC_START, so no failure here leaves a doubt whether the command has run. */
@@ -335,10 +340,8 @@ static int start_relay(struct exec *e)
 	e->uid = starter_own_uid(e->s);
 	if (rc == 0 && relay.uid != e->uid)
 		rc = -EPERM;
-	if (rc) {
-		fprintf(stderr, "paxctl: exec: the command was not started on %s: %s\n", e->host, error_text(rc));
-		return status_for_refusal(rc);
-	}
+	if (rc)
+		return not_started(e, rc);
 	e->token = relay.who.token;
 	snprintf(e->relay, sizeof(e->relay), "pid:%s/%" PRIu32, e->host, relay.who.pid);
 	return 0;
@@ -422,7 +425,7 @@ int command_exec(int argc, char **argv, struct common *common)
 		return EXIT_USAGE;
 	}
 	e.host = host.name;
-	int status = take_lock(&e);
+	int status = take_name(&e);
 
 	if (status == 0)
 		status = start_relay(&e);

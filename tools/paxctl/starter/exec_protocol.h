@@ -5,8 +5,9 @@
  *   paxctl exec --request--> starter --> paxctl run KEY --> relay --> command
  *        `------------------------ calls --------------------^
  *
- * KEY is unique to the caller. The relay has the name KEY, so a guard ends the command before the cluster gives its host
- * up. The caller holds the lock KEY and the relay waits for it, so the relay learns when the caller or its host is gone.
+ * KEY is unique to the caller. The relay has the name KEY, so a guard ends the command before the cluster gives its
+ * host up. The caller has the name KEY/caller and the relay waits for it, so the relay learns when the caller or its
+ * host is gone. A lock would serve as well, but would stay in the table as an idle lock.
  *
  * Only the caller calls, and it has at most one call of each operation under way. So nothing is buffered but one
  * message, and a slow reader slows the writer. The calls of each operation are numbered from 1. A call whose outcome is
@@ -17,6 +18,9 @@
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_EXEC_PROTOCOL_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_EXEC_PROTOCOL_H
+
+#include <stdio.h>
+#include <string.h>
 
 #include "lib/paxshm.h"
 
@@ -43,5 +47,14 @@ enum exec_answer {
 	EXEC_STARTER_ENDED, /* the relay has ended the command for that reason */
 	EXEC_TERMINATED,    /* the same after SIGTERM, which the guard sends for paxctl stop and before a lease ends */
 };
+
+/* As paxshm_name_ref(), for the caller's name. */
+static inline int exec_caller_name_ref(paxshm_session *s, const char *key, paxshm_lock_handle **ret)
+{
+	char name[PAXSHM_KEY_MAX + sizeof("/caller")];
+
+	snprintf(name, sizeof(name), "%s/caller", key);
+	return paxshm_name_ref(s, name, strlen(name), ret);
+}
 
 #endif

@@ -39,7 +39,6 @@ struct call {
 
 struct relay {
 	paxshm_session *s;
-	paxshm_lock_handle *lock; /* the caller's */
 	uint32_t uid;
 	char **command;
 	int events, signals, lifeline;
@@ -335,7 +334,7 @@ static void await_work(struct relay *r)
 		take_events(r);
 }
 
-/* The relay stays after the last answer, which may be lost, until the caller releases its lock. */
+/* The relay stays after the last answer, which may be lost, until the caller releases its name. */
 static void serve(struct relay *r)
 {
 	take_events(r);
@@ -370,6 +369,7 @@ static int begin(struct relay *r, const char *key)
 {
 	struct paxshm_message none = PAXSHM_INIT(none);
 	struct paxshm_acquire how = PAXSHM_INIT(how);
+	paxshm_lock_handle *name;
 	int rc;
 
 	r->uid = starter_own_uid(r->s);
@@ -382,9 +382,9 @@ static int begin(struct relay *r, const char *key)
 	process_tree_init();
 	(void)!paxshm_recv(r->s, &none, 1); /* a process can be sent messages from its first paxshm_recv() on */
 	how.flags = PAXSHM_ASYNC;
-	rc = paxshm_lock_ref(r->s, key, strlen(key), &r->lock);
+	rc = exec_caller_name_ref(r->s, key, &name);
 	if (rc == 0)
-		rc = paxshm_lock_acquire(r->lock, &how, NULL);
+		rc = paxshm_lock_acquire(name, &how, NULL);
 	r->caller_gone = rc == 0;
 	return rc == -EINPROGRESS ? paxshm_ready(r->s) : rc;
 }

@@ -8,7 +8,7 @@
 /* Handles STARTER_EXEC: starts a relay under the request's key, and waits until it takes calls. */
 int exec_launch(struct worker *w);
 
-/* paxctl exec --relay: runs `command` for the caller who holds the lock PAXSHM_NAME. WORKER_LIFELINE_FD must be open.
+/* paxctl exec --relay: runs `command` under the name PAXSHM_NAME. WORKER_LIFELINE_FD must be open.
  * Returns an exit status when the caller is gone and the command's process tree has ended. */
 int exec_relay(const struct common *common, char **command);
 
