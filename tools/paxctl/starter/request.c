@@ -17,7 +17,6 @@ static const char *const kinds[STARTER_KINDS] = {
 	[STARTER_START] = "start",
 	[STARTER_STAND_BY] = "stand-by",
 	[STARTER_EXEC] = "exec",
-	[STARTER_CHILDREN] = "children",
 };
 
 /* ---- writing a request ---- */
@@ -60,7 +59,6 @@ int starter_request_encode(const struct starter_request *request, char ret[PAXSH
 	put_number(&w, "restart", request->restart);
 	put_number(&w, "grace_ms", request->grace_ms);
 	put_number(&w, "token", request->token);
-	put_number(&w, "cursor", request->cursor);
 	put_list(&w, "arg", request->argv);
 	put_number(&w, "has_env", request->envp != NULL); /* an environment may be empty */
 	put_list(&w, "env", request->envp);
@@ -152,7 +150,6 @@ int starter_request_decode(char *bytes, size_t len, struct starter_request *ret)
 	ret->restart = get_number(&r, "restart");
 	ret->grace_ms = get_number(&r, "grace_ms");
 	ret->token = get_number(&r, "token");
-	ret->cursor = get_number(&r, "cursor");
 	ret->argv = get_list(&r, "arg");
 	ret->envp = get_number(&r, "has_env") ? get_list(&r, "env") : NULL;
 	return r.rc ? r.rc : is_complete(ret) ? 0 : -EBADMSG;

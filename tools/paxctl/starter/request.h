@@ -16,7 +16,6 @@ enum starter_kind {
 	STARTER_START = 1, /* paxctl ensure, on the starter's host */
 	STARTER_STAND_BY,  /* wait there for a permanent name */
 	STARTER_EXEC,      /* paxctl exec --host */
-	STARTER_CHILDREN,  /* paxctl children --host */
 	STARTER_KINDS
 };
 
@@ -29,8 +28,7 @@ struct starter_request {
 	const char *job;       /* the caller's batch job; NULL: none */
 	uint64_t restart;      /* 1: the name is permanent */
 	uint64_t grace_ms;
-	uint64_t token;  /* STAND_BY: of the program that the stand-by is for */
-	uint64_t cursor; /* CHILDREN: where the list continues */
+	uint64_t token; /* STAND_BY: of the program that the stand-by is for */
 	char **argv;
 	char **envp; /* NULL: the starter's environment */
 };
