@@ -68,6 +68,20 @@ seq 500 | cmp -s - both || fail 'both outputs in one file keep their order'
 status 'what is left ends' 0 there -- sh -c 'setsid sleep 600 >/dev/null 2>&1 & echo $!'
 is_gone "$(cat out)" || fail 'a process has outlived paxctl exec'
 
+if unshare -rpf --mount-proc true 2>/dev/null; then
+	status 'a caller in a container' 7 unshare -rpf --mount-proc paxctl exec --host host2 sh -c 'exit 7'
+else
+	echo 'not tried: paxctl exec in a container (unshare is not allowed here)'
+fi
+
+status 'row 22: ensure --host' 0 paxctl ensure --host host2 placed -- sleep 600
+status 'row 22: a child of that host' 0 paxctl children --host host2
+says 'row 22: a child of that host' '^host2 .* placed$'
+status 'a name that a command starts' 0 there paxctl ensure left -- sleep 600
+for name in placed left; do
+	status "$name runs on" 0 paxctl stop $name
+done
+
 # ---- streams ----
 
 head -c 3000000 /dev/urandom >bytes
