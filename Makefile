@@ -22,6 +22,8 @@ INCLUDEDIR ?= $(PREFIX)/include
 MANDIR     ?= $(PREFIX)/share/man
 DOCDIR     ?= $(PREFIX)/share/doc/paxshm
 UNITDIR    ?= $(PREFIX)/lib/systemd/system
+# Below ~/.local, systemd looks for a user's units only in share.
+USERUNITDIR ?= $(PREFIX)/$(if $(filter /usr,$(PREFIX)),lib,share)/systemd/user
 COMPLETIONDIR ?= $(PREFIX)/share/bash-completion/completions
 
 SAN ?=
@@ -257,6 +259,7 @@ ifeq ($(filter libconfuse libsystemd,$(MISSING)),)
 	sed 's|@SBINDIR@|$(SBINDIR)|' tools/paxshmd/paxshmd.service.in >$(DESTDIR)$(UNITDIR)/paxshmd.service
 	chmod 644 $(DESTDIR)$(UNITDIR)/paxshmd.service
 endif
+	$(call install_filled,tools/paxctl/paxshm-starter.service.in,$(DESTDIR)$(USERUNITDIR)/paxshm-starter.service)
 	$(INSTALL) -D -m 644 docs/paxshmd.conf.example $(DESTDIR)$(DOCDIR)/paxshmd.conf.example
 	$(if $(EXAMPLES),$(INSTALL) -D -m 644 -t $(DESTDIR)$(DOCDIR)/examples $(EXAMPLES))
 	$(INSTALL) -D -m 644 tools/paxctl/completion.bash $(DESTDIR)$(COMPLETIONDIR)/paxctl
@@ -267,6 +270,7 @@ uninstall: ## takes away what install put there
 	rm -f $(DESTDIR)$(LIBDIR)/libpaxshm.so* $(DESTDIR)$(LIBDIR)/libpaxshm.a $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc \
 		$(HEADERS:lib/%=$(DESTDIR)$(INCLUDEDIR)/%) $(patsubst $(BUILD)/%,$(DESTDIR)$(BINDIR)/%,$(PROGRAMS)) \
 		$(DESTDIR)$(SBINDIR)/paxshmd $(DESTDIR)$(UNITDIR)/paxshmd.service \
+		$(DESTDIR)$(USERUNITDIR)/paxshm-starter.service \
 		$(DESTDIR)$(DOCDIR)/paxshmd.conf.example $(EXAMPLES:docs/%=$(DESTDIR)$(DOCDIR)/%) $(DESTDIR)$(COMPLETIONDIR)/paxctl
 	for page in $(MAN_PAGES); do rm -f $(DESTDIR)$(MANDIR)/man$${page##*.}/$${page##*/}; done
 

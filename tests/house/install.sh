@@ -79,12 +79,18 @@ for line in 'ExecReload=/bin/kill -HUP $MAINPID' 'StartLimitIntervalSec=0'; do
 		exit 1
 	}
 done
+grep -q '^ExecStart=.* --no-starter ' "$unit" || {
+	echo 'the unit lets paxshmd run a starter'
+	exit 1
+}
+starter_unit=$(find "$work/usr" -path '*/systemd/user/paxshm-starter.service')
+grep -qxF "ExecStart=$work/usr/bin/paxctl starter" "$starter_unit"
 if command -v systemd-analyze >/dev/null 2>&1; then
 	# With its own examples of changes; both at once do no harm.
 	mkdir "$unit.d"
 	sed -n 's/^#     //p' "$unit" >"$unit.d/example.conf"
 	grep -q '^ReadWritePaths=' "$unit.d/example.conf"
-	said=$(systemd-analyze verify --man=no "$unit" 2>&1 | grep -F paxshmd.service || true)
+	said=$(systemd-analyze verify --man=no "$unit" "$starter_unit" 2>&1 | grep -F -e paxshmd.service -e paxshm-starter || true)
 	rm -r "$unit.d"
 	if [ -n "$said" ]; then
 		echo "$said"

@@ -18,7 +18,7 @@ top=$PWD page=docs/jobs.md
 
 rm /run/nodes/bin/{paxctl,paxshmd} # the user has only what the page installs
 cd "$NODES_HOME" || exit 1
-for block in install settings try append.c append.sh submit count.sh array.sh run; do recipe $block; done
+for block in install settings try append.c append.sh submit count.sh service.sh array.sh run; do recipe $block; done
 typed() { as-user timeout 300 bash -ec ". ./settings; $1"; }
 
 if [ -n "${FROM_SOURCE:-}" ]; then
@@ -38,6 +38,9 @@ status 0 typed '. ./submit'
 status 0 typed 'sbatch --wait count.sh; cat slurm-*.out'
 says '^paxctl: 6 acquires on 3 nodes'
 [ "$(cat count)" = 6 ] || fail "count: $(cat count out)"
+
+status 0 typed 'sbatch --wait --output=service.out service.sh; cat service.out'
+says '^node3$'
 
 status 0 typed '. ./run; kill $!; wait $!'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
