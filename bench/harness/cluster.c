@@ -76,6 +76,7 @@ static _Noreturn void become_paxcluster(unsigned voters, unsigned observers, cha
 	argv[n++] = (char *)script;
 	argv[n] = NULL;
 	setpgid(0, 0); /* the terminal's Ctrl-C is for paxbench, which then ends the cluster in order */
+	setenv("PAXSHM_NO_STARTER", "1", 1); /* root has none, and an ordinary user is to measure the same cluster */
 	dup2(in, STDIN_FILENO);
 	dup2(out, STDOUT_FILENO);
 	execvp(process_tool("paxcluster"), argv);

@@ -401,6 +401,7 @@ void rig_start_host(unsigned n, bool bootstrap)
 		become_ours(parent, -1, log, h->passed, h->n_passed);
 		if (rig->plan.netns && netns_enter(rig->tag, n))
 			_exit(126);
+		setenv("PAXSHM_NO_STARTER", "1", 1); /* as for root; the tests count sessions and processes */
 		if (rig->plan.in_keeper)
 			rig->plan.in_keeper(n);
 		execl(path, "paxshmd", "--config", config, "--host", h->name, "--socket", h->socket, "--state", h->state,

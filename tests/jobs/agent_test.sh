@@ -73,13 +73,14 @@ counts_warm_contended_and_shared_acquires() {
 	says '^ +20004  key0$'
 }
 
-# The segments, and the private memory of the node's three processes. The programs' code is shared with other jobs.
+# The segments, and the private memory of the node's five processes. The programs' code is shared with other jobs.
 stays_below_32_mb_with_all_locks_in_use() {
 	program measure <<'END'
 job=$(cat "$work/n1.pid") && keeper=$(pgrep -x -P "$job" paxshmd) && agent=$(pgrep -P "$keeper") || exit
+guard=$(pgrep -x -P "$job" starter-guard) && starter=$(pgrep -P "$guard") || exit
 {
 	find "/proc/$keeper/fd" -lname '/memfd:*' -exec stat -L -c %b {} + | awk '{ print $1 / 2 }'
-	for pid in $job $keeper $agent; do awk '/^Pss_Anon:/ { print $2 }' "/proc/$pid/smaps_rollup"; done
+	for pid in $job $keeper $agent $guard $starter; do awk '/^Pss_Anon:/ { print $2 }' "/proc/$pid/smaps_rollup"; done
 } | awk '{ kb += $1 } END { printf "%d\n", kb * 1024 / 1e6 + 1 }'
 END
 	status 0 "${job[@]}" -- on n1 locker 16384 1 ./measure

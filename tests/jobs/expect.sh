@@ -4,6 +4,7 @@
 # shellcheck shell=bash
 
 bad=0
+unset PAXSHM_NO_STARTER # of tests/run
 
 fail() {
 	echo "FAILED: ${case:-}: $*"

@@ -91,7 +91,8 @@ struct agent_limits config_limits(const struct config *c)
 
 	if (c->lean) {
 		limits.log_slots = LEAN_LOG_SLOTS;
-		limits.requests = MAX(limits.requests, c->locks); /* one node may need all of a job's locks */
+		/* One node may need all of a job's locks, beside the name of its starter. */
+		limits.requests = MAX(limits.requests, c->locks) + 1;
 	}
 	if (c->claims)
 		limits.requests = c->claims;
