@@ -41,7 +41,7 @@ check_lock() {
 	status "$kind: why, of a lock" 0 $box paxctl why key
 	says "$kind: why does not take the holder for dead" "ps -o .* -p $pid\$"
 	kill -KILL "$pid"
-	wait $!
+	wait $! 2>/dev/null
 	status "$kind: the lock after its holder's death" 7 $box paxctl lock -w 10 key -- sh -c 'exit 7'
 }
 
@@ -85,7 +85,7 @@ check_ensure() {
 	status "$kind: stop" 0 paxctl stop -w 10 kept
 	until_true "$kind: the container waits" is_held_by key 'sleep 604'
 	kill "$(paxctl holder --json key | field pid)"
-	wait $!
+	wait $! 2>/dev/null
 }
 
 # check_register OWNER OTHER: each is $box or empty.

@@ -199,6 +199,9 @@ Test(name_ensure, permanent_name_has_a_minder_on_each_host_that_asked)
 	table_show_claim(fake.tables, 1, 1, 2, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, name_claim_hash("n", 1), 1);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	cr_expect(!is_there("called"), "one for each host, name and user");
+	tables_session(fake.tables, 2)->uid = ours->self.uid = geteuid() + 1; /* as in a user namespace */
+	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
+	cr_expect(!is_there("called"), "the user is the one that the agent sees");
 }
 
 /* PARITY 23 */
