@@ -101,6 +101,12 @@ check_register() {
 	rm -f registered
 }
 
+check_exec() {
+	until_true "$kind: the host has a starter" paxctl alive "paxshm.starter/$(id -u)/host1"
+	status "$kind: exec by the starter of the host" 7 $box paxctl exec --host host1 -- sh -c 'id -u; exit 7'
+	says "$kind: the command of exec runs outside" "^$(id -u)\$"
+}
+
 # check_container KIND COMMAND…
 check_container() {
 	kind=$1
@@ -113,4 +119,5 @@ check_container() {
 	check_ensure
 	check_register "$box" ''
 	check_register '' "$box"
+	check_exec
 }

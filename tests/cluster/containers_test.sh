@@ -46,6 +46,16 @@ says 'ensure as pid 1' 'would end with it: use paxctl run'
 status 'register as pid 1' 64 $pids paxctl register parent
 says 'register as pid 1' 'outside this PID namespace: give --pid'
 
+starter=paxshm.starter/$(id -u)/host1
+$pids --mount-proc paxctl starter 2>/dev/null &
+has_name_waiter() { paxctl why "$starter" | grep -q "waits .*pid $(child_of "$1") "; }
+until_true 'a starter in a container stands by' has_name_waiter $!
+status 'the starter of the keeper makes way' 0 paxctl stop -w 10 --next "$starter"
+status 'exec by a starter that is pid 1' 0 paxctl exec --host host1 -- id -u
+says 'its command runs in the container' '^0$'
+kill "$(child_of $!)"
+wait $!
+
 # The command cannot be in the terminal's process group, which has no number in the container.
 if command -v script >/dev/null; then
 	{
