@@ -25,6 +25,16 @@ check_container 'PID and time namespace' $pids --mount-proc --time
 check_container 'the /proc of the host' $pids
 check_container 'another uid' unshare --map-user=4321 --map-group=4321
 
+# The next agent identifies the next program of a session that it has taken over.
+$pids paxctl run --restart again -- sleep 606 2>/dev/null &
+until_true 'a program that is restarted' runs_as again 'sleep 606'
+pid=$(pid_of again)
+kill -KILL "$(paxctl status --json | field agent_pid)" "$pid"
+until_true 'its first process ends' has_ended "$pid" 'sleep 606'
+until_true 'its next process is published by the next agent' runs_as again 'sleep 606'
+status 'it is stopped' 0 paxctl stop -w 10 again
+wait $!
+
 # ---- paxctl as pid 1 ----
 
 has_waiter() { paxctl why "$1" | grep -q 'waits .*pid'; }
