@@ -75,6 +75,7 @@ check_daemon() {
 
 check_ensure() {
 	$box sh -c 'paxctl ensure --restart kept -- sleep 603 && exec paxctl lock key -- sleep 604' >/dev/null 2>&1 &
+	until_true "$kind: ensure returns" is_held_by key 'sleep 604'
 	until_true "$kind: ensure starts a program" runs_as kept 'sleep 603'
 	pid=$(pid_of kept)
 	status "$kind: its output" 0 paxctl why kept
@@ -83,7 +84,6 @@ check_ensure() {
 	until_true "$kind: the program ends" has_ended "$pid" 'sleep 603'
 	until_true "$kind: and is started again" runs_as kept 'sleep 603'
 	status "$kind: stop" 0 paxctl stop -w 10 kept
-	until_true "$kind: the container waits" is_held_by key 'sleep 604'
 	kill "$(paxctl holder --json key | field pid)"
 	wait $! 2>/dev/null
 }

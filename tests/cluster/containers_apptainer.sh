@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # An ordinary user's programs in Apptainer, and an agent outside. The image is an empty directory with the host's /usr.
-# shellcheck disable=SC2086,SC2154
+# shellcheck disable=SC2086,SC2119,SC2154
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # An ordinary user's programs in namespaces of their own, made by unshare(1), and an agent outside.
-# shellcheck disable=SC2016,SC2086,SC2154
+# shellcheck disable=SC2016,SC2031,SC2086,SC2154,SC2317
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
