@@ -147,7 +147,7 @@ struct paxshm_options {
 	uint32_t flags;            /* PAXSHM_KEEP_LIFE, PAXSHM_WAIT, PAXSHM_LOOK, PAXSHM_INTERRUPTIBLE */
 	const char *socket;        /* NULL: PAXSHM_SOCKET, else the default paths listed in paxshm_open(3) */
 	const char *cluster;       /* refuse the agent of any other cluster; NULL: PAXSHM_CLUSTER, else accept any */
-	const char *space;         /* NULL: PAXSHM_SPACE, else "default": the only one in this version */
+	const char *space;         /* NULL: PAXSHM_SPACE, else "default"; see paxshm_spaces() */
 	uint32_t agent_timeout_ms; /* how long to wait for an agent that should answer at once; 0: 10,000 */
 	uint32_t spare;
 	paxshm_fatal_handler *fatal; /* NULL: write a line to standard error and abort() */
@@ -162,11 +162,14 @@ struct paxshm_options {
  *   -ECONNREFUSED  no agent is running
  *   -ENOTCONN      the agent did not accept or answer within agent_timeout_ms
  *   -EPROTO        versions of library and agent do not match, or the socket is not an agent's
- *   -EINVAL        the agent serves another cluster or space, or another batch job; a size is not set; unknown flags
- *   -EACCES        no permission for the socket or its directory
+ *   -EINVAL        the agent serves another cluster or batch job; no such space; a size is not set; unknown flags
+ *   -EACCES        no permission for the socket or its directory; the space is closed, or does not admit this user
  *   -EPERM         refused by the agent, for instance because a time namespace shifts this process's clocks
  *   -ENAMETOOLONG  the socket's path or a name
  *   -ENOSPC, -ENOMEM, -EMFILE, -ENFILE  no session of this host, memory or descriptor is left
+ *   -EDQUOT        a new space is needed, and the site has all that it allows
+ *   -ENETUNREACH   a new space is needed, and not all voters are connected
+ *   -EOPNOTSUPP    a new space is needed, and a voter has no spaces or runs an earlier paxshmd
  *   -ETIMEDOUT     with PAXSHM_WAIT: all sessions were in use until deadline_ns
  *   -EINTR         with PAXSHM_INTERRUPTIBLE
  * paxshm_open_reason() says exactly what was wrong. */
@@ -209,6 +212,36 @@ int paxshm_life_fd(paxshm_session *s);
 /* Returns the path of the agent's socket, for options.socket or a child's PAXSHM_SOCKET. The string belongs to the
  * session. Returns NULL if `s` is NULL. */
 const char *paxshm_socket(const paxshm_session *s);
+
+/* ---- spaces ----
+ *
+ * A site may give each user and each group a space: locks, names, messages and capacities that no other user can reach.
+ * "user" means the caller's own space, "user-UID". "default" means the site's common tables, or the caller's own space
+ * if the site has chosen that. See paxshm(7). */
+
+/* Returns the real name of the session's space, for options.space or a child's PAXSHM_SPACE. The string belongs to the
+ * session. Returns NULL if `s` is NULL. */
+const char *paxshm_space(const paxshm_session *s);
+
+#define PAXSHM_SPACES_MAX 1065  /* paxshm_spaces() never lists more */
+#define PAXSHM_NO_ID UINT32_MAX /* no user, or no group */
+
+#define PAXSHM_SPACE_RUNS 1u    /* on this host. Opening a session in another space starts it */
+#define PAXSHM_SPACE_DEFAULT 2u /* "default" means this space to the caller */
+
+struct paxshm_space_info {
+	uint32_t size;
+	uint32_t flags;    /* PAXSHM_SPACE_RUNS, PAXSHM_SPACE_DEFAULT */
+	uint32_t uid, gid; /* the user or the group that it admits; both PAXSHM_NO_ID: everybody */
+	char name[PAXSHM_NAME_BYTES];
+};
+
+/* Lists the spaces that admit the caller, without opening a session or starting a space. Other users' spaces, which
+ * only root and the agent's account may enter, are listed while they run on this host. `options` is that of
+ * paxshm_open(), and may be NULL; its `space` is ignored. Writes up to `max` entries. Set ret_spaces[0].size only; it
+ * gives the size of every entry. Returns the number of spaces, which may exceed `max`, or an error of paxshm_open(),
+ * which paxshm_open_reason() explains. */
+int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info *ret_spaces, size_t max);
 
 /* ---- sessions for the ranks of a parallel program ----
  *

@@ -377,13 +377,13 @@ module paxshm
 
 contains
 
-  ! Opens a session with this host's agent. socket and cluster replace PAXSHM_SOCKET and PAXSHM_CLUSTER.
-  recursive subroutine paxshm_open(s, ierr, errmsg, socket, cluster)
+  ! Opens a session with this host's agent. The options replace PAXSHM_SOCKET, PAXSHM_CLUSTER and PAXSHM_SPACE.
+  recursive subroutine paxshm_open(s, ierr, errmsg, socket, cluster, space)
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
-    character(*), intent(in), optional :: socket, cluster
-    character(kind=c_char), allocatable, target :: c_socket(:), c_cluster(:)
+    character(*), intent(in), optional :: socket, cluster, space
+    character(kind=c_char), allocatable, target :: c_socket(:), c_cluster(:), c_space(:)
     type(struct_options) :: options
 
     options%size = int(c_sizeof(options), c_int32_t)
@@ -395,6 +395,8 @@ contains
       c_cluster = transfer(trim(cluster)//c_null_char, [c_null_char])
       options%cluster = c_loc(c_cluster)
     end if
+    if (present(space)) c_space = transfer(trim(space)//c_null_char, [c_null_char])
+    if (present(space)) options%space = c_loc(c_space)
     call finish_open(c_open(s%handle, options), ierr, errmsg)
   end subroutine
 

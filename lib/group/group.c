@@ -26,7 +26,7 @@ static bool has_place(const struct paxshm_group *g)
 
 struct membership {
 	uint64_t history; /* tells clusters of one name apart, such as `paxshmd --single` on each node */
-	char cluster[NAME_BYTES], host[NAME_BYTES];
+	char cluster[NAME_BYTES], space[NAME_BYTES], host[NAME_BYTES];
 };
 
 /* An agent that has just started learns the history from the leader. */
@@ -35,6 +35,7 @@ static int read_membership(const paxshm_session *s, const struct open_how *how, 
 	uint64_t deadline_ns = sys_now_ns() + how->timeout_ns;
 
 	memcpy(ret->cluster, s->cluster, NAME_BYTES);
+	memcpy(ret->space, paxshm_space(s), NAME_BYTES);
 	memcpy(ret->host, s->host_name, NAME_BYTES);
 	while (!(ret->history = atom_load_relaxed(&s->tables->agreed.history))) {
 		if (sys_now_ns() >= deadline_ns)
@@ -64,6 +65,11 @@ static int check_one_cluster(const struct paxshm_group *g, const paxshm_session 
 				 "there is no agent, but rank %d found one of the cluster \"%s\" on %s: start that "
 				 "cluster's agent on every node, or use \"paxctl job -- COMMAND\"",
 				 first, theirs.cluster, theirs.host);
+	else if (strcmp(ours.space, theirs.space) != 0)
+		rc = open_refuse(-EXDEV,
+				 "this rank is in the space \"%s\", but rank %d on %s is in \"%s\": give all ranks the "
+				 "same PAXSHM_SPACE",
+				 ours.space, first, theirs.host, theirs.space);
 	else if (ours.history != theirs.history || strcmp(ours.cluster, theirs.cluster) != 0)
 		rc = open_refuse(-EXDEV,
 				 "the agent at %s (cluster \"%s\") shares no locks with that of rank %d on %s (cluster "
@@ -72,13 +78,19 @@ static int check_one_cluster(const struct paxshm_group *g, const paxshm_session 
 	return collective_agree(g, rc);
 }
 
+/* A user who names a socket, a cluster or a group's space wants its locks, and no others. */
+static bool names_other_locks(const struct open_how *how)
+{
+	return how->socket || *how->cluster ||
+	       (strcmp(how->space, SPACE_DEFAULT) != 0 && strcmp(how->space, SPACE_USER) != 0);
+}
+
 /* Returns 0 and leaves *ret NULL if no rank finds an agent. The caller closes *ret, also after a failure. */
 static int open_existing(const struct paxshm_group *g, const struct open_how *how, paxshm_session **ret)
 {
 	int rc = open_checked(ret, how);
 
-	/* A user who names a socket or a cluster wants its locks, and no others. */
-	if (rc == -ECONNREFUSED && !how->socket && !*how->cluster)
+	if (rc == -ECONNREFUSED && !names_other_locks(how))
 		rc = 0;
 	rc = collective_agree(g, rc);
 	if (rc)
@@ -120,6 +132,7 @@ static int open_own(const struct paxshm_group *g, struct open_how how, paxshm_se
 
 	explicit_bzero(settings.lines, sizeof(settings.lines));
 	how.socket = settings.ranks.socket;
+	how.space = SPACE_DEFAULT; /* the only one of these agents */
 	return rc ? rc : collective_agree(g, open_plain(ret, &how));
 }
 

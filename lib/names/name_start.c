@@ -22,7 +22,7 @@ extern char **environ;
 
 /* ---- its command line ---- */
 
-#define WORDS_BEFORE 24u /* at most, before the program's own */
+#define WORDS_BEFORE 26u /* at most, before the program's own */
 
 struct command_line {
 	char seconds[32], key[2 * KEY_MAX + 1], job[PAXSHM_JOB_BYTES];
@@ -59,6 +59,8 @@ static size_t write_starter_options(struct command_line *c, const struct paxshm_
 static int command_line_make(struct command_line *c, const struct paxshm_session *s, const struct paxshm_name *n,
 			     uint64_t deadline_ns)
 {
+	const char *const always[] = { "paxctl",       "ensure",  "--tell",        "3",    "--socket",
+				       s->socket_path, "--space", paxshm_space(s), "--hex" };
 	const struct paxshm_child *child = n->child;
 	size_t words = 0, at = 0;
 
@@ -69,10 +71,8 @@ static int command_line_make(struct command_line *c, const struct paxshm_session
 	c->argv = calloc(WORDS_BEFORE + words + 1, sizeof(char *));
 	if (!c->argv)
 		return -ENOMEM;
-	for (const char *const *word = (const char *const[]){ "paxctl", "ensure", "--tell", "3", "--socket",
-							      s->socket_path, "--hex", NULL };
-	     *word; word++)
-		c->argv[at++] = *word;
+	for (; at < ARRAY_LEN(always); at++)
+		c->argv[at] = always[at];
 	if (child->restart == PAXSHM_PERMANENT)
 		c->argv[at++] = "--restart";
 	at = write_starter_options(c, s, child, at);

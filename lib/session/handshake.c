@@ -58,8 +58,8 @@ static int refused(int rc, const char *reason)
 	return open_refuse(rc, "%s", *reason ? reason : "the agent refused the session without giving a reason");
 }
 
-/* Checks a message of `len` bytes that came with n descriptors. Returns 0, WELCOME_QUEUED or negative errno. */
-static int welcome_check(const struct open_how *how, struct welcome *welcome, size_t len, unsigned n)
+/* What holds for every answer of `len` bytes. Returns 0, or negative errno, which may be the agent's refusal. */
+static int answer_check(const struct open_how *how, struct welcome *welcome, size_t len)
 {
 	if (len < offsetof(struct welcome, slot) || welcome->magic != GREETING_MAGIC)
 		return open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
@@ -78,6 +78,16 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 	if (*how->cluster && strcmp(how->cluster, welcome->cluster) != 0)
 		return open_refuse(-EINVAL, "the agent belongs to cluster \"%s\", not to \"%s\"", welcome->cluster,
 				   how->cluster);
+	return 0;
+}
+
+/* Checks a message of `len` bytes that came with n descriptors. Returns 0, WELCOME_QUEUED or negative errno. */
+static int welcome_check(const struct open_how *how, struct welcome *welcome, size_t len, unsigned n)
+{
+	int rc = answer_check(how, welcome, len);
+
+	if (rc)
+		return rc;
 	if (welcome->result == WELCOME_QUEUED && how->flags & PAXSHM_WAIT && n == 0)
 		return WELCOME_QUEUED;
 	bool looks = !welcome->slot && how->flags & PAXSHM_LOOK;
@@ -122,9 +132,28 @@ static int await(int socket, const struct open_how *how, uint64_t deadline_ns, b
 	return 1;
 }
 
-int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret)
+static int greet(int socket, const struct open_how *how)
 {
 	struct greeting greeting;
+
+	greeting_for(how, &greeting);
+	if (send(socket, &greeting, sizeof(greeting), MSG_DONTWAIT | MSG_NOSIGNAL) >= 0)
+		return 0;
+	return has_hung_up(-errno)
+		       ? -EAGAIN
+		       : open_refuse(-errno, "the handshake cannot be sent to the agent: %s", sys_strerror(errno));
+}
+
+/* `len` is what a receive has returned instead of a message: 0 or negative errno. */
+static int refuse_receive(ssize_t len)
+{
+	if (len == 0 || has_hung_up((int)len))
+		return -EAGAIN;
+	return open_refuse((int)len, "the agent's answer cannot be received: %s", sys_strerror((int)-len));
+}
+
+int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret)
+{
 	union {
 		struct welcome welcome;
 		char bytes[2048]; /* the welcome of another version may be longer */
@@ -132,13 +161,8 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 	int fds[SYS_FDS_MAX], rc = descriptors_left(socket);
 	unsigned n = 0;
 
-	if (rc)
+	if (rc || (rc = greet(socket, how)))
 		return rc;
-	greeting_for(how, &greeting);
-	if (send(socket, &greeting, sizeof(greeting), MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
-		return has_hung_up(-errno) ? -EAGAIN
-					   : open_refuse(-errno, "the handshake cannot be sent to the agent: %s",
-							 sys_strerror(errno));
 	for (;;) {
 		ssize_t len = sys_recv_fds(socket, &in, sizeof(in), fds, ARRAY_LEN(fds), &n, MSG_DONTWAIT);
 
@@ -154,11 +178,8 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 		} else if (len == -EBADMSG) {
 			rc = descriptors_left(socket); /* other threads may have used them up since */
 			return rc ? rc : open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
-		} else if (len == 0 || has_hung_up((int)len)) {
-			return -EAGAIN;
 		} else if (len != -EAGAIN) {
-			return open_refuse((int)len, "the agent's answer cannot be received: %s",
-					   sys_strerror((int)-len));
+			return refuse_receive(len);
 		}
 		rc = await(socket, how, deadline_ns, ret->queued);
 		if (rc < 0)
@@ -168,4 +189,34 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 	for (unsigned i = 0; i < WELCOME_FDS; i++)
 		ret->fds[i] = i < n ? fds[i] : -1;
 	return 0;
+}
+
+/* Returns the number of rows in a message of `len` bytes. */
+static int list_check(const struct open_how *how, struct space_list *list, size_t len)
+{
+	int rc = answer_check(how, &list->welcome, MIN(len, sizeof(list->welcome)));
+
+	if (rc)
+		return rc;
+	len -= sizeof(list->welcome);
+	if (list->welcome.result != WELCOME_SPACES || len > sizeof(list->rows) || len % sizeof(list->rows[0]))
+		return open_refuse(-EPROTO, "the agent's list of spaces is invalid (result %d, %zu bytes)",
+				   list->welcome.result, len);
+	return (int)(len / sizeof(list->rows[0]));
+}
+
+int handshake_list(int socket, const struct open_how *how, uint64_t deadline_ns, struct space_list *ret)
+{
+	int rc = greet(socket, how);
+
+	while (rc >= 0) {
+		ssize_t len = recv(socket, ret, sizeof(*ret), MSG_DONTWAIT | MSG_TRUNC);
+
+		if (len > 0)
+			return list_check(how, ret, (size_t)len);
+		if (len == 0 || errno != EAGAIN)
+			return refuse_receive(len ? -errno : 0);
+		rc = await(socket, how, deadline_ns, false);
+	}
+	return rc;
 }

@@ -52,7 +52,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 	*ret = (struct open_how){
 		.socket = first_set(o.socket, "PAXSHM_SOCKET", NULL),
 		.cluster = first_set(o.cluster, "PAXSHM_CLUSTER", ""),
-		.space = first_set(o.space, "PAXSHM_SPACE", "default"),
+		.space = first_set(o.space, "PAXSHM_SPACE", SPACE_DEFAULT),
 		.flags = o.flags,
 		.deadline_ns = o.deadline_ns ? o.deadline_ns : NEVER,
 		.timeout_ns = (o.agent_timeout_ms ? o.agent_timeout_ms : AGENT_TIMEOUT_MS) * NS_PER_MS,
@@ -291,8 +291,11 @@ static int open_retry(const struct open_how *how, int *ret_socket, struct welcom
 int open_plain(paxshm_session **ret, const struct open_how *how)
 {
 	struct welcomed in = { 0 };
-	int socket = -1, rc = open_retry(how, &socket, &in);
+	int socket = -1, rc;
 
+	if (strcmp(how->space, SPACE_LIST) == 0)
+		return open_refuse(-EINVAL, "there is no space \"" SPACE_LIST "\": name one that paxctl spaces lists");
+	rc = open_retry(how, &socket, &in);
 	if (rc)
 		return rc;
 	rc = session_new(ret, how, socket, &in);
@@ -346,6 +349,11 @@ int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *optio
 const char *paxshm_socket(const paxshm_session *s)
 {
 	return s ? s->socket_path : NULL;
+}
+
+const char *paxshm_space(const paxshm_session *s)
+{
+	return s ? s->tables->space : NULL;
 }
 
 int paxshm_close(paxshm_session *s)

@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "shm/layout.h"
+#include "shm/space.h"
 #include "lib/paxshm.h"
 
 struct open_how {                             /* the caller's options, checked, with those from the environment */
@@ -79,5 +79,7 @@ struct welcomed {
 /* Sends the greeting and waits for the agent's welcome. Returns 0; -EAGAIN: the agent hung up first because it died
  * or is being restarted: connect again; or another negative errno. */
 int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret);
+/* The same for the question which spaces there are. Returns the number of rows instead of 0. */
+int handshake_list(int socket, const struct open_how *how, uint64_t deadline_ns, struct space_list *ret);
 
 #endif

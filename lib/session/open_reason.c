@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "lib/base/base.h"
 #include "lib/session/open.h"
@@ -31,8 +32,15 @@ int open_refuse(int rc, const char *format, ...)
 
 int open_refuse_late(const struct open_how *how)
 {
-	return open_refuse(-ENOTCONN, "there is an agent, but it did not answer within %u ms",
-			   (unsigned)(how->timeout_ns / NS_PER_MS));
+	unsigned ms = (unsigned)(how->timeout_ns / NS_PER_MS);
+
+	if (strcmp(how->space, SPACE_DEFAULT) == 0 || strcmp(how->space, SPACE_LIST) == 0)
+		return open_refuse(-ENOTCONN, "there is an agent, but it did not answer within %u ms", ms);
+	return open_refuse(
+		-ENOTCONN,
+		"the agent of the space \"%s\" did not answer within %u ms (see paxctl spaces, and the log of "
+		"paxshmd)",
+		how->space, ms);
 }
 
 int open_refuse_full(void)

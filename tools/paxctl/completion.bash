@@ -15,6 +15,11 @@ _paxctl_hosts() {
 	paxctl "$@" status 2>/dev/null | awk 'table { print $1 } $1 == "HOST" { table = 1 }'
 }
 
+_paxctl_spaces() {
+	echo user
+	paxctl "$@" spaces 2>/dev/null | sed -nE '1!s/^[ *] ([^ ]+) .*/\1/p'
+}
+
 # What could stand at the place of the argument that the usage line of a command names.
 _paxctl_arguments() { # COMMAND OPTION…
 	case $(paxctl "$1" --help 2>/dev/null | head -n 1) in
@@ -57,8 +62,8 @@ _paxctl() {
 	current=${words[${#words[@]} - 1]}
 	for word in "${words[@]:1:${#words[@]}-2}"; do
 		case $before$word in
-		--socket=* | --cluster=*) agent+=("$before$word") ;;
-		--socket | --cluster)
+		--socket=* | --cluster=* | --space=*) agent+=("$before$word") ;;
+		--socket | --cluster | --space)
 			before=$word=
 			continue
 			;;
@@ -78,6 +83,7 @@ _paxctl() {
 	done < <(
 		case $current in
 		--host=*) _paxctl_hosts "${agent[@]}" | sed 's/^/--host=/' ;;
+		--space=*) _paxctl_spaces "${agent[@]}" | sed 's/^/--space=/' ;;
 		--socket=*) compgen -f -- "${current#*=}" | sed 's/^/--socket=/' ;;
 		-*) paxctl ${command:+"$command"} --help 2>/dev/null | sed -nE 's/^ +(-., )*(--[a-z-]+=?).*/\2/p' ;;
 		*)

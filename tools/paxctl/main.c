@@ -28,6 +28,7 @@ static const struct command {
 	{ "why", command_why, true, false },
 	{ "top", command_top, true, false },
 	{ "status", command_status, true, false },
+	{ "spaces", command_spaces, true, false },
 	{ "metrics", command_metrics, false, false },
 	{ "lookup", command_lookup, true, true },
 	{ "publish", command_publish, true, false },
@@ -133,6 +134,7 @@ int main(int argc, char **argv)
 		       "  why KEY              show the holder and waiters of KEY, and what to check\n"
 		       "  top                  show the busiest locks of this host, live\n"
 		       "  status               show the state of this host, its agent and its cluster\n"
+		       "  spaces               list the spaces that admit you\n"
 		       "  metrics              print the metrics of this host for Prometheus\n"
 		       "  leader [move HOST]   show the leading host, or make HOST the leader\n"
 		       "  version              show the versions of paxctl and of the library\n"

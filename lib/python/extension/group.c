@@ -76,8 +76,9 @@ static PyObject *group_open(PyObject *Py_UNUSED(module), PyObject *arguments)
 		return convert_error(rc, paxshm_open_reason(), NULL, NULL);
 	}
 	session_adopt(session);
-	return Py_BuildValue("NN", PyCapsule_New(session, CAPSULE, NULL),
-			     PyUnicode_DecodeFSDefault(paxshm_socket(session->s)));
+	return Py_BuildValue("NNN", PyCapsule_New(session, CAPSULE, NULL),
+			     PyUnicode_DecodeFSDefault(paxshm_socket(session->s)),
+			     convert_text(paxshm_space(session->s)));
 }
 
 static PyObject *group_close(PyObject *Py_UNUSED(module), PyObject *arguments)

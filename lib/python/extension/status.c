@@ -45,14 +45,56 @@ static PyObject *status_status(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(
 
 	if (!session_finish(session, rc, NULL))
 		return NULL;
-	return Py_BuildValue("NNNNNzIIIII", convert_text(status.cluster), convert_text(status.host),
+	return Py_BuildValue("NNNNNzIIIIIN", convert_text(status.cluster), convert_text(status.host),
 			     status.leader_id ? convert_text(status.leader) : convert_none(),
 			     PyBool_FromLong(status.role == VOTER), PyBool_FromLong(status.quorum), obstacle,
-			     status.locks, status.locks_max, status.sessions, status.pid, status.uid);
+			     status.locks, status.locks_max, status.sessions, status.pid, status.uid,
+			     convert_text(status.space));
+}
+
+static PyObject *convert_id(uint32_t id)
+{
+	return id == PAXSHM_NO_ID ? convert_none() : PyLong_FromUnsignedLong(id);
+}
+
+/* Returns a list with the fields of each Space. */
+static PyObject *convert_spaces(const struct paxshm_space_info *spaces, int n)
+{
+	PyObject *list = PyList_New(n);
+
+	for (int i = 0; list && i < n; i++) {
+		PyObject *fields =
+			Py_BuildValue("NNNNN", convert_text(spaces[i].name), convert_id(spaces[i].uid),
+				      convert_id(spaces[i].gid), PyBool_FromLong(spaces[i].flags & PAXSHM_SPACE_RUNS),
+				      PyBool_FromLong(spaces[i].flags & PAXSHM_SPACE_DEFAULT));
+
+		if (!fields || PyList_SetItem(list, i, fields) < 0)
+			Py_CLEAR(list);
+	}
+	return list;
+}
+
+/* Needs no session, which would start the caller's space. */
+static PyObject *status_spaces(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	struct paxshm_space_info *spaces = calloc(PAXSHM_SPACES_MAX, sizeof(*spaces));
+	struct paxshm_options options = PAXSHM_INIT(options);
+	int rc;
+
+	if (!spaces)
+		return PyErr_NoMemory();
+	spaces->size = sizeof(*spaces);
+	options.flags = PAXSHM_INTERRUPTIBLE;
+	RESTARTED(rc, paxshm_spaces(&options, spaces, PAXSHM_SPACES_MAX));
+	PyObject *list = rc < 0 ? convert_error(rc, paxshm_open_reason(), NULL, NULL) : convert_spaces(spaces, rc);
+
+	free(spaces);
+	return list;
 }
 
 PyMethodDef status_functions[] = {
 	{ "holder", status_holder, METH_O, NULL },
+	{ "spaces", status_spaces, METH_NOARGS, NULL },
 	{ "status", status_status, METH_NOARGS, NULL },
 	{ 0 },
 };

@@ -83,6 +83,7 @@ static PyObject *task_open(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(argu
 	if (!process)
 		return NULL;
 	options.socket = paxshm_socket(process->s);
+	options.space = paxshm_space(process->s);
 	WITHOUT_GIL(rc, paxshm_open(&s, &options));
 	if (rc) {
 		convert_error(rc, paxshm_open_reason(), NULL, NULL);

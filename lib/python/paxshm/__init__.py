@@ -14,15 +14,15 @@ from ._mpi import MPISession, mpi_open
 from ._multi_lock import MultiLock
 from ._names import ensure, find, lookup, publish, register, stop, unregister
 from ._paxshm import version as _version
-from ._records import Holder, Message, Process, Program, Status
-from ._status import holder, status
+from ._records import Holder, Message, Process, Program, Space, Status
+from ._status import holder, spaces, status
 
 __version__ = _version
 __all__ = [
-    "Lock", "MultiLock", "holder", "mpi_open", "status",
+    "Lock", "MultiLock", "holder", "mpi_open", "spaces", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
-    "Holder", "Message", "MPISession", "Process", "Program", "Status",
+    "Holder", "Message", "MPISession", "Process", "Program", "Space", "Status",
     "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "Timeout",
 ]
 

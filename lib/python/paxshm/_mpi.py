@@ -28,11 +28,12 @@ class _Collective:
 class MPISession:
     """What mpi_open() returns. The end of a with block closes it."""
 
-    def __init__(self, comm: Any, group: object, socket: str) -> None:
+    def __init__(self, comm: Any, group: object, socket: str, space: str) -> None:
         self._comm = comm
         self._group: Optional[object] = group
-        self._earlier_socket = os.environ.get("PAXSHM_SOCKET")
-        os.environ["PAXSHM_SOCKET"] = socket  # for child processes
+        for_children = {"PAXSHM_SOCKET": socket, "PAXSHM_SPACE": space}
+        self._earlier = {name: os.environ.get(name) for name in for_children}
+        os.environ.update(for_children)
 
     def close(self) -> None:
         """Wait for all ranks, and end the agents that mpi_open() started. All ranks must call this."""
@@ -40,10 +41,11 @@ class MPISession:
             return
         _paxshm.group_close(_Collective(self._comm), self._group)
         self._group = None
-        if self._earlier_socket is None:
-            os.environ.pop("PAXSHM_SOCKET", None)
-        else:
-            os.environ["PAXSHM_SOCKET"] = self._earlier_socket
+        for name, value in self._earlier.items():
+            if value is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = value
 
     def __enter__(self) -> "MPISession":
         return self

@@ -66,3 +66,14 @@ class Status(NamedTuple):
     sessions: int
     pid: int
     uid: int
+    space: str
+
+
+class Space(NamedTuple):
+    """A space that admits this process. It is for the user uid, for the group gid, or else for everybody."""
+
+    name: str
+    uid: Optional[int]
+    gid: Optional[int]
+    runs: bool
+    default: bool

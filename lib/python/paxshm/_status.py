@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Questions about locks and the cluster."""
 
-from typing import Optional
+from typing import List, Optional
 
 from . import _paxshm
-from ._records import Holder, Key, Status
+from ._records import Holder, Key, Space, Status
 
 
 def holder(key: Key) -> Optional[Holder]:
@@ -14,6 +14,11 @@ def holder(key: Key) -> Optional[Holder]:
         return None
     process, job, rank = found
     return Holder(*process, job, rank)
+
+
+def spaces() -> List[Space]:
+    """Return the spaces that admit this process. PAXSHM_SPACE chooses one, before the first lock, name or message."""
+    return [Space(*fields) for fields in _paxshm.spaces()]
 
 
 def status() -> Status:

@@ -154,7 +154,7 @@ static bool enclosing_agent_answers(const struct job_options *o)
 
 	if (!environment_is_enclosed(o->plan.settings.join))
 		return false;
-	if (try_session(&(struct common){ 0 }, PAXSHM_LOOK, 0, &s) < 0) {
+	if (try_session(&(struct common){ .space = "default" }, PAXSHM_LOOK, 0, &s) < 0) {
 		fprintf(stderr, "paxctl: the enclosing paxctl job has no agent here (%s); starting new agents%s\n",
 			getenv("PAXSHM_SOCKET"), o->join ? "" : ", which share no locks with it");
 		return false;
@@ -223,8 +223,9 @@ int command_job(int argc, char **argv, struct common *common)
 	struct job_plan *plan = &o.plan;
 
 	command_parse(&argp, argc, argv, &o);
-	if (common->socket || common->cluster) {
-		fprintf(stderr, "paxctl: paxctl job starts agents of its own; leave out --socket and --cluster\n");
+	if (common->socket || common->cluster || common->space) {
+		fprintf(stderr,
+			"paxctl: paxctl job starts agents of its own; leave out --socket, --cluster and --space\n");
 		return EXIT_USAGE;
 	}
 	int rc = child_check(plan->argv[0]);

@@ -8,10 +8,11 @@
 
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/views/space_survey.h"
 
 struct leader_options {
 	struct common *common;
-	bool move;
+	bool move, all;
 	const char *host;
 };
 
@@ -24,6 +25,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
+	case 'a': options->all = true; return 0;
 	case ARGP_KEY_ARG:
 		if (!options->move && strcmp(arg, "move") == 0)
 			options->move = true;
@@ -35,6 +37,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (options->move && !options->host)
 			argp_error(state, "move needs the name of a host");
+		else if (options->all && (!options->move || options->common->space))
+			argp_error(state, "--all needs \"move HOST\", and takes no --space");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -95,6 +99,45 @@ static int move(paxshm_session *s, const char *name)
 	return rc ? say_refusal(name, rc) : 0;
 }
 
+static int move_in_space(struct common common, const char *space, const char *host)
+{
+	paxshm_session *s;
+
+	common.space = space;
+	int rc = try_session(&common, 0, 0, &s);
+
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		return EXIT_NO_AGENT;
+	}
+	int status = move(s, host);
+
+	paxshm_close(s);
+	return status;
+}
+
+/* A space that fails does not keep the others from moving. Returns the exit status of the last failure. */
+static int move_all(const struct common *common, const char *host)
+{
+	struct space_survey survey;
+	int worst = 0, rc = space_survey_list(&survey, common);
+
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		return EXIT_NO_AGENT;
+	}
+	for (unsigned i = 0; i < survey.n && worst != EXIT_USAGE; i++) {
+		const char *space = survey.spaces[i].info.name;
+		int status = space_runs(&survey.spaces[i]) ? move_in_space(*common, space, host) : 0;
+
+		if (status && status != EXIT_USAGE)
+			fprintf(stderr, "paxctl: the space %s keeps its leader\n", space);
+		worst = status ? status : worst;
+	}
+	space_survey_release(&survey);
+	return worst;
+}
+
 static int show(paxshm_session *s)
 {
 	struct paxshm_status st;
@@ -112,7 +155,12 @@ static int show(paxshm_session *s)
 
 int command_leader(int argc, char **argv, struct common *common)
 {
+	static const struct argp_option argp_options[] = {
+		{ "all", 'a', NULL, 0, "move the leader of every space that runs on this host", 0 },
+		{ 0 },
+	};
 	static const struct argp argp = {
+		.options = argp_options,
 		.parser = parse,
 		.args_doc = "[move HOST]",
 		.doc = "Prints the name of the leading host. With \"move\", makes the voter HOST the leader and "
@@ -122,6 +170,8 @@ int command_leader(int argc, char **argv, struct common *common)
 	struct leader_options options = { .common = common };
 
 	command_parse(&argp, argc, argv, &options);
+	if (options.all)
+		return move_all(common, options.host);
 	paxshm_session *s = open_session(common, 0);
 	int status = options.move ? move(s, options.host) : show(s);
 	paxshm_close(s);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * paxctl metrics: the state of this host for Prometheus. Other hosts are counted, never listed, and no key is a label:
- * so the number of series is the same in a cluster of any size.
+ * so the number of series depends only on the spaces that run here.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -16,7 +16,7 @@
 
 #include "lib/base/base.h"
 #include "tools/paxctl/common/paxctl.h"
-#include "tools/paxctl/views/prometheus.h"
+#include "tools/paxctl/views/metrics_spaces.h"
 #include "tools/paxctl/views/status_versions.h"
 
 #define ERA_FILE_ON_DISK 1 /* paxshm_era.record */
@@ -98,15 +98,15 @@ static int read_sample(paxshm_session *s, struct sample *ret)
 }
 
 /* Returns false, after a line on standard error, if the agent does not answer. */
-static bool take_sample(const struct common *common, struct sample *ret)
+static bool take_sample(struct common common, struct sample *ret)
 {
 	paxshm_session *s;
-	int rc = try_session(common, PAXSHM_LOOK, 0, &s);
+
+	common.space = SITE_SPACE;
+	int rc = try_session(&common, PAXSHM_LOOK, 0, &s);
 
 	if (rc < 0) {
-		const char *reason = paxshm_open_reason();
-
-		fprintf(stderr, "paxctl: %s\n", *reason ? reason : paxshm_strerror(rc));
+		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
 		return false;
 	}
 	rc = read_sample(s, ret);
@@ -114,6 +114,41 @@ static bool take_sample(const struct common *common, struct sample *ret)
 	if (rc < 0)
 		fail("metrics", rc);
 	return rc == 0;
+}
+
+struct readings {
+	const char *cluster;
+	bool up;       /* the site's agent has answered */
+	bool has_site; /* and `site` is valid: the site's own tables admit the caller */
+	struct sample site;
+	struct space_survey survey;
+};
+
+/* The label of a host on which no agent answers. */
+static const char *expected_cluster(const struct common *common)
+{
+	const char *name = common->cluster ? common->cluster : getenv("PAXSHM_CLUSTER");
+
+	return name ? name : "";
+}
+
+static void take_readings(const struct common *common, struct readings *r)
+{
+	*r = (struct readings){ .cluster = expected_cluster(common) };
+	int rc = space_survey_take(&r->survey, common);
+
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		return;
+	}
+	r->has_site = r->survey.n && space_is_site(r->survey.spaces);
+	r->up = !r->has_site || take_sample(*common, &r->site);
+	r->has_site &= r->up;
+	if (r->has_site)
+		r->cluster = r->site.status.cluster;
+	for (unsigned i = 0; i < r->survey.n && !r->has_site; i++)
+		if (r->survey.spaces[i].answers)
+			r->cluster = r->survey.spaces[i].status.cluster;
 }
 
 /* ---- the metrics ---- */
@@ -224,28 +259,32 @@ static void print_timings(struct prometheus *p, const struct paxshm_timings *t)
 			     "Acquires that waited for a lock that another thread or a host had.");
 }
 
-/* `m` is NULL if the agent does not answer. */
-static void print_metrics(FILE *out, const char *cluster, const struct sample *m)
+static void print_site(struct prometheus *p, const struct sample *m)
 {
-	struct prometheus p = { .out = out, .cluster = cluster };
-
-	prometheus_gauge(&p, "up", m != NULL, "1 if the agent of this host answered.");
-	prometheus_gauge(&p, "metrics_time_seconds", (double)time(NULL), "Unix time at which this was written.");
-	if (!m)
-		return;
-	print_host(&p, m);
-	print_votes(&p, m);
-	print_links(&p, &m->hosts);
-	print_tables(&p, m);
-	print_counters(&p, &m->status);
+	print_host(p, m);
+	print_votes(p, m);
+	print_links(p, &m->hosts);
+	print_tables(p, m);
+	print_counters(p, &m->status);
 	if (m->timings.size)
-		print_timings(&p, &m->timings);
+		print_timings(p, &m->timings);
+}
+
+static void print_metrics(FILE *out, const struct readings *r)
+{
+	struct prometheus p = { .out = out, .cluster = r->cluster };
+
+	prometheus_gauge(&p, "up", r->up, "1 if the agent of this host answered.");
+	prometheus_gauge(&p, "metrics_time_seconds", (double)time(NULL), "Unix time at which this was written.");
+	if (r->has_site)
+		print_site(&p, &r->site);
+	print_space_metrics(&p, &r->survey);
 }
 
 /* ---- the file ---- */
 
 /* Closes `fd`. Returns 0 or negative errno. */
-static int write_metrics(int fd, const char *cluster, const struct sample *m)
+static int write_metrics(int fd, const struct readings *r)
 {
 	FILE *out = fchmod(fd, 0644) ? NULL : fdopen(fd, "w"); /* node_exporter runs as another user */
 	int rc;
@@ -255,13 +294,13 @@ static int write_metrics(int fd, const char *cluster, const struct sample *m)
 		close(fd);
 		return rc;
 	}
-	print_metrics(out, cluster, m);
+	print_metrics(out, r);
 	rc = fflush(out) || ferror(out) ? -errno : 0;
 	return fclose(out) && !rc ? -errno : rc;
 }
 
 /* The new file's name does not end in .prom, so node_exporter never reads it half written. */
-static int replace_file(const char *path, const char *cluster, const struct sample *m)
+static int replace_file(const char *path, const struct readings *r)
 {
 	char new[PATH_MAX];
 
@@ -270,7 +309,7 @@ static int replace_file(const char *path, const char *cluster, const struct samp
 	int fd = mkstemp(new);
 	if (fd < 0)
 		return -errno;
-	int rc = write_metrics(fd, cluster, m);
+	int rc = write_metrics(fd, r);
 	if (rc == 0 && rename(new, path))
 		rc = -errno;
 	if (rc)
@@ -310,14 +349,6 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* The label of a host whose agent does not answer. */
-static const char *expected_cluster(const struct common *common)
-{
-	const char *name = common->cluster ? common->cluster : getenv("PAXSHM_CLUSTER");
-
-	return name ? name : "";
-}
-
 int command_metrics(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
@@ -333,17 +364,16 @@ int command_metrics(int argc, char **argv, struct common *common)
 		.children = common_children,
 	};
 	struct metrics_options options = { .common = common };
-	struct sample sample;
+	struct readings readings;
+	int rc = 0;
 
 	command_parse(&argp, argc, argv, &options);
-	const struct sample *m = take_sample(common, &sample) ? &sample : NULL;
-	const char *cluster = m ? m->status.cluster : expected_cluster(common);
-
-	if (!options.output) {
-		print_metrics(stdout, cluster, m);
-		return 0;
-	}
-	int rc = replace_file(options.output, cluster, m);
+	take_readings(common, &readings);
+	if (options.output)
+		rc = replace_file(options.output, &readings);
+	else
+		print_metrics(stdout, &readings);
+	space_survey_release(&readings.survey);
 	if (rc)
 		fprintf(stderr, "paxctl: cannot write %s: %s (its directory must exist, be writable and have room)\n",
 			options.output, strerror(-rc));

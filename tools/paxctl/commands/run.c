@@ -479,6 +479,7 @@ static void keep_words(struct lock_options *options, char *words[])
 	options->key = strdup(options->key);
 	common->socket = common->socket ? strdup(common->socket) : NULL;
 	common->cluster = common->cluster ? strdup(common->cluster) : NULL;
+	common->space = common->space ? strdup(common->space) : NULL;
 }
 
 int run_name(struct lock_options *options, const struct run_caller *caller, char *last_argument)
@@ -510,6 +511,7 @@ int run_name(struct lock_options *options, const struct run_caller *caller, char
 	rc = open_first(&r);
 	if (rc < 0)
 		return send_refusal(&r, rc);
+	pass_space_on(options->common, r.held.s);
 	process_tree_init();
 	while ((rc = hold(&r)) == IN_LINE_AGAIN || rc == REQUEUED)
 		if (rc == IN_LINE_AGAIN && !begin_again(&r))

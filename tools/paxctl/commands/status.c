@@ -9,6 +9,7 @@
 #include "tools/paxctl/views/status_era.h"
 #include "tools/paxctl/views/status_health.h"
 #include "tools/paxctl/views/status_next.h"
+#include "tools/paxctl/views/status_spaces.h"
 #include "tools/paxctl/views/status_versions.h"
 #include "tools/paxctl/common/print_process.h"
 
@@ -94,7 +95,7 @@ static void add_room_for_names(paxshm_session *s, json_t *out)
 	json_object_set_new(out, "addresses_max", json_integer(room.addresses_max));
 }
 
-static int print_json(paxshm_session *s, const struct paxshm_status *st, bool hash)
+static int print_json(paxshm_session *s, const struct paxshm_status *st, const struct space_survey *others, bool hash)
 {
 	char text[24];
 	json_t *out =
@@ -137,6 +138,7 @@ static int print_json(paxshm_session *s, const struct paxshm_status *st, bool ha
 	add_room_for_names(s, out);
 	add_era(s, out);
 	add_next(s, out);
+	add_other_spaces(others, out);
 	if (hash) {
 		snprintf(text, sizeof(text), "%016" PRIx64, st->state_hash);
 		json_object_set_new(out, "state_hash", json_string(text));
@@ -145,7 +147,7 @@ static int print_json(paxshm_session *s, const struct paxshm_status *st, bool ha
 	return json_print(out);
 }
 
-static void print_text(paxshm_session *s, const struct paxshm_status *st, bool hash)
+static void print_text(paxshm_session *s, const struct paxshm_status *st, const struct space_survey *others, bool hash)
 {
 	struct paxshm_host host = PAXSHM_INIT(host);
 	struct paxshm_name_room room = PAXSHM_INIT(room);
@@ -155,7 +157,7 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 	char lease[LEASE_TEXT];
 	uint32_t cursor = 0;
 
-	print_health(s, st, obstacle);
+	print_health(s, st, obstacle, count_unsettled(others) > 0);
 	printf("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
 	print_era(s);
 	printf("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role),
@@ -176,6 +178,7 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, bool h
 		       st->refused_by);
 	else if (obstacle)
 		printf("cause     %s\n", obstacle);
+	print_other_spaces(others);
 	printf("lease     %s\n", lease_text(st, lease));
 	printf("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen,
 	       st->ballot);
@@ -216,7 +219,8 @@ int command_status(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "hash", 'H', NULL, 0, "also print a hash of the replicated tables (reads them all)", 0 },
-		{ "settled", OPTION_SETTLED, NULL, 0, "print nothing; exit 0 if all voters vote, else 75", 0 },
+		{ "settled", OPTION_SETTLED, NULL, 0, "print nothing; exit 0 if all voters vote in all spaces, else 75",
+		  0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -227,21 +231,28 @@ int command_status(int argc, char **argv, struct common *common)
 		.children = common_json_children,
 	};
 	struct paxshm_status status = PAXSHM_INIT(status);
+	struct space_survey others;
 	int failed = 0;
 
 	command_parse(&argp, argc, argv, common);
 	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+	if (!survey_other_spaces(&others, common, paxshm_space(s))) {
+		paxshm_close(s);
+		return EXIT_NO_AGENT;
+	}
 	int rc = paxshm_status(s, common->more ? PAXSHM_STATUS_HASH : 0, &status);
 	if (rc < 0) {
+		space_survey_release(&others);
 		paxshm_close(s);
 		return fail("status", rc);
 	}
-	bool settled = !common->settled || is_settled(s, &status);
+	bool settled = !common->settled || (is_settled(s, &status) && !count_unsettled(&others));
 
 	if (common->json)
-		failed = print_json(s, &status, common->more);
+		failed = print_json(s, &status, &others, common->more);
 	else if (!common->settled)
-		print_text(s, &status, common->more);
+		print_text(s, &status, &others, common->more);
+	space_survey_release(&others);
 	paxshm_close(s);
 	if (failed)
 		return failed;

@@ -7,7 +7,7 @@
 
 #include "tools/paxctl/common/paxctl.h"
 
-enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_JSON };
+enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };
 
 #define COMMON_OPTIONS \
 	{ "socket", \
@@ -16,6 +16,12 @@ enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_JSON };
 	  0, \
 	  "socket of the agent (default: $PAXSHM_SOCKET, else the paths listed in paxshm(7))", \
 	  20 }, \
+		{ "space", \
+		  OPTION_SPACE, \
+		  "NAME", \
+		  0, \
+		  "user, or a space that paxctl spaces lists (default: $PAXSHM_SPACE)", \
+		  20 }, \
 	{ \
 		"cluster", OPTION_CLUSTER, "NAME", 0, \
 			"accept only an agent of this cluster (default: $PAXSHM_CLUSTER, else any)", 20 \
@@ -39,6 +45,7 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case OPTION_SOCKET: common->socket = arg; return 0;
 	case OPTION_CLUSTER: common->cluster = arg; return 0;
+	case OPTION_SPACE: common->space = arg; return 0;
 	case OPTION_JSON:
 		if (!JANSSON_VERSION_HEX)
 			argp_failure(state, EXIT_USAGE, 0,
@@ -149,6 +156,12 @@ void pass_socket_on(struct common *common)
 		return;
 	common->socket = path;
 	setenv("PAXSHM_SOCKET", path, 1);
+}
+
+void pass_space_on(const struct common *common, const paxshm_session *s)
+{
+	if (common->socket || common->space)
+		setenv("PAXSHM_SPACE", paxshm_space(s), 1);
 }
 
 int exit_status(int rc)

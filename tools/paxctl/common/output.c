@@ -34,11 +34,13 @@ static bool is_plain(unsigned char byte)
 /* The folder has the uid that the agent sees: containers share /tmp with the host, and many users are root in theirs. */
 char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX])
 {
-	unsigned char name[2 * PAXSHM_NAME_BYTES + PAXSHM_KEY_MAX];
-	size_t n = (size_t)snprintf((char *)name, sizeof(name), "%s.%s.", st->cluster, st->host);
+	unsigned char name[3 * PAXSHM_NAME_BYTES + PAXSHM_KEY_MAX];
+	size_t n =
+		*st->space && strcmp(st->space, "default") != 0 ? (size_t)sprintf((char *)name, "%s@", st->space) : 0;
 	char *at = out + sprintf(out, "/tmp/paxshm-%u/", st->session ? st->uid : (unsigned)geteuid());
 	const char *end = at + READABLE_MAX;
 
+	n += (size_t)sprintf((char *)name + n, "%s.%s.", st->cluster, st->host);
 	memcpy(name + n, key, len);
 	n += len;
 	for (size_t i = 0; i < n && at < end; i++)

@@ -30,6 +30,7 @@ enum {
 struct common {
 	const char *socket;
 	const char *cluster;
+	const char *space;
 	bool json;
 	const char *key;  /* of a command with one KEY */
 	const char *noun; /* what the command calls it: "key" or "name" */
@@ -57,6 +58,10 @@ uint64_t parse_deadline(const struct argp_state *state, const char *text);
 uint64_t parse_token(const struct argp_state *state, const char *text);
 bool read_token(const char *text, uint64_t *ret); /* false: it is none */
 
+/* What --socket, --cluster and --space have chosen. */
+struct paxshm_options session_options(const struct common *common, uint32_t flags);
+/* Why paxshm_open() or paxshm_spaces() has just returned rc in this thread. */
+const char *open_error_text(int rc);
 /* Opens a session, with flags as in struct paxshm_options, or says why not and ends the program. */
 paxshm_session *open_session(const struct common *common, uint32_t flags);
 /* The same with PAXSHM_LOOK, for a command that shows locks: an observer first gets what the leader holds back. */
@@ -69,6 +74,8 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it
  * runs. */
 void pass_socket_on(struct common *common);
+/* The same for the space of the session, if an option has chosen the socket or the space. */
+void pass_space_on(const struct common *common, const paxshm_session *s);
 
 /* The exit status that stands for an error of the library. */
 int exit_status(int rc);
@@ -103,6 +110,7 @@ int command_call(int argc, char **argv, struct common *common);
 int command_recv(int argc, char **argv, struct common *common);
 int command_leader(int argc, char **argv, struct common *common);
 int command_status(int argc, char **argv, struct common *common);
+int command_spaces(int argc, char **argv, struct common *common);
 int command_metrics(int argc, char **argv, struct common *common);
 int command_version(int argc, char **argv, struct common *common);
 

@@ -12,16 +12,29 @@
 
 static struct paxshm_options last_options; /* size 0: no session was opened */
 
-int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
+struct paxshm_options session_options(const struct common *common, uint32_t flags)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 
 	options.flags = flags;
-	options.deadline_ns = deadline_ns;
 	options.socket = common->socket;
 	options.cluster = common->cluster;
-	last_options = options;
-	return paxshm_open(ret, &options);
+	options.space = common->space;
+	return options;
+}
+
+const char *open_error_text(int rc)
+{
+	const char *reason = paxshm_open_reason();
+
+	return *reason ? reason : paxshm_strerror(rc);
+}
+
+int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
+{
+	last_options = session_options(common, flags);
+	last_options.deadline_ns = deadline_ns;
+	return paxshm_open(ret, &last_options);
 }
 
 /* By a session of its own: commands may have closed theirs. */
@@ -50,8 +63,7 @@ paxshm_session *await_session(const struct common *common, uint32_t flags, uint6
 		return s;
 	if (rc == -ETIMEDOUT && flags & PAXSHM_WAIT)
 		return NULL;
-	const char *reason = paxshm_open_reason();
-	fprintf(stderr, "paxctl: %s\n", *reason ? reason : paxshm_strerror(rc));
+	fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
 	exit(EXIT_NO_AGENT);
 }
 

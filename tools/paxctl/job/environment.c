@@ -10,7 +10,8 @@
 #include "lib/base/batch_job.h"
 #include "lib/base/process_stat.h"
 
-static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_JOB", "PAXSHM_JOIN" };
+static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE", "PAXSHM_JOB",
+					"PAXSHM_JOIN" };
 
 const char *environment_get(const char *name)
 {
@@ -147,6 +148,7 @@ static void tell_open_mpi(void)
 void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh)
 {
 	setenv("PAXSHM_SOCKET", socket, 1);
+	setenv("PAXSHM_SPACE", "default", 1); /* the only one; the profile of a remote shell may name another */
 	setenv("PAXSHM_JOB", this_job(), 1);
 	if (join)
 		setenv("PAXSHM_JOIN", join, 1);

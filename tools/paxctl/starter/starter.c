@@ -221,6 +221,7 @@ static int run_starter(struct starter *st)
 		return fail("starter", rc);
 	st->common.socket = paxshm_socket(st->s);
 	pass_socket_on(&st->common);
+	pass_space_on(&st->common, st->s);
 	st->uid = here.uid;
 	st->pid = here.pid;
 	memcpy(st->host, here.host, sizeof(st->host));

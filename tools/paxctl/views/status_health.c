@@ -23,12 +23,14 @@ const char *health_text(const struct health *h)
 		return "WARNING: locks work, but this voter has not written its era file";
 	if (h->voters_change)
 		return "WARNING: locks work, but a change of the voters is pending";
+	if (h->space_unsettled)
+		return "WARNING: locks work, but another space is not settled";
 	if (h->older_host)
 		return "WARNING: locks work, but a host runs an earlier paxshmd";
 	return "OK: locks work, and every voter is connected and has a vote";
 }
 
-void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle)
+void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled)
 {
 	struct paxshm_host host = PAXSHM_INIT(host);
 	struct paxshm_next next = PAXSHM_INIT(next);
@@ -38,8 +40,9 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		.no_quorum = !st->quorum,
 		.obstacle = obstacle != NULL,
 		.no_lease = st->lease_until_ns <= paxshm_deadline_ms(0),
-		.no_era_file =
-			paxshm_era(s, &era) == 0 && era.record<0, .voters_change = paxshm_next_voters(s, &next)> 0,
+		.no_era_file = paxshm_era(s, &era) == 0 && (era.record < 0),
+		.voters_change = paxshm_next_voters(s, &next) > 0,
+		.space_unsettled = space_unsettled,
 	};
 
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) > 0;) {

@@ -10,13 +10,13 @@
 /* What can be wrong. All fields are false on a healthy host. */
 struct health {
 	bool refused, no_quorum, obstacle, no_lease;
-	bool voter_down, voter_without_vote, no_era_file, voters_change, older_host;
+	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
 };
 
 /* "OK: ...", "WARNING: ..." or "FAILED: ...", for the most serious problem. A static string. */
 const char *health_text(const struct health *h);
 
 /* `obstacle`: what paxshm_obstacle() returned. */
-void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle);
+void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled);
 
 #endif

@@ -49,21 +49,30 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];
 }
 
-void print_next(paxshm_session *s)
+bool next_text(paxshm_session *s, char out[NEXT_TEXT])
 {
 	struct paxshm_next next = PAXSHM_INIT(next);
 	struct paxshm_host host;
 
 	if (paxshm_next_voters(s, &next) <= 0)
-		return;
-	printf("next      voters");
+		return false;
+	size_t at = (size_t)snprintf(out, NEXT_TEXT, "voters");
+
 	for (unsigned i = 0; i < ARRAY_LEN(next.voters) && next.voters[i]; i++)
-		printf(" %s", name_of(s, next.voters[i], &host));
+		at += (size_t)snprintf(out + at, NEXT_TEXT - at, " %s", name_of(s, next.voters[i], &host));
 	if (next.waits_for) {
-		printf("; waits for %s: ", name_of(s, next.waits_for, &host));
-		printf("%s", reason_text(s, next.reason, &host));
+		name_of(s, next.waits_for, &host);
+		snprintf(out + at, NEXT_TEXT - at, "; waits for %s: %s", host.name, reason_text(s, next.reason, &host));
 	}
-	printf("\n");
+	return true;
+}
+
+void print_next(paxshm_session *s)
+{
+	char text[NEXT_TEXT];
+
+	if (next_text(s, text))
+		printf("next      %s\n", text);
 }
 
 static json_t *name_json(paxshm_session *s, uint32_t id)

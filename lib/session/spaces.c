@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* spaces: paxshm_spaces(), which asks the site's agent without opening a session. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/session/open.h"
+#include "shm/sys.h"
+
+_Static_assert(ARRAY_LEN(((struct space_list *)0)->rows) == PAXSHM_SPACES_MAX, "an answer fits the caller's array");
+_Static_assert(SPACE_RUNS == PAXSHM_SPACE_RUNS && SPACE_CALLERS == PAXSHM_SPACE_DEFAULT, "the flags are passed on");
+
+/* Returns the number of rows. */
+static int ask(const struct open_how *how, struct space_list *ret)
+{
+	uint64_t deadline_ns = sys_now_ns() + how->timeout_ns;
+	char path[SOCKET_PATH_BYTES];
+	int rc;
+
+	do {
+		int socket = connect_agent(how, deadline_ns, path);
+
+		if (socket < 0)
+			return socket;
+		rc = handshake_list(socket, how, deadline_ns, ret);
+		close(socket);
+		if (rc == -EAGAIN)
+			rc = sys_now_ns() < deadline_ns ? open_nap(how, OPEN_NAP_MS) : open_refuse_late(how);
+	} while (rc == -EAGAIN);
+	return rc;
+}
+
+/* An agent of 0.1.0 refuses the question with -EINVAL, as any agent refuses another cluster's name. A session tells
+ * the two cases apart. */
+static int ask_older_agent(struct open_how how, struct space_list *ret)
+{
+	paxshm_session *s;
+
+	how.space = SPACE_DEFAULT;
+	how.flags = PAXSHM_LOOK | (how.flags & PAXSHM_INTERRUPTIBLE);
+	int rc = open_plain(&s, &how);
+
+	if (rc)
+		return rc;
+	paxshm_close(s);
+	ret->rows[0] = (struct space_row){
+		.name = SPACE_DEFAULT, .uid = UINT32_MAX, .gid = UINT32_MAX, .flags = SPACE_RUNS | SPACE_CALLERS
+	};
+	return 1;
+}
+
+static void copy_rows(const struct space_row *rows, size_t n, struct paxshm_space_info *ret)
+{
+	uint32_t size = n ? ret->size : 0; /* of a later header, it may be larger */
+
+	for (size_t i = 0; i < n; i++) {
+		struct paxshm_space_info *info = (void *)((char *)ret + i * size);
+
+		*info = (struct paxshm_space_info){
+			.size = size, .flags = rows[i].flags, .uid = rows[i].uid, .gid = rows[i].gid
+		};
+		memcpy(info->name, rows[i].name, sizeof(info->name) - 1);
+	}
+}
+
+int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info *ret_spaces, size_t max)
+{
+	struct open_how how = { 0 };
+
+	open_clear_reason();
+	if (max && (!ret_spaces || ret_spaces->size < sizeof(*ret_spaces)))
+		return open_refuse(-EINVAL, "struct paxshm_space_info: size is not set (PAXSHM_INIT)");
+	int rc = open_how_from(options, &how);
+
+	if (rc == 0)
+		rc = job_check_environment(&how);
+	if (rc)
+		return rc;
+	struct space_list *list = malloc(sizeof(*list));
+
+	if (!list)
+		return open_refuse(-ENOMEM, "no memory for the list of spaces");
+	how.space = SPACE_LIST;
+	how.flags &= PAXSHM_INTERRUPTIBLE;
+	rc = ask(&how, list);
+	if (rc == -EINVAL)
+		rc = ask_older_agent(how, list);
+	if (rc >= 0) {
+		copy_rows(list->rows, MIN((size_t)rc, max), ret_spaces);
+		open_clear_reason(); /* of earlier attempts */
+	}
+	free(list);
+	return rc;
+}

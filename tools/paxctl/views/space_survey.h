@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_survey: the state of every space that admits the caller. Only spaces that run on this host are opened, so a
+ * survey starts none. A space whose agent hangs costs it a second.
+ *
+ * Used by: paxctl spaces, status, metrics and leader.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_SPACE_SURVEY_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_SPACE_SURVEY_H
+
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/views/status_next.h"
+
+#define SITE_SPACE "default" /* the site's own tables */
+
+struct space_state {
+	struct paxshm_space_info info;
+	bool answers; /* it runs, and the fields up to `voters` are valid */
+	bool serving; /* this host can get its locks */
+	struct paxshm_status status;
+	struct paxshm_name_room names;
+	uint32_t era;
+	uint32_t voters[7];      /* ids, as its configuration has them */
+	bool changes_voters;     /* or may have to, if it runs and does not answer */
+	char trouble[NEXT_TEXT]; /* why no voter should be stopped now; "": it is settled, or does not run */
+};
+
+struct space_survey {
+	struct space_state *spaces; /* the site's own first, if it admits the caller */
+	unsigned n;
+};
+
+/* Lists the spaces, or only the one that --space names, and fills `info` of each. Returns 0, or an error of
+ * paxshm_spaces(), which paxshm_open_reason() explains. */
+int space_survey_list(struct space_survey *ret, const struct common *common);
+/* The same, and reads the state of those that run. */
+int space_survey_take(struct space_survey *ret, const struct common *common);
+void space_survey_release(struct space_survey *survey);
+
+bool space_runs(const struct space_state *space);
+bool space_is_site(const struct space_state *space);
+
+#endif
