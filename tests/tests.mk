@@ -287,6 +287,7 @@ include tests/jobs/jobs.mk
 include tests/cluster/serve.mk
 include tests/cluster/containers.mk
 include tests/scale/scale.mk
+include tests/bench/spaces.mk
 
 # ---- measuring ----
 

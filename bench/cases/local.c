@@ -3,17 +3,14 @@
  * local: one process acquires and releases a lock that is delegated to its host and that nobody else requests. The
  * two series use the same lock in turns: it is free whenever one begins.
  */
+#include "bench/cases/local.h"
+
 #include "bench/harness/case.h"
 #include "bench/harness/baseline.h"
 #include "bench/harness/member.h"
 #include "bench/harness/sync.h"
 
 #define COUNTED 1000u /* pairs whose system calls are counted */
-
-struct local_with {
-	const struct bench_cluster *cluster;
-	bool deadline; /* each acquire has one */
-};
 
 static void local_begin(struct worker *w, const void *with)
 {
@@ -46,6 +43,13 @@ static void local_turn(struct worker *w, const void *with)
 	member_look(w);
 }
 
+struct crew_plan local_plan(const char *name, const struct local_with *with)
+{
+	return (struct crew_plan){
+		.name = name, .n = 1, .begin = local_begin, .turn = local_turn, .end = member_end, .with = with
+	};
+}
+
 /* ---- system calls ---- */
 
 /* Acquired once: what follows is warm. */
@@ -74,15 +78,7 @@ static int run(struct bench *b)
 {
 	struct crew_plan mutex = baseline_mutex();
 	const struct local_with with[] = { { .cluster = &b->cluster }, { .cluster = &b->cluster, .deadline = true } };
-	struct crew_plan plain = { .name = "pair",
-				   .n = 1,
-				   .begin = local_begin,
-				   .turn = local_turn,
-				   .end = member_end,
-				   .with = &with[0] },
-			 timed = plain;
-	timed.name = "pair, deadline";
-	timed.with = &with[1];
+	struct crew_plan plain = local_plan("pair", &with[0]), timed = local_plan("pair, deadline", &with[1]);
 	struct series *all[] = { series_new(&mutex), series_new(&plain), series_new(&timed) };
 
 	series_measure(all, ARRAY_LEN(all), b->seconds, "local");

@@ -2,7 +2,7 @@
 /*
  * quorum: the process that acquires locks on which the cluster must agree, for whoever measures it.
  *
- * Used by: breakdown, the cases quorum, repair, crowd, catchup, names, message and sealed.
+ * Used by: breakdown, the cases quorum, repair, crowd, catchup, names, message, sealed and spaces.
  */
 #ifndef PAXSHM_BENCH_CASES_QUORUM_H
 #define PAXSHM_BENCH_CASES_QUORUM_H

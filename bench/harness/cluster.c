@@ -108,6 +108,7 @@ static int start(struct bench_cluster *c)
 	char settings[sizeof(c->settings)];
 	int in[2], out[2];
 
+	unsetenv("PAXSHM_SPACE"); /* it was meant for the agent of a site */
 	strcpy(settings, c->settings);
 	if (pipe2(in, O_CLOEXEC) < 0)
 		return -errno;

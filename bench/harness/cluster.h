@@ -23,6 +23,7 @@ struct bench_cluster {
 	bool own;
 	unsigned voters, observers; /* own: as started */
 	char settings[256];
+	const char *space;                      /* of the workers' sessions; NULL: as any program chooses it */
 	unsigned n;                             /* hosts whose agents can be asked */
 	char socket[BENCH_HOSTS][BENCH_SOCKET]; /* "": as any program finds it */
 	pid_t keeper[BENCH_HOSTS];              /* own */

@@ -13,11 +13,12 @@
 #define REST_LOOKS 4u /* as many looks without a change are a rest */
 #define ELECTION_NS (5 * NS_PER_S)
 
-static int open_one(paxshm_session **ret, const char *socket)
+static int open_one(paxshm_session **ret, const char *socket, const char *space)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 
 	options.socket = socket;
+	options.space = space;
 	options.agent_timeout_ms = MEMBER_TIMEOUT_MS / 2;
 	return paxshm_open(ret, &options);
 }
@@ -26,7 +27,7 @@ bool member_status(const char *socket, struct paxshm_status *ret)
 {
 	paxshm_session *s;
 
-	if (open_one(&s, socket) < 0)
+	if (open_one(&s, socket, NULL) < 0)
 		return false;
 	*ret = (struct paxshm_status)PAXSHM_INIT(*ret);
 	int rc = paxshm_status(s, 0, ret);
@@ -48,7 +49,7 @@ bool member_open(struct worker *w, const struct bench_cluster *c, int host)
 	for (unsigned i = 0; i < c->n; i++) {
 		if (host >= 0 && i != (unsigned)host)
 			continue;
-		if (open_one(&m->session[i], c->socket[i]) < 0) {
+		if (open_one(&m->session[i], c->socket[i], c->space) < 0) {
 			worker_fail(w, "%s", paxshm_open_reason());
 			m->session[i] = NULL;
 			member_end(w, NULL);
@@ -313,7 +314,7 @@ double member_bytes(const char *socket, enum member_segment segment, unsigned *r
 	double bytes = 0;
 	paxshm_session *s;
 
-	if (open_one(&s, socket) < 0)
+	if (open_one(&s, socket, NULL) < 0)
 		return 0;
 	if (paxshm_status(s, 0, &status) == 0 && status.locks_max) {
 		bytes = (double)largest_mapped(segment == MEMBER_TABLES ? "r--s" : "rw-s");
