@@ -122,7 +122,7 @@ static bool ask(struct exec *e, enum exec_operation operation, const void *data,
 	while ((rc = paxshm_call(e->s, e->relay, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
 		if (rc == -EREMOTEIO)
 			give_up(e, EXIT_LOST,
-				"that host refuses the calls; see there whether its paxctl is of this version and its "
+				"that host refuses the calls; check that its paxctl is of this version and that its "
 				"links are encrypted");
 		check_both_hosts(e);
 		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns)
@@ -214,19 +214,20 @@ static void *pass_input(void *context)
  * does not take the output of a killed command. */
 static void *pass_signals(void *context)
 {
+	const struct timespec second = { .tv_sec = 1 };
 	struct exec *e = context;
 	int ending = 0;
 
 	for (;;) {
 		unsigned writes = e->writes;
-		int sig = sigtimedwait(&e->signals, NULL, ending ? &(struct timespec){ .tv_sec = 1 } : NULL);
+		int sig = sigtimedwait(&e->signals, NULL, ending ? &second : NULL);
 		bool asks_to_end = sig > 0 && sig != SIGUSR1 && sig != SIGUSR2;
+		uint8_t number = sig > 0 ? (uint8_t)sig : 0;
 		struct reply reply;
 
 		if (asks_to_end)
 			ending = sig;
-		if (!ask(e, EXEC_SIGNAL, &(uint8_t){ (uint8_t)MAX(sig, 0) }, 1,
-			 asks_to_end ? paxshm_deadline_ms(SIGNAL_MS) : 0, &reply)) {
+		if (!ask(e, EXEC_SIGNAL, &number, 1, asks_to_end ? paxshm_deadline_ms(SIGNAL_MS) : 0, &reply)) {
 			begin_exit(e);
 			exit_like(W_EXITCODE(0, ending));
 		}
