@@ -95,11 +95,21 @@ static int add_here(const struct paxshm_session *s, uint32_t gate, const struct 
 
 /* ---- other hosts ---- */
 
+/* The entry of a host that was lost stays in the queue until it is swept or comes to the head. */
+static bool is_alive(const struct paxshm_session *s, const struct table_wait *wait)
+{
+	if (wait->host >= s->tables->n_hosts)
+		return false;
+	const struct host_row *host = tables_host(s->tables, wait->host);
+
+	return atom_load_acquire(&host->incarnation) == wait->incarnation && !atom_load_acquire(&host->down);
+}
+
 /* Returns how many hosts wait in the lock's queue, or -EAGAIN, -ENETUNREACH. */
 static int add_hosts(const struct paxshm_session *s, const struct awaited *a, struct answers *l)
 {
 	struct table_wait queue[HOSTS_MAX];
-	int n = -EAGAIN;
+	int n = -EAGAIN, lost = 0;
 
 	for (unsigned i = 0; i < TRIES && n == -EAGAIN; i++)
 		n = table_read_queue(a->table, a->key, a->len, queue, ARRAY_LEN(queue));
@@ -110,10 +120,14 @@ static int add_hosts(const struct paxshm_session *s, const struct awaited *a, st
 			.who = { .size = sizeof(w.who), .host_id = queue[i].host },
 		};
 
+		if (!is_alive(s, &queue[i])) {
+			lost++;
+			continue;
+		}
 		host_name(s, w.who.host_id, w.who.host);
 		answers_add(l, &w, sizeof(w));
 	}
-	return n;
+	return n - lost;
 }
 
 static int read_waiters(struct paxshm_session *s, const struct awaited *a, struct paxshm_waiter *ret_waiters,

@@ -153,6 +153,7 @@ int main(int argc, char **argv)
 	command_parse(&argp, argc, argv, &call);
 	snprintf(name, sizeof(name), "paxctl %s", call.command->name);
 	call.common.noun = call.command->is_name ? "name" : "key";
+	call.common.last_argument = argv[argc - 1];
 	argv[call.at] = name; /* what its usage messages begin with */
 	return finish(call.command->run(argc - call.at, argv + call.at, &call.common));
 }

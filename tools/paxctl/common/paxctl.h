@@ -32,10 +32,11 @@ struct common {
 	const char *cluster;
 	const char *space;
 	bool json;
-	const char *key;  /* of a command with one KEY */
-	const char *noun; /* what the command calls it: "key" or "name" */
-	bool more;        /* the command's own option was given: holder -l, ls -w, status -H */
-	bool settled;     /* status --settled */
+	const char *key;     /* of a command with one KEY */
+	const char *noun;    /* what the command calls it: "key" or "name" */
+	bool more;           /* the command's own option was given: holder -l, ls -w, status -H */
+	bool settled;        /* status --settled */
+	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
 };
 
 /* The options of every command; those that print take --json as well. */

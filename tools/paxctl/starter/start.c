@@ -39,7 +39,7 @@ static int start(struct worker *w, uint64_t recruited_for, uint64_t deadline_ns)
 		.sends_environment = request->envp != NULL,
 		.lifeline = WORKER_LIFELINE_FD,
 		.recruited_for = recruited_for,
-		.last_argument = w->last_argument,
+		.last_argument = w->common.last_argument,
 	};
 	int rc = check_output(w, &program);
 

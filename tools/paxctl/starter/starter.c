@@ -36,7 +36,6 @@ struct starter {
 	int lifeline[2]; /* only this process has the writing end */
 	struct task tasks[WORKERS_MAX];
 	unsigned n_tasks;
-	char *last_argument;
 };
 
 /* ---- requests ---- */
@@ -60,9 +59,7 @@ static int begin_task(struct starter *st, const struct paxshm_message *message)
 	pid_t pid = fork();
 
 	if (pid == 0) {
-		struct worker w = {
-			.common = st->common, .host = st->host, .job = st->job, .last_argument = st->last_argument
-		};
+		struct worker w = { .common = st->common, .host = st->host, .job = st->job };
 
 		worker_main(&w, message, pair[1], st->lifeline[0]);
 	}
@@ -247,7 +244,7 @@ int command_starter(int argc, char **argv, struct common *common)
 		       "killed, and obeys no other user.\vMore: paxctl-starter(1).",
 		.children = common_children,
 	};
-	struct starter st = { .common = *common, .last_argument = argv[argc - 1] };
+	struct starter st = { .common = *common };
 
 	command_parse(&argp, argc, argv, &st);
 	return st.common.more ? list_starters(&st.common) : run_starter(&st);

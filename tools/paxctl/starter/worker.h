@@ -23,10 +23,9 @@ struct worker {
 	struct paxshm_who from; /* the caller, who is the starter's user */
 	struct starter_request request;
 	struct starter_reply reply;
-	char *last_argument; /* for guard_rename() */
 };
 
-/* In the new process, with `common`, `host`, `job` and `last_argument` set. */
+/* In the new process, with `common`, `host` and `job` set. */
 _Noreturn void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd);
 
 #endif
