@@ -7,7 +7,7 @@ set -u
 
 BUILD=$(realpath "${BUILD:-build}")
 [ "${1:-}" = inside ] ||
-	exec "$BUILD/paxcluster" run --observers=2 --config host_lease_ms=2000 -- "$0" inside </dev/null
+	exec "$BUILD/paxcluster" run --observers=2 --config host_lease_ms=4000 -- "$0" inside </dev/null
 
 . tests/cluster/expect.sh
 
@@ -104,9 +104,10 @@ says 'output that cannot be written' 'cannot write its output here'
 status 'input that cannot be read' 71 there cat <.
 
 # The reader takes a part, and the rest after both agents were killed. The writer must wait meanwhile.
-there -- sh -c 'cat; : >written' <bytes | {
+# They are observers, because the election of a leader would use up much of the short lease.
+paxctl --socket "$PAXSHM_SOCKET_5" exec --host host4 -- sh -c 'cat; : >written' <bytes | {
 	dd bs=1000 count=100 iflag=fullblock 2>/dev/null
-	for n in 1 2; do
+	for n in 4 5; do
 		paxcluster kill "$PAXCLUSTER_DIR" $n >/dev/null
 		dd bs=1000 count=500 iflag=fullblock 2>/dev/null
 	done
