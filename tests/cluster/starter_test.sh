@@ -1,0 +1,237 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl starter against real agents: programs on other hosts, stand-bys of permanent names, and who may ask for them.
+# Hosts 4 and 5 are observers. "row N" is a property that paxshm has in common with its model.
+set -u
+
+BUILD=$(realpath "${BUILD:-build}")
+export PAXSHM_NO_STARTER=1 # this test starts and ends the starters
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 2 --config host_lease_ms=1000 -- "$0" inside
+
+. tests/cluster/expect.sh
+unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
+
+at() { # at HOST COMMAND…
+	(eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@")
+}
+has_starter() { paxctl starter --list | grep -q "^host$1 "; }
+has_no_starter() { ! has_starter "$1"; }
+starter_of() { paxctl starter --list | awk -v host="host$1" '$1 == host { print $2 }'; }
+begin_starter() { # HOST [VARIABLE=VALUE…]. Each host has a folder of programs of its own.
+	host=$1
+	shift
+	mkdir -p "bin$host"
+	at "$host" env PATH="$work/bin$host:$PATH" WHERE="host$host" "$@" paxctl starter 2>>starters.err &
+	until_true "a starter on host$host" has_starter "$host"
+}
+end_starter() {
+	kill "$(starter_of "$1")"
+	until_true "the starter on host$1 ends" has_no_starter "$1"
+}
+host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; }
+is_on() { [ "$(host_of "$1")" = "$2" ]; }
+moves() { paxctl why "$1" | grep -qE "^  moves    $2"; }
+explain() { until_true "$1" moves "$2" "$3" || paxctl why "$2"; }
+guards() { grep -ls "MARK=$1" /proc/[0-9]*/environ; }
+no_guards() { [ -z "$(guards "$1")" ]; }
+signal_host() { # HOST SIGNAL: the keeper and its agent
+	eval "keeper=\$PAXCLUSTER_PID_$1"
+	# shellcheck disable=SC2046,SC2154
+	kill "-$2" "$keeper" $(cat "/proc/$keeper/task/$keeper/children")
+}
+record='echo "$WHERE" >>"$PAXSHM_NAME.starts"; exec sleep 1000'
+starters=paxshm.starter/$(id -u)
+export WHERE=caller
+
+# ---- without starters ----
+
+status 'no starter' 69 paxctl ensure --host host2 placed -- sleep 1000
+says 'no starter' '^paxctl: placed: no starter of user [0-9]+ runs on host2; run paxctl starter there$'
+status 'no such host' 69 paxctl ensure --host nowhere placed -- sleep 1000
+says 'no such host' 'this cluster has no host "nowhere"'
+status 'the own host needs no starter' 0 paxctl ensure --restart --host host1 early -- sleep 1000
+explain 'why: no starters' early 'nowhere: .*paxctl starter on another host$'
+
+# ---- starters that come later are found; their names are not listed ----
+
+begin_starter 2
+explain 'a later starter' early 'to host2$'
+begin_starter 3
+explain 'two stand-bys' early 'to host2, then to host3$'
+status 'why --json' 0 paxctl why --json early
+tr -d ' \n' <out | grep -q '"moves_to":\["host2","host3"\],"lacks_stand_by":null' || fail "why --json: $(cat out)"
+end_starter 3
+explain 'a stand-by ends with its starter' early 'to host2$'
+status 'stop' 0 paxctl stop early
+for command in ls children 'top -n 1'; do
+	# shellcheck disable=SC2086
+	! at 2 paxctl $command 2>&1 | grep paxshm.starter || fail "paxctl $command lists a starter"
+done
+status 'a starter can be looked up' 0 paxctl lookup "$starters/host2"
+
+# ---- placement ----
+
+mkdir 'a folder'
+status 'ensure --host' 0 sh -c 'cd "a folder" && exec paxctl ensure -a --host host2 --output log placed -- \
+	sh -c "echo said; paxctl publish \"\$WHERE \$PWD [\$0]\"; exec sleep 1000" ""'
+says "ensure --host: the starter's environment, the caller's directory" "^host2 $work/a folder \[\]\$"
+is_on placed host2 || fail "ensure --host: it runs on $(host_of placed)"
+[ "$(cat 'a folder/log')" = said ] || fail 'ensure --host --output'
+status 'a name that runs stays' 0 paxctl ensure --host host3 placed -- touch wrong
+says 'a name that runs stays' '^host2 '
+explain 'why: not permanent' placed 'nowhere: no host stands by; that needs paxctl ensure --restart'
+status 'stop' 0 paxctl stop placed
+status 'no such program there' 127 paxctl ensure --host host2 placed -- ./nothing
+says 'no such program there' '^paxctl: placed: ./nothing on host2: No such file or directory$'
+status 'no such directory there' 127 paxctl ensure --host host2 --cwd /nothing placed -- true
+says 'no such directory there' 'working directory /nothing on host2: No such file'
+status 'no output there' 127 paxctl ensure --host host2 --output nothing/log placed -- true
+says 'no output there' "cannot write to $work/nothing/log on host2"
+long=$(printf '%5000s' '')
+status 'too long' 126 paxctl ensure --host host2 placed -- sh -c "$long"
+says 'too long' 'exceed the 4096 bytes'
+status 'too long for stand-bys' 0 paxctl ensure --restart long -- sh -c "exec sleep 1000$long"
+explain 'why: too long' long 'nowhere: .*exceed the 4096 bytes'
+status 'stop' 0 paxctl stop long
+callers=
+for n in $(seq 40); do
+	paxctl ensure --host host2 crowd -- sh -c "$record" >/dev/null || echo "$n" >>crowd.failed &
+	callers="$callers $!"
+done
+# shellcheck disable=SC2086
+wait $callers
+until_true 'many callers: it runs' test -s crowd.starts
+[ ! -e crowd.failed ] && [ "$(cat crowd.starts)" = host2 ] || fail "many callers: $(cat crowd.*)"
+status 'stop' 0 paxctl stop crowd
+
+# ---- requests that it cannot read ----
+
+request() { printf "$1" | paxctl call "name:$starters/host2" -; }
+status 'no request' 0 request hello
+says 'no request' 'cannot read the request'
+status 'a later version' 0 request 'version=2\0kind=start\0key=k\0arg=true\0'
+says 'a later version' 'too old for this request'
+
+# ---- stand-bys stay within the batch job ----
+
+begin_starter 3 SLURM_JOB_ID=7
+status 'in a job' 0 env SLURM_JOB_ID=7 paxctl ensure --restart seven -- sleep 1000
+explain 'in a job' seven 'to host3; no further: the starter on host2 is in no batch job, and the name was started in job 7$'
+status 'in another job' 0 env SLURM_JOB_ID=8 paxctl ensure --restart eight -- sleep 1000
+explain 'in another job' eight 'nowhere: the starter on host3 is in job 7, and the name was started in job 8$'
+status 'the starter checks the job, too' 0 request 'version=1\0kind=stand-by\0key=k\0job=7\0restart=1\0token=1\0arg=true\0'
+says 'the starter checks the job, too' 'is in no batch job'
+status 'stop' 0 paxctl stop seven
+status 'stop' 0 paxctl stop eight
+end_starter 3
+
+# ---- a request that arrives after paxctl stop starts nothing ----
+
+starter=$(starter_of 2)
+kill -STOP "$starter"
+status 'late' 0 paxctl ensure --restart late -- sh -c "$record"
+token=$(paxctl why late | sed -n 's/.*, token //p')
+until_true 'late: it runs' test -s late.starts
+status 'stop' 0 paxctl stop late
+kill -CONT "$starter"
+late() { request "version=1\\0kind=stand-by\\0key=late\\0directory=$work\\0restart=1\\0token=$token\\0arg=touch\\0arg=wrong\\0"; }
+is_refused() { late | grep -qx -- -116; } # ESTALE; a guard of the earlier request may be there at first
+until_true 'late: the name is free' is_refused
+status 'late: another program' 0 paxctl run late -- sh -c 'printf "$0" | paxctl call "$1" -' \
+	"version=1\\0kind=stand-by\\0key=late\\0directory=$work\\0restart=1\\0token=$token\\0arg=touch\\0arg=wrong\\0" "name:$starters/host2"
+says 'late: another program has the name' '^-116$'
+status 'late: nothing runs' 1 paxctl lookup -w 0.2 late
+[ "$(cat late.starts)" = caller ] || fail "late: started again: $(cat late.starts)"
+
+# ---- a host that lacks the program, or cannot execute it, does not keep the name ----
+
+begin_starter 3
+begin_starter 4
+mkdir bin5
+for n in 4 5; do
+	printf '#!/bin/sh\n%s\n' "$record" >"bin$n/server"
+done
+printf '#!/no/such/shell\n' >bin3/server
+chmod +x bin*/server
+status 'a program of some hosts' 0 at 1 env PATH="$work/bin5:$PATH" paxctl ensure --restart picky -- server
+explain 'host 2 lacks it' picky 'to host3, then to host4$'
+status 'stop --next' 0 paxctl stop --next picky
+until_true 'host 3 cannot execute it, and host 4 runs it' is_on picky host4
+status 'stop' 0 paxctl stop picky
+end_starter 3
+end_starter 4
+status 'no host has it' 0 env PATH="$work/bin5:$PATH" paxctl ensure --restart picky -- server
+explain 'why: no host has it' picky 'nowhere: server on host2: No such file or directory$'
+status 'stop' 0 paxctl stop picky
+
+# ---- other users ----
+
+nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }
+chmod a+x "$PAXCLUSTER_DIR" "$PAXCLUSTER_DIR"/[1-5]
+if nobody "$BUILD/paxctl" status >/dev/null 2>&1; then
+	printf 'version=1\0kind=start\0key=theirs\0directory=%s\0arg=touch\0arg=wrong\0' "$work" >request
+	for socket in "$one" "$two"; do
+		status "root's starter" 0 nobody paxctl --socket "$socket" call "name:$starters/host2" - <request
+		says "root's starter" 'obeys only its own user'
+	done
+	status "root's starter is not asked" 69 nobody paxctl ensure --host host2 theirs -- touch wrong
+	says "root's starter is not asked" 'no starter of user 65534 runs on host2'
+	status 'set-user-ID' 71 setpriv --ruid 65534 paxctl --socket "$two" starter
+	says 'set-user-ID' 'does not run set-user-ID'
+
+	nobody paxctl --socket "$PAXSHM_SOCKET_3" run "$starters/host3" -- paxctl recv >overheard 2>/dev/null &
+	until_true 'another user has the name of our starter' paxctl alive "$starters/host3"
+	status "another user's starter" 71 paxctl ensure --host host3 secret -- touch wrong
+	says "another user's starter" 'held by pid [0-9]+ of user 65534 on host3, which is not your starter; nothing was sent'
+	status "no stand-by there" 0 paxctl ensure --restart secret -- sleep 1000
+	explain "no stand-by there" secret 'to host2; no further: .*not your starter'
+	paxctl ls | grep -q "$starters/host3" || fail "another user's starter is not listed"
+	[ ! -s overheard ] || fail "another user was sent a request: $(cat overheard)"
+	status 'stop' 0 paxctl stop secret
+	status 'stop' 0 paxctl stop "$starters/host3"
+else
+	echo 'not tried: starters of other users (needs root, and a build that others can read)'
+fi
+
+# ---- row 11: hosts are lost ----
+
+begin_starter 3 MARK=$$.3
+begin_starter 4 MARK=$$.4
+begin_starter 5 MARK=$$.5
+begin_starter 1
+status 'row 11' 0 at 3 env MARK=$$.0 paxctl ensure --restart -w 0.5 db -- sh -c "$record"
+explain 'row 11: stand-bys' db 'to host4, then to host5$'
+paxcluster kill --keeper "$PAXCLUSTER_DIR" 5
+explain 'row 11: a lost stand-by is replaced' db 'to host4, then to host1$'
+until_true 'the starter and its stand-by end with their agent' no_guards $$.5
+paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
+until_true 'row 11: it runs on another host' is_on db host4
+explain 'row 11: that host recruits' db 'to host1, then to host2$'
+status 'stop' 0 paxctl stop db
+paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail restart
+until_true 'the guard of the lost host leaves' no_guards $$.0
+[ "$(tr '\n' ' ' <db.starts)" = 'caller host4 ' ] || fail "row 11: starts: $(cat db.starts)"
+
+# ---- a stand-by that is cut off misses the stop ----
+
+status 'cut off' 0 at 2 paxctl ensure --restart missed -- sh -c "$record"
+explain 'cut off: stand-bys' missed 'to host4, then to host1$'
+starter=$(starter_of 4)
+signal_host 4 STOP
+until_true 'cut off: its lease ends' has_no_starter 4
+status 'stop' 0 paxctl stop missed
+signal_host 4 CONT
+until_true 'cut off: the starter takes its name again' has_starter 4
+only_starter() { [ "$(guards $$.4)" = "/proc/$starter/environ" ]; }
+until_true 'cut off: the stand-by leaves' only_starter
+[ "$(cat missed.starts)" = caller ] || fail "cut off: started again: $(cat missed.starts)"
+
+status 'paxctl stop ends a starter' 0 paxctl stop "$starters/host4"
+end_starter 1
+end_starter 2
+wait
+[ -z "$(find . -name wrong)" ] || fail 'a command ran that should not have'
+cluster=$(paxctl status --json | sed -n 's/.*"cluster": "\(.*\)",/\1/p')
+[ -z "$cluster" ] || rm -f "/tmp/paxshm-$(id -u)/$cluster".*
+exit $bad
