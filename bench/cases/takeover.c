@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * takeover: the host of a permanent name is killed. How long until the program runs on another host, where nobody has
+ * asked for it. The limit is the host's lease and one second. Each round has a new cluster.
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "bench/harness/case.h"
+#include "bench/harness/member.h"
+#include "bench/harness/process.h"
+#include "bench/harness/progress.h"
+#include "bench/harness/sync.h"
+#include "lib/base/starter_name.h"
+
+#define TIMES 3u /* for a follower, and as often for the leader */
+#define HOSTS 3u /* that get a starter */
+#define HOST_LEASE_MS 2000u
+#define MORE_MS 1000u /* than the lease, at most */
+#define TIMEOUT_MS 60000u
+#define ROUND 0u /* samples are few: they all go into one */
+#define KEY "paxbench.takeover"
+
+/* If the keeper runs a starter already, this one waits behind it. */
+static pid_t spawn_starter(const char *socket)
+{
+	char *const argv[] = { (char *)"paxctl", (char *)"--socket", (char *)socket, (char *)"starter", NULL };
+	posix_spawn_file_actions_t quiet;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&quiet);
+	posix_spawn_file_actions_addopen(&quiet, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+	int rc = posix_spawnp(&pid, process_tool("paxctl"), &quiet, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&quiet);
+	return rc ? -1 : pid;
+}
+
+static int await_name(paxshm_session *s, const char *key, uint64_t newer)
+{
+	struct paxshm_name_info found = PAXSHM_INIT(found);
+	struct paxshm_find how = PAXSHM_INIT(how);
+
+	how.newer = newer;
+	how.deadline_ns = paxshm_deadline_ms(TIMEOUT_MS);
+	return paxshm_find(s, key, strlen(key), &how, &found);
+}
+
+/* Starts the program on `host`, and waits until two other hosts stand by. */
+static int start_program(paxshm_session *s, const char *host, struct paxshm_who *ret)
+{
+	static char *const argv[] = { (char *)"sleep", (char *)"600", NULL };
+	const struct paxshm_child child = {
+		.size = sizeof(child), .restart = PAXSHM_PERMANENT, .argv = argv, .placement = host
+	};
+	uint64_t deadline_ns = paxshm_deadline_ms(TIMEOUT_MS);
+	char starter[STARTER_NAME_BYTES];
+	struct paxshm_name name;
+	int rc = await_name(s, starter_name(geteuid(), host, starter), 0);
+
+	if (rc == 0)
+		rc = paxshm_name_init(&name, KEY, strlen(KEY), &child);
+	if (rc == 0)
+		rc = paxshm_ensure(s, &name, deadline_ns, ret);
+	while (rc == 0 && paxshm_name_waiters(s, KEY, strlen(KEY), NULL, 0) < 2) {
+		usleep(1000);
+		rc = now_ns() > deadline_ns ? -ETIMEDOUT : 0;
+	}
+	return rc;
+}
+
+static int lose_host(const struct bench_cluster *c, unsigned lost, struct series *times)
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+	struct paxshm_who first = PAXSHM_INIT(first);
+	struct paxshm_status st;
+	paxshm_session *s;
+
+	options.socket = c->socket[(lost + 1) % HOSTS];
+	int rc = member_status(c->socket[lost], &st) ? paxshm_open(&s, &options) : -ENOTCONN;
+	if (rc < 0)
+		return rc;
+	rc = start_program(s, st.host, &first);
+	uint64_t begin_ns = now_ns();
+
+	if (rc == 0)
+		rc = bench_cluster_kill(c, lost, (pid_t)st.agent_pid, true) ? await_name(s, KEY, first.token) : -ESRCH;
+	if (rc == 0)
+		series_saw(times, ROUND, now_ns() - begin_ns);
+	(void)!paxshm_stop(s, KEY, strlen(KEY), 0, paxshm_deadline_ms(TIMEOUT_MS));
+	paxshm_close(s);
+	return rc;
+}
+
+static void one_round(const struct bench_cluster *c, bool of_leader, struct series *times)
+{
+	struct paxshm_status st;
+	pid_t starters[HOSTS];
+	int rc = -ESRCH;
+
+	for (unsigned i = 0; i < HOSTS; i++)
+		starters[i] = spawn_starter(c->socket[i]);
+	for (unsigned i = 0; i < HOSTS; i++)
+		if (member_status(c->socket[i], &st) && (st.host_id == st.leader_id) == of_leader) {
+			rc = lose_host(c, i, times);
+			break;
+		}
+	if (rc < 0)
+		series_fail(times, paxshm_strerror(rc));
+	for (unsigned i = 0; i < HOSTS; i++)
+		if (starters[i] > 0 && kill(starters[i], SIGTERM) == 0)
+			waitpid(starters[i], NULL, 0);
+}
+
+static int measure(struct bench *b, bool of_leader)
+{
+	struct series *times = series_new(NULL), *limit = series_new(NULL);
+	char settings[64];
+	int rc = 0;
+
+	snprintf(settings, sizeof(settings), "host_lease_ms=%u", HOST_LEASE_MS);
+	series_saw(limit, ROUND, (HOST_LEASE_MS + MORE_MS) * NS_PER_MS);
+	for (unsigned r = 0; rc == 0 && r < TIMES; r++) {
+		progress("takeover", "the host of a permanent name is killed");
+		rc = bench_need_fresh(b, settings);
+		if (rc == 0)
+			one_round(&b->cluster, of_leader, times);
+	}
+	struct beside beside = { .name = "host lease + 1 s", .part = { limit } };
+	if (rc == 0)
+		report_latency(&b->report, "takeover", of_leader ? "leader lost" : "follower lost", "ms", times,
+			       &beside);
+	bench_cluster_stop(&b->cluster);
+	series_free(times);
+	series_free(limit);
+	return rc;
+}
+
+static int run(struct bench *b)
+{
+	setenv("PAXSHM_PAXCTL", process_tool("paxctl"), 0);
+	int rc = measure(b, false);
+
+	return rc ? rc : measure(b, true);
+}
+
+const struct bench_case case_takeover = { .name = "takeover",
+					  .what = "the host of a permanent name is lost: time until it runs again",
+					  .limit = "the host's lease, and 1 s",
+					  .kills = true,
+					  .needs = true,
+					  .run = run };
