@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/starter_name.h"
 #include "tests/cluster/rig.h"
 
 RIG_SUITE(ensure);
@@ -231,6 +232,60 @@ Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
 	rig_settle(dies);
 	RIG_WAIT(paxshm_name_waiters(on[lives], "n", 1, NULL, 0) == 1);
 	stop(lives, "n");
+	end();
+}
+
+static void run_starter(unsigned host)
+{
+	char name[STARTER_NAME_BYTES];
+
+	rig_spawn(-1, -1, (const char *const[]){ "paxctl", "starter", "--socket", rig->host[host].socket, NULL });
+	starter_name(geteuid(), rig->host[host].name, name);
+	RIG_WAIT(paxshm_alive(on[host], name, strlen(name)) == 1);
+}
+
+static void await_address(unsigned host, uint64_t newer, struct paxshm_name_info *ret)
+{
+	struct paxshm_find how = { sizeof(how), PAXSHM_FIND_READY, newer, paxshm_deadline_ms(RIG_TIMEOUT_MS) };
+
+	*ret = (struct paxshm_name_info)PAXSHM_INIT(*ret);
+	cr_assert_eq(paxshm_find(on[host], "n", 1, &how, ret), 0);
+}
+
+/* The given environment does not name the job, and has the socket of the caller's host. */
+Test(ensure, row_11_placed_name_moves_to_a_host_where_nobody_asked)
+{
+	char paxctl[PATH_MAX], socket[128];
+	char *argv[] = { "/bin/sh", "-c", "\"$0\" publish \"$COLOUR $PWD\"; exec sleep 1000", paxctl, NULL };
+	struct paxshm_child child = { .size = sizeof(child), .restart = PAXSHM_PERMANENT, .argv = argv, .cwd = "/usr" };
+	struct paxshm_name_info found;
+	struct paxshm_who who;
+
+	setenv("SLURM_JOB_ID", "4711", 1);
+	setenv("PAXSHM_NO_STARTER", "1", 1);
+	three_hosts();
+	unsigned dies = rig_follower(0), asks = dies % 3 + 1, third = asks % 3 + 1;
+	struct paxshm_name n = name_of("n", &child);
+
+	snprintf(paxctl, sizeof(paxctl), "%s", rig_program("paxctl"));
+	snprintf(socket, sizeof(socket), "PAXSHM_SOCKET=%s", rig->host[asks].socket);
+	child.envp = (char *[]){ "COLOUR=red", "PATH=/usr/bin:/bin", socket, NULL };
+	child.placement = rig->host[dies].name;
+	cr_expect_eq(ensure(asks, &n, &who), -EHOSTUNREACH);
+	run_starter(dies);
+	run_starter(third);
+	cr_assert_eq(ensure(asks, &n, &who), 0);
+	cr_expect_eq(who.host_id, dies);
+	await_address(asks, 0, &found);
+	cr_expect_eq(paxshm_children(on[third], &(uint32_t){ 0 }, &who), 0, "a starter is not listed");
+	RIG_WAIT(paxshm_name_waiters(on[asks], "n", 1, NULL, 0) == 1);
+	cr_assert_eq(paxshm_close(on[dies]), 0);
+	on[dies] = NULL;
+	rig_kill_host(dies);
+	await_address(asks, found.who.token, &found);
+	cr_expect_eq(found.who.host_id, third);
+	cr_expect_str_eq(found.address, "red /usr");
+	stop(asks, "n");
 	end();
 }
 

@@ -53,6 +53,10 @@ says 'no such host' 'this cluster has no host "nowhere"'
 status 'the own host needs no starter' 0 paxctl ensure --restart --host host1 early -- sleep 1000
 explain 'why: no starters' early 'nowhere: .*paxctl starter on another host$'
 
+# A stand-by that a caller has made outlasts that caller's -w: see the end. No starter is in this job.
+status 'patient' 0 env SLURM_JOB_ID=99 paxctl ensure --restart patient -- sleep 1000
+status 'patient' 0 at 2 env SLURM_JOB_ID=99 paxctl ensure --restart -w 3 patient -- sleep 1000
+
 # ---- starters that come later are found; their names are not listed ----
 
 begin_starter 2
@@ -194,13 +198,19 @@ else
 	echo 'not tried: starters of other users (needs root, and a build that others can read)'
 fi
 
+status 'links without encryption' 71 paxcluster run --plain -- sh -c '
+	paxctl --socket "$PAXSHM_SOCKET_2" starter 2>/dev/null &
+	export PAXSHM_SOCKET="$PAXSHM_SOCKET_1"
+	paxctl lookup -w 30 "$0/host2" && paxctl ensure --host host2 plain -- touch wrong' "$starters"
+says 'links without encryption' 'cannot tell who sent the request'
+
 # ---- row 11: hosts are lost ----
 
 begin_starter 3 MARK=$$.3
 begin_starter 4 MARK=$$.4
 begin_starter 5 MARK=$$.5
 begin_starter 1
-status 'row 11' 0 at 3 env MARK=$$.0 paxctl ensure --restart -w 0.5 db -- sh -c "$record"
+status 'row 11' 0 at 3 env MARK=$$.0 paxctl ensure --restart db -- sh -c "$record"
 explain 'row 11: stand-bys' db 'to host4, then to host5$'
 paxcluster kill --keeper "$PAXCLUSTER_DIR" 5
 explain 'row 11: a lost stand-by is replaced' db 'to host4, then to host1$'
@@ -227,6 +237,8 @@ only_starter() { [ "$(guards $$.4)" = "/proc/$starter/environ" ]; }
 until_true 'cut off: the stand-by leaves' only_starter
 [ "$(cat missed.starts)" = caller ] || fail "cut off: started again: $(cat missed.starts)"
 
+moves patient 'to host2' || fail "patient: $(paxctl why patient)"
+status 'stop' 0 paxctl stop patient
 status 'paxctl stop ends a starter' 0 paxctl stop "$starters/host4"
 end_starter 1
 end_starter 2

@@ -4,6 +4,13 @@
 #include "lib/base/base.h"
 #include "tools/paxctl/supervise/backoff.h"
 
+Test(backoff, a_lost_host_is_no_failure_of_the_program)
+{
+	cr_expect_eq(backoff_forgive(3, 59999), 3);
+	cr_expect_eq(backoff_forgive(3, 60000), 2);
+	cr_expect_eq(backoff_forgive(255, 7 * 60000ull), 0);
+}
+
 Test(backoff, the_first_failure_costs_a_second_and_each_further_one_twice_as_much)
 {
 	static const uint64_t seconds[] = { 0, 1, 2, 4, 8, 16, 32, 60, 60 };
