@@ -39,6 +39,7 @@ program paxctl docs/paxctl.1 lock run ensure holder lookup publish register unre
 program paxctl docs/paxctl-job.1 job
 program paxctl docs/paxctl-serve.1 serve
 program paxctl docs/paxctl-exec.1 exec
+program paxctl docs/paxctl-starter.1 starter
 program paxctl docs/paxctl-metrics.1 metrics
 program paxcluster docs/paxcluster.1 start stop kill restart status leader run
 program paxshmd docs/paxshmd.8
