@@ -60,6 +60,18 @@ static inline int job_names_make(struct job_names *ret)
 	return job_random_hex(ret->key, JOB_KEY_BYTES);
 }
 
+/* Whether this is the socket of an agent in a folder that job_names_make() named. If so, returns the RANDOM in it, which
+ * a slash follows; else NULL. */
+static inline const char *job_socket_random(const char *socket)
+{
+	const size_t digits = 2 * (size_t)JOB_RANDOM_BYTES, tail = digits + strlen("/" JOB_SOCKET);
+	const char *random = socket + strlen(socket) - (strlen(socket) > tail ? tail : 0);
+
+	if (!strstr(socket, "/" JOB_FOLDER_PREFIX) || strspn(random, "0123456789abcdef") != digits)
+		return NULL;
+	return strcmp(random + digits, "/" JOB_SOCKET) == 0 ? random : NULL;
+}
+
 /* Whether job_names_make() made this name. If so, *ret_id is the job's id in it; "": it has none. */
 static inline bool job_cluster_parse(const char *cluster, char ret_id[JOB_ID_MAX + 1])
 {

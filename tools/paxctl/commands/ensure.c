@@ -23,6 +23,7 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/supervise/lock_options.h"
 #include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/starter/client.h"
 
 #define SLICE_MS 500u /* how often to look whether a name that somebody else was about to use is free */
 #define NAP_US 10000u
@@ -48,7 +49,7 @@ struct ensure {
 	int tell; /* 0: a person reads the answer */
 	uint64_t deadline_ns;
 	paxshm_session *s;
-	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX], job[PAXSHM_JOB_BYTES];
+	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX], job[PAXSHM_JOB_BYTES], own_host[PAXSHM_NAME_BYTES];
 	struct starter_reply reply; /* of the starter on `host` */
 };
 
@@ -200,6 +201,10 @@ static int ensure(struct ensure *e, struct paxshm_name_info *name)
 	struct paxshm_status here = PAXSHM_INIT(here);
 	int rc = await_quorum(e, &here);
 
+	if (starter_job_of_agent(e->s, e->job))
+		e->program.job = e->job;
+	if (rc == 0 && e->host)
+		e->host = starter_host_on_node(e->s, e->host, e->own_host);
 	if (e->host && strcmp(e->host, here.host) == 0)
 		e->host = NULL;
 	bool stands_by = !e->program.restart || e->host; /* or need not */

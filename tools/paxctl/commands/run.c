@@ -4,6 +4,7 @@
 #include "tools/paxctl/commands/run.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/job_names.h"
 #include "lib/base/process_role.h"
 #include "tools/paxctl/starter/recruiter.h"
 #include "tools/paxctl/starter/standby.h"
@@ -438,6 +440,18 @@ static int open_first(struct run *r)
 	return 0;
 }
 
+/* A job's agent removes its folder at the end, and no other agent ever gets that socket. */
+static bool job_has_ended(void)
+{
+	const char *socket = getenv("PAXSHM_SOCKET");
+	char folder[PATH_MAX];
+
+	if (!socket || !job_socket_random(socket))
+		return false;
+	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
+	return access(folder, F_OK) < 0 && errno == ENOENT;
+}
+
 /* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False:
  * the time of -w is over, or the starter that made this guard has ended. */
 static bool begin_again(struct run *r)
@@ -452,7 +466,7 @@ static bool begin_again(struct run *r)
 	r->standby.lost_place = true;
 	usleep(AGAIN_US);
 	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
-		if (standby_starter_has_ended(&r->standby))
+		if (standby_starter_has_ended(&r->standby) || job_has_ended())
 			return false;
 		if (!told)
 			fprintf(stderr, "paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "lib/base/job_names.h"
 #include "lib/base/starter_name.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -35,6 +36,35 @@ const char *starter_job(const struct paxshm_name_info *starter)
 	size_t len = strlen(STARTER_JOB_PREFIX);
 
 	return strncmp(starter->address, STARTER_JOB_PREFIX, len) == 0 ? starter->address + len : "";
+}
+
+bool starter_job_of_agent(paxshm_session *s, char job[PAXSHM_JOB_BYTES])
+{
+	const char *random = job_socket_random(paxshm_socket(s));
+
+	if (random)
+		snprintf(job, PAXSHM_JOB_BYTES, "paxshm-%.*s", 2 * (int)JOB_RANDOM_BYTES, random);
+	return random;
+}
+
+const char *starter_host_on_node(paxshm_session *s, const char *node, char ret[PAXSHM_NAME_BYTES])
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	struct paxshm_name_info starter;
+	struct paxshm_who who = PAXSHM_INIT(who);
+	char job[PAXSHM_JOB_BYTES];
+	size_t len = strlen(node);
+
+	if (!starter_job_of_agent(s, job))
+		return node;
+	/* Only brings this host's tables up to date: a job that has just begun may not know all its hosts. */
+	(void)!paxshm_lookup(s, node, len, PAXSHM_LINEARIZABLE, &who);
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;)
+		if (strncmp(host.name, node, len) == 0 && host.name[len] == '+' &&
+		    starter_find(s, starter_own_uid(s), host.name, &starter) == 0 &&
+		    strcmp(starter_job(&starter), job) == 0)
+			return memcpy(ret, host.name, sizeof(host.name));
+	return node;
 }
 
 int starter_reply_other_job(struct starter_reply *reply, const char *host, const char *its_job, const char *callers_job)

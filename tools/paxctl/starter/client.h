@@ -19,6 +19,15 @@ int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxsh
 /* The batch job of a starter that was found; "": none. */
 const char *starter_job(const struct paxshm_name_info *starter);
 
+/* If `s` is with an agent of paxctl job, paxctl serve or MPI, replaces `job` by a name that all their nodes share, and
+ * returns true. A batch system's variables would not do: ssh does not pass them on, and one job may run paxctl job
+ * twice. */
+bool starter_job_of_agent(paxshm_session *s, char job[PAXSHM_JOB_BYTES]);
+
+/* Jobs that have joined one cluster may share a node. They are then the hosts "NODE" and "NODE+ID". Returns the host of
+ * the caller's own job on `node`, in `ret`; or else `node`. */
+const char *starter_host_on_node(paxshm_session *s, const char *node, char ret[PAXSHM_NAME_BYTES]);
+
 /* Makes *reply the explanation why the starter on `host` provides no stand-by for a caller in another batch job, and
  * returns -EXDEV. */
 int starter_reply_other_job(struct starter_reply *reply, const char *host, const char *its_job,

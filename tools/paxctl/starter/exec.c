@@ -409,6 +409,7 @@ int command_exec(int argc, char **argv, struct common *common)
 	};
 	static struct exec e;
 	static struct paxshm_host host;
+	char own_host[PAXSHM_NAME_BYTES];
 
 	e = (struct exec){ .common = *common, .deadline_ns = paxshm_deadline_ms(START_SECONDS * 1000ul) };
 	command_parse(&argp, argc, argv, &e);
@@ -421,7 +422,7 @@ int command_exec(int argc, char **argv, struct common *common)
 	}
 	e.s = open_session(&e.common, 0);
 	host.size = sizeof(host);
-	if (!find_host(e.s, e.host, &host)) {
+	if (!find_host(e.s, starter_host_on_node(e.s, e.host, own_host), &host)) {
 		fprintf(stderr, "paxctl: %s: no such host; paxctl status lists them\n", e.host);
 		return EXIT_USAGE;
 	}

@@ -222,7 +222,8 @@ static int run_starter(struct starter *st)
 	st->uid = here.uid;
 	st->pid = here.pid;
 	memcpy(st->host, here.host, sizeof(st->host));
-	batch_job_name(st->job, sizeof(st->job));
+	if (!starter_job_of_agent(st->s, st->job))
+		batch_job_name(st->job, sizeof(st->job));
 	starter_name(st->uid, st->host, st->name);
 	int status = serve(st);
 
