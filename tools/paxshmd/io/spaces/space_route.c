@@ -51,7 +51,7 @@ static void add_row(struct listing *l, uint64_t space, bool runs)
 
 	if (!space_admits(c, space, l->caller) || l->n == ARRAY_LEN(l->list->rows))
 		return;
-	*row = (struct space_row){ .uid = space_uid(space),
+	*row = (struct space_row){ .uid = !space && c->default_is_user ? 0 : space_uid(space),
 				   .gid = entry ? entry->gid : SPACE_NO_ID,
 				   .flags = (runs ? SPACE_RUNS : 0) |
 					    (space == space_default(c, l->caller) ? SPACE_CALLERS : 0) };

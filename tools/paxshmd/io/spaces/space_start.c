@@ -261,9 +261,9 @@ static int explain_refusal(const struct reactor *r, const struct space_request *
 	char name[NAME_BYTES];
 
 	space_name(r->config, request->space, name);
-	if (answer == SPACE_FULL)
+	if (answer == SPACE_FULL) /* not -ENOSPC: a library with PAXSHM_WAIT would wait for a free session */
 		return because(
-			why, -ENOSPC,
+			why, -EDQUOT,
 			"this site has no room for the new space \"%s\": ask its administrator to raise \"spaces\"",
 			name);
 	if (answer == SPACE_UNDECLARED)
