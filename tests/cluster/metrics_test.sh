@@ -9,9 +9,9 @@ BUILD=$(realpath "${BUILD:-build}")
 old_commit=d711be0 old_programs='build/paxshmd build/paxctl'
 . tests/cluster/old_release.sh
 old_paxctl=$old/build/paxctl
-old_commit=5bef4d2 old_programs=build/paxshmd
+old_commit=5bef4d2
 . tests/cluster/old_release.sh
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 -- "$0" inside
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 --spaces 1 --config 'space "team" { gid = 1 }' -- "$0" inside
 
 . tests/cluster/expect.sh
 
@@ -66,11 +66,14 @@ wait $holder
 
 # ---- those who name the metrics ----
 
+paxctl metrics >site
+! grep -q space site || fail 'a host on which no space runs has metrics of spaces'
+paxctl --space team lock -w 20 k -- true || fail 'the space grants no lock'
 paxctl metrics >all
 sed -n 's/^# TYPE \([a-z_]*\) .*/\1/p' all | sort >printed
 sed -n '/^\.SH METRICS/,/^\.SH EXIT/p' "$top/docs/paxctl-metrics.1" | grep -A1 '^\.TP' | grep -oE 'paxshm_[a-z_]+' | sort >told
 cmp -s printed told || fail "the manual lists other metrics: $(diff printed told)"
-grep -q "at most $(grep -vc '^#' all) series" "$top/docs/paxctl-metrics.1" || fail 'the manual has another number of series'
+grep -q "at most $(grep -vc '^#' site) series.* $(grep -c space=.team all) more" "$top/docs/paxctl-metrics.1" || fail 'the manual has another number of series'
 for option in $(paxctl metrics --help | grep -oE -- '--[a-z]+' | grep -vxE -- '--(help|usage|version)'); do
 	sed 's/\\-/-/g' "$top/docs/paxctl-metrics.1" | grep -q -- "^\.B.* $option " || fail "the manual lacks $option"
 done

@@ -4,7 +4,7 @@
 # the history of this repository, into "$old/build".
 # shellcheck shell=sh disable=SC2034
 
-: "${old_commit:=5bef4d2}" "${old_programs:=build/paxshmd}"
+: "${old_commit:=5bef4d2}" "${old_programs:=build/paxshmd build/paxctl}"
 old=$(realpath "${BUILD:-build}")/$old_commit
 
 build_old() {

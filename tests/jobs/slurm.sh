@@ -7,7 +7,7 @@
 
 if [ -z "${NODES_HOME:-}" ]; then
 	why=$(tests/jobs/nodes -q "${cluster[@]}") || { echo "not tried: paxctl job under Slurm ($why)" && exit 0; }
-	(old_programs='build/paxshmd build/paxctl' && . tests/cluster/old_release.sh) || exit 1
+	(. tests/cluster/old_release.sh) || exit 1
 	exec tests/jobs/nodes "${cluster[@]}" -l -- "$0" "$@"
 fi
 . tests/jobs/expect.sh

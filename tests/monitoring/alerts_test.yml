@@ -174,3 +174,36 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "No host reports metrics of paxshm. Check the directory of node_exporter's textfile collector."
+
+  - name: spaces that hang, lack a voter and fill up
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_up{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x4 0x20 }
+      - { series: 'paxshm_space_up{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x4 0x20 }
+      - { series: 'paxshm_space_settled{paxshm_cluster="c",instance="b",space="user-1"}', values: 1x4 0x20 }
+      - { series: 'paxshm_space_settled{paxshm_cluster="c",instance="b",space="user-3"}', values: 1x25 }
+      - { series: 'paxshm_space_table_use_ratio{paxshm_cluster="c",instance="b",space="user-3"}', values: 0.8x4 1x20 }
+      - { series: 'paxshm_vote_lost{paxshm_cluster="c",instance="d"}', values: 0x19 1x5 }
+    alert_rule_test:
+      - { eval_time: 6m, alertname: PaxshmSpaceAgentDown }
+      - { eval_time: 9m, alertname: PaxshmSpaceNotSettled }
+      - { eval_time: 9m, alertname: PaxshmSpaceNearlyFull }
+      - eval_time: 7m
+        alertname: PaxshmSpaceAgentDown
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, instance: a, severity: warning }
+            exp_annotations:
+              summary: "The agents of 2 spaces on a do not answer."
+      - eval_time: 10m
+        alertname: PaxshmSpaceNotSettled
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, severity: warning }
+            exp_annotations:
+              summary: "1 spaces of c lack a voter or a quorum. Do not reboot a voter."
+      - eval_time: 10m
+        alertname: PaxshmSpaceNearlyFull
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, space: user-3, severity: info }
+            exp_annotations:
+              summary: "A table of the space user-3 of c is over 90 % full."
+      - { eval_time: 21m, alertname: PaxshmSpaceNotSettled }

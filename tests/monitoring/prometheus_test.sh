@@ -32,6 +32,8 @@ for n in 1 2 3 4 5 6; do
 		cluster = physics
 		locks = 64
 		host_lease_ms = 4000
+		spaces = 1
+		space "team" { gid = 1  locks = 64 }
 		state = "$work/h$n/state"
 		host "h[1-5]" { id = 1  address = "10.0.0.[1-5]:7411" }
 		host h6 { id = 6  address = "10.0.0.6:7411"  role = observer }
@@ -72,6 +74,8 @@ for n in 1 2 3 4 5 6 7 8 9 10; do
 	on h6 paxctl lock -w 60 "fresh$n" -- sleep 0.2
 	on h2 paxctl lock -w 60 "fresh$n" -- true
 done
+on h2 paxctl --space team lock -w 60 first -- true
+until_true 'the space is scraped twice' ask query 'rate(paxshm_space_requests_total[1m])'
 promtool check metrics <"$work/h2/text/paxshm.prom" || fail 'promtool refuses the metrics'
 ask query 'max(node_textfile_scrape_error) == 0' || fail 'node_exporter refuses a file'
 ask board tools/monitoring/grafana.json physics || fail 'a query of the board returns no data'
@@ -91,6 +95,19 @@ for n in $(seq 60); do
 	on h6 paxctl lock -w 60 "held$n" -- sleep 600 2>/dev/null &
 done
 provoked TableNearlyFull
+
+for n in $(seq 60); do
+	on h2 paxctl --space team lock -w 60 "held$n" -- sleep 600 2>/dev/null &
+done
+provoked SpaceNearlyFull
+
+# Its keeper is stopped, too, or it would replace the agent.
+agent=$(on h5 paxctl --space team status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
+keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
+kill -STOP "$keeper" "$agent"
+provoked SpaceAgentDown
+provoked SpaceNotSettled
+kill -CONT "$agent" "$keeper"
 
 # With another key the host cannot join.
 stop h6

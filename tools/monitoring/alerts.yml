@@ -79,6 +79,32 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gets no locks. Run paxctl status there for the cause."
 
+      # One alert for a host, because hundreds of spaces may have the same fault.
+      - alert: PaxshmSpaceAgentDown
+        expr: count without (space) (paxshm_space_up == 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The agents of {{ $value }} spaces on {{ $labels.instance }} do not answer."
+
+      # It is silent while a voter of the site is missing or has no vote: then no space can settle.
+      - alert: PaxshmSpaceNotSettled
+        expr: >-
+          count by (paxshm_cluster) (avg by (paxshm_cluster, space) (paxshm_space_settled) <= 0.5)
+          unless on (paxshm_cluster) quantile by (paxshm_cluster) (0.5, paxshm_voters - paxshm_voters_connected) >= 1
+          unless on (paxshm_cluster) paxshm_vote_lost == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} spaces of {{ $labels.paxshm_cluster }} lack a voter or a quorum. Do not reboot a voter."
+
+      - alert: PaxshmSpaceNearlyFull
+        expr: max by (paxshm_cluster, space) (paxshm_space_table_use_ratio) > 0.9
+        for: 5m
+        labels: { severity: info }
+        annotations:
+          summary: "A table of the space {{ $labels.space }} of {{ $labels.paxshm_cluster }} is over 90 % full."
+
       - alert: PaxshmMetricsOld
         expr: time() - paxshm_metrics_time_seconds > 300
         labels: { severity: warning }
