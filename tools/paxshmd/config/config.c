@@ -76,7 +76,7 @@ static void parser_error(cfg_t *cfg, const char *format, va_list arguments)
 	else if (contains(what, "boolean value"))
 		remedy = "write yes or no";
 	else if (contains(what, "duplicate title"))
-		remedy = "give each host and each space one entry";
+		remedy = "give each host one entry, and each space one";
 	else if (contains(what, "missing title"))
 		remedy = "write host \"NAME\" { … }";
 	else if (contains(what, "premature end"))

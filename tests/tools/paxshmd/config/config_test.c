@@ -597,3 +597,14 @@ Test(config, limits_follow_the_settings)
 	cr_assert_eq(limits.requests, 77);
 	cr_assert_eq(limits.sessions, 5);
 }
+
+Test(config, settings_of_spaces_are_checked_in_their_line)
+{
+	expect_error(CLUSTER A "spaces = 1001\n", 4, "from 0 to 1000");
+	expect_error(CLUSTER A "default_space = mine\n", 4, "choose shared or user");
+	expect_error(CLUSTER A "space \"a\" { gid = 1\n locks = 0 }\n", 5, "out of range");
+	expect_error(CLUSTER A "space \"a\" { gid = 1\n gid = 2 }\n", 5, "in line 4 already");
+	expect_error(CLUSTER A "space \"a\" { gid = 1 }\nspace \"b\" { }\n", 5, "add gid");
+	expect_error(CLUSTER A "space \"a\" { gid = 1 }\nspace \"a\" { gid = 1 }\n", 5, "one entry");
+	expect_error(CLUSTER A "key = none\nspaces = 5\n", 5, "spaces need a key");
+}

@@ -10,12 +10,23 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #define CONNECTIONS_A_TURN 16u
+#define JOIN_NS (3 * NS_PER_S)
 #define CHECKS 4u /* in space_idle_ms */
+
+/* A program that has started the space expects its first lookup to work, so it keeps trying until this host has joined.
+ * If that takes long, it gets a session all the same, and learns from there what is wrong. */
+static bool takes_programs(const struct reactor *r)
+{
+	const struct tables *t = r->tables;
+
+	return !r->space_service.ends &&
+	       ((t->deadline_ns && t->fresh_as_of_ns) || r->driver.now_ns > r->space_service.begun_ns + JOIN_NS);
+}
 
 /* Takes `fd` over. */
 static void take(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
 {
-	if (m->kind == HANDED_PROGRAM && !r->space_service.ends)
+	if (m->kind == HANDED_PROGRAM && takes_programs(r))
 		session_accept_take(r, fd, m->bytes, len);
 	else if (m->kind == HANDED_HOST && r->peers.links)
 		links_adopt(r->peers.links, fd, m->bytes, len, r->driver.now_ns);
@@ -70,7 +81,9 @@ uint64_t space_service_tick(struct reactor *r)
 		return NEVER;
 	if (now_ns < s->check_at_ns)
 		return s->check_at_ns;
-	if (!s->check_at_ns || is_voter(r) || has_programs(r))
+	if (!s->begun_ns)
+		s->begun_ns = now_ns;
+	if (s->begun_ns == now_ns || !takes_programs(r) || is_voter(r) || has_programs(r))
 		r->accept.used_ns = now_ns;
 	s->check_at_ns = now_ns + idle_ns / CHECKS;
 	if (r->tables->sessions || now_ns < r->accept.used_ns + idle_ns)

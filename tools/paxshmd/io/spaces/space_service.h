@@ -12,7 +12,7 @@
 struct reactor;
 
 struct space_service {
-	uint64_t check_at_ns;
+	uint64_t begun_ns, check_at_ns;
 	bool ends;
 };
 
