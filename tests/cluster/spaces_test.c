@@ -3,12 +3,14 @@
  * agents' account, which may enter every space. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -20,6 +22,7 @@
 #include "tests/cluster/stranger.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/session_accept.h"
+#include "tools/paxshmd/io/unread_sockets.h"
 
 RIG_SUITE(spaces);
 
@@ -248,7 +251,7 @@ Test(spaces, a_full_site_refuses_a_new_one_until_another_is_closed)
 
 	start("spaces = 1\n");
 	token = next_token(4, ONE);
-	expect_refusal(4, TWO, -ENOSPC, "raise \"spaces\"");
+	expect_refusal(4, TWO, -EDQUOT, "raise \"spaces\"");
 	s = enter(1, ONE);
 	keeper = keeper_of(s);
 	paxshm_close(s);
@@ -461,6 +464,46 @@ Test(spaces, a_fault_of_one_or_of_the_sites_agent_stays_there)
 	expect_to_work(other);
 	next_token(1, ONE);
 	paxshm_close(other);
+	rig_end();
+}
+
+/* A child asks for a session, and ends without reading the answer. Returns its connection. */
+static int leave_unread(unsigned n, const char *space)
+{
+	struct greeting greeting = { .magic = GREETING_MAGIC, .version = LAYOUT_VERSION };
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	struct pollfd p = { .fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0), .events = POLLIN };
+	pid_t child;
+	int status;
+
+	strcpy(address.sun_path, rig->host[n].socket);
+	strcpy(greeting.space, space);
+	child = fork();
+	if (child == 0)
+		_exit(connect(p.fd, (struct sockaddr *)&address, sizeof(address)) ||
+		      send(p.fd, &greeting, sizeof(greeting), 0) < 0 || poll(&p, 1, RIG_TIMEOUT_MS) != 1);
+	cr_assert(waitpid(child, &status, 0) == child && status == 0);
+	return p.fd;
+}
+
+/* Their descriptors count against a limit that all spaces share. */
+Test(spaces, unread_answers_stop_new_sessions_in_their_own_space_only)
+{
+	int left[UNREAD_SOCKETS_MAX];
+	paxshm_session *s;
+
+	start(SETTINGS);
+	s = enter(1, ONE);
+	for (unsigned i = 0; i < ARRAY_LEN(left); i++)
+		left[i] = leave_unread(1, ONE);
+	RIG_WAIT(status_of(s).sessions == 1, "their sessions end");
+	hold(s, "k"); /* by now the agent has closed them */
+	expect_refusal(1, ONE, -EMFILE, "end those processes");
+	next_token(1, TWO);
+	paxshm_close(s);
+	for (unsigned i = 0; i < ARRAY_LEN(left); i++)
+		close(left[i]);
+	next_token(1, ONE);
 	rig_end();
 }
 

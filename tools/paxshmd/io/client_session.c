@@ -13,6 +13,7 @@
 #include "tools/paxshmd/common/process_identity.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/sigbus.h"
+#include "tools/paxshmd/io/unread_sockets.h"
 
 void client_session_init(struct client_session *s)
 {
@@ -165,6 +166,7 @@ void client_session_close_socket(struct reactor *r, uint32_t slot)
 {
 	if (r->sessions[slot].socket < 0)
 		return;
+	unread_sockets_note(r->sessions[slot].socket);
 	close_watched(r->loop, &r->sessions[slot].socket);
 	keeper_link_send(&r->keeper, &(struct ipc_message){ .kind = IPC_SOCKET_CLOSED, .slot = slot }, NULL, 0);
 }
@@ -186,6 +188,7 @@ void client_session_close(struct reactor *r, uint32_t slot)
 
 	if (!s->used)
 		return;
+	unread_sockets_note(s->socket);
 	close_watched(r->loop, &s->socket);
 	for (unsigned i = 0; i < IPC_PIDFDS; i++)
 		close_watched(r->loop, &s->pidfd[i]);

@@ -18,6 +18,7 @@
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
 #include "tools/paxshmd/io/spaces/space_route.h"
+#include "tools/paxshmd/io/unread_sockets.h"
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
 #define ADMITTED_A_TURN 16u /* of those that wait for a session: each costs some 50 us */
@@ -30,6 +31,8 @@ void session_accept_start(struct reactor *r)
 
 	a->agent = (struct agent_identity){ .cluster = r->config->cluster, .host_name = self->name, .host = self->id };
 	handshake_read_namespaces(&a->agent);
+	if (r->config->space)
+		unread_sockets_begin();
 	a->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	for (unsigned i = 0; i < PENDING_MAX; i++)
 		a->pending[i].fd = -1;
@@ -208,6 +211,11 @@ void session_accept_take(struct reactor *r, int socket, const void *bytes, size_
 
 	if (!rc)
 		rc = space_route_program(r, socket, &greeting, why);
+	if (rc == ROUTE_HERE && unread_sockets_are_too_many())
+		rc = because(
+			why, -EMFILE,
+			"processes in this space keep the connections of %u ended sessions open: end those processes",
+			UNREAD_SOCKETS_MAX);
 	if (rc == ROUTE_HERE)
 		handle_client(r, socket, &greeting);
 	else if (rc == ROUTE_DONE)

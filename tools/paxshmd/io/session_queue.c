@@ -5,6 +5,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tools/paxshmd/io/unread_sockets.h"
+
 struct connections { /* the oldest first */
 	unsigned n, max;
 	int fds[SESSION_QUEUE_MAX];
@@ -24,11 +26,14 @@ static void drop_closed(struct connections *c)
 {
 	unsigned kept = 0;
 
-	for (unsigned i = 0; i < c->n; i++)
-		if (is_open(c->fds[i]))
+	for (unsigned i = 0; i < c->n; i++) {
+		if (is_open(c->fds[i])) {
 			c->fds[kept++] = c->fds[i];
-		else
+		} else {
+			unread_sockets_note(c->fds[i]);
 			close(c->fds[i]);
+		}
+	}
 	c->n = kept;
 }
 

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * unread_sockets: connections that the agent of a space has ended, and in which its messages still lie.
+ *
+ * An unread welcome keeps a session's memory, and its descriptors count against a limit that the agents of all spaces
+ * share (ETOOMANYREFS in unix(7)). The agent cannot take a message back. So a space in which too many are left opens no
+ * session, and its user harms nobody else.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_UNREAD_SOCKETS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_UNREAD_SOCKETS_H
+
+#include <stdbool.h>
+
+#define UNREAD_SOCKETS_MAX 128u
+
+void unread_sockets_begin(void); /* without this call, none is counted */
+
+/* Before the caller closes a program's connection. */
+void unread_sockets_note(int socket);
+bool unread_sockets_are_too_many(void);
+
+#endif
