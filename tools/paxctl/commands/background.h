@@ -22,7 +22,7 @@ struct background {
 	bool restart;           /* where it does not get the name it stands by: one for each host, name and user */
 	const char *job;        /* the batch job in which stand-bys are recruited; NULL: none */
 	bool sends_environment; /* other hosts use this process's environment, not that of their starter */
-	int lifeline;           /* as in struct standby */
+	int lifeline;           /* as in struct stand_by */
 	uint64_t recruited_for; /* the same: it only stands by, and the result is -EBUSY once it is queued */
 	char *last_argument;
 };

@@ -17,7 +17,7 @@
 #include "lib/base/job_names.h"
 #include "lib/base/process_role.h"
 #include "tools/paxctl/starter/recruiter.h"
-#include "tools/paxctl/starter/standby.h"
+#include "tools/paxctl/starter/stand_by.h"
 #include "tools/paxctl/supervise/backoff.h"
 #include "tools/paxctl/supervise/locked_command.h"
 #include "tools/paxctl/common/print_name.h"
@@ -30,7 +30,7 @@ struct run {
 	struct child child;
 	struct requeue requeue;
 	struct recruiter recruiter;
-	struct standby standby;
+	struct stand_by stand_by;
 	uint64_t begin_ms; /* of the last program */
 	const struct run_caller *caller;
 	int tell;          /* as caller->tell, while nobody was told */
@@ -282,9 +282,9 @@ static int acquire_once(struct run *r)
 {
 	if (!r->caller->request || r->held.options->how.flags & PAXSHM_NOWAIT)
 		return locked_command_acquire(&r->held, &r->foreground);
-	int rc = standby_begin(&r->standby, r->held.s);
+	int rc = stand_by_begin(&r->stand_by, r->held.s);
 
-	return rc ? rc : standby_end(&r->standby, locked_command_acquire(&r->held, &r->foreground));
+	return rc ? rc : stand_by_end(&r->stand_by, locked_command_acquire(&r->held, &r->foreground));
 }
 
 static void wait_without_limit(struct run *r)
@@ -328,7 +328,7 @@ static bool take_over(struct run *r)
 	r->held.guard.event_fd = paxshm_fd(r->held.s);
 	if (name_look(r->held.s, r->held.options->key, &info) < 0)
 		return true;
-	r->failures = backoff_forgive(info.failures, r->standby.watched_ms);
+	r->failures = backoff_forgive(info.failures, r->stand_by.watched_ms);
 	if (!r->failures)
 		return true;
 	r->reason = info.reason;
@@ -463,10 +463,10 @@ static bool begin_again(struct run *r)
 	paxshm_close(r->held.s);
 	foreground_rest(&r->foreground);
 	locked_command_init(&r->held, options);
-	r->standby.lost_place = true;
+	r->stand_by.lost_place = true;
 	usleep(AGAIN_US);
 	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
-		if (standby_starter_has_ended(&r->standby) || job_has_ended())
+		if (stand_by_starter_has_ended(&r->stand_by) || job_has_ended())
 			return false;
 		if (!told)
 			fprintf(stderr, "paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
@@ -517,11 +517,11 @@ int run_name(struct lock_options *options, const struct run_caller *caller, char
 	char *words[n];
 	keep_words(options, words);
 	locked_command_init(&r.held, options);
-	r.standby = (struct standby){ .key = options->key,
-				      .lifeline = caller->lifeline,
-				      .recruited_for = caller->recruited_for,
-				      .tell = &r.tell,
-				      .successors = &r.recruiter.queue };
+	r.stand_by = (struct stand_by){ .key = options->key,
+					.lifeline = caller->lifeline,
+					.recruited_for = caller->recruited_for,
+					.tell = &r.tell,
+					.successors = &r.recruiter.queue };
 	rc = open_first(&r);
 	if (rc < 0)
 		return send_refusal(&r, rc);

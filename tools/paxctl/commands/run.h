@@ -27,7 +27,7 @@ struct run_caller {
 	/* Of a permanent name that paxctl ensure or a starter has started; else NULL. The guard adds key and command, and
 	 * asks other hosts for stand-bys with it (recruiter.h). */
 	const struct starter_request *request;
-	int lifeline;           /* as in struct standby */
+	int lifeline;           /* as in struct stand_by */
 	uint64_t recruited_for; /* the same */
 };
 

@@ -57,7 +57,7 @@ int start_stand_by(struct worker *w)
 
 	if (strcmp(job, w->job) != 0)
 		return starter_reply_other_job(&w->reply, w->host, w->job, job);
-	int rc = start(w, w->request.token, 0); /* standby.c limits the wait */
+	int rc = start(w, w->request.token, 0); /* stand_by.c limits the wait */
 
 	if (rc == -EBUSY)
 		return 0;

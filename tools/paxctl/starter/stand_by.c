@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxctl/starter/standby.h"
+#include "tools/paxctl/starter/stand_by.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -14,18 +14,18 @@
 #define QUEUED_WITHIN_MS 10000u
 #define STATUS_TRIES 100u
 
-bool standby_starter_has_ended(const struct standby *sb)
+bool stand_by_starter_has_ended(const struct stand_by *sb)
 {
 	return sb->lifeline && poll(&(struct pollfd){ .fd = sb->lifeline, .events = POLLIN }, 1, 0) == 1;
 }
 
-static bool is_unconfirmed(const struct standby *sb)
+static bool is_unconfirmed(const struct stand_by *sb)
 {
 	return sb->recruited_for && !sb->is_confirmed;
 }
 
 /* Returns this host's id; 0: the tables cannot be read just now. */
-static uint32_t check_incarnation(struct standby *sb)
+static uint32_t check_incarnation(struct stand_by *sb)
 {
 	struct paxshm_status here = PAXSHM_INIT(here);
 	int rc = -EAGAIN;
@@ -40,7 +40,7 @@ static uint32_t check_incarnation(struct standby *sb)
 }
 
 /* The queue is read before the name: a stop that the name does not show yet will find this guard queued. */
-static void confirm(struct standby *sb)
+static void confirm(struct stand_by *sb)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	struct queue queue;
@@ -60,7 +60,7 @@ static void confirm(struct standby *sb)
 }
 
 /* Whether another host has published a program, or a failure to start one. */
-static bool watch_program(struct standby *sb, uint32_t self)
+static bool watch_program(struct stand_by *sb, uint32_t self)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 
@@ -74,18 +74,18 @@ static bool watch_program(struct standby *sb, uint32_t self)
 }
 
 /* `is_settled`: the stand-bys of a guard that has lost its place have had their turn. */
-static bool must_leave(const struct standby *sb, bool is_settled)
+static bool must_leave(const struct stand_by *sb, bool is_settled)
 {
-	if (standby_starter_has_ended(sb))
+	if (stand_by_starter_has_ended(sb))
 		return true;
 	if (!sb->lost_place)
 		return false;
 	return sb->recruited_for || (is_settled && queue_has_survivor(sb->successors, sb->s));
 }
 
-static void *standby_main(void *context)
+static void *stand_by_main(void *context)
 {
-	struct standby *sb = context;
+	struct stand_by *sb = context;
 
 	do {
 		uint32_t self = check_incarnation(sb);
@@ -100,16 +100,16 @@ static void *standby_main(void *context)
 	return NULL;
 }
 
-int standby_begin(struct standby *sb, paxshm_session *s)
+int stand_by_begin(struct stand_by *sb, paxshm_session *s)
 {
 	sb->s = s;
 	sb->begin_ms = guard_now_ms();
 	sb->incarnation = sb->token = sb->watched_ms = 0;
 	(void)check_incarnation(sb);
-	return helper_thread_start(&sb->thread, standby_main, sb);
+	return helper_thread_start(&sb->thread, stand_by_main, sb);
 }
 
-int standby_end(struct standby *sb, int rc)
+int stand_by_end(struct stand_by *sb, int rc)
 {
 	helper_thread_stop(&sb->thread, sb->s);
 	if (rc == 0) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * standby: decides whether the guard of a permanent name may still take the name that it waits for. The agent refuses
+ * stand_by: decides whether the guard of a permanent name may still take the name that it waits for. The agent refuses
  * the waiters that are queued when `paxctl stop` comes. A guard that was not queued then must not start the program
  * either, so it leaves in these cases:
  *
@@ -13,13 +13,13 @@
  *
  * An acquire blocks, so a thread checks these rules meanwhile, and cancels the acquire.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_STANDBY_H
-#define PAXSHM_TOOLS_PAXCTL_STARTER_STANDBY_H
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_STAND_BY_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_STAND_BY_H
 
 #include "tools/paxctl/starter/helper_thread.h"
 #include "tools/paxctl/starter/queue.h"
 
-struct standby {
+struct stand_by {
 	/* Set by the guard. */
 	const char *key;
 	int lifeline;                   /* readable when its starter has ended; 0: it has no starter */
@@ -37,12 +37,12 @@ struct standby {
 };
 
 /* Before the acquire. Returns 0 or a negative errno. */
-int standby_begin(struct standby *sb, paxshm_session *s);
+int stand_by_begin(struct stand_by *sb, paxshm_session *s);
 
 /* Called with the result of that acquire, and returns it; -ESTALE if the guard must leave, even if it was granted the
  * name. */
-int standby_end(struct standby *sb, int rc);
+int stand_by_end(struct stand_by *sb, int rc);
 
-bool standby_starter_has_ended(const struct standby *sb);
+bool stand_by_starter_has_ended(const struct stand_by *sb);
 
 #endif
