@@ -142,7 +142,7 @@ kill -CONT "$starter"
 late() { request "version=1\\0kind=stand-by\\0key=late\\0directory=$work\\0restart=1\\0token=$token\\0arg=touch\\0arg=wrong\\0"; }
 is_refused() { late | grep -qx -- -116; } # ESTALE; a guard of the earlier request may be there at first
 until_true 'late: the name is free' is_refused
-status 'late: another program' 0 paxctl run late -- sh -c 'printf "$0" | paxctl call "$1" -' \
+status 'late: another program' 0 paxctl run -w 10 late -- sh -c 'printf "$0" | paxctl call "$1" -' \
 	"version=1\\0kind=stand-by\\0key=late\\0directory=$work\\0restart=1\\0token=$token\\0arg=touch\\0arg=wrong\\0" "name:$starters/host2"
 says 'late: another program has the name' '^-116$'
 status 'late: nothing runs' 1 paxctl lookup -w 0.2 late
