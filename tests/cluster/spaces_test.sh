@@ -115,7 +115,7 @@ fill() {
 	flock -u 8
 	wait $filler
 }
-fill locks 'lock table is full' 'paxctl lock -w 10'
+fill locks 'lock table is full.*space "user-2"' 'paxctl lock -w 10'
 fill names 'no room for another name' 'paxctl run -w 10'
 fill sessions 'all .*sessions' 'sh same'
 

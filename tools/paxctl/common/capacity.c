@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -37,6 +38,17 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 	return out;
 }
 
+static int say_full(paxshm_session *s, const char *what, const char *text)
+{
+	const char *space = paxshm_space(s);
+
+	if (strcmp(space, "default") == 0)
+		fprintf(stderr, "paxctl: %s: %s\n", what, text);
+	else
+		fprintf(stderr, "paxctl: %s: %s; this limit is that of the space \"%s\" alone\n", what, text, space);
+	return exit_status(-ENOSPC);
+}
+
 int fail_for_room(paxshm_session *s, const char *what, int rc)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
@@ -44,8 +56,7 @@ int fail_for_room(paxshm_session *s, const char *what, int rc)
 
 	if (rc != -ENOSPC || paxshm_status(s, 0, &st) < 0)
 		return fail(what, rc);
-	fprintf(stderr, "paxctl: %s: %s\n", what, room_text(&st, text));
-	return exit_status(rc);
+	return say_full(s, what, room_text(&st, text));
 }
 
 char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])
@@ -75,6 +86,5 @@ int fail_for_name_room(paxshm_session *s, const char *what, int rc)
 
 	if (rc != -ENOSPC || paxshm_name_room(s, &room) < 0)
 		return fail_for_name(what, rc);
-	fprintf(stderr, "paxctl: %s: %s\n", what, name_room_text(&room, text));
-	return exit_status(rc);
+	return say_full(s, what, name_room_text(&room, text));
 }

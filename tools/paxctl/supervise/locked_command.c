@@ -286,5 +286,7 @@ static int say_conflict(struct locked_command *h, int rc)
 
 int locked_command_refused(struct locked_command *h, int rc)
 {
+	if (rc == -ENOSPC && h->options->is_name)
+		return fail_for_name_room(h->s, h->key, rc);
 	return rc == -EBUSY || rc == -ETIMEDOUT ? say_conflict(h, rc) : fail_for_room(h->s, h->key, rc);
 }
