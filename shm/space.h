@@ -20,7 +20,8 @@
 #define SPACE_LIST "*"
 #define WELCOME_SPACES 2
 
-/* A space that admits the caller. Users' spaces are listed only while they run on this host, as all do on a voter. */
+/* A space that admits the caller. Other users' spaces are listed only while they run on this host, as all do on a
+ * voter. */
 struct space_row {
 	char name[NAME_BYTES];
 	uint32_t uid, gid; /* whom it admits; UINT32_MAX: not by that */

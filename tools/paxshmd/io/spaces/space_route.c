@@ -74,7 +74,8 @@ static void send_list(const struct reactor *r, int socket, const struct space_ca
 	add_row(&l, 0, true);
 	for (unsigned i = 0; i < r->space_channels.n; i++)
 		add_row(&l, r->space_channels.at[i].space, true);
-	add_if_stopped(&l, space_default(c, caller));
+	if (c->spaces)
+		add_if_stopped(&l, space_of_user(caller->uid));
 	for (unsigned i = 0; i < c->n_declared; i++)
 		if (c->declared[i].gid != SPACE_NO_ID)
 			add_if_stopped(&l, space_id(c->declared[i].name));
