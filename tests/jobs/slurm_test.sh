@@ -166,26 +166,67 @@ is_interrupted_during_the_start() {
 	says_only 'paxctl: interrupted while the agents were starting; touch was not run'
 }
 
-# The lost node is a voter, and holds the lock.
+has_stand_bys() { paxctl_on_node1 lookup --json service | grep '"waiting_hosts": 2'; }
+paxctl_on_node1() { on-node 1 as-user env PAXSHM_SOCKET="$(cat socket)" paxctl "$@"; }
+
+# The output of a program that has run outlasts the job.
+remove_output() { for n in ${alive:-1 2 3}; do on-node "$n" rm -rf "/tmp/paxshm-$(id -u nobody)"; done; }
+
+program /run/nodes/bin/permanent <<'END'
+echo "$PAXSHM_SOCKET" >socket
+hostname >>served
+exec sleep 1000
+END
+
+# after_case finds no starter, stand-by or program. Nothing but paxctl ends them after ssh.
+starts_programs_on_other_nodes() {
+	program steps <<'END'
+paxctl exec --host node2 -- sh -c 'echo $(hostname) ${SLURM_PROCID-no rank} && paxctl job -- count 1'
+paxctl ensure --restart --host node3 service -- permanent >/dev/null
+paxctl ensure --restart local -- sleep 1000 >/dev/null
+hold
+END
+	# With ssh, only the first node has the variables of the batch job.
+	for launcher in slurm ssh; do
+		rm -f go served socket
+		submit <<<"paxctl job --launcher $launcher -- ./steps"
+		await test -s socket && await has_stand_bys
+		touch go
+		status 0 finish
+		says_only 'node2 no rank'
+		expect_sum 1
+		[ "$(cat served)" = node3 ] || fail "the service has run on: $(cat served)"
+		status 0 on-node 2 find /tmp -name '*.out' -print -exec cat {} +
+		says_only ''
+		remove_output
+		after_case
+	done
+}
+
+# The lost node is a voter, holds the lock, and runs a permanent program.
 survives_a_lost_node() {
 	program rank <<'END'
-[ "$(hostname)" != node3 ] || exec paxctl lock sum -- hold
+[ "$(hostname)" != node3 ] || { paxctl ensure --restart service -- permanent && exec paxctl lock sum -- hold; }
 hold && count 2 && touch "done.$(hostname)"
+until [ "$(wc -l <served)" = 2 ]; do sleep 0.05; done
 END
 	submit --no-kill <<<'paxctl job -- srun --no-kill ./rank'
 	await all_run
+	await has_stand_bys
 	lose-node 3
 	alive='1 2'
 	touch go
 	await test -e done.node1 -a -e done.node2
 	expect_sum 4
+	await grep 'node[12]' served
 	scontrol update NodeName=node3 State=DOWN Reason=lost # or after SlurmdTimeout, five minutes
 	finish >out
 	says '^paxctl: no answer from node3 at the end'
+	remove_output
 }
 
 run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart counts_across_jobs \
 	keeps_the_key_in_no_file_or_command_line joins_from_inside_a_job refuses_the_wrong_order runs_mpirun \
 	starts_one_node_without_srun runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release \
 	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job names_a_node_without_the_program \
-	names_a_node_with_a_full_tmp is_interrupted_during_the_start survives_a_lost_node
+	names_a_node_with_a_full_tmp is_interrupted_during_the_start starts_programs_on_other_nodes survives_a_lost_node

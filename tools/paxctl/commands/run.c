@@ -453,7 +453,7 @@ static bool job_has_ended(void)
 }
 
 /* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False:
- * the time of -w is over, or the starter that made this guard has ended. */
+ * the time of -w is over, or the job or the starter that made this guard has ended. */
 static bool begin_again(struct run *r)
 {
 	struct lock_options *options = r->held.options;
@@ -465,9 +465,9 @@ static bool begin_again(struct run *r)
 	locked_command_init(&r->held, options);
 	r->stand_by.lost_place = true;
 	usleep(AGAIN_US);
-	while (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) < 0) {
-		if (stand_by_starter_has_ended(&r->stand_by) || job_has_ended())
-			return false;
+	while (!stand_by_starter_has_ended(&r->stand_by) && !job_has_ended()) {
+		if (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) == 0)
+			return true;
 		if (!told)
 			fprintf(stderr, "paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
 		told = true;
@@ -477,7 +477,7 @@ static bool begin_again(struct run *r)
 		}
 		sleep(1);
 	}
-	return true;
+	return false;
 }
 
 /* Once this process is renamed, its command line is overwritten. */

@@ -31,6 +31,7 @@
 
 #define PAUSE_FIRST_NS (100 * NS_PER_MS) /* before the next starter; it doubles while starters end early */
 #define PAUSE_MAX_NS (10 * NS_PER_S)
+#define LEAVE_NS (250 * NS_PER_MS) /* stand-bys leave with their starter, and then remove their empty output files */
 #define GRACE_NS (2 * NS_PER_S)
 #define KILL_AGAIN_NS (20 * NS_PER_MS)
 #define STOP_MS 4000 /* after that, a process hangs in the kernel */
@@ -78,6 +79,18 @@ static void set_environment(const struct config *c)
 		setenv("PAXSHM_CLUSTER", c->cluster, 1);
 }
 
+/* ssh gives the agent a PATH without the user's own installation, and scripts call paxctl. */
+static void append_to_path(const char *paxctl)
+{
+	const char *before = getenv("PATH"), *slash = strrchr(paxctl, '/');
+	char *after;
+
+	if (before && *paxctl == '/' && asprintf(&after, "%s:%.*s", before, (int)(slash - paxctl), paxctl) > 0) {
+		setenv("PATH", after, 1);
+		free(after);
+	}
+}
+
 /* The paxctl of this installation comes first: an older one in PATH may have no starter. */
 static const char *find_paxctl(char path[PATH_MAX])
 {
@@ -99,6 +112,7 @@ static const char *find_paxctl(char path[PATH_MAX])
 static _Noreturn void become_starter(const struct config *config, pid_t guard)
 {
 	char path[PATH_MAX];
+	const char *paxctl = find_paxctl(path);
 	sigset_t none;
 
 	prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -109,8 +123,9 @@ static _Noreturn void become_starter(const struct config *config, pid_t guard)
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	set_environment(config);
+	append_to_path(paxctl);
 	core_dump_restore();
-	execlp(find_paxctl(path), "paxctl", "starter", NULL);
+	execlp(paxctl, "paxctl", "starter", NULL);
 	_exit(NOT_EXECUTED);
 }
 
@@ -223,19 +238,23 @@ static void signal_children(int sig)
 		closedir(processes);
 }
 
+/* False: no child is left. */
+static bool await_children(struct guard *g, uint64_t for_ns)
+{
+	uint64_t until_ns = sys_now_ns() + for_ns;
+
+	while (reap(g) && sys_now_ns() < until_ns)
+		await(g, -1, until_ns);
+	return reap(g);
+}
+
 /* Each child passes SIGTERM on to its program. What a killed child leaves becomes a child in turn. */
 static void end_descendants(struct guard *g)
 {
-	uint64_t kill_ns = sys_now_ns() + GRACE_NS;
-
-	/* The starter goes first, so that it starts nothing that misses the signal. */
 	dismiss(g);
-	while (reap(g) && g->starter && sys_now_ns() < kill_ns)
-		await(g, -1, kill_ns);
-	if (reap(g))
+	if (await_children(g, LEAVE_NS))
 		signal_children(SIGTERM);
-	while (reap(g) && sys_now_ns() < kill_ns)
-		await(g, -1, kill_ns);
+	await_children(g, GRACE_NS);
 	while (reap(g)) {
 		signal_children(SIGKILL);
 		await(g, -1, sys_now_ns() + KILL_AGAIN_NS);

@@ -1,0 +1,205 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# Who runs a starter, and what ends with it: paxcluster, paxshmd, paxctl job and paxctl serve on the loopback interface.
+# Root runs the cases as an ordinary user, after those that need root.
+# shellcheck disable=SC2016,SC2317
+set -u
+. "$(dirname "$0")/expect.sh"
+unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}" "${!XDG_@}"
+
+as_user=(setpriv --reuid 65534 --regid 65534 --clear-groups)
+count_starters='PAXSHM_SOCKET=${PAXSHM_SOCKET_1:-$PAXSHM_SOCKET} paxctl starter --list | wc -l'
+
+if [ -z "${work:-}" ] || [ "$0" != "$work/bin/starters_test.sh" ]; then
+	work=$(mktemp -d) && chmod 777 "$work" || exit 1
+	trap 'rm -rf "$work"' EXIT
+	install -D -t "$work/bin" "${BUILD:-build}"/pax{ctl,shmd,cluster} "$0" tests/jobs/expect.sh && cd "$work" || exit 1
+	export work PATH=$work/bin:$PATH HOME=$work TMPDIR=$work
+	if [ "$(id -u)" != 0 ]; then
+		echo 'not tried: starters of root and of the account paxshm (not root)'
+		"$work/bin/starters_test.sh"
+		exit
+	fi
+	status 0 paxcluster run -n 1 -- sh -c "$count_starters" && says_only 0
+	status 0 paxctl job --tmpdir "$work" -- sh -c "$count_starters" && says_only 1
+	if unshare -m true 2>/dev/null; then
+		echo 'paxshm:x:65534:65534::/:/bin/false' >passwd
+		status 0 unshare -m sh -c 'mount --bind passwd /etc/passwd && exec "$@"' sh "${as_user[@]}" \
+			paxcluster run -n 1 -- sh -c 'cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w' && says_only 1
+	else
+		echo 'not tried: the account paxshm (no mount namespace)'
+	fi
+	"${as_user[@]}" "$work/bin/starters_test.sh" || bad=1
+	exit $bad
+fi
+
+# What a case has started inherits this variable.
+leftovers() { grep -lsxzF "mark=$work" /proc/[0-9]*/environ; }
+is_tidy() { [ -z "$(leftovers)" ]; }
+after_case() { patience=10 await is_tidy || leftovers | cut -d / -f 3 | xargs ps -f; }
+marked=(env "mark=$work")
+
+mkdir "$work/own" && PATH=$work/own:$PATH
+program "$work/own/service" <<'END'
+echo "$PAXSHM_SOCKET" >>"$1"
+exec sleep 1000
+END
+
+waiting_for() { paxctl lookup --json "$1" | grep "\"waiting_hosts\": $2"; }
+has_lines() { [ "$(wc -l <"$1")" = "$2" ]; }
+starter_on() { paxctl starter --list | awk -v host="$1" '$1 == host { print $2 }' | grep .; }
+has_other_starter() { [ "$(starter_on "$1" || echo "$2")" != "$2" ]; }
+
+# ---- keepers ----
+
+paxcluster_moves_a_permanent_name() {
+	local PAXSHM_SOCKET first
+	eval "$(ulimit -Sc 100 && "${marked[@]}" paxcluster start --config host_lease_ms=2000)" || return
+	export PAXSHM_SOCKET=$PAXSHM_SOCKET_1
+	status 0 paxctl exec --host host2 -- bash -c 'echo $PAXSHM_SOCKET $(ulimit -c) $(cat /proc/self/coredump_filter)'
+	says_only "$PAXSHM_SOCKET_2 100 $(cat /proc/self/coredump_filter)"
+
+	first=$(starter_on host2) && kill -KILL "$first"
+	await has_other_starter host2 "$first"
+	first=$(starter_on host3)
+	paxcluster kill "$PAXCLUSTER_DIR" 3
+	await paxctl lock --socket "$PAXSHM_SOCKET_3" k true
+
+	status 0 paxctl ensure --restart --host host3 service -- service "$PWD/served"
+	[ "$(starter_on host3)" = "$first" ] || fail 'the starter has ended with an agent'
+	await waiting_for service 2
+	paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
+	await has_lines served 2
+	grep -qxE "$PAXSHM_SOCKET_1|$PAXSHM_SOCKET_2" served || fail "the program has run on: $(cat served)"
+	paxcluster stop "$PAXCLUSTER_DIR"
+	is_tidy || fail 'paxcluster stop has left processes'
+}
+
+# The name of a starter that still ran would make the cluster wait for the host's lease.
+a_stopped_host_leaves_at_once() {
+	eval "$("${marked[@]}" paxcluster start -n 1 --observers 1 --config host_lease_ms=600000)" || return
+	await sh -c "[ \$($count_starters) = 2 ]"
+	kill "$PAXCLUSTER_PID_2"
+	await sh -c "[ \$($count_starters) = 1 ]"
+	paxcluster stop "$PAXCLUSTER_DIR"
+}
+
+# The keeper starts the guard before its agent answers anybody.
+keeper_children='paxctl status --socket $PAXSHM_SOCKET_1 >/dev/null; cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w'
+
+other_keepers_run_none() {
+	program paxshmd <<<"exec $work/bin/paxshmd --no-starter \"\$@\""
+	status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 2
+	status 0 paxcluster run -n 1 --plain -- sh -c "$keeper_children" && says_only 1
+	PAXSHMD=./paxshmd status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
+	PAXSHM_NO_STARTER=1 status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
+}
+
+says_once_that_paxctl_is_missing() {
+	program old <<<'exit 64'
+	for paxctl in "$PWD/none" "$PWD/old"; do
+		PAXSHM_PAXCTL=$paxctl status 0 paxcluster run -n 1 -- sh -c '
+			paxcluster kill $PAXCLUSTER_DIR 1 && paxctl lock --socket $PAXSHM_SOCKET_1 k true &&
+			grep -c event=starter $PAXCLUSTER_DIR/1/log'
+		says_only 1
+	done
+	PAXSHM_PAXCTL=$PWD/none status 0 paxctl job --tmpdir "$work" -- paxctl lock k true
+	says_only ''
+}
+
+# ---- jobs ----
+
+# Each node has a folder in place of a /tmp of its own.
+program "$work/own/launcher" <<'END'
+node=$1 && shift
+mkdir -p "$work/$node" && mkfifo "$work/$node/in.$$"
+exec 3<&0
+sed -u "s|^folder /tmp|folder $work/$node|" <&3 >"$work/$node/in.$$" &
+exec "$@" <"$work/$node/in.$$" 3<&-
+END
+
+# begin_job LABEL HOSTS [OPTION...]: it lasts until the file LABEL.end exists. "inside LABEL CMD" runs on its first node.
+begin_job() {
+	local label=$1 hosts=$2
+	shift 2
+	"${marked[@]}" paxctl job --interface lo --hosts "$hosts" --launcher 'launcher {host}' "$@" -- sh -c '
+		echo "$work/$2${PAXSHM_SOCKET#/tmp}" >$1.socket
+		exec env -u PAXSHM_SOCKET sh -c "until [ -e $1.end ]; do sleep 0.05; done"' sh "$label" "${hosts%%,*}" &
+	await test -s "$label.socket"
+}
+inside() { [ -s "$1.socket" ] && PAXSHM_SOCKET=$(cat "$1.socket") "${@:2}"; }
+
+ends_a_program_that_ignores_sigterm() {
+	begin_job a a1,a2
+	status 0 inside a paxctl ensure --host a2 deaf -- sh -c 'trap "" TERM; touch running; exec sleep 1000'
+	await test -e running
+	touch a.end && wait $!
+	is_tidy || fail 'the job has left processes'
+}
+
+# No starter has started it.
+a_permanent_name_ends_with_the_job() {
+	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart service -- sleep 1000
+}
+
+# The coordinator is killed, so the agents wait for the job's programs. The name is another job's.
+stand_bys_do_not_keep_a_job_alive() {
+	"${marked[@]}" paxctl serve --interface lo --tmpdir "$work" pool 2>served.log &
+	local server=$! coordinator
+	await grep serving served.log
+	begin_job a a1,a2 --join pool
+	begin_job b b1 --join pool
+	coordinator=$!
+	status 0 inside a paxctl starter --list
+	[ "$(cut -d ' ' -f 1 out | sort | xargs)" = 'a1 a2 b1' ] || fail "the starters are: $(cat out)"
+
+	begin_job c c1,a2 --join pool
+	status 0 inside c paxctl exec --host a2 -- sh -c 'echo $PAXSHM_SOCKET'
+	says_only "$(sed s/c1/a2/ c.socket)"
+	touch c.end && wait $!
+
+	# Job b has a starter, and the name lacks a second stand-by.
+	status 0 inside a paxctl ensure --restart --host a2 service -- service "$PWD/served"
+	await inside a waiting_for service 1
+	await inside a sh -c 'paxctl why service | grep "starter on b1 .*job"'
+	inside a waiting_for service 1 >/dev/null || fail 'a stand-by was recruited in another job'
+
+	status 0 inside b "${marked[@]}" paxctl ensure --restart service -- service "$PWD/served"
+	await inside a waiting_for service 2
+	kill -KILL $coordinator && wait $coordinator 2>/dev/null
+	touch b.end
+	await test ! -e "$(cat b.socket)"
+	touch a.end
+	await test ! -e "$(cat a.socket)"
+	has_lines served 1 || fail "the program has run on: $(cat served)"
+	kill $server && wait
+}
+
+# Its environment does not show that it is a program of the job.
+a_started_program_keeps_a_job_alive() {
+	begin_job a a1,a2
+	status 0 inside a paxctl ensure --host a2 last -- env -i PATH="$PATH" sh -c '
+		until [ -e orphaned ]; do sleep 0.05; done
+		sleep 2 && paxctl lock --socket "$0" k touch locked' "$(sed s/a1/a2/ a.socket)"
+	kill -KILL $! && wait $! 2>/dev/null
+	touch a.end orphaned
+	await test -e locked
+}
+
+a_server_runs_one_on_request() {
+	"${marked[@]}" paxctl serve --interface lo --tmpdir "$work" --starter other 2>served.log &
+	local server=$! host
+	await grep serving served.log
+	begin_job a a1 --join other
+	await inside a sh -c 'paxctl starter --list | grep +serve'
+	host=$(inside a paxctl starter --list | grep -o '^[^ ]*+serve')
+	status 0 inside a paxctl ensure --host "$host" service -- service "$PWD/served"
+	await has_lines served 1
+	touch a.end && wait $!
+	kill -KILL $server && wait $server 2>/dev/null
+}
+
+run_cases paxcluster_moves_a_permanent_name a_stopped_host_leaves_at_once other_keepers_run_none \
+	says_once_that_paxctl_is_missing ends_a_program_that_ignores_sigterm a_permanent_name_ends_with_the_job \
+	stand_bys_do_not_keep_a_job_alive a_started_program_keeps_a_job_alive a_server_runs_one_on_request
