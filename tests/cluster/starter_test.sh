@@ -33,12 +33,12 @@ host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; }
 is_on() { [ "$(host_of "$1")" = "$2" ]; }
 moves() { paxctl why "$1" | grep -qE "^  moves    $2"; }
 explain() { until_true "$1" moves "$2" "$3" || paxctl why "$2"; }
-guards() { grep -ls "MARK=$1" /proc/[0-9]*/environ; }
+guards() { grep -lsxz "MARK=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
 no_guards() { [ -z "$(guards "$1")" ]; }
+signal() { for pid in $2; do kill "-$1" "$pid"; done; }
 signal_host() { # HOST SIGNAL: the keeper and its agent
 	eval "keeper=\$PAXCLUSTER_PID_$1"
-	# shellcheck disable=SC2046,SC2154
-	kill "-$2" "$keeper" $(cat "/proc/$keeper/task/$keeper/children")
+	signal "$2" "$keeper $(cat "/proc/$keeper/task/$keeper/children")"
 }
 record='echo "$WHERE" >>"$PAXSHM_NAME.starts"; exec sleep 1000'
 starters=paxshm.starter/$(id -u)
@@ -53,7 +53,7 @@ says 'no such host' 'this cluster has no host "nowhere"'
 status 'the own host needs no starter' 0 paxctl ensure --restart --host host1 early -- sleep 1000
 explain 'why: no starters' early 'nowhere: .*paxctl starter on another host$'
 
-# A stand-by that a caller has made outlasts that caller's -w: see the end. No starter is in this job.
+# A stand-by that a caller has made outlasts that caller's -w: it is checked below. No starter is in this job.
 status 'patient' 0 env SLURM_JOB_ID=99 paxctl ensure --restart patient -- sleep 1000
 status 'patient' 0 at 2 env SLURM_JOB_ID=99 paxctl ensure --restart -w 3 patient -- sleep 1000
 
@@ -204,8 +204,14 @@ status 'links without encryption' 71 paxcluster run --plain -- sh -c '
 	paxctl lookup -w 30 "$0/host2" && paxctl ensure --host host2 plain -- touch wrong' "$starters"
 says 'links without encryption' 'cannot tell who sent the request'
 
+moves patient 'to host2' || fail "patient: $(paxctl why patient)"
+status 'stop' 0 paxctl stop patient
+
 # ---- row 11: hosts are lost ----
 
+# An election may take longer than these short leases.
+leads() { paxctl leader move host1; [ "$(paxcluster leader "$PAXCLUSTER_DIR")" = 1 ]; }
+until_true 'host1 leads' leads
 begin_starter 3 MARK=$$.3
 begin_starter 4 MARK=$$.4
 begin_starter 5 MARK=$$.5
@@ -219,26 +225,33 @@ paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
 until_true 'row 11: it runs on another host' is_on db host4
 explain 'row 11: that host recruits' db 'to host1, then to host2$'
 status 'stop' 0 paxctl stop db
+# A guard that queues while its host reads the log would see the stop there.
+old_guards=$(guards $$.0)
+signal STOP "$old_guards"
 paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail restart
+status 'the lost host is back' 0 at 3 paxctl lock back -- true
+signal CONT "$old_guards"
 until_true 'the guard of the lost host leaves' no_guards $$.0
 [ "$(tr '\n' ' ' <db.starts)" = 'caller host4 ' ] || fail "row 11: starts: $(cat db.starts)"
 
-# ---- a stand-by that is cut off misses the stop ----
+# ---- a stand-by that has lost its place may have missed a stop, so it leaves ----
 
-status 'cut off' 0 at 2 paxctl ensure --restart missed -- sh -c "$record"
-explain 'cut off: stand-bys' missed 'to host4, then to host1$'
-starter=$(starter_of 4)
+for name in missed kept; do
+	status 'cut off' 0 at 2 paxctl ensure --restart $name -- sh -c "$record"
+	explain 'cut off: stand-bys' $name 'to host4, then to host1$'
+done
+starter=$(starter_of 4) old_guards=$(guards $$.4)
 signal_host 4 STOP
 until_true 'cut off: its lease ends' has_no_starter 4
 status 'stop' 0 paxctl stop missed
 signal_host 4 CONT
 until_true 'cut off: the starter takes its name again' has_starter 4
-only_starter() { [ "$(guards $$.4)" = "/proc/$starter/environ" ]; }
-until_true 'cut off: the stand-by leaves' only_starter
+only_starter_is_left() { [ "$(guards $$.4 | grep -xF "$old_guards")" = "$starter" ]; }
+until_true 'cut off: the stand-bys leave' only_starter_is_left
+explain 'cut off: a new one is recruited' kept 'to host1, then to host4$'
+status 'stop' 0 paxctl stop kept
 [ "$(cat missed.starts)" = caller ] || fail "cut off: started again: $(cat missed.starts)"
 
-moves patient 'to host2' || fail "patient: $(paxctl why patient)"
-status 'stop' 0 paxctl stop patient
 status 'paxctl stop ends a starter' 0 paxctl stop "$starters/host4"
 end_starter 1
 end_starter 2

@@ -26,7 +26,7 @@ program() {
 	# The page of one command, such as paxctl-job.1, tells only of that command's options.
 	taken=$({ [ "${page#*-}" != "$page" ] || "$BUILD/$program" --help; for sub in "$@"; do "$BUILD/$program" "$sub" --help; done; } 2>&1 | long_options | grep -vxE -- '--(help|usage|version)')
 	# Not those of other programs in an example.
-	told=$(sed -e '/^systemctl /d' -e '/^paxctl job .*join pool/d' -e "/^[a-z ]*paxctl /{/$program/!d;}" -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(help|usage|version)')
+	told=$(sed -e '/^systemctl /d' -e '/^srun .*paxctl starter/d' -e '/^paxctl job .*join pool/d' -e "/^[a-z ]*paxctl /{/$program/!d;}" -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(help|usage|version)')
 	for option in $taken; do
 		echo "$told" | grep -qx -- "$option" || say "$page does not tell of $option"
 	done
@@ -35,7 +35,7 @@ program() {
 	done
 }
 
-program paxctl docs/paxctl.1 lock run ensure holder lookup publish register unregister alive stop children ls why top status spaces leader version send call recv
+program paxctl docs/paxctl.1 lock run ensure holder lookup publish register unregister alive stop children starter ls why top status spaces leader version send call recv
 program paxctl docs/paxctl-job.1 job
 program paxctl docs/paxctl-serve.1 serve
 program paxctl docs/paxctl-exec.1 exec
