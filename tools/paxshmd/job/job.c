@@ -233,14 +233,10 @@ static int run_in_folder(struct job *j, char *why)
 		rc = await_starter(j, why);
 	if (!rc)
 		rc = serve(j, why);
-	/* A host can leave a cluster that goes on only when its names are free. In the job's own cluster they stay
-	 * held, so that no stand-by takes over on a node that ends a moment later. */
-	if (j->joined)
-		starter_guard_stop(&j->starter);
+	starter_guard_stop(&j->starter); /* first: a host on which a name is held cannot leave */
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
 	keeper_child_stop(&j->keeper);
-	starter_guard_stop(&j->starter);
 	job_folder_remove(j->settings.folder, folder_fd);
 	return rc;
 }

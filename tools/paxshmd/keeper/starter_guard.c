@@ -31,7 +31,9 @@
 
 #define PAUSE_FIRST_NS (100 * NS_PER_MS) /* before the next starter; it doubles while starters end early */
 #define PAUSE_MAX_NS (10 * NS_PER_S)
-#define LEAVE_NS (250 * NS_PER_MS) /* stand-bys leave with their starter, and then remove their empty output files */
+/* Stand-bys leave by themselves when their starter has ended. Programs get SIGTERM after that, so that none is started
+ * again on a host that ends at the same time. */
+#define LEAVE_NS (250 * NS_PER_MS)
 #define GRACE_NS (2 * NS_PER_S)
 #define KILL_AGAIN_NS (20 * NS_PER_MS)
 #define STOP_MS 4000 /* after that, a process hangs in the kernel */
