@@ -216,7 +216,7 @@ static int run(struct bench *b)
 		return rc;
 	if (measure_first_locks(b, "first lock, new space", 1, &names, names.n)) {
 		measure_idle(b, &names);
-		measure_first_locks(b, "first lock, further host", b->voters, &names, MIN(names.n, FURTHER_HOST));
+		measure_first_locks(b, "first lock, next host", b->voters, &names, MIN(names.n, FURTHER_HOST));
 		measure_acquires(b, names.name[0]);
 	}
 	bench_cluster_stop(&b->cluster);

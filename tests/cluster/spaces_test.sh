@@ -52,6 +52,8 @@ says 'the space of his group' '^  team +group 4321 +no$'
 lacks 'spaces that do not admit him' 'idle|default'
 status 'the metrics of a new user' 0 A paxctl metrics
 status 'the list of root' 0 paxctl spaces
+says 'the tables of the site' '^\* default +user root +yes'
+says 'the own space of root' '^  user-0 +user root +no$'
 lacks 'after a list and metrics' '(user-1|team|idle) .* yes'
 
 # ---- locks ----
@@ -67,6 +69,7 @@ status 'root names it' 0 paxctl --space user-2 holder k
 status 'root has the tables of the site' 1 paxctl holder k
 status 'a space that does not exist' 69 A paxctl --space nowhere ls
 says 'a space that does not exist' 'nowhere'
+status 'a space that is not listed' 1 A paxctl --space user-2 spaces
 status 'the name of the list' 69 A paxctl --space '*' ls
 
 arena() { "$1" paxctl lock m -- sh -c 'awk "/arena/ { print \$5; exit }" /proc/$PPID/maps'; }

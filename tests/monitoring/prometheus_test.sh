@@ -106,8 +106,11 @@ agent=$(on h5 paxctl --space team status | sed -n 's/^agent *pid \([0-9]*\).*/\1
 keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
 kill -STOP "$keeper" "$agent"
 provoked SpaceAgentDown
-provoked SpaceNotSettled
 kill -CONT "$agent" "$keeper"
+
+sed -i 's/gid = 1 /&closed = yes /' "$work/h5$config" && on h5 systemctl reload paxshmd
+provoked SpaceNotSettled
+sed -i 's/closed = yes //' "$work/h5$config" && on h5 systemctl reload paxshmd
 
 # With another key the host cannot join.
 stop h6

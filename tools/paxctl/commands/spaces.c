@@ -119,10 +119,14 @@ int command_spaces(int argc, char **argv, struct common *common)
 		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
 		return EXIT_NO_AGENT;
 	}
-	if (common->json)
+	if (!survey.n) {
+		fprintf(stderr, "paxctl: no such space admits you or runs here; paxctl spaces lists all that do\n");
+		status = EXIT_CONFLICT;
+	} else if (common->json) {
 		status = print_json(&survey);
-	else
+	} else {
 		print_table(&survey);
+	}
 	space_survey_release(&survey);
 	return status;
 }
