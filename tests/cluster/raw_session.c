@@ -47,11 +47,17 @@ static void *map_whole(int fd, int prot)
 bool raw_open(struct raw_session *ret, const char *socket)
 {
 	struct greeting g = raw_greeting();
+
+	return raw_open_with(ret, socket, &g);
+}
+
+bool raw_open_with(struct raw_session *ret, const char *socket, const struct greeting *g)
+{
 	struct welcome w;
 	int fds[4], fd = raw_connect(socket);
 	unsigned n = 0;
 
-	if (fd < 0 || send(fd, &g, sizeof(g), MSG_NOSIGNAL) != sizeof(g) ||
+	if (fd < 0 || send(fd, g, sizeof(*g), MSG_NOSIGNAL) != sizeof(*g) ||
 	    sys_recv_fds(fd, &w, sizeof(w), fds, 4, &n, 0) != sizeof(w) || n != 4)
 		return false;
 	*ret = (struct raw_session){

@@ -20,6 +20,7 @@ struct raw_session {
 };
 
 bool raw_open(struct raw_session *ret, const char *socket);
+bool raw_open_with(struct raw_session *ret, const char *socket, const struct greeting *g);
 /* Tells the agent that something stands in the ring. */
 void raw_announce(struct raw_session *s);
 /* A request for `key`. */

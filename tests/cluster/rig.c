@@ -417,24 +417,11 @@ bool rig_runs(unsigned n)
 	return process_alive(&rig->host[n].keeper);
 }
 
-/* The keeper's other children are keepers of spaces, or the guard of a starter. */
-static bool find_agent(unsigned n, struct process *ret)
-{
-	struct process children[16];
-
-	for (unsigned i = process_children(rig->host[n].keeper.pid, children, ARRAY_LEN(children)); i--;)
-		if (process_has_option(&children[i], "--agent")) {
-			*ret = children[i];
-			return true;
-		}
-	return false;
-}
-
 struct process rig_agent(unsigned n)
 {
 	struct process agent = { 0 };
 
-	RIG_WAIT(find_agent(n, &agent), "an agent of host %u", n);
+	RIG_WAIT((agent = rig_agent_now(n)).pid, "an agent of host %u", n);
 	return agent;
 }
 
@@ -474,9 +461,9 @@ void rig_kill_agent(unsigned n)
 
 bool rig_serves(unsigned n)
 {
-	struct process agent = { 0 };
+	struct process agent = rig_agent_now(n);
 
-	return find_agent(n, &agent) && rig_status(n).agent_pid == (uint32_t)agent.pid;
+	return agent.pid && rig_status(n).agent_pid == (uint32_t)agent.pid;
 }
 
 void rig_back(unsigned n)

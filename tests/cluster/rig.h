@@ -59,6 +59,7 @@ struct rig {
 	char dir[64], cluster[32], tag[32];
 	struct rig_plan plan;
 	unsigned n;
+	char space[PAXSHM_NAME_BYTES];       /* rig_enter_space(); "": none */
 	struct rig_host host[RIG_HOSTS + 1]; /* [1 .. n] */
 	bool critical_expected;              /* the test makes agents log level=crit */
 	bool ended;
@@ -121,6 +122,17 @@ struct paxshm_who rig_holder(unsigned n, const char *key);
 
 /* Waits until the tables of all that run are equal at one index, and asserts that they are. */
 void rig_same_tables(void);
+
+/* ---- spaces (rig_space.c) ---- */
+
+/* From now on the test's sessions and commands use this space, and "the agent" of a host is this space's. The keeper
+ * of a host stays the site's. Waits until the space has settled on all hosts. */
+void rig_enter_space(const char *space);
+
+#define RIG_AGENT "--agent"
+/* A child of a keeper: with RIG_AGENT its agent, with the name of a space that space's keeper. pid 0: none just now. */
+struct process rig_child(struct process keeper, const char *argument);
+struct process rig_agent_now(unsigned n); /* pid 0: none just now */
 
 /* ---- logs ---- */
 
