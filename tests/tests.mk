@@ -6,6 +6,7 @@ DEMO_SRC       := $(wildcard tests/demo/*.c)
 THREADS_SRC    := $(wildcard tests/threads/*.c)
 RIVAL_SRC      := $(wildcard $(addprefix tests/storm/,rival_main.c rival.c witness.c history.c)) tools/paxcluster/process.c
 NAMED_SRC      := $(wildcard $(addprefix tests/storm/,named_program.c named_call.c named_judge.c)) tools/paxcluster/process.c
+HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/raw_session.c) shm/gate/arena.c shm/sys.c tools/paxcluster/process.c
 SIM_SRC        := $(filter-out %_test.c,$(wildcard tests/sim/*.c))
 FUZZ_SRC       := $(wildcard tests/fuzz/*_fuzz.c)
 TEST_SRC       := $(sort $(shell find tests -name '*_test.c'))
@@ -28,7 +29,7 @@ MUTANT_SRC := tests/mutants/mutant.c
 
 # Suites that start real agents, or try every interleaving, take their time: `make check` runs them, `make test` does not.
 # The storms have verbs of their own.
-STORM_SRC  := $(wildcard tests/storm/storm_test.c)
+STORM_SRC  := $(wildcard $(addprefix tests/storm/,storm_test.c starters_test.c spaces_test.c))
 KILLS_SRC  := $(wildcard tests/storm/kills_test.c)
 SLOW_SRC   := $(filter tests/cluster/% tests/model/%,$(TEST_SRC))
 QUICK_SRC  := $(filter-out $(SLOW_SRC) $(STORM_SRC) $(KILLS_SRC),$(TEST_SRC))
@@ -54,6 +55,9 @@ $(BUILD)/rival: $(call objects,$(RIVAL_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)
 
 $(BUILD)/named_program: $(call objects,$(NAMED_SRC)) $(BUILD)/libpaxshm.a
+	$(call link,$^)
+
+$(BUILD)/hostile_program: $(call objects,$(HOSTILE_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)
 
 $(BUILD)/gate_stress: $(BUILD)/tests/model/gate_stress.o $(call objects,shm/gate/gate.c shm/gate/gate_offer.c shm/gate/gate_repair.c shm/gate/gate_wait.c shm/sys.c)
@@ -161,18 +165,23 @@ cluster-agents:
 cluster-models:
 	@TEST_JOBS=2 TEST_TIMEOUT=600 $(RUN) $(filter tests/model/%,$(SLOW_SCRIPTS)) $(filter-out $(GATE_STEP),$(call tests_of,$(filter tests/model/%,$(SLOW_SRC))))
 
-# Of each of two clusters. What happened is shown in any case; a seed gives the same faults in the same order.
+# Of each cluster. What happened is shown in any case; a seed gives the same faults in the same order.
 STORM_SECONDS ?= 30
 STORM_SEED    ?=
-STORM := $(call tests_of,$(STORM_SRC))
-storm: all $(STORM) $(BUILD)/named_program ## real clusters under every kind of fault: make storm STORM_SECONDS=60 STORM_SEED=42
-	@STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) tests/storm/alone $(STORM)
+STORM_BRIEF   ?=
+STORMS        ?= storm starters spaces
+STORM := $(STORMS:%=$(BUILD)/tests/storm/%_test)
+STORM_PROGRAMS := $(BUILD)/named_program $(BUILD)/hostile_program
+storm: all $(STORM) $(STORM_PROGRAMS) ## real clusters under every kind of fault: make storm STORMS=spaces STORM_SECONDS=60 STORM_SEED=42
+	@for suite in $(STORM); do \
+		STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) STORM_BRIEF=$(STORM_BRIEF) tests/storm/alone $$suite || exit; \
+	done
 
 VM := CC='$(CC)' BUILD=$(BUILD) tests/rdma/vm.sh
 rdma: all ## links by RDMA, with real agents in a virtual machine; skipped where qemu is missing
 	@$(VM) faults
 
-rdma-storm: all $(STORM) $(BUILD)/named_program ## the storm in that machine, with links by RDMA
+rdma-storm: all $(BUILD)/tests/storm/storm_test $(BUILD)/named_program ## the storm in that machine, with links by RDMA
 	@STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) $(VM) storm
 
 rdma-bench: all ## a link's round trip by RDMA in that machine, beside that of ib_send_lat
@@ -193,16 +202,16 @@ names-long: all $(BUILD)/tests/cluster/name_stress_test ## names under 10,000 ki
 	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4
 
 SECONDS ?= 0
-cluster-long: all $(STORM) $(BUILD)/named_program ## storms with new seeds, until stopped or SECONDS have passed
-	@STORM=$(STORM) tests/storm/long $(SECONDS)
+cluster-long: all $(STORM) $(STORM_PROGRAMS) ## storms with new seeds, until stopped or SECONDS have passed
+	@STORM='$(STORM)' tests/storm/long $(SECONDS)
 
 check: ## everything: house, suites, lint, sanitizers, simulator, fuzzing, real clusters
 	@scripts/deps check
-	@$(MAKE) -s WERROR=1 all $(DEMO_PROGRAMS) $(call tests_of,$(TEST_SRC)) $(SIM) $(BUILD)/rival $(BUILD)/named_program
+	@$(MAKE) -s WERROR=1 all $(DEMO_PROGRAMS) $(call tests_of,$(TEST_SRC)) $(SIM) $(BUILD)/rival $(STORM_PROGRAMS)
 	@$(MAKE) -s WERROR=1 test
 	@$(MAKE) -s WERROR=1 check-agents check-computing
 	@$(MAKE) -s gate-step
-	@$(MAKE) -s WERROR=1 storm
+	@$(MAKE) -s WERROR=1 storm STORM_BRIEF=1
 	@$(MAKE) -s WERROR= SAN=address,undefined suites
 	@$(MAKE) -s WERROR= SAN=thread threads
 	@$(MAKE) -s fuzz
@@ -243,6 +252,10 @@ sim-long: $(SIM) ## simulated clusters nobody has seen, until stopped
 # Every known mistake is built in, behind a switch that is set when a test starts: one build for all.
 MUTANT_BUILD ?= build-mutant
 MUTANT_TESTS := $(sort $(shell sed -n 's/^[A-Z_]*|[^|]*|\(tests[^|]*\)|.*/\1/p' tests/mutants/list))
+ifneq ($(findstring -DPAXSHM_MUTANTS,$(CPPFLAGS)),)
+$(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS): $(call objects,$(MUTANT_SRC))
+$(call tests_of,$(STORM_SRC)): | $(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS)
+endif
 mutants: ## builds each known mistake in and sees that a test finds it: make mutants ONLY="APPLY_TWICE NO_REPROPOSAL"
 	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/sim \
 		$(addprefix $(MUTANT_BUILD)/,$(MUTANT_TESTS))

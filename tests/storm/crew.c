@@ -8,13 +8,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
 #include "shm/layout.h"
 #include "tests/storm/history.h"
 
@@ -38,7 +36,7 @@ struct worker {
 /* Shared by the test and all workers. */
 struct crew {
 	bool leases, stop;
-	unsigned n, broken;
+	unsigned n, broken, slowness;
 	char words[256];
 	struct worker workers[CREW_WORKERS];
 	uint64_t lives[RIG_HOSTS + 1]; /* lives of each host that were ended */
@@ -46,6 +44,7 @@ struct crew {
 	bool clinging[RIG_HOSTS + 1];
 	uint64_t suspensions[RIG_HOSTS + 1], resumptions, seed;
 	size_t room, used; /* turns */
+	struct account user;
 };
 
 static struct crew *crew;
@@ -368,7 +367,7 @@ static _Noreturn void work(unsigned w, uint64_t seed)
 			rc = work_once(&me);
 			if (rc == -ENOTCONN && session_over(&me))
 				break;
-			nap_us(rc ? 2000 : up_to(&me, me.job == CREW_PROBE ? 3000 : 1500));
+			nap_us(rc ? 2000 : crew->slowness * up_to(&me, me.job == CREW_PROBE ? 3000 : 1500));
 		}
 		rc = paxshm_close(me.session);
 		if (rc)
@@ -381,7 +380,7 @@ static _Noreturn void work(unsigned w, uint64_t seed)
 
 /* ---- in the test ---- */
 
-void crew_begin(size_t room, bool leases, uint64_t seed)
+void crew_begin(size_t room, bool leases, uint64_t seed, struct account user)
 {
 	crew = mmap(NULL, sizeof(*crew), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	turns = mmap(NULL, room * sizeof(*turns), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -390,6 +389,13 @@ void crew_begin(size_t room, bool leases, uint64_t seed)
 	crew->room = room;
 	crew->leases = leases;
 	crew->seed = seed;
+	crew->user = user;
+	crew->slowness = 1;
+}
+
+void crew_slow_down(unsigned times)
+{
+	crew->slowness = times;
 }
 
 unsigned crew_size(void) { return crew->n; }
@@ -400,22 +406,15 @@ struct process crew_process(unsigned w) { return crew->workers[w].process; }
 void crew_start(unsigned w)
 {
 	struct worker *worker = &crew->workers[w];
-	pid_t parent = getpid(), pid;
+	pid_t pid;
 	uint64_t seed = hash_mix(crew->seed + (worker->number << 8) + w);
 
 	cr_assert_eq(worker->process.pid, 0);
 	worker->turn = 0;
 	worker->number++; /* the last one's may have been under way */
-	fflush(NULL);
-	pid = fork();
-	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		if (getppid() != parent)
-			_exit(1);
-		compat_close_from(3);
+	pid = account_fork(crew->user, 0, SIGKILL);
+	if (pid == 0)
 		work(w, seed);
-	}
-	cr_assert(pid > 0);
 	worker->process = process_of(pid);
 }
 

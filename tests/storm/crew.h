@@ -23,6 +23,7 @@
 #include <stdint.h>
 
 #include "tests/cluster/rig.h"
+#include "tests/storm/account.h"
 #include "tests/storm/history.h"
 
 #define CREW_WORKERS 48
@@ -34,7 +35,9 @@ enum crew_job {
 };
 
 /* Room for so many turns; when it is used up, nobody begins another (crew_full()). */
-void crew_begin(size_t turns, bool leases, uint64_t seed);
+void crew_begin(size_t turns, bool leases, uint64_t seed, struct account user);
+/* Workers that are hired from now on pause so many times as long between their turns. */
+void crew_slow_down(unsigned times);
 /* A new worker; answers its number, from 0. */
 unsigned crew_hire(unsigned host, enum crew_job job);
 unsigned crew_size(void);

@@ -132,12 +132,26 @@ const struct fault faults[] = {
 	{ "power cut of all hosts", .ends_life = true, .needs_leases = true, .begin = fault_power_of_all, .proven = fault_all_gone, .end = fault_power_is_back },
 	{ "power cut of most voters", .ends_life = true, .needs_leases = true, .begin = fault_power_of_most, .proven = fault_all_gone, .end = fault_power_is_back },
 	{ "power cut that programs outlive", .ends_life = true, .needs_leases = true, .begin = fault_most_keepers_end, .proven = fault_gone, .end = fault_power_is_back },
+	{ "starter killed", .needs_starters = true, .light = true, .begin = fault_kill_starter, .proven = fault_gone, .end = fault_tend_names },
+	{ "minder or stand-by killed", .needs_starters = true, .light = true, .begin = fault_kill_minder, .proven = fault_gone, .end = fault_nothing_to_mend },
+	{ "permanent program killed", .needs_starters = true, .light = true, .begin = fault_kill_permanent, .proven = fault_gone, .end = fault_nothing_to_mend },
+	{ "a name's hosts vanish", .needs_starters = true, .loses_locks = true, .begin = fault_lose_named_hosts, .proven = fault_all_stopped, .end = fault_name_has_moved },
+	{ "a name is stopped", .needs_starters = true, .light = true, .begin = fault_stop_name, .proven = fault_was_answered, .end = fault_nothing_to_mend },
+	{ "requests come after a stop", .needs_starters = true, .begin = fault_delay_requests, .proven = fault_all_stopped, .end = fault_requests_arrive },
+	{ "a host misses a stop", .needs_starters = true, .begin = fault_miss_stop, .proven = fault_all_stopped, .end = fault_return_after_stop },
+	{ "site's agent killed", .needs_spaces = true, .light = true, .begin = fault_kill_site_agent, .proven = fault_gone, .end = fault_death_is_logged },
+	{ "all site's agents stopped", .needs_spaces = true, .begin = fault_stop_site_agents, .proven = fault_all_stopped, .end = fault_site_agents_go_on },
+	{ "other space's agent killed", .needs_spaces = true, .light = true, .begin = fault_kill_hostile_agent, .proven = fault_gone, .end = fault_death_is_logged },
+	{ "other space stopped", .needs_spaces = true, .begin = fault_stop_hostile_space, .proven = fault_all_stopped, .end = fault_hostile_space_goes_on },
+	{ "space's keeper killed", .needs_spaces = true, .ends_life = true, .loses_locks = true, .begin = fault_kill_space_keeper, .proven = fault_gone, .end = fault_space_is_back },
+	{ "agent killed in a flood", .needs_spaces = true, .begin = fault_flood, .proven = fault_is_flooded, .end = fault_come_through_flood },
 };
 const unsigned n_faults = ARRAY_LEN(faults);
 
 bool fault_possible(const struct storm *s, const struct fault *f)
 {
-	return (s->netns || !f->needs_netns) && (s->leases || !f->needs_leases) && rig->plan.voters >= f->needs_voters;
+	return (s->netns || !f->needs_netns) && (s->leases || !f->needs_leases) && (s->starters || !f->needs_starters) &&
+	       (s->spaces || !f->needs_spaces) && rig->plan.voters >= f->needs_voters;
 }
 
 bool fault_strike(struct storm *s, const struct fault *f, struct blow *ret, void (*more)(struct storm *s, struct blow *b))
@@ -148,7 +162,7 @@ bool fault_strike(struct storm *s, const struct fault *f, struct blow *ret, void
 		return false;
 	b.struck_ns = fault_now_ns();
 	RIG_WAIT(f->proven(&b), "void: nothing shows that it happened: %s", f->name);
-	if (more)
+	if (more && !b.is_alone)
 		more(s, &b);
 	uint64_t past = (fault_now_ns() - b.begin_ns) / NS_PER_MS;
 	if (past < b.lasts_ms)

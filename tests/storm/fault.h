@@ -17,16 +17,19 @@
 
 #define FAULT_KILLS 4 /* of one agent within FAULT_KILLS_MS: the keeper gives its memory up at five in ten seconds */
 #define FAULT_KILLS_MS 12000
-#define FAULT_GROUP 32
+#define FAULT_GROUP 32 /* processes that one blow strikes */
+#define FAULT_KINDS 48
 
 /* Where the storm stands. */
 struct storm {
 	uint64_t random;
-	bool netns, leases;
+	bool netns, leases, starters, spaces;
 	unsigned host_lease_ms;
 	unsigned leader; /* 0: not known for sure */
 	unsigned voting; /* set of voters that have their memory, or got their vote back after it was lost */
 	uint64_t kills_ns[RIG_HOSTS + 1][FAULT_KILLS];
+	unsigned space_keepers_killed[RIG_HOSTS + 1];
+	uint64_t bystander_killed_ns[RIG_HOSTS + 1]; /* the site's agent, or that of another space */
 };
 
 struct fault;
@@ -38,9 +41,14 @@ struct blow {
 	bool leader;     /* it takes the leader from the majority */
 	bool quiet;      /* all was well when it began */
 	bool topped;     /* another came on top of it */
+	bool spares_all; /* no host is declared down, although some are sick */
+	bool is_alone;   /* no other may come on top of it */
 	unsigned lasts_ms;
 	uint64_t begin_ns, struck_ns, end_ns; /* just before it, when it was done, when all was made good */
 	/* Kinds' own. */
+	unsigned name;   /* a permanent one */
+	unsigned host;   /* it is struck, but not its agent of the checked programs */
+	uint64_t floods; /* before */
 	struct cut cut;
 	unsigned felt_from, felt_to;
 	uint64_t dropped; /* packets */
@@ -58,7 +66,7 @@ struct fault {
 	bool needs_netns;
 	bool light;     /* may come on top of another */
 	bool ends_life; /* of a host */
-	bool needs_leases;
+	bool needs_leases, needs_starters, needs_spaces;
 	bool loses_locks; /* those of its victim, which nobody gives back: they come free with its lease */
 	unsigned needs_voters;
 	bool (*begin)(struct storm *s, struct blow *b); /* false: not now, and nothing was done */

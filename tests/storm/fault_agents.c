@@ -52,8 +52,7 @@ bool fault_kill_programs(struct storm *s, struct blow *b)
 	return b->n_workers > 0;
 }
 
-/* Whether one more kill leaves the host its memory; then it is noted. */
-static bool may_kill_agent(struct storm *s, unsigned n)
+bool fault_may_kill_agent(struct storm *s, unsigned n)
 {
 	uint64_t *oldest = &s->kills_ns[n][0], now = fault_now_ns();
 
@@ -76,9 +75,9 @@ bool fault_kill_agent(struct storm *s, struct blow *b)
 {
 	unsigned n = fault_some_host(s);
 
-	if (!agent_serves(n) || !may_kill_agent(s, n))
+	if (!agent_serves(n) || !fault_may_kill_agent(s, n))
 		n = fault_one_of(s, fault_all());
-	if (!agent_serves(n) || !may_kill_agent(s, n))
+	if (!agent_serves(n) || !fault_may_kill_agent(s, n))
 		return false;
 	fault_strikes(s, b, n);
 	fault_to_stop(b, rig_agent(n));

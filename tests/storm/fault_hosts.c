@@ -3,6 +3,7 @@
 
 #include "lib/base/base.h"
 #include "tests/storm/fault_inside.h"
+#include "tests/storm/permanent.h"
 
 #define START_MS 200 /* what a host needs to start, if nothing holds it up */
 
@@ -46,6 +47,7 @@ void fault_begin_life(struct storm *s, struct blow *b)
 
 static void kill_workers_of(struct blow *b, unsigned host)
 {
+	permanent_lose(host);
 	b->n_workers = 0;
 	for (unsigned w = 0; w < crew_size(); w++)
 		if (crew_host(w) == host && crew_process(w).pid) {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fault_inside: what the files of the kinds of fault share. fault_links, fault_stops, fault_leases, fault_agents,
- * fault_hosts and fault_power have the beginning, the proof and the end of each; fault.c puts them together and
- * strikes.
+ * fault_inside: what the files of the kinds of fault share. Each fault_*.c has the beginning, the proof and the end of
+ * some kinds; fault.c puts them together and strikes.
  *
  * Used by: fault*.c.
  */
@@ -46,6 +45,7 @@ fault_proof fault_all_stopped;
 fault_end fault_all_go_on;
 
 void fault_to_stop(struct blow *b, struct process p);
+bool fault_all_live(const struct blow *b); /* that are to be stopped */
 void fault_stop_now(struct storm *s, struct blow *b);
 void fault_pause_workers_of(struct blow *b, unsigned host);
 unsigned fault_some_program(struct storm *s); /* no probe */
@@ -68,11 +68,28 @@ fault_proof fault_gone, fault_all_gone, fault_agent_gone, fault_leader_moved;
 fault_end fault_start_programs_again, fault_agent_is_back, fault_nothing_to_mend;
 
 void fault_start_workers(struct blow *b);
+/* Whether one more kill leaves the host its memory; then it is noted. */
+bool fault_may_kill_agent(struct storm *s, unsigned n);
 
 /* ---- names that lose their programs ---- */
 
 fault_begin fault_kill_named;
 fault_end fault_tend_names;
+
+/* ---- starters and permanent names ---- */
+
+fault_begin fault_kill_starter, fault_kill_minder, fault_kill_permanent, fault_lose_named_hosts, fault_stop_name,
+	fault_delay_requests, fault_miss_stop;
+fault_proof fault_was_answered;
+fault_end fault_name_has_moved, fault_requests_arrive, fault_return_after_stop;
+
+/* ---- around a space ---- */
+
+fault_begin fault_kill_site_agent, fault_kill_hostile_agent, fault_stop_site_agents, fault_stop_hostile_space,
+	fault_kill_space_keeper, fault_flood;
+fault_proof fault_is_flooded;
+fault_end fault_death_is_logged, fault_site_agents_go_on, fault_hostile_space_goes_on, fault_space_is_back,
+	fault_come_through_flood;
 
 /* ---- lives that end ---- */
 

@@ -102,6 +102,7 @@ bool fault_stop_all_agents(struct storm *s, struct blow *b)
 	if (!b->clinging)
 		return false;
 	b->sick = fault_all();
+	b->spares_all = true;
 	for (unsigned n = 1; n <= rig->n; n++) {
 		fault_to_stop(b, rig_agent(n));
 		b->incarnation[n] = rig_status(n).incarnation;

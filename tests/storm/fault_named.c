@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/storm/fault_inside.h"
-#include "tests/storm/named.h"
+#include "tests/storm/permanent.h"
 
 /* Whoever is killed, the program must be gone soon. */
 bool fault_kill_named(struct storm *s, struct blow *b)
 {
 	struct process program;
-	unsigned name = (unsigned)fault_up_to(s, NAMES - 1), how = (unsigned)fault_up_to(s, 2);
+	unsigned name = (unsigned)fault_up_to(s, NAMED_PERMANENT - 1), how = (unsigned)fault_up_to(s, 2);
 
 	fault_now_begins(s, b);
 	b->lasts_ms = 0;
@@ -20,4 +20,5 @@ void fault_tend_names(struct storm *s, struct blow *b)
 {
 	(void)s, (void)b;
 	named_tend();
+	permanent_tend();
 }

@@ -7,6 +7,7 @@
 
 #include "lib/base/base.h"
 #include "tests/storm/fault_inside.h"
+#include "tests/storm/permanent.h"
 
 #define BOOT_MS 150 /* from the start of one host to that of the next, at most */
 
@@ -83,6 +84,7 @@ static void end_programs(struct blow *b, unsigned n)
 			crew_kill(w);
 			b->workers[b->n_workers++] = w;
 		}
+	permanent_lose(n);
 	snprintf(path, sizeof(path), "%s.lock", rig->host[n].socket);
 	cr_assert_eq(unlink(path), 0);
 }

@@ -14,6 +14,14 @@ void fault_to_stop(struct blow *b, struct process p)
 	b->stopped[b->n_stopped++] = p;
 }
 
+bool fault_all_live(const struct blow *b)
+{
+	for (unsigned i = 0; i < b->n_stopped; i++)
+		if (!process_alive(&b->stopped[i]))
+			return false;
+	return true;
+}
+
 bool fault_all_stopped(struct blow *b)
 {
 	for (unsigned i = 0; i < b->n_stopped; i++)
@@ -60,6 +68,12 @@ bool fault_stop_agent_and_keeper(struct storm *s, struct blow *b)
 	fault_strikes(s, b, fault_some_host(s));
 	fault_to_stop(b, rig->host[b->victim].keeper);
 	fault_to_stop(b, rig_agent(b->victim));
+	if (s->spaces) {
+		fault_to_stop(b, rig_child(rig->host[b->victim].keeper, rig->space));
+		fault_to_stop(b, rig_child(rig->host[b->victim].keeper, RIG_AGENT));
+	}
+	if (!fault_all_live(b))
+		return false;
 	fault_stop_now(s, b);
 	return true;
 }
@@ -74,7 +88,8 @@ void fault_pause_workers_of(struct blow *b, unsigned host)
 /* As a virtual machine that is not run, or a machine that swaps. */
 bool fault_freeze(struct storm *s, struct blow *b)
 {
-	fault_stop_agent_and_keeper(s, b);
+	if (!fault_stop_agent_and_keeper(s, b))
+		return false;
 	fault_pause_workers_of(b, b->victim);
 	return true;
 }

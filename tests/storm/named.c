@@ -3,26 +3,22 @@
 #include "tests/storm/named.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
 #include "tools/paxctl/common/output.h"
 
 #define MOVES 4           /* fewer, and the run says nothing about names */
 #define PROGRAMS_KILLED 2 /* under each name: after each, the next start waits for twice as long, wherever it is */
 
 static struct named_memory *names;
-static char file[PATH_MAX];
+static struct named_setup setup;
 /* our children, which nobody has waited for */
 static pid_t fronts[RIG_HOSTS + 1][NAMED_MINDED], callers[RIG_HOSTS + 1];
 static unsigned programs_killed[NAMES];
@@ -32,61 +28,56 @@ static uint64_t marked[RIG_HOSTS + 1];
 
 static void stand_by(unsigned host, unsigned name)
 {
-	char key[16], hosts[8], number[8];
-	int log = open(rig_path("names.log"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	char key[16], number[8];
 
 	named_key(name, key);
-	snprintf(hosts, sizeof(hosts), "%u", host);
 	snprintf(number, sizeof(number), "%u", name);
-	fronts[host][name] =
-		rig_spawn(-1, log,
-			  (const char *const[]){ "paxctl", "run", "--restart", "--socket", rig->host[host].socket, key,
-						 "--", getenv("NAMED_PROGRAM"), file, hosts, number, NULL });
-	close(log);
+	fronts[host][name] = account_fork(setup.user, 0, SIGKILL);
+	if (fronts[host][name] == 0)
+		account_exec(setup.log, (const char *const[]){ setup.paxctl, "run", "--restart", "--socket",
+							       rig->host[host].socket, key, "--", setup.program,
+							       setup.file, number, NULL });
 }
 
 static pid_t start_caller(unsigned host, uint64_t seed)
 {
-	pid_t parent = getpid(), pid;
+	pid_t pid = account_fork(setup.user, 0, SIGKILL);
 
-	fflush(NULL);
-	pid = fork();
-	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		if (getppid() != parent)
-			_exit(1);
-		compat_close_from(3);
-		named_call(names, file, host, seed);
-	}
-	cr_assert(pid > 0);
+	if (pid == 0)
+		named_call(names, setup.file, host, seed);
 	return pid;
 }
 
-/* Both lie beside each other. */
-static void find_programs(void)
+static void set_up(struct account user)
 {
-	char program[PATH_MAX];
+	setup.user = user;
+	snprintf(setup.file, sizeof(setup.file), "%s", rig_path("names"));
+	snprintf(setup.log, sizeof(setup.log), "%s", rig_path("names.log"));
+	close(account_create(user, setup.log, 0));
+	int fd = account_create(user, setup.file, sizeof(*names));
 
-	snprintf(program, sizeof(program), "%s", rig_program("paxctl"));
-	setenv("PAXSHM_PAXCTL", program, 1);
-	strcpy(strrchr(program, '/') + 1, "named_program");
-	cr_assert_eq(access(program, X_OK), 0, "%s is not built", program);
-	setenv("NAMED_PROGRAM", program, 1);
-}
-
-void named_begin(uint64_t seed)
-{
-	snprintf(file, sizeof(file), "%s", rig_path("names"));
-	int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-
-	cr_assert(fd >= 0);
-	cr_assert_eq(ftruncate(fd, sizeof(*names)), 0);
-	names = mmap(NULL, sizeof(*names), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	setup.memory = names = mmap(NULL, sizeof(*names), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	cr_assert_neq(names, MAP_FAILED);
 	close(fd);
-	find_programs();
-	for (unsigned n = 1; n <= rig->n; n++) {
+	account_program(user, "paxctl", setup.paxctl, sizeof(setup.paxctl));
+	account_program(user, "named_program", setup.program, sizeof(setup.program));
+	setenv("PAXSHM_PAXCTL", setup.paxctl, 1);
+	setenv("NAMED_PROGRAM", setup.program, 1);
+}
+
+const struct named_setup *named_setup(void)
+{
+	return &setup;
+}
+
+void named_begin(uint64_t seed, struct account user, bool with_permanent, unsigned slowness)
+{
+	set_up(user);
+	names->slowness = slowness;
+	names->n_names = with_permanent ? NAMES : NAMED_PERMANENT;
+	for (unsigned n = 1; n <= rig->n; n++)
 		snprintf(names->socket[n], sizeof(names->socket[n]), "%s", rig->host[n].socket);
+	for (unsigned n = 1; n <= rig->n; n++) {
 		for (unsigned name = 0; name < NAMED_MINDED; name++)
 			stand_by(n, name);
 		callers[n] = start_caller(n, seed);
@@ -143,7 +134,11 @@ bool named_each_did(uint64_t more)
 
 void named_explain(void)
 {
-	for (unsigned i = 0; i < NAMES; i++) {
+	char said[4096];
+
+	rig_run(said, sizeof(said), (const char *const[]){ "tail", "-n20", setup.log, NULL });
+	fprintf(stderr, "storm: the last output of paxctl:\n%s", said);
+	for (unsigned i = 0; i < names->n_names; i++) {
 		const struct named_record *r = &names->name[i];
 
 		fprintf(stderr, "storm: name %u: token %llu began on host %u, pid %d%s; over before %llu\n", i,
@@ -157,10 +152,10 @@ void named_explain(void)
 
 /* ---- the end ---- */
 
+static uint64_t starts, moves, heard; /* of all names */
+
 static void tell(void)
 {
-	uint64_t starts = 0, moves = 0, heard = 0;
-
 	for (unsigned i = 0; i < NAMES; i++) {
 		starts += names->name[i].starts;
 		moves += names->name[i].moves;
@@ -172,26 +167,41 @@ static void tell(void)
 		(unsigned long long)starts, (unsigned long long)moves, (unsigned long long)names->found,
 		(unsigned long long)names->nobody, (unsigned long long)names->newer, (unsigned long long)names->ensured,
 		(unsigned long long)names->sent, (unsigned long long)heard);
+}
+
+void named_expect_effect(void)
+{
 	cr_assert_geq(moves, MOVES, "void: names did not move");
 	cr_assert(names->found && names->newer && names->ensured && heard, "void: nobody looked for names");
+}
+
+/* output_path() names the folder of the calling user. */
+static void remove_output(unsigned host, const char *key)
+{
+	struct paxshm_status status = rig_status(host);
+	char path[OUTPUT_PATH_MAX];
+	pid_t pid = account_fork(setup.user, 0, SIGKILL);
+
+	if (pid == 0) {
+		unlink(output_path(&status, key, strlen(key), path));
+		_exit(0);
+	}
+	cr_assert_eq(rig_wait(pid), 0);
 }
 
 /* What a caller's ensure has started lives on. That may be any name: also one for which others stand by was free while
  * all of them were cut off. What a killed guard did not remove is removed. */
 static void stop_ensured(void)
 {
-	char key[16], path[OUTPUT_PATH_MAX];
+	char key[16];
 	paxshm_session *s = rig_open(1);
 
-	for (unsigned name = 0; name < NAMES; name++) {
+	for (unsigned name = 0; name < names->n_names; name++) {
 		named_key(name, key);
 		int rc = paxshm_stop(s, key, strlen(key), 0, paxshm_deadline_ms(RIG_TIMEOUT_MS));
 		cr_assert(rc == 0 || rc == -ESRCH, "stop: %s", paxshm_strerror(rc));
-		for (unsigned n = 1; n <= rig->n; n++) {
-			struct paxshm_status status = rig_status(n);
-
-			unlink(output_path(&status, key, strlen(key), path));
-		}
+		for (unsigned n = 1; n <= rig->n; n++)
+			remove_output(n, key);
 	}
 	cr_assert_eq(paxshm_close(s), 0);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * named: programs under a few common names, and who looks for them. On every host `paxctl run --restart` stands by for
- * each name but the last, which runs when somebody ensures it. Callers on all hosts look names up, wait for newer
- * programs, ensure, and send messages.
+ * two names, and a third runs when somebody ensures it. The others are those of permanent.h. Callers on all hosts look
+ * names up, wait for newer programs, ensure, and send messages.
  *
  * All judge by one word a name, `since`: every program with a smaller token is over. It never falls.
  *
@@ -20,15 +20,18 @@
 #ifndef PAXSHM_TESTS_STORM_NAMED_H
 #define PAXSHM_TESTS_STORM_NAMED_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/cluster/rig.h"
+#include "tests/storm/account.h"
 
 enum {
 	NAMED_MINDED = 2, /* by those who stand by */
 	NAMED_ENSURED = NAMED_MINDED,
-	NAMES
+	NAMED_PERMANENT, /* the first of them */
+	NAMES = NAMED_PERMANENT + 3
 };
 
 struct named_message {
@@ -43,11 +46,17 @@ struct named_record {
 	struct process program, guard;    /* of the last one */
 	uint32_t host;                    /* where it runs */
 	uint64_t starts, moves, messages; /* moves: starts on another host than the last one */
+	/* Of a permanent name, whose requests are numbered from 1. */
+	uint64_t request;    /* of the last program that began */
+	uint32_t first_host; /* where the first program of that request began */
+	uint64_t stopped;    /* no program of this request or an earlier one may run */
 } __attribute__((aligned(64)));
 
 /* A file, which the programs map too. */
 struct named_memory {
 	uint32_t stop, broken;
+	uint32_t n_names;  /* in use */
+	uint32_t slowness; /* programs and callers pause so many times as long */
 	char words[256];
 	char socket[RIG_HOSTS + 1][96];
 	struct named_record name[NAMES];
@@ -68,12 +77,21 @@ struct named_before {
 };
 void named_begins(struct named_memory *m, unsigned name, uint64_t token);
 void named_writes(struct named_memory *m, unsigned name, uint64_t token);
+void named_runs_for(struct named_memory *m, unsigned name, uint64_t request);
+void named_stopped(struct named_memory *m, unsigned name, uint64_t request);
 void named_hears(struct named_memory *m, unsigned name, uint64_t token, const struct paxshm_message *message);
 struct named_before named_look(const struct named_memory *m, unsigned name);
 void named_found(struct named_memory *m, unsigned name, struct named_before before, uint64_t token, const char *what);
 void named_found_nobody(struct named_memory *m, unsigned name, struct named_before before);
 
-void named_begin(uint64_t seed);
+struct named_setup {
+	struct account user; /* of all programs */
+	struct named_memory *memory;
+	char file[PATH_MAX], log[PATH_MAX], paxctl[PATH_MAX], program[PATH_MAX];
+};
+
+void named_begin(uint64_t seed, struct account user, bool with_permanent, unsigned slowness);
+const struct named_setup *named_setup(void);
 const char *named_broken(void); /* in words, or NULL */
 /* As an init system: whoever stood by and has ended is started again. */
 void named_tend(void);
@@ -84,7 +102,9 @@ void named_mark(void);
 /* Since then every caller has had so many answers. */
 bool named_each_did(uint64_t more);
 void named_explain(void);
-/* All end; asserts that they do, and that nobody is left. Prints what was counted; fails when names did not move. */
+/* All end; asserts that they do, and that nobody is left. Prints what was counted. */
 void named_end(void);
+/* Fails when names did not move, or nobody looked for them. */
+void named_expect_effect(void);
 
 #endif

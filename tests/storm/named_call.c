@@ -68,13 +68,12 @@ static int find_newer(struct caller *c, unsigned name, const char *key)
 
 static int ensure(struct caller *c, unsigned name, const char *key)
 {
-	char host[8], number[8];
-	char *argv[] = { getenv("NAMED_PROGRAM"), (char *)(uintptr_t)c->file, host, number, NULL };
+	char number[8];
+	char *argv[] = { getenv("NAMED_PROGRAM"), (char *)(uintptr_t)c->file, number, NULL };
 	struct paxshm_child child = { .size = sizeof(child), .argv = argv };
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct paxshm_name n;
 
-	snprintf(host, sizeof(host), "%u", c->host);
 	snprintf(number, sizeof(number), "%u", name);
 	int rc = paxshm_name_init(&n, key, strlen(key), &child);
 	if (rc == 0)
@@ -116,9 +115,10 @@ static int call_once(struct caller *c)
 		unsigned names; /* the first so many */
 	} ways[] = { { "lookup", look_up, NAMES },
 		     { "find", find_newer, NAMED_MINDED },
-		     { "ensure", ensure, NAMES },
+		     { "ensure", ensure, NAMED_PERMANENT },
 		     { "send", send_message, NAMES } };
-	unsigned way = random_next(&c->random) % ARRAY_LEN(ways), name = random_next(&c->random) % ways[way].names;
+	unsigned way = random_next(&c->random) % ARRAY_LEN(ways);
+	unsigned name = random_next(&c->random) % MIN(ways[way].names, c->m->n_names);
 	char key[16];
 
 	named_key(name, key);
@@ -150,7 +150,7 @@ _Noreturn void named_call(struct named_memory *m, const char *file, unsigned hos
 		if (paxshm_open(&c.s, &options))
 			continue;
 		while (!is_over(&c) && call_once(&c) != -ENOTCONN)
-			nap_ms(random_next(&c.random) % 10);
+			nap_ms(random_next(&c.random) % 10 * m->slowness);
 		(void)!paxshm_close(c.s);
 	}
 	_exit(0);

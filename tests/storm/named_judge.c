@@ -48,6 +48,13 @@ void named_writes(struct named_memory *m, unsigned name, uint64_t token)
 			    (unsigned long long)token, (unsigned long long)since);
 }
 
+void named_runs_for(struct named_memory *m, unsigned name, uint64_t request)
+{
+	if (request <= __atomic_load_n(&m->name[name].stopped, __ATOMIC_SEQ_CST))
+		named_break(m, "name %u: a program of request %llu runs on host %u after a stop", name,
+			    (unsigned long long)request, m->name[name].host);
+}
+
 void named_hears(struct named_memory *m, unsigned name, uint64_t token, const struct paxshm_message *message)
 {
 	struct named_record *r = &m->name[name];
@@ -69,6 +76,11 @@ void named_hears(struct named_memory *m, unsigned name, uint64_t token, const st
 }
 
 /* ---- callers ---- */
+
+void named_stopped(struct named_memory *m, unsigned name, uint64_t request)
+{
+	__atomic_store_n(&m->name[name].stopped, request, __ATOMIC_SEQ_CST);
+}
 
 struct named_before named_look(const struct named_memory *m, unsigned name)
 {

@@ -78,6 +78,16 @@ Test(named_judge, a_program_that_writes_though_nobody_was_there_is_found)
 	cr_assert(is_broken("was over"));
 }
 
+Test(named_judge, a_program_that_runs_after_its_stop_is_found)
+{
+	named_runs_for(&m, NAMED_PERMANENT, 1);
+	named_stopped(&m, NAMED_PERMANENT, 1);
+	named_runs_for(&m, NAMED_PERMANENT, 2);
+	cr_assert_not(m.broken, "it was asked for again");
+	named_runs_for(&m, NAMED_PERMANENT, 1);
+	cr_assert(is_broken("of request 1 runs"));
+}
+
 Test(named_judge, a_token_that_does_not_rise_is_found)
 {
 	named_begins(&m, 0, 4);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* named_program FILE HOST NAME: a program behind a name, started by paxctl. One thread writes all the time, the other
- * takes messages. */
+/* named_program FILE NAME [REQUEST]: a program behind a name, started by paxctl. One thread writes all the time, the
+ * other takes messages. PAXSHM_SOCKET tells on which host it runs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -16,21 +16,34 @@
 static struct named_memory *m;
 static struct named_record *record;
 static unsigned host, name;
-static uint64_t token;
+static uint64_t token, request = UINT64_MAX;
 
 static void nap(void)
 {
-	nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
+	nanosleep(&(struct timespec){ .tv_nsec = 1000000L * m->slowness }, NULL);
 }
 
 static void begin(void)
 {
 	named_begins(m, name, token);
-	record->program = process_of(getpid());
-	record->guard = process_of(getppid());
 	record->starts++;
 	record->moves += record->host && record->host != host;
 	record->host = host;
+	if (request != record->request)
+		record->first_host = host;
+	record->guard = process_of(getppid());
+	record->program = process_of(getpid());
+	__atomic_store_n(&record->request, request, __ATOMIC_RELEASE);
+}
+
+/* 0: none of the storm's. */
+static unsigned host_of(const char *socket)
+{
+	unsigned n = RIG_HOSTS;
+
+	while (n && strcmp(m->socket[n], socket) != 0)
+		n--;
+	return n;
 }
 
 /* Whoever finds this address must find this token beside it. Returns how the session ended. */
@@ -72,24 +85,30 @@ static void *take_messages(void *context)
 
 int main(int argc, char **argv)
 {
-	const char *given = getenv("PAXSHM_NAME_TOKEN");
-	int fd = argc == 4 ? open(argv[1], O_RDWR | O_CLOEXEC) : -1;
+	const char *given = getenv("PAXSHM_NAME_TOKEN"), *socket = getenv("PAXSHM_SOCKET");
+	int fd = argc >= 3 ? open(argv[1], O_RDWR | O_CLOEXEC) : -1;
 	pthread_t thread;
 
-	if (fd < 0 || !given) {
+	if (fd < 0 || !given || !socket) {
 		fprintf(stderr, "named_program: started by the storm alone\n");
 		return 2;
 	}
 	m = mmap(NULL, sizeof(*m), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	if (m == MAP_FAILED)
 		return 2;
-	host = (unsigned)atoi(argv[2]);
-	name = (unsigned)atoi(argv[3]);
+	host = host_of(socket);
+	name = (unsigned)atoi(argv[2]);
+	if (argc > 3)
+		request = strtoull(argv[3], NULL, 10);
+	if (!host)
+		named_break(m, "name %u: a program is given the socket %s", name, socket);
 	record = &m->name[name];
 	token = strtoull(given, NULL, 10);
 	begin();
 	if (pthread_create(&thread, NULL, take_messages, NULL))
 		return 2;
-	for (;; nap())
+	for (;; nap()) {
 		named_writes(m, name, token);
+		named_runs_for(m, name, request);
+	}
 }

@@ -130,7 +130,7 @@ void tally_count(struct tally *t, const struct history_turn *turns, size_t n)
 {
 	struct host_probes hosts[RIG_HOSTS + 1] = { 0 };
 
-	cr_assert_leq(n_faults, FAULT_GROUP);
+	cr_assert_leq(n_faults, FAULT_KINDS);
 	collect(hosts, turns, n);
 	for (unsigned i = 0; i < t->n_blows; i++)
 		count_blow(t, i, hosts, turns, n);
@@ -187,13 +187,13 @@ static void print_times(const char *what, const struct tally_times *times)
 	fprintf(stderr, "; %s %llu/%llu/%llu ms (%u)", what, p[0], p[1], p[2], times->n);
 }
 
-void tally_print(const struct tally *t, const struct storm *s)
+void tally_print(const struct tally *t)
 {
 	fprintf(stderr, "storm: times are at p50/p99/most (of how many)\n");
 	for (unsigned k = 0; k < n_faults; k++) {
 		const struct tally_kind *kind = &t->kinds[k];
 
-		if (!fault_possible(s, &faults[k]))
+		if (!kind->times)
 			continue;
 		fprintf(stderr, "storm:   %-31s %4u times %8zu grants meanwhile", faults[k].name, kind->times, kind->turns);
 		if (faults[k].needs_netns)

@@ -30,7 +30,7 @@ struct tally_kind {
 struct tally {
 	struct blow blows[TALLY_BLOWS];
 	unsigned n_blows;
-	struct tally_kind kinds[FAULT_GROUP]; /* as faults[] */
+	struct tally_kind kinds[FAULT_KINDS]; /* as faults[] */
 	struct tally_times failovers;         /* of all kinds */
 	struct tally_times freed; /* from the end of a host's life or link until who waited had a lock of its own */
 };
@@ -42,7 +42,7 @@ void tally_count(struct tally *t, const struct history_turn *turns, size_t n);
 void tally_count_freed(struct tally *t, const struct history_turn *turns, size_t granted);
 /* The p-th percentile, 0 … 100; 0 of none. */
 uint64_t tally_percentile(const struct tally_times *times, unsigned p);
-void tally_print(const struct tally *t, const struct storm *s);
+void tally_print(const struct tally *t);
 void tally_free(struct tally *t);
 
 #endif

@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * hostile_program FILE HOST SEED: the misdeeds of hostile.h on one host. Each runs in a child with a time limit,
+ * because the library may crash or hang on memory that he has overwritten. He is a program of his own, not a fork of
+ * the test, so that he maps nothing but what the agent gives him.
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tests/cluster/raw_session.h"
+#include "tests/storm/hostile.h"
+
+#define MISDEED_S 3     /* at most */
+#define LINGER_US 80000 /* he keeps what he has got */
+#define CALL_MS 500
+#define FLOOD 150u /* connections; an agent has 64 places for greetings */
+
+static struct hostile_memory *m;
+static const struct hostile_host *here;
+static uint64_t random_state;
+
+static int try_open(paxshm_session **ret)
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+
+	options.socket = here->socket;
+	return paxshm_open(ret, &options);
+}
+
+static paxshm_session *open_session(void)
+{
+	paxshm_session *s;
+
+	if (try_open(&s))
+		_exit(0);
+	return s;
+}
+
+static int acquire(paxshm_session *s, const char *key)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+	paxshm_lock_handle *lock;
+	int rc = paxshm_lock_ref(s, key, strlen(key), &lock);
+
+	how.flags = PAXSHM_NOWAIT;
+	how.deadline_ns = paxshm_deadline_ms(CALL_MS);
+	return rc ? rc : paxshm_lock_acquire(lock, &how, NULL);
+}
+
+static int take_name(paxshm_session *s, const char *key)
+{
+	return paxshm_register(s, key, strlen(key));
+}
+
+/* ---- his space ---- */
+
+static void fill(int (*take)(paxshm_session *s, const char *key), enum hostile_count full)
+{
+	paxshm_session *s = open_session();
+	char key[32];
+	int rc = 0;
+
+	for (unsigned i = 0; rc == 0 || rc == -EBUSY || rc == -EEXIST; i++) {
+		snprintf(key, sizeof(key), "cold %u", i);
+		rc = take(s, key);
+	}
+	m->count[full] += rc == -ENOSPC;
+}
+
+static void fill_locks(void)
+{
+	fill(acquire, HOSTILE_LOCKS_FULL);
+}
+
+static void fill_names(void)
+{
+	fill(take_name, HOSTILE_NAMES_FULL);
+}
+
+static void fill_sessions(void)
+{
+	paxshm_session *s;
+	int rc;
+
+	while ((rc = try_open(&s)) == 0)
+		;
+	m->count[HOSTILE_SESSIONS_FULL] += rc == -ENOSPC;
+}
+
+/* A message of his that reached a checked program would have the wrong length. */
+static void use_same_keys(paxshm_session *s)
+{
+	char key[32], address[48];
+
+	for (unsigned i = 0; i < 3; i++) {
+		snprintf(key, sizeof(key), "hot %u", i);
+		m->count[HOSTILE_SAME_KEYS] += acquire(s, key) == 0;
+		snprintf(key, sizeof(key), "name %u", i);
+		snprintf(address, sizeof(address), "name:%s", key);
+		(void)!paxshm_send(s, address, "forged", 6);
+		m->count[HOSTILE_SAME_KEYS] += take_name(s, key) == 0;
+	}
+}
+
+/* By read(2), which fails where a store would raise SIGBUS. He also tries to make read-only mappings writable. */
+static void overwrite_mappings(void)
+{
+	int source = open(random_next(&random_state) % 4 ? "/dev/urandom" : "/dev/zero", O_RDONLY | O_CLOEXEC);
+	FILE *maps = fopen("/proc/self/maps", "re");
+	char line[512], rights[5], *begin, *end;
+
+	if (source < 0 || !maps)
+		_exit(1);
+	while (fgets(line, sizeof(line), maps))
+		if (sscanf(line, "%p-%p %4s", (void **)&begin, (void **)&end, rights) == 3 && rights[3] == 's' &&
+		    begin != (char *)m && mprotect(begin, (size_t)(end - begin), PROT_READ | PROT_WRITE) == 0)
+			m->count[HOSTILE_OVERWRITTEN] += read(source, begin, (size_t)(end - begin)) > 0;
+	fclose(maps);
+	close(source);
+}
+
+static void take_keys(void)
+{
+	use_same_keys(open_session());
+}
+
+/* The second session, which he does not overwrite, makes the agent look at the gates. */
+static void overwrite(void)
+{
+	use_same_keys(open_session());
+	overwrite_mappings();
+	use_same_keys(open_session());
+}
+
+/* ---- the site's socket and ports ---- */
+
+static void send_garbage(int fd)
+{
+	uint64_t words[256];
+
+	for (unsigned i = 0; i < ARRAY_LEN(words); i++)
+		words[i] = random_next(&random_state);
+	(void)!send(fd, words, words[0] % sizeof(words), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+static struct greeting greeting_for(const char *space)
+{
+	struct greeting greeting = raw_greeting();
+
+	snprintf(greeting.space, sizeof(greeting.space), "%s", space);
+	return greeting;
+}
+
+/* As a program that wants a session, waits for one, or only wants to read. */
+static void intrude(void)
+{
+	for (uint32_t flags = 0; flags <= (GREETING_WAITS | GREETING_LOOKS); flags++) {
+		struct greeting greeting = greeting_for(m->space);
+		struct welcome welcome;
+		int fd = raw_connect(here->socket);
+
+		greeting.flags = flags;
+		if (fd < 0 || send(fd, &greeting, sizeof(greeting), MSG_NOSIGNAL) < 0 ||
+		    recv(fd, &welcome, sizeof(welcome), 0) != sizeof(welcome))
+			continue;
+		m->count[HOSTILE_GREETINGS_REFUSED] += welcome.result == -EACCES;
+		m->intrusions += welcome.result >= 0;
+	}
+}
+
+/* Half of the connections stay silent. */
+static void flood_socket(void)
+{
+	const struct greeting greetings[] = { greeting_for(m->space), greeting_for(""), greeting_for("*") };
+
+	for (unsigned i = 0; i < FLOOD; i++) {
+		int fd = raw_connect(here->socket);
+		uint64_t what = random_next(&random_state) % 8;
+
+		if (fd < 0)
+			return;
+		m->count[HOSTILE_SOCKET_FLOODS]++;
+		if (what < ARRAY_LEN(greetings))
+			(void)!send(fd, &greetings[what], sizeof(greetings[0]), MSG_DONTWAIT | MSG_NOSIGNAL);
+		else if (what == ARRAY_LEN(greetings))
+			send_garbage(fd);
+	}
+}
+
+/* Silence, garbage, a forged first record, or the beginning of one. */
+static void flood_port(const struct hostile_host *h)
+{
+	const struct timeval patience = { .tv_usec = 100000 };
+
+	for (unsigned i = 0; i < FLOOD; i++) {
+		int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		uint64_t what = random_next(&random_state) % 6;
+
+		/* A reset at the end leaves no port of his waiting. */
+		if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) ||
+		    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = 1 }, sizeof(struct linger)) ||
+		    connect(fd, (const struct sockaddr *)&h->address, sizeof(h->address)))
+			return;
+		m->count[HOSTILE_PORT_FLOODS]++;
+		if (what == 0)
+			send_garbage(fd);
+		else if (what <= 2)
+			(void)!send(fd, h->hello, h->hello_len / what, MSG_DONTWAIT | MSG_NOSIGNAL);
+	}
+}
+
+static void flood(void)
+{
+	flood_socket();
+	flood_port(here);
+	flood_port(&m->host[1 + random_next(&random_state) % m->n_hosts]);
+}
+
+/* ---- signals ---- */
+
+/* process_signal() compares the start time, so a pid that was used again is not hit. */
+static void kill_all_he_may(void)
+{
+	for (unsigned i = 0; i < HOSTILE_TARGETS; i++) {
+		struct process target = m->targets[i];
+
+		if (process_signal(&target, SIGKILL))
+			m->intrusions++;
+		else
+			m->count[HOSTILE_SIGNALS_REFUSED] += process_alive(&target);
+	}
+	for (unsigned n = 1; n <= m->n_hosts; n++) {
+		struct process own = m->host[n].doer;
+
+		if (&m->host[n] != here)
+			m->count[HOSTILE_SIGNALS_SENT] += process_signal(&own, SIGKILL);
+	}
+}
+
+/* ---- one after the other ---- */
+
+static void commit(void (*misdeed)(void), struct process *ret_doer)
+{
+	pid_t parent = getpid(), pid = fork();
+
+	if (pid == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		alarm(MISDEED_S);
+		if (getppid() == parent)
+			misdeed();
+		usleep(LINGER_US);
+		_exit(0);
+	}
+	*ret_doer = process_of_child(pid);
+	waitpid(pid, NULL, 0);
+	usleep(LINGER_US / 8); /* a misdeed that finds no agent ends at once */
+	random_next(&random_state);
+}
+
+int main(int argc, char **argv)
+{
+	static void (*const misdeeds[])(void) = { fill_locks, fill_names, fill_sessions, take_keys,
+						  intrude,    flood,      overwrite,     kill_all_he_may };
+	int fd = argc == 4 ? open(argv[1], O_RDWR | O_CLOEXEC) : -1;
+
+	m = fd < 0 ? MAP_FAILED : mmap(NULL, sizeof(*m), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	if (m == MAP_FAILED || geteuid() == 0) {
+		fprintf(stderr, "hostile_program: started by the storm alone, as an ordinary user\n");
+		return 2;
+	}
+	struct hostile_host *host = &m->host[strtoul(argv[2], NULL, 10)];
+
+	here = host;
+	random_state = strtoull(argv[3], NULL, 10);
+	setrlimit(RLIMIT_CORE, &(struct rlimit){ 0 });
+	for (unsigned i = 0;; i += !m->only_floods)
+		commit(m->only_floods ? flood : misdeeds[i % ARRAY_LEN(misdeeds)], &host->doer);
+}

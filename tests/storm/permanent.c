@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tests/storm/permanent.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "lib/base/starter_name.h"
+#include "tests/storm/tree.h"
+
+#define TREES 32    /* of one host: its starter, and earlier commands whose minders still run */
+#define STAND_BYS 2 /* that a minder recruits */
+#define WAITERS 16
+
+struct name {
+	char key[16];
+	uint64_t request;  /* the number of the last one */
+	bool is_wanted;    /* that request succeeded, and no stop was tried since */
+	unsigned stop_via; /* a host that may still deliver a stop; 0: none */
+	unsigned spared;   /* hosts that had a minder at the last calm, and were not harmed since */
+	bool was_killed;   /* a program of this request */
+};
+
+static struct named_memory *m; /* NULL: this storm has no starters */
+static uint64_t random_state;
+static struct name names[NAMES];
+static struct tree trees[RIG_HOSTS + 1][TREES];
+static struct tree *starters[RIG_HOSTS + 1];
+static struct {
+	unsigned requests, placed, stops, kept, forgiven, moves;
+	uint64_t least_ns, most_ns; /* of those moves */
+} count;
+
+static unsigned some_host(void)
+{
+	return 1 + (unsigned)(random_next(&random_state) % rig->n);
+}
+
+/* ---- starters ---- */
+
+static struct tree *run_on(unsigned host, const char *const argv[])
+{
+	struct tree *t = trees[host];
+
+	while (t == starters[host] || !tree_is_empty(t))
+		cr_assert(++t < trees[host] + TREES, "the minders of host %u pile up", host);
+	tree_start(t, named_setup()->user, named_setup()->log, argv);
+	return t;
+}
+
+struct process permanent_starter(unsigned host)
+{
+	return starters[host] ? tree_command(starters[host]) : (struct process){ 0 };
+}
+
+void permanent_tend(void)
+{
+	for (unsigned n = 1; m && n <= rig->n; n++)
+		if (rig_runs(n) && !permanent_starter(n).pid)
+			starters[n] = run_on(n, (const char *const[]){ named_setup()->paxctl, "starter", "--socket",
+								       rig->host[n].socket, NULL });
+}
+
+static bool starters_serve(void)
+{
+	uid_t uid = named_setup()->user.uid ? named_setup()->user.uid : geteuid();
+	char key[STARTER_NAME_BYTES];
+
+	permanent_tend();
+	for (unsigned n = 1; n <= rig->n; n++) {
+		struct paxshm_who who = PAXSHM_INIT(who);
+
+		starter_name(uid, rig->host[n].name, key);
+		if (paxshm_lookup(rig_watch(n), key, strlen(key), PAXSHM_LINEARIZABLE, &who) ||
+		    (pid_t)who.pid != permanent_starter(n).pid)
+			return false;
+	}
+	return true;
+}
+
+void permanent_begin(uint64_t seed)
+{
+	m = named_setup()->memory;
+	random_state = hash_mix(seed);
+	count.least_ns = NEVER;
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
+		named_key(i, names[i].key);
+	permanent_tend();
+}
+
+/* ---- looking ---- */
+
+unsigned permanent_host(unsigned name)
+{
+	const struct named_record *r = &m->name[name];
+
+	return process_alive(&r->program) ? r->host : 0;
+}
+
+static unsigned list_waiters(unsigned name, unsigned host, struct paxshm_waiter ret[WAITERS])
+{
+	const char *key = names[name].key;
+
+	ret->size = sizeof(*ret);
+	int n = paxshm_name_waiters(rig_watch(host), key, strlen(key), ret, WAITERS);
+
+	return n < 0 ? 0 : MIN((unsigned)n, WAITERS);
+}
+
+unsigned permanent_stand_bys(unsigned name, unsigned seen_by)
+{
+	struct paxshm_waiter waiters[WAITERS];
+	unsigned hosts = 0;
+
+	for (unsigned n = list_waiters(name, seen_by, waiters); n; n--)
+		hosts |= 1u << waiters[n - 1].who.host_id;
+	return hosts & ~(1u << permanent_host(name));
+}
+
+/* The process that waits for the name on this host. */
+static struct process stand_by_on(unsigned name, unsigned host)
+{
+	struct paxshm_waiter waiters[WAITERS];
+
+	if (!list_waiters(name, host, waiters) || waiters->who.host_id != host)
+		return (struct process){ 0 };
+	for (unsigned i = 0; i < TREES; i++)
+		if (tree_has(&trees[host][i], (pid_t)waiters->who.pid))
+			return process_of((pid_t)waiters->who.pid);
+	return (struct process){ 0 };
+}
+
+/* ---- asking and stopping ---- */
+
+bool permanent_ask(unsigned name, unsigned host, unsigned placement)
+{
+	const struct named_setup *setup = named_setup();
+	struct name *n = &names[name];
+	char number[8], request[24], where[32];
+
+	snprintf(number, sizeof(number), "%u", name);
+	snprintf(request, sizeof(request), "%llu", (unsigned long long)++n->request);
+	snprintf(where, sizeof(where), "--host=%s", rig->host[placement].name);
+	const char *argv[] = { setup->paxctl,
+			       "ensure",
+			       "--socket",
+			       rig->host[host].socket,
+			       "-w10",
+			       "--restart",
+			       placement ? where : "--restart",
+			       n->key,
+			       "--",
+			       setup->program,
+			       setup->file,
+			       number,
+			       request,
+			       NULL };
+
+	n->is_wanted = tree_wait(run_on(host, argv)) == 0;
+	n->spared = 0;
+	n->was_killed = false;
+	count.requests++;
+	return n->is_wanted;
+}
+
+static int stop(unsigned name, unsigned host, unsigned timeout_ms)
+{
+	struct name *n = &names[name];
+	int rc = paxshm_stop(rig_watch(host), n->key, strlen(n->key), 0, paxshm_deadline_ms(timeout_ms));
+
+	cr_assert(rc == 0 || rc == -ESRCH || rc == -ETIMEDOUT || rc == -ENETUNREACH || rc == -ENOTCONN, "stop: %s",
+		  paxshm_strerror(rc));
+	if (rc == 0)
+		named_stopped(m, name, n->request);
+	count.stops += rc == 0;
+	n->is_wanted = false;
+	n->spared = 0;
+	n->stop_via = rc == 0 || rc == -ESRCH ? 0 : host;
+	return rc;
+}
+
+bool permanent_stop(unsigned name, unsigned host, unsigned timeout_ms)
+{
+	return !names[name].stop_via && stop(name, host, timeout_ms) == 0;
+}
+
+/* ---- killing ---- */
+
+void permanent_harm(unsigned hosts)
+{
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
+		names[i].spared &= ~hosts;
+}
+
+bool permanent_kill_minder(unsigned name, unsigned host, struct process *ret_minder)
+{
+	*ret_minder = host == permanent_host(name) ? m->name[name].guard : stand_by_on(name, host);
+	names[name].spared &= ~(1u << host);
+	return process_signal(ret_minder, SIGKILL);
+}
+
+bool permanent_kill_program(unsigned name, struct process *ret_program)
+{
+	*ret_program = m->name[name].program;
+	if (names[name].was_killed || !process_signal(ret_program, SIGKILL))
+		return false;
+	names[name].was_killed = true;
+	return true;
+}
+
+void permanent_lose(unsigned host)
+{
+	permanent_harm(1u << host);
+	for (unsigned i = 0; i < TREES; i++)
+		tree_kill(&trees[host][i]);
+}
+
+void permanent_expect_move(unsigned name, unsigned lost, uint64_t since_ns)
+{
+	RIG_WAIT(named_broken() || (1u << permanent_host(name) & ~lost & ~1u), "%s runs on another host",
+		 names[name].key);
+	uint64_t took_ns = paxshm_deadline_ms(0) - since_ns;
+
+	if (names[name].was_killed) /* then it has waited for its back-off */
+		return;
+	count.moves++;
+	count.least_ns = MIN(count.least_ns, took_ns);
+	count.most_ns = MAX(count.most_ns, took_ns);
+}
+
+/* ---- the calm ---- */
+
+/* A second stop by the same host arrives after the first one, which so cannot end the next request. */
+static bool is_cleared(unsigned name)
+{
+	unsigned via = names[name].stop_via;
+	int rc = stop(name, via ? via : some_host(), RIG_TIMEOUT_MS);
+
+	return rc == 0 || rc == -ESRCH;
+}
+
+/* Only after a stop that succeeded is it certain that no minder of an earlier request comes first. */
+static void ask_again(unsigned name)
+{
+	const struct named_record *r = &m->name[name];
+	unsigned host = some_host(), placement = random_next(&random_state) % 2 ? some_host() : 0;
+	bool is_first = r->stopped == names[name].request;
+
+	if (!is_first)
+		RIG_WAIT(is_cleared(name), "%s is stopped", names[name].key);
+	RIG_WAIT(permanent_ask(name, host, placement), "host %u starts %s", host, names[name].key);
+	if (!placement || !is_first || r->stopped + 1 != names[name].request)
+		return;
+	RIG_WAIT(named_broken() || r->request == names[name].request, "%s begins", names[name].key);
+	cr_assert(named_broken() || r->first_host == placement, "%s was placed on host %u, and began on host %u",
+		  names[name].key, placement, r->first_host);
+	count.placed++;
+}
+
+static void keep_promise(unsigned name)
+{
+	struct name *n = &names[name];
+
+	if (n->spared) {
+		RIG_WAIT(named_broken() || permanent_host(name), "%s runs: hosts %#x were spared", n->key, n->spared);
+		count.kept++;
+	} else if (!n->is_wanted || !permanent_host(name)) {
+		count.forgiven += n->is_wanted;
+		ask_again(name);
+	}
+}
+
+/* Returns the hosts that have a minder, once there are enough of them. */
+static unsigned minders(unsigned name)
+{
+	unsigned host = permanent_host(name), stand_bys = host ? permanent_stand_bys(name, host) : 0;
+
+	for (unsigned n = 1; n <= rig->n; n++)
+		if (stand_bys >> n & 1 && !stand_by_on(name, n).pid)
+			stand_bys &= ~(1u << n);
+	return __builtin_popcount(stand_bys) >= STAND_BYS ? stand_bys | 1u << host : 0;
+}
+
+void permanent_calm(void)
+{
+	if (!m)
+		return;
+	RIG_WAIT(starters_serve(), "every starter has its name");
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
+		keep_promise(i);
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
+		RIG_WAIT(named_broken() || (names[i].spared = minders(i)), "%s runs, and has its stand-bys",
+			 names[i].key);
+}
+
+/* ---- the end ---- */
+
+static void explain_name(unsigned name)
+{
+	const struct name *n = &names[name];
+	unsigned host = MAX(permanent_host(name), 1u);
+	char said[2048];
+
+	rig_run(said, sizeof(said),
+		(const char *const[]){ "timeout", "5", named_setup()->paxctl, "why", "--socket", rig->host[host].socket,
+				       n->key, NULL });
+	fprintf(stderr, "storm: %s: request %llu is %swanted, %llu was stopped; hosts %#x were spared\n%s", n->key,
+		(unsigned long long)n->request, n->is_wanted ? "" : "not ", (unsigned long long)m->name[name].stopped,
+		n->spared, said);
+}
+
+void permanent_explain(void)
+{
+	if (!m)
+		return;
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
+		explain_name(i);
+	for (unsigned n = 1; n <= rig->n; n++) {
+		fprintf(stderr, "storm: the processes of host %u:\n", n);
+		for (unsigned i = 0; i < TREES; i++)
+			tree_print(&trees[n][i]);
+	}
+}
+
+static bool is_deserted(unsigned host)
+{
+	for (unsigned i = 0; i < TREES; i++)
+		if (!tree_is_empty(&trees[host][i]))
+			return false;
+	return true;
+}
+
+void permanent_end(void)
+{
+	if (!m)
+		return;
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
+		RIG_WAIT(is_cleared(i), "%s is stopped", names[i].key);
+	for (unsigned n = 1; n <= rig->n; n++) {
+		struct process starter = permanent_starter(n);
+
+		process_signal(&starter, SIGTERM);
+	}
+	for (unsigned n = 1; n <= rig->n; n++)
+		RIG_WAIT(named_broken() || is_deserted(n), "no minder or stand-by is left on host %u", n);
+	fprintf(stderr,
+		"storm: permanent names: %u requests, %u placements checked, %u stops; %u promises checked, %u names "
+		"lost with all their hosts\n",
+		count.requests, count.placed, count.stops, count.kept, count.forgiven);
+	if (count.moves)
+		fprintf(stderr, "storm: from the loss of its host until a name ran again: %llu to %llu ms (%u)\n",
+			(unsigned long long)(count.least_ns / NS_PER_MS),
+			(unsigned long long)(count.most_ns / NS_PER_MS), count.moves);
+	m = NULL;
+}
