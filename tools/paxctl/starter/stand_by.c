@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "lib/base/mutant.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/guard.h"
 
@@ -50,7 +51,8 @@ static void confirm(struct stand_by *sb)
 		sb->leaves = guard_now_ms() - sb->begin_ms > QUEUED_WITHIN_MS;
 		return;
 	}
-	sb->is_confirmed = name.who.token == sb->recruited_for && name.state != PAXSHM_NAME_STOPPING;
+	sb->is_confirmed =
+		MUTANT(LATE_STAND_BY) || (name.who.token == sb->recruited_for && name.state != PAXSHM_NAME_STOPPING);
 	sb->leaves = !sb->is_confirmed;
 	if (sb->is_confirmed) {
 		(void)!send(*sb->tell, &(int32_t){ -EBUSY }, sizeof(int32_t), MSG_NOSIGNAL);
@@ -78,7 +80,7 @@ static bool must_leave(const struct stand_by *sb, bool is_settled)
 {
 	if (stand_by_starter_has_ended(sb))
 		return true;
-	if (!sb->lost_place)
+	if (!sb->lost_place || MUTANT(STOP_MISSED))
 		return false;
 	return sb->recruited_for || (is_settled && queue_has_survivor(sb->successors, sb->s));
 }
@@ -114,7 +116,7 @@ int stand_by_end(struct stand_by *sb, int rc)
 	helper_thread_stop(&sb->thread, sb->s);
 	if (rc == 0) {
 		sb->lost_place |= !check_incarnation(sb);
-		sb->leaves |= is_unconfirmed(sb) || must_leave(sb, true);
+		sb->leaves |= (is_unconfirmed(sb) && !MUTANT(LATE_STAND_BY)) || must_leave(sb, true);
 	}
 	if (sb->leaves)
 		return -ESTALE;
