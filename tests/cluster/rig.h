@@ -129,6 +129,9 @@ void rig_same_tables(void);
  * of a host stays the site's. Waits until the space has settled on all hosts. */
 void rig_enter_space(const char *space);
 
+/* As process_children() for those of the main thread, but without reading all of /proc. */
+unsigned rig_children(pid_t parent, struct process *ret, unsigned max);
+
 #define RIG_AGENT "--agent"
 /* A child of a keeper: with RIG_AGENT its agent, with the name of a space that space's keeper. pid 0: none just now. */
 struct process rig_child(struct process keeper, const char *argument);

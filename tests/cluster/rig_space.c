@@ -7,10 +7,28 @@
 #include "lib/base/base.h"
 #include "tests/cluster/rig.h"
 
+unsigned rig_children(pid_t parent, struct process *ret, unsigned max)
+{
+	char path[64], text[1024], *at = text;
+	unsigned n = 0;
+
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)parent, (int)parent);
+	FILE *file = fopen(path, "re");
+
+	if (!file) /* a kernel without CONFIG_PROC_CHILDREN */
+		return process_children(parent, ret, max);
+	text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
+	fclose(file);
+	/* A pid that was cut off has no space behind it. */
+	for (long pid; n < max && (pid = strtol(at, &at, 10)) > 0 && *at == ' '; n += ret[n].pid != 0)
+		ret[n] = process_of((pid_t)pid);
+	return n;
+}
+
 struct process rig_child(struct process keeper, const char *argument)
 {
 	struct process children[16];
-	unsigned n = keeper.pid ? process_children(keeper.pid, children, ARRAY_LEN(children)) : 0;
+	unsigned n = keeper.pid ? rig_children(keeper.pid, children, ARRAY_LEN(children)) : 0;
 
 	for (unsigned i = 0; i < n; i++)
 		if (process_has_option(&children[i], argument))

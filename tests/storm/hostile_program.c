@@ -141,6 +141,7 @@ static void overwrite(void)
 {
 	use_same_keys(open_session());
 	overwrite_mappings();
+	ualarm(2 * LINGER_US, 0);
 	use_same_keys(open_session());
 }
 

@@ -29,7 +29,7 @@ static void kill_descendants(void)
 	struct process children[64];
 
 	do {
-		for (unsigned n = process_children(getpid(), children, ARRAY_LEN(children)); n; n--)
+		for (unsigned n = rig_children(getpid(), children, ARRAY_LEN(children)); n; n--)
 			process_signal(&children[n - 1], SIGKILL);
 	} while (wait(NULL) > 0);
 }
