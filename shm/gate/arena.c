@@ -49,18 +49,22 @@ struct gate_view arena_view(struct arena *a, const struct tables *t)
 	};
 }
 
-void arena_format(struct arena *a, const struct tables *t)
+void arena_write_header(struct arena *a, const struct tables *t)
 {
 	a->gates_at = gates_at();
 	a->records_at = records_at(t->n_gates);
 	a->n_gates = t->n_gates;
 	a->n_records = t->n_records;
+	header_format(&a->segment, SEGMENT_ARENA, header_size(t));
+}
 
+void arena_format(struct arena *a, const struct tables *t)
+{
 	struct gate_view v = arena_view(a, t);
 
 	for (uint32_t i = 1; i <= t->n_gates; i++)
 		v.gates[i].word = GATE_WORD_FIRST;
-	header_format(&a->segment, SEGMENT_ARENA, header_size(t));
+	arena_write_header(a, t);
 }
 
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t)

@@ -13,6 +13,8 @@
  * hands. */
 uint64_t arena_size(uint32_t n_gates, uint32_t n_records);
 void arena_format(struct arena *a, const struct tables *t);
+/* The part of arena_format() that arena_verify() checks. It may be repeated while the arena is in use. */
+void arena_write_header(struct arena *a, const struct tables *t);
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t);
 /* Where gates and records stand, for whoever has mapped both; the arena was verified. */
 struct gate_view arena_view(struct arena *a, const struct tables *t);

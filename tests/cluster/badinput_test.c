@@ -503,6 +503,18 @@ Test(badinput, nonsense_in_a_ring_ends_that_session_alone)
 	end();
 }
 
+Test(badinput, sessions_are_opened_after_the_header_of_the_arena_was_overwritten)
+{
+	struct raw_session s;
+
+	begin(&(struct rig_plan){ .voters = 1 }, 1);
+	cr_assert(raw_open(&s, rig->host[1].socket));
+	s.arena->segment = (struct segment_header){ 0 };
+	s.arena->n_gates = 0;
+	cr_assert_eq(paxshm_close(rig_open(1)), 0);
+	end();
+}
+
 /* Writes over all that it can reach. */
 static void poke(const char *socket, uint64_t seed)
 {

@@ -11,6 +11,7 @@
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "shm/atom.h"
+#include "shm/gate/arena.h"
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
@@ -128,6 +129,8 @@ static int add_waiting(struct reactor *r, int socket, const struct session_ident
 /* A session, or what the greeting asks for if there is none. On success `socket` is taken over. */
 static int admit(struct reactor *r, const struct client_process *client, int socket, uint32_t flags)
 {
+	/* A program may have overwritten the header, and then no other could open a session. */
+	arena_write_header(r->arena.at, r->tables);
 	uint32_t slot = session_queue_length() ? 0 : free_slot(r); /* those that wait come first */
 	int rc = slot ? open_session(r, client, socket, slot, flags & GREETING_LOOKS) : -ENOSPC;
 
