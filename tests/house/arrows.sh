@@ -11,7 +11,7 @@ paxshmd_may() {
 	case $2 in agent.h | probe.h | shm/*) return 0 ;; esac
 	case $1 in main.c | job/job.c) case $2 in serve/*) return 0 ;; esac ;; esac
 	case $1 in
-	serve/*) case $2 in serve/* | job/* | io/peers/guest_frame.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
+	serve/*) case $2 in serve/* | job/* | keeper/starter_guard.h | io/peers/guest_frame.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	job/*) case $2 in job/* | keeper/* | config/* | common/* | net/address.h | lib/paxshm.h) return 0 ;; esac ;;
 	main.c) case $2 in job/* | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
 	keeper/* | io/*) case $2 in "${1%%/*}"/* | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;

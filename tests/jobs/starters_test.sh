@@ -10,11 +10,13 @@ unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_
 
 as_user=(setpriv --reuid 65534 --regid 65534 --clear-groups)
 count_starters='PAXSHM_SOCKET=${PAXSHM_SOCKET_1:-$PAXSHM_SOCKET} paxctl starter --list | wc -l'
+keeper_children='cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w'
 
 if [ -z "${work:-}" ] || [ "$0" != "$work/bin/starters_test.sh" ]; then
 	work=$(mktemp -d) && chmod 777 "$work" || exit 1
 	trap 'rm -rf "$work"' EXIT
-	install -D -t "$work/bin" "${BUILD:-build}"/pax{ctl,shmd,cluster} "$0" tests/jobs/expect.sh && cd "$work" || exit 1
+	install -D -t "$work/bin" "${BUILD:-build}"/pax{ctl,shmd,cluster} "$0" tests/jobs/expect.sh
+	cd "$work" || exit 1
 	export work PATH=$work/bin:$PATH HOME=$work TMPDIR=$work
 	if [ "$(id -u)" != 0 ]; then
 		echo 'not tried: starters of root and of the account paxshm (not root)'
@@ -23,10 +25,18 @@ if [ -z "${work:-}" ] || [ "$0" != "$work/bin/starters_test.sh" ]; then
 	fi
 	status 0 paxcluster run -n 1 -- sh -c "$count_starters" && says_only 0
 	status 0 paxctl job --tmpdir "$work" -- sh -c "$count_starters" && says_only 1
+	if prlimit --rtprio=1 "${as_user[@]}" chrt -r 1 true 2>/dev/null; then
+		status 0 prlimit --rtprio=1 "${as_user[@]}" paxcluster run -n 1 --config priority=realtime -- sh -c '
+			chrt -p $PAXCLUSTER_PID_1
+			paxctl exec --socket $PAXSHM_SOCKET_1 --host host1 -- sh -c "chrt -p \$\$"'
+		[ "$(grep -o 'SCHED_[A-Z]*' out | xargs)" = 'SCHED_RR SCHED_OTHER' ] || fail "priorities: $(cat out)"
+	else
+		echo 'not tried: the starter of a real-time keeper (no real-time priority here)'
+	fi
 	if unshare -m true 2>/dev/null; then
 		echo 'paxshm:x:65534:65534::/:/bin/false' >passwd
 		status 0 unshare -m sh -c 'mount --bind passwd /etc/passwd && exec "$@"' sh "${as_user[@]}" \
-			paxcluster run -n 1 -- sh -c 'cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w' && says_only 1
+			paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
 	else
 		echo 'not tried: the account paxshm (no mount namespace)'
 	fi
@@ -42,7 +52,7 @@ marked=(env "mark=$work")
 
 mkdir "$work/own" && PATH=$work/own:$PATH
 program "$work/own/service" <<'END'
-echo "$PAXSHM_SOCKET" >>"$1"
+echo "$PAXSHM_SOCKET" >>served
 exec sleep 1000
 END
 
@@ -57,7 +67,8 @@ paxcluster_moves_a_permanent_name() {
 	local PAXSHM_SOCKET first
 	eval "$(ulimit -Sc 100 && "${marked[@]}" paxcluster start --config host_lease_ms=2000)" || return
 	export PAXSHM_SOCKET=$PAXSHM_SOCKET_1
-	status 0 paxctl exec --host host2 -- bash -c 'echo $PAXSHM_SOCKET $(ulimit -c) $(cat /proc/self/coredump_filter)'
+	status 0 paxctl exec --host host2 -- \
+		bash -c 'echo $PAXSHM_SOCKET $(ulimit -c) $(cat /proc/self/coredump_filter)'
 	says_only "$PAXSHM_SOCKET_2 100 $(cat /proc/self/coredump_filter)"
 
 	first=$(starter_on host2) && kill -KILL "$first"
@@ -66,7 +77,7 @@ paxcluster_moves_a_permanent_name() {
 	paxcluster kill "$PAXCLUSTER_DIR" 3
 	await paxctl lock --socket "$PAXSHM_SOCKET_3" k true
 
-	status 0 paxctl ensure --restart --host host3 service -- service "$PWD/served"
+	status 0 paxctl ensure --restart --host host3 --output output service -- service
 	[ "$(starter_on host3)" = "$first" ] || fail 'the starter has ended with an agent'
 	await waiting_for service 2
 	paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
@@ -85,13 +96,11 @@ a_stopped_host_leaves_at_once() {
 	paxcluster stop "$PAXCLUSTER_DIR"
 }
 
-# The keeper starts the guard before its agent answers anybody.
-keeper_children='paxctl status --socket $PAXSHM_SOCKET_1 >/dev/null; cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w'
-
 other_keepers_run_none() {
 	program paxshmd <<<"exec $work/bin/paxshmd --no-starter \"\$@\""
 	status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 2
 	status 0 paxcluster run -n 1 --plain -- sh -c "$keeper_children" && says_only 1
+	status 0 paxcluster run -n 1 --config spaces=2 -- sh -c "$keeper_children" && says_only 1
 	PAXSHMD=./paxshmd status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
 	PAXSHM_NO_STARTER=1 status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
 }
@@ -119,7 +128,7 @@ sed -u "s|^folder /tmp|folder $work/$node|" <&3 >"$work/$node/in.$$" &
 exec "$@" <"$work/$node/in.$$" 3<&-
 END
 
-# begin_job LABEL HOSTS [OPTION...]: it lasts until the file LABEL.end exists. "inside LABEL CMD" runs on its first node.
+# begin_job LABEL HOSTS [OPTION...]: it lasts until the file LABEL.end exists.
 begin_job() {
 	local label=$1 hosts=$2
 	shift 2
@@ -128,19 +137,23 @@ begin_job() {
 		exec env -u PAXSHM_SOCKET sh -c "until [ -e $1.end ]; do sleep 0.05; done"' sh "$label" "${hosts%%,*}" &
 	await test -s "$label.socket"
 }
+
+# inside LABEL COMMAND...: on the first node of that job.
 inside() { [ -s "$1.socket" ] && PAXSHM_SOCKET=$(cat "$1.socket") "${@:2}"; }
 
 ends_a_program_that_ignores_sigterm() {
 	begin_job a a1,a2
-	status 0 inside a paxctl ensure --host a2 deaf -- sh -c 'trap "" TERM; touch running; exec sleep 1000'
+	status 0 inside a paxctl ensure --host a2 --grace 60 deaf.$$ -- \
+		sh -c 'trap "" TERM; touch running; exec sleep 1000'
 	await test -e running
 	touch a.end && wait $!
 	is_tidy || fail 'the job has left processes'
+	rm -f "/tmp/paxshm-$(id -u)"/*.deaf.$$.out # its guard was killed
 }
 
 # No starter has started it.
 a_permanent_name_ends_with_the_job() {
-	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart service -- sleep 1000
+	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart --output output s -- service
 }
 
 # The coordinator is killed, so the agents wait for the job's programs. The name is another job's.
@@ -160,12 +173,12 @@ stand_bys_do_not_keep_a_job_alive() {
 	touch c.end && wait $!
 
 	# Job b has a starter, and the name lacks a second stand-by.
-	status 0 inside a paxctl ensure --restart --host a2 service -- service "$PWD/served"
+	status 0 inside a paxctl ensure --restart --host a2 --output output service -- service
 	await inside a waiting_for service 1
 	await inside a sh -c 'paxctl why service | grep "starter on b1 .*job"'
 	inside a waiting_for service 1 >/dev/null || fail 'a stand-by was recruited in another job'
 
-	status 0 inside b "${marked[@]}" paxctl ensure --restart service -- service "$PWD/served"
+	status 0 inside b "${marked[@]}" paxctl ensure --restart --output output service -- service
 	await inside a waiting_for service 2
 	kill -KILL $coordinator && wait $coordinator 2>/dev/null
 	touch b.end
@@ -179,7 +192,7 @@ stand_bys_do_not_keep_a_job_alive() {
 # Its environment does not show that it is a program of the job.
 a_started_program_keeps_a_job_alive() {
 	begin_job a a1,a2
-	status 0 inside a paxctl ensure --host a2 last -- env -i PATH="$PATH" sh -c '
+	status 0 inside a paxctl ensure --host a2 --output output last -- env -i PATH="$PATH" sh -c '
 		until [ -e orphaned ]; do sleep 0.05; done
 		sleep 2 && paxctl lock --socket "$0" k touch locked' "$(sed s/a1/a2/ a.socket)"
 	kill -KILL $! && wait $! 2>/dev/null
@@ -194,7 +207,7 @@ a_server_runs_one_on_request() {
 	begin_job a a1 --join other
 	await inside a sh -c 'paxctl starter --list | grep +serve'
 	host=$(inside a paxctl starter --list | grep -o '^[^ ]*+serve')
-	status 0 inside a paxctl ensure --host "$host" service -- service "$PWD/served"
+	status 0 inside a paxctl ensure --host "$host" --output output service -- service
 	await has_lines served 1
 	touch a.end && wait $!
 	kill -KILL $server && wait $server 2>/dev/null
