@@ -59,8 +59,8 @@ static size_t write_starter_options(struct command_line *c, const struct paxshm_
 static int command_line_make(struct command_line *c, const struct paxshm_session *s, const struct paxshm_name *n,
 			     uint64_t deadline_ns)
 {
-	const char *const always[] = { "paxctl",       "ensure",  "--tell",        "3",    "--socket",
-				       s->socket_path, "--space", paxshm_space(s), "--hex" };
+	const char *const always[] = { "paxctl",       "ensure",  "--tell",         "3",    "--socket",
+				       s->socket_path, "--space", s->tables->space, "--hex" };
 	const struct paxshm_child *child = n->child;
 	size_t words = 0, at = 0;
 

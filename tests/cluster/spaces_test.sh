@@ -144,6 +144,11 @@ says 'ensure of the same name in his own' '^user-1$'
 has /tmp/paxshm-1/team@*.child.out team && has /tmp/paxshm-1/user-1@*.child.out user-1 ||
 	fail "the two programs have no files of their own: $(ls /tmp/paxshm-1)"
 
+A paxctl --socket "$two" --space team starter 2>/dev/null &
+until_true 'the starter of A runs' A paxctl --space team exec --host host2 -- true
+status 'a command on another host' 0 A paxctl --space team exec --host host2 -- printenv PAXSHM_SPACE
+says 'a command on another host' '^team$'
+
 status 'paxctl job' 0 A env PAXSHM_SPACE=user paxctl job -- paxctl lock -w 10 k -- true
 status 'paxcluster run' 0 A env PAXSHM_SPACE=user paxcluster run -n 1 -- sh -c 'paxctl --socket "$PAXSHM_SOCKET_1" ls'
 

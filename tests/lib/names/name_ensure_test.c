@@ -116,7 +116,9 @@ Test(name_ensure, starts_what_does_not_run_and_answers_who_it_is)
 	pthread_join(thread, NULL);
 	cr_expect_eq(who.pid, 77);
 	snprintf(expected, sizeof(expected),
-		 "ensure\n--tell\n3\n--socket\n%s\n--hex\n--cwd\n/tmp\n6e\n--\n/bin/server\n--port\n7 0\n", fake.path);
+		 "ensure\n--tell\n3\n--socket\n%s\n--space\ndefault\n--hex\n--cwd\n/tmp\n6e\n--\n/bin/"
+		 "server\n--port\n7 0\n",
+		 fake.path);
 	cr_expect_str_eq(get("called"), expected);
 	cr_expect_str_eq(get("colour"), "red\n");
 	cr_expect_eq(fake_count_fds(), fds);
