@@ -28,7 +28,7 @@ struct storm {
 	unsigned leader; /* 0: not known for sure */
 	unsigned voting; /* set of voters that have their memory, or got their vote back after it was lost */
 	uint64_t kills_ns[RIG_HOSTS + 1][FAULT_KILLS];
-	unsigned space_keepers_killed[RIG_HOSTS + 1];
+	unsigned space_keepers_killed[RIG_HOSTS + 1], stops_missed;
 	uint64_t bystander_killed_ns[RIG_HOSTS + 1]; /* the site's agent, or that of another space */
 };
 
@@ -46,9 +46,10 @@ struct blow {
 	unsigned lasts_ms;
 	uint64_t begin_ns, struck_ns, end_ns; /* just before it, when it was done, when all was made good */
 	/* Kinds' own. */
-	unsigned name;   /* a permanent one */
-	unsigned host;   /* it is struck, but not its agent of the checked programs */
-	uint64_t floods; /* before */
+	unsigned name;         /* a permanent one */
+	struct process minder; /* of that name, on the victim */
+	unsigned host;         /* it is struck, but not its agent of the checked programs */
+	uint64_t floods;       /* before */
 	struct cut cut;
 	unsigned felt_from, felt_to;
 	uint64_t dropped; /* packets */

@@ -151,27 +151,30 @@ void fault_requests_arrive(struct storm *s, struct blow *b)
 	fault_nap_ms(REVIVAL_MS);
 }
 
-/* The host of the program or of a stand-by is declared down, and so never hears of the stop. */
+/* The host of the program, and every other time that of a stand-by, is declared down and so never hears of the stop. */
 bool fault_miss_stop(struct storm *s, struct blow *b)
 {
 	b->name = some_name(s);
-	unsigned host = permanent_host(b->name);
+	unsigned host = permanent_host(b->name), stand_bys = host ? permanent_stand_bys(b->name, host) : 0;
 
-	if (!s->leader || !host)
+	if (!s->leader || !stand_bys)
 		return false;
-	if (fault_up_to(s, 1))
-		host = fault_one_of(s, permanent_stand_bys(b->name, host) | 1u << host);
+	if (s->stops_missed++ % 2)
+		host = fault_one_of(s, stand_bys);
+	b->minder = permanent_minder(b->name, host);
 	stop_agents(s, b, 1u << host);
 	return true;
 }
 
 void fault_return_after_stop(struct storm *s, struct blow *b)
 {
+	unsigned asked = fault_one_of(s, fault_all() & ~b->sick);
+
 	/* The stop of a program whose host is silent lasts until that host is down. */
 	if (b->victim != permanent_host(b->name) || fault_up_to(s, 1))
 		fault_nap_ms(s->host_lease_ms + FAULT_ELECTION_MS);
-	permanent_stop(b->name, fault_one_of(s, fault_all() & ~b->sick), 2 * s->host_lease_ms + FAULT_ELECTION_MS);
+	bool is_stopped = permanent_stop(b->name, asked, 2 * s->host_lease_ms + FAULT_ELECTION_MS);
+
 	continue_agents(s, b);
-	rig_settle(b->victim);
-	fault_nap_ms(REVIVAL_MS);
+	RIG_WAIT(!is_stopped || named_broken() || !process_alive(&b->minder), "the minder on host %u ends", b->victim);
 }

@@ -133,6 +133,11 @@ static struct process stand_by_on(unsigned name, unsigned host)
 	return (struct process){ 0 };
 }
 
+struct process permanent_minder(unsigned name, unsigned host)
+{
+	return host == permanent_host(name) ? m->name[name].guard : stand_by_on(name, host);
+}
+
 /* ---- asking and stopping ---- */
 
 bool permanent_ask(unsigned name, unsigned host, unsigned placement)
@@ -197,7 +202,7 @@ void permanent_harm(unsigned hosts)
 
 bool permanent_kill_minder(unsigned name, unsigned host, struct process *ret_minder)
 {
-	*ret_minder = host == permanent_host(name) ? m->name[name].guard : stand_by_on(name, host);
+	*ret_minder = permanent_minder(name, host);
 	names[name].spared &= ~(1u << host);
 	return process_signal(ret_minder, SIGKILL);
 }

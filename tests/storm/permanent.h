@@ -28,6 +28,8 @@ struct process permanent_starter(unsigned host);
 unsigned permanent_host(unsigned name);
 /* The hosts that stand by, as the tables of host `seen_by` show. */
 unsigned permanent_stand_bys(unsigned name, unsigned seen_by);
+/* The guard of the program, or the stand-by, on this host. pid 0: there is none. */
+struct process permanent_minder(unsigned name, unsigned host);
 
 /* Asks on `host`; `placement` 0: none. False: the request failed, and may yet take effect. */
 bool permanent_ask(unsigned name, unsigned host, unsigned placement);
