@@ -376,6 +376,38 @@ Test(spaces, tokens_rise_after_a_power_cut)
 	rig_end();
 }
 
+static uint64_t locks_of(unsigned n, const char *space)
+{
+	paxshm_session *s = enter(n, space);
+	struct paxshm_status st = status_of(s);
+
+	paxshm_close(s);
+	return st.locks_max;
+}
+
+/* Hosts that differ in `locks` cannot link. */
+Test(spaces, one_that_exists_keeps_its_size_when_the_configuration_changes)
+{
+	uint64_t token;
+
+	start("spaces = 3\nspace \"user\" { locks = 64 }\n");
+	token = next_token(1, ONE);
+	edit("locks = 64", "locks = 128  sessions = 20");
+	reload_all();
+	for (unsigned n = 1; n <= 3; n++)
+		rig_log_wait(n, "space=" ONE " event=config.reloaded");
+	cr_assert_eq(locks_of(4, ONE), 64);
+	cr_assert_eq(locks_of(4, TWO), 128);
+	for (unsigned n = 1; n <= 4; n++)
+		rig_kill_host(n);
+	for (unsigned n = 1; n <= 4; n++)
+		rig_start_host(n, false);
+	rig_settle(0);
+	cr_assert_eq(locks_of(4, ONE), 64);
+	cr_assert_gt(next_token(4, ONE), token);
+	rig_end();
+}
+
 Test(spaces, a_restart_of_the_service_and_a_reload_end_no_session)
 {
 	paxshm_session *s[5];

@@ -40,7 +40,7 @@ enum ipc_kind {
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
-	/* space; fd: the site's end of its channel. To its keeper: founding; fds: the other end, perhaps its store */
+	/* space, locks; fd: the site's end of its channel. To its keeper: founding; fds: the other end, its store */
 	IPC_SPACE,
 	IPC_SPACE_ENDED, /* space */
 
@@ -51,19 +51,23 @@ enum ipc_kind {
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
 	IPC_LINK,           /* ignored: an agent of release 0.1.0 may have left one in the socket pair */
-	IPC_SPACE_WANTED,   /* space, founding; fds: both ends of a new channel: start this space */
+	IPC_SPACE_WANTED,   /* space, locks, founding; fds: both ends of a new channel: start this space */
 	IPC_IDLE,           /* stop this space */
 
 	/* Only in the keeper's fdstore (keeper/fdstore.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
 	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
 	IPC_DEFERRED,     /* the state was too large to be kept up to date here */
-	IPC_SPACE_STORE,  /* space; fds: both ends of its store */
+	IPC_SPACE_STORE,  /* space, locks; fds: both ends of its store */
 };
 
 struct ipc_message {
 	uint32_t version, kind;
-	uint32_t slot, place;
+	union {
+		uint32_t slot;
+		uint32_t locks; /* of a space */
+	};
+	uint32_t place;
 	uint32_t pidfds; /* bit i: one at place i */
 	uint32_t has_socket, welcomed, founding;
 	uint32_t pid, uid; /* of the session's opener */

@@ -216,3 +216,11 @@ void space_configure(struct config *ret, const struct config *site, uint64_t spa
 	ret->leader_lease_ms = MAX(site->leader_lease_ms, MIN(SPACE_LEADER_LEASE_MS, site->host_lease_ms / 5));
 	ret->heartbeat_ms = MAX(site->heartbeat_ms, ret->leader_lease_ms / HEARTBEATS_A_LEASE);
 }
+
+void space_keep_capacities(struct config *next, const struct config *now)
+{
+	if (!next->space)
+		return;
+	next->claims = now->claims;
+	next->sessions = now->sessions;
+}

@@ -62,4 +62,8 @@ int space_check_paths(const struct config *site, char *why);
 /* `space` is open. Nothing listens at ret->socket: it only names the lock file. */
 void space_configure(struct config *ret, const struct config *site, uint64_t space);
 
+/* A space that runs keeps the capacities that its agent state was made for: an entry often applies to many users, and
+ * must neither end their sessions nor hold back other changes. Does nothing for a site. */
+void space_keep_capacities(struct config *next, const struct config *now);
+
 #endif

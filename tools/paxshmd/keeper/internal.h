@@ -60,5 +60,6 @@ void state_store(struct keeper *k);     /* all of it, or defers that: see fdstor
 void state_store_now(struct keeper *k); /* without deferring */
 void state_store_lock_file(struct keeper *k);
 void state_store_agent(struct keeper *k);
+void state_write_size(const struct keeper *k); /* only for a space on a voter: disk/space_size.h */
 
 #endif

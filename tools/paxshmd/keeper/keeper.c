@@ -10,6 +10,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/disk/founding_mark.h"
 #include "tools/paxshmd/keeper/capabilities.h"
 #include "tools/paxshmd/keeper/cgroup.h"
@@ -235,6 +236,7 @@ static void reload(struct keeper *k)
 		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
 		return;
 	}
+	space_keep_capacities(&next, k->config);
 	fixed = config_fixed(k->config, &next);
 	if (fixed) {
 		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. See SIGNALS in paxshmd(8)\"",
@@ -253,6 +255,7 @@ static void reload(struct keeper *k)
 	state_store(k);
 	if (!k->config->space && space_keepers_configure(&k->spaces, wrong))
 		log_line(LOG_ERR, "event=space.missing text=%s", log_quote(wrong));
+	state_write_size(k); /* this host may have become a voter */
 	start_next_agent(k);
 	log_line(LOG_NOTICE, "event=config.reloaded sessions=%u", session_fds_count(k->state.sessions));
 }

@@ -14,6 +14,7 @@
 #include "lib/base/compat.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/keeper/lock_file.h"
 
 #define END_MS 5000 /* for an agent that was killed */
@@ -42,7 +43,7 @@ static void take(struct previous *p, struct state_fds *state, const struct ipc_m
 		p->agent_pidfd = fds[1];
 		p->agent = (pid_t)m->pid;
 	} else if (m->kind == IPC_SPACE_STORE && n == 2) {
-		space_keepers_restore(p->spaces, m->space, fds);
+		space_keepers_restore(p->spaces, m, fds);
 	} else if (m->kind == IPC_DEFERRED && !n) {
 		p->deferred = true;
 	} else {
@@ -106,7 +107,7 @@ static bool adopt_segments(const struct state_fds *state)
 }
 
 /* NULL: it does. */
-static const char *find_misfit(struct fdstore *store, const struct config *config, struct previous *p,
+static const char *find_misfit(struct fdstore *store, struct config *config, struct previous *p,
 			       struct state_fds *state, char *why)
 {
 	const char *setting;
@@ -124,6 +125,7 @@ static const char *find_misfit(struct fdstore *store, const struct config *confi
 		return "the stored configuration has another format";
 	if (p->starts >= RESTORE_STARTS)
 		return "paxshmd has failed several times with the stored state";
+	space_keep_capacities(config, &made_for);
 	setting = config_misfit(&made_for, config);
 	if (setting) {
 		because(why, 0, "the configuration has changed: %s", setting);
@@ -136,8 +138,8 @@ static const char *find_misfit(struct fdstore *store, const struct config *confi
 	return end_agent(store, p, state) ? "the previous agent does not exit" : NULL;
 }
 
-bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state,
-		   struct space_keepers *spaces, struct succession *ret)
+bool restore_state(struct fdstore *store, struct config *config, struct state_fds *state, struct space_keepers *spaces,
+		   struct succession *ret)
 {
 	struct previous p = { .lock_fd = -1, .control = -1, .agent_pidfd = -1, .spaces = spaces };
 	char why[CONFIG_WHY];

@@ -19,7 +19,7 @@ struct succession {
 /* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing,
  * or it cannot be used: then the log says why, and all of it is closed. `state`: initialised. What spaces have
  * left goes to `spaces` in either case. */
-bool restore_state(struct fdstore *store, const struct config *config, struct state_fds *state,
-		   struct space_keepers *spaces, struct succession *ret);
+bool restore_state(struct fdstore *store, struct config *config, struct state_fds *state, struct space_keepers *spaces,
+		   struct succession *ret);
 
 #endif

@@ -17,6 +17,7 @@
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/disk/founding_mark.h"
+#include "tools/paxshmd/disk/space_size.h"
 #include "tools/paxshmd/keeper/segments.h"
 
 #define START_EVERY_NS (5 * NS_PER_MS) /* hundreds at once would leave the site's agent without a core */
@@ -59,13 +60,14 @@ static struct space_keeper *append(struct space_keepers *s)
 }
 
 /* Returns the entry that it has already, if any; NULL: there is no room. */
-static struct space_keeper *add(struct space_keepers *s, uint64_t space)
+static struct space_keeper *add(struct space_keepers *s, uint64_t space, uint32_t locks)
 {
 	struct space_keeper *k = find(s, space);
 
 	if (!k && !(k = find(s, 0)) && !(k = append(s)))
 		return NULL;
 	k->space = space;
+	k->locks = locks;
 	s->start_at_ns = 0;
 	return k;
 }
@@ -83,10 +85,10 @@ static bool is_running(const struct space_keeper *k)
 	return k->process.pidfd >= 0;
 }
 
-void space_keepers_restore(struct space_keepers *s, uint64_t space, const int fds[2])
+void space_keepers_restore(struct space_keepers *s, const struct ipc_message *m, const int fds[2])
 {
 	struct fdstore store = { .in = fds[0], .out = fds[1] };
-	struct space_keeper *k = add(s, space);
+	struct space_keeper *k = add(s, m->space, m->locks);
 
 	fdstore_close(k ? &k->store : &store);
 	if (k)
@@ -109,6 +111,7 @@ static int send_config(const struct space_keepers *s, const struct space_keeper 
 	int fd, rc;
 
 	space_configure(&derived, s->site, k->space);
+	derived.locks = k->locks;
 	rc = segments_create_config(&derived, &fd, why);
 	if (rc)
 		return rc;
@@ -129,6 +132,15 @@ static bool has_files(const struct config *site, uint64_t space)
 	return era_file_begin(&derived, &entry, path) || !access(path, F_OK) || errno != ENOENT;
 }
 
+static uint32_t locks_on_disk(const struct config *site, uint64_t space)
+{
+	uint32_t locks;
+
+	space_configure(&derived, site, space);
+	locks = space_size_read(&derived);
+	return locks ? locks : derived.locks;
+}
+
 /* The site's agent tells the other voters which spaces this host has. If one were missing, it could be founded twice. */
 static int add_spaces_with_files(struct space_keepers *s, char *why)
 {
@@ -143,7 +155,7 @@ static int add_spaces_with_files(struct space_keepers *s, char *why)
 		uint64_t space = space_id(entry->d_name);
 
 		if (space_is_open(s->site, space) && !find(s, space) && has_files(s->site, space))
-			add(s, space);
+			add(s, space, locks_on_disk(s->site, space));
 	}
 	rc = errno == ENOENT ? 0 : -errno;
 	if (folder)
@@ -195,10 +207,13 @@ int space_keepers_send(const struct space_keepers *s, int agent)
 {
 	int rc = 0;
 
-	for (unsigned i = 0; i < s->high && !rc; i++)
-		if (s->at[i].space && !s->at[i].is_closed)
-			rc = keeper_ipc_send(agent, &(struct ipc_message){ .kind = IPC_SPACE, .space = s->at[i].space },
-					     &s->at[i].channel[0], 1);
+	for (unsigned i = 0; i < s->high && !rc; i++) {
+		const struct space_keeper *k = &s->at[i];
+		const struct ipc_message m = { .kind = IPC_SPACE, .space = k->space, .locks = k->locks };
+
+		if (k->space && !k->is_closed)
+			rc = keeper_ipc_send(agent, &m, &k->channel[0], 1);
+	}
 	return rc;
 }
 
@@ -210,7 +225,8 @@ static void send_ended(int agent, uint64_t space)
 
 void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, const int fds[2], int agent)
 {
-	struct space_keeper *k = space_is_open(s->site, m->space) && !find(s, m->space) ? add(s, m->space) : NULL;
+	bool may_start = space_is_open(s->site, m->space) && !find(s, m->space);
+	struct space_keeper *k = may_start ? add(s, m->space, m->locks) : NULL;
 
 	if (k) {
 		k->founds = m->founding;
@@ -333,6 +349,7 @@ void space_keepers_wait(struct space_keepers *s, struct fdstore *store)
 	for (unsigned i = 0; i < s->high; i++) {
 		struct space_keeper *k = &s->at[i];
 		struct pollfd end = { .fd = k->process.pidfd, .events = POLLIN };
+		const struct ipc_message m = { .kind = IPC_SPACE_STORE, .space = k->space, .locks = k->locks };
 
 		if (is_running(k)) {
 			poll(&end, 1, (int)((until_ns - MIN(until_ns, sys_now_ns())) / NS_PER_MS));
@@ -340,7 +357,6 @@ void space_keepers_wait(struct space_keepers *s, struct fdstore *store)
 			reap(s, k);
 		}
 		if (store && k->space && !k->is_closed && fdstore_is_open(&k->store))
-			fdstore_add(store, &(struct ipc_message){ .kind = IPC_SPACE_STORE, .space = k->space },
-				    (int[]){ k->store.in, k->store.out }, 2);
+			fdstore_add(store, &m, (int[]){ k->store.in, k->store.out }, 2);
 	}
 }

@@ -20,6 +20,7 @@
 
 struct space_keeper {
 	uint64_t space; /* 0: the entry is free */
+	uint32_t locks; /* what the space was founded with */
 	bool founds;
 	bool is_closed; /* by a reload: it has been told to stop, and the site's agent does not know it */
 	struct agent_process process;
@@ -40,7 +41,7 @@ struct space_keepers {
 void space_keepers_init(struct space_keepers *s, const struct config *site);
 
 /* Takes an IPC_SPACE_STORE that the previous keeper left, with its two descriptors. */
-void space_keepers_restore(struct space_keepers *s, uint64_t space, const int fds[2]);
+void space_keepers_restore(struct space_keepers *s, const struct ipc_message *m, const int fds[2]);
 /* Gives each future space a store. Only a privileged process can make one large enough. */
 void space_keepers_make_stores(struct space_keepers *s);
 

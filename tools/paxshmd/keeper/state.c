@@ -9,6 +9,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/disk/founding_mark.h"
+#include "tools/paxshmd/disk/space_size.h"
 #include "tools/paxshmd/keeper/internal.h"
 #include "tools/paxshmd/keeper/lock_file.h"
 #include "tools/paxshmd/keeper/restore.h"
@@ -138,6 +139,15 @@ void state_store(struct keeper *k)
 	}
 }
 
+void state_write_size(const struct keeper *k)
+{
+	const struct config *c = k->config;
+	char why[CONFIG_WHY];
+
+	if (c->space && c->hosts[c->self].role == HOST_VOTER && space_size_write(c, why))
+		log_line(LOG_WARNING, "event=space.unrecorded locks=%u text=%s", c->locks, log_quote(why));
+}
+
 /* ---- the start ---- */
 
 /* Whether this start founds the cluster. 1: --bootstrap and no founding mark; 0: no; or -errno. */
@@ -260,8 +270,10 @@ static int new_state(struct keeper *k, char *why)
 
 int state_open(struct keeper *k, char *why)
 {
-	int rc = continue_state(k, why);
+	int rc;
 
+	state_write_size(k);
+	rc = continue_state(k, why);
 	if (!rc && !(rc = new_state(k, why)))
 		log_founding(k);
 	return MIN(rc, 0);

@@ -24,8 +24,17 @@ bool space_channels_has(const struct space_channels *s, uint64_t space)
 	return place_of(s, space) < s->n;
 }
 
-int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, bool is_new)
+uint32_t space_channels_locks(const struct space_channels *s, uint64_t space)
 {
+	unsigned place = place_of(s, space);
+
+	return place < s->n ? s->at[place].locks : 0;
+}
+
+int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, uint32_t locks,
+			 bool is_new)
+{
+	const struct ipc_message m = { .kind = IPC_SPACE_WANTED, .space = space, .locks = locks, .founding = is_new };
 	int pair[2];
 
 	ASSERT(!space_channels_has(s, space));
@@ -33,10 +42,9 @@ int space_channels_start(struct space_channels *s, struct keeper_link *keeper, u
 		return -ENOSPC;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
 		return -errno;
-	keeper_link_send(keeper, &(struct ipc_message){ .kind = IPC_SPACE_WANTED, .space = space, .founding = is_new },
-			 pair, 2);
+	keeper_link_send(keeper, &m, pair, 2);
 	close(pair[1]);
-	s->at[s->n++] = (struct space_channel){ .space = space, .fd = pair[0] };
+	s->at[s->n++] = (struct space_channel){ .space = space, .locks = locks, .fd = pair[0] };
 	return 0;
 }
 
@@ -50,7 +58,7 @@ int space_channels_take(struct space_channels *s, const struct ipc_message *m, c
 		s->at[place] = s->at[--s->n];
 	}
 	if (m->kind == IPC_SPACE && n && s->n < SPACES_MAX)
-		s->at[s->n++] = (struct space_channel){ .space = m->space, .fd = fds[--n] };
+		s->at[s->n++] = (struct space_channel){ .space = m->space, .locks = m->locks, .fd = fds[--n] };
 	while (n)
 		close(fds[--n]);
 	return is_about_space ? 0 : -EPROTO;

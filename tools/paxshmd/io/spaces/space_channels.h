@@ -20,15 +20,18 @@ struct handed_connection {
 struct space_channels {
 	struct space_channel {
 		uint64_t space;
+		uint32_t locks; /* what it was founded with */
 		int fd;
 	} at[SPACES_MAX];
 	unsigned n;
 };
 
 bool space_channels_has(const struct space_channels *s, uint64_t space);
+uint32_t space_channels_locks(const struct space_channels *s, uint64_t space); /* 0: it does not run */
 
 /* Has the keeper start a space that does not run. `is_new`: this voter founds its cluster. 0 or -errno. */
-int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, bool is_new);
+int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, uint32_t locks,
+			 bool is_new);
 
 /* Takes IPC_SPACE or IPC_SPACE_ENDED, with its descriptors. 0; -EPROTO: it is neither. */
 int space_channels_take(struct space_channels *s, const struct ipc_message *m, const int *fds, unsigned n);

@@ -3,6 +3,7 @@
 
 #include "lib/base/base.h"
 #include "shm/layout.h"
+#include "shm/table/table.h"
 
 void space_frame_put(unsigned char frame[SPACE_FRAME_SIZE], const struct space_frame *m)
 {
@@ -13,6 +14,7 @@ void space_frame_put(unsigned char frame[SPACE_FRAME_SIZE], const struct space_f
 	put_u8(&w, (uint8_t)m->kind);
 	put_u8(&w, (uint8_t)m->answer);
 	put_u16(&w, m->host);
+	put_u32(&w, m->locks);
 	put_u64(&w, m->space);
 	len = wire_put_agent(frame, SPACE_FRAME_SIZE, body, w.len);
 	ASSERT(len == SPACE_FRAME_SIZE);
@@ -27,6 +29,8 @@ bool space_frame_get(const unsigned char *frame, size_t len, struct space_frame 
 	    answer >= SPACE_ANSWERS)
 		return false;
 	*ret = (struct space_frame){ .kind = kind, .answer = answer, .host = get_u16(&r) };
+	ret->locks = get_u32(&r);
 	ret->space = get_u64(&r);
-	return reader_done(&r) && ret->host < HOSTS_MAX;
+	return reader_done(&r) && ret->host < HOSTS_MAX && ret->locks <= TABLE_ROWS_MAX &&
+	       (ret->locks || (answer != SPACE_EXISTS && answer != SPACE_NEW));
 }

@@ -10,12 +10,12 @@
 
 #include "net/wire.h"
 
-#define SPACE_FRAME_SIZE (WIRE_HEADER + 12u)
+#define SPACE_FRAME_SIZE (WIRE_HEADER + 16u)
 
 /* Above those of enum guest_frame_kind. */
 enum space_frame_kind {
 	MSG_SPACE_WANTED = 136, /* space: to the voters: a program of this host asks for it */
-	MSG_SPACE,              /* answer, host, space: back; or unasked, between voters */
+	MSG_SPACE,              /* answer, host, locks, space: back; or unasked, between voters */
 	MSG_SPACES_TOLD,        /* voters: between voters, on a new link: I have told you all my spaces */
 };
 
@@ -35,6 +35,7 @@ struct space_frame {
 	enum space_frame_kind kind;
 	enum space_answer answer;
 	uint16_t host;
+	uint32_t locks; /* with SPACE_EXISTS and SPACE_NEW: what the space was founded with */
 	union {
 		uint64_t space;
 		uint64_t voters; /* a hash of those in the sender's configuration */

@@ -70,13 +70,19 @@ static struct space_frame answer_of(uint64_t space, enum space_answer answer, ui
 	return (struct space_frame){ .kind = MSG_SPACE, .answer = answer, .host = (uint16_t)host, .space = space };
 }
 
+static struct space_frame order_to_start(uint64_t space, enum space_answer answer, uint32_t locks)
+{
+	return (struct space_frame){ .kind = MSG_SPACE, .answer = answer, .locks = locks, .space = space };
+}
+
 void space_start_link_up(struct reactor *r, uint16_t host)
 {
 	r->space_start.told[host] = 0;
 	if (!r->config->spaces || r->config->space || !is_voter(r, host) || !is_voter(r, (uint16_t)r->tables->self))
 		return;
 	for (unsigned i = 0; i < r->space_channels.n; i++) {
-		struct space_frame m = answer_of(r->space_channels.at[i].space, SPACE_EXISTS, 0);
+		const struct space_channel *channel = &r->space_channels.at[i];
+		struct space_frame m = order_to_start(channel->space, SPACE_EXISTS, channel->locks);
 
 		send_frame(r, host, &m);
 	}
@@ -93,7 +99,7 @@ static struct space_request *find_request(struct reactor *r, uint64_t space)
 	return NULL;
 }
 
-static void start(struct reactor *r, uint64_t space, bool is_new)
+static void start(struct reactor *r, uint64_t space, uint32_t locks, bool is_new)
 {
 	char name[NAME_BYTES];
 	const char *error = "this host's configuration does not declare it, or closes it";
@@ -102,7 +108,7 @@ static void start(struct reactor *r, uint64_t space, bool is_new)
 	if (space_channels_has(&r->space_channels, space))
 		return;
 	if (space_is_open(r->config, space)) {
-		rc = space_channels_start(&r->space_channels, &r->keeper, space, is_new);
+		rc = space_channels_start(&r->space_channels, &r->keeper, space, locks, is_new);
 		if (!rc)
 			return;
 		error = strerror(-rc);
@@ -118,7 +124,7 @@ static void receive_answer(struct reactor *r, const struct space_frame *m)
 	struct space_request *request = find_request(r, m->space);
 
 	if (m->answer == SPACE_EXISTS || m->answer == SPACE_NEW)
-		start(r, m->space, m->answer == SPACE_NEW);
+		start(r, m->space, m->locks, m->answer == SPACE_NEW);
 	else if (request)
 		request->refusal = *m;
 }
@@ -144,12 +150,12 @@ static struct space_frame decide(const struct reactor *r, uint64_t space)
 		if (told != hash_of_voters(&now))
 			return answer_of(space, told ? SPACE_VOTERS_DIFFER : SPACE_VOTER_WITHOUT, voter);
 	}
-	return answer_of(space, SPACE_NEW, self);
+	return order_to_start(space, SPACE_NEW, space_settings(r->config, space).locks);
 }
 
 static void receive_wanted(struct reactor *r, uint16_t from, uint64_t space)
 {
-	struct space_frame m = answer_of(space, SPACE_EXISTS, 0);
+	struct space_frame m = order_to_start(space, SPACE_EXISTS, space_channels_locks(&r->space_channels, space));
 	char name[NAME_BYTES];
 
 	if (!space_channels_has(&r->space_channels, space)) {

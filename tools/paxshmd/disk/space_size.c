@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/disk/space_size.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "shm/table/table.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/disk/era_file.h"
+
+#define START "version=1\nlocks="
+
+/* Hosts may share the directory, so each has its own file. */
+static int path_of(const struct config *c, const char *suffix, char ret[PATH_MAX])
+{
+	char name[NAME_MAX];
+
+	era_file_name(c, "size", name);
+	return snprintf(ret, PATH_MAX, "%s/%s%s", c->state, name, suffix) < PATH_MAX ? 0 : -ENAMETOOLONG;
+}
+
+uint32_t space_size_read(const struct config *c)
+{
+	char path[PATH_MAX], text[64] = "", *end;
+	int fd = path_of(c, "", path) ? -1 : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
+	unsigned long locks;
+
+	fd_close(&fd);
+	if (n < 0 || strncmp(text, START, strlen(START)) != 0)
+		return 0;
+	locks = strtoul(text + strlen(START), &end, 10);
+	return *end == '\n' && locks <= TABLE_ROWS_MAX ? (uint32_t)locks : 0;
+}
+
+static int replace(const struct config *c, char path[PATH_MAX])
+{
+	char unfinished[PATH_MAX];
+	int fd, rc;
+
+	if (path_of(c, "", path) || path_of(c, ".new", unfinished))
+		return -ENAMETOOLONG;
+	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	if (fd < 0)
+		return -errno;
+	rc = dprintf(fd, START "%u\n", c->locks) < 0 || fsync(fd) || rename(unfinished, path) ? -errno : 0;
+	close(fd);
+	return rc ? rc : files_sync_directory(c->state);
+}
+
+int space_size_write(const struct config *c, char *why)
+{
+	char path[PATH_MAX];
+	int rc;
+
+	if (space_size_read(c) == c->locks)
+		return 0;
+	rc = files_make_directory(c->state, 0755, why);
+	if (!rc && (rc = replace(c, path)))
+		because(why, rc, "%s: cannot write this file: %s", path, strerror(-rc));
+	return rc;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_size: a file in a space's state directory with the `locks` that the space was founded with. All its hosts must
+ * agree on that number for as long as the space exists, whatever the configuration says later.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_DISK_SPACE_SIZE_H
+#define PAXSHM_TOOLS_PAXSHMD_DISK_SPACE_SIZE_H
+
+#include "tools/paxshmd/config/config.h"
+
+/* `c` is the configuration of a space. 0: there is no valid file. */
+uint32_t space_size_read(const struct config *c);
+
+/* Writes c->locks, on disk before it returns. 0; or -errno, explained in why[CONFIG_WHY]. */
+int space_size_write(const struct config *c, char *why);
+
+#endif
