@@ -20,10 +20,10 @@
 #include "bench/harness/sync.h"
 #include "lib/base/starter_name.h"
 
-#define TIMES 3u /* for a follower, and as often for the leader */
-#define HOSTS 3u /* that get a starter */
-#define HOST_LEASE_MS 2000u
-#define MORE_MS 1000u /* than the lease, at most */
+#define TIMES 3u             /* for a follower, and as often for the leader */
+#define HOSTS 3u             /* that get a starter */
+#define HOST_LEASE_MS 10000u /* the default */
+#define MORE_MS 1000u        /* than the lease, at most */
 #define TIMEOUT_MS 60000u
 #define ROUND 0u /* samples are few: they all go into one */
 #define KEY "paxbench.takeover"
@@ -154,5 +154,6 @@ const struct bench_case case_takeover = { .name = "takeover",
 					  .what = "the host of a permanent name is lost: time until it runs again",
 					  .limit = "the host's lease, and 1 s",
 					  .kills = true,
+					  .apart = true,
 					  .needs = true,
 					  .run = run };
