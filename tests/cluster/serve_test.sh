@@ -27,8 +27,8 @@ jobs_share_locks_and_know_each_other_by_name() {
 	until_true "a message reaches pid:n1" inside third paxctl send "pid:n1/$receiver" hello
 	wait $receiver
 	grep -q hello "$work/received" || fail "the message to pid:n1 was lost"
-	grep -q 'event=guest.linked .*name=n2 address=10.9.0.12:' "$HOME/.paxshm/names/log.h1" ||
-		fail "the server does not know the address of n2"
+	until_true "the server logs the address of n2" \
+		grep -q 'event=guest.linked .*name=n2 address=10.9.0.12:' "$HOME/.paxshm/names/log.h1"
 	end_job third
 	end_job second
 	end_job first
