@@ -216,6 +216,19 @@ begin_starter 3 MARK=$$.3
 begin_starter 4 MARK=$$.4
 begin_starter 5 MARK=$$.5
 begin_starter 1
+
+# A lease that runs low ends the program. No host is declared down, so its guard keeps the name.
+status 'pause' 0 at 2 paxctl ensure --restart paused -- sh -c "$record"
+explain 'pause: stand-bys' paused 'to host3, then to host4$'
+program=$(at 2 paxctl lookup paused | awk 'NR == 2 { print $2 }')
+for voter in 1 2 3; do signal_host $voter STOP; done
+until_true 'pause: the program is ended' test ! -e "/proc/$program"
+for voter in 1 2 3; do signal_host $voter CONT; done
+until_true 'pause: it runs again' awk 'END { exit NR < 2 }' paused.starts
+[ "$(sort -u paused.starts)" = caller ] || fail "pause: it has moved: $(cat paused.starts)"
+status 'stop' 0 paxctl stop paused
+until_true 'host1 leads' leads
+
 status 'row 11' 0 at 3 env MARK=$$.0 paxctl ensure --restart db -- sh -c "$record"
 explain 'row 11: stand-bys' db 'to host4, then to host5$'
 paxcluster kill --keeper "$PAXCLUSTER_DIR" 5
