@@ -16,8 +16,8 @@ case ${1:-} in
 	# The users need programs that they can reach, and paxctl ensure writes to /tmp.
 	build=$(realpath "${BUILD:-build}") tmp=$(mktemp -d) || exit 1
 	trap 'rm -rf "$tmp"' EXIT
-	mkdir "$tmp/bin" && cp "$build/paxctl" "$build/paxshmd" "$build/paxcluster" tests/cluster/expect.sh "$0" "$tmp/bin" &&
-		cp "$old/build/paxctl" "$tmp/bin/old-paxctl" || exit 1
+	mkdir "$tmp/bin" && cp "$build/paxctl" "$build/paxshmd" "$build/paxcluster" "$tmp/bin" &&
+		cp tests/cluster/expect.sh "$0" "$tmp/bin" && cp "$old/build/paxctl" "$tmp/bin/old-paxctl" || exit 1
 	[ ! -d "$build/python/paxshm" ] || cp -rL "$build/python" "$tmp"
 	chmod -R a+rX "$tmp" && chmod 1777 "$tmp"
 	unshare -mp --fork --kill-child --mount-proc "$0" isolated "$tmp"
@@ -26,8 +26,9 @@ case ${1:-} in
 isolated)
 	mount --bind "$2" /tmp && cd /tmp || exit 1
 	BUILD=/tmp/bin TMPDIR=/tmp /tmp/bin/paxcluster run --observers 1 --spaces 4 --config default_space=user \
-		--config 'space "user" { locks = 8  claims = 64  sessions = 14 }' --config 'space "team" { gid = 4321 }' \
-		--config 'space "idle" { gid = 4322 }' -- /tmp/bin/spaces_test.sh inside
+		--config 'space "user" { locks = 8  claims = 64  sessions = 14 }' \
+		--config 'space "team" { gid = 4321 }' --config 'space "idle" { gid = 4322 }' \
+		-- /tmp/bin/spaces_test.sh inside
 	exit
 	;;
 esac
@@ -139,7 +140,8 @@ says 'one space too many' 'spaces'
 tell='echo "$PAXSHM_SPACE" && paxctl publish "$PAXSHM_SPACE" && exec sleep 600'
 status 'ensure in the space of the group' 0 A paxctl --space team ensure -w 10 -a child -- sh -c "$tell"
 says 'ensure in the space of the group' '^team$'
-status 'ensure of the same name in his own' 0 A env PAXSHM_SPACE=team paxctl --space user ensure -w 10 -a child -- sh -c "$tell"
+status 'ensure of the same name in his own' 0 A env PAXSHM_SPACE=team \
+	paxctl --space user ensure -w 10 -a child -- sh -c "$tell"
 says 'ensure of the same name in his own' '^user-1$'
 has /tmp/paxshm-1/team@*.child.out team && has /tmp/paxshm-1/user-1@*.child.out user-1 ||
 	fail "the two programs have no files of their own: $(ls /tmp/paxshm-1)"
@@ -155,8 +157,7 @@ status 'paxcluster run' 0 A env PAXSHM_SPACE=user paxcluster run -n 1 -- sh -c '
 if [ -d /tmp/python ] && A python3 -c '' 2>/dev/null; then
 	status 'Python' 0 A env PYTHONPATH=/tmp/python python3 -B - "$tell" <<-'END'
 		import asyncio, os, sys, paxshm
-		Space = paxshm.Space
-		assert set(paxshm.spaces()) == {Space("user-1", 1, None, True, True), Space("team", None, 4321, True, False)}
+		assert set(paxshm.spaces()) == {("user-1", 1, None, True, True), ("team", None, 4321, True, False)}
 		os.environ["PAXSHM_SPACE"] = "team"
 		assert paxshm.status().space == "team" and paxshm.holder("k").program == "sleep"
 		os.environ["PAXSHM_SPACE"] = "user"  # too late: the session counts, for programs and for tasks
@@ -211,7 +212,7 @@ kill -CONT "$agent" "$keeper"
 
 site_agent=$(paxctl status --json | field agent_pid)
 status 'paxcluster kill' 0 paxcluster kill "$PAXCLUSTER_DIR" 1
-! kill -0 "$site_agent" 2>/dev/null || grep -q '^State:.Z' "/proc/$site_agent/status" || fail 'paxcluster killed another process'
+! grep -qs '^State:.[^Z]' "/proc/$site_agent/status" || fail 'paxcluster killed another process'
 kill -0 "$keeper" || fail 'paxcluster killed the keeper of a space'
 status 'paxcluster kill --keeper' 0 paxcluster kill --keeper "$PAXCLUSTER_DIR" 1
 ! grep -qs '^State:.[^Z]' "/proc/$keeper/status" || fail 'the keeper of a space outlives that of the site'

@@ -51,6 +51,8 @@ contains
     call failed(PAXSHM_ECONNREFUSED, 'no-agent.sock', 'no agent')
     call paxshm_open(here, ierr, why, cluster='other  ')
     call failed(PAXSHM_EINVAL, 'other', 'another cluster')
+    call paxshm_open(here, ierr, why, space='nowhere  ')
+    call failed(PAXSHM_EINVAL, 'nowhere', 'no such space')
     why = 'untouched'
     call paxshm_open(here, ierr, why)
     call check(ierr == 0 .and. why == 'untouched', 'opening')

@@ -199,7 +199,7 @@ tests:
         exp_alerts:
           - exp_labels: { paxshm_cluster: c, severity: warning }
             exp_annotations:
-              summary: "1 spaces of c lack a voter or a quorum. Do not reboot a voter."
+              summary: "1 spaces of c are not settled. Do not reboot a voter."
       - eval_time: 10m
         alertname: PaxshmSpaceNearlyFull
         exp_alerts:

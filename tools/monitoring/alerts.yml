@@ -96,7 +96,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} spaces of {{ $labels.paxshm_cluster }} lack a voter or a quorum. Do not reboot a voter."
+          summary: "{{ $value }} spaces of {{ $labels.paxshm_cluster }} are not settled. Do not reboot a voter."
 
       - alert: PaxshmSpaceNearlyFull
         expr: max by (paxshm_cluster, space) (paxshm_space_table_use_ratio) > 0.9

@@ -45,7 +45,7 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 		return "the file here names no other host: if the file is complete, make the other voters observers "
 		       "first";
 	if (reason == DESIRES_OTHERS && !host->role) /* the file of any other such host does not count */
-		return "it leads, and is not in the file: let another voter lead (paxctl leader move)";
+		return "it leads, and is not in the file: let another voter lead (paxctl leader move --all)";
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];
 }
 
