@@ -381,9 +381,14 @@ static void start_programs(const struct course *c, uint64_t seed)
 		hostile_begin(c->hostile, seed);
 }
 
+bool course_is_brief(void)
+{
+	return from_environment("STORM_BRIEF", 0);
+}
+
 void course_run(const struct course *course)
 {
-	is_brief = (course->starters || course->user.uid) && from_environment("STORM_BRIEF", 0);
+	is_brief = (course->starters || course->user.uid) && course_is_brief();
 	uint64_t seed = from_environment("STORM_SEED", some_seed());
 	uint64_t seconds = is_brief ? 0 : from_environment("STORM_SECONDS", SECONDS);
 

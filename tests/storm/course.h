@@ -30,6 +30,7 @@ struct course {
 	struct account user, hostile;
 };
 
+bool course_is_brief(void); /* STORM_BRIEF */
 void course_run(const struct course *course);
 
 #endif

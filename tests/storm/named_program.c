@@ -32,8 +32,9 @@ static void begin(void)
 	if (request != record->request)
 		record->first_host = host;
 	record->guard = process_of(getppid());
+	record->request = request;
+	__atomic_thread_fence(__ATOMIC_RELEASE); /* who finds the program alive reads the rest */
 	record->program = process_of(getpid());
-	__atomic_store_n(&record->request, request, __ATOMIC_RELEASE);
 }
 
 /* 0: none of the storm's. */

@@ -257,25 +257,23 @@ static void ask_again(unsigned name)
 	if (!is_first)
 		RIG_WAIT(is_cleared(name), "%s is stopped", names[name].key);
 	RIG_WAIT(permanent_ask(name, host, placement), "host %u starts %s", host, names[name].key);
+	RIG_WAIT(named_broken() || permanent_host(name), "%s begins", names[name].key);
 	if (!placement || !is_first || r->stopped + 1 != names[name].request)
 		return;
-	RIG_WAIT(named_broken() || r->request == names[name].request, "%s begins", names[name].key);
 	cr_assert(named_broken() || r->first_host == placement, "%s was placed on host %u, and began on host %u",
 		  names[name].key, placement, r->first_host);
 	count.placed++;
 }
 
-static void keep_promise(unsigned name)
+/* Without a promise the name may be lost, even if its program has not ended yet. */
+static void replace_if_lost(unsigned name)
 {
-	struct name *n = &names[name];
+	const struct name *n = &names[name];
 
-	if (n->spared) {
-		RIG_WAIT(named_broken() || permanent_host(name), "%s runs: hosts %#x were spared", n->key, n->spared);
-		count.kept++;
-	} else if (!n->is_wanted || !permanent_host(name)) {
-		count.forgiven += n->is_wanted;
-		ask_again(name);
-	}
+	if (n->spared || (n->is_wanted && permanent_host(name)))
+		return;
+	count.forgiven += n->is_wanted;
+	ask_again(name);
 }
 
 /* Returns the hosts that have a minder, once there are enough of them. */
@@ -289,16 +287,27 @@ static unsigned minders(unsigned name)
 	return __builtin_popcount(stand_bys) >= STAND_BYS ? stand_bys | 1u << host : 0;
 }
 
+static bool is_protected(unsigned name)
+{
+	replace_if_lost(name);
+	unsigned hosts = minders(name);
+
+	if (hosts)
+		names[name].spared = hosts;
+	return hosts != 0;
+}
+
 void permanent_calm(void)
 {
 	if (!m)
 		return;
 	RIG_WAIT(starters_serve(), "every starter has its name");
+	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++) {
+		count.kept += names[i].spared != 0;
+		replace_if_lost(i); /* all at once: recruiting takes a moment */
+	}
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
-		keep_promise(i);
-	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
-		RIG_WAIT(named_broken() || (names[i].spared = minders(i)), "%s runs, and has its stand-bys",
-			 names[i].key);
+		RIG_WAIT(named_broken() || is_protected(i), "%s runs, and has its stand-bys", names[i].key);
 }
 
 /* ---- the end ---- */
@@ -353,7 +362,7 @@ void permanent_end(void)
 		RIG_WAIT(named_broken() || is_deserted(n), "no minder or stand-by is left on host %u", n);
 	fprintf(stderr,
 		"storm: permanent names: %u requests, %u placements checked, %u stops; %u promises checked, %u names "
-		"lost with all their hosts\n",
+		"asked for again without a promise\n",
 		count.requests, count.placed, count.stops, count.kept, count.forgiven);
 	if (count.moves)
 		fprintf(stderr, "storm: from the loss of its host until a name ran again: %llu to %llu ms (%u)\n",
