@@ -518,24 +518,30 @@ static int leave_unread(unsigned n, const char *space)
 	return p.fd;
 }
 
-/* Their descriptors count against a limit that all spaces share. */
-Test(spaces, unread_answers_stop_new_sessions_in_their_own_space_only)
+static void expect_unread_answers_to_stop(const char *space)
 {
 	int left[UNREAD_SOCKETS_MAX];
-	paxshm_session *s;
+	paxshm_session *s = enter(1, space);
+	uint32_t sessions = status_of(s).sessions; /* the rig has one at the site */
 
-	start(SETTINGS);
-	s = enter(1, ONE);
 	for (unsigned i = 0; i < ARRAY_LEN(left); i++)
-		left[i] = leave_unread(1, ONE);
-	RIG_WAIT(status_of(s).sessions == 1, "their sessions end");
+		left[i] = leave_unread(1, space);
+	RIG_WAIT(status_of(s).sessions <= sessions, "their sessions end");
 	hold(s, "k"); /* by now the agent has closed them */
-	expect_refusal(1, ONE, -EMFILE, "end those processes");
+	expect_refusal(1, space, -EMFILE, "end those processes");
 	next_token(1, TWO);
 	paxshm_close(s);
 	for (unsigned i = 0; i < ARRAY_LEN(left); i++)
 		close(left[i]);
-	next_token(1, ONE);
+	next_token(1, space);
+}
+
+/* Their descriptors count against a limit that all spaces share. */
+Test(spaces, unread_answers_stop_new_sessions_in_their_own_space_only)
+{
+	start(SETTINGS);
+	expect_unread_answers_to_stop(ONE);
+	expect_unread_answers_to_stop("default");
 	rig_end();
 }
 

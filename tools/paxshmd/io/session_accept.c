@@ -32,7 +32,7 @@ void session_accept_start(struct reactor *r)
 
 	a->agent = (struct agent_identity){ .cluster = r->config->cluster, .host_name = self->name, .host = self->id };
 	handshake_read_namespaces(&a->agent);
-	if (r->config->space)
+	if (r->config->spaces)
 		unread_sockets_begin();
 	a->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	for (unsigned i = 0; i < PENDING_MAX; i++)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * unread_sockets: connections that the agent of a space has ended, and in which its messages still lie.
+ * unread_sockets: connections that an agent at a site with spaces has ended, and in which its messages still lie.
  *
  * An unread welcome keeps a session's memory, and its descriptors count against a limit that the agents of all spaces
  * share (ETOOMANYREFS in unix(7)). The agent cannot take a message back. So a space in which too many are left opens no
