@@ -147,6 +147,18 @@ static void overwrite(void)
 
 /* ---- the site's socket and ports ---- */
 
+/* Returns `fd`, which stays open for two floods. */
+static int keep(int fd)
+{
+	static int kept[6 * FLOOD];
+	static unsigned n;
+	int *oldest = &kept[n++ % ARRAY_LEN(kept)];
+
+	if (*oldest > 0)
+		close(*oldest);
+	return *oldest = fd;
+}
+
 static void send_garbage(int fd)
 {
 	uint64_t words[256];
@@ -187,7 +199,7 @@ static void flood_socket(void)
 	const struct greeting greetings[] = { greeting_for(m->space), greeting_for(""), greeting_for("*") };
 
 	for (unsigned i = 0; i < FLOOD; i++) {
-		int fd = raw_connect(here->socket);
+		int fd = keep(raw_connect(here->socket));
 		uint64_t what = random_next(&random_state) % 8;
 
 		if (fd < 0)
@@ -206,7 +218,7 @@ static void flood_port(const struct hostile_host *h)
 	const struct timeval patience = { .tv_usec = 100000 };
 
 	for (unsigned i = 0; i < FLOOD; i++) {
-		int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		int fd = keep(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
 		uint64_t what = random_next(&random_state) % 6;
 
 		/* A reset at the end leaves no port of his waiting. */
@@ -222,11 +234,15 @@ static void flood_port(const struct hostile_host *h)
 	}
 }
 
+/* A flood that the storm asks for has no gap in which the agent's places are free. */
 static void flood(void)
 {
-	flood_socket();
-	flood_port(here);
-	flood_port(&m->host[1 + random_next(&random_state) % m->n_hosts]);
+	do {
+		alarm(MISDEED_S);
+		flood_socket();
+		flood_port(here);
+		flood_port(&m->host[1 + random_next(&random_state) % m->n_hosts]);
+	} while (m->only_floods && usleep(LINGER_US) == 0);
 }
 
 /* ---- signals ---- */
