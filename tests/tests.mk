@@ -36,7 +36,7 @@ QUICK_SRC  := $(filter-out $(SLOW_SRC) $(STORM_SRC) $(KILLS_SRC),$(TEST_SRC))
 tests_of   = $(patsubst %.c,$(BUILD)/%,$(1))
 SLOW_SCRIPTS := $(sort $(wildcard tests/model/*_test.sh tests/cluster/*_test.sh tests/python/*_test.sh tests/recipes/*_test.sh tests/jobs/*_test.sh tests/bench/*_test.sh))
 
-.PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm kills rdma rdma-storm rdma-bench storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz \
+.PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm storm-brief kills rdma rdma-storm rdma-bench storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz \
 	format format-check lint deps
 
 TEST_CFLAGS := $(PAXSHMD_CFLAGS) $(PAXCTL_CFLAGS) $(call packages,--cflags,criterion)
@@ -168,14 +168,18 @@ cluster-models:
 # Of each cluster. What happened is shown in any case; a seed gives the same faults in the same order.
 STORM_SECONDS ?= 30
 STORM_SEED    ?=
-STORM_BRIEF   ?=
 STORMS        ?= storm starters spaces
 STORM := $(STORMS:%=$(BUILD)/tests/storm/%_test)
 STORM_PROGRAMS := $(BUILD)/named_program $(BUILD)/hostile_program
 storm: all $(STORM) $(STORM_PROGRAMS) ## real clusters under every kind of fault: make storm STORMS=spaces STORM_SECONDS=60 STORM_SEED=42
 	@for suite in $(STORM); do \
-		STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) STORM_BRIEF=$(STORM_BRIEF) tests/storm/alone $$suite || exit; \
+		STORM_SECONDS=$(STORM_SECONDS) STORM_SEED=$(STORM_SEED) tests/storm/alone $$suite || exit; \
 	done
+
+# These mostly wait, so they go side by side.
+BRIEF_STORMS := $(BUILD)/tests/storm/starters_test $(BUILD)/tests/storm/spaces_test
+storm-brief: all $(BRIEF_STORMS) $(STORM_PROGRAMS) ## the storms with starters and with spaces, under their own faults alone
+	@STORM_BRIEF=1 STORM_SEED=$(STORM_SEED) TEST_JOBS=2 $(RUN) $(BRIEF_STORMS)
 
 VM := CC='$(CC)' BUILD=$(BUILD) tests/rdma/vm.sh
 rdma: all ## links by RDMA, with real agents in a virtual machine; skipped where qemu is missing
@@ -211,7 +215,8 @@ check: ## everything: house, suites, lint, sanitizers, simulator, fuzzing, real 
 	@$(MAKE) -s WERROR=1 test
 	@$(MAKE) -s WERROR=1 check-agents check-computing
 	@$(MAKE) -s gate-step
-	@$(MAKE) -s WERROR=1 storm STORM_BRIEF=1
+	@$(MAKE) -s WERROR=1 storm STORMS=storm
+	@$(MAKE) -s WERROR=1 storm-brief
 	@$(MAKE) -s WERROR= SAN=address,undefined suites
 	@$(MAKE) -s WERROR= SAN=thread threads
 	@$(MAKE) -s fuzz
