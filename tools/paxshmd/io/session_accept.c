@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -184,6 +185,13 @@ static void refuse(struct reactor *r, int socket, int rc, const char *why)
 	close_watched(r->loop, &socket);
 }
 
+static bool has_hung_up(int socket)
+{
+	struct pollfd p = { .fd = socket };
+
+	return poll(&p, 1, 0) == 1;
+}
+
 /* `greeting` NULL: a program that has waited for a session. Takes `socket` over. */
 static void handle_client(struct reactor *r, int socket, const struct greeting *greeting)
 {
@@ -200,6 +208,10 @@ static void handle_client(struct reactor *r, int socket, const struct greeting *
 		if (!rc)
 			return;
 		close(client.pidfd);
+	}
+	if (rc == -ESRCH && has_hung_up(socket)) { /* the program has ended */
+		close_watched(r->loop, &socket);
+		return;
 	}
 	if (!why[0])
 		rc = explain(r, rc, why);
