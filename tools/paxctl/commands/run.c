@@ -44,6 +44,7 @@ struct run {
 #define IN_LINE_AGAIN (-1) /* no status of waitpid() */
 #define REQUEUED (-2)      /* nor this: in line again with the same session */
 #define AGAIN_US 100000u   /* before a new session: the agent may end again and again */
+#define LEASE_LOOK_MS 20u
 #define EXITED(code) W_EXITCODE(code, 0)
 
 /* ---- what others are told ---- */
@@ -276,6 +277,28 @@ static bool goes_on(struct run *r)
 	return wait_ms(r, retry_ms) && r->held.options->restart;
 }
 
+/* A lease that runs low ends the program, but the name is lost only when the host is declared down. Until then the
+ * guard of a permanent name keeps it. Without a leader all leases run low, and guards that left the name to each other
+ * would all leave (stand_by.h). True: the lease was renewed, and the program may be started again. */
+static bool outlasts_lease(struct run *r)
+{
+	struct locked_command *h = &r->held;
+
+	if (!r->caller->request || !(h->lost || h->guard.told) || h->guard.stopping)
+		return false;
+	h->lost = h->guard.told = false;
+	while (wait_ms(r, LEASE_LOOK_MS)) {
+		int rc = locked_command_check(h);
+
+		h->lost = rc != 0 && rc != -ENETUNREACH;
+		if (rc == 0 && h->until_ms > guard_now_ms() + h->guard.grace_ms) {
+			r->reason = 0;
+			return true;
+		}
+	}
+	return false;
+}
+
 /* ---- the name ---- */
 
 static int acquire_once(struct run *r)
@@ -420,10 +443,10 @@ static int hold(struct run *r)
 	r->had_name = true;
 	if (r->caller->request)
 		begin_recruiting(r);
-	if (take_over(r))
+	if (take_over(r) || outlasts_lease(r))
 		do
 			run_once(r);
-		while (goes_on(r));
+		while (goes_on(r) || outlasts_lease(r));
 	recruiter_stop(&r->recruiter);
 	return give_up(r);
 }
