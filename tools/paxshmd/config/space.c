@@ -121,7 +121,7 @@ bool space_admits(const struct config *c, uint64_t space, const struct space_cal
 		return false;
 	if (caller->is_administrator || MUTANT(ONE_ARENA))
 		return true;
-	return space_uid(space) == SPACE_NO_ID ? is_member(caller, space_entry(c, space)->gid)
+	return space_uid(space) == SPACE_NO_ID ? is_member(caller, space_settings(c, space).gid)
 					       : space_uid(space) == caller->uid;
 }
 
@@ -141,7 +141,7 @@ static int refuse(const struct config *c, uint64_t space, char *why)
 		return because(why, -EACCES,
 			       "the space \"%s\" belongs to another user: use \"" SPACE_USER "\" for your own", name);
 	return because(why, -EACCES, "the space \"%s\" admits only the group %u, and this process is not in it", name,
-		       space_entry(c, space)->gid);
+		       space_settings(c, space).gid);
 }
 
 int space_choose(const struct config *c, const struct space_caller *caller, const char *name, uint64_t *ret, char *why)
@@ -150,14 +150,14 @@ int space_choose(const struct config *c, const struct space_caller *caller, cons
 	uint64_t space = is_default                 ? space_default(c, caller)
 			 : strcmp(name, SPACE_USER) ? space_id(name)
 						    : space_of_user(caller->uid);
+	const struct config_space *entry = space_entry(c, space);
 
 	if (!is_default && !c->spaces)
 		return because(why, -EINVAL,
 			       "there is no space \"%.63s\", because this agent has no spaces: leave it out, or use "
 			       "\"" SPACE_DEFAULT "\"",
 			       name);
-	if (!is_default && space_uid(space) == SPACE_NO_ID &&
-	    (!space_entry(c, space) || strcmp(space_entry(c, space)->name, name) != 0))
+	if (!is_default && space_uid(space) == SPACE_NO_ID && (!entry || strcmp(entry->name, name) != 0))
 		return because(why, -EINVAL, "there is no space \"%.63s\": paxctl spaces lists those that you may use",
 			       name);
 	if (!space_admits(c, space, caller))

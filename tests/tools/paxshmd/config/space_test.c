@@ -102,11 +102,12 @@ Test(space, links_name_their_space)
 {
 	uint64_t physics = space_id("physics"), before;
 
-	cr_assert_eq(space_cluster_id(&site), hash_bytes(0, "site", 4), "as agents without spaces have it");
+	cr_assert_eq(space_cluster_id(&site), hash_bytes(0, site.cluster, strlen(site.cluster)),
+		     "as agents without spaces have it");
 	space_configure(&derived, &site, physics);
 	before = space_cluster_id(&derived);
 	cr_assert_eq(space_of_cluster_id(&site, before), physics);
-	cr_assert_eq(space_of_cluster_id(&site, hash_bytes(0, "other", 5)), 0);
+	cr_assert_eq(space_of_cluster_id(&site, hash_mix(before)), 0);
 	site.default_is_user = 1;
 	cr_assert_eq(space_of_cluster_id(&site, before), 0);
 }
