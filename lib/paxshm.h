@@ -496,12 +496,56 @@ struct paxshm_job {
 int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key, size_t len, uint64_t deadline_ns,
 	       struct paxshm_job *ret_job);
 
-/* Not implemented; returns -ENOSYS. Reserved for converting a held lock to another mode. */
+/* ---- semaphores, values, counters and conversion ----
+ *
+ * These calls return -ENOSYS if this host's agent is of 0.1.0, and -EOPNOTSUPP while another host's is. */
+
+#define PAXSHM_PERMITS_MAX 1023
+#define PAXSHM_PERMIT(token) ((uint32_t)((token) % 1024)) /* the number of a permit: 0 to limit - 1 */
+
+/* Like paxshm_lock_ref(), for a semaphore: at most `limit` handles in the cluster hold the key at once, each with a
+ * permit of its own number. The handle is acquired, checked and released like any other, and the mode must be 0 or
+ * PAXSHM_PR. Re-entry takes no second permit. Requests with other limits, shared and exclusive ones wait until all
+ * permits are returned. Returns -EINVAL if `limit` is 0 or above PAXSHM_PERMITS_MAX. */
+int paxshm_semaphore_ref(paxshm_session *s, const void *key, size_t len, uint32_t limit,
+			 paxshm_lock_handle **ret_handle) PAXSHM_MUST_CHECK;
+
+/* Converts a lock that this handle has acquired once, exclusively, to PAXSHM_PR. No writer comes in between, and the
+ * token stays. `how` and `grant` may be NULL. Converting to the mode that the handle has does nothing.
+ *   -EDEADLK  the handle holds the lock shared, and `mode` is PAXSHM_EX: release it first
+ *   -ESTALE   the lock is not held, or was lost
+ *   -EBUSY    the handle has acquired the lock more than once
+ *   -ENOSYS   PAXSHM_CR, PAXSHM_CW or PAXSHM_PW */
 int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,
 			struct paxshm_grant *grant);
 
-/* Not implemented; returns -ENOSYS. Reserved for reading bytes that are stored with a lock. */
+#define PAXSHM_VALUE_MAX 32      /* bytes of the value beside a lock */
+#define PAXSHM_VALUE_KEY_MAX 192 /* bytes of a key that has a value */
+
+/* Reads the value beside a lock that this handle holds, in any mode.
+ *   -ENODATA  the key has no value. A new era has none
+ *   -ERANGE   the value has more than `cap` bytes
+ *   -ESTALE   the lock is not held, or was lost */
 int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len);
+
+/* Writes the value beside a lock that this handle holds exclusively, and returns when the cluster has agreed on it.
+ * The value outlasts the lock's release. `len` 0 erases it.
+ *   -EMSGSIZE      more than PAXSHM_VALUE_MAX bytes
+ *   -ENAMETOOLONG  the key has more than PAXSHM_VALUE_KEY_MAX bytes
+ *   -EBADF         the handle holds the lock shared
+ *   -ENOSPC        the cluster has no room for another value
+ *   -ESTALE        the lock is not held, or was lost; the value may have been written before that */
+int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len) PAXSHM_MUST_CHECK;
+
+/* Adds `by` to a counter, and stores the number that it had before in *ret_before. A counter is a value in decimal
+ * digits; create it with paxshm_lock_set_value(). The call waits while the key's lock is held. No number is given
+ * twice; a call that fails may skip one.
+ *   -ENODATA    the key has no value: it was never set, or a new era has begun
+ *   -EILSEQ     the value is not a decimal number
+ *   -EOVERFLOW  the sum does not fit into 64 bits; the counter is unchanged
+ * Other errors are those of paxshm_lock_acquire(). */
+int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uint64_t deadline_ns,
+		 int64_t *ret_before) PAXSHM_MUST_CHECK;
 
 /* ---- status: read from shared memory, without the agent ----
  *
@@ -652,10 +696,12 @@ struct paxshm_lock_info {
 	uint32_t holders; /* hosts that have the lock */
 	uint32_t waiters; /* threads of this host that wait */
 	/* Counters of this host. They are 0 unless this host has the lock exclusively or had it recently. */
-	uint32_t acquired; /* acquisitions, plus times the agent took the lock back from the programs; wraps around */
-	uint64_t series;   /* counters of two calls may be compared if both show the same series */
-	uint64_t handed;   /* times the lock was handed directly from one holder to the next */
-	uint64_t revoked;  /* times the lock was given back because another host requested it */
+	uint32_t acquired;  /* acquisitions, plus times the agent took the lock back from the programs; wraps around */
+	uint64_t series;    /* counters of two calls may be compared if both show the same series */
+	uint64_t handed;    /* times the lock was handed directly from one holder to the next */
+	uint64_t revoked;   /* times the lock was given back because another host requested it */
+	uint32_t limit;     /* of a semaphore, whose mode is PAXSHM_PR and whose `holders` counts permits; else 0 */
+	uint32_t value_len; /* bytes of the value beside the lock; 0: it has none */
 };
 
 /* Iterates over the entries of the lock table, in no particular order. Cursor and return values are those of
@@ -670,6 +716,8 @@ struct paxshm_waiter {
 	uint32_t size;
 	uint32_t mode;         /* the requested enum paxshm_mode */
 	struct paxshm_who who; /* pid 0: the waiter is a host, which waits on behalf of one of its processes */
+	uint32_t limit;        /* of the semaphore that it asks for; 0: it asks for a lock */
+	uint32_t spare;
 };
 
 /* Lists the waiters of a lock: first the threads of this host, longest wait first, then the waiting hosts (this one

@@ -417,6 +417,16 @@ enum request_op {
 	/* target = a host; then a struct job_process, or one of zeros and the key of a lock for its holder there;
 	 * claim = a number of the question. Answered with the label, or with -EAGAIN: repeat the question */
 	REQUEST_ASK_JOB,
+	/* The rest only if session_rings.takes_permits says so. */
+	REQUEST_PERMIT, /* as ACQUIRE; target = the limit of the semaphore */
+
+	REQUEST_CONVERT,
+
+	REQUEST_VALUE,
+	REQUEST_SET_VALUE,
+	REQUEST_COUNT,
+
+	REQUEST_EDGE,
 };
 
 struct job_label {     /* all zeros: the process belongs to no job */
@@ -529,6 +539,7 @@ struct session_rings {
 	uint32_t identifies;                /* tables.agent_starts of the last agent that takes SOCKET_IDENTIFY */
 	uint64_t identified_start;          /* the answer to the last one; agent writes */
 	uint32_t identified_pid;
+	uint32_t takes_permits; /* tables.agent_starts of the last agent that takes REQUEST_PERMIT and later ones */
 	_Alignas(64) uint32_t completion_tail; /* agent writes */
 	struct job_label agent_job;            /* in which the agent was started; written before the welcome */
 	uint32_t watch; /* RING_WATCH_ bits: the session sets them, the agent clears them; atomic */

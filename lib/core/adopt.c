@@ -10,8 +10,6 @@
 #include "lib/base/compat.h"
 #include "lib/core/session.h"
 
-#define TAKEOVER_POLL_US 1000u
-
 /* The caller holds adopt_mutex. */
 static void drain(struct paxshm_session *s, bool *ret_looked)
 {
@@ -119,28 +117,13 @@ int paxshm_adopt(paxshm_session *s, int pidfd)
 	return rc;
 }
 
-/* An agent that takes over counts its start first, and announces itself to each session a moment later. */
-static bool agent_identifies(const struct paxshm_session *s)
-{
-	uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;
-
-	for (;; usleep(TAKEOVER_POLL_US)) {
-		uint32_t announced = atom_load_relaxed(&s->rings->identifies);
-
-		if (announced == (uint32_t)atom_load_relaxed(&s->tables->agent_starts))
-			return true;
-		if (!announced || sys_now_ns() >= deadline_ns)
-			return false;
-	}
-}
-
 int adopt_identify(struct paxshm_session *s, pid_t pid, uint32_t *ret_pid, uint64_t *ret_start)
 {
 	bool looked = false;
 
 	if (session_ended(s) || !session_has_socket(s))
 		return -ENOTCONN;
-	if (!agent_identifies(s))
+	if (!session_agent_offers(s, &s->rings->identifies))
 		return -ENOSYS;
 	int pidfd = compat_pidfd_open(pid);
 

@@ -154,4 +154,8 @@ static inline int key_check(const void *key, size_t len)
 	return len > KEY_MAX ? -ENAMETOOLONG : 0;
 }
 
+/* Whether the agent that runs now has written its number into this word of the rings. If an earlier one has, the call
+ * waits up to agent_timeout_ms for a takeover. */
+bool session_agent_offers(const struct paxshm_session *s, const uint32_t *feature);
+
 #endif

@@ -13,6 +13,7 @@
 
 #define TRIES 100u
 #define STATUS_0_1 offsetof(struct paxshm_status, session) /* size in programs built before this field */
+#define LOCK_INFO_0_1 offsetof(struct paxshm_lock_info, limit)
 
 /* The lease's end on CLOCK_MONOTONIC, the clock of programs. Good for now only: a suspended machine stops that clock
  * and not the lease. */
@@ -308,6 +309,12 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 	return 1;
 }
 
+/* How many bytes of it the caller's program knows. */
+static uint32_t lock_info_size(const struct paxshm_lock_info *info)
+{
+	return info && info->size == LOCK_INFO_0_1 ? LOCK_INFO_0_1 : sizeof(*info);
+}
+
 int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lock_info *ret_info)
 {
 	int rc = session_check(s);
@@ -315,16 +322,16 @@ int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lo
 	if (rc == 0)
 		rc = key_check(key, len);
 	if (rc == 0)
-		rc = check_call(s, ret_info, ret_info ? ret_info->size : 0, sizeof(*ret_info));
+		rc = check_call(s, ret_info, ret_info ? ret_info->size : 0, lock_info_size(ret_info));
 	if (rc)
 		return rc;
 
-	struct paxshm_lock_info out = { .size = sizeof(out), .key_len = (uint32_t)len };
+	struct paxshm_lock_info out = { .size = lock_info_size(ret_info), .key_len = (uint32_t)len };
 
 	memcpy(out.key, key, len);
 	rc = show_row(s, &out, 0);
 	if (rc == 1)
-		*ret_info = out;
+		memcpy(ret_info, &out, out.size);
 	return rc == 0 ? -ESRCH : MIN(rc, 0);
 }
 
@@ -332,7 +339,7 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 {
 	/* A table may have a million rows: the socket is not polled for each. */
 	bool poll = !cursor || *cursor % 256 == 0;
-	int rc = check_call_by(s, ret_info, ret_info ? ret_info->size : 0, sizeof(*ret_info), poll);
+	int rc = check_call_by(s, ret_info, ret_info ? ret_info->size : 0, lock_info_size(ret_info), poll);
 
 	if (rc == 0 && !cursor)
 		rc = -EINVAL;
@@ -341,7 +348,7 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 	const struct tables *t = s->tables;
 	uint32_t high = MIN(atom_load_acquire(&t->agreed.rows_high), t->n_rows);
 	for (uint32_t row = *cursor; row < high;) {
-		struct paxshm_lock_info out = { .size = sizeof(out) };
+		struct paxshm_lock_info out = { .size = lock_info_size(ret_info) };
 
 		rc = show_row(s, &out, ++row);
 		if (rc < 0)
@@ -349,7 +356,7 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 		if (rc == 0)
 			continue;
 		*cursor = row;
-		*ret_info = out;
+		memcpy(ret_info, &out, out.size);
 		return 1;
 	}
 	return 0;

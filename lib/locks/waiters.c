@@ -8,6 +8,14 @@
 #include "lib/names/name.h"
 #include "lib/core/owner.h"
 
+#define WAITER_0_1 offsetof(struct paxshm_waiter, limit) /* size in programs built before this field */
+
+static void add_waiter(struct answers *l, struct paxshm_waiter *w)
+{
+	w->size = (uint32_t)MIN(sizeof(*w), l->stride);
+	answers_add(l, w, w->size);
+}
+
 #define TRIES 100u
 
 struct awaited { /* what they wait for */
@@ -22,7 +30,6 @@ struct awaited { /* what they wait for */
 static void add_session(const struct paxshm_session *s, const struct gate_waiter *sleeper, struct answers *l)
 {
 	struct paxshm_waiter w = {
-		.size = sizeof(w),
 		.mode = PAXSHM_EX, /* shared requests go through the agent */
 		.who = { .size = sizeof(w.who),
 			 .host_id = s->tables->self,
@@ -33,15 +40,15 @@ static void add_session(const struct paxshm_session *s, const struct gate_waiter
 	if (!who_from_session(s, sleeper->slot, &w.who) || !gate_still_waits(&s->view, sleeper))
 		return;
 	host_name(s, w.who.host_id, w.who.host);
-	answers_add(l, &w, sizeof(w));
+	add_waiter(l, &w);
 }
 
 static void add_claim(const struct paxshm_session *s, const struct claim_seen *claim, struct answers *l)
 {
-	struct paxshm_waiter w = { .size = sizeof(w), .mode = claim->mode };
+	struct paxshm_waiter w = { .mode = claim->mode };
 
 	if (who_from_claim(s, claim, &w.who))
-		answers_add(l, &w, sizeof(w));
+		add_waiter(l, &w);
 }
 
 /* Two lists, each oldest first. */
@@ -115,7 +122,6 @@ static int add_hosts(const struct paxshm_session *s, const struct awaited *a, st
 		n = table_read_queue(a->table, a->key, a->len, queue, ARRAY_LEN(queue));
 	for (int i = 0; i < MIN(n, (int)ARRAY_LEN(queue)); i++) {
 		struct paxshm_waiter w = {
-			.size = sizeof(w),
 			.mode = queue[i].mode,
 			.who = { .size = sizeof(w.who), .host_id = queue[i].host },
 		};
@@ -125,7 +131,7 @@ static int add_hosts(const struct paxshm_session *s, const struct awaited *a, st
 			continue;
 		}
 		host_name(s, w.who.host_id, w.who.host);
-		answers_add(l, &w, sizeof(w));
+		add_waiter(l, &w);
 	}
 	return n - lost;
 }
@@ -135,7 +141,7 @@ static int read_waiters(struct paxshm_session *s, const struct awaited *a, struc
 {
 	int rc, here;
 
-	if (max && (!ret_waiters || ret_waiters->size < sizeof(*ret_waiters)))
+	if (max && (!ret_waiters || (ret_waiters->size < sizeof(*ret_waiters) && ret_waiters->size != WAITER_0_1)))
 		return -EINVAL;
 	if (session_poll_ended(s))
 		return -ENOTCONN;

@@ -15,10 +15,11 @@
 #include "shm/state/command.h"
 
 enum level {
-	LEVEL_LOCKS,  /* commands about locks and hosts */
-	LEVEL_NAMES,  /* commands about names */
-	LEVEL_VOTERS, /* changes of the list of voters; batches of messages */
-	LEVEL_FEED,   /* observers get the log in batches and through relays; no new command */
+	LEVEL_LOCKS,   /* commands about locks and hosts */
+	LEVEL_NAMES,   /* commands about names */
+	LEVEL_VOTERS,  /* changes of the list of voters; batches of messages */
+	LEVEL_FEED,    /* observers get the log in batches and through relays; no new command */
+	LEVEL_PERMITS, /* semaphores, values and conversion */
 	LEVEL_END
 };
 
