@@ -10,7 +10,6 @@ FFLAGS  ?= -O2 -g
 # Not INCLUDEDIR: pkg-config omits -I/usr/include, and gfortran does not look for modules there.
 FMODDIR ?= $(LIBDIR)/fortran/paxshm
 
-FORTRAN_SRC   := lib/fortran/paxshm.f90 lib/fortran/paxshm_mpi.f90
 FORTRAN_BUILD := $(BUILD)/fortran
 FORTRAN_LIB   := $(FORTRAN_BUILD)/libpaxshm_fortran.a
 FORTRAN_PC    := $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm-fortran.pc
@@ -25,13 +24,16 @@ $(FORTRAN_BUILD)/flags: force
 	@echo '$(FC) $(FFLAGS)' | cmp -s - $@ || echo '$(FC) $(FFLAGS)' >$@
 
 # Compilers disagree on the option that names a folder for modules, but all write them to the present one.
-$(FORTRAN_LIB): lib/fortran/paxshm.f90 $(FORTRAN_BUILD)/flags
+$(FORTRAN_LIB): lib/fortran/paxshm.f90 lib/fortran/paxshm_c.f90 $(FORTRAN_BUILD)/flags
 	@rm -f $@
 	cd $(@D) && $(FC) -fPIC $(FFLAGS) -c $(abspath $<) -o paxshm.o && $(AR) rcs $(@F) paxshm.o || \
 		{ echo 'Built without the compiled Fortran module: $(FC) failed.' >&2; [ -z '$(WERROR)' ]; }
 
+# The installed paxshm.f90 contains the file that it includes, so that a user can copy and compile it alone.
 install-fortran:
-	$(INSTALL) -D -m 644 -t $(DESTDIR)$(INCLUDEDIR) $(FORTRAN_SRC)
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(INCLUDEDIR) lib/fortran/paxshm_mpi.f90
+	sed -e '/^include /{r lib/fortran/paxshm_c.f90' -e 'd;}' lib/fortran/paxshm.f90 >$(DESTDIR)$(INCLUDEDIR)/paxshm.f90
+	chmod 644 $(DESTDIR)$(INCLUDEDIR)/paxshm.f90
 ifneq ($(and $(FC),$(wildcard $(FORTRAN_LIB))),)
 	$(INSTALL) -D -m 644 -t $(DESTDIR)$(FMODDIR) $(FORTRAN_BUILD)/paxshm.mod $(FORTRAN_BUILD)/paxshm_c.mod
 	$(INSTALL) -d $(dir $(FORTRAN_PC))
@@ -42,5 +44,5 @@ ifneq ($(and $(FC),$(wildcard $(FORTRAN_LIB))),)
 endif
 
 uninstall-fortran:
-	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(notdir $(FORTRAN_SRC))) $(FORTRAN_PC) \
+	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/,paxshm.f90 paxshm_mpi.f90) $(FORTRAN_PC) \
 		$(DESTDIR)$(LIBDIR)/$(notdir $(FORTRAN_LIB)) $(addprefix $(DESTDIR)$(FMODDIR)/,paxshm.mod paxshm_c.mod)

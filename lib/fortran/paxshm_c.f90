@@ -1,0 +1,336 @@
+! SPDX-License-Identifier: Apache-2.0
+!
+! The part of paxshm.h that the modules paxshm and paxshm_mpi need, and their error handling. Not for programs.
+module paxshm_c
+  use, intrinsic :: iso_c_binding
+  use, intrinsic :: iso_fortran_env, only: error_unit
+  implicit none
+
+  integer, parameter :: PAXSHM_VERSION_MAJOR = 0
+  integer, parameter :: PAXSHM_VERSION_MINOR = 2
+  integer, parameter :: PAXSHM_VERSION_PATCH = 0
+  integer, parameter :: PAXSHM_KEY_MAX = 255
+  integer, parameter :: PAXSHM_ADDRESS_MAX = 1023
+  integer, parameter :: PAXSHM_MESSAGE_MAX = 4096
+  integer, parameter :: PAXSHM_NAME_BYTES = 64
+  integer, parameter :: PAXSHM_PROGRAM_BYTES = 16
+  integer, parameter :: PAXSHM_PR = 3
+  integer, parameter :: PAXSHM_RETRY = 0
+  integer, parameter :: PAXSHM_RETURN = 2
+  integer, parameter :: PAXSHM_NOWAIT = 1
+  integer, parameter :: PAXSHM_OWNER_DIED = 1
+  integer, parameter :: PAXSHM_FIND_READY = 1
+
+  ! Values of ierr: Linux's errno, negated.
+  integer, parameter :: PAXSHM_EPERM = -1
+  integer, parameter :: PAXSHM_ESRCH = -3
+  integer, parameter :: PAXSHM_EAGAIN = -11
+  integer, parameter :: PAXSHM_EBUSY = -16
+  integer, parameter :: PAXSHM_EEXIST = -17
+  integer, parameter :: PAXSHM_EINVAL = -22
+  integer, parameter :: PAXSHM_ENOSPC = -28
+  integer, parameter :: PAXSHM_EPIPE = -32
+  integer, parameter :: PAXSHM_EDEADLK = -35
+  integer, parameter :: PAXSHM_ENAMETOOLONG = -36
+  integer, parameter :: PAXSHM_EMSGSIZE = -90
+  integer, parameter :: PAXSHM_ENETUNREACH = -101
+  integer, parameter :: PAXSHM_ENOTCONN = -107
+  integer, parameter :: PAXSHM_ETIMEDOUT = -110
+  integer, parameter :: PAXSHM_ECONNREFUSED = -111
+  integer, parameter :: PAXSHM_ESTALE = -116
+
+  type :: paxshm_session
+    type(c_ptr) :: handle = c_null_ptr ! the paxshm_session * of C
+  end type
+
+  ! struct_NAME is struct paxshm_NAME.
+
+  type, bind(c) :: struct_options
+    integer(c_int32_t) :: size = 0
+    integer(c_int32_t) :: flags = 0
+    type(c_ptr) :: socket = c_null_ptr
+    type(c_ptr) :: cluster = c_null_ptr
+    type(c_ptr) :: space = c_null_ptr
+    integer(c_int32_t) :: agent_timeout_ms = 0
+    integer(c_int32_t) :: spare = 0
+    type(c_funptr) :: fatal = c_null_funptr
+    type(c_ptr) :: fatal_context = c_null_ptr
+    integer(c_int64_t) :: deadline_ns = 0
+  end type
+
+  type, bind(c) :: struct_who
+    integer(c_int32_t) :: size
+    integer(c_int32_t) :: host_id
+    character(kind=c_char) :: host(PAXSHM_NAME_BYTES)
+    integer(c_int32_t) :: pid
+    integer(c_int32_t) :: session
+    integer(c_int64_t) :: start_time
+    integer(c_int64_t) :: token
+    integer(c_int64_t) :: since_ns
+    character(kind=c_char) :: program(PAXSHM_PROGRAM_BYTES)
+  end type
+
+  type, bind(c) :: struct_acquire
+    integer(c_int32_t) :: size = 0
+    integer(c_int32_t) :: flags = 0
+    integer(c_int32_t) :: mode = 0
+    integer(c_int32_t) :: no_quorum = PAXSHM_RETRY
+    integer(c_int64_t) :: deadline_ns = 0
+  end type
+
+  type, bind(c) :: struct_grant
+    integer(c_int32_t) :: size
+    integer(c_int32_t) :: flags
+    integer(c_int64_t) :: token
+    type(struct_who) :: holder
+    integer(c_int64_t) :: stamp_ns(4)
+  end type
+
+  type, bind(c) :: struct_find
+    integer(c_int32_t) :: size = 0
+    integer(c_int32_t) :: flags = 0
+    integer(c_int64_t) :: newer = 0
+    integer(c_int64_t) :: deadline_ns = 0
+  end type
+
+  type, bind(c) :: struct_name_info
+    integer(c_int32_t) :: size
+    integer(c_int32_t) :: key_len
+    character(kind=c_char) :: key(PAXSHM_KEY_MAX + 1)
+    type(struct_who) :: who
+    integer(c_int32_t) :: uid
+    integer(c_int32_t) :: state
+    integer(c_int32_t) :: reason
+    integer(c_int32_t) :: retry_ms
+    integer(c_int32_t) :: failures
+    integer(c_int32_t) :: waiting
+    integer(c_int32_t) :: address_len
+    character(kind=c_char) :: address(PAXSHM_ADDRESS_MAX + 1)
+  end type
+
+  type, bind(c) :: struct_name
+    integer(c_int32_t) :: size
+    integer(c_int32_t) :: key_len
+    character(kind=c_char) :: key(PAXSHM_KEY_MAX + 1)
+    type(c_ptr) :: child
+  end type
+
+  type, bind(c) :: struct_message
+    integer(c_int32_t) :: size
+    integer(c_int32_t) :: len
+    type(c_ptr) :: bytes
+    type(struct_who) :: from
+    integer(c_int64_t) :: call
+    integer(c_int32_t) :: uid
+    integer(c_int32_t) :: reserved
+  end type
+
+  interface
+    integer(c_int) function c_open(s, options) bind(c, name='paxshm_open')
+      import
+      type(c_ptr), intent(inout) :: s
+      type(struct_options), intent(in) :: options
+    end function
+
+    type(c_ptr) function c_open_reason() bind(c, name='paxshm_open_reason')
+      import
+    end function
+
+    integer(c_int) function c_close(s) bind(c, name='paxshm_close')
+      import
+      type(c_ptr), value :: s
+    end function
+
+    integer(c_int) function c_lock_with(s, key, how, grant) bind(c, name='paxshm_lock_with')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      type(struct_acquire), intent(in) :: how
+      type(struct_grant), intent(inout) :: grant
+    end function
+
+    integer(c_int) function c_lock_keys(s, keys, n, how, grants) bind(c, name='paxshm_lock_keys')
+      import
+      type(c_ptr), value :: s
+      type(c_ptr), intent(in) :: keys(*)
+      integer(c_size_t), value :: n
+      type(struct_acquire), intent(in) :: how
+      type(struct_grant), intent(inout) :: grants(*)
+    end function
+
+    integer(c_int) function c_unlock(s, key) bind(c, name='paxshm_unlock')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+    end function
+
+    integer(c_int) function c_token(s, key, token) bind(c, name='paxshm_token')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_int64_t), intent(inout) :: token
+    end function
+
+    integer(c_int) function c_register_wait(s, key, length, address, deadline) bind(c, name='paxshm_register_wait')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*), address(*)
+      integer(c_size_t), value :: length
+      integer(c_int64_t), value :: deadline
+    end function
+
+    integer(c_int) function c_unregister(s, key, length) bind(c, name='paxshm_unregister')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_size_t), value :: length
+    end function
+
+    integer(c_int) function c_find(s, key, length, how, info) bind(c, name='paxshm_find')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_size_t), value :: length
+      type(struct_find), intent(in) :: how
+      type(struct_name_info), intent(inout) :: info
+    end function
+
+    integer(c_int) function c_name_init(name, key, length, child) bind(c, name='paxshm_name_init')
+      import
+      type(struct_name), intent(out) :: name
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_size_t), value :: length
+      type(c_ptr), value :: child
+    end function
+
+    integer(c_int) function c_name_send(s, name, bytes, length, deadline) bind(c, name='paxshm_name_send')
+      import
+      type(c_ptr), value :: s
+      type(struct_name), intent(in) :: name
+      character(kind=c_char), intent(in) :: bytes(*)
+      integer(c_size_t), value :: length
+      integer(c_int64_t), value :: deadline
+    end function
+
+    integer(c_int) function c_name_call(s, name, bytes, length, deadline, reply) bind(c, name='paxshm_name_call')
+      import
+      type(c_ptr), value :: s
+      type(struct_name), intent(in) :: name
+      character(kind=c_char), intent(in) :: bytes(*)
+      integer(c_size_t), value :: length
+      integer(c_int64_t), value :: deadline
+      type(struct_message), intent(inout) :: reply
+    end function
+
+    integer(c_int) function c_recv(s, message, deadline) bind(c, name='paxshm_recv')
+      import
+      type(c_ptr), value :: s
+      type(struct_message), intent(inout) :: message
+      integer(c_int64_t), value :: deadline
+    end function
+
+    integer(c_int) function c_reply(s, to, bytes, length) bind(c, name='paxshm_reply')
+      import
+      type(c_ptr), value :: s
+      type(struct_message), intent(in) :: to
+      character(kind=c_char), intent(in) :: bytes(*)
+      integer(c_size_t), value :: length
+    end function
+
+    integer(c_int64_t) function c_deadline_ms(ms) bind(c, name='paxshm_deadline_ms')
+      import
+      integer(c_int64_t), value :: ms
+    end function
+
+    type(c_ptr) function c_obstacle(s) bind(c, name='paxshm_obstacle')
+      import
+      type(c_ptr), value :: s
+    end function
+
+    type(c_ptr) function c_strerror(rc) bind(c, name='paxshm_strerror')
+      import
+      integer(c_int), value :: rc
+    end function
+
+    integer(c_size_t) function c_strlen(text) bind(c, name='strlen')
+      import
+      type(c_ptr), value :: text
+    end function
+  end interface
+
+contains
+
+  recursive subroutine copy_bytes(from, length, to)
+    type(c_ptr), intent(in) :: from
+    integer, intent(in) :: length
+    character(:), allocatable, intent(out) :: to
+    character(kind=c_char), pointer :: bytes(:)
+
+    allocate (character(length) :: to)
+    if (length == 0) return
+    call c_f_pointer(from, bytes, [length])
+    to(:) = transfer(bytes, to)
+  end subroutine
+
+  recursive subroutine copy_string(from, to)
+    type(c_ptr), intent(in) :: from
+    character(:), allocatable, intent(out) :: to
+
+    call copy_bytes(from, int(c_strlen(from)), to)
+  end subroutine
+
+  ! Passes an error to the caller, or stops the program if the caller did not ask for errors.
+  recursive subroutine fail(rc, line, ierr, errmsg)
+    integer(c_int), intent(in) :: rc
+    character(*), intent(in) :: line
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+
+    if (.not. present(ierr)) then
+      write (error_unit, '(2a)') 'paxshm: ', line
+      flush (error_unit)
+      error stop 1
+    end if
+    ierr = rc
+    if (present(errmsg)) errmsg = 'paxshm: '//line
+  end subroutine
+
+  ! Ends a procedure that opens a session.
+  recursive subroutine finish_open(rc, ierr, errmsg)
+    integer(c_int), intent(in) :: rc
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    character(:), allocatable :: reason
+
+    if (present(ierr)) ierr = 0
+    if (rc >= 0) return
+    call copy_string(c_open_reason(), reason)
+    call fail(rc, reason, ierr, errmsg)
+  end subroutine
+
+  ! Ends any other procedure. `key` may be empty.
+  recursive subroutine finish(s, rc, verb, key, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    integer(c_int), intent(in) :: rc
+    character(*), intent(in) :: verb, key
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    character(:), allocatable :: reason
+    type(c_ptr) :: text
+
+    if (present(ierr)) ierr = 0
+    if (rc >= 0) return
+    text = c_null_ptr
+    if (rc == PAXSHM_ETIMEDOUT .or. rc == PAXSHM_ENETUNREACH) text = c_obstacle(s%handle)
+    if (.not. c_associated(text)) text = c_strerror(rc)
+    call copy_string(text, reason)
+    if (rc == PAXSHM_EINVAL) reason = 'bad argument: a blank key or one given twice, a NUL or control &
+      &character, a timeout that is negative or no number, or a reply that nobody expects'
+    if (rc == PAXSHM_EINVAL .and. .not. c_associated(s%handle)) reason = 'the session is not open (call paxshm_open)'
+    if (len_trim(key) == 0) then
+      call fail(rc, 'cannot '//verb//': '//reason, ierr, errmsg)
+    else
+      call fail(rc, 'cannot '//verb//' "'//trim(key)//'": '//reason, ierr, errmsg)
+    end if
+  end subroutine
+end module
