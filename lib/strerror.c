@@ -58,8 +58,8 @@ const char *paxshm_strerror(int rc)
 		return "no such program or directory (PAXSHM_PAXCTL names paxctl, and PAXSHM_PAXSHMD names paxshmd, if "
 		       "they are not in PATH)";
 	case EOPNOTSUPP:
-		return "a host of the cluster runs a paxshmd without names and messages (the log of paxshmd says "
-		       "which: install a newer one there)";
+		return "the paxshmd of another host is too old for this call (paxctl status and the log of paxshmd "
+		       "say which host: install a newer one there)";
 	case EPIPE: return "the other process ended before it replied";
 	case EAGAIN: return "temporarily busy, or the mailbox is full: try again";
 	case EPROTO: return "library and agent have different versions (install the same version of both)";

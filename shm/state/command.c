@@ -10,7 +10,7 @@ _Static_assert(1 + 2 + 8 + 8 + 1 + 1 + 4 * 8 + 5 * 4 + 1 + 1 + 2 + ADDRESS_MAX +
 
 static bool kind_known(uint8_t kind)
 {
-	return kind >= COMMAND_FOUND && kind <= COMMAND_VOTERS;
+	return kind >= COMMAND_FOUND && kind < COMMAND_END;
 }
 
 static bool kind_of_names_alone(uint8_t kind)
@@ -21,7 +21,7 @@ static bool kind_of_names_alone(uint8_t kind)
 static bool kind_has_key(uint8_t kind)
 {
 	return kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL ||
-	       kind_of_names_alone(kind);
+	       kind == COMMAND_CONVERT || kind_of_names_alone(kind);
 }
 
 static uint8_t known_flags(const struct command *c)
@@ -93,6 +93,8 @@ static bool command_valid(const struct command *c)
 	if (c->kind == COMMAND_RELEASE)
 		return c->release.used <= LOCK_RANGE && c->release.next < HOSTS_MAX &&
 		       (c->release.next != 0) == (c->release.next_life != 0);
+	if (c->kind == COMMAND_CONVERT)
+		return c->release.used && c->release.used <= LOCK_RANGE;
 	if (c->kind == COMMAND_FOUND)
 		return c->found.history != 0;
 	if (c->kind == COMMAND_VOTERS)
@@ -165,6 +167,10 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u16(w, c->release.next);
 		put_u64(w, c->release.next_life);
 		break;
+	case COMMAND_CONVERT:
+		put_u64(w, c->release.delegation);
+		put_u32(w, c->release.used);
+		break;
 	case COMMAND_STOP: put_u64(w, c->stop); break;
 	case COMMAND_VOTERS: voter_list_put(w, &c->voters); break;
 	}
@@ -222,6 +228,10 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.release.next = get_u16(r);
 		c.release.next_life = get_u64(r);
 		break;
+	case COMMAND_CONVERT:
+		c.release.delegation = get_u64(r);
+		c.release.used = get_u32(r);
+		break;
 	case COMMAND_STOP: c.stop = get_u64(r); break;
 	case COMMAND_VOTERS:
 		if (!voter_list_get(r, &c.voters))
@@ -250,7 +260,7 @@ const char *command_name(uint8_t kind)
 		[COMMAND_FOUND] = "found",     [COMMAND_HOST_UP] = "host-up", [COMMAND_ACQUIRE] = "acquire",
 		[COMMAND_RELEASE] = "release", [COMMAND_CANCEL] = "cancel",   [COMMAND_HOST_DOWN] = "host-down",
 		[COMMAND_SWEEP] = "sweep",     [COMMAND_REPORT] = "report",   [COMMAND_STOP] = "stop",
-		[COMMAND_VOTERS] = "voters",
+		[COMMAND_VOTERS] = "voters",   [COMMAND_CONVERT] = "convert",
 	};
 
 	return kind_known(kind) ? names[kind] : "unknown";

@@ -30,6 +30,9 @@ enum command_kind {
 	/* version, added, voters: from the next slot on these vote, if the list was not changed since that version;
 	 * unnumbered */
 	COMMAND_VOTERS,
+	/* From here on: LEVEL_PERMITS. */
+	COMMAND_CONVERT, /* delegation, used, key: the host shares the lock that it has exclusively */
+	COMMAND_END,
 };
 
 /* in the encoded kind: of ACQUIRE to CANCEL and SWEEP about a name, and always of REPORT and STOP */
@@ -59,10 +62,10 @@ struct command {
 		uint32_t row;    /* SWEEP */
 		struct {
 			uint64_t delegation;
-			uint32_t used;      /* tokens given, 0 .. LOCK_RANGE */
-			uint16_t next;      /* this host was told to go on with the lock, 0: none was … */
-			uint64_t next_life; /* … in this incarnation */
-		} release;
+			uint32_t used;       /* tokens given, 0 .. LOCK_RANGE */
+			uint16_t next;       /* this host was told to go on with the lock, 0: none was … */
+			uint64_t next_life;  /* … in this incarnation */
+		} release;                   /* and CONVERT */
 		struct {                     /* REPORT, and ACQUIRE with PUBLISH */
 			struct name_row row; /* seq and address are 0; with ACQUIRE also delegation and token */
 			/* row.address_len bytes; decoded: where they stand in the bytes that were read */

@@ -29,6 +29,8 @@ enum level {
 
 static inline uint32_t command_level(const struct command *c)
 {
+	if (c->kind >= COMMAND_CONVERT)
+		return LEVEL_PERMITS;
 	if (c->kind == COMMAND_VOTERS)
 		return LEVEL_VOTERS;
 	return c->names ? LEVEL_NAMES : LEVEL_LOCKS;

@@ -172,8 +172,8 @@ static void tick(struct agent *a)
 	incarnation_tick(a);
 	if (leases_tick(a))
 		settle_all_soon(a);
-	if (levels_tick(a))
-		settle_level_changed(a);
+	levels_tick(a);
+	settle_level_tick(a);
 	check_quorum(a);
 	founding_tick(a);
 	commands_tick(a);

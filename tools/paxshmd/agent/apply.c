@@ -5,16 +5,25 @@
 
 #include <syslog.h>
 
+static void own_command_refused(struct agent *a, uint64_t number)
+{
+	struct command issued;
+
+	command_stored(a, number, &issued);
+	commands_applied(a, number);
+	settle_level_refused(a, &issued);
+}
+
 static void own_command_applied(struct agent *a, const struct command *c, const struct effects *e)
 {
+	if (c->kind == COMMAND_RELEASE && !c->release.delegation) {
+		own_command_refused(a, c->number);
+		return;
+	}
 	commands_applied(a, c->number);
 	switch (c->kind) {
 	case COMMAND_ACQUIRE: cluster_acquire_applied(a, c, e->outcome); break;
 	case COMMAND_CANCEL: cluster_cancel_applied(a, c); break;
-	case COMMAND_RELEASE:
-		if (!c->release.delegation)
-			name_command_refused(a, c);
-		break;
 	case COMMAND_REPORT:
 	case COMMAND_STOP: name_command_applied(a, c, e->outcome); break;
 	default: break;

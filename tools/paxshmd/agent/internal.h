@@ -246,6 +246,7 @@ struct agent {
 	/* locks */
 	struct requests requests;
 	struct settle_queue settle_queue;
+	struct settle_level settle_level;
 	struct recheck recheck;
 	struct reuse reuse;
 	struct gate_tally *tally; /* by host lock */

@@ -137,11 +137,10 @@ enum settled {
 
 struct settle_queue {
 	uint32_t *ring, first, count;
-	uint8_t *queued;    /* [lock] */
-	bool next_turn;     /* some need no command, only a group of their own */
-	uint32_t round_at;  /* the next host lock of a round over all of them; 0: there is none */
-	bool round_again;   /* and another one follows */
-	bool level_awaited; /* by a name */
+	uint8_t *queued;   /* [lock] */
+	bool next_turn;    /* some need no command, only a group of their own */
+	uint32_t round_at; /* the next host lock of a round over all of them; 0: there is none */
+	bool round_again;  /* and another one follows */
 };
 
 struct recheck {
@@ -156,9 +155,7 @@ void settle_all_next_turn(struct agent *a);
 /* The same, some in each turn: all of a million at once would take longer than the leader's lease. */
 void settle_all_soon(struct agent *a);
 bool settle_round_goes_on(const struct agent *a);
-void settle_with_level(struct agent *a);    /* a name waits until it is known whether all hosts can read names … */
-void settle_level_changed(struct agent *a); /* … which may be now */
-bool settle_due(const struct agent *a);     /* the next turn should follow at once */
+bool settle_due(const struct agent *a); /* the next turn should follow at once */
 /* A turn takes `count` host locks, while a command has room or settle_queue_begin() said true. */
 bool settle_queue_begin(struct agent *a);
 uint32_t settle_queue_take(struct agent *a);
@@ -170,6 +167,19 @@ void recheck_pause(struct agent *a, uint64_t pause_ns);
 void recheck_soon(struct agent *a); /* a session has ended, and may have released any of them */
 void recheck_tick(struct agent *a); /* due ones: into the queue */
 uint64_t recheck_wake_at(const struct agent *a);
+
+/* ---- settle_level.c: requests that need every host to have a level ---- */
+
+struct settle_level {
+	uint32_t awaited;   /* a bit for each level of which a request waits to know */
+	uint64_t logged_ns; /* when a refusal was last logged */
+};
+
+/* Before a command of this level is issued. 0: all hosts can read it. -EAGAIN: that is not known yet, and all host locks
+ * are settled when it is. -EOPNOTSUPP: a host is too old, and the log says which; the request gets this answer. */
+int settle_level_check(struct agent *a, uint32_t level);
+void settle_level_tick(struct agent *a);
+void settle_level_refused(struct agent *a, const struct command *c); /* this host's command, as it was issued */
 
 /* ---- exclusive.c: which process gets a lock that is delegated in EX ---- */
 
@@ -266,9 +276,8 @@ bool name_tell(struct agent *a, uint32_t lock);
 
 /* ---- name_events.c: what commands about names change here ---- */
 
-void name_command_refused(struct agent *a, const struct command *c); /* by the leader: see commands.c */
-void names_changed(struct agent *a, const struct command *c);        /* a command about names was applied */
-void name_wake_holder(struct agent *a, uint32_t lock);               /* its name is to be stopped */
+void names_changed(struct agent *a, const struct command *c); /* a command about names was applied */
+void name_wake_holder(struct agent *a, uint32_t lock);        /* its name is to be stopped */
 
 /* ---- direct_handoff.c: a released lock goes to the first waiter before the log says so ---- */
 

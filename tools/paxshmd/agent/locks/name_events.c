@@ -48,14 +48,3 @@ void names_changed(struct agent *a, const struct command *c)
 		stopped(a, i, c->flags & COMMAND_NEXT);
 	settle_lock(a, i);
 }
-
-void name_command_refused(struct agent *a, const struct command *c)
-{
-	uint32_t i = host_lock_find(a, true, c->key, c->key_len);
-
-	if (!i || host_lock_of(a, i)->number != c->number)
-		return;
-	levels_ask_again(a);
-	CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
-	settle_lock(a, i);
-}

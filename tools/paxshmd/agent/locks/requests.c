@@ -21,7 +21,7 @@ static bool requests_full(const struct agent *a)
 
 static bool is_about_name(const struct ring_request *r)
 {
-	return r->flags & REQUEST_NAME || r->op >= REQUEST_REPORT;
+	return r->flags & REQUEST_NAME || (r->op >= REQUEST_REPORT && r->op <= REQUEST_STOP);
 }
 
 bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r)

@@ -82,12 +82,31 @@ static enum settled refuse_without_tokens(struct agent *a, uint32_t i)
 	return SETTLED;
 }
 
+/* Of the ACQUIRE for the oldest request. */
+static uint32_t wanted_level(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+
+	if (l->name)
+		return LEVEL_NAMES;
+	return l->head && request_of(a, l->head)->op >= REQUEST_PERMIT ? LEVEL_PERMITS : LEVEL_LOCKS;
+}
+
 static enum settled acquire(struct agent *a, uint32_t i)
 {
 	struct command c = { .kind = COMMAND_ACQUIRE };
 
 	if (!is_wanted(a, i) || (host_lock_of(a, i)->full_tries && a->recheck.queued[i]))
 		return SETTLED;
+	int rc = settle_level_check(a, wanted_level(a, i));
+
+	if (rc == -EAGAIN)
+		return SETTLED;
+	if (rc < 0) {
+		if (requests_group_has_room(a))
+			request_answer(a, host_lock_of(a, i)->head, rc, NULL);
+		return SETTLE_NEXT_TURN;
+	}
 	if (settle_acquire(a, i, &c))
 		return SETTLED;
 	return tokens_exhausted(a, i) ? refuse_without_tokens(a, i) : SETTLE_WITH_ROOM;
@@ -198,12 +217,6 @@ static enum settled settle(struct agent *a, uint32_t i)
 
 	if (l->name && !name_tell(a, i))
 		return SETTLE_NEXT_TURN;
-	/* The leader accepts the first command about a name only when it knows the level of every host. Compatibility:
-	 * ends with the first release that refuses all agents of 0.1.0, whose leaders serve hosts without names. */
-	if (l->name && l->state == HOST_LOCK_NONE && level_known(a, LEVEL_NAMES) != KNOWN_YES) {
-		settle_with_level(a);
-		return SETTLED;
-	}
 	return settle_state(a, i);
 }
 

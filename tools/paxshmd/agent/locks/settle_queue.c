@@ -56,18 +56,6 @@ static void queue_some_of_all(struct agent *a)
 	}
 }
 
-void settle_with_level(struct agent *a)
-{
-	a->settle_queue.level_awaited = true;
-}
-
-void settle_level_changed(struct agent *a)
-{
-	if (a->settle_queue.level_awaited)
-		settle_all_soon(a);
-	a->settle_queue.level_awaited = false;
-}
-
 bool settle_due(const struct agent *a)
 {
 	return a->settle_queue.next_turn || (a->settle_queue.count && commands_room(a));

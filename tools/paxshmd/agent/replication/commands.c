@@ -50,6 +50,14 @@ uint64_t command_issue(struct agent *a, struct command *c)
 	return number;
 }
 
+void command_stored(struct agent *a, uint64_t number, struct command *ret)
+{
+	struct reader r = reader_on(stored(a, number)->bytes, stored(a, number)->len);
+
+	ASSERT(command_decode(&r, ret));
+	ASSERT(ret->number == number);
+}
+
 void commands_applied(struct agent *a, uint64_t number)
 {
 	struct agent_state_header *p = a->state.header;
@@ -109,10 +117,9 @@ static void accept_stored(struct agent *a)
 	a->commands.sent_number = MAX(a->commands.sent_number, p->first_number);
 	for (; a->commands.sent_number < p->next_number; a->commands.sent_number++) {
 		struct stored_command *place = stored(a, a->commands.sent_number);
-		struct reader r = reader_on(place->bytes, place->len);
 		struct command c;
 
-		ASSERT(command_decode(&r, &c));
+		command_stored(a, a->commands.sent_number, &c);
 		proposals_accept(a, &c, place->bytes, place->len);
 		a->commands.resend_at_ns = a->now_ns + timeout_ns(a);
 	}

@@ -234,8 +234,15 @@ enum known level_of_peer(const struct agent *a, uint16_t host, uint32_t level)
 	return p->level >= level ? KNOWN_YES : KNOWN_NO;
 }
 
+uint16_t level_oldest_host(const struct agent *a)
+{
+	return a->levels.lacks && a->levels.lowest < level_own(a) ? a->levels.lacks : a->paxos.leader;
+}
+
 void levels_ask_again(struct agent *a)
 {
+	if (a->commands.leading) /* nobody knows better */
+		return;
 	a->levels.all_known = false;
 	a->levels.lowest = LEVEL_MAX;
 	if (!MUTANT(LEVEL_ASKED_LATE))
@@ -252,15 +259,11 @@ static void tell_in_use(struct agent *a)
 			agent_act(a, ACTION_RELINK)->to = host;
 }
 
-bool levels_tick(struct agent *a)
+void levels_tick(struct agent *a)
 {
-	enum known before = a->levels.names_before;
-
 	repeat(a);
 	if (a->commands.leading && a->levels.look && !snapshot_installing(a))
 		look(a);
 	if (a->levels.told != level_in_use(a))
 		tell_in_use(a);
-	a->levels.names_before = level_known(a, LEVEL_NAMES);
-	return a->levels.names_before != before;
 }

@@ -62,8 +62,8 @@ void proposals_add_own(struct agent *a, const struct command *c)
 	pending_put(a, a->proposals.pending_first, bytes, len);
 }
 
-/* In the place of a command about a name that not every host can read: the release of nothing. Its host sees by the
- * number that it was refused. */
+/* In the place of a command that not every host can read: the release of nothing. Its host sees by the number which
+ * command was refused (locks/settle_level.c). */
 static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *refused)
 {
 	struct command c = {

@@ -198,6 +198,7 @@ struct commands {
  * registered. */
 uint64_t command_issue(struct agent *a, struct command *c);
 bool commands_room(const struct agent *a);
+void command_stored(struct agent *a, uint64_t number, struct command *ret); /* one that is under way */
 void commands_applied(struct agent *a, uint64_t number);
 void commands_forget_sent(struct agent *a); /* they may have been lost: send all again */
 
@@ -328,23 +329,23 @@ struct levels {
 	uint32_t used;           /* leading: the highest of an accepted command */
 	bool look;               /* leading: something has changed since `lowest` was found */
 	uint32_t told;           /* level_in_use(), as this host tells it in its hello */
-	enum known names_before; /* whether names could be used at the last tick */
 };
 
 enum known level_known(const struct agent *a, uint32_t level); /* whether all hosts can read what has this level */
 enum known level_of_peer(const struct agent *a, uint16_t host, uint32_t level);
-uint32_t level_own(const struct agent *a);       /* of this build */
-uint32_t level_in_use(const struct agent *a);    /* the highest of an accepted command */
-uint32_t level_required(const struct agent *a);  /* hosts below it are refused */
-bool level_use(struct agent *a, uint32_t level); /* leading: whether to accept a command of this level */
+uint16_t level_oldest_host(const struct agent *a); /* the reason for KNOWN_NO */
+uint32_t level_own(const struct agent *a);         /* of this build */
+uint32_t level_in_use(const struct agent *a);      /* the highest of an accepted command */
+uint32_t level_required(const struct agent *a);    /* hosts below it are refused */
+bool level_use(struct agent *a, uint32_t level);   /* leading: whether to accept a command of this level */
 /* Whether this build can read what that host's cluster uses. If not, the link counts as down, and the host will close
  * it. */
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello);
 void levels_link_up(struct agent *a, uint16_t host);
 void levels_link_down(struct agent *a, uint16_t host); /* while the host still counts as linked */
 void receive_level(struct agent *a, uint16_t from, struct reader *r);
-bool levels_tick(struct agent *a);      /* true: requests for names that waited for the result have to be looked at */
-void levels_ask_again(struct agent *a); /* the leader says otherwise */
+void levels_tick(struct agent *a);
+void levels_ask_again(struct agent *a);     /* the leader says otherwise */
 void levels_hosts_changed(struct agent *a); /* also when this host begins to lead */
 
 /* ---- desired_voters.c: which hosts shall be voters ---- */

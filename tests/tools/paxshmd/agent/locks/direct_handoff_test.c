@@ -151,7 +151,8 @@ Test(direct_handoff, who_wants_it_no_more_heeds_no_word)
 
 	one_waits_for_the_other();
 	is_lost = to_leader;
-	request(waits, waiter, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+	request(waits, waiter,
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
 	step(waits, (struct agent_event){ .kind = AGENT_TURN });
 	release(has, owner, &held);
 	cr_assert(answered(waits, waiter, &c));
@@ -328,7 +329,7 @@ Test(direct_handoff, a_receiver_whose_tables_are_behind_waits_for_the_log)
 Test(direct_handoff, nothing_is_routed_through_a_leader_of_the_release_before)
 {
 	for (uint16_t i = 1; i <= 3; i++)
-		hosts[i].config.levels_planted = (uint32_t)-1;
+		hosts[i].config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
 	observers_contend(1);
 	is_lost = counts_routed;
 	releases(&contenders[0]);

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * settle_level: requests whose commands an agent of an earlier build cannot read (replication/levels.c).
+ *
+ * Such a request waits until this host knows the level of every host, and is refused if one is too old. The leader
+ * decides, because a host may join meanwhile: it puts a void RELEASE in the place of a command that it refuses. This
+ * host then forgets what it knew, asks the leader again, and treats the request as a new one.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <errno.h>
+#include <syslog.h>
+
+#define LOG_AGAIN_NS (60 * NS_PER_S)
+
+static void log_too_old(struct agent *a)
+{
+	struct settle_level *s = &a->settle_level;
+
+	if (s->logged_ns && a->now_ns < s->logged_ns + LOG_AGAIN_NS)
+		return;
+	s->logged_ns = a->now_ns;
+	agent_log(a, LOG_WARNING,
+		  "event=level.missing host=%u text=\"semaphores, values, counters and conversion are refused, because "
+		  "the paxshmd of that host is too old: install this version there\"",
+		  level_oldest_host(a));
+}
+
+int settle_level_check(struct agent *a, uint32_t level)
+{
+	switch (level_known(a, level)) {
+	case KNOWN_YES: return 0;
+	case KNOWN_NO: log_too_old(a); return -EOPNOTSUPP;
+	default: a->settle_level.awaited |= 1u << level; return -EAGAIN;
+	}
+}
+
+void settle_level_tick(struct agent *a)
+{
+	for (uint32_t level = 0; a->settle_level.awaited >> level; level++) {
+		if (!(a->settle_level.awaited & 1u << level) || level_known(a, level) == KNOWN_NOT_YET)
+			continue;
+		a->settle_level.awaited &= ~(1u << level);
+		settle_all_soon(a);
+	}
+}
+
+void settle_level_refused(struct agent *a, const struct command *c)
+{
+	uint32_t i = host_lock_find(a, c->names, c->key, c->key_len);
+
+	levels_ask_again(a);
+	if (!i)
+		return;
+	switch (c->kind) {
+	case COMMAND_ACQUIRE:
+	case COMMAND_CANCEL:
+		if (host_lock_of(a, i)->number == c->number)
+			CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
+		break;
+	default: break;
+	}
+	settle_lock(a, i);
+}
