@@ -511,13 +511,20 @@ int paxshm_semaphore_ref(paxshm_session *s, const void *key, size_t len, uint32_
 			 paxshm_lock_handle **ret_handle) PAXSHM_MUST_CHECK;
 
 /* Converts a lock that this handle has acquired once, exclusively, to PAXSHM_PR. No writer comes in between, and the
- * token stays. `how` and `grant` may be NULL. Converting to the mode that the handle has does nothing.
- *   -EDEADLK  the handle holds the lock shared, and `mode` is PAXSHM_EX: release it first
- *   -ESTALE   the lock is not held, or was lost
- *   -EBUSY    the handle has acquired the lock more than once
- *   -ENOSYS   PAXSHM_CR, PAXSHM_CW or PAXSHM_PW */
+ * token stays. The call waits for no other holder. `how` and `grant` may be NULL; how->mode is ignored. Converting to
+ * the mode that the handle has does nothing. After an error the handle holds what it held before, except -ENOTCONN.
+ *   -EDEADLK   the handle holds the lock shared, and `mode` is PAXSHM_EX: release it first
+ *   -ESTALE    the lock is not held, or was lost
+ *   -EBUSY     the handle has acquired the lock more than once
+ *   -EALREADY  another thread is converting it
+ *   -ENOTCONN  the agent does not answer. The lock is released
+ *   -ENOSYS    PAXSHM_CR, PAXSHM_CW or PAXSHM_PW
+ * Other errors are those of paxshm_lock_acquire(). */
 int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,
 			struct paxshm_grant *grant);
+
+/* The same for a lock that this thread has acquired by its key, with paxshm_lock(). */
+int paxshm_convert(paxshm_session *s, const char *key, uint32_t mode) PAXSHM_MUST_CHECK;
 
 #define PAXSHM_VALUE_MAX 32      /* bytes of the value beside a lock */
 #define PAXSHM_VALUE_KEY_MAX 192 /* bytes of a key that has a value */

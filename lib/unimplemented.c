@@ -12,7 +12,4 @@
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
-/* Conversion between modes, the value beside a lock. */
-UNIMPLEMENTED(paxshm_lock_convert, paxshm_lock_handle *l, uint32_t mode, const struct paxshm_acquire *how,
-	      struct paxshm_grant *grant)
 UNIMPLEMENTED(paxshm_lock_value, paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len)

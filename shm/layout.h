@@ -420,6 +420,8 @@ enum request_op {
 	/* The rest only if session_rings.takes_permits says so. */
 	REQUEST_PERMIT, /* as ACQUIRE; target = the limit of the semaphore */
 
+	/* key; mode = PR; target = its gate, claim = the count with which the session owns that. Answered at once: as a
+	 * shared grant, or with -EAGAIN: repeat it */
 	REQUEST_CONVERT,
 
 	REQUEST_VALUE,

@@ -13,6 +13,12 @@
 #define SPIN_TURNS 2048u       /* at most, before a thread sleeps */
 #define AGENT_SILENT 1         /* beside 0 and negative errno */
 
+/* Whether the answer may be a grant, which must go back if nobody waits for it any more. */
+static bool brings_grant(uint32_t op)
+{
+	return op == REQUEST_ACQUIRE || op == REQUEST_CONVERT;
+}
+
 /* ---- slots; the caller holds the mutex ---- */
 
 static int slot_take(struct paxshm_session *s, uint8_t op)
@@ -112,7 +118,7 @@ static void answer_late(struct paxshm_session *s, unsigned slot, const struct ri
 
 	if (c->uncancelled)
 		s->calls.owed--;
-	if (c->op != REQUEST_ACQUIRE) {
+	if (!brings_grant(c->op)) {
 		call_free(s, slot);
 		return;
 	}
@@ -282,7 +288,7 @@ void call_give_back(struct paxshm_session *s, const struct ring_completion *gran
 /* Calls that must not block also return when the agent is stopped or hangs. */
 static bool must_not_block(const struct ring_request *request)
 {
-	return request->op == REQUEST_ACQUIRE && request->flags & (REQUEST_TRY | REQUEST_RETURN);
+	return brings_grant(request->op) && request->flags & (REQUEST_TRY | REQUEST_RETURN);
 }
 
 /* Takes a slot and sends the request. Returns the slot, or negative errno: nothing was sent. */
@@ -293,13 +299,13 @@ static int call_begin(struct paxshm_session *s, struct ring_request *request, st
 	int slot, rc;
 
 	/* The agent would still grant the lock to a session that the program has ended, and nobody would release it. */
-	if (request->op == REQUEST_ACQUIRE && !session_has_socket(s))
+	if (brings_grant(request->op) && !session_has_socket(s))
 		return -ENOTCONN;
 	if (must_not_block(request))
 		for_room.deadline_ns = MIN(wait_limit.deadline_ns, sys_now_ns() + s->agent_timeout_ns);
 	pthread_mutex_lock(&s->mutex);
 	call_take_answers(s);
-	if (session_ended(s) || (s->calls.unanswered && request->op == REQUEST_ACQUIRE))
+	if (session_ended(s) || (s->calls.unanswered && brings_grant(request->op)))
 		slot = -ENOTCONN;
 	else
 		slot = slot_take(s, (uint8_t)request->op);
@@ -427,7 +433,7 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 		rc = 0;
 	} else {
 		c->state = CALL_GIVEN_UP;
-		if (c->op == REQUEST_ACQUIRE)
+		if (brings_grant(c->op))
 			atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered + 1);
 		if (rc == AGENT_SILENT || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM ||
 		    ((c->op == REQUEST_HOLDER || c->op == REQUEST_WATCH) && rc != -ENOTCONN)) {
@@ -454,7 +460,7 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 	if (slot < 0)
 		return slot;
 	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
-	if (request->op == REQUEST_ACQUIRE && wait_limit_ended(rc))
+	if (brings_grant(request->op) && wait_limit_ended(rc))
 		/* the agent does not know -EINTR */
 		rc = call_withdraw(s, (unsigned)slot, rc == -EINTR ? -ECANCELED : rc);
 	rc = call_end(s, (unsigned)slot, rc, ret);

@@ -88,10 +88,10 @@ int handle_state(const struct paxshm_lock_handle *l)
 	const struct paxshm_session *s = l->session;
 	int rc = lease_state(s, atom_load_relaxed(&l->incarnation));
 
-	if (rc != -ESTALE && atom_load_relaxed(&l->mode) == PAXSHM_EX &&
-	    !gate_holds(&s->view.gates[atom_load_relaxed(&l->gate)], s->slot, atom_load_relaxed(&l->gate_count)))
-		return -ESTALE;
-	return rc;
+	if (rc == -ESTALE || atom_load_relaxed(&l->mode) != PAXSHM_EX ||
+	    gate_holds(&s->view.gates[atom_load_relaxed(&l->gate)], s->slot, atom_load_relaxed(&l->gate_count)))
+		return rc;
+	return atom_load_relaxed(&l->mode) == PAXSHM_EX ? -ESTALE : rc; /* another thread may have converted it */
 }
 
 int handle_reenter(struct paxshm_lock_handle *l, uint32_t mode)

@@ -207,6 +207,10 @@ static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 
 	pthread_mutex_lock(&s->mutex);
 	bias_claim(&l->bias);
+	if (l->depth && l->busy) { /* another thread converts it */
+		pthread_mutex_unlock(&s->mutex);
+		return -EALREADY;
+	}
 	rc = l->depth ? check_owned(l) : -ESTALE;
 	if (l->depth == 1 && rc != -ESTALE && l->mode != PAXSHM_EX) {
 		gone = release_claim(l);

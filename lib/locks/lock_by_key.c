@@ -223,6 +223,22 @@ int paxshm_unlock(paxshm_session *s, const char *key)
 	return rc;
 }
 
+int paxshm_convert(paxshm_session *s, const char *key, uint32_t mode)
+{
+	struct thread_cache *t = thread_here();
+	struct paxshm_lock_handle *l;
+	int rc = named_check(s, key);
+
+	if (rc < 0)
+		return rc;
+	l = named_get(t, s, key, (size_t)rc);
+	if (!l)
+		return -ESTALE;
+	rc = paxshm_lock_convert(l, mode, NULL, NULL);
+	named_keep(t, l);
+	return rc;
+}
+
 int paxshm_token(paxshm_session *s, const char *key, uint64_t *ret_token)
 {
 	struct thread_cache *t = thread_here();

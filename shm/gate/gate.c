@@ -610,6 +610,16 @@ enum gate_next gate_give(const struct gate_view *v, uint32_t gate, uint32_t coun
 	return GATE_AGAIN;
 }
 
+enum gate_next gate_take_from(const struct gate_view *v, uint32_t gate, uint32_t slot, uint32_t count)
+{
+	uint64_t word = gate_load_word(v, gate);
+
+	if (!owned_by(word, slot, count))
+		return owned_by(word, GATE_AGENT, count + 1) ? GATE_DONE : GATE_LOST;
+	return atom_cas_acq_rel(&v->gates[gate].word, word, word_surrendered(word, gate_top(word), 0)) ? GATE_DONE
+												       : GATE_AGAIN;
+}
+
 enum gate_next gate_prune(const struct gate_view *v, struct gate_pass *p)
 {
 	return release(v, p, PRUNE, 0);

@@ -276,6 +276,10 @@ struct gate_pass gate_agent_pass(const struct gate_view *v, uint32_t gate);
  * grant to a dead session is dropped before the sweep. DONE and whether the owner before died; AGAIN; LOST. */
 enum gate_next gate_give(const struct gate_view *v, uint32_t gate, uint32_t count, uint32_t slot, bool *ret_died);
 
+/* Takes the gate from the acquisition (slot, count), ahead of the queue. As a release does, that clears DIED. May be
+ * repeated. DONE: the agent owns the gate, and nobody has owned it in between; AGAIN; LOST. */
+enum gate_next gate_take_from(const struct gate_view *v, uint32_t gate, uint32_t slot, uint32_t count);
+
 /* Removes records whose threads have left from the queue of a gate that the agent owns. WAITS: p->record is the
  * oldest waiter; DONE: there is none; AGAIN, CORRUPT, LOST. */
 enum gate_next gate_prune(const struct gate_view *v, struct gate_pass *p);

@@ -21,6 +21,15 @@ static const char *acquire_check(const struct ring_request *q)
 	return NULL;
 }
 
+static const char *convert_check(const struct ring_request *q)
+{
+	if (q->key_len == 0)
+		return "convert: a key of length 0";
+	if (q->mode != LOCK_MODE_PR)
+		return "convert: not to the shared mode";
+	return q->flags & ~(REQUEST_TRY | REQUEST_RETURN) ? "convert: unknown flags" : NULL;
+}
+
 static const char *cancel_check(const struct ring_request *q)
 {
 	if (q->target >= RING_CALLS)
@@ -105,6 +114,7 @@ const char *ring_request_check(const struct ring_request *q)
 	case REQUEST_ACQUIRE: return acquire_check(q);
 	case REQUEST_RELEASE:
 		return q->flags ? "release: unknown flags" : NULL; /* the claim is the agent's to look up */
+	case REQUEST_CONVERT: return convert_check(q);
 	case REQUEST_CANCEL: return cancel_check(q);
 	case REQUEST_HOLDER: return holder_check(q);
 	case REQUEST_CLOSE: return q->flags ? "close: unknown flags" : NULL;

@@ -126,6 +126,17 @@ static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v,
 	v->holders++;
 }
 
+void lock_queue_grant_shared(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host,
+			     uint64_t incarnation)
+{
+	uint32_t wait = table_wait_new(t, u);
+
+	ASSERT(wait != 0);
+	table_wait_set(t, u, wait,
+		       &(struct table_wait){ .incarnation = incarnation, .host = host, .mode = LOCK_MODE_PR });
+	grant_shared(t, u, v, wait);
+}
+
 bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v)
 {
 	struct table_row *r = tables_row(t, row);

@@ -36,6 +36,9 @@ void lock_queue_remove_holder(struct tables *t, struct undo *u, struct lock_valu
 struct lock_value lock_queue_vacant(uint64_t base, bool died, uint32_t waiting);
 /* Grants it to one host in exclusive mode. */
 void lock_queue_grant(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host, uint64_t incarnation);
+/* Makes a host that does not wait a shared holder. The pool has a free entry. */
+void lock_queue_grant_shared(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host,
+			     uint64_t incarnation);
 /* Grants the lock to all waiters at the head that are compatible with its holders, and drops entries of ended
  * incarnations on the way. Afterwards the head is empty or incompatible. True if the lock was granted to a host. */
 bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v);

@@ -311,6 +311,25 @@ enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t 
 	return end_holder(t, u, row, holder, before, ret_row);
 }
 
+enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				     const struct lock_release *release, uint32_t *ret_row)
+{
+	uint32_t row = table_find(t, key, len);
+	struct lock_value v = row ? table_value(t, row) : (struct lock_value){ 0 };
+	uint64_t incarnation = v.incarnation;
+
+	*ret_row = row;
+	if (v.mode != LOCK_MODE_EX || v.host != host || v.delegation != release->delegation)
+		return LOCK_IGNORED;
+	if (!waits_left(t))
+		return LOCK_FULL;
+	v = lock_queue_vacant(v.base + (MUTANT(CONVERT_REUSES_TOKENS) ? 0 : release->used), false, v.waiting);
+	lock_queue_grant_shared(t, u, &v, host, incarnation);
+	lock_queue_serve(t, u, row, &v);
+	table_set(t, u, row, &v);
+	return LOCK_GRANTED;
+}
+
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				    uint32_t *ret_row)
 {

@@ -66,6 +66,12 @@ struct lock_release {
 enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				     const struct lock_release *release, uint32_t *ret_row);
 
+/* Ends an exclusive delegation and makes its host the first shared holder, ahead of all waiters; those at the head that
+ * want to share join it. Only `delegation` and `used` count. LOCK_GRANTED; else nothing has changed: LOCK_FULL, or
+ * LOCK_IGNORED: the host does not have that delegation. */
+enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				     const struct lock_release *release, uint32_t *ret_row);
+
 /* LOCK_FREED: the host waits no more, and others may have been granted the lock. LOCK_IGNORED: it did not wait
  * (never, or it was granted the lock meanwhile). */
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,

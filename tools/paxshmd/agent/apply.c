@@ -24,6 +24,7 @@ static void own_command_applied(struct agent *a, const struct command *c, const 
 	switch (c->kind) {
 	case COMMAND_ACQUIRE: cluster_acquire_applied(a, c, e->outcome); break;
 	case COMMAND_CANCEL: cluster_cancel_applied(a, c); break;
+	case COMMAND_CONVERT: convert_applied(a, host_lock_find(a, false, c->key, c->key_len), c->number); break;
 	case COMMAND_REPORT:
 	case COMMAND_STOP: name_command_applied(a, c, e->outcome); break;
 	default: break;

@@ -56,6 +56,8 @@ static const char *check_host_lock(const struct agent *a, uint32_t i)
 	if (l->sharers && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR ||
 			   l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE)))
 		return "a lock that is shared without a delegation";
+	if (l->conversion && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR))
+		return "a conversion without a delegation";
 	if (l->name && l->sharers && a->state.requests[l->sharers].next)
 		return "two processes of this host behind a name";
 	if (l->granting &&

@@ -153,6 +153,7 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 		break;
 	case REQUEST_HOLDER: holder(a, slot, r); break;
 	case REQUEST_RELEASE: release(a, slot, r); break;
+	case REQUEST_CONVERT: convert_request(a, slot, r); break;
 	case REQUEST_CANCEL: cancel(a, slot, r); break;
 	case REQUEST_CLOSE: session_end(a, slot, r->call); break;
 	case REQUEST_LEAD: lead(a, slot, r); break;
@@ -208,6 +209,8 @@ static void take_requests(struct agent *a, uint32_t slot, bool lives)
 		if (wrong)
 			ban(a, slot, wrong);
 		agent_commit(a);
+		if (!wrong && r.op == REQUEST_CONVERT && s->call_request[r.call])
+			convert_finish(a, request_of(a, s->call_request[r.call])->lock);
 	}
 	if (n == 0)
 		return;

@@ -45,7 +45,7 @@ struct session_record {
 enum request_state {
 	REQUEST_FREE,
 	REQUEST_WAITING,  /* in the queue of its host lock */
-	REQUEST_GRANTING, /* its session is being made the owner of the gate: the host lock's `granting` */
+	REQUEST_GRANTING, /* its session is being given the gate, or converts: the host lock's `granting` */
 	REQUEST_SHARING,  /* holds the lock in shared mode: among the host lock's `sharers` */
 	REQUEST_QUERYING, /* asks who holds the lock: among the host lock's `queries` */
 	/* About a name, among the host lock's `watches`: */
@@ -86,6 +86,14 @@ enum host_lock_state {
 	HOST_LOCK_DELEGATED,  /* delegated to this host */
 };
 
+/* Of a host lock in PR whose delegation is still exclusive. locks/convert.c has the diagram. */
+enum conversion {
+	CONVERSION_NONE,
+	CONVERSION_DUE,    /* CONVERT is to be issued */
+	CONVERSION_SENT,   /* CONVERT is under way */
+	CONVERSION_PAUSED, /* it had no effect, and is repeated after a pause */
+};
+
 struct host_lock {
 	uint32_t next;          /* in its bucket, or in the free list */
 	uint8_t state;          /* enum host_lock_state */
@@ -106,7 +114,8 @@ struct host_lock {
 	uint8_t name;                    /* the key is a name's: locks/name.c */
 	uint8_t died;                    /* of a name, DELEGATED: a holder died, and nobody was told since */
 	uint8_t stopped;                 /* of a name: those who wait are refused */
-	uint8_t spare[5];
+	uint8_t spare[4];
+	uint8_t conversion; /* DELEGATED: enum conversion */
 	uint64_t hash;
 	uint64_t number;          /* of the last command about this key */
 	uint64_t delegation;      /* DELEGATED; in EX, the terms of the gate say what it allows */

@@ -167,7 +167,7 @@ static void compare_delegated(struct agent *a, uint32_t i, uint32_t row, bool gr
 	    is_queued_here(a, t, row))
 		return; /* a direct hand-off that the log has not confirmed yet */
 	if (!granted || !lock_table_hold(t, row, a->config.self, &hold) ||
-	    (hold.delegation != l->delegation && !l->queued))
+	    (hold.delegation != l->delegation && !l->queued && !l->conversion))
 		agent_fatal(a, "a snapshot grants another host a %s that this host holds", l->name ? "name" : "lock");
 	else
 		cluster_granted(a, l->name, row); /* the row names the gate again */
@@ -184,6 +184,8 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 	host_lock_publish_gate(a, i); /* a snapshot does not name gates */
 	if (l->state == HOST_LOCK_DELEGATED) {
 		compare_delegated(a, i, row, granted);
+		if (!MUTANT(CONVERT_LOST_IN_SNAPSHOT))
+			convert_applied(a, i, last_number);
 		return;
 	}
 	if (l->state == HOST_LOCK_NONE || l->number > last_number)
@@ -259,7 +261,7 @@ void host_lock_invalidate(struct agent *a, uint32_t i)
 	gate_invalidate(a, i);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_NONE;
-	l->queued = l->release_unused = l->died = 0;
+	l->queued = l->release_unused = l->died = l->conversion = 0;
 	l->delegation = l->number = l->remote_since_ns = 0;
 	settle_lock(a, i);
 }

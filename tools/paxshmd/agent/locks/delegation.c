@@ -23,7 +23,9 @@ void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 	l->base = hold->base;
 	l->remote_since_ns = 0;
 	l->release_unused = l->queued = 0;
-	l->full_tries = l->shared_tokens = 0;
+	l->full_tries = 0;
+	l->shared_tokens = l->conversion != CONVERSION_NONE; /* the converted holder counts as the first one */
+	l->conversion = CONVERSION_NONE;
 	atom_store_relaxed(&t->incarnation, hold->incarnation);
 	atom_store_relaxed(&t->base, hold->base);
 	atom_store_relaxed(&t->opened_at, count);
@@ -42,6 +44,8 @@ static void confirm(struct agent *a, uint32_t i, const struct lock_hold *hold)
 
 	CHANGE(l->queued, 0);
 	CHANGE(l->delegation, hold->delegation);
+	if (l->conversion) /* the gate stays closed */
+		return;
 	if (t->range)
 		atom_store_relaxed(&t->range, range_of(a, hold->range));
 	SET_RELEASE(&a->undo, t->delegation, hold->delegation);

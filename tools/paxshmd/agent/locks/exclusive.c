@@ -223,7 +223,9 @@ void exclusive_rebuild(struct agent *a)
 			continue;
 		}
 		delegation_restore_terms(a, i);
-		if (l->granting)
+		if (l->granting && request_of(a, l->granting)->op == REQUEST_CONVERT)
+			convert_finish(a, i);
+		else if (l->granting)
 			finish_grant(a, i);
 	}
 }

@@ -66,7 +66,7 @@ static bool is_idle(const struct agent *a, uint32_t i)
 	const struct host_lock *l = &a->state.locks[i];
 
 	return l->key_len && l->state == HOST_LOCK_DELEGATED && !l->queued && !l->head && !l->granting &&
-	       (l->mode == LOCK_MODE_PR ? !l->sharers : gate_owner(gate_word_of(a, i)) == 0);
+	       !l->conversion && (l->mode == LOCK_MODE_PR ? !l->sharers : gate_owner(gate_word_of(a, i)) == 0);
 }
 
 /* The session that surrendered the gate was killed before it could tell the agent, or a process overwrote the gate. */

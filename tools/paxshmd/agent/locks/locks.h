@@ -193,6 +193,15 @@ void exclusive_rebuild(struct agent *a); /* after a restart: finishes what the p
 enum settled shared_settle(struct agent *a, uint32_t lock);        /* as exclusive_settle() */
 struct holder shared_holder(const struct agent *a, uint32_t lock); /* one of them */
 
+/* ---- convert.c: from exclusive to shared ---- */
+
+/* Unless this answers the request, convert_finish() must follow the commit of the group. */
+void convert_request(struct agent *a, uint32_t slot, const struct ring_request *r);
+void convert_finish(struct agent *a, uint32_t lock);         /* also what a predecessor began. Commits */
+enum settled convert_settle(struct agent *a, uint32_t lock); /* as exclusive_settle(), during a conversion */
+/* This host's commands up to `number` are applied. A CONVERT among them that brought no grant is repeated. */
+void convert_applied(struct agent *a, uint32_t lock, uint64_t number);
+
 /* ---- settle.c: what happens to a host lock next ---- */
 
 /* After each change to a host lock or its requests, within the current group. A delegated lock waits for the next
@@ -202,6 +211,9 @@ void settle_lock(struct agent *a, uint32_t lock);
 /* Between two groups only: without waiting for the next turn. */
 void settle_lock_now(struct agent *a, uint32_t lock);
 void settle_tick(struct agent *a); /* those in the queue */
+
+/* Issues a command about the key of the host lock, which notes its number; false: no room. */
+bool settle_issue(struct agent *a, struct host_lock *l, struct command *c);
 
 /* Asks the cluster for a lock in state NONE that somebody waits for; false: no room for the command, or no tokens.
  * `acquire`: its kind, and what it brings. */

@@ -21,7 +21,7 @@
 
 /* ---- commands ---- */
 
-static bool issue(struct agent *a, struct host_lock *l, struct command *c)
+bool settle_issue(struct agent *a, struct host_lock *l, struct command *c)
 {
 	uint64_t number;
 
@@ -65,7 +65,7 @@ bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 		return false;
 	c->mode = wanted_mode(a, i);
 	c->flags |= l->n_blocking || is_wanted_at_gate(a, i) ? 0 : COMMAND_TRY;
-	if (!issue(a, l, c))
+	if (!settle_issue(a, l, c))
 		return false;
 	CHANGE(l->queued, 0);
 	CHANGE(l->state, c->flags & COMMAND_TRY ? HOST_LOCK_TRYING : HOST_LOCK_ACQUIRING);
@@ -121,7 +121,7 @@ static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
 		return SETTLE_NEXT_TURN;
 	if (is_wanted(a, i))
 		return SETTLED;
-	if (!issue(a, l, &c))
+	if (!settle_issue(a, l, &c))
 		return SETTLE_WITH_ROOM;
 	CHANGE(l->state, HOST_LOCK_CANCELLING);
 	return SETTLED;
@@ -145,7 +145,7 @@ bool settle_release(struct agent *a, uint32_t i)
 		c.release.used = gate_tokens_used(a, i);
 		handoff_choose(a, l, &c);
 	}
-	if (!issue(a, l, &c))
+	if (!settle_issue(a, l, &c))
 		return false;
 	send_handoff(a, &c);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
@@ -182,6 +182,8 @@ static enum settled settle_delegated(struct agent *a, uint32_t i)
 	agent_commit(a);
 	if (l->name)
 		next = name_settle(a, i);
+	else if (l->conversion)
+		next = convert_settle(a, i);
 	else
 		next = l->mode == LOCK_MODE_PR ? shared_settle(a, i) : exclusive_settle(a, i);
 	return next == SETTLE_RELEASE ? release_and_learn(a, i) : next;

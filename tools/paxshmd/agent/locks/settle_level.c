@@ -58,6 +58,7 @@ void settle_level_refused(struct agent *a, const struct command *c)
 		if (host_lock_of(a, i)->number == c->number)
 			CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
 		break;
+	case COMMAND_CONVERT: convert_applied(a, i, c->number); break;
 	default: break;
 	}
 	settle_lock(a, i);
