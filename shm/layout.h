@@ -49,14 +49,17 @@ struct segment_header {
 struct lock_value {
 	/* id of the grant to the host; shared: of the last one; 0: nobody has it (kept for OWNER_DIED) */
 	uint64_t delegation;
-	uint64_t incarnation; /* of that host; shared: 0 */
-	uint64_t base;        /* first token of the reserved range; shared, or without a delegation: the next one */
-	uint16_t host;        /* shared: 0 */
-	uint8_t mode;         /* LOCK_MODE_EX: one host has it; LOCK_MODE_PR: those in the list; 0: none */
-	uint8_t flags;        /* LOCK_DIED */
-	uint16_t waiting;     /* hosts in the queue */
-	uint16_t holders;     /* shared: how many hosts have it … */
-	uint32_t holder;      /* … and the first of them in waits[] */
+	union {
+		uint64_t incarnation; /* of that host */
+		uint64_t limit;       /* shared: of a semaphore, whose holders are its permits; 0: none */
+	};
+	uint64_t base;    /* first token of the reserved range; shared, or without a delegation: the next one */
+	uint16_t host;    /* shared: 0 */
+	uint8_t mode;     /* LOCK_MODE_EX: one host has it; LOCK_MODE_PR: those in the list; 0: none */
+	uint8_t flags;    /* LOCK_DIED */
+	uint16_t waiting; /* hosts in the queue */
+	uint16_t holders; /* shared: how many hosts have it … */
+	uint32_t holder;  /* … and the first of them in waits[] */
 	/* What only the delegation's host knows. Never part of what hosts compare or send to each other. */
 	uint32_t gate; /* through which its sessions take the lock; 0: they ask the agent */
 };
@@ -93,8 +96,11 @@ struct table_row {
 struct table_wait { /* a host that waits for a lock, or is one of those that share it */
 	uint64_t incarnation;
 	uint64_t delegation; /* id of the grant to this host; 0: it waits */
-	uint64_t base;       /* first token of its range; 0: it waits */
-	uint32_t next;       /* in the queue, in the list of holders, or in the free list */
+	union {
+		uint64_t base;  /* a holder: first token of its range; the token of a permit */
+		uint64_t limit; /* a waiter: of the semaphore that it asks for; 0: none */
+	};
+	uint32_t next; /* in the queue, in the list of holders, or in the free list */
 	uint16_t host;
 	uint8_t mode; /* LOCK_MODE_: that it waits for, or has */
 	uint8_t spare;
@@ -159,16 +165,19 @@ struct session_row {
 
 /* A session's request that waits at the agent, or its shared lock, for readers of holders and waiters. Row i belongs to
  * request i in the agent's memory. `word` is 0 while `since_ns` changes and has the request's generation: a reader
- * compares it before and after. (It cannot tell a request from one for the same key 4096 generations later.) Not in the
+ * compares it before and after. (It cannot tell a request from one for the same key 2048 generations later.) Not in the
  * undo log: a new agent writes all rows again. */
 struct claim_row {
-	/* claim_hash() of its key 32 | gen 12 | session slot 12 | enum claim_shown 4 | LOCK_MODE_ 4; 0: neither waits
-	 * nor shares */
+	/* claim_hash() of its key 32 | permit 1 | gen 11 | session slot 12 | enum claim_shown 4 | LOCK_MODE_ 4; 0:
+	 * neither waits nor shares. Agents below LEVEL_PERMITS write a twelfth bit of gen in the place of `permit` */
 	uint64_t word;
-	uint64_t since_ns; /* CLOCK_MONOTONIC: since when it waits, or shares the lock */
+	/* CLOCK_MONOTONIC: since when it waits, or shares the lock. With `permit`, the lowest 10 bits are the limit that it
+	 * waits for, or the number that it has */
+	uint64_t since_ns;
 };
 
 enum claim_shown { CLAIM_SHOWN_WAITS = 1, CLAIM_SHOWN_SHARES };
+#define CLAIM_PERMIT 0x10u /* beside enum claim_shown: it is about a semaphore */
 
 struct tables {
 	struct segment_header segment;
@@ -431,6 +440,11 @@ enum request_op {
 	REQUEST_EDGE,
 };
 
+static inline bool request_acquires(uint32_t op)
+{
+	return op == REQUEST_ACQUIRE || op == REQUEST_PERMIT;
+}
+
 struct job_label {     /* all zeros: the process belongs to no job */
 	uint32_t rank; /* plus 1; 0: none */
 	char id[28];   /* the writer ends it with a NUL; a reader does not rely on that */
@@ -503,7 +517,7 @@ struct ring_completion {
 	uint64_t incarnation; /* under which it was granted */
 	/* of an exclusive grant: the gate, which key it serves, and the acquisition there */
 	uint32_t gate, serial, count;
-	uint32_t flags;       /* COMPLETION_DIED */
+	uint32_t flags;       /* COMPLETION_ */
 	uint32_t holder_host; /* host id; 0: nobody */
 	uint32_t spare;
 	uint64_t holder_start;
@@ -520,6 +534,8 @@ struct ring_completion {
 };
 
 #define COMPLETION_DIED 1u
+/* The grant is a permit. An agent of 0.1.0 that takes over a waiting REQUEST_PERMIT grants a shared lock instead. */
+#define COMPLETION_PERMIT 2u
 
 /* What the agent is to report, once, by SOCKET_LOOK. A bit that is set without need costs one message. */
 #define RING_WATCH_ANSWERS 1u /* it has published a completion */

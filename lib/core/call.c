@@ -16,7 +16,7 @@
 /* Whether the answer may be a grant, which must go back if nobody waits for it any more. */
 static bool brings_grant(uint32_t op)
 {
-	return op == REQUEST_ACQUIRE || op == REQUEST_CONVERT;
+	return request_acquires(op) || op == REQUEST_CONVERT;
 }
 
 /* ---- slots; the caller holds the mutex ---- */

@@ -234,14 +234,16 @@ static int show_shared(const struct paxshm_session *s, struct paxshm_lock_info *
 		       const struct table_wait *hosts)
 {
 	bool ours = who_from_holders(s, out->key, out->key_len, hosts, MIN(value->holders, HOSTS_MAX), &out->owner);
-	bool kept = ours && !out->owner.host_id;
+	bool unused = ours && !out->owner.host_id;
 
-	if (kept)
+	if (unused)
 		who_from_host(s, s->tables->self, &out->owner);
+	out->limit = lock_value_limit(value);
 	out->waiting = value->waiting;
 	out->mode = value->mode;
 	out->holders = value->holders;
-	out->flags = (kept ? PAXSHM_KEPT : 0) | (ours && value->waiting ? PAXSHM_RECALLED : 0);
+	/* A permit is neither kept nor recalled. */
+	out->flags = out->limit ? 0 : (unused ? PAXSHM_KEPT : 0) | (ours && value->waiting ? PAXSHM_RECALLED : 0);
 	out->waiters = ours || value->waiting ? waiters_here(s, out->key, out->key_len) : 0;
 	out->acquired = 0;
 	out->series = out->handed = out->revoked = 0;

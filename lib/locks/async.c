@@ -262,6 +262,8 @@ static int judge_grant(const struct paxshm_session *s, const struct async_acquir
 {
 	int rc = lease_state(s, grant->incarnation);
 
+	if (agent_grant_lacks_permit(a->handle, grant))
+		return -ENOSYS;
 	if (rc == 0 && agent_grant_stands(s, grant))
 		return 0;
 	if (session_ended(s))

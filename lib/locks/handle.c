@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "shm/interrupt.h"
+#include "shm/lock_access.h"
 #include "lib/core/lease.h"
 #include "lib/core/session.h"
 
@@ -44,7 +45,7 @@ void handle_unlink(struct paxshm_lock_handle *l)
 		l->next->link = l->link;
 }
 
-int paxshm_lock_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_handle **ret_handle)
+static int ref(paxshm_session *s, const void *key, size_t len, uint16_t limit, paxshm_lock_handle **ret_handle)
 {
 	struct paxshm_lock_handle *l;
 	int rc = session_check(s);
@@ -56,11 +57,26 @@ int paxshm_lock_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_
 	l = handle_new(s, key, len, 0);
 	if (!l)
 		return -ENOMEM;
+	l->limit = limit;
 	pthread_mutex_lock(&s->mutex);
 	handle_link(l);
 	pthread_mutex_unlock(&s->mutex);
 	*ret_handle = l;
 	return 0;
+}
+
+int paxshm_lock_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_handle **ret_handle)
+{
+	return ref(s, key, len, 0, ret_handle);
+}
+
+_Static_assert(PAXSHM_PERMITS_MAX == PERMITS_MAX && PAXSHM_PERMIT(UINT64_MAX) == PERMIT_MODULUS - 1,
+	       "as in the tables");
+
+int paxshm_semaphore_ref(paxshm_session *s, const void *key, size_t len, uint32_t limit,
+			 paxshm_lock_handle **ret_handle)
+{
+	return limit && limit <= PERMITS_MAX ? ref(s, key, len, (uint16_t)limit, ret_handle) : -EINVAL;
 }
 
 int paxshm_lock_unref(paxshm_lock_handle *l)

@@ -26,7 +26,8 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	const struct gate_terms *terms;
 	/* Atomic. What is owned is written before depth leaves 0. */
 	uint32_t depth; /* times acquired; 0: not owned */
-	uint32_t mode;  /* PAXSHM_EX: owned at the gate; PAXSHM_PR: granted by the agent: a shared lock, or a name */
+	uint32_t
+		mode; /* PAXSHM_EX: owned at the gate; PAXSHM_PR: granted by the agent: a shared lock, a permit, a name */
 	uint32_t gate, serial; /* the gate that serves the key while its terms have this serial; gate 0: not known */
 	uint64_t token, incarnation;
 	uint64_t shown;      /* EX: the second in which it last wrote into the gate what people see there */
@@ -42,6 +43,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	bool told_lost;      /* EVENT_LOST was delivered. Set in a shared handle only */
 	uint8_t told_wanted; /* how it is to be stopped, as EVENT_WANTED said: enum name_state; 0: it was not said */
 	bool is_name;        /* the key is a name's. Written once: by paxshm_name_ref() */
+	uint16_t limit;      /* of a semaphore; 0: the key is a lock's. Written once: by paxshm_semaphore_ref() */
 	const struct name_report *report; /* of a name that is being registered: its request brings it */
 	struct timing timing;
 	uint32_t key_len;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * holders: paxshm_holders(): all holders of a lock: the processes of this host, then the other hosts. Read from shared
- * memory; the processes of another host are known there only.
+ * memory; the processes of another host are known there only. A semaphore has one entry for each permit.
  */
 #include <errno.h>
 
@@ -9,38 +9,67 @@
 
 #define TRIES 100u
 
-/* The sessions of this host that share it, oldest first. */
-static int add_sessions(const struct paxshm_session *s, const void *key, uint32_t len, struct answers *l)
+struct sharers {
+	const struct table_wait *hosts; /* or permits; newest first */
+	struct claim_seen *claims;      /* of this host; oldest first */
+	uint32_t n_hosts, n_claims;
+};
+
+static void add_sharers(const struct paxshm_session *s, const struct sharers *all, struct answers *l)
 {
-	uint32_t n = table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, NULL, 0);
-	struct claim_seen *claims = calloc(n + 1u, sizeof(*claims));
 	struct paxshm_who who;
 
-	if (!claims)
-		return -ENOMEM;
-	n = MIN(table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, claims, n), n);
-	for (uint32_t i = 0; i < n; i++)
-		if (who_from_claim(s, &claims[i], &who))
+	for (uint32_t i = 0; i < all->n_claims; i++)
+		if (who_from_claim(s, &all->claims[i], &who))
 			answers_add(l, &who, sizeof(who));
-	free(claims);
-	return 0;
-}
-
-static int add_shared(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,
-		      uint32_t n_hosts, struct answers *l)
-{
-	struct paxshm_who who;
-	int rc = 0;
-
-	for (uint32_t i = 0; i < n_hosts && rc == 0; i++)
-		if (hosts[i].host == s->tables->self)
-			rc = add_sessions(s, key, len, l);
-	for (uint32_t i = 0; i < n_hosts; i++)
-		if (hosts[i].host != s->tables->self) {
-			who_from_host(s, hosts[i].host, &who);
+	for (uint32_t i = 0; i < all->n_hosts; i++)
+		if (all->hosts[i].host != s->tables->self) {
+			who_from_host(s, all->hosts[i].host, &who);
 			answers_add(l, &who, sizeof(who));
 		}
-	return rc;
+}
+
+/* A permit of this host has no process while it is on its way to one, or back. */
+static void add_permit(const struct paxshm_session *s, const struct sharers *all, const struct table_wait *permit,
+		       struct answers *l)
+{
+	struct paxshm_who who;
+
+	who_from_host(s, permit->host, &who);
+	for (uint32_t i = 0; i < all->n_claims && permit->host == s->tables->self; i++)
+		if (all->claims[i].permit && permit_number(all->claims[i].since_ns) == permit_number(permit->base))
+			who_from_claim(s, &all->claims[i], &who);
+	who.token = permit->base;
+	answers_add(l, &who, sizeof(who));
+}
+
+static void add_permits(const struct paxshm_session *s, const struct sharers *all, struct answers *l)
+{
+	for (uint32_t i = all->n_hosts; i--;)
+		if (all->hosts[i].host == s->tables->self)
+			add_permit(s, all, &all->hosts[i], l);
+	for (uint32_t i = all->n_hosts; i--;)
+		if (all->hosts[i].host != s->tables->self)
+			add_permit(s, all, &all->hosts[i], l);
+}
+
+static int add_shared(const struct paxshm_session *s, const void *key, uint32_t len, const struct lock_value *value,
+		      const struct table_wait *hosts, struct answers *l)
+{
+	struct sharers all = { .hosts = hosts, .n_hosts = MIN(value->holders, HOSTS_MAX) };
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < all.n_hosts && !n; i++)
+		if (hosts[i].host == s->tables->self)
+			n = table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, NULL, 0) + 1;
+	all.claims = calloc(n + 1u, sizeof(*all.claims));
+	if (!all.claims)
+		return -ENOMEM;
+	if (n)
+		all.n_claims = MIN(table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, all.claims, n), n);
+	(lock_value_limit(value) ? add_permits : add_sharers)(s, &all, l);
+	free(all.claims);
+	return (int)l->n;
 }
 
 int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm_who *ret_who, size_t max)
@@ -69,11 +98,8 @@ int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm
 			continue;
 		if (rc != 1)
 			return rc;
-		if (value.mode == LOCK_MODE_PR && value.delegation) {
-			rc = add_shared(s, key, (uint32_t)len, hosts, MIN(value.holders, (uint32_t)ARRAY_LEN(hosts)),
-					&l);
-			return rc < 0 ? rc : (int)l.n;
-		}
+		if (value.holders)
+			return add_shared(s, key, (uint32_t)len, &value, hosts, &l);
 		seen = owner_read(s, &value, &who, &shown);
 	}
 	if (rc < 0)

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 
+#include "shm/lock_access.h"
 #include "shm/sys.h"
 #include "lib/core/lease.h"
 #include "lib/locks/agent_grant.h"
@@ -44,7 +45,9 @@ static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_ac
 		rc = ask(l, how, mode, wait_limit, ret);
 		if (rc)
 			return rc;
-		rc = lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
+		rc = agent_grant_lacks_permit(l, ret)
+			     ? -ENOSYS
+			     : lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
 		if (rc == 0 && !agent_grant_stands(s, ret))
 			rc = -ESTALE;
 	} while (rc == -ESTALE);
@@ -78,8 +81,12 @@ static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_a
 
 	if (s->look_only)
 		return -EACCES;
-	if (l->is_name && mode != PAXSHM_EX)
+	if (l->limit) /* the uncontended path has taken mode 0 for PAXSHM_EX, and has found no gate */
+		mode = how->mode ? how->mode : PAXSHM_PR;
+	if (l->is_name ? mode != PAXSHM_EX : !lock_access_valid(mode, l->limit))
 		return -EINVAL;
+	if (l->limit && !session_agent_offers(s, &s->rings->takes_permits))
+		return -ENOSYS;
 	int rc = handle_enter(l, mode, how->flags, wait_limit, &token);
 
 	if (rc == HANDLE_REENTERED) {

@@ -39,7 +39,7 @@ static bool is_free(const struct paxshm_lock_handle *l, uint32_t mode)
 		return true;
 	if (mode != PAXSHM_PR || value.waiting)
 		return false;
-	return value.mode == LOCK_MODE_PR ||
+	return lock_value_fits(&value, (struct lock_access){ (uint8_t)mode, l->limit }) ||
 	       (value.host == l->session->host && !has_exclusive_holder_here(l->session, &value));
 }
 

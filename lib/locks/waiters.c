@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 
+#include "shm/state/level.h"
 #include "lib/names/name.h"
 #include "lib/core/owner.h"
 
@@ -45,7 +46,9 @@ static void add_session(const struct paxshm_session *s, const struct gate_waiter
 
 static void add_claim(const struct paxshm_session *s, const struct claim_seen *claim, struct answers *l)
 {
-	struct paxshm_waiter w = { .mode = claim->mode };
+	bool permit =
+		claim->permit && atom_load_relaxed(&s->tables->agreed.level) >= LEVEL_PERMITS; /* struct claim_row */
+	struct paxshm_waiter w = { .mode = claim->mode, .limit = permit ? permit_number(claim->since_ns) : 0 };
 
 	if (who_from_claim(s, claim, &w.who))
 		add_waiter(l, &w);
@@ -123,6 +126,7 @@ static int add_hosts(const struct paxshm_session *s, const struct awaited *a, st
 	for (int i = 0; i < MIN(n, (int)ARRAY_LEN(queue)); i++) {
 		struct paxshm_waiter w = {
 			.mode = queue[i].mode,
+			.limit = lock_wait_access(&queue[i]).limit,
 			.who = { .size = sizeof(w.who), .host_id = queue[i].host },
 		};
 

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "lib/base/base.h"
+#include "shm/lock_access.h"
 
 #define MODES 6u /* NL CR CW PR PW EX: enum paxshm_mode */
 
@@ -28,6 +29,15 @@ static const char *convert_check(const struct ring_request *q)
 	if (q->mode != LOCK_MODE_PR)
 		return "convert: not to the shared mode";
 	return q->flags & ~(REQUEST_TRY | REQUEST_RETURN) ? "convert: unknown flags" : NULL;
+}
+
+static const char *permit_check(const struct ring_request *q)
+{
+	if (q->flags & REQUEST_NAME)
+		return "permit: a name is no semaphore";
+	if (!q->target || !lock_access_valid(q->mode, q->target))
+		return "permit: no such mode or limit";
+	return acquire_check(q);
 }
 
 static const char *cancel_check(const struct ring_request *q)
@@ -112,6 +122,7 @@ const char *ring_request_check(const struct ring_request *q)
 		return "more or fewer bytes than belong to such a request";
 	switch (q->op) {
 	case REQUEST_ACQUIRE: return acquire_check(q);
+	case REQUEST_PERMIT: return permit_check(q);
 	case REQUEST_RELEASE:
 		return q->flags ? "release: unknown flags" : NULL; /* the claim is the agent's to look up */
 	case REQUEST_CONVERT: return convert_check(q);

@@ -71,19 +71,25 @@ static const char *check_key(const struct snapshot_view *v, const struct row_rec
 	return NULL;
 }
 
-/* The hosts of one row, each of which may stand there once. */
+/* The hosts of one row, each of which may stand there once, beside its permits. */
 struct seen {
 	uint64_t hosts[HOSTS_MAX / 64];
 };
 
-static const char *check_wait(const struct tables *t, const struct wait_record *w, uint32_t row, struct seen *seen)
+static const char *check_entry(const struct tables *t, const struct wait_record *w, uint32_t row)
 {
-	uint64_t bit = 1ull << w->host % 64;
-
 	if (w->owner != row)
 		return "a queue entry of another row";
-	if (!w->host || w->host >= t->n_hosts || !w->incarnation)
-		return "queue entry of no host";
+	return !w->host || w->host >= t->n_hosts || !w->incarnation ? "queue entry of no host" : NULL;
+}
+
+static const char *check_wait(const struct tables *t, const struct wait_record *w, uint32_t row, struct seen *seen)
+{
+	const char *wrong = check_entry(t, w, row);
+	uint64_t bit = 1ull << w->host % 64;
+
+	if (wrong)
+		return wrong;
 	if (seen->hosts[w->host / 64] & bit)
 		return "a host twice in a row";
 	seen->hosts[w->host / 64] |= bit;
@@ -105,7 +111,7 @@ static const char *check_queue(const struct tables *t, const struct snapshot_vie
 		wrong = check_wait(t, &w, row, seen);
 		if (wrong)
 			return wrong;
-		if (w.delegation || w.base || (w.mode != LOCK_MODE_EX && w.mode != LOCK_MODE_PR))
+		if (w.delegation || !lock_access_valid(w.mode, w.base))
 			return "queue entry of a holder, or of no mode";
 		last = at;
 		at = w.next;
@@ -138,6 +144,34 @@ static const char *check_holders(const struct tables *t, const struct snapshot_v
 	return at ? "holders do not end where they should" : NULL;
 }
 
+/* The holders of a semaphore, newest first. */
+static const char *check_permits(const struct tables *t, const struct snapshot_view *v, uint32_t row,
+				 const struct row_record *r)
+{
+	uint64_t newer = r->value.delegation + 1;
+	struct permit_set set = { 0 };
+	uint32_t at = r->value.holder;
+
+	for (uint32_t i = 0; i < r->value.holders; i++) {
+		if (!at || at > v->extent.waits)
+			return "holder out of range";
+		struct wait_record w = snapshot_wait(v, at);
+		const char *wrong = check_entry(t, &w, row);
+
+		if (wrong)
+			return wrong;
+		if (w.mode != LOCK_MODE_PR || !w.delegation || w.delegation >= newer)
+			return "a permit of an unknown delegation or mode";
+		if (!w.base || w.base >= r->value.base)
+			return "a holder's tokens out of range";
+		if (permit_number(w.base) >= r->value.limit || !permit_set_add(&set, w.base))
+			return "a permit above the limit, or two with one number";
+		newer = w.delegation;
+		at = w.next;
+	}
+	return at ? "holders do not end where they should" : NULL;
+}
+
 /* A row kept for LOCK_DIED: has no queue, its links are looked at with the list. */
 static const char *check_died(const struct row_record *r)
 {
@@ -152,7 +186,8 @@ static const char *check_died(const struct row_record *r)
 static const char *check_holding(const struct tables *t, const struct lock_value *v)
 {
 	if (v->mode == LOCK_MODE_PR)
-		return v->host || v->incarnation || !v->holders ? "a shared lock of one host, or of none" : NULL;
+		return v->host || v->limit > PERMITS_MAX || !v->holders ? "a shared lock of one host, or of none"
+									: NULL;
 	if (v->mode != LOCK_MODE_EX || v->holders || v->holder)
 		return "a lock in no mode, or in two";
 	return !v->host || v->host >= t->n_hosts || !v->incarnation ? "a lock of no host" : NULL;
@@ -182,10 +217,12 @@ static const char *check_row(const struct tables *t, const struct snapshot_view 
 	if (wrong)
 		return wrong;
 	if ((uint32_t)value->waiting + value->holders > v->agreed.waits_used ||
-	    (uint32_t)value->waiting + value->holders >= t->n_hosts)
+	    (uint32_t)value->waiting + (lock_value_limit(value) ? 0 : value->holders) >= t->n_hosts)
 		return "more waiting than there are entries";
 	wrong = check_queue(t, v, row, r, &seen);
-	return wrong ? wrong : check_holders(t, v, row, r, &seen);
+	if (wrong)
+		return wrong;
+	return lock_value_limit(value) ? check_permits(t, v, row, r) : check_holders(t, v, row, r, &seen);
 }
 
 static bool row_step(const struct snapshot_view *v, uint32_t i, uint32_t *ret_next)

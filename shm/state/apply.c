@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/apply.h"
+#include "lib/base/mutant.h"
 #include "shm/state/host_table.h"
 #include "shm/state/level.h"
 #include "shm/atom.h"
@@ -39,9 +40,18 @@ void apply_leads(struct tables *t, struct undo *u, uint64_t ballot)
 		SET(u, t->agreed.leads, ballot);
 }
 
+static struct lock_request request_in(const struct command *c)
+{
+	return (struct lock_request){ .host = c->host,
+				      .mode = c->mode,
+				      .try_only = c->flags & COMMAND_TRY,
+				      .limit = command_access(c).limit,
+				      .incarnation = c->incarnation };
+}
+
 static void apply_lock(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
 {
-	const struct lock_request q = { c->host, c->mode, c->flags & COMMAND_TRY, c->incarnation };
+	const struct lock_request q = request_in(c);
 	const struct lock_release r = { c->release.delegation, c->release.used, c->flags & COMMAND_DIED,
 					c->release.next, c->release.next_life };
 
@@ -59,7 +69,7 @@ static void apply_lock(struct tables *t, struct undo *u, const struct command *c
 
 static void apply_name(struct names *n, struct undo *u, const struct command *c, struct effects *ret)
 {
-	const struct lock_request q = { c->host, c->mode, c->flags & COMMAND_TRY, c->incarnation };
+	const struct lock_request q = request_in(c);
 	const struct lock_release r = { .delegation = c->release.delegation,
 					.used = c->release.used,
 					.died = c->flags & COMMAND_DIED };
@@ -98,6 +108,13 @@ static uint64_t entries_touched(const struct tables *t, uint32_t waits, uint64_t
 	return (waits - t->agreed.waits_used) + (t->agreed.delegations - delegations);
 }
 
+static bool is_semaphore(const struct tables *t, uint32_t row)
+{
+	struct lock_value v = table_value(t, row);
+
+	return lock_value_limit(&v) != 0;
+}
+
 /* `names`: those whose table t is; NULL: t is the lock table. */
 static void apply_sweep(struct tables *t, struct names *names, struct undo *u, const struct command *c,
 			struct effects *ret)
@@ -111,14 +128,16 @@ static void apply_sweep(struct tables *t, struct names *names, struct undo *u, c
 	}
 	end = MIN(t->agreed.rows_high, h->sweep + SWEEP_ROWS - 1);
 	while (row <= end && !sweep_full(frees, entries_touched(t, waits, ret->delegations))) {
+		bool may_have_more = is_semaphore(t, row) && !MUTANT(SWEEP_ONE_PERMIT);
 		enum lock_outcome outcome = names ? name_table_invalidate(names, u, row, c->host)
 						  : lock_table_invalidate(t, u, row, c->host);
 
 		if (outcome != LOCK_IGNORED)
 			frees++;
-		if (outcome == LOCK_PASSED)
+		if (outcome == LOCK_PASSED && (!ret->n_grants || ret->grants[ret->n_grants - 1] != row))
 			ret->grants[ret->n_grants++] = row;
-		row++;
+		if (outcome == LOCK_IGNORED || !may_have_more)
+			row++;
 	}
 	ret->swept = frees;
 	SET(u, h->sweep, row > t->agreed.rows_high ? HOST_SWEPT : row);

@@ -12,7 +12,7 @@
 #include "shm/state/name_table.h"
 
 #define SWEEP_ROWS 1024u      /* entries that one SWEEP looks at, */
-#define SWEEP_FREES 64u       /* and frees, at most */
+#define SWEEP_FREES 64u       /* and frees, at most; each permit counts */
 #define SWEEP_WAITS HOSTS_MAX /* it also stops after it has dropped, or granted the lock to, so many waiters */
 
 /* The most undo words that one command can take: a SWEEP that frees SWEEP_FREES entries and, one waiter before

@@ -27,7 +27,7 @@ static bool kind_has_key(uint8_t kind)
 static uint8_t known_flags(const struct command *c)
 {
 	switch (c->kind) {
-	case COMMAND_ACQUIRE: return c->names ? COMMAND_TRY | COMMAND_PUBLISH : COMMAND_TRY;
+	case COMMAND_ACQUIRE: return COMMAND_TRY | (c->names ? COMMAND_PUBLISH : COMMAND_LIMIT);
 	case COMMAND_RELEASE: return COMMAND_DIED;
 	case COMMAND_STOP: return COMMAND_NEXT;
 	default: return 0;
@@ -88,8 +88,10 @@ static bool command_valid(const struct command *c)
 		return false;
 	if (c->names ? !name_valid(c) : kind_of_names_alone(c->kind))
 		return false;
-	if (c->kind == COMMAND_ACQUIRE ? c->mode != LOCK_MODE_EX && c->mode != LOCK_MODE_PR : c->mode != 0)
+	if (c->kind == COMMAND_ACQUIRE ? !lock_access_valid(c->mode, command_access(c).limit) : c->mode != 0)
 		return false;
+	if (c->flags & COMMAND_LIMIT)
+		return c->limit != 0;
 	if (c->kind == COMMAND_RELEASE)
 		return c->release.used <= LOCK_RANGE && c->release.next < HOSTS_MAX &&
 		       (c->release.next != 0) == (c->release.next_life != 0);
@@ -178,6 +180,8 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u8(w, c->flags);
 	if (c->kind == COMMAND_ACQUIRE)
 		put_u8(w, c->mode);
+	if (c->flags & COMMAND_LIMIT)
+		put_u16(w, c->limit);
 	if (has_report(c))
 		report_encode(w, c);
 	if (kind_has_key(c->kind)) {
@@ -242,6 +246,8 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.flags = get_u8(r);
 	if (c.kind == COMMAND_ACQUIRE)
 		c.mode = get_u8(r);
+	if (c.flags & known_flags(&c) & COMMAND_LIMIT)
+		c.limit = get_u16(r);
 	if (has_report(&c))
 		report_decode(r, &c);
 	if (kind_has_key(c.kind))

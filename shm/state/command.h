@@ -12,13 +12,13 @@
 #define PAXSHM_SHM_STATE_COMMAND_H
 
 #include "lib/base/base.h"
-#include "shm/layout.h"
+#include "shm/lock_access.h"
 #include "shm/voter_list.h"
 
 enum command_kind {
 	COMMAND_FOUND = 1, /* history, rows, cells, waits: the first of a cluster's life; unnumbered */
 	COMMAND_HOST_UP,   /* nonce, expected, heir_of: a new life of `host`, see host_table_up(); unnumbered */
-	COMMAND_ACQUIRE,   /* flags, mode, what PUBLISH brings, key: the host wants the lock */
+	COMMAND_ACQUIRE,   /* flags, mode, limit, what PUBLISH brings, key: the host wants the lock */
 	/* delegation, used, next, next_life, flags, key: the host gives the delegation back; in PR the rest but the key
 	 * means nothing */
 	COMMAND_RELEASE,
@@ -42,6 +42,7 @@ enum command_kind {
 #define COMMAND_DIED 2u    /* RELEASE: the owner died with it */
 #define COMMAND_NEXT 4u    /* STOP: the next in line takes over */
 #define COMMAND_PUBLISH 8u /* ACQUIRE of a name: with a report, which is published if the name is granted at once */
+#define COMMAND_LIMIT 16u  /* ACQUIRE of a lock: with a limit, for a permit of a semaphore; LEVEL_PERMITS */
 
 struct command {
 	uint8_t kind;
@@ -59,6 +60,7 @@ struct command {
 			uint64_t nonce, expected, heir_of;
 		} host_up;
 		uint64_t ballot; /* HOST_DOWN */
+		uint16_t limit;  /* ACQUIRE with LIMIT: 1 .. PERMITS_MAX */
 		uint32_t row;    /* SWEEP */
 		struct {
 			uint64_t delegation;
@@ -78,6 +80,12 @@ struct command {
 	uint8_t key_len;
 	uint8_t key[KEY_MAX];
 };
+
+/* What an ACQUIRE asks for. */
+static inline struct lock_access command_access(const struct command *c)
+{
+	return (struct lock_access){ c->mode, c->flags & COMMAND_LIMIT ? c->limit : 0 };
+}
 
 #define COMMAND_BYTES_MAX 1360u /* of one encoded command */
 

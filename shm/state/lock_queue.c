@@ -32,14 +32,16 @@ void lock_queue_remove(struct tables *t, struct undo *u, uint32_t row, uint32_t 
 }
 
 bool lock_queue_append(struct tables *t, struct undo *u, uint32_t row, uint16_t host, uint64_t incarnation,
-		       uint8_t mode)
+		       struct lock_access wanted)
 {
 	struct table_row *r = tables_row(t, row);
 	uint32_t wait = table_wait_new(t, u);
 
 	if (!wait)
 		return false;
-	table_wait_set(t, u, wait, &(struct table_wait){ .incarnation = incarnation, .host = host, .mode = mode });
+	table_wait_set(t, u, wait,
+		       &(struct table_wait){
+			       .incarnation = incarnation, .limit = wanted.limit, .host = host, .mode = wanted.mode });
 	if (r->queue_tail)
 		SET_RELEASE(u, tables_wait(t, r->queue_tail)->next, wait);
 	else
@@ -60,6 +62,33 @@ uint32_t lock_queue_holder(const struct tables *t, const struct lock_value *v, u
 	uint32_t before = 0, at = v->holder;
 
 	while (at && tables_wait(t, at)->host != host) {
+		before = at;
+		at = tables_wait(t, at)->next;
+	}
+	*ret_before = before;
+	return at;
+}
+
+uint32_t lock_queue_delegated(const struct tables *t, const struct lock_value *v, uint16_t host, uint64_t delegation,
+			      uint32_t *ret_before)
+{
+	uint32_t before = 0, at = v->holder;
+
+	while (at && (tables_wait(t, at)->host != host ||
+		      (tables_wait(t, at)->delegation != delegation && !(MUTANT(RELEASE_ANY_PERMIT) && v->limit)))) {
+		before = at;
+		at = tables_wait(t, at)->next;
+	}
+	*ret_before = before;
+	return at;
+}
+
+uint32_t lock_queue_ended(const struct tables *t, const struct lock_value *v, uint16_t host, uint32_t *ret_before)
+{
+	uint32_t before = 0, at = v->holder;
+
+	while (at && (tables_wait(t, at)->host != host ||
+		      (lock_queue_alive(t, tables_wait(t, at)) && !MUTANT(SWEEP_LIVE_INCARNATION)))) {
 		before = at;
 		at = tables_wait(t, at)->next;
 	}
@@ -109,6 +138,23 @@ void lock_queue_grant(struct tables *t, struct undo *u, struct lock_value *v, ui
 	v->mode = LOCK_MODE_EX;
 }
 
+/* The first token from `base` on that has the lowest free number. A permit takes no range of tokens: the floor is common
+ * to all keys, and an era would be over after 2^32 permits. */
+static uint64_t next_permit(const struct tables *t, const struct lock_value *v)
+{
+	struct permit_set set = { 0 };
+	uint32_t word = 0;
+
+	for (uint32_t at = v->holder; at; at = tables_wait(t, at)->next)
+		permit_set_add(&set, tables_wait(t, at)->base);
+	while (set.taken[word] == UINT64_MAX) /* number 1023 is never taken */
+		word++;
+	uint32_t number =
+		MUTANT(PERMIT_NUMBER_BY_COUNT) ? v->holders : word * 64 + (uint32_t)__builtin_ctzll(~set.taken[word]);
+
+	return v->base + permit_number(number - v->base);
+}
+
 /* Turns a waiter into the first of the holders. */
 static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v, uint32_t wait)
 {
@@ -117,11 +163,12 @@ static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v,
 	ASSERT(v->base != 0);
 	ASSERT(v->mode != LOCK_MODE_EX);
 	w.delegation = v->delegation = next_delegation(t, u);
-	w.base = v->base;
+	v->limit = w.limit;
+	w.base = v->limit ? next_permit(t, v) : v->base;
 	w.next = v->holder;
 	table_wait_set(t, u, wait, &w);
 	v->mode = LOCK_MODE_PR;
-	v->base += LOCK_SHARED_RANGE;
+	v->base = w.base + (v->limit ? !MUTANT(PERMIT_TOKEN_AGAIN) : LOCK_SHARED_RANGE);
 	v->holder = wait;
 	v->holders++;
 }
@@ -147,7 +194,7 @@ bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct loc
 		struct table_wait w = *tables_wait(t, at);
 		bool alive = lock_queue_alive(t, &w) || MUTANT(GRANT_TO_DEAD_HOST);
 
-		if (alive && w.mode == LOCK_MODE_EX && v->holders)
+		if (alive && !lock_value_fits(v, lock_wait_access(&w)))
 			break;
 		ASSERT(v->waiting != 0);
 		v->waiting--;

@@ -20,13 +20,18 @@ uint32_t lock_queue_find(const struct tables *t, uint32_t row, uint16_t host, ui
 void lock_queue_remove(struct tables *t, struct undo *u, uint32_t row, uint32_t wait, uint32_t before);
 /* False: the pool is empty. */
 bool lock_queue_append(struct tables *t, struct undo *u, uint32_t row, uint16_t host, uint64_t incarnation,
-		       uint8_t mode);
+		       struct lock_access wanted);
 /* Whether the entry's incarnation is registered and not down. */
 bool lock_queue_alive(const struct tables *t, const struct table_wait *w);
 
 /* ---- shared holders, newest first ---- */
 
+/* An entry of a host and the one before it; 0: none. A host may have many permits: these find its newest entry, the one
+ * of a delegation, and the newest of an ended incarnation. */
 uint32_t lock_queue_holder(const struct tables *t, const struct lock_value *v, uint16_t host, uint32_t *ret_before);
+uint32_t lock_queue_delegated(const struct tables *t, const struct lock_value *v, uint16_t host, uint64_t delegation,
+			      uint32_t *ret_before);
+uint32_t lock_queue_ended(const struct tables *t, const struct lock_value *v, uint16_t host, uint32_t *ret_before);
 /* `before`: the holder before it; 0: it is the first. The caller frees the entry after it has published the value. */
 void lock_queue_remove_holder(struct tables *t, struct undo *u, struct lock_value *v, uint32_t holder, uint32_t before);
 
@@ -39,8 +44,8 @@ void lock_queue_grant(struct tables *t, struct undo *u, struct lock_value *v, ui
 /* Makes a host that does not wait a shared holder. The pool has a free entry. */
 void lock_queue_grant_shared(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host,
 			     uint64_t incarnation);
-/* Grants the lock to all waiters at the head that are compatible with its holders, and drops entries of ended
- * incarnations on the way. Afterwards the head is empty or incompatible. True if the lock was granted to a host. */
+/* Grants the lock to all waiters at the head that fit with its holders, and drops entries of ended
+ * incarnations on the way. Afterwards the head is empty or does not fit. True if the lock was granted to a host. */
 bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v);
 
 #endif

@@ -91,7 +91,8 @@ bool lock_table_hold(const struct tables *t, uint32_t row, uint16_t host, struct
 		hold.delegation = tables_wait(t, holder)->delegation;
 		hold.incarnation = tables_wait(t, holder)->incarnation;
 		hold.base = tables_wait(t, holder)->base;
-		hold.range = LOCK_SHARED_RANGE;
+		hold.limit = lock_value_limit(&v);
+		hold.range = hold.limit ? 1 : LOCK_SHARED_RANGE;
 	}
 	*ret = hold;
 	return true;
@@ -116,19 +117,24 @@ static uint32_t make_row(struct tables *t, struct undo *u, const void *key, uint
 	return row;
 }
 
+static struct lock_access wanted_by(const struct lock_request *q)
+{
+	return (struct lock_access){ q->mode, q->limit };
+}
+
 /* Puts the request at the end of the queue and serves that: who can have it at once has it then. */
 static enum lock_outcome enqueue(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v,
 				 const struct lock_request *q)
 {
+	uint64_t before = t->agreed.delegations;
 	struct lock_hold hold;
 
-	if (!lock_queue_append(t, u, row, q->host, q->incarnation, q->mode))
+	if (!lock_queue_append(t, u, row, q->host, q->incarnation, wanted_by(q)))
 		return LOCK_FULL;
 	v->waiting++;
 	lock_queue_serve(t, u, row, v);
 	table_set(t, u, row, v);
-	return lock_table_hold(t, row, q->host, &hold) && hold.incarnation == q->incarnation ? LOCK_GRANTED
-											     : LOCK_QUEUED;
+	return lock_table_hold(t, row, q->host, &hold) && hold.delegation > before ? LOCK_GRANTED : LOCK_QUEUED;
 }
 
 static bool waits_left(const struct tables *t)
@@ -174,18 +180,19 @@ static enum lock_outcome acquire_died(struct tables *t, struct undo *u, uint32_t
 }
 
 /* A place in the queue, or a share, of an earlier incarnation of this host is dropped, and the new one queues at the
- * end. A host never has both. (What an earlier incarnation holds in EX ends by its clean-up alone.) */
+ * end. A host never has both. (What an earlier incarnation holds in EX, and its permits, end by its clean-up alone.) */
 static enum lock_outcome acquire_queue(struct tables *t, struct undo *u, uint32_t row, const struct lock_request *q)
 {
 	struct lock_value v = table_value(t, row);
 	uint32_t before, wait = lock_queue_find(t, row, q->host, &before), holder = 0;
 
 	if (wait && tables_wait(t, wait)->incarnation == q->incarnation)
-		return tables_wait(t, wait)->mode == q->mode ? LOCK_QUEUED : LOCK_BUSY;
+		return lock_access_equal(lock_wait_access(tables_wait(t, wait)), wanted_by(q)) ? LOCK_QUEUED
+											       : LOCK_BUSY;
 	if (wait) {
 		lock_queue_remove(t, u, row, wait, before);
 		v.waiting--;
-	} else if (v.mode == LOCK_MODE_PR && (holder = lock_queue_holder(t, &v, q->host, &before))) {
+	} else if (!lock_value_limit(&v) && (holder = lock_queue_holder(t, &v, q->host, &before))) {
 		lock_queue_remove_holder(t, u, &v, holder, before);
 		table_set(t, u, row, &v);
 		table_wait_free(t, u, holder);
@@ -203,16 +210,16 @@ enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const str
 	struct lock_value v;
 	struct lock_hold hold;
 
-	ASSERT(q->mode == LOCK_MODE_EX || q->mode == LOCK_MODE_PR);
+	ASSERT(lock_access_valid(q->mode, q->limit));
 	if (!row)
 		return acquire_free(t, u, q, key, len, ret_row);
 	*ret_row = row;
 	v = table_value(t, row);
 	if (!v.delegation)
 		return acquire_died(t, u, row, q);
-	if (lock_table_hold(t, row, q->host, &hold) && hold.incarnation == q->incarnation)
-		return hold.mode == q->mode ? LOCK_GRANTED : LOCK_BUSY;
-	if (q->try_only && (v.mode != LOCK_MODE_PR || q->mode != LOCK_MODE_PR || v.waiting))
+	if (lock_table_hold(t, row, q->host, &hold) && hold.incarnation == q->incarnation && !hold.limit)
+		return hold.mode == q->mode && !q->limit ? LOCK_GRANTED : LOCK_BUSY;
+	if (q->try_only && (v.waiting || !lock_value_fits(&v, wanted_by(q))))
 		return LOCK_BUSY;
 	return acquire_queue(t, u, row, q);
 }
@@ -305,10 +312,8 @@ enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t 
 	if (v.mode == LOCK_MODE_EX)
 		return v.delegation == release->delegation && v.host == host ? end_released(t, u, row, release, ret_row)
 									     : LOCK_IGNORED;
-	holder = lock_queue_holder(t, &v, host, &before);
-	if (!holder || tables_wait(t, holder)->delegation != release->delegation)
-		return LOCK_IGNORED;
-	return end_holder(t, u, row, holder, before, ret_row);
+	holder = lock_queue_delegated(t, &v, host, release->delegation, &before);
+	return holder ? end_holder(t, u, row, holder, before, ret_row) : LOCK_IGNORED;
 }
 
 enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
@@ -367,10 +372,10 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 		return v.host == host && (v.incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION))
 			       ? end_owner(t, u, row, LOCK_RANGE, true, &row)
 			       : LOCK_IGNORED;
-	holder = lock_queue_holder(t, &v, host, &before);
-	if (holder && (tables_wait(t, holder)->incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION)))
+	holder = lock_queue_ended(t, &v, host, &before);
+	if (holder)
 		return end_holder(t, u, row, holder, before, &row);
-	/* It waited for EX: those behind it may now share. */
+	/* Its request did not fit: those behind it may. */
 	if (tables_row(t, row)->queue_head && !lock_queue_alive(t, tables_wait(t, tables_row(t, row)->queue_head)))
 		return grant_next(t, u, row, &v, &row);
 	return LOCK_IGNORED;

@@ -4,16 +4,19 @@
  * of the entries.
  *
  * A lock is delegated to one host in exclusive mode (EX; the entry's value names it), or to any number of hosts in
- * shared mode (PR; the value leads to a list of holders, each with a delegation and tokens of its own).
+ * shared mode (PR; the value leads to a list of holders, each with a delegation and tokens of its own). A
+ * semaphore is a shared lock with a limit: each holder in its list is one permit, with one token.
  *
  * Invariants:
  *   - an entry exists while its lock is delegated (delegation != 0), or to remember that the last exclusive holder died
  *     (delegation 0, LOCK_DIED, in the died list, no queue);
  *   - a host is at most once in a wait queue, with its incarnation; entries of ended incarnations are skipped at the
  *     head;
- *   - a host is at most once in a shared entry, as a holder or as a waiter;
- *   - a waiter that is compatible with the current holders is granted at once: the queue of a shared lock has a waiter
- *     for EX at its head, so later readers wait behind it (until its host's clean-up, if that host has ended);
+ *   - a host is at most once in a shared entry, as a holder or as a waiter; but it may have any number of
+ *     permits, and wait beside them;
+ *   - the permits of a semaphore have different numbers below its limit;
+ *   - the head of a queue is granted as soon as lock_fits() says so. Later requests wait behind it even if they fit
+ *     (until its host's clean-up, if that host has ended);
  *   - every token of a delegation lies in [base, base + LOCK_RANGE), in PR in [base, base + LOCK_SHARED_RANGE) (or
  *     below, after a direct hand-off whose sender was cleaned up: tools/paxshmd/agent/locks/direct_handoff.c). The next
  *     delegation of the key begins behind the tokens used, behind the whole range after PR. An entry that is removed
@@ -43,8 +46,9 @@ enum lock_outcome {
 
 struct lock_request {
 	uint16_t host;
-	uint8_t mode;  /* LOCK_MODE_EX or LOCK_MODE_PR */
-	bool try_only; /* does not wait */
+	uint8_t mode;   /* LOCK_MODE_EX or LOCK_MODE_PR */
+	bool try_only;  /* does not wait */
+	uint16_t limit; /* of a semaphore; 0: none */
 	uint64_t incarnation;
 };
 
@@ -77,16 +81,17 @@ enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t 
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				    uint32_t *ret_row);
 
-/* Ends what an ended incarnation of `host` has here: exclusive mode (as a death), its share, or a place at the head
+/* Ends what an ended incarnation of `host` has here: exclusive mode (as a death), its share, one permit, or a place at the head
  * of the queue that keeps others from sharing. LOCK_FREED, LOCK_PASSED, or LOCK_IGNORED: nothing. */
 enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32_t row, uint16_t host);
 
-/* What a host holds of a lock, in whatever incarnation. */
+/* What a host holds of a lock, in whatever incarnation. Of a semaphore: its newest permit. */
 struct lock_hold {
 	uint64_t delegation; /* named by its release */
 	uint64_t incarnation;
 	uint64_t base; /* its tokens: [base, base + range) */
 	uint32_t range;
+	uint16_t limit;
 	uint8_t mode;
 	bool died; /* the last exclusive holder died, and no exclusive holder was told since */
 };

@@ -19,7 +19,7 @@
 #define PAXSHM_SHM_TABLE_TABLE_H
 
 #include "lib/base/undo.h"
-#include "shm/layout.h"
+#include "shm/lock_access.h"
 
 struct table_capacity { /* agreed for the whole cluster; each 1 .. TABLE_ROWS_MAX */
 	uint32_t rows;  /* locks that are held or waited for at once */
@@ -171,7 +171,8 @@ static inline uint64_t name_claim_hash(const void *key, uint32_t len)
 
 static inline uint64_t claim_word(uint64_t hash, uint32_t gen, uint32_t slot, unsigned shown, uint8_t mode)
 {
-	return hash << 32 | (uint64_t)(gen & 0xfff) << 20 | (slot & 0xfff) << 8 | (shown & 0xf) << 4 | (mode & 0xf);
+	return hash << 32 | (shown & CLAIM_PERMIT ? 1u << 31 : 0) | (gen & 0x7ff) << 20 | (slot & 0xfff) << 8 |
+	       (shown & 0xf) << 4 | (mode & 0xf);
 }
 
 /* ---- the writer ---- */
@@ -279,6 +280,7 @@ struct claim_seen {
 	uint32_t slot;
 	enum claim_shown shown;
 	uint8_t mode;
+	bool permit; /* see struct claim_row */
 	uint64_t since_ns;
 };
 

@@ -142,6 +142,22 @@ static const char *check_queue(const struct tables *t, const struct table_row *r
 	return n == waiting ? NULL : "a queue has another length than its row says";
 }
 
+/* A host may have many, and may wait for more. */
+static const char *check_permits(const struct tables *t, const struct lock_value *v)
+{
+	struct permit_set set = { 0 };
+
+	for (uint32_t i = v->holder; i; i = tables_wait(t, i)->next) {
+		const struct table_wait *w = tables_wait(t, i);
+
+		if (permit_number(w->base) >= v->limit || !permit_set_add(&set, w->base))
+			return "a permit above the limit, or two with one number";
+		if (w->next && tables_wait(t, w->next)->delegation >= w->delegation)
+			return "permits are not in the order of their delegations";
+	}
+	return NULL;
+}
+
 static const char *check_holders(const struct tables *t, const struct lock_value *v, struct census *waits,
 				 struct seen *seen)
 {
@@ -155,7 +171,7 @@ static const char *check_holders(const struct tables *t, const struct lock_value
 			return "a holder has not what its row says";
 		if (tables_wait(t, i)->base >= v->base)
 			return "a holder's tokens are still to be given";
-		if (seen_again(seen, tables_wait(t, i)->host))
+		if (!lock_value_limit(v) && seen_again(seen, tables_wait(t, i)->host))
 			return "a host stands twice in a row";
 		census_add(waits, i);
 		n++;
@@ -164,7 +180,7 @@ static const char *check_holders(const struct tables *t, const struct lock_value
 		return "a list of holders has another length than its row says";
 	if ((v->mode == LOCK_MODE_PR) != (n != 0) || (n && v->host))
 		return "a lock is shared by nobody, or beside an owner";
-	return NULL;
+	return lock_value_limit(v) ? check_permits(t, v) : NULL;
 }
 
 static bool on_died_list(const struct lock_value *value)

@@ -193,6 +193,7 @@ static uint32_t look_at_queue(const struct tables *t, uint32_t row, struct table
 
 		if (n < max) {
 			ret[n].incarnation = atom_load_acquire(&wait->incarnation);
+			ret[n].limit = atom_load_acquire(&wait->limit);
 			ret[n].next = 0;
 			ret[n].host = atom_load_acquire(&wait->host);
 			ret[n].mode = atom_load_acquire(&wait->mode);
@@ -243,6 +244,7 @@ static bool read_claim(const struct claim_row *row, uint64_t hash, enum claim_sh
 	ret->slot = word >> 8 & 0xfff;
 	ret->shown = shown;
 	ret->mode = word & 0xf;
+	ret->permit = word >> 31 & 1;
 	return atom_load_acquire(&row->word) == word;
 }
 

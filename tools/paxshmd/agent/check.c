@@ -27,8 +27,27 @@ static const char *check_request_row(const struct agent *a, uint32_t i)
 		return NULL; /* it is the previous agent's */
 	if (!shown)
 		return row->word ? "a request that is shown and neither waits nor shares" : NULL;
+	if (r->op == REQUEST_PERMIT)
+		shown |= CLAIM_PERMIT;
 	if (row->word != claim_word(a->state.locks[r->lock].hash, r->gen, r->session, shown, (uint8_t)r->mode))
 		return "a request that is shown wrongly";
+	return NULL;
+}
+
+/* Newest first, each with a delegation of its own. */
+static const char *check_permits(const struct agent *a, const struct host_lock *l)
+{
+	uint64_t newer = l->delegation + (l->state != HOST_LOCK_PERMITTED);
+
+	if (!l->limit || l->name)
+		return "a lock that is shared without a delegation";
+	for (uint32_t i = l->sharers; i; i = a->state.requests[i].next) {
+		const struct request *r = &a->state.requests[i];
+
+		if (r->op != REQUEST_PERMIT || !r->number || r->number >= newer || permit_number(r->token) >= l->limit)
+			return "a permit without a delegation of its own";
+		newer = r->number;
+	}
 	return NULL;
 }
 
@@ -53,8 +72,10 @@ static const char *check_host_lock(const struct agent *a, uint32_t i)
 	for (uint32_t r = l->sharers; r; r = a->state.requests[r].next)
 		if (a->state.requests[r].state != REQUEST_SHARING || a->state.requests[r].lock != i)
 			return "a request among the sharers that does not share";
-	if (l->sharers && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR ||
-			   l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE)))
+	if (permits_remain(l) && check_permits(a, l))
+		return check_permits(a, l);
+	if (l->sharers && l->state == HOST_LOCK_DELEGATED &&
+	    (l->mode != LOCK_MODE_PR || l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE)))
 		return "a lock that is shared without a delegation";
 	if (l->conversion && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR))
 		return "a conversion without a delegation";

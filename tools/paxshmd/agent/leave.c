@@ -19,9 +19,13 @@ static bool may_hold_locks(const struct agent *a)
 {
 	if (a->state.header->first_number != a->state.header->next_number)
 		return true;
-	for (uint32_t i = 1; i <= a->state.header->locks_high; i++)
-		if (a->state.locks[i].key_len && a->state.locks[i].state == HOST_LOCK_DELEGATED)
+	for (uint32_t i = 1; i <= a->state.header->locks_high; i++) {
+		const struct host_lock *l = &a->state.locks[i];
+
+		if (l->key_len &&
+		    (l->state == HOST_LOCK_DELEGATED || (permits_remain(l) && !MUTANT(LEAVE_WITH_PERMITS))))
 			return true;
+	}
 	return false;
 }
 

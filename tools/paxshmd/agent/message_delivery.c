@@ -174,10 +174,9 @@ static int session_of_holder(const struct agent *a, const uint8_t *key, uint32_t
 {
 	uint32_t lock = snapshot_installing(a) || !leases_valid(a) ? 0 : host_lock_find(a, false, key, len);
 
-	if (!lock || a->state.locks[lock].state != HOST_LOCK_DELEGATED)
+	if (!lock || !host_lock_is_here(&a->state.locks[lock]))
 		return is_free_at_leader(a, key, len) ? -ESRCH : MESSAGE_MOVED;
-	struct holder holder =
-		a->state.locks[lock].mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
+	struct holder holder = query_holder_here(a, key, len);
 	uint32_t slot = holder.pid ? session_of_process(a, holder.session, holder.pid, holder.start) : 0;
 
 	if (!slot && holder.pid)

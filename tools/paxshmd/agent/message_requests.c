@@ -12,7 +12,7 @@ static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 {
 	uint32_t lock = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
 
-	if (lock && a->state.locks[lock].state == HOST_LOCK_DELEGATED)
+	if (lock && host_lock_is_here(&a->state.locks[lock]))
 		return a->config.self;
 	if (a->quorum.none)
 		return -ENETUNREACH;

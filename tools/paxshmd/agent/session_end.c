@@ -31,6 +31,8 @@ static void drop_request(struct agent *a, uint32_t i, bool died)
 
 	if (shared && died)
 		name_holder_died(a, lock);
+	if (shared)
+		permit_holder_leaves(a, i);
 	request_unlink(a, i);
 	request_free(a, i);
 	if (!(MUTANT(DEAD_SHARER_NO_SETTLE) && shared))

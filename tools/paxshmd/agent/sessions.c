@@ -29,7 +29,7 @@ static struct session_record *session_of(struct agent *a, uint32_t slot)
 static void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *r,
 			    const struct name_report *report)
 {
-	bool known = !r->mode || r->mode == LOCK_MODE_EX || r->mode == LOCK_MODE_PR;
+	bool known = !r->mode || lock_access_valid(r->mode, 0);
 	uint32_t i = known ? request_new(a, slot, r) : 0;
 	uint32_t lock;
 
@@ -93,6 +93,7 @@ static void release(struct agent *a, uint32_t slot, const struct ring_request *r
 		return;
 	}
 	lock = a->state.requests[i].lock;
+	permit_holder_leaves(a, i);
 	request_unlink(a, i);
 	request_free(a, i);
 	settle_lock(a, lock);
@@ -147,6 +148,7 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 		return "the program repeated a request that is still waiting";
 	switch (r->op) {
 	case REQUEST_ACQUIRE:
+	case REQUEST_PERMIT:
 		if (r->more)
 			return acquire_with_report(a, slot, r);
 		session_acquire(a, slot, r, NULL);

@@ -68,11 +68,14 @@ struct request {
 	uint32_t session, call, lock;
 	uint32_t next, prev; /* in a list of the host lock; next also in the free list */
 	uint32_t session_next, session_prev;
-	uint32_t mode;     /* of an acquisition: LOCK_MODE_ */
-	uint64_t token;    /* SHARING; REPORTING: of the start that it is about */
+	uint32_t mode; /* of an acquisition: LOCK_MODE_ */
+	union {
+		uint64_t token; /* SHARING; REPORTING: of the start that it is about */
+		uint64_t limit; /* a REQUEST_PERMIT that is WAITING or QUERYING: of its semaphore */
+	};
 	uint64_t since_ns; /* when it came into its state; QUERY_SENT: when to ask again */
 	/* QUERY_INDEX_SENT: of the message; later: 1 if the holder in the tables has released it. WATCHING: the
-	 * name_version() that its program has seen. REPORTING: of the command. */
+	 * name_version() that its program has seen. REPORTING: of the command. SHARING: the delegation of a permit. */
 	uint64_t number;
 	uint64_t give_up_ns; /* QUERYING: when to answer with what is known by then */
 };
@@ -84,6 +87,7 @@ enum host_lock_state {
 	HOST_LOCK_ACQUIRING,  /* ACQUIRE is under way, or applied and queued */
 	HOST_LOCK_CANCELLING, /* CANCEL is under way */
 	HOST_LOCK_DELEGATED,  /* delegated to this host */
+	HOST_LOCK_PERMITTED,  /* a permit was granted, and no request has it yet: locks/permits.c */
 };
 
 /* Of a host lock in PR whose delegation is still exclusive. locks/convert.c has the diagram. */
@@ -109,18 +113,23 @@ struct host_lock {
 		uint32_t former_key_len; /* of a free record */
 	};
 	uint32_t mode; /* DELEGATED: LOCK_MODE_; of a name PR, because a request holds it and not the gate */
-	uint32_t sharers, shared_tokens; /* DELEGATED in PR: SHARING requests, and how many tokens were given */
+	uint32_t sharers, shared_tokens; /* SHARING requests; DELEGATED in PR: how many tokens were given */
 	uint32_t watches;                /* of a name: WATCHING and REPORTING requests */
 	uint8_t name;                    /* the key is a name's: locks/name.c */
-	uint8_t died;                    /* of a name, DELEGATED: a holder died, and nobody was told since */
+	uint8_t died;                    /* a name, DELEGATED; PERMITTED: a holder died, and nobody was told since */
 	uint8_t stopped;                 /* of a name: those who wait are refused */
-	uint8_t spare[4];
-	uint8_t conversion; /* DELEGATED: enum conversion */
+	uint8_t conversion;              /* DELEGATED: enum conversion */
+	uint16_t limit; /* of the last ACQUIRE, and so of the permits of this host; 0: it was for a lock */
+	uint8_t spare[2];
 	uint64_t hash;
-	uint64_t number;          /* of the last command about this key */
-	uint64_t delegation;      /* DELEGATED; in EX, the terms of the gate say what it allows */
-	uint64_t base;            /* DELEGATED: of its tokens */
-	uint64_t remote_since_ns; /* DELEGATED: since when another host waits, CLOCK_MONOTONIC; 0: none does */
+	uint64_t number; /* of the last command about this key */
+	/* DELEGATED; in EX, the terms of the gate say what it allows. Otherwise that of the newest permit; 0: none */
+	uint64_t delegation;
+	uint64_t base; /* DELEGATED: of its tokens; PERMITTED: the token */
+	union {
+		uint64_t remote_since_ns; /* DELEGATED: since when another host waits, CLOCK_MONOTONIC; 0: none does */
+		uint64_t owed_from;       /* otherwise: the newest permit whose RELEASE found no room; 0: none */
+	};
 	uint8_t key[KEY_MAX + 1];
 };
 

@@ -75,12 +75,14 @@ void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock
 	settle_lock(a, i);
 }
 
-static bool is_granted_here(const struct agent *a, const struct tables *t, uint32_t row)
+/* Permits that the host lock has seen before do not count. */
+static bool is_granted_here(const struct agent *a, const struct host_lock *l, uint32_t row)
 {
 	struct lock_hold hold;
 
-	return row && lock_table_hold(t, row, a->config.self, &hold) &&
-	       hold.incarnation == a->state.header->incarnation;
+	return row && lock_table_hold(host_lock_table(a, l->name), row, a->config.self, &hold) &&
+	       hold.incarnation == a->state.header->incarnation &&
+	       (!hold.limit || hold.delegation > l->delegation || MUTANT(PERMIT_GRANTED_TWICE));
 }
 
 void cluster_cancel_applied(struct agent *a, const struct command *c)
@@ -92,7 +94,7 @@ void cluster_cancel_applied(struct agent *a, const struct command *c)
 		return;
 	/* No command of this host about the key is under way behind the CANCEL. So a grant in the table came before it,
 	 * perhaps unseen in a snapshot. */
-	if (is_granted_here(a, t, row) && !MUTANT(CANCEL_GRANTED_WAIT)) {
+	if (is_granted_here(a, host_lock_of(a, i), row) && !MUTANT(CANCEL_GRANTED_WAIT)) {
 		cluster_granted(a, c->names, row);
 		return;
 	}
@@ -179,7 +181,7 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 	struct host_lock *l = host_lock_of(a, i);
 	const struct tables *t = host_lock_table(a, l->name);
 	uint32_t row = host_lock_row(a, l);
-	bool granted = is_granted_here(a, t, row);
+	bool granted = is_granted_here(a, l, row);
 
 	host_lock_publish_gate(a, i); /* a snapshot does not name gates */
 	if (l->state == HOST_LOCK_DELEGATED) {
@@ -188,8 +190,8 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 			convert_applied(a, i, last_number);
 		return;
 	}
-	if (l->state == HOST_LOCK_NONE || l->number > last_number)
-		/* the answer is still to come, and a grant in the table is the one that this host is releasing */
+	if (l->state == HOST_LOCK_NONE || l->state == HOST_LOCK_PERMITTED || l->number > last_number)
+		/* no answer is due, or it is still to come: a grant in the table is one that this host knows */
 		return;
 	if (granted) {
 		cluster_granted(a, l->name, row);

@@ -64,7 +64,9 @@ void delegation_granted(struct agent *a, uint32_t i, uint32_t row)
 		table_set(a->tables, &a->undo, row, &v);
 	}
 	table_set_gate(a->tables, &a->undo, row, i);
-	if (l->state == HOST_LOCK_DELEGATED && l->queued)
+	if (hold.limit)
+		permit_granted(a, i, &hold);
+	else if (l->state == HOST_LOCK_DELEGATED && l->queued)
 		confirm(a, i, &hold);
 	else if (l->state != HOST_LOCK_DELEGATED || l->delegation != hold.delegation) /* else it is known */
 		delegation_begin(a, i, &hold);

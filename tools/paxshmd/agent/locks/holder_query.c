@@ -38,7 +38,7 @@ static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 	put_u32(&w, i);
 	put_u32(&w, r->gen);
 	/* a try gets the lock if nobody uses it there */
-	put_u8(&w, r->op == REQUEST_ACQUIRE || must_release_unused(a, r, to));
+	put_u8(&w, request_acquires(r->op) || must_release_unused(a, r, to));
 	put_u8(&w, l->key_len);
 	put_bytes(&w, l->key, l->key_len);
 	routed_frame_send(a, to, &w);
@@ -81,9 +81,9 @@ static struct holder local_holder(const struct agent *a, uint32_t lock)
 {
 	const struct host_lock *l = &a->state.locks[lock];
 
-	if (l->state != HOST_LOCK_DELEGATED)
-		return (struct holder){ .host = a->config.self };
-	return l->mode == LOCK_MODE_PR ? shared_holder(a, lock) : exclusive_holder(a, lock);
+	bool at_gate = l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX;
+
+	return at_gate ? exclusive_holder(a, lock) : shared_holder(a, lock);
 }
 
 struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint32_t len)
@@ -140,7 +140,7 @@ static void look(struct agent *a, uint32_t i)
 	bool alone = l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX;
 	uint16_t other = v.delegation && !alone ? host_to_ask(a, r, &v) : 0;
 
-	if (!v.delegation) {
+	if (!v.delegation || (r->op == REQUEST_PERMIT && !v.waiting && lock_value_fits(&v, request_access(r)))) {
 		answer_not_held(a, i);
 	} else if (local_holder(a, r->lock).pid) {
 		struct holder holder = local_holder(a, r->lock);
@@ -348,7 +348,7 @@ static void receive_holder_query(struct agent *a, uint16_t from, struct reader *
 	if (!reader_done(r) || !len || !leases_valid(a))
 		return;
 	uint32_t lock = host_lock_find(a, false, key, len);
-	bool delegated = lock && host_lock_of(a, lock)->state == HOST_LOCK_DELEGATED;
+	bool delegated = lock && host_lock_is_here(host_lock_of(a, lock));
 	struct holder holder = delegated ? local_holder(a, lock) : (struct holder){ 0 };
 
 	send_holder_answer(a, from, request, gen,

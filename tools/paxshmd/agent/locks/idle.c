@@ -173,7 +173,7 @@ static void make_room_in_cluster(struct agent *a, const struct ring_request *r)
 
 	if (a->tables->agreed.rows_used + under_way < a->tables->n_rows || MUTANT(NEW_KEY_DISPLACES_NOTHING))
 		return;
-	if (r->op == REQUEST_ACQUIRE && !(r->flags & REQUEST_NAME) && r->key_len && a->config.keep_ns &&
+	if (request_acquires(r->op) && !(r->flags & REQUEST_NAME) && r->key_len && a->config.keep_ns &&
 	    commands_room(a) && !host_lock_find(a, false, r->key, r->key_len))
 		evict_one(a);
 }

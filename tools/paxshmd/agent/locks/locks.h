@@ -21,6 +21,7 @@ uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint3
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);                 /* in its table; 0: none */
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l);      /* of that row; zeros: none */
 uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l);      /* other hosts */
+bool host_lock_is_here(const struct host_lock *l); /* it is delegated to this host, or a process here has a permit */
 bool host_lock_has_room(const struct agent *a);
 uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len); /* 0: no room */
 void host_lock_free(struct agent *a, uint32_t lock);                               /* its state is NONE */
@@ -49,6 +50,14 @@ struct requests {
 
 struct request *request_of(struct agent *a, uint32_t request);
 bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r); /* and nothing else */
+
+/* What a request that is WAITING or QUERYING asks for. */
+static inline struct lock_access request_access(const struct request *r)
+{
+	return (struct lock_access){ (uint8_t)r->mode, r->op == REQUEST_PERMIT ? (uint16_t)r->limit : 0 };
+}
+
+struct lock_access host_lock_wanted(struct agent *a, uint32_t lock); /* by its oldest waiter */
 
 /* 0: no room for it, or for a host lock. */
 uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *r);
@@ -132,6 +141,7 @@ enum settled {
 	SETTLE_NEXT_TURN,   /* more of the same, after other locks had their turn */
 	SETTLE_WITH_ROOM,   /* a command */
 	SETTLE_AFTER_PAUSE, /* another look */
+	SETTLE_ACQUIRE,     /* the permits of this host do not keep it from asking the cluster */
 	SETTLE_RELEASE,     /* nobody here is next: the lock goes back to the cluster. The agent owns its gate */
 };
 
@@ -201,6 +211,13 @@ void convert_finish(struct agent *a, uint32_t lock);         /* also what a pred
 enum settled convert_settle(struct agent *a, uint32_t lock); /* as exclusive_settle(), during a conversion */
 /* This host's commands up to `number` are applied. A CONVERT among them that brought no grant is repeated. */
 void convert_applied(struct agent *a, uint32_t lock, uint64_t number);
+
+/* ---- permits.c: which processes have permits of a semaphore ---- */
+
+bool permits_remain(const struct host_lock *l); /* some whose RELEASE is not issued yet */
+void permit_granted(struct agent *a, uint32_t lock, const struct lock_hold *hold);
+void permit_holder_leaves(struct agent *a, uint32_t request); /* before any SHARING request is released */
+enum settled permits_settle(struct agent *a, uint32_t lock);  /* while permits_remain(); within the current group */
 
 /* ---- settle.c: what happens to a host lock next ---- */
 

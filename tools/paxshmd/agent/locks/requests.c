@@ -27,7 +27,7 @@ static bool is_about_name(const struct ring_request *r)
 bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r)
 {
 	bool needs_one =
-		r->op == REQUEST_ACQUIRE || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH || r->op == REQUEST_STOP;
+		request_acquires(r->op) || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH || r->op == REQUEST_STOP;
 
 	return needs_one && !host_lock_has_room(a) && !requests_full(a) &&
 	       !host_lock_find(a, is_about_name(r), r->key, r->key_len);
@@ -58,6 +58,7 @@ uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *
 		.flags = (uint8_t)r->flags,
 		.op = (uint8_t)r->op,
 		.mode = r->mode ? r->mode : LOCK_MODE_EX,
+		.limit = r->op == REQUEST_PERMIT ? r->target : 0,
 		.session = slot,
 		.call = r->call,
 		.lock = lock,
@@ -108,11 +109,29 @@ static void publish(struct agent *a, uint32_t i)
 		shown = CLAIM_SHOWN_SHARES;
 	else if (r->state == REQUEST_WAITING && !(r->flags & REQUEST_TRY))
 		shown = CLAIM_SHOWN_WAITS;
-	table_show_claim(a->tables, i, r->gen, r->session, shown, (uint8_t)r->mode, shown ? l->hash : 0,
-			 shown ? agent_monotonic_ns(a, r->since_ns) : 0);
+	uint64_t since_ns = shown ? agent_monotonic_ns(a, r->since_ns) : 0;
+
+	if (shown && r->op == REQUEST_PERMIT) {
+		since_ns += permit_number(r->state == REQUEST_SHARING ? r->token : r->limit) -
+			    (uint64_t)permit_number(since_ns);
+		shown |= CLAIM_PERMIT;
+	}
+	table_show_claim(a->tables, i, r->gen, r->session, shown, (uint8_t)r->mode, shown ? l->hash : 0, since_ns);
 }
 
 /* ---- the lists of a host lock ---- */
+
+/* Those at the gate want EX. */
+struct lock_access host_lock_wanted(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+	uint32_t record = gate_oldest_waiter(a, i);
+
+	if (!l->head || (record && atom_load_relaxed(&a->gates.records[record].since_ns) <
+					   agent_monotonic_ns(a, request_of(a, l->head)->since_ns)))
+		return (struct lock_access){ .mode = LOCK_MODE_EX };
+	return request_access(request_of(a, l->head));
+}
 
 void request_wait(struct agent *a, uint32_t i)
 {

@@ -11,6 +11,8 @@
  * A lock is wanted while a request or a waiter at its gate waits for it. Once RELEASE is issued the delegation is over
  * for this host, although it is not applied yet: the gate stays closed, and the next ACQUIRE stands behind the RELEASE
  * in the log. The next host in the wait queue gets the lock at once (direct_handoff.c).
+ *
+ * A permit of a semaphore leads to PERMITTED instead of DELEGATED: permits.c.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -45,28 +47,24 @@ static bool is_wanted(struct agent *a, uint32_t i)
 	return host_lock_of(a, i)->head || is_wanted_at_gate(a, i);
 }
 
-/* The mode that the oldest waiter wants. Those at the gate want EX. */
-static uint8_t wanted_mode(struct agent *a, uint32_t i)
-{
-	const struct host_lock *l = host_lock_of(a, i);
-	uint32_t record = gate_oldest_waiter(a, i);
-
-	if (!l->head || (record && atom_load_relaxed(&a->gates.records[record].since_ns) <
-					   agent_monotonic_ns(a, request_of(a, l->head)->since_ns)))
-		return LOCK_MODE_EX;
-	return (uint8_t)request_of(a, l->head)->mode;
-}
-
 bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
 	if (tokens_exhausted(a, i))
 		return false;
-	c->mode = wanted_mode(a, i);
+	struct lock_access wanted = host_lock_wanted(a, i);
+
+	c->mode = wanted.mode;
+	if (wanted.limit) {
+		c->flags |= COMMAND_LIMIT;
+		c->limit = wanted.limit;
+	}
 	c->flags |= l->n_blocking || is_wanted_at_gate(a, i) ? 0 : COMMAND_TRY;
 	if (!settle_issue(a, l, c))
 		return false;
+	if (l->limit != wanted.limit)
+		CHANGE(l->limit, wanted.limit);
 	CHANGE(l->queued, 0);
 	CHANGE(l->state, c->flags & COMMAND_TRY ? HOST_LOCK_TRYING : HOST_LOCK_ACQUIRING);
 	return true;
@@ -112,6 +110,16 @@ static enum settled acquire(struct agent *a, uint32_t i)
 	return tokens_exhausted(a, i) ? refuse_without_tokens(a, i) : SETTLE_WITH_ROOM;
 }
 
+/* The request for which the host has asked is gone, and the next one has another limit. If the host stayed in the queue,
+ * it could keep all hosts from a semaphore's free permits until the last holder has left. */
+static bool asks_for_other_limit(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+
+	return (l->limit || (l->head && request_of(a, l->head)->op == REQUEST_PERMIT)) &&
+	       host_lock_wanted(a, i).limit != l->limit;
+}
+
 static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -119,7 +127,7 @@ static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
 
 	if (l->queued && !settle_query_tries(a, i)) /* another host has it: which process? */
 		return SETTLE_NEXT_TURN;
-	if (is_wanted(a, i))
+	if (is_wanted(a, i) && !asks_for_other_limit(a, i))
 		return SETTLED;
 	if (!settle_issue(a, l, &c))
 		return SETTLE_WITH_ROOM;
@@ -191,13 +199,18 @@ static enum settled settle_delegated(struct agent *a, uint32_t i)
 
 static enum settled settle_state(struct agent *a, uint32_t i)
 {
-	uint8_t state = host_lock_of(a, i)->state;
+	const struct host_lock *l = host_lock_of(a, i);
+	uint8_t state = l->state;
 
 	/* Before the cluster is asked, and even while the lock is delegated here. */
-	if (a->quorum.none && (state == HOST_LOCK_NONE || state == HOST_LOCK_DELEGATED) &&
+	if (a->quorum.none && (state == HOST_LOCK_NONE || state >= HOST_LOCK_DELEGATED) &&
 	    !requests_refuse(a, i, REQUEST_RETURN, -ENETUNREACH, NULL))
 		return SETTLE_NEXT_TURN;
-	switch (state) {
+	enum settled next = permits_remain(l) ? permits_settle(a, i) : SETTLE_ACQUIRE;
+
+	if (next != SETTLE_ACQUIRE)
+		return next;
+	switch (l->state) {
 	case HOST_LOCK_NONE: return acquire(a, i);
 	case HOST_LOCK_ACQUIRING: return cancel_unless_wanted(a, i);
 	case HOST_LOCK_DELEGATED: return settle_delegated(a, i);
@@ -209,8 +222,8 @@ static bool is_unused(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 
-	return l->state == HOST_LOCK_NONE && !l->sharers && !l->granting && !l->head && !l->queries && !l->watches &&
-	       !is_wanted_at_gate(a, i);
+	return l->state == HOST_LOCK_NONE && !l->sharers && !l->owed_from && !l->granting && !l->head && !l->queries &&
+	       !l->watches && !is_wanted_at_gate(a, i);
 }
 
 static enum settled settle(struct agent *a, uint32_t i)
@@ -243,7 +256,7 @@ bool settle_query_tries(struct agent *a, uint32_t lock)
 
 void settle_lock(struct agent *a, uint32_t i)
 {
-	if (host_lock_of(a, i)->state == HOST_LOCK_DELEGATED)
+	if (host_lock_of(a, i)->state >= HOST_LOCK_DELEGATED)
 		settle_next_turn(a, i);
 	else
 		settle_one(a, i);

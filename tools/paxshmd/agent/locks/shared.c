@@ -4,8 +4,8 @@
  * successor can count them after any death.
  *
  * Nobody overtakes a waiter that wants the lock exclusively. Requests are granted in their order up to the first that
- * wants EX, or that is younger than a waiter at the gate, or than another host that waits (which wants EX, or it would
- * share the lock). When the last holder has released, the lock goes back to the cluster and is requested anew in the
+ * does not fit, or that is younger than a waiter at the gate, or than another host that waits (which does not fit, or it
+ * would share the lock). When the last holder has released, the lock goes back to the cluster and is requested anew in the
  * mode that the next waiter wants.
  */
 #include "tools/paxshmd/agent/internal.h"
@@ -22,6 +22,11 @@ struct holder shared_holder(const struct agent *a, uint32_t i)
 	return session_holder(a, r->session, r->token, agent_monotonic_ns(a, r->since_ns));
 }
 
+static bool fits(const struct request *r)
+{
+	return lock_fits((struct lock_access){ .mode = LOCK_MODE_PR }, 0, request_access(r));
+}
+
 static bool may_share(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -29,7 +34,7 @@ static bool may_share(struct agent *a, uint32_t i)
 	uint64_t since_ns = r ? agent_monotonic_ns(a, r->since_ns) : 0;
 	uint32_t record = gate_oldest_waiter(a, i);
 
-	if (!r || r->mode != LOCK_MODE_PR || l->shared_tokens == LOCK_SHARED_RANGE)
+	if (!r || !fits(r) || l->shared_tokens == LOCK_SHARED_RANGE)
 		return false;
 	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns &&
 	    !MUTANT(READER_PASSES_LOCAL_WRITER))
@@ -58,13 +63,12 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	agent_commit(a);
 }
 
-/* A try for EX does not wait, so it must not stop shared requests behind it. */
+/* A try that does not fit does not wait, so it must not stop shared requests behind it. */
 static bool oldest_tries_in_vain(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 
-	return l->sharers && l->head && request_of(a, l->head)->mode != LOCK_MODE_PR &&
-	       request_of(a, l->head)->flags & REQUEST_TRY;
+	return l->sharers && l->head && !fits(request_of(a, l->head)) && request_of(a, l->head)->flags & REQUEST_TRY;
 }
 
 static void refuse_oldest(struct agent *a, uint32_t i)

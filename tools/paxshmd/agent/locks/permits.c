@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * permits: the host lock of a semaphore.
+ *
+ * Each permit is a delegation of its own. It serves one request, and is never kept idle or handed to another process:
+ * so hosts take turns, and each holder has a new token. The holder is a request in REQUEST_SHARING with the delegation
+ * in `number`. The gate stays closed.
+ *
+ * The state of the host lock is about the next permit only. The host asks for one at a time, and only while its oldest
+ * waiter fits with the permits that it has:
+ *
+ *	NONE --- ACQUIRE ---> ACQUIRING --- granted ---> PERMITTED --- given to the oldest request, or released ---> NONE
+ *
+ * A permit's RELEASE leaves the state and the `number` of the host lock alone, because an ACQUIRE may be under way.
+ */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#include <errno.h>
+
+bool permits_remain(const struct host_lock *l)
+{
+	return l->state != HOST_LOCK_DELEGATED && (l->sharers || l->owed_from || l->state == HOST_LOCK_PERMITTED);
+}
+
+/* ---- releasing ---- */
+
+static bool issue_release(struct agent *a, const struct host_lock *l, uint64_t delegation)
+{
+	struct command c = { .kind = COMMAND_RELEASE, .release = { .delegation = delegation }, .key_len = l->key_len };
+
+	memcpy(c.key, l->key, l->key_len);
+	if (!command_issue(a, &c))
+		return false;
+	a->tables->releases++;
+	return true;
+}
+
+static void release(struct agent *a, struct host_lock *l, uint64_t delegation)
+{
+	if (!issue_release(a, l, delegation) && !MUTANT(OWED_PERMIT_FORGOTTEN))
+		CHANGE(l->owed_from, MAX(l->owed_from, delegation));
+}
+
+void permit_holder_leaves(struct agent *a, uint32_t request)
+{
+	const struct request *r = request_of(a, request);
+	struct host_lock *l = host_lock_of(a, r->lock);
+
+	if (l->state != HOST_LOCK_DELEGATED &&
+	    !(MUTANT(PERMIT_OUTLIVES_PROCESS) && a->state.sessions[r->session].state == SESSION_ENDING))
+		release(a, l, r->number);
+}
+
+/* The request of a permit whose RELEASE found no room is gone, but the table still has the permit. Holders in the table
+ * and sharers are both in the order of their delegations, newest first. A RELEASE that is issued twice has no effect
+ * the second time. */
+static enum settled release_owed(struct agent *a, struct host_lock *l)
+{
+	struct lock_value v = host_lock_value(a, l);
+	uint32_t sharer = l->sharers;
+
+	for (uint32_t at = v.holder; at; at = tables_wait(a->tables, at)->next) {
+		const struct table_wait *w = tables_wait(a->tables, at);
+
+		if (w->host != a->config.self || w->incarnation != a->state.header->incarnation ||
+		    w->delegation > l->owed_from)
+			continue;
+		while (sharer && request_of(a, sharer)->number > w->delegation)
+			sharer = request_of(a, sharer)->next;
+		if (sharer && request_of(a, sharer)->number == w->delegation)
+			continue;
+		if (!issue_release(a, l, w->delegation)) {
+			CHANGE(l->owed_from, w->delegation);
+			return SETTLE_WITH_ROOM;
+		}
+	}
+	CHANGE(l->owed_from, 0);
+	return SETTLED;
+}
+
+/* ---- granting ---- */
+
+void permit_granted(struct agent *a, uint32_t i, const struct lock_hold *hold)
+{
+	struct host_lock *l = host_lock_of(a, i);
+
+	undo_save(&a->undo, l, HOST_LOCK_HEAD);
+	l->state = HOST_LOCK_PERMITTED;
+	l->limit = hold->limit;
+	l->delegation = hold->delegation;
+	l->base = hold->base;
+	l->died = hold->died;
+	l->queued = 0;
+	l->full_tries = 0;
+}
+
+static void grant_oldest(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+	uint32_t first = l->head;
+	struct request *r = request_of(a, first);
+	struct ring_completion completion = {
+		.claim = (uint64_t)r->gen << 32 | first,
+		.token = l->base,
+		.flags = COMPLETION_PERMIT | (l->died ? COMPLETION_DIED : 0),
+	};
+
+	request_unlink(a, first);
+	CHANGE(r->token, l->base);
+	CHANGE(r->number, l->delegation);
+	request_share(a, first);
+	a->tables->grants++;
+	tally_add(a, i, 1);
+	request_complete(a, first, &completion);
+}
+
+static bool fits_here(const struct host_lock *l, struct lock_access wanted)
+{
+	return lock_fits((struct lock_access){ LOCK_MODE_PR, l->limit }, 0, wanted);
+}
+
+/* The request for which the host has asked may have gone. */
+static void use_permit(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+
+	if (l->head && (fits_here(l, host_lock_wanted(a, i)) || MUTANT(PERMIT_TO_ANY_WAITER)))
+		grant_oldest(a, i);
+	else
+		release(a, l, l->delegation);
+	CHANGE(l->state, HOST_LOCK_NONE);
+}
+
+/* ---- requests that do not fit with the permits of this host ---- */
+
+/* A try does not wait, so it must not stop the requests behind it. */
+static bool oldest_tries_in_vain(struct agent *a, const struct host_lock *l)
+{
+	return l->head && request_of(a, l->head)->flags & REQUEST_TRY &&
+	       !fits_here(l, request_access(request_of(a, l->head)));
+}
+
+static enum settled settle_held(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+
+	if (!l->head && !gate_has_waiters(a, i))
+		return SETTLED;
+	if (fits_here(l, host_lock_wanted(a, i)))
+		return SETTLE_ACQUIRE;
+	if (!leases_valid(a))
+		return SETTLED; /* the holders may have lost their permits; a renewed lease settles all locks */
+	struct holder holder = shared_holder(a, i);
+
+	if (oldest_tries_in_vain(a, l)) {
+		if (requests_group_has_room(a))
+			request_answer(a, l->head, -EBUSY, &holder);
+		return SETTLE_NEXT_TURN;
+	}
+	if (!requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder))
+		return SETTLE_NEXT_TURN;
+	/* A waiter at the gate may leave or die without a message. */
+	return l->head && gate_has_waiters(a, i) ? SETTLE_AFTER_PAUSE : SETTLED;
+}
+
+enum settled permits_settle(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+
+	if (l->state == HOST_LOCK_PERMITTED && (leases_valid(a) || !l->head))
+		use_permit(a, i);
+	if (l->owed_from && release_owed(a, l) != SETTLED)
+		return SETTLE_WITH_ROOM;
+	if (l->state == HOST_LOCK_PERMITTED)
+		return SETTLED; /* a renewed lease settles all locks */
+	return l->state == HOST_LOCK_NONE && l->sharers ? settle_held(a, i) : SETTLE_ACQUIRE;
+}
