@@ -140,11 +140,14 @@ typedef void paxshm_fatal_handler(paxshm_session *s, int rc, const char *message
  * their own handlers only when the call has returned. The flag does not apply to releases, paxshm_adopt() and
  * paxshm_close(). If the grant came first, the acquire succeeds. */
 #define PAXSHM_INTERRUPTIBLE 8u
+/* An acquire that is part of a deadlock may return -EDEADLK; of each cycle, one does. With this flag the program
+ * promises that the thread that acquires a handle also releases it. See paxshm_deadlock(). */
+#define PAXSHM_DEADLOCKS 16u
 
 /* Strings are used only during the call; NULL and "" both mean "not given". */
 struct paxshm_options {
 	uint32_t size;
-	uint32_t flags;            /* PAXSHM_KEEP_LIFE, PAXSHM_WAIT, PAXSHM_LOOK, PAXSHM_INTERRUPTIBLE */
+	uint32_t flags;            /* PAXSHM_KEEP_LIFE and the other flags above */
 	const char *socket;        /* NULL: PAXSHM_SOCKET, else the default paths listed in paxshm_open(3) */
 	const char *cluster;       /* refuse the agent of any other cluster; NULL: PAXSHM_CLUSTER, else accept any */
 	const char *space;         /* NULL: PAXSHM_SPACE, else "default"; see paxshm_spaces() */
@@ -404,7 +407,8 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  *   -ENOSPC        PAXSHM_CALLS_MAX calls are waiting for the agent; the lock table of the cluster or this host's
  *                  share of it is full; or the handle was acquired 2^32-1 times
  *   -ERANGE        the fencing tokens of this era are used up: see event=tokens.exhausted in paxshmd(8)
- *   -EDEADLK       this handle holds the lock shared and asks for it exclusively: release it first
+ *   -EDEADLK       this handle holds the lock shared and asks for it exclusively: release it first. Or, with
+ *                  PAXSHM_DEADLOCKS, this wait is part of a deadlock: release this thread's locks, and begin again
  *   -ENOSYS        PAXSHM_CR, PAXSHM_CW or PAXSHM_PW. Warning: PAXSHM_NL gives an exclusive lock
  *   -EINVAL        unknown mode, flags or no_quorum; a size is not set
  *   -EINPROGRESS   with PAXSHM_ASYNC: an event will report the outcome
@@ -736,6 +740,35 @@ int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm
  * the lock, each with pid 0, in no particular order. This host is left out if the lock is idle here. Another host is
  * listed even if the lock is idle there. `max`, sizes and return values are those of paxshm_waiters(). */
 int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm_who *ret_who, size_t max);
+
+#define PAXSHM_DEADLOCK_MAX 64 /* members of a cycle; a longer one is not found */
+
+/* Why a member may not be what keeps its lock held. A cycle with such a member is only a possible deadlock. */
+#define PAXSHM_BY_HANDLE 1u /* it acquired a handle without PAXSHM_DEADLOCKS: another thread may release that */
+#define PAXSHM_ENCLOSED 2u  /* it runs under a paxctl lock that holds the key, and whose command may not wait for it */
+
+/* A thread that holds `key`, and waits for the key of the next member. The last one waits for that of the first. */
+struct paxshm_deadlock_member {
+	uint32_t size;
+	uint32_t flags;        /* PAXSHM_BY_HANDLE, PAXSHM_ENCLOSED */
+	struct paxshm_who who; /* the process that waits, with the token of `key` */
+	uint32_t held_mode;    /* enum paxshm_mode in which `key` is held */
+	uint32_t wanted_mode;  /* and in which it asks for the next key */
+	uint32_t spare;
+	uint32_t key_len;
+	unsigned char key[PAXSHM_KEY_MAX + 1]; /* followed by a NUL */
+};
+
+/* Searches the cluster for a deadlock that keeps this lock held: one that the lock is part of, or that its holder waits
+ * behind. Only threads that have waited for a second count. Writes up to `max` members. Set ret_members[0].size only;
+ * it gives the size of every entry. Returns the number of members, which may exceed `max`; 0: none was found.
+ *   -ETIMEDOUT    a host did not answer until the deadline; 0 means agent_timeout_ms
+ *   -ENOSYS       this host's agent is too old
+ *   -EACCES       an extra session of PAXSHM_LOOK
+ *   -ENOTCONN, -ECANCELED, -EINTR, -ENOSPC  as for an acquire
+ * After an error the contents of ret_members are undefined. */
+int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t deadline_ns,
+		    struct paxshm_deadlock_member *ret_members, size_t max);
 
 /* Makes the voter `host_id` the leader: the current leader gives up its lease so that this voter can take over. Returns
  * 0 when the request was sent. paxshm_status() shows when the change is done, usually within milliseconds.

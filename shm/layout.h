@@ -437,7 +437,10 @@ enum request_op {
 	REQUEST_SET_VALUE,
 	REQUEST_COUNT,
 
-	REQUEST_EDGE,
+	REQUEST_EDGE, /* key and mode that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
+	/* key; claim = a number of the question; target = an offset. Answered with the number of members of a deadlock
+	 * and the piece at that offset, or with -EAGAIN: repeat the question */
+	REQUEST_DEADLOCK,
 };
 
 static inline bool request_acquires(uint32_t op)
@@ -526,6 +529,7 @@ struct ring_completion {
 	union {
 		uint64_t stamp_ns[STAMPS]; /* of a grant */
 		struct job_label job;      /* of the process holder_pid */
+		uint8_t piece[32];         /* of a deadlock */
 		struct {
 			uint64_t holder_since_ns; /* CLOCK_MONOTONIC of this host, about; 0: not known */
 			char holder_program[sizeof(((struct session_row *)0)->program)];
@@ -542,6 +546,8 @@ struct ring_completion {
 #define RING_WATCH_ROOM 2u    /* it has taken requests */
 #define RING_WATCH_EVER 4u    /* a new agent has taken over: its predecessor may have owed a report. Never cleared */
 
+#define RING_WAITS 28u /* threads of one session that may report a wait at once: wait_report.h */
+
 struct session_rings {
 	struct segment_header segment;
 	uint32_t slot;        /* this session's slot */
@@ -550,6 +556,7 @@ struct session_rings {
 	/* Each on its own line: producer's and consumer's ends. */
 	_Alignas(64) uint32_t request_tail; /* session writes */
 	uint32_t sleeper_core;              /* the session writes: where the thread ran that slept last */
+	uint16_t waits[RING_WAITS];         /* the session writes: the number of a reported wait; 0: none. Atomic */
 	_Alignas(64) uint32_t request_head; /* agent writes */
 	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
 	struct job_label job;               /* as the session told it; agent writes */
@@ -562,6 +569,7 @@ struct session_rings {
 	struct job_label agent_job;            /* in which the agent was started; written before the welcome */
 	uint32_t watch; /* RING_WATCH_ bits: the session sets them, the agent clears them; atomic */
 	_Alignas(64) uint32_t completion_head; /* session writes; the agent never reads it */
+	uint16_t verdicts[RING_WAITS];         /* wait_verdict(): the agent sets it, the session clears it; atomic */
 	/* One a call: a futex word. Bit 0: somebody sleeps on it; the agent adds 2. */
 	_Alignas(64) uint32_t bell[RING_CALLS];
 	struct ring_request requests[RING_REQUESTS];

@@ -27,7 +27,7 @@
 /* ---- options ---- */
 
 #define OPTIONS_0_1 offsetof(struct paxshm_options, deadline_ns) /* size in programs built before this field */
-#define FLAGS (PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE)
+#define FLAGS (PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE | PAXSHM_DEADLOCKS)
 
 static const char *first_set(const char *option, const char *variable, const char *otherwise)
 {

@@ -50,6 +50,9 @@ enum agent_frame_kind {
 	MSG_PASS_ON,          /* volume, slot, then host and count: from the leader: send each of them so many slots */
 	MSG_PASSED,           /* volume, slot, then host and linked: back */
 	MSG_PASS_SNAPSHOT,    /* host: from the leader: send it a snapshot */
+	/* Each with hops, to, from, and the number and node of a search for a deadlock: */
+	MSG_EDGE_QUERY = 56, /* mode, rank, exact, key: what do the holders of this lock wait for? */
+	MSG_EDGE_ANSWER,     /* count, edges */
 };
 
 #define NOT_WANTED UINT64_MAX
