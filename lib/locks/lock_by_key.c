@@ -239,18 +239,32 @@ int paxshm_convert(paxshm_session *s, const char *key, uint32_t mode)
 	return rc;
 }
 
-int paxshm_token(paxshm_session *s, const char *key, uint64_t *ret_token)
+static inline int named_held(struct paxshm_session *s, const char *key, struct paxshm_lock_handle **ret_handle)
 {
-	struct thread_cache *t = thread_here();
-	struct paxshm_lock_handle *l;
 	int rc = named_check(s, key);
 
-	if (rc > 0 && !ret_token)
-		rc = -EINVAL;
 	if (rc < 0)
 		return rc;
-	l = named_get(t, s, key, (size_t)rc);
-	rc = l ? paxshm_lock_check(l) : -ESTALE;
+	struct paxshm_lock_handle *l = named_get(thread_here(), s, key, (size_t)rc);
+
+	if (!l || !l->depth)
+		return -ESTALE;
+	*ret_handle = l;
+	return 0;
+}
+
+int paxshm_handle(paxshm_session *s, const char *key, paxshm_lock_handle **ret_handle)
+{
+	return ret_handle ? named_held(s, key, ret_handle) : -EINVAL;
+}
+
+int paxshm_token(paxshm_session *s, const char *key, uint64_t *ret_token)
+{
+	struct paxshm_lock_handle *l = NULL;
+	int rc = ret_token ? named_held(s, key, &l) : -EINVAL;
+
+	if (rc == 0)
+		rc = paxshm_lock_check(l);
 	if (rc == 0)
 		*ret_token = l->token;
 	return rc;

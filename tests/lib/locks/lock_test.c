@@ -561,6 +561,19 @@ Test(lock, without_quorum_fail_aborts_by_default, .signal = SIGABRT)
 
 /* ---- by name ---- */
 
+Test(lock, a_thread_gets_the_handle_of_a_key_while_it_holds_it)
+{
+	paxshm_lock_handle *l = NULL;
+
+	cr_expect_eq(paxshm_handle(session, "k", &l), -ESTALE);
+	cr_assert_eq(paxshm_lock(session, "k"), 0);
+	cr_expect_eq(paxshm_handle(session, "k", NULL), -EINVAL);
+	cr_assert_eq(paxshm_handle(session, "k", &l), 0);
+	cr_expect_eq(paxshm_lock_check(l), 0);
+	cr_expect_eq(paxshm_unlock(session, "k"), 0);
+	cr_expect_eq(paxshm_handle(session, "k", &l), -ESTALE);
+}
+
 Test(lock, two_lines_lock_and_unlock)
 {
 	uint64_t token = 0;
