@@ -327,9 +327,9 @@ int paxshm_unlock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
  * -ENETUNREACH like paxshm_lock_check(). */
 int paxshm_token(paxshm_session *s, const char *key, uint64_t *ret_token);
 
-/* Stores the handle of this thread's paxshm_lock() in *ret_handle, for paxshm_lock_value(), paxshm_lock_set_value() and
- * paxshm_lock_convert(). The handle is valid until the thread's last paxshm_unlock() of the key; do not acquire, release
- * or free it. Returns -ESTALE if this thread has not acquired the lock. */
+/* Stores the handle of this thread's paxshm_lock() in *ret_handle, for paxshm_lock_value() and
+ * paxshm_lock_set_value(). The handle is valid until the thread's last paxshm_unlock() of the key; do not acquire,
+ * release or free it. Returns -ESTALE if this thread has not acquired the lock. */
 int paxshm_handle(paxshm_session *s, const char *key, paxshm_lock_handle **ret_handle) PAXSHM_MUST_CHECK;
 
 /* ---- locks, by handle ---- */
