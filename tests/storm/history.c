@@ -58,7 +58,7 @@ static bool makes_sense(const struct history_turn *t)
 	return t->end != HISTORY_RELEASED || t->released_ns;
 }
 
-/* Counts, and moves the granted turns to the front. Answers how many. */
+/* Counts, and moves the granted exclusive turns to the front. Answers how many. */
 static size_t take_stock(struct history_verdict *v, struct history_turn *turns, size_t n)
 {
 	size_t granted = 0;
@@ -73,7 +73,7 @@ static size_t take_stock(struct history_verdict *v, struct history_turn *turns, 
 		v->killed += t.killed_ns != 0;
 		v->killed_owners += t.killed_ns && t.outcome == HISTORY_GRANTED;
 		v->operations += (t.returned_ns != 0) + (t.released_ns != 0);
-		if (t.outcome != HISTORY_GRANTED)
+		if (t.outcome != HISTORY_GRANTED || t.shared)
 			continue;
 		turns[i] = turns[granted];
 		turns[granted++] = t;
@@ -174,8 +174,7 @@ const char *history_fault_name(enum history_fault fault)
 	return fault < HISTORY_FAULTS ? names[fault] : "?";
 }
 
-/* Times in microseconds after `zero`. */
-static int describe_turn(const struct history_turn *t, uint64_t zero, char *text, size_t cap)
+int history_describe_turn(const struct history_turn *t, uint64_t zero, char *text, size_t cap)
 {
 	static const char *const ends[] = { "end unknown", "released", "lost" };
 	long long at[] = { (long long)t->called_ns, (long long)t->returned_ns, (long long)t->proved_ns, (long long)t->lease_ns,
@@ -196,8 +195,8 @@ int history_describe(const struct history_verdict *v, enum history_fault fault, 
 	if (!second)
 		return snprintf(text, cap, "%s: never", history_fault_name(fault));
 	uint64_t zero = MIN(first->called_ns, second->called_ns);
-	describe_turn(first, zero, one, sizeof(one));
-	describe_turn(second, zero, two, sizeof(two));
+	history_describe_turn(first, zero, one, sizeof(one));
+	history_describe_turn(second, zero, two, sizeof(two));
 	return snprintf(text, cap, "%s (%zu times), key %llu:\n  %s\n  %s", history_fault_name(fault), v->faults[fault],
 			(unsigned long long)second->key, one, two);
 }

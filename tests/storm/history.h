@@ -33,7 +33,7 @@
  * When no rule is broken there is one order that explains all: by token. Each owner's sure time ends before the next
  * has its answer, and nobody precedes one who had returned before it asked.
  *
- * Not judged: fairness, and whether a refusal was justified.
+ * Not judged: fairness, whether a refusal was justified, and shared turns, which overlap.h judges.
  *
  * Used by: the storm and its tests. No clock, no file; the caller's memory.
  */
@@ -56,6 +56,8 @@ enum history_end { /* of what was granted */
 		   HISTORY_LOST,     /* a check or the release answered -ESTALE */
 };
 
+#define HISTORY_NO_VALUE 0
+
 /* A time of 0 was never reached. */
 struct history_turn {
 	uint64_t key;
@@ -69,6 +71,13 @@ struct history_turn {
 	uint64_t lease_ns;
 	uint64_t lost_ns;   /* the call of the first check that answered "lost" */
 	uint64_t killed_ns; /* just before its process was killed */
+	/* For overlap.h. */
+	uint64_t convert_ns; /* the call that converts it to shared */
+	uint64_t value;      /* what it read, if has_read: the token of the writer, or HISTORY_NO_VALUE */
+	bool has_read;
+	bool has_written; /* it wrote its token as the value, and the call returned 0 */
+	bool shared;      /* it asked for a permit or for the shared mode */
+	uint16_t limit;   /* of a permit; else 0 */
 	uint32_t process;
 	uint16_t host;
 	uint8_t outcome; /* enum history_outcome */
@@ -104,6 +113,8 @@ uint64_t history_held_until(const struct history_turn *t, bool leases);
 
 /* A sentence about a fault, for people. */
 const char *history_fault_name(enum history_fault fault);
+/* Writes a turn with its times, in microseconds after `zero`, as snprintf(3) does. */
+int history_describe_turn(const struct history_turn *t, uint64_t zero, char *text, size_t cap);
 /* Writes what the verdict says of a fault, both turns with their times; answers its length as snprintf(3) does. */
 int history_describe(const struct history_verdict *v, enum history_fault fault, char *text, size_t cap);
 
