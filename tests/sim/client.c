@@ -290,6 +290,7 @@ static struct ring_request request_of(struct sim *s, const struct thread *t)
 		r.op = REQUEST_HOLDER;
 		client_put_key(s, &r, t->key);
 		break;
+	case THREAD_CONVERTS: return converting_request(s, t);
 	case THREAD_CLOSES:
 		r.op = REQUEST_CLOSE;
 		break;
@@ -350,7 +351,7 @@ static void ask(struct sim *s, struct client *c, struct thread *t)
 	client_later(s, c, t, sim_pick(s, 0, 10 * US));
 }
 
-static void begin(struct sim *s, struct client *c, struct thread *t, enum thread_state state)
+void client_begin(struct sim *s, struct client *c, struct thread *t, enum thread_state state)
 {
 	t->state = (uint8_t)state;
 	t->pushed = false;
@@ -478,7 +479,7 @@ void client_rest(struct sim *s, struct client *c, struct thread *t)
 
 void client_by_agent(struct sim *s, struct client *c, struct thread *t)
 {
-	begin(s, c, t, THREAD_WAITS);
+	client_begin(s, c, t, THREAD_WAITS);
 }
 
 static void begin_acquire(struct sim *s, struct client *c, struct thread *t)
@@ -504,7 +505,7 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 {
 	if (c->prober) {
 		if (c->probed == MIN(s->first_keys, PROBED)) {
-			begin(s, c, t, THREAD_CLOSES);
+			client_begin(s, c, t, THREAD_CLOSES);
 			return;
 		}
 		t->key = 1 + (c->probed++ + c->host) % MIN(s->first_keys, PROBED);
@@ -520,7 +521,7 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 	} else if (sim_healing(s)) {
 		t->timer = 0;
 	} else if (t == c->thread && sim_chance(s, s->plan.p_close, 1000)) {
-		begin(s, c, t, THREAD_CLOSES);
+		client_begin(s, c, t, THREAD_CLOSES);
 	} else if (sim_chance(s, s->plan.p_read, 1000)) {
 		reads_holder(s, &s->host[c->host], sim_choose_key(s));
 		client_rest(s, c, t);
@@ -529,7 +530,7 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 	} else if (sim_chance(s, s->plan.p_holder, 1000)) {
 		t->key = sim_choose_key(s);
 		t->flags = sim_chance(s, 1, 2) ? REQUEST_LINEARIZABLE : 0;
-		begin(s, c, t, THREAD_ASKS);
+		client_begin(s, c, t, THREAD_ASKS);
 	} else {
 		begin_some_acquire(s, c, t);
 	}
@@ -553,7 +554,7 @@ static void hold_on(struct sim *s, struct client *c, struct thread *t)
 		client_later(s, c, t, suspended ? sim_about(s, s->plan.host_lease_ns / 16) : hold_ns(s, c, t));
 	else if (t->sharing.wants)
 		sharing_release(s, c, t);
-	else
+	else if (!converting_begins(s, c, t))
 		gates_release(s, c, t);
 }
 
@@ -585,6 +586,7 @@ static void answered(struct sim *s, struct client *c, struct thread *t)
 			gates_learn(c, t);
 		client_holds(s, c, t);
 		break;
+	case THREAD_CONVERTS: converting_answered(s, c, t); break;
 	case THREAD_NAME: names_answered(s, c, t); break;
 	case THREAD_CLOSES:
 		sim_mark(s, MARK_SESSION_CLOSED);
@@ -659,7 +661,7 @@ void clients_act_now(struct sim *s, const struct host *h)
 void client_close(struct sim *s, struct client *c)
 {
 	if (!c->closing && c->thread[0].state == THREAD_IDLE)
-		begin(s, c, &c->thread[0], THREAD_CLOSES);
+		client_begin(s, c, &c->thread[0], THREAD_CLOSES);
 }
 
 bool clients_quiet(struct sim *s, const struct client **ret_busy)

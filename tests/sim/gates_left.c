@@ -15,7 +15,8 @@ static bool thread_knows(const struct client *c, uint32_t gate, uint32_t count)
 	for (const struct thread *t = c->thread; t < c->thread + c->n_threads; t++) {
 		if (t->taken && t->answer.result == 0 && t->answer.gate == gate && t->answer.count == count)
 			return true;
-		if ((t->state == THREAD_GATE || t->state == THREAD_HOLDS || t->state == THREAD_RELEASES) &&
+		if ((t->state == THREAD_GATE || t->state == THREAD_HOLDS || t->state == THREAD_RELEASES ||
+		     t->state == THREAD_CONVERTS) &&
 		    t->gate == gate && t->count == count)
 			return true;
 	}
@@ -192,7 +193,7 @@ void gates_check_asleep(struct sim *s, const struct host *h)
 				continue; /* it waits for the log before the lock can go to whose turn it is */
 			CHECK(s,
 			      gate_owner(v.gates[t->gate].word) != GATE_AGENT || l->state != HOST_LOCK_DELEGATED ||
-				      l->sharers,
+				      l->sharers || l->conversion,
 			      "host %u goes to sleep with gate %u in its hands, and program %u waits there", h->id,
 			      t->gate, c->id);
 		}

@@ -171,6 +171,10 @@
 	M(SHARE_TAKEN, 0, "shared locks taken back from who had no lease any more") \
 	M(SHARE_TOO_LATE, 0, "grants to share told when the host's life was over") \
 	M(SHARE_NAMED, 1, "programs named that shared a lock") \
+	M(CONVERTED, 1, "locks converted from exclusive to shared") \
+	M(CONVERTED_BEFORE_WRITER, 1, "of them, while another host waited to write") \
+	M(CONVERTED_AHEAD, 1, "of them, before the log had confirmed a direct hand-off") \
+	M(CONVERT_FULL, 1, "conversions that found no room in the wait queues") \
 	M(SHARE_RELEASED_TWICE, 1, "shared locks released a second time") \
 	M(READ_REFUSED, 1, "looks with an old token, refused by the resource") \
 	M(TRY_GRANTED, 1, "tries granted") \

@@ -32,6 +32,7 @@ static void let_go(struct sim *s, struct key *k)
 void oracle_taint(struct sim *s, struct host *h)
 {
 	h->scribbled = true;
+	converting_taint(s, h);
 	for (struct key *k = s->key + 1; k <= s->key + s->n_keys; k++) {
 		k->tainted[h->id] = true;
 		k->death = true;
@@ -120,6 +121,7 @@ void oracle_ended(struct sim *s, struct client *c, bool died)
 		bool at_gate = t->state == THREAD_GATE || t->state == THREAD_RELEASES;
 
 		sharing_drop(s, c, t);
+		k->death |= converting_is_unanswered(t); /* it may still own the gate */
 		if (t->sharing.wants)
 			continue; /* that one of those died who share is told to nobody */
 		k->death |= (died && (t->state == THREAD_WAITS || at_gate || c->closing)) || (at_gate && k->told_death);
@@ -473,6 +475,7 @@ static void answered(struct sim *s, struct host *h, struct client *c, struct thr
 	case THREAD_ASKS:
 		holder_answered(s, h, t, answer);
 		break;
+	case THREAD_CONVERTS: converting_told(s, c, t, answer); break;
 	case THREAD_NAME: names_told(s, h, c, t, answer); break;
 	default:
 		CHECK(s, answer->result == 0, "a close is answered with %d", answer->result);

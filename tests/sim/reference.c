@@ -285,6 +285,24 @@ static void release(struct sim *s, struct key *k, const struct command *c)
 		end_share(s, k, i);
 }
 
+static void convert(struct sim *s, struct key *k, const struct command *c)
+{
+	struct lock *l = &k->lock;
+
+	if (l->mode != LOCK_MODE_EX || l->delegation != c->release.delegation || l->host != c->host)
+		return;
+	if (s->reference.waits == s->plan.limits.capacity.waits) {
+		sim_mark(s, MARK_CONVERT_FULL);
+		return;
+	}
+	l->died = false;
+	l->lowest = l->base += c->release.used;
+	l->host = 0;
+	l->incarnation = 0;
+	share(s, k, (struct wish){ c->host, LOCK_MODE_PR, c->incarnation });
+	serve(s, k);
+}
+
 static void cancel(struct sim *s, struct key *k, uint16_t host)
 {
 	unsigned at = queue_find(k, host);
@@ -438,6 +456,9 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 		break;
 	case COMMAND_RELEASE:
 		release(s, k, c);
+		break;
+	case COMMAND_CONVERT:
+		convert(s, k, c);
 		break;
 	case COMMAND_CANCEL:
 		cancel(s, k, c->host);

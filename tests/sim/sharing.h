@@ -51,6 +51,15 @@ void sharing_asks(struct sim *s, struct client *c, struct thread *t);    /* its 
 void sharing_release(struct sim *s, struct client *c, struct thread *t); /* lets go */
 void sharing_leave(struct sim *s, struct client *c, struct thread *t);   /* the next step of it */
 
+/* ---- converting.c: from exclusive to shared ---- */
+
+bool converting_begins(struct sim *s, struct client *c, struct thread *t); /* now and then, in place of a release */
+struct ring_request converting_request(const struct sim *s, const struct thread *t);
+void converting_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer);
+void converting_answered(struct sim *s, struct client *c, struct thread *t); /* the thread has taken the answer */
+bool converting_is_unanswered(const struct thread *t);                       /* or refused */
+void converting_taint(struct sim *s, const struct host *h); /* an overwritten gate protects nobody */
+
 /* ---- sharing_oracle.c: what must hold ---- */
 
 void sharing_granted(struct sim *s, const struct host *h, struct client *c, struct thread *t,

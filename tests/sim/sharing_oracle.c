@@ -329,7 +329,7 @@ void sharing_check_left(struct sim *s, const struct host *h, const struct left *
 		const struct client *c = h->session[slot];
 
 		for (unsigned n = 0; c && n < c->n_threads; n++)
-			if (c->thread[n].sharing.shares &&
+			if (c->thread[n].sharing.shares && !converting_is_unanswered(&c->thread[n]) &&
 			    c->thread[n].sharing.incarnation == left->header->incarnation)
 				check_sharer(s, h, left, c, &c->thread[n]);
 	}
@@ -378,7 +378,7 @@ void sharing_check_asleep(struct sim *s, const struct host *h)
 		return;
 	for (uint32_t i = 1; i <= left.header->locks_high; i++)
 		if (left.lines[i].key_len && left.lines[i].state == HOST_LOCK_DELEGATED &&
-		    left.lines[i].mode == LOCK_MODE_PR)
+		    left.lines[i].mode == LOCK_MODE_PR && !left.lines[i].conversion)
 			check_line_asleep(s, h, &left, i);
 }
 

@@ -17,6 +17,7 @@
  *   gates_left.c who owns a gate must know it, also after a death in the middle of a step
  *   sharing.c    programs that share a lock
  *   sharing_oracle.c  and what must hold of them
+ *   converting.c programs that convert a lock from exclusive to shared
  *   names.c      programs that have names, and what must hold of them
  *   messages.c       programs that send messages; messages_oracle.c: what must hold of those
  *   resource.c   what a lock protects: programs write to it while they believe that they own the lock
@@ -113,6 +114,7 @@ enum thread_state {
 	THREAD_GATE, /* takes it at its gate, or waits there */
 	THREAD_HOLDS,
 	THREAD_RELEASES,
+	THREAD_CONVERTS,
 	THREAD_LEAVES, /* shared it */
 	THREAD_ASKS,
 	THREAD_NAME, /* names.c */
@@ -540,6 +542,7 @@ void client_put_key(const struct sim *s, struct ring_request *r, uint32_t key);
 void client_rest(struct sim *s, struct client *c, struct thread *t);
 /* It owns the lock now. */
 void client_holds(struct sim *s, struct client *c, struct thread *t);
+void client_begin(struct sim *s, struct client *c, struct thread *t, enum thread_state state); /* its call */
 void client_by_agent(struct sim *s, struct client *c, struct thread *t); /* asks the agent for the lock */
 uint64_t client_wake_takes_ns(struct sim *s);
 

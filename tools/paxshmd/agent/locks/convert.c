@@ -131,7 +131,7 @@ enum settled convert_settle(struct agent *a, uint32_t i)
 		return SETTLED;
 	if (!l->sharers)
 		return stay_exclusive(a, i);
-	if (l->queued && !MUTANT(CONVERT_UNCONFIRMED))
+	if (l->queued)
 		return SETTLED;
 	if (l->conversion == CONVERSION_PAUSED && a->recheck.queued[i])
 		return pause_conversion(a, i);
