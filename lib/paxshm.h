@@ -334,8 +334,8 @@ int paxshm_handle(paxshm_session *s, const char *key, paxshm_lock_handle **ret_h
 
 /* ---- locks, by handle ---- */
 
-/* The six modes of the VMS and Linux DLM. Only PAXSHM_EX and PAXSHM_PR are implemented. PAXSHM_CR, PAXSHM_CW and
- * PAXSHM_PW return -ENOSYS.
+/* The six modes of the VMS and Linux DLM. paxshm offers PAXSHM_EX and PAXSHM_PR. The other constants exist for old
+ * sources: PAXSHM_CR, PAXSHM_CW and PAXSHM_PW return -ENOSYS.
  *
  * Warning: PAXSHM_NL is 0, and mode 0 selects the default. An acquire with PAXSHM_NL therefore takes an exclusive
  * lock, not a null lock, and returns no error. */

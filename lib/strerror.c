@@ -89,8 +89,8 @@ const char *paxshm_strerror(int rc)
 		return "not allowed: the name is another user's, or this session belongs to another process (after "
 		       "fork, open a new one)";
 	case ENOSYS:
-		return "not implemented in this version of paxshm, or the agent does not support names and messages "
-		       "(install a newer paxshmd)";
+		return "this host's paxshmd is too old for this call (install a newer one), or the lock mode is not "
+		       "offered (use PAXSHM_EX or PAXSHM_PR)";
 	}
 	const char *words = sys_strerror(-rc);
 	return words ? words : "unknown error";

@@ -1,0 +1,73 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# A conversion is refused beside a host of release 0.1.0, whichever host leads, and works once that host is upgraded.
+set -u
+
+. tests/cluster/old_release.sh
+. tests/cluster/hosts.sh
+
+cat >"$work/convert.c" <<'END'
+#include <stdio.h>
+#include "paxshm.h"
+
+int main(void)
+{
+	paxshm_session *s;
+
+	if (paxshm_open(&s, NULL) || paxshm_lock(s, "k"))
+		return 1;
+	puts(paxshm_strerror(paxshm_convert(s, "k", PAXSHM_PR)));
+	int rc = paxshm_unlock(s, "k");
+
+	paxshm_close(s);
+	return rc != 0;
+}
+END
+${CC:-cc} -I lib "$work/convert.c" -L "$BUILD" -Wl,-rpath,"$BUILD" -lpaxshm -o "$work/bin/convert" || exit 1
+
+# answers HOST TEXT
+answers() {
+	said=$(on "$1" convert) || fail "$1 could not acquire and release the lock"
+	case $said in *"$2"*) ;; *) fail "a conversion on $1 says '$said', not '$2'" ;; esac
+}
+
+config=/etc/paxshm/paxshmd.conf
+echo 'cluster = "mixed"' >"$work/conf"
+paxshmd --create-key "$work/key" >/dev/null || exit 1
+n=0
+for name in apple banana cherry; do
+	n=$((n + 1))
+	echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = voter }" >>"$work/conf"
+	add_host "$name" 10.0.0.$n
+done
+for name in $hosts; do
+	cp "$work/conf" "$work/$name/$config"
+	cp -p "$work/key" "$work/$name/etc/paxshm/key"
+done
+start apple "$old/build/paxshmd" --config $config --bootstrap
+start banana paxshmd --config $config --bootstrap
+start cherry paxshmd --config $config --bootstrap
+for name in $hosts; do
+	until_true "$name serves" on "$name" paxctl status --settled
+done
+
+answers apple "this host's paxshmd is too old"
+for leader in apple banana; do
+	until_true "$leader leads" on cherry paxctl leader move $leader
+	answers banana 'another host is too old'
+	answers cherry 'another host is too old'
+done
+for name in banana cherry; do
+	until_true "$name names the old host" grep 'event=level.missing host=1 ' "$work/$name/log"
+done
+
+keeper=$(cat "$work/apple/keeper")
+kill "$keeper" && wait "$keeper"
+start apple paxshmd --config $config
+converts() { [ "$(on "$1" convert)" = success ]; }
+for name in $hosts; do
+	until_true "$name converts" converts "$name"
+done
+grep -E 'event=(peer.bad|undecodable)' "$work"/*/log && fail 'a host could not read another one'
+exit $bad
