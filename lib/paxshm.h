@@ -559,6 +559,8 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len) 
  *   -ENODATA    the key has no value: it was never set, or a new era has begun
  *   -EILSEQ     the value is not a decimal number
  *   -EOVERFLOW  the sum does not fit into 64 bits; the counter is unchanged
+ *   -EDEADLK    this thread holds the key by paxshm_lock()
+ *   -ECONNRESET this host fell behind or was declared down, and does not know whether the addition took effect
  * Other errors are those of paxshm_lock_acquire(). */
 int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uint64_t deadline_ns,
 		 int64_t *ret_before) PAXSHM_MUST_CHECK;

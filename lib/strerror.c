@@ -66,17 +66,28 @@ const char *paxshm_strerror(int rc)
 	case ENOSPC:
 		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up "
 		       "(see locks, claims and sessions in paxshmd.conf(5)), or too many calls of this session are "
-		       "waiting";
+		       "waiting, or the cluster has no room for another value";
 	case ERANGE:
-		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in paxshmd(8))";
+		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in "
+		       "paxshmd(8)), or the buffer is too small for the value";
 	case ENOMEM: return "out of memory";
 	case EOVERFLOW:
 		return "the receiver got the message, but its reply has more than 4,096 bytes: reply with the address "
-		       "of a file or socket";
+		       "of a file or socket; or the counter would overflow 64 bits, and is unchanged";
 	case EREMOTEIO: return "the receiver got the message, but failed before its reply was complete: see its log";
-	case EMSGSIZE: return "the message is too long";
+	case EMSGSIZE: return "too long: at most 4,096 bytes for a message, and 32 for a value";
+	case ENODATA:
+		return "the key has no value: it was never set, or was lost when most voters lost their state (paxctl "
+		       "value KEY 0 creates a counter)";
+	case EILSEQ: return "the value is not a decimal number (paxctl value KEY shows it)";
+	case EBADF:
+		return "bad file descriptor, or a write to the value of a lock that is held shared (acquire it "
+		       "exclusively)";
+	case ECONNRESET:
+		return "this host was cut off before the counter answered: a number may have been skipped; try again";
 	case ENAMETOOLONG:
-		return "too long: at most 255 bytes for a key, 1023 for an address, 63 for the name of a host or "
+		return "too long: at most 255 bytes for a key, 192 for one with a value, 1023 for an address, 63 for "
+		       "the name of a host or "
 		       "cluster, 107 for the path of a socket";
 	case EINVAL:
 		return "bad argument: a null pointer, an empty key, an address with control characters, an unset size "

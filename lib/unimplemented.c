@@ -11,5 +11,3 @@
 	}
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
-
-UNIMPLEMENTED(paxshm_lock_value, paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len)

@@ -79,6 +79,16 @@ struct lock_value {
 #define KEY_CELL 64u
 #define KEY_CELLS 3u
 
+/* The value beside a lock takes the last cell of its row, which its key must not need. */
+#define VALUE_MAX 32u
+#define VALUE_CELL (KEY_CELLS - 1)
+#define VALUE_KEY_MAX (KEY_INLINE + VALUE_CELL * KEY_CELL)
+
+struct value_cell {
+	uint64_t len;                 /* 1 .. VALUE_MAX; atomic */
+	uint8_t bytes[KEY_CELL - 8u]; /* zeros behind the value */
+};
+
 /* What a lookup by a short key reads stands together: all before the third word of the key. */
 struct table_row {
 	uint32_t next;    /* in the free list; atomic */
@@ -433,8 +443,11 @@ enum request_op {
 	 * shared grant, or with -EAGAIN: repeat it */
 	REQUEST_CONVERT,
 
-	REQUEST_VALUE,
+	REQUEST_VALUE, /* key of a lock that the session holds; answered with `count` bytes in `value` */
+	/* key, of which the last `target` bytes are the value; answered when the log has it, or with -EAGAIN: repeat it */
 	REQUEST_SET_VALUE,
+	/* key; claim = what to add; answered with the number before in `token`. If the lock is held, and target is not
+	 * COUNT_QUEUES, the answer may be -EBUSY, with the number of waiting hosts in `count` */
 	REQUEST_COUNT,
 
 	REQUEST_EDGE, /* key and mode that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
@@ -463,7 +476,8 @@ struct job_process {
 	uint64_t start;        /* 0: not known */
 };
 
-#define STOP_NEXT 1u /* the next in line takes over */
+#define STOP_NEXT 1u    /* the next in line takes over */
+#define COUNT_QUEUES 1u /* the count waits for a lock that is held */
 
 /* Behind its request, in the slots that `more` counts. */
 struct name_report {
@@ -530,6 +544,7 @@ struct ring_completion {
 		uint64_t stamp_ns[STAMPS]; /* of a grant */
 		struct job_label job;      /* of the process holder_pid */
 		uint8_t piece[32];         /* of a deadlock */
+		uint8_t value[VALUE_MAX];
 		struct {
 			uint64_t holder_since_ns; /* CLOCK_MONOTONIC of this host, about; 0: not known */
 			char holder_program[sizeof(((struct session_row *)0)->program)];

@@ -288,6 +288,8 @@ void call_give_back(struct paxshm_session *s, const struct ring_completion *gran
 /* Calls that must not block also return when the agent is stopped or hangs. */
 static bool must_not_block(const struct ring_request *request)
 {
+	if (request->op == REQUEST_VALUE || request->op == REQUEST_SET_VALUE)
+		return true;
 	return brings_grant(request->op) && request->flags & (REQUEST_TRY | REQUEST_RETURN);
 }
 
@@ -460,7 +462,7 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 	if (slot < 0)
 		return slot;
 	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
-	if (brings_grant(request->op) && wait_limit_ended(rc))
+	if ((brings_grant(request->op) || request->op == REQUEST_COUNT) && wait_limit_ended(rc))
 		/* the agent does not know -EINTR */
 		rc = call_withdraw(s, (unsigned)slot, rc == -EINTR ? -ECANCELED : rc);
 	rc = call_end(s, (unsigned)slot, rc, ret);

@@ -280,6 +280,7 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 			continue;
 		if (rc != 1)
 			return rc;
+		out->value_len = table_read_value_len(s->tables, out->key, out->key_len);
 		if (value.delegation && value.mode == LOCK_MODE_PR)
 			return show_shared(s, out, &value, hosts);
 		steady = true;

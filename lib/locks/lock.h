@@ -16,4 +16,7 @@ int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquir
 /* Undoes an acquire that the program has not seen. Unlike a release, it keeps PAXSHM_OWNER_DIED for the next holder. */
 void lock_undo(struct paxshm_lock_handle *l);
 
+/* Whether the calling thread holds the key by paxshm_lock() (lock_by_key.c). */
+bool lock_held_by_thread(struct paxshm_session *s, const void *key, size_t len);
+
 #endif

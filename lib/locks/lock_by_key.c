@@ -9,6 +9,7 @@
  */
 #define _GNU_SOURCE
 #include "lib/core/session.h"
+#include "lib/locks/lock.h"
 
 /* ---- the cache of a thread ---- */
 
@@ -125,6 +126,13 @@ static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxs
 	l->crowded = ++s->named.n > NAMED_MAX;
 	pthread_mutex_unlock(&s->mutex);
 	return l;
+}
+
+bool lock_held_by_thread(struct paxshm_session *s, const void *key, size_t len)
+{
+	struct paxshm_lock_handle *l = named_get(thread_here(), s, key, len);
+
+	return l && paxshm_lock_check(l) != -ESTALE;
 }
 
 /* ---- the calls ---- */

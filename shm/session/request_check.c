@@ -69,6 +69,19 @@ static const char *name_check(const struct ring_request *q)
 	return NULL;
 }
 
+static const char *value_check(const struct ring_request *q)
+{
+	uint32_t target_max = q->op == REQUEST_SET_VALUE ? VALUE_MAX : q->op == REQUEST_COUNT ? COUNT_QUEUES : 0;
+
+	if (q->target > target_max || q->mode)
+		return "about a value: an argument is out of range";
+	int key_len = q->key_len - (q->op == REQUEST_SET_VALUE ? (int)q->target : 0);
+
+	if (key_len <= 0 || (q->op != REQUEST_VALUE && key_len > (int)VALUE_KEY_MAX))
+		return "about a value: the key is empty or too long";
+	return q->flags & ~REQUEST_RETURN ? "about a value: unknown flags" : NULL;
+}
+
 /* What a request may bring beside its key. */
 static bool more_fits(const struct ring_request *q)
 {
@@ -134,6 +147,9 @@ const char *ring_request_check(const struct ring_request *q)
 	case REQUEST_REPORT:
 	case REQUEST_WATCH:
 	case REQUEST_STOP: return name_check(q);
+	case REQUEST_VALUE:
+	case REQUEST_SET_VALUE:
+	case REQUEST_COUNT: return value_check(q);
 	case REQUEST_ASK_JOB: return ask_job_check(q);
 	default: return "no such request";
 	}

@@ -34,6 +34,8 @@ static uint64_t hash_rows(const struct tables *t, uint64_t h)
 		snapshot_put_row(&w, &r);
 		h = hash_bytes(h, bytes, w.len);
 		h = hash_bytes(h, key, sizeof(key));
+		if (snapshot_has_value(&r) && r.cell[VALUE_CELL] <= t->n_cells)
+			h = hash_bytes(h, tables_cell(t, r.cell[VALUE_CELL]), KEY_CELL);
 		if (r.key_len && r.value.delegation)
 			h = hash_waits(t, hash_waits(t, h, r.queue_head), r.value.holder);
 	}

@@ -138,6 +138,7 @@ struct row_record snapshot_row_of(const struct tables *t, uint32_t i, uint8_t re
 	r.queue_tail = row->queue_tail;
 	for (unsigned c = 0; c < snapshot_cells(r.key_len); c++)
 		r.cell[c] = row->cell[c];
+	r.cell[VALUE_CELL] = row->cell[VALUE_CELL];
 	memcpy(r.key, ret_key, KEY_INLINE);
 	r.value = table_value(t, i);
 	return r;

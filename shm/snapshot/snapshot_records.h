@@ -66,6 +66,12 @@ struct table_extent table_extent(uint32_t hosts, const struct agreed *a);
 /* Cells that a key of this length takes. */
 uint32_t snapshot_cells(uint32_t key_len);
 
+/* Whether the last cell of the row is a value. */
+static inline bool snapshot_has_value(const struct row_record *r)
+{
+	return r->key_len && r->key_len <= VALUE_KEY_MAX && r->cell[VALUE_CELL];
+}
+
 void snapshot_put_agreed(struct writer *w, const struct agreed *a);
 void snapshot_put_host(struct writer *w, uint16_t host, const struct host_row *h);
 void snapshot_put_row(struct writer *w, const struct row_record *r);

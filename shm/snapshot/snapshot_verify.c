@@ -43,7 +43,7 @@ static const char *check_hosts(const struct tables *t, const struct snapshot_vie
 static const char *check_row_cells(const struct snapshot_view *v, uint32_t row, const struct row_record *r)
 {
 	for (unsigned c = 0; c < KEY_CELLS; c++) {
-		if (c >= snapshot_cells(r->key_len)) {
+		if (c >= snapshot_cells(r->key_len) && !(c == VALUE_CELL && snapshot_has_value(r))) {
 			if (r->cell[c])
 				return "more cells than the key needs";
 			continue;
@@ -68,6 +68,22 @@ static const char *check_key(const struct snapshot_view *v, const struct row_rec
 	for (uint32_t i = r->key_len; i < KEY_PADDED; i++)
 		if (key[i])
 			return "bytes behind the end of a key";
+	return NULL;
+}
+
+/* The table of names has no level, and so no values. */
+static const char *check_value_cell(const struct snapshot_view *v, const struct row_record *r)
+{
+	struct value_cell value;
+
+	memcpy(&value, snapshot_cell(v, r->cell[VALUE_CELL]).bytes, sizeof(value));
+	if (v->agreed.level < LEVEL_PERMITS)
+		return "a value below its level";
+	if (value.len == 0 || value.len > VALUE_MAX)
+		return "a value of a wrong length";
+	for (uint64_t i = value.len; i < sizeof(value.bytes); i++)
+		if (value.bytes[i])
+			return "bytes behind the end of a value";
 	return NULL;
 }
 
@@ -182,6 +198,15 @@ static const char *check_died(const struct row_record *r)
 		       : NULL;
 }
 
+/* A row kept for its value: it is in no list, and may remember a death. */
+static const char *check_kept_for_value(const struct row_record *r)
+{
+	struct row_record as_died = *r;
+
+	as_died.value.flags |= LOCK_DIED;
+	return r->queue_head || r->queue_tail ? "a queue without a holder" : check_died(&as_died);
+}
+
 /* One host in EX, or some that share it. */
 static const char *check_holding(const struct tables *t, const struct lock_value *v)
 {
@@ -205,12 +230,14 @@ static const char *check_row(const struct tables *t, const struct snapshot_view 
 	wrong = check_row_cells(v, row, r);
 	if (!wrong)
 		wrong = check_key(v, r);
+	if (!wrong && snapshot_has_value(r))
+		wrong = check_value_cell(v, r);
 	if (wrong)
 		return wrong;
 	if (!value->base || value->base > COUNT_MAX)
 		return "token out of range";
 	if (!value->delegation)
-		return check_died(r);
+		return snapshot_has_value(r) ? check_kept_for_value(r) : check_died(r);
 	if (value->delegation > v->agreed.delegations || value->flags & ~LOCK_DIED)
 		return "unknown delegation or flags";
 	wrong = check_holding(t, value);
@@ -316,9 +343,9 @@ static const char *row_more(struct table_check *c, uint32_t *records)
 	if (wrong)
 		return wrong;
 	c->used++;
-	c->cells += snapshot_cells(r.key_len);
+	c->cells += snapshot_cells(r.key_len) + snapshot_has_value(&r);
 	c->waits += r.value.waiting + r.value.holders;
-	c->died += !r.value.delegation;
+	c->died += !r.value.delegation && !snapshot_has_value(&r);
 	*records -= MIN(*records, (uint32_t)r.value.waiting + r.value.holders);
 	/* Here and not at the end: walks together are no longer than the pool. */
 	return c->waits > a->waits_used ? "more waiting than there are entries" : NULL;
@@ -338,7 +365,7 @@ static const char *died_more(struct table_check *c)
 	if (!c->at || c->at > v->extent.rows)
 		return "died list out of range";
 	r = snapshot_row(v, c->at);
-	if (!r.key_len || r.value.delegation || r.queue_head != c->before)
+	if (!r.key_len || r.value.delegation || snapshot_has_value(&r) || r.queue_head != c->before)
 		return "died list with a row that is not in it";
 	c->before = c->at;
 	c->at = r.queue_tail;
@@ -391,7 +418,7 @@ static const char *check_same_hosts(const struct snapshot_parts *parts)
 {
 	const struct agreed *a = &parts->names.agreed;
 
-	if (a->applied || a->history || a->leads || a->era)
+	if (a->applied || a->history || a->leads || a->era || a->level)
 		return "names that count slots of their own";
 	if (parts->names.extent.hosts != parts->locks.extent.hosts)
 		return "other hosts have names than locks";

@@ -137,6 +137,14 @@ static void keep_free_cell(struct table_copy *c, uint32_t i)
 	keep_cell(c, i, &cell);
 }
 
+static void keep_value_cell(struct table_copy *c, uint32_t i, uint32_t row)
+{
+	struct cell_record cell = { .owner = row };
+
+	memcpy(cell.bytes, tables_cell(c->t, i), KEY_CELL);
+	keep_cell(c, i, &cell);
+}
+
 static void keep_wait(struct table_copy *c, uint32_t i)
 {
 	const struct table_wait *at = tables_wait(c->t, i);
@@ -181,6 +189,8 @@ static void keep_row(struct table_copy *c, uint32_t i)
 		memcpy(cell.bytes, key + KEY_INLINE + n * KEY_CELL, KEY_CELL);
 		keep_cell(c, r.cell[n], &cell);
 	}
+	if (snapshot_has_value(&r))
+		keep_value_cell(c, r.cell[VALUE_CELL], i);
 	/* Without a delegation the links are those of the died list. */
 	for (uint32_t at = r.value.delegation ? r.queue_head : 0; at;)
 		at = own_wait(c, at, i);

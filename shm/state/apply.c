@@ -3,6 +3,7 @@
 #include "lib/base/mutant.h"
 #include "shm/state/host_table.h"
 #include "shm/state/level.h"
+#include "shm/state/value_table.h"
 #include "shm/atom.h"
 
 static void apply_found(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
@@ -175,6 +176,8 @@ void apply_command(struct tables *t, struct undo *u, const struct command *c, ui
 	ret->outcome = LOCK_IGNORED;
 	ret->row = 0;
 	ret->swept = 0;
+	ret->result = 0;
+	ret->before = 0;
 	ret->n_grants = 0;
 	ret->delegations = t->agreed.delegations;
 
@@ -187,6 +190,8 @@ void apply_command(struct tables *t, struct undo *u, const struct command *c, ui
 	case COMMAND_FOUND: apply_found(t, u, c, ret); break;
 	case COMMAND_HOST_UP: apply_host_up(t, u, c, slot, ret); break;
 	case COMMAND_HOST_DOWN: apply_host_down(t, u, c, ret); break;
+	case COMMAND_VALUE: ret->result = value_table_write(t, u, c); break;
+	case COMMAND_ADD: ret->result = value_table_add(t, u, c, &ret->before); break;
 	default:
 		if (c->names)
 			apply_to_names(tables_names(t), u, c, ret);

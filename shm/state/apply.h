@@ -38,6 +38,8 @@ struct effects {
 	 * its lock_table_hold() has a delegation above `delegations`, the last id before this command. */
 	uint64_t delegations;
 	unsigned swept; /* SWEEP: entries that it has changed */
+	int result;     /* VALUE, ADD: as in value_table.h */
+	int64_t before; /* ADD: the number that it found */
 	unsigned n_grants;
 	uint32_t grants[SWEEP_FREES];
 };

@@ -21,7 +21,7 @@ static bool kind_of_names_alone(uint8_t kind)
 static bool kind_has_key(uint8_t kind)
 {
 	return kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL ||
-	       kind == COMMAND_CONVERT || kind_of_names_alone(kind);
+	       kind == COMMAND_CONVERT || command_is_about_value(kind) || kind_of_names_alone(kind);
 }
 
 static uint8_t known_flags(const struct command *c)
@@ -97,6 +97,8 @@ static bool command_valid(const struct command *c)
 		       (c->release.next != 0) == (c->release.next_life != 0);
 	if (c->kind == COMMAND_CONVERT)
 		return c->release.used && c->release.used <= LOCK_RANGE;
+	if (command_is_about_value(c->kind))
+		return c->key_len <= VALUE_KEY_MAX && c->value.len <= VALUE_MAX;
 	if (c->kind == COMMAND_FOUND)
 		return c->found.history != 0;
 	if (c->kind == COMMAND_VOTERS)
@@ -142,6 +144,31 @@ static void report_decode(struct reader *r, struct command *c)
 	c->report.address = get_bytes(r, row->address_len);
 }
 
+static void value_encode(struct writer *w, const struct command *c)
+{
+	put_u64(w, c->value.delegation);
+	if (c->kind == COMMAND_ADD) {
+		put_u64(w, (uint64_t)c->value.by);
+		return;
+	}
+	put_u8(w, c->value.len);
+	put_bytes(w, c->value.bytes, c->value.len);
+}
+
+static void value_decode(struct reader *r, struct command *c)
+{
+	c->value.delegation = get_u64(r);
+	if (c->kind == COMMAND_ADD) {
+		c->value.by = (int64_t)get_u64(r);
+		return;
+	}
+	c->value.len = get_u8(r);
+	const unsigned char *bytes = get_bytes(r, c->value.len);
+
+	if (bytes && c->value.len <= VALUE_MAX)
+		memcpy(c->value.bytes, bytes, c->value.len);
+}
+
 void command_encode(struct writer *w, const struct command *c)
 {
 	ASSERT(command_valid(c));
@@ -173,6 +200,8 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u64(w, c->release.delegation);
 		put_u32(w, c->release.used);
 		break;
+	case COMMAND_VALUE:
+	case COMMAND_ADD: value_encode(w, c); break;
 	case COMMAND_STOP: put_u64(w, c->stop); break;
 	case COMMAND_VOTERS: voter_list_put(w, &c->voters); break;
 	}
@@ -236,6 +265,8 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.release.delegation = get_u64(r);
 		c.release.used = get_u32(r);
 		break;
+	case COMMAND_VALUE:
+	case COMMAND_ADD: value_decode(r, &c); break;
 	case COMMAND_STOP: c.stop = get_u64(r); break;
 	case COMMAND_VOTERS:
 		if (!voter_list_get(r, &c.voters))
@@ -266,7 +297,8 @@ const char *command_name(uint8_t kind)
 		[COMMAND_FOUND] = "found",     [COMMAND_HOST_UP] = "host-up", [COMMAND_ACQUIRE] = "acquire",
 		[COMMAND_RELEASE] = "release", [COMMAND_CANCEL] = "cancel",   [COMMAND_HOST_DOWN] = "host-down",
 		[COMMAND_SWEEP] = "sweep",     [COMMAND_REPORT] = "report",   [COMMAND_STOP] = "stop",
-		[COMMAND_VOTERS] = "voters",   [COMMAND_CONVERT] = "convert",
+		[COMMAND_VOTERS] = "voters",   [COMMAND_CONVERT] = "convert", [COMMAND_VALUE] = "value",
+		[COMMAND_ADD] = "add",
 	};
 
 	return kind_known(kind) ? names[kind] : "unknown";

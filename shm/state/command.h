@@ -32,6 +32,8 @@ enum command_kind {
 	COMMAND_VOTERS,
 	/* From here on: LEVEL_PERMITS. */
 	COMMAND_CONVERT, /* delegation, used, key: the host shares the lock that it has exclusively */
+	COMMAND_VALUE,   /* delegation, bytes, key: writes the value beside a lock; no bytes erase it */
+	COMMAND_ADD,     /* delegation or 0, by, key: adds to a counter */
 	COMMAND_END,
 };
 
@@ -73,6 +75,11 @@ struct command {
 			/* row.address_len bytes; decoded: where they stand in the bytes that were read */
 			const unsigned char *address;
 		} report;
+		struct { /* VALUE, ADD */
+			uint64_t delegation;
+			int64_t by;
+			uint8_t len, bytes[VALUE_MAX];
+		} value;
 		uint64_t stop; /* STOP: the delegation that is meant; 0: any */
 		struct voter_list voters;
 	};
@@ -98,6 +105,11 @@ bool command_decode(struct reader *r, struct command *ret);
 
 /* Whether commands of this kind carry a number: those that a registered host says for itself. */
 bool command_numbered(uint8_t kind);
+
+static inline bool command_is_about_value(uint8_t kind)
+{
+	return kind == COMMAND_VALUE || kind == COMMAND_ADD;
+}
 
 /* Whether only the leader says it, of the cluster or of another host: never taken from a peer. */
 bool command_is_leaders(uint8_t kind);

@@ -167,16 +167,17 @@ static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const st
 	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(t->agreed.token_floor + 1, false, 0), q);
 }
 
-/* The flag stays in the value, so that who gets the lock now learns of the death. */
-static enum lock_outcome acquire_died(struct tables *t, struct undo *u, uint32_t row, const struct lock_request *q)
+/* The entry was kept for a death or for a value. LOCK_DIED stays, so that the next holder learns of the death. */
+static enum lock_outcome acquire_kept(struct tables *t, struct undo *u, uint32_t row, const struct lock_request *q)
 {
 	struct lock_value v = table_value(t, row);
 
-	ASSERT(v.flags & LOCK_DIED);
+	ASSERT(v.flags & LOCK_DIED || table_value_cell(t, row));
 	if (q->mode == LOCK_MODE_PR && !waits_left(t))
 		return LOCK_FULL;
-	died_take(t, u, row);
-	return acquire_vacant(t, u, row, lock_queue_vacant(v.base, true, 0), q);
+	if (!table_value_cell(t, row))
+		died_take(t, u, row);
+	return acquire_vacant(t, u, row, lock_queue_vacant(v.base, v.flags & LOCK_DIED, 0), q);
 }
 
 /* A place in the queue, or a share, of an earlier incarnation of this host is dropped, and the new one queues at the
@@ -216,7 +217,7 @@ enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const str
 	*ret_row = row;
 	v = table_value(t, row);
 	if (!v.delegation)
-		return acquire_died(t, u, row, q);
+		return acquire_kept(t, u, row, q);
 	if (lock_table_hold(t, row, q->host, &hold) && hold.incarnation == q->incarnation && !hold.limit)
 		return hold.mode == q->mode && !q->limit ? LOCK_GRANTED : LOCK_BUSY;
 	if (q->try_only && (v.waiting || !lock_value_fits(&v, wanted_by(q))))
@@ -226,10 +227,14 @@ enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const str
 
 /* ---- the end of a delegation ---- */
 
-/* A lock without holders and waiters: its entry stays to remember a death, or is removed. */
+/* A lock without holders and waiters: its entry stays for its value or to remember a death, or is removed. */
 static uint32_t vacate(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *v)
 {
 	ASSERT(v->waiting == 0);
+	if (table_value_cell(t, row)) {
+		table_set(t, u, row, v);
+		return row;
+	}
 	if (v->flags & LOCK_DIED) {
 		table_set(t, u, row, v);
 		died_append(t, u, row);

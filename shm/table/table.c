@@ -488,6 +488,7 @@ void table_remove(struct tables *t, struct undo *u, uint32_t i)
 
 	ASSERT(i >= 1 && i <= t->agreed.rows_high);
 	ASSERT(row->key_len != 0);
+	ASSERT(!table_value_cell(t, i));
 	slot_free(t, u, i);
 	/* Before the key changes: who reads it looks at seq afterwards. */
 	SET_RELEASE(u, row->key_len, 0);
@@ -521,6 +522,33 @@ void table_set_gate(struct tables *t, struct undo *u, uint32_t i, uint32_t gate)
 
 	if (slot_gate(*slot) != gate)
 		SET_RELEASE(u, *slot, slot_word(gate, i));
+}
+
+/* The row changes first: a snapshot takes a cell that changes before its row for a free one, and a reader of the cell
+ * looks at seq afterwards. */
+void table_set_value_cell(struct tables *t, struct undo *u, uint32_t i, const void *bytes, uint32_t len)
+{
+	struct pool cells = pool_of_cells(t);
+	struct table_row *row = tables_row(t, i);
+	uint64_t words[KEY_CELL_WORDS] = { len };
+	uint32_t cell = row->cell[VALUE_CELL];
+
+	ASSERT(len <= VALUE_MAX && row->key_len != 0 && row->key_len <= VALUE_KEY_MAX);
+	if (!len)
+		SET_RELEASE(u, row->cell[VALUE_CELL], 0);
+	SET_RELEASE(u, row->seq, row->seq + 2); /* shows the same copy */
+	if (!len && cell) {
+		SET_RELEASE(u, *tables_cell(t, cell), (uint64_t)*cells.free);
+		pool_give(&cells, u, cell);
+	} else if (len) {
+		if (!cell) {
+			cell = pool_next(&cells);
+			pool_take(&cells, u, (uint32_t)*tables_cell(t, cell));
+		}
+		memcpy(words + 1, bytes, len);
+		store_words(u, tables_cell(t, cell), words, KEY_CELL_WORDS);
+		SET_RELEASE(u, row->cell[VALUE_CELL], cell);
+	}
 }
 
 uint32_t table_key(const struct tables *t, uint32_t i, void *ret_key)

@@ -184,8 +184,8 @@ uint32_t table_find(const struct tables *t, const void *key, uint32_t len);
  * left. The key must not be there. */
 uint32_t table_insert(struct tables *t, struct undo *u, const void *key, uint32_t len);
 
-/* Takes the row out of its slot and frees it and its cells. Its queue must be empty, and it must
- * not be in the died list any more. */
+/* Takes the row out of its slot and frees it and its cells. It must have no queue and no value, and
+ * must not be in the died list any more. */
 void table_remove(struct tables *t, struct undo *u, uint32_t row);
 
 /* The value now shown (writer's view). */
@@ -199,6 +199,18 @@ static inline void table_set_name_claim(struct tables *names, struct undo *u, ui
 {
 	table_set_gate(names, u, row, claim);
 }
+
+/* The value beside a row's lock; NULL: it has none. */
+static inline const struct value_cell *table_value_cell(const struct tables *t, uint32_t row)
+{
+	const struct table_row *r = tables_row(t, row);
+
+	return r->key_len <= VALUE_KEY_MAX && r->cell[VALUE_CELL]
+		       ? (const struct value_cell *)tables_cell(t, r->cell[VALUE_CELL])
+		       : NULL;
+}
+/* `len` 0 erases it. A new one needs a free cell. */
+void table_set_value_cell(struct tables *t, struct undo *u, uint32_t row, const void *bytes, uint32_t len);
 
 /* Copies the key (up to KEY_MAX bytes) and answers its length. */
 uint32_t table_key(const struct tables *t, uint32_t row, void *ret_key);
@@ -259,6 +271,9 @@ struct lock_gate table_read_gate(const struct tables *t, const void *key, uint32
 /* This host's gate for a lock, whichever host has that: who stands in its line waits for this lock. 0: there is
  * none; -EAGAIN, -ENETUNREACH as above. */
 int table_read_own_gate(const struct tables *t, const void *key, uint32_t len);
+
+/* The length of the value beside a lock; 0: there is none, or the tables cannot be read now. */
+uint32_t table_read_value_len(const struct tables *t, const void *key, uint32_t len);
 
 /* Row by row: 1 when row i (1 .. rows_high) is in use, with its key and value; 0 when it is free;
  * -EAGAIN as above. ret_key holds KEY_MAX bytes. */

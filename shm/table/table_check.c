@@ -31,14 +31,16 @@ static const char *check_row(const struct tables *t, uint32_t i, struct census *
 	if (row->key_len == 0 || row->key_len > KEY_MAX)
 		return "a row in a slot has no key";
 	for (uint32_t c = 0; c < KEY_CELLS; c++) {
-		bool needed = c < key_cells(row->key_len);
+		bool needed = c < key_cells(row->key_len) || (c == VALUE_CELL && row->cell[c]);
 
 		if (needed != (row->cell[c] != 0) || row->cell[c] > t->agreed.cells_high)
 			return "a row's cells do not fit its key";
 		if (needed)
 			census_add(cells, row->cell[c]);
 	}
-	return NULL;
+	const struct value_cell *value = table_value_cell(t, i);
+
+	return value && (value->len == 0 || value->len > VALUE_MAX) ? "a value of a wrong length" : NULL;
 }
 
 /* Two rows with one key? The second one would never be found. */
@@ -183,9 +185,11 @@ static const char *check_holders(const struct tables *t, const struct lock_value
 	return lock_value_limit(v) ? check_permits(t, v) : NULL;
 }
 
-static bool on_died_list(const struct lock_value *value)
+static bool on_died_list(const struct tables *t, uint32_t row)
 {
-	return value->delegation == 0 && (value->flags & LOCK_DIED);
+	struct lock_value value = table_value(t, row);
+
+	return value.delegation == 0 && (value.flags & LOCK_DIED) && !table_value_cell(t, row);
 }
 
 static const char *check_queues(const struct tables *t, struct census *waits)
@@ -200,7 +204,7 @@ static const char *check_queues(const struct tables *t, struct census *waits)
 
 		if (row->key_len == 0)
 			continue;
-		if (!on_died_list(&value))
+		if (!on_died_list(t, i))
 			wrong = check_queue(t, row, value.waiting, waits, &seen);
 		else if (value.waiting)
 			wrong = "a lock without a delegation has a queue";
@@ -231,12 +235,9 @@ static const char *check_died(const struct tables *t)
 	uint32_t n = 0, older = 0;
 
 	for (uint32_t i = t->agreed.died_head; i; older = i, i = tables_row(t, i)->queue_tail, n++) {
-		struct lock_value value;
-
 		if (i > t->agreed.rows_high || n >= t->agreed.died_count)
 			return "the died list leads astray";
-		value = table_value(t, i);
-		if (tables_row(t, i)->key_len == 0 || !on_died_list(&value))
+		if (tables_row(t, i)->key_len == 0 || !on_died_list(t, i))
 			return "a row in the died list has not died";
 		if (tables_row(t, i)->queue_head != older)
 			return "the died list does not lead back";

@@ -143,6 +143,43 @@ struct lock_gate table_read_gate(const struct tables *t, const void *key, uint32
 	return (struct lock_gate){ value.delegation, value.delegation ? (int64_t)value.gate : -ESRCH };
 }
 
+/* ---- the value beside a lock ---- */
+
+struct value_look {
+	struct key_words key;
+	uint64_t len;
+};
+
+static enum look look_at_value(const struct tables *t, uint64_t slot, void *with)
+{
+	const struct table_row *row = tables_row(t, slot_row(slot));
+	struct value_look *v = with;
+	uint32_t seq = atom_load_acquire(&row->seq);
+
+	if (!row_has_key(t, row, &v->key))
+		return LOOK_NOTHING;
+	uint32_t cell = atom_load_acquire(&row->cell[VALUE_CELL]); /* pairs with table_set_value_cell() */
+
+	v->len = cell && cell <= t->n_cells ? atom_load_acquire(tables_cell(t, cell)) : 0;
+	return atom_load_acquire(&row->seq) == seq ? LOOK_FOUND : LOOK_AGAIN;
+}
+
+uint32_t table_read_value_len(const struct tables *t, const void *key, uint32_t len)
+{
+	struct value_look v;
+	uint64_t state;
+
+	if (len > VALUE_KEY_MAX || !key_words_init(&v.key, key, len))
+		return 0;
+	for (unsigned tries = 0; tries < READ_TRIES; tries++, atom_pause()) {
+		enum look found = look_begins(t, &state) ? LOOK_AGAIN : slots_look(t, v.key.hash, look_at_value, &v);
+
+		if (found != LOOK_AGAIN && look_holds(t, state))
+			return found == LOOK_FOUND ? (uint32_t)v.len : 0;
+	}
+	return 0;
+}
+
 /* ---- rows ---- */
 
 int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len, struct lock_value *ret_value)

@@ -8,5 +8,4 @@
 Test(unimplemented, calls_of_later_versions_say_so)
 {
 	cr_expect_eq(paxshm_lock_convert(NULL, 0, NULL, NULL), -ENOSYS);
-	cr_expect_eq(paxshm_lock_value(NULL, NULL, 0, NULL), -ENOSYS);
 }

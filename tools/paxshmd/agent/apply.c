@@ -25,6 +25,8 @@ static void own_command_applied(struct agent *a, const struct command *c, const 
 	case COMMAND_ACQUIRE: cluster_acquire_applied(a, c, e->outcome); break;
 	case COMMAND_CANCEL: cluster_cancel_applied(a, c); break;
 	case COMMAND_CONVERT: convert_applied(a, host_lock_find(a, false, c->key, c->key_len), c->number); break;
+	case COMMAND_VALUE:
+	case COMMAND_ADD: value_command_applied(a, c, e->result, e->before); break;
 	case COMMAND_REPORT:
 	case COMMAND_STOP: name_command_applied(a, c, e->outcome); break;
 	default: break;

@@ -163,6 +163,9 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 	case REQUEST_REPORT: return name_request_report(a, slot, r);
 	case REQUEST_WATCH: name_request_watch(a, slot, r); break;
 	case REQUEST_STOP: name_request_stop(a, slot, r); break;
+	case REQUEST_VALUE:
+	case REQUEST_SET_VALUE:
+	case REQUEST_COUNT: value_request(a, slot, r); break;
 	case REQUEST_MESSAGE: return message_request(a, slot, r);
 	case REQUEST_TELL_JOB: job_request_tell(a, slot, r); break;
 	case REQUEST_ASK_JOB: return job_request_ask(a, slot, r);

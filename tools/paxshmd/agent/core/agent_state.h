@@ -48,9 +48,9 @@ enum request_state {
 	REQUEST_GRANTING, /* its session is being given the gate, or converts: the host lock's `granting` */
 	REQUEST_SHARING,  /* holds the lock in shared mode: among the host lock's `sharers` */
 	REQUEST_QUERYING, /* asks who holds the lock: among the host lock's `queries` */
-	/* About a name, among the host lock's `watches`: */
+	/* About a name or a value (locks/values.c), among the host lock's `watches`: */
 	REQUEST_WATCHING,  /* answered when the name is not as its program has seen it any more */
-	REQUEST_REPORTING, /* answered when its REPORT is applied */
+	REQUEST_REPORTING, /* answered when its command is applied */
 };
 
 enum query_stage {
@@ -63,7 +63,7 @@ enum query_stage {
 struct request {
 	uint32_t gen; /* rises each time the record is freed */
 	/* enum request_state, enum query_stage (REPORTING: it brings an address; WAITING: the ACQUIRE publishes it, see
-	 * name_acquire()), REQUEST_*, enum request_op */
+	 * name_acquire(); of a count: COUNT_QUEUES), REQUEST_*, enum request_op */
 	uint8_t state, stage, flags, op;
 	uint32_t session, call, lock;
 	uint32_t next, prev; /* in a list of the host lock; next also in the free list */
@@ -72,6 +72,7 @@ struct request {
 	union {
 		uint64_t token; /* SHARING; REPORTING: of the start that it is about */
 		uint64_t limit; /* a REQUEST_PERMIT that is WAITING or QUERYING: of its semaphore */
+		int64_t by;     /* of a count: what it adds */
 	};
 	uint64_t since_ns; /* when it came into its state; QUERY_SENT: when to ask again */
 	/* QUERY_INDEX_SENT: of the message; later: 1 if the holder in the tables has released it. WATCHING: the
@@ -114,7 +115,7 @@ struct host_lock {
 	};
 	uint32_t mode; /* DELEGATED: LOCK_MODE_; of a name PR, because a request holds it and not the gate */
 	uint32_t sharers, shared_tokens; /* SHARING requests; DELEGATED in PR: how many tokens were given */
-	uint32_t watches;                /* of a name: WATCHING and REPORTING requests */
+	uint32_t watches;                /* WATCHING and REPORTING requests */
 	uint8_t name;                    /* the key is a name's: locks/name.c */
 	uint8_t died;                    /* a name, DELEGATED; PERMITTED: a holder died, and nobody was told since */
 	uint8_t stopped;                 /* of a name: those who wait are refused */

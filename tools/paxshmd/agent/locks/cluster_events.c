@@ -211,6 +211,8 @@ void cluster_snapshot_installed(struct agent *a)
 	for (uint32_t i = 1; i <= a->state.header->locks_high; i++) {
 		if (a->state.locks[i].key_len && a->state.locks[i].name)
 			name_snapshot_installed(a, i, last_number);
+		else if (a->state.locks[i].key_len && a->state.locks[i].watches)
+			value_snapshot_installed(a, i, last_number);
 		if (a->state.locks[i].key_len)
 			compare(a, i, last_number);
 		if (a->state.locks[i].key_len && a->state.locks[i].name)
@@ -260,6 +262,8 @@ void host_lock_invalidate(struct agent *a, uint32_t i)
 	}
 	if (l->name)
 		name_reports_void(a, i);
+	else
+		value_answers_lost(a, i, UINT64_MAX);
 	gate_invalidate(a, i);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_NONE;

@@ -97,7 +97,7 @@ static bool grant_oldest(struct agent *a, uint32_t i)
 
 /* ---- who is next ---- */
 
-enum next_owner { NEXT_NOBODY, NEXT_REQUEST, NEXT_AT_GATE, NEXT_ELSEWHERE };
+enum next_owner { NEXT_NOBODY, NEXT_REQUEST, NEXT_COUNT, NEXT_AT_GATE, NEXT_ELSEWHERE };
 
 /* Since when the oldest of those wait whom the gate does not know; NEVER: nobody does. */
 static uint64_t unseen_since_ns(struct agent *a, uint32_t i)
@@ -132,6 +132,8 @@ static enum next_owner next_owner(struct agent *a, uint32_t i, uint64_t word)
 	    (MIN(request_ns, record_ns) > l->remote_since_ns || (int32_t)(t->stop_at - gate_count(word) - 1) < 0 ||
 	     (gate_count(word) - t->closed_at > 1 && agent_monotonic_ns(a, a->now_ns) >= t->stop_ns)))
 		return NEXT_ELSEWHERE;
+	if (l->head && request_ns <= record_ns && request_of(a, l->head)->op == REQUEST_COUNT)
+		return NEXT_COUNT;
 	if (l->head && request_ns <= record_ns) /* for a shared request the delegation must change its mode */
 		return request_of(a, l->head)->mode == LOCK_MODE_EX ? NEXT_REQUEST : NEXT_ELSEWHERE;
 	return NEXT_AT_GATE;
@@ -190,6 +192,13 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 			return SETTLED; /* another host may hold it; a renewed lease settles all locks */
 		switch (next_owner(a, i, word)) {
 		case NEXT_REQUEST: failures += !grant_oldest(a, i); break;
+		case NEXT_COUNT:
+			if (host_lock_of(a, i)->queued)
+				return SETTLED; /* its command names the log's grant */
+			if (!commands_room(a))
+				return SETTLE_WITH_ROOM;
+			failures += !value_count_in_turn(a, i);
+			break;
 		case NEXT_AT_GATE:
 			if (!gate_open_to_next(a, i))
 				return SETTLE_NEXT_TURN;

@@ -308,6 +308,19 @@ bool name_tell(struct agent *a, uint32_t lock);
 void names_changed(struct agent *a, const struct command *c); /* a command about names was applied */
 void name_wake_holder(struct agent *a, uint32_t lock);        /* its name is to be stopped */
 
+/* ---- values.c: the value beside a lock, and counters ---- */
+
+void value_request(struct agent *a, uint32_t slot, const struct ring_request *q);
+bool values_settle(struct agent *a, uint32_t lock); /* false: the rest needs another group of changes */
+/* The oldest request is a count, the agent owns the gate, and a command has room. False: somebody spoiled the gate. */
+bool value_count_in_turn(struct agent *a, uint32_t lock);
+
+/* What became of this host's VALUE or ADD: applied; refused by the leader; unknown, up to this number. */
+void value_command_applied(struct agent *a, const struct command *c, int result, int64_t before);
+void value_command_refused(struct agent *a, uint32_t lock, uint64_t number);
+void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number);
+void value_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number);
+
 /* ---- direct_handoff.c: a released lock goes to the first waiter before the log says so ---- */
 
 /* Tokens that a delegation may have used when it is handed off directly, and that it may use until the log confirms the

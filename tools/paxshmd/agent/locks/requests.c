@@ -26,8 +26,8 @@ static bool is_about_name(const struct ring_request *r)
 
 bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r)
 {
-	bool needs_one =
-		request_acquires(r->op) || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH || r->op == REQUEST_STOP;
+	bool needs_one = request_acquires(r->op) || r->op == REQUEST_HOLDER || r->op == REQUEST_WATCH ||
+			 r->op == REQUEST_STOP || r->op == REQUEST_COUNT;
 
 	return needs_one && !host_lock_has_room(a) && !requests_full(a) &&
 	       !host_lock_find(a, is_about_name(r), r->key, r->key_len);

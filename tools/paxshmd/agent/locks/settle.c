@@ -230,7 +230,7 @@ static enum settled settle(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 
-	if (l->name && !name_tell(a, i))
+	if (l->name ? !name_tell(a, i) : l->watches && !values_settle(a, i))
 		return SETTLE_NEXT_TURN;
 	return settle_state(a, i);
 }

@@ -59,6 +59,8 @@ void settle_level_refused(struct agent *a, const struct command *c)
 			CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
 		break;
 	case COMMAND_CONVERT: convert_applied(a, i, c->number); break;
+	case COMMAND_VALUE:
+	case COMMAND_ADD: value_command_refused(a, i, c->number); break;
 	default: break;
 	}
 	settle_lock(a, i);

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * value: the value beside a lock, and counters. Each call is a request to the agent
+ * (tools/paxshmd/agent/locks/values.c).
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <time.h>
+
+#include "lib/core/session.h"
+#include "lib/locks/lock.h"
+
+#define PAUSE_MAX_NS (NS_PER_S / 2)
+#define NAP_NS (5 * NS_PER_MS) /* paxshm_cancel() ends a pause within this time */
+
+_Static_assert(PAXSHM_VALUE_MAX == VALUE_MAX && PAXSHM_VALUE_KEY_MAX == VALUE_KEY_MAX, "the header states the limits");
+
+static struct ring_request request_about(enum request_op op, const void *key, size_t len)
+{
+	struct ring_request request = { .op = op, .key_len = (uint8_t)len };
+
+	memcpy(request.key, key, len);
+	return request;
+}
+
+static int ask(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit,
+	       struct ring_completion *ret)
+{
+	if (!session_agent_offers(s, &s->rings->takes_permits))
+		return session_poll_ended(s) ? -ENOTCONN : -ENOSYS;
+	int rc = call_run(s, request, wait_limit, ret);
+
+	if (rc < 0)
+		return rc;
+	return ret->result > 0 ? -EPROTO : ret->result;
+}
+
+/* ---- the value of a lock that is held ---- */
+
+static int check_holder(struct paxshm_lock_handle *l)
+{
+	int rc = handle_check(l);
+
+	if (rc < 0)
+		return rc;
+	return l->is_name ? -EINVAL : paxshm_lock_check(l);
+}
+
+/* These calls have no deadline, so they do not wait for a quorum. */
+static int ask_as_holder(struct paxshm_lock_handle *l, struct ring_request *request, struct ring_completion *ret)
+{
+	bool interrupted = false;
+	struct wait_limit wait_limit = session_wait_limit(l->session, NEVER, &interrupted);
+	int rc;
+
+	request->flags = REQUEST_RETURN;
+	do
+		rc = ask(l->session, request, wait_limit, ret);
+	while (rc == -EAGAIN && (rc = paxshm_lock_check(l)) == 0);
+	return rc;
+}
+
+int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *ret_len)
+{
+	int rc = ret_len && (value || !cap) ? check_holder(l) : -EINVAL;
+
+	if (rc < 0)
+		return rc;
+	struct ring_request request = request_about(REQUEST_VALUE, l->key, l->key_len);
+	struct ring_completion answer;
+
+	rc = ask_as_holder(l, &request, &answer);
+	/* The answer is the present value only if no other host can have had the lock meanwhile. */
+	int held = paxshm_lock_check(l);
+
+	if (held < 0 || rc < 0)
+		return held < 0 ? held : rc;
+	if (answer.count == 0 || answer.count > VALUE_MAX)
+		return -EPROTO;
+	if (answer.count > cap)
+		return -ERANGE;
+	memcpy(value, answer.value, answer.count);
+	*ret_len = answer.count;
+	return 0;
+}
+
+int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
+{
+	int rc = value || !len ? check_holder(l) : -EINVAL;
+
+	if (rc < 0)
+		return rc;
+	if (len > VALUE_MAX)
+		return -EMSGSIZE;
+	if (l->key_len > VALUE_KEY_MAX)
+		return -ENAMETOOLONG;
+	if (atom_load_relaxed(&l->mode) != PAXSHM_EX)
+		return -EBADF;
+	struct ring_request request = request_about(REQUEST_SET_VALUE, l->key, l->key_len);
+	struct ring_completion answer;
+
+	request.target = (uint32_t)len;
+	request.key_len += (uint8_t)len;
+	if (len)
+		memcpy(request.key + l->key_len, value, len);
+	return ask_as_holder(l, &request, &answer);
+}
+
+/* ---- counters ---- */
+
+/*
+ * A count that waits for the lock makes its host a holder for a moment, and so makes the counts of other hosts wait. If
+ * each joined the queue at once, the queue would never drain: a convoy (Blasgen, Gray, Mitoma, Price 1979). So a count
+ * that meets a holder first leaves time for the turns of the holder and of the hosts that wait. Its own round trip is
+ * the measure of a turn.
+ */
+static int let_queue_drain(uint32_t hosts_waiting, uint64_t round_trip_ns, struct wait_limit wait_limit)
+{
+	uint64_t now_ns = sys_now_ns(), left_ns = wait_limit.deadline_ns - MIN(wait_limit.deadline_ns, now_ns);
+	uint64_t end_ns = now_ns + MIN(2 * (hosts_waiting + 2ull) * round_trip_ns, MIN(PAUSE_MAX_NS, left_ns / 2));
+	int rc;
+
+	for (; (rc = wait_limit_over(wait_limit)) == 0 && now_ns < end_ns; now_ns = sys_now_ns()) {
+		struct timespec nap = { .tv_nsec = (long)MIN(end_ns - now_ns, NAP_NS) };
+
+		if (nanosleep(&nap, NULL) && wait_limit.interrupted)
+			*wait_limit.interrupted = true;
+	}
+	return rc;
+}
+
+static int check_count(struct paxshm_session *s, const void *key, size_t len)
+{
+	int rc = session_check(s);
+
+	if (rc == 0)
+		rc = key_check(key, len);
+	if (rc < 0)
+		return rc;
+	if (len > VALUE_KEY_MAX)
+		return -ENAMETOOLONG;
+	if (s->look_only)
+		return -EACCES;
+	return lock_held_by_thread(s, key, len) ? -EDEADLK : 0;
+}
+
+int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uint64_t deadline_ns, int64_t *ret_before)
+{
+	int rc = ret_before ? check_count(s, key, len) : -EINVAL;
+
+	if (rc < 0)
+		return rc;
+	bool interrupted = false;
+	struct wait_limit wait_limit = session_wait_limit(s, deadline_ns ? deadline_ns : NEVER, &interrupted);
+	struct ring_request request = request_about(REQUEST_COUNT, key, len);
+	struct ring_completion answer = { 0 };
+	uint64_t begin_ns = sys_now_ns();
+
+	request.claim = (uint64_t)by;
+	rc = ask(s, &request, wait_limit, &answer);
+	if (rc == -EBUSY && (rc = let_queue_drain(answer.count, sys_now_ns() - begin_ns, wait_limit)) == 0) {
+		request.target = COUNT_QUEUES;
+		rc = ask(s, &request, wait_limit, &answer);
+	}
+	if (rc == 0)
+		*ret_before = (int64_t)answer.token;
+	return rc;
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "shm/state/value_table.h"
+#include "lib/base/mutant.h"
+
+#include <errno.h>
+
+static bool is_delegated_for(const struct tables *t, uint32_t row, const struct command *c)
+{
+	struct lock_value v = table_value(t, row);
+
+	return v.mode == LOCK_MODE_EX && v.host == c->host && v.delegation == c->value.delegation;
+}
+
+int value_table_write(struct tables *t, struct undo *u, const struct command *c)
+{
+	uint32_t row = table_find(t, c->key, c->key_len);
+
+	if (!row || !is_delegated_for(t, row, c))
+		return -ESTALE;
+	if (c->value.len && !table_value_cell(t, row) && t->agreed.cells_used >= (t->n_cells + 1) / 2)
+		return -ENOSPC;
+	table_set_value_cell(t, u, row, c->value.bytes, c->value.len);
+	return 0;
+}
+
+/* ---- counters ---- */
+
+/* Digits, with a minus sign or none. Summed below zero, where 64 bits reach further. */
+static int number_parse(const struct value_cell *cell, int64_t *ret)
+{
+	bool negative = cell->bytes[0] == '-', overflows = false;
+	int64_t sum = 0;
+
+	if (cell->len == negative)
+		return -EILSEQ;
+	for (uint32_t i = negative; i < cell->len; i++) {
+		if (cell->bytes[i] < '0' || cell->bytes[i] > '9')
+			return -EILSEQ;
+		overflows |= __builtin_mul_overflow(sum, 10, &sum);
+		overflows |= __builtin_sub_overflow(sum, cell->bytes[i] - '0', &sum);
+	}
+	if (overflows || (!negative && sum == INT64_MIN))
+		return -EOVERFLOW;
+	*ret = negative ? sum : -sum;
+	return 0;
+}
+
+static void number_store(struct tables *t, struct undo *u, uint32_t row, int64_t number)
+{
+	uint8_t text[VALUE_MAX], *end = text + sizeof(text), *at = end;
+	uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
+
+	do
+		*--at = (uint8_t)('0' + rest % 10);
+	while (rest /= 10);
+	if (number < 0)
+		*--at = '-';
+	table_set_value_cell(t, u, row, at, (uint32_t)(end - at));
+}
+
+int value_table_add(struct tables *t, struct undo *u, const struct command *c, int64_t *ret_before)
+{
+	uint32_t row = table_find(t, c->key, c->key_len);
+	const struct value_cell *cell = row ? table_value_cell(t, row) : NULL;
+	int64_t before = 0, sum;
+
+	/* Before -ENODATA: the holder may be about to create the counter. */
+	if (row && table_value(t, row).delegation && !is_delegated_for(t, row, c) && !MUTANT(ADD_UNDER_HOLDER))
+		return -EBUSY;
+	int rc = cell ? number_parse(cell, &before) : -ENODATA;
+
+	if (rc < 0)
+		return rc;
+	if (__builtin_add_overflow(before, c->value.by, &sum))
+		return -EOVERFLOW;
+	number_store(t, u, row, sum);
+	*ret_before = before;
+	return 0;
+}

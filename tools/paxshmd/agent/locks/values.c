@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * values: programs that read or write the value beside a lock, or add to a counter (shm/state/value_table.h).
+ *
+ *	WATCHING --- VALUE or ADD is issued ---> REPORTING --- applied ---> answered
+ *	    |                                      |   ^
+ *	    | a count, and this host has       ADD | met a holder
+ *	    | or awaits the lock                   v   | its turn: ADD under the delegation
+ *	    +------------------------------------> WAITING
+ *
+ * A holder reads from this host's tables: they have its grant, and so every write of earlier hosts. It waits only until
+ * a direct hand-off is confirmed, and for commands of earlier holders on this host.
+ *
+ * A count is one ADD, which needs no delegation while the lock is free. Otherwise it waits for the lock like an
+ * exclusive acquire, so it cannot starve. In its turn the agent keeps the gate and issues the ADD: no program holds the
+ * lock for a count. The lock is released afterwards, so that the counts of all hosts are single commands again.
+ */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#include <errno.h>
+
+/* ---- answers and commands ---- */
+
+static void answer_with(struct agent *a, uint32_t request, struct ring_completion *completion)
+{
+	request_unlink(a, request);
+	request_complete(a, request, completion);
+	request_free(a, request);
+}
+
+/* The caller has seen that there is room for a command. */
+static void issue(struct agent *a, uint32_t request, struct command *c)
+{
+	const struct host_lock *l = host_lock_of(a, request_of(a, request)->lock);
+
+	c->key_len = l->key_len;
+	memcpy(c->key, l->key, l->key_len);
+	request_unlink(a, request);
+	request_watch(a, request, REQUEST_REPORTING, command_issue(a, c));
+	ASSERT(request_of(a, request)->number);
+}
+
+static void issue_add(struct agent *a, uint32_t request, uint64_t delegation)
+{
+	struct command c = { .kind = COMMAND_ADD, .value = { delegation, request_of(a, request)->by } };
+
+	issue(a, request, &c);
+}
+
+static void wait_for_lock(struct agent *a, uint32_t request)
+{
+	request_unlink(a, request);
+	CHANGE(request_of(a, request)->since_ns, a->now_ns);
+	request_wait(a, request);
+}
+
+/* ---- what a request waits for ---- */
+
+static bool is_unconfirmed(const struct host_lock *l)
+{
+	return l->state == HOST_LOCK_DELEGATED && l->queued;
+}
+
+/* Looks at commands, not at requests: the program that wrote may have died or given up since. */
+static bool is_being_written(struct agent *a, const struct host_lock *l)
+{
+	struct command c;
+
+	for (uint64_t n = a->state.header->first_number; n < a->state.header->next_number; n++) {
+		command_stored(a, n, &c);
+		if (command_is_about_value(c.kind) && c.value.delegation && c.key_len == l->key_len &&
+		    memcmp(c.key, l->key, l->key_len) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool holds_exclusively(struct agent *a, const struct request *r)
+{
+	const struct host_lock *l = host_lock_of(a, r->lock);
+
+	return agent_registered(a) && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX &&
+	       exclusive_holder(a, r->lock).session == r->session;
+}
+
+static bool has_room(struct agent *a, uint32_t lock)
+{
+	if (!commands_room(a))
+		settle_with_room(a, lock);
+	return commands_room(a);
+}
+
+/* ---- each takes a WATCHING request as far as is possible now ---- */
+
+/* The library checks afterwards that the lock is still held. */
+static void advance_read(struct agent *a, uint32_t request)
+{
+	const struct host_lock *l = host_lock_of(a, request_of(a, request)->lock);
+	uint32_t row = host_lock_row(a, l);
+	const struct value_cell *cell = row ? table_value_cell(a->tables, row) : NULL;
+	struct ring_completion completion = { .result = cell ? 0 : -ENODATA };
+
+	if ((is_unconfirmed(l) && !MUTANT(VALUE_READ_UNCONFIRMED)) ||
+	    (is_being_written(a, l) && !MUTANT(VALUE_READ_PASSES_WRITE)))
+		return;
+	if (cell) {
+		completion.count = (uint32_t)cell->len;
+		memcpy(completion.value, cell->bytes, sizeof(completion.value));
+	}
+	answer_with(a, request, &completion);
+}
+
+/* A request has no room for the bytes. If it had to wait, `q` is NULL, and its program sends them again. */
+static void advance_write(struct agent *a, uint32_t request, const struct ring_request *q)
+{
+	const struct request *r = request_of(a, request);
+	const struct host_lock *l = host_lock_of(a, r->lock);
+	struct command c = { .kind = COMMAND_VALUE, .value.delegation = l->delegation };
+
+	if (!holds_exclusively(a, r)) {
+		request_answer(a, request, -ESTALE, NULL);
+		return;
+	}
+	if (is_unconfirmed(l) || !has_room(a, r->lock))
+		return;
+	if (!q) {
+		request_answer(a, request, -EAGAIN, NULL);
+		return;
+	}
+	c.value.len = (uint8_t)q->target;
+	memcpy(c.value.bytes, q->key + q->key_len, q->target);
+	issue(a, request, &c);
+}
+
+static void advance_count(struct agent *a, uint32_t request)
+{
+	uint32_t lock = request_of(a, request)->lock;
+	uint8_t state = host_lock_of(a, lock)->state;
+
+	if (state == HOST_LOCK_DELEGATED || state == HOST_LOCK_ACQUIRING)
+		wait_for_lock(a, request);
+	else if (has_room(a, lock))
+		issue_add(a, request, 0);
+}
+
+static void advance(struct agent *a, uint32_t request, const struct ring_request *q)
+{
+	int rc = settle_level_check(a, LEVEL_PERMITS);
+
+	if (rc == -EAGAIN)
+		return;
+	if (rc < 0)
+		request_answer(a, request, rc, NULL);
+	else if (request_of(a, request)->op == REQUEST_VALUE)
+		advance_read(a, request);
+	else if (request_of(a, request)->op == REQUEST_SET_VALUE)
+		advance_write(a, request, q);
+	else
+		advance_count(a, request);
+}
+
+static void take_request(struct agent *a, uint32_t slot, const struct ring_request *q)
+{
+	bool refused = obstacle_refuses(a, q->flags);
+	uint32_t request = refused ? 0 : request_new(a, slot, q);
+
+	if (!request) {
+		if (!refused)
+			idle_log_full(a);
+		session_answer(a, slot, q->call, refused ? -ENETUNREACH : -ENOSPC);
+		return;
+	}
+	struct request *r = request_of(a, request);
+	uint32_t lock = r->lock;
+
+	if (q->op == REQUEST_COUNT) {
+		CHANGE(r->by, (int64_t)q->claim);
+		CHANGE(r->stage, (uint8_t)q->target);
+	}
+	request_watch(a, request, REQUEST_WATCHING, 0);
+	advance(a, request, q);
+	if (r->state != REQUEST_REPORTING)
+		settle_lock(a, lock);
+}
+
+void value_request(struct agent *a, uint32_t slot, const struct ring_request *q)
+{
+	struct ring_request split = *q;
+
+	if (q->op == REQUEST_SET_VALUE)
+		split.key_len -= (uint8_t)q->target; /* the value stays behind the key */
+	take_request(a, slot, &split);
+}
+
+static bool is_value_request(const struct request *r, enum request_state state)
+{
+	return r->state == state && (r->op == REQUEST_VALUE || r->op == REQUEST_SET_VALUE || r->op == REQUEST_COUNT);
+}
+
+bool values_settle(struct agent *a, uint32_t lock)
+{
+	for (uint32_t w = host_lock_of(a, lock)->watches, next; w; w = next) {
+		next = request_of(a, w)->next;
+		if (!is_value_request(request_of(a, w), REQUEST_WATCHING))
+			continue;
+		if (!requests_group_has_room(a))
+			return false;
+		advance(a, w, NULL);
+	}
+	return true;
+}
+
+/* Closing the gate once more makes the count one of the hand-overs that are bounded while other hosts wait. */
+bool value_count_in_turn(struct agent *a, uint32_t lock)
+{
+	struct host_lock *l = host_lock_of(a, lock);
+
+	ASSERT(!l->queued);
+	if (gate_take_back(a, lock, NEVER) != GATE_DONE)
+		return false;
+	issue_add(a, l->head, l->delegation);
+	CHANGE(l->release_unused, 1);
+	agent_commit(a);
+	return true;
+}
+
+/* ---- what became of a command ---- */
+
+/* 0: its program has given up, or has died. */
+static uint32_t request_of_command(struct agent *a, uint32_t lock, uint64_t number)
+{
+	uint32_t w = host_lock_of(a, lock)->watches;
+
+	while (w && (request_of(a, w)->state != REQUEST_REPORTING || request_of(a, w)->number != number))
+		w = request_of(a, w)->next;
+	return w;
+}
+
+void value_command_applied(struct agent *a, const struct command *c, int result, int64_t before)
+{
+	uint32_t lock = host_lock_find(a, false, c->key, c->key_len);
+
+	if (!lock)
+		return;
+	uint32_t request = request_of_command(a, lock, c->number);
+	struct ring_completion completion = { .result = result, .token = (uint64_t)before };
+
+	if (result == -EBUSY)
+		completion.count = host_lock_value(a, host_lock_of(a, lock)).waiting;
+	if (request && result == -EBUSY && request_of(a, request)->stage == COUNT_QUEUES)
+		wait_for_lock(a, request);
+	else if (request)
+		answer_with(a, request, &completion);
+	settle_lock(a, lock);
+}
+
+void value_command_refused(struct agent *a, uint32_t lock, uint64_t number)
+{
+	uint32_t request = request_of_command(a, lock, number);
+
+	if (request)
+		CHANGE(request_of(a, request)->state, REQUEST_WATCHING);
+}
+
+/* A write can be repeated. The tables do not say what an ADD found, and repeating it would hide a skipped number. */
+void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number)
+{
+	for (uint32_t w = host_lock_of(a, lock)->watches, next; w; w = next) {
+		const struct request *r = request_of(a, w);
+
+		next = r->next;
+		if (!is_value_request(r, REQUEST_REPORTING) || r->number > last_number)
+			continue;
+		request_answer(a, w, r->op == REQUEST_COUNT ? -ECONNRESET : -EAGAIN, NULL);
+		agent_commit(a);
+	}
+}
+
+void value_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number)
+{
+	value_answers_lost(a, lock, last_number);
+	settle_next_turn(a, lock);
+}
