@@ -366,6 +366,13 @@ static bool rung_soon(const struct paxshm_session *s, const uint32_t *bell, uint
 	return atom_load_relaxed(&s->tables->agent_core) != sys_core() && sys_spin_while(bell, heard, SPIN_TURNS);
 }
 
+static uint64_t next_look_ns(struct wait_watch *watch)
+{
+	if (watch && !watch->look_ns)
+		watch->look_ns = sys_now_ns() + POLL_EVERY_NS;
+	return watch ? watch->look_ns : sys_now_ns() + POLL_EVERY_NS;
+}
+
 /* 0: answered; -ENOTCONN: no answer will come; AGENT_SILENT, if `watch_agent`; or as wait_limit_over(). */
 static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit wait_limit, bool watch_agent)
 {
@@ -387,13 +394,16 @@ static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit
 		if (rung_soon(s, bell, heard))
 			continue;
 		atom_store_relaxed(&s->rings->sleeper_core, sys_core());
-		look_at = sys_now_ns() + POLL_EVERY_NS;
+		look_at = next_look_ns(wait_limit.watch);
 		sleep_on(bell, heard, MIN(look_at, wait_limit.deadline_ns), wait_limit.interrupted);
 		if (sys_now_ns() < look_at)
 			continue;
 		session_poll_ended(s);
 		if (watch_agent && call_agent_hangs(s, &seen))
 			return AGENT_SILENT;
+		rc = wait_limit_look(wait_limit);
+		if (rc)
+			return rc;
 	}
 }
 
@@ -463,11 +473,11 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 		return slot;
 	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
 	if ((brings_grant(request->op) || request->op == REQUEST_COUNT) && wait_limit_ended(rc))
-		/* the agent does not know -EINTR */
-		rc = call_withdraw(s, (unsigned)slot, rc == -EINTR ? -ECANCELED : rc);
+		/* the agent knows neither -EINTR nor -EDEADLK */
+		rc = call_withdraw(s, (unsigned)slot, rc == -ETIMEDOUT ? rc : -ECANCELED);
 	rc = call_end(s, (unsigned)slot, rc, ret);
-	if (rc == 0 && why == -EINTR && ret->result == -ECANCELED)
-		ret->result = -EINTR;
+	if (rc == 0 && (why == -EINTR || why == -EDEADLK) && ret->result == -ECANCELED)
+		ret->result = why;
 	return rc;
 }
 

@@ -21,6 +21,7 @@
 #include "lib/core/identity.h"
 #include "lib/group/agent_child.h"
 #include "lib/locks/async.h"
+#include "lib/locks/deadlock_watch.h"
 #include "lib/locks/handle.h"
 #include "lib/locks/local_wait.h"
 #include "lib/messages/message.h"
@@ -67,6 +68,7 @@ struct paxshm_session {
 	struct calls calls;
 	struct async_acquires async;
 	struct local_waits waits;
+	struct deadlock_watches deadlocks;
 	struct paxshm_lock_handle *handles; /* all */
 	struct named_handles named;
 	struct registered_names registered;

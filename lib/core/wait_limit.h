@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wait_limit: what ends a wait: a deadline, paxshm_cancel(), or a signal. */
+/* wait_limit: what ends a wait: a deadline, paxshm_cancel(), a signal, or a deadlock. */
 #ifndef PAXSHM_LIB_CORE_WAIT_LIMIT_H
 #define PAXSHM_LIB_CORE_WAIT_LIMIT_H
 
@@ -9,11 +9,18 @@
 #include "shm/sys.h"
 #include "lib/base/base.h"
 
+/* What a thread does now and then while it waits long for a lock. */
+struct wait_watch {
+	uint64_t look_ns;                   /* when; 0 until the thread first sleeps */
+	int (*look)(struct wait_watch *it); /* sets look_ns again. Returns 0, or -EDEADLK, which ends the wait */
+};
+
 struct wait_limit {
 	uint64_t deadline_ns;    /* CLOCK_MONOTONIC; NEVER: none */
 	const uint32_t *cancels; /* counts paxshm_cancel(); NULL: the wait cannot be cancelled */
 	uint32_t cancels_seen;   /* when the call began */
 	bool *interrupted; /* set by the sleeper when a signal handler has run; NULL: signals do not end the wait */
+	struct wait_watch *watch; /* NULL: none */
 };
 
 static inline int wait_limit_over(struct wait_limit p)
@@ -25,10 +32,16 @@ static inline int wait_limit_over(struct wait_limit p)
 	return p.deadline_ns != NEVER && sys_now_ns() >= p.deadline_ns ? -ETIMEDOUT : 0;
 }
 
+/* When a sleep has lasted until look_ns. */
+static inline int wait_limit_look(struct wait_limit p)
+{
+	return p.watch ? p.watch->look(p.watch) : 0;
+}
+
 /* Whether a call returned one of these. */
 static inline bool wait_limit_ended(int rc)
 {
-	return rc == -ETIMEDOUT || rc == -ECANCELED || rc == -EINTR;
+	return rc == -ETIMEDOUT || rc == -ECANCELED || rc == -EINTR || rc == -EDEADLK;
 }
 
 #endif

@@ -11,6 +11,16 @@
 #define HANDLE_ALIGN 64u
 #define TURN_EVERY_NS NS_PER_S /* a thread that waits for another one checks meanwhile that the session has not ended */
 
+uint64_t handle_thread_number(void)
+{
+	static uint64_t threads;
+	static __thread uint64_t number;
+
+	if (!number)
+		number = atom_add_relaxed(&threads, 1) + 1;
+	return number;
+}
+
 struct paxshm_lock_handle *handle_new(struct paxshm_session *s, const void *key, size_t len, uint64_t thread)
 {
 	struct paxshm_lock_handle *l = aligned_alloc(HANDLE_ALIGN, align_up(sizeof(*l), HANDLE_ALIGN));
@@ -172,10 +182,13 @@ int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags, st
 	if (owned) {
 		rc = handle_reenter(l, mode);
 		*ret_token = l->token;
+		if (l->acquirer != bias_this_thread())
+			l->acquirer = 0;
 		if (rc == 0)
 			rc = HANDLE_REENTERED;
 	} else if (rc == 0) {
 		l->busy = true;
+		l->acquirer = bias_this_thread(); /* and stays so for as long as the handle is this thread's alone */
 		rc = HANDLE_ENTERED;
 	}
 	pthread_mutex_unlock(&s->mutex);

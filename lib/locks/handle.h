@@ -46,6 +46,8 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint16_t limit;      /* of a semaphore; 0: the key is a lock's. Written once: by paxshm_semaphore_ref() */
 	const struct name_report *report; /* of a name that is being registered: its request brings it */
 	struct timing timing;
+	uint64_t
+		acquirer; /* bias_this_thread() of the one thread that has acquired it; 0: several have. Under the mutex */
 	uint32_t key_len;
 	uint8_t key[KEY_MAX];
 	/* Of paxshm_register(). */
@@ -75,6 +77,9 @@ static inline int handle_check(const struct paxshm_lock_handle *l)
 		return -EINVAL;
 	return *l->mine ? 0 : -EPERM;
 }
+
+/* Names the calling thread. It is never used again: a new thread does not inherit the locks of an ended one. */
+uint64_t handle_thread_number(void);
 
 /* The caller's, until handle_link(). NULL: no memory. thread: of paxshm_lock(), else 0. */
 struct paxshm_lock_handle *handle_new(struct paxshm_session *s, const void *key, size_t len, uint64_t thread);

@@ -121,7 +121,7 @@ static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_ac
 		return LOCAL_WAIT_ASK;
 	if (because == GATE_WAIT_TELL || gate_owner(atom_load_acquire(&s->view.gates[l->gate].word)) == GATE_AGENT)
 		call_report_gate(s, l->gate, wait_limit);
-	return 0;
+	return because == GATE_WAIT_LOOK ? wait_limit_look(wait_limit) : 0;
 }
 
 /* As gate_wait(), and LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
@@ -137,6 +137,7 @@ static int wait_with(struct paxshm_lock_handle *l, struct gate_place *p, const s
 		.serial_seen = l->serial,
 		.interrupted = wait_limit.interrupted,
 		.slept_ns = &l->timing.since_ns,
+		.look_ns = wait_limit.watch ? &wait_limit.watch->look_ns : NULL,
 	};
 	int rc;
 

@@ -97,6 +97,10 @@ static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_a
 		return 0;
 	}
 	if (rc == HANDLE_ENTERED) {
+		struct deadlock_watch watch = deadlock_watch_for(l, mode);
+
+		if (!l->is_name && !(how->flags & PAXSHM_NOWAIT))
+			wait_limit.watch = &watch.watch;
 		rc = agent_grant_at_gate(l, mode) && !by_agent ? local_wait_acquire(l, how, wait_limit, &holder)
 							       : LOCAL_WAIT_ASK;
 		if (rc == LOCAL_WAIT_ASK) {
@@ -108,6 +112,8 @@ static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_a
 			if (rc == -EBUSY)
 				who_from_answer(s, &answer, &holder);
 		}
+		if (watch.number)
+			deadlock_watch_end(&watch);
 		if (l->timing.since_ns)
 			timing_end(l, rc);
 		if (grant && rc == 0) {

@@ -23,18 +23,17 @@ struct cached {
 /* The faster TLS models need room that may be used up when a program loads the library by dlopen(3). So this address
  * is computed, once in a call. */
 static __thread struct thread_cache {
-	uint64_t number; /* never used again: a new thread does not inherit the locks of an ended one. 0: none yet */
+	uint64_t number; /* handle_thread_number(); 0: not known yet */
 	struct cached places[CACHE_SIZE];
 } this_thread;
 
 static struct thread_cache *thread_here(void)
 {
-	static uint64_t threads;
 	struct thread_cache *t = &this_thread;
 
 	__asm__("" : "+r"(t)); /* otherwise the compiler computes the address again at each use */
 	if (!t->number)
-		t->number = atom_add_relaxed(&threads, 1) + 1;
+		t->number = handle_thread_number();
 	return t;
 }
 

@@ -4,6 +4,7 @@
  * (handshake.c) and maps the memory that it sends.
  */
 #define _GNU_SOURCE
+#include "lib/base/enclosing.h"
 #include "lib/session/open.h"
 
 #include <errno.h>
@@ -185,6 +186,7 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 	s->fatal_context = how->fatal_context;
 	memcpy(s->socket_path, in->path, sizeof(s->socket_path));
 	s->biased = bias_register();
+	deadlock_watches_init(&s->deadlocks, how->flags & PAXSHM_DEADLOCKS, secure_getenv(ENCLOSING_VARIABLE));
 	return s;
 }
 

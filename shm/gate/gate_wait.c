@@ -27,7 +27,10 @@ static int over(const struct gate_wait_limit *wait_limit, uint64_t *ret_until_ns
 		if (atom_load_acquire(wait_limit->serial) != wait_limit->serial_seen)
 			return -ENOENT;
 	}
-	*ret_until_ns = MIN(now_ns + GATE_WAIT_NS, wait_limit->deadline_ns);
+	if (wait_limit->look_ns && !*wait_limit->look_ns)
+		*wait_limit->look_ns = now_ns + GATE_WAIT_NS;
+	*ret_until_ns =
+		MIN(wait_limit->look_ns ? *wait_limit->look_ns : now_ns + GATE_WAIT_NS, wait_limit->deadline_ns);
 	return 0;
 }
 

@@ -6,6 +6,7 @@
 
 #include "lib/base/base.h"
 #include "shm/lock_access.h"
+#include "shm/session/wait_report.h"
 
 #define MODES 6u /* NL CR CW PR PW EX: enum paxshm_mode */
 
@@ -120,12 +121,34 @@ static const char *ask_job_check(const struct ring_request *q)
 	return q->flags ? "ask job: unknown flags" : NULL;
 }
 
+static const char *edge_check(const struct ring_request *q)
+{
+	if (q->call != CALL_NONE)
+		return "edge: no call waits for it";
+	if (q->key_len == 0 || (q->mode != LOCK_MODE_EX && q->mode != LOCK_MODE_PR))
+		return "edge: no key, or no such mode";
+	if (!q->more || q->more > ring_slots(sizeof(struct wait_report)))
+		return "edge: more or fewer bytes than a report has";
+	return q->flags ? "edge: unknown flags" : NULL;
+}
+
+static const char *deadlock_check(const struct ring_request *q)
+{
+	if (q->key_len == 0)
+		return "deadlock: a key of length 0";
+	if (q->target % DEADLOCK_PIECE)
+		return "deadlock: no piece begins at the target";
+	return q->flags ? "deadlock: unknown flags" : NULL;
+}
+
 const char *ring_request_check(const struct ring_request *q)
 {
 	if (q->op == REQUEST_MESSAGE)
 		return message_check(q);
 	if (q->op == REQUEST_TELL_JOB)
 		return tell_job_check(q);
+	if (q->op == REQUEST_EDGE)
+		return edge_check(q);
 
 	bool may_be_unanswered = q->op == REQUEST_RELEASE || q->op == REQUEST_CANCEL || q->op == REQUEST_GATE;
 
@@ -151,6 +174,7 @@ const char *ring_request_check(const struct ring_request *q)
 	case REQUEST_SET_VALUE:
 	case REQUEST_COUNT: return value_check(q);
 	case REQUEST_ASK_JOB: return ask_job_check(q);
+	case REQUEST_DEADLOCK: return deadlock_check(q);
 	default: return "no such request";
 	}
 }

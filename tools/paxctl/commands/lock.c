@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/process_role.h"
+#include "tools/paxctl/supervise/enclosing.h"
 #include "tools/paxctl/supervise/locked_command.h"
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/common/capacity.h"
@@ -22,6 +23,7 @@ static int acquire_for_command(struct locked_command *held, struct child *child,
 	int rc;
 
 	while ((rc = locked_command_acquire(held, f)) == 0) {
+		enclosing_export(held);
 		rc = child_fork(child, &plan);
 		if (rc < 0) {
 			*ret_exit = fail("cannot start the command", rc);

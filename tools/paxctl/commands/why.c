@@ -7,6 +7,7 @@
 
 #include "tools/paxctl/views/explain.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/views/why_deadlock.h"
 #include "tools/paxctl/views/why_name.h"
 
 /* All that is known. */
@@ -23,6 +24,7 @@ struct findings {
 	char state; /* of the owner's process, when it is here; 0: not known */
 	uint64_t now_ns;
 	struct why_name name; /* with the same key */
+	struct why_deadlock deadlock;
 };
 
 /* ---- finding out ---- */
@@ -70,6 +72,8 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 	f->job = f->asked ? NO_JOB : job_find(s, &f->owner, key, len);
 	if (is_here(f))
 		f->state = who_state(&f->status, &f->owner);
+	if (f->owner.pid || (f->owner.host_id && f->lock.holders > 1))
+		why_deadlock_find(s, key, &f->deadlock);
 	f->now_ns = paxshm_deadline_ms(0);
 	return rc == 0 ? why_name_find(s, key, &f->status, &f->name) : rc;
 }
@@ -94,6 +98,8 @@ static void advise(const struct findings *f, char out[ADVICE_TEXT])
 		snprintf(out, ADVICE_TEXT, OLD_NEWS);
 	else if (!f->owner.host_id)
 		return;
+	else if (f->deadlock.n)
+		why_deadlock_advise(&f->deadlock, out);
 	else
 		advise_on(&f->owner, "lock", is_here(f), f->state, out);
 }
@@ -162,6 +168,7 @@ static void print_lock(const struct findings *f)
 	if (!f->waiters.n)
 		printf("  waits    nobody\n");
 	print_people("waits", &f->waiters, f->status.host_id, f->now_ns);
+	why_deadlock_print(&f->deadlock);
 	printf("  lease    of this host: %s\n", lease_text(&f->status, lease));
 	advise(f, text);
 	if (text[0])
@@ -198,6 +205,7 @@ static int print_json(const struct findings *f)
 	json_object_set_new(out, "kept", json_boolean(f->lock.flags & PAXSHM_KEPT));
 	json_object_set_new(out, "recalled", json_boolean(f->lock.flags & PAXSHM_RECALLED));
 	json_object_set_new(out, "waiters", people_json(&f->waiters));
+	json_object_set_new(out, "deadlock", why_deadlock_json(&f->deadlock));
 	json_object_set_new(out, "quorum", json_boolean(f->status.quorum));
 	json_object_set_new(out, "now_ns", json_u64(f->now_ns));
 	json_object_set_new(out, "lease_until_ns", json_u64(f->status.lease_until_ns));

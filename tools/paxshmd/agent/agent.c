@@ -30,6 +30,11 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 		if (!snapshot_installing(a)) /* it is repeated */
 			route_job_frame(a, kind, &r);
 		break;
+	case MSG_EDGE_QUERY:
+	case MSG_EDGE_ANSWER:
+		if (!snapshot_installing(a)) /* it is repeated */
+			route_edge_frame(a, kind, &r);
+		break;
 	case MSG_RENEW:
 		if (!a->grants_paused)
 			receive_renew(a, e->from, &r);
@@ -180,6 +185,7 @@ static void tick(struct agent *a)
 	if (snapshot_installing(a))
 		return;
 	query_tick(a);
+	deadlock_tick(a);
 	desired_voters_tick(a);
 	if (rejoin_tick(a))
 		apply_chosen(a);
@@ -215,6 +221,7 @@ static uint64_t wake_at(const struct agent *a)
 	at = earlier(at, proposals_wake_at(a));
 	at = earlier(at, session_ends_wake_at(a));
 	at = earlier(at, query_wake_at(a));
+	at = earlier(at, deadlock_wake_at(a));
 	return earlier(at, quorum_wake_at(a));
 }
 

@@ -60,6 +60,9 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->reuse.counter = array_new(a, REUSE_SLOTS, 1);
 	a->tally = array_new(a, locks, sizeof(*a->tally));
 	a->idle.waits = array_new(a, sessions, sizeof(*a->idle.waits));
+	a->deadlocks.waits_max = l->sessions + 8 * RING_WAITS;
+	a->deadlocks.waits = array_new(a, a->deadlocks.waits_max, sizeof(*a->deadlocks.waits));
+	a->deadlocks.searches = array_new(a, SEARCHES, sizeof(*a->deadlocks.searches));
 
 	a->session_ends.lingers = array_new(a, sessions, 1);
 	a->messaging.boxes = array_new(a, sessions, sizeof(*a->messaging.boxes));

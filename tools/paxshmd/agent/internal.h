@@ -25,6 +25,7 @@
 #include "shm/state/level.h"
 #include "tools/paxshmd/agent/core/core.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
+#include "tools/paxshmd/agent/locks/deadlock.h"
 #include "tools/paxshmd/agent/locks/locks.h"
 #include "tools/paxshmd/agent/replication/replication.h"
 
@@ -252,6 +253,7 @@ struct agent {
 	struct gate_tally *tally; /* by host lock */
 	struct idle idle;
 	struct queries queries;
+	struct deadlocks deadlocks;
 	struct name_log name_log;
 	struct token_log token_log;
 

@@ -169,6 +169,8 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 	case REQUEST_MESSAGE: return message_request(a, slot, r);
 	case REQUEST_TELL_JOB: job_request_tell(a, slot, r); break;
 	case REQUEST_ASK_JOB: return job_request_ask(a, slot, r);
+	case REQUEST_EDGE: return edges_report(a, slot, r);
+	case REQUEST_DEADLOCK: deadlock_request(a, slot, r); break;
 	}
 	return NULL;
 }

@@ -3,7 +3,7 @@
 #include "tools/paxshmd/agent/internal.h"
 
 #define HOPS_MAX 2u
-#define FRAME_MAX 512u /* bytes behind hops, to and from */
+#define FRAME_MAX 8192u /* bytes behind hops, to and from */
 
 struct writer routed_frame_begin(struct agent *a, enum agent_frame_kind kind, uint16_t to)
 {

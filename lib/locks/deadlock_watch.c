@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/locks/deadlock_watch.h"
+
+#include "shm/session/ring.h"
+#include "lib/base/enclosing.h"
+#include "lib/core/owner.h"
+
+#define IDLE_NS NS_PER_S            /* until the next look of a thread that has nothing to report */
+#define REPEAT_NS (500 * NS_PER_MS) /* of one that has reported */
+#define RETRY_NS (50 * NS_PER_MS)   /* of one that found no room in the ring */
+
+/* ---- enclosing locks ---- */
+
+static bool parse_enclosing(const char *item, struct wait_hold *ret)
+{
+	char *end;
+
+	if (strncmp(item, "1:", 2) != 0)
+		return false;
+	*ret = (struct wait_hold){ .kind = HOLD_ENCLOSING, .key_hash = strtoull(item + 2, &end, 16) };
+	if (*end != ':')
+		return false;
+	ret->token = strtoull(end + 1, &end, 10);
+	return *end == ' ' || !*end;
+}
+
+void deadlock_watches_init(struct deadlock_watches *d, bool asks, const char *enclosing)
+{
+	*d = (struct deadlock_watches){ .asks = asks };
+	for (const char *at = enclosing; at && d->n_enclosing < ENCLOSING_MAX; at = strchr(at, ' ')) {
+		at += strspn(at, " ");
+		d->n_enclosing += parse_enclosing(at, &d->enclosing[d->n_enclosing]);
+	}
+}
+
+/* ---- the locks of this thread; the caller holds the mutex ---- */
+
+static bool is_held_by_this_thread(const struct paxshm_lock_handle *l)
+{
+	bool ours = l->thread ? l->thread == handle_thread_number() : l->acquirer == bias_this_thread();
+
+	return ours && !l->is_name && atom_load_acquire(&l->depth);
+}
+
+/* The agent closes a gate when a request or another host waits for it. */
+static bool is_wanted(const struct paxshm_lock_handle *l)
+{
+	const struct paxshm_session *s = l->session;
+	struct lock_value value;
+
+	if (atom_load_relaxed(&l->mode) == PAXSHM_EX) {
+		uint64_t word = atom_load_acquire(&s->view.gates[atom_load_relaxed(&l->gate)].word);
+
+		return gate_top(word) || gate_flags(word) & GATE_CLOSING;
+	}
+	return (table_read(s->tables, l->key, l->key_len, &value) > 0 && value.waiting) ||
+	       waiters_here(s, l->key, l->key_len);
+}
+
+/* A lock that nobody waits for is in no cycle. The agent checks whether each one is still held. */
+static void collect_holds(const struct paxshm_session *s, struct wait_report *report)
+{
+	const struct deadlock_watches *d = &s->deadlocks;
+
+	for (const struct paxshm_lock_handle *l = s->handles; l && report->n_holds < WAIT_HOLDS_MAX; l = l->next)
+		if (is_held_by_this_thread(l) && is_wanted(l))
+			report->holds[report->n_holds++] = (struct wait_hold){
+				.key_hash = enclosing_hash(s->tables->space, l->key, l->key_len),
+				.token = atom_load_relaxed(&l->token),
+				.kind = l->thread || d->asks ? HOLD_CERTAIN : HOLD_BY_HANDLE,
+			};
+	for (unsigned i = 0; i < d->n_enclosing && report->n_holds < WAIT_HOLDS_MAX; i++)
+		report->holds[report->n_holds++] = d->enclosing[i];
+}
+
+/* ---- the report; the caller holds the mutex ---- */
+
+static bool take_place(struct paxshm_session *s, struct deadlock_watch *w)
+{
+	while (w->place < RING_WAITS && atom_load_relaxed(&s->rings->waits[w->place]))
+		w->place++;
+	if (w->place == RING_WAITS) {
+		w->place = 0;
+		return false;
+	}
+	w->number = s->deadlocks.number = s->deadlocks.number % WAIT_NUMBER_MAX + 1;
+	atom_store_relaxed(&s->rings->verdicts[w->place], 0);
+	atom_store_relaxed(&s->rings->waits[w->place], w->number); /* the request publishes both */
+	return true;
+}
+
+/* Returns the time until the next look. Reports leave half of the ring to other requests, and never wait for room: the
+ * agent may be stopped. */
+static uint64_t send_report(struct paxshm_session *s, struct deadlock_watch *w)
+{
+	struct wait_report report = { .asks = s->deadlocks.asks };
+	struct ring_request request = {
+		.op = REQUEST_EDGE, .call = CALL_NONE, .mode = (uint8_t)w->mode, .key_len = (uint8_t)w->wanted->key_len
+	};
+
+	collect_holds(s, &report);
+	if (!report.n_holds || (!w->number && !take_place(s, w)))
+		return IDLE_NS;
+	if (ring_room(s->rings) < RING_REQUESTS / 2)
+		return RETRY_NS;
+	report.place = w->place;
+	report.number = w->number;
+	memcpy(request.key, w->wanted->key, w->wanted->key_len);
+	(void)call_post_long(s, &request, &report, wait_report_len(&report), (struct wait_limit){ .deadline_ns = 0 });
+	return REPEAT_NS;
+}
+
+int deadlock_watch_look(struct wait_watch *watch)
+{
+	struct deadlock_watch *w = (struct deadlock_watch *)watch;
+	struct paxshm_session *s = w->wanted->session;
+	uint64_t pause_ns = IDLE_NS;
+
+	if (w->number && s->deadlocks.asks &&
+	    atom_load_relaxed(&s->rings->verdicts[w->place]) == wait_verdict(w->number, true))
+		return -EDEADLK;
+	if (atom_load_relaxed(&s->rings->takes_permits) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts)) {
+		pthread_mutex_lock(&s->mutex);
+		pause_ns = send_report(s, w);
+		pthread_mutex_unlock(&s->mutex);
+	}
+	watch->look_ns = sys_now_ns() + pause_ns;
+	return 0;
+}
+
+void deadlock_watch_end(const struct deadlock_watch *w)
+{
+	/* seq_cst: pairs with the load in the agent's still_waits(). */
+	atom_store_seq_cst(&w->wanted->session->rings->waits[w->place], 0);
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * enclosing: adds the locks of paxctl lock to those that enclose its command (lib/base/enclosing.h).
+ *
+ * Used by: lock.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_ENCLOSING_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_ENCLOSING_H
+
+#include "tools/paxctl/supervise/locked_command.h"
+
+/* Sets the variable in this process, after the locks are acquired and before the command is forked. */
+void enclosing_export(const struct locked_command *h);
+
+#endif

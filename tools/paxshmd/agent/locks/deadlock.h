@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * deadlock: finds cycles of threads that wait for each other's locks (docs/design.md, "Deadlocks").
+ *
+ * Nothing here is agent state: waiting threads repeat their reports, and each report starts a search. So a lost frame
+ * or a restart costs half a second, and leaves nothing to clean up.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_DEADLOCK_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_DEADLOCK_H
+
+#include "shm/session/wait_report.h"
+#include "tools/paxshmd/agent/core/frames.h"
+
+struct agent;
+struct reader;
+
+/* ---- deadlock_edges.c: this host's part of the wait-for graph ---- */
+
+struct wanted_lock {
+	uint8_t mode, key_len;
+	uint8_t key[KEY_MAX];
+};
+
+/* Orders all edges of the cluster. Only the highest edge of a cycle finds it, so one host logs it and one thread is
+ * told. That is a thread that asked for -EDEADLK if there is one, and none if the deadlock is only possible. */
+struct edge_rank {
+	uint8_t standing; /* RANK_ bits */
+	uint16_t host;
+	uint64_t wait; /* names the wait on that host */
+};
+
+#define RANK_ASKS 1u
+#define RANK_POSSIBLE 2u
+#define RANK_ANY 255u /* above all edges */
+
+/* A thread that holds one lock and waits for another. */
+struct edge {
+	struct edge_rank rank;
+	uint64_t start, token;
+	uint32_t pid;
+	uint16_t session;
+	uint8_t kind, held_mode; /* enum hold_kind; LOCK_MODE_ */
+	char program[sizeof(((struct session_row *)0)->program)];
+	struct wanted_lock wanted;
+};
+
+#define EDGES_MAX 16u /* in one answer */
+
+struct edge_query {
+	struct wanted_lock lock;
+	struct edge_rank rank; /* no higher edges are wanted … */
+	bool exact;            /* … and no lower ones */
+};
+
+struct reported_wait {
+	uint32_t slot; /* 0: the record is free */
+	uint8_t due;   /* the searches that are to start: bit 0 for certain holds, bit 1 for the others */
+	uint64_t id;   /* its session's `opened` 32 | place 16 | number 16 */
+	struct wait_report report;
+	struct wanted_lock wanted;
+};
+
+int edge_rank_compare(const struct edge_rank *x, const struct edge_rank *y);
+bool wanted_lock_equal(const struct wanted_lock *x, const struct wanted_lock *y);
+
+const char *edges_report(struct agent *a, uint32_t slot, const struct ring_request *r); /* NULL, or why it is invalid */
+struct edge_rank edges_rank(const struct agent *a, const struct reported_wait *w, bool possible);
+
+/* The edges of this host's holders of a lock that conflict with the wanted mode. Of those that lead to one lock, only
+ * the highest. Returns how many. */
+unsigned edges_find(struct agent *a, const struct edge_query *q, struct edge ret[EDGES_MAX]);
+
+/* Tells the thread of this rank that it is in a cycle. False: it was told before, or waits no longer. */
+bool edges_tell(struct agent *a, const struct edge_rank *rank);
+
+/* ---- deadlock_search.c: follows edges from host to host ---- */
+
+#define SEARCHES_OF_WAITS 32u
+#define SEARCHES_OF_PROGRAMS 8u /* paxshm_deadlock() */
+#define SEARCHES (SEARCHES_OF_WAITS + SEARCHES_OF_PROGRAMS)
+
+enum search_stage {
+	SEARCH_EXPLORES,
+	SEARCH_CONFIRMS, /* has a cycle, and asks for each of its edges again */
+	SEARCH_FOUND,
+};
+
+struct search {
+	uint64_t number;       /* of its queries in this stage; 0: it was never used */
+	uint64_t until_ns;     /* then it may be replaced, although answers are missing */
+	uint64_t question;     /* of the program in session `slot` */
+	uint32_t slot;         /* 0: it is for a wait */
+	uint32_t unanswered;   /* queries */
+	struct edge_rank rank; /* of that wait, or RANK_ANY */
+	uint8_t stage;         /* enum search_stage */
+	uint8_t n_nodes, n_asked, n_members;
+	uint8_t members[DEADLOCK_MEMBERS_MAX]; /* nodes, in the order of the cycle */
+	/* A tree of the locks that were reached, each with the edge that led there. Node 0 has only the lock. */
+	struct search_node {
+		uint8_t parent;
+		bool confirmed;
+		struct edge edge;
+	} nodes[DEADLOCK_MEMBERS_MAX + 1]; /* one more for the edge that closes the cycle */
+};
+
+struct deadlocks {
+	struct reported_wait *waits;
+	uint32_t waits_max, waits_high;
+	bool any_due;
+	uint32_t next_due; /* the wait whose turn it is */
+	struct search *searches;
+	uint64_t numbers;
+};
+
+void deadlock_tick(struct agent *a); /* starts the searches that are due */
+uint64_t deadlock_wake_at(const struct agent *a);
+void deadlock_request(struct agent *a, uint32_t slot, const struct ring_request *r);
+void route_edge_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r);
+
+/* ---- deadlock_show.c: a cycle that was found, for programs and for the log ---- */
+
+struct deadlock_member deadlock_member(const struct search *s, unsigned i);
+void deadlock_log(struct agent *a, const struct search *s);
+
+#endif
