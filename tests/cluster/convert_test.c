@@ -37,6 +37,8 @@ static void expect_misuse_refused(paxshm_lock_handle *l)
 Test(convert, readers_join_and_no_writer_comes_in_between)
 {
 	struct paxshm_grant before = PAXSHM_INIT(before), after = PAXSHM_INIT(after);
+	char value = 0;
+	size_t len = 0;
 
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = "host_lease_ms = 5000\n" });
 	paxshm_session *s = rig_open(1), *reader = rig_open(4), *writer = rig_open(2);
@@ -52,10 +54,13 @@ Test(convert, readers_join_and_no_writer_comes_in_between)
 	paxshm_lock_handle *l = acquired(s, "k", &before);
 
 	expect_misuse_refused(l);
+	cr_assert_eq(paxshm_lock_set_value(l, "7", 1), 0);
 	begin(writer, "k");
 	RIG_WAIT(rig_waiting(1, "k") == 1);
 	rig_kill_agent(1);
 	cr_assert_eq(paxshm_lock_convert(l, PAXSHM_PR, NULL, &after), 0);
+	cr_expect_eq(paxshm_lock_value(l, &value, 1, &len), 0);
+	cr_expect_eq(value, '7');
 	cr_expect_eq(after.token, before.token);
 	cr_expect_eq(paxshm_lock_convert(l, PAXSHM_PR, NULL, NULL), 0);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), -EDEADLK);
@@ -64,6 +69,8 @@ Test(convert, readers_join_and_no_writer_comes_in_between)
 	RIG_WAIT(paxshm_look(writer, "k", 1, &info) == 0 && info.mode == PAXSHM_PR);
 	cr_expect_eq(rig_waiting(2, "k"), 1);
 	cr_expect_eq(paxshm_lock_check(l), 0);
+	cr_expect_eq(info.value_len, 1);
+	cr_expect_eq(paxshm_lock_set_value(l, "8", 1), -EBADF);
 	cr_assert_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(paxshm_lock_convert(l, PAXSHM_PR, NULL, NULL), -ESTALE);
 	struct paxshm_event event = next_outcome(writer);

@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The public header, the shared and the static library and the manual name the same
-# calls: nothing more, nothing less. The library needs libc alone. What does not exist yet is one list, in lib/unimplemented.c:
-# the page that tells of it has the same, and so has the test that calls each.
+# calls: nothing more, nothing less. The library needs libc alone.
 set -eu
 BUILD=${BUILD:-build}
 [ -n "$(ls lib/*.c 2>/dev/null)" ] || exit 0
@@ -11,10 +10,10 @@ BUILD=${BUILD:-build}
 header=$(sed 's|/\*.*\*/||' lib/paxshm.h | grep -v typedef | grep -oE '^[a-z].*\bpaxshm_[a-z_]+\(' | grep -oE 'paxshm_[a-z_]+\($' | tr -d '(' | sort)
 bad=0
 
-same() { # same WHAT NAMES [AGAINST WHICH-NAMES]
-	wrong=$(printf '%s\n%s\n%s\n' "${4-$header}" "$2" "$2" | sort | uniq -c | awk '$1 == 1 { print "lacks " $2 } $1 == 2 { print "also has " $2 }')
+same() { # same WHAT NAMES
+	wrong=$(printf '%s\n%s\n%s\n' "$header" "$2" "$2" | sort | uniq -c | awk '$1 == 1 { print "lacks " $2 } $1 == 2 { print "also has " $2 }')
 	[ -z "$wrong" ] && return 0
-	printf '%s, against %s:\n%s\n' "$1" "${3-lib/paxshm.h}" "$wrong"
+	printf '%s, against lib/paxshm.h:\n%s\n' "$1" "$wrong"
 	bad=1
 }
 
@@ -36,8 +35,4 @@ for name in $header; do
 	fi
 done
 
-later=$(sed -n 's/^UNIMPLEMENTED(\(paxshm_[a-z_]*\),.*/\1/p' lib/unimplemented.c | sort)
-same docs/paxshm_unimplemented.3 "$(sed -n 's/^\.BR \(paxshm_[a-z_]*\) ().*/\1/p' docs/paxshm_unimplemented.3 | sort)" lib/unimplemented.c "$later"
-[ ! -f tests/lib/unimplemented_test.c ] ||
-	same tests/lib/unimplemented_test.c "$(grep -oE 'paxshm_[a-z_]+\(' tests/lib/unimplemented_test.c | tr -d '(' | sort)" lib/unimplemented.c "$later"
 exit $bad

@@ -124,9 +124,6 @@ library() {
 library table_insert paxshm_unlock
 echo 'int paxshm_planted(void);' >>lib/paxshm.h
 planted exports 'also has table_insert' 'lacks paxshm_unlock' 'lacks paxshm_planted' 'paxshm_planted: no manual page'
-library table_insert nothing
-echo 'UNIMPLEMENTED(paxshm_planted, void)' >>lib/unimplemented.c
-planted exports 'docs/paxshm_unimplemented.3, against lib/unimplemented.c:' 'lacks paxshm_planted'
 
 # A call that the oldest glibc lacks.
 echo 'void closefrom(int); int main(void) { closefrom(3); }' | ${CC:-gcc} -x c - -o out/paxctl

@@ -80,7 +80,7 @@ Test(table_gate, nothing_is_found_while_things_are_put_right)
 
 /* ---- while it looks ---- */
 
-#define UNIMPLEMENTED 40u /* instructions: enough for a load or two */
+#define LATER 40u /* instructions: enough for a load or two */
 
 static void act(unsigned long n)
 {
@@ -103,7 +103,7 @@ static void play(void (*meanwhile)(void), void (*later)(void))
 		begin();
 		look_for_key(); /* once, for the dynamic linker */
 		stage.at = at;
-		stage.later_at = at + UNIMPLEMENTED;
+		stage.later_at = at + LATER;
 		n = step_through(look_for_key, act);
 		cr_assert(!stage.found || gate_owner(stage.word) != THEIRS, "behind instruction %lu of %lu", at, n);
 		found += stage.found && gate_owner(stage.word) == OURS;

@@ -92,13 +92,13 @@ Test(levels, a_name_that_was_refused_is_granted_as_soon_as_the_leader_knows_ever
 
 /* ---- a later build, with one level more than this one ---- */
 
-#define UNIMPLEMENTED (LEVEL + 1)
+#define LATER (LEVEL + 1)
 
 /* As applying a command of that level does it. */
 static void apply_later(void)
 {
 	for (unsigned i = 1; i <= n_hosts; i++)
-		tables_raise_level(hosts[i].memory.tables, NULL, UNIMPLEMENTED);
+		tables_raise_level(hosts[i].memory.tables, NULL, LATER);
 	pass(100);
 }
 
@@ -123,14 +123,14 @@ Test(levels, what_is_later_can_be_used_when_the_last_host_was_upgraded)
 		hosts[i].config.levels_planted = i != 2;
 	ready(3, 64);
 	if (leader() != 2) {
-		cr_assert_not(level_use(hosts[leader()].agent, UNIMPLEMENTED));
+		cr_assert_not(level_use(hosts[leader()].agent, LATER));
 		cr_assert_eq(hosts[leader()].agent->levels.lacks, 2);
 	}
-	cr_assert_eq(level_known(hosts[leader() == 1 ? 3 : 1].agent, UNIMPLEMENTED), KNOWN_NO);
+	cr_assert_eq(level_known(hosts[leader() == 1 ? 3 : 1].agent, LATER), KNOWN_NO);
 	install(&hosts[2], 1);
 	for (uint16_t i = 1; i <= 3; i++)
-		cr_assert_eq(level_known(hosts[i].agent, UNIMPLEMENTED), KNOWN_YES);
-	cr_assert(level_use(hosts[leader()].agent, UNIMPLEMENTED));
+		cr_assert_eq(level_known(hosts[i].agent, LATER), KNOWN_YES);
+	cr_assert(level_use(hosts[leader()].agent, LATER));
 	install(&hosts[leader() == 1 ? 3 : 1], 1);
 	cr_assert_eq(hosts[2].memory.tables->quorum, 1);
 }
@@ -150,9 +150,9 @@ Test(levels, an_older_observer_that_is_gone_does_not_count)
 		hosts[i].config.levels_planted = 1;
 	n_voters = 3;
 	ready(4, 64);
-	cr_assert_eq(level_known(hosts[3].agent, UNIMPLEMENTED), KNOWN_NO);
+	cr_assert_eq(level_known(hosts[3].agent, LATER), KNOWN_NO);
 	loses(4);
-	cr_assert_eq(level_known(hosts[3].agent, UNIMPLEMENTED), KNOWN_YES);
+	cr_assert_eq(level_known(hosts[3].agent, LATER), KNOWN_YES);
 }
 
 Test(levels, an_older_voter_that_is_away_still_counts)
@@ -160,7 +160,7 @@ Test(levels, an_older_voter_that_is_away_still_counts)
 	hosts[1].config.levels_planted = hosts[3].config.levels_planted = 1;
 	ready(3, 64);
 	loses(2);
-	cr_assert_eq(level_known(hosts[3].agent, UNIMPLEMENTED), KNOWN_NO);
+	cr_assert_eq(level_known(hosts[3].agent, LATER), KNOWN_NO);
 }
 
 Test(levels, a_host_can_go_back_until_something_later_was_used)
