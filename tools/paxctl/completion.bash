@@ -8,7 +8,7 @@ _paxctl_keys() { # KEY|NAME OPTION…
 	paxctl "${@:2}" ls 2>/dev/null | awk -v wanted="$1" '
 		$1 == "HOST" && $2 == "PID" { kind = $NF; next }
 		/^  / || /\\/ || kind != wanted { next }
-		sub(/^(\([0-9]+ hosts\)|[^ ]+) +[^ ]+ +[0-9]+  /, "") && (kind == "KEY" || sub(/^[^ ]+ +/, ""))'
+		sub(/^(\([^)]*\)|[^ ]+) +[^ ]+ +[0-9]+  /, "") && (kind == "KEY" || sub(/^[^ ]+ +/, ""))'
 }
 
 _paxctl_hosts() {

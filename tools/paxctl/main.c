@@ -108,7 +108,7 @@ int main(int argc, char **argv)
 		       "  serve NAME           keep locks that several jobs share\n"
 		       "\n"
 		       "Locks:\n"
-		       "  lock KEY -- CMD...   run CMD while holding the lock KEY\n"
+		       "  lock KEY -- CMD...   run CMD under the lock KEY; -j N: at most N at a time\n"
 		       "  holder KEY           show which process holds KEY\n"
 		       "\n"
 		       "Names: one program in the cluster, found by a key:\n"

@@ -2,6 +2,7 @@
 /* paxctl holder KEY: who owns this lock now. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "tools/paxctl/common/escape.h"
@@ -10,15 +11,51 @@
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/print_process.h"
 
+struct semaphore {
+	struct paxshm_lock_info lock; /* limit 0: the key is no semaphore */
+	struct people holders;
+};
+
+static struct semaphore find_semaphore(paxshm_session *s, const char *key)
+{
+	struct semaphore found = { .lock = PAXSHM_INIT(found.lock) };
+
+	if (paxshm_look(s, key, strlen(key), &found.lock) < 0 || !found.lock.limit ||
+	    people_find_sharers(s, &found.lock, &found.holders) < 0)
+		found.lock.limit = 0;
+	return found;
+}
+
+static void print_permits(const struct semaphore *semaphore)
+{
+	printf("%-16s %8s %8s  %-20s PERMIT (%u of %u)\n", "HOST", "PID", "SESSION", "TOKEN", semaphore->lock.holders,
+	       semaphore->lock.limit);
+	for (size_t i = 0; i < semaphore->holders.n; i++) {
+		const struct paxshm_who *who = &semaphore->holders.at[i].who;
+		int permit = person_permit(&semaphore->holders.at[i]);
+
+		printf("%-16s %8s %8s  %-20s ", who->host, column(who->pid), column(who->session), column(who->token));
+		printf(permit < 0 ? "-\n" : "%d\n", permit);
+	}
+}
+
+static void print_holder(const struct paxshm_who *who)
+{
+	printf("%-16s %8s %8s  %s\n", "HOST", "PID", "SESSION", "TOKEN");
+	printf("%-16s %8s %8s  %s\n", who->host, column(who->pid), column(who->session), column(who->token));
+}
+
 /* `name` NULL: there is none with this key. */
 static int print_json(const char *key, const struct paxshm_who *who, const struct paxshm_job *job,
-		      const struct paxshm_name_info *name)
+		      const struct paxshm_name_info *name, const struct semaphore *semaphore)
 {
 	json_t *answer = json_object();
 
 	json_add_key(answer, key, strlen(key));
 	json_object_set_new(answer, "owner", who ? json_add_job(who_json(who), job) : json_null());
 	json_object_set_new(answer, "name", name ? name_json(name) : json_null());
+	json_object_set_new(answer, "limit", limit_json(semaphore->lock.limit));
+	json_object_set_new(answer, "permits", semaphore->lock.limit ? people_json(&semaphore->holders) : json_null());
 	return json_print(answer);
 }
 
@@ -32,7 +69,8 @@ int command_holder(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse_key,
 		.args_doc = "KEY",
-		.doc = "Prints which process holds the lock KEY. Exits 1 if the lock has no holder.",
+		.doc = "Prints which process holds the lock KEY, or the holders of all its permits. Exits 1 if the "
+		       "lock has no holder.",
 		.children = common_json_children,
 	};
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -46,19 +84,20 @@ int command_holder(int argc, char **argv, struct common *common)
 	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc) : 0;
 	bool is_name = name_look(s, common->key, &name) == 0 && name.who.pid;
 	struct paxshm_job job = rc == 0 && common->json ? job_find(s, &who, NULL, 0) : NO_JOB;
+	struct semaphore semaphore = find_semaphore(s, common->key);
+
 	paxshm_close(s);
-	if (rc < 0 && rc != -ESRCH)
-		return status;
-	if (common->json) {
-		int failed = print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL);
-		return failed ? failed : status;
-	}
-	if (rc < 0) {
+	if (common->json && (rc == 0 || rc == -ESRCH)) {
+		if (print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL, &semaphore))
+			status = EXIT_OS;
+	} else if (rc == -ESRCH) {
 		fprintf(stderr, "paxctl: %s: the lock has no holder%s\n", text,
 			is_name ? "; a program runs under this name: paxctl lookup" : "");
-		return status;
+	} else if (rc == 0 && semaphore.lock.limit) {
+		print_permits(&semaphore);
+	} else if (rc == 0) {
+		print_holder(&who);
 	}
-	printf("%-16s %8s %8s  %s\n", "HOST", "PID", "SESSION", "TOKEN");
-	printf("%-16s %8s %8s  %s\n", who.host, column(who.pid), column(who.session), column(who.token));
-	return 0;
+	free(semaphore.holders.at);
+	return status;
 }

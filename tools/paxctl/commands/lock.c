@@ -13,23 +13,45 @@
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/common/capacity.h"
 
+/* Both are forked before the first runs: after that the guard has left the terminal's session, and a new child could
+ * not join the caller's process group. */
+struct children {
+	struct child command;
+	struct child shared; /* of --then-shared */
+};
+
+static int children_fork(struct children *c, struct lock_options *options, const struct foreground *f)
+{
+	struct child_plan plan = { options->key, options->argv, f->group, &f->mask, 0, false };
+	int rc = child_fork(&c->command, &plan);
+
+	plan.argv = options->then_shared;
+	return rc == 0 && plan.argv[0] ? child_fork(&c->shared, &plan) : rc;
+}
+
+static void children_drop(struct children *c)
+{
+	child_drop(&c->command);
+	(void)child_waits(&c->shared); /* forgets a pid that guard_wait() has reaped */
+	child_drop(&c->shared);
+}
+
 /* Acquires the lock and ties it to a new child. While the foreground process is stopped no command may run: the lock
  * is released to the next waiter, and acquired again when the foreground process continues. 0, or an error with its
  * exit status in *ret_exit. */
-static int acquire_for_command(struct locked_command *held, struct child *child, struct foreground *f, int *ret_exit)
+static int acquire_for_command(struct locked_command *held, struct children *c, struct foreground *f, int *ret_exit)
 {
-	struct child_plan plan = { held->options->key, held->options->argv, f->group, &f->mask, 0, false };
 	uint64_t begin_ms = guard_now_ms();
 	int rc;
 
 	while ((rc = locked_command_acquire(held, f)) == 0) {
 		enclosing_export(held);
-		rc = child_fork(child, &plan);
+		rc = children_fork(c, held->options, f);
 		if (rc < 0) {
 			*ret_exit = fail("cannot start the command", rc);
 			return rc;
 		}
-		rc = locked_command_adopt(held, child->pidfd);
+		rc = locked_command_adopt(held, c->command.pidfd);
 		if (rc < 0) {
 			*ret_exit = fail("cannot tie the lock to the command", rc);
 			return rc;
@@ -40,7 +62,7 @@ static int acquire_for_command(struct locked_command *held, struct child *child,
 					(double)(guard_now_ms() - begin_ms) / 1000);
 			return 0;
 		}
-		child_drop(child);
+		children_drop(c);
 		(void)locked_command_release(held);
 		foreground_await(f);
 	}
@@ -53,7 +75,7 @@ static int acquire_for_command(struct locked_command *held, struct child *child,
 /* Returns the command's status as of waitpid(). */
 static int run(struct locked_command *held, struct child *child, struct foreground *f)
 {
-	struct child_word word = { .n_also = held->n_locks - 1 };
+	struct child_word word = { .n_also = held->n_locks - 1, .is_permit = held->options->limit != 0 };
 	struct guard *guard = &held->guard;
 
 	for (unsigned i = 0; i < held->n_locks; i++) {
@@ -62,36 +84,71 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	}
 	if (!locked_command_begin(held)) /* lost before the command has run */
 		return 0;
-	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms)
+	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms) {
 		fprintf(stderr, "paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
 			(double)guard->grace_ms / 1000);
+		held->options->grace_given = false; /* says it once for two commands */
+	}
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
-	return guard_wait(guard, child, f);
+	int status = guard_wait(guard, child, f);
+
+	while (foreground_signal(f))
+		;
+	return status;
 }
 
 #define AS_THE_COMMAND (-1)
 
+/* After the first command has succeeded. Returns 0 with *ret_status, or an exit status. */
+static int run_shared(struct locked_command *held, struct child *child, struct foreground *f, int *ret_status)
+{
+	if (f->fd < 0 || front_asked_to_end(f) || !child_waits(child)) {
+		fprintf(stderr, "paxctl: %s: the line of --then-shared was not run because of a signal\n", held->key);
+		return EXIT_OS;
+	}
+	int rc = locked_command_share(held);
+
+	if (rc == 0)
+		rc = locked_command_adopt(held, child->pidfd);
+	if (rc < 0) {
+		fprintf(stderr, "paxctl: %s: cannot run the line of --then-shared: %s\n", held->key, error_text(rc));
+		return exit_status_or_too_old(rc);
+	}
+	for (unsigned i = 0; i < held->n_locks; i++)
+		held->grants[i].flags &= ~PAXSHM_OWNER_DIED; /* the first command has dealt with it */
+	*ret_status = run(held, child, f);
+	return 0;
+}
+
+static int ref_lock(struct locked_command *held, unsigned i)
+{
+	const char *key = lock_options_key(held->options, i);
+
+	if (i == 0 && held->options->limit)
+		return paxshm_semaphore_ref(held->s, key, strlen(key), held->options->limit, &held->locks[i]);
+	return paxshm_lock_ref(held->s, key, strlen(key), &held->locks[i]);
+}
+
 /* Returns an exit status, or AS_THE_COMMAND with *ret_status. */
-static int run_locked(struct locked_command *held, struct child *child, struct foreground *f, char *last_argument,
+static int run_locked(struct locked_command *held, struct children *c, struct foreground *f, char *last_argument,
 		      int *ret_status)
 {
 	int failed = 0;
 
-	for (unsigned i = 0; i < held->n_locks; i++) {
-		const char *key = lock_options_key(held->options, i);
-
-		if ((failed = paxshm_lock_ref(held->s, key, strlen(key), &held->locks[i])) < 0)
+	for (unsigned i = 0; i < held->n_locks; i++)
+		if ((failed = ref_lock(held, i)) < 0)
 			return fail_for_room(held->s, held->key, failed);
-	}
-	if (acquire_for_command(held, child, f, &failed) < 0)
+	if (acquire_for_command(held, c, f, &failed) < 0)
 		return failed;
 	guard_rename(ROLE_LOCK_GUARD, last_argument);
-	*ret_status = run(held, child, f);
-	while (foreground_signal(f))
-		;
+	*ret_status = run(held, &c->command, f);
+	if (held->options->then_shared[0] && *ret_status == 0 && !held->lost && !held->guard.told)
+		failed = run_shared(held, &c->shared, f, ret_status);
 	/* If the foreground process is dead, nobody learns how the command ended. So the lock is not released but
 	 * ends with this process, and the next holder finds PAXSHM_OWNER_DIED. */
 	int rc = f->fd < 0 ? locked_command_check(held) : locked_command_release(held);
+	if (failed)
+		return failed;
 	if (rc == -ESTALE || held->lost) {
 		fprintf(stderr, "paxctl: %s: the lock was lost while the command ran\n", held->key);
 		return EXIT_LOST;
@@ -119,15 +176,15 @@ int command_lock(int argc, char **argv, struct common *common)
 
 	/* From here on this is the guard. */
 	struct locked_command held;
-	struct child child = CHILD_NONE;
+	struct children children = { CHILD_NONE, CHILD_NONE };
 
 	locked_command_init(&held, &options);
 	locked_command_open(&held);
 	process_tree_init();
-	int failed = run_locked(&held, &child, &foreground, argv[argc - 1], &status);
+	int failed = run_locked(&held, &children, &foreground, argv[argc - 1], &status);
 	if (foreground.fd < 0)
 		_exit(failed);
-	child_drop(&child);
+	children_drop(&children);
 	paxshm_close(held.s);
 	if (failed == AS_THE_COMMAND)
 		exit_like(status);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl ls: all locks that are owned, kept, waited for, or remembered because their owner died; and who waits for
- * them. Then all names. */
+/* paxctl ls: all locks that are owned, kept, waited for, or remembered because their owner died or they have a
+ * value; and who waits for them. Then all names. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,12 +16,16 @@ static json_t *lock_json(const struct paxshm_lock_info *lock, const struct paxsh
 	json_t *object = json_object();
 
 	json_add_key(object, lock->key, lock->key_len);
-	json_object_set_new(object, "owner", died || kept ? json_null() : json_add_job(who_json(&lock->owner), job));
+	json_object_set_new(object, "owner",
+			    died || kept || !lock->owner.host_id ? json_null()
+								 : json_add_job(who_json(&lock->owner), job));
 	json_object_set_new(object, "owner_died", json_boolean(died));
 	json_object_set_new(object, "kept", json_boolean(kept));
 	json_object_set_new(object, "recalled", json_boolean(lock->flags & PAXSHM_RECALLED));
 	json_object_set_new(object, "mode", lock->mode ? json_string(mode_name(lock->mode)) : json_null());
 	json_object_set_new(object, "holders", json_integer(lock->holders));
+	json_object_set_new(object, "limit", limit_json(lock->limit));
+	json_object_set_new(object, "value_bytes", json_integer(lock->value_len));
 	json_object_set_new(object, "shared_by", json_null());
 	json_object_set_new(object, "waiting_hosts", json_integer(lock->waiting));
 	json_object_set_new(object, "waiting_here", json_integer(lock->waiters));
@@ -35,12 +39,19 @@ static void print_lock(const struct paxshm_lock_info *lock)
 	char text[ESCAPED_MAX], many[32];
 	const char *host = died ? "(died)" : lock->owner.host;
 
-	if (lock->holders > 1) {
+	if (lock->limit) {
+		snprintf(many, sizeof(many), "(%u of %u)", lock->holders, lock->limit);
+		host = many;
+	} else if (lock->value_len && !lock->holders && !died) {
+		host = "(value)";
+	} else if (lock->holders > 1) {
 		snprintf(many, sizeof(many), "(%u hosts)", lock->holders);
 		host = many;
 	}
 	printf("%-16s %8s %5u  %s\n", host, kept ? "kept" : column(died ? 0 : lock->owner.pid), lock->waiting,
 	       escape_key(lock->key, lock->key_len, text));
+	if (lock->value_len && (lock->holders || died))
+		printf("  value: %u byte%s\n", lock->value_len, lock->value_len == 1 ? "" : "s");
 }
 
 /* A line of its own, so that the columns are the same with and without jobs. */
@@ -52,33 +63,49 @@ static void print_holder(const struct paxshm_job *job)
 		printf("  holds: pid %u; %s\n", job->pid, job_text("", job, text));
 }
 
-static void print_person(const char *does, const struct person *person, uint64_t now_ns)
+static void print_person(const struct person *person, uint64_t now_ns)
 {
 	const struct paxshm_who *who = &person->who;
-	char program[PROGRAM_TEXT], ago[AGO_TEXT], job[JOB_TEXT];
+	char program[PROGRAM_TEXT], ago[AGO_TEXT], job[JOB_TEXT], permit[PERMIT_TEXT], wants[32] = "";
+	const char *does = person->mode ? "waits" : person->limit ? permit_text(person, permit) : "shares";
 
+	if (person->mode == PAXSHM_PR)
+		snprintf(wants, sizeof(wants), person->limit ? " (limit %u)" : " (to share)", person->limit);
 	printf("  %s: %-16s %8s  %-12s  %s%s%s\n", does, who->host, column(who->pid),
-	       who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-", program_text(who, program),
-	       person->mode == PAXSHM_PR ? " (to share)" : "",
+	       who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-", program_text(who, program), wants,
 	       job_text(who->program[0] ? "; " : "", &person->job, job));
 }
 
-/* Those who share a lock, or wait for it or for a name. `object` NULL: as text. */
-static int show_people(paxshm_session *s, const void *key, size_t len, enum people_who who, json_t *object)
+/* Frees the list. `object` NULL: as text. */
+static void show_people(struct people *people, json_t *object, const char *field)
 {
-	bool waiting = who != SHARE_LOCK;
 	uint64_t now_ns = paxshm_deadline_ms(0);
+
+	if (object)
+		json_object_set_new(object, field, people_json(people));
+	for (size_t i = 0; i < people->n && !object; i++)
+		print_person(&people->at[i], now_ns);
+	free(people->at);
+}
+
+static int show_sharers(paxshm_session *s, const struct paxshm_lock_info *lock, json_t *object)
+{
+	struct people people;
+	int rc = people_find_sharers(s, lock, &people);
+
+	if (rc == 0)
+		show_people(&people, object, "shared_by");
+	return rc;
+}
+
+static int show_waiters(paxshm_session *s, const void *key, size_t len, enum people_who who, json_t *object)
+{
 	struct people people;
 	int rc = people_find(s, key, len, who, &people);
 
-	if (rc < 0)
-		return rc;
-	if (object)
-		json_object_set_new(object, waiting ? "waiters" : "shared_by", people_json(&people));
-	for (size_t i = 0; i < people.n && !object; i++)
-		print_person(waiting ? "waits" : "shares", &people.at[i], now_ns);
-	free(people.at);
-	return 0;
+	if (rc == 0)
+		show_people(&people, object, "waiters");
+	return rc;
 }
 
 static int show_locks(paxshm_session *s, const struct common *common, json_t *locks)
@@ -98,9 +125,9 @@ static int show_locks(paxshm_session *s, const struct common *common, json_t *lo
 			print_holder(&job);
 		}
 		if (lock.mode == PAXSHM_PR)
-			rc = show_people(s, lock.key, lock.key_len, SHARE_LOCK, object);
+			rc = show_sharers(s, &lock, object);
 		if (rc >= 0 && common->more)
-			rc = show_people(s, lock.key, lock.key_len, WAIT_FOR_LOCK, object);
+			rc = show_waiters(s, lock.key, lock.key_len, WAIT_FOR_LOCK, object);
 		if (rc < 0)
 			return rc;
 	}
@@ -129,7 +156,7 @@ static int show_names(paxshm_session *s, const struct common *common, json_t *na
 			print_holder(&job);
 		}
 		if (common->more)
-			rc = show_people(s, name.key, name.key_len, WAIT_FOR_NAME, object);
+			rc = show_waiters(s, name.key, name.key_len, WAIT_FOR_NAME, object);
 		if (rc < 0)
 			return rc;
 	}
@@ -148,10 +175,11 @@ int command_ls(int argc, char **argv, struct common *common)
 		.parser = parse_no_argument,
 		.doc = "Lists every lock, then every name, that is held or waited for: its host, its process (if it is "
 		       "on this host), how many hosts wait, and the key. HOST \"(died)\": the last holder died, and no "
-		       "process has acquired the lock since. PID \"kept\": the lock is idle on this host. The holders "
-		       "of a shared lock follow below it: processes of this host, then hosts. So do the job and the "
-		       "rank of a holder. Exits 75 if there is no "
-		       "quorum: the list may be out of date.",
+		       "process has acquired the lock since. \"(3 of 4)\": the permits of a semaphore. \"(value)\": "
+		       "the "
+		       "key only has a value. PID \"kept\": the lock is idle on this host. The holders of a shared "
+		       "lock or a semaphore follow below it: processes of this host, then hosts. So do the job and the "
+		       "rank of a holder. Exits 75 if there is no quorum: the list may be out of date.",
 		.children = common_json_children,
 	};
 	struct paxshm_status status = PAXSHM_INIT(status);

@@ -37,6 +37,7 @@ struct sample {
 	struct paxshm_status status;
 	uint64_t interval_ns, revocations; /* since the look before */
 	struct hottest hottest, last;      /* last: of the look before */
+	struct people permits[SHOWN_MAX];  /* the holders of each semaphore in `hottest` */
 	struct top_names names;
 };
 
@@ -140,6 +141,27 @@ static int look(paxshm_session *s, uint32_t host, const struct counts *before, s
 	return 0;
 }
 
+static void forget_permits(struct sample *sample)
+{
+	for (size_t i = 0; i < SHOWN_MAX; i++) {
+		free(sample->permits[i].at);
+		sample->permits[i] = (struct people){ 0 };
+	}
+}
+
+static void find_holders(paxshm_session *s, struct sample *sample)
+{
+	job_view_begin();
+	forget_permits(sample);
+	for (size_t i = 0; i < sample->hottest.n; i++) {
+		struct hot *hot = &sample->hottest.at[i];
+
+		hot->job = job_find_holder(s, &hot->lock);
+		if (hot->lock.limit)
+			(void)people_find_sharers(s, &hot->lock, &sample->permits[i]); /* else only their number */
+	}
+}
+
 static int take(paxshm_session *s, struct counts *counts, struct sample *sample)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);
@@ -152,9 +174,7 @@ static int take(paxshm_session *s, struct counts *counts, struct sample *sample)
 		rc = look(s, status.host_id, counts, &now, sample);
 	if (rc < 0)
 		return rc;
-	job_view_begin();
-	for (size_t i = 0; i < sample->hottest.n; i++)
-		sample->hottest.at[i].job = job_find_holder(s, &sample->hottest.at[i].lock);
+	find_holders(s, sample);
 	sample->interval_ns = counts->taken_ns ? now.taken_ns - counts->taken_ns : 0;
 	sample->revocations = status.revocations - sample->status.revocations;
 	sample->status = status;
@@ -242,6 +262,23 @@ static void print_row(FILE *out, const struct layout *layout, const struct hot *
 		escape_key_within(lock->key, lock->key_len, layout->key, key));
 }
 
+static void print_permits(FILE *out, const struct paxshm_lock_info *lock, const struct people *holders, int columns)
+{
+	int left = columns - (int)sizeof(", ...") - fprintf(out, "  %u of %u permits:", lock->holders, lock->limit);
+
+	for (size_t i = 0; i < holders->n; i++) {
+		const struct paxshm_who *who = &holders->at[i].who;
+		char text[PAXSHM_NAME_BYTES + 8];
+
+		left -= snprintf(text, sizeof(text), "%s %s%s", i ? "," : "", who->pid ? "pid " : "",
+				 who->pid ? column(who->pid) : who->host);
+		fputs(left < 0 ? " ..." : text, out);
+		if (left < 0)
+			break;
+	}
+	fputc('\n', out);
+}
+
 static void print_page(FILE *out, const struct sample *sample, int columns)
 {
 	const struct paxshm_status *st = &sample->status;
@@ -255,8 +292,16 @@ static void print_page(FILE *out, const struct sample *sample, int columns)
 		st->locks_max, st->sessions, seconds, seconds > 0 ? sample->revocations : 0);
 	print_fields(out, &layout, names);
 	fprintf(out, " KEY\n");
-	for (size_t i = 0; i < sample->hottest.n && i + top_names_lines(&sample->names) < sample->hottest.max; i++)
-		print_row(out, &layout, &sample->hottest.at[i]);
+	for (size_t i = 0, lines = top_names_lines(&sample->names); i < sample->hottest.n; i++) {
+		const struct hot *hot = &sample->hottest.at[i];
+
+		lines += hot->lock.limit ? 2 : 1;
+		if (lines > sample->hottest.max)
+			break;
+		print_row(out, &layout, hot);
+		if (hot->lock.limit)
+			print_permits(out, &hot->lock, &sample->permits[i], columns);
+	}
 	top_names_print(out, &sample->names, columns);
 }
 
@@ -265,7 +310,7 @@ static json_t *rate_json(const struct rate *rate, double value)
 	return rate->known ? json_real(value) : json_null();
 }
 
-static json_t *hot_json(const struct hot *hot)
+static json_t *hot_json(const struct hot *hot, const struct people *permits)
 {
 	const struct paxshm_lock_info *lock = &hot->lock;
 	json_t *object = json_object();
@@ -278,6 +323,8 @@ static json_t *hot_json(const struct hot *hot)
 	json_object_set_new(object, "waiting_hosts", json_integer(lock->waiting));
 	json_object_set_new(object, "owner",
 			    lock->flags & PAXSHM_KEPT ? json_null() : json_add_job(who_json(&lock->owner), &hot->job));
+	json_object_set_new(object, "limit", limit_json(lock->limit));
+	json_object_set_new(object, "permits", lock->limit ? people_json(permits) : json_null());
 	json_object_set_new(object, "kept", json_boolean(lock->flags & PAXSHM_KEPT));
 	json_object_set_new(object, "recalled", json_boolean(lock->flags & PAXSHM_RECALLED));
 	return object;
@@ -289,7 +336,7 @@ static int print_json(const struct sample *sample)
 	json_t *locks = json_array();
 
 	for (size_t i = 0; i < sample->hottest.n; i++)
-		json_array_append_new(locks, hot_json(&sample->hottest.at[i]));
+		json_array_append_new(locks, hot_json(&sample->hottest.at[i], &sample->permits[i]));
 	return json_print(json_pack(
 		"{s:o, s:b, s:o, s:o, s:o, s:I, s:o, s:o}", "host", json_text(st->host, strlen(st->host)), "quorum",
 		(int)st->quorum, "interval_ns", json_u64(sample->interval_ns), "now_ns",
@@ -433,6 +480,7 @@ int command_top(int argc, char **argv, struct common *common)
 
 	screen_close();
 	paxshm_close(s);
+	forget_permits(&sample);
 	free(sample.hottest.at);
 	free(sample.last.at);
 	free(sample.names.at);

@@ -64,7 +64,7 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 	if (rc == 0)
 		rc = people_find(s, key, len, WAIT_FOR_LOCK, &f->waiters);
 	if (rc == 0 && f->lock.mode == PAXSHM_PR)
-		rc = people_find(s, key, len, SHARE_LOCK, &f->holders);
+		rc = people_find_sharers(s, &f->lock, &f->holders);
 	if (rc == -ESRCH) /* and so nobody waits */
 		rc = 0;
 	if (rc == 0)
@@ -90,12 +90,35 @@ static int answer(const struct findings *f)
 
 /* ---- in words ---- */
 
+/* Two limits that the holders and waiters have given. False: all who gave one agree. */
+static bool limits_differ(const struct findings *f, uint32_t *ret_first, uint32_t *ret_other)
+{
+	uint32_t first = f->lock.limit;
+
+	for (size_t i = 0; i < f->waiters.n; i++) {
+		uint32_t limit = f->waiters.at[i].limit;
+
+		if (first && limit && limit != first) {
+			*ret_first = first;
+			*ret_other = limit;
+			return true;
+		}
+		first = first ? first : limit;
+	}
+	return false;
+}
+
 /* What to do next; "": nothing. */
 static void advise(const struct findings *f, char out[ADVICE_TEXT])
 {
+	uint32_t first, other;
+
 	out[0] = '\0';
 	if (!f->status.quorum)
 		snprintf(out, ADVICE_TEXT, OLD_NEWS);
+	else if (!f->deadlock.n && limits_differ(f, &first, &other))
+		snprintf(out, ADVICE_TEXT, "the limits %u and %u differ, so their users take turns: give all the same",
+			 first, other);
 	else if (!f->owner.host_id)
 		return;
 	else if (f->deadlock.n)
@@ -155,20 +178,27 @@ static void print_given(const struct findings *f)
 /* There is nothing to say of a lock that was never used, when the key is a name. */
 static bool is_lock(const struct findings *f)
 {
-	return f->lock.owner.host_id || f->lock.flags || f->waiters.n || !f->name.exists;
+	return f->lock.owner.host_id || f->lock.flags || f->lock.value_len || f->waiters.n || !f->name.exists;
 }
 
 static void print_lock(const struct findings *f)
 {
 	char text[ADVICE_TEXT], lease[LEASE_TEXT];
 
-	print_owner(f);
-	print_given(f);
-	print_people("shares", &f->holders, f->status.host_id, f->now_ns);
+	if (f->lock.limit) {
+		printf("%s: %u of %u permits are held\n", f->key_text, f->lock.holders, f->lock.limit);
+	} else {
+		print_owner(f);
+		print_given(f);
+	}
+	print_people(f->lock.limit ? "permits" : "shares", &f->holders, f->status.host_id, f->now_ns);
 	if (!f->waiters.n)
 		printf("  waits    nobody\n");
 	print_people("waits", &f->waiters, f->status.host_id, f->now_ns);
 	why_deadlock_print(&f->deadlock);
+	if (f->lock.value_len)
+		printf("  value    %u byte%s: paxctl value prints it\n", f->lock.value_len,
+		       f->lock.value_len == 1 ? "" : "s");
 	printf("  lease    of this host: %s\n", lease_text(&f->status, lease));
 	advise(f, text);
 	if (text[0])
@@ -189,6 +219,7 @@ static int print_json(const struct findings *f)
 {
 	json_t *out = json_object();
 	char text[ADVICE_TEXT], state[2] = { f->state, '\0' };
+	uint32_t first, other;
 
 	advise(f, text);
 	json_add_key(out, f->key, strlen(f->key));
@@ -200,6 +231,9 @@ static int print_json(const struct findings *f)
 						  : json_null());
 	json_object_set_new(out, "mode", f->lock.mode ? json_string(mode_name(f->lock.mode)) : json_null());
 	json_object_set_new(out, "holders", json_integer(f->lock.holders));
+	json_object_set_new(out, "limit", limit_json(f->lock.limit));
+	json_object_set_new(out, "limits_differ", json_boolean(limits_differ(f, &first, &other)));
+	json_object_set_new(out, "value_bytes", json_integer(f->lock.value_len));
 	json_object_set_new(out, "shared_by", f->lock.mode == PAXSHM_PR ? people_json(&f->holders) : json_null());
 	json_object_set_new(out, "owner_died", json_boolean(f->lock.flags & PAXSHM_OWNER_DIED));
 	json_object_set_new(out, "kept", json_boolean(f->lock.flags & PAXSHM_KEPT));

@@ -54,9 +54,25 @@ int fail_for_room(paxshm_session *s, const char *what, int rc)
 	struct paxshm_status st = PAXSHM_INIT(st);
 	char text[ROOM_TEXT];
 
-	if (rc != -ENOSPC || paxshm_status(s, 0, &st) < 0)
-		return fail(what, rc);
-	return say_full(s, what, room_text(&st, text));
+	if (rc == -ENOSPC && paxshm_status(s, 0, &st) == 0)
+		return say_full(s, what, room_text(&st, text));
+	(void)fail(what, rc);
+	return exit_status_or_too_old(rc);
+}
+
+int fail_for_value_room(paxshm_session *s, const char *what)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	char text[ROOM_TEXT];
+
+	if (paxshm_status(s, 0, &st) < 0)
+		return fail(what, -ENOSPC);
+	snprintf(text, ROOM_TEXT,
+		 "the cluster has no room for another value: values and long keys use %u storage cells, and values may "
+		 "fill %u; delete some (paxctl ls shows them), or raise \"locks\" on every host, " IN_CONFIGURATION
+			 TOKENS_RESTART,
+		 st.cells, (st.cells_max + 1) / 2);
+	return say_full(s, what, text);
 }
 
 char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])

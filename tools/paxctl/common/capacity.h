@@ -17,10 +17,13 @@
 /* Fills `out` and answers it. */
 char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
 
-/* As fail(), and for -ENOSPC with that text. */
+/* As fail() with exit_status_or_too_old(), and for -ENOSPC with that text. */
 int fail_for_room(paxshm_session *s, const char *what, int rc);
 
-/* The same for names: as fail_for_name(). */
+/* Says that there is no room for another value. Returns the exit status. */
+int fail_for_value_room(paxshm_session *s, const char *what);
+
+/* For names: as fail_for_name(). */
 char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT]);
 int fail_for_name_room(paxshm_session *s, const char *what, int rc);
 

@@ -17,7 +17,9 @@
 enum {
 	EXIT_CONFLICT = 1, /* lock: held by another, or timed out; holder: nobody owns it */
 	EXIT_USAGE = 64,
-	EXIT_NO_AGENT = 69, /* none there, or one that does not let us in */
+	EXIT_BAD_VALUE = 65, /* count: no number, or the sum is too large */
+	EXIT_NO_VALUE = 66,
+	EXIT_NO_AGENT = 69, /* none there, one that does not let us in, or one that is too old */
 	EXIT_LOST = 70,     /* the lock was lost while the command ran */
 	EXIT_OS = 71,       /* anything else: a limit reached, not allowed, … */
 	EXIT_NO_QUORUM = 75,
@@ -65,11 +67,15 @@ struct paxshm_options session_options(const struct common *common, uint32_t flag
 const char *open_error_text(int rc);
 /* Opens a session, with flags as in struct paxshm_options, or says why not and ends the program. */
 paxshm_session *open_session(const struct common *common, uint32_t flags);
-/* The same with PAXSHM_LOOK, for a command that shows locks: an observer first gets what the leader holds back. */
+/* On an observer, gets the part of the log that the leader holds back. `s` is the session that was opened last. */
+void catch_up_if_observer(paxshm_session *s);
+/* open_session() with PAXSHM_LOOK, and catch_up_if_observer(): for a command that shows locks. */
 paxshm_session *open_for_locks(const struct common *common);
 /* As open_session(), with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the
  * deadline (0: none). NULL: the deadline passed; the caller says so. */
 paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns);
+/* The same, but it adds PAXSHM_WAIT, and at the deadline says so and ends the program. */
+paxshm_session *await_session_or_exit(const struct common *common, uint32_t flags, uint64_t deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it
@@ -80,6 +86,8 @@ void pass_space_on(const struct common *common, const paxshm_session *s);
 
 /* The exit status that stands for an error of the library. */
 int exit_status(int rc);
+/* The same for a call that earlier agents lack: EXIT_NO_AGENT if one of them is the cause. */
+int exit_status_or_too_old(int rc);
 /* What keeps the host of the last session from granting locks. */
 const char *no_quorum_text(void);
 /* As paxshm_strerror(), for people who run a command instead of writing one. */
@@ -91,6 +99,8 @@ int fail(const char *what, int rc);
 int command_job(int argc, char **argv, struct common *common);
 int command_serve(int argc, char **argv, struct common *common);
 int command_lock(int argc, char **argv, struct common *common);
+int command_value(int argc, char **argv, struct common *common);
+int command_count(int argc, char **argv, struct common *common);
 int command_run(int argc, char **argv, struct common *common);
 int command_ensure(int argc, char **argv, struct common *common);
 int command_holder(int argc, char **argv, struct common *common);

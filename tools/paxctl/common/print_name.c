@@ -150,9 +150,7 @@ static const char *words_for(int rc)
 int fail_for_name(const char *what, int rc)
 {
 	fprintf(stderr, "paxctl: %s: %s\n", what, words_for(rc));
-	if (rc == -ENOSYS || rc == -EOPNOTSUPP)
-		return EXIT_NO_AGENT;
 	if (rc == -ESHUTDOWN)
 		return EXIT_STOPPED;
-	return rc == -EEXIST ? EXIT_CONFLICT : exit_status(rc);
+	return rc == -EEXIST ? EXIT_CONFLICT : exit_status_or_too_old(rc);
 }

@@ -118,7 +118,8 @@ static int add_jobs(paxshm_session *s, const void *key, size_t len, const struct
 	if (!at)
 		return -ENOMEM;
 	for (size_t i = 0; i < n; i++)
-		at[i] = (struct person){ found[i].mode, found[i].who, job_find(s, &found[i].who, key, len) };
+		at[i] = (struct person){ found[i].mode, found[i].limit, found[i].who,
+					 job_find(s, &found[i].who, key, len) };
 	*ret = (struct people){ .at = at, .n = n };
 	return 0;
 }
@@ -148,15 +149,59 @@ int people_find(paxshm_session *s, const void *key, size_t len, enum people_who 
 	return n;
 }
 
+static bool host_is_repeated(const struct people *people, size_t i)
+{
+	for (size_t j = 0; j < people->n; j++)
+		if (j != i && people->at[j].who.host_id == people->at[i].who.host_id)
+			return true;
+	return false;
+}
+
+int people_find_sharers(paxshm_session *s, const struct paxshm_lock_info *lock, struct people *ret)
+{
+	int rc = people_find(s, lock->key, lock->key_len, SHARE_LOCK, ret);
+
+	for (size_t i = 0; rc == 0 && lock->limit && i < ret->n; i++) {
+		ret->at[i].limit = lock->limit;
+		if (!ret->at[i].who.pid && host_is_repeated(ret, i))
+			ret->at[i].job = NO_JOB; /* another host names one holder, whichever permit is meant */
+	}
+	return rc;
+}
+
+int person_permit(const struct person *person)
+{
+	return person->limit && person->who.token ? (int)PAXSHM_PERMIT(person->who.token) : -1;
+}
+
+char *permit_text(const struct person *person, char out[PERMIT_TEXT])
+{
+	int permit = person_permit(person);
+
+	snprintf(out, PERMIT_TEXT, permit < 0 ? "permit" : "permit %d", permit);
+	return out;
+}
+
+json_t *limit_json(uint32_t limit)
+{
+	return limit ? json_integer(limit) : json_null();
+}
+
 json_t *people_json(const struct people *people)
 {
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < people->n; i++) {
-		json_t *person = json_add_job(who_json(&people->at[i].who), &people->at[i].job);
+		const struct person *p = &people->at[i];
+		json_t *person = json_add_job(who_json(&p->who), &p->job);
 
-		if (people->at[i].mode)
-			json_object_set_new(person, "mode", json_string(mode_name(people->at[i].mode)));
+		if (p->mode) {
+			json_object_set_new(person, "mode", json_string(mode_name(p->mode)));
+			json_object_set_new(person, "limit", limit_json(p->limit));
+		} else if (p->limit) {
+			json_object_set_new(person, "permit",
+					    person_permit(p) < 0 ? json_null() : json_integer(person_permit(p)));
+		}
 		json_array_append_new(list, person);
 	}
 	return list;

@@ -37,7 +37,8 @@ bool find_host(paxshm_session *s, const char *name, struct paxshm_host *ret);
 /* All who have a lock, or all who wait for it. */
 struct people {
 	struct person {
-		uint32_t mode; /* 0: has it */
+		uint32_t mode;  /* 0: has it */
+		uint32_t limit; /* of the semaphore whose permit it has or waits for; 0: none */
 		struct paxshm_who who;
 		struct paxshm_job job;
 	} * at; /* for free() */
@@ -46,10 +47,19 @@ struct people {
 
 enum people_who { SHARE_LOCK, WAIT_FOR_LOCK, WAIT_FOR_NAME };
 
+#define PERMIT_TEXT 24
+/* The number of a holder's permit; -1: it has none, or the number is not known. */
+int person_permit(const struct person *person);
+char *permit_text(const struct person *person, char out[PERMIT_TEXT]); /* "permit 2", or "permit" */
+json_t *limit_json(uint32_t limit);                                    /* null for 0 */
+
 /* 0, or -errno as paxshm_waiters(), and then *ret is unchanged. */
 int people_find(paxshm_session *s, const void *key, size_t len, enum people_who who, struct people *ret);
 
-/* A list with who_json() and the job of each, and the "mode" that a waiter requested. */
+/* The same for the holders of a lock in the shared mode, which may be a semaphore. */
+int people_find_sharers(paxshm_session *s, const struct paxshm_lock_info *lock, struct people *ret);
+
+/* A list with who_json() and the job of each; the "mode" and "limit" of a waiter, or the "permit" of a holder. */
 json_t *people_json(const struct people *people);
 
 #endif

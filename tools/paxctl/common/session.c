@@ -67,6 +67,16 @@ paxshm_session *await_session(const struct common *common, uint32_t flags, uint6
 	exit(EXIT_NO_AGENT);
 }
 
+paxshm_session *await_session_or_exit(const struct common *common, uint32_t flags, uint64_t deadline_ns)
+{
+	paxshm_session *s = await_session(common, flags | PAXSHM_WAIT, deadline_ns);
+
+	if (s)
+		return s;
+	fprintf(stderr, "paxctl: timed out: %s\n", paxshm_open_reason());
+	exit(EXIT_NO_AGENT);
+}
+
 paxshm_session *open_session(const struct common *common, uint32_t flags)
 {
 	return await_session(common, flags, 0);
@@ -80,6 +90,8 @@ static void catch_up(void)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	paxshm_session *s;
 
+	options.flags = PAXSHM_LOOK;
+	options.deadline_ns = 0;
 	options.agent_timeout_ms = CATCH_UP_MS;
 	if (paxshm_open(&s, &options))
 		return;
@@ -87,12 +99,18 @@ static void catch_up(void)
 	paxshm_close(s);
 }
 
-paxshm_session *open_for_locks(const struct common *common)
+void catch_up_if_observer(paxshm_session *s)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);
-	paxshm_session *s = open_session(common, PAXSHM_LOOK);
 
 	if (paxshm_status(s, 0, &status) == 0 && status.role != ROLE_VOTER && status.leader_id)
 		catch_up();
+}
+
+paxshm_session *open_for_locks(const struct common *common)
+{
+	paxshm_session *s = open_session(common, PAXSHM_LOOK);
+
+	catch_up_if_observer(s);
 	return s;
 }

@@ -54,6 +54,10 @@ static void tell_environment(const char *key, const struct child_word *word, boo
 	setenv("PAXSHM_KEY", key, 1);
 	setenv("PAXSHM_TOKEN", token, 1);
 	tell_tokens(word);
+	if (word->is_permit) { /* else that of an enclosing semaphore stays */
+		snprintf(token, sizeof(token), "%u", PAXSHM_PERMIT(word->tokens[0]));
+		setenv("PAXSHM_PERMIT", token, 1);
+	}
 	if (word->owner_died)
 		setenv("PAXSHM_OWNER_DIED", "1", 1);
 	else
@@ -152,6 +156,13 @@ void child_drop(struct child *c)
 	if (c->pidfd >= 0)
 		close(c->pidfd);
 	*c = (struct child)CHILD_NONE;
+}
+
+bool child_waits(struct child *c)
+{
+	if (c->pid > 0 && waitpid(c->pid, NULL, WNOHANG) != 0)
+		c->pid = 0;
+	return c->pid > 0;
 }
 
 int child_go(struct child *c, const struct child_word *word)

@@ -42,17 +42,21 @@ struct child_plan {
 	bool is_name;         /* `key` is that of a name, not of a lock */
 };
 
-/* Sent to the child when it may run, for PAXSHM_TOKEN, PAXSHM_TOKENS and PAXSHM_OWNER_DIED, or PAXSHM_NAME_TOKEN. */
+/* Sent to the child when it may run, for PAXSHM_TOKEN, PAXSHM_TOKENS, PAXSHM_PERMIT and PAXSHM_OWNER_DIED, or for
+ * PAXSHM_NAME_TOKEN. */
 struct child_word {
 	uint64_t tokens[LOCK_KEYS_MAX];
 	unsigned n_also; /* tokens behind the first */
 	bool owner_died;
+	bool is_permit; /* the first token is a permit's */
 };
 
 /* 0 or -errno. The child has the command's name already. */
 int child_fork(struct child *c, const struct child_plan *plan);
 /* Kills the child, unless it has ended (pid 0), and closes its descriptors. */
 void child_drop(struct child *c);
+/* Whether a child that has not been let run still waits. If not, it has been reaped, maybe by guard_wait(). */
+bool child_waits(struct child *c);
 /* Lets it run. 0 or -errno (-EPIPE: it is dead already). SIGPIPE is to be blocked or ignored. */
 int child_go(struct child *c, const struct child_word *word);
 /* Once it has ended: why it could not be executed (-errno), or 0. */

@@ -11,7 +11,15 @@
 
 #define GRACE_MS 2000u
 
-enum { OPTION_NO_QUORUM = 256, OPTION_GRACE, OPTION_VERBOSE, OPTION_FCNTL, OPTION_RESTART, OPTION_ALSO };
+enum {
+	OPTION_NO_QUORUM = 256,
+	OPTION_GRACE,
+	OPTION_VERBOSE,
+	OPTION_FCNTL,
+	OPTION_RESTART,
+	OPTION_ALSO,
+	OPTION_THEN_SHARED
+};
 
 static int parse_status(const struct argp_state *state, const char *text)
 {
@@ -45,15 +53,20 @@ static void set_wait(struct paxshm_acquire *how, uint64_t ms)
 }
 
 /* As flock(1) runs it. */
-static void set_line(struct lock_options *options, const struct argp_state *state, char *line)
+static void shell_command(char *argv[4], char *line)
 {
 	char *shell = getenv("SHELL");
 
+	argv[0] = shell && *shell ? shell : "/bin/sh";
+	argv[1] = "-c";
+	argv[2] = line;
+}
+
+static void set_line(struct lock_options *options, const struct argp_state *state, char *line)
+{
 	if (options->argv)
 		argp_error(state, "-c is given twice");
-	options->shell[0] = shell && *shell ? shell : "/bin/sh";
-	options->shell[1] = "-c";
-	options->shell[2] = line;
+	shell_command(options->shell, line);
 	options->argv = options->shell;
 }
 
@@ -172,6 +185,9 @@ static const struct argp_option both_options[] = {
 
 static const struct argp_option lock_argp_options[] = {
 	{ "shared", 's', NULL, 0, "shared lock: any number of shared holders, and no exclusive one", 0 },
+	{ "jobs", 'j', "N", 0, "semaphore: at most N holders, each with a number from 0 to N-1 in PAXSHM_PERMIT", 0 },
+	{ "then-shared", OPTION_THEN_SHARED, "LINE", 0,
+	  "if CMD succeeds, convert the lock to shared, with no writer in between, and run LINE", 0 },
 	{ "also", OPTION_ALSO, "KEY", 0, "hold this lock, too: all or none, and without deadlock; may be repeated", 0 },
 	{ 0 },
 };
@@ -198,13 +214,42 @@ static void check_keys_differ(const struct lock_options *options, const struct a
 				argp_error(state, "the key \"%s\" is given twice", lock_options_key(options, i));
 }
 
+static uint32_t parse_limit(const struct argp_state *state, const char *text)
+{
+	uint64_t limit;
+
+	if (!read_token(text, &limit) || limit < 1 || limit > PAXSHM_PERMITS_MAX)
+		argp_error(state, "the limit of -j must be a number from 1 to %d, not \"%s\"", PAXSHM_PERMITS_MAX,
+			   text);
+	return (uint32_t)limit;
+}
+
+static void check_modes(struct lock_options *options, const struct argp_state *state)
+{
+	if (options->then_shared[0] && (options->limit || options->how.mode == PAXSHM_PR))
+		argp_error(state, "--then-shared needs an exclusive lock: leave out -s and -j");
+	if (options->limit && options->how.mode && !options->n_also)
+		argp_error(state, "a permit of -j is neither shared nor exclusive: leave out -s and -x");
+	if (options->limit && options->how.mode == PAXSHM_EX)
+		options->how.mode = 0; /* a permit of the semaphore, and the other locks exclusively */
+}
+
 static error_t parse_own(int key, char *arg, struct argp_state *state)
 {
 	struct lock_options *options = state->input;
 
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = options; return 0;
-	case ARGP_KEY_SUCCESS: check_keys_differ(options, state); return 0;
+	case ARGP_KEY_SUCCESS:
+		check_keys_differ(options, state);
+		check_modes(options, state);
+		return 0;
+	case 'j': options->limit = parse_limit(state, arg); return 0;
+	case OPTION_THEN_SHARED:
+		if (options->then_shared[0])
+			argp_error(state, "--then-shared is given twice");
+		shell_command(options->then_shared, arg);
+		return 0;
 	case OPTION_ALSO: add_key(options, state, arg); return 0;
 	case 's': options->how.mode = PAXSHM_PR; return 0;
 	case OPTION_RESTART: options->restart = true; return 0;
@@ -224,7 +269,8 @@ static const struct argp lock_argp = {
 	       "\v"
 	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the lock "
 	       "is held, or the wait timed out; "
-	       "64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 another error; 75 no quorum; "
+	       "64 usage; 69 no agent, or one that is too old; 70 the lock was lost while CMD ran; "
+	       "71 another error; 75 no quorum; "
 	       "126 CMD cannot be run; 127 CMD not found.",
 	.children = both_children,
 };

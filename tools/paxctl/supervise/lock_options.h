@@ -21,8 +21,10 @@ struct lock_options {
 	const char *key;
 	const char *also[LOCK_KEYS_MAX - 1]; /* lock: further keys, all different */
 	unsigned n_also;
-	char **argv;    /* of the command, NULL at its end */
-	char *shell[4]; /* the same of one that is a line for a shell (-c) */
+	char **argv;          /* of the command, NULL at its end */
+	char *shell[4];       /* the same of one that is a line for a shell (-c) */
+	char *then_shared[4]; /* lock: a second such line, for the shared mode; all NULL: none */
+	uint32_t limit;       /* lock: `key` is a semaphore with so many permits; 0: a lock */
 	struct paxshm_acquire how;
 	uint64_t grace_ms; /* between TERM and KILL, when the lock is about to be lost */
 	bool grace_given;

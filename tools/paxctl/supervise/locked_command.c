@@ -2,16 +2,13 @@
 #include "tools/paxctl/supervise/locked_command.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
-#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/cancel_timer.h"
+#include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/output.h"
 #include "tools/paxctl/common/capacity.h"
 
@@ -41,6 +38,11 @@ static int for_each_lock(struct locked_command *h, int (*call)(paxshm_lock_handl
 	return worst;
 }
 
+static int share(paxshm_lock_handle *l)
+{
+	return paxshm_lock_convert(l, PAXSHM_PR, NULL, NULL);
+}
+
 int locked_command_check(struct locked_command *h)
 {
 	return for_each_lock(h, paxshm_lock_check);
@@ -49,6 +51,11 @@ int locked_command_check(struct locked_command *h)
 int locked_command_release(struct locked_command *h)
 {
 	return for_each_lock(h, paxshm_lock_release);
+}
+
+int locked_command_share(struct locked_command *h)
+{
+	return for_each_lock(h, share);
 }
 
 /* ---- until when ---- */
@@ -130,11 +137,7 @@ void locked_command_open(struct locked_command *h)
 	if (how->flags & PAXSHM_NOWAIT)
 		h->s = open_session(h->options->common, PAXSHM_KEEP_LIFE);
 	else
-		h->s = await_session(h->options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, how->deadline_ns);
-	if (h->s)
-		return;
-	fprintf(stderr, "paxctl: timed out: %s\n", paxshm_open_reason());
-	exit(EXIT_NO_AGENT);
+		h->s = await_session_or_exit(h->options->common, PAXSHM_KEEP_LIFE, how->deadline_ns);
 }
 
 bool locked_command_begin(struct locked_command *h)
@@ -145,82 +148,33 @@ bool locked_command_begin(struct locked_command *h)
 	return !h->lost;
 }
 
-static paxshm_session *reporting;
-
-static void cancel_report(int sig)
-{
-	(void)sig;
-	paxshm_cancel(reporting);
-}
-
-/* The timer repeats, because a cancel does not affect a call that begins later. */
 int locked_command_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms)
 {
-	uint64_t now_ms = guard_now_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 1;
-	struct itimerval timer = { .it_interval = { 0, 1000 },
-				   .it_value = { (time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000) } };
-	struct sigaction old;
-	sigset_t alarm_only, mask;
+	struct cancel_timer timer;
 
-	reporting = h->s;
-	sigemptyset(&alarm_only);
-	sigaddset(&alarm_only, SIGALRM);
-	sigaction(SIGALRM, &(struct sigaction){ .sa_handler = cancel_report }, &old);
-	setitimer(ITIMER_REAL, &timer, NULL);
-	sigprocmask(SIG_UNBLOCK, &alarm_only, &mask);
+	cancel_timer_start(&timer, h->s, MAX(until_ms, 1) * NS_PER_MS);
 	int rc = paxshm_name_report(h->locks[0], report, NULL);
 
-	setitimer(ITIMER_REAL, &(struct itimerval){ 0 }, NULL);
-	sigprocmask(SIG_SETMASK, &mask, NULL);
-	sigaction(SIGALRM, &old, NULL);
+	cancel_timer_stop(&timer);
 	return rc;
 }
 
 /* ---- the way to it ---- */
 
-/* Also between two starts of its program, and while that cannot end: then pid is 0. */
-static int find_name_holder(struct locked_command *h, struct paxshm_who *ret)
+static struct wanted wanted(const struct locked_command *h, unsigned i)
 {
-	struct paxshm_name_info info = PAXSHM_INIT(info);
-	int rc = name_look(h->s, h->options->key, &info);
-
-	*ret = info.who;
-	return rc == 0 && !info.who.host_id ? -ESRCH : rc; /* hosts wait for it, and none has it yet */
-}
-
-/* This host knows of no holder: with a quorum, the lock is granted at once. */
-static bool is_free(struct locked_command *h, unsigned i)
-{
-	const char *key = lock_options_key(h->options, i);
-	struct paxshm_lock_info info = PAXSHM_INIT(info);
-
-	if (h->options->is_name)
-		return find_name_holder(h, &(struct paxshm_who){ 0 }) == -ESRCH;
-	int rc = paxshm_look(h->s, key, strlen(key), &info);
-	return rc == -ESRCH || (rc == 0 && (info.flags & PAXSHM_KEPT || (!info.holders && !info.owner.host_id)));
+	return (struct wanted){ h->s, lock_options_key(h->options, i), h->options->is_name, i ? 0 : h->options->limit };
 }
 
 static bool all_are_free(struct locked_command *h)
 {
-	for (unsigned i = 0; i < h->n_locks; i++)
-		if (!is_free(h, i))
+	for (unsigned i = 0; i < h->n_locks; i++) {
+		struct wanted w = wanted(h, i);
+
+		if (!wanted_is_free(&w))
 			return false;
+	}
 	return true;
-}
-
-#define QUIET 4 /* leases are renewed after 1/8 of their length: after 1/4 without news, the host is cut off */
-
-/* Whether the majority is unreachable. `surely`: as the agent says, which knows it only after a whole lease. */
-static bool is_cut_off(struct locked_command *h, bool surely)
-{
-	struct paxshm_status st = PAXSHM_INIT(st);
-	int rc = paxshm_status(h->s, 0, &st);
-
-	if (rc < 0)
-		return rc == PAXSHM_NO_QUORUM;
-	if (!st.quorum || st.lease_until_ns == UINT64_MAX)
-		return !st.quorum;
-	return !surely && paxshm_deadline_ms(0) > st.fresh_as_of_ns + st.host_lease_ns / QUIET;
 }
 
 int locked_command_adopt(struct locked_command *h, int pidfd)
@@ -240,10 +194,14 @@ static int adopt_foreground(struct locked_command *h, const struct foreground *f
 
 int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 {
+	struct wanted first = wanted(h, 0);
+
 	/* Without a wait there is nothing to show; but the foreground process of a name may outlive this process,
 	 * and ends what is left. */
-	if (!h->shows_foreground && (h->options->is_name || !all_are_free(h) || is_cut_off(h, true)))
+	if (!h->shows_foreground && (h->options->is_name || !all_are_free(h) || host_is_cut_off(h->s, true)))
 		h->shows_foreground = adopt_foreground(h, f) == 0;
+	if (first.limit && !(h->options->how.flags & PAXSHM_NOWAIT))
+		conflict_warn_of_limits(&first);
 	for (unsigned i = 0; i < h->n_locks; i++)
 		h->grants[i] = (struct paxshm_grant)PAXSHM_INIT(h->grants[i]);
 	int rc = paxshm_lock_many(h->locks, h->n_locks, &h->options->how, h->grants);
@@ -254,39 +212,15 @@ int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 	return rc;
 }
 
-/* ---- what to say ---- */
-
-static int find_holder(struct locked_command *h, struct paxshm_who *ret)
-{
-	const char *key = lock_options_key(h->options, h->subject);
-
-	ret->size = sizeof(*ret);
-	return h->options->is_name ? find_name_holder(h, ret) : paxshm_holder(h->s, key, strlen(key), 0, ret);
-}
-
-/* Says who holds the lock, if known, or that there is no quorum, which is no conflict. Returns the exit status. */
-static int say_conflict(struct locked_command *h, int rc)
-{
-	struct paxshm_who who = h->grants[h->subject].holder;
-	bool late = rc == -ETIMEDOUT;
-	const char *begin = late ? "timed out: " : "";
-
-	if (is_cut_off(h, !late) || (late && is_free(h, h->subject))) {
-		fprintf(stderr, "paxctl: %s: %s%s\n", h->key, begin, no_quorum_text());
-		return EXIT_NO_QUORUM;
-	}
-	if (late && find_holder(h, &who) < 0)
-		fprintf(stderr, "paxctl: %s: timed out\n", h->key); /* the holder is just changing */
-	else if (who.pid)
-		fprintf(stderr, "paxctl: %s: %sheld by pid %u on %s\n", h->key, begin, who.pid, who.host);
-	else
-		fprintf(stderr, "paxctl: %s: %sheld on %s\n", h->key, begin, who.host[0] ? who.host : "another host");
-	return h->options->conflict;
-}
-
 int locked_command_refused(struct locked_command *h, int rc)
 {
+	struct wanted w = wanted(h, h->subject);
+
 	if (rc == -ENOSPC && h->options->is_name)
 		return fail_for_name_room(h->s, h->key, rc);
-	return rc == -EBUSY || rc == -ETIMEDOUT ? say_conflict(h, rc) : fail_for_room(h->s, h->key, rc);
+	if (rc != -EBUSY && rc != -ETIMEDOUT)
+		return fail_for_room(h->s, h->key, rc);
+	int status = conflict_report(&w, rc, &h->grants[h->subject].holder);
+
+	return status == EXIT_CONFLICT ? h->options->conflict : status;
 }

@@ -41,9 +41,11 @@ int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 /* Says why locked_command_acquire() returned `rc`, and answers the exit status. */
 int locked_command_refused(struct locked_command *h, int rc);
 
-/* Checks all locks, or releases them. Returns the worst result, and makes that lock the subject. */
+/* Checks all locks, releases them, or converts them to shared. Returns the worst result, and makes that lock the
+ * subject. */
 int locked_command_check(struct locked_command *h);
 int locked_command_release(struct locked_command *h);
+int locked_command_share(struct locked_command *h);
 
 /* Ties session and lock to another process, too. Without pidfds (Linux before 5.3) they end with this process. */
 int locked_command_adopt(struct locked_command *h, int pidfd);

@@ -66,16 +66,18 @@ void print_people(const char *do_what, const struct people *people, uint32_t sel
 {
 	for (size_t i = 0; i < people->n && i < SHOWN; i++) {
 		const struct person *person = &people->at[i];
-		char job[JOB_TEXT];
+		char job[JOB_TEXT], permit[PERMIT_TEXT];
 
-		printf("  %-8s ", do_what);
+		printf("  %-8s ", person->limit && !person->mode ? permit_text(person, permit) : do_what);
 		if (person->who.pid)
 			print_process(&person->who);
 		else
 			printf("host %s%s", person->who.host,
 			       person->mode && person->who.host_id == self ? ", this one" : "");
 		print_for(person->who.since_ns, now_ns);
-		printf("%s%s\n", person->mode == PAXSHM_PR ? ", to share it" : "", job_text("; ", &person->job, job));
+		if (person->mode == PAXSHM_PR)
+			printf(person->limit ? ", with the limit %u" : ", to share it", person->limit);
+		printf("%s\n", job_text("; ", &person->job, job));
 	}
 	if (people->n > SHOWN)
 		printf("  %-8s and %zu more\n", do_what, people->n - SHOWN);

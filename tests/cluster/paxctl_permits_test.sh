@@ -1,0 +1,145 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl lock -j and --then-shared against real agents, and what ls, why, holder and top show of permits.
+# shellcheck disable=SC2016
+set -u
+
+BUILD=$(realpath "${BUILD:-build}")
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
+
+. tests/cluster/expect.sh
+export SHELL=/bin/sh
+
+# stay NAME: a command that writes its pid and permit to the file NAME, and runs until NAME.go exists.
+cat >stay <<'END'
+#!/bin/sh
+echo "$$ ${PAXSHM_PERMIT:-}" >"$1.new" && mv "$1.new" "$1"
+until [ -e "$1.go" ]; do sleep 0.05; done
+END
+chmod +x stay
+shows() { # shows PATTERN ARGUMENT...: paxctl prints it
+	pattern=$1
+	shift
+	paxctl "$@" | grep -qE -- "$pattern"
+}
+
+# ---- bad input ----
+
+for limit in 0 1024 -1 four ''; do
+	status "-j $limit" 64 paxctl lock -j "$limit" gpu -- touch wrong
+	says "-j $limit" 'a number from 1 to 1023'
+done
+status '-j and -s' 64 paxctl lock -j 2 -s gpu -- touch wrong
+status '-j and --then-shared' 64 paxctl lock -j 2 gpu -c 'touch wrong' --then-shared true
+status 'run has no -j' 64 paxctl run -j 2 gpu -- touch wrong
+status 'the highest limit' 0 paxctl lock --jobs=1023 gpu -- true
+
+# ---- permits ----
+
+printf '#!/bin/sh\necho "device $CUDA_VISIBLE_DEVICES"\n' >job && chmod +x job
+status 'the line of the manual' 0 bash -c "$(sed -n 's/\\-/-/g; /^paxctl lock -j 4 gpu/p' "$top/docs/paxctl.1")"
+says 'the line of the manual' '^device 0$'
+status 'an inner lock keeps the permit' 0 paxctl lock -j 2 gpu -- paxctl lock inner -c 'echo "<$PAXSHM_PERMIT>"'
+says 'an inner lock keeps the permit' '^<0>$'
+
+for name in a b c; do
+	[ $name = c ] && socket=$two || socket=$one
+	paxctl --socket "$socket" lock -j 4 gpu -- ./stay $name &
+	until_true "$name has a permit" [ -e $name ]
+done
+read -r a _ <a
+read -r b _ <b
+[ "$(cut -d ' ' -f 2 a b c | xargs)" = '0 1 2' ] || fail "permits: $(cat a b c)"
+until_true 'host 1 knows of all' shows '^\(3 of 4\) .* gpu$' ls
+status ls 0 paxctl ls
+says ls "^  permit 1: host1 +$b "
+says ls '^  permit 2: host2 '
+status why 0 paxctl why gpu
+says why '^gpu: 3 of 4 permits are held$'
+says why "^  permit 0 pid $a "
+says why '^  permit 2 host host2'
+status holder 0 paxctl holder gpu
+says holder 'PERMIT \(3 of 4\)$'
+says holder "^host1 +$b .* 1$"
+status top 0 paxctl top -d 0.01
+says top "^  3 of 4 permits: pid $a, pid $b, host2$"
+for command in ls 'why gpu' 'holder gpu' 'top -d 0.01'; do
+	# shellcheck disable=SC2086
+	status "$command --json" 0 paxctl $command --json
+	says "$command --json" '"limit": 4'
+	says "$command --json" '"permit": 2'
+	sed -n 's/^ *"\([a-z_]*\)":.*/\1/p' out >>fields
+done
+sed 's/\\//g' "$top/docs/paxctl.1" | tr -cs a-z_ '\n' >words
+! sort -u fields | grep -vxFf words || fail 'paxctl(1) does not tell of these fields'
+[ "$(bash -c '. "$0/tools/paxctl/completion.bash"; _paxctl_keys KEY' "$top" | grep -cx gpu)" = 1 ] || fail completion
+
+status '--also is exclusive' 0 paxctl lock -j 4 -x gpu --also file -c 'echo "<$PAXSHM_PERMIT>"; ! paxctl lock -ns file true'
+says '--also is exclusive' '^<3>$'
+status '--also with -s' 0 paxctl lock -j 4 -s gpu --also file -- paxctl lock -ns file true
+
+status 'another limit, -n' 1 paxctl lock -n -j 8 gpu -- touch wrong
+says 'another limit, -n' '^paxctl: gpu: 3 of 4 permits are held; others have given the limit 4, not 8'
+paxctl lock -j 8 gpu -- touch wrong 2>eight.err &
+eight=$!
+until_true 'why tells of a waiter of this host' shows 'look at  the limits 4 and 8 differ' why gpu
+kill $eight
+wait $eight
+paxctl --socket "$PAXSHM_SOCKET_3" lock -j 8 gpu -- touch wrong 2>eight.err &
+eight=$!
+until_true 'host 3 waits' shows '^  waits    host host3, with the limit 8' why gpu
+shows 'look at  the limits 4 and 8 differ' why gpu || fail 'why does not tell of another host'
+shows '"limits_differ": true' why --json gpu || fail 'limits_differ'
+shows '^  waits: host3 .*\(limit 8\)' ls -w || fail "ls -w: $(paxctl ls -w)"
+grep -q 'waiting: others have given the limit 4, not 8' eight.err || fail "the waiter says: $(cat eight.err)"
+status 'behind another limit' 1 paxctl lock -w 0.1 -j 4 gpu -- touch wrong
+says 'behind another limit' 'timed out: 3 of 4 permits are held; others have given the limit 8, not 4'
+kill $eight
+until_true 'the waiter has left' shows '^  waits    nobody' why gpu
+
+paxctl lock -j 4 gpu -- ./stay d &
+until_true 'd has a permit' [ -e d ]
+status 'all permits are held' 9 paxctl lock -n -E 9 -j 4 gpu -- touch wrong
+says 'all permits are held' '^paxctl: gpu: 4 of 4 permits are held$'
+paxctl --socket "$two" lock -j 4 gpu -c 'echo "$PAXSHM_PERMIT"' >fifth &
+fifth=$!
+until_true 'the fifth waits' shows '^  waits    host host2, with the limit 4' why gpu
+kill -KILL "$b"
+wait $fifth
+[ "$(cat fifth)" = 1 ] || fail "the permit of a killed command: $(cat fifth)"
+touch a.go c.go d.go
+wait
+
+# ---- conversion ----
+
+paxctl lock data --also index -c './stay first; echo $PAXSHM_TOKEN >tokens' \
+	--then-shared './stay second; echo $PAXSHM_TOKEN >>tokens; exit 7' &
+converter=$!
+until_true 'the first command runs' [ -e first ]
+status 'the first command is alone' 1 paxctl lock -ns data -- touch wrong
+paxctl --socket "$two" lock data -- touch written &
+until_true 'a writer waits' shows '^  waits    host host2' why data
+touch first.go
+until_true 'the second command runs' [ -e second ]
+status 'a reader joins' 0 paxctl --socket "$two" lock -s -w 10 index -- true
+[ ! -e written ] || fail 'a writer came in between'
+touch second.go
+wait $converter
+[ $? = 7 ] || fail 'the exit status is not that of the second command'
+[ "$(uniq -d tokens | wc -l)" = 1 ] || fail "the token changed: $(cat tokens)"
+wait
+
+status 'the first command fails' 3 paxctl lock data -c 'exit 3' --then-shared 'touch wrong'
+status 'both are in the process group of the caller' 0 paxctl lock data --then-shared \
+	"[ \$(cut -d ' ' -f 5 /proc/\$\$/stat) = $(cut -d ' ' -f 5 /proc/$$/stat) ]" -- true
+paxctl lock data -c 'trap exit TERM; touch third; while sleep 0.05; do :; done' --then-shared 'touch wrong' 2>err &
+converter=$!
+until_true 'the command runs' [ -e third ]
+kill $converter
+wait $converter
+[ $? = 71 ] || fail "asked to end: $(cat err)"
+status 'the lock is free' 0 paxctl lock -w 10 data -- true
+
+[ ! -e wrong ] || fail 'a command ran that should not'
+exit $bad

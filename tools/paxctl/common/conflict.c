@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/common/conflict.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
+
+#define QUIET 4 /* leases are renewed after 1/8 of their length: after 1/4 without news, the host is cut off */
+#define WAITERS_SEEN 64u
+#define LIMITS_DIFFER "others have given the limit %u, not %u, and different limits take turns"
+
+/* Also between two starts of its program, and while that cannot end: then pid is 0. */
+static int find_name_holder(const struct wanted *w, struct paxshm_who *ret)
+{
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+	int rc = name_look(w->s, w->key, &info);
+
+	*ret = info.who;
+	return rc == 0 && !info.who.host_id ? -ESRCH : rc; /* hosts wait for it, and none has it yet */
+}
+
+static int find_holder(const struct wanted *w, struct paxshm_who *ret)
+{
+	ret->size = sizeof(*ret);
+	return w->is_name ? find_name_holder(w, ret) : paxshm_holder(w->s, w->key, strlen(w->key), 0, ret);
+}
+
+bool wanted_is_free(const struct wanted *w)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+
+	if (w->is_name)
+		return find_name_holder(w, &(struct paxshm_who){ 0 }) == -ESRCH;
+	int rc = paxshm_look(w->s, w->key, strlen(w->key), &info);
+	return rc == -ESRCH || (rc == 0 && (info.flags & PAXSHM_KEPT || (!info.holders && !info.owner.host_id)));
+}
+
+bool host_is_cut_off(paxshm_session *s, bool surely)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	int rc = paxshm_status(s, 0, &st);
+
+	if (rc < 0)
+		return rc == PAXSHM_NO_QUORUM;
+	if (!st.quorum || st.lease_until_ns == UINT64_MAX)
+		return !st.quorum;
+	return !surely && paxshm_deadline_ms(0) > st.fresh_as_of_ns + st.host_lease_ns / QUIET;
+}
+
+static bool look_at_semaphore(const struct wanted *w, struct paxshm_lock_info *ret)
+{
+	return !w->is_name && paxshm_look(w->s, w->key, strlen(w->key), ret) == 0 && ret->limit;
+}
+
+/* The limit of the holders, or of one of the first waiters, if it is not the wanted one. Else 0. */
+static uint32_t other_limit(const struct wanted *w)
+{
+	struct paxshm_waiter waiters[WAITERS_SEEN] = { PAXSHM_INIT(waiters[0]) };
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+
+	if (!w->limit)
+		return 0;
+	if (look_at_semaphore(w, &info) && info.limit != w->limit)
+		return info.limit;
+	int n = paxshm_waiters(w->s, w->key, strlen(w->key), waiters, WAITERS_SEEN);
+
+	for (int i = 0; i < MIN(n, (int)WAITERS_SEEN); i++)
+		if (waiters[i].limit && waiters[i].limit != w->limit)
+			return waiters[i].limit;
+	return 0;
+}
+
+void conflict_warn_of_limits(const struct wanted *w)
+{
+	char key[ESCAPED_MAX];
+
+	catch_up_if_observer(w->s);
+	uint32_t other = other_limit(w);
+
+	if (other)
+		fprintf(stderr, "paxctl: %s: waiting: " LIMITS_DIFFER "\n", escape_key(w->key, strlen(w->key), key),
+			other, w->limit);
+}
+
+static void report_permits(const struct wanted *w, const char *begin, const struct paxshm_lock_info *info)
+{
+	uint32_t other = other_limit(w);
+	char limits[sizeof(LIMITS_DIFFER) + 32] = "";
+
+	if (other)
+		snprintf(limits, sizeof(limits), "; " LIMITS_DIFFER, other, w->limit);
+	fprintf(stderr, "paxctl: %s%u of %u permits are held%s\n", begin, info->holders, info->limit, limits);
+}
+
+int conflict_report(const struct wanted *w, int rc, const struct paxshm_who *holder)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	struct paxshm_who who = *holder;
+	bool late = rc == -ETIMEDOUT;
+	char key[ESCAPED_MAX], begin[ESCAPED_MAX + 16];
+
+	snprintf(begin, sizeof(begin), "%s: %s", escape_key(w->key, strlen(w->key), key), late ? "timed out: " : "");
+	if (host_is_cut_off(w->s, !late) || (late && wanted_is_free(w))) {
+		fprintf(stderr, "paxctl: %s%s\n", begin, no_quorum_text());
+		return EXIT_NO_QUORUM;
+	}
+	if (look_at_semaphore(w, &info))
+		report_permits(w, begin, &info);
+	else if (late && find_holder(w, &who) < 0)
+		fprintf(stderr, "paxctl: %s: timed out\n", key); /* the holder is just changing */
+	else if (who.pid)
+		fprintf(stderr, "paxctl: %sheld by pid %u on %s\n", begin, who.pid, who.host);
+	else
+		fprintf(stderr, "paxctl: %sheld on %s\n", begin, who.host[0] ? who.host : "another host");
+	return EXIT_CONFLICT;
+}
