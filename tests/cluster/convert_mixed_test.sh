@@ -24,7 +24,7 @@ int main(void)
 	return rc != 0;
 }
 END
-${CC:-cc} -I lib "$work/convert.c" -L "$BUILD" -Wl,-rpath,"$BUILD" -lpaxshm -o "$work/bin/convert" || exit 1
+${CC:-cc} -I lib "$work/convert.c" "$BUILD/libpaxshm.a" -pthread -o "$work/bin/convert" || exit 1
 
 # answers HOST TEXT
 answers() {

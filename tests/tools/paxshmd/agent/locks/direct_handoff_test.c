@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A lock goes straight to the next host in line, ahead of the log. */
+#include "shm/state/level.h"
 #include "tests/tools/paxshmd/observers_rig.h"
 #include "tools/paxshmd/agent/core/frames.h"
 
