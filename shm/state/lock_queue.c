@@ -194,7 +194,8 @@ bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct loc
 		struct table_wait w = *tables_wait(t, at);
 		bool alive = lock_queue_alive(t, &w) || MUTANT(GRANT_TO_DEAD_HOST);
 
-		if (alive && !lock_value_fits(v, lock_wait_access(&w)))
+		if (alive && (!lock_value_fits(v, lock_wait_access(&w)) ||
+			      (MUTANT(FREE_PERMIT_NOT_GRANTED) && v->limit && v->waiting > 1)))
 			break;
 		ASSERT(v->waiting != 0);
 		v->waiting--;

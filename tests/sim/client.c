@@ -284,6 +284,7 @@ static struct ring_request request_of(struct sim *s, const struct thread *t)
 	case THREAD_WAITS:
 		r.op = REQUEST_ACQUIRE;
 		r.mode = t->sharing.wants ? LOCK_MODE_PR : LOCK_MODE_EX;
+		permits_request(t, &r);
 		client_put_key(s, &r, t->key);
 		break;
 	case THREAD_ASKS:
@@ -498,6 +499,7 @@ static void begin_some_acquire(struct sim *s, struct client *c, struct thread *t
 	t->flags = sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;
 	t->flags |= sim_chance(s, s->plan.p_return, 1000) ? REQUEST_RETURN : 0;
 	t->sharing.wants = sim_chance(s, s->plan.p_share, 1000);
+	permits_choose(s, t);
 	begin_acquire(s, c, t);
 }
 
@@ -517,6 +519,7 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 		t->flags = 0;
 		t->deadline_ns = NEVER;
 		t->sharing.wants = true;
+		permits_choose(s, t);
 		client_by_agent(s, c, t);
 	} else if (sim_healing(s)) {
 		t->timer = 0;

@@ -257,7 +257,7 @@ static bool dead_hosts_have_nothing(struct sim *s)
  * told so; who stands at a gate goes on asking. */
 static bool all_can_queue(const struct sim *s)
 {
-	return s->plan.limits.capacity.waits >= s->n_hosts * MIN(s->n_keys, s->plan.limits.capacity.rows);
+	return s->plan.limits.capacity.waits >= (s->n_hosts + (s->plan.p_permit ? SIM_LIMIT_MAX : 0)) * MIN(s->n_keys, s->plan.limits.capacity.rows);
 }
 
 bool liveness_shares(const struct sim *s, uint16_t host)

@@ -176,6 +176,12 @@
 	M(CONVERTED_AHEAD, 1, "of them, before the log had confirmed a direct hand-off") \
 	M(CONVERT_FULL, 1, "conversions that found no room in the wait queues") \
 	M(SHARE_RELEASED_TWICE, 1, "shared locks released a second time") \
+	M(PERMIT_GRANTED, 1, "permits granted") \
+	M(PERMIT_BESIDE_HERE, 1, "of them, beside a permit of the same host") \
+	M(PERMIT_BESIDE_THERE, 1, "of them, beside a permit of another host") \
+	M(PERMIT_WAITED_FOR, 1, "moments with all permits of a semaphore taken, and a host waiting for one") \
+	M(PERMITS_DRAINED, 1, "moments with a semaphore waited for in another mode, or with another limit") \
+	M(PERMITS_SWEPT, 1, "semaphores of which a sweep freed several permits") \
 	M(READ_REFUSED, 1, "looks with an old token, refused by the resource") \
 	M(TRY_GRANTED, 1, "tries granted") \
 	M(TRY_BUSY_HERE, 1, "tries answered busy, owner on the same host") \

@@ -316,6 +316,7 @@ void plan_make(struct sim *s)
 	if (s->options.relays || hash_mix(s->options.seed) % 5 == 1)
 		plan_relays(s);
 	plan_ends(s);
+	permits_plan(s);
 	/* draws nothing: the other seeds stay as they are */
 	if (s->options.wishes || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0))
 		plan_wishes(s);

@@ -6,6 +6,7 @@
  */
 #include "tests/sim/sim.h"
 
+#include "lib/paxshm.h"
 #include "shm/state/apply.h"
 
 /* ---- room ---- */
@@ -88,14 +89,51 @@ static void grant(struct sim *s, struct key *k, struct wish to, uint64_t base, b
 	oracle_grant_moved(s, k);
 }
 
+static uint16_t limit_of(const struct lock *l)
+{
+	return l->n_shares ? l->share[0].of.limit : 0;
+}
+
+static bool permit_is_taken(const struct lock *l, uint32_t number)
+{
+	for (unsigned i = 0; i < l->n_shares; i++)
+		if (PAXSHM_PERMIT(l->share[i].base) == number)
+			return true;
+	return false;
+}
+
+static void skip_to_free_permit(struct lock *l)
+{
+	uint32_t number = 0;
+
+	while (permit_is_taken(l, number))
+		number++;
+	while (PAXSHM_PERMIT(l->base) != number)
+		l->base++;
+}
+
+/* Once a host is in the queue, each other host is served at most once before it. */
+static void check_fair(struct sim *s, struct key *k, uint16_t served)
+{
+	for (struct wish *w = k->lock.queue; w < k->lock.queue + k->lock.n_queue; w++) {
+		CHECK(s, !(w->passed >> served & 1), "host %u gets %s twice while host %u waits", served, trace_key(k),
+		      w->host);
+		w->passed |= (uint16_t)(1u << served);
+	}
+}
+
 /* One more shares it. */
 static void share(struct sim *s, struct key *k, struct wish to)
 {
 	CHECK(s, k->lock.n_shares < SIM_HOSTS, "%s is shared by more hosts than there are", trace_key(k));
+	if (to.limit) {
+		check_fair(s, k, to.host);
+		skip_to_free_permit(&k->lock);
+	}
 	k->lock.mode = LOCK_MODE_PR;
 	k->lock.delegation = ++s->reference.delegations;
 	k->lock.share[k->lock.n_shares++] = (struct share){ to, k->lock.delegation, k->lock.base };
-	k->lock.base += LOCK_SHARED_RANGE;
+	k->lock.base += to.limit ? 1 : LOCK_SHARED_RANGE;
 	s->reference.waits++;
 	if (k->lock.n_shares == 1)
 		oracle_grant_moved(s, k);
@@ -112,7 +150,7 @@ static unsigned share_find(const struct key *k, uint16_t host)
 
 static void share_drop(struct sim *s, struct key *k, unsigned i)
 {
-	sharing_ended(s, k, k->lock.share[i].of.host, k->lock.share[i].of.incarnation);
+	sharing_ended(s, k, &k->lock.share[i]);
 	s->reference.waits--;
 	k->lock.n_shares--;
 	memmove(&k->lock.share[i], &k->lock.share[i + 1], (k->lock.n_shares - i) * sizeof(k->lock.share[0]));
@@ -143,6 +181,11 @@ uint64_t reference_alive(const struct sim *s, uint16_t host)
 	return s->reference.host[host].down ? 0 : s->reference.host[host].incarnation;
 }
 
+static bool joins(const struct lock *l, struct wish w)
+{
+	return l->mode == LOCK_MODE_PR && w.mode == LOCK_MODE_PR && w.limit == limit_of(l) && l->n_shares != w.limit;
+}
+
 /* Gives the lock to whoever is next, as long as it can be had: to all next ones who share, or to one who does not. */
 static bool serve(struct sim *s, struct key *k)
 {
@@ -152,7 +195,7 @@ static bool serve(struct sim *s, struct key *k)
 		struct wish next = k->lock.queue[0];
 		bool alive = reference_alive(s, next.host) == next.incarnation;
 
-		if (alive && next.mode == LOCK_MODE_EX && k->lock.n_shares)
+		if (alive && k->lock.n_shares && !joins(&k->lock, next))
 			break;
 		queue_cut(s, k, 0);
 		if (alive && next.mode == LOCK_MODE_PR)
@@ -173,7 +216,7 @@ static void enqueue(struct sim *s, struct key *k, struct wish w)
 		return;
 	if (at < k->lock.n_queue)
 		queue_cut(s, k, at);
-	else if (shares < k->lock.n_shares)
+	else if (shares < k->lock.n_shares && !limit_of(&k->lock))
 		share_drop(s, k, shares);
 	if (s->reference.waits == s->plan.limits.capacity.waits)
 		return;
@@ -188,12 +231,12 @@ static bool has(const struct key *k, struct wish w)
 
 	if (k->lock.mode == LOCK_MODE_EX)
 		return k->lock.host == w.host && k->lock.incarnation == w.incarnation;
-	return i < k->lock.n_shares && k->lock.share[i].of.incarnation == w.incarnation;
+	return i < k->lock.n_shares && k->lock.share[i].of.incarnation == w.incarnation && !limit_of(&k->lock);
 }
 
 static bool fits(const struct key *k, struct wish w)
 {
-	return k->lock.mode == LOCK_MODE_PR && w.mode == LOCK_MODE_PR && !k->lock.n_queue;
+	return joins(&k->lock, w) && !k->lock.n_queue;
 }
 
 static void acquire(struct sim *s, struct key *k, struct wish w, bool try_only)
@@ -277,11 +320,13 @@ static void release_alone(struct sim *s, struct key *k, const struct command *c)
 
 static void release(struct sim *s, struct key *k, const struct command *c)
 {
-	unsigned i = share_find(k, c->host);
+	unsigned i = 0;
 
+	while (i < k->lock.n_shares && k->lock.share[i].delegation != c->release.delegation)
+		i++;
 	if (k->lock.mode == LOCK_MODE_EX && k->lock.delegation == c->release.delegation && k->lock.host == c->host)
 		release_alone(s, k, c);
-	else if (i < k->lock.n_shares && k->lock.share[i].delegation == c->release.delegation)
+	else if (i < k->lock.n_shares && k->lock.share[i].of.host == c->host)
 		end_share(s, k, i);
 }
 
@@ -327,7 +372,6 @@ static bool sweep_one(struct sim *s, struct key *k, uint16_t host)
 {
 	uint64_t alive = reference_alive(s, host);
 	struct lock *l = &k->lock;
-	unsigned i = share_find(k, host);
 
 	if (l->mode == LOCK_MODE_EX) {
 		if (l->host != host || l->incarnation == alive)
@@ -337,10 +381,11 @@ static bool sweep_one(struct sim *s, struct key *k, uint16_t host)
 		end_delegation(s, k, LOCK_RANGE, l->base, true);
 		return true;
 	}
-	if (i < l->n_shares && l->share[i].of.incarnation != alive) {
-		end_share(s, k, i);
-		return true;
-	}
+	for (unsigned i = l->n_shares; i--;) /* the newest first */
+		if (l->share[i].of.host == host && l->share[i].of.incarnation != alive) {
+			end_share(s, k, i);
+			return true;
+		}
 	if (!l->n_queue || reference_alive(s, l->queue[0].host) == l->queue[0].incarnation)
 		return false;
 	serve(s, k);
@@ -353,10 +398,15 @@ static void sweep(struct sim *s, uint16_t host)
 	struct reference_host *h = &s->reference.host[host];
 	uint32_t row = h->sweep, frees = 0;
 
-	for (; row < h->sweep + SWEEP_ROWS && row <= s->reference.rows_high && frees < SWEEP_FREES; row++) {
+	for (bool stayed = false; row < h->sweep + SWEEP_ROWS && row <= s->reference.rows_high && frees < SWEEP_FREES;
+	     row += !stayed) {
 		struct key *k = in_row(s, row);
+		bool semaphore = k && limit_of(&k->lock), freed = k && k->lock.mode && sweep_one(s, k, host);
 
-		if (!k || !k->lock.mode || !sweep_one(s, k, host))
+		if (stayed && freed)
+			sim_mark(s, MARK_PERMITS_SWEPT);
+		stayed = semaphore && freed;
+		if (!freed)
 			continue;
 		k->touched = true;
 		frees++;
@@ -425,7 +475,7 @@ static void change_voters(struct sim *s, const struct voter_list *list, uint64_t
 
 static void apply(struct sim *s, const struct command *c, uint64_t slot)
 {
-	struct wish w = { c->host, c->mode, c->incarnation };
+	struct wish w = { .host = c->host, .mode = c->mode, .incarnation = c->incarnation, .limit = command_access(c).limit };
 	struct key *k = NULL;
 
 	CHECK(s, c->host >= 1 && c->host <= s->n_hosts, "slot %llu: a command of host %u", (unsigned long long)slot, c->host);
@@ -532,6 +582,7 @@ static void compare_queue(struct sim *s, const struct host *h, const struct key 
 		CHECK(s, w, "host %u: the queue of %s is too short", h->id, trace_key(k));
 		SAME("a waiting host", tables_wait(t, w)->host, k->lock.queue[i].host);
 		SAME("what it waits for", tables_wait(t, w)->mode, k->lock.queue[i].mode);
+		SAME("the limit that it asks for", tables_wait(t, w)->limit, k->lock.queue[i].limit);
 		SAME("a waiting host's incarnation", tables_wait(t, w)->incarnation, k->lock.queue[i].incarnation);
 	}
 	CHECK(s, !w, "host %u: the queue of %s is too long", h->id, trace_key(k));
@@ -566,7 +617,7 @@ static void compare_key(struct sim *s, const struct host *h, const struct key *k
 	SAME("a delegation", v.delegation, k->lock.delegation);
 	SAME("a mode", v.mode, k->lock.mode);
 	SAME("a delegation's host", v.host, k->lock.host);
-	SAME("a delegation's incarnation", v.incarnation, k->lock.incarnation);
+	SAME("a delegation's incarnation, or a limit", v.incarnation, k->lock.n_shares ? limit_of(&k->lock) : k->lock.incarnation);
 	SAME("a delegation's first token", v.base, k->lock.base);
 	SAME("a death", (v.flags & LOCK_DIED) != 0, k->lock.died);
 	SAME("the number of waiting hosts", v.waiting, k->lock.n_queue);

@@ -45,6 +45,19 @@ static void both(const struct command *c)
 	reference_apply(sim, s.slot, PAXOS_COMMANDS, bytes, (uint32_t)w.len);
 }
 
+Test(reference, it_says_the_same_of_semaphores)
+{
+	uint64_t random = 12;
+
+	for (unsigned i = 0; i < 30000; i++) {
+		struct command c = state_random_permit(&s, &random, HOSTS, 3);
+
+		both(&c);
+		reference_compare(sim, &sim->host[1], i % 16 == 0);
+	}
+	cr_assert_gt(tally.mark[MARK_PERMITS_SWEPT], 10);
+}
+
 Test(reference, it_says_the_same_of_every_command)
 {
 	uint64_t random = 11, shared = 0, both_ways = 0;

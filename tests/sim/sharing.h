@@ -24,10 +24,12 @@ struct client;
 struct thread;
 struct key;
 struct left;
+struct share;
 
 struct sharing {    /* of a thread */
 	bool wants; /* its call is for shared mode */
 	bool shares;
+	uint16_t limit; /* it is for a permit of a semaphore */
 	uint64_t claim;
 	uint64_t incarnation;             /* of its host, under which it was granted */
 	uint64_t at_ns;                   /* since when it shares, world time */
@@ -66,8 +68,8 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 		     const struct ring_completion *answer);
 /* Host `h` lets somebody have it alone. */
 void sharing_alone(struct sim *s, const struct host *h, struct key *k, uint64_t incarnation, uint64_t token);
-/* The reference takes from a host's life what it had of a shared lock. */
-void sharing_ended(struct sim *s, struct key *k, uint16_t host, uint64_t incarnation);
+/* The reference takes from a host's life what it had of a shared lock, or one permit. */
+void sharing_ended(struct sim *s, struct key *k, const struct share *share);
 void sharing_host_down(struct sim *s, uint16_t host);
 void sharing_drop(struct sim *s, struct client *c, struct thread *t); /* it shares no more, whyever */
 void sharing_check_left(struct sim *s, const struct host *h, const struct left *left);

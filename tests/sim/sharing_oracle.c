@@ -51,13 +51,14 @@ static void taken(struct sim *s, struct key *k, struct client *c, struct thread 
 	sharing_drop(s, c, t);
 }
 
-void sharing_ended(struct sim *s, struct key *k, uint16_t host, uint64_t incarnation)
+void sharing_ended(struct sim *s, struct key *k, const struct share *share)
 {
 	struct client *c;
 	struct thread *t;
 
 	for (unsigned at = 0; (t = next_sharer(s, k, &at, &c));)
-		if (c->host == host && t->sharing.incarnation == incarnation)
+		if (c->host == share->of.host && t->sharing.incarnation == share->of.incarnation &&
+		    (!share->of.limit || t->told_token == share->base))
 			taken(s, k, c, t);
 }
 
@@ -92,12 +93,13 @@ void sharing_alone(struct sim *s, const struct host *h, struct key *k, uint64_t 
 
 /* ---- a grant ---- */
 
-static const struct share *share_of(const struct key *k, uint16_t host, uint64_t incarnation)
+static const struct share *share_of(const struct key *k, uint16_t host, const struct ring_completion *answer)
 {
 	const struct lock *l = &k->lock;
 
 	for (unsigned i = 0; i < l->n_shares; i++)
-		if (l->share[i].of.host == host && l->share[i].of.incarnation == incarnation)
+		if (l->share[i].of.host == host && l->share[i].of.incarnation == answer->incarnation &&
+		    (!l->share[i].of.limit || l->share[i].base == answer->token))
 			return &l->share[i];
 	return NULL;
 }
@@ -198,13 +200,15 @@ static bool told_too_late(struct sim *s, struct client *c, struct thread *t, con
 	return true;
 }
 
-static void mark_beside(struct sim *s, const struct client *c, const struct key *k)
+static void check_beside(struct sim *s, const struct client *c, const struct thread *granted)
 {
+	const struct key *k = &s->key[granted->key];
 	struct client *other;
 	const struct thread *t;
 	bool here = false, there = false;
 
 	for (unsigned at = 0; (t = next_sharer(s, k, &at, &other));) {
+		permits_check_beside(s, c, granted, other, t);
 		here |= other->host == c->host;
 		there |= other->host != c->host && program_check(s, other, t->sharing.incarnation) == 0;
 	}
@@ -219,7 +223,7 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 		     const struct ring_completion *answer)
 {
 	struct key *k = &s->key[t->key];
-	const struct share *share = share_of(k, h->id, answer->incarnation);
+	const struct share *share = share_of(k, h->id, answer);
 	bool ended = c->gone || c->closing; /* it may have given it back within this step */
 
 	t->told_token = answer->token;
@@ -238,13 +242,15 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 	CHECK(s, oracle_is_new(h) || host_clock(s, h) < h->memory.tables->deadline_boot_ns,
 	      "host %u lets somebody share %s after its lease has ended", h->id, trace_key(k));
 	check_token(s, h, k, share, answer->token);
+	permits_granted(s, h, t, answer);
 	check_death(s, k, answer->flags & COMPLETION_DIED);
 	k->shared_told[k->n_shared_told++ % SHARED_TOLD] =
 		(struct shared_told){ .token = answer->token, .start = c->start, .pid = c->pid, .host = h->id };
 	if (ended)
 		return;
-	check_order(s, h, c, t);
-	mark_beside(s, c, k);
+	if (!t->sharing.limit)
+		check_order(s, h, c, t);
+	check_beside(s, c, t);
 	t->sharing.shares = true;
 	t->sharing.at_ns = s->now_ns;
 	k->n_sharing++;
@@ -283,7 +289,9 @@ static void check_claim(struct sim *s, const struct host *h, const struct left *
 	const struct session_record *r = &left->sessions[claim->session];
 	const struct client *c = claim->session <= SIM_SLOTS ? h->session[claim->session] : NULL;
 
-	CHECK(s, l->key_len && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_PR,
+	CHECK(s,
+	      l->key_len && (claim->op == REQUEST_PERMIT ? l->state != HOST_LOCK_DELEGATED
+							 : l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_PR),
 	      "host %u: claim %u shares a lock that the host has not", h->id, i);
 	CHECK(s, r->state != SESSION_FREE && (r->state != SESSION_ENDING || r->sweep_at != SWEEP_DONE),
 	      "host %u: claim %u shares a lock for session %u, which is over", h->id, i, claim->session);
@@ -363,7 +371,7 @@ static void check_line_asleep(struct sim *s, const struct host *h, const struct 
 	/* who has left a line says so to nobody: it is looked at again */
 	if (l->head && !waiting && !standing && l->shared_tokens < LOCK_SHARED_RANGE)
 		CHECK(s,
-		      left->claims[l->head].mode != LOCK_MODE_PR ||
+		      left->claims[l->head].mode != LOCK_MODE_PR || left->claims[l->head].op == REQUEST_PERMIT ||
 			      (gate_top(old_read(&v, i)) && h->wake_ns <= host_clock(s, h) + SECOND),
 		      "host %u goes to sleep, and session %u waits to share %s, with nobody in its way", h->id,
 		      left->claims[l->head].session, trace_key(k));
@@ -380,6 +388,7 @@ void sharing_check_asleep(struct sim *s, const struct host *h)
 		if (left.lines[i].key_len && left.lines[i].state == HOST_LOCK_DELEGATED &&
 		    left.lines[i].mode == LOCK_MODE_PR && !left.lines[i].conversion)
 			check_line_asleep(s, h, &left, i);
+	permits_check_asleep(s, h, &left);
 }
 
 /* ---- answers of others ---- */

@@ -18,6 +18,7 @@
  *   sharing.c    programs that share a lock
  *   sharing_oracle.c  and what must hold of them
  *   converting.c programs that convert a lock from exclusive to shared
+ *   permits.c    programs that have permits of a semaphore, and what must hold of them
  *   names.c      programs that have names, and what must hold of them
  *   messages.c       programs that send messages; messages_oracle.c: what must hold of those
  *   resource.c   what a lock protects: programs write to it while they believe that they own the lock
@@ -52,6 +53,7 @@
 #include "tests/sim/gates_left.h"
 #include "tests/sim/marks.h"
 #include "tests/sim/names.h"
+#include "tests/sim/permits.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/sharing.h"
 #include "tests/sim/tables.h"
@@ -272,6 +274,8 @@ struct wish {
 	uint16_t host;
 	uint8_t mode;
 	uint64_t incarnation;
+	uint16_t limit;  /* of a semaphore */
+	uint16_t passed; /* in the queue: bits of the hosts that were granted a share or a permit meanwhile */
 };
 
 struct share {

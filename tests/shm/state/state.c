@@ -165,6 +165,18 @@ struct command state_random(const struct state *s, uint64_t *random, unsigned ho
 	return c;
 }
 
+struct command state_random_permit(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys)
+{
+	struct command c = state_random(s, random, hosts, keys);
+
+	if (c.kind == COMMAND_ACQUIRE && random_next(random) % 16) {
+		c.mode = LOCK_MODE_PR;
+		c.flags |= COMMAND_LIMIT;
+		c.limit = (uint16_t)(1 + (random_next(random) % 16 ? 2u + c.key_len % 3u : random_next(random) % 5));
+	}
+	return c;
+}
+
 /* Mostly what its holder may say now. */
 static void random_report(const struct state *s, uint64_t *random, struct state_key key, struct command *c)
 {

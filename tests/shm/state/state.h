@@ -47,6 +47,9 @@ struct command state_command_on(const struct state *s, uint8_t kind, uint16_t ho
 /* Any command: most would take effect, some are repeated, late, or about what is not there. */
 struct command state_random(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys);
 
+/* The same, where most ACQUIRE commands ask for a permit, and most of those agree on the limit of their key. */
+struct command state_random_permit(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys);
+
 /* The same about names: any of the kinds that there are of them. */
 struct command state_random_name(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys);
 

@@ -98,7 +98,7 @@ void permit_granted(struct agent *a, uint32_t i, const struct lock_hold *hold)
 static void grant_oldest(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
-	uint32_t first = l->head;
+	uint32_t first = MUTANT(PERMIT_TO_YOUNGEST) && request_of(a, l->tail)->limit == l->limit ? l->tail : l->head;
 	struct request *r = request_of(a, first);
 	struct ring_completion completion = {
 		.claim = (uint64_t)r->gen << 32 | first,
