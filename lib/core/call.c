@@ -472,6 +472,17 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 	if (slot < 0)
 		return slot;
 	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
+	/* A count that is withdrawn may have taken its number, which a repeated call would skip unnoticed. */
+	while (rc == -EINTR && request->op == REQUEST_COUNT && wait_limit.interrupted && s->messaging.resumes) {
+		*wait_limit.interrupted = false;
+		bool resumes = s->messaging.resumes();
+
+		if (session_check(s)) /* a handler has forked, and the slot is the parent's */
+			return -EPERM;
+		if (!resumes)
+			break;
+		rc = why = call_await(s, (unsigned)slot, wait_limit, false);
+	}
 	if ((brings_grant(request->op) || request->op == REQUEST_COUNT) && wait_limit_ended(rc))
 		/* the agent knows neither -EINTR nor -EDEADLK */
 		rc = call_withdraw(s, (unsigned)slot, rc == -ETIMEDOUT ? rc : -ECANCELED);

@@ -16,7 +16,7 @@ struct messaging {           /* under the session's mutex */
 	uint32_t told;       /* count of messages at the last PAXSHM_EVENT_MAIL */
 	uint32_t sleeps;     /* atomic: so many messages wait asleep before one polls again */
 	/* For a language binding; written when the session is opened. Called when a signal interrupts the wait for
-	 * an answer, without the mutex. true: the wait goes on. NULL: it ends with -EINTR. */
+	 * the answer to a message or a count, without the mutex. true: the wait goes on. NULL: it ends with -EINTR. */
 	bool (*resumes)(void);
 };
 
