@@ -320,7 +320,7 @@ bench: all ## every path beside its physical limit; writes docs/measured, and th
 
 ALL_C := $(sort $(shell find lib shm net tools bench tests -name '*.[ch]'))
 
-FORMATTED := lib/cxx/paxshm.hpp tests/cxx/mutex.cpp $(wildcard docs/examples/*.c)
+FORMATTED := $(wildcard lib/cxx/*.hpp) tests/cxx/mutex.cpp $(wildcard docs/examples/*.c)
 CHECKED_C := $(filter-out $(shell sed '/^\#/d' tests/house/unlinted),$(ALL_C))
 
 format: ## clang-format over all sources but those in tests/house/unlinted
