@@ -52,6 +52,7 @@ class Page(TestCase):
 
     def test_the_page_names_the_whole_interface(self):
         functions = [name for name in paxshm.__all__ if name.islower()]
-        members = [name for name in dir(paxshm.Lock) if not name.startswith("_")]
+        classes = paxshm.Lock, paxshm.Semaphore, paxshm.Permit, paxshm.Counter
+        members = [name for cls in classes for name in dir(cls) if not name.startswith("_")]
         errors = [error.__name__ for error in paxshm.Error.__subclasses__()]
         self.assertEqual([name for name in functions + members + errors if f"`{name}" not in PAGE], [])

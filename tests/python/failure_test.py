@@ -38,14 +38,21 @@ class Failures(TestCase):
     def test_a_lost_lock_and_a_new_session(self):
         peer = self.cluster("-n", "1")
         peer.run("lock.acquire(); lock.acquire(); idle = paxshm.Lock('idle'); idle.acquire(); idle.release()")
+        peer.run("semaphore = paxshm.Semaphore('permits', 2); permit = semaphore.acquire()")
+        peer.run("counter = paxshm.Counter('counter'); counter.set(0)")
         self.paxcluster("kill", 1, "--keeper")
         self.assertRaises(paxshm.NoAgent, peer.run, f"paxshm.receive({PATIENCE})")
         self.assertFalse(peer.run("lock.is_locked"))
+        for use in "permit.check()", "semaphore.release()":
+            self.assertRaisesRegex(paxshm.LockLost, "'permits': the lock was lost", peer.run, use)
+        for use in "lock.get_value()", "lock.set_value(b'x')", "lock.downgrade()":
+            self.assertRaises(paxshm.LockLost, peer.run, use)
         for use in "lock.check()", "lock.acquire()", "lock.release()", "lock.__exit__()":
             self.assertRaisesRegex(paxshm.LockLost, f"'{self.key}': the lock was lost", peer.run, use)
         self.assertRaises(paxshm.NoAgent, peer.run, "lock.acquire()")
         self.paxcluster("restart", 1)
-        peer.run("with lock, idle: pass")
+        peer.run("with lock, idle, semaphore: pass")
+        self.assertRaises(paxshm.NoValue, peer.run, "next(counter)")
 
     def test_a_task_loses_its_lock_and_another_its_wait(self):
         peer = self.cluster("-n", "1", "--config", "host_lease_ms=1000")

@@ -45,6 +45,20 @@ class Signals(TestCase):
             self.assert_free()
             peer.run("with lock: pass")
 
+    def test_ctrl_c_ends_the_wait_for_a_permit_or_a_number_and_a_handler_does_not(self):
+        paxshm.Counter(self.key).set(0)
+        self.addCleanup(paxshm.Counter(self.key).delete)
+        peer, handle = self.peer_with_handler()
+        for draw in "paxshm.Semaphore(key, 1).acquire().__exit__() or 0", "next(paxshm.Counter(key))":
+            with paxshm.Lock(self.key):
+                peer.start(draw)
+                wait_until(lambda: peer.pid in waiters(self.key))
+                self.assert_interrupted(peer)
+                peer.start(draw)
+                wait_until(lambda: peer.pid in waiters(self.key))
+                handle()
+            self.assertEqual(peer.result(), 0)
+
     def test_ctrl_c_ends_the_other_waits(self):
         paxshm.register(self.key)
         self.addCleanup(paxshm.unregister, self.key)
@@ -69,6 +83,12 @@ class Signals(TestCase):
         with paxshm.Lock(self.key):
             for wait in "lock.acquire(0.1)", "paxshm.receive(0.1)", "paxshm.find(key, 0.1)":
                 self.assertRaises(paxshm.Timeout, peer.run, wait)
+
+    def test_handlers_make_a_counter_skip_no_number(self):
+        peer = self.peer(1)
+        peer.run("counter = paxshm.Counter(key); counter.set(0)")
+        peer.run("signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)")
+        self.assertEqual(peer.run("[next(counter) for _ in range(300)]"), list(range(300)))
 
     def test_a_call_goes_on_after_a_handler_and_is_delivered_once(self):
         paxshm.register(self.key)

@@ -19,6 +19,15 @@ async def tokens() -> int:
         return held.token + first.token
 
 
+async def devices() -> int:
+    semaphore = paxshm.Semaphore("gpu", 4, timeout=30)
+    async with semaphore as first:
+        with semaphore as second, semaphore.acquire(5) as third:
+            return first.number + second.number + third.token + next(paxshm.Counter("next"))
+
+
+lock.set_value("text")  # type: ignore[arg-type]
+len(lock.get_value())  # type: ignore[arg-type]
 token("one")  # type: ignore[arg-type]
 paxshm.Lock(7)  # type: ignore[arg-type]
 lock.token = 7  # type: ignore[misc]

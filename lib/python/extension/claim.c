@@ -202,6 +202,18 @@ struct claim *claim_get(struct claim_list *claims, const struct key *key)
 	return claim;
 }
 
+int claim_exists(const struct key *key)
+{
+	PyObject *bytes = PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len);
+
+	if (!bytes)
+		return -1;
+	PyObject *capsule = this_thread ? PyDict_GetItem(this_thread->holders, bytes) : NULL;
+
+	Py_DECREF(bytes);
+	return capsule && ((struct holder *)PyCapsule_GetPointer(capsule, NULL))->depth;
+}
+
 int claim_release(struct claim *claim)
 {
 	struct session *session = claim->holder->session;

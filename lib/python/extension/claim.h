@@ -41,6 +41,9 @@ struct claim *claim_find(struct claim_list *claims);
 /* The same, but makes one if there is none. Returns NULL with an exception. */
 struct claim *claim_get(struct claim_list *claims, const struct key *key);
 
+/* Returns 1 if the calling thread has acquired the key through any object, 0 if not, and -1 with an exception. */
+int claim_exists(const struct key *key);
+
 /* Counts an acquisition that the library has granted. */
 static inline void claim_acquired(struct claim *claim)
 {

@@ -79,6 +79,21 @@ int convert_timeout(PyObject *object, void *ret_seconds)
 	return 1;
 }
 
+bool convert_wait(PyObject *arguments, PyObject *keywords, bool blocking, double *seconds)
+{
+	static char *names[] = { "timeout", "blocking", NULL };
+	PyObject *timeout = Py_None, *given = Py_None;
+
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|OO:acquire", names, &timeout, &given) ||
+	    (timeout != Py_None && !convert_timeout(timeout, seconds)))
+		return false;
+	int blocks = given == Py_None ? blocking : PyObject_IsTrue(given);
+
+	if (!blocks)
+		*seconds = 0;
+	return blocks >= 0;
+}
+
 uint64_t deadline_after(double seconds)
 {
 	return seconds < 0 || seconds > SECONDS_MAX ? 0 : sys_now_ns() + (uint64_t)(seconds * NS_PER_S);

@@ -36,7 +36,6 @@ struct acquired {
 
 static PyObject *lock_type, *acquired_type;
 static PyObject *task_lookup; /* Lock → what the running task holds of it, or None. NULL: no task has used a Lock */
-static long python_minor;     /* of the running interpreter */
 
 /* ---- acquire ---- */
 
@@ -64,25 +63,26 @@ static struct session *holder_bind(struct holder *holder, const struct key *key,
 	return session;
 }
 
-/* Reads only shared memory, because the caller's time is up. */
-static PyObject *raise_timeout(paxshm_session *s, const struct key *key)
+/* Reads only shared memory, because the caller's time is up. `holder` NULL: the tables tell. */
+static PyObject *raise_timeout(paxshm_session *s, int rc, const struct key *key, const struct paxshm_who *holder)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
-	const char *obstacle = paxshm_obstacle(s);
-	bool known = !obstacle && paxshm_look(s, key->bytes, key->len, &info) == 0;
+	const char *obstacle = holder ? NULL : paxshm_obstacle(s);
+	const char *reason = holder ? "not free" : paxshm_strerror(rc);
+	char text[128];
 
-	return convert_error(-ETIMEDOUT, obstacle ? obstacle : paxshm_strerror(-ETIMEDOUT), key,
-			     known ? &info.owner : NULL);
+	if (obstacle || paxshm_look(s, key->bytes, key->len, &info) != 0)
+		return convert_error(rc, obstacle ? obstacle : reason, key, holder);
+	snprintf(text, sizeof(text), "%s (%u of %u permits are taken)", reason, info.holders, info.limit);
+	return convert_error(rc, info.limit ? text : reason, key, holder ? holder : &info.owner);
 }
 
 PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, const struct paxshm_grant *grant)
 {
 	const char *obstacle = rc == -ENETUNREACH ? paxshm_obstacle(s) : NULL;
 
-	if (rc == -ETIMEDOUT)
-		return raise_timeout(s, key);
-	if (rc == -EBUSY)
-		return convert_error(rc, "not free", key, &grant->holder);
+	if (rc == -ETIMEDOUT || rc == -EBUSY)
+		return raise_timeout(s, rc, key, rc == -EBUSY ? &grant->holder : NULL);
 	if (rc == -ESTALE)
 		return convert_error(rc, "the lock was lost: release it before you acquire it again", key, NULL);
 	return convert_error(rc, obstacle ? obstacle : paxshm_strerror(rc), key, NULL);
@@ -163,22 +163,18 @@ static PyObject *lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 
 static PyObject *lock_acquire(PyObject *self, PyObject *arguments, PyObject *keywords)
 {
-	static char *names[] = { "timeout", "blocking", NULL };
 	struct lock *lock = (struct lock *)self;
-	PyObject *timeout = Py_None, *blocking = Py_None;
 	double seconds = lock->timeout;
 
-	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|OO:acquire", names, &timeout, &blocking) ||
-	    (timeout != Py_None && !convert_timeout(timeout, &seconds)))
+	if (!convert_wait(arguments, keywords, lock->blocking, &seconds))
 		return NULL;
-	int blocks = blocking == Py_None ? lock->blocking : PyObject_IsTrue(blocking);
-	PyObject *acquired = blocks < 0 ? NULL : PyType_GenericAlloc((PyTypeObject *)acquired_type, 0);
+	PyObject *acquired = PyType_GenericAlloc((PyTypeObject *)acquired_type, 0);
 
 	if (!acquired)
 		return NULL;
 	Py_INCREF(self);
 	((struct acquired *)acquired)->lock = lock;
-	if (!acquire(lock, seconds, blocks))
+	if (!acquire(lock, seconds, true))
 		Py_CLEAR(acquired);
 	return acquired;
 }
@@ -398,6 +394,21 @@ static PyObject *lock_check(PyObject *self, PyObject *Py_UNUSED(arguments))
 	return rc ? lock_raise_unchecked(rc, &((struct lock *)self)->key) : convert_none();
 }
 
+paxshm_lock_handle *lock_held(PyObject *self, struct key *ret_key)
+{
+	const struct claim *claim = held_claim(self);
+	paxshm_lock_handle *handle = NULL;
+
+	*ret_key = ((struct lock *)self)->key;
+	if (claim)
+		return claim->holder->handle;
+	PyObject *capsule = of_task(self, "handle", raise_not_held);
+	bool found = capsule && task_convert_handle(capsule, &handle);
+
+	Py_XDECREF(capsule);
+	return found ? handle : NULL;
+}
+
 static PyObject *get_is_locked(PyObject *self, void *Py_UNUSED(closure))
 {
 	const struct claim *claim = held_claim(self);
@@ -502,15 +513,6 @@ static int lock_init(PyObject *self, PyObject *arguments, PyObject *keywords)
 	return 0;
 }
 
-static void object_free(PyObject *self)
-{
-	PyTypeObject *type = Py_TYPE(self);
-
-	((freefunc)PyType_GetSlot(type, Py_tp_free))(self);
-	if (python_minor >= 8) /* before that, the interpreter did it for a subclass */
-		Py_DECREF((PyObject *)type);
-}
-
 static void lock_dealloc(PyObject *self)
 {
 	struct lock *lock = (struct lock *)self;
@@ -518,7 +520,7 @@ static void lock_dealloc(PyObject *self)
 	if (lock->weak_references)
 		PyObject_ClearWeakRefs(self);
 	claim_end_all(&lock->claims);
-	object_free(self);
+	module_free_object(self);
 }
 
 static PyMethodDef lock_methods[] = {
@@ -533,6 +535,13 @@ static PyMethodDef lock_methods[] = {
 	  "Undo one acquire of this thread, or with force all of them. Raise LockLost if the lock was lost." },
 	{ "check", lock_check, METH_NOARGS,
 	  "check($self, /)\n--\n\nRaise LockLost if the lock was lost, and NoQuorum while this host is cut off." },
+	{ "downgrade", held_downgrade, METH_NOARGS,
+	  "downgrade($self, /)\n--\n\nConvert the exclusive lock to a shared one, with no writer in between." },
+	{ "get_value", held_get_value, METH_NOARGS,
+	  "get_value($self, /)\n--\n\nReturn the bytes beside the lock, or None. The caller holds the lock." },
+	{ "set_value", held_set_value, METH_O,
+	  "set_value($self, value, /)\n--\n\n"
+	  "Store up to 32 bytes beside the lock. None erases them. The caller holds the lock exclusively." },
 	{ 0 },
 };
 
@@ -584,7 +593,7 @@ static PyObject *acquired_new(PyTypeObject *Py_UNUSED(type), PyObject *Py_UNUSED
 static void acquired_dealloc(PyObject *self)
 {
 	Py_XDECREF((PyObject *)((struct acquired *)self)->lock);
-	object_free(self);
+	module_free_object(self);
 }
 
 static PyMethodDef acquired_methods[] = {
@@ -592,16 +601,6 @@ static PyMethodDef acquired_methods[] = {
 	{ "__exit__", acquired_exit, METH_VARARGS, NULL },
 	{ 0 },
 };
-
-/* Returns a reference that the module owns, or NULL with an exception. */
-static PyObject *add_type(PyObject *module, const char *name, int size, unsigned flags, PyType_Slot *slots)
-{
-	PyObject *type = PyType_FromSpec(&(PyType_Spec){ name, size, 0, Py_TPFLAGS_DEFAULT | flags, slots });
-
-	if (type && PyModule_AddObject(module, strrchr(name, '.') + 1, type) < 0)
-		Py_CLEAR(type);
-	return type;
-}
 
 int lock_add_types(PyObject *module)
 {
@@ -618,15 +617,14 @@ int lock_add_types(PyObject *module)
 		{ 0 },
 	};
 
-	python_minor = strtol(Py_GetVersion() + strlen("3."), NULL, 10);
 	if (python_minor >= FASTCALL_MINOR)
 		lock_methods[0] =
 			(PyMethodDef){ "__exit__", (PyCFunction)(void (*)(void))lock_exit_fast, FASTCALL, NULL };
-	lock_type = add_type(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots);
+	lock_type = module_add_type(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots);
 	if (!lock_type)
 		return -1;
 	Py_INCREF(lock_type);
-	acquired_type = add_type(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
+	acquired_type = module_add_type(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
 	Py_XINCREF(acquired_type);
 	return acquired_type ? 0 : -1;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock: the errors of the class paxshm.Lock, which are the same for threads and for tasks. */
+/* lock: what the class paxshm.Lock shares with tasks, semaphores and values. */
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_LOCK_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_LOCK_H
 
@@ -12,5 +12,16 @@ PyObject *lock_raise_unchecked(int rc, const struct key *key);
 
 /* The options of an acquire that waits for `timeout` seconds, which end at `deadline_ns`. */
 struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns);
+
+/* Returns the handle by which the calling thread or task holds the Lock `self`, or NULL with an exception. */
+paxshm_lock_handle *lock_held(PyObject *self, struct key *ret_key);
+
+/* Methods of Lock: held.c. */
+PyObject *held_downgrade(PyObject *self, PyObject *arguments);
+PyObject *held_get_value(PyObject *self, PyObject *arguments);
+PyObject *held_set_value(PyObject *self, PyObject *value);
+
+/* For "O&": the handle in a capsule of tasks.c. */
+int task_convert_handle(PyObject *capsule, void *ret);
 
 #endif

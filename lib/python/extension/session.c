@@ -6,7 +6,7 @@
 uint64_t session_generation = 1;
 static struct session *current;
 
-/* For a message that is under way. Sending it again after -EINTR could deliver it twice. */
+/* For a message or a count that is under way. Repeating it after -EINTR could deliver it twice, or skip a number. */
 static bool run_signal_handlers(void)
 {
 	PyGILState_STATE state = PyGILState_Ensure();
@@ -118,5 +118,5 @@ bool session_finish(struct session *session, int rc, const struct key *key)
 		convert_error(rc, obstacle ? obstacle : paxshm_strerror(rc), key, NULL);
 	}
 	session_unref(session);
-	return rc >= 0;
+	return rc >= 0 && !PyErr_Occurred(); /* a handler may have raised while the answer came */
 }

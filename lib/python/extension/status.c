@@ -23,7 +23,7 @@ static PyObject *status_holder(PyObject *Py_UNUSED(module), PyObject *name)
 
 	if (rc == 0)
 		RESTARTED(job_rc, paxshm_job(session->s, &who, key.bytes, key.len, deadline_ns, &job));
-	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key) || PyErr_Occurred())
+	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key))
 		return NULL;
 	if (rc)
 		return convert_none();

@@ -39,7 +39,7 @@ static bool is_open(PyObject *handle)
 	return ((struct task_session *)PyCapsule_GetPointer(PyCapsule_GetContext(handle), SESSION))->s;
 }
 
-static int convert_handle(PyObject *capsule, void *ret)
+int task_convert_handle(PyObject *capsule, void *ret)
 {
 	if (!(*(paxshm_lock_handle **)ret = PyCapsule_GetPointer(capsule, HANDLE)))
 		return 0;
@@ -180,10 +180,13 @@ static PyObject *task_handle(PyObject *Py_UNUSED(module), PyObject *arguments)
 	paxshm_lock_handle *l;
 	PyObject *owner;
 	struct key key;
+	unsigned limit;
 
-	if (!PyArg_ParseTuple(arguments, "OO&", &owner, convert_key, &key) || !convert_session(owner, &session))
+	if (!PyArg_ParseTuple(arguments, "OO&I", &owner, convert_key, &key, &limit) ||
+	    !convert_session(owner, &session))
 		return NULL;
-	int rc = paxshm_lock_ref(session->s, key.bytes, key.len, &l);
+	int rc = limit ? paxshm_semaphore_ref(session->s, key.bytes, key.len, limit, &l)
+		       : paxshm_lock_ref(session->s, key.bytes, key.len, &l);
 
 	if (rc)
 		return convert_error(rc, paxshm_strerror(rc), &key, NULL);
@@ -205,7 +208,7 @@ static PyObject *task_begin(PyObject *Py_UNUSED(module), PyObject *arguments)
 	double timeout;
 	int shared;
 
-	if (!PyArg_ParseTuple(arguments, "O&pO&", convert_handle, &l, &shared, convert_timeout, &timeout))
+	if (!PyArg_ParseTuple(arguments, "O&pO&", task_convert_handle, &l, &shared, convert_timeout, &timeout))
 		return NULL;
 	struct paxshm_acquire how = lock_options(shared ? PAXSHM_PR : PAXSHM_EX, timeout, deadline_after(timeout));
 
@@ -223,14 +226,14 @@ static PyObject *task_cancel(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
 	paxshm_lock_handle *l;
 
-	return convert_handle(capsule, &l) ? PyBool_FromLong(paxshm_lock_cancel(l) == 0) : NULL;
+	return task_convert_handle(capsule, &l) ? PyBool_FromLong(paxshm_lock_cancel(l) == 0) : NULL;
 }
 
 static PyObject *task_undo(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
 	paxshm_lock_handle *l;
 
-	if (!convert_handle(capsule, &l))
+	if (!task_convert_handle(capsule, &l))
 		return NULL;
 	if (handle_check(l) == 0)
 		lock_undo(l);
@@ -242,7 +245,7 @@ static PyObject *task_release(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
 	paxshm_lock_handle *l;
 
-	if (!convert_handle(capsule, &l))
+	if (!task_convert_handle(capsule, &l))
 		return NULL;
 	int rc = paxshm_lock_release(l);
 
@@ -257,7 +260,7 @@ static PyObject *task_check(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
 	paxshm_lock_handle *l;
 
-	if (!convert_handle(capsule, &l))
+	if (!task_convert_handle(capsule, &l))
 		return NULL;
 	struct key key = key_of(l);
 	int rc = paxshm_lock_check(l);
@@ -269,7 +272,7 @@ static PyObject *task_grant(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
 	paxshm_lock_handle *l;
 
-	if (!convert_handle(capsule, &l))
+	if (!task_convert_handle(capsule, &l))
 		return NULL;
 	if (handle_check(l))
 		return convert_none();
@@ -282,7 +285,7 @@ PyMethodDef task_functions[] = {
 	{ "task_usable", task_usable, METH_O, "Return whether new acquires should use the session." },
 	{ "task_outcome", task_outcome, METH_O, "Return the number and the error of an acquire that ended, or None." },
 	{ "task_time_out", task_time_out, METH_VARARGS, "Raise Timeout for the key." },
-	{ "task_handle", task_handle, METH_VARARGS, "Return a new handle for the key." },
+	{ "task_handle", task_handle, METH_VARARGS, "Return a new handle for the key; with a limit, of a semaphore." },
 	{ "task_begin", task_begin, METH_VARARGS, "Return 0 if the lock is acquired, else the number of the acquire." },
 	{ "task_cancel", task_cancel, METH_O, "Withdraw the acquire. Return whether its outcome is still to come." },
 	{ "task_undo", task_undo, METH_O, "Release a lock that the program has not used." },

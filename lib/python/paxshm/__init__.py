@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cluster-wide locks, names and messages.
+"""Cluster-wide locks, semaphores, counters, names and messages.
 
     with paxshm.Lock("results.h5", timeout=30) as lock:
         write(token=lock.token)
@@ -7,7 +7,8 @@
 Start the program with `paxctl job -- COMMAND`, unless this host runs an agent already.
 """
 
-from ._errors import Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, Timeout
+from ._counter import Counter
+from ._errors import Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, NoValue, Timeout
 from ._lock import Lock
 from ._messages import call, receive, reply, reply_error, send
 from ._mpi import MPISession, mpi_open
@@ -15,15 +16,16 @@ from ._multi_lock import MultiLock
 from ._names import ensure, find, lookup, publish, register, stop, unregister
 from ._paxshm import version as _version
 from ._records import Holder, Message, Process, Program, Space, Status
+from ._semaphore import Permit, Semaphore
 from ._status import holder, spaces, status
 
 __version__ = _version
 __all__ = [
-    "Lock", "MultiLock", "holder", "mpi_open", "spaces", "status",
+    "Counter", "Lock", "MultiLock", "Permit", "Semaphore", "holder", "mpi_open", "spaces", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
     "Holder", "Message", "MPISession", "Process", "Program", "Space", "Status",
-    "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "Timeout",
+    "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "NoValue", "Timeout",
 ]
 
 # Tracebacks and pickles name the public module.

@@ -35,6 +35,10 @@ class NotFound(Error, LookupError):
     """No process has this name or address."""
 
 
+class NoValue(Error, LookupError):
+    """The counter does not exist: it was never set, or the cluster has lost its state."""
+
+
 class NameTaken(Error):
     """A process has this name already."""
 
@@ -47,6 +51,7 @@ _CLASSES: Dict[int, Type[Error]] = {
     errno.ENOTCONN: NoAgent,
     errno.ENETUNREACH: NoQuorum,
     errno.ESRCH: NotFound,
+    errno.ENODATA: NoValue,
     errno.EEXIST: NameTaken,
 }
 

@@ -5,15 +5,15 @@ They are added to its class, because the interpreter calls a method in C more sl
 """
 
 import functools
-from typing import Any, Callable, Tuple, Type
+from typing import Any, Callable, ContextManager, Tuple, Type
 
 from ._paxshm import Lock
 
 __all__ = ["Lock"]
 
 
-def _decorate(lock: Lock, function: Callable[..., Any]) -> Callable[..., Any]:
-    """As a decorator: hold the lock during each call of the function."""
+def decorate(lock: ContextManager[object], function: Callable[..., Any]) -> Callable[..., Any]:
+    """As a decorator: hold the lock or a permit during each call of the function."""
     import inspect  # slow to import, and rarely needed
 
     if (inspect.isgeneratorfunction(function) or inspect.iscoroutinefunction(function)
@@ -60,6 +60,6 @@ def _restore(cls: Type[Lock], key: bytes, timeout: float, shared: bool, blocking
 
 setattr(Lock, "__aenter__", _enter_task)
 setattr(Lock, "__aexit__", _exit_task)
-setattr(Lock, "__call__", _decorate)
+setattr(Lock, "__call__", decorate)
 setattr(Lock, "__repr__", _describe)
 setattr(Lock, "__reduce__", _reduce)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Locks whose holder is an asyncio task. This module is imported by the first `async with`."""
+"""Locks and permits whose holder is an asyncio task. This module is imported by the first `async with`."""
 
 import asyncio
 import sys
@@ -7,7 +7,7 @@ import weakref
 from typing import Any, Dict, List, NamedTuple, Optional, Sequence, Tuple
 
 from . import _paxshm, _waiting
-from ._paxshm import Lock
+from ._paxshm import Lock, Permit, Semaphore
 
 _Task = Optional["weakref.ref[asyncio.Task[Any]]"]
 
@@ -24,12 +24,12 @@ class Held:
     """What a Lock shows to a task that holds it."""
 
     def __init__(self, handle: object, lock_counter: int, grant: Tuple[int, bool, bool]) -> None:
-        self._handle = handle
+        self.handle = handle
         self.lock_counter = lock_counter
         self.token, self.owner_died, self.is_locked = grant
 
     def check(self) -> None:
-        _paxshm.task_check(self._handle)
+        _paxshm.task_check(self.handle)
 
 
 # A key's list is never removed while another thread could append to it: each loop has its own entry.
@@ -109,3 +109,20 @@ async def acquire_many(locks: Sequence[Lock], timeout: float) -> None:
         finally:
             for lock in reversed(held):
                 _paxshm.task_undo(_take(lock))
+
+
+def _task_id() -> int:
+    task, _ = _current()
+    return id(task()) if task else 0
+
+
+async def acquire_permit(semaphore: Semaphore) -> Permit:
+    task = _task_id()
+    if not task:
+        raise RuntimeError("async with needs a task of asyncio")
+    timeout = semaphore.timeout if semaphore.blocking else 0
+    return semaphore._task_granted(await _waiting.acquire(semaphore.key, True, timeout, semaphore.limit), task)
+
+
+def release_permit(semaphore: Semaphore) -> None:
+    semaphore._task_exit(_task_id())

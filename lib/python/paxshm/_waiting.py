@@ -111,15 +111,16 @@ class _Loop:
         self.sessions.append(_Session())
         return self.sessions[-1].requests(loop)
 
-    async def request(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, timeout: float) -> object:
+    async def request(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, limit: int,
+                      timeout: float) -> object:
         requests = self.with_room(loop)
-        handle = _paxshm.task_handle(requests.session, key)
+        handle = _paxshm.task_handle(requests.session, key, limit)
         number = _paxshm.task_begin(handle, shared, timeout)
         if number:
             await requests.outcome(handle, number)
         return handle
 
-    async def request_in_turn(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool,
+    async def request_in_turn(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, limit: int,
                               timeout: float) -> object:
         start = loop.time()
         line = self.lines.get(key) or self.lines.setdefault(key, _Line())
@@ -131,7 +132,7 @@ class _Loop:
                 await turn
             if line[0] is not turn:
                 _paxshm.task_time_out(self.with_room(loop).session, key)
-            return await self.request(loop, key, shared, time_left(loop, timeout, start))
+            return await self.request(loop, key, shared, limit, time_left(loop, timeout, start))
         finally:
             if timer:
                 timer.cancel()
@@ -143,8 +144,8 @@ class _Loop:
 _loops: "weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Loop]" = weakref.WeakKeyDictionary()
 
 
-async def acquire(key: bytes, shared: bool, timeout: float) -> object:
-    """Return a new handle that holds the lock."""
+async def acquire(key: bytes, shared: bool, timeout: float, limit: int = 0) -> object:
+    """Return a new handle that holds the lock, or with a limit one permit."""
     loop = asyncio.get_event_loop()
     state = _loops.get(loop) or _loops.setdefault(loop, _Loop())
-    return await (state.request_in_turn if timeout else state.request)(loop, key, shared, timeout)
+    return await (state.request_in_turn if timeout else state.request)(loop, key, shared, limit, timeout)

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* held: the methods of a Lock that its holder calls, and that wait for the agent: its value, and conversion. */
+#include "lib/python/extension/lock.h"
+
+#include "lib/python/extension/session.h"
+
+struct value {
+	size_t len;
+	char bytes[PAXSHM_VALUE_MAX];
+};
+
+typedef int held_call(paxshm_lock_handle *handle, struct value *value);
+
+static int call_convert(paxshm_lock_handle *handle, struct value *Py_UNUSED(value))
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+
+	how.no_quorum = PAXSHM_RETURN; /* as for values: the call has no timeout, and may block a loop */
+	return paxshm_lock_convert(handle, PAXSHM_PR, &how, NULL);
+}
+
+static int call_read(paxshm_lock_handle *handle, struct value *value)
+{
+	int rc = paxshm_lock_value(handle, value->bytes, sizeof(value->bytes), &value->len);
+
+	return rc == -ENODATA ? 0 : rc;
+}
+
+static int call_write(paxshm_lock_handle *handle, struct value *value)
+{
+	return paxshm_lock_set_value(handle, value->bytes, value->len);
+}
+
+/* Each of these calls may be repeated. The handle is looked up again, because a signal handler may release the lock.
+ * Returns false with an exception. */
+static bool run(PyObject *self, held_call *call, struct value *value)
+{
+	struct key key;
+	int rc;
+
+	do {
+		paxshm_lock_handle *handle = lock_held(self, &key);
+
+		if (!handle)
+			return false;
+		WITHOUT_GIL(rc, call(handle, value));
+	} while (rc == -EINTR && !PyErr_Occurred() && PyErr_CheckSignals() == 0);
+	if (rc == -EBUSY && call == call_convert)
+		PyErr_SetString(PyExc_RuntimeError, "a lock that was acquired more than once cannot be downgraded");
+	else if (rc)
+		lock_raise_unchecked(rc, &key);
+	return rc == 0;
+}
+
+PyObject *held_downgrade(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	return run(self, call_convert, NULL) ? convert_none() : NULL;
+}
+
+PyObject *held_get_value(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	struct value value = { 0 };
+
+	if (!run(self, call_read, &value))
+		return NULL;
+	return value.len ? PyBytes_FromStringAndSize(value.bytes, (Py_ssize_t)value.len) : convert_none();
+}
+
+/* Returns false with an exception. */
+static bool convert_value(PyObject *object, struct value *ret)
+{
+	if (!PyBytes_Check(object) && !PyByteArray_Check(object) && !PyMemoryView_Check(object)) {
+		PyErr_Format(PyExc_TypeError, "a value is bytes or None, not %R", (PyObject *)Py_TYPE(object));
+		return false;
+	}
+	PyObject *bytes = PyBytes_FromObject(object);
+
+	if (!bytes)
+		return false;
+	ret->len = (size_t)PyBytes_Size(bytes);
+	if (ret->len <= PAXSHM_VALUE_MAX)
+		memcpy(ret->bytes, PyBytes_AsString(bytes), ret->len);
+	else
+		PyErr_Format(PyExc_ValueError, "a value has at most %d bytes, not %zu", PAXSHM_VALUE_MAX, ret->len);
+	Py_DECREF(bytes);
+	return ret->len <= PAXSHM_VALUE_MAX;
+}
+
+PyObject *held_set_value(PyObject *self, PyObject *object)
+{
+	struct value value = { 0 };
+
+	if (object != Py_None && !convert_value(object, &value))
+		return NULL;
+	return run(self, call_write, &value) ? convert_none() : NULL;
+}
