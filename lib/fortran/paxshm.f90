@@ -1,6 +1,6 @@
 ! SPDX-License-Identifier: Apache-2.0
 !
-! paxshm for Fortran 2008: cluster-wide locks, names and messages.
+! paxshm for Fortran 2008: cluster-wide locks, semaphores, counters, names and messages.
 !
 !   use paxshm
 !   type(paxshm_session) :: s
@@ -16,7 +16,7 @@
 
 include 'paxshm_c.f90'
 
-! Trailing blanks are not part of a key, a name or an address; they are part of a message.
+! Trailing blanks are not part of a key, a name or an address; they are part of a message or a value.
 ! ierr is 0 or a negative errno. Without it an error stops the program. errmsg is assigned the reason of an error.
 ! timeout is an integer or a real number of seconds. Without it a procedure waits as long as it takes.
 module paxshm
@@ -26,13 +26,25 @@ module paxshm
   private
 
   public :: paxshm_session, paxshm_open, paxshm_close, paxshm_lock, paxshm_lock_many, paxshm_unlock, paxshm_token
+  public :: paxshm_downgrade, paxshm_get_value, paxshm_set_value, paxshm_set_counter, paxshm_count
+  public :: paxshm_permit, paxshm_acquire_permit, paxshm_release_permit, paxshm_check_permit
   public :: paxshm_register, paxshm_unregister, paxshm_find
   public :: paxshm_message, paxshm_send, paxshm_call, paxshm_recv, paxshm_reply
   public :: PAXSHM_VERSION_MAJOR, PAXSHM_VERSION_MINOR, PAXSHM_VERSION_PATCH
   public :: PAXSHM_KEY_MAX, PAXSHM_ADDRESS_MAX, PAXSHM_MESSAGE_MAX
+  public :: PAXSHM_PERMITS_MAX, PAXSHM_VALUE_MAX, PAXSHM_VALUE_KEY_MAX
   public :: PAXSHM_EPERM, PAXSHM_ESRCH, PAXSHM_EAGAIN, PAXSHM_EEXIST, PAXSHM_EINVAL, PAXSHM_ENOSPC, PAXSHM_EPIPE
   public :: PAXSHM_EDEADLK, PAXSHM_ENAMETOOLONG, PAXSHM_EMSGSIZE, PAXSHM_ENETUNREACH, PAXSHM_ENOTCONN
-  public :: PAXSHM_ETIMEDOUT, PAXSHM_ECONNREFUSED, PAXSHM_ESTALE
+  public :: PAXSHM_ETIMEDOUT, PAXSHM_ECONNREFUSED, PAXSHM_ESTALE, PAXSHM_EBADF, PAXSHM_EBUSY, PAXSHM_ENOSYS
+  public :: PAXSHM_ENODATA, PAXSHM_EOVERFLOW, PAXSHM_EILSEQ, PAXSHM_ECONNRESET, PAXSHM_EOPNOTSUPP
+
+  ! Do not release a copy: both would refer to one handle.
+  type :: paxshm_permit
+    integer :: number = -1                       ! 0 to limit - 1; -1: the variable has no permit
+    integer(int64) :: token = 0                  ! the fencing token
+    type(c_ptr), private :: handle = c_null_ptr
+    character(PAXSHM_KEY_MAX), private :: key = ''
+  end type
 
   type :: paxshm_message
     character(:), allocatable :: bytes
@@ -156,6 +168,146 @@ contains
 
     call terminate(key, c_key)
     call finish(s, c_token(s%handle, c_key, token), 'rely on', key, ierr, errmsg)
+  end subroutine
+
+  ! Makes this thread's exclusive lock a shared one, with no writer in between.
+  recursive subroutine paxshm_downgrade(s, key, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    character(PAXSHM_KEY_MAX + 2, c_char) :: c_key
+
+    call terminate(key, c_key)
+    call finish(s, c_convert(s%handle, c_key, int(PAXSHM_PR, c_int32_t)), 'downgrade', key, ierr, errmsg)
+  end subroutine
+
+  ! Reads the bytes beside a lock that this thread holds. They are empty if the lock has no value.
+  recursive subroutine paxshm_get_value(s, key, bytes, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    character(:), allocatable, intent(out) :: bytes
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    character(PAXSHM_VALUE_MAX, c_char) :: buffer
+    integer(c_size_t) :: length
+    type(c_ptr) :: l
+    integer(c_int) :: rc
+
+    length = 0
+    rc = held(s, key, l)
+    if (rc == 0) rc = c_lock_value(l, buffer, len(buffer, c_size_t), length)
+    if (rc == PAXSHM_ENODATA) rc = 0
+    bytes = buffer(:length)
+    call finish(s, rc, 'read the value of', key, ierr, errmsg)
+  end subroutine
+
+  ! Stores bytes beside a lock that this thread holds exclusively. Empty bytes erase the value.
+  recursive subroutine paxshm_set_value(s, key, bytes, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key, bytes
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+
+    call finish(s, write_value(s, key, bytes), 'set the value of', key, ierr, errmsg)
+  end subroutine
+
+  ! Creates a counter, or makes it count again from `start`, which is an integer of 4 or 8 bytes.
+  recursive subroutine paxshm_set_counter(s, key, start, ierr, errmsg, timeout)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    class(*), intent(in) :: start
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    class(*), intent(in), optional :: timeout
+    character(PAXSHM_VALUE_MAX) :: digits
+    integer(int64) :: number
+    integer :: rc, unlock_rc
+
+    rc = whole_number(start, number)
+    if (rc == 0) call paxshm_lock(s, key, rc, timeout=timeout)
+    if (rc == 0) then
+      write (digits, '(i0)') number
+      rc = write_value(s, key, trim(digits))
+      call paxshm_unlock(s, key, unlock_rc) ! its result does not matter once the cluster has the value
+    end if
+    call finish(s, int(rc, c_int), 'set the counter', key, ierr, errmsg)
+  end subroutine
+
+  ! Adds `by`, or 1, to a counter, and returns the number that it had before. No number is given twice.
+  recursive subroutine paxshm_count(s, key, number, ierr, errmsg, by, timeout)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    integer(int64), intent(inout) :: number
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    class(*), intent(in), optional :: by, timeout
+    integer(c_int64_t) :: step, deadline
+    integer(c_int) :: rc
+
+    step = 1
+    rc = deadline_after(timeout, deadline)
+    if (rc == 0 .and. present(by)) rc = whole_number(by, step)
+    if (rc == 0) rc = c_count(s%handle, key, key_length(key), step, deadline, number)
+    call finish(s, rc, 'count', key, ierr, errmsg)
+  end subroutine
+
+  ! Takes one of `limit` permits. A permit belongs to its variable and not to a thread, so each call takes one more.
+  recursive subroutine paxshm_acquire_permit(s, key, limit, permit, ierr, errmsg, timeout)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    integer, intent(in) :: limit
+    type(paxshm_permit), intent(out) :: permit
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    class(*), intent(in), optional :: timeout
+    type(struct_acquire) :: how
+    type(struct_grant) :: grant
+    type(c_ptr) :: l
+    integer(c_int) :: rc, unref_rc
+
+    l = c_null_ptr
+    grant%size = int(c_sizeof(grant), c_int32_t)
+    rc = acquire_options(timeout, .true., how)
+    if (limit < 1 .or. limit > PAXSHM_PERMITS_MAX) rc = PAXSHM_EINVAL
+    if (rc == 0) rc = c_semaphore_ref(s%handle, key, key_length(key), int(limit, c_int32_t), l)
+    if (rc == 0) rc = c_lock_acquire(l, how, grant)
+    if (rc == 0) then
+      permit = paxshm_permit(int(modulo(grant%token, PAXSHM_PERMITS_MAX + 1_int64)), grant%token, l, key)
+    else
+      unref_rc = c_lock_unref(l)
+    end if
+    call finish(s, acquire_result(rc, how), 'acquire a permit of', key, ierr, errmsg)
+  end subroutine
+
+  ! PAXSHM_ESTALE: the permit was lost, or the variable has none. Afterwards it has none.
+  recursive subroutine paxshm_release_permit(s, permit, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    type(paxshm_permit), intent(inout) :: permit
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    integer(c_int) :: rc, unref_rc
+
+    rc = permit_state(s, permit)
+    if (rc == 0) then
+      rc = c_lock_release(permit%handle)
+      unref_rc = c_lock_unref(permit%handle)
+    end if
+    call finish(s, rc, 'release the permit', permit%key, ierr, errmsg)
+    permit = paxshm_permit()
+  end subroutine
+
+  ! Checks that the permit is still held.
+  recursive subroutine paxshm_check_permit(s, permit, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    type(paxshm_permit), intent(in) :: permit
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    integer(c_int) :: rc
+
+    rc = permit_state(s, permit)
+    if (rc == 0) rc = c_lock_check(permit%handle)
+    call finish(s, rc, 'rely on the permit', permit%key, ierr, errmsg)
   end subroutine
 
   ! Gives this process the name, and publishes the address. Waits while another process has the name.
@@ -285,6 +437,53 @@ contains
     call finish(s, c_reply(s%handle, m, bytes, len(bytes, c_size_t)), 'reply', '', ierr, errmsg)
   end subroutine
 
+  ! 0 if the permit has a handle. Closing the session has freed it.
+  recursive integer(c_int) function permit_state(s, permit) result(rc)
+    type(paxshm_session), intent(in) :: s
+    type(paxshm_permit), intent(in) :: permit
+
+    rc = 0
+    if (.not. c_associated(permit%handle)) rc = PAXSHM_ESTALE
+    if (.not. c_associated(s%handle)) rc = PAXSHM_EINVAL
+  end function
+
+  ! Finds the handle by which this thread holds the lock.
+  recursive integer(c_int) function held(s, key, l) result(rc)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    type(c_ptr), intent(out) :: l
+    character(PAXSHM_KEY_MAX + 2, c_char) :: c_key
+
+    l = c_null_ptr
+    call terminate(key, c_key)
+    rc = c_handle(s%handle, c_key, l)
+  end function
+
+  recursive integer(c_int) function write_value(s, key, bytes) result(rc)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key, bytes
+    type(c_ptr) :: l
+
+    rc = held(s, key, l)
+    if (rc == 0) rc = c_lock_set_value(l, bytes, len(bytes, c_size_t))
+  end function
+
+  recursive integer(c_int) function whole_number(given, number) result(rc)
+    class(*), intent(in) :: given
+    integer(int64), intent(out) :: number
+
+    rc = 0
+    select type (given)
+    type is (integer(int32))
+      number = given
+    type is (integer(int64))
+      number = given
+    class default
+      number = 0
+      rc = PAXSHM_EINVAL
+    end select
+  end function
+
   recursive integer(c_int) function acquire_options(timeout, shared, how) result(rc)
     class(*), intent(in), optional :: timeout
     logical, intent(in), optional :: shared
@@ -305,14 +504,21 @@ contains
     if (how%flags /= 0 .and. any(rc == [PAXSHM_EBUSY, PAXSHM_ENETUNREACH])) acquire_result = PAXSHM_ETIMEDOUT
   end function
 
-  ! Makes a C string of a key. The library then refuses a key that is too long, or empty because it contained a NUL.
+  ! The library refuses a key that is too long, or empty because it contained a NUL.
+  recursive integer(c_size_t) function key_length(key) result(length)
+    character(*), intent(in) :: key
+
+    length = min(len_trim(key), PAXSHM_KEY_MAX + 1)
+    if (index(key(:length), c_null_char) > 0) length = 0
+  end function
+
+  ! Makes a C string of a key.
   recursive subroutine terminate(key, c_key)
     character(*), intent(in) :: key
     character(PAXSHM_KEY_MAX + 2, c_char), intent(out) :: c_key
     integer :: length
 
-    length = min(len_trim(key), PAXSHM_KEY_MAX + 1)
-    if (index(key(:length), c_null_char) > 0) length = 0
+    length = int(key_length(key))
     c_key(:length) = key(:length)
     c_key(length + 1:length + 1) = c_null_char
   end subroutine

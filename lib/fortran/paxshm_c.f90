@@ -12,6 +12,9 @@ module paxshm_c
   integer, parameter :: PAXSHM_KEY_MAX = 255
   integer, parameter :: PAXSHM_ADDRESS_MAX = 1023
   integer, parameter :: PAXSHM_MESSAGE_MAX = 4096
+  integer, parameter :: PAXSHM_PERMITS_MAX = 1023
+  integer, parameter :: PAXSHM_VALUE_MAX = 32
+  integer, parameter :: PAXSHM_VALUE_KEY_MAX = 192
   integer, parameter :: PAXSHM_NAME_BYTES = 64
   integer, parameter :: PAXSHM_PROGRAM_BYTES = 16
   integer, parameter :: PAXSHM_PR = 3
@@ -24,6 +27,7 @@ module paxshm_c
   ! Values of ierr: Linux's errno, negated.
   integer, parameter :: PAXSHM_EPERM = -1
   integer, parameter :: PAXSHM_ESRCH = -3
+  integer, parameter :: PAXSHM_EBADF = -9
   integer, parameter :: PAXSHM_EAGAIN = -11
   integer, parameter :: PAXSHM_EBUSY = -16
   integer, parameter :: PAXSHM_EEXIST = -17
@@ -32,8 +36,14 @@ module paxshm_c
   integer, parameter :: PAXSHM_EPIPE = -32
   integer, parameter :: PAXSHM_EDEADLK = -35
   integer, parameter :: PAXSHM_ENAMETOOLONG = -36
+  integer, parameter :: PAXSHM_ENOSYS = -38
+  integer, parameter :: PAXSHM_ENODATA = -61
+  integer, parameter :: PAXSHM_EOVERFLOW = -75
+  integer, parameter :: PAXSHM_EILSEQ = -84
   integer, parameter :: PAXSHM_EMSGSIZE = -90
+  integer, parameter :: PAXSHM_EOPNOTSUPP = -95
   integer, parameter :: PAXSHM_ENETUNREACH = -101
+  integer, parameter :: PAXSHM_ECONNRESET = -104
   integer, parameter :: PAXSHM_ENOTCONN = -107
   integer, parameter :: PAXSHM_ETIMEDOUT = -110
   integer, parameter :: PAXSHM_ECONNREFUSED = -111
@@ -169,6 +179,75 @@ module paxshm_c
       type(c_ptr), value :: s
       character(kind=c_char), intent(in) :: key(*)
       integer(c_int64_t), intent(inout) :: token
+    end function
+
+    integer(c_int) function c_handle(s, key, l) bind(c, name='paxshm_handle')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      type(c_ptr), intent(inout) :: l
+    end function
+
+    integer(c_int) function c_semaphore_ref(s, key, length, limit, l) bind(c, name='paxshm_semaphore_ref')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_size_t), value :: length
+      integer(c_int32_t), value :: limit
+      type(c_ptr), intent(inout) :: l
+    end function
+
+    integer(c_int) function c_lock_unref(l) bind(c, name='paxshm_lock_unref')
+      import
+      type(c_ptr), value :: l
+    end function
+
+    integer(c_int) function c_lock_acquire(l, how, grant) bind(c, name='paxshm_lock_acquire')
+      import
+      type(c_ptr), value :: l
+      type(struct_acquire), intent(in) :: how
+      type(struct_grant), intent(inout) :: grant
+    end function
+
+    integer(c_int) function c_lock_release(l) bind(c, name='paxshm_lock_release')
+      import
+      type(c_ptr), value :: l
+    end function
+
+    integer(c_int) function c_lock_check(l) bind(c, name='paxshm_lock_check')
+      import
+      type(c_ptr), value :: l
+    end function
+
+    integer(c_int) function c_convert(s, key, mode) bind(c, name='paxshm_convert')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_int32_t), value :: mode
+    end function
+
+    integer(c_int) function c_lock_value(l, bytes, capacity, length) bind(c, name='paxshm_lock_value')
+      import
+      type(c_ptr), value :: l
+      character(kind=c_char), intent(inout) :: bytes(*)
+      integer(c_size_t), value :: capacity
+      integer(c_size_t), intent(inout) :: length
+    end function
+
+    integer(c_int) function c_lock_set_value(l, bytes, length) bind(c, name='paxshm_lock_set_value')
+      import
+      type(c_ptr), value :: l
+      character(kind=c_char), intent(in) :: bytes(*)
+      integer(c_size_t), value :: length
+    end function
+
+    integer(c_int) function c_count(s, key, length, by, deadline, before) bind(c, name='paxshm_count')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_size_t), value :: length
+      integer(c_int64_t), value :: by, deadline
+      integer(c_int64_t), intent(inout) :: before
     end function
 
     integer(c_int) function c_register_wait(s, key, length, address, deadline) bind(c, name='paxshm_register_wait')
@@ -325,8 +404,12 @@ contains
     if (.not. c_associated(text)) text = c_strerror(rc)
     call copy_string(text, reason)
     if (rc == PAXSHM_EINVAL) reason = 'bad argument: a blank key or one given twice, a NUL or control &
-      &character, a timeout that is negative or no number, or a reply that nobody expects'
+      &character, a timeout that is negative or no number, a limit outside 1 to 1023, a count that is no integer, &
+      &or a reply that nobody expects'
     if (rc == PAXSHM_EINVAL .and. .not. c_associated(s%handle)) reason = 'the session is not open (call paxshm_open)'
+    if (rc == PAXSHM_EBUSY .and. verb == 'downgrade') reason = 'this thread has locked it more than once'
+    if (rc == PAXSHM_EDEADLK .and. verb == 'count') reason = 'this thread holds its lock'
+    if (rc == PAXSHM_EOVERFLOW .and. verb == 'count') reason = 'the sum would overflow 64 bits'
     if (len_trim(key) == 0) then
       call fail(rc, 'cannot '//verb//': '//reason, ierr, errmsg)
     else

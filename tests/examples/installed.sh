@@ -50,6 +50,16 @@ waits_for_lock() {
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 
+# shares_out_pieces PROGRAM: with an argument it sets a counter. Workers on two hosts then print 0 to 9, each once.
+shares_out_pieces() {
+	status "$1 start" 0 timeout 60 "$1" start
+	PAXSHM_SOCKET=$two timeout 60 "$1" >pieces.far 2>&1 &
+	timeout 60 "$1" >pieces.near 2>&1
+	wait $!
+	[ "$(cut -d ' ' -f 1 pieces.near pieces.far | sort | xargs)" = '0 1 2 3 4 5 6 7 8 9' ] ||
+		fail "$1: $(cat pieces.near pieces.far)"
+}
+
 # hands_out_tickets PROGRAM: a server on host 1 answers clients on host 2, of which the first is early.
 hands_out_tickets() {
 	PAXSHM_SOCKET=$two timeout 60 "$1" >tickets.out 2>&1 &

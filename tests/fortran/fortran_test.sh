@@ -26,7 +26,7 @@ status layout.f90 0 sh -c "$FC layout.f90 -o layout && ./layout >layout.f90.out"
 status 'constants and structures are those of paxshm.h' 0 diff layout.c.out layout.f90.out
 grep -q '^struct_grant.token 8$' layout.c.out && grep -q '^PAXSHM_ESTALE -' layout.c.out || fail 'nothing was compared'
 
-for file in append.f90 'Build and run' 'compile the source' threads.f90 tickets.f90; do recipe "$file"; done
+for file in append.f90 'Build and run' 'compile the source' threads.f90 pieces.f90 tickets.f90; do recipe "$file"; done
 status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(wc -l <results.txt)" = 3 ] || fail "three programs wrote: $(cat results.txt)"
 status 'compile the source' 0 sh -e 'compile the source'
@@ -37,11 +37,12 @@ says 'an error without ierr' "^paxshm: .*$work/none"
 status paxshm.f90 0 $FC $strict -c "$src/paxshm.f90"
 # gfortran keeps some hidden variables in static memory, where threads would share them.
 ! nm paxshm.o | grep ' b ' || fail 'the module has static variables'
-for program in threads.f90 tickets.f90 "$top/tests/fortran/module.f90"; do
+for program in threads.f90 pieces.f90 tickets.f90 "$top/tests/fortran/module.f90"; do
 	status "$program" 0 $FC $strict "$program" paxshm.o -o "$(basename "$program" .f90)" $flags
 done
 status threads.f90 0 env OMP_NUM_THREADS=4 ./threads
 [ "$(sort -u out | grep -c '^writing with token')" = 4 ] || fail "four threads wrote: $(cat out)"
+shares_out_pieces ./pieces
 hands_out_tickets ./tickets
 
 status module.f90 0 env OMP_WAIT_POLICY=passive timeout 100 ./module
