@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The C++ interface is one header, so installing it needs no C++ compiler.
+# The C++ interface is only headers, so installing it needs no C++ compiler.
+
+CXX_HEADERS := paxshm.hpp paxshm_semaphore.hpp
 
 .PHONY: install-cxx uninstall-cxx
 install-files: install-cxx
 uninstall: uninstall-cxx
 
 install-cxx:
-	$(INSTALL) -D -m 644 lib/cxx/paxshm.hpp $(DESTDIR)$(INCLUDEDIR)/paxshm.hpp
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(INCLUDEDIR) $(addprefix lib/cxx/,$(CXX_HEADERS))
 
 uninstall-cxx:
-	rm -f $(DESTDIR)$(INCLUDEDIR)/paxshm.hpp
+	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(CXX_HEADERS))

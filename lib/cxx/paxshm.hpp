@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// paxshm for C++17: mutexes that exclude the threads of all processes of a cluster, and names and messages.
+// paxshm for C++17: mutexes that exclude the threads of all processes of a cluster, counters, names and messages.
 //
 //	paxshm::mutex results("results.h5");
 //	std::scoped_lock hold(results);
@@ -110,11 +110,23 @@ template <class Clock, class Duration> seconds time_left(const std::chrono::time
 	return wide(end.time_since_epoch()) - wide(Clock::now().time_since_epoch());
 }
 
+// The library waits by the monotonic clock. `Clock` may be slower, or may have been set back meanwhile.
+template <class Clock, class Duration, class Attempt>
+auto try_until(const std::chrono::time_point<Clock, Duration> &end, const Attempt &attempt)
+{
+	for (seconds left = time_left(end);;)
+		if (auto result = attempt(left); result || (left = time_left(end)) <= seconds::zero())
+			return result;
+}
+
 class key_lock;
 
 } // namespace detail
 
+class counter;
 class multi_mutex;
+class permit;
+class semaphore;
 
 // Refers to a session, and does not own it: the process's default session, or one that the caller has opened. The
 // default session opens on first use, and again in a forked child or after it has ended.
@@ -213,7 +225,10 @@ public:
 
 private:
 	friend class detail::key_lock;
+	friend class counter;
 	friend class multi_mutex;
+	friend class permit;
+	friend class semaphore;
 
 	// Null before the first use of the default session.
 	paxshm_session *current() const noexcept
@@ -241,10 +256,15 @@ private:
 		return rc >= 0;
 	}
 
-	// A message is never sent twice, so the session is tested before the call.
+	// For a call that must not be repeated: a message would be sent twice, or a counter would skip a number.
+	paxshm_session *tested() const
+	{
+		return given_ || detail::usable(current()) ? current() : detail::renew_default_session();
+	}
+
 	template <class Call> void to_name(const char *verb, std::string_view name, const Call &c_call) const
 	{
-		paxshm_session *s = given_ || detail::usable(current()) ? current() : detail::renew_default_session();
+		paxshm_session *s = tested();
 		paxshm_name n;
 		int rc = paxshm_name_init(&n, name.data(), name.size(), nullptr);
 
@@ -353,16 +373,10 @@ private:
 		return static_cast<Mutex &>(*this);
 	}
 
-	// The library waits by the monotonic clock. `Clock` may be slower, or may have been set back meanwhile.
 	template <class Clock, class Duration>
 	bool acquire_until(paxshm_mode mode, const std::chrono::time_point<Clock, Duration> &end)
 	{
-		seconds left = time_left(end);
-
-		while (!self().acquire(mode, left))
-			if ((left = time_left(end)) <= seconds::zero())
-				return false;
-		return true;
+		return try_until(end, [&](seconds left) { return self().acquire(mode, left); });
 	}
 };
 
@@ -406,6 +420,26 @@ public:
 		return owner_died_.load(std::memory_order_relaxed);
 	}
 
+	// The bytes beside the lock; empty if it has none. This thread holds the lock, in any mode.
+	std::string value() const
+	{
+		char bytes[PAXSHM_VALUE_MAX];
+		std::size_t len = 0;
+
+		as_holder("read the value of", [&](paxshm_lock_handle *l) {
+			const int rc = paxshm_lock_value(l, bytes, sizeof(bytes), &len);
+			return rc == -ENODATA ? 0 : rc;
+		});
+		return std::string(bytes, len);
+	}
+
+	// Stores up to 32 bytes, which outlast the unlock; none erases the value. This thread holds the lock exclusively.
+	void set_value(std::string_view bytes)
+	{
+		as_holder("set the value of",
+			  [&](paxshm_lock_handle *l) { return paxshm_lock_set_value(l, bytes.data(), bytes.size()); });
+	}
+
 	const std::string &key() const noexcept
 	{
 		return key_;
@@ -414,9 +448,28 @@ public:
 protected:
 	~key_lock() = default;
 
+	// Makes this thread's exclusive lock a shared one, with no writer in between. Either unlock then releases it.
+	void downgrade()
+	{
+		paxshm_session *s = session_.current();
+
+		if (const int rc = s ? paxshm_convert(s, key_.c_str(), PAXSHM_PR) : -ESTALE; rc < 0)
+			session_.fail(rc, "downgrade", key_);
+	}
+
 private:
 	friend class lockable<key_lock>;
 	friend class paxshm::multi_mutex;
+
+	template <class Call> void as_holder(const char *verb, const Call &c_call) const
+	{
+		paxshm_session *s = session_.current();
+		paxshm_lock_handle *l = nullptr;
+		int rc = s ? paxshm_handle(s, key_.c_str(), &l) : -ESTALE;
+
+		if (rc < 0 || (rc = c_call(l)) < 0)
+			session_.fail(rc, verb, key_);
+	}
 
 	bool acquire(paxshm_mode mode, seconds timeout)
 	{
@@ -455,6 +508,7 @@ public:
 class shared_mutex : public detail::key_lock
 {
 public:
+	using key_lock::downgrade;
 	using key_lock::key_lock;
 	using lockable::lock_shared;
 	using lockable::try_lock_shared;
@@ -535,6 +589,53 @@ private:
 	const session session_;
 	std::deque<mutex> mutexes_; // a mutex cannot be moved
 	std::vector<const char *> keys_;
+};
+
+// Like std::atomic<std::int64_t>. It exists from the first store() on, and gives no number twice.
+class counter
+{
+public:
+	// Contacts no agent. The key is as for mutex, and has at most 192 bytes.
+	explicit counter(std::string key, session in = session()) : mutex_(std::move(key), in), session_(in)
+	{
+	}
+
+	void store(std::int64_t number)
+	{
+		std::lock_guard hold(mutex_);
+		mutex_.set_value(std::to_string(number));
+	}
+
+	// Returns the number before the addition.
+	std::int64_t fetch_add(std::int64_t by, seconds timeout = forever)
+	{
+		const std::string &key = mutex_.key();
+		std::int64_t before = 0;
+		const int rc = paxshm_count(session_.tested(), key.data(), key.size(), by,
+					    detail::deadline_after(timeout), &before);
+
+		if (rc == -EOVERFLOW)
+			throw error(rc, "cannot count \"" + key + "\": the sum would overflow 64 bits");
+		if (rc == -EDEADLK)
+			throw error(rc, "cannot count \"" + key + "\": this thread holds its mutex");
+		if (rc < 0)
+			session_.fail(rc, "count", key);
+		return before;
+	}
+
+	std::int64_t operator++(int)
+	{
+		return fetch_add(1);
+	}
+
+	std::int64_t load()
+	{
+		return fetch_add(0);
+	}
+
+private:
+	mutex mutex_;
+	const session session_;
 };
 
 } // namespace paxshm

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// paxshm.hpp against a cluster of three hosts; cxx_test.sh runs it. The last tests end two of the hosts.
-#include <paxshm.hpp>
+// The C++ headers against a cluster of three hosts; cxx_test.sh runs it. The last tests end two of the hosts.
+#include <paxshm_semaphore.hpp>
 
 #include <condition_variable>
 #include <cstdio>
@@ -19,6 +19,7 @@ using std::chrono::steady_clock;
 #define THROWS(code, words, statement) check(throws(code, words, [&] { statement; }), #statement, __LINE__)
 
 static_assert(!std::is_copy_constructible_v<paxshm::mutex> && !std::is_move_assignable_v<paxshm::shared_mutex>);
+static_assert(!std::is_copy_constructible_v<paxshm::permit> && std::is_nothrow_move_assignable_v<paxshm::permit>);
 static_assert(noexcept(std::declval<paxshm::shared_mutex>().unlock_shared()));
 static_assert(std::is_nothrow_copy_constructible_v<paxshm::error>);
 
@@ -254,6 +255,90 @@ void readers_share(paxshm_session *remote)
 	CHECK(std::unique_lock(far, 60s));
 }
 
+void a_writer_becomes_a_reader(paxshm_session *remote)
+{
+	paxshm::shared_mutex m("convert"), far("convert", remote);
+
+	THROWS(ESTALE, "cannot downgrade \"convert\"", m.downgrade());
+	{
+		std::unique_lock hold(m);
+		const std::uint64_t token = m.token();
+
+		CHECK(!far.try_lock_shared());
+		m.downgrade();
+		CHECK(m.token() == token && std::shared_lock(far, 60s));
+		CHECK(!far.try_lock());
+	}
+	CHECK(!paxshm::lock_was_lost() && std::unique_lock(far, 60s));
+}
+
+void permits_have_their_own_numbers(paxshm_session *remote)
+{
+	const paxshm::semaphore here("permits", 2), there("permits", 2, remote);
+	paxshm::permit first = here.acquire(), second = here.try_acquire_until(steady_clock::now() + 60s), none;
+
+	THROWS(EINVAL, "1 to 1023 permits, not 0", paxshm::semaphore("k", 0));
+	THROWS(EINVAL, "not 1024", paxshm::semaphore("k", PAXSHM_PERMITS_MAX + 1));
+	THROWS(EINVAL, "empty", paxshm::semaphore("", 1));
+	THROWS(ESTALE, "not held", none.token());
+	CHECK(first.number() == 0 && second.number() == 1 && first.token() < second.token() && !none);
+	CHECK(!here.try_acquire() && !there.try_acquire_for(20ms) && !there.try_acquire_until(slow_clock::now() + 5ms));
+	in_threads(1, [&] { first.release(); });
+	CHECK(!first && there.acquire().number() == 0);
+	in_child([&] {
+		second.release();
+		CHECK(paxshm::lock_was_lost());
+		first = here.acquire(); // the child dies with it
+		CHECK(first.number() == 0);
+	});
+	first = there.acquire();
+	second = std::move(first);
+	CHECK(second.number() == 0 && here.acquire().number() == 1 && !paxshm::lock_was_lost());
+}
+
+void a_value_outlasts_the_unlock(paxshm_session *remote)
+{
+	const std::string bytes = std::string(PAXSHM_VALUE_MAX - 1, '\0') + ' ';
+	paxshm::shared_mutex m("value"), far("value", remote);
+
+	THROWS(ESTALE, "not held", m.value());
+	m.lock();
+	CHECK(m.value().empty());
+	THROWS(EMSGSIZE, "32", m.set_value(bytes + 'x'));
+	m.set_value(bytes);
+	in_threads(1, [&] { THROWS(ESTALE, "not held", m.set_value("another thread")); });
+	m.unlock();
+	far.lock_shared();
+	CHECK(far.value() == bytes);
+	THROWS(EBADF, "shared", far.set_value("reader"));
+	far.unlock_shared();
+	THROWS(EILSEQ, "number", paxshm::counter("value").load());
+	std::lock_guard hold(m);
+	m.set_value({});
+	CHECK(m.value().empty());
+}
+
+void a_counter_gives_no_number_twice(paxshm_session *remote)
+{
+	paxshm::counter here("counter"), there("counter", remote);
+	paxshm::mutex m("counter", remote);
+	std::atomic<int> seen[40] = {};
+
+	THROWS(ENODATA, "cannot count \"counter\"", here++);
+	here.store(0);
+	in_threads(4, [&] {
+		for (int i = 0; i < 10; i++)
+			CHECK(seen[i % 2 ? here++ : there++]++ == 0);
+	});
+	CHECK(here.fetch_add(-50) == 40 && there.load() == -10);
+	there.store(INT64_MAX);
+	THROWS(EOVERFLOW, "64 bits", here++);
+	in_child([&] { CHECK(here.load() == INT64_MAX); });
+	std::lock_guard hold(m);
+	THROWS(ETIMEDOUT, "deadline", here.fetch_add(-1, 20ms));
+	THROWS(EDEADLK, "holds its mutex", there.load());
+}
+
 void a_condition_variable_releases_the_lock()
 {
 	paxshm::mutex m("queue");
@@ -366,6 +451,10 @@ int main()
 	a_multi_mutex_locks_all_or_none(remote);
 	waits_end_at_their_time(remote);
 	readers_share(remote);
+	a_writer_becomes_a_reader(remote);
+	permits_have_their_own_numbers(remote);
+	a_value_outlasts_the_unlock(remote);
+	a_counter_gives_no_number_twice(remote);
 	a_condition_variable_releases_the_lock();
 	a_child_has_its_own_session();
 	a_fork_while_a_thread_opens_the_session_does_not_hang();
