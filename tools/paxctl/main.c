@@ -21,6 +21,8 @@ static const struct command {
 	{ "job", command_job, false, false },
 	{ "serve", command_serve, false, false },
 	{ "lock", command_lock, false, false },
+	{ "value", command_value, true, false },
+	{ "count", command_count, true, false },
 	{ "run", command_run, false, true },
 	{ "ensure", command_ensure, true, true },
 	{ "holder", command_holder, true, false },
@@ -110,6 +112,8 @@ int main(int argc, char **argv)
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD under the lock KEY; -j N: at most N at a time\n"
 		       "  holder KEY           show which process holds KEY\n"
+		       "  value KEY [VALUE]    print or set the value beside the lock KEY\n"
+		       "  count KEY            print the next number of the counter KEY\n"
 		       "\n"
 		       "Names: one program in the cluster, found by a key:\n"
 		       "  run NAME -- CMD      run CMD under NAME, or stand by until it is free\n"

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/common/value_command.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "lib/base/enclosing.h"
+#include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/common/conflict.h"
+#include "tools/paxctl/common/print_process.h"
+
+error_t value_command_parse(struct value_command *c, int key, char *arg, struct argp_state *state)
+{
+	switch (key) {
+	case ARGP_KEY_INIT: state->child_inputs[0] = c->common; return 0;
+	case 'w':
+		if (parse_seconds(state, arg) <= 0)
+			argp_error(state, "-w must be more than 0, because the cluster needs time to answer");
+		c->deadline_ns = parse_deadline(state, arg);
+		return 0;
+	case ARGP_KEY_ARG:
+		if (c->common->key)
+			argp_error(state, "unexpected \"%s\": quote an argument that contains spaces", arg);
+		if (!*arg || strlen(arg) > PAXSHM_VALUE_KEY_MAX)
+			argp_error(state, "the key of a value has 1 to %d bytes; this one has %zu",
+				   PAXSHM_VALUE_KEY_MAX, strlen(arg));
+		c->common->key = arg;
+		escape_key(arg, strlen(arg), c->key_text);
+		return 0;
+	case ARGP_KEY_END:
+		if (!c->common->key)
+			argp_error(state, "no key given");
+		return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
+}
+
+/* Another host names one holder at most, so a shared lock or a permit there may be missed. */
+static bool is_held_with(const struct value_command *c, uint64_t token)
+{
+	const char *key = c->common->key;
+	struct paxshm_who who = PAXSHM_INIT(who);
+	struct people holders = { 0 };
+	bool held = paxshm_holder(c->s, key, strlen(key), 0, &who) == 0 && who.token == token;
+
+	if (!held)
+		(void)people_find(c->s, key, strlen(key), SHARE_LOCK, &holders);
+	for (size_t i = 0; i < holders.n; i++)
+		held |= holders.at[i].who.token == token;
+	free(holders.at);
+	return held;
+}
+
+/* The environment alone does not say so: a background process keeps it after the lock's release. */
+static bool is_enclosed(const struct value_command *c)
+{
+	uint64_t wanted = enclosing_hash(paxshm_space(c->s), c->common->key, strlen(c->common->key)), hash, token;
+
+	for (const char *item = getenv(ENCLOSING_VARIABLE); item && *item; item = strchr(item + 1, ' '))
+		if (sscanf(item, " 1:%" SCNx64 ":%" SCNu64, &hash, &token) == 2 && hash == wanted &&
+		    is_held_with(c, token))
+			return true;
+	return false;
+}
+
+void value_command_open(struct value_command *c)
+{
+	c->s = await_session_or_exit(c->common, 0, c->deadline_ns);
+	if (!is_enclosed(c))
+		return;
+	fprintf(stderr,
+		"paxctl: %s: this command would wait for the paxctl lock around it, which holds the same key: "
+		"give that lock another key\n",
+		c->key_text);
+	paxshm_close(c->s);
+	exit(EXIT_USAGE);
+}
+
+static int say(const struct value_command *c, int status, const char *text)
+{
+	fprintf(stderr, "paxctl: %s: %s\n", c->key_text, text);
+	return status;
+}
+
+int value_command_fail(const struct value_command *c, int rc)
+{
+	switch (rc) {
+	case -ENODATA:
+		return say(c, EXIT_NO_VALUE,
+			   "the key has no value: it was never set, was deleted, or was lost in a restart of the "
+			   "whole cluster (paxctl value KEY VALUE sets it)");
+	case -EILSEQ:
+		return say(c, EXIT_BAD_VALUE,
+			   "the value is not a decimal number of 64 bits (paxctl value KEY prints it)");
+	case -EOVERFLOW: return say(c, EXIT_BAD_VALUE, "the sum does not fit into 64 bits; the counter is unchanged");
+	case -ECONNRESET:
+		return say(c, EXIT_LOST,
+			   "this host lost touch with the cluster, and a number may have been skipped: try again");
+	case -ETIMEDOUT:
+		return conflict_report(&(struct wanted){ .s = c->s, .key = c->common->key }, rc,
+				       &(struct paxshm_who){ 0 });
+	default: return fail_for_room(c->s, c->key_text, rc);
+	}
+}
