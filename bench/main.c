@@ -37,10 +37,10 @@ enum {
 };
 
 static const struct bench_case *const cases[] = {
-	&case_quorum,     &case_local,   &case_contended, &case_handoff, &case_fairness, &case_lookup,
-	&case_throughput, &case_warm,    &case_table,     &case_repair,  &case_crowd,    &case_message,
-	&case_names,      &case_link,    &case_sealed,    &case_death,   &case_failover, &case_power,
-	&case_takeover,   &case_catchup, &case_scale,     &case_spaces,  &case_peers,
+	&case_quorum,     &case_permit, &case_local, &case_contended, &case_handoff, &case_fairness, &case_lookup,
+	&case_throughput, &case_warm,   &case_table, &case_repair,    &case_crowd,   &case_message,  &case_names,
+	&case_link,       &case_sealed, &case_death, &case_failover,  &case_power,   &case_takeover, &case_catchup,
+	&case_scale,      &case_spaces, &case_peers, &case_counter,
 };
 
 static const struct argp_option options[] = {
@@ -50,8 +50,8 @@ static const struct argp_option options[] = {
 	{ "pin", OPTION_PIN, NULL, 0, "Give each started host a core, shared with the programs that use it", 0 },
 	{ "seconds", OPTION_SECONDS, "S", 0, "Time to measure each figure, and each limit (default 2)", 1 },
 	{ "rate", OPTION_RATE, "R", 0, "Open loop: R operations per second, each timed from when it was due", 1 },
-	{ "processes", OPTION_PROCESSES, "N", 0, "Number of processes in throughput, fairness and peers (default 16)",
-	  1 },
+	{ "processes", OPTION_PROCESSES, "N", 0,
+	  "Number of processes in throughput, fairness, peers and counter (default 16)", 1 },
 	{ "keys", OPTION_KEYS, "N", 0,
 	  "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 1000000)", 1 },
 	{ "observers", OPTION_OBSERVERS, "N", 0, "Maximum number of observers in scale (default 250)", 1 },

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* quorum_plan: a process that acquires locks which the cluster must grant (quorum.h). */
 #include <sched.h>
+#include <string.h>
 #include <sys/resource.h>
 
 #include "bench/cases/quorum.h"
 #include "bench/harness/member.h"
 #include "bench/harness/sync.h"
 
-#define HELD 256u /* acquired before they are released */
 #define REST_MS 50u
 #define ELECTION_MS 2000u /* so long nobody may lead */
 
@@ -20,13 +20,26 @@ static void quorum_begin(struct worker *w, const void *with)
 	member_open(w, q->cluster, q->host);
 }
 
+static bool next_handle(struct worker *w, const struct quorum_with *q, paxshm_session *s, paxshm_lock_handle **ret_lock)
+{
+	static char key[MEMBER_KEY];
+
+	if (!q->same_key || !key[0])
+		member_fresh_key(w, "quorum", key);
+	if (!q->limit)
+		return member_ref(w, s, key, ret_lock) == 0;
+	int rc = paxshm_semaphore_ref(s, key, strlen(key), q->limit, ret_lock);
+
+	if (rc < 0)
+		worker_fail(w, "semaphore %s: %s", key, paxshm_strerror(rc));
+	return rc == 0;
+}
+
 static bool acquire_one(struct worker *w, const struct quorum_with *q, paxshm_session *s, paxshm_lock_handle **ret_lock)
 {
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
-	char key[MEMBER_KEY];
 
-	member_fresh_key(w, "quorum", key);
-	if (member_ref(w, s, key, ret_lock) < 0)
+	if (!next_handle(w, q, s, ret_lock))
 		return false;
 	uint64_t before = member_applied(w, s);
 	uint64_t start = worker_start_ns(w);
@@ -65,7 +78,7 @@ static void quorum_turn(struct worker *w, const void *with)
 	const struct quorum_with *q = with;
 	struct member *m = w->own;
 	paxshm_session *s = await_part(w, q->part);
-	paxshm_lock_handle *held[HELD];
+	paxshm_lock_handle *held[QUORUM_HELD];
 	uint64_t errors = w->errors;
 
 	if (!s) {
@@ -78,7 +91,7 @@ static void quorum_turn(struct worker *w, const void *with)
 	while (w->errors == errors && worker_goes_on(w)) {
 		unsigned n = 0;
 
-		while (n < HELD && w->errors == errors && worker_goes_on(w) && acquire_one(w, q, s, &held[n]))
+		while (n < QUORUM_HELD && w->errors == errors && worker_goes_on(w) && acquire_one(w, q, s, &held[n]))
 			n++;
 		uint64_t from = now_ns();
 		for (unsigned i = 0; i < n; i++)

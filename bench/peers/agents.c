@@ -170,9 +170,33 @@ static bool pairs(struct worker *w, const struct peer_batch *batch)
 	return true;
 }
 
+static bool zero(struct worker *w)
+{
+	struct member *m = w->own;
+
+	if (!acquire(w, PEER_COUNTER_KEY))
+		return false;
+	int rc = paxshm_lock_set_value(m->lock[0], "0", 1);
+
+	if (rc < 0)
+		worker_fail(w, "set value: %s", paxshm_strerror(rc));
+	return release(w, PEER_COUNTER_KEY) && rc == 0;
+}
+
+static bool draw(struct worker *w, int64_t *ret_number)
+{
+	struct member *m = w->own;
+	int rc =
+		paxshm_count(m->home, PEER_COUNTER_KEY, PEER_KEY, 1, paxshm_deadline_ms(MEMBER_TIMEOUT_MS), ret_number);
+
+	if (rc < 0)
+		worker_fail(w, "count: %s", paxshm_strerror(rc));
+	return rc == 0;
+}
+
 #define PAXSHM_PEER \
 	.replicates = true, .encrypts = true, .after_death = "freed at once", .keeps = CLAIMS, .acquire = acquire, \
-	.release = release, .pairs = pairs, .after_turn = member_look, .close = member_end
+	.release = release, .pairs = pairs, .after_turn = member_look, .close = member_end, .zero = zero, .draw = draw
 
 const struct peer peer_voters = {
 	.name = "paxshm, voters", .start = start_voters, .stop = stop_voters, .open = open_voter, PAXSHM_PEER

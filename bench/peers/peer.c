@@ -16,6 +16,14 @@ bool peer_unavailable(struct peer_status *status, enum peer_state state, const c
 	return false;
 }
 
+void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status)
+{
+	if (status->state == PEER_MISSING)
+		bench_left_out(bench, peer->name, status->why);
+	else if (status->state == PEER_FAILED)
+		report_failure(&b->report, bench, peer->name, "us", status->why);
+}
+
 bool peer_load(const char *soname, const char *package, const struct peer_symbol *symbols, size_t n,
 	       struct peer_status *status)
 {

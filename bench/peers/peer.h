@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peer: a lock service that `paxbench peers` measures, paxshm included. A peer starts its servers and offers acquire
+ * peer: a lock service that `paxbench peers` and `counter` measure, paxshm included. A peer starts its servers and offers acquire
  * and release. The loops that call and time them are the same for all peers (cell.h).
  *
  * Used by: all of bench/peers, tests.
@@ -14,7 +14,9 @@
 #define PEER_BATCH 128u /* acquires that one program has in flight */
 #define PEER_KEY 24u    /* bytes of a key without its NUL */
 #define PEER_HOT_KEY "the-key-that-all-request"
-#define PEER_TIMEOUT_S 10 /* for an answer of a server */
+#define PEER_COUNTER_KEY "the-counter-that-all-use"
+#define PEER_AGENTS "own, 3 voters, and 3 voters with 3 observers, on this machine" /* for the header */
+#define PEER_TIMEOUT_S 10                                                           /* for an answer of a server */
 
 enum work {
 	WORK_COLD,     /* one program takes fresh keys; the acquire is timed */
@@ -62,6 +64,10 @@ struct peer {
 	void (*after_turn)(struct worker *w);                            /* may be NULL */
 	void (*close)(struct worker *w, const void *with);               /* may be NULL */
 
+	/* For the case counter, on PEER_COUNTER_KEY. draw() adds 1, and returns the number before that. */
+	bool (*zero)(struct worker *w); /* NULL: the counter begins at 0 by itself */
+	bool (*draw)(struct worker *w, int64_t *ret_number);
+
 	/* Instead of workers, for a peer whose programs paxbench cannot fork. These fill the cell's series. */
 	void (*begin)(struct cell *c);
 	void (*turn)(struct cell *c, unsigned round, uint64_t ns);
@@ -77,6 +83,9 @@ static inline int peer_core(unsigned i)
 {
 	return (int)((i + 1) % PEER_HOSTS);
 }
+
+/* Says why a peer that is not ready has no rows in this case. */
+void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status);
 
 /* Sets the state, and why it is not PEER_READY. Returns false. */
 bool peer_unavailable(struct peer_status *status, enum peer_state state, const char *format, ...)

@@ -171,10 +171,7 @@ static void start_peers(struct bench *b, struct comparison *c)
 		peers[i]->start(b, status);
 		if (status->state == PEER_READY)
 			peer_prepare(peers[i], b->keys, status);
-		if (status->state == PEER_MISSING)
-			bench_left_out("peers", peers[i]->name, status->why);
-		else if (status->state == PEER_FAILED)
-			report_failure(&b->report, "peers", peers[i]->name, "us", status->why);
+		peer_report_absence(b, "peers", peers[i], status);
 	}
 }
 
@@ -206,7 +203,7 @@ static int run(struct bench *b)
 		return 0;
 	}
 	if (!r->told_header)
-		strcpy(r->header.agents, "own, 3 voters, and 3 voters with 3 observers, on this machine");
+		strcpy(r->header.agents, PEER_AGENTS);
 	start_peers(b, &c);
 	measure(b, &c);
 	for (unsigned i = 0; i < PEERS; i++)

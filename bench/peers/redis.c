@@ -6,6 +6,8 @@
  *	replicated   the same on a primary with two replicas, with WAIT for one of them in the same write as the SET
  *	queue        BLPOP and RPUSH of a token: waiters sleep and are served in order, but nothing expires
  *
+ * The counter is INCR, replicated in the same way.
+ *
  * Where there is a choice, Redis gets the faster one. It writes nothing to disk. A release is a plain DEL, without the
  * script that first compares the holder, and does not wait for a replica.
  */
@@ -261,7 +263,7 @@ static void append_wait(void)
 
 static bool replica_has_it(void)
 {
-	return !client.replicated || confirmed(&client, "no replica acknowledged the lock");
+	return !client.replicated || confirmed(&client, "no replica acknowledged the write");
 }
 
 static bool acquire(struct worker *w, const char *key)
@@ -305,6 +307,14 @@ static bool pairs(struct worker *w, const struct peer_batch *batch)
 	return checked(w, ok && replica_has_it());
 }
 
+static bool draw(struct worker *w, int64_t *ret_number)
+{
+	APPEND(&client, "INCR", PEER_COUNTER_KEY);
+	append_wait();
+	*ret_number = reply(&client) - 1;
+	return checked(w, *ret_number >= 0 && replica_has_it());
+}
+
 static bool acquire_token(struct worker *w, const char *key)
 {
 	(void)key;
@@ -323,7 +333,8 @@ const struct peer peer_redis = {
 };
 
 const struct peer peer_redis_replicated = { REPLICATED,         .start = start_replicated, .open = open_replicated,
-					    .acquire = acquire, .release = release,        .pairs = pairs };
+					    .acquire = acquire, .release = release,        .pairs = pairs,
+					    .draw = draw };
 
 const struct peer peer_redis_queue = { QUEUE, .start = start_queue, .open = open_queue, .acquire = acquire_token,
 				       .release = release_token };

@@ -3,7 +3,7 @@
  * server: the processes of other lock services, their private folder and their ports. However paxbench ends, the kernel
  * kills these processes and a shell removes the folder.
  *
- * Used by: peers, redis, etcd, mpi, flock.
+ * Used by: peers, counter, redis, etcd, mpi, flock.
  */
 #ifndef PAXSHM_BENCH_PEERS_SERVER_H
 #define PAXSHM_BENCH_PEERS_SERVER_H

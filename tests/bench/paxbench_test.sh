@@ -54,7 +54,7 @@ quick='--seconds 0.1 --keys 50 --processes 4 --observers 1'
 # ---- what is asked for ----
 
 status 'list' 0 paxbench --list
-for case in quorum local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power; do says out "^$case "; done
+for case in quorum permit local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power; do says out "^$case "; done
 status 'no case' 64 paxbench
 status 'unknown case' 64 paxbench quorun
 says err 'no case "quorun"'
@@ -111,12 +111,13 @@ status 'nobody to link with' 69 paxbench link --to=nowhere
 
 # shellcheck disable=SC2086
 status 'all' 0 paxbench all --cluster 3 $quick --save saved --json
-for case in quorum local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power limit; do says out "^{\"bench\":\"$case\","; done
+for case in quorum permit local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power limit; do says out "^{\"bench\":\"$case\","; done
 head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":' || fail 'all: no header'
 says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
 fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*}'
 [ "$(sed 1d out | grep -cvx "$fields")" = 0 ] || fail 'all: a row has other fields'
 for row in leader voter observer 'voter, two cores'; do says out "\"quorum\",\"metric\":\"$row\""; done
+for row in leader voter observer 'voter, one key'; do says out "\"permit\",\"metric\":\"$row\".*\"limit_name\":\"cold exclusive\""; done
 for row in 'same host' 'same host, slept' 'other host' 'other host, rested' 'between observers'; do
 	says out "\"handoff\",\"metric\":\"$row\""
 done

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxbench peers against the real peers that are installed (scripts/deps peers): each brings its rows, one that is missing
+# paxbench peers and counter against the real peers that are installed (scripts/deps peers): each brings its rows, one that is missing
 # or broken is named, and nothing is left behind. Nothing here looks at how fast anything is.
 set -u
 
@@ -92,6 +92,16 @@ if command -v gnuplot >/dev/null; then
 else
 	echo 'not tried: the picture of paxbench peers (no gnuplot)'
 fi
+
+# ---- counters ----
+
+# shellcheck disable=SC2086
+"$BUILD/paxbench" counter $quick --json >out 2>err || fail "counter: exit $?"
+left_nothing counter
+for hosts in voters observers; do
+	says out "^{\"bench\":\"counter\",\"metric\":\"paxshm, $hosts\",\"unit\":\"1/s\",\"p50\":[0-9.]*[1-9]"
+	[ -z "$redis" ] || says out "\"paxshm, $hosts\".*\"limit_name\":\"Redis, replicated\",\"limit\":[^,]*,\"ratio\":[0-9]"
+done
 
 # ---- none is installed, but for a Redis that does not start ----
 

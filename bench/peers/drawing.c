@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "bench/peers/drawing.h"
+
+#include <inttypes.h>
+
+#include "bench/harness/sync.h"
+
+#define WORD_BITS 32
+
+static void program_begin(struct worker *w, const void *with)
+{
+	const struct peer *peer = ((const struct drawing *)with)->peer;
+
+	if (crew_pins)
+		worker_pin(0, peer_core(w->index));
+	if (peer->open(w, WORK_PROGRAMS) && w->index == 0 && peer->zero)
+		peer->zero(w);
+}
+
+static bool mark(struct worker *w, const struct drawing *d, int64_t number)
+{
+	uint32_t *given = worker_shared(w);
+
+	if (number < 0 || number >= d->numbers) {
+		worker_fail(w, "the number %" PRId64 " is out of range", number);
+		return false;
+	}
+	uint32_t bit = 1u << number % WORD_BITS;
+	bool is_new = !(or_relaxed(&given[number / WORD_BITS], bit) & bit);
+
+	if (!is_new)
+		worker_fail(w, "the number %" PRId64 " was given twice", number);
+	return is_new;
+}
+
+static void program_turn(struct worker *w, const void *with)
+{
+	const struct drawing *d = with;
+
+	/* At least once: on a busy machine a short turn can be over before this process runs. */
+	do {
+		uint64_t start = now_ns();
+		int64_t number;
+
+		if (!d->peer->draw(w, &number) || !mark(w, d, number))
+			break;
+		worker_saw(w, start, now_ns());
+	} while (worker_goes_on(w));
+	if (d->peer->after_turn)
+		d->peer->after_turn(w);
+}
+
+struct series *drawing_series(const struct drawing *d)
+{
+	struct crew_plan plan = { .name = d->peer->name,
+				  .n = d->programs,
+				  .begin = program_begin,
+				  .turn = program_turn,
+				  .end = d->peer->close,
+				  .with = d,
+				  .shared_bytes = ((size_t)d->numbers / WORD_BITS + 1) * sizeof(uint32_t) };
+
+	return series_new(&plan);
+}
