@@ -16,6 +16,7 @@
 #include "tests/storm/fault.h"
 #include "tests/storm/history.h"
 #include "tests/storm/hostile.h"
+#include "tests/storm/overlap.h"
 #include "tests/storm/permanent.h"
 #include "tests/storm/tally.h"
 
@@ -228,7 +229,7 @@ static bool is_empty(unsigned n)
 	int rc;
 
 	while ((rc = paxshm_next_lock(rig_watch(n), &cursor, &info)) == 1)
-		if (info.owner.host_id || info.waiting)
+		if (info.owner.host_id || info.waiting || (info.limit && info.holders))
 			return false;
 	return rc == 0;
 }
@@ -269,6 +270,45 @@ static void save_times(void)
 	fclose(file);
 }
 
+static struct overlap_verdict judge_overlaps(struct history_turn *turns, size_t n)
+{
+	struct overlap_verdict v = overlap_judge(turns, n, LEASES);
+
+	fprintf(stderr, "storm: %zu permits, %zu of them the last free one; %zu conversions, %zu values read\n",
+		v.permits, v.filled, v.conversions, v.values);
+	if (v.fault)
+		fprintf(stderr, "storm: %s\n", v.text);
+	return v;
+}
+
+static struct draw_verdict judge_draws(void)
+{
+	size_t n;
+	struct draw *draws = crew_draws(&n);
+	struct draw_verdict v = draw_judge(draws, n);
+
+	fprintf(stderr, "storm: %zu numbers drawn in %u eras; %zu draws found no counter, %zu failed otherwise\n",
+		v.numbers, v.eras, v.missing, v.failed);
+	if (v.fault)
+		fprintf(stderr, "storm: %s\n", v.text);
+	return v;
+}
+
+static bool had_power_cut(void)
+{
+	for (unsigned i = 0; i < tally.n_blows; i++)
+		if (tally.blows[i].dark)
+			return true;
+	return false;
+}
+
+/* The programs take their locks in order. */
+static void expect_no_deadlock(void)
+{
+	for (unsigned n = 1; n <= rig->n; n++)
+		cr_assert_eq(rig_log_count(n, "event=deadlock"), 0, "host %u has logged a deadlock", n);
+}
+
 static void judge(uint64_t took_ns)
 {
 	char words[1024];
@@ -276,6 +316,8 @@ static void judge(uint64_t took_ns)
 	struct history_turn *turns = crew_history(&n);
 
 	tally_count(&tally, turns, n);
+	struct overlap_verdict overlaps = judge_overlaps(turns, n);
+	struct draw_verdict draws = judge_draws();
 	struct history_verdict v = history_judge(turns, n, LEASES);
 	tally_count_freed(&tally, turns, v.granted);
 	tally_print(&tally);
@@ -284,19 +326,26 @@ static void judge(uint64_t took_ns)
 	size_t rate = v.operations * NS_PER_S / took_ns;
 
 	fprintf(stderr,
-		"storm: %zu operations, %zu a second; %zu grants, %zu refusals, %zu outcomes unknown, %zu owners "
+		"storm: %zu operations, %zu a second; %zu exclusive grants, %zu refusals, %zu outcomes unknown, %zu "
+		"owners "
 		"killed, %zu locks lost, %llu suspended, %llu of them resumed\n",
 		v.operations, rate, v.granted, v.refused, v.unknown, v.killed_owners, v.lost,
 		(unsigned long long)crew_suspensions(0), (unsigned long long)crew_resumptions());
 	for (unsigned fault = 0; fault < HISTORY_FAULTS; fault++)
 		if (v.faults[fault] && history_describe(&v, fault, words, sizeof(words)) > 0)
 			fprintf(stderr, "storm: %s\n", words);
-	fprintf(stderr, "storm: the history is %s\n", v.sound ? "sound" : "NOT SOUND");
-	cr_assert(v.sound);
+	bool sound = v.sound && !overlaps.fault && !draws.fault;
+
+	fprintf(stderr, "storm: the history is %s\n", sound ? "sound" : "NOT SOUND");
+	cr_assert(sound);
+	expect_no_deadlock();
 	cr_assert_geq(rate, is_brief ? RATE / BRIEF_SLOWNESS : RATE, "void: too few operations");
 	if (is_brief)
 		return;
 	cr_assert_gt(v.killed_owners, 0, "void: no owner was killed");
+	cr_assert_gt(overlaps.filled, 0, "void: no semaphore was ever full");
+	cr_assert(overlaps.conversions && overlaps.values, "void: no lock was converted, or no value read");
+	cr_assert_gt(draws.eras, had_power_cut(), "void: no numbers were drawn, or none after a power cut");
 	named_expect_effect();
 }
 
@@ -374,6 +423,10 @@ static void start_programs(const struct course *c, uint64_t seed)
 			continue;
 		crew_hire(n, CREW_COLD);
 		crew_hire(n, CREW_HOT);
+		for (unsigned i = 0; i < 2; i++) { /* so that one agent has several permits, and draws that overlap */
+			crew_hire(n, CREW_PERMIT);
+			crew_hire(n, CREW_COUNT);
+		}
 	}
 	RIG_WAIT(crew_broken() || crew_each_did(EACH_AFTERWARDS), "every program begins");
 	permanent_calm();

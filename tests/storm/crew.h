@@ -24,14 +24,17 @@
 
 #include "tests/cluster/rig.h"
 #include "tests/storm/account.h"
+#include "tests/storm/draw.h"
 #include "tests/storm/history.h"
 
-#define CREW_WORKERS 48
+#define CREW_WORKERS (8 * RIG_HOSTS)
 
 enum crew_job {
-	CREW_HOT,   /* a few keys that all want */
+	CREW_HOT,   /* a few keys that all want; sometimes two of them, in order */
 	CREW_COLD,  /* many keys, seldom wanted twice at once */
 	CREW_PROBE, /* keys that nobody ever used: each grant is a decision of the majority */
+	CREW_PERMIT, /* semaphores; sometimes with another limit, shared or exclusively, with their values and conversion */
+	CREW_COUNT, /* counters, which it creates when it is told that they are missing */
 };
 
 /* Room for so many turns; when it is used up, nobody begins another (crew_full()). */
@@ -73,6 +76,7 @@ void crew_end(void);
 
 /* The turns so far, in the order in which they were begun, fit to be judged once all have ended. */
 struct history_turn *crew_history(size_t *ret_n);
+struct draw *crew_draws(size_t *ret_n);
 bool crew_is_probe(uint64_t key);
 /* How often a worker of this host (0: of all) was told that a lock is suspended; and how often that it is its own
  * again. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * draw: judges what programs got from counters. A draw is one paxshm_count(). A program that finds a counter missing
- * creates it with draw_first() of its era, so each number shows the era in which its counter was created.
+ * draw: judges what programs got from counters. A draw is one paxshm_count(), or a read and a write under the counter's
+ * lock. A program that finds a counter missing creates it with draw_first() of its era, so each number shows the era in
+ * which its counter was created.
  *
  *   once     A draw takes `by` numbers, and no other draw gets one of them.
  *   rising   A draw that begins after another has returned gets a greater number.

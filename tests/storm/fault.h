@@ -55,7 +55,7 @@ struct blow {
 	uint64_t dropped; /* packets */
 	struct process stopped[FAULT_GROUP];
 	unsigned n_stopped;
-	unsigned workers[FAULT_GROUP], n_workers;
+	unsigned workers[CREW_WORKERS], n_workers;
 	unsigned clinging; /* set of hosts whose owners cling to what they own */
 	uint64_t suspensions[RIG_HOSTS + 1], incarnation[RIG_HOSTS + 1]; /* before */
 	unsigned dark;                                                   /* set of hosts that lose their power */

@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A worker of the crew: its session, its loop, and its turns on locks. */
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "shm/layout.h"
+#include "tests/storm/crew_inside.h"
+
+#define AGENT_TIMEOUT_MS 3000
+
+void crew_breaks(const char *format, ...)
+{
+	va_list args;
+
+	if (__atomic_fetch_add(&crew->broken, 1, __ATOMIC_ACQ_REL))
+		return;
+	va_start(args, format);
+	vsnprintf(crew->words, sizeof(crew->words), format, args);
+	va_end(args);
+}
+
+static bool stopping(void)
+{
+	return __atomic_load_n(&crew->stop, __ATOMIC_ACQUIRE) || crew_broken();
+}
+
+static bool life_goes_on(const struct self *me)
+{
+	return __atomic_load_n(&crew->lives[me->host], __ATOMIC_ACQUIRE) == me->life;
+}
+
+/* With leases that is for its host's lease to say, once its deadline has passed. */
+static void expect_loss(struct self *me, const char *what)
+{
+	uint64_t now = now_ns();
+
+	if (life_goes_on(me) && (!crew->leases || now < me->t->lease_ns))
+		crew_breaks("worker %u on host %u: %s, though nothing ended; its lease had %lld ms left", me->w,
+			    me->host, what, ((long long)me->t->lease_ns - (long long)now) / (long long)NS_PER_MS);
+}
+
+/* The end of this host's lease; 0: not to be had. */
+static uint64_t deadline(struct self *me)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+
+	return crew->leases && paxshm_status(me->session, 0, &status) == 0 ? status.lease_until_ns : 0;
+}
+
+/* A turn of its own; what the others need of it is written before it can be seen (crew_kill() looks for it). */
+static bool begin_turn(struct self *me, const struct errand *errand)
+{
+	size_t at = __atomic_fetch_add(&crew->used, 1, __ATOMIC_RELAXED);
+
+	if (at >= crew->room)
+		return false;
+	me->t = &crew->turns[at];
+	*me->t = (struct history_turn){ .key = errand->number,
+					.shared = errand->shared,
+					.limit = errand->limit,
+					.process = (uint32_t)getpid(),
+					.host = (uint16_t)me->host };
+	__atomic_store_n(&me->t->called_ns, now_ns(), __ATOMIC_RELEASE);
+	__atomic_store_n(&crew->workers[me->w].turn, at + 1, __ATOMIC_RELEASE);
+	return true;
+}
+
+/* The deadline that was shown between our grant and a
+ * "yes" was that of the life in which it was granted. */
+bool crew_holds(struct self *me)
+{
+	bool waited = false;
+
+	for (;;) {
+		uint64_t shown = waited ? 0 : deadline(me), called = now_ns(); /* the check alone must find out */
+		int rc = paxshm_lock_check(me->lock);
+
+		if (rc == 0) {
+			me->t->lease_ns = MAX(me->t->lease_ns, shown);
+			__atomic_store_n(&me->t->proved_ns, called, __ATOMIC_RELEASE);
+			__atomic_fetch_add(&crew->resumptions, waited, __ATOMIC_RELAXED);
+			return true;
+		}
+		if (rc == -ESTALE) {
+			me->t->lost_ns = called;
+			me->t->end = HISTORY_LOST;
+			expect_loss(me, "a lock was lost");
+			return false;
+		}
+		if (rc != -ENETUNREACH || !crew->leases) {
+			crew_breaks("worker %u: check: %s", me->w, paxshm_strerror(rc));
+			return false;
+		}
+		if (!waited) {
+			expect_loss(me, "a lock was suspended");
+			__atomic_fetch_add(&crew->suspensions[me->host], 1, __ATOMIC_RELAXED);
+		}
+		waited = true;
+		nap_us(1000);
+	}
+}
+
+/* An era begins with empty tables: who held a lock before is not known there. */
+static bool same_era(uint64_t token, uint64_t other)
+{
+	return token / era_begin(1) == other / era_begin(1);
+}
+
+/* Writes to the resource as an owner does. False: we are not the owner. */
+static bool enter(struct self *me, const struct paxshm_grant *grant)
+{
+	uint64_t seen = __atomic_load_n(me->resource, __ATOMIC_ACQUIRE);
+
+	do {
+		if (seen >> 1 >= grant->token) {
+			if (crew_holds(me))
+				crew_breaks("worker %u owns key %llu with token %llu, and token %llu was there before",
+					    me->w, (unsigned long long)me->t->key, (unsigned long long)grant->token,
+					    (unsigned long long)(seen >> 1));
+			return false;
+		}
+	} while (!__atomic_compare_exchange_n(me->resource, &seen, grant->token << 1 | 1, false, __ATOMIC_ACQ_REL,
+					      __ATOMIC_ACQUIRE));
+	if ((seen & 1) && same_era(seen >> 1, grant->token) && !(grant->flags & PAXSHM_OWNER_DIED))
+		crew_breaks(
+			"worker %u, token %llu of key %llu: token %llu is inside, and nobody said that its owner died",
+			me->w, (unsigned long long)grant->token, (unsigned long long)me->t->key,
+			(unsigned long long)(seen >> 1));
+	return true;
+}
+
+static void leave(struct self *me, uint64_t token)
+{
+	uint64_t ours = token << 1 | 1, seen = ours;
+
+	if (__atomic_compare_exchange_n(me->resource, &seen, token << 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+		return;
+	if (crew_holds(me))
+		crew_breaks("worker %u owns key %llu with token %llu, and token %llu came while it was inside", me->w,
+			    (unsigned long long)me->t->key, (unsigned long long)token, (unsigned long long)(seen >> 1));
+}
+
+static bool clings(const struct self *me)
+{
+	return __atomic_load_n(&crew->clinging[me->host], __ATOMIC_ACQUIRE) && !stopping();
+}
+
+static void hold(struct self *me, const struct errand *errand, const struct paxshm_grant *grant)
+{
+	bool inside, ours;
+
+	if (!crew_holds(me) || me->job == CREW_PROBE)
+		return;
+	inside = me->resource && enter(me, grant);
+	if (errand->inside && me->t->end != HISTORY_LOST)
+		errand->inside(me);
+	if (up_to(me, 3) == 0)
+		nap_us(up_to(me, up_to(me, 15) ? 200 : 4000));
+	while ((ours = crew_holds(me)) && clings(me))
+		nap_us(500);
+	if (ours && inside)
+		leave(me, grant->token);
+}
+
+static void release(struct self *me)
+{
+	struct history_turn *t = me->t;
+	int rc;
+
+	__atomic_store_n(&t->release_ns, now_ns(), __ATOMIC_RELEASE);
+	rc = paxshm_lock_release(me->lock);
+	__atomic_store_n(&t->released_ns, now_ns(), __ATOMIC_RELEASE);
+	/* Once lost, for ever lost. */
+	if (rc == 0 && t->end == HISTORY_LOST)
+		crew_breaks("worker %u: released what it was told it had lost", me->w);
+	else if (rc == -ESTALE && t->end != HISTORY_LOST)
+		expect_loss(me, "a release came too late");
+	else if (rc && rc != -ESTALE && !(rc == -ENETUNREACH && crew->leases))
+		crew_breaks("worker %u: release: %s", me->w, paxshm_strerror(rc));
+	if (rc == -ESTALE && !t->lost_ns)
+		t->lost_ns = t->release_ns;
+	if (rc != -ENETUNREACH) /* suspended: how it ended nobody can tell */
+		t->end = rc ? HISTORY_LOST : HISTORY_RELEASED;
+}
+
+/* All the ways to ask. */
+static struct paxshm_acquire some_way(struct self *me, const struct errand *errand)
+{
+	struct paxshm_acquire how = PAXSHM_INIT(how);
+
+	how.mode = errand->shared ? PAXSHM_PR : PAXSHM_EX;
+	if (me->job == CREW_PROBE)
+		return how;
+	switch (up_to(me, 15)) {
+	case 0: how.flags = PAXSHM_NOWAIT; break;
+	case 1: how.deadline_ns = now_ns() + up_to(me, 30 * NS_PER_MS); break;
+	case 2: how.no_quorum = PAXSHM_RETURN; break;
+	}
+	return how;
+}
+
+/* One acquire and what follows. 0, or why the session is of no more use. */
+static int acquire(struct self *me, const struct errand *errand)
+{
+	struct paxshm_acquire how = some_way(me, errand);
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+	struct history_turn *t = me->t;
+	int rc = paxshm_lock_acquire(me->lock, &how, &grant);
+	uint64_t returned = now_ns();
+
+	t->token = rc ? 0 : grant.token;
+	t->outcome = rc ? HISTORY_REFUSED : HISTORY_GRANTED;
+	/* It counts from this instruction on: killed before, and the outcome is unknown. */
+	__atomic_store_n(&t->returned_ns, returned, __ATOMIC_RELEASE);
+	if (rc == 0) {
+		hold(me, errand, &grant);
+		release(me);
+		__atomic_fetch_add(&crew->workers[me->w].granted, 1, __ATOMIC_RELAXED);
+		return 0;
+	}
+	if (rc != -EBUSY && rc != -ETIMEDOUT && rc != -ENETUNREACH && rc != -ENOTCONN)
+		crew_breaks("worker %u: acquire: %s", me->w, paxshm_strerror(rc));
+	return rc == -ENOTCONN ? rc : 0;
+}
+
+int crew_take_turn(struct self *me, const struct errand *errand)
+{
+	size_t len = strlen(errand->key);
+	int rc = errand->limit ? paxshm_semaphore_ref(me->session, errand->key, len, errand->limit, &me->lock)
+			       : paxshm_lock_ref(me->session, errand->key, len, &me->lock);
+
+	if (rc) {
+		crew_breaks("worker %u: ref: %s", me->w, paxshm_strerror(rc));
+		return rc;
+	}
+	me->resource = errand->number < KEYS ? &crew->resource[errand->number] : NULL;
+	if (!begin_turn(me, errand))
+		return -ENOSPC;
+	rc = acquire(me, errand);
+	paxshm_lock_unref(me->lock);
+	return rc;
+}
+
+static int lock_key(struct self *me, const char *kind, uint64_t number, void (*inside)(struct self *me))
+{
+	struct errand errand = { .number = number, .inside = inside };
+
+	snprintf(errand.key, sizeof(errand.key), "%s %llu", kind, (unsigned long long)number);
+	return crew_take_turn(me, &errand);
+}
+
+/* Only a later key is taken, so there is never a deadlock. */
+static void lock_later_key(struct self *me)
+{
+	struct crew_worker *worker = &crew->workers[me->w];
+	uint64_t later = me->t->key + 1 + up_to(me, HOT_KEYS - 2 - me->t->key);
+	struct self inner = *me;
+
+	__atomic_store_n(&worker->outer, worker->turn, __ATOMIC_RELEASE);
+	lock_key(&inner, "hot", later, NULL);
+	__atomic_store_n(&worker->turn, worker->outer, __ATOMIC_RELEASE);
+	__atomic_store_n(&worker->outer, 0, __ATOMIC_RELEASE);
+	me->random = inner.random;
+}
+
+static int lock_hot_key(struct self *me)
+{
+	uint64_t number = up_to(me, HOT_KEYS - 1);
+
+	return lock_key(me, "hot", number, number < HOT_KEYS - 1 && up_to(me, 3) == 0 ? lock_later_key : NULL);
+}
+
+static int work_once(struct self *me)
+{
+	switch (me->job) {
+	case CREW_HOT: return lock_hot_key(me);
+	case CREW_COLD: return lock_key(me, "cold", HOT_KEYS + up_to(me, COLD_KEYS - 1), NULL);
+	case CREW_PERMIT: return crew_use_semaphore(me);
+	case CREW_COUNT: return crew_draw(me);
+	default: return lock_key(me, "probe", PROBES * (me->w + 1) + crew->workers[me->w].number++, NULL);
+	}
+}
+
+static bool open_session(struct self *me)
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+	int rc;
+
+	options.socket = rig->host[me->host].socket;
+	options.flags = PAXSHM_DEADLOCKS;
+	options.agent_timeout_ms = AGENT_TIMEOUT_MS;
+	while (!stopping()) {
+		me->life = __atomic_load_n(&crew->lives[me->host], __ATOMIC_ACQUIRE);
+		rc = paxshm_open(&me->session, &options);
+		if (rc == 0)
+			return true;
+		if (rc != -ECONNREFUSED && rc != -ENOTCONN)
+			crew_breaks("worker %u: open: %s (%s)", me->w, paxshm_strerror(rc), paxshm_open_reason());
+		nap_us(5000);
+	}
+	return false;
+}
+
+/* -ENOTCONN may also say that the agent was silent for a while; then the session goes on. */
+static bool session_over(struct self *me)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+
+	if (paxshm_status(me->session, 0, &status) != -ENOTCONN)
+		return false;
+	if (life_goes_on(me))
+		crew_breaks("worker %u on host %u: a session is over, though nothing ended", me->w, me->host);
+	return true;
+}
+
+_Noreturn void crew_work(unsigned w, uint64_t seed)
+{
+	struct self me = { .w = w, .host = crew->workers[w].host, .job = crew->workers[w].job, .random = seed };
+	int rc = 0;
+
+	while (open_session(&me)) {
+		while (!stopping() && rc != -ENOSPC) {
+			rc = work_once(&me);
+			if (rc == -ENOTCONN && session_over(&me))
+				break;
+			nap_us(rc ? 2000
+				  : crew->slowness *
+					       up_to(&me, me.job == CREW_HOT || me.job == CREW_COLD ? 1500 : 3000));
+		}
+		rc = paxshm_close(me.session);
+		if (rc)
+			crew_breaks("worker %u: close: %s", w, paxshm_strerror(rc));
+		if (crew_full())
+			break;
+	}
+	_exit(0);
+}
