@@ -90,7 +90,7 @@ Test(convert, a_silent_agent_costs_the_lock_and_a_suspended_lease_does_not)
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	paxshm_session *s = NULL;
 
-	rig_start(&(struct rig_plan){ .voters = 2 });
+	rig_start(&(struct rig_plan){ 0 });
 	options.socket = rig->host[1].socket;
 	cr_assert_eq(paxshm_open(&s, &options), 0);
 	paxshm_lock_handle *l = acquired(s, "k", NULL), *other = acquired(s, "other", NULL);
