@@ -41,6 +41,10 @@ static struct command a_command(uint8_t kind)
 		c.release.next = 0x0203;
 		c.release.next_life = 0x5152535455565758;
 		break;
+	case COMMAND_CONVERT:
+		c.release.delegation = 0x3132333435363738;
+		c.release.used = LOCK_RANGE;
+		break;
 	case COMMAND_REPORT:
 		c.names = true;
 		c.report.row = (struct name_row){
@@ -301,7 +305,7 @@ Test(command, cut_short_it_is_refused)
 Test(command, fields_out_of_range_are_refused)
 {
 	refused_with(COMMAND_CANCEL, 0, 0, 1, "kind 0");
-	refused_with(COMMAND_CANCEL, 0, COMMAND_STOP + 1, 1, "an unknown kind");
+	refused_with(COMMAND_CANCEL, 0, COMMAND_END, 1, "an unknown kind");
 	refused_with(COMMAND_CANCEL, 0, 255, 1, "an unknown kind");
 	refused_with(COMMAND_CANCEL, AT_HOST, 0, 2, "host 0");
 	refused_with(COMMAND_CANCEL, AT_HOST, HOSTS_MAX, 2, "a host too high");
@@ -342,6 +346,19 @@ Test(command, of_names_fields_out_of_range_are_refused)
 	refused_with(COMMAND_STOP, AT_FIELDS + 8, COMMAND_DIED, 1, "RELEASE's flag on a STOP");
 }
 
+Test(command, a_conversion_has_used_a_token_and_is_not_about_a_name)
+{
+	unsigned char bytes[COMMAND_BYTES_MAX];
+	struct command c = a_command(COMMAND_CONVERT), back = { 0 };
+	struct reader r = reader_on(bytes, encode(bytes, &c));
+
+	cr_assert(command_decode(&r, &back));
+	assert_same(&c, &back);
+	refused_with(COMMAND_CONVERT, AT_FIELDS + 8, 0, 4, "no token");
+	refused_with(COMMAND_CONVERT, AT_FIELDS + 8, LOCK_RANGE + 1ull, 4, "too many tokens");
+	refused_with(COMMAND_CONVERT, 0, COMMAND_CONVERT | COMMAND_NAMES, 1, "a name");
+}
+
 Test(command, hosts_and_keys_reach_their_limits)
 {
 	unsigned char bytes[COMMAND_BYTES_MAX];
@@ -359,7 +376,7 @@ Test(command, hosts_and_keys_reach_their_limits)
 Test(command, a_host_numbers_what_it_wants_for_itself)
 {
 	for (uint8_t kind = 0; kind < UINT8_MAX; kind++)
-		cr_expect_eq(command_numbered(kind), kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind == COMMAND_REPORT || kind == COMMAND_STOP,
+		cr_expect_eq(command_numbered(kind), kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind == COMMAND_REPORT || kind == COMMAND_STOP || (kind >= COMMAND_CONVERT && kind < COMMAND_END),
 			     "%s", command_name(kind));
 }
 
