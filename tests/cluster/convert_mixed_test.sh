@@ -65,6 +65,7 @@ done
 keeper=$(cat "$work/apple/keeper")
 kill "$keeper" && wait "$keeper"
 start apple paxshmd --config $config
+# shellcheck disable=SC2317
 converts() { [ "$(on "$1" convert)" = success ]; }
 for name in $hosts; do
 	until_true "$name converts" converts "$name"

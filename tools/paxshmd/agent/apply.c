@@ -11,7 +11,7 @@ static void own_command_refused(struct agent *a, uint64_t number)
 
 	command_stored(a, number, &issued);
 	commands_applied(a, number);
-	settle_level_refused(a, &issued);
+	cluster_command_refused(a, &issued);
 }
 
 static void own_command_applied(struct agent *a, const struct command *c, const struct effects *e)

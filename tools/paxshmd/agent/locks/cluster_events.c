@@ -102,6 +102,27 @@ void cluster_cancel_applied(struct agent *a, const struct command *c)
 	settle_lock(a, i);
 }
 
+void cluster_command_refused(struct agent *a, const struct command *c)
+{
+	uint32_t i = host_lock_find(a, c->names, c->key, c->key_len);
+
+	levels_ask_again(a);
+	if (!i)
+		return;
+	switch (c->kind) {
+	case COMMAND_ACQUIRE:
+	case COMMAND_CANCEL:
+		if (host_lock_of(a, i)->number == c->number)
+			CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
+		break;
+	case COMMAND_CONVERT: convert_applied(a, i, c->number); break;
+	case COMMAND_VALUE:
+	case COMMAND_ADD: value_command_refused(a, i, c->number); break;
+	default: break;
+	}
+	settle_lock(a, i);
+}
+
 /* ---- commands of others ---- */
 
 void cluster_wanted_elsewhere(struct agent *a, const struct command *c)

@@ -84,7 +84,7 @@ void convert_finish(struct agent *a, uint32_t i)
 		share(a, i, request);
 	else /* the program has given up, and released the lock */
 		request_answer(a, request, -ESTALE, NULL);
-	settle_lock(a, i);
+	settle_next_turn(a, i);
 	agent_commit(a);
 }
 
@@ -98,7 +98,7 @@ static bool issue(struct agent *a, uint32_t i)
 		.release = { .delegation = l->delegation, .used = MAX(gate_tokens_used(a, i), 1u) },
 	};
 
-	if (!settle_issue(a, l, &c))
+	if (!host_lock_issue(a, l, &c))
 		return false;
 	CHANGE(l->conversion, CONVERSION_SENT);
 	return true;
@@ -112,7 +112,7 @@ static enum settled stay_exclusive(struct agent *a, uint32_t i)
 	CHANGE(l->mode, LOCK_MODE_EX);
 	agent_commit(a);
 	delegation_restore_terms(a, i);
-	return exclusive_settle(a, i);
+	return SETTLE_NEXT_TURN;
 }
 
 /* Tries wait for an answer of the cluster, but not for room or for an upgrade. */
@@ -150,5 +150,5 @@ void convert_applied(struct agent *a, uint32_t i, uint64_t number)
 		return;
 	CHANGE(l->conversion, CONVERSION_PAUSED);
 	recheck_later(a, i);
-	settle_lock(a, i);
+	settle_next_turn(a, i);
 }

@@ -64,6 +64,19 @@ bool host_lock_is_here(const struct host_lock *l)
 }
 
 /* One for each request that there can be, and one for each command under way that no request waits for. */
+bool host_lock_issue(struct agent *a, struct host_lock *l, struct command *c)
+{
+	uint64_t number;
+
+	c->names = l->name;
+	c->key_len = l->key_len;
+	memcpy(c->key, l->key, l->key_len);
+	number = command_issue(a, c);
+	if (number)
+		CHANGE(l->number, number);
+	return number != 0;
+}
+
 bool host_lock_has_room(const struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;

@@ -26,6 +26,9 @@ bool host_lock_has_room(const struct agent *a);
 uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len); /* 0: no room */
 void host_lock_free(struct agent *a, uint32_t lock);                               /* its state is NONE */
 
+/* Issues a command about the key of the host lock, which notes its number; false: no room. */
+bool host_lock_issue(struct agent *a, struct host_lock *l, struct command *c);
+
 /* Programs find the host lock's gate through the lock's table row, whichever host holds the lock: they see there who
  * waits, and use counts. */
 void host_lock_publish_gate(struct agent *a, uint32_t lock);
@@ -189,7 +192,6 @@ struct settle_level {
  * are settled when it is. -EOPNOTSUPP: a host is too old, and the log says which; the request gets this answer. */
 int settle_level_check(struct agent *a, uint32_t level);
 void settle_level_tick(struct agent *a);
-void settle_level_refused(struct agent *a, const struct command *c); /* this host's command, as it was issued */
 
 /* ---- exclusive.c: which process gets a lock that is delegated in EX ---- */
 
@@ -229,9 +231,6 @@ void settle_lock(struct agent *a, uint32_t lock);
 void settle_lock_now(struct agent *a, uint32_t lock);
 void settle_tick(struct agent *a); /* those in the queue */
 
-/* Issues a command about the key of the host lock, which notes its number; false: no room. */
-bool settle_issue(struct agent *a, struct host_lock *l, struct command *c);
-
 /* Asks the cluster for a lock in state NONE that somebody waits for; false: no room for the command, or no tokens.
  * `acquire`: its kind, and what it brings. */
 bool settle_acquire(struct agent *a, uint32_t lock, struct command *acquire);
@@ -248,6 +247,7 @@ bool settle_query_tries(struct agent *a, uint32_t lock);
 void cluster_granted(struct agent *a, bool name, uint32_t row); /* whichever command brought the grant */
 void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock_outcome outcome);
 void cluster_cancel_applied(struct agent *a, const struct command *c);
+void cluster_command_refused(struct agent *a, const struct command *c); /* by the leader; as it was issued */
 /* … or another's. */
 void cluster_wanted_elsewhere(struct agent *a, const struct command *acquire);
 void cluster_waiter_left(struct agent *a, const struct command *cancel);

@@ -23,19 +23,6 @@
 
 /* ---- commands ---- */
 
-bool settle_issue(struct agent *a, struct host_lock *l, struct command *c)
-{
-	uint64_t number;
-
-	c->names = l->name;
-	c->key_len = l->key_len;
-	memcpy(c->key, l->key, l->key_len);
-	number = command_issue(a, c);
-	if (number)
-		CHANGE(l->number, number);
-	return number != 0;
-}
-
 /* Nobody waits for a name at a gate: who stands there has come for a lock that had this gate before. */
 static bool is_wanted_at_gate(struct agent *a, uint32_t i)
 {
@@ -61,7 +48,7 @@ bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 		c->limit = wanted.limit;
 	}
 	c->flags |= l->n_blocking || is_wanted_at_gate(a, i) ? 0 : COMMAND_TRY;
-	if (!settle_issue(a, l, c))
+	if (!host_lock_issue(a, l, c))
 		return false;
 	if (l->limit != wanted.limit)
 		CHANGE(l->limit, wanted.limit);
@@ -129,7 +116,7 @@ static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
 		return SETTLE_NEXT_TURN;
 	if (is_wanted(a, i) && !asks_for_other_limit(a, i))
 		return SETTLED;
-	if (!settle_issue(a, l, &c))
+	if (!host_lock_issue(a, l, &c))
 		return SETTLE_WITH_ROOM;
 	CHANGE(l->state, HOST_LOCK_CANCELLING);
 	return SETTLED;
@@ -153,7 +140,7 @@ bool settle_release(struct agent *a, uint32_t i)
 		c.release.used = gate_tokens_used(a, i);
 		handoff_choose(a, l, &c);
 	}
-	if (!settle_issue(a, l, &c))
+	if (!host_lock_issue(a, l, &c))
 		return false;
 	send_handoff(a, &c);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);

@@ -4,7 +4,8 @@
  *
  * Such a request waits until this host knows the level of every host, and is refused if one is too old. The leader
  * decides, because a host may join meanwhile: it puts a void RELEASE in the place of a command that it refuses. This
- * host then forgets what it knew, asks the leader again, and treats the request as a new one.
+ * host then forgets what it knew, asks the leader again, and treats the request as a new one:
+ * cluster_command_refused().
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -43,25 +44,4 @@ void settle_level_tick(struct agent *a)
 		a->settle_level.awaited &= ~(1u << level);
 		settle_all_soon(a);
 	}
-}
-
-void settle_level_refused(struct agent *a, const struct command *c)
-{
-	uint32_t i = host_lock_find(a, c->names, c->key, c->key_len);
-
-	levels_ask_again(a);
-	if (!i)
-		return;
-	switch (c->kind) {
-	case COMMAND_ACQUIRE:
-	case COMMAND_CANCEL:
-		if (host_lock_of(a, i)->number == c->number)
-			CHANGE(host_lock_of(a, i)->state, HOST_LOCK_NONE);
-		break;
-	case COMMAND_CONVERT: convert_applied(a, i, c->number); break;
-	case COMMAND_VALUE:
-	case COMMAND_ADD: value_command_refused(a, i, c->number); break;
-	default: break;
-	}
-	settle_lock(a, i);
 }
