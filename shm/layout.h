@@ -444,7 +444,8 @@ enum request_op {
 	REQUEST_CONVERT,
 
 	REQUEST_VALUE, /* key of a lock that the session holds; answered with `count` bytes in `value` */
-	/* key, of which the last `target` bytes are the value; answered when the log has it, or with -EAGAIN: repeat it */
+	/* key, of which the last `target` bytes are the value; claim = the gate's count of the acquisition. Answered when
+	 * the log has it, or with -EAGAIN: repeat it */
 	REQUEST_SET_VALUE,
 	/* key; claim = what to add; answered with the number before in `token`. If the lock is held, and target is not
 	 * COUNT_QUEUES, the answer may be -EBUSY, with the number of waiting hosts in `count` */

@@ -99,6 +99,7 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
 	struct ring_request request = request_about(REQUEST_SET_VALUE, l->key, l->key_len);
 	struct ring_completion answer;
 
+	request.claim = atom_load_relaxed(&l->gate_count);
 	request.target = (uint32_t)len;
 	request.key_len += (uint8_t)len;
 	if (len)

@@ -537,7 +537,7 @@ void table_set_value_cell(struct tables *t, struct undo *u, uint32_t i, const vo
 	if (!len)
 		SET_RELEASE(u, row->cell[VALUE_CELL], 0);
 	SET_RELEASE(u, row->seq, row->seq + 2); /* shows the same copy */
-	if (!len && cell) {
+	if (!len && cell && !MUTANT(ERASED_VALUE_KEEPS_CELL)) {
 		SET_RELEASE(u, *tables_cell(t, cell), (uint64_t)*cells.free);
 		pool_give(&cells, u, cell);
 	} else if (len) {

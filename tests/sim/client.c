@@ -291,6 +291,7 @@ static struct ring_request request_of(struct sim *s, const struct thread *t)
 		r.op = REQUEST_HOLDER;
 		client_put_key(s, &r, t->key);
 		break;
+	case THREAD_VALUE: return values_request(s, t);
 	case THREAD_CONVERTS: return converting_request(s, t);
 	case THREAD_CLOSES:
 		r.op = REQUEST_CLOSE;
@@ -458,7 +459,8 @@ static void look(struct sim *s, struct client *c, struct thread *t)
 		client_kill(s, c);
 		return;
 	}
-	bool waits = t->state == THREAD_WAITS || (t->state == THREAD_NAME && (t->naming.step == NAMING_WAITS || t->naming.step == NAMING_WATCHES));
+	bool waits = t->state == THREAD_WAITS || t->state == THREAD_VALUE ||
+		     (t->state == THREAD_NAME && (t->naming.step == NAMING_WAITS || t->naming.step == NAMING_WATCHES));
 	if (waits && !t->cancelled && (s->now_ns >= t->deadline_ns || signalled))
 		push_cancel(s, c, t);
 	if (sim_chance(s, s->plan.p_hurry, 1000))
@@ -534,7 +536,7 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 		t->key = sim_choose_key(s);
 		t->flags = sim_chance(s, 1, 2) ? REQUEST_LINEARIZABLE : 0;
 		client_begin(s, c, t, THREAD_ASKS);
-	} else {
+	} else if (!values_count_begins(s, c, t)) {
 		begin_some_acquire(s, c, t);
 	}
 }
@@ -553,7 +555,7 @@ static void hold_on(struct sim *s, struct client *c, struct thread *t)
 
 	if (!resource_use(s, c, t) && sim_chance(s, 3, 4))
 		client_rest(s, c, t); /* there is nothing to release any more */
-	else if (!(suspended ? sim_chance(s, 1, 20) : last))
+	else if (!(suspended ? sim_chance(s, 1, 20) : last) || values_use(s, c, t))
 		client_later(s, c, t, suspended ? sim_about(s, s->plan.host_lease_ns / 16) : hold_ns(s, c, t));
 	else if (t->sharing.wants)
 		sharing_release(s, c, t);
@@ -566,6 +568,7 @@ void client_holds(struct sim *s, struct client *c, struct thread *t)
 	t->state = THREAD_HOLDS;
 	t->uses = c->prober ? 1 : (uint8_t)sim_pick(s, 0, 2);
 	client_later(s, c, t, hold_ns(s, c, t));
+	values_use(s, c, t);
 	if (s->plan.stop_ns && !sim_smooth(s) && sim_chance(s, 1, 300))
 		client_stop(s, c, sim_about(s, sim_chance(s, 1, 2) ? s->plan.leader_lease_ns : s->plan.host_lease_ns));
 }
@@ -591,6 +594,7 @@ static void answered(struct sim *s, struct client *c, struct thread *t)
 		break;
 	case THREAD_CONVERTS: converting_answered(s, c, t); break;
 	case THREAD_NAME: names_answered(s, c, t); break;
+	case THREAD_VALUE: values_answered(s, c, t); break;
 	case THREAD_CLOSES:
 		sim_mark(s, MARK_SESSION_CLOSED);
 		c->state = CLIENT_CLOSED;

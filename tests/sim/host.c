@@ -642,6 +642,7 @@ void host_start(struct sim *s, struct host *h)
 
 	h->config.seed = random_next(&s->random);
 	h->config.nonce = random_next(&s->random) | 1;
+	h->config.levels_planted = values_levels_planted(s, h->id);
 	h->withheld = GRANTS_ALLOWED;
 	disk_read(s, h, fresh);
 	if (fresh && sim_chance(s, 1, 8))

@@ -477,6 +477,7 @@ static void answered(struct sim *s, struct host *h, struct client *c, struct thr
 		break;
 	case THREAD_CONVERTS: converting_told(s, c, t, answer); break;
 	case THREAD_NAME: names_told(s, h, c, t, answer); break;
+	case THREAD_VALUE: values_told(s, c, t, answer); break;
 	default:
 		CHECK(s, answer->result == 0, "a close is answered with %d", answer->result);
 	}

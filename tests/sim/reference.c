@@ -47,7 +47,7 @@ static struct key *oldest_death(struct sim *s, bool with_cells)
 	struct key *oldest = NULL;
 
 	for (struct key *k = s->key + 1; k <= s->key + s->n_keys; k++)
-		if (k->lock.row && !k->lock.delegation && (!with_cells || cells_of(k)) &&
+		if (k->lock.row && !k->lock.delegation && !*values_of(s, k) && (!with_cells || cells_of(k)) &&
 		    (!oldest || k->lock.died_order < oldest->lock.died_order))
 			oldest = k;
 	return oldest;
@@ -254,7 +254,7 @@ static void acquire(struct sim *s, struct key *k, struct wish w, bool try_only)
 			enqueue(s, k, w);
 		return;
 	} else if (room) {
-		s->reference.died_count--;
+		s->reference.died_count -= !*values_of(s, k);
 	} else {
 		return;
 	}
@@ -275,7 +275,9 @@ static void go_on(struct sim *s, struct key *k)
 	}
 	if (l->mode)
 		return;
-	if (!l->died) {
+	if (*values_of(s, k)) {
+		*l = (struct lock){ .row = l->row, .base = l->base, .died = l->died };
+	} else if (!l->died) {
 		raise_floor(s, l->base - 1);
 		row_drop(s, k);
 	} else {
@@ -480,6 +482,7 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 
 	CHECK(s, c->host >= 1 && c->host <= s->n_hosts, "slot %llu: a command of host %u", (unsigned long long)slot, c->host);
 	s->tally->commands++;
+	values_check_level(s, c);
 	if (c->number && !take_number(s, c))
 		return;
 	if (c->names) {
@@ -513,6 +516,8 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 	case COMMAND_CANCEL:
 		cancel(s, k, c->host);
 		break;
+	case COMMAND_VALUE:
+	case COMMAND_ADD: values_apply(s, k, c); break;
 	case COMMAND_VOTERS:
 		change_voters(s, &c->voters, slot);
 		break;
@@ -539,6 +544,7 @@ void reference_begin(struct sim *s, uint32_t era)
 		k->death_forgotten = k->touched = true;
 	}
 	reference_names_begin(s, era);
+	memset(s->values.text, 0, sizeof(s->values.text));
 	s->reference = (struct reference){ .applied = era_begin(era), .token_floor = era_begin(era), .delegations = era_begin(era) };
 }
 
@@ -623,6 +629,7 @@ static void compare_key(struct sim *s, const struct host *h, const struct key *k
 	SAME("the number of waiting hosts", v.waiting, k->lock.n_queue);
 	compare_queue(s, h, k, row);
 	compare_shares(s, h, k, &v);
+	values_compare(s, h, k, row);
 }
 
 static void compare_host(struct sim *s, const struct host *h, uint16_t id)

@@ -21,6 +21,7 @@
  *   permits.c    programs that have permits of a semaphore, and what must hold of them
  *   names.c      programs that have names, and what must hold of them
  *   messages.c       programs that send messages; messages_oracle.c: what must hold of those
+ *   values.c     programs that use values and counters, and what must hold of them
  *   resource.c   what a lock protects: programs write to it while they believe that they own the lock
  *   nonsense.c   programs that write nonsense into their rings
  *   faults.c     what goes wrong, and when
@@ -51,12 +52,14 @@
 #include "tools/paxshmd/agent/core/agent_state.h"
 #include "tests/sim/eras.h"
 #include "tests/sim/gates_left.h"
+#include "tests/sim/log.h"
 #include "tests/sim/marks.h"
 #include "tests/sim/names.h"
 #include "tests/sim/permits.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/sharing.h"
 #include "tests/sim/tables.h"
+#include "tests/sim/values.h"
 
 #define SIM_HOSTS 7u    /* host ids are 1 .. SIM_HOSTS */
 #define SIM_SLOTS 8u    /* session slots of a host */
@@ -120,6 +123,7 @@ enum thread_state {
 	THREAD_LEAVES, /* shared it */
 	THREAD_ASKS,
 	THREAD_NAME, /* names.c */
+	THREAD_VALUE,
 	THREAD_CLOSES
 };
 
@@ -156,6 +160,7 @@ struct thread {
 	struct ring_completion answer;
 	struct sharing sharing;
 	struct naming naming;
+	struct valuing valuing;
 };
 
 #define SIM_HANDLES 32u
@@ -365,26 +370,6 @@ struct reference {
 	struct reference_host host[SIM_HOSTS + 1];
 };
 
-struct accepted {
-	uint64_t ballot, hash;
-	uint32_t voters;
-	uint8_t kind;
-	bool again;
-};
-
-struct log_entry {
-	bool chosen;
-	uint8_t kind;
-	uint32_t len;
-	uint64_t hash;
-	unsigned char *bytes; /* until the reference has applied it */
-	uint64_t state_hash;  /* of tables at this index */
-	uint64_t applied_ns;  /* world time at which a leader first had it applied; 0: none has */
-	uint64_t voters;      /* as in the reference, at this index */
-	unsigned n_accepted;
-	struct accepted *accepted; /* ballot by ballot */
-};
-
 /* ---- the world ---- */
 
 enum event_kind {
@@ -460,6 +445,7 @@ struct sim {
 	struct write write[SIM_WRITES];
 	uint32_t next_write;
 	struct sim_names names;
+	struct sim_values values;
 	struct sim_mail *messaging;   /* NULL: none is sent */
 	unsigned char *shadow, *copy; /* undo_check.c */
 	uint64_t shadow_cap;
@@ -658,15 +644,6 @@ void oracle_take_from_owner(struct sim *s, struct key *k);
 bool oracle_is_new(const struct host *h); /* it ends what its predecessor was giving */
 /* it found that its lock is not its own any more */
 void oracle_dropped(struct sim *s, struct client *c, struct thread *t);
-
-/* ---- log.c ---- */
-
-struct log_entry *log_at(struct sim *s, uint64_t slot); /* valid until the next call */
-void log_look(struct sim *s, struct host *h);           /* into an acceptor's memory */
-void log_look_at_leader(struct sim *s, struct host *h);
-void log_check_voters(struct sim *s, const struct host *h);
-void log_apply(struct sim *s); /* what is known to be chosen, to the reference */
-void log_check_said(struct sim *s, const struct host *h, const void *frame, size_t len);
 
 /* ---- reference.c ---- */
 

@@ -86,6 +86,7 @@ void tables_same_everywhere(struct sim *s)
 void tables_end(struct sim *s)
 {
 	sharing_end(s);
+	values_end(s);
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
 		const struct agent_state_header *p = s->host[id].memory.private;
 		const char *wrong = table_check(s->host[id].memory.tables);

@@ -136,7 +136,8 @@ void trace_frame(struct sim *s, const char *what, uint16_t from, uint16_t to, co
 
 void trace_request(struct sim *s, const struct client *c, const struct ring_request *r)
 {
-	static const char *const ops[] = { "?", "acquire", "release", "cancel", "holder", "close", "lead", "gate", "report", "watch", "stop" };
+	static const char *const ops[] = { "?", "acquire", "release", "cancel", "holder", "close", "lead", "gate", "report", "watch", "stop",
+					   [REQUEST_PERMIT] = "permit", "convert", "read", "write", "count" };
 	struct key k = { .len = r->key_len };
 
 	if (!s->options.trace)
@@ -204,7 +205,8 @@ static size_t describe_session(const struct sim *s, const struct client *c, char
 void client_describe(const struct sim *s, const struct client *c, char *ret, size_t cap)
 {
 	static const char *const client_states[] = { "free", "opening", "open", "closed", "dead" };
-	static const char *const thread_states[] = { "idle", "waits", "at the gate", "holds", "releases", "leaves", "asks", "names", "closes" };
+	static const char *const thread_states[] = { "idle", "waits", "at the gate", "holds", "releases", "converts",
+						     "leaves", "asks", "names", "uses a value", "closes" };
 	size_t n = (size_t)snprintf(ret, cap, "program %u on host %u, session %u, %s%s%s:", c->id, c->host, c->slot,
 				    client_states[c->state], c->closing ? ", closing" : "", c->kept ? "" : ", not kept");
 

@@ -144,7 +144,7 @@ static bool tables_empty(struct sim *s, char *why, size_t cap)
 			return false;
 		}
 		/* An agent that keeps nothing does not look for what others have written over: until another host wants it. */
-		if (!(s->nonsense && !s->plan.keep_ns) && (t->agreed.rows_used != t->agreed.died_count || t->agreed.waits_used)) {
+		if (!(s->nonsense && !s->plan.keep_ns) && (t->agreed.rows_used != t->agreed.died_count + values_unheld(s) || t->agreed.waits_used)) {
 			snprintf(why, cap, "host %u has %u rows (%u of them only remember a death) and %u waits", id,
 				 t->agreed.rows_used, t->agreed.died_count, t->agreed.waits_used);
 			return false;

@@ -70,7 +70,7 @@ struct request {
 	uint32_t session_next, session_prev;
 	uint32_t mode; /* of an acquisition: LOCK_MODE_ */
 	union {
-		uint64_t token; /* SHARING; REPORTING: of the start that it is about */
+		uint64_t token; /* SHARING; REPORTING: of the start that it is about; a write: the gate's count */
 		uint64_t limit; /* a REQUEST_PERMIT that is WAITING or QUERYING: of its semaphore */
 		int64_t by;     /* of a count: what it adds */
 	};

@@ -81,7 +81,7 @@ static bool holds_exclusively(struct agent *a, const struct request *r)
 	const struct host_lock *l = host_lock_of(a, r->lock);
 
 	return agent_registered(a) && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX &&
-	       exclusive_holder(a, r->lock).session == r->session;
+	       gate_holds(&a->gates.gates[r->lock], r->session, (uint32_t)r->token);
 }
 
 static bool has_room(struct agent *a, uint32_t lock)
@@ -146,7 +146,7 @@ static void advance_count(struct agent *a, uint32_t request)
 
 static void advance(struct agent *a, uint32_t request, const struct ring_request *q)
 {
-	int rc = settle_level_check(a, LEVEL_PERMITS);
+	int rc = MUTANT(VALUE_ABOVE_LEVEL) ? 0 : settle_level_check(a, LEVEL_PERMITS);
 
 	if (rc == -EAGAIN)
 		return;
@@ -177,6 +177,8 @@ static void take_request(struct agent *a, uint32_t slot, const struct ring_reque
 	if (q->op == REQUEST_COUNT) {
 		CHANGE(r->by, (int64_t)q->claim);
 		CHANGE(r->stage, (uint8_t)q->target);
+	} else {
+		CHANGE(r->token, q->claim);
 	}
 	request_watch(a, request, REQUEST_WATCHING, 0);
 	advance(a, request, q);
@@ -272,7 +274,10 @@ void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number)
 		next = r->next;
 		if (!is_value_request(r, REQUEST_REPORTING) || r->number > last_number)
 			continue;
-		request_answer(a, w, r->op == REQUEST_COUNT ? -ECONNRESET : -EAGAIN, NULL);
+		if (MUTANT(LOST_COUNT_REPEATED))
+			CHANGE(request_of(a, w)->state, REQUEST_WATCHING);
+		else
+			request_answer(a, w, r->op == REQUEST_COUNT ? -ECONNRESET : -EAGAIN, NULL);
 		agent_commit(a);
 	}
 }

@@ -206,7 +206,7 @@ static void look(struct agent *a)
 
 bool level_use(struct agent *a, uint32_t level)
 {
-	if (level_known(a, level) != KNOWN_YES && !MUTANT(COMMAND_ABOVE_LEVEL))
+	if (level_known(a, level) != KNOWN_YES && !MUTANT(COMMAND_ABOVE_LEVEL) && !MUTANT(VALUE_ABOVE_LEVEL))
 		return false;
 	a->levels.used = MAX(a->levels.used, level);
 	return true;

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* values: programs that read and write values and draw numbers, the reference's values, and what must hold. */
+#ifndef PAXSHM_TESTS_SIM_VALUES_H
+#define PAXSHM_TESTS_SIM_VALUES_H
+
+#include "shm/session/ring.h"
+#include "shm/state/command.h"
+
+struct sim;
+struct host;
+struct client;
+struct thread;
+struct key;
+
+#define SIM_VALUES 2u /* the first keys may have one */
+
+struct valuing {
+	/* A thread in THREAD_VALUE makes one call. It reads and writes for another thread of its program, which holds
+	 * the lock and goes on meanwhile: so a lock is also released while a call is under way. */
+	uint32_t op;    /* enum request_op */
+	uint8_t holder; /* that thread, */
+	uint64_t token; /* and its acquisition */
+	uint32_t count;
+	char text[VALUE_MAX + 1]; /* of a write */
+	int64_t by, before;       /* of a count: no other adds as much; what the reference found */
+	bool applied;             /* by the reference */
+	/* Of a holder: the token of the acquisition under which it has read the value, and not written since. */
+	uint64_t read_under;
+};
+
+struct sim_values {
+	bool on;
+	bool too_old; /* a majority of the voters has a build without values */
+	int64_t calls;
+	char text[SIM_VALUES + 1][VALUE_MAX + 1]; /* [key]: the reference's; "": none */
+	int64_t drawn[64];                        /* the last numbers that programs were told */
+	unsigned n_drawn;
+};
+
+void values_plan(struct sim *s);
+uint32_t values_levels_planted(const struct sim *s, uint16_t host);
+
+/* ---- programs ---- */
+
+bool values_count_begins(struct sim *s, struct client *c, struct thread *t); /* false: it does something else */
+/* `t` holds a lock. True: a call about its value is under way, for which `t` will wait a moment. */
+bool values_use(struct sim *s, struct client *c, struct thread *t);
+struct ring_request values_request(struct sim *s, const struct thread *t);
+void values_answered(struct sim *s, struct client *c, struct thread *t);
+void values_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer);
+
+/* ---- the reference ---- */
+
+const char *values_of(const struct sim *s, const struct key *k); /* "": it has none */
+uint32_t values_unheld(const struct sim *s);                     /* rows that are kept for a value */
+void values_apply(struct sim *s, struct key *k, const struct command *c);
+void values_check_level(struct sim *s, const struct command *c);
+void values_compare(struct sim *s, const struct host *h, const struct key *k, uint32_t row);
+void values_end(struct sim *s);
+
+#endif
