@@ -451,7 +451,8 @@ enum request_op {
 	 * COUNT_QUEUES, the answer may be -EBUSY, with the number of waiting hosts in `count` */
 	REQUEST_COUNT,
 
-	REQUEST_EDGE, /* key and mode that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
+	/* key, mode and limit (target) that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
+	REQUEST_EDGE,
 	/* key; claim = a number of the question; target = an offset. Answered with the number of members of a deadlock
 	 * and the piece at that offset, or with -EAGAIN: repeat the question */
 	REQUEST_DEADLOCK,

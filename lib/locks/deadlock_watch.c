@@ -94,9 +94,11 @@ static bool take_place(struct paxshm_session *s, struct deadlock_watch *w)
 static uint64_t send_report(struct paxshm_session *s, struct deadlock_watch *w)
 {
 	struct wait_report report = { .asks = s->deadlocks.asks };
-	struct ring_request request = {
-		.op = REQUEST_EDGE, .call = CALL_NONE, .mode = (uint8_t)w->mode, .key_len = (uint8_t)w->wanted->key_len
-	};
+	struct ring_request request = { .op = REQUEST_EDGE,
+					.call = CALL_NONE,
+					.target = w->wanted->limit,
+					.mode = (uint8_t)w->mode,
+					.key_len = (uint8_t)w->wanted->key_len };
 
 	collect_holds(s, &report);
 	if (!report.n_holds || (!w->number && !take_place(s, w)))

@@ -46,8 +46,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint16_t limit;      /* of a semaphore; 0: the key is a lock's. Written once: by paxshm_semaphore_ref() */
 	const struct name_report *report; /* of a name that is being registered: its request brings it */
 	struct timing timing;
-	uint64_t
-		acquirer; /* bias_this_thread() of the one thread that has acquired it; 0: several have. Under the mutex */
+	uint64_t acquirer; /* bias_this_thread() of the thread that acquired it; 0: several did. Under the mutex */
 	uint32_t key_len;
 	uint8_t key[KEY_MAX];
 	/* Of paxshm_register(). */

@@ -125,8 +125,8 @@ static const char *edge_check(const struct ring_request *q)
 {
 	if (q->call != CALL_NONE)
 		return "edge: no call waits for it";
-	if (q->key_len == 0 || (q->mode != LOCK_MODE_EX && q->mode != LOCK_MODE_PR))
-		return "edge: no key, or no such mode";
+	if (q->key_len == 0 || !lock_access_valid(q->mode, q->target))
+		return "edge: no key, or no such mode or limit";
 	if (!q->more || q->more > ring_slots(sizeof(struct wait_report)))
 		return "edge: more or fewer bytes than a report has";
 	return q->flags ? "edge: unknown flags" : NULL;

@@ -51,7 +51,7 @@ enum agent_frame_kind {
 	MSG_PASSED,           /* volume, slot, then host and linked: back */
 	MSG_PASS_SNAPSHOT,    /* host: from the leader: send it a snapshot */
 	/* Each with hops, to, from, and the number and node of a search for a deadlock: */
-	MSG_EDGE_QUERY = 56, /* mode, rank, exact, key: what do the holders of this lock wait for? */
+	MSG_EDGE_QUERY = 56, /* rank, exact, mode, limit, key: what do the holders of this lock wait for? */
 	MSG_EDGE_ANSWER,     /* count, edges */
 };
 

@@ -8,6 +8,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_DEADLOCK_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_DEADLOCK_H
 
+#include "lib/base/mutant.h"
+#include "shm/lock_access.h"
 #include "shm/session/wait_report.h"
 #include "tools/paxshmd/agent/core/frames.h"
 
@@ -17,7 +19,8 @@ struct reader;
 /* ---- deadlock_edges.c: this host's part of the wait-for graph ---- */
 
 struct wanted_lock {
-	uint8_t mode, key_len;
+	struct lock_access access;
+	uint8_t key_len;
 	uint8_t key[KEY_MAX];
 };
 
@@ -60,14 +63,20 @@ struct reported_wait {
 	struct wanted_lock wanted;
 };
 
+/* Whether one holder alone keeps a request waiting. One of several permits does not: any other may be released. */
+static inline bool holder_blocks(struct lock_access held, struct lock_access wanted)
+{
+	return !lock_fits(held, 1, wanted) || MUTANT(READERS_DEADLOCK);
+}
+
 int edge_rank_compare(const struct edge_rank *x, const struct edge_rank *y);
 bool wanted_lock_equal(const struct wanted_lock *x, const struct wanted_lock *y);
 
 const char *edges_report(struct agent *a, uint32_t slot, const struct ring_request *r); /* NULL, or why it is invalid */
 struct edge_rank edges_rank(const struct agent *a, const struct reported_wait *w, bool possible);
 
-/* The edges of this host's holders of a lock that conflict with the wanted mode. Of those that lead to one lock, only
- * the highest. Returns how many. */
+/* The edges of this host's holders of a lock that each keep the request waiting. Of those that lead to one lock,
+ * only the highest. Returns how many. */
 unsigned edges_find(struct agent *a, const struct edge_query *q, struct edge ret[EDGES_MAX]);
 
 /* Tells the thread of this rank that it is in a cycle. False: it was told before, or waits no longer. */

@@ -20,7 +20,8 @@ int edge_rank_compare(const struct edge_rank *x, const struct edge_rank *y)
 
 bool wanted_lock_equal(const struct wanted_lock *x, const struct wanted_lock *y)
 {
-	return x->mode == y->mode && x->key_len == y->key_len && memcmp(x->key, y->key, x->key_len) == 0;
+	return lock_access_equal(x->access, y->access) && x->key_len == y->key_len &&
+	       memcmp(x->key, y->key, x->key_len) == 0;
 }
 
 /* ---- reports ---- */
@@ -84,7 +85,7 @@ const char *edges_report(struct agent *a, uint32_t slot, const struct ring_reque
 		return wrong;
 	*w = (struct reported_wait){ .slot = slot,
 				     .id = wait_id(a, slot, &bytes.report),
-				     .wanted = { .mode = r->mode, .key_len = r->key_len } };
+				     .wanted = { .access = { r->mode, (uint16_t)r->target }, .key_len = r->key_len } };
 	memcpy(&w->report, &bytes.report, wait_report_len(&bytes.report));
 	memcpy(w->wanted.key, r->key, r->key_len);
 	for (unsigned i = 0; i < w->report.n_holds; i++)
@@ -121,24 +122,22 @@ bool edges_tell(struct agent *a, const struct edge_rank *rank)
 
 /* ---- edges ---- */
 
-/* The mode in which this acquisition holds the lock; 0: it does not. A permit counts as a shared lock. */
-static uint8_t held_mode(const struct agent *a, uint32_t lock, const struct reported_wait *w,
-			 const struct wait_hold *hold)
+/* The session whose acquisition of the lock has this token; 0: there is none. */
+static uint32_t find_holder(const struct agent *a, uint32_t lock, uint64_t token, struct lock_access *ret_held)
 {
 	const struct host_lock *l = &a->state.locks[lock];
-	uint32_t session = 0;
-	uint8_t mode = LOCK_MODE_PR;
 
 	if (l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX) {
 		struct holder holder = exclusive_holder(a, lock);
 
-		session = holder.token == hold->token ? holder.session : 0;
-		mode = LOCK_MODE_EX;
+		*ret_held = (struct lock_access){ LOCK_MODE_EX, 0 };
+		return holder.token == token ? holder.session : 0;
 	}
-	for (uint32_t i = l->sharers; i && !session && mode == LOCK_MODE_PR; i = a->state.requests[i].next)
-		if (a->state.requests[i].token == hold->token)
-			session = a->state.requests[i].session;
-	return session && (session == w->slot || hold->kind == HOLD_ENCLOSING) ? mode : 0;
+	*ret_held = (struct lock_access){ LOCK_MODE_PR, l->state == HOST_LOCK_DELEGATED ? 0 : l->limit };
+	for (uint32_t i = l->sharers; i; i = a->state.requests[i].next)
+		if (a->state.requests[i].token == token)
+			return a->state.requests[i].session;
+	return 0;
 }
 
 static void describe(const struct agent *a, const struct reported_wait *w, const struct wait_hold *hold,
@@ -169,12 +168,13 @@ static unsigned add_edge(const struct agent *a, const struct edge_query *q, uint
 		at++;
 	if (at == EDGES_MAX || (at < n && edge_rank_compare(&rank, &edges[at].rank) <= 0) || !still_waits(a, w))
 		return n;
-	uint8_t mode = held_mode(a, lock, w, hold);
+	struct lock_access held;
+	uint32_t session = find_holder(a, lock, hold->token, &held);
 
-	if (!mode || (mode == LOCK_MODE_PR && q->lock.mode == LOCK_MODE_PR && !MUTANT(READERS_DEADLOCK)))
+	if (!session || (session != w->slot && hold->kind != HOLD_ENCLOSING) || !holder_blocks(held, q->lock.access))
 		return n;
 	edges[at].rank = rank;
-	edges[at].held_mode = mode;
+	edges[at].held_mode = held.mode;
 	describe(a, w, hold, &edges[at]);
 	return MAX(n, at + 1);
 }

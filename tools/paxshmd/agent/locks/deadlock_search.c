@@ -31,25 +31,22 @@ static void get_rank(struct reader *r, struct edge_rank *ret)
 	ret->wait = get_u64(r);
 }
 
-static bool is_mode(uint8_t mode)
-{
-	return mode == LOCK_MODE_EX || mode == LOCK_MODE_PR;
-}
-
 static void put_lock(struct writer *w, const struct wanted_lock *lock)
 {
-	put_u8(w, lock->mode);
+	put_u8(w, lock->access.mode);
+	put_u16(w, lock->access.limit);
 	put_u8(w, lock->key_len);
 	put_bytes(w, lock->key, lock->key_len);
 }
 
 static bool get_lock(struct reader *r, struct wanted_lock *ret)
 {
-	ret->mode = get_u8(r);
+	ret->access.mode = get_u8(r);
+	ret->access.limit = get_u16(r);
 	ret->key_len = get_u8(r);
 	const unsigned char *key = get_bytes(r, ret->key_len);
 
-	if (!r->ok || !ret->key_len || !is_mode(ret->mode))
+	if (!r->ok || !ret->key_len || !lock_access_valid(ret->access.mode, ret->access.limit))
 		return false;
 	memcpy(ret->key, key, ret->key_len);
 	return true;
@@ -79,7 +76,8 @@ static bool get_edge(struct reader *r, uint16_t from, struct edge *ret)
 	ret->held_mode = get_u8(r);
 	const unsigned char *program = get_bytes(r, sizeof(ret->program));
 
-	if (!get_lock(r, &ret->wanted) || ret->rank.host != from || ret->kind >= HOLD_KINDS || !is_mode(ret->held_mode))
+	if (!get_lock(r, &ret->wanted) || ret->rank.host != from || ret->kind >= HOLD_KINDS ||
+	    !lock_access_valid(ret->held_mode, 0))
 		return false;
 	memcpy(ret->program, program, sizeof(ret->program));
 	return true;
@@ -215,7 +213,7 @@ static void ask_holders(struct agent *a, struct search *s, uint8_t node)
 
 	if (v.delegation && !v.holders)
 		ask_host(a, s, v.host, node, &q);
-	if (!v.holders || (q.lock.mode == LOCK_MODE_PR && !MUTANT(READERS_DEADLOCK)))
+	if (!v.holders || !holder_blocks((struct lock_access){ v.mode, lock_value_limit(&v) }, q.lock.access))
 		return;
 	for (uint32_t w = v.holder; w && s->stage == SEARCH_EXPLORES; w = tables_wait(a->tables, w)->next) {
 		uint16_t host = tables_wait(a->tables, w)->host;
@@ -353,7 +351,7 @@ uint64_t deadlock_wake_at(const struct agent *a)
 static struct search *search_for(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
 	struct search *all = a->deadlocks.searches + SEARCHES_OF_WAITS, *s = all;
-	struct wanted_lock lock = { .mode = LOCK_MODE_EX, .key_len = r->key_len };
+	struct wanted_lock lock = { .access.mode = LOCK_MODE_EX, .key_len = r->key_len };
 
 	while (s < all + SEARCHES_OF_PROGRAMS && (s->slot != slot || s->question != r->claim))
 		s++;

@@ -21,7 +21,7 @@ struct deadlock_member deadlock_member(const struct search *s, unsigned i)
 		.session = e->session,
 		.kind = e->kind,
 		.held_mode = e->held_mode,
-		.wanted_mode = e->wanted.mode,
+		.wanted_mode = e->wanted.access.mode,
 		.key_len = held->key_len,
 	};
 
