@@ -303,6 +303,7 @@ $(addsuffix .run,$(FUZZERS)): %.run: %
 
 include tests/jobs/jobs.mk
 include tests/cluster/serve.mk
+include tests/cluster/deadlock.mk
 include tests/cluster/containers.mk
 include tests/scale/scale.mk
 include tests/bench/spaces.mk
