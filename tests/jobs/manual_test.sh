@@ -18,7 +18,9 @@ top=$PWD page=docs/jobs.md
 
 rm /run/nodes/bin/{paxctl,paxshmd} # the user has only what the page installs
 cd "$NODES_HOME" || exit 1
-for block in install settings try append.c append.sh submit count.sh service.sh array.sh run; do recipe $block; done
+for block in install settings try append.c append.sh submit count.sh throttle.sh service.sh array.sh run pieces.sh start; do
+	recipe $block
+done
 typed() { as-user timeout 300 bash -ec ". ./settings; $1"; }
 
 if [ -n "${FROM_SOURCE:-}" ]; then
@@ -39,9 +41,31 @@ status 0 typed 'sbatch --wait count.sh; cat slurm-*.out'
 says '^paxctl: 6 acquires on 3 nodes'
 [ "$(cat count)" = 6 ] || fail "count: $(cat count out)"
 
+# No writer ends before four have begun, and the other ranks wait or have begun as well.
+program checkpoint <<'END'
+mkdir "permit.$PAXSHM_PERMIT" || exit
+echo "1 $PAXSHM_PERMIT $(hostname)" >>writers
+begun() { grep -c '^1' writers; }
+until [ "$(begun)" -gt 4 ] || { [ "$(begun)" = 4 ] && paxctl why writers | grep -q '^  waits .*limit 4'; }; do
+	sleep 0.05
+done
+echo -1 >>writers
+rmdir "permit.$PAXSHM_PERMIT"
+END
+status 0 typed 'sbatch --wait --output=throttle.out throttle.sh'
+[ "$(awk '{ now += $1; all += $1 > 0; if (now > most) most = now } END { print all, most }' writers)" = '6 4' ] ||
+	fail "not six writers, four at a time: $(cat writers throttle.out)"
+[ "$(awk '$1 > 0 { print $2 }' writers | sort -u | xargs)" = '0 1 2 3' ] || fail "permits: $(cat writers)"
+
 status 0 typed 'sbatch --wait --output=service.out service.sh; cat service.out'
 says '^node3$'
 
-status 0 typed '. ./run; kill $!; wait $!'
+# No piece ends before tasks on two nodes have drawn one.
+program piece <<'END'
+echo "$1 $(hostname)" >>pieces
+until [ "$(cut -d ' ' -f 2 pieces | sort -u | wc -l)" -ge 2 ]; do sleep 0.05; done
+END
+status 0 typed '. ./run; . ./start; kill $!; wait $!'
+[ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 0 99)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
 exit $bad
