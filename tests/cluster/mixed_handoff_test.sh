@@ -33,6 +33,15 @@ for name in $hosts; do
 	until_true "$name serves" on "$name" paxctl status --settled
 done
 
+# What this release adds is refused with a reason, on an older host and beside it.
+for name in damson elder; do
+	for command in 'lock -j 2 new true' 'lock new --then-shared false true' 'value new' 'value new 1' 'count new'; do
+		# shellcheck disable=SC2086
+		said=$(on $name timeout 30 paxctl $command 2>&1)
+		[ $? = 69 ] && [ -z "${said##*newer*}" ] || fail "$name: paxctl $command: $said"
+	done
+done
+
 # One turn. It lasts until another host waits or is done, so each release has a next host.
 cat >"$work/turn" <<'END'
 mkdir "$work/inside" || exit 1

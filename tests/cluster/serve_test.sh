@@ -45,10 +45,12 @@ a_restart_keeps_tokens_rising_and_jobs_running() {
 	serve h1 restart --lease $LEASE --ports 7000
 	job n1 restart survivor
 	rises survivor
+	inside survivor paxctl value next 5 || fail 'a counter cannot be set'
 	signal h1.restart KILL
 	ends h1.restart 137
 	serve h1 restart --ports 7000
 	rises survivor 1
+	refuses 66 'no value: .* lost in a restart' n1 paxctl --socket "$(cat "$work/survivor/socket")" count -w 25 next
 	pid=$(cat "$work/h1.restart/pid")
 	keeper=$(pgrep -P "$pid")
 	kill -KILL "$pid" "$keeper" "$(pgrep -P "$keeper")"
