@@ -9,6 +9,7 @@
 #define PAXSHM_LIB_BASE_ENCLOSING_H
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "lib/base/base.h"
 
@@ -20,6 +21,26 @@
 static inline uint64_t enclosing_hash(const char *space, const void *key, size_t len)
 {
 	return hash_bytes(hash_bytes(0, space, strlen(space)), key, len);
+}
+
+/* Reads the next item at *at, which may be NULL, and skips those that it does not understand. False: none is left. */
+static inline bool enclosing_next(const char **at, uint64_t *ret_hash, uint64_t *ret_token)
+{
+	while (*at && **at) {
+		const char *item = *at + strspn(*at, " ");
+		char *end;
+
+		*at = item + strcspn(item, " ");
+		if (strncmp(item, "1:", 2) != 0)
+			continue;
+		*ret_hash = strtoull(item + 2, &end, 16);
+		if (*end != ':')
+			continue;
+		*ret_token = strtoull(end + 1, &end, 10);
+		if (end == *at)
+			return true;
+	}
+	return false;
 }
 
 #endif

@@ -11,26 +11,13 @@
 
 /* ---- enclosing locks ---- */
 
-static bool parse_enclosing(const char *item, struct wait_hold *ret)
-{
-	char *end;
-
-	if (strncmp(item, "1:", 2) != 0)
-		return false;
-	*ret = (struct wait_hold){ .kind = HOLD_ENCLOSING, .key_hash = strtoull(item + 2, &end, 16) };
-	if (*end != ':')
-		return false;
-	ret->token = strtoull(end + 1, &end, 10);
-	return *end == ' ' || !*end;
-}
-
 void deadlock_watches_init(struct deadlock_watches *d, bool asks, const char *enclosing)
 {
+	struct wait_hold hold = { .kind = HOLD_ENCLOSING };
+
 	*d = (struct deadlock_watches){ .asks = asks };
-	for (const char *at = enclosing; at && d->n_enclosing < ENCLOSING_MAX; at = strchr(at, ' ')) {
-		at += strspn(at, " ");
-		d->n_enclosing += parse_enclosing(at, &d->enclosing[d->n_enclosing]);
-	}
+	while (d->n_enclosing < ENCLOSING_MAX && enclosing_next(&enclosing, &hold.key_hash, &hold.token))
+		d->enclosing[d->n_enclosing++] = hold;
 }
 
 /* ---- the locks of this thread; the caller holds the mutex ---- */
