@@ -38,7 +38,7 @@ for name in damson elder; do
 	for command in 'lock -j 2 new true' 'lock new --then-shared false true' 'value new' 'value new 1' 'count new'; do
 		# shellcheck disable=SC2086
 		said=$(on $name timeout 30 paxctl $command 2>&1)
-		[ $? = 69 ] && [ -z "${said##*newer*}" ] || fail "$name: paxctl $command: $said"
+		echo "$? $said" | grep -q '^69 .* too old' || fail "$name: paxctl $command: $said"
 	done
 done
 

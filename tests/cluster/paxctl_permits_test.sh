@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl lock -j and --then-shared against real agents, and what ls, why, holder and top show of permits.
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2153
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
@@ -48,8 +48,7 @@ for name in a b c; do
 	paxctl --socket "$socket" lock -j 4 gpu -- ./stay $name &
 	until_true "$name has a permit" [ -e $name ]
 done
-read -r a _ <a
-read -r b _ <b
+a=$(cut -d ' ' -f 1 a) b=$(cut -d ' ' -f 1 b)
 [ "$(cut -d ' ' -f 2 a b c | xargs)" = '0 1 2' ] || fail "permits: $(cat a b c)"
 until_true 'host 1 knows of all' shows '^\(3 of 4\) .* gpu$' ls
 status ls 0 paxctl ls

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl-value(1) against real agents, sentence by sentence.
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2153
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
@@ -34,9 +34,9 @@ prints 'a b' --socket "$two" value v
 prints '' value --if-absent v other
 prints 'a b' value v
 status ls 0 paxctl ls
+says ls '^  value: 3 bytes$'
 status 'why' 1 paxctl why v
 says why '^  value    3 bytes'
-until_true 'ls shows a value without a holder' sh -c 'paxctl --socket "$PAXSHM_SOCKET_3" ls | grep -E "^\(value\) .* v$|^  value: 3 bytes"'
 status --json 0 paxctl value --json v
 says --json '"value": "a b"'
 says --json '"value_hex": "612062"'
@@ -85,6 +85,10 @@ for socket in "$one" "$two" "$PAXSHM_SOCKET_3"; do
 done
 wait
 [ "$(sort -n pieces)" = "$(seq 970 999)" ] || fail "not each piece once: $(xargs <pieces)"
+status 'a value without a holder' 0 paxctl ls
+says 'a value without a holder' '^\(value\) +- +0  next$'
+status 'a value without a holder' 0 paxctl ls --json
+grep -A 2 '"key": "next"' out | grep -q '"owner": null' || fail "a value has an owner: $(cat out)"
 
 # ---- values and locks ----
 
@@ -92,6 +96,8 @@ for inner in 'value n' 'value n 1' 'count n'; do
 	refuses 64 'would wait for the paxctl lock around it' lock n -c "paxctl $inner"
 done
 refuses 64 'would wait for' lock -s n -- paxctl count n
+refuses 64 'would wait for' lock -s n -- env -u PAXSHM_ENCLOSING paxctl lock -s n -- paxctl count n
+refuses 64 'would wait for' lock n -c true --then-shared 'paxctl count n'
 refuses 64 'would wait for' lock -j 2 n -- paxctl value n
 refuses 64 'would wait for' lock n -- paxctl --socket "$two" value n
 refuses 64 'would wait for' lock other --also n -- paxctl lock third -- paxctl value n

@@ -37,7 +37,8 @@ error_t value_command_parse(struct value_command *c, int key, char *arg, struct 
 	}
 }
 
-/* Another host names one holder at most, so a shared lock or a permit there may be missed. */
+/* Lists of sharers have no tokens, so any process of this host that shares the lock counts. Of the sharers on other
+ * hosts only one is found; the wait for another one is left to the detection of deadlocks. */
 static bool is_held_with(const struct value_command *c, uint64_t token)
 {
 	const char *key = c->common->key;
@@ -48,7 +49,7 @@ static bool is_held_with(const struct value_command *c, uint64_t token)
 	if (!held)
 		(void)people_find(c->s, key, strlen(key), SHARE_LOCK, &holders);
 	for (size_t i = 0; i < holders.n; i++)
-		held |= holders.at[i].who.token == token;
+		held |= holders.at[i].who.token ? holders.at[i].who.token == token : holders.at[i].who.pid != 0;
 	free(holders.at);
 	return held;
 }
@@ -58,9 +59,8 @@ static bool is_enclosed(const struct value_command *c)
 {
 	uint64_t wanted = enclosing_hash(paxshm_space(c->s), c->common->key, strlen(c->common->key)), hash, token;
 
-	for (const char *item = getenv(ENCLOSING_VARIABLE); item && *item; item = strchr(item + 1, ' '))
-		if (sscanf(item, " 1:%" SCNx64 ":%" SCNu64, &hash, &token) == 2 && hash == wanted &&
-		    is_held_with(c, token))
+	for (const char *at = getenv(ENCLOSING_VARIABLE); enclosing_next(&at, &hash, &token);)
+		if (hash == wanted && is_held_with(c, token))
 			return true;
 	return false;
 }
