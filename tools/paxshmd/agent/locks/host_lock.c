@@ -63,7 +63,6 @@ bool host_lock_is_here(const struct host_lock *l)
 	return l->state == HOST_LOCK_DELEGATED || l->sharers;
 }
 
-/* One for each request that there can be, and one for each command under way that no request waits for. */
 bool host_lock_issue(struct agent *a, struct host_lock *l, struct command *c)
 {
 	uint64_t number;
@@ -77,6 +76,7 @@ bool host_lock_issue(struct agent *a, struct host_lock *l, struct command *c)
 	return number != 0;
 }
 
+/* One for each request that there can be, and one for each command under way that no request waits for. */
 bool host_lock_has_room(const struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;
