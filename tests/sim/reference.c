@@ -346,7 +346,7 @@ static void convert(struct sim *s, struct key *k, const struct command *c)
 	l->lowest = l->base += c->release.used;
 	l->host = 0;
 	l->incarnation = 0;
-	share(s, k, (struct wish){ c->host, LOCK_MODE_PR, c->incarnation });
+	share(s, k, (struct wish){ .host = c->host, .mode = LOCK_MODE_PR, .incarnation = c->incarnation });
 	serve(s, k);
 }
 
