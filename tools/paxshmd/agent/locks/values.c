@@ -57,6 +57,11 @@ static void wait_for_lock(struct agent *a, uint32_t request)
 
 /* ---- what a request waits for ---- */
 
+static int check_level(struct agent *a)
+{
+	return MUTANT(VALUE_ABOVE_LEVEL) ? 0 : settle_level_check(a, LEVEL_PERMITS);
+}
+
 static bool is_unconfirmed(const struct host_lock *l)
 {
 	return l->state == HOST_LOCK_DELEGATED && l->queued;
@@ -84,26 +89,35 @@ static bool holds_exclusively(struct agent *a, const struct request *r)
 	       gate_holds(&a->gates.gates[r->lock], r->session, (uint32_t)r->token);
 }
 
-static bool has_room(struct agent *a, uint32_t lock)
+/* Arranges that the host lock is settled when the wait may be over. */
+static bool must_wait(struct agent *a, const struct request *r)
 {
+	const struct host_lock *l = host_lock_of(a, r->lock);
+	int level = check_level(a);
+
+	if (level < 0)
+		return level == -EAGAIN;
+	if (r->op == REQUEST_VALUE)
+		return (is_unconfirmed(l) && !MUTANT(VALUE_READ_UNCONFIRMED)) ||
+		       (is_being_written(a, l) && !MUTANT(VALUE_READ_PASSES_WRITE));
+	if (r->op == REQUEST_SET_VALUE && !holds_exclusively(a, r))
+		return false;
+	if (r->op == REQUEST_SET_VALUE && is_unconfirmed(l))
+		return true;
 	if (!commands_room(a))
-		settle_with_room(a, lock);
-	return commands_room(a);
+		settle_with_room(a, r->lock);
+	return !commands_room(a);
 }
 
-/* ---- each takes a WATCHING request as far as is possible now ---- */
+/* ---- a WATCHING request that need not wait ---- */
 
 /* The library checks afterwards that the lock is still held. */
-static void advance_read(struct agent *a, uint32_t request)
+static void read_value(struct agent *a, uint32_t request)
 {
-	const struct host_lock *l = host_lock_of(a, request_of(a, request)->lock);
-	uint32_t row = host_lock_row(a, l);
+	uint32_t row = host_lock_row(a, host_lock_of(a, request_of(a, request)->lock));
 	const struct value_cell *cell = row ? table_value_cell(a->tables, row) : NULL;
 	struct ring_completion completion = { .result = cell ? 0 : -ENODATA };
 
-	if ((is_unconfirmed(l) && !MUTANT(VALUE_READ_UNCONFIRMED)) ||
-	    (is_being_written(a, l) && !MUTANT(VALUE_READ_PASSES_WRITE)))
-		return;
 	if (cell) {
 		completion.count = (uint32_t)cell->len;
 		memcpy(completion.value, cell->bytes, sizeof(completion.value));
@@ -112,20 +126,13 @@ static void advance_read(struct agent *a, uint32_t request)
 }
 
 /* A request has no room for the bytes. If it had to wait, `q` is NULL, and its program sends them again. */
-static void advance_write(struct agent *a, uint32_t request, const struct ring_request *q)
+static void write_value(struct agent *a, uint32_t request, const struct ring_request *q)
 {
 	const struct request *r = request_of(a, request);
-	const struct host_lock *l = host_lock_of(a, r->lock);
-	struct command c = { .kind = COMMAND_VALUE, .value.delegation = l->delegation };
+	struct command c = { .kind = COMMAND_VALUE, .value.delegation = host_lock_of(a, r->lock)->delegation };
 
-	if (!holds_exclusively(a, r)) {
-		request_answer(a, request, -ESTALE, NULL);
-		return;
-	}
-	if (is_unconfirmed(l) || !has_room(a, r->lock))
-		return;
-	if (!q) {
-		request_answer(a, request, -EAGAIN, NULL);
+	if (!q || !holds_exclusively(a, r)) {
+		request_answer(a, request, holds_exclusively(a, r) ? -EAGAIN : -ESTALE, NULL);
 		return;
 	}
 	c.value.len = (uint8_t)q->target;
@@ -133,31 +140,28 @@ static void advance_write(struct agent *a, uint32_t request, const struct ring_r
 	issue(a, request, &c);
 }
 
-static void advance_count(struct agent *a, uint32_t request)
+static void count(struct agent *a, uint32_t request)
 {
-	uint32_t lock = request_of(a, request)->lock;
-	uint8_t state = host_lock_of(a, lock)->state;
+	uint8_t state = host_lock_of(a, request_of(a, request)->lock)->state;
 
 	if (state == HOST_LOCK_DELEGATED || state == HOST_LOCK_ACQUIRING)
 		wait_for_lock(a, request);
-	else if (has_room(a, lock))
+	else
 		issue_add(a, request, 0);
 }
 
-static void advance(struct agent *a, uint32_t request, const struct ring_request *q)
+static void carry_out(struct agent *a, uint32_t request, const struct ring_request *q)
 {
-	int rc = MUTANT(VALUE_ABOVE_LEVEL) ? 0 : settle_level_check(a, LEVEL_PERMITS);
+	int rc = check_level(a);
 
-	if (rc == -EAGAIN)
-		return;
 	if (rc < 0)
 		request_answer(a, request, rc, NULL);
 	else if (request_of(a, request)->op == REQUEST_VALUE)
-		advance_read(a, request);
+		read_value(a, request);
 	else if (request_of(a, request)->op == REQUEST_SET_VALUE)
-		advance_write(a, request, q);
+		write_value(a, request, q);
 	else
-		advance_count(a, request);
+		count(a, request);
 }
 
 static void take_request(struct agent *a, uint32_t slot, const struct ring_request *q)
@@ -181,7 +185,8 @@ static void take_request(struct agent *a, uint32_t slot, const struct ring_reque
 		CHANGE(r->token, q->claim);
 	}
 	request_watch(a, request, REQUEST_WATCHING, 0);
-	advance(a, request, q);
+	if (!must_wait(a, r))
+		carry_out(a, request, q);
 	if (r->state != REQUEST_REPORTING)
 		settle_lock(a, lock);
 }
@@ -195,20 +200,20 @@ void value_request(struct agent *a, uint32_t slot, const struct ring_request *q)
 	take_request(a, slot, &split);
 }
 
-static bool is_value_request(const struct request *r, enum request_state state)
-{
-	return r->state == state && (r->op == REQUEST_VALUE || r->op == REQUEST_SET_VALUE || r->op == REQUEST_COUNT);
-}
-
+/* Oldest first, from the end of the list. */
 bool values_settle(struct agent *a, uint32_t lock)
 {
-	for (uint32_t w = host_lock_of(a, lock)->watches, next; w; w = next) {
-		next = request_of(a, w)->next;
-		if (!is_value_request(request_of(a, w), REQUEST_WATCHING))
+	uint32_t w = host_lock_of(a, lock)->watches;
+
+	while (w && request_of(a, w)->next)
+		w = request_of(a, w)->next;
+	for (uint32_t newer; w; w = newer) {
+		newer = request_of(a, w)->prev;
+		if (request_of(a, w)->state != REQUEST_WATCHING || must_wait(a, request_of(a, w)))
 			continue;
 		if (!requests_group_has_room(a))
 			return false;
-		advance(a, w, NULL);
+		carry_out(a, w, NULL);
 	}
 	return true;
 }
@@ -272,7 +277,7 @@ void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number)
 		const struct request *r = request_of(a, w);
 
 		next = r->next;
-		if (!is_value_request(r, REQUEST_REPORTING) || r->number > last_number)
+		if (r->state != REQUEST_REPORTING || r->number > last_number)
 			continue;
 		if (MUTANT(LOST_COUNT_REPEATED))
 			CHANGE(request_of(a, w)->state, REQUEST_WATCHING);
