@@ -745,7 +745,8 @@ int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm
 
 /* Lists the holders of a lock: first those on this host, oldest acquisition first, then the other hosts that have
  * the lock, each with pid 0, in no particular order. This host is left out if the lock is idle here. Another host is
- * listed even if the lock is idle there. `max`, sizes and return values are those of paxshm_waiters(). */
+ * listed even if the lock is idle there. A semaphore has one entry for each permit, with its token. `max`, sizes and
+ * return values are those of paxshm_waiters(). */
 int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm_who *ret_who, size_t max);
 
 #define PAXSHM_DEADLOCK_MAX 64 /* members of a cycle; a longer one is not found */
