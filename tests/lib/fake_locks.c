@@ -350,6 +350,7 @@ void fake_act(struct fake *f, uint32_t session, const struct ring_request *r, co
 	if (fake_names_act(f, session, r, more))
 		return;
 	switch (r->op) {
+	case REQUEST_PERMIT: /* as an agent of 0.1.0 that finds it waiting */
 	case REQUEST_ACQUIRE: acquire(f, session, r); break;
 	case REQUEST_RELEASE: release(f, session, r); break;
 	case REQUEST_CANCEL: cancel(f, session, r); break;
