@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A conversion is refused beside a host of release 0.1.0, whichever host leads, and works once that host is upgraded.
+# Conversions and permits are refused beside a host of release 0.1.0, whichever host leads, and work once that host is
+# upgraded. The library of that release then takes a semaphore for a shared lock.
 set -u
 
 . tests/cluster/old_release.sh
@@ -30,6 +31,8 @@ ${CC:-cc} -I lib "$work/convert.c" "$BUILD/libpaxshm.a" -pthread -o "$work/bin/c
 answers() {
 	said=$(on "$1" convert) || fail "$1 could not acquire and release the lock"
 	case $said in *"$2"*) ;; *) fail "a conversion on $1 says '$said', not '$2'" ;; esac
+	said=$(on "$1" paxctl lock -j 2 gpu true 2>&1) && fail "$1 got a permit"
+	case $said in *"$2"*) ;; *) fail "a semaphore on $1 says '$said', not '$2'" ;; esac
 }
 
 config=/etc/paxshm/paxshmd.conf
@@ -70,5 +73,9 @@ converts() { [ "$(on "$1" convert)" = success ]; }
 for name in $hosts; do
 	until_true "$name converts" converts "$name"
 done
+said=$(on apple paxctl lock -j 2 gpu paxctl lock -j 2 gpu sh -c \
+	"$old/build/paxctl ls --json && ! $old/build/paxctl lock -n -s gpu true && ! $old/build/paxctl lock -n gpu true" 2>&1) ||
+	fail "the old paxctl beside two permits: $said"
+echo "$said" | grep -q '"mode": *"shared"' || fail "the old paxctl shows: $said"
 grep -E 'event=(peer.bad|undecodable)' "$work"/*/log && fail 'a host could not read another one'
 exit $bad
