@@ -122,6 +122,7 @@ struct client *client_new(struct sim *s, uint16_t host, bool prober)
 
 void client_maybe_new(struct sim *s)
 {
+	permits_tick(s);
 	if (sim_healing(s))
 		return;
 	if (living(s) < s->plan.clients)

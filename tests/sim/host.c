@@ -42,6 +42,7 @@ void host_init(struct sim *s, uint16_t id)
 		.snapshot_part = s->plan.snapshot_part,
 		.snapshot_pace_ns = s->plan.snapshot_pace_ns,
 	};
+	c->levels_planted = id == s->plan.old_host ? (uint32_t)LEVEL_FEED - LEVEL : 0;
 	for (unsigned i = 0; i < s->plan.voters; i++)
 		c->voters[i] = (uint16_t)(i + 1);
 	/* What is not agreed may differ from host to host. */
@@ -287,7 +288,8 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 		sim_mark(s, MARK_SESSION_BANNED);
 		break;
 	case ACTION_BAD_PEER:
-		if (h->late_hello[a->to]) { /* the cluster may know the host's next memory already */
+		/* The cluster may know the host's next memory already, or may have gone on without an old host. */
+		if (h->late_hello[a->to] || (a->to == s->plan.old_host && strstr(a->text, "too old"))) {
 			network_reset(s, h->id, a->to);
 			break;
 		}

@@ -6,8 +6,6 @@
 
 typedef unsigned long long ull;
 
-/* ---- programs ---- */
-
 /* One seed of four. It draws nothing, so the other seeds do not depend on it. */
 void permits_plan(struct sim *s)
 {
@@ -15,7 +13,36 @@ void permits_plan(struct sim *s)
 	uint64_t dice = hash_mix(s->options.seed ^ 0x5e3a);
 
 	s->plan.p_permit = dice % 4 ? 0 : of_thousand[dice / 4 % ARRAY_LEN(of_thousand)];
+	if (s->plan.p_permit && dice / 16 % 4 == 0)
+		s->plan.old_host = (uint16_t)(1 + dice / 64 % (s->plan.voters + s->plan.observers));
 }
+
+/* ---- a host that is upgraded while the faults last ---- */
+
+void permits_tick(struct sim *s)
+{
+	struct host *old = &s->host[s->plan.old_host];
+
+	if (!old->config.levels_planted || s->now_ns < s->plan.duration_ns / 2)
+		return;
+	trace(s, "host %u is upgraded", old->id);
+	old->config.levels_planted = 0;
+	if (old->agent)
+		host_die(s, old, 5 * MS);
+}
+
+/* The leader need not know a host whose registration is still under way. */
+void permits_check_level(struct sim *s, const struct command *c, uint64_t slot)
+{
+	uint64_t registered = reference_alive(s, s->plan.old_host);
+
+	CHECK(s,
+	      !(c->flags & COMMAND_LIMIT || c->kind >= COMMAND_CONVERT) || !registered ||
+		      !s->host[s->plan.old_host].config.levels_planted || slot <= registered + s->plan.limits.window,
+	      "slot %llu has a command that host %u cannot read", (ull)slot, s->plan.old_host);
+}
+
+/* ---- requests ---- */
 
 /* Most programs agree on the limit of a key. */
 void permits_choose(struct sim *s, struct thread *t)

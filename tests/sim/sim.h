@@ -46,7 +46,7 @@
 
 #include "shm/gate/gate.h"
 #include "shm/session/ring.h"
-#include "shm/state/command.h"
+#include "shm/state/level.h"
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/agent/core/agent_state.h"

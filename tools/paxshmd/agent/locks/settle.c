@@ -74,7 +74,8 @@ static uint32_t wanted_level(struct agent *a, uint32_t i)
 
 	if (l->name)
 		return LEVEL_NAMES;
-	return l->head && request_of(a, l->head)->op >= REQUEST_PERMIT ? LEVEL_PERMITS : LEVEL_LOCKS;
+	return l->head && request_of(a, l->head)->op >= REQUEST_PERMIT && !MUTANT(PERMIT_BELOW_LEVEL) ? LEVEL_PERMITS
+												      : LEVEL_LOCKS;
 }
 
 static enum settled acquire(struct agent *a, uint32_t i)
