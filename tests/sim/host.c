@@ -42,7 +42,6 @@ void host_init(struct sim *s, uint16_t id)
 		.snapshot_part = s->plan.snapshot_part,
 		.snapshot_pace_ns = s->plan.snapshot_pace_ns,
 	};
-	c->levels_planted = id == s->plan.old_host ? (uint32_t)LEVEL_FEED - LEVEL : 0;
 	for (unsigned i = 0; i < s->plan.voters; i++)
 		c->voters[i] = (uint16_t)(i + 1);
 	/* What is not agreed may differ from host to host. */
@@ -644,7 +643,7 @@ void host_start(struct sim *s, struct host *h)
 
 	h->config.seed = random_next(&s->random);
 	h->config.nonce = random_next(&s->random) | 1;
-	h->config.levels_planted = values_levels_planted(s, h->id);
+	h->config.levels_planted = permits_host_is_old(s, h->id) ? (uint32_t)LEVEL_FEED - LEVEL : values_levels_planted(s, h->id);
 	h->withheld = GRANTS_ALLOWED;
 	disk_read(s, h, fresh);
 	if (fresh && sim_chance(s, 1, 8))

@@ -19,11 +19,16 @@ void permits_plan(struct sim *s)
 
 /* ---- a host that is upgraded while the faults last ---- */
 
+bool permits_host_is_old(const struct sim *s, uint16_t host)
+{
+	return host == s->plan.old_host && s->now_ns < s->plan.duration_ns / 2;
+}
+
 void permits_tick(struct sim *s)
 {
 	struct host *old = &s->host[s->plan.old_host];
 
-	if (!old->config.levels_planted || s->now_ns < s->plan.duration_ns / 2)
+	if (!old->config.levels_planted || permits_host_is_old(s, old->id))
 		return;
 	trace(s, "host %u is upgraded", old->id);
 	old->config.levels_planted = 0;

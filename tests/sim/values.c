@@ -20,7 +20,7 @@ void values_plan(struct sim *s)
 	if (s->values.on)
 		s->plan.threads = SIM_THREADS;
 	if (s->values.too_old)
-		s->plan.p_share = s->plan.p_permit = 0; /* no conversions, no permits */
+		s->plan.p_share = s->plan.p_permit = s->plan.old_host = 0; /* no conversions, no permits */
 }
 
 uint32_t values_levels_planted(const struct sim *s, uint16_t host)
