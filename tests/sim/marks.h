@@ -189,7 +189,7 @@
 	M(VALUE_TOO_OLD, 1, "calls about values that were refused beside older hosts") \
 	M(COUNTED, 1, "additions to a counter whose lock was free") \
 	M(COUNTED_IN_TURN, 1, "additions that waited for the lock") \
-	M(COUNT_LOST, 1, "additions whose answer was lost with a snapshot or an incarnation") \
+	M(COUNT_LOST, 0, "additions whose answer was lost with a snapshot or an incarnation") \
 	M(TRY_GRANTED, 1, "tries granted") \
 	M(TRY_BUSY_HERE, 1, "tries answered busy, owner on the same host") \
 	M(TRY_BUSY_THERE, 1, "tries answered busy by the owning host") \

@@ -17,8 +17,13 @@ void values_plan(struct sim *s)
 
 	s->values.on = dice % 4 == 0 && s->plan.limits.capacity.cells >= 12;
 	s->values.too_old = s->values.on && dice / 4 % 8 == 0 && !s->plan.wish_ns;
-	if (s->values.on)
+	if (s->values.on) { /* holders follow each other closely, and have a thread to spare */
 		s->plan.threads = SIM_THREADS;
+		s->plan.hot_keys = MIN(s->plan.hot_keys, SIM_VALUES);
+		s->plan.p_share = MIN(s->plan.p_share, 200u);
+	}
+	if (s->values.on && dice / 32 % 4)
+		s->plan.nonsense_ns = 0; /* after which reads prove nothing */
 	if (s->values.too_old)
 		s->plan.p_share = s->plan.p_permit = s->plan.old_host = 0; /* no conversions, no permits */
 }
@@ -127,7 +132,7 @@ bool values_use(struct sim *s, struct client *c, struct thread *t)
 	if (writes)
 		t->valuing.read_under = 0;
 	call(s, c, caller, t->key);
-	return true;
+	return c->prober || c->state != CLIENT_OPEN || !writes || sim_chance(s, 1, 2);
 }
 
 struct ring_request values_request(struct sim *s, const struct thread *t)
