@@ -477,6 +477,7 @@ void client_rest(struct sim *s, struct client *c, struct thread *t)
 	t->state = THREAD_IDLE;
 	t->pushed = false;
 	t->timer = 0;
+	deadlocks_acquire_ends(s, c, t);
 	if (!sim_healing(s) || c->prober || liveness_shares(s, c->host))
 		client_later(s, c, t, c->prober ? 10 * US : sim_about(s, s->plan.think_ns));
 }
@@ -554,7 +555,9 @@ static void hold_on(struct sim *s, struct client *c, struct thread *t)
 {
 	bool last = t->uses == 0, suspended = program_check(s, c, t->incarnation) == -ENETUNREACH;
 
-	if (!resource_use(s, c, t) && sim_chance(s, 3, 4))
+	if (deadlocks_keep_holding(s, c, t))
+		client_later(s, c, t, sim_about(s, 20 * MS));
+	else if (!resource_use(s, c, t) && sim_chance(s, 3, 4))
 		client_rest(s, c, t); /* there is nothing to release any more */
 	else if (!(suspended ? sim_chance(s, 1, 20) : last) || values_use(s, c, t))
 		client_later(s, c, t, suspended ? sim_about(s, s->plan.host_lease_ns / 16) : hold_ns(s, c, t));
@@ -567,6 +570,7 @@ static void hold_on(struct sim *s, struct client *c, struct thread *t)
 void client_holds(struct sim *s, struct client *c, struct thread *t)
 {
 	t->state = THREAD_HOLDS;
+	deadlocks_acquire_ends(s, c, t);
 	t->uses = c->prober ? 1 : (uint8_t)sim_pick(s, 0, 2);
 	client_later(s, c, t, hold_ns(s, c, t));
 	values_use(s, c, t);

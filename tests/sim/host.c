@@ -314,6 +314,7 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 		if (strstr(a->text, "event=voter.votes "))
 			disk_check_own_vote(s, h);
 		mark_log_line(s, h, a->text);
+		deadlocks_logged(s, a->text);
 		CHECK(s, h->scribbled || !strstr(a->text, "event=gate.nonsense"), "host %u finds nonsense at a gate, and nobody wrote any: %s", h->id, a->text);
 		break;
 	case ACTION_FATAL:

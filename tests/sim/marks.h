@@ -244,6 +244,8 @@
 	M(RELAYED_SLOT, 1, "slots that one observer sent to another") \
 	M(RELAYED_SNAPSHOT, 0, "snapshots that one observer sent to another") \
 	M(FEED_SLOWED, 1, "leaders that waited for their observers") \
+	M(DEADLOCK_FOUND, 1, "deadlocks of several threads that were reported") \
+	M(DEADLOCK_OF_ONE, 1, "threads that were told that they wait for themselves") \
 	M(ROLLED_BACK, 1, "groups rolled back by a successor") \
 	M(ROLLBACK_COMPARED, 1, "groups rolled back in a copy and compared") \
 	M(SUCCESSOR_LED, 0, "leaders that led again after their death")

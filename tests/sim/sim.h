@@ -22,6 +22,7 @@
  *   names.c      programs that have names, and what must hold of them
  *   messages.c       programs that send messages; messages_oracle.c: what must hold of those
  *   values.c     programs that use values and counters, and what must hold of them
+ *   deadlocks.c  programs that nest locks, and what must hold of the reports of deadlocks
  *   resource.c   what a lock protects: programs write to it while they believe that they own the lock
  *   nonsense.c   programs that write nonsense into their rings
  *   faults.c     what goes wrong, and when
@@ -50,6 +51,7 @@
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
+#include "tests/sim/deadlocks.h"
 #include "tests/sim/eras.h"
 #include "tests/sim/gates_left.h"
 #include "tests/sim/log.h"
@@ -386,6 +388,7 @@ enum event_kind {
 	EVENT_WRITE,
 	EVENT_DISK,
 	EVENT_MESSAGE,
+	EVENT_NESTING,
 	EVENT_STAGE
 };
 
@@ -446,6 +449,7 @@ struct sim {
 	uint32_t next_write;
 	struct sim_names names;
 	struct sim_values values;
+	struct sim_deadlocks deadlocks;
 	struct sim_mail *messaging;   /* NULL: none is sent */
 	unsigned char *shadow, *copy; /* undo_check.c */
 	uint64_t shadow_cap;

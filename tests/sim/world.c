@@ -180,6 +180,8 @@ static void stage_healing(struct sim *s)
 	const struct client *busy;
 	char text[2048];
 
+	if (!deadlocks_done(s))
+		return;
 	if (clients_quiet(s, &busy)) {
 		enter(s, STAGE_CLOSING);
 		close_all(s);
@@ -347,6 +349,9 @@ static void happen(struct sim *s, const struct event *e)
 	case EVENT_MESSAGE:
 		mail_happen(s);
 		break;
+	case EVENT_NESTING:
+		deadlocks_happen(s);
+		break;
 	case EVENT_STAGE:
 		stage_look(s);
 		break;
@@ -389,6 +394,7 @@ uint64_t sim_run(struct sim *s, const struct options *options, struct tally *tal
 	network_start(s);
 	clients_start(s);
 	mail_start(s);
+	deadlocks_start(s);
 	faults_start(s);
 	stage_look(s);
 	for (uint64_t n = 0; s->stage != STAGE_DONE; n++) {
