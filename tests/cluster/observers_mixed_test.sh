@@ -74,6 +74,10 @@ until_true 'h1 has a relay' has_relay h1
 take_turns 'a new leader'
 grep 'event=relay.chosen host=[78]' "$work"/*/log && fail 'the observer of 0.1.0 is a relay, or has one'
 
+# The search for a deadlock reaches the observer of 0.1.0, which ignores it.
+on h8 paxctl lock -w 20 searched -- nsenter -t "$(cat "$work/h5/pid")" -m -n -u -- paxctl why --json searched |
+	grep -q '"deadlock": *null' || fail 'why does not answer for a holder on a host of 0.1.0'
+
 until_true 'h3 leads' leads h3
 take_turns 'a leader of 0.1.0'
 
