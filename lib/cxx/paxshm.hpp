@@ -66,6 +66,7 @@ namespace detail
 
 inline std::atomic<paxshm_session *> default_session{ nullptr };
 inline std::atomic<pid_t> opener{ 0 }; // the process in which a thread is opening the default session
+inline std::atomic<std::uint32_t> default_flags{ 0 };
 inline thread_local bool lock_lost = false;
 
 // Whether calls on the session can still succeed: this process opened it, and it has not ended.
@@ -85,7 +86,10 @@ inline paxshm_session *renew_default_session()
 	while (opener.exchange(self) == self)
 		std::this_thread::sleep_for(std::chrono::milliseconds(1));
 	paxshm_session *s = default_session;
-	const int rc = usable(s) ? 0 : paxshm_open(&s, nullptr);
+	paxshm_options how = PAXSHM_INIT(how);
+
+	how.flags = default_flags;
+	const int rc = usable(s) ? 0 : paxshm_open(&s, &how);
 	default_session = s;
 	opener = 0;
 	if (rc < 0)
@@ -122,6 +126,14 @@ auto try_until(const std::chrono::time_point<Clock, Duration> &end, const Attemp
 class key_lock;
 
 } // namespace detail
+
+// Opens the default session with PAXSHM_DEADLOCKS: of each deadlock, one lock() throws. Call it before the first use.
+inline void throw_on_deadlock()
+{
+	if (!detail::default_flags && detail::usable(detail::default_session))
+		throw error(-EBUSY, "the default session is open already: call throw_on_deadlock() earlier");
+	detail::default_flags = PAXSHM_DEADLOCKS;
+}
 
 class counter;
 class multi_mutex;
@@ -461,6 +473,13 @@ private:
 	friend class lockable<key_lock>;
 	friend class paxshm::multi_mutex;
 
+	bool held_by_this_thread() const
+	{
+		paxshm_lock_handle *l = nullptr;
+
+		return paxshm_handle(session_.current(), key_.c_str(), &l) == 0;
+	}
+
 	template <class Call> void as_holder(const char *verb, const Call &c_call) const
 	{
 		paxshm_session *s = session_.current();
@@ -479,7 +498,7 @@ private:
 			[&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
 		if (is_not_free(rc, how))
 			return false;
-		if (rc < 0 && rc != -EDEADLK)
+		if (rc < 0 && (rc != -EDEADLK || !held_by_this_thread()))
 			session_.fail(rc, "lock", key_);
 		// The library's locks are recursive. A mutex is not, or it would admit two coroutines of one thread.
 		if (grant.flags & PAXSHM_REENTERED)

@@ -57,15 +57,17 @@ module paxshm
 contains
 
   ! Opens a session with this host's agent. The options replace PAXSHM_SOCKET, PAXSHM_CLUSTER and PAXSHM_SPACE.
-  recursive subroutine paxshm_open(s, ierr, errmsg, socket, cluster, space)
+  ! With `deadlocks`, one wait of a deadlock fails with PAXSHM_EDEADLK.
+  recursive subroutine paxshm_open(s, ierr, errmsg, socket, cluster, space, deadlocks)
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
     character(*), intent(in), optional :: socket, cluster, space
+    logical, intent(in), optional :: deadlocks
     character(kind=c_char), allocatable, target :: c_socket(:), c_cluster(:), c_space(:)
     type(struct_options) :: options
 
-    options%size = int(c_sizeof(options), c_int32_t)
+    options = open_options(deadlocks)
     if (present(socket)) then
       c_socket = transfer(trim(socket)//c_null_char, [c_null_char])
       options%socket = c_loc(c_socket)

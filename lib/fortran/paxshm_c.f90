@@ -23,6 +23,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_NOWAIT = 1
   integer, parameter :: PAXSHM_OWNER_DIED = 1
   integer, parameter :: PAXSHM_FIND_READY = 1
+  integer, parameter :: PAXSHM_DEADLOCKS = 16
 
   ! Values of ierr: Linux's errno, negated.
   integer, parameter :: PAXSHM_EPERM = -1
@@ -338,6 +339,13 @@ module paxshm_c
   end interface
 
 contains
+
+  recursive type(struct_options) function open_options(deadlocks) result(options)
+    logical, intent(in), optional :: deadlocks
+
+    options%size = int(c_sizeof(options), c_int32_t)
+    if (present(deadlocks)) options%flags = int(merge(PAXSHM_DEADLOCKS, 0, deadlocks), c_int32_t)
+  end function
 
   recursive subroutine copy_bytes(from, length, to)
     type(c_ptr), intent(in) :: from

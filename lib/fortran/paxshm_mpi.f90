@@ -46,10 +46,10 @@ module paxshm_mpi
 
   interface
     integer(c_int) function c_group_open(s, group, options) bind(c, name='paxshm_group_open')
-      import :: c_int, c_ptr, struct_group
+      import :: c_int, c_ptr, struct_group, struct_options
       type(c_ptr), intent(inout) :: s
       type(struct_group), intent(in) :: group
-      type(c_ptr), value :: options
+      type(struct_options), intent(in) :: options
     end function
 
     integer(c_int) function c_group_close(s, group) bind(c, name='paxshm_group_close')
@@ -61,11 +61,12 @@ module paxshm_mpi
 
 contains
 
-  subroutine open_f08(comm, s, ierr, errmsg)
+  subroutine open_f08(comm, s, ierr, errmsg, deadlocks)
     type(MPI_Comm), intent(in) :: comm
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
+    logical, intent(in), optional :: deadlocks
     type(collective), target :: c
     type(struct_group) :: group
     type(MPI_Comm) :: node
@@ -89,7 +90,7 @@ contains
       group%node = int(number, c_int32_t)
       group%nodes = int(nodes, c_int32_t)
     end if
-    rc = c_group_open(s%handle, group, c_null_ptr)
+    rc = c_group_open(s%handle, group, open_options(deadlocks))
     if (local == 0) call MPI_Comm_free(c%nodes)
     call finish_open(rc, ierr, errmsg)
   end subroutine
@@ -107,13 +108,14 @@ contains
     s%handle = c_null_ptr
   end subroutine
 
-  subroutine open_integer(comm, s, ierr, errmsg)
+  subroutine open_integer(comm, s, ierr, errmsg, deadlocks)
     integer, intent(in) :: comm
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
+    logical, intent(in), optional :: deadlocks
 
-    call open_f08(MPI_Comm(comm), s, ierr, errmsg)
+    call open_f08(MPI_Comm(comm), s, ierr, errmsg, deadlocks)
   end subroutine
 
   subroutine close_integer(comm, s, ierr, errmsg)

@@ -54,7 +54,7 @@ static void collect_holds(const struct paxshm_session *s, struct wait_report *re
 			report->holds[report->n_holds++] = (struct wait_hold){
 				.key_hash = enclosing_hash(s->tables->space, l->key, l->key_len),
 				.token = atom_load_relaxed(&l->token),
-				.kind = l->thread || d->asks ? HOLD_CERTAIN : HOLD_BY_HANDLE,
+				.kind = l->thread || report->asks ? HOLD_CERTAIN : HOLD_BY_HANDLE,
 			};
 	for (unsigned i = 0; i < d->n_enclosing && report->n_holds < WAIT_HOLDS_MAX; i++)
 		report->holds[report->n_holds++] = d->enclosing[i];
@@ -80,7 +80,7 @@ static bool take_place(struct paxshm_session *s, struct deadlock_watch *w)
  * agent may be stopped. */
 static uint64_t send_report(struct paxshm_session *s, struct deadlock_watch *w)
 {
-	struct wait_report report = { .asks = s->deadlocks.asks };
+	struct wait_report report = { .asks = atom_load_relaxed(&s->deadlocks.asks) };
 	struct ring_request request = { .op = REQUEST_EDGE,
 					.call = CALL_NONE,
 					.target = w->wanted->limit,
@@ -105,7 +105,7 @@ int deadlock_watch_look(struct wait_watch *watch)
 	struct paxshm_session *s = w->wanted->session;
 	uint64_t pause_ns = IDLE_NS;
 
-	if (w->number && s->deadlocks.asks &&
+	if (w->number && atom_load_relaxed(&s->deadlocks.asks) &&
 	    atom_load_relaxed(&s->rings->verdicts[w->place]) == wait_verdict(w->number, true))
 		return -EDEADLK;
 	if (atom_load_relaxed(&s->rings->takes_permits) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts)) {

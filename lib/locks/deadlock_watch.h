@@ -16,7 +16,7 @@
 struct paxshm_lock_handle;
 
 struct deadlock_watches { /* of a session */
-	bool asks;        /* PAXSHM_DEADLOCKS */
+	bool asks;        /* PAXSHM_DEADLOCKS; atomic */
 	uint16_t number;  /* of the last wait that was reported; under the mutex */
 	uint16_t n_enclosing;
 	struct wait_hold enclosing[ENCLOSING_MAX];
@@ -31,6 +31,12 @@ struct deadlock_watch {          /* of one acquire, on its thread's stack */
 
 /* When a session is opened. `enclosing`: the value of ENCLOSING_VARIABLE, or NULL. */
 void deadlock_watches_init(struct deadlock_watches *d, bool asks, const char *enclosing);
+
+/* For the Python package, whose programs do not open their session themselves. */
+static inline void deadlock_watches_ask(struct deadlock_watches *d, bool asks)
+{
+	atom_store_relaxed(&d->asks, asks);
+}
 
 int deadlock_watch_look(struct wait_watch *watch);
 

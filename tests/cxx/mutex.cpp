@@ -429,6 +429,26 @@ void a_lost_lock_is_reported_and_the_session_renewed()
 	});
 }
 
+void one_thread_of_a_deadlock_throws()
+{
+	THROWS(EBUSY, "open already", paxshm::throw_on_deadlock());
+	in_child([] {
+		paxshm::mutex m[2] = { paxshm::mutex("left"), paxshm::mutex("right") };
+		std::atomic<unsigned> threads{ 0 }, holding{ 0 }, thrown{ 0 };
+
+		paxshm::throw_on_deadlock();
+		in_threads(2, [&] {
+			const unsigned i = threads++;
+			const std::scoped_lock first(m[i]);
+
+			for (holding++; holding < 2;)
+				std::this_thread::yield();
+			thrown += throws(EDEADLK, "deadlock", [&] { const std::scoped_lock second(m[1 - i]); });
+		});
+		CHECK(thrown == 1);
+	});
+}
+
 void without_a_quorum_attempts_fail()
 {
 	paxshm::mutex m("cold");
@@ -456,6 +476,7 @@ int main()
 	a_value_outlasts_the_unlock(remote);
 	a_counter_gives_no_number_twice(remote);
 	a_condition_variable_releases_the_lock();
+	one_thread_of_a_deadlock_throws();
 	a_child_has_its_own_session();
 	a_fork_while_a_thread_opens_the_session_does_not_hang();
 	names_and_messages(remote);

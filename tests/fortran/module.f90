@@ -24,6 +24,7 @@ program module_test
   call values()
   call counters()
   call threads()
+  call deadlock()
   call names_and_messages()
   call lost_locks()
 
@@ -62,6 +63,27 @@ contains
     call check(ierr == 0 .and. why == 'untouched', 'opening')
     call get_environment_variable('PAXSHM_SOCKET_2', socket)
     call paxshm_open(there, socket=socket)
+  end subroutine
+
+  subroutine deadlock()
+    character(*), parameter :: names(0:1) = ['north', 'south']
+    type(paxshm_session) :: s
+    integer :: i, errors(0:1)
+
+    call paxshm_open(s, deadlocks=.true.)
+    !$omp parallel num_threads(2)
+    !$omp do schedule(static, 1)
+    do i = 0, 1
+      call paxshm_lock(s, names(i))
+    end do
+    !$omp do schedule(static, 1)
+    do i = 0, 1
+      call paxshm_lock(s, names(1 - i), errors(i))
+      call paxshm_unlock(s, names(i))
+    end do
+    !$omp end parallel
+    call check(count(errors == PAXSHM_EDEADLK) == 1 .and. count(errors == 0) == 1, 'one thread of a deadlock fails')
+    call paxshm_close(s)
   end subroutine
 
   subroutine keys()

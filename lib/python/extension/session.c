@@ -5,6 +5,7 @@
 
 uint64_t session_generation = 1;
 static struct session *current;
+static bool asks_for_deadlocks;
 
 /* For a message or a count that is under way. Repeating it after -EINTR could deliver it twice, or skip a number. */
 static bool run_signal_handlers(void)
@@ -20,6 +21,7 @@ void session_adopt(struct session *session)
 {
 	session->refs = 1;
 	session->s->messaging.resumes = run_signal_handlers;
+	deadlock_watches_ask(&session->s->deadlocks, asks_for_deadlocks);
 	if (current) {
 		struct session *older = current;
 
@@ -80,6 +82,13 @@ void session_unref(struct session *session)
 		return;
 	paxshm_close(session->s);
 	free(session);
+}
+
+void session_ask_for_deadlocks(bool asks)
+{
+	asks_for_deadlocks = asks;
+	if (current)
+		deadlock_watches_ask(&current->s->deadlocks, asks);
 }
 
 void session_after_fork(void)

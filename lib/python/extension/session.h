@@ -22,6 +22,9 @@ extern uint64_t session_generation;
  * use, it waits for one until the deadline. Returns false with an exception. */
 bool session_open(uint64_t deadline_ns);
 
+/* Sets or clears PAXSHM_DEADLOCKS, in the current session and all later ones. */
+void session_ask_for_deadlocks(bool asks);
+
 /* The same, and returns a reference to the current session, or NULL with an exception. */
 struct session *session_ref(uint64_t deadline_ns);
 void session_unref(struct session *session);

@@ -92,8 +92,15 @@ static PyObject *status_spaces(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(
 	return list;
 }
 
+static PyObject *status_raise_on_deadlock(PyObject *Py_UNUSED(module), PyObject *enabled)
+{
+	session_ask_for_deadlocks(enabled == Py_True);
+	Py_RETURN_NONE;
+}
+
 PyMethodDef status_functions[] = {
 	{ "holder", status_holder, METH_O, NULL },
+	{ "raise_on_deadlock", status_raise_on_deadlock, METH_O, NULL },
 	{ "spaces", status_spaces, METH_NOARGS, NULL },
 	{ "status", status_status, METH_NOARGS, NULL },
 	{ 0 },

@@ -8,7 +8,7 @@ Start the program with `paxctl job -- COMMAND`, unless this host runs an agent a
 """
 
 from ._counter import Counter
-from ._errors import Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, NoValue, Timeout
+from ._errors import Deadlock, Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, NoValue, Timeout
 from ._lock import Lock
 from ._messages import call, receive, reply, reply_error, send
 from ._mpi import MPISession, mpi_open
@@ -17,15 +17,15 @@ from ._names import ensure, find, lookup, publish, register, stop, unregister
 from ._paxshm import version as _version
 from ._records import Holder, Message, Process, Program, Space, Status
 from ._semaphore import Permit, Semaphore
-from ._status import holder, spaces, status
+from ._status import holder, raise_on_deadlock, spaces, status
 
 __version__ = _version
 __all__ = [
-    "Counter", "Lock", "MultiLock", "Permit", "Semaphore", "holder", "mpi_open", "spaces", "status",
+    "Counter", "Lock", "MultiLock", "Permit", "Semaphore", "holder", "mpi_open", "raise_on_deadlock", "spaces", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
     "Holder", "Message", "MPISession", "Process", "Program", "Space", "Status",
-    "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "NoValue", "Timeout",
+    "Deadlock", "Error", "LockLost", "NameTaken", "NoAgent", "NoQuorum", "NotFound", "NoValue", "Timeout",
 ]
 
 # Tracebacks and pickles name the public module.

@@ -23,6 +23,10 @@ class LockLost(Error):
     """Another process may have had the lock or name while this one believed that it held it."""
 
 
+class Deadlock(Error):
+    """This wait could never end. Release the locks of this thread, and begin again."""
+
+
 class NoAgent(Error, ConnectionError):
     """No agent runs on this host, or it has ended or does not answer."""
 
@@ -47,6 +51,7 @@ _CLASSES: Dict[int, Type[Error]] = {
     errno.ETIMEDOUT: Timeout,
     errno.EBUSY: Timeout,
     errno.ESTALE: LockLost,
+    errno.EDEADLK: Deadlock,
     errno.ECONNREFUSED: NoAgent,
     errno.ENOTCONN: NoAgent,
     errno.ENETUNREACH: NoQuorum,

@@ -16,6 +16,11 @@ def holder(key: Key) -> Optional[Holder]:
     return Holder(*process, job, rank)
 
 
+def raise_on_deadlock(enabled: bool = True) -> None:
+    """Let a wait of this process that is part of a deadlock raise Deadlock. Of each cycle, one wait does."""
+    _paxshm.raise_on_deadlock(bool(enabled))
+
+
 def spaces() -> List[Space]:
     """Return the spaces that admit this process. PAXSHM_SPACE chooses one, before the first lock, name or message."""
     return [Space(*fields) for fields in _paxshm.spaces()]
