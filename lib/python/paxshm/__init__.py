@@ -21,7 +21,8 @@ from ._status import holder, raise_on_deadlock, spaces, status
 
 __version__ = _version
 __all__ = [
-    "Counter", "Lock", "MultiLock", "Permit", "Semaphore", "holder", "mpi_open", "raise_on_deadlock", "spaces", "status",
+    "Counter", "Lock", "MultiLock", "Permit", "Semaphore",
+    "holder", "mpi_open", "raise_on_deadlock", "spaces", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
     "Holder", "Message", "MPISession", "Process", "Program", "Space", "Status",
