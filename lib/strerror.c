@@ -36,7 +36,9 @@ const char *paxshm_strerror(int rc)
 	case ECANCELED: return "cancelled by paxshm_cancel() or paxshm_lock_cancel()";
 	case EINPROGRESS: return "the acquire is in progress: paxshm_next_event() will report its outcome";
 	case EALREADY: return "this handle is acquiring its lock already: wait for that acquire, or use another handle";
-	case EDEADLK: return "deadlock: release this thread's locks, and acquire them again";
+	case EDEADLK:
+		return "deadlock: this holder has the lock shared (release it first), or waits in a cycle (release "
+		       "this thread's locks, and acquire them again)";
 	case ESTALE: return "not held: the lock or name was lost, or never acquired here";
 	case ESRCH: return "no such process: the lock has no holder, the name is free, or this program has no name";
 	case EEXIST: return "the name is taken (paxctl lookup shows its program)";
