@@ -13,6 +13,7 @@
 #include "lib/locks/local_lock.h"
 #include "lib/python/extension/claim.h"
 #include "lib/python/extension/lock.h"
+#include "lib/python/extension/type.h"
 
 /* METH_FASTCALL, which saves the tuple of arguments, and the first Python 3 that has it in the stable ABI. */
 #define FASTCALL 0x80
@@ -520,7 +521,7 @@ static void lock_dealloc(PyObject *self)
 	if (lock->weak_references)
 		PyObject_ClearWeakRefs(self);
 	claim_end_all(&lock->claims);
-	module_free_object(self);
+	type_free_object(self);
 }
 
 static PyMethodDef lock_methods[] = {
@@ -593,7 +594,7 @@ static PyObject *acquired_new(PyTypeObject *Py_UNUSED(type), PyObject *Py_UNUSED
 static void acquired_dealloc(PyObject *self)
 {
 	Py_XDECREF((PyObject *)((struct acquired *)self)->lock);
-	module_free_object(self);
+	type_free_object(self);
 }
 
 static PyMethodDef acquired_methods[] = {
@@ -617,14 +618,14 @@ int lock_add_types(PyObject *module)
 		{ 0 },
 	};
 
-	if (python_minor >= FASTCALL_MINOR)
+	if (type_python_minor() >= FASTCALL_MINOR)
 		lock_methods[0] =
 			(PyMethodDef){ "__exit__", (PyCFunction)(void (*)(void))lock_exit_fast, FASTCALL, NULL };
-	lock_type = module_add_type(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots);
+	lock_type = type_add(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots);
 	if (!lock_type)
 		return -1;
 	Py_INCREF(lock_type);
-	acquired_type = module_add_type(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
+	acquired_type = type_add(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
 	Py_XINCREF(acquired_type);
 	return acquired_type ? 0 : -1;
 }

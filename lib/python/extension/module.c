@@ -5,26 +5,6 @@
 
 #include "lib/python/extension/claim.h"
 
-long python_minor;
-
-void module_free_object(PyObject *self)
-{
-	PyTypeObject *type = Py_TYPE(self);
-
-	((freefunc)PyType_GetSlot(type, Py_tp_free))(self);
-	if (python_minor >= 8) /* before that, the interpreter did it for a subclass */
-		Py_DECREF((PyObject *)type);
-}
-
-PyObject *module_add_type(PyObject *module, const char *name, int size, unsigned flags, PyType_Slot *slots)
-{
-	PyObject *type = PyType_FromSpec(&(PyType_Spec){ name, size, 0, Py_TPFLAGS_DEFAULT | flags, slots });
-
-	if (type && PyModule_AddObject(module, strrchr(name, '.') + 1, type) < 0)
-		Py_CLEAR(type);
-	return type;
-}
-
 /* A thread that does not hold the GIL may have forked, so this follows no pointer. */
 static void after_fork(void)
 {
@@ -44,7 +24,6 @@ static int fill(PyObject *module)
 		PyErr_NoMemory();
 		return -1;
 	}
-	python_minor = strtol(Py_GetVersion() + strlen("3."), NULL, 10);
 	if (convert_init() < 0 || lock_add_types(module) < 0 || semaphore_add_types(module) < 0)
 		return -1;
 	return PyModule_AddStringConstant(module, "version", paxshm_version());

@@ -13,6 +13,7 @@
 #include "lib/locks/handle.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/session.h"
+#include "lib/python/extension/type.h"
 
 struct permit {
 	PyObject base;
@@ -27,9 +28,11 @@ struct permit {
 	struct key key;
 };
 
+LIST_HEAD(permit_list, permit);
+
 struct semaphore {
 	PyObject base;
-	LIST_HEAD(, permit) permits; /* the latest first */
+	struct permit_list permits; /* the latest first */
 	double timeout;
 	uint32_t limit;
 	bool blocking;
@@ -157,7 +160,7 @@ static void permit_dealloc(PyObject *self)
 {
 	if (((struct permit *)self)->handle && Py_IsInitialized())
 		permit_abandon((struct permit *)self);
-	module_free_object(self);
+	type_free_object(self);
 }
 
 /* ---- Semaphore ---- */
@@ -327,7 +330,7 @@ static void semaphore_dealloc(PyObject *self)
 
 	while (!LIST_EMPTY(&semaphore->permits))
 		permit_unlist(LIST_FIRST(&semaphore->permits));
-	module_free_object(self);
+	type_free_object(self);
 }
 
 /* ---- the types ---- */
@@ -400,12 +403,12 @@ int semaphore_add_types(PyObject *module)
 		{ Py_tp_doc, (void *)semaphore_doc }, { 0 },
 	};
 
-	permit_type = module_add_type(module, "paxshm.Permit", sizeof(struct permit), 0, permit_slots);
+	permit_type = type_add(module, "paxshm.Permit", sizeof(struct permit), 0, permit_slots);
 	if (!permit_type)
 		return -1;
 	Py_INCREF(permit_type);
-	PyObject *type = module_add_type(module, "paxshm.Semaphore", sizeof(struct semaphore), Py_TPFLAGS_BASETYPE,
-					 semaphore_slots);
+	PyObject *type =
+		type_add(module, "paxshm.Semaphore", sizeof(struct semaphore), Py_TPFLAGS_BASETYPE, semaphore_slots);
 
 	return type ? 0 : -1;
 }

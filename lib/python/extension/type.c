@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/python/extension/type.h"
+
+long type_python_minor(void)
+{
+	static long minor;
+
+	if (!minor)
+		minor = strtol(Py_GetVersion() + strlen("3."), NULL, 10);
+	return minor;
+}
+
+void type_free_object(PyObject *self)
+{
+	PyTypeObject *type = Py_TYPE(self);
+
+	((freefunc)PyType_GetSlot(type, Py_tp_free))(self);
+	if (type_python_minor() >= 8) /* before that, the interpreter did it for a subclass */
+		Py_DECREF((PyObject *)type);
+}
+
+PyObject *type_add(PyObject *module, const char *name, int size, unsigned flags, PyType_Slot *slots)
+{
+	PyObject *type = PyType_FromSpec(&(PyType_Spec){ name, size, 0, Py_TPFLAGS_DEFAULT | flags, slots });
+
+	if (type && PyModule_AddObject(module, strrchr(name, '.') + 1, type) < 0)
+		Py_CLEAR(type);
+	return type;
+}
