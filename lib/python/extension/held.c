@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* held: the methods of a Lock that its holder calls, and that wait for the agent: its value, and conversion. */
-#include "lib/python/extension/lock.h"
+/* held: the calls behind the methods of a Lock that read and write its value, and that convert it. */
+#include "lib/python/extension/module.h"
 
+#include "lib/python/extension/lock.h"
 #include "lib/python/extension/session.h"
 
 struct value {
@@ -31,6 +32,24 @@ static int call_write(paxshm_lock_handle *handle, struct value *value)
 	return paxshm_lock_set_value(handle, value->bytes, value->len);
 }
 
+/* Returns the handle of the calling thread or task, or NULL with an exception. */
+static paxshm_lock_handle *held_handle(PyObject *self, struct key *ret_key)
+{
+	if (!PyType_IsSubtype(Py_TYPE(self), (PyTypeObject *)lock_type)) {
+		PyErr_SetString(PyExc_TypeError, "this is a method of Lock");
+		return NULL;
+	}
+	paxshm_lock_handle *handle = lock_thread_handle(self, ret_key);
+
+	if (handle)
+		return handle;
+	PyObject *capsule = lock_task_handle(self);
+	bool found = capsule && task_convert_handle(capsule, &handle);
+
+	Py_XDECREF(capsule);
+	return found ? handle : NULL;
+}
+
 /* Each of these calls may be repeated. The handle is looked up again, because a signal handler may release the lock.
  * Returns false with an exception. */
 static bool run(PyObject *self, held_call *call, struct value *value)
@@ -39,7 +58,7 @@ static bool run(PyObject *self, held_call *call, struct value *value)
 	int rc;
 
 	do {
-		paxshm_lock_handle *handle = lock_held(self, &key);
+		paxshm_lock_handle *handle = held_handle(self, &key);
 
 		if (!handle)
 			return false;
@@ -52,12 +71,12 @@ static bool run(PyObject *self, held_call *call, struct value *value)
 	return rc == 0;
 }
 
-PyObject *held_downgrade(PyObject *self, PyObject *Py_UNUSED(arguments))
+static PyObject *held_downgrade(PyObject *Py_UNUSED(module), PyObject *self)
 {
 	return run(self, call_convert, NULL) ? convert_none() : NULL;
 }
 
-PyObject *held_get_value(PyObject *self, PyObject *Py_UNUSED(arguments))
+static PyObject *held_get_value(PyObject *Py_UNUSED(module), PyObject *self)
 {
 	struct value value = { 0 };
 
@@ -86,11 +105,19 @@ static bool convert_value(PyObject *object, struct value *ret)
 	return ret->len <= PAXSHM_VALUE_MAX;
 }
 
-PyObject *held_set_value(PyObject *self, PyObject *object)
+static PyObject *held_set_value(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	struct value value = { 0 };
+	PyObject *self, *object;
 
-	if (object != Py_None && !convert_value(object, &value))
+	if (!PyArg_ParseTuple(arguments, "OO", &self, &object) || (object != Py_None && !convert_value(object, &value)))
 		return NULL;
 	return run(self, call_write, &value) ? convert_none() : NULL;
 }
+
+PyMethodDef held_functions[] = {
+	{ "downgrade", held_downgrade, METH_O, NULL },
+	{ "get_value", held_get_value, METH_O, NULL },
+	{ "set_value", held_set_value, METH_VARARGS, NULL },
+	{ 0 },
+};

@@ -35,7 +35,8 @@ struct acquired {
 	struct lock *lock;
 };
 
-static PyObject *lock_type, *acquired_type;
+PyObject *lock_type;
+static PyObject *acquired_type;
 static PyObject *task_lookup; /* Lock → what the running task holds of it, or None. NULL: no task has used a Lock */
 
 /* ---- acquire ---- */
@@ -395,19 +396,17 @@ static PyObject *lock_check(PyObject *self, PyObject *Py_UNUSED(arguments))
 	return rc ? lock_raise_unchecked(rc, &((struct lock *)self)->key) : convert_none();
 }
 
-paxshm_lock_handle *lock_held(PyObject *self, struct key *ret_key)
+paxshm_lock_handle *lock_thread_handle(PyObject *self, struct key *ret_key)
 {
 	const struct claim *claim = held_claim(self);
-	paxshm_lock_handle *handle = NULL;
 
 	*ret_key = ((struct lock *)self)->key;
-	if (claim)
-		return claim->holder->handle;
-	PyObject *capsule = of_task(self, "handle", raise_not_held);
-	bool found = capsule && task_convert_handle(capsule, &handle);
+	return claim ? claim->holder->handle : NULL;
+}
 
-	Py_XDECREF(capsule);
-	return found ? handle : NULL;
+PyObject *lock_task_handle(PyObject *self)
+{
+	return of_task(self, "handle", raise_not_held);
 }
 
 static PyObject *get_is_locked(PyObject *self, void *Py_UNUSED(closure))
@@ -536,13 +535,6 @@ static PyMethodDef lock_methods[] = {
 	  "Undo one acquire of this thread, or with force all of them. Raise LockLost if the lock was lost." },
 	{ "check", lock_check, METH_NOARGS,
 	  "check($self, /)\n--\n\nRaise LockLost if the lock was lost, and NoQuorum while this host is cut off." },
-	{ "downgrade", held_downgrade, METH_NOARGS,
-	  "downgrade($self, /)\n--\n\nConvert the exclusive lock to a shared one, with no writer in between." },
-	{ "get_value", held_get_value, METH_NOARGS,
-	  "get_value($self, /)\n--\n\nReturn the bytes beside the lock, or None. The caller holds the lock." },
-	{ "set_value", held_set_value, METH_O,
-	  "set_value($self, value, /)\n--\n\n"
-	  "Store up to 32 bytes beside the lock. None erases them. The caller holds the lock exclusively." },
 	{ 0 },
 };
 

@@ -13,13 +13,13 @@ PyObject *lock_raise_unchecked(int rc, const struct key *key);
 /* The options of an acquire that waits for `timeout` seconds, which end at `deadline_ns`. */
 struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns);
 
-/* Returns the handle by which the calling thread or task holds the Lock `self`, or NULL with an exception. */
-paxshm_lock_handle *lock_held(PyObject *self, struct key *ret_key);
+extern PyObject *lock_type;
 
-/* Methods of Lock: held.c. */
-PyObject *held_downgrade(PyObject *self, PyObject *arguments);
-PyObject *held_get_value(PyObject *self, PyObject *arguments);
-PyObject *held_set_value(PyObject *self, PyObject *value);
+/* Returns the handle by which the calling thread holds the Lock `self`, or NULL without an exception. */
+paxshm_lock_handle *lock_thread_handle(PyObject *self, struct key *ret_key);
+
+/* Returns the capsule of the handle by which the running task holds it, or NULL with an exception. */
+PyObject *lock_task_handle(PyObject *self);
 
 /* For "O&": the handle in a capsule of tasks.c. */
 int task_convert_handle(PyObject *capsule, void *ret);

@@ -14,8 +14,9 @@ static void after_fork(void)
 
 static int fill(PyObject *module)
 {
-	PyMethodDef *const functions[] = { lock_functions,    task_functions,   counter_functions, name_functions,
-					   message_functions, status_functions, group_functions,   NULL };
+	PyMethodDef *const functions[] = { lock_functions,    task_functions,  held_functions,
+					   counter_functions, name_functions,  message_functions,
+					   status_functions,  group_functions, NULL };
 
 	for (unsigned i = 0; functions[i]; i++)
 		if (PyModule_AddFunctions(module, functions[i]) < 0)

@@ -9,7 +9,7 @@
 int lock_add_types(PyObject *module);
 int semaphore_add_types(PyObject *module);
 
-extern PyMethodDef lock_functions[], task_functions[], counter_functions[], name_functions[], message_functions[],
-	status_functions[], group_functions[];
+extern PyMethodDef lock_functions[], task_functions[], held_functions[], counter_functions[], name_functions[],
+	message_functions[], status_functions[], group_functions[];
 
 #endif

@@ -5,8 +5,9 @@ They are added to its class, because the interpreter calls a method in C more sl
 """
 
 import functools
-from typing import Any, Callable, ContextManager, Tuple, Type
+from typing import Any, Callable, ContextManager, Optional, Tuple, Type, Union
 
+from . import _paxshm
 from ._paxshm import Lock
 
 __all__ = ["Lock"]
@@ -41,6 +42,21 @@ async def _exit_task(lock: Lock, *exception: object) -> None:
     _tasks.release(lock)
 
 
+def _downgrade(lock: Lock) -> None:
+    """Convert the exclusive lock to a shared one, with no writer in between."""
+    _paxshm.downgrade(lock)
+
+
+def _get_value(lock: Lock) -> Optional[bytes]:
+    """Return the bytes beside the lock, or None. The caller holds the lock."""
+    return _paxshm.get_value(lock)
+
+
+def _set_value(lock: Lock, value: Union[bytes, bytearray, memoryview, None]) -> None:
+    """Store up to 32 bytes beside the lock. None erases them. The caller holds the lock exclusively."""
+    _paxshm.set_value(lock, value)
+
+
 def _describe(lock: Lock) -> str:
     return (f"{type(lock).__name__}({lock.key!r}, timeout={lock.timeout:g}, shared={lock.shared}, "
             f"blocking={lock.blocking})")
@@ -58,6 +74,9 @@ def _restore(cls: Type[Lock], key: bytes, timeout: float, shared: bool, blocking
     return lock
 
 
+setattr(Lock, "downgrade", _downgrade)
+setattr(Lock, "get_value", _get_value)
+setattr(Lock, "set_value", _set_value)
 setattr(Lock, "__aenter__", _enter_task)
 setattr(Lock, "__aexit__", _exit_task)
 setattr(Lock, "__call__", decorate)
