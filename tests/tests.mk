@@ -266,6 +266,11 @@ mutants: ## builds each known mistake in and sees that a test finds it: make mut
 		$(addprefix $(MUTANT_BUILD)/,$(MUTANT_TESTS))
 	@BUILD=$(MUTANT_BUILD) tests/mutants/run $(ONLY)
 
+.PHONY: storm-mutants
+storm-mutants: ## sees that the storm's judges of permits and counters find mistakes in real agents
+	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/tests/storm/storm_test
+	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)
+
 # The decoders under libFuzzer: they, and what they need, are compiled once more, by clang.
 FUZZ_BUILD   ?= build-fuzz
 FUZZ_SECONDS ?= 10
