@@ -510,7 +510,12 @@ int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key,
  * These calls return -ENOSYS if this host's agent is of 0.1.0, and -EOPNOTSUPP while another host's is. */
 
 #define PAXSHM_PERMITS_MAX 1023
-#define PAXSHM_PERMIT(token) ((uint32_t)((token) % 1024)) /* the number of a permit: 0 to limit - 1 */
+/* The number of a permit: 0 to limit - 1. */
+#ifndef __cplusplus
+#define PAXSHM_PERMIT(token) ((uint32_t)((token) % 1024))
+#else
+#define PAXSHM_PERMIT(token) (static_cast<uint32_t>((token) % 1024))
+#endif
 
 /* Like paxshm_lock_ref(), for a semaphore: at most `limit` handles in the cluster hold the key at once, each with a
  * permit of its own number. The handle is acquired, checked and released like any other, and the mode must be 0 or

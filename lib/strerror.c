@@ -74,8 +74,9 @@ const char *paxshm_strerror(int rc)
 		       "paxshmd(8)), or the buffer is too small for the value";
 	case ENOMEM: return "out of memory";
 	case EOVERFLOW:
-		return "the receiver got the message, but its reply has more than 4,096 bytes: reply with the address "
-		       "of a file or socket; or the counter would overflow 64 bits, and is unchanged";
+		return "too large: the counter would overflow 64 bits, and is unchanged; or the receiver got the "
+		       "message, "
+		       "but its reply has more than 4,096 bytes: reply with the address of a file or socket";
 	case EREMOTEIO: return "the receiver got the message, but failed before its reply was complete: see its log";
 	case EMSGSIZE: return "too long: at most 4,096 bytes for a message, and 32 for a value";
 	case ENODATA:
