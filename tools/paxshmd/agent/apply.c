@@ -14,6 +14,14 @@ static void own_command_refused(struct agent *a, uint64_t number)
 	cluster_command_refused(a, &issued);
 }
 
+static void own_value_applied(struct agent *a, const struct command *c, const struct effects *e)
+{
+	uint32_t lock = value_command_applied(a, c, e->result, e->before);
+
+	if (lock)
+		settle_lock(a, lock);
+}
+
 static void own_command_applied(struct agent *a, const struct command *c, const struct effects *e)
 {
 	if (c->kind == COMMAND_RELEASE && !c->release.delegation) {
@@ -26,7 +34,7 @@ static void own_command_applied(struct agent *a, const struct command *c, const 
 	case COMMAND_CANCEL: cluster_cancel_applied(a, c); break;
 	case COMMAND_CONVERT: convert_applied(a, host_lock_find(a, false, c->key, c->key_len), c->number); break;
 	case COMMAND_VALUE:
-	case COMMAND_ADD: value_command_applied(a, c, e->result, e->before); break;
+	case COMMAND_ADD: own_value_applied(a, c, e); break;
 	case COMMAND_REPORT:
 	case COMMAND_STOP: name_command_applied(a, c, e->outcome); break;
 	default: break;

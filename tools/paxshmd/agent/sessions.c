@@ -126,6 +126,14 @@ static void cancel(struct agent *a, uint32_t slot, const struct ring_request *r)
 	settle_lock(a, lock);
 }
 
+static void use_value(struct agent *a, uint32_t slot, const struct ring_request *r)
+{
+	uint32_t lock = value_request(a, slot, r);
+
+	if (lock)
+		settle_lock(a, lock);
+}
+
 static void lead(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
 	uint32_t uid = session_of(a, slot)->identity.uid;
@@ -165,7 +173,7 @@ static const char *act_on(struct agent *a, uint32_t slot, const struct ring_requ
 	case REQUEST_STOP: name_request_stop(a, slot, r); break;
 	case REQUEST_VALUE:
 	case REQUEST_SET_VALUE:
-	case REQUEST_COUNT: value_request(a, slot, r); break;
+	case REQUEST_COUNT: use_value(a, slot, r); break;
 	case REQUEST_MESSAGE: return message_request(a, slot, r);
 	case REQUEST_TELL_JOB: job_request_tell(a, slot, r); break;
 	case REQUEST_ASK_JOB: return job_request_ask(a, slot, r);

@@ -310,13 +310,14 @@ void name_wake_holder(struct agent *a, uint32_t lock);        /* its name is to 
 
 /* ---- values.c: the value beside a lock, and counters ---- */
 
-void value_request(struct agent *a, uint32_t slot, const struct ring_request *q);
+/* Returns the host lock to settle_lock(); 0: none. So does value_command_applied(). */
+uint32_t value_request(struct agent *a, uint32_t slot, const struct ring_request *q);
 bool values_settle(struct agent *a, uint32_t lock); /* false: the rest needs another group of changes */
 /* The oldest request is a count, the agent owns the gate, and a command has room. False: somebody spoiled the gate. */
 bool value_count_in_turn(struct agent *a, uint32_t lock);
 
 /* What became of this host's VALUE or ADD: applied; refused by the leader; unknown, up to this number. */
-void value_command_applied(struct agent *a, const struct command *c, int result, int64_t before);
+uint32_t value_command_applied(struct agent *a, const struct command *c, int result, int64_t before);
 void value_command_refused(struct agent *a, uint32_t lock, uint64_t number);
 void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number);
 void value_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number);

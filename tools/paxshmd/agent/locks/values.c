@@ -164,7 +164,7 @@ static void carry_out(struct agent *a, uint32_t request, const struct ring_reque
 		count(a, request);
 }
 
-static void take_request(struct agent *a, uint32_t slot, const struct ring_request *q)
+static uint32_t take_request(struct agent *a, uint32_t slot, const struct ring_request *q)
 {
 	bool refused = obstacle_refuses(a, q->flags);
 	uint32_t request = refused ? 0 : request_new(a, slot, q);
@@ -173,7 +173,7 @@ static void take_request(struct agent *a, uint32_t slot, const struct ring_reque
 		if (!refused)
 			idle_log_full(a);
 		session_answer(a, slot, q->call, refused ? -ENETUNREACH : -ENOSPC);
-		return;
+		return 0;
 	}
 	struct request *r = request_of(a, request);
 	uint32_t lock = r->lock;
@@ -187,17 +187,16 @@ static void take_request(struct agent *a, uint32_t slot, const struct ring_reque
 	request_watch(a, request, REQUEST_WATCHING, 0);
 	if (!must_wait(a, r))
 		carry_out(a, request, q);
-	if (r->state != REQUEST_REPORTING)
-		settle_lock(a, lock);
+	return r->state == REQUEST_REPORTING ? 0 : lock;
 }
 
-void value_request(struct agent *a, uint32_t slot, const struct ring_request *q)
+uint32_t value_request(struct agent *a, uint32_t slot, const struct ring_request *q)
 {
 	struct ring_request split = *q;
 
 	if (q->op == REQUEST_SET_VALUE)
 		split.key_len -= (uint8_t)q->target; /* the value stays behind the key */
-	take_request(a, slot, &split);
+	return take_request(a, slot, &split);
 }
 
 /* Oldest first, from the end of the list. */
@@ -244,12 +243,12 @@ static uint32_t request_of_command(struct agent *a, uint32_t lock, uint64_t numb
 	return w;
 }
 
-void value_command_applied(struct agent *a, const struct command *c, int result, int64_t before)
+uint32_t value_command_applied(struct agent *a, const struct command *c, int result, int64_t before)
 {
 	uint32_t lock = host_lock_find(a, false, c->key, c->key_len);
 
 	if (!lock)
-		return;
+		return 0;
 	uint32_t request = request_of_command(a, lock, c->number);
 	struct ring_completion completion = { .result = result, .token = (uint64_t)before };
 
@@ -259,7 +258,7 @@ void value_command_applied(struct agent *a, const struct command *c, int result,
 		wait_for_lock(a, request);
 	else if (request)
 		answer_with(a, request, &completion);
-	settle_lock(a, lock);
+	return lock;
 }
 
 void value_command_refused(struct agent *a, uint32_t lock, uint64_t number)
