@@ -170,8 +170,6 @@ static uint32_t take_request(struct agent *a, uint32_t slot, const struct ring_r
 	uint32_t request = refused ? 0 : request_new(a, slot, q);
 
 	if (!request) {
-		if (!refused)
-			idle_log_full(a);
 		session_answer(a, slot, q->call, refused ? -ENETUNREACH : -ENOSPC);
 		return 0;
 	}
