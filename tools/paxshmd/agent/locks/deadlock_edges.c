@@ -108,7 +108,8 @@ bool edges_tell(struct agent *a, const struct edge_rank *rank)
 	for (const struct reported_wait *w = d->waits; w < d->waits + d->waits_high; w++) {
 		if (w->id != rank->wait || !still_waits(a, w))
 			continue;
-		uint16_t *verdict = &a->completions.rings[w->slot]->verdicts[w->report.place];
+		struct session_rings *rings = a->completions.rings[w->slot];
+		uint16_t *verdict = &rings->verdicts[w->report.place];
 		uint16_t before = atom_load_relaxed(verdict);
 		uint16_t now = wait_verdict(w->report.number, rank->standing != RANK_POSSIBLE);
 

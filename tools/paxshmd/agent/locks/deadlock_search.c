@@ -282,7 +282,8 @@ static void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r
 		return;
 	s->unanswered -= s->unanswered != 0; /* a frame may come twice */
 	take_edges(a, s, node, edges, n);
-	advance(a, s);
+	if (!MUTANT(SEARCH_ENDS_AT_ANSWER))
+		advance(a, s);
 }
 
 void route_edge_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)

@@ -145,6 +145,18 @@ Test(deadlock_search, a_possible_deadlock_is_certain_for_no_member)
 	cr_expect_eq(verdict(&y), 0);
 }
 
+Test(deadlock_search, a_writer_waits_for_the_readers_of_all_hosts)
+{
+	struct program readers[] = { holds(1, "a", PR), holds(2, "a", PR) }, writer = holds(3, "b", EX);
+
+	for (unsigned i = 0; i < 2; i++) {
+		waits(&readers[i], "b", EX);
+		waits(&writer, "a", EX);
+		cr_expect_eq(lines(), i + 1);
+		stops_waiting(&readers[i]);
+	}
+}
+
 Test(deadlock_search, a_reader_does_not_wait_for_a_reader)
 {
 	struct program x = holds(1, "a", PR), y = holds(2, "b", EX);
