@@ -161,6 +161,8 @@ static void check_row(struct sim *s, const struct host *h, const struct left *le
 	const struct host_lock *l = line_of(left, key, len);
 	const struct key *k = &s->key[sim_key(s, key, len)];
 	bool no_room = left->header->next_number - left->header->first_number == COMMANDS_MAX;
+	/* A grant that came in a snapshot, before a CANCEL that is still under way, is found when that is applied. */
+	uint64_t seen = l && l->state == HOST_LOCK_CANCELLING ? l->delegation : UINT64_MAX;
 
 	CHECK(s, !v.waiting || head->mode != LOCK_MODE_PR || head->limit != v.limit || v.holders == v.limit,
 	      "%s has a free permit, and host %u waits for one", trace_key(k), head->host);
@@ -168,7 +170,7 @@ static void check_row(struct sim *s, const struct host *h, const struct left *le
 		sim_mark(s, head->limit == v.limit ? MARK_PERMIT_WAITED_FOR : MARK_PERMITS_DRAINED);
 	for (const struct table_wait *w = tables_wait(tables, v.holder); v.holders--; w = tables_wait(tables, w->next))
 		CHECK(s,
-		      w->host != h->id || w->incarnation != left->header->incarnation ||
+		      w->host != h->id || w->incarnation != left->header->incarnation || w->delegation > seen ||
 			      has_holder(left, l, w->delegation) || no_room || release_is_under_way(h, w->delegation),
 		      "host %u goes to sleep with a permit of %s that no program has", h->id, trace_key(k));
 }
