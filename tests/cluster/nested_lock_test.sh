@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Nested paxctl lock: why shows a possible deadlock on every host, the log has it, and no command ends because of it.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
