@@ -13,7 +13,7 @@
  *
  * Not told: gate_add_handed gate_load_word gate_offer_read gate_agent_pass gate_holds gate_prune gate_reclaim_record gate_repair_queue gate_repair_record
  *
- * Settings: SESSIONS; TURNS_1 to TURNS_3; CANCELS, ASKS, OFFERS (bit i: session i); KILLS, STOPS, AGENT_KILLS, CLOSES, LAPSES.
+ * Settings: SESSIONS; TURNS_1 to TURNS_3; CANCELS, ASKS, OFFERS, CONVERTS (bit i: session i); KILLS, STOPS, AGENT_KILLS, CLOSES, LAPSES.
  * Planted: NO_HELP, LATE_WAKE, SWEEP_FIRST, ONE_LOOK, NO_VOID, GIVE_ONCE, KEEP_DIED, GONE_SOON, BURY_WATCH, LAPSE_WATCH, NO_DOUBT. (gate_model_test.c plants more.)
  */
 #ifndef SESSIONS
@@ -36,6 +36,9 @@
 #endif
 #ifndef OFFERS
 #define OFFERS 0
+#endif
+#ifndef CONVERTS
+#define CONVERTS 0
 #endif
 #ifndef KILLS
 #define KILLS 0
@@ -80,6 +83,7 @@ bit expired;
 /* What the agent has been asked, has noted and has answered. */
 bit asked[ROOM];
 byte give_to, give_count, granted[ROOM];
+byte take_from, take_count; /* a session that converts its lock; the shared mode itself is not told */
 bit granted_died[ROOM];
 bit wanted;   /* by another host */
 byte drained; /* 1: its release is proposed; 2: a new delegation came, with the row's word of deaths */
@@ -589,6 +593,14 @@ check:
 		fi
 	}
 	atomic { FATE(me); if :: inside == me -> inside = 0 :: else fi }
+#if CONVERTS
+	if
+	:: CONVERTS >> me & 1 ->
+		atomic { FATE(me); take_from = me; take_count = k; }
+		if :: take_from == 0 -> goto turn OR_KILLED(me) OR_STOPPED(me) fi
+	:: else
+	fi;
+#endif
 	if
 	:: OFFERS >> me & 1 -> old_offer(); if :: next == DONE -> goto turn :: else fi
 	:: else

@@ -159,6 +159,18 @@ inline gate_give() {
 	}
 }
 
+inline gate_take_from() {
+	atomic { FATE(AGENT); WORD_READ; next = AGAIN; }
+	atomic {
+		FATE(AGENT);
+		if
+		:: w_owner != take_from || w_count != take_count -> next = (w_owner == AGENT && w_count == take_count + 1 -> DONE : LOST)
+		:: w_owner == take_from && w_count == take_count && UNCHANGED -> SURRENDERED(w_top, 0); next = DONE
+		:: else
+		fi
+	}
+}
+
 #define WAITS_FOR(n) (dead[n] || stopped[n] || through[n] || owner_stands_still)
 #define owner_stands_still (owner != NOBODY && owner != AGENT && stopped[owner] && !NOBODY_CAME)
 #define NOBODY_CAME (heir && !(state[heir] == GATE_RECORD_EXPECTS && at[heir] + 1 == count) && !(state[heir] == GATE_RECORD_CHOSEN && at[heir] == count))
@@ -180,6 +192,9 @@ idle:
 	:: atomic { dead[2] && !buried[2] -> i = 2; goto bury }
 	:: atomic { dead[3] && !buried[3] -> i = 3; goto bury }
 	:: atomic { give_to != 0 -> goto give } /* noted by this agent or the one before */
+#if CONVERTS
+	:: atomic { take_from != 0 -> goto convert }
+#endif
 	:: atomic { expired -> goto lapse }
 	:: atomic { lapses > 0 && !expired && !wanted -> lapses--; expired = 1; inside = 0; may_have_died = 1; goto lapse }
 	/* The release was agreed upon, and a new delegation came; if others have had the lock meanwhile, they were told. */
@@ -237,6 +252,11 @@ give:
 	:: else
 	fi;
 	goto idle;
+#if CONVERTS
+convert:
+	gate_take_from();
+	atomic { FATE(AGENT); if :: next != AGAIN -> take_from = 0; take_count = 0 :: else fi; goto idle; }
+#endif
 killed:
 halted:
 	assert(false);
