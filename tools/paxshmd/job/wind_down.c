@@ -73,7 +73,8 @@ static bool has_programs(const struct wind_down *w)
 	       (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > other_sessions);
 }
 
-/* What fails is tried again at the next tick. */
+/* What fails is tried again at the next tick. A change takes the name anew, because paxshm_publish() has no deadline,
+ * and would wait for ever if the other voters ended just then. */
 static void tell_others(const struct wind_down *w, bool programs)
 {
 	struct paxshm_name_info own = PAXSHM_INIT(own);
@@ -81,12 +82,10 @@ static void tell_others(const struct wind_down *w, bool programs)
 	paxshm_session *s = w->keeper->session;
 	size_t len = strlen(w->name);
 
-	if (paxshm_find(s, w->name, len, NULL, &own) != 0) {
-		paxshm_unregister(s, w->name, len); /* it may have been lost with a lease */
-		paxshm_register_wait(s, w->name, len, state, sys_now_ns() + QUIET_NS);
-	} else if (strcmp(own.address, state) != 0) {
-		paxshm_publish(s, state);
-	}
+	if (paxshm_find(s, w->name, len, NULL, &own) == 0 && !strcmp(own.address, state))
+		return;
+	paxshm_unregister(s, w->name, len); /* also if it was lost with a lease */
+	paxshm_register_wait(s, w->name, len, state, sys_now_ns() + QUIET_NS);
 }
 
 static bool others_may_have_programs(const struct wind_down *w)
