@@ -34,7 +34,7 @@ enum command_kind {
 	COMMAND_CONVERT, /* delegation, used, key: the host shares the lock that it has exclusively */
 	COMMAND_VALUE,   /* delegation, bytes, key: writes the value beside a lock; no bytes erase it */
 	COMMAND_ADD,     /* delegation or 0, by, key: adds to a counter */
-	COMMAND_END,
+	COMMAND_END
 };
 
 /* in the encoded kind: of ACQUIRE to CANCEL and SWEEP about a name, and always of REPORT and STOP */

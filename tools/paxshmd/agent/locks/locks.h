@@ -43,6 +43,7 @@ struct holder {
 };
 
 struct holder session_holder(const struct agent *a, uint32_t slot, uint64_t token, uint64_t since_ns);
+struct holder shared_holder(const struct agent *a, uint32_t lock); /* one of those in REQUEST_SHARING */
 
 struct requests {
 	uint32_t querying; /* in REQUEST_QUERYING */
@@ -202,8 +203,7 @@ void exclusive_rebuild(struct agent *a); /* after a restart: finishes what the p
 
 /* ---- shared.c: which processes share a lock that is delegated in PR ---- */
 
-enum settled shared_settle(struct agent *a, uint32_t lock);        /* as exclusive_settle() */
-struct holder shared_holder(const struct agent *a, uint32_t lock); /* one of them */
+enum settled shared_settle(struct agent *a, uint32_t lock); /* as exclusive_settle() */
 
 /* ---- convert.c: from exclusive to shared ---- */
 

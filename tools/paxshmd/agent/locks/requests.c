@@ -243,6 +243,15 @@ struct holder session_holder(const struct agent *a, uint32_t slot, uint64_t toke
 	return h;
 }
 
+struct holder shared_holder(const struct agent *a, uint32_t i)
+{
+	const struct request *r = &a->state.requests[a->state.locks[i].sharers];
+
+	if (!a->state.locks[i].sharers)
+		return (struct holder){ .host = a->config.self };
+	return session_holder(a, r->session, r->token, agent_monotonic_ns(a, r->since_ns));
+}
+
 void request_complete(struct agent *a, uint32_t i, struct ring_completion *completion)
 {
 	struct request *r = request_of(a, i);

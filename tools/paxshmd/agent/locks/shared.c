@@ -13,15 +13,6 @@
 
 #include <errno.h>
 
-struct holder shared_holder(const struct agent *a, uint32_t i)
-{
-	const struct request *r = &a->state.requests[a->state.locks[i].sharers];
-
-	if (!a->state.locks[i].sharers)
-		return (struct holder){ .host = a->config.self };
-	return session_holder(a, r->session, r->token, agent_monotonic_ns(a, r->since_ns));
-}
-
 static bool fits(const struct request *r)
 {
 	return lock_fits((struct lock_access){ .mode = LOCK_MODE_PR }, 0, request_access(r));
