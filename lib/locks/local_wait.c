@@ -115,13 +115,18 @@ static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_ac
 
 	if (because == GATE_WAIT_LOOK && session_poll_ended(s))
 		return -ENOTCONN;
+	/* First, so that a wait for the agent that follows does not begin with a look that is overdue. */
+	int rc = because == GATE_WAIT_LOOK ? wait_limit_look(wait_limit) : 0;
+
+	if (rc)
+		return rc;
 	call_settle(s);
 	/* Only the agent reports that there is no quorum. */
 	if (how->no_quorum != PAXSHM_RETRY && lease_state(s, atom_load_acquire(&s->tables->incarnation)))
 		return LOCAL_WAIT_ASK;
 	if (because == GATE_WAIT_TELL || gate_owner(atom_load_acquire(&s->view.gates[l->gate].word)) == GATE_AGENT)
 		call_report_gate(s, l->gate, wait_limit);
-	return because == GATE_WAIT_LOOK ? wait_limit_look(wait_limit) : 0;
+	return 0;
 }
 
 /* As gate_wait(), and LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
