@@ -47,7 +47,8 @@ static struct paxshm_lock_info look(paxshm_session *s)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 
-	return paxshm_look(s, "gpu", 3, &info) ? (struct paxshm_lock_info){ 0 } : info;
+	(void)paxshm_look(s, "gpu", 3, &info); /* a key without an entry leaves it empty */
+	return info;
 }
 
 static void bad_input_is_refused(paxshm_session *s)
