@@ -125,6 +125,12 @@ static void release_unused(struct agent *a, uint32_t lock)
 	settle_lock(a, lock);
 }
 
+/* Their RELEASE is under way. A try that asked again before it is applied would come back here at once. */
+static bool waits_behind_own_permits(const struct host_lock *l)
+{
+	return l->state == HOST_LOCK_ACQUIRING && l->queued;
+}
+
 static void look(struct agent *a, uint32_t i)
 {
 	struct request *r = &a->state.requests[i];
@@ -161,7 +167,7 @@ static void look(struct agent *a, uint32_t i)
 		answer_held(a, i, &unknown);
 	} else if (r->op == REQUEST_HOLDER && must_release_unused(a, r, a->config.self)) {
 		release_unused(a, r->lock);
-	} else {
+	} else if (r->op == REQUEST_HOLDER || !waits_behind_own_permits(l)) {
 		answer_not_held(a, i); /* idle, between two holders, or being released */
 	}
 }
