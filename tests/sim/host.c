@@ -574,11 +574,12 @@ void host_run(struct sim *s, struct host *h)
 		return;
 	}
 	h->asleep = true;
-	h->restless = 0;
 	h->settled_life = h->lives;
 	oracle_may_sleep(s, h);
 	mail_check_asleep(s, h);
 	wake = h->wake_ns == NEVER ? NEVER : clock_when(s, h, h->wake_ns);
+	if (wake > s->now_ns) /* else it does not sleep */
+		h->restless = 0;
 	if (wake != NEVER)
 		run_at(s, h, MAX(wake, s->now_ns + 1));
 }
