@@ -376,6 +376,7 @@ Test(message_delivery, a_uid_is_trusted_only_if_every_link_on_the_way_is_encrypt
 		settle();
 		got(&hosts[5], to, "order", &stored);
 		cr_assert_eq(stored.uid_trusted, c == ALL_IS_WELL, "case %u", c);
+		free_cluster();
 	}
 }
 
