@@ -211,7 +211,7 @@ SECONDS ?= 0
 cluster-long: all $(STORM) $(STORM_PROGRAMS) ## storms with new seeds, until stopped or SECONDS have passed
 	@STORM='$(STORM)' tests/storm/long $(SECONDS)
 
-check: ## everything: house, suites, lint, sanitizers, simulator, fuzzing, real clusters
+check: ## what a change must pass: house, suites, lint, sanitizers, simulator, fuzzing, real clusters
 	@scripts/deps check
 	@$(MAKE) -s WERROR=1 all $(DEMO_PROGRAMS) $(call tests_of,$(TEST_SRC)) $(SIM) $(BUILD)/rival $(STORM_PROGRAMS)
 	@$(MAKE) -s WERROR=1 test
