@@ -425,6 +425,36 @@ static inline uint32_t gate_owner_of(const struct host *h, uint32_t gate)
 	return owner == GATE_AGENT ? 0 : owner;
 }
 
+static inline uint32_t waiter_of(struct host *h, uint32_t slot)
+{
+	return (slot - 1) * h->memory.tables->records_each + 1;
+}
+
+/* Enters a gate's queue, as a program does. */
+static inline struct gate_place stand(struct host *h, uint32_t slot, uint32_t gate)
+{
+	struct gate_view v = gates_of(h);
+	struct gate_place p = { .gate = gate, .slot = slot, .record = waiter_of(h, slot) };
+	enum gate_next next;
+
+	while ((next = gate_arrive(&v, &p, now_ns)) == GATE_AGAIN)
+		;
+	cr_assert(next == GATE_WAITS || next == GATE_TELL, "%d", next);
+	if (next == GATE_TELL)
+		tell(h, slot, gate);
+	return p;
+}
+
+static inline bool has_come(struct host *h, struct gate_place *p)
+{
+	struct gate_view v = gates_of(h);
+	enum gate_next next;
+
+	while ((next = gate_look(&v, p, false)) == GATE_AGAIN)
+		;
+	return next == GATE_MINE;
+}
+
 static inline void ready(unsigned n, uint32_t rows)
 {
 	make_cluster(n, rows);

@@ -105,17 +105,20 @@ void gate_invalidate(struct agent *a, uint32_t i)
 	for (unsigned n = 0; n < GATE_TRIES_SURE && next != GATE_DONE; n++) {
 		if (gate_session_owner(&a->gates, i, &owner, &count) && owner <= a->tables->n_sessions)
 			step_records(a, gate_expire_record, (owner - 1) * each + 1, each, i, count);
+		tally_gate(a, i);
 		next = gate_expire(&a->gates, i, owner, count);
 	}
 	gate_end_delegation(a, i);
 }
 
-/* `remote_since_ns` is written before the gate is closed; while it is closing it may only become earlier. */
+/* `remote_since_ns` is written before the gate is closed; while it is closing it may only become earlier. A closing gate
+ * is left to its owner, who may surrender it at any moment: to close it then would raise the count behind tally_gate(). */
 enum gate_next gate_take_back(struct agent *a, uint32_t i, uint64_t since_ns)
 {
 	struct gate_terms *t = gate_terms_of(a, i);
-	bool closing = gate_flags(gate_word_of(a, i)) & GATE_CLOSING;
-	enum gate_next next = GATE_AGAIN;
+	uint64_t word = gate_word_of(a, i);
+	bool closing = gate_session_owns(word) && gate_flags(word) & GATE_CLOSING;
+	enum gate_next next = closing ? GATE_WAITS : GATE_AGAIN;
 
 	atom_store_relaxed(&t->remote_since_ns, closing ? MIN(since_ns, t->remote_since_ns) : since_ns);
 	if (!closing)
@@ -156,6 +159,7 @@ void gate_reset_counts(struct agent *a, uint32_t i)
 
 static bool cut_queue(struct agent *a, uint32_t i, uint32_t *ret_count)
 {
+	tally_gate(a, i);
 	for (unsigned n = 0; n < GATE_TRIES; n++) {
 		enum gate_next next = gate_repair_queue(&a->gates, i, ret_count);
 
@@ -219,6 +223,7 @@ bool gate_open_to_next(struct agent *a, uint32_t i)
 		case GATE_CORRUPT:
 			cut_damaged_queue(a, i);
 			p = gate_agent_pass(&a->gates, i);
+			tally_give(a, i);
 			break;
 		default: return true;
 		}

@@ -7,36 +7,6 @@
 
 #define KEEP_MS 2000u
 
-static uint32_t waiter_of(struct host *h, uint32_t slot)
-{
-	return (slot - 1) * h->memory.tables->records_each + 1;
-}
-
-/* Stands in a gate's line, as a program does. */
-static struct gate_place stand(struct host *h, uint32_t slot, uint32_t gate)
-{
-	struct gate_view v = gates_of(h);
-	struct gate_place p = { .gate = gate, .slot = slot, .record = waiter_of(h, slot) };
-	enum gate_next next;
-
-	while ((next = gate_arrive(&v, &p, now_ns)) == GATE_AGAIN)
-		;
-	cr_assert(next == GATE_WAITS || next == GATE_TELL, "%d", next);
-	if (next == GATE_TELL)
-		tell(h, slot, gate);
-	return p;
-}
-
-static bool has_come(struct host *h, struct gate_place *p)
-{
-	struct gate_view v = gates_of(h);
-	enum gate_next next;
-
-	while ((next = gate_look(&v, p, false)) == GATE_AGAIN)
-		;
-	return next == GATE_MINE;
-}
-
 static void keeping(unsigned n, uint32_t rows)
 {
 	keep_ns = KEEP_MS * NS_PER_MS;
