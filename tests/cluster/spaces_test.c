@@ -20,6 +20,7 @@
 #include "tests/cluster/rig.h"
 #include "tests/cluster/service_manager.h"
 #include "tests/cluster/stranger.h"
+#include "tests/tools/paxshmd/lingering_socket.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/session_accept.h"
 #include "tools/paxshmd/io/unread_sockets.h"
@@ -542,6 +543,35 @@ Test(spaces, unread_answers_stop_new_sessions_in_their_own_space_only)
 	start(SETTINGS);
 	expect_unread_answers_to_stop(ONE);
 	expect_unread_answers_to_stop("default");
+	rig_end();
+}
+
+/* The site's keeper closes the channel of a space that has ended, and with it the connections in that channel. */
+Test(spaces, a_descriptor_left_in_the_channel_of_one_does_not_stop_the_sites_keeper)
+{
+	const struct greeting greeting = { .magic = GREETING_MAGIC, .version = LAYOUT_VERSION, .space = ONE };
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+
+	start(SETTINGS);
+	paxshm_session *s = enter(4, ONE);
+	struct process agent = agent_of(s), keeper = keeper_of(s);
+
+	paxshm_close(s);
+	cr_assert(process_signal(&agent, SIGSTOP));
+	strcpy(address.sun_path, rig->host[4].socket);
+	cr_assert_eq(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+	cr_assert_eq(send(fd, &greeting, sizeof(greeting), 0), (ssize_t)sizeof(greeting));
+	send_lingering_socket(fd, 1);
+	paxshm_close(enter(4, "default")); /* by now the site's agent has handed the connection over */
+
+	cr_assert(process_signal(&keeper, SIGSTOP));
+	edit("spaces = 3", "spaces = 3\nspace \"" ONE "\" { closed = yes }");
+	reload_all();
+	cr_assert(process_signal(&keeper, SIGKILL));
+	cr_assert_eq(poll(&(struct pollfd){ .fd = fd }, 1, RIG_TIMEOUT_MS), 1, "the connection ends");
+	next_token(4, TWO);
+	close(fd);
 	rig_end();
 }
 

@@ -166,7 +166,7 @@ void client_session_close_socket(struct reactor *r, uint32_t slot)
 {
 	if (r->sessions[slot].socket < 0)
 		return;
-	unread_sockets_note(r->sessions[slot].socket);
+	unread_sockets_end(r->sessions[slot].socket);
 	close_watched(r->loop, &r->sessions[slot].socket);
 	keeper_link_send(&r->keeper, &(struct ipc_message){ .kind = IPC_SOCKET_CLOSED, .slot = slot }, NULL, 0);
 }
@@ -188,7 +188,7 @@ void client_session_close(struct reactor *r, uint32_t slot)
 
 	if (!s->used)
 		return;
-	unread_sockets_note(s->socket);
+	unread_sockets_end(s->socket);
 	close_watched(r->loop, &s->socket);
 	for (unsigned i = 0; i < IPC_PIDFDS; i++)
 		close_watched(r->loop, &s->pidfd[i]);

@@ -16,6 +16,7 @@
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
@@ -174,6 +175,12 @@ static uid_t user_of(int socket)
 	return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len) ? (uid_t)-1 : peer.uid;
 }
 
+static void end_connection(struct reactor *r, int *socket)
+{
+	unwanted_fds_drain(*socket);
+	close_watched(r->loop, socket);
+}
+
 /* Takes `socket` over. */
 static void refuse(struct reactor *r, int socket, int rc, const char *why)
 {
@@ -182,7 +189,7 @@ static void refuse(struct reactor *r, int socket, int rc, const char *why)
 	snprintf(peer, sizeof(peer), "uid:%u", (unsigned)user_of(socket));
 	log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.refused peer=%s reason=%s", peer, log_quote(why));
 	handshake_answer(socket, &r->accept.agent, rc, why);
-	close_watched(r->loop, &socket);
+	end_connection(r, &socket);
 }
 
 static bool has_hung_up(int socket)
@@ -210,7 +217,7 @@ static void handle_client(struct reactor *r, int socket, const struct greeting *
 		close(client.pidfd);
 	}
 	if (rc == -ESRCH && has_hung_up(socket)) { /* the program has ended */
-		close_watched(r->loop, &socket);
+		end_connection(r, &socket);
 		return;
 	}
 	if (!why[0])
@@ -233,8 +240,10 @@ void session_accept_take(struct reactor *r, int socket, const void *bytes, size_
 			UNREAD_SOCKETS_MAX);
 	if (rc == ROUTE_HERE)
 		handle_client(r, socket, &greeting);
-	else if (rc == ROUTE_DONE)
+	else if (rc == ROUTE_HANDED_OVER)
 		close_watched(r->loop, &socket);
+	else if (rc == ROUTE_DONE)
+		end_connection(r, &socket);
 	else
 		refuse(r, socket, rc, why);
 }
@@ -243,18 +252,15 @@ void session_accept_handle_greeting(struct reactor *r, uint32_t place)
 {
 	struct pending_connection *p = &r->accept.pending[place];
 	char bytes[1024]; /* a greeting of a later layout may be longer, and is answered with its version */
-	int fds[IPC_FDS_MAX], socket = p->fd;
-	unsigned n_fds = 0;
-	ssize_t n = sys_recv_fds(socket, bytes, sizeof(bytes), fds, ARRAY_LEN(fds), &n_fds, MSG_DONTWAIT);
+	int socket = p->fd;
+	ssize_t n = unwanted_fds_recv(socket, bytes, sizeof(bytes));
 
 	if (n == -EAGAIN || n == -EINTR)
 		return;
 	if (n <= 0 && n != -EBADMSG) {
-		close_watched(r->loop, &p->fd);
+		end_connection(r, &p->fd);
 		return;
 	}
-	while (n_fds && n > 0)
-		close(fds[--n_fds]); /* a greeting brings none */
 	p->fd = -1;
 	session_accept_take(r, socket, bytes, n > 0 ? (size_t)n : 0);
 }
@@ -281,7 +287,7 @@ static unsigned make_room(struct reactor *r)
 	log_peer("pending", sys_now_ns(), LOG_WARNING,
 		 "event=session.refused peer=uid:%u reason=\"%u connections have not sent a handshake yet\"",
 		 all[chosen].uid, PENDING_MAX);
-	close_watched(r->loop, &all[chosen].fd);
+	end_connection(r, &all[chosen].fd);
 	return chosen;
 }
 
@@ -299,8 +305,7 @@ static void add_pending(struct reactor *r, int fd)
 						     .until_ns = sys_now_ns() + GREETING_TIMEOUT_NS };
 	a->check_pending_at_ns = MIN(a->check_pending_at_ns, a->pending[i].until_ns);
 	if (loop_poll(r->loop, fd, watch_tag(WATCH_GREETING, i, 0))) {
-		a->pending[i].fd = -1;
-		close(fd);
+		end_connection(r, &a->pending[i].fd);
 		return;
 	}
 	session_accept_handle_greeting(r, i); /* most have sent it by now */
@@ -310,7 +315,6 @@ static void add_pending(struct reactor *r, int fd)
 static void refuse_all(struct reactor *r)
 {
 	struct session_accept *a = &r->accept;
-	char greeting[sizeof(struct greeting)];
 	int fd;
 
 	log_peer("descriptors", sys_now_ns(), LOG_ERR,
@@ -319,9 +323,8 @@ static void refuse_all(struct reactor *r)
 		return;
 	close(a->reserve_fd);
 	while ((fd = accept4(r->client_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0) {
-		/* With unread bytes in the socket the kernel would discard the answer. */
-		(void)!recv(fd, greeting, sizeof(greeting), MSG_DONTWAIT);
 		handshake_answer(fd, &a->agent, -EMFILE, NO_DESCRIPTOR);
+		unwanted_fds_drain(fd); /* also: with unread bytes in the socket the kernel would discard the answer */
 		close(fd);
 	}
 	a->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -353,7 +356,7 @@ static uint64_t close_silent(struct reactor *r)
 		if (now_ns >= p->until_ns) {
 			log_peer("silent", now_ns, LOG_WARNING,
 				 "event=session.refused peer=unknown reason=\"the program sent no handshake in time\"");
-			close_watched(r->loop, &p->fd);
+			end_connection(r, &p->fd);
 		} else {
 			a->check_pending_at_ns = MIN(a->check_pending_at_ns, p->until_ns);
 		}

@@ -30,7 +30,7 @@ static void drop_closed(struct connections *c)
 		if (is_open(c->fds[i])) {
 			c->fds[kept++] = c->fds[i];
 		} else {
-			unread_sockets_note(c->fds[i]);
+			unread_sockets_end(c->fds[i]);
 			close(c->fds[i]);
 		}
 	}
@@ -64,6 +64,7 @@ int session_queue_next(void)
 			waiting.fds[i] = waiting.fds[i + 1];
 		if (is_open(socket))
 			return socket;
+		unread_sockets_end(socket);
 		close(socket);
 	}
 	return -1;

@@ -9,6 +9,7 @@
 
 #include "lib/base/base.h"
 #include "shm/layout.h"
+#include "tools/paxshmd/common/unwanted_fds.h"
 
 static struct {
 	bool counts;
@@ -29,10 +30,11 @@ void unread_sockets_begin(void)
 	unread.counts = true;
 }
 
-void unread_sockets_note(int socket)
+void unread_sockets_end(int socket)
 {
 	int copy;
 
+	unwanted_fds_drain(socket);
 	if (!unread.counts || unread.n == ARRAY_LEN(unread.fd) || !is_unread(socket))
 		return;
 	copy = fcntl(socket, F_DUPFD_CLOEXEC, 0);

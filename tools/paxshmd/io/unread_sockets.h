@@ -15,8 +15,8 @@
 
 void unread_sockets_begin(void); /* without this call, none is counted */
 
-/* Before the caller closes a program's connection. */
-void unread_sockets_note(int socket);
+/* Before the caller closes a program's connection. Discards what the program has sent. */
+void unread_sockets_end(int socket);
 bool unread_sockets_are_too_many(void);
 
 #endif

@@ -14,6 +14,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/disk/founding_mark.h"
@@ -74,6 +75,7 @@ static struct space_keeper *add(struct space_keepers *s, uint64_t space, uint32_
 
 static void remove_entry(struct space_keeper *k)
 {
+	unwanted_fds_drain(k->channel[1]); /* the connections in it may have some */
 	fd_close(&k->channel[0]);
 	fd_close(&k->channel[1]);
 	fdstore_clear(&k->store);

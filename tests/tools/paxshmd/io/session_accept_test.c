@@ -3,6 +3,7 @@
  * nobody. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
+#include "tests/tools/paxshmd/lingering_socket.h"
 #include "tools/paxshmd/io/session_accept.h"
 
 TestSuite(session_accept, .init = make_dir, .fini = remove_dir, .timeout = 30);
@@ -69,6 +70,37 @@ Test(session_accept, nonsense_on_a_sessions_socket_closes_it_alone)
 	wait_log(&k, "invalid message on the program's socket");
 	cr_assert_not(is_hung_up(other.socket));
 	cr_assert_eq(map_tables(&other)->sessions, 2u, "its locks stay until its process ends");
+	cr_assert_eq(stop_keeper(&k), 0);
+}
+
+/* The agent is stopped meanwhile, so that its reference is the last. */
+Test(session_accept, a_descriptor_whose_release_waits_does_not_stop_the_agent)
+{
+	static const struct {
+		struct greeting greeting;
+		size_t len;
+	} first[] = {
+		{ { 0 }, 0 },
+		{ { .magic = GREETING_MAGIC }, sizeof(struct greeting) },
+		{ { .magic = GREETING_MAGIC, .version = LAYOUT_VERSION, .space = SPACE_LIST },
+		  sizeof(struct greeting) },
+	};
+	struct keeper_process k = start_keeper(NULL);
+	pid_t agent = wait_agent(&k);
+	struct client c;
+
+	for (unsigned i = 0; i <= ARRAY_LEN(first); i++) {
+		cr_assert_eq(kill(agent, SIGSTOP), 0);
+		int fd = dial();
+
+		if (i < ARRAY_LEN(first))
+			cr_assert_eq(send(fd, &first[i].greeting, first[i].len, 0), (ssize_t)first[i].len);
+		send_lingering_socket(fd, 1);
+		cr_assert_eq(kill(agent, SIGCONT), 0);
+		cr_assert_eq(poll(&(struct pollfd){ .fd = fd }, 1, TIMEOUT_MS), 1, "connection %u ends", i);
+		cr_assert_eq(greet(&c), 0, "after connection %u", i);
+		cr_assert_eq(map_tables(&c)->agent_pid, (uint32_t)agent, "after connection %u", i);
+	}
 	cr_assert_eq(stop_keeper(&k), 0);
 }
 

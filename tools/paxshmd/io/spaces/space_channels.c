@@ -64,15 +64,16 @@ int space_channels_take(struct space_channels *s, const struct ipc_message *m, c
 	return is_about_space ? 0 : -EPROTO;
 }
 
-void space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
+bool space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
 			      const void *bytes, size_t len)
 {
 	unsigned place = place_of(s, space);
 	struct handed_connection m;
 
 	if (place == s->n || len > sizeof(m.bytes))
-		return;
+		return false;
 	m.kind = kind;
 	memcpy(m.bytes, bytes, len);
-	(void)sys_send_fds(s->at[place].fd, &m, offsetof(struct handed_connection, bytes) + len, &fd, 1, MSG_DONTWAIT);
+	return !sys_send_fds(s->at[place].fd, &m, offsetof(struct handed_connection, bytes) + len, &fd, 1,
+			     MSG_DONTWAIT);
 }

@@ -36,9 +36,9 @@ int space_channels_start(struct space_channels *s, struct keeper_link *keeper, u
 /* Takes IPC_SPACE or IPC_SPACE_ENDED, with its descriptors. 0; -EPROTO: it is neither. */
 int space_channels_take(struct space_channels *s, const struct ipc_message *m, const int *fds, unsigned n);
 
-/* Never waits. If the space does not run or its channel is full, the connection ends when the caller closes `fd`, and
- * the other side tries again. */
-void space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
+/* Never waits. False: the space does not run, or its channel is full; the connection ends when the caller closes `fd`,
+ * and the other side tries again. */
+bool space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
 			      const void *bytes, size_t len);
 
 #endif

@@ -103,10 +103,9 @@ int space_route_program(struct reactor *r, int socket, const struct greeting *gr
 		return rc ? rc : ROUTE_HERE;
 	if (r->config->space) /* a reload has changed what the name means; the program tries again */
 		return ROUTE_DONE;
-	if (space_channels_has(&r->space_channels, space))
-		space_channels_hand_over(&r->space_channels, space, HANDED_PROGRAM, socket, greeting,
-					 sizeof(*greeting));
-	else
+	if (space_channels_hand_over(&r->space_channels, space, HANDED_PROGRAM, socket, greeting, sizeof(*greeting)))
+		return ROUTE_HANDED_OVER;
+	if (!space_channels_has(&r->space_channels, space))
 		rc = space_start_wanted(r, space, why);
 	return rc ? rc : ROUTE_DONE;
 }

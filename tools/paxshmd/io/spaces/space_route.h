@@ -11,10 +11,10 @@
 
 struct reactor;
 
-enum { ROUTE_HERE, ROUTE_DONE };
+enum { ROUTE_HERE, ROUTE_HANDED_OVER, ROUTE_DONE };
 
 /* For every greeting; the agent of a space checks again whether the program may enter. Returns ROUTE_HERE: the program
- * may have a session of this agent; ROUTE_DONE: it was handed over, has its answer, or will try again; or -errno,
+ * may have a session of this agent; ROUTE_HANDED_OVER; ROUTE_DONE: it has its answer, or will try again; or -errno,
  * explained in why[CONFIG_WHY]. `socket` stays the caller's. */
 int space_route_program(struct reactor *r, int socket, const struct greeting *greeting, char *why);
 

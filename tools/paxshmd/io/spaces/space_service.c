@@ -7,6 +7,7 @@
 #include "lib/base/base.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #define CONNECTIONS_A_TURN 16u
@@ -26,12 +27,15 @@ static bool takes_programs(const struct reactor *r)
 /* Takes `fd` over. */
 static void take(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
 {
-	if (m->kind == HANDED_PROGRAM && takes_programs(r))
+	if (m->kind == HANDED_PROGRAM && takes_programs(r)) {
 		session_accept_take(r, fd, m->bytes, len);
-	else if (m->kind == HANDED_HOST && r->peers.links)
+	} else if (m->kind == HANDED_HOST && r->peers.links) {
 		links_adopt(r->peers.links, fd, m->bytes, len, r->driver.now_ns);
-	else
+	} else {
+		if (m->kind == HANDED_PROGRAM)
+			unwanted_fds_drain(fd); /* the site's agent may be the last to close it */
 		close(fd);
+	}
 }
 
 void space_service_handle_channel(struct reactor *r)
