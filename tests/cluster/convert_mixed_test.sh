@@ -7,6 +7,7 @@ set -u
 
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
+. tests/cluster/mixed_cluster.sh
 
 cat >"$work/convert.c" <<'END'
 #include <stdio.h>
@@ -35,25 +36,7 @@ answers() {
 	case $said in *"$2"*) ;; *) fail "a semaphore on $1 says '$said', not '$2'" ;; esac
 }
 
-config=/etc/paxshm/paxshmd.conf
-echo 'cluster = "mixed"' >"$work/conf"
-paxshmd --create-key "$work/key" >/dev/null || exit 1
-n=0
-for name in apple banana cherry; do
-	n=$((n + 1))
-	echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = voter }" >>"$work/conf"
-	add_host "$name" 10.0.0.$n
-done
-for name in $hosts; do
-	cp "$work/conf" "$work/$name/$config"
-	cp -p "$work/key" "$work/$name/etc/paxshm/key"
-done
-start apple "$old/build/paxshmd" --config $config --bootstrap
-start banana paxshmd --config $config --bootstrap
-start cherry paxshmd --config $config --bootstrap
-for name in $hosts; do
-	until_true "$name serves" on "$name" paxctl status --settled
-done
+start_mixed apple
 
 answers apple "this host's paxshmd is too old"
 for leader in apple banana; do
@@ -65,9 +48,7 @@ for name in banana cherry; do
 	until_true "$name names the old host" grep 'event=level.missing host=1 ' "$work/$name/log"
 done
 
-keeper=$(cat "$work/apple/keeper")
-kill "$keeper" && wait "$keeper"
-start apple paxshmd --config $config
+upgrade apple
 # shellcheck disable=SC2317
 converts() { [ "$(on "$1" convert)" = success ]; }
 for name in $hosts; do

@@ -7,31 +7,10 @@ set -u
 
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
+. tests/cluster/mixed_cluster.sh
 
-config=/etc/paxshm/paxshmd.conf
-voters='apple banana cherry' observers='damson elder fig' turns=8
-echo 'cluster = "mixed"' >"$work/conf"
-paxshmd --create-key "$work/key" >/dev/null || exit 1
-n=0
-for name in $voters $observers; do
-	n=$((n + 1))
-	[ $n -le 3 ] && role=voter || role=observer
-	echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = $role }" >>"$work/conf"
-	add_host "$name" 10.0.0.$n
-done
-for name in $hosts; do
-	cp "$work/conf" "$work/$name/$config"
-	cp -p "$work/key" "$work/$name/etc/paxshm/key"
-done
-start apple "$old/build/paxshmd" --config $config --bootstrap
-start banana paxshmd --config $config --bootstrap
-start cherry paxshmd --config $config --bootstrap
-start damson "$old/build/paxshmd" --config $config
-start elder paxshmd --config $config
-start fig paxshmd --config $config
-for name in $hosts; do
-	until_true "$name serves" on "$name" paxctl status --settled
-done
+observers='damson elder fig' turns=8
+start_mixed 'apple damson' "$observers"
 
 # What this release adds is refused with a reason, on an older host and beside it.
 for name in damson elder; do

@@ -7,6 +7,7 @@ set -u
 
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
+. tests/cluster/mixed_cluster.sh
 
 cat >"$work/value.c" <<'END'
 #include <stdio.h>
@@ -36,25 +37,7 @@ answers() {
 	case $said in *"$2"*) ;; *) fail "value ${3:-} on $1 says '$said', not '$2'" ;; esac
 }
 
-config=/etc/paxshm/paxshmd.conf
-echo 'cluster = "mixed"' >"$work/conf"
-paxshmd --create-key "$work/key" >/dev/null || exit 1
-n=0
-for name in apple banana cherry; do
-	n=$((n + 1))
-	echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = voter }" >>"$work/conf"
-	add_host "$name" 10.0.0.$n
-done
-for name in $hosts; do
-	cp "$work/conf" "$work/$name/$config"
-	cp -p "$work/key" "$work/$name/etc/paxshm/key"
-done
-start apple "$old/build/paxshmd" --config $config --bootstrap
-start banana paxshmd --config $config --bootstrap
-start cherry paxshmd --config $config --bootstrap
-for name in $hosts; do
-	until_true "$name serves" on "$name" paxctl status --settled
-done
+start_mixed apple
 
 answers apple "this host's paxshmd is too old"
 answers apple "this host's paxshmd is too old" set
@@ -66,9 +49,7 @@ for leader in apple banana; do
 	done
 done
 
-keeper=$(cat "$work/apple/keeper")
-kill "$keeper" && wait "$keeper"
-start apple paxshmd --config $config
+upgrade apple
 sets() { [ "$(on "$1" value set)" = 'success 0' ]; }
 until_true 'apple sets the value' sets apple
 answers banana 'success 7'

@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read after old_release.sh and hosts.sh, by tests of a cluster in which some hosts run release 0.1.0.
+# shellcheck shell=sh disable=SC2154
+
+config=/etc/paxshm/paxshmd.conf
+
+# start_mixed OLD_HOSTS [OBSERVERS]: starts the voters apple, banana and cherry and these observers; waits until all serve.
+start_mixed() {
+	echo 'cluster = "mixed"' >"$work/conf"
+	paxshmd --create-key "$work/key" >/dev/null || exit 1
+	n=0
+	for name in apple banana cherry ${2:-}; do
+		n=$((n + 1))
+		[ $n -le 3 ] && role=voter || role=observer
+		echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = $role }" >>"$work/conf"
+		add_host "$name" 10.0.0.$n
+	done
+	for name in $hosts; do
+		cp "$work/conf" "$work/$name/$config"
+		cp -p "$work/key" "$work/$name/etc/paxshm/key"
+		case " $1 " in *" $name "*) program=$old/build/paxshmd ;; *) program=paxshmd ;; esac
+		case $name in apple | banana | cherry) first=--bootstrap ;; *) first= ;; esac
+		start "$name" "$program" --config $config $first
+	done
+	for name in $hosts; do
+		until_true "$name serves" on "$name" paxctl status --settled
+	done
+}
+
+# upgrade HOST
+upgrade() {
+	keeper=$(cat "$work/$1/keeper")
+	kill "$keeper" && wait "$keeper"
+	start "$1" paxshmd --config $config
+}
