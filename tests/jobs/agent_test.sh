@@ -57,6 +57,7 @@ END
 ${CC:-cc} -I"$top/lib" -o locker locker.c "$build/libpaxshm.a" -pthread || exit 1
 
 is_tidy() { [ -z "$(find "$work"/n? -mindepth 1)" ]; }
+has_no_files() { [ -z "$(find "$work/$1" -mindepth 1)" ]; }
 after_case() {
 	is_tidy || fail "left behind: $(find "$work"/n? -mindepth 1)"
 	rm -f "$work"/n?.in
@@ -106,5 +107,21 @@ END
 	says 'started 1 time'
 }
 
+# The last program of n1 ends just after the majority was lost, so n1 cannot tell the other nodes of that.
+a_node_ends_without_the_other_voters() {
+	program last <<'END'
+processes() { job=$(cat "$work/$1.pid") && keeper=$(pgrep -x -P "$job" paxshmd) && echo "$keeper" "$(pgrep -P "$keeper")"; }
+kill "$(cat "$work/n1.pid")"
+until paxctl ls | grep -q /n1; do sleep 0.05; done
+(processes n2 && processes n3) >stopped
+kill -STOP $(cat stopped)
+END
+	"${job[@]}" -- sh -c "on n1 ./last; until [ -e end ]; do sleep 0.05; done" >out 2>&1 &
+	await [ -s stopped ]
+	await has_no_files n1
+	xargs kill -CONT <stopped
+	touch end && wait $!
+}
+
 run_cases counts_warm_contended_and_shared_acquires stays_below_32_mb_with_all_locks_in_use \
-	voters_outlast_the_programs_of_other_nodes
+	voters_outlast_the_programs_of_other_nodes a_node_ends_without_the_other_voters
