@@ -235,6 +235,21 @@ public:
 			fail(rc, "reply", {});
 	}
 
+	// Returns the cycle of waits that keeps the lock held, as paxshm_deadlock() does. Empty: none was found.
+	std::vector<paxshm_deadlock_member> find_deadlock(std::string_view key) const
+	{
+		std::vector<paxshm_deadlock_member> members(PAXSHM_DEADLOCK_MAX);
+		const int n = run([&](paxshm_session *s) {
+			members[0].size = sizeof(members[0]);
+			return paxshm_deadlock(s, key.data(), key.size(), 0, members.data(), members.size());
+		});
+
+		if (n < 0)
+			fail(n, "search for a deadlock of", key);
+		members.resize(static_cast<std::size_t>(n));
+		return members;
+	}
+
 private:
 	friend class detail::key_lock;
 	friend class counter;

@@ -28,6 +28,7 @@ module paxshm
   public :: paxshm_session, paxshm_open, paxshm_close, paxshm_lock, paxshm_lock_many, paxshm_unlock, paxshm_token
   public :: paxshm_downgrade, paxshm_get_value, paxshm_set_value, paxshm_set_counter, paxshm_count
   public :: paxshm_permit, paxshm_acquire_permit, paxshm_release_permit, paxshm_check_permit
+  public :: paxshm_deadlock_member, paxshm_find_deadlock
   public :: paxshm_register, paxshm_unregister, paxshm_find
   public :: paxshm_message, paxshm_send, paxshm_call, paxshm_recv, paxshm_reply
   public :: PAXSHM_VERSION_MAJOR, PAXSHM_VERSION_MINOR, PAXSHM_VERSION_PATCH
@@ -44,6 +45,14 @@ module paxshm
     integer(int64) :: token = 0                  ! the fencing token
     type(c_ptr), private :: handle = c_null_ptr
     character(PAXSHM_KEY_MAX), private :: key = ''
+  end type
+
+  ! A process that holds the lock `key`, and waits for that of the next member.
+  type :: paxshm_deadlock_member
+    character(PAXSHM_KEY_MAX) :: key = ''
+    character(PAXSHM_NAME_BYTES) :: host = ''
+    integer :: pid = 0
+    logical :: certain = .false. ! that the lock stays held meanwhile; otherwise the deadlock is only possible
   end type
 
   type :: paxshm_message
@@ -312,6 +321,28 @@ contains
     call finish(s, rc, 'rely on the permit', permit%key, ierr, errmsg)
   end subroutine
 
+  ! Returns the cycle of waits that keeps the lock held. It has no members if none was found.
+  recursive subroutine paxshm_find_deadlock(s, key, members, ierr, errmsg)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: key
+    type(paxshm_deadlock_member), allocatable, intent(out) :: members(:)
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    type(struct_deadlock_member) :: found(PAXSHM_DEADLOCK_MAX)
+    integer(c_int) :: rc
+    integer :: i
+
+    found%size = int(storage_size(found) / 8, c_int32_t)
+    rc = c_deadlock(s%handle, key, key_length(key), 0_c_int64_t, found, size(found, kind=c_size_t))
+    allocate (members(max(rc, 0)))
+    do i = 1, size(members)
+      members(i) = paxshm_deadlock_member('', host_name(found(i)%who), found(i)%who%pid, found(i)%flags == 0)
+      members(i)%key = transfer(found(i)%key, members(i)%key)
+      members(i)%key(found(i)%key_len + 1:) = ''
+    end do
+    call finish(s, rc, 'search for a deadlock of', key, ierr, errmsg)
+  end subroutine
+
   ! Gives this process the name, and publishes the address. Waits while another process has the name.
   recursive subroutine paxshm_register(s, name, ierr, errmsg, address, timeout)
     type(paxshm_session), intent(in) :: s
@@ -418,8 +449,7 @@ contains
     rc = deadline_after(timeout, deadline)
     if (rc == 0) rc = c_recv(s%handle, m, deadline)
     call copy_bytes(m%bytes, int(m%len), message%bytes)
-    message%host = transfer(m%from%host, message%host)
-    message%host(index(message%host, c_null_char):) = ''
+    message%host = host_name(m%from)
     message%pid = m%from%pid
     message%call = m%call
     if (m%uid /= -1) message%uid = modulo(int(m%uid, int64), 2_int64**32)
@@ -562,6 +592,13 @@ contains
     if (ms < 0) rc = PAXSHM_EINVAL
     deadline = 0
     if (ms >= 0 .and. ms < huge(ms)) deadline = c_deadline_ms(ms)
+  end function
+
+  recursive character(PAXSHM_NAME_BYTES) function host_name(who) result(name)
+    type(struct_who), intent(in) :: who
+
+    name = transfer(who%host, name)
+    name(index(name, c_null_char):) = ''
   end function
 
   recursive type(struct_message) function empty_message() result(m)

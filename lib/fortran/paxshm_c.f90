@@ -24,6 +24,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_OWNER_DIED = 1
   integer, parameter :: PAXSHM_FIND_READY = 1
   integer, parameter :: PAXSHM_DEADLOCKS = 16
+  integer, parameter :: PAXSHM_DEADLOCK_MAX = 64
 
   ! Values of ierr: Linux's errno, negated.
   integer, parameter :: PAXSHM_EPERM = -1
@@ -95,6 +96,17 @@ module paxshm_c
     integer(c_int64_t) :: token
     type(struct_who) :: holder
     integer(c_int64_t) :: stamp_ns(4)
+  end type
+
+  type, bind(c) :: struct_deadlock_member
+    integer(c_int32_t) :: size
+    integer(c_int32_t) :: flags
+    type(struct_who) :: who
+    integer(c_int32_t) :: held_mode
+    integer(c_int32_t) :: wanted_mode
+    integer(c_int32_t) :: spare
+    integer(c_int32_t) :: key_len
+    character(kind=c_char) :: key(PAXSHM_KEY_MAX + 1)
   end type
 
   type, bind(c) :: struct_find
@@ -249,6 +261,15 @@ module paxshm_c
       integer(c_size_t), value :: length
       integer(c_int64_t), value :: by, deadline
       integer(c_int64_t), intent(inout) :: before
+    end function
+
+    integer(c_int) function c_deadlock(s, key, length, deadline, members, room) bind(c, name='paxshm_deadlock')
+      import
+      type(c_ptr), value :: s
+      character(kind=c_char), intent(in) :: key(*)
+      integer(c_size_t), value :: length, room
+      integer(c_int64_t), value :: deadline
+      type(struct_deadlock_member), intent(inout) :: members(*)
     end function
 
     integer(c_int) function c_register_wait(s, key, length, address, deadline) bind(c, name='paxshm_register_wait')

@@ -449,6 +449,19 @@ void one_thread_of_a_deadlock_throws()
 	});
 }
 
+void a_nested_command_is_a_possible_deadlock(paxshm::session remote)
+{
+	CHECK(remote.find_deadlock("nest").empty());
+	THROWS(EINVAL, "search for a deadlock", remote.find_deadlock(""));
+	std::FILE *outer = popen("paxctl lock nest -- sh -c 'paxctl lock nest true & cat'", "w");
+	std::vector<paxshm_deadlock_member> cycle;
+
+	while ((cycle = remote.find_deadlock("nest")).empty())
+		std::this_thread::sleep_for(50ms);
+	CHECK(cycle.size() == 1 && cycle[0].flags == PAXSHM_ENCLOSED && std::memcmp(cycle[0].key, "nest", 5) == 0);
+	CHECK(pclose(outer) == 0);
+}
+
 void without_a_quorum_attempts_fail()
 {
 	paxshm::mutex m("cold");
@@ -477,6 +490,7 @@ int main()
 	a_counter_gives_no_number_twice(remote);
 	a_condition_variable_releases_the_lock();
 	one_thread_of_a_deadlock_throws();
+	a_nested_command_is_a_possible_deadlock(remote);
 	a_child_has_its_own_session();
 	a_fork_while_a_thread_opens_the_session_does_not_hang();
 	names_and_messages(remote);

@@ -25,6 +25,7 @@ program module_test
   call counters()
   call threads()
   call deadlock()
+  call nested_command()
   call names_and_messages()
   call lost_locks()
 
@@ -84,6 +85,23 @@ contains
     !$omp end parallel
     call check(count(errors == PAXSHM_EDEADLK) == 1 .and. count(errors == 0) == 1, 'one thread of a deadlock fails')
     call paxshm_close(s)
+  end subroutine
+
+  subroutine nested_command()
+    type(paxshm_deadlock_member), allocatable :: members(:)
+
+    call paxshm_find_deadlock(there, 'nest', members)
+    call check(size(members) == 0, 'a free lock is in no deadlock')
+    call paxshm_find_deadlock(there, '', members, ierr, why)
+    call failed(PAXSHM_EINVAL, 'blank key', 'a search for a blank key')
+    call execute_command_line('paxctl lock nest -c "paxctl lock nest true & until [ -e found ]; do sleep 0.05; done" &')
+    do while (size(members) == 0)
+      call execute_command_line('sleep 0.05')
+      call paxshm_find_deadlock(there, 'nest', members)
+    end do
+    call execute_command_line('touch found')
+    call check(size(members) == 1 .and. members(1)%key == 'nest' .and. members(1)%host == 'host1' .and. &
+      members(1)%pid > 0 .and. .not. members(1)%certain, 'a nested command is a possible deadlock')
   end subroutine
 
   subroutine keys()

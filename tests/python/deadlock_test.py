@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""raise_on_deadlock()."""
+"""raise_on_deadlock() and find_deadlock()."""
 
 import threading
 
 import paxshm
-from support import PATIENCE, TestCase, in_thread
+from support import PATIENCE, TestCase, in_thread, wait_until
 
 
 class Deadlocks(TestCase):
@@ -22,3 +22,15 @@ class Deadlocks(TestCase):
         self.addCleanup(paxshm.raise_on_deadlock, False)
         threads = in_thread(lambda: cross("a", "b")), in_thread(lambda: cross("b", "a"))
         self.assertCountEqual([type(t.exception(PATIENCE)) for t in threads], [paxshm.Deadlock, type(None)])
+
+    def test_the_cycle_names_its_processes_and_keys(self):
+        self.assertEqual(paxshm.find_deadlock(self.key), [])
+        first, second = self.holding_peer(2), self.peer(3)
+        second.run("other = paxshm.Lock(key + 'b'); _ = other.acquire()")
+        first.start("_ = paxshm.Lock(key + 'b').acquire()")
+        second.start("_ = lock.acquire()")
+        wait_until(lambda: paxshm.find_deadlock(self.key))
+        self.assertCountEqual(
+            [(m.process.host, m.process.pid, m.key.decode(), m.certain) for m in paxshm.find_deadlock(self.key)],
+            [("host2", first.process.pid, self.key, False), ("host3", second.process.pid, self.key + "b", False)],
+        )

@@ -92,6 +92,42 @@ static PyObject *status_spaces(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(
 	return list;
 }
 
+/* Returns a list with the fields of each DeadlockMember. */
+static PyObject *convert_members(const struct paxshm_deadlock_member *members, int n)
+{
+	PyObject *list = PyList_New(n);
+
+	for (int i = 0; list && i < n; i++) {
+		const struct paxshm_deadlock_member *m = &members[i];
+		PyObject *fields = Py_BuildValue("Ny#N", convert_process(&m->who), m->key, (Py_ssize_t)m->key_len,
+						 PyBool_FromLong(!m->flags));
+
+		if (!fields || PyList_SetItem(list, i, fields) < 0)
+			Py_CLEAR(list);
+	}
+	return list;
+}
+
+static PyObject *status_find_deadlock(PyObject *Py_UNUSED(module), PyObject *name)
+{
+	struct paxshm_deadlock_member *members = calloc(PAXSHM_DEADLOCK_MAX, sizeof(*members));
+	struct session *session;
+	PyObject *list = NULL;
+	struct key key;
+	int rc;
+
+	if (!members)
+		return PyErr_NoMemory();
+	members->size = sizeof(*members);
+	if (convert_key(name, &key) && (session = session_ref(0))) {
+		RESTARTED(rc, paxshm_deadlock(session->s, key.bytes, key.len, 0, members, PAXSHM_DEADLOCK_MAX));
+		if (session_finish(session, rc < 0 ? rc : 0, &key))
+			list = convert_members(members, rc);
+	}
+	free(members);
+	return list;
+}
+
 static PyObject *status_raise_on_deadlock(PyObject *Py_UNUSED(module), PyObject *enabled)
 {
 	session_ask_for_deadlocks(enabled == Py_True);
@@ -99,6 +135,7 @@ static PyObject *status_raise_on_deadlock(PyObject *Py_UNUSED(module), PyObject 
 }
 
 PyMethodDef status_functions[] = {
+	{ "find_deadlock", status_find_deadlock, METH_O, NULL },
 	{ "holder", status_holder, METH_O, NULL },
 	{ "raise_on_deadlock", status_raise_on_deadlock, METH_O, NULL },
 	{ "spaces", status_spaces, METH_NOARGS, NULL },

@@ -32,6 +32,17 @@ class Holder(NamedTuple):
     rank: Optional[int]
 
 
+class DeadlockMember(NamedTuple):
+    """A process that holds the lock `key`, and waits for that of the next member.
+
+    If it is not certain that the lock stays held meanwhile, the cycle is only a possible deadlock.
+    """
+
+    process: Process
+    key: bytes
+    certain: bool
+
+
 class Program(NamedTuple):
     """The process that has a name, and what it has published."""
 

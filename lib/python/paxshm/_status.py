@@ -4,7 +4,7 @@
 from typing import List, Optional
 
 from . import _paxshm
-from ._records import Holder, Key, Space, Status
+from ._records import DeadlockMember, Holder, Key, Space, Status
 
 
 def holder(key: Key) -> Optional[Holder]:
@@ -14,6 +14,11 @@ def holder(key: Key) -> Optional[Holder]:
         return None
     process, job, rank = found
     return Holder(*process, job, rank)
+
+
+def find_deadlock(key: Key) -> List[DeadlockMember]:
+    """Return the cycle of waits that keeps the lock held, or an empty list. Only waits of over a second count."""
+    return [DeadlockMember(*fields) for fields in _paxshm.find_deadlock(key)]
 
 
 def raise_on_deadlock(enabled: bool = True) -> None:
