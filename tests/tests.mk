@@ -164,8 +164,8 @@ cluster-agents:
 
 # The Promela models run no code of the product, so only a change of a model can make them fail: make check leaves them out.
 PROMELA ?= $(filter tests/model/%,$(SLOW_SCRIPTS))
-cluster-models:
-	@TEST_JOBS=2 TEST_TIMEOUT=600 $(RUN) $(PROMELA) $(filter-out $(GATE_STEP),$(call tests_of,$(filter tests/model/%,$(SLOW_SRC))))
+cluster-models: $(filter-out $(GATE_STEP),$(call tests_of,$(filter tests/model/%,$(SLOW_SRC))))
+	@TEST_JOBS=2 TEST_TIMEOUT=600 $(RUN) $(PROMELA) $^
 
 # Of each cluster. What happened is shown in any case; a seed gives the same faults in the same order.
 STORM_SECONDS ?= 30
