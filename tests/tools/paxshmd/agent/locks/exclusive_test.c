@@ -350,6 +350,22 @@ Test(exclusive, who_dies_before_it_says_that_it_let_go_keeps_no_other_host_waiti
 	cr_assert_eq(c.result, 0);
 }
 
+Test(exclusive, the_slot_of_a_dead_waiter_is_not_free_while_its_record_is_in_a_queue)
+{
+	keeping(1, 64);
+	struct host *h = &hosts[1];
+	uint32_t holder = open_session(h, 1), dead = open_session(h, 2);
+	struct ring_completion held = acquire(h, holder, "k");
+
+	stand(h, dead, held.gate);
+	step(h, (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = dead });
+	pass(100);
+	cr_assert_neq(agent_free_slot(h->agent), dead, "the next session in that slot could be handed the lock");
+	release(h, holder, &held);
+	pass(2000);
+	cr_assert_eq(agent_free_slot(h->agent), dead);
+}
+
 Test(exclusive, a_choice_that_a_killed_agent_left_half_made_is_void_when_the_lock_goes_back)
 {
 	ready(3, 64);
