@@ -207,8 +207,8 @@ until_true 'row 11: another host stands by' waits_for permanent
 pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
 killed=$(pid_of permanent)
 kill -9 "$killed"
-runs_anew() { [ "$(pid_of permanent)" -gt 0 ] && [ "$(pid_of permanent)" != "$killed" ]; }
-until_true 'row 11: it is started again' runs_anew
+runs_anew() { pid=$(pid_of "$1") && [ "$pid" -gt 0 ] && [ "$pid" != "$killed" ]; }
+until_true 'row 11: it is started again' runs_anew permanent
 status 'why' 0 paxctl why permanent
 says 'why: how the one before ended' 'failed   1 in a row, the last: killed by signal 9'
 status 'row 11: the next one takes over' 0 paxctl stop --next permanent
@@ -219,8 +219,7 @@ status 'stop: nobody takes over' 1 paxctl lookup -w 0.3 permanent
 status 'one without others in line' 0 paxctl ensure --restart alone -- sleep 1000
 killed=$(pid_of alone)
 status 'stop --next' 0 paxctl stop --next alone
-runs_anew() { [ "$(pid_of alone)" -gt 0 ] && [ "$(pid_of alone)" != "$killed" ]; }
-until_true 'stop --next: it is its own next' runs_anew
+until_true 'stop --next: it is its own next' runs_anew alone
 status 'stop' 0 paxctl stop alone
 
 # ---- paxshmd is started anew, without its memory ----

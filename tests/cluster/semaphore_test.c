@@ -85,9 +85,10 @@ static void a_waiter_shows_its_limit(paxshm_session *s)
 	struct paxshm_waiter waiters[3] = { PAXSHM_INIT(waiters[0]) };
 	paxshm_lock_handle *l = waiter_of(s, 7);
 
-	RIG_WAIT(paxshm_waiters(s, "gpu", 3, waiters, 3) == 2);
+	/* The cluster may still list this host for an earlier wait, with the limit of that one. */
+	RIG_WAIT(paxshm_waiters(s, "gpu", 3, waiters, 3) == 2 && waiters[1].limit == 7);
 	cr_expect(waiters[0].limit == 7 && waiters[0].who.pid == (uint32_t)getpid());
-	cr_expect(waiters[1].limit == 7 && waiters[1].who.pid == 0);
+	cr_expect(waiters[1].who.pid == 0);
 	cr_expect_eq(paxshm_lock_cancel(l), 0);
 	expect_outcome(s, l, -ECANCELED);
 }
