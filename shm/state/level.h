@@ -20,6 +20,7 @@ enum level {
 	LEVEL_VOTERS,  /* changes of the list of voters; batches of messages */
 	LEVEL_FEED,    /* observers get the log in batches and through relays; no new command */
 	LEVEL_PERMITS, /* semaphores, values and conversion */
+	LEVEL_EXPIRY,  /* all that 0.3.0 adds: docs/protocol.md */
 	LEVEL_END
 };
 
