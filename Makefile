@@ -186,7 +186,7 @@ $(call objects,$(PAXCTL_SRC)): BASE_CFLAGS += $(PAXCTL_CFLAGS)
 # A warm lock asks libc for the time: straight, not by a jump.
 $(call objects,$(LIB_SRC) $(SHM_SRC)): BASE_CFLAGS += -fno-plt
 
-LIB_OBJ := $(call objects,$(LIB_SRC) $(SHM_SRC))
+LIB_OBJ := $(call objects,$(filter-out lib/base/usage.c,$(LIB_SRC)) $(SHM_SRC))
 
 $(BUILD)/libpaxshm.so.$(VERSION): $(LIB_OBJ) lib/libpaxshm.map
 	$(CC) -shared $(BASE_LDFLAGS) $(LDFLAGS) -Wl,-soname,libpaxshm.so.$(SOVERSION) \
@@ -205,6 +205,9 @@ $(BUILD)/libpaxshm.a: $(LIB_OBJ)
 
 # Before glibc 2.34 dlopen() was in a library of its own.
 link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) -pie -o $@ $(1) -Wl,--as-needed -ldl
+
+# libpaxshm.a hides its own copy of lib/base.
+$(PROGRAMS): $(call objects,$(call sources,lib/base))
 
 $(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^ $(PAXSHMD_LIBS))

@@ -7,13 +7,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lib/base/base.h"
-#include "lib/base/program_start.h"
-#include "lib/paxshm.h"
-#include "lib/base/version.h"
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
+#include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/program_start.h"
+#include "lib/base/usage.h"
+#include "lib/base/version.h"
+#include "lib/paxshm.h"
 
 enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NO_AGENT = 69, EXIT_NO_OUTPUT = 73 };
 
@@ -77,7 +79,7 @@ struct options {
 static void list_cases(FILE *out)
 {
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		fprintf(out, "%-11s %s\n%-11s limit: %s\n", cases[i]->name, cases[i]->what, "", cases[i]->limit);
+		print_to(out, "%-11s %s\n%-11s limit: %s\n", cases[i]->name, cases[i]->what, "", cases[i]->limit);
 }
 
 static double parse_number(const struct argp_state *state, const char *text, double min, double max)
@@ -86,7 +88,7 @@ static double parse_number(const struct argp_state *state, const char *text, dou
 	double n = strtod(text, &end);
 
 	if (end == text || *end || !(n >= min && n <= max))
-		argp_error(state, "\"%s\" is not a number from %g to %g", text, min, max);
+		usage_error(state, "\"%s\" is not a number from %g to %g", text, min, max);
 	return n;
 }
 
@@ -111,7 +113,7 @@ static void choose(struct options *w, const char *name)
 		w->all = w->all || all;
 		return;
 	}
-	fprintf(stderr, "paxbench: there is no case \"%s\"; the cases are \"all\" and:\n", name);
+	print_error("paxbench: there is no case \"%s\"; the cases are \"all\" and:\n", name);
 	list_cases(stderr);
 	exit(EXIT_USAGE);
 }
@@ -124,7 +126,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_CLUSTER:
 		w->bench.voters = (unsigned)parse_number(state, arg, 1, 7);
 		if (w->bench.voters % 2 == 0)
-			argp_error(state, "the number of voters must be 1, 3, 5 or 7");
+			usage_error(state, "the number of voters must be 1, 3, 5 or 7");
 		return 0;
 	case OPTION_LOOP: w->bench.loop = arg; return 0;
 	case OPTION_PIN: crew_pins = true; return 0;
@@ -147,7 +149,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_ARG: choose(w, arg); return 0;
 	case ARGP_KEY_END:
 		if (!w->n_chosen && !w->listen)
-			argp_error(state, "no case given: --list shows them, \"all\" runs every one");
+			usage_error(state, "no case given: --list shows them, \"all\" runs every one");
 		if (!w->bench.voters && w->n_chosen == 1 && w->chosen[0]->apart)
 			w->bench.voters = 3;
 		return 0;
@@ -240,9 +242,9 @@ static void say_what_has_no_effect(const struct options *w)
 	char names[128];
 
 	if (w->bench.rate > 0 && name_cases(w, is_closed, names, sizeof(names)))
-		fprintf(stderr, "paxbench: --rate has no effect on %s: these always run a closed loop\n", names);
+		print_error("paxbench: --rate has no effect on %s: these always run a closed loop\n", names);
 	if (crew_pins && !w->bench.voters)
-		fprintf(stderr, "paxbench: --pin pins only the programs, not agents that were running already\n");
+		print_error("paxbench: --pin pins only the programs, not agents that were running already\n");
 }
 
 static int run_all(struct options *w)
@@ -252,10 +254,9 @@ static int run_all(struct options *w)
 
 	for (unsigned i = 0; i < w->n_chosen; i++) {
 		if (w->chosen[i]->kills && b->voters < 3) {
-			fprintf(stderr,
-				"paxbench: %s is skipped: it kills agents, and therefore needs agents of its own: "
-				"--cluster 3\n",
-				w->chosen[i]->name);
+			print_error("paxbench: %s is skipped: it kills agents, and therefore needs agents of its own: "
+				    "--cluster 3\n",
+				    w->chosen[i]->name);
 			left_out |= !w->all;
 			continue;
 		}
@@ -291,8 +292,7 @@ int main(int argc, char **argv)
 
 	program_start();
 	argp_program_version = "paxbench " PAXSHM_VERSION;
-	argp_err_exit_status = EXIT_USAGE;
-	argp_parse(&argp, argc, argv, 0, NULL, &w);
+	usage_parse(&argp, argc, argv, 0, &w);
 	if ((w.plot && report_folder(w.plot) < 0) || (w.save && report_folder(w.save) < 0))
 		return EXIT_NO_OUTPUT;
 	if (w.plot && !report_can_plot())

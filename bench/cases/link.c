@@ -11,11 +11,12 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "bench/cases/link_end.h"
+#include "bench/harness/baseline.h"
 #include "bench/harness/case.h"
 #include "bench/harness/floor.h"
-#include "bench/harness/baseline.h"
-#include "bench/cases/link_end.h"
 #include "bench/harness/sync.h"
+#include "lib/base/print.h"
 
 #define NONE UINT32_MAX
 
@@ -100,12 +101,12 @@ int link_listen(const char *where)
 
 		fds[i] = listen_at(&all[i]);
 		if (fds[i] < 0) {
-			fprintf(stderr, "paxbench: cannot listen at %s: %s\n", address_text(&all[i], text),
-				strerror(-fds[i]));
+			print_error("paxbench: cannot listen at %s: %s\n", address_text(&all[i], text),
+				    strerror(-fds[i]));
 			return fds[i];
 		}
 		(void)getsockname(fds[i], &all[i].any, &len); /* the port, where the kernel chose it */
-		fprintf(stderr, "paxbench: answers at %s until it is stopped\n", address_text(&all[i], text));
+		print_error("paxbench: answers at %s until it is stopped\n", address_text(&all[i], text));
 	}
 	if (n == 0)
 		return -EINVAL;

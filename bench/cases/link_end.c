@@ -4,8 +4,9 @@
 #include <netdb.h>
 #include <stdio.h>
 
-#include "net/link/link.h"
 #include "bench/harness/sync.h"
+#include "lib/base/print.h"
+#include "net/link/link.h"
 
 #define FAR 1u /* host ids: the far end's; those that ask come behind it */
 #define ASKERS 64u
@@ -42,7 +43,7 @@ unsigned link_end_addresses(const char *text, bool passive, union address ret[AD
 	snprintf(host, sizeof(host), "%.*s", (int)MIN(len, sizeof(host) - 1), text);
 	int rc = colon || passive ? getaddrinfo(len ? host : NULL, port, &want, &all) : EAI_NONAME;
 	if (rc) {
-		fprintf(stderr, "paxbench: %s: %s\n", text, gai_strerror(rc));
+		print_error("paxbench: %s: %s\n", text, gai_strerror(rc));
 		return 0;
 	}
 	for (const struct addrinfo *a = all; a && n < ADDRESSES_MAX; a = a->ai_next)
@@ -138,7 +139,7 @@ void link_end_answer(const int *fds, unsigned n)
 		rc = links_listen(e->links, fds[i]);
 	while (rc == 0 && turn(e, NEVER))
 		;
-	fprintf(stderr, "paxbench: cannot answer: %s\n", strerror(rc ? -rc : EIO));
+	print_error("paxbench: cannot answer: %s\n", strerror(rc ? -rc : EIO));
 	link_end_free(e);
 }
 

@@ -8,13 +8,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lib/base/base.h"
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "bench/harness/tcp_sent.h"
+#include "lib/base/base.h"
+#include "lib/base/print.h"
 
 /* Small tables; each release goes to the cluster at once; all traffic is where the kernel counts it; and the leader
  * stays in office although hundreds of agents compete for its core. */
@@ -238,7 +239,7 @@ static double measure_one_agent(const char *settings)
 		return 0;
 	find_agents(&one, 1, &agent);
 	if (process_each_file(one.keeper[0], add_if_segment, &bytes) < 0 || bytes == 0) {
-		fprintf(stderr, "paxbench: scale: /proc does not show how much memory an agent takes\n");
+		print_error("paxbench: scale: /proc does not show how much memory an agent takes\n");
 	} else {
 		bytes += process_bytes(one.keeper[0], "status", "RssAnon") + process_bytes(agent, "status", "RssAnon");
 		bytes += process_bytes(agent, "status", "VmPTE");

@@ -5,10 +5,11 @@
  */
 #include <stdio.h>
 
+#include "bench/cases/throughput.h"
 #include "bench/harness/baseline.h"
 #include "bench/harness/member.h"
 #include "bench/harness/sync.h"
-#include "bench/cases/throughput.h"
+#include "lib/base/print.h"
 
 /* Voters in turn; a host that only learns takes nobody. */
 static int host_for(const struct crowd *crowd, unsigned index)
@@ -144,7 +145,7 @@ static int run(struct bench *b)
 	struct bench_cluster one = { .hold = -1 };
 
 	if (bench_cluster_start(&one, 1, 0, "", false) < 0)
-		fprintf(stderr, "paxbench: throughput: measured without its limit, because paxcluster is missing\n");
+		print_error("paxbench: throughput: measured without its limit, because paxcluster is missing\n");
 	if (!b->voters)
 		bench_left_out("throughput", "one host", "needs agents of its own (--cluster)");
 	measure(b, &one, "distinct keys", SPREAD_VOTERS, KEYS_FRESH);

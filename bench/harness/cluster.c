@@ -10,11 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/base/base.h"
-#include "lib/paxshm.h"
-#include "lib/base/process_stat.h"
 #include "bench/harness/member.h"
 #include "bench/harness/process.h"
+#include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/process_stat.h"
+#include "lib/paxshm.h"
 
 #define ARGUMENTS 40u
 
@@ -45,8 +46,8 @@ int bench_cluster_find(struct bench_cluster *c)
 		options.socket = c->socket[i];
 		int rc = paxshm_open(&s, &options);
 		if (rc < 0) {
-			fprintf(stderr, "paxbench: no cluster: %s\n", paxshm_open_reason());
-			fprintf(stderr, "paxbench: use --cluster 3 to start agents\n");
+			print_error("paxbench: no cluster: %s\n", paxshm_open_reason());
+			print_error("paxbench: use --cluster 3 to start agents\n");
 			return rc;
 		}
 		paxshm_close(s);
@@ -80,7 +81,7 @@ static _Noreturn void become_paxcluster(unsigned voters, unsigned observers, cha
 	dup2(in, STDIN_FILENO);
 	dup2(out, STDOUT_FILENO);
 	execvp(process_tool("paxcluster"), argv);
-	fprintf(stderr, "paxbench: %s: %s\n", argv[0], strerror(errno));
+	print_error("paxbench: %s: %s\n", argv[0], strerror(errno));
 	_exit(127);
 }
 
@@ -156,7 +157,7 @@ int bench_cluster_start(struct bench_cluster *c, unsigned voters, unsigned obser
 	int rc = start(c);
 	if (rc < 0) {
 		if (rc != -ECHILD || !has_said_why(c))
-			fprintf(stderr, "paxbench: paxcluster did not start %u agents\n", voters + observers);
+			print_error("paxbench: paxcluster did not start %u agents\n", voters + observers);
 		bench_cluster_stop(c);
 		return rc;
 	}

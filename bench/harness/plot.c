@@ -12,6 +12,7 @@
 
 #include "bench/harness/report.h"
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 
 #define STEPS 120u /* points of a curve */
 
@@ -178,7 +179,7 @@ bool report_can_plot(void)
 	bool can = system("command -v gnuplot >/dev/null") == 0;
 
 	if (!can)
-		fprintf(stderr, "paxbench: gnuplot is not installed (Debian: gnuplot-nox): nothing will be drawn\n");
+		print_error("paxbench: gnuplot is not installed (Debian: gnuplot-nox): nothing will be drawn\n");
 	return can;
 }
 
@@ -188,7 +189,7 @@ int report_plot(const struct report *r, const char *dir)
 
 	if (!out) {
 		int rc = -errno;
-		fprintf(stderr, "paxbench: cannot start gnuplot: %s\n", strerror(-rc));
+		print_error("paxbench: cannot start gnuplot: %s\n", strerror(-rc));
 		return rc;
 	}
 	void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* it ends at its first error, and does not read the rest */
@@ -200,6 +201,6 @@ int report_plot(const struct report *r, const char *dir)
 	int status = pclose(out);
 	signal(SIGPIPE, before);
 	if (status)
-		fprintf(stderr, "paxbench: gnuplot failed: pictures are missing in %s\n", dir);
+		print_error("paxbench: gnuplot failed: pictures are missing in %s\n", dir);
 	return status ? -EIO : 0;
 }

@@ -5,8 +5,16 @@
 #include <unistd.h>
 
 #include "bench/harness/sync.h"
+#include "lib/base/print.h"
 
 static uint64_t begun, shown;
+
+static void clear_line(void)
+{
+	static const char sequence[] = "\r\033[K";
+
+	print_verbatim(stderr, sequence, sizeof(sequence) - 1);
+}
 
 void progress_begin(void)
 {
@@ -19,8 +27,8 @@ void progress(const char *bench, const char *what)
 
 	if (now - begun < NS_PER_S || now - shown < NS_PER_S / 5 || !isatty(STDERR_FILENO))
 		return;
-	fprintf(stderr, "\r\033[K%.78s", "");
-	fprintf(stderr, "%s: %.60s", bench, what);
+	clear_line();
+	print_error("%s: %.60s", bench, what);
 	fflush(stderr);
 	shown = now;
 }
@@ -28,6 +36,6 @@ void progress(const char *bench, const char *what)
 void progress_end(void)
 {
 	if (shown)
-		fprintf(stderr, "\r\033[K");
+		clear_line();
 	shown = 0;
 }

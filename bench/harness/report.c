@@ -10,8 +10,9 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "lib/base/base.h"
 #include "bench/harness/progress.h"
+#include "lib/base/base.h"
+#include "lib/base/print.h"
 
 /* ---- the machine ---- */
 
@@ -205,7 +206,7 @@ void report_flush(struct report *r)
 {
 	if ((fflush(r->out) == 0 && !ferror(r->out)) || r->lost)
 		return;
-	fprintf(stderr, "paxbench: cannot write to standard output: %s\n", strerror(errno));
+	print_error("paxbench: cannot write to standard output: %s\n", strerror(errno));
 	r->lost = true;
 }
 
@@ -220,8 +221,8 @@ void report_add(struct report *r, const struct row *row)
 	report_tell_row(row, r->form, r->out, first);
 	report_flush(r);
 	if (row->errors)
-		fprintf(stderr, "paxbench: %s %s: %" PRIu64 " error%s: %s\n", row->bench, row->metric, row->errors,
-			row->errors == 1 ? "" : "s", row->why);
+		print_error("paxbench: %s %s: %" PRIu64 " error%s: %s\n", row->bench, row->metric, row->errors,
+			    row->errors == 1 ? "" : "s", row->why);
 	snprintf(r->last_bench, sizeof(r->last_bench), "%s", row->bench);
 	r->errors += row->errors;
 	if (r->n < ROWS_MAX)
@@ -268,17 +269,17 @@ static void tell_table(const struct row *row, FILE *out, bool first)
 	char name[96];
 
 	if (first)
-		fprintf(out, "\n%-29s %6s %6s %6s %6s %6s %6s %6s\n", row->bench, "p50", "p90", "p99", "p99.9", "max",
-			"n", "ratio");
+		print_to(out, "\n%-29s %6s %6s %6s %6s %6s %6s %6s\n", row->bench, "p50", "p90", "p99", "p99.9", "max",
+			 "n", "ratio");
 	snprintf(name, sizeof(name), "  %.21s, %s", row->metric, row->unit);
-	fprintf(out, "%-29s %6s %6s %6s %6s %6s %6s %6s\n", name, brief(row->p50), brief(row->p90), brief(row->p99),
-		brief(row->p999), brief(row->max), brief((double)row->n), brief(row->ratio));
+	print_to(out, "%-29s %6s %6s %6s %6s %6s %6s %6s\n", name, brief(row->p50), brief(row->p90), brief(row->p99),
+		 brief(row->p999), brief(row->max), brief((double)row->n), brief(row->ratio));
 	snprintf(name, sizeof(name), "    / %.22s", row->limit_name);
 	if (row->limit_name[0])
-		fprintf(out, "%-29s %6s %6s %6s %20s %6s\n", name, brief(row->limit), "", brief(row->limit_p99),
-			"at p99", brief(row->ratio_p99));
+		print_to(out, "%-29s %6s %6s %6s %20s %6s\n", name, brief(row->limit), "", brief(row->limit_p99),
+			 "at p99", brief(row->ratio_p99));
 	if (row->errors)
-		fprintf(out, "    ERRORS %" PRIu64 ": %s\n", row->errors, row->why);
+		print_to(out, "    ERRORS %" PRIu64 ": %s\n", row->errors, row->why);
 }
 
 static void json_text(FILE *out, const char *text)
@@ -381,16 +382,16 @@ static void tell_csv(const struct row *row, FILE *out)
 static void tell_markdown(const struct row *row, FILE *out, bool first)
 {
 	if (first)
-		fprintf(out,
-			"\n**%s**\n\n| | unit | p50 | p90 | p99 | p99.9 | max | n | limit | is | ratio | at p99 |\n"
-			"|---|---|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|\n",
-			row->bench);
-	fprintf(out, "| %s | %s | %s | %s | %s | %s | %s | ", row->metric, row->unit, brief(row->p50), brief(row->p90),
-		brief(row->p99), brief(row->p999), brief(row->max));
-	fprintf(out, "%s | %s | %s | %s | %s |\n", brief((double)row->n), row->limit_name[0] ? row->limit_name : "-",
-		brief(row->limit), brief(row->ratio), brief(row->ratio_p99));
+		print_to(out,
+			 "\n**%s**\n\n| | unit | p50 | p90 | p99 | p99.9 | max | n | limit | is | ratio | at p99 |\n"
+			 "|---|---|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|\n",
+			 row->bench);
+	print_to(out, "| %s | %s | %s | %s | %s | %s | %s | ", row->metric, row->unit, brief(row->p50), brief(row->p90),
+		 brief(row->p99), brief(row->p999), brief(row->max));
+	print_to(out, "%s | %s | %s | %s | %s |\n", brief((double)row->n), row->limit_name[0] ? row->limit_name : "-",
+		 brief(row->limit), brief(row->ratio), brief(row->ratio_p99));
 	if (row->errors)
-		fprintf(out, "| ERRORS: %" PRIu64 " | %s |\n", row->errors, row->why);
+		print_to(out, "| ERRORS: %" PRIu64 " | %s |\n", row->errors, row->why);
 }
 
 void report_tell_row(const struct row *row, enum report_form form, FILE *out, bool first)
@@ -421,10 +422,10 @@ void report_tell_header(const struct report_header *h, enum report_form form, FI
 		return;
 	}
 	const char *mark = form == REPORT_CSV ? "# " : form == REPORT_MARKDOWN ? "- " : "";
-	fprintf(out, "%spaxbench %s, median of %u rounds, quantiles within %.1f %%\n", mark, h->version, ROUNDS,
-		100 * HISTOGRAM_ERROR);
+	print_to(out, "%spaxbench %s, median of %u rounds, quantiles within %.1f %%\n", mark, h->version, ROUNDS,
+		 100 * HISTOGRAM_ERROR);
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
-		fprintf(out, "%s%-8s %.69s\n", mark, lines[i].name, lines[i].value);
+		print_to(out, "%s%-8s %.69s\n", mark, lines[i].name, lines[i].value);
 	if (form == REPORT_CSV)
 		fputs("bench,metric,unit,p50,p90,p99,p999,max,n,limit_name,limit,ratio,ratio_p99,errors,error\n", out);
 }
@@ -445,7 +446,7 @@ int report_folder(const char *dir)
 	else if (access(dir, W_OK | X_OK) < 0)
 		rc = -errno;
 	if (rc < 0)
-		fprintf(stderr, "paxbench: cannot write into %s: %s\n", dir, strerror(-rc));
+		print_error("paxbench: cannot write into %s: %s\n", dir, strerror(-rc));
 	return rc;
 }
 
@@ -466,7 +467,7 @@ static int end_file(FILE *file, char *path)
 	if (file && fclose(file) && rc == 0)
 		rc = -errno;
 	if (rc < 0)
-		fprintf(stderr, "paxbench: cannot write %s: %s\n", path ? path : "a file", strerror(-rc));
+		print_error("paxbench: cannot write %s: %s\n", path ? path : "a file", strerror(-rc));
 	free(path);
 	return rc;
 }

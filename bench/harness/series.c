@@ -7,6 +7,7 @@
 
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/base/print.h"
 
 #define TURN_S 0.1 /* a turn is about as long, and there are as many as fit */
 #define TURNS_MAX 100.0
@@ -33,7 +34,7 @@ struct series *series_new(const struct crew_plan *plan)
 	struct series *s = calloc(1, sizeof(*s));
 
 	if (!s) {
-		fprintf(stderr, "paxbench: no memory\n");
+		print_error("paxbench: no memory\n");
 		exit(1);
 	}
 	if (!plan)

@@ -8,6 +8,7 @@
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
+#include "lib/base/print.h"
 #include "lib/paxshm.h"
 
 /* What the agents wait with, as /proc shows it of the first. */
@@ -64,8 +65,8 @@ bool bench_status(struct bench *b, struct paxshm_status *ret)
 {
 	if (member_status(b->cluster.socket[0], ret))
 		return true;
-	fprintf(stderr, "paxbench: the agent at %s does not answer\n",
-		b->cluster.socket[0][0] ? b->cluster.socket[0] : "the default path");
+	print_error("paxbench: the agent at %s does not answer\n",
+		    b->cluster.socket[0][0] ? b->cluster.socket[0] : "the default path");
 	return false;
 }
 
@@ -90,9 +91,8 @@ void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(cons
 	long calls = calls_count(prepare, work, b);
 
 	if (calls == -EPERM)
-		fprintf(stderr,
-			"paxbench: %s: system calls are not counted, because this process may not trace another\n",
-			bench);
+		print_error("paxbench: %s: system calls are not counted, because this process may not trace another\n",
+			    bench);
 	else if (calls < 0)
 		report_failure(&b->report, bench, "system calls", "calls", "the traced process did not finish");
 	else
@@ -102,5 +102,5 @@ void bench_count_calls(struct bench *b, const char *bench, void *(*prepare)(cons
 void bench_left_out(const char *bench, const char *part, const char *why)
 {
 	progress_end();
-	fprintf(stderr, "paxbench: %s: skipped \"%s\": %s\n", bench, part, why);
+	print_error("paxbench: %s: skipped \"%s\": %s\n", bench, part, why);
 }

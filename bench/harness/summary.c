@@ -8,6 +8,7 @@
 
 #include "bench/harness/report.h"
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 
 struct line {
 	const char *bench, *metric; /* of the row */
@@ -36,36 +37,36 @@ static void put_figure(FILE *out, double v, const char *unit)
 	int decimals = v < 1 ? 2 : v < 9.95;
 
 	if (isfinite(v))
-		fprintf(out, "%.*f %s", decimals, v, unit);
+		print_to(out, "%.*f %s", decimals, v, unit);
 	else
-		fputs("-", out);
+		print_to(out, "-");
 }
 
 static void put_line(FILE *out, const struct line *line, const struct row *row)
 {
-	fprintf(out, "| %s | ", line->path);
+	print_to(out, "| %s | ", line->path);
 	put_figure(out, row->p50, row->unit);
-	fprintf(out, " | %s%s", line->limit ? line->limit : "", line->limit ? ": " : "");
+	print_to(out, " | %s%s", line->limit ? line->limit : "", line->limit ? ": " : "");
 	put_figure(out, line->limit ? row->limit : NAN, row->unit);
 	if (row->errors)
-		fputs(" | ERRORS |\n", out);
+		print_to(out, " | ERRORS |\n");
 	else if (line->limit && isfinite(row->ratio))
-		fprintf(out, " | %.1f |\n", row->ratio);
+		print_to(out, " | %.1f |\n", row->ratio);
 	else
-		fputs(" | - |\n", out);
+		print_to(out, " | - |\n");
 }
 
 void report_tell_summary(const struct report *r, FILE *out)
 {
 	const struct report_header *h = &r->header;
 
-	fputs("| path | p50 | compared with | ratio |\n|---|--:|---|--:|\n", out);
+	print_to(out, "| path | p50 | compared with | ratio |\n|---|--:|---|--:|\n");
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
 		const struct row *row = find(r, &lines[i]);
 
 		if (row)
 			put_line(out, &lines[i], row);
 	}
-	fprintf(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\n", h->machine, h->kernel,
-		h->clock, h->agents, h->pinning, h->loop);
+	print_to(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\n", h->machine, h->kernel,
+		 h->clock, h->agents, h->pinning, h->loop);
 }

@@ -14,6 +14,7 @@
 
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/base/print.h"
 
 #define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* a call of the library answers before that */
 #define READY_TIMEOUT_NS (600 * NS_PER_S) /* some fill a table first */
@@ -220,12 +221,12 @@ static int wait_settled(struct crew *c, uint64_t timeout_ns)
 
 	while ((settled = load_acquire(&c->shared->settled)) < c->plan.n) {
 		if (one_died(c)) {
-			fprintf(stderr, "paxbench: %s: a worker process died\n", c->plan.name);
+			print_error("paxbench: %s: a worker process died\n", c->plan.name);
 			return -ECHILD;
 		}
 		uint64_t waited_ns = now_ns() - begun;
 		if (waited_ns > timeout_ns) {
-			fprintf(stderr, "paxbench: %s: a worker process hangs\n", c->plan.name);
+			print_error("paxbench: %s: a worker process hangs\n", c->plan.name);
 			return -ETIMEDOUT;
 		}
 		if (waited_ns > NS_PER_S) /* a turn is short, and who measures has said which it is */
@@ -245,7 +246,7 @@ int crew_start(struct crew *c, const struct crew_plan *plan)
 	c->shared = mmap(NULL, c->bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (c->shared == MAP_FAILED) {
 		c->shared = NULL;
-		fprintf(stderr, "paxbench: %s: no memory\n", plan->name);
+		print_error("paxbench: %s: no memory\n", plan->name);
 		return -ENOMEM;
 	}
 	c->shared->extra_at = extra_at;
@@ -260,7 +261,7 @@ int crew_start(struct crew *c, const struct crew_plan *plan)
 		if (c->pids[i] == 0)
 			work(plan, w, parent);
 		if (c->pids[i] < 0) {
-			fprintf(stderr, "paxbench: %s: fork: %s\n", plan->name, strerror(errno));
+			print_error("paxbench: %s: fork: %s\n", plan->name, strerror(errno));
 			drop(c);
 			return -EAGAIN;
 		}

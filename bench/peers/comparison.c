@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 
 struct text {
 	char is[WORKER_WHY + 96];
@@ -74,44 +75,47 @@ static bool is_ready(const struct comparison *c, unsigned i)
 
 static void put_absent(const struct comparison *c, const char *mark, FILE *out)
 {
-	for (unsigned i = 0; i < PEERS; i++)
-		if (!is_ready(c, i))
-			fprintf(out, "%sNot measured: %s: %s\n", mark, c->peer[i]->name, plain(c->status[i].why).is);
+	for (unsigned i = 0; i < PEERS; i++) {
+		if (is_ready(c, i))
+			continue;
+		print_verbatim(out, mark, strlen(mark));
+		print_to(out, "Not measured: %s: %s\n", c->peer[i]->name, plain(c->status[i].why).is);
+	}
 }
 
 /* ---- standard output ---- */
 
 static void put_figures(const char *mark, const char *name, const double figures[WORKS], FILE *out)
 {
-	fprintf(out, "%s%-17s", mark, name);
+	print_to(out, "%s%-17s", mark, name);
 	for (enum work work = 0; work < WORKS; work++)
-		fprintf(out, " %14s", figure(figures[work]).is);
-	fputc('\n', out);
+		print_to(out, " %14s", figure(figures[work]).is);
+	print_to(out, "\n");
 }
 
 /* `mark` begins each line. */
 static void put_text(const struct comparison *c, const char *mark, FILE *out)
 {
-	fprintf(out, "%s\n%s%-17s", mark, mark, "peers");
+	print_to(out, "%s\n%s%-17s", mark, mark, "peers");
 	for (enum work work = 0; work < WORKS; work++)
-		fprintf(out, " %14s", title(c, work).is);
-	fprintf(out, "\n%s%-17s", mark, "");
+		print_to(out, " %14s", title(c, work).is);
+	print_to(out, "\n%s%-17s", mark, "");
 	for (enum work work = 0; work < WORKS; work++)
-		fprintf(out, " %14s", units[work]);
-	fputc('\n', out);
+		print_to(out, " %14s", units[work]);
+	print_to(out, "\n");
 	for (unsigned i = 0; i < PEERS; i++)
 		if (is_ready(c, i))
 			put_figures(mark, c->peer[i]->name, c->figure[i], out);
 	put_figures(mark, "floor of TCP", c->floor, out);
 
-	fprintf(out, "%s\n%s%-19s %-9s %-11s %-9s %s\n", mark, mark, "as measured", "version", "replicates", "encrypts",
-		"lock of a dead holder");
+	print_to(out, "%s\n%s%-19s %-9s %-11s %-9s %s\n", mark, mark, "as measured", "version", "replicates",
+		 "encrypts", "lock of a dead holder");
 	for (unsigned i = 0; i < PEERS; i++) {
 		const struct peer *p = c->peer[i];
 
 		if (is_ready(c, i))
-			fprintf(out, "%s%-19s %-9s %-11s %-9s %s\n", mark, p->name, c->status[i].version,
-				yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
+			print_to(out, "%s%-19s %-9s %-11s %-9s %s\n", mark, p->name, c->status[i].version,
+				 yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
 	}
 	put_absent(c, mark, out);
 }
@@ -124,11 +128,11 @@ static void put_json(const struct comparison *c, FILE *out)
 		const struct peer_status *s = &c->status[i];
 		const struct peer *p = c->peer[i];
 
-		fprintf(out,
-			"{\"peer\":\"%s\",\"state\":\"%s\",\"why\":\"%s\",\"version\":\"%s\",\"replicates\":%s,"
-			"\"encrypts\":%s,\"dead_holder\":\"%s\"}\n",
-			p->name, states[s->state], plain(s->why).is, s->version, p->replicates ? "true" : "false",
-			p->encrypts ? "true" : "false", p->after_death);
+		print_to(out,
+			 "{\"peer\":\"%s\",\"state\":\"%s\",\"why\":\"%s\",\"version\":\"%s\",\"replicates\":%s,"
+			 "\"encrypts\":%s,\"dead_holder\":\"%s\"}\n",
+			 p->name, states[s->state], plain(s->why).is, s->version, p->replicates ? "true" : "false",
+			 p->encrypts ? "true" : "false", p->after_death);
 	}
 }
 
@@ -145,28 +149,28 @@ void comparison_print(const struct comparison *c, struct report *r)
 
 static void put_cells(const char *name, const double figures[WORKS], FILE *out)
 {
-	fprintf(out, "| %s |", name);
+	print_to(out, "| %s |", name);
 	for (enum work work = 0; work < WORKS; work++)
-		fprintf(out, " %s |", figure(figures[work]).is);
+		print_to(out, " %s |", figure(figures[work]).is);
 }
 
 static void put_markdown(const struct comparison *c, const struct report_header *h, FILE *out)
 {
-	fputs("| |", out);
+	print_to(out, "| |");
 	for (enum work work = 0; work < WORKS; work++)
-		fprintf(out, " %s, %s |", title(c, work).is, units[work]);
-	fputs(" replicates | encrypts | lock of a dead holder |\n|---|--:|--:|--:|--:|---|---|---|\n", out);
+		print_to(out, " %s, %s |", title(c, work).is, units[work]);
+	print_to(out, " replicates | encrypts | lock of a dead holder |\n|---|--:|--:|--:|--:|---|---|---|\n");
 	for (unsigned i = 0; i < PEERS; i++) {
 		const struct peer *p = c->peer[i];
 
 		if (!is_ready(c, i))
 			continue;
 		put_cells(p->name, c->figure[i], out);
-		fprintf(out, " %s | %s | %s |\n", yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
+		print_to(out, " %s | %s | %s |\n", yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
 	}
 	put_cells("floor of TCP", c->floor, out);
-	fprintf(out, " | | |\n\nMeasured by `paxbench peers` on %s, %s; pinning: %s.\n", h->machine, h->kernel,
-		h->pinning);
+	print_to(out, " | | |\n\nMeasured by `paxbench peers` on %s, %s; pinning: %s.\n", h->machine, h->kernel,
+		 h->pinning);
 	const char *before = "Versions: ", *last = "";
 
 	for (unsigned i = 0; i < PEERS; i++) {
@@ -174,11 +178,11 @@ static void put_markdown(const struct comparison *c, const struct report_header 
 
 		if (!is_ready(c, i) || !*version || strcmp(version, last) == 0)
 			continue;
-		fprintf(out, "%s%.*s %s", before, (int)strcspn(name, ",_"), name, version);
+		print_to(out, "%s%.*s %s", before, (int)strcspn(name, ",_"), name, version);
 		before = ", ";
 		last = version;
 	}
-	fputs(*last ? ".\n" : "", out);
+	print_to(out, *last ? ".\n" : "");
 	put_absent(c, "\n", out);
 }
 
@@ -195,7 +199,7 @@ int comparison_save(const struct comparison *c, const struct report_header *h, c
 		return 0;
 	int rc = -errno;
 
-	fprintf(stderr, "paxbench: cannot write %s: %s\n", path, strerror(-rc));
+	print_error("paxbench: cannot write %s: %s\n", path, strerror(-rc));
 	return rc;
 }
 
@@ -270,6 +274,6 @@ int comparison_plot(const struct comparison *c, const struct report_header *h, c
 		signal(SIGPIPE, before);
 	}
 	if (status)
-		fprintf(stderr, "paxbench: gnuplot failed: %s/peers.svg is missing\n", dir);
+		print_error("paxbench: gnuplot failed: %s/peers.svg is missing\n", dir);
 	return status ? -EIO : 0;
 }

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 
 #include "bench/harness/sync.h"
+#include "lib/base/print.h"
 
 #define START_TIMEOUT_S 120u
 #define PORTS_MAX 16u
@@ -83,7 +84,7 @@ int servers_begin(void)
 
 	if (rc < 0) {
 		rmdir(pattern);
-		fprintf(stderr, "paxbench: peers: cannot make a folder in %s: %s; set TMPDIR\n", parent, strerror(-rc));
+		print_error("paxbench: peers: cannot make a folder in %s: %s; set TMPDIR\n", parent, strerror(-rc));
 	}
 	return rc;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/locks/agent_grant.h"
 
+#include "lib/base/print.h"
 #include "lib/locks/local_lock.h"
 
 void agent_grant_request(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
@@ -49,14 +50,14 @@ void agent_grant_fail(const struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
 	const char *obstacle = paxshm_obstacle(s);
-	char message[KEY_MAX + 256];
+	char message[4 * KEY_MAX + 256];
 
-	snprintf(message, sizeof(message), "%s: cannot lock \"%.*s\"",
-		 obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len, (const char *)l->key);
+	print_into(message, sizeof(message), "%s: cannot lock \"%.*s\"",
+		   obstacle ? obstacle : paxshm_strerror(-ENETUNREACH), (int)l->key_len, (const char *)l->key);
 	if (s->fatal) {
 		s->fatal(s, -ENETUNREACH, message, s->fatal_context);
 		return;
 	}
-	fprintf(stderr, "paxshm: %s\n", message);
+	print_error("paxshm: %s\n", message);
 	abort();
 }

@@ -9,6 +9,7 @@
 #include <stdarg.h>
 
 #include "lib/base/job_names.h"
+#include "lib/base/print.h"
 #include "lib/core/session.h"
 #include "lib/session/open.h"
 #include "shm/table/table.h"
@@ -108,7 +109,7 @@ static bool job_has_several_nodes(void)
 /* ---- warnings ---- */
 
 /* One line for each process, in one write, because the ranks of a job share standard error. */
-static __attribute__((format(printf, 1, 2))) void warn(const char *format, ...)
+static __attribute__((format(printf, 1, 2))) void warn_once(const char *format, ...)
 {
 	static uint32_t warned;
 	const char *quiet = secure_getenv("PAXSHM_QUIET");
@@ -120,7 +121,7 @@ static __attribute__((format(printf, 1, 2))) void warn(const char *format, ...)
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
-	fprintf(stderr, "paxshm: warning: %s: use \"paxctl job -- COMMAND\" (PAXSHM_QUIET=1 silences this)\n", text);
+	print_error("paxshm: warning: %s: use \"paxctl job -- COMMAND\" (PAXSHM_QUIET=1 silences this)\n", text);
 }
 
 static bool cluster_has_one_host(const struct tables *t)
@@ -139,9 +140,10 @@ void job_warn_of_one_host(const struct open_how *how, const paxshm_session *s)
 	if (how->flags & PAXSHM_LOOK || job_cluster_parse(s->cluster, id) || !cluster_has_one_host(s->tables) ||
 	    !job_has_several_nodes())
 		return;
-	warn("this job has several nodes, but the cluster \"%s\" has only the host %s, so its locks do not exclude "
-	     "processes on other nodes",
-	     s->cluster, s->host_name);
+	warn_once(
+		"this job has several nodes, but the cluster \"%s\" has only the host %s, so its locks do not exclude "
+		"processes on other nodes",
+		s->cluster, s->host_name);
 }
 
 void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s)
@@ -153,7 +155,7 @@ void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s)
 	if (how->socket || how->flags & PAXSHM_LOOK || !*theirs.id || !*ours.id || getenv("FLUX_JOB_ID") ||
 	    strcmp(theirs.id, ours.id) == 0)
 		return;
-	warn("this program runs in job %s, but job %s started the agent at %s, so other nodes of this job may use "
-	     "other locks",
-	     ours.id, theirs.id, s->socket_path);
+	warn_once("this program runs in job %s, but job %s started the agent at %s, so other nodes of this job may use "
+		  "other locks",
+		  ours.id, theirs.id, s->socket_path);
 }

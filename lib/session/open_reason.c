@@ -2,10 +2,10 @@
 /* open_reason: the text that explains why the last paxshm_open() of this thread failed. */
 #include <errno.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "lib/session/open.h"
 
 static __thread char reason[OPEN_REASON_BYTES];
@@ -25,7 +25,7 @@ int open_refuse(int rc, const char *format, ...)
 	va_list args;
 
 	va_start(args, format);
-	vsnprintf(reason, sizeof(reason), format, args);
+	vprint_into(reason, sizeof(reason), format, args);
 	va_end(args);
 	return rc;
 }

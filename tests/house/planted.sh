@@ -140,6 +140,13 @@ planted sources 'shm/planted.c: 701 lines' 'shm/planted.c: no SPDX line' 'tests/
 	'tests shm/planted2, which is not there' 'has no suite planted2' 'TO''DO' 'docs/README.md is missing' 'unlinted: tests/planted.c is not there' \
 	'tests/planted.sh: is not executable'
 
+# Text that does not pass lib/base/print.h.
+printf 'int planted(char *s)\n{\n\tprintf("%%s", s);\n\tfputs(s,\n\t      out);\n\twarnx("%%s", s);\n}\n' >tools/paxctl/common/planted.c
+printf 'fputs(s,\n\tstderr);\nargp_error(state, s);\nwrite(STDOUT_FILENO, s, 1);\n' >>tools/paxctl/job/launcher.c
+rm tools/paxctl/views/prometheus.c
+planted print 'planted.c:3: printf()' 'planted.c:5: fputs()' 'planted.c:6: warnx()' 'launcher.c:.*: fputs()' \
+	'launcher.c:.*: argp_error()' 'launcher.c:.*: write()' 'prometheus.c is not there'
+
 # Mutants.
 mkdir -p out/shm
 echo 'int planted(int n) { return MUTANT(UNLISTED) ? 0 : n; }' >shm/planted.c

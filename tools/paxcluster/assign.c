@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/print.h"
+
 typedef void visit(const char *name, const char *value);
 
 static void visit_all(const struct cluster *c, visit *visit)
@@ -26,24 +28,24 @@ static void visit_all(const struct cluster *c, visit *visit)
 
 static void print_assignment(const char *name, const char *value)
 {
-	printf("%s='", name);
+	print("%s='", name);
 	for (; *value; value++)
-		*value == '\'' ? (void)fputs("'\\''", stdout) : (void)putchar(*value);
-	printf("'\n");
+		*value == '\'' ? (void)print("'\\''") : print_verbatim(stdout, value, 1);
+	print("'\n");
 }
 
 static void print_name(const char *name, const char *value)
 {
 	(void)value;
-	printf(" %s", name);
+	print(" %s", name);
 }
 
 void assign_print(const struct cluster *c)
 {
 	visit_all(c, print_assignment);
-	printf("export"); /* on a line of its own: scripts read the others */
+	print("export"); /* on a line of its own: scripts read the others */
 	visit_all(c, print_name);
-	printf("\n");
+	print("\n");
 }
 
 static void set_variable(const char *name, const char *value)

@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "lib/base/print.h"
 #include "tools/paxcluster/net.h"
 #include "tools/paxcluster/say.h"
 
@@ -177,7 +178,7 @@ static int make_folder(struct cluster *c)
 		return 0;
 	if (errno != EEXIST)
 		return say_unwritten(-errno, c->dir);
-	fprintf(stderr, "paxcluster: %s: the directory must be new or empty\n", c->dir);
+	print_error("paxcluster: %s: the directory must be new or empty\n", c->dir);
 	return -EEXIST;
 }
 
@@ -194,10 +195,9 @@ static int name_folder(struct cluster *c)
 		if (strlen(cluster_path(c, cluster_size(c), "agent.sock")) < sizeof(address.sun_path))
 			return 0;
 	}
-	fprintf(stderr,
-		"paxcluster: %s: this path is too long, because a socket path can have at most %zu bytes; choose a "
-		"shorter one with --dir or TMPDIR\n",
-		path, sizeof(address.sun_path) - 1);
+	print_error("paxcluster: %s: this path is too long, because a socket path can have at most %zu bytes; choose a "
+		    "shorter one with --dir or TMPDIR\n",
+		    path, sizeof(address.sun_path) - 1);
 	return -ENAMETOOLONG;
 }
 
@@ -226,7 +226,7 @@ static int make_network(const struct cluster *c, uint16_t *ret_ports)
 		return say(-errno, "not enough free ports on 127.0.0.1");
 	if (!c->netns || netns_make(c->tag, cluster_size(c)))
 		return 0;
-	fprintf(stderr, "paxcluster: cannot create network namespaces: this needs root and ip(8) from iproute2\n");
+	print_error("paxcluster: cannot create network namespaces: this needs root and ip(8) from iproute2\n");
 	return -EPERM;
 }
 

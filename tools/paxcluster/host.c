@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
 #include "lib/base/process_role.h"
 #include "lib/base/starter_name.h"
 #include "tools/paxcluster/cluster.h"
@@ -73,7 +74,7 @@ static void end_keeper(const struct process *keeper, unsigned n)
 	process_signal(keeper, SIGTERM);
 	process_signal(keeper, SIGCONT);
 	if (!process_wait_gone(keeper, ASK_MS)) {
-		fprintf(stderr, "paxcluster: host%u did not end within %d s and was killed\n", n, ASK_MS / 1000);
+		print_error("paxcluster: host%u did not end within %d s and was killed\n", n, ASK_MS / 1000);
 		process_signal(keeper, SIGKILL);
 		process_wait_gone(keeper, INSIST_MS);
 	}
@@ -160,9 +161,9 @@ static void show_log(const struct cluster *c, unsigned n)
 		count++;
 	if (log)
 		fclose(log);
-	fprintf(stderr, count ? "paxcluster: the host's log ends with\n" : "paxcluster: the host's log is empty\n");
+	print_error(count ? "paxcluster: the host's log ends with\n" : "paxcluster: the host's log is empty\n");
 	for (unsigned i = count > LOG_LINES ? count - LOG_LINES : 0; i < count; i++)
-		fprintf(stderr, "  %s%s", lines[i % LOG_LINES], strchr(lines[i % LOG_LINES], '\n') ? "" : "\n");
+		print_error("  %.*s\n", (int)strcspn(lines[i % LOG_LINES], "\n"), lines[i % LOG_LINES]);
 }
 
 /* A paxshmd that refuses its command line, as one without --config does, says all in its first line. */
@@ -176,7 +177,7 @@ static bool say_refused(const struct cluster *c, unsigned n)
 		fclose(log);
 	if (!has_line || strncmp(line, "paxshmd: ", strlen("paxshmd: ")))
 		return false;
-	fprintf(stderr, "paxcluster: cannot start host%u: %s", n, line);
+	print_error("paxcluster: cannot start host%u: %.*s\n", n, (int)strcspn(line, "\n"), line);
 	return true;
 }
 
@@ -190,12 +191,12 @@ static void say_ended(const struct cluster *c, unsigned n)
 	if (known && WIFEXITED(status) && WEXITSTATUS(status) == EX_USAGE && say_refused(c, n))
 		return;
 	if (known && WIFSIGNALED(status))
-		fprintf(stderr, "paxcluster: host%u was killed by signal %d (%s)\n", n, WTERMSIG(status),
-			strsignal(WTERMSIG(status)));
+		print_error("paxcluster: host%u was killed by signal %d (%s)\n", n, WTERMSIG(status),
+			    strsignal(WTERMSIG(status)));
 	else if (known)
-		fprintf(stderr, "paxcluster: host%u has ended, with status %d\n", n, WEXITSTATUS(status));
+		print_error("paxcluster: host%u has ended, with status %d\n", n, WEXITSTATUS(status));
 	else
-		fprintf(stderr, "paxcluster: host%u has ended\n", n);
+		print_error("paxcluster: host%u has ended\n", n);
 	show_log(c, n);
 }
 
@@ -243,7 +244,7 @@ bool cluster_wait(const struct cluster *c, unsigned timeout_ms)
 			if (cluster_interrupted || !all_run(c))
 				return false;
 			if (paxshm_deadline_ms(0) >= deadline) {
-				fprintf(stderr, "paxcluster: host%u has no quorum after %u s\n", n, timeout_ms / 1000);
+				print_error("paxcluster: host%u has no quorum after %u s\n", n, timeout_ms / 1000);
 				show_log(c, n);
 				return false;
 			}

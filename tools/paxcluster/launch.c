@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
 #include "lib/base/program_start.h"
 #include "tools/paxcluster/net.h"
 #include "tools/paxcluster/say.h"
@@ -140,7 +141,7 @@ pid_t launch_keeper(const struct cluster *c, unsigned n, bool bootstrap)
 	close(log);
 	close(trouble[1]);
 	if (rc == 0 && read_trouble(trouble[0], text, sizeof(text))) {
-		fprintf(stderr, "paxcluster: cannot start host%u: %s\n", n, text);
+		print_error("paxcluster: cannot start host%u: %s\n", n, text);
 		waitpid(pid, NULL, 0);
 		rc = -ENOEXEC;
 	}

@@ -11,7 +11,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
 #include "lib/base/program_start.h"
+#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "tools/paxcluster/assign.h"
 #include "tools/paxcluster/cluster.h"
@@ -54,7 +56,7 @@ static unsigned parse_number(const struct argp_state *state, const char *text, u
 	long n = strtol(text, &end, 10);
 
 	if (end == text || *end || n < (long)min || n > (long)max)
-		argp_error(state, "\"%s\" is not a number from %u to %u", text, min, max);
+		usage_error(state, "\"%s\" is not a number from %u to %u", text, min, max);
 	return (unsigned)n;
 }
 
@@ -66,14 +68,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'n':
 		o->voters = parse_number(state, arg, 1, 7);
 		if (o->voters % 2 == 0)
-			argp_error(state, "the number of voters must be 1, 3, 5 or 7");
+			usage_error(state, "the number of voters must be 1, 3, 5 or 7");
 		return 0;
 	case OPTION_OBSERVERS: o->observers = parse_number(state, arg, 0, CLUSTER_HOSTS - 7); return 0;
 	case OPTION_DIR:
 		if (strlen(arg) >= CLUSTER_PATH || !*arg)
-			argp_error(state, "\"%s\" is not the name of a directory", arg);
+			usage_error(state, "\"%s\" is not the name of a directory", arg);
 		if (arg[0] == '~')
-			argp_error(state, "the shell has not expanded \"%s\"; give the path in full", arg);
+			usage_error(state, "the shell has not expanded \"%s\"; give the path in full", arg);
 		o->dir = arg;
 		return 0;
 	case OPTION_NETNS: o->netns = true; return 0;
@@ -83,14 +85,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_KEEP: o->keep = true; return 0;
 	case OPTION_CONFIG:
 		if (o->n_settings == SETTINGS || !strchr(arg, '=') || *arg == '=')
-			argp_error(state, "--config needs KEY=VALUE, and may be given %d times at most", SETTINGS);
+			usage_error(state, "--config needs KEY=VALUE, and may be given %d times at most", SETTINGS);
 		o->settings[o->n_settings++] = arg;
 		return 0;
 	case ARGP_KEY_ARG:
 		if (o->takes_command)
 			return ARGP_ERR_UNKNOWN; /* all, as ARGP_KEY_ARGS */
 		if (o->n_args == 2)
-			argp_error(state, "too many arguments");
+			usage_error(state, "too many arguments");
 		o->args = o->places;
 		o->places[o->n_args++] = arg;
 		return 0;
@@ -100,10 +102,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_SUCCESS:
 		if (o->netns && o->voters + o->observers > CLUSTER_NETNS_HOSTS)
-			argp_error(state, "--netns has addresses for %d hosts; choose fewer observers",
-				   CLUSTER_NETNS_HOSTS);
+			usage_error(state, "--netns has addresses for %d hosts; choose fewer observers",
+				    CLUSTER_NETNS_HOSTS);
 		if (o->spaces && o->plain)
-			argp_error(state, "spaces need encrypted links; remove --plain");
+			usage_error(state, "spaces need encrypted links; remove --plain");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -133,7 +135,7 @@ static void take_down(const struct cluster *c, const struct options *o)
 		return;
 	}
 	cluster_unplug(c);
-	fprintf(stderr, "paxcluster: kept the directory %s\n", c->dir);
+	print_error("paxcluster: kept the directory %s\n", c->dir);
 }
 
 /* Everything runs and has a quorum, or nothing is left (but a folder that shall be kept). */
@@ -158,7 +160,7 @@ static bool bring_up(struct cluster *c, struct janitor *janitor, const struct op
 	if (start_all(c))
 		return true;
 	if (cluster_interrupted)
-		fprintf(stderr, "paxcluster: interrupted before every host had a quorum\n");
+		print_error("paxcluster: interrupted before every host had a quorum\n");
 	take_down(c, o);
 	janitor_dismiss(janitor);
 	return false;
@@ -179,12 +181,12 @@ static int command_start(struct options *o, struct cluster *c)
 	struct janitor janitor;
 
 	if (o->n_args) {
-		fprintf(stderr, "paxcluster: start takes no argument: %s\n", o->args[0]);
+		print_error("paxcluster: start takes no argument: %s\n", o->args[0]);
 		return EXIT_USAGE;
 	}
 	if (!bring_up(c, &janitor, o, false)) {
 		if (!isatty(STDOUT_FILENO))
-			puts("false"); /* so that eval "$(paxcluster start)" fails as well */
+			print("false\n"); /* so that eval "$(paxcluster start)" fails as well */
 		return EXIT_FAILED;
 	}
 	assign_print(c);
@@ -193,7 +195,7 @@ static int command_start(struct options *o, struct cluster *c)
 		take_down(c, o); /* nobody knows of it */
 	janitor_dismiss(&janitor);
 	if (ok && isatty(STDERR_FILENO))
-		fprintf(stderr,
+		print_error(
 			"paxcluster: %u hosts are running; to see the first one: PAXSHM_SOCKET=$PAXSHM_SOCKET_1 paxctl "
 			"status\n",
 			cluster_size(c));
@@ -231,11 +233,11 @@ static int run_command(char **argv, const sigset_t *mask)
 			_exit(EXIT_NOT_RUN);
 		execvp(argv[0], argv);
 		int rc = errno;
-		fprintf(stderr, "paxcluster: %s: %s\n", argv[0], strerror(rc));
+		print_error("paxcluster: %s: %s\n", argv[0], strerror(rc));
 		_exit(rc == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
 	}
 	if (pid < 0) {
-		fprintf(stderr, "paxcluster: fork: %s\n", strerror(errno));
+		print_error("paxcluster: fork: %s\n", strerror(errno));
 		return EXIT_NOT_RUN << 8;
 	}
 	while (waitpid(pid, &status, WNOHANG) != pid) {
@@ -252,7 +254,7 @@ static int command_run(struct options *o, struct cluster *c)
 	struct janitor janitor;
 
 	if (!o->n_args) {
-		fprintf(stderr, "paxcluster: no command given (paxcluster run -- CMD...)\n");
+		print_error("paxcluster: no command given (paxcluster run -- CMD...)\n");
 		return EXIT_USAGE;
 	}
 	if (!bring_up(c, &janitor, o, true))
@@ -281,7 +283,7 @@ static unsigned which_host(const struct options *o, const struct cluster *c)
 	unsigned long n = o->n_args == 2 ? strtoul(o->args[1], &end, 10) : 0;
 
 	if (n < 1 || n > cluster_size(c) || *end) {
-		fprintf(stderr, "paxcluster: give the number of a host, 1 to %u\n", cluster_size(c));
+		print_error("paxcluster: give the number of a host, 1 to %u\n", cluster_size(c));
 		return 0;
 	}
 	return (unsigned)n;
@@ -295,7 +297,7 @@ static int command_kill(struct options *o, struct cluster *c)
 
 	if (host_kill(c, n, o->keeper))
 		return 0;
-	fprintf(stderr, "paxcluster: host%u has no %s\n", n, o->keeper ? "keeper" : "agent");
+	print_error("paxcluster: host%u has no %s\n", n, o->keeper ? "keeper" : "agent");
 	return EXIT_FAILED;
 }
 
@@ -313,12 +315,12 @@ static int command_restart(struct options *o, struct cluster *c)
 	/* It may have no quorum now, for good reasons: that it answers is all that is waited for. */
 	while (!host_status(c, n, &status)) {
 		if (paxshm_deadline_ms(0) >= deadline || !cluster_keeper(c, n).pid) {
-			fprintf(stderr, "paxcluster: host%u does not start: see %s\n", n, cluster_path(c, n, "log"));
+			print_error("paxcluster: host%u does not start: see %s\n", n, cluster_path(c, n, "log"));
 			return EXIT_FAILED;
 		}
 		usleep(20000);
 	}
-	printf("PAXCLUSTER_PID_%u='%d'\n", n, (int)cluster_keeper(c, n).pid);
+	print("PAXCLUSTER_PID_%u='%d'\n", n, (int)cluster_keeper(c, n).pid);
 	return 0;
 }
 
@@ -333,18 +335,17 @@ static int command_status(struct options *o, struct cluster *c)
 	bool all = true;
 
 	(void)o;
-	printf("%-8s %8s %8s  %-8s  %-6s  %-8s  %s\n", "HOST", "KEEPER", "AGENT", "ROLE", "QUORUM", "LEADER",
-	       "APPLIED");
+	print("%-8s %8s %8s  %-8s  %-6s  %-8s  %s\n", "HOST", "KEEPER", "AGENT", "ROLE", "QUORUM", "LEADER", "APPLIED");
 	for (unsigned n = 1; n <= cluster_size(c); n++) {
 		struct process keeper = cluster_keeper(c, n), agent = cluster_agent(c, n);
 		struct paxshm_status status;
 		bool answers = host_status(c, n, &status);
 
 		all &= answers && status.quorum;
-		printf("host%-4u %8d %8d  %-8s  %-6s  %-8s  %llu\n", n, (int)keeper.pid, (int)agent.pid,
-		       answers ? role_name(c, n, &status) : "-", answers && status.quorum ? "yes" : "NO",
-		       answers && status.leader_id ? status.leader : "-",
-		       answers ? (unsigned long long)status.applied : 0);
+		print("host%-4u %8d %8d  %-8s  %-6s  %-8s  %llu\n", n, (int)keeper.pid, (int)agent.pid,
+		      answers ? role_name(c, n, &status) : "-", answers && status.quorum ? "yes" : "NO",
+		      answers && status.leader_id ? status.leader : "-",
+		      answers ? (unsigned long long)status.applied : 0);
 	}
 	return all ? 0 : EXIT_FAILED;
 }
@@ -356,11 +357,11 @@ static int command_leader(struct options *o, struct cluster *c)
 		struct paxshm_status status;
 
 		if (host_status(c, n, &status) && status.quorum && status.leader_id) {
-			printf("%u\n", status.leader_id);
+			print("%u\n", status.leader_id);
 			return 0;
 		}
 	}
-	fprintf(stderr, "paxcluster: no host knows a leader\n");
+	print_error("paxcluster: no host knows a leader\n");
 	return EXIT_FAILED;
 }
 
@@ -452,9 +453,9 @@ static error_t parse_command(int key, char *arg, struct argp_state *state)
 			if (strcmp(arg, commands[i].name) == 0)
 				*command = &commands[i];
 		if (!*command)
-			argp_error(state, "unknown command \"%s\"", arg);
+			usage_error(state, "unknown command \"%s\"", arg);
 		return 0;
-	case ARGP_KEY_NO_ARGS: argp_error(state, "no command given"); return 0;
+	case ARGP_KEY_NO_ARGS: usage_error(state, "no command given"); return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -489,25 +490,23 @@ int main(int argc, char **argv)
 	program_warning_signals(&warnings);
 	sigprocmask(SIG_BLOCK, &warnings, &options.mask);
 	argp_program_version = "paxcluster " PAXSHM_VERSION;
-	argp_err_exit_status = EXIT_USAGE;
 	/* Only --help and its like may stand before the command. */
 	while (at < argc && argv[at][0] == '-')
 		at++;
-	argp_parse(&argp, at < argc ? at + 1 : argc, argv, ARGP_IN_ORDER, NULL, &command);
+	usage_parse(&argp, at < argc ? at + 1 : argc, argv, ARGP_IN_ORDER, &command);
 	snprintf(name, sizeof(name), "paxcluster %s", command->name);
 	argv[at] = name;
 	options.takes_command = command->run == command_run;
-	argp_parse(&command->argp, argc - at, argv + at, options.takes_command ? ARGP_IN_ORDER : 0, NULL, &options);
+	usage_parse(&command->argp, argc - at, argv + at, options.takes_command ? ARGP_IN_ORDER : 0, &options);
 
 	if (command->on_cluster) {
 		if (!options.n_args) {
-			fprintf(stderr, "paxcluster: give the directory of the cluster: %s \"$PAXCLUSTER_DIR\"\n",
-				name);
+			print_error("paxcluster: give the directory of the cluster: %s \"$PAXCLUSTER_DIR\"\n", name);
 			return EXIT_USAGE;
 		}
 		if (options.n_args > 1 && command->run != command_kill && command->run != command_restart) {
-			fprintf(stderr, "%s concerns the whole cluster and takes no host; remove \"%s\"\n", name,
-				options.args[1]);
+			print_error("%s concerns the whole cluster and takes no host; remove \"%s\"\n", name,
+				    options.args[1]);
 			return EXIT_USAGE;
 		}
 		if (cluster_load(&cluster, options.args[0]) < 0)

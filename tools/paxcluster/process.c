@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
 #include "lib/base/process_stat.h"
 
 struct process process_of_child(pid_t pid)
@@ -165,7 +166,7 @@ bool process_run(char *const argv[], bool quiet)
 			dup2(null, 2);
 		}
 		execvp(argv[0], argv);
-		fprintf(stderr, "paxcluster: %s: %s\n", argv[0], strerror(errno));
+		print_error("paxcluster: %s: %s\n", argv[0], strerror(errno));
 		_exit(127);
 	}
 	if (pid < 0)

@@ -6,14 +6,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
+
 int say(int rc, const char *format, ...)
 {
 	va_list args;
 
 	va_start(args, format);
-	fprintf(stderr, "paxcluster: ");
-	vfprintf(stderr, format, args);
-	fprintf(stderr, ": %s\n", strerror(-rc));
+	print_error("paxcluster: ");
+	vprint_to(stderr, format, args);
+	print_error(": %s\n", strerror(-rc));
 	va_end(args);
 	return rc;
 }
@@ -34,6 +36,6 @@ static const char *remedy(int rc)
 
 int say_unwritten(int rc, const char *path)
 {
-	fprintf(stderr, "paxcluster: cannot write %s: %s%s\n", path, strerror(-rc), remedy(rc));
+	print_error("paxcluster: cannot write %s: %s%s\n", path, strerror(-rc), remedy(rc));
 	return rc;
 }

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
 #include "lib/base/program_start.h"
+#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
@@ -65,13 +67,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			if (strcmp(arg, commands[i].name) == 0)
 				call->command = &commands[i];
 		if (!call->command)
-			argp_error(state, "unknown command \"%s\"", arg);
+			usage_error(state, "unknown command \"%s\"", arg);
 		else if (call->common.json && !call->command->json)
-			argp_error(state, "paxctl %s has no --json", arg);
+			usage_error(state, "paxctl %s has no --json", arg);
 		call->at = state->next - 1;
 		state->next = state->argc; /* the rest is the command's */
 		return 0;
-	case ARGP_KEY_NO_ARGS: argp_error(state, "no command given"); return 0;
+	case ARGP_KEY_NO_ARGS: usage_error(state, "no command given"); return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -94,8 +96,8 @@ static int finish(int status)
 	if (!ferror(stdout))
 		return status;
 	if (!reader_has_left())
-		fprintf(stderr, "paxctl: cannot write to standard output%s%s\n", reason ? ": " : "",
-			reason ? strerror(reason) : "");
+		print_error("paxctl: cannot write to standard output%s%s\n", reason ? ": " : "",
+			    reason ? strerror(reason) : "");
 	return EXIT_OS;
 }
 

@@ -2,6 +2,7 @@
 /* paxctl call ADDRESS TEXT: sends a message and prints the reply. */
 #include <string.h>
 
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/message.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -17,7 +18,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	if (key != ARGP_KEY_ARG || !options->message.text)
 		return parse_message(key, arg, state);
 	if (strncmp(options->message.address, "name:", 5) != 0)
-		argp_error(state, "only a name can be started by a command");
+		usage_error(state, "only a name can be started by a command");
 	options->command = state->argv + state->next - 1;
 	state->next = state->argc;
 	return 0;

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/value_command.h"
 
 enum { OPTION_BY = 256 };
@@ -25,7 +27,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	errno = 0;
 	options->by = strtoll(arg, &end, 10);
 	if (end == arg || *end || errno)
-		argp_error(state, "--by takes a decimal number of 64 bits, not \"%s\"", arg);
+		usage_error(state, "--by takes a decimal number of 64 bits, not \"%s\"", arg);
 	return 0;
 }
 
@@ -35,7 +37,7 @@ static int print_number(const struct common *common, int64_t number)
 
 	snprintf(text, sizeof(text), "%" PRId64, number);
 	if (!common->json) {
-		puts(text);
+		print("%s\n", text);
 		return 0;
 	}
 	json_t *answer = json_object();

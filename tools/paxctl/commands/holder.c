@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl holder KEY: who owns this lock now. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
-#include "tools/paxctl/common/paxctl.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
 
 struct semaphore {
@@ -28,21 +28,21 @@ static struct semaphore find_semaphore(paxshm_session *s, const char *key)
 
 static void print_permits(const struct semaphore *semaphore)
 {
-	printf("%-16s %8s %8s  %-20s PERMIT (%u of %u)\n", "HOST", "PID", "SESSION", "TOKEN", semaphore->lock.holders,
-	       semaphore->lock.limit);
+	print("%-16s %8s %8s  %-20s PERMIT (%u of %u)\n", "HOST", "PID", "SESSION", "TOKEN", semaphore->lock.holders,
+	      semaphore->lock.limit);
 	for (size_t i = 0; i < semaphore->holders.n; i++) {
 		const struct paxshm_who *who = &semaphore->holders.at[i].who;
 		int permit = person_permit(&semaphore->holders.at[i]);
 
-		printf("%-16s %8s %8s  %-20s ", who->host, column(who->pid), column(who->session), column(who->token));
-		printf(permit < 0 ? "-\n" : "%d\n", permit);
+		print("%-16s %8s %8s  %-20s ", who->host, column(who->pid), column(who->session), column(who->token));
+		print(permit < 0 ? "-\n" : "%d\n", permit);
 	}
 }
 
 static void print_holder(const struct paxshm_who *who)
 {
-	printf("%-16s %8s %8s  %s\n", "HOST", "PID", "SESSION", "TOKEN");
-	printf("%-16s %8s %8s  %s\n", who->host, column(who->pid), column(who->session), column(who->token));
+	print("%-16s %8s %8s  %s\n", "HOST", "PID", "SESSION", "TOKEN");
+	print("%-16s %8s %8s  %s\n", who->host, column(who->pid), column(who->session), column(who->token));
 }
 
 /* `name` NULL: there is none with this key. */
@@ -91,8 +91,8 @@ int command_holder(int argc, char **argv, struct common *common)
 		if (print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL, &semaphore))
 			status = EXIT_OS;
 	} else if (rc == -ESRCH) {
-		fprintf(stderr, "paxctl: %s: the lock has no holder%s\n", text,
-			is_name ? "; a program runs under this name: paxctl lookup" : "");
+		print_error("paxctl: %s: the lock has no holder%s\n", text,
+			    is_name ? "; a program runs under this name: paxctl lookup" : "");
 	} else if (rc == 0 && semaphore.lock.limit) {
 		print_permits(&semaphore);
 	} else if (rc == 0) {

@@ -12,6 +12,8 @@
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
 #include "lib/base/job_options.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
@@ -78,15 +80,15 @@ static void parse_join(const struct argp_state *state, const char *name, struct 
 	size_t len;
 
 	if (!job_is_serve_name(name))
-		argp_error(state, "--join takes the name that paxctl serve was given, or an absolute path");
+		usage_error(state, "--join takes the name that paxctl serve was given, or an absolute path");
 	if (*name != '/' && !home)
-		argp_error(state, "HOME is not set; give --join the absolute path of ~/.paxshm/%s", name);
+		usage_error(state, "HOME is not set; give --join the absolute path of ~/.paxshm/%s", name);
 	if (*name == '/')
 		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s", name);
 	else
 		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s" JOB_HOME_FOLDER "%s", home, name);
 	if (len >= sizeof(o->join_folder) || strchr(o->join_folder, '\n'))
-		argp_error(state, "the path for --join is too long, or has a newline");
+		usage_error(state, "the path for --join is too long, or has a newline");
 	o->join = name;
 	o->plan.settings.join = o->join_folder;
 }
@@ -101,36 +103,36 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_REPORT: plan->settings.report = true; return 0;
 	case OPTION_LOCKS:
 		if (!job_parse_number(arg, UINT32_MAX, &plan->settings.locks))
-			argp_error(state, "--locks takes the number of locks that are in use at once, such as 100000");
+			usage_error(state, "--locks takes the number of locks that are in use at once, such as 100000");
 		return 0;
 	case OPTION_PORTS:
 		if (!job_parse_ports(arg, &plan->settings.first_port, &plan->settings.last_port))
-			argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+			usage_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
 		return 0;
 	case 'v': plan->verbose = true; return 0;
 	case OPTION_LAUNCHER:
 		if (!arg[strspn(arg, " \t\n")])
-			argp_error(state, "--launcher takes slurm, ssh, pbs, lsf, flux, local, or a command");
+			usage_error(state, "--launcher takes slurm, ssh, pbs, lsf, flux, local, or a command");
 		o->launcher = arg;
 		return 0;
 	case OPTION_HOSTS:
 		if (!hosts_from_argument(&plan->launcher.hosts, arg))
-			argp_failure(state, EXIT_USAGE, 0, "--hosts: %s", plan->launcher.hosts.error);
+			usage_error(state, "--hosts: %s", plan->launcher.hosts.error);
 		return 0;
 	case OPTION_INTERFACE:
 		if (!job_is_interface(arg))
-			argp_error(state, "--interface takes the name of a network interface, such as ib0");
+			usage_error(state, "--interface takes the name of a network interface, such as ib0");
 		plan->settings.interface = arg;
 		return 0;
 	case OPTION_TMPDIR:
 		if (*arg != '/' || strchr(arg, '\n'))
-			argp_error(state, "--tmpdir takes an absolute path, which all nodes have");
+			usage_error(state, "--tmpdir takes an absolute path, which all nodes have");
 		o->tmpdir = arg;
 		return 0;
 	case OPTION_TIMEOUT:
 		plan->timeout_s = parse_seconds(state, arg);
 		if (plan->timeout_s == 0)
-			argp_error(state, "--timeout takes a time above 0");
+			usage_error(state, "--timeout takes a time above 0");
 		return 0;
 	case ARGP_KEY_ARG:
 		plan->argv = state->argv + state->next - 1;
@@ -138,9 +140,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (!plan->argv)
-			argp_error(state, "no command given; write paxctl job -- srun ./program");
+			usage_error(state, "no command given; write paxctl job -- srun ./program");
 		else if (o->join && plan->settings.locks)
-			argp_error(state, "with --join, paxctl serve sets the number of locks; leave out --locks");
+			usage_error(state, "with --join, paxctl serve sets the number of locks; leave out --locks");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -155,8 +157,8 @@ static bool enclosing_agent_answers(const struct job_options *o)
 	if (!environment_is_enclosed(o->plan.settings.join))
 		return false;
 	if (try_session(&(struct common){ .space = "default" }, PAXSHM_LOOK, 0, &s) < 0) {
-		fprintf(stderr, "paxctl: the enclosing paxctl job has no agent here (%s); starting new agents%s\n",
-			getenv("PAXSHM_SOCKET"), o->join ? "" : ", which share no locks with it");
+		print_error("paxctl: the enclosing paxctl job has no agent here (%s); starting new agents%s\n",
+			    getenv("PAXSHM_SOCKET"), o->join ? "" : ", which share no locks with it");
 		return false;
 	}
 	paxshm_close(s);
@@ -171,10 +173,10 @@ static bool is_one_of_several_tasks(const char *program)
 
 	if (!variable || !read_token(getenv(variable), &tasks) || tasks <= 1)
 		return false;
-	fprintf(stderr,
-		"paxctl: paxctl job was started as one of %" PRIu64 " tasks (%s); start it once, before the launcher: "
-		"paxctl job -- srun %s, or paxctl job -- mpirun %s\n",
-		tasks, variable, program, program);
+	print_error("paxctl: paxctl job was started as one of %" PRIu64
+		    " tasks (%s); start it once, before the launcher: "
+		    "paxctl job -- srun %s, or paxctl job -- mpirun %s\n",
+		    tasks, variable, program, program);
 	return true;
 }
 
@@ -187,15 +189,14 @@ static bool choose_names(struct job_options *o)
 	int dir_len = (int)strlen(o->tmpdir), rc = job_names_make(&o->names);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
+		print_error("paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
 		return false;
 	}
 	while (dir_len && o->tmpdir[dir_len - 1] == '/')
 		dir_len--;
 	if ((size_t)snprintf(o->folder, sizeof(o->folder), "%.*s%s", dir_len, o->tmpdir,
 			     strrchr(o->names.folder, '/')) >= sizeof(o->folder)) {
-		fprintf(stderr, "paxctl: %s is too long for the path of a socket; choose a shorter --tmpdir\n",
-			o->tmpdir);
+		print_error("paxctl: %s is too long for the path of a socket; choose a shorter --tmpdir\n", o->tmpdir);
 		return false;
 	}
 	snprintf(o->socket, sizeof(o->socket), "%s/" JOB_SOCKET, o->folder);
@@ -224,8 +225,7 @@ int command_job(int argc, char **argv, struct common *common)
 
 	command_parse(&argp, argc, argv, &o);
 	if (common->socket || common->cluster || common->space) {
-		fprintf(stderr,
-			"paxctl: paxctl job starts agents of its own; leave out --socket, --cluster and --space\n");
+		print_error("paxctl: paxctl job starts agents of its own; leave out --socket, --cluster and --space\n");
 		return EXIT_USAGE;
 	}
 	int rc = child_check(plan->argv[0]);

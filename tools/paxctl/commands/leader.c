@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl leader [move HOST]: who leads; another shall. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/views/space_survey.h"
@@ -32,13 +33,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		else if (options->move && !options->host)
 			options->host = arg;
 		else
-			argp_error(state, "unexpected argument \"%s\": use \"move HOST\", or no argument", arg);
+			usage_error(state, "unexpected argument \"%s\": use \"move HOST\", or no argument", arg);
 		return 0;
 	case ARGP_KEY_END:
 		if (options->move && !options->host)
-			argp_error(state, "move needs the name of a host");
+			usage_error(state, "move needs the name of a host");
 		else if (options->all && (!options->move || options->common->space))
-			argp_error(state, "--all needs \"move HOST\", and takes no --space");
+			usage_error(state, "--all needs \"move HOST\", and takes no --space");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -81,7 +82,7 @@ static int say_refusal(const char *name, int rc)
 	}
 	if (!why)
 		return fail(name, rc);
-	fprintf(stderr, "paxctl: %s: %s\n", name, why);
+	print_error("paxctl: %s: %s\n", name, why);
 	return rc == -EPERM || rc == -EINVAL ? EXIT_USAGE : EXIT_NO_QUORUM;
 }
 
@@ -90,7 +91,7 @@ static int move(paxshm_session *s, const char *name)
 	struct paxshm_host host = PAXSHM_INIT(host);
 
 	if (!find_host(s, name, &host)) {
-		fprintf(stderr, "paxctl: %s: no such host; paxctl status lists them\n", name);
+		print_error("paxctl: %s: no such host; paxctl status lists them\n", name);
 		return EXIT_USAGE;
 	}
 	int rc = paxshm_move_leader(s, host.id);
@@ -107,7 +108,7 @@ static int move_in_space(struct common common, const char *space, const char *ho
 	int rc = try_session(&common, 0, 0, &s);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		print_error("paxctl: %s\n", open_error_text(rc));
 		return EXIT_NO_AGENT;
 	}
 	int status = move(s, host);
@@ -123,7 +124,7 @@ static int move_all(const struct common *common, const char *host)
 	int worst = 0, rc = space_survey_list(&survey, common);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		print_error("paxctl: %s\n", open_error_text(rc));
 		return EXIT_NO_AGENT;
 	}
 	for (unsigned i = 0; i < survey.n && worst != EXIT_USAGE; i++) {
@@ -131,7 +132,7 @@ static int move_all(const struct common *common, const char *host)
 		int status = space_runs(&survey.spaces[i]) ? move_in_space(*common, space, host) : 0;
 
 		if (status && status != EXIT_USAGE)
-			fprintf(stderr, "paxctl: the space %s keeps its leader\n", space);
+			print_error("paxctl: the space %s keeps its leader\n", space);
 		worst = status ? status : worst;
 	}
 	space_survey_release(&survey);
@@ -146,10 +147,10 @@ static int show(paxshm_session *s)
 	if (rc)
 		return fail("leader", rc);
 	if (!st.leader_id) {
-		fprintf(stderr, "paxctl: no leader is known\n");
+		print_error("paxctl: no leader is known\n");
 		return EXIT_NO_QUORUM;
 	}
-	printf("%s\n", st.leader);
+	print("%s\n", st.leader);
 	return 0;
 }
 

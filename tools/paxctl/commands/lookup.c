@@ -2,12 +2,12 @@
 /* paxctl lookup NAME: which program is behind a name, and at which address. */
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
 
 #define OPTION_NEWER 256
@@ -45,10 +45,9 @@ static int print_found(const struct lookup_options *options, const struct paxshm
 	if (options->common.json)
 		failed = name_print_json(options->common.key, name);
 	else if (lacking)
-		fprintf(stderr, "paxctl: %s: pid %u on %s has published no address\n", text, name->who.pid,
-			name->who.host);
+		print_error("paxctl: %s: pid %u on %s has published no address\n", text, name->who.pid, name->who.host);
 	else if (options->address_only)
-		printf("%s\n", name->address);
+		print_address(name);
 	else
 		name_print_program(name);
 	return failed ? failed : lacking ? EXIT_CONFLICT : 0;
@@ -58,10 +57,10 @@ static void say_fails(const char *text, const struct paxshm_name_info *name)
 {
 	char reason[REASON_TEXT];
 
-	fprintf(stderr, "paxctl: %s: does not run: %s", text, reason_text(name->reason, reason));
+	print_error("paxctl: %s: does not run: %s", text, reason_text(name->reason, reason));
 	if (name->retry_ms)
-		fprintf(stderr, "; started again on %s within %.1f s", name->who.host, name->retry_ms / 1000.0);
-	fputc('\n', stderr);
+		print_error("; started again on %s within %.1f s", name->who.host, name->retry_ms / 1000.0);
+	print_error("\n");
 }
 
 /* Who finds nobody is told why, if that is known. `rc`: as paxshm_find() returned it. */
@@ -79,13 +78,13 @@ static int print_absent(paxshm_session *s, const char *key, const char *text, co
 	if (known && name.state == PAXSHM_NAME_WAITING)
 		say_fails(text, &name);
 	else if (known && name.who.pid && options->address_only && !options->how.newer)
-		fprintf(stderr, "paxctl: %s: %spid %u on %s has not published an address yet\n", text, begin,
-			name.who.pid, name.who.host);
+		print_error("paxctl: %s: %spid %u on %s has not published an address yet\n", text, begin, name.who.pid,
+			    name.who.host);
 	else if (known && name.who.pid)
-		fprintf(stderr, "paxctl: %s: %spid %u on %s is %s, token %" PRIu64 "\n", text, begin, name.who.pid,
-			name.who.host, state_name(name.state), name.who.token);
+		print_error("paxctl: %s: %spid %u on %s is %s, token %" PRIu64 "\n", text, begin, name.who.pid,
+			    name.who.host, state_name(name.state), name.who.token);
 	else
-		fprintf(stderr, "paxctl: %s: %sno program runs under this name\n", text, begin);
+		print_error("paxctl: %s: %sno program runs under this name\n", text, begin);
 	return exit_status(rc);
 }
 

@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
 
 static json_t *lock_json(const struct paxshm_lock_info *lock, const struct paxshm_job *job)
@@ -48,10 +49,10 @@ static void print_lock(const struct paxshm_lock_info *lock)
 		snprintf(many, sizeof(many), "(%u hosts)", lock->holders);
 		host = many;
 	}
-	printf("%-16s %8s %5u  %s\n", host, kept ? "kept" : column(died ? 0 : lock->owner.pid), lock->waiting,
-	       escape_key(lock->key, lock->key_len, text));
+	print("%-16s %8s %5u  %s\n", host, kept ? "kept" : column(died ? 0 : lock->owner.pid), lock->waiting,
+	      escape_key(lock->key, lock->key_len, text));
 	if (lock->value_len && (lock->holders || died))
-		printf("  value: %u byte%s\n", lock->value_len, lock->value_len == 1 ? "" : "s");
+		print("  value: %u byte%s\n", lock->value_len, lock->value_len == 1 ? "" : "s");
 }
 
 /* A line of its own, so that the columns are the same with and without jobs. */
@@ -60,7 +61,7 @@ static void print_holder(const struct paxshm_job *job)
 	char text[JOB_TEXT];
 
 	if (job_is_known(job))
-		printf("  holds: pid %u; %s\n", job->pid, job_text("", job, text));
+		print("  holds: pid %u; %s\n", job->pid, job_text("", job, text));
 }
 
 static void print_person(const struct person *person, uint64_t now_ns)
@@ -71,9 +72,9 @@ static void print_person(const struct person *person, uint64_t now_ns)
 
 	if (person->mode == PAXSHM_PR)
 		snprintf(wants, sizeof(wants), person->limit ? " (limit %u)" : " (to share)", person->limit);
-	printf("  %s: %-16s %8s  %-12s  %s%s%s\n", does, who->host, column(who->pid),
-	       who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-", program_text(who, program), wants,
-	       job_text(who->program[0] ? "; " : "", &person->job, job));
+	print("  %s: %-16s %8s  %-12s  %s%s%s\n", does, who->host, column(who->pid),
+	      who->since_ns ? ago_text(who->since_ns, now_ns, ago) : "-", program_text(who, program), wants,
+	      job_text(who->program[0] ? "; " : "", &person->job, job));
 }
 
 /* Frees the list. `object` NULL: as text. */
@@ -146,7 +147,7 @@ static int show_names(paxshm_session *s, const struct common *common, json_t *na
 		json_t *object = common->json ? name_json_with_job(&name, &job) : NULL;
 
 		if (!object && !n++) {
-			printf("\n");
+			print("\n");
 			name_print_head();
 		}
 		if (object) {
@@ -190,7 +191,7 @@ int command_ls(int argc, char **argv, struct common *common)
 	json_t *locks = json_array(), *names = json_array();
 
 	if (!common->json)
-		printf("%-16s %8s %5s  %s\n", "HOST", "PID", "WAITS", "KEY");
+		print("%-16s %8s %5s  %s\n", "HOST", "PID", "WAITS", "KEY");
 	int rc = show_locks(s, common, locks);
 	if (rc == 0)
 		rc = show_names(s, common, names);
@@ -207,11 +208,10 @@ int command_ls(int argc, char **argv, struct common *common)
 	json_decref(locks);
 	json_decref(names);
 	if (job_view_is_cut())
-		fprintf(stderr,
-			"paxctl: ls: the jobs of some holders are left out to save time (see paxctl why KEY)\n");
+		print_error("paxctl: ls: the jobs of some holders are left out to save time (see paxctl why KEY)\n");
 	if (failed || status.quorum)
 		return failed;
-	fprintf(stderr, "paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks "
-			"(see paxctl status)\n");
+	print_error("paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks "
+		    "(see paxctl status)\n");
 	return EXIT_NO_QUORUM;
 }

@@ -15,6 +15,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/views/metrics_spaces.h"
 #include "tools/paxctl/views/status_versions.h"
@@ -106,7 +108,7 @@ static bool take_sample(struct common common, struct sample *ret)
 	int rc = try_session(&common, PAXSHM_LOOK, 0, &s);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		print_error("paxctl: %s\n", open_error_text(rc));
 		return false;
 	}
 	rc = read_sample(s, ret);
@@ -138,7 +140,7 @@ static void take_readings(const struct common *common, struct readings *r)
 	int rc = space_survey_take(&r->survey, common);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		print_error("paxctl: %s\n", open_error_text(rc));
 		return;
 	}
 	r->has_site = r->survey.n && space_is_site(r->survey.spaces);
@@ -340,11 +342,11 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case 'o':
 		if (!may_replace(arg))
-			argp_error(state, "\"%s\" is not a regular file: give --output a path such as DIR/paxshm.prom",
-				   arg);
+			usage_error(state, "\"%s\" is not a regular file: give --output a path such as DIR/paxshm.prom",
+				    arg);
 		options->output = arg;
 		return 0;
-	case ARGP_KEY_ARG: argp_error(state, "takes no argument; to write a file, use --output"); return 0;
+	case ARGP_KEY_ARG: usage_error(state, "takes no argument; to write a file, use --output"); return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -375,7 +377,7 @@ int command_metrics(int argc, char **argv, struct common *common)
 		print_metrics(stdout, &readings);
 	space_survey_release(&readings.survey);
 	if (rc)
-		fprintf(stderr, "paxctl: cannot write %s: %s (its directory must exist, be writable and have room)\n",
-			options.output, strerror(-rc));
+		print_error("paxctl: cannot write %s: %s (its directory must exist, be writable and have room)\n",
+			    options.output, strerror(-rc));
 	return rc ? EXIT_OS : 0;
 }

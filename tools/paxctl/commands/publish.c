@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl publish [ADDRESS]: a program that was started under a name says that it is ready, and where. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
-#include "tools/paxctl/common/paxctl.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 
 struct publish_options {
 	struct common *common;
@@ -22,8 +23,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case ARGP_KEY_ARG:
 		if (options->address)
-			argp_error(state, "give the address only, in quotes if it contains spaces: the name is the one "
-					  "that the program was started under");
+			usage_error(state,
+				    "give the address only, in quotes if it contains spaces: the name is the one "
+				    "that the program was started under");
 		check_address(state, arg);
 		options->address = arg;
 		return 0;
@@ -58,14 +60,14 @@ int command_publish(int argc, char **argv, struct common *common)
 	size_t len = key ? strlen(key) : 0;
 
 	if (len < 1 || len > PAXSHM_KEY_MAX || !token) {
-		fprintf(stderr, "paxctl: publish: PAXSHM_NAME and PAXSHM_NAME_TOKEN are not set: only a program that "
-				"paxctl run or ensure has started can publish an address. For another running program, "
-				"use paxctl register NAME ADDRESS\n");
+		print_error("paxctl: publish: PAXSHM_NAME and PAXSHM_NAME_TOKEN are not set: only a program that "
+			    "paxctl run or ensure has started can publish an address. For another running program, "
+			    "use paxctl register NAME ADDRESS\n");
 		return EXIT_USAGE;
 	}
 	if (!read_token(token, &number) || !number) {
-		fprintf(stderr, "paxctl: publish: PAXSHM_NAME_TOKEN is not a token, which is a number: pass the "
-				"variable on as paxctl run or ensure has set it\n");
+		print_error("paxctl: publish: PAXSHM_NAME_TOKEN is not a token, which is a number: pass the "
+			    "variable on as paxctl run or ensure has set it\n");
 		return EXIT_USAGE;
 	}
 	escape_key(key, len, text);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/views/space_survey.h"
 
@@ -37,25 +38,25 @@ static void print_row(const struct space_state *space)
 	const struct paxshm_status *st = &space->status;
 	char admits[CELL], locks[CELL], names[CELL];
 
-	printf("%c %-16s %-20s ", space->info.flags & PAXSHM_SPACE_DEFAULT ? '*' : ' ', space->info.name,
-	       admits_text(&space->info, admits));
+	print("%c %-16s %-20s ", space->info.flags & PAXSHM_SPACE_DEFAULT ? '*' : ' ', space->info.name,
+	      admits_text(&space->info, admits));
 	if (!space->answers) {
-		printf("%s\n", space_runs(space) ? "yes" : "no");
+		print("%s\n", space_runs(space) ? "yes" : "no");
 		return;
 	}
-	printf("%-4s %-6s %-12s %13s %11s %8u\n", "yes", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "-",
-	       use_text(st->locks, st->locks_max, locks), use_text(space->names.names, space->names.names_max, names),
-	       st->sessions);
+	print("%-4s %-6s %-12s %13s %11s %8u\n", "yes", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "-",
+	      use_text(st->locks, st->locks_max, locks), use_text(space->names.names, space->names.names_max, names),
+	      st->sessions);
 }
 
 static void print_table(const struct space_survey *survey)
 {
-	printf("  %-16s %-20s %-4s %-6s %-12s %13s %11s %8s\n", "SPACE", "ADMITS", "RUNS", "QUORUM", "LEADER", "LOCKS",
-	       "NAMES", "SESSIONS");
+	print("  %-16s %-20s %-4s %-6s %-12s %13s %11s %8s\n", "SPACE", "ADMITS", "RUNS", "QUORUM", "LEADER", "LOCKS",
+	      "NAMES", "SESSIONS");
 	for (unsigned i = 0; i < survey->n; i++) {
 		print_row(&survey->spaces[i]);
 		if (*survey->spaces[i].trouble)
-			printf("    not settled: %s\n", survey->spaces[i].trouble);
+			print("    not settled: %s\n", survey->spaces[i].trouble);
 	}
 }
 
@@ -116,11 +117,11 @@ int command_spaces(int argc, char **argv, struct common *common)
 	int rc = space_survey_take(&survey, common);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+		print_error("paxctl: %s\n", open_error_text(rc));
 		return EXIT_NO_AGENT;
 	}
 	if (!survey.n) {
-		fprintf(stderr, "paxctl: no such space admits you or runs here; paxctl spaces lists all that do\n");
+		print_error("paxctl: no such space admits you or runs here; paxctl spaces lists all that do\n");
 		status = EXIT_CONFLICT;
 	} else if (common->json) {
 		status = print_json(&survey);

@@ -4,14 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/views/status_era.h"
 #include "tools/paxctl/views/status_health.h"
 #include "tools/paxctl/views/status_next.h"
 #include "tools/paxctl/views/status_spaces.h"
 #include "tools/paxctl/views/status_versions.h"
-#include "tools/paxctl/common/print_process.h"
 
 static const char *role_name(uint32_t role)
 {
@@ -158,49 +159,49 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, const 
 	uint32_t cursor = 0;
 
 	print_health(s, st, obstacle, count_unsettled(others) > 0);
-	printf("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
+	print("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
 	print_era(s);
-	printf("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role),
-	       st->incarnation);
-	printf("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts,
-	       st->agent_starts == 1 ? " time" : " times");
-	printf("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
+	print("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role),
+	      st->incarnation);
+	print("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts,
+	      st->agent_starts == 1 ? " time" : " times");
+	print("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
 	if (v.votes < v.voters && paxshm_next_voters(s, &next) > 0) /* others are in force, and those count */
-		printf("; of the %u voters in the file %u have a vote", v.voters, v.votes);
+		print("; of the %u voters in the file %u have a vote", v.voters, v.votes);
 	else if (v.votes < v.voters)
-		printf("; %u of %u voters vote, %u are needed", v.votes, v.voters, v.voters / 2 + 1);
-	printf("\n");
+		print("; %u of %u voters vote, %u are needed", v.votes, v.voters, v.voters / 2 + 1);
+	print("\n");
 	print_older(s);
 	print_next(s);
 	if (st->refused_by)
-		printf("refused   this host grants no locks, because its list of voters differs from that of host %u: "
-		       "see event=voters.refused in the log\n",
-		       st->refused_by);
+		print("refused   this host grants no locks, because its list of voters differs from that of host %u: "
+		      "see event=voters.refused in the log\n",
+		      st->refused_by);
 	else if (obstacle)
-		printf("cause     %s\n", obstacle);
+		print("cause     %s\n", obstacle);
 	print_other_spaces(others);
-	printf("lease     %s\n", lease_text(st, lease));
-	printf("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen,
-	       st->ballot);
+	print("lease     %s\n", lease_text(st, lease));
+	print("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen,
+	      st->ballot);
 	if (hash)
-		printf("state     %016" PRIx64 "\n", st->state_hash);
-	printf("room      locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max, st->waits,
-	       st->waits_max, st->cells, st->cells_max);
+		print("state     %016" PRIx64 "\n", st->state_hash);
+	print("room      locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max, st->waits,
+	      st->waits_max, st->cells, st->cells_max);
 	if (paxshm_name_room(s, &room) == 0)
-		printf("          names %u of %u, pieces of addresses %u of %u\n", room.names, room.names_max,
-		       room.addresses, room.addresses_max);
-	printf("sessions  %u; requests %" PRIu64 ", grants %" PRIu64 ", releases %" PRIu64 "\n", st->sessions,
-	       st->requests, st->grants, st->releases);
-	printf("          handovers %" PRIu64 ", refusals %" PRIu64 ", deaths %" PRIu64 "\n", st->handovers,
-	       st->refusals, st->deaths);
-	printf("given up  to other hosts %" PRIu64 ", for room %" PRIu64 "; gates: repaired %" PRIu64
-	       ", nonsense %" PRIu64 "\n\n",
-	       st->revocations, st->evictions, st->repairs, st->nonsense);
+		print("          names %u of %u, pieces of addresses %u of %u\n", room.names, room.names_max,
+		      room.addresses, room.addresses_max);
+	print("sessions  %u; requests %" PRIu64 ", grants %" PRIu64 ", releases %" PRIu64 "\n", st->sessions,
+	      st->requests, st->grants, st->releases);
+	print("          handovers %" PRIu64 ", refusals %" PRIu64 ", deaths %" PRIu64 "\n", st->handovers,
+	      st->refusals, st->deaths);
+	print("given up  to other hosts %" PRIu64 ", for room %" PRIu64 "; gates: repaired %" PRIu64
+	      ", nonsense %" PRIu64 "\n\n",
+	      st->revocations, st->evictions, st->repairs, st->nonsense);
 
-	printf("%-24s %4s  %-21s  %-6s  %s\n", "HOST", "ID", "ROLE", "LINK", "INCARNATION");
+	print("%-24s %4s  %-21s  %-6s  %s\n", "HOST", "ID", "ROLE", "LINK", "INCARNATION");
 	while (paxshm_next_host(s, &cursor, &host) > 0)
-		printf("%-24s %4u  %-21s  %-6s  %" PRIu64 "\n", host.name, host.id, role_text(host.role),
-		       link_text(s, &host, st->host_id), host.incarnation);
+		print("%-24s %4u  %-21s  %-6s  %" PRIu64 "\n", host.name, host.id, role_text(host.role),
+		      link_text(s, &host, st->host_id), host.incarnation);
 }
 
 #define OPTION_SETTLED 1000

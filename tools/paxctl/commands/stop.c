@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl stop NAME: ends the program behind a name, and all that stand by for it. */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 
 struct stop_options {
 	struct common common; /* first: parse_key() is given this structure */
@@ -55,10 +55,9 @@ int command_stop(int argc, char **argv, struct common *common)
 	if (options.common.json && (rc == 0 || rc == -ESRCH || rc == -ETIMEDOUT))
 		status = name_answer(key, "stopped", rc == 0);
 	if (rc == -ETIMEDOUT) {
-		fprintf(stderr,
-			"paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its "
-			"state\n",
-			text);
+		print_error("paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its "
+			    "state\n",
+			    text);
 		return EXIT_CONFLICT;
 	}
 	return status ? status : rc ? fail_for_name(text, rc) : 0;

@@ -11,12 +11,14 @@
 #include <time.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/views/rates.h"
 #include "tools/paxctl/views/screen.h"
 #include "tools/paxctl/views/top_names.h"
-#include "tools/paxctl/common/print_process.h"
 
 #define SHOWN_MAX 200u
 #define SHOWN_PLAIN 20u /* where it is no terminal */
@@ -52,12 +54,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		options->samples = strtoul(arg, &end, 10);
 		options->samples_given = true;
 		if (end == arg || *end || strchr(arg, '-') || !options->samples)
-			argp_error(state, "\"%s\" is not a number of samples", arg);
+			usage_error(state, "\"%s\" is not a number of samples", arg);
 		return 0;
 	case 'd':
 		options->delay_s = parse_seconds(state, arg);
 		if (options->delay_s < DELAY_LEAST)
-			argp_error(state, "\"%s\" is too short: at least %g seconds", arg, DELAY_LEAST);
+			usage_error(state, "\"%s\" is too short: at least %g seconds", arg, DELAY_LEAST);
 		return 0;
 	default: return parse_no_argument(key, arg, state);
 	}
@@ -235,7 +237,7 @@ static void print_fields(FILE *out, const struct layout *layout, const char *con
 {
 	for (int f = 0; f < FIELDS; f++)
 		if (layout->has[f])
-			fprintf(out, "%*s ", widths[f], texts[f]);
+			print_to(out, "%*s ", widths[f], texts[f]);
 }
 
 static void print_row(FILE *out, const struct layout *layout, const struct hot *hot)
@@ -258,13 +260,13 @@ static void print_row(FILE *out, const struct layout *layout, const struct hot *
 			     [JOB] = hot->job.id[0] ? job_id_text(&hot->job, job) : "-",
 			     [RANK] = hot->job.rank >= 0 ? rank : "-",
 		     });
-	fprintf(out, "%s%s\n", lock->flags & PAXSHM_RECALLED ? "<" : " ",
-		escape_key_within(lock->key, lock->key_len, layout->key, key));
+	print_to(out, "%s%s\n", lock->flags & PAXSHM_RECALLED ? "<" : " ",
+		 escape_key_within(lock->key, lock->key_len, layout->key, key));
 }
 
 static void print_permits(FILE *out, const struct paxshm_lock_info *lock, const struct people *holders, int columns)
 {
-	int left = columns - (int)sizeof(", ...") - fprintf(out, "  %u of %u permits:", lock->holders, lock->limit);
+	int left = columns - (int)sizeof(", ...") - print_to(out, "  %u of %u permits:", lock->holders, lock->limit);
 
 	for (size_t i = 0; i < holders->n; i++) {
 		const struct paxshm_who *who = &holders->at[i].who;
@@ -272,11 +274,11 @@ static void print_permits(FILE *out, const struct paxshm_lock_info *lock, const 
 
 		left -= snprintf(text, sizeof(text), "%s %s%s", i ? "," : "", who->pid ? "pid " : "",
 				 who->pid ? column(who->pid) : who->host);
-		fputs(left < 0 ? " ..." : text, out);
+		print_to(out, "%s", left < 0 ? " ..." : text);
 		if (left < 0)
 			break;
 	}
-	fputc('\n', out);
+	print_to(out, "\n");
 }
 
 static void print_page(FILE *out, const struct sample *sample, int columns)
@@ -286,12 +288,12 @@ static void print_page(FILE *out, const struct sample *sample, int columns)
 	double seconds = (double)sample->interval_ns / 1e9;
 	char lease[LEASE_TEXT];
 
-	fprintf(out, "%s in %s: %s, leader %s; lease %s\n", st->host, st->cluster, st->quorum ? "quorum" : "NO QUORUM",
-		st->leader_id ? st->leader : "unknown", lease_text(st, lease));
-	fprintf(out, "locks %u of %u, sessions %u; in %.1f s %" PRIu64 " given up to other hosts\n\n", st->locks,
-		st->locks_max, st->sessions, seconds, seconds > 0 ? sample->revocations : 0);
+	print_to(out, "%s in %s: %s, leader %s; lease %s\n", st->host, st->cluster, st->quorum ? "quorum" : "NO QUORUM",
+		 st->leader_id ? st->leader : "unknown", lease_text(st, lease));
+	print_to(out, "locks %u of %u, sessions %u; in %.1f s %" PRIu64 " given up to other hosts\n\n", st->locks,
+		 st->locks_max, st->sessions, seconds, seconds > 0 ? sample->revocations : 0);
 	print_fields(out, &layout, names);
-	fprintf(out, " KEY\n");
+	print_to(out, " KEY\n");
 	for (size_t i = 0, lines = top_names_lines(&sample->names); i < sample->hottest.n; i++) {
 		const struct hot *hot = &sample->hottest.at[i];
 
@@ -354,7 +356,7 @@ static int show_on_screen(const struct sample *sample, int rc)
 	if (!out)
 		return EXIT_OS;
 	if (rc < 0)
-		fprintf(out, "%s\n", paxshm_strerror(rc));
+		print_to(out, "%s\n", paxshm_strerror(rc));
 	else
 		print_page(out, sample, screen_size().ws_col);
 	fclose(out);

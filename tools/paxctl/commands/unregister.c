@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl unregister NAME: undoes paxctl register; the program runs on. */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/watcher.h"
 
 #define FREE_MS 5000 /* so long it may take until all know that the name is free */
@@ -49,25 +49,24 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 	if (rc < 0)
 		return fail_for_name(text, rc);
 	if (name.who.host_id != st.host_id) {
-		fprintf(stderr, "paxctl: %s: the program runs on %s: unregister it there\n", text, name.who.host);
+		print_error("paxctl: %s: the program runs on %s: unregister it there\n", text, name.who.host);
 		return EXIT_CONFLICT;
 	}
 	if (st.uid != 0 && st.uid != name.uid) /* the watcher would not heed it */
 		return fail_for_name(text, -EPERM);
 	rc = watcher_dismiss(st.history, key, &name.who);
 	if (rc == -ESRCH) {
-		fprintf(stderr,
-			"paxctl: %s: not registered by paxctl register, or its watcher was killed or is in another "
-			"network "
-			"namespace; the name is free when the program ends: paxctl stop\n",
-			text);
+		print_error("paxctl: %s: not registered by paxctl register, or its watcher was killed or is in another "
+			    "network "
+			    "namespace; the name is free when the program ends: paxctl stop\n",
+			    text);
 		return EXIT_CONFLICT;
 	}
 	if (rc == 0)
 		rc = await_free(s, key, name.who.token);
 	if (rc == -ETIMEDOUT && st.session && st.uid != name.uid) {
-		fprintf(stderr, "paxctl: %s: still registered: in a user namespace its watcher obeys only uid %u\n",
-			text, name.uid);
+		print_error("paxctl: %s: still registered: in a user namespace its watcher obeys only uid %u\n", text,
+			    name.uid);
 		return EXIT_CONFLICT;
 	}
 	return rc < 0 ? fail_for_name(text, rc) : 0;

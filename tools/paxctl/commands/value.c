@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/cancel_timer.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/value_command.h"
@@ -31,9 +33,9 @@ static error_t parse_argument(struct value_options *options, char *arg, struct a
 	if (!options->command.common->key || options->value)
 		return value_command_parse(&options->command, ARGP_KEY_ARG, arg, state);
 	if (!*arg) /* an unset variable of a script must not delete a counter */
-		argp_error(state, "the value is empty; to delete a value, use --delete");
+		usage_error(state, "the value is empty; to delete a value, use --delete");
 	if (strlen(arg) > PAXSHM_VALUE_MAX)
-		argp_error(state, "a value has at most %d bytes; this one has %zu", PAXSHM_VALUE_MAX, strlen(arg));
+		usage_error(state, "a value has at most %d bytes; this one has %zu", PAXSHM_VALUE_MAX, strlen(arg));
 	options->value = arg;
 	return 0;
 }
@@ -49,9 +51,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_ARG: return parse_argument(options, arg, state);
 	case ARGP_KEY_SUCCESS:
 		if (options->deletes && options->value)
-			argp_error(state, "--delete takes no value");
+			usage_error(state, "--delete takes no value");
 		if (options->if_absent && !options->value)
-			argp_error(state, "--if-absent needs a value");
+			usage_error(state, "--if-absent needs a value");
 		return 0;
 	default: return value_command_parse(&options->command, key, arg, state);
 	}
@@ -144,12 +146,12 @@ static int report_failure(const struct value_command *c, const struct outcome *o
 	const char *doubt = o->written ? "; the value may have been changed" : "";
 
 	if (rc == -ECANCELED) {
-		fprintf(stderr, "paxctl: %s: timed out: the cluster did not answer (see paxctl status)%s\n",
-			c->key_text, doubt);
+		print_error("paxctl: %s: timed out: the cluster did not answer (see paxctl status)%s\n", c->key_text,
+			    doubt);
 		return EXIT_NO_QUORUM;
 	}
 	if (rc == -ESTALE) {
-		fprintf(stderr, "paxctl: %s: this host lost the lock (see paxctl status)%s\n", c->key_text, doubt);
+		print_error("paxctl: %s: this host lost the lock (see paxctl status)%s\n", c->key_text, doubt);
 		return EXIT_LOST;
 	}
 	return rc == -ENOSPC && o->written ? fail_for_value_room(c->s, c->key_text) : value_command_fail(c, rc);
@@ -173,10 +175,10 @@ static void print_value(const struct outcome *o)
 	char text[ESCAPED_MAX];
 
 	if (isatty(STDOUT_FILENO))
-		fputs(escape_key(o->value, o->len, text), stdout);
+		print("%s", escape_key(o->value, o->len, text));
 	else
-		fwrite(o->value, 1, o->len, stdout);
-	putchar('\n');
+		print_verbatim(stdout, o->value, o->len);
+	print("\n");
 }
 
 int command_value(int argc, char **argv, struct common *common)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl version: of paxctl, and of the library that it was linked with. */
-#include <stdio.h>
 
+#include "lib/base/print.h"
 #include "lib/base/version.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -16,6 +16,6 @@ int command_version(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, common);
 	if (common->json)
 		return json_print(json_pack("{s:s, s:s}", "paxctl", PAXSHM_VERSION, "libpaxshm", paxshm_version()));
-	printf("paxctl %s, libpaxshm %s\n", PAXSHM_VERSION, paxshm_version());
+	print("paxctl %s, libpaxshm %s\n", PAXSHM_VERSION, paxshm_version());
 	return 0;
 }

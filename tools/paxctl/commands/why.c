@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tools/paxctl/views/explain.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/views/explain.h"
 #include "tools/paxctl/views/why_deadlock.h"
 #include "tools/paxctl/views/why_name.h"
 
@@ -131,25 +132,25 @@ static void print_owner(const struct findings *f)
 {
 	char job[JOB_TEXT];
 
-	printf("%s: ", f->key_text);
+	print("%s: ", f->key_text);
 	if (!f->owner.host_id) {
-		printf("the lock has no holder\n");
+		print("the lock has no holder\n");
 		return;
 	}
-	printf(f->lock.mode == PAXSHM_PR ? "shared, one holder is " : "held by ");
+	print(f->lock.mode == PAXSHM_PR ? "shared, one holder is " : "held by ");
 	if (f->owner.pid) {
 		print_process(&f->owner);
-		printf(" on %s", f->owner.host);
+		print(" on %s", f->owner.host);
 	} else {
-		printf("a process on %s that is not known here", f->owner.host);
+		print("a process on %s that is not known here", f->owner.host);
 	}
 	print_for(f->owner.since_ns, f->now_ns);
-	printf("%s\n", job_text("; ", &f->job, job));
+	print("%s\n", job_text("; ", &f->job, job));
 	if (f->owner.pid)
-		printf("  holder   session %u, token %s, %s\n", f->owner.session, column(f->owner.token),
-		       mode_name(f->lock.mode));
+		print("  holder   session %u, token %s, %s\n", f->owner.session, column(f->owner.token),
+		      mode_name(f->lock.mode));
 	if (f->asked && f->asked != -ESRCH)
-		printf("  holder   %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
+		print("  holder   %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
 }
 
 /* What is known of how the cluster gave the lock to a host. */
@@ -159,20 +160,20 @@ static void print_given(const struct findings *f)
 	bool ours = lock->owner.host_id == f->status.host_id;
 
 	if (lock->flags & PAXSHM_OWNER_DIED)
-		printf("  given    to no host; its last holder died, and the next holder will be told\n");
+		print("  given    to no host; its last holder died, and the next holder will be told\n");
 	else if (!lock->owner.host_id)
-		printf("  given    to no host\n");
+		print("  given    to no host\n");
 	else if (lock->holders > 1)
-		printf("  given    to %u hosts, %s\n", lock->holders, mode_name(lock->mode));
+		print("  given    to %u hosts, %s\n", lock->holders, mode_name(lock->mode));
 	else if (!ours)
-		printf("  given    to %s\n", lock->owner.host);
+		print("  given    to %s\n", lock->owner.host);
 	else if (lock->flags & PAXSHM_RECALLED && lock->waiting) /* the agent also wants it for programs of this host */
-		printf("  given    to this host; another host waits and gets it %s\n",
-		       f->owner.pid ? "as soon as it is released" : "now");
+		print("  given    to this host; another host waits and gets it %s\n",
+		      f->owner.pid ? "as soon as it is released" : "now");
 	else if (lock->flags & PAXSHM_KEPT)
-		printf("  given    to this host, where it is idle\n");
+		print("  given    to this host, where it is idle\n");
 	else
-		printf("  given    to this host\n");
+		print("  given    to this host\n");
 }
 
 /* There is nothing to say of a lock that was never used, when the key is a name. */
@@ -186,23 +187,23 @@ static void print_lock(const struct findings *f)
 	char text[ADVICE_TEXT], lease[LEASE_TEXT];
 
 	if (f->lock.limit) {
-		printf("%s: %u of %u permits are held\n", f->key_text, f->lock.holders, f->lock.limit);
+		print("%s: %u of %u permits are held\n", f->key_text, f->lock.holders, f->lock.limit);
 	} else {
 		print_owner(f);
 		print_given(f);
 	}
 	print_people(f->lock.limit ? "permits" : "shares", &f->holders, f->status.host_id, f->now_ns);
 	if (!f->waiters.n)
-		printf("  waits    nobody\n");
+		print("  waits    nobody\n");
 	print_people("waits", &f->waiters, f->status.host_id, f->now_ns);
 	why_deadlock_print(&f->deadlock);
 	if (f->lock.value_len)
-		printf("  value    %u byte%s: paxctl value prints it\n", f->lock.value_len,
-		       f->lock.value_len == 1 ? "" : "s");
-	printf("  lease    of this host: %s\n", lease_text(&f->status, lease));
+		print("  value    %u byte%s: paxctl value prints it\n", f->lock.value_len,
+		      f->lock.value_len == 1 ? "" : "s");
+	print("  lease    of this host: %s\n", lease_text(&f->status, lease));
 	advise(f, text);
 	if (text[0])
-		printf("  look at  %s\n", text);
+		print("  look at  %s\n", text);
 }
 
 static void print_text(const struct findings *f)
@@ -210,7 +211,7 @@ static void print_text(const struct findings *f)
 	if (is_lock(f))
 		print_lock(f);
 	if (is_lock(f) && f->name.exists)
-		printf("\nThe name ");
+		print("\nThe name ");
 	if (f->name.exists)
 		why_name_print(&f->name);
 }

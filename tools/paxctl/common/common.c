@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 
 enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };
@@ -47,10 +48,12 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 	case OPTION_CLUSTER: common->cluster = arg; return 0;
 	case OPTION_SPACE: common->space = arg; return 0;
 	case OPTION_JSON:
-		if (!JANSSON_VERSION_HEX)
-			argp_failure(state, EXIT_USAGE, 0,
-				     "--json is missing because this paxctl was built without jansson; rebuild it with "
-				     "that library");
+		if (!JANSSON_VERSION_HEX) {
+			print_error("%s: --json is missing because this paxctl was built without jansson; rebuild it "
+				    "with that library\n",
+				    state->name);
+			exit(EXIT_USAGE);
+		}
 		common->json = true;
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
@@ -66,9 +69,7 @@ const struct argp_child common_json_children[] = {
 
 void command_parse(const struct argp *argp, int argc, char **argv, void *input)
 {
-	argp_err_exit_status = EXIT_USAGE;
-	if (argp_parse(argp, argc, argv, ARGP_IN_ORDER, NULL, input) != 0)
-		exit(EXIT_USAGE);
+	usage_parse(argp, argc, argv, ARGP_IN_ORDER, input);
 }
 
 error_t parse_no_argument(int key, char *arg, struct argp_state *state)
@@ -81,7 +82,7 @@ error_t parse_no_argument(int key, char *arg, struct argp_state *state)
 	case 'l':
 	case 'w':
 	case 'H': common->more = true; return 0;
-	case ARGP_KEY_ARG: argp_error(state, "takes no argument"); return 0;
+	case ARGP_KEY_ARG: usage_error(state, "takes no argument"); return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -93,13 +94,13 @@ error_t parse_key(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case ARGP_KEY_ARG:
 		if (common->key)
-			argp_error(state, "give one %s only; quote it if it contains spaces", common->noun);
+			usage_error(state, "give one %s only; quote it if it contains spaces", common->noun);
 		check_key(state, common->noun, arg);
 		common->key = arg;
 		return 0;
 	case ARGP_KEY_END:
 		if (!common->key)
-			argp_error(state, "no %s given", common->noun);
+			usage_error(state, "no %s given", common->noun);
 		return 0;
 	default: return parse_no_argument(key, arg, state);
 	}
@@ -110,7 +111,7 @@ void check_key(const struct argp_state *state, const char *noun, const char *key
 	size_t len = strlen(key);
 
 	if (len < 1 || len > PAXSHM_KEY_MAX)
-		argp_error(state, "a %s has 1 to %d bytes; this one has %zu", noun, PAXSHM_KEY_MAX, len);
+		usage_error(state, "a %s has 1 to %d bytes; this one has %zu", noun, PAXSHM_KEY_MAX, len);
 }
 
 double parse_seconds(const struct argp_state *state, const char *text)
@@ -119,7 +120,7 @@ double parse_seconds(const struct argp_state *state, const char *text)
 	double seconds = strtod(text, &end);
 
 	if (end == text || *end || !(seconds >= 0 && seconds <= 1e9)) /* which no NaN is */
-		argp_error(state, "\"%s\" is not a time in seconds", text);
+		usage_error(state, "\"%s\" is not a time in seconds", text);
 	return seconds;
 }
 
@@ -142,7 +143,7 @@ uint64_t parse_token(const struct argp_state *state, const char *text)
 	uint64_t token;
 
 	if (!read_token(text, &token))
-		argp_error(state, "\"%s\" is not a token", text);
+		usage_error(state, "\"%s\" is not a token", text);
 	return token;
 }
 
@@ -197,6 +198,6 @@ const char *error_text(int rc)
 
 int fail(const char *what, int rc)
 {
-	fprintf(stderr, "paxctl: %s: %s\n", what, error_text(rc));
+	print_error("paxctl: %s: %s\n", what, error_text(rc));
 	return exit_status(rc);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
@@ -83,8 +84,8 @@ void conflict_warn_of_limits(const struct wanted *w)
 	uint32_t other = other_limit(w);
 
 	if (other)
-		fprintf(stderr, "paxctl: %s: waiting: " LIMITS_DIFFER "\n", escape_key(w->key, strlen(w->key), key),
-			other, w->limit);
+		print_error("paxctl: %s: waiting: " LIMITS_DIFFER "\n", escape_key(w->key, strlen(w->key), key), other,
+			    w->limit);
 }
 
 static void report_permits(const struct wanted *w, const char *begin, const struct paxshm_lock_info *info)
@@ -94,7 +95,7 @@ static void report_permits(const struct wanted *w, const char *begin, const stru
 
 	if (other)
 		snprintf(limits, sizeof(limits), "; " LIMITS_DIFFER, other, w->limit);
-	fprintf(stderr, "paxctl: %s%u of %u permits are held%s\n", begin, info->holders, info->limit, limits);
+	print_error("paxctl: %s%u of %u permits are held%s\n", begin, info->holders, info->limit, limits);
 }
 
 int conflict_report(const struct wanted *w, int rc, const struct paxshm_who *holder)
@@ -106,16 +107,16 @@ int conflict_report(const struct wanted *w, int rc, const struct paxshm_who *hol
 
 	snprintf(begin, sizeof(begin), "%s: %s", escape_key(w->key, strlen(w->key), key), late ? "timed out: " : "");
 	if (host_is_cut_off(w->s, !late) || (late && wanted_is_free(w))) {
-		fprintf(stderr, "paxctl: %s%s\n", begin, no_quorum_text());
+		print_error("paxctl: %s%s\n", begin, no_quorum_text());
 		return EXIT_NO_QUORUM;
 	}
 	if (look_at_semaphore(w, &info))
 		report_permits(w, begin, &info);
 	else if (late && find_holder(w, &who) < 0)
-		fprintf(stderr, "paxctl: %s: timed out\n", key); /* the holder is just changing */
+		print_error("paxctl: %s: timed out\n", key); /* the holder is just changing */
 	else if (who.pid)
-		fprintf(stderr, "paxctl: %sheld by pid %u on %s\n", begin, who.pid, who.host);
+		print_error("paxctl: %sheld by pid %u on %s\n", begin, who.pid, who.host);
 	else
-		fprintf(stderr, "paxctl: %sheld on %s\n", begin, who.host[0] ? who.host : "another host");
+		print_error("paxctl: %sheld on %s\n", begin, who.host[0] ? who.host : "another host");
 	return EXIT_CONFLICT;
 }

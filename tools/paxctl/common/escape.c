@@ -9,6 +9,7 @@
 #include <string.h>
 #include <wchar.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
 /* Bytes of the printable character at `at`; 0: there is none. */
@@ -139,6 +140,6 @@ int json_print(json_t *document)
 	json_decref(document);
 	if (rc < 0 && !ferror(stdout))
 		return fail("JSON", -ENOMEM);
-	putchar('\n');
+	print("\n");
 	return 0;
 }

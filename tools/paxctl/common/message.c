@@ -15,9 +15,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/common/signals.h"
 
 /* ---- the command line ---- */
 
@@ -28,8 +30,8 @@ static void set_address(const struct argp_state *state, struct message_options *
 	int n = snprintf(options->address, sizeof(options->address), "%s%s", whole ? "" : "name:", arg);
 
 	if (!*arg || n >= (int)sizeof(options->address))
-		argp_error(state, "an address is a name, lock:KEY or pid:HOST/PID, with a key of 1 to %d bytes",
-			   PAXSHM_KEY_MAX);
+		usage_error(state, "an address is a name, lock:KEY or pid:HOST/PID, with a key of 1 to %d bytes",
+			    PAXSHM_KEY_MAX);
 }
 
 /* One byte more than a message may have: the library refuses it then. */
@@ -38,8 +40,10 @@ static const char *read_input(const struct argp_state *state, size_t *ret_len)
 	static char text[PAXSHM_MESSAGE_MAX + 1];
 
 	*ret_len = fread(text, 1, sizeof(text), stdin);
-	if (ferror(stdin))
-		argp_failure(state, EXIT_OS, errno, "cannot read standard input; nothing was sent");
+	if (ferror(stdin)) {
+		print_error("%s: cannot read standard input; nothing was sent: %s\n", state->name, strerror(errno));
+		exit(EXIT_OS);
+	}
 	return text;
 }
 
@@ -51,7 +55,7 @@ error_t parse_message(int key, char *arg, struct argp_state *state)
 	case 'w': options->deadline_ns = parse_deadline(state, arg); return 0;
 	case ARGP_KEY_ARG:
 		if (options->text) {
-			argp_error(state, "give one address and one text: quote a text that contains spaces");
+			usage_error(state, "give one address and one text: quote a text that contains spaces");
 		} else if (!*options->address) {
 			set_address(state, options, arg);
 		} else {
@@ -63,7 +67,7 @@ error_t parse_message(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (!options->text)
-			argp_error(state, "give an address and a text");
+			usage_error(state, "give an address and a text");
 		return 0;
 	default: return parse_no_argument(key, arg, state);
 	}
@@ -85,9 +89,9 @@ int print_message(const struct paxshm_message *message, bool json)
 		json_object_set_new(answer, "text_hex", json_hex(bytes, message->len));
 		return json_print(answer);
 	}
-	fwrite(bytes, 1, message->len, stdout);
+	print_verbatim(stdout, bytes, message->len);
 	if (isatty(STDOUT_FILENO) && (!message->len || bytes[message->len - 1] != '\n'))
-		putchar('\n');
+		print("\n");
 	return 0;
 }
 
@@ -124,7 +128,7 @@ int fail_for_message(const char *address, int rc)
 {
 	char text[4 * sizeof(((struct message_options *)0)->address) + 1];
 
-	fprintf(stderr, "paxctl: %s: %s\n", escape_key(address, strlen(address), text), words_for(address, rc));
+	print_error("paxctl: %s: %s\n", escape_key(address, strlen(address), text), words_for(address, rc));
 	switch (rc) {
 	case -EAGAIN: return EXIT_CONFLICT;
 	case -EMSGSIZE: return EXIT_USAGE;
@@ -165,7 +169,7 @@ static _Noreturn void exec_command(char **command, uint32_t uid, int in, int out
 		execvp(command[0], command);
 	int error = errno;
 
-	dprintf(STDERR_FILENO, "paxctl: %s: %s\n", command[0], strerror(error));
+	print_error("paxctl: %s: %s\n", command[0], strerror(error));
 	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
 }
 
@@ -177,19 +181,19 @@ static int read_reply(const char *command, int status, bool wanted, int out, cha
 	if (!wanted)
 		return 0;
 	if (WIFSIGNALED(status)) {
-		fprintf(stderr, "paxctl: %s: killed by signal %d; the call fails\n", command, WTERMSIG(status));
+		print_error("paxctl: %s: killed by signal %d; the call fails\n", command, WTERMSIG(status));
 		return -EREMOTEIO;
 	}
 	bool known = fstat(out, &st) == 0;
 
 	if (known && st.st_size > PAXSHM_MESSAGE_MAX) {
-		fprintf(stderr, "paxctl: %s: wrote %lld bytes, but a reply has up to %d; the call fails\n", command,
-			(long long)st.st_size, PAXSHM_MESSAGE_MAX);
+		print_error("paxctl: %s: wrote %lld bytes, but a reply has up to %d; the call fails\n", command,
+			    (long long)st.st_size, PAXSHM_MESSAGE_MAX);
 		return -EOVERFLOW;
 	}
 	if (known && pread(out, reply, (size_t)st.st_size, 0) == st.st_size)
 		return (int)st.st_size;
-	fprintf(stderr, "paxctl: %s: its output cannot be read; the call fails\n", command);
+	print_error("paxctl: %s: its output cannot be read; the call fails\n", command);
 	return -EREMOTEIO;
 }
 
@@ -201,7 +205,7 @@ int run_with_message(char **command, const struct paxshm_message *message, char 
 	if (pid == 0)
 		exec_command(command, message->uid, in, out);
 	if (pid < 0) {
-		fprintf(stderr, "paxctl: %s: cannot be started: %s\n", command[0], strerror(errno));
+		print_error("paxctl: %s: cannot be started: %s\n", command[0], strerror(errno));
 	} else {
 		while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 			;

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
@@ -15,13 +17,13 @@ void check_address(const struct argp_state *state, const char *address)
 	size_t len = strlen(address);
 
 	if (len < 1)
-		argp_error(state, "the address is empty");
+		usage_error(state, "the address is empty");
 	if (len > PAXSHM_ADDRESS_MAX)
-		argp_error(state, "an address has up to %d bytes; this one has %zu", PAXSHM_ADDRESS_MAX, len);
+		usage_error(state, "an address has up to %d bytes; this one has %zu", PAXSHM_ADDRESS_MAX, len);
 	for (const char *c = address; *c; c++)
 		if ((unsigned char)*c < ' ' || *c == '\177')
-			argp_error(state, "the address has a control character (\\x%02x), which is not allowed",
-				   (unsigned char)*c);
+			usage_error(state, "the address has a control character (\\x%02x), which is not allowed",
+				    (unsigned char)*c);
 }
 
 const char *state_name(uint32_t state)
@@ -34,6 +36,12 @@ const char *state_name(uint32_t state)
 char *name_address_text(const struct paxshm_name_info *name, char out[ADDRESS_TEXT])
 {
 	return escape_key(name->address, name->address_len, out);
+}
+
+void print_address(const struct paxshm_name_info *name)
+{
+	print_verbatim(stdout, name->address, strlen(name->address));
+	print("\n");
 }
 
 char *reason_text(int32_t reason, char out[REASON_TEXT])
@@ -98,24 +106,24 @@ int name_print_json(const char *key, const struct paxshm_name_info *name)
 /* The name comes last: it is the one column that may be long. */
 void name_print_head(void)
 {
-	printf("%-16s %8s %5s  %-8s  %s\n", "HOST", "PID", "WAITS", "STATE", "NAME");
+	print("%-16s %8s %5s  %-8s  %s\n", "HOST", "PID", "WAITS", "STATE", "NAME");
 }
 
 void name_print(const struct paxshm_name_info *name)
 {
 	char text[ESCAPED_MAX];
 
-	printf("%-16s %8s %5u  %-8s  %s\n", name->who.host_id ? name->who.host : "-", column(name->who.pid),
-	       name->waiting, state_name(name->state), escape_key(name->key, name->key_len, text));
+	print("%-16s %8s %5u  %-8s  %s\n", name->who.host_id ? name->who.host : "-", column(name->who.pid),
+	      name->waiting, state_name(name->state), escape_key(name->key, name->key_len, text));
 }
 
 void name_print_program(const struct paxshm_name_info *name)
 {
 	char address[ADDRESS_TEXT];
 
-	printf("%-16s %8s %-8s  %-14s  %s\n", "HOST", "PID", "STATE", "TOKEN", "ADDRESS");
-	printf("%-16s %8s %-8s  %-14s  %s\n", name->who.host, column(name->who.pid), state_name(name->state),
-	       column(name->who.token), name->address_len ? name_address_text(name, address) : "-");
+	print("%-16s %8s %-8s  %-14s  %s\n", "HOST", "PID", "STATE", "TOKEN", "ADDRESS");
+	print("%-16s %8s %-8s  %-14s  %s\n", name->who.host, column(name->who.pid), state_name(name->state),
+	      column(name->who.token), name->address_len ? name_address_text(name, address) : "-");
 }
 
 int name_answer(const char *key, const char *what, bool yes)
@@ -149,7 +157,7 @@ static const char *words_for(int rc)
 
 int fail_for_name(const char *what, int rc)
 {
-	fprintf(stderr, "paxctl: %s: %s\n", what, words_for(rc));
+	print_error("paxctl: %s: %s\n", what, words_for(rc));
 	if (rc == -ESHUTDOWN)
 		return EXIT_STOPPED;
 	return rc == -EEXIST ? EXIT_CONFLICT : exit_status_or_too_old(rc);

@@ -45,6 +45,9 @@ void name_print_program(const struct paxshm_name_info *name);
 /* The JSON of a command whose answer is yes or no: "key", "key_hex" and `what`. 0, or an exit status. */
 int name_answer(const char *key, const char *what, bool yes);
 
+/* The address alone, as it was published, for scripts. */
+void print_address(const struct paxshm_name_info *name);
+
 /* As fail(), in the words of names. `what`: the name, escaped. */
 int fail_for_name(const char *what, int rc);
 

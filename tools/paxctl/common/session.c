@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session: how every command gets its session, and what it says where there is none. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/views/status_versions.h"
 
@@ -63,7 +63,7 @@ paxshm_session *await_session(const struct common *common, uint32_t flags, uint6
 		return s;
 	if (rc == -ETIMEDOUT && flags & PAXSHM_WAIT)
 		return NULL;
-	fprintf(stderr, "paxctl: %s\n", open_error_text(rc));
+	print_error("paxctl: %s\n", open_error_text(rc));
 	exit(EXIT_NO_AGENT);
 }
 
@@ -73,7 +73,7 @@ paxshm_session *await_session_or_exit(const struct common *common, uint32_t flag
 
 	if (s)
 		return s;
-	fprintf(stderr, "paxctl: timed out: %s\n", paxshm_open_reason());
+	print_error("paxctl: timed out: %s\n", paxshm_open_reason());
 	exit(EXIT_NO_AGENT);
 }
 

@@ -2,11 +2,12 @@
 #include "tools/paxctl/common/value_command.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "lib/base/enclosing.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/print_process.h"
@@ -17,21 +18,21 @@ error_t value_command_parse(struct value_command *c, int key, char *arg, struct 
 	case ARGP_KEY_INIT: state->child_inputs[0] = c->common; return 0;
 	case 'w':
 		if (parse_seconds(state, arg) <= 0)
-			argp_error(state, "-w must be more than 0, because the cluster needs time to answer");
+			usage_error(state, "-w must be more than 0, because the cluster needs time to answer");
 		c->deadline_ns = parse_deadline(state, arg);
 		return 0;
 	case ARGP_KEY_ARG:
 		if (c->common->key)
-			argp_error(state, "unexpected \"%s\": quote an argument that contains spaces", arg);
+			usage_error(state, "unexpected \"%s\": quote an argument that contains spaces", arg);
 		if (!*arg || strlen(arg) > PAXSHM_VALUE_KEY_MAX)
-			argp_error(state, "the key of a value has 1 to %d bytes; this one has %zu",
-				   PAXSHM_VALUE_KEY_MAX, strlen(arg));
+			usage_error(state, "the key of a value has 1 to %d bytes; this one has %zu",
+				    PAXSHM_VALUE_KEY_MAX, strlen(arg));
 		c->common->key = arg;
 		escape_key(arg, strlen(arg), c->key_text);
 		return 0;
 	case ARGP_KEY_END:
 		if (!c->common->key)
-			argp_error(state, "no key given");
+			usage_error(state, "no key given");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -70,17 +71,16 @@ void value_command_open(struct value_command *c)
 	c->s = await_session_or_exit(c->common, 0, c->deadline_ns);
 	if (!is_enclosed(c))
 		return;
-	fprintf(stderr,
-		"paxctl: %s: this command would wait for the paxctl lock around it, which holds the same key: "
-		"give that lock another key\n",
-		c->key_text);
+	print_error("paxctl: %s: this command would wait for the paxctl lock around it, which holds the same key: "
+		    "give that lock another key\n",
+		    c->key_text);
 	paxshm_close(c->s);
 	exit(EXIT_USAGE);
 }
 
 static int say(const struct value_command *c, int status, const char *text)
 {
-	fprintf(stderr, "paxctl: %s: %s\n", c->key_text, text);
+	print_error("paxctl: %s: %s\n", c->key_text, text);
 	return status;
 }
 

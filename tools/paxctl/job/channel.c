@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/job/process.h"
 
 #define SPARE_DESCRIPTORS 16u
@@ -57,7 +58,7 @@ static int add_launch(struct channel *c, const struct launcher *launcher, const 
 	if (!command)
 		return -ENOMEM;
 	if (c->verbose)
-		fprintf(stderr, "paxctl: %s\n", command);
+		print_error("paxctl: %s\n", command);
 	*l = (struct launch){ .host = host, .output.fd = -1, .errors.fd = -1 };
 	int rc = start(l, command);
 	free(command);
@@ -71,8 +72,8 @@ bool channel_open(struct channel *c, const struct launcher *l)
 	unsigned count = l->per_host ? l->hosts.count : 1, descriptors = 2 * count + SPARE_DESCRIPTORS;
 
 	if (!process_allow_descriptors(descriptors)) {
-		fprintf(stderr, "paxctl: starting %u agents takes %u open files; raise the limit (ulimit -Hn)\n", count,
-			descriptors);
+		print_error("paxctl: starting %u agents takes %u open files; raise the limit (ulimit -Hn)\n", count,
+			    descriptors);
 		return false;
 	}
 	c->input = open_memstream(&c->text, &c->len);
@@ -83,8 +84,8 @@ bool channel_open(struct channel *c, const struct launcher *l)
 	for (unsigned i = 0; rc == 0 && i < count; i++)
 		rc = add_launch(c, l, l->per_host ? l->hosts.names[i] : NULL);
 	if (rc < 0)
-		fprintf(stderr, "paxctl: cannot start %s: %s; check the limits of this job (ulimit -a)\n", l->name,
-			strerror(-rc));
+		print_error("paxctl: cannot start %s: %s; check the limits of this job (ulimit -a)\n", l->name,
+			    strerror(-rc));
 	return rc == 0;
 }
 
@@ -105,7 +106,7 @@ void channel_release(struct channel *c)
 
 static void print_line(const struct launch *l, const char *line, size_t len)
 {
-	fprintf(stderr, "%s%s%.*s\n", l->host ? l->host : "", l->host ? ": " : "", (int)len, line);
+	print_error("%s%s%.*s\n", l->host ? l->host : "", l->host ? ": " : "", (int)len, line);
 }
 
 static void log_line(const struct channel *c, struct launch *l, const char *line)

@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 
 #define NAMES_SHOWN 16u
 #define NAMES_BYTES (NAMES_SHOWN * (PAXSHM_NAME_BYTES + 2) + 32)
@@ -34,7 +35,7 @@ static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c,
 	va_start(arguments, format);
 	vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
-	fprintf(stderr, "paxctl: %s\n", text);
+	print_error("paxctl: %s\n", text);
 }
 
 /* ---- naming nodes ---- */

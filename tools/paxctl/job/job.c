@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
 
@@ -57,7 +58,7 @@ static bool start_agents(struct job *job, const struct job_plan *plan)
 	while (c->state == COORDINATOR_STARTING && step(job, deadline_ns))
 		;
 	if (job->interrupted_by) {
-		fprintf(stderr, "paxctl: interrupted while the agents were starting; %s was not run\n", plan->argv[0]);
+		print_error("paxctl: interrupted while the agents were starting; %s was not run\n", plan->argv[0]);
 		job->status = W_EXITCODE(0, job->interrupted_by);
 		return false;
 	}
@@ -115,7 +116,7 @@ int job_run(const struct job_plan *plan)
 	unsigned nodes = plan->launcher.hosts.count;
 
 	if (job.signal_fd < 0) {
-		fprintf(stderr, "paxctl: cannot wait for signals: %s\n", strerror(-job.signal_fd));
+		print_error("paxctl: cannot wait for signals: %s\n", strerror(-job.signal_fd));
 		return job.status;
 	}
 	bool started = start_agents(&job, plan);

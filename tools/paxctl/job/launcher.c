@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/supervise/child.h"
 
@@ -61,7 +62,7 @@ bool launcher_find_agent(char ret[PATH_MAX])
 	}
 	if (find_in_path("paxshmd", ret))
 		return true;
-	fprintf(stderr, "paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
+	print_error("paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
 	return false;
 }
 
@@ -106,11 +107,11 @@ static bool read_job_hosts(struct hosts *h, enum launcher_kind system)
 		ok = read_flux_hosts(h);
 		break;
 	default:
-		fprintf(stderr, "paxctl: this is no job of Slurm, PBS, LSF or Flux; name the nodes with --hosts\n");
+		print_error("paxctl: this is no job of Slurm, PBS, LSF or Flux; name the nodes with --hosts\n");
 		return false;
 	}
 	if (!ok)
-		fprintf(stderr, "paxctl: %s: %s\n", source, h->error);
+		print_error("paxctl: %s: %s\n", source, h->error);
 	return ok;
 }
 
@@ -161,13 +162,13 @@ static bool choose_hosts(struct launcher *l)
 
 	/* srun would submit a job of its own. */
 	if (needs_own_job && l->kind != system) {
-		fprintf(stderr, "paxctl: --launcher %s works only inside a job of that system; submit one first\n",
-			presets[l->kind].name);
+		print_error("paxctl: --launcher %s works only inside a job of that system; submit one first\n",
+			    presets[l->kind].name);
 		return false;
 	}
 	if (l->hosts.count && (l->kind == LAUNCHER_LOCAL || l->kind == LAUNCHER_FLUX)) {
-		fprintf(stderr, "paxctl: --launcher %s chooses the nodes itself; leave out --hosts\n",
-			presets[l->kind].name);
+		print_error("paxctl: --launcher %s chooses the nodes itself; leave out --hosts\n",
+			    presets[l->kind].name);
 		return false;
 	}
 	if (l->kind == LAUNCHER_LOCAL)
@@ -195,7 +196,7 @@ bool launcher_init(struct launcher *l, const char *choice)
 	l->per_host = presets[l->kind].per_host;
 	if (l->kind == LAUNCHER_LOCAL || child_check(l->name) == 0)
 		return true;
-	fprintf(stderr, "paxctl: %s is not in PATH; add its folder to PATH, or choose another --launcher\n", l->name);
+	print_error("paxctl: %s is not in PATH; add its folder to PATH, or choose another --launcher\n", l->name);
 	return false;
 }
 

@@ -7,6 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
 #include "lib/base/program_start.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
@@ -97,6 +98,6 @@ int process_exec(char **argv)
 
 int process_refuse(const char *program, int rc)
 {
-	fprintf(stderr, "paxctl: %s: %s\n", program, strerror(-rc));
+	print_error("paxctl: %s: %s\n", program, strerror(-rc));
 	return rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
 }

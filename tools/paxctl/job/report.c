@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 
 #define KEYS_SHOWN 10u
@@ -82,15 +83,15 @@ void report_print(struct report *r, unsigned nodes, FILE *out)
 
 	if (r->nodes != nodes)
 		snprintf(of, sizeof(of), " of %u", nodes);
-	fprintf(out, "paxctl: %" PRIu64 " acquire%s on %u%s node%s, %.3f s waited\n", r->acquires,
-		r->acquires == 1 ? "" : "s", r->nodes, of, nodes == 1 ? "" : "s", (double)r->wait_ns / NS_PER_S);
+	print_to(out, "paxctl: %" PRIu64 " acquire%s on %u%s node%s, %.3f s waited\n", r->acquires,
+		 r->acquires == 1 ? "" : "s", r->nodes, of, nodes == 1 ? "" : "s", (double)r->wait_ns / NS_PER_S);
 	if (!r->count)
 		return;
 	merge_keys(r);
 	qsort(r->keys, r->count, sizeof(*r->keys), busiest_first);
-	fprintf(out, "%12s  KEY\n", "ACQUIRES");
+	print_to(out, "%12s  KEY\n", "ACQUIRES");
 	for (const struct report_key *key = r->keys; key < r->keys + MIN(r->count, KEYS_SHOWN); key++)
-		fprintf(out, "%12" PRIu64 "  %s\n", key->acquires, escape_key(key->bytes, key->len, shown));
+		print_to(out, "%12" PRIu64 "  %s\n", key->acquires, escape_key(key->bytes, key->len, shown));
 }
 
 void report_release(struct report *r)

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "lib/base/print.h"
 #include "lib/base/process_stat.h"
 
 #define SHOWN 20u /* of those who share or wait; --json shows all */
@@ -49,9 +50,9 @@ void print_process(const struct paxshm_who *who)
 {
 	char program[PROGRAM_TEXT];
 
-	printf("pid %u", who->pid);
+	print("pid %u", who->pid);
 	if (who->program[0])
-		printf(" (%s)", program_text(who, program));
+		print(" (%s)", program_text(who, program));
 }
 
 void print_for(uint64_t since_ns, uint64_t now_ns)
@@ -59,7 +60,7 @@ void print_for(uint64_t since_ns, uint64_t now_ns)
 	char ago[AGO_TEXT];
 
 	if (since_ns)
-		printf(" for %s", ago_text(since_ns, now_ns, ago));
+		print(" for %s", ago_text(since_ns, now_ns, ago));
 }
 
 void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns)
@@ -68,17 +69,17 @@ void print_people(const char *do_what, const struct people *people, uint32_t sel
 		const struct person *person = &people->at[i];
 		char job[JOB_TEXT], permit[PERMIT_TEXT];
 
-		printf("  %-8s ", person->limit && !person->mode ? permit_text(person, permit) : do_what);
+		print("  %-8s ", person->limit && !person->mode ? permit_text(person, permit) : do_what);
 		if (person->who.pid)
 			print_process(&person->who);
 		else
-			printf("host %s%s", person->who.host,
-			       person->mode && person->who.host_id == self ? ", this one" : "");
+			print("host %s%s", person->who.host,
+			      person->mode && person->who.host_id == self ? ", this one" : "");
 		print_for(person->who.since_ns, now_ns);
 		if (person->mode == PAXSHM_PR)
-			printf(person->limit ? ", with the limit %u" : ", to share it", person->limit);
-		printf("%s\n", job_text("; ", &person->job, job));
+			print(person->limit ? ", with the limit %u" : ", to share it", person->limit);
+		print("%s\n", job_text("; ", &person->job, job));
 	}
 	if (people->n > SHOWN)
-		printf("  %-8s and %zu more\n", do_what, people->n - SHOWN);
+		print("  %-8s and %zu more\n", do_what, people->n - SHOWN);
 }

@@ -6,15 +6,18 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <termios.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
 /* The other screen, no cursor, lines cut at the edge instead of folded; and back. */
 #define ENTER "\033[?1049h\033[?25l\033[?7l"
 #define LEAVE "\033[?7h\033[?25h\033[?1049l"
+#define CLEAR_REST "\033[K" /* of a line: what the last page had there */
 
 static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGTSTP, SIGWINCH };
 static volatile sig_atomic_t arrived; /* the last of them */
@@ -31,7 +34,7 @@ static void note(int signal)
 
 static void say(const char *text)
 {
-	fputs(text, stdout);
+	print_verbatim(stdout, text, strlen(text));
 	fflush(stdout);
 }
 
@@ -101,8 +104,8 @@ void screen_show(const char *page, size_t len)
 	say("\033[H");
 	for (size_t i = 0; i < len; i++) {
 		if (page[i] == '\n')
-			fputs("\033[K", stdout); /* what the last page had behind it */
-		putchar(page[i]);
+			print_verbatim(stdout, CLEAR_REST, strlen(CLEAR_REST));
+		print_verbatim(stdout, page + i, 1);
 	}
 	say("\033[J");
 }

@@ -21,7 +21,7 @@ void screen_close(void);
 /* Lines and columns that fit. */
 struct winsize screen_size(void);
 
-/* Shows a page instead of the last. */
+/* Shows a page, which print_to() has written, instead of the last. */
 void screen_show(const char *page, size_t len);
 
 enum screen_event {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
@@ -42,7 +43,7 @@ void print_era(paxshm_session *s)
 	char text[ERA_TEXT];
 
 	if (paxshm_era(s, &era) == 0)
-		printf("era       %s\n", era_text(&era, paxshm_deadline_ms(0), text));
+		print("era       %s\n", era_text(&era, paxshm_deadline_ms(0), text));
 }
 
 static const char *record_word(int record)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxctl/views/status_health.h"
 
-#include <stdio.h>
-
+#include "lib/base/print.h"
 #include "tools/paxctl/views/status_versions.h"
 
 const char *health_text(const struct health *h)
@@ -50,5 +49,5 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		h.voter_without_vote |= host.role == ROLE_VOTELESS;
 		h.older_host |= is_older(paxshm_link(s, host.id));
 	}
-	printf("health    %s\n", health_text(&h));
+	print("health    %s\n", health_text(&h));
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -72,7 +73,7 @@ void print_next(paxshm_session *s)
 	char text[NEXT_TEXT];
 
 	if (next_text(s, text))
-		printf("next      %s\n", text);
+		print("next      %s\n", text);
 }
 
 static json_t *name_json(paxshm_session *s, uint32_t id)

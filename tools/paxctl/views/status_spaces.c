@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxctl/views/status_spaces.h"
 
-#include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 
 bool survey_other_spaces(struct space_survey *ret, const struct common *common, const char *own)
@@ -16,7 +16,7 @@ bool survey_other_spaces(struct space_survey *ret, const struct common *common, 
 	int rc = space_survey_take(ret, common);
 
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: cannot list the spaces: %s\n", open_error_text(rc));
+		print_error("paxctl: cannot list the spaces: %s\n", open_error_text(rc));
 		return false;
 	}
 	for (unsigned i = 0; i < ret->n; i++)
@@ -42,7 +42,7 @@ static void print_example(const struct space_survey *others, const char *heading
 		const struct space_state *space = &others->spaces[i];
 
 		if (*space->trouble && space->changes_voters == changes_voters) {
-			printf("%-9s space %s: %s\n", heading, space->info.name, space->trouble);
+			print("%-9s space %s: %s\n", heading, space->info.name, space->trouble);
 			return;
 		}
 	}
@@ -54,11 +54,11 @@ void print_other_spaces(const struct space_survey *others)
 
 	if (!others->n)
 		return;
-	printf("spaces    %u more on this host", others->n);
+	print("spaces    %u more on this host", others->n);
 	if (unsettled)
-		printf(", %u not settled (see paxctl spaces)\n", unsettled);
+		print(", %u not settled (see paxctl spaces)\n", unsettled);
 	else
-		printf(", settled\n");
+		print(", settled\n");
 	print_example(others, "", false);
 	print_example(others, "next", true);
 }

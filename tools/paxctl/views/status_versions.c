@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxctl/views/status_versions.h"
 
-#include <stdio.h>
+#include "lib/base/print.h"
 
 bool is_voter(const struct paxshm_host *host)
 {
@@ -33,7 +33,7 @@ void print_older(paxshm_session *s)
 
 	while (paxshm_next_host(s, &cursor, &host) > 0)
 		if (is_older(paxshm_link(s, host.id)))
-			printf("%s%s", n++ ? ", " : "versions  ", host.name);
+			print("%s%s", n++ ? ", " : "versions  ", host.name);
 	if (n)
-		printf(" %s an earlier paxshmd: upgrade to use the new features\n", n == 1 ? "runs" : "run");
+		print(" %s an earlier paxshmd: upgrade to use the new features\n", n == 1 ? "runs" : "run");
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
@@ -59,13 +60,13 @@ void top_names_print(FILE *out, const struct top_names *names, int columns)
 	char program[PROGRAM_TEXT], text[ESCAPED_MAX];
 
 	if (names->n)
-		fprintf(out, "\n%-8s %5s %8s %-15s  NAME\n", "STATE", "HOSTS", "PID", "PROGRAM");
+		print_to(out, "\n%-8s %5s %8s %-15s  NAME\n", "STATE", "HOSTS", "PID", "PROGRAM");
 	for (size_t i = 0; i < names->n; i++) {
 		const struct paxshm_name_info *name = &names->at[i];
 
-		fprintf(out, "%-8s %5u %8s %-15s  %s\n", state_name(name->state), name->waiting, column(name->who.pid),
-			program_text(&name->who, program),
-			escape_key_within(name->key, name->key_len, columns - NAME_AT, text));
+		print_to(out, "%-8s %5u %8s %-15s  %s\n", state_name(name->state), name->waiting, column(name->who.pid),
+			 program_text(&name->who, program),
+			 escape_key_within(name->key, name->key_len, columns - NAME_AT, text));
 	}
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
 #define SEARCH_MS 1000u /* only a host that does not answer makes it last so long */
@@ -27,8 +28,8 @@ static const struct paxshm_deadlock_member *next_of(const struct why_deadlock *d
 void why_deadlock_print(const struct why_deadlock *d)
 {
 	if (d->n)
-		printf("  cycle    %s of %u %s\n", d->possible ? "possible deadlock" : "deadlock", d->n,
-		       d->n == 1 ? "wait" : "waits");
+		print("  cycle    %s of %u %s\n", d->possible ? "possible deadlock" : "deadlock", d->n,
+		      d->n == 1 ? "wait" : "waits");
 	for (unsigned i = 0; i < d->n; i++) {
 		const struct paxshm_deadlock_member *m = &d->members[i], *next = next_of(d, i);
 		const char *holds = m->held_mode == PAXSHM_PR ? "shares" : "holds";
@@ -36,11 +37,11 @@ void why_deadlock_print(const struct why_deadlock *d)
 
 		escape_key(m->key, m->key_len, held);
 		escape_key(next->key, next->key_len, wanted);
-		printf("           ");
+		print("           ");
 		print_process(&m->who);
-		printf(" on %s %s %s and waits %s %s\n", m->who.host,
-		       m->flags & PAXSHM_ENCLOSED ? "runs under paxctl lock" : holds, held,
-		       m->wanted_mode == PAXSHM_PR ? "to share" : "for", wanted);
+		print(" on %s %s %s and waits %s %s\n", m->who.host,
+		      m->flags & PAXSHM_ENCLOSED ? "runs under paxctl lock" : holds, held,
+		      m->wanted_mode == PAXSHM_PR ? "to share" : "for", wanted);
 	}
 }
 

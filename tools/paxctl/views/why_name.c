@@ -10,9 +10,10 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "tools/paxctl/common/output.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/views/explain.h"
-#include "tools/paxctl/common/output.h"
 
 /* ---- finding out ---- */
 
@@ -159,12 +160,12 @@ static void print_program(const struct why_name *n)
 	char job[JOB_TEXT];
 
 	print_process(&name->who);
-	printf(" on %s", name->who.host);
+	print(" on %s", name->who.host);
 	print_for(name->who.since_ns, n->now_ns);
-	printf(", %s%s\n",
-	       name->state < sizeof(states) / sizeof(states[0]) && states[name->state] ? states[name->state]
-										       : state_name(name->state),
-	       job_text("; ", &n->job, job));
+	print(", %s%s\n",
+	      name->state < sizeof(states) / sizeof(states[0]) && states[name->state] ? states[name->state]
+										      : state_name(name->state),
+	      job_text("; ", &n->job, job));
 }
 
 static void print_state(const struct why_name *n)
@@ -172,17 +173,17 @@ static void print_state(const struct why_name *n)
 	const struct paxshm_name_info *name = &n->name;
 	char text[ESCAPED_MAX];
 
-	printf("%s: ", escape_key(name->key, name->key_len, text));
+	print("%s: ", escape_key(name->key, name->key_len, text));
 	if (name->who.pid)
 		print_program(n);
 	else if (name->state == PAXSHM_NAME_WAITING && !name->retry_ms)
-		printf("the program ended on %s; the next paxctl ensure starts it again\n", name->who.host);
+		print("the program ended on %s; the next paxctl ensure starts it again\n", name->who.host);
 	else if (name->state == PAXSHM_NAME_WAITING)
-		printf("does not run; %s starts it again within %.1f s\n", name->who.host, name->retry_ms / 1000.0);
+		print("does not run; %s starts it again within %.1f s\n", name->who.host, name->retry_ms / 1000.0);
 	else if (name->who.host_id)
-		printf("%s has the name, and no program runs yet\n", name->who.host);
+		print("%s has the name, and no program runs yet\n", name->who.host);
 	else
-		printf("no program runs under this name\n");
+		print("no program runs under this name\n");
 }
 
 static void print_facts(const struct why_name *n)
@@ -192,14 +193,14 @@ static void print_facts(const struct why_name *n)
 	char address[ADDRESS_TEXT], reason[REASON_TEXT];
 
 	if (name->address_len)
-		printf("  address  %s\n", name_address_text(name, address));
+		print("  address  %s\n", name_address_text(name, address));
 	if (name->who.pid)
-		printf("  program  of user %s (%u), token %s\n", user ? user->pw_name : "unknown", name->uid,
-		       column(name->who.token));
+		print("  program  of user %s (%u), token %s\n", user ? user->pw_name : "unknown", name->uid,
+		      column(name->who.token));
 	if (name->failures || name->state == PAXSHM_NAME_WAITING)
-		printf("  failed   %u in a row, the last: %s\n", name->failures, reason_text(name->reason, reason));
+		print("  failed   %u in a row, the last: %s\n", name->failures, reason_text(name->reason, reason));
 	if (n->output[0])
-		printf("  output   %s\n", n->output);
+		print("  output   %s\n", n->output);
 }
 
 static void print_moves(const struct why_name *n)
@@ -208,14 +209,14 @@ static void print_moves(const struct why_name *n)
 
 	if (!count) {
 		if (n->lacks[0])
-			printf("  moves    nowhere: %s\n", n->lacks);
+			print("  moves    nowhere: %s\n", n->lacks);
 		return;
 	}
-	printf("  moves    ");
+	print("  moves    ");
 	for (size_t i = 0; i < n->waiters.n && shown < RECRUITER_STAND_BYS; i++)
 		if (is_stand_by(n, &n->waiters.at[i].who))
-			printf("%sto %s", shown++ ? ", then " : "", n->waiters.at[i].who.host);
-	printf("%s%s\n", n->lacks[0] ? "; no further: " : "", n->lacks);
+			print("%sto %s", shown++ ? ", then " : "", n->waiters.at[i].who.host);
+	print("%s%s\n", n->lacks[0] ? "; no further: " : "", n->lacks);
 }
 
 static json_t *stand_bys_json(const struct why_name *n)
@@ -239,7 +240,7 @@ void why_name_print(const struct why_name *n)
 	print_people("waits", &n->waiters, n->self, n->now_ns);
 	advise(n, text);
 	if (text[0])
-		printf("  look at  %s\n", text);
+		print("  look at  %s\n", text);
 }
 
 json_t *why_name_json(const struct why_name *n)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 
 #define LINE_BYTES 1024
 #define QUOTES 8
@@ -79,13 +80,8 @@ static void write_line(int level, const char *format, va_list arguments)
 	char line[LINE_BYTES];
 	size_t len = begin_line(line, sizeof(line), level);
 	struct pollfd p = { .fd = STDERR_FILENO, .events = POLLOUT };
-	int n = vsnprintf(line + len, sizeof(line) - len - 1, format, arguments);
 
-	len = MIN(len + (n > 0 ? (size_t)n : 0), sizeof(line) - 2);
-	/* One event is one line, whatever the text holds. */
-	for (size_t i = 0; i < len; i++)
-		if ((unsigned char)line[i] < ' ' || line[i] == 127)
-			line[i] = '?';
+	len += vprint_into(line + len, sizeof(line) - len - 1, format, arguments);
 	line[len++] = '\n';
 	/* A log that nobody reads must not block the agent: such a line is dropped. */
 	if (poll(&p, 1, 0) != 1 || write(STDERR_FILENO, line, len) < 0)
@@ -105,8 +101,8 @@ static bool is_plain(const char *value)
 {
 	if (!*value)
 		return false;
-	for (; *value; value++)
-		if ((unsigned char)*value <= ' ' || *value == '"' || *value == '\\' || *value == '=' || *value == 127)
+	for (size_t n, len = strlen(value); len; value += n, len -= n)
+		if (!(n = printable_length(value, len)) || strchr(" \"\\=", *value))
 			return false;
 	return true;
 }
@@ -116,7 +112,7 @@ const char *log_quote(const char *value)
 	static char ring[QUOTES][LINE_BYTES / 2];
 	static unsigned turn;
 	char *out = ring[turn++ % QUOTES];
-	size_t at = 0, cap = sizeof(ring[0]) - 6; /* room for one escape, the last quote and NUL */
+	size_t at = 0, cap = sizeof(ring[0]) - 6; /* room for one character or escape, the last quote and NUL */
 
 	if (!value)
 		value = "";
@@ -125,17 +121,11 @@ const char *log_quote(const char *value)
 		return out;
 	}
 	out[at++] = '"';
-	for (; *value && at < cap; value++) {
-		unsigned char c = (unsigned char)*value;
-
-		if (c == '"' || c == '\\') {
+	for (size_t n, len = strlen(value); len && at < cap; value += n, len -= n) {
+		n = MAX(printable_length(value, len), 1);
+		if (*value == '"' || *value == '\\')
 			out[at++] = '\\';
-			out[at++] = (char)c;
-		} else if (c < ' ' || c == 127) {
-			at += (size_t)snprintf(out + at, 5, "\\x%02x", c);
-		} else {
-			out[at++] = (char)c;
-		}
+		at += print_into(out + at, sizeof(ring[0]) - at, "%.*s", (int)n, value);
 	}
 	out[at++] = '"';
 	out[at] = 0;

@@ -101,6 +101,8 @@ Test(log, values_are_quoted_only_when_they_must_be)
 	cr_assert_str_eq(log_quote("a=b"), "\"a=b\"");
 	cr_assert_str_eq(log_quote("a\"b\\c"), "\"a\\\"b\\\\c\"");
 	cr_assert_str_eq(log_quote("a\nb\x1b"), "\"a\\x0ab\\x1b\"");
+	cr_assert_str_eq(log_quote("/\xc2\x9b\xff"), "\"/\\xc2\\x9b\\xff\"");
+	cr_assert_str_eq(log_quote("/caf\xc3\xa9"), "/caf\xc3\xa9");
 }
 
 Test(log, nobody_writes_a_second_line)
@@ -109,7 +111,7 @@ Test(log, nobody_writes_a_second_line)
 	catch_lines();
 	log_begin("agent");
 	log_line(LOG_INFO, "event=%s", "a\nlevel=emerg event=b");
-	cr_assert_str_eq(written_at_some_time(), "level=info part=agent event=a?level=emerg event=b\n");
+	cr_assert_str_eq(written_at_some_time(), "level=info part=agent event=a\\x0alevel=emerg event=b\n");
 }
 
 Test(log, a_long_line_is_cut_and_ends)

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * print: the one way by which text reaches a person. Paths, names and errors come from users and from other hosts, and
+ * a terminal obeys some of their bytes. These functions work as printf() does, but show each such byte as \xHH.
+ *
+ * A backslash stays as it is, so text that is escaped already passes unchanged, through any number of programs.
+ *
+ * Used by: the library and all tools. tests/house/print.sh refuses the other ways to standard output and error.
+ */
+#ifndef PAXSHM_LIB_BASE_PRINT_H
+#define PAXSHM_LIB_BASE_PRINT_H
+
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+/* Only a newline in `format` itself ends a line: an argument cannot forge one. These return the number of bytes that
+ * they gave to the stream, all in one call, because the ranks of a job share standard error. */
+__attribute__((format(printf, 1, 2))) int print(const char *format, ...);       /* to standard output */
+__attribute__((format(printf, 1, 2))) int print_error(const char *format, ...); /* to standard error */
+__attribute__((format(printf, 2, 3))) int print_to(FILE *out, const char *format, ...);
+__attribute__((format(printf, 2, 0))) int vprint_to(FILE *out, const char *format, va_list args);
+
+/* The same into a string, for text that somebody else prints. It is cut after the last character or escape that fits.
+ * No argument may point into `out`. These allocate nothing, and return the length of the string. */
+__attribute__((format(printf, 3, 4))) size_t print_into(char *out, size_t size, const char *format, ...);
+__attribute__((format(printf, 3, 0))) size_t vprint_into(char *out, size_t size, const char *format, va_list args);
+
+/* Not escaped: for data that programs read (a value, a reply), and for our own control sequences. */
+void print_verbatim(FILE *out, const void *bytes, size_t len);
+
+/* The bytes of the first character of `text` if it is printed as it is, else 0. Text is taken as UTF-8, unless the
+ * locale names another encoding than that or ASCII: batch jobs seldom have a locale, but their output is read in one. */
+size_t printable_length(const char *text, size_t len);
+
+#endif

@@ -1,0 +1,44 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Text reaches people through lib/base/print.h and lib/base/usage.h alone, which escape what a terminal obeys.
+set -u
+
+# These write files and streams that programs read, each in the quoting of its format, but not by name to standard output or error.
+formats='bench/harness/plot.c bench/harness/report.c bench/peers/comparison.c bench/peers/mpi.c bench/peers/redis.c
+tools/paxcluster/cluster.c tools/paxcluster/launch.c tools/paxcluster/process.c
+tools/paxctl/job/coordinator.c tools/paxctl/job/environment.c tools/paxctl/job/launcher.c tools/paxctl/views/prometheus.c
+tools/paxshmd/disk/space_size.c tools/paxshmd/io/busiest_keys.c tools/paxshmd/serve/roster.c'
+# The two modules themselves; ASSERT and mpi_ranks.c, which print no text of users and link nothing of ours; the log, which
+# writes what print_into() gave it; the lines of a job's agent, which paxctl reads and prints.
+exempt='lib/base/print.c lib/base/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
+unconverted='^tools/paxshmd/(main.c|serve|keeper|job|config|io)|^tools/paxctl/(supervise|starter|common/capacity|commands/(lock|run|ensure|register|background|children|alive)[.])'
+
+bad=0
+for file in $formats $exempt; do
+	[ -f "$file" ] || { echo "$0: $file is not there any more: take it off the list" && bad=1; }
+done
+
+# shellcheck disable=SC2046
+awk -v formats="$formats" -v exempt="$exempt" '
+	function listed(list) { gsub(/\n/, " ", list); return index(" " list " ", " " FILENAME " ") }
+	function refuse(calls, name) {
+		if (!match(statement, "[^A-Za-z0-9_.>](" calls ")[(]")) return 0
+		name = substr(statement, RSTART + 1, RLENGTH - 1)
+		print FILENAME ":" FNR ": " name ") does not escape: use lib/base/print.h or lib/base/usage.h"
+		return bad = 1
+	}
+	listed(exempt) || /^[ \t]*\/?\*([ \t]|$)/ { next }
+	{
+		gsub(/"([^"\\]|\\.)*"|\/\*.*\*\//, "")
+		statement = statement " " $0
+	}
+	/[;{][ \t]*$/ {
+		if (!refuse("v?printf|puts|putchar|perror|psignal|v?(err|warn)x?|error|argp_(parse|error|failure)")) {
+			if (statement ~ /std(out|err)|STD(OUT|ERR)_FILENO/) refuse("v?[fd]printf|f?put[cs]|f?write|writev")
+			else if (!listed(formats)) refuse("v?[fd]printf|f?put[cs]|fwrite")
+		}
+		statement = ""
+	}
+	END { exit bad }' $(find lib shm net tools bench -name '*.[ch]' | grep -vE "$unconverted" | sort) || bad=1
+exit $bad
