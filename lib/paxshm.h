@@ -599,7 +599,7 @@ struct paxshm_status {
 	uint32_t locks, locks_max;
 	uint32_t waits, waits_max; /* hosts that wait, summed over all locks */
 	uint32_t sessions;         /* open on this host */
-	uint32_t cells, cells_max; /* storage for keys longer than 64 bytes */
+	uint32_t cells, cells_max; /* storage for keys longer than 64 bytes, and for values */
 	/* Id of a host whose voter list differs. This host grants nothing until the configuration is corrected. 0:
 	 * there is no such host. */
 	uint32_t refused_by;

@@ -279,7 +279,8 @@ FUZZ_SECONDS ?= 10
 FUZZERS := $(patsubst tests/fuzz/%.c,$(FUZZ_BUILD)/%,$(FUZZ_SRC))
 FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -fno-strict-aliasing -pthread -O1 -g \
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
-FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,$(SHM_SRC) $(NET_SRC) $(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)))
+FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c $(SHM_SRC) $(NET_SRC) \
+	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)))
 
 $(FUZZ_BUILD)/%.o: %.c
 	@mkdir -p $(@D)

@@ -154,6 +154,16 @@ static int wait_with(struct paxshm_lock_handle *l, struct gate_place *p, const s
 	return rc;
 }
 
+/* An earlier session of this slot has left the record in the gate's queue. If each session added one, a cron job that
+ * gives up on a lock that is held for days would use up the records, and make every walk of that queue long. */
+static bool is_left_at_gate(const struct paxshm_session *s, unsigned record, uint32_t gate)
+{
+	const struct gate_record *r = record_of(s, record);
+
+	return atom_load_relaxed(&r->gate) == gate &&
+	       gate_record_state(atom_load_acquire(&r->state)) == GATE_RECORD_GONE;
+}
+
 static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 			 uint64_t word)
 {
@@ -175,6 +185,8 @@ static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acqui
 			call_report_gate(s, l->gate, wait_limit);
 		if (rc == 0)
 			return accept(l, &p, since, wait_limit);
+		if (rc == -EBUSY && is_left_at_gate(s, (unsigned)record, l->gate))
+			return LOCAL_WAIT_ASK;
 	} while (rc == -EBUSY);
 	if (rc == -ENOENT) { /* it serves another key */
 		local_lock_set_gate(l, 0, 0);

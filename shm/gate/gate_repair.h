@@ -18,7 +18,7 @@ enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, ui
 uint32_t gate_sweep(const struct gate_view *v, uint32_t slot, uint32_t flags, uint32_t *at, uint32_t n);
 bool gate_ring_chosen(const struct gate_view *v, uint32_t record); /* true: wake it */
 
-/* Whether a retired record is out of every queue: then it is FREE, for the slot's next session. DONE, WAITS, AGAIN. */
+/* Whether a retired record is out of every queue: then it is FREE. DONE, WAITS, AGAIN. */
 enum gate_next gate_reclaim_record(const struct gate_view *v, uint32_t record);
 
 /* The host's incarnation has ended. For each gate: gate_session_owner(); if a session owns it, gate_expire_record()

@@ -21,11 +21,6 @@ struct table_extent table_extent(uint32_t hosts, const struct agreed *a)
 	return e;
 }
 
-uint32_t snapshot_cells(uint32_t key_len)
-{
-	return key_len > KEY_INLINE ? (key_len - KEY_INLINE + KEY_CELL - 1) / KEY_CELL : 0;
-}
-
 void snapshot_put_agreed(struct writer *w, const struct agreed *a)
 {
 	put_u64(w, a->applied);
@@ -136,7 +131,7 @@ struct row_record snapshot_row_of(const struct tables *t, uint32_t i, uint8_t re
 	r.key_len = table_key(t, i, ret_key);
 	r.queue_head = row->queue_head;
 	r.queue_tail = row->queue_tail;
-	for (unsigned c = 0; c < snapshot_cells(r.key_len); c++)
+	for (unsigned c = 0; c < key_cells(r.key_len); c++)
 		r.cell[c] = row->cell[c];
 	r.cell[VALUE_CELL] = row->cell[VALUE_CELL];
 	memcpy(r.key, ret_key, KEY_INLINE);
@@ -268,7 +263,7 @@ void snapshot_key(const struct snapshot_view *v, const struct row_record *r, uin
 {
 	memset(ret, 0, KEY_PADDED);
 	memcpy(ret, r->key, KEY_INLINE);
-	for (unsigned c = 0; c < snapshot_cells(r->key_len); c++) {
+	for (unsigned c = 0; c < key_cells(r->key_len); c++) {
 		struct cell_record cell = snapshot_cell(v, r->cell[c]);
 
 		memcpy(ret + KEY_INLINE + c * KEY_CELL, cell.bytes, KEY_CELL);

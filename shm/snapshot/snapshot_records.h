@@ -63,9 +63,6 @@ struct host_record {
 
 struct table_extent table_extent(uint32_t hosts, const struct agreed *a);
 
-/* Cells that a key of this length takes. */
-uint32_t snapshot_cells(uint32_t key_len);
-
 /* Whether the last cell of the row is a value. */
 static inline bool snapshot_has_value(const struct row_record *r)
 {

@@ -43,7 +43,7 @@ static const char *check_hosts(const struct tables *t, const struct snapshot_vie
 static const char *check_row_cells(const struct snapshot_view *v, uint32_t row, const struct row_record *r)
 {
 	for (unsigned c = 0; c < KEY_CELLS; c++) {
-		if (c >= snapshot_cells(r->key_len) && !(c == VALUE_CELL && snapshot_has_value(r))) {
+		if (c >= key_cells(r->key_len) && !(c == VALUE_CELL && snapshot_has_value(r))) {
 			if (r->cell[c])
 				return "more cells than the key needs";
 			continue;
@@ -343,7 +343,7 @@ static const char *row_more(struct table_check *c, uint32_t *records)
 	if (wrong)
 		return wrong;
 	c->used++;
-	c->cells += snapshot_cells(r.key_len) + snapshot_has_value(&r);
+	c->cells += key_cells(r.key_len) + snapshot_has_value(&r);
 	c->waits += r.value.waiting + r.value.holders;
 	c->died += !r.value.delegation && !snapshot_has_value(&r);
 	*records -= MIN(*records, (uint32_t)r.value.waiting + r.value.holders);

@@ -183,7 +183,7 @@ static void keep_row(struct table_copy *c, uint32_t i)
 		return;
 	r = snapshot_row_of(c->t, i, key);
 	snapshot_put_row(&w, &r);
-	for (unsigned n = 0; n < snapshot_cells(r.key_len); n++) {
+	for (unsigned n = 0; n < key_cells(r.key_len); n++) {
 		struct cell_record cell = { .owner = i };
 
 		memcpy(cell.bytes, key + KEY_INLINE + n * KEY_CELL, KEY_CELL);

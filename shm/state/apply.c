@@ -152,7 +152,11 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 		apply_sweep(t, names, u, c, ret);
 		return;
 	}
-	if (names)
+	if (c->kind == COMMAND_EXPIRE_DEATHS)
+		lock_table_expire_deaths(t, u, c->keep, SWEEP_FREES);
+	else if (c->kind == COMMAND_EXPIRE_WAITERS)
+		ret->outcome = lock_table_expire_waiters(t, u, c->row, &ret->row);
+	else if (names)
 		apply_name(names, u, c, ret);
 	else
 		apply_lock(t, u, c, ret);

@@ -8,11 +8,13 @@
 #ifndef PAXSHM_SHM_STATE_APPLY_H
 #define PAXSHM_SHM_STATE_APPLY_H
 
+#include <errno.h>
+
 #include "shm/state/command.h"
 #include "shm/state/name_table.h"
 
 #define SWEEP_ROWS 1024u      /* entries that one SWEEP looks at, */
-#define SWEEP_FREES 64u       /* and frees, at most; each permit counts */
+#define SWEEP_FREES 64u       /* and frees, at most; each permit counts. As many deaths expire at once */
 #define SWEEP_WAITS HOSTS_MAX /* it also stops after it has dropped, or granted the lock to, so many waiters */
 
 /* The most undo words that one command can take: a SWEEP that frees SWEEP_FREES entries and, one waiter before
@@ -46,6 +48,12 @@ struct effects {
 
 /* A leader began in this ballot: HOST_DOWN commands of earlier ones have no effect from now on. */
 void apply_leads(struct tables *t, struct undo *u, uint64_t ballot);
+
+/* Whether a lock or a value found no room. */
+static inline bool effects_lack_room(const struct effects *e)
+{
+	return e->outcome == LOCK_FULL || e->result == -ENOSPC;
+}
 
 /* Applies the command that stands at `slot`. The caller counts agreed.applied and applied_part. */
 void apply_command(struct tables *t, struct undo *u, const struct command *c, uint64_t slot, struct effects *ret);

@@ -41,7 +41,8 @@ bool command_numbered(uint8_t kind)
 
 bool command_is_leaders(uint8_t kind)
 {
-	return kind == COMMAND_FOUND || kind == COMMAND_HOST_DOWN || kind == COMMAND_SWEEP || kind == COMMAND_VOTERS;
+	return kind == COMMAND_FOUND || kind == COMMAND_HOST_DOWN || kind == COMMAND_SWEEP || kind == COMMAND_VOTERS ||
+	       command_expires(kind);
 }
 
 static bool has_report(const struct command *c)
@@ -69,6 +70,8 @@ static bool name_valid(const struct command *c)
 	case COMMAND_REPORT:
 	case COMMAND_CANCEL:
 	case COMMAND_SWEEP:
+	case COMMAND_EXPIRE_DEATHS:
+	case COMMAND_EXPIRE_WAITERS:
 	case COMMAND_STOP: return true;
 	default: return false;
 	}
@@ -189,7 +192,9 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u64(w, c->host_up.heir_of);
 		break;
 	case COMMAND_HOST_DOWN: put_u64(w, c->ballot); break;
-	case COMMAND_SWEEP: put_u32(w, c->row); break;
+	case COMMAND_SWEEP:
+	case COMMAND_EXPIRE_WAITERS: put_u32(w, c->row); break;
+	case COMMAND_EXPIRE_DEATHS: put_u32(w, c->keep); break;
 	case COMMAND_RELEASE:
 		put_u64(w, c->release.delegation);
 		put_u32(w, c->release.used);
@@ -254,7 +259,9 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.host_up.heir_of = get_u64(r);
 		break;
 	case COMMAND_HOST_DOWN: c.ballot = get_u64(r); break;
-	case COMMAND_SWEEP: c.row = get_u32(r); break;
+	case COMMAND_SWEEP:
+	case COMMAND_EXPIRE_WAITERS: c.row = get_u32(r); break;
+	case COMMAND_EXPIRE_DEATHS: c.keep = get_u32(r); break;
 	case COMMAND_RELEASE:
 		c.release.delegation = get_u64(r);
 		c.release.used = get_u32(r);
@@ -294,11 +301,21 @@ bool command_decode(struct reader *r, struct command *ret)
 const char *command_name(uint8_t kind)
 {
 	static const char *const names[] = {
-		[COMMAND_FOUND] = "found",     [COMMAND_HOST_UP] = "host-up", [COMMAND_ACQUIRE] = "acquire",
-		[COMMAND_RELEASE] = "release", [COMMAND_CANCEL] = "cancel",   [COMMAND_HOST_DOWN] = "host-down",
-		[COMMAND_SWEEP] = "sweep",     [COMMAND_REPORT] = "report",   [COMMAND_STOP] = "stop",
-		[COMMAND_VOTERS] = "voters",   [COMMAND_CONVERT] = "convert", [COMMAND_VALUE] = "value",
+		[COMMAND_FOUND] = "found",
+		[COMMAND_HOST_UP] = "host-up",
+		[COMMAND_ACQUIRE] = "acquire",
+		[COMMAND_RELEASE] = "release",
+		[COMMAND_CANCEL] = "cancel",
+		[COMMAND_HOST_DOWN] = "host-down",
+		[COMMAND_SWEEP] = "sweep",
+		[COMMAND_REPORT] = "report",
+		[COMMAND_STOP] = "stop",
+		[COMMAND_VOTERS] = "voters",
+		[COMMAND_CONVERT] = "convert",
+		[COMMAND_VALUE] = "value",
 		[COMMAND_ADD] = "add",
+		[COMMAND_EXPIRE_DEATHS] = "expire-deaths",
+		[COMMAND_EXPIRE_WAITERS] = "expire-waiters",
 	};
 
 	return kind_known(kind) ? names[kind] : "unknown";

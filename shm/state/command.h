@@ -34,10 +34,13 @@ enum command_kind {
 	COMMAND_CONVERT, /* delegation, used, key: the host shares the lock that it has exclusively */
 	COMMAND_VALUE,   /* delegation, bytes, key: writes the value beside a lock; no bytes erase it */
 	COMMAND_ADD,     /* delegation or 0, by, key: adds to a counter */
+	/* From here on: LEVEL_EXPIRY. Both are unnumbered, and `host` is the leader. */
+	COMMAND_EXPIRE_DEATHS,  /* keep: forgets some of the oldest deaths, but not the newest `keep` */
+	COMMAND_EXPIRE_WAITERS, /* row: removes ended incarnations from the queue of this row */
 	COMMAND_END
 };
 
-/* in the encoded kind: of ACQUIRE to CANCEL and SWEEP about a name, and always of REPORT and STOP */
+/* in the encoded kind: of ACQUIRE to CANCEL, SWEEP and expiry about a name, and always of REPORT and STOP */
 #define COMMAND_NAMES 0x40u
 
 #define COMMAND_TRY 1u     /* ACQUIRE: do not queue */
@@ -63,7 +66,8 @@ struct command {
 		} host_up;
 		uint64_t ballot; /* HOST_DOWN */
 		uint16_t limit;  /* ACQUIRE with LIMIT: 1 .. PERMITS_MAX */
-		uint32_t row;    /* SWEEP */
+		uint32_t row;    /* SWEEP, EXPIRE_WAITERS */
+		uint32_t keep;   /* EXPIRE_DEATHS */
 		struct {
 			uint64_t delegation;
 			uint32_t used;       /* tokens given, 0 .. LOCK_RANGE */
@@ -109,6 +113,11 @@ bool command_numbered(uint8_t kind);
 static inline bool command_is_about_value(uint8_t kind)
 {
 	return kind == COMMAND_VALUE || kind == COMMAND_ADD;
+}
+
+static inline bool command_expires(uint8_t kind)
+{
+	return kind == COMMAND_EXPIRE_DEATHS || kind == COMMAND_EXPIRE_WAITERS;
 }
 
 /* Whether only the leader says it, of the cluster or of another host: never taken from a peer. */

@@ -104,11 +104,10 @@ bool lock_table_hold(const struct tables *t, uint32_t row, uint16_t host, struct
  * KEY_CELLS of them: each brings a row and, when cells are what is short, at least one of these. */
 static uint32_t make_row(struct tables *t, struct undo *u, const void *key, uint32_t len)
 {
-	uint32_t cells = len > KEY_INLINE ? (len - KEY_INLINE + KEY_CELL - 1) / KEY_CELL : 0;
 	uint32_t row;
 
 	while (!(row = table_insert(t, u, key, len))) {
-		uint32_t victim = died_oldest(t, cells > t->n_cells - t->agreed.cells_used);
+		uint32_t victim = died_oldest(t, key_cells(len) > t->n_cells - t->agreed.cells_used);
 
 		if (!victim)
 			return 0;
@@ -384,4 +383,63 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 	if (tables_row(t, row)->queue_head && !lock_queue_alive(t, tables_wait(t, tables_row(t, row)->queue_head)))
 		return grant_next(t, u, row, &v, &row);
 	return LOCK_IGNORED;
+}
+
+/* ---- expiry ---- */
+
+void lock_table_expire_deaths(struct tables *t, struct undo *u, uint32_t keep, uint32_t most)
+{
+	for (; most && t->agreed.died_count > keep; most--)
+		died_drop(t, u, MUTANT(NEWEST_DEATH_EXPIRES) ? t->agreed.died_tail : t->agreed.died_head);
+}
+
+uint32_t lock_table_deaths_with_cells(const struct tables *t, uint32_t cells)
+{
+	uint32_t passed = 0, needed = 0, found = 0;
+
+	for (uint32_t row = t->agreed.died_head; row && found < cells; row = tables_row(t, row)->queue_tail) {
+		uint32_t has = key_cells(tables_row(t, row)->key_len);
+
+		passed++;
+		found += has;
+		if (has)
+			needed = passed;
+	}
+	return needed;
+}
+
+static uint32_t first_waiter(const struct tables *t, uint32_t row)
+{
+	bool is_held =
+		row && row <= t->agreed.rows_high && tables_row(t, row)->key_len && table_value(t, row).delegation;
+
+	return is_held ? tables_row(t, row)->queue_head : 0; /* otherwise its links are those of the died list */
+}
+
+bool lock_table_has_ended_waiter(const struct tables *t, uint32_t row)
+{
+	uint32_t wait = first_waiter(t, row);
+
+	while (wait && lock_queue_alive(t, tables_wait(t, wait)))
+		wait = tables_wait(t, wait)->next;
+	return wait != 0;
+}
+
+enum lock_outcome lock_table_expire_waiters(struct tables *t, struct undo *u, uint32_t row, uint32_t *ret_row)
+{
+	*ret_row = 0;
+	if (!lock_table_has_ended_waiter(t, row))
+		return LOCK_IGNORED;
+	struct lock_value v = table_value(t, row);
+
+	for (uint32_t wait = first_waiter(t, row), before = 0, next; wait; wait = next) {
+		next = tables_wait(t, wait)->next;
+		if (lock_queue_alive(t, tables_wait(t, wait))) {
+			before = wait;
+			continue;
+		}
+		lock_queue_remove(t, u, row, wait, before);
+		v.waiting--;
+	}
+	return grant_next(t, u, row, &v, ret_row); /* the first may have kept others from sharing */
 }

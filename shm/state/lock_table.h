@@ -85,6 +85,16 @@ enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t h
  * of the queue that keeps others from sharing. LOCK_FREED, LOCK_PASSED, or LOCK_IGNORED: nothing. */
 enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32_t row, uint16_t host);
 
+/* Forgets the oldest deaths until `keep` are left, but at most `most`. */
+void lock_table_expire_deaths(struct tables *t, struct undo *u, uint32_t keep, uint32_t most);
+/* How many of the oldest deaths must expire to free so many cells, or all the cells that deaths have. */
+uint32_t lock_table_deaths_with_cells(const struct tables *t, uint32_t cells);
+
+/* Ended incarnations in the queue of a row, which may be any number. Removing them: LOCK_FREED; LOCK_PASSED; or
+ * LOCK_IGNORED, with *ret_row 0: there are none. */
+bool lock_table_has_ended_waiter(const struct tables *t, uint32_t row);
+enum lock_outcome lock_table_expire_waiters(struct tables *t, struct undo *u, uint32_t row, uint32_t *ret_row);
+
 /* What a host holds of a lock, in whatever incarnation. Of a semaphore: its newest permit. */
 struct lock_hold {
 	uint64_t delegation; /* named by its release */

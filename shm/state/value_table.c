@@ -17,7 +17,7 @@ int value_table_write(struct tables *t, struct undo *u, const struct command *c)
 
 	if (!row || !is_delegated_for(t, row, c))
 		return -ESTALE;
-	if (c->value.len && !table_value_cell(t, row) && t->agreed.cells_used >= (t->n_cells + 1) / 2)
+	if (c->value.len && !table_value_cell(t, row) && t->agreed.cells_used >= value_table_cells_max(t))
 		return -ENOSPC;
 	table_set_value_cell(t, u, row, c->value.bytes, c->value.len);
 	return 0;

@@ -15,8 +15,13 @@
 #include "shm/state/command.h"
 #include "shm/table/table.h"
 
-/* Applies COMMAND_VALUE. 0; -ESTALE: its delegation is not the present one; -ENOSPC: half of the cells are in use, and
- * the rest is kept for long keys. */
+/* No value is created while so many cells are in use: values stay, and the rest is kept for long keys. */
+static inline uint32_t value_table_cells_max(const struct tables *t)
+{
+	return (t->n_cells + 1) / 2;
+}
+
+/* Applies COMMAND_VALUE. 0; -ESTALE: its delegation is not the present one; -ENOSPC: see above. */
 int value_table_write(struct tables *t, struct undo *u, const struct command *c);
 
 /* Applies COMMAND_ADD. 0 and *ret_before; -EBUSY: the lock is held, and not under the command's delegation; -ENODATA;

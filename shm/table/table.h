@@ -114,6 +114,12 @@ static inline struct address_cell *names_address(const struct names *n, uint32_t
 
 /* ---- keys ---- */
 
+/* Cells that a key takes beside its row. */
+static inline uint32_t key_cells(uint32_t len)
+{
+	return len <= KEY_INLINE ? 0 : (len - KEY_INLINE + KEY_CELL - 1) / KEY_CELL;
+}
+
 #define KEY_SHORT 16u /* bytes of a key that is looked up by its two words, without a loop */
 
 /* The words of a short key, zeros behind it, as they stand in its row. */

@@ -61,11 +61,6 @@ static inline void key_words_pad(struct key_words *k)
 	memset(k->words + used, 0, (KEY_WORDS - used) * sizeof(k->words[0]));
 }
 
-static inline uint32_t key_cells(uint32_t len)
-{
-	return len <= KEY_INLINE ? 0 : (len - KEY_INLINE + KEY_CELL - 1) / KEY_CELL;
-}
-
 /* ---- rows, for both sides ---- */
 
 _Static_assert(offsetof(struct tables, recoveries) % 8 == 0 &&

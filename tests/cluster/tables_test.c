@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/core/session.h"
 #include "tools/paxshmd/agent.h"
 #include "tests/cluster/counter.h"
 #include "tests/cluster/puppet.h"
@@ -262,6 +263,50 @@ Test(tables, keys_of_every_length_are_the_same_everywhere)
 		RIG_WAIT(rig_status(n).locks == 0, "a free lock takes no row");
 	RIG_WAIT(rig_status(2).cells == 0);
 	cr_assert_eq(paxshm_close(s), 0);
+	rig_end();
+}
+
+/* ---- waiters that gave up ---- */
+
+static unsigned records_in_use(paxshm_session *s)
+{
+	unsigned n = 0;
+
+	for (uint32_t r = 1; r <= s->view.n_records; r++)
+		n += gate_record_state(atom_load_acquire(&s->view.records[r].state)) == GATE_RECORD_GONE;
+	return n;
+}
+
+Test(tables, waiters_that_time_out_or_are_killed_leave_no_session_and_few_records)
+{
+	enum { SESSIONS = 8 };
+	struct order waits = { .deed = DO_LOCK, .key = "/scratch/projects/ocean/ensemble/member-017/output/daily/temperature.nc" };
+
+	rig_start(&(struct rig_plan){ .voters = 1, .settings = "sessions = 8\nkeep_ms = 100000\n" });
+	struct puppet *holder = puppet_new(1), *next = puppet_new(1);
+
+	cr_assert_eq(puppet_lock(holder, waits.key).rc, 0);
+	uint32_t sessions = rig_status(1).sessions;
+
+	for (unsigned i = 0; i < 10 * SESSIONS; i++) {
+		struct puppet *p = puppet_new(1);
+
+		waits.wait_ms = i % 2 ? 0 : 2;
+		puppet_give(p, &waits);
+		if (waits.wait_ms)
+			cr_assert_eq(puppet_answer(p).rc, -ETIMEDOUT);
+		else
+			RIG_WAIT(paxshm_waiters(rig_watch(1), waits.key, strlen(waits.key), NULL, 0) == 1);
+		puppet_free(p);
+		RIG_WAIT(rig_status(1).sessions == sessions);
+	}
+	cr_expect_leq(records_in_use(rig_watch(1)), 1);
+	puppet_begin(next, DO_LOCK, waits.key);
+	cr_assert_eq(puppet_unlock(holder, waits.key), 0);
+	cr_assert_eq(puppet_answer(next).rc, 0);
+	cr_expect_eq(records_in_use(rig_watch(1)), 0);
+	puppet_free(next);
+	puppet_free(holder);
 	rig_end();
 }
 

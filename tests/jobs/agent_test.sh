@@ -29,6 +29,7 @@ END
 job=(paxctl job --interface lo --hosts 'n[1-4]' --launcher 'launcher {host}')
 
 # locker KEYS ROUNDS [COMMAND]: takes so many locks and releases them, so often. COMMAND runs while it has them all.
+# The keys begin with $FOLDER.
 cat >locker.c <<'END'
 #include <paxshm.h>
 #include <stdio.h>
@@ -38,8 +39,8 @@ static int each(paxshm_session *s, int keys, int (*call)(paxshm_session *, const
 {
 	int rc = 0;
 
-	for (char key[32]; keys-- && !rc; rc = call(s, key))
-		sprintf(key, "key%d", keys);
+	for (char key[256]; keys-- && !rc; rc = call(s, key))
+		sprintf(key, "%skey%d", getenv("FOLDER") ? getenv("FOLDER") : "", keys);
 	return rc;
 }
 
@@ -89,6 +90,12 @@ END
 	[[ $(cat out) -ge 10 && $(cat out) -le 32 ]] || fail "$(cat out) MB"
 }
 
+# The idle locks of each node must give way to the next node.
+holds_all_its_locks_with_the_longest_keys() {
+	status 0 "${job[@]}" -- sh -c '
+		for node in n1 n4 n2; do on $node env "FOLDER=/$node/$(printf %0240d 0)/" locker 16384 1 || exit; done'
+}
+
 # The voters have no program. They have time to leave before SIGTERM reaches the observer, and before its program has a session.
 voters_outlast_the_programs_of_other_nodes() {
 	program last <<'END'
@@ -124,4 +131,4 @@ END
 }
 
 run_cases counts_warm_contended_and_shared_acquires stays_below_32_mb_with_all_locks_in_use \
-	voters_outlast_the_programs_of_other_nodes a_node_ends_without_the_other_voters
+	holds_all_its_locks_with_the_longest_keys voters_outlast_the_programs_of_other_nodes a_node_ends_without_the_other_voters

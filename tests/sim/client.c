@@ -39,16 +39,21 @@ uint32_t sim_key(struct sim *s, const void *bytes, uint32_t len)
 static void make_key(struct sim *s, unsigned n)
 {
 	unsigned char bytes[KEY_MAX + 1];
-	uint32_t style = s->plan.key_style == 3 ? (uint32_t)sim_pick(s, 0, 2) : s->plan.key_style;
+	uint64_t style = s->plan.key_style == KEYS_MIXED ? sim_pick(s, KEYS_SHORT, KEYS_PATHS) : s->plan.key_style;
 	uint32_t len = (uint32_t)snprintf((char *)bytes, sizeof(bytes), "key-%u", n);
 
-	if (style == 1) { /* long, alike up to the end */
+	if (style == KEYS_PATHS) {
+		uint32_t head = (uint32_t)snprintf((char *)bytes, sizeof(bytes), "/scratch/ocean/member-%04u/", n);
+
+		len = (uint32_t)sim_pick(s, 60, 250);
+		memset(bytes + head, 'd', len - head);
+	} else if (style == KEYS_ALIKE) {
 		uint32_t to = sim_chance(s, 1, 2) ? KEY_MAX : (uint32_t)sim_pick(s, KEY_INLINE - 1, KEY_MAX);
 
 		memset(bytes, 'x', to);
 		snprintf((char *)bytes + to - 4, 5, "%04u", n);
 		len = to;
-	} else if (style == 2) {
+	} else if (style == KEYS_BINARY) {
 		len = (uint32_t)sim_pick(s, 1, 80);
 		for (uint32_t i = 0; i < len; i++)
 			bytes[i] = (unsigned char)sim_pick(s, 0, 255);

@@ -195,16 +195,6 @@ static void check_offices(struct sim *s)
 	      (double)(s->live_settled - s->live_since) / 1e9);
 }
 
-/* Its places in lines are used again only when they are out of them; but it owns nothing any more. */
-static bool lingers(const struct sim *s, const struct client *c)
-{
-	const unsigned char *base = s->host[c->host].memory.private;
-	const struct agent_state_header *p = s->host[c->host].memory.private;
-	const struct session_record *record = (const struct session_record *)(base + p->sessions_at) + c->slot;
-
-	return record->state == SESSION_ENDING && !record->requests && record->sweep_at == SWEEP_DONE && s->now_ns < c->gone_ns + ANSWER_NS;
-}
-
 /* Whoever died frees what it had: a program by its agent … */
 static void check_dead(struct sim *s)
 {
@@ -213,7 +203,7 @@ static void check_dead(struct sim *s)
 	for (struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
 		uint64_t since = MAX(c->gone_ns, s->live_settled);
 
-		CHECK(s, c->state != CLIENT_DEAD || !c->kept || !healthy(s, c->host) || s->now_ns < since + SESSION_NS || !reaches_leader(s, c->host) || lingers(s, c),
+		CHECK(s, c->state != CLIENT_DEAD || !c->kept || !healthy(s, c->host) || s->now_ns < since + SESSION_NS || !reaches_leader(s, c->host),
 		      "a program died %.3f s ago and its session is not over: %s", (double)(s->now_ns - c->gone_ns) / 1e9,
 		      (client_describe(s, c, text, sizeof(text)), text));
 	}

@@ -154,6 +154,8 @@
 	M(HANDOVER_MAX, 1, "local lines cut short for another host") \
 	M(GRANT_OWNER_DIED, 1, "grants that told of the last owner's death") \
 	M(DEATH_FORGOTTEN, 1, "deaths forgotten because room was short") \
+	M(DEATH_EXPIRED, 1, "deaths that the leader expired") \
+	M(WAITER_EXPIRED, 1, "queues from which the leader removed ended hosts") \
 	/* Once in a thousand seeds: between the death and its news lie microseconds. */ \
 	M(GRANT_TO_DEAD, 0, "grants to programs that had just died") \
 	M(SHARE_ASKED, 1, "calls for a lock in shared mode") \

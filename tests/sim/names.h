@@ -34,6 +34,7 @@ struct agreed_name {
 	uint64_t delegation, incarnation, base;
 	uint16_t host;
 	bool died;
+	uint64_t died_order; /* without a delegation: rises with each death */
 	unsigned n_queue;
 	struct name_waiter {
 		uint16_t host;
@@ -45,7 +46,7 @@ struct agreed_name {
 struct sim_names {
 	struct named named[SIM_NAMES];
 	/* The reference. */
-	uint64_t token_floor, delegations;
+	uint64_t token_floor, delegations, died_order;
 	uint32_t waits, rows_high, n_free, free[SIM_NAMES]; /* as in struct reference */
 	uint32_t sweep[SIM_NAME_HOSTS]; /* [host]: the row that its next SWEEP begins with; 0: none is due */
 	bool others;                    /* commands came of names that are not these */

@@ -65,7 +65,8 @@ static void plan_programs(struct sim *s)
 	p->hot_keys = (unsigned)sim_pick(s, 1, 4);
 	p->think_ns = ONE_OF(s, 1 * MS, 10 * MS, 10 * MS, 50 * MS);
 	p->hold_ns = ONE_OF(s, 100 * US, 2 * MS, 10 * MS, 50 * MS);
-	p->key_style = (uint32_t)sim_pick(s, 0, 3);
+	p->key_style = (enum key_style)ONE_OF(s, KEYS_SHORT, KEYS_ALIKE, KEYS_BINARY, KEYS_MIXED, KEYS_PATHS,
+					      KEYS_PATHS, KEYS_PATHS, KEYS_PATHS, KEYS_PATHS, KEYS_PATHS);
 	p->p_try = (uint32_t)ONE_OF(s, 0, 100, 300, 800);
 	p->p_deadline = (uint32_t)ONE_OF(s, 0, 100, 300, 800);
 	p->p_return = (uint32_t)ONE_OF(s, 0, 100, 500);
@@ -315,6 +316,8 @@ void plan_make(struct sim *s)
 		plan_crowd(s);
 	if (s->options.relays || hash_mix(s->options.seed) % 5 == 1)
 		plan_relays(s);
+	if (s->plan.key_style == KEYS_PATHS && sim_chance(s, 2, 3)) /* as in a job: the rows run short first */
+		s->plan.limits.capacity.cells = KEY_CELLS * s->plan.limits.capacity.rows;
 	plan_ends(s);
 	permits_plan(s);
 	/* draws nothing: the other seeds stay as they are */

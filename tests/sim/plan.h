@@ -5,6 +5,14 @@
 
 #include "tools/paxshmd/agent.h"
 
+enum key_style {
+	KEYS_SHORT,
+	KEYS_ALIKE,  /* long, and the same up to their ends */
+	KEYS_BINARY, /* any bytes */
+	KEYS_PATHS,  /* absolute paths of 60 to 250 bytes, as users have them */
+	KEYS_MIXED,
+};
+
 struct plan {
 	unsigned voters, observers;
 	bool datagrams;                       /* single frames are lost, doubled, overtaken */
@@ -23,7 +31,7 @@ struct plan {
 	unsigned clients, threads, keys, hot_keys;
 	uint16_t home; /* all programs run on this host; 0: anywhere */
 	uint64_t think_ns, hold_ns;
-	uint32_t key_style;
+	enum key_style key_style;
 	uint32_t p_try, p_deadline, p_return, p_holder, p_read, p_close, p_hurry, p_share, p_name; /* of a thousand */
 	uint32_t p_permit;
 	uint16_t old_host; /* it begins with a build that knows no semaphores; 0: none does */

@@ -416,6 +416,31 @@ static void sweep(struct sim *s, uint16_t host)
 	h->sweep = row <= s->reference.rows_high ? row : 0;
 }
 
+static void expire_deaths(struct sim *s, uint32_t keep)
+{
+	for (unsigned n = 0; n < SWEEP_FREES && s->reference.died_count > keep; n++) {
+		struct key *k = oldest_death(s, false);
+
+		k->touched = true;
+		forget_death(s, k);
+		sim_mark(s, MARK_DEATH_EXPIRED);
+	}
+}
+
+static void expire_waiters(struct sim *s, struct key *k)
+{
+	unsigned before = k ? k->lock.n_queue : 0;
+
+	for (unsigned i = before; i--;)
+		if (reference_alive(s, k->lock.queue[i].host) != k->lock.queue[i].incarnation)
+			queue_cut(s, k, i);
+	if (!k || k->lock.n_queue == before)
+		return;
+	k->touched = true;
+	sim_mark(s, MARK_WAITER_EXPIRED);
+	serve(s, k);
+}
+
 /* ---- commands ---- */
 
 static bool take_number(struct sim *s, const struct command *c)
@@ -519,6 +544,8 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 		break;
 	case COMMAND_VALUE:
 	case COMMAND_ADD: values_apply(s, k, c); break;
+	case COMMAND_EXPIRE_DEATHS: expire_deaths(s, c->keep); break;
+	case COMMAND_EXPIRE_WAITERS: expire_waiters(s, in_row(s, c->row)); break;
 	case COMMAND_VOTERS:
 		change_voters(s, &c->voters, slot);
 		break;

@@ -26,6 +26,13 @@ static void row_take(struct sim *s, struct agreed_name *n)
 				   .base = r->token_floor + 1 };
 }
 
+static void row_drop(struct sim *s, struct agreed_name *n)
+{
+	s->names.token_floor = MAX(s->names.token_floor, n->base - 1);
+	s->names.free[s->names.n_free++] = n->row;
+	n->row = 0;
+}
+
 static void queue_cut(struct sim *s, struct agreed_name *n, unsigned i)
 {
 	s->names.waits--;
@@ -80,11 +87,9 @@ static void end_delegation(struct sim *s, struct agreed_name *n, uint64_t used, 
 		if (reference_alive(s, next.host) == next.incarnation)
 			grant(s, n, next, n->died);
 	}
-	if (n->delegation || n->died)
-		return;
-	s->names.token_floor = MAX(s->names.token_floor, n->base - 1);
-	s->names.free[s->names.n_free++] = n->row;
-	n->row = 0;
+	n->died_order = ++s->names.died_order;
+	if (!n->delegation && !n->died)
+		row_drop(s, n);
 }
 
 /* No token that was published is given again, whatever the host says. */
@@ -115,6 +120,29 @@ static void sweep(struct sim *s, const struct command *c)
 			if (n->row == row && n->delegation && n->host == c->host &&
 			    n->incarnation != reference_alive(s, c->host))
 				end_delegation(s, n, LOCK_RANGE, true);
+}
+
+static void expire_deaths(struct sim *s, uint32_t keep)
+{
+	for (;;) {
+		struct agreed_name *oldest = NULL;
+		uint32_t deaths = 0;
+
+		for (struct agreed_name *n = s->names.at; n < s->names.at + SIM_NAMES; n++)
+			if (n->row && !n->delegation && (!deaths++ || n->died_order < oldest->died_order))
+				oldest = n;
+		if (deaths <= keep)
+			return;
+		row_drop(s, oldest);
+	}
+}
+
+static void expire_waiters(struct sim *s, uint32_t row)
+{
+	for (struct agreed_name *n = s->names.at; n < s->names.at + SIM_NAMES; n++)
+		for (unsigned i = n->row == row ? n->n_queue : 0; i--;)
+			if (reference_alive(s, n->queue[i].host) != n->queue[i].incarnation)
+				queue_cut(s, n, i);
 }
 
 /* ---- what is published ---- */
@@ -174,6 +202,10 @@ void reference_names_apply(struct sim *s, const struct command *c)
 
 	if (c->kind == COMMAND_SWEEP)
 		sweep(s, c);
+	else if (c->kind == COMMAND_EXPIRE_DEATHS)
+		expire_deaths(s, c->keep);
+	else if (c->kind == COMMAND_EXPIRE_WAITERS)
+		expire_waiters(s, c->row);
 	else if (!n)
 		s->names.others = true;
 	else if (c->kind == COMMAND_ACQUIRE)

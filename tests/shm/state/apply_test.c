@@ -538,7 +538,7 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 {
 	struct state copied, killed;
 	uint64_t random = 7, deaths = 0;
-	bool changed_kind[COMMAND_STOP + 1] = { false };
+	bool changed_kind[COMMAND_END] = { false };
 
 	state_release(&s);
 	state_init(&s, 8, 8, 16);
@@ -548,6 +548,10 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 		struct command c = i % 8 < 5 ? state_random(&s, &random, 6, 16) : state_random_name(&s, &random, 6, 12);
 		uint64_t hash, before;
 
+		if (i % 64 == 7 || i % 64 == 8)
+			c = (struct command){ .kind = COMMAND_EXPIRE_DEATHS, .host = 1, .names = i % 2, .keep = i % 3 };
+		if (i % 16 == 3 || i % 16 == 4)
+			c = (struct command){ .kind = COMMAND_EXPIRE_WAITERS, .host = 1, .names = i % 2, .row = i / 16 % 10 };
 		if (i % 100 == 50) { /* a leader begins; some of the ballots are older than its */
 			uint64_t ballot = i / 50 - i % 3;
 
@@ -577,6 +581,7 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 	}
 	for (uint8_t kind = COMMAND_FOUND; kind <= COMMAND_STOP; kind++)
 		cr_assert(changed_kind[kind], "%s never did anything", command_name(kind));
+	cr_assert(changed_kind[COMMAND_EXPIRE_DEATHS] && changed_kind[COMMAND_EXPIRE_WAITERS]);
 	cr_assert_gt(deaths, 20000);
 	state_release(&copied);
 	state_release(&killed);

@@ -26,7 +26,12 @@ static struct command a_command(uint8_t kind)
 		c.number = 0;
 		c.ballot = 0x4142434445464748;
 		break;
+	case COMMAND_EXPIRE_DEATHS:
+		c.number = 0;
+		c.keep = 0xfedcba98;
+		break;
 	case COMMAND_SWEEP:
+	case COMMAND_EXPIRE_WAITERS:
 		c.number = 0;
 		c.row = 0xfedcba98;
 		break;
@@ -154,6 +159,21 @@ Test(command, every_kind_is_read_back)
 		cr_assert(command_decode(&r, &back));
 		cr_assert(reader_done(&r));
 		assert_same(&c, &back);
+	}
+}
+
+Test(command, expiry_of_locks_and_of_names_is_read_back_and_is_the_leaders)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		unsigned char bytes[COMMAND_BYTES_MAX];
+		struct command c = a_command(i / 2 ? COMMAND_EXPIRE_DEATHS : COMMAND_EXPIRE_WAITERS), back = { 0 };
+
+		c.names = i % 2;
+		struct reader r = reader_on(bytes, encode(bytes, &c));
+
+		cr_assert(command_decode(&r, &back) && reader_done(&r));
+		assert_same(&c, &back);
+		cr_assert(command_is_leaders(c.kind));
 	}
 }
 
@@ -376,7 +396,7 @@ Test(command, hosts_and_keys_reach_their_limits)
 Test(command, a_host_numbers_what_it_wants_for_itself)
 {
 	for (uint8_t kind = 0; kind < UINT8_MAX; kind++)
-		cr_expect_eq(command_numbered(kind), kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind == COMMAND_REPORT || kind == COMMAND_STOP || (kind >= COMMAND_CONVERT && kind < COMMAND_END),
+		cr_expect_eq(command_numbered(kind), kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind == COMMAND_REPORT || kind == COMMAND_STOP || (kind >= COMMAND_CONVERT && kind <= COMMAND_ADD),
 			     "%s", command_name(kind));
 }
 

@@ -11,6 +11,11 @@
 #define IN_CONFIGURATION "in paxshmd.conf(5)"
 #define TOKENS_RESTART " (warning: that restarts the fencing tokens)"
 
+/* A key takes a cell for each 64 bytes behind its first 64. */
+#define KEY_FREE_BYTES 64u
+#define KEY_CELLS_MAX ((PAXSHM_KEY_MAX - 1) / KEY_FREE_BYTES)
+#define HOW_MANY_FIT "room for %u of up to 128 bytes, %u of up to 192 or %u longer ones"
+
 char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 {
 	const struct {
@@ -19,7 +24,6 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 	} tables[] = {
 		{ "locks are in use (paxctl ls shows them)", st->locks, st->locks_max },
 		{ "wait-queue entries are in use", st->waits, st->waits_max },
-		{ "storage cells for keys longer than 64 bytes are in use", st->cells, st->cells_max },
 	};
 
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
@@ -30,6 +34,15 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 				 tables[i].used, tables[i].max, tables[i].what);
 			return out;
 		}
+	if (st->cells && st->cells + KEY_CELLS_MAX > st->cells_max) {
+		snprintf(
+			out, ROOM_TEXT,
+			"the cluster's lock table is full: %u of %u storage cells for keys longer than 64 bytes are in "
+			"use, which is " HOW_MANY_FIT
+			"; raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
+			st->cells, st->cells_max, st->cells_max, st->cells_max / 2, st->cells_max / 3);
+		return out;
+	}
 	/* How much of its own room this host uses is not shown. Or the table was full, and is not any more. */
 	snprintf(out, ROOM_TEXT,
 		 "this host has no room for another lock or waiting program: raise \"claims\" " IN_CONFIGURATION
@@ -75,8 +88,10 @@ int fail_for_value_room(paxshm_session *s, const char *what)
 	return say_full(s, what, text);
 }
 
-char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])
+char *name_room_text(const struct paxshm_name_room *room, size_t name_len, char out[ROOM_TEXT])
 {
+	uint32_t cells = room->names_max / 4; /* their use is not shown */
+
 	if (room->names >= room->names_max)
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); raise "
@@ -87,6 +102,11 @@ char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT])
 			 "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish "
 			 "shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
 			 room->addresses, room->addresses_max);
+	else if (name_len > KEY_FREE_BYTES && (room->names + 1ull) * KEY_CELLS_MAX > cells)
+		snprintf(out, ROOM_TEXT,
+			 "no room for another name longer than 64 bytes: the cluster has " HOW_MANY_FIT "; use shorter "
+			 "names, or raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
+			 cells, cells / 2, cells / 3);
 	else
 		snprintf(out, ROOM_TEXT,
 			 "this host has no room for another name or waiting program: raise \"claims\" " IN_CONFIGURATION
@@ -102,5 +122,5 @@ int fail_for_name_room(paxshm_session *s, const char *what, int rc)
 
 	if (rc != -ENOSPC || paxshm_name_room(s, &room) < 0)
 		return fail_for_name(what, rc);
-	return say_full(s, what, name_room_text(&room, text));
+	return say_full(s, what, name_room_text(&room, strlen(what), text));
 }

@@ -12,7 +12,7 @@
 
 #include "lib/paxshm.h"
 
-#define ROOM_TEXT 320
+#define ROOM_TEXT 384
 
 /* Fills `out` and answers it. */
 char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
@@ -24,7 +24,7 @@ int fail_for_room(paxshm_session *s, const char *what, int rc);
 int fail_for_value_room(paxshm_session *s, const char *what);
 
 /* For names: as fail_for_name(). */
-char *name_room_text(const struct paxshm_name_room *room, char out[ROOM_TEXT]);
+char *name_room_text(const struct paxshm_name_room *room, size_t name_len, char out[ROOM_TEXT]);
 int fail_for_name_room(paxshm_session *s, const char *what, int rc);
 
 #endif

@@ -184,6 +184,7 @@ static void tick(struct agent *a)
 	commands_tick(a);
 	if (snapshot_installing(a))
 		return;
+	expiry_tick(a);
 	query_tick(a);
 	deadlock_tick(a);
 	desired_voters_tick(a);
@@ -219,7 +220,6 @@ static uint64_t wake_at(const struct agent *a)
 	at = earlier(at, feed_wake_at(a));
 	at = earlier(at, pace_wake_at(a));
 	at = earlier(at, proposals_wake_at(a));
-	at = earlier(at, session_ends_wake_at(a));
 	at = earlier(at, query_wake_at(a));
 	at = earlier(at, deadlock_wake_at(a));
 	return earlier(at, quorum_wake_at(a));

@@ -61,7 +61,7 @@ static void tell_others(struct agent *a, const struct command *c, bool ours)
 		cluster_wanted_elsewhere(a, c);
 	else if (c->kind == COMMAND_CANCEL && !ours && !MUTANT(CANCEL_LEAVES_READERS))
 		cluster_waiter_left(a, c);
-	else if (c->kind == COMMAND_SWEEP)
+	else if (c->kind == COMMAND_SWEEP || c->kind == COMMAND_EXPIRE_WAITERS)
 		cluster_swept(a, c);
 }
 
@@ -93,6 +93,10 @@ static void react(struct agent *a, const struct command *c, const struct effects
 	}
 	if (c->kind == COMMAND_SWEEP)
 		leases_swept(a);
+	if (command_expires(c->kind))
+		expiry_applied(a);
+	if (effects_lack_room(e) && !c->names)
+		idle_table_full(a, c);
 	if (c->kind == COMMAND_FOUND)
 		agent_act(a, ACTION_HELLO);
 	if (c->kind == COMMAND_VOTERS)

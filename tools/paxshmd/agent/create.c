@@ -64,7 +64,6 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->deadlocks.waits = array_new(a, a->deadlocks.waits_max, sizeof(*a->deadlocks.waits));
 	a->deadlocks.searches = array_new(a, SEARCHES, sizeof(*a->deadlocks.searches));
 
-	a->session_ends.lingers = array_new(a, sessions, 1);
 	a->messaging.boxes = array_new(a, sessions, sizeof(*a->messaging.boxes));
 	a->messaging.storage = array_new(a, sessions, sizeof(*a->messaging.storage));
 	a->messaging.replies = array_new(a, sessions, sizeof(*a->messaging.replies));

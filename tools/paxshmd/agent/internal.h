@@ -174,17 +174,13 @@ void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader 
 /* ---- session_end.c: cleans up after sessions ---- */
 
 struct session_ends {
-	uint32_t ending;       /* sessions in SESSION_ENDING */
-	uint32_t lingering;    /* of these: cleaned up, except for records in wait queues */
-	uint8_t *lingers;      /* [slot] */
-	uint64_t linger_at_ns; /* when to look at them again */
-	uint32_t from;         /* the slot behind the last one that was looked at, less 1 */
-	bool wake_chosen;      /* a session was cleaned up in this turn: gates_wake_chosen() at its end */
+	uint32_t ending;  /* sessions in SESSION_ENDING */
+	uint32_t from;    /* the slot behind the last one that was looked at, less 1 */
+	bool wake_chosen; /* a session was cleaned up in this turn: gates_wake_chosen() at its end */
 };
 
 void session_end(struct agent *a, uint32_t slot, uint32_t closing_call); /* CALL_NONE: its processes died */
 void session_ends_tick(struct agent *a);
-uint64_t session_ends_wake_at(const struct agent *a);
 bool session_ends_due(const struct agent *a); /* there is something to clean up now */
 
 /* ---- incarnation.c: this host as the cluster knows it ---- */
@@ -251,7 +247,9 @@ struct agent {
 	struct recheck recheck;
 	struct reuse reuse;
 	struct gate_tally *tally; /* by host lock */
+	struct room room;
 	struct idle idle;
+	struct expiry expiry;
 	struct queries queries;
 	struct deadlocks deadlocks;
 	struct name_log name_log;

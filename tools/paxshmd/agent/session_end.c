@@ -2,16 +2,12 @@
 /*
  * session_end: what happens when a session closes, or when its processes have died: its requests and gates are cleaned
  * up, some per turn, then its slot is free.
- *
- * A session may have records in wait queues of other sessions (shm/gate/gate.h). Its slot is used again only when they
- * have reached the front.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
 
 #include <errno.h>
 
-#define LINGER_NS (100 * NS_PER_MS)
 #define DROPPED_A_TURN 64u
 
 void session_end(struct agent *a, uint32_t slot, uint32_t closing_call)
@@ -40,14 +36,6 @@ static void drop_request(struct agent *a, uint32_t i, bool died)
 	agent_commit(a);
 }
 
-static void linger(struct agent *a, uint32_t slot)
-{
-	if (!a->session_ends.lingers[slot])
-		a->session_ends.lingering++;
-	a->session_ends.lingers[slot] = 1;
-	a->session_ends.linger_at_ns = a->now_ns + LINGER_NS;
-}
-
 static void free_slot(struct agent *a, uint32_t slot)
 {
 	cleanup_assign_records(a, slot, NULL);
@@ -57,8 +45,6 @@ static void free_slot(struct agent *a, uint32_t slot)
 	session_close_rings(a, slot, ESHUTDOWN);
 	session_map_rings(a, slot, NULL);
 	a->session_ends.ending--;
-	a->session_ends.lingering -= a->session_ends.lingers[slot];
-	a->session_ends.lingers[slot] = 0;
 	a->tables->sessions = a->state.header->sessions_used;
 	agent_act(a, ACTION_CLOSED)->slot = slot;
 }
@@ -82,10 +68,7 @@ static unsigned clean_up(struct agent *a, uint32_t slot, unsigned room)
 		CHANGE(s->closing_call, CALL_NONE);
 		agent_commit(a);
 	}
-	if (!cleanup_records_free(a, slot)) {
-		linger(a, slot);
-		return room - 1;
-	}
+	cleanup_reclaim_records(a, slot);
 	free_slot(a, slot);
 	return room;
 }
@@ -93,15 +76,14 @@ static unsigned clean_up(struct agent *a, uint32_t slot, unsigned room)
 void session_ends_tick(struct agent *a)
 {
 	struct session_ends *ends = &a->session_ends;
-	bool all = ends->lingering && a->now_ns >= ends->linger_at_ns;
 	uint32_t n = a->state.header->n_sessions, looked = 0;
 
 	ASSERT(n > 0);
 	/* Continues behind the last session of the turn before, so that none keeps the others waiting. */
-	for (unsigned room = DROPPED_A_TURN; (all || session_ends_due(a)) && room && looked < n; looked++) {
+	for (unsigned room = DROPPED_A_TURN; session_ends_due(a) && room && looked < n; looked++) {
 		uint32_t slot = 1 + (ends->from + looked) % n;
 
-		if (a->state.sessions[slot].state == SESSION_ENDING && (all || !ends->lingers[slot]))
+		if (a->state.sessions[slot].state == SESSION_ENDING)
 			room = clean_up(a, slot, room);
 	}
 	ends->from = (ends->from + looked) % n;
@@ -110,12 +92,7 @@ void session_ends_tick(struct agent *a)
 	ends->wake_chosen = false;
 }
 
-uint64_t session_ends_wake_at(const struct agent *a)
-{
-	return a->session_ends.lingering ? a->session_ends.linger_at_ns : NEVER;
-}
-
 bool session_ends_due(const struct agent *a)
 {
-	return a->session_ends.ending > a->session_ends.lingering;
+	return a->session_ends.ending != 0;
 }

@@ -35,7 +35,7 @@ static void session_acquire(struct agent *a, uint32_t slot, const struct ring_re
 
 	if (!i) {
 		if (known)
-			idle_log_full(a);
+			room_log_full(a);
 		session_answer(a, slot, r->call, known ? -ENOSPC : -ENOSYS);
 		return;
 	}

@@ -87,6 +87,7 @@ struct config {
 	uint32_t n_declared;
 	uint64_t space; /* which space this process serves; 0: the site itself */
 	struct config_space declared[SPACES_DECLARED_MAX];
+	uint32_t cells; /* for long keys and values; 0: as table_capacity_for() says, which all releases agree on */
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)
 

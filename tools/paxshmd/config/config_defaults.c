@@ -94,6 +94,8 @@ struct agent_limits config_limits(const struct config *c)
 		/* One node may need all of a job's locks, beside the name of its starter. */
 		limits.requests = MAX(limits.requests, c->locks) + 1;
 	}
+	if (c->cells)
+		limits.capacity.cells = c->cells;
 	if (c->claims)
 		limits.requests = c->claims;
 	if (c->sessions)

@@ -52,7 +52,19 @@ static const char *names(uint32_t used, uint32_t addresses)
 		.names = used, .names_max = 100, .addresses = addresses, .addresses_max = 200
 	};
 
-	return name_room_text(&room, text);
+	return name_room_text(&room, 64, text);
+}
+
+Test(capacity, says_how_many_long_keys_fit)
+{
+	struct paxshm_status st = { .locks_max = 4096, .waits_max = 4096, .cells = 1023, .cells_max = 1024 };
+	struct paxshm_name_room room = { .names = 341, .names_max = 4096, .addresses_max = 5000 };
+	const char *fit = "1024 of up to 128 bytes, 512 of up to 192 or 341 longer ones";
+	char text[ROOM_TEXT];
+
+	expect(&st, fit, "raise \"locks\"");
+	cr_expect(strstr(name_room_text(&room, 250, text), fit), "%s", text);
+	cr_expect(strstr(name_room_text(&room, 64, text), "claims"), "%s", text);
 }
 
 Test(capacity, setting_that_makes_room_for_names)

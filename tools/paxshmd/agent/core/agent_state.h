@@ -78,7 +78,7 @@ struct request {
 	/* QUERY_INDEX_SENT: of the message; later: 1 if the holder in the tables has released it. WATCHING: the
 	 * name_version() that its program has seen. REPORTING: of the command. SHARING: the delegation of a permit. */
 	uint64_t number;
-	uint64_t give_up_ns; /* QUERYING: when to answer with what is known by then */
+	uint64_t give_up_ns; /* QUERYING: when to answer with what is known by then; a write: that there is no room */
 };
 
 /* locks/settle.c has the diagram. */

@@ -4,8 +4,7 @@
 
 #include <errno.h>
 
-#define FULL_TRIES 8u /* how often the cluster is asked for a lock while its table is full */
-#define FULL_PAUSE_NS (20 * NS_PER_MS)
+#define FULL_TRIES (ROOM_PATIENCE_NS / ROOM_PAUSE_NS) /* how often the cluster is asked while its table is full */
 
 /* ---- commands of this host ---- */
 
@@ -35,7 +34,7 @@ static void table_full(struct agent *a, uint32_t i)
 		if (l->head && l->name)
 			name_log_full(a);
 		else if (l->head)
-			idle_log_full(a);
+			room_log_full(a);
 		if (!requests_refuse(a, i, 0, -ENOSPC, NULL))
 			settle_next_turn(a, i);
 		if (l->head || !gate_has_waiters(a, i))
@@ -43,7 +42,7 @@ static void table_full(struct agent *a, uint32_t i)
 		/* waiters at the gate cannot be refused: the cluster is asked for them now and then */
 		CHANGE(l->full_tries, 1);
 	}
-	recheck_pause(a, FULL_PAUSE_NS);
+	recheck_pause(a, ROOM_PAUSE_NS);
 	recheck_later(a, i);
 }
 

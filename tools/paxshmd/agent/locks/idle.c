@@ -3,11 +3,9 @@
  * idle: releases locks that are delegated to this host and that no process uses.
  *
  * An idle lock stays here, so that its next use needs no message, until another host wants it, until it was not used
- * for keep_ns, or until host locks or the cluster's tables run short: then a clock sweep evicts those that were not
+ * for keep_ns, or until host locks or the cluster's tables run short (room.c): then a clock sweep evicts those that were not
  * used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
  */
-#include <syslog.h>
-
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
 
@@ -16,48 +14,6 @@
 #define SWEEP_LOCKS 64u /* looked at in one turn while room is short */
 #define SWEEP_LOCK_NS 1000ull
 #define RETRY_NS NS_PER_MS /* until the sweep goes on for a request */
-#define FULL_SAID_NS (60 * NS_PER_S)
-
-/* ---- room ---- */
-
-static bool is_short(uint32_t used, uint32_t of)
-{
-	return used + MAX(of / 8, 1u) > of;
-}
-
-static bool locks_are_short(const struct agent *a)
-{
-	return is_short(a->state.header->locks_used, a->state.header->n_requests) ||
-	       is_short(a->tables->agreed.rows_used, a->tables->n_rows);
-}
-
-/* Each host that shares a lock takes an entry of the same pool as waiters: if many kept idle shared locks, nobody could
- * wait for any lock. */
-static bool wait_entries_are_short(const struct agent *a)
-{
-	return is_short(a->tables->agreed.waits_used, a->tables->n_waits);
-}
-
-void idle_log_full(struct agent *a)
-{
-	const struct tables *t = a->tables;
-	const struct agreed *g = &t->agreed;
-
-	if (a->idle.full_said_ns && a->now_ns < a->idle.full_said_ns + FULL_SAID_NS)
-		return;
-	a->idle.full_said_ns = a->now_ns;
-	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used < t->n_cells)
-		agent_log(a, LOG_WARNING,
-			  "event=claims.full claims=%u text=\"this host's table of locks and waiters is full, and "
-			  "further acquires fail; raise claims in its configuration\"",
-			  a->state.header->n_requests);
-	else
-		agent_log(a, LOG_WARNING,
-			  "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is "
-			  "full, and acquires fail; paxctl ls shows the holders. To raise locks, see WARNINGS in "
-			  "paxshmd(8)\"",
-			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells);
-}
 
 /* ---- eviction ---- */
 
@@ -110,14 +66,37 @@ static uint32_t sweep_next(struct agent *a)
 	return a->idle.sweep_lock;
 }
 
-static void sweep(struct agent *a, bool only_shared)
+/* ROOM_ bits. Every lock takes a row, as it takes a host lock. */
+static unsigned lacking(const struct agent *a)
 {
-	for (uint32_t n = MIN(SWEEP_LOCKS, a->state.header->locks_high); n && commands_room(a); n--) {
+	unsigned bits = room_short(a, a->tables) | (room_host_locks_short(a) ? ROOM_ROWS : 0);
+
+	return MUTANT(IDLE_KEEPS_CELLS) ? bits & ~ROOM_CELLS : bits;
+}
+
+static void sweep(struct agent *a)
+{
+	unsigned bits = lacking(a);
+	uint32_t n = MIN(SWEEP_LOCKS, a->state.header->locks_high);
+
+	if (commands_room(a))
+		a->idle.hurry_locks = bits ? a->idle.hurry_locks - MIN(a->idle.hurry_locks, n) : 0;
+	for (; bits && n && commands_room(a); n--) {
 		uint32_t i = sweep_next(a);
 
-		if (!only_shared || a->state.locks[i].mode == LOCK_MODE_PR)
+		if (room_taken_by(&a->state.locks[i]) & bits)
 			evict_if_idle(a, i);
 	}
+}
+
+/* A host whose programs do nothing has few turns, and its idle locks may be all that fills the table. Two rounds find
+ * them. */
+void idle_table_full(struct agent *a, const struct command *c)
+{
+	if (c->kind == COMMAND_VALUE)
+		room_value_refused(a);
+	if (a->config.keep_ns)
+		a->idle.hurry_locks = 2 * a->state.header->locks_high;
 }
 
 /* How many host locks the sweep may pass for one request. Two rounds find any idle lock. But programs that find the
@@ -129,17 +108,20 @@ static uint32_t sweep_reach(const struct agent *a, uint64_t all)
 	return (uint32_t)MAX(MIN(all, SWEEP_LOCKS), all - MIN(all, owed));
 }
 
-/* Releases one idle lock now, which frees a host lock. After a round in vain, one that was used lately will do. */
-static bool evict_one(struct agent *a)
+/* Releases one idle lock now, which frees a host lock. After a round in vain, one that was used lately will do. Returns
+ * the length of its key; 0: none was found. */
+static uint32_t evict_one(struct agent *a)
 {
 	struct idle *idle = &a->idle;
 	uint32_t high = a->state.header->locks_high, reach = sweep_reach(a, 2ull * high), passed = 0;
-	bool evicted = false;
+	uint32_t evicted = 0;
 
 	for (; !evicted && passed < reach; passed++) {
 		uint32_t i = idle->evict_lock = idle->evict_lock % high + 1;
+		uint32_t len = a->state.locks[i].key_len;
 
-		evicted = (reuse_unused_since(a, i) || idle->in_vain >= high) && is_idle(a, i) && release_now(a, i);
+		if ((reuse_unused_since(a, i) || idle->in_vain >= high) && is_idle(a, i) && release_now(a, i))
+			evicted = len;
 		idle->in_vain = evicted ? 0 : idle->in_vain + 1;
 	}
 	agent_commit(a);
@@ -166,16 +148,22 @@ static bool make_room(struct agent *a, const struct ring_request *r, uint64_t si
 }
 
 /* A program with many requests in flight fills the cluster's table faster than the sweep of each turn empties it. So
- * once the commands under way could fill it, each new key displaces an idle lock, whose RELEASE goes first. */
+ * once the commands under way could fill it, each new key displaces idle locks, whose RELEASE goes first: one for its
+ * row, and up to one for each of its cells. */
 static void make_room_in_cluster(struct agent *a, const struct ring_request *r)
 {
+	const struct tables *t = a->tables;
 	uint64_t under_way = a->state.header->next_number - a->state.header->first_number;
+	uint32_t cells = t->agreed.cells_used + (under_way + 1) * KEY_CELLS > t->n_cells ? key_cells(r->key_len) : 0;
 
-	if (a->tables->agreed.rows_used + under_way < a->tables->n_rows || MUTANT(NEW_KEY_DISPLACES_NOTHING))
+	if ((!cells && t->agreed.rows_used + under_way < t->n_rows) || MUTANT(NEW_KEY_DISPLACES_NOTHING))
 		return;
-	if (request_acquires(r->op) && !(r->flags & REQUEST_NAME) && r->key_len && a->config.keep_ns &&
-	    commands_room(a) && !host_lock_find(a, false, r->key, r->key_len))
-		evict_one(a);
+	if (!request_acquires(r->op) || r->flags & REQUEST_NAME || !r->key_len || !a->config.keep_ns ||
+	    host_lock_find(a, false, r->key, r->key_len))
+		return;
+	for (uint32_t freed = 0, len = 1; len && freed < MAX(cells, 1u) && commands_room(a);
+	     freed += MAX(key_cells(len), 1u))
+		len = evict_one(a);
 }
 
 bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait)
@@ -229,15 +217,14 @@ void idle_tick(struct agent *a)
 		return;
 	if (a->now_ns >= a->idle.round_at_ns)
 		continue_round(a);
-	if (locks_are_short(a))
-		sweep(a, false);
-	else if (wait_entries_are_short(a))
-		sweep(a, true);
+	sweep(a);
 }
 
 uint64_t idle_wake_at(const struct agent *a)
 {
 	uint64_t at = a->config.keep_ns && a->state.header->locks_used ? a->idle.round_at_ns : NEVER;
 
+	if (a->idle.hurry_locks && commands_room(a))
+		at = MIN(at, a->now_ns + SWEEP_LOCKS * SWEEP_LOCK_NS);
 	return idle_may_retry(a) ? at : MIN(at, a->idle.retry_ns);
 }

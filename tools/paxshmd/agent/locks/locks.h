@@ -6,6 +6,7 @@
 #include "shm/gate/gate_repair.h"
 #include "shm/session/ring.h"
 #include "shm/state/lock_table.h"
+#include "shm/state/value_table.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
 #include "tools/paxshmd/agent/core/frames.h"
 
@@ -339,6 +340,39 @@ void send_handoff(struct agent *a, const struct command *release);
 /* The host lock that is delegated to this host by it; settle_lock_now() it. 0: none. */
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r);
 
+/* ---- room.c: which parts of the tables are short ---- */
+
+#define ROOM_ROWS 1u
+#define ROOM_CELLS 2u
+#define ROOM_WAITS 4u /* queue entries; each host that shares a lock takes one, too */
+
+/* A request that finds the cluster's table full waits for so long while other hosts make room, and looks so often. */
+#define ROOM_PATIENCE_NS NS_PER_S
+#define ROOM_PAUSE_NS (20 * NS_PER_MS)
+
+struct room {
+	uint64_t value_since_ns, value_until_ns; /* in between, a refused value of any host waits for a cell */
+	uint64_t full_said_ns;                   /* when it was last logged that there is no room */
+};
+
+unsigned room_short(const struct agent *a, const struct tables *t);        /* ROOM_ bits, of locks or of names */
+uint32_t room_excess_cells(const struct agent *a, const struct tables *t); /* to free until they are not short */
+bool room_host_locks_short(const struct agent *a);
+unsigned room_taken_by(const struct host_lock *l); /* ROOM_ bits of a delegated lock */
+void room_value_refused(struct agent *a);
+uint64_t room_value_waited_ns(const struct agent *a); /* 0: no value waits */
+void room_log_full(struct agent *a);                  /* a request is refused: logged once a minute */
+
+/* ---- expiry.c: the leader frees entries that no host will release ---- */
+
+struct expiry {
+	uint64_t look_at_ns;
+	uint32_t row[2]; /* [is name]: the last one that was searched for ended waiters */
+};
+
+void expiry_applied(struct agent *a);
+void expiry_tick(struct agent *a);
+
 /* ---- idle.c: releases locks that no process uses ---- */
 
 struct room_wait { /* of the first request in a session's ring */
@@ -348,8 +382,8 @@ struct room_wait { /* of the first request in a session's ring */
 
 struct idle {
 	/* The clock sweep, while room is short. */
-	uint32_t sweep_lock;   /* the lock it looked at last */
-	uint64_t full_said_ns; /* when it was last logged that there is no room */
+	uint32_t sweep_lock;  /* the lock it looked at last */
+	uint32_t hurry_locks; /* after a refusal it passes so many without waiting for other events */
 	/* The sweep for requests that find no host lock. */
 	uint32_t evict_lock;      /* the lock it looked at last */
 	uint64_t passed, in_vain; /* locks that it looked at: in all, and since the last eviction */
@@ -365,8 +399,8 @@ struct idle {
  * because the sweep needs more time or a command needs room. False: there is room, or none can be made. */
 bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait);
 bool idle_may_retry(const struct agent *a);
-void idle_release_all(struct agent *a); /* before this host stops */
-void idle_log_full(struct agent *a);    /* a request is refused because there is no room: logged once a minute */
+void idle_release_all(struct agent *a);                         /* before this host stops */
+void idle_table_full(struct agent *a, const struct command *c); /* this command of any host found no room */
 void idle_tick(struct agent *a);
 uint64_t idle_wake_at(const struct agent *a);
 
@@ -423,8 +457,8 @@ uint16_t routed_frame_receive(struct agent *a, enum agent_frame_kind kind, struc
  * all are done; then gates_wake_chosen() is due, once for all sessions that end in this turn. */
 bool cleanup_session(struct agent *a, uint32_t slot, bool died);
 
-/* Whether none of the session's records is in a wait queue any more. */
-bool cleanup_records_free(struct agent *a, uint32_t slot);
+/* Then: frees its records, except those that are still in the queue of a gate. */
+void cleanup_reclaim_records(struct agent *a, uint32_t slot);
 
 /* Shows programs who has the records of this slot; NULL: nobody. */
 void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session_identity *identity);

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Clean-up goes in an order that gate_repair.h explains: first the session's waiter records, then its gates, some in
- * each turn; then waiters that the dead session chose and may not have woken. Its slot is used again when none of its
- * records is in a wait queue. A successor may repeat any of it.
+ * each turn; then waiters that the dead session chose and may not have woken. A successor may repeat any of it.
+ *
+ * A record of a waiter that gave up stays in its gate's queue until the holder releases the lock, which may take days.
+ * The slot does not wait for that. Its next session finds the record GONE, and gate_arrive() refuses such a record while
+ * a queue leads to it.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -79,10 +82,9 @@ static void prune_queue(struct agent *a, uint32_t record, bool corrupt)
 }
 
 /* cleanup_session() cleaned the records already, but any process of the host can write to them. */
-bool cleanup_records_free(struct agent *a, uint32_t slot)
+void cleanup_reclaim_records(struct agent *a, uint32_t slot)
 {
 	uint32_t first = (slot - 1) * a->tables->records_each + 1;
-	bool all = true;
 
 	for (uint32_t r = first; r < first + a->tables->records_each && !MUTANT(REUSE_LINKED_RECORDS); r++) {
 		enum gate_next next = forget_record(a, r);
@@ -90,11 +92,9 @@ bool cleanup_records_free(struct agent *a, uint32_t slot)
 		if (next != GATE_DONE) {
 			clean_record(a, r, slot);
 			prune_queue(a, r, next == GATE_CORRUPT);
-			next = forget_record(a, r);
+			forget_record(a, r);
 		}
-		all &= next == GATE_DONE;
 	}
-	return all;
 }
 
 static void clean_records(struct agent *a, uint32_t slot)

@@ -89,6 +89,18 @@ static bool holds_exclusively(struct agent *a, const struct request *r)
 	       gate_holds(&a->gates.gates[r->lock], r->session, (uint32_t)r->token);
 }
 
+/* A new value was refused, and hosts are releasing the idle locks that have its cells: room.c. */
+static bool lacks_cell(const struct agent *a, const struct request *r)
+{
+	return r->give_up_ns && a->tables->agreed.cells_used >= value_table_cells_max(a->tables);
+}
+
+static void wait_for_cell(struct agent *a, uint32_t request)
+{
+	CHANGE(request_of(a, request)->state, REQUEST_WATCHING);
+	CHANGE(request_of(a, request)->give_up_ns, a->now_ns + ROOM_PATIENCE_NS);
+}
+
 /* Arranges that the host lock is settled when the wait may be over. */
 static bool must_wait(struct agent *a, const struct request *r)
 {
@@ -104,6 +116,11 @@ static bool must_wait(struct agent *a, const struct request *r)
 		return false;
 	if (r->op == REQUEST_SET_VALUE && is_unconfirmed(l))
 		return true;
+	if (lacks_cell(a, r) && a->now_ns < r->give_up_ns) {
+		recheck_pause(a, ROOM_PAUSE_NS);
+		recheck_later(a, r->lock);
+		return true;
+	}
 	if (!commands_room(a))
 		settle_with_room(a, r->lock);
 	return !commands_room(a);
@@ -131,8 +148,12 @@ static void write_value(struct agent *a, uint32_t request, const struct ring_req
 	const struct request *r = request_of(a, request);
 	struct command c = { .kind = COMMAND_VALUE, .value.delegation = host_lock_of(a, r->lock)->delegation };
 
-	if (!q || !holds_exclusively(a, r)) {
-		request_answer(a, request, holds_exclusively(a, r) ? -EAGAIN : -ESTALE, NULL);
+	if (!holds_exclusively(a, r)) {
+		request_answer(a, request, -ESTALE, NULL);
+		return;
+	}
+	if (!q) {
+		request_answer(a, request, lacks_cell(a, r) ? -ENOSPC : -EAGAIN, NULL);
 		return;
 	}
 	c.value.len = (uint8_t)q->target;
@@ -254,6 +275,8 @@ uint32_t value_command_applied(struct agent *a, const struct command *c, int res
 		completion.count = host_lock_value(a, host_lock_of(a, lock)).waiting;
 	if (request && result == -EBUSY && request_of(a, request)->stage == COUNT_QUEUES)
 		wait_for_lock(a, request);
+	else if (request && result == -ENOSPC)
+		wait_for_cell(a, request);
 	else if (request)
 		answer_with(a, request, &completion);
 	return lock;

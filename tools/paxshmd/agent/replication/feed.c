@@ -222,7 +222,7 @@ static bool concerns_all(const struct agent *a, const struct command *c, const s
 	case COMMAND_HOST_UP: return (c->host_up.heir_of || MUTANT(HOST_UP_TO_ALL)) && a->names->table.agreed.rows_used;
 	case COMMAND_HOST_DOWN: return has_names(a, c->host);
 	case COMMAND_SWEEP: return c->names && e->swept;
-	default: return (c->names && !is_starters_name(c) && !MUTANT(NAMES_BATCHED)) || e->outcome == LOCK_FULL;
+	default: return (c->names && !is_starters_name(c) && !MUTANT(NAMES_BATCHED)) || effects_lack_room(e);
 	}
 }
 

@@ -350,20 +350,24 @@ Test(exclusive, who_dies_before_it_says_that_it_let_go_keeps_no_other_host_waiti
 	cr_assert_eq(c.result, 0);
 }
 
-Test(exclusive, the_slot_of_a_dead_waiter_is_not_free_while_its_record_is_in_a_queue)
+Test(exclusive, the_slot_of_a_dead_waiter_is_free_at_once_and_its_record_when_it_has_left_the_queue)
 {
 	keeping(1, 64);
 	struct host *h = &hosts[1];
 	uint32_t holder = open_session(h, 1), dead = open_session(h, 2);
 	struct ring_completion held = acquire(h, holder, "k");
+	struct gate_view v = gates_of(h);
 
 	stand(h, dead, held.gate);
 	step(h, (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = dead });
-	pass(100);
-	cr_assert_neq(agent_free_slot(h->agent), dead, "the next session in that slot could be handed the lock");
+	settle();
+	cr_assert_eq(open_session(h, 3), dead);
+	struct gate_place next = { .gate = held.gate, .slot = dead, .record = waiter_of(h, dead) };
+
+	cr_assert_eq(gate_arrive(&v, &next, now_ns), GATE_BUSY, "the queue still leads to the record");
 	release(h, holder, &held);
-	pass(2000);
-	cr_assert_eq(agent_free_slot(h->agent), dead);
+	cr_assert_eq(gate_owner_of(h, held.gate), 0, "the next session of the slot was handed the lock");
+	cr_assert_eq(gate_arrive(&v, &next, now_ns), GATE_MINE);
 }
 
 Test(exclusive, a_choice_that_a_killed_agent_left_half_made_is_void_when_the_lock_goes_back)

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * expiry: the leader frees entries of the tables that no host will ever release: rows that only remember a death, and
+ * the places of ended incarnations in the queue of a lock that is held for long.
+ *
+ * Both expire when they are in the way, not with age. A remembered death tells the next holder to check its data, and
+ * that holder may come months later. Besides, the first such command keeps hosts of 0.2.0 out of the cluster.
+ *
+ * The commands are harmless when repeated or late, so a new leader needs to know nothing of its predecessor.
+ */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#define LOOK_NS NS_PER_MS
+#define LOOK_ROWS 1024u    /* searched for ended waiters in one look */
+#define LOOK_QUEUES 16u    /* commands of one look */
+#define UNDER_WAY_BEATS 4u /* until a command counts as lost */
+
+static void propose(struct agent *a, const struct tables *t, struct command *c)
+{
+	if (!level_use(a, LEVEL_EXPIRY) && !MUTANT(EXPIRY_ABOVE_LEVEL))
+		return;
+	c->host = a->config.self;
+	c->names = t != a->tables;
+	proposals_add_own(a, c);
+	a->expiry.look_at_ns = a->now_ns + UNDER_WAY_BEATS * a->config.heartbeat_ns;
+}
+
+/* ---- deaths ---- */
+
+/* The newest deaths are worth more than idle locks: they keep a quarter of the rows, and at most three eighths of the
+ * cells. They give those cells up only to a value that still waits when the hosts have had time to release idle
+ * locks. */
+static uint32_t deaths_to_keep(const struct agent *a, const struct tables *t)
+{
+	unsigned lacking = room_short(a, t);
+	uint32_t keep = t->agreed.died_count;
+
+	if (lacking & ROOM_ROWS)
+		keep = MIN(keep, t->n_rows / 4);
+	if (lacking & ROOM_CELLS)
+		keep = MIN(keep, t->n_cells / 8);
+	if (keep == t->agreed.died_count && t == a->tables && room_value_waited_ns(a) >= ROOM_PATIENCE_NS / 4)
+		keep -= lock_table_deaths_with_cells(t, room_excess_cells(a, t));
+	return keep;
+}
+
+static void expire_deaths(struct agent *a, const struct tables *t)
+{
+	struct command c = { .kind = COMMAND_EXPIRE_DEATHS, .keep = deaths_to_keep(a, t) };
+
+	if (c.keep < t->agreed.died_count)
+		propose(a, t, &c);
+}
+
+/* ---- waiters ---- */
+
+/* Begins long before the entries are short, because a round over a large table takes many looks. */
+static void expire_waiters(struct agent *a, const struct tables *t, uint32_t *row)
+{
+	unsigned found = 0;
+
+	if (t->agreed.waits_used <= t->n_waits / 2)
+		return;
+	for (uint32_t n = MIN(LOOK_ROWS, t->agreed.rows_high); n && found < LOOK_QUEUES; n--) {
+		*row = *row < t->agreed.rows_high ? *row + 1 : 1;
+		if (!lock_table_has_ended_waiter(t, *row))
+			continue;
+		propose(a, t, &(struct command){ .kind = COMMAND_EXPIRE_WAITERS, .row = *row });
+		found++;
+	}
+}
+
+/* ---- the leader's step ---- */
+
+void expiry_applied(struct agent *a)
+{
+	a->expiry.look_at_ns = 0;
+}
+
+/* No timer: tables fill only by commands, each of which is an event, and a leader also wakes for its heartbeats. */
+void expiry_tick(struct agent *a)
+{
+	if (!a->commands.leading || a->now_ns < a->expiry.look_at_ns)
+		return;
+	a->expiry.look_at_ns = a->now_ns + LOOK_NS;
+	for (unsigned names = 0; names < ARRAY_LEN(a->expiry.row); names++) {
+		expire_deaths(a, host_lock_table(a, names));
+		expire_waiters(a, host_lock_table(a, names), &a->expiry.row[names]);
+	}
+}

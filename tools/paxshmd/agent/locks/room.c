@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * room: which parts of the cluster's tables are short. Every host sees that in its own copy, so no message asks for
+ * room: each host releases its idle locks (idle.c), and the leader expires what has no host (expiry.c).
+ *
+ * A part is short while less than an eighth of it is free. New values may use only half of the cells. So for a while
+ * after a value was refused, the cells are short from a little below that half.
+ */
+#include "tools/paxshmd/agent/internal.h"
+
+#include <syslog.h>
+
+#define FULL_SAID_NS (60 * NS_PER_S)
+
+/* How many of `used` must go until an eighth is free, and at least `least`. */
+static uint32_t excess(uint32_t used, uint32_t of, uint32_t least)
+{
+	uint32_t allowed = of - MIN(of, MAX(of / 8, least));
+
+	return used - MIN(used, allowed);
+}
+
+static bool value_waits(const struct agent *a)
+{
+	return a->now_ns < a->room.value_until_ns;
+}
+
+uint32_t room_excess_cells(const struct agent *a, const struct tables *t)
+{
+	uint32_t of = t == a->tables && value_waits(a) ? value_table_cells_max(t) : t->n_cells;
+
+	return excess(t->agreed.cells_used, of, KEY_CELLS);
+}
+
+unsigned room_short(const struct agent *a, const struct tables *t)
+{
+	return (excess(t->agreed.rows_used, t->n_rows, 1) ? ROOM_ROWS : 0) |
+	       (room_excess_cells(a, t) ? ROOM_CELLS : 0) |
+	       (excess(t->agreed.waits_used, t->n_waits, 1) ? ROOM_WAITS : 0);
+}
+
+bool room_host_locks_short(const struct agent *a)
+{
+	return excess(a->state.header->locks_used, a->state.header->n_requests, 1) != 0;
+}
+
+unsigned room_taken_by(const struct host_lock *l)
+{
+	return ROOM_ROWS | (key_cells(l->key_len) ? ROOM_CELLS : 0) | (l->mode == LOCK_MODE_PR ? ROOM_WAITS : 0);
+}
+
+void room_value_refused(struct agent *a)
+{
+	if (!value_waits(a))
+		a->room.value_since_ns = a->now_ns;
+	a->room.value_until_ns = a->now_ns + ROOM_PATIENCE_NS;
+}
+
+uint64_t room_value_waited_ns(const struct agent *a)
+{
+	return value_waits(a) ? a->now_ns - a->room.value_since_ns : 0;
+}
+
+void room_log_full(struct agent *a)
+{
+	const struct tables *t = a->tables;
+	const struct agreed *g = &t->agreed;
+
+	if (a->room.full_said_ns && a->now_ns < a->room.full_said_ns + FULL_SAID_NS)
+		return;
+	a->room.full_said_ns = a->now_ns;
+	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used + KEY_CELLS <= t->n_cells)
+		agent_log(a, LOG_WARNING,
+			  "event=claims.full claims=%u text=\"this host's table of locks and waiters is full, and "
+			  "further acquires fail; raise claims in its configuration\"",
+			  a->state.header->n_requests);
+	else
+		agent_log(a, LOG_WARNING,
+			  "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is "
+			  "full, and acquires fail; paxctl ls shows the holders. To raise locks, see WARNINGS in "
+			  "paxshmd(8)\"",
+			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells);
+}
