@@ -106,8 +106,10 @@ Test(idle, a_request_does_not_block_its_ring_while_the_cluster_is_silent)
 {
 	uint32_t call = ask_until_commands_lack_room();
 
-	now_ns += 3 * NS_PER_S;
-	settle();
+	for (unsigned i = 0; i < 30; i++) { /* in one leap it would be a pause of this host, which refuses nothing */
+		now_ns += 100 * NS_PER_MS;
+		settle();
+	}
 	cr_expect_eq(result_of(call), -ENOSPC);
 }
 
