@@ -161,6 +161,8 @@ struct agent_event {
 	uint64_t now_ns;
 	uint64_t suspended_ns; /* how far CLOCK_MONOTONIC is behind it, at least */
 	uint64_t clock_gap_ns; /* CLOCK_REALTIME_COARSE - CLOCK_MONOTONIC_COARSE */
+	/* as the leader, this host renews no lease from then on; 0: it never has such a limit */
+	uint64_t renews_until_ns;
 	uint16_t from;
 	const void *bytes;
 	size_t len;

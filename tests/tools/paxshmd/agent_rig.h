@@ -47,6 +47,7 @@ struct host {
 	bool writes;                          /* it has been given something to write: `written` */
 	struct agent_event written;
 	struct voter_list written_voters;
+	uint64_t renews_until_ns;
 };
 
 static struct host hosts[HOSTS + 1];
@@ -139,6 +140,7 @@ static inline struct agent_actions step(struct host *h, struct agent_event e)
 {
 	e.now_ns = now_ns;
 	e.clock_gap_ns = clock_gap_ns;
+	e.renews_until_ns = h->renews_until_ns;
 	struct agent_actions actions = agent_step(h->agent, &e);
 
 	h->tidy_turns += e.kind == AGENT_TURN && actions.tidies;

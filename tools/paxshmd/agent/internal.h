@@ -226,6 +226,7 @@ struct agent {
 	struct commands commands;
 	struct proposals proposals;
 	struct leases leases;
+	struct renewal_limit renewal_limit;
 	struct quorum quorum;
 	struct obstacles obstacles;
 	enum grants_paused grants_paused;
@@ -257,8 +258,9 @@ struct agent {
 
 	/* agent */
 	uint64_t now_ns;
-	uint64_t suspended_ns; /* how far CLOCK_MONOTONIC is behind it */
-	uint64_t clock_gap_ns; /* between CLOCK_REALTIME and CLOCK_MONOTONIC */
+	uint64_t suspended_ns;    /* how far CLOCK_MONOTONIC is behind it */
+	uint64_t clock_gap_ns;    /* between CLOCK_REALTIME and CLOCK_MONOTONIC */
+	uint64_t renews_until_ns; /* of the event, too */
 	struct sessions sessions;
 	struct session_ends session_ends;
 	struct messaging messaging;

@@ -84,7 +84,7 @@ static void resume(struct agent *a)
 static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 {
 	uint64_t from_ns = MUTANT(HOST_LEASE_FROM_ANSWER) ? a->now_ns : stamp_ns;
-	uint64_t until = alone(a) ? NEVER : from_ns + own_lease_ns(a);
+	uint64_t until = alone(a) && !a->renews_until_ns ? NEVER : from_ns + own_lease_ns(a);
 	bool valid = leases_valid(a);
 
 	if (a->leases.renounced)
@@ -153,7 +153,7 @@ static bool ask(struct agent *a)
 	bool resumed = false;
 
 	if (leader == a->config.self) {
-		if (may_renew(a, leader, a->state.header->incarnation))
+		if (may_renew(a, leader, a->state.header->incarnation) && !renewal_limit_has_passed(a))
 			resumed = renewed(a, a->now_ns, a->paxos.next_slot - 1);
 	} else if (leader && a->linked[leader]) {
 		send_renew(a, leader);
@@ -320,7 +320,8 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	a->leases.hosts[from].incarnation = incarnation;
 	count_from_now(a, &a->leases.hosts[from], a->config.host_lease_ns);
-	send_renewed(a, from, incarnation, stamp_ns);
+	if (!renewal_limit_has_passed(a))
+		send_renewed(a, from, incarnation, stamp_ns);
 }
 
 bool receive_renewed(struct agent *a, struct reader *r)

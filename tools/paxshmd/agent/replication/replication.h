@@ -297,6 +297,16 @@ bool obstacle_refuses(const struct agent *a, uint32_t flags); /* of a request; a
 bool obstacle_lasts(const struct agent *a); /* this host has not served for longer than an election takes */
 uint64_t obstacle_wake_at(const struct agent *a);
 
+/* ---- renewal_limit.c: until when this host may renew leases ---- */
+
+struct renewal_limit {
+	uint64_t withholds_ns; /* since when this host leads, and renews nothing; 0: it does not */
+	bool is_logged;
+};
+
+bool renewal_limit_has_passed(const struct agent *a);
+bool renewal_limit_gives_way(struct agent *a); /* once a step; true: another voter should lead */
+
 /* ---- grants_paused.c: this host grants no locks for a while ---- */
 
 void grants_paused_set(struct agent *a, enum grants_paused how);
