@@ -25,6 +25,9 @@
  * fork(): a session belongs to the process that opened it. In a forked child every call on the session or its handles
  * returns -EPERM and has no effect, paxshm_close() included; open a new session there. A child that shares its
  * parent's memory (vfork, CLONE_VM) is not recognised as a child: do not use the session there.
+ * Calls that end early: -ETIMEDOUT, -ECANCELED, -EINTR and -ENOTCONN end a wait, and undo nothing. An acquire then
+ * holds no lock, but any other change may have taken effect, or take effect later: a write of a value, a count, a
+ * message, a published address, a start or a stop. See paxshm(7).
  *
  * Every call on a session can return -EINVAL (NULL) and -EPERM (forked child); the lists below leave these two out.
  */
@@ -124,8 +127,8 @@ struct paxshm_who {
  */
 
 /* Called when an acquire with PAXSHM_FAIL finds no quorum. The library holds no mutex of its own meanwhile. The
- * handler need not return; if it does, the acquire returns -ENETUNREACH. `message` is one line without a newline; it
- * belongs to the library and is valid until the handler returns. */
+ * handler need not return; if it does, the acquire returns -ENETUNREACH. `message` is one line without control
+ * characters; it belongs to the library and is valid until the handler returns. */
 typedef void paxshm_fatal_handler(paxshm_session *s, int rc, const char *message, void *context);
 
 /* options.flags */
@@ -178,8 +181,9 @@ struct paxshm_options {
  * paxshm_open_reason() says exactly what was wrong. */
 int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options) PAXSHM_MUST_CHECK;
 
-/* Returns why this thread's last paxshm_open() failed, as one line for the user; "" after a success. Never returns
- * NULL. The string belongs to the library and is valid until this thread's next paxshm_open(). */
+/* Returns why this thread's last paxshm_open() failed, as one line for the user, with control characters as \xHH;
+ * "" after a success. Never returns NULL. The string belongs to the library and is valid until this thread's next
+ * paxshm_open(). */
 const char *paxshm_open_reason(void);
 
 /* Ends the session: releases its locks, and frees the session and its handles. No other thread may be in a call on
@@ -189,8 +193,8 @@ const char *paxshm_open_reason(void);
 int paxshm_close(paxshm_session *s);
 
 /* Makes every waiting call of this session return -ECANCELED; later calls are not affected. If the grant came first,
- * the acquire succeeds. Releases and paxshm_close() are not cancelled. The call is async-signal-safe, and safe from
- * any thread. Returns 0. */
+ * the acquire succeeds. Other changes may take effect although their calls return -ECANCELED. Releases and
+ * paxshm_close() are not cancelled. The call is async-signal-safe, and safe from any thread. Returns 0. */
 int paxshm_cancel(paxshm_session *s);
 
 /* Ties the session to a second process, `pidfd` (pidfd_open(2)): the session's locks are released only when both
@@ -301,6 +305,8 @@ int paxshm_group_close(paxshm_session *s, const struct paxshm_group *group);
  *
  * Warning: a process that was stopped for long may have lost its locks without knowing it. Send the fencing token with
  * every write, and make the protected resource reject older tokens.
+ * Within one cluster, the token of an exclusive acquisition is greater than all earlier tokens of the key. That of a
+ * shared one is greater than those of all earlier exclusive holders, but the tokens of readers have no order.
  */
 
 /* Acquires `key` (a C string) exclusively for this thread, and waits without a time limit. Returns what
@@ -320,7 +326,7 @@ int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const
 		     struct paxshm_grant *grants) PAXSHM_MUST_CHECK;
 
 /* Undoes one paxshm_lock() of this thread. Returns 0, also if recursive acquisitions remain. Returns -ESTALE if the
- * lock was lost, or this thread never acquired it. */
+ * lock was lost, or this thread never acquired it; and -ENETUNREACH like paxshm_lock_release(). */
 int paxshm_unlock(paxshm_session *s, const char *key) PAXSHM_MUST_CHECK;
 
 /* Stores the fencing token of this thread's paxshm_lock() in *ret_token. Returns -ESTALE like paxshm_unlock(), and
@@ -367,15 +373,16 @@ struct paxshm_acquire {
 	uint64_t deadline_ns; /* absolute CLOCK_MONOTONIC, 0: none */
 };
 
-/* The last exclusive holder died while it held the lock: check the protected data. Every grant carries this flag
- * until an exclusive holder that got the flag has released the lock. The death of a shared holder is not reported. */
+/* The last exclusive holder died while it held the lock, or a host was lost that had the lock, even idle: check the
+ * protected data. Every grant carries this flag until an exclusive holder that got the flag has released the lock, or
+ * the cluster forgets the death: see paxshm_lock(3). The death of a shared holder is not reported. */
 #define PAXSHM_OWNER_DIED 1u
 #define PAXSHM_REENTERED 2u /* this handle held the lock already; one more release is needed */
 
 struct paxshm_grant {
 	uint32_t size;
 	uint32_t flags;           /* PAXSHM_OWNER_DIED, PAXSHM_REENTERED */
-	uint64_t token;           /* fencing token: for a key, greater than every earlier one */
+	uint64_t token;           /* fencing token: greater than that of each earlier exclusive holder of the key */
 	struct paxshm_who holder; /* filled on -EBUSY; its size need not be set */
 	/* With PAXSHM_STAMPS, unless re-entered: when this host's agent took the request, sent its command to the
 	 * cluster, learnt that the command was chosen, and granted the lock (CLOCK_MONOTONIC). 0: the grant needed
@@ -453,12 +460,12 @@ int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct pa
  * longest. The call waits for the agent only if the request ring is full.
  *   -ESTALE       the lock is not held, or was lost
  *   -ENETUNREACH  this host is cut off and cannot know whether the lock was still held
- * The acquire is undone despite these errors. */
+ * The acquire is undone despite these errors. It is not after -EALREADY: another thread is converting the lock. */
 int paxshm_lock_release(paxshm_lock_handle *l) PAXSHM_MUST_CHECK;
 
 /* Tests whether the lock is still held. The call never waits, and makes no system call unless the host is suspended.
- *   0             the lock is held. No other process can get it before this host's lease ends, even if the agent
- *                 dies
+ *   0             the lock is held. No other process can get it in a mode that conflicts before this host's lease
+ *                 ends, even if the agent dies
  *   -ENETUNREACH  this host is suspended: no leader has renewed its lease, and another host may get the lock at any
  *                 time. Pause until the check returns 0 again; the lock was then held without interruption
  *   -ESTALE       the lock is not held, or was lost permanently
@@ -520,7 +527,8 @@ int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key,
 /* Like paxshm_lock_ref(), for a semaphore: at most `limit` handles in the cluster hold the key at once, each with a
  * permit of its own number. The handle is acquired, checked and released like any other, and the mode must be 0 or
  * PAXSHM_PR. Re-entry takes no second permit. Requests with other limits, shared and exclusive ones wait until all
- * permits are returned. Returns -EINVAL if `limit` is 0 or above PAXSHM_PERMITS_MAX. */
+ * permits are returned. Tokens rise for each number, but not from one number to another.
+ * Returns -EINVAL if `limit` is 0 or above PAXSHM_PERMITS_MAX. */
 int paxshm_semaphore_ref(paxshm_session *s, const void *key, size_t len, uint32_t limit,
 			 paxshm_lock_handle **ret_handle) PAXSHM_MUST_CHECK;
 
@@ -555,12 +563,16 @@ int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *re
  *   -ENAMETOOLONG  the key has more than PAXSHM_VALUE_KEY_MAX bytes
  *   -EBADF         the handle holds the lock shared
  *   -ENOSPC        the cluster has no room for another value
- *   -ESTALE        the lock is not held, or was lost; the value may have been written before that */
+ *   -ESTALE        the lock is not held, or was lost
+ *   -ENETUNREACH   no quorum; the call does not wait for one
+ * After -ESTALE, -ENETUNREACH, -ECANCELED, -EINTR and -ENOTCONN the value may be written all the same. The next read
+ * that succeeds, by this holder or a later one, shows whether it was; the write takes no effect after that read. */
 int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len) PAXSHM_MUST_CHECK;
 
 /* Adds `by` to a counter, and stores the number that it had before in *ret_before. A counter is a value in decimal
  * digits; create it with paxshm_lock_set_value(). The call waits while the key's lock is held. No number is given
- * twice; a call that fails may skip one.
+ * twice while every `by` is positive and nobody writes the value. After -ECONNRESET, -ETIMEDOUT, -ECANCELED, -EINTR and
+ * -ENOTCONN the addition may take effect all the same, and its numbers are then skipped.
  *   -ENODATA    the key has no value: it was never set, or a new era has begun
  *   -EILSEQ     the value is not a decimal number
  *   -EOVERFLOW  the sum does not fit into 64 bits; the counter is unchanged
@@ -791,7 +803,8 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
  *   -EAGAIN        this host has only just become the leader: try again
  *   -EHOSTUNREACH  the leader has no contact with that host
  *   -ENOTCONN      the session is over, or the agent did not answer within agent_timeout_ms
- *   -ECANCELED     paxshm_cancel() was called */
+ *   -ECANCELED     paxshm_cancel() was called
+ * After -ENOTCONN, -ECANCELED and -EINTR the leader may move all the same. */
 int paxshm_move_leader(paxshm_session *s, uint32_t host_id);
 
 /* ---- names: one process in the whole cluster, which others find by a key ----
@@ -874,8 +887,9 @@ struct paxshm_name_room {
 /* Fills *ret_room with the use and the capacity of the cluster's storage for names and addresses. */
 int paxshm_name_room(paxshm_session *s, struct paxshm_name_room *ret_room);
 
-/* Registers this process under the name until the session ends. Lookups find the process at once. It becomes ready
- * when it calls paxshm_publish(). Returns -EEXIST if another session or this one has the name. */
+/* Registers this process under the name until the session ends. Lookups on this host find the process at once,
+ * and so does PAXSHM_LINEARIZABLE on others. It becomes ready when it calls paxshm_publish(). Returns -EEXIST if
+ * another session or this one has the name. */
 int paxshm_register(paxshm_session *s, const void *key, size_t len);
 
 /* Like paxshm_register(), but waits in the queue while the name is taken. With an address the process is ready at
@@ -884,7 +898,8 @@ int paxshm_register_wait(paxshm_session *s, const void *key, size_t len, const c
 
 /* Undoes paxshm_register().
  *   -ESRCH   this session did not register the name
- *   -ESTALE  the name was lost earlier (PAXSHM_EVENT_LOST); the session can now register it again */
+ *   -ESTALE  the name was lost earlier (PAXSHM_EVENT_LOST); the session can now register it again
+ * After -ENETUNREACH the name is released too, and the cluster learns of it later. */
 int paxshm_unregister(paxshm_session *s, const void *key, size_t len);
 
 /* Marks the caller's name as ready and publishes `address`, atomically. The address is any text without control
@@ -893,7 +908,8 @@ int paxshm_unregister(paxshm_session *s, const void *key, size_t len);
  *   -ESRCH   the caller has no name
  *   -ESTALE  another program has the name now
  *   -EPERM   the name belongs to another user
- *   -ENOSPC  the storage for addresses is full */
+ *   -ENOSPC  the storage for addresses is full
+ * After -ECANCELED, -EINTR and -ENOTCONN the address may be published all the same. */
 int paxshm_publish(paxshm_session *s, const char *address);
 
 /* Like paxshm_publish() without an address. */
@@ -901,10 +917,12 @@ int paxshm_ready(paxshm_session *s);
 
 #define PAXSHM_STOP_NEXT 1u /* end only the running program: the next waiter takes over */
 
-/* Ends the program that has the name and all waiters for the name, and waits until the program has ended.
+/* Ends the program that has the name and all waiters for the name, and waits until the program has lost the
+ * name: it has ended, has unregistered, or its host was declared down.
  *   -ESRCH      no program runs under the name
  *   -EPERM      the program belongs to another user
- *   -ETIMEDOUT  the deadline passed */
+ *   -ETIMEDOUT  the deadline passed
+ * After -ETIMEDOUT, -ECANCELED, -EINTR and -ENOTCONN the program may be stopped all the same. */
 int paxshm_stop(paxshm_session *s, const void *key, size_t len, uint32_t flags, uint64_t deadline_ns);
 
 /* ---- names, for a supervisor: a program that runs another one under a name, as `paxctl run` does ---- */
@@ -927,7 +945,8 @@ struct paxshm_name_report {
  * and stores a token greater than all earlier ones in *ret_token (may be NULL). Pass that token to the program as
  * PAXSHM_NAME_TOKEN.
  *   -ESTALE     the name is not held
- *   -ESHUTDOWN  the name is being stopped */
+ *   -ESHUTDOWN  the name is being stopped
+ * After -ECANCELED, -EINTR and -ENOTCONN the report may be published all the same. */
 int paxshm_name_report(paxshm_lock_handle *l, const struct paxshm_name_report *report, uint64_t *ret_token);
 
 /* ---- names whose program is started on first use ---- */
@@ -967,7 +986,8 @@ int paxshm_name_init(struct paxshm_name *n, const void *key, size_t len, const s
  *   -EHOSTUNREACH  `placement` is no host of the cluster, or no starter of this user runs there
  *   -EPERM         another user holds that starter's name, or the links between the hosts are not encrypted
  *   -E2BIG         key, directory, argv and envp are too long for another host: about 4,000 bytes in all
- * Other errors: -ETIMEDOUT, -ECANCELED, -ENETUNREACH, and the errno with which the start failed. */
+ * Other errors: -ETIMEDOUT, -ECANCELED, -EINTR, -ENETUNREACH, and the errno with which the start failed. A start that
+ * has begun continues when the call ends early. */
 int paxshm_ensure(paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns, struct paxshm_who *ret_who);
 
 /* Like paxshm_ensure() for n names. Returns how many of their programs are running. */
@@ -979,8 +999,8 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
 /* ---- messages ----
  *
  * Any session of the cluster can send to any other. A message is delivered at most once, and messages from one thread
- * to one receiver arrive in order. A message waits in the receiver's mailbox until paxshm_recv() takes it, and is lost
- * if the receiver ends first.
+ * to one receiver arrive in order, except that one which "may have been delivered" (below) can arrive late. A message
+ * waits in the receiver's mailbox until paxshm_recv() takes it, and is lost if the receiver ends first.
  *
  * An address is "lock:KEY" (the process that holds this lock), "name:KEY" (the program that has this name) or
  * "pid:HOST/PID". A process receives messages from its first paxshm_recv() on, through the session of that call.
@@ -995,9 +1015,10 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
  *   -EPIPE        the receiver ended before it replied, or the connection to its host broke
  *   -ETIMEDOUT    no answer came by the deadline
  *   -ECANCELED    paxshm_cancel() was called
+ *   -EINTR        a signal was handled (PAXSHM_INTERRUPTIBLE)
+ *   -ENOTCONN     the session is over
  * Other errors:
  *   -EINVAL       the address is not valid
- *   -ENOTCONN     the session is over
  *   -ENOSPC       64 messages of this session are in flight
  *   -EACCES       the session is read-only (PAXSHM_LOOK)
  *   -ENOSYS       this host's agent does not support messages
@@ -1024,7 +1045,7 @@ struct paxshm_message {
 int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_t len);
 
 /* Like paxshm_send() for n messages, in batches of up to 64. Stops at the first error; *sent counts the messages
- * before that error. */
+ * before that error. If the error leaves delivery uncertain, later messages of that batch may have arrived too. */
 int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec *messages, size_t n, size_t *sent);
 
 /* Takes the next message for this session, and waits for one until the deadline. Errors: -ETIMEDOUT, -ECANCELED,

@@ -625,7 +625,7 @@ private:
 	std::vector<const char *> keys_;
 };
 
-// Like std::atomic<std::int64_t>. It exists from the first store() on, and gives no number twice.
+// Like std::atomic<std::int64_t>. It exists from the first store() on. A call that throws may take effect.
 class counter
 {
 public:

@@ -245,7 +245,7 @@ contains
     call finish(s, int(rc, c_int), 'set the counter', key, ierr, errmsg)
   end subroutine
 
-  ! Adds `by`, or 1, to a counter, and returns the number that it had before. No number is given twice.
+  ! Adds `by`, or 1, to a counter, and returns the number that it had before. A call that fails may have added.
   recursive subroutine paxshm_count(s, key, number, ierr, errmsg, by, timeout)
     type(paxshm_session), intent(in) :: s
     character(*), intent(in) :: key

@@ -135,5 +135,12 @@ prints '' value n 0 # this host keeps the lock, so the write itself waits
 pause STOP
 refuses 75 'timed out: .*may have been changed' value -w 0.2 n 1
 refuses 75 'timed out: no quorum' count -w 0.2 absent
+paxctl value n 2 >out 2>err &
+writer=$!
+is_writing() { paxctl ls | grep -q " $writer .* n$"; }
+until_true 'the writer has the lock' is_writing
+kill -KILL "$PAXCLUSTER_PID_1"
+wait $writer && fail 'a write without an agent succeeds'
+says 'a write whose agent ends' 'may have been changed'
 pause CONT
 exit $bad

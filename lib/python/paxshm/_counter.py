@@ -10,9 +10,9 @@ from ._records import Key
 
 
 class Counter:
-    """A number of 64 bits that all processes of the cluster know by its key. No number is drawn twice.
+    """A number of 64 bits that all processes of the cluster know by its key.
 
-    One process calls set(). Then next(counter), or a for loop, draws numbers in any process.
+    One process calls set(). Then next(counter), or a for loop, draws numbers in any process, and none twice.
     """
 
     def __init__(self, key: Key, timeout: Optional[float] = -1) -> None:

@@ -154,6 +154,10 @@ static int report_failure(const struct value_command *c, const struct outcome *o
 		print_error("paxctl: %s: this host lost the lock (see paxctl status)%s\n", c->key_text, doubt);
 		return EXIT_LOST;
 	}
+	if (o->written && (rc == PAXSHM_NO_QUORUM || rc == -ENOTCONN)) {
+		print_error("paxctl: %s: %s%s\n", c->key_text, error_text(rc), doubt);
+		return exit_status(rc);
+	}
 	return rc == -ENOSPC && o->written ? fail_for_value_room(c->s, c->key_text) : value_command_fail(c, rc);
 }
 
