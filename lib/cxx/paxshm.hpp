@@ -38,7 +38,7 @@ namespace paxshm
 class error : public std::system_error
 {
 public:
-	error(int rc, const std::string &line) : system_error(-rc, std::generic_category()), line_("paxshm: " + line)
+	error(int rc, const std::string &line) : system_error(-rc, std::generic_category()), line_(shown(line))
 	{
 	}
 
@@ -48,6 +48,23 @@ public:
 	}
 
 private:
+	// A key may have control characters, which a terminal would obey: those of ASCII, and C1 in UTF-8.
+	static std::string shown(const std::string &line)
+	{
+		std::string text = "paxshm: ";
+		auto is_c1 = [&](std::size_t i) { return line[i] == '\xc2' && (line[i + 1] & 0xe0) == 0x80; };
+
+		for (std::size_t i = 0; i < line.size(); i++) {
+			auto byte = static_cast<unsigned char>(line[i]);
+
+			if (byte < ' ' || byte == 0x7f || is_c1(i) || (i && is_c1(i - 1)))
+				text += { '\\', 'x', "0123456789abcdef"[byte / 16], "0123456789abcdef"[byte % 16] };
+			else
+				text += line[i];
+		}
+		return text;
+	}
+
 	std::runtime_error line_; // a string whose copy cannot throw
 };
 

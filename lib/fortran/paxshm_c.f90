@@ -387,6 +387,35 @@ contains
     call copy_bytes(from, int(c_strlen(from)), to)
   end subroutine
 
+  ! A key may have control characters, which a terminal would obey: those of ASCII, and C1 in UTF-8.
+  pure recursive function shown(line) result(text)
+    character(*), intent(in) :: line
+    character(*), parameter :: digits = '0123456789abcdef'
+    character(4 * len(line)) :: text
+    integer :: i, n, byte
+
+    text = ''
+    n = 0
+    do i = 1, len(line)
+      byte = modulo(ichar(line(i:i)), 256)
+      if (byte < 32 .or. byte == 127 .or. is_c1(line(i:)) .or. is_c1(line(max(i - 1, 1):))) then
+        text(n + 1:n + 4) = achar(92)//'x'//digits(byte / 16 + 1:byte / 16 + 1)// &
+                            digits(mod(byte, 16) + 1:mod(byte, 16) + 1)
+        n = n + 4
+      else
+        text(n + 1:n + 1) = line(i:i)
+        n = n + 1
+      end if
+    end do
+  end function
+
+  pure recursive logical function is_c1(text)
+    character(*), intent(in) :: text
+
+    is_c1 = .false.
+    if (len(text) > 1) is_c1 = modulo(ichar(text(1:1)), 256) == 194 .and. modulo(ichar(text(2:2)), 256) / 32 == 4
+  end function
+
   ! Passes an error to the caller, or stops the program if the caller did not ask for errors.
   recursive subroutine fail(rc, line, ierr, errmsg)
     integer(c_int), intent(in) :: rc
@@ -395,12 +424,12 @@ contains
     character(*), intent(inout), optional :: errmsg
 
     if (.not. present(ierr)) then
-      write (error_unit, '(2a)') 'paxshm: ', line
+      write (error_unit, '(2a)') 'paxshm: ', trim(shown(line))
       flush (error_unit)
       error stop 1
     end if
     ierr = rc
-    if (present(errmsg)) errmsg = 'paxshm: '//line
+    if (present(errmsg)) errmsg = 'paxshm: '//shown(line)
   end subroutine
 
   ! Ends a procedure that opens a session.

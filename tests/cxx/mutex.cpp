@@ -114,6 +114,7 @@ void errors_give_the_reason()
 	setenv("PAXSHM_SOCKET", "no-agent.sock", 1);
 	THROWS(ECONNREFUSED, "no-agent.sock", m.lock());
 	THROWS(ESTALE, "\"key\": not held", m.token());
+	THROWS(ESTALE, "\"/caf\xc3\xa9\\x1b\\x0a\\xc2\\x9b\"", paxshm::mutex("/caf\xc3\xa9\x1b\n\xc2\x9b").token());
 	THROWS(EINVAL, "empty", paxshm::mutex(""));
 	THROWS(EINVAL, "NUL", paxshm::mutex(std::string("a\0b", 3)));
 	THROWS(ENAMETOOLONG, "255 bytes", paxshm::mutex(std::string(256, 'k')));

@@ -53,6 +53,8 @@ contains
 
     call paxshm_lock(here, 'k', ierr, why)
     call failed(PAXSHM_EINVAL, 'not open', 'a session that is not open')
+    call paxshm_lock(here, '/a'//achar(27)//char(194)//char(155)//char(195)//char(169), ierr, why)
+    call failed(PAXSHM_EINVAL, '"/a\x1b\xc2\x9b'//char(195)//char(169)//'"', 'a key with control characters')
     call paxshm_open(here, ierr, why, socket='no-agent.sock')
     call failed(PAXSHM_ECONNREFUSED, 'no-agent.sock', 'no agent')
     call paxshm_open(here, ierr, why, cluster='other  ')

@@ -143,6 +143,10 @@ class Timeouts(TestCase):
                         lambda: paxshm.Lock(self.key, 1e6).acquire(blocking=False)):
             self.assertRaisesRegex(paxshm.Timeout, "not free: held by .* on host2", acquire)
 
+    def test_the_name_of_a_holder_cannot_harm_a_terminal(self):
+        self.assertEqual(str(paxshm.Process("host2", 7, "caf\xe9\x1b[2J\x9b\n", 1)),
+                         "caf\xe9\\x1b[2J\\x9b\\n (pid 7) on host2")
+
     def test_not_waiting_gets_a_free_lock_from_another_host(self):
         self.holding_peer().run("lock.release()")
         with paxshm.Lock(self.key, blocking=False):
