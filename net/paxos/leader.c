@@ -145,10 +145,11 @@ void paxos_take_office(struct paxos_stepping *s)
 		p->heard_ns[i] = 0;
 	for (unsigned i = 0; i < PAXOS_WINDOW_MAX; i++)
 		p->flight[i].slot = 0;
+	/* The heartbeat comes first, so the lease is there when LEADS is chosen and all hosts ask for theirs. */
+	beat(s, PAXOS_TO_ALL);
 	for (uint64_t slot = p->next_slot; slot <= last; slot++)
 		propose_found(s, slot);
 	propose_leads(s);
-	beat(s, PAXOS_TO_ALL);
 	p->beats = 1;
 	p->beaten_ns = s->now_ns;
 	p->heartbeat_at_ns = s->now_ns + p->config.heartbeat_ns;
@@ -216,6 +217,18 @@ bool paxos_has_lease(const struct paxos *p, uint64_t now_ns)
 	return p->role == PAXOS_LEADING && (now_ns < p->lease_until_ns || MUTANT(LEADER_IGNORES_LEASE));
 }
 
+/* A leader that has missed its own heartbeats stood still, and perhaps all hosts did. The voters may only now read
+ * its last heartbeats, and then help no other host for a lease. So it asks them again as soon as it has read what
+ * has arrived meanwhile. */
+static void lose_lease(struct paxos_stepping *s)
+{
+	struct paxos *p = s->p;
+
+	paxos_step_down(s);
+	if (s->now_ns >= p->heartbeat_at_ns + p->config.heartbeat_ns && !MUTANT(RESUMED_LEADER_WAITS))
+		paxos_ask_again_within(s, p->config.heartbeat_ns);
+}
+
 void paxos_leader_expire(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;
@@ -225,7 +238,7 @@ void paxos_leader_expire(struct paxos_stepping *s)
 	if (p->config.n_voters == 1) /* nobody else can be promised anything */
 		take_lease(p, s->now_ns);
 	else if (s->now_ns >= (p->lease_until_ns ? p->lease_until_ns : p->office_ns + p->config.leader_lease_ns))
-		paxos_step_down(s);
+		lose_lease(s);
 }
 
 /* To each voter that has not accepted; with one message when none has. */

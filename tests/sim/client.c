@@ -520,7 +520,7 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 			return;
 		}
 		t->key = 1 + (c->probed++ + c->host) % MIN(s->first_keys, PROBED);
-		t->flags = 0;
+		t->flags = s->leases.thawed_ns ? REQUEST_RETURN : 0;
 		t->sharing.wants = false;
 		begin_acquire(s, c, t);
 	} else if (liveness_shares(s, c->host)) {

@@ -18,6 +18,7 @@ enum { FAULT_RESET,
        FAULT_WISH,
        FAULT_OTHER_FILE,
        FAULT_LEAVE,
+       FAULT_MOVE,
        FAULT_WITHHOLD,
        FAULT_KILL,
        FAULT_STOP,
@@ -261,6 +262,7 @@ static uint64_t mean_of(const struct sim *s, uint8_t what)
 		[FAULT_WISH] = p->wish_ns,
 		[FAULT_OTHER_FILE] = p->other_file_ns,
 		[FAULT_LEAVE] = p->leave_ns,
+		[FAULT_MOVE] = p->move_ns,
 		[FAULT_WITHHOLD] = p->withhold_ns,
 		[FAULT_KILL] = p->kill_ns,
 		[FAULT_NONSENSE] = p->nonsense_ns,
@@ -373,6 +375,9 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		break;
 	case FAULT_LEAVE:
 		happen_leave(s);
+		break;
+	case FAULT_MOVE:
+		leases_move_leader(s);
 		break;
 	case FAULT_WITHHOLD:
 		happen_withhold(s);

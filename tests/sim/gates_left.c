@@ -179,7 +179,7 @@ void gates_check_asleep(struct sim *s, const struct host *h)
 {
 	struct gate_view v = gates_view(h);
 
-	if (host_clock(s, h) >= h->memory.tables->deadline_boot_ns || !sim_trusted(s) || h->scribbled)
+	if (!leases_may_grant(s, h) || !sim_trusted(s) || h->scribbled)
 		return;
 	for (struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
 		if (c->host != h->id || c->state != CLIENT_OPEN || c->nonsense || c->closing)

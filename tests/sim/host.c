@@ -248,6 +248,7 @@ static void mark_log_line(struct sim *s, const struct host *h, const char *text)
 		{ "event=relay.silent", MARK_RELAY_SILENT },
 		{ "event=relay.unreachable", MARK_RELAY_UNREACHABLE },
 		{ "event=feed.slowed", MARK_FEED_SLOWED },
+		{ "event=leader.moves", MARK_LEADER_MOVED },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(events); i++)
@@ -524,6 +525,15 @@ static bool tell_withhold(struct sim *s, struct host *h)
 	return step(s, h, &(struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = h->grants_paused });
 }
 
+/* As before a restart of the service. */
+static bool tell_hand_over(struct sim *s, struct host *h)
+{
+	if (!h->hands_over)
+		return true;
+	h->hands_over = false;
+	return step(s, h, &(struct agent_event){ .kind = AGENT_PAUSE });
+}
+
 /* Until nothing is left, or for as long as it may take. Another agent comes over fresh memory, and perhaps not before the lease of this one ends. */
 static void leave(struct sim *s, struct host *h)
 {
@@ -558,7 +568,7 @@ void host_run(struct sim *s, struct host *h)
 	if (h->inbox && !sim_healing(s) && sim_chance(s, 1, 100))
 		clients_cancel_now(s, h);
 	if (!tell_withhold(s, h) || (time_first && !tell_time(s, h)) || !handle_inbox(s, h) || (!time_first && !tell_time(s, h)) ||
-	    !step(s, h, &(struct agent_event){ .kind = AGENT_TURN }))
+	    !tell_hand_over(s, h) || !step(s, h, &(struct agent_event){ .kind = AGENT_TURN }))
 		return;
 	CHECK(s, ++h->restless < RESTLESS_MAX, "host %u has not slept for %u turns", h->id, h->restless);
 	if (h->leave_until) {

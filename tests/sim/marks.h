@@ -38,6 +38,9 @@
 	M(FORWARDER_DIED, 1, "voters killed with a hand-off on its way through them") \
 	M(FORWARDER_STALLED, 1, "voters stopped with a hand-off on its way through them") \
 	M(HOST_FROZEN, 1, "hosts that stood still, agent and programs") \
+	M(ALL_PAUSED, 1, "clusters that were paused as a whole") \
+	M(LEADER_MOVED, 1, "leaders that handed over") \
+	M(DOWN_DESPITE_MOVES, 1, "lost hosts declared down in time while the leader was moved") \
 	M(HOST_SUSPENDED, 1, "hosts suspended: the monotonic clock stood still") \
 	M(CLOCK_DRIFT, 1, "clocks that changed their rate within the bound") \
 	M(CLOCK_JUMP, 1, "clocks that jumped beyond the bound") \

@@ -160,6 +160,7 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 	      (unsigned long long)answer->token, (unsigned long long)named(s, t)->token);
 	named(s, t)->token = answer->token;
 	if (t->naming.step == NAMING_WAITS) {
+		leases_check_grant(s, h);
 		check_published(s, h, c, t, answer->token);
 		owned(s, c, t, answer);
 	} else {

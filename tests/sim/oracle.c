@@ -224,6 +224,7 @@ void oracle_host_down(struct sim *s, uint16_t host)
 
 	CHECK(s, !sim_trusted(s) || t->incarnation != s->reference.host[host].incarnation || host_clock(s, h) >= t->deadline_boot_ns,
 	      "host %u is declared down, and its lease has %lld us left", host, (long long)(t->deadline_boot_ns - host_clock(s, h)) / 1000);
+	leases_check_down(s, host);
 	sharing_host_down(s, host);
 	for (struct key *k = s->key + 1; k <= s->key + s->n_keys; k++) {
 		if (!k->owner || k->owner->host != host)
@@ -417,6 +418,7 @@ static void acquire_answered(struct sim *s, struct host *h, struct client *c, st
 {
 	switch (answer->result) {
 	case 0:
+		leases_check_grant(s, h);
 		if (t->sharing.wants)
 			sharing_granted(s, h, c, t, answer);
 		else
@@ -430,6 +432,7 @@ static void acquire_answered(struct sim *s, struct host *h, struct client *c, st
 		CHECK(s, c->gone || !h->memory.tables->quorum || h->deadline_before <= host_clock(s, h) || tables_names(h->memory.tables)->obstacle == OBSTACLE_BEHIND,
 		      "a call is answered with no quorum, and host %u has one", h->id);
 		CHECK(s, !liveness_settled(s, h), "a call is answered with no quorum, and host %u is of a healthy majority", h->id);
+		leases_check_refusal(s, h);
 		sim_mark(s, MARK_NO_QUORUM);
 		break;
 	case -ENOSPC:

@@ -236,13 +236,14 @@ static void plan_slow(struct sim *s)
 	p->nonsense_ns = 0;
 }
 
-/* Agents that are told to stop, or to give no locks. */
+/* Agents that are told to stop, to hand leadership over, or to give no locks. */
 static void plan_ends(struct sim *s)
 {
 	struct plan *p = &s->plan;
 
 	p->power_ns = sim_chance(s, 1, 3) ? ONE_OF(s, 500 * MS, 2 * SECOND, 4 * SECOND) : 0;
 	p->leave_ns = sim_chance(s, 1, 4) ? ONE_OF(s, 300 * MS, 1 * SECOND, 4 * SECOND) : 0;
+	p->move_ns = sim_chance(s, 1, 3) ? ONE_OF(s, 100 * MS, 500 * MS) : 0;
 	p->withhold_ns = sim_chance(s, 1, 6) ? ONE_OF(s, 50 * MS, 300 * MS, 2 * SECOND) : 0;
 }
 

@@ -38,7 +38,7 @@ struct plan {
 	/* mean time between faults of a kind; 0: never */
 	uint64_t partition_for_ns; /* how long they last, about; 0: anything */
 	uint64_t reset_ns, partition_ns, depose_ns, clog_ns, pause_ns, freeze_ns, slow_ns, crash_ns, lose_memory_ns;
-	uint64_t kill_ns, stop_ns, nonsense_ns, leave_ns, withhold_ns, power_ns, wish_ns;
+	uint64_t kill_ns, stop_ns, nonsense_ns, leave_ns, move_ns, withhold_ns, power_ns, wish_ns;
 	uint64_t disk_fails_ns, lose_disk_ns, old_disk_ns, other_file_ns, relay_fault_ns;
 	/* disks */
 	uint16_t founder;      /* --bootstrap stays in the unit of this voter; 0: of none */

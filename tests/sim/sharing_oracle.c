@@ -239,8 +239,6 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 		oracle_take_from_owner(s, k);
 	CHECK(s, !k->owner, "program %u of host %u is let in to share %s while program %u of host %u owns it", c->id,
 	      h->id, trace_key(k), k->owner->id, k->owner->host);
-	CHECK(s, oracle_is_new(h) || host_clock(s, h) < h->memory.tables->deadline_boot_ns,
-	      "host %u lets somebody share %s after its lease has ended", h->id, trace_key(k));
 	check_token(s, h, k, share, answer->token);
 	permits_granted(s, h, t, answer);
 	check_death(s, k, answer->flags & COMPLETION_DIED);
@@ -381,8 +379,7 @@ void sharing_check_asleep(struct sim *s, const struct host *h)
 {
 	struct left left = gates_left(h);
 
-	if (host_clock(s, h) >= h->memory.tables->deadline_boot_ns || !sim_trusted(s) || h->scribbled ||
-	    !life_goes_on(s, h, &left))
+	if (!leases_may_grant(s, h) || !sim_trusted(s) || h->scribbled || !life_goes_on(s, h, &left))
 		return;
 	for (uint32_t i = 1; i <= left.header->locks_high; i++)
 		if (left.lines[i].key_len && left.lines[i].state == HOST_LOCK_DELEGATED &&

@@ -27,6 +27,7 @@
  *   nonsense.c   programs that write nonsense into their rings
  *   faults.c     what goes wrong, and when
  *   liveness.c   a majority is healthy, all else is broken for good: whoever is healthy must go on
+ *   leases.c     all hosts are paused; the leader is moved while a host is lost
  *   oracle.c     what must hold after every step, by what programs are told
  *   tables.c     what must hold of the tables
  *   reads.c      and of what they show to programs of their host
@@ -54,6 +55,7 @@
 #include "tests/sim/deadlocks.h"
 #include "tests/sim/eras.h"
 #include "tests/sim/gates_left.h"
+#include "tests/sim/leases.h"
 #include "tests/sim/log.h"
 #include "tests/sim/marks.h"
 #include "tests/sim/names.h"
@@ -244,7 +246,8 @@ struct host {
 	uint64_t leave_until;  /* its keeper was told to stop: its agent leaves, and its memory goes; 0: it was not */
 	enum grants_paused grants_paused, withheld; /* what its agent is to be told, and was */
 	enum broken broken;
-	bool asleep; /* agent_may_sleep said so */
+	bool asleep;     /* agent_may_sleep said so */
+	bool hands_over; /* its agent is to be told to move leadership */
 	struct parcel *inbox, *inbox_last;
 	struct client *session[SIM_SLOTS + 1]; /* what the keeper holds */
 	uint64_t up[SIM_HOSTS + 1];            /* connection to each host, 0: down */
@@ -385,6 +388,7 @@ enum event_kind {
 	EVENT_CUT,
 	EVENT_HEAL,
 	EVENT_RESUME,
+	EVENT_FREEZE,
 	EVENT_WRITE,
 	EVENT_DISK,
 	EVENT_MESSAGE,
@@ -399,7 +403,16 @@ struct event {
 	uint64_t number;
 };
 
-enum stage { STAGE_FAULTS, STAGE_LIVENESS, STAGE_HEALING, STAGE_CLOSING, STAGE_PROBING, STAGE_LAST, STAGE_DONE };
+enum stage {
+	STAGE_FAULTS,
+	STAGE_LIVENESS,
+	STAGE_HEALING,
+	STAGE_CLOSING,
+	STAGE_PROBING,
+	STAGE_LAST,
+	STAGE_MOVING,
+	STAGE_DONE
+};
 
 #define SIM_WRITES 1024u
 
@@ -449,6 +462,7 @@ struct sim {
 	uint32_t next_write;
 	struct sim_names names;
 	struct sim_values values;
+	struct sim_leases leases;
 	struct sim_deadlocks deadlocks;
 	struct sim_mail *messaging;   /* NULL: none is sent */
 	unsigned char *shadow, *copy; /* undo_check.c */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue of events, and the course of one run: faults, healing, closing, probing, the end. */
+/* The queue of events, and the course of one run: faults, healing, closing, probing, moving, the end. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <unistd.h>
@@ -97,7 +97,7 @@ static struct event take_event(struct sim *s)
 
 static void enter(struct sim *s, enum stage stage)
 {
-	static const char *const names[] = { "faults", "liveness", "healing", "closing", "probing", "last", "done" };
+	static const char *const names[] = { "faults", "liveness", "healing", "closing", "probing", "last", "moving", "done" };
 
 	s->stage = stage;
 	s->stage_since_ns = s->now_ns;
@@ -202,6 +202,7 @@ static void stage_closing(struct sim *s)
 		enter(s, STAGE_PROBING);
 		for (uint16_t id = 1; id <= s->n_hosts; id++)
 			client_new(s, id, true);
+		leases_pause_all(s);
 		return;
 	}
 	close_all(s);
@@ -212,6 +213,8 @@ static void stage_closing(struct sim *s)
 
 static void stage_probing(struct sim *s)
 {
+	if (!leases_pause_is_over(s))
+		return;
 	if (all_closed(s)) {
 		enter(s, STAGE_LAST);
 		return;
@@ -226,7 +229,8 @@ static void stage_last(struct sim *s)
 	if (tables_empty(s, why, sizeof(why))) {
 		tables_same_everywhere(s);
 		tables_end(s);
-		enter(s, STAGE_DONE);
+		enter(s, STAGE_MOVING);
+		leases_lose_host(s);
 		return;
 	}
 	if (s->now_ns - s->stage_since_ns > LAST_LIMIT)
@@ -288,6 +292,10 @@ static void stage_look(struct sim *s)
 	case STAGE_LAST:
 		stage_last(s);
 		break;
+	case STAGE_MOVING:
+		if (leases_lost_host_is_down(s))
+			enter(s, STAGE_DONE);
+		break;
 	case STAGE_DONE:
 		break;
 	}
@@ -339,6 +347,9 @@ static void happen(struct sim *s, const struct event *e)
 			clock_resume(s, &s->host[e->a]);
 		else
 			sim_at(s, s->host[e->a].frozen_until, *e);
+		break;
+	case EVENT_FREEZE:
+		leases_freeze(s, &s->host[e->a], e->number);
 		break;
 	case EVENT_WRITE:
 		resource_arrived(s, &s->write[e->number]);

@@ -55,6 +55,7 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 		if (!snapshot_installing(a))
 			receive_index_answer(a, &r);
 		break;
+	case MSG_LEASES: receive_leases(a, e->from, &r); break;
 	case MSG_LEAD: receive_lead(a, e->from, &r); break;
 	case MSG_HANDOFF:
 	case MSG_HANDOFF_ROUTED:
@@ -120,6 +121,18 @@ static void check_quorum(struct agent *a)
 
 	if (obstacle_check(a) || lost)
 		cluster_no_quorum(a);
+}
+
+/* This agent was due to run, and did not: its job or its machine was suspended. The other hosts may have stood still
+ * with it, so that time says nothing about them. Leases end all the same. */
+static void discount_standstill(struct agent *a)
+{
+	uint64_t late_ns = a->now_ns > a->due_ns ? a->now_ns - a->due_ns : 0;
+
+	if (late_ns < a->config.leader_lease_ns || MUTANT(STANDSTILL_IS_SILENCE))
+		return;
+	quorum_discount(a, late_ns);
+	obstacle_discount(a, late_ns);
 }
 
 /* All events that were there have been handed in: requests of programs, a part of a snapshot. */
@@ -235,7 +248,9 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 	a->renews_until_ns = e->renews_until_ns;
 	atom_store_relaxed(&a->tables->clock_ns, agent_monotonic_ns(a, a->now_ns));
 	actions_begin(a);
-	if (!a->started && e->kind != AGENT_SESSION_MAP)
+	if (a->started)
+		discount_standstill(a);
+	else if (e->kind != AGENT_SESSION_MAP)
 		start(a);
 	if (a->started)
 		check_quorum(a); /* first: the event may grant what only a lease covers */
@@ -250,12 +265,15 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 		stamps_step_ends(a);
 	}
 	agent_commit(a);
+	uint64_t wake_at_ns = wake_at(a);
+
+	a->due_ns = MAX(wake_at_ns, a->now_ns);
 	bool cleans = !snapshot_installing(a) &&
 		      (session_ends_due(a) || a->state.header->invalidate_at || settle_round_goes_on(a));
 	return (struct agent_actions){
 		.at = a->actions.list,
 		.n = a->actions.count,
-		.wake_at_ns = wake_at(a),
+		.wake_at_ns = wake_at_ns,
 		.again = cleans || (!snapshot_installing(a) &&
 				    (a->sessions.more_requests || session_has_room(a) || settle_due(a))),
 		.tidies = cleans,

@@ -138,6 +138,7 @@ static uint64_t leads_ballot(const struct paxos_entry *entry)
 static void apply_slot(struct agent *a, const struct paxos_entry *entry)
 {
 	struct agreed *agreed = &a->tables->agreed;
+	uint64_t ballot_before = agreed->leads;
 
 	atom_change_begin(&a->tables->changing);
 	if (entry->kind == PAXOS_COMMANDS)
@@ -153,7 +154,7 @@ static void apply_slot(struct agent *a, const struct paxos_entry *entry)
 	PROBE1(applied, entry->slot);
 	feed_slot_applied(a, entry);
 	if (entry->kind == PAXOS_LEADS)
-		commands_leads_applied(a, entry->slot);
+		commands_leads_applied(a, entry->slot, ballot_before);
 }
 
 void apply_chosen(struct agent *a)

@@ -261,6 +261,7 @@ struct agent {
 	uint64_t suspended_ns;    /* how far CLOCK_MONOTONIC is behind it */
 	uint64_t clock_gap_ns;    /* between CLOCK_REALTIME and CLOCK_MONOTONIC */
 	uint64_t renews_until_ns; /* of the event, too */
+	uint64_t due_ns;          /* the last step asked for the next one by then: agent.c */
 	struct sessions sessions;
 	struct session_ends session_ends;
 	struct messaging messaging;

@@ -37,6 +37,7 @@ enum agent_frame_kind {
 	/* era: between voters: another state of your host was registered in this era */
 	MSG_STALE_ERA_FILE = 23,
 	MSG_HANDOFF_ROUTED, /* hops, to, from, and as MSG_HANDOFF: through the leader, where there is no link */
+	MSG_LEASES, /* ballot, then host, incarnation and time: to the voters: I lead no more; so much is left of each */
 	/* Messages of programs, each with hops, to, from: */
 	MSG_MESSAGE = 32,      /* call, address, message: put it into this mailbox */
 	MSG_MESSAGE_DELIVERED, /* call, error, receiver, and of a batch how many: done; or why not */

@@ -188,8 +188,8 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 			failures += gate_take_back(a, i, NEVER) != GATE_DONE;
 			continue;
 		}
-		if (!leases_valid(a))
-			return SETTLED; /* another host may hold it; a renewed lease settles all locks */
+		if (!leases_allow_grants(a))
+			return SETTLED; /* a renewed lease settles all locks */
 		switch (next_owner(a, i, word)) {
 		case NEXT_REQUEST: failures += !grant_oldest(a, i); break;
 		case NEXT_COUNT:

@@ -118,8 +118,8 @@ enum settled name_settle(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
-	if (!leases_valid(a))
-		return SETTLED; /* another host may have it; a renewed lease settles all */
+	if (!leases_allow_grants(a))
+		return SETTLED; /* a renewed lease settles all names */
 	if ((!l->shared_tokens || MUTANT(TWO_PROGRAMS_ONE_NAME)) && l->head && !published_another(a, i))
 		grant_oldest(a, i);
 	if (!l->sharers)

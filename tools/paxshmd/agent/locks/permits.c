@@ -168,7 +168,7 @@ enum settled permits_settle(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
-	if (l->state == HOST_LOCK_PERMITTED && (leases_valid(a) || !l->head))
+	if (l->state == HOST_LOCK_PERMITTED && (leases_allow_grants(a) || !l->head))
 		use_permit(a, i);
 	if (l->owed_from && release_owed(a, l) != SETTLED)
 		return SETTLE_WITH_ROOM;

@@ -89,7 +89,7 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 
 	delegation_note_remote_waiters(a, i);
 	agent_commit(a);
-	if (!leases_valid(a) && !MUTANT(SHARE_WITHOUT_LEASE))
+	if (!leases_allow_grants(a) && !MUTANT(SHARE_WITHOUT_LEASE))
 		return SETTLED; /* a renewed lease settles all locks */
 	for (unsigned n = 0; may_share(a, i) || oldest_tries_in_vain(a, i); n++) {
 		if (n == GROUP_REQUESTS) /* other locks have their turn */

@@ -91,13 +91,13 @@ void commands_forget_sent(struct agent *a)
 
 /* ---- this host leads ---- */
 
-void commands_leads_applied(struct agent *a, uint64_t slot)
+void commands_leads_applied(struct agent *a, uint64_t slot, uint64_t ballot_before)
 {
 	/* Only the LEADS entry of this ballot: one of an older ballot may have been proposed again before it. */
 	if (a->paxos.role == PAXOS_LEADING && slot == a->paxos.leads_slot) {
 		a->commands.leading = true;
 		proposals_begin(a);
-		leases_begin_leading(a);
+		leases_begin_leading(a, ballot_before);
 		levels_hosts_changed(a);
 		founding_leads(a);
 	}
@@ -106,6 +106,8 @@ void commands_leads_applied(struct agent *a, uint64_t slot)
 
 void commands_stop_leading(struct agent *a)
 {
+	if (a->commands.leading)
+		leases_stop_leading(a);
 	a->commands.leading = false;
 	proposals_drop(a);
 }

@@ -5,11 +5,16 @@
  * A host asks the leader to renew the lease of its registered incarnation. The leader does so only while its own lease
  * holds. It counts from the receipt of the request; the host counts from when it sent it, less what their clocks may
  * differ (net/paxos/drift.h): so the host's lease ends first. A leader that has not heard of an incarnation for a host
- * lease proposes that it is down, and never renews it again. A new leader waits for a whole host lease first, because
- * it does not know what its predecessor renewed. It then frees what the ended incarnation held, some rows per command.
+ * lease proposes that it is down, and never renews it again. It then frees what the ended incarnation held, some rows
+ * per command.
  *
- * When its lease ends, a host is suspended: it grants no lock until the lease is renewed. It keeps its delegations
- * until it is declared down.
+ * A new leader waits for a whole host lease first, unless its predecessor has told it what was left of each lease when
+ * it stopped renewing. That time needs no allowance for drift: a host's lease ends before the fastest clock has counted
+ * a host lease, and two clocks that count one after the other are no faster.
+ *
+ * A host grants no lock in the second half of its lease, which it reaches only when several renewals in a row have
+ * failed: the program would have to stop as soon as it had begun. When its lease ends, the host is suspended until the
+ * lease is renewed. It keeps its delegations until it is declared down.
  *
  * Source: Gray and Cheriton, "Leases" (1989), sections 2 and 5 (time and its drift).
  */
@@ -32,6 +37,11 @@ bool leases_valid(const struct agent *a)
 static uint64_t own_lease_ns(const struct agent *a)
 {
 	return paxos_less_drift(a->config.host_lease_ns, a->paxos.config.drift_ppm);
+}
+
+bool leases_allow_grants(const struct agent *a)
+{
+	return MUTANT(GRANT_ON_SHORT_LEASE) ? leases_valid(a) : a->now_ns + own_lease_ns(a) / 2 < a->leases.deadline_ns;
 }
 
 /* The longest lease that a former leader can have renewed, by our clock: a leader of 0.1.0 also serves the first build
@@ -74,18 +84,20 @@ void leases_voters_changed(struct agent *a)
 
 static void resume(struct agent *a)
 {
+	if (a->leases.fresh.stamp_ns) /* programs can read the tables only when that slot is applied */
+		send_feed_wanted(a);
 	if (a->leases.suspended)
 		agent_log(a, LOG_NOTICE, "event=resumed incarnation=%llu",
 			  (unsigned long long)a->state.header->incarnation);
 	a->leases.suspended = false;
 }
 
-/* True: it was not valid before. */
+/* True: the host may grant locks again. */
 static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 {
 	uint64_t from_ns = MUTANT(HOST_LEASE_FROM_ANSWER) ? a->now_ns : stamp_ns;
 	uint64_t until = alone(a) && !a->renews_until_ns ? NEVER : from_ns + own_lease_ns(a);
-	bool valid = leases_valid(a);
+	bool was_valid = leases_valid(a), was_granting = leases_allow_grants(a);
 
 	if (a->leases.renounced)
 		return false;
@@ -103,12 +115,9 @@ static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 		return false;
 	a->leases.deadline_ns = until;
 	publish_deadline(a);
-	if (valid || !leases_valid(a))
-		return false;
-	if (a->leases.fresh.stamp_ns) /* programs can read the tables only when that slot is applied */
-		send_feed_wanted(a);
-	resume(a);
-	return true;
+	if (!was_valid && leases_valid(a))
+		resume(a);
+	return !was_granting && leases_allow_grants(a);
 }
 
 void leases_publish_freshness(struct agent *a)
@@ -159,7 +168,7 @@ static bool ask(struct agent *a)
 		send_renew(a, leader);
 	}
 	a->leases.renew_at_ns =
-		a->now_ns + (leases_valid(a) ? renewal_ns(a) : MIN(renewal_ns(a), 4 * a->config.heartbeat_ns));
+		a->now_ns + (leases_allow_grants(a) ? renewal_ns(a) : MIN(renewal_ns(a), 4 * a->config.heartbeat_ns));
 	return resumed;
 }
 
@@ -170,9 +179,26 @@ void leases_renew_now(struct agent *a)
 
 /* ---- leader ---- */
 
-void leases_begin_leading(struct agent *a)
+static void forget_hosts(struct agent *a)
 {
 	memset(a->leases.hosts, 0, HOSTS_MAX * sizeof(*a->leases.hosts));
+	a->leases.passed_ballot = 0;
+}
+
+/* A leader renews only after its LEADS is chosen. So if the LEADS before ours is that of the ballot that passed the
+ * leases on, none was renewed since. They count from now, because no host could ask for a renewal meanwhile. */
+void leases_begin_leading(struct agent *a, uint64_t ballot_before)
+{
+	if (!a->leases.passed_ballot || (a->leases.passed_ballot != ballot_before && !MUTANT(LEASES_OF_ANY_LEADER)))
+		forget_hosts(a);
+	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++) {
+		if (!l->incarnation)
+			continue;
+		l->ends_ns = a->now_ns + l->left_ns;
+		l->renewed_ns = a->now_ns - (a->config.host_lease_ns - MIN(l->left_ns, a->config.host_lease_ns));
+		l->condemned = 0; /* a HOST_DOWN of that ballot is void from here on */
+	}
+	a->leases.passed_ballot = 0;
 	a->leases.look_at_ns = a->now_ns;
 	a->leases.sweep_host = 1;
 	a->leases.renew_at_ns = 0;
@@ -194,7 +220,7 @@ void leases_continue(struct agent *a)
 {
 	a->leases.renew_at_ns = a->leases.look_at_ns = 0;
 	if (MUTANT(FORGET_CONDEMNED))
-		leases_begin_leading(a);
+		forget_hosts(a);
 }
 
 static void end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)
@@ -225,17 +251,27 @@ static void count_from_now(const struct agent *a, struct host_lease *l, uint64_t
 	l->ends_ns = MAX(l->ends_ns, a->now_ns + lease_ns);
 }
 
-/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. One of an
- * earlier state of its own host ends like any other: a voter may lead before it is registered. */
+/* A voter may lead before it is registered. An incarnation of an earlier state of its host ends like any other. */
+static bool is_own(const struct agent *a, uint16_t host)
+{
+	return host == a->config.self && tables_host(a->tables, host)->nonce == a->state.header->nonce;
+}
+
+/* A leader that stood still has heard no host. Of several voters another one leads by now; an only voter still does. */
+static bool looks_late(const struct agent *a)
+{
+	return a->now_ns >= a->leases.look_at_ns + a->config.leader_lease_ns;
+}
+
+/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. */
 static void look_at_host(struct agent *a, uint16_t host, bool late)
 {
 	struct host_lease *l = &a->leases.hosts[host];
 	uint64_t alive = host_table_alive(a->tables, host);
-	bool is_own = host == a->config.self && tables_host(a->tables, host)->nonce == a->state.header->nonce;
 
 	if (!alive)
 		return;
-	if (l->incarnation != alive || is_own || late) {
+	if (l->incarnation != alive || is_own(a, host) || late) {
 		l->incarnation = alive;
 		count_from_now(a, l, MUTANT(NEW_LEADER_NO_WAIT) ? 0 : longest_lease_ns(a));
 	}
@@ -285,13 +321,62 @@ static void lead(struct agent *a)
 		sweep(a);
 	if (a->now_ns < a->leases.look_at_ns || !paxos_has_lease(&a->paxos, a->now_ns))
 		return;
-	/* A suspended leader has heard no host. Of several voters another one leads by now; an only voter still
-	 * does. */
-	bool late = a->now_ns - a->leases.look_at_ns >= a->config.leader_lease_ns;
+	bool late = looks_late(a);
 
 	a->leases.look_at_ns = a->now_ns + a->config.leader_lease_ns / LOOKS;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		look_at_host(a, host, late);
+}
+
+/* ---- from one leader to the next ---- */
+
+static void send_leases(struct agent *a)
+{
+	struct writer w = agent_frame_begin(a, MSG_LEASES);
+
+	put_u64(&w, a->leases.passed_ballot);
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		if (!a->leases.hosts[host].incarnation)
+			continue;
+		put_u16(&w, host);
+		put_u64(&w, a->leases.hosts[host].incarnation);
+		put_u64(&w, a->leases.hosts[host].left_ns);
+	}
+	agent_frame_send(a, PAXOS_TO_VOTERS, &w);
+}
+
+/* Any voter may lead next, this one included. A leader that could not renew up to now passes nothing on: the silence
+ * was its own, and its successor would declare living hosts down for it. */
+void leases_stop_leading(struct agent *a)
+{
+	if (a->now_ns >= a->paxos.lease_until_ns || looks_late(a) || a->grants_paused || MUTANT(LEASES_NEVER_PASSED))
+		return;
+	if (is_own(a, a->config.self))
+		count_from_now(a, &a->leases.hosts[a->config.self], a->config.host_lease_ns);
+	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++)
+		l->left_ns = l->ends_ns > a->now_ns && !MUTANT(LEASES_PASSED_AS_ENDED) ? l->ends_ns - a->now_ns : 0;
+	a->leases.passed_ballot = a->tables->agreed.leads;
+	send_leases(a);
+}
+
+void receive_leases(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t ballot = get_u64(r);
+
+	if (a->commands.leading || paxos_ballot_host(ballot) != from || ballot <= a->leases.passed_ballot)
+		return;
+	forget_hosts(a);
+	while (r->ok && reader_left(r)) {
+		uint16_t host = get_u16(r);
+		uint64_t incarnation = get_u64(r), left_ns = get_u64(r);
+
+		if (host >= HOSTS_MAX)
+			return;
+		left_ns = MIN(left_ns, longest_lease_ns(a));
+		a->leases.hosts[host] = (struct host_lease){ .incarnation = incarnation, .left_ns = left_ns };
+	}
+	if (reader_done(r))
+		a->leases.passed_ballot = ballot;
 }
 
 /* ---- frames ---- */
@@ -377,7 +462,7 @@ static void suspend_if_over(struct agent *a)
 
 bool leases_tick(struct agent *a)
 {
-	uint64_t early = leases_valid(a) ? renewal_ns(a) / EARLY : 0;
+	uint64_t early = leases_allow_grants(a) ? renewal_ns(a) / EARLY : 0;
 	bool resumed = false;
 
 	if (a->commands.leading && !snapshot_installing(a))

@@ -16,6 +16,11 @@ void obstacle_id_in_use(struct agent *a)
 	a->obstacles.id_in_use_until_ns = a->now_ns + ID_IN_USE_NS;
 }
 
+void obstacle_discount(struct agent *a, uint64_t ns)
+{
+	a->obstacles.served_ns += a->obstacles.served_ns ? ns : 0;
+}
+
 static uint64_t stalled_ns(const struct agent *a)
 {
 	return a->now_ns - a->obstacles.served_ns;

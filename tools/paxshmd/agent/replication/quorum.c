@@ -7,7 +7,7 @@
  *
  * The log says so when no leader has come for SILENT_LEASES leader leases (a change of leader takes about two), or when
  * none has renewed this host's lease for half of it. Grants and reads stay valid until that lease ends, so waiting
- * calls are answered only then.
+ * calls are answered only then. Time in which this agent itself stood still does not count.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "shm/gate/lease_check.h"
@@ -62,6 +62,12 @@ void quorum_heard(struct agent *a, uint64_t at_ns)
 {
 	a->quorum.last_heard_ns = MAX(a->quorum.last_heard_ns, at_ns);
 	a->quorum.ever_heard = true;
+}
+
+void quorum_discount(struct agent *a, uint64_t ns)
+{
+	a->quorum.last_heard_ns += a->quorum.none ? 0 : ns;
+	a->quorum.leaderless_ns += a->quorum.leaderless_ns ? ns : 0;
 }
 
 /* For a host with a lease, its renewals count; for one without, the leader's heartbeats. */

@@ -208,7 +208,7 @@ bool commands_flush(struct agent *a);
 void commands_begin_incarnation(struct agent *a); /* registers it with the next tick */
 void commands_end_incarnation(struct agent *a);   /* its commands are void */
 void commands_tick(struct agent *a);
-void commands_leads_applied(struct agent *a, uint64_t slot);
+void commands_leads_applied(struct agent *a, uint64_t slot, uint64_t ballot_before);
 void commands_stop_leading(struct agent *a);
 uint64_t commands_wake_at(const struct agent *a);
 
@@ -222,6 +222,7 @@ struct host_lease {
 	uint64_t incarnation, renewed_ns;
 	uint64_t ends_ns;   /* by our clock: not declared down before this */
 	uint64_t condemned; /* an incarnation that was proposed to be down: never renewed again */
+	uint64_t left_ns;   /* of the lease, when the leader of `passed_ballot` stopped renewing */
 };
 
 struct leases {
@@ -235,14 +236,16 @@ struct leases {
 
 	/* leading */
 	struct host_lease *hosts; /* [host] */
-	uint64_t look_at_ns;      /* when to look for silent hosts */
-	uint16_t sweep_host;      /* hosts below it have no entries left to clean up; 0: no host has */
+	uint64_t passed_ballot; /* not leading: `hosts` are as the leader of this ballot left them; 0: they are void */
+	uint64_t look_at_ns;    /* when to look for silent hosts */
+	uint16_t sweep_host;    /* hosts below it have no entries left to clean up; 0: no host has */
 	uint64_t sweep_again_ns;
 };
 
-bool leases_valid(const struct agent *a); /* no other host can have been granted what is delegated to this one */
+bool leases_valid(const struct agent *a);        /* no other host can have been granted what is delegated to this one */
+bool leases_allow_grants(const struct agent *a); /* and that will last long enough for a program to use a lock */
 
-/* These two return true when a suspended host may grant locks again: its waiters have to be served. */
+/* These two return true when this host may grant locks again: its waiters have to be served. */
 bool receive_renewed(struct agent *a, struct reader *r);
 bool leases_tick(struct agent *a);
 uint64_t leases_wake_at(const struct agent *a);
@@ -261,7 +264,9 @@ void leases_continue(struct agent *a); /* after leases_pause() */
 /* leading */
 void receive_renew(struct agent *a, uint16_t from, struct reader *r);
 void receive_left(struct agent *a, uint16_t from, struct reader *r);
-void leases_begin_leading(struct agent *a);
+void leases_begin_leading(struct agent *a, uint64_t ballot_before); /* of the LEADS before its own */
+void leases_stop_leading(struct agent *a);                          /* when it has stopped renewing for good */
+void receive_leases(struct agent *a, uint16_t from, struct reader *r);
 void leases_host_changed(struct agent *a); /* an incarnation of some host has begun or ended */
 void leases_swept(struct agent *a);
 
@@ -275,6 +280,7 @@ struct quorum {
 
 void quorum_begin(struct agent *a, uint64_t last_heard_ns);
 void quorum_heard(struct agent *a, uint64_t at_ns); /* a leader with a majority answered what was sent then */
+void quorum_discount(struct agent *a, uint64_t ns); /* this agent has just stood still for so long */
 bool quorum_check(struct agent *a);                 /* true: it was lost: cluster_no_quorum() */
 uint64_t quorum_wake_at(const struct agent *a);
 
@@ -292,6 +298,7 @@ struct obstacles {
 };
 
 void obstacle_id_in_use(struct agent *a);
+void obstacle_discount(struct agent *a, uint64_t ns); /* as quorum_discount() */
 bool obstacle_check(struct agent *a); /* true: more requests are refused than before: cluster_no_quorum() */
 bool obstacle_refuses(const struct agent *a, uint32_t flags); /* of a request; also for the lack of a quorum */
 bool obstacle_lasts(const struct agent *a); /* this host has not served for longer than an election takes */

@@ -1,40 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Until when a host may trust its delegations; as leader, which hosts are alive. */
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/leases_rig.h"
 #include "tools/paxshmd/agent/core/frames.h"
-
-#define LEASE_MS (host_lease_ns / NS_PER_MS)
 
 /* As in tools/paxshmd/agent/internal.h: the words that these tests say themselves. */
 enum { RENEW = 6,
        RENEWED = 7,
        INDEXED = 9 };
-
-/* By what clocks may differ that somebody sets right. */
-static uint32_t drift(void)
-{
-	return drift_bound(hosts[1].config.drift_ppm);
-}
-
-/* How much of a lease its host trusts. */
-static uint64_t trusted(void)
-{
-	return paxos_less_drift(host_lease_ns, drift());
-}
-
-static struct tables *tables(uint16_t host)
-{
-	return hosts[host].memory.tables;
-}
-
-static uint16_t other_than(uint16_t a, uint16_t b)
-{
-	uint16_t i = 1;
-
-	while (i == a || i == b)
-		i++;
-	return i;
-}
 
 /* Two numbers that follow a word, as an agent says them; the third may be left out (0). */
 static void say(uint16_t to, uint16_t from, uint8_t word, uint64_t x, uint64_t y, uint64_t z)
@@ -51,19 +23,6 @@ static void say(uint16_t to, uint16_t from, uint8_t word, uint64_t x, uint64_t y
 
 	cr_assert_gt(n, 0);
 	step(&hosts[to], (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)n });
-}
-
-/* Its process is gone, or stands still; nobody else hears of that. */
-static void freeze(uint16_t host)
-{
-	hosts[host].up = false;
-}
-
-static void thaw(uint16_t host)
-{
-	hosts[host].up = true;
-	link_all(&hosts[host]);
-	settle();
 }
 
 static void lose_links(uint16_t host)
@@ -100,36 +59,6 @@ static void begin_anew(uint16_t host, uint64_t heir_of)
 	settle();
 }
 
-static void want(uint16_t host, uint32_t slot, const char *key)
-{
-	request(&hosts[host], slot, wish(REQUEST_ACQUIRE, 1, key, 0));
-	settle();
-}
-
-/* Milliseconds until there is an answer. */
-static uint64_t passes_until_granted(uint16_t host, uint32_t slot, uint64_t at_most)
-{
-	struct ring_completion c;
-
-	for (uint64_t ms = 0; ms <= at_most; ms += 5) {
-		if (answered(&hosts[host], slot, &c)) {
-			cr_assert_eq(c.result, 0);
-			return ms;
-		}
-		pass(5);
-	}
-	cr_assert_fail("no grant within %llu ms", (unsigned long long)at_most);
-	return at_most;
-}
-
-static bool released(uint16_t host, uint32_t slot, const struct ring_completion *c)
-{
-	bool mine = let_go(&hosts[host], slot, c);
-
-	settle();
-	return mine;
-}
-
 Test(leases, a_suspended_host_grants_nothing_and_goes_on_when_it_is_renewed)
 {
 	ready(3, 64);
@@ -152,6 +81,25 @@ Test(leases, a_suspended_host_grants_nothing_and_goes_on_when_it_is_renewed)
 	cr_assert_eq(tables(1)->incarnation, life, "nobody declared it down");
 	cr_assert_gt(tables(1)->deadline_boot_ns, now_ns);
 	cr_assert_eq(tables(1)->quorum, 1);
+}
+
+Test(leases, a_waiter_is_not_granted_a_lock_in_the_second_half_of_the_lease)
+{
+	ready(3, 64);
+	uint32_t a = open_session(&hosts[1], 41), b = open_session(&hosts[1], 42);
+	struct ring_completion owner = acquire(&hosts[1], a, PATH), c;
+
+	want(1, b, PATH);
+	freeze(2);
+	freeze(3);
+	pass(LEASE_MS * 6 / 10);
+	cr_assert(released(1, a, &owner));
+	cr_assert_gt(tables(1)->deadline_boot_ns, now_ns);
+	cr_assert_not(answered(&hosts[1], b, &c));
+	thaw(2);
+	thaw(3);
+	passes_until_granted(1, b, LEASE_MS);
+	cr_assert_gt(tables(1)->deadline_boot_ns, now_ns + trusted() / 2);
 }
 
 Test(leases, a_silent_host_is_declared_down_and_its_locks_pass_on)

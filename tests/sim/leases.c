@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What must hold of the leases of hosts, beside safety (oracle.c): no program gets a lock that it must give up at once,
+ * a pause of the whole cluster costs nothing, and a planned change of the leader adds nothing to a lost host's lease.
+ */
+#include "tests/sim/sim.h"
+
+#define MOVES 4u /* of the leader, in a host lease */
+
+/* ---- grants ---- */
+
+bool leases_may_grant(const struct sim *s, const struct host *h)
+{
+	uint64_t trusted_ns = paxos_less_drift(s->plan.host_lease_ns, drift_bound(s->plan.told_ppm));
+
+	return host_clock(s, h) + trusted_ns / 2 < h->memory.tables->deadline_boot_ns;
+}
+
+/* A successor shows what its predecessor granted: the library looks at the lease. */
+void leases_check_grant(struct sim *s, const struct host *h)
+{
+	CHECK(s, oracle_is_new(h) || leases_may_grant(s, h),
+	      "host %u grants a lock, a permit or a name, and less than half of its lease is left", h->id);
+}
+
+/* Elections succeed at the first attempt, and no host needs long for a renewal. */
+static bool is_calm(const struct sim *s)
+{
+	for (uint16_t id = 1; id <= s->n_hosts; id++)
+		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]))
+			return false;
+	return s->plan.latency_ns < MS && sim_trusted(s) && sim_leader(s);
+}
+
+/* ---- all hosts are paused, as when a scheduler suspends a job ---- */
+
+void leases_pause_all(struct sim *s)
+{
+	if (!is_calm(s) || sim_chance(s, 1, 4))
+		return;
+	uint64_t lease_ns = s->plan.host_lease_ns, skew_ns = ONE_OF(s, 0, lease_ns / 20, lease_ns / 5);
+	uint64_t from_ns = s->now_ns + sim_pick(s, 0, 20 * s->plan.latency_ns);
+	uint64_t until_ns = from_ns + skew_ns + sim_pick(s, 0, ONE_OF(s, 1, 3) * lease_ns);
+
+	for (uint16_t id = 1; id <= s->n_hosts; id++)
+		sim_at(s, from_ns + sim_pick(s, 0, skew_ns),
+		       (struct event){ .kind = EVENT_FREEZE, .a = id, .number = until_ns + sim_pick(s, 0, skew_ns) });
+	s->leases.thawed_ns = until_ns + skew_ns;
+	sim_mark(s, MARK_ALL_PAUSED);
+}
+
+void leases_freeze(struct sim *s, struct host *h, uint64_t until_ns)
+{
+	trace(s, "host %u stands still until %.6f, with all others", h->id, (double)until_ns / 1e9);
+	h->frozen_until = h->paused_until = until_ns;
+}
+
+void leases_check_refusal(struct sim *s, const struct host *h)
+{
+	CHECK(s, !s->leases.thawed_ns, "all hosts were paused together, and host %u says that there is no quorum",
+	      h->id);
+}
+
+void leases_check_down(struct sim *s, uint16_t host)
+{
+	CHECK(s, !s->leases.thawed_ns, "all hosts were paused together, and host %u is declared down", host);
+}
+
+bool leases_pause_is_over(struct sim *s)
+{
+	uint64_t by_ns = s->leases.thawed_ns + 2 * s->plan.leader_lease_ns;
+
+	if (!s->leases.thawed_ns)
+		return true;
+	for (uint16_t id = 1; s->now_ns >= by_ns && id <= s->n_hosts; id++)
+		CHECK(s, leases_may_grant(s, &s->host[id]),
+		      "all hosts resumed %.3f s ago, and host %u has no new lease",
+		      (double)(s->now_ns - s->leases.thawed_ns) / 1e9, id);
+	if (s->now_ns < by_ns + 2 * s->plan.host_lease_ns) /* a leader may yet declare a host down for it */
+		return false;
+	s->leases.thawed_ns = 0;
+	return true;
+}
+
+/* ---- the leader is moved ---- */
+
+void leases_move_leader(struct sim *s)
+{
+	uint16_t leader = sim_leader(s);
+
+	if (!leader)
+		return;
+	s->host[leader].hands_over = true;
+	host_wake(s, &s->host[leader], 0);
+}
+
+/* Any host but the leader, if the others can still elect one. */
+void leases_lose_host(struct sim *s)
+{
+	uint16_t lost = (uint16_t)sim_pick(s, 1, s->n_hosts);
+	unsigned votes = 0;
+
+	if (!is_calm(s) || lost == sim_leader(s))
+		return;
+	for (uint16_t id = 1; id <= s->n_hosts; id++)
+		votes += id != lost && s->host[id].votes;
+	if (2 * votes <= agent_paxos(s->host[lost].agent)->config.n_voters || votes < 2)
+		return;
+	trace(s, "host %u stands still for good, and the leader is moved again and again", lost);
+	s->host[lost].paused_until = NEVER;
+	s->leases.lost = lost;
+	s->leases.lost_ns = s->now_ns;
+	s->leases.move_ns = s->now_ns + 2 * s->plan.leader_lease_ns; /* before that, the lost host could be chosen */
+}
+
+bool leases_lost_host_is_down(struct sim *s)
+{
+	struct sim_leases *l = &s->leases;
+
+	if (!l->lost)
+		return true;
+	if (!reference_alive(s, l->lost)) {
+		sim_mark(s, MARK_DOWN_DESPITE_MOVES);
+		return true;
+	}
+	CHECK(s, s->now_ns < l->lost_ns + sim_host_death_ns(s),
+	      "host %u was lost %.3f s ago, and moves of the leader keep it from being declared down", l->lost,
+	      (double)(s->now_ns - l->lost_ns) / 1e9);
+	if (s->now_ns >= l->move_ns) {
+		l->move_ns = s->now_ns + s->plan.host_lease_ns / MOVES;
+		leases_move_leader(s);
+	}
+	return false;
+}

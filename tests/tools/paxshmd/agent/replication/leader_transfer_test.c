@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a planned change of the leader means for the lease of a lost host. */
+#define HOSTS 4
+#include "tests/tools/paxshmd/leases_rig.h"
+#include "tools/paxshmd/agent/core/frames.h"
+
+static void move_leader(uint16_t from)
+{
+	step(&hosts[from], (struct agent_event){ .kind = AGENT_PAUSE });
+	pass(5);
+	cr_assert_neq(tables(from)->leader, 0);
+	cr_assert_neq(tables(from)->leader, from);
+}
+
+/* Host 4 has the lock and is lost; host 1 waits. Returns the waiter's session. */
+static uint32_t lose_the_holder(void)
+{
+	n_voters = 3;
+	ready(4, 64);
+	uint32_t waiter = open_session(&hosts[1], 42);
+
+	acquire(&hosts[4], open_session(&hosts[4], 41), PATH);
+	want(1, waiter, PATH);
+	freeze(4);
+	return waiter;
+}
+
+Test(leader_transfer, a_leader_that_hands_over_passes_on_what_is_left_of_each_lease)
+{
+	uint32_t waiter = lose_the_holder();
+	uint64_t asked = tables(4)->deadline_boot_ns - trusted();
+
+	for (unsigned i = 0; i < 3; i++) {
+		pass(LEASE_MS / 4);
+		move_leader(leader());
+	}
+	passes_until_granted(1, waiter, 2 * LEASE_MS);
+	cr_assert_geq(now_ns - asked, host_lease_ns);
+	cr_assert_leq(now_ns - asked, host_lease_ns + 100 * NS_PER_MS);
+}
+
+static struct frame *held_back; /* the first LEASES */
+
+static bool holds_back_leases(const struct frame *f)
+{
+	if (wire_type_of(f->bytes) != WIRE_AGENT || f->bytes[WIRE_HEADER] != MSG_LEASES)
+		return false;
+	if (!held_back) {
+		held_back = malloc(sizeof(*f) + f->len);
+		memcpy(held_back, f, sizeof(*f) + f->len);
+	}
+	return true;
+}
+
+/* To all voters but its sender; without so many of its last bytes. */
+static void deliver_held_back(size_t cut)
+{
+	unsigned char frame[256];
+	int n = wire_put_agent(frame, sizeof(frame), held_back->bytes + WIRE_HEADER,
+			       held_back->len - WIRE_HEADER - cut);
+
+	cr_assert_gt(n, 0);
+	for (uint16_t host = 1; host <= 3; host++)
+		if (host != held_back->from)
+			step(&hosts[host],
+			     (struct agent_event){
+				     .kind = AGENT_FRAME, .from = held_back->from, .bytes = frame, .len = (size_t)n });
+}
+
+/* So does a leader of 0.2.0, which sends none. */
+Test(leader_transfer, without_the_remaining_leases_the_next_leader_waits_a_whole_one)
+{
+	uint32_t waiter = lose_the_holder();
+	uint16_t from = leader();
+
+	pass(LEASE_MS * 3 / 4);
+	is_lost = holds_back_leases;
+	step(&hosts[from], (struct agent_event){ .kind = AGENT_PAUSE });
+	for (unsigned i = queue_first; i < queue_end; i++)
+		holds_back_leases(queue[i]);
+	deliver_held_back(1); /* a frame that is cut short counts as none */
+	pass(5);
+	cr_assert_neq(leader(), from);
+	cr_assert_geq(passes_until_granted(1, waiter, 2 * LEASE_MS), LEASE_MS);
+}
+
+Test(leader_transfer, remaining_leases_are_void_when_another_leader_has_renewed_since)
+{
+	uint32_t waiter = lose_the_holder();
+	uint16_t first = leader();
+
+	pass(LEASE_MS * 3 / 4);
+	is_lost = holds_back_leases;
+	move_leader(first);
+	thaw(4);
+	pass(LEASE_MS / 4);
+	freeze(4);
+	uint16_t second = leader();
+	uint64_t deadline = tables(4)->deadline_boot_ns;
+
+	deliver_held_back(0);
+	freeze(first); /* so that the third voter is next */
+	pass(200);
+	step(&hosts[second], (struct agent_event){ .kind = AGENT_PAUSE });
+	pass(5);
+	cr_assert_eq(tables(second)->leader, other_than(first, second));
+	thaw(first);
+	passes_until_granted(1, waiter, 2 * LEASE_MS);
+	cr_assert_geq(now_ns, deadline);
+}
