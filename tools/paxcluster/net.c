@@ -16,8 +16,10 @@
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
 #include "tools/paxcluster/process.h"
 
 #define FIRST_PORT 15000u
@@ -86,6 +88,30 @@ bool net_loopback_up(void)
 	return up;
 }
 
+/* Runs a program to its end; its output goes where ours goes (quiet: nowhere). True: exit status 0. */
+static bool run(char *const argv[], bool quiet)
+{
+	int status;
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		if (quiet) {
+			int null = open("/dev/null", O_RDWR);
+			dup2(null, 1);
+			dup2(null, 2);
+		}
+		execvp(argv[0], argv);
+		print_error("paxcluster: %s: %s\n", argv[0], strerror(errno));
+		_exit(127);
+	}
+	if (pid < 0)
+		return false;
+	while (waitpid(pid, &status, 0) < 0)
+		if (errno != EINTR)
+			return false;
+	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
 /* ip(8) with one line of words. */
 __attribute__((format(printf, 2, 3))) static bool ip(bool quiet, const char *format, ...)
 {
@@ -98,7 +124,7 @@ __attribute__((format(printf, 2, 3))) static bool ip(bool quiet, const char *for
 	va_end(args);
 	for (char *word = strtok_r(line, " ", &save); word && n < 23; word = strtok_r(NULL, " ", &save))
 		argv[n++] = word;
-	return process_run(argv, quiet);
+	return run(argv, quiet);
 }
 
 static bool netns_plug(const char *tag, unsigned i)

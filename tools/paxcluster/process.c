@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "lib/base/print.h"
 #include "lib/base/process_stat.h"
 
 struct process process_of_child(pid_t pid)
@@ -152,27 +151,4 @@ struct process process_load(const char *path)
 	if (file)
 		fclose(file);
 	return p;
-}
-
-bool process_run(char *const argv[], bool quiet)
-{
-	int status;
-	pid_t pid = fork();
-
-	if (pid == 0) {
-		if (quiet) {
-			int null = open("/dev/null", O_RDWR);
-			dup2(null, 1);
-			dup2(null, 2);
-		}
-		execvp(argv[0], argv);
-		print_error("paxcluster: %s: %s\n", argv[0], strerror(errno));
-		_exit(127);
-	}
-	if (pid < 0)
-		return false;
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return false;
-	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }

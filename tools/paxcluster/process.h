@@ -43,7 +43,4 @@ int file_close(FILE *file); /* the same, and closes it */
 int process_save(const struct process *p, const char *path);
 struct process process_load(const char *path);
 
-/* Runs a program to its end; its output goes where ours goes (quiet: nowhere). True: exit status 0. */
-bool process_run(char *const argv[], bool quiet);
-
 #endif
