@@ -8,6 +8,7 @@
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
+#include "shm/gate/arena.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/shown_process.h"
@@ -160,6 +161,8 @@ void session_events_handle_socket(struct reactor *r, uint32_t slot)
 	if (kinds & MESSAGE_INVALID) {
 		client_session_ban(r, slot, "invalid message on the program's socket");
 	} else if (kinds & MESSAGE_HANGUP) {
+		/* A library that could not use the session has left a close in the ring, which it cannot announce. */
+		(void)arena_announce(r->arena.at, r->tables, slot);
 		client_session_close_socket(r, slot);
 	} else if (more) {
 		/* A watch reports only what arrives after it began. */
