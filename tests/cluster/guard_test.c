@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ptrace.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -160,6 +161,71 @@ Test(guard, a_command_whose_paxctl_agent_and_keeper_are_stopped_ends_with_the_le
 Test(guard, a_job_that_is_stopped_altogether_ends_with_the_lease)
 {
 	ends_in_time(STOP_JOB | STOP_HOST);
+}
+
+/* A tracer keeps the guard from running, as a file system that hangs would. */
+Test(guard, a_command_whose_guard_hangs_ends_with_the_lease)
+{
+	struct process guard;
+
+	begin(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
+	unsigned n = rig_follower(0), other = rig_leader();
+	pid_t ctl = command(n, STUBBORN);
+
+	RIG_WAIT(has("runs") && has("child"));
+	cr_assert_eq(process_children(ctl, &guard, 1), 1);
+	if (ptrace(PTRACE_SEIZE, guard.pid, NULL, NULL) < 0)
+		cr_skip_test("this host lets nobody trace a process");
+	cr_assert_eq(ptrace(PTRACE_INTERRUPT, guard.pid, NULL, NULL), 0);
+	rig_unwatch(n);
+	signal_host(n, SIGSTOP);
+	check_next(command(other, NEXT));
+	signal_host(n, SIGCONT);
+	RIG_WAIT(waitpid(guard.pid, NULL, WNOHANG) < 0);
+	cr_assert_eq(rig_wait(ctl), W_EXITCODE(70, 0));
+	cr_assert(has("paxctl: k: the command was killed because its guard hung"));
+	rig_end();
+}
+
+Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
+{
+	struct process job[16];
+
+	begin(&(struct rig_plan){ .voters = 1 });
+	pid_t ctl = command(1, "setsid sleep 60 & echo runs; wait");
+
+	RIG_WAIT(has("runs"));
+	cr_assert_eq(family(ctl, job, ARRAY_LEN(job)), 4, "paxctl, its guard, the command and its child");
+	process_signal(&job[1], SIGKILL);
+	rig_wait(ctl);
+	cr_assert_not(process_alive(&job[3]));
+	rig_end();
+}
+
+/* ---- a lease that is nearly over ---- */
+
+Test(guard, no_command_starts_with_an_idle_lock_until_the_lease_is_renewed)
+{
+	char said[512];
+
+	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
+	unsigned n = rig_leader(), others[] = { n % 3 + 1, (n + 1) % 3 + 1 };
+
+	cr_assert_eq(rig_paxctl(said, n, "lock", "k", "--", "true"), 0, "%s", said);
+	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
+		rig_signal_agent(others[i], SIGSTOP);
+	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(2200), "the grace time and the margin");
+	cr_assert_eq(rig_paxctl(said, n, "lock", "-n", "k", "--", "true"), W_EXITCODE(75, 0), "%s", said);
+	cr_assert_eq(rig_paxctl(said, n, "lock", "-w", "0.1", "k", "--", "true"), W_EXITCODE(75, 0), "%s", said);
+	pid_t ctl = command(n, "echo runs");
+
+	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(0));
+	cr_assert_not(has("runs"));
+	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
+		rig_signal_agent(others[i], SIGCONT);
+	cr_assert_eq(rig_wait(ctl), 0);
+	cr_assert(has("runs"));
+	rig_end();
 }
 
 /* ---- nothing changes while the lease is renewed ---- */

@@ -92,6 +92,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	int status = guard_wait(guard, child, f);
 
+	locked_command_end(held);
 	while (foreground_signal(f))
 		;
 	return status;
@@ -149,6 +150,11 @@ static int run_locked(struct locked_command *held, struct children *c, struct fo
 	int rc = f->fd < 0 ? locked_command_check(held) : locked_command_release(held);
 	if (failed)
 		return failed;
+	if (held->guard.killed_in_pause) {
+		fprintf(stderr, "paxctl: %s: the lock was lost while the command was suspended, so it was killed\n",
+			held->key);
+		return EXIT_LOST;
+	}
 	if (rc == -ESTALE || held->lost) {
 		fprintf(stderr, "paxctl: %s: the lock was lost while the command ran\n", held->key);
 		return EXIT_LOST;
@@ -170,6 +176,7 @@ int command_lock(int argc, char **argv, struct common *common)
 	int status = 0;
 
 	lock_options_parse(&options, argc, argv, common);
+	foreground.key = options.key;
 	int rc = foreground_leave(&foreground);
 	if (rc < 0)
 		return fail("cannot fork", rc);

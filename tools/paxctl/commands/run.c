@@ -291,7 +291,7 @@ static bool outlasts_lease(struct run *r)
 		int rc = locked_command_check(h);
 
 		h->lost = rc != 0 && rc != -ENETUNREACH;
-		if (rc == 0 && h->until_ms > guard_now_ms() + h->guard.grace_ms) {
+		if (rc == 0 && h->lease.end_ms > guard_now_ms() + h->guard.grace_ms) {
 			r->reason = 0;
 			return true;
 		}
@@ -383,10 +383,10 @@ static int give_up(struct run *r)
 	}
 	if (!h->lost && !h->guard.told)
 		return r->status;
-	fprintf(stderr,
-		"paxctl: %s: the program was ended because the name was about to be lost: this host was cut off, or "
-		"paxshmd was restarted and lost its state\n",
-		h->key);
+	fprintf(stderr, "paxctl: %s: the program was ended because %s\n", h->key,
+		h->guard.killed_in_pause ? "this host's lease ended while the program was suspended"
+					 : "the name was about to be lost: this host was cut off, or paxshmd was "
+					   "restarted and lost its state");
 	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
 }
 
@@ -522,7 +522,7 @@ static void keep_words(struct lock_options *options, char *words[])
 int run_name(struct lock_options *options, const struct run_caller *caller, char *last_argument)
 {
 	struct run r = {
-		.foreground = { .apart = true, .closes = caller->tell },
+		.foreground = { .key = options->key, .apart = true, .closes = caller->tell },
 		.child = CHILD_NONE,
 		.caller = caller,
 		.tell = caller->tell,

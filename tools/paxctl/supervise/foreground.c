@@ -4,8 +4,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -16,18 +20,23 @@
 #include "lib/base/base.h"
 #include "lib/base/proc_pids.h"
 #include "lib/base/process_stat.h"
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
 #define LOOK_MS 10 /* how often the guard checks whether a foreground process that does not answer is stopped */
 #define FLUSH_LOOKS 50u
+#define HANG_MS 250u              /* for so long before it is due, the guard is watched */
+#define HANG_AFTER_PAUSE_MS 2000u /* all processes of the job want a core then */
 
 /* Messages of the guard. The foreground process answers BEGIN and FLUSH with 0. Its other messages are signals: for
  * the command or, if negative, those that the terminal has sent to the command itself. */
 enum {
 	BEGIN = 1, /* pass signals on */
 	WAIT,      /* pass none on: there is no command */
-	FLUSH
-}; /* report the pending signals */
+	FLUSH,     /* report the pending signals */
+	EARLIER,   /* `due_ms` has moved forward */
+};
 
 static bool say(int fd, int word)
 {
@@ -121,14 +130,57 @@ static bool has_children(void)
 	return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
+static uint64_t ms_until(uint64_t at_ms)
+{
+	return at_ms - MIN(at_ms, paxshm_deadline_ms(0) / NS_PER_MS);
+}
+
+/* For poll(): until guard_hangs() must be asked. */
+static int patience_ms(uint64_t due_ms)
+{
+	return !due_ms || due_ms == UINT64_MAX ? -1 : (int)MIN(ms_until(due_ms - MIN(due_ms, HANG_MS)), INT_MAX);
+}
+
+/* The guard is also overdue after a pause of the whole job. So it hangs only if it stays silent while this process
+ * runs. */
+static bool guard_hangs(const struct foreground *f, int fd)
+{
+	uint64_t due_ms = *f->due_ms, limit_ms = ms_until(due_ms) > HANG_MS / 2 ? HANG_MS : HANG_AFTER_PAUSE_MS;
+
+	if (patience_ms(due_ms) != 0)
+		return false;
+	for (uint64_t ms = 0; ms < limit_ms; ms += LOOK_MS)
+		if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, LOOK_MS) != 0 || *f->due_ms != due_ms)
+			return false;
+	return true;
+}
+
+static _Noreturn void end_without_guard(const struct foreground *f, pid_t guard, bool has_others)
+{
+	char key[ESCAPED_MAX];
+
+	if (!has_others)
+		process_tree_signal(SIGKILL); /* all at once: the lock may end with the guard */
+	kill(guard, SIGKILL);
+	waitpid(guard, NULL, 0);
+	if (!has_others)
+		process_tree_kill();
+	fprintf(stderr, "paxctl: %s: the command was killed because its guard hung at the end of this host's lease\n",
+		escape_key(f->key, strlen(f->key), key));
+	exit(EXIT_LOST);
+}
+
 static _Noreturn void foreground_main(const struct foreground *f, int fd, pid_t guard, bool has_others)
 {
 	int signals = -1, word, status = 0;
 
 	for (;;) {
 		struct pollfd fds[2] = { { .fd = fd, .events = POLLIN }, { .fd = signals, .events = POLLIN } };
+		int ready = poll(fds, 2, patience_ms(*f->due_ms));
 
-		if (poll(fds, 2, -1) < 0)
+		if (ready == 0 && guard_hangs(f, fd))
+			end_without_guard(f, guard, has_others);
+		if (ready <= 0)
 			continue;
 		if (!fds[0].revents) {
 			pass_signals(f, signals, fd);
@@ -141,7 +193,7 @@ static _Noreturn void foreground_main(const struct foreground *f, int fd, pid_t 
 	}
 	while (waitpid(guard, &status, 0) < 0 && errno == EINTR)
 		;
-	if (f->apart && !has_others) /* nobody is left unless the guard was killed */
+	if ((f->apart || *f->due_ms) && !has_others) /* nobody is left unless the guard was killed */
 		process_tree_kill();
 	exit_like(status);
 }
@@ -187,7 +239,8 @@ int foreground_leave(struct foreground *f)
 	sigset_t all;
 	int pair[2];
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0 ||
+	f->due_ms = mmap(NULL, sizeof(*f->due_ms), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (f->due_ms == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0 ||
 	    (f->apart && pipe2(f->life, O_CLOEXEC) < 0))
 		return -errno;
 	f->fd = pair[1];
@@ -198,9 +251,8 @@ int foreground_leave(struct foreground *f)
 	fflush(NULL);
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &f->mask); /* until the guard has its own process group */
-	bool has_others = f->apart && has_children();
-	if (f->apart)
-		process_tree_init();
+	bool has_others = has_children();
+	process_tree_init();
 	pid_t guard = fork();
 	int rc = guard < 0 ? -errno : 0;
 	if (guard != 0)
@@ -250,7 +302,7 @@ static void become_independent(const struct foreground *f)
 	setsid();
 }
 
-static bool is_stopped(const struct foreground *f)
+bool foreground_is_stopped(const struct foreground *f)
 {
 	struct process_stat st;
 
@@ -261,13 +313,14 @@ bool foreground_begin(struct foreground *f)
 {
 	f->asked = say(f->fd, BEGIN);
 	while (!answered(f, MSG_DONTWAIT)) {
-		if (is_stopped(f)) {
+		if (foreground_is_stopped(f)) {
 			say(f->fd, WAIT);
 			return false;
 		}
 		poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, LOOK_MS);
 	}
 	become_independent(f);
+	foreground_expect(f, UINT64_MAX);
 	return true;
 }
 
@@ -281,6 +334,17 @@ void foreground_rest(struct foreground *f)
 {
 	say(f->fd, WAIT);
 	depend_on(f);
+}
+
+/* The message only ends a poll(). A foreground process whose socket is full is about to wake anyway. */
+void foreground_expect(struct foreground *f, uint64_t due_ms)
+{
+	if (f->fd < 0)
+		return;
+	uint64_t before_ms = atomic_exchange(f->due_ms, due_ms);
+
+	if (due_ms && due_ms < (before_ms ? before_ms : UINT64_MAX))
+		(void)!send(f->fd, &(int){ EARLIER }, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 /* The foreground process has a descriptor of the same open file, so it stays open when the guard dies and the
@@ -338,7 +402,7 @@ void front_flush(struct foreground *f)
 				return;
 			note_signal(f, abs(word));
 		}
-		if (errno != EAGAIN || is_stopped(f))
+		if (errno != EAGAIN || foreground_is_stopped(f))
 			return;
 	}
 }

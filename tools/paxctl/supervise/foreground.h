@@ -14,7 +14,7 @@
  * A command that is `apart` (paxctl run) has a session of its own. Its foreground process gets the terminal's
  * signals for it, and Ctrl-Z stops the foreground process alone. If the guard is killed, the kernel kills the
  * command and its process group, and the foreground process ends what is left of its process tree, before it ends
- * itself.
+ * itself. It also ends the process tree of any command whose guard is killed, or misses its deadline.
  *
  * Used by: paxctl lock and paxctl run.
  */
@@ -28,16 +28,18 @@
 
 /* The guard's view of the foreground process. */
 struct foreground {
-	bool apart;  /* set by the caller, as is `closes` */
+	const char *key; /* for a message; set by the caller, as are `apart` and `closes` */
+	bool apart;
 	int closes;  /* a descriptor that is the guard's alone; 0: none */
 	int life[2]; /* apart: a pipe. Only the guard can write to it, so its end shows that the guard is dead */
 	int fd;      /* -1: the foreground process is dead */
 	pid_t pid;
-	pid_t proc_pid;   /* its number in /proc: proc_pids.h */
-	pid_t group;      /* 0: it began outside this PID namespace, so the command gets a session of its own */
-	sigset_t mask;    /* the foreground process's signal mask, which the command inherits */
-	bool asked;       /* BEGIN was sent and is not answered yet */
-	uint64_t signals; /* that the foreground process has reported so far: a bit each */
+	pid_t proc_pid;           /* its number in /proc: proc_pids.h */
+	pid_t group;              /* 0: it began outside this PID namespace, so the command gets a session of its own */
+	sigset_t mask;            /* the foreground process's signal mask, which the command inherits */
+	bool asked;               /* BEGIN was sent and is not answered yet */
+	_Atomic uint64_t *due_ms; /* shared by both processes: foreground_expect() */
+	uint64_t signals;         /* that the foreground process has reported so far: a bit each */
 };
 
 /* Forks the guard and returns 0 there. The caller becomes the foreground process, and returns only if it cannot fork
@@ -52,6 +54,10 @@ bool foreground_begin(struct foreground *f);
 void foreground_await(struct foreground *f);
 /* Undoes foreground_begin(): there is no command, and will be none until the next foreground_begin(). */
 void foreground_rest(struct foreground *f);
+/* From now on the foreground process kills guard and process tree at `due_ms` (as guard_now_ms()), unless this is
+ * called again before. UINT64_MAX: it kills the tree only if the guard dies. 0: no command is guarded. */
+void foreground_expect(struct foreground *f, uint64_t due_ms);
+bool foreground_is_stopped(const struct foreground *f);
 /* Apart: from now on the kernel kills this process group when the guard dies, even if the foreground process is
  * stopped. 0 or -errno. */
 int foreground_watch_group(const struct foreground *f, pid_t group);

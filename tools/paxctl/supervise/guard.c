@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
 #define LATE_MS 5        /* how long after the end of poll() a timer continues a stopped guard */
@@ -32,12 +33,15 @@ struct watch {
 	struct guard *g;
 	struct child *c;
 	struct foreground *f;
-	int signals, resume, last; /* a signalfd; timers for SIGCONT and SIGKILL to this process */
-	uint64_t end;              /* as last asked for */
-	uint64_t final_end;        /* the deadline that caused SIGTERM: a renewed lease does not change it */
-	uint64_t kill_at;          /* when the process tree gets SIGKILL */
+	int signals, resume; /* a signalfd; a timer for SIGCONT to this process */
+	uint64_t end;        /* as last asked for */
+	uint64_t final_end;  /* the deadline that caused SIGTERM: a renewed lease does not change it */
+	uint64_t kill_at;    /* when the process tree gets SIGKILL */
 	uint64_t kill_again_ms;
-	bool rest_ends; /* the command has ended, and the processes that it left were sent SIGTERM */
+	struct pause pause;
+	bool holds;
+	struct process_list held; /* what this process has stopped */
+	bool rest_ends;           /* the command has ended, and the processes that it left were sent SIGTERM */
 	bool reported_ending, warned;
 	pid_t shown; /* the process that was last given to continued(); 0: it has ended */
 	int status;
@@ -51,7 +55,7 @@ uint64_t guard_now_ms(void)
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
-/* ---- timers, which also act on a stopped process; system calls, as old C libraries have them in librt ---- */
+/* ---- a timer, which also acts on a stopped process; system calls, as old C libraries have them in librt ---- */
 
 static int timer_new(int sig)
 {
@@ -136,24 +140,38 @@ static void kill_by(struct watch *w, uint64_t at)
 	w->kill_at = MIN(w->kill_at, at);
 }
 
-static void pass_signals(struct watch *w)
+/* Those for the command wait while it is held or may have to be, because SIGCONT is among them. */
+static void take_signals(struct watch *w)
 {
 	struct signalfd_siginfo info;
 	int sig;
 
 	while (read(w->signals, &info, sizeof(info)) == sizeof(info))
 		; /* they only had to end poll() */
+	if (w->holds || pause_has_occurred(&w->pause, guard_now_ms()))
+		return;
 	while ((sig = foreground_signal(w->f)))
 		pass_on(w, sig);
 	if (w->f->fd < 0 && w->g->ends_with_foreground)
 		kill_by(w, guard_now_ms());
 }
 
+/* By a scheduler or a shell. The guard never continues such a job. */
+static bool job_is_stopped(const struct watch *w)
+{
+	return w->f->fd >= 0 && foreground_is_stopped(w->f) && process_tree_is_stopped();
+}
+
+static bool is_near(const struct watch *w, uint64_t now)
+{
+	return w->end != GUARD_NO_END && now + w->g->grace_ms >= w->end;
+}
+
 /* Sends SIGTERM to the command when the deadline is near or the name is being stopped. */
 static void terminate_if_due(struct watch *w, uint64_t now)
 {
 	struct guard *g = w->g;
-	bool near = w->end != GUARD_NO_END && now + g->grace_ms >= w->end;
+	bool near = is_near(w, now);
 
 	if (near) {
 		w->final_end = MIN(w->final_end, w->end);
@@ -162,16 +180,46 @@ static void terminate_if_due(struct watch *w, uint64_t now)
 	if (g->told || !(near || g->stopping))
 		return;
 	g->told = true;
+	g->killed_in_pause = now >= w->end && w->pause.excused_ms > w->end;
 	if (g->stopping)
 		kill_by(w, now + g->stop_grace_ms);
-	if (w->c->pid > 0) {
-		kill(w->c->pid, SIGTERM);
+	if (w->c->pid <= 0 || now >= w->end)
+		return;
+	kill(w->c->pid, SIGTERM);
+	if (!job_is_stopped(w))
 		kill(w->c->pid, SIGCONT); /* a stopped process does not handle SIGTERM */
-	}
 }
+
+/* ---- after a pause ---- */
+
+/* Whether the job has been continued. Its agent may be stopped as long as it has not. */
+static bool waits_for_lease(const struct watch *w)
+{
+	return w->holds && (w->f->fd >= 0 ? !foreground_is_stopped(w->f) : w->held.len > 0);
+}
+
+static bool must_hold(const struct watch *w, uint64_t now)
+{
+	if (!is_near(w, now) || w->g->is_final || w->final_end != GUARD_NO_END || pause_patience_is_over(&w->pause))
+		return false;
+	return w->holds || pause_excuses(&w->pause) || job_is_stopped(w);
+}
+
+static void hold_or_continue(struct watch *w, uint64_t now)
+{
+	w->holds = must_hold(w, now);
+	if (w->holds)
+		process_tree_hold(&w->held);
+	else if (now < MIN(w->end, w->kill_at))
+		process_tree_continue(&w->held);
+}
+
+/* ---- time ---- */
 
 static uint64_t next_look(const struct watch *w, uint64_t now)
 {
+	if (w->holds)
+		return now + (w->held.len ? PAUSE_HOLD_LOOK_MS : PAUSE_LOOK_MS);
 	if (w->final_end != GUARD_NO_END)
 		return w->final_end;
 	if (w->end != GUARD_NO_END)
@@ -182,12 +230,16 @@ static uint64_t next_look(const struct watch *w, uint64_t now)
 /* Ends the program when its time has come. Returns when to look again. */
 static uint64_t heed_time(struct watch *w)
 {
-	timer_in(w->resume, LATE_MS); /* this process may be stopped in here, too */
+	if (!w->holds)
+		timer_in(w->resume, LATE_MS); /* this process may be stopped in here, too */
 	w->end = w->g->must_end(w->g);
 	uint64_t now = guard_now_ms();
 	bool was_told = w->g->told;
 
-	terminate_if_due(w, now);
+	pause_look(&w->pause, now, w->end, waits_for_lease(w));
+	hold_or_continue(w, now);
+	if (!w->holds)
+		terminate_if_due(w, now);
 	if (w->g->told && !was_told && w->c->pid == 0)
 		return now; /* is_over() tells the processes that it left */
 	if (now < w->kill_at)
@@ -199,18 +251,21 @@ static uint64_t heed_time(struct watch *w)
 	return now + w->kill_again_ms / 2;
 }
 
+/* No timer runs while the tree is held. If a scheduler stops the job again, the guard then stays stopped, too, and does
+ * not continue the tree. */
 static void set_timers(const struct watch *w, uint64_t at)
 {
 	uint64_t now = guard_now_ms(), end = MIN(w->end, w->final_end);
+	bool is_safe = w->holds || end == GUARD_NO_END || w->pause.look_ms >= end; /* the tree is held, or killed */
 
-	timer_in(w->resume, at == GUARD_NO_END ? 0 : (at > now ? at - now : 0) + LATE_MS);
-	timer_in(w->last, end != GUARD_NO_END && now < end ? end - now + w->g->margin_ms + 1 : 0);
+	timer_in(w->resume, w->holds || at == GUARD_NO_END ? 0 : (at > now ? at - now : 0) + LATE_MS);
+	foreground_expect(w->f, is_safe ? GUARD_NO_END : end + w->g->margin_ms + 1);
 }
 
 static void sleep_until(const struct watch *w, uint64_t at)
 {
 	struct pollfd fds[] = { { .fd = w->signals, .events = POLLIN },
-				{ .fd = w->f->fd, .events = POLLIN },
+				{ .fd = w->holds ? -1 : w->f->fd, .events = POLLIN },
 				{ .fd = w->g->event_fd, .events = POLLIN } };
 	uint64_t now = guard_now_ms(), left = at > now ? at - now : 0, most = w->signals < 0 ? KILL_AGAIN_MS : INT_MAX;
 
@@ -293,7 +348,6 @@ int guard_wait(struct guard *g, struct child *c, struct foreground *f)
 		.c = c,
 		.f = f,
 		.resume = timer_new(SIGCONT),
-		.last = timer_new(SIGKILL),
 		.final_end = GUARD_NO_END,
 		.kill_at = GUARD_NO_END,
 		.kill_again_ms = KILL_AGAIN_MS,
@@ -309,14 +363,16 @@ int guard_wait(struct guard *g, struct child *c, struct foreground *f)
 		uint64_t at = heed_time(&w), now = guard_now_ms();
 
 		set_timers(&w, at);
+		at = pause_plan(&w.pause, at);
 		if (!report(&w, MIN(at, now + REPORT_MS)))
 			at = MIN(at, now + REPORT_AGAIN_MS);
 		sleep_until(&w, at);
-		pass_signals(&w);
+		take_signals(&w);
 	}
+	process_tree_continue(&w.held); /* those that run on without the lock */
+	foreground_expect(f, 0);
 	calm_down();
 	timer_free(w.resume);
-	timer_free(w.last);
 	if (w.signals >= 0)
 		close(w.signals);
 	return w.status;

@@ -7,8 +7,15 @@
  * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
  * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline.
  *
- * A batch system may stop the guard with the whole job: a timer continues it when the next look is due. If the guard
- * cannot run at the deadline, another timer kills it, and the kernel kills the command with it.
+ * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard holds
+ * the process tree still instead. It continues the tree when the deadline has moved, and kills it when the lock is lost.
+ *
+ *   running --near--> told --deadline--> killed
+ *     ^  `--near, after a pause--> held --lost, or no renewal--^
+ *     `----------renewed------------'
+ *
+ * If the guard is stopped, a timer continues it when the deadline is near. If it hangs, the foreground process kills it
+ * and the tree.
  *
  * Used by: paxctl lock and paxctl run.
  */
@@ -30,6 +37,7 @@ struct guard {
 	int event_fd;                 /* -1: none */
 	uint64_t look_ms;             /* without a deadline: when to ask again; 0: not before something happens */
 	uint64_t grace_ms, margin_ms; /* between SIGTERM and the deadline; how long killing may take after it */
+	bool is_final;                /* the lock is lost: the deadline will not move */
 	bool stopping;                /* the command is to end now, in stop_grace_ms */
 
 	/* For a command that is apart, has ended and has left processes; may be NULL. Both return by `until_ms`, and
@@ -41,6 +49,7 @@ struct guard {
 	uint64_t stop_grace_ms;
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
+	bool killed_in_pause; /* the same: it was killed without SIGTERM, because the deadline had passed in a pause */
 };
 
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */

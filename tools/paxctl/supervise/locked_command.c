@@ -11,8 +11,10 @@
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/output.h"
 #include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/supervise/pause.h"
 
-#define KILLING_MS 500u  /* how long before the end of the lease the command is killed; at most 1/20 of the lease */
+#define NAP_MS 10u       /* between two looks at a lease that is short */
+#define RENEWALS 8u      /* of a lease within its length */
 #define NO_LEASE_MS 750u /* how often a lease without end is read; at least 1/4 of the lease */
 
 /* ---- all of its locks ---- */
@@ -60,25 +62,19 @@ int locked_command_share(struct locked_command *h)
 
 /* ---- until when ---- */
 
-static void see_lease(struct locked_command *h)
+/* As lease_read(). */
+static int see_lease(struct locked_command *h)
 {
-	struct paxshm_status st = PAXSHM_INIT(st);
+	int rc = lease_read(h->s, &h->lease);
 
-	if (paxshm_status(h->s, 0, &st) < 0)
-		return; /* the session has ended: the end of the lease that was read last counts */
-	if (st.lease_until_ns == 0) {
-		h->lost = true; /* the host gave its lease up; other hosts wait until it would have ended */
-		return;
-	}
-	uint64_t lease_ms = st.host_lease_ns / 1000000, until_ms = st.lease_until_ns / 1000000,
-		 killing_ms = lease_ms / 20;
-	bool endless = st.lease_until_ns == UINT64_MAX; /* but the host may still give it up */
+	if (rc < 0)
+		return rc;
+	bool endless = h->lease.end_ms == GUARD_NO_END; /* but the host may still give it up */
 
-	killing_ms = MIN(killing_ms, KILLING_MS);
-	h->until_ms = endless ? GUARD_NO_END : until_ms > killing_ms ? until_ms - killing_ms : 0;
-	h->guard.look_ms = endless ? MAX(lease_ms / 4, NO_LEASE_MS) : 0;
-	h->guard.margin_ms = killing_ms;
-	h->guard.grace_ms = MIN(h->guard.grace_ms, lease_ms / 2); /* more than half is left of a renewed lease */
+	h->guard.look_ms = endless ? MAX(h->lease.length_ms / 4, NO_LEASE_MS) : 0;
+	h->guard.margin_ms = h->lease.margin_ms;
+	h->guard.grace_ms = lease_grace_ms(h->lease.length_ms, h->guard.grace_ms);
+	return 0;
 }
 
 /* The descriptor becomes readable when the lock may be lost, and stays so until all events are read. */
@@ -101,16 +97,41 @@ static void take_events(struct locked_command *h)
 static uint64_t must_end(struct guard *guard)
 {
 	struct locked_command *h = (struct locked_command *)guard;
-	uint64_t until_ms = h->until_ms;
+	uint64_t end_ms = h->lease.end_ms;
 
 	if (h->limits_output)
 		output_limit(STDOUT_FILENO);
 	take_events(h);
-	see_lease(h);
+	h->lost |= see_lease(h) == -ESTALE;
 	h->lost |= locked_command_check(h) == -ESTALE;
 	if (h->lost) /* a new lease of the host does not cover this lock */
-		h->until_ms = MIN(h->until_ms, until_ms);
-	return h->lost ? MIN(h->until_ms, guard_now_ms() + guard->grace_ms) : h->until_ms;
+		h->lease.end_ms = MIN(h->lease.end_ms, end_ms);
+	guard->is_final = h->lost;
+	return h->lost ? MIN(h->lease.end_ms, guard_now_ms() + guard->grace_ms) : h->lease.end_ms;
+}
+
+/* 0: a command can start, because the next renewal is due before the guard would send SIGTERM. -EAGAIN: not before the
+ * lease is renewed. -ESTALE: the lock is lost. */
+static int check_lease(struct locked_command *h)
+{
+	bool was_read = see_lease(h) == 0;
+	int rc = locked_command_check(h);
+
+	if (rc == -ESTALE)
+		return rc;
+	uint64_t needed_ms = h->guard.grace_ms + h->lease.length_ms / RENEWALS;
+
+	return rc == 0 && was_read && h->lease.end_ms > guard_now_ms() + needed_ms ? 0 : -EAGAIN;
+}
+
+/* Counts naps and reads no clock, so that another pause does not use up the time. */
+static bool outwait_pause(struct locked_command *h)
+{
+	int rc;
+
+	for (unsigned ms = 0; (rc = check_lease(h)) == -EAGAIN && ms < PAUSE_PATIENCE_MS; ms += NAP_MS)
+		usleep(NAP_MS * 1000);
+	return rc == 0;
 }
 
 void locked_command_init(struct locked_command *h, struct lock_options *options)
@@ -122,7 +143,7 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 			   .ends_with_foreground = options->ends_with_us },
 		.options = options,
 		.n_locks = 1 + options->n_also,
-		.until_ms = GUARD_NO_END,
+		.lease.end_ms = GUARD_NO_END,
 	};
 	h->guard.stop_grace_ms = options->grace_ms;
 	for (unsigned i = 0; i < h->n_locks; i++)
@@ -143,9 +164,14 @@ void locked_command_open(struct locked_command *h)
 bool locked_command_begin(struct locked_command *h)
 {
 	h->guard.event_fd = paxshm_fd(h->s);
-	see_lease(h); /* limits grace_ms to half of the lease */
-	h->lost |= locked_command_check(h) != 0;
+	h->lost = h->lost || !outwait_pause(h);
 	return !h->lost;
+}
+
+void locked_command_end(struct locked_command *h)
+{
+	if (!h->lost && !h->guard.told && locked_command_check(h) == -ENETUNREACH)
+		h->lost = !outwait_pause(h);
 }
 
 int locked_command_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms)
@@ -192,7 +218,7 @@ static int adopt_foreground(struct locked_command *h, const struct foreground *f
 	return rc;
 }
 
-int locked_command_acquire(struct locked_command *h, const struct foreground *f)
+static int acquire(struct locked_command *h, const struct foreground *f)
 {
 	struct wanted first = wanted(h, 0);
 
@@ -209,6 +235,36 @@ int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 	for (unsigned i = 0; rc && i < h->n_locks; i++)
 		if (h->grants[i].flags)
 			set_subject(h, i);
+	return rc;
+}
+
+/* A host gives its processes an idle lock until its lease has ended. The wait for the renewal ends as that for the lock
+ * would. */
+static int await_lease(struct locked_command *h)
+{
+	const struct paxshm_acquire *how = &h->options->how;
+	bool gives_up = how->flags & PAXSHM_NOWAIT || how->no_quorum != PAXSHM_RETRY;
+	int rc;
+
+	for (uint64_t ms = 0; (rc = check_lease(h)) == -EAGAIN; ms += NAP_MS) {
+		if (how->deadline_ns && paxshm_deadline_ms(0) >= how->deadline_ns)
+			return -ETIMEDOUT;
+		if (gives_up && (ms > h->lease.length_ms / RENEWALS || host_is_cut_off(h->s, true)))
+			return PAXSHM_NO_QUORUM;
+		usleep(NAP_MS * 1000);
+	}
+	return rc;
+}
+
+int locked_command_acquire(struct locked_command *h, const struct foreground *f)
+{
+	int rc;
+
+	while ((rc = acquire(h, f)) == 0 && (rc = await_lease(h)) != 0) {
+		(void)locked_command_release(h);
+		if (rc != -ESTALE)
+			break;
+	}
 	return rc;
 }
 

@@ -13,6 +13,7 @@
 
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/lock_options.h"
 
 struct locked_command {
@@ -25,7 +26,7 @@ struct locked_command {
 	unsigned subject;                      /* the lock that messages are about: the one that was refused or lost */
 	const char *key;                       /* its element of `keys` */
 	char keys[LOCK_KEYS_MAX][ESCAPED_MAX]; /* copies, because the guard overwrites its command line */
-	uint64_t until_ms;                     /* end of the host's lease, as last read, less the time for killing */
+	struct lease lease;                    /* as last read */
 	bool lost, shows_foreground;
 	bool stopped_for_next; /* guard.stopping: only this program, not all who wait for the name */
 	bool limits_output;    /* of the command: standard output is a file of output_open() */
@@ -35,8 +36,8 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 /* Opens its session, or says why not and ends the process, and the foreground process with it. */
 void locked_command_open(struct locked_command *h);
 
-/* Waits for it, as the options say. Lists of waiters show the foreground process, which the user started, and not
- * this process. Returns what the library returns. */
+/* Waits for it as the options say, and for a lease that leaves a command time to run. Lists of waiters show the
+ * foreground process, which the user started, and not this process. Returns what the library returns. */
 int locked_command_acquire(struct locked_command *h, const struct foreground *f);
 /* Says why locked_command_acquire() returned `rc`, and answers the exit status. */
 int locked_command_refused(struct locked_command *h, int rc);
@@ -54,7 +55,11 @@ int locked_command_adopt(struct locked_command *h, int pidfd);
  * end the program in time. */
 int locked_command_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms);
 
-/* Before a command may run: false if the lock is lost already. From here on guard_wait() may be called. */
+/* Before a command may run; waits if the lease is short. False: the lock is lost already, or the lease is not renewed.
+ * From here on guard_wait() may be called. */
 bool locked_command_begin(struct locked_command *h);
+/* After a command has ended by itself. If that was right after a pause, waits until it is known whether the lock was
+ * held to the end. */
+void locked_command_end(struct locked_command *h);
 
 #endif

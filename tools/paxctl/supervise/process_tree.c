@@ -92,64 +92,151 @@ static void visit_children(pid_t parent, visit_fn *visit, void *context)
 		visit_found(parent, visit, context);
 }
 
-/* ---- signals ---- */
+/* ---- lists of processes ---- */
 
-struct recipients {
-	pid_t *pids;
-	size_t len, capacity;
-	int sig;
+/* False: there is no memory. */
+static bool list_add(struct process_list *list, pid_t pid)
+{
+	if (list->len == list->capacity) {
+		size_t capacity = 2 * list->capacity + 64;
+		pid_t *pids = realloc(list->pids, capacity * sizeof(*pids));
+
+		if (!pids)
+			return false;
+		list->pids = pids;
+		list->capacity = capacity;
+	}
+	list->pids[list->len++] = pid;
+	return true;
+}
+
+static bool list_has(const struct process_list *list, pid_t pid)
+{
+	for (size_t i = 0; i < list->len; i++)
+		if (list->pids[i] == pid)
+			return true;
+	return false;
+}
+
+void process_list_release(struct process_list *list)
+{
+	free(list->pids);
+	*list = (struct process_list){ 0 };
+}
+
+struct walk {
+	struct process_list members;
+	visit_fn *visit;
+	void *context;
 };
+
+static void add_member(pid_t pid, void *context)
+{
+	struct walk *w = context;
+	struct process_stat st;
+
+	if (process_stat(pid, &st) && process_is_independent(&st))
+		return;
+	if (!list_add(&w->members, pid))
+		w->visit(pid, w->context); /* its children are found when they have become ours */
+}
+
+/* The tree is listed before the first visit, because the children of a dead process have another parent. Parents are
+ * visited first, because a script whose step has died would begin its next step. */
+static void visit_tree(visit_fn *visit, void *context)
+{
+	struct walk w = { .visit = visit, .context = context };
+
+	visit_children(proc_self(), add_member, &w);
+	for (size_t i = 0; i < w.members.len; i++)
+		visit_children(w.members.pids[i], add_member, &w);
+	for (size_t i = 0; i < w.members.len; i++)
+		visit(w.members.pids[i], context);
+	process_list_release(&w.members);
+}
+
+/* ---- signals ---- */
 
 static void send_signal(pid_t in_proc, int sig)
 {
 	pid_t pid = own_pid(in_proc);
 
-	if (!pid)
-		return;
-	kill(pid, sig);
+	if (pid)
+		kill(pid, sig);
+}
+
+static void signal_member(pid_t pid, void *context)
+{
+	int sig = *(const int *)context;
+
+	send_signal(pid, sig);
 	if (sig != SIGKILL)
-		kill(pid, SIGCONT);
+		send_signal(pid, SIGCONT);
 }
 
-static bool make_room(struct recipients *r)
-{
-	if (r->len < r->capacity)
-		return true;
-	size_t capacity = 2 * r->capacity + 64;
-	pid_t *pids = realloc(r->pids, capacity * sizeof(*pids));
-
-	if (!pids)
-		return false;
-	r->pids = pids;
-	r->capacity = capacity;
-	return true;
-}
-
-static void add_recipient(pid_t pid, void *context)
-{
-	struct recipients *r = context;
-	struct process_stat st;
-
-	if (process_stat(pid, &st) && process_is_independent(&st))
-		return;
-	if (make_room(r))
-		r->pids[r->len++] = pid;
-	else
-		send_signal(pid, r->sig); /* its children are found when they have become ours */
-}
-
-/* The tree is listed before the first signal, because the children of a dead process have another parent. Parents are
- * signalled first, because a script whose step has died would begin its next step. */
 void process_tree_signal(int sig)
 {
-	struct recipients r = { .sig = sig };
+	visit_tree(signal_member, &sig);
+}
 
-	visit_children(proc_self(), add_recipient, &r);
-	for (size_t i = 0; i < r.len; i++)
-		visit_children(r.pids[i], add_recipient, &r);
-	for (size_t i = 0; i < r.len; i++)
-		send_signal(r.pids[i], sig);
-	free(r.pids);
+/* ---- holding still ---- */
+
+/* SIGSTOP stays pending while a process waits in the kernel, for instance in vfork(2). */
+static bool thread_is_stopped(pid_t pid, const char *thread)
+{
+	char path[320], line[128];
+	bool stopped = false;
+
+	snprintf(path, sizeof(path), "/proc/%d/task/%s/status", (int)pid, thread);
+	FILE *file = fopen(path, "re");
+	if (!file)
+		return false;
+	while (!stopped && fgets(line, sizeof(line), file))
+		if (strncmp(line, "ShdPnd:", strlen("ShdPnd:")) == 0)
+			stopped = strtoull(line + strlen("ShdPnd:"), NULL, 16) >> (SIGSTOP - 1) & 1;
+		else
+			stopped = strncmp(line, "State:\tT", strlen("State:\tT")) == 0;
+	fclose(file);
+	return stopped;
+}
+
+/* One stopped thread is enough: the others stop when they leave the kernel. */
+bool process_is_stopped(pid_t in_proc)
+{
+	char path[32];
+	struct dirent *entry;
+	bool stopped = false;
+
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)in_proc);
+	DIR *threads = opendir(path);
+	if (!threads)
+		return false;
+	while (!stopped && (entry = readdir(threads)))
+		stopped = entry->d_name[0] != '.' && thread_is_stopped(in_proc, entry->d_name);
+	closedir(threads);
+	return stopped;
+}
+
+/* A process that cannot be noted would never be continued. */
+static void hold_member(pid_t pid, void *context)
+{
+	struct process_list *held = context;
+
+	if (!process_is_stopped(pid))
+		send_signal(pid, list_has(held, pid) || list_add(held, pid) ? SIGSTOP : SIGKILL);
+}
+
+void process_tree_hold(struct process_list *held)
+{
+	visit_tree(hold_member, held);
+}
+
+/* Children first, so that a shell does not find its job stopped. */
+void process_tree_continue(struct process_list *held)
+{
+	while (held->len)
+		send_signal(held->pids[--held->len], SIGCONT);
+	process_list_release(held);
 }
 
 /* ---- what is left ---- */
@@ -202,6 +289,13 @@ pid_t process_tree_first(void)
 	struct census c = count_children();
 
 	return own_pid(c.first ? c.first : c.first_zombie);
+}
+
+bool process_tree_is_stopped(void)
+{
+	struct census c = count_children();
+
+	return process_is_stopped(c.first ? c.first : c.first_zombie);
 }
 
 void process_tree_kill(void)

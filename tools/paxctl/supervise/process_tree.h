@@ -13,6 +13,7 @@
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_PROCESS_TREE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <sys/types.h>
 
 /* How the command ended. */
@@ -42,5 +43,22 @@ bool process_tree_is_empty(void);
 pid_t process_tree_first(void);
 /* Kills all processes and waits until none is left, however long one of them hangs in the kernel. */
 void process_tree_kill(void);
+
+/* Processes by their pids in /proc. Zeroed, the list is empty. */
+struct process_list {
+	pid_t *pids;
+	size_t len, capacity;
+};
+
+/* Stops the processes of the tree that run, and adds them to *held. Repeat it: a process may fork meanwhile, or be
+ * continued. */
+void process_tree_hold(struct process_list *held);
+/* Continues these processes, and none that somebody else had stopped. Empties the list. */
+void process_tree_continue(struct process_list *held);
+void process_list_release(struct process_list *list);
+/* Whether the process of process_tree_first() is stopped. */
+bool process_tree_is_stopped(void);
+/* Whether a process, by its pid in /proc, is stopped or will stop before it executes another instruction. */
+bool process_is_stopped(pid_t in_proc);
 
 #endif

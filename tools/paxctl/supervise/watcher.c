@@ -16,15 +16,19 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/base/proc_pids.h"
 #include "lib/base/process_role.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/lease.h"
+#include "tools/paxctl/supervise/pause.h"
+#include "tools/paxctl/supervise/process_tree.h"
 
-#define GRACE_NS (2 * NS_PER_S)   /* from SIGTERM to SIGKILL; at most half a lease */
-#define KILLING_NS (NS_PER_S / 2) /* how long before the end of the lease SIGKILL is sent; at most 1/20 of the lease */
-#define AGAIN_NS NS_PER_S         /* between two tries to register again */
-#define KILL_AGAIN_NS (NS_PER_S / 5) /* the program hangs in the kernel */
+#define GRACE_MS 2000u      /* from SIGTERM to SIGKILL */
+#define AGAIN_MS 1000u      /* between two tries to register again */
+#define KILL_AGAIN_MS 200u  /* the program hangs in the kernel */
 #define OVERFLOW_UID 65534u /* stands for every user that a user namespace does not map, perhaps for this one too */
 
 struct watcher {
@@ -33,9 +37,11 @@ struct watcher {
 	paxshm_lock_handle *name;
 	uint64_t token;
 	int listener;
-	uid_t uid;                          /* of this process, as the agent sees it */
-	uint64_t end_ns, grace_ns, look_ns; /* of the lease, as last read; NEVER: it has no end */
-	uint64_t kill_at_ns;                /* SIGTERM was sent, and SIGKILL follows; 0: neither */
+	uid_t uid;           /* of this process, as the agent sees it */
+	struct lease lease;  /* as last read */
+	uint64_t kill_at_ms; /* SIGTERM was sent, and SIGKILL follows; 0: neither */
+	struct pause pause;
+	bool holds, has_stopped; /* the program must stand still; it was this process that stopped it */
 };
 
 /* ---- the socket at which it is dismissed ---- */
@@ -193,40 +199,69 @@ static void tell(const struct watcher *w, int sig)
 	compat_pidfd_signal(w->plan->pidfd, w->plan->pid, sig);
 }
 
-static void end_program(struct watcher *w, uint64_t kill_at_ns)
+static void continue_program(struct watcher *w)
 {
-	if (w->kill_at_ns)
+	if (w->has_stopped)
+		tell(w, SIGCONT);
+	w->has_stopped = false;
+}
+
+static bool program_is_stopped(const struct watcher *w)
+{
+	return proc_self() == getpid() && process_is_stopped(w->plan->pid); /* else /proc has other pids */
+}
+
+static void hold_program(struct watcher *w)
+{
+	if (program_is_stopped(w))
+		return;
+	tell(w, SIGSTOP);
+	w->has_stopped = true;
+}
+
+static void end_program(struct watcher *w, uint64_t kill_at_ms)
+{
+	if (w->kill_at_ms)
+		return;
+	w->kill_at_ms = MAX(kill_at_ms, 1);
+	if (guard_now_ms() >= kill_at_ms)
 		return;
 	tell(w, SIGTERM);
-	tell(w, SIGCONT); /* a stopped process does not handle SIGTERM */
-	w->kill_at_ns = kill_at_ns;
+	if (!w->holds)
+		tell(w, SIGCONT); /* a stopped process does not handle SIGTERM */
 }
 
-static void see_lease(struct watcher *w)
+/* With --kill: ends the program in time, or holds it after a pause, as guard.c does. Returns when to look again. */
+static uint64_t heed_lease(struct watcher *w)
 {
-	struct paxshm_status st = PAXSHM_INIT(st);
+	struct lease lease = w->lease;
 
-	if (!w->s || paxshm_status(w->s, 0, &st) < 0 || !st.lease_until_ns)
-		return; /* what was read last counts: until then no other host gets the name */
-	w->end_ns = st.lease_until_ns == NEVER ? NEVER : st.lease_until_ns - MIN(KILLING_NS, st.host_lease_ns / 20);
-	w->grace_ns = MIN(GRACE_NS, st.host_lease_ns / 2);
-	w->look_ns = MAX(st.host_lease_ns / 4, 1);
-}
+	/* Checked after the lease was read: a new lease of the host does not cover this name. */
+	if (w->s && lease_read(w->s, &lease) == 0 && paxshm_lock_check(w->name) != -ESTALE)
+		w->lease = lease;
+	uint64_t now_ms = guard_now_ms(), end_ms = w->lease.end_ms;
+	uint64_t grace_ms = lease_grace_ms(w->lease.length_ms, GRACE_MS);
+	bool near = !w->s || now_ms + grace_ms >= end_ms;
 
-/* With --kill: ends the program in time. Returns when to look again. */
-static uint64_t heed_lease(struct watcher *w, uint64_t now_ns)
-{
-	see_lease(w);
-	if (!w->kill_at_ns && !w->s)
-		end_program(w, MIN(w->end_ns, now_ns + w->grace_ns));
-	else if (!w->kill_at_ns && w->end_ns != NEVER && now_ns + w->grace_ns >= w->end_ns)
-		end_program(w, w->end_ns);
-	if (!w->kill_at_ns)
-		return w->end_ns == NEVER ? now_ns + w->look_ns : w->end_ns - w->grace_ns;
-	if (now_ns < w->kill_at_ns)
-		return w->kill_at_ns;
-	tell(w, SIGKILL);
-	return now_ns + KILL_AGAIN_NS;
+	pause_look(&w->pause, now_ms, end_ms, w->has_stopped);
+	w->holds = near && w->s && !w->kill_at_ms && !pause_patience_is_over(&w->pause) &&
+		   (w->holds || pause_excuses(&w->pause) || program_is_stopped(w));
+	if (w->holds) {
+		hold_program(w);
+		return now_ms + PAUSE_HOLD_LOOK_MS;
+	}
+	if (near) {
+		end_program(w, MIN(end_ms, now_ms + grace_ms));
+		w->kill_at_ms = MIN(w->kill_at_ms, MAX(end_ms, 1));
+	}
+	if (w->kill_at_ms && now_ms >= w->kill_at_ms) {
+		tell(w, SIGKILL);
+		return now_ms + KILL_AGAIN_MS;
+	}
+	continue_program(w);
+	if (w->kill_at_ms)
+		return w->kill_at_ms;
+	return end_ms == NEVER ? now_ms + MAX(w->lease.length_ms / 4, 1) : end_ms - grace_ms;
 }
 
 /* The name was lost, or somebody wants the program to end. */
@@ -237,7 +272,7 @@ static void take_events(struct watcher *w)
 
 	while (w->s && (rc = paxshm_next_event(w->s, &event)) == 1)
 		if (event.kind == PAXSHM_EVENT_WANTED)
-			end_program(w, w->plan->kill ? paxshm_deadline_ms(0) + GRACE_NS : NEVER);
+			end_program(w, w->plan->kill ? guard_now_ms() + GRACE_MS : NEVER);
 		else if (event.kind == PAXSHM_EVENT_LOST)
 			lose(w);
 	if (rc < 0)
@@ -247,28 +282,28 @@ static void take_events(struct watcher *w)
 /* Returns when to look again; NEVER: when something happens. */
 static uint64_t heed_time(struct watcher *w)
 {
-	uint64_t now_ns = paxshm_deadline_ms(0);
+	if (w->plan->kill) {
+		uint64_t at_ms = heed_lease(w);
 
-	if (w->plan->kill)
-		return heed_lease(w, now_ns);
+		return pause_plan(&w->pause, at_ms);
+	}
 	if (!w->s)
 		take_again(w);
-	return w->s ? NEVER : now_ns + AGAIN_NS;
+	return w->s ? NEVER : guard_now_ms() + AGAIN_MS;
 }
 
 /* Until the program has ended, or somebody dismisses the watcher. */
 static void watch(struct watcher *w)
 {
 	for (;;) {
-		uint64_t at_ns = heed_time(w), now_ns = paxshm_deadline_ms(0),
-			 left_ms = at_ns > now_ns ? (at_ns - now_ns) / NS_PER_MS + 1 : 0;
+		uint64_t at_ms = heed_time(w), left_ms = at_ms - MIN(at_ms, guard_now_ms());
 		struct pollfd fds[] = {
 			{ .fd = w->plan->pidfd, .events = POLLIN },
 			{ .fd = w->listener, .events = POLLIN },
 			{ .fd = w->s ? paxshm_fd(w->s) : -1, .events = POLLIN },
 		};
 
-		poll(fds, ARRAY_LEN(fds), at_ns == NEVER ? -1 : (int)MIN(left_ms, 60000u));
+		poll(fds, ARRAY_LEN(fds), at_ms == NEVER ? -1 : (int)MIN(left_ms, 60000u));
 		if (fds[0].revents || (fds[1].revents && is_dismissed(w)))
 			return;
 		take_events(w);
@@ -291,7 +326,7 @@ static void go_to_background(void)
 
 int watcher_main(const struct watcher_plan *plan, int ready)
 {
-	struct watcher w = { .plan = plan, .listener = -1, .end_ns = NEVER, .grace_ns = GRACE_NS, .look_ns = NS_PER_S };
+	struct watcher w = { .plan = plan, .listener = -1, .lease = { .end_ms = NEVER, .length_ms = 2 * GRACE_MS } };
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 
 	setsid();
@@ -313,6 +348,7 @@ int watcher_main(const struct watcher_plan *plan, int ready)
 	(void)!write(ready, &w.token, sizeof(w.token));
 	close(ready);
 	watch(&w);
+	continue_program(&w); /* it may have been dismissed */
 	lose(&w);
 	return 0;
 }

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 
 #include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tests/tools/paxctl/script.h"
 
@@ -30,6 +31,12 @@ static uint64_t no_end(struct guard *g)
 static uint64_t until_end(struct guard *g)
 {
 	(void)g;
+	return lease.end;
+}
+
+static uint64_t lost(struct guard *g)
+{
+	g->is_final = true;
 	return lease.end;
 }
 
@@ -122,8 +129,8 @@ Test(guard, when_its_time_is_over_it_is_killed_at_once)
 	start(&c, STUBBORN, 0);
 	lease.end = 0;
 	uint64_t begin = guard_now_ms();
-	cr_assert(killed(guarded(&c, 60000, until_end)));
-	cr_assert_lt(guard_now_ms(), begin + 30000);
+	cr_assert(killed(guarded(&c, 60000, lost)));
+	cr_assert_lt(guard_now_ms(), begin + PAUSE_PATIENCE_MS);
 }
 
 Test(guard, renewed_in_time_it_hears_nothing)

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -96,6 +98,52 @@ Test(process_tree, an_orphan_takes_the_place_of_its_parent)
 	cr_expect_eq(process_tree_first(), child);
 	process_tree_kill();
 	cr_expect_eq(process_tree_first(), 0);
+}
+
+static void await_stop(pid_t pid)
+{
+	struct process_stat st;
+
+	while (process_stat(pid, &st) && st.state != 'T')
+		usleep(1000);
+}
+
+Test(process_tree, only_what_was_held_is_continued)
+{
+	struct process_list held = { 0 };
+	pid_t child, parent = start_pair("script", &child);
+
+	kill(child, SIGSTOP);
+	await_stop(child);
+	cr_expect_not(process_tree_is_stopped());
+	process_tree_hold(&held);
+	await_stop(parent);
+	cr_expect(process_tree_is_stopped());
+	process_tree_continue(&held);
+	cr_expect_not(process_is_stopped(parent));
+	cr_expect(process_is_stopped(child));
+	process_tree_kill();
+}
+
+/* As a shell that has just started a step. */
+Test(process_tree, a_process_is_stopped_while_it_waits_for_the_child_of_vfork)
+{
+	int told[2];
+	char byte;
+
+	cr_assert_eq(pipe(told), 0);
+	pid_t pid = fork();
+	if (pid == 0) {
+		if (syscall(SYS_clone, CLONE_VFORK | SIGCHLD, 0, 0, 0, 0) == 0 && write(told[1], "", 1) == 1)
+			pause();
+		_exit(0);
+	}
+	cr_assert_eq(read(told[0], &byte, 1), 1);
+	cr_expect_not(process_is_stopped(pid));
+	kill(pid, SIGSTOP);
+	while (!process_is_stopped(pid))
+		usleep(1000);
+	process_tree_kill();
 }
 
 Test(process_tree, what_serves_another_name_is_left_out)

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/supervise/pause.h"
+
+#include <criterion/criterion.h>
+
+TestSuite(pause, .timeout = 30);
+
+#define LEASE_MS 7600u
+
+static struct pause p;
+static uint64_t now_ms = 1000;
+
+/* Sleeps as planned, and then for `late_ms`. */
+static void look(uint64_t late_ms, uint64_t end_ms, bool waits)
+{
+	now_ms = (p.look_ms ? pause_plan(&p, end_ms > now_ms ? end_ms : UINT64_MAX) : now_ms) + late_ms;
+	pause_look(&p, now_ms, end_ms, waits);
+}
+
+Test(pause, a_lease_that_runs_out_without_one_is_not_excused)
+{
+	uint64_t end_ms = now_ms + LEASE_MS;
+
+	while (now_ms + 2000 < end_ms) {
+		look(PAUSE_LATE_MS, end_ms, false);
+		cr_assert_not(pause_excuses(&p));
+	}
+}
+
+Test(pause, one_that_ends_long_before_the_deadline_excuses_it)
+{
+	uint64_t end_ms = now_ms + LEASE_MS;
+
+	look(0, end_ms, false);
+	look(3000, end_ms, false);
+	look(0, end_ms + 1000, false); /* the answer to a request from before the pause */
+	cr_assert(pause_excuses(&p));
+	look(0, now_ms + LEASE_MS, false);
+	cr_assert_not(pause_excuses(&p), "a renewal after the pause ends the excuse");
+}
+
+Test(pause, a_deadline_that_has_passed_unseen_is_excused)
+{
+	look(0, now_ms + LEASE_MS, false);
+	look(0, now_ms - 1, false);
+	cr_assert(pause_excuses(&p));
+}
+
+Test(pause, the_wait_for_a_lease_is_limited_and_begins_anew_after_each)
+{
+	uint64_t end_ms = now_ms + LEASE_MS;
+
+	look(0, end_ms, false);
+	for (unsigned pauses = 0; pauses < 2; pauses++) {
+		look(3600000, end_ms, true);
+		for (uint64_t begin_ms = now_ms; now_ms < begin_ms + PAUSE_PATIENCE_MS; look(0, end_ms, true))
+			cr_assert_not(pause_patience_is_over(&p));
+		cr_assert(pause_patience_is_over(&p));
+	}
+}
+
+Test(pause, without_a_deadline_no_look_is_added)
+{
+	pause_look(&p, now_ms, UINT64_MAX, false);
+	cr_assert_eq(pause_plan(&p, UINT64_MAX), UINT64_MAX);
+	cr_assert_not(pause_has_occurred(&p, now_ms + 3600000));
+}
