@@ -163,6 +163,12 @@ explain 'host 2 lacks it' picky 'to host3, then to host4$'
 status 'stop --next' 0 paxctl stop --next picky
 until_true 'host 3 cannot execute it, and host 4 runs it' is_on picky host4
 status 'stop' 0 paxctl stop picky
+status 'private' 0 sh -c 'umask 077 && exec paxctl ensure --restart --host host2 private -- sh -c "umask >\$WHERE.umask; exec sleep 1000"'
+explain 'private: two stand-bys' private 'to host3, then to host4$'
+status 'stop --next' 0 paxctl stop --next private
+until_true 'private: host 3 runs it' test -s host3.umask
+[ "$(cat host2.umask host3.umask | xargs)" = '0077 0077' ] || fail "a program does not keep its umask: $(cat ./*.umask)"
+status 'stop' 0 paxctl stop private
 end_starter 3
 end_starter 4
 status 'no host has it' 0 env PATH="$work/bin5:$PATH" paxctl ensure --restart picky -- server

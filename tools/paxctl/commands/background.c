@@ -50,6 +50,7 @@ static struct starter_request request_for(const struct background *b)
 		.grace_ms = b->grace_ms,
 		.argv = b->argv,
 		.envp = b->sends_environment ? environ : NULL,
+		.inherited = inherited_read(),
 	};
 }
 

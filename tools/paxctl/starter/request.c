@@ -46,6 +46,20 @@ static void put_list(struct encoder *w, const char *name, char *const *list)
 		put_string(w, name, *list);
 }
 
+/* Left out if there is no room: release 0.2.0 gave the command all of the message. */
+static void put_inherited(struct encoder *w, const struct inherited *inherited)
+{
+	size_t len = w->len;
+
+	put_number(w, "has_umask", inherited->has_umask);
+	put_number(w, "umask", inherited->umask);
+	put_number(w, "nice", inherited->nice);
+	put_number(w, "stack_bytes", inherited->stack_bytes);
+	put_number(w, "open_files", inherited->open_files);
+	if (w->len > PAXSHM_MESSAGE_MAX)
+		w->len = len;
+}
+
 int starter_request_encode(const struct starter_request *request, char ret[PAXSHM_MESSAGE_MAX])
 {
 	struct encoder w = { .bytes = ret };
@@ -62,7 +76,10 @@ int starter_request_encode(const struct starter_request *request, char ret[PAXSH
 	put_list(&w, "arg", request->argv);
 	put_number(&w, "has_env", request->envp != NULL); /* an environment may be empty */
 	put_list(&w, "env", request->envp);
-	return w.len > PAXSHM_MESSAGE_MAX ? -E2BIG : (int)w.len;
+	if (w.len > PAXSHM_MESSAGE_MAX)
+		return -E2BIG;
+	put_inherited(&w, &request->inherited);
+	return (int)w.len;
 }
 
 /* ---- reading one ---- */
@@ -152,6 +169,13 @@ int starter_request_decode(char *bytes, size_t len, struct starter_request *ret)
 	ret->token = get_number(&r, "token");
 	ret->argv = get_list(&r, "arg");
 	ret->envp = get_number(&r, "has_env") ? get_list(&r, "env") : NULL;
+	ret->inherited = (struct inherited){
+		.has_umask = get_number(&r, "has_umask"),
+		.umask = get_number(&r, "umask"),
+		.nice = get_number(&r, "nice"),
+		.stack_bytes = get_number(&r, "stack_bytes"),
+		.open_files = get_number(&r, "open_files"),
+	};
 	return r.rc ? r.rc : is_complete(ret) ? 0 : -EBADMSG;
 }
 

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #include "lib/paxshm.h"
+#include "tools/paxctl/starter/inherited.h"
 
 enum starter_kind {
 	STARTER_START = 1, /* paxctl ensure, on the starter's host */
@@ -31,6 +32,7 @@ struct starter_request {
 	uint64_t token; /* STAND_BY: of the program that the stand-by is for */
 	char **argv;
 	char **envp; /* NULL: the starter's environment */
+	struct inherited inherited;
 };
 
 #define STARTER_REPLY_MAX (PAXSHM_MESSAGE_MAX - 16)

@@ -49,11 +49,12 @@ static void take_environment(char **envp)
 			unsetenv(kept[i]);
 }
 
-/* Enters the request's environment and directory, and checks that its program can be executed there. */
+/* Takes on the request's attributes, environment and directory, and checks that its program can be executed there. */
 static int prepare(struct worker *w)
 {
 	const struct starter_request *request = &w->request;
 
+	inherited_apply(&request->inherited);
 	if (request->envp)
 		take_environment(request->envp);
 	if (request->directory && chdir(request->directory) < 0)

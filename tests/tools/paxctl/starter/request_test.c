@@ -64,6 +64,22 @@ Test(request, may_fill_a_message_to_the_last_byte)
 	cr_expect_eq(starter_request_encode(&request, bytes), -E2BIG);
 }
 
+Test(request, carries_what_is_inherited_if_there_is_room)
+{
+	static char word[PAXSHM_MESSAGE_MAX];
+	struct starter_request got, sent = { .kind = STARTER_EXEC, .argv = (char *[]){ "sh", word, NULL } };
+	size_t room = PAXSHM_MESSAGE_MAX - (size_t)starter_request_encode(&sent, bytes);
+
+	sent.inherited = (struct inherited){ 1, 027, 5, UINT64_MAX, 4096 };
+	cr_assert_eq(starter_request_decode(bytes, (size_t)starter_request_encode(&sent, bytes), &got), 0);
+	cr_expect_arr_eq(&got.inherited, &sent.inherited, sizeof(sent.inherited));
+	starter_request_release(&got);
+	memset(word, 'x', room - sizeof("has_umask=1"));
+	cr_assert_eq(starter_request_decode(bytes, (size_t)starter_request_encode(&sent, bytes), &got), 0);
+	cr_expect_eq(got.inherited.has_umask, 0, "all or nothing: a missing umask reads as 0");
+	starter_request_release(&got);
+}
+
 Test(request, is_refused_unless_it_is_complete_and_known)
 {
 	cr_expect_eq(DECODE("version=1\0kind=start\0later=field\0key=k\0arg=true\0"), 0);
