@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl-exec(1), sentence by sentence, against real agents. Hosts 4 and 5 are observers, which are lost at the end.
-# shellcheck disable=SC2016,SC2153,SC2317
+# shellcheck disable=SC2016,SC2153,SC2317,SC3045
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
@@ -17,7 +17,7 @@ starter_of() { echo "paxshm.starter/$(id -u)/host$1"; }
 start_starter() { # start_starter N: sets $starter
 	eval "socket=\$PAXSHM_SOCKET_$1"
 	# shellcheck disable=SC2154
-	(cd / && WHERE=there exec paxctl --socket "$socket" starter 2>>"$work/starters.log") &
+	(cd / && ulimit -Ss 4096 && ulimit -Sn 200 && WHERE=there exec paxctl --socket "$socket" starter 2>>"$work/starters.log") &
 	starter=$!
 	starters="$starters $starter"
 	until_true "the starter of host $1" paxctl alive "$(starter_of "$1")"
@@ -67,6 +67,12 @@ seq 500 | cmp -s - both || fail 'both outputs in one file keep their order'
 [ "$(there -- sh -c '(sleep 0.1; echo late) &')" = late ] || fail 'the output of a process that the command left'
 status 'what is left ends' 0 there -- sh -c 'setsid sleep 600 >/dev/null 2>&1 & echo $!'
 is_gone "$(cat out)" || fail 'a process has outlived paxctl exec'
+
+inherits='echo $(umask) $(nice) $(ulimit -Ss) $(ulimit -Sn)'
+here=$(umask 071 && ulimit -Ss "$(ulimit -Hs)" && ulimit -Sn "$(ulimit -Hn)" && nice -n 3 sh -c "$inherits" &&
+	nice -n 3 paxctl exec --host host2 sh -c "$inherits")
+[ "$(echo "$here" | uniq -c | awk '{ print $1 }')" = 2 ] || fail "umask, nice value and limits: $here"
+[ "$(ulimit -Sn 50 && there sh -c 'ulimit -Sn')" = 200 ] || fail "a lower limit replaces the starter's"
 
 if unshare -rpf --mount-proc true 2>/dev/null; then
 	status 'a caller in a container' 7 unshare -rpf --mount-proc paxctl exec --host host2 sh -c 'exit 7'
@@ -129,6 +135,10 @@ paxctl exec --host host2 -- sh -c 'trap "exit 5" USR1; echo runs; while :; do sl
 until_true 'output is streamed' grep -q runs out
 kill -USR1 $!
 ends_with 'a signal that the command handles' 5 $!
+paxctl exec --host host2 -- sh -c 'echo $$ >stops; kill -STOP $$' >out 2>err &
+until_true 'the command stops' sh -c 'grep -q "^State:.T" "/proc/$(cat stops)/status"'
+kill -TERM $! && kill -CONT $!
+ends_with 'a stopped command, and the signals of timeout(1)' 143 $!
 mkfifo stalled
 exec 3<>stalled
 paxctl exec --host host2 -- sh -c 'head -c 100000 /dev/zero; : >full; exec yes' >stalled 2>err &

@@ -53,5 +53,6 @@ names_a_node_that_hangs() {
 	on-node 3 kill -CONT "$slurmd"
 }
 
-run_cases runs_programs_of_an_old_release outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job \
+run_cases runs_programs_of_an_old_release outlasts_warnings_and_scancel outlasts_suspensions \
+	removes_the_folder_of_a_killed_job \
 	starts_anew_after_a_requeue names_a_firewall names_a_node_that_hangs ends_at_the_time_limit

@@ -87,6 +87,26 @@ outlasts_warnings_and_scancel() {
 	done
 }
 
+# Slurm sends SIGTSTP, and stops or freezes the job 2 s later. The first pause ends just before the lease would be short.
+outlasts_suspensions() {
+	submit <<'END'
+paxctl job -- srun paxctl lock -s "$HOME/results/of/a/job/that/is/suspended/more/than/once" -- \
+	sh -c 'exec paxctl run "$HOME/server/of/a/job/that/is/suspended/on/$(hostname)" -- paxctl exec --host node2 sh -c "
+		touch running.$(hostname); until [ -e go ]; do sleep 0.05; done; count 1"'
+END
+	await all_run
+	for seconds in 6.5 30; do
+		scontrol suspend "$id"
+		sleep "$seconds"
+		scontrol resume "$id"
+		sleep 5
+	done
+	touch go
+	status 0 finish
+	expect_sum 3
+	! grep '^paxctl' out || fail 'paxctl complained'
+}
+
 removes_the_folder_of_a_killed_job() {
 	submit <<<'paxctl job -- srun hold'
 	await all_run

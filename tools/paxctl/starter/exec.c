@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * paxctl exec --host HOST -- CMD: the caller's side of exec_protocol.h. Output, input and signals have a thread each,
- * so that none waits while another one is blocked. Any of them may end the process.
+ * paxctl exec --host HOST -- CMD: the caller's side of exec_protocol.h. Output, input, signals and the lease have a
+ * thread each, so that none waits while another one is blocked. Any of them may end the process.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -23,6 +23,9 @@
 #include "tools/paxctl/starter/exec_protocol.h"
 #include "tools/paxctl/starter/exec_relay.h"
 #include "tools/paxctl/supervise/foreground.h"
+#include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/lease.h"
+#include "tools/paxctl/supervise/pause.h"
 
 #define START_SECONDS 30 /* default of --wait */
 #define CALL_MS 1000     /* then the caller looks whether the relay is still there, and repeats the call */
@@ -40,11 +43,12 @@ struct exec {
 
 	paxshm_session *s;
 	paxshm_lock_handle *name; /* the caller's */
-	char key[PAXSHM_KEY_MAX + 1], relay[sizeof("pid:/4294967295") + PAXSHM_NAME_BYTES];
+	char key[PAXSHM_KEY_MAX + 1], relay[EXEC_ADDRESS_BYTES];
 	uint32_t uid;
 	uint64_t token;                    /* of the relay's name */
 	uint64_t numbers[EXEC_OPERATIONS]; /* of the last calls; each belongs to one thread */
 	sigset_t signals;                  /* that are passed on */
+	struct lease lease;                /* of this host, as last read */
 	atomic_uint writes;                /* of output, begun and ended: odd during one */
 };
 
@@ -86,18 +90,23 @@ static _Noreturn void end_as(const struct exec *e, const struct reply *reply)
 		give_up(e, EXIT_LOST,
 			"the command was ended by paxctl stop, by SIGTERM to paxctl there, or because that host's "
 			"lease was ending");
+	case EXEC_NOT_RENEWED:
+		give_up(e, EXIT_LOST,
+			"the command was ended because its lock or name was about to be lost: this host was cut off or "
+			"suspended");
 	default: give_up(e, EXIT_LOST, "the reply is not understood; use the same version of paxctl on both hosts");
 	}
 }
 
 /* ---- calls ---- */
 
-static void check_both_hosts(const struct exec *e)
+/* `suspended_ms`: for how long this host has been without a lease. After a pause of the job it soon has one again. */
+static void check_both_hosts(const struct exec *e, unsigned suspended_ms)
 {
 	struct paxshm_who relay = PAXSHM_INIT(relay);
 	int rc = paxshm_lookup(e->s, e->key, strlen(e->key), 0, &relay);
 
-	if (paxshm_lock_check(e->name))
+	if (paxshm_lock_check(e->name) == -ESTALE || suspended_ms >= PAUSE_PATIENCE_MS)
 		give_up(e, EXIT_LOST,
 			"this host was cut off or its agent has ended; the command is ended and its exit status is not "
 			"known");
@@ -106,13 +115,15 @@ static void check_both_hosts(const struct exec *e)
 			"that host was lost, or paxctl was killed there; the command's exit status is not known");
 }
 
-/* Repeats the call until it is answered. False: the deadline (0: none) has passed. */
+/* Repeats the call until it is answered. False: the deadline (0: none) has passed, or the relay does not know
+ * EXEC_RENEW. */
 static bool ask(struct exec *e, enum exec_operation operation, const void *data, size_t len, uint64_t deadline_ns,
 		struct reply *ret)
 {
 	struct paxshm_message message = PAXSHM_INIT(message);
 	unsigned char call[PAXSHM_MESSAGE_MAX];
 	struct writer w = writer_on(call, sizeof(call));
+	unsigned suspended_ms = 0;
 	int rc;
 
 	put_u8(&w, EXEC_VERSION);
@@ -120,11 +131,16 @@ static bool ask(struct exec *e, enum exec_operation operation, const void *data,
 	put_u64(&w, ++e->numbers[operation]);
 	put_bytes(&w, data, len);
 	while ((rc = paxshm_call(e->s, e->relay, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
+		if (rc == -EREMOTEIO && operation == EXEC_RENEW) /* needed until release 0.2.0 is refused */
+			return false;
 		if (rc == -EREMOTEIO)
 			give_up(e, EXIT_LOST,
 				"that host refuses the calls; check that its paxctl is of this version and that its "
 				"links are encrypted");
-		check_both_hosts(e);
+		suspended_ms += rc == -ETIMEDOUT ? CALL_MS : RETRY_US / 1000;
+		if (paxshm_lock_check(e->name) == 0)
+			suspended_ms = 0;
+		check_both_hosts(e, suspended_ms);
 		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns)
 			return false;
 		if (rc != -ETIMEDOUT)
@@ -221,19 +237,45 @@ static void *pass_signals(void *context)
 	for (;;) {
 		unsigned writes = e->writes;
 		int sig = sigtimedwait(&e->signals, NULL, ending ? &second : NULL);
-		bool asks_to_end = sig > 0 && sig != SIGUSR1 && sig != SIGUSR2;
+		bool asks_to_end = sig > 0 && sig != SIGUSR1 && sig != SIGUSR2 && sig != SIGCONT;
 		uint8_t number = sig > 0 ? (uint8_t)sig : 0;
+		uint64_t deadline_ns = asks_to_end || sig == SIGCONT ? paxshm_deadline_ms(SIGNAL_MS) : 0;
 		struct reply reply;
 
 		if (asks_to_end)
 			ending = sig;
-		if (!ask(e, EXEC_SIGNAL, &number, 1, asks_to_end ? paxshm_deadline_ms(SIGNAL_MS) : 0, &reply)) {
+		if (!ask(e, EXEC_SIGNAL, &number, 1, deadline_ns, &reply)) {
+			if (!asks_to_end)
+				continue;
 			begin_exit(e);
 			exit_like(W_EXITCODE(0, ending));
 		}
 		if (sig < 0 && reply.answer == EXEC_KILLED && writes % 2 && writes == e->writes)
 			end_as(e, &reply);
 	}
+	return NULL;
+}
+
+/* The lease is read before the name is checked: a new lease of the host does not cover the locks of before. */
+static bool renew(struct exec *e)
+{
+	unsigned char data[2 * sizeof(uint64_t)];
+	struct writer w = writer_on(data, sizeof(data));
+	struct reply reply;
+
+	(void)lease_read(e->s, &e->lease);
+	check_both_hosts(e, 0);
+	uint64_t end_ms = e->lease.end_ms;
+
+	put_u64(&w, end_ms == UINT64_MAX ? end_ms : end_ms - MIN(end_ms, guard_now_ms()));
+	put_u64(&w, e->lease.length_ms);
+	return ask(e, EXEC_RENEW, data, w.len, 0, &reply);
+}
+
+static void *pass_lease(void *context)
+{
+	while (renew(context))
+		;
 	return NULL;
 }
 
@@ -246,6 +288,8 @@ static void block_signals(struct exec *e)
 	sigemptyset(&e->signals);
 	sigaddset(&e->signals, SIGUSR1);
 	sigaddset(&e->signals, SIGUSR2);
+	sigaddset(&e->signals,
+		  SIGCONT); /* timeout(1) and shells send it after SIGTERM, for a command that is stopped */
 	for (size_t i = 0; i < ARRAY_LEN(ending); i++)
 		if (sigaction(ending[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
 			sigaddset(&e->signals, ending[i]);
@@ -264,16 +308,45 @@ static bool outputs_are_one_file(void)
 	       out.st_ino == err.st_ino;
 }
 
-static _Noreturn void run_command(struct exec *e)
+static void put_variables(struct writer *w)
 {
-	struct reply reply;
+	static const char *const names[] = { EXEC_VARIABLES };
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		const char *value = getenv(names[i]);
+
+		if (!value || w->len + strlen(names[i]) + sizeof("=") + strlen(value) > EXEC_DATA_MAX)
+			continue;
+		put_bytes(w, names[i], strlen(names[i]));
+		put_u8(w, '=');
+		put_bytes(w, value, strlen(value) + 1);
+	}
+}
+
+static void start_thread(struct exec *e, void *(*pass)(void *))
+{
 	pthread_t thread;
 
-	block_signals(e);
-	if (!ask(e, EXEC_START, &(uint8_t){ outputs_are_one_file() }, 1, 0, &reply) || reply.answer != EXEC_DONE)
-		give_up(e, EXIT_OS, "cannot start it: a limit of processes or descriptors is reached there");
-	if (pthread_create(&thread, NULL, pass_signals, e) || pthread_create(&thread, NULL, pass_input, e))
+	if (pthread_create(&thread, NULL, pass, e))
 		give_up(e, EXIT_OS, "cannot start a thread here, so the command is ended");
+}
+
+static _Noreturn void run_command(struct exec *e)
+{
+	unsigned char data[EXEC_DATA_MAX];
+	struct writer w = writer_on(data, sizeof(data));
+	bool is_guarded = getenv("PAXSHM_TOKEN") || getenv("PAXSHM_NAME_TOKEN");
+	struct reply reply;
+
+	block_signals(e);
+	if (is_guarded && renew(e))
+		start_thread(e, pass_lease);
+	put_u8(&w, outputs_are_one_file());
+	put_variables(&w);
+	if (!ask(e, EXEC_START, data, w.len, 0, &reply) || reply.answer != EXEC_DONE)
+		give_up(e, EXIT_OS, "cannot start it: a limit of processes or descriptors is reached there");
+	start_thread(e, pass_signals);
+	start_thread(e, pass_input);
 	pass_output(e);
 }
 
@@ -324,7 +397,11 @@ static int take_name(struct exec *e)
 static int start_relay(struct exec *e)
 {
 	struct starter_request request = {
-		.kind = STARTER_EXEC, .key = e->key, .directory = e->directory, .argv = e->command
+		.kind = STARTER_EXEC,
+		.key = e->key,
+		.directory = e->directory,
+		.argv = e->command,
+		.inherited = inherited_read(),
 	};
 	struct paxshm_name_info relay = PAXSHM_INIT(relay);
 	struct paxshm_find how = PAXSHM_INIT(how);

@@ -13,6 +13,10 @@
  * message, and a slow reader slows the writer. The calls of each operation are numbered from 1. A call whose outcome is
  * not known is repeated with its number, and the relay acts on each number once.
  *
+ * A caller that runs under a lock or a name sends the relay its host's lease with EXEC_RENEW, before EXEC_START and from
+ * then on whenever the relay has answered. The hosts share no clock. But the caller measures what is left after it has
+ * the previous answer, so the relay errs on the safe side if it counts from when it gave that answer.
+ *
  *   call  = version 1 | operation 1 | number 8 | data
  *   reply = version 1 | answer 1 | data
  */
@@ -22,18 +26,25 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/enclosing.h"
 #include "lib/paxshm.h"
 
 #define EXEC_VERSION 1u
 #define EXEC_CALL_HEAD 10u
 #define EXEC_REPLY_HEAD 2u
+#define EXEC_ADDRESS_BYTES (sizeof("pid:/4294967295") + PAXSHM_NAME_BYTES)
 #define EXEC_DATA_MAX (PAXSHM_MESSAGE_MAX - EXEC_CALL_HEAD)
 
 enum exec_operation {
-	EXEC_START,  /* data: one byte; 1: standard error is to share the pipe of standard output */
+	/* data: one byte; 1: standard error is to share the pipe of standard output. Then variables for the command, each
+	 * "NAME=VALUE" and a NUL */
+	EXEC_START,
 	EXEC_READ,   /* answered when there is output, or when the process tree has ended and all output was read */
 	EXEC_WRITE,  /* data: input; none: its end. Answered when the command's pipe has taken all of it */
 	EXEC_SIGNAL, /* data: one byte, the signal; 0 only asks whether the command has been killed */
+	/* data: ms until the command must have ended 8 (all ones: never) | length of a lease in ms 8. Answered when the
+	 * next one is due. A relay of release 0.2.0 refuses it */
+	EXEC_RENEW,
 	EXEC_OPERATIONS
 };
 
@@ -46,7 +57,13 @@ enum exec_answer {
 	EXEC_KILLED,        /* data: one byte, the signal */
 	EXEC_STARTER_ENDED, /* the relay has ended the command for that reason */
 	EXEC_TERMINATED,    /* the same after SIGTERM, which the guard sends for paxctl stop and before a lease ends */
+	EXEC_NOT_RENEWED,   /* the same before the deadline of EXEC_RENEW */
 };
+
+/* What paxctl lock and paxctl run tell their command. The one that may be long is last. */
+#define EXEC_VARIABLES \
+	"PAXSHM_KEY", "PAXSHM_TOKEN", "PAXSHM_TOKENS", "PAXSHM_PERMIT", "PAXSHM_OWNER_DIED", "PAXSHM_NAME", \
+		"PAXSHM_NAME_TOKEN", ENCLOSING_VARIABLE
 
 /* As paxshm_name_ref(), for the caller's name. */
 static inline int exec_caller_name_ref(paxshm_session *s, const char *key, paxshm_lock_handle **ret)

@@ -4,12 +4,15 @@
  *
  * It ends the process tree itself and does not leave that to its guard: without a reader of their pipes, the processes
  * would die of SIGPIPE while they clean up.
+ *
+ * Its guard watches the lease of this host. The relay does the same for the lease of a caller that holds a lock.
  */
 #define _GNU_SOURCE
 #include "tools/paxctl/starter/exec_relay.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -24,9 +27,12 @@
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/exec_protocol.h"
 #include "tools/paxctl/supervise/guard.h"
+#include "tools/paxctl/supervise/lease.h"
+#include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
 #define GRACE_MS 2000 /* between SIGTERM and SIGKILL, as for paxctl run */
+#define RENEWALS 16u  /* of the caller's deadline within a lease: twice as many as of the lease itself */
 
 /* The newest call of one operation. */
 struct call {
@@ -37,10 +43,23 @@ struct call {
 	size_t reply_len;
 };
 
+/* Of a caller that runs under a lock or a name. */
+struct deadline {
+	uint64_t end_ms;      /* GUARD_NO_END: there is none */
+	uint64_t lease_ms;    /* 0: the caller is under no lock */
+	uint64_t answered_ms; /* the next EXEC_RENEW counts from here */
+	struct pause pause;
+	bool holds;
+	struct process_list held;
+};
+
 struct relay {
 	paxshm_session *s;
 	uint32_t uid;
 	char **command;
+	unsigned char start[EXEC_DATA_MAX + 1]; /* the data of EXEC_START, and a NUL */
+	size_t start_len;
+	struct deadline deadline;
 	int events, signals, lifeline;
 	int pipes[3]; /* this process's ends, by the command's descriptor; -1: closed */
 	struct call calls[EXEC_OPERATIONS];
@@ -51,7 +70,7 @@ struct relay {
 	int status;                 /* as of waitpid() */
 	enum exec_answer ended_for; /* why the relay has ended the command; EXEC_DONE: it has not */
 	bool started, ending, caller_gone;
-	uint64_t kill_at_ms; /* if `ending` */
+	uint64_t kill_at_ms; /* GUARD_NO_END until it is `ending` */
 };
 
 static void close_pipe(struct relay *r, int i)
@@ -90,13 +109,28 @@ static void answer_with_end(struct relay *r, enum exec_operation operation)
 
 /* ---- the process tree ---- */
 
-static _Noreturn void become_command(char **command, int in, int out, int err)
+/* The name in this process's environment is the relay's. */
+static void take_variables(struct relay *r)
 {
+	static const char *const names[] = { EXEC_VARIABLES };
+	char *start = (char *)r->start;
+
+	unsetenv("PAXSHM_NAME");
+	unsetenv("PAXSHM_NAME_TOKEN");
+	for (size_t i = 0; r->deadline.lease_ms && i < ARRAY_LEN(names); i++)
+		unsetenv(names[i]); /* the starter may run under a lock, too */
+	for (size_t at = 1; at < r->start_len; at += strlen(start + at) + 1)
+		putenv(start + at);
+}
+
+static _Noreturn void become_command(struct relay *r, int in, int out, int err)
+{
+	char **command = r->command;
+
 	setsid();
 	signals_forget_caller();
 	signals_restore();
-	unsetenv("PAXSHM_NAME"); /* the name is the relay's */
-	unsetenv("PAXSHM_NAME_TOKEN");
+	take_variables(r);
 	if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0 && dup2(err, STDERR_FILENO) >= 0)
 		execvp(command[0], command);
 	int error = errno;
@@ -105,8 +139,9 @@ static _Noreturn void become_command(char **command, int in, int out, int err)
 	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
 }
 
-static bool start_command(struct relay *r, bool one_pipe)
+static bool start_command(struct relay *r)
 {
+	bool one_pipe = r->start[0];
 	int theirs[3], ends[2], n;
 
 	for (n = 0; n < 3 && pipe2(ends, O_CLOEXEC) == 0; n++) {
@@ -117,7 +152,7 @@ static bool start_command(struct relay *r, bool one_pipe)
 	pid_t pid = n == 3 ? fork() : -1;
 
 	if (pid == 0)
-		become_command(r->command, theirs[0], theirs[1], theirs[one_pipe ? 1 : 2]);
+		become_command(r, theirs[0], theirs[1], theirs[one_pipe ? 1 : 2]);
 	while (n--)
 		close(theirs[n]);
 	r->pid = MAX(pid, 0);
@@ -128,20 +163,28 @@ static bool start_command(struct relay *r, bool one_pipe)
 /* To the process group, as a terminal does: a shell that waits for a step would not pass it on. */
 static void signal_command(const struct relay *r, int sig)
 {
+	if ((sig == SIGCONT && r->deadline.holds) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
+		return; /* the caller's guard has seen the same deadline */
 	if (!r->pid)
 		process_tree_signal(sig);
 	else if (kill(-r->pid, sig) < 0) /* it has not called setsid() yet, and has the signal blocked */
 		kill(r->pid, sig);
 }
 
+/* The grace time ends early if the caller's lock does. The lock of a caller that is gone may be free already. */
 static void end_tree(struct relay *r, enum exec_answer why)
 {
+	const struct deadline *d = &r->deadline;
+	uint64_t now_ms = guard_now_ms();
+	uint64_t kill_at_ms = d->holds || (d->lease_ms && r->caller_gone) ? now_ms : MIN(now_ms + GRACE_MS, d->end_ms);
+
+	r->kill_at_ms = MIN(r->kill_at_ms, kill_at_ms);
 	if (r->ending)
 		return;
 	r->ending = true;
 	r->ended_for = why;
-	r->kill_at_ms = guard_now_ms() + GRACE_MS;
-	process_tree_signal(SIGTERM);
+	if (now_ms < kill_at_ms)
+		process_tree_signal(SIGTERM);
 }
 
 static void reap(struct relay *r)
@@ -178,6 +221,78 @@ static void watch_tree(struct relay *r)
 static bool tree_has_ended(const struct relay *r)
 {
 	return r->ending && process_tree_is_empty();
+}
+
+/* ---- the caller's deadline ---- */
+
+static uint64_t warn_at_ms(const struct deadline *d)
+{
+	return d->end_ms == GUARD_NO_END ? GUARD_NO_END
+					 : d->end_ms - MIN(d->end_ms, lease_grace_ms(d->lease_ms, GRACE_MS));
+}
+
+static uint64_t renew_at_ms(const struct relay *r)
+{
+	const struct call *call = &r->calls[EXEC_RENEW];
+
+	if (!call->waits)
+		return GUARD_NO_END;
+	return call->number == 1 ? 0 : r->deadline.answered_ms + r->deadline.lease_ms / RENEWALS;
+}
+
+static void take_renewal(struct deadline *d, struct reader in)
+{
+	uint64_t left_ms = get_u64(&in), lease_ms = get_u64(&in);
+
+	d->end_ms = d->answered_ms + MIN(left_ms, GUARD_NO_END - d->answered_ms);
+	d->lease_ms = MAX(lease_ms, RENEWALS);
+}
+
+/* A caller that has not renewed the deadline although its agent answers is stopped, and may keep its lock for long.
+ * The caller takes no messages, so that answer is a refusal. */
+static bool caller_is_stopped(struct relay *r)
+{
+	struct paxshm_message none = PAXSHM_INIT(none);
+	const struct paxshm_who *caller = &r->calls[EXEC_RENEW].message.from;
+	char address[EXEC_ADDRESS_BYTES];
+	uint64_t wait_ms = r->deadline.lease_ms / RENEWALS / 2;
+
+	if (r->calls[EXEC_RENEW].waits || guard_now_ms() < r->deadline.answered_ms + wait_ms)
+		return false;
+	snprintf(address, sizeof(address), "pid:%s/%u", caller->host, caller->pid);
+	return paxshm_call(r->s, address, "", 0, paxshm_deadline_ms(wait_ms), &none) == -ESRCH;
+}
+
+/* A held tree needs no limit of time: the caller either renews the deadline or loses its name. */
+static void watch_deadline(struct relay *r)
+{
+	struct deadline *d = &r->deadline;
+	uint64_t now_ms = guard_now_ms();
+	bool near = r->started && now_ms >= warn_at_ms(d);
+
+	pause_look(&d->pause, now_ms, d->end_ms, false);
+	d->holds = near && !r->ending && (d->holds || pause_excuses(&d->pause) || caller_is_stopped(r));
+	if (d->holds)
+		process_tree_hold(&d->held);
+	else if (near)
+		end_tree(r, EXEC_NOT_RENEWED);
+	else
+		process_tree_continue(&d->held);
+	if (now_ms >= renew_at_ms(r)) {
+		d->answered_ms = now_ms;
+		answer(r, EXEC_RENEW, EXEC_DONE, "", 0);
+	}
+}
+
+/* A command that would be ended at once waits for a renewal. */
+static void start_if_due(struct relay *r)
+{
+	if (!r->calls[EXEC_START].waits || r->caller_gone || (!r->ending && guard_now_ms() >= warn_at_ms(&r->deadline)))
+		return;
+	if (r->started || r->ending || start_command(r))
+		answer(r, EXEC_START, EXEC_DONE, "", 0);
+	else
+		answer(r, EXEC_START, EXEC_EXITED, &(uint8_t){ EXIT_OS }, 1);
 }
 
 /* ---- the pipes ---- */
@@ -230,11 +345,10 @@ static void act_on(struct relay *r, enum exec_operation operation, const unsigne
 
 	switch (operation) {
 	case EXEC_START:
-		if (r->started || r->ending || start_command(r, byte))
-			answer(r, operation, EXEC_DONE, "", 0);
-		else
-			answer(r, operation, EXEC_EXITED, &(uint8_t){ EXIT_OS }, 1);
+		memcpy(r->start, data, len);
+		r->start_len = len;
 		break;
+	case EXEC_RENEW: take_renewal(&r->deadline, reader_on(data, len)); break;
 	case EXEC_WRITE:
 		memcpy(r->input, data, len);
 		r->input_at = 0;
@@ -301,15 +415,24 @@ static void take_signals(struct relay *r)
 
 /* ---- the loop ---- */
 
-static int timeout_ms(const struct relay *r)
+static uint64_t next_look_ms(const struct relay *r)
 {
-	uint64_t now_ms = guard_now_ms();
+	const struct deadline *d = &r->deadline;
 
-	if (!r->ending)
-		return -1;
-	if (process_tree_is_empty())
-		return wants_output(r) ? 0 : -1;
-	return r->kill_at_ms > now_ms ? (int)(r->kill_at_ms - now_ms) : 0;
+	if (r->ending && process_tree_is_empty())
+		return wants_output(r) ? 0 : GUARD_NO_END;
+	if (r->ending)
+		return MIN(r->kill_at_ms, d->end_ms);
+	if (d->holds)
+		return guard_now_ms() + PAUSE_HOLD_LOOK_MS;
+	return r->started ? warn_at_ms(d) : GUARD_NO_END;
+}
+
+static int timeout_ms(struct relay *r)
+{
+	uint64_t at_ms = pause_plan(&r->deadline.pause, MIN(next_look_ms(r), renew_at_ms(r)));
+
+	return at_ms == GUARD_NO_END ? -1 : (int)MIN(at_ms - MIN(at_ms, guard_now_ms()), INT_MAX);
 }
 
 static void await_work(struct relay *r)
@@ -339,6 +462,8 @@ static void serve(struct relay *r)
 {
 	take_events(r);
 	for (;;) {
+		start_if_due(r);
+		watch_deadline(r);
 		pass_input(r);
 		pass_output(r);
 		watch_tree(r);
@@ -386,12 +511,15 @@ static int begin(struct relay *r, const char *key)
 	if (rc == 0)
 		rc = paxshm_lock_acquire(name, &how, NULL);
 	r->caller_gone = rc == 0;
+	r->deadline.answered_ms = guard_now_ms(); /* the caller waits until this process is ready */
 	return rc == -EINPROGRESS ? paxshm_ready(r->s) : rc;
 }
 
 int exec_relay(const struct common *common, char **command)
 {
 	struct relay r = { .command = command,
+			   .deadline.end_ms = GUARD_NO_END,
+			   .kill_at_ms = GUARD_NO_END,
 			   .lifeline = WORKER_LIFELINE_FD,
 			   .pipes = { -1, -1, -1 },
 			   .next_output = STDOUT_FILENO };
@@ -406,6 +534,7 @@ int exec_relay(const struct common *common, char **command)
 
 	if (rc == 0)
 		serve(&r);
+	process_list_release(&r.deadline.held);
 	paxshm_close(r.s);
 	return rc ? fail_for_name(key, rc) : 0;
 }
