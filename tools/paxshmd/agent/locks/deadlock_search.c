@@ -377,9 +377,12 @@ void deadlock_request(struct agent *a, uint32_t slot, const struct ring_request 
 
 	if (s && s->stage == SEARCH_FOUND && i < s->n_members) {
 		struct deadlock_member member = deadlock_member(s, i);
+		size_t at = r->target % sizeof(member), end = offsetof(struct deadlock_member, key) + member.key_len;
 
 		completion.result = s->n_members;
-		memcpy(completion.piece, (const uint8_t *)&member + r->target % sizeof(member), DEADLOCK_PIECE);
+		memcpy(completion.piece, (const uint8_t *)&member + at, DEADLOCK_PIECE);
+		if (i + 1 == s->n_members && at + DEADLOCK_PIECE >= end) /* the program has read all of it */
+			s->until_ns = 0;
 	} else if (completion.result == 0) {
 		s->until_ns = 0;
 	}

@@ -30,16 +30,17 @@ struct deadlock_member deadlock_member(const struct search *s, unsigned i)
 	return m;
 }
 
-/* Programs choose keys and their own names, so only printable characters reach the log. */
+/* Programs choose keys and their own names, so only printable characters reach the log. Of a long key the end is
+ * shown, because paths differ there. */
 static const char *printable(const void *bytes, size_t len, char out[KEY_SHOWN + 1])
 {
-	const unsigned char *from = bytes;
 	size_t n = MIN(len, KEY_SHOWN);
+	const unsigned char *from = (const unsigned char *)bytes + len - n;
 
 	for (size_t i = 0; i < n; i++)
 		out[i] = (char)(from[i] < ' ' || from[i] > '~' || from[i] == '"' || from[i] == '\\' ? '?' : from[i]);
 	if (n < len)
-		memset(out + n - 3, '.', 3);
+		memset(out, '.', 3);
 	out[n] = '\0';
 	return out;
 }

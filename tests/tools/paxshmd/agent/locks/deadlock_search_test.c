@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* deadlock_search: which cycles the agents report, to whom, and what they do with malformed input. */
 #include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/path_key.h"
 #include "lib/base/enclosing.h"
 #include "tools/paxshmd/agent/internal.h"
 
@@ -245,6 +246,85 @@ Test(deadlock_search, more_waits_than_searches_take_turns_beside_a_silent_host)
 	cr_expect_eq(lines(), 0);
 	pass(450);
 	cr_expect_eq(lines(), 1);
+}
+
+Test(deadlock_search, the_log_shows_where_two_paths_differ)
+{
+	struct program x = holds(1, path_key(189).text, EX), y = holds(2, path_key(190).text, EX);
+
+	listen_for = "ddd/189.nc and waits for ...ddd";
+	waits(&x, path_key(190).text, EX);
+	waits(&y, path_key(189).text, EX);
+	cr_expect_eq(lines(), 1);
+}
+
+/* Each wait starts a search, which lasts until its time is over if the host that it asks is lost. */
+Test(deadlock_search, the_waits_of_dead_sessions_leave_room_for_a_cycle)
+{
+	uint16_t here = leader(), lost = here == 3 ? 2 : 3;
+	struct agent *a = hosts[here].agent;
+	struct path_key own = path_key(189), far = path_key(190);
+
+	holds(lost, far.text, EX);
+	hosts[lost].up = false;
+	for (unsigned round = 0; round * RING_WAITS < 10 * a->deadlocks.waits_max; round++) {
+		struct program p = holds(here, own.text, EX);
+
+		begins_to_wait(&p, far.text, EX);
+		for (p.report.place = 0; p.report.place < RING_WAITS; p.report.place++) {
+			p.h->rings[p.slot]->waits[p.report.place] = p.report.number;
+			reports(&p);
+		}
+		cr_assert_leq(a->deadlocks.waits_high, RING_WAITS);
+		step(p.h, (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = p.slot });
+		pass(5);
+	}
+	struct program last = holds(here, own.text, EX);
+
+	waits(&last, own.text, EX);
+	cr_expect_eq(lines(), 1);
+}
+
+/* As paxshm_deadlock() for a cycle of one member, as far as key->len goes. Returns the last answer. */
+static int read_cycle(uint32_t slot, const struct path_key *key, uint64_t question)
+{
+	struct ring_request r = wish(REQUEST_DEADLOCK, 0, key->text, 0);
+	struct ring_completion c = { .result = 1 };
+
+	r.claim = question;
+	for (; c.result == 1 && r.target < offsetof(struct deadlock_member, key) + key->len;
+	     r.target += DEADLOCK_PIECE) {
+		request(&hosts[1], slot, r);
+		settle();
+		cr_assert(answered(&hosts[1], slot, &c));
+	}
+	return c.result;
+}
+
+Test(deadlock_search, the_search_of_a_program_is_free_when_its_cycle_was_read)
+{
+	struct path_key key = path_key(190);
+	struct program x = holds(1, key.text, EX);
+
+	waits(&x, key.text, EX);
+	for (unsigned i = 1; i <= 10 * SEARCHES_OF_PROGRAMS; i++)
+		cr_assert_eq(read_cycle(x.slot, &key, i), 1, "question %u", i);
+}
+
+Test(deadlock_search, the_search_of_a_program_that_has_left_is_free_after_a_while)
+{
+	struct path_key key = path_key(190), beginning = key;
+	struct program x = holds(1, key.text, EX);
+	uint64_t question = 0;
+
+	beginning.len = 0;
+	waits(&x, key.text, EX);
+	for (unsigned round = 0; round < 10; round++) {
+		for (unsigned i = 0; i < SEARCHES_OF_PROGRAMS; i++)
+			cr_assert_eq(read_cycle(x.slot, &beginning, ++question), 1);
+		cr_assert_eq(read_cycle(x.slot, &key, ++question), -EAGAIN);
+		pass(400);
+	}
 }
 
 Test(deadlock_search, an_invalid_report_bans_its_session)
