@@ -156,13 +156,21 @@ const char *message_request(struct agent *a, uint32_t slot, const struct ring_re
 
 /* ---- jobs.c: the batch job and the rank of each session ---- */
 
+#define JOB_QUERIES 64u
+
+struct job_answer {
+	uint32_t pid;
+	struct job_label label;
+	uint8_t error; /* 0, or a positive errno */
+};
+
 struct jobs {
-	struct job_answer {
-		uint64_t number; /* of the question that the session `slot` of this host asked */
-		uint32_t slot, pid;
-		struct job_label label;
-		uint8_t error; /* 0, or a positive errno */
-	} answers[64];         /* from other hosts; one that is overwritten is asked for again */
+	struct job_query {
+		uint64_t number;          /* of the question that the session `slot` of this host asked */
+		uint64_t until_ns;        /* then another one may replace it */
+		uint32_t slot;            /* 0: the record is free */
+		struct job_answer answer; /* EAGAIN until it has come */
+	} queries[JOB_QUERIES];           /* to other hosts */
 };
 
 void job_session_begins(struct agent *a, struct session_rings *rings);

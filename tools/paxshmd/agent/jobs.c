@@ -4,11 +4,14 @@
  *
  * A session's label lies in its segment, which outlives the agent. A question about another host is answered with
  * -EAGAIN and passed on; the program repeats it until the answer has arrived. So a lost frame, a restart or an older
- * agent that ignores the frame leaves nothing to clean up.
+ * agent that ignores the frame leaves nothing to clean up. A question is passed on only when it has a record for its
+ * answer: otherwise programs that ask at the same time could displace each other's answers for ever.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
+
+#define QUERY_NS (200 * NS_PER_MS) /* enough for a round trip, and for the program to repeat its question */
 
 struct job_question {
 	struct job_process process; /* pid 0: the holder of the key */
@@ -71,9 +74,28 @@ static struct job_answer answer_here(const struct agent *a, const struct job_que
 
 /* ---- other hosts ---- */
 
-static struct job_answer *arrived(struct agent *a, uint32_t slot, uint64_t number)
+static struct job_query *query_find(struct agent *a, uint32_t slot, uint64_t number)
 {
-	return &a->jobs.answers[hash_mix(number + slot) % ARRAY_LEN(a->jobs.answers)];
+	for (struct job_query *q = a->jobs.queries; slot && q < a->jobs.queries + JOB_QUERIES; q++)
+		if (q->slot == slot && q->number == number)
+			return q;
+	return NULL;
+}
+
+/* Takes a free record, or else the oldest one if its time is over. NULL: there is no room now. */
+static struct job_query *query_new(struct agent *a, uint32_t slot, uint64_t number)
+{
+	struct job_query *oldest = a->jobs.queries;
+
+	for (struct job_query *q = oldest; q < a->jobs.queries + JOB_QUERIES; q++)
+		if (q->until_ns < oldest->until_ns)
+			oldest = q;
+	if (oldest->until_ns > a->now_ns)
+		return NULL;
+	*oldest = (struct job_query){
+		.number = number, .until_ns = a->now_ns + QUERY_NS, .slot = slot, .answer.error = EAGAIN
+	};
+	return oldest;
 }
 
 static void send_job_query(struct agent *a, uint16_t to, uint32_t slot, uint64_t number, const struct job_question *q)
@@ -123,18 +145,18 @@ static void receive_job_query(struct agent *a, uint16_t from, struct reader *r)
 
 static void receive_job_answer(struct agent *a, struct reader *r)
 {
+	uint32_t slot = get_u32(r);
+	struct job_query *query = query_find(a, slot, get_u64(r));
 	struct job_answer answer;
 
-	answer.slot = get_u32(r);
-	answer.number = get_u64(r);
 	answer.error = get_u8(r);
 	answer.pid = get_u32(r);
 	const unsigned char *label = get_bytes(r, sizeof(answer.label));
 
-	if (!reader_done(r) || (answer.error && answer.error != ESRCH && answer.error != ENODATA))
+	if (!query || !reader_done(r) || (answer.error && answer.error != ESRCH && answer.error != ENODATA))
 		return;
 	memcpy(&answer.label, label, sizeof(answer.label));
-	*arrived(a, answer.slot, answer.number) = answer;
+	query->answer = answer;
 }
 
 void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
@@ -152,14 +174,19 @@ void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader 
 static struct job_answer answer_from(struct agent *a, uint32_t host, uint32_t slot, uint64_t number,
 				     const struct job_question *q)
 {
-	const struct job_answer *answer = arrived(a, slot, number);
-
 	if (host == a->config.self)
 		return answer_here(a, q);
-	if (answer->slot == slot && answer->number == number)
-		return *answer;
-	send_job_query(a, (uint16_t)host, slot, number, q);
-	return (struct job_answer){ .error = EAGAIN };
+	struct job_query *query = query_find(a, slot, number);
+
+	if (!query && !(query = query_new(a, slot, number)))
+		return (struct job_answer){ .error = EAGAIN };
+	struct job_answer answer = query->answer;
+
+	if (answer.error == EAGAIN)
+		send_job_query(a, (uint16_t)host, slot, number, q);
+	else
+		*query = (struct job_query){ 0 };
+	return answer;
 }
 
 const char *job_request_ask(struct agent *a, uint32_t slot, const struct ring_request *r)

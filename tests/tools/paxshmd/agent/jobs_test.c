@@ -57,17 +57,13 @@ static unsigned give(size_t len)
 	return sent;
 }
 
-/* Returns the answer that a host has kept, and makes it forget that. Its number is 0 if there is none. */
-static struct job_answer take_answer(uint16_t host)
+/* Makes a host wait for the answer to the question that the frames of this suite name. */
+static const struct job_answer *await_answer(uint16_t host)
 {
-	struct agent *a = hosts[host].agent;
-	struct job_answer found = { 0 };
+	struct job_query *query = hosts[host].agent->jobs.queries;
 
-	for (size_t i = 0; i < ARRAY_LEN(a->jobs.answers); i++)
-		if (a->jobs.answers[i].number)
-			found = a->jobs.answers[i];
-	memset(a->jobs.answers, 0, sizeof(a->jobs.answers));
-	return found;
+	*query = (struct job_query){ .number = NUMBER, .slot = 1, .answer.error = EAGAIN };
+	return &query->answer;
 }
 
 Test(jobs, only_a_well_formed_query_is_answered)
@@ -91,10 +87,10 @@ Test(jobs, a_process_is_found_whatever_session_the_query_names)
 
 	hosts[2].rings[slot]->job = (struct job_label){ .id = "12" };
 	for (size_t i = 0; i < ARRAY_LEN(sessions); i++) {
-		give(make_query(1, PID, sessions[i], ""));
-		struct job_answer answer = take_answer(1);
+		const struct job_answer *answer = await_answer(1);
 
-		cr_expect_str_eq(answer.label.id, "12", "session %u", sessions[i]);
+		give(make_query(1, PID, sessions[i], ""));
+		cr_expect_str_eq(answer->label.id, "12", "session %u", sessions[i]);
 	}
 }
 
@@ -104,11 +100,61 @@ Test(jobs, only_a_well_formed_answer_is_kept)
 	size_t whole = make_answer(0);
 
 	for (size_t len = 1; len <= whole + 1; len++) {
+		const struct job_answer *answer = await_answer(2);
+
 		give(len);
-		cr_expect_eq(take_answer(2).number, len == whole ? NUMBER : 0, "%zu bytes", len);
+		cr_expect_eq(answer->error, len == whole ? 0 : EAGAIN, "%zu bytes", len);
 	}
 	for (unsigned error = 1; error <= UINT8_MAX; error++) {
+		const struct job_answer *answer = await_answer(2);
+
 		give(make_answer((uint8_t)error));
-		cr_expect_eq(take_answer(2).error, error == ESRCH || error == ENODATA ? error : 0);
+		cr_expect_eq(answer->error, error == ESRCH || error == ENODATA ? error : EAGAIN);
+	}
+}
+
+/* As one turn of paxshm_job() on host 1. */
+static int ask(uint32_t slot, uint16_t host, uint64_t number)
+{
+	struct ring_request r = { .op = REQUEST_ASK_JOB, .target = host, .claim = number, .more = 1 };
+	struct ring_completion c;
+
+	cr_assert(ring_push_long(hosts[1].rings[slot], &r, &(struct job_process){ .pid = PID },
+				 sizeof(struct job_process)));
+	arena_announce(hosts[1].memory.arena, hosts[1].memory.tables, slot);
+	settle();
+	cr_assert(answered(&hosts[1], slot, &c));
+	return c.result;
+}
+
+Test(jobs, ten_times_as_many_questions_as_records_are_all_answered)
+{
+	bool done[10 * JOB_QUERIES] = { 0 };
+	unsigned left = ARRAY_LEN(done);
+
+	ready(3, 64);
+	uint32_t slot = open_session(&hosts[1], PID);
+
+	for (unsigned turn = 0; turn <= 10; turn++)
+		for (unsigned i = 0; i < ARRAY_LEN(done); i++)
+			if (!done[i] && (done[i] = ask(slot, 2, i) == -ENODATA))
+				left--;
+	cr_expect_eq(left, 0);
+}
+
+Test(jobs, questions_to_a_lost_host_give_their_records_up)
+{
+	uint64_t number = 0;
+
+	ready(3, 64);
+	uint32_t slot = open_session(&hosts[1], PID);
+
+	hosts[3].up = false;
+	for (unsigned round = 0; round < 10; round++) {
+		for (unsigned i = 0; i < JOB_QUERIES; i++)
+			cr_assert_eq(ask(slot, 3, ++number), -EAGAIN);
+		pass(200);
+		cr_assert_eq(ask(slot, 2, ++number), -EAGAIN);
+		cr_assert_eq(ask(slot, 2, number), -ENODATA);
 	}
 }
