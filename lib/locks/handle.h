@@ -54,6 +54,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	/* Of paxshm_lock(). */
 	uint64_t thread;                       /* number of its thread; 0: a handle of paxshm_lock_ref() */
 	struct paxshm_lock_handle *named_next; /* in its bucket; also of a registered name */
+	pid_t thread_id;                       /* the kernel's id of that thread */
 	bool crowded;                          /* beyond NAMED_MAX: freed as soon as it owns nothing */
 };
 
@@ -63,6 +64,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 struct named_handles { /* those of paxshm_lock(), by thread and key */
 	struct paxshm_lock_handle *buckets[NAMED_BUCKETS];
 	uint32_t n;
+	uint64_t made; /* since the last sweep */
 };
 
 struct registered_names { /* by key */

@@ -4,10 +4,13 @@
  *
  * The session's table has all these handles. Each thread also has a small cache of those that it used last: there it
  * finds a handle without the mutex, and one that knows its gate. A handle that is displaced from the cache is freed.
- * Those of a thread that has ended, or has turned to another session, stay until the session is closed: so handles
- * beyond NAMED_MAX are not cached.
+ * A thread that ends, or that turns to another session, leaves its cached handles behind. They are swept when the
+ * session has more than NAMED_MAX handles; until there is room again, new handles are not cached.
  */
 #define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include "lib/core/session.h"
 #include "lib/locks/lock.h"
 
@@ -25,6 +28,8 @@ struct cached {
 static __thread struct thread_cache {
 	uint64_t number; /* handle_thread_number(); 0: not known yet */
 	struct cached places[CACHE_SIZE];
+	pid_t id;            /* the kernel's, which changes in a forked child: so it is valid only … */
+	uint64_t id_session; /* … in the session with this serial */
 } this_thread;
 
 static struct thread_cache *thread_here(void)
@@ -35,6 +40,15 @@ static struct thread_cache *thread_here(void)
 	if (!t->number)
 		t->number = handle_thread_number();
 	return t;
+}
+
+static pid_t thread_id(struct thread_cache *t, const struct paxshm_session *s)
+{
+	if (t->id_session != s->serial) {
+		t->id = (pid_t)syscall(SYS_gettid);
+		t->id_session = s->serial;
+	}
+	return t->id;
 }
 
 static struct cached *place_of(struct thread_cache *t, const struct paxshm_session *s, const void *key, size_t len)
@@ -65,6 +79,16 @@ static struct paxshm_lock_handle **named_find(struct paxshm_session *s, const ch
 	return at;
 }
 
+/* The caller holds the mutex. */
+static void named_unlink(struct paxshm_lock_handle **at)
+{
+	struct paxshm_lock_handle *l = *at;
+
+	*at = l->named_next;
+	l->session->named.n--;
+	handle_unlink(l);
+}
+
 static void named_drop(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
@@ -72,11 +96,50 @@ static void named_drop(struct paxshm_lock_handle *l)
 	pthread_mutex_lock(&s->mutex);
 	struct paxshm_lock_handle **at = named_find(s, (const char *)l->key, l->key_len, l->thread);
 	ASSERT(*at == l);
-	*at = l->named_next;
-	s->named.n--;
-	handle_unlink(l);
+	named_unlink(at);
 	pthread_mutex_unlock(&s->mutex);
 	free(l);
+}
+
+/* Whether the handle holds no lock and is in no cache. The kernel is asked about other threads: a destructor for
+ * threads could run after dlclose(3) of the library. If the id has gone to a new thread, the handle only stays longer. */
+static bool is_left_behind(struct thread_cache *t, const struct paxshm_lock_handle *l, pid_t pid)
+{
+	if (atom_load_acquire(&l->depth))
+		return false;
+	if (l->thread == t->number) {
+		const struct cached *place = place_of(t, l->session, l->key, l->key_len);
+
+		return !is_of(place, l->session) || place->handle != l;
+	}
+	/* The thread may have acquired the lock just before it ended. */
+	return syscall(SYS_tgkill, pid, l->thread_id, 0) < 0 && errno == ESRCH && !atom_load_acquire(&l->depth);
+}
+
+/* Runs only if the session has made as many handles since the last sweep as it has now. So each new handle pays for
+ * one system call at most. Other threads get the mutex between two buckets. */
+static __attribute__((noinline)) void named_sweep(struct thread_cache *t, struct paxshm_session *s)
+{
+	pthread_mutex_lock(&s->mutex);
+	bool due = s->named.made >= s->named.n;
+
+	if (due)
+		s->named.made = 0;
+	pthread_mutex_unlock(&s->mutex);
+	pid_t pid = due ? getpid() : 0;
+
+	for (unsigned bucket = 0; due && bucket < NAMED_BUCKETS; bucket++) {
+		pthread_mutex_lock(&s->mutex);
+		for (struct paxshm_lock_handle **at = &s->named.buckets[bucket], *l; (l = *at);) {
+			if (is_left_behind(t, l, pid)) {
+				named_unlink(at);
+				free(l);
+			} else {
+				at = &l->named_next;
+			}
+		}
+		pthread_mutex_unlock(&s->mutex);
+	}
 }
 
 /* After each use of a handle of this thread. */
@@ -88,9 +151,13 @@ static void named_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
 
 	if (before == l)
 		return;
-	if (l->crowded || (before && before->depth)) {
+	bool crowded = l->crowded;
+
+	if (crowded || (before && before->depth)) {
 		if (!l->depth)
 			named_drop(l);
+		if (crowded)
+			named_sweep(t, s);
 		return;
 	}
 	if (before)
@@ -112,6 +179,16 @@ static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxsh
 	return l; /* it is this thread's: no other thread frees it */
 }
 
+/* For a handle that may have been freed since it was found: keeping one handle may free another, and so may the calls of
+ * the program's fatal handler. */
+static void named_keep_by_key(struct thread_cache *t, struct paxshm_session *s, const char *key)
+{
+	struct paxshm_lock_handle *l = named_get(t, s, key, strlen(key));
+
+	if (l)
+		named_keep(t, l);
+}
+
 static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxshm_session *s, const char *key,
 					     size_t len)
 {
@@ -119,10 +196,12 @@ static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxs
 
 	if (!l)
 		return NULL;
+	l->thread_id = thread_id(t, s);
 	pthread_mutex_lock(&s->mutex);
 	handle_link(l);
 	*named_find(s, key, len, t->number) = l;
 	l->crowded = ++s->named.n > NAMED_MAX;
+	s->named.made++;
 	pthread_mutex_unlock(&s->mutex);
 	return l;
 }
@@ -163,7 +242,10 @@ named_acquire(struct paxshm_session *s, const char *key, const struct paxshm_acq
 	if (!l)
 		return -ENOMEM;
 	rc = paxshm_lock_acquire(l, how, grant);
-	named_keep(t, l);
+	if (RARELY(rc))
+		named_keep_by_key(t, s, key);
+	else
+		named_keep(t, l);
 	return rc;
 }
 
@@ -204,13 +286,8 @@ int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const
 	}
 	rc = found == n ? paxshm_lock_many(handles, n, how, grants) : -ENOMEM;
 	free(handles);
-	/* Keeping one handle may free another, so each is looked up again. */
-	for (size_t i = 0; i < found; i++) {
-		struct paxshm_lock_handle *l = named_get(t, s, keys[i], strlen(keys[i]));
-
-		if (l)
-			named_keep(t, l);
-	}
+	for (size_t i = 0; i < found; i++)
+		named_keep_by_key(t, s, keys[i]);
 	return rc;
 }
 

@@ -3,6 +3,7 @@
 #include "lib/core/session.h"
 #include "tests/lib/async_events.h"
 #include "tests/lib/one_session.h"
+#include "tests/path_key.h"
 
 enum { B, AB, A, N }; /* not in the order of their keys */
 
@@ -116,6 +117,32 @@ Test(lock_many, the_fatal_handler_finds_nothing_held)
 	how.no_quorum = PAXSHM_FAIL;
 	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -ENETUNREACH);
 	cr_expect_eq(result, -ENETUNREACH);
+}
+
+/* A key that is given twice is refused, but its handle is made and takes the place of another one in the cache. */
+static void displace_cached_handles(paxshm_session *s, int rc, const char *message, void *context)
+{
+	(void)rc, (void)message, (void)context;
+	for (unsigned i = 1; i <= 1000; i++) {
+		struct path_key key = path_key(i);
+
+		cr_assert_eq(paxshm_lock_keys(s, (const char *const[]){ key.text, key.text }, 2, NULL, NULL), -EINVAL);
+	}
+}
+
+/* The address sanitizer sees a use of the freed handle. */
+Test(lock_many, the_fatal_handler_may_displace_the_handle_of_the_call_that_failed)
+{
+	struct path_key key = path_key(0);
+
+	cr_assert_eq(paxshm_lock_keys(session, (const char *const[]){ key.text, key.text }, 2, NULL, NULL), -EINVAL);
+	fake_lock(&fake);
+	fake.no_quorum = true;
+	fake_unlock(&fake);
+	session->fatal = displace_cached_handles;
+	how.no_quorum = PAXSHM_FAIL;
+	cr_expect_eq(paxshm_lock_with(session, key.text, &how, NULL), -ENETUNREACH);
+	displace_cached_handles(session, 0, NULL, NULL);
 }
 
 Test(lock_many, grants_may_be_longer_than_this_library_knows)
