@@ -152,6 +152,34 @@ static int refuse_receive(ssize_t len)
 	return open_refuse((int)len, "the agent's answer cannot be received: %s", sys_strerror((int)-len));
 }
 
+/* The agent reads the ring when the socket is closed. Agents before 0.3.0 read it within a second. */
+void handshake_hand_back(int rings_fd)
+{
+	const struct ring_request request = { .op = REQUEST_CLOSE };
+	const uint32_t tail = 1;
+
+	if (pwrite(rings_fd, &request, sizeof(request), offsetof(struct session_rings, requests)) == sizeof(request))
+		(void)!pwrite(rings_fd, &tail, sizeof(tail), offsetof(struct session_rings, request_tail));
+}
+
+/* For a caller that waits no longer. A welcome either is in the socket by now, or fails after the shutdown, and then
+ * the agent ends the session itself. */
+static void withdraw(int socket)
+{
+	struct welcome welcome;
+	int fds[SYS_FDS_MAX];
+	unsigned n;
+	ssize_t len;
+
+	shutdown(socket, SHUT_RD);
+	while ((len = sys_recv_fds(socket, &welcome, sizeof(welcome), fds, ARRAY_LEN(fds), &n, MSG_DONTWAIT)) > 0) {
+		if (n == WELCOME_FDS && len == sizeof(welcome) && welcome.magic == GREETING_MAGIC &&
+		    welcome.version == LAYOUT_VERSION)
+			handshake_hand_back(fds[2]);
+		fds_close(fds, n);
+	}
+}
+
 int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret)
 {
 	union {
@@ -182,8 +210,10 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 			return refuse_receive(len);
 		}
 		rc = await(socket, how, deadline_ns, ret->queued);
-		if (rc < 0)
+		if (rc < 0) {
+			withdraw(socket);
 			return rc;
+		}
 	}
 	ret->welcome = in.welcome;
 	for (unsigned i = 0; i < WELCOME_FDS; i++)

@@ -136,7 +136,7 @@ static int map(struct segment *ret, int *fd, bool writable, const char *what)
 /* A PAXSHM_LOOK session has no rings of its own and never writes to these. */
 static struct session_rings no_rings;
 
-/* Sets each descriptor that it has taken over to -1. The rings come last: hand_back() needs their descriptor. */
+/* Sets each descriptor that it has taken over to -1. The rings come last, for handshake_hand_back(). */
 static int session_map(struct paxshm_session *s, struct welcomed *in)
 {
 	const char *wrong = NULL;
@@ -207,18 +207,6 @@ static int session_fill(struct paxshm_session *s, const struct open_how *how, st
 	return 0;
 }
 
-/* Closes the session that the agent has just made, when this process lacks the memory to map it. Otherwise the
- * session would last as long as the process, and a program that retries would use up all sessions. The request is
- * written to the unmapped ring with pwrite(); the agent reads every ring once a second. */
-static void hand_back(int rings_fd)
-{
-	const struct ring_request request = { .op = REQUEST_CLOSE };
-	const uint32_t tail = 1;
-
-	if (pwrite(rings_fd, &request, sizeof(request), offsetof(struct session_rings, requests)) == sizeof(request))
-		(void)!pwrite(rings_fd, &tail, sizeof(tail), offsetof(struct session_rings, request_tail));
-}
-
 static int session_new(struct paxshm_session **ret, const struct open_how *how, int socket, struct welcomed *in)
 {
 	struct paxshm_session *s = session_alloc(how, in);
@@ -226,7 +214,7 @@ static int session_new(struct paxshm_session **ret, const struct open_how *how, 
 
 	if (rc) {
 		if (rc == -ENOMEM && in->fds[2] >= 0)
-			hand_back(in->fds[2]);
+			handshake_hand_back(in->fds[2]);
 		session_free(s);
 		return rc;
 	}

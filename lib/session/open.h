@@ -79,7 +79,10 @@ struct welcomed {
 /* Sends the greeting and waits for the agent's welcome. Returns 0; -EAGAIN: the agent hung up first because it died
  * or is being restarted: connect again; or another negative errno. */
 int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret);
-/* The same for the question which spaces there are. Returns the number of rows instead of 0. */
+/* Closes a session that the agent has made, without mapping it. Otherwise the session would last as long as the
+ * process, and a program that retries would use up all sessions. The caller then closes the socket. */
+void handshake_hand_back(int rings_fd);
+/* As handshake(), for the question which spaces there are. Returns the number of rows instead of 0. */
 int handshake_list(int socket, const struct open_how *how, uint64_t deadline_ns, struct space_list *ret);
 
 #endif
