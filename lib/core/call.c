@@ -19,6 +19,12 @@ static bool brings_grant(uint32_t op)
 	return request_acquires(op) || op == REQUEST_CONVERT;
 }
 
+/* Whether the answer may wait for other hosts without end. Such a call is cancelled when its thread leaves. */
+static bool awaits_cluster(uint32_t op)
+{
+	return op == REQUEST_HOLDER || op == REQUEST_WATCH || op == REQUEST_REPORT || op == REQUEST_STOP;
+}
+
 /* ---- slots; the caller holds the mutex ---- */
 
 static int slot_take(struct paxshm_session *s, uint8_t op)
@@ -448,7 +454,7 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 		if (brings_grant(c->op))
 			atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered + 1);
 		if (rc == AGENT_SILENT || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM ||
-		    ((c->op == REQUEST_HOLDER || c->op == REQUEST_WATCH) && rc != -ENOTCONN)) {
+		    (awaits_cluster(c->op) && rc != -ENOTCONN)) {
 			c->uncancelled = true; /* frees the slot soon */
 			c->reason = rc == -ETIMEDOUT ? rc : -ECANCELED;
 		}
