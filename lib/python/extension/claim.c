@@ -3,14 +3,18 @@
 
 #include "lib/locks/local_lock.h"
 
-/* A thread keeps this many holders without a claim, so that `with Lock(key):` finds its handle again. */
+/* A thread keeps the latest holders without a claim, so that `with Lock(key):` finds its handle again. */
 #define HOLDERS_KEPT 1024
+
+TAILQ_HEAD(holder_queue, holder);
 
 /* Python frees it with the thread's state, before join() returns. */
 struct thread {
 	struct claim_list claims;
-	PyObject *holders; /* dict: key → capsule of struct holder */
-	uint64_t forks;    /* of the process in which it was made */
+	PyObject *holders;        /* dict: key → capsule of struct holder */
+	struct holder_queue idle; /* those without a claim, the oldest first */
+	size_t n_idle;
+	uint64_t forks; /* of the process in which it was made */
 };
 
 static _Thread_local struct thread *this_thread;
@@ -61,7 +65,25 @@ static struct holder *holder_new(struct thread *thread, PyObject *key)
 	return rc == 0 ? holder : NULL;
 }
 
-static struct holder *holder_get(struct thread *thread, const struct key *key)
+static void idle_remove(struct thread *thread, struct holder *holder)
+{
+	TAILQ_REMOVE(&thread->idle, holder, of_idle);
+	thread->n_idle--;
+}
+
+static void idle_add(struct thread *thread, struct holder *holder)
+{
+	TAILQ_INSERT_TAIL(&thread->idle, holder, of_idle);
+	if (++thread->n_idle <= HOLDERS_KEPT)
+		return;
+	struct holder *oldest = TAILQ_FIRST(&thread->idle);
+
+	idle_remove(thread, oldest);
+	PyDict_DelItem(thread->holders, oldest->key);
+}
+
+/* Counts one more claim of the key's holder. Returns NULL with an exception. */
+static struct holder *holder_ref(struct thread *thread, const struct key *key)
 {
 	PyObject *bytes = PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len);
 
@@ -71,6 +93,8 @@ static struct holder *holder_get(struct thread *thread, const struct key *key)
 	struct holder *holder = capsule ? PyCapsule_GetPointer(capsule, NULL) : holder_new(thread, bytes);
 
 	Py_DECREF(bytes);
+	if (holder && holder->claims++ == 0 && capsule)
+		idle_remove(thread, holder);
 	return holder;
 }
 
@@ -103,8 +127,8 @@ static void claim_end(struct claim *claim, const char *cause)
 	LIST_REMOVE(claim, of_object);
 	LIST_REMOVE(claim, of_thread);
 	free(claim);
-	if (--holder->claims == 0 && PyDict_Size(thread->holders) > HOLDERS_KEPT)
-		PyDict_DelItem(thread->holders, key);
+	if (--holder->claims == 0)
+		idle_add(thread, holder);
 	/* Last, because it runs Python code, which may end other claims. */
 	if (held && PyErr_WarnFormat(PyExc_RuntimeWarning, 1, "paxshm released the lock %R because %s", key, cause) < 0)
 		PyErr_WriteUnraisable(key);
@@ -148,6 +172,7 @@ static struct thread *thread_get(void)
 	if (!capsule)
 		return NULL;
 	thread->forks = forks;
+	TAILQ_INIT(&thread->idle);
 	thread->holders = PyDict_New();
 	PyObject *state = thread->holders ? PyThreadState_GetDict() : NULL;
 	/* The capsule is its own key, so that a forked child keeps the claims of its parent. */
@@ -186,17 +211,16 @@ struct claim *claim_get(struct claim_list *claims, const struct key *key)
 
 	if (claim || !thread)
 		return claim;
-	struct holder *holder = holder_get(thread, key);
-
-	if (!holder)
-		return NULL;
 	claim = malloc(sizeof(*claim));
 	if (!claim) {
 		PyErr_NoMemory();
 		return NULL;
 	}
-	*claim = (struct claim){ .thread = thread, .holder = holder };
-	holder->claims++;
+	*claim = (struct claim){ .thread = thread, .holder = holder_ref(thread, key) };
+	if (!claim->holder) {
+		free(claim);
+		return NULL;
+	}
 	LIST_INSERT_HEAD(claims, claim, of_object);
 	LIST_INSERT_HEAD(&thread->claims, claim, of_thread);
 	return claim;

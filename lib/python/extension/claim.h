@@ -21,9 +21,10 @@ struct holder {
 	struct session *session;
 	paxshm_lock_handle *handle;
 	uint64_t generation;
-	size_t depth;  /* the sum of its claims' counts; each is a reference to the session */
-	size_t claims; /* that point to it */
-	PyObject *key; /* bytes */
+	size_t depth;                /* the sum of its claims' counts; each is a reference to the session */
+	size_t claims;               /* that point to it */
+	PyObject *key;               /* bytes */
+	TAILQ_ENTRY(holder) of_idle; /* while it has no claim */
 };
 
 struct claim {

@@ -108,6 +108,24 @@ static bool is_in_use(const paxshm_session *s)
 	return false;
 }
 
+static void close_if_unused(struct task_session *session)
+{
+	if (session->s && !is_in_use(session->s)) {
+		paxshm_close(session->s);
+		session->s = NULL;
+	}
+}
+
+static PyObject *task_close(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+	struct task_session *session;
+
+	if (!convert_session(capsule, &session))
+		return NULL;
+	close_if_unused(session);
+	return PyBool_FromLong(!session->s);
+}
+
 /* An ended session delays the restart of its host while it is open, and a traceback may refer to it for long. So it is
  * closed here if possible. */
 static PyObject *task_usable(PyObject *Py_UNUSED(module), PyObject *capsule)
@@ -118,10 +136,8 @@ static PyObject *task_usable(PyObject *Py_UNUSED(module), PyObject *capsule)
 		return NULL;
 	bool usable = session->s && session->generation == session_generation && !session_ended(session->s);
 
-	if (!usable && session->s && !is_in_use(session->s)) {
-		paxshm_close(session->s);
-		session->s = NULL;
-	}
+	if (!usable)
+		close_if_unused(session);
 	return PyBool_FromLong(usable);
 }
 
@@ -282,6 +298,7 @@ static PyObject *task_grant(PyObject *Py_UNUSED(module), PyObject *capsule)
 
 PyMethodDef task_functions[] = {
 	{ "task_open", task_open, METH_NOARGS, "Return a new session and its descriptor." },
+	{ "task_close", task_close, METH_O, "Close the session unless it is in use. Return whether it is closed." },
 	{ "task_usable", task_usable, METH_O, "Return whether new acquires should use the session." },
 	{ "task_outcome", task_outcome, METH_O, "Return the number and the error of an acquire that ended, or None." },
 	{ "task_time_out", task_time_out, METH_VARARGS, "Raise Timeout for the key." },

@@ -9,6 +9,7 @@ from typing import Callable, Deque, Dict, List, Optional
 from . import _paxshm
 
 _CALLS_MAX = 256  # PAXSHM_CALLS_MAX
+_SPARE_SECONDS = 0.5  # how often a loop tries to close a session beyond its first
 
 
 def _wake(future: "asyncio.Future[None]") -> None:
@@ -89,6 +90,10 @@ class _Session:
         self._requests = weakref.ref(requests)
         return requests
 
+    def close_when_unused(self, loop: asyncio.AbstractEventLoop) -> None:
+        if not _paxshm.task_close(self.session):
+            loop.call_later(_SPARE_SECONDS, self.close_when_unused, loop)
+
 
 class _Line(Deque["asyncio.Future[None]"]):
     """The tasks of a loop that want one key. Only the first has a request, so their number has no limit."""
@@ -108,8 +113,11 @@ class _Loop:
             requests = session.requests(loop)
             if len(requests.by_number) < _CALLS_MAX:
                 return requests
-        self.sessions.append(_Session())
-        return self.sessions[-1].requests(loop)
+        session = _Session()
+        if self.sessions:
+            loop.call_later(_SPARE_SECONDS, session.close_when_unused, loop)
+        self.sessions.append(session)
+        return session.requests(loop)
 
     async def request(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, limit: int,
                       timeout: float) -> object:
@@ -144,8 +152,20 @@ class _Loop:
 _loops: "weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Loop]" = weakref.WeakKeyDictionary()
 
 
+def _close_sessions_of_closed_loops() -> None:
+    """An exception or a reference cycle may keep a closed loop for long, and the host has a limit on sessions."""
+    for reference in _loops.keyrefs():  # a copy: other threads may add their loops
+        loop = reference()
+        state = _loops.get(loop) if loop and loop.is_closed() else None
+        if loop and state and all([_paxshm.task_close(session.session) for session in state.sessions]):
+            _loops.pop(loop, None)
+
+
 async def acquire(key: bytes, shared: bool, timeout: float, limit: int = 0) -> object:
     """Return a new handle that holds the lock, or with a limit one permit."""
     loop = asyncio.get_event_loop()
-    state = _loops.get(loop) or _loops.setdefault(loop, _Loop())
+    state = _loops.get(loop)
+    if not state:
+        _close_sessions_of_closed_loops()
+        state = _loops[loop] = _Loop()
     return await (state.request_in_turn if timeout else state.request)(loop, key, shared, limit, timeout)
