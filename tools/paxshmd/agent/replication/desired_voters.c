@@ -127,12 +127,11 @@ static enum voters_wait look_at_host(const struct agent *a, const struct desired
 			       : VOTERS_AGREED;
 	if (!theirs->n)
 		return VOTERS_SILENT;
-	if (same_list(theirs, desired->voters, desired->n))
-		return VOTERS_AGREED;
-	return is_listed(a, host) || lists_nobody_else(a) ? VOTERS_DIFFER : VOTERS_AGREED;
+	return same_list(theirs, desired->voters, desired->n) ? VOTERS_AGREED : VOTERS_DIFFER;
 }
 
-/* What a person must do something about comes first. A voter that is to leave may be away. */
+/* What a person must do something about comes first. A voter that is to leave may be away. A host that is not listed has
+ * no say: of the jobs in a pool, some are always starting, suspended or just lost. */
 static enum voters_wait find_obstacle(const struct agent *a, const struct desired_voters_list *desired,
 				      uint16_t *ret_host)
 {
@@ -141,7 +140,7 @@ static enum voters_wait find_obstacle(const struct agent *a, const struct desire
 	for (uint16_t host = 1; host < HOSTS_MAX && why != VOTERS_DIFFER; host++) {
 		enum voters_wait theirs = look_at_host(a, desired, host);
 
-		if (theirs > why) {
+		if (theirs > why && (is_listed(a, host) || lists_nobody_else(a))) {
 			why = theirs;
 			*ret_host = host;
 		}

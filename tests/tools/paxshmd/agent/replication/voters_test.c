@@ -138,6 +138,31 @@ Test(voters, one_configuration_that_differs_stops_the_change_and_nothing_else)
 	all_have(LIST(1, 2, 3, 4, 5));
 }
 
+/* Host 5 is registered and away. A file that lists it may be about to reach it; a job of a pool is in no file. */
+static void change_without_host_5(enum host_role listed_as)
+{
+	begin_with(1);
+	configure_all(LIST(2)); /* until a list has changed once, the leader must hear the level of each host */
+	pass(3000);
+	lose_power(5);
+	for (uint16_t id = 1; id <= 4; id++)
+		tables_host(hosts[id].memory.tables, 5)->role = listed_as;
+	configure_all(LIST(1, 2, 3));
+	pass(host_lease_ns / NS_PER_MS * 3 / 4);
+}
+
+Test(voters, a_change_waits_for_the_lease_of_a_listed_host)
+{
+	change_without_host_5(HOST_OBSERVER);
+	all_have(LIST(2));
+}
+
+Test(voters, a_change_does_not_wait_for_a_host_that_is_not_listed)
+{
+	change_without_host_5(0);
+	all_have(LIST(1, 2, 3));
+}
+
 /* Else a majority of the first list could come back from a power cut, and know of none of them. */
 Test(voters, a_step_waits_until_a_majority_has_the_last_one_on_disk)
 {
