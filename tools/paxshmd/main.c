@@ -304,6 +304,14 @@ static int create_key(const char *path, char *why)
 	return EXIT_SUCCESS;
 }
 
+/* Root has only one default path. */
+static bool has_usual_path(const struct options *o)
+{
+	const char *named = getenv("PAXSHM_SOCKET");
+
+	return o->single && !o->socket && !(named && named[0]) && geteuid() != 0;
+}
+
 /* Resolving names may take seconds. A SIGHUP of that time stays pending until the keeper reads it. */
 static void defer_reload(void)
 {
@@ -354,6 +362,7 @@ int main(int argc, char **argv)
 		return refuse(why);
 	return keeper_run(&config,
 			  &(struct keeper_options){ .bootstrap = given.bootstrap,
+						    .has_usual_path = has_usual_path(&given),
 						    .may_run_starter = !given.no_starter,
 						    .reread = read_config,
 						    .context = &given,

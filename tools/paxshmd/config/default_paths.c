@@ -9,6 +9,8 @@
 
 #include "tools/paxshmd/config/config.h"
 
+#define BELOW_RUNTIME "/paxshm/agent.sock"
+
 /* `option`: for the command line, without its dashes. */
 static int fill(char *ret, size_t cap, const char *option, const char *dir, const char *rest, char *why)
 {
@@ -26,12 +28,34 @@ static void temporary_folder(char ret[40])
 	snprintf(ret, 40, "/tmp/paxshm-%u", (unsigned)geteuid());
 }
 
+const char *default_paths_usual(enum usual_path which, char ret[CONFIG_SOCKET])
+{
+	const char *run = getenv("XDG_RUNTIME_DIR");
+	char folder[40], why[CONFIG_WHY];
+
+	ret[0] = '\0';
+	if (which == USUAL_TEMPORARY)
+		temporary_folder(folder);
+	else
+		snprintf(folder, sizeof(folder), "/run/user/%u", (unsigned)geteuid());
+	fill(ret, CONFIG_SOCKET, "socket", which == USUAL_RUNTIME ? run : folder,
+	     which == USUAL_TEMPORARY ? "/agent.sock" : BELOW_RUNTIME, why);
+	return ret;
+}
+
 bool default_paths_temporary(const char *socket_path)
 {
-	char folder[40];
+	char path[CONFIG_SOCKET];
 
-	temporary_folder(folder);
-	return !strncmp(socket_path, folder, strlen(folder)) && !strcmp(socket_path + strlen(folder), "/agent.sock");
+	return !strcmp(socket_path, default_paths_usual(USUAL_TEMPORARY, path));
+}
+
+bool default_paths_looks_usual(const char *socket_path)
+{
+	size_t len = strlen(socket_path);
+
+	return default_paths_temporary(socket_path) ||
+	       (len >= strlen(BELOW_RUNTIME) && !strcmp(socket_path + len - strlen(BELOW_RUNTIME), BELOW_RUNTIME));
 }
 
 /* libpaxshm looks for the socket in the same order. XDG_RUNTIME_DIR is missing under cron, su and in some batch
@@ -39,7 +63,7 @@ bool default_paths_temporary(const char *socket_path)
  * here. */
 static int fill_socket(struct config *c, char *why)
 {
-	const char *named = getenv("PAXSHM_SOCKET"), *run = getenv("XDG_RUNTIME_DIR"), *rest = "/paxshm/agent.sock";
+	const char *named = getenv("PAXSHM_SOCKET"), *run = getenv("XDG_RUNTIME_DIR"), *rest = BELOW_RUNTIME;
 	char folder[40];
 	const char *dir = folder;
 

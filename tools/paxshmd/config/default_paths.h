@@ -8,6 +8,15 @@
 /* Fills in the paths that are empty. 0; or -errno, explained in why[CONFIG_WHY]. */
 int default_paths_fill(struct config *c, char *why);
 
+/* The sockets of a user other than root, in the order in which paxshmd and libpaxshm try them. */
+enum usual_path { USUAL_RUNTIME, USUAL_RUN_USER, USUAL_TEMPORARY };
+
+/* Returns ret; "": this environment has no such path. */
+const char *default_paths_usual(enum usual_path which, char ret[CONFIG_SOCKET]);
+
+/* Whether this could be one of them, in whatever environment. */
+bool default_paths_looks_usual(const char *socket_path);
+
 /* Whether this is the socket's path below /tmp, for a user who has no runtime directory. */
 bool default_paths_temporary(const char *socket_path);
 

@@ -37,6 +37,14 @@ static int open_locked(const char *path)
 
 void job_folder_remove(const char *path, int fd)
 {
+	struct stat st;
+
+	if (!fstat(fd, &st) && !st.st_nlink) { /* a cleaner has removed it, and the keeper may have put it back */
+		close(fd);
+		fd = open_locked(path);
+		if (fd < 0)
+			return;
+	}
 	unlinkat(fd, JOB_SOCKET, 0);
 	unlinkat(fd, JOB_SOCKET ".lock", 0);
 	rmdir(path);

@@ -13,6 +13,7 @@
 #include "tools/paxshmd/keeper/fdstore.h"
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/program.h"
+#include "tools/paxshmd/keeper/socket_path.h"
 #include "tools/paxshmd/keeper/space_keepers.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/keeper/state_fds.h"
@@ -26,6 +27,7 @@ struct keeper {
 	struct program program;
 	int lock_fd;   /* the lock file, locked by this keeper alone */
 	int signal_fd; /* signalfd(2) */
+	struct socket_path path;
 	struct state_fds state;
 	struct fdstore store;
 	unsigned fdstore_most; /* messages in it before it is written anew */

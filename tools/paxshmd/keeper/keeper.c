@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "lib/base/base.h"
 #include "shm/sys.h"
@@ -15,7 +14,6 @@
 #include "tools/paxshmd/keeper/capabilities.h"
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/internal.h"
-#include "tools/paxshmd/keeper/lock_file.h"
 #include "tools/paxshmd/keeper/process_reset.h"
 #include "tools/paxshmd/keeper/systemd.h"
 
@@ -260,6 +258,20 @@ static void reload(struct keeper *k)
 	log_line(LOG_NOTICE, "event=config.reloaded sessions=%u", session_fds_count(k->state.sessions));
 }
 
+/* An agent takes its listening socket only when it starts. */
+static void restore_socket(struct keeper *k)
+{
+	int fd = socket_path_restore(&k->path, sys_now_ns());
+
+	if (fd < 0)
+		return;
+	stop_agent(k, IPC_END);
+	fd_close(&k->state.client_fd);
+	k->state.client_fd = fd;
+	state_store(k);
+	start_next_agent(k);
+}
+
 static void kill_hanging_agent(struct keeper *k)
 {
 	if (!watchdog_hangs(&k->watchdog, sys_now_ns()))
@@ -295,6 +307,8 @@ static int serve(struct keeper *k, char *why)
 				      { .fd = k->options.parent_fd, .events = POLLIN },
 				      { .fd = k->spaces.epoll_fd, .events = POLLIN } };
 
+		if (!k->config->space && (wait_ms < 0 || wait_ms > SOCKET_PATH_CHECK_MS))
+			wait_ms = SOCKET_PATH_CHECK_MS;
 		poll(p, ARRAY_LEN(p), wait_ms);
 		kill_hanging_agent(k);
 		if (p[0].revents || p[3].revents)
@@ -305,6 +319,8 @@ static int serve(struct keeper *k, char *why)
 			status = after_agent(k, why);
 		if (k->hangup && !k->stop && status < 0)
 			reload(k);
+		if (!k->stop && status < 0)
+			restore_socket(k);
 	}
 	return status < 0 ? 0 : status;
 }
@@ -348,19 +364,15 @@ static bool leave_state(struct keeper *k)
 
 static void finish(struct keeper *k)
 {
-	struct stat st;
-
 	stop_agent(k, k->options.ends_with_cluster ? IPC_END : IPC_LEAVE);
 	space_keepers_wait(&k->spaces, NULL);
 	fdstore_clear(&k->store);
-	if (k->state.client_fd >= 0 && !lstat(k->config->socket, &st) && S_ISSOCK(st.st_mode))
-		unlink(k->config->socket);
+	socket_path_remove_socket(&k->path);
 	state_fds_release(&k->state);
 	if (k->state.founding && k->mark[0])
 		founding_mark_revoke(k->config, k->mark);
 	/* In a cluster the next keeper reads the nonce of this state from the lock file. */
-	if (k->lock_fd >= 0 && k->config->single)
-		lock_file_remove(k->config->socket, k->lock_fd);
+	socket_path_release(&k->path, k->config->single);
 	fd_close(&k->signal_fd);
 	fd_close(&k->lock_fd);
 }
@@ -393,6 +405,7 @@ int keeper_run(struct config *config, const struct keeper_options *options, char
 	k->lock_fd = -1;
 	k->agent = AGENT_PROCESS_NONE;
 	state_fds_init(&k->state);
+	socket_path_init(&k->path, config->socket, options->has_usual_path);
 	log_begin("keeper");
 	take_descriptors(k);
 

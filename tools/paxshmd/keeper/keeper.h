@@ -36,6 +36,7 @@ struct keeper_options {
 	 * job: input means reload, and its end means stop. -1: none. */
 	int parent_fd;
 	const struct keeper_space *space; /* NULL: the keeper is no space's */
+	bool has_usual_path;              /* a user's `paxshmd --single` that was given no socket: socket_path.h */
 	bool may_run_starter;             /* starter_guard_follow() decides */
 	bool ends_with_cluster;           /* all hosts stop together, so this one need not leave the cluster first */
 };

@@ -60,7 +60,7 @@ int lock_file_note_state(int lock_fd, uint64_t nonce, char *why)
 
 static bool lock_path(const char *socket_path, char ret[CONFIG_SOCKET + 8])
 {
-	return snprintf(ret, CONFIG_SOCKET + 8, "%s.lock", socket_path) < (int)CONFIG_SOCKET + 8;
+	return snprintf(ret, CONFIG_SOCKET + 8, "%s" LOCK_FILE_SUFFIX, socket_path) < (int)CONFIG_SOCKET + 8;
 }
 
 /* A user without a runtime directory has the socket in a folder of /tmp, which anybody could have created, and which
@@ -68,6 +68,7 @@ static bool lock_path(const char *socket_path, char ret[CONFIG_SOCKET + 8])
  * its descriptor stays open. */
 static int guard_temporary(const char *socket_path, char *why)
 {
+	static int guard_fd = -1;
 	char path[CONFIG_SOCKET];
 	size_t len;
 	struct stat st;
@@ -88,6 +89,8 @@ static int guard_temporary(const char *socket_path, char *why)
 
 	if (fd >= 0)
 		flock(fd, LOCK_SH);
+	fd_close(&guard_fd);
+	guard_fd = fd;
 	return 0;
 }
 
@@ -97,6 +100,13 @@ static bool is_at(int fd, const char *path)
 	struct stat ours, there;
 
 	return !fstat(fd, &ours) && !lstat(path, &there) && ours.st_ino == there.st_ino && ours.st_dev == there.st_dev;
+}
+
+bool lock_file_is_at(int lock_fd, const char *socket_path)
+{
+	char path[CONFIG_SOCKET + 8];
+
+	return lock_path(socket_path, path) && is_at(lock_fd, path);
 }
 
 /* Opens the file and tries to lock it. The descriptor, with *ret_locked 0 or the lock's -errno; or -errno. */
@@ -125,8 +135,7 @@ static int open_and_lock(const char *path, int *ret_locked, char *why)
 	}
 }
 
-/* The pid of a keeper that serves the socket although its lock file was removed; 0: none does. */
-static pid_t served_by(const char *socket_path)
+int lock_file_check_socket(const char *socket_path, char *why)
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	struct ucred who = { 0 };
@@ -137,32 +146,66 @@ static pid_t served_by(const char *socket_path)
 	if (fd >= 0 && !connect(fd, (struct sockaddr *)&address, sizeof(address)))
 		getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &len);
 	fd_close(&fd);
-	return who.pid;
+	if (!who.pid)
+		return 0;
+	return because(
+		why, -EADDRINUSE,
+		"another paxshmd (pid %d) serves %s, and its lock file was removed: stop it first, or give --socket",
+		(int)who.pid, socket_path);
 }
 
-/* Explains why the lock failed. `text`: what the file says, the other keeper's pid first. */
-static int refuse(const char *socket_path, int rc, char *text, char *why)
+/* Returns ret: the keeper's pid first. */
+static char *read_text(int fd, char ret[PROCESS_LIST_WORD_AT])
 {
+	ssize_t n = pread(fd, ret, PROCESS_LIST_WORD_AT - 1, 0);
+
+	ret[n > 0 ? n : 0] = '\0';
+	return ret;
+}
+
+/* Explains why the lock failed. */
+static int refuse(int fd, const char *socket_path, int rc, char *why)
+{
+	char text[PROCESS_LIST_WORD_AT];
+
 	if (rc != -EAGAIN && rc != -EACCES)
 		return because(why, rc, "%s.lock: cannot lock this file: %s", socket_path, strerror(-rc));
+	read_text(fd, text);
 	text[strspn(text, "0123456789")] = '\0';
 	return because(why, -EADDRINUSE, "another paxshmd (pid %s) serves %s: stop it first, or give --socket",
 		       text[0] ? text : "unknown", socket_path);
 }
 
-/* Under the lock: reads the previous keeper's nonce, and writes our pid, which refuse() names. */
-static int take_over(const char *socket_path, int fd, const char *text, uint64_t *ret_nonce, char *why)
+int lock_file_check_keeper(int fd, const char *socket_path, char *why)
 {
+	struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = KEEPER_BYTE, .l_len = 1 };
+
+	return fcntl(fd, F_OFD_GETLK, &lock) || lock.l_type == F_UNLCK ? 0 : refuse(fd, socket_path, -EAGAIN, why);
+}
+
+/* The descriptor, with its lock; or -errno. */
+static int open_locked(const char *socket_path, char *why)
+{
+	char path[CONFIG_SOCKET + 8];
+	int fd, locked = 0;
+
+	lock_path(socket_path, path);
+	fd = open_and_lock(path, &locked, why);
+	if (fd < 0 || !locked)
+		return fd;
+	locked = refuse(fd, socket_path, locked, why);
+	close(fd);
+	return locked;
+}
+
+/* Under the lock: reads the previous keeper's nonce, and writes our pid, which refuse() names. */
+static int take_over(int fd, uint64_t *ret_nonce, char *why)
+{
+	char text[PROCESS_LIST_WORD_AT];
 	unsigned long long nonce = 0;
-	pid_t server = text[0] ? 0 : served_by(socket_path);
 	int rc;
 
-	if (server)
-		return because(why, -EADDRINUSE,
-			       "another paxshmd (pid %d) serves %s, and its lock file was removed: stop it first, or "
-			       "give --socket",
-			       (int)server, socket_path);
-	sscanf(text, "%*d %16llx", &nonce);
+	sscanf(read_text(fd, text), "%*d %16llx", &nonce);
 	rc = lock_file_note_state(fd, nonce, why);
 	if (!rc)
 		*ret_nonce = nonce;
@@ -171,21 +214,37 @@ static int take_over(const char *socket_path, int fd, const char *text, uint64_t
 
 int lock_file_acquire(const char *socket_path, uint64_t *ret_nonce, char *why)
 {
-	char path[CONFIG_SOCKET + 8], text[64];
-	int fd, locked = 0, rc = guard_temporary(socket_path, why);
+	char text[PROCESS_LIST_WORD_AT];
+	int fd, rc = guard_temporary(socket_path, why);
 
 	if (!rc)
 		rc = make_socket_directory(socket_path, why);
 	if (rc)
 		return rc;
-	lock_path(socket_path, path);
-	fd = open_and_lock(path, &locked, why);
+	fd = open_locked(socket_path, why);
 	if (fd < 0)
 		return fd;
-	ssize_t n = pread(fd, text, sizeof(text) - 1, 0);
+	if (!read_text(fd, text)[0])
+		rc = lock_file_check_socket(socket_path, why);
+	if (!rc)
+		rc = take_over(fd, ret_nonce, why);
+	if (!rc)
+		return fd;
+	close(fd);
+	return rc;
+}
 
-	text[n > 0 ? n : 0] = '\0';
-	rc = locked ? refuse(socket_path, locked, text, why) : take_over(socket_path, fd, text, ret_nonce, why);
+/* The new file has no process list. So it does not get the nonce, with which the next keeper could skip the lease. */
+int lock_file_replace(const char *socket_path, char *why)
+{
+	int rc = guard_temporary(socket_path, why), fd = rc ? rc : open_locked(socket_path, why);
+
+	if (fd < 0)
+		return fd;
+	if (lock_file_previous_ended(fd))
+		rc = because(why, -EADDRINUSE, "programs of another paxshmd at %s may still hold locks", socket_path);
+	else
+		rc = lock_file_note_state(fd, 0, why);
 	if (!rc)
 		return fd;
 	close(fd);
@@ -194,22 +253,24 @@ int lock_file_acquire(const char *socket_path, uint64_t *ret_nonce, char *why)
 
 int lock_file_continue(const char *socket_path, int lock_fd, uint64_t nonce, char *why)
 {
-	char path[CONFIG_SOCKET + 8];
 	int rc = guard_temporary(socket_path, why);
 
 	if (rc)
 		return rc;
-	if (!lock_path(socket_path, path) || !is_at(lock_fd, path))
+	if (!lock_file_is_at(lock_fd, socket_path))
 		return because(why, -ENOENT, "%s.lock was removed", socket_path);
 	return lock_file_note_state(lock_fd, nonce, why);
 }
 
-void lock_file_remove(const char *socket_path, int lock_fd)
+bool lock_file_remove(const char *socket_path, int lock_fd)
 {
 	char path[CONFIG_SOCKET + 8];
 
-	if (lock_path(socket_path, path) && !lock_file_previous_ended(lock_fd) && is_at(lock_fd, path))
+	if (lock_file_previous_ended(lock_fd))
+		return false;
+	if (lock_path(socket_path, path) && is_at(lock_fd, path))
 		unlink(path);
+	return true;
 }
 
 /* ---- processes of the previous agent state ---- */

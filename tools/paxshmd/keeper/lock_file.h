@@ -22,9 +22,21 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define LOCK_FILE_SUFFIX ".lock"
+
 /* Opens and locks <socket>.lock, creating its directory if there is none. The descriptor, or -errno; -EADDRINUSE:
  * another keeper has it. *ret_nonce: of the last agent state noted there; 0: none. */
 int lock_file_acquire(const char *socket_path, uint64_t *ret_nonce, char *why);
+
+/* For a running keeper whose file was removed: opens and locks another in its place. The descriptor, or -errno;
+ * -EADDRINUSE: another keeper has it, or has left programs that may hold locks. */
+int lock_file_replace(const char *socket_path, char *why);
+
+bool lock_file_is_at(int lock_fd, const char *socket_path);
+
+/* 0; -EADDRINUSE: a keeper has locked this file, or listens at this socket. */
+int lock_file_check_keeper(int fd, const char *socket_path, char *why);
+int lock_file_check_socket(const char *socket_path, char *why);
 
 /* For a descriptor that the previous keeper had acquired and handed on, with the agent state of this nonce. 0 or
  * -errno; -ENOENT: the file was removed. */
@@ -33,8 +45,8 @@ int lock_file_continue(const char *socket_path, int lock_fd, uint64_t nonce, cha
 /* Notes the nonce of the agent state that is in force from now on. 0 or -errno. */
 int lock_file_note_state(int lock_fd, uint64_t nonce, char *why);
 
-/* Removes the file, unless the next keeper needs what it says. The last thing done under the lock. */
-void lock_file_remove(const char *socket_path, int lock_fd);
+/* Removes the file, unless the next keeper needs what it says: then false. The last thing done under the lock. */
+bool lock_file_remove(const char *socket_path, int lock_fd);
 
 /* ---- processes of the previous agent state ---- */
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/config/default_paths.h"
 
 int sockets_listen_programs(const char *socket_path, char *why)
 {
@@ -24,7 +25,7 @@ int sockets_listen_programs(const char *socket_path, char *why)
 			       socket_path, sizeof(address.sun_path) - 1);
 	strcpy(address.sun_path, socket_path);
 	if (!lstat(socket_path, &st)) {
-		if (!S_ISSOCK(st.st_mode))
+		if (!S_ISSOCK(st.st_mode) && !(S_ISLNK(st.st_mode) && default_paths_temporary(socket_path)))
 			return because(why, -EEXIST,
 				       "%s: exists and is not a socket; remove it, or give another --socket",
 				       socket_path);

@@ -18,6 +18,7 @@
 
 #define STORE_SPARE 64u
 #define PREVIOUS_POLL_MS 50        /* how often to look whether processes of the previous state have ended */
+#define OTHERS_POLL_MS 250         /* the same, through all of /proc */
 #define PREVIOUS_GRACE_NS NS_PER_S /* for those that are just ending */
 #define PREVIOUS_LOG_NS (10 * NS_PER_S)
 #define PREVIOUS_PORT_NS (3 * NS_PER_S)
@@ -25,15 +26,20 @@
 
 /* ---- processes of the previous agent state ---- */
 
+static void log_processes(unsigned n, const char *pids, const char *what)
+{
+	log_line(LOG_WARNING,
+		 "event=life.waiting processes=%u pids=%s text=\"processes of the previous paxshmd are still running "
+		 "and may hold locks: %s\"",
+		 n, pids[0] ? pids : "unknown", what);
+}
+
 static void log_previous_processes(struct keeper *k, const char *what)
 {
 	char pids[128];
 	unsigned n = lock_file_previous_processes(k->lock_fd, pids, sizeof(pids));
 
-	log_line(LOG_WARNING,
-		 "event=life.waiting processes=%u pids=%s text=\"processes of the previous paxshmd are still running "
-		 "and may hold locks: %s\"",
-		 n, pids[0] ? pids : "unknown", what);
+	log_processes(n, pids, what);
 }
 
 /* The lease of such a host has no end. */
@@ -44,6 +50,36 @@ static bool is_only_voter(const struct config *c)
 	for (unsigned i = 0; i < c->n_hosts; i++)
 		voters += c->hosts[i].role == HOST_VOTER;
 	return voters == 1 && c->hosts[c->self].role == HOST_VOTER;
+}
+
+/* The folder of a job or a server is new, and so is a space that is founded. */
+static bool may_have_other_lock_files(const struct keeper *k)
+{
+	if (k->options.parent_fd >= 0)
+		return k->config->space && is_only_voter(k->config);
+	return k->state.founding || is_only_voter(k->config);
+}
+
+/* Refuses to start beside a keeper that has another lock file for this path, and waits for the programs of one that has
+ * ended. */
+static int await_other_lock_files(struct keeper *k, char *why)
+{
+	uint64_t log_at = sys_now_ns() + PREVIOUS_GRACE_NS;
+	struct other_lock_files others;
+
+	for (; !k->stop; orders_await(k, OTHERS_POLL_MS)) {
+		socket_path_find_others(&k->path, &others);
+		if (others.has_keeper)
+			return because(why, -EADDRINUSE, "%s", others.refusal);
+		if (!others.processes)
+			return 0;
+		if (sys_now_ns() < log_at)
+			continue;
+		log_at = sys_now_ns() + PREVIOUS_LOG_NS;
+		log_processes(others.processes, others.pids, "this host starts when they have ended");
+		systemd_notify("STATUS=waiting for processes of the previous paxshmd to end");
+	}
+	return -ECANCELED;
 }
 
 /* Prepares for new agent state. Returns 0, or -ECANCELED when asked to stop. Processes of the previous state get a
@@ -194,9 +230,13 @@ static void log_founding(const struct keeper *k)
 			 "begins. If the cluster does not exist yet, start one of its voters with --bootstrap\"");
 }
 
-static int listen_for_programs(const struct keeper *k, char *why)
+static int listen_for_programs(struct keeper *k, char *why)
 {
-	return k->options.space ? k->options.space->channel : sockets_listen_programs(k->config->socket, why);
+	int fd = k->options.space ? k->options.space->channel : sockets_listen_programs(k->config->socket, why);
+
+	if (fd >= 0 && !k->options.space)
+		socket_path_listens(&k->path, k->lock_fd);
+	return fd;
 }
 
 /* 1: goes on with what the previous keeper left; 0: there is nothing to go on with; or -errno. */
@@ -214,6 +254,8 @@ static int continue_state(struct keeper *k, char *why)
 	if (k->config->space || lstat(k->config->socket, &st)) { /* a new channel; or somebody has removed the socket */
 		fd_close(&k->state.client_fd);
 		rc = k->state.client_fd = listen_for_programs(k, why);
+	} else {
+		socket_path_listens(&k->path, k->lock_fd);
 	}
 	if (rc >= 0)
 		rc = segments_create_config(k->config, &config_fd, why);
@@ -247,12 +289,14 @@ static int new_state(struct keeper *k, char *why)
 	int rc = founding;
 
 	if (rc >= 0)
-		rc = k->lock_fd = lock_file_acquire(c->socket, &k->state.nonce, why);
+		rc = k->lock_fd = socket_path_acquire(&k->path, &k->state.nonce, why);
 	if (rc < 0)
 		return rc;
 	k->state.founding = founding > 0;
 	/* First of all: a process of the previous state may still have the port. */
-	rc = begin_state(k, k->state.founding, why);
+	rc = may_have_other_lock_files(k) ? await_other_lock_files(k, why) : 0;
+	if (!rc)
+		rc = begin_state(k, k->state.founding, why);
 	if (!rc && !c->single && !c->space)
 		rc = k->state.peer_fd = listen_for_hosts(k, why);
 	if (rc >= 0)

@@ -1,0 +1,194 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# An agent whose socket, lock file or directory is removed, and a user who starts `paxshmd --single` twice. Each case has
+# namespaces of its own, with an empty /tmp and /run, and all run at once. ONLY=CASE runs one.
+# shellcheck disable=SC2016,SC2317
+set -u
+
+CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_starts_no_second_agent
+	the_next_agent_waits_for_the_programs_of_a_killed_one a_taken_folder_in_tmp_stops_no_agent
+	a_given_socket_is_put_back a_socket_is_not_taken_from_another_keeper a_job_puts_its_folder_back'
+alone='unshare --map-user=4321 --map-group=4321 --keep-caps -mp --fork --kill-child --mount-proc'
+
+if [ "${1:-}" != inside ]; then
+	if ! $alone mount -t tmpfs run /run 2>/dev/null; then
+		echo "not tried: sockets that are removed ($alone is not allowed here)"
+		exit 0
+	fi
+	BUILD=$(realpath "${BUILD:-build}") pids='' bad=0
+	export BUILD
+	for name in ${ONLY:-$CASES}; do
+		$alone "$0" inside "$name" &
+		pids="$pids $!"
+	done
+	for pid in $pids; do wait "$pid" || bad=1; done
+	exit $bad
+fi
+
+name=$2
+mount -t tmpfs work /mnt && mkdir /mnt/build && mount --bind "$BUILD" /mnt/build && cd /mnt &&
+	mount -t tmpfs tmp /tmp && mount -t tmpfs run /run && mkdir -p /run/user/4321 || exit 1
+PATH=/mnt/build:$PATH
+unset PAXSHM_SOCKET PAXSHM_SPACE XDG_RUNTIME_DIR SLURM_JOB_ID SLURM_JOB_NODELIST
+KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
+RUN=/run/user/4321 SPARE=/tmp/paxshm-4321
+
+fail() {
+	echo "FAILED: $name: $*"
+	tail -n 20 ./*.log
+	exit 1
+}
+
+# until_true WHAT COMMAND…: waits for a condition, at most thirty seconds.
+until_true() {
+	what=$1 until=$(($(date +%s) + 30))
+	shift
+	until "$@" >/dev/null 2>&1; do
+		[ "$(date +%s)" -le $until ] || fail "$what: not within thirty seconds"
+		sleep 0.05
+	done
+}
+
+# start LABEL [OPTION…]: an agent, whose keeper is $keeper.
+start() {
+	label=$1
+	shift
+	paxshmd --single "$@" 2>"$label.log" &
+	keeper=$!
+}
+
+says() { until_true "$1 says $2" grep -q -- "$2" "$1.log"; }
+serve() { start "$@" && says "$1" event=agent.serves; }
+stop() { kill "$keeper" && wait "$keeper" || fail "the keeper did not end in peace"; }
+
+# refused [OPTION…]: because of $keeper.
+refused() {
+	timeout 20 paxshmd --single "$@" 2>refused.log
+	[ $? = 1 ] && grep -q "another paxshmd (pid $keeper)" refused.log || fail "a second agent was not refused"
+}
+
+hold() {
+	rm -f held
+	paxctl lock "$KEY" -- sh -c 'touch held; exec sleep 100' &
+	holder=$!
+	until_true "the lock is held" [ -e held ]
+}
+
+is_held() { paxctl lock -n -E 9 "$KEY" -- true 2>/dev/null; [ $? = 9 ]; }
+
+log_in() { mkdir -p $RUN && mount -t tmpfs -o mode=700 runtime $RUN; }
+log_out() { rm -r ${RUN:?}/* && umount -l $RUN && rm -rf $RUN; }
+session() { mkdir -p "$1" && export XDG_RUNTIME_DIR="/mnt/$1"; }
+
+a_logout_leaves_one_agent_that_every_session_reaches() {
+	log_in && serve first && hold
+	log_out
+	says first 'level=err.* event=socket.missing'
+	until_true "cron reaches the agent" is_held
+	[ ! -e $RUN ] || fail "the keeper has created a runtime directory"
+	refused
+	log_in
+	refused
+	until_true "the socket is back" env PAXSHM_SOCKET=$RUN/paxshm/agent.sock paxctl holder "$KEY"
+	kill -0 $holder || fail "the holder has ended"
+	kill $holder && wait $holder
+	stop
+	[ -z "$(find /tmp /run ! -type d)" ] || fail "files are left: $(find /tmp /run ! -type d)"
+}
+
+another_session_starts_no_second_agent() {
+	session ssh && serve first && hold
+	session other && refused
+	unset XDG_RUNTIME_DIR
+	refused
+	is_held || fail "cron does not reach the agent"
+	kill -STOP $keeper && rm -r $SPARE ssh/paxshm && refused && kill -CONT $keeper
+	until_true "the keeper undoes what a cleaner did" is_held
+	refused
+	serve given --socket /mnt/given.sock
+	PAXSHM_SOCKET=/mnt/named.sock serve named
+	paxctl --socket /mnt/given.sock lock -n "$KEY" -- true || fail "an agent with --socket is not independent"
+}
+
+# outlasts COMMAND…: a suspended program outlasts its keeper and the command, and the next keeper waits for it.
+outlasts() {
+	serve killed
+	paxctl recv &
+	holder=$!
+	until_true "the program has a session" grep -F .sock.lock /proc/$holder/maps
+	kill -STOP $holder
+	kill -KILL $keeper && wait $keeper
+	"$@"
+	start next
+	says next "event=life.waiting .*pids=$holder "
+	grep -q event=agent.serves next.log && fail "the next agent serves beside a holder"
+	kill -KILL $holder && wait $holder
+	says next event=agent.serves
+	stop
+	rm killed.log next.log
+}
+
+log_out_and_in() { log_out && log_in; }
+
+the_next_agent_waits_for_the_programs_of_a_killed_one() {
+	log_in && outlasts log_out_and_in
+	outlasts log_out
+	outlasts session ssh
+	outlasts session other
+	export PAXSHM_SOCKET=$RUN/given.sock
+	log_in && outlasts log_out_and_in
+}
+
+# Without its spare path a keeper is found as one of release 0.2.0 is.
+a_taken_folder_in_tmp_stops_no_agent() {
+	mkdir -m 777 $SPARE
+	log_in && serve first
+	says first event=socket.spare
+	(session ssh && refused) || exit
+	kill -STOP $keeper && log_out_and_in && refused
+	[ -z "$(ls $SPARE)" ] || fail "the keeper uses a folder that others may write to"
+}
+
+a_given_socket_is_put_back() {
+	export PAXSHM_SOCKET=/mnt/private/sock
+	mkdir -m 700 private && serve first && hold
+	for removed in private/sock private/sock.lock private; do
+		rm -r $removed
+		[ ! -d private ] || refused
+		until_true "$removed is back" [ -e $removed ]
+		until_true "the agent is reached without $removed" is_held
+	done
+	says first 'level=warning .*event=socket.restored file=/mnt/private/sock.lock'
+	[ "$(stat -c %a private)" = 700 ] || fail "the directory has another mode"
+	kill -STOP $keeper && rm -r private && mkdir -m 755 private && kill -CONT $keeper
+	says first 'event=socket.missing .*admits more users'
+	chmod 700 private
+	until_true "the agent is reached in a private directory" is_held
+	kill -0 $holder || fail "the holder has ended"
+}
+
+# A keeper in another mount namespace does not see the first one.
+a_socket_is_not_taken_from_another_keeper() {
+	export PAXSHM_SOCKET=/mnt/sock
+	serve first && hold
+	kill -STOP $keeper && rm sock sock.lock
+	unshare -m paxshmd --single 2>second.log &
+	second=$!
+	says second event=agent.serves
+	kill -CONT $keeper
+	says first "event=socket.missing .*another paxshmd (pid $second)"
+	stop
+	paxctl lock -n "$KEY" -- true || fail "the first keeper has removed the socket of the second"
+}
+
+a_job_puts_its_folder_back() {
+	paxctl job -- sh -c 'rm -r "${PAXSHM_SOCKET%/*}"
+		until paxctl status >/dev/null 2>&1 || [ $((n += 1)) -gt 600 ]; do sleep 0.05; done
+		env -i "PATH=$PATH" paxctl job -- true && paxctl lock "$0" -- true' "$KEY" 2>job.log ||
+		fail "the job does not reach its agent"
+	[ -z "$(find /tmp -name 'paxshm-job-*')" ] || fail "the folder is left"
+}
+
+"$name" 2>shell.log
+exit 0
