@@ -8,6 +8,7 @@
 . tests/cluster/serve.sh
 
 LEASE=2
+KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
 
 jobs_share_locks_and_know_each_other_by_name() {
 	serve h1 names --lease $LEASE
@@ -78,10 +79,102 @@ two_starts_at_once_make_one_cluster() {
 	until_true "one voter" has_voters mover "$voter"
 	rises mover
 	stop "$voter.twice"
-	rises mover 1
-	until_true "the standby has continued the voter" has_voters mover "$standby"
+	rises mover
+	until_true "the standby has become the voter" has_voters mover "$standby"
 	end_job mover
 	stop "$standby.twice"
+}
+
+# Neither a job that is suspended nor one that has never heard of the standby is in the way.
+a_stopped_voter_hands_over_to_its_standby() {
+	serve h1 pair --lease 8 # the holder must outlast several reloads
+	job n1 pair keeps
+	job n2 pair sleeps
+	inside keeps paxctl value "$KEY.next" 41
+	inside keeps paxctl lock --grace 0 "$KEY" -- cat "$work/keeps/end" &
+	holder=$!
+	until_true "the lock is held" is_held keeps "$KEY"
+	asleep=$(inside sleeps paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
+	kill -STOP "$asleep"
+	next=41
+	for hosts in 'h1 h2' 'h2 h1'; do
+		serve "${hosts#* }" pair
+		says "${hosts#* }.pair" serving
+		stop "${hosts% *}.pair"
+		says "${hosts% *}.pair" "handing pair over to the server on ${hosts#* }"
+		grep warning "$work/${hosts% *}.pair/log" && fail "the hand-over has failed"
+		kill -CONT "$asleep"
+		[ "$(inside keeps paxctl count -w 25 "$KEY.next")" = $next ] || fail "the counter is lost"
+		next=$((next + 1))
+	done
+	rises sleeps
+	end_job sleeps
+	end_job keeps
+	wait $holder || fail "the holder has lost its lock"
+	stop h1.pair
+}
+
+# The standby is linked, but does not follow the roster.
+without_a_hand_over_a_new_era_begins() {
+	serve h1 stuck --lease $LEASE
+	job n1 stuck patient
+	serve h2 stuck
+	says h2.stuck serving
+	rises patient
+	signal h2.stuck STOP
+	stop h1.stuck
+	says h1.stuck 'warning: the server on h2 has not taken over'
+	signal h2.stuck CONT
+	rises patient 1
+	end_job patient
+	stop h2.stuck
+}
+
+two_servers_that_stop_at_once_leave_a_cluster_that_one_continues() {
+	serve h1 both --lease $LEASE
+	says h1.both serving
+	serve h2 both
+	says h2.both serving
+	signal h1.both TERM
+	says h1.both handing
+	stop h2.both
+	ends h1.both 0
+	serve n1 both
+	says n1.both serving
+	stop n1.both
+}
+
+# The old server stands still, as in a home directory that hangs, while its agent and its job run.
+a_server_that_does_not_read_the_roster_renews_no_lease() {
+	serve h1 hangs --lease $LEASE
+	job n1 hangs blind
+	inside blind paxctl lock --grace 0 "$KEY" -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/blind/holds" &
+	until_true "the old cluster's lock is held" [ -e "$work/blind/holds" ]
+	follower=$(inside blind paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p' | xargs ps -o ppid= -p | xargs ps -o ppid= -p)
+	# shellcheck disable=SC2086
+	kill -STOP $follower
+	signal h1.hangs STOP
+	serve h2 hangs --force --lease $LEASE
+	says h2.hangs serving
+	on n2 paxctl job --join hangs -- paxctl lock "$KEY" -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/blind/holds" ||
+		fail "after --force the old and the new cluster grant one lock"
+	signal h1.hangs CONT
+	# shellcheck disable=SC2086
+	kill -CONT $follower
+	ends h1.hangs 1
+	: >"$work/blind/end"
+	stop h2.hangs
+}
+
+a_server_stops_when_its_folder_is_restored() {
+	serve h1 restored --lease $LEASE
+	says h1.restored serving
+	stop h1.restored
+	serve h1 restored
+	says h1.restored serving
+	rm "$HOME/.paxshm/restored/roster.4"
+	ends h1.restored 1
+	says h1.restored 'has gone back to an earlier state'
 }
 
 # The host "apart" shares the home directory, and no network with the others.
@@ -126,6 +219,14 @@ an_interrupted_force_still_waits() {
 		[ -n "$force" ] || refuses 125 'admits no host for 602 s' n1 paxctl job --join forced -- true
 		stop h1.forced
 	done
+	sed -i '$d' "$(find "$HOME/.paxshm/forced" -name 'roster.*' | sort -V | tail -n 1)"
+	serve h1 forced --force --lease 1
+	says h1.forced 'Waiting 602 s'
+	stop h1.forced
+	rm -r "$HOME/.paxshm/forced"
+	serve h1 forced --force --lease 500
+	says h1.forced 'Waiting 502 s'
+	stop h1.forced
 }
 
 three_servers_survive_the_loss_of_one() {
@@ -190,6 +291,9 @@ add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 
 run_cases jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
 	two_starts_at_once_make_one_cluster a_server_behind_a_partition_is_not_replaced \
+	a_stopped_voter_hands_over_to_its_standby without_a_hand_over_a_new_era_begins \
+	two_servers_that_stop_at_once_leave_a_cluster_that_one_continues \
+	a_server_that_does_not_read_the_roster_renews_no_lease a_server_stops_when_its_folder_is_restored \
 	an_interrupted_force_still_waits three_servers_survive_the_loss_of_one \
 	a_job_uses_the_address_that_it_reaches a_server_needs_no_standard_error faulty_files_are_refused
 exit $bad

@@ -3,8 +3,8 @@
  * keeper_ipc: the messages between keeper and agent over their socket pair. The keeper sends an agent all it needs,
  * then GO. The agent sends the keeper each descriptor that must outlive it, before its first use.
  *
- *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* GO ....... SPACE_ENDED* ....... END, LEAVE or PAUSE
- *   agent -> keeper                                    SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED)* IDLE
+ *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* RENEWAL_LIMIT? GO ... SPACE_ENDED* ... END, LEAVE or PAUSE
+ *   agent -> keeper   after GO: SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED)* IDLE
  *
  * The site's keeper sends a space's keeper CONFIG and SPACE, and another CONFIG for each reload.
  *
@@ -42,7 +42,8 @@ enum ipc_kind {
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
 	/* space, locks; fd: the site's end of its channel. To its keeper: founding; fds: the other end, its store */
 	IPC_SPACE,
-	IPC_SPACE_ENDED, /* space */
+	IPC_SPACE_ENDED,   /* space */
+	IPC_RENEWAL_LIMIT, /* fd: a segment that begins with agent_event.renews_until_ns; only under a server */
 
 	IPC_SERVES = 100,
 	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */

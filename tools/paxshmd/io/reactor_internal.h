@@ -44,11 +44,12 @@ struct reactor {
 	struct agent *agent;
 	struct loop *loop;
 	struct segment private_state, public_tables, arena;
-	struct tables *tables; /* in public_tables */
-	int tables_fd;         /* the same, read-only: for programs */
-	int client_fd;         /* listening UNIX socket; in a space, its channel */
-	int peer_fd;           /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
-	int life_fd;           /* lock file: see handshake_open_life() */
+	struct segment renewal_limit; /* not mapped: there is no limit */
+	struct tables *tables;        /* in public_tables */
+	int tables_fd;                /* the same, read-only: for programs */
+	int client_fd;                /* listening UNIX socket; in a space, its channel */
+	int peer_fd;                  /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
+	int life_fd;                  /* lock file: see handshake_open_life() */
 	bool founding;
 
 	struct keeper_link keeper;

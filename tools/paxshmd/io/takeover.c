@@ -87,6 +87,8 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 			rc = take_sockets(r, fds, n);
 		else if (m.kind == IPC_SEGMENTS && n == 3)
 			rc = take_segments(r, &m, fds);
+		else if (m.kind == IPC_RENEWAL_LIMIT && n == 1)
+			rc = segment_map(&r->renewal_limit, fds[0], false, false);
 		if (rc)
 			return rc;
 		if (m.kind == IPC_SEGMENTS)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "shm/atom.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/files.h"
@@ -25,6 +26,7 @@
 /* In the keeper, which closes all higher descriptors. */
 #define PARENT_FD IPC_FD
 #define PEER_FD 4
+#define RENEWAL_LIMIT_FD 5
 
 #define OPEN_TIMEOUT_MS 1000u
 
@@ -55,13 +57,28 @@ int keeper_child_prepare(void)
 
 /* ---- in the keeper ---- */
 
-static _Noreturn void become_keeper(struct config *config, bool bootstrap, int parent_fd, int peer_fd, int out)
+/* Moves descriptors to PARENT_FD and the numbers behind it; -1: none. */
+static bool renumber(int *fds, unsigned n)
 {
+	for (unsigned i = 0; i < n; i++)
+		if (fds[i] >= 0 && (fds[i] = fcntl(fds[i], F_DUPFD, PARENT_FD + (int)n)) < 0)
+			return false;
+	for (unsigned i = 0; i < n; i++)
+		if (fds[i] >= 0 && dup3(fds[i], PARENT_FD + (int)i, O_CLOEXEC) < 0)
+			return false;
+	return true;
+}
+
+static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int parent_fd,
+				    int peer_fd)
+{
+	int fds[] = { parent_fd, peer_fd, k->renewal_limit.fd }, out = k->report_fd;
 	struct keeper_options options = { .bootstrap = bootstrap,
 					  .ends_with_cluster = bootstrap && !config->state[0],
 					  .reread = keeper_receive_config,
 					  .parent_fd = PARENT_FD,
-					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD };
+					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD,
+					  .renewal_limit_fd = k->renewal_limit.at ? RENEWAL_LIMIT_FD : 0 };
 	int null = open("/dev/null", O_RDWR), status;
 	char why[CONFIG_WHY];
 
@@ -69,10 +86,7 @@ static _Noreturn void become_keeper(struct config *config, bool bootstrap, int p
 	 * new input, so that socket stays open until they have ended, too. */
 	if (null < 0 || dup2(parent_fd, STDIN_FILENO) < 0 || dup2(out < 0 ? null : out, STDOUT_FILENO) < 0)
 		_exit(EXIT_FAILURE);
-	parent_fd = fcntl(parent_fd, F_DUPFD, PEER_FD + 1);
-	peer_fd = fcntl(peer_fd, F_DUPFD, PEER_FD + 1);
-	if (dup3(parent_fd, PARENT_FD, O_CLOEXEC) < 0 ||
-	    (options.peer_fd >= 0 && dup3(peer_fd, PEER_FD, O_CLOEXEC) < 0))
+	if (!renumber(fds, ARRAY_LEN(fds)))
 		_exit(EXIT_FAILURE);
 	status = keeper_run(config, &options, why);
 	send(PARENT_FD, why, strlen(why), MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -89,7 +103,7 @@ static int fork_keeper(struct keeper_child *k, struct config *config, bool boots
 		return -errno;
 	k->pid = fork();
 	if (k->pid == 0)
-		become_keeper(config, bootstrap, pair[1], peer_fd, k->report_fd);
+		become_keeper(k, config, bootstrap, pair[1], peer_fd);
 	rc = k->pid < 0 ? -errno : 0;
 	k->fd = pair[0];
 	close(pair[1]);
@@ -100,13 +114,32 @@ static int fork_keeper(struct keeper_child *k, struct config *config, bool boots
 	return rc;
 }
 
+void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns)
+{
+	if (k->renewal_limit.at)
+		atom_store_relaxed((uint64_t *)k->renewal_limit.at, boot_ns);
+}
+
+static int limit_renewals(struct keeper_child *k, char *why)
+{
+	int rc = segment_create(&k->renewal_limit, "renewal-limit", 4096);
+
+	if (rc)
+		return because(why, rc, "cannot create shared memory: %s", strerror(-rc));
+	keeper_child_renew_until(k, 1); /* long ago */
+	return 0;
+}
+
 int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why)
 {
 	int rc = agent_process_check_kernel(why);
 
 	*ret = (struct keeper_child){ .fd = -1,
-				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1 };
+				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1,
+				      .renewal_limit = SEGMENT_NONE };
 	memcpy(ret->socket, config->socket, sizeof(ret->socket));
+	if (!rc && config->state[0])
+		rc = limit_renewals(ret, why);
 	if (!rc && (rc = fork_keeper(ret, config, bootstrap, peer_fd)))
 		because(why, rc, "cannot start a process: %s", strerror(-rc));
 	fd_close(&peer_fd);
@@ -151,6 +184,8 @@ int keeper_child_reload(const struct keeper_child *k, const struct config *confi
 void keeper_child_stop(struct keeper_child *k)
 {
 	keeper_child_close_session(k);
+	if (k->renewal_limit.at)
+		segment_release(&k->renewal_limit);
 	if (!k->pid)
 		return;
 	shutdown(k->fd, SHUT_WR);

@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "lib/paxshm.h"
+#include "shm/segment.h"
 #include "tools/paxshmd/config/config.h"
 
 struct keeper_child {
@@ -20,6 +21,7 @@ struct keeper_child {
 	paxshm_session *session; /* with its agent; NULL: none is open */
 	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
 	char socket[CONFIG_SOCKET];
+	struct segment renewal_limit; /* which the agents read; mapped only for a server */
 };
 
 /* Call it first in the parent. From then on SIGTERM, SIGINT and SIGHUP end no process of this program. Returns a
@@ -29,6 +31,10 @@ int keeper_child_prepare(void);
 /* `peer_fd`: a socket that listens at this host's address, or -1; it is closed in any case. 0; or -errno, explained in
  * why[CONFIG_WHY]. */
 int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why);
+
+/* A keeper with a state directory is a server's. Its agents renew leases only until this time of CLOCK_BOOTTIME, and none
+ * before the first call. For other keepers the call does nothing. */
+void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns);
 
 /* Whether programs can take locks now: the host is registered and has a lease. Opens `session` if it can. */
 bool keeper_child_is_ready(struct keeper_child *k);

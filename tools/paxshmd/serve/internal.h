@@ -5,7 +5,8 @@
  *   serve.c            the command line, and the rounds: enter, attend, leave
  *   server_enter.c     creates the cluster, continues a server that has ended, or joins as a new one
  *   server_attend.c    while the keeper runs: follows the roster, and chooses the voters
- *   server.c           waiting, telling the user, and leaving
+ *   server_hand_over.c an only voter that is stopped makes a standby the voter
+ *   server.c           waiting, the roster, telling the user, and leaving
  *
  * Functions return 0; -EINTR after a signal to stop; -EAGAIN to leave and enter again; or another -errno, which is
  * explained in `why`.
@@ -48,8 +49,9 @@ struct serve {
 	struct starter_guard starter;
 };
 
-int server_enter(struct serve *s);  /* 0: the roster lists this process, and its keeper runs */
-int server_attend(struct serve *s); /* never 0 */
+int server_enter(struct serve *s);      /* 0: the roster lists this process, and its keeper runs */
+int server_attend(struct serve *s);     /* never 0 */
+void server_hand_over(struct serve *s); /* after a signal to stop, while the keeper runs */
 
 /* ---- server.c ---- */
 
@@ -57,6 +59,12 @@ int server_attend(struct serve *s); /* never 0 */
 int server_wait(struct serve *s, int ms);
 void server_tell(const struct serve *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* Returns whether this host has a lease. *ret is zeroed if the agent does not answer. */
+bool server_ask_agent(struct serve *s, struct paxshm_status *ret);
+
+/* As member_follow(). The agent renews leases only while this is called at least once a second. */
+int server_follow_roster(struct serve *s);
+int server_change_roster(struct serve *s, struct roster *next);      /* -EEXIST: another writer was first */
 int server_find_self(const struct serve *s, const struct roster *r); /* the index of this process, or -1 */
 
 /* Stops starter and keeper, and reports that in the roster. Takes what server_enter() has left half done, too. */

@@ -6,6 +6,8 @@
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
+#include "net/paxos/drift.h"
+#include "shm/sys.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/serve/roster_file.h"
 
@@ -110,6 +112,7 @@ int member_apply(struct member *m, const struct roster *next, char *why)
 
 int member_follow(struct member *m, char *why)
 {
+	uint64_t begun_ns = sys_boot_ns();
 	struct roster next;
 	int rc = roster_file_read(m->join.folder, &next, why);
 
@@ -121,7 +124,15 @@ int member_follow(struct member *m, char *why)
 			"paxctl serve on %s has replaced the cluster %s by a new one; the old one grants no more "
 			"locks",
 			next.servers[0].host, roster_file_name(m->join.folder));
-	return next.generation > m->join.roster.generation ? member_apply(m, &next, why) : 0;
+	if (next.generation < m->join.roster.generation)
+		return because(why, -ESTALE,
+			       "%s has gone back to an earlier state, as if from a backup, so fencing tokens could "
+			       "repeat; create a new cluster with paxctl serve %s --force",
+			       m->join.folder, roster_file_name(m->join.folder));
+	/* A cluster that replaces this one was written after `begun_ns`, and counts its wait by another clock. */
+	keeper_child_renew_until(
+		m->keeper, begun_ns + paxos_less_drift(ROSTER_NOTICE_S * NS_PER_S, drift_bound(m->config->drift_ppm)));
+	return member_apply(m, &next, why);
 }
 
 /* ---- failures ---- */

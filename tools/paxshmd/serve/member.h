@@ -23,8 +23,9 @@ void member_configure(struct member *m, const union address *addresses, unsigned
 /* Makes `next` the roster of `join`, and reloads the keeper if the hosts have changed. 0 or -errno. */
 int member_apply(struct member *m, const struct roster *next, char *why);
 
-/* Reads the roster, and applies it. 0; -ECANCELED: the folder belongs to another cluster now; or an error of
- * roster_file_read() or member_apply(), and nothing has changed. */
+/* Reads the roster, applies it, and lets the agent of a server renew leases for ROSTER_NOTICE_S. 0; -ECANCELED: the
+ * folder belongs to another cluster now; -ESTALE: its generation has fallen; or an error of roster_file_read() or
+ * member_apply(), and nothing has changed. */
 int member_follow(struct member *m, char *why);
 
 /* After keeper_child_failed(): whether the agent has ended because another host has its id. */

@@ -219,18 +219,19 @@ static bool add_voters(struct roster *r, const enum presence *presence)
 	return before < wanted;
 }
 
-static bool remove_lost_standby(struct roster *r, const enum presence *presence)
+/* All at once, because the leader waits anew for each server after a change. */
+static bool remove_lost_standbys(struct roster *r, const enum presence *presence)
 {
-	int lost = find_first(r, presence, false, SERVER_LOST);
+	unsigned before = r->n_servers;
 
-	if (lost < 0)
-		return false;
-	r->n_servers--;
-	memmove(&r->servers[lost], &r->servers[lost + 1], (r->n_servers - (unsigned)lost) * sizeof(r->servers[0]));
-	return true;
+	r->n_servers = 0;
+	for (unsigned i = 0; i < before; i++)
+		if (r->servers[i].is_voter || presence[i] != SERVER_LOST)
+			r->servers[r->n_servers++] = r->servers[i];
+	return r->n_servers < before;
 }
 
 bool roster_choose_voters(struct roster *r, const enum presence presence[ROSTER_SERVERS])
 {
-	return replace_lost_voter(r, presence) || add_voters(r, presence) || remove_lost_standby(r, presence);
+	return replace_lost_voter(r, presence) || add_voters(r, presence) || remove_lost_standbys(r, presence);
 }

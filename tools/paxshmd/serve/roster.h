@@ -16,7 +16,7 @@
 #define ROSTER_SERVER_SUFFIX "+serve" /* of the name of a server, so that a job on its host gets the plain name */
 #define ROSTER_HOST_BYTES (NAME_BYTES - sizeof(ROSTER_SERVER_SUFFIX) + 1)
 #define ROSTER_LEASE_MAX_S 600u
-#define ROSTER_NOTICE_S 2u /* until a running server has read a new roster and stopped */
+#define ROSTER_NOTICE_S 2u /* a server renews leases for so long after it began to read a roster of its cluster */
 
 /* Where a process runs. Each field is 0 if it is not known. */
 struct place {

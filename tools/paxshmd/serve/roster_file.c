@@ -13,7 +13,9 @@
 #include "lib/base/job_options.h"
 #include "tools/paxshmd/common/files.h"
 
-#define PREFIX "roster."
+#define ROSTER_PREFIX "roster."
+#define UNFINISHED_PREFIX "new."
+#define STATE_PREFIX "state."
 
 const char *roster_file_name(const char *folder)
 {
@@ -28,12 +30,12 @@ const char *roster_file_name(const char *folder)
 
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
 {
-	snprintf(ret, CONFIG_PATH, "%s/state.%016" PRIx64, folder, state);
+	snprintf(ret, CONFIG_PATH, "%s/" STATE_PREFIX "%016" PRIx64, folder, state);
 }
 
 static const char *path_of(const char *folder, uint64_t generation, char ret[PATH_MAX])
 {
-	snprintf(ret, PATH_MAX, "%s/" PREFIX "%" PRIu64, folder, generation);
+	snprintf(ret, PATH_MAX, "%s/" ROSTER_PREFIX "%" PRIu64, folder, generation);
 	return ret;
 }
 
@@ -57,13 +59,17 @@ static int check_private(int fd, const char *path, const char *folder, char *why
 	return 0;
 }
 
-static uint64_t generation_of(const char *name)
+/* The number between `prefix` and the character `end` in a file's name; 0: the name has another form. */
+static uint64_t number_in(const char *name, const char *prefix, int base, char end)
 {
-	const char *digits = name + strlen(PREFIX);
+	const char *digits;
+	size_t len;
 
-	if (strncmp(name, PREFIX, strlen(PREFIX)) != 0 || digits[strspn(digits, "0123456789")] || strlen(digits) > 18)
+	if (strncmp(name, prefix, strlen(prefix)) != 0)
 		return 0;
-	return strtoull(digits, NULL, 10);
+	digits = name + strlen(prefix);
+	len = strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789");
+	return digits[len] == end && len <= 18 ? strtoull(digits, NULL, base) : 0;
 }
 
 /* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
@@ -79,7 +85,7 @@ static int find_latest(const char *folder, uint64_t *ret, char *why)
 		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", folder, strerror(errno));
 	rc = check_private(dirfd(dir), folder, folder, why);
 	while (!rc && (errno = 0, entry = readdir(dir)))
-		*ret = MAX(*ret, generation_of(entry->d_name));
+		*ret = MAX(*ret, number_in(entry->d_name, ROSTER_PREFIX, 10, '\0'));
 	if (!rc && errno)
 		rc = because(why, -errno, "cannot read %s: %s", folder, strerror(errno));
 	closedir(dir);
@@ -117,9 +123,19 @@ static int parse(char *text, const char *path, const char *folder, struct roster
 	return 0;
 }
 
-int roster_file_read(const char *folder, struct roster *ret, char *why)
+static int read_generation(const char *folder, uint64_t generation, struct roster *ret, char *why)
 {
 	char path[PATH_MAX], text[ROSTER_TEXT_MAX];
+	int rc = read_text(path_of(folder, generation, path), folder, text, why);
+
+	if (!rc)
+		rc = parse(text, path, folder, ret, why);
+	explicit_bzero(text, sizeof(text));
+	return rc;
+}
+
+int roster_file_read(const char *folder, struct roster *ret, char *why)
+{
 	uint64_t latest = 0;
 	int rc = strlen(folder) <= ROSTER_FOLDER_MAX
 			 ? find_latest(folder, &latest, why)
@@ -132,14 +148,21 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 			     "serve %s &",
 			     folder, roster_file_name(folder));
 	if (!rc)
-		rc = read_text(path_of(folder, latest, path), folder, text, why);
-	if (!rc)
-		rc = parse(text, path, folder, ret, why);
-	explicit_bzero(text, sizeof(text));
+		rc = read_generation(folder, latest, ret, why);
 	if (rc)
 		memset(ret, 0, sizeof(*ret));
 	ret->generation = latest;
 	return rc;
+}
+
+bool roster_file_read_earlier(const char *folder, uint64_t generation, struct roster *ret)
+{
+	char why[CONFIG_WHY];
+
+	for (uint64_t back = 1; back < MIN(generation, ROSTER_KEPT); back++)
+		if (!read_generation(folder, generation - back, ret, why))
+			return true;
+	return false;
 }
 
 /* ---- writing ---- */
@@ -164,29 +187,45 @@ static int link_once(const char *from, const char *to)
 	return rc && !stat(from, &st) && st.st_nlink == 2 ? 0 : rc;
 }
 
-static int create(const char *folder, const struct roster *r, const char *path)
+/* The folder may have been removed, and created anew for another cluster, while the writer was suspended. If that
+ * happens after this check, the writer's unfinished file goes with it. */
+static bool is_latest(const char *folder, const struct roster *r)
+{
+	char why[CONFIG_WHY];
+	struct roster latest;
+
+	roster_file_read(folder, &latest, why);
+	return latest.generation == r->generation && !strcmp(latest.cluster, r->cluster);
+}
+
+static int create(const char *folder, const struct roster *before, const struct roster *next, const char *path)
 {
 	char unfinished[PATH_MAX];
 	int fd, rc;
 
-	snprintf(unfinished, sizeof(unfinished), "%s/new.XXXXXX", folder);
+	snprintf(unfinished, sizeof(unfinished), "%s/" UNFINISHED_PREFIX "%" PRIu64 ".XXXXXX", folder,
+		 before->generation + 1);
 	fd = mkostemp(unfinished, O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
-	rc = write_text(fd, r);
+	rc = write_text(fd, next);
 	close(fd);
 	if (!rc)
-		rc = link_once(unfinished, path);
+		rc = is_latest(folder, before) ? link_once(unfinished, path) : -EEXIST;
 	unlink(unfinished);
 	return rc ? rc : files_sync_directory(folder);
 }
 
-static void remove_state(const char *folder, uint64_t state)
+/* The roster lists a server before it has a state directory. So a roster that is read now tells whether that is used. */
+static void remove_unused_state(const char *folder, uint64_t state)
 {
-	char path[CONFIG_PATH];
+	char path[CONFIG_PATH], why[CONFIG_WHY];
 	const struct dirent *entry;
+	struct roster latest;
 	DIR *dir;
 
+	if (roster_file_read(folder, &latest, why) || roster_find(&latest, state) >= 0)
+		return;
 	roster_file_state_path(folder, state, path);
 	dir = opendir(path);
 	if (!dir)
@@ -197,28 +236,46 @@ static void remove_state(const char *folder, uint64_t state)
 	rmdir(path);
 }
 
+/* Also what writers have left that were killed. */
+static void remove_outdated(const char *folder, const struct roster *written)
+{
+	DIR *dir = opendir(folder);
+	const struct dirent *entry;
+
+	if (!dir)
+		return;
+	while ((entry = readdir(dir))) {
+		uint64_t generation = number_in(entry->d_name, ROSTER_PREFIX, 10, '\0') |
+				      number_in(entry->d_name, UNFINISHED_PREFIX, 10, '.');
+		uint64_t state = number_in(entry->d_name, STATE_PREFIX, 16, '\0');
+
+		if (generation && generation + ROSTER_KEPT <= written->generation)
+			unlinkat(dirfd(dir), entry->d_name, 0);
+		if (state && roster_find(written, state) < 0)
+			remove_unused_state(folder, state);
+	}
+	closedir(dir);
+}
+
 int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why)
 {
 	uint64_t generation = before->generation + 1, latest;
 	char path[PATH_MAX];
-	int rc = create(folder, next, path_of(folder, generation, path));
+	int rc = create(folder, before, next, path_of(folder, generation, path));
 
-	if (rc)
+	if (rc && rc != -EEXIST)
 		return because(why, rc, "cannot create %s: %s; this folder needs free space and hard links", path,
 			       strerror(-rc));
-	rc = find_latest(folder, &latest, why);
-	if (rc)
-		return rc;
+	if (!rc)
+		rc = find_latest(folder, &latest, why);
 	/* A writer that was stopped for long may find the name free again. */
-	if (latest >= generation + ROSTER_KEPT) {
+	if (!rc && latest >= generation + ROSTER_KEPT) {
 		unlink(path);
-		return because(why, -EEXIST, "%s has changed meanwhile; try again", folder);
+		rc = -EEXIST;
 	}
+	if (rc)
+		return rc == -EEXIST ? because(why, rc, "%s has changed meanwhile; try again", folder) : rc;
 	next->generation = generation;
-	if (generation > ROSTER_KEPT)
-		unlink(path_of(folder, generation - ROSTER_KEPT, path));
-	for (unsigned i = 0; i < before->n_servers; i++)
-		if (roster_find(next, before->servers[i].state) < 0)
-			remove_state(folder, before->servers[i].state);
+	remove_outdated(folder, next);
 	return 0;
 }

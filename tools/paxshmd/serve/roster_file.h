@@ -32,8 +32,11 @@ const char *roster_file_name(const char *folder);
  */
 int roster_file_read(const char *folder, struct roster *ret, char *why);
 
-/* Stores `next` as the generation after `before`, and removes the state directories of servers that it lacks. 0, and
- * next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
+/* Reads the latest generation before `generation` that is not damaged. False: there is none. */
+bool roster_file_read_earlier(const char *folder, uint64_t generation, struct roster *ret);
+
+/* Stores `next` as the generation after `before`, and removes old generations and the state directories of servers that
+ * it lacks. 0, and next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
 int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why);
 
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH]);

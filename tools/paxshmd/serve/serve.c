@@ -123,6 +123,8 @@ static int run_rounds(struct serve *s)
 		rc = server_enter(s);
 		if (!rc) {
 			rc = server_attend(s);
+			if (rc == -EINTR)
+				server_hand_over(s);
 			j->begun_ns = sys_now_ns();
 		}
 		server_leave(s);
@@ -130,8 +132,7 @@ static int run_rounds(struct serve *s)
 	return rc;
 }
 
-/* Only this process and its starter know the socket. Another program there could outlast the server and keep a lock for
- * ever, because the lease of an only voter has no end. */
+/* Only this process and its starter know the socket. Other programs join as jobs, so that they outlast the server. */
 static int run_in_folder(struct serve *s)
 {
 	struct job_names names;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server: how a server waits, talks to its user, and leaves. */
+/* server: how a server waits, uses the roster, talks to its user, and leaves. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -44,6 +44,32 @@ int server_wait(struct serve *s, int ms)
 	return p[1].revents ? explain_keeper(s) : 0;
 }
 
+bool server_ask_agent(struct serve *s, struct paxshm_status *ret)
+{
+	bool is_ready = keeper_child_is_ready(&s->keeper);
+
+	*ret = (struct paxshm_status){ .size = sizeof(*ret) };
+	if (s->keeper.session)
+		paxshm_status(s->keeper.session, 0, ret);
+	return is_ready;
+}
+
+int server_follow_roster(struct serve *s)
+{
+	int rc = member_follow(&s->member, s->why);
+
+	if (rc == -ENOENT)
+		because(s->why, rc, "%s was removed, so this server of %s has stopped", s->options.folder, s->name);
+	return rc;
+}
+
+int server_change_roster(struct serve *s, struct roster *next)
+{
+	int rc = roster_file_write(s->options.folder, &s->member.join.roster, next, s->why);
+
+	return rc ? rc : member_apply(&s->member, next, s->why);
+}
+
 int server_find_self(const struct serve *s, const struct roster *r)
 {
 	int own = roster_find(r, s->self.state);
@@ -59,7 +85,7 @@ static int report_end(const struct serve *s, char *why)
 	struct roster before, next;
 	int rc = roster_file_read(s->options.folder, &before, why), own = server_find_self(s, &before);
 
-	if (own < 0)
+	if (own < 0 || before.generation < s->member.join.roster.generation)
 		return rc == -ENOENT ? 0 : rc;
 	next = before;
 	next.servers[own].has_ended = true;

@@ -13,7 +13,7 @@
 #include "tools/paxshmd/serve/internal.h"
 #include "tools/paxshmd/serve/roster_file.h"
 
-#define TICK_MS 1000
+#define TICK_MS 500 /* well within ROSTER_NOTICE_S */
 #define STARTING_TICK_MS 100
 
 struct attendance {
@@ -37,20 +37,12 @@ static uint64_t lease_ns(const struct attendance *a)
 	return roster_of(a)->lease_s * NS_PER_S;
 }
 
-/* The cluster needs no file to grant locks, so it goes on. */
-static void warn_once(struct attendance *a, int rc)
+/* The file system may recover, so the server goes on. */
+static void warn_once(struct attendance *a, int rc, const char *consequence)
 {
-	if (rc != a->told_error && rc != -EEXIST)
-		server_tell(a->serve, "warning: %s", a->serve->why);
+	if (rc && rc != a->told_error && rc != -EEXIST)
+		server_tell(a->serve, "warning: %s%s", a->serve->why, consequence);
 	a->told_error = rc;
-}
-
-static int change_roster(struct attendance *a, struct roster *next)
-{
-	struct serve *s = a->serve;
-	int rc = roster_file_write(s->options.folder, roster_of(a), next, s->why);
-
-	return rc ? rc : member_apply(&s->member, next, s->why);
 }
 
 /* ---- a new cluster ---- */
@@ -67,7 +59,7 @@ static int finish_founding(struct attendance *a)
 		return 0;
 	if (!era_file_begin(&s->config, &own, path) && era_file_read(path, &own, &found) > 0 && found.history) {
 		next.is_founded = true;
-		return change_roster(a, &next);
+		return server_change_roster(a->serve, &next);
 	}
 	if (sys_now_ns() < MAX(s->opens_ns, join_deadline_ns(&s->member.join)))
 		return 0;
@@ -108,7 +100,7 @@ static int choose_voters(struct attendance *a)
 	for (unsigned i = 0; i < next.n_servers; i++)
 		presence[i] = find_presence(a, i, voters_change);
 	a->generation = next.generation;
-	return roster_choose_voters(&next, presence) ? change_roster(a, &next) : 0;
+	return roster_choose_voters(&next, presence) ? server_change_roster(a->serve, &next) : 0;
 }
 
 /* No leader may be left to make this standby a voter. But it can continue a voter that has ended. */
@@ -150,32 +142,24 @@ static void tell_state(struct attendance *a, bool is_ready)
 /* ---- each tick ---- */
 
 /* Whoever removes the folder may create another cluster of this name next. A later version may have done so. */
-static int follow_roster(struct attendance *a)
+static bool ends_cluster(int rc)
 {
-	struct serve *s = a->serve;
-	int rc = member_follow(&s->member, s->why);
-
-	if (rc == -ENOENT)
-		return because(s->why, rc, "%s was removed, so this server of %s has stopped", s->options.folder,
-			       s->name);
-	if (rc == -ECANCELED || rc == -EPROTONOSUPPORT)
-		return rc;
-	if (rc)
-		warn_once(a, rc);
-	return 0;
+	return rc == -ENOENT || rc == -ECANCELED || rc == -ESTALE || rc == -EPROTONOSUPPORT;
 }
 
 static int tick(struct attendance *a)
 {
 	struct serve *s = a->serve;
-	int rc = follow_roster(a), own = server_find_self(s, roster_of(a));
-	bool is_ready = keeper_child_is_ready(&s->keeper);
+	int rc = server_follow_roster(s), own = server_find_self(s, roster_of(a));
+	bool is_ready;
 
-	if (rc)
+	if (ends_cluster(rc))
 		return rc;
-	a->status = (struct paxshm_status){ .size = sizeof(a->status) };
-	if (s->keeper.session)
-		paxshm_status(s->keeper.session, 0, &a->status);
+	if (rc) {
+		warn_once(a, rc, ". This server renews no leases while it cannot follow the roster");
+		return 0;
+	}
+	is_ready = server_ask_agent(s, &a->status);
 	if (own < 0 || should_continue_voter(a, &roster_of(a)->servers[own]))
 		return -EAGAIN;
 	if (!roster_of(a)->is_founded) {
@@ -184,8 +168,7 @@ static int tick(struct attendance *a)
 	}
 	tell_state(a, is_ready);
 	rc = choose_voters(a);
-	if (rc)
-		warn_once(a, rc);
+	warn_once(a, rc, "");
 	return 0;
 }
 

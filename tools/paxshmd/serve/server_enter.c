@@ -99,16 +99,18 @@ static void name_cluster(const struct serve *s, char ret[NAME_BYTES])
 	snprintf(ret, NAME_BYTES, SERVE_CLUSTER_PREFIX "%s-%08" PRIx64, name, s->self.state >> 32);
 }
 
-/* Nothing tells the new cluster when the old one's locks are free. So it waits until servers that see the new roster
- * have stopped, and the leases that they gave have ended. A cluster that was never founded has granted no lock, but may
- * not have finished that wait. A damaged roster tells no lease. */
-static uint32_t wait_for_replaced(const struct roster *before, const struct roster *next)
+/* Nothing tells the new cluster when the old one's locks are free. So it waits until the old servers renew no leases any
+ * more, and those that they gave have ended. A cluster that was never founded has granted no lock, but may not have
+ * finished that wait. If the roster is damaged, an earlier one tells the lease; if all are gone, the user does. */
+static uint32_t wait_for_replaced(const struct serve *s, const struct roster *before, const struct roster *next)
 {
-	if (!before->generation)
-		return 0;
-	if (!before->lease_s)
-		return next->lease_s + ROSTER_NOTICE_S;
-	return before->is_founded ? before->lease_s + ROSTER_NOTICE_S : before->wait_s;
+	struct roster earlier;
+
+	if (before->lease_s)
+		return before->is_founded ? before->lease_s + ROSTER_NOTICE_S : before->wait_s;
+	if (roster_file_read_earlier(s->options.folder, before->generation, &earlier))
+		return MAX(earlier.lease_s + ROSTER_NOTICE_S, earlier.is_founded ? 0 : earlier.wait_s);
+	return s->options.force ? next->lease_s + ROSTER_NOTICE_S : 0;
 }
 
 static int create_cluster(struct serve *s, const struct roster *before)
@@ -130,7 +132,7 @@ static int create_cluster(struct serve *s, const struct roster *before)
 	s->self.id = 1;
 	s->self.is_voter = true;
 	next.servers[0] = s->self;
-	next.wait_s = wait_for_replaced(before, &next);
+	next.wait_s = wait_for_replaced(s, before, &next);
 	name_cluster(s, next.cluster);
 	rc = commit(s, before, &next);
 	if (rc)
@@ -239,7 +241,7 @@ static int enlist(struct serve *s)
 	int rc = member_follow(&s->member, s->why);
 
 	if (rc)
-		return rc == -ECANCELED ? -EAGAIN : rc;
+		return rc == -ECANCELED || rc == -ESTALE ? -EAGAIN : rc;
 	for (unsigned i = 0; i < before->n_servers; i++)
 		if (before->servers[i].id == s->self.id ||
 		    predecessor_check(&before->servers[i], &s->self.place) != PREDECESSOR_UNKNOWN)

@@ -4,8 +4,11 @@
 #include "tools/paxshmd/serve/roster_file.h"
 
 #include <criterion/criterion.h>
+#include <dirent.h>
 #include <errno.h>
 #include <ftw.h>
+#include <signal.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -94,4 +97,68 @@ Test(roster_file, the_state_directory_of_a_removed_server_is_removed)
 	other.servers[0].state++;
 	cr_assert_eq(roster_file_write(folder, &same, &other, why), 0);
 	cr_expect_neq(access(path, F_OK), 0);
+}
+
+Test(roster_file, a_late_writer_leaves_a_new_cluster_in_the_same_folder_alone)
+{
+	struct roster other = first, late = first;
+
+	end();
+	cr_assert_eq(mkdir(folder, 0700), 0);
+	cr_expect_eq(roster_file_write(folder, &first, &late, why), -EEXIST);
+	strcpy(other.cluster, "other");
+	cr_assert_eq(roster_file_write(folder, &(struct roster){ 0 }, &other, why), 0);
+	cr_expect_eq(roster_file_write(folder, &first, &late, why), -EEXIST);
+}
+
+static unsigned count_files(const char *prefix)
+{
+	DIR *dir = opendir(folder);
+	const struct dirent *entry;
+	unsigned n = 0;
+
+	cr_assert_not_null(dir);
+	while ((entry = readdir(dir)))
+		n += !strncmp(entry->d_name, prefix, strlen(prefix));
+	closedir(dir);
+	return n;
+}
+
+static void die(int number)
+{
+	(void)number;
+	raise(SIGKILL);
+}
+
+static void kill_a_writer_in_its_write(void)
+{
+	int status;
+
+	if (!fork()) {
+		signal(SIGXFSZ, die);
+		setrlimit(RLIMIT_FSIZE, &(struct rlimit){ 0 });
+		_exit(add_to_locks(1));
+	}
+	cr_assert_gt(wait(&status), 0);
+	cr_assert(WIFSIGNALED(status));
+}
+
+/* A server that was removed while it was cut off may create its state directory again. */
+Test(roster_file, the_folder_does_not_grow_with_the_servers_and_writers_that_have_ended)
+{
+	struct roster before, next = first;
+	char path[CONFIG_PATH];
+
+	for (unsigned i = 0; i < 10 * ROSTER_KEPT; i++) {
+		if (i < 9 * ROSTER_KEPT && i % 8 == 0)
+			kill_a_writer_in_its_write();
+		before = next;
+		next.servers[0].state++;
+		cr_assert_eq(roster_file_write(folder, &before, &next, why), 0, "%s", why);
+		roster_file_state_path(folder, before.servers[0].state, path);
+		cr_assert_eq(mkdir(path, 0700), 0);
+	}
+	cr_expect_eq(count_files("roster."), ROSTER_KEPT);
+	cr_expect_eq(count_files("new."), 0);
+	cr_expect_eq(count_files("state."), 1);
 }

@@ -110,4 +110,5 @@ Test(roster, a_lost_voter_stays_until_a_standby_has_replaced_it)
 	cr_expect_str_eq(after_change("vvxt"), "vvxt");
 	cr_expect_str_eq(after_change("vxvs"), "vuvv");
 	cr_expect_str_eq(after_change("vuvv"), "vvv");
+	cr_expect_str_eq(after_change("uvuutuuuuuuuuuuu"), "vt");
 }
