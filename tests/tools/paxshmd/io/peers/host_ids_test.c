@@ -64,3 +64,26 @@ Test(host_ids, a_new_leader_rarely_repeats_the_offer_of_its_predecessor)
 	}
 	cr_expect_lt(repeated, 10);
 }
+
+Test(host_ids, ten_times_as_many_hosts_as_ids_come_and_go)
+{
+	enum { RETURNS_IT, VANISHES, NEVER_LINKS };
+	uint64_t now_ns = 1, ticket = 1;
+
+	for (unsigned ending = RETURNS_IT; ending <= NEVER_LINKS; ending++) {
+		for (unsigned i = 0; i < 10 * HOSTS_MAX; i++, now_ns += 2 * HOST_ID_RESERVED_NS / HOSTS_MAX) {
+			uint16_t host = host_ids_offer(&ids, used, ticket++, now_ns);
+
+			if (!host)
+				cr_assert_fail("no id for host %u with ending %u", i, ending);
+			if (ending == NEVER_LINKS)
+				continue;
+			host_ids_linked(&ids, host);
+			if (ending == RETURNS_IT)
+				host_ids_returned(&ids, host);
+			host_ids_unlinked(&ids, host, now_ns);
+		}
+	}
+	for (unsigned i = 1; i < HOSTS_MAX; i++)
+		cr_assert_neq(host_ids_offer(&ids, used, ticket++, now_ns + HOST_ID_RESERVED_NS), 0);
+}
