@@ -14,6 +14,7 @@
 
 #include "lib/base/base.h"
 #include "tests/cluster/rig.h"
+#include "tools/paxctl/supervise/process_tree.h"
 
 RIG_SUITE(guard);
 
@@ -298,6 +299,31 @@ Test(guard, a_job_that_is_stopped_for_longer_than_a_lease_goes_on)
 	outlast_lease(n);
 	cr_assert_not(gets_lock(other, "0.1"));
 	signal_all(job, jobs, SIGCONT);
+	let_go();
+	cr_assert_eq(rig_wait(ctl), 0);
+	rig_end();
+}
+
+/* As by Ctrl-Z, or by a scheduler that signals the process group: the guard runs on, and notices no pause. */
+Test(guard, a_stopped_job_is_not_continued_when_its_lease_ends)
+{
+	struct process job[16];
+
+	begin(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
+	unsigned n = rig_leader();
+	pid_t ctl = patient(n);
+
+	cr_assert_eq(family(ctl, job, ARRAY_LEN(job)), 3, "paxctl, its guard and the command");
+	job[1] = job[2];
+	signal_all(job, 2, SIGSTOP);
+	for (unsigned host = 1; host <= 3; host++)
+		rig_signal_agent(host, SIGSTOP);
+	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(0));
+	for (unsigned host = 1; host <= 3; host++)
+		rig_signal_agent(host, SIGCONT);
+	RIG_WAIT(rig_status(n).lease_until_ns > paxshm_deadline_ms(LEASE_MS * 3 / 4));
+	cr_assert(process_is_stopped(job[1].pid));
+	signal_all(job, 2, SIGCONT);
 	let_go();
 	cr_assert_eq(rig_wait(ctl), 0);
 	rig_end();

@@ -31,8 +31,9 @@
 #include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
-#define GRACE_MS 2000 /* between SIGTERM and SIGKILL, as for paxctl run */
-#define RENEWALS 16u  /* of the caller's deadline within a lease: twice as many as of the lease itself */
+#define ANSWER_MS 250u /* how long a host may take to answer; that time is taken from the grace time */
+#define GRACE_MS 2000  /* between SIGTERM and SIGKILL, as for paxctl run */
+#define RENEWALS 16u   /* of the caller's deadline within a lease: twice as many as of the lease itself */
 
 /* The newest call of one operation. */
 struct call {
@@ -164,7 +165,7 @@ static bool start_command(struct relay *r)
 static void signal_command(const struct relay *r, int sig)
 {
 	if ((sig == SIGCONT && r->deadline.holds) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
-		return; /* the caller's guard has seen the same deadline */
+		return; /* the caller's guard acts on the same deadline, and the relay has done so already */
 	if (!r->pid)
 		process_tree_signal(sig);
 	else if (kill(-r->pid, sig) < 0) /* it has not called setsid() yet, and has the signal blocked */
@@ -255,7 +256,7 @@ static bool caller_is_stopped(struct relay *r)
 	struct paxshm_message none = PAXSHM_INIT(none);
 	const struct paxshm_who *caller = &r->calls[EXEC_RENEW].message.from;
 	char address[EXEC_ADDRESS_BYTES];
-	uint64_t wait_ms = r->deadline.lease_ms / RENEWALS / 2;
+	uint64_t wait_ms = MIN(r->deadline.lease_ms / RENEWALS / 2, ANSWER_MS);
 
 	if (r->calls[EXEC_RENEW].waits || guard_now_ms() < r->deadline.answered_ms + wait_ms)
 		return false;
