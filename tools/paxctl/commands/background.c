@@ -19,11 +19,12 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
 #include "lib/base/process_role.h"
-#include "tools/paxctl/supervise/foreground.h"
 #include "tools/paxctl/commands/run.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/client.h"
+#include "tools/paxctl/supervise/foreground.h"
 
 #define TELL_FD 3
 #define ONLY_FD 4 /* the file of output_path(), locked as long as there is a minder of this user here */
@@ -130,7 +131,7 @@ static int opened(int fd, const char *path)
 {
 	if (fd >= 0)
 		return fd;
-	fprintf(stderr, "paxctl: cannot write to %s: %s; --output names another file\n", path, strerror(errno));
+	print_error("paxctl: cannot write to %s: %s; --output names another file\n", path, strerror(errno));
 	exit(EXIT_OS);
 }
 
@@ -194,8 +195,8 @@ int background_start(const struct background *b, paxshm_session *s, const char *
 	char own[OUTPUT_PATH_MAX];
 
 	if (getpid() == 1) {
-		fprintf(stderr, "paxctl: this is the first process of its container, so the program would end with it: "
-				"use paxctl run\n");
+		print_error("paxctl: this is the first process of its container, so the program would end with it: "
+			    "use paxctl run\n");
 		exit(EXIT_USAGE);
 	}
 	without.output = NULL;

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl children [--host H]: the programs that run under names on one host. */
-#include <stdio.h>
 #include <string.h>
 
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
 
 #define OPTION_HOST 256
@@ -20,7 +21,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct children_options *options = state->input;
 
 	if (key == ARGP_KEY_ARG)
-		argp_error(state, "takes no argument; for another host: --host=%s", arg);
+		usage_error(state, "takes no argument; for another host: --host=%s", arg);
 	if (key != OPTION_HOST)
 		return parse_no_argument(key, arg, state);
 	options->host = arg;
@@ -68,7 +69,7 @@ int command_children(int argc, char **argv, struct common *common)
 	int rc = paxshm_status(s, 0, &status);
 	if (rc == 0 && options.host && !find_host(s, options.host, &host)) {
 		paxshm_close(s);
-		fprintf(stderr, "paxctl: %s: no such host; paxctl status lists them\n", options.host);
+		print_error("paxctl: %s: no such host; paxctl status lists them\n", options.host);
 		return EXIT_USAGE;
 	}
 	json_t *names = options.common.json ? json_array() : NULL;
@@ -86,6 +87,6 @@ int command_children(int argc, char **argv, struct common *common)
 	int failed = names ? json_print(json_pack("{s:o, s:o}", "host", json_text(of, strlen(of)), "names", names)) : 0;
 	if (failed || status.quorum)
 		return failed;
-	fprintf(stderr, "paxctl: children: no quorum: this list may be out of date (see paxctl status)\n");
+	print_error("paxctl: children: no quorum: this list may be out of date (see paxctl status)\n");
 	return EXIT_NO_QUORUM;
 }

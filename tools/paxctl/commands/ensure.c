@@ -19,11 +19,13 @@
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/commands/background.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/supervise/lock_options.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/client.h"
+#include "tools/paxctl/supervise/lock_options.h"
 
 #define SLICE_MS 500u /* how often to look whether a name that somebody else was about to use is free */
 #define NAP_US 10000u
@@ -66,11 +68,11 @@ static void set_name(struct ensure *e, const struct argp_state *state, const cha
 		return;
 	}
 	if (len % 2 || len / 2 > PAXSHM_KEY_MAX)
-		argp_error(state, "\"%s\" is not a key in hexadecimal", arg);
+		usage_error(state, "\"%s\" is not a key in hexadecimal", arg);
 	for (size_t i = 0; i < len / 2; i++) {
 		if (sscanf(arg + 2 * i, "%2x", &byte) != 1 || !byte)
-			argp_error(state, "a name that is in a program's environment cannot have this byte: %.2s",
-				   arg + 2 * i);
+			usage_error(state, "a name that is in a program's environment cannot have this byte: %.2s",
+				    arg + 2 * i);
 		e->key[i] = (char)byte;
 	}
 }
@@ -106,8 +108,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (!*e->key || !program->argv || !program->argv[0])
-			argp_error(state,
-				   *e->key ? "no command given (paxctl ensure NAME -- CMD...)" : "no name given");
+			usage_error(state,
+				    *e->key ? "no command given (paxctl ensure NAME -- CMD...)" : "no name given");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -254,7 +256,7 @@ static int answer(struct ensure *e, const struct paxshm_name_info *name)
 	if (e->common.json)
 		return json_print(name_json(name));
 	if (e->address_only)
-		printf("%s\n", name->address);
+		print("%s\n", name->address);
 	else
 		name_print_program(name);
 	return 0;
@@ -278,32 +280,33 @@ static int say_failed(const struct ensure *e, int rc)
 	char reason[REASON_TEXT], path[OUTPUT_PATH_MAX];
 
 	if (e->reply.len) {
-		fprintf(stderr, "paxctl: %s: %s\n", e->text, e->reply.bytes);
+		print_error("paxctl: %s: %s\n", e->text, e->reply.bytes);
 		return rc == -ENOENT          ? EXIT_NOT_FOUND
 		       : is_about_program(rc) ? EXIT_NOT_RUN
 		       : rc == -EHOSTUNREACH  ? EXIT_NO_AGENT
 					      : exit_status(rc);
 	}
 	if (rc > 0 && e->host) {
-		fprintf(stderr, "paxctl: %s: %s: %s; on %s, paxctl why shows where its output is\n", e->text, program,
-			reason_text(rc, reason), e->host);
+		print_error("paxctl: %s: %s: %s; on %s, paxctl why shows where its output is\n", e->text, program,
+			    reason_text(rc, reason), e->host);
 		return EXIT_CONFLICT;
 	}
 	if (is_about_program(rc)) {
-		fprintf(stderr, "paxctl: %s: %s: %s%s%s\n", e->text, program, reason_text(rc, reason),
-			rc > 0 ? "; its output: " : "",
-			rc > 0 ? background_output(&e->program, e->s, e->key, path) : "");
+		print_error("paxctl: %s: %s: %s%s%s\n", e->text, program, reason_text(rc, reason),
+			    rc > 0 ? "; its output: " : "",
+			    rc > 0 ? background_output(&e->program, e->s, e->key, path) : "");
 		return rc > 0 ? EXIT_CONFLICT : rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
 	}
 	if (rc == -ETIMEDOUT && name_look(e->s, e->key, &name) == 0 && name.who.pid) {
-		fprintf(stderr, "paxctl: %s: timed out: pid %u on %s has not published an address yet\n", e->text,
-			name.who.pid, name.who.host);
+		print_error("paxctl: %s: timed out: pid %u on %s has not published an address yet\n", e->text,
+			    name.who.pid, name.who.host);
 		return EXIT_CONFLICT;
 	}
 	if (rc != -ECHILD && rc != -ENODATA)
 		return fail_for_name(e->text, rc);
-	fprintf(stderr, "paxctl: %s: %s\n", e->text,
-		rc == -ECHILD ? "the program has ended already" : "the program is ready, and has published no address");
+	print_error("paxctl: %s: %s\n", e->text,
+		    rc == -ECHILD ? "the program has ended already"
+				  : "the program is ready, and has published no address");
 	return EXIT_CONFLICT;
 }
 

@@ -2,16 +2,16 @@
 /* paxctl lock KEY -- CMD: runs a command while a lock is held. The processes and their order: tools/README.md. */
 #define _GNU_SOURCE
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
 #include "lib/base/process_role.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/enclosing.h"
 #include "tools/paxctl/supervise/locked_command.h"
 #include "tools/paxctl/supervise/process_tree.h"
-#include "tools/paxctl/common/capacity.h"
 
 /* Both are forked before the first runs: after that the guard has left the terminal's session, and a new child could
  * not join the caller's process group. */
@@ -58,8 +58,8 @@ static int acquire_for_command(struct locked_command *held, struct children *c, 
 		}
 		if (foreground_begin(f)) {
 			if (held->options->verbose)
-				fprintf(stderr, "paxctl: %s: got the lock after %.3f s\n", held->key,
-					(double)(guard_now_ms() - begin_ms) / 1000);
+				print_error("paxctl: %s: got the lock after %.3f s\n", held->key,
+					    (double)(guard_now_ms() - begin_ms) / 1000);
 			return 0;
 		}
 		children_drop(c);
@@ -85,8 +85,8 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	if (!locked_command_begin(held)) /* lost before the command has run */
 		return 0;
 	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms) {
-		fprintf(stderr, "paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
-			(double)guard->grace_ms / 1000);
+		print_error("paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
+			    (double)guard->grace_ms / 1000);
 		held->options->grace_given = false; /* says it once for two commands */
 	}
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
@@ -104,7 +104,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 static int run_shared(struct locked_command *held, struct child *child, struct foreground *f, int *ret_status)
 {
 	if (f->fd < 0 || front_asked_to_end(f) || !child_waits(child)) {
-		fprintf(stderr, "paxctl: %s: the line of --then-shared was not run because of a signal\n", held->key);
+		print_error("paxctl: %s: the line of --then-shared was not run because of a signal\n", held->key);
 		return EXIT_OS;
 	}
 	int rc = locked_command_share(held);
@@ -112,7 +112,7 @@ static int run_shared(struct locked_command *held, struct child *child, struct f
 	if (rc == 0)
 		rc = locked_command_adopt(held, child->pidfd);
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s: cannot run the line of --then-shared: %s\n", held->key, error_text(rc));
+		print_error("paxctl: %s: cannot run the line of --then-shared: %s\n", held->key, error_text(rc));
 		return exit_status_or_too_old(rc);
 	}
 	for (unsigned i = 0; i < held->n_locks; i++)
@@ -151,19 +151,18 @@ static int run_locked(struct locked_command *held, struct children *c, struct fo
 	if (failed)
 		return failed;
 	if (held->guard.killed_in_pause) {
-		fprintf(stderr, "paxctl: %s: the lock was lost while the command was suspended, so it was killed\n",
-			held->key);
+		print_error("paxctl: %s: the lock was lost while the command was suspended, so it was killed\n",
+			    held->key);
 		return EXIT_LOST;
 	}
 	if (rc == -ESTALE || held->lost) {
-		fprintf(stderr, "paxctl: %s: the lock was lost while the command ran\n", held->key);
+		print_error("paxctl: %s: the lock was lost while the command ran\n", held->key);
 		return EXIT_LOST;
 	}
 	if (held->guard.told) {
-		fprintf(stderr,
-			"paxctl: %s: the command was terminated because this host was cut off from the cluster and "
-			"about to lose the lock\n",
-			held->key);
+		print_error("paxctl: %s: the command was terminated because this host was cut off from the cluster and "
+			    "about to lose the lock\n",
+			    held->key);
 		return EXIT_LOST;
 	}
 	return AS_THE_COMMAND;

@@ -13,9 +13,11 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/escape.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/watcher.h"
 
 #define OPTION_PID 256
@@ -35,7 +37,7 @@ static pid_t parse_pid(const struct argp_state *state, const char *text)
 	long pid = strtol(text, &end, 10);
 
 	if (end == text || *end || pid < 1 || pid > INT32_MAX)
-		argp_error(state, "\"%s\" is not the id of a process", text);
+		usage_error(state, "\"%s\" is not the id of a process", text);
 	return (pid_t)pid;
 }
 
@@ -51,7 +53,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (!options->common.key)
 			return parse_key(key, arg, state);
 		if (options->address)
-			argp_error(state, "give one name and one address only; quote an argument that contains spaces");
+			usage_error(state,
+				    "give one name and one address only; quote an argument that contains spaces");
 		check_address(state, arg);
 		options->address = arg;
 		return 0;
@@ -66,7 +69,7 @@ static void hint_at_pid(const struct register_options *options)
 	bool is_pid = strspn(name, "0123456789") == strlen(name) && strlen(name) < 10 && kill(atoi(name), 0) == 0;
 
 	if (is_pid && atoi(name))
-		fprintf(stderr,
+		print_error(
 			"paxctl: register: process %d gets the name \"%s\"; to give process %s a name: paxctl register "
 			"--pid %s NAME\n",
 			(int)options->pid, name, name, name);
@@ -81,12 +84,12 @@ static int open_process(pid_t pid)
 		return pidfd;
 	int reason = errno;
 	if (reason == ENOSYS)
-		fprintf(stderr, "paxctl: register: %s\n", COMPAT_PIDFD_NEEDS);
+		print_error("paxctl: register: %s\n", COMPAT_PIDFD_NEEDS);
 	else if (reason == EPERM)
-		fprintf(stderr, "paxctl: register: process %d belongs to another user; register it as that user\n",
-			(int)pid);
+		print_error("paxctl: register: process %d belongs to another user; register it as that user\n",
+			    (int)pid);
 	else
-		fprintf(stderr, "paxctl: register: there is no process %d\n", (int)pid);
+		print_error("paxctl: register: there is no process %d\n", (int)pid);
 	return -reason;
 }
 
@@ -127,9 +130,9 @@ static int await_watcher(pid_t watcher, int ready, const struct watcher_plan *pl
 	if (waitpid(watcher, &status, 0) == watcher && WIFEXITED(status) && WEXITSTATUS(status))
 		return WEXITSTATUS(status);
 	if (ended)
-		fprintf(stderr, "paxctl: register: process %d has ended\n", (int)plan->pid);
+		print_error("paxctl: register: process %d has ended\n", (int)plan->pid);
 	else
-		fprintf(stderr, "paxctl: register: the watcher was killed\n");
+		print_error("paxctl: register: the watcher was killed\n");
 	return ended ? EXIT_CONFLICT : EXIT_OS;
 }
 
@@ -179,9 +182,8 @@ int command_register(int argc, char **argv, struct common *common)
 	if (!options.pid) {
 		options.pid = getppid();
 		if (!options.pid) {
-			fprintf(stderr,
-				"paxctl: register: its parent is outside this PID namespace: give --pid PID, or "
-				"use paxctl run\n");
+			print_error("paxctl: register: its parent is outside this PID namespace: give --pid PID, or "
+				    "use paxctl run\n");
 			return EXIT_USAGE;
 		}
 		hint_at_pid(&options);

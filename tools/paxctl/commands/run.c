@@ -15,12 +15,13 @@
 
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
+#include "lib/base/print.h"
 #include "lib/base/process_role.h"
+#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/recruiter.h"
 #include "tools/paxctl/starter/stand_by.h"
 #include "tools/paxctl/supervise/backoff.h"
 #include "tools/paxctl/supervise/locked_command.h"
-#include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/supervise/requeue.h"
 
@@ -79,8 +80,8 @@ static void report_wait(struct run *r, uint64_t retry_ms)
 	waiting.failures = r->failures;
 	(void)!report(r, &waiting, NULL);
 	if (r->held.options->restart)
-		fprintf(stderr, "paxctl: %s: %s: %s; started again in %.3g s\n", r->held.key, r->held.options->argv[0],
-			reason_text(r->reason, text), (double)retry_ms / 1000);
+		print_error("paxctl: %s: %s: %s; started again in %.3g s\n", r->held.key, r->held.options->argv[0],
+			    reason_text(r->reason, text), (double)retry_ms / 1000);
 }
 
 /* ---- the program, once ---- */
@@ -100,7 +101,7 @@ static int start(struct run *r)
 	if (rc == 0)
 		rc = child_fork(&r->child, &plan);
 	if (rc < 0) {
-		fprintf(stderr, "paxctl: %s: %s\n", options->argv[0], strerror(-rc));
+		print_error("paxctl: %s: %s\n", options->argv[0], strerror(-rc));
 		return rc;
 	}
 	starting.state = PAXSHM_NAME_STARTING;
@@ -333,8 +334,8 @@ static int acquire(struct run *r)
 	for (; rc == 0; rc = acquire_once(r)) {
 		if (foreground_begin(&r->foreground)) {
 			if (r->held.options->verbose)
-				fprintf(stderr, "paxctl: %s: got the name after %.3f s\n", r->held.key,
-					(double)(guard_now_ms() - begin_ms) / 1000);
+				print_error("paxctl: %s: got the name after %.3f s\n", r->held.key,
+					    (double)(guard_now_ms() - begin_ms) / 1000);
 			return 0;
 		}
 		(void)!paxshm_lock_release(r->held.locks[0]);
@@ -378,15 +379,15 @@ static int give_up(struct run *r)
 		return IN_LINE_AGAIN;
 	if (h->guard.stopping) {
 		if (!r->caller->own_output) /* else that file would stay for nothing more than this */
-			fprintf(stderr, "paxctl: %s: stopped by paxctl stop\n", h->key);
+			print_error("paxctl: %s: stopped by paxctl stop\n", h->key);
 		return EXITED(EXIT_STOPPED);
 	}
 	if (!h->lost && !h->guard.told)
 		return r->status;
-	fprintf(stderr, "paxctl: %s: the program was ended because %s\n", h->key,
-		h->guard.killed_in_pause ? "this host's lease ended while the program was suspended"
-					 : "the name was about to be lost: this host was cut off, or paxshmd was "
-					   "restarted and lost its state");
+	print_error("paxctl: %s: the program was ended because %s\n", h->key,
+		    h->guard.killed_in_pause ? "this host's lease ended while the program was suspended"
+					     : "the name was about to be lost: this host was cut off, or paxshmd was "
+					       "restarted and lost its state");
 	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
 }
 
@@ -419,7 +420,7 @@ static void begin_recruiting(struct run *r)
 	int rc = recruiter_start(&r->recruiter, r->held.s, r->held.locks[0], &request);
 
 	if (rc < 0)
-		fprintf(stderr, "paxctl: %s: cannot recruit stand-bys: %s\n", r->held.key, strerror(-rc));
+		print_error("paxctl: %s: cannot recruit stand-bys: %s\n", r->held.key, strerror(-rc));
 }
 
 /* From the wait in line to the end of the name. Returns a status as of waitpid(). */
@@ -492,10 +493,10 @@ static bool begin_again(struct run *r)
 		if (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) == 0)
 			return true;
 		if (!told)
-			fprintf(stderr, "paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
+			print_error("paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
 		told = true;
 		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns) {
-			fprintf(stderr, "paxctl: %s: timed out\n", r->held.key);
+			print_error("paxctl: %s: timed out\n", r->held.key);
 			return false;
 		}
 		sleep(1);

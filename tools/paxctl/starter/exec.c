@@ -18,6 +18,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/exec_protocol.h"
@@ -72,7 +74,7 @@ static void begin_exit(const struct exec *e)
 static _Noreturn void give_up(const struct exec *e, int status, const char *why)
 {
 	begin_exit(e);
-	fprintf(stderr, "paxctl: %s on %s: %s\n", e->command[0], e->host, why);
+	print_error("paxctl: %s on %s: %s\n", e->command[0], e->host, why);
 	exit(status);
 }
 
@@ -372,8 +374,8 @@ static int not_started(const struct exec *e, int rc)
 {
 	const char *obstacle = rc == -ETIMEDOUT ? paxshm_obstacle(e->s) : NULL;
 
-	fprintf(stderr, "paxctl: exec: the command was not started on %s: %s\n", e->host,
-		obstacle ? obstacle : error_text(rc));
+	print_error("paxctl: exec: the command was not started on %s: %s\n", e->host,
+		    obstacle ? obstacle : error_text(rc));
 	return status_for_refusal(rc);
 }
 
@@ -409,7 +411,7 @@ static int start_relay(struct exec *e)
 	int rc = starter_call(e->s, e->host, &request, e->deadline_ns, &reply);
 
 	if (rc) {
-		fprintf(stderr, "paxctl: exec: %s\n", reply.len ? reply.bytes : error_text(rc));
+		print_error("paxctl: exec: %s\n", reply.len ? reply.bytes : error_text(rc));
 		return status_for_refusal(rc);
 	}
 	how.flags = PAXSHM_FIND_READY;
@@ -460,7 +462,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (!e->command || (!e->host && !e->is_relay))
-			argp_error(state, "give a host and a command: paxctl exec --host HOST -- CMD");
+			usage_error(state, "give a host and a command: paxctl exec --host HOST -- CMD");
 		return 0;
 	default: return parse_no_argument(key, arg, state);
 	}
@@ -494,13 +496,13 @@ int command_exec(int argc, char **argv, struct common *common)
 		return exec_relay(&e.common, e.command);
 	e.directory = absolute_directory(e.directory);
 	if (!e.directory) {
-		fprintf(stderr, "paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
+		print_error("paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
 		return EXIT_OS;
 	}
 	e.s = open_session(&e.common, 0);
 	host.size = sizeof(host);
 	if (!find_host(e.s, starter_host_on_node(e.s, e.host, own_host), &host)) {
-		fprintf(stderr, "paxctl: %s: no such host; paxctl status lists them\n", e.host);
+		print_error("paxctl: %s: no such host; paxctl status lists them\n", e.host);
 		return EXIT_USAGE;
 	}
 	e.host = host.name;

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/signals.h"
 
 #define LOOK_MS 50 /* how often the worker looks whether paxctl run has failed */
@@ -36,7 +37,7 @@ static _Noreturn void become_run(const struct starter_request *request, int log)
 	const char **argv = calloc(ARRAY_LEN(before) + n + 1, sizeof(*argv));
 	int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
-	if (argv && dup2(null, STDIN_FILENO) >= 0 && dup2(log, STDOUT_FILENO) >= 0 && dup2(log, STDERR_FILENO) >= 0 &&
+	if (dup2(log, STDERR_FILENO) >= 0 && argv && dup2(null, STDIN_FILENO) >= 0 && dup2(log, STDOUT_FILENO) >= 0 &&
 	    fcntl(WORKER_LIFELINE_FD, F_SETFD, 0) == 0) {
 		memcpy(argv, before, sizeof(before));
 		memcpy(argv + ARRAY_LEN(before), request->argv, n * sizeof(*argv));
@@ -44,7 +45,7 @@ static _Noreturn void become_run(const struct starter_request *request, int log)
 		signals_restore();
 		execv(paxctl, (char **)argv);
 	}
-	dprintf(log, "%s: %s\n", paxctl, strerror(errno));
+	print_error("%s: %s\n", paxctl, strerror(errno));
 	_exit(EXIT_OS);
 }
 

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/client.h"
@@ -132,11 +133,11 @@ static _Noreturn void become_command(struct relay *r, int in, int out, int err)
 	signals_forget_caller();
 	signals_restore();
 	take_variables(r);
-	if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0 && dup2(err, STDERR_FILENO) >= 0)
+	if (dup2(err, STDERR_FILENO) >= 0 && dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
 		execvp(command[0], command);
 	int error = errno;
 
-	dprintf(err, "paxctl: %s: %s\n", command[0], strerror(error));
+	print_error("paxctl: %s: %s\n", command[0], strerror(error));
 	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
 }
 
@@ -527,7 +528,7 @@ int exec_relay(const struct common *common, char **command)
 	const char *key = getenv("PAXSHM_NAME");
 
 	if (!key || fcntl(r.lifeline, F_SETFD, FD_CLOEXEC) < 0) {
-		fprintf(stderr, "paxctl: exec: --relay is for starters only\n");
+		print_error("paxctl: exec: --relay is for starters only\n");
 		return EXIT_USAGE;
 	}
 	r.s = open_session(common, 0);

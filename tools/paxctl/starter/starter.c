@@ -14,6 +14,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
+#include "lib/base/print.h"
 #include "lib/base/starter_name.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/client.h"
@@ -117,9 +118,8 @@ static int take_name(struct starter *st)
 	struct paxshm_name_info other = PAXSHM_INIT(other);
 
 	if (paxshm_find(st->s, st->name, strlen(st->name), NULL, &other) == 0 && other.who.pid != st->pid)
-		fprintf(stderr,
-			"paxctl: %s is held by pid %u of user %u; this starter takes over when that process ends\n",
-			st->name, other.who.pid, other.uid);
+		print_error("paxctl: %s is held by pid %u of user %u; this starter takes over when that process ends\n",
+			    st->name, other.who.pid, other.uid);
 	snprintf(address, sizeof(address), STARTER_JOB_PREFIX "%s", st->job);
 	int rc = paxshm_register_wait(st->s, st->name, strlen(st->name), address, 0);
 
@@ -192,8 +192,8 @@ static int list_starters(const struct common *common)
 	for (uint32_t cursor = 0; rc == 0 && paxshm_next_host(s, &cursor, &host) == 1;) {
 		rc = starter_find(s, starter_own_uid(s), host.name, &starter);
 		if (rc == 0)
-			printf("%s %u %s\n", host.name, starter.who.pid,
-			       *starter_job(&starter) ? starter_job(&starter) : "-");
+			print("%s %u %s\n", host.name, starter.who.pid,
+			      *starter_job(&starter) ? starter_job(&starter) : "-");
 		if (rc == -EHOSTUNREACH || rc == -EPERM)
 			rc = 0;
 	}
@@ -206,7 +206,7 @@ static int run_starter(struct starter *st)
 	struct paxshm_status here = PAXSHM_INIT(here);
 
 	if (getuid() != geteuid() || getgid() != getegid()) {
-		fprintf(stderr, "paxctl: a starter does not run set-user-ID or set-group-ID; start it as its user\n");
+		print_error("paxctl: a starter does not run set-user-ID or set-group-ID; start it as its user\n");
 		return EXIT_OS;
 	}
 	st->s = await_session(&st->common, PAXSHM_WAIT, 0);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
 
@@ -81,7 +82,7 @@ static _Noreturn void child_main(int word_fd, int error_fd, const struct child_p
 
 	execvp(plan->argv[0], plan->argv);
 	int rc = errno;
-	fprintf(stderr, "paxctl: %s: %s\n", plan->argv[0], strerror(rc));
+	print_error("paxctl: %s: %s\n", plan->argv[0], strerror(rc));
 	(void)!write(error_fd, &(int){ -rc }, sizeof(int));
 	if (plan->tell)
 		(void)!write(plan->tell, &(int32_t){ -rc }, sizeof(int32_t));

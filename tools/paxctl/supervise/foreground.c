@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "lib/base/proc_pids.h"
 #include "lib/base/process_stat.h"
 #include "tools/paxctl/common/escape.h"
@@ -165,8 +166,8 @@ static _Noreturn void end_without_guard(const struct foreground *f, pid_t guard,
 	waitpid(guard, NULL, 0);
 	if (!has_others)
 		process_tree_kill();
-	fprintf(stderr, "paxctl: %s: the command was killed because its guard hung at the end of this host's lease\n",
-		escape_key(f->key, strlen(f->key), key));
+	print_error("paxctl: %s: the command was killed because its guard hung at the end of this host's lease\n",
+		    escape_key(f->key, strlen(f->key), key));
 	exit(EXIT_LOST);
 }
 

@@ -8,7 +8,6 @@
 #include <linux/sched/types.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -19,6 +18,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
@@ -298,7 +298,7 @@ static bool gives_up(struct watch *w)
 	if (guard_now_ms() <= w->kill_at + GIVE_UP_MS)
 		return false;
 	if (!w->warned)
-		fprintf(stderr,
+		print_error(
 			"paxctl: process %d or a descendant survives SIGKILL: it runs as another user or hangs in the "
 			"kernel\n",
 			(int)process_tree_first());

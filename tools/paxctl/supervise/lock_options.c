@@ -2,11 +2,12 @@
 #include "tools/paxctl/supervise/lock_options.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "tools/paxctl/supervise/child.h"
 
 #define GRACE_MS 2000u
@@ -27,7 +28,7 @@ static int parse_status(const struct argp_state *state, const char *text)
 	long status = strtol(text, &end, 10);
 
 	if (end == text || *end || status < 0 || status > 255)
-		argp_error(state, "\"%s\" is not an exit status (0 to 255)", text);
+		usage_error(state, "\"%s\" is not an exit status (0 to 255)", text);
 	return (int)status;
 }
 
@@ -40,7 +41,7 @@ static uint32_t parse_no_quorum(const struct argp_state *state, const char *text
 	for (uint32_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (strcmp(text, names[i]) == 0)
 			return i;
-	argp_error(state, "--no-quorum must be retry, fail or return, not \"%s\"", text);
+	usage_error(state, "--no-quorum must be retry, fail or return, not \"%s\"", text);
 	return PAXSHM_RETRY;
 }
 
@@ -65,7 +66,7 @@ static void shell_command(char *argv[4], char *line)
 static void set_line(struct lock_options *options, const struct argp_state *state, char *line)
 {
 	if (options->argv)
-		argp_error(state, "-c is given twice");
+		usage_error(state, "-c is given twice");
 	shell_command(options->shell, line);
 	options->argv = options->shell;
 }
@@ -75,7 +76,7 @@ void hint_at_forgotten(const struct argp_state *state, const char *noun, const c
 	bool is_clear = !argv[0] || strcmp(argv[-1], "--") == 0;
 
 	if (!is_clear && child_check(argv[0]) == -ENOENT && child_check(key) == 0)
-		fprintf(stderr,
+		print_error(
 			"%s: \"%s\" is taken as the %s, and there is no program \"%s\". To run %s, put a %s before it: "
 			"%s %s -- %s %s\n",
 			state->name, key, noun, argv[0], key, noun, state->name,
@@ -90,8 +91,8 @@ static void set_command(struct lock_options *options, const struct argp_state *s
 	if (argv[0] && strcmp(argv[0], "--") == 0)
 		argv++;
 	if (options->argv && argv[0])
-		argp_error(state, "-c takes the whole command as one argument: put it in quotes (unexpected \"%s\")",
-			   argv[0]);
+		usage_error(state, "-c takes the whole command as one argument: put it in quotes (unexpected \"%s\")",
+			    argv[0]);
 	if (options->argv)
 		return;
 	options->argv = argv;
@@ -103,19 +104,20 @@ static void check_end(const struct lock_options *options, const struct argp_stat
 	if (options->key && options->argv && options->argv[0])
 		return;
 	if (options->is_name)
-		argp_error(state,
-			   options->key ? "no command given (paxctl run NAME -- CMD..., or paxctl run NAME -c 'CMD...')"
-					: "no name given");
+		usage_error(state,
+			    options->key
+				    ? "no command given (paxctl run NAME -- CMD..., or paxctl run NAME -c 'CMD...')"
+				    : "no name given");
 	else if (!options->key)
-		argp_error(state, "no key given");
+		usage_error(state, "no key given");
 	else if (options->key[strspn(options->key, "0123456789")] == '\0')
-		argp_error(state,
-			   "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as "
-			   "long as a command "
-			   "(paxctl lock KEY -c 'COMMANDS')",
-			   options->key);
+		usage_error(state,
+			    "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as "
+			    "long as a command "
+			    "(paxctl lock KEY -c 'COMMANDS')",
+			    options->key);
 	else
-		argp_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
+		usage_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
 }
 
 static error_t parse_both(int key, char *arg, struct argp_state *state)
@@ -131,9 +133,9 @@ static error_t parse_both(int key, char *arg, struct argp_state *state)
 	case 'c': set_line(options, state, arg); return 0;
 	case 'F': options->ends_with_us = true; return 0;
 	case 'o': /* no descriptor is the lock: what the command leaves behind never keeps it */ return 0;
-	case 'u': argp_error(state, "there is nothing to unlock: a lock is released when its command ends"); return 0;
+	case 'u': usage_error(state, "there is nothing to unlock: a lock is released when its command ends"); return 0;
 	case OPTION_FCNTL:
-		argp_error(state, "--fcntl does not apply, because paxctl locks no file: leave it out");
+		usage_error(state, "--fcntl does not apply, because paxctl locks no file: leave it out");
 		return 0;
 	case OPTION_VERBOSE: options->verbose = true; return 0;
 	case 'E': options->conflict = parse_status(state, arg); return 0;
@@ -201,7 +203,7 @@ static void add_key(struct lock_options *options, const struct argp_state *state
 {
 	check_key(state, "key", key);
 	if (options->n_also == ARRAY_LEN(options->also))
-		argp_error(state, "a command can hold at most %u locks", LOCK_KEYS_MAX);
+		usage_error(state, "a command can hold at most %u locks", LOCK_KEYS_MAX);
 	else
 		options->also[options->n_also++] = key;
 }
@@ -211,7 +213,7 @@ static void check_keys_differ(const struct lock_options *options, const struct a
 	for (unsigned i = 1; i <= options->n_also; i++)
 		for (unsigned j = 0; j < i; j++)
 			if (strcmp(lock_options_key(options, i), lock_options_key(options, j)) == 0)
-				argp_error(state, "the key \"%s\" is given twice", lock_options_key(options, i));
+				usage_error(state, "the key \"%s\" is given twice", lock_options_key(options, i));
 }
 
 static uint32_t parse_limit(const struct argp_state *state, const char *text)
@@ -219,17 +221,17 @@ static uint32_t parse_limit(const struct argp_state *state, const char *text)
 	uint64_t limit;
 
 	if (!read_token(text, &limit) || limit < 1 || limit > PAXSHM_PERMITS_MAX)
-		argp_error(state, "the limit of -j must be a number from 1 to %d, not \"%s\"", PAXSHM_PERMITS_MAX,
-			   text);
+		usage_error(state, "the limit of -j must be a number from 1 to %d, not \"%s\"", PAXSHM_PERMITS_MAX,
+			    text);
 	return (uint32_t)limit;
 }
 
 static void check_modes(struct lock_options *options, const struct argp_state *state)
 {
 	if (options->then_shared[0] && (options->limit || options->how.mode == PAXSHM_PR))
-		argp_error(state, "--then-shared needs an exclusive lock: leave out -s and -j");
+		usage_error(state, "--then-shared needs an exclusive lock: leave out -s and -j");
 	if (options->limit && options->how.mode && !options->n_also)
-		argp_error(state, "a permit of -j is neither shared nor exclusive: leave out -s and -x");
+		usage_error(state, "a permit of -j is neither shared nor exclusive: leave out -s and -x");
 	if (options->limit && options->how.mode == PAXSHM_EX)
 		options->how.mode = 0; /* a permit of the semaphore, and the other locks exclusively */
 }
@@ -247,7 +249,7 @@ static error_t parse_own(int key, char *arg, struct argp_state *state)
 	case 'j': options->limit = parse_limit(state, arg); return 0;
 	case OPTION_THEN_SHARED:
 		if (options->then_shared[0])
-			argp_error(state, "--then-shared is given twice");
+			usage_error(state, "--then-shared is given twice");
 		shell_command(options->then_shared, arg);
 		return 0;
 	case OPTION_ALSO: add_key(options, state, arg); return 0;

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "lib/base/print.h"
+
 /* Symbolic links stay in the path: get_current_dir_name() returns $PWD if that is right. */
 char *start_paths_absolute(const char *path)
 {
@@ -68,8 +70,8 @@ static void reopen_output(const char *path)
 	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_NONBLOCK | O_CLOEXEC, 0666);
 
 	if (fd < 0) {
-		fprintf(stderr, "paxctl: cannot write to %s: %s; output goes to the previous file\n", path,
-			strerror(errno));
+		print_error("paxctl: cannot write to %s: %s; output goes to the previous file\n", path,
+			    strerror(errno));
 		return;
 	}
 	fcntl(fd, F_SETFL, O_APPEND);
@@ -86,6 +88,6 @@ int start_paths_resolve(const struct start_paths *p)
 		return 0;
 	int rc = -errno;
 
-	fprintf(stderr, "paxctl: working directory %s: %s\n", p->directory, strerror(-rc));
+	print_error("paxctl: working directory %s: %s\n", p->directory, strerror(-rc));
 	return rc;
 }

@@ -16,11 +16,12 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/base/print.h"
 #include "lib/base/proc_pids.h"
 #include "lib/base/process_role.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
-#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/pause.h"
@@ -158,12 +159,11 @@ static int say_taken(const struct watcher *w, const char *text, struct paxshm_wh
 	if (rc == -ETIMEDOUT)
 		(void)!paxshm_lookup(w->s, key, strlen(key), 0, &holder);
 	if (holder.pid)
-		fprintf(stderr, "paxctl: %s: %sthe name is taken by pid %u on %s\n", text, begin, holder.pid,
-			holder.host);
+		print_error("paxctl: %s: %sthe name is taken by pid %u on %s\n", text, begin, holder.pid, holder.host);
 	else if (holder.host[0])
-		fprintf(stderr, "paxctl: %s: %sthe name is taken on %s\n", text, begin, holder.host);
+		print_error("paxctl: %s: %sthe name is taken on %s\n", text, begin, holder.host);
 	else
-		fprintf(stderr, "paxctl: %s: %sthe name is taken\n", text, begin);
+		print_error("paxctl: %s: %sthe name is taken\n", text, begin);
 	return EXIT_CONFLICT;
 }
 
@@ -177,7 +177,7 @@ static int say_refusal(const struct watcher *w, const struct paxshm_who *holder,
 		return say_taken(w, text, *holder, rc);
 	if (rc != -ESRCH)
 		return fail_for_name_room(w->s, text, rc);
-	fprintf(stderr, "paxctl: %s: process %d has ended\n", text, (int)w->plan->pid);
+	print_error("paxctl: %s: process %d has ended\n", text, (int)w->plan->pid);
 	return EXIT_CONFLICT;
 }
 
@@ -333,7 +333,7 @@ int watcher_main(const struct watcher_plan *plan, int ready)
 	prctl(PR_SET_NAME, ROLE_WATCHER); /* not "paxctl": see guard_rename() */
 	w.s = await_session(plan->common, plan->deadline_ns ? PAXSHM_WAIT : 0, plan->deadline_ns);
 	if (!w.s) {
-		fprintf(stderr, "paxctl: timed out: %s\n", paxshm_open_reason());
+		print_error("paxctl: timed out: %s\n", paxshm_open_reason());
 		return EXIT_NO_AGENT;
 	}
 	int rc = take_name(&w, plan->deadline_ns, &grant);
