@@ -132,18 +132,21 @@ each 'succeeds' has_status 0
 hosts=1
 paxctl leader move host3 >/dev/null 2>&1
 start_all
+start ended paxctl lock "$key.ended" -- ./writer ended
+each 'runs' has_counted 1
 suspend_all job
 suspend_all agents
+kill -KILL "$(cat ended.pid)" # it ends before its host knows of the loss
 status 'the next holder' 0 paxctl --socket "$PAXSHM_SOCKET_3" lock -w 30 "$key" -- true
 resume_all job
-kinds='lock several nested run ensure register remote'
+kinds='lock several nested run ensure register remote ended'
 stands_still() { is_held "$1" || is_gone "$1"; }
 each 'stands still' stands_still
 forget_counts
 resume_all agents
 each 'is killed' is_gone
 [ -z "$(find . -name '*.count' ! -name exec.count -size +0)" ] || fail "continued without a lock: $(wc -l ./*.count)"
-kinds='lock several nested run exec remote'
+kinds='lock several nested run exec remote ended'
 each 'is reported as lost' has_status 70
 for kind in lock run; do
 	grep -q "^paxctl: $key.* suspended" $kind.err || fail "$kind does not say why: $(cat $kind.err)"
