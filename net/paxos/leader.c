@@ -301,6 +301,9 @@ void paxos_leader_tick(struct paxos_stepping *s)
 	propose_leads(s);
 	if (s->now_ns < p->heartbeat_at_ns)
 		return;
+	/* An only voter leads on after it stood still. Its observers may have given it up, and must hear it now. */
+	if (s->now_ns >= p->heartbeat_at_ns + p->config.leader_lease_ns && !MUTANT(RESUMED_VOTER_UNHEARD))
+		p->beats = 0;
 	p->heartbeat_at_ns = s->now_ns + pace_ns(p);
 	if (unanswered(p))
 		return;

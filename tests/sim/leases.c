@@ -23,11 +23,20 @@ void leases_check_grant(struct sim *s, const struct host *h)
 	      "host %u grants a lock, a permit or a name, and less than half of its lease is left", h->id);
 }
 
+static bool is_linked_to_voters(const struct sim *s, const struct host *h)
+{
+	for (uint16_t id = 1; id <= s->n_hosts; id++)
+		if (id != h->id && s->host[id].votes &&
+		    !(h->up[id] && s->wiring[MIN(id, h->id)][MAX(id, h->id)].stands))
+			return false;
+	return true;
+}
+
 /* Elections succeed at the first attempt, and no host needs long for a renewal. */
 static bool is_calm(const struct sim *s)
 {
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
-		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]))
+		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]) || !is_linked_to_voters(s, &s->host[id]))
 			return false;
 	return s->plan.latency_ns < MS && sim_trusted(s) && sim_leader(s);
 }

@@ -20,6 +20,18 @@ Test(quorum, all_hosts_have_their_leases_again_as_soon_as_they_resume)
 		cr_assert_gt(tables(host)->deadline_boot_ns, now_ns + trusted() / 2, "host %u", host);
 }
 
+Test(quorum, so_have_the_observers_of_an_only_voter)
+{
+	n_voters = 1;
+	ready(3, 64);
+	for (unsigned pauses = 0; pauses < 2; pauses++) { /* the next heartbeat may happen to be one for them */
+		now_ns += 30 * host_lease_ns;
+		pass(5);
+		for (uint16_t host = 2; host <= 3; host++)
+			cr_assert_gt(tables(host)->deadline_boot_ns, now_ns + trusted() / 2, "host %u", host);
+	}
+}
+
 Test(quorum, a_pause_of_all_hosts_is_no_loss_of_the_quorum)
 {
 	ready(3, 64);
