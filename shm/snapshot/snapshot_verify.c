@@ -413,7 +413,7 @@ static void begin_table(struct snapshot_check *c, const struct tables *t, const 
 	c->table = (struct table_check){ .t = t, .view = *v, .hash = SNAPSHOT_MAGIC };
 }
 
-/* The names' host rows follow those of the locks: only how far each was swept is their own. */
+/* The names' host rows follow those of the locks: only how far each was swept, and when a stop met it, is their own. */
 static const char *check_same_hosts(const struct snapshot_parts *parts)
 {
 	const struct agreed *a = &parts->names.agreed;
@@ -426,7 +426,7 @@ static const char *check_same_hosts(const struct snapshot_parts *parts)
 		struct host_record a = snapshot_host(&parts->locks, i), b = snapshot_host(&parts->names, i);
 
 		if (a.host != b.host || a.incarnation != b.incarnation || a.nonce != b.nonce || a.down != b.down ||
-		    b.last_number)
+		    b.last_number > a.last_number)
 			return "other hosts have names than locks";
 	}
 	return NULL;

@@ -166,11 +166,17 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 
 /* Whoever looks at several rows of the names compares `changing`; of the lock table the caller changes it, once a
  * slot. */
-static void apply_to_names(struct names *n, struct undo *u, const struct command *c, struct effects *ret)
+static void apply_to_names(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
 {
+	struct names *n = tables_names(t);
+
 	ASSERT(n);
 	atom_change_begin(&n->table.changing);
+	if (c->kind == COMMAND_RELEASE && tables_level(t) >= LEVEL_EXPIRY)
+		name_table_note_release(n, u, t, c->host, c->key, c->key_len);
 	apply_to(&n->table, n, u, c, ret);
+	if (c->flags & COMMAND_DISMISS && ret->outcome == LOCK_PUBLISHED)
+		name_table_dismiss(n, u, t, ret->row);
 	atom_change_end(&n->table.changing);
 }
 
@@ -198,7 +204,7 @@ void apply_command(struct tables *t, struct undo *u, const struct command *c, ui
 	case COMMAND_ADD: ret->result = value_table_add(t, u, c, &ret->before); break;
 	default:
 		if (c->names)
-			apply_to_names(tables_names(t), u, c, ret);
+			apply_to_names(t, u, c, ret);
 		else
 			apply_to(t, NULL, u, c, ret);
 		break;

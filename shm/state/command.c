@@ -29,7 +29,7 @@ static uint8_t known_flags(const struct command *c)
 	switch (c->kind) {
 	case COMMAND_ACQUIRE: return COMMAND_TRY | (c->names ? COMMAND_PUBLISH : COMMAND_LIMIT);
 	case COMMAND_RELEASE: return COMMAND_DIED;
-	case COMMAND_STOP: return COMMAND_NEXT;
+	case COMMAND_STOP: return c->flags & COMMAND_NEXT ? COMMAND_NEXT : COMMAND_DISMISS;
 	default: return 0;
 	}
 }

@@ -43,11 +43,12 @@ enum command_kind {
 /* in the encoded kind: of ACQUIRE to CANCEL, SWEEP and expiry about a name, and always of REPORT and STOP */
 #define COMMAND_NAMES 0x40u
 
-#define COMMAND_TRY 1u     /* ACQUIRE: do not queue */
-#define COMMAND_DIED 2u    /* RELEASE: the owner died with it */
-#define COMMAND_NEXT 4u    /* STOP: the next in line takes over */
-#define COMMAND_PUBLISH 8u /* ACQUIRE of a name: with a report, which is published if the name is granted at once */
-#define COMMAND_LIMIT 16u  /* ACQUIRE of a lock: with a limit, for a permit of a semaphore; LEVEL_PERMITS */
+#define COMMAND_TRY 1u      /* ACQUIRE: do not queue */
+#define COMMAND_DIED 2u     /* RELEASE: the owner died with it */
+#define COMMAND_NEXT 4u     /* STOP: the next in line takes over */
+#define COMMAND_PUBLISH 8u  /* ACQUIRE of a name: with a report, which is published if the name is granted at once */
+#define COMMAND_LIMIT 16u   /* ACQUIRE of a lock: with a limit, for a permit of a semaphore; LEVEL_PERMITS */
+#define COMMAND_DISMISS 32u /* STOP without NEXT: the waiting hosts leave the queue; set by the leader; LEVEL_EXPIRY */
 
 struct command {
 	uint8_t kind;

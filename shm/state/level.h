@@ -30,6 +30,8 @@ enum level {
 
 static inline uint32_t command_level(const struct command *c)
 {
+	if (c->flags & COMMAND_DISMISS)
+		return LEVEL_EXPIRY;
 	if (c->kind >= COMMAND_EXPIRE_DEATHS)
 		return LEVEL_EXPIRY;
 	if (c->kind >= COMMAND_CONVERT || (c->flags & COMMAND_LIMIT && !MUTANT(PERMIT_BELOW_LEVEL)))

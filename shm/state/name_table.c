@@ -3,6 +3,7 @@
 #include "lib/base/mutant.h"
 #include "shm/atom.h"
 #include "shm/state/host_table.h"
+#include "shm/state/lock_queue.h"
 
 /* ---- addresses: chains of cells ----
  *
@@ -209,6 +210,34 @@ enum lock_outcome name_table_stop(struct names *n, struct undo *u, const void *k
 	return LOCK_PUBLISHED;
 }
 
+static void note_stop(struct names *n, struct undo *u, const struct tables *locks, uint16_t host)
+{
+	SET(u, tables_host(&n->table, host)->last_number, tables_host(locks, host)->last_number);
+}
+
+void name_table_dismiss(struct names *n, struct undo *u, const struct tables *locks, uint32_t row)
+{
+	struct lock_value v = table_value(&n->table, row);
+
+	for (; v.waiting; v.waiting--) {
+		uint32_t first = tables_row(&n->table, row)->queue_head;
+
+		if (lock_queue_alive(&n->table, tables_wait(&n->table, first)))
+			note_stop(n, u, locks, tables_wait(&n->table, first)->host);
+		lock_queue_remove(&n->table, u, row, first, 0);
+	}
+	table_set(&n->table, u, row, &v);
+}
+
+void name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
+			     const void *key, uint32_t len)
+{
+	uint32_t row = table_find(&n->table, key, len);
+
+	if (row && names_published(n, row)->state == NAME_STOPPING)
+		note_stop(n, u, locks, host);
+}
+
 /* ---- hosts ---- */
 
 void name_table_host_changed(struct names *n, struct undo *u, const struct tables *locks, uint16_t host)
@@ -222,4 +251,5 @@ void name_table_host_changed(struct names *n, struct undo *u, const struct table
 	SET(u, h->incarnation, now->incarnation);
 	SET(u, h->nonce, now->nonce);
 	SET(u, h->down, now->down);
+	SET(u, h->last_number, 0);
 }

@@ -14,7 +14,7 @@
  *     as long as the row is in use.
  *
  * The names' table has host rows of its own, for what is still to be swept there; they follow those of the lock table,
- * which count the commands of both.
+ * which count the commands of both. Their `last_number` says when a stop last met the host: name_table_stop_met().
  *
  * Pure and deterministic.
  */
@@ -46,6 +46,20 @@ void name_table_publish_granted(struct names *n, struct undo *u, uint16_t host, 
  * who wait are meant, too. LOCK_PUBLISHED; LOCK_IGNORED: nobody has the name, or not by that delegation. */
 enum lock_outcome name_table_stop(struct names *n, struct undo *u, const void *key, uint32_t len, uint64_t delegation,
 				  bool next, uint32_t *ret_row);
+
+/* After a stop for all: empties the queue of this row. */
+void name_table_dismiss(struct names *n, struct undo *u, const struct tables *locks, uint32_t row);
+
+/* Before the host releases the name: notes it if the name is stopped for all. */
+void name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
+			     const void *key, uint32_t len);
+
+/* Nothing of a stop stays in the name's row, but a host that catches up by a snapshot must learn of it. True: since the
+ * host's command with this number, a stop has dismissed the host, or the host has released a stopped name. */
+static inline bool name_table_stop_met(const struct names *n, uint16_t host, uint64_t number)
+{
+	return number <= tables_host(&n->table, host)->last_number;
+}
 
 /* An incarnation of the host began or ended in the lock table. */
 void name_table_host_changed(struct names *n, struct undo *u, const struct tables *locks, uint16_t host);

@@ -28,6 +28,7 @@ enum { FAULT_RESET,
        FAULT_TEAR,
        FAULT_RELAY,
        FAULT_FORWARDER,
+       FAULT_MISS_STOP,
        N_FAULTS };
 
 /* ---- single faults ---- */
@@ -237,6 +238,13 @@ static void happen_forwarder(struct sim *s, struct host *h)
 	}
 }
 
+/* For less than a lease, and often for more than the log holds. */
+static void happen_miss_stop(struct sim *s, struct host *h)
+{
+	if (h->agent && !h->leading)
+		host_die(s, h, sim_pick(s, 1, 4) * s->plan.host_lease_ns / 8);
+}
+
 /* ---- when ---- */
 
 static uint64_t mean_of(const struct sim *s, uint8_t what)
@@ -304,6 +312,13 @@ void fault_handoff_routed(struct sim *s, uint16_t through)
 		sim_at(s, s->now_ns + sim_pick(s, 0, s->plan.latency_ns), fault);
 }
 
+/* A program has asked to stop this name. Chance alone seldom takes a waiter's host away at that moment. */
+void fault_stop_asked(struct sim *s, const struct agreed_name *n)
+{
+	if (n->n_queue && sim_chance(s, 1, 2))
+		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_MISS_STOP, .a = n->queue[sim_pick(s, 0, n->n_queue - 1)].host });
+}
+
 /* A list of voters was agreed on. Few know it so far, and fewer have it on disk: chance alone seldom hits that moment. */
 void fault_change_chosen(struct sim *s)
 {
@@ -354,6 +369,9 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		break;
 	case FAULT_FORWARDER:
 		happen_forwarder(s, &s->host[host]);
+		break;
+	case FAULT_MISS_STOP:
+		happen_miss_stop(s, &s->host[host]);
 		break;
 	case FAULT_RELAY:
 		happen_relay(s);

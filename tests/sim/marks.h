@@ -89,6 +89,7 @@
 	M(MESSAGE_PARTLY, 1, "batches of which a part found room") \
 	M(MESSAGE_BROKEN, 1, "messages that were perhaps delivered") \
 	M(NAME_OWNED, 1, "programs that were given a name") \
+	M(STOP_IN_SNAPSHOT, 1, "waiters for a name that were refused for a stop in a snapshot") \
 	M(NAME_PUBLISHED, 1, "reports of them that were published") \
 	M(NAME_REGISTERED, 1, "names that were published with the grant") \
 	M(CLIENT_KILLED_IDLE, 1, "programs killed while idle") \

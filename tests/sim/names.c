@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Programs that have names, publish what they do, wait for others' names to change, and stop them; and what must hold:
- * one program at most is behind a name, its tokens rise with each start, what is published belongs to a delegation, and
- * nobody sleeps through a change.
+ * one program at most is behind a name, its tokens rise with each start, what is published belongs to a delegation,
+ * nobody sleeps through a change, and a stop refuses the waiters of a host also if that skips it by a snapshot.
  */
 #include "tests/sim/sim.h"
 
@@ -45,6 +45,8 @@ void names_begin(struct sim *s, struct client *c, struct thread *t)
 	t->naming.registers = t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2);
 	t->naming.pid = (c->id + 1) * 64 + (uint32_t)(t - c->thread);
 	t->flags = t->naming.step == NAMING_WAITS && sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;
+	if (t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2)) /* a stand-by is patient */
+		timeout_ns += s->plan.host_lease_ns;
 	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(timeout_ns, 10 * SECOND);
 	if (t->naming.step == NAMING_WATCHES && !version_at(&s->host[c->host], t, &t->naming.saw))
 		t->naming.saw = 0;
@@ -93,6 +95,8 @@ void names_pushed(struct sim *s, struct client *c, struct thread *t)
 {
 	if (t->naming.step == NAMING_LEAVES)
 		no_owner(s, c, t);
+	if (t->naming.step == NAMING_STOPS)
+		fault_stop_asked(s, &s->names.at[t->naming.name]);
 }
 
 void names_answered(struct sim *s, struct client *c, struct thread *t)
@@ -140,6 +144,74 @@ static void owned(struct sim *s, struct client *c, struct thread *t, const struc
 	sim_mark(s, MARK_NAME_OWNED);
 }
 
+/* ---- stops ---- */
+
+/* The log has the ACQUIRE of this host lock, or a program of its host has had the name under the stopped delegation. */
+static bool is_met(const struct sim *s, const struct agreed_name *n, const struct host *h, const struct host_lock *l)
+{
+	uint64_t incarnation = gates_left(h).header->incarnation;
+
+	if (!incarnation || reference_alive(s, h->id) != incarnation)
+		return false;
+	if (n->host == h->id && n->incarnation == incarnation)
+		return l->releasing || (l->state == HOST_LOCK_DELEGATED && l->shared_tokens);
+	for (unsigned i = 0; i < n->n_queue; i++)
+		if (n->queue[i].host == h->id && n->queue[i].incarnation == incarnation)
+			return l->state == HOST_LOCK_ACQUIRING && l->number <= s->reference.host[h->id].last_number;
+	return false;
+}
+
+/* NULL: its agent has not read its request yet, or has answered it. */
+static const struct host_lock *waits_at(const struct host *h, const struct client *c, const struct thread *t)
+{
+	struct left left = gates_left(h);
+	const struct request *r = &left.claims[left.sessions[c->slot].call_request[t->call]];
+
+	return r != left.claims && r->state == REQUEST_WAITING ? &left.lines[r->lock] : NULL;
+}
+
+/* A killed agent may have left a group of changes that its successor undoes. */
+static bool is_committed(const struct host *h)
+{
+	const struct agent_state_header *p = h->memory.private;
+
+	return p->segment.magic && !((const struct undo_log *)((const char *)p + p->undo_at))->used;
+}
+
+void names_stopped(struct sim *s, const struct agreed_name *n)
+{
+	for (struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
+		const struct host *h = &s->host[c->host];
+
+		if (c->state != CLIENT_OPEN || c->nonsense || !is_committed(h) ||
+		    h->memory.tables->agreed.applied >= s->reference.applied)
+			continue;
+		for (struct thread *t = c->thread; t < c->thread + c->n_threads; t++) {
+			bool waits = t->state == THREAD_NAME && t->naming.step == NAMING_WAITS && t->pushed &&
+				     &s->names.at[t->naming.name] == n;
+			const struct host_lock *l = waits ? waits_at(h, c, t) : NULL;
+
+			if (!l || !is_met(s, n, h, l))
+				continue;
+			t->naming.stopped_in = reference_alive(s, h->id);
+			t->naming.installed = h->agent ? h->copies.installed : 0;
+		}
+	}
+}
+
+static void check_stopped(struct sim *s, const struct host *h, const struct client *c, struct thread *t,
+			  const struct ring_completion *answer)
+{
+	CHECK(s, answer->result || answer->incarnation != t->naming.stopped_in,
+	      "program %u of host %u waited for name-%u when that was stopped, and gets it", c->id, h->id,
+	      t->naming.name);
+	if (answer->result == -ESHUTDOWN && h->copies.installed != t->naming.installed)
+		sim_mark(s, MARK_STOP_IN_SNAPSHOT);
+	t->naming.stopped_in = 0;
+}
+
+/* ---- answers ---- */
+
 void names_told(struct sim *s, const struct host *h, struct client *c, struct thread *t,
 		const struct ring_completion *answer)
 {
@@ -147,6 +219,8 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 		t->naming.step == NAMING_WAITS || (t->naming.step == NAMING_REPORTS && t->naming.reports % 2 == 0);
 	uint64_t now;
 
+	if (t->naming.stopped_in)
+		check_stopped(s, h, c, t, answer);
 	if (answer->result || c->closing) /* it has given up all names, and does not look */
 		return;
 	if (t->naming.step == NAMING_WATCHES && version_at(h, t, &now))
@@ -164,6 +238,9 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 		check_published(s, h, c, t, answer->token);
 		owned(s, c, t, answer);
 	} else {
+		CHECK(s, answer->token <= named(s, t)->agreed_token,
+		      "program %u is told that token %llu of name-%u is published, and it never was", c->id,
+		      (unsigned long long)answer->token, t->naming.name);
 		sim_mark(s, MARK_NAME_PUBLISHED);
 	}
 }

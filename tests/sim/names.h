@@ -21,12 +21,15 @@ struct naming { /* what a thread does with a name */
 	bool registers; /* its request brings a report */
 	uint32_t pid;   /* in its reports: no other thread's */
 	uint64_t claim, saw;
+	uint64_t stopped_in; /* a stop for all has met it in this incarnation of its host; 0: none has */
+	uint64_t installed;  /* snapshots of that host's agent until then */
 };
 
 struct named { /* who is behind a name, as programs were told */
 	struct client *owner;
 	struct thread *thread;
 	uint64_t incarnation, token;
+	uint64_t agreed_token; /* the highest that was ever published */
 };
 
 struct agreed_name {
@@ -60,6 +63,7 @@ void names_answered(struct sim *s, struct client *c, struct thread *t); /* the p
 /* it can */
 void names_told(struct sim *s, const struct host *h, struct client *c, struct thread *t,
 		const struct ring_completion *answer);
+void names_stopped(struct sim *s, const struct agreed_name *n); /* for all; before its queue is emptied */
 void names_ended(struct sim *s, const struct client *c);
 void names_check(struct sim *s, const struct host *h);
 void names_check_asleep(struct sim *s, const struct host *h);

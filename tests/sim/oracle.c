@@ -586,6 +586,14 @@ void oracle_host_died(struct sim *s, struct host *h)
 	gates_check(s, h);
 }
 
+/* The first request stays in its ring until a command has room, or while the agent looks for a host lock to free. */
+static bool waits_for_room(const struct host *h, const struct client *c)
+{
+	const struct agent_state_header *p = h->memory.private;
+
+	return names_wait_for_room(h, c) || (p->locks_used >= p->n_requests && c->rings->request_head != c->rings->request_tail);
+}
+
 static void check_asleep(struct sim *s, const struct host *h, const struct client *c)
 {
 	char text[2048];
@@ -601,9 +609,9 @@ static void check_asleep(struct sim *s, const struct host *h, const struct clien
 		}
 	}
 	for (const struct thread *t = c->thread; t < c->thread + c->n_threads; t++)
-		CHECK(s, !c->kept || !rung || c->closing || t->state != THREAD_WAITS || !t->cancelled || t->told || names_wait_for_room(h, c),
+		CHECK(s, !c->kept || !rung || c->closing || t->state != THREAD_WAITS || !t->cancelled || t->told || waits_for_room(h, c),
 		      "host %u goes to sleep, and call %u of program %u was cancelled and has no answer", h->id, t->call, c->id);
-	CHECK(s, !c->kept || !rung || c->closing || c->rings->request_head == c->rings->request_tail || names_wait_for_room(h, c),
+	CHECK(s, !c->kept || !rung || c->closing || c->rings->request_head == c->rings->request_tail || waits_for_room(h, c),
 	      "host %u goes to sleep with requests of program %u in the ring", h->id, c->id);
 }
 
@@ -615,6 +623,7 @@ void oracle_may_sleep(struct sim *s, struct host *h)
 		if (s->client[i].host == h->id && s->client[i].state == CLIENT_OPEN && !s->client[i].nonsense)
 			check_asleep(s, h, &s->client[i]);
 	gates_check_asleep(s, h);
+	tables_check_asleep(s, h);
 	names_check_asleep(s, h);
 	sharing_check_asleep(s, h);
 }

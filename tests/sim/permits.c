@@ -42,7 +42,7 @@ void permits_check_level(struct sim *s, const struct command *c, uint64_t slot)
 	uint64_t registered = reference_alive(s, s->plan.old_host);
 
 	CHECK(s,
-	      !(c->flags & COMMAND_LIMIT || c->kind >= COMMAND_CONVERT) || !registered ||
+	      !(c->flags & (COMMAND_LIMIT | COMMAND_DISMISS) || c->kind >= COMMAND_CONVERT) || !registered ||
 		      !s->host[s->plan.old_host].config.levels_planted || slot <= registered + s->plan.limits.window,
 	      "slot %llu has a command that host %u cannot read", (ull)slot, s->plan.old_host);
 }

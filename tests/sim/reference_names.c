@@ -163,9 +163,20 @@ static void publish(struct agreed_name *n, const struct command *c, uint64_t del
 	n->published.token = token;
 }
 
-static void stop(struct agreed_name *n, const struct command *c)
+static void dismiss(struct sim *s, struct agreed_name *n)
 {
-	if (!n->delegation || (c->stop && c->stop != n->delegation) || n->published.state == NAME_STOPPING)
+	names_stopped(s, n);
+	while (n->n_queue)
+		queue_cut(s, n, 0);
+}
+
+static void stop(struct sim *s, struct agreed_name *n, const struct command *c)
+{
+	if (!n->delegation || (c->stop && c->stop != n->delegation))
+		return;
+	if (c->flags & COMMAND_DISMISS)
+		dismiss(s, n);
+	if (n->published.state == NAME_STOPPING)
 		return;
 	n->published.delegation = n->delegation;
 	n->published.state = c->flags & COMMAND_NEXT ? NAME_STOPPING_NEXT : NAME_STOPPING;
@@ -217,9 +228,14 @@ void reference_names_apply(struct sim *s, const struct command *c)
 	else if (n->row && c->kind == COMMAND_REPORT)
 		publish(n, c, c->report.row.delegation, c->report.row.token);
 	else if (n->row && c->kind == COMMAND_STOP)
-		stop(n, c);
+		stop(s, n, c);
 	if (n && c->kind == COMMAND_ACQUIRE && c->flags & COMMAND_PUBLISH && n->incarnation == c->incarnation)
 		publish(n, c, n->delegation, n->base);
+	if (n) {
+		struct named *named = &s->names.named[n - s->names.at];
+
+		named->agreed_token = MAX(named->agreed_token, n->published.token);
+	}
 }
 
 /* ---- comparing ---- */

@@ -269,6 +269,7 @@ struct host {
 	struct agent_snapshots copies; /* of this life of the agent */
 	/* begun in vain; bites in all and time when it last installed one */
 	uint64_t copies_unused, copied_bites, copied_at_ns;
+	uint64_t checked_installs; /* copies.installed when its host locks were last compared with its tables */
 	uint64_t promised, chosen, applied;
 	uint64_t fresh;         /* its tables said to be as of */
 	uint64_t ballot_before; /* highest that an earlier life of this memory led or prepared with */
@@ -625,6 +626,7 @@ void partition_unblock(struct sim *s, struct partition *p, uint16_t from, uint16
 void faults_start(struct sim *s);
 void fault_happen(struct sim *s, uint8_t what, uint16_t host); /* host 0: some */
 void fault_change_chosen(struct sim *s);
+void fault_stop_asked(struct sim *s, const struct agreed_name *n);
 void fault_handoff_routed(struct sim *s, uint16_t through);
 void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to); /* before the log says so */
 void faults_heal(struct sim *s);

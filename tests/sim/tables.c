@@ -2,6 +2,8 @@
 /* What must hold of the tables: alike wherever they stand at the same index, whole, and as the reference says. */
 #include "tests/sim/sim.h"
 
+#include "shm/state/lock_table.h"
+
 typedef unsigned long long ull;
 
 static void check_same_hash(struct sim *s, struct host *h)
@@ -70,6 +72,51 @@ static void check_copies(struct sim *s, struct host *h)
 	CHECK(s, !wrong, "host %u, by a copy: the tables do not hold together: %s", h->id, wrong);
 	check_same_hash(s, h);
 }
+
+/* ---- a host's own records, after it has applied the log or has skipped any part of it ---- */
+
+static bool is_queued(const struct tables *t, uint32_t row, uint16_t host, uint64_t incarnation)
+{
+	uint32_t at = row && table_value(t, row).delegation ? tables_row(t, row)->queue_head : 0;
+
+	while (at && (tables_wait(t, at)->host != host || tables_wait(t, at)->incarnation != incarnation))
+		at = tables_wait(t, at)->next;
+	return at != 0;
+}
+
+/* All commands about its key are applied. */
+static void check_host_lock(struct sim *s, const struct host *h, const struct host_lock *l, uint64_t incarnation)
+{
+	const struct tables *t = l->name ? &tables_names(h->memory.tables)->table : h->memory.tables;
+	uint32_t row = table_find(t, l->key, l->key_len);
+	struct lock_hold hold;
+	bool holds = row && lock_table_hold(t, row, h->id, &hold) && hold.incarnation == incarnation && !hold.limit;
+	bool is_handed = l->state == HOST_LOCK_DELEGATED && l->queued;
+
+	CHECK(s, l->state != HOST_LOCK_TRYING && l->state != HOST_LOCK_CANCELLING && !l->releasing && l->conversion != CONVERSION_SENT,
+	      "host %u waits for the outcome of command %llu, which is applied", h->id, (ull)l->number);
+	CHECK(s, is_queued(t, row, h->id, incarnation) == (l->state == HOST_LOCK_ACQUIRING || is_handed),
+	      "host %u and its tables differ on whether it waits in the queue of row %u", h->id, row);
+	CHECK(s, holds == (l->state == HOST_LOCK_DELEGATED && !is_handed), "host %u and its tables differ on whether it has row %u", h->id, row);
+}
+
+void tables_check_asleep(struct sim *s, const struct host *h)
+{
+	struct left left = gates_left(h);
+	const struct agent_state_header *p = left.header;
+
+	if (!p->incarnation || (h->checked_installs == h->copies.installed && !sim_chance(s, 1, 50)))
+		return;
+	s->host[h->id].checked_installs = h->copies.installed;
+	for (const struct host_lock *l = left.lines + 1; l <= left.lines + p->locks_high; l++)
+		if (l->key_len && (l->number ? l->number < p->first_number : p->first_number == p->next_number))
+			check_host_lock(s, h, l, p->incarnation);
+	for (const struct request *r = left.claims + 1; r <= left.claims + p->requests_high; r++)
+		CHECK(s, r->state != REQUEST_REPORTING || r->number >= p->first_number,
+		      "host %u has not answered the call of command %llu, which is applied", h->id, (ull)r->number);
+}
+
+/* ---- at the end ---- */
 
 void tables_same_everywhere(struct sim *s)
 {

@@ -15,8 +15,9 @@ struct host;
 /* ---- tables.c ---- */
 
 void tables_after_step(struct sim *s, struct host *h);
-void tables_same_everywhere(struct sim *s); /* all have applied the same */
-void tables_end(struct sim *s);             /* nobody is there any more */
+void tables_check_asleep(struct sim *s, const struct host *h); /* its host locks and requests agree with its tables */
+void tables_same_everywhere(struct sim *s);                    /* all have applied the same */
+void tables_end(struct sim *s);                                /* nobody is there any more */
 
 /* ---- reads.c ---- */
 

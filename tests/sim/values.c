@@ -196,8 +196,11 @@ static void read_told(struct sim *s, struct client *c, const struct thread *t, c
 
 static void write_told(struct sim *s, const struct client *c, const struct thread *t, int result)
 {
-	CHECK(s, !result || result == -EAGAIN || (result == -ESTALE && !holder_holds(s, c, t)),
-	      "a write is answered with %d", result);
+	bool may_write =
+		holder_holds(s, c, t) && !c->thread[t->valuing.holder].sharing.wants; /* it may have converted */
+
+	CHECK(s, !result || result == -EAGAIN || (result == -ESTALE && !may_write), "a write is answered with %d",
+	      result);
 	CHECK(s, result || t->valuing.applied, "a write is acknowledged, and is not in the log");
 	if (!result)
 		sim_mark(s, MARK_VALUE_WRITTEN);

@@ -279,6 +279,26 @@ Test(name_table, a_stop_of_a_former_delegation_does_not_meet_the_next)
 	cr_assert_eq(stop(A, former + 1, false), LOCK_PUBLISHED);
 }
 
+Test(name_table, a_stop_empties_the_queue_and_each_host_that_it_met_can_tell)
+{
+	acquire(1, B);
+	acquire(2, B);
+	acquire(3, A);
+	struct command c = command(COMMAND_STOP, 4, B);
+
+	c.flags = COMMAND_DISMISS;
+	cr_assert_eq(state_apply(&s, &c).outcome, LOCK_PUBLISHED);
+	cr_assert_eq(state_name_value(&s, B).waiting, 0);
+	cr_assert_eq(n->table.agreed.waits_used, 0);
+	cr_assert(name_table_stop_met(n, 2, 1));
+	cr_assert_not(name_table_stop_met(n, 2, 2), "that command comes after the stop");
+	release(1, B, 1, false);
+	release(3, A, 1, false);
+	cr_assert(name_table_stop_met(n, 1, 2));
+	cr_assert_not(name_table_stop_met(n, 3, 1));
+	cr_assert_eq(n->table.agreed.rows_used, 0);
+}
+
 /* ---- tokens and hosts ---- */
 
 Test(name_table, a_published_token_is_not_given_again_whatever_the_release_says)

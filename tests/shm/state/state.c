@@ -227,7 +227,7 @@ struct command state_random_name(const struct state *s, uint64_t *random, unsign
 	} else if (dice < 85) {
 		c = state_command_on(s, COMMAND_STOP, host, key);
 		c.stop = random_next(random) % 2 ? v.delegation : 0;
-		c.flags = random_next(random) % 2 ? COMMAND_NEXT : 0;
+		c.flags = (const uint8_t[]){ 0, COMMAND_NEXT, COMMAND_DISMISS }[random_next(random) % 3];
 	} else if (dice < 90) {
 		c = state_command_on(s, COMMAND_CANCEL, host, key);
 	} else {

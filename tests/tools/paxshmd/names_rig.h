@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names_rig: what the suites about names do with the agents of agent_rig.h. The name is always "k". */
+/* names_rig: what the suites about names do with the agents of agent_rig.h. There is one name, NAME_KEY. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "shm/table/table_names.h"
+
+#ifndef NAME_KEY
+#define NAME_KEY "k"
+#endif
 
 static inline struct names *names_of(uint16_t host)
 {
@@ -13,7 +17,7 @@ static inline struct names *names_of(uint16_t host)
 
 static inline void want_name(uint16_t host, uint32_t slot, uint32_t call, uint32_t flags)
 {
-	request(&hosts[host], slot, wish(REQUEST_ACQUIRE, call, "k", flags | REQUEST_NAME));
+	request(&hosts[host], slot, wish(REQUEST_ACQUIRE, call, NAME_KEY, flags | REQUEST_NAME));
 	settle();
 }
 
@@ -40,7 +44,7 @@ static inline uint32_t holder_seen(uint16_t host)
 	struct claim_seen claim;
 
 	t->claims_high = 0;
-	bool found = table_read_name_holder(t, "k", 1, &claim);
+	bool found = table_read_name_holder(t, NAME_KEY, sizeof(NAME_KEY) - 1, &claim);
 	t->claims_high = high;
 	return found ? claim.slot : 0;
 }
@@ -65,7 +69,7 @@ static inline struct ring_completion say_address(uint16_t host, uint32_t slot, s
 {
 	struct ring_completion c = { .result = 1 };
 
-	request_with(host, slot, wish(REQUEST_REPORT, 100, "k", 0), report, address);
+	request_with(host, slot, wish(REQUEST_REPORT, 100, NAME_KEY, 0), report, address);
 	settle();
 	cr_assert(answered(&hosts[host], slot, &c), "the report is not answered");
 	cr_assert_eq(c.call, 100);
@@ -82,7 +86,7 @@ static inline struct name_seen seen(uint16_t host)
 {
 	struct name_seen s = { 0 };
 
-	cr_assert_geq(name_table_read(names_of(host), "k", 1, &s, true), 0);
+	cr_assert_geq(name_table_read(names_of(host), NAME_KEY, sizeof(NAME_KEY) - 1, &s, true), 0);
 	return s;
 }
 

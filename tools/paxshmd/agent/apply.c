@@ -53,10 +53,10 @@ static void granted(struct agent *a, bool names, const struct effects *e)
 }
 
 /* What a command means for others than its host. */
-static void tell_others(struct agent *a, const struct command *c, bool ours)
+static void tell_others(struct agent *a, const struct command *c, const struct effects *e, bool ours)
 {
 	if (c->names)
-		names_changed(a, c);
+		names_changed(a, c, e->outcome);
 	else if (c->kind == COMMAND_ACQUIRE && !ours)
 		cluster_wanted_elsewhere(a, c);
 	else if (c->kind == COMMAND_CANCEL && !ours && !MUTANT(CANCEL_LEAVES_READERS))
@@ -82,7 +82,7 @@ static void react(struct agent *a, const struct command *c, const struct effects
 	if (e->applied != APPLIED_DONE)
 		return;
 	granted(a, c->names, e);
-	tell_others(a, c, ours);
+	tell_others(a, c, e, ours);
 	if (c->number && ours && c->incarnation == a->state.header->incarnation)
 		own_command_applied(a, c, e);
 	if (c->kind == COMMAND_HOST_UP || c->kind == COMMAND_HOST_DOWN) {

@@ -62,8 +62,8 @@ enum query_stage {
 
 struct request {
 	uint32_t gen; /* rises each time the record is freed */
-	/* enum request_state, enum query_stage (REPORTING: it brings an address; WAITING: the ACQUIRE publishes it, see
-	 * name_acquire(); of a count: COUNT_QUEUES), REQUEST_*, enum request_op */
+	/* enum request_state, enum query_stage (REPORTING: it brings an address, or is a stop for all; WAITING: the
+	 * ACQUIRE publishes it, see name_acquire(); of a count: COUNT_QUEUES), REQUEST_*, enum request_op */
 	uint8_t state, stage, flags, op;
 	uint32_t session, call, lock;
 	uint32_t next, prev; /* in a list of the host lock; next also in the free list */
@@ -120,8 +120,9 @@ struct host_lock {
 	uint8_t died;                    /* a name, DELEGATED; PERMITTED: a holder died, and nobody was told since */
 	uint8_t stopped;                 /* of a name: those who wait are refused */
 	uint8_t conversion;              /* DELEGATED: enum conversion */
-	uint16_t limit; /* of the last ACQUIRE, and so of the permits of this host; 0: it was for a lock */
-	uint8_t spare[2];
+	uint16_t limit;    /* of the last ACQUIRE, and so of the permits of this host; 0: it was for a lock */
+	uint8_t releasing; /* a name, NONE: its RELEASE is under way, and its waiters ask anew when that is applied */
+	uint8_t spare;
 	uint64_t hash;
 	uint64_t number; /* of the last command about this key */
 	/* DELEGATED; in EX, the terms of the gate say what it allows. Otherwise that of the newest permit; 0: none */

@@ -217,10 +217,13 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 		cluster_granted(a, l->name, row);
 		return;
 	}
-	if (l->state == HOST_LOCK_ACQUIRING && row && table_value(t, row).delegation && is_queued_here(a, t, row))
+	if (l->state == HOST_LOCK_ACQUIRING && row && table_value(t, row).delegation && is_queued_here(a, t, row)) {
 		CHANGE(l->queued, 1);
-	else
+	} else {
+		if (l->name && l->state == HOST_LOCK_ACQUIRING)
+			name_not_queued(a, i);
 		CHANGE(l->state, HOST_LOCK_NONE); /* refused: asked again while somebody waits */
+	}
 	settle_lock(a, i);
 }
 
@@ -287,7 +290,7 @@ void host_lock_invalidate(struct agent *a, uint32_t i)
 	gate_invalidate(a, i);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_NONE;
-	l->queued = l->release_unused = l->died = l->conversion = 0;
+	l->queued = l->release_unused = l->died = l->conversion = l->releasing = 0;
 	l->delegation = l->number = l->remote_since_ns = 0;
 	settle_lock(a, i);
 }

@@ -295,7 +295,7 @@ int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q);
 void name_acquire(struct agent *a, uint32_t request, const struct name_report *report);
 /* this host's REPORT or STOP */
 void name_command_applied(struct agent *a, const struct command *c, enum lock_outcome outcome);
-void name_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number); /* it may hold the answers */
+void name_answers_installed(struct agent *a, uint32_t lock, uint64_t last_number); /* a snapshot may hold them */
 void name_reports_void(struct agent *a, uint32_t lock); /* this host's incarnation has ended */
 
 /* ---- name_watch.c: programs that wait for a name to change ---- */
@@ -306,8 +306,10 @@ bool name_tell(struct agent *a, uint32_t lock);
 
 /* ---- name_events.c: what commands about names change here ---- */
 
-void names_changed(struct agent *a, const struct command *c); /* a command about names was applied */
-void name_wake_holder(struct agent *a, uint32_t lock);        /* its name is to be stopped */
+void names_changed(struct agent *a, const struct command *c, enum lock_outcome outcome); /* it was applied */
+void name_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number);
+/* The snapshot has this host's ACQUIRE, but shows the host neither as the holder nor in the queue. */
+void name_not_queued(struct agent *a, uint32_t lock);
 
 /* ---- values.c: the value beside a lock, and counters ---- */
 

@@ -1,5 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_events: what a command about a name, applied or refused, changes on this host. */
+/*
+ * name_events: what a command about a name changes on this host, when it is applied or skipped by a snapshot.
+ *
+ * A stop for all refuses the waiters of every host. When the stopped program has ended, the name's row no longer shows
+ * the stop, so a host that catches up by a snapshot finds it in two other ways:
+ *   - The stop has emptied the name's queue, and the host is neither queued nor the holder.
+ *   - The host had the name, and has released it. Its other waiters ask for the name only when that RELEASE is applied,
+ *     and the tables say whether it ended a stopped delegation.
+ */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
 
@@ -17,26 +25,31 @@ static void swept(struct agent *a, uint32_t row)
 	}
 }
 
-void name_wake_holder(struct agent *a, uint32_t i)
+static void wake_holder(struct agent *a, const struct host_lock *l)
 {
-	const struct host_lock *l = &a->state.locks[i];
 	struct agent_action *stop = l->sharers ? agent_act(a, ACTION_STOP) : NULL;
 
 	if (stop) /* else the program finds out with its next report */
 		stop->slot = request_of(a, l->sharers)->session;
 }
 
-/* Its holder looks at the row; whoever only waits is refused, unless he is to take over. */
-static void stopped(struct agent *a, uint32_t i, bool next)
+static void refuse_waiters(struct agent *a, struct host_lock *l)
 {
-	struct host_lock *l = host_lock_of(a, i);
-
-	name_wake_holder(a, i);
-	if (l->head && !next)
+	if (l->head)
 		CHANGE(l->stopped, 1);
 }
 
-void names_changed(struct agent *a, const struct command *c)
+/* The holder looks at the row. The waiters are refused, unless one of them is to take over. */
+static void stopped(struct agent *a, struct host_lock *l, uint8_t flags)
+{
+	wake_holder(a, l);
+	if (!(flags & COMMAND_NEXT))
+		refuse_waiters(a, l);
+	if (flags & COMMAND_DISMISS && l->state == HOST_LOCK_ACQUIRING && l->queued)
+		CHANGE(l->state, HOST_LOCK_NONE);
+}
+
+void names_changed(struct agent *a, const struct command *c, enum lock_outcome outcome)
 {
 	uint32_t i = c->key_len ? host_lock_find(a, true, c->key, c->key_len) : 0;
 
@@ -44,7 +57,51 @@ void names_changed(struct agent *a, const struct command *c)
 		swept(a, c->row);
 	if (!i)
 		return;
-	if (c->kind == COMMAND_STOP)
-		stopped(a, i, c->flags & COMMAND_NEXT);
+	struct host_lock *l = host_lock_of(a, i);
+
+	if (c->kind == COMMAND_STOP && outcome == LOCK_PUBLISHED)
+		stopped(a, l, c->flags);
+	if (l->releasing && c->host == a->config.self && c->number == l->number)
+		CHANGE(l->releasing, 0);
 	settle_lock(a, i);
+}
+
+/* ---- snapshots ---- */
+
+/* Without a stop, the ACQUIRE has found no room, or the leader has refused it. */
+void name_not_queued(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+
+	if (name_table_stop_met(a->names, a->config.self, l->number) && !MUTANT(DISMISSAL_LOST_IN_SNAPSHOT))
+		refuse_waiters(a, l);
+}
+
+static void release_skipped(struct agent *a, struct host_lock *l)
+{
+	CHANGE(l->releasing, 0);
+	if (name_table_stop_met(a->names, a->config.self, l->number) && !MUTANT(STOP_LOST_WITH_RELEASE))
+		refuse_waiters(a, l);
+}
+
+/* A host that is still queued came after the stop, and waits to start the program again. */
+static bool queue_decides(const struct agent *a, const struct host_lock *l)
+{
+	return tables_level(a->tables) >= LEVEL_EXPIRY && l->state == HOST_LOCK_ACQUIRING && l->queued &&
+	       host_lock_value(a, l).host != a->config.self;
+}
+
+void name_snapshot_installed(struct agent *a, uint32_t i, uint64_t last_number)
+{
+	const struct name_row *p = name_published(a, i);
+	struct host_lock *l = host_lock_of(a, i);
+
+	name_show_holder(a, i);
+	name_answers_installed(a, i, last_number);
+	if (l->releasing && l->number <= last_number)
+		release_skipped(a, l);
+	if (p && p->state == NAME_STOPPING && !queue_decides(a, l))
+		refuse_waiters(a, l);
+	if (p && p->state >= NAME_STOPPING) /* the agent that applied the STOP may have died before it told anybody */
+		wake_holder(a, l);
 }

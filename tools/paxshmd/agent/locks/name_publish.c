@@ -179,8 +179,8 @@ void name_acquire(struct agent *a, uint32_t request, const struct name_report *r
 	const struct host_lock *l = host_lock_of(a, r->lock);
 	struct command c = { .kind = COMMAND_ACQUIRE, .flags = COMMAND_PUBLISH, .report.address = report->address };
 
-	if (l->state != HOST_LOCK_NONE || l->head != request || level_known(a, LEVEL_NAMES) != KNOWN_YES ||
-	    a->quorum.none)
+	if (l->state != HOST_LOCK_NONE || l->releasing || l->head != request ||
+	    level_known(a, LEVEL_NAMES) != KNOWN_YES || a->quorum.none)
 		return;
 	describe(a, r->session, report, NULL, &c.report.row);
 	if (settle_acquire(a, r->lock, &c))
@@ -208,6 +208,7 @@ int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q)
 
 	if (rc == 0) {
 		c.stop = p->delegation;
+		CHANGE(request_of(a, request)->stage, !c.flags);
 		issue(a, request, &c);
 	} else if (request) {
 		uint32_t lock = request_of(a, request)->lock;
@@ -269,32 +270,36 @@ void name_command_applied(struct agent *a, const struct command *c, enum lock_ou
 /* ---- snapshots ---- */
 
 /* What became of a report whose command was applied in a snapshot. */
-static int result_seen(const struct agent *a, uint32_t i, const struct request *r)
+static int report_result(const struct name_row *p, const struct request *r)
 {
-	const struct name_row *p = name_published(a, i);
-
-	if (r->op == REQUEST_STOP || (p && p->address_len) || !r->stage)
+	if (!p) /* nothing was published, or the holder has released the name since */
+		return r->stage ? -ENOSPC : 0;
+	if ((p->token >= r->token || MUTANT(REFUSED_START_SUCCEEDS)) && (p->address_len || !r->stage))
 		return 0;
-	return p && p->state >= NAME_STOPPING ? -ESHUTDOWN : -ENOSPC;
+	return p->state >= NAME_STOPPING ? -ESHUTDOWN : -ENOSPC;
 }
 
-void name_snapshot_installed(struct agent *a, uint32_t i, uint64_t last_number)
+/* If another program has the name now, a stop for all may have come too late for the one that it meant. The library
+ * then stops that program, too. */
+static int stop_result(const struct agent *a, uint32_t i, const struct request *r)
 {
 	const struct name_row *p = name_published(a, i);
+	bool runs = host_lock_value(a, &a->state.locks[i]).delegation && !(p && p->state == NAME_STOPPING);
+
+	return r->stage && runs && !MUTANT(LATE_STOP_SUCCEEDS) ? -ESRCH : 0;
+}
+
+void name_answers_installed(struct agent *a, uint32_t i, uint64_t last_number)
+{
 	uint32_t next;
 
-	name_show_holder(a, i);
 	for (uint32_t w = host_lock_of(a, i)->watches; w; w = next) {
 		const struct request *r = request_of(a, w);
 
 		next = r->next;
 		if (r->state != REQUEST_REPORTING || r->number > last_number)
 			continue;
-		answer(a, w, result_seen(a, i, r));
+		answer(a, w, r->op == REQUEST_STOP ? stop_result(a, i, r) : report_result(name_published(a, i), r));
 		agent_commit(a);
 	}
-	if (p && p->state == NAME_STOPPING && host_lock_of(a, i)->head)
-		CHANGE(host_lock_of(a, i)->stopped, 1);
-	if (p && p->state >= NAME_STOPPING) /* the agent that applied the STOP may have died before it told anybody */
-		name_wake_holder(a, i);
 }

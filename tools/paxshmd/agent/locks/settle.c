@@ -80,9 +80,10 @@ static uint32_t wanted_level(struct agent *a, uint32_t i)
 
 static enum settled acquire(struct agent *a, uint32_t i)
 {
+	const struct host_lock *l = host_lock_of(a, i);
 	struct command c = { .kind = COMMAND_ACQUIRE };
 
-	if (!is_wanted(a, i) || (host_lock_of(a, i)->full_tries && a->recheck.queued[i]))
+	if (!is_wanted(a, i) || l->releasing || (l->full_tries && a->recheck.queued[i]))
 		return SETTLED;
 	int rc = settle_level_check(a, wanted_level(a, i));
 
@@ -90,7 +91,7 @@ static enum settled acquire(struct agent *a, uint32_t i)
 		return SETTLED;
 	if (rc < 0) {
 		if (requests_group_has_room(a))
-			request_answer(a, host_lock_of(a, i)->head, rc, NULL);
+			request_answer(a, l->head, rc, NULL);
 		return SETTLE_NEXT_TURN;
 	}
 	if (settle_acquire(a, i, &c))
@@ -146,6 +147,7 @@ bool settle_release(struct agent *a, uint32_t i)
 	send_handoff(a, &c);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_NONE;
+	l->releasing = l->name && l->head;
 	l->queued = l->release_unused = 0;
 	l->delegation = l->remote_since_ns = 0;
 	a->tables->releases++;

@@ -78,6 +78,22 @@ static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct c
 	return encode(bytes, &c);
 }
 
+/* A stop that empties the queue reaches the waiters of a host that never applies it (locks/name_events.c). The leader
+ * adds the flag, because the stop must not be refused where a host cannot read it.
+ * Compatibility: ends with the first release that refuses agents of 0.2.0; then the sender sets the flag. */
+static bool may_dismiss(struct agent *a, const struct command *c)
+{
+	return c->kind == COMMAND_STOP && !c->flags && level_use(a, LEVEL_EXPIRY);
+}
+
+static size_t encode_dismissal(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *stop)
+{
+	struct command c = *stop;
+
+	c.flags = COMMAND_DISMISS;
+	return encode(bytes, &c);
+}
+
 static void accept_next(struct agent *a, const struct command *c, const void *bytes, size_t len)
 {
 	struct accepted_command *last = &a->proposals.accepted[c->host];
@@ -111,6 +127,9 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 	}
 	if (command_level(c) && !level_use(a, command_level(c))) {
 		len = encode_void(instead, c);
+		bytes = instead;
+	} else if (may_dismiss(a, c)) {
+		len = encode_dismissal(instead, c);
 		bytes = instead;
 	}
 	if (MUTANT(APPLY_TWICE) && c->number <= a->proposals.accepted[c->host].number)

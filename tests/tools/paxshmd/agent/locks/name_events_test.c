@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A host that skips a stop by a snapshot ends as one that applies it. Each story is played in both ways. */
+#define HOSTS 4
+#define NAME_KEY "/scratch/projects/climate/run-2041/services/results-database/primary"
+#include "tests/tools/paxshmd/names_rig.h"
+#include "shm/state/level.h"
+
+#define OTHER_KEY "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc"
+#define AWAY 4 /* an observer, which hears nothing for a while */
+#define NO_ANSWER 1
+
+static bool skips;
+
+static void play_both(void (*story)(void))
+{
+	n_voters = 3;
+	host_lease_ns = 10 * NS_PER_S;
+	for (unsigned i = 0; i < 2; i++) {
+		skips = i;
+		free_cluster();
+		ready(4, 64);
+		story();
+	}
+}
+
+static bool is_for_away(const struct frame *f)
+{
+	return f->to == AWAY;
+}
+
+/* The others move a lock between them more often than the log holds, if the host is to skip. */
+static void come_back(void)
+{
+	uint32_t sessions[] = { open_session(&hosts[2], 6), open_session(&hosts[3], 6) };
+
+	for (unsigned i = 0; skips && i < n_log_slots; i++)
+		acquire_and_release(&hosts[2 + i % 2], sessions[i % 2], OTHER_KEY);
+	is_lost = NULL;
+	link_all(&hosts[AWAY]);
+	pass(1000);
+	cr_assert_eq(agent_snapshots(hosts[AWAY].agent).installed, skips);
+	equal_tables();
+}
+
+struct program {
+	uint16_t host;
+	uint32_t slot;
+	struct ring_completion answer;
+};
+
+static int result_of(struct program *p)
+{
+	return answered(&hosts[p->host], p->slot, &p->answer) ? p->answer.result : NO_ANSWER;
+}
+
+static struct program asks(uint16_t host, struct ring_request r)
+{
+	struct program p = { .host = host, .slot = open_session(&hosts[host], 5) };
+
+	request(&hosts[host], p.slot, r);
+	settle();
+	return p;
+}
+
+static struct program waits(uint16_t host)
+{
+	return asks(host, wish(REQUEST_ACQUIRE, 0, NAME_KEY, REQUEST_NAME));
+}
+
+static void starts(struct program *p)
+{
+	cr_assert_eq(result_of(p), 0);
+	cr_assert_eq(say(p->host, p->slot, &(struct name_report){ .state = NAME_READY }).result, 0);
+}
+
+static struct program runs(uint16_t host)
+{
+	struct program p = waits(host);
+
+	starts(&p);
+	return p;
+}
+
+static void ends(const struct program *p)
+{
+	leave(p->host, p->slot, &p->answer);
+}
+
+static struct program stops(uint16_t host, uint32_t flags)
+{
+	struct ring_request r = wish(REQUEST_STOP, 0, NAME_KEY, 0);
+
+	r.mode = 0;
+	r.target = flags;
+	return asks(host, r);
+}
+
+static void stop(uint32_t flags)
+{
+	struct program stopper = stops(2, flags);
+
+	cr_assert_eq(result_of(&stopper), 0);
+}
+
+#define STORY(name) \
+	static void name(void); \
+	Test(name_events, name) \
+	{ \
+		play_both(name); \
+	} \
+	static void name(void)
+
+/* ---- waiters ---- */
+
+STORY(a_waiter_is_refused_although_nothing_is_left_of_the_stop)
+{
+	struct program holder = runs(1), waiter = waits(AWAY);
+
+	is_lost = is_for_away;
+	stop(0);
+	ends(&holder);
+	come_back();
+	cr_assert_eq(result_of(&waiter), -ESHUTDOWN);
+	cr_assert_eq(names_of(1)->table.agreed.rows_used, 0);
+	runs(AWAY);
+}
+
+STORY(so_is_one_whose_host_never_saw_itself_in_the_queue)
+{
+	struct program holder = runs(1);
+
+	is_lost = is_for_away;
+	struct program waiter = waits(AWAY);
+
+	stop(0);
+	ends(&holder);
+	runs(3);
+	come_back();
+	cr_assert_eq(result_of(&waiter), -ESHUTDOWN);
+}
+
+STORY(so_is_one_behind_a_holder_of_its_own_host_that_ends_by_itself)
+{
+	struct program holder = runs(AWAY), waiter = waits(AWAY);
+
+	is_lost = is_for_away;
+	stop(0);
+	ends(&holder);
+	come_back();
+	cr_assert_eq(result_of(&waiter), -ESHUTDOWN);
+}
+
+STORY(without_a_stop_that_one_takes_over)
+{
+	struct program holder = runs(AWAY), waiter = waits(AWAY);
+
+	is_lost = is_for_away;
+	ends(&holder);
+	come_back();
+	cr_assert_eq(result_of(&waiter), 0);
+}
+
+STORY(a_waiter_takes_over_after_a_stop_for_the_next)
+{
+	struct program holder = runs(1), waiter = waits(AWAY);
+
+	is_lost = is_for_away;
+	stop(STOP_NEXT);
+	ends(&holder);
+	come_back();
+	cr_assert_eq(result_of(&waiter), 0);
+}
+
+STORY(a_waiter_that_came_after_the_stop_stays)
+{
+	struct program holder = runs(1);
+
+	stop(0);
+	struct program waiter = waits(AWAY);
+
+	is_lost = is_for_away;
+	come_back();
+	cr_assert_eq(result_of(&waiter), NO_ANSWER);
+	ends(&holder);
+	pass(100);
+	cr_assert_eq(result_of(&waiter), 0);
+}
+
+/* ---- answers ---- */
+
+STORY(a_start_that_the_stop_has_overtaken_is_refused)
+{
+	struct program holder = runs(AWAY);
+
+	is_lost = is_for_away;
+	stop(0);
+	request_with(AWAY, holder.slot, wish(REQUEST_REPORT, 1, NAME_KEY, 0),
+		     (struct name_report){ .state = NAME_STARTING }, "");
+	settle();
+	come_back();
+	cr_assert_eq(result_of(&holder), -ESHUTDOWN);
+}
+
+STORY(a_stop_that_comes_too_late_says_so_and_refuses_nobody)
+{
+	struct program holder = runs(1), next = waits(3), waiter = waits(2);
+
+	pass(100);
+	is_lost = is_for_away;
+	ends(&holder);
+	starts(&next);
+	struct program stopper = stops(AWAY, 0);
+
+	come_back();
+	cr_assert_eq(result_of(&stopper), -ESRCH);
+	cr_assert_eq(result_of(&waiter), NO_ANSWER);
+}
+
+/* ---- beside agents of 0.2.0 ---- */
+
+Test(name_events, a_stop_works_as_before_while_a_host_cannot_read_the_new_one)
+{
+	ready(3, 64);
+	hosts[3].config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
+	restart(&hosts[3]);
+	pass(1000);
+	struct program holder = runs(1), waiter = waits(3);
+
+	stop(0);
+	cr_assert_eq(result_of(&waiter), -ESHUTDOWN);
+	ends(&holder);
+	cr_assert_lt(tables_level(hosts[1].memory.tables), LEVEL_EXPIRY);
+	cr_assert_eq(tables_host(&names_of(1)->table, 1)->last_number, 0, "0.2.0 refuses a snapshot with that");
+	equal_tables();
+}
