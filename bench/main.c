@@ -55,7 +55,7 @@ static const struct argp_option options[] = {
 	{ "processes", OPTION_PROCESSES, "N", 0,
 	  "Number of processes in throughput, fairness, peers and counter (default 16)", 1 },
 	{ "keys", OPTION_KEYS, "N", 0,
-	  "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 1000000)", 1 },
+	  "Maximum number of locks in lookup, warm, table, repair, catchup and names (default 250000)", 1 },
 	{ "observers", OPTION_OBSERVERS, "N", 0, "Maximum number of observers in scale (default 250)", 1 },
 	{ "breakdown", OPTION_BREAKDOWN, NULL, 0, "In quorum, also show the mean time of each step", 1 },
 	{ "to", OPTION_TO, "HOST:PORT", 0, "In link, measure to another host, on which paxbench --listen runs", 1 },
@@ -284,7 +284,7 @@ int main(int argc, char **argv)
 	};
 	struct options w = { .bench = { .seconds = 2,
 					.processes = 16,
-					.keys = 1000000,
+					.keys = 250000,
 					.observers = BENCH_OBSERVERS,
 					.report.out = stdout,
 					.cluster.hold = -1 } };

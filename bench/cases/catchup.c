@@ -114,7 +114,7 @@ static int run(struct bench *b)
 	struct fill fill;
 	char settings[64];
 
-	snprintf(settings, sizeof(settings), "locks=%u claims=%u", b->keys + b->keys / 32 + 1024,
+	snprintf(settings, sizeof(settings), "locks=%u claims=%u", KEY_LOCKS * (b->keys + b->keys / 32 + 1024),
 		 b->keys / b->voters + b->keys / 8 + 1024);
 	int rc = bench_need(b, 1, settings);
 	if (rc < 0)
@@ -132,7 +132,7 @@ static int run(struct bench *b)
 
 const struct bench_case case_catchup = {
 	.name = "catchup",
-	.what = "acquire while a host that fell behind receives a snapshot of a million locks",
+	.what = "acquire while a host that fell behind receives a snapshot of 250000 locks",
 	.limit = "the same while no host is behind",
 	.kills = true,
 	.needs = true,

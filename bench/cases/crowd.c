@@ -24,9 +24,9 @@ struct scene {
 static void crowd_begin(struct worker *w, const void *with)
 {
 	const struct bench_cluster *c = with;
-	char key[32];
+	char key[KEY_BYTES];
 
-	snprintf(key, sizeof(key), "crowd/%u", w->index % LOCKS);
+	snprintf(key, sizeof(key), KEY_FOLDER "crowd/%u", w->index % LOCKS);
 	member_open_lock(w, c, 0, PART_ANY, key);
 }
 

@@ -23,9 +23,9 @@ static int acquire(paxshm_session *s)
 	static unsigned long long n;
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	paxshm_lock_handle *lock;
-	char key[48];
+	char key[KEY_BYTES];
 
-	snprintf(key, sizeof(key), "failover/%d/%llu", (int)getpid(), n++);
+	snprintf(key, sizeof(key), KEY_FOLDER "failover/%d/%llu", (int)getpid(), n++);
 	how.deadline_ns = paxshm_deadline_ms(SETTLE_MS);
 	int rc = paxshm_lock_ref(s, key, strlen(key), &lock);
 	if (rc == 0)

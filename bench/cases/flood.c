@@ -67,7 +67,7 @@ static void send_all(struct worker *w, const struct flood *f, paxshm_session *se
 {
 	static char bytes[BYTES];
 	struct iovec messages[AT_ONCE];
-	char address[MEMBER_KEY];
+	char address[sizeof("lock:") + KEY_BYTES];
 	uint64_t begun = now_ns(), done = 0;
 	int rc = 0;
 

@@ -10,13 +10,15 @@
 #include "bench/harness/member.h"
 #include "bench/harness/sync.h"
 
+#define COUNT_KEY KEY_FOLDER "local/count"
+
 #define COUNTED 1000u /* pairs whose system calls are counted */
 
 static void local_begin(struct worker *w, const void *with)
 {
 	const struct local_with *how = with;
 
-	member_open_lock(w, how->cluster, -1, PART_HOME, "local/one");
+	member_open_lock(w, how->cluster, -1, PART_HOME, KEY_FOLDER "local/one");
 }
 
 static void local_turn(struct worker *w, const void *with)
@@ -62,7 +64,7 @@ static void *open_for_count(const void *with)
 	paxshm_session *s;
 
 	options.socket = b->cluster.socket[0];
-	if (paxshm_open(&s, &options) < 0 || paxshm_lock_ref(s, "local/count", 11, &lock) < 0)
+	if (paxshm_open(&s, &options) < 0 || paxshm_lock_ref(s, COUNT_KEY, strlen(COUNT_KEY), &lock) < 0)
 		return NULL;
 	return paxshm_lock_acquire(lock, &how, NULL) == 0 && paxshm_lock_release(lock) == 0 ? lock : NULL;
 }

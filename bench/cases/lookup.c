@@ -13,12 +13,18 @@
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 
+#define MIDDLE_KEY 4u /* has about the mean length */
 #define COUNTED 1000u /* lookups whose system calls are counted */
 
 struct lookup_with {
 	const struct bench_cluster *cluster;
 	unsigned keys;
 	bool random;
+};
+
+struct batch {
+	char key[BASELINE_BATCH][KEY_BYTES];
+	size_t len[BASELINE_BATCH];
 };
 
 static void lookup_begin(struct worker *w, const void *with)
@@ -29,15 +35,14 @@ static void lookup_begin(struct worker *w, const void *with)
 	w->state[0] = 1; /* seed */
 }
 
-static bool look_batch(struct worker *w, paxshm_session *s, char keys[][FILL_KEY])
+static bool look_batch(struct worker *w, paxshm_session *s, const struct batch *batch)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
-	size_t len = strlen(keys[0]);
 	int rc = 0;
 
 	uint64_t start = now_ns();
 	for (unsigned i = 0; i < BASELINE_BATCH && rc == 0; i++)
-		rc = paxshm_holder(s, keys[i], len, 0, &who);
+		rc = paxshm_holder(s, batch->key[i], batch->len[i], 0, &who);
 	uint64_t end = now_ns();
 	if (rc < 0) {
 		worker_fail(w, "holder: %s", paxshm_strerror(rc));
@@ -51,13 +56,15 @@ static void lookup_turn(struct worker *w, const void *with)
 {
 	const struct lookup_with *l = with;
 	paxshm_session *s = member_find(w, PART_ANY);
-	char keys[BASELINE_BATCH][FILL_KEY];
+	struct batch batch;
+	unsigned hot = MIN(MIDDLE_KEY, l->keys - 1);
 	bool ok = s;
 
 	while (ok && worker_goes_on(w)) {
 		for (unsigned i = 0; i < BASELINE_BATCH; i++)
-			fill_key(keys[i], l->random ? (unsigned)(random_next(&w->state[0]) % l->keys) : 0);
-		ok = look_batch(w, s, keys);
+			batch.len[i] = fill_key(batch.key[i],
+						l->random ? (unsigned)(random_next(&w->state[0]) % l->keys) : hot);
+		ok = look_batch(w, s, &batch);
 	}
 	member_look(w);
 }
@@ -86,18 +93,22 @@ static void *open_for_count(const void *with)
 	const struct bench *b = with;
 	struct paxshm_options options = PAXSHM_INIT(options);
 	struct paxshm_who who = PAXSHM_INIT(who);
+	char key[KEY_BYTES];
+	size_t len = fill_key(key, 0);
 	paxshm_session *s;
 
 	options.socket = b->cluster.socket[0];
-	return paxshm_open(&s, &options) == 0 && paxshm_holder(s, "bench/00000000", 14, 0, &who) == 0 ? s : NULL;
+	return paxshm_open(&s, &options) == 0 && paxshm_holder(s, key, len, 0, &who) == 0 ? s : NULL;
 }
 
 static void look_for_count(void *session)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
+	char key[KEY_BYTES];
+	size_t len = fill_key(key, 0);
 
 	for (unsigned i = 0; i < COUNTED; i++)
-		(void)paxshm_holder(session, "bench/00000000", 14, 0, &who);
+		(void)paxshm_holder(session, key, len, 0, &who);
 }
 
 /* ---- the case ---- */
@@ -144,7 +155,7 @@ static int run(struct bench *b)
 
 const struct bench_case case_lookup = {
 	.name = "lookup",
-	.what = "look up the holder among 1, 1000 and 1000000 locks: always the same key, random keys",
+	.what = "look up the holder among 1, 1000 and 250000 locks: always the same key, random keys",
 	.limit = "two dependent random memory loads",
 	.alone = true,
 	.needs = true,

@@ -55,7 +55,7 @@ static bool ask(struct worker *w, paxshm_session *session, const char *key, size
 {
 	static const char bytes[BYTES];
 	struct paxshm_message reply = PAXSHM_INIT(reply);
-	char address[MEMBER_KEY];
+	char address[sizeof("lock:") + KEY_BYTES];
 
 	snprintf(address, sizeof(address), "lock:%s", key);
 	int rc = paxshm_call(session, address, bytes, len, paxshm_deadline_ms(MEMBER_TIMEOUT_MS), &reply);
@@ -100,8 +100,8 @@ enum { UNIX, NEAR, TCP, MEMORY, OTHER, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
 {
-	struct message_with near = { .cluster = &b->cluster, .key = "message/near" };
-	struct message_with other = { .cluster = &b->cluster, .key = "message/other", .remote = true };
+	struct message_with near = { .cluster = &b->cluster, .key = KEY_FOLDER "message/near" };
+	struct message_with other = { .cluster = &b->cluster, .key = KEY_FOLDER "message/other", .remote = true };
 	struct crew_plan plans[ALL] = {
 		[UNIX] = baseline_unix(PLACE_AS_SAID),
 		[NEAR] = message_plan(&near, "same host"),

@@ -16,9 +16,9 @@
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 
-#define NAMES_MAX 100000u
-#define COUNTED 1000u  /* lookups whose system calls are counted */
-#define REGISTERED 64u /* before they are given back */
+#define NAMES_MAX 30000u /* the largest table of names has 32,768 cells for long keys */
+#define COUNTED 1000u    /* lookups whose system calls are counted */
+#define REGISTERED 64u   /* before they are given back */
 #define REST_MS 50u
 
 /* ---- reading ---- */
@@ -65,7 +65,7 @@ static void look_begin(struct worker *w, const void *with)
 
 static void name_of(struct paxshm_name *ret, unsigned i)
 {
-	char key[FILL_KEY];
+	char key[KEY_BYTES];
 
 	fill_key(key, i);
 	(void)!paxshm_name_init(ret, key, strlen(key), NULL);
@@ -209,7 +209,7 @@ static int give_back(paxshm_session *s, enum timed timed, const char *key)
 	return timed == ACQUIRE ? paxshm_unlock(s, key) : paxshm_unregister(s, key, strlen(key));
 }
 
-static bool take_one(struct worker *w, enum timed timed, char ret_key[MEMBER_KEY])
+static bool take_one(struct worker *w, enum timed timed, char ret_key[KEY_BYTES])
 {
 	const struct member *m = w->own;
 
@@ -232,7 +232,7 @@ static void register_turn(struct worker *w, const void *with)
 {
 	enum timed timed = ((const struct register_with *)with)->timed;
 	const struct member *m = w->own;
-	char keys[REGISTERED][MEMBER_KEY];
+	char keys[REGISTERED][KEY_BYTES];
 	bool ok = m && m->home;
 
 	while (ok && worker_goes_on(w)) {

@@ -105,11 +105,11 @@ static pid_t guard_of(const struct programs *p, const char *key)
 static bool start_named(struct programs *p)
 {
 	struct program *program = &p->all[p->n];
-	char tool[4096], key[64];
+	char tool[4096], key[KEY_BYTES];
 	char *const argv[] = { tool, (char *)"run", key, (char *)"--", PROGRAM, NULL };
 
 	snprintf(tool, sizeof(tool), "%s", process_tool("paxctl"));
-	snprintf(key, sizeof(key), "programs/%d/%u", (int)getpid(), p->n);
+	snprintf(key, sizeof(key), KEY_FOLDER "programs/%d/%u", (int)getpid(), p->n);
 	program->minder = start(p, argv, p->named);
 	if (!program->minder)
 		return false;

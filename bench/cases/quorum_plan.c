@@ -22,7 +22,7 @@ static void quorum_begin(struct worker *w, const void *with)
 
 static bool next_handle(struct worker *w, const struct quorum_with *q, paxshm_session *s, paxshm_lock_handle **ret_lock)
 {
-	static char key[MEMBER_KEY];
+	static char key[KEY_BYTES];
 
 	if (!q->same_key || !key[0])
 		member_fresh_key(w, "quorum", key);
@@ -31,7 +31,7 @@ static bool next_handle(struct worker *w, const struct quorum_with *q, paxshm_se
 	int rc = paxshm_semaphore_ref(s, key, strlen(key), q->limit, ret_lock);
 
 	if (rc < 0)
-		worker_fail(w, "semaphore %s: %s", key, paxshm_strerror(rc));
+		worker_fail(w, "semaphore: %s", paxshm_strerror(rc));
 	return rc == 0;
 }
 

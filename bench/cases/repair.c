@@ -160,7 +160,8 @@ static int run(struct bench *b)
 	unsigned keys = MIN(b->keys, LOCKS);
 	char settings[64];
 
-	snprintf(settings, sizeof(settings), "locks=%u claims=%u", 2 * keys + 16384, 2 * keys + 16384);
+	snprintf(settings, sizeof(settings), "locks=%u claims=%u", KEY_LOCKS * (keys + keys / 4 + 16384),
+		 2 * keys + 16384);
 	int rc = bench_need(b, 0, settings);
 	if (rc == 0)
 		rc = bench_room(b, keys, "repair", "all locks", "ms");

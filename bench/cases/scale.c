@@ -50,7 +50,7 @@ static void pairs_begin(struct worker *w, const void *with)
 
 static bool one_pair(struct worker *w, paxshm_session *s)
 {
-	char key[MEMBER_KEY];
+	char key[KEY_BYTES];
 	paxshm_lock_handle *lock;
 
 	member_fresh_key(w, "s", key);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table: time and memory for a million locks, and for a million others that replace them. The first stay delegated
+ * table: time and memory for many locks, and for as many others that replace them. The first stay delegated
  * to their host when they are released, so it must evict one for each new lock. Bytes are what the tables grow by with
- * each lock, without the room for a short key; of agents that were running already, all that there are for each lock.
+ * each entry, without the room for a short key; of agents that were running already, all that there are for each entry.
  * The limit is measured before and after a fill, which cannot be interrupted.
  */
 #include <math.h>
@@ -61,12 +61,12 @@ static int measure_bytes(struct bench *b, bool owned, const char *what)
 {
 	unsigned few = b->keys / 2 + 1, locks[2] = { 0 };
 	double bytes[2] = { 0 };
-	int rc = bench_need_table(b, few, owned ? few : 0);
+	int rc = bench_need_table(b, few, owned ? KEY_LOCKS * few : 0);
 
 	if (rc == 0)
 		bytes[0] = member_bytes(b->cluster.socket[0], MEMBER_TABLES, &locks[0]);
 	if (rc == 0)
-		rc = bench_need_table(b, b->keys, owned ? b->keys : 0);
+		rc = bench_need_table(b, b->keys, owned ? KEY_LOCKS * b->keys : 0);
 	if (rc < 0)
 		return rc;
 	bytes[1] = member_bytes(b->cluster.socket[0], MEMBER_TABLES, &locks[1]);
@@ -139,7 +139,7 @@ static int run(struct bench *b)
 
 const struct bench_case case_table = {
 	.name = "table",
-	.what = "a million locks are acquired, then a million others: bytes and time for each",
+	.what = "250000 locks are acquired, then as many others: bytes and time for each",
 	.limit = "256 bytes beside the key; futex ping-pong",
 	.alone = true,
 	.needs = true,

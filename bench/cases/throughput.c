@@ -28,10 +28,11 @@ static void crowd_begin(struct worker *w, const void *with)
 {
 	const struct crowd *crowd = with;
 	int host = crowd->spread == SPREAD_LEADER ? member_host(crowd->cluster, PART_HOME) : host_for(crowd, w->index);
-	char key[MEMBER_KEY];
+	char key[KEY_BYTES];
 
 	member_fresh_key(w, "throughput", key);
-	member_open_lock(w, crowd->cluster, host, PART_ANY, crowd->keys == KEYS_HOT ? "throughput/hot" : key);
+	member_open_lock(w, crowd->cluster, host, PART_ANY,
+			 crowd->keys == KEYS_HOT ? KEY_FOLDER "throughput/hot" : key);
 }
 
 static bool pair(struct worker *w, paxshm_lock_handle *lock)
@@ -66,7 +67,7 @@ static bool fresh_pair(struct worker *w)
 {
 	const struct member *m = w->own;
 	paxshm_lock_handle *lock;
-	char key[MEMBER_KEY];
+	char key[KEY_BYTES];
 
 	member_fresh_key(w, "throughput", key);
 	if (member_ref(w, m->home, key, &lock) < 0)

@@ -9,9 +9,12 @@
 
 #define FILLERS 16u
 
-void fill_key(char key[FILL_KEY], unsigned i)
+size_t fill_key(char key[KEY_BYTES], unsigned i)
 {
-	snprintf(key, FILL_KEY, "bench/%08u", i);
+	char name[24];
+
+	snprintf(name, sizeof(name), "%08u.nc", i);
+	return key_path(key, i, name);
 }
 
 static bool take_lock(struct worker *w, const struct fill_keys *k, const char *key, paxshm_lock_handle **ret)
@@ -34,7 +37,7 @@ static bool take_name(struct worker *w, const char *key, paxshm_lock_handle **re
 	if (rc == 0)
 		rc = paxshm_name_report(*ret, &ready, NULL);
 	if (rc)
-		worker_fail(w, "name %s: %s", key, paxshm_strerror(rc));
+		worker_fail(w, "name: %s", paxshm_strerror(rc));
 	return rc == 0;
 }
 
@@ -42,7 +45,7 @@ void fill_begin(struct worker *w, const void *with)
 {
 	const struct fill_keys *k = with;
 	int host = (int)(k->host + (k->hosts ? w->index % k->hosts : 0));
-	char key[FILL_KEY];
+	char key[KEY_BYTES];
 
 	if (!member_open_at(w, k->cluster, host, PART_ANY, (k->to - k->from) / w->n + 1))
 		return;

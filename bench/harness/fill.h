@@ -9,9 +9,8 @@
 #define PAXSHM_BENCH_HARNESS_FILL_H
 
 #include "bench/harness/cluster.h"
+#include "bench/harness/key.h"
 #include "bench/harness/worker.h"
-
-#define FILL_KEY 24u /* bytes of a key with its NUL */
 
 /* The keys of these numbers, from ≤ i < to, are divided among the workers of a crew. */
 struct fill_keys {
@@ -38,6 +37,7 @@ struct fill {
 int fill_start(struct fill *f, const struct fill_keys *keys);
 void fill_end(struct fill *f);
 
-void fill_key(char key[FILL_KEY], unsigned i);
+/* Returns its length. */
+size_t fill_key(char key[KEY_BYTES], unsigned i);
 
 #endif

@@ -217,7 +217,7 @@ int member_ref(struct worker *w, paxshm_session *s, const char *key, paxshm_lock
 	int rc = paxshm_lock_ref(s, key, strlen(key), ret_handle);
 
 	if (rc < 0)
-		worker_fail(w, "lock %s: %s", key, paxshm_strerror(rc));
+		worker_fail(w, "lock: %s", paxshm_strerror(rc));
 	return rc;
 }
 
@@ -254,16 +254,18 @@ bool member_release(struct worker *w, paxshm_lock_handle *lock)
 	return rc == 0;
 }
 
-void member_fresh_key(struct worker *w, const char *bench, char ret_key[MEMBER_KEY])
+void member_fresh_key(struct worker *w, const char *bench, char ret_key[KEY_BYTES])
 {
 	struct timespec now;
+	char name[49];
 
 	if (!w->state[1]) { /* pids come again; the pid and this instant do not */
 		clock_gettime(CLOCK_REALTIME, &now);
 		w->state[1] = (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 	}
-	snprintf(ret_key, MEMBER_KEY, "%.12s/%llx.%x/%llu", bench, (unsigned long long)w->state[1], (unsigned)getpid(),
-		 (unsigned long long)w->state[0]++);
+	snprintf(name, sizeof(name), "%.10s/%llx.%x/%llu", bench, (unsigned long long)w->state[1], (unsigned)getpid(),
+		 (unsigned long long)w->state[0]);
+	key_path(ret_key, w->state[0]++, name);
 }
 
 uint64_t member_applied(struct worker *w, paxshm_session *s)

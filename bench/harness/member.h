@@ -13,10 +13,10 @@
 
 #include "lib/paxshm.h"
 #include "bench/harness/cluster.h"
+#include "bench/harness/key.h"
 #include "bench/harness/worker.h"
 
 #define MEMBER_TIMEOUT_MS 10000u
-#define MEMBER_KEY 64u /* bytes of a fresh key with its NUL */
 
 enum part {
 	PART_ANY,
@@ -84,7 +84,7 @@ bool member_release(struct worker *w, paxshm_lock_handle *lock);
 
 /* A key that nobody has used before, in this run or another: a host keeps the delegation of a lock that was
  * released, and acquires it again without asking anyone. Takes the worker's state[0] and state[1]. */
-void member_fresh_key(struct worker *w, const char *bench, char ret_key[MEMBER_KEY]);
+void member_fresh_key(struct worker *w, const char *bench, char ret_key[KEY_BYTES]);
 
 uint64_t member_applied(struct worker *w, paxshm_session *s); /* UINT64_MAX: said */
 

@@ -10,6 +10,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "bench/harness/key.h"
 #include "bench/harness/progress.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
@@ -409,8 +410,8 @@ void report_tell_header(const struct report_header *h, enum report_form form, FI
 	const struct {
 		const char *name, *value;
 	} lines[] = {
-		{ "machine", h->machine }, { "kernel", h->kernel }, { "clock", h->clock },
-		{ "pinning", h->pinning }, { "loop", h->loop },     { "agents", h->agents },
+		{ "machine", h->machine }, { "kernel", h->kernel }, { "clock", h->clock }, { "pinning", h->pinning },
+		{ "loop", h->loop },       { "agents", h->agents }, { "keys", KEYS_TEXT },
 	};
 
 	if (form == REPORT_JSON) {

@@ -8,6 +8,7 @@
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
+#include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/paxshm.h"
 
@@ -56,7 +57,7 @@ int bench_need_table(struct bench *b, unsigned keys, unsigned owned)
 
 	/* Room for a few more: what else is locked, and what is looked up beside. And what was locked once is kept
 	 * for as long as a case takes. */
-	snprintf(settings, sizeof(settings), "locks=%u claims=%u keep_ms=3600000", keys + keys / 32 + 64,
+	snprintf(settings, sizeof(settings), "locks=%u claims=%u keep_ms=3600000", KEY_LOCKS * (keys + keys / 32 + 64),
 		 owned + owned / 32 + 64);
 	return need(b, 1, 0, settings, true);
 }
@@ -77,10 +78,12 @@ int bench_room(struct bench *b, unsigned keys, const char *bench, const char *me
 
 	if (!bench_status(b, &st))
 		return -ECONNREFUSED;
-	if (keys <= st.locks_max)
+	unsigned room = MIN(st.locks_max, st.cells_max);
+
+	if (keys <= room)
 		return 1;
-	snprintf(why, sizeof(why), "the table is too small: it has room for %u locks, and %u are needed", st.locks_max,
-		 keys);
+	snprintf(why, sizeof(why), "the table is too small: it has room for %u locks with long keys, and %u are needed",
+		 room, keys);
 	report_failure(&b->report, bench, metric, unit, why);
 	return 0;
 }

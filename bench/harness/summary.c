@@ -6,6 +6,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "bench/harness/key.h"
 #include "bench/harness/report.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
@@ -67,6 +68,6 @@ void report_tell_summary(const struct report *r, FILE *out)
 		if (row)
 			put_line(out, &lines[i], row);
 	}
-	print_to(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\n", h->machine, h->kernel,
-		 h->clock, h->agents, h->pinning, h->loop);
+	print_to(out, "\nMeasured on %s, %s, clock %s.\nAgents: %s; pinning: %s;\nloop %s.\nKeys: " KEYS_TEXT ".\n",
+		 h->machine, h->kernel, h->clock, h->agents, h->pinning, h->loop);
 }

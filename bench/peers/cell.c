@@ -8,11 +8,11 @@
 #define PREPARE_TURN_NS (20 * NS_PER_MS)
 #define PREPARE_TIMEOUT_NS (60 * NS_PER_S)
 #define CHECK_HOLDERS 8u /* the check sees the lock change hands so often */
-#define KEY_PREFIX 14u   /* the rest of a key is a counter */
+#define KEY_PREFIX 14u   /* of a key's file name; the rest is a counter */
 
 /* ---- in a worker ---- */
 
-static char last_key[PEER_KEY + 1];
+static char last_key[PEER_KEY + 1] = KEY_FOLDER;
 
 /* Counts in place, because formatting a key costs a tenth of a pipelined pair. */
 static const char *fresh_key(void)
@@ -25,10 +25,11 @@ static const char *fresh_key(void)
 static void program_begin(struct worker *w, const void *with)
 {
 	const struct cell *c = with;
+	char *file = last_key + PEER_KEY - PEER_FILE;
 
-	memset(last_key, '0', PEER_KEY);
-	snprintf(last_key, KEY_PREFIX + 1, "%06x%08x", (unsigned)getpid() & 0xffffffu, (uint32_t)now_ns());
-	last_key[KEY_PREFIX] = '0';
+	memset(file, '0', PEER_FILE);
+	snprintf(file, KEY_PREFIX + 1, "%06x%08x", (unsigned)getpid() & 0xffffffu, (uint32_t)now_ns());
+	file[KEY_PREFIX] = '0';
 	if (crew_pins)
 		worker_pin(0, peer_core(w->index));
 	c->peer->open(w, c->work);

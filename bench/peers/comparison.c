@@ -169,8 +169,9 @@ static void put_markdown(const struct comparison *c, const struct report_header 
 		print_to(out, " %s | %s | %s |\n", yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
 	}
 	put_cells("floor of TCP", c->floor, out);
-	print_to(out, " | | |\n\nMeasured by `paxbench peers` on %s, %s; pinning: %s.\n", h->machine, h->kernel,
-		 h->pinning);
+	print_to(out,
+		 " | | |\n\nMeasured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: absolute paths of %zu bytes.\n",
+		 h->machine, h->kernel, h->pinning, PEER_KEY);
 	const char *before = "Versions: ", *last = "";
 
 	for (unsigned i = 0; i < PEERS; i++) {

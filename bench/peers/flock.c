@@ -25,9 +25,15 @@ static bool checked(struct worker *w, const char *call, int rc)
 	return rc >= 0;
 }
 
+/* In the private folder, which spares flock the walk along the path. */
+static const char *file_of(const char *key)
+{
+	return key + PEER_KEY - PEER_FILE;
+}
+
 static bool open_file(struct worker *w, const char *key)
 {
-	file = open(key, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	file = open(file_of(key), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	return checked(w, "open", file);
 }
 
@@ -46,7 +52,7 @@ static bool release(struct worker *w, const char *key)
 {
 	if (hot)
 		return checked(w, "flock", flock(file, LOCK_UN));
-	return checked(w, "unlink", unlink(key)) && checked(w, "close", close(file));
+	return checked(w, "unlink", unlink(file_of(key))) && checked(w, "close", close(file));
 }
 
 const struct peer peer_flock = { .name = "flock, one host",

@@ -9,12 +9,14 @@
 #define PAXSHM_BENCH_PEERS_PEER_H
 
 #include "bench/harness/case.h"
+#include "bench/harness/key.h"
 
 #define PEER_HOSTS 3u   /* programs are spread over so many hosts, and replicated services have so many servers */
 #define PEER_BATCH 128u /* acquires that one program has in flight */
-#define PEER_KEY 24u    /* bytes of a key without its NUL */
-#define PEER_HOT_KEY "the-key-that-all-request"
-#define PEER_COUNTER_KEY "the-counter-that-all-use"
+#define PEER_FILE 24u   /* bytes of a key behind KEY_FOLDER */
+#define PEER_KEY (sizeof(KEY_FOLDER) - 1 + PEER_FILE) /* bytes of a key without its NUL */
+#define PEER_HOT_KEY KEY_FOLDER "the-key-that-all-request"
+#define PEER_COUNTER_KEY KEY_FOLDER "the-counter-that-all-use"
 #define PEER_AGENTS "own, 3 voters, and 3 voters with 3 observers, on this machine" /* for the header */
 #define PEER_TIMEOUT_S 10                                                           /* for an answer of a server */
 

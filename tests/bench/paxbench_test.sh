@@ -112,7 +112,7 @@ status 'nobody to link with' 69 paxbench link --to=nowhere
 # shellcheck disable=SC2086
 status 'all' 0 paxbench all --cluster 3 $quick --save saved --json
 for case in quorum permit local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power limit; do says out "^{\"bench\":\"$case\","; done
-head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":' || fail 'all: no header'
+head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":.*"keys":"absolute paths' || fail 'all: no header'
 says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
 fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*}'
 [ "$(sed 1d out | grep -cvx "$fields")" = 0 ] || fail 'all: a row has other fields'
@@ -244,7 +244,7 @@ says out '^pinning .*not the agents'
 says err '--pin pins only the programs'
 # shellcheck disable=SC2086
 status 'a small table' 1 paxcluster run -n 1 --config locks=16 -- paxbench table lookup $quick --json
-says out 'the table is too small: it has room for 16 locks, and 50 are needed'
+says out 'the table is too small: it has room for 4 locks with long keys, and 50 are needed'
 says out '"bench":"table".*"errors":1'
 says out '"bench":"lookup".*"errors":1'
 status 'nobody elses agents are killed' 1 paxcluster run -- paxbench failover
