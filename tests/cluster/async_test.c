@@ -13,15 +13,13 @@
 #include "tests/cluster/raw_session.h"
 #include "tests/cluster/rig.h"
 #include "tests/lib/async_events.h"
+#include "tests/path_key.h"
 
 RIG_SUITE(async);
 
 static paxshm_lock_handle *begin_numbered(paxshm_session *s, unsigned number)
 {
-	char key[16];
-
-	snprintf(key, sizeof(key), "k%u", number);
-	return begin(s, key);
+	return begin(s, path_key(number).text);
 }
 
 Test(async, a_full_window_survives_the_deaths_of_agents)

@@ -16,6 +16,7 @@
 
 #include "lib/base/compat.h"
 #include "tests/cluster/rig.h"
+#include "tests/path_key.h"
 
 /* The file. One write of it is not torn by a kill: it is copied into one page. */
 struct era_entry {
@@ -30,7 +31,7 @@ struct worker {
 };
 
 struct counter { /* shared by test and workers */
-	char path[128], key[64];
+	char path[128], key[PAXSHM_KEY_MAX + 1];
 	struct worker workers[COUNTER_WORKERS];
 	struct era_entry seen; /* as of the last turn, for the test */
 	uint64_t deaths_told;
@@ -128,13 +129,13 @@ static _Noreturn void work(struct counter *c, unsigned w, const char *socket)
 
 /* ---- in the test ---- */
 
-struct counter *counter_new(const char *key)
+struct counter *counter_new(const char *name)
 {
 	struct counter *c = mmap(NULL, sizeof(*c), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
 	cr_assert_neq(c, MAP_FAILED);
-	snprintf(c->key, sizeof(c->key), "%s", key);
-	snprintf(c->path, sizeof(c->path), "%s/counter-%s", rig->dir, key);
+	snprintf(c->path, sizeof(c->path), "%s/counter-%s", rig->dir, name);
+	snprintf(c->key, sizeof(c->key), "%s/%s", path_key(60).text, name);
 	return c;
 }
 

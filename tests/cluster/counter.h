@@ -21,8 +21,8 @@
 
 struct counter;
 
-/* A counter in the rig's directory, under the lock `key`. */
-struct counter *counter_new(const char *key);
+/* A counter in the rig's directory, under a lock whose key is a path that ends with `name`. */
+struct counter *counter_new(const char *name);
 /* Starts worker w (0 …) on a host, or starts it anew after it was killed. */
 void counter_work(struct counter *c, unsigned w, unsigned host);
 /* kill -9; `inside`: rather whoever is inside now. Answers which worker it was. */

@@ -11,6 +11,7 @@
 
 #include "tests/cluster/bad_disk.h"
 #include "tests/cluster/power.h"
+#include "tests/path_key.h"
 
 RIG_SUITE(disks);
 
@@ -33,8 +34,6 @@ static void expect_no_grant(struct puppet *p)
 
 Test(disks, no_lock_waits_for_a_disk)
 {
-	char key[16];
-
 	bad_disk_begin();
 	start(bad_disk_attach);
 	for (unsigned n = 1; n <= 3; n++) {
@@ -45,9 +44,10 @@ Test(disks, no_lock_waits_for_a_disk)
 		struct puppet *p = puppet_new(n);
 
 		for (unsigned i = 0; i < 30; i++) {
-			snprintf(key, sizeof(key), "k%u", i);
-			cr_assert_eq(puppet_lock(p, key).rc, 0);
-			cr_assert_eq(puppet_unlock(p, key), 0);
+			struct path_key key = path_key(6 * i);
+
+			cr_assert_eq(puppet_lock(p, key.text).rc, 0);
+			cr_assert_eq(puppet_unlock(p, key.text), 0);
 		}
 		puppet_free(p);
 		rig_kill_agent(rig_leader()); /* nor does an election */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "tests/cluster/rig.h"
+#include "tests/path_key.h"
 
 RIG_SUITE(observers);
 
@@ -16,12 +17,12 @@ static paxshm_session *on[RIG_HOSTS + 1];
 static void load(void)
 {
 	static unsigned n;
-	char key[32];
 
 	for (unsigned i = 0; i < 40; i++) {
-		snprintf(key, sizeof(key), "load%u", n++);
-		cr_assert_eq(paxshm_lock(on[1], key), 0);
-		cr_assert_eq(paxshm_unlock(on[1], key), 0);
+		struct path_key key = path_key(n++);
+
+		cr_assert_eq(paxshm_lock(on[1], key.text), 0);
+		cr_assert_eq(paxshm_unlock(on[1], key.text), 0);
 	}
 }
 

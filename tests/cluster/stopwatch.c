@@ -12,6 +12,8 @@
 
 #include "lib/paxshm.h"
 
+#define FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/"
+
 #define TIMEOUT_MS 30000
 #define ROUNDS 10 /* then it has gone on */
 
@@ -37,7 +39,7 @@ static _Noreturn void run(struct stopwatch *w, const char *socket, enum stopwatc
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 	paxshm_session *s;
-	char key[48] = "stopwatch";
+	char key[PAXSHM_KEY_MAX + 1] = FOLDER "stopwatch";
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	options.socket = socket;
@@ -45,7 +47,7 @@ static _Noreturn void run(struct stopwatch *w, const char *socket, enum stopwatc
 		_exit(1);
 	for (unsigned long long round = 1;; round++) {
 		if (lock == STOPWATCH_COLD)
-			snprintf(key, sizeof(key), "stopwatch %d %llu", (int)getpid(), round);
+			snprintf(key, sizeof(key), FOLDER "stopwatch/%d/%llu", (int)getpid(), round);
 		uint64_t before = paxshm_deadline_ms(0);
 
 		if (take_turn(s, key, lock))

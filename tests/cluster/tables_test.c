@@ -9,10 +9,11 @@
 
 #include "lib/base/base.h"
 #include "lib/core/session.h"
-#include "tools/paxshmd/agent.h"
 #include "tests/cluster/counter.h"
 #include "tests/cluster/puppet.h"
 #include "tests/cluster/rig.h"
+#include "tests/path_key.h"
+#include "tools/paxshmd/agent.h"
 
 RIG_SUITE(tables);
 
@@ -317,14 +318,13 @@ static void churn(unsigned n, uint64_t slots)
 {
 	paxshm_session *s = rig_open(n);
 	uint64_t until = rig_status(n).applied + slots;
-	char key[32];
-
 	static unsigned i; /* a key that the host has had may still be kept there */
 
 	for (; rig_status(n).applied < until; i++) {
-		snprintf(key, sizeof(key), "churn %u", i);
-		cr_assert_eq(paxshm_lock(s, key), 0);
-		cr_assert_eq(paxshm_unlock(s, key), 0);
+		struct path_key key = path_key(i);
+
+		cr_assert_eq(paxshm_lock(s, key.text), 0);
+		cr_assert_eq(paxshm_unlock(s, key.text), 0);
 	}
 	cr_assert_eq(paxshm_close(s), 0);
 }

@@ -61,7 +61,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 	paxshm_lock_handle *lock;
 	/* To show that the demo sees it: a program that takes another lock than the rest. */
 	bool cheats = program == 0 && getenv("PAXSHM_DEMO_CHEAT");
-	const char *key = cheats ? "cheat" : LOCK_KEY;
+	const char *key = cheats ? KEY_FOLDER "cheat.txt" : LOCK_KEY;
 	int fd = open(counter, O_RDWR);
 
 	options.socket = socket;

@@ -11,7 +11,8 @@
 
 #define PROGRAMS 8
 #define TURNS_MAX 400000u
-#define LOCK_KEY "demo"
+#define KEY_FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/" /* a key need not name a file */
+#define LOCK_KEY KEY_FOLDER "counter.txt"
 
 struct turn {
 	uint64_t granted_ns;

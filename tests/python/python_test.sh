@@ -27,4 +27,4 @@ fi
 
 [ $# -gt 0 ] || set -- discover --pattern '*_test.py'
 cd "$(dirname "$0")" || exit 1
-exec paxcluster run -- "${PYTHON:-python3}" -m unittest "$@"
+exec paxcluster run --config locks=16384 -- "${PYTHON:-python3}" -m unittest "$@"

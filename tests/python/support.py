@@ -107,7 +107,9 @@ class Peer:
 
 class TestCase(unittest.TestCase):
     def setUp(self) -> None:
-        self.key = f"key-{next(_serials)}"
+        serial = next(_serials)
+        # 60 to 180 bytes: the key of a value has at most 192, and tests append to this one.
+        self.key = "/scratch/climate/" + "d" * (36 + 37 * serial % 119) + f"/key-{serial}"
 
     def peer(self, host: int = 2, environment: Optional[Dict[str, str]] = None) -> Peer:
         """Start a peer that has the variables `key` and `lock`."""

@@ -74,7 +74,7 @@ struct self {
 
 /* What a turn asks for, and what it does with the lock. */
 struct errand {
-	char key[48];
+	char key[PAXSHM_KEY_MAX + 1];
 	uint64_t number; /* of the key */
 	bool shared;
 	uint16_t limit;                  /* of a permit, which is shared, too */

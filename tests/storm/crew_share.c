@@ -8,6 +8,7 @@
 
 #include "shm/layout.h"
 #include "tests/storm/crew_inside.h"
+#include "tests/storm/key.h"
 
 #define STAY_US 6000
 #define LIMIT 3 /* of the first semaphore; that of each further one is greater by 1 */
@@ -116,7 +117,7 @@ int crew_use_semaphore(struct self *me)
 	unsigned n = (unsigned)up_to(me, SEMAPHORES - 1);
 	struct errand errand = { .number = KEYS + n };
 
-	snprintf(errand.key, sizeof(errand.key), "semaphore %u", n);
+	strcpy(errand.key, storm_key(KEYS + n).text);
 	switch (up_to(me, 31)) {
 	case 0: errand.inside = write_token; break;
 	case 1: errand.inside = write_and_convert; break;
@@ -199,7 +200,7 @@ int crew_draw(struct self *me)
 	unsigned n = (unsigned)up_to(me, COUNTERS - 1);
 	struct errand counter = { .number = KEYS + SEMAPHORES + n, .inside = count_by_hand };
 
-	snprintf(counter.key, sizeof(counter.key), "counter %u", n);
+	strcpy(counter.key, storm_key(KEYS + SEMAPHORES + n).text);
 	int rc = count(me, &counter);
 
 	__atomic_fetch_add(&crew->workers[me->w].granted, rc == 0, __ATOMIC_RELAXED);

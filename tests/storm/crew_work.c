@@ -8,6 +8,7 @@
 
 #include "shm/layout.h"
 #include "tests/storm/crew_inside.h"
+#include "tests/storm/key.h"
 
 #define AGENT_TIMEOUT_MS 3000
 
@@ -244,11 +245,14 @@ int crew_take_turn(struct self *me, const struct errand *errand)
 	return rc;
 }
 
-static int lock_key(struct self *me, const char *kind, uint64_t number, void (*inside)(struct self *me))
+static int lock_key(struct self *me, uint64_t number, void (*inside)(struct self *me))
 {
 	struct errand errand = { .number = number, .inside = inside };
 
-	snprintf(errand.key, sizeof(errand.key), "%s %llu", kind, (unsigned long long)number);
+	if (crew_is_probe(number))
+		snprintf(errand.key, sizeof(errand.key), "/%u%s", me->w, path_key((unsigned)number).text);
+	else
+		strcpy(errand.key, storm_key((unsigned)number).text);
 	return crew_take_turn(me, &errand);
 }
 
@@ -260,7 +264,7 @@ static void lock_later_key(struct self *me)
 	struct self inner = *me;
 
 	__atomic_store_n(&worker->outer, worker->turn, __ATOMIC_RELEASE);
-	lock_key(&inner, "hot", later, NULL);
+	lock_key(&inner, later, NULL);
 	__atomic_store_n(&worker->turn, worker->outer, __ATOMIC_RELEASE);
 	__atomic_store_n(&worker->outer, 0, __ATOMIC_RELEASE);
 	me->random = inner.random;
@@ -270,17 +274,17 @@ static int lock_hot_key(struct self *me)
 {
 	uint64_t number = up_to(me, HOT_KEYS - 1);
 
-	return lock_key(me, "hot", number, number < HOT_KEYS - 1 && up_to(me, 3) == 0 ? lock_later_key : NULL);
+	return lock_key(me, number, number < HOT_KEYS - 1 && up_to(me, 3) == 0 ? lock_later_key : NULL);
 }
 
 static int work_once(struct self *me)
 {
 	switch (me->job) {
 	case CREW_HOT: return lock_hot_key(me);
-	case CREW_COLD: return lock_key(me, "cold", HOT_KEYS + up_to(me, COLD_KEYS - 1), NULL);
+	case CREW_COLD: return lock_key(me, HOT_KEYS + up_to(me, COLD_KEYS - 1), NULL);
 	case CREW_PERMIT: return crew_use_semaphore(me);
 	case CREW_COUNT: return crew_draw(me);
-	default: return lock_key(me, "probe", PROBES * (me->w + 1) + crew->workers[me->w].number++, NULL);
+	default: return lock_key(me, PROBES * (me->w + 1) + crew->workers[me->w].number++, NULL);
 	}
 }
 

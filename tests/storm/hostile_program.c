@@ -21,11 +21,12 @@
 #include "lib/base/base.h"
 #include "tests/cluster/raw_session.h"
 #include "tests/storm/hostile.h"
+#include "tests/storm/key.h"
 
 #define MISDEED_S 3     /* at most */
 #define LINGER_US 80000 /* he keeps what he has got */
-#define CALL_MS 500
-#define FLOOD 150u /* connections; an agent has 64 places for greetings */
+#define CALL_MS 1500    /* a full table refuses an acquire after a second */
+#define FLOOD 150u      /* connections; an agent has 64 places for greetings */
 
 static struct hostile_memory *m;
 static const struct hostile_host *here;
@@ -69,13 +70,10 @@ static int take_name(paxshm_session *s, const char *key)
 static void fill(int (*take)(paxshm_session *s, const char *key), enum hostile_count full)
 {
 	paxshm_session *s = open_session();
-	char key[32];
 	int rc = 0;
 
-	for (unsigned i = 0; rc == 0 || rc == -EBUSY || rc == -EEXIST; i++) {
-		snprintf(key, sizeof(key), "cold %u", i);
-		rc = take(s, key);
-	}
+	for (unsigned i = 0; rc == 0 || rc == -EBUSY || rc == -EEXIST; i++)
+		rc = take(s, storm_key(i).text);
 	m->count[full] += rc == -ENOSPC;
 }
 
@@ -102,15 +100,14 @@ static void fill_sessions(void)
 /* A message of his that reached a checked program would have the wrong length. */
 static void use_same_keys(paxshm_session *s)
 {
-	char key[32], address[48];
-
 	for (unsigned i = 0; i < 3; i++) {
-		snprintf(key, sizeof(key), "hot %u", i);
-		m->count[HOSTILE_SAME_KEYS] += acquire(s, key) == 0;
-		snprintf(key, sizeof(key), "name %u", i);
-		snprintf(address, sizeof(address), "name:%s", key);
+		struct path_key key = storm_key(i);
+		char address[sizeof("name:") + sizeof(key.text)];
+
+		m->count[HOSTILE_SAME_KEYS] += acquire(s, key.text) == 0;
+		snprintf(address, sizeof(address), "name:%s", key.text);
 		(void)!paxshm_send(s, address, "forged", 6);
-		m->count[HOSTILE_SAME_KEYS] += take_name(s, key) == 0;
+		m->count[HOSTILE_SAME_KEYS] += take_name(s, key.text) == 0;
 	}
 }
 

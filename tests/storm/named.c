@@ -28,7 +28,7 @@ static uint64_t marked[RIG_HOSTS + 1];
 
 static void stand_by(unsigned host, unsigned name)
 {
-	char key[16], number[8];
+	char key[PAXSHM_KEY_MAX + 1], number[8];
 
 	named_key(name, key);
 	snprintf(number, sizeof(number), "%u", name);
@@ -193,7 +193,7 @@ static void remove_output(unsigned host, const char *key)
  * all of them were cut off. What a killed guard did not remove is removed. */
 static void stop_ensured(void)
 {
-	char key[16];
+	char key[PAXSHM_KEY_MAX + 1];
 	paxshm_session *s = rig_open(1);
 
 	for (unsigned name = 0; name < names->n_names; name++) {

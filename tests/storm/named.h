@@ -64,7 +64,7 @@ struct named_memory {
 	uint64_t found, nobody, newer, ensured, sent;
 };
 
-void named_key(unsigned name, char key[16]);
+void named_key(unsigned name, char key[PAXSHM_KEY_MAX + 1]);
 /* Keeps the words of the first who says something. */
 void named_break(struct named_memory *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A caller's whole life. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tests/storm/key.h"
 #include "tests/storm/named.h"
 
 struct caller {
@@ -18,9 +19,9 @@ struct caller {
 	paxshm_session *s;
 };
 
-void named_key(unsigned name, char key[16])
+void named_key(unsigned name, char key[PAXSHM_KEY_MAX + 1])
 {
-	snprintf(key, 16, "name %u", name);
+	strcpy(key, storm_key(name).text);
 }
 
 static void count(uint64_t *what)
@@ -86,7 +87,7 @@ static int ensure(struct caller *c, unsigned name, const char *key)
 static int send_message(struct caller *c, unsigned name, const char *key)
 {
 	struct named_message message = { name, c->host, ++c->sent[name] };
-	char address[32];
+	char address[sizeof("name:") + PAXSHM_KEY_MAX];
 
 	snprintf(address, sizeof(address), "name:%s", key);
 	int rc = paxshm_send(c->s, address, &message, sizeof(message));
@@ -119,7 +120,7 @@ static int call_once(struct caller *c)
 		     { "send", send_message, NAMES } };
 	unsigned way = random_next(&c->random) % ARRAY_LEN(ways);
 	unsigned name = random_next(&c->random) % MIN(ways[way].names, c->m->n_names);
-	char key[16];
+	char key[PAXSHM_KEY_MAX + 1];
 
 	named_key(name, key);
 	int rc = ways[way].call(c, name, key);

@@ -16,7 +16,7 @@
 #define WAITERS 16
 
 struct name {
-	char key[16];
+	char key[PAXSHM_KEY_MAX + 1];
 	uint64_t request;  /* the number of the last one */
 	bool is_wanted;    /* that request succeeded, and no stop was tried since */
 	unsigned stop_via; /* a host that may still deliver a stop; 0: none */

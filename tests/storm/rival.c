@@ -11,8 +11,8 @@
 
 #include "lib/base/base.h"
 #include "lib/paxshm.h"
+#include "tests/storm/key.h"
 
-#define LONG_KEY 200 /* such a key has cells of its own in the tables */
 #define SHORT_NS 5000
 #define LINGER_NS (2 * NS_PER_MS)
 #define REOPEN_NS (4 * NS_PER_S) /* at most, until a rival closes its session and opens another */
@@ -34,17 +34,7 @@ uint64_t rival_now_ns(void)
 
 void rival_key(unsigned lock, char *key, size_t cap)
 {
-	if (lock >= RIVAL_HOT) {
-		snprintf(key, cap, "private %u", lock);
-		return;
-	}
-	snprintf(key, cap, "hot %u", lock);
-	if (lock == RIVAL_HOT - 1 && cap > LONG_KEY) {
-		size_t len = strlen(key);
-
-		memset(key + len, '.', LONG_KEY - len);
-		key[LONG_KEY] = '\0';
-	}
+	snprintf(key, cap, "%s", storm_key(lock).text);
 }
 
 bool rival_may_wait(const struct rival_play a[RIVAL_PLAYS], const struct rival_play b[RIVAL_PLAYS])

@@ -18,7 +18,10 @@
 #define TURNS 400
 
 static paxshm_session *session;
-static const char *const keys[] = { "one", "two", "three" };
+#define FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/"
+
+static const char *const keys[] = { FOLDER "ice.nc", FOLDER "ocean/daily/temperature.nc",
+				    FOLDER "again" FOLDER "and-again" FOLDER "land.nc" };
 static unsigned long counter[3]; /* counter[i] under the lock keys[i] */
 static int failures;
 

@@ -8,6 +8,7 @@
 #include "lib/core/session.h"
 #include "shm/atom.h"
 #include "tests/lib/one_session.h"
+#include "tests/path_key.h"
 
 TestSuite(lock, .init = start_session, .fini = stop_session, .timeout = 60);
 
@@ -653,14 +654,13 @@ Test(lock, ended_thread_leaves_its_lock_to_the_session_and_to_no_thread)
 
 Test(lock, names_that_are_used_again_are_remembered_once_each)
 {
-	char key[16];
-
 	for (unsigned round = 0; round < 2; round++)
 		for (unsigned i = 0; i < FAKE_LOCKS; i++) {
-			snprintf(key, sizeof(key), "name %u", i);
-			cr_assert_eq(paxshm_lock(session, key), 0);
-			cr_assert_eq(paxshm_unlock(session, key), 0);
-			cr_assert_eq(paxshm_unlock(session, key), -ESTALE);
+			struct path_key key = path_key(25 * i);
+
+			cr_assert_eq(paxshm_lock(session, key.text), 0);
+			cr_assert_eq(paxshm_unlock(session, key.text), 0);
+			cr_assert_eq(paxshm_unlock(session, key.text), -ESTALE);
 		}
 	cr_expect_gt(session->named.n, 0);
 	cr_expect_leq(session->named.n, FAKE_LOCKS);
