@@ -35,7 +35,7 @@ awk -v formats="$formats" -v exempt="$exempt" '
 	}
 	/[;{][ \t]*$/ {
 		if (!refuse("v?printf|puts|putchar|perror|psignal|v?(err|warn)x?|error|argp_(parse|error|failure)")) {
-			if (statement ~ /std(out|err)|STD(OUT|ERR)_FILENO/) refuse("v?[fd]printf|f?put[cs]|f?write|writev")
+			if (statement ~ /std(out|err)|STD(OUT|ERR)_FILENO|(write|writev|dprintf)\([12],/) refuse("v?[fd]printf|f?put[cs]|f?write|writev")
 			else if (!listed(formats)) refuse("v?[fd]printf|f?put[cs]|fwrite")
 		}
 		statement = ""

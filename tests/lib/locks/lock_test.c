@@ -505,7 +505,7 @@ static void on_fatal(paxshm_session *s, int rc, const char *message, void *conte
 	fatal.session = s;
 	fatal.rc = rc;
 	fatal.calls++;
-	fatal.named = strstr(message, "\"db\"");
+	fatal.named = strstr(message, "\"d\\x1b\\x0a\"");
 	fatal.context = context;
 }
 
@@ -541,7 +541,7 @@ Test(lock, without_quorum_fail_calls_the_handler_and_returns_when_it_does)
 	cr_assert_eq(paxshm_open(&s, &options), 0);
 	no_quorum();
 	how.no_quorum = PAXSHM_FAIL;
-	cr_assert_eq(paxshm_lock_ref(s, "db", 2, &l), 0);
+	cr_assert_eq(paxshm_lock_ref(s, "d\x1b\n", 3, &l), 0);
 	cr_assert_eq(paxshm_lock_acquire(l, &how, NULL), -ENETUNREACH);
 	cr_expect_eq(fatal.calls, 1);
 	cr_expect_eq(fatal.session, s);

@@ -160,6 +160,13 @@ Test(job_check, the_cluster_of_another_job_is_refused)
 	cr_assert_eq(check_cluster(OF_JOB_7, plain), 0);
 }
 
+Test(job_check, the_reason_has_no_control_characters)
+{
+	setenv("SLURM_JOB_ID", "7\x1b[2J\n", 1);
+	cr_assert_eq(check_cluster(OF_JOB_7, (struct open_how){ 0 }), -EINVAL);
+	cr_assert(strstr(paxshm_open_reason(), "runs in job 7\\x1b[2J\\x0a,"), "%s", paxshm_open_reason());
+}
+
 Test(job_check, an_id_matches_although_a_cluster_name_cannot_hold_it)
 {
 	setenv("PBS_JOBID", "12[3].a-server-with-a-very-long-name.example.org", 1);
