@@ -2,6 +2,7 @@
 /* What runs under paxctl lock has ended before another host gets the lock, whoever is dead or stopped by then; and as long as the lease is
  * renewed, nobody's death or stop ends it. */
 #define _GNU_SOURCE
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -205,27 +206,32 @@ Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 
 /* ---- a lease that is nearly over ---- */
 
-Test(guard, no_command_starts_with_an_idle_lock_until_the_lease_is_renewed)
+/* The agent grants no lock on such a lease, but the processes of a host hand it to each other at the gate. */
+Test(guard, no_command_starts_until_the_lease_is_renewed)
 {
-	char said[512];
+	paxshm_lock_handle *lock;
 
 	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
 	unsigned n = rig_leader(), others[] = { n % 3 + 1, (n + 1) % 3 + 1 };
+	paxshm_session *s = rig_open(n);
 
-	cr_assert_eq(rig_paxctl(said, n, "lock", "k", "--", "true"), 0, "%s", said);
+	cr_assert_eq(paxshm_lock_ref(s, "k", 1, &lock), 0);
+	cr_assert_eq(paxshm_lock_acquire(lock, NULL, NULL), 0);
+	pid_t hasty = rig_spawn(-1, diary, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3", "k", "echo", "runs", NULL });
+	RIG_WAIT(rig_waiters(n, "k") == 1);
+	pid_t ctl = command(n, "echo runs");
+	RIG_WAIT(rig_waiters(n, "k") == 2);
 	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
 		rig_signal_agent(others[i], SIGSTOP);
 	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(2200), "the grace time and the margin");
-	cr_assert_eq(rig_paxctl(said, n, "lock", "-n", "k", "--", "true"), W_EXITCODE(75, 0), "%s", said);
-	cr_assert_eq(rig_paxctl(said, n, "lock", "-w", "0.1", "k", "--", "true"), W_EXITCODE(75, 0), "%s", said);
-	pid_t ctl = command(n, "echo runs");
-
-	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(0));
+	cr_assert_neq(paxshm_lock_release(lock), -ESTALE);
+	cr_assert_eq(rig_wait(hasty), W_EXITCODE(75, 0));
 	cr_assert_not(has("runs"));
 	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
 		rig_signal_agent(others[i], SIGCONT);
 	cr_assert_eq(rig_wait(ctl), 0);
 	cr_assert(has("runs"));
+	paxshm_close(s);
 	rig_end();
 }
 

@@ -238,8 +238,8 @@ static int acquire(struct locked_command *h, const struct foreground *f)
 	return rc;
 }
 
-/* A host gives its processes an idle lock until its lease has ended. The wait for the renewal ends as that for the lock
- * would. */
+/* The processes of a host take a lock at its gate until the lease has ended. The wait for the renewal ends as that for
+ * the lock would. */
 static int await_lease(struct locked_command *h)
 {
 	const struct paxshm_acquire *how = &h->options->how;
