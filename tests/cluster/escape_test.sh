@@ -34,12 +34,18 @@ shows "$shown" paxctl status --cluster "$odd"
 shows "$shown" paxctl leader move "$odd"
 shows "$shown" paxctl lock -w "$odd" "$key" -- true
 shows "$shown" paxctl metrics --output "$odd/metrics"
+shows "$shown" paxctl exec --host "$odd" -- true
+shows "$shown" paxctl lock "$key" -- "$odd"
+shows "$shown" paxctl serve /dev/null/pool "$odd"
+shows "$shown" paxshmd "$odd"
+shows "$shown" paxshmd --config "$odd"
+shows "$shown" paxshmd --single --check --socket "/$odd"
 shows "$shown" paxcluster "$odd"
 shows "$shown" paxcluster status "$odd"
 shows "$shown" paxbench "$odd"
 
 # getopt() prints these by itself, and its lines cannot be told from those of the option.
-for program in paxctl 'paxctl lock' paxcluster paxbench; do
+for program in paxctl 'paxctl lock' 'paxctl serve' paxshmd paxcluster paxbench; do
 	# shellcheck disable=SC2086
 	shows 'é\x1b[2J\xc2\x9b' $program "--$odd"
 done

@@ -12,7 +12,6 @@ tools/paxshmd/disk/space_size.c tools/paxshmd/io/busiest_keys.c tools/paxshmd/se
 # The two modules themselves; ASSERT and mpi_ranks.c, which print no text of users and link nothing of ours; the log, which
 # writes what print_into() gave it; the lines of a job's agent, which paxctl reads and prints.
 exempt='lib/base/print.c lib/base/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
-unconverted='^tools/paxshmd/(main.c|serve|keeper|job|config|io)|^tools/paxctl/common/capacity'
 
 bad=0
 for file in $formats $exempt; do
@@ -40,5 +39,5 @@ awk -v formats="$formats" -v exempt="$exempt" '
 		}
 		statement = ""
 	}
-	END { exit bad }' $(find lib shm net tools bench -name '*.[ch]' | grep -vE "$unconverted" | sort) || bad=1
+	END { exit bad }' $(find lib shm net tools bench -name '*.[ch]' | sort) || bad=1
 exit $bad

@@ -9,13 +9,15 @@
 #include <sysexits.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "lib/base/program_start.h"
+#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "tools/paxshmd/common/core_dump.h"
-#include "tools/paxshmd/config/default_paths.h"
-#include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/config/default_paths.h"
+#include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/io/reactor.h"
 #include "tools/paxshmd/job/job.h"
@@ -93,24 +95,26 @@ static error_t parse(int key, char *value, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_ARG:
 		if (!o->create_key || o->key_file)
-			argp_error(state, "unexpected argument: %s", value);
+			usage_error(state, "unexpected argument: %s", value);
 		o->key_file = value;
 		return 0;
 	case ARGP_KEY_END:
 		if (o->job) {
 			if (o->config || o->single || o->socket || o->state || o->loop || o->bootstrap || o->check ||
 			    o->create_key || o->no_starter)
-				argp_error(state, "--job takes no other option than --host");
+				usage_error(state, "--job takes no other option than --host");
 		} else if (o->create_key) {
 			if (o->config || o->single || o->host || o->socket || o->state || o->loop || o->bootstrap ||
 			    o->check || o->no_starter)
-				argp_error(state, "--create-key takes no other option");
+				usage_error(state, "--create-key takes no other option");
 		} else if (o->single && (o->config || o->host || o->bootstrap || o->state))
-			argp_error(state, "--single cannot be combined with --config, --host, --state or --bootstrap");
+			usage_error(state, "--single cannot be combined with --config, --host, --state or --bootstrap");
 		else if (!o->single && !o->config)
-			argp_error(state, "give --config FILE, or --single for a cluster of one");
-		else if (!o->check && systemd_obstacle())
-			argp_failure(state, EX_USAGE, 0, "%s", systemd_obstacle());
+			usage_error(state, "give --config FILE, or --single for a cluster of one");
+		else if (!o->check && systemd_obstacle()) {
+			print_error("paxshmd: %s\n", systemd_obstacle());
+			exit(EX_USAGE);
+		}
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -126,7 +130,7 @@ static const struct argp argp = {
 
 static int refuse(const char *why)
 {
-	fprintf(stderr, "paxshmd: %s\n", why);
+	print_error("paxshmd: %s\n", why);
 	return EXIT_FAILURE;
 }
 
@@ -199,9 +203,9 @@ static void print_host(const struct config_host *h)
 	char address[CONFIG_ADDRESS];
 
 	if (!strcmp(config_address(h, address), h->address_text))
-		printf("host %s: id %u, %s, %s\n", h->name, h->id, address, role);
+		print("host %s: id %u, %s, %s\n", h->name, h->id, address, role);
 	else
-		printf("host %s: id %u, %s is %s, %s\n", h->name, h->id, h->address_text, address, role);
+		print("host %s: id %u, %s is %s, %s\n", h->name, h->id, h->address_text, address, role);
 }
 
 /* What becomes of the voters that this host's record knows. Without one it is no voter yet. */
@@ -217,13 +221,13 @@ static void print_change(const struct config *c)
 		int place = voter_list_place(&found.voters, h->id);
 
 		if (h->role == HOST_VOTER && place < 0)
-			printf("change: %s becomes a voter when all hosts have this list of voters\n", h->name);
+			print("change: %s becomes a voter when all hosts have this list of voters\n", h->name);
 		if (h->role == HOST_VOTER && place >= 0)
 			voter_list_toggle(&found.voters, h->id);
 	}
 	for (unsigned i = 0; i < found.voters.n; i++)
-		printf("change: the host with id %u stops voting when all hosts have this list of voters\n",
-		       found.voters.voters[i]);
+		print("change: the host with id %u stops voting when all hosts have this list of voters\n",
+		      found.voters.voters[i]);
 }
 
 /* The names of its keys show whether two hosts have the same. */
@@ -232,25 +236,25 @@ static void print_key(const struct config *c)
 	char name[TLS_KEY_NAME];
 
 	if (!c->keys.n) {
-		printf("key none%s%s\n", c->key_file[0] ? ": this user may not read " : "", c->key_file);
+		print("key none%s%s\n", c->key_file[0] ? ": this user may not read " : "", c->key_file);
 		return;
 	}
-	printf("key %s:", c->key_file);
+	print("key %s:", c->key_file);
 	for (unsigned i = 0; i < c->keys.n; i++)
-		printf("%s %s", i ? ", then" : "", tls_key_name(c->keys.key[i], name));
-	printf("\n");
+		print("%s %s", i ? ", then" : "", tls_key_name(c->keys.key[i], name));
+	print("\n");
 }
 
 static void print_spaces(const struct config *c)
 {
-	printf("spaces at most %u, default_space %s\n", c->spaces, c->default_is_user ? "user" : "shared");
+	print("spaces at most %u, default_space %s\n", c->spaces, c->default_is_user ? "user" : "shared");
 	for (unsigned i = 0; i < c->n_declared; i++) {
 		const struct config_space *entry = &c->declared[i];
 
-		printf("space %s: ", entry->name);
+		print("space %s: ", entry->name);
 		if (entry->gid != SPACE_NO_ID)
-			printf("group %u, ", entry->gid);
-		printf("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
+			print("group %u, ", entry->gid);
+		print("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
 	}
 }
 
@@ -259,23 +263,23 @@ static int print_config(const struct config *c)
 	static const char *const engines[] = { "auto", "io_uring", "epoll" };
 	struct agent_limits limits = config_limits(c);
 
-	printf("%s: in order\n", c->single ? "--single" : c->file);
-	printf("cluster %s, this host is %s\n", c->cluster, c->hosts[c->self].name);
+	print("%s: in order\n", c->single ? "--single" : c->file);
+	print("cluster %s, this host is %s\n", c->cluster, c->hosts[c->self].name);
 	for (unsigned i = 0; i < c->n_hosts && !c->single; i++)
 		print_host(&c->hosts[i]);
 	print_change(c);
-	printf("socket %s\n", c->socket);
+	print("socket %s\n", c->socket);
 	if (c->state[0])
-		printf("state %s\n", c->state);
+		print("state %s\n", c->state);
 	if (!c->single && c->hosts[c->self].role == HOST_VOTER && files_are_in_memory(c->state))
-		printf("warning: " ERA_FILE_IN_MEMORY "\n");
-	printf("locks %u, claims %u, sessions %u\n", c->locks, limits.requests, limits.sessions);
-	printf("heartbeat %u ms, leader lease %u ms, host lease %u ms, drift %u ppm\n", c->heartbeat_ms,
-	       c->leader_lease_ms, c->host_lease_ms, c->drift_ppm);
-	printf("handovers %u within %u ms, idle locks kept %u ms\n", c->handover_max, c->handover_ms, c->keep_ms);
-	printf("loop %s\n", engines[c->engine]);
+		print("warning: " ERA_FILE_IN_MEMORY "\n");
+	print("locks %u, claims %u, sessions %u\n", c->locks, limits.requests, limits.sessions);
+	print("heartbeat %u ms, leader lease %u ms, host lease %u ms, drift %u ppm\n", c->heartbeat_ms,
+	      c->leader_lease_ms, c->host_lease_ms, c->drift_ppm);
+	print("handovers %u within %u ms, idle locks kept %u ms\n", c->handover_max, c->handover_ms, c->keep_ms);
+	print("loop %s\n", engines[c->engine]);
 	if (c->priority_origin == PRIORITY_LOWERED)
-		printf("priority nice: " PRIORITY_LOWERED_TEXT "\n");
+		print("priority nice: " PRIORITY_LOWERED_TEXT "\n");
 	if (!c->single)
 		print_key(c);
 	if (c->spaces)
@@ -292,15 +296,15 @@ static int create_key(const char *path, char *why)
 	core_dump_disable();
 	if (key_file_check_tls(why) || key_file_create(path, why))
 		return refuse(why);
-	printf("%s: created. Copy this file to all hosts of the cluster, with its owner and mode 0400 (scp -p keeps "
-	       "the mode). ",
-	       path);
+	print("%s: created. Copy this file to all hosts of the cluster, with its owner and mode 0400 (scp -p keeps "
+	      "the mode). ",
+	      path);
 	if (is_default)
-		printf("paxshmd uses it when it is started or reloaded.\n");
+		print("paxshmd uses it when it is started or reloaded.\n");
 	else
-		printf("Add this setting to their configuration, unless you install the file as " KEY_FILE_DEFAULT
-		       " there: key = \"%s\"\n",
-		       path);
+		print("Add this setting to their configuration, unless you install the file as " KEY_FILE_DEFAULT
+		      " there: key = \"%s\"\n",
+		      path);
 	return EXIT_SUCCESS;
 }
 
@@ -346,8 +350,7 @@ int main(int argc, char **argv)
 		return serve_main(argc - 1, argv + 1);
 
 	argp_program_version = "paxshmd " PAXSHM_VERSION;
-	argp_err_exit_status = EX_USAGE;
-	argp_parse(&argp, argc, argv, 0, NULL, &given);
+	usage_parse(&argp, argc, argv, 0, &given);
 	if (given.create_key)
 		return create_key(given.key_file, why);
 	if (given.job)

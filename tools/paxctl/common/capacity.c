@@ -5,8 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tools/paxctl/common/print_name.h"
+#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_name.h"
 
 #define IN_CONFIGURATION "in paxshmd.conf(5)"
 #define TOKENS_RESTART " (warning: that restarts the fencing tokens)"
@@ -56,9 +57,9 @@ static int say_full(paxshm_session *s, const char *what, const char *text)
 	const char *space = paxshm_space(s);
 
 	if (strcmp(space, "default") == 0)
-		fprintf(stderr, "paxctl: %s: %s\n", what, text);
+		print_error("paxctl: %s: %s\n", what, text);
 	else
-		fprintf(stderr, "paxctl: %s: %s; this limit is that of the space \"%s\" alone\n", what, text, space);
+		print_error("paxctl: %s: %s; this limit is that of the space \"%s\" alone\n", what, text, space);
 	return exit_status(-ENOSPC);
 }
 

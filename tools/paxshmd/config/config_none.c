@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* config_none: stands in for config.c in a build without libconfuse. */
-#include <err.h>
+#include <stdlib.h>
 #include <sysexits.h>
 
+#include "lib/base/print.h"
 #include "tools/paxshmd/config/config.h"
 
 /* The command line is at fault, not the file. With that status no service manager tries again. */
 int config_read(struct config *ret, const char *path, const char *host, char *why)
 {
 	(void)ret, (void)path, (void)host, (void)why;
-	errx(EX_USAGE, "--config is missing because this paxshmd was built without libconfuse; rebuild it with that "
-		       "library, or use paxctl job, paxctl serve or paxshmd --single");
+	print_error(
+		"paxshmd: --config is missing because this paxshmd was built without libconfuse; rebuild it with that "
+		"library, or use paxctl job, paxctl serve or paxshmd --single\n");
+	exit(EX_USAGE);
 }

@@ -2,10 +2,10 @@
 #include "tools/paxshmd/keeper/space_main.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "lib/base/print.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/keeper/keeper.h"
@@ -32,8 +32,8 @@ int space_main(const char *name)
 	fcntl(IPC_FD, F_SETFD, FD_CLOEXEC);
 	if (!receive(IPC_CONFIG, &m, fds) || config_from_segment(&config, fds[0]) ||
 	    !(n = receive(IPC_SPACE, &m, fds))) {
-		fprintf(stderr, "paxshmd: --space is for the site's keeper, of a matching version; programs choose a "
-				"space with PAXSHM_SPACE\n");
+		print_error("paxshmd: --space is for the site's keeper, of a matching version; programs choose a "
+			    "space with PAXSHM_SPACE\n");
 		return EX_USAGE;
 	}
 	space.channel = fds[0];

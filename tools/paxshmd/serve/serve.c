@@ -10,6 +10,8 @@
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
 #include "lib/base/job_options.h"
+#include "lib/base/print.h"
+#include "lib/base/usage.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/folder.h"
 #include "tools/paxshmd/serve/internal.h"
@@ -38,7 +40,7 @@ static void parse_number(const struct argp_state *state, const char *option, con
 			 uint32_t *ret)
 {
 	if (!job_parse_number(text, most, ret))
-		argp_error(state, "%s takes a whole number from 1 to %u", option, most);
+		usage_error(state, "%s takes a whole number from 1 to %u", option, most);
 }
 
 static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
@@ -47,17 +49,17 @@ static void parse_name(const struct argp_state *state, const char *name, char re
 	int len = 0;
 
 	if (*ret_folder)
-		argp_error(state, "unexpected argument: %s", name);
+		usage_error(state, "unexpected argument: %s", name);
 	else if (!job_is_serve_name(name))
-		argp_error(state, "NAME must be a word such as pool, or an absolute path");
+		usage_error(state, "NAME must be a word such as pool, or an absolute path");
 	else if (*name == '/')
 		len = snprintf(ret_folder, CONFIG_PATH, "%s", name);
 	else if (!home || *home != '/')
-		argp_error(state, "HOME is not set; give the absolute path of ~/.paxshm/%s", name);
+		usage_error(state, "HOME is not set; give the absolute path of ~/.paxshm/%s", name);
 	else
 		len = snprintf(ret_folder, CONFIG_PATH, "%s" JOB_HOME_FOLDER "%s", home, name);
 	if ((size_t)len > ROSTER_FOLDER_MAX)
-		argp_error(state, "the path of the cluster's folder can have %zu bytes at most", ROSTER_FOLDER_MAX);
+		usage_error(state, "the path of the cluster's folder can have %zu bytes at most", ROSTER_FOLDER_MAX);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -71,20 +73,20 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->lease_s); return 0;
 	case OPTION_PORTS:
 		if (!job_parse_ports(arg, &o->listen.first_port, &o->listen.last_port))
-			argp_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+			usage_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
 		return 0;
 	case OPTION_INTERFACE:
 		if (!job_is_interface(arg))
-			argp_error(state, "--interface takes the name of a network interface, such as ib0");
+			usage_error(state, "--interface takes the name of a network interface, such as ib0");
 		snprintf(o->listen.name, IF_NAMESIZE, "%s", arg);
 		return 0;
 	case OPTION_TMPDIR:
 		if (*arg != '/')
-			argp_error(state, "--tmpdir takes an absolute path");
+			usage_error(state, "--tmpdir takes an absolute path");
 		o->tmpdir = arg;
 		return 0;
 	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
-	case ARGP_KEY_NO_ARGS: argp_error(state, "give the cluster a NAME, such as pool"); return 0;
+	case ARGP_KEY_NO_ARGS: usage_error(state, "give the cluster a NAME, such as pool"); return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -162,8 +164,7 @@ int serve_main(int argc, char **argv)
 
 	s->options.tmpdir = "/tmp";
 	argv[0] = (char *)"paxctl serve";
-	argp_err_exit_status = EX_USAGE;
-	argp_parse(&argp, argc, argv, 0, NULL, &s->options);
+	usage_parse(&argp, argc, argv, 0, &s->options);
 
 	s->name = roster_file_name(s->options.folder);
 	s->listen_fd = s->keeper.fd = -1;
@@ -173,7 +174,7 @@ int serve_main(int argc, char **argv)
 	if (rc >= 0)
 		rc = server_log_open(&s->log, s->options.folder, s->self.host);
 	if (rc) {
-		fprintf(stderr, "paxctl: cannot start the server: %s\n", strerror(-rc));
+		print_error("paxctl: cannot start the server: %s\n", strerror(-rc));
 		return EXIT_FAILURE;
 	}
 	rc = key_file_check_tls(s->why);

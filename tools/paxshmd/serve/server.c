@@ -7,6 +7,7 @@
 #include <sys/signalfd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/serve/internal.h"
 #include "tools/paxshmd/serve/roster_file.h"
@@ -19,7 +20,7 @@ void server_tell(const struct serve *s, const char *format, ...)
 	va_start(arguments, format);
 	vsnprintf(line, sizeof(line), format, arguments);
 	va_end(arguments);
-	fprintf(s->log.user, "paxctl: %s\n", line);
+	print_to(s->log.user, "paxctl: %s\n", line);
 }
 
 static int explain_keeper(struct serve *s)
