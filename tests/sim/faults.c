@@ -238,11 +238,11 @@ static void happen_forwarder(struct sim *s, struct host *h)
 	}
 }
 
-/* For less than a lease, and often for more than the log holds. */
+/* One host is away for less than a lease, and the others often choose more than the log holds. */
 static void happen_miss_stop(struct sim *s, struct host *h)
 {
-	if (h->agent && !h->leading)
-		host_die(s, h, sim_pick(s, 1, 4) * s->plan.host_lease_ns / 8);
+	if (h->agent && !h->leading && sim_all_alive(s))
+		host_die(s, h, sim_pick(s, 2, 5) * s->plan.host_lease_ns / 8);
 }
 
 /* ---- when ---- */
@@ -315,7 +315,7 @@ void fault_handoff_routed(struct sim *s, uint16_t through)
 /* A program has asked to stop this name. Chance alone seldom takes a waiter's host away at that moment. */
 void fault_stop_asked(struct sim *s, const struct agreed_name *n)
 {
-	if (n->n_queue && sim_chance(s, 1, 2))
+	if (n->n_queue && n->published.delegation)
 		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_MISS_STOP, .a = n->queue[sim_pick(s, 0, n->n_queue - 1)].host });
 }
 

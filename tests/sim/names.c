@@ -39,9 +39,9 @@ void names_begin(struct sim *s, struct client *c, struct thread *t)
 	uint64_t what = sim_pick(s, 0, 19), timeout_ns = sim_about(s, 4 * s->plan.hold_ns + 20 * MS);
 
 	t->naming = (struct naming){ .name = (uint8_t)sim_pick(s, 0, SIM_NAMES - 1),
-				     .step = what < 5    ? NAMING_WATCHES
-					     : what == 5 ? NAMING_STOPS
-							 : NAMING_WAITS };
+				     .step = what < 5   ? NAMING_WATCHES
+					     : what < 8 ? NAMING_STOPS
+							: NAMING_WAITS };
 	t->naming.registers = t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2);
 	t->naming.pid = (c->id + 1) * 64 + (uint32_t)(t - c->thread);
 	t->flags = t->naming.step == NAMING_WAITS && sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;

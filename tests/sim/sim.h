@@ -481,6 +481,7 @@ _Noreturn void sim_fail(struct sim *s, const char *format, ...) __attribute__((f
 #define CHECK(s, fact, ...) ((fact) ? (void)0 : sim_fail((s), __VA_ARGS__))
 
 void sim_at(struct sim *s, uint64_t at, struct event event);
+bool sim_all_alive(const struct sim *s); /* every host has an agent */
 void sim_mark(struct sim *s, enum mark mark);
 uint64_t sim_pick(struct sim *s, uint64_t low, uint64_t high); /* low .. high */
 bool sim_chance(struct sim *s, uint64_t of, uint64_t in);

@@ -104,7 +104,7 @@ static void enter(struct sim *s, enum stage stage)
 	trace(s, "---- %s ----", names[stage]);
 }
 
-static bool all_alive(const struct sim *s)
+bool sim_all_alive(const struct sim *s)
 {
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (!s->host[id].agent)
@@ -129,7 +129,7 @@ static uint32_t lines_left(const struct sim *s, const struct host *h)
 /* Every host has applied the same slots, nothing is delegated to anybody, and nobody waits. */
 static bool tables_empty(struct sim *s, char *why, size_t cap)
 {
-	if (!all_alive(s)) {
+	if (!sim_all_alive(s)) {
 		snprintf(why, cap, "a host that was restarted is not back");
 		return false;
 	}
@@ -280,7 +280,7 @@ static void stage_look(struct sim *s)
 		faults_heal(s);
 		break;
 	case STAGE_HEALING:
-		if (all_alive(s))
+		if (sim_all_alive(s))
 			stage_healing(s);
 		break;
 	case STAGE_CLOSING:
