@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "tests/cluster/puppet.h"
 #include "tests/cluster/rig.h"
 
 RIG_SUITE(quorum);
@@ -34,6 +35,42 @@ Test(quorum, without_a_majority_nobody_says_that_there_is_one_until_the_lease_en
 	RIG_WAIT(says(1, 0, "quorum    yes, leader h", "\"quorum\": true"));
 	rig_signal_agent(3, SIGCONT);
 	rig_settle(0);
+	rig_end();
+}
+
+#define PATH "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc"
+
+static void pause_all_for_a_lease(const struct puppet *waiter)
+{
+	uint64_t until_ns;
+
+	cr_assert_eq(kill(waiter->process.pid, SIGSTOP), 0);
+	for (unsigned n = 1; n <= rig->n; n++)
+		rig_signal_agent(n, SIGSTOP);
+	until_ns = paxshm_deadline_ms(rig_status(1).host_lease_ns / 1000000 * 5 / 4);
+	RIG_WAIT(paxshm_deadline_ms(0) > until_ns, "every lease has ended");
+	for (unsigned n = 1; n <= rig->n; n++)
+		rig_signal_agent(n, SIGCONT);
+	cr_assert_eq(kill(waiter->process.pid, SIGCONT), 0);
+}
+
+/* As when a scheduler suspends a job. */
+Test(quorum, a_pause_of_all_hosts_costs_no_lock_and_fails_no_call)
+{
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1, .settings = "host_lease_ms = 2000\n" });
+	struct puppet *holder = puppet_new(4), *waiter = puppet_new(1);
+
+	cr_assert_eq(puppet_lock(holder, PATH).rc, 0);
+	puppet_give(waiter, &(struct order){ .deed = DO_LOCK, .key = PATH, .no_quorum = PAXSHM_RETURN });
+	RIG_WAIT(rig_waiting(1, PATH) == 1, "its host is queued");
+	pause_all_for_a_lease(waiter);
+	RIG_WAIT(puppet_check(holder, PATH) == 0, "the holder has kept its lock");
+	cr_assert_eq(puppet_unlock(holder, PATH), 0);
+	cr_assert_eq(puppet_answer(waiter).rc, 0);
+	for (unsigned n = 1; n <= rig->n; n++)
+		cr_assert_eq(rig_log_count(n, "event=host-down"), 0);
+	puppet_free(holder);
+	puppet_free(waiter);
 	rig_end();
 }
 
