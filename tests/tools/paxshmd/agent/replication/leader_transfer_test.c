@@ -39,6 +39,30 @@ Test(leader_transfer, a_leader_that_hands_over_passes_on_what_is_left_of_each_le
 	cr_assert_leq(now_ns - asked, host_lease_ns + 100 * NS_PER_MS);
 }
 
+static uint16_t moved_by;
+static bool has_move[HOSTS + 1];
+
+static bool follows_move(const struct frame *f)
+{
+	bool follows = f->from == moved_by && has_move[f->to];
+
+	has_move[f->to] |= wire_type_of(f->bytes) == WIRE_PAXOS && f->bytes[WIRE_HEADER] == PAXOS_MOVE;
+	return follows;
+}
+
+Test(leader_transfer, the_next_leader_needs_nothing_that_follows_the_move)
+{
+	uint32_t waiter = lose_the_holder();
+
+	pass(LEASE_MS * 3 / 4);
+	moved_by = leader();
+	is_lost = follows_move;
+	step(&hosts[moved_by], (struct agent_event){ .kind = AGENT_PAUSE });
+	settle();
+	is_lost = NULL;
+	passes_until_granted(1, waiter, LEASE_MS / 2);
+}
+
 static struct frame *held_back; /* the first LEASES */
 
 static bool holds_back_leases(const struct frame *f)
