@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The slow tests of paxctl serve, such as more jobs than host ids: `make serve-long`. ONLY=CASE runs one case; JOINS and
-# AT_ONCE set the number of jobs.
+# AT_ONCE set the number of jobs, SERVERS that of servers.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/hosts.sh
 . tests/cluster/serve.sh
 
-JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100}
+JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100} VANISH_AT_ONCE=30 SERVERS=${SERVERS:-160}
 
 agent_of() { pgrep -P "$(pgrep -P "$(cat "$work/$1/pid")")"; }
 descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
@@ -44,6 +44,72 @@ ids_are_used_again() {
 	end_job watcher
 	for host in h1 h2 h3; do stop $host.many; done
 }
+
+is_only_job() { [ "$(inside "$1" paxctl status | grep -c ' observer  ')" = 1 ]; }
+
+# Each job holds a lock when it ends: its processes are killed, or its network goes. Both kinds are more than all ids.
+ids_of_jobs_that_vanish_are_used_again() {
+	serve h1 vanish --lease 1 --locks 1024
+	job n1 vanish observer
+	agent=$(agent_of h1.vanish)
+	before=$(descriptors "$agent")
+	for ending in killed lost; do
+		for round in $(seq $((JOINS / VANISH_AT_ONCE))); do
+			mkdir "$work/held"
+			nsenter -t "$(cat "$work/lost/pid")" -m -n -u unshare -pf --kill-child --mount-proc sh -c '
+				for i in $(seq "$1"); do
+					paxctl job --join vanish -- paxctl lock "$0/of/a/job/with/a/long/path/$i" -- \
+						sh -c "touch $0/$i; exec sleep 100" &
+				done; wait' "$work/held" "$VANISH_AT_ONCE" 2>/dev/null &
+			node=$!
+			until_true "round $round: the jobs hold their locks" has_files "$work/held" "$VANISH_AT_ONCE"
+			[ $ending = killed ] || ip link set lost down
+			kill -KILL $node
+			wait $node 2>/dev/null
+			until_true "round $round: the jobs are declared down" holds_no_lock observer
+			ip link set lost up
+			rm -r "$work/held"
+		done
+		until_true "the server forgets the jobs that were $ending" is_only_job observer
+		until_true "the server closes their connections" has_descriptors "$agent" $((before + 2))
+	done
+	kill -0 "$agent" || fail "the server's agent was replaced"
+	end_job observer
+	stop h1.vanish
+}
+has_files() { [ "$(find "$1" -type f | wc -l)" = "$2" ]; }
+holds_no_lock() { inside "$1" paxctl ls >"$work/$1/shown" && ! grep -q "^lost.*$work/held" "$work/$1/shown"; }
+
+# Ten times the places in the roster. A standby is stopped, is killed on a host that starts the next, or never returns.
+places_of_servers_are_used_again() {
+	serve h1 places --lease 1 --locks 64
+	job n1 places stays
+	inside stays paxctl value "$work/a/counter/that/outlasts/all/servers/of/this/test" 0
+	for round in $(seq "$SERVERS"); do
+		serve h2 places
+		says h2.places serving
+		signal h2.places KILL
+		ends h2.places 137
+		serve h2 places
+		says h2.places serving
+		stop h2.places
+	done
+	for round in $(seq "$SERVERS"); do
+		add_host "s$round" "10.9.0.$((20 + round))"
+		serve "s$round" places
+		says "s$round.places" serving
+		ip link set "s$round" down
+		signal "s$round.places" KILL
+		until_true "server $round leaves the roster" has_servers places 1
+		kill "$(cat "$work/s$round/pid")"
+	done
+	[ "$(find "$HOME/.paxshm/places" -name 'state.*' -o -name 'new.*' | wc -l)" = 1 ] ||
+		fail "the folder has: $(ls "$HOME/.paxshm/places")"
+	inside stays paxctl count "$work/a/counter/that/outlasts/all/servers/of/this/test" >/dev/null || fail "the counter is lost"
+	end_job stays
+	stop h1.places
+}
+has_servers() { [ "$(roster "$1" | grep -c '^server')" = "$2" ]; }
 
 a_full_cluster_is_reported() {
 	serve h1 full --lease 1
@@ -159,7 +225,8 @@ for i in 1 2 3; do add_host h$i 10.9.0.$i; done
 add_host lost 10.9.0.4
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
-for name in ${ONLY:-ids_are_used_again a_full_cluster_is_reported a_restart_needs_no_flock \
+for name in ${ONLY:-ids_are_used_again ids_of_jobs_that_vanish_are_used_again places_of_servers_are_used_again \
+	a_full_cluster_is_reported a_restart_needs_no_flock \
 	a_suspended_job_joins_again_if_its_id_was_given_away a_lost_server_is_replaced guests_are_fed_through_relays}; do
 	echo "$name"
 	$name

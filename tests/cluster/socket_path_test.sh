@@ -3,7 +3,7 @@
 #
 # An agent whose socket, lock file or directory is removed, and a user who starts `paxshmd --single` twice. Each case has
 # namespaces of its own, with an empty /tmp and /run, and all run at once. ONLY=CASE runs one.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2015,SC2016,SC2086,SC2317
 set -u
 
 CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_starts_no_second_agent
@@ -62,9 +62,9 @@ says() { until_true "$1 says $2" grep -q -- "$2" "$1.log"; }
 serve() { start "$@" && says "$1" event=agent.serves; }
 stop() { kill "$keeper" && wait "$keeper" || fail "the keeper did not end in peace"; }
 
-# refused [OPTION…]: because of $keeper.
+# A second agent is refused because of $keeper.
 refused() {
-	timeout 20 paxshmd --single "$@" 2>refused.log
+	timeout 20 paxshmd --single 2>refused.log
 	[ $? = 1 ] && grep -q "another paxshmd (pid $keeper)" refused.log || fail "a second agent was not refused"
 }
 

@@ -69,7 +69,7 @@ static uint64_t number_in(const char *name, const char *prefix, int base, char e
 		return 0;
 	digits = name + strlen(prefix);
 	len = strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789");
-	return digits[len] == end && len <= 18 ? strtoull(digits, NULL, base) : 0;
+	return len <= 18 && digits[len] == end ? strtoull(digits, NULL, base) : 0;
 }
 
 /* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
