@@ -3,6 +3,7 @@
  * agents' account, which may enter every space. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -359,6 +360,38 @@ Test(spaces, an_observer_stops_one_that_no_program_uses)
 	cr_assert(process_alive(&kept[0]) && process_alive(&kept[1]));
 	cr_assert_eq(rig_log_count(4, "event=space.failed"), 0);
 	paxshm_close(used);
+	rig_end();
+}
+
+static unsigned count_descriptors(pid_t pid)
+{
+	char pattern[40];
+	glob_t found;
+	unsigned n;
+
+	snprintf(pattern, sizeof(pattern), "/proc/%d/fd/*", (int)pid);
+	if (glob(pattern, 0, NULL, &found))
+		cr_skip_test("only root sees the descriptors of a keeper that has a key");
+	n = (unsigned)found.gl_pathc;
+	globfree(&found);
+	return n;
+}
+
+Test(spaces, the_sites_keeper_keeps_nothing_of_those_that_have_stopped)
+{
+	unsigned before;
+
+	start("spaces = 1\nspace_idle_ms = 100\n");
+	before = count_descriptors(rig->host[4].keeper.pid) + 1; /* the epoll that watches all spaces */
+	for (unsigned i = 0; i < 10; i++) {
+		paxshm_session *s = enter(4, ONE);
+		struct process keeper = keeper_of(s);
+
+		paxshm_close(s);
+		if (i == 5)
+			cr_assert(process_signal(&keeper, SIGKILL));
+		RIG_WAIT(count_descriptors(rig->host[4].keeper.pid) <= before, "the space stops");
+	}
 	rig_end();
 }
 

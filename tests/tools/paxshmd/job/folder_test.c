@@ -43,3 +43,14 @@ Test(folder, nothing_is_left_of_jobs_that_have_ended_or_were_killed)
 	job_folder_remove(running, running_fd);
 	cr_expect_eq(rmdir(dir), 0);
 }
+
+Test(folder, one_that_the_keeper_has_put_back_is_removed_too)
+{
+	char path[CONFIG_PATH];
+	int first_fd = start_job(1, path);
+
+	job_folder_remove(path, dup(first_fd));
+	close(start_job(1, path));
+	job_folder_remove(path, first_fd);
+	cr_expect_eq(rmdir(dir), 0);
+}
