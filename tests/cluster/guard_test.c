@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tests/cluster/puppet.h"
 #include "tests/cluster/rig.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
@@ -206,32 +207,29 @@ Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 
 /* ---- a lease that is nearly over ---- */
 
-/* The agent grants no lock on such a lease, but the processes of a host hand it to each other at the gate. */
+/* A lease may be too short for a command and its grace, although the lock is still granted. */
 Test(guard, no_command_starts_until_the_lease_is_renewed)
 {
-	paxshm_lock_handle *lock;
-
 	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
 	unsigned n = rig_leader(), others[] = { n % 3 + 1, (n + 1) % 3 + 1 };
-	paxshm_session *s = rig_open(n);
+	struct puppet *holder = puppet_new(n);
 
-	cr_assert_eq(paxshm_lock_ref(s, "k", 1, &lock), 0);
-	cr_assert_eq(paxshm_lock_acquire(lock, NULL, NULL), 0);
+	cr_assert_eq(puppet_lock(holder, "k").rc, 0);
 	pid_t hasty = rig_spawn(-1, diary, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3", "k", "echo", "runs", NULL });
 	RIG_WAIT(rig_waiters(n, "k") == 1);
-	pid_t ctl = command(n, "echo runs");
+	pid_t ctl = command(n, "echo runs after $PAXSHM_OWNER_DIED death");
 	RIG_WAIT(rig_waiters(n, "k") == 2);
 	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
 		rig_signal_agent(others[i], SIGSTOP);
 	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(2200), "the grace time and the margin");
-	cr_assert_neq(paxshm_lock_release(lock), -ESTALE);
+	puppet_kill(holder);
 	cr_assert_eq(rig_wait(hasty), W_EXITCODE(75, 0));
 	cr_assert_not(has("runs"));
 	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
 		rig_signal_agent(others[i], SIGCONT);
 	cr_assert_eq(rig_wait(ctl), 0);
-	cr_assert(has("runs"));
-	paxshm_close(s);
+	cr_assert(has("runs after 1 death"));
+	puppet_free(holder);
 	rig_end();
 }
 

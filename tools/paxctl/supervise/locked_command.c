@@ -248,7 +248,7 @@ static int await_lease(struct locked_command *h)
 
 	for (uint64_t ms = 0; (rc = check_lease(h)) == -EAGAIN; ms += NAP_MS) {
 		if (how->deadline_ns && paxshm_deadline_ms(0) >= how->deadline_ns)
-			return -ETIMEDOUT;
+			return PAXSHM_NO_QUORUM;
 		if (gives_up && (ms > h->lease.length_ms / RENEWALS || host_is_cut_off(h->s, true)))
 			return PAXSHM_NO_QUORUM;
 		usleep(NAP_MS * 1000);
@@ -260,11 +260,8 @@ int locked_command_acquire(struct locked_command *h, const struct foreground *f)
 {
 	int rc;
 
-	while ((rc = acquire(h, f)) == 0 && (rc = await_lease(h)) != 0) {
+	while ((rc = acquire(h, f)) == 0 && (rc = await_lease(h)) == -ESTALE)
 		(void)locked_command_release(h);
-		if (rc != -ESTALE)
-			break;
-	}
 	return rc;
 }
 

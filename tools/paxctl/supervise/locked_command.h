@@ -37,7 +37,8 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 void locked_command_open(struct locked_command *h);
 
 /* Waits for it as the options say, and for a lease that leaves a command time to run. Lists of waiters show the
- * foreground process, which the user started, and not this process. Returns what the library returns. */
+ * foreground process, which the user started, and not this process. Returns what the library returns. After an error
+ * the caller ends the session: a release would take PAXSHM_OWNER_DIED from the next holder. */
 int locked_command_acquire(struct locked_command *h, const struct foreground *f);
 /* Says why locked_command_acquire() returned `rc`, and answers the exit status. */
 int locked_command_refused(struct locked_command *h, int rc);
