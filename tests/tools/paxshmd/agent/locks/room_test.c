@@ -122,11 +122,17 @@ static struct host *observer_of(unsigned round)
 	return &hosts[FIRST_OBSERVER + round % (HOSTS - FIRST_OBSERVER + 1)];
 }
 
+/* Long keys fill the cells with the idle locks of several hosts. Short ones all pass through the claims of one. */
+static struct host *host_for(const struct batch *b, unsigned round)
+{
+	return observer_of(b->long_keys ? round : 0);
+}
+
 static void pass_holders(struct batch *b, enum ending ending)
 {
 	for (unsigned round = 0; round < ROUNDS; round++) {
 		b->first_key += size_of(b);
-		ask_for_all(b, observer_of(round));
+		ask_for_all(b, host_for(b, round));
 		await_all(b, 0);
 		end_batch(b, ending);
 	}
@@ -140,7 +146,7 @@ static void pass_waiters(struct batch *b, enum ending ending)
 	ask_for_all(&holder, &hosts[1]);
 	await_all(&holder, 0);
 	for (unsigned round = 0; round < ROUNDS; round++) {
-		ask_for_all(b, observer_of(round));
+		ask_for_all(b, host_for(b, round));
 		pass(10);
 		cr_assert_not(answered(b->host, b->slot, b->grants));
 		end_batch(b, ending);
