@@ -185,7 +185,7 @@ Test(keeper, a_killed_agent_is_replaced_and_sessions_stay)
 Test(keeper, an_agent_that_cannot_be_started_is_tried_again)
 {
 	struct keeper_process k = start_keeper(NULL);
-	struct rlimit before, none = { 4, 0 };
+	struct rlimit before, none = { 5, 0 }; /* all in use; with fewer, poll(2) refuses the keeper's five entries */
 	struct client c;
 
 	pid_t agent = wait_agent(&k);
