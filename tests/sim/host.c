@@ -525,13 +525,17 @@ static bool tell_withhold(struct sim *s, struct host *h)
 	return step(s, h, &(struct agent_event){ .kind = AGENT_PAUSE_GRANTS, .grants_paused = h->grants_paused });
 }
 
-/* As before a restart of the service. */
+/* As before a restart of the service; or its agent is replaced, as for a reload. */
 static bool tell_hand_over(struct sim *s, struct host *h)
 {
 	if (!h->hands_over)
 		return true;
 	h->hands_over = false;
-	return step(s, h, &(struct agent_event){ .kind = AGENT_PAUSE });
+	if (sim_smooth(s) || sim_chance(s, 2, 3))
+		return step(s, h, &(struct agent_event){ .kind = AGENT_PAUSE });
+	if (step(s, h, &(struct agent_event){ .kind = AGENT_END }))
+		host_die(s, h, sim_about(s, 5 * MS));
+	return false;
 }
 
 /* Until nothing is left, or for as long as it may take. Another agent comes over fresh memory, and perhaps not before the lease of this one ends. */

@@ -25,7 +25,7 @@ void leases_check_grant(struct sim *s, const struct host *h)
 
 static bool is_linked_to_voters(const struct sim *s, const struct host *h)
 {
-	for (uint16_t id = 1; id <= s->n_hosts; id++)
+	for (unsigned id = 1; id <= s->n_hosts; id++)
 		if (id != h->id && s->host[id].votes &&
 		    !(h->up[id] && s->wiring[MIN(id, h->id)][MAX(id, h->id)].stands))
 			return false;
@@ -35,7 +35,7 @@ static bool is_linked_to_voters(const struct sim *s, const struct host *h)
 /* Elections succeed at the first attempt, and no host needs long for a renewal. */
 static bool is_calm(const struct sim *s)
 {
-	for (uint16_t id = 1; id <= s->n_hosts; id++)
+	for (unsigned id = 1; id <= s->n_hosts; id++)
 		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]) || !is_linked_to_voters(s, &s->host[id]))
 			return false;
 	return s->plan.latency_ns < MS && sim_trusted(s) && sim_leader(s);
@@ -51,9 +51,12 @@ void leases_pause_all(struct sim *s)
 	uint64_t from_ns = s->now_ns + sim_pick(s, 0, 20 * s->plan.latency_ns);
 	uint64_t until_ns = from_ns + skew_ns + sim_pick(s, 0, ONE_OF(s, 1, 3) * lease_ns);
 
-	for (uint16_t id = 1; id <= s->n_hosts; id++)
-		sim_at(s, from_ns + sim_pick(s, 0, skew_ns),
-		       (struct event){ .kind = EVENT_FREEZE, .a = id, .number = until_ns + sim_pick(s, 0, skew_ns) });
+	for (unsigned id = 1; id <= s->n_hosts; id++) {
+		struct event freeze = { .kind = EVENT_FREEZE, .a = (uint16_t)id };
+
+		freeze.number = until_ns + sim_pick(s, 0, skew_ns);
+		sim_at(s, from_ns + sim_pick(s, 0, skew_ns), freeze);
+	}
 	s->leases.thawed_ns = until_ns + skew_ns;
 	sim_mark(s, MARK_ALL_PAUSED);
 }
@@ -81,7 +84,7 @@ bool leases_pause_is_over(struct sim *s)
 
 	if (!s->leases.thawed_ns)
 		return true;
-	for (uint16_t id = 1; s->now_ns >= by_ns && id <= s->n_hosts; id++)
+	for (unsigned id = 1; s->now_ns >= by_ns && id <= s->n_hosts; id++)
 		CHECK(s, leases_may_grant(s, &s->host[id]),
 		      "all hosts resumed %.3f s ago, and host %u has no new lease",
 		      (double)(s->now_ns - s->leases.thawed_ns) / 1e9, id);
@@ -111,7 +114,7 @@ void leases_lose_host(struct sim *s)
 
 	if (!is_calm(s) || lost == sim_leader(s))
 		return;
-	for (uint16_t id = 1; id <= s->n_hosts; id++)
+	for (unsigned id = 1; id <= s->n_hosts; id++)
 		votes += id != lost && s->host[id].votes;
 	if (2 * votes <= agent_paxos(s->host[lost].agent)->config.n_voters || votes < 2)
 		return;

@@ -134,6 +134,7 @@ enum agent_event_kind {
 	/* this host stops, perhaps only for a moment, and its state stays: repeated until agent_may_pause(), or
 	 * likewise */
 	AGENT_PAUSE,
+	AGENT_END,       /* the last event of an agent that ends in order, as for a reload; its state stays */
 	AGENT_LINK_UP,   /* from, hello, encrypted */
 	AGENT_LINK_DOWN, /* from */
 	/* slot, rings, mailbox, identity: a new session. Without rings: another process represents this open session

@@ -55,7 +55,7 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 		if (!snapshot_installing(a))
 			receive_index_answer(a, &r);
 		break;
-	case MSG_LEASES: receive_leases(a, e->from, &r); break;
+	case MSG_LEASES: receive_leases(a, &r); break;
 	case MSG_LEAD: receive_lead(a, e->from, &r); break;
 	case MSG_HANDOFF:
 	case MSG_HANDOFF_ROUTED:
@@ -169,6 +169,7 @@ static void handle(struct agent *a, const struct agent_event *e)
 	case AGENT_TIME: break;
 	case AGENT_LEAVE: agent_leave(a, false); break;
 	case AGENT_PAUSE: agent_leave(a, true); break;
+	case AGENT_END: agent_end(a); break;
 	case AGENT_TURN: turn(a); break;
 	case AGENT_PAUSE_GRANTS: grants_paused_set(a, e->grants_paused); break;
 	case AGENT_ID_IN_USE: obstacle_id_in_use(a); break;

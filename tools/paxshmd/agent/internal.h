@@ -336,5 +336,6 @@ static inline uint64_t agent_monotonic_ns(const struct agent *a, uint64_t at_ns)
 /* ---- leave.c ---- */
 
 void agent_leave(struct agent *a, bool returns);
+void agent_end(struct agent *a);
 
 #endif

@@ -62,6 +62,14 @@ void agent_leave(struct agent *a, bool returns)
 	leader_transfer_to_any(a);
 }
 
+/* The next agent of this host usually leads again at once. It need not wait a whole lease for a lost host either. */
+void agent_end(struct agent *a)
+{
+	commands_stop_leading(a);
+	snapshot_send_stop(a); /* it writes into the inbox */
+	leases_bequeath(a);
+}
+
 static bool is_alone(const struct agent *a)
 {
 	bool leaderless = a->quorum.leaderless_ns && a->now_ns - a->quorum.leaderless_ns >= a->config.leader_lease_ns;

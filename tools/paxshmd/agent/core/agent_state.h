@@ -178,6 +178,8 @@ struct agent_state_header {
 	uint64_t voters_recorded; /* the version that is on disk, and 1; 0: not known */
 	uint64_t vote_given;      /* the version with which this state last got a vote */
 	uint64_t voters_guessed;  /* 1: they are those of the configuration; this host has heard of no others */
+	/* replication/leases.c: what was left of the hosts' leases when an agent ended in order; it is in the inbox */
+	uint64_t leases_len, leases_hash;
 };
 
 _Static_assert(sizeof(struct session_record) % 8 == 0, "whole words");

@@ -330,18 +330,23 @@ static void lead(struct agent *a)
 
 /* ---- from one leader to the next ---- */
 
+static void put_leases(struct writer *w, const struct agent *a)
+{
+	put_u64(w, a->leases.passed_ballot);
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		if (!a->leases.hosts[host].incarnation)
+			continue;
+		put_u16(w, host);
+		put_u64(w, a->leases.hosts[host].incarnation);
+		put_u64(w, a->leases.hosts[host].left_ns);
+	}
+}
+
 static void send_leases(struct agent *a)
 {
 	struct writer w = agent_frame_begin(a, MSG_LEASES);
 
-	put_u64(&w, a->leases.passed_ballot);
-	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
-		if (!a->leases.hosts[host].incarnation)
-			continue;
-		put_u16(&w, host);
-		put_u64(&w, a->leases.hosts[host].incarnation);
-		put_u64(&w, a->leases.hosts[host].left_ns);
-	}
+	put_leases(&w, a);
 	agent_frame_send(a, PAXOS_TO_VOTERS, &w);
 }
 
@@ -359,11 +364,11 @@ void leases_stop_leading(struct agent *a)
 	send_leases(a);
 }
 
-void receive_leases(struct agent *a, uint16_t from, struct reader *r)
+void receive_leases(struct agent *a, struct reader *r)
 {
 	uint64_t ballot = get_u64(r);
 
-	if (a->commands.leading || paxos_ballot_host(ballot) != from || ballot <= a->leases.passed_ballot)
+	if (a->commands.leading || ballot <= a->leases.passed_ballot)
 		return;
 	forget_hosts(a);
 	while (r->ok && reader_left(r)) {
@@ -377,6 +382,29 @@ void receive_leases(struct agent *a, uint16_t from, struct reader *r)
 	}
 	if (reader_done(r))
 		a->leases.passed_ballot = ballot;
+}
+
+/* The agent state has no place of its own for them, so they lie in the inbox. An agent of 0.2.0 may run in between and
+ * put a snapshot there: hence the hash. */
+void leases_bequeath(struct agent *a)
+{
+	struct writer w = writer_on(a->state.inbox, a->state.header->inbox_size);
+
+	if (!a->leases.passed_ballot || snapshot_installing(a) || MUTANT(RELOAD_RESTARTS_LEASES))
+		return;
+	put_leases(&w, a);
+	ASSERT(w.ok);
+	CHANGE(a->state.header->leases_len, w.len);
+	CHANGE(a->state.header->leases_hash, hash_bytes(0, w.bytes, w.len));
+}
+
+static void inherit_remaining(struct agent *a)
+{
+	const struct agent_state_header *p = a->state.header;
+	struct reader r = reader_on(a->state.inbox, p->leases_len);
+
+	if (p->leases_len && hash_bytes(0, a->state.inbox, p->leases_len) == p->leases_hash)
+		receive_leases(a, &r);
 }
 
 /* ---- frames ---- */
@@ -488,6 +516,7 @@ uint64_t leases_inherit(struct agent *a)
 {
 	uint64_t length = own_lease_ns(a);
 
+	inherit_remaining(a);
 	/* If that incarnation has ended meanwhile, applying the log finds out, or the installed snapshot. */
 	a->leases.deadline_ns = a->state.header->incarnation ? a->tables->deadline_boot_ns : 0;
 	if (!a->leases.deadline_ns || a->leases.deadline_ns == NEVER)

@@ -266,7 +266,8 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r);
 void receive_left(struct agent *a, uint16_t from, struct reader *r);
 void leases_begin_leading(struct agent *a, uint64_t ballot_before); /* of the LEADS before its own */
 void leases_stop_leading(struct agent *a);                          /* when it has stopped renewing for good */
-void receive_leases(struct agent *a, uint16_t from, struct reader *r);
+void receive_leases(struct agent *a, struct reader *r);
+void leases_bequeath(struct agent *a);     /* this agent ends, and the next one may lead in its place */
 void leases_host_changed(struct agent *a); /* an incarnation of some host has begun or ended */
 void leases_swept(struct agent *a);
 

@@ -2,6 +2,7 @@
 /* What a planned change of the leader means for the lease of a lost host. */
 #define HOSTS 4
 #include "tests/tools/paxshmd/leases_rig.h"
+#include "tools/paxshmd/agent/core/agent_state.h"
 #include "tools/paxshmd/agent/core/frames.h"
 
 static void move_leader(uint16_t from)
@@ -15,7 +16,7 @@ static void move_leader(uint16_t from)
 /* Host 4 has the lock and is lost; host 1 waits. Returns the waiter's session. */
 static uint32_t lose_the_holder(void)
 {
-	n_voters = 3;
+	n_voters = n_voters ? n_voters : 3;
 	ready(4, 64);
 	uint32_t waiter = open_session(&hosts[1], 42);
 
@@ -37,6 +38,56 @@ Test(leader_transfer, a_leader_that_hands_over_passes_on_what_is_left_of_each_le
 	passes_until_granted(1, waiter, 2 * LEASE_MS);
 	cr_assert_geq(now_ns - asked, host_lease_ns);
 	cr_assert_leq(now_ns - asked, host_lease_ns + 100 * NS_PER_MS);
+}
+
+/* As for a reload. */
+static void replace_agent(struct host *h, bool overwrites_inbox)
+{
+	struct agent_state_header *p = h->memory.private;
+
+	step(h, (struct agent_event){ .kind = AGENT_END });
+	while (queue_end > queue_first) /* its links close */
+		free(queue[--queue_end]);
+	if (overwrites_inbox)
+		((unsigned char *)p)[p->inbox_at + p->leases_len - 1] ^= 1;
+	agent_free(h->agent);
+	start_agent(h);
+	link_all(h);
+	pass(5);
+}
+
+static void reloads_add_nothing(unsigned voters)
+{
+	n_voters = voters;
+	uint32_t waiter = lose_the_holder();
+	uint64_t asked = tables(4)->deadline_boot_ns - trusted();
+
+	for (unsigned i = 0; i < 3; i++) {
+		pass(LEASE_MS / 4);
+		replace_agent(&hosts[leader()], false);
+	}
+	passes_until_granted(1, waiter, 2 * LEASE_MS);
+	cr_assert_geq(now_ns - asked, host_lease_ns);
+	cr_assert_leq(now_ns - asked, host_lease_ns + 100 * NS_PER_MS);
+}
+
+Test(leader_transfer, so_does_an_agent_that_ends_in_order_for_the_next_one)
+{
+	reloads_add_nothing(3);
+}
+
+Test(leader_transfer, also_that_of_an_only_voter)
+{
+	reloads_add_nothing(1);
+}
+
+Test(leader_transfer, but_not_if_its_inbox_was_overwritten_since)
+{
+	uint32_t waiter = lose_the_holder();
+
+	pass(LEASE_MS * 3 / 4);
+	replace_agent(&hosts[leader()], true);
+	cr_assert_geq(passes_until_granted(1, waiter, 2 * LEASE_MS), LEASE_MS);
 }
 
 static uint16_t moved_by;
