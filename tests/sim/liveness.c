@@ -286,9 +286,11 @@ bool liveness_look(struct sim *s)
 			busy = &s->client[i];
 	if (!busy && s->now_ns < s->live_still)
 		s->live_still = s->now_ns;
-	if (busy && s->now_ns - (s->live_still == NEVER ? s->live_quiet : s->live_still) > ANSWER_NS) {
+	uint64_t limit_ns = ANSWER_NS + s->plan.hold_ns * s->plan.clients * s->plan.threads; /* all may wait for one lock */
+
+	if (busy && s->now_ns - (s->live_still == NEVER ? s->live_quiet : s->live_still) > limit_ns) {
 		client_describe(s, busy, text, sizeof(text));
-		sim_fail(s, "a majority is healthy, and a call was not answered within %llu s: %s", ANSWER_NS / SECOND, text);
+		sim_fail(s, "a majority is healthy, and a call was not answered within %llu s: %s", (unsigned long long)(limit_ns / SECOND), text);
 	}
 	return dead_hosts_have_nothing(s) && !busy;
 }
