@@ -245,3 +245,30 @@ Test(lease, who_only_ever_asks_for_its_lock_hears_that_the_keeper_is_gone)
 	paxshm_close(s);
 	rig_end();
 }
+
+/* The next reload always comes before a whole lease has passed. */
+Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
+{
+	const char *key = "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc";
+
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
+	struct puppet *holder = puppet_new(2), *waiter = puppet_new(1);
+
+	cr_assert_eq(puppet_lock(holder, key).rc, 0);
+	puppet_queue(waiter, key);
+	rig_signal_agent(2, SIGSTOP);
+	for (unsigned reloads = 1; !puppet_answered(waiter); reloads++) {
+		uint64_t at_ns = paxshm_deadline_ms(RIG_LEASE_MS / 2);
+
+		cr_assert_lt(reloads, 30);
+		RIG_WAIT(paxshm_deadline_ms(0) > at_ns, "half a lease passes");
+		cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0);
+		RIG_WAIT(rig_log_count(1, "event=agent.serves") > reloads, "the next agent serves");
+	}
+	cr_assert_eq(puppet_answer(waiter).rc, 0);
+	rig_signal_agent(2, SIGCONT);
+	puppet_free(holder);
+	puppet_free(waiter);
+	rig_settle(0);
+	rig_end();
+}

@@ -212,6 +212,10 @@ static void serve(struct reactor *r)
 			keeper_link_exit(&r->keeper, 1);
 		}
 	}
+	if (r->keeper.exit_status == 0) {
+		agent_driver_read_clocks(r);
+		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_END });
+	}
 	if (r->config->report) {
 		agent_count_acquires(r->agent);
 		busiest_keys_print(&r->busiest_keys, stdout);
