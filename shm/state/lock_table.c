@@ -393,6 +393,15 @@ void lock_table_expire_deaths(struct tables *t, struct undo *u, uint32_t keep, u
 		died_drop(t, u, MUTANT(NEWEST_DEATH_EXPIRES) ? t->agreed.died_tail : t->agreed.died_head);
 }
 
+uint32_t lock_table_cells_of_deaths(const struct tables *t)
+{
+	uint32_t cells = 0;
+
+	for (uint32_t row = t->agreed.died_head; row; row = tables_row(t, row)->queue_tail)
+		cells += key_cells(tables_row(t, row)->key_len);
+	return cells;
+}
+
 uint32_t lock_table_deaths_with_cells(const struct tables *t, uint32_t cells)
 {
 	uint32_t passed = 0, needed = 0, found = 0;

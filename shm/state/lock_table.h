@@ -87,6 +87,7 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 
 /* Forgets the oldest deaths until `keep` are left, but at most `most`. */
 void lock_table_expire_deaths(struct tables *t, struct undo *u, uint32_t keep, uint32_t most);
+uint32_t lock_table_cells_of_deaths(const struct tables *t);
 /* How many of the oldest deaths must expire to free so many cells, or all the cells that deaths have. */
 uint32_t lock_table_deaths_with_cells(const struct tables *t, uint32_t cells);
 

@@ -122,7 +122,10 @@ static void cancel(struct agent *a, uint32_t slot, const struct ring_request *r)
 	if (!i)
 		return; /* answered already: the grant stands */
 	lock = a->state.requests[i].lock;
-	request_answer(a, i, r->reason, NULL);
+	bool lacks_room = r->reason == -ETIMEDOUT && request_acquires(a->state.requests[i].op) &&
+			  cluster_stays_full(host_lock_of(a, lock));
+
+	request_answer(a, i, lacks_room ? -ENOSPC : r->reason, NULL);
 	settle_lock(a, lock);
 }
 

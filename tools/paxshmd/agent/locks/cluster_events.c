@@ -46,6 +46,12 @@ static void table_full(struct agent *a, uint32_t i)
 	recheck_later(a, i);
 }
 
+/* Not before other hosts have had some time: a program that polls with a short timeout expects no error. */
+bool cluster_stays_full(const struct host_lock *l)
+{
+	return l->full_tries >= FULL_TRIES / 6 && !l->queued && l->state < HOST_LOCK_DELEGATED;
+}
+
 void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock_outcome outcome)
 {
 	uint32_t i = host_lock_find(a, c->names, c->key, c->key_len);

@@ -12,8 +12,9 @@
 #include "lib/base/mutant.h"
 
 #define LOOK_NS NS_PER_MS
+#define DEATH_NS 1000ull   /* of pause for each death that a look has passed: about a hundred times its cost */
 #define LOOK_ROWS 1024u    /* searched for ended waiters in one look */
-#define LOOK_QUEUES 16u    /* commands of one look */
+#define LOOK_COMMANDS 16u  /* of each kind in one look */
 #define UNDER_WAY_BEATS 4u /* until a command counts as lost */
 
 static void propose(struct agent *a, const struct tables *t, struct command *c)
@@ -23,34 +24,32 @@ static void propose(struct agent *a, const struct tables *t, struct command *c)
 	c->host = a->config.self;
 	c->names = t != a->tables;
 	proposals_add_own(a, c);
-	a->expiry.look_at_ns = a->now_ns + UNDER_WAY_BEATS * a->config.heartbeat_ns;
+	a->expiry.lost_at_ns = a->now_ns + UNDER_WAY_BEATS * a->config.heartbeat_ns;
 }
 
 /* ---- deaths ---- */
 
-/* The newest deaths are worth more than idle locks: they keep a quarter of the rows, and at most three eighths of the
- * cells. They give those cells up only to a value that still waits when the hosts have had time to release idle
- * locks. */
-static uint32_t deaths_to_keep(const struct agent *a, const struct tables *t)
+/* Deaths are worth more than idle locks, and keep half of the rows and half of the cells. They give those cells up only to
+ * a value that still waits when the hosts have had time to release idle locks. */
+static uint32_t deaths_in_the_way_of_cells(struct agent *a, const struct tables *t)
 {
-	unsigned lacking = room_short(a, t);
-	uint32_t keep = t->agreed.died_count;
+	bool for_value = t == a->tables && room_value_waited_ns(a) >= ROOM_PATIENCE_NS / 4;
+	uint32_t cells = lock_table_cells_of_deaths(t);
 
-	if (lacking & ROOM_ROWS)
-		keep = MIN(keep, t->n_rows / 4);
-	if (lacking & ROOM_CELLS)
-		keep = MIN(keep, t->n_cells / 8);
-	if (keep == t->agreed.died_count && t == a->tables && room_value_waited_ns(a) >= ROOM_PATIENCE_NS / 4)
-		keep -= lock_table_deaths_with_cells(t, room_excess_cells(a, t));
-	return keep;
+	a->expiry.look_at_ns += t->agreed.died_count * DEATH_NS;
+	return lock_table_deaths_with_cells(t,
+					    for_value ? room_excess_cells(a, t) : cells - MIN(cells, t->n_cells / 2));
 }
 
 static void expire_deaths(struct agent *a, const struct tables *t)
 {
-	struct command c = { .kind = COMMAND_EXPIRE_DEATHS, .keep = deaths_to_keep(a, t) };
+	unsigned lacking = room_short(a, t);
+	uint32_t deaths = t->agreed.died_count, n = lacking & ROOM_CELLS ? deaths_in_the_way_of_cells(a, t) : 0;
 
-	if (c.keep < t->agreed.died_count)
-		propose(a, t, &c);
+	if (lacking & ROOM_ROWS)
+		n = MAX(n, deaths - MIN(deaths, t->n_rows / 2));
+	for (uint32_t done = 0; done < MIN(n, LOOK_COMMANDS * SWEEP_FREES); done += SWEEP_FREES)
+		propose(a, t, &(struct command){ .kind = COMMAND_EXPIRE_DEATHS, .keep = deaths - n });
 }
 
 /* ---- waiters ---- */
@@ -62,7 +61,7 @@ static void expire_waiters(struct agent *a, const struct tables *t, uint32_t *ro
 
 	if (t->agreed.waits_used <= t->n_waits / 2)
 		return;
-	for (uint32_t n = MIN(LOOK_ROWS, t->agreed.rows_high); n && found < LOOK_QUEUES; n--) {
+	for (uint32_t n = MIN(LOOK_ROWS, t->agreed.rows_high); n && found < LOOK_COMMANDS; n--) {
 		*row = *row < t->agreed.rows_high ? *row + 1 : 1;
 		if (!lock_table_has_ended_waiter(t, *row))
 			continue;
@@ -75,13 +74,13 @@ static void expire_waiters(struct agent *a, const struct tables *t, uint32_t *ro
 
 void expiry_applied(struct agent *a)
 {
-	a->expiry.look_at_ns = 0;
+	a->expiry.lost_at_ns = 0;
 }
 
 /* No timer: tables fill only by commands, each of which is an event, and a leader also wakes for its heartbeats. */
 void expiry_tick(struct agent *a)
 {
-	if (!a->commands.leading || a->now_ns < a->expiry.look_at_ns)
+	if (!a->commands.leading || a->now_ns < MAX(a->expiry.look_at_ns, a->expiry.lost_at_ns))
 		return;
 	a->expiry.look_at_ns = a->now_ns + LOOK_NS;
 	for (unsigned names = 0; names < ARRAY_LEN(a->expiry.row); names++) {

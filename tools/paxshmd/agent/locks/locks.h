@@ -256,6 +256,8 @@ void cluster_swept(struct agent *a, const struct command *sweep);
 
 void cluster_handed_off(struct agent *a, uint16_t from, struct reader *r); /* a direct hand-off by another host */
 
+bool cluster_stays_full(const struct host_lock *l); /* its waiters wait for room, not for a holder */
+
 void cluster_snapshot_installed(struct agent *a);
 void cluster_no_quorum(struct agent *a); /* answers the requests that obstacle_refuses() */
 
@@ -369,7 +371,8 @@ void room_log_full(struct agent *a);                  /* a request is refused: l
 
 struct expiry {
 	uint64_t look_at_ns;
-	uint32_t row[2]; /* [is name]: the last one that was searched for ended waiters */
+	uint64_t lost_at_ns; /* until then, commands of the last look are under way; 0: none is */
+	uint32_t row[2];     /* [is name]: the last one that was searched for ended waiters */
 };
 
 void expiry_applied(struct agent *a);

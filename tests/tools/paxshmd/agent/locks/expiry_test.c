@@ -45,18 +45,27 @@ Test(expiry, the_oldest_deaths_go_when_the_rows_are_short)
 	cr_expect_not(is_told_of_death(0, 60));
 }
 
-Test(expiry, the_newest_deaths_outlast_any_number_of_idle_locks)
+Test(expiry, the_oldest_deaths_go_when_the_cells_are_short)
+{
+	start_room_cluster(ROWS);
+	die_holding(0, CELLS, 100);
+	cr_expect_leq(agreed()->cells_used, CELLS - CELLS / 8);
+	cr_expect(is_told_of_death(CELLS - 1, 100));
+	cr_expect_not(is_told_of_death(0, 100));
+}
+
+Test(expiry, deaths_in_half_of_the_cells_outlast_any_number_of_idle_locks)
 {
 	start_room_cluster(ROWS);
 	uint32_t slot = open_session(&hosts[6], 3);
 
-	die_holding(0, CELLS / 8, 250);
+	die_holding(0, CELLS / 2, 100);
 	for (unsigned i = 0; i < 2 * ROWS; i++) {
 		struct ring_completion c = await_lock(&hosts[6], slot, path_of(1000 + i, 60 + i % 190));
 
 		release(&hosts[6], slot, &c);
 	}
-	cr_expect(is_told_of_death(0, 250));
+	cr_expect(is_told_of_death(0, 100));
 }
 
 Test(expiry, deaths_leave_all_the_cells_to_values_that_these_may_have)

@@ -245,6 +245,24 @@ Test(room, a_value_is_refused_when_values_have_half_of_the_cells)
 	cr_assert_eq(write_value(&hosts[4], path_of(0, 60), "2"), 0);
 }
 
+Test(room, a_request_that_times_out_at_a_full_table_is_told_that_it_is_full)
+{
+	const struct ring_request time_out = { .op = REQUEST_CANCEL, .call = CALL_NONE, .reason = -ETIMEDOUT };
+	struct host *h = &hosts[4];
+
+	start_room_cluster(ROWS);
+	uint32_t slot = open_session(h, 1);
+
+	for (unsigned i = 0; i < CELLS; i++)
+		await_lock(h, slot, path_of(i, 100));
+	for (unsigned ms = 10; ms < 1000; ms += 500) {
+		request(h, slot, wish(REQUEST_ACQUIRE, 0, path_of(CELLS + ms, 100).text, 0));
+		pass(ms);
+		request(h, slot, time_out);
+		cr_expect_eq(await_answer(h, slot).result, ms > 10 ? -ENOSPC : -ETIMEDOUT);
+	}
+}
+
 Test(room, only_the_locks_that_have_cells_are_released_for_cells)
 {
 	start_room_cluster(ROWS);
