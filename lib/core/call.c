@@ -355,14 +355,17 @@ static void sleep_on(uint32_t *bell, uint32_t heard, uint64_t deadline_ns, bool 
 	atom_and_seq_cst(bell, ~1u);
 }
 
+/* A long gap between two looks counts little: this process was suspended, and its agent probably with it. */
 bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen)
 {
 	uint64_t step_ns = atom_load_relaxed(&s->tables->clock_ns), now_ns = sys_now_ns();
 
-	if (step_ns != seen->step_ns)
-		*seen = (struct agent_seen){ step_ns, now_ns };
+	seen->silent_ns =
+		step_ns == seen->step_ns ? seen->silent_ns + MIN(now_ns - seen->look_ns, 2 * POLL_EVERY_NS) : 0;
+	seen->step_ns = step_ns;
+	seen->look_ns = now_ns;
 	session_wake_agent(s);
-	return now_ns - seen->at_ns >= s->agent_timeout_ns;
+	return seen->silent_ns >= s->agent_timeout_ns;
 }
 
 /* Spins for a while. true: the bell was rung. An agent on the same core can answer only when this thread sleeps;

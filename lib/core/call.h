@@ -45,7 +45,8 @@ struct calls {                     /* under the session's mutex, unless marked a
 };
 
 struct agent_seen {
-	uint64_t step_ns, at_ns; /* the agent's clock at its last step, and when this was first seen */
+	uint64_t step_ns, look_ns; /* the agent's clock at its last step, and when this was last seen */
+	uint64_t silent_ns;        /* for how long it has been seen */
 };
 
 static inline struct ring_request call_cancel_request(unsigned slot, int reason)

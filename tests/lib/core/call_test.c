@@ -280,6 +280,24 @@ Test(call, who_wants_no_waiting_or_word_of_no_quorum_hears_of_an_agent_that_stan
 	}
 }
 
+Test(call, an_agent_that_was_suspended_with_its_program_does_not_hang)
+{
+	paxshm_session *s = fake_open(&fake, 10000);
+	struct agent_seen seen = { 0 };
+	unsigned looks = 0;
+
+	paused(true);
+	step_at(1);
+	cr_expect_not(call_agent_hangs(s, &seen));
+	seen.look_ns -= 30 * NS_PER_S;
+	cr_expect_not(call_agent_hangs(s, &seen));
+	for (; !call_agent_hangs(s, &seen); looks++)
+		seen.look_ns -= NS_PER_S;
+	cr_expect_leq(looks, 10);
+	paused(false);
+	paxshm_close(s);
+}
+
 static void *steps(void *over)
 {
 	for (uint64_t n = 1; !atom_load_relaxed((uint32_t *)over); n++) {
