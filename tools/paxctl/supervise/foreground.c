@@ -31,7 +31,7 @@
 #define HANG_AFTER_PAUSE_MS 2000u /* all processes of the job want a core then */
 
 /* Messages of the guard. The foreground process answers BEGIN and FLUSH with 0. Its other messages are signals: for
- * the command or, if negative, those that the terminal has sent to the command itself. */
+ * the command or, if negative, those that the terminal has sent to its whole job. */
 enum {
 	BEGIN = 1, /* pass signals on */
 	WAIT,      /* pass none on: there is no command */
@@ -60,6 +60,11 @@ static bool hear(int fd, int *ret_word, int flags)
 
 static const int stops[] = { SIGTSTP, SIGTTIN, SIGTTOU };
 
+bool is_job_stop(int sig)
+{
+	return sig == SIGTSTP || sig == SIGTTIN || sig == SIGTTOU;
+}
+
 /* All signals but those about this process itself. Those that stop are included: the guard stops this process when the
  * command has stopped, and it must not stop twice. A command that is apart does not stop with the terminal's job. */
 static void passed_on(const struct foreground *f, sigset_t *set)
@@ -80,19 +85,32 @@ static bool is_ignored(int sig)
 	return sigaction(sig, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
+/* The message for a signal, or 0. */
+static int word_for(const struct foreground *f, const struct signalfd_siginfo *info)
+{
+	int sig = (int)info->ssi_signo;
+
+	if (sig == SIGCONT && (pid_t)info->ssi_pid == f->guard) /* foreground_continue() */
+		return 0;
+	/* When a terminal is closed, SIGHUP and SIGCONT go to the session leader alone, which may be this process. */
+	if (info->ssi_code != SI_KERNEL || sig == SIGCONT || sig == SIGHUP)
+		return sig;
+	if (sig == SIGINT || sig == SIGQUIT)
+		return f->apart || !is_ignored(sig) ? -sig : 0;
+	if (is_job_stop(sig)) /* no shell would continue the group of the session leader */
+		return getpgrp() != getsid(0) && !is_ignored(sig) ? -sig : 0;
+	return f->apart ? sig : 0;
+}
+
 static void pass_signals(const struct foreground *f, int signals, int guard)
 {
 	struct signalfd_siginfo info;
 
 	while (read(signals, &info, sizeof(info)) == sizeof(info)) {
-		/* The terminal signals the whole process group, so the command has its signals already. But when it is
-		 * closed, SIGHUP and SIGCONT go to the session leader alone, which may be this process. */
-		bool from_terminal =
-			info.ssi_code == SI_KERNEL && info.ssi_signo != SIGCONT && info.ssi_signo != SIGHUP;
-		if (!from_terminal || f->apart)
-			say(guard, (int)info.ssi_signo);
-		else if ((info.ssi_signo == SIGINT || info.ssi_signo == SIGQUIT) && !is_ignored((int)info.ssi_signo))
-			say(guard, -(int)info.ssi_signo);
+		int word = word_for(f, &info);
+
+		if (word)
+			say(guard, word);
 	}
 }
 
@@ -156,14 +174,14 @@ static bool guard_hangs(const struct foreground *f, int fd)
 	return true;
 }
 
-static _Noreturn void end_without_guard(const struct foreground *f, pid_t guard, bool has_others)
+static _Noreturn void end_without_guard(const struct foreground *f, bool has_others)
 {
 	char key[ESCAPED_MAX];
 
 	if (!has_others)
 		process_tree_signal(SIGKILL); /* all at once: the lock may end with the guard */
-	kill(guard, SIGKILL);
-	waitpid(guard, NULL, 0);
+	kill(f->guard, SIGKILL);
+	waitpid(f->guard, NULL, 0);
 	if (!has_others)
 		process_tree_kill();
 	print_error("paxctl: %s: the command was killed because its guard hung at the end of this host's lease\n",
@@ -171,7 +189,7 @@ static _Noreturn void end_without_guard(const struct foreground *f, pid_t guard,
 	exit(EXIT_LOST);
 }
 
-static _Noreturn void foreground_main(const struct foreground *f, int fd, pid_t guard, bool has_others)
+static _Noreturn void foreground_main(const struct foreground *f, int fd, bool has_others)
 {
 	int signals = -1, word, status = 0;
 
@@ -180,7 +198,7 @@ static _Noreturn void foreground_main(const struct foreground *f, int fd, pid_t 
 		int ready = poll(fds, 2, patience_ms(*f->due_ms));
 
 		if (ready == 0 && guard_hangs(f, fd))
-			end_without_guard(f, guard, has_others);
+			end_without_guard(f, has_others);
 		if (ready <= 0)
 			continue;
 		if (!fds[0].revents) {
@@ -192,7 +210,7 @@ static _Noreturn void foreground_main(const struct foreground *f, int fd, pid_t 
 			break;
 		heed(f, word, &signals, fd);
 	}
-	while (waitpid(guard, &status, 0) < 0 && errno == EINTR)
+	while (waitpid(f->guard, &status, 0) < 0 && errno == EINTR)
 		;
 	if ((f->apart || *f->due_ms) && !has_others) /* nobody is left unless the guard was killed */
 		process_tree_kill();
@@ -264,7 +282,8 @@ int foreground_leave(struct foreground *f)
 			close(f->life[1]);
 		if (f->closes)
 			close(f->closes);
-		foreground_main(f, pair[0], guard, has_others);
+		f->guard = guard;
+		foreground_main(f, pair[0], has_others);
 	}
 	if (rc < 0) {
 		close(pair[0]);
@@ -358,21 +377,30 @@ int foreground_watch_group(const struct foreground *f, pid_t group)
 	return done ? 0 : -errno;
 }
 
-static void note_signal(struct foreground *f, int sig)
+#define STOP_BITS (1ull << SIGTSTP | 1ull << SIGTTIN | 1ull << SIGTTOU)
+
+/* Takes note of a message after foreground_begin(). Returns its signal, or 0 for an answer. */
+static int note(struct foreground *f, int word)
 {
-	if (sig < 64)
+	int sig = abs(word);
+
+	f->from_terminal = word < 0;
+	if (!sig)
+		f->unanswered--;
+	else if (sig < 64)
 		f->signals |= 1ull << sig;
+	if (sig == SIGCONT)
+		f->signals &= ~STOP_BITS;
+	return sig;
 }
 
 int foreground_signal(struct foreground *f)
 {
 	int word;
 
-	while (f->fd >= 0 && hear(f->fd, &word, MSG_DONTWAIT)) {
-		note_signal(f, abs(word));
-		if (word > 0 || !f->group)
-			return word;
-	}
+	while (f->fd >= 0 && hear(f->fd, &word, MSG_DONTWAIT))
+		if (note(f, word))
+			return abs(word);
 	if (f->fd >= 0 && errno != EAGAIN) {
 		close(f->fd);
 		f->fd = -1;
@@ -390,19 +418,26 @@ bool front_asked_to_end(const struct foreground *f)
 	return front_got(f, SIGTERM) || front_got(f, SIGINT) || front_got(f, SIGQUIT);
 }
 
+bool foreground_asked_to_stop(const struct foreground *f)
+{
+	return f->signals & STOP_BITS;
+}
+
+void foreground_ask(struct foreground *f)
+{
+	if (f->fd >= 0 && send(f->fd, &(int){ FLUSH }, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT) > 0)
+		f->unanswered++;
+}
+
 void front_flush(struct foreground *f)
 {
 	int word;
 
-	if (f->fd < 0 || !say(f->fd, FLUSH))
-		return;
-	for (unsigned i = 0; i < FLUSH_LOOKS; i++) {
+	foreground_ask(f);
+	for (unsigned i = 0; f->fd >= 0 && f->unanswered && i < FLUSH_LOOKS; i++) {
 		poll(&(struct pollfd){ .fd = f->fd, .events = POLLIN }, 1, LOOK_MS);
-		while (hear(f->fd, &word, MSG_DONTWAIT)) {
-			if (!word)
-				return;
-			note_signal(f, abs(word));
-		}
+		while (f->unanswered && hear(f->fd, &word, MSG_DONTWAIT))
+			note(f, word);
 		if (errno != EAGAIN || foreground_is_stopped(f))
 			return;
 	}
@@ -412,4 +447,10 @@ void foreground_stop(struct foreground *f)
 {
 	if (f->fd >= 0)
 		kill(f->pid, SIGSTOP);
+}
+
+void foreground_continue(struct foreground *f)
+{
+	if (f->fd >= 0)
+		kill(f->pid, SIGCONT);
 }

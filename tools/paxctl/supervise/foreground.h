@@ -34,12 +34,15 @@ struct foreground {
 	int life[2]; /* apart: a pipe. Only the guard can write to it, so its end shows that the guard is dead */
 	int fd;      /* -1: the foreground process is dead */
 	pid_t pid;
+	pid_t guard;              /* known in the foreground process only */
 	pid_t proc_pid;           /* its number in /proc: proc_pids.h */
 	pid_t group;              /* 0: it began outside this PID namespace, so the command gets a session of its own */
 	sigset_t mask;            /* the foreground process's signal mask, which the command inherits */
 	bool asked;               /* BEGIN was sent and is not answered yet */
 	_Atomic uint64_t *due_ms; /* shared by both processes: foreground_expect() */
 	uint64_t signals;         /* that the foreground process has reported so far: a bit each */
+	bool from_terminal;       /* the last of them was meant for the terminal's whole job */
+	unsigned unanswered;      /* calls of foreground_ask() */
 };
 
 /* Forks the guard and returns 0 there. The caller becomes the foreground process, and returns only if it cannot fork
@@ -62,21 +65,27 @@ bool foreground_is_stopped(const struct foreground *f);
  * stopped. 0 or -errno. */
 int foreground_watch_group(const struct foreground *f, pid_t group);
 
-/* The next signal for the command, or 0. Negative: the terminal sent it, and the command's process group is to get it
- * because it is not the terminal's. Sets fd to -1 if the foreground process is dead. */
+/* The next signal for the command, or 0. Sets from_terminal, and sets fd to -1 if the foreground process is dead. */
 int foreground_signal(struct foreground *f);
 /* Whether the foreground process has reported this signal, which is not a real-time signal. */
 bool front_got(const struct foreground *f, int sig);
 /* Whether it has reported SIGTERM, SIGINT or SIGQUIT. */
 bool front_asked_to_end(const struct foreground *f);
-/* Waits until the foreground process has reported all signals that it has got. They are not passed on. A foreground
- * process that is stopped is not waited for. Only the last use of a foreground process, because its answer may come
- * later. */
+/* Whether it has reported SIGTSTP, SIGTTIN or SIGTTOU, and no SIGCONT since. */
+bool foreground_asked_to_stop(const struct foreground *f);
+/* Asks it to report all signals that it has got. foreground_signal() has returned them when `unanswered` is 0. */
+void foreground_ask(struct foreground *f);
+/* Asks, and waits for these signals. They are not passed on. A foreground process that is stopped is not waited for. */
 void front_flush(struct foreground *f);
 /* Stops the foreground process after the command, so that the shell sees a stopped job. SIGCONT continues the
  * foreground process, which passes it on. Not by a message: the foreground process might read it only after that
  * SIGCONT. */
 void foreground_stop(struct foreground *f);
+/* Undoes that. This SIGCONT is not passed on. */
+void foreground_continue(struct foreground *f);
+
+/* SIGTSTP, SIGTTIN or SIGTTOU. */
+bool is_job_stop(int sig);
 
 /* Ends this process as `status` of waitpid() says: with the same exit status, or by the same signal. */
 _Noreturn void exit_like(int status);

@@ -42,6 +42,8 @@ struct watch {
 	bool holds;
 	struct process_list held; /* what this process has stopped */
 	bool rest_ends;           /* the command has ended, and the processes that it left were sent SIGTERM */
+	int stop;                 /* the signal that has stopped the command, until follow_stop() has acted */
+	bool stopped_foreground, stopped_group; /* by this process, which has not continued them yet */
 	bool reported_ending, warned;
 	pid_t shown; /* the process that was last given to continued(); 0: it has ended */
 	int status;
@@ -105,34 +107,80 @@ static void calm_down(void)
 
 /* ---- the command ---- */
 
-/* `sig` as from foreground_signal(). */
-static void pass_on(const struct watch *w, int sig)
+/* A command in the terminal's process group has the terminal's signals already; no group has its pid then, and kill()
+ * fails. A group of its own is orphaned, because the guard is in another session, so only SIGSTOP stops it. */
+static void signal_command(struct watch *w, int sig)
 {
-	if (w->c->pid > 0) /* not reaped yet, so the pid is still this child's */
-		kill(sig < 0 ? -w->c->pid : w->c->pid, abs(sig));
-	else if (w->rest_ends || (w->f->apart && sig != SIGTERM)) /* end_rest() sends the first SIGTERM */
-		process_tree_signal(abs(sig));
+	pid_t pid = w->c->pid; /* not reaped yet, so the pid is still this child's */
+
+	if (w->f->from_terminal && is_job_stop(sig)) {
+		w->stopped_group = kill(-pid, SIGSTOP) == 0;
+	} else if (sig == SIGCONT && w->stopped_group) {
+		w->stopped_group = false;
+		kill(-pid, SIGCONT);
+	} else {
+		kill(w->f->from_terminal ? -pid : pid, sig);
+	}
+	if (is_job_stop(sig)) /* a SIGCONT may have overtaken it */
+		foreground_ask(w->f);
 }
 
-/* Stops the foreground process when terminal or shell have stopped the command, so that the shell sees a stopped
- * job. Not after SIGSTOP: whoever stops the command alone continues it alone. */
+static void pass_on(struct watch *w, int sig)
+{
+	bool has_arrived = w->f->from_terminal && w->f->group && !w->f->apart;
+
+	if (w->c->pid > 0)
+		signal_command(w, sig);
+	else if (w->rest_ends ? !has_arrived : w->f->apart && sig != SIGTERM) /* end_rest() sends the first SIGTERM */
+		process_tree_signal(sig);
+}
+
+/* Notes that the command has stopped, continued or ended. The foreground process continues with it, but not when the
+ * guard has ended the command of a stopped job. */
+static void note_change(struct watch *w, int status)
+{
+	w->stop = WIFSTOPPED(status) && !w->f->apart ? WSTOPSIG(status) : 0;
+	if (w->stop) {
+		foreground_ask(w->f);
+	} else if (w->stopped_foreground && (WIFCONTINUED(status) || !w->g->told)) {
+		w->stopped_foreground = false;
+		foreground_continue(w->f);
+	}
+}
+
+/* Stops the foreground process after the command, so that the shell sees a stopped job. SIGSTOP discards a pending
+ * SIGCONT, so the foreground process reports its signals first. A command that got SIGSTOP was stopped alone, unless
+ * the job was asked to stop: top(1) and paxctl itself answer Ctrl-Z that way. */
+static void follow_stop(struct watch *w)
+{
+	if (!w->stop || w->f->unanswered)
+		return;
+	if (w->stop != SIGSTOP || foreground_asked_to_stop(w->f)) {
+		w->stopped_foreground = true;
+		foreground_stop(w->f);
+		w->stop = 0;
+	}
+}
+
 static void reap(struct watch *w)
 {
 	int status;
 	pid_t pid;
 
-	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
-		if (pid == w->shown && !WIFSTOPPED(status))
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED | WCONTINUED)) > 0) {
+		bool has_ended = WIFEXITED(status) || WIFSIGNALED(status);
+
+		if (pid == w->shown && has_ended)
 			w->shown = 0;
 		if (pid != w->c->pid)
 			continue; /* an orphaned descendant of the command */
-		if (!WIFSTOPPED(status)) {
+		note_change(w, status);
+		if (has_ended) {
 			w->c->pid = 0;
 			w->status = status;
-		} else if (WSTOPSIG(status) != SIGSTOP && !w->f->apart) {
-			foreground_stop(w->f);
 		}
 	}
+	follow_stop(w);
 }
 
 static void kill_by(struct watch *w, uint64_t at)

@@ -55,7 +55,7 @@ struct guard {
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
 
 /* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the foreground
- * process's signals, and stops the foreground process when the command is stopped. The caller has all signals
+ * process's signals, and stops and continues the foreground process with the command. The caller has all signals
  * blocked. */
 int guard_wait(struct guard *g, struct child *c, struct foreground *f);
 

@@ -4,9 +4,11 @@
 #include <pty.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <utmp.h>
 
+#include "lib/base/process_stat.h"
 #include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tests/tools/paxctl/script.h"
@@ -25,11 +27,14 @@ static uint64_t no_end(struct guard *g)
 	return GUARD_NO_END;
 }
 
+static bool apart; /* as paxctl run */
+static uint64_t (*must_end)(struct guard *g) = no_end;
+
 /* In a process that becomes a front: runs a command as paxctl does, but for the lock. */
 static _Noreturn void run(const char *script, bool stopped)
 {
-	struct guard g = { .must_end = no_end, .event_fd = -1 };
-	struct foreground f = { .apart = false };
+	struct guard g = { .must_end = must_end, .event_fd = -1 };
+	struct foreground f = { .apart = apart };
 	struct child c;
 
 	if (foreground_leave(&f) < 0)
@@ -44,7 +49,7 @@ static _Noreturn void run(const char *script, bool stopped)
 		kill(f.pid, SIGCONT);
 		foreground_await(&f);
 	}
-	if (script_start_in(&c, script, f.group, &f.mask) < 0 || !foreground_begin(&f))
+	if (script_start_in(&c, script, apart ? 0 : f.group, &f.mask) < 0 || !foreground_begin(&f))
 		_exit(97);
 	close(ran[1]);
 	script_go(&c);
@@ -215,6 +220,197 @@ Test(foreground, a_job_that_wants_the_terminal_is_stopped_once)
 		lead_reader(slave);
 	cr_assert_eq(end_of(leader), 0);
 	cr_assert_str_eq(script_written(), "typed\n");
+}
+
+/* ---- job control ---- */
+
+#define AWAIT(condition) \
+	for (unsigned ms = 0; !(condition); ms++, usleep(1000)) \
+	cr_assert_lt(ms, 20000, "never came true: " #condition)
+
+struct job {
+	int keyboard;
+	pid_t shell, foreground, command;
+};
+
+/* In the leader of a terminal's session: runs a job in the foreground, and ends as the job ends. */
+static _Noreturn void be_shell(int slave, const char *script)
+{
+	int status;
+
+	login_tty(slave);
+	pid_t job = fork();
+	if (job == 0) {
+		setpgid(0, 0);
+		signal(SIGTTOU, SIG_IGN);
+		tcsetpgrp(STDIN_FILENO, getpid());
+		signal(SIGINT, SIG_DFL);
+		signal(SIGTSTP, SIG_DFL);
+		run(script, false);
+	}
+	waitpid(job, &status, 0);
+	exit_like(status);
+}
+
+/* The script writes the command's pid when it is ready. */
+static struct job job_start(const char *script)
+{
+	struct job j;
+	char line[16] = "";
+	int slave;
+
+	cr_assert_eq(openpty(&j.keyboard, &slave, NULL, NULL, NULL), 0);
+	j.shell = fork();
+	if (j.shell == 0) {
+		close(j.keyboard);
+		be_shell(slave, script);
+	}
+	cr_assert_gt(read(ran[0], line, sizeof(line) - 1), 0);
+	j.command = (pid_t)strtol(line, NULL, 10);
+	j.foreground = tcgetpgrp(j.keyboard);
+	cr_assert(j.command > 1 && j.foreground > 1);
+	return j;
+}
+
+static void press_ctrl(const struct job *j, char letter)
+{
+	cr_assert_eq(write(j->keyboard, &(char){ (char)(letter - '@') }, 1), 1);
+}
+
+static bool is_in_state(pid_t pid, char state)
+{
+	struct process_stat st;
+
+	return process_stat(pid, &st) && st.state == state;
+}
+
+static int job_end(const struct job *j)
+{
+	AWAIT(is_in_state(j->shell, 'Z'));
+	return end_of(j->shell);
+}
+
+static void ctrl_z_fg_ctrl_c(const char *script)
+{
+	struct job j = job_start(script);
+
+	for (unsigned i = 0; i < 2; i++) {
+		press_ctrl(&j, 'Z');
+		AWAIT(is_in_state(j.foreground, 'T') && is_in_state(j.command, 'T'));
+		kill(-j.foreground, SIGCONT);
+		AWAIT(is_in_state(j.foreground, 'S') && is_in_state(j.command, 'S'));
+	}
+	press_ctrl(&j, 'C');
+	cr_assert_neq(job_end(&j), 0);
+	cr_assert_str_eq(script_written(), "");
+}
+
+Test(foreground, it_stops_with_a_command_that_answers_ctrl_z_with_sigstop)
+{
+	ctrl_z_fg_ctrl_c("trap 'kill -STOP $$' TSTP; echo $$; read line; read line; read line");
+}
+
+Test(foreground, the_keys_reach_a_command_with_a_process_group_of_its_own)
+{
+	ctrl_z_fg_ctrl_c("exec timeout 60 sh -c 'echo $$; exec sleep 60'");
+}
+
+/* As under ssh -t: the job leads the session, and no shell would continue it. */
+Test(foreground, ctrl_z_stops_nothing_without_a_shell)
+{
+	struct job j;
+	int slave;
+
+	cr_assert_eq(openpty(&j.keyboard, &slave, NULL, NULL, NULL), 0);
+	j.shell = fork();
+	if (j.shell == 0) {
+		close(j.keyboard);
+		login_tty(slave);
+		run("exec timeout 60 sh -c 'echo ready; exec sleep 0.3'", false);
+	}
+	script_await();
+	press_ctrl(&j, 'Z');
+	cr_assert_eq(job_end(&j), 0);
+}
+
+/* A script goes on after SIGINT unless its current step has died of it, too. */
+Test(foreground, ctrl_c_ends_a_script_that_is_apart)
+{
+	apart = true;
+	struct job j = job_start("exec bash -c 'sh -c \"echo $$; exec sleep 60\"; echo next step'");
+
+	press_ctrl(&j, 'C');
+	cr_assert_eq(job_end(&j), W_EXITCODE(0, SIGINT));
+	cr_assert_str_eq(script_written(), "");
+}
+
+Test(foreground, it_continues_and_ends_with_a_command_that_is_signalled_alone)
+{
+	struct job j = job_start("echo $$; read line");
+
+	kill(j.command, SIGTSTP);
+	AWAIT(is_in_state(j.foreground, 'T'));
+	kill(j.command, SIGCONT);
+	AWAIT(is_in_state(j.foreground, 'S'));
+	kill(j.command, SIGTSTP);
+	AWAIT(is_in_state(j.foreground, 'T'));
+	kill(j.command, SIGKILL);
+	cr_assert_eq(job_end(&j), W_EXITCODE(0, SIGKILL));
+}
+
+static uint64_t lost_when_stopped(struct guard *g)
+{
+	g->look_ms = 1;
+	g->is_final = is_in_state(getppid(), 'T');
+	return g->is_final ? guard_now_ms() : GUARD_NO_END;
+}
+
+Test(foreground, it_stays_stopped_when_the_guard_kills_the_command)
+{
+	must_end = lost_when_stopped;
+	struct job j = job_start("echo $$; read line");
+	struct process_stat command;
+
+	cr_assert(process_stat(j.command, &command));
+	press_ctrl(&j, 'Z');
+	AWAIT(is_in_state(command.parent, 'Z'));
+	cr_assert(is_in_state(j.foreground, 'T'));
+	kill(j.foreground, SIGCONT);
+	cr_assert_eq(job_end(&j), W_EXITCODE(0, SIGKILL));
+}
+
+/* A tracer keeps the foreground process from reading its SIGCONT, as a busy host would. */
+Test(foreground, a_sigcont_that_it_has_not_read_yet_is_not_lost)
+{
+	struct job j = job_start("echo $$; read line");
+	struct process_stat command;
+
+	cr_assert(process_stat(j.command, &command));
+	if (ptrace(PTRACE_SEIZE, j.foreground, NULL, NULL) < 0)
+		cr_skip_test("this host lets nobody trace a process");
+	cr_assert_eq(ptrace(PTRACE_INTERRUPT, j.foreground, NULL, NULL), 0);
+	cr_assert_eq(waitpid(j.foreground, NULL, 0), j.foreground);
+	kill(j.foreground, SIGCONT);
+	kill(j.command, SIGTSTP);
+	AWAIT(is_in_state(j.command, 'T') && is_in_state(command.parent, 'S'));
+	cr_assert_eq(ptrace(PTRACE_DETACH, j.foreground, NULL, NULL), 0);
+	cr_assert_eq(write(j.keyboard, "\n", 1), 1);
+	cr_assert_eq(job_end(&j), 0);
+}
+
+/* The gaps vary, so that SIGCONT arrives at each step of the guard's reaction. */
+Test(foreground, a_sigcont_soon_after_sigtstp_continues_the_job)
+{
+	struct job j = job_start("echo $$; read line");
+
+	for (unsigned i = 0; i < 1000; i++) {
+		kill(-j.foreground, SIGTSTP);
+		usleep(i % 100);
+		kill(-j.foreground, SIGCONT);
+		AWAIT(is_in_state(j.foreground, 'S') && is_in_state(j.command, 'S'));
+	}
+	press_ctrl(&j, 'C');
+	cr_assert_eq(job_end(&j), W_EXITCODE(0, SIGINT));
 }
 
 static int ends_like(int status)
