@@ -8,7 +8,8 @@ set -u
 
 CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_starts_no_second_agent
 	the_next_agent_waits_for_the_programs_of_a_killed_one a_taken_folder_in_tmp_stops_no_agent
-	a_given_socket_is_put_back a_socket_is_not_taken_from_another_keeper a_job_puts_its_folder_back'
+	a_given_socket_is_put_back a_socket_is_not_taken_from_another_keeper a_job_puts_its_folder_back
+	a_keeper_logs_who_has_taken_its_place_in_tmp'
 alone='unshare --map-user=4321 --map-group=4321 --keep-caps -mp --fork --kill-child --mount-proc'
 
 if [ "${1:-}" != inside ]; then
@@ -180,6 +181,16 @@ a_socket_is_not_taken_from_another_keeper() {
 	says first "event=socket.missing .*another paxshmd (pid $second)"
 	stop
 	paxctl lock -n "$KEY" -- true || fail "the first keeper has removed the socket of the second"
+}
+
+a_keeper_logs_who_has_taken_its_place_in_tmp() {
+	session ssh && serve first
+	kill -STOP $keeper && rm -r $SPARE
+	unshare -m paxshmd --single --socket $SPARE/agent.sock 2>second.log &
+	second=$!
+	says second event=agent.serves
+	kill -CONT $keeper
+	says first "level=err.* event=socket.missing socket=$SPARE/agent.sock .*another paxshmd (pid $second)"
 }
 
 a_job_puts_its_folder_back() {

@@ -208,11 +208,25 @@ static int restore_own(struct socket_path *p, int *ret_fd, char *why)
 	return rc || listens_at(p, &p->own) ? rc : listen_at(p, &p->own, ret_fd, why);
 }
 
+/* Once for each cause. */
+static void log_missing(struct owned_path *o, int rc, const char *why)
+{
+	if (rc && rc != o->logged_error)
+		log_line(LOG_ERR,
+			 "event=socket.missing socket=%s reason=%s text=\"the socket or its lock file was removed, and "
+			 "cannot be created yet; programs that have a session keep their locks\"",
+			 log_quote(o->socket), log_quote(why));
+	o->logged_error = rc;
+}
+
 static void restore_spare(struct socket_path *p, int *ret_fd)
 {
 	char why[CONFIG_WHY];
+	int rc = restore_lock_file(&p->spare, why);
 
-	if (!p->spare.socket[0] || restore_lock_file(&p->spare, why))
+	if (p->spare.lock_fd >= 0) /* else it was never this keeper's, which acquire_spare() has logged */
+		log_missing(&p->spare, rc, why);
+	if (rc)
 		return;
 	if (listens_at(p, &p->own))
 		link_spare(p);
@@ -229,13 +243,9 @@ int socket_path_restore(struct socket_path *p, uint64_t now_ns)
 		return -1;
 	p->check_at_ns = now_ns + NS_PER_S;
 	rc = restore_own(p, &fd, why);
-	if (rc && rc != p->logged_error)
-		log_line(LOG_ERR,
-			 "event=socket.missing socket=%s reason=%s text=\"the socket or its lock file was removed, and "
-			 "cannot be created yet; programs that have a session keep their locks\"",
-			 log_quote(p->own.socket), log_quote(why));
-	p->logged_error = rc;
-	restore_spare(p, &fd);
+	log_missing(&p->own, rc, why);
+	if (p->spare.socket[0])
+		restore_spare(p, &fd);
 	return fd;
 }
 

@@ -27,13 +27,13 @@ struct socket_path {
 	struct owned_path {
 		char socket[CONFIG_SOCKET]; /* "": none */
 		int lock_fd;                /* of the lock file that was last put there; -1: none */
+		int logged_error;
 	} own, spare;
 	bool is_usual;         /* of a `paxshmd --single` that has found its path by itself */
 	struct stat socket;    /* the file of the listening socket; zeroed: none */
 	struct stat directory; /* of `own`, when nothing was missing */
 	int directory_fd;      /* of a directory that was put back; -1: none */
 	uint64_t check_at_ns;
-	int logged_error;
 };
 
 void socket_path_init(struct socket_path *p, const char *socket_path, bool is_usual);
