@@ -23,6 +23,13 @@ status 'a lock too many' 71 paxctl lock 5 -- touch wrong
 says 'a lock too many' "^paxctl: 5: $2"
 [ ! -e wrong ] || fail 'a command ran without its lock'
 grep -qE "$3" "$PAXCLUSTER_DIR/1/log" || fail "the agent logs: $(cat "$PAXCLUSTER_DIR/1/log")"
+case $2 in *claims*)
+	status 'ensure' 71 paxctl ensure 5 -- touch wrong
+	says 'ensure' "^paxctl: 5: $2"
+	status 'stop' 71 paxctl stop 5
+	says 'stop' "^paxctl: 5: $2"
+	;;
+esac
 touch done
 wait
 exit $bad

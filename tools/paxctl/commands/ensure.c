@@ -22,6 +22,7 @@
 #include "lib/base/print.h"
 #include "lib/base/usage.h"
 #include "tools/paxctl/commands/background.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/client.h"
@@ -303,7 +304,7 @@ static int say_failed(const struct ensure *e, int rc)
 		return EXIT_CONFLICT;
 	}
 	if (rc != -ECHILD && rc != -ENODATA)
-		return fail_for_name(e->text, rc);
+		return fail_for_name_room(e->s, e->text, rc);
 	print_error("paxctl: %s: %s\n", e->text,
 		    rc == -ECHILD ? "the program has ended already"
 				  : "the program is ready, and has published no address");

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
@@ -25,6 +26,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
+static int fail_to_stop(paxshm_session *s, const char *text, int rc)
+{
+	if (rc != -ETIMEDOUT)
+		return fail_for_name_room(s, text, rc);
+	print_error("paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its state\n",
+		    text);
+	return EXIT_CONFLICT;
+}
+
 int command_stop(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
@@ -38,7 +48,9 @@ int command_stop(int argc, char **argv, struct common *common)
 		.parser = parse,
 		.args_doc = "NAME",
 		.doc = "Ends the program that runs under NAME, and all waiters for the name on every host. Returns "
-		       "when the program has ended. Exits 1 if no program runs.",
+		       "when the program has ended, or its host has lost its lease. Exits 1 if no program runs; then "
+		       "nothing is stopped, and a host that is cut off may start the program when it returns: see "
+		       "paxctl(1).",
 		.children = common_json_children,
 	};
 	struct stop_options options = { .common = *common };
@@ -51,14 +63,10 @@ int command_stop(int argc, char **argv, struct common *common)
 	escape_key(key, strlen(key), text);
 	paxshm_session *s = open_session(&options.common, 0);
 	int rc = paxshm_stop(s, key, strlen(key), options.flags, options.deadline_ns);
-	paxshm_close(s);
 	if (options.common.json && (rc == 0 || rc == -ESRCH || rc == -ETIMEDOUT))
 		status = name_answer(key, "stopped", rc == 0);
-	if (rc == -ETIMEDOUT) {
-		print_error("paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its "
-			    "state\n",
-			    text);
-		return EXIT_CONFLICT;
-	}
-	return status ? status : rc ? fail_for_name(text, rc) : 0;
+	if (rc && !status)
+		status = fail_to_stop(s, text, rc);
+	paxshm_close(s);
+	return status;
 }
