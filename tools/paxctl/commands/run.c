@@ -64,6 +64,7 @@ static int report(struct run *r, const struct paxshm_name_report *report, uint64
 {
 	int rc = paxshm_name_report(r->held.locks[0], report, ret_token);
 
+	r->stand_by.saw_program |= rc == 0;
 	r->held.guard.stopping |= rc == -ESHUTDOWN;
 	r->held.lost |= rc == -ESTALE || rc == -ENOTCONN;
 	return rc;
@@ -304,7 +305,7 @@ static bool outlasts_lease(struct run *r)
 
 static int acquire_once(struct run *r)
 {
-	if (!r->caller->request || r->held.options->how.flags & PAXSHM_NOWAIT)
+	if (r->held.options->how.flags & PAXSHM_NOWAIT)
 		return locked_command_acquire(&r->held, &r->foreground);
 	int rc = stand_by_begin(&r->stand_by, r->held.s);
 
@@ -339,6 +340,7 @@ static int acquire(struct run *r)
 			return 0;
 		}
 		(void)!paxshm_lock_release(r->held.locks[0]);
+		r->stand_by.lost_place = true;
 		foreground_await(&r->foreground);
 	}
 	return rc;
@@ -442,6 +444,8 @@ static int hold(struct run *r)
 		(void)!ftruncate(STDOUT_FILENO, 0);
 	wait_without_limit(r); /* from now on, whatever -w said */
 	r->had_name = true;
+	if (r->reason == -ESHUTDOWN) /* `stop --next` met the last start; published, it would tell of a stop for all */
+		r->reason = 0;
 	if (r->caller->request)
 		begin_recruiting(r);
 	if (take_over(r) || outlasts_lease(r))

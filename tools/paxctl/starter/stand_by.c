@@ -66,7 +66,10 @@ static bool watch_program(struct stand_by *sb, uint32_t self)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 
-	if (name_look(sb->s, sb->key, &name) < 0 || !name.state || name.who.host_id == self)
+	if (name_look(sb->s, sb->key, &name) < 0 || !name.state)
+		return false;
+	sb->saw_program |= name.state != PAXSHM_NAME_STOPPING;
+	if (name.who.host_id == self)
 		return false;
 	if (name.who.token != sb->token || name.state == PAXSHM_NAME_WAITING)
 		sb->token_since_ms = guard_now_ms();
@@ -83,6 +86,19 @@ static bool must_leave(const struct stand_by *sb, bool is_settled)
 	if (!sb->lost_place || MUTANT(STOP_MISSED))
 		return false;
 	return sb->recruited_for || (is_settled && queue_has_survivor(sb->successors, sb->s));
+}
+
+/* The guard has the name, and has published nothing yet. */
+static bool has_missed_stop(const struct stand_by *sb)
+{
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+	int rc;
+
+	if (!sb->saw_program || !sb->lost_place || MUTANT(STOP_MISSED))
+		return false;
+	while ((rc = name_look(sb->s, sb->key, &name)) == -EAGAIN || rc == PAXSHM_NO_QUORUM)
+		usleep(QUICK_LOOK_MS * 1000);
+	return rc == 0 && name.reason == -ESHUTDOWN;
 }
 
 static void *stand_by_main(void *context)
@@ -116,6 +132,8 @@ int stand_by_end(struct stand_by *sb, int rc)
 	helper_thread_stop(&sb->thread, sb->s);
 	if (rc == 0) {
 		sb->lost_place |= !check_incarnation(sb);
+		if (has_missed_stop(sb))
+			return -ESHUTDOWN;
 		sb->leaves |= (is_unconfirmed(sb) && !MUTANT(LATE_STAND_BY)) || must_leave(sb, true);
 	}
 	if (sb->leaves)

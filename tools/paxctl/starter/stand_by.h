@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stand_by: decides whether the guard of a permanent name may still take the name that it waits for. The agent refuses
- * the waiters that are queued when `paxctl stop` comes. A guard that was not queued then must not start the program
- * either, so it leaves in these cases:
+ * stand_by: decides whether a guard may still take the name that it waits for. The agent refuses the waiters that are
+ * queued when `paxctl stop` comes. A guard that was not queued then must not start the program either, so it leaves in
+ * these cases:
  *
+ *   - It has seen a program under the name, has lost the name or its place, and is granted a name whose row remembers a
+ *     stop. Each start clears that, so the stop came after the program that the guard saw.
  *   - It was recruited, and when it is first queued, the program for which it was recruited has ended or is stopping.
  *   - It was recruited, has never had the name, and has lost its place because its host lost its lease.
  *   - It had the name, has lost the name or its place, and the host of one of its stand-bys has kept its lease. That
@@ -27,6 +29,7 @@ struct stand_by {
 	int *tell;                      /* as in struct run_caller: a recruit tells -EBUSY once it is queued */
 	const struct queue *successors; /* who waited when the guard last had the name */
 	bool lost_place;
+	bool saw_program; /* its own or another, before any stop */
 
 	uint64_t watched_ms; /* for how long the last program was seen to run on another host */
 
@@ -39,8 +42,8 @@ struct stand_by {
 /* Before the acquire. Returns 0 or a negative errno. */
 int stand_by_begin(struct stand_by *sb, paxshm_session *s);
 
-/* Called with the result of that acquire, and returns it; -ESTALE if the guard must leave, even if it was granted the
- * name. */
+/* Called with the result of that acquire, and returns it. If the guard must leave, even if it was granted the name:
+ * -ESHUTDOWN after a stop, else -ESTALE. */
 int stand_by_end(struct stand_by *sb, int rc);
 
 bool stand_by_starter_has_ended(const struct stand_by *sb);
