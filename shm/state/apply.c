@@ -169,11 +169,16 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 static void apply_to_names(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
 {
 	struct names *n = tables_names(t);
+	struct command keeps_row;
 
 	ASSERT(n);
 	atom_change_begin(&n->table.changing);
-	if (c->kind == COMMAND_RELEASE && tables_level(t) >= LEVEL_EXPIRY)
-		name_table_note_release(n, u, t, c->host, c->key, c->key_len);
+	if (c->kind == COMMAND_RELEASE && tables_level(t) >= LEVEL_EXPIRY &&
+	    name_table_note_release(n, u, t, c->host, c->key, c->key_len)) {
+		keeps_row = *c;
+		keeps_row.flags |= COMMAND_DIED;
+		c = &keeps_row;
+	}
 	apply_to(&n->table, n, u, c, ret);
 	if (c->flags & COMMAND_DISMISS && ret->outcome == LOCK_PUBLISHED)
 		name_table_dismiss(n, u, t, ret->row);

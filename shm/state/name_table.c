@@ -5,6 +5,8 @@
 #include "shm/state/host_table.h"
 #include "shm/state/lock_queue.h"
 
+#include <errno.h>
+
 /* ---- addresses: chains of cells ----
  *
  * They change only while the seq of their name_row is odd, after that row was saved: so neither readers nor whoever
@@ -215,10 +217,21 @@ static void note_stop(struct names *n, struct undo *u, const struct tables *lock
 	SET(u, tables_host(&n->table, host)->last_number, tables_host(locks, host)->last_number);
 }
 
+/* Nothing is published after a stop, so the next holder inherits this. */
+static void remember_stop(struct name_row *row, struct undo *u)
+{
+	undo_save(u, row, sizeof(*row));
+	atom_store_release(&row->seq, row->seq + 1);
+	atom_store_release(&row->reason, -ESHUTDOWN);
+	atom_store_release(&row->failures, 0);
+	atom_store_release(&row->seq, row->seq + 1);
+}
+
 void name_table_dismiss(struct names *n, struct undo *u, const struct tables *locks, uint32_t row)
 {
 	struct lock_value v = table_value(&n->table, row);
 
+	remember_stop(names_published(n, row), u);
 	for (; v.waiting; v.waiting--) {
 		uint32_t first = tables_row(&n->table, row)->queue_head;
 
@@ -229,13 +242,15 @@ void name_table_dismiss(struct names *n, struct undo *u, const struct tables *lo
 	table_set(&n->table, u, row, &v);
 }
 
-void name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
+bool name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
 			     const void *key, uint32_t len)
 {
-	uint32_t row = table_find(&n->table, key, len);
+	uint32_t i = table_find(&n->table, key, len);
+	const struct name_row *row = names_published(n, i);
 
-	if (row && names_published(n, row)->state == NAME_STOPPING)
+	if (i && row->state == NAME_STOPPING)
 		note_stop(n, u, locks, host);
+	return i && row->reason == -ESHUTDOWN;
 }
 
 /* ---- hosts ---- */

@@ -11,7 +11,9 @@
  *     host says of how many it used;
  *   - a request to stop (NAME_STOPPING) stays until the delegation ends, and nothing is published after it;
  *   - address and process end with the delegation. The count of failures and the last reason stay for the next holder,
- *     as long as the row is in use.
+ *     as long as the row is in use;
+ *   - a stop for all leaves the reason -ESHUTDOWN, until the next holder publishes. The row of the free name stays for
+ *     that, and expires, as one that remembers a death.
  *
  * The names' table has host rows of its own, for what is still to be swept there; they follow those of the lock table,
  * which count the commands of both. Their `last_number` says when a stop last met the host: name_table_stop_met().
@@ -47,15 +49,16 @@ void name_table_publish_granted(struct names *n, struct undo *u, uint16_t host, 
 enum lock_outcome name_table_stop(struct names *n, struct undo *u, const void *key, uint32_t len, uint64_t delegation,
 				  bool next, uint32_t *ret_row);
 
-/* After a stop for all: empties the queue of this row. */
+/* After a stop for all: empties the queue of this row, and sets its reason. */
 void name_table_dismiss(struct names *n, struct undo *u, const struct tables *locks, uint32_t row);
 
-/* Before the host releases the name: notes it if the name is stopped for all. */
-void name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
+/* Before the host releases the name: notes it if the name is stopped for all. True: the row remembers a
+ * stop, and must stay. */
+bool name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
 			     const void *key, uint32_t len);
 
-/* Nothing of a stop stays in the name's row, but a host that catches up by a snapshot must learn of it. True: since the
- * host's command with this number, a stop has dismissed the host, or the host has released a stopped name. */
+/* The name's row does not say whom a stop has met, but a host that catches up by a snapshot must learn that. True: since
+ * the host's command with this number, a stop has dismissed the host, or the host has released a stopped name. */
 static inline bool name_table_stop_met(const struct names *n, uint16_t host, uint64_t number)
 {
 	return number <= tables_host(&n->table, host)->last_number;

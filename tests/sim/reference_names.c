@@ -8,6 +8,8 @@
 
 #include "shm/table/table_names.h"
 
+#include <errno.h>
+
 /* ---- who has it ---- */
 
 static void grant(struct sim *s, struct agreed_name *n, struct name_waiter to, bool died)
@@ -96,9 +98,10 @@ static void end_delegation(struct sim *s, struct agreed_name *n, uint64_t used, 
 static void release(struct sim *s, struct agreed_name *n, const struct command *c)
 {
 	uint64_t published = n->published.token ? n->published.token - n->base + 1 : 0;
+	bool keeps_row = c->flags & COMMAND_DIED || n->published.reason == -ESHUTDOWN;
 
 	if (n->delegation && n->delegation == c->release.delegation && n->host == c->host)
-		end_delegation(s, n, MAX(c->release.used, published), c->flags & COMMAND_DIED);
+		end_delegation(s, n, MAX(c->release.used, published), keeps_row);
 }
 
 static void cancel(struct sim *s, struct agreed_name *n, uint16_t host)
@@ -166,6 +169,8 @@ static void publish(struct agreed_name *n, const struct command *c, uint64_t del
 static void dismiss(struct sim *s, struct agreed_name *n)
 {
 	names_stopped(s, n);
+	n->published.reason = -ESHUTDOWN;
+	n->published.failures = 0;
 	while (n->n_queue)
 		queue_cut(s, n, 0);
 }

@@ -296,6 +296,27 @@ Test(name_table, a_stop_empties_the_queue_and_each_host_that_it_met_can_tell)
 	release(3, A, 1, false);
 	cr_assert(name_table_stop_met(n, 1, 2));
 	cr_assert_not(name_table_stop_met(n, 3, 1));
+	cr_assert_eq(n->table.agreed.rows_used, 1, "the stopped name's");
+}
+
+Test(name_table, a_stop_is_remembered_until_a_holder_publishes)
+{
+	acquire(1, A);
+	struct command c = command(COMMAND_STOP, 4, A);
+
+	c.flags = COMMAND_DISMISS;
+	state_apply(&s, &c);
+	release(1, A, 1, false);
+	for (uint16_t host = 2; host <= 3; host++) {
+		acquire(host, A);
+		cr_assert_eq(seen(A).row.reason, -ESHUTDOWN);
+		release(host, A, 1, false);
+	}
+	acquire(1, A);
+	c = report(1, A, NAME_READY, "");
+	c.report.row.reason = 0;
+	state_apply(&s, &c);
+	release(1, A, 1, false);
 	cr_assert_eq(n->table.agreed.rows_used, 0);
 }
 
@@ -430,6 +451,10 @@ static void model_stop(struct model *m, const struct command *c, const struct lo
 	}
 	if (m->row.state != NAME_STOPPING)
 		m->row.state = c->flags & COMMAND_NEXT ? NAME_STOPPING_NEXT : NAME_STOPPING;
+	if (c->flags & COMMAND_DISMISS) {
+		m->row.reason = -ESHUTDOWN;
+		m->row.failures = 0;
+	}
 }
 
 static void model_compare(struct model *m, struct state_key key)

@@ -112,7 +112,7 @@ static void stop(uint32_t flags)
 
 /* ---- waiters ---- */
 
-STORY(a_waiter_is_refused_although_nothing_is_left_of_the_stop)
+STORY(a_waiter_is_refused_although_the_stopped_program_has_ended)
 {
 	struct program holder = runs(1), waiter = waits(AWAY);
 
@@ -121,7 +121,7 @@ STORY(a_waiter_is_refused_although_nothing_is_left_of_the_stop)
 	ends(&holder);
 	come_back();
 	cr_assert_eq(result_of(&waiter), -ESHUTDOWN);
-	cr_assert_eq(names_of(1)->table.agreed.rows_used, 0);
+	cr_assert_eq(names_of(1)->table.agreed.rows_used, 1);
 	runs(AWAY);
 }
 
@@ -184,6 +184,62 @@ STORY(a_waiter_that_came_after_the_stop_stays)
 	ends(&holder);
 	pass(100);
 	cr_assert_eq(result_of(&waiter), 0);
+}
+
+/* ---- a host that has lost its lease ---- */
+
+static bool is_for_or_from_away(const struct frame *f)
+{
+	return f->to == AWAY || f->from == AWAY;
+}
+
+static void lease_ends(void)
+{
+	is_lost = is_for_or_from_away;
+	pass(3 * host_lease_ns / NS_PER_MS);
+	cr_assert(tables_host(hosts[1].memory.tables, AWAY)->down);
+}
+
+/* What a guard finds that has queued again. */
+static int32_t reason_after_return(void)
+{
+	struct name_seen seen;
+
+	come_back();
+	struct program again = waits(AWAY);
+
+	cr_assert_eq(result_of(&again), 0);
+	cr_assert_eq(name_table_read(names_of(AWAY), NAME_KEY, strlen(NAME_KEY), &seen, false), 1);
+	return seen.row.reason;
+}
+
+STORY(a_lost_holder_finds_the_stop_that_met_it)
+{
+	runs(AWAY);
+	is_lost = is_for_away;
+	stop(0);
+	lease_ends();
+	cr_assert_eq(reason_after_return(), -ESHUTDOWN);
+}
+
+STORY(it_also_finds_one_that_met_the_next_holder)
+{
+	runs(AWAY);
+	lease_ends();
+	struct program next = runs(1);
+
+	stop(0);
+	ends(&next);
+	cr_assert_eq(reason_after_return(), -ESHUTDOWN);
+}
+
+STORY(it_finds_none_after_a_stop_for_the_next)
+{
+	runs(AWAY);
+	is_lost = is_for_away;
+	stop(STOP_NEXT);
+	lease_ends();
+	cr_assert_eq(reason_after_return(), 0);
 }
 
 /* ---- answers ---- */
