@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim.h"
 
+#include "shm/state/level.h"
+
 #include "lib/paxshm.h"
 #include "shm/gate/gate_read.h"
 
@@ -28,6 +30,9 @@ void permits_tick(struct sim *s)
 {
 	struct host *old = &s->host[s->plan.old_host];
 
+	for (unsigned id = 1; old->config.levels_planted && !reference_alive(s, old->id) && id <= s->n_hosts; id++)
+		if (s->host[id].agent)
+			s->level_before_old_host = MAX(s->level_before_old_host, agent_hello(s->host[id].agent).level);
 	if (!old->config.levels_planted || permits_host_is_old(s, old->id))
 		return;
 	trace(s, "host %u is upgraded", old->id);
@@ -36,13 +41,15 @@ void permits_tick(struct sim *s)
 		host_die(s, old, 5 * MS);
 }
 
-/* The leader need not know a host whose registration is still under way. */
+/* The leader need not know a host whose registration is still under way. A level that was in use before that
+ * stays in use, and the hosts that use it refuse the old one. */
 void permits_check_level(struct sim *s, const struct command *c, uint64_t slot)
 {
 	uint64_t registered = reference_alive(s, s->plan.old_host);
 
 	CHECK(s,
 	      !(c->flags & (COMMAND_LIMIT | COMMAND_DISMISS) || c->kind >= COMMAND_CONVERT) || !registered ||
+		      command_level(c) <= s->level_before_old_host ||
 		      !s->host[s->plan.old_host].config.levels_planted || slot <= registered + s->plan.limits.window,
 	      "slot %llu has a command that host %u cannot read", (ull)slot, s->plan.old_host);
 }

@@ -451,6 +451,7 @@ struct sim {
 	uint32_t n_keys, first_keys; /* the first ones are those that programs use */
 	uint32_t key_index[4 * SIM_KEYS];
 	struct reference reference;
+	uint8_t level_before_old_host; /* the highest in use while that host was not registered: permits.c */
 	struct era_log log[SIM_ERAS];
 	uint32_t era; /* the latest in which anything was chosen */
 	uint16_t last_leader;
