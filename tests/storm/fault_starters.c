@@ -170,8 +170,9 @@ void fault_return_after_stop(struct storm *s, struct blow *b)
 {
 	unsigned asked = fault_one_of(s, fault_all() & ~b->sick);
 
-	/* The stop of a program whose host is silent lasts until that host is down. */
-	if (b->victim != permanent_host(b->name) || fault_up_to(s, 1))
+	/* The stop of a program whose host is silent lasts until that host is down. That host finds such a stop in
+	 * the log, so the only such fault of a brief storm waits first. */
+	if (b->victim != permanent_host(b->name) || s->stops_missed == 1 || fault_up_to(s, 1))
 		fault_nap_ms(s->host_lease_ms + FAULT_ELECTION_MS);
 	bool is_stopped = permanent_stop(b->name, asked, 2 * s->host_lease_ms + FAULT_ELECTION_MS);
 
