@@ -122,7 +122,7 @@ struct host_lock {
 	uint8_t conversion;              /* DELEGATED: enum conversion */
 	uint16_t limit;    /* of the last ACQUIRE, and so of the permits of this host; 0: it was for a lock */
 	uint8_t releasing; /* a name, NONE: its RELEASE is under way, and its waiters ask anew when that is applied */
-	uint8_t spare;
+	uint8_t refills;   /* DELEGATED in PR: how often the range at `base` was doubled: locks/refill.c */
 	uint64_t hash;
 	uint64_t number; /* of the last command about this key */
 	/* DELEGATED; in EX, the terms of the gate say what it allows. Otherwise that of the newest permit; 0: none */
