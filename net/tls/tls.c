@@ -59,6 +59,8 @@ static BIO *new_bytes(struct tls_connection *s)
 /* Returns 0 or -errno, as tls_policy_apply() does. */
 static int set_up(struct tls_context *context)
 {
+	int rc;
+
 	context->bytes = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "paxshm");
 	if (!context->bytes || !BIO_meth_set_write(context->bytes, bytes_write) ||
 	    !BIO_meth_set_read(context->bytes, bytes_read) || !BIO_meth_set_ctrl(context->bytes, bytes_ctrl))
@@ -72,8 +74,9 @@ static int set_up(struct tls_context *context)
 			return -ENOSYS;
 	SSL_CTX_set_session_cache_mode(context->ssl, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_mode(context->ssl, SSL_MODE_RELEASE_BUFFERS); /* 33 KiB less, until the peer has proved its key */
+	rc = tls_policy_apply(context->ssl, &context->policy);
 	tls_handshake_set_up(context->ssl);
-	return tls_policy_apply(context->ssl, &context->policy);
+	return rc;
 }
 
 int tls_context_open(struct tls_context **ret, const struct tls_keys *keys, uint64_t cluster_id, uint16_t self,

@@ -2,8 +2,11 @@
 #include "net/tls/tls_policy.h"
 
 #include <errno.h>
+#include <openssl/err.h>
 
 #include "lib/base/base.h"
+
+/* ---- cipher suites ---- */
 
 enum tls_hash tls_policy_hash(const SSL_CIPHER *suite)
 {
@@ -61,6 +64,73 @@ static int read_suites(SSL_CTX *context, struct tls_policy *policy)
 	return policy->suites[0] ? 0 : -ENOTSUP;
 }
 
+/* ---- key exchange groups ---- */
+
+#define GROUPS_MAX 64
+
+struct groups {
+	int nids[GROUPS_MAX], n;
+};
+
+/* A server's certificate callback. It ends the handshake before any key is derived. */
+static int note_offered_groups(SSL *server, void *ret)
+{
+	struct groups *groups = ret;
+
+	if (SSL_get1_groups(server, NULL) <= GROUPS_MAX)
+		groups->n = (int)SSL_get1_groups(server, groups->nids);
+	return 0;
+}
+
+/* OpenSSL tells only which groups a peer offers. So a client of this context greets a server in memory. */
+static struct groups read_groups(SSL_CTX *context)
+{
+	SSL *client = SSL_new(context), *server = SSL_new(context);
+	struct groups groups = { 0 };
+	BIO *near, *far;
+
+	if (client && server && BIO_new_bio_pair(&near, 0, &far, 0)) {
+		SSL_set_bio(client, near, near);
+		SSL_set_bio(server, far, far);
+		SSL_set_cert_cb(server, note_offered_groups, &groups);
+		SSL_connect(client);
+		SSL_accept(server);
+	}
+	SSL_free(client);
+	SSL_free(server);
+	ERR_clear_error();
+	return groups;
+}
+
+/* Returns the place of the group that is to come first. A group without a NID may be a post-quantum one, and could
+ * not be set again. */
+static int cheaper_group(const struct groups *groups)
+{
+	int place = 0;
+
+	if (groups->nids[0] != NID_secp384r1 && groups->nids[0] != NID_secp521r1)
+		return 0;
+	for (int i = 1; i < groups->n; i++) {
+		if (groups->nids[i] & TLSEXT_nid_unknown)
+			return 0;
+		if (groups->nids[i] == NID_X25519 || (groups->nids[i] == NID_X9_62_prime256v1 && !place))
+			place = i;
+	}
+	return place;
+}
+
+static bool order_groups(SSL_CTX *context)
+{
+	struct groups groups = read_groups(context);
+	int place = cheaper_group(&groups), cheaper = groups.nids[place];
+
+	if (!place)
+		return true;
+	memmove(groups.nids + 1, groups.nids, (size_t)place * sizeof(*groups.nids));
+	groups.nids[0] = cheaper;
+	return SSL_CTX_set1_groups(context, groups.nids, groups.n);
+}
+
 int tls_policy_apply(SSL_CTX *context, struct tls_policy *ret)
 {
 	struct tls_policy policy = { 0 };
@@ -68,7 +138,7 @@ int tls_policy_apply(SSL_CTX *context, struct tls_policy *ret)
 
 	if (rc)
 		return rc;
-	if (!SSL_CTX_set_ciphersuites(context, policy.suites))
+	if (!SSL_CTX_set_ciphersuites(context, policy.suites) || (policy.first[TLS_SHA256] && !order_groups(context)))
 		return -ENOSYS;
 	/* The dialling host's order decides, because it knows the hash of its key. */
 	SSL_CTX_clear_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_ALLOW_NO_DHE_KEX);

@@ -79,6 +79,7 @@ links "$new" "Ciphersuites = $aes256" "$new" "Ciphersuites = $aes256:$aes128" # 
 links "$new" "Ciphersuites = $aes256:$aes128" "$new" "Ciphersuites = $aes256"
 links "$new" "Ciphersuites = $chacha" "$new" ''
 links "$new" 'Groups = P-384' "$new" 'Groups = X25519:P-384' # with a HelloRetryRequest
+links "$new" 'Groups = P-384' "$new" 'Groups = P-384:X25519' # the same, although both prefer one group
 links "$new" "$(printf 'Groups = P-384\nCiphersuites = %s' $aes256)" "$new" 'Groups = X25519:P-384'
 
 pair "$new" "Ciphersuites = $aes256" "$new" "Ciphersuites = $aes128"
