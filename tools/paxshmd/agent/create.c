@@ -84,8 +84,12 @@ static void take_over(struct agent *a)
 	table_recover(t, &a->undo);
 	if (t->agreed.applied_part == 0) /* between two slots; else apply_chosen() ends the one that was begun */
 		atom_store_seq_cst(&t->changing, (t->changing + 1) & ~1ull);
-	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++)
+	for (uint32_t slot = 1, found = 0; found < a->state.header->sessions_used; slot++) {
+		ASSERT(slot <= a->state.header->n_sessions);
+		found += a->state.sessions[slot].state != SESSION_FREE;
 		a->session_ends.ending += a->state.sessions[slot].state == SESSION_ENDING;
+		a->sessions.high = slot;
+	}
 	t->sessions = a->state.header->sessions_used; /* the previous agent may have died between the commit and this */
 	for (uint32_t h = 1; h < t->n_hosts; h++)
 		atom_store_release(&tables_host(t, h)->linked, 0);

@@ -35,6 +35,7 @@ struct sessions {
 	bool more_requests; /* a ring was left with requests in it */
 	/* the same, until there is room for a command or a host lock: the first such slot; 0: none */
 	uint32_t need_room;
+	uint32_t high;           /* all higher slots are free. Searches end here: reading a record gives it a page */
 	uint64_t look_at_all_ns; /* when to look into every ring, announced or not */
 	uint64_t *gone;          /* [slot / 64]: sessions whose processes died while a snapshot was being installed */
 };

@@ -62,7 +62,7 @@ static struct job_answer answer_here(const struct agent *a, const struct job_que
 	answer.pid = p.pid;
 	if (label_of(a, p.session, &answer.label) && is_process(a, p.session, &p))
 		return answer;
-	for (uint32_t slot = 1; slot <= a->state.header->n_sessions && (p.pid || !any); slot++) {
+	for (uint32_t slot = 1; slot <= a->sessions.high && (p.pid || !any); slot++) {
 		if (!label_of(a, slot, &answer.label))
 			continue;
 		if (is_process(a, slot, &p))

@@ -118,7 +118,7 @@ static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_
 {
 	if (receives(a, slot))
 		return slot;
-	for (uint32_t i = 1; i <= a->state.header->n_sessions; i++) {
+	for (uint32_t i = 1; i <= a->sessions.high; i++) {
 		const struct session_identity *is = &a->state.sessions[i].identity;
 
 		if (is->pid == pid && (!start || is->start == start) && receives(a, i))
@@ -134,7 +134,7 @@ static uint32_t session_of_program(const struct agent *a, uint32_t holder)
 	const struct session_record *sessions = a->state.sessions;
 	uint32_t oldest = 0;
 
-	for (uint32_t i = 1; holder && a->config.runs_under && i <= a->state.header->n_sessions; i++) {
+	for (uint32_t i = 1; holder && a->config.runs_under && i <= a->sessions.high; i++) {
 		bool candidate = receives(a, i) && sessions[i].opened > sessions[holder].opened &&
 				 (!oldest || sessions[i].opened < sessions[oldest].opened);
 
@@ -155,7 +155,7 @@ static uint32_t holder_of_name(const struct agent *a, const struct message_targe
 
 		return request ? a->state.requests[request].session : 0;
 	}
-	for (uint32_t i = 1; t->start && i <= a->state.header->n_sessions; i++)
+	for (uint32_t i = 1; t->start && i <= a->sessions.high; i++)
 		if (box_of(a, i) && a->state.sessions[i].identity.pid == t->pid &&
 		    a->state.sessions[i].identity.start == t->start)
 			return i;
@@ -311,7 +311,7 @@ void message_reply_failed(struct agent *a, uint64_t call, const struct message_r
 static void fail_calls(struct agent *a, bool (*lost)(const struct agent *, const struct message_place *, const void *),
 		       const void *context)
 {
-	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++) {
+	for (uint32_t slot = 1; slot <= a->sessions.high; slot++) {
 		struct mailbox *box = box_of(a, slot);
 
 		for (uint64_t used = box ? atom_load_acquire(&box->used) : 0; used; used &= used - 1) {
@@ -405,7 +405,7 @@ static void ring_all(struct agent *a, uint32_t slot)
 void message_take_over(struct agent *a)
 {
 	fail_calls(a, is_orphan, NULL);
-	for (uint32_t slot = 1; slot <= a->state.header->n_sessions; slot++)
+	for (uint32_t slot = 1; slot <= a->sessions.high; slot++)
 		if (box_of(a, slot))
 			ring_all(a, slot);
 }

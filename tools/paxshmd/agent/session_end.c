@@ -76,9 +76,8 @@ static unsigned clean_up(struct agent *a, uint32_t slot, unsigned room)
 void session_ends_tick(struct agent *a)
 {
 	struct session_ends *ends = &a->session_ends;
-	uint32_t n = a->state.header->n_sessions, looked = 0;
+	uint32_t n = MAX(a->sessions.high, 1u), looked = 0;
 
-	ASSERT(n > 0);
 	/* Continues behind the last session of the turn before, so that none keeps the others waiting. */
 	for (unsigned room = DROPPED_A_TURN; session_ends_due(a) && room && looked < n; looked++) {
 		uint32_t slot = 1 + (ends->from + looked) % n;

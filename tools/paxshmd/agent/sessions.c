@@ -333,6 +333,7 @@ void session_opened(struct agent *a, const struct agent_event *e)
 		return;
 	}
 	ASSERT(s->state == SESSION_FREE);
+	a->sessions.high = MAX(a->sessions.high, e->slot);
 	rings_format(e->rings, e->slot, a->state.header->incarnation);
 	undo_save(&a->undo, s, sizeof(*s));
 	CHANGE(a->state.header->sessions_opened, a->state.header->sessions_opened + 1);
@@ -417,5 +418,5 @@ uint32_t agent_free_slot(const struct agent *a)
 
 bool agent_has_session(const struct agent *a, uint32_t slot)
 {
-	return slot > 0 && slot <= a->state.header->n_sessions && a->state.sessions[slot].state != SESSION_FREE;
+	return slot > 0 && slot <= a->sessions.high && a->state.sessions[slot].state != SESSION_FREE;
 }
