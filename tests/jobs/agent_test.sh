@@ -90,6 +90,28 @@ END
 	[[ $(cat out) -ge 10 && $(cat out) -le 32 ]] || fail "$(cat out) MB"
 }
 
+# The records of all sessions take 2.7 MB. Each page that a start touches makes it slower.
+touches_only_the_sessions_in_use() {
+	program measure <<'END'
+job=$(cat "$work/n1.pid") && keeper=$(pgrep -x -P "$job" paxshmd) || exit
+paxctl lock "$work/a/first/session/has/ended/before/this/one/begins" true || exit
+find "/proc/$keeper/fd" -lname '/memfd:agent*' -exec stat -L -c %b {} + | awk '{ print int($1 / 2) }'
+END
+	status 0 "${job[@]}" -- on n1 ./measure
+	[[ $(cat out) -gt 0 && $(cat out) -lt 2000 ]] || fail "the agent state takes $(cat out) KiB"
+}
+
+names_a_node_that_cannot_encrypt() {
+	printf '%s\n' 'openssl_conf = a' '[a]' 'ssl_conf = b' '[b]' 'system_default = c' '[c]' \
+		'MaxProtocol = TLSv1.2' >openssl.cnf
+	program strict <<'END'
+[ "$1" != n4 ] || export OPENSSL_CONF=$PWD/openssl.cnf
+exec launcher "$@"
+END
+	status 125 "${job[@]}" --launcher './strict {host}' -- true
+	says 'n4: links between hosts cannot be encrypted: .*crypto policy'
+}
+
 # The idle locks of each node must give way to the next node.
 holds_all_its_locks_with_the_longest_keys() {
 	status 0 "${job[@]}" -- sh -c '
@@ -131,4 +153,5 @@ END
 }
 
 run_cases counts_warm_contended_and_shared_acquires stays_below_32_mb_with_all_locks_in_use \
+	touches_only_the_sessions_in_use names_a_node_that_cannot_encrypt \
 	holds_all_its_locks_with_the_longest_keys voters_outlast_the_programs_of_other_nodes a_node_ends_without_the_other_voters

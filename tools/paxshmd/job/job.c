@@ -27,6 +27,7 @@
 
 #define READY_POLL_MAX_MS 50
 #define NAMES_PER_NODE 2u /* the starter's and that of wind_down.h; there is room for as many names as locks */
+#define SLOW_START_NS (2 * NS_PER_S)
 #define STARTER_WAIT_NS (5 * NS_PER_S)
 
 struct job {
@@ -136,22 +137,26 @@ static int start_keeper(struct job *j, char *why)
 		config_add_host(c, 1, j->channel.node, HOST_VOTER, NULL, 0);
 	} else {
 		c->keys = s->keys;
-		rc = key_file_check_tls(why);
-		if (!rc)
-			rc = peer_fd = rendezvous(&j->channel, j->signal_fd, s, c, why);
+		rc = peer_fd = rendezvous(&j->channel, j->signal_fd, s, c, why);
 		if (rc < 0)
 			return rc;
 	}
 	return keeper_child_start(&j->keeper, c, true, peer_fd, why);
 }
 
+/* Setting OpenSSL up in this process, too, would be a fifth of a node's work. So only a slow start is examined. */
 static int await_ready(struct job *j, char *why)
 {
+	uint64_t examine_ns = j->config.keys.n ? sys_now_ns() + SLOW_START_NS : NEVER;
 	int rc = 0;
 
 	for (int ms = 1; !rc && !keeper_child_is_ready(&j->keeper); ms = MIN(ms + 1, READY_POLL_MAX_MS)) {
 		skip_input(j);
 		rc = is_cancelled(j) ? -ECANCELED : wait_ms(j, ms, why);
+		if (!rc && sys_now_ns() >= examine_ns) {
+			examine_ns = NEVER;
+			rc = key_file_check_tls(why);
+		}
 	}
 	return rc;
 }
