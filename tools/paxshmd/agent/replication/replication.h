@@ -11,6 +11,23 @@
 
 struct agent;
 
+struct effects;
+
+/* ---- held_frames.c: frames that nobody waits for stay in their link's queue ---- */
+
+#define HOLD_NS NS_PER_MS /* at most; paxshm(7) states it */
+
+struct held_frames {
+	uint64_t until_ns;  /* then all links are pushed; 0: no frame is held */
+	uint32_t pushes;    /* at the end of this step: a bit for each place in the list of voters; all bits: all links */
+	uint64_t unawaited; /* the last so many commands of this host are RELEASEs that no host waits for */
+	uint64_t urged_to;  /* leading: a host waits for all slots up to this one */
+	struct held_follower {
+		uint64_t owes, asked_ns; /* the first slot that was pushed to it and is not answered, and when; 0: none */
+		uint64_t shunned_until_ns;
+	} followers[PAXOS_VOTERS_MAX]; /* leading: [place in the list of voters] */
+};
+
 /* ---- consensus.c: steps Paxos ---- */
 
 struct consensus {
@@ -64,8 +81,6 @@ struct feed {
 	uint64_t paced_ns;
 	uint16_t cursor, left; /* the host that was served last; how many ids the round has still to visit */
 };
-
-struct effects;
 
 void feed_lead(struct agent *a, bool leads); /* after each step of Paxos */
 void feed_link(struct agent *a, uint16_t host, bool is_fed);
