@@ -64,6 +64,10 @@ static void apply_lock(struct tables *t, struct undo *u, const struct command *c
 	case COMMAND_CONVERT:
 		ret->outcome = lock_table_convert(t, u, c->host, c->key, c->key_len, &r, &ret->row);
 		break;
+	case COMMAND_REFILL:
+		ret->outcome = lock_table_refill(t, u, c->host, c->key, c->key_len, c->refill.delegation,
+						 c->refill.count, &ret->row);
+		break;
 	case COMMAND_CANCEL: ret->outcome = lock_table_cancel(t, u, c->host, c->key, c->key_len, &ret->row); break;
 	}
 }

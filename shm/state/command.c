@@ -21,7 +21,8 @@ static bool kind_of_names_alone(uint8_t kind)
 static bool kind_has_key(uint8_t kind)
 {
 	return kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL ||
-	       kind == COMMAND_CONVERT || command_is_about_value(kind) || kind_of_names_alone(kind);
+	       kind == COMMAND_CONVERT || kind == COMMAND_REFILL || command_is_about_value(kind) ||
+	       kind_of_names_alone(kind);
 }
 
 static uint8_t known_flags(const struct command *c)
@@ -100,6 +101,8 @@ static bool command_valid(const struct command *c)
 		       (c->release.next != 0) == (c->release.next_life != 0);
 	if (c->kind == COMMAND_CONVERT)
 		return c->release.used && c->release.used <= LOCK_RANGE;
+	if (c->kind == COMMAND_REFILL)
+		return c->refill.count >= LOCK_SHARED_RANGE && c->refill.count <= LOCK_RANGE;
 	if (command_is_about_value(c->kind))
 		return c->key_len <= VALUE_KEY_MAX && c->value.len <= VALUE_MAX;
 	if (c->kind == COMMAND_FOUND)
@@ -205,6 +208,10 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u64(w, c->release.delegation);
 		put_u32(w, c->release.used);
 		break;
+	case COMMAND_REFILL:
+		put_u64(w, c->refill.delegation);
+		put_u32(w, c->refill.count);
+		break;
 	case COMMAND_VALUE:
 	case COMMAND_ADD: value_encode(w, c); break;
 	case COMMAND_STOP: put_u64(w, c->stop); break;
@@ -272,6 +279,10 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.release.delegation = get_u64(r);
 		c.release.used = get_u32(r);
 		break;
+	case COMMAND_REFILL:
+		c.refill.delegation = get_u64(r);
+		c.refill.count = get_u32(r);
+		break;
 	case COMMAND_VALUE:
 	case COMMAND_ADD: value_decode(r, &c); break;
 	case COMMAND_STOP: c.stop = get_u64(r); break;
@@ -316,6 +327,7 @@ const char *command_name(uint8_t kind)
 		[COMMAND_ADD] = "add",
 		[COMMAND_EXPIRE_DEATHS] = "expire-deaths",
 		[COMMAND_EXPIRE_WAITERS] = "expire-waiters",
+		[COMMAND_REFILL] = "refill",
 	};
 
 	return kind_known(kind) ? names[kind] : "unknown";

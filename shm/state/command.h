@@ -34,9 +34,10 @@ enum command_kind {
 	COMMAND_CONVERT, /* delegation, used, key: the host shares the lock that it has exclusively */
 	COMMAND_VALUE,   /* delegation, bytes, key: writes the value beside a lock; no bytes erase it */
 	COMMAND_ADD,     /* delegation or 0, by, key: adds to a counter */
-	/* From here on: LEVEL_EXPIRY. Both are unnumbered, and `host` is the leader. */
+	/* From here on: LEVEL_EXPIRY. The first two are unnumbered, and `host` is the leader. */
 	COMMAND_EXPIRE_DEATHS,  /* keep: forgets some of the oldest deaths, but not the newest `keep` */
 	COMMAND_EXPIRE_WAITERS, /* row: removes ended incarnations from the queue of this row */
+	COMMAND_REFILL,         /* delegation, count, key: the host shares the lock, and gets more tokens */
 	COMMAND_END
 };
 
@@ -85,6 +86,10 @@ struct command {
 			int64_t by;
 			uint8_t len, bytes[VALUE_MAX];
 		} value;
+		struct {
+			uint64_t delegation;
+			uint32_t count; /* LOCK_SHARED_RANGE .. LOCK_RANGE */
+		} refill;
 		uint64_t stop; /* STOP: the delegation that is meant; 0: any */
 		struct voter_list voters;
 	};

@@ -339,6 +339,25 @@ enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t 
 	return LOCK_GRANTED;
 }
 
+enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				    uint64_t delegation, uint32_t count, uint32_t *ret_row)
+{
+	uint32_t before, row = table_find(t, key, len);
+	struct lock_value v = row ? table_value(t, row) : (struct lock_value){ 0 };
+	uint32_t holder = lock_queue_delegated(t, &v, host, delegation, &before);
+
+	*ret_row = row;
+	if (!holder || v.limit)
+		return LOCK_IGNORED;
+	struct table_wait w = *tables_wait(t, holder);
+
+	w.base = v.base;
+	v.base += MUTANT(REFILL_RESERVES_TOO_FEW) ? LOCK_SHARED_RANGE : count;
+	table_set(t, u, row, &v);
+	table_wait_set(t, u, holder, &w);
+	return LOCK_GRANTED;
+}
+
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				    uint32_t *ret_row)
 {

@@ -17,10 +17,11 @@
  *   - the permits of a semaphore have different numbers below its limit;
  *   - the head of a queue is granted as soon as lock_fits() says so. Later requests wait behind it even if they fit
  *     (until its host's clean-up, if that host has ended);
- *   - every token of a delegation lies in [base, base + LOCK_RANGE), in PR in [base, base + LOCK_SHARED_RANGE) (or
- *     below, after a direct hand-off whose sender was cleaned up: tools/paxshmd/agent/locks/direct_handoff.c). The next
- *     delegation of the key begins behind the tokens used, behind the whole range after PR. An entry that is removed
- *     raises the floor below which no new key gets tokens;
+ *   - every token of a delegation in EX lies in [base, base + LOCK_RANGE) (or below, after a direct hand-off whose
+ *     sender was cleaned up: tools/paxshmd/agent/locks/direct_handoff.c). A delegation in PR has a range of
+ *     LOCK_SHARED_RANGE tokens, and one more range for each refill. The next range of the key begins behind the tokens
+ *     used, behind the whole range after PR. An entry that is removed raises the floor below which no new key gets
+ *     tokens;
  *   - value.waiting is the length of the queue, value.holders that of the list of holders;
  *   - LOCK_DIED stays in the value until an exclusive holder has been told, that is, until it releases with a token
  *     used. Shared holders are told too; their own deaths are not reported.
@@ -76,6 +77,11 @@ enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t 
 enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				     const struct lock_release *release, uint32_t *ret_row);
 
+/* Reserves the key's next `count` tokens for a host that shares the lock, even if others wait: they will get later
+ * tokens. LOCK_GRANTED; or LOCK_IGNORED: the host does not have that delegation, or it is exclusive or a permit. */
+enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+				    uint64_t delegation, uint32_t count, uint32_t *ret_row);
+
 /* LOCK_FREED: the host waits no more, and others may have been granted the lock. LOCK_IGNORED: it did not wait
  * (never, or it was granted the lock meanwhile). */
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
@@ -100,7 +106,7 @@ enum lock_outcome lock_table_expire_waiters(struct tables *t, struct undo *u, ui
 struct lock_hold {
 	uint64_t delegation; /* named by its release */
 	uint64_t incarnation;
-	uint64_t base; /* its tokens: [base, base + range) */
+	uint64_t base; /* its tokens: [base, base + range). After a refill: the newest range, which may be longer */
 	uint32_t range;
 	uint16_t limit;
 	uint8_t mode;

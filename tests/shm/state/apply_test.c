@@ -537,7 +537,7 @@ static unsigned apply_with_deaths(struct state *victim, const struct command *c,
 Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 {
 	struct state copied, killed;
-	uint64_t random = 7, deaths = 0;
+	uint64_t random = 7, deaths = 0, refills = 0;
 	bool changed_kind[COMMAND_END] = { false };
 
 	state_release(&s);
@@ -552,6 +552,14 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 			c = (struct command){ .kind = COMMAND_EXPIRE_DEATHS, .host = 1, .names = i % 2, .keep = i % 3 };
 		if (i % 16 == 3 || i % 16 == 4)
 			c = (struct command){ .kind = COMMAND_EXPIRE_WAITERS, .host = 1, .names = i % 2, .row = i / 16 % 10 };
+		if (c.kind == COMMAND_RELEASE && !c.names && i % 8 == 2) {
+			uint64_t delegation = c.release.delegation;
+
+			c.kind = COMMAND_REFILL;
+			c.flags = 0;
+			c.refill.delegation = delegation;
+			c.refill.count = LOCK_SHARED_RANGE + i;
+		}
 		if (i % 100 == 50) { /* a leader begins; some of the ballots are older than its */
 			uint64_t ballot = i / 50 - i % 3;
 
@@ -560,7 +568,7 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 			state_leads(&killed, ballot);
 		}
 		before = snapshot_state_hash(s.tables);
-		state_apply(&s, &c);
+		refills += state_apply(&s, &c).outcome == LOCK_GRANTED && c.kind == COMMAND_REFILL;
 		hash = snapshot_state_hash(s.tables);
 		changed_kind[c.kind] |= hash != before;
 
@@ -582,6 +590,7 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 	for (uint8_t kind = COMMAND_FOUND; kind <= COMMAND_STOP; kind++)
 		cr_assert(changed_kind[kind], "%s never did anything", command_name(kind));
 	cr_assert(changed_kind[COMMAND_EXPIRE_DEATHS] && changed_kind[COMMAND_EXPIRE_WAITERS]);
+	cr_assert_gt(refills, 20);
 	cr_assert_gt(deaths, 20000);
 	state_release(&copied);
 	state_release(&killed);

@@ -50,6 +50,10 @@ static struct command a_command(uint8_t kind)
 		c.release.delegation = 0x3132333435363738;
 		c.release.used = LOCK_RANGE;
 		break;
+	case COMMAND_REFILL:
+		c.refill.delegation = 0x3132333435363738;
+		c.refill.count = LOCK_RANGE;
+		break;
 	case COMMAND_REPORT:
 		c.names = true;
 		c.report.row = (struct name_row){
@@ -379,6 +383,19 @@ Test(command, a_conversion_has_used_a_token_and_is_not_about_a_name)
 	refused_with(COMMAND_CONVERT, 0, COMMAND_CONVERT | COMMAND_NAMES, 1, "a name");
 }
 
+Test(command, a_refill_is_of_a_bounded_size_and_not_about_a_name)
+{
+	unsigned char bytes[COMMAND_BYTES_MAX];
+	struct command c = a_command(COMMAND_REFILL), back = { 0 };
+	struct reader r = reader_on(bytes, encode(bytes, &c));
+
+	cr_assert(command_decode(&r, &back));
+	cr_assert_eq(memcmp(&c, &back, sizeof(c)), 0);
+	refused_with(COMMAND_REFILL, AT_FIELDS + 8, LOCK_SHARED_RANGE - 1, 4, "too few tokens");
+	refused_with(COMMAND_REFILL, AT_FIELDS + 8, LOCK_RANGE + 1ull, 4, "too many tokens");
+	refused_with(COMMAND_REFILL, 0, COMMAND_REFILL | COMMAND_NAMES, 1, "a name");
+}
+
 Test(command, hosts_and_keys_reach_their_limits)
 {
 	unsigned char bytes[COMMAND_BYTES_MAX];
@@ -396,7 +413,7 @@ Test(command, hosts_and_keys_reach_their_limits)
 Test(command, a_host_numbers_what_it_wants_for_itself)
 {
 	for (uint8_t kind = 0; kind < UINT8_MAX; kind++)
-		cr_expect_eq(command_numbered(kind), kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind == COMMAND_REPORT || kind == COMMAND_STOP || (kind >= COMMAND_CONVERT && kind <= COMMAND_ADD),
+		cr_expect_eq(command_numbered(kind), kind == COMMAND_ACQUIRE || kind == COMMAND_RELEASE || kind == COMMAND_CANCEL || kind == COMMAND_REPORT || kind == COMMAND_STOP || (kind >= COMMAND_CONVERT && kind <= COMMAND_ADD) || kind == COMMAND_REFILL,
 			     "%s", command_name(kind));
 }
 

@@ -262,6 +262,49 @@ Test(lock_queue, tokens_of_owners_and_of_those_who_share_lie_above_each_other)
 	cr_assert_eq(hold(3, A).base, 11 + LOCK_SHARED_RANGE, "what was not used of a share is not given again");
 }
 
+static enum lock_outcome refill(uint16_t host, struct state_key key, uint64_t delegation)
+{
+	uint32_t row;
+	enum lock_outcome outcome =
+		lock_table_refill(s.tables, &s.undo, host, key.bytes, key.len, delegation, 4 * LOCK_SHARED_RANGE, &row);
+
+	state_commit(&s);
+	return outcome;
+}
+
+Test(lock_queue, a_refill_lies_behind_all_shares_and_before_a_waiting_writer)
+{
+	acquire(1, A, PR);
+	acquire(2, A, PR);
+	acquire(3, A, EX);
+	cr_assert_eq(refill(1, A, hold(1, A).delegation), LOCK_GRANTED);
+	cr_assert_eq(hold(1, A).base, 1 + 2 * LOCK_SHARED_RANGE);
+	cr_assert_eq(hold(2, A).base, 1 + LOCK_SHARED_RANGE);
+	release(1, A);
+	release(2, A);
+	cr_assert_eq(hold(3, A).base, 1 + 6 * LOCK_SHARED_RANGE);
+}
+
+Test(lock_queue, only_a_share_of_the_host_is_refilled)
+{
+	const struct lock_request permit = { .host = 1, .incarnation = life[1], .mode = PR, .limit = 2 };
+	struct state_key semaphore = state_key(2);
+	uint32_t row;
+
+	acquire(1, A, PR);
+	acquire(1, B, EX);
+	lock_table_acquire(s.tables, &s.undo, &permit, semaphore.bytes, semaphore.len, &row);
+	state_commit(&s);
+	uint64_t hash = snapshot_state_hash(s.tables);
+
+	cr_assert_eq(refill(2, A, hold(1, A).delegation), LOCK_IGNORED);
+	cr_assert_eq(refill(1, A, hold(1, B).delegation), LOCK_IGNORED);
+	cr_assert_eq(refill(1, B, hold(1, B).delegation), LOCK_IGNORED);
+	cr_assert_eq(refill(1, semaphore, hold(1, semaphore).delegation), LOCK_IGNORED);
+	cr_assert_eq(refill(1, state_key(3), hold(1, A).delegation), LOCK_IGNORED);
+	cr_assert_eq(snapshot_state_hash(s.tables), hash);
+}
+
 Test(lock_queue, who_waits_no_more_does_not_keep_others_from_sharing)
 {
 	acquire(1, A, PR);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/agent/internal.h"
+#include "tools/paxshmd/agent/locks/refill.h"
 #include "lib/base/mutant.h"
 #include "tools/paxshmd/probe.h"
 
@@ -11,6 +12,7 @@ static void own_command_refused(struct agent *a, uint64_t number)
 
 	command_stored(a, number, &issued);
 	commands_applied(a, number);
+	refill_command_refused(a, &issued);
 	cluster_command_refused(a, &issued);
 }
 
@@ -39,6 +41,10 @@ static void own_command_applied(struct agent *a, const struct command *c, const 
 	case COMMAND_STOP: name_command_applied(a, c, e->outcome); break;
 	default: break;
 	}
+	uint32_t lock = refill_command_applied(a, c);
+
+	if (lock)
+		settle_lock(a, lock);
 }
 
 static void granted(struct agent *a, bool names, const struct effects *e)

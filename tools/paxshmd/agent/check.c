@@ -75,7 +75,7 @@ static const char *check_host_lock(const struct agent *a, uint32_t i)
 	if (permits_remain(l) && check_permits(a, l))
 		return check_permits(a, l);
 	if (l->sharers && l->state == HOST_LOCK_DELEGATED &&
-	    (l->mode != LOCK_MODE_PR || l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE)))
+	    (l->mode != LOCK_MODE_PR || l->shared_tokens > (l->name ? LOCK_RANGE : LOCK_SHARED_RANGE << l->refills)))
 		return "a lock that is shared without a delegation";
 	if (l->conversion && (l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_PR))
 		return "a conversion without a delegation";

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * refill: a host that shares a lock gets further ranges of tokens while its readers hold it.
+ *
+ * The host asks for the next range when it passes the middle of the present one, so that readers need not wait for the
+ * cluster. Tokens that it does not use are lost to the era. So the ranges begin small and double, and only a delegation
+ * that has used many tokens can lose many.
+ *
+ * The host lock has the present range. The table has the first token of the newest one, and the next range is there when
+ * the two differ. Its size is known because the host asks for one range at a time. There is no other state, so a restart
+ * or a snapshot needs no repair.
+ */
+#include "tools/paxshmd/agent/locks/refill.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#include <errno.h>
+
+/* Half of the largest range lasts for about a second of the fastest readers. A restarted agent computes the size of a range
+ * that its predecessor asked for, so later releases must keep these sizes. */
+#define DOUBLINGS_MAX 10u
+
+_Static_assert(LOCK_SHARED_RANGE << DOUBLINGS_MAX <= LOCK_RANGE, "a REFILL may ask for the largest range");
+
+static uint8_t next_refills(const struct host_lock *l)
+{
+	return (uint8_t)MIN(l->refills + 1u, DOUBLINGS_MAX);
+}
+
+uint32_t refill_range(const struct agent *a, const struct host_lock *l)
+{
+	return MIN(LOCK_SHARED_RANGE << l->refills, a->config.range ? a->config.range : LOCK_RANGE);
+}
+
+bool refill_no_token_used(const struct host_lock *l)
+{
+	return !l->shared_tokens && (!l->refills || MUTANT(REFILL_PASSES_WRITER));
+}
+
+/* 0: the cluster has reserved no further range. */
+static uint64_t next_base(const struct agent *a, const struct host_lock *l)
+{
+	uint32_t row = host_lock_row(a, l);
+	struct lock_hold hold;
+
+	if (!row || !lock_table_hold(a->tables, row, a->config.self, &hold) || hold.delegation != l->delegation)
+		return 0;
+	return hold.base > l->base || MUTANT(REFILL_NOT_AWAITED) ? hold.base : 0;
+}
+
+/* ---- asking ---- */
+
+/* Any command about the key counts, because a REFILL may be ahead of it. */
+static bool is_command_under_way(const struct agent *a, const struct host_lock *l)
+{
+	return l->number >= a->state.header->first_number && !MUTANT(REFILL_ASKED_TWICE);
+}
+
+/* Until the level is in use the leader may refuse the command. The host then waits for a recheck. */
+static bool is_level_available(const struct agent *a, uint32_t i)
+{
+	return tables_level(a->tables) >= LEVEL_EXPIRY || MUTANT(REFILL_REFUSED_AGAIN) ||
+	       (level_known(a, LEVEL_EXPIRY) == KNOWN_YES && !a->recheck.queued[i]);
+}
+
+static bool issue(struct agent *a, struct host_lock *l)
+{
+	struct command c = {
+		.kind = COMMAND_REFILL,
+		.refill = { .delegation = l->delegation, .count = LOCK_SHARED_RANGE << next_refills(l) },
+	};
+
+	return host_lock_issue(a, l, &c);
+}
+
+/* Not while the delegation is about to end: the range would be lost. */
+static bool may_ask_ahead(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+
+	return !l->remote_since_ns && !l->release_unused && !is_command_under_way(a, l) && is_level_available(a, i) &&
+	       !next_base(a, l) && !tokens_exhausted(a, i);
+}
+
+/* ---- settling ---- */
+
+static void begin_next_range(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+	uint64_t base = next_base(a, l);
+
+	if (!base)
+		return;
+	CHANGE(l->base, base);
+	CHANGE(l->refills, next_refills(l));
+	CHANGE(l->shared_tokens, 0);
+}
+
+void refill_settle(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+
+	if (l->shared_tokens >= refill_range(a, l))
+		begin_next_range(a, i);
+	if (l->shared_tokens >= refill_range(a, l) / 2 && may_ask_ahead(a, i))
+		issue(a, l); /* without room it is tried again at the next use */
+}
+
+enum settled refill_await(struct agent *a, uint32_t i)
+{
+	struct host_lock *l = host_lock_of(a, i);
+
+	if (next_base(a, l))
+		return SETTLE_NEXT_TURN;
+	if (is_command_under_way(a, l))
+		return SETTLED;
+	if (tokens_exhausted(a, i)) {
+		requests_refuse(a, i, 0, -ERANGE, NULL);
+		return SETTLE_NEXT_TURN;
+	}
+	if (is_level_available(a, i))
+		return issue(a, l) ? SETTLED : SETTLE_WITH_ROOM;
+	recheck_later(a, i); /* holders may stay until after the last host is upgraded */
+	return SETTLE_RELEASE;
+}
+
+/* ---- the cluster's answers ---- */
+
+/* Readers may wait for this command, whatever its kind: see is_command_under_way(). None waits behind an ACQUIRE or a
+ * RELEASE, which come before the grant and after the delegation. */
+uint32_t refill_command_applied(struct agent *a, const struct command *c)
+{
+	if (c->names || c->kind == COMMAND_ACQUIRE || c->kind == COMMAND_RELEASE || MUTANT(REFILL_WAKES_NO_READER))
+		return 0;
+	uint32_t i = host_lock_find(a, false, c->key, c->key_len);
+	const struct host_lock *l = i ? host_lock_of(a, i) : NULL;
+
+	return l && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_PR ? i : 0;
+}
+
+void refill_command_refused(struct agent *a, const struct command *c)
+{
+	uint32_t i = c->kind == COMMAND_REFILL ? host_lock_find(a, false, c->key, c->key_len) : 0;
+
+	if (i)
+		recheck_later(a, i);
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* refill: the tokens of a lock that is delegated in PR. All calls work within the current group of changes. */
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_REFILL_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_REFILL_H
+
+#include "tools/paxshmd/agent/locks/locks.h"
+
+uint32_t refill_range(const struct agent *a, const struct host_lock *l); /* the size of the range at l->base */
+bool refill_no_token_used(const struct host_lock *l);                    /* of the whole delegation */
+
+/* Before readers are admitted: begins the next range if the present one is used up, and asks for one in time. */
+void refill_settle(struct agent *a, uint32_t lock);
+
+/* A reader is next, and the range is used up. SETTLE_RELEASE: this delegation can get no more tokens for now. */
+enum settled refill_await(struct agent *a, uint32_t lock);
+
+/* What became of a command of this host. */
+uint32_t refill_command_applied(struct agent *a, const struct command *c); /* the host lock to settle_lock(); 0: none */
+void refill_command_refused(struct agent *a, const struct command *c);
+
+#endif
