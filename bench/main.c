@@ -10,6 +10,8 @@
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
+#include "bench/harness/sync.h"
+#include "bench/peers/peers.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/base/program_start.h"
@@ -35,7 +37,11 @@ enum {
 	OPTION_BREAKDOWN,
 	OPTION_LOOP,
 	OPTION_LISTEN,
-	OPTION_TO
+	OPTION_TO,
+	OPTION_WORK,
+	OPTION_PLACEMENT,
+	OPTION_PEER,
+	OPTION_DELAY
 };
 
 static const struct bench_case *const cases[] = {
@@ -60,6 +66,11 @@ static const struct argp_option options[] = {
 	{ "breakdown", OPTION_BREAKDOWN, NULL, 0, "In quorum, also show the mean time of each step", 1 },
 	{ "to", OPTION_TO, "HOST:PORT", 0, "In link, measure to another host, on which paxbench --listen runs", 1 },
 	{ "listen", OPTION_LISTEN, "PORT", 0, "Only answer link on another host, until stopped", 1 },
+	{ "work", OPTION_WORK, "NAME,...", 0, "In peers, measure only these works, such as cold or ranks", 1 },
+	{ "placement", OPTION_PLACEMENT, "NAME,...", 0, "In peers, use only these placements: free, one-core, wire",
+	  1 },
+	{ "peer", OPTION_PEER, "NAME,...", 0, "In peers, measure only these, such as observers or redis", 1 },
+	{ "delay", OPTION_DELAY, "US", 0, "In peers, the delay of the wire in microseconds, each way (default 50)", 1 },
 	{ "json", OPTION_JSON, NULL, 0, "Print one JSON object per row", 2 },
 	{ "csv", OPTION_CSV, NULL, 0, "Print comma-separated values", 2 },
 	{ "plot", OPTION_PLOT, "DIR", 0, "Draw latency curves and ratios as SVG into DIR, with gnuplot", 2 },
@@ -92,12 +103,45 @@ static double parse_number(const struct argp_state *state, const char *text, dou
 	return n;
 }
 
+/* The bit of this name. */
+static unsigned parse_name(const struct argp_state *state, const char *text, size_t length,
+			   const char *(*name_of)(unsigned i))
+{
+	char known[160] = "";
+
+	for (unsigned i = 0; name_of(i); i++) {
+		if (strlen(name_of(i)) == length && strncmp(name_of(i), text, length) == 0)
+			return 1u << i;
+		snprintf(known + strlen(known), sizeof(known) - strlen(known), "%s%s", i ? ", " : "", name_of(i));
+	}
+	usage_error(state, "\"%.*s\" is none of: %s", (int)length, text, known);
+	return 0;
+}
+
+/* Sets bit i of *set if name_of(i) is in the list. */
+static void parse_names(const struct argp_state *state, const char *list, const char *(*name_of)(unsigned i),
+			unsigned *set)
+{
+	do {
+		size_t length = strcspn(list, ",");
+
+		*set |= parse_name(state, list, length, name_of);
+		list += length;
+	} while (*list++);
+}
+
 static void choose_one(struct options *w, const struct bench_case *c)
 {
 	for (unsigned i = 0; i < w->n_chosen; i++)
 		if (w->chosen[i] == c)
 			return;
-	w->chosen[w->n_chosen++] = c;
+	unsigned at = w->n_chosen++;
+
+	if (at > 0 && w->chosen[at - 1]->last) {
+		w->chosen[at] = w->chosen[at - 1];
+		at--;
+	}
+	w->chosen[at] = c;
 }
 
 static void choose(struct options *w, const char *name)
@@ -135,6 +179,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_PROCESSES: w->bench.processes = (unsigned)parse_number(state, arg, 1, WORKERS_MAX); return 0;
 	case OPTION_KEYS: w->bench.keys = (unsigned)parse_number(state, arg, 1, 1000000); return 0;
 	case OPTION_OBSERVERS: w->bench.observers = (unsigned)parse_number(state, arg, 1, BENCH_OBSERVERS); return 0;
+	case OPTION_WORK: parse_names(state, arg, peers_work_name, &w->bench.chosen.works); return 0;
+	case OPTION_PLACEMENT: parse_names(state, arg, peers_placement_name, &w->bench.chosen.placements); return 0;
+	case OPTION_PEER: parse_names(state, arg, peers_peer_name, &w->bench.chosen.peers); return 0;
+	case OPTION_DELAY: w->bench.delay_ns = (uint64_t)(parse_number(state, arg, 0, 5000) * NS_PER_US); return 0;
 	case OPTION_TO: w->bench.link_to = arg; return 0;
 	case OPTION_LISTEN: w->listen = arg; return 0;
 	case OPTION_BREAKDOWN: w->bench.breakdown = true; return 0;
@@ -286,6 +334,7 @@ int main(int argc, char **argv)
 					.processes = 16,
 					.keys = 250000,
 					.observers = BENCH_OBSERVERS,
+					.delay_ns = 50 * NS_PER_US,
 					.report.out = stdout,
 					.cluster.hold = -1 } };
 	struct bench *b = &w.bench;

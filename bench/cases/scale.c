@@ -98,7 +98,7 @@ static bool take_sample(struct side *s, const pid_t *voters, struct sample *ret)
 	}
 	*ret = (struct sample){ .leader = voters[st.leader_id - 1], .ballot = st.ballot };
 	ret->cpu_ns = process_cpu_ns(ret->leader);
-	int rc = tcp_sent_by(ret->leader, &ret->sent);
+	int rc = tcp_sent_by(&ret->leader, 1, &ret->sent);
 	if (rc < 0) {
 		snprintf(why, sizeof(why), "the kernel does not tell what the leader sends: %s", strerror(-rc));
 		series_fail(s->acquires, why);

@@ -26,6 +26,10 @@ struct bench {
 	const char *link_to; /* link: HOST:PORT of the far end; NULL: on this machine */
 	const char *save;    /* the folder of --save, for a case that writes files of its own; NULL: none */
 	const char *plot;    /* the same for --plot */
+	uint64_t delay_ns;   /* peers: of the wire, each way */
+	struct {
+		unsigned works, placements, peers; /* bit i: the i-th was named; 0: none was */
+	} chosen;
 };
 
 struct bench_case {
@@ -36,6 +40,7 @@ struct bench_case {
 	bool bare;  /* it uses no agents */
 	bool needs; /* it calls one of the bench_need functions itself; the others get agents with default settings */
 	bool apart; /* "all" leaves it out, and it starts its agents also without --cluster */
+	bool last;  /* it leaves the machine's network, so it runs after the others */
 	/* 0, also when rows have errors; -errno: the run cannot go on (no agents), which was said. */
 	int (*run)(struct bench *b);
 };

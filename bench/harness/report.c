@@ -85,7 +85,8 @@ static struct row row_named(const char *bench, const char *metric, const char *u
 			   .limit = NAN,
 			   .limit_p99 = NAN,
 			   .ratio = NAN,
-			   .ratio_p99 = NAN };
+			   .ratio_p99 = NAN,
+			   .spread = NAN };
 
 	snprintf(row.bench, sizeof(row.bench), "%s", bench);
 	snprintf(row.metric, sizeof(row.metric), "%s", metric);
@@ -98,6 +99,18 @@ static void row_errors(struct row *row, const struct series *s)
 	if (s->errors && !row->errors)
 		memcpy(row->why, s->why, sizeof(row->why));
 	row->errors += s->errors;
+}
+
+static void row_ratio(struct row *row, const double of_round[ROUNDS])
+{
+	double least = NAN, greatest = NAN;
+
+	for (unsigned r = 0; r < ROUNDS; r++) {
+		least = fmin(least, of_round[r]);
+		greatest = fmax(greatest, of_round[r]);
+	}
+	row->ratio = median(of_round, ROUNDS);
+	row->spread = (greatest - least) / row->ratio;
 }
 
 static void row_beside(struct row *row, const struct series *s, const struct beside *b, double scale)
@@ -113,14 +126,14 @@ static void row_beside(struct row *row, const struct series *s, const struct bes
 	snprintf(row->limit_name, sizeof(row->limit_name), "%s", b->name);
 	row->limit = median(limit, ROUNDS);
 	row->limit_p99 = median(limit_p99, ROUNDS);
-	row->ratio = median(ratio, ROUNDS);
+	row_ratio(row, ratio);
 	row->ratio_p99 = median(ratio_p99, ROUNDS);
 	for (unsigned i = 0; i < BESIDE_PARTS && b->part[i]; i++)
 		row_errors(row, b->part[i]);
 }
 
-void report_latency(struct report *r, const char *bench, const char *metric, const char *unit, const struct series *s,
-		    const struct beside *beside)
+struct row row_latency(const char *bench, const char *metric, const char *unit, const struct series *s,
+		       const struct beside *beside)
 {
 	struct row row = row_named(bench, metric, unit);
 	double scale = ps_in(unit);
@@ -138,11 +151,10 @@ void report_latency(struct report *r, const char *bench, const char *metric, con
 	row_errors(&row, s);
 	if (beside && beside->part[0])
 		row_beside(&row, s, beside, scale);
-	report_add(r, &row);
+	return row;
 }
 
-void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s,
-		 const struct beside *b)
+struct row row_rate(const char *bench, const char *metric, const struct series *s, const struct beside *b)
 {
 	struct row row = row_named(bench, metric, "1/s");
 	double rate[ROUNDS], limit[ROUNDS], ratio[ROUNDS];
@@ -160,9 +172,25 @@ void report_rate(struct report *r, const char *bench, const char *metric, const 
 	if (b && b->part[0]) {
 		snprintf(row.limit_name, sizeof(row.limit_name), "%s", b->name);
 		row.limit = median(limit, ROUNDS);
-		row.ratio = median(ratio, ROUNDS);
+		row_ratio(&row, ratio);
 		row_errors(&row, b->part[0]);
 	}
+	return row;
+}
+
+void report_latency(struct report *r, const char *bench, const char *metric, const char *unit, const struct series *s,
+		    const struct beside *beside)
+{
+	struct row row = row_latency(bench, metric, unit, s, beside);
+
+	report_add(r, &row);
+}
+
+void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s,
+		 const struct beside *beside)
+{
+	struct row row = row_rate(bench, metric, s, beside);
+
 	report_add(r, &row);
 }
 
@@ -330,6 +358,7 @@ static void tell_json(const struct row *row, FILE *out)
 	json_number(out, "limit", row->limit);
 	json_number(out, "ratio", row->ratio);
 	json_number(out, "ratio_p99", row->ratio_p99);
+	json_number(out, "spread", row->spread);
 	if (row->errors) {
 		fprintf(out, ",\"errors\":%" PRIu64, row->errors);
 		json_member(out, "error", row->why);
@@ -410,8 +439,13 @@ void report_tell_header(const struct report_header *h, enum report_form form, FI
 	const struct {
 		const char *name, *value;
 	} lines[] = {
-		{ "machine", h->machine }, { "kernel", h->kernel }, { "clock", h->clock }, { "pinning", h->pinning },
-		{ "loop", h->loop },       { "agents", h->agents }, { "keys", KEYS_TEXT },
+		{ "machine", h->machine },
+		{ "kernel", h->kernel },
+		{ "clock", h->clock },
+		{ "pinning", h->pinning },
+		{ "loop", h->loop },
+		{ "agents", h->agents },
+		{ "keys", h->keys[0] ? h->keys : KEYS_TEXT },
 	};
 
 	if (form == REPORT_JSON) {

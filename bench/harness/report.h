@@ -17,15 +17,16 @@
 
 #include "bench/harness/series.h"
 
-#define ROWS_MAX 256u
+#define ROWS_MAX 512u
 #define BESIDE_PARTS 3u
 
 struct row {
-	char bench[24], metric[40], unit[12];
+	char bench[32], metric[40], unit[12];
 	double p50, p90, p99, p999, max;
 	uint64_t n;
 	char limit_name[48]; /* "": there is none */
 	double limit, limit_p99, ratio, ratio_p99;
+	double spread; /* of the rounds' ratios: the greatest less the least, divided by `ratio` */
 	uint64_t errors;
 	char why[WORKER_WHY];   /* the first of them */
 	struct histogram *seen; /* all rounds, for curves; the report's own; may be NULL */
@@ -42,6 +43,7 @@ enum report_form { REPORT_TABLE, REPORT_JSON, REPORT_CSV, REPORT_MARKDOWN };
 
 struct report_header {
 	char machine[224], kernel[96], clock[48], pinning[48], loop[96], agents[96], version[16];
+	char keys[48]; /* "": KEYS_TEXT */
 };
 
 struct report {
@@ -50,7 +52,7 @@ struct report {
 	bool lost; /* what was told did not all get out */
 	struct report_header header;
 	bool told_header;
-	char last_bench[24];
+	char last_bench[32];
 	struct row rows[ROWS_MAX];
 	unsigned n;
 	uint64_t errors;
@@ -74,6 +76,10 @@ void report_latency(struct report *r, const char *bench, const char *metric, con
 /* How many a second: p50 the median round, max the best; here a greater ratio is the better one. */
 void report_rate(struct report *r, const char *bench, const char *metric, const struct series *s,
 		 const struct beside *beside);
+/* The same two rows, for a later report_add(). */
+struct row row_latency(const char *bench, const char *metric, const char *unit, const struct series *s,
+		       const struct beside *beside);
+struct row row_rate(const char *bench, const char *metric, const struct series *s, const struct beside *beside);
 /* One number, under p50. limit: NAN, none. */
 void report_value(struct report *r, const char *bench, const char *metric, const char *unit, double value, uint64_t n,
 		  const char *limit_name, double limit);

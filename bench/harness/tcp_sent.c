@@ -104,12 +104,14 @@ static int read_answer(int fd, const struct inodes *own, struct tcp_sent *sum)
 	}
 }
 
-int tcp_sent_by(pid_t pid, struct tcp_sent *ret)
+int tcp_sent_by(const pid_t *pids, unsigned n, struct tcp_sent *ret)
 {
 	struct tcp_sent sum = { 0 };
 	struct inodes own = { .n = 0 };
-	int rc = process_each_file(pid, add_if_socket, &own), fd;
+	int rc = 0, fd;
 
+	for (unsigned i = 0; i < n && rc == 0; i++)
+		rc = process_each_file(pids[i], add_if_socket, &own);
 	if (rc < 0)
 		return rc;
 	fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tcp_sent: what another process of this user has sent by TCP over IPv4, as the kernel has counted it (sock_diag(7)).
+ * tcp_sent: what processes of this user have sent by TCP over IPv4, as the kernel has counted it (sock_diag(7)).
  *
- * Used by: scale.
+ * Used by: scale, the cells of peers.
  */
 #ifndef PAXSHM_BENCH_HARNESS_TCP_SENT_H
 #define PAXSHM_BENCH_HARNESS_TCP_SENT_H
@@ -18,6 +18,6 @@ struct tcp_sent {
 };
 
 /* 0; -ENOTSUP: the kernel does not count that (before Linux 4.19); another -errno. */
-int tcp_sent_by(pid_t pid, struct tcp_sent *ret);
+int tcp_sent_by(const pid_t *pids, unsigned n, struct tcp_sent *ret);
 
 #endif

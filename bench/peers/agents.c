@@ -11,7 +11,7 @@
 #include "bench/peers/server.h"
 #include "lib/base/base.h"
 
-#define CLAIMS 16384u /* the default of the setting */
+#define LOCKS 65536u /* the default of the setting */
 #define ROLE_OBSERVER 2u
 
 struct agents {
@@ -24,23 +24,23 @@ static struct agents voters = { .cluster.hold = -1 }, observers = { .cluster.hol
 
 /* ---- in paxbench ---- */
 
-static bool choose_hosts(struct agents *a)
+static bool choose_hosts(struct agents *a, struct peer_status *status)
 {
 	int leader = member_host(&a->cluster, PART_LEADER);
 	struct paxshm_status st;
-	unsigned n = 0;
+	unsigned n = 0, followers = 0;
 
-	for (int i = 0; leader >= 0 && i < (int)a->cluster.n && n < PEER_HOSTS; i++) {
-		if (i == leader || !member_status(a->cluster.socket[i], &st))
-			continue;
-		if (a->observers && st.role != ROLE_OBSERVER)
-			continue;
-		server_pin((pid_t)st.agent_pid, peer_core(n));
-		a->host[n++] = i;
+	for (int i = 0; leader >= 0 && i < (int)a->cluster.n && member_status(a->cluster.socket[i], &st); i++) {
+		bool follows = i != leader && st.role != ROLE_OBSERVER;
+		int core = i == leader ? 0 : peer_core(follows ? followers++ : n);
+
+		peer_add_server(status, (pid_t)st.agent_pid, core);
+		if (i != leader && follows == !a->observers && n < PEER_HOSTS)
+			a->host[n++] = i;
 	}
 	if (!a->observers && n == PEER_HOSTS - 1)
 		a->host[n++] = leader;
-	return n == PEER_HOSTS;
+	return n == PEER_HOSTS && status->servers == a->cluster.n;
 }
 
 static void start(struct agents *a, const struct bench *b, struct peer_status *status)
@@ -49,12 +49,12 @@ static void start(struct agents *a, const struct bench *b, struct peer_status *s
 
 	/* A host that released its idle locks by the clock would do that work in another peer's turn. And the
 	 * agents get no higher priority than the other servers have. */
-	snprintf(settings, sizeof(settings), "keep_ms=86400000 priority=normal%s%s", b->loop ? " loop=" : "",
-		 b->loop ? b->loop : "");
+	snprintf(settings, sizeof(settings), "locks=%u keep_ms=86400000 priority=normal%s%s", LOCKS,
+		 b->loop ? " loop=" : "", b->loop ? b->loop : "");
 	snprintf(status->version, sizeof(status->version), "%s", paxshm_version());
 	if (bench_cluster_start(&a->cluster, PEER_HOSTS, a->observers, settings, true) < 0)
 		peer_unavailable(status, PEER_FAILED, "paxcluster did not start the agents");
-	else if (!choose_hosts(a))
+	else if (!choose_hosts(a, status))
 		peer_unavailable(status, PEER_FAILED, "the agents have no leader, or one of them does not answer");
 }
 
@@ -80,40 +80,68 @@ static void stop_observers(void)
 
 /* ---- in a worker ---- */
 
-/* The hot key has one handle for good, which member_lock() returns. A fresh key gets its handle in acquire(). */
-static bool open_at(const struct agents *a, struct worker *w, enum work work)
+/* A key of the pattern has one handle for good. A fresh key gets its handle in acquire(). */
+static bool open_at(const struct agents *a, struct worker *w, const struct program *p)
 {
-	int host = a->host[w->index % PEER_HOSTS];
+	unsigned keys = p->pattern->keys;
 
-	if (work != WORK_HOT)
-		return member_open_at(w, &a->cluster, host, PART_ANY, PEER_BATCH);
-	member_open_lock(w, &a->cluster, host, PART_ANY, PEER_HOT_KEY);
-	return member_lock(w);
+	if (!member_open_at(w, &a->cluster, a->host[p->host], PART_ANY, MAX(keys, PEER_BATCH)))
+		return false;
+	struct member *m = w->own;
+
+	while (m->n_locks < keys && member_ref(w, m->home, p->locks[m->n_locks].key, &m->lock[m->n_locks]) == 0)
+		m->n_locks++;
+	return m->n_locks == keys;
 }
 
-static bool open_voter(struct worker *w, enum work work)
+static bool open_voter(struct worker *w, const struct program *p)
 {
-	return open_at(&voters, w, work);
+	return open_at(&voters, w, p);
 }
 
-static bool open_observer(struct worker *w, enum work work)
+static bool open_observer(struct worker *w, const struct program *p)
 {
-	return open_at(&observers, w, work);
+	return open_at(&observers, w, p);
 }
 
-static bool acquire(struct worker *w, const char *key)
+static struct paxshm_acquire options_for(const struct lock *lock)
+{
+	struct paxshm_acquire how = member_options();
+
+	how.mode = lock->shared ? PAXSHM_PR : PAXSHM_EX;
+	return how;
+}
+
+static bool acquire(struct worker *w, const struct lock *lock)
+{
+	struct paxshm_acquire how = options_for(lock);
+	struct member *m = w->own;
+
+	return (m->n_locks || member_ref(w, m->home, lock->key, m->lock) == 0) &&
+	       member_acquire_as(w, m->lock[lock->number], &how);
+}
+
+static bool release(struct worker *w, const struct lock *lock)
 {
 	struct member *m = w->own;
 
-	return (member_lock(w) || member_ref(w, m->home, key, m->lock) == 0) && member_acquire(w, m->lock[0]);
+	return member_release(w, m->lock[lock->number]) && (m->n_locks || paxshm_lock_unref(m->lock[0]) == 0);
 }
 
-static bool release(struct worker *w, const char *key)
+static bool repeat(struct worker *w, const struct lock *lock)
 {
-	struct member *m = w->own;
+	struct paxshm_acquire how = options_for(lock);
+	paxshm_lock_handle *handle = member_lock(w);
+	int rc = 0;
 
-	(void)key;
-	return member_release(w, m->lock[0]) && (member_lock(w) || paxshm_lock_unref(m->lock[0]) == 0);
+	for (unsigned i = 0; i < PROGRAM_REPEATS && rc == 0; i++) {
+		rc = paxshm_lock_acquire(handle, &how, NULL);
+		if (rc == 0)
+			rc = paxshm_lock_release(handle);
+	}
+	if (rc < 0)
+		worker_fail(w, "acquire or release: %s", paxshm_strerror(rc));
+	return rc == 0;
 }
 
 /* The deadline of the acquires ends this wait, with PAXSHM_EVENT_REFUSED. */
@@ -172,15 +200,16 @@ static bool pairs(struct worker *w, const struct peer_batch *batch)
 
 static bool zero(struct worker *w)
 {
+	static const struct lock counter = { .key = PEER_COUNTER_KEY };
 	struct member *m = w->own;
 
-	if (!acquire(w, PEER_COUNTER_KEY))
+	if (!acquire(w, &counter))
 		return false;
 	int rc = paxshm_lock_set_value(m->lock[0], "0", 1);
 
 	if (rc < 0)
 		worker_fail(w, "set value: %s", paxshm_strerror(rc));
-	return release(w, PEER_COUNTER_KEY) && rc == 0;
+	return release(w, &counter) && rc == 0;
 }
 
 static bool draw(struct worker *w, int64_t *ret_number)
@@ -195,14 +224,19 @@ static bool draw(struct worker *w, int64_t *ret_number)
 }
 
 #define PAXSHM_PEER \
-	.replicates = true, .encrypts = true, .after_death = "freed at once", .keeps = CLAIMS, .acquire = acquire, \
-	.release = release, .pairs = pairs, .after_turn = member_look, .close = member_end, .zero = zero, .draw = draw
+	.replicates = true, .encrypts = true, .after_death = "freed at once", .keeps = LOCKS / KEY_LOCKS, \
+	.calls = { acquire, release, repeat }, .pairs = pairs, .after_turn = member_look, .close = member_end, \
+	.zero = zero, .draw = draw
 
-const struct peer peer_voters = {
-	.name = "paxshm, voters", .start = start_voters, .stop = stop_voters, .open = open_voter, PAXSHM_PEER
-};
+const struct peer peer_voters = { .id = "voters",
+				  .name = "paxshm, voters",
+				  .start = start_voters,
+				  .stop = stop_voters,
+				  .open = open_voter,
+				  PAXSHM_PEER };
 
-const struct peer peer_observers = { .name = "paxshm, observers",
+const struct peer peer_observers = { .id = "observers",
+				     .name = "paxshm, observers",
 				     .start = start_observers,
 				     .stop = stop_observers,
 				     .open = open_observer,

@@ -3,95 +3,59 @@
 
 #include <string.h>
 
-#include "bench/peers/exclusion.h"
+#include "bench/harness/tcp_sent.h"
+#include "bench/peers/death.h"
+#include "bench/peers/placement.h"
 
+#define REST_NS (5 * NS_PER_MS) /* after a turn: releases and replication that are under way must not hit the next */
 #define PREPARE_TURN_NS (20 * NS_PER_MS)
 #define PREPARE_TIMEOUT_NS (60 * NS_PER_S)
-#define CHECK_HOLDERS 8u /* the check sees the lock change hands so often */
-#define KEY_PREFIX 14u   /* of a key's file name; the rest is a counter */
+#define CHECK_HOLDERS 16u               /* the check sees the lock change hands so often */
+#define CHECK_HOLD_NS (500 * NS_PER_US) /* its holders sleep, so a lock that excludes nobody fails at once */
 
 /* ---- in a worker ---- */
 
-static char last_key[PEER_KEY + 1] = KEY_FOLDER;
-
-/* Counts in place, because formatting a key costs a tenth of a pipelined pair. */
-static const char *fresh_key(void)
-{
-	for (char *digit = last_key + PEER_KEY - 1; ++*digit > '9'; digit--)
-		*digit = '0';
-	return last_key;
-}
+static struct program program;
 
 static void program_begin(struct worker *w, const void *with)
 {
 	const struct cell *c = with;
-	char *file = last_key + PEER_KEY - PEER_FILE;
 
-	memset(file, '0', PEER_FILE);
-	snprintf(file, KEY_PREFIX + 1, "%06x%08x", (unsigned)getpid() & 0xffffffu, (uint32_t)now_ns());
-	file[KEY_PREFIX] = '0';
-	if (crew_pins)
-		worker_pin(0, peer_core(w->index));
-	c->peer->open(w, c->work);
+	program.pattern = c->pattern;
+	program.sections = worker_shared(w);
+	program.host = w->index % PEER_HOSTS;
+	placement_put(getpid(), peer_core(program.host));
+	peer_open(c->peer, w, &program);
 }
 
-static bool fresh_pair(struct worker *w, const struct peer *peer)
-{
-	const char *key = fresh_key();
-	uint64_t start = now_ns();
-
-	if (!peer->acquire(w, key))
-		return false;
-	worker_saw(w, start, now_ns());
-	return peer->release(w, key);
-}
-
-static bool fresh_batch(struct worker *w, const struct peer *peer)
+static enum step fresh_batch(struct worker *w, const struct peer *peer)
 {
 	struct peer_batch batch;
 
 	for (unsigned i = 0; i < PEER_BATCH; i++)
-		memcpy(batch.key[i], fresh_key(), sizeof(batch.key[i]));
+		memcpy(batch.key[i], program_choose(&program)->key, sizeof(batch.key[i]));
 	if (!peer->pairs(w, &batch))
-		return false;
+		return STEP_FAILED;
 	w->done += PEER_BATCH;
-	return true;
-}
-
-/* Only a change of holder counts. Otherwise a lock would gain from starving the other programs. */
-static bool hot_pair(struct worker *w, const struct cell *c)
-{
-	if (!c->peer->acquire(w, PEER_HOT_KEY))
-		return false;
-	enum visit visit = exclusion_visit(worker_shared(w), w->index, c->checking);
-
-	w->done += visit == VISIT_NEW_HOLDER;
-	if (visit == VISIT_OVERLAP)
-		worker_fail(w, EXCLUSION_BROKEN);
-	return c->peer->release(w, PEER_HOT_KEY) && visit != VISIT_OVERLAP;
+	return STEP_DONE;
 }
 
 static void program_turn(struct worker *w, const void *with)
 {
 	const struct cell *c = with;
-	bool ok;
+	enum step step;
 
 	/* At least once: on a busy machine a short turn can be over before this process runs. */
 	do
-		ok = c->work == WORK_HOT      ? hot_pair(w, c)
-		     : c->work == WORK_FLIGHT ? fresh_batch(w, c->peer)
-					      : fresh_pair(w, c->peer);
-	while (ok && worker_goes_on(w));
+		step = c->pattern->figure == FIGURE_BATCHES ? fresh_batch(w, c->peer) : program_step(&program, w);
+	while (step == STEP_DONE && worker_goes_on(w));
+	if (step == STEP_OVERLAP)
+		worker_fail(w, EXCLUSION_BROKEN);
 	if (c->peer->after_turn)
 		c->peer->after_turn(w);
 }
 
 /* ---- in paxbench ---- */
-
-bool peer_does(const struct peer *peer, enum work work)
-{
-	return work == WORK_FLIGHT ? peer->pairs != NULL : work == WORK_HOT || !peer->only_hot;
-}
 
 void cell_begin(struct cell *c)
 {
@@ -101,20 +65,65 @@ void cell_begin(struct cell *c)
 				  .turn = program_turn,
 				  .end = c->peer->close,
 				  .with = c,
-				  .shared_bytes = sizeof(struct exclusion) };
+				  .shared_bytes = c->pattern->keys * sizeof(struct exclusion) };
 
-	c->series = series_new(c->peer->begin ? NULL : &plan);
-	if (c->peer->begin)
+	if (c->pattern->figure == FIGURE_DEATH) {
+		c->series = death_series(c);
+	} else if (c->peer->begin) {
+		c->series = series_new(NULL);
 		c->peer->begin(c);
+	} else {
+		c->series = series_new(&plan);
+		c->pids = c->programs;
+		memcpy(c->pid, c->series->crew.pids, c->pids * sizeof(c->pid[0]));
+	}
+}
+
+static bool read_frames(const struct cell *c, struct tcp_sent *ret)
+{
+	pid_t all[ARRAY_LEN(c->pid) + PEER_SERVERS];
+
+	if (!c->servers)
+		return false;
+	memcpy(all, c->pid, c->pids * sizeof(all[0]));
+	memcpy(all + c->pids, c->servers->pid, c->servers->servers * sizeof(all[0]));
+	return tcp_sent_by(all, c->pids + c->servers->servers, ret) == 0;
+}
+
+static void work_for(struct cell *c, unsigned round, uint64_t ns)
+{
+	if (c->pattern->figure == FIGURE_DEATH)
+		death_turn(c, round, ns);
+	else if (c->peer->turn)
+		c->peer->turn(c, round, ns);
+	else
+		series_turn(c->series, round, ns);
+	sleep_ns(REST_NS);
 }
 
 bool cell_turn(struct cell *c, unsigned round, uint64_t ns)
 {
-	if (!c->peer->turn)
-		return series_turn(c->series, round, ns);
-	if (!c->series->errors)
-		c->peer->turn(c, round, ns);
+	uint64_t done = series_done(c->series);
+	struct tcp_sent before, after;
+
+	if (c->series->errors)
+		return false;
+	bool counts = read_frames(c, &before);
+
+	work_for(c, round, ns);
+	if (counts && read_frames(c, &after) && after.identity == before.identity) {
+		c->frames += after.segments - before.segments;
+		c->operations += series_done(c->series) - done;
+	}
 	return !c->series->errors;
+}
+
+void cell_warm_up(struct cell *c, uint64_t ns)
+{
+	if (c->series->errors || c->pattern->figure == FIGURE_DEATH)
+		return;
+	work_for(c, 0, ns);
+	c->series->round[0] = (struct round){ 0 };
 }
 
 struct series *cell_end(struct cell *c)
@@ -125,26 +134,36 @@ struct series *cell_end(struct cell *c)
 	return c->series;
 }
 
-static bool work_until(struct cell *c, uint64_t done, struct peer_status *status)
+static bool work_until(const struct peer *peer, const struct pattern *pattern, uint64_t done,
+		       struct peer_status *status)
 {
+	struct cell c = { .peer = peer, .pattern = pattern, .programs = PEER_HOSTS };
 	uint64_t give_up = now_ns() + PREPARE_TIMEOUT_NS;
 
-	cell_begin(c);
-	while (cell_turn(c, 0, PREPARE_TURN_NS) && series_done(c->series) < done)
+	cell_begin(&c);
+	while (cell_turn(&c, 0, PREPARE_TURN_NS) && series_done(c.series) < done)
 		if (now_ns() > give_up)
-			series_fail(c->series, "it grants too few locks to be measured");
-	bool ok = !c->series->errors || peer_unavailable(status, PEER_FAILED, "%s", c->series->why);
+			series_fail(c.series, "it grants too few locks to be measured");
+	bool ok = !c.series->errors || peer_unavailable(status, PEER_FAILED, "%s", c.series->why);
 
-	series_free(cell_end(c));
+	series_free(cell_end(&c));
 	return ok;
 }
 
-bool peer_prepare(const struct peer *peer, unsigned keys, struct peer_status *status)
+bool cell_check(const struct peer *peer, struct peer_status *status)
 {
-	struct cell check = { .peer = peer, .work = WORK_HOT, .programs = PEER_HOSTS, .checking = true };
-	struct cell fill = { .peer = peer, .work = WORK_FLIGHT, .programs = PEER_HOSTS };
-	/* Twice as many, because the hosts do not get equal shares. */
-	uint64_t pairs = (uint64_t)PEER_HOSTS * MIN(2 * peer->keeps, keys);
+	struct pattern writers = { .name = "check", .figure = FIGURE_TURNS, .keys = 1, .hold_ns = CHECK_HOLD_NS };
+	struct pattern mixed = writers;
 
-	return work_until(&check, CHECK_HOLDERS, status) && (!pairs || work_until(&fill, pairs, status));
+	mixed.shared_percent = 50;
+	return work_until(peer, &writers, CHECK_HOLDERS, status) &&
+	       (peer->lacks.shared || work_until(peer, &mixed, 2 * CHECK_HOLDERS, status));
+}
+
+bool cell_fill(const struct peer *peer, unsigned keys, struct peer_status *status)
+{
+	static const struct pattern fresh = { .figure = FIGURE_BATCHES };
+	uint64_t pairs = (uint64_t)PEER_HOSTS * MIN(peer->keeps, keys);
+
+	return !pairs || work_until(peer, &fresh, pairs, status);
 }

@@ -4,55 +4,102 @@
 #include <errno.h>
 #include <limits.h>
 #include <math.h>
-#include <signal.h>
 #include <string.h>
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 
-struct text {
-	char is[WORKER_WHY + 96];
+#define FIGURE_COLUMNS 7 /* "35.2 us" */
+
+const struct peer *const peers[PEERS] = {
+	[VOTERS] = &peer_voters,
+	[OBSERVERS] = &peer_observers,
+	[REDIS] = &peer_redis,
+	[REDIS_REPLICATED] = &peer_redis_replicated,
+	[REDIS_QUEUE] = &peer_redis_queue,
+	[ETCD] = &peer_etcd,
+	[MPI] = &peer_mpi,
+	[FLOCK] = &peer_flock,
+	[RWLOCK] = &peer_rwlock,
 };
 
-static const char *const units[WORKS] = { "us", "pairs/s", "pairs/s", "turns/s" };
+/* ---- figures ---- */
 
-static struct text title(const struct comparison *c, enum work work)
+struct text comparison_bench(enum placement placement, const char *table)
 {
-	static const char *const titles[WORKS] = { "cold acquire", NULL, "many in flight", "one key" };
+	bool named = placement != PLACEMENT_FREE;
 	struct text t;
 
-	if (work == WORK_PROGRAMS)
-		snprintf(t.is, sizeof(t.is), "%u program%s", c->programs, c->programs == 1 ? "" : "s");
-	else
-		snprintf(t.is, sizeof(t.is), "%s", titles[work]);
+	snprintf(t.is, sizeof(t.is), "peers-%.16s%s%s", table, named ? "-" : "",
+		 named ? placement_names[placement] : "");
 	return t;
 }
 
-/* Three significant digits: 2.41, 33.0, 778, 22,100. */
-static struct text figure(double value)
+struct text comparison_frames_bench(enum placement placement, unsigned work)
 {
-	struct text t;
+	struct text t = comparison_bench(placement, works[work].pattern.name);
 
-	if (!(value > 0) || isinf(value)) {
-		snprintf(t.is, sizeof(t.is), "%s", value == 0 ? "-" : "ERRORS");
-		return t;
-	}
-	double step = pow(10, floor(log10(value)) - 2);
-	unsigned long long n = (unsigned long long)llround(round(value / step) * step);
-
-	if (value < 100)
-		snprintf(t.is, sizeof(t.is), "%.*f", value < 10 ? 2 : 1, value);
-	else if (n < 1000)
-		snprintf(t.is, sizeof(t.is), "%llu", n);
-	else if (n < 1000000)
-		snprintf(t.is, sizeof(t.is), "%llu,%03llu", n / 1000, n % 1000);
-	else
-		snprintf(t.is, sizeof(t.is), "%llu,%03llu,%03llu", n / 1000000, n / 1000 % 1000, n % 1000);
+	snprintf(t.is + strlen(t.is), sizeof(t.is) - strlen(t.is), "-frames");
 	return t;
 }
 
-/* Without what would end a string of JSON or gnuplot, or mean something in it. */
-static struct text plain(const char *text)
+static const struct row *find_row(const struct comparison *c, const char *bench, unsigned peer)
+{
+	for (const struct row *row = c->report->rows; row < c->report->rows + c->report->n; row++)
+		if (strcmp(row->bench, bench) == 0 && strcmp(row->metric, peers[peer]->name) == 0)
+			return row;
+	return NULL;
+}
+
+double comparison_figure(const struct comparison *c, enum placement placement, unsigned work, unsigned peer)
+{
+	const struct row *row = find_row(c, comparison_bench(placement, works[work].pattern.name).is, peer);
+
+	if (!row || (!row->errors && isnan(row->p50)))
+		return 0;
+	if (row->errors)
+		return NAN;
+	return works[work].unit ? row->p50 * ps_in(row->unit) / ps_in("s") : row->p50;
+}
+
+/* Three significant digits, and the unit that keeps them below 1,000. Each unit is 1,000 of the one before. */
+static struct text scaled(double value, const char *const *units, size_t n)
+{
+	struct text t;
+	size_t unit = 0;
+
+	for (; value >= 999.5 && unit + 1 < n; unit++)
+		value /= 1000;
+	snprintf(t.is, sizeof(t.is), "%.*f%s", value < 9.995 ? 2 : value < 99.95 ? 1 : 0, value, units[unit]);
+	return t;
+}
+
+static struct text number(double value)
+{
+	static const char *const units[] = { "", "k", "M" };
+
+	return isfinite(value) ? scaled(value, units, ARRAY_LEN(units)) : (struct text){ "-" };
+}
+
+struct text comparison_text(unsigned work, double figure)
+{
+	static const char *const times[] = { " ns", " us", " ms", " s" };
+
+	if (isnan(figure))
+		return (struct text){ "ERRORS" };
+	if (figure == 0)
+		return (struct text){ "-" };
+	return works[work].unit ? scaled(figure * (double)NS_PER_S, times, ARRAY_LEN(times)) : number(figure);
+}
+
+const char *comparison_unit(unsigned work)
+{
+	if (works[work].unit)
+		return "time";
+	return works[work].pattern.figure == FIGURE_TURNS ? "turns/s" : "pairs/s";
+}
+
+struct text comparison_plain(const char *text)
 {
 	struct text t;
 
@@ -68,55 +115,153 @@ static const char *yes_no(bool yes)
 	return yes ? "yes" : "no";
 }
 
-static bool is_ready(const struct comparison *c, unsigned i)
+static bool is_ready(const struct comparison *c, unsigned peer)
 {
-	return c->status[i].state == PEER_READY;
+	return c->status[peer].state == PEER_READY;
 }
+
+static bool has_line(const struct comparison *c, const char *bench)
+{
+	for (unsigned i = 0; i < PEERS; i++)
+		if (find_row(c, bench, i))
+			return true;
+	return false;
+}
+
+static bool has_work(const struct comparison *c, enum placement placement, unsigned work)
+{
+	return has_line(c, comparison_bench(placement, works[work].pattern.name).is);
+}
+
+static bool has_placement(const struct comparison *c, enum placement placement)
+{
+	for (unsigned work = 0; work < WORKS; work++)
+		if (has_work(c, placement, work))
+			return true;
+	return false;
+}
+
+static struct text placement_title(const struct comparison *c, enum placement placement)
+{
+	struct text t;
+
+	if (placement == PLACEMENT_WIRE)
+		snprintf(t.is, sizeof(t.is), "wire, %g us", (double)c->delay_ns / (double)NS_PER_US);
+	else
+		snprintf(t.is, sizeof(t.is), "%s", placement_names[placement]);
+	return t;
+}
+
+/* ---- parts of both text and Markdown ---- */
 
 static void put_absent(const struct comparison *c, const char *mark, FILE *out)
 {
 	for (unsigned i = 0; i < PEERS; i++) {
-		if (is_ready(c, i))
+		if (is_ready(c, i) || c->status[i].state == PEER_NOT_CHOSEN)
 			continue;
 		print_verbatim(out, mark, strlen(mark));
-		print_to(out, "Not measured: %s: %s\n", c->peer[i]->name, plain(c->status[i].why).is);
+		print_to(out, "Not measured: %s: %s\n", peers[i]->name, comparison_plain(c->status[i].why).is);
+	}
+	if (!c->no_wire[0])
+		return;
+	print_verbatim(out, mark, strlen(mark));
+	print_to(out, "Not measured: the wire: %s\n", comparison_plain(c->no_wire).is);
+}
+
+/* A table of Markdown that also reads well as text. */
+static void put_ratios(const struct comparison *c, const char *mark, FILE *out)
+{
+	print_to(out, "%s| %-20s | %-17s | %-13s | %6s | %6s |\n", mark, "paxshm", "divided by", "placement", "ratio",
+		 "spread");
+	print_to(out, "%s|----------------------|-------------------|---------------|-------:|-------:|\n", mark);
+	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
+		for (const struct row *row = c->report->rows; row < c->report->rows + c->report->n; row++)
+			if (strcmp(row->bench, comparison_bench(placement, COMPARISON_RATIOS).is) == 0)
+				print_to(out, "%s| %-20s | %-17s | %-13s | %6s | %4.0f %% |\n", mark, row->metric,
+					 row->limit_name, placement_title(c, placement).is,
+					 row->errors ? "ERRORS" : number(row->ratio).is, 100 * row->spread);
+}
+
+/* ---- standard output; `mark` begins each line ---- */
+
+static void put_cell(unsigned peer, const char *text, FILE *out)
+{
+	print_to(out, " %*s", MAX(FIGURE_COLUMNS, (int)strlen(peers[peer]->id)), text);
+}
+
+static void put_work(const struct comparison *c, enum placement placement, unsigned work, const char *mark, FILE *out)
+{
+	struct text frames = comparison_frames_bench(placement, work);
+
+	print_to(out, "%s%-9s %-7s", mark, works[work].pattern.name, comparison_unit(work));
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_ready(c, i))
+			put_cell(i, comparison_text(work, comparison_figure(c, placement, work, i)).is, out);
+	print_to(out, "\n");
+	if (!has_line(c, frames.is))
+		return;
+	print_to(out, "%s%-9s %-7s", mark, "", "frames");
+	for (unsigned i = 0; i < PEERS; i++) {
+		const struct row *row = find_row(c, frames.is, i);
+
+		if (is_ready(c, i))
+			put_cell(i, number(row ? row->p50 : NAN).is, out);
+	}
+	print_to(out, "\n");
+}
+
+static void put_placement(const struct comparison *c, enum placement placement, const char *mark, FILE *out)
+{
+	print_to(out, "%s\n%s%-17s", mark, mark, placement_title(c, placement).is);
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_ready(c, i))
+			put_cell(i, peers[i]->id, out);
+	print_to(out, "\n");
+	for (unsigned work = 0; work < WORKS; work++)
+		if (has_work(c, placement, work))
+			put_work(c, placement, work, mark, out);
+}
+
+static bool was_measured(const struct comparison *c, unsigned work)
+{
+	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
+		if (has_work(c, placement, work))
+			return true;
+	return false;
+}
+
+/* Why the peer has empty cells. Works with the same reason are neighbours, and share a line. */
+static void put_obstacles(const struct comparison *c, unsigned peer, const char *mark, FILE *out)
+{
+	const char *last = NULL;
+
+	for (unsigned work = 0; work < WORKS; work++) {
+		const char *why = was_measured(c, work) ? work_obstacle(&works[work], peers[peer]) : NULL;
+
+		if (why && why != last)
+			print_to(out, "%s  empty cells: %s\n", mark, why);
+		last = why ? why : last;
 	}
 }
 
-/* ---- standard output ---- */
-
-static void put_figures(const char *mark, const char *name, const double figures[WORKS], FILE *out)
-{
-	print_to(out, "%s%-17s", mark, name);
-	for (enum work work = 0; work < WORKS; work++)
-		print_to(out, " %14s", figure(figures[work]).is);
-	print_to(out, "\n");
-}
-
-/* `mark` begins each line. */
 static void put_text(const struct comparison *c, const char *mark, FILE *out)
 {
-	print_to(out, "%s\n%s%-17s", mark, mark, "peers");
-	for (enum work work = 0; work < WORKS; work++)
-		print_to(out, " %14s", title(c, work).is);
-	print_to(out, "\n%s%-17s", mark, "");
-	for (enum work work = 0; work < WORKS; work++)
-		print_to(out, " %14s", units[work]);
-	print_to(out, "\n");
-	for (unsigned i = 0; i < PEERS; i++)
-		if (is_ready(c, i))
-			put_figures(mark, c->peer[i]->name, c->figure[i], out);
-	put_figures(mark, "floor of TCP", c->floor, out);
-
 	print_to(out, "%s\n%s%-19s %-9s %-11s %-9s %s\n", mark, mark, "as measured", "version", "replicates",
 		 "encrypts", "lock of a dead holder");
 	for (unsigned i = 0; i < PEERS; i++) {
-		const struct peer *p = c->peer[i];
+		const struct peer *p = peers[i];
 
-		if (is_ready(c, i))
-			print_to(out, "%s%-19s %-9s %-11s %-9s %s\n", mark, p->name, c->status[i].version,
-				 yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
+		if (!is_ready(c, i))
+			continue;
+		print_to(out, "%s%-19s %-9s %-11s %-9s %s\n", mark, p->name, c->status[i].version,
+			 yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
+		put_obstacles(c, i, mark, out);
 	}
+	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
+		if (has_placement(c, placement))
+			put_placement(c, placement, mark, out);
+	print_to(out, "%s\n", mark);
+	put_ratios(c, mark, out);
 	put_absent(c, mark, out);
 }
 
@@ -126,13 +271,15 @@ static void put_json(const struct comparison *c, FILE *out)
 
 	for (unsigned i = 0; i < PEERS; i++) {
 		const struct peer_status *s = &c->status[i];
-		const struct peer *p = c->peer[i];
+		const struct peer *p = peers[i];
 
+		if (s->state == PEER_NOT_CHOSEN)
+			continue;
 		print_to(out,
 			 "{\"peer\":\"%s\",\"state\":\"%s\",\"why\":\"%s\",\"version\":\"%s\",\"replicates\":%s,"
 			 "\"encrypts\":%s,\"dead_holder\":\"%s\"}\n",
-			 p->name, states[s->state], plain(s->why).is, s->version, p->replicates ? "true" : "false",
-			 p->encrypts ? "true" : "false", p->after_death);
+			 p->name, states[s->state], comparison_plain(s->why).is, s->version,
+			 p->replicates ? "true" : "false", p->encrypts ? "true" : "false", p->after_death);
 	}
 }
 
@@ -147,35 +294,49 @@ void comparison_print(const struct comparison *c, struct report *r)
 
 /* ---- Markdown ---- */
 
-static void put_cells(const char *name, const double figures[WORKS], FILE *out)
+static bool is_in_readme(const struct comparison *c, unsigned peer)
 {
-	print_to(out, "| %s |", name);
-	for (enum work work = 0; work < WORKS; work++)
-		print_to(out, " %s |", figure(figures[work]).is);
+	return is_ready(c, peer) && !peers[peer]->lacks.hosts;
 }
 
-static void put_markdown(const struct comparison *c, const struct report_header *h, FILE *out)
+static void put_markdown_work(const struct comparison *c, unsigned work, FILE *out)
+{
+	bool rate = !works[work].unit;
+
+	print_to(out, "| %s%s%s |", works[work].title, rate ? ", " : "", rate ? comparison_unit(work) : "");
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_in_readme(c, i))
+			print_to(out, " %s |", comparison_text(work, comparison_figure(c, PLACEMENT_FREE, work, i)).is);
+	print_to(out, "\n");
+}
+
+static void put_markdown_table(const struct comparison *c, FILE *out)
 {
 	print_to(out, "| |");
-	for (enum work work = 0; work < WORKS; work++)
-		print_to(out, " %s, %s |", title(c, work).is, units[work]);
-	print_to(out, " replicates | encrypts | lock of a dead holder |\n|---|--:|--:|--:|--:|---|---|---|\n");
-	for (unsigned i = 0; i < PEERS; i++) {
-		const struct peer *p = c->peer[i];
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_in_readme(c, i))
+			print_to(out, " %s |", peers[i]->name);
+	print_to(out, "\n|---|");
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_in_readme(c, i))
+			print_to(out, "--:|");
+	print_to(out, "\n");
+	for (unsigned work = 0; work < WORKS; work++)
+		if (has_work(c, PLACEMENT_FREE, work))
+			put_markdown_work(c, work, out);
+	print_to(out, "| replicates; encrypts |");
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_in_readme(c, i))
+			print_to(out, " %s; %s |", yes_no(peers[i]->replicates), yes_no(peers[i]->encrypts));
+	print_to(out, "\n");
+}
 
-		if (!is_ready(c, i))
-			continue;
-		put_cells(p->name, c->figure[i], out);
-		print_to(out, " %s | %s | %s |\n", yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
-	}
-	put_cells("floor of TCP", c->floor, out);
-	print_to(out,
-		 " | | |\n\nMeasured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: absolute paths of %zu bytes.\n",
-		 h->machine, h->kernel, h->pinning, PEER_KEY);
+static void put_versions(const struct comparison *c, FILE *out)
+{
 	const char *before = "Versions: ", *last = "";
 
 	for (unsigned i = 0; i < PEERS; i++) {
-		const char *name = c->peer[i]->name, *version = c->status[i].version;
+		const char *name = peers[i]->name, *version = c->status[i].version;
 
 		if (!is_ready(c, i) || !*version || strcmp(version, last) == 0)
 			continue;
@@ -184,18 +345,36 @@ static void put_markdown(const struct comparison *c, const struct report_header 
 		last = version;
 	}
 	print_to(out, *last ? ".\n" : "");
+}
+
+static void put_markdown(const struct comparison *c, FILE *out)
+{
+	const struct report_header *h = &c->report->header;
+
+	put_markdown_table(c, out);
+	print_to(out, "\nA dash: the peer cannot do that work. After a death, Redis and etcd wait for a lease, here of "
+		      "1 and 2 s.\n");
+	print_to(out, "Measured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: absolute paths of %zu bytes.\n",
+		 h->machine, h->kernel, h->pinning, PEER_KEY);
+	put_versions(c, out);
 	put_absent(c, "\n", out);
 }
 
-int comparison_save(const struct comparison *c, const struct report_header *h, const char *dir)
+static void put_markdown_ratios(const struct comparison *c, FILE *out)
+{
+	put_ratios(c, "", out);
+}
+
+static int save(const struct comparison *c, const char *dir, const char *name,
+		void (*put)(const struct comparison *c, FILE *out))
 {
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s/peers.md", dir);
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
 	FILE *out = fopen(path, "we");
 
 	if (out)
-		put_markdown(c, h, out);
+		put(c, out);
 	if (out && fclose(out) == 0)
 		return 0;
 	int rc = -errno;
@@ -204,77 +383,9 @@ int comparison_save(const struct comparison *c, const struct report_header *h, c
 	return rc;
 }
 
-/* ---- the picture ---- */
-
-enum { COLOUR_PAXSHM = 0x1f6fb4, COLOUR_PEER = 0xa0a0a0, COLOUR_FLOOR = 0x404040 };
-
-/* The latency of etcd and the rate of flock would shrink all other bars to nothing. So the scale ends at four times the
- * median, and a longer bar is cut off. Each bar carries its figure. */
-static double scale_of(const struct comparison *c, enum work work)
+int comparison_save(const struct comparison *c, const char *dir)
 {
-	double values[PEERS], greatest = c->floor[work];
+	int rc = save(c, dir, "peers.md", put_markdown);
 
-	for (unsigned i = 0; i < PEERS; i++) {
-		values[i] = c->figure[i][work] > 0 ? c->figure[i][work] : NAN;
-		greatest = fmax(greatest, values[i]);
-	}
-	return fmin(greatest, 4 * median(values, PEERS));
-}
-
-static unsigned put_bar(const char *name, double value, double scale, unsigned colour, FILE *out)
-{
-	if (!(value > 0))
-		return 0;
-	fprintf(out, "\"%s\" %g %u \"%s%s\"\n", name, fmin(value, scale), colour, value > scale ? "... " : "",
-		figure(value).is);
-	return 1;
-}
-
-static void put_panel(const struct comparison *c, enum work work, FILE *out)
-{
-	double scale = scale_of(c, work);
-	unsigned bars = 0;
-
-	fputs("$bars << END\n", out);
-	for (unsigned i = 0; i < PEERS; i++) {
-		bool ours = c->peer[i] == &peer_voters || c->peer[i] == &peer_observers;
-
-		bars += put_bar(c->peer[i]->name, c->figure[i][work], scale, ours ? COLOUR_PAXSHM : COLOUR_PEER, out);
-	}
-	bars += put_bar("floor of TCP", c->floor[work], scale, COLOUR_FLOOR, out);
-	fputs("END\n", out);
-	if (!bars)
-		return;
-	fprintf(out, "set title '%s, %s (%s is better)'\nset xrange [0:%g]\nset yrange [%u-0.4:-0.6]\n",
-		title(c, work).is, units[work], work == WORK_COLD ? "less" : "more", 1.35 * scale, bars);
-	fputs("plot $bars using 2:0:(0):2:($0-0.35):($0+0.35):3:ytic(1) with boxxyerror lc rgb variable, "
-	      "$bars using 2:0:4 with labels left offset 0.5,0\n",
-	      out);
-}
-
-int comparison_plot(const struct comparison *c, const struct report_header *h, const char *dir)
-{
-	FILE *out = popen("gnuplot", "we");
-	int status = -1;
-
-	if (out) {
-		void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* gnuplot ends at its first error */
-
-		fputs("set terminal svg size 900,540 noenhanced dynamic background rgb 'white'\nset output '", out);
-		for (const char *at = dir; *at; at++)
-			fprintf(out, *at == '\'' ? "%c'" : "%c", *at);
-		fprintf(out, "/peers.svg'\nset multiplot layout 2,2 title \"%s; pinning: %s\" font ',10'\n",
-			plain(h->machine).is, plain(h->pinning).is);
-		fputs("unset key\nunset xtics\nset ytics scale 0 nomirror\nset border 2\nset lmargin 18\n"
-		      "set style fill solid noborder\n",
-		      out);
-		for (enum work work = 0; work < WORKS; work++)
-			put_panel(c, work, out);
-		fputs("unset multiplot\n", out);
-		status = pclose(out);
-		signal(SIGPIPE, before);
-	}
-	if (status)
-		print_error("paxbench: gnuplot failed: %s/peers.svg is missing\n", dir);
-	return status ? -EIO : 0;
+	return rc < 0 ? rc : save(c, dir, "peers-ratios.md", put_markdown_ratios);
 }

@@ -1,30 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * comparison: the result of `paxbench peers` as one table, with a line for each peer and a column for each work, and
- * with what each peer does not do. It is written as text, as Markdown for the README, and as a picture.
+ * comparison: the rows of `paxbench peers` as tables: the figures of each placement, with a line for each work and a
+ * column for each peer; the ratios with their spread; and what each peer does not do.
  *
- * Used by: peers.
+ * Used by: peers, picture, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_COMPARISON_H
 #define PAXSHM_BENCH_PEERS_COMPARISON_H
 
-#include "bench/peers/peer.h"
+#include "bench/peers/work.h"
 
-#define PEERS 8u
+#define COMPARISON_RATIOS "ratios" /* in place of the name of a work */
+
+enum { VOTERS, OBSERVERS, REDIS, REDIS_REPLICATED, REDIS_QUEUE, ETCD, MPI, FLOCK, RWLOCK, PEERS };
+
+extern const struct peer *const peers[PEERS];
 
 struct comparison {
-	const struct peer *const *peer; /* PEERS of them */
+	const struct report *report; /* has the figures */
 	struct peer_status status[PEERS];
-	unsigned programs;           /* of WORK_PROGRAMS */
-	double figure[PEERS][WORKS]; /* microseconds for WORK_COLD, else a rate; 0: not measured; NAN: errors */
-	double floor[WORKS];         /* 0: there is none */
+	uint64_t delay_ns;
+	char no_wire[WORKER_WHY]; /* why the wire was left out; "": it was not */
 };
 
-/* Appends it to the rows of the report, in the report's form. */
+struct text {
+	char is[WORKER_WHY + 96];
+};
+
+/* The `bench` of rows: "peers-cold", "peers-ratios-wire"; "peers-cold-frames". */
+struct text comparison_bench(enum placement placement, const char *table);
+struct text comparison_frames_bench(enum placement placement, unsigned work);
+
+/* Seconds, or operations a second. 0: not measured; NAN: errors. */
+double comparison_figure(const struct comparison *c, enum placement placement, unsigned work, unsigned peer);
+
+/* Such a figure with three significant digits: "35.2 us", "22.1k". */
+struct text comparison_text(unsigned work, double figure);
+
+/* What a figure of this work is: "time", "pairs/s" or "turns/s". */
+const char *comparison_unit(unsigned work);
+
+/* Without what would end a string of JSON or gnuplot, or mean something in it. */
+struct text comparison_plain(const char *text);
+
+/* Appends the tables to the rows of the report, in the report's form. */
 void comparison_print(const struct comparison *c, struct report *r);
 
-/* DIR/peers.md and DIR/peers.svg. 0, or -errno and a line on standard error. */
-int comparison_save(const struct comparison *c, const struct report_header *h, const char *dir);
-int comparison_plot(const struct comparison *c, const struct report_header *h, const char *dir);
+/* DIR/peers.md, for the README, and DIR/peers-ratios.md. 0, or -errno and a line on standard error. */
+int comparison_save(const struct comparison *c, const char *dir);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "bench/harness/progress.h"
 #include "bench/peers/drawing.h"
+#include "bench/peers/placement.h"
 #include "bench/peers/server.h"
 #include "lib/base/base.h"
 
@@ -57,6 +58,7 @@ static int run(struct bench *b)
 		peers[i]->start(b, &status);
 		peer_report_absence(b, "counter", peers[i], &status);
 		ready[i] = status.state == PEER_READY;
+		placement_put_servers(&status);
 	}
 	measure(b, ready);
 	for (unsigned i = 0; i < COUNTERS; i++)

@@ -3,17 +3,19 @@
 
 #include <inttypes.h>
 
-#include "bench/harness/sync.h"
+#include "bench/peers/placement.h"
 
 #define WORD_BITS 32
 
 static void program_begin(struct worker *w, const void *with)
 {
+	static const struct pattern no_keys;
+	static struct program program = { .pattern = &no_keys };
 	const struct peer *peer = ((const struct drawing *)with)->peer;
 
-	if (crew_pins)
-		worker_pin(0, peer_core(w->index));
-	if (peer->open(w, WORK_PROGRAMS) && w->index == 0 && peer->zero)
+	program.host = w->index % PEER_HOSTS;
+	placement_put(getpid(), peer_core(program.host));
+	if (peer_open(peer, w, &program) && w->index == 0 && peer->zero)
 		peer->zero(w);
 }
 

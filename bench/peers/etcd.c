@@ -3,7 +3,7 @@
  * etcd: three members of etcd as a peer, by gRPC and without fsync. Each program has a lease.
  *
  * A fresh key is acquired at the leader by one transaction, which creates the key unless it exists; that is the
- * cheapest lock in etcd. The hot key uses etcd's lock service, whose waiters sleep, with a program at each member.
+ * cheapest lock in etcd. Other keys use etcd's lock service, whose waiters sleep, with programs at all members.
  */
 #include <string.h>
 
@@ -22,7 +22,7 @@ enum { LOCK_NAME = 1, LOCK_LEASE = 2, LOCKED_KEY = 2, RELEASE_KEY = 1 };
 struct client {
 	struct grpc *grpc;
 	uint64_t lease;
-	bool hot;
+	bool fresh;        /* its keys */
 	struct proto held; /* the key that a release deletes */
 	const char *why;   /* of the last failure */
 };
@@ -39,11 +39,12 @@ static bool call(struct client *c, const char *method, const struct proto *reque
 	return !c->why;
 }
 
-static bool grant_lease(struct client *c)
+/* etcd prolongs a lease that is shorter than its election timeout allows: to 2 s by default. */
+static bool grant_lease(struct client *c, unsigned seconds)
 {
 	struct proto request = { 0 }, answer;
 
-	proto_put_number(&request, GRANT_TTL, LEASE_S);
+	proto_put_number(&request, GRANT_TTL, seconds);
 	if (!call(c, "/etcdserverpb.Lease/LeaseGrant", &request, &answer))
 		return false;
 	c->lease = proto_number(&answer, GRANTED_ID);
@@ -112,12 +113,12 @@ static bool is_led(unsigned i)
 	return id != 0;
 }
 
-/* The common check of exclusion uses the hot key, and so does not cover the transaction. */
+/* The common check of exclusion uses the lock service, and so does not cover the transaction. */
 static void check_transaction(struct peer_status *status)
 {
 	struct client c = { .grpc = grpc_open(client_port[leader]) };
 
-	if (!grant_lease(&c) || create_key(&c, "check") != 1 || create_key(&c, "check") != 0)
+	if (!grant_lease(&c, LEASE_S) || create_key(&c, "check") != 1 || create_key(&c, "check") != 0)
 		peer_unavailable(status, PEER_FAILED, "etcd: %s", c.why ? c.why : "a held key was granted again");
 	grpc_close(c.grpc);
 }
@@ -133,7 +134,7 @@ static void start(const struct bench *b, struct peer_status *status)
 			if (!server_pause(&members[i], status))
 				return;
 	for (unsigned core = 0; core < PEER_HOSTS; core++)
-		server_pin(members[(leader + core) % PEER_HOSTS].pid, (int)core);
+		peer_add_server(status, members[(leader + core) % PEER_HOSTS].pid, (int)core);
 	check_transaction(status);
 }
 
@@ -146,20 +147,20 @@ static bool checked(struct worker *w, bool ok)
 	return ok;
 }
 
-static bool open_client(struct worker *w, enum work work)
+static bool open_client(struct worker *w, const struct program *p)
 {
-	client.hot = work == WORK_HOT;
-	client.grpc = grpc_open(client_port[client.hot ? (leader + 1 + w->index) % PEER_HOSTS : leader]);
-	return checked(w, grant_lease(&client));
+	client.fresh = !p->pattern->keys;
+	client.grpc = grpc_open(client_port[client.fresh || w->n == 1 ? leader : (leader + 1 + p->host) % PEER_HOSTS]);
+	return checked(w, grant_lease(&client, p->doomed ? PEER_LEASE_S : LEASE_S));
 }
 
-static bool acquire(struct worker *w, const char *key)
+static bool acquire(struct worker *w, const struct lock *lock)
 {
-	if (!client.hot)
-		return checked(w, create_key(&client, key) == 1);
+	if (client.fresh)
+		return checked(w, create_key(&client, lock->key) == 1);
 	struct proto request = { 0 }, answer;
 
-	proto_put_bytes(&request, LOCK_NAME, key, strlen(key));
+	proto_put_bytes(&request, LOCK_NAME, lock->key, PEER_KEY);
 	proto_put_number(&request, LOCK_LEASE, client.lease);
 	if (!checked(w, call(&client, "/v3lockpb.Lock/Lock", &request, &answer)))
 		return false;
@@ -167,22 +168,24 @@ static bool acquire(struct worker *w, const char *key)
 	return true;
 }
 
-static bool release(struct worker *w, const char *key)
+static bool release(struct worker *w, const struct lock *lock)
 {
-	const char *method = client.hot ? "/v3lockpb.Lock/Unlock" : "/etcdserverpb.KV/DeleteRange";
+	const char *method = client.fresh ? "/etcdserverpb.KV/DeleteRange" : "/v3lockpb.Lock/Unlock";
 	struct proto request = { 0 }, answer;
 
-	if (client.hot)
-		proto_put_bytes(&request, RELEASE_KEY, client.held.bytes, client.held.length);
+	if (client.fresh)
+		proto_put_bytes(&request, RELEASE_KEY, lock->key, PEER_KEY);
 	else
-		proto_put_bytes(&request, RELEASE_KEY, key, strlen(key));
+		proto_put_bytes(&request, RELEASE_KEY, client.held.bytes, client.held.length);
 	return checked(w, call(&client, method, &request, &answer));
 }
 
-const struct peer peer_etcd = { .name = "etcd",
+const struct peer peer_etcd = { .id = "etcd",
+				.name = "etcd",
 				.replicates = true,
 				.after_death = "freed at expiry",
+				.lacks = { .batches = "paxbench's client of etcd makes one call at a time",
+					   .shared = "its lock service has no shared mode" },
 				.start = start,
 				.open = open_client,
-				.acquire = acquire,
-				.release = release };
+				.calls = { acquire, release } };

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * exclusion: the critical section under the hot key, in memory that all its programs share. It detects a second holder,
- * and tells whether the lock has changed hands.
+ * exclusion: the critical section under one key, in memory that all its programs share. It detects a writer beside
+ * another holder, and tells whether the lock has changed hands.
  *
- * Used by: cell, mpi_ranks.
+ * Used by: program, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_EXCLUSION_H
 #define PAXSHM_BENCH_PEERS_EXCLUSION_H
@@ -12,27 +12,40 @@
 
 #include "bench/harness/sync.h"
 
-/* In the check before the measurement a holder sleeps so long. A lock that excludes nobody then fails at once. */
-#define EXCLUSION_CHECK_NS (500 * NS_PER_US)
 #define EXCLUSION_BROKEN "two programs held the lock at the same time"
+#define EXCLUSION_READER 1u
+#define EXCLUSION_WRITER 0x10000u
+#define EXCLUSION_SLEEP_NS (100 * NS_PER_US) /* a holder sleeps for so long or longer, and computes for less */
 
 struct exclusion {
-	uint32_t inside; /* programs in the critical section */
-	uint32_t last;   /* 1 + the program that was there last */
+	_Alignas(64) uint32_t inside; /* the sum of EXCLUSION_READER and EXCLUSION_WRITER of all holders */
+	uint32_t last;                /* 1 + the program that was there last */
+	uint64_t released_ns;         /* when that program began its release, if hand-offs are timed */
 };
 
 enum visit { VISIT_AGAIN, VISIT_NEW_HOLDER, VISIT_OVERLAP };
 
-/* Called with the lock. */
-static inline enum visit exclusion_visit(struct exclusion *e, unsigned program, bool checking)
+static inline void exclusion_hold(uint64_t ns)
 {
-	bool alone = add_acq_rel(&e->inside, 1u) == 0;
+	if (ns >= EXCLUSION_SLEEP_NS)
+		sleep_ns(ns);
+	else if (ns)
+		for (uint64_t until = now_ns() + ns; now_ns() < until;)
+			;
+}
+
+/* Called with the lock. */
+static inline enum visit exclusion_visit(struct exclusion *e, unsigned program, bool shared, uint64_t hold_ns)
+{
+	uint32_t own = shared ? EXCLUSION_READER : EXCLUSION_WRITER;
+	uint32_t others = add_acq_rel(&e->inside, own);
 	bool again = swap_acq_rel(&e->last, program + 1) == program + 1;
 
-	if (checking)
-		sleep_ns(EXCLUSION_CHECK_NS);
-	add_acq_rel(&e->inside, UINT32_MAX);
-	return !alone ? VISIT_OVERLAP : again ? VISIT_AGAIN : VISIT_NEW_HOLDER;
+	exclusion_hold(hold_ns);
+	add_acq_rel(&e->inside, -own);
+	if (shared ? others >= EXCLUSION_WRITER : others != 0)
+		return VISIT_OVERLAP;
+	return again ? VISIT_AGAIN : VISIT_NEW_HOLDER;
 }
 
 #endif

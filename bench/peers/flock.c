@@ -4,13 +4,14 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "bench/peers/server.h"
 
-/* In a worker. The file of the hot key stays open; the file of a fresh key is made and removed with each pair. */
-static int file = -1;
-static bool hot;
+/* In a worker. The files of a pattern's keys stay open; the file of a fresh key is made and removed with each pair. */
+static int files[PROGRAM_KEYS];
+static bool fresh;
 
 static void start(const struct bench *b, struct peer_status *status)
 {
@@ -26,38 +27,56 @@ static bool checked(struct worker *w, const char *call, int rc)
 }
 
 /* In the private folder, which spares flock the walk along the path. */
-static const char *file_of(const char *key)
+static const char *file_of(const struct lock *lock)
 {
-	return key + PEER_KEY - PEER_FILE;
+	return lock->key + PEER_KEY - PEER_FILE;
 }
 
-static bool open_file(struct worker *w, const char *key)
+static bool open_file(struct worker *w, const struct lock *lock)
 {
-	file = open(file_of(key), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	return checked(w, "open", file);
+	files[lock->number] = open(file_of(lock), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	return checked(w, "open", files[lock->number]);
 }
 
-static bool enter_folder(struct worker *w, enum work work)
+/* The usual soft limit is 1,024 files. */
+static void allow_many_files(void)
 {
-	hot = work == WORK_HOT;
-	return checked(w, "chdir", chdir(server_path("."))) && (!hot || open_file(w, PEER_HOT_KEY));
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+		return;
+	limit.rlim_cur = limit.rlim_max;
+	setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-static bool acquire(struct worker *w, const char *key)
+static bool open_files(struct worker *w, const struct program *p)
 {
-	return (hot || open_file(w, key)) && checked(w, "flock", flock(file, LOCK_EX));
+	bool ok = checked(w, "chdir", chdir(server_path(".")));
+
+	fresh = !p->pattern->keys;
+	allow_many_files();
+	for (unsigned i = 0; ok && i < p->pattern->keys; i++)
+		ok = open_file(w, &p->locks[i]);
+	return ok;
 }
 
-static bool release(struct worker *w, const char *key)
+static bool acquire(struct worker *w, const struct lock *lock)
 {
-	if (hot)
-		return checked(w, "flock", flock(file, LOCK_UN));
-	return checked(w, "unlink", unlink(file_of(key))) && checked(w, "close", close(file));
+	return (!fresh || open_file(w, lock)) &&
+	       checked(w, "flock", flock(files[lock->number], lock->shared ? LOCK_SH : LOCK_EX));
 }
 
-const struct peer peer_flock = { .name = "flock, one host",
+static bool release(struct worker *w, const struct lock *lock)
+{
+	if (!fresh)
+		return checked(w, "flock", flock(files[lock->number], LOCK_UN));
+	return checked(w, "unlink", unlink(file_of(lock))) && checked(w, "close", close(files[0]));
+}
+
+const struct peer peer_flock = { .id = "flock",
+				 .name = "flock, one host",
 				 .after_death = "freed at once",
+				 .lacks.batches = "a call takes one lock, and waits for it",
 				 .start = start,
-				 .open = enter_folder,
-				 .acquire = acquire,
-				 .release = release };
+				 .open = open_files,
+				 .calls = { acquire, release } };

@@ -12,19 +12,26 @@
 
 #include "bench/peers/cell.h"
 #include "bench/peers/mpi_board.h"
+#include "bench/peers/placement.h"
 #include "bench/peers/server.h"
 
 #define TURN_TIMEOUT_NS (30 * NS_PER_S)
 #define PACKAGES "openmpi-bin libopenmpi-dev"
 
-/* The text of the ranks' program, after the headers that it includes. */
+/* The text of the ranks' program, after the headers that it includes and the files that it calls. */
 __asm__(".pushsection .rodata\n"
 	".globl mpi_ranks_text\n"
 	".hidden mpi_ranks_text\n"
 	"mpi_ranks_text:\n"
 	".incbin \"lib/base/base.h\"\n"
 	".incbin \"bench/harness/sync.h\"\n"
+	".incbin \"bench/harness/key.h\"\n"
+	".incbin \"bench/harness/histogram.h\"\n"
+	".incbin \"bench/harness/histogram.c\"\n"
+	".incbin \"bench/harness/worker.h\"\n"
 	".incbin \"bench/peers/exclusion.h\"\n"
+	".incbin \"bench/peers/program.h\"\n"
+	".incbin \"bench/peers/program.c\"\n"
 	".incbin \"bench/peers/mpi_board.h\"\n"
 	".incbin \"bench/peers/mpi_ranks.c\"\n"
 	".byte 0\n"
@@ -110,9 +117,7 @@ static bool map_board(unsigned ranks)
 
 static bool share_cores(unsigned ranks)
 {
-	unsigned cores = (unsigned)worker_cores();
-
-	return ranks > (crew_pins ? MIN(cores, PEER_HOSTS) : cores);
+	return ranks > placement_cores();
 }
 
 /* The ranks stay on this host, also inside a batch job. They poll, and yield only if they must share cores. */
@@ -135,20 +140,22 @@ static void begin(struct cell *c)
 		series_fail(c->series, "cannot make the file " MPI_BOARD);
 		return;
 	}
-	board->hot = c->work == WORK_HOT;
-	board->checking = c->checking;
+	board->pattern = *c->pattern;
 	launch(ranks);
 	while (load_acquire(&board->settled) < ranks)
 		if (!server_pause(&mpirun, &status)) {
 			series_fail(c->series, status.why);
 			return;
 		}
-	/* Ranks that poll on one core wait for each other's time slices, so they are bound also without --pin. */
-	for (unsigned rank = 0; rank < ranks; rank++)
-		if (crew_pins)
-			server_pin(board->rank[rank].pid, rank ? peer_core(rank - 1) : 0);
-		else if (!share_cores(ranks))
-			worker_pin(board->rank[rank].pid, (int)rank);
+	for (unsigned rank = 0; rank < ranks; rank++) {
+		pid_t pid = board->rank[rank].pid;
+
+		/* Ranks that poll on one core wait for each other's time slices, so they are bound also without --pin. */
+		if (!share_cores(ranks))
+			worker_pin(pid, (int)rank);
+		placement_put(pid, rank ? peer_core(rank - 1) : 0);
+		c->pid[c->pids++] = pid;
+	}
 }
 
 static void next_turn(void)
@@ -186,12 +193,13 @@ static void turn(struct cell *c, unsigned n, uint64_t ns)
 	}
 	round->ns += now_ns() - begun;
 	for (unsigned rank = 1; rank <= c->programs; rank++) {
-		round->done += board->rank[rank].done;
-		if (board->rank[rank].overlaps)
+		const struct worker *w = &board->rank[rank].worker;
+
+		round->done += w->done;
+		histogram_merge(&round->seen, &w->seen);
+		if (w->errors)
 			series_fail(c->series, EXCLUSION_BROKEN);
 	}
-	for (uint64_t i = 0; !board->hot && i < MIN(board->rank[1].done, BOARD_TIMES); i++)
-		histogram_add(&round->seen, board->acquire_ns[i] * PS_PER_NS);
 }
 
 /* An orderly end lets Open MPI remove its files. Ranks that are left die with mpirun. */
@@ -210,9 +218,14 @@ static void end(struct cell *c)
 	board = NULL;
 }
 
-const struct peer peer_mpi = { .name = "MPI_Win_lock, TCP",
-			       .after_death = "the job ends",
-			       .start = start,
-			       .begin = begin,
-			       .turn = turn,
-			       .end = end };
+const struct peer peer_mpi = {
+	.id = "mpi",
+	.name = "MPI_Win_lock, TCP",
+	.after_death = "the job ends",
+	.lacks = { .batches = "it has no keys, and no request for a lock that can be waited for later",
+		   .recovery = "a death ends the job" },
+	.start = start,
+	.begin = begin,
+	.turn = turn,
+	.end = end
+};

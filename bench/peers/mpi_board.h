@@ -8,24 +8,22 @@
 #ifndef PAXSHM_BENCH_PEERS_MPI_BOARD_H
 #define PAXSHM_BENCH_PEERS_MPI_BOARD_H
 
-#include "bench/peers/exclusion.h"
+#include "bench/peers/program.h"
 
 #define MPI_BOARD "mpi-board"
-#define BOARD_TIMES 65536u /* more acquires than fit into a turn */
 
 struct rank_result {
 	_Alignas(64) int32_t pid;
-	uint64_t done, overlaps;
+	struct worker worker; /* its errors are overlaps of holders */
 };
 
 struct board {
-	uint32_t hot, checking; /* as in struct cell */
-	uint32_t turn;          /* rises with each turn; futex */
-	uint32_t runs;          /* 1: the turn goes on */
-	uint32_t ends;          /* 1: no more turns */
-	uint32_t settled;       /* ranks that are ready, or have ended the turn; futex */
-	_Alignas(64) struct exclusion exclusion;
-	_Alignas(64) uint64_t acquire_ns[BOARD_TIMES]; /* of rank 1 */
+	struct pattern pattern;
+	uint32_t turn;    /* rises with each turn; futex */
+	uint32_t runs;    /* 1: the turn goes on */
+	uint32_t ends;    /* 1: no more turns */
+	uint32_t settled; /* ranks that are ready, or have ended the turn; futex */
+	struct exclusion sections[PROGRAM_KEYS];
 	struct rank_result rank[];
 };
 

@@ -4,7 +4,7 @@
  * and compiles it with the mpicc of the machine.
  *
  * Rank 0 is the server: it has the windows and only makes progress. Each other rank is a program. MPI has no keys, so a
- * window for each program stands for its fresh keys, and window 0 is the hot key. MPI polls while it waits, so the
+ * window stands for each key of the pattern, or for all fresh keys of one program. MPI polls while it waits, so the
  * ranks sleep outside of MPI between turns.
  */
 #include <fcntl.h>
@@ -17,6 +17,9 @@
 #include "bench/peers/mpi_board.h"
 
 #define SERVER 0
+
+static MPI_Win windows[PROGRAM_KEYS];
+static struct program program;
 
 static struct board *map_board(void)
 {
@@ -34,40 +37,50 @@ static struct board *map_board(void)
 	return board;
 }
 
+static MPI_Win window_of(const struct worker *w, const struct lock *lock)
+{
+	return windows[program.pattern->keys ? lock->number : w->index];
+}
+
 /* MPI_Win_lock() may return before the lock is held. A read that has completed proves that it is. MPI_Win_flush() after
  * MPI_Get() is slower, and with MPI_Win_flush_local() Open MPI 4.1 goes on while another rank holds the lock. */
-static void acquire(MPI_Win window)
+static bool acquire(struct worker *w, const struct lock *lock)
 {
+	MPI_Win window = window_of(w, lock);
 	MPI_Request read;
 	int word;
 
-	MPI_Win_lock(MPI_LOCK_EXCLUSIVE, SERVER, 0, window);
+	MPI_Win_lock(lock->shared ? MPI_LOCK_SHARED : MPI_LOCK_EXCLUSIVE, SERVER, 0, window);
 	MPI_Rget(&word, 1, MPI_INT, SERVER, 0, 1, MPI_INT, window, &read);
 	/* NOLINTNEXTLINE(clang-analyzer-optin.mpi.MPI-Checker): it does not know MPI_Rget() */
-	MPI_Wait(&read, MPI_STATUS_IGNORE);
+	return MPI_Wait(&read, MPI_STATUS_IGNORE) == MPI_SUCCESS;
 }
 
-static void work(struct board *board, int rank, MPI_Win window)
+static bool release(struct worker *w, const struct lock *lock)
 {
-	struct rank_result *result = &board->rank[rank];
+	return MPI_Win_unlock(SERVER, window_of(w, lock)) == MPI_SUCCESS;
+}
 
-	result->done = 0;
-	do {
-		uint64_t start = now_ns();
+static void begin_program(struct board *board, struct worker *w, unsigned index)
+{
+	static const struct lock_calls calls = { .acquire = acquire, .release = release };
 
-		acquire(window);
-		if (board->hot) {
-			enum visit visit = exclusion_visit(&board->exclusion, (unsigned)rank, board->checking);
+	w->index = index;
+	program.pattern = &board->pattern;
+	program.calls = &calls;
+	program.sections = board->sections;
+	program.host = index % PEER_HOSTS;
+	program_init(&program, w);
+}
 
-			result->done += visit == VISIT_NEW_HOLDER;
-			result->overlaps += visit == VISIT_OVERLAP;
-		} else {
-			if (rank == 1 && result->done < BOARD_TIMES)
-				board->acquire_ns[result->done] = now_ns() - start;
-			result->done++;
-		}
-		MPI_Win_unlock(SERVER, window);
-	} while (load_relaxed(&board->runs));
+/* An error of MPI ends the job, so a step can fail only by an overlap. */
+static void work(struct board *board, struct worker *w)
+{
+	w->done = 0;
+	histogram_clear(&w->seen);
+	do
+		w->errors += program_step(&program, w) != STEP_DONE;
+	while (load_relaxed(&board->runs));
 }
 
 /* Reports that this rank rests, and sleeps until the next turn. false: there is none. */
@@ -87,6 +100,7 @@ int main(int argc, char **argv)
 	int rank, ranks;
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	prctl(PR_SET_TIMERSLACK, 1ul); /* as in a worker */
 	struct board *board = map_board();
 
 	MPI_Init(&argc, &argv);
@@ -94,17 +108,18 @@ int main(int argc, char **argv)
 	MPI_Comm_size(MPI_COMM_WORLD, &ranks);
 	board->rank[rank].pid = getpid();
 
-	int n = board->hot ? 1 : ranks - 1, words[n];
-	MPI_Win windows[n];
+	struct worker *w = &board->rank[rank].worker;
+	int n = board->pattern.keys ? (int)board->pattern.keys : ranks - 1;
+	static int words[PROGRAM_KEYS];
 
-	for (int i = 0; i < n; i++) {
-		words[i] = 0;
+	if (rank != SERVER)
+		begin_program(board, w, (unsigned)rank - 1);
+	for (int i = 0; i < n; i++)
 		MPI_Win_create(&words[i], sizeof(int), sizeof(int), MPI_INFO_NULL, MPI_COMM_WORLD, &windows[i]);
-	}
 	MPI_Barrier(MPI_COMM_WORLD);
 	while (await_turn(board)) {
 		if (rank != SERVER)
-			work(board, rank, windows[(rank - 1) % n]);
+			work(board, w);
 		MPI_Barrier(MPI_COMM_WORLD); /* the server makes progress here */
 	}
 	for (int i = 0; i < n; i++)

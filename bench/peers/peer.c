@@ -16,6 +16,20 @@ bool peer_unavailable(struct peer_status *status, enum peer_state state, const c
 	return false;
 }
 
+void peer_add_server(struct peer_status *status, pid_t pid, int core)
+{
+	ASSERT(status->servers < PEER_SERVERS);
+	status->pid[status->servers] = pid;
+	status->core[status->servers++] = core;
+}
+
+bool peer_open(const struct peer *peer, struct worker *w, struct program *p)
+{
+	p->calls = &peer->calls;
+	program_init(p, w);
+	return !peer->open || peer->open(w, p);
+}
+
 void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status)
 {
 	if (status->state == PEER_MISSING)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peer: a lock service that `paxbench peers` and `counter` measure, paxshm included. A peer starts its servers and offers acquire
- * and release. The loops that call and time them are the same for all peers (cell.h).
+ * peer: a lock service that `paxbench peers` and `counter` measure, paxshm included. A peer starts its servers and
+ * offers acquire and release. The loops that call and time them are the same for all peers (program.h).
  *
  * Used by: all of bench/peers, tests.
  */
@@ -9,29 +9,20 @@
 #define PAXSHM_BENCH_PEERS_PEER_H
 
 #include "bench/harness/case.h"
-#include "bench/harness/key.h"
+#include "bench/peers/program.h"
 
-#define PEER_HOSTS 3u   /* programs are spread over so many hosts, and replicated services have so many servers */
+#define PEER_SERVERS (2 * PEER_HOSTS)
 #define PEER_BATCH 128u /* acquires that one program has in flight */
-#define PEER_FILE 24u   /* bytes of a key behind KEY_FOLDER */
-#define PEER_KEY (sizeof(KEY_FOLDER) - 1 + PEER_FILE) /* bytes of a key without its NUL */
-#define PEER_HOT_KEY KEY_FOLDER "the-key-that-all-request"
-#define PEER_COUNTER_KEY KEY_FOLDER "the-counter-that-all-use"
+#define PEER_COUNTER_KEY KEY_FOLDER "the-counter-from-which-all-programs-draw"
 #define PEER_AGENTS "own, 3 voters, and 3 voters with 3 observers, on this machine" /* for the header */
 #define PEER_TIMEOUT_S 10                                                           /* for an answer of a server */
-
-enum work {
-	WORK_COLD,     /* one program takes fresh keys; the acquire is timed */
-	WORK_PROGRAMS, /* many programs take fresh keys, each one at a time */
-	WORK_FLIGHT,   /* a program on each host takes PEER_BATCH fresh keys at a time */
-	WORK_HOT,      /* a program on each host competes for PEER_HOT_KEY */
-	WORKS
-};
+#define PEER_LEASE_S 1u /* of a holder that will be killed, where only the end of a lease frees its lock */
 
 enum peer_state {
 	PEER_READY,
 	PEER_MISSING, /* something is not installed: no error */
-	PEER_FAILED
+	PEER_FAILED,
+	PEER_NOT_CHOSEN
 };
 
 /* What start() reports. */
@@ -39,6 +30,9 @@ struct peer_status {
 	enum peer_state state;
 	char version[32];
 	char why[WORKER_WHY]; /* unless it is ready */
+	unsigned servers;
+	pid_t pid[PEER_SERVERS];
+	int core[PEER_SERVERS]; /* with --pin */
 };
 
 struct peer_batch {
@@ -48,21 +42,24 @@ struct peer_batch {
 struct cell;
 
 struct peer {
-	const char *name;
+	const char *id, *name;     /* on the command line; in rows */
 	bool replicates, encrypts; /* as it is measured */
 	const char *after_death;   /* what becomes of a lock whose holder dies */
-	bool only_hot;             /* it has no locks for fresh keys */
 	unsigned keeps;            /* released locks that a host keeps before it must evict one for each new key */
+
+	/* Why it cannot do the works that need these; NULL: it can. */
+	struct {
+		const char *hosts, *fresh_keys, *batches, *shared, *recovery;
+	} lacks;
 
 	/* In paxbench. servers_end() ends the processes of server_start(), so few peers need stop(). */
 	void (*start)(const struct bench *b, struct peer_status *status);
 	void (*stop)(void);
 
 	/* In a worker, which has one connection. false: worker_fail() was called. */
-	bool (*open)(struct worker *w, enum work work);
-	bool (*acquire)(struct worker *w, const char *key);
-	bool (*release)(struct worker *w, const char *key);
-	bool (*pairs)(struct worker *w, const struct peer_batch *batch); /* NULL: it has no WORK_FLIGHT */
+	bool (*open)(struct worker *w, const struct program *p); /* may be NULL */
+	struct lock_calls calls;
+	bool (*pairs)(struct worker *w, const struct peer_batch *batch); /* unless it lacks batches */
 	void (*after_turn)(struct worker *w);                            /* may be NULL */
 	void (*close)(struct worker *w, const void *with);               /* may be NULL */
 
@@ -77,7 +74,7 @@ struct peer {
 };
 
 extern const struct peer peer_voters, peer_observers, peer_redis, peer_redis_replicated, peer_redis_queue, peer_etcd,
-	peer_mpi, peer_flock;
+	peer_mpi, peer_flock, peer_rwlock;
 
 /* With --pin, the server that decides has core 0 and the other servers have cores 1 and 2. Program i has this core, so
  * the first program is on another core than the server that decides. */
@@ -85,6 +82,12 @@ static inline int peer_core(unsigned i)
 {
 	return (int)((i + 1) % PEER_HOSTS);
 }
+
+/* Adds a process of the peer to those that are placed, and whose frames are counted. */
+void peer_add_server(struct peer_status *status, pid_t pid, int core);
+
+/* In a worker: completes a program whose pattern and host are set, and connects it. false: worker_fail() was called. */
+bool peer_open(const struct peer *peer, struct worker *w, struct program *p);
 
 /* Says why a peer that is not ready has no rows in this case. */
 void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status);

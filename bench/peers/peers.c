@@ -1,71 +1,112 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peers: paxshm beside Redis, etcd, MPI and flock(2), as far as they are installed. For each work, all peers and the
- * floor take turns, so that the ratios between them are those of one run.
+ * peers: paxshm beside Redis, etcd, MPI and flock(2), as far as they are installed. For each placement and work, all
+ * peers and the floor take turns, so that the ratios between them are those of one run.
  */
+#include "bench/peers/peers.h"
+
 #include <math.h>
 #include <string.h>
 
 #include "bench/harness/floor.h"
 #include "bench/harness/progress.h"
-#include "bench/harness/sync.h"
 #include "bench/peers/cell.h"
 #include "bench/peers/comparison.h"
+#include "bench/peers/picture.h"
 #include "bench/peers/server.h"
+#include "bench/peers/wire.h"
 
 #define TURN_S 0.1
-#define REST_NS (5 * NS_PER_MS) /* after a turn: releases and replication that are under way must not hit the next */
 
-enum { VOTERS, OBSERVERS, REDIS, REDIS_REPLICATED, REDIS_QUEUE, ETCD, MPI, FLOCK };
-
-static const struct peer *const peers[PEERS] = {
-	[VOTERS] = &peer_voters,
-	[OBSERVERS] = &peer_observers,
-	[REDIS] = &peer_redis,
-	[REDIS_REPLICATED] = &peer_redis_replicated,
-	[REDIS_QUEUE] = &peer_redis_queue,
-	[ETCD] = &peer_etcd,
-	[MPI] = &peer_mpi,
-	[FLOCK] = &peer_flock,
-};
-
-static const char *const benches[WORKS] = { "peers-cold", "peers-programs", "peers-flight", "peers-hot" };
-
-/* The comparisons that matter most. */
+/* The comparisons that matter most. Each is made in all placements of its work. */
 static const struct ratio {
-	enum work work;
-	unsigned ours, theirs;
+	unsigned work, ours, theirs;
 	const char *metric;
 } ratios[] = {
+	{ WORK_AGAIN, OBSERVERS, RWLOCK, "again, observer" },
+	{ WORK_SHARED, OBSERVERS, RWLOCK, "shared, observer" },
+	{ WORK_RANKS, OBSERVERS, REDIS_QUEUE, "ranks, observers" },
+	{ WORK_KEYS, OBSERVERS, REDIS, "keys, observers" },
+	{ WORK_CATALOGUE, OBSERVERS, REDIS, "catalogue, observers" },
 	{ WORK_COLD, VOTERS, REDIS, "cold, voter" },
 	{ WORK_COLD, OBSERVERS, REDIS_REPLICATED, "cold, observer" },
 	{ WORK_PROGRAMS, OBSERVERS, REDIS, "programs, observers" },
 	{ WORK_FLIGHT, VOTERS, REDIS, "in flight, voters" },
 	{ WORK_FLIGHT, OBSERVERS, REDIS, "in flight, observers" },
 	{ WORK_HOT, OBSERVERS, MPI, "one key, observers" },
+	{ WORK_HANDOFF, OBSERVERS, REDIS_QUEUE, "hand-off, observers" },
 };
 
-/* One work on all peers. */
+/* One work on all peers, in one placement. */
 struct column {
-	enum work work;
+	enum placement placement;
+	unsigned work;
 	struct cell cell[PEERS]; /* without a series: not measured */
-	struct series *floor;    /* NULL: this work has none */
+	struct series *floor;    /* NULL: it has none */
 };
+
+/* The rows of ratios wait here until all works of a placement are done. */
+struct ratio_rows {
+	struct row row[ARRAY_LEN(ratios)];
+	unsigned n;
+};
+
+/* ---- what the command line has chosen ---- */
+
+const char *peers_work_name(unsigned i)
+{
+	return i < WORKS ? works[i].pattern.name : NULL;
+}
+
+const char *peers_placement_name(unsigned i)
+{
+	return i < PLACEMENTS ? placement_names[i] : NULL;
+}
+
+const char *peers_peer_name(unsigned i)
+{
+	return i < PEERS ? peers[i]->id : NULL;
+}
+
+static bool admits(unsigned chosen, unsigned i)
+{
+	return !chosen || chosen & 1u << i;
+}
+
+/* Who names both a work and a placement gets that pair, even if it is not a usual one. */
+static bool is_chosen(const struct bench *b, enum placement placement, unsigned work)
+{
+	return admits(b->chosen.works, work) && admits(b->chosen.placements, placement) &&
+	       ((b->chosen.works && b->chosen.placements) || admits(works[work].placements, placement));
+}
+
+static bool uses_placement(const struct bench *b, enum placement placement)
+{
+	for (unsigned work = 0; work < WORKS; work++)
+		if (is_chosen(b, placement, work))
+			return true;
+	return false;
+}
 
 /* ---- measuring ---- */
 
-static void column_begin(struct column *col, const struct comparison *c)
+static void column_begin(struct column *col, const struct comparison *c, unsigned processes)
 {
-	const unsigned programs[WORKS] = { 1, c->programs, PEER_HOSTS, PEER_HOSTS };
+	const struct work *work = &works[col->work];
 	struct crew_plan round_trip = floor_tcp();
 
 	for (unsigned i = 0; i < PEERS; i++) {
-		col->cell[i] = (struct cell){ .peer = peers[i], .work = col->work, .programs = programs[col->work] };
-		if (c->status[i].state == PEER_READY && peer_does(peers[i], col->work))
-			cell_begin(&col->cell[i]);
+		if (c->status[i].state != PEER_READY || work_obstacle(work, peers[i]))
+			continue;
+		col->cell[i] = (struct cell){ .peer = peers[i],
+					      .pattern = &work->pattern,
+					      .programs = work->programs ? work->programs : processes,
+					      .servers = work->frames ? &c->status[i] : NULL };
+		progress(work->pattern.name, peers[i]->name);
+		cell_begin(&col->cell[i]);
 	}
-	/* Requests that overlap can share a packet, so the other works have no floor. */
-	if (col->work == WORK_COLD || col->work == WORK_HOT)
+	/* Requests that overlap can share a packet, and others need none, so the other works have no floor. */
+	if (col->placement == PLACEMENT_FREE && (col->work == WORK_COLD || col->work == WORK_HOT))
 		col->floor = series_new(&round_trip);
 }
 
@@ -77,9 +118,8 @@ static void column_turn(struct column *col, unsigned round, uint64_t ns)
 		if (!col->cell[i].series)
 			continue;
 		snprintf(what, sizeof(what), "round %u of %u, %s", round + 1, ROUNDS, peers[i]->name);
-		progress(benches[col->work], what);
+		progress(comparison_bench(col->placement, works[col->work].pattern.name).is, what);
 		cell_turn(&col->cell[i], round, ns);
-		sleep_ns(REST_NS);
 	}
 	if (col->floor)
 		series_turn(col->floor, round, ns);
@@ -87,134 +127,161 @@ static void column_turn(struct column *col, unsigned round, uint64_t ns)
 
 static void column_measure(struct column *col, double seconds)
 {
-	unsigned turns = (unsigned)fmax(1, seconds / ROUNDS / TURN_S);
+	unsigned turns = (unsigned)fmax(1, round(seconds / ROUNDS / TURN_S));
 	uint64_t ns = (uint64_t)(seconds / ROUNDS / turns * (double)NS_PER_S);
 
+	for (unsigned i = 0; i < PEERS; i++)
+		if (col->cell[i].series)
+			cell_warm_up(&col->cell[i], ns / 2);
 	for (unsigned round = 0; round < ROUNDS; round++)
 		for (unsigned turn = 0; turn < turns; turn++)
 			column_turn(col, round, ns);
 }
 
-/* Ends the programs, and returns what each peer showed. The caller frees these series. */
-static void column_end(struct column *col, struct series *ret[PEERS])
+static void column_end(struct column *col)
 {
 	for (unsigned i = 0; i < PEERS; i++)
-		ret[i] = col->cell[i].series ? cell_end(&col->cell[i]) : NULL;
+		if (col->cell[i].series)
+			series_free(cell_end(&col->cell[i]));
 	series_free(col->floor);
 }
 
 /* ---- reporting ---- */
 
-static double median_rate(const struct series *s)
+static struct row row_of(const struct column *col, const char *table, const char *metric, unsigned peer,
+			 const struct beside *beside)
 {
-	double rates[ROUNDS];
+	struct text bench = comparison_bench(col->placement, table);
+	const char *unit = works[col->work].unit;
+	const struct series *s = col->cell[peer].series;
 
-	for (unsigned round = 0; round < ROUNDS; round++)
-		rates[round] = series_rate(s, round);
-	return median(rates, ROUNDS);
+	return unit ? row_latency(bench.is, metric, unit, s, beside) : row_rate(bench.is, metric, s, beside);
 }
 
-static double figure_of(const struct series *s, enum work work)
-{
-	if (s->errors)
-		return NAN;
-	return work == WORK_COLD ? series_median(s, 0.5) / ps_in("us") : median_rate(s);
-}
-
-static void report_row(struct report *r, const char *bench, const char *metric, enum work work, const struct series *s,
-		       const struct beside *beside)
-{
-	if (work == WORK_COLD)
-		report_latency(r, bench, metric, "us", s, beside);
-	else
-		report_rate(r, bench, metric, s, beside);
-}
-
-static void column_report(struct column *col, struct comparison *c, struct report *r)
+static void report_figures(struct column *col, struct report *r)
 {
 	struct beside floor = { .name = col->work == WORK_HOT ? "polling tcp, one way" : "polling tcp",
 				.part = { col->floor } };
 
 	/* A lock can change hosts with one message, which is half a round trip. */
-	for (unsigned round = 0; col->work == WORK_HOT && round < ROUNDS; round++)
+	for (unsigned round = 0; col->floor && col->work == WORK_HOT && round < ROUNDS; round++)
 		col->floor->round[round].done *= 2;
-	if (col->floor)
-		c->floor[col->work] = figure_of(col->floor, col->work);
 	for (unsigned i = 0; i < PEERS; i++) {
 		if (!col->cell[i].series)
 			continue;
-		report_row(r, benches[col->work], peers[i]->name, col->work, col->cell[i].series, &floor);
-		c->figure[i][col->work] = figure_of(col->cell[i].series, col->work);
+		struct row row = row_of(col, works[col->work].pattern.name, peers[i]->name, i, &floor);
+
+		report_add(r, &row);
 	}
 }
 
-static void report_ratios(struct series *all[WORKS][PEERS], struct report *r)
+static void report_frames(const struct column *col, struct report *r)
+{
+	struct text bench = comparison_frames_bench(col->placement, col->work);
+
+	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++)
+		if (c->frames && c->operations && !c->series->errors)
+			report_value(r, bench.is, c->peer->name, "frames", (double)c->frames / (double)c->operations,
+				     c->operations, NULL, NAN);
+}
+
+static void keep_ratios(const struct column *col, struct ratio_rows *rows)
 {
 	for (const struct ratio *ratio = ratios; ratio < ratios + ARRAY_LEN(ratios); ratio++) {
-		const struct series *ours = all[ratio->work][ratio->ours];
 		struct beside theirs = { .name = peers[ratio->theirs]->name,
-					 .part = { all[ratio->work][ratio->theirs] } };
+					 .part = { col->cell[ratio->theirs].series } };
 
-		if (ours && theirs.part[0])
-			report_row(r, "peers-ratios", ratio->metric, ratio->work, ours, &theirs);
+		if (ratio->work == col->work && col->cell[ratio->ours].series && theirs.part[0])
+			rows->row[rows->n++] = row_of(col, COMPARISON_RATIOS, ratio->metric, ratio->ours, &theirs);
 	}
 }
 
 /* ---- the case ---- */
+
+static void open_wire(const struct bench *b, struct comparison *c)
+{
+	if (!uses_placement(b, PLACEMENT_WIRE))
+		return;
+	if (worker_cores() < 2)
+		strcpy(c->no_wire, "it needs two cores");
+	else if (wire_open(c->no_wire))
+		c->no_wire[0] = '\0';
+	if (c->no_wire[0])
+		bench_left_out("peers", "wire", c->no_wire);
+}
 
 static void start_peers(struct bench *b, struct comparison *c)
 {
 	for (unsigned i = 0; i < PEERS; i++) {
 		struct peer_status *status = &c->status[i];
 
+		if (!admits(b->chosen.peers, i)) {
+			status->state = PEER_NOT_CHOSEN;
+			continue;
+		}
 		progress("peers", peers[i]->name);
 		peers[i]->start(b, status);
-		if (status->state == PEER_READY)
-			peer_prepare(peers[i], b->keys, status);
+		if (status->state == PEER_READY && cell_check(peers[i], status))
+			cell_fill(peers[i], b->keys, status);
 		peer_report_absence(b, "peers", peers[i], status);
 	}
 }
 
-static void measure(struct bench *b, struct comparison *c)
+static void measure_placement(struct bench *b, const struct comparison *c, enum placement placement)
 {
-	struct series *all[WORKS][PEERS];
+	struct ratio_rows rows = { .n = 0 };
 
-	for (enum work work = 0; work < WORKS; work++) {
-		struct column col = { .work = work };
-
-		column_begin(&col, c);
-		column_measure(&col, b->seconds);
-		column_report(&col, c, &b->report);
-		column_end(&col, all[work]);
+	if (placement_begin(placement, b->delay_ns) < 0) {
+		report_failure(&b->report, "peers", placement_names[placement], "us", "the placement cannot be set up");
+		return;
 	}
-	report_ratios(all, &b->report);
-	for (enum work work = 0; work < WORKS; work++)
-		for (unsigned i = 0; i < PEERS; i++)
-			series_free(all[work][i]);
+	for (unsigned i = 0; i < PEERS; i++)
+		if (c->status[i].state == PEER_READY)
+			placement_put_servers(&c->status[i]);
+	for (unsigned work = 0; work < WORKS; work++) {
+		struct column col = { .placement = placement, .work = work };
+
+		if (!is_chosen(b, placement, work))
+			continue;
+		column_begin(&col, c, b->processes);
+		column_measure(&col, b->seconds);
+		report_figures(&col, &b->report);
+		report_frames(&col, &b->report);
+		keep_ratios(&col, &rows);
+		column_end(&col);
+	}
+	placement_end();
+	for (unsigned i = 0; i < rows.n; i++)
+		report_add(&b->report, &rows.row[i]);
 }
 
 static int run(struct bench *b)
 {
-	struct comparison c = { .peer = peers, .programs = b->processes };
 	struct report *r = &b->report;
+	struct comparison c = { .report = r, .delay_ns = b->delay_ns };
 
+	open_wire(b, &c);
 	if (servers_begin() < 0) {
 		r->lost = true;
 		return 0;
 	}
-	if (!r->told_header)
+	if (!r->told_header) {
 		strcpy(r->header.agents, PEER_AGENTS);
+		snprintf(r->header.keys, sizeof(r->header.keys), "absolute paths of %zu bytes", PEER_KEY);
+	}
 	start_peers(b, &c);
-	measure(b, &c);
+	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
+		if (uses_placement(b, placement) && !(placement == PLACEMENT_WIRE && c.no_wire[0]))
+			measure_placement(b, &c, placement);
 	for (unsigned i = 0; i < PEERS; i++)
 		if (peers[i]->stop)
 			peers[i]->stop();
 	servers_end();
 
 	comparison_print(&c, r);
-	if (b->save && comparison_save(&c, &r->header, b->save) < 0)
+	if (b->save && comparison_save(&c, b->save) < 0)
 		r->lost = true;
-	if (b->plot && comparison_plot(&c, &r->header, b->plot) < 0)
+	if (b->plot && picture_draw(&c, b->plot) < 0)
 		r->errors++;
 	return 0;
 }
@@ -224,4 +291,5 @@ const struct bench_case case_peers = { .name = "peers",
 				       .limit = "a polling round trip by TCP; the other lock services",
 				       .needs = true,
 				       .apart = true,
+				       .last = true,
 				       .run = run };

@@ -16,10 +16,10 @@ $(PEERS_CLIENTS:=.o): $(BUILD)/bench/peers/flags
 $(PEERS_CLIENTS:=.o): BASE_CFLAGS += $(PEERS_CFLAGS)
 $(PEERS_CLIENTS:=.lint-$(LINT_NODES)): LINT_CFLAGS += $(PEERS_CFLAGS)
 
-# mpi.o carries the text of this program and of its headers.
-$(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c
+# mpi.o carries the text of these files and of their headers.
+$(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c bench/peers/program.c bench/harness/histogram.c
 
 .PHONY: bench-peers
 bench-peers: all ## paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
-	$(BUILD)/paxbench peers --save docs/measured/peers --plot docs/measured/peers
+	$(BUILD)/paxbench peers --seconds 1.5 --save docs/measured/peers --plot docs/measured/peers
 	@scripts/fill-in README.md docs/measured/peers/peers.md bench-peers

@@ -2,14 +2,15 @@
 /*
  * redis: Redis as a peer, through hiredis, in three ways:
  *
- *	alone        SET with NX and PX, repeated until it succeeds; DEL
+ *	alone        SET with NX and PX, repeated after a random delay; a script that deletes the key if it is still ours
  *	replicated   the same on a primary with two replicas, with WAIT for one of them in the same write as the SET
  *	queue        BLPOP and RPUSH of a token: waiters sleep and are served in order, but nothing expires
  *
- * The counter is INCR, replicated in the same way.
+ * Redis has no shared locks. Here a reader joins a set beside the key, by a script, unless the key exists. A writer
+ * takes the key, and then waits until that set is empty. The counter is INCR, replicated in the same way.
  *
- * Where there is a choice, Redis gets the faster one. It writes nothing to disk. A release is a plain DEL, without the
- * script that first compares the holder, and does not wait for a replica.
+ * Where there is a choice, Redis gets the faster one. It writes nothing to disk, and a release does not wait for a
+ * replica. Nobody else can have taken a fresh key, so a plain DEL releases it.
  */
 #include <string.h>
 #include <sys/random.h>
@@ -17,9 +18,13 @@
 #include "bench/peers/server.h"
 #include "lib/base/base.h"
 
-#define ALONE .name = "Redis", .after_death = "freed at expiry"
-#define REPLICATED .name = "Redis, replicated", .replicates = true, .after_death = "freed at expiry"
-#define QUEUE .name = "Redis, queue", .only_hot = true, .after_death = "held for ever"
+#define ALONE .id = "redis", .name = "Redis", .after_death = "freed at expiry"
+#define REPLICATED .id = "replicated", .name = "Redis, replicated", .replicates = true, .after_death = "freed at expiry"
+#define QUEUE \
+	.id = "queue", .name = "Redis, queue", .after_death = "held for ever", \
+	.lacks = { .fresh_keys = "each key needs its token beforehand", \
+		   .shared = "a token has one holder", \
+		   .recovery = "the token is lost with its holder" }
 
 #ifndef HAVE_HIREDIS
 
@@ -45,9 +50,16 @@ const struct peer peer_redis = { ALONE, .start = start }, peer_redis_replicated 
 #define SYMBOL(function) { #function, (void *)&hiredis.function },
 
 #define APPEND(c, ...) append(c, (const char *[]){ __VA_ARGS__ }, ARRAY_LEN(((const char *[]){ __VA_ARGS__ })))
-#define EXPIRY_MS "60000"
+#define EXPIRY_S 60u
 #define TIMEOUT_MS TEXT_OF(PEER_TIMEOUT_S) "000"
-#define QUEUE_KEY "queue"
+#define RETRY_NS (100 * NS_PER_US) /* at most; a few round trips */
+#define SHA_BYTES 41u
+
+/* KEYS[1] is the lock, and KEYS[2] the set of its readers. ARGV[1] is the program, and ARGV[2] the expiry. */
+static const char release_script[] = "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1])";
+static const char read_script[] = "if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end "
+				  "redis.call('SADD', KEYS[2], ARGV[1]) "
+				  "return redis.call('PEXPIRE', KEYS[2], ARGV[2])";
 
 struct redis {
 	struct server server;
@@ -57,6 +69,11 @@ struct redis {
 struct client {
 	redisContext *context;
 	bool replicated;
+	bool fresh, has_readers; /* of its pattern */
+	unsigned seed;
+	char name[24], expiry_ms[12];
+	char release_sha[SHA_BYTES], read_sha[SHA_BYTES];
+	char text[SHA_BYTES]; /* of the last reply that was a string */
 	char why[WORKER_WHY];
 	bool holds_batch;
 	struct peer_batch batch;
@@ -90,6 +107,8 @@ static long long reply(struct client *c)
 	const redisReply *r = taken;
 	long long value = r->type == REDIS_REPLY_INTEGER ? r->integer : r->type != REDIS_REPLY_NIL;
 
+	if (r->type == REDIS_REPLY_STRING)
+		snprintf(c->text, sizeof(c->text), "%s", r->str);
 	if (r->type == REDIS_REPLY_ERROR) {
 		snprintf(c->why, sizeof(c->why), "redis-server: %s", r->str);
 		value = -1;
@@ -165,7 +184,7 @@ static bool launch(struct redis *r, const struct redis *primary, int core, struc
 	while (!connect_to(&c, r) && server_pause(&r->server, status))
 		;
 	hiredis.redisFree(c.context);
-	server_pin(r->server.pid, core);
+	peer_add_server(status, r->server.pid, core);
 	return status->state == PEER_READY;
 }
 
@@ -204,22 +223,10 @@ static void start_replicated(const struct bench *b, struct peer_status *status)
 	hiredis.redisFree(c.context);
 }
 
-static bool put_token(struct client *c)
-{
-	APPEND(c, "RPUSH", QUEUE_KEY, "1");
-	return confirmed(c, "the queue refused the token");
-}
-
 static void start_queue(const struct bench *b, struct peer_status *status)
 {
-	struct client c = { 0 };
-
 	(void)b;
-	if (!launch_first(&queue, status))
-		return;
-	if (!connect_to(&c, &queue) || !put_token(&c))
-		peer_unavailable(status, PEER_FAILED, "%s", c.why);
-	hiredis.redisFree(c.context);
+	launch_first(&queue, status);
 }
 
 /* ---- in a worker ---- */
@@ -231,28 +238,40 @@ static bool checked(struct worker *w, bool ok)
 	return ok;
 }
 
-static bool open_alone(struct worker *w, enum work work)
+static bool load_script(const char *script, char ret_sha[SHA_BYTES])
 {
-	(void)work;
-	return checked(w, connect_to(&client, &alone));
+	APPEND(&client, "SCRIPT", "LOAD", script);
+	if (!confirmed(&client, "a script was refused"))
+		return false;
+	memcpy(ret_sha, client.text, SHA_BYTES);
+	return true;
 }
 
-static bool open_replicated(struct worker *w, enum work work)
+static bool open_at(const struct redis *r, struct worker *w, const struct program *p)
 {
-	(void)work;
-	client.replicated = true;
-	return checked(w, connect_to(&client, replicated));
+	client.replicated = r == replicated;
+	client.fresh = !p->pattern->keys;
+	client.has_readers = p->pattern->shared_percent > 0;
+	client.seed = (unsigned)getpid();
+	snprintf(client.name, sizeof(client.name), "%x-%x", client.seed, (uint32_t)now_ns());
+	snprintf(client.expiry_ms, sizeof(client.expiry_ms), "%u", 1000 * (p->doomed ? PEER_LEASE_S : EXPIRY_S));
+	return checked(w, connect_to(&client, r) && load_script(release_script, client.release_sha) &&
+				  load_script(read_script, client.read_sha));
 }
 
-static bool open_queue(struct worker *w, enum work work)
+static bool open_alone(struct worker *w, const struct program *p)
 {
-	(void)work;
-	return checked(w, connect_to(&client, &queue));
+	return open_at(&alone, w, p);
+}
+
+static bool open_replicated(struct worker *w, const struct program *p)
+{
+	return open_at(replicated, w, p);
 }
 
 static void append_set(const char *key)
 {
-	APPEND(&client, "SET", key, "1", "NX", "PX", EXPIRY_MS);
+	APPEND(&client, "SET", key, client.name, "NX", "PX", client.expiry_ms);
 }
 
 static void append_wait(void)
@@ -266,23 +285,61 @@ static bool replica_has_it(void)
 	return !client.replicated || confirmed(&client, "no replica acknowledged the write");
 }
 
-static bool acquire(struct worker *w, const char *key)
+/* Valid until the next call. */
+static const char *readers_of(const struct lock *lock)
 {
-	long long set;
+	static char key[PEER_KEY + sizeof(".readers")];
 
-	do {
-		append_set(key);
-		append_wait();
-		set = reply(&client);
-		if (!checked(w, set >= 0 && replica_has_it()))
-			return false;
-	} while (!set);
-	return true;
+	memcpy(key, lock->key, PEER_KEY);
+	memcpy(key + PEER_KEY, ".readers", sizeof(".readers"));
+	return key;
 }
 
-static bool release(struct worker *w, const char *key)
+static void pause_before_retry(void)
 {
-	APPEND(&client, "DEL", key);
+	sleep_ns((uint64_t)rand_r(&client.seed) % RETRY_NS);
+}
+
+/* 1: granted; 0: taken; -1: an error. A writer also learns in *ret_readers whether it must wait for readers. */
+static long long try_acquire(const struct lock *lock, long long *ret_readers)
+{
+	bool asks = client.has_readers && !lock->shared;
+
+	if (lock->shared)
+		APPEND(&client, "EVALSHA", client.read_sha, "2", lock->key, readers_of(lock), client.name,
+		       client.expiry_ms);
+	else
+		append_set(lock->key);
+	if (asks)
+		APPEND(&client, "EXISTS", readers_of(lock));
+	append_wait();
+	long long granted = reply(&client);
+
+	*ret_readers = asks && granted >= 0 ? reply(&client) : 0;
+	return granted >= 0 && *ret_readers >= 0 && replica_has_it() ? granted : -1;
+}
+
+static bool acquire(struct worker *w, const struct lock *lock)
+{
+	long long granted, readers;
+
+	while ((granted = try_acquire(lock, &readers)) == 0)
+		pause_before_retry();
+	while (granted > 0 && readers > 0) {
+		APPEND(&client, "EXISTS", readers_of(lock));
+		readers = reply(&client);
+	}
+	return checked(w, granted > 0 && readers == 0);
+}
+
+static bool release(struct worker *w, const struct lock *lock)
+{
+	if (lock->shared)
+		APPEND(&client, "SREM", readers_of(lock), client.name);
+	else if (client.fresh)
+		APPEND(&client, "DEL", lock->key);
+	else
+		APPEND(&client, "EVALSHA", client.release_sha, "1", lock->key, client.name);
 	return checked(w, confirmed(&client, "a lock was gone before its release"));
 }
 
@@ -315,28 +372,39 @@ static bool draw(struct worker *w, int64_t *ret_number)
 	return checked(w, *ret_number >= 0 && replica_has_it());
 }
 
-static bool acquire_token(struct worker *w, const char *key)
+static bool acquire_token(struct worker *w, const struct lock *lock)
 {
-	(void)key;
-	APPEND(&client, "BLPOP", QUEUE_KEY, TEXT_OF(PEER_TIMEOUT_S));
+	APPEND(&client, "BLPOP", lock->key, TEXT_OF(PEER_TIMEOUT_S));
 	return checked(w, confirmed(&client, "the token did not come back"));
 }
 
-static bool release_token(struct worker *w, const char *key)
+static bool release_token(struct worker *w, const struct lock *lock)
 {
-	(void)key;
-	return checked(w, put_token(&client));
+	APPEND(&client, "RPUSH", lock->key, "1");
+	return checked(w, confirmed(&client, "the queue refused the token"));
 }
 
-const struct peer peer_redis = {
-	ALONE, .start = start_alone, .open = open_alone, .acquire = acquire, .release = release, .pairs = pairs
+/* The first program gives each key exactly one token. */
+static bool open_queue(struct worker *w, const struct program *p)
+{
+	bool ok = checked(w, connect_to(&client, &queue));
+
+	for (unsigned i = 0; ok && w->index == 0 && i < p->pattern->keys; i++) {
+		APPEND(&client, "DEL", p->locks[i].key);
+		ok = checked(w, reply(&client) >= 0) && release_token(w, &p->locks[i]);
+	}
+	return ok;
+}
+
+const struct peer peer_redis = { ALONE, .start = start_alone, .open = open_alone, .calls = { acquire, release },
+				 .pairs = pairs };
+
+const struct peer peer_redis_replicated = {
+	REPLICATED,  .start = start_replicated, .open = open_replicated, .calls = { acquire, release }, .pairs = pairs,
+	.draw = draw
 };
 
-const struct peer peer_redis_replicated = { REPLICATED,         .start = start_replicated, .open = open_replicated,
-					    .acquire = acquire, .release = release,        .pairs = pairs,
-					    .draw = draw };
-
-const struct peer peer_redis_queue = { QUEUE, .start = start_queue, .open = open_queue, .acquire = acquire_token,
-				       .release = release_token };
+const struct peer peer_redis_queue = { QUEUE, .start = start_queue, .open = open_queue,
+				       .calls = { acquire_token, release_token } };
 
 #endif

@@ -3,8 +3,6 @@
 #include "bench/peers/server.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
@@ -48,11 +46,14 @@ static _Noreturn void become_remover(int input)
 {
 	static const char script[] = "read -r end; command -p rm -rf \"$1\" 2>/dev/null || "
 				     "{ command -p sleep 1; command -p rm -rf \"$1\"; }";
+	sigset_t none;
 
 	setpgid(0, 0);
 	signal(SIGINT, SIG_IGN);
 	signal(SIGTERM, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
 	dup2(input, STDIN_FILENO);
 	execl("/bin/sh", "sh", "-c", script, "sh", folder, (char *)NULL);
 	_exit(127);
@@ -78,14 +79,18 @@ int servers_begin(void)
 {
 	const char *parent = parent_folder();
 	char pattern[PATH_MAX];
+	sigset_t all, before;
 
 	snprintf(pattern, sizeof(pattern), "%s/paxbench.XXXXXX", parent);
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &before); /* Ctrl-C must wait until the folder has its remover */
 	int rc = mkdtemp(pattern) && realpath(pattern, folder) ? start_remover() : -errno;
 
 	if (rc < 0) {
 		rmdir(pattern);
 		print_error("paxbench: peers: cannot make a folder in %s: %s; set TMPDIR\n", parent, strerror(-rc));
 	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
 	return rc;
 }
 
@@ -140,7 +145,7 @@ static _Noreturn void become_server(const struct server *s, const char *command,
 	int in = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	int out = open(log_path(s), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-	setpgid(0, 0);
+	setsid(); /* like an agent: the scheduler may share a core by sessions */
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent || in < 0 || out < 0 || chdir(folder) < 0)
 		_exit(127);
@@ -268,19 +273,4 @@ bool server_version(const char *program, struct peer_status *status)
 
 	snprintf(status->version, sizeof(status->version), "%.*s", (int)strspn(number, "0123456789."), number);
 	return true;
-}
-
-void server_pin(pid_t pid, int core)
-{
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-	DIR *threads = crew_pins ? opendir(path) : NULL;
-
-	if (!threads)
-		return;
-	for (const struct dirent *thread; (thread = readdir(threads));)
-		if (isdigit((unsigned char)thread->d_name[0]))
-			worker_pin((pid_t)strtol(thread->d_name, NULL, 10), core);
-	closedir(threads);
 }

@@ -33,7 +33,7 @@ unsigned server_port(void);
 /* Whether `program` is in PATH. If not, *status names the Debian package. */
 bool server_installed(const char *program, const char *package, struct peer_status *status);
 
-/* Runs a command of the shell in the folder, in a process group of its own. `s` must live until servers_end(). */
+/* Runs a command of the shell in the folder, in a session of its own. `s` must live until servers_end(). */
 void server_start(struct server *s, const char *name, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 bool server_runs(struct server *s);
@@ -50,9 +50,6 @@ bool server_version(const char *program, struct peer_status *status);
 
 /* The first line of the output that contains `word`, or the last line if `word` is NULL. false: there is none. */
 bool server_said(const struct server *s, const char *word, char ret[WORKER_WHY]);
-
-/* With --pin: all threads of the process stay on this core. */
-void server_pin(pid_t pid, int core);
 
 void server_kill(struct server *s);
 

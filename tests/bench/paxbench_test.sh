@@ -114,7 +114,7 @@ status 'all' 0 paxbench all --cluster 3 $quick --save saved --json
 for case in quorum permit local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power limit; do says out "^{\"bench\":\"$case\","; done
 head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":.*"keys":"absolute paths' || fail 'all: no header'
 says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
-fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*}'
+fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*,"spread":[^,]*}'
 [ "$(sed 1d out | grep -cvx "$fields")" = 0 ] || fail 'all: a row has other fields'
 for row in leader voter observer 'voter, two cores'; do says out "\"quorum\",\"metric\":\"$row\""; done
 for row in leader voter observer 'voter, one key'; do says out "\"permit\",\"metric\":\"$row\".*\"limit_name\":\"cold exclusive\""; done

@@ -45,7 +45,7 @@ measured() {
 	shift
 	for row in "$@"; do says out "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\",\"unit\":\"[^\"]*\",\"p50\":[0-9.]*[1-9]"; done
 	says out "^{\"peer\":\"$peer\",\"state\":\"measured\""
-	says saved/peers.md "^| $peer | "
+	says saved/peers.md "^| |.* $peer |"
 }
 
 ratio() { says out "^{\"bench\":\"peers-ratios\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9]"; }
@@ -59,7 +59,7 @@ measured 'paxshm, voters' cold programs flight hot
 measured 'paxshm, observers' cold programs flight hot
 measured 'flock, one host' cold programs hot
 says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
-says saved/peers.md '^| flock, one host | .* | no | no | freed at once |$'
+says saved/peers.md '^| replicates; encrypts | yes; yes | .* no; no |$'
 
 if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
 	measured Redis cold programs flight hot
@@ -113,7 +113,7 @@ exit 1
 END
 chmod +x bin/redis-server
 # shellcheck disable=SC2086
-PATH=$work/bin "$BUILD/paxbench" peers $quick --pin >out 2>err
+PATH=$work/bin "$BUILD/paxbench" peers $quick --pin --work cold --placement free >out 2>err
 status=$?
 if [ -n "$redis" ]; then
 	[ $status = 1 ] || fail "a Redis that does not start: exit $status"
@@ -121,7 +121,7 @@ if [ -n "$redis" ]; then
 fi
 says out '^Not measured: etcd: .*(Debian: .*etcd-server)$'
 says out '^Not measured: MPI_Win_lock, TCP: mpirun is not installed (Debian: openmpi-bin libopenmpi-dev)$'
-says out '^paxshm, observers  *[0-9][0-9.,]*  *[0-9][0-9.,]*  *[0-9][0-9.,]*  *[0-9][0-9.,]*$'
+says out '^cold  *time  *[0-9.]* [mun]*s  *[0-9.]* [mun]*s  *[0-9.]* [mun]*s  *-$'
 says out '^pinning  *each host has a core'
 left_nothing 'a failed start'
 

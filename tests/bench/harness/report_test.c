@@ -52,7 +52,7 @@ static void no_line_is_wider_than_80(const char *lines)
 
 Test(report, a_row_of_json_is_an_object_on_one_line_with_exactly_the_named_fields)
 {
-	static const char *const names[] = { "bench", "metric", "unit", "p50", "p90", "p99", "p999", "max", "n", "limit_name", "limit", "ratio", "ratio_p99" };
+	static const char *const names[] = { "bench", "metric", "unit", "p50", "p90", "p99", "p999", "max", "n", "limit_name", "limit", "ratio", "ratio_p99", "spread" };
 	struct row row = example();
 	const char *line = told(&row, REPORT_JSON);
 	json_error_t error;

@@ -16,19 +16,19 @@ Test(tcp_sent, each_write_and_each_byte_is_counted)
 	cr_assert_eq(connect(near, (struct sockaddr *)&address, sizeof(address)), 0);
 	while ((far = accept(listener, NULL, NULL)) < 0)
 		;
-	cr_assert_eq(tcp_sent_by(getpid(), &before), 0);
+	cr_assert_eq(tcp_sent_by(&(pid_t){ getpid() }, 1, &before), 0);
 	for (unsigned i = 0; i < 7; i++) {
 		cr_assert_eq(write(near, bytes, sizeof(bytes)), sizeof(bytes));
 		cr_assert_eq(read(far, bytes, sizeof(bytes)), sizeof(bytes));
 	}
-	cr_assert_eq(tcp_sent_by(getpid(), &after), 0);
+	cr_assert_eq(tcp_sent_by(&(pid_t){ getpid() }, 1, &after), 0);
 	cr_expect_eq(after.segments - before.segments, 7);
 	cr_expect_eq(after.bytes - before.bytes, 700);
 	cr_expect_eq(after.identity, before.identity);
 
-	cr_assert_eq(tcp_sent_by(getppid(), &other), 0);
+	cr_assert_eq(tcp_sent_by(&(pid_t){ getppid() }, 1, &other), 0);
 	cr_expect_neq(other.identity, after.identity);
 	close(near);
-	cr_assert_eq(tcp_sent_by(getpid(), &after), 0);
+	cr_assert_eq(tcp_sent_by(&(pid_t){ getpid() }, 1, &after), 0);
 	cr_expect_neq(after.identity, before.identity);
 }

@@ -15,12 +15,6 @@ static struct {
 
 TestSuite(drawing, .timeout = 60);
 
-static bool open_nothing(struct worker *w, enum work work)
-{
-	(void)w, (void)work;
-	return true;
-}
-
 static bool draw(struct worker *w, int64_t *ret_number)
 {
 	uint32_t number = add_acq_rel(&counter->next, 1u);
@@ -33,7 +27,7 @@ static bool draw(struct worker *w, int64_t *ret_number)
 
 static void expect(uint32_t wrong_at, int64_t wrong, const char *error)
 {
-	const struct peer peer = { .name = "counter", .open = open_nothing, .draw = draw };
+	const struct peer peer = { .name = "counter", .draw = draw };
 	const struct drawing drawing = { &peer, 3, 1 << 28 };
 
 	counter = mmap(NULL, sizeof(*counter), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

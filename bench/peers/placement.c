@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "bench/peers/placement.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+
+#include "bench/peers/wire.h"
+
+#define HOSTS_CORE 0
+#define WIRE_CORE 1
+
+const char *const placement_names[PLACEMENTS] = { "free", "one-core", "wire" };
+
+static enum placement current;
+static struct crew spinners;
+
+/* ---- keeping cores awake ---- */
+
+/* It yields because SCHED_IDLE makes way at once only within its own group of the scheduler. */
+static void *spin(void *core)
+{
+	worker_pin(0, (int)(intptr_t)core);
+	sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){ 0 });
+	for (;;)
+		sched_yield();
+	return NULL;
+}
+
+/* Where each session is a group of the scheduler (autogroup, sched(7)), the spinners would take as much time as an
+ * agent. So they get a group of the least weight. The kernel allows ten such changes a second. */
+static void take_least_weight(void)
+{
+	int fd = setsid() < 0 ? -1 : open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	while (write(fd, "19", 2) < 0 && errno == EAGAIN)
+		sleep_ns(20 * NS_PER_MS);
+	close(fd);
+}
+
+static void start_spinning(struct worker *w, const void *with)
+{
+	pthread_t thread;
+
+	(void)w, (void)with;
+	take_least_weight();
+	for (intptr_t core = 0; core < (intptr_t)placement_cores(); core++)
+		pthread_create(&thread, NULL, spin, (void *)core); /* NOLINT(performance-no-int-to-ptr) */
+}
+
+/* ---- placements ---- */
+
+unsigned placement_cores(void)
+{
+	unsigned cores = (unsigned)worker_cores();
+
+	if (current != PLACEMENT_FREE)
+		return 1;
+	return crew_pins ? MIN(cores, PEER_HOSTS) : cores;
+}
+
+int placement_begin(enum placement placement, uint64_t delay_ns)
+{
+	static const struct crew_plan plan = { .name = "spinners", .n = 1, .begin = start_spinning };
+
+	current = placement;
+	worker_cores(); /* before a process is pinned and sees only one */
+	int rc = crew_start(&spinners, &plan);
+
+	if (rc == 0 && placement == PLACEMENT_WIRE)
+		rc = wire_start(delay_ns, WIRE_CORE);
+	if (rc < 0)
+		placement_end();
+	return rc;
+}
+
+void placement_end(void)
+{
+	if (current == PLACEMENT_WIRE)
+		wire_stop();
+	crew_kill(&spinners);
+	current = PLACEMENT_FREE;
+}
+
+void placement_put(pid_t pid, int core)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
+	DIR *threads = crew_pins || current != PLACEMENT_FREE ? opendir(path) : NULL;
+
+	if (!threads)
+		return;
+	for (const struct dirent *thread; (thread = readdir(threads));)
+		if (isdigit((unsigned char)thread->d_name[0]))
+			worker_pin((pid_t)strtol(thread->d_name, NULL, 10),
+				   current == PLACEMENT_FREE ? core : HOSTS_CORE);
+	closedir(threads);
+}
+
+void placement_put_servers(const struct peer_status *status)
+{
+	for (unsigned i = 0; i < status->servers; i++)
+		placement_put(status->pid[i], status->core[i]);
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * placement: where the servers and programs of all peers run.
+ *
+ *	free       where the scheduler puts them, or as --pin says
+ *	one core   all on the first core, which shows the total work
+ *	wire       the same, and the second core delays all packets (wire.h), which shows the critical path
+ *
+ * Their cores are kept awake meanwhile: waking a halted core of a virtual machine takes from 10 us to milliseconds.
+ *
+ * Used by: peers, counter, cell, death, drawing, mpi, tests.
+ */
+#ifndef PAXSHM_BENCH_PEERS_PLACEMENT_H
+#define PAXSHM_BENCH_PEERS_PLACEMENT_H
+
+#include "bench/peers/peer.h"
+
+enum placement { PLACEMENT_FREE, PLACEMENT_ONE_CORE, PLACEMENT_WIRE, PLACEMENTS };
+
+extern const char *const placement_names[PLACEMENTS];
+
+/* A process that was put on one core stays there, so PLACEMENT_FREE must come first. PLACEMENT_WIRE needs wire_open().
+ * 0, or -errno and a line on standard error. */
+int placement_begin(enum placement placement, uint64_t delay_ns);
+void placement_end(void);
+
+/* Moves all threads of the process to where it belongs. `core` is its core under --pin. */
+void placement_put(pid_t pid, int core);
+void placement_put_servers(const struct peer_status *status);
+
+/* How many cores the processes of a peer have together. */
+unsigned placement_cores(void);
+
+#endif

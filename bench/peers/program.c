@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "bench/peers/program.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Fills the rest of the key with `number` and its leading zeros. */
+static void name_key(struct lock *lock, const char *name, unsigned number)
+{
+	int length = snprintf(lock->key, sizeof(lock->key), KEY_FOLDER "%s.", name);
+
+	snprintf(lock->key + length, sizeof(lock->key) - (size_t)length, "%0*u", (int)PEER_KEY - length, number);
+	lock->number = number;
+}
+
+void program_init(struct program *p, const struct worker *w)
+{
+	char unique[20];
+
+	p->seed = w->index + 1;
+	for (unsigned i = 0; i < p->pattern->keys; i++)
+		name_key(&p->locks[i], p->pattern->name, i);
+	if (p->pattern->keys)
+		return;
+	snprintf(unique, sizeof(unique), "%x-%x", (unsigned)getpid(), (uint32_t)now_ns());
+	name_key(p->locks, unique, 0);
+}
+
+/* Counts in place, because formatting a key costs a tenth of a pipelined pair. */
+static const struct lock *next_fresh(struct lock *lock)
+{
+	for (char *digit = lock->key + PEER_KEY - 1; ++*digit > '9'; digit--)
+		*digit = '0';
+	return lock;
+}
+
+static unsigned random_below(struct program *p, unsigned n)
+{
+	return (unsigned)rand_r(&p->seed) % n;
+}
+
+/* Key k is of the share of host k % PEER_HOSTS. */
+static unsigned choose_number(struct program *p)
+{
+	unsigned keys = p->pattern->keys, host = p->host;
+
+	if (keys < PEER_HOSTS)
+		return 0;
+	if (random_below(p, 100) >= PROGRAM_OWN_PERCENT)
+		host = (host + 1 + random_below(p, PEER_HOSTS - 1)) % PEER_HOSTS;
+	return host + PEER_HOSTS * random_below(p, (keys - host + PEER_HOSTS - 1) / PEER_HOSTS);
+}
+
+const struct lock *program_choose(struct program *p)
+{
+	if (!p->pattern->keys)
+		return next_fresh(p->locks);
+	struct lock *lock = &p->locks[choose_number(p)];
+
+	lock->shared = random_below(p, 100) < p->pattern->shared_percent;
+	return lock;
+}
+
+static void saw(struct worker *w, uint64_t ns, unsigned operations)
+{
+	histogram_add(&w->seen, ns * PS_PER_NS / operations);
+	w->done += operations;
+}
+
+static bool time_pairs(const struct lock_calls *calls, struct worker *w, const struct lock *lock)
+{
+	uint64_t start = now_ns();
+
+	if (calls->repeat ? !calls->repeat(w, lock) : !calls->acquire(w, lock) || !calls->release(w, lock))
+		return false;
+	saw(w, now_ns() - start, calls->repeat ? PROGRAM_REPEATS : 1);
+	return true;
+}
+
+static bool fresh_pair(const struct lock_calls *calls, struct worker *w, const struct lock *lock)
+{
+	uint64_t start = now_ns();
+
+	if (!calls->acquire(w, lock))
+		return false;
+	saw(w, now_ns() - start, 1);
+	return calls->release(w, lock);
+}
+
+/* Called with the lock, which the program has requested at `asked_ns`. */
+static enum visit time_handoff(struct program *p, struct worker *w, struct exclusion *section, uint64_t asked_ns)
+{
+	uint64_t granted_ns = now_ns(), released_ns = load_acquire(&section->released_ns);
+	enum visit visit = exclusion_visit(section, w->index, false, p->pattern->hold_ns);
+
+	if (visit == VISIT_NEW_HOLDER && asked_ns < released_ns)
+		saw(w, granted_ns - released_ns, 1);
+	store_release(&section->released_ns, now_ns());
+	return visit;
+}
+
+static enum step contended_pair(struct program *p, struct worker *w, const struct lock *lock)
+{
+	struct exclusion *section = &p->sections[lock->number];
+	enum figure figure = p->pattern->figure;
+	uint64_t asked_ns = figure == FIGURE_HANDOFF ? now_ns() : 0;
+
+	if (!p->calls->acquire(w, lock))
+		return STEP_FAILED;
+	enum visit visit = figure == FIGURE_HANDOFF
+				   ? time_handoff(p, w, section, asked_ns)
+				   : exclusion_visit(section, w->index, lock->shared, p->pattern->hold_ns);
+
+	w->done += figure == FIGURE_PAIRS || (figure == FIGURE_TURNS && visit == VISIT_NEW_HOLDER);
+	bool released = p->calls->release(w, lock);
+
+	return visit == VISIT_OVERLAP ? STEP_OVERLAP : released ? STEP_DONE : STEP_FAILED;
+}
+
+enum step program_step(struct program *p, struct worker *w)
+{
+	const struct lock *lock = program_choose(p);
+
+	if (p->pattern->figure == FIGURE_PAIR)
+		return time_pairs(p->calls, w, lock) ? STEP_DONE : STEP_FAILED;
+	if (!p->pattern->keys)
+		return fresh_pair(p->calls, w, lock) ? STEP_DONE : STEP_FAILED;
+	return contended_pair(p, w, lock);
+}
