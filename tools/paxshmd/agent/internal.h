@@ -225,6 +225,7 @@ struct agent {
 
 	/* replication */
 	struct paxos paxos;
+	struct held_frames held;
 	struct consensus consensus;
 	bool *linked;         /* [host]: links.c */
 	uint16_t next_leader; /* leading: who leads from the end of this step on; 0: no change: leader_transfer.c */
