@@ -191,6 +191,7 @@ static void read_told(struct sim *s, struct client *c, const struct thread *t, c
 	      "program %u reads \"%.*s\" beside %s, and \"%s\" is agreed", c->id, (int)answer->count,
 	      (const char *)answer->value, trace_key(&s->key[t->key]), agreed);
 	c->thread[t->valuing.holder].valuing.read_under = t->valuing.token;
+	c->thread[t->valuing.holder].valuing.read_key = t->key;
 	sim_mark(s, MARK_VALUE_READ);
 }
 
@@ -263,7 +264,9 @@ static bool is_call_of(const struct thread *t, const struct command *c)
 static void changed_for(struct sim *s, const struct client *program, struct thread *t, const struct command *c,
 			int64_t before)
 {
-	CHECK(s, !t->valuing.read_under || !still_holds(s, program, t, t->valuing.read_under),
+	bool has_read = t->valuing.read_under && t->valuing.read_key == t->key;
+
+	CHECK(s, !has_read || !still_holds(s, program, t, t->valuing.read_under),
 	      "the value of %s changes after program %u has read it under its lock", trace_key(&s->key[t->key]),
 	      program->id);
 	if (t->state != THREAD_VALUE || program->host != c->host || !is_call_of(t, c))

@@ -26,6 +26,7 @@ struct valuing {
 	bool applied;             /* by the reference */
 	/* Of a holder: the token of the acquisition under which it has read the value, and not written since. */
 	uint64_t read_under;
+	unsigned read_key; /* and of which key: two keys may have equal tokens */
 };
 
 struct sim_values {
