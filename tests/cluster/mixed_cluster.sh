@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read after old_release.sh and hosts.sh, by tests of a cluster in which some hosts run release 0.1.0.
+# Read after old_release.sh and hosts.sh, by tests of a cluster in which some hosts run an earlier release.
 # shellcheck shell=sh disable=SC2154
 
 config=/etc/paxshm/paxshmd.conf
 
 # start_mixed OLD_HOSTS [OBSERVERS]: starts the voters apple, banana and cherry and these observers; waits until all serve.
+# $settings: more lines for their configuration.
 start_mixed() {
-	echo 'cluster = "mixed"' >"$work/conf"
+	printf '%s\n' 'cluster = "mixed"' "${settings:-}" >"$work/conf"
 	paxshmd --create-key "$work/key" >/dev/null || exit 1
 	n=0
 	for name in apple banana cherry ${2:-}; do

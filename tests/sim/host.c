@@ -36,6 +36,7 @@ void host_init(struct sim *s, uint16_t id)
 		.ask_ns = s->plan.ask_ns,
 		.handover_max = s->plan.handover_max,
 		.handover_ns = s->plan.handover_ns,
+		.handoffs_to_link = (uint8_t)(s->options.seed % 3), /* few seeds have as many as usual */
 		.keep_ns = s->plan.keep_ns,
 		.range = s->plan.range,
 		.relay_group = s->plan.relay_group,
@@ -215,9 +216,9 @@ static bool is_always_observer(const struct sim *s, const struct host *h)
 	return !h->voter && !s->plan.wish_ns;
 }
 
-static bool is_routed_handoff(const struct agent_action *a)
+static bool is_frame(const struct agent_action *a, enum agent_frame_kind kind)
 {
-	return wire_type_of(a->bytes) == WIRE_AGENT && ((const uint8_t *)a->bytes)[WIRE_HEADER] == MSG_HANDOFF_ROUTED;
+	return wire_type_of(a->bytes) == WIRE_AGENT && ((const uint8_t *)a->bytes)[WIRE_HEADER] == kind;
 }
 
 static void act_send(struct sim *s, struct host *h, const struct agent_action *a)
@@ -225,8 +226,10 @@ static void act_send(struct sim *s, struct host *h, const struct agent_action *a
 	CHECK(s, a->len == (size_t)wire_frame_length(a->bytes, a->len), "host %u sends a frame of %zu bytes that says %d", h->id,
 	      a->len, wire_frame_length(a->bytes, a->len));
 	CHECK(s, a->to != h->id, "host %u sends to itself", h->id);
-	if (is_routed_handoff(a) && h->up_votes[a->to])
+	if (is_frame(a, MSG_HANDOFF_ROUTED) && h->up_votes[a->to])
 		fault_handoff_routed(s, a->to);
+	if (is_frame(a, MSG_LINK_MADE))
+		sim_mark(s, MARK_HANDOFF_LINK_MADE);
 	if (wire_type_of(a->bytes) == WIRE_PAXOS)
 		log_check_said(s, h, a->bytes, a->len);
 	if (is_always_observer(s, h) && wire_type_of(a->bytes) == WIRE_PAXOS && a->bytes[WIRE_HEADER] == PAXOS_LEARN)
@@ -306,6 +309,10 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 		break;
 	case ACTION_LINK:
 		network_ask_for_link(s, h->id, a->to);
+		break;
+	case ACTION_UNLINK:
+		sim_mark(s, MARK_HANDOFF_LINK_CLOSED);
+		network_reset(s, h->id, a->to);
 		break;
 	case ACTION_WRITE_ERA_FILE:
 		disk_write(s, h, a);

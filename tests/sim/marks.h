@@ -151,6 +151,8 @@
 	M(GRANT_PASSED, 1, "locks passed from host to host in the release") \
 	M(PASSED_AHEAD, 1, "locks granted by the next host in line before the log said so") \
 	M(PASSED_AHEAD_ROUTED, 1, "of them, after a hand-off through the leader") \
+	M(HANDOFF_LINK_MADE, 1, "links that two observers made for their hand-offs") \
+	M(HANDOFF_LINK_CLOSED, 1, "of them, closed because they were not used") \
 	M(PASSED_AHEAD_SWEPT, 0, "of them, when the host that passed them on had died before it could say so") \
 	M(PASSED_TO_ENDED, 1, "locks given back and passed on to a host whose life had ended") \
 	M(GRANT_LOCAL, 1, "locks handed over within a host") \

@@ -84,6 +84,7 @@ struct agent_config {
 	uint64_t snapshot_pace_ns; /* from one part to the next; 0: SNAPSHOT_PACE_NS */
 	/* leading: so many host ids share a relay, if there are more observers than that; 1: no relays; 0: the most */
 	uint32_t relay_group;
+	uint8_t handoffs_to_link;   /* tests: so many in a period make a link between observers; 0: as usual */
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */
 	uint64_t seed;              /* random: for timeouts */
 	uint64_t nonce;             /* random, not 0: identifies agent state that begins now */
@@ -103,7 +104,8 @@ struct agent_config {
 #define SNAPSHOT_PART (32u * 1024)
 #define SNAPSHOT_PACE_NS (500 * 1000ull)
 
-#define RELAY_GROUP_MAX 32u /* so the leader of HOSTS_MAX hosts has as many relays as each of them has hosts */
+#define RELAY_GROUP_MAX 32u   /* so the leader of HOSTS_MAX hosts has as many relays as each of them has hosts */
+#define HANDOFF_LINKS_MAX 16u /* links of an observer that serve only for hand-offs, whichever end has asked for them */
 
 struct agent_segments { /* mapped; `private` and `tables` zeroed when they are new */
 	void *private;
@@ -199,6 +201,7 @@ enum agent_action_kind {
 	/* to = host: try once to connect to this observer, unless a link stands or is being made. AGENT_LINK_UP follows
 	 * on both hosts, or nothing does. The link stays until it breaks, and is not made again unasked */
 	ACTION_LINK,
+	ACTION_UNLINK, /* to = host: close the link to this observer. AGENT_LINK_DOWN follows on both hosts */
 	/* slot, call: wake one sleeper on this place in the session's mailbox; MESSAGE_CALLS: on the mailbox itself */
 	ACTION_WAKE_MESSAGE,
 	ACTION_LOOK, /* slot: tell the program through its socket to look into shared memory: SOCKET_LOOK */

@@ -42,6 +42,7 @@ struct host {
 	unsigned refused, looks, stops;
 	unsigned message_wakes;
 	unsigned link_attempts, wanted_links; /* ACTION_LINK: all so far; bits by host, of those not carried out */
+	unsigned links, unwanted_links;       /* bits by host: links that stand; ACTION_UNLINK, not carried out */
 	unsigned tidy_turns;                  /* after which it had long work left */
 	struct agent_era_file record;         /* on its disk */
 	bool writes;                          /* it has been given something to write: `written` */
@@ -120,6 +121,7 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 			h->link_attempts++;
 			h->wanted_links |= 1u << x->to;
 			break;
+		case ACTION_UNLINK: h->unwanted_links |= 1u << x->to; break;
 		case ACTION_WRITE_ERA_FILE:
 			h->writes = true;
 			h->written = (struct agent_event){ .kind = AGENT_ERA_FILE_WRITTEN,
@@ -168,8 +170,21 @@ static inline void link_to(struct host *h, uint16_t other)
 		return;
 	struct wire_hello theirs = agent_hello(hosts[other].agent), ours = agent_hello(h->agent);
 
+	h->links |= 1u << other;
+	hosts[other].links |= 1u << h->config.self;
 	step(h, (struct agent_event){ .kind = AGENT_LINK_UP, .from = other, .hello = &theirs });
 	step(&hosts[other], (struct agent_event){ .kind = AGENT_LINK_UP, .from = h->config.self, .hello = &ours });
+}
+
+static inline void unlink_from(struct host *h, uint16_t other)
+{
+	if (!(h->links >> other & 1))
+		return;
+	h->links &= ~(1u << other);
+	hosts[other].links &= ~(1u << h->config.self);
+	step(h, (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = other });
+	if (hosts[other].up)
+		step(&hosts[other], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = h->config.self });
 }
 
 static inline void link_all(struct host *h)
@@ -179,14 +194,18 @@ static inline void link_all(struct host *h)
 			link_to(h, i);
 }
 
-static inline void make_wanted_links(struct host *h)
+static inline void change_links(struct host *h)
 {
 	unsigned wanted = firewall >> h->config.self & 1 ? 0 : h->wanted_links & ~firewall;
+	unsigned unwanted = h->unwanted_links;
 
-	h->wanted_links = 0;
-	for (uint16_t i = 1; i <= n_hosts; i++)
+	h->wanted_links = h->unwanted_links = 0;
+	for (uint16_t i = 1; i <= n_hosts; i++) {
+		if (unwanted >> i & 1)
+			unlink_from(h, i);
 		if (wanted >> i & 1)
 			link_to(h, i);
+	}
 }
 
 static inline void make_cluster(unsigned n, uint32_t rows)
@@ -290,8 +309,8 @@ static inline void settle(void)
 			if (hosts[i].up && hosts[i].writes)
 				write_record(&hosts[i]);
 		for (uint16_t i = 1; i <= n_hosts; i++)
-			if (hosts[i].up && hosts[i].wanted_links)
-				make_wanted_links(&hosts[i]);
+			if (hosts[i].up && (hosts[i].wanted_links || hosts[i].unwanted_links))
+				change_links(&hosts[i]);
 		more |= queue_end > 0;
 		deliver_all();
 	}

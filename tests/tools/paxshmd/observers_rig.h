@@ -3,7 +3,9 @@
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_OBSERVERS_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_OBSERVERS_RIG_H
 
+#ifndef HOSTS
 #define HOSTS 6
+#endif
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "shm/table/table.h"
 

@@ -62,6 +62,8 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 		if (!snapshot_installing(a)) /* the log confirms it later */
 			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : routed_frame_receive(a, kind, &r), &r);
 		break;
+	case MSG_LINK_WANTED: receive_link_wanted(a, routed_frame_receive(a, kind, &r), &r); break;
+	case MSG_LINK_MADE: receive_link_made(a, e->from, &r); break;
 	case MSG_MESSAGE:
 	case MSG_MESSAGE_BATCH:
 	case MSG_MESSAGE_DELIVERED:
@@ -82,7 +84,10 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	case MSG_PASS_ON: receive_pass_on(a, e->from, &r); break;
 	case MSG_PASSED: receive_passed(a, e->from, &r); break;
 	case MSG_PASS_SNAPSHOT: receive_pass_snapshot(a, &r); break;
-	case MSG_SNAPSHOT_CHUNK: receive_snapshot_chunk(a, e->from, &r); break;
+	case MSG_SNAPSHOT_CHUNK:
+		observer_link_keep(a, e->from);
+		receive_snapshot_chunk(a, e->from, &r);
+		break;
 	case MSG_SNAPSHOT_HAVE: receive_snapshot_have(a, e->from, &r); break;
 	default: break; /* of a newer version, which does not rely on an answer */
 	}
@@ -194,6 +199,7 @@ static void tick(struct agent *a)
 	if (leases_tick(a))
 		settle_all_soon(a);
 	levels_tick(a);
+	observer_links_tick(a);
 	settle_level_tick(a);
 	check_quorum(a);
 	founding_tick(a);

@@ -40,7 +40,7 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->pace.hosts = array_new(a, HOSTS_MAX, sizeof(*a->pace.hosts));
 	a->relays.groups = array_new(a, HOSTS_MAX / a->config.relay_group + 1, sizeof(*a->relays.groups));
 	a->relays.hosts = array_new(a, HOSTS_MAX, sizeof(*a->relays.hosts));
-	a->observer_links = array_new(a, HOSTS_MAX, sizeof(*a->observer_links));
+	a->observer_links.hosts = array_new(a, HOSTS_MAX, sizeof(*a->observer_links.hosts));
 	a->proposals.accepted = array_new(a, HOSTS_MAX, sizeof(*a->proposals.accepted));
 	a->proposals.pending = array_new(a, PENDING_BYTES, 1);
 	a->founding.knows = array_new(a, HOSTS_MAX, sizeof(*a->founding.knows));

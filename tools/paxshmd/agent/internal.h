@@ -232,7 +232,7 @@ struct agent {
 	struct feed feed;
 	struct pace pace;
 	struct relays relays;
-	struct observer_link *observer_links; /* [host] */
+	struct observer_links observer_links;
 	struct commands commands;
 	struct proposals proposals;
 	struct leases leases;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * message_routing: messages to and from other hosts. Each frame goes to its host directly, or through the leader where
- * two observers have no link. A frame is never sent twice, and links keep their order.
+ * two observers have no lasting link. A frame is never sent twice, and links keep their order.
  *
  * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by
  * itself, of the one behind it from the host in between.
@@ -23,7 +23,7 @@ static uint16_t next_hop(const struct agent *a, uint16_t to)
 {
 	uint16_t leader = a->paxos.leader;
 
-	if (a->linked[to])
+	if (observer_link_lasts(a, to))
 		return to;
 	return leader && leader != a->config.self && a->linked[leader] ? leader : 0;
 }
@@ -379,6 +379,7 @@ void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind k
 	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX ||
 	    reader_left(r) > MESSAGE_FRAME_MAX)
 		return;
+	observer_link_keep(a, link);
 	if (to == a->config.self)
 		dispatch(a, link, from, trusted, kind, r);
 	else

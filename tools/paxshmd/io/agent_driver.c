@@ -145,6 +145,7 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 		break;
 	case ACTION_RELINK: drop_link(r, a->to, "this host reconnects to announce its new state"); break;
 	case ACTION_LINK: peer_list_link_to_observer(r, a->to); break;
+	case ACTION_UNLINK: drop_link(r, a->to, "this host has no use for the link"); break;
 	case ACTION_WAKE_MESSAGE:
 		if (!message_wakes_add(&r->driver.message_wakes, a->slot, a->call))
 			wake_for_message(r, a->slot, a->call);

@@ -642,3 +642,52 @@ Test(message_delivery, a_receiver_cannot_claim_that_a_call_was_not_delivered)
 	reply_error(&hosts[1], to, &stored, EAGAIN);
 	cr_assert_neq(result_of(&hosts[1], call), -EAGAIN);
 }
+
+/* Hosts 4 and 5 hand a lock to each other until they have a link. */
+static void link_by_handoffs(void)
+{
+	static const char key[] = "/scratch/project-4711/climate/ensemble-03/output/2031/restart/catalogue.index.lock";
+	struct host *has = &hosts[4], *waits = &hosts[5];
+	uint32_t slots[HOSTS + 1] = { [4] = open_session(has, 44), [5] = open_session(waits, 55) };
+	struct ring_completion c = acquire(has, slots[4], key);
+
+	for (unsigned turns = 0; !(hosts[4].links >> 5 & 1); turns++) {
+		struct host *had = has;
+
+		cr_assert_lt(turns, 100);
+		request(waits, slots[waits->config.self], wish(REQUEST_ACQUIRE, 0, key, 0));
+		settle();
+		release(has, slots[has->config.self], &c);
+		cr_assert(answered(waits, slots[waits->config.self], &c));
+		has = waits;
+		waits = had;
+	}
+}
+
+Test(message_delivery, calls_outlast_the_making_and_the_closing_of_a_handoff_link)
+{
+	struct stored_message first, second;
+
+	n_voters = 3;
+	observers_link_on_demand = true;
+	ready(5, 64);
+	uint32_t from = open_session(&hosts[4], 11), to = open_session(&hosts[5], 22);
+
+	box(&hosts[5], to)->receives = 1;
+	acquire(&hosts[5], to, "k");
+	pass(20);
+	uint64_t before = call_holder(&hosts[4], from, "before");
+
+	link_by_handoffs();
+	uint64_t meanwhile = call_holder(&hosts[4], from, "meanwhile");
+
+	pass(5000);
+	cr_assert_not(hosts[4].links >> 5 & 1);
+	got(&hosts[5], to, "before", &first);
+	got(&hosts[5], to, "meanwhile", &second);
+	reply(&hosts[5], to, &first, "one");
+	reply(&hosts[5], to, &second, "two");
+	settle();
+	cr_assert_eq(result_of(&hosts[4], before), 0);
+	cr_assert_eq(result_of(&hosts[4], meanwhile), 0);
+}

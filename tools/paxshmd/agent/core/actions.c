@@ -13,7 +13,7 @@
 
 #define WAKES_MAX 65536u /* for messages */
 #define ENDS_EACH 5u     /* of a session: closed, banned, the answer to its close, a look, and one to spare */
-#define OTHERS_MAX (64u + 2 * HOSTS_MAX) /* hellos, bad peers; links begun anew, and asked for */
+#define OTHERS_MAX (64u + 3 * HOSTS_MAX) /* hellos, bad peers; links begun anew, asked for, and closed */
 
 /* Each host may go down in a step, and each session end. */
 static unsigned logs_max(const struct agent_limits *l)
@@ -29,7 +29,8 @@ static unsigned limit_of(const struct agent *a, enum agent_action_kind kind)
 	case ACTION_WAKE_MESSAGE: return WAKES_MAX;
 	case ACTION_LOOK: return WAKES_MAX;
 	case ACTION_STOP: return WAKES_MAX;
-	case ACTION_LINK: return HOSTS_MAX;
+	case ACTION_LINK:
+	case ACTION_UNLINK: return HOSTS_MAX;
 	case ACTION_LOG: return logs_max(&a->config.limits);
 	case ACTION_FATAL: return 1;
 	default: return UINT_MAX;

@@ -52,8 +52,10 @@ enum agent_frame_kind {
 	MSG_PASSED,           /* volume, slot, then host and linked: back */
 	MSG_PASS_SNAPSHOT,    /* host: from the leader: send it a snapshot */
 	/* Each with hops, to, from, and the number and node of a search for a deadlock: */
-	MSG_EDGE_QUERY = 56, /* rank, exact, mode, limit, key: what do the holders of this lock wait for? */
-	MSG_EDGE_ANSWER,     /* count, edges */
+	MSG_EDGE_QUERY = 56,  /* rank, exact, mode, limit, key: what do the holders of this lock wait for? */
+	MSG_EDGE_ANSWER,      /* count, edges */
+	MSG_LINK_WANTED = 72, /* hops, to, from: I often hand you a lock through the leader: connect to me */
+	MSG_LINK_MADE,        /* I have made this link for hand-offs */
 };
 
 #define NOT_WANTED UINT64_MAX

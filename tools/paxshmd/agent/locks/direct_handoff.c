@@ -20,7 +20,7 @@
  * queue. The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are seldom too old.
  *
  * Without a link to the first waiter, the frame goes through the leader. The leader only forwards it, so none of the
- * above depends on that host.
+ * above depends on that host. Two observers that often hand off to each other get a link (observer_links.c).
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -69,6 +69,13 @@ void handoff_choose(const struct agent *a, const struct host_lock *l, struct com
 	release->release.next_life = next->incarnation;
 }
 
+static void send_link_wanted(struct agent *a, uint16_t to)
+{
+	struct writer w = routed_frame_begin(a, MSG_LINK_WANTED, to);
+
+	routed_frame_send(a, to, &w);
+}
+
 void send_handoff(struct agent *a, const struct command *release)
 {
 	uint16_t to = release->release.next;
@@ -84,6 +91,10 @@ void send_handoff(struct agent *a, const struct command *release)
 	put_u8(&w, release->key_len);
 	put_bytes(&w, release->key, release->key_len);
 	routed_frame_send(a, to, &w);
+	if (a->linked[to])
+		observer_link_used(a, to);
+	else if (observer_link_missed(a, to))
+		send_link_wanted(a, to);
 }
 
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)
@@ -97,6 +108,8 @@ uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)
 	if (!reader_done(r) || !len || used > LOCK_PASSED_RANGE || !agent_registered(a) ||
 	    hold.incarnation != a->state.header->incarnation)
 		return 0;
+	if (a->linked[from])
+		observer_link_used(a, from);
 	uint32_t i = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
 	const struct table_wait *next = handoff_next(a, row);
 	uint8_t state = i ? host_lock_of(a, i)->state : HOST_LOCK_NONE;

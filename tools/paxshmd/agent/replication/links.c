@@ -41,6 +41,7 @@ void link_down(struct agent *a, uint16_t host)
 {
 	levels_link_down(a, host);
 	a->linked[host] = false;
+	observer_link_down(a, host);
 	feed_link(a, host, false);
 	founding_link(a, host, false);
 	desired_voters_link_changed(a, host);
@@ -79,6 +80,7 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 	}
 	if (!era_allows(a, e->from, &message))
 		return;
+	observer_link_keep(a, e->from);
 	if (message.kind == PAXOS_FETCH)
 		relays_fetched(a, e->from, message.slot);
 	catchup_learn(a, &message);

@@ -28,9 +28,9 @@ void receive_pass_on(struct agent *a, uint16_t from, struct reader *r)
 
 		if (!is_other_host(a, host) || slots > slot)
 			return;
-		if (!a->linked[host])
+		if (!a->linked[host] || slots)
 			observer_link_wanted(a, host);
-		else if (slots)
+		if (a->linked[host] && slots)
 			feed_pass_on(a, host, slot - slots, slot);
 		put_u16(&w, host);
 		put_u8(&w, a->linked[host]);

@@ -18,12 +18,13 @@ struct effects;
 #define HOLD_NS NS_PER_MS /* at most; paxshm(7) states it */
 
 struct held_frames {
-	uint64_t until_ns;  /* then all links are pushed; 0: no frame is held */
-	uint32_t pushes;    /* at the end of this step: a bit for each place in the list of voters; all bits: all links */
+	uint64_t until_ns; /* then all links are pushed; 0: no frame is held */
+	uint32_t pushes; /* at the end of this step: a bit for each place in the list of voters; all bits: all links */
 	uint64_t unawaited; /* the last so many commands of this host are RELEASEs that no host waits for */
 	uint64_t urged_to;  /* leading: a host waits for all slots up to this one */
 	struct held_follower {
-		uint64_t owes, asked_ns; /* the first slot that was pushed to it and is not answered, and when; 0: none */
+		uint64_t owes,
+			asked_ns; /* the first slot that was pushed to it and is not answered, and when; 0: none */
 		uint64_t shunned_until_ns;
 	} followers[PAXOS_VOTERS_MAX]; /* leading: [place in the list of voters] */
 };
@@ -160,13 +161,31 @@ void receive_pass_snapshot(struct agent *a, struct reader *r);
 
 /* ---- observer_links.c: links between observers ---- */
 
-struct observer_link {
-	uint64_t again_ns, pause_ns; /* of the next attempt */
+struct observer_links {
+	struct observer_link {
+		uint64_t again_ns, pause_ns; /* of a relay's next attempt */
+		uint8_t handoffs; /* in this period. With a place: on the link; without: through the leader */
+		bool has_place;
+		bool is_dialled;      /* for hand-offs, and no link has come up since */
+		bool is_for_handoffs; /* the link stands, and ends with its place */
+		bool is_kept;
+	} * hosts; /* [host] */
+	unsigned n_places;
+	uint64_t review_ns;
 };
 
-/* Asks for a link to this observer, unless there is one or the last attempt was a short time ago. */
+/* Asks for a link that is kept, unless there is one or the last attempt was a short time ago. */
 void observer_link_wanted(struct agent *a, uint16_t host);
+void observer_link_keep(struct agent *a, uint16_t host);        /* the feed or a message uses the link */
+bool observer_link_lasts(const struct agent *a, uint16_t host); /* there is a link, and not only for hand-offs */
+void observer_link_used(struct agent *a, uint16_t host);        /* by a hand-off, in either direction */
+/* A hand-off to this host goes through the leader. True: send LINK_WANTED the same way. */
+bool observer_link_missed(struct agent *a, uint16_t host);
+void receive_link_wanted(struct agent *a, uint16_t from, struct reader *r); /* `from` 0: it is not for this host */
+void receive_link_made(struct agent *a, uint16_t from, struct reader *r);
 void observer_link_up(struct agent *a, uint16_t host);
+void observer_link_down(struct agent *a, uint16_t host);
+void observer_links_tick(struct agent *a);
 
 /* ---- step.c: steps consensus, and passes on what happened ---- */
 

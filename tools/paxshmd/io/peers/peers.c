@@ -77,6 +77,8 @@ static void note_heard(struct peers *p, uint16_t host)
 static void handle_refused(struct reactor *r, const struct link_event *event, const char *name)
 {
 	struct peers *p = &r->peers;
+	/* Nothing depends on a link that this observer tries to another one, and no name server has the address. */
+	bool is_optional = p->wanted[event->host] && peer_list_both_observe(r, event->host);
 	char limit[192];
 
 	if (event->settings)
@@ -86,13 +88,13 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 	if (event->settings)
 		note_heard(p, event->host);
 	p->split_brain_news = true;
-	if (event->host && !event->settings)
+	if (event->host && !event->settings && !is_optional)
 		resolver_hurry(p->resolver);
 	if (event->id_in_use) {
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_ID_IN_USE });
 		guests_id_in_use(r);
 	}
-	if (event->usual)
+	if (event->usual || is_optional)
 		return;
 	name_limit(limit, sizeof(limit), name, event->reason);
 	log_peer_once(limit, r->driver.now_ns, LOG_WARNING, "event=link.refused peer=%s reason=%s", log_quote(name),
@@ -166,7 +168,8 @@ static void handle_down(struct reactor *r, const struct link_event *event, const
 	set_linked(r, event->host, 0, false);
 	memset(r->peers.told[event->host], 0, sizeof(r->peers.told[0]));
 	r->peers.wanted[event->host] = false;
-	resolver_hurry(r->peers.resolver);
+	if (!peer_list_both_observe(r, event->host))
+		resolver_hurry(r->peers.resolver);
 	if (is_logged(r, event->host))
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name),
 			 log_quote(event->reason));
