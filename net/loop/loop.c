@@ -5,10 +5,14 @@
 #include "net/loop/loop.h"
 
 #include <errno.h>
+#include <sys/timerfd.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "net/loop/loop_engine.h"
+
+#define NEAR_NS (2 * NS_PER_MS) /* of a deadline */
 
 void loop_close(struct loop *l)
 {
@@ -17,6 +21,8 @@ void loop_close(struct loop *l)
 	ASSERT(!l->handler);
 	for (int fd = 0; fd < l->n_fds; fd++)
 		loop_forget(l, fd);
+	if (l->timer.exists)
+		close(l->timer.fd);
 	free(l->fds);
 	free(l->queue);
 	l->ops->close(l);
@@ -197,6 +203,48 @@ uint64_t loop_arm_due(struct loop *l, uint64_t now_ns)
 	return next_ns;
 }
 
+/* ---- the timer ---- */
+
+void loop_timer_open(struct loop *l)
+{
+	l->timer.fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+	l->timer.exists = l->timer.fd >= 0 && loop_poll(l, l->timer.fd, 0) == 0;
+	if (l->timer.fd >= 0 && !l->timer.exists)
+		close(l->timer.fd);
+}
+
+/* A busy agent sleeps many times until one near deadline. As the timeout of each sleep, that deadline would come before
+ * the kernel's next tick, so the kernel would program the hardware's timer when the sleep begins and when it ends. One
+ * timer that stays set costs far less. It is also exact, whereas epoll counts whole milliseconds.
+ * Returns the deadline that is left for the sleep itself. */
+static uint64_t leave_to_timer(struct loop *l, uint64_t deadline_ns)
+{
+	struct itimerspec at = { .it_value = { (time_t)(deadline_ns / NS_PER_S), (long)(deadline_ns % NS_PER_S) } };
+	uint64_t now_ns;
+
+	if (!deadline_ns || !l->timer.exists || loop_side(l, l->timer.fd, LOOP_IN)->state != LOOP_ARMED)
+		return deadline_ns;
+	now_ns = loop_now_ns();
+	if (deadline_ns <= now_ns || deadline_ns - now_ns > NEAR_NS)
+		return deadline_ns;
+	if (l->timer.at_ns && l->timer.at_ns <= deadline_ns)
+		return NEVER;
+	l->counts.enters++;
+	if (timerfd_settime(l->timer.fd, TFD_TIMER_ABSTIME, &at, NULL) < 0)
+		return deadline_ns;
+	l->timer.at_ns = deadline_ns;
+	return NEVER;
+}
+
+static void timer_expired(struct loop *l)
+{
+	uint64_t expirations;
+
+	l->counts.enters++;
+	if (read(l->timer.fd, &expirations, sizeof(expirations)) > 0)
+		l->timer.at_ns = 0;
+}
+
 /* ---- results ---- */
 
 static void tell(struct loop *l, enum loop_event_kind kind, uint64_t tag, int fd, int result,
@@ -279,13 +327,22 @@ static void receive_result(struct loop *l, int fd, struct loop_side *side, int r
 
 static void poll_result(struct loop *l, int fd, struct loop_side *side, int result, bool more)
 {
+	bool is_timer = l->timer.exists && fd == l->timer.fd;
+
+	if (result < 0 && is_timer) {
+		end_watch(side);
+		return;
+	}
 	if (result < 0) {
 		tell_last(l, LOOP_READABLE, side, fd, result);
 		return;
 	}
 	if (!more)
 		loop_queue(l, fd, LOOP_IN, 0);
-	tell(l, LOOP_READABLE, side->tag, fd, 0, NULL);
+	if (is_timer)
+		timer_expired(l);
+	else
+		tell(l, LOOP_READABLE, side->tag, fd, 0, NULL);
 }
 
 static void send_result(struct loop *l, int fd, struct loop_side *side, int result, bool more)
@@ -324,7 +381,7 @@ int loop_turn(struct loop *l, uint64_t deadline_ns, loop_handler *handler, void 
 	l->handler = handler;
 	l->context = context;
 	l->counts.turns++;
-	rc = l->ops->turn(l, deadline_ns);
+	rc = l->ops->turn(l, leave_to_timer(l, deadline_ns));
 	l->handler = NULL;
 	return rc;
 }

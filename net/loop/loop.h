@@ -73,7 +73,7 @@ void loop_forget(struct loop *l, int fd);
 
 /* One turn: submits what was queued, waits for something until `deadline_ns` (CLOCK_MONOTONIC, absolute;
  * 0: does not wait; NEVER), hands every event that is there to the handler. 0 or -errno. May end early without an
- * event: after a signal, or when only what was forgotten completed. */
+ * event: after a signal, when only what was forgotten completed, or at the near deadline of an earlier turn. */
 int loop_turn(struct loop *l, uint64_t deadline_ns, loop_handler *handler, void *context);
 
 uint64_t loop_now_ns(void); /* CLOCK_MONOTONIC */

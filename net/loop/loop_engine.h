@@ -71,8 +71,13 @@ struct loop {
 	unsigned n_queue;
 	uint32_t generation;
 	struct loop_counts counts;
-	uint64_t told_ns;      /* of the events told now; 0: the next one reads the clock, for a result of later */
-	loop_handler *handler; /* of the turn under way, else NULL */
+	struct {
+		bool exists;
+		int fd;
+		uint64_t at_ns; /* 0: it is not set */
+	} timer;                /* for near deadlines: loop.c */
+	uint64_t told_ns;       /* of the events told now; 0: the next one reads the clock, for a result of later */
+	loop_handler *handler;  /* of the turn under way, else NULL */
 	void *context;
 };
 
@@ -81,6 +86,9 @@ enum loop_flavour { LOOP_DEFERRED, LOOP_COOPERATIVE, LOOP_PLAIN, LOOP_FLAVOURS }
 
 int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **ret_why);
 int loop_epoll_open(struct loop **ret);
+
+/* Without the timer a loop works all the same. */
+void loop_timer_open(struct loop *l);
 
 struct loop_side *loop_side(struct loop *l, int fd, enum loop_which which);
 

@@ -13,6 +13,8 @@ int loop_open(struct loop **ret, enum loop_engine engine, const char **ret_why)
 		rc = loop_uring_open(ret, LOOP_DEFERRED, &why);
 	if (engine == LOOP_EPOLL || (engine == LOOP_AUTO && rc == -ENOSYS))
 		rc = loop_epoll_open(ret);
+	if (rc == 0)
+		loop_timer_open(*ret);
 	if (ret_why)
 		*ret_why = why;
 	return rc;

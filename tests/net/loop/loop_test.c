@@ -59,6 +59,42 @@ EACH_ENGINE(a_turn_waits_until_its_deadline_and_no_longer)
 	loop_close(l);
 }
 
+/* Returns the system calls of so many turns with a near deadline, which an event ends at once; 0: the deadline passed
+ * meanwhile. */
+static uint64_t enters_of_busy_turns(struct loop *l, unsigned turns, uint64_t deadline_ns)
+{
+	uint64_t before = loop_counts(l).enters;
+
+	while (turns--)
+		cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0);
+	return loop_now_ns() < deadline_ns ? loop_counts(l).enters - before : 0;
+}
+
+EACH_ENGINE(one_timer_serves_all_turns_until_a_near_deadline_and_is_no_event)
+{
+	for (uint64_t enters = 0; !enters;) {
+		struct loop *l = open_engine(*engine);
+		int fd = eventfd(1, EFD_NONBLOCK);
+
+		loop_timer_open(l);
+		cr_assert_eq(loop_poll(l, fd, 5), 0);
+		cr_assert_eq(loop_turn(l, NEVER, record_event, NULL), 0);
+		uint64_t deadline_ns = loop_now_ns() + 2 * NS_PER_MS;
+
+		enters = enters_of_busy_turns(l, 3, deadline_ns);
+		cr_expect(!enters || enters == 3 + 1, "%llu", (unsigned long long)enters);
+		loop_forget(l, fd);
+		n_came = 0;
+		for (unsigned i = 0; i < 10; i++, deadline_ns += NS_PER_MS)
+			while (loop_now_ns() < deadline_ns)
+				cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0);
+		cr_expect_eq(n_came, 0);
+		cr_expect_lt(loop_counts(l).turns, 50, "an expired timer is read");
+		loop_close(l);
+		close(fd);
+	}
+}
+
 EACH_ENGINE(a_turn_without_deadline_ends_with_the_first_event)
 {
 	struct loop *l = open_engine(*engine);
