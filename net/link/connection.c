@@ -157,11 +157,12 @@ void link_make_dirty(struct links *ls, struct connection *c)
 	if (!c->dirty)
 		ls->dirty[ls->n_dirty++] = (uint32_t)(c - ls->connections);
 	c->dirty = true;
+	c->holds = false;
 }
 
 bool link_enqueue(struct links *ls, struct connection *c, const void *frame, size_t len)
 {
-	if (!stream_append(c->tls ? &c->frames : &c->transport.queued, frame, len))
+	if (!stream_append(link_queue(c), frame, len))
 		return false;
 	link_make_dirty(ls, c);
 	return true;

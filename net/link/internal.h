@@ -42,6 +42,7 @@ struct connection {
 	struct transport transport;
 	enum phase phase;
 	bool dialled, dirty;
+	bool holds;                    /* all that is queued came by links_hold() */
 	bool is_patient;               /* it has LINK_CROWD_MS for its hello */
 	bool said_votes;               /* in our hello */
 	uint16_t host;                 /* 0: a pending connection */
@@ -90,6 +91,8 @@ struct links {
 	struct connections free, pending; /* the oldest pending connection first */
 	uint32_t *dirty;                  /* connections with something queued */
 	uint32_t n_dirty;
+	uint16_t holding[LINK_HOLDING_MAX]; /* hosts for which frames were held since links_push_all() */
+	unsigned n_holding;
 	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
 	uint64_t ticks;
 	uint64_t admitted_ns; /* when a patient connection was last accepted as a link */
@@ -148,6 +151,11 @@ void link_break(struct connection *c, const char *reason);
 void link_free_connection(struct links *ls, struct connection *c); /* calls no handler */
 void link_remove_pending(struct links *ls, struct connection *c);
 void link_plan_dial(struct links *ls, struct peer *p, enum dial_end how, uint64_t up_ns, uint64_t now_ns);
+
+static inline struct stream_buffer *link_queue(struct connection *c)
+{
+	return c->tls ? &c->frames : &c->transport.queued;
+}
 
 /* Queues a frame. False: out of memory. */
 bool link_enqueue(struct links *ls, struct connection *c, const void *frame, size_t len);

@@ -42,6 +42,43 @@ int links_send(struct links *ls, uint16_t host, const void *frame, size_t len)
 	return -ENOBUFS;
 }
 
+/* False: too many links hold frames. */
+static bool note_holding(struct links *ls, uint16_t host)
+{
+	for (unsigned i = 0; i < ls->n_holding; i++)
+		if (ls->holding[i] == host)
+			return true;
+	if (ls->n_holding == LINK_HOLDING_MAX)
+		return false;
+	ls->holding[ls->n_holding++] = host;
+	return true;
+}
+
+int links_hold(struct links *ls, uint16_t host, const void *frame, size_t len)
+{
+	struct connection *c = find_up(ls, host);
+
+	if (!c || c->dirty || link_queue(c)->len + len > TLS_READ_MAX || !note_holding(ls, host) ||
+	    !stream_append(link_queue(c), frame, len))
+		return links_send(ls, host, frame, len);
+	c->holds = true;
+	return 0;
+}
+
+void links_push(struct links *ls, uint16_t host)
+{
+	struct connection *c = find_up(ls, host);
+
+	if (c && c->holds)
+		link_make_dirty(ls, c);
+}
+
+void links_push_all(struct links *ls)
+{
+	while (ls->n_holding)
+		links_push(ls, ls->holding[--ls->n_holding]);
+}
+
 void links_flush(struct links *ls)
 {
 	for (uint32_t i = 0; i < ls->n_dirty; i++) {

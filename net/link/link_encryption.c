@@ -108,7 +108,7 @@ static void decrypt(struct links *ls, struct connection *c, const unsigned char 
 	}
 	if (deserves_patience(c))
 		ls->next_ns = 0;
-	if (c->transport.queued.len || c->frames.len)
+	if (c->transport.queued.len || (c->frames.len && !c->holds))
 		link_make_dirty(ls, c);
 }
 

@@ -81,6 +81,61 @@ EACH_ENGINE(frames_arrive_in_order_both_ways)
 	end_nodes();
 }
 
+static void expect_frames_at_b(unsigned n)
+{
+	TURN_NODES_UNTIL(count_told(&node_b, LINK_FRAME) >= n);
+	settle_nodes();
+	cr_assert_eq(count_told(&node_b, LINK_FRAME), n);
+}
+
+static void hold_frames(void)
+{
+	size_t len = make_frame(100, 1);
+
+	cr_assert_eq(links_hold(node_a.links, 9, a_frame, len), -ENOTCONN);
+	cr_assert_eq(links_hold(node_a.links, 2, a_frame, len), 0);
+	cr_assert_eq(links_send(node_b.links, 1, a_frame, len), 0);
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_FRAME) == 1);
+	expect_frames_at_b(0);
+
+	len = make_frame(100, 2);
+	cr_assert_eq(links_send(node_a.links, 2, a_frame, len), 0);
+	expect_frames_at_b(2);
+	cr_expect_eq(last_told(&node_b, LINK_FRAME)->hash, hash_bytes(0, a_frame, len), "the held one comes first");
+
+	cr_assert_eq(links_hold(node_a.links, 2, a_frame, len), 0);
+	links_push(node_a.links, 2);
+	expect_frames_at_b(3);
+	cr_assert_eq(links_hold(node_a.links, 2, a_frame, len), 0);
+	links_push_all(node_a.links);
+	expect_frames_at_b(4);
+
+	len = make_frame(TLS_READ_MAX / 2, 3);
+	for (unsigned i = 1; i <= 10; i++) {
+		cr_assert_eq(links_hold(node_a.links, 2, a_frame, len), 0);
+		cr_assert_eq(links_hold(node_a.links, 2, a_frame, len), 0);
+		expect_frames_at_b(4 + 2 * i);
+	}
+	end_nodes();
+}
+
+EACH_ENGINE(a_held_frame_leaves_with_the_next_one_or_a_push_or_a_full_record)
+{
+	begin_linked(*engine);
+	hold_frames();
+}
+
+EACH_ENGINE(so_it_does_on_an_encrypted_link)
+{
+	prepare_both();
+	give_key(&node_a, 'k', false);
+	give_key(&node_b, 'k', false);
+	begin_both(*engine);
+	TURN_NODES_UNTIL(count_told(&node_a, LINK_UP) && count_told(&node_b, LINK_UP));
+	settle_nodes();
+	hold_frames();
+}
+
 EACH_ENGINE(large_frames_both_ways_at_once_arrive_whole)
 {
 	enum { FRAMES = 7 };
