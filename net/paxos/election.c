@@ -59,6 +59,7 @@ void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballo
 	p->leader_ballot = ballot;
 	p->leader_heard_ns = s->now_ns;
 	p->call_ballot = 0;
+	p->has_caught_up = false;
 }
 
 /* Above all that we have promised and met. */
@@ -137,6 +138,18 @@ void paxos_ask_again_within(struct paxos_stepping *s, uint64_t ns)
 	uint64_t half = MAX(ns / 2, 1);
 
 	p->election_at_ns = MIN(p->election_at_ns, s->now_ns + half + random_next(&p->random) % half);
+}
+
+/* A leader may send its last slots to a majority first, so after its death a candidate often lacks some. Only once: a
+ * candidate that cannot hear a living leader lacks slots each time that it asks. */
+void paxos_election_caught_up(struct paxos_stepping *s)
+{
+	struct paxos *p = s->p;
+
+	if (p->role != PAXOS_ASKING || p->has_caught_up)
+		return;
+	p->has_caught_up = true;
+	p->election_at_ns = s->now_ns;
 }
 
 void paxos_on_prevoted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)

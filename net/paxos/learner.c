@@ -61,6 +61,8 @@ void paxos_on_learn(struct paxos_stepping *s, uint16_t from, const struct paxos_
 	}
 	if (m->flag && p->memory->chosen > before)
 		p->fetch_at_ns = 0; /* the answer is complete and has helped: ask on at once */
+	if (m->flag && p->memory->chosen >= m->chosen)
+		paxos_election_caught_up(s);
 	paxos_catch_up(s, from, m->chosen);
 }
 

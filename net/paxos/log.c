@@ -163,3 +163,11 @@ struct paxos_entry paxos_chosen_entry(const struct paxos *p, uint64_t slot)
 	ASSERT(slot <= p->memory->chosen);
 	return paxos_log_entry(p, slot);
 }
+
+struct paxos_entry paxos_proposed_entry(const struct paxos *p, uint64_t slot)
+{
+	ASSERT(p->role == PAXOS_LEADING);
+	ASSERT(slot > p->memory->chosen);
+	ASSERT(slot < p->next_slot);
+	return paxos_log_entry(p, slot);
+}

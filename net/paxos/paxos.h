@@ -155,6 +155,7 @@ struct paxos {
 	uint64_t leads_slot;     /* leading: where our LEADS stands */
 	uint64_t election_at_ns, heartbeat_at_ns, fetch_at_ns;
 	uint32_t beats;
+	bool has_caught_up; /* as a candidate, since it last heard a leader */
 	uint64_t random;
 	uint64_t call_ballot; /* FOLLOWER, PREPARING: its leader handed over to us; 0: none did */
 	uint64_t call_slot;   /* FOLLOWER: when all up to here is chosen here, we stand */
@@ -284,6 +285,8 @@ int paxos_may_hand_over(const struct paxos *p, uint16_t to, uint64_t now_ns);
 
 /* A chosen slot in (base, chosen]. The bytes are the log's. */
 struct paxos_entry paxos_chosen_entry(const struct paxos *p, uint64_t slot);
+/* Leading: a slot in (chosen, next_slot). */
+struct paxos_entry paxos_proposed_entry(const struct paxos *p, uint64_t slot);
 
 static inline uint16_t paxos_ballot_host(uint64_t ballot)
 {

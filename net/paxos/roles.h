@@ -61,6 +61,7 @@ void paxos_on_prevoted(struct paxos_stepping *s, uint16_t from, const struct pax
 void paxos_on_promise(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 void paxos_on_refused(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 void paxos_election_tick(struct paxos_stepping *s);
+void paxos_election_caught_up(struct paxos_stepping *s); /* a FETCH has brought all that its voter knows */
 void paxos_election_peer_up(struct paxos_stepping *s, uint16_t host);
 void paxos_wait_for_leader(struct paxos *p, uint64_t now_ns);      /* sets the election timer anew */
 void paxos_step_down(struct paxos_stepping *s);                    /* follower of nobody */

@@ -200,6 +200,31 @@ Test(election, who_knows_less_fetches_and_asks_again_soon)
 	cr_assert_not_null(core_said(c, PAXOS_PREVOTE, 0));
 }
 
+/* It is refused because it lacks this slot, and the answer to its FETCH brings it. */
+static void catch_up_while_asking(struct core *c, uint64_t slot)
+{
+	struct paxos_message learn = LEARN(BALLOT(1, 2), slot, "a", slot);
+
+	core_hear(c, 3, (struct paxos_message){ .kind = PAXOS_PREVOTED, .ballot = c->p.ballot, .chosen = slot });
+	learn.flag = true;
+	core_hear(c, 3, learn);
+	cr_assert_eq(c->memory->chosen, slot);
+}
+
+Test(election, who_has_caught_up_asks_again_at_once_but_only_once_after_each_leader)
+{
+	struct core *c = host(1, 3);
+
+	for (uint64_t slot = 1; slot <= 3; slot += 2) {
+		core_hear(c, 2, BEAT(BALLOT(1, 2), 0));
+		start_asking(c);
+		catch_up_while_asking(c, slot);
+		cr_assert_not_null(core_said(c, PAXOS_PREVOTE, 0));
+		catch_up_while_asking(c, slot + 1);
+		cr_assert_null(core_said(c, PAXOS_PREVOTE, 0));
+	}
+}
+
 Test(election, a_ballot_too_low_is_raised_soon)
 {
 	struct core *c = host(1, 3);
