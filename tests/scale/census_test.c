@@ -11,7 +11,7 @@ Test(census, three_times_the_hosts_cost_the_leader_no_more_and_start_in_proporti
 	struct census small = census_take(32, PAIRS_MS), large = census_take(96, PAIRS_MS);
 	struct cost few = small.pair.leader, many = large.pair.leader;
 
-	cr_expect_geq(few.messages, 2, "the leader must tell a voter and the program's host");
+	cr_expect_geq(few.messages, 1, "the leader must tell a voter");
 	cr_expect_leq(many.messages, 1.5 * few.messages, "%.2f messages, after %.2f", many.messages, few.messages);
 	cr_expect_leq(many.bytes, 1.5 * few.bytes, "%.0f bytes, after %.0f", many.bytes, few.bytes);
 	cr_expect_leq(large.start.all.messages, 1.5 * 3 * small.start.all.messages,

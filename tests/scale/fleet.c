@@ -15,6 +15,7 @@
 /* One direction of a link. */
 struct fleet_link {
 	uint64_t sent_ns, changed_ns;
+	struct delivery *held; /* the oldest first */
 	bool is_up;
 	bool votes; /* the other end, by its hello */
 };
@@ -69,6 +70,14 @@ struct fleet *fleet_new(unsigned n_hosts)
 	return f;
 }
 
+static void free_deliveries(struct delivery *d)
+{
+	for (struct delivery *next; d; d = next) {
+		next = d->next;
+		free(d);
+	}
+}
+
 void fleet_free(struct fleet *f)
 {
 	for (unsigned host = 1; host <= f->n_hosts; host++) {
@@ -79,10 +88,9 @@ void fleet_free(struct fleet *f)
 		free(h->segments.tables);
 		free(h->segments.arena);
 	}
-	for (struct delivery *d = f->first, *next; d; d = next) {
-		next = d->next;
-		free(d);
-	}
+	free_deliveries(f->first);
+	for (unsigned i = 0; i < (f->n_hosts + 1u) * (f->n_hosts + 1u); i++)
+		free_deliveries(f->links[i].held);
 	free(f->links);
 	free(f);
 }
@@ -95,30 +103,51 @@ static struct fleet_link *link_of(const struct fleet *f, uint16_t from, uint16_t
 	return &f->links[from * (f->n_hosts + 1) + to];
 }
 
-static void post(struct fleet *f, uint16_t from, uint16_t to, const void *bytes, size_t len)
+static struct delivery *delivery_new(uint16_t from, uint16_t to, const void *bytes, size_t len)
 {
 	struct delivery *d = zeroed(sizeof(*d) + len);
 
 	*d = (struct delivery){ .from = from, .to = to, .len = len };
 	if (len)
 		memcpy(d->bytes, bytes, len);
+	return d;
+}
+
+static void post(struct fleet *f, struct delivery *d)
+{
 	*f->last = d;
 	f->last = &d->next;
 }
 
-static void send_to(struct fleet *f, uint16_t from, uint16_t to, const struct agent_action *a)
+static void push(struct fleet *f, uint16_t from, uint16_t to)
 {
 	struct fleet_link *l = link_of(f, from, to);
 
-	if (!l->is_up)
+	if (!l->held)
 		return;
 	if (l->sent_ns != f->now_ns) {
 		f->hosts[from].traffic.messages++;
 		f->hosts[to].traffic.received++;
 	}
 	l->sent_ns = f->now_ns;
-	f->hosts[from].traffic.bytes += a->len;
-	post(f, from, to, a->bytes, a->len);
+	for (; l->held; l->held = l->held->next) {
+		f->hosts[from].traffic.bytes += l->held->len;
+		post(f, l->held);
+	}
+}
+
+/* ACTION_SEND or ACTION_PUSH. */
+static void send_to(struct fleet *f, uint16_t from, uint16_t to, const struct agent_action *a)
+{
+	struct fleet_link *l = link_of(f, from, to);
+	struct delivery **end = &l->held;
+
+	while (*end)
+		end = &(*end)->next;
+	if (l->is_up && a->kind == ACTION_SEND)
+		*end = delivery_new(from, to, a->bytes, a->len);
+	if (!a->is_held)
+		push(f, from, to);
 }
 
 static void send_frame(struct fleet *f, uint16_t from, const struct agent_action *a)
@@ -143,6 +172,8 @@ static void connect_hosts(struct fleet *f, uint16_t a, uint16_t b)
 		bool was_up = l->is_up;
 
 		l->is_up = false;
+		free_deliveries(l->held);
+		l->held = NULL;
 		if (was_up)
 			fleet_step(f, ends[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = ends[!i] });
 		hellos[i] = agent_hello(f->hosts[ends[i]].agent);
@@ -173,12 +204,13 @@ static void deliver(struct fleet *f, const struct delivery *d)
 static void carry_out(struct fleet *f, uint16_t host, const struct agent_action *a)
 {
 	switch (a->kind) {
-	case ACTION_SEND: send_frame(f, host, a); break;
+	case ACTION_SEND:
+	case ACTION_PUSH: send_frame(f, host, a); break;
 	case ACTION_LINK:
 		if (!link_of(f, host, a->to)->is_up)
-			post(f, host, a->to, NULL, 0);
+			post(f, delivery_new(host, a->to, NULL, 0));
 		break;
-	case ACTION_RELINK: post(f, host, a->to, NULL, 0); break;
+	case ACTION_RELINK: post(f, delivery_new(host, a->to, NULL, 0)); break;
 	case ACTION_BAD_PEER: errx(1, "host %u refuses host %u: %s", host, a->to, a->text);
 	case ACTION_BANNED:
 	case ACTION_FATAL: errx(1, "host %u: %s", host, a->text);
@@ -238,7 +270,7 @@ void fleet_start(struct fleet *f, uint16_t host)
 		errx(1, "host %u does not start: %s", host, why ? why : "out of memory");
 	for (uint16_t voter = 1; voter <= FLEET_VOTERS; voter++)
 		if (voter != host && f->hosts[voter].agent)
-			post(f, host, voter, NULL, 0);
+			post(f, delivery_new(host, voter, NULL, 0));
 }
 
 static void run_host(struct fleet *f, uint16_t host)

@@ -236,7 +236,7 @@ static void act_send(struct sim *s, struct host *h, const struct agent_action *a
 		sim_mark(s, MARK_RELAYED_SLOT);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (id != h->id && goes_to(h, a->to, id))
-			network_send(s, h, id, a->bytes, a->len);
+			network_send(s, h, id, a->bytes, a->len, a->is_held);
 }
 
 static void mark_log_line(struct sim *s, const struct host *h, const char *text)
@@ -268,6 +268,11 @@ static void act(struct sim *s, struct host *h, const struct agent_action *a)
 	switch (a->kind) {
 	case ACTION_SEND:
 		act_send(s, h, a);
+		break;
+	case ACTION_PUSH:
+		for (uint16_t id = 1; id <= s->n_hosts; id++)
+			if (goes_to(h, a->to, id))
+				network_push(s, h, id);
 		break;
 	case ACTION_WAKE:
 		c = h->session[a->slot];
@@ -403,6 +408,7 @@ static bool step(struct sim *s, struct host *h, const struct agent_event *event)
 		}
 		act(s, h, &actions.at[i]);
 	}
+	held_check_bound(s, h);
 	if (actions.again)
 		host_wake(s, h, LOOP_NS);
 	return true;
@@ -413,6 +419,8 @@ static bool step(struct sim *s, struct host *h, const struct agent_event *event)
 static bool link_down(struct sim *s, struct host *h, uint16_t from)
 {
 	h->up[from] = 0;
+	network_forget_held(s, h->id, from);
+	held_disturb(s);
 	trace(s, "host %u: link to %u is down", h->id, from);
 	return step(s, h, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = from });
 }
@@ -435,6 +443,7 @@ static bool link_up(struct sim *s, struct host *h, const struct parcel *p)
 	if (h->up[p->from] && !link_down(s, h, p->from))
 		return false;
 	h->up[p->from] = p->connection;
+	held_disturb(s);
 	h->up_votes[p->from] = theirs.votes;
 	trace(s, "host %u: link to %u is up", h->id, p->from);
 	h->late_hello[p->from] = theirs.nonce != ((const struct agent_state_header *)s->host[p->from].memory.private)->nonce;
@@ -598,6 +607,7 @@ void host_run(struct sim *s, struct host *h)
 	h->settled_life = h->lives;
 	oracle_may_sleep(s, h);
 	mail_check_asleep(s, h);
+	held_check_rest(s);
 	wake = h->wake_ns == NEVER ? NEVER : clock_when(s, h, h->wake_ns);
 	if (wake > s->now_ns) /* else it does not sleep */
 		h->restless = 0;

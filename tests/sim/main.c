@@ -53,7 +53,7 @@ static const struct argp_option argp_options[] = {
 	{ "seeds", KEY_SEEDS, "COUNT", 0, "Play so many seeds", 0 },
 	{ "seconds", KEY_SECONDS, "N", 0, "Play seeds for so long (60 when nothing else is said, 0: until stopped)", 0 },
 	{ "from", KEY_FROM, "N", 0, "Begin with this seed (1; 0: a random one)", 0 },
-	{ "hosts", KEY_HOSTS, "N", 0, "So many voters: 1, 3 or 5 (the seed decides)", 0 },
+	{ "hosts", KEY_HOSTS, "N", 0, "So many voters: 1, 3, 5 or 7 (the seed decides)", 0 },
 	{ "wishes", KEY_WISHES, NULL, 0, "Change the list of voters in every seed", 0 },
 	{ "relays", KEY_RELAYS, NULL, 0, "Feed observers through relays in every seed", 0 },
 	{ "disks", KEY_DISKS, NULL, 0, "Cut the power, lose disks and put old ones back in every seed", 0 },
@@ -86,8 +86,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case KEY_FAILURES: settings.failures = (unsigned)n; break;
 	case KEY_JOBS: settings.jobs = (unsigned)n; break;
 	case KEY_HOSTS:
-		if (n != 1 && n != 3 && n != 5)
-			argp_error(state, "voters are 1, 3 or 5");
+		if (n != 1 && n != 3 && n != 5 && n != 7)
+			argp_error(state, "voters are 1, 3, 5 or 7");
 		settings.options.hosts = (unsigned)n;
 		break;
 	case ARGP_KEY_ARG: argp_usage(state); break;

@@ -129,6 +129,8 @@
 	M(ELECTION_SPLIT, 1, "elections with two candidates at once") \
 	M(TWO_LEADERS, 1, "moments with an old and a new leader") \
 	M(EARLY_LEARNING, 1, "slots learnt early, with the leader's one message") \
+	M(FRAME_HELD, 1, "frames that stayed in the queue of their link for a while") \
+	M(REST_WITH_HELD_FRAMES, 1, "moments of rest with held frames, at which nobody waited for one") \
 	M(LEARNT_BEYOND_GAP, 1, "slots learnt beyond a gap") \
 	M(GAP_FILLED, 1, "gaps filled with nothing") \
 	M(PROPOSED_AGAIN, 1, "values of an older ballot proposed again") \

@@ -80,23 +80,23 @@ static void post_frame(struct sim *s, uint16_t from, uint16_t to, uint64_t conne
 
 	if (late)
 		sim_mark(s, MARK_FRAME_LATE);
+	if (overtaken)
+		held_disturb(s);
 	post(s, to, p, late ? sim_pick(s, 1, 4) * s->plan.leader_lease_ns : 0, !overtaken);
 }
 
-/* What reactor and link do with ACTION_SEND to one host. */
-void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len)
+static void transmit(struct sim *s, const struct host *from, uint16_t to, const void *bytes, size_t len)
 {
 	struct wiring *w = wiring_of(s, from->id, to);
 	bool rough = s->plan.datagrams && !sim_smooth(s);
 
-	if (!from->up[to])
-		return;
 	trace_frame(s, "->", from->id, to, bytes, len);
 	s->history = hash_bytes(s->history ^ s->now_ns, bytes, len);
 	if (!w->stands || w->connection != from->up[to])
 		return; /* the other side has closed already, this one does not know yet */
 	if (rough && sim_chance(s, s->plan.lose, 1000000)) {
 		sim_mark(s, MARK_FRAME_LOST);
+		held_disturb(s);
 		return;
 	}
 	post_frame(s, from->id, to, w->connection, bytes, len);
@@ -104,6 +104,46 @@ void network_send(struct sim *s, struct host *from, uint16_t to, const void *byt
 		sim_mark(s, MARK_FRAME_DOUBLED);
 		post_frame(s, from->id, to, w->connection, bytes, len);
 	}
+}
+
+void network_forget_held(struct sim *s, uint16_t from, uint16_t to)
+{
+	struct parcel *p;
+
+	while ((p = s->pipe[from][to].held)) {
+		s->pipe[from][to].held = p->next;
+		free(p);
+	}
+}
+
+void network_push(struct sim *s, const struct host *from, uint16_t to)
+{
+	for (const struct parcel *p = s->pipe[from->id][to].held; p; p = p->next) {
+		if (host_clock(s, from) > p->at)
+			sim_mark(s, MARK_FRAME_HELD);
+		transmit(s, from, to, p->bytes, p->len);
+	}
+	network_forget_held(s, from->id, to);
+}
+
+/* What reactor and link do with ACTION_SEND to one host. */
+void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len, bool is_held)
+{
+	struct parcel **end = &s->pipe[from->id][to].held;
+
+	if (!from->up[to])
+		return;
+	held_note_frame(s, to, bytes, len);
+	if (!is_held) {
+		network_push(s, from, to);
+		transmit(s, from, to, bytes, len);
+		return;
+	}
+	trace_frame(s, "holds", from->id, to, bytes, len);
+	while (*end)
+		end = &(*end)->next;
+	*end = parcel_new(PARCEL_FRAME, from->id, from->up[to], bytes, len);
+	(*end)->at = host_clock(s, from);
 }
 
 void network_pump(struct sim *s, uint16_t from, uint16_t to)
@@ -268,15 +308,17 @@ static void empty(struct pipe *pipe)
 	pipe->tail = NULL;
 }
 
-/* What it sent arrives still, and then the end of its connections; what was sent to it is lost. */
+/* What it sent arrives still, and then the end of its connections; what it held or was sent is lost. */
 void network_host_died(struct sim *s, struct host *h)
 {
+	held_disturb(s);
 	for (uint16_t other = 1; other <= s->n_hosts; other++) {
 		struct wiring *w = wiring_of(s, h->id, other);
 
 		if (other == h->id)
 			continue;
 		empty(&s->pipe[other][h->id]);
+		network_forget_held(s, h->id, other);
 		h->up[other] = 0;
 		if (!w->stands)
 			continue;
@@ -289,6 +331,8 @@ void network_host_died(struct sim *s, struct host *h)
 void network_drop(struct sim *s)
 {
 	for (uint16_t a = 1; a <= s->n_hosts; a++)
-		for (uint16_t b = 1; b <= s->n_hosts; b++)
+		for (uint16_t b = 1; b <= s->n_hosts; b++) {
 			empty(&s->pipe[a][b]);
+			network_forget_held(s, a, b);
+		}
 }

@@ -13,10 +13,10 @@ static void plan_cluster(struct sim *s)
 {
 	struct plan *p = &s->plan;
 
-	p->voters = (unsigned)ONE_OF(s, 3, 3, 3, 3, 3, 5, 5, 5, 1);
+	p->voters = (unsigned)ONE_OF(s, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7, 1);
 	if (s->options.hosts)
 		p->voters = s->options.hosts;
-	p->observers = (unsigned)sim_pick(s, 0, 2);
+	p->observers = (unsigned)sim_pick(s, 0, MIN(2u, SIM_HOSTS - p->voters));
 	p->heartbeat_ns = ONE_OF(s, 10 * MS, 20 * MS, 50 * MS);
 	p->leader_lease_ns = p->heartbeat_ns * sim_pick(s, 3, 8);
 	p->host_lease_ns = ONE_OF(s, 300 * MS, 1 * SECOND, 3 * SECOND);
@@ -253,6 +253,8 @@ static void plan_wishes(struct sim *s)
 	struct plan *p = &s->plan;
 
 	p->wish_ns = ONE_OF(s, 300 * MS, 1 * SECOND, 3 * SECOND);
+	p->voters = MIN(p->voters, 5u); /* some hosts must be left to join */
+	p->home = (uint16_t)MIN(p->home, p->voters);
 	if (!p->relay_group)
 		p->observers = (unsigned)sim_pick(s, 1, MIN(4u, SIM_HOSTS - p->voters));
 	p->duration_ns = MAX(p->duration_ns, 4 * SECOND);

@@ -7,6 +7,7 @@
  *   world.c      the queue of events; what a seed decides; the course of one run
  *   plan.c       what a seed decides
  *   network.c    links between hosts: delay, loss, resets
+ *   held_frames.c  what must hold of frames that stay in the queue of a link
  *   partition.c  which hosts hear which, for a while
  *   clock.c      each host's own clocks: offset, drift, jumps, a host that is suspended
  *   host.c       one host's keeper and reactor: feeds its agent, carries actions out, dies, returns
@@ -55,17 +56,18 @@
 #include "tests/sim/deadlocks.h"
 #include "tests/sim/eras.h"
 #include "tests/sim/gates_left.h"
+#include "tests/sim/held_frames.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/log.h"
 #include "tests/sim/marks.h"
 #include "tests/sim/names.h"
+#include "tests/sim/network.h"
 #include "tests/sim/permits.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/sharing.h"
 #include "tests/sim/tables.h"
 #include "tests/sim/values.h"
 
-#define SIM_HOSTS 7u    /* host ids are 1 .. SIM_HOSTS */
 #define SIM_SLOTS 8u    /* session slots of a host */
 #define SIM_CLIENTS 96u /* programs that are known at once */
 #define SIM_THREADS 4u  /* of one program */
@@ -82,37 +84,6 @@ struct options {
 	unsigned hosts; /* voters; 0: the seed decides */
 	bool trace;
 	bool wishes, disks, relays; /* other voters, faults of disks, and relays in every seed; else in some */
-};
-
-/* ---- the network ---- */
-
-enum parcel_kind { PARCEL_HELLO, PARCEL_FRAME, PARCEL_END, PARCEL_OPEN, PARCEL_GONE, PARCEL_RECORDED };
-
-struct client;
-
-struct parcel { /* something under way to a host, or in its inbox */
-	struct parcel *next;
-	uint64_t at;         /* when it arrives */
-	uint64_t connection; /* it belongs to; of OPEN and GONE the program's id */
-	uint8_t kind;
-	uint16_t from;
-	struct client *client; /* OPEN, GONE */
-	uint32_t len;
-	unsigned char bytes[];
-};
-
-struct pipe { /* one direction of a link */
-	struct parcel *head, *tail;
-	uint64_t last_at; /* of the youngest parcel that keeps its place */
-	unsigned blocked; /* partitions that stand in the way */
-	uint64_t slow_ns; /* more delay, for a while */
-	uint64_t pump_at;
-};
-
-struct wiring {              /* both directions */
-	uint64_t connection; /* number of the present or last one */
-	bool stands;
-	bool said_votes[2]; /* in their hellos; [1]: the host with the greater id */
 };
 
 /* ---- programs ---- */
@@ -442,6 +413,7 @@ struct sim {
 	struct host host[SIM_HOSTS + 1];
 	struct pipe pipe[SIM_HOSTS + 1][SIM_HOSTS + 1];     /* [from][to] */
 	struct wiring wiring[SIM_HOSTS + 1][SIM_HOSTS + 1]; /* [lower][higher] */
+	struct sim_held held;
 	struct partition partition[8];
 	struct partition breakage; /* liveness.c: for good */
 	struct client client[SIM_CLIENTS];
@@ -497,19 +469,6 @@ static inline bool sim_healing(const struct sim *s)
 {
 	return s->stage > STAGE_LIVENESS || (s->stage == STAGE_LIVENESS && s->now_ns >= s->live_quiet);
 }
-
-/* ---- network.c ---- */
-
-void network_start(struct sim *s);
-void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len);
-void network_pump(struct sim *s, uint16_t from, uint16_t to);
-void network_ask_for_link(struct sim *s, uint16_t from, uint16_t to);
-void network_connect(struct sim *s, uint16_t a, uint16_t b);
-void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other);
-void network_reset(struct sim *s, uint16_t a, uint16_t b);
-void network_host_died(struct sim *s, struct host *h);
-void network_block(struct sim *s, uint16_t from, uint16_t to, int more);
-void network_drop(struct sim *s);
 
 /* ---- host.c ---- */
 

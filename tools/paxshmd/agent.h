@@ -188,7 +188,10 @@ struct agent_event {
 /* ---- actions ---- */
 
 enum agent_action_kind {
-	ACTION_SEND,        /* to (a host or PAXOS_TO_*), bytes, len: a whole frame */
+	/* to (a host or PAXOS_TO_*), bytes, len: a whole frame. is_held: it may stay in the queue of each link until a
+	 * frame follows that is not held, or until ACTION_PUSH */
+	ACTION_SEND,
+	ACTION_PUSH,        /* to (a host or PAXOS_TO_ALL): the frames that are held there leave */
 	ACTION_WAKE,        /* slot, call: wake one sleeper on rings->bell[call] */
 	ACTION_WAKE_WAITER, /* record: wake one sleeper on the bell of this gate record */
 	ACTION_CLOSED,      /* slot: the session has ended and its slot is free: drop its descriptors */
@@ -218,6 +221,7 @@ struct agent_action {
 	enum agent_action_kind kind;
 	uint16_t to;
 	uint8_t level;
+	bool is_held;
 	uint32_t slot, call, record;
 	uint32_t era;
 	uint64_t history;

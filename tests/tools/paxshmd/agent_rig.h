@@ -26,6 +26,7 @@
 
 struct frame {
 	uint16_t from, to;
+	struct frame *next; /* while it is held */
 	size_t len;
 	unsigned char bytes[];
 };
@@ -49,6 +50,7 @@ struct host {
 	struct agent_event written;
 	struct voter_list written_voters;
 	uint64_t renews_until_ns;
+	struct frame *held[HOSTS + 1]; /* [to], the oldest first */
 };
 
 static struct host hosts[HOSTS + 1];
@@ -69,6 +71,8 @@ static int disk_error __attribute__((unused));     /* … which works; else why 
 static uint32_t n_range __attribute__((unused));   /* tokens of a delegation; 0: as usual */
 static uint64_t keep_ns __attribute__((unused));   /* 0: a lock that nobody uses is given back at once */
 static uint32_t n_log_slots __attribute__((unused)) = 64, n_relay_group __attribute__((unused));
+static uint32_t n_window __attribute__((unused)) = 8;
+static bool holds_frames __attribute__((unused));             /* else a link sends held frames at once, as it may */
 static bool observers_link_on_demand __attribute__((unused)); /* else all hosts are linked from the start */
 static unsigned firewall __attribute__((unused));             /* bits by host: no link to it is made on demand */
 static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* NULL: nothing is */
@@ -89,6 +93,29 @@ static inline bool belongs_to(uint16_t host, uint16_t to)
 	}
 }
 
+static inline void push_link(struct host *h, uint16_t to)
+{
+	for (; h->held[to]; h->held[to] = h->held[to]->next) {
+		cr_assert_lt(queue_end, 65536);
+		queue[queue_end++] = h->held[to];
+	}
+}
+
+static inline void use_link(struct host *h, uint16_t to, const struct agent_action *x)
+{
+	struct frame **end = &h->held[to];
+
+	if (x->kind == ACTION_SEND) {
+		while (*end)
+			end = &(*end)->next;
+		*end = malloc(sizeof(**end) + x->len);
+		**end = (struct frame){ .from = h->config.self, .to = to, .len = x->len };
+		memcpy((*end)->bytes, x->bytes, x->len);
+	}
+	if (!x->is_held || !holds_frames)
+		push_link(h, to);
+}
+
 static inline void carry_out(struct host *h, struct agent_actions actions)
 {
 	for (unsigned i = 0; i < actions.n; i++) {
@@ -96,17 +123,10 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 
 		switch (x->kind) {
 		case ACTION_SEND:
-			for (uint16_t to = 1; to <= n_hosts; to++) {
-				if (to == h->config.self || !belongs_to(to, x->to))
-					continue;
-				struct frame *f = malloc(sizeof(*f) + x->len);
-				f->from = h->config.self;
-				f->to = to;
-				f->len = x->len;
-				memcpy(f->bytes, x->bytes, x->len);
-				cr_assert_lt(queue_end, 65536);
-				queue[queue_end++] = f;
-			}
+		case ACTION_PUSH:
+			for (uint16_t to = 1; to <= n_hosts; to++)
+				if (to != h->config.self && belongs_to(to, x->to))
+					use_link(h, to, x);
 			break;
 		case ACTION_WAKE: h->wakes++; break;
 		case ACTION_LOOK: h->looks++; break;
@@ -219,7 +239,7 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		l->sessions = SLOTS;
 		l->requests = n_claims;
 		l->log_slots = n_log_slots;
-		l->window = 8;
+		l->window = n_window;
 		l->value_max = 2048;
 		h->config.self = i;
 		h->config.n_voters = n_voters ? n_voters : n;
@@ -262,6 +282,8 @@ static inline void free_cluster(void)
 		free(h->memory.arena);
 		for (uint32_t slot = 1; slot <= SLOTS; slot++)
 			free(h->rings[slot]);
+		for (uint16_t to = 1; to <= n_hosts; to++)
+			push_link(h, to);
 		*h = (struct host){ 0 };
 	}
 	while (queue_first < queue_end)
@@ -366,6 +388,23 @@ static inline struct ring_request wish(uint32_t op, uint32_t call, const char *k
 
 	memcpy(r.key, key, strlen(key));
 	return r;
+}
+
+/* An empty message to the holder of a lock, as the library posts it. Its outcome appears in the place. */
+static inline const struct message_place *post_to_holder(struct host *h, uint32_t slot, const char *key)
+{
+	struct ring_request r = wish(REQUEST_MESSAGE, CALL_NONE, key, 0);
+	struct mailbox *box = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT);
+	static uint64_t number;
+	struct message_request m = { .to = MESSAGE_TO_HOLDER, .call = message_call(h->config.self, slot, 0, ++number) };
+
+	box->places[0].word = message_word(number, MESSAGE_POSTED);
+	box->used = 1;
+	r.mode = 0;
+	r.more = ring_slots(MESSAGE_REQUEST_HEAD);
+	cr_assert(ring_push_long(h->rings[slot], &r, &m, MESSAGE_REQUEST_HEAD));
+	arena_announce(h->memory.arena, h->memory.tables, slot);
+	return &box->places[0];
 }
 
 static inline bool answered(struct host *h, uint32_t slot, struct ring_completion *ret)

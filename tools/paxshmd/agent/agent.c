@@ -20,7 +20,7 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 
 	switch (kind) {
 	case MSG_COMMANDS: receive_commands(a, e->from, &r); break;
-	case MSG_HOLDER_QUERY:
+	case MSG_HOLDER_QUERY: held_push_all(a); /* this host may have released the lock */ /* fall through */
 	case MSG_HOLDER_ANSWER:
 		if (!snapshot_installing(a)) /* it is repeated */
 			route_query_frame(a, kind, &r);
@@ -218,6 +218,12 @@ static void tick(struct agent *a)
 	voters_tick(a);
 }
 
+/* This host stops, or one of its programs makes a linearizable read. */
+static bool needs_log_now(const struct agent *a, const struct agent_event *e)
+{
+	return e->kind == AGENT_LEAVE || e->kind == AGENT_PAUSE || a->queries.index.slot;
+}
+
 /* MIN() would call each function twice, and twice again for each MIN() around it. */
 static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
 {
@@ -231,6 +237,7 @@ static uint64_t wake_at(const struct agent *a)
 	at = earlier(at, snapshot_send_wake_at(a));
 	at = earlier(at, snapshot_receive_wake_at(a));
 	at = earlier(at, catchup_wake_at(a));
+	at = earlier(at, held_wake_at(a));
 	if (snapshot_installing(a))
 		return at;
 	at = earlier(at, rejoin_wake_at(a));
@@ -269,6 +276,9 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 			flush_commands(a);
 			feed_turn(a);
 		}
+		if (needs_log_now(a, e))
+			held_push_all(a);
+		held_step_ends(a);
 		stamps_step_ends(a);
 	}
 	agent_commit(a);

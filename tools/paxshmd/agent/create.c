@@ -34,6 +34,7 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->stamps.at = array_new(a, a->state.header->n_requests + 1, sizeof(*a->stamps.at));
 
 	a->paxos.found_values = array_new(a, paxos_scratch_size(&sizes), 1);
+	a->consensus.told = array_new(a, HOSTS_MAX, sizeof(*a->consensus.told));
 	a->linked = array_new(a, HOSTS_MAX, sizeof(*a->linked));
 	a->feed.hosts = array_new(a, HOSTS_MAX, sizeof(*a->feed.hosts));
 	a->feed.urged = array_new(a, HOSTS_MAX, sizeof(*a->feed.urged));

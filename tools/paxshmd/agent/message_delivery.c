@@ -166,7 +166,8 @@ static bool is_free_at_leader(const struct agent *a, const uint8_t *key, uint32_
 {
 	uint32_t row = a->commands.leading ? table_find(a->tables, key, len) : 0;
 
-	return a->commands.leading && (!row || !table_value(a->tables, row).delegation);
+	return a->commands.leading && (!row || !table_value(a->tables, row).delegation) &&
+	       (!consensus_proposes_acquire(a, key, len));
 }
 
 /* The session that holds the lock at this instant, or -errno. */

@@ -17,9 +17,10 @@ static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 	if (a->quorum.none)
 		return -ENETUNREACH;
 	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
+	bool may_lag = a->commands.leading || feed_may_lag(a);
 
 	if (!v.delegation)
-		return feed_may_lag(a) && !MUTANT(NO_HOLDER_BY_OLD_TABLES) ? a->paxos.leader : -ESRCH;
+		return may_lag && !MUTANT(NO_HOLDER_BY_OLD_TABLES) ? a->paxos.leader : -ESRCH;
 	return v.holders ? tables_wait(a->tables, v.holder)->host : v.host;
 }
 

@@ -28,15 +28,25 @@ static bool is_addressed(const struct peers *p, uint16_t host, uint16_t to)
 /* A frame that finds no link, or a full one, is a lost message, which the agents tolerate. */
 static void send_frame(struct reactor *r, const struct agent_action *action)
 {
+	int (*queue)(struct links *, uint16_t, const void *, size_t) = action->is_held ? links_hold : links_send;
+
 	if (!r->peers.links)
 		return;
 	if (action->to < HOSTS_MAX) {
-		links_send(r->peers.links, action->to, action->bytes, action->len);
+		queue(r->peers.links, action->to, action->bytes, action->len);
 		return;
 	}
 	for (unsigned i = 0; i < r->peers.n; i++)
 		if (is_addressed(&r->peers, r->peers.at[i].host, action->to))
-			links_send(r->peers.links, r->peers.at[i].host, action->bytes, action->len);
+			queue(r->peers.links, r->peers.at[i].host, action->bytes, action->len);
+}
+
+static void push_held(struct reactor *r, uint16_t to)
+{
+	if (r->peers.links && to == PAXOS_TO_ALL)
+		links_push_all(r->peers.links);
+	else if (r->peers.links)
+		links_push(r->peers.links, to);
 }
 
 /* Wakes a thread of this session. If it runs on the agent's core, the agent has to leave it. */
@@ -128,6 +138,7 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 
 	switch (a->kind) {
 	case ACTION_SEND: send_frame(r, a); break;
+	case ACTION_PUSH: push_held(r, a->to); break;
 	case ACTION_WAKE: wake_session(r, a->slot, a->call); break;
 	case ACTION_WAKE_WAITER: sys_futex_wake(&arena_view(r->arena.at, r->tables).records[a->record].bell, 1); break;
 	case ACTION_CLOSED: client_session_close(r, a->slot); break;

@@ -13,7 +13,7 @@
 
 #define WAKES_MAX 65536u /* for messages */
 #define ENDS_EACH 5u     /* of a session: closed, banned, the answer to its close, a look, and one to spare */
-#define OTHERS_MAX (64u + 3 * HOSTS_MAX) /* hellos, bad peers; links begun anew, asked for, and closed */
+#define OTHERS_MAX (64u + 3 * HOSTS_MAX) /* hellos, bad peers, pushes; links begun anew, asked for, and closed */
 
 /* Each host may go down in a step, and each session end. */
 static unsigned logs_max(const struct agent_limits *l)
@@ -51,6 +51,7 @@ void actions_begin(struct agent *a)
 {
 	a->actions.count = 0;
 	a->actions.len = 0;
+	a->actions.holds = false;
 	memset(a->actions.of_kind, 0, sizeof(a->actions.of_kind));
 }
 
@@ -112,21 +113,33 @@ void agent_fatal(struct agent *a, const char *format, ...)
 	va_end(args);
 }
 
-static void send_bytes(struct agent *a, uint16_t to, int len)
+static void send_bytes(struct agent *a, uint16_t to, int len, bool is_held)
 {
 	struct agent_action *action;
 
 	if (len < 0 || !(action = agent_act(a, ACTION_SEND)))
 		return;
 	action->to = to;
+	action->is_held = is_held;
 	action->bytes = a->actions.bytes + a->actions.len;
 	action->len = (size_t)len;
 	a->actions.len += (size_t)len;
+	a->actions.holds |= is_held;
+}
+
+static int put_paxos(struct agent *a, const struct paxos_message *m)
+{
+	return wire_put_paxos(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, m);
 }
 
 void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *m)
 {
-	send_bytes(a, to, wire_put_paxos(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, m));
+	send_bytes(a, to, put_paxos(a, m), false);
+}
+
+void agent_hold_paxos(struct agent *a, uint16_t to, const struct paxos_message *m)
+{
+	send_bytes(a, to, put_paxos(a, m), true);
 }
 
 struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind)
@@ -137,10 +150,18 @@ struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind)
 	return w;
 }
 
-void agent_frame_send(struct agent *a, uint16_t to, const struct writer *w)
+static int put_frame(struct agent *a, const struct writer *w)
 {
 	ASSERT(w->ok);
-	send_bytes(
-		a, to,
-		wire_put_agent(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, w->bytes, w->len));
+	return wire_put_agent(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, w->bytes, w->len);
+}
+
+void agent_frame_send(struct agent *a, uint16_t to, const struct writer *w)
+{
+	send_bytes(a, to, put_frame(a, w), false);
+}
+
+void agent_frame_hold(struct agent *a, uint16_t to, const struct writer *w)
+{
+	send_bytes(a, to, put_frame(a, w), true);
 }

@@ -22,6 +22,7 @@ struct actions { /* of this step */
 	unsigned char *bytes;               /* frames and texts they point to */
 	size_t len, cap;
 	unsigned char *body; /* the agent message that is being written */
+	bool holds;          /* one of the frames is held */
 };
 
 unsigned actions_max(const struct agent_limits *limits);
@@ -38,6 +39,9 @@ void agent_fatal(struct agent *a, const char *format, ...) __attribute__((format
 struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind);
 void agent_frame_send(struct agent *a, uint16_t to, const struct writer *w);
 void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *m);
+/* The same for frames that nobody waits for: replication/held_frames.c decides that, and pushes them. */
+void agent_frame_hold(struct agent *a, uint16_t to, const struct writer *w);
+void agent_hold_paxos(struct agent *a, uint16_t to, const struct paxos_message *m);
 
 /* ---- completions.c: the answers to programs, and the commit that makes them visible ---- */
 

@@ -47,6 +47,7 @@ uint64_t command_issue(struct agent *a, struct command *c)
 		p->next_number = number + 1;
 	else
 		CHANGE(p->next_number, number + 1);
+	held_command_issued(a, c);
 	return number;
 }
 
@@ -138,6 +139,7 @@ static void send_commands(struct agent *a)
 	while (a->commands.sent_number < p->next_number) {
 		struct writer w = agent_frame_begin(a, MSG_COMMANDS);
 		size_t begin = w.len;
+		bool is_held = held_commands_from(a, a->commands.sent_number);
 
 		while (a->commands.sent_number < p->next_number && w.len - begin < FORWARD_BYTES) {
 			struct stored_command *c = stored(a, a->commands.sent_number);
@@ -145,7 +147,10 @@ static void send_commands(struct agent *a)
 			put_bytes(&w, c->bytes, c->len);
 			a->commands.sent_number++;
 		}
-		agent_frame_send(a, leader, &w);
+		if (is_held)
+			agent_frame_hold(a, leader, &w);
+		else
+			agent_frame_send(a, leader, &w);
 		stamps_sent(a);
 		a->commands.resend_at_ns = a->now_ns + timeout_ns(a);
 	}

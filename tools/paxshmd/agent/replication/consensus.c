@@ -2,7 +2,7 @@
 /*
  * consensus: steps Paxos, commits what the step changed, and then sends its messages.
  *
- * It calls no other file of this folder. It returns what happened, and step.c passes that on.
+ * It returns what happened, and step.c passes that on.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -10,6 +10,7 @@
 #include <syslog.h>
 
 #define SMALL_BATCH 3u /* commands: a RELEASE, and the ACQUIREs of this holder and the one before */
+#define TOLD_SLOTS 8u  /* that a follower sends an observer at once, at most */
 
 void consensus_begin(struct agent *a)
 {
@@ -46,37 +47,52 @@ static bool stands_behind_leader(const struct agent *a)
 }
 
 /* The host that waits most for this slot: one that was handed a lock, which it cannot release before the log grants
- * it; or the host of the only command. 0: none; in a larger batch the delay does not matter. */
+ * it; or the host of all commands. 0: none; in a larger batch the delay does not matter. */
 static uint16_t host_that_waits(const struct paxos_entry *entry)
 {
 	struct reader r = reader_on(entry->bytes, entry->kind == PAXOS_COMMANDS ? entry->len : 0);
 	struct command c;
+	uint16_t only = 0;
 
 	for (unsigned n = 0; n < SMALL_BATCH && reader_left(&r) && command_decode(&r, &c); n++) {
 		if (c.kind == COMMAND_RELEASE && c.release.next && !MUTANT(HANDOFF_CONFIRMED_LATE))
 			return c.release.next;
-		if (n == 0 && !reader_left(&r))
-			return c.host;
+		only = n == 0 || c.host == only ? c.host : 0;
 	}
-	return 0;
+	return reader_left(&r) ? 0 : only;
+}
+
+static void send_slot_alone(struct agent *a, uint16_t to, uint64_t slot)
+{
+	struct paxos_entry entry = paxos_chosen_entry(&a->paxos, slot);
+
+	agent_send_paxos(a, to, &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
 }
 
 /* Tells an observer one message delay earlier that a slot was chosen. The leader tells it once a voter's
  * acknowledgement has arrived; with three voters, the acknowledging voter knows the choice already, so one of the
- * two tells the observer, too.
- * Nothing depends on this message. It calls no other slot chosen: the leader may hold those back (feed.c). */
-static void notify_observer(struct agent *a)
+ * two tells the observer, too. It calls no other slot chosen: the leader may hold those back (feed.c).
+ *
+ * The observer needs all earlier slots as well. Those up to the last one that this voter sent, it has or gets from the
+ * leader. If few have followed, this voter sends them, too, and returns the observer; else 0. */
+static uint16_t notify_observer(struct agent *a)
 {
 	uint64_t slot = a->state.paxos->chosen;
 
 	if (a->state.header->voters.n != 3 || slot != a->tables->agreed.applied + 1 || !stands_behind_leader(a))
-		return;
+		return 0;
 	struct paxos_entry entry = paxos_chosen_entry(&a->paxos, slot);
 	uint16_t host = host_that_waits(&entry);
+	uint64_t told = a->consensus.told[host];
 
-	if (a->linked[host] && agent_voter(a, host) < 0)
-		agent_send_paxos(a, host,
-				 &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
+	if (!a->linked[host] || agent_voter(a, host) >= 0)
+		return 0;
+	bool is_near = slot - told <= TOLD_SLOTS && told >= a->state.paxos->base;
+
+	for (uint64_t next = is_near ? told + 1 : slot; next <= slot; next++)
+		send_slot_alone(a, host, next);
+	a->consensus.told[host] = slot;
+	return is_near ? host : 0;
 }
 
 void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t last)
@@ -87,6 +103,20 @@ void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t
 
 		agent_send_paxos(a, to, &learn);
 	}
+}
+
+bool consensus_proposes_acquire(const struct agent *a, const void *key, uint32_t len)
+{
+	for (uint64_t slot = a->state.paxos->chosen + 1; slot < a->paxos.next_slot; slot++) {
+		struct paxos_entry entry = paxos_proposed_entry(&a->paxos, slot);
+		struct reader r = reader_on(entry.bytes, entry.kind == PAXOS_COMMANDS ? entry.len : 0);
+		struct command c;
+
+		while (reader_left(&r) && command_decode(&r, &c))
+			if (c.kind == COMMAND_ACQUIRE && !c.names && c.key_len == len && memcmp(c.key, key, len) == 0)
+				return true;
+	}
+	return false;
 }
 
 static void send_heartbeat_to_all(struct agent *a, struct paxos_message beat)
@@ -105,6 +135,8 @@ static void send_message_of_step(struct agent *a, const struct paxos_send *s)
 		return; /* feed.c decides when each of them gets the slot */
 	if (s->message.kind == PAXOS_BEAT && s->to == PAXOS_TO_ALL)
 		send_heartbeat_to_all(a, s->message);
+	else if (held_paxos(a, s))
+		agent_hold_paxos(a, s->to, &s->message);
 	else
 		agent_send_paxos(a, s->to, &s->message);
 }
@@ -129,7 +161,7 @@ static struct consensus_outcome carry_out(struct agent *a)
 		CHANGE(a->state.header->leading, a->paxos.role == PAXOS_LEADING);
 	undo_commit(&a->undo); /* what is promised and accepted survives before any host hears of it */
 
-	notify_observer(a);
+	a->consensus.told_host = notify_observer(a);
 	for (unsigned i = 0; i < u->n_sends; i++)
 		send_message_of_step(a, &u->sends[i]);
 	publish_leader(a);

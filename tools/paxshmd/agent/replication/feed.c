@@ -96,7 +96,10 @@ static void urge(struct agent *a, uint16_t host, uint64_t slot)
 
 void feed_urge(struct agent *a, uint16_t host, uint64_t slot)
 {
-	if (a->feed.leads && a->feed.hosts[host].is_fed)
+	if (!a->feed.leads)
+		return;
+	held_urge(a, host, slot);
+	if (a->feed.hosts[host].is_fed)
 		urge(a, host, slot);
 }
 
@@ -228,12 +231,13 @@ static bool concerns_all(const struct agent *a, const struct command *c, const s
 
 void feed_command_applied(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot)
 {
-	if (!a->feed.leads || !a->feed.n_fed)
+	held_command_applied(a, c, e, slot);
+	if (!a->feed.leads)
 		return;
 	feed_urge(a, c->host, slot);
 	if (e->applied != APPLIED_DONE)
 		return;
-	a->feed.hurries |= concerns_all(a, c, e);
+	a->feed.hurries |= a->feed.n_fed && concerns_all(a, c, e);
 	if (!c->names)
 		urge_concerned(a, c, e, slot);
 	if (c->kind == COMMAND_VOTERS)
@@ -402,8 +406,7 @@ bool feed_may_lag(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
 
-	return agent_voter(a, a->config.self) < 0 && a->linked[leader] &&
-	       level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
+	return a->linked[leader] && level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
 }
 
 void send_feed_wanted(struct agent *a)

@@ -83,6 +83,8 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 	observer_link_keep(a, e->from);
 	if (message.kind == PAXOS_FETCH)
 		relays_fetched(a, e->from, message.slot);
+	if (message.kind == PAXOS_ACCEPTED)
+		held_accepted(a, e->from, message.slot);
 	catchup_learn(a, &message);
 	if (!must_wait(a, &message))
 		step_paxos(a, &step);

@@ -29,11 +29,25 @@ struct held_frames {
 	} followers[PAXOS_VOTERS_MAX]; /* leading: [place in the list of voters] */
 };
 
+/* Whether to hold a frame: this message; this host's commands from that number on. */
+bool held_paxos(struct agent *a, const struct paxos_send *s);
+bool held_commands_from(const struct agent *a, uint64_t number);
+
+void held_command_issued(struct agent *a, const struct command *c);
+void held_command_applied(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot);
+void held_accepted(struct agent *a, uint16_t from, uint64_t slot); /* before Paxos counts it */
+void held_urge(struct agent *a, uint16_t host, uint64_t slot);     /* leading: this host waits for that slot */
+void held_push_all(struct agent *a); /* somebody may wait for any held frame, or for a command that is not sent yet */
+void held_step_ends(struct agent *a);
+uint64_t held_wake_at(const struct agent *a);
+
 /* ---- consensus.c: steps Paxos ---- */
 
 struct consensus {
 	struct paxos_update update; /* of the last step */
 	bool leader_changed;
+	uint64_t *told;     /* [host]: the last slot that this follower has sent to that observer */
+	uint16_t told_host; /* the observer that can apply the slot of the last step without the leader; 0: none */
 };
 
 struct consensus_outcome { /* of one step */
@@ -50,6 +64,8 @@ struct consensus_outcome consensus_installed(struct agent *a);
 bool consensus_leader_changed(struct agent *a);
 /* Sends the chosen slots in (after, last] that are still in the log. */
 void consensus_send_slots(struct agent *a, uint16_t to, uint64_t after, uint64_t last);
+/* Leading: whether a slot that is proposed and not applied asks for this lock. A follower may have granted it. */
+bool consensus_proposes_acquire(const struct agent *a, const void *key, uint32_t len);
 
 /* ---- feed.c: the leader sends the chosen slots to hosts that do not vote ---- */
 

@@ -177,21 +177,11 @@ Test(feed, a_host_that_asks_the_former_holder_gets_the_slots_that_it_lacks)
 /* As the library does it, once. Returns the result. */
 static int send_to_holder(uint16_t host, const char *key)
 {
-	struct ring_request r = wish(REQUEST_MESSAGE, CALL_NONE, key, 0);
-	struct session_rings *rings = hosts[host].rings[sessions[host]];
-	struct mailbox *box = mailbox_behind(rings, MESSAGE_SEGMENT);
-	static uint64_t number;
-	struct message_request m = { .to = MESSAGE_TO_HOLDER, .call = message_call(host, sessions[host], 0, ++number) };
+	const struct message_place *place = post_to_holder(&hosts[host], sessions[host], key);
 
-	box->places[0].word = message_word(number, MESSAGE_POSTED);
-	box->used = 1;
-	r.mode = 0;
-	r.more = ring_slots(MESSAGE_REQUEST_HEAD);
-	cr_assert(ring_push_long(rings, &r, &m, MESSAGE_REQUEST_HEAD));
-	arena_announce(hosts[host].memory.arena, hosts[host].memory.tables, sessions[host]);
 	finish_round();
-	cr_assert_eq(message_state(box->places[0].word), MESSAGE_ANSWERED);
-	return box->places[0].result;
+	cr_assert_eq(message_state(place->word), MESSAGE_ANSWERED);
+	return place->result;
 }
 
 Test(feed, a_message_finds_a_holder_whose_grant_is_held_back)

@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * held_frames: which frames of the log stay in their link's queue, because nobody waits for them.
+ *
+ * A held frame leaves with the next frame on its link, or when the link is pushed: at the latest HOLD_NS after it was
+ * held. So each link carries the same frames in the same order, and a wrong guess here costs that time and nothing else.
+ *
+ *   held                                   pushed early
+ *   RELEASEs that no host waits for        when their host applies a contended command, or is asked for a holder
+ *   an ACCEPT                              to a majority, and to the followers that the slot seems to concern
+ *   the leader's news of a choice          to the followers that the slot does concern (feed.c)
+ *   the ACCEPTED of one of three voters    unless the slot concerns only that voter, or an observer that it has told
+ *
+ * At most one follower holds its ACCEPTED of a slot. So a leader that needs the slot only has to push its own links.
+ */
+#include "tools/paxshmd/agent/internal.h"
+#include "lib/base/mutant.h"
+
+#define SMALL_VALUE 4096u         /* bytes; a larger one costs more than its frames do */
+#define SHUN_NS (100 * NS_PER_MS) /* at most */
+#define EVERYBODY UINT32_MAX
+
+/* A bit for each place in the list of voters; 0: this host is not in it. */
+static uint32_t bit_of(const struct agent *a, uint16_t host)
+{
+	int place = agent_voter(a, host);
+
+	return place < 0 ? 0 : 1u << place;
+}
+
+static bool votes_by_link(const struct agent *a, uint16_t host)
+{
+	return a->linked[host] && !a->feed.hosts[host].is_fed;
+}
+
+static struct lock_value lock_of(const struct agent *a, uint32_t row)
+{
+	return row ? table_value(a->tables, row) : (struct lock_value){ 0 };
+}
+
+/* Every other command reaches all voters at once: programs of any host may watch names and values. */
+static bool is_routine(const struct command *c)
+{
+	return !c->names && (c->kind == COMMAND_ACQUIRE || c->kind == COMMAND_RELEASE || c->kind == COMMAND_ADD);
+}
+
+void held_push_all(struct agent *a)
+{
+	a->held.pushes = EVERYBODY;
+	a->held.unawaited = 0;
+}
+
+/* ---- commands of this host ---- */
+
+void held_command_issued(struct agent *a, const struct command *c)
+{
+	const struct agent_state_header *p = a->state.header;
+	bool is_awaited = c->kind != COMMAND_RELEASE || c->names ||
+			  p->next_number - p->first_number > COMMANDS_MAX / 2 ||
+			  (lock_of(a, table_find(a->tables, c->key, c->key_len)).waiting);
+
+	a->held.unawaited = is_awaited ? 0 : a->held.unawaited + 1;
+}
+
+bool held_commands_from(const struct agent *a, uint64_t number)
+{
+	return a->state.header->next_number - number <= a->held.unawaited;
+}
+
+/* ---- the leader ---- */
+
+/* The holder and the first two waiters: a RELEASE makes the second one the first. The tables do not show the slots under
+ * way, so this is a guess, which held_urge() corrects. */
+static uint32_t concerned_by(const struct agent *a, const struct command *c)
+{
+	uint32_t row = table_find(a->tables, c->key, c->key_len), voters = bit_of(a, c->host);
+	struct lock_value v = lock_of(a, row);
+	uint32_t at = v.waiting ? tables_row(a->tables, row)->queue_head : 0;
+
+	if (v.holders && (v.waiting || c->mode == LOCK_MODE_EX))
+		return EVERYBODY;
+	for (unsigned n = 0; at && n < 2; n++, at = tables_wait(a->tables, at)->next)
+		voters |= bit_of(a, tables_wait(a->tables, at)->host);
+	return voters | bit_of(a, v.host);
+}
+
+/* 0: nobody waits for this slot. A RELEASE of another host has been held there already. */
+static uint32_t concerned_by_slot(const struct agent *a, const struct paxos_entry *entry)
+{
+	struct reader r = reader_on(entry->bytes, entry->len);
+	uint32_t voters = 0;
+	struct command c;
+
+	if (entry->kind != PAXOS_COMMANDS || entry->len > SMALL_VALUE ||
+	    (entry->slot > a->state.paxos->chosen + a->config.limits.window / 2))
+		return EVERYBODY;
+	while (reader_left(&r)) {
+		if (!command_decode(&r, &c) || !is_routine(&c))
+			return EVERYBODY;
+		if (c.host != a->config.self || !held_commands_from(a, c.number))
+			voters |= concerned_by(a, &c) | bit_of(a, a->config.self);
+	}
+	return voters;
+}
+
+/* It has owed an answer for so long, and the slot was chosen without it. */
+static bool is_outrun(const struct agent *a, const struct held_follower *f, uint64_t for_ns)
+{
+	return f->owes && f->owes <= a->state.paxos->chosen && a->now_ns - f->asked_ns >= for_ns;
+}
+
+static bool is_reliable(const struct agent *a, unsigned place)
+{
+	const struct held_follower *f = &a->held.followers[place];
+	uint16_t host = a->state.header->voters.voters[place];
+
+	return votes_by_link(a, host) && a->now_ns >= f->shunned_until_ns && (!is_outrun(a, f, HOLD_NS));
+}
+
+/* Adds followers until the reliable ones make a majority with the leader. The one behind the leader in the list comes
+ * first, because it tells observers (consensus.c). */
+static uint32_t with_majority(const struct agent *a, uint32_t voters)
+{
+	unsigned n = a->state.header->voters.n, self = (unsigned)agent_voter(a, a->config.self), votes = 1;
+
+	for (unsigned place = 0; place < n; place++)
+		votes += voters >> place & 1 && is_reliable(a, place);
+	for (unsigned i = 1; i < n && 2 * votes <= n; i++) {
+		unsigned place = (self + i) % n;
+
+		votes += !(voters >> place & 1) && is_reliable(a, place);
+		voters |= 1u << place;
+	}
+	return voters;
+}
+
+/* A voter of 0.2.0 trusts its tables when it looks for the holder of a lock. Compatibility: ends with the first release
+ * that refuses agents of 0.2.0. */
+static uint32_t older_voters(const struct agent *a)
+{
+	const struct voter_list *list = &a->state.header->voters;
+	uint32_t voters = 0;
+
+	for (unsigned place = 0; place < list->n; place++)
+		if (a->linked[list->voters[place]] && level_of_peer(a, list->voters[place], LEVEL_EXPIRY) != KNOWN_YES)
+			voters |= 1u << place;
+	return voters;
+}
+
+static bool holds_accept(struct agent *a, const struct paxos_entry *entry)
+{
+	uint32_t voters = concerned_by_slot(a, entry);
+
+	if (voters == EVERYBODY)
+		return false;
+	voters |= older_voters(a);
+	voters = voters ? with_majority(a, voters) : 0;
+	for (unsigned place = 0; place < a->state.header->voters.n; place++) {
+		struct held_follower *f = &a->held.followers[place];
+
+		if (voters >> place & 1 && !f->owes) {
+			f->owes = entry->slot;
+			f->asked_ns = a->now_ns;
+		}
+	}
+	a->held.pushes |= voters;
+	return true;
+}
+
+/* A follower may hold its answer for HOLD_NS. One that takes much longer is shunned until its next answer is due, which
+ * shows whether it stays slow. */
+void held_accepted(struct agent *a, uint16_t from, uint64_t slot)
+{
+	int place = agent_voter(a, from);
+	struct held_follower *f = place < 0 ? NULL : &a->held.followers[place];
+
+	if (!f || !f->owes || slot < f->owes)
+		return;
+	if (is_outrun(a, f, 2 * HOLD_NS))
+		f->shunned_until_ns = a->now_ns + MIN(2 * (a->now_ns - f->asked_ns), SHUN_NS);
+	f->owes = 0;
+}
+
+void held_urge(struct agent *a, uint16_t host, uint64_t slot)
+{
+	a->held.pushes |= bit_of(a, host);
+	if (slot <= a->state.paxos->chosen)
+		return;
+	a->held.urged_to = MAX(a->held.urged_to, slot);
+	held_push_all(a);
+}
+
+/* ---- followers ---- */
+
+/* This voter has just learnt the slot, and is about to apply it: held_command_applied() has the last word. Without the
+ * third voter the leader could not get the slot by a push. */
+static bool holds_accepted(const struct agent *a, const struct paxos_message *m)
+{
+	const struct voter_list *list = &a->state.header->voters;
+	unsigned linked = 0;
+
+	for (unsigned place = 0; place < list->n; place++)
+		linked += votes_by_link(a, list->voters[place]);
+	return list->n == 3 && linked == 2 && m->slot == m->chosen && m->slot == a->tables->agreed.applied + 1 &&
+	       paxos_chosen_entry(&a->paxos, m->slot).kind == PAXOS_COMMANDS;
+}
+
+/* ---- all hosts ---- */
+
+bool held_paxos(struct agent *a, const struct paxos_send *s)
+{
+	const struct paxos_message *m = &s->message;
+
+	if (m->kind == PAXOS_ACCEPTED)
+		return holds_accepted(a, m);
+	if (s->to != PAXOS_TO_VOTERS || !a->commands.leading || a->paxos.role != PAXOS_LEADING)
+		return false;
+	if (m->kind == PAXOS_ACCEPT)
+		return holds_accept(a, &m->entries[0]);
+	return m->kind == PAXOS_BEAT && m->flag && !older_voters(a);
+}
+
+/* It concerns no other host than its own. */
+static bool is_uncontended(const struct agent *a, const struct command *c, const struct effects *e)
+{
+	bool is_done = c->kind == COMMAND_ADD || e->outcome == (c->kind == COMMAND_ACQUIRE ? LOCK_GRANTED : LOCK_FREED);
+
+	return is_routine(c) && e->applied == APPLIED_DONE && is_done && !effects_lack_room(e) &&
+	       !lock_of(a, e->row).waiting;
+}
+
+void held_command_applied(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot)
+{
+	bool is_voter = a->paxos.config.votes;
+	bool is_known_to_its_host = c->host == a->config.self || c->host == a->consensus.told_host;
+
+	if (a->commands.leading) {
+		if (!is_routine(c) || effects_lack_room(e) || slot <= a->held.urged_to)
+			held_push_all(a);
+	} else if ((!is_uncontended(a, c, e)) || (is_voter && !is_known_to_its_host)) {
+		held_push_all(a);
+	}
+}
+
+static void push(struct agent *a, uint16_t to)
+{
+	agent_act(a, ACTION_PUSH)->to = to;
+}
+
+void held_step_ends(struct agent *a)
+{
+	const struct voter_list *list = &a->state.header->voters;
+	struct held_frames *h = &a->held;
+
+	if (a->actions.holds && (!h->until_ns))
+		h->until_ns = a->now_ns + HOLD_NS;
+	if (h->until_ns && (h->pushes == EVERYBODY || a->now_ns >= h->until_ns)) {
+		push(a, PAXOS_TO_ALL);
+		h->until_ns = 0;
+	}
+	for (unsigned place = 0; h->until_ns && place < list->n; place++)
+		if (h->pushes >> place & 1 && list->voters[place] != a->config.self)
+			push(a, list->voters[place]);
+	h->pushes = 0;
+}
+
+uint64_t held_wake_at(const struct agent *a)
+{
+	return a->held.until_ns ? a->held.until_ns : NEVER;
+}
