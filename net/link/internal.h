@@ -91,9 +91,10 @@ struct links {
 	struct connections free, pending; /* the oldest pending connection first */
 	uint32_t *dirty;                  /* connections with something queued */
 	uint32_t n_dirty;
-	uint16_t holding[LINK_HOLDING_MAX]; /* hosts for which frames were held since links_push_all() */
+	uint16_t holding[LINK_HOSTS_MAX]; /* hosts for which frames were held since links_push_all() */
 	unsigned n_holding;
-	uint64_t next_ns; /* nothing is due before; 0: the first tick is still to come */
+	bool is_holding[LINK_HOSTS_MAX]; /* [host]: it is one of them */
+	uint64_t next_ns;                /* nothing is due before; 0: the first tick is still to come */
 	uint64_t ticks;
 	uint64_t admitted_ns; /* when a patient connection was last accepted as a link */
 	bool begun;

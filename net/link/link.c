@@ -42,26 +42,16 @@ int links_send(struct links *ls, uint16_t host, const void *frame, size_t len)
 	return -ENOBUFS;
 }
 
-/* False: too many links hold frames. */
-static bool note_holding(struct links *ls, uint16_t host)
-{
-	for (unsigned i = 0; i < ls->n_holding; i++)
-		if (ls->holding[i] == host)
-			return true;
-	if (ls->n_holding == LINK_HOLDING_MAX)
-		return false;
-	ls->holding[ls->n_holding++] = host;
-	return true;
-}
-
 int links_hold(struct links *ls, uint16_t host, const void *frame, size_t len)
 {
 	struct connection *c = find_up(ls, host);
 
-	if (!c || c->dirty || link_queue(c)->len + len > TLS_READ_MAX || !note_holding(ls, host) ||
-	    !stream_append(link_queue(c), frame, len))
+	if (!c || c->dirty || link_queue(c)->len + len > TLS_READ_MAX || !stream_append(link_queue(c), frame, len))
 		return links_send(ls, host, frame, len);
 	c->holds = true;
+	if (!ls->is_holding[host])
+		ls->holding[ls->n_holding++] = host;
+	ls->is_holding[host] = true;
 	return 0;
 }
 
@@ -75,8 +65,11 @@ void links_push(struct links *ls, uint16_t host)
 
 void links_push_all(struct links *ls)
 {
-	while (ls->n_holding)
-		links_push(ls, ls->holding[--ls->n_holding]);
+	for (unsigned i = 0; i < ls->n_holding; i++) {
+		links_push(ls, ls->holding[i]);
+		ls->is_holding[ls->holding[i]] = false;
+	}
+	ls->n_holding = 0;
 }
 
 void links_flush(struct links *ls)

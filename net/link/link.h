@@ -21,7 +21,6 @@
 #define LINK_CROWD_MS 30000u           /* the same for a TLS handshake that may be waiting in a crowd */
 #define LINK_HOSTS_MAX 1024u           /* host ids are below it */
 #define LINK_PENDING_MAX 256u          /* connections at once that have not said hello; more are not accepted */
-#define LINK_HOLDING_MAX 16u           /* links that hold frames at once: those to voters */
 /* the accepting side starts a reverse connect after so long without a link … */
 #define LINK_REVERSE_AFTER_MS 1000u
 #define LINK_REVERSE_EVERY_MS 250u /* … and so often while nobody answers */
@@ -151,7 +150,7 @@ void links_adopt(struct links *ls, int fd, const unsigned char *bytes, size_t le
 /* Queues a whole frame (copied): 0; -ENOTCONN: no link; -ENOBUFS: the backlog is full and the link was closed. */
 int links_send(struct links *ls, uint16_t host, const void *frame, size_t len);
 /* The same, but the frame stays in the queue until links_send() adds another, or until the link is pushed. It may leave
- * earlier: a link holds one TLS record at most, and only LINK_HOLDING_MAX links hold any. */
+ * earlier: a link holds one TLS record at most. */
 int links_hold(struct links *ls, uint16_t host, const void *frame, size_t len);
 void links_push(struct links *ls, uint16_t host); /* the next links_flush() sends what is held for this host */
 void links_push_all(struct links *ls);
