@@ -26,6 +26,9 @@
 #include <stdint.h>
 
 #define LAYOUT_VERSION 10u
+/* Beside the version of the private segment: programs may share locks without the agent (gate/gate_share.h). An agent
+ * of 0.2.0 would release such a lock under its readers. It takes this for another version, and refuses the state. */
+#define STATE_HAS_READERS (1u << 16)
 
 #define KEY_MAX 255u       /* bytes of a key; at least 1 */
 #define NAME_BYTES 64u     /* names of clusters, spaces and hosts, with their final NUL */
@@ -380,7 +383,16 @@ struct gate {          /* in the arena: sessions and agent write it */
 	/* direct hand-offs to a waiter; each session adds its own once a second. In gate 0: of all gates */
 	uint64_t handed;
 	uint64_t since; /* which serial of its terms these counts are one key's */
-	uint64_t spare[3];
+	/* For readers: gate_share.h. Agents of 0.2.0 leave both at 0, which admits none. */
+	uint64_t share; /* opening 31 | SHARE_OPEN 1 | tokens drawn 32 */
+	uint64_t noted; /* where notes of this delegation may be: places 32 | session slots modulo 32 */
+	uint64_t spare;
+};
+
+struct share_note {        /* a session shares a lock without its agent: gate_share.h */
+	uint64_t word;     /* opened_at of the terms 32 | gate 31 | SHARE_WANTED 1; 0: free */
+	uint64_t token;    /* 0: not drawn yet */
+	uint64_t since_ns; /* for people; CLOCK_MONOTONIC */
 };
 
 struct gate_record {    /* of one sleeper; in the arena */
@@ -390,11 +402,12 @@ struct gate_record {    /* of one sleeper; in the arena */
 	uint32_t bell;  /* the futex word of its sleeper */
 	uint32_t gate;  /* where it stands, or stood */
 	uint64_t since_ns;
-	uint64_t spare[3];
+	struct share_note note; /* of the same session; independent of the sleeper */
 };
 
 /* In the tables: what the agent says of a gate. Sessions read it only. Written while the agent owns the gate, but
- * for the three that bound the passing: those are written before CLOSING is set. */
+ * for the three that bound the passing: those are written before CLOSING is set. Of a shared lock, those that readers
+ * use are written while its share word is closed. */
 struct gate_terms {
 	uint64_t delegation;
 	uint64_t incarnation;     /* of this host, under which the gate was opened */

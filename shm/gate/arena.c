@@ -46,6 +46,7 @@ struct gate_view arena_view(struct arena *a, const struct tables *t)
 		.terms = tables_terms(t, 0),
 		.n_gates = t->n_gates,
 		.n_records = t->n_records,
+		.records_each = t->records_each,
 	};
 }
 

@@ -111,6 +111,7 @@ struct gate_view {
 	const uint16_t *slots;          /* [1 .. n_records]: whose record it is; 0: no session's */
 	const struct gate_terms *terms; /* [1 .. n_gates] */
 	uint32_t n_gates, n_records;
+	uint32_t records_each; /* session slot i has the records (i-1) * records_each + 1 .. */
 };
 
 /* One thread's attempt to acquire a gate. The caller fills the first line and zeroes the rest. */

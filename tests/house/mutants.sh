@@ -11,7 +11,7 @@ sources=$(find lib shm net tools bench $(find tests -maxdepth 1 -name sim 2>/dev
 # shellcheck disable=SC2086
 used=$(grep -ohE '\bMUTANT\([A-Z_]+\)' $sources | sed 's/.*(//; s/)//' | sort -u)
 listed=$(sed -n 's/^\([A-Z_][A-Z_]*\)|.*/\1/p' tests/mutants/list | sort)
-modelled=$(grep -ohE '"[A-Z_]+"' tests/model/gate_model_test.c | tr -d '"')
+modelled=$(grep -ohE '"[A-Z_]+"' tests/model/*_model_test.c | tr -d '"')
 for name in $(printf '%s\n' "$listed" | uniq -d); do
 	echo "tests/mutants/list: $name stands there twice"
 	bad=1

@@ -36,7 +36,7 @@ copy() {
 	mkdir "$work/copy/tests"
 	cp -r tests/house tests/mutants tests/sim tests/README.md tests/tests.mk "$work/copy/tests"
 	mkdir "$work/copy/tests/model"
-	cp tests/model/*.pml tests/model/gate_model_test.c "$work/copy/tests/model"
+	cp tests/model/*.pml tests/model/*_model_test.c "$work/copy/tests/model"
 	cd "$work/copy"
 }
 copy

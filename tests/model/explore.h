@@ -7,7 +7,9 @@
 #ifndef PAXSHM_TESTS_MODEL_EXPLORE_H
 #define PAXSHM_TESTS_MODEL_EXPLORE_H
 
+#ifndef WORLD_MOVES /* else a test has declared a world of its own, and compiles explore.c with it */
 #include "tests/model/gate_world.h"
+#endif
 
 struct explored {
 	uint64_t states, moves, ends;

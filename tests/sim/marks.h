@@ -181,6 +181,10 @@
 	M(SHARE_TAKEN, 0, "shared locks taken back from who had no lease any more") \
 	M(SHARE_TOO_LATE, 0, "grants to share told when the host's life was over") \
 	M(SHARE_NAMED, 1, "programs named that shared a lock") \
+	M(REFILLED, 1, "further ranges of tokens for a host that shared a lock") \
+	M(REFILLED_BEFORE_WRITER, 1, "of them, while another host waited") \
+	M(REFILLED_LARGEST, 1, "of them, when the ranges had stopped growing") \
+	M(SHARE_FROM_REFILL, 1, "locks granted to share with a token of such a range") \
 	M(CONVERTED, 1, "locks converted from exclusive to shared") \
 	M(CONVERTED_BEFORE_WRITER, 1, "of them, while another host waited to write") \
 	M(CONVERTED_AHEAD, 1, "of them, before the log had confirmed a direct hand-off") \

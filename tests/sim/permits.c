@@ -46,7 +46,7 @@ void permits_tick(struct sim *s)
 void permits_check_level(struct sim *s, const struct command *c, uint64_t slot)
 {
 	uint64_t registered = reference_alive(s, s->plan.old_host);
-	bool is_newest = c->flags & COMMAND_DISMISS || command_expires(c->kind);
+	bool is_newest = c->flags & COMMAND_DISMISS || c->kind >= COMMAND_EXPIRE_DEATHS;
 	uint8_t level = is_newest ? LEVEL_EXPIRY : LEVEL_PERMITS; /* not command_level(), which is under test */
 
 	CHECK(s,

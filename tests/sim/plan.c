@@ -329,6 +329,7 @@ void plan_make(struct sim *s)
 	if (s->options.disks || sim_chance(s, 1, s->plan.wish_ns ? 2 : 5))
 		plan_disks(s);
 	values_plan(s);
+	refills_plan(s);
 	/* A lease counts from when the heartbeat was sent: with less than this nobody could lead at all. */
 	s->plan.leader_lease_ns =
 		MAX(s->plan.leader_lease_ns, 3 * s->plan.heartbeat_ns + 2 * (s->plan.latency_ns + s->plan.jitter_ns));

@@ -132,7 +132,7 @@ static void share(struct sim *s, struct key *k, struct wish to)
 	}
 	k->lock.mode = LOCK_MODE_PR;
 	k->lock.delegation = ++s->reference.delegations;
-	k->lock.share[k->lock.n_shares++] = (struct share){ to, k->lock.delegation, k->lock.base };
+	k->lock.share[k->lock.n_shares++] = (struct share){ .of = to, .delegation = k->lock.delegation, .base = k->lock.base };
 	k->lock.base += to.limit ? 1 : LOCK_SHARED_RANGE;
 	s->reference.waits++;
 	if (k->lock.n_shares == 1)
@@ -544,6 +544,7 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 		break;
 	case COMMAND_VALUE:
 	case COMMAND_ADD: values_apply(s, k, c); break;
+	case COMMAND_REFILL: refills_apply(s, k, c); break;
 	case COMMAND_EXPIRE_DEATHS: expire_deaths(s, c->keep); break;
 	case COMMAND_EXPIRE_WAITERS: expire_waiters(s, in_row(s, c->row)); break;
 	case COMMAND_VOTERS:

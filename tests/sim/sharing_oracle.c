@@ -134,7 +134,7 @@ static void check_order(struct sim *s, const struct host *h, const struct client
 
 	if (!l || h->scribbled || slept_since(s, h, t))
 		return;
-	CHECK(s, !l->remote_since_ns || t->told_token == l->base || t->sharing.asked_mono_ns <= l->remote_since_ns,
+	CHECK(s, !l->remote_since_ns || (t->told_token == l->base && !l->refills) || t->sharing.asked_mono_ns <= l->remote_since_ns,
 	      "program %u of host %u is let in to share %s, and another host waited for it before it asked", c->id,
 	      h->id, trace_key(&s->key[t->key]));
 	for (uint32_t i = l->head; i; i = left.claims[i].next) {
@@ -166,9 +166,7 @@ static void check_token(struct sim *s, const struct host *h, struct key *k, cons
 	k->shared_token = MAX(k->shared_token, token);
 	if (!share)
 		return;
-	CHECK(s, token >= share->base && token < share->base + LOCK_SHARED_RANGE,
-	      "%s is shared by host %u with token %llu, the range begins at %llu", trace_key(k), h->id, (ull)token,
-	      (ull)share->base);
+	refills_check_token(s, share, token);
 	CHECK(s, on->delegation != share->delegation || token > on->token,
 	      "%s is shared by host %u with token %llu after %llu", trace_key(k), h->id, (ull)token, (ull)on->token);
 	*on = (struct shared_on){ share->delegation, token };
@@ -360,14 +358,14 @@ static void check_line_asleep(struct sim *s, const struct host *h, const struct 
 	struct gate_view v = gates_view(h);
 	const struct key *k = &s->key[sim_key(s, l->key, l->key_len)];
 
-	CHECK(s, l->sharers || (!l->head && !waiting),
+	CHECK(s, l->sharers || (!l->head && !waiting) || refills_excuse_wait(s, h, l),
 	      "host %u goes to sleep with %s, which nobody shares there, and somebody waits for it", h->id,
 	      trace_key(k));
 	if (waiting && l->sharers)
 		sim_mark(s, MARK_SHARE_WAITED_FOR);
 	gate_read_queue(&v, i, NULL, 0, &standing);
 	/* who has left a line says so to nobody: it is looked at again */
-	if (l->head && !waiting && !standing && l->shared_tokens < LOCK_SHARED_RANGE)
+	if (l->head && !waiting && !standing && !refills_excuse_wait(s, h, l))
 		CHECK(s,
 		      left->claims[l->head].mode != LOCK_MODE_PR || left->claims[l->head].op == REQUEST_PERMIT ||
 			      (gate_top(old_read(&v, i)) && h->wake_ns <= host_clock(s, h) + SECOND),

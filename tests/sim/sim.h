@@ -64,6 +64,7 @@
 #include "tests/sim/network.h"
 #include "tests/sim/permits.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/refills.h"
 #include "tests/sim/sharing.h"
 #include "tests/sim/tables.h"
 #include "tests/sim/values.h"
@@ -263,6 +264,7 @@ struct wish {
 struct share {
 	struct wish of;
 	uint64_t delegation, base;
+	struct refills refills;
 };
 
 struct lock {         /* of a key */

@@ -68,6 +68,7 @@ void agent_end(struct agent *a)
 	commands_stop_leading(a);
 	snapshot_send_stop(a); /* it writes into the inbox */
 	leases_bequeath(a);
+	readers_end(a);
 }
 
 static bool is_alone(const struct agent *a)
@@ -87,4 +88,13 @@ bool agent_may_pause(const struct agent *a)
 {
 	return is_alone(a) ||
 	       (a->paxos.leader != a->config.self && a->state.header->first_number == a->state.header->next_number);
+}
+
+void agent_count_acquires(struct agent *a)
+{
+	for (uint32_t i = 1; i <= a->state.header->locks_high; i++) {
+		tally_gate(a, i);
+		readers_count(a, i);
+		agent_commit_silently(a);
+	}
 }

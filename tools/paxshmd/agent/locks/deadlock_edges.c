@@ -138,7 +138,7 @@ static uint32_t find_holder(const struct agent *a, uint32_t lock, uint64_t token
 	for (uint32_t i = l->sharers; i; i = a->state.requests[i].next)
 		if (a->state.requests[i].token == token)
 			return a->state.requests[i].session;
-	return 0;
+	return readers_session_with(a, lock, token);
 }
 
 static void describe(const struct agent *a, const struct reported_wait *w, const struct wait_hold *hold,

@@ -16,6 +16,8 @@ void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 	uint32_t count = 0;
 	bool started = gate_start(a, i, hold->died, &count);
 
+	if (hold->mode == LOCK_MODE_PR)
+		share_begin(&a->gates.gates[i]);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_DELEGATED;
 	l->mode = hold->mode;
@@ -23,7 +25,7 @@ void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 	l->base = hold->base;
 	l->remote_since_ns = 0;
 	l->release_unused = l->queued = 0;
-	l->full_tries = 0;
+	l->full_tries = l->refills = 0;
 	l->shared_tokens = l->conversion != CONVERSION_NONE; /* the converted holder counts as the first one */
 	l->conversion = CONVERSION_NONE;
 	atom_store_relaxed(&t->incarnation, hold->incarnation);

@@ -75,6 +75,7 @@ bool gate_start(struct agent *a, uint32_t i, bool died, uint32_t *ret_count)
 void gate_end_delegation(struct agent *a, uint32_t i)
 {
 	tally_gate(a, i);
+	share_close(&a->gates.gates[i]);
 	atom_store_relaxed(&gate_terms_of(a, i)->range, 0u);
 	atom_store_release(&gate_terms_of(a, i)->delegation, (uint64_t)0);
 	atom_fence_release(); /* before the next terms: pairs with the second look at `delegation` in gate_read.c */

@@ -83,7 +83,7 @@ static struct holder local_holder(const struct agent *a, uint32_t lock)
 
 	bool at_gate = l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX;
 
-	return at_gate ? exclusive_holder(a, lock) : shared_holder(a, lock);
+	return at_gate ? exclusive_holder(a, lock) : shared_lock_holder(a, lock);
 }
 
 struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint32_t len)
@@ -145,12 +145,11 @@ static void look(struct agent *a, uint32_t i)
 	/* by the tables, or by a direct hand-off */
 	bool alone = l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX;
 	uint16_t other = v.delegation && !alone ? host_to_ask(a, r, &v) : 0;
+	struct holder holder = local_holder(a, r->lock);
 
 	if (!v.delegation || (r->op == REQUEST_PERMIT && !v.waiting && lock_value_fits(&v, request_access(r)))) {
 		answer_not_held(a, i);
-	} else if (local_holder(a, r->lock).pid) {
-		struct holder holder = local_holder(a, r->lock);
-
+	} else if (holder_exists(&holder)) {
 		answer_held(a, i, &holder);
 	} else if (!alone && a->now_ns >= r->give_up_ns) {
 		struct holder unknown = { .host = other ? other : a->config.self };
@@ -356,13 +355,14 @@ static void receive_holder_query(struct agent *a, uint16_t from, struct reader *
 	uint32_t lock = host_lock_find(a, false, key, len);
 	bool delegated = lock && host_lock_is_here(host_lock_of(a, lock));
 	struct holder holder = delegated ? local_holder(a, lock) : (struct holder){ 0 };
+	bool held = holder_exists(&holder);
 
 	send_holder_answer(a, from, request, gen,
-			   !delegated   ? ANSWER_NOT_DELEGATED
-			   : holder.pid ? ANSWER_HELD
-					: ANSWER_UNUSED,
+			   !delegated ? ANSWER_NOT_DELEGATED
+			   : held     ? ANSWER_HELD
+				      : ANSWER_UNUSED,
 			   &holder);
-	if (try && delegated && !holder.pid) {
+	if (try && delegated && !held) {
 		release_unused(a, lock);
 		agent_commit(a);
 	}

@@ -4,6 +4,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_LOCKS_H
 
 #include "shm/gate/gate_repair.h"
+#include "shm/gate/gate_share.h"
 #include "shm/session/ring.h"
 #include "shm/state/lock_table.h"
 #include "shm/state/value_table.h"
@@ -45,6 +46,12 @@ struct holder {
 
 struct holder session_holder(const struct agent *a, uint32_t slot, uint64_t token, uint64_t since_ns);
 struct holder shared_holder(const struct agent *a, uint32_t lock); /* one of those in REQUEST_SHARING */
+
+/* Whether a process holds the lock. A reader that was too quick to be named is known by its token alone. */
+static inline bool holder_exists(const struct holder *h)
+{
+	return h->pid || h->token;
+}
 
 struct requests {
 	uint32_t querying; /* in REQUEST_QUERYING */
@@ -202,9 +209,30 @@ enum settled exclusive_settle(struct agent *a, uint32_t lock);
 struct holder exclusive_holder(const struct agent *a, uint32_t lock);
 void exclusive_rebuild(struct agent *a); /* after a restart: finishes what the predecessor had begun */
 
+/* ---- readers.c: processes that share a lock without the agent ---- */
+
+/* Tokens of the present range. The host lock's `shared_tokens` is behind by those that readers drew since the last
+ * readers_count(). */
+uint32_t readers_tokens_used(const struct agent *a, uint32_t lock);
+void readers_count(struct agent *a, uint32_t lock);
+uint64_t readers_draw(struct agent *a, uint32_t lock); /* for a grant by the agent; 0: the range is used up */
+
+void readers_open(struct agent *a, uint32_t lock);  /* commits */
+void readers_close(struct agent *a, uint32_t lock); /* also before the host lock's range changes */
+/* Closes. False: no reader holds the lock, and none can come. True: one of them will report its release. */
+bool readers_remain(struct agent *a, uint32_t lock);
+/* The agent ends in order. If no reader is left, an agent of 0.2.0 may take over. Compatibility: ends with the first
+ * release that cannot be downgraded to 0.2.0. */
+void readers_end(struct agent *a);
+
+struct holder readers_holder(const struct agent *a, uint32_t lock);                  /* one of them, if any */
+uint32_t readers_session_with(const struct agent *a, uint32_t lock, uint64_t token); /* its slot; 0: none */
+
 /* ---- shared.c: which processes share a lock that is delegated in PR ---- */
 
-enum settled shared_settle(struct agent *a, uint32_t lock); /* as exclusive_settle() */
+enum settled shared_settle(struct agent *a, uint32_t lock);             /* as exclusive_settle() */
+struct holder shared_lock_holder(const struct agent *a, uint32_t lock); /* one of them, of either kind */
+bool shared_is_held(const struct agent *a, uint32_t lock);
 
 /* ---- convert.c: from exclusive to shared ---- */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Clean-up goes in an order that gate_repair.h explains: first the session's waiter records, then its gates, some in
- * each turn; then waiters that the dead session chose and may not have woken. A successor may repeat any of it.
+ * Clean-up goes in an order that gate_repair.h explains: first the session's waiter records and notes, then its gates,
+ * some in each turn; then waiters that the dead session chose and may not have woken. A successor may repeat any of it.
  *
  * A record of a waiter that gave up stays in its gate's queue until the holder releases the lock, which may take days.
  * The slot does not wait for that. Its next session finds the record GONE, and gate_arrive() refuses such a record while
@@ -30,6 +30,13 @@ void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session
 		atom_store_release(&slots[r], (uint16_t)(identity ? slot : 0));
 }
 
+/* The number comes from memory that any process can write. */
+static void settle_gate(struct agent *a, uint32_t gate)
+{
+	if (gate && gate <= a->state.header->locks_high && host_lock_of(a, gate)->key_len)
+		settle_lock(a, gate);
+}
+
 static void clean_record(struct agent *a, uint32_t r, uint32_t slot)
 {
 	uint32_t gate = 0;
@@ -37,8 +44,8 @@ static void clean_record(struct agent *a, uint32_t r, uint32_t slot)
 
 	for (unsigned n = 0; n < GATE_TRIES_SURE && (next == GATE_AGAIN || next == GATE_TELL); n++) {
 		next = gate_retire_record(&a->gates, r, slot, &gate);
-		if (next == GATE_TELL && gate && gate <= a->state.header->locks_high && host_lock_of(a, gate)->key_len)
-			settle_lock(a, gate);
+		if (next == GATE_TELL)
+			settle_gate(a, gate);
 	}
 }
 
@@ -103,6 +110,8 @@ static void clean_records(struct agent *a, uint32_t slot)
 
 	for (uint32_t r = first; r < first + a->tables->records_each; r++)
 		clean_record(a, r, slot);
+	for (uint32_t place = 0; place < share_places(&a->gates); place++)
+		settle_gate(a, share_leave(share_note_at(&a->gates, slot, place)));
 }
 
 bool cleanup_session(struct agent *a, uint32_t slot, bool died)

@@ -161,7 +161,7 @@ static enum settled release_and_learn(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
 	bool exclusive = l->mode == LOCK_MODE_EX, revoked = l->remote_since_ns != 0;
-	bool used_again = exclusive ? gate_tokens_used(a, i) > ONE_USE : l->shared_tokens > 1;
+	bool used_again = exclusive ? gate_tokens_used(a, i) > ONE_USE : l->shared_tokens > 1 || l->refills;
 
 	if (!settle_release(a, i))
 		return SETTLE_WITH_ROOM;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The agent owns the gate of a shared lock. Its holders are requests in persistent state (REQUEST_SHARING), so a
- * successor can count them after any death.
+ * The agent owns the gate of a shared lock. A holder is a request in persistent state (REQUEST_SHARING), or a reader that
+ * has left a note in shared memory (readers.c). Such readers are admitted while nobody waits for the lock.
  *
  * Nobody overtakes a waiter that wants the lock exclusively. Requests are granted in their order up to the first that
  * does not fit, or that is younger than a waiter at the gate, or than another host that waits (which does not fit, or it
@@ -9,29 +9,54 @@
  * mode that the next waiter wants.
  */
 #include "tools/paxshmd/agent/internal.h"
+#include "tools/paxshmd/agent/locks/refill.h"
 #include "lib/base/mutant.h"
 
 #include <errno.h>
+
+struct holder shared_lock_holder(const struct agent *a, uint32_t i)
+{
+	return a->state.locks[i].sharers ? shared_holder(a, i) : readers_holder(a, i);
+}
+
+bool shared_is_held(const struct agent *a, uint32_t i)
+{
+	struct holder holder = shared_lock_holder(a, i);
+
+	return a->state.locks[i].sharers || holder_exists(&holder);
+}
 
 static bool fits(const struct request *r)
 {
 	return lock_fits((struct lock_access){ .mode = LOCK_MODE_PR }, 0, request_access(r));
 }
 
-static bool may_share(struct agent *a, uint32_t i)
+static bool reader_is_next(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 	const struct request *r = l->head ? request_of(a, l->head) : NULL;
 	uint64_t since_ns = r ? agent_monotonic_ns(a, r->since_ns) : 0;
 	uint32_t record = gate_oldest_waiter(a, i);
 
-	if (!r || !fits(r) || l->shared_tokens == LOCK_SHARED_RANGE)
+	if (!r || !fits(r))
 		return false;
 	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns &&
 	    !MUTANT(READER_PASSES_LOCAL_WRITER))
 		return false;
-	return !l->remote_since_ns || !l->shared_tokens || since_ns <= l->remote_since_ns ||
+	return !l->remote_since_ns || refill_no_token_used(l) || since_ns <= l->remote_since_ns ||
 	       MUTANT(READER_PASSES_REMOTE_WRITER);
+}
+
+static bool has_tokens(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+
+	return l->shared_tokens < refill_range(a, l);
+}
+
+static bool may_share(struct agent *a, uint32_t i)
+{
+	return has_tokens(a, i) && reader_is_next(a, i);
 }
 
 static void grant_oldest(struct agent *a, uint32_t i)
@@ -40,16 +65,17 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	uint32_t first = l->head;
 	struct ring_completion completion = { 0 };
 	struct request *r = request_of(a, first);
+	uint64_t token = readers_draw(a, i);
 
+	if (!token) /* readers have just drawn the last one */
+		return;
 	request_unlink(a, first);
 	request_share(a, first);
-	CHANGE(r->token, l->base + l->shared_tokens);
-	CHANGE(l->shared_tokens, l->shared_tokens + 1);
+	CHANGE(r->token, token);
 	completion.claim = (uint64_t)r->gen << 32 | first;
 	completion.token = r->token;
 	completion.flags = gate_flags(gate_word_of(a, i)) & GATE_DIED ? COMPLETION_DIED : 0;
 	a->tables->grants++;
-	tally_add(a, i, 1);
 	request_complete(a, first, &completion);
 	agent_commit(a);
 }
@@ -59,12 +85,13 @@ static bool oldest_tries_in_vain(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 
-	return l->sharers && l->head && !fits(request_of(a, l->head)) && request_of(a, l->head)->flags & REQUEST_TRY;
+	return l->head && !fits(request_of(a, l->head)) && request_of(a, l->head)->flags & REQUEST_TRY &&
+	       (l->sharers || readers_remain(a, i));
 }
 
 static void refuse_oldest(struct agent *a, uint32_t i)
 {
-	struct holder holder = shared_holder(a, i);
+	struct holder holder = shared_lock_holder(a, i);
 
 	request_answer(a, host_lock_of(a, i)->head, -EBUSY, &holder);
 	agent_commit(a);
@@ -73,14 +100,29 @@ static void refuse_oldest(struct agent *a, uint32_t i)
 /* Some hold it, and nobody else may join them now. */
 static enum settled settle_held(struct agent *a, uint32_t i)
 {
-	struct holder holder = shared_holder(a, i);
-	bool all_told = requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder);
+	const struct host_lock *l = host_lock_of(a, i);
 
-	agent_commit(a);
-	if (!all_told)
-		return SETTLE_NEXT_TURN;
-	/* A waiter at the gate may leave or die without a message: then those behind it may share the lock. */
-	return host_lock_of(a, i)->head && gate_has_waiters(a, i) ? SETTLE_AFTER_PAUSE : SETTLED;
+	if (l->n_waiting > l->n_blocking) {
+		struct holder holder = shared_lock_holder(a, i);
+		bool all_told = requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder);
+
+		agent_commit(a);
+		if (!all_told)
+			return SETTLE_NEXT_TURN;
+	}
+	/* A reader may be stopped or killed between its release and the report. A waiter at the gate may leave or die without
+	 * a message: then those behind it may share the lock. */
+	return !l->sharers || (l->head && gate_has_waiters(a, i)) ? SETTLE_AFTER_PAUSE : SETTLED;
+}
+
+/* Nobody waits for it. A lock that is to be released when it is unused stays closed to readers, who would not report
+ * that moment. */
+static bool stays_open(struct agent *a, uint32_t i)
+{
+	const struct host_lock *l = host_lock_of(a, i);
+
+	return !l->head && !gate_has_waiters(a, i) && !l->remote_since_ns &&
+	       (l->sharers || (!l->release_unused && reuse_keep_pays(a, l)));
 }
 
 enum settled shared_settle(struct agent *a, uint32_t i)
@@ -88,20 +130,34 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 	struct host_lock *l = host_lock_of(a, i);
 
 	delegation_note_remote_waiters(a, i);
+	readers_count(a, i);
 	agent_commit(a);
-	if (!leases_allow_grants(a) && !MUTANT(SHARE_WITHOUT_LEASE))
+	if (!leases_allow_grants(a) && !MUTANT(SHARE_WITHOUT_LEASE)) {
+		readers_close(a, i);
 		return SETTLED; /* a renewed lease settles all locks */
+	}
+	if (!has_tokens(a, i)) /* before the base changes */
+		readers_close(a, i);
+	refill_settle(a, i);
+	agent_commit(a);
 	for (unsigned n = 0; may_share(a, i) || oldest_tries_in_vain(a, i); n++) {
 		if (n == GROUP_REQUESTS) /* other locks have their turn */
 			return SETTLE_NEXT_TURN;
-		if (oldest_tries_in_vain(a, i))
-			refuse_oldest(a, i);
-		else
+		if (fits(request_of(a, l->head)))
 			grant_oldest(a, i);
+		else
+			refuse_oldest(a, i);
 	}
-	if (l->sharers && !(MUTANT(RELEASE_WHILE_SHARED) && l->remote_since_ns))
-		return settle_held(a, i);
-	if (!l->head && !gate_has_waiters(a, i) && !l->remote_since_ns && !l->release_unused && reuse_keep_pays(a, l))
+	enum settled next = !has_tokens(a, i) && reader_is_next(a, i) ? refill_await(a, i) : SETTLE_RELEASE;
+
+	if (next != SETTLE_RELEASE)
+		return next;
+	if (stays_open(a, i)) {
+		readers_open(a, i);
 		return SETTLED;
+	}
+	readers_close(a, i);
+	if ((l->sharers || readers_remain(a, i)) && !(MUTANT(RELEASE_WHILE_SHARED) && l->remote_since_ns))
+		return settle_held(a, i);
 	return SETTLE_RELEASE;
 }

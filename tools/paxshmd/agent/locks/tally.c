@@ -36,9 +36,3 @@ void tally_give(struct agent *a, uint32_t i)
 	tally_gate(a, i);
 	a->tally[i] = (struct gate_tally){ .count = gate_count(gate_word_of(a, i)), .given = true };
 }
-
-void agent_count_acquires(struct agent *a)
-{
-	for (uint32_t i = 1; i <= a->state.header->locks_high; i++)
-		tally_gate(a, i);
-}
