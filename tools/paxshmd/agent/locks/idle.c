@@ -22,7 +22,8 @@ static bool is_idle(const struct agent *a, uint32_t i)
 	const struct host_lock *l = &a->state.locks[i];
 
 	return l->key_len && l->state == HOST_LOCK_DELEGATED && !l->queued && !l->head && !l->granting &&
-	       !l->conversion && (l->mode == LOCK_MODE_PR ? !l->sharers : gate_owner(gate_word_of(a, i)) == 0);
+	       !l->conversion &&
+	       (l->mode == LOCK_MODE_PR ? !shared_is_held(a, i) : gate_owner(gate_word_of(a, i)) == 0);
 }
 
 /* The session that surrendered the gate was killed before it could tell the agent, or a process overwrote the gate. */
@@ -49,7 +50,7 @@ static void evict_if_idle(struct agent *a, uint32_t i)
 
 static bool release_now(struct agent *a, uint32_t i)
 {
-	if (gate_take_back(a, i, NEVER) != GATE_DONE || gate_top(gate_word_of(a, i)))
+	if (readers_remain(a, i) || gate_take_back(a, i, NEVER) != GATE_DONE || gate_top(gate_word_of(a, i)))
 		return false;
 	a->tables->evictions++;
 	if (!settle_release(a, i))

@@ -56,7 +56,8 @@ void reuse_released(struct agent *a, const struct host_lock *l, bool used_again,
 bool reuse_unused_since(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = &a->state.locks[i];
-	uint32_t count = l->mode == LOCK_MODE_PR ? l->shared_tokens : gate_count(gate_word_of(a, i));
+	uint32_t shared = l->shared_tokens + share_drawn(atom_load_relaxed(&a->gates.gates[i].share));
+	uint32_t count = l->mode == LOCK_MODE_PR ? shared : gate_count(gate_word_of(a, i));
 	bool unused = count == a->reuse.last_count[i];
 
 	a->reuse.last_count[i] = count;
