@@ -167,7 +167,7 @@ static bool is_free_at_leader(const struct agent *a, const uint8_t *key, uint32_
 	uint32_t row = a->commands.leading ? table_find(a->tables, key, len) : 0;
 
 	return a->commands.leading && (!row || !table_value(a->tables, row).delegation) &&
-	       (!consensus_proposes_acquire(a, key, len));
+	       (!consensus_proposes_acquire(a, key, len) || MUTANT(NO_HOLDER_BY_HELD_ANSWER));
 }
 
 /* The session that holds the lock at this instant, or -errno. */
