@@ -120,6 +120,11 @@ static bool is_ready(const struct comparison *c, unsigned peer)
 	return c->status[peer].state == PEER_READY;
 }
 
+bool comparison_shows(const struct comparison *c, unsigned peer)
+{
+	return is_ready(c, peer) && !peers[peer]->baseline;
+}
+
 static bool has_line(const struct comparison *c, const char *bench)
 {
 	for (unsigned i = 0; i < PEERS; i++)
@@ -168,6 +173,20 @@ static void put_absent(const struct comparison *c, const char *mark, FILE *out)
 	print_to(out, "Not measured: the wire: %s\n", comparison_plain(c->no_wire).is);
 }
 
+static bool is_ratio(const struct row *row, enum placement placement)
+{
+	return strcmp(row->bench, comparison_bench(placement, COMPARISON_RATIOS).is) == 0;
+}
+
+static bool has_ratios(const struct comparison *c)
+{
+	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
+		for (unsigned i = 0; i < c->report->n; i++)
+			if (is_ratio(&c->report->rows[i], placement))
+				return true;
+	return false;
+}
+
 /* A table of Markdown that also reads well as text. */
 static void put_ratios(const struct comparison *c, const char *mark, FILE *out)
 {
@@ -176,7 +195,7 @@ static void put_ratios(const struct comparison *c, const char *mark, FILE *out)
 	print_to(out, "%s|----------------------|-------------------|---------------|-------:|-------:|\n", mark);
 	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
 		for (const struct row *row = c->report->rows; row < c->report->rows + c->report->n; row++)
-			if (strcmp(row->bench, comparison_bench(placement, COMPARISON_RATIOS).is) == 0)
+			if (is_ratio(row, placement))
 				print_to(out, "%s| %-20s | %-17s | %-13s | %6s | %4.0f %% |\n", mark, row->metric,
 					 row->limit_name, placement_title(c, placement).is,
 					 row->errors ? "ERRORS" : number(row->ratio).is, 100 * row->spread);
@@ -230,17 +249,26 @@ static bool was_measured(const struct comparison *c, unsigned work)
 	return false;
 }
 
-/* Why the peer has empty cells. Works with the same reason are neighbours, and share a line. */
+/* Why the peer has empty cells. Works with the same reason share a line. */
 static void put_obstacles(const struct comparison *c, unsigned peer, const char *mark, FILE *out)
 {
-	const char *last = NULL;
+	const char *why[WORKS];
 
-	for (unsigned work = 0; work < WORKS; work++) {
-		const char *why = was_measured(c, work) ? work_obstacle(&works[work], peers[peer]) : NULL;
+	for (unsigned work = 0; work < WORKS; work++)
+		why[work] = was_measured(c, work) ? work_obstacle(&works[work], peers[peer]) : NULL;
+	for (unsigned first = 0; first < WORKS; first++) {
+		const char *reason = why[first];
 
-		if (why && why != last)
-			print_to(out, "%s  empty cells: %s\n", mark, why);
-		last = why ? why : last;
+		if (!reason)
+			continue;
+		print_to(out, "%s  no ", mark);
+		for (unsigned work = first; work < WORKS; work++) {
+			if (why[work] != reason)
+				continue;
+			print_to(out, "%s%s", work == first ? "" : ", ", works[work].pattern.name);
+			why[work] = NULL;
+		}
+		print_to(out, ": %s\n", reason);
 	}
 }
 
@@ -255,13 +283,15 @@ static void put_text(const struct comparison *c, const char *mark, FILE *out)
 			continue;
 		print_to(out, "%s%-19s %-9s %-11s %-9s %s\n", mark, p->name, c->status[i].version,
 			 yes_no(p->replicates), yes_no(p->encrypts), p->after_death);
-		put_obstacles(c, i, mark, out);
+		if (!p->baseline)
+			put_obstacles(c, i, mark, out);
 	}
 	for (enum placement placement = 0; placement < PLACEMENTS; placement++)
 		if (has_placement(c, placement))
 			put_placement(c, placement, mark, out);
 	print_to(out, "%s\n", mark);
-	put_ratios(c, mark, out);
+	if (has_ratios(c))
+		put_ratios(c, mark, out);
 	put_absent(c, mark, out);
 }
 
@@ -294,18 +324,13 @@ void comparison_print(const struct comparison *c, struct report *r)
 
 /* ---- Markdown ---- */
 
-static bool is_in_readme(const struct comparison *c, unsigned peer)
-{
-	return is_ready(c, peer) && !peers[peer]->lacks.hosts;
-}
-
 static void put_markdown_work(const struct comparison *c, unsigned work, FILE *out)
 {
 	bool rate = !works[work].unit;
 
 	print_to(out, "| %s%s%s |", works[work].title, rate ? ", " : "", rate ? comparison_unit(work) : "");
 	for (unsigned i = 0; i < PEERS; i++)
-		if (is_in_readme(c, i))
+		if (comparison_shows(c, i))
 			print_to(out, " %s |", comparison_text(work, comparison_figure(c, PLACEMENT_FREE, work, i)).is);
 	print_to(out, "\n");
 }
@@ -314,11 +339,11 @@ static void put_markdown_table(const struct comparison *c, FILE *out)
 {
 	print_to(out, "| |");
 	for (unsigned i = 0; i < PEERS; i++)
-		if (is_in_readme(c, i))
+		if (comparison_shows(c, i))
 			print_to(out, " %s |", peers[i]->name);
 	print_to(out, "\n|---|");
 	for (unsigned i = 0; i < PEERS; i++)
-		if (is_in_readme(c, i))
+		if (comparison_shows(c, i))
 			print_to(out, "--:|");
 	print_to(out, "\n");
 	for (unsigned work = 0; work < WORKS; work++)
@@ -326,7 +351,7 @@ static void put_markdown_table(const struct comparison *c, FILE *out)
 			put_markdown_work(c, work, out);
 	print_to(out, "| replicates; encrypts |");
 	for (unsigned i = 0; i < PEERS; i++)
-		if (is_in_readme(c, i))
+		if (comparison_shows(c, i))
 			print_to(out, " %s; %s |", yes_no(peers[i]->replicates), yes_no(peers[i]->encrypts));
 	print_to(out, "\n");
 }
@@ -352,8 +377,8 @@ static void put_markdown(const struct comparison *c, FILE *out)
 	const struct report_header *h = &c->report->header;
 
 	put_markdown_table(c, out);
-	print_to(out, "\nA dash: the peer cannot do that work. After a death, Redis and etcd wait for a lease, here of "
-		      "1 and 2 s.\n");
+	print_to(out, "\nA turn is a change of holder. A dash: the peer cannot do that work.\n"
+		      "After a death, Redis and etcd wait for the end of a lease, here of 1 s and 2 s.\n");
 	print_to(out, "Measured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: absolute paths of %zu bytes.\n",
 		 h->machine, h->kernel, h->pinning, PEER_KEY);
 	put_versions(c, out);

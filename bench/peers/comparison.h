@@ -31,6 +31,9 @@ struct text {
 struct text comparison_bench(enum placement placement, const char *table);
 struct text comparison_frames_bench(enum placement placement, unsigned work);
 
+/* Whether the peer is in the README's table and picture. */
+bool comparison_shows(const struct comparison *c, unsigned peer);
+
 /* Seconds, or operations a second. 0: not measured; NAN: errors. */
 double comparison_figure(const struct comparison *c, enum placement placement, unsigned work, unsigned peer);
 

@@ -218,14 +218,12 @@ static void end(struct cell *c)
 	board = NULL;
 }
 
-const struct peer peer_mpi = {
-	.id = "mpi",
-	.name = "MPI_Win_lock, TCP",
-	.after_death = "the job ends",
-	.lacks = { .batches = "it has no keys, and no request for a lock that can be waited for later",
-		   .recovery = "a death ends the job" },
-	.start = start,
-	.begin = begin,
-	.turn = turn,
-	.end = end
-};
+const struct peer peer_mpi = { .id = "mpi",
+			       .name = "MPI_Win_lock, TCP",
+			       .after_death = "the job ends",
+			       .lacks = { .batches = "it has no keys, so it has no batch of fresh ones",
+					  .recovery = "a death ends the job" },
+			       .start = start,
+			       .begin = begin,
+			       .turn = turn,
+			       .end = end };

@@ -110,12 +110,12 @@ int main(int argc, char **argv)
 
 	struct worker *w = &board->rank[rank].worker;
 	int n = board->pattern.keys ? (int)board->pattern.keys : ranks - 1;
-	static int words[PROGRAM_KEYS];
+	int *word;
 
 	if (rank != SERVER)
 		begin_program(board, w, (unsigned)rank - 1);
 	for (int i = 0; i < n; i++)
-		MPI_Win_create(&words[i], sizeof(int), sizeof(int), MPI_INFO_NULL, MPI_COMM_WORLD, &windows[i]);
+		MPI_Win_allocate(sizeof(int), sizeof(int), MPI_INFO_NULL, MPI_COMM_WORLD, &word, &windows[i]);
 	MPI_Barrier(MPI_COMM_WORLD);
 	while (await_turn(board)) {
 		if (rank != SERVER)

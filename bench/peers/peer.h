@@ -44,12 +44,13 @@ struct cell;
 struct peer {
 	const char *id, *name;     /* on the command line; in rows */
 	bool replicates, encrypts; /* as it is measured */
+	bool baseline;             /* only for the works in which one program keeps one lock */
 	const char *after_death;   /* what becomes of a lock whose holder dies */
 	unsigned keeps;            /* released locks that a host keeps before it must evict one for each new key */
 
 	/* Why it cannot do the works that need these; NULL: it can. */
 	struct {
-		const char *hosts, *fresh_keys, *batches, *shared, *recovery;
+		const char *fresh_keys, *batches, *shared, *recovery;
 	} lacks;
 
 	/* In paxbench. servers_end() ends the processes of server_start(), so few peers need stop(). */

@@ -132,7 +132,7 @@ static void column_measure(struct column *col, double seconds)
 
 	for (unsigned i = 0; i < PEERS; i++)
 		if (col->cell[i].series)
-			cell_warm_up(&col->cell[i], ns / 2);
+			cell_warm_up(&col->cell[i], ns);
 	for (unsigned round = 0; round < ROUNDS; round++)
 		for (unsigned turn = 0; turn < turns; turn++)
 			column_turn(col, round, ns);

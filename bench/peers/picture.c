@@ -8,26 +8,28 @@
 
 #define LABEL_ROOM 0.24 /* of a panel's scale, right of the greatest figure */
 
-enum { COLOUR_PAXSHM = 0x0b62c4, COLOUR_PEER = 0x707880 };
+enum { COLOUR_PAXSHM = 0x0b62c4, COLOUR_PEER = 0x59616a };
 
-static const unsigned panels[] = { WORK_AGAIN, WORK_RANKS, WORK_KEYS, WORK_CATALOGUE, WORK_DEATH, WORK_COLD };
+static const struct panel {
+	unsigned work;
+	const char *caption;
+} panels[] = {
+	{ WORK_AGAIN, "time of a pair; less is better" },        { WORK_RANKS, "holders a second; more is better" },
+	{ WORK_KEYS, "pairs a second; more is better" },         { WORK_CATALOGUE, "pairs a second; more is better" },
+	{ WORK_DEATH, "Redis and etcd wait for a short lease" }, { WORK_COLD, "time of an acquire; less is better" },
+};
 
 struct range {
 	double least, greatest;
 };
 
-static bool is_drawn(const struct comparison *c, unsigned peer)
-{
-	return c->status[peer].state == PEER_READY && !peers[peer]->lacks.hosts;
-}
-
-/* Whole powers of ten. greatest is 0 if nothing was measured. */
+/* It begins at a power of ten. `greatest` is 0 if nothing was measured. */
 static struct range range_of(const struct comparison *c, unsigned work)
 {
 	struct range range = { INFINITY, 0 };
 
 	for (unsigned i = 0; i < PEERS; i++) {
-		double figure = is_drawn(c, i) ? comparison_figure(c, PLACEMENT_FREE, work, i) : 0;
+		double figure = comparison_shows(c, i) ? comparison_figure(c, PLACEMENT_FREE, work, i) : 0;
 
 		if (figure > 0)
 			range = (struct range){ fmin(range.least, figure), fmax(range.greatest, figure) };
@@ -44,7 +46,7 @@ static void put_scale(unsigned work, struct range range, FILE *out)
 	int first = (int)lround(log10(range.least)), last = (int)floor(log10(range.greatest));
 	int step = last - first > 4 ? 2 : 1;
 
-	fprintf(out, "set xrange [%g:%g]\nset xtics (", range.least, range.greatest);
+	fprintf(out, "set xrange [%g:%g]\nset xtics (", 0.99 * range.least, range.greatest);
 	for (int power = first; power <= last; power += step) {
 		struct text t = comparison_text(work, pow(10, power));
 		size_t whole = strspn(t.is, "0123456789"), digits = strspn(t.is, "0123456789.");
@@ -64,7 +66,7 @@ static unsigned put_points(const struct comparison *c, unsigned work, struct ran
 		double figure = comparison_figure(c, PLACEMENT_FREE, work, i);
 		bool measured = figure > 0;
 
-		if (!is_drawn(c, i))
+		if (!comparison_shows(c, i))
 			continue;
 		fprintf(out, "\"%s\" %u %g %d %u \"%s\"\n", peers[i]->name, lines++, measured ? figure : range.least,
 			measured, i == VOTERS || i == OBSERVERS ? COLOUR_PAXSHM : COLOUR_PEER,
@@ -74,8 +76,9 @@ static unsigned put_points(const struct comparison *c, unsigned work, struct ran
 	return lines;
 }
 
-static void put_panel(const struct comparison *c, unsigned work, FILE *out)
+static void put_panel(const struct comparison *c, const struct panel *panel, FILE *out)
 {
+	unsigned work = panel->work;
 	struct range range = range_of(c, work);
 
 	if (!(range.greatest > 0))
@@ -83,8 +86,8 @@ static void put_panel(const struct comparison *c, unsigned work, FILE *out)
 	unsigned lines = put_points(c, work, range, out);
 
 	put_scale(work, range, out);
-	fprintf(out, "set title \"{/:Bold %s}\\n%s: %s is better\" enhanced offset 0,-0.6\nset yrange [%u-0.4:-0.6]\n",
-		works[work].title, comparison_unit(work), works[work].unit ? "less" : "more", lines);
+	fprintf(out, "set title '%s'\nset xlabel '%s'\nset yrange [%u-0.4:-0.6]\n", works[work].title, panel->caption,
+		lines);
 	fprintf(out,
 		"plot $points using (%g):2:($3-%g):(0):5:ytic(1) with vectors nohead lc rgb variable dt '.', "
 		"$points using ($4 > 0 ? $3 : NaN):2:5 with points pt 7 ps 1.1 lc rgb variable, "
@@ -95,7 +98,7 @@ static void put_panel(const struct comparison *c, unsigned work, FILE *out)
 /* The picture has its own white ground, so it reads the same on a dark page. */
 static void put_picture(const struct comparison *c, const char *dir, FILE *out)
 {
-	fputs("set terminal svg size 900,860 font 'sans-serif,13' noenhanced dynamic background rgb 'white'\n"
+	fputs("set terminal svg size 900,820 font 'sans-serif,13' noenhanced dynamic background rgb 'white'\n"
 	      "set output '",
 	      out);
 	for (const char *at = dir; *at; at++)
@@ -103,11 +106,13 @@ static void put_picture(const struct comparison *c, const char *dir, FILE *out)
 	fprintf(out,
 		"/peers.svg'\nset multiplot layout 3,2 title \"Logarithmic scales. Three nodes on one machine: %s\"\n",
 		comparison_plain(c->report->header.machine).is);
-	fputs("unset key\nset logscale x\nset xtics scale 0 nomirror tc rgb '#505860'\nset ytics scale 0 nomirror\n"
-	      "set grid xtics lt 1 lc rgb '#e0e4e8'\nset border 0\nset lmargin 17\nset rmargin 2\n",
+	fputs("unset key\nset logscale x\nset xtics scale 0 nomirror offset 0,0.4 tc rgb '#505860'\nset ytics scale 0 "
+	      "nomirror\n"
+	      "set grid xtics lt 1 lc rgb '#e0e4e8'\nset border 0\nset lmargin 17\nset rmargin 2\n"
+	      "set title font 'sans-serif Bold,15' offset 0,-0.6\nset xlabel tc rgb '#505860' offset 0,0.6\n",
 	      out);
 	for (size_t i = 0; i < ARRAY_LEN(panels); i++)
-		put_panel(c, panels[i], out);
+		put_panel(c, &panels[i], out);
 	fputs("unset multiplot\n", out);
 }
 

@@ -2,7 +2,7 @@
 /*
  * redis: Redis as a peer, through hiredis, in three ways:
  *
- *	alone        SET with NX and PX, repeated after a random delay; a script that deletes the key if it is still ours
+ *	alone        SET with NX and PX, repeated until it succeeds; a script that deletes the key if it is still ours
  *	replicated   the same on a primary with two replicas, with WAIT for one of them in the same write as the SET
  *	queue        BLPOP and RPUSH of a token: waiters sleep and are served in order, but nothing expires
  *
@@ -10,7 +10,8 @@
  * takes the key, and then waits until that set is empty. The counter is INCR, replicated in the same way.
  *
  * Where there is a choice, Redis gets the faster one. It writes nothing to disk, and a release does not wait for a
- * replica. Nobody else can have taken a fresh key, so a plain DEL releases it.
+ * replica. A waiter tries again at once, because a delay makes the lock change hands less often. Nobody else can have
+ * taken a fresh key, so a plain DEL releases it.
  */
 #include <string.h>
 #include <sys/random.h>
@@ -52,7 +53,6 @@ const struct peer peer_redis = { ALONE, .start = start }, peer_redis_replicated 
 #define APPEND(c, ...) append(c, (const char *[]){ __VA_ARGS__ }, ARRAY_LEN(((const char *[]){ __VA_ARGS__ })))
 #define EXPIRY_S 60u
 #define TIMEOUT_MS TEXT_OF(PEER_TIMEOUT_S) "000"
-#define RETRY_NS (100 * NS_PER_US) /* at most; a few round trips */
 #define SHA_BYTES 41u
 
 /* KEYS[1] is the lock, and KEYS[2] the set of its readers. ARGV[1] is the program, and ARGV[2] the expiry. */
@@ -70,7 +70,6 @@ struct client {
 	redisContext *context;
 	bool replicated;
 	bool fresh, has_readers; /* of its pattern */
-	unsigned seed;
 	char name[24], expiry_ms[12];
 	char release_sha[SHA_BYTES], read_sha[SHA_BYTES];
 	char text[SHA_BYTES]; /* of the last reply that was a string */
@@ -252,8 +251,7 @@ static bool open_at(const struct redis *r, struct worker *w, const struct progra
 	client.replicated = r == replicated;
 	client.fresh = !p->pattern->keys;
 	client.has_readers = p->pattern->shared_percent > 0;
-	client.seed = (unsigned)getpid();
-	snprintf(client.name, sizeof(client.name), "%x-%x", client.seed, (uint32_t)now_ns());
+	snprintf(client.name, sizeof(client.name), "%x-%x", (unsigned)getpid(), (uint32_t)now_ns());
 	snprintf(client.expiry_ms, sizeof(client.expiry_ms), "%u", 1000 * (p->doomed ? PEER_LEASE_S : EXPIRY_S));
 	return checked(w, connect_to(&client, r) && load_script(release_script, client.release_sha) &&
 				  load_script(read_script, client.read_sha));
@@ -295,11 +293,6 @@ static const char *readers_of(const struct lock *lock)
 	return key;
 }
 
-static void pause_before_retry(void)
-{
-	sleep_ns((uint64_t)rand_r(&client.seed) % RETRY_NS);
-}
-
 /* 1: granted; 0: taken; -1: an error. A writer also learns in *ret_readers whether it must wait for readers. */
 static long long try_acquire(const struct lock *lock, long long *ret_readers)
 {
@@ -323,8 +316,9 @@ static bool acquire(struct worker *w, const struct lock *lock)
 {
 	long long granted, readers;
 
-	while ((granted = try_acquire(lock, &readers)) == 0)
-		pause_before_retry();
+	do
+		granted = try_acquire(lock, &readers);
+	while (granted == 0);
 	while (granted > 0 && readers > 0) {
 		APPEND(&client, "EXISTS", readers_of(lock));
 		readers = reply(&client);

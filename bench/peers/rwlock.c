@@ -60,6 +60,6 @@ static bool repeat(struct worker *w, const struct lock *lock)
 const struct peer peer_rwlock = { .id = "rwlock",
 				  .name = "pthread rwlock",
 				  .after_death = "held for ever",
-				  .lacks.hosts = "it is only the baseline of a lock that the host has",
+				  .baseline = true,
 				  .start = start,
 				  .calls = { acquire, release, repeat } };

@@ -21,13 +21,13 @@ const struct work works[WORKS] = {
 	[WORK_RANKS] = { .pattern = { .name = "ranks", .figure = FIGURE_TURNS, .keys = 1, .hold_ns = SHORT_NS },
 			 .title = "one key, 12 ranks",
 			 .programs = RANKS,
-			 .placements = FREE | WIRE,
+			 .placements = FREE,
 			 .frames = true },
 	[WORK_KEYS] = { .pattern = { .name = "keys",
 				     .figure = FIGURE_PAIRS,
 				     .keys = PROGRAM_KEYS,
 				     .hold_ns = SHORT_NS },
-			.title = "1,000 keys, 90 % on the node's own",
+			.title = "1,000 keys, 90 % local",
 			.programs = RANKS,
 			.placements = FREE },
 	[WORK_CATALOGUE] = { .pattern = { .name = "catalogue",
@@ -73,8 +73,8 @@ const char *work_obstacle(const struct work *work, const struct peer *peer)
 {
 	const struct pattern *p = &work->pattern;
 
-	if (peer->lacks.hosts && p->figure != FIGURE_PAIR)
-		return peer->lacks.hosts;
+	if (peer->baseline && p->figure != FIGURE_PAIR)
+		return "it is only the baseline of a lock that the host has";
 	if (peer->lacks.fresh_keys && !p->keys)
 		return peer->lacks.fresh_keys;
 	if (p->figure == FIGURE_BATCHES)

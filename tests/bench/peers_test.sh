@@ -10,6 +10,7 @@ if [ "${1:-}" != inside ] && unshare -rn ip link set lo up 2>/dev/null; then
 	exec unshare -rn sh -c 'ip link set lo up && exec "$0" inside' "$0"
 fi
 
+agree=$(realpath bench/agree)
 BUILD=$(realpath "${BUILD:-build}")
 work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
@@ -28,8 +29,11 @@ fail() {
 
 says() { grep -q -- "$2" "$1" || fail "$1 does not say \"$2\""; }
 
-# Servers and ranks run in the private folder.
-is_clean() { [ -z "$(ls tmp)$(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work/tmp/*" 2>/dev/null)" ]; }
+# Servers and ranks run in the private folder, and all other processes in this one.
+is_clean() {
+	[ -z "$(ls tmp)$(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work/tmp/*" 2>/dev/null)" ] &&
+		! find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work" -printf '%h/comm\n' 2>/dev/null | xargs -r grep -qs '^pax'
+}
 
 left_nothing() {
 	for _ in $(seq 600); do
@@ -48,23 +52,55 @@ measured() {
 	says saved/peers.md "^| |.* $peer |"
 }
 
-ratio() { says out "^{\"bench\":\"peers-ratios\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9]"; }
+# ratio METRIC PEER [-PLACEMENT]
+ratio() {
+	says out "^{\"bench\":\"peers-ratios${3:-}\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9].*\"spread\":[0-9]"
+	says saved/peers-ratios.md "^| $1  *| $2  *| ${3:+${3#-}}"
+}
+
+# unable PEER WORK…
+unable() {
+	peer=$1
+	shift
+	for row in "$@"; do ! grep -q "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\"" out || fail "$peer has a row $row"; done
+}
 
 # ---- all that are installed ----
 
 # shellcheck disable=SC2086
 "$BUILD/paxbench" peers $quick --json --save saved --plot saved >out 2>err || fail "exit $?"
 left_nothing 'a whole run'
-measured 'paxshm, voters' cold programs flight hot
-measured 'paxshm, observers' cold programs flight hot
-measured 'flock, one host' cold programs hot
+wire=cold-wire
+if grep 'skipped "wire"' err; then
+	echo 'not tried: paxbench peers on the wire'
+	says saved/peers.md '^Not measured: the wire: '
+	wire=
+fi
+# shellcheck disable=SC2086
+all() { measured "$1" again ranks keys cold cold-one-core programs hot $wire; }
+for hosts in voters observers; do
+	all "paxshm, $hosts"
+	measured "paxshm, $hosts" shared catalogue death flight cold-frames cold-one-core-frames
+done
+all 'flock, one host'
+measured 'flock, one host' shared catalogue death
+unable 'flock, one host' flight cold-frames
+ratio 'shared, observer' 'pthread rwlock'
 says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
 says saved/peers.md '^| replicates; encrypts | yes; yes | .* no; no |$'
 
 if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
-	measured Redis cold programs flight hot
-	measured 'Redis, replicated' cold programs flight hot
-	measured 'Redis, queue' hot
+	for peer in Redis 'Redis, replicated'; do
+		all "$peer"
+		measured "$peer" shared catalogue death flight
+	done
+	measured 'Redis, queue' again ranks keys hot
+	unable 'Redis, queue' shared catalogue death cold
+	# A pair is two requests and their answers.
+	says out '"peers-cold-frames","metric":"Redis","unit":"frames","p50":4[.,]'
+	ratio 'ranks, observers' 'Redis, queue'
+	ratio 'cold, voter' Redis -one-core
+	[ -z "$wire" ] || says out '"peers-ratios-wire","metric":"hand-off, observers",.*"limit_name":"Redis, queue"'
 	ratio 'cold, voter' Redis
 	ratio 'cold, observer' 'Redis, replicated'
 	ratio 'programs, observers' Redis
@@ -75,13 +111,17 @@ else
 	redis=
 fi
 if command -v etcd >/dev/null && pkg-config --exists libnghttp2; then
-	measured etcd cold programs hot
+	all etcd
+	measured etcd death
+	unable etcd shared catalogue flight
 else
 	echo 'not tried: paxbench peers with etcd (no etcd or no nghttp2)'
 fi
 echo '#include <mpi.h>' >mpi.c
 if mpirun --version 2>/dev/null | grep -q '(Open MPI) [34]' && mpicc -E mpi.c >/dev/null 2>&1; then
-	measured 'MPI_Win_lock, TCP' cold programs hot
+	all 'MPI_Win_lock, TCP'
+	measured 'MPI_Win_lock, TCP' shared catalogue cold-frames
+	unable 'MPI_Win_lock, TCP' death flight
 	ratio 'one key, observers' 'MPI_Win_lock, TCP'
 else
 	echo 'not tried: paxbench peers with MPI (no Open MPI 4)'
@@ -92,6 +132,27 @@ if command -v gnuplot >/dev/null; then
 else
 	echo 'not tried: the picture of paxbench peers (no gnuplot)'
 fi
+
+# ---- runs side by side ----
+
+run_with() { echo "{\"bench\":\"peers-ratios\",\"metric\":\"cold, voter\",\"p50\":9,\"ratio\":$1,\"ratio_p99\":7}" >"$1.json"; }
+run_with 2 && run_with 2.3 && run_with 2.5
+"$agree" 2.json 2.3.json >out 2>err || fail 'agree: 15 % is too much'
+says out '^ratios  *cold, voter  *2  *2.3  *15 %$'
+"$agree" 2.3.json 2.5.json 2.json >out 2>err && fail 'agree: 25 % is not too much'
+says out ' 25 % !$'
+"$agree" saved/paxbench.json saved/paxbench.json >out 2>err
+says out '^cold-frames  *paxshm, voters .* 0 %$'
+
+# ---- a choice ----
+
+"$BUILD/paxbench" peers --seconds 0.01 --work catalogue --placement one-core --peer flock,rwlock --json >out 2>err ||
+	fail "a choice: exit $?"
+[ "$(grep -o '^{"bench":"[^"]*","metric":"[^"]*"' out)" = '{"bench":"peers-catalogue-one-core","metric":"flock, one host"' ] ||
+	fail 'a choice: other rows than the chosen one'
+"$BUILD/paxbench" peers --work cold,warm >out 2>err
+[ $? = 64 ] || fail 'an unknown work: not exit 64'
+says err '"warm" is none of: again, shared, '
 
 # ---- counters ----
 
@@ -113,7 +174,7 @@ exit 1
 END
 chmod +x bin/redis-server
 # shellcheck disable=SC2086
-PATH=$work/bin "$BUILD/paxbench" peers $quick --pin --work cold --placement free >out 2>err
+PATH=$work/bin "$BUILD/paxbench" peers $quick --pin --work cold,flight --placement free >out 2>err
 status=$?
 if [ -n "$redis" ]; then
 	[ $status = 1 ] || fail "a Redis that does not start: exit $status"
@@ -122,8 +183,19 @@ fi
 says out '^Not measured: etcd: .*(Debian: .*etcd-server)$'
 says out '^Not measured: MPI_Win_lock, TCP: mpirun is not installed (Debian: openmpi-bin libopenmpi-dev)$'
 says out '^cold  *time  *[0-9.]* [mun]*s  *[0-9.]* [mun]*s  *[0-9.]* [mun]*s  *-$'
+says out '^  no flight: a call takes one lock, and waits for it$'
 says out '^pinning  *each host has a core'
 left_nothing 'a failed start'
+
+# ---- Ctrl-C while spinners and the wire run ----
+
+# A shell starts background commands with SIGINT ignored.
+env --default-signal=INT "$BUILD/paxbench" peers --seconds 0.5 --keys 50 --peer voters,flock --work ranks,keys,cold,hot \
+	--placement "$([ -n "$wire" ] && echo wire || echo free)" >out 2>err &
+until grep -q '^peers-ranks' out || ! kill -0 $!; do sleep 0.05; done
+kill -INT $!
+wait $! 2>/dev/null
+left_nothing Ctrl-C
 
 # ---- paxbench is killed while servers run ----
 

@@ -215,6 +215,23 @@ Test(report, a_ratio_is_the_median_of_the_ratios_of_the_rounds)
 	cr_assert_float_eq(r.rows[0].ratio, 2, 4 * HISTOGRAM_ERROR);
 }
 
+Test(report, the_spread_is_the_range_of_the_ratios_of_the_rounds_divided_by_their_median)
+{
+	static const unsigned done[ROUNDS] = { 200, 180, 240, 200, 210 };
+	struct series *s = series_new(NULL), *limit = series_new(NULL);
+
+	for (unsigned i = 0; i < ROUNDS; i++) {
+		s->round[i] = (struct round){ .done = done[i], .ns = 1000 };
+		limit->round[i] = (struct round){ .done = 100, .ns = 1000 };
+	}
+	struct row row = row_rate("b", "m", s, &(struct beside){ .name = "limit", .part = { limit } });
+
+	cr_assert_float_eq(row.ratio, 2, 1e-9);
+	cr_assert_float_eq(row.spread, 0.3, 1e-9);
+	series_free(s);
+	series_free(limit);
+}
+
 Test(report, a_limit_of_parts_is_their_weighted_sum)
 {
 	r = quiet();
