@@ -71,7 +71,7 @@ END
 ${CC:-cc} -I lib "$work/move.c" "$BUILD/libpaxshm.a" -pthread -o "$work/bin/move" || exit 1
 
 sockets() { for name; do echo "/proc/$(cat "$work/$name/pid")/root/run/paxshm/agent.sock"; done; }
-status() { on "$1" paxctl status --json | sed -n "s/.*\"$2\": *\([0-9]*\).*/\1/p" | head -n 1; }
+status() { on "$1" paxctl status --json | sed -n "s/.*\"$2\": *\"*\([0-9]*\).*/\1/p" | head -n 1; }
 leads() { on elder paxctl leader move "$1" && on elder paxctl leader | grep -q "$1"; }
 
 start_mixed 'apple damson' 'damson elder'
