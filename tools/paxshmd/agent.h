@@ -277,9 +277,10 @@ struct cluster_settings agent_cluster_settings(const struct agent *a);
 /* Of the cluster that this host belongs to, also when only its era file knows that. */
 uint64_t agent_history(const struct agent *a);
 
+const struct paxos *agent_paxos(const struct agent *a);
+
 /* ---- for tests and the simulator ---- */
 
-const struct paxos *agent_paxos(const struct agent *a);
 uint16_t agent_relay_of(const struct agent *a, uint16_t host); /* through which this leader feeds it; 0: none */
 struct undo *agent_undo(struct agent *a);
 struct agent_snapshots {    /* since the agent started */

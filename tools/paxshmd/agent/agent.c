@@ -313,12 +313,12 @@ void agent_awake(struct agent *a)
 	atom_store_seq_cst(&a->tables->agent_sleeps, 0);
 }
 
-/* ---- for tests and the simulator ---- */
-
 const struct paxos *agent_paxos(const struct agent *a)
 {
 	return &a->paxos;
 }
+
+/* ---- for tests and the simulator ---- */
 
 uint16_t agent_relay_of(const struct agent *a, uint16_t host)
 {

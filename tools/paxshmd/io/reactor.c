@@ -105,10 +105,11 @@ static struct idle {
 	uint64_t touched;     /* … and how far */
 } idle;
 
-/* Whether anything was done for programs since the last call. */
+/* Whether anything was done for programs since the last call. A proposal counts: its answers may be held, and then the
+ * leader applies it much later. */
 static bool has_worked(const struct reactor *r)
 {
-	uint64_t work = r->tables->requests + r->tables->agreed.applied;
+	uint64_t work = r->tables->requests + r->tables->agreed.applied + agent_paxos(r->agent)->next_slot;
 	bool more = work != idle.seen_work;
 
 	idle.seen_work = work;
