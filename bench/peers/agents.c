@@ -12,7 +12,6 @@
 #include "lib/base/base.h"
 
 #define LOCKS 65536u /* the default of the setting */
-#define ROLE_OBSERVER 2u
 
 struct agents {
 	struct bench_cluster cluster;
@@ -24,23 +23,21 @@ static struct agents voters = { .cluster.hold = -1 }, observers = { .cluster.hol
 
 /* ---- in paxbench ---- */
 
+/* Agents treat the follower behind the leader differently, so the order begins there, whichever voter leads. */
 static bool choose_hosts(struct agents *a, struct peer_status *status)
 {
 	int leader = member_host(&a->cluster, PART_LEADER);
 	struct paxshm_status st;
-	unsigned n = 0, followers = 0;
 
-	for (int i = 0; leader >= 0 && i < (int)a->cluster.n && member_status(a->cluster.socket[i], &st); i++) {
-		bool follows = i != leader && st.role != ROLE_OBSERVER;
-		int core = i == leader ? 0 : peer_core(follows ? followers++ : n);
+	for (unsigned i = 0; leader >= 0 && i < a->cluster.n; i++) {
+		int host = i < PEER_HOSTS ? (leader + 1 + (int)i) % (int)PEER_HOSTS : (int)i; /* voters come first */
 
-		peer_add_server(status, (pid_t)st.agent_pid, core);
-		if (i != leader && follows == !a->observers && n < PEER_HOSTS)
-			a->host[n++] = i;
+		if (!member_status(a->cluster.socket[host], &st))
+			return false;
+		peer_add_server(status, (pid_t)st.agent_pid, peer_core(i));
+		a->host[i % PEER_HOSTS] = host; /* the observers, if there are any */
 	}
-	if (!a->observers && n == PEER_HOSTS - 1)
-		a->host[n++] = leader;
-	return n == PEER_HOSTS && status->servers == a->cluster.n;
+	return leader >= 0;
 }
 
 static void start(struct agents *a, const struct bench *b, struct peer_status *status)

@@ -19,7 +19,9 @@ $(PEERS_CLIENTS:=.lint-$(LINT_NODES)): LINT_CFLAGS += $(PEERS_CFLAGS)
 # mpi.o carries the text of these files and of their headers.
 $(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c bench/peers/program.c bench/harness/histogram.c
 
+BENCH_PEERS_FLAGS ?= --seconds 1.5
+
 .PHONY: bench-peers
 bench-peers: all ## paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
-	$(BUILD)/paxbench peers --seconds 1.5 --save docs/measured/peers --plot docs/measured/peers
+	$(BUILD)/paxbench peers $(BENCH_PEERS_FLAGS) --save docs/measured/peers --plot docs/measured/peers
 	@scripts/fill-in README.md docs/measured/peers/peers.md bench-peers

@@ -68,7 +68,7 @@ static unsigned put_points(const struct comparison *c, unsigned work, struct ran
 
 		if (!comparison_shows(c, i))
 			continue;
-		fprintf(out, "\"%s\" %u %g %d %u \"%s\"\n", peers[i]->name, lines++, measured ? figure : range.least,
+		fprintf(out, "\"%s\" %u %g %d %d \"%s\"\n", peers[i]->name, lines++, measured ? figure : range.least,
 			measured, i == VOTERS || i == OBSERVERS ? COLOUR_PAXSHM : COLOUR_PEER,
 			work_obstacle(&works[work], peers[i]) ? "cannot do this" : comparison_text(work, figure).is);
 	}

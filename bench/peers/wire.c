@@ -222,6 +222,13 @@ static void deliver(struct worker *w, const struct packet *p)
 		worker_fail(w, "%s", strerror(errno));
 }
 
+/* The scheduler may share time by sessions. A relay in that of the programs would take from their share. */
+static void leave_session(struct worker *w, const void *with)
+{
+	(void)w, (void)with;
+	setsid();
+}
+
 static void relay_packets(struct worker *w, const void *with)
 {
 	struct packet *queue = worker_shared(w);
@@ -241,9 +248,11 @@ static void relay_packets(struct worker *w, const void *with)
 
 int wire_start(uint64_t delay_ns, int core)
 {
-	static const struct crew_plan plan = {
-		.name = "wire", .n = 1, .turn = relay_packets, .shared_bytes = PACKETS * sizeof(struct packet)
-	};
+	static const struct crew_plan plan = { .name = "wire",
+					       .n = 1,
+					       .begin = leave_session,
+					       .turn = relay_packets,
+					       .shared_bytes = PACKETS * sizeof(struct packet) };
 
 	delay = delay_ns;
 	int rc = crew_start(&relay, &plan);
