@@ -2,6 +2,7 @@
 #include "lib/core/owner.h"
 
 #include "shm/atom.h"
+#include "shm/gate/gate_share.h"
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 
@@ -151,6 +152,23 @@ enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_val
 
 /* ---- shared locks and waiters ---- */
 
+uint32_t sharers_here(const struct paxshm_session *s, const void *key, uint32_t len, struct claim_seen *ret,
+		      uint32_t max)
+{
+	uint32_t n = table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, ret, max);
+	int gate = table_read_own_gate(s->tables, key, len);
+
+	for (struct share_reader at = { 0 }; gate > 0 && share_next_reader(&s->view, (uint32_t)gate, &at); n++) {
+		struct claim_seen reader = { .slot = at.slot,
+					     .shown = CLAIM_SHOWN_SHARES,
+					     .mode = LOCK_MODE_PR,
+					     .since_ns = at.token ? at.since_ns : NEVER };
+
+		claims_insert(ret, n, max, &reader);
+	}
+	return n;
+}
+
 bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,
 		      uint32_t n_hosts, struct paxshm_who *ret)
 {
@@ -163,8 +181,7 @@ bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t 
 			ours = true;
 		else
 			other = hosts[i].host;
-	if (!ours || !table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, &claim, 1) ||
-	    !who_from_claim(s, &claim, ret))
+	if (!ours || !sharers_here(s, key, len, &claim, 1) || !who_from_claim(s, &claim, ret))
 		who_from_host(s, other, ret);
 	return ours;
 }

@@ -33,6 +33,10 @@ bool who_from_claim(const struct paxshm_session *s, const struct claim_seen *cla
 void who_from_host(const struct paxshm_session *s, uint32_t host, struct paxshm_who *ret);
 void who_from_answer(const struct paxshm_session *s, const struct ring_completion *answer, struct paxshm_who *ret);
 
+/* The sessions of this host that share a lock or have a permit, as table_read_claims(). */
+uint32_t sharers_here(const struct paxshm_session *s, const void *key, uint32_t len, struct claim_seen *ret,
+		      uint32_t max);
+
 /* One holder of a shared lock: the process of this host that has shared it longest, else another host. Nobody, if it
  * is idle on this host alone. Returns whether this host has the lock. */
 bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,

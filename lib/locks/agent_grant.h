@@ -9,7 +9,7 @@
 
 #include "lib/locks/handle.h"
 
-/* Whether the lock is owned at a gate. The agent grants and releases shared locks and names itself. */
+/* Whether the lock is owned at a gate. A shared lock, a permit or a name from the agent goes back to the agent. */
 static inline bool agent_grant_at_gate(const struct paxshm_lock_handle *l, uint32_t mode)
 {
 	return mode == PAXSHM_EX && !l->is_name;

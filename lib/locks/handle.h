@@ -25,18 +25,19 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	struct gate *gate_at; /* of `gate`; NULL: not known */
 	const struct gate_terms *terms;
 	/* Atomic. What is owned is written before depth leaves 0. */
-	uint32_t depth; /* times acquired; 0: not owned */
-	uint32_t
-		mode; /* PAXSHM_EX: owned at the gate; PAXSHM_PR: granted by the agent: a shared lock, a permit, a name */
+	uint32_t depth;        /* times acquired; 0: not owned */
+	uint32_t mode;         /* PAXSHM_EX: owned at the gate; PAXSHM_PR: a shared lock, a permit, a name */
 	uint32_t gate, serial; /* the gate that serves the key while its terms have this serial; gate 0: not known */
 	uint64_t token, incarnation;
 	uint64_t shown;      /* EX: the second in which it last wrote into the gate what people see there */
 	uint32_t gate_count; /* EX: the gate's count of this acquisition */
 	uint32_t handed;     /* direct hand-offs to a waiter that are not yet counted in the gate */
 	uint32_t queued;     /* `gate_count` of the last acquisition that it released while others waited; 0: none */
-	bool died;           /* EX: the owner before died */
+	bool died;           /* the last exclusive holder before it died */
+	struct share_note *note; /* PR: it shares the lock without the agent (local_share.h); NULL: it does not */
+	uint32_t place;          /* of the note that it had last */
 	/* Rarely used. */
-	uint64_t claim;                          /* PR: the agent's number of this request */
+	uint64_t claim;                          /* PR without a note: the agent's number of this request */
 	struct paxshm_lock_handle *next, **link; /* all handles of the session */
 	bool busy;                               /* a thread is acquiring or releasing it without the mutex */
 	uint16_t async_slot; /* 1 + the call slot of its asynchronous acquire, which keeps it busy; 0: none */

@@ -61,12 +61,12 @@ static int add_shared(const struct paxshm_session *s, const void *key, uint32_t 
 
 	for (uint32_t i = 0; i < all.n_hosts && !n; i++)
 		if (hosts[i].host == s->tables->self)
-			n = table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, NULL, 0) + 1;
+			n = sharers_here(s, key, len, NULL, 0) + 1;
 	all.claims = calloc(n + 1u, sizeof(*all.claims));
 	if (!all.claims)
 		return -ENOMEM;
 	if (n)
-		all.n_claims = MIN(table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, all.claims, n), n);
+		all.n_claims = MIN(sharers_here(s, key, len, all.claims, n), n);
 	(lock_value_limit(value) ? add_permits : add_sharers)(s, &all, l);
 	free(all.claims);
 	return (int)l->n;

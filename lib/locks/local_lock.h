@@ -16,7 +16,8 @@
  * Each test that leaves the path is marked RARELY(), one by one: the path then runs straight, and a jump that is taken
  * costs more than the test.
  *
- * Everything else is lock.c's: several threads with one handle, waiting, and locks that this host does not hold.
+ * Shared locks have a path of their own: local_share.h. Everything else is lock.c's: several threads with one handle,
+ * waiting, and locks that this host does not hold.
  */
 #ifndef PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
 #define PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
@@ -129,15 +130,15 @@ static inline void local_lock_describe(const struct paxshm_lock_handle *l, struc
 }
 
 /* grant: NULL, or filled in when the lock is owned. */
-UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, uint32_t mode, struct paxshm_grant *grant)
+UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, struct paxshm_grant *grant)
 {
 	enum local_lock got = LOCAL_LOCK_NOT;
 
 	if (!bias_enter(&l->bias))
 		return LOCAL_LOCK_NOT;
 	if (RARELY(atom_load_relaxed(&l->depth)))
-		return local_lock_reenter(l, mode, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
-	if (mode == PAXSHM_EX && local_lock_known(l))
+		return local_lock_reenter(l, PAXSHM_EX, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
+	if (local_lock_known(l))
 		got = local_lock_take(l);
 	if (got == LOCAL_LOCK_VOID) {
 		local_lock_give_back(l);
@@ -165,14 +166,10 @@ UNCONTENDED bool local_lock_free_gate(struct paxshm_lock_handle *l)
 	return true;
 }
 
-/* false: nothing has changed: take another path. */
+/* The last release of an exclusive lock. It leaves the handle, which the caller has entered. false: nothing has changed:
+ * take another path. */
 UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
 {
-	if (!bias_enter(&l->bias))
-		return false;
-	/* Two loads: one of both words would wait for the stores that wrote them a moment ago. */
-	if (RARELY(atom_load_relaxed(&l->depth) != 1) || RARELY(atom_load_relaxed(&l->mode) != PAXSHM_EX))
-		return local_lock_release_once(l);
 	uint64_t second = lease_second();
 	const struct paxshm_session *s = l->session; /* after the call: see local_lock_confirm() */
 	/* The lease first: if it is valid and the word is still ours, nobody else has owned the lock. */

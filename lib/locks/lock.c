@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock: acquire, release and check. Each call tries the uncontended path first (local_lock.h). The slow path makes the
- * handle busy, then waits for a process of this host (local_wait.h), or asks the agent for a lock that this host does
- * not hold or that is shared. With PAXSHM_ASYNC it leaves the request to async.h.
+ * lock: acquire, release and check. Each call tries the uncontended path first (local_lock.h, local_share.h). The slow
+ * path makes the handle busy, then waits for a process of this host (local_wait.h), or asks the agent.
+ * With PAXSHM_ASYNC it leaves the request to async.h.
  *
  * The owner is a handle, not a thread. The handle counts how often it was acquired; gate and agent see one acquisition.
  */
@@ -15,7 +15,6 @@
 #include "shm/sys.h"
 #include "lib/core/lease.h"
 #include "lib/locks/agent_grant.h"
-#include "lib/locks/local_lock.h"
 #include "lib/locks/timing.h"
 #include "lib/core/owner.h"
 
@@ -70,6 +69,17 @@ int lock_options_check(const struct paxshm_acquire *how)
 	return 0;
 }
 
+/* In a busy handle. As local_wait_acquire(). */
+static int acquire_locally(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
+			   struct wait_limit wait_limit, struct paxshm_who *ret_holder)
+{
+	if (l->is_name || l->limit)
+		return LOCAL_WAIT_ASK;
+	if (mode == PAXSHM_EX)
+		return local_wait_acquire(l, how, wait_limit, ret_holder);
+	return local_share_join(l) ? 0 : LOCAL_WAIT_ASK;
+}
+
 /* `by_agent`: the uncontended path has found that only the agent can grant the lock. */
 static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 			     bool by_agent, struct wait_limit wait_limit, struct paxshm_grant *grant)
@@ -101,8 +111,7 @@ static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_a
 
 		if (!l->is_name && !(how->flags & PAXSHM_NOWAIT))
 			wait_limit.watch = &watch.watch;
-		rc = agent_grant_at_gate(l, mode) && !by_agent ? local_wait_acquire(l, how, wait_limit, &holder)
-							       : LOCAL_WAIT_ASK;
+		rc = by_agent ? LOCAL_WAIT_ASK : acquire_locally(l, how, mode, wait_limit, &holder);
 		if (rc == LOCAL_WAIT_ASK) {
 			timing_before_request(l, mode);
 			rc = how->flags & PAXSHM_ASYNC ? async_begin(l, how, mode)
@@ -145,7 +154,7 @@ int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquir
 			struct paxshm_grant *grant)
 {
 	uint32_t mode = how->mode ? how->mode : PAXSHM_EX;
-	enum local_lock got = local_lock_acquire(l, mode, grant);
+	enum local_lock got = lock_acquire_at_once(l, mode, grant);
 
 	return got == LOCAL_LOCK_OWNED ? 0 : acquire_contended(l, how, mode, got == LOCAL_LOCK_VOID, wait_limit, grant);
 }
@@ -165,7 +174,7 @@ static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, 
 	if (rc)
 		return rc;
 	uint32_t mode = how && how->mode ? how->mode : PAXSHM_EX;
-	enum local_lock got = local_lock_acquire(l, mode, grant);
+	enum local_lock got = lock_acquire_at_once(l, mode, grant);
 	if (got == LOCAL_LOCK_OWNED)
 		return 0;
 	return acquire_slow(l, how ? how : &defaults, mode, got == LOCAL_LOCK_VOID, grant);
@@ -182,7 +191,7 @@ int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how,
 {
 	if (grant || (how && !options_plain(how)) || handle_check(l))
 		return acquire_with(l, how, grant);
-	enum local_lock got = local_lock_acquire(l, PAXSHM_EX, NULL);
+	enum local_lock got = local_lock_acquire(l, NULL);
 	if (got == LOCAL_LOCK_OWNED)
 		return 0;
 	return acquire_slow(l, how ? how : &defaults, PAXSHM_EX, got == LOCAL_LOCK_VOID, NULL);
@@ -215,7 +224,7 @@ static int release_claim(struct paxshm_lock_handle *l)
 static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
-	uint32_t gate = 0, count = 0;
+	uint32_t gate = 0, count = 0, wanted = 0;
 	int rc, gone = 0;
 
 	pthread_mutex_lock(&s->mutex);
@@ -225,7 +234,10 @@ static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 		return -EALREADY;
 	}
 	rc = l->depth ? check_owned(l) : -ESTALE;
-	if (l->depth == 1 && rc != -ESTALE && l->mode != PAXSHM_EX) {
+	if (l->depth == 1 && l->note) {
+		atom_store_release(&l->depth, 0u);
+		wanted = local_share_leave(l);
+	} else if (l->depth == 1 && rc != -ESTALE && l->mode != PAXSHM_EX) {
 		gone = release_claim(l);
 	} else if (l->depth) { /* one that was lost needs no release */
 		if (l->depth == 1 && rc != -ESTALE) {
@@ -238,6 +250,8 @@ static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 	pthread_mutex_unlock(&s->mutex);
 	if (gate) /* another thread may be acquiring with this handle by now, and waits in the queue */
 		gone = local_lock_end(s, gate, count);
+	if (wanted)
+		call_report_gate(s, wanted, (struct wait_limit){ .deadline_ns = NEVER });
 	if (waited)
 		session_wake_threads(s);
 	return gone ? gone : rc;
@@ -249,7 +263,7 @@ int paxshm_lock_release(paxshm_lock_handle *l)
 
 	if (rc)
 		return rc;
-	return RARELY(!local_lock_release(l)) ? release_slow(l) : 0;
+	return RARELY(!lock_release_at_once(l)) ? release_slow(l) : 0;
 }
 
 void lock_undo(struct paxshm_lock_handle *l)

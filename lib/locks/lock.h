@@ -1,9 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock: the steps of an acquire, for lock_many.c. */
+/* lock: the steps of an acquire, for lock_many.c and the Python package. */
 #ifndef PAXSHM_LIB_LOCKS_LOCK_H
 #define PAXSHM_LIB_LOCKS_LOCK_H
 
-#include "lib/locks/handle.h"
+#include "lib/locks/local_share.h"
+
+/* The uncontended path of either mode, for a checked handle. grant: NULL, or filled in when the lock is owned. */
+UNCONTENDED enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, uint32_t mode,
+						 struct paxshm_grant *grant)
+{
+	return mode == PAXSHM_EX ? local_lock_acquire(l, grant) : local_share_acquire(l, grant);
+}
+
+/* false: nothing has changed: take another path. */
+UNCONTENDED bool lock_release_at_once(struct paxshm_lock_handle *l)
+{
+	if (!bias_enter(&l->bias))
+		return false;
+	/* Two loads: one of both words would wait for the stores that wrote them a moment ago. */
+	if (RARELY(atom_load_relaxed(&l->depth) != 1))
+		return local_lock_release_once(l);
+	return RARELY(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
+}
 
 /* 0, -EINVAL or -ENOSYS. */
 int lock_options_check(const struct paxshm_acquire *how);

@@ -31,7 +31,7 @@ struct awaited { /* what they wait for */
 static void add_session(const struct paxshm_session *s, const struct gate_waiter *sleeper, struct answers *l)
 {
 	struct paxshm_waiter w = {
-		.mode = PAXSHM_EX, /* shared requests go through the agent */
+		.mode = PAXSHM_EX, /* readers wait through the agent */
 		.who = { .size = sizeof(w.who),
 			 .host_id = s->tables->self,
 			 .since_ns = since_checked(s->tables, sleeper->since_ns) },

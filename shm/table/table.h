@@ -305,6 +305,9 @@ struct claim_seen {
 	uint64_t since_ns;
 };
 
+/* Adds one to a list of the oldest `max` of `n`, oldest first. */
+void claims_insert(struct claim_seen *ret, uint32_t n, uint32_t max, const struct claim_seen *c);
+
 /* The claims on a key that show `shown`, oldest first: how many there are, and the oldest `max` of them in ret[].
  * Each was so at some instant of the call. */
 uint32_t table_read_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,

@@ -286,7 +286,7 @@ static bool read_claim(const struct claim_row *row, uint64_t hash, enum claim_sh
 }
 
 /* Puts it where its age says, behind those of the same age; the youngest falls out when there is no room. */
-static void insert_claim(struct claim_seen *ret, uint32_t n, uint32_t max, const struct claim_seen *c)
+void claims_insert(struct claim_seen *ret, uint32_t n, uint32_t max, const struct claim_seen *c)
 {
 	uint32_t at = MIN(n, max);
 
@@ -308,7 +308,7 @@ static uint32_t read_claims(const struct tables *t, uint64_t hash, enum claim_sh
 		return 0;
 	for (uint32_t i = 1; i <= high; i++)
 		if (read_claim(tables_claim(t, i), hash, shown, &c))
-			insert_claim(ret, n++, max, &c);
+			claims_insert(ret, n++, max, &c);
 	return n;
 }
 

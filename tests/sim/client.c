@@ -498,7 +498,7 @@ static void begin_acquire(struct sim *s, struct client *c, struct thread *t)
 	if (!c->prober && sim_chance(s, s->plan.p_deadline, 1000))
 		t->deadline_ns = s->now_ns + sim_about(s, sim_chance(s, 1, 2) ? s->plan.hold_ns : s->plan.latency_ns * 4);
 	/* Now and then it wants stamps, or has no place left to wait: that is the agent's. */
-	if (t->sharing.wants || sim_chance(s, 1, 4) || !gates_acquire(s, c, t))
+	if (t->sharing.wants ? !readers_acquire(s, c, t) : sim_chance(s, 1, 4) || !gates_acquire(s, c, t))
 		client_by_agent(s, c, t);
 }
 
@@ -529,7 +529,8 @@ static void begin_something(struct sim *s, struct client *c, struct thread *t)
 		t->deadline_ns = NEVER;
 		t->sharing.wants = true;
 		permits_choose(s, t);
-		client_by_agent(s, c, t);
+		if (!readers_acquire(s, c, t))
+			client_by_agent(s, c, t);
 	} else if (sim_healing(s)) {
 		t->timer = 0;
 	} else if (t == c->thread && sim_chance(s, s->plan.p_close, 1000)) {
@@ -631,9 +632,8 @@ void client_thread(struct sim *s, struct client *c, struct thread *t)
 	case THREAD_HOLDS:
 		hold_on(s, c, t);
 		break;
-	case THREAD_LEAVES:
-		sharing_leave(s, c, t);
-		break;
+	case THREAD_JOINS: readers_thread(s, c, t); break;
+	case THREAD_LEAVES: sharing_leave(s, c, t); break;
 	case THREAD_GATE:
 	case THREAD_RELEASES:
 		gates_thread(s, c, t);

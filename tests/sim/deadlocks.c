@@ -180,7 +180,7 @@ static void acquire(struct sim *s, struct client *c, struct thread *t, uint32_t 
 	t->deadline_ns = NEVER;
 	t->sharing.wants = sim_chance(s, 1, 3);
 	permits_choose(s, t);
-	if (t->sharing.wants || !gates_acquire(s, c, t))
+	if (!(t->sharing.wants ? readers_acquire : gates_acquire)(s, c, t))
 		client_by_agent(s, c, t);
 }
 

@@ -193,7 +193,8 @@ void gates_check_asleep(struct sim *s, const struct host *h)
 				continue; /* it waits for the log before the lock can go to whose turn it is */
 			CHECK(s,
 			      gate_owner(v.gates[t->gate].word) != GATE_AGENT || l->state != HOST_LOCK_DELEGATED ||
-				      l->sharers || l->conversion || refills_excuse_wait(s, h, l),
+				      l->sharers || readers_will_report(s, h, t->gate) || l->conversion ||
+				      refills_excuse_wait(s, h, l),
 			      "host %u goes to sleep with gate %u in its hands, and program %u waits there", h->id,
 			      t->gate, c->id);
 		}

@@ -171,6 +171,10 @@
 	M(SHARE_BESIDE_HERE, 1, "of them, beside another program of the same host that shared it then") \
 	M(SHARE_BESIDE_THERE, 1, "of them, beside a program of another host that shared it then, under its lease") \
 	M(SHARE_BEFORE_WAITER, 1, "of them, older than who waited to have it alone") \
+	M(READER_JOINED, 1, "locks shared without the agent") \
+	M(READER_TOO_LATE, 1, "readers that had written their note when the gate was closed, or the lease had ended") \
+	M(READER_WAITED_FOR, 1, "readers that found at their release that the agent waited for them") \
+	M(READER_KILLED, 1, "readers killed between two steps") \
 	M(SHARE_WAITED_FOR, 1, "moments with a lock shared, and another host waiting for it") \
 	M(ALONE_AFTER_SHARED, 1, "locks granted to one alone when they had been shared") \
 	M(ALONE_AMONG_SHARERS, 1, \

@@ -74,9 +74,10 @@ void refills_check_token(struct sim *s, const struct share *share, uint64_t toke
 bool refills_excuse_wait(const struct sim *s, const struct host *h, const struct host_lock *l)
 {
 	const struct agent_state_header *p = h->memory.private;
+	bool is_held = l->sharers || readers_will_report(s, h, (uint32_t)(l - gates_left(h).lines));
 
 	if (l->mode != LOCK_MODE_PR || !l->head || l->shared_tokens < usable(s, l->refills))
 		return false;
 	return l->number >= p->first_number || p->next_number - p->first_number == COMMANDS_MAX ||
-	       (l->sharers && tables_level(h->memory.tables) < LEVEL_EXPIRY && h->wake_ns <= host_clock(s, h) + SECOND);
+	       (is_held && tables_level(h->memory.tables) < LEVEL_EXPIRY && h->wake_ns <= host_clock(s, h) + SECOND);
 }

@@ -8,6 +8,8 @@ void sharing_asks(struct sim *s, struct client *c, struct thread *t)
 
 	t->sharing.asked_ns = host_clock(s, h);
 	t->sharing.asked_mono_ns = host_mono_clock(s, h);
+	if (t->state == THREAD_WAITS)
+		t->sharing.note = NULL; /* it may have left one behind with a lock that it lost */
 	if (t->sharing.wants)
 		sim_mark(s, MARK_SHARE_ASKED);
 }
@@ -19,7 +21,10 @@ void sharing_release(struct sim *s, struct client *c, struct thread *t)
 	s->tally->operations++;
 	trace(s, "program %u of host %u shares %s no more", c->id, c->host, trace_key(&s->key[t->key]));
 	oracle_released(s, c, t);
-	client_later(s, c, t, sim_pick(s, 0, 2 * US));
+	if (t->sharing.note)
+		readers_release(s, c, t);
+	else
+		client_later(s, c, t, sim_pick(s, 0, 2 * US));
 }
 
 /* A program may be killed before the ring has the release, or before the agent knows of it. */
@@ -36,10 +41,14 @@ void sharing_leave(struct sim *s, struct client *c, struct thread *t)
 {
 	struct ring_request r = { .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = t->sharing.claim };
 
+	if (!t->sharing.claim) {
+		readers_thread(s, c, t);
+		return;
+	}
 	if (t->unannounced) {
 		t->unannounced = false;
 		client_announce(s, c);
-		client_rest(s, c, t);
+		readers_rest(s, c, t);
 		return;
 	}
 	if (killed(s, c))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sharing: programs that ask for a lock in shared mode, as libpaxshm does it: by their agent, each time; and what must
- * hold of those who share (sharing_oracle.c).
+ * sharing: programs that ask for a lock in shared mode, as libpaxshm does it: by their agent, or without it (readers.c);
+ * and what must hold of those who share (sharing_oracle.c).
  *
  *   WAITS --granted--> HOLDS --> LEAVES (its release goes into the ring; nothing is awaited) --> IDLE
  *
@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "shm/layout.h"
+#include "shm/gate/gate_share.h"
 
 struct sim;
 struct host;
@@ -34,6 +34,10 @@ struct sharing {    /* of a thread */
 	uint64_t incarnation;             /* of its host, under which it was granted */
 	uint64_t at_ns;                   /* since when it shares, world time */
 	uint64_t asked_ns, asked_mono_ns; /* when it asked, by its host's clocks */
+	/* readers.c */
+	uint8_t step;
+	struct share_note *note; /* NULL: it has none */
+	struct share_offer offer;
 };
 
 struct shared_on { /* of a key, by host: what was told last */
@@ -53,6 +57,18 @@ void sharing_asks(struct sim *s, struct client *c, struct thread *t);    /* its 
 void sharing_release(struct sim *s, struct client *c, struct thread *t); /* lets go */
 void sharing_leave(struct sim *s, struct client *c, struct thread *t);   /* the next step of it */
 
+/* ---- readers.c: without the agent ---- */
+
+bool readers_acquire(struct sim *s, struct client *c, struct thread *t); /* false: it asks the agent */
+void readers_release(struct sim *s, struct client *c, struct thread *t);
+void readers_rest(struct sim *s, struct client *c, struct thread *t);   /* or shares the lock again at once */
+void readers_thread(struct sim *s, struct client *c, struct thread *t); /* the next step of either */
+
+void readers_check_holder(struct sim *s, const struct host *h, const struct left *left, const struct client *c,
+			  const struct thread *t);
+void readers_check_left(struct sim *s, const struct host *h, const struct left *left);
+bool readers_will_report(const struct sim *s, const struct host *h, uint32_t gate); /* so the agent may sleep */
+
 /* ---- converting.c: from exclusive to shared ---- */
 
 bool converting_begins(struct sim *s, struct client *c, struct thread *t); /* now and then, in place of a release */
@@ -60,7 +76,7 @@ struct ring_request converting_request(const struct sim *s, const struct thread 
 void converting_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer);
 void converting_answered(struct sim *s, struct client *c, struct thread *t); /* the thread has taken the answer */
 bool converting_is_unanswered(const struct thread *t);                       /* or refused */
-void converting_taint(struct sim *s, const struct host *h); /* an overwritten gate protects nobody */
+void converting_taint(struct sim *s, const struct host *h);                  /* an overwritten gate protects nobody */
 
 /* ---- sharing_oracle.c: what must hold ---- */
 

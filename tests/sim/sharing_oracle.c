@@ -134,7 +134,9 @@ static void check_order(struct sim *s, const struct host *h, const struct client
 
 	if (!l || h->scribbled || slept_since(s, h, t))
 		return;
-	CHECK(s, !l->remote_since_ns || (t->told_token == l->base && !l->refills) || t->sharing.asked_mono_ns <= l->remote_since_ns,
+	CHECK(s,
+	      !l->remote_since_ns || (t->told_token == l->base && !l->refills) ||
+		      t->sharing.asked_mono_ns <= l->remote_since_ns,
 	      "program %u of host %u is let in to share %s, and another host waited for it before it asked", c->id,
 	      h->id, trace_key(&s->key[t->key]));
 	for (uint32_t i = l->head; i; i = left.claims[i].next) {
@@ -229,8 +231,8 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 	t->sharing.incarnation = answer->incarnation;
 	if (t->cancelled)
 		sim_mark(s, MARK_CANCEL_MET_GRANT);
-	CHECK(s, !answer->gate && answer->claim, "%s is granted to share by gate %u, claim %llu", trace_key(k),
-	      answer->gate, (ull)answer->claim);
+	CHECK(s, !answer->gate && !answer->claim == !!t->sharing.note, "%s is granted to share by gate %u, claim %llu",
+	      trace_key(k), answer->gate, (ull)answer->claim);
 	if (told_too_late(s, c, t, share, answer->incarnation))
 		return;
 	if (k->owner && (k->owner->host != h->id || k->owner_incarnation != answer->incarnation))
@@ -304,6 +306,10 @@ static void check_sharer(struct sim *s, const struct host *h, const struct left 
 	const struct request *claim = &left->claims[i];
 	const struct key *k = &s->key[t->key];
 
+	if (t->sharing.note) {
+		readers_check_holder(s, h, left, c, t);
+		return;
+	}
 	CHECK(s,
 	      i && i <= left->header->requests_high && claim->gen == (uint32_t)(t->sharing.claim >> 32) &&
 		      claim->state == REQUEST_SHARING && claim->session == c->slot,
@@ -326,6 +332,7 @@ void sharing_check_left(struct sim *s, const struct host *h, const struct left *
 {
 	if (!life_goes_on(s, h, left))
 		return;
+	readers_check_left(s, h, left);
 	for (uint32_t i = 1; i <= left->header->requests_high; i++)
 		if (left->claims[i].state == REQUEST_SHARING)
 			check_claim(s, h, left, i);
@@ -358,7 +365,11 @@ static void check_line_asleep(struct sim *s, const struct host *h, const struct 
 	struct gate_view v = gates_view(h);
 	const struct key *k = &s->key[sim_key(s, l->key, l->key_len)];
 
-	CHECK(s, l->sharers || (!l->head && !waiting) || refills_excuse_wait(s, h, l),
+	CHECK(s,
+	      !(v.gates[i].share & SHARE_OPEN) || (!l->head && !waiting) ||
+		      share_drawn(v.gates[i].share) >= v.terms[i].range,
+	      "host %u goes to sleep and admits readers to %s, for which somebody waits", h->id, trace_key(k));
+	CHECK(s, l->sharers || (!l->head && !waiting) || readers_will_report(s, h, i) || refills_excuse_wait(s, h, l),
 	      "host %u goes to sleep with %s, which nobody shares there, and somebody waits for it", h->id,
 	      trace_key(k));
 	if (waiting && l->sharers)

@@ -96,6 +96,7 @@ enum thread_state {
 	THREAD_HOLDS,
 	THREAD_RELEASES,
 	THREAD_CONVERTS,
+	THREAD_JOINS,  /* readers.c */
 	THREAD_LEAVES, /* shared it */
 	THREAD_ASKS,
 	THREAD_NAME, /* names.c */

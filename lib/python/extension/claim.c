@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/python/extension/claim.h"
 
-#include "lib/locks/local_lock.h"
+#include "lib/locks/lock.h"
 
 /* A thread keeps the latest holders without a claim, so that `with Lock(key):` finds its handle again. */
 #define HOLDERS_KEPT 1024
@@ -246,7 +246,7 @@ int claim_release(struct claim *claim)
 
 	claim->count--;
 	claim->holder->depth--;
-	if (RARELY(handle_check(handle) || !local_lock_release(handle))) {
+	if (RARELY(handle_check(handle) || !lock_release_at_once(handle))) {
 		WITHOUT_GIL(rc, paxshm_lock_release(handle));
 		if (rc)
 			session_drop_if_ended(session);

@@ -10,7 +10,7 @@
 
 #include <structmember.h>
 
-#include "lib/locks/local_lock.h"
+#include "lib/locks/lock.h"
 #include "lib/python/extension/claim.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/type.h"
@@ -147,7 +147,7 @@ static inline bool acquire(struct lock *lock, double timeout, bool blocking)
 	const struct holder *holder = claim->holder;
 
 	if (holder->generation != session_generation || handle_check(holder->handle) ||
-	    local_lock_acquire(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
+	    lock_acquire_at_once(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
 		return acquire_waiting(lock, blocking ? timeout : 0);
 	claim_acquired(claim);
 	return true;
