@@ -239,8 +239,9 @@ check-computing:
 	@nice -n 19 $(MAKE) -s WERROR= SAN=address,undefined suites-built
 	@nice -n 19 $(MAKE) -s fuzz-built
 
-model-long: $(BUILD)/tests/model/gate_model_test ## the gate's models, with what takes minutes and gigabytes
+model-long: $(BUILD)/tests/model/gate_model_test $(BUILD)/tests/model/share_model_test ## the gate's models, with what takes minutes and gigabytes
 	@MODEL_LONG=1 $< --verbose
+	@MODEL_LONG=1 $(word 2,$^) --verbose
 	@MODEL_LONG=1 tests/model/spin_test.sh
 
 suites-built: $(call tests_of,$(QUICK_SRC))
