@@ -51,6 +51,8 @@ void reuse_released(struct agent *a, const struct host_lock *l, bool used_again,
 {
 	if (used_again || revoked)
 		learn(a, l, used_again);
+	if ((*counter_of(a, l->hash) & COUNTER_MAX) > COUNTER_KEEP)
+		held_push_all(a); /* another host is expected to ask next, and shall find the lock free */
 }
 
 bool reuse_unused_since(struct agent *a, uint32_t i)

@@ -213,6 +213,22 @@ Test(held_frames, a_voter_hears_with_the_proposal_that_its_idle_lock_is_wanted)
 	cr_assert_eq(hops_to_acquire(leader(), KEY, &c), 2);
 }
 
+Test(held_frames, the_release_of_a_lock_that_goes_back_and_forth_is_not_held)
+{
+	struct ring_completion c;
+
+	keep_ns = NS_PER_S;
+	begin(3);
+	for (unsigned turn = 0; turn < 12; turn++) {
+		uint16_t host = (uint16_t)(observer + turn % 2);
+		unsigned hops = hops_to_acquire(host, KEY, &c);
+
+		cr_assert(turn < 8 || hops <= 4, "turn %u takes %u hops", turn, hops);
+		cr_assert(let_go(&hosts[host], sessions[host], &c));
+		come_to_rest();
+	}
+}
+
 Test(held_frames, a_linearizable_read_on_any_host_finds_a_holder_on_any_other)
 {
 	struct ring_completion held, c;
