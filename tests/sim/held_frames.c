@@ -41,7 +41,7 @@ void held_note_frame(struct sim *s, uint16_t to, const void *bytes, size_t len)
 
 void held_check_bound(struct sim *s, const struct host *h)
 {
-	for (uint16_t to = 1; to <= s->n_hosts; to++) {
+	for (unsigned to = 1; to <= s->n_hosts; to++) {
 		const struct parcel *oldest = s->pipe[h->id][to].held;
 
 		CHECK(s, !oldest || (host_clock(s, h) < oldest->at + MS && h->wake_ns <= oldest->at + MS),
@@ -137,12 +137,12 @@ static void check_host(struct sim *s, const struct host *h, const struct host *l
 
 static bool is_at_rest(const struct sim *s, bool *ret_holds)
 {
-	for (uint16_t id = 1; id <= s->n_hosts; id++) {
+	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *h = &s->host[id];
 
 		if (h->agent && (!h->asleep || h->inbox || h->wake_ns <= host_clock(s, h)))
 			return false;
-		for (uint16_t to = 1; to <= s->n_hosts; to++) {
+		for (unsigned to = 1; to <= s->n_hosts; to++) {
 			if (s->pipe[id][to].head)
 				return false;
 			*ret_holds |= s->pipe[id][to].held != NULL;
@@ -153,7 +153,7 @@ static bool is_at_rest(const struct sim *s, bool *ret_holds)
 
 static bool all_follow(const struct sim *s, const struct host *leader, uint64_t up_to)
 {
-	for (uint16_t id = 1; id <= s->n_hosts; id++) {
+	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *h = &s->host[id];
 
 		if (h->agent && (agent_paxos(h->agent)->leader_ballot != agent_paxos(leader->agent)->ballot ||
@@ -179,7 +179,7 @@ void held_check_rest(struct sim *s)
 	sim_mark(s, MARK_REST_WITH_HELD_FRAMES);
 	CHECK(s, paxos_can_propose(p), "held frames fill the window of host %u up to slot %llu", leader->id,
 	      (ull)p->next_slot);
-	for (uint16_t id = 1; id <= s->n_hosts; id++)
+	for (unsigned id = 1; id <= s->n_hosts; id++)
 		if (s->host[id].agent)
 			check_host(s, &s->host[id], leader);
 }

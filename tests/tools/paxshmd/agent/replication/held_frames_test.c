@@ -35,7 +35,7 @@ static bool hop(void)
 {
 	bool is_used[HOSTS + 1][HOSTS + 1] = { 0 };
 
-	for (uint16_t host = 1; host <= n_hosts; host++)
+	for (unsigned host = 1; host <= n_hosts; host++)
 		take_turns(host);
 	bool travels = queue_first < queue_end;
 
@@ -74,7 +74,7 @@ static void begin(unsigned voters)
 	holds_frames = false;
 	ready(voters + 2, 64);
 	holds_frames = true;
-	for (uint16_t host = 1; host <= n_hosts; host++)
+	for (unsigned host = 1; host <= n_hosts; host++)
 		sessions[host] = open_session(&hosts[host], 100u + host);
 }
 
@@ -286,7 +286,7 @@ Test(held_frames, a_message_is_not_refused_for_a_grant_that_is_held)
 {
 	begin(3);
 	mailbox_behind(hosts[observer].rings[sessions[observer]], MESSAGE_SEGMENT)->receives = 1;
-	for (uint16_t host = 1; host <= observer + 1; host++) {
+	for (unsigned host = 1; host <= observer + 1; host++) {
 		struct ring_completion c;
 
 		if (host == observer)
@@ -355,7 +355,7 @@ Test(held_frames, a_lost_follower_delays_nothing)
 	for (unsigned lost = 1; lost <= 2; lost++) {
 		begin(3);
 		hosts[follower(lost)].up = false;
-		for (uint16_t host = 1; host <= n_hosts; host++)
+		for (unsigned host = 1; host <= n_hosts; host++)
 			if (hosts[host].up)
 				step(&hosts[host],
 				     (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = follower(lost) });
