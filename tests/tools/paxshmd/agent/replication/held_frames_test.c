@@ -286,7 +286,7 @@ Test(held_frames, a_message_is_not_refused_for_a_grant_that_is_held)
 {
 	begin(3);
 	mailbox_behind(hosts[observer].rings[sessions[observer]], MESSAGE_SEGMENT)->receives = 1;
-	for (unsigned host = 1; host <= observer + 1; host++) {
+	for (unsigned host = 1; host <= n_hosts; host++) {
 		struct ring_completion c;
 
 		if (host == observer)
