@@ -129,6 +129,7 @@ static const char *pop(struct explored *e, unsigned depth)
 		if (above)
 			above->exit = true;
 	} else {
+		ASSERT(above); /* the first state is the root of its component */
 		seen[above->place].low = MIN(seen[above->place].low, s->low);
 		above->exit = above->exit || f->exit;
 	}
