@@ -12,7 +12,7 @@
 #include "bench/harness/member.h"
 #include "bench/harness/sync.h"
 
-#define HANDOVER_MAX 16u /* of the agents, unless they were told otherwise */
+#define HANDOVER_MAX 64u /* of the agents, unless they were told otherwise */
 
 struct fairness_shared {
 	_Alignas(64) uint64_t turns; /* the owner's; others only read it */

@@ -23,7 +23,7 @@ void config_defaults(struct config *ret)
 	ret->leader_lease_ms = 200;
 	ret->host_lease_ms = 10000;
 	ret->drift_ppm = 1000;
-	ret->handover_max = 16;
+	ret->handover_max = 64;
 	ret->handover_ms = 10;
 	ret->keep_ms = 30000;
 	ret->relay_group = RELAY_GROUP_MAX;

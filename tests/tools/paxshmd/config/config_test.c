@@ -103,7 +103,7 @@ Test(config, has_the_stated_defaults)
 	cr_assert_eq(config.leader_lease_ms, 200);
 	cr_assert_eq(config.host_lease_ms, 10000);
 	cr_assert_eq(config.drift_ppm, 1000);
-	cr_assert_eq(config.handover_max, 16);
+	cr_assert_eq(config.handover_max, 64);
 	cr_assert_eq(config.handover_ms, 10);
 	cr_assert_eq(config.keep_ms, 30000);
 	cr_assert_eq(config.relay_group, 32);
