@@ -570,6 +570,7 @@ struct ring_completion {
 #define COMPLETION_DIED 1u
 /* The grant is a permit. An agent of 0.1.0 that takes over a waiting REQUEST_PERMIT grants a shared lock instead. */
 #define COMPLETION_PERMIT 2u
+#define COMPLETION_CONTENDED 4u /* EX: the next request in the agent's queue is for EX, too */
 
 /* What the agent is to report, once, by SOCKET_LOOK. A bit that is set without need costs one message. */
 #define RING_WATCH_ANSWERS 1u /* it has published a completion */

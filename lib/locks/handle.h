@@ -32,7 +32,7 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint64_t shown;      /* EX: the second in which it last wrote into the gate what people see there */
 	uint32_t gate_count; /* EX: the gate's count of this acquisition */
 	uint32_t handed;     /* direct hand-offs to a waiter that are not yet counted in the gate */
-	uint32_t queued;     /* `gate_count` of the last acquisition that it released while others waited; 0: none */
+	uint32_t queued;     /* `gate_count` of the last acquisition during which others waited; 0: none */
 	bool died;           /* the last exclusive holder before it died */
 	struct share_note *note; /* PR: it shares the lock without the agent (local_share.h); NULL: it does not */
 	uint32_t place;          /* of the note that it had last */

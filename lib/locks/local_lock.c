@@ -114,7 +114,8 @@ bool local_lock_hand_over(struct paxshm_lock_handle *l)
 		l->handed++;
 		return true;
 	}
-	l->queued = gate_top(atom_load_relaxed(&l->gate_at->word)) ? l->gate_count : 0;
+	if (gate_top(atom_load_relaxed(&l->gate_at->word)))
+		l->queued = l->gate_count;
 	if (l->handed)
 		local_lock_show(l, l->shown);
 	return false;

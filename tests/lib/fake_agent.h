@@ -97,6 +97,7 @@ struct fake {
 	bool old;                 /* sessions that open from now on are not told of answers by SOCKET_LOOK */
 	bool deaf;                /* acquires are taken and neither granted nor queued */
 	bool no_quorum;           /* acquires wait; the tables say so when the test makes them */
+	bool contended;           /* grants say that further requests wait */
 	bool grant_before_cancel; /* a CANCEL finds its acquire granted a moment ago */
 	int adopt_errno;
 	bool adopt_late;                  /* answers to ADOPT are kept back until the next one */

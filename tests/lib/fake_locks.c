@@ -146,7 +146,7 @@ static void grant(struct fake *f, struct fake_lock *l, const struct fake_claim *
 		completion.count = count + 1;
 		completion.token = f->last_token = token_of(f, l);
 	}
-	completion.flags = l->died || died ? COMPLETION_DIED : 0;
+	completion.flags = (l->died || died ? COMPLETION_DIED : 0) | (f->contended ? COMPLETION_CONTENDED : 0);
 	l->died = false;
 	fake_complete(f, c->session, &completion);
 }

@@ -59,13 +59,14 @@ static bool finish_grant(struct agent *a, uint32_t i)
 		agent_commit(a);
 		return false;
 	}
+	bool contended = l->head && request_of(a, l->head)->mode == LOCK_MODE_EX;
 	uint32_t count = l->granting_count + 1;
 	struct ring_completion completion = {
 		.gate = i,
 		.serial = t->serial,
 		.count = count,
 		.token = t->base + (count - t->opened_at) - 1,
-		.flags = died ? COMPLETION_DIED : 0,
+		.flags = (died ? COMPLETION_DIED : 0) | (contended ? COMPLETION_CONTENDED : 0),
 	};
 
 	a->tables->grants++;
