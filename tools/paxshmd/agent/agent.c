@@ -144,6 +144,10 @@ static void discount_standstill(struct agent *a)
 static void turn(struct agent *a)
 {
 	if (!snapshot_installing(a)) {
+		uint32_t handed_off = handoff_retry(a);
+
+		if (handed_off)
+			settle_lock_now(a, handed_off);
 		session_scan(a);
 		recheck_tick(a);
 		idle_tick(a);

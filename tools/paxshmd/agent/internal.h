@@ -265,6 +265,7 @@ struct agent {
 	struct deadlocks deadlocks;
 	struct name_log name_log;
 	struct token_log token_log;
+	struct handoff early_handoff;
 
 	/* agent */
 	uint64_t now_ns;

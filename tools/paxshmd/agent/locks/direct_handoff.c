@@ -17,7 +17,8 @@
  *
  * A hand-off that is lost, late, or meets tables that are behind does no harm: the log says the same. Old tables cannot
  * mislead the receiver: only its own CANCEL, the grant or the end of its incarnation takes it from the head of the
- * queue. The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are seldom too old.
+ * queue. The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are soon new enough.
+ * Until then it keeps the last hand-off that came too early, which is as safe as a frame that is late.
  *
  * Without a link to the first waiter, the frame goes through the leader. The leader only forwards it, so none of the
  * above depends on that host. Two observers that often hand off to each other get a link (observer_links.c).
@@ -97,29 +98,64 @@ void send_handoff(struct agent *a, const struct command *release)
 		send_link_wanted(a, to);
 }
 
-uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)
+/* The log may still be on its way to this host when a hand-off comes by another link. */
+static void keep_if_early(struct agent *a, const struct handoff *h, uint32_t row)
 {
-	struct lock_hold hold = { .delegation = get_u64(r), .range = LOCK_PASSED_RANGE, .mode = LOCK_MODE_EX };
-	uint32_t used = get_u32(r);
-	hold.incarnation = get_u64(r);
-	uint32_t len = get_u8(r);
-	const unsigned char *key = get_bytes(r, len);
+	if (row && table_value(a->tables, row).delegation <= h->delegation && !MUTANT(EARLY_HANDOFF_DROPPED))
+		a->early_handoff = *h;
+}
 
-	if (!reader_done(r) || !len || used > LOCK_PASSED_RANGE || !agent_registered(a) ||
-	    hold.incarnation != a->state.header->incarnation)
+static uint32_t obey(struct agent *a, const struct handoff *h)
+{
+	if (!agent_registered(a) || h->incarnation != a->state.header->incarnation)
 		return 0;
-	if (a->linked[from])
-		observer_link_used(a, from);
-	uint32_t i = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
+	uint32_t i = host_lock_find(a, false, h->key, h->key_len), row = table_find(a->tables, h->key, h->key_len);
 	const struct table_wait *next = handoff_next(a, row);
 	uint8_t state = i ? host_lock_of(a, i)->state : HOST_LOCK_NONE;
 
-	if ((state != HOST_LOCK_ACQUIRING && !(MUTANT(HANDOFF_AFTER_CANCEL) && state == HOST_LOCK_CANCELLING)) ||
-	    !next || next->host != a->config.self || !is_delegated_to(a, row, from, hold.delegation))
+	if (state != HOST_LOCK_ACQUIRING && !(MUTANT(HANDOFF_AFTER_CANCEL) && state == HOST_LOCK_CANCELLING))
 		return 0;
-	hold.base = table_value(a->tables, row).base + used;
+	if (!next || next->host != a->config.self || !is_delegated_to(a, row, h->from, h->delegation)) {
+		keep_if_early(a, h, row);
+		return 0;
+	}
+	struct lock_hold hold = {
+		.delegation = h->delegation,
+		.incarnation = h->incarnation,
+		.base = table_value(a->tables, row).base + h->used,
+		.range = LOCK_PASSED_RANGE,
+		.mode = LOCK_MODE_EX,
+	};
+
 	delegation_begin(a, i, &hold);
 	CHANGE(host_lock_of(a, i)->queued, 1);
 	agent_commit(a);
 	return i;
+}
+
+uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r)
+{
+	struct handoff h = { .from = from, .delegation = get_u64(r) };
+
+	h.used = get_u32(r);
+	h.incarnation = get_u64(r);
+	h.key_len = get_u8(r);
+	const unsigned char *key = get_bytes(r, h.key_len);
+
+	if (!reader_done(r) || !h.key_len || h.used > LOCK_PASSED_RANGE)
+		return 0;
+	memcpy(h.key, key, h.key_len);
+	if (a->linked[from])
+		observer_link_used(a, from);
+	return obey(a, &h);
+}
+
+uint32_t handoff_retry(struct agent *a)
+{
+	if (!a->early_handoff.from)
+		return 0;
+	struct handoff h = a->early_handoff;
+
+	a->early_handoff.from = 0;
+	return obey(a, &h);
 }

@@ -369,8 +369,16 @@ const struct table_wait *handoff_next(const struct agent *a, uint32_t row);
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release);
 void send_handoff(struct agent *a, const struct command *release);
 
-/* The host lock that is delegated to this host by it; settle_lock_now() it. 0: none. */
+struct handoff {
+	uint64_t delegation, incarnation; /* of the sender; of the receiver */
+	uint32_t used;
+	uint16_t from; /* 0: there is none */
+	uint8_t key_len, key[UINT8_MAX];
+};
+
+/* Both return the host lock that the hand-off delegates to this host; settle_lock_now() it. 0: none. */
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r);
+uint32_t handoff_retry(struct agent *a); /* in each turn: the one that came before the tables were new enough */
 
 /* ---- room.c: which parts of the tables are short ---- */
 

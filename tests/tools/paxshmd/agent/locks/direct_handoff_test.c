@@ -327,6 +327,47 @@ Test(direct_handoff, a_receiver_whose_tables_are_behind_waits_for_the_log)
 	cr_assert_gt(contenders[2].grant.token, contenders[1].grant.token);
 }
 
+static struct frame *delayed[16];
+static unsigned n_delayed;
+
+static bool delays_log_to_third(const struct frame *f)
+{
+	if (!log_to_third(f))
+		return false;
+	cr_assert_lt(n_delayed, ARRAY_LEN(delayed));
+	delayed[n_delayed] = malloc(sizeof(*f) + f->len);
+	memcpy(delayed[n_delayed++], f, sizeof(*f) + f->len);
+	return true;
+}
+
+static bool commands_of_second(const struct frame *f)
+{
+	return f->from == contenders[1].host->config.self && f->to == leader();
+}
+
+Test(direct_handoff, a_handoff_that_overtakes_the_log_counts_when_the_tables_have_caught_up)
+{
+	struct contender *second = &contenders[1], *third = &contenders[2];
+
+	observers_contend(2);
+	link_to(second->host, third->host->config.self);
+	pass(20);
+	is_lost = delays_log_to_third;
+	releases(&contenders[0]);
+	settle();
+	cr_assert(is_granted(second));
+	is_lost = commands_of_second;
+	releases(second);
+	settle();
+	cr_assert_not(is_granted(third));
+	for (unsigned i = 0; i < n_delayed; i++)
+		queue[queue_end++] = delayed[i];
+	settle();
+	cr_assert(is_granted(third));
+	cr_assert_gt(third->grant.token, second->grant.token);
+	cr_assert_eq(lock_on(third->host).host, second->host->config.self);
+}
+
 Test(direct_handoff, nothing_is_routed_through_a_leader_of_the_release_before)
 {
 	for (uint16_t i = 1; i <= 3; i++)
