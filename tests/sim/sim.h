@@ -478,6 +478,7 @@ static inline bool sim_healing(const struct sim *s)
 void host_init(struct sim *s, uint16_t id);
 void host_start(struct sim *s, struct host *h);
 void host_run(struct sim *s, struct host *h);
+void host_act(struct sim *s, struct host *h, const struct agent_action *a);
 void host_wake(struct sim *s, struct host *h, uint64_t after_ns);
 void host_receive(struct sim *s, struct host *h, struct parcel *p);
 void host_die(struct sim *s, struct host *h, uint64_t back_after_ns);
