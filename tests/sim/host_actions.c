@@ -36,7 +36,7 @@ static void act_send(struct sim *s, struct host *h, const struct agent_action *a
 		log_check_said(s, h, a->bytes, a->len);
 	if (is_always_observer(s, h) && wire_type_of(a->bytes) == WIRE_PAXOS && a->bytes[WIRE_HEADER] == PAXOS_LEARN)
 		sim_mark(s, MARK_RELAYED_SLOT);
-	for (uint16_t id = 1; id <= s->n_hosts; id++)
+	for (uint16_t id = 1; id <= (uint16_t)s->n_hosts; id++)
 		if (id != h->id && goes_to(h, a->to, id))
 			network_send(s, h, id, a->bytes, a->len, a->is_held);
 }
@@ -67,7 +67,7 @@ void host_act(struct sim *s, struct host *h, const struct agent_action *a)
 	switch (a->kind) {
 	case ACTION_SEND: act_send(s, h, a); break;
 	case ACTION_PUSH:
-		for (uint16_t id = 1; id <= s->n_hosts; id++)
+		for (uint16_t id = 1; id <= (uint16_t)s->n_hosts; id++)
 			if (goes_to(h, a->to, id))
 				network_push(s, h, id);
 		break;

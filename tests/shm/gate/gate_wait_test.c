@@ -212,7 +212,7 @@ static void child_main(uint32_t slot, uint64_t *shared)
 
 Test(gate_wait, processes_exclude_each_other)
 {
-	uint64_t *shared = &space->gates[2].spare[0];
+	uint64_t *shared = &space->gates[2].noted; /* of a gate that nobody uses */
 	pid_t pid[CHILDREN];
 
 	for (uint32_t i = 0; i < CHILDREN; i++) {
