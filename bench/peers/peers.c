@@ -90,6 +90,21 @@ static bool uses_placement(const struct bench *b, enum placement placement)
 
 /* ---- measuring ---- */
 
+/* A table explains its empty cells, but a work that no peer does has no table. */
+static void explain_if_empty(const struct column *col, const struct comparison *c)
+{
+	const struct work *work = &works[col->work];
+	const char *why = "no peer is ready";
+
+	for (unsigned i = 0; i < PEERS; i++) {
+		if (col->cell[i].series)
+			return;
+		if (c->status[i].state == PEER_READY)
+			why = "none of these peers can do it: choose others with --peer";
+	}
+	bench_left_out("peers", work->pattern.name, why);
+}
+
 static void column_begin(struct column *col, const struct comparison *c, unsigned processes)
 {
 	const struct work *work = &works[col->work];
@@ -105,6 +120,7 @@ static void column_begin(struct column *col, const struct comparison *c, unsigne
 		progress(work->pattern.name, peers[i]->name);
 		cell_begin(&col->cell[i]);
 	}
+	explain_if_empty(col, c);
 	/* Requests that overlap can share a packet, and others need none, so the other works have no floor. */
 	if (col->placement == PLACEMENT_FREE && (col->work == WORK_COLD || col->work == WORK_HOT))
 		col->floor = series_new(&round_trip);
@@ -266,7 +282,8 @@ static int run(struct bench *b)
 		return 0;
 	}
 	if (!r->told_header) {
-		strcpy(r->header.agents, PEER_AGENTS);
+		strcpy(r->header.agents,
+		       admits(b->chosen.peers, VOTERS) || admits(b->chosen.peers, OBSERVERS) ? PEER_AGENTS : "none");
 		snprintf(r->header.keys, sizeof(r->header.keys), "absolute paths of %zu bytes", PEER_KEY);
 	}
 	start_peers(b, &c);

@@ -150,6 +150,8 @@ says out '^cold-frames  *paxshm, voters .* 0 %$'
 	fail "a choice: exit $?"
 [ "$(grep -o '^{"bench":"[^"]*","metric":"[^"]*"' out)" = '{"bench":"peers-catalogue-one-core","metric":"flock, one host"' ] ||
 	fail 'a choice: other rows than the chosen one'
+"$BUILD/paxbench" peers --seconds 0.01 --work cold --placement free --peer rwlock >out 2>err
+says err 'skipped "cold": none of these peers can do it'
 "$BUILD/paxbench" peers --work cold,warm >out 2>err
 [ $? = 64 ] || fail 'an unknown work: not exit 64'
 says err '"warm" is none of: again, shared, '
