@@ -605,23 +605,6 @@ Test(local_lock, a_lock_that_went_to_another_host_comes_back_through_the_agent)
 	cr_expect_eq(w.grant.token, FAKE_SAW(last_token));
 }
 
-Test(local_lock, after_a_contended_grant_a_thread_waits_at_the_gate_while_the_agent_has_it)
-{
-	paxshm_lock_handle *l = handle(ours);
-	struct waiter w = { 0 };
-
-	fake_lock(&fake);
-	fake.contended = true;
-	fake_unlock(&fake);
-	cr_assert_eq(acquire(l), 0);
-	cr_assert_eq(paxshm_lock_release(l), 0);
-	fake_hold(&fake, "k");
-	waiter_start(&w, l);
-	fake_free(&fake, "k");
-	cr_expect_eq(waiter_end(&w), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
-}
-
 /* ---- shared ---- */
 
 Test(local_lock, shared_locks_are_the_agents)

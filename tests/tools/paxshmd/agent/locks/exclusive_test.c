@@ -273,27 +273,6 @@ Test(exclusive, who_stands_in_line_is_asked_for_and_gets_it)
 	cr_assert_eq(gate_owner_of(&hosts[1], c.gate), b);
 }
 
-Test(exclusive, a_grant_says_whether_another_writer_waits_through_the_agent)
-{
-	static const char key[] = "/scratch/project-4711/climate/ensemble-03/output/2031/restart/catalogue.index.lock";
-	struct host *h = &hosts[1];
-	struct ring_completion c;
-
-	keeping(3, 64);
-	uint32_t a = open_session(h, 1), b = open_session(h, 2);
-
-	request(h, b, wish(REQUEST_ACQUIRE, 0, key, 0));
-	step(h, (struct agent_event){ .kind = AGENT_TURN });
-	request(h, a, wish(REQUEST_ACQUIRE, 0, key, 0));
-	step(h, (struct agent_event){ .kind = AGENT_TURN });
-	settle();
-	cr_assert(answered(h, b, &c));
-	cr_assert_eq(c.flags, COMPLETION_CONTENDED);
-	release(h, b, &c);
-	cr_assert(answered(h, a, &c));
-	cr_assert_eq(c.flags, 0);
-}
-
 Test(exclusive, who_stands_at_a_gate_that_has_become_another_keys_is_sent_away)
 {
 	ready(1, 64); /* keeps nothing */

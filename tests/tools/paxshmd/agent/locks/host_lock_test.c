@@ -132,6 +132,27 @@ Test(host_lock, waiting_hosts_get_the_lock_after_handover_max_local_turns)
 	cr_assert_geq(turns, 1 + 1, "and who waits here for as long is let in");
 }
 
+Test(host_lock, a_grant_says_whether_another_writer_waits_through_the_agent)
+{
+	static const char key[] = "/scratch/project-4711/climate/ensemble-03/output/2031/restart/catalogue.index.lock";
+	struct host *h = &hosts[1];
+	struct ring_completion c;
+
+	ready(3, 64);
+	uint32_t a = open_session(h, 1), b = open_session(h, 2);
+
+	request(h, b, wish(REQUEST_ACQUIRE, 0, key, 0));
+	step(h, (struct agent_event){ .kind = AGENT_TURN });
+	request(h, a, wish(REQUEST_ACQUIRE, 0, key, 0));
+	step(h, (struct agent_event){ .kind = AGENT_TURN });
+	settle();
+	cr_assert(answered(h, b, &c));
+	cr_assert_eq(c.flags, COMPLETION_CONTENDED);
+	release(h, b, &c);
+	cr_assert(answered(h, a, &c));
+	cr_assert_eq(c.flags, 0);
+}
+
 Test(host_lock, a_full_table_refuses_alike_everywhere)
 {
 	ready(3, 4);
