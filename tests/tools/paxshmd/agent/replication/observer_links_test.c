@@ -33,7 +33,7 @@ static void begin(unsigned observers)
 	n_voters = 3;
 	observers_link_on_demand = true;
 	ready(n_voters + observers, 64);
-	for (uint16_t host = 1; host <= n_hosts; host++)
+	for (unsigned host = 1; host <= n_hosts; host++)
 		sessions[host] = open_session(&hosts[host], host);
 	holder = A;
 	grant = acquire(&hosts[A], sessions[A], key);
@@ -76,7 +76,7 @@ static unsigned all_attempts(void)
 {
 	unsigned n = 0;
 
-	for (uint16_t host = 1; host <= n_hosts; host++)
+	for (unsigned host = 1; host <= n_hosts; host++)
 		n += hosts[host].link_attempts;
 	return n;
 }
@@ -281,7 +281,7 @@ Test(observer_links, a_relay_takes_a_handoff_link_over_for_good)
 {
 	n_relay_group = 3;
 	begin(4);
-	for (uint16_t voter = 1; voter <= n_voters; voter++)
+	for (unsigned voter = 1; voter <= n_voters; voter++)
 		unlink_from(&hosts[voter], 7);
 	hosts[7].up = false;
 	pass(100);
