@@ -237,7 +237,10 @@ void held_command_applied(struct agent *a, const struct command *c, const struct
 	bool is_known_to_its_host = c->host == a->config.self || c->host == a->consensus.told_host;
 
 	if (a->commands.leading) {
-		if (!is_routine(c) || effects_lack_room(e) || slot <= a->held.urged_to)
+		/* It may have issued the RELEASE of this lock while the waiter's ACQUIRE was under way. */
+		bool may_hold_release = a->held.unawaited && lock_of(a, e->row).waiting;
+
+		if (!is_routine(c) || effects_lack_room(e) || slot <= a->held.urged_to || may_hold_release)
 			held_push_all(a);
 	} else if ((!is_uncontended(a, c, e) && !MUTANT(CONTENDED_SLOT_HELD)) ||
 		   (is_voter && !is_known_to_its_host && !MUTANT(ANSWER_HELD_FOR_OTHERS))) {
