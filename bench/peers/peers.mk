@@ -19,7 +19,7 @@ $(PEERS_CLIENTS:=.lint-$(LINT_NODES)): LINT_CFLAGS += $(PEERS_CFLAGS)
 # mpi.o carries the text of these files and of their headers.
 $(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c bench/peers/program.c bench/harness/histogram.c
 
-BENCH_PEERS_FLAGS ?= --seconds 1.5
+BENCH_PEERS_FLAGS ?= --seconds 1.5 --pin
 
 .PHONY: bench-peers
 bench-peers: all ## paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
