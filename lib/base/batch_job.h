@@ -1,78 +1,66 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * batch_job: what the environment says about the batch job of this process. The library, paxctl and paxshmd read the
- * same variables, so they agree on which job they are in.
+ * batch_job: which job, and which task of it, this process is. The library, paxctl and paxshmd all ask here, so they
+ * agree.
+ *
+ * The answers come from the environment. But a job also inherits the variables of the process that submitted it, which
+ * may be a task of another job, so a variable counts only if this job has set it.
  */
 #ifndef PAXSHM_LIB_BASE_BATCH_JOB_H
 #define PAXSHM_LIB_BASE_BATCH_JOB_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* The value of the first of these variables that is set and not empty; NULL: none is. */
-static inline const char *batch_first_set(const char *const names[], size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		const char *value = getenv(names[i]);
+/* Innermost first: Flux often runs inside a job of another system. */
+enum batch_system {
+	BATCH_NONE,
+	BATCH_FLUX,
+	BATCH_SLURM,
+	BATCH_PBS,
+	BATCH_LSF,
+	BATCH_GRID_ENGINE,
+	BATCH_CONDOR,
+};
 
-		if (value && *value)
-			return value;
-	}
-	return NULL;
-}
-
-/* The id of the innermost job; NULL: this process is in none. Flux often runs inside a job of another system. */
-static inline const char *batch_job_id(void)
-{
-	static const char *const names[] = { "FLUX_JOB_ID", "SLURM_JOB_ID", "PBS_JOBID", "LSB_JOBID" };
-
-	return batch_first_set(names, sizeof(names) / sizeof(names[0]));
-}
+/* The value of a variable; NULL if it is not set or empty. */
+const char *batch_variable(const char *name);
 
 /* The value of a variable; -1: it is not set, or is not a number from 0 to INT32_MAX. */
-static inline int32_t batch_number(const char *name)
-{
-	const char *value = getenv(name);
-	char *end;
+int32_t batch_number(const char *name);
 
-	if (!value || *value < '0' || *value > '9')
-		return -1;
-	unsigned long long n = strtoull(value, &end, 10);
+/* ---- the job ---- */
 
-	return *end || n > INT32_MAX ? -1 : (int32_t)n;
-}
+enum batch_system batch_system(void);
 
-/* The job as squeue, qstat and bjobs show it, cut to `size`; "": this process is in none. */
-static inline void batch_job_name(char *ret, size_t size)
-{
-	const char *id = batch_job_id();
-	int32_t array = batch_number("SLURM_ARRAY_JOB_ID"), task = batch_number("SLURM_ARRAY_TASK_ID");
-	int32_t index = batch_number("LSB_JOBINDEX");
+/* The id that the job's script and all its steps have in common; NULL: this process is in no job, or its job has no
+ * id. The text is valid until the thread's next call into this module. */
+const char *batch_job_id(void);
 
-	if (!id)
-		*ret = '\0';
-	else if (id == getenv("SLURM_JOB_ID") && array >= 0 && task >= 0)
-		snprintf(ret, size, "%d_%d", (int)array, (int)task);
-	else if (id == getenv("LSB_JOBID") && index > 0)
-		snprintf(ret, size, "%.12s[%d]", id, (int)index);
-	else /* PBS appends the name of its server */
-		snprintf(ret, size, "%.*s", (int)(id == getenv("PBS_JOBID") ? strcspn(id, ".") : size - 1), id);
-}
+/* The job as squeue, qstat and bjobs show it, cut to `size`; "": it has no id. */
+void batch_job_name(char *ret, size_t size);
 
-/* The rank of this process; -1: it has none. MPI comes first: below mpirun, Slurm's number is that of MPI's daemon. */
-static inline int32_t batch_job_rank(void)
-{
-	static const char *const names[] = { "OMPI_COMM_WORLD_RANK", "PMIX_RANK", "PMI_RANK", "PALS_RANKID",
-					     "FLUX_TASK_RANK" };
+/* Whether the job is a task of an array. Each such task is a job of its own. */
+bool batch_job_in_array(void);
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (batch_number(names[i]) >= 0)
-			return batch_number(names[i]);
-	/* A batch script has SLURM_PROCID too, but it is no step. */
-	return batch_number("SLURM_STEP_ID") >= 0 ? batch_number("SLURM_PROCID") : -1;
-}
+bool batch_job_has_several_nodes(void);
+
+/* The number of components of a heterogeneous job of Slurm; 0 for any other job. */
+unsigned batch_job_components(void);
+
+/* ---- the task ---- */
+
+struct batch_task {
+	int32_t rank;         /* -1: it has none */
+	int32_t count;        /* of the tasks that were started with it; -1: unknown */
+	const char *variable; /* that gives the count; NULL: none does */
+};
+
+/* What srun, mpirun or the like has told this process. A job's script is no task. */
+struct batch_task batch_task(void);
 
 #endif

@@ -18,7 +18,8 @@ static bool agent_takes_jobs(const struct paxshm_session *s)
 
 void job_tell(struct paxshm_session *s, int32_t rank)
 {
-	struct job_label label = { .rank = (uint32_t)(batch_job_rank() >= 0 ? batch_job_rank() : rank) + 1 };
+	struct batch_task task = batch_task();
+	struct job_label label = { .rank = (uint32_t)(task.rank >= 0 ? task.rank : rank) + 1 };
 	struct ring_request request = { .op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(label) };
 
 	batch_job_name(label.id, sizeof(label.id));

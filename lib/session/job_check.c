@@ -14,8 +14,6 @@
 #include "lib/session/open.h"
 #include "shm/table/table.h"
 
-#define HOST_BYTES 256u
-
 /* ---- the agents of another job ---- */
 
 /* Whether this process belongs to a job other than `id`, which is written as in a cluster name. A rank that ssh started
@@ -67,45 +65,6 @@ int job_check_cluster(const struct open_how *how, const paxshm_session *s)
 	return is_other_job(id) ? refuse_other_job(id) : 0;
 }
 
-/* ---- does the job have several nodes? ---- */
-
-/* PBS lists a node once for each of its processors. */
-static bool file_has_several_hosts(const char *path)
-{
-	FILE *file = path ? fopen(path, "re") : NULL;
-	char first[HOST_BYTES], next[HOST_BYTES];
-	bool several = false;
-
-	if (!file)
-		return false;
-	if (fscanf(file, "%255s", first) == 1)
-		while (!several && fscanf(file, "%255s", next) == 1)
-			several = strcmp(first, next) != 0;
-	fclose(file);
-	return several;
-}
-
-/* LSF writes "HOST COUNT HOST COUNT ...". */
-static bool list_has_several_hosts(const char *list)
-{
-	char first[HOST_BYTES], next[HOST_BYTES];
-
-	return list && sscanf(list, "%255s %*s %255s", first, next) == 2 && strcmp(first, next) != 0;
-}
-
-static bool has_remote_ranks(const char *all, const char *local)
-{
-	return batch_number(local) > 0 && batch_number(all) > batch_number(local);
-}
-
-static bool job_has_several_nodes(void)
-{
-	return batch_number("SLURM_JOB_NUM_NODES") > 1 || batch_number("FLUX_JOB_NNODES") > 1 ||
-	       has_remote_ranks("OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE") ||
-	       has_remote_ranks("PMI_SIZE", "MPI_LOCALNRANKS") || list_has_several_hosts(getenv("LSB_MCPU_HOSTS")) ||
-	       file_has_several_hosts(secure_getenv("PBS_NODEFILE"));
-}
-
 /* ---- warnings ---- */
 
 /* One line for each process, in one write, because the ranks of a job share standard error. */
@@ -138,7 +97,7 @@ void job_warn_of_one_host(const struct open_how *how, const paxshm_session *s)
 
 	/* A job's own agent is alone only if the user asked for one node; other nodes then find none, and say so. */
 	if (how->flags & PAXSHM_LOOK || job_cluster_parse(s->cluster, id) || !cluster_has_one_host(s->tables) ||
-	    !job_has_several_nodes())
+	    !batch_job_has_several_nodes())
 		return;
 	warn_once(
 		"this job has several nodes, but the cluster \"%s\" has only the host %s, so its locks do not exclude "

@@ -74,6 +74,7 @@ Test(job_check, one_host_in_a_job_of_several_nodes_is_warned_of_once)
 Test(job_check, no_warning_where_nothing_is_wrong)
 {
 	expect_warning(false, 1, 0);
+	setenv("SLURM_JOB_ID", "7", 1);
 	setenv("SLURM_JOB_NUM_NODES", "1", 1);
 	setenv("LSB_MCPU_HOSTS", "a 4", 1);
 	setenv("OMPI_COMM_WORLD_SIZE", "4", 1);

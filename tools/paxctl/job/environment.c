@@ -8,33 +8,13 @@
 
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
-#include "lib/base/process_stat.h"
 
 static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE", "PAXSHM_JOB",
 					"PAXSHM_JOIN" };
 
 const char *environment_get(const char *name)
 {
-	return batch_first_set(&name, 1);
-}
-
-/* sbatch passes all variables on, so the script of a job that was submitted by a task has those of that task's step.
- * Only the title of the script's parent tells the difference: "slurmstepd: [12.batch]". */
-static bool in_batch_script(void)
-{
-	const char *task = environment_get("SLURM_TASK_PID");
-	char path[64], title[128] = "";
-	struct process_stat st;
-
-	if (!task || !process_stat((pid_t)strtol(task, NULL, 10), &st))
-		return false;
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)st.parent);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	(void)!read(fd, title, sizeof(title) - 1);
-	close(fd);
-	return strstr(title, ".batch]");
+	return batch_variable(name);
 }
 
 /* `srun -N3 --pty bash` has three tasks, but only one shell. Steps that this shell starts inherit the variable, but
@@ -50,18 +30,7 @@ static bool in_interactive_step(void)
 
 const char *environment_task_variable(void)
 {
-	/* The innermost launcher first: mpirun starts its own daemons by srun. */
-	static const char *const names[] = { "OMPI_COMM_WORLD_SIZE", "FLUX_JOB_SIZE", "PMI_SIZE" };
-
-	if (in_interactive_step())
-		return NULL;
-	for (size_t i = 0; i < ARRAY_LEN(names); i++)
-		if (environment_get(names[i]))
-			return names[i];
-	/* In `srun flux start SCRIPT` the tasks are Flux's brokers, and the script runs once. */
-	if (!environment_get("SLURM_STEP_NUM_TASKS") || environment_get("FLUX_URI") || in_batch_script())
-		return NULL;
-	return "SLURM_STEP_NUM_TASKS";
+	return in_interactive_step() ? NULL : batch_task().variable;
 }
 
 static const char *this_job(void)
