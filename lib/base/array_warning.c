@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/base/array_warning.h"
+
+#include <pthread.h>
+
+#include "lib/base/batch_job.h"
+#include "lib/base/job_names.h"
+#include "lib/base/print.h"
+
+static void print_warning(void)
+{
+	const char *quiet = secure_getenv("PAXSHM_QUIET");
+
+	if (!quiet || !*quiet || strcmp(quiet, "0") == 0)
+		print_error("paxshm: warning: this job is a task of an array, and its locks do not exclude the other "
+			    "tasks: start \"paxctl serve pool\" once, and use \"paxctl job --join pool -- COMMAND\" "
+			    "(PAXSHM_QUIET=1 silences this)\n");
+}
+
+void array_warn_if_private(const char *cluster)
+{
+	static pthread_once_t warned = PTHREAD_ONCE_INIT;
+	char id[JOB_ID_MAX + 1];
+
+	if ((!cluster || job_cluster_parse(cluster, id)) && batch_job_in_array())
+		pthread_once(&warned, print_warning);
+}

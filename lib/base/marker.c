@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/base/marker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "lib/base/path.h"
+
+/* Asks about the nearest folder that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from the
+ * mode bits alone. */
+static int check_folder(const char *path)
+{
+	char folder[PATH_MAX];
+
+	snprintf(folder, sizeof(folder), "%s", path);
+	for (char *slash; (slash = strrchr(folder, '/'));) {
+		*slash = '\0';
+		if (access(*folder ? folder : "/", W_OK | X_OK) == 0)
+			return 0;
+		if (errno != ENOENT)
+			return -errno;
+	}
+	return -ENOENT;
+}
+
+int marker_needed(const char *path)
+{
+	int rc = path_exists_now(path);
+
+	if (rc == 0 && (rc = check_folder(path)) == 0)
+		return 1;
+	return rc < 0 ? rc : 0;
+}
+
+static int create_file(const char *path)
+{
+	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+
+	if (fd < 0)
+		return errno == EEXIST ? 0 : -errno;
+	close(fd);
+	return 0;
+}
+
+static int create_folders(const char *path)
+{
+	char folder[PATH_MAX];
+
+	for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
+		snprintf(folder, sizeof(folder), "%.*s", (int)(slash - path), path);
+		if (access(folder, F_OK) < 0 && mkdir(folder, 0777) < 0 && errno != EEXIST)
+			return -errno;
+	}
+	return 0;
+}
+
+int marker_create(const char *path)
+{
+	/* Another host may have made a folder while the work ran. */
+	int rc = path_exists_now(path);
+
+	if (rc == 0 && (rc = create_folders(path)) == 0)
+		rc = create_file(path);
+	return rc < 0 ? rc : 0;
+}

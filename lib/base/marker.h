@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * marker: the file that says that some work is done. Every form of `once` takes these steps:
+ *
+ *	marker_needed()    without the lock, so that work which is done needs none
+ *	acquire the lock of the file
+ *	marker_needed()    again: the holder before may have done the work
+ *	do the work
+ *	marker_create()    if the work has succeeded, and the lock is still held
+ *	release the lock
+ *
+ * `path` is a result of path_resolve_now(), so that it means the same file after a chdir().
+ *
+ * Used by: paxshm_once_begin() and paxctl once.
+ */
+#ifndef PAXSHM_LIB_BASE_MARKER_H
+#define PAXSHM_LIB_BASE_MARKER_H
+
+/* 0: the marker exists. 1: it does not, and no reason is known why it could not be created. Otherwise an error of
+ * path_exists_now(), or that reason: -EACCES, -EROFS. */
+int marker_needed(const char *path);
+
+/* Creates an empty file, and the folders that it lacks. A file that exists is left as it is. Returns 0, or an error of
+ * open(2) or mkdir(2). */
+int marker_create(const char *path);
+
+#endif
