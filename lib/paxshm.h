@@ -582,6 +582,33 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len) 
 int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uint64_t deadline_ns,
 		 int64_t *ret_before) PAXSHM_MUST_CHECK;
 
+/* ---- files: their locks, and work that is done once ----
+ *
+ * strerror(3) describes the errors of a path: -EACCES, -ENOTDIR, -ELOOP, -ENAMETOOLONG and others. */
+
+#define PAXSHM_FILE_KEY_BYTES 193 /* of a file's key, including the NUL */
+
+/* Makes the key of a file, which is the same for "a.h5", "./a.h5" and a symbolic link to it, whether or not the file
+ * exists. Hard links, and mounts at different paths, have different keys. Returns the length of the key. */
+int paxshm_file_key(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES]) PAXSHM_MUST_CHECK;
+
+typedef struct paxshm_once paxshm_once; /* work in progress: a marker, and its lock */
+
+/* Begins work that is done once. The file `path` is a marker that says that it is done; the work must not write it.
+ * `how` and `grant` are those of paxshm_lock_acquire(), for the exclusive lock of that file, and may be NULL.
+ *   1                do the work, then call paxshm_once_end(). *ret_once holds the lock, which is not recursive
+ *   0                the marker exists, perhaps after a wait for another caller. No lock is held
+ *   -EACCES, -EROFS  the marker could not be created
+ * Other errors are those of the path and of paxshm_lock_acquire(). */
+int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_acquire *how, struct paxshm_grant *grant,
+		      paxshm_once **ret_once) PAXSHM_MUST_CHECK;
+
+/* Creates the marker and its missing folders, unless `done` is 0; then the next caller does the work. Releases the lock
+ * and frees `once`, also after an error. Call it before paxshm_close().
+ *   -ESTALE, -ENETUNREACH  as from paxshm_lock_check(): the marker was not created
+ * Other errors are those of open(2) and mkdir(2). */
+int paxshm_once_end(paxshm_once *once, int done) PAXSHM_MUST_CHECK;
+
 /* ---- status: read from shared memory, without the agent ----
  *
  * These calls show what this host knew at some instant during the call; fresh_as_of_ns says how old that is. They

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file: the keys of files, and work that is done once. */
+#define _GNU_SOURCE
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tests/lib/one_session.h"
+
+static char folder[PATH_MAX]; /* the working directory, without links */
+static paxshm_once *once;
+
+static void start(void)
+{
+	char name[] = "/tmp/paxshm-file-test-in-a-folder-with-a-name-as-long-as-those-of-users-XXXXXX";
+
+	start_session();
+	cr_assert(mkdtemp(name) && realpath(name, folder) && chdir(folder) == 0);
+}
+
+static int remove_one(const char *path, const struct stat *attributes, int kind, struct FTW *where)
+{
+	(void)attributes, (void)kind, (void)where;
+	return remove(path);
+}
+
+static void stop(void)
+{
+	stop_session();
+	nftw(folder, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+TestSuite(file, .init = start, .fini = stop, .timeout = 60);
+
+static const char *in_folder(const char *name)
+{
+	static char path[2 * PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", folder, name);
+	return path;
+}
+
+static void expect_key(const char *path, const char *expected)
+{
+	char key[PAXSHM_FILE_KEY_BYTES];
+
+	cr_assert_eq(paxshm_file_key(path, key), (int)strlen(expected), "%s", path);
+	cr_expect_str_eq(key, expected, "%s has the key %s", path, key);
+}
+
+static void touch(const char *path)
+{
+	cr_assert_eq(close(open(path, O_WRONLY | O_CREAT, 0600)), 0);
+}
+
+static bool exists(const char *path)
+{
+	return access(path, F_OK) == 0;
+}
+
+/* `before`, n times `part`, and `after`. */
+static char *repeated(char *ret, const char *before, unsigned n, const char *part, const char *after)
+{
+	char *end = stpcpy(ret, before);
+
+	while (n--)
+		end = stpcpy(end, part);
+	stpcpy(end, after);
+	return ret;
+}
+
+Test(file, all_paths_of_a_file_have_one_key_before_and_after_it_exists)
+{
+	static const char *const paths[] = { "run/1/a.h5",       "./run//1/./a.h5", "run/2/../1/a.h5", "latest/a.h5",
+					     "latest/../1/a.h5", "relative",        "absolute",        "run/../chain" };
+
+	cr_assert_eq(symlink("run/1/", "latest"), 0);
+	cr_assert_eq(symlink("latest/a.h5", "relative"), 0);
+	cr_assert_eq(symlink(in_folder("run/1/a.h5"), "absolute"), 0);
+	cr_assert_eq(symlink("absolute", "chain"), 0);
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+		expect_key(paths[i], in_folder("run/1/a.h5"));
+	cr_assert(!exists("run"));
+	cr_assert(mkdir("run", 0700) == 0 && mkdir("run/1", 0700) == 0 && mkdir("run/2", 0700) == 0);
+	touch("run/1/a.h5");
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+		expect_key(paths[i], in_folder("run/1/a.h5"));
+}
+
+Test(file, dots_and_slashes_at_the_edges)
+{
+	expect_key(".", folder);
+	expect_key("new/", in_folder("new"));
+	expect_key("...", in_folder("..."));
+	expect_key(".a", in_folder(".a"));
+	expect_key("//../.", "/");
+	cr_assert_eq(chdir("/"), 0);
+	expect_key("no-such-folder", "/no-such-folder");
+	expect_key("..", "/");
+}
+
+/* Never change these keys: programs of other releases use them. */
+Test(file, the_format_of_long_keys_is_fixed)
+{
+	char path[400], key[400];
+
+	expect_key(repeated(path, "/no-such-folder/", 176, "a", ""), path);
+	expect_key(repeated(path, "/no-such-folder/", 177, "a", ""),
+		   repeated(key, "...", 172, "a", "#dee1bc7be4c946a6"));
+	expect_key(repeated(path, "/no-such-folder/b", 176, "a", ""),
+		   repeated(key, "...", 172, "a", "#9f74d631d73a18d3"));
+	expect_key(repeated(path, "/no-such-folder/", 100, "\u00e9", "x"),
+		   repeated(key, "...", 85, "\u00e9", "x#90a8a40b08f72e71"));
+}
+
+Test(file, a_path_that_cannot_be_resolved_has_no_key)
+{
+	char path[2 * PATH_MAX], key[PAXSHM_FILE_KEY_BYTES] = "untouched";
+
+	touch("plain");
+	cr_assert_eq(symlink("loop", "loop"), 0);
+	cr_assert_eq(symlink(repeated(path, "", 1500, "a/", ""), "long"), 0);
+	cr_expect_eq(paxshm_file_key("", key), -EINVAL);
+	cr_expect_eq(paxshm_file_key(NULL, key), -EINVAL);
+	cr_expect_eq(paxshm_file_key("a", NULL), -EINVAL);
+	cr_expect_eq(paxshm_file_key("plain/a", key), -ENOTDIR);
+	cr_expect_eq(paxshm_file_key("loop", key), -ELOOP);
+	cr_expect_eq(paxshm_file_key(repeated(path, "", PATH_MAX / 2, "a/", ""), key), -ENAMETOOLONG);
+	cr_expect_eq(paxshm_file_key(repeated(path, "", PATH_MAX / 2 - 1, "a/", ""), key), -ENAMETOOLONG);
+	cr_expect_eq(paxshm_file_key(repeated(path, "long/", 1500, "a/", ""), key), -ENAMETOOLONG);
+	cr_expect_str_eq(key, "untouched");
+}
+
+Test(file, work_is_done_until_it_has_succeeded)
+{
+	cr_assert_eq(paxshm_once_begin(session, "done/run/1", NULL, NULL, &once), 1);
+	cr_expect_eq(fake_owner(&fake, in_folder("done/run/1")), 1);
+	cr_expect_eq(paxshm_once_end(once, 0), 0);
+	cr_expect(!exists("done"));
+
+	cr_assert_eq(paxshm_once_begin(session, "done/run/1", NULL, NULL, &once), 1);
+	cr_assert_eq(chdir("/"), 0);
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+	cr_expect(exists(in_folder("done/run/1")));
+	cr_expect_eq(fake_owner(&fake, in_folder("done/run/1")), 0);
+
+	fake_hold(&fake, in_folder("done/run/1")); /* work that is done needs no lock */
+	cr_expect_eq(paxshm_once_begin(session, in_folder("done/run/1"), NULL, NULL, &once), 0);
+}
+
+static void *begin(void *ret)
+{
+	*(int *)ret = paxshm_once_begin(session, "marker", NULL, NULL, &once);
+	return NULL;
+}
+
+Test(file, a_waiter_looks_again_when_it_has_the_lock)
+{
+	struct paxshm_acquire how = { .size = sizeof(how), .flags = PAXSHM_NOWAIT };
+	pthread_t thread;
+	int result = -1;
+
+	fake_hold(&fake, in_folder("marker"));
+	cr_expect_eq(paxshm_once_begin(session, "marker", &how, NULL, &once), -EBUSY);
+	cr_assert_eq(pthread_create(&thread, NULL, begin, &result), 0);
+	fake_until_waiting(&fake, in_folder("marker"), 1);
+	touch("marker");
+	fake_free(&fake, in_folder("marker"));
+	pthread_join(thread, NULL);
+	cr_expect_eq(result, 0);
+	cr_expect_null(once);
+	fake_until_owner(&fake, in_folder("marker"), 0);
+}
+
+Test(file, a_lost_lock_leaves_no_marker)
+{
+	cr_assert_eq(paxshm_once_begin(session, "marker", NULL, NULL, &once), 1);
+	fake_down(&fake);
+	cr_expect_eq(paxshm_once_end(once, 1), -ESTALE);
+	cr_expect(!exists("marker"));
+}
+
+Test(file, a_marker_that_cannot_be_created_is_an_error)
+{
+	cr_assert_eq(paxshm_once_begin(session, "done/1", NULL, NULL, &once), 1);
+	touch("done");
+	cr_expect_eq(paxshm_once_end(once, 1), -ENOTDIR);
+	cr_expect_eq(fake_owner(&fake, in_folder("done/1")), 0);
+	cr_expect_eq(paxshm_once_begin(session, "done/1", NULL, NULL, &once), -ENOTDIR);
+
+	cr_assert_eq(mkdir("closed", 0555), 0);
+	(void)!setresuid(65534, (uid_t)-1, (uid_t)-1); /* root may write everywhere */
+	cr_expect_eq(paxshm_once_begin(session, "closed/run/1", NULL, NULL, &once), -EACCES);
+}
+
+Test(file, once_is_exclusive_and_waits)
+{
+	struct paxshm_acquire shared = { .size = sizeof(shared), .mode = PAXSHM_PR };
+	struct paxshm_acquire async = { .size = sizeof(async), .flags = PAXSHM_ASYNC };
+
+	cr_expect_eq(paxshm_once_begin(session, "marker", &shared, NULL, &once), -EINVAL);
+	cr_expect_eq(paxshm_once_begin(session, "marker", &async, NULL, &once), -EINVAL);
+	cr_expect_eq(paxshm_once_begin(session, "marker", NULL, NULL, NULL), -EINVAL);
+	cr_expect_eq(paxshm_once_begin(NULL, "marker", NULL, NULL, &once), -EINVAL);
+	cr_expect_eq(paxshm_once_end(NULL, 1), -EINVAL);
+}
