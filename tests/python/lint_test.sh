@@ -4,7 +4,7 @@
 # flake8 for the Python source and its tests, and mypy --strict for the source and for a typed user of it.
 set -eu
 
-flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E704' \
+flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E301,E704' \
 	lib/python bench/python_lock.py tests/python docs/examples
 MYPYPATH=lib/python mypy --strict --cache-dir "${BUILD:-build}/mypy" \
 	lib/python/paxshm lib/python/wheel_builder.py bench/python_lock.py tests/python/typed_use.py

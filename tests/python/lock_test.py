@@ -39,6 +39,16 @@ class Acquiring(TestCase):
             self.assertEqual(lock.lock_counter, 1)
         self.assert_free()
 
+    def test_it_has_the_names_of_filelock(self):
+        lock = paxshm.Lock(self.key, poll_interval=0.1)
+        with lock.acquire(timeout=PATIENCE, poll_interval=0.1):
+            self.assertEqual(lock.lock_file, self.key)
+        self.holding_peer()
+        with self.assertRaises(paxshm.Timeout) as caught:
+            lock.acquire(0)
+        self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).lock_file, self.key)
+        self.assertEqual(paxshm.Lock(paxshm.Lock(b"\xff").lock_file).key, b"\xff")
+
     def test_it_is_reentrant_also_across_objects(self):
         first, second = paxshm.Lock(self.key), paxshm.Lock(self.key, blocking=False)
         with first:

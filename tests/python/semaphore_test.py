@@ -1,14 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Semaphores and their permits, for threads, tasks and forked children."""
 
+import ctypes
 import asyncio
 import os
 import pickle
-import sys
 import time
 
 import paxshm
 from support import PATIENCE, TestCase, in_thread, wait_until, waiters
+
+
+def malloc_bytes():
+    """Return the field uordblks of mallinfo(3)."""
+    mallinfo = ctypes.CDLL(None).mallinfo
+    mallinfo.restype = type("Info", (ctypes.Structure,), {"_fields_": [("numbers", ctypes.c_int * 10)]})
+    return mallinfo().numbers[7]
 
 
 class SemaphoreCase(TestCase):
@@ -74,10 +81,24 @@ class Permits(SemaphoreCase):
             del permit
         self.assert_free()
 
+    def test_blocks_of_one_thread_that_overlap_release_their_own_permits(self):
+        def hold():
+            with self.semaphore as permit:
+                yield permit
+
+        first, second = hold(), hold()
+        permits = next(first), next(second)
+        first.close()
+        self.assertRaises(RuntimeError, permits[0].check)
+        permits[1].check()
+        second.close()
+
     def test_a_released_permit_leaves_nothing_behind(self):
-        with self.semaphore as permit:
-            references = sys.getrefcount(permit)
-        self.assertEqual(sys.getrefcount(permit), references - 1)
+        before = malloc_bytes()
+        for _ in range(500):
+            with self.semaphore:
+                pass
+        self.assertLess(malloc_bytes() - before, 500 * len(self.key))
 
 
 class Threads(SemaphoreCase):

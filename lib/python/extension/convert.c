@@ -79,13 +79,9 @@ int convert_timeout(PyObject *object, void *ret_seconds)
 	return 1;
 }
 
-bool convert_wait(PyObject *arguments, PyObject *keywords, bool blocking, double *seconds)
+bool convert_wait(PyObject *timeout, PyObject *given, bool blocking, double *seconds)
 {
-	static char *names[] = { "timeout", "blocking", NULL };
-	PyObject *timeout = Py_None, *given = Py_None;
-
-	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|OO:acquire", names, &timeout, &given) ||
-	    (timeout != Py_None && !convert_timeout(timeout, seconds)))
+	if (timeout != Py_None && !convert_timeout(timeout, seconds))
 		return false;
 	int blocks = given == Py_None ? blocking : PyObject_IsTrue(given);
 

@@ -27,9 +27,9 @@ int convert_key(PyObject *object, void *ret_key);           /* struct key */
 int convert_timeout(PyObject *object, void *ret_seconds);   /* double; below 0: no limit */
 int convert_deadline(PyObject *object, void *ret_deadline); /* uint64_t, as the library takes it */
 
-/* Parses the arguments of acquire(timeout=None, blocking=None). `blocking` and *seconds are the object's settings.
- * Sets *seconds to the time that this call may wait. Returns false with an exception. */
-bool convert_wait(PyObject *arguments, PyObject *keywords, bool blocking, double *seconds);
+/* For the arguments of acquire(timeout=None, blocking=None), which are the first two here. `blocking` and *seconds are
+ * the object's settings. Sets *seconds to the time that this call may wait. Returns false with an exception. */
+bool convert_wait(PyObject *timeout, PyObject *given, bool blocking, double *seconds);
 
 uint64_t deadline_after(double seconds);
 

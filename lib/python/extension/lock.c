@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock: the class paxshm.Lock. Acquire and release are in C, so that no KeyboardInterrupt can come between a grant and
- * the `with` block that will release it.
+ * lock: the class paxshm.Lock. Acquire and release are in C, because of Ctrl-C (block.h).
  *
  * The library's uncontended path (local_lock.h) waits for no holder and no answer, so it keeps the GIL. A thread that
  * gave up the GIL would wait 5 ms for it whenever another thread computes.
@@ -11,38 +10,16 @@
 #include <structmember.h>
 
 #include "lib/locks/lock.h"
-#include "lib/python/extension/claim.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/type.h"
 
-/* METH_FASTCALL, which saves the tuple of arguments, and the first Python 3 that has it in the stable ABI. */
-#define FASTCALL 0x80
-#define FASTCALL_MINOR 10
-
-struct lock {
-	PyObject base;
-	struct claim_list claims;
-	PyObject *weak_references;
-	double timeout;
-	uint32_t mode;
-	bool blocking;
-	struct key key; /* len 0: __init__() was not called */
-};
-
-/* What acquire() returns. */
-struct acquired {
-	PyObject base;
-	struct lock *lock;
-};
-
 PyObject *lock_type;
-static PyObject *acquired_type;
+static const struct block_kind lock_block;
 static PyObject *task_lookup; /* Lock → what the running task holds of it, or None. NULL: no task has used a Lock */
 
 /* ---- acquire ---- */
 
-/* Returns a reference to the session of the holder's handle, or NULL with an exception. */
-static struct session *holder_bind(struct holder *holder, const struct key *key, uint64_t deadline_ns)
+struct session *lock_bind(struct holder *holder, const struct key *key, uint64_t deadline_ns)
 {
 	if (!holder->depth && !session_open(deadline_ns))
 		return NULL;
@@ -109,7 +86,7 @@ static int acquire_once(struct lock *lock, const struct paxshm_acquire *how, uin
 {
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	struct claim *claim = claim_get(&lock->claims, &lock->key);
-	struct session *session = claim ? holder_bind(claim->holder, &lock->key, deadline_ns) : NULL;
+	struct session *session = claim ? lock_bind(claim->holder, &lock->key, deadline_ns) : NULL;
 	int rc;
 
 	if (!session)
@@ -137,27 +114,35 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, double 
 	return rc == 0;
 }
 
-/* Returns false with an exception. */
-static inline bool acquire(struct lock *lock, double timeout, bool blocking)
+/* Returns the count of the calling thread's claim, or 0 with an exception. */
+static inline size_t acquire(struct lock *lock, double timeout)
 {
 	struct claim *claim = claim_find(&lock->claims);
 
 	if (RARELY(!claim) && !(claim = claim_get(&lock->claims, &lock->key)))
-		return false;
+		return 0;
 	const struct holder *holder = claim->holder;
 
 	if (holder->generation != session_generation || handle_check(holder->handle) ||
 	    lock_acquire_at_once(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
-		return acquire_waiting(lock, blocking ? timeout : 0);
+		return acquire_waiting(lock, timeout) ? claim->count : 0;
 	claim_acquired(claim);
-	return true;
+	return claim->count;
+}
+
+bool lock_hold(PyObject *self, double timeout)
+{
+	return acquire((struct lock *)self, timeout);
 }
 
 static PyObject *lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	struct lock *lock = (struct lock *)self;
+	struct block *block = block_begin(self);
+	size_t count = acquire(lock, lock->blocking ? lock->timeout : 0);
 
-	if (!acquire(lock, lock->timeout, lock->blocking))
+	block_end(block, count);
+	if (!count)
 		return NULL;
 	Py_INCREF(self);
 	return self;
@@ -165,118 +150,23 @@ static PyObject *lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 
 static PyObject *lock_acquire(PyObject *self, PyObject *arguments, PyObject *keywords)
 {
+	static char *names[] = { "timeout", "blocking", "poll_interval", NULL };
+	PyObject *timeout = Py_None, *blocking = Py_None, *poll_interval;
 	struct lock *lock = (struct lock *)self;
 	double seconds = lock->timeout;
 
-	if (!convert_wait(arguments, keywords, lock->blocking, &seconds))
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|OO$O:acquire", names, &timeout, &blocking,
+					 &poll_interval) ||
+	    !convert_wait(timeout, blocking, lock->blocking, &seconds))
 		return NULL;
-	PyObject *acquired = PyType_GenericAlloc((PyTypeObject *)acquired_type, 0);
+	PyObject *acquired = acquired_new(self, &lock_block);
+	size_t count = acquired ? acquire(lock, seconds) : 0;
 
-	if (!acquired)
-		return NULL;
-	Py_INCREF(self);
-	((struct acquired *)acquired)->lock = lock;
-	if (!acquire(lock, seconds, true))
+	if (count)
+		acquired_granted(acquired, count);
+	else
 		Py_CLEAR(acquired);
 	return acquired;
-}
-
-/* ---- several at once ---- */
-
-struct many {
-	PyObject *locks; /* a tuple of Lock objects */
-	size_t n;
-	struct claim **claims;
-	paxshm_lock_handle **handles;
-	struct paxshm_grant *grants;
-};
-
-static struct lock *many_lock(const struct many *m, size_t i)
-{
-	return (struct lock *)PyTuple_GetItem(m->locks, (Py_ssize_t)i);
-}
-
-/* Finds the calling thread's handles. Returns how many it found, each with a reference to its session; fewer than all
- * with an exception. */
-static size_t many_bind(struct many *m, uint64_t deadline_ns)
-{
-	for (size_t i = 0; i < m->n; i++) {
-		struct lock *lock = many_lock(m, i);
-
-		m->claims[i] = claim_get(&lock->claims, &lock->key);
-		if (!m->claims[i] || !holder_bind(m->claims[i]->holder, &lock->key, deadline_ns))
-			return i;
-		m->handles[i] = m->claims[i]->holder->handle;
-		m->grants[i] = (struct paxshm_grant)PAXSHM_INIT(m->grants[i]);
-	}
-	return m->n;
-}
-
-static void many_raise(const struct many *m, int rc)
-{
-	size_t i = m->n - 1;
-
-	while (i && !m->grants[i].flags)
-		i--;
-	struct session *session = m->claims[i]->holder->session;
-
-	lock_raise_refused(session->s, rc, &many_lock(m, i)->key, &m->grants[i]);
-	if (rc == -ENOTCONN)
-		session_drop_if_ended(session);
-}
-
-/* As acquire_once(). */
-static int many_acquire_once(struct many *m, const struct paxshm_acquire *how, uint64_t deadline_ns)
-{
-	size_t bound = many_bind(m, deadline_ns);
-	int rc = -ENOTCONN;
-
-	if (bound == m->n) {
-		WITHOUT_GIL(rc, paxshm_lock_many(m->handles, m->n, how, m->grants));
-		if (rc && rc != -EINTR)
-			many_raise(m, rc);
-	}
-	for (size_t i = 0; i < bound; i++) {
-		if (rc == 0)
-			claim_acquired(m->claims[i]);
-		session_unref(m->claims[i]->holder->session);
-	}
-	return rc;
-}
-
-static void many_acquire(struct many *m, double timeout)
-{
-	uint64_t deadline_ns = deadline_after(timeout);
-	struct paxshm_acquire how = lock_options(many_lock(m, 0)->mode, timeout, deadline_ns);
-
-	while (many_acquire_once(m, &how, deadline_ns) == -EINTR && PyErr_CheckSignals() == 0)
-		;
-}
-
-static PyObject *acquire_many(PyObject *Py_UNUSED(module), PyObject *arguments)
-{
-	struct many m;
-	double timeout;
-
-	if (!PyArg_ParseTuple(arguments, "O!O&", &PyTuple_Type, &m.locks, convert_timeout, &timeout))
-		return NULL;
-	m.n = (size_t)PyTuple_Size(m.locks);
-	if (!m.n)
-		return convert_none();
-	for (size_t i = 0; i < m.n; i++)
-		if (!PyType_IsSubtype(Py_TYPE((PyObject *)many_lock(&m, i)), (PyTypeObject *)lock_type))
-			return PyErr_Format(PyExc_TypeError, "item %zu is no Lock", i);
-	m.claims = calloc(m.n, sizeof(struct claim *));
-	m.handles = calloc(m.n, sizeof(paxshm_lock_handle *));
-	m.grants = calloc(m.n, sizeof(*m.grants));
-	if (m.claims && m.handles && m.grants)
-		many_acquire(&m, timeout);
-	else
-		PyErr_NoMemory();
-	free(m.claims);
-	free(m.handles);
-	free(m.grants);
-	return PyErr_Occurred() ? NULL : convert_none();
 }
 
 /* ---- release ---- */
@@ -312,7 +202,7 @@ static struct claim *held_claim(PyObject *self)
 	return claim && claim->count ? claim : NULL;
 }
 
-static PyObject *lock_exit(PyObject *self, PyObject *Py_UNUSED(arguments))
+PyObject *lock_leave(PyObject *self)
 {
 	struct lock *lock = (struct lock *)self;
 	struct claim *claim = held_claim(self);
@@ -324,10 +214,25 @@ static PyObject *lock_exit(PyObject *self, PyObject *Py_UNUSED(arguments))
 	return rc ? lock_raise_lost(rc, &lock->key) : convert_none();
 }
 
-static PyObject *lock_exit_fast(PyObject *self, PyObject *const *Py_UNUSED(arguments), Py_ssize_t Py_UNUSED(count))
+size_t lock_count(PyObject *self)
 {
-	return lock_exit(self, NULL);
+	const struct claim *claim = held_claim(self);
+
+	return claim ? claim->count : 0;
 }
+
+static PyObject *block_leave(PyObject *self, uint64_t Py_UNUSED(count))
+{
+	return lock_leave(self);
+}
+
+static bool block_holds(PyObject *self, uint64_t count)
+{
+	return lock_count(self) >= count;
+}
+
+/* A block's mark is the count of its claim after the acquire. */
+static const struct block_kind lock_block = { .leave = block_leave, .holds = block_holds };
 
 static PyObject *lock_release(PyObject *self, PyObject *arguments, PyObject *keywords)
 {
@@ -337,7 +242,7 @@ static PyObject *lock_release(PyObject *self, PyObject *arguments, PyObject *key
 	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|p:release", names, &force))
 		return NULL;
 	if (!force)
-		return lock_exit(self, NULL);
+		return lock_leave(self);
 	for (struct claim *claim; (claim = held_claim(self));) {
 		int rc = claim_release(claim);
 
@@ -440,7 +345,6 @@ static PyObject *get_owner_died(PyObject *self, void *Py_UNUSED(closure))
 }
 
 PyMethodDef lock_functions[] = {
-	{ "acquire_many", acquire_many, METH_VARARGS, "Acquire a tuple of Lock objects of one mode, all or none." },
 	{ "set_task_lookup", set_task_lookup, METH_O, "Set the function that finds what the running task holds." },
 	{ 0 },
 };
@@ -452,6 +356,13 @@ static PyObject *get_key(PyObject *self, void *Py_UNUSED(closure))
 	const struct key *key = &((struct lock *)self)->key;
 
 	return PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len);
+}
+
+static PyObject *get_lock_file(PyObject *self, void *Py_UNUSED(closure))
+{
+	const struct key *key = &((struct lock *)self)->key;
+
+	return PyUnicode_DecodeUTF8(key->bytes, (Py_ssize_t)key->len, "surrogateescape");
 }
 
 static PyObject *get_shared(PyObject *self, void *Py_UNUSED(closure))
@@ -496,17 +407,18 @@ static int set_blocking(PyObject *self, PyObject *value, void *Py_UNUSED(closure
 
 static int lock_init(PyObject *self, PyObject *arguments, PyObject *keywords)
 {
-	static char *names[] = { "key", "timeout", "shared", "blocking", NULL };
+	static char *names[] = { "key", "timeout", "shared", "blocking", "poll_interval", NULL };
 	struct lock *lock = (struct lock *)self;
 	int shared = 0, blocking = 1;
+	PyObject *poll_interval;
 
 	if (!LIST_EMPTY(&lock->claims)) {
 		PyErr_SetString(PyExc_RuntimeError, "a Lock that was used cannot be initialized again");
 		return -1;
 	}
 	lock->timeout = -1;
-	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "O&|O&$pp:Lock", names, convert_key, &lock->key,
-					 convert_timeout, &lock->timeout, &shared, &blocking))
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "O&|O&$ppO:Lock", names, convert_key, &lock->key,
+					 convert_timeout, &lock->timeout, &shared, &blocking, &poll_interval))
 		return -1;
 	lock->mode = shared ? PAXSHM_PR : PAXSHM_EX;
 	lock->blocking = blocking;
@@ -524,10 +436,10 @@ static void lock_dealloc(PyObject *self)
 }
 
 static PyMethodDef lock_methods[] = {
-	{ "__exit__", lock_exit, METH_VARARGS, NULL }, /* first: see lock_add_types() */
 	{ "__enter__", lock_enter, METH_NOARGS, NULL },
+	{ "__aenter__", task_block_enter, METH_NOARGS, NULL },
 	{ "acquire", (PyCFunction)(void (*)(void))lock_acquire, METH_VARARGS | METH_KEYWORDS,
-	  "acquire($self, /, timeout=None, blocking=None)\n--\n\n"
+	  "acquire($self, /, timeout=None, blocking=None, *, poll_interval=None)\n--\n\n"
 	  "Acquire the lock, or raise Timeout. None selects the setting of this object.\n"
 	  "The result is true, and releases the lock if it is used in a with statement." },
 	{ "release", (PyCFunction)(void (*)(void))lock_release, METH_VARARGS | METH_KEYWORDS,
@@ -544,6 +456,7 @@ static PyGetSetDef lock_attributes[] = {
 	{ "token", get_token, NULL, "The fencing token of this thread's acquisition.", NULL },
 	{ "owner_died", get_owner_died, NULL, "Whether the last exclusive holder died with the lock.", NULL },
 	{ "key", get_key, NULL, "The key, as bytes.", NULL },
+	{ "lock_file", get_lock_file, NULL, "The key, as a str.", NULL },
 	{ "shared", get_shared, NULL, "Whether several holders are allowed.", NULL },
 	{ "timeout", get_timeout, set_timeout, "Seconds that an acquire waits. Below 0: no limit.", NULL },
 	{ "blocking", get_blocking, set_blocking, "Whether an acquire waits for another holder.", NULL },
@@ -556,44 +469,13 @@ static PyMemberDef lock_members[] = {
 	{ 0 },
 };
 
-static const char lock_doc[] = "Lock(key, timeout=-1, *, shared=False, blocking=True)\n--\n\n"
+static const char lock_doc[] = "Lock(key, timeout=-1, *, shared=False, blocking=True, poll_interval=None)\n--\n\n"
 			       "A lock that all processes of the cluster know by its key: a str, bytes or a path.\n\n"
 			       "Threads exclude each other, and so do tasks in `async with`.\n"
 			       "A thread or task that holds the lock may acquire it again.\n"
 			       "An acquire raises Timeout after timeout seconds, or at once if blocking is false.\n"
-			       "With shared, the lock admits other shared holders.";
-
-static PyObject *acquired_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
-{
-	PyObject *lock = (PyObject *)((struct acquired *)self)->lock;
-
-	Py_INCREF(lock);
-	return lock;
-}
-
-static PyObject *acquired_exit(PyObject *self, PyObject *arguments)
-{
-	return lock_exit((PyObject *)((struct acquired *)self)->lock, arguments);
-}
-
-static PyObject *acquired_new(PyTypeObject *Py_UNUSED(type), PyObject *Py_UNUSED(arguments),
-			      PyObject *Py_UNUSED(keywords))
-{
-	PyErr_SetString(PyExc_TypeError, "only Lock.acquire() makes these objects");
-	return NULL;
-}
-
-static void acquired_dealloc(PyObject *self)
-{
-	Py_XDECREF((PyObject *)((struct acquired *)self)->lock);
-	type_free_object(self);
-}
-
-static PyMethodDef acquired_methods[] = {
-	{ "__enter__", acquired_enter, METH_NOARGS, NULL },
-	{ "__exit__", acquired_exit, METH_VARARGS, NULL },
-	{ 0 },
-};
+			       "With shared, the lock admits other shared holders.\n"
+			       "poll_interval is that of the package filelock, and has no effect: no acquire polls.";
 
 int lock_add_types(PyObject *module)
 {
@@ -603,21 +485,9 @@ int lock_add_types(PyObject *module)
 		{ Py_tp_members, lock_members },  { Py_tp_getset, lock_attributes },
 		{ Py_tp_doc, (void *)lock_doc },  { 0 },
 	};
-	PyType_Slot acquired_slots[] = {
-		{ Py_tp_new, acquired_new },
-		{ Py_tp_dealloc, acquired_dealloc },
-		{ Py_tp_methods, acquired_methods },
-		{ 0 },
-	};
 
-	if (type_python_minor() >= FASTCALL_MINOR)
-		lock_methods[0] =
-			(PyMethodDef){ "__exit__", (PyCFunction)(void (*)(void))lock_exit_fast, FASTCALL, NULL };
 	lock_type = type_add(module, "paxshm.Lock", sizeof(struct lock), Py_TPFLAGS_BASETYPE, lock_slots);
-	if (!lock_type)
+	if (!lock_type || block_add_exit(lock_type, &lock_block) < 0)
 		return -1;
-	Py_INCREF(lock_type);
-	acquired_type = type_add(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots);
-	Py_XINCREF(acquired_type);
-	return acquired_type ? 0 : -1;
+	return block_add_exit(lock_type, &task_block);
 }

@@ -1,9 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock: what the class paxshm.Lock shares with tasks, semaphores and values. */
+/* lock: what the class paxshm.Lock shares with MultiLock, tasks, semaphores and values. */
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_LOCK_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_LOCK_H
 
-#include "lib/python/extension/convert.h"
+#include "lib/python/extension/block.h"
+#include "lib/python/extension/claim.h"
+
+struct lock {
+	PyObject base;
+	struct claim_list claims;
+	PyObject *weak_references;
+	double timeout;
+	uint32_t mode;
+	bool blocking;
+	struct key key; /* len 0: __init__() was not called */
+};
 
 /* Each raises the exception for `rc` of an acquire, a release or a check, and returns NULL. */
 PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, const struct paxshm_grant *grant);
@@ -14,6 +25,16 @@ PyObject *lock_raise_unchecked(int rc, const struct key *key);
 struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns);
 
 extern PyObject *lock_type;
+
+/* For the calling thread and the Lock `self`: one acquire, which returns false with an exception; one release, which
+ * returns None or NULL with an exception; the number of releases that it owes. No Python code runs after the grant, or
+ * before the release. */
+bool lock_hold(PyObject *self, double timeout);
+PyObject *lock_leave(PyObject *self);
+size_t lock_count(PyObject *self);
+
+/* Gives the holder a handle. Returns a reference to its session, or NULL with an exception. */
+struct session *lock_bind(struct holder *holder, const struct key *key, uint64_t deadline_ns);
 
 /* Returns the handle by which the calling thread holds the Lock `self`, or NULL without an exception. */
 paxshm_lock_handle *lock_thread_handle(PyObject *self, struct key *ret_key);

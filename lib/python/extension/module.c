@@ -25,7 +25,9 @@ static int fill(PyObject *module)
 		PyErr_NoMemory();
 		return -1;
 	}
-	if (convert_init() < 0 || lock_add_types(module) < 0 || semaphore_add_types(module) < 0)
+	if (convert_init() < 0 || block_add_types(module) < 0 || multi_lock_add_type(module) < 0)
+		return -1;
+	if (lock_add_types(module) < 0 || semaphore_add_types(module) < 0)
 		return -1;
 	return PyModule_AddStringConstant(module, "version", paxshm_version());
 }

@@ -5,8 +5,10 @@
 
 #include "lib/python/extension/convert.h"
 
-/* Add the types of lock.c and semaphore.c. They return 0, or -1 with an exception. */
+/* Add the types of each file. They return 0, or -1 with an exception. */
+int block_add_types(PyObject *module); /* first */
 int lock_add_types(PyObject *module);
+int multi_lock_add_type(PyObject *module);
 int semaphore_add_types(PyObject *module);
 
 extern PyMethodDef lock_functions[], task_functions[], held_functions[], counter_functions[], name_functions[],

@@ -16,16 +16,23 @@
 #include "lib/python/extension/type.h"
 
 struct permit {
-	PyObject base;
+	size_t refs;                /* of its Semaphore's list, of its Permit object, and of calls */
 	paxshm_lock_handle *handle; /* NULL: released */
 	struct session *session;    /* a reference, while it has the handle of a thread */
 	PyObject *task_handle;      /* the capsule, while it has the handle of a task */
 	unsigned long long token;
 	unsigned long taker; /* identifies the thread or task that acquired it */
-	bool of_block;       /* it stays in the list until its `with` block ends, even if it is released earlier */
+	uint64_t mark; /* of its block, until whose end it is listed even if it is released earlier; 0: it has none */
 	bool listed;
 	LIST_ENTRY(permit) link;
 	struct key key;
+};
+
+/* It is apart from its permit, so that it ends as soon as the program drops it (block.h). */
+struct permit_object {
+	PyObject base;
+	struct permit *permit;
+	struct call_site site;
 };
 
 LIST_HEAD(permit_list, permit);
@@ -41,19 +48,11 @@ struct semaphore {
 
 static PyObject *permit_type;
 
-/* ---- Permit ---- */
+/* ---- permits ---- */
 
 static bool permit_is_ours(const struct permit *permit)
 {
 	return handle_check(permit->handle) == 0;
-}
-
-/* Gives up the list's reference. */
-static void permit_unlist(struct permit *permit)
-{
-	LIST_REMOVE(permit, link);
-	permit->listed = false;
-	Py_DECREF((PyObject *)permit);
 }
 
 /* Returns what paxshm_lock_release() returns. In a forked child it has no effect, and returns 0. */
@@ -72,68 +71,6 @@ static int permit_give_back(struct permit *permit)
 	}
 	Py_CLEAR(permit->task_handle);
 	return rc == -EPERM ? 0 : rc;
-}
-
-/* Releases the permit unless that was done. */
-static PyObject *permit_end(struct permit *permit, bool ends_block)
-{
-	Py_INCREF((PyObject *)permit);
-	if (permit->listed && (ends_block || !permit->of_block))
-		permit_unlist(permit);
-	int rc = permit->handle ? permit_give_back(permit) : 0;
-	PyObject *result = rc ? lock_raise_lost(rc, &permit->key) : convert_none();
-
-	Py_DECREF((PyObject *)permit);
-	return result;
-}
-
-static PyObject *raise_released(void)
-{
-	PyErr_SetString(PyExc_RuntimeError, "this Permit was released, or belongs to the parent process");
-	return NULL;
-}
-
-static PyObject *permit_release(PyObject *self, PyObject *Py_UNUSED(arguments))
-{
-	struct permit *permit = (struct permit *)self;
-
-	return permit->handle ? permit_end(permit, false) : raise_released();
-}
-
-static PyObject *permit_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
-{
-	if (!permit_is_ours((struct permit *)self))
-		return raise_released();
-	Py_INCREF(self);
-	return self;
-}
-
-static PyObject *permit_exit(PyObject *self, PyObject *Py_UNUSED(arguments))
-{
-	return permit_end((struct permit *)self, false);
-}
-
-static PyObject *permit_check(PyObject *self, PyObject *Py_UNUSED(arguments))
-{
-	const struct permit *permit = (struct permit *)self;
-
-	if (!permit_is_ours(permit))
-		return raise_released();
-	int rc = paxshm_lock_check(permit->handle);
-
-	return rc ? lock_raise_unchecked(rc, &permit->key) : convert_none();
-}
-
-static PyObject *get_number(PyObject *self, void *Py_UNUSED(closure))
-{
-	return PyLong_FromUnsignedLong(PAXSHM_PERMIT(((struct permit *)self)->token));
-}
-
-static PyObject *permit_new(PyTypeObject *Py_UNUSED(type), PyObject *Py_UNUSED(arguments),
-			    PyObject *Py_UNUSED(keywords))
-{
-	PyErr_SetString(PyExc_TypeError, "only a Semaphore makes these objects");
-	return NULL;
 }
 
 /* As the end of a claim: the program may believe that it still has the permit. */
@@ -156,36 +93,132 @@ static void permit_abandon(struct permit *permit)
 }
 
 /* While the interpreter shuts down, permits stay held, as locks do: claim_end_all(). */
+static void permit_unref(struct permit *permit)
+{
+	if (--permit->refs)
+		return;
+	if (permit->handle && Py_IsInitialized())
+		permit_abandon(permit);
+	free(permit);
+}
+
+/* Gives up the list's reference. */
+static void permit_unlist(struct permit *permit)
+{
+	LIST_REMOVE(permit, link);
+	permit->listed = false;
+	permit_unref(permit);
+}
+
+/* Releases the permit unless that was done. */
+static PyObject *permit_end(struct permit *permit, bool ends_block)
+{
+	permit->refs++;
+	if (permit->listed && (ends_block || !permit->mark))
+		permit_unlist(permit);
+	int rc = permit->handle ? permit_give_back(permit) : 0;
+	PyObject *result = rc ? lock_raise_lost(rc, &permit->key) : convert_none();
+
+	permit_unref(permit);
+	return result;
+}
+
+/* ---- Permit ---- */
+
+static struct permit *permit_of(PyObject *self)
+{
+	return ((struct permit_object *)self)->permit;
+}
+
+static PyObject *raise_released(void)
+{
+	PyErr_SetString(PyExc_RuntimeError, "this Permit was released, or belongs to the parent process");
+	return NULL;
+}
+
+static PyObject *permit_release(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	struct permit *permit = permit_of(self);
+
+	return permit->handle ? permit_end(permit, false) : raise_released();
+}
+
+static PyObject *permit_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	bool ours = permit_is_ours(permit_of(self));
+
+	block_end(block_begin(self), ours);
+	if (!ours)
+		return raise_released();
+	Py_INCREF(self);
+	return self;
+}
+
+static PyObject *permit_leave(PyObject *self, uint64_t Py_UNUSED(mark))
+{
+	return permit_end(permit_of(self), false);
+}
+
+static bool permit_holds(PyObject *self, uint64_t Py_UNUSED(mark))
+{
+	return permit_of(self)->handle;
+}
+
+static const struct block_kind permit_block = { .leave = permit_leave, .holds = permit_holds };
+
+static PyObject *permit_check(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	const struct permit *permit = permit_of(self);
+
+	if (!permit_is_ours(permit))
+		return raise_released();
+	int rc = paxshm_lock_check(permit->handle);
+
+	return rc ? lock_raise_unchecked(rc, &permit->key) : convert_none();
+}
+
+static PyObject *get_token(PyObject *self, void *Py_UNUSED(closure))
+{
+	return PyLong_FromUnsignedLongLong(permit_of(self)->token);
+}
+
+static PyObject *get_number(PyObject *self, void *Py_UNUSED(closure))
+{
+	return PyLong_FromUnsignedLong(PAXSHM_PERMIT(permit_of(self)->token));
+}
+
 static void permit_dealloc(PyObject *self)
 {
-	if (((struct permit *)self)->handle && Py_IsInitialized())
-		permit_abandon((struct permit *)self);
+	if (call_site_interrupted(&((struct permit_object *)self)->site))
+		block_abandon(&permit_block, self, 1);
+	permit_unref(permit_of(self));
 	type_free_object(self);
 }
 
 /* ---- Semaphore ---- */
 
-/* Returns a permit without a handle, or NULL with an exception. */
-static struct permit *permit_make(const struct semaphore *semaphore, unsigned long taker, bool of_block)
+/* Returns a Permit without a handle, or NULL with an exception. `mark` 0: it belongs to no block. */
+static PyObject *permit_make(const struct semaphore *semaphore, unsigned long taker, uint64_t mark)
 {
-	struct permit *permit = (struct permit *)PyType_GenericAlloc((PyTypeObject *)permit_type, 0);
+	struct permit *permit = malloc(sizeof(*permit));
+	PyObject *object = permit ? PyType_GenericAlloc((PyTypeObject *)permit_type, 0) : PyErr_NoMemory();
 
-	if (permit) {
-		permit->key = semaphore->key;
-		permit->taker = taker;
-		permit->of_block = of_block;
+	if (!object) {
+		free(permit);
+		return NULL;
 	}
-	return permit;
+	*permit = (struct permit){ .refs = 1, .taker = taker, .mark = mark, .key = semaphore->key };
+	((struct permit_object *)object)->permit = permit;
+	return object;
 }
 
-static PyObject *permit_granted(struct semaphore *semaphore, struct permit *permit, paxshm_lock_handle *handle)
+static void permit_granted(struct semaphore *semaphore, struct permit *permit, paxshm_lock_handle *handle)
 {
 	permit->handle = handle;
 	permit->token = handle->token;
 	permit->listed = true;
+	permit->refs++;
 	LIST_INSERT_HEAD(&semaphore->permits, permit, link);
-	Py_INCREF((PyObject *)permit);
-	return (PyObject *)permit;
 }
 
 /* Returns a handle that has a permit, or NULL with an exception. */
@@ -207,36 +240,47 @@ static paxshm_lock_handle *acquire_handle(struct session *session, const struct 
 	return NULL;
 }
 
-static PyObject *acquire(struct semaphore *semaphore, double timeout, bool of_block)
+/* Takes over the reference to `object`. Returns it with a permit, or NULL with an exception. */
+static PyObject *acquire(struct semaphore *semaphore, PyObject *object, double timeout)
 {
 	uint64_t deadline_ns = deadline_after(timeout);
 	struct paxshm_acquire how = lock_options(PAXSHM_PR, timeout, deadline_ns);
-	struct permit *permit = permit_make(semaphore, (unsigned long)pthread_self(), of_block);
+	struct permit *permit = permit_of(object);
 
-	if (!permit)
-		return NULL;
 	permit->session = session_ref(deadline_ns);
 	if (permit->session) {
 		paxshm_lock_handle *handle = acquire_handle(permit->session, &permit->key, semaphore->limit, &how);
 
-		if (handle)
-			return permit_granted(semaphore, permit, handle);
+		if (handle) {
+			permit_granted(semaphore, permit, handle);
+			return object;
+		}
 		session_unref(permit->session);
 	}
-	Py_DECREF((PyObject *)permit);
+	Py_DECREF(object);
 	return NULL;
 }
 
-/* Prefers the taker's latest permit, and then one of this process to one of its parent. */
-static PyObject *release(struct semaphore *semaphore, unsigned long taker, bool of_block)
+static struct permit *find_marked(PyObject *self, uint64_t mark)
 {
-	struct permit *best = NULL;
+	struct permit *permit = mark ? LIST_FIRST(&((struct semaphore *)self)->permits) : NULL;
+
+	while (permit && permit->mark != mark)
+		permit = LIST_NEXT(permit, link);
+	return permit;
+}
+
+/* Prefers the taker's latest permit, and then one of this process to one of its parent. */
+static PyObject *release(PyObject *self, unsigned long taker, bool of_block)
+{
+	struct permit *best = NULL, *permit;
 	int best_rank = -1;
 
-	for (struct permit *permit = LIST_FIRST(&semaphore->permits); permit; permit = LIST_NEXT(permit, link)) {
+	LIST_FOREACH(permit, &((struct semaphore *)self)->permits, link)
+	{
 		int rank = 2 * (permit->taker == taker) + (handle_check(permit->handle) != -EPERM);
 
-		if (permit->of_block == of_block && rank > best_rank) {
+		if ((permit->mark != 0) == of_block && rank > best_rank) {
 			best = permit;
 			best_rank = rank;
 		}
@@ -250,51 +294,83 @@ static PyObject *release(struct semaphore *semaphore, unsigned long taker, bool 
 static PyObject *semaphore_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	struct semaphore *semaphore = (struct semaphore *)self;
+	struct block *block = block_begin(self);
+	uint64_t mark = block_new_mark();
+	PyObject *object = permit_make(semaphore, (unsigned long)pthread_self(), mark);
 
-	return acquire(semaphore, semaphore->blocking ? semaphore->timeout : 0, true);
+	if (object)
+		object = acquire(semaphore, object, semaphore->blocking ? semaphore->timeout : 0);
+	block_end(block, object ? mark : 0);
+	return object;
 }
 
-static PyObject *semaphore_exit(PyObject *self, PyObject *Py_UNUSED(arguments))
+/* The blocks of a thread's greenlets, tasks and generators end in any order, so each releases its own permit. */
+static PyObject *leave(PyObject *self, unsigned long taker, uint64_t mark)
 {
-	return release((struct semaphore *)self, (unsigned long)pthread_self(), true);
+	struct permit *permit = find_marked(self, mark);
+
+	return permit ? permit_end(permit, true) : release(self, taker, true);
+}
+
+static PyObject *semaphore_leave(PyObject *self, uint64_t mark)
+{
+	return leave(self, (unsigned long)pthread_self(), mark);
+}
+
+static bool semaphore_holds(PyObject *self, uint64_t mark)
+{
+	return find_marked(self, mark);
 }
 
 static PyObject *semaphore_acquire(PyObject *self, PyObject *arguments, PyObject *keywords)
 {
+	static char *names[] = { "timeout", "blocking", NULL };
 	struct semaphore *semaphore = (struct semaphore *)self;
-	double timeout = semaphore->timeout;
+	PyObject *timeout = Py_None, *blocking = Py_None, *object;
+	double seconds = semaphore->timeout;
 
-	return convert_wait(arguments, keywords, semaphore->blocking, &timeout) ? acquire(semaphore, timeout, false)
-										: NULL;
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|OO:acquire", names, &timeout, &blocking) ||
+	    !convert_wait(timeout, blocking, semaphore->blocking, &seconds) ||
+	    !(object = permit_make(semaphore, (unsigned long)pthread_self(), 0)))
+		return NULL;
+	call_site_note(&((struct permit_object *)object)->site);
+	return acquire(semaphore, object, seconds);
 }
 
 static PyObject *semaphore_release(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
-	return release((struct semaphore *)self, (unsigned long)pthread_self(), false);
+	return release(self, (unsigned long)pthread_self(), false);
 }
 
 static PyObject *semaphore_task_granted(PyObject *self, PyObject *arguments)
 {
 	paxshm_lock_handle *handle;
+	PyObject *capsule, *object;
+	unsigned long long mark;
 	unsigned long task;
-	PyObject *capsule;
 
-	if (!PyArg_ParseTuple(arguments, "Ok", &capsule, &task) || !task_convert_handle(capsule, &handle))
-		return NULL;
-	struct permit *permit = permit_make((struct semaphore *)self, task, true);
-
-	if (!permit)
+	if (!PyArg_ParseTuple(arguments, "OkK", &capsule, &task, &mark) || !task_convert_handle(capsule, &handle) ||
+	    !(object = permit_make((struct semaphore *)self, task, mark)))
 		return NULL;
 	Py_INCREF(capsule);
-	permit->task_handle = capsule;
-	return permit_granted((struct semaphore *)self, permit, handle);
+	permit_of(object)->task_handle = capsule;
+	permit_granted((struct semaphore *)self, permit_of(object), handle);
+	return object;
 }
 
 static PyObject *semaphore_task_exit(PyObject *self, PyObject *arguments)
 {
+	unsigned long long mark;
 	unsigned long task;
 
-	return PyArg_ParseTuple(arguments, "k", &task) ? release((struct semaphore *)self, task, true) : NULL;
+	return PyArg_ParseTuple(arguments, "kK", &task, &mark) ? leave(self, task, mark) : NULL;
+}
+
+static PyObject *semaphore_task_holds(PyObject *self, PyObject *arguments)
+{
+	unsigned long long mark;
+
+	return PyArg_ParseTuple(arguments, "K", &mark) ? PyBool_FromLong(semaphore_holds(self, mark)) : NULL;
 }
 
 static PyObject *get_key(PyObject *self, void *Py_UNUSED(closure))
@@ -337,7 +413,6 @@ static void semaphore_dealloc(PyObject *self)
 
 static PyMethodDef permit_methods[] = {
 	{ "__enter__", permit_enter, METH_NOARGS, NULL },
-	{ "__exit__", permit_exit, METH_VARARGS, NULL },
 	{ "release", permit_release, METH_NOARGS,
 	  "release($self, /)\n--\n\nRelease this permit, from any thread. Raise LockLost if it was lost." },
 	{ "check", permit_check, METH_NOARGS,
@@ -345,26 +420,23 @@ static PyMethodDef permit_methods[] = {
 	{ 0 },
 };
 
-static PyMemberDef permit_members[] = {
-	{ "token", T_ULONGLONG, offsetof(struct permit, token), READONLY, "The fencing token." },
-	{ 0 },
-};
-
 static PyGetSetDef permit_attributes[] = {
+	{ "token", get_token, NULL, "The fencing token.", NULL },
 	{ "number", get_number, NULL, "0 to limit - 1. No other holder has the same number.", NULL },
 	{ 0 },
 };
 
 static PyMethodDef semaphore_methods[] = {
 	{ "__enter__", semaphore_enter, METH_NOARGS, NULL },
-	{ "__exit__", semaphore_exit, METH_VARARGS, NULL },
+	{ "__aenter__", task_block_enter, METH_NOARGS, NULL },
 	{ "acquire", (PyCFunction)(void (*)(void))semaphore_acquire, METH_VARARGS | METH_KEYWORDS,
 	  "acquire($self, /, timeout=None, blocking=None)\n--\n\n"
 	  "Return one more Permit, or raise Timeout. None selects the setting of this object." },
 	{ "release", semaphore_release, METH_NOARGS,
 	  "release($self, /)\n--\n\nRelease a permit of acquire(): this thread's latest, or else another thread's." },
 	{ "_task_granted", semaphore_task_granted, METH_VARARGS, "Return the Permit of a task's acquired handle." },
-	{ "_task_exit", semaphore_task_exit, METH_VARARGS, "End the task's latest block." },
+	{ "_task_exit", semaphore_task_exit, METH_VARARGS, "End the block with this mark, or the task's latest." },
+	{ "_task_holds", semaphore_task_holds, METH_VARARGS, "Return whether the block with this mark has a permit." },
 	{ 0 },
 };
 
@@ -387,11 +459,11 @@ static const char semaphore_doc[] = "Semaphore(key, limit, timeout=-1, *, blocki
 
 int semaphore_add_types(PyObject *module)
 {
+	static const struct block_kind kind = { .leave = semaphore_leave, .holds = semaphore_holds };
 	PyType_Slot permit_slots[] = {
-		{ Py_tp_new, permit_new },
+		{ Py_tp_new, type_refuse_new },
 		{ Py_tp_dealloc, permit_dealloc },
 		{ Py_tp_methods, permit_methods },
-		{ Py_tp_members, permit_members },
 		{ Py_tp_getset, permit_attributes },
 		{ Py_tp_doc, "One permit of a Semaphore. A with statement releases it." },
 		{ 0 },
@@ -403,12 +475,11 @@ int semaphore_add_types(PyObject *module)
 		{ Py_tp_doc, (void *)semaphore_doc }, { 0 },
 	};
 
-	permit_type = type_add(module, "paxshm.Permit", sizeof(struct permit), 0, permit_slots);
-	if (!permit_type)
+	permit_type = type_add(module, "paxshm.Permit", sizeof(struct permit_object), 0, permit_slots);
+	if (!permit_type || block_add_exit(permit_type, &permit_block) < 0)
 		return -1;
-	Py_INCREF(permit_type);
 	PyObject *type =
 		type_add(module, "paxshm.Semaphore", sizeof(struct semaphore), Py_TPFLAGS_BASETYPE, semaphore_slots);
 
-	return type ? 0 : -1;
+	return type && block_add_exit(type, &kind) == 0 ? block_add_exit(type, &task_block) : -1;
 }

@@ -214,7 +214,7 @@ static PyObject *task_handle(PyObject *Py_UNUSED(module), PyObject *arguments)
 	}
 	Py_INCREF(owner);
 	PyCapsule_SetContext(capsule, owner);
-	return capsule;
+	return Py_BuildValue("NN", capsule, PyLong_FromVoidPtr(l));
 }
 
 static PyObject *task_begin(PyObject *Py_UNUSED(module), PyObject *arguments)
@@ -232,7 +232,7 @@ static PyObject *task_begin(PyObject *Py_UNUSED(module), PyObject *arguments)
 	int rc = paxshm_lock_acquire(l, &how, &grant);
 
 	if (rc == 0 || rc == -EINPROGRESS)
-		return PyLong_FromVoidPtr(rc ? l : NULL);
+		return PyBool_FromLong(rc == 0);
 	struct key key = key_of(l);
 
 	return lock_raise_refused(l->session, rc, &key, &grant);
@@ -245,27 +245,41 @@ static PyObject *task_cancel(PyObject *Py_UNUSED(module), PyObject *capsule)
 	return task_convert_handle(capsule, &l) ? PyBool_FromLong(paxshm_lock_cancel(l) == 0) : NULL;
 }
 
-static PyObject *task_undo(PyObject *Py_UNUSED(module), PyObject *capsule)
+/* For the arguments (handle, keep). Sets *ret to the handle if it has more than `keep` acquisitions, and else to NULL.
+ * So a call that Ctrl-C may have prevented can be repeated. A forked child has no acquisitions. Returns false with an
+ * exception. */
+static bool convert_surplus(PyObject *arguments, paxshm_lock_handle **ret)
+{
+	PyObject *capsule;
+	unsigned keep;
+
+	if (!PyArg_ParseTuple(arguments, "OI", &capsule, &keep) || !(*ret = PyCapsule_GetPointer(capsule, HANDLE)))
+		return false;
+	if (!is_open(capsule) || handle_check(*ret) || (*ret)->depth <= keep)
+		*ret = NULL;
+	return true;
+}
+
+static PyObject *task_undo(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	paxshm_lock_handle *l;
 
-	if (!task_convert_handle(capsule, &l))
+	if (!convert_surplus(arguments, &l))
 		return NULL;
-	if (handle_check(l) == 0)
+	if (l)
 		lock_undo(l);
 	return convert_none();
 }
 
-/* In a forked child it has no effect, and is no error. */
-static PyObject *task_release(PyObject *Py_UNUSED(module), PyObject *capsule)
+static PyObject *task_release(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	paxshm_lock_handle *l;
 
-	if (!task_convert_handle(capsule, &l))
+	if (!convert_surplus(arguments, &l))
 		return NULL;
-	int rc = paxshm_lock_release(l);
+	int rc = l ? paxshm_lock_release(l) : 0;
 
-	if (rc == 0 || rc == -EPERM)
+	if (rc == 0)
 		return convert_none();
 	struct key key = key_of(l);
 
@@ -302,11 +316,14 @@ PyMethodDef task_functions[] = {
 	{ "task_usable", task_usable, METH_O, "Return whether new acquires should use the session." },
 	{ "task_outcome", task_outcome, METH_O, "Return the number and the error of an acquire that ended, or None." },
 	{ "task_time_out", task_time_out, METH_VARARGS, "Raise Timeout for the key." },
-	{ "task_handle", task_handle, METH_VARARGS, "Return a new handle for the key; with a limit, of a semaphore." },
-	{ "task_begin", task_begin, METH_VARARGS, "Return 0 if the lock is acquired, else the number of the acquire." },
+	{ "task_handle", task_handle, METH_VARARGS,
+	  "Return a new handle and its number; with a limit, of a semaphore." },
+	{ "task_begin", task_begin, METH_VARARGS,
+	  "Return whether the lock is acquired. If not, an outcome will come." },
 	{ "task_cancel", task_cancel, METH_O, "Withdraw the acquire. Return whether its outcome is still to come." },
-	{ "task_undo", task_undo, METH_O, "Release a lock that the program has not used." },
-	{ "task_release", task_release, METH_O, "Release the lock." },
+	{ "task_undo", task_undo, METH_VARARGS, "As task_release, for a lock that the program has not used." },
+	{ "task_release", task_release, METH_VARARGS,
+	  "Release the lock once, unless it has only this many acquisitions." },
 	{ "task_check", task_check, METH_O, "Raise an exception unless the lock is held." },
 	{ "task_grant", task_grant, METH_O, "Return token, owner_died and is_locked; in a forked child None." },
 	{ 0 },

@@ -10,6 +10,11 @@ long type_python_minor(void)
 	return minor;
 }
 
+PyObject *type_refuse_new(PyTypeObject *type, PyObject *Py_UNUSED(arguments), PyObject *Py_UNUSED(keywords))
+{
+	return PyErr_Format(PyExc_TypeError, "only paxshm makes objects of %R", (PyObject *)type);
+}
+
 void type_free_object(PyObject *self)
 {
 	PyTypeObject *type = Py_TYPE(self);
@@ -25,5 +30,6 @@ PyObject *type_add(PyObject *module, const char *name, int size, unsigned flags,
 
 	if (type && PyModule_AddObject(module, strrchr(name, '.') + 1, type) < 0)
 		Py_CLEAR(type);
+	Py_XINCREF(type);
 	return type;
 }

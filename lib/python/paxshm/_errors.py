@@ -17,6 +17,7 @@ class Timeout(Error, TimeoutError):
     """The time is up, or an acquire that must not block found another holder."""
 
     holder: Optional[Process] = None
+    lock_file: Optional[str] = None  # the key, by its name in the package filelock
 
 
 class LockLost(Error):
@@ -71,4 +72,5 @@ def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Pr
     error.key = key
     if isinstance(error, Timeout):
         error.holder = holder
+        error.lock_file = None if key is None else key.decode(errors="surrogateescape")
     return error

@@ -5,7 +5,7 @@ They are added to its class, because the interpreter calls a method in C more sl
 """
 
 import functools
-from typing import Any, Callable, ContextManager, Optional, Tuple, Type, Union
+from typing import Any, Awaitable, Callable, ContextManager, Optional, Tuple, Type, Union
 
 from . import _paxshm
 from ._paxshm import Lock
@@ -29,17 +29,23 @@ def decorate(lock: ContextManager[object], function: Callable[..., Any]) -> Call
     return locked
 
 
-async def _enter_task(lock: Lock) -> Lock:
+async def _enter_task(lock: Lock, mark: int) -> Lock:
     from . import _tasks  # asyncio is slow to import
 
-    await _tasks.acquire(lock, lock.timeout if lock.blocking else 0)
+    await _tasks.acquire(lock, lock.timeout if lock.blocking else 0, mark)
     return lock
 
 
-async def _exit_task(lock: Lock, *exception: object) -> None:
+def _exit_task(lock: Lock, mark: int) -> Awaitable[None]:
     from . import _tasks
 
-    _tasks.release(lock)
+    return _tasks.release([lock], mark)
+
+
+def _task_holds(lock: Lock, mark: int) -> bool:
+    from . import _tasks
+
+    return _tasks.holds([lock], mark)
 
 
 def _downgrade(lock: Lock) -> None:
@@ -77,8 +83,9 @@ def _restore(cls: Type[Lock], key: bytes, timeout: float, shared: bool, blocking
 setattr(Lock, "downgrade", _downgrade)
 setattr(Lock, "get_value", _get_value)
 setattr(Lock, "set_value", _set_value)
-setattr(Lock, "__aenter__", _enter_task)
-setattr(Lock, "__aexit__", _exit_task)
+setattr(Lock, "_enter_task", _enter_task)
+setattr(Lock, "_exit_task", _exit_task)
+setattr(Lock, "_task_holds", _task_holds)
 setattr(Lock, "__call__", decorate)
 setattr(Lock, "__repr__", _describe)
 setattr(Lock, "__reduce__", _reduce)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The methods of Semaphore that are not in the extension."""
 
-from typing import Any, Tuple, Type
+from typing import Any, Awaitable, Tuple, Type
 
 from ._lock import decorate
 from ._paxshm import Permit, Semaphore
@@ -9,16 +9,16 @@ from ._paxshm import Permit, Semaphore
 __all__ = ["Permit", "Semaphore"]
 
 
-async def _enter_task(semaphore: Semaphore) -> Permit:
+async def _enter_task(semaphore: Semaphore, mark: int) -> Permit:
     from . import _tasks  # asyncio is slow to import
 
-    return await _tasks.acquire_permit(semaphore)
+    return await _tasks.acquire_permit(semaphore, mark)
 
 
-async def _exit_task(semaphore: Semaphore, *exception: object) -> None:
+def _exit_task(semaphore: Semaphore, mark: int) -> Awaitable[None]:
     from . import _tasks
 
-    _tasks.release_permit(semaphore)
+    return _tasks.release_permit(semaphore, mark)
 
 
 def _describe(semaphore: Semaphore) -> str:
@@ -43,8 +43,8 @@ def _restore(cls: Type[Semaphore], key: bytes, limit: int, timeout: float, block
     return semaphore
 
 
-setattr(Semaphore, "__aenter__", _enter_task)
-setattr(Semaphore, "__aexit__", _exit_task)
+setattr(Semaphore, "_enter_task", _enter_task)
+setattr(Semaphore, "_exit_task", _exit_task)
 setattr(Semaphore, "__call__", decorate)
 setattr(Semaphore, "__repr__", _describe)
 setattr(Semaphore, "__reduce__", _reduce)

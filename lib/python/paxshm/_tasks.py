@@ -1,23 +1,54 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Locks and permits whose holder is an asyncio task. This module is imported by the first `async with`."""
+"""Locks and permits whose holder is an asyncio task. This module is imported by the first `async with`.
+
+Ctrl-C can interrupt any line. So an acquire undoes its work after every exception, and each release can be repeated:
+the extension does that for the block with the given mark (extension/block.h).
+"""
 
 import asyncio
 import sys
 import weakref
-from typing import Any, Dict, List, NamedTuple, Optional, Sequence, Tuple
+from typing import Any, Awaitable, Callable, Dict, Generator, List, Optional, Sequence, Tuple
 
 from . import _paxshm, _waiting
+from ._errors import Error
 from ._paxshm import Lock, Permit, Semaphore
 
 _Task = Optional["weakref.ref[asyncio.Task[Any]]"]
 
 
-class _Hold(NamedTuple):
-    """One `async with` block."""
+class _Hold(_waiting.Acquire):
+    """One Lock of an `async with` block."""
 
-    task: _Task
-    lock: Lock
-    handle: object
+    def __init__(self, lock: Lock, mark: int) -> None:
+        super().__init__(lock.key, lock.shared)
+        self.task, loop = _current()
+        self.lock, self.mark, self.place = lock, mark, (lock.key, loop)
+
+    def end(self, release: Callable[[object, int], None]) -> None:
+        """The hold stays listed until the lock is released, so that a second call completes an interrupted one."""
+        others = [hold for hold in _holds.get(self.place, ()) if hold is not self]
+        try:
+            if self.handle:
+                release(self.handle, sum(hold.handle is self.handle for hold in others))
+        except Error:
+            self._forget()
+            raise
+        self._forget()
+
+    def _forget(self) -> None:
+        listed = _holds.get(self.place, [])
+        if self in listed:
+            listed.remove(self)
+        if not listed:
+            _holds.pop(self.place, None)
+
+
+class _Done:
+    """The result of __aexit__(), which has nothing to wait for."""
+
+    def __await__(self) -> Generator[None, None, None]:
+        yield from ()
 
 
 class Held:
@@ -56,59 +87,81 @@ def _held(lock: Lock) -> Optional[Held]:
 _paxshm.set_task_lookup(_held)
 
 
-async def acquire(lock: Lock, timeout: float) -> None:
-    task, loop = _current()
-    if not task:
+async def acquire(lock: Lock, timeout: float, mark: int) -> None:
+    hold = _Hold(lock, mark)
+    if not hold.task:
         raise RuntimeError("async with needs a task of asyncio")
-    for hold in _holds.get((lock.key, loop), ()):
-        if hold.task == task:
-            handle = hold.handle
-            _paxshm.task_begin(handle, lock.shared, timeout)  # re-enters, or raises
-            break
-    else:
-        handle = await _waiting.acquire(lock.key, lock.shared, timeout)
-    _holds.setdefault((lock.key, loop), []).append(_Hold(task, lock, handle))
+    try:
+        for outer in _holds.get(hold.place, ()):
+            if outer.task == hold.task:
+                hold.handle = outer.handle
+                _paxshm.task_begin(hold.handle, hold.shared, timeout)  # re-enters, or raises
+                break
+        else:
+            await _waiting.acquire(hold, timeout)
+        _holds.setdefault(hold.place, []).append(hold)
+    except BaseException:
+        hold.end(_paxshm.task_undo)
+        raise
 
 
-def _take(lock: Lock) -> object:
-    """Forget one hold of this object, and return its handle.
-
-    Another task, or none, may end a block: that of an asynchronous generator, or of a task that is garbage collected.
-    """
-    task, loop = _current()
-    places = [(lock.key, loop)] if (lock.key, loop) in _holds else [at for at in list(_holds) if at[0] == lock.key]
-    for place in places:
-        holds = _holds.get(place, [])
-        mine = [hold for hold in holds if hold.lock is lock]
-        if mine:
-            hold = next((hold for hold in mine if hold.task == task), mine[0])
-            holds.remove(hold)
-            if not holds:
-                del _holds[place]
-            return hold.handle
-    raise RuntimeError("no task has acquired this Lock")
+def _holds_of(lock: Lock) -> List[_Hold]:
+    """Another task, or none, may end a block: that of an asynchronous generator, or of a collected task."""
+    here = lock.key, _current()[1]
+    places = [here] if here in _holds else [place for place in list(_holds) if place[0] == lock.key]
+    return [hold for place in places for hold in _holds.get(place, ()) if hold.lock is lock]
 
 
-def release(lock: Lock) -> None:
-    _paxshm.task_release(_take(lock))
+def _marked(locks: Sequence[Lock], mark: int) -> List[_Hold]:
+    return [hold for lock in locks for hold in _holds_of(lock) if hold.mark == mark]
 
 
-async def acquire_many(locks: Sequence[Lock], timeout: float) -> None:
+def _unmarked(lock: Lock) -> _Hold:
+    """For an __aexit__() that no `async with` statement calls."""
+    task, _ = _current()
+    candidates = _holds_of(lock)
+    if not candidates:
+        raise RuntimeError("no task has acquired this Lock")
+    return next((hold for hold in reversed(candidates) if hold.task == task), candidates[0])
+
+
+def holds(locks: Sequence[Lock], mark: int) -> bool:
+    return bool(_marked(locks, mark))
+
+
+def release(locks: Sequence[Lock], mark: int) -> Awaitable[None]:
+    """Release all, even if some were lost."""
+    errors = []
+    for hold in reversed(_marked(locks, mark) or [_unmarked(lock) for lock in locks]):
+        try:
+            hold.end(_paxshm.task_release)
+        except Error as error:
+            errors.append(error)
+    if errors:
+        raise errors.pop()
+    return _Done()
+
+
+def _undo(locks: Sequence[Lock], mark: int) -> None:
+    for hold in reversed(_marked(locks, mark)):
+        hold.end(_paxshm.task_undo)
+
+
+async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None:
     """As paxshm_lock_many(), and in the same order."""
     loop = asyncio.get_event_loop()
     start = loop.time()
-    while True:
-        held: List[Lock] = []
-        try:
-            for lock in sorted(locks, key=lambda lock: lock.key):
-                await acquire(lock, _waiting.time_left(loop, timeout, start))
-                held.append(lock)
-            if all(lock.is_locked for lock in held):  # the first ones may have been lost during the wait
-                held.clear()
+    locks = sorted(locks, key=lambda lock: lock.key)
+    try:
+        while True:
+            for lock in locks:
+                await acquire(lock, _waiting.time_left(loop, timeout, start), mark)
+            if all(lock.is_locked for lock in locks):  # the first ones may have been lost during the wait
                 return
-        finally:
-            for lock in reversed(held):
-                _paxshm.task_undo(_take(lock))
+            _undo(locks, mark)
+    except BaseException:
+        _undo(locks, mark)
+        raise
 
 
 def _task_id() -> int:
@@ -116,13 +169,22 @@ def _task_id() -> int:
     return id(task()) if task else 0
 
 
-async def acquire_permit(semaphore: Semaphore) -> Permit:
+async def acquire_permit(semaphore: Semaphore, mark: int) -> Permit:
     task = _task_id()
     if not task:
         raise RuntimeError("async with needs a task of asyncio")
-    timeout = semaphore.timeout if semaphore.blocking else 0
-    return semaphore._task_granted(await _waiting.acquire(semaphore.key, True, timeout, semaphore.limit), task)
+    wanted = _waiting.Acquire(semaphore.key, True, semaphore.limit)
+    try:
+        await _waiting.acquire(wanted, semaphore.timeout if semaphore.blocking else 0)
+        return semaphore._task_granted(wanted.handle, task, mark)
+    except BaseException:
+        if semaphore._task_holds(mark):
+            semaphore._task_exit(task, mark)
+        elif wanted.handle:
+            _paxshm.task_undo(wanted.handle, 0)
+        raise
 
 
-def release_permit(semaphore: Semaphore) -> None:
-    semaphore._task_exit(_task_id())
+def release_permit(semaphore: Semaphore, mark: int) -> Awaitable[None]:
+    semaphore._task_exit(_task_id(), mark)
+    return _Done()

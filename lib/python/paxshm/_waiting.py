@@ -22,6 +22,14 @@ def time_left(loop: asyncio.AbstractEventLoop, timeout: float, start: float) -> 
     return max(start + timeout - loop.time(), 1e-9) if timeout > 0 else timeout
 
 
+class Acquire:
+    """What a task wants: a lock, or with a limit one permit. After an exception, the caller undoes the handle."""
+
+    def __init__(self, key: bytes, shared: bool, limit: int = 0) -> None:
+        self.key, self.shared, self.limit = key, shared, limit
+        self.handle: object = None
+
+
 class _Request:
     def __init__(self, future: "asyncio.Future[None]") -> None:
         self.future = future
@@ -47,18 +55,24 @@ class _Requests:
                 _wake(request.future)
         self.loop.remove_reader(self.fd)
 
-    async def outcome(self, handle: object, number: int) -> None:
-        """Return with the lock, or raise without it."""
+    def _watch(self, number: int, request: _Request) -> None:
         if not self.by_number:
             self.loop.add_reader(self.fd, self.collect)
-        request = self.by_number[number] = _Request(self.loop.create_future())
+        self.by_number[number] = request
+
+    async def acquire(self, wanted: Acquire, timeout: float) -> None:
+        """No request stays in flight, whatever this raises."""
+        wanted.handle, number = _paxshm.task_handle(self.session, wanted.key, wanted.limit)
+        request = _Request(self.loop.create_future())
         try:
+            if _paxshm.task_begin(wanted.handle, wanted.shared, timeout):
+                return
+            self._watch(number, request)
             await request.future
         except BaseException as error:
-            if not request.ended and _paxshm.task_cancel(handle):
+            if not request.ended and _paxshm.task_cancel(wanted.handle):
+                self._watch(number, request)
                 await self._refusal(request, may_await=isinstance(error, asyncio.CancelledError))
-            elif request.ended and not request.error:
-                _paxshm.task_undo(handle)
             raise
         if request.error:
             raise request.error
@@ -104,7 +118,8 @@ class _Loop:
 
     def __init__(self) -> None:
         self.sessions: List[_Session] = []
-        self.lines: "weakref.WeakValueDictionary[bytes, _Line]" = weakref.WeakValueDictionary()
+        # Not a WeakValueDictionary: Python ignores a Ctrl-C that comes during one of its callbacks.
+        self.lines: Dict[bytes, "weakref.ref[_Line]"] = {}
 
     def with_room(self, loop: asyncio.AbstractEventLoop) -> _Requests:
         """A wait for room could deadlock: the holders of the awaited locks may need room, too."""
@@ -119,34 +134,44 @@ class _Loop:
         self.sessions.append(session)
         return session.requests(loop)
 
-    async def request(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, limit: int,
-                      timeout: float) -> object:
-        requests = self.with_room(loop)
-        handle = _paxshm.task_handle(requests.session, key, limit)
-        number = _paxshm.task_begin(handle, shared, timeout)
-        if number:
-            await requests.outcome(handle, number)
-        return handle
+    def line_for(self, key: bytes) -> _Line:
+        line = self.lines[key]() if key in self.lines else None
+        if line is None:
+            line = _Line()
+            self.lines[key] = weakref.ref(line)
+        return line
 
-    async def request_in_turn(self, loop: asyncio.AbstractEventLoop, key: bytes, shared: bool, limit: int,
-                              timeout: float) -> object:
+    def leave_line(self, loop: asyncio.AbstractEventLoop, key: bytes, line: _Line,
+                   turn: "asyncio.Future[None]") -> None:
+        if turn in line:
+            line.remove(turn)
+        if line and not loop.is_closed():
+            _wake(line[0])
+        elif not self.line_for(key):
+            del self.lines[key]
+
+    async def request(self, loop: asyncio.AbstractEventLoop, wanted: Acquire, timeout: float) -> None:
+        await self.with_room(loop).acquire(wanted, timeout)
+
+    async def request_in_turn(self, loop: asyncio.AbstractEventLoop, wanted: Acquire, timeout: float) -> None:
         start = loop.time()
-        line = self.lines.get(key) or self.lines.setdefault(key, _Line())
+        line = self.line_for(wanted.key)
         turn = loop.create_future()
-        line.append(turn)
-        timer = loop.call_later(timeout, _wake, turn) if line[0] is not turn and 0 < timeout < 1e9 else None
+        timer = loop.call_later(timeout, _wake, turn) if line and 0 < timeout < 1e9 else None
         try:
+            line.append(turn)
             if line[0] is not turn:
                 await turn
             if line[0] is not turn:
-                _paxshm.task_time_out(self.with_room(loop).session, key)
-            return await self.request(loop, key, shared, limit, time_left(loop, timeout, start))
+                _paxshm.task_time_out(self.with_room(loop).session, wanted.key)
+            await self.request(loop, wanted, time_left(loop, timeout, start))
+            self.leave_line(loop, wanted.key, line, turn)  # not in `finally`, where Ctrl-C could skip it
+        except BaseException:
+            self.leave_line(loop, wanted.key, line, turn)
+            raise
         finally:
             if timer:
                 timer.cancel()
-            line.remove(turn)
-            if line and not loop.is_closed():
-                _wake(line[0])
 
 
 _loops: "weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Loop]" = weakref.WeakKeyDictionary()
@@ -161,11 +186,10 @@ def _close_sessions_of_closed_loops() -> None:
             _loops.pop(loop, None)
 
 
-async def acquire(key: bytes, shared: bool, timeout: float, limit: int = 0) -> object:
-    """Return a new handle that holds the lock, or with a limit one permit."""
+async def acquire(wanted: Acquire, timeout: float) -> None:
     loop = asyncio.get_event_loop()
     state = _loops.get(loop)
     if not state:
         _close_sessions_of_closed_loops()
         state = _loops[loop] = _Loop()
-    return await (state.request_in_turn if timeout else state.request)(loop, key, shared, limit, timeout)
+    await (state.request_in_turn if timeout else state.request)(loop, wanted, timeout)

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* multi_lock: the `with` block of paxshm.MultiLock. Its subclass in paxshm/_multi_lock.py has `locks` and `_timeout`. */
+#include "lib/python/extension/module.h"
+
+#include "lib/python/extension/lock.h"
+#include "lib/python/extension/type.h"
+
+struct many {
+	PyObject *locks; /* a tuple of Lock objects */
+	size_t n;
+	struct claim **claims;
+	paxshm_lock_handle **handles;
+	struct paxshm_grant *grants;
+};
+
+static struct lock *many_lock(const struct many *m, size_t i)
+{
+	return (struct lock *)PyTuple_GetItem(m->locks, (Py_ssize_t)i);
+}
+
+/* Finds the calling thread's handles. Returns how many it found, each with a reference to its session; fewer than all
+ * with an exception. */
+static size_t many_bind(struct many *m, uint64_t deadline_ns)
+{
+	for (size_t i = 0; i < m->n; i++) {
+		struct lock *lock = many_lock(m, i);
+
+		m->claims[i] = claim_get(&lock->claims, &lock->key);
+		if (!m->claims[i] || !lock_bind(m->claims[i]->holder, &lock->key, deadline_ns))
+			return i;
+		m->handles[i] = m->claims[i]->holder->handle;
+		m->grants[i] = (struct paxshm_grant)PAXSHM_INIT(m->grants[i]);
+	}
+	return m->n;
+}
+
+static void many_raise(const struct many *m, int rc)
+{
+	size_t i = m->n - 1;
+
+	while (i && !m->grants[i].flags)
+		i--;
+	struct session *session = m->claims[i]->holder->session;
+
+	lock_raise_refused(session->s, rc, &many_lock(m, i)->key, &m->grants[i]);
+	if (rc == -ENOTCONN)
+		session_drop_if_ended(session);
+}
+
+/* Returns 0; -EINTR: a signal came; or another error, with an exception. */
+static int many_acquire_once(struct many *m, const struct paxshm_acquire *how, uint64_t deadline_ns)
+{
+	size_t bound = many_bind(m, deadline_ns);
+	int rc = -ENOTCONN;
+
+	if (bound == m->n) {
+		WITHOUT_GIL(rc, paxshm_lock_many(m->handles, m->n, how, m->grants));
+		if (rc && rc != -EINTR)
+			many_raise(m, rc);
+	}
+	for (size_t i = 0; i < bound; i++) {
+		if (rc == 0)
+			claim_acquired(m->claims[i]);
+		session_unref(m->claims[i]->holder->session);
+	}
+	return rc;
+}
+
+/* Returns the count of the first Lock's claim, or 0 with an exception. */
+static size_t many_acquire(struct many *m, double timeout)
+{
+	uint64_t deadline_ns = deadline_after(timeout);
+	struct paxshm_acquire how = lock_options(many_lock(m, 0)->mode, timeout, deadline_ns);
+	int rc = -ENOMEM;
+
+	m->claims = calloc(m->n, sizeof(struct claim *));
+	m->handles = calloc(m->n, sizeof(paxshm_lock_handle *));
+	m->grants = calloc(m->n, sizeof(*m->grants));
+	if (m->claims && m->handles && m->grants)
+		do
+			rc = many_acquire_once(m, &how, deadline_ns);
+		while (rc == -EINTR && PyErr_CheckSignals() == 0);
+	else
+		PyErr_NoMemory();
+	size_t count = rc ? 0 : m->claims[0]->count;
+
+	free(m->claims);
+	free(m->handles);
+	free(m->grants);
+	return count;
+}
+
+/* Takes a reference to ret->locks. Returns false with an exception. */
+static bool many_of(PyObject *self, struct many *ret)
+{
+	PyObject *attribute = PyObject_GetAttrString(self, "locks");
+
+	*ret = (struct many){ .locks = attribute ? PySequence_Tuple(attribute) : NULL };
+	Py_XDECREF(attribute);
+	if (!ret->locks)
+		return false;
+	ret->n = (size_t)PyTuple_Size(ret->locks);
+	for (size_t i = 0; i < ret->n; i++) {
+		if (!PyType_IsSubtype(Py_TYPE((PyObject *)many_lock(ret, i)), (PyTypeObject *)lock_type)) {
+			PyErr_Format(PyExc_TypeError, "item %zu is no Lock", i);
+			Py_DECREF(ret->locks);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* ---- the block ---- */
+
+static PyObject *multi_lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	struct block *block = block_begin(self);
+	PyObject *seconds = PyObject_GetAttrString(self, "_timeout");
+	struct many m = { 0 };
+	size_t count = 0;
+	double timeout;
+	bool valid = seconds && convert_timeout(seconds, &timeout) && many_of(self, &m);
+
+	Py_XDECREF(seconds);
+	if (valid && m.n && !(count = many_acquire(&m, timeout)))
+		Py_CLEAR(m.locks);
+	block_end(block, count);
+	return valid ? m.locks : NULL;
+}
+
+/* Releases all, even if some were lost, and raises the first error. A signal handler may run while an error is made,
+ * and its exception then takes the error's place. */
+static PyObject *multi_lock_leave(PyObject *self, uint64_t Py_UNUSED(count))
+{
+	PyObject *type = NULL, *value = NULL, *traceback = NULL;
+	struct many m;
+
+	if (!many_of(self, &m))
+		return NULL;
+	for (size_t i = m.n; i--;) {
+		PyObject *result = lock_leave((PyObject *)many_lock(&m, i));
+
+		if (!result && (!type || !PyErr_ExceptionMatches(PyExc_Exception))) {
+			Py_XDECREF(type);
+			Py_XDECREF(value);
+			Py_XDECREF(traceback);
+			PyErr_Fetch(&type, &value, &traceback);
+		}
+		PyErr_Clear();
+		Py_XDECREF(result);
+	}
+	Py_DECREF(m.locks);
+	PyErr_Restore(type, value, traceback);
+	return type ? NULL : convert_none();
+}
+
+static bool multi_lock_holds(PyObject *self, uint64_t count)
+{
+	struct many m;
+
+	if (!many_of(self, &m))
+		return false;
+	bool holds = m.n && lock_count((PyObject *)many_lock(&m, 0)) >= count;
+
+	Py_DECREF(m.locks);
+	return holds;
+}
+
+int multi_lock_add_type(PyObject *module)
+{
+	static const struct block_kind kind = { .leave = multi_lock_leave, .holds = multi_lock_holds };
+	static PyMethodDef methods[] = {
+		{ "__enter__", multi_lock_enter, METH_NOARGS, NULL },
+		{ "__aenter__", task_block_enter, METH_NOARGS, NULL },
+		{ 0 },
+	};
+	PyType_Slot slots[] = { { Py_tp_methods, methods }, { 0 } };
+	PyObject *type = type_add(module, "paxshm._paxshm.MultiBlock", sizeof(PyObject), Py_TPFLAGS_BASETYPE, slots);
+
+	return type && block_add_exit(type, &kind) == 0 ? block_add_exit(type, &task_block) : -1;
+}

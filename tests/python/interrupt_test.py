@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ctrl-C at the edge of a `with` block leaves nothing held."""
+
+import asyncio
+import contextlib
+import itertools
+import pickle
+import signal
+import warnings
+
+import paxshm
+from support import PATIENCE, TestCase
+
+INTERRUPTS = 300  # of each kind of block. A gap of one instruction is hit by about one in twenty
+
+
+def in_block(manager):
+    while True:
+        with manager:
+            pass
+
+
+def after_acquire(lock):
+    while True:
+        with lock.acquire(PATIENCE):
+            pass
+
+
+def decorated(lock):
+    function = lock(lambda: None)
+    while True:
+        function()
+
+
+async def in_async_block(manager, start_timer):
+    start_timer()
+    while True:
+        async with manager:
+            pass
+
+
+class Interrupts(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.keys = [self.key + "-input", self.key + "-output"]
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, self.interrupt))
+        self.addCleanup(signal.setitimer, signal.ITIMER_REAL, 0)
+        self.delays = itertools.cycle(range(50, 250, 3))
+
+    def interrupt(self, number, frame):
+        """The code of asyncio does not survive a KeyboardInterrupt, so the timer then tries again."""
+        while frame.f_globals is not globals() or frame.f_code.co_name in ("interrupt", "start_timer"):
+            if frame.f_globals["__name__"].startswith("asyncio"):
+                return self.start_timer()
+            frame = frame.f_back
+        raise KeyboardInterrupt
+
+    def start_timer(self):
+        signal.setitimer(signal.ITIMER_REAL, next(self.delays) / 1e6)
+
+    def interrupt_often(self, run, check):
+        """The check runs while the traceback still refers to all frames."""
+        for _ in range(INTERRUPTS):
+            try:
+                run()
+            except KeyboardInterrupt:
+                check()
+
+    def assert_nothing_held(self):
+        with paxshm.MultiLock(self.keys, PATIENCE / 6) as locks:  # a release may still be on its way
+            pass
+        self.assertEqual([lock.key for lock in locks if paxshm.holder(lock.key)], [])
+
+    def check_thread(self, loop, manager, check=None):
+        with manager:
+            pass
+        self.interrupt_often(lambda: (self.start_timer(), loop(manager)), check or self.assert_nothing_held)
+
+    def test_locks(self):
+        for loop in in_block, after_acquire, decorated:
+            with self.subTest(loop.__name__):
+                self.check_thread(loop, paxshm.Lock(self.keys[0]))
+
+    def test_a_subclass(self):
+        self.check_thread(in_block, type("Subclass", (paxshm.Lock,), {})(self.keys[0]))
+
+    def test_an_outer_block_keeps_its_lock(self):
+        with paxshm.Lock(self.key) as lock:
+            for loop in in_block, after_acquire:
+                self.check_thread(loop, lock, lambda: self.assertEqual(lock.lock_counter, 1))
+
+    def test_several_locks(self):
+        self.check_thread(in_block, paxshm.MultiLock(self.keys))
+
+    def test_semaphores(self):
+        for loop in in_block, after_acquire, decorated:
+            with self.subTest(loop.__name__):
+                self.check_thread(loop, paxshm.Semaphore(self.keys[0], 2))
+
+    def test_tasks(self):
+        loop = asyncio.new_event_loop()
+        self.addCleanup(loop.close)
+        loop.set_exception_handler(lambda loop, context: None)
+
+        async def main(manager):
+            async with manager:
+                pass
+            for _ in range(INTERRUPTS):
+                try:
+                    await in_async_block(manager, self.start_timer)
+                except KeyboardInterrupt:
+                    self.assert_nothing_held()
+
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+            for manager in (paxshm.Lock(self.keys[0], PATIENCE), paxshm.MultiLock(self.keys, PATIENCE),
+                            paxshm.Semaphore(self.keys[0], 2, PATIENCE)):
+                loop.run_until_complete(main(manager))
+
+
+class OtherExceptions(TestCase):
+    """Only an acquisition that the program never saw is released for it."""
+
+    def test_an_acquire_outlasts_an_exception_that_drops_its_result(self):
+        lock, semaphore = paxshm.Lock(self.key), paxshm.Semaphore(self.key + "-permits", 1)
+        with self.assertRaises(ZeroDivisionError):
+            print(lock.acquire(), 1 / 0)
+        with self.assertRaises(ZeroDivisionError):
+            print(semaphore.acquire(), 1 / 0)
+        lock.release()
+        semaphore.release()
+
+    def test_it_outlasts_the_failure_of_the_next_one_at_the_same_place(self):
+        self.holding_peer()
+        locks = [paxshm.Lock(self.key + "-free"), paxshm.Lock(self.key, blocking=False)]
+        with self.assertRaises(paxshm.Timeout):
+            [lock.acquire() for lock in locks]
+        locks[0].release()
+
+    def test_the_methods_work_without_a_statement(self):
+        for manager in paxshm.Lock(self.key), paxshm.MultiLock([self.key]), paxshm.Semaphore(self.key, 1):
+            manager = pickle.loads(pickle.dumps(manager))
+            with contextlib.ExitStack() as stack:
+                stack.enter_context(manager)
+                self.assert_held()
+            self.assertTrue(hasattr(manager, "__exit__"))
+            manager.__enter__()
+            self.assert_held()
+            manager.__exit__(None, None, None)
+            self.assert_free()
+            self.assertRaises(TypeError, type(manager).__exit__, "no lock", None, None, None)
