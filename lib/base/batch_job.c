@@ -153,6 +153,22 @@ void batch_job_name(char *ret, size_t size)
 		snprintf(ret, size, "%.*s", (int)(system == BATCH_PBS ? strcspn(id, ".") : size - 1), id);
 }
 
+enum batch_bond batch_bond(void)
+{
+	if (batch_variable("PBS_JOBID")) /* also below a Flux that runs in that job */
+		return BATCH_BY_SESSION;
+	return batch_system() == BATCH_GRID_ENGINE ? BATCH_BY_GROUP : BATCH_BY_DESCENT;
+}
+
+void batch_detach(void)
+{
+	switch (batch_bond()) {
+	case BATCH_BY_DESCENT: setsid(); break;
+	case BATCH_BY_SESSION: setpgid(0, 0); break;
+	case BATCH_BY_GROUP: break;
+	}
+}
+
 /* ---- the task ---- */
 
 static FILE *open_in_proc(pid_t pid, const char *name)

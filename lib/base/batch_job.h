@@ -52,6 +52,19 @@ bool batch_job_has_several_nodes(void);
 /* The number of components of a heterogeneous job of Slurm; 0 for any other job. */
 unsigned batch_job_components(void);
 
+/* How the scheduler finds the processes that it suspends. An agent that escaped would renew the lease of a suspended
+ * job, and other jobs would wait for its locks. */
+enum batch_bond {
+	BATCH_BY_DESCENT, /* or by a control group; also outside any job */
+	BATCH_BY_SESSION, /* PBS */
+	BATCH_BY_GROUP,   /* Grid Engine: the process group */
+};
+
+enum batch_bond batch_bond(void);
+
+/* Leaves the session, or else the process group, as far as batch_bond() allows. */
+void batch_detach(void);
+
 /* ---- the task ---- */
 
 struct batch_task {

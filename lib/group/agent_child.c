@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/core/installed.h"
 #include "lib/session/open.h"
 #include "shm/sys.h"
@@ -68,10 +69,13 @@ static int spawn_on_all_processors(pid_t *ret, const char *program, const posix_
 	return rc;
 }
 
-/* In a session of its own, so that it outlives the signal with which a launcher ends the rank's process group, and can
- * remove its folder. Returns 0 or a positive errno. */
+/* Detached as by batch_detach(), so that it outlives the signal with which a launcher ends the rank's process group, and
+ * can remove its folder. Returns 0 or a positive errno. */
 static int spawn(pid_t *ret, const char *program, int channel, int log)
 {
+	static const short detach[] = { [BATCH_BY_DESCENT] = POSIX_SPAWN_SETSID,
+					[BATCH_BY_SESSION] = POSIX_SPAWN_SETPGROUP,
+					[BATCH_BY_GROUP] = 0 };
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attr;
 	sigset_t all, none;
@@ -81,7 +85,7 @@ static int spawn(pid_t *ret, const char *program, int channel, int log)
 	sigemptyset(&none);
 	posix_spawn_file_actions_init(&files);
 	posix_spawnattr_init(&attr);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+	posix_spawnattr_setflags(&attr, (short)(detach[batch_bond()] | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF));
 	posix_spawnattr_setsigmask(&attr, &none);
 	posix_spawnattr_setsigdefault(&attr, &all);
 	rc = posix_spawn_file_actions_adddup2(&files, channel, STDIN_FILENO);
@@ -242,9 +246,9 @@ static void reap(pid_t pid, uint64_t deadline_ns)
 		uint64_t now_ns = sys_now_ns();
 
 		if (now_ns >= deadline_ns + NS_PER_S)
-			return; /* it hangs in the kernel */
-		if (now_ns >= deadline_ns)
-			kill(-pid, SIGKILL);
+			return;                                       /* it hangs in the kernel */
+		if (now_ns >= deadline_ns && kill(-pid, SIGKILL) < 0) /* it may lead no group */
+			kill(pid, SIGKILL);
 		nanosleep(&(struct timespec){ .tv_nsec = NS_PER_MS }, NULL);
 	}
 }

@@ -7,7 +7,8 @@ set -u
 # These write files and streams that programs read, each in the quoting of its format, but not by name to standard output or error.
 formats='bench/harness/plot.c bench/harness/report.c bench/peers/comparison.c bench/peers/mpi.c bench/peers/picture.c bench/peers/redis.c
 tools/paxcluster/cluster.c tools/paxcluster/launch.c tools/paxcluster/process.c
-tools/paxctl/job/coordinator.c tools/paxctl/job/environment.c tools/paxctl/job/launcher.c tools/paxctl/views/prometheus.c
+tools/paxctl/job/coordinator.c tools/paxctl/job/environment.c tools/paxctl/job/launcher.c tools/paxctl/job/slurm.c
+tools/paxctl/views/prometheus.c
 tools/paxshmd/disk/space_size.c tools/paxshmd/io/busiest_keys.c tools/paxshmd/serve/roster.c'
 # The two modules themselves; ASSERT and mpi_ranks.c, which print no text of users and link nothing of ours; the log, which
 # writes what print_into() gave it; the lines of a job's agent, which paxctl reads and prints.

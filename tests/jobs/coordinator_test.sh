@@ -10,6 +10,7 @@ PATH=$(realpath "${BUILD:-build}"):$PATH
 work=$(mktemp -d) && cd "$work" && mkdir tmp || exit 1
 trap 'rm -rf "$work"' EXIT
 unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+unset JOB_ID "${!_CONDOR_@}"
 export HOME=$work
 job=(paxctl job --tmpdir "$work/tmp")
 
@@ -55,6 +56,7 @@ refuses_wrong_options() {
 	refused '--tmpdir' paxctl job --tmpdir "$PWD/missing" -- true
 	refused 'name the nodes with --hosts' "${job[@]}" --launcher ssh -- true
 	refused 'only inside a job' "${job[@]}" --launcher slurm --hosts a,b -- true
+	refused 'only inside a job' "${job[@]}" --launcher sge --hosts a,b -- true
 	refused 'at most 1023 nodes' env SLURM_JOB_NODELIST='n[1-1024]' "${job[@]}" -- true
 	refused 'one of 4 tasks' env PMI_SIZE=4 "${job[@]}" -- true
 	cp "$(command -v paxctl)" .
@@ -194,27 +196,56 @@ hides_the_node_from_a_launcher_that_copies_variables() {
 	says_only $'unset\nunset'
 }
 
-# These systems are not run by any test, so this compares the commands with their manuals.
-calls_pbs_lsf_and_flux() {
-	local agent
-	agent=$(command -v paxshmd)
-	for name in ssh blaunch pbs_attach; do cp "$work/agent" $name; done
-	printf 'a\na\nb\n' >nodes
-	status 0 env PATH="$PWD:$PATH" PBS_NODEFILE=nodes PBS_JOBID='7[1].x' "${job[@]}" -- cat called.b
-	says_only "ssh|-T|-x|-o|BatchMode=yes|b|$(realpath pbs_attach)|-j|'7[1].x'|$agent|--job|--host|b|"
-	status 0 env PATH="$PWD:$PATH" LSB_MCPU_HOSTS='a 2 b 2' "${job[@]}" -- cat called.b
-	says_only "blaunch|b|-no-shell|$agent|--job|--host|b|"
+# flux exec makes its input non-blocking, and does not repeat a write that fails. This one then writes a megabyte.
+loses_no_line_of_flux() {
 	program flux <<'END'
-[ "$*" != 'getattr hostlist' ] || exec echo 'n[1-2]'
-echo "$1 $2 ${SLURMD_NODENAME:-}" >called
-printf 'paxshm ready n%d\n' 1 2 && cat >/dev/null && printf 'paxshm ended n%d\n' 1 2
+[ "$*" != 'getattr hostlist' ] || exec echo 'n[1-1023]'
+round() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
+dd iflag=nonblock count=0 status=none
+kill -STOP $PPID
+{ sleep 0.2; kill -CONT $PPID; } &
+round ready
+until [ -e ran ]; do sleep 0.02; done
+round ended
 END
-	status 0 env PATH="$PWD:$PATH" FLUX_URI=x SLURMD_NODENAME=n1 SLURM_STEP_NUM_TASKS=2 "${job[@]}" -- cat called
-	says_only 'exec --rank=all '
+	status 0 env PATH="$PWD:$PATH" FLUX_URI=x "${job[@]}" --timeout 20 -- touch ran
+	says_only ''
+}
+
+refuses_the_parallel_universe() {
+	refused 'parallel universe.*--join pool' env _CONDOR_NPROCS=4 _CONDOR_PROCNO=1 "${job[@]}" -- true
+	status 0 env _CONDOR_NPROCS=1 _CONDOR_PROCNO=0 "${job[@]}" -- true
+}
+
+# PBS stops all processes of the job's session, and Grid Engine those of its process group.
+lets_a_suspended_job_lose_its_locks() {
+	local key=$PWD/results/of/a/job/that/its/scheduler/suspends/for/another/one system server sessions=()
+	paxctl serve --interface lo --lease 2 "$PWD/pool" 2>server &
+	server=$!
+	await grep serving server
+	local joined=("${job[@]}" --interface lo --join "$PWD/pool" --)
+	for system in 'PBS_JOBID=7.server' 'JOB_ID=7 SGE_TASK_ID=undefined'; do
+		env $system setsid "${joined[@]}" paxctl lock "$key.${#sessions[@]}" -- \
+			sh -c 'touch held; exec sleep 100' 2>/dev/null &
+		sessions+=($!)
+		await rm held
+	done
+	local stopped
+	stopped="$(pgrep -s ${sessions[0]}) $(pgrep -g ${sessions[1]})"
+	kill -STOP $stopped
+	status 0 env _CONDOR_NPROCS=4 _CONDOR_PROCNO=1 "${joined[@]}" \
+		paxctl lock -w 30 "$key.0" -- paxctl lock -w 30 "$key.1" -- true
+	kill -CONT $stopped 2>/dev/null
+	kill "${sessions[@]}" 2>/dev/null
+	wait "${sessions[@]}"
+	await is_tidy
+	kill $server
+	wait $server
 }
 
 run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_options \
 	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
 	names_the_nodes_that_fail relays_the_rounds_of_1023_nodes raises_the_limit_of_descriptors \
-	hides_the_node_from_a_launcher_that_copies_variables calls_pbs_lsf_and_flux
+	hides_the_node_from_a_launcher_that_copies_variables loses_no_line_of_flux refuses_the_parallel_universe \
+	lets_a_suspended_job_lose_its_locks

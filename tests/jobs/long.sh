@@ -53,6 +53,41 @@ names_a_node_that_hangs() {
 	on-node 3 kill -CONT "$slurmd"
 }
 
-run_cases runs_programs_of_an_old_release outlasts_warnings_and_scancel outlasts_suspensions \
+# Each of these options leaves a variable that srun obeys, or a demand that steps inherit.
+serves_some_nodes_of_any_job() {
+	local options
+	for options in '--gpus=3 --cpus-per-gpu=2' '--gpus=3 --ntasks-per-gpu=2' '--ntasks=6 --ntasks-per-gpu=2' \
+		'--ntasks=3 --gpus-per-task=1' '--gres=gpu:1 --mem-per-gpu=100' '--gpus-per-node=1 --exclusive' \
+		'--ntasks=6 --distribution=plane=2' '--ntasks=12 --overcommit' '--mem=100 --hint=nomultithread'; do
+		# shellcheck disable=SC2086
+		status 0 batch $options <<END
+echo $options
+paxctl job --timeout 20 --hosts 'node[1-2]' -- timeout 20 srun true &&
+	SLURM_EXACT=1 SLURM_EXCLUSIVE= paxctl job --timeout 20 -- env -u SLURM_EXACT -u SLURM_EXCLUSIVE timeout 20 srun true
+END
+	done
+}
+
+# Components differ in their options, and --hosts may leave one out.
+serves_some_components() {
+	status 0 batch --nodes=1 : --nodes=2 --gpus=2 --cpus-per-task=2 <<'END'
+paxctl job --hosts node3 -- srun --het-group=1 sh -c '[ $(hostname) != node3 ] || count 1' &&
+	paxctl job --hosts node3,node1 -- srun --het-group=0 count 1
+END
+	expect_sum 2
+}
+
+names_the_component_that_is_lost() {
+	submit --nodes=2 : --nodes=1 <<<'paxctl job -- hold'
+	await test -e running.node1
+	pgrep -u nobody -f '^srun .*--het-group=1' | xargs kill -KILL
+	await grep '^paxctl: ' output
+	touch go
+	finish >out
+	says '^paxctl: lost contact with node3: '
+}
+
+run_cases serves_some_nodes_of_any_job serves_some_components names_the_component_that_is_lost \
+	runs_programs_of_an_old_release outlasts_warnings_and_scancel outlasts_suspensions \
 	removes_the_folder_of_a_killed_job \
 	starts_anew_after_a_requeue names_a_firewall names_a_node_that_hangs ends_at_the_time_limit

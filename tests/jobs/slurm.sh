@@ -6,12 +6,15 @@
 # shellcheck shell=bash disable=SC2016,SC2031,SC2034,SC2154
 
 if [ -z "${NODES_HOME:-}" ]; then
+	# Only the backfill scheduler starts heterogeneous jobs.
+	cluster+=(-o SchedulerType=sched/backfill -o 'SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,bf_interval=1')
 	why=$(tests/jobs/nodes -q "${cluster[@]}") || { echo "not tried: paxctl job under Slurm ($why)" && exit 0; }
 	(. tests/cluster/old_release.sh) || exit 1
 	exec tests/jobs/nodes "${cluster[@]}" -l -- "$0" "$@"
 fi
 . tests/jobs/expect.sh
 old=$(realpath "${BUILD:-build}")/$old_commit/build
+install -D -t /run/nodes/stand-ins tests/jobs/stand-ins/*
 cd "$NODES_HOME" || exit 1
 
 # count TIMES: without the lock, ranks would overwrite each other's sums in the file "sum".
@@ -41,14 +44,17 @@ submit() { # submit OPTION... <SCRIPT: sets $id; the job's output goes to the fi
 
 has_ended() { [ -z "$(squeue -h -j "$1")" ]; }
 
-# Waits for the job, prints its output and returns its status.
+# Waits for the job, prints its output and returns its status; that of a heterogeneous job is the highest.
 finish() {
 	await has_ended "$id" >&2 || scancel "$id"
 	cat output
-	return "$(scontrol show job "$id" | sed -n 's/.* ExitCode=\([0-9]*\).*/\1/p')"
+	return "$(scontrol show job "$id" | sed -n 's/.* ExitCode=\([0-9]*\).*/\1/p' | sort -n | tail -n 1)"
 }
 
 batch() { submit "$@" && finish; }
+
+# as_job_of VARIABLE=VALUE... COMMAND...: a job's script on node1, under a scheduler that a stand-in plays.
+as_job_of() { on-node 1 as-user env PATH=/run/nodes/stand-ins:/run/nodes/bin:/usr/bin:/bin "$@"; }
 
 all_run() { [ -e running.node1 ] && [ -e running.node2 ] && [ -e running.node3 ]; }
 

@@ -27,6 +27,26 @@ END
 	says '^ +6 .* sum$'
 }
 
+# The agents' step leaves all to the job's steps. Since 22.05 it can use all processors, too.
+shares_the_job_with_its_steps() {
+	status 0 batch --ntasks-per-node=2 --cpus-per-task=1 --gpus=3 <<'END'
+paxctl job --hosts 'node[1-2]' -- sh -c 'timeout 30 srun --exclusive true &&
+	scontrol show step | grep -o Network=no_vni &&
+	paxctl exec --host node2 -- sh -c "echo \$SLURM_CPUS_ON_NODE \${SLURM_NETWORK-}"'
+END
+	remove_output
+	[[ $(srun --version) = *' 2'[01].* ]] || says_only $'Network=no_vni\n2'
+}
+
+# Slurm 20.11.4 cannot start one step on several components.
+serves_all_components() {
+	status 0 batch --nodes=2 : --nodes=1 <<'END'
+paxctl job -- sh -c 'srun --het-group=0 count 2 & srun --het-group=1 paxctl job -- count 2; wait'
+END
+	says_only ''
+	expect_sum 6
+}
+
 # The second job is submitted from inside the first, by a task, and inherits all its variables.
 keeps_two_jobs_apart() {
 	program second <<<'paxctl job -- srun paxctl lock -w 60 k -- touch go'
@@ -132,6 +152,33 @@ starts_by_ssh() {
 		on-node 1 as-user paxctl job --hosts node2,login -- true
 }
 
+# The agents are real, and tests/jobs/stand-ins starts them. Each starter runs one command.
+starts_under_flux_and_lsf() {
+	program steps <<'END'
+for n in 1 2 3; do
+	paxctl exec --host node$n -- sh -c "cd $PWD && echo \$(hostname) \${LD_PRELOAD-} \${_STDBUF_O-} && count 1"
+done
+END
+	status 0 as_job_of FLUX_URI=local:///none STAND_IN_HOSTS='node1 node2 node3' SLURMD_NODENAME=node1 \
+		SLURM_STEP_NUM_TASKS=3 paxctl job --timeout 30 -- ./steps
+	says_only $'node1\nnode2\nnode3'
+	status 0 as_job_of LSB_JOBID=7 LSB_MCPU_HOSTS='node1 2 node2 2 node3 1' paxctl job -- ./steps
+	says_only $'node1\nnode2\nnode3'
+	expect_sum 6
+	remove_output
+}
+
+# All that holds the lease of a node is in the session that was attached to the job.
+starts_under_pbs() {
+	printf 'node1\nnode1\nnode2\n' >nodes
+	as_job_of PBS_NODEFILE=nodes PBS_JOBID='7[1].server' paxctl job -- hold >output 2>&1 &
+	await test -e running.node1
+	status 0 on-node 2 sh -c 'ps -o sid= -C paxshmd | tr -d " " | sort -u'
+	says_only "$(cat "$NODES_HOME/sessions.7[1].server.node2")"
+	touch go
+	wait $! || fail "$(cat output)"
+}
+
 names_a_node_without_the_program() {
 	for n in 1 3; do on-node $n install -D -t /tmp/local /run/nodes/bin/pax{ctl,shmd}; done
 	refused '^paxctl: node2: cannot run /tmp/local/paxshmd; install' batch <<<'/tmp/local/paxctl job -- true'
@@ -225,7 +272,8 @@ END
 	remove_output
 }
 
-run_cases counts_across_nodes works_with_any_options_of_the_job keeps_two_jobs_apart counts_across_jobs \
+run_cases counts_across_nodes works_with_any_options_of_the_job shares_the_job_with_its_steps serves_all_components \
+	starts_under_flux_and_lsf starts_under_pbs keeps_two_jobs_apart counts_across_jobs \
 	keeps_the_key_in_no_file_or_command_line joins_from_inside_a_job refuses_the_wrong_order runs_mpirun \
 	starts_one_node_without_srun runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release \
 	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job names_a_node_without_the_program \

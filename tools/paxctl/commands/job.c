@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/base/job_names.h"
 #include "lib/base/job_options.h"
 #include "lib/base/print.h"
@@ -42,7 +43,8 @@ static const struct argp_option option_list[] = {
 	{ "report", OPTION_REPORT, NULL, 0, "print acquires, time waited and the busiest keys at the end", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "room for N locks at once (default: 16384)", 0 },
 	{ "launcher", OPTION_LAUNCHER, "HOW", 0,
-	  "slurm, ssh, pbs, lsf, flux, local, or a command, in which {host} stands for each host (default: that of the "
+	  "slurm, ssh, pbs, lsf, flux, sge, local, or a command, in which {host} stands for each host (default: that "
+	  "of the "
 	  "batch system)",
 	  1 },
 	{ "hosts", OPTION_HOSTS, "LIST", 0, "the nodes: a list such as a,b[1-4], or a file (default: those of the job)",
@@ -112,7 +114,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'v': plan->verbose = true; return 0;
 	case OPTION_LAUNCHER:
 		if (!arg[strspn(arg, " \t\n")])
-			usage_error(state, "--launcher takes slurm, ssh, pbs, lsf, flux, local, or a command");
+			usage_error(state, "--launcher takes slurm, ssh, pbs, lsf, flux, sge, local, or a command");
 		o->launcher = arg;
 		return 0;
 	case OPTION_HOSTS:
@@ -180,6 +182,19 @@ static bool is_one_of_several_tasks(const char *program)
 	return true;
 }
 
+/* HTCondor's parallel universe runs the job's executable on every node, and gives it no way to start programs on the
+ * others. Only a pool can connect these copies. */
+static bool would_split_locks(const struct job_options *o)
+{
+	if (batch_system() != BATCH_CONDOR || !batch_job_has_several_nodes())
+		return is_one_of_several_tasks(o->plan.argv[0]);
+	if (!o->join)
+		print_error(
+			"paxctl: in HTCondor's parallel universe each node would get locks of its own; run \"paxctl "
+			"serve pool\" on a host that shares your home directory, and use paxctl job --join pool\n");
+	return !o->join;
+}
+
 /* ---- names ---- */
 
 /* They are new for each start, so a requeued job never meets an agent of its earlier run. */
@@ -233,7 +248,7 @@ int command_job(int argc, char **argv, struct common *common)
 		return process_refuse(plan->argv[0], rc);
 	if (enclosing_agent_answers(&o))
 		return process_exec(plan->argv);
-	if (is_one_of_several_tasks(plan->argv[0]) || !choose_names(&o) || !launcher_init(&plan->launcher, o.launcher))
+	if (would_split_locks(&o) || !choose_names(&o) || !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;
 	if (plan->timeout_s == 0)
 		plan->timeout_s = TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;

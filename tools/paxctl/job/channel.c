@@ -25,7 +25,7 @@ static void close_reader(struct line_reader *r)
 }
 
 /* One socket is both input and output, which saves a descriptor for each host. */
-static int start(struct launch *l, const char *command)
+static int start(struct launch *l, const char *command, bool is_agent)
 {
 	int pair[2], errors[2];
 
@@ -35,7 +35,7 @@ static int start(struct launch *l, const char *command)
 	l->output.fd = pair[0];
 	if (pid == 0) {
 		l->errors.fd = errors[0];
-		pid = process_start_launcher(command, pair[1], errors[1]);
+		pid = process_start_launcher(command, is_agent, pair[1], errors[1]);
 		close(errors[1]);
 	}
 	close(pair[1]);
@@ -50,17 +50,18 @@ static int start(struct launch *l, const char *command)
 	return 0;
 }
 
-static int add_launch(struct channel *c, const struct launcher *launcher, const char *host)
+static int add_launch(struct channel *c, const struct launcher *launcher)
 {
+	const char *host = launcher->per_host ? launcher->hosts.names[c->count] : NULL;
 	struct launch *l = &c->launches[c->count];
-	char *command = launcher_command(launcher, host);
+	char *command = launcher_command(launcher, c->count);
 
 	if (!command)
 		return -ENOMEM;
 	if (c->verbose)
 		print_error("paxctl: %s\n", command);
 	*l = (struct launch){ .host = host, .output.fd = -1, .errors.fd = -1 };
-	int rc = start(l, command);
+	int rc = start(l, command, launcher_is_direct(launcher, c->count));
 	free(command);
 	c->count += rc == 0;
 	c->running += rc == 0;
@@ -69,7 +70,7 @@ static int add_launch(struct channel *c, const struct launcher *launcher, const 
 
 bool channel_open(struct channel *c, const struct launcher *l)
 {
-	unsigned count = l->per_host ? l->hosts.count : 1, descriptors = 2 * count + SPARE_DESCRIPTORS;
+	unsigned count = l->launches, descriptors = 2 * count + SPARE_DESCRIPTORS;
 
 	if (!process_allow_descriptors(descriptors)) {
 		print_error("paxctl: starting %u agents takes %u open files; raise the limit (ulimit -Hn)\n", count,
@@ -82,7 +83,7 @@ bool channel_open(struct channel *c, const struct launcher *l)
 
 	int rc = c->input && c->launches && c->polled ? 0 : -ENOMEM;
 	for (unsigned i = 0; rc == 0 && i < count; i++)
-		rc = add_launch(c, l, l->per_host ? l->hosts.names[i] : NULL);
+		rc = add_launch(c, l);
 	if (rc < 0)
 		print_error("paxctl: cannot start %s: %s; check the limits of this job (ulimit -a)\n", l->name,
 			    strerror(-rc));
@@ -256,6 +257,6 @@ void channel_kill(struct channel *c, int sig)
 {
 	c->killing = true;
 	for (unsigned i = 0; i < c->count; i++)
-		if (c->launches[i].pid)
-			kill(-c->launches[i].pid, sig);
+		if (c->launches[i].pid && kill(-c->launches[i].pid, sig) < 0) /* it may lead no group */
+			kill(c->launches[i].pid, sig);
 }

@@ -25,8 +25,8 @@ struct line_reader {
 
 /* One launcher process. */
 struct launch {
-	const char *host; /* NULL: it starts the agents of all hosts */
-	pid_t pid;        /* and process group; 0: it has ended */
+	const char *host; /* NULL: it starts the agents of many hosts */
+	pid_t pid;        /* 0: it has ended */
 	int status;       /* of waitpid(), once it has ended */
 	size_t sent;      /* of the channel's text */
 	struct line_reader output, errors;

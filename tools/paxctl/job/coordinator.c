@@ -55,6 +55,11 @@ static bool is_gone(const struct node *n)
 	return n->gone;
 }
 
+static bool is_in_contact(const struct node *n)
+{
+	return !n->is_cut_off;
+}
+
 static bool has_node(const struct coordinator *c, const char *host, bool (*is_done)(const struct node *))
 {
 	for (const struct node *n = c->nodes; n < c->nodes + c->named; n++)
@@ -76,7 +81,8 @@ static struct launch *name_others(const struct coordinator *c, bool (*is_done)(c
 
 		if (has_node(c, name, is_done))
 			continue;
-		first = count ? first : i;
+		if (!count)
+			first = c->named == hosts->count ? c->nodes[i].launch : c->launcher->launch_of[i];
 		if (count < NAMES_SHOWN)
 			ret = stpcpy(stpcpy(ret, count ? ", " : ""), name);
 		count++;
@@ -84,7 +90,7 @@ static struct launch *name_others(const struct coordinator *c, bool (*is_done)(c
 	*ret = '\0';
 	if (count > NAMES_SHOWN)
 		sprintf(ret, " and %u more", count - NAMES_SHOWN);
-	return count ? &c->channel.launches[c->launcher->per_host ? first : 0] : NULL;
+	return count ? &c->channel.launches[first] : NULL;
 }
 
 /* The nodes that the start waits for. */
@@ -145,7 +151,7 @@ static bool find_message(const struct launch *from, const char *line, struct mes
 }
 
 /* NULL: there are more agents than nodes. */
-static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAME_BYTES])
+static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAME_BYTES], unsigned launch)
 {
 	for (struct node *n = c->nodes; n < c->nodes + c->named; n++)
 		if (strcmp(n->name, name) == 0)
@@ -153,6 +159,7 @@ static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAM
 	if (c->named == c->launcher->hosts.count)
 		return NULL;
 	memcpy(c->nodes[c->named].name, name, PAXSHM_NAME_BYTES);
+	c->nodes[c->named].launch = launch;
 	return &c->nodes[c->named++];
 }
 
@@ -198,7 +205,7 @@ static bool on_line(void *context, struct launch *from, const char *line)
 
 	if (!find_message(from, line, &m))
 		return false;
-	struct node *n = node_named(c, m.node);
+	struct node *n = node_named(c, m.node, (unsigned)(from - c->channel.launches));
 	if (!n) {
 		trouble(c, from, "%s has started more than %u agents; name all its nodes with --hosts",
 			c->launcher->name, c->named);
@@ -244,7 +251,6 @@ static void say_start_ended(struct coordinator *c, struct launch *l, const char 
 static void on_launcher_ended(void *context, struct launch *l)
 {
 	struct coordinator *c = context;
-	struct node *n = l->host ? &c->nodes[l - c->channel.launches] : NULL;
 	char how[64], names[NAMES_BYTES];
 
 	if (WIFEXITED(l->status))
@@ -255,11 +261,13 @@ static void on_launcher_ended(void *context, struct launch *l)
 		say_start_ended(c, l, how);
 	if (c->state != COORDINATOR_SERVING)
 		return;
-	if (!c->job_is_ending && (n ? !n->gone : name_others(c, is_gone, names) != NULL))
-		trouble(c, l, "lost contact with %s: %s %s; programs there may get no more locks", n ? n->name : names,
+	for (struct node *n = c->nodes; n < c->nodes + c->named; n++) {
+		n->is_cut_off = !n->gone && l == &c->channel.launches[n->launch];
+		n->gone |= n->is_cut_off;
+	}
+	if (!c->job_is_ending && name_others(c, is_in_contact, names))
+		trouble(c, l, "lost contact with %s: %s %s; programs there may get no more locks", names,
 			c->launcher->name, how);
-	for (unsigned i = 0; i < c->named; i++)
-		c->nodes[i].gone |= !n || n == &c->nodes[i];
 }
 
 /* ---- what the coordinator writes ---- */
@@ -289,7 +297,7 @@ void coordinator_begin(struct coordinator *c, const struct launcher *l, const st
 	c->launcher = l;
 	c->channel = (struct channel){ .line = on_line, .ended = on_launcher_ended, .context = c, .verbose = verbose };
 	for (unsigned i = 0; l->per_host && i < l->hosts.count; i++)
-		node_named(c, l->hosts.names[i]);
+		node_named(c, l->hosts.names[i], i);
 	if (channel_open(&c->channel, l))
 		send_settings(c->channel.input, settings, l->hosts.count);
 	else

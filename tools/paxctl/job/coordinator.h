@@ -26,9 +26,11 @@ enum coordinator_state { COORDINATOR_STARTING, COORDINATOR_SERVING, COORDINATOR_
 
 struct node {
 	char name[PAXSHM_NAME_BYTES]; /* as its agent reports it */
+	unsigned launch;              /* that has started its agent */
 	char *line;                   /* its line of this round; NULL: none yet, or it is ready */
 	bool answered;                /* in this round */
 	bool gone;                    /* its agent has ended or failed, or its launcher has ended */
+	bool is_cut_off;              /* it went with the launcher that has ended last */
 };
 
 struct coordinator {

@@ -37,9 +37,8 @@ static bool add_name(struct hosts *h, const char *name)
 
 	if (!len || len >= PAXSHM_NAME_BYTES || name[0] == '-' || name[strspn(name, NAME_CHARACTERS)])
 		return refuse_word(h, name, "a host name has 1 to 63 letters, digits, dots, hyphens and underscores");
-	for (unsigned i = h->count; i-- > 0;) /* backwards, because repetitions are mostly adjacent */
-		if (host_is(h->names[i], name))
-			return true;
+	if (hosts_has(h, name))
+		return true;
 	if (h->count == JOB_NODES_MAX)
 		return refuse(h, "a cluster can have at most %u nodes; name those that take locks with --hosts",
 			      JOB_NODES_MAX);
@@ -73,6 +72,16 @@ static bool add_word(struct hosts *h, char *word)
 	return true;
 }
 
+/* Grid Engine writes "HOST SLOTS QUEUE@HOST PROCESSORS". */
+static void cut_off_queue(char *line)
+{
+	int host_end = 0;
+	char at;
+
+	if (sscanf(line, "%*s%n %*[0-9] %*[^@ \t]%c", &host_end, &at) == 1 && at == '@')
+		line[host_end] = '\0';
+}
+
 /* Cuts `text` into pieces. */
 static bool add_text(struct hosts *h, char *text)
 {
@@ -82,6 +91,7 @@ static bool add_text(struct hosts *h, char *text)
 		text += strlen(BYTE_ORDER_MARK);
 	for (char *line = strtok_r(text, "\r\n", &lines); line; line = strtok_r(NULL, "\r\n", &lines)) {
 		line[strcspn(line, "#")] = '\0';
+		cut_off_queue(line);
 		for (char *word = strtok_r(line, SPACE, &words); word; word = strtok_r(NULL, SPACE, &words))
 			if (!add_word(h, word))
 				return false;
@@ -89,14 +99,19 @@ static bool add_text(struct hosts *h, char *text)
 	return true;
 }
 
-bool hosts_parse(struct hosts *h, const char *text)
+bool hosts_add(struct hosts *h, const char *text)
 {
 	char *copy = strdup(text);
-
-	h->count = 0;
 	bool ok = copy ? add_text(h, copy) : refuse(h, "%m");
+
 	free(copy);
 	return ok && (h->count || refuse(h, "no host is named"));
+}
+
+bool hosts_parse(struct hosts *h, const char *text)
+{
+	h->count = 0;
+	return hosts_add(h, text);
 }
 
 bool hosts_read(struct hosts *h, const char *path)
@@ -126,6 +141,14 @@ bool hosts_from_argument(struct hosts *h, const char *argument)
 	bool is_file = strchr(argument, '/') || (stat(argument, &st) == 0 && S_ISREG(st.st_mode));
 
 	return is_file ? hosts_read(h, argument) : hosts_parse(h, argument);
+}
+
+bool hosts_has(const struct hosts *h, const char *name)
+{
+	for (unsigned i = h->count; i-- > 0;) /* backwards, because a list's repetitions are mostly adjacent */
+		if (host_is(h->names[i], name))
+			return true;
+	return false;
 }
 
 bool host_is(const char *a, const char *b)

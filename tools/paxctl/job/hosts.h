@@ -3,7 +3,8 @@
  * hosts: the nodes of a job, from a list or a host file as batch systems and MPI users write them.
  *
  * White space and commas separate names, and brackets hold ranges (lib/base/hostlist.h). What tells MPI how many ranks
- * to start is left out: "slots=4", a number, ":4" behind a name, and the repetition of a name. So are comments.
+ * to start is left out: "slots=4", a number, ":4" behind a name, and the repetition of a name. So are comments, and
+ * the queues in a host file of Grid Engine.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
@@ -24,6 +25,10 @@ bool hosts_parse(struct hosts *h, const char *text);
 bool hosts_read(struct hosts *h, const char *path);
 /* The argument of --hosts: a file if it has a slash or if there is such a file, else a list. */
 bool hosts_from_argument(struct hosts *h, const char *argument);
+
+/* As hosts_parse(), but keeps the names that are there. */
+bool hosts_add(struct hosts *h, const char *text);
+bool hosts_has(const struct hosts *h, const char *name);
 
 /* Whether both name the same host. A name without a domain equals that name in any domain. */
 bool host_is(const char *a, const char *b);

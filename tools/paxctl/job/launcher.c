@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/supervise/child.h"
@@ -16,13 +17,17 @@
 static const struct preset {
 	const char *name, *program;
 	bool per_host;
+	enum batch_system system;
+	const char *variable; /* that leads to the nodes of a job of that system */
 } presets[LAUNCHER_COMMAND] = {
-	[LAUNCHER_LOCAL] = { "local", "paxshmd", true },
-	[LAUNCHER_SLURM] = { "slurm", "srun", false },
-	[LAUNCHER_SSH] = { "ssh", "ssh", true },
-	[LAUNCHER_PBS] = { "pbs", "ssh", true }, /* pbsdsh gives its tasks no input, so the key would need a file */
-	[LAUNCHER_LSF] = { "lsf", "blaunch", true },
-	[LAUNCHER_FLUX] = { "flux", "flux", false },
+	[LAUNCHER_LOCAL] = { "local", "paxshmd", true, BATCH_NONE, NULL },
+	[LAUNCHER_SLURM] = { "slurm", "srun", false, BATCH_SLURM, "SLURM_JOB_NODELIST" },
+	[LAUNCHER_SSH] = { "ssh", "ssh", true, BATCH_NONE, NULL },
+	/* pbsdsh gives its tasks no input, so the key would need a file. */
+	[LAUNCHER_PBS] = { "pbs", "ssh", true, BATCH_PBS, "PBS_NODEFILE" },
+	[LAUNCHER_LSF] = { "lsf", "blaunch", true, BATCH_LSF, "LSB_MCPU_HOSTS" },
+	[LAUNCHER_FLUX] = { "flux", "flux", false, BATCH_FLUX, "FLUX_URI" },
+	[LAUNCHER_GRID_ENGINE] = { "sge", "qrsh", true, BATCH_GRID_ENGINE, "PE_HOSTFILE" },
 };
 
 /* ---- programs ---- */
@@ -68,16 +73,18 @@ bool launcher_find_agent(char ret[PATH_MAX])
 
 /* ---- nodes ---- */
 
-/* The innermost batch system; LAUNCHER_LOCAL: none. */
-static enum launcher_kind batch_system(void)
+/* The launcher of this job's batch system; LAUNCHER_LOCAL: there is none, or it names no nodes. */
+static enum launcher_kind job_kind(void)
 {
-	if (environment_get("FLUX_URI"))
-		return LAUNCHER_FLUX;
-	if (environment_get("SLURM_JOB_NODELIST"))
-		return LAUNCHER_SLURM;
-	if (environment_get("PBS_NODEFILE"))
-		return LAUNCHER_PBS;
-	return environment_get("LSB_MCPU_HOSTS") ? LAUNCHER_LSF : LAUNCHER_LOCAL;
+	enum batch_system system = batch_system();
+
+	/* A serial job of Grid Engine may have inherited the host file of the job that submitted it. */
+	if (system == BATCH_GRID_ENGINE && batch_number("NHOSTS") == 1)
+		return LAUNCHER_LOCAL;
+	for (enum launcher_kind kind = 0; kind < LAUNCHER_COMMAND; kind++)
+		if (presets[kind].variable && presets[kind].system == system && batch_variable(presets[kind].variable))
+			return kind;
+	return LAUNCHER_LOCAL;
 }
 
 static bool read_flux_hosts(struct hosts *h)
@@ -95,19 +102,21 @@ static bool read_flux_hosts(struct hosts *h)
 
 static bool read_job_hosts(struct hosts *h, enum launcher_kind system)
 {
-	const char *source;
+	const char *source = presets[system].variable;
 	bool ok;
 
 	switch (system) {
-	case LAUNCHER_SLURM: ok = hosts_parse(h, getenv(source = "SLURM_JOB_NODELIST")); break;
-	case LAUNCHER_PBS: ok = hosts_read(h, getenv(source = "PBS_NODEFILE")); break;
-	case LAUNCHER_LSF: ok = hosts_parse(h, getenv(source = "LSB_MCPU_HOSTS")); break;
+	case LAUNCHER_SLURM: ok = slurm_read_hosts(h); break;
+	case LAUNCHER_PBS:
+	case LAUNCHER_GRID_ENGINE: ok = hosts_read(h, getenv(source)); break;
+	case LAUNCHER_LSF: ok = hosts_parse(h, getenv(source)); break;
 	case LAUNCHER_FLUX:
 		source = "flux getattr hostlist";
 		ok = read_flux_hosts(h);
 		break;
 	default:
-		print_error("paxctl: this is no job of Slurm, PBS, LSF or Flux; name the nodes with --hosts\n");
+		print_error("paxctl: this is no parallel job of Slurm, PBS, LSF, Flux or Grid Engine; name the nodes "
+			    "with --hosts\n");
 		return false;
 	}
 	if (!ok)
@@ -117,7 +126,7 @@ static bool read_job_hosts(struct hosts *h, enum launcher_kind system)
 
 static bool is_this_host(const char *host)
 {
-	const char *node = environment_get("SLURMD_NODENAME");
+	const char *node = batch_variable("SLURMD_NODENAME");
 	char name[HOST_NAME_MAX + 1] = "";
 
 	gethostname(name, sizeof(name) - 1);
@@ -126,7 +135,7 @@ static bool is_this_host(const char *host)
 
 static void name_this_host(struct hosts *h)
 {
-	const char *node = environment_get("SLURMD_NODENAME");
+	const char *node = batch_variable("SLURMD_NODENAME");
 	char name[HOST_NAME_MAX + 1] = "";
 
 	gethostname(name, sizeof(name) - 1);
@@ -147,7 +156,7 @@ static enum launcher_kind named_kind(const char *choice)
 
 static enum launcher_kind default_kind(bool has_hosts)
 {
-	enum launcher_kind system = batch_system();
+	enum launcher_kind system = job_kind();
 
 	if (has_hosts)
 		return system == LAUNCHER_LOCAL || system == LAUNCHER_FLUX ? LAUNCHER_SSH : system;
@@ -157,8 +166,8 @@ static enum launcher_kind default_kind(bool has_hosts)
 
 static bool choose_hosts(struct launcher *l)
 {
-	enum launcher_kind system = batch_system();
-	bool needs_own_job = l->kind == LAUNCHER_SLURM || l->kind == LAUNCHER_LSF || l->kind == LAUNCHER_FLUX;
+	enum launcher_kind system = job_kind();
+	bool needs_own_job = l->kind != LAUNCHER_COMMAND && l->kind != LAUNCHER_PBS && presets[l->kind].variable;
 
 	/* srun would submit a job of its own. */
 	if (needs_own_job && l->kind != system) {
@@ -176,13 +185,16 @@ static bool choose_hosts(struct launcher *l)
 	return l->hosts.count || read_job_hosts(&l->hosts, system);
 }
 
-bool launcher_init(struct launcher *l, const char *choice)
+static bool is_in_path(const char *program)
 {
-	l->kind = choice ? named_kind(choice) : default_kind(l->hosts.count);
-	if (!choose_hosts(l))
-		return false;
-	if (!launcher_find_agent(l->agent))
-		return false;
+	if (child_check(program) == 0)
+		return true;
+	print_error("paxctl: %s is not in PATH; add its folder to PATH, or choose another --launcher\n", program);
+	return false;
+}
+
+static bool choose_program(struct launcher *l, const char *choice)
+{
 	if (choice && l->kind == LAUNCHER_COMMAND) {
 		l->command = choice;
 		l->name = "the launcher";
@@ -194,28 +206,75 @@ bool launcher_init(struct launcher *l, const char *choice)
 		l->kind = LAUNCHER_LOCAL;
 	l->name = presets[l->kind].program;
 	l->per_host = presets[l->kind].per_host;
-	if (l->kind == LAUNCHER_LOCAL || child_check(l->name) == 0)
-		return true;
-	print_error("paxctl: %s is not in PATH; add its folder to PATH, or choose another --launcher\n", l->name);
-	return false;
+	if (l->kind == LAUNCHER_FLUX && !(is_in_path("bash") && is_in_path("stdbuf")))
+		return false;
+	return l->kind == LAUNCHER_LOCAL || is_in_path(l->name);
+}
+
+static void plan_launches(struct launcher *l)
+{
+	if (l->kind == LAUNCHER_SLURM) {
+		l->launches = slurm_plan_steps(&l->hosts, l->steps, l->launch_of);
+		return;
+	}
+	l->launches = l->per_host ? l->hosts.count : 1;
+	for (unsigned i = 0; i < l->hosts.count; i++)
+		l->launch_of[i] = l->per_host ? (uint16_t)i : 0;
+}
+
+/* Grid Engine runs one task in each slot, and an agent is a task. mpirun needs one more on each other node. */
+static void warn_of_last_slot(const struct hosts *h)
+{
+	const char *path = batch_variable("PE_HOSTFILE");
+	FILE *file = path ? fopen(path, "re") : NULL;
+	char host[256], slots[16];
+
+	if (!file)
+		return;
+	while (fscanf(file, "%255s %15s%*[^\n]", host, slots) == 2) {
+		if (strcmp(slots, "1") != 0 || !hosts_has(h, host) || is_this_host(host))
+			continue;
+		print_error("paxctl: the agent takes the job's only slot on %s, so mpirun and qrsh can start nothing "
+			    "there; ask for two slots on each node, or use --launcher ssh\n",
+			    host);
+		break;
+	}
+	fclose(file);
+}
+
+bool launcher_init(struct launcher *l, const char *choice)
+{
+	l->kind = choice ? named_kind(choice) : default_kind(l->hosts.count);
+	if (!choose_hosts(l) || !launcher_find_agent(l->agent) || !choose_program(l, choice))
+		return false;
+	plan_launches(l);
+	if (l->kind == LAUNCHER_GRID_ENGINE)
+		warn_of_last_slot(&l->hosts);
+	return true;
 }
 
 /* ---- commands ---- */
 
-/* Writes a space and `word`, quoted for so many shells that read it one after the other: 1 or 2. */
-static void put_word(FILE *out, const char *word, unsigned shells)
+/* Writes `word`, quoted for so many shells that read it one after the other: 1 or 2. */
+static void put_quoted(FILE *out, const char *word, unsigned shells)
 {
 	const char *edge = shells == 1 ? "'" : "\\''", *other_edge = shells == 1 ? "'" : "'\\'";
 	const char *apostrophe = shells == 1 ? "'\\''" : "'\\''\\'\\'''\\''";
 
 	if (!word[strspn(word, PLAIN_CHARACTERS)]) {
-		fprintf(out, " %s", word);
+		fputs(word, out);
 		return;
 	}
-	fprintf(out, " %s", edge);
+	fputs(edge, out);
 	for (; *word; word++)
 		*word == '\'' ? fputs(apostrophe, out) : fputc(*word, out);
 	fputs(other_edge, out);
+}
+
+static void put_word(FILE *out, const char *word, unsigned shells)
+{
+	fputc(' ', out);
+	put_quoted(out, word, shells);
 }
 
 static void put_agent(FILE *out, const struct launcher *l, const char *host, unsigned shells)
@@ -238,25 +297,37 @@ static void put_checked_agent(FILE *out, const struct launcher *l)
 	put_word(out, l->agent, 1);
 }
 
-/* The step shares all that the job has, and outlasts a lost node. Settings that the user made in the environment for
- * the job's own steps would redirect its output or place its tasks otherwise. */
-static void put_srun(FILE *out, const struct hosts *h)
+static void put_srun(FILE *out, const struct launcher *l, unsigned launch)
 {
-	fputs("unset SLURM_LABELIO SLURM_UNBUFFEREDIO SLURM_STDOUTMODE SLURM_STDERRMODE SRUN_OUTPUT SRUN_ERROR"
-	      " SLURM_DISTRIBUTION SLURM_HOSTFILE SLURM_NTASKS_PER_GPU SRUN_CPUS_PER_TASK; ",
+	const char *before = " --nodelist=";
+	unsigned nodes = 0;
+
+	for (unsigned i = 0; i < l->hosts.count; i++)
+		nodes += l->launch_of[i] == launch;
+	slurm_put_srun(out, &l->steps[launch], nodes);
+	for (unsigned i = 0; i < l->hosts.count; i++) {
+		if (l->launch_of[i] == launch) {
+			fprintf(out, "%s%s", before, l->hosts.names[i]);
+			before = ",";
+		}
+	}
+	/* srun exports its --network, which an srun in a program of the starter must not obey. */
+	fputs(" /usr/bin/env -u SLURM_NETWORK", out);
+}
+
+/* flux exec makes its input non-blocking. That must not be the socket of its output, or it drops the lines that do not
+ * fit. And it never flushes its output. It passes its variables on, so those of stdbuf are taken back. */
+static void put_flux(FILE *out)
+{
+	fputs("exec bash --norc -c 'exec \"$@\" < <(exec cat)' bash stdbuf -oL flux exec --rank=all"
+	      " env -u _STDBUF_O -u LD_PRELOAD ${LD_PRELOAD+\"LD_PRELOAD=$LD_PRELOAD\"}",
 	      out);
-	fprintf(out,
-		"exec srun --job-name=paxshm --nodes=%u --ntasks=%u --ntasks-per-node=1 --overlap --mem=0 --mpi=none"
-		" --cpu-bind=none --no-kill --kill-on-bad-exit=0 --wait=0 --input=all --export=ALL --nodelist=",
-		h->count, h->count);
-	for (unsigned i = 0; i < h->count; i++)
-		fprintf(out, "%s%s", i ? "," : "", h->names[i]);
 }
 
 /* Without a terminal, which would echo the key, and without questions, which nobody could answer. */
 static void put_ssh(FILE *out, const struct launcher *l, const char *host)
 {
-	const char *job = environment_get("PBS_JOBID");
+	const char *job = batch_variable("PBS_JOBID");
 	char attach[PATH_MAX];
 
 	fprintf(out, "exec ssh -T -x -o BatchMode=yes %s", host);
@@ -264,6 +335,8 @@ static void put_ssh(FILE *out, const struct launcher *l, const char *host)
 		put_word(out, attach, 2);
 		fputs(" -j", out);
 		put_word(out, job, 2);
+		fputs(" env PBS_JOBID=", out); /* so the agent stays in the attached session: see batch_bond() */
+		put_quoted(out, job, 2);
 	}
 }
 
@@ -274,9 +347,15 @@ static void put_own_command(FILE *out, const char *command, const char *host)
 	fputs(command, out);
 }
 
-char *launcher_command(const struct launcher *l, const char *host)
+bool launcher_is_direct(const struct launcher *l, unsigned launch)
 {
-	bool is_here = l->kind != LAUNCHER_COMMAND && host && is_this_host(host);
+	return l->kind == LAUNCHER_LOCAL ||
+	       (l->kind != LAUNCHER_COMMAND && l->per_host && is_this_host(l->hosts.names[launch]));
+}
+
+char *launcher_command(const struct launcher *l, unsigned launch)
+{
+	const char *host = l->per_host ? l->hosts.names[launch] : NULL;
 	char *command = NULL;
 	size_t len;
 	FILE *out = open_memstream(&command, &len);
@@ -285,13 +364,13 @@ char *launcher_command(const struct launcher *l, const char *host)
 		return NULL;
 	/* A launcher that passes the environment on would give every agent the name of this node. */
 	fputs("unset SLURMD_NODENAME; ", out);
-	switch (is_here ? LAUNCHER_LOCAL : l->kind) {
+	switch (launcher_is_direct(l, launch) ? LAUNCHER_LOCAL : l->kind) {
 	case LAUNCHER_LOCAL:
 		fputs("exec", out);
 		put_agent(out, l, host, 1);
 		break;
 	case LAUNCHER_SLURM:
-		put_srun(out, &l->hosts);
+		put_srun(out, l, launch);
 		put_checked_agent(out, l);
 		break;
 	case LAUNCHER_SSH:
@@ -304,8 +383,12 @@ char *launcher_command(const struct launcher *l, const char *host)
 		put_agent(out, l, host, 1);
 		break;
 	case LAUNCHER_FLUX:
-		fputs("exec flux exec --rank=all", out);
+		put_flux(out);
 		put_checked_agent(out, l);
+		break;
+	case LAUNCHER_GRID_ENGINE:
+		fprintf(out, "exec qrsh -inherit -V -noshell %s", host);
+		put_agent(out, l, host, 1);
 		break;
 	case LAUNCHER_COMMAND:
 		put_own_command(out, l->command, host);

@@ -2,7 +2,8 @@
 /*
  * launcher: on which nodes a job's agents run, and the shell commands that start them there.
  *
- * A launcher either runs once for each host, as ssh does, or once for all, and then copies its input to every agent.
+ * A launcher either runs once for each host, as ssh does, or once for many, and then copies its input to every agent.
+ * Each run is a launch.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_LAUNCHER_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_LAUNCHER_H
@@ -11,6 +12,7 @@
 #include <stdbool.h>
 
 #include "tools/paxctl/job/hosts.h"
+#include "tools/paxctl/job/slurm.h"
 
 #define LAUNCHER_ARRIVED "arrived" /* the kind of a line that a node may write before its agent runs */
 #define LAUNCHER_INSTALL "install paxshm in a folder that all nodes share"
@@ -22,6 +24,7 @@ enum launcher_kind {
 	LAUNCHER_PBS,
 	LAUNCHER_LSF,
 	LAUNCHER_FLUX,
+	LAUNCHER_GRID_ENGINE,
 	LAUNCHER_COMMAND, /* the user's own */
 };
 
@@ -29,8 +32,11 @@ struct launcher {
 	enum launcher_kind kind;
 	const char *command; /* LAUNCHER_COMMAND */
 	const char *name;    /* for messages */
-	bool per_host;
+	bool per_host;       /* launch number N starts the agent of host number N */
 	struct hosts hosts;
+	unsigned launches;
+	uint16_t launch_of[JOB_NODES_MAX];             /* for each host */
+	struct slurm_step steps[SLURM_COMPONENTS_MAX]; /* LAUNCHER_SLURM: for each launch */
 	char agent[PATH_MAX]; /* the absolute path of paxshmd, which is the same on all nodes */
 };
 
@@ -41,7 +47,9 @@ bool launcher_init(struct launcher *l, const char *choice);
 /* The absolute path of paxshmd. False: there is none, and that was printed. */
 bool launcher_find_agent(char ret[PATH_MAX]);
 
-/* The command for /bin/sh, which the caller frees, or NULL without memory. `host` is NULL unless `per_host`. */
-char *launcher_command(const struct launcher *l, const char *host);
+/* The command for /bin/sh, which the caller frees, or NULL without memory. */
+char *launcher_command(const struct launcher *l, unsigned launch);
+/* Whether that command becomes the agent of this host. */
+bool launcher_is_direct(const struct launcher *l, unsigned launch);
 
 #endif

@@ -6,6 +6,7 @@
 #include <sys/signalfd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
 #include "lib/base/program_start.h"
@@ -62,13 +63,16 @@ static void restore_for_child(void)
 	sigprocmask(SIG_SETMASK, &callers_mask, NULL);
 }
 
-pid_t process_start_launcher(const char *command, int channel, int log)
+pid_t process_start_launcher(const char *command, bool is_agent, int channel, int log)
 {
 	pid_t pid = fork();
 
 	if (pid != 0)
 		return pid < 0 ? -errno : pid;
-	setsid();
+	if (is_agent)
+		batch_detach();
+	else
+		setsid();
 	dup2(channel, STDIN_FILENO);
 	dup2(channel, STDOUT_FILENO);
 	dup2(log, STDERR_FILENO);

@@ -23,9 +23,10 @@ bool process_next_signal(struct received_signal *ret);
 /* Raises the limit of open files. False: the hard limit is lower than `count`. */
 bool process_allow_descriptors(unsigned count);
 
-/* Both return a pid or -errno. A launcher runs in a session of its own, out of reach of the terminal, and ignores the
- * warning signals. `channel` is its input and output. */
-pid_t process_start_launcher(const char *command, int channel, int log);
+/* Both return a pid or -errno. `channel` is a launcher's input and output. It ignores the warning signals, and runs in
+ * a session of its own, out of reach of the terminal. But if it `is_agent` itself, it goes only as far as
+ * batch_detach(), and may lead no process group. */
+pid_t process_start_launcher(const char *command, bool is_agent, int channel, int log);
 pid_t process_start_command(char **argv);
 
 /* Becomes the command. If that fails: prints why, and returns the exit status. */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
 #include "lib/base/proc_pids.h"
 #include "tools/paxshmd/common/files.h"
@@ -53,7 +54,7 @@ static _Noreturn void become_agent(const char *file, char *const argv[], int con
 	}
 	/* Ctrl-C at a terminal then reaches only the keeper. And the kernel's autogroup divides the cores among
 	 * sessions: in the session of a job the agent would compete with all its processes. */
-	setsid();
+	batch_detach();
 	signal(SIGHUP, SIG_IGN); /* see main() */
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
