@@ -42,7 +42,7 @@ static int create_file(const char *path)
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
 
 	if (fd < 0)
-		return errno == EEXIST ? 0 : -errno;
+		return errno == EEXIST ? MARKER_EXISTED : -errno;
 	close(fd);
 	return 0;
 }
@@ -64,7 +64,9 @@ int marker_create(const char *path)
 	/* Another host may have made a folder while the work ran. */
 	int rc = path_exists_now(path);
 
-	if (rc == 0 && (rc = create_folders(path)) == 0)
+	if (rc == 0)
+		rc = create_folders(path);
+	if (rc == 0)
 		rc = create_file(path);
-	return rc < 0 ? rc : 0;
+	return rc > 0 ? MARKER_EXISTED : rc;
 }

@@ -20,8 +20,10 @@
  * path_exists_now(), or that reason: -EACCES, -EROFS. */
 int marker_needed(const char *path);
 
-/* Creates an empty file, and the folders that it lacks. A file that exists is left as it is. Returns 0, or an error of
- * open(2) or mkdir(2). */
+#define MARKER_EXISTED 1
+
+/* Creates an empty file, and the folders that it lacks. Returns 0, an error of open(2) or mkdir(2), or MARKER_EXISTED:
+ * the file is left as it is. */
 int marker_create(const char *path);
 
 #endif

@@ -114,5 +114,5 @@ int paxshm_once_end(paxshm_once *once, int done)
 	(void)!paxshm_lock_release(once->lock);
 	paxshm_lock_unref(once->lock);
 	free(once);
-	return rc;
+	return MIN(rc, 0);
 }

@@ -28,6 +28,7 @@ _paxctl_arguments() { # COMMAND OPTION…
 		_paxctl_keys KEY "${@:2}"
 		[[ $1 != why ]] || _paxctl_keys NAME "${@:2}"
 		;;
+	*' FILE'*) compgen -f -- "$current" ;;
 	*'[move HOST]'*)
 		echo move
 		_paxctl_hosts "${@:2}"

@@ -23,6 +23,7 @@ static const struct command {
 	{ "job", command_job, false, false },
 	{ "serve", command_serve, false, false },
 	{ "lock", command_lock, false, false },
+	{ "once", command_once, false, false },
 	{ "value", command_value, true, false },
 	{ "count", command_count, true, false },
 	{ "run", command_run, false, true },
@@ -113,6 +114,7 @@ int main(int argc, char **argv)
 		       "\n"
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD under the lock KEY; -j N: at most N at a time\n"
+		       "  once FILE -- CMD...  run CMD unless FILE exists, then create FILE\n"
 		       "  holder KEY           show which process holds KEY\n"
 		       "  value KEY [VALUE]    print or set the value beside the lock KEY\n"
 		       "  count KEY            print the next number of the counter KEY\n"

@@ -52,6 +52,7 @@ int command_count(int argc, char **argv, struct common *common)
 	static const struct argp_option argp_options[] = {
 		{ "by", OPTION_BY, "N", 0, "add N instead of 1; N may be negative", 0 },
 		VALUE_COMMAND_WAIT_OPTION,
+		FILE_OPTION,
 		{ 0 },
 	};
 	static const struct argp argp = {

@@ -63,6 +63,7 @@ int command_holder(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "linearizable", 'l', NULL, 0, "ask the cluster instead of this host's tables", 0 },
+		FILE_OPTION,
 		{ 0 },
 	};
 	static const struct argp argp = {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl lock KEY -- CMD: runs a command while a lock is held. The processes and their order: tools/README.md. */
 #define _GNU_SOURCE
+#include "tools/paxctl/commands/lock.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +12,6 @@
 #include "lib/base/process_role.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/enclosing.h"
-#include "tools/paxctl/supervise/locked_command.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
 /* Both are forked before the first runs: after that the guard has left the terminal's session, and a new child could
@@ -37,37 +38,35 @@ static void children_drop(struct children *c)
 }
 
 /* Acquires the lock and ties it to a new child. While the foreground process is stopped no command may run: the lock
- * is released to the next waiter, and acquired again when the foreground process continues. 0, or an error with its
- * exit status in *ret_exit. */
-static int acquire_for_command(struct locked_command *held, struct children *c, struct foreground *f, int *ret_exit)
+ * is released to the next waiter, and acquired again when the foreground process continues. Returns LOCK_GOES_ON,
+ * or an exit status. */
+static int acquire_for_command(struct locked_command *held, const struct lock_steps *steps, struct children *c,
+			       struct foreground *f)
 {
 	uint64_t begin_ms = guard_now_ms();
 	int rc;
 
 	while ((rc = locked_command_acquire(held, f)) == 0) {
+		if (steps && (rc = steps->before()) != LOCK_GOES_ON)
+			return rc;
 		enclosing_export(held);
 		rc = children_fork(c, held->options, f);
-		if (rc < 0) {
-			*ret_exit = fail("cannot start the command", rc);
-			return rc;
-		}
+		if (rc < 0)
+			return fail("cannot start the command", rc);
 		rc = locked_command_adopt(held, c->command.pidfd);
-		if (rc < 0) {
-			*ret_exit = fail("cannot tie the lock to the command", rc);
-			return rc;
-		}
+		if (rc < 0)
+			return fail("cannot tie the lock to the command", rc);
 		if (foreground_begin(f)) {
 			if (held->options->verbose)
 				print_error("paxctl: %s: got the lock after %.3f s\n", held->key,
 					    (double)(guard_now_ms() - begin_ms) / 1000);
-			return 0;
+			return LOCK_GOES_ON;
 		}
 		children_drop(c);
 		(void)locked_command_release(held);
 		foreground_await(f);
 	}
-	*ret_exit = locked_command_refused(held, rc);
-	return rc;
+	return locked_command_refused(held, rc);
 }
 
 /* ---- the command ---- */
@@ -130,21 +129,41 @@ static int ref_lock(struct locked_command *held, unsigned i)
 	return paxshm_lock_ref(held->s, key, strlen(key), &held->locks[i]);
 }
 
+/* The work has ended under the lock, so it does not matter whether the lock is lost from here on. */
+static int finish_steps(struct locked_command *held, const struct lock_steps *steps, struct foreground *f)
+{
+	front_flush(f);
+	int status = steps->after_success(f);
+
+	(void)locked_command_release(held);
+	return status;
+}
+
 /* Returns an exit status, or AS_THE_COMMAND with *ret_status. */
-static int run_locked(struct locked_command *held, struct children *c, struct foreground *f, char *last_argument,
-		      int *ret_status)
+static int run_locked(struct locked_command *held, const struct lock_steps *steps, struct children *c,
+		      struct foreground *f, int *ret_status)
 {
 	int failed = 0;
 
 	for (unsigned i = 0; i < held->n_locks; i++)
 		if ((failed = ref_lock(held, i)) < 0)
 			return fail_for_room(held->s, held->key, failed);
-	if (acquire_for_command(held, c, f, &failed) < 0)
-		return failed;
-	guard_rename(ROLE_LOCK_GUARD, last_argument);
+	int status = acquire_for_command(held, steps, c, f);
+
+	if (status != LOCK_GOES_ON)
+		return status;
+	guard_rename(ROLE_LOCK_GUARD, held->options->common->last_argument);
 	*ret_status = run(held, &c->command, f);
-	if (held->options->then_shared[0] && *ret_status == 0 && !held->lost && !held->guard.told)
+	bool succeeded = *ret_status == 0 && !held->lost && !held->guard.told && !held->guard.killed_in_pause;
+
+	if (succeeded && held->options->then_shared[0])
 		failed = run_shared(held, &c->shared, f, ret_status);
+	if (steps && locked_command_check(held) < 0)
+		held->lost = true;
+	else if (steps && succeeded)
+		return finish_steps(held, steps, f);
+	else if (steps)
+		steps->after_failure();
 	/* If the foreground process is dead, nobody learns how the command ended. So the lock is not released but
 	 * ends with this process, and the next holder finds PAXSHM_OWNER_DIED. */
 	int rc = f->fd < 0 ? locked_command_check(held) : locked_command_release(held);
@@ -168,15 +187,11 @@ static int run_locked(struct locked_command *held, struct children *c, struct fo
 	return AS_THE_COMMAND;
 }
 
-int command_lock(int argc, char **argv, struct common *common)
+int lock_and_run(struct lock_options *options, const struct lock_steps *steps)
 {
-	struct lock_options options;
-	struct foreground foreground = { .apart = false };
-	int status = 0;
+	struct foreground foreground = { .key = options->key, .apart = false };
+	int status = 0, rc = foreground_leave(&foreground);
 
-	lock_options_parse(&options, argc, argv, common);
-	foreground.key = options.key;
-	int rc = foreground_leave(&foreground);
 	if (rc < 0)
 		return fail("cannot fork", rc);
 
@@ -184,10 +199,10 @@ int command_lock(int argc, char **argv, struct common *common)
 	struct locked_command held;
 	struct children children = { CHILD_NONE, CHILD_NONE };
 
-	locked_command_init(&held, &options);
+	locked_command_init(&held, options);
 	locked_command_open(&held);
 	process_tree_init();
-	int failed = run_locked(&held, &children, &foreground, argv[argc - 1], &status);
+	int failed = run_locked(&held, steps, &children, &foreground, &status);
 	if (foreground.fd < 0)
 		_exit(failed);
 	children_drop(&children);
@@ -195,4 +210,12 @@ int command_lock(int argc, char **argv, struct common *common)
 	if (failed == AS_THE_COMMAND)
 		exit_like(status);
 	return failed;
+}
+
+int command_lock(int argc, char **argv, struct common *common)
+{
+	struct lock_options options;
+
+	lock_options_parse(&options, argc, argv, common);
+	return lock_and_run(&options, NULL);
 }

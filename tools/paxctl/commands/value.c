@@ -69,6 +69,7 @@ static const struct argp_option argp_options[] = {
 	{ "delete", OPTION_DELETE, NULL, 0, "delete the value, if there is one", 0 },
 	{ "if-absent", OPTION_IF_ABSENT, NULL, 0, "set the value only if the key has none", 0 },
 	VALUE_COMMAND_WAIT_OPTION,
+	FILE_OPTION,
 	NEGATIVE('0'),
 	NEGATIVE('1'),
 	NEGATIVE('2'),

@@ -251,7 +251,9 @@ static int print_json(const struct findings *f)
 
 int command_why(int argc, char **argv, struct common *common)
 {
+	static const struct argp_option argp_options[] = { FILE_OPTION, { 0 } };
 	static const struct argp argp = {
+		.options = argp_options,
 		.parser = parse_key,
 		.args_doc = "KEY",
 		.doc = "Shows the holder of the lock KEY, its waiters, the host to which the cluster granted it, and "

@@ -95,12 +95,16 @@ error_t parse_key(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_ARG:
 		if (common->key)
 			usage_error(state, "give one %s only; quote it if it contains spaces", common->noun);
-		check_key(state, common->noun, arg);
 		common->key = arg;
 		return 0;
+	case OPTION_FILE: common->is_file = true; return 0;
 	case ARGP_KEY_END:
 		if (!common->key)
 			usage_error(state, "no %s given", common->noun);
+		else if (common->is_file)
+			common->key = file_key(common->key, common->file_key);
+		else
+			check_key(state, common->noun, common->key);
 		return 0;
 	default: return parse_no_argument(key, arg, state);
 	}
@@ -112,6 +116,25 @@ void check_key(const struct argp_state *state, const char *noun, const char *key
 
 	if (len < 1 || len > PAXSHM_KEY_MAX)
 		usage_error(state, "a %s has 1 to %d bytes; this one has %zu", noun, PAXSHM_KEY_MAX, len);
+}
+
+int fail_for_path(const char *path, int rc)
+{
+	if (!*path) {
+		print_error("paxctl: the path of the file is empty\n");
+		return EXIT_USAGE;
+	}
+	print_error("paxctl: %s: cannot resolve the path: %s\n", path, strerror(-rc));
+	return EXIT_OS;
+}
+
+const char *file_key(const char *path, char ret[PAXSHM_FILE_KEY_BYTES])
+{
+	int rc = paxshm_file_key(path, ret);
+
+	if (rc < 0)
+		exit(fail_for_path(path, rc));
+	return ret;
 }
 
 double parse_seconds(const struct argp_state *state, const char *text)

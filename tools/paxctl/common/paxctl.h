@@ -34,10 +34,12 @@ struct common {
 	const char *cluster;
 	const char *space;
 	bool json;
-	const char *key;     /* of a command with one KEY */
-	const char *noun;    /* what the command calls it: "key" or "name" */
-	bool more;           /* the command's own option was given: holder -l, ls -w, status -H */
-	bool settled;        /* status --settled */
+	const char *key;                      /* of a command with one KEY */
+	const char *noun;                     /* what the command calls it: "key" or "name" */
+	bool is_file;                         /* --file: the keys on the command line are paths */
+	char file_key[PAXSHM_FILE_KEY_BYTES]; /* what `key` then points to */
+	bool more;                            /* the command's own option was given: holder -l, ls -w, status -H */
+	bool settled;                         /* status --settled */
 	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
 };
 
@@ -53,6 +55,17 @@ error_t parse_key(int key, char *arg, struct argp_state *state);
 
 /* A key from the command line; ends the program with EXIT_USAGE when it is none. `noun`: see struct common. */
 void check_key(const struct argp_state *state, const char *noun, const char *key);
+
+/* --file, for parse_key() and others that set common->is_file. */
+#define OPTION_FILE 512
+#define FILE_OPTION \
+	{ \
+		"file", OPTION_FILE, NULL, 0, "KEY is the path of a file: use the key that all its paths have", 0 \
+	}
+/* Returns `ret`, with the key of that file; or says why it has none, and ends the program. */
+const char *file_key(const char *path, char ret[PAXSHM_FILE_KEY_BYTES]);
+/* Says why a path cannot be resolved, and returns the exit status. */
+int fail_for_path(const char *path, int rc);
 
 /* A time from the command line, as exact as it was given; as above. */
 double parse_seconds(const struct argp_state *state, const char *text);
@@ -99,6 +112,7 @@ int fail(const char *what, int rc);
 int command_job(int argc, char **argv, struct common *common);
 int command_serve(int argc, char **argv, struct common *common);
 int command_lock(int argc, char **argv, struct common *common);
+int command_once(int argc, char **argv, struct common *common);
 int command_value(int argc, char **argv, struct common *common);
 int command_count(int argc, char **argv, struct common *common);
 int command_run(int argc, char **argv, struct common *common);

@@ -12,6 +12,19 @@
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/print_process.h"
 
+static void finish_key(struct value_command *c, const struct argp_state *state)
+{
+	struct common *common = c->common;
+
+	if (common->is_file)
+		common->key = file_key(common->key, common->file_key);
+	size_t len = strlen(common->key);
+
+	if (len < 1 || len > PAXSHM_VALUE_KEY_MAX)
+		usage_error(state, "the key of a value has 1 to %d bytes; this one has %zu", PAXSHM_VALUE_KEY_MAX, len);
+	escape_key(common->key, len, c->key_text);
+}
+
 error_t value_command_parse(struct value_command *c, int key, char *arg, struct argp_state *state)
 {
 	switch (key) {
@@ -24,15 +37,14 @@ error_t value_command_parse(struct value_command *c, int key, char *arg, struct 
 	case ARGP_KEY_ARG:
 		if (c->common->key)
 			usage_error(state, "unexpected \"%s\": quote an argument that contains spaces", arg);
-		if (!*arg || strlen(arg) > PAXSHM_VALUE_KEY_MAX)
-			usage_error(state, "the key of a value has 1 to %d bytes; this one has %zu",
-				    PAXSHM_VALUE_KEY_MAX, strlen(arg));
 		c->common->key = arg;
-		escape_key(arg, strlen(arg), c->key_text);
 		return 0;
+	case OPTION_FILE: c->common->is_file = true; return 0;
 	case ARGP_KEY_END:
 		if (!c->common->key)
 			usage_error(state, "no key given");
+		else
+			finish_key(c, state);
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}

@@ -22,7 +22,7 @@ struct value_command {
 		"wait", 'w', "SEC", 0, "wait at most SEC seconds; fractions are allowed", 0 \
 	}
 
-/* Parses KEY and -w, for a parser whose children are common_json_children. */
+/* Parses KEY, --file and -w, for a parser whose children are common_json_children. */
 error_t value_command_parse(struct value_command *c, int key, char *arg, struct argp_state *state);
 
 /* Opens the session, or says why not and ends the process. It also does so inside `paxctl lock` of the same key. */

@@ -74,13 +74,13 @@ static void set_line(struct lock_options *options, const struct argp_state *stat
 void hint_at_forgotten(const struct argp_state *state, const char *noun, const char *key, char **argv)
 {
 	bool is_clear = !argv[0] || strcmp(argv[-1], "--") == 0;
+	const char *capitals = strcmp(noun, "key") == 0 ? "KEY" : strcmp(noun, "file") == 0 ? "FILE" : "NAME";
 
 	if (!is_clear && child_check(argv[0]) == -ENOENT && child_check(key) == 0)
 		print_error(
 			"%s: \"%s\" is taken as the %s, and there is no program \"%s\". To run %s, put a %s before it: "
 			"%s %s -- %s %s\n",
-			state->name, key, noun, argv[0], key, noun, state->name,
-			strcmp(noun, "key") == 0 ? "KEY" : "NAME", key, argv[0]);
+			state->name, key, noun, argv[0], key, noun, state->name, capitals, key, argv[0]);
 }
 
 static void set_command(struct lock_options *options, const struct argp_state *state)
@@ -96,7 +96,7 @@ static void set_command(struct lock_options *options, const struct argp_state *s
 	if (options->argv)
 		return;
 	options->argv = argv;
-	hint_at_forgotten(state, options->is_name ? "name" : "key", options->key, argv);
+	hint_at_forgotten(state, options->common->noun, options->key, argv);
 }
 
 static void check_end(const struct lock_options *options, const struct argp_state *state)
@@ -109,7 +109,9 @@ static void check_end(const struct lock_options *options, const struct argp_stat
 				    ? "no command given (paxctl run NAME -- CMD..., or paxctl run NAME -c 'CMD...')"
 				    : "no name given");
 	else if (!options->key)
-		usage_error(state, "no key given");
+		usage_error(state, "no %s given", options->common->noun);
+	else if (options->is_once)
+		usage_error(state, "no command given (paxctl once FILE -- CMD..., or paxctl once FILE -c 'CMD...')");
 	else if (options->key[strspn(options->key, "0123456789")] == '\0')
 		usage_error(state,
 			    "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as "
@@ -120,7 +122,20 @@ static void check_end(const struct lock_options *options, const struct argp_stat
 		usage_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
 }
 
-static error_t parse_both(int key, char *arg, struct argp_state *state)
+/* At the end, because --file may follow the keys. */
+static void finish_keys(struct lock_options *options, const struct argp_state *state)
+{
+	for (unsigned i = 0; i <= options->n_also; i++) {
+		const char **key = i ? &options->also[i - 1] : &options->key;
+
+		if (options->common->is_file)
+			*key = file_key(*key, options->file_keys[i]);
+		else
+			check_key(state, options->common->noun, *key);
+	}
+}
+
+static error_t parse_all(int key, char *arg, struct argp_state *state)
 {
 	struct lock_options *options = state->input;
 
@@ -147,12 +162,13 @@ static error_t parse_both(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_ARG:
 		if (options->key)
 			return ARGP_ERR_UNKNOWN; /* the rest, as ARGP_KEY_ARGS */
-		check_key(state, options->is_name ? "name" : "key", arg);
 		options->key = arg;
 		return 0;
 	case ARGP_KEY_ARGS: set_command(options, state); return 0;
 	case ARGP_KEY_END:
 		check_end(options, state);
+		if (!options->is_once)
+			finish_keys(options, state);
 		if (options->how.flags & PAXSHM_NOWAIT && options->how.no_quorum == PAXSHM_RETRY)
 			/* who does not wait for an owner does not wait for a majority */
 			options->how.no_quorum = PAXSHM_RETURN;
@@ -161,8 +177,8 @@ static error_t parse_both(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* Of `lock` and `run` alike. */
-static const struct argp_option both_options[] = {
+/* Of `lock`, `once` and `run` alike. */
+static const struct argp_option all_options[] = {
 	{ "nonblock", 'n', NULL, 0, "do not wait: exit at once if the lock or name is held", 0 },
 	{ "nonblocking", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
 	{ "nb", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
@@ -191,6 +207,7 @@ static const struct argp_option lock_argp_options[] = {
 	{ "then-shared", OPTION_THEN_SHARED, "LINE", 0,
 	  "if CMD succeeds, convert the lock to shared, with no writer in between, and run LINE", 0 },
 	{ "also", OPTION_ALSO, "KEY", 0, "hold this lock, too: all or none, and without deadlock; may be repeated", 0 },
+	FILE_OPTION,
 	{ 0 },
 };
 
@@ -201,7 +218,6 @@ static const struct argp_option run_argp_options[] = {
 
 static void add_key(struct lock_options *options, const struct argp_state *state, const char *key)
 {
-	check_key(state, "key", key);
 	if (options->n_also == ARRAY_LEN(options->also))
 		usage_error(state, "a command can hold at most %u locks", LOCK_KEYS_MAX);
 	else
@@ -254,13 +270,14 @@ static error_t parse_own(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPTION_ALSO: add_key(options, state, arg); return 0;
 	case 's': options->how.mode = PAXSHM_PR; return 0;
+	case OPTION_FILE: options->common->is_file = true; return 0;
 	case OPTION_RESTART: options->restart = true; return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
 
-static const struct argp both = { .options = both_options, .parser = parse_both, .children = common_children };
-static const struct argp_child both_children[] = { { &both, 0, NULL, 0 }, { 0 } };
+static const struct argp all = { .options = all_options, .parser = parse_all, .children = common_children };
+static const struct argp_child all_children[] = { { &all, 0, NULL, 0 }, { 0 } };
 
 static const struct argp lock_argp = {
 	.options = lock_argp_options,
@@ -274,7 +291,22 @@ static const struct argp lock_argp = {
 	       "64 usage; 69 no agent, or one that is too old; 70 the lock was lost while CMD ran; "
 	       "71 another error; 75 no quorum; "
 	       "126 CMD cannot be run; 127 CMD not found.",
-	.children = both_children,
+	.children = all_children,
+};
+
+static const struct argp once_argp = {
+	.parser = parse_own,
+	.args_doc = "FILE -- CMD [ARGUMENT...]\nFILE -c LINE",
+	.doc = "Runs CMD under the lock of FILE unless FILE exists, and creates FILE when CMD has succeeded. Other "
+	       "callers "
+	       "wait meanwhile. FILE is a marker: CMD must not write it. If CMD fails or is killed, the next caller "
+	       "runs it."
+	       "\v"
+	       "Exit status: 0 FILE exists now; that of CMD if it failed; 1 or -E: another caller is at work, or the "
+	       "wait timed out; "
+	       "64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 FILE was not created, or another error; "
+	       "75 no quorum; 126 CMD cannot be run; 127 CMD not found.",
+	.children = all_children,
 };
 
 static const struct argp run_argp = {
@@ -287,7 +319,7 @@ static const struct argp run_argp = {
 	       "ready.\vExit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: "
 	       "the name is taken, or the wait timed out; 64 usage; 69 no agent; 70 the name was lost while CMD ran; "
 	       "71 another error; 75 no quorum; 79 stopped by paxctl stop; 126 CMD cannot be run; 127 CMD not found.",
-	.children = both_children,
+	.children = all_children,
 };
 
 static void options_init(struct lock_options *ret, struct common *common)
@@ -301,6 +333,15 @@ void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct 
 {
 	options_init(ret, common);
 	command_parse(&lock_argp, argc, argv, ret);
+}
+
+void once_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common)
+{
+	options_init(ret, common);
+	ret->is_once = true;
+	common->is_file = true;
+	common->noun = "file";
+	command_parse(&once_argp, argc, argv, ret);
 }
 
 void run_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common)

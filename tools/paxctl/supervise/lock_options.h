@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock_options: what a person wrote behind `paxctl lock`, or `paxctl run`, which takes the same options.
+ * lock_options: what a person wrote behind `paxctl lock`, or behind `once` or `run`, which share most options.
  *
- * Used by: lock.c, locked_command.c, run.c and ensure.c.
+ * Used by: lock.c, once.c, locked_command.c, run.c and ensure.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
@@ -17,12 +17,14 @@
 struct lock_options {
 	struct common *common;
 	bool is_name; /* run: the key is a name */
+	bool is_once; /* once: the key is a path, until the caller makes the key of it */
 	bool restart; /* run: CMD is started again when it ends */
 	const char *key;
 	const char *also[LOCK_KEYS_MAX - 1]; /* lock: further keys, all different */
 	unsigned n_also;
-	char **argv;          /* of the command, NULL at its end */
-	char *shell[4];       /* the same of one that is a line for a shell (-c) */
+	char file_keys[LOCK_KEYS_MAX][PAXSHM_FILE_KEY_BYTES]; /* with --file, `key` and `also` point here */
+	char **argv;                                          /* of the command, NULL at its end */
+	char *shell[4];                                       /* the same of one that is a line for a shell (-c) */
 	char *then_shared[4]; /* lock: a second such line, for the shared mode; all NULL: none */
 	uint32_t limit;       /* lock: `key` is a semaphore with so many permits; 0: a lock */
 	struct paxshm_acquire how;
@@ -41,10 +43,11 @@ static inline const char *lock_options_key(const struct lock_options *options, u
 
 /* Fills *ret. Ends the process on --help, and on what it does not understand (exit status 64). */
 void lock_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
+void once_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
 void run_options_parse(struct lock_options *ret, int argc, char **argv, struct common *common);
 
 /* Says so if the key was forgotten, as in `paxctl lock sleep 1`. `argv`: what follows the key, on the command line
- * itself, where a "--" before it makes things clear. `noun`: "key" or "name". */
+ * itself, where a "--" before it makes things clear. `noun`: "key", "file" or "name". */
 void hint_at_forgotten(const struct argp_state *state, const char *noun, const char *key, char **argv);
 
 #endif

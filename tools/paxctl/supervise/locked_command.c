@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/array_warning.h"
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
 #include "tools/paxctl/common/cancel_timer.h"
@@ -154,11 +155,14 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 void locked_command_open(struct locked_command *h)
 {
 	const struct paxshm_acquire *how = &h->options->how;
+	struct paxshm_status status = PAXSHM_INIT(status);
 
 	if (how->flags & PAXSHM_NOWAIT)
 		h->s = open_session(h->options->common, PAXSHM_KEEP_LIFE);
 	else
 		h->s = await_session_or_exit(h->options->common, PAXSHM_KEEP_LIFE, how->deadline_ns);
+	if (h->options->common->is_file && paxshm_status(h->s, 0, &status) == 0)
+		array_warn_if_private(status.cluster);
 }
 
 bool locked_command_begin(struct locked_command *h)
@@ -273,6 +277,9 @@ int locked_command_refused(struct locked_command *h, int rc)
 		return fail_for_name_room(h->s, h->key, rc);
 	if (rc != -EBUSY && rc != -ETIMEDOUT)
 		return fail_for_room(h->s, h->key, rc);
+	/* A loop over pieces of work meets many that are in progress. */
+	if (rc == -EBUSY && h->options->is_once && !h->options->verbose && !host_is_cut_off(h->s, true))
+		return h->options->conflict;
 	int status = conflict_report(&w, rc, &h->grants[h->subject].holder);
 
 	return status == EXIT_CONFLICT ? h->options->conflict : status;

@@ -1,0 +1,152 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl --file and paxctl once, against real agents.
+# shellcheck disable=SC2016,SC2153,SC2317
+set -u
+
+BUILD=$(realpath "${BUILD:-build}")
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
+
+. tests/cluster/expect.sh
+export SHELL=/bin/sh
+mkdir a-folder-with-a-name-as-long-as-those-of-users && cd ./*-users || exit 1
+here=$(pwd -P)
+
+absent() { [ ! -e "$2" ] || fail "$1: $2 exists"; }
+silent() { [ -z "$(cat out err)" ] || fail "$1: says $(cat out err)"; }
+ended() { # ended WHAT STATUS PID
+	wait "$3"
+	rc=$?
+	[ $rc = "$2" ] || fail "$1: exit $rc, not $2"
+}
+hold() { # hold ARGUMENT...: paxctl runs a command that lasts until `finish STATUS`, and answers SIGTERM with success
+	rm -f command go
+	paxctl "$@" -c 'trap "exit 0" TERM; echo $$ >command; until [ -s go ]; do sleep 0.01; done; exit "$(cat go)"' 2>holder.err &
+	holder=$!
+	until_true "$*" test -s command
+}
+finish() { echo "$1" >go; }
+has_waiter() { paxctl why --file "$1" | grep -q 'wait.* pid'; }
+
+# ---- --file ----
+
+ln -s run/a.h5 link
+hold lock --file run/a.h5
+for path in ./run/a.h5 link "$here/run/../link"; do
+	status "the lock of $path" 1 paxctl --socket "$two" lock -n "$path" --file -- true
+	says "the lock of $path" "^paxctl: $here/run/a.h5: held"
+done
+status '--also' 1 paxctl lock -n --also link --file other -- true
+status 'a key is not a path' 0 paxctl lock -n run/a.h5 -- true
+status holder 0 paxctl holder --file link
+status why 0 paxctl why link --file
+says why "$here/run/a.h5"
+finish 0
+ended 'lock --file' 0 $holder
+absent 'lock --file' run
+
+long=$(printf %0200d/%0200d/results.h5 0 0)
+status 'a long path' 0 paxctl lock --file "$long" -- paxctl ls
+says 'a long path' '  \.\.\.0+/results\.h5#[0-9a-f]{16}$'
+status 'its value' 0 paxctl value "$long" 41 --file
+status 'its counter' 0 paxctl count --file "./$long"
+says 'its counter' '^41$'
+
+status 'one file twice' 64 paxctl lock --file link --also run/a.h5 -- true
+says 'one file twice' 'given twice'
+status 'an empty path' 64 paxctl lock --file '' -- true
+status 'no folder' 71 paxctl why --file go/a
+says 'no folder' 'go/a: cannot resolve the path: Not a directory'
+
+# ---- once ----
+
+pids=
+for socket in "$one" "$two" "$one" "$two" "$one" "$two"; do
+	(paxctl --socket "$socket" once cache/of/all/filled -c 'sleep 0.1; echo $$ >>runs' && test -s runs) &
+	pids="$pids $!"
+done
+for pid in $pids; do ended 'six callers' 0 "$pid"; done
+[ "$(wc -l <runs)" = 1 ] || fail "six callers: $(wc -l <runs) runs"
+status 'work that is done needs no agent' 0 paxctl --socket none once cache/of/all/filled -- false
+silent 'work that is done'
+
+hold once marker
+status -n 1 paxctl once -n ./marker -- touch ran
+silent -n
+status '-n -E --verbose' 7 paxctl once -n -E 7 --verbose marker -- touch ran
+says '-n --verbose' 'held by pid'
+status -w 1 paxctl once -w 0.05 marker -- touch ran
+status 'the lock of the marker' 1 paxctl lock -n --file marker -- touch ran
+paxctl once marker -- touch ran &
+waiter=$!
+until_true 'a waiter' has_waiter marker
+finish 0
+ended 'the first caller' 0 $holder
+ended 'a waiter' 0 $waiter
+absent 'a waiter' ran
+
+rm marker
+hold once marker
+paxctl once marker -- touch ran &
+waiter=$!
+until_true 'a waiter' has_waiter marker
+finish 3
+ended 'a command that fails' 3 $holder
+ended 'the waiter behind a failure' 0 $waiter
+rm ran marker || fail 'the waiter behind a failure has not done the work'
+
+hold once marker
+kill -KILL "$(cat command)"
+ended 'a killed command' 137 $holder 2>/dev/null
+absent 'a killed command' marker
+
+hold once marker
+kill $holder
+ended 'success after SIGTERM' 71 $holder
+absent 'success after SIGTERM' marker
+
+status 'no such command' 127 paxctl once marker -- ./none
+absent 'no such command' marker
+status 'no command' 64 paxctl once marker
+status 'no file' 64 paxctl once
+says 'no file' 'no file given'
+status 'an option of lock' 64 paxctl once -s marker -- true
+
+for code in 0 3; do
+	status 'a command that writes the marker' $code paxctl once written$code -c "echo data >written$code; exit $code"
+	says 'a command that writes the marker' 'warning: this file appeared'
+	[ -s written$code ] || fail 'the file of a command was emptied'
+done
+
+# Root may write to any folder, unless it gives up its capabilities.
+mkdir -m 555 closed
+plain() { if [ "$(id -u)" = 0 ]; then setpriv --bounding-set -dac_override "$@"; else "$@"; fi; }
+status 'a closed folder' 71 plain paxctl once closed/new/marker -- touch ran
+says 'a closed folder' 'closed/new/marker: the marker cannot be created.*Permission denied'
+absent 'a closed folder' ran
+status 'a marker that fails late' 71 paxctl once late/marker -- touch late
+says 'a marker that fails late' 'has succeeded, but the marker cannot be created: Not a directory'
+
+# ---- tasks of an array ----
+
+task() { env SLURM_JOB_ID=12 SLURM_JOB_NUM_NODES=1 SLURM_ARRAY_JOB_ID=10 SLURM_ARRAY_TASK_ID=2 "$@"; }
+
+status 'a task at a site' 0 task paxctl once site -- true
+silent 'a task at a site'
+status 'a task alone' 0 task env -u PAXSHM_SOCKET paxctl job -- sh -c '
+	paxctl once alone -- true 2>once.err && paxctl lock --file alone -- true 2>lock.err &&
+	paxctl lock alone -- true 2>quiet.err && PAXSHM_QUIET=1 paxctl lock --file alone -- true 2>>quiet.err'
+for file in once.err lock.err; do
+	[ "$(grep -c 'task of an array.*--join' $file)" = 1 ] || fail "a task alone: $file has: $(cat $file)"
+done
+[ ! -s quiet.err ] || fail "a task alone: $(cat quiet.err)"
+
+# ---- a lost lock. The last test, because host 3 ends. ----
+
+hold --socket "$PAXSHM_SOCKET_3" once marker
+kill "$PAXCLUSTER_PID_3"
+ended 'a lost lock' 70 $holder
+absent 'a lost lock' marker
+
+exit $bad

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lock: runs a command under a lock.
+ *
+ * Used by: once.c, which adds steps before and after the command.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_LOCK_H
+#define PAXSHM_TOOLS_PAXCTL_COMMANDS_LOCK_H
+
+#include "tools/paxctl/supervise/locked_command.h"
+
+#define LOCK_GOES_ON (-1)
+
+/* All run in the guard, under the lock. */
+struct lock_steps {
+	int (*before)(void);                              /* returns LOCK_GOES_ON, or the exit status */
+	int (*after_success)(const struct foreground *f); /* returns the exit status */
+	void (*after_failure)(void);
+};
+
+/* `steps` may be NULL. Returns an exit status, or ends the process as the command ended. */
+int lock_and_run(struct lock_options *options, const struct lock_steps *steps);
+
+#endif

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* paxctl once FILE -- CMD: paxctl lock --file, with the steps of lib/base/marker.h. */
+#include <string.h>
+
+#include "lib/base/marker.h"
+#include "lib/base/path.h"
+#include "lib/base/print.h"
+#include "tools/paxctl/commands/lock.h"
+
+static char marker[PATH_MAX];
+
+static int skip_if_done(void)
+{
+	int rc = marker_needed(marker);
+
+	if (rc < 0) {
+		print_error("paxctl: %s: the marker cannot be created, so the command was not run: %s\n", marker,
+			    strerror(-rc));
+		return EXIT_OS;
+	}
+	return rc ? LOCK_GOES_ON : 0;
+}
+
+static void warn_of_early_marker(void)
+{
+	print_error("paxctl: %s: warning: this file appeared while the command ran, so other callers take the work as "
+		    "done: name a marker that the command does not write\n",
+		    marker);
+}
+
+static int mark_as_done(const struct foreground *f)
+{
+	/* A program may answer SIGTERM with a checkpoint and the status 0. */
+	if (front_asked_to_end(f)) {
+		print_error("paxctl: %s: the marker was not created, because the command was asked to end\n", marker);
+		return EXIT_OS;
+	}
+	int rc = marker_create(marker);
+
+	if (rc < 0) {
+		print_error("paxctl: %s: the command has succeeded, but the marker cannot be created: %s\n", marker,
+			    strerror(-rc));
+		return EXIT_OS;
+	}
+	if (rc == MARKER_EXISTED)
+		warn_of_early_marker();
+	return 0;
+}
+
+static void check_not_marked(void)
+{
+	if (path_exists_now(marker) > 0)
+		warn_of_early_marker();
+}
+
+int command_once(int argc, char **argv, struct common *common)
+{
+	static const struct lock_steps steps = { skip_if_done, mark_as_done, check_not_marked };
+	struct lock_options options;
+
+	once_options_parse(&options, argc, argv, common);
+	int rc = path_resolve_now(options.key, marker);
+
+	if (rc < 0)
+		return fail_for_path(options.key, rc);
+	int status = skip_if_done();
+
+	if (status != LOCK_GOES_ON)
+		return status;
+	options.key = file_key(marker, options.file_keys[0]);
+	return lock_and_run(&options, &steps);
+}
