@@ -57,8 +57,9 @@ def waiters(key: str) -> List[int]:
 
 
 @functools.lru_cache()
-def has_mpi4py(python: str) -> bool:
-    return os.path.exists(python) and subprocess.call([python, "-c", "import mpi4py"], stderr=subprocess.DEVNULL) == 0
+def has_package(python: str, package: str) -> bool:
+    code = f"import importlib.util; exit(not importlib.util.find_spec({package!r}))"
+    return os.path.exists(python) and subprocess.call([python, "-c", code]) == 0
 
 
 def in_thread(function: Callable[[], Any]) -> "Future[Any]":
@@ -143,12 +144,18 @@ class TestCase(unittest.TestCase):
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("PAXSHM_", "SLURM_"))}
         return dict(kept, XDG_RUNTIME_DIR=folder, PATH=os.pathsep.join([folder, *installed, kept["PATH"]]))
 
+    def python_with(self, package: str) -> str:
+        """Return a Python that has the package. That of the system will do, unless paxshm is installed."""
+        for python in [sys.executable, "/usr/bin/python3"] if os.environ["PYTHONPATH"] else [sys.executable]:
+            if has_package(python, package):
+                return python
+        self.not_tried(f"{package} (it is missing: scripts/deps recipes)")
+
     def with_mpi(self) -> Dict[str, str]:
-        """The same with a Python that has mpi4py. That of the system will do, unless the package is installed."""
-        candidates = [sys.executable, "/usr/bin/python3"] if os.environ["PYTHONPATH"] else [sys.executable]
-        python = next(filter(has_mpi4py, candidates), None)
-        if not python or not shutil.which("mpirun"):
-            self.not_tried("mpi4py (it or mpirun is missing: scripts/deps recipes)")
+        """As without_agent(), with a Python that has mpi4py."""
+        python = self.python_with("mpi4py")
+        if not shutil.which("mpirun"):
+            self.not_tried("mpi4py (mpirun is missing: scripts/deps recipes)")
         return dict(self.without_agent(python), TMPDIR=self.folder(), **OPEN_MPI)
 
     def assert_free(self, free: bool = True) -> None:

@@ -37,6 +37,7 @@ struct acquired {
 
 static PyObject *exit_type, *block_type, *acquired_type, *instruction_name;
 static struct block *entering; /* its statement calls __enter__() next, and runs no other code before */
+static struct block *spare;    /* a dropped one, which saves the next statement an allocation */
 static _Thread_local uint64_t calls;
 
 /* ---- blocks ---- */
@@ -123,7 +124,21 @@ static void block_dealloc(PyObject *self)
 	if (RARELY(block->mark) && PyErr_Occurred())
 		block_abandon(block->kind, block->owner, block->mark);
 	Py_DECREF(block->owner);
-	type_free_object(self);
+	if (RARELY(spare != NULL))
+		type_free_object(&spare->base);
+	spare = block;
+}
+
+/* Returns NULL with an exception. */
+static struct block *block_new(void)
+{
+	struct block *block = spare;
+
+	if (RARELY(!block))
+		return PyObject_New(struct block, (PyTypeObject *)block_type);
+	spare = NULL;
+	Py_INCREF(&block->base);
+	return block;
 }
 
 /* ---- the attribute __exit__ ---- */
@@ -160,7 +175,7 @@ static PyObject *exit_bind(PyObject *self, PyObject *owner, PyObject *Py_UNUSED(
 
 	if (!exact && !applies_to(exit, owner))
 		return NULL;
-	struct block *block = PyObject_New(struct block, (PyTypeObject *)block_type);
+	struct block *block = block_new();
 
 	if (!block)
 		return NULL;

@@ -47,6 +47,9 @@ static void holder_free(PyObject *capsule)
 	if (holder->generation == session_generation)
 		paxshm_lock_unref(holder->handle);
 	Py_DECREF(holder->key);
+	Py_XDECREF(holder->runner);
+	Py_XDECREF(holder->guest);
+	Py_XDECREF(holder->main_greenlet);
 	free(holder);
 }
 

@@ -25,6 +25,11 @@ struct holder {
 	size_t claims;               /* that point to it */
 	PyObject *key;               /* bytes */
 	TAILQ_ENTRY(holder) of_idle; /* while it has no claim */
+	/* Of runner.h. Each object may be NULL. */
+	PyObject *runner;        /* of the first acquisition */
+	PyObject *guest;         /* one that has re-entered within that runner */
+	size_t guest_above;      /* the depth that the guest found */
+	PyObject *main_greenlet; /* the thread itself */
 };
 
 struct claim {

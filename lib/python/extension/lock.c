@@ -11,6 +11,7 @@
 
 #include "lib/locks/lock.h"
 #include "lib/python/extension/lock.h"
+#include "lib/python/extension/runner.h"
 #include "lib/python/extension/type.h"
 
 PyObject *lock_type;
@@ -115,14 +116,16 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, double 
 }
 
 /* Returns the count of the calling thread's claim, or 0 with an exception. */
-static inline size_t acquire(struct lock *lock, double timeout)
+static inline size_t acquire(struct lock *lock, double timeout, bool in_block)
 {
 	struct claim *claim = claim_find(&lock->claims);
 
 	if (RARELY(!claim) && !(claim = claim_get(&lock->claims, &lock->key)))
 		return 0;
-	const struct holder *holder = claim->holder;
+	struct holder *holder = claim->holder;
 
+	if (!runner_enter(holder, in_block))
+		return 0;
 	if (holder->generation != session_generation || handle_check(holder->handle) ||
 	    lock_acquire_at_once(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
 		return acquire_waiting(lock, timeout) ? claim->count : 0;
@@ -132,14 +135,14 @@ static inline size_t acquire(struct lock *lock, double timeout)
 
 bool lock_hold(PyObject *self, double timeout)
 {
-	return acquire((struct lock *)self, timeout);
+	return acquire((struct lock *)self, timeout, false);
 }
 
 static PyObject *lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	struct lock *lock = (struct lock *)self;
 	struct block *block = block_begin(self);
-	size_t count = acquire(lock, lock->blocking ? lock->timeout : 0);
+	size_t count = acquire(lock, lock->blocking ? lock->timeout : 0, block);
 
 	block_end(block, count);
 	if (!count)
@@ -160,7 +163,7 @@ static PyObject *lock_acquire(PyObject *self, PyObject *arguments, PyObject *key
 	    !convert_wait(timeout, blocking, lock->blocking, &seconds))
 		return NULL;
 	PyObject *acquired = acquired_new(self, &lock_block);
-	size_t count = acquired ? acquire(lock, seconds) : 0;
+	size_t count = acquired ? acquire(lock, seconds, false) : 0;
 
 	if (count)
 		acquired_granted(acquired, count);

@@ -3,11 +3,13 @@
 #include "lib/python/extension/module.h"
 
 #include "lib/python/extension/lock.h"
+#include "lib/python/extension/runner.h"
 #include "lib/python/extension/type.h"
 
 struct many {
 	PyObject *locks; /* a tuple of Lock objects */
 	size_t n;
+	bool in_block;
 	struct claim **claims;
 	paxshm_lock_handle **handles;
 	struct paxshm_grant *grants;
@@ -26,7 +28,8 @@ static size_t many_bind(struct many *m, uint64_t deadline_ns)
 		struct lock *lock = many_lock(m, i);
 
 		m->claims[i] = claim_get(&lock->claims, &lock->key);
-		if (!m->claims[i] || !lock_bind(m->claims[i]->holder, &lock->key, deadline_ns))
+		if (!m->claims[i] || !runner_enter(m->claims[i]->holder, m->in_block) ||
+		    !lock_bind(m->claims[i]->holder, &lock->key, deadline_ns))
 			return i;
 		m->handles[i] = m->claims[i]->holder->handle;
 		m->grants[i] = (struct paxshm_grant)PAXSHM_INIT(m->grants[i]);
@@ -122,6 +125,7 @@ static PyObject *multi_lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments)
 	bool valid = seconds && convert_timeout(seconds, &timeout) && many_of(self, &m);
 
 	Py_XDECREF(seconds);
+	m.in_block = block;
 	if (valid && m.n && !(count = many_acquire(&m, timeout)))
 		Py_CLEAR(m.locks);
 	block_end(block, count);

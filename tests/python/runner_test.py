@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Greenlets, tasks and an executor's calls that share a thread do not enter a lock together in silence."""
+
+import asyncio
+import os
+import subprocess
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+
+import paxshm
+from support import HERE, PATIENCE, TestCase
+
+
+class Strict(TestCase):
+    def setUp(self):
+        super().setUp()
+        caught = warnings.catch_warnings()
+        caught.__enter__()
+        self.addCleanup(caught.__exit__)
+        warnings.simplefilter("error", RuntimeWarning)
+        self.lock = paxshm.Lock(self.key, PATIENCE)
+
+
+class Tasks(Strict):
+    def run_two(self, manager):
+        """Return the exceptions of two tasks that await inside a plain with block."""
+        async def hold():
+            with manager(), manager():
+                await asyncio.sleep(0)
+
+        loop = asyncio.new_event_loop()
+        self.addCleanup(loop.close)
+        tasks = [loop.create_task(hold()) for _ in range(2)]
+        loop.run_until_complete(asyncio.wait(tasks))
+        return [task.exception() for task in tasks]
+
+    def assert_second_is_told(self, manager):
+        first, second = self.run_two(manager)
+        self.assertIsNone(first)
+        self.assertRegex(repr(second), f"RuntimeWarning.*{self.key}.*async with")
+
+    def test_the_second_task_is_told(self):
+        for manager in (lambda: self.lock, lambda: paxshm.Lock(self.key), self.lock.acquire,
+                        lambda: paxshm.MultiLock([self.key + "-other", self.key])):
+            self.assert_second_is_told(manager)
+        self.assert_free()
+
+    def test_one_task_at_a_time_may_enter_the_lock_of_the_thread_that_runs_its_loop(self):
+        with self.lock:
+            for _ in range(2):
+                self.assert_second_is_told(lambda: self.lock)
+            with self.lock:
+                pass
+
+    def test_readers_are_not_warned(self):
+        self.assertEqual(self.run_two(lambda: paxshm.Lock(self.key, shared=True)), [None, None])
+
+    def test_a_warning_that_is_no_error_lets_the_program_go_on(self):
+        with self.assertWarnsRegex(RuntimeWarning, "async with") as caught:
+            self.assertEqual(self.run_two(lambda: self.lock), [None, None])
+        self.assertEqual(caught.filename, __file__)
+        self.assert_free()
+
+
+class Executors(Strict):
+    """asyncio.to_thread() and run_in_executor() submit to such an executor."""
+
+    def setUp(self):
+        super().setUp()
+        self.executor = ThreadPoolExecutor(1)
+        self.addCleanup(self.executor.shutdown)
+
+    def call(self, function):
+        return self.executor.submit(function).result(PATIENCE)
+
+    def reenter(self):
+        with self.lock, self.lock.acquire(), self.lock:
+            return self.lock.lock_counter
+
+    def test_a_later_call_is_told(self):
+        for acquire in self.lock.acquire, self.lock.__enter__, lambda: self.lock.acquire():
+            self.call(acquire)
+            for later in paxshm.Lock(self.key).acquire, self.reenter:
+                self.assertRaisesRegex(RuntimeWarning, "to_thread", self.call, later)
+            self.call(self.lock.release)
+            self.assertEqual(self.call(self.reenter), 3)
+
+    def test_a_call_may_reenter(self):
+        def acquire_first():
+            with self.lock.acquire():
+                return self.reenter()
+
+        self.assertEqual([self.call(acquire_first), self.call(self.reenter)] * 2, [4, 3] * 2)
+
+
+class Greenlets(TestCase):
+    def check(self, package):
+        command = [self.python_with(package), os.path.join(HERE, "greenlets.py"), package, self.key]
+        done = subprocess.run(command, stderr=subprocess.PIPE, universal_newlines=True, timeout=PATIENCE)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_gevent(self):
+        self.check("gevent")
+
+    def test_eventlet(self):
+        self.check("eventlet")
