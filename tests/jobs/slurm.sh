@@ -71,6 +71,9 @@ leftovers() {
 	for n in ${alive:-1 2 3}; do on-node "$n" find /tmp /dev/shm -xdev -user nobody; done
 }
 
+# The output of a program that has run outlasts the job.
+remove_output() { for n in ${alive:-1 2 3}; do on-node "$n" rm -rf "/tmp/paxshm-$(id -u nobody)"; done; }
+
 is_tidy() { [ -z "$(leftovers)" ]; }
 
 after_case() { patience=20 await is_tidy || leftovers; }

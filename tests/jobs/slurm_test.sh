@@ -216,9 +216,6 @@ is_interrupted_during_the_start() {
 has_stand_bys() { paxctl_on_node1 lookup --json service | grep '"waiting_hosts": 2'; }
 paxctl_on_node1() { on-node 1 as-user env PAXSHM_SOCKET="$(cat socket)" paxctl "$@"; }
 
-# The output of a program that has run outlasts the job.
-remove_output() { for n in ${alive:-1 2 3}; do on-node "$n" rm -rf "/tmp/paxshm-$(id -u nobody)"; done; }
-
 program /run/nodes/bin/permanent <<'END'
 echo "$PAXSHM_SOCKET" >socket
 hostname >>served

@@ -89,13 +89,32 @@ static bool would_lack_gpus(const struct slurm_step *step)
 	       (*variable_of(step->component, "SLURM_GPUS") || *variable_of(step->component, "SLURM_NTASKS_PER_GPU"));
 }
 
+/* The job says how many processors a task has, and leaves the number of tasks to Slurm. */
+static bool infers_tasks(unsigned component)
+{
+	return *variable_of(component, "SLURM_CPUS_PER_TASK") && !*variable_of(component, "SLURM_NTASKS") &&
+	       !*variable_of(component, "SLURM_NTASKS_PER_NODE");
+}
+
+/* Sets the shell's arguments to the options that only some versions need, so that the job's own steps do not wait.
+ *
+ * Before 22.05, a step with --overlap still occupies its processors and GPUs for every step without. One with
+ * --overcommit and --exact is counted with no processor.
+ *
+ * Since 24.05, a step whose tasks are inferred waits for nodes that have no other step, but for an external launcher's.
+ * That kind of step ignores --no-kill and --network, so other jobs do not get it. */
+static void put_version_options(FILE *out, unsigned component)
+{
+	fprintf(out,
+		"case $(srun --version </dev/null) in *' 2'[01].*) set -- --overcommit --exact --gres=none;;"
+		" *' 2'[23].*) ;; *) set --%s;; esac; ",
+		infers_tasks(component) ? " --external-launcher" : "");
+}
+
 void slurm_put_srun(FILE *out, const struct slurm_step *step, unsigned nodes)
 {
 	put_unset(out, step->component);
-	/* Before 22.05, a step with --overlap still occupies its processors and GPUs for every step without. One with
-	 * --overcommit and --exact is counted with no processor. */
-	fputs("case $(srun --version </dev/null) in *' 2'[01].*) set -- --overcommit --exact --gres=none;; esac; ",
-	      out);
+	put_version_options(out, step->component);
 	/* --no-kill and the two options behind it: the step outlasts a lost node. no_vni: a node with Slingshot has room
 	 * for only a few steps that use that network directly; other networks ignore the option. */
 	fprintf(out,

@@ -50,7 +50,8 @@ Test(hosts, reads_lists)
 	expect("a, b ,c,", "a b c");
 	expect("a:4,b[1-2]:2", "a b1 b2");
 	expect("10.0.0.1,10.0.0.2", "10.0.0.1 10.0.0.2");
-	expect("a 16 b 16", "a b"); /* LSB_MCPU_HOSTS */
+	expect("a 16 b 16", "a b");                                                         /* LSB_MCPU_HOSTS */
+	expect("a 4 all.q@a UNDEFINED\nb 2 all.q@b 0,0:0,1\nb 1 long.q@b <NULL>\n", "a b"); /* PE_HOSTFILE */
 }
 
 Test(hosts, names_each_host_once)
