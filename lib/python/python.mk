@@ -12,9 +12,9 @@ PYTHON_SRC     := $(wildcard lib/python/extension/*.c)
 PYTHON_OBJ     := $(call objects,$(PYTHON_SRC))
 PYTHON_PACKAGE := $(BUILD)/python/paxshm
 PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%, \
-	$(wildcard $(addprefix lib/python/paxshm/*.,py pyi typed)))
+	$(shell find lib/python/paxshm -name '*.py' -o -name '*.pyi' -o -name py.typed))
 
-.PHONY: python python-headers wheel python-test python-install-test python-bench
+.PHONY: python python-headers wheel python-test python-install-test python-long python-bench
 
 python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## the Python package, for PYTHONPATH=build/python
 
@@ -55,8 +55,11 @@ PYTHON_TEST_PROGRAMS := $(addprefix $(BUILD)/,paxctl paxshmd paxcluster)
 python-test: python $(PYTHON_TEST_PROGRAMS) ## the Python package with real agents; flake8 and mypy
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=300 $(RUN) tests/python/lint_test.sh tests/python/python_test.sh
 
-python-install-test: $(PYTHON_TEST_PROGRAMS) ## pip installs the wheel, and from git; compiles everything twice
+python-install-test: $(PYTHON_TEST_PROGRAMS) ## pip installs from git, an sdist and the wheel; compiles everything four times
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=1800 $(RUN) tests/python/install.sh
+
+python-long: $(PYTHON_TEST_PROGRAMS) ## the wheels of the oldest and the newest Python, in all others; PYTHONS= lists them
+	@TEST_TIMEOUT=3600 $(RUN) tests/python/versions.sh
 
 python-bench: python $(PYTHON_TEST_PROGRAMS) ## a warm with block of paxshm.Lock beside that of threading.Lock
 	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- \

@@ -8,6 +8,7 @@ It needs only the standard library, so that pip works on a login node that canno
 
 import base64
 import hashlib
+import io
 import os
 import re
 import shutil
@@ -15,13 +16,15 @@ import stat
 import subprocess
 import sys
 import sysconfig
+import tarfile
 import tempfile
 import zipfile
 from pathlib import Path
-from typing import Dict, NoReturn, Optional
+from typing import Dict, Optional
 
 TOP = Path(__file__).resolve().parents[2]
 PROGRAMS = ["paxctl", "paxshmd"]
+OTHER_PROGRAMS = ["paxbench", "paxcluster"]
 # Not "manylinux": the wheel needs the C library and the OpenSSL of the system that built it.
 TAG = "cp36-abi3-" + re.sub(r"[-.]", "_", sysconfig.get_platform())
 
@@ -46,14 +49,21 @@ Tag: {TAG}
 """
 
 
+def metadata(version: str) -> bytes:
+    return METADATA.format(version=version).encode() + (TOP / "docs/python.md").read_bytes()
+
+
 def contents(version: str, build: Path) -> Dict[str, bytes]:
     """Return the files of the wheel by their paths. The list of their hashes comes last."""
     data, info = f"paxshm-{version}.data", f"paxshm-{version}.dist-info"
-    package = sorted(path for path in (build / "python/paxshm").iterdir() if path.is_file())
-    files = {f"paxshm/{path.name}": path.read_bytes() for path in package}
+    package = sorted(path for path in build.glob("python/paxshm/**/*") if path.is_file() and path.suffix != ".pyc")
+    files = {str(path.relative_to(build / "python")): path.read_bytes() for path in package}
     files.update({f"{data}/scripts/{name}": (build / name).read_bytes() for name in PROGRAMS})
+    # man finds share/man beside each folder of PATH.
+    files.update({f"{data}/data/share/man/man{page.suffix[1:]}/{page.name}": page.read_bytes()
+                  for page in sorted(TOP.glob("docs/*.[1-8]")) if page.stem not in OTHER_PROGRAMS})
     files[f"{info}/LICENSE"] = (TOP / "LICENSE").read_bytes()
-    files[f"{info}/METADATA"] = METADATA.format(version=version).encode() + (TOP / "docs/python.md").read_bytes()
+    files[f"{info}/METADATA"] = metadata(version)
     files[f"{info}/WHEEL"] = WHEEL.encode()
     record = "".join(f"{name},sha256={digest(content)},{len(content)}\n" for name, content in files.items())
     files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
@@ -76,28 +86,41 @@ def pack(version: str, build: Path, folder: Path) -> Path:
     return path
 
 
-def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: Optional[str] = None) -> str:
+def make(target: str, build: str) -> Path:
+    """Return the folder of the target's results."""
     if not (TOP / "lib/python/python.mk").exists():
-        sys.exit("pip has copied lib/python without the rest of paxshm: run `make wheel`, and install that wheel")
+        sys.exit("pip has copied lib/python without the rest of paxshm: leave out #subdirectory=lib/python")
     if not shutil.which("make"):
         sys.exit("building paxshm needs make, a C compiler and the headers of OpenSSL")
     # A make that has called pip must not pass on its options.
     environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MAKELEVEL")}
+    command = ["make", "-s", "-C", str(TOP), target, f"BUILD={build}", f"PYTHON={sys.executable}"]
+    if subprocess.run(command, env=environment).returncode != 0:
+        sys.exit("paxshm could not be built: see the message of make above")
+    return Path(build, "dist")
+
+
+def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: Optional[str] = None) -> str:
     with tempfile.TemporaryDirectory() as build:
-        command = ["make", "-s", "-C", str(TOP), "wheel", f"BUILD={build}", f"PYTHON={sys.executable}"]
-        if subprocess.run(command, env=environment).returncode != 0:
-            sys.exit("paxshm could not be built: see the message of make above")
-        wheel, = Path(build, "dist").glob("*.whl")
+        wheel, = make("wheel", build).glob("*.whl")
         shutil.copy(wheel, wheel_directory)
     return wheel.name
 
 
-class UnsupportedOperation(Exception):
-    """PEP 517 prescribes this name."""
-
-
-def build_sdist(sdist_directory: str, config_settings: object = None) -> NoReturn:
-    raise UnsupportedOperation("the Python package needs the whole source of paxshm: use `make dist`")
+def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
+    """The tarball of `make dist`, and the file PKG-INFO that a package index reads."""
+    with tempfile.TemporaryDirectory() as build:
+        tarball, = make("dist", build).glob("*.tar.gz")
+        release = tarball.name[:-len(".tar.gz")]
+        text = metadata(release.split("-")[1])
+        info = tarfile.TarInfo(f"{release}/PKG-INFO")
+        with tarfile.open(tarball) as source, tarfile.open(Path(sdist_directory, tarball.name), "w:gz") as sdist:
+            for member in source:
+                if member.name != info.name:
+                    sdist.addfile(member, source.extractfile(member) if member.isfile() else None)
+            info.size, info.mtime = len(text), member.mtime
+            sdist.addfile(info, io.BytesIO(text))
+    return tarball.name
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The two lines of docs/python.md that install the package, as printed, each into a new virtual environment. All suites
-# then run against the wheel. PYTHONS lists further interpreters that get the same wheel.
+# The two lines of docs/python.md that install the package, as printed; the line of release 0.2.0; and an sdist. Each
+# gets a new virtual environment. All suites then run against the wheel.
 set -eu
 
 BUILD=$(realpath "${BUILD:-build}")
@@ -19,10 +19,14 @@ git -C "$work/source" init -q
 git -C "$work/source" add .
 git -C "$work/source" -c user.name=test -c user.email=test@example.org commit -qm source
 
+run_line() { # run_line ENVIRONMENT LINE
+	"${PYTHON:-python3}" -m venv "$work/$1"
+	(cd "$work/source" && env -u BUILD PATH="$work/$1/bin:$PATH" sh -ec "$2")
+}
+
 as_printed() { # as_printed ENVIRONMENT PATTERN
 	line=$(grep -m 1 "^    $2" docs/python.md)
-	"${PYTHON:-python3}" -m venv "$work/$1"
-	(cd "$work/source" && env -u BUILD PATH="$work/$1/bin:$PATH" sh -ec "$line")
+	run_line "$1" "$line"
 }
 
 # The environment is not activated, and PATH has no paxctl.
@@ -33,7 +37,13 @@ check() { # check ENVIRONMENT
 		! echo "$needed" | grep NEEDED |
 			grep -vE '\[(libc|libm|libdl|librt|libpthread|libssl|libcrypto|ld-linux.*)\.so' || exit 1
 	done
-	ls "$work/$1"/lib/*/site-packages/paxshm/py.typed
+	diff -r -x __pycache__ -x '*.so' lib/python/paxshm "$work/$1"/lib/*/site-packages/paxshm
+	cited=$(cat "$bin/paxctl" "$bin/paxshmd" "$work/$1"/lib/*/site-packages/paxshm/*.* |
+		grep -aoE 'pax(ctl|shm)[a-z._-]*\([1-8]\)' | sort -u)
+	for page in $cited; do
+		found=$(env -u MANPATH PATH="$bin:$PATH" man -w "$page")
+		[ "${found#"$work/$1"}" != "$found" ]
+	done
 	env -i PATH="$work/nothing" "$bin/paxctl" job -- "$bin/python" -c '
 import paxshm
 with paxshm.Lock("key", timeout=60):
@@ -46,15 +56,15 @@ check git
 "$work/git/bin/pip" uninstall -qy paxshm
 [ -z "$(find "$work/git" -name 'pax*')" ]
 
+# shellcheck disable=SC2016
+run_line subdirectory 'pip install "git+file://$PWD#subdirectory=lib/python"'
+check subdirectory
+
+(cd "$work/source" && PYTHONPATH=lib/python "${PYTHON:-python3}" -Bc 'import wheel_builder; wheel_builder.build_sdist("..")')
+tar -xOf "$work"/paxshm-*.tar.gz --wildcards '*/PKG-INFO' | grep -x 'Name: paxshm'
+run_line sdist 'pip install ../paxshm-*.tar.gz'
+check sdist
+
 as_printed wheel 'make wheel'
-set -- wheel
-for python in ${PYTHONS:-}; do
-	"$python" -m venv "$work/more$#"
-	"$work/more$#/bin/pip" install "$work"/source/build/dist/paxshm-*.whl
-	set -- "$@" "more$#"
-done
-for environment in "$@"; do
-	check "$environment"
-	"$work/$environment/bin/python" --version
-	PYTHONPATH='' PYTHON=$work/$environment/bin/python tests/python/python_test.sh
-done
+check wheel
+PYTHONPATH='' PYTHON=$work/wheel/bin/python tests/python/python_test.sh
