@@ -6,8 +6,9 @@
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_CONVERT_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_CONVERT_H
 
+/* No format may contain `#`. It needs PY_SSIZE_T_CLEAN, which the headers of Python 3.13 ignore, so their wheel would
+ * fail in older versions. */
 #define Py_LIMITED_API 0x03060000
-#define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
 #include <stdbool.h>

@@ -21,8 +21,8 @@ static int begin_max(void *context, int among, int32_t *values, int count)
 	operation->values = values;
 	operation->size = count * (Py_ssize_t)sizeof(*values);
 	if (!PyErr_Occurred())
-		Py_DecRef(PyObject_CallMethod(operation->collective, "begin_max", "iy#", among == PAXSHM_AMONG_NODES,
-					      (const char *)values, operation->size));
+		Py_DecRef(PyObject_CallMethod(operation->collective, "begin_max", "iN", among == PAXSHM_AMONG_NODES,
+					      PyBytes_FromStringAndSize((const char *)values, operation->size)));
 	int rc = PyErr_Occurred() ? -1 : 0;
 
 	PyGILState_Release(state);

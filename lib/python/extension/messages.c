@@ -12,6 +12,14 @@ struct outgoing {
 	uint64_t deadline_ns;
 };
 
+/* For "O&". */
+static int convert_bytes(PyObject *object, void *ret_outgoing)
+{
+	struct outgoing *out = ret_outgoing;
+
+	return PyBytes_AsStringAndSize(object, (char **)&out->bytes, &out->len) == 0;
+}
+
 /* `reply` is NULL if none is expected. A program has its name before its first receive(), and only the calls that take
  * a name wait for that. */
 static int deliver(paxshm_session *s, const struct outgoing *out, struct paxshm_message *reply)
@@ -39,7 +47,7 @@ static bool send_message(PyObject *arguments, struct paxshm_message *reply)
 	struct key subject;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "yy#O&", &out.address, &out.bytes, &out.len, convert_deadline,
+	if (!PyArg_ParseTuple(arguments, "yO&O&", &out.address, convert_bytes, &out, convert_deadline,
 			      &out.deadline_ns) ||
 	    !(session = session_ref(out.deadline_ns)))
 		return false;
@@ -79,16 +87,15 @@ static PyObject *messages_reply(PyObject *Py_UNUSED(module), PyObject *arguments
 {
 	struct paxshm_message to = PAXSHM_INIT(to);
 	struct session *session;
-	const char *bytes = NULL;
+	struct outgoing out = { 0 };
 	unsigned long long call;
-	Py_ssize_t len = 0;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "K|y#:reply", &call, &bytes, &len) || !(session = session_ref(0)))
+	if (!PyArg_ParseTuple(arguments, "K|O&:reply", &call, convert_bytes, &out) || !(session = session_ref(0)))
 		return NULL;
 	to.call = call;
-	WITHOUT_GIL(rc, bytes ? paxshm_reply(session->s, &to, bytes, (size_t)len)
-			      : paxshm_reply_error(session->s, &to, -EREMOTEIO));
+	WITHOUT_GIL(rc, out.bytes ? paxshm_reply(session->s, &to, out.bytes, (size_t)out.len)
+				  : paxshm_reply_error(session->s, &to, -EREMOTEIO));
 	return session_finish(session, rc, NULL) ? convert_none() : NULL;
 }
 

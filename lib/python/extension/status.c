@@ -99,8 +99,8 @@ static PyObject *convert_members(const struct paxshm_deadlock_member *members, i
 
 	for (int i = 0; list && i < n; i++) {
 		const struct paxshm_deadlock_member *m = &members[i];
-		PyObject *fields = Py_BuildValue("Ny#N", convert_process(&m->who), m->key, (Py_ssize_t)m->key_len,
-						 PyBool_FromLong(!m->flags));
+		PyObject *key = PyBytes_FromStringAndSize((const char *)m->key, (Py_ssize_t)m->key_len);
+		PyObject *fields = Py_BuildValue("NNN", convert_process(&m->who), key, PyBool_FromLong(!m->flags));
 
 		if (!fields || PyList_SetItem(list, i, fields) < 0)
 			Py_CLEAR(list);
