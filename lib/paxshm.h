@@ -220,6 +220,18 @@ int paxshm_life_fd(paxshm_session *s);
  * session. Returns NULL if `s` is NULL. */
 const char *paxshm_socket(const paxshm_session *s);
 
+/* Makes this process a member of the pool of `paxctl serve POOL`, as if `paxctl job --join POOL` had started it. The call
+ * finds or starts an agent that stays until the process ends, and sets PAXSHM_SOCKET. So later sessions and child
+ * processes use the pool; sessions that are open already keep their agent. Like setenv(3), it is not safe while another
+ * thread uses the environment. A second call does nothing, unless the agent has ended. paxshm_open_reason() explains
+ * each error:
+ *   -EHOSTDOWN  the pool does not exist or does not answer, or the agent could not start
+ *   -EBUSY      this process is in another pool
+ *   -EINVAL     `pool` is neither a word nor an absolute path
+ *   -ENOENT     paxshmd was not found
+ *   -ETIMEDOUT  the agent was not ready in time */
+int paxshm_join(const char *pool) PAXSHM_MUST_CHECK;
+
 /* ---- spaces ----
  *
  * A site may give each user and each group a space: locks, names, messages and capacities that no other user can reach.

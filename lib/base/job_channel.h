@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_channel: what `paxshmd --job` reads and writes. Its coordinator is `paxctl job`, or the library on behalf of MPI.
+ * job_channel: what `paxshmd --job` reads and writes. Its coordinator is `paxctl job`, or the library.
  *
  * The channel is the agent's standard input and output, so it passes through srun and ssh, and the key is in no file
  * and on no command line. It carries lines of text, whose words are separated by one space.
@@ -12,6 +12,7 @@
  *     cluster NAME        "job-ID-RANDOM", or "job-RANDOM" outside a batch job; not with `join`
  *     key HEX             64 digits; not with `join`
  *     join PATH           the folder of a `paxctl serve`, whose cluster the agents join as observers
+ *     shared NAME         from paxshm_join(): other processes may use this agent, see below
  *     folder PATH         "/tmp/" JOB_FOLDER_PREFIX "UID-RANDOM": each agent creates it, and JOB_SOCKET in it
  *     nodes N
  *     locks N             optional, as are the next three
@@ -35,6 +36,10 @@
  *
  * The coordinator sends "end" when the job's command has ended, or to give up the start. If the channel is closed
  * without that, or after SIGTERM, the agents serve until the job's programs have ended on all nodes.
+ *
+ * With `shared`, the agent listens at that name (job_sharing.h), or ends at once if another agent does. Each process that
+ * connects reads one line, "paxshm ready NODE SOCKET" or "paxshm failed NODE TEXT". The agent serves at least until all of
+ * them have hung up.
  */
 #ifndef PAXSHM_LIB_BASE_JOB_CHANNEL_H
 #define PAXSHM_LIB_BASE_JOB_CHANNEL_H
@@ -44,6 +49,7 @@
 #define JOB_LINE_MAX 1024u           /* bytes, with the newline */
 #define JOB_NODES_MAX 1023u
 #define JOB_KEY_BYTES 32u
+#define JOB_SHARING_NAME_BYTES 64u
 #define JOB_CLUSTER_PREFIX "job-"
 #define SERVE_CLUSTER_PREFIX "serve-" /* of a cluster that jobs join */
 #define JOB_FOLDER_PREFIX "paxshm-job-"

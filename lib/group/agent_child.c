@@ -19,6 +19,7 @@
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "lib/core/installed.h"
+#include "lib/group/settings.h"
 #include "lib/session/open.h"
 #include "shm/sys.h"
 
@@ -171,6 +172,37 @@ int agent_child_send(const struct agent_child *child, const char *text, size_t l
 	return 0;
 }
 
+const char *agent_line_rest(const char *line, const char *kind)
+{
+	line += strlen(JOB_CHANNEL_PREFIX);
+	return strncmp(line, kind, strlen(kind)) == 0 && line[strlen(kind)] == ' ' ? line + strlen(kind) + 1 : NULL;
+}
+
+/* An agent's advice names the options of `paxctl job`. A program has variables instead: "--ports" becomes
+ * "PAXSHM_JOB_PORTS". */
+static void put_advice(struct writer *w, const char *text)
+{
+	for (bool in_option = false; *text != '\n'; text++) {
+		if (strncmp(text, "--", 2) == 0 && settings_have_option(text + 2)) {
+			put_bytes(w, "PAXSHM_JOB_", strlen("PAXSHM_JOB_"));
+			text += 2;
+			in_option = true;
+		}
+		in_option &= *text >= 'a' && *text <= 'z';
+		put_u8(w, (uint8_t)(in_option ? *text - 'a' + 'A' : *text));
+	}
+}
+
+/* `rest`: "NODE TEXT\n". */
+static int refuse_failed(const char *rest)
+{
+	char text[OPEN_REASON_BYTES];
+	struct writer w = writer_on(text, sizeof(text));
+
+	put_advice(&w, strchr(rest, ' ') ? strchr(rest, ' ') + 1 : rest);
+	return open_refuse(-EHOSTDOWN, "the agent cannot start: %.*s", (int)w.len, text);
+}
+
 /* The agent wrote no "failed" line, so it is too old, lacks a library or was killed: its last words may say which. */
 static int refuse_ended(const struct agent_output *output)
 {
@@ -213,19 +245,22 @@ int agent_child_read(const struct agent_child *child, struct agent_output *outpu
 	for (;;) {
 		size_t len = take_line(output, ret_line);
 
-		if (len && strncmp(ret_line, JOB_CHANNEL_PREFIX, strlen(JOB_CHANNEL_PREFIX)) == 0)
-			return (int)len;
+		if (len && strncmp(ret_line, JOB_CHANNEL_PREFIX, strlen(JOB_CHANNEL_PREFIX)) == 0) {
+			const char *failure = agent_line_rest(ret_line, "failed");
+
+			return failure ? refuse_failed(failure) : (int)len;
+		}
 		if (len) /* of a wrapper script */
 			continue;
-		if (!await(child->channel, POLLIN, deadline_ns))
-			return 0;
 		ssize_t n = recv(child->channel, output->bytes + output->len, sizeof(output->bytes) - output->len,
 				 MSG_DONTWAIT);
 
 		if (n > 0)
 			output->len += (size_t)n;
 		else if (n == 0 || errno != EAGAIN)
-			return refuse_ended(output);
+			return output->log < 0 ? -ECONNREFUSED : refuse_ended(output);
+		else if (!await(child->channel, POLLIN, deadline_ns))
+			return 0;
 	}
 }
 
@@ -266,5 +301,14 @@ void agent_child_stop(struct agent_child *child)
 		close(child->channel);
 	}
 	reap(child->pid, deadline_ns);
+	child->pid = 0;
+}
+
+void agent_child_leave(struct agent_child *child)
+{
+	if (!child->pid)
+		return;
+	close(child->channel);
+	reap(child->pid, sys_now_ns() + STOP_NS);
 	child->pid = 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_child: the `paxshmd --job` that the first rank of a node starts, and the lines of lib/base/job_channel.h that
- * pass between them. Failures are explained to open_refuse().
+ * agent_child: the `paxshmd --job` that the first rank of a node or paxshm_join() starts, and the lines of
+ * lib/base/job_channel.h that pass between them. Failures are explained to open_refuse().
  *
  * If the rank dies, the kernel closes the channel. The agent then ends with the last program of the group.
  */
@@ -34,9 +34,15 @@ int agent_child_start(struct agent_child *ret, const char *program, struct agent
 int agent_child_send(const struct agent_child *child, const char *text, size_t len, uint64_t deadline_ns);
 
 /* Stores the agent's next line with its newline and a NUL, and returns its length; 0: the deadline came first.
- * -EHOSTDOWN: the agent has ended. */
+ * -EHOSTDOWN: the agent has failed or ended. -ECONNREFUSED, without an explanation: it has hung up, and there is no log. */
 int agent_child_read(const struct agent_child *child, struct agent_output *output, uint64_t deadline_ns,
 		     char ret_line[JOB_LINE_MAX + 1]);
+
+/* What follows the kind in such a line; NULL: it is of another kind. */
+const char *agent_line_rest(const char *line, const char *kind);
+
+/* For an agent with the setting `shared`, which detaches itself: closes the channel. Accepts a zeroed structure. */
+void agent_child_leave(struct agent_child *child);
 
 /* Tells the agent to end, and waits until it has. Accepts a zeroed structure. */
 void agent_child_stop(struct agent_child *child);

@@ -49,38 +49,6 @@ static void send_to_agent(struct rounds *r, const char *text, size_t len)
 		r->rc = refuse_late(r);
 }
 
-/* What follows the kind in an agent's line; NULL: it is of another kind. */
-static const char *after_kind(const char *line, const char *kind)
-{
-	line += strlen(JOB_CHANNEL_PREFIX);
-	return strncmp(line, kind, strlen(kind)) == 0 ? line + strlen(kind) : NULL;
-}
-
-/* An agent's advice names the options of `paxctl job`. A program has variables instead: "--ports" becomes
- * "PAXSHM_JOB_PORTS". */
-static void put_advice(struct writer *w, const char *text)
-{
-	for (bool in_option = false; *text != '\n'; text++) {
-		if (strncmp(text, "--", 2) == 0 && settings_have_option(text + 2)) {
-			put_bytes(w, "PAXSHM_JOB_", strlen("PAXSHM_JOB_"));
-			text += 2;
-			in_option = true;
-		}
-		in_option &= *text >= 'a' && *text <= 'z';
-		put_u8(w, (uint8_t)(in_option ? *text - 'a' + 'A' : *text));
-	}
-}
-
-/* `rest`: "NODE TEXT". */
-static int refuse_failed(const char *rest)
-{
-	char text[OPEN_REASON_BYTES];
-	struct writer w = writer_on(text, sizeof(text));
-
-	put_advice(&w, strchr(rest, ' ') ? strchr(rest, ' ') + 1 : rest);
-	return open_refuse(-EHOSTDOWN, "the agent cannot start: %.*s", (int)w.len, text);
-}
-
 static bool is_waiting(const struct rounds *r)
 {
 	return !r->rc && !r->ready && !r->len;
@@ -94,9 +62,7 @@ static void listen_to_agent(struct rounds *r)
 		r->rc = len;
 	else if (len == 0)
 		r->rc = sys_now_ns() >= r->deadline_ns ? refuse_late(r) : 0;
-	else if (after_kind(r->line, "failed "))
-		r->rc = refuse_failed(after_kind(r->line, "failed "));
-	else if (after_kind(r->line, "ready "))
+	else if (agent_line_rest(r->line, "ready"))
 		r->ready = true;
 	else
 		r->len = (size_t)len;

@@ -83,6 +83,18 @@ static int add_folder(struct settings *settings, const char *made)
 	return 0;
 }
 
+static int begin(struct settings *ret, int32_t nodes, struct job_names *ret_names)
+{
+	int rc = job_names_make(ret_names);
+
+	if (rc)
+		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
+	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S + (uint32_t)nodes / NODES_A_SECOND };
+	add_line(ret, JOB_CHANNEL_GREETING "\nnodes %d\n", nodes);
+	rc = add_folder(ret, ret_names->folder);
+	return rc ? rc : add_options(ret);
+}
+
 int settings_make(struct settings *ret, int32_t nodes)
 {
 	struct job_names names;
@@ -92,17 +104,20 @@ int settings_make(struct settings *ret, int32_t nodes)
 				   "the ranks run on %d nodes, but a cluster has at most %u: use fewer nodes, or a "
 				   "smaller communicator",
 				   nodes, JOB_NODES_MAX);
-	int rc = job_names_make(&names);
+	int rc = begin(ret, nodes, &names);
 
-	if (rc)
-		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
-	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S + (uint32_t)nodes / NODES_A_SECOND };
-	add_line(ret, JOB_CHANNEL_GREETING "\ncluster %s\nkey %s\n", names.cluster, names.key);
-	explicit_bzero(names.key, sizeof(names.key));
-	rc = add_folder(ret, names.folder);
-	add_line(ret, "nodes %d\n", nodes);
 	if (rc == 0)
-		rc = add_options(ret);
-	add_line(ret, "start\n");
+		add_line(ret, "cluster %s\nkey %s\nstart\n", names.cluster, names.key);
+	explicit_bzero(names.key, sizeof(names.key));
+	return rc;
+}
+
+int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name)
+{
+	struct job_names names;
+	int rc = begin(ret, 1, &names);
+
+	if (rc == 0)
+		add_line(ret, "join %s\nshared %s\nstart\n", pool_folder, shared_name);
 	return rc;
 }

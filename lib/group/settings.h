@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* settings: what rank 0 decides for all agents of a group, from its environment. */
+/* settings: what rank 0 decides for all agents of a group, and paxshm_join() for its agent, from the environment. */
 #ifndef PAXSHM_LIB_GROUP_SETTINGS_H
 #define PAXSHM_LIB_GROUP_SETTINGS_H
 
@@ -12,11 +12,12 @@ struct settings {
 		uint32_t timeout_s; /* of the start */
 		char socket[SOCKET_PATH_BYTES];
 	} ranks;
-	char lines[512]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
+	char lines[640]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
 };
 
 /* Failures are explained to open_refuse(). */
 int settings_make(struct settings *ret, int32_t nodes);
+int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name);
 
 /* Whether `text` begins with the name of an option of `paxctl job` that has a variable. */
 bool settings_have_option(const char *text);

@@ -16,7 +16,6 @@
 
 #include "shm/sys.h"
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/job_channel.h"
 #include "lib/session/open.h"
 
@@ -28,12 +27,6 @@ int open_nap(const struct open_how *how, unsigned ms)
 	return -EAGAIN;
 }
 
-/* What to do inside a batch job that has no agent; "" outside one. */
-static const char *job_advice(void)
-{
-	return batch_job_id() ? "; in a batch job, start the program with \"paxctl job -- COMMAND\"" : "";
-}
-
 static int explain(const char *path, int rc)
 {
 	struct stat st;
@@ -41,11 +34,9 @@ static int explain(const char *path, int rc)
 	if (rc == -ECONNREFUSED && stat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
 		return open_refuse(rc, "%s: not a socket, so no agent is there", path);
 	if ((rc == -ENOENT || rc == -ECONNREFUSED) && strstr(path, "/" JOB_FOLDER_PREFIX))
-		return open_refuse(-ECONNREFUSED,
-				   "%s: no agent is there: its \"paxctl job\" has ended, or started none on this node",
-				   path);
+		return open_refuse_ended_job(path);
 	if (rc == -ENOENT || rc == -ENOTDIR || rc == -ECONNREFUSED)
-		return open_refuse(-ECONNREFUSED, "%s: no agent is there (is paxshmd running?)%s", path, job_advice());
+		return open_refuse_no_agent_at(path);
 	if (rc == -EPROTOTYPE)
 		return open_refuse(-EPROTO, "%s: this socket does not belong to a paxshm agent", path);
 	if (rc == -EAGAIN)
@@ -139,6 +130,5 @@ int connect_agent(const struct open_how *how, uint64_t deadline_ns, char ret_pat
 	}
 	if (worst != -ECONNREFUSED)
 		return open_refuse(worst, "%s", tried);
-	return open_refuse(worst, "no agent at %s (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)%s",
-			   tried, job_advice());
+	return open_refuse_no_agent(tried);
 }

@@ -51,6 +51,9 @@ int open_refuse(int rc, const char *format, ...) __attribute__((format(printf, 2
 int open_refuse_late(const struct open_how *how); /* an agent is there and does not answer */
 int open_refuse_full(void);                       /* no session became free before the deadline */
 int open_refuse_signal(void);
+int open_refuse_no_agent(const char *usual_places); /* these three return -ECONNREFUSED */
+int open_refuse_no_agent_at(const char *socket);
+int open_refuse_ended_job(const char *socket);
 void open_clear_reason(void);
 
 /* ---- connect.c ---- */

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/batch_job.h"
+#include "lib/base/pool_folder.h"
 #include "lib/base/print.h"
 #include "lib/session/open.h"
 
@@ -52,4 +54,42 @@ int open_refuse_full(void)
 int open_refuse_signal(void)
 {
 	return open_refuse(-EINTR, "interrupted by a signal while waiting for the agent");
+}
+
+/* ---- no agent ---- */
+
+#define IN_A_JOB "; in a batch job, start the program with \"paxctl job -- COMMAND\""
+
+int open_refuse_no_agent(const char *usual_places)
+{
+	char pool[POOL_FOLDER_BYTES];
+
+	if (pool_find_running(pool))
+		return open_refuse(
+			-ECONNREFUSED,
+			"no agent on this host; to share the locks of \"paxctl serve %s\", start the program "
+			"with \"paxctl job --join %s -- COMMAND\", or call paxshm.join(\"%s\") in Python",
+			pool, pool, pool);
+	return open_refuse(-ECONNREFUSED, "no agent at %s%s", usual_places,
+			   batch_job_id() ? IN_A_JOB
+					  : " (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)");
+}
+
+int open_refuse_no_agent_at(const char *socket)
+{
+	return open_refuse(-ECONNREFUSED, "%s: no agent is there%s", socket,
+			   batch_job_id() ? IN_A_JOB : " (is paxshmd running?)");
+}
+
+int open_refuse_ended_job(const char *socket)
+{
+	const char *folder = batch_variable("PAXSHM_JOIN");
+
+	if (folder && !batch_variable("PAXSHM_JOB"))
+		return open_refuse(-ECONNREFUSED,
+				   "%s: no agent is there: it has ended, or runs on another node; join the pool again: "
+				   "paxshm.join(\"%s\"), or paxshm_join()",
+				   socket, pool_name(folder));
+	return open_refuse(-ECONNREFUSED,
+			   "%s: no agent is there: its \"paxctl job\" has ended, or started none on this node", socket);
 }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* group: the calls behind paxshm/_mpi.py, whose class _Collective performs the operations of struct paxshm_group. */
+/*
+ * group: the calls behind paxshm/_pool.py and paxshm/_mpi.py, whose class _Collective performs the operations of struct
+ * paxshm_group.
+ */
 #include "lib/python/extension/module.h"
 
+#include "lib/group/pool.h"
 #include "lib/python/extension/session.h"
 
 #define CAPSULE "paxshm session"
@@ -105,7 +109,35 @@ static PyObject *group_close(PyObject *Py_UNUSED(module), PyObject *arguments)
 	return rc ? convert_error(rc, paxshm_strerror(rc), NULL, NULL) : convert_none();
 }
 
+/* Returns the values of PAXSHM_SOCKET and PAXSHM_JOIN if it has set them, else None. */
+static PyObject *join(PyObject *Py_UNUSED(module), PyObject *name)
+{
+	const char *bytes = PyBytes_AsString(name);
+	struct pool pool;
+	int rc;
+
+	if (!bytes)
+		return NULL;
+	RESTARTED(rc, pool_find_agent(bytes, PAXSHM_INTERRUPTIBLE, &pool));
+	if (rc)
+		return convert_error(rc, paxshm_open_reason(), NULL, NULL);
+	if (!pool.was_member && !session_give_up()) {
+		pool_abandon(&pool);
+		return convert_error(-EBUSY,
+				     "this process holds or waits for a lock or name outside the pool; release it, or "
+				     "call join() first",
+				     NULL, NULL);
+	}
+	rc = pool_enter(&pool);
+	if (rc)
+		return convert_error(rc, paxshm_open_reason(), NULL, NULL);
+	if (pool.agent.channel < 0)
+		return convert_none();
+	return Py_BuildValue("NN", PyUnicode_DecodeFSDefault(pool.socket), PyUnicode_DecodeFSDefault(pool.folder));
+}
+
 PyMethodDef group_functions[] = {
+	{ "join", join, METH_O, NULL },
 	{ "group_open", group_open, METH_VARARGS, NULL },
 	{ "group_close", group_close, METH_VARARGS, NULL },
 	{ 0 },

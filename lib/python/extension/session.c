@@ -117,6 +117,20 @@ void session_drop_if_ended(struct session *session)
 		session_drop(session);
 }
 
+bool session_give_up(void)
+{
+	struct session *session = current;
+
+	if (!session)
+		return true;
+	if (!session_poll_ended(session->s) && (session->refs > 1 || session->s->registered.newest))
+		return false;
+	session->refs++;
+	session_drop(session);
+	session_unref(session);
+	return true;
+}
+
 bool session_finish(struct session *session, int rc, const struct key *key)
 {
 	if (rc < 0) {

@@ -39,6 +39,9 @@ bool session_is_current(const struct session *session);
 void session_drop(struct session *session);
 void session_drop_if_ended(struct session *session);
 
+/* The same for the current session, if there is one. Returns false if it has a lock or a name, or a thread uses it. */
+bool session_give_up(void);
+
 /* In a forked child, which must leave its parent's session alone. */
 void session_after_fork(void);
 

@@ -15,6 +15,7 @@ from ._mpi import MPISession, mpi_open
 from ._multi_lock import MultiLock
 from ._names import ensure, find, lookup, publish, register, stop, unregister
 from ._paxshm import version as _version
+from ._pool import join
 from ._records import DeadlockMember, Holder, Message, Process, Program, Space, Status
 from ._semaphore import Permit, Semaphore
 from ._status import find_deadlock, holder, raise_on_deadlock, spaces, status
@@ -22,7 +23,7 @@ from ._status import find_deadlock, holder, raise_on_deadlock, spaces, status
 __version__ = _version
 __all__ = [
     "Counter", "Lock", "MultiLock", "Permit", "Semaphore",
-    "find_deadlock", "holder", "mpi_open", "raise_on_deadlock", "spaces", "status",
+    "find_deadlock", "holder", "join", "mpi_open", "raise_on_deadlock", "spaces", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",
     "DeadlockMember", "Holder", "Message", "MPISession", "Process", "Program", "Space", "Status",

@@ -49,22 +49,30 @@ bool channel_read(struct channel *c, char ret[JOB_LINE_MAX])
 	return !c->told_to_end;
 }
 
-void channel_write(const struct channel *c, const char *kind, const char *format, ...)
+void channel_write_to(const struct channel *c, int fd, const char *kind, const char *words)
 {
 	char line[JOB_LINE_MAX];
-	size_t len = (size_t)snprintf(line, sizeof(line), JOB_CHANNEL_PREFIX "%s %s", kind, c->node);
+	size_t len;
+
+	snprintf(line, sizeof(line), JOB_CHANNEL_PREFIX "%s %s%s%s", kind, c->node, words ? " " : "",
+		 words ? words : "");
+	len = MIN(strcspn(line, "\n"), sizeof(line) - 2);
+	line[len++] = '\n';
+	/* One write, so that the lines of several agents do not mix. It fails only when the reader has gone. */
+	(void)!write(fd, line, len);
+}
+
+void channel_write(const struct channel *c, const char *kind, const char *format, ...)
+{
+	char words[JOB_LINE_MAX];
 	va_list arguments;
 
 	if (format) {
-		line[len++] = ' ';
 		va_start(arguments, format);
-		vsnprintf(line + len, sizeof(line) - len - 1, format, arguments);
+		vsnprintf(words, sizeof(words), format, arguments);
 		va_end(arguments);
-		len = strcspn(line, "\n");
 	}
-	line[len++] = '\n';
-	/* One write, so that the lines of several agents do not mix. It fails only when the coordinator has gone. */
-	(void)!write(STDOUT_FILENO, line, len);
+	channel_write_to(c, STDOUT_FILENO, kind, format ? words : NULL);
 }
 
 char *channel_parse(char *line, const char *kind, char **ret_words)

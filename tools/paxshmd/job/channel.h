@@ -32,6 +32,9 @@ static inline bool channel_is_over(const struct channel *c)
 void channel_write(const struct channel *c, const char *kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 
+/* The same to another reader than the coordinator. `words` may be NULL. */
+void channel_write_to(const struct channel *c, int fd, const char *kind, const char *words);
+
 /* If `line` is an agent's line of that kind: its node's name, with *ret_words behind it. Else NULL. Changes the line. */
 char *channel_parse(char *line, const char *kind, char **ret_words);
 

@@ -17,6 +17,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/folder.h"
+#include "tools/paxshmd/job/joiners.h"
 #include "tools/paxshmd/job/keeper_child.h"
 #include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/job/rendezvous.h"
@@ -38,6 +39,8 @@ struct job {
 	struct config config;
 	struct keeper_child keeper;
 	struct starter_guard starter;
+	struct joiners joiners;
+	bool is_ready;
 	struct joined_job *joined; /* NULL: the job has a cluster of its own */
 };
 
@@ -58,7 +61,8 @@ static int wait_ms(struct job *j, int ms, char *why)
 {
 	struct pollfd p[] = { { .fd = channel_fd(&j->channel), .events = POLLIN },
 			      { .fd = j->signal_fd, .events = POLLIN },
-			      { .fd = j->keeper.fd, .events = POLLIN } };
+			      { .fd = j->keeper.fd, .events = POLLIN },
+			      { .fd = j->is_ready ? j->joiners.poll_fd : -1, .events = POLLIN } };
 	struct signalfd_siginfo info;
 
 	if (j->joined && (ms < 0 || ms > joined_job_wait_ms(j->joined)))
@@ -66,6 +70,8 @@ static int wait_ms(struct job *j, int ms, char *why)
 	poll(p, ARRAY_LEN(p), ms);
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
+	if (p[3].revents)
+		joiners_attend(&j->joiners, &j->channel, j->config.socket);
 	if (j->joined)
 		return p[2].revents ? joined_job_keeper_ended(j->joined, why) : joined_job_tick(j->joined, why);
 	return p[2].revents ? keeper_child_failed(&j->keeper, why) : 0;
@@ -73,7 +79,7 @@ static int wait_ms(struct job *j, int ms, char *why)
 
 static bool is_cancelled(const struct job *j)
 {
-	return channel_is_over(&j->channel) || j->terminated;
+	return !j->joiners.count && (channel_is_over(&j->channel) || j->terminated);
 }
 
 /* After the rounds the coordinator sends nothing but "end". */
@@ -223,8 +229,10 @@ static int serve(struct job *j, char *why)
 		j->joined->was_registered = true;
 	keeper_child_close_session(&j->keeper);
 	channel_write(&j->channel, "ready", NULL);
+	j->is_ready = true;
 	for (skip_input(j); !rc && !is_cancelled(j); skip_input(j))
 		rc = wait_ms(j, -1, why);
+	joiners_close(&j->joiners, &j->channel, NULL);
 	return rc ? rc : outlast_programs(j, why);
 }
 
@@ -258,14 +266,20 @@ int job_run(const char *node)
 
 	name_node(&j->channel, node);
 	j->keeper.fd = -1;
+	j->joiners = JOINERS_NONE;
 	rc = j->signal_fd = keeper_child_prepare();
 	if (rc < 0)
 		because(why, rc, "signalfd(2): %s", strerror(-rc));
 	else if (isatty(STDIN_FILENO))
 		rc = because(why, -EINVAL, "paxshmd --job must be started by paxctl job, and not on a terminal");
-	else if (!(rc = read_settings(j, why)))
+	else
+		rc = read_settings(j, why);
+	if (!rc && j->settings.shared[0])
+		rc = joiners_listen(&j->joiners, j->settings.shared, why);
+	if (!rc)
 		rc = run_in_folder(j, why);
 	if (rc && rc != -ECANCELED) {
+		joiners_close(&j->joiners, &j->channel, why);
 		channel_write(&j->channel, "failed", "%s", why);
 		return EXIT_FAILURE;
 	}

@@ -74,6 +74,8 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 		return take_key(value, &s->keys, why);
 	if ((value = value_of(line, "join")))
 		return take_text("the folder", value, s->join, sizeof(s->join) - 1, why);
+	if ((value = value_of(line, "shared")))
+		return take_text("the shared name", value, s->shared, sizeof(s->shared) - 1, why);
 	if ((value = value_of(line, "folder")))
 		return take_text("the socket's folder", value, s->folder, FOLDER_MAX, why);
 	if ((value = value_of(line, "nodes")))

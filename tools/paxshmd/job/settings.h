@@ -3,6 +3,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_SETTINGS_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_SETTINGS_H
 
+#include "lib/base/job_channel.h"
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/job/interfaces.h"
 
@@ -10,7 +11,8 @@ struct job_settings {
 	bool greeted, report;
 	char cluster[NAME_BYTES];
 	struct tls_keys keys;
-	char join[CONFIG_PATH]; /* "": the job has a cluster of its own */
+	char join[CONFIG_PATH];              /* "": the job has a cluster of its own */
+	char shared[JOB_SHARING_NAME_BYTES]; /* "": only the coordinator keeps this agent */
 	char folder[CONFIG_SOCKET];
 	uint32_t nodes, locks; /* locks 0: the default */
 	struct interface_choice listen;

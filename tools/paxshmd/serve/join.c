@@ -65,7 +65,7 @@ static bool take_answer(void *context, const unsigned char *frame, size_t len)
 
 static int explain_unreachable(const struct join *j, const struct link_query_host *hosts, char *why)
 {
-	const char *name = roster_file_name(j->folder), *reason = "";
+	const char *name = pool_name(j->folder), *reason = "";
 	char voters[JOIN_HOSTS_TEXT];
 
 	for (unsigned i = j->roster.n_servers; i--;)
@@ -91,12 +91,12 @@ static int explain_leaderless(const struct join *j, char *why)
 	return because(why, -ENETUNREACH,
 		       "no leader of the cluster %s can be reached; paxctl serve must be running on a majority of its "
 		       "voters: %s",
-		       roster_file_name(j->folder), join_voter_hosts(&j->roster, voters));
+		       pool_name(j->folder), join_voter_hosts(&j->roster, voters));
 }
 
 static int explain_unfounded(const struct join *j, char *why)
 {
-	const char *name = roster_file_name(j->folder), *host = j->roster.servers[0].host;
+	const char *name = pool_name(j->folder), *host = j->roster.servers[0].host;
 
 	if (j->roster.wait_s)
 		return because(why, -EHOSTUNREACH,
@@ -144,7 +144,7 @@ static int ask_servers(struct join *j, const char *name, char *why)
 		return because(why, -EUSERS,
 			       "the cluster %s is full: it has room for %u nodes; run fewer jobs at once (with Slurm: "
 			       "sbatch --array=1-5000%%500)",
-			       roster_file_name(j->folder), HOSTS_MAX - 1 - r->n_servers);
+			       pool_name(j->folder), HOSTS_MAX - 1 - r->n_servers);
 	j->id = answer.host;
 	j->reached = hosts[leader].reached;
 	memcpy(j->name, answer.name, sizeof(j->name));
@@ -170,7 +170,7 @@ int join_ask(struct join *j, const char *name, char *why)
 	if (have_all_ended(&j->roster))
 		return retry_until(absent_ns,
 				   because(why, -ECONNREFUSED, "paxctl serve %s has ended on %s; start it again",
-					   roster_file_name(j->folder), join_voter_hosts(&j->roster, voters)));
+					   pool_name(j->folder), join_voter_hosts(&j->roster, voters)));
 	if (!j->ticket && (rc = sys_random(&j->ticket, sizeof(j->ticket))))
 		return because(why, rc, "cannot get a random number: %s", strerror(-rc));
 	rc = j->roster.is_founded ? ask_servers(j, name, why) : explain_unfounded(j, why);

@@ -123,12 +123,12 @@ int member_follow(struct member *m, char *why)
 			why, -ECANCELED,
 			"paxctl serve on %s has replaced the cluster %s by a new one; the old one grants no more "
 			"locks",
-			next.servers[0].host, roster_file_name(m->join.folder));
+			next.servers[0].host, pool_name(m->join.folder));
 	if (next.generation < m->join.roster.generation)
 		return because(why, -ESTALE,
 			       "%s has gone back to an earlier state, as if from a backup, so fencing tokens could "
 			       "repeat; create a new cluster with paxctl serve %s --force",
-			       m->join.folder, roster_file_name(m->join.folder));
+			       m->join.folder, pool_name(m->join.folder));
 	/* A cluster that replaces this one was written after `begun_ns`, and counts its wait by another clock. */
 	keeper_child_renew_until(
 		m->keeper, begun_ns + paxos_less_drift(ROSTER_NOTICE_S * NS_PER_S, drift_bound(m->config->drift_ppm)));
@@ -149,5 +149,5 @@ int member_explain_unregistered(const struct member *m, char *why)
 	return because(why, -ETIMEDOUT,
 		       "the cluster %s has not registered this host in time; check that paxctl serve is running on %s, "
 		       "and that no host is overloaded",
-		       roster_file_name(m->join.folder), join_voter_hosts(&m->join.roster, voters));
+		       pool_name(m->join.folder), join_voter_hosts(&m->join.roster, voters));
 }

@@ -10,23 +10,12 @@
 #include <sys/stat.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_options.h"
+#include "lib/base/path.h"
 #include "tools/paxshmd/common/files.h"
 
 #define ROSTER_PREFIX "roster."
 #define UNFINISHED_PREFIX "new."
 #define STATE_PREFIX "state."
-
-const char *roster_file_name(const char *folder)
-{
-	const char *home = getenv("HOME");
-	size_t len = home ? strlen(home) : 0;
-
-	if (!len || strncmp(folder, home, len) != 0 ||
-	    strncmp(folder + len, JOB_HOME_FOLDER, strlen(JOB_HOME_FOLDER)) != 0)
-		return folder;
-	return folder + len + strlen(JOB_HOME_FOLDER);
-}
 
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
 {
@@ -55,7 +44,7 @@ static int check_private(int fd, const char *path, const char *folder, char *why
 		return because(why, -EPERM,
 			       "other users have access to %s, where the cluster's key is; run chmod go= %s, and "
 			       "paxctl serve %s --force if they may have read the key",
-			       path, path, roster_file_name(folder));
+			       path, path, pool_name(folder));
 	return 0;
 }
 
@@ -81,6 +70,11 @@ static int find_latest(const char *folder, uint64_t *ret, char *why)
 	int rc;
 
 	*ret = 0;
+	if (!dir &&
+	    errno == ENOENT) { /* the same holds for the folder, which a new server may have created meanwhile */
+		(void)path_exists_now(folder);
+		dir = opendir(folder);
+	}
 	if (!dir)
 		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", folder, strerror(errno));
 	rc = check_private(dirfd(dir), folder, folder, why);
@@ -119,7 +113,7 @@ static int parse(char *text, const char *path, const char *folder, struct roster
 			       path);
 	if (rc)
 		return because(why, rc, "%s is damaged; create a new cluster with paxctl serve %s --force", path,
-			       roster_file_name(folder));
+			       pool_name(folder));
 	return 0;
 }
 
@@ -146,7 +140,7 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 		rc = because(why, -ENOENT,
 			     "there is no cluster in %s; start it first, on a host that shares this folder: paxctl "
 			     "serve %s &",
-			     folder, roster_file_name(folder));
+			     folder, pool_name(folder));
 	if (!rc)
 		rc = read_generation(folder, latest, ret, why);
 	if (rc)

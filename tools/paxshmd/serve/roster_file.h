@@ -11,14 +11,12 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SERVE_ROSTER_FILE_H
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_ROSTER_FILE_H
 
+#include "lib/base/pool_folder.h"
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/serve/roster.h"
 
 #define ROSTER_FOLDER_MAX (CONFIG_PATH - sizeof("/state.0123456789abcdef")) /* bytes of the folder's path */
 #define ROSTER_KEPT 32u                                                     /* generations */
-
-/* What the user calls the cluster: NAME for ~/.paxshm/NAME, else the whole path. Points into `folder`. */
-const char *roster_file_name(const char *folder);
 
 /*
  * Reads the latest generation. Returns 0, or:

@@ -20,6 +20,8 @@
 
 #define SOCKET_FOLDER_MAX (CONFIG_SOCKET - sizeof("/" JOB_SOCKET))
 
+_Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of the configuration");
+
 /* ---- the command line ---- */
 
 enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_LEASE, OPTION_TMPDIR, OPTION_STARTER };
@@ -45,20 +47,13 @@ static void parse_number(const struct argp_state *state, const char *option, con
 
 static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
 {
-	const char *home = getenv("HOME");
-	int len = 0;
+	const char *wrong;
 
 	if (*ret_folder)
 		usage_error(state, "unexpected argument: %s", name);
-	else if (!job_is_serve_name(name))
-		usage_error(state, "NAME must be a word such as pool, or an absolute path");
-	else if (*name == '/')
-		len = snprintf(ret_folder, CONFIG_PATH, "%s", name);
-	else if (!home || *home != '/')
-		usage_error(state, "HOME is not set; give the absolute path of ~/.paxshm/%s", name);
-	else
-		len = snprintf(ret_folder, CONFIG_PATH, "%s" JOB_HOME_FOLDER "%s", home, name);
-	if ((size_t)len > ROSTER_FOLDER_MAX)
+	else if ((wrong = pool_folder(name, ret_folder)))
+		usage_error(state, "%s", wrong);
+	else if (strlen(ret_folder) > ROSTER_FOLDER_MAX)
 		usage_error(state, "the path of the cluster's folder can have %zu bytes at most", ROSTER_FOLDER_MAX);
 }
 
@@ -166,7 +161,7 @@ int serve_main(int argc, char **argv)
 	argv[0] = (char *)"paxctl serve";
 	usage_parse(&argp, argc, argv, 0, &s->options);
 
-	s->name = roster_file_name(s->options.folder);
+	s->name = pool_name(s->options.folder);
 	s->listen_fd = s->keeper.fd = -1;
 	s->member = (struct member){ .config = &s->config, .keeper = &s->keeper };
 	describe_self(&s->self);

@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/group/pool.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+
+#include "lib/base/base.h"
+#include "lib/base/batch_job.h"
+#include "lib/base/job_names.h"
+#include "lib/base/job_sharing.h"
+#include "lib/group/settings.h"
+#include "shm/sys.h"
+
+/* The pool that this process has entered. A forked child inherits the connection, and so keeps the agent, too. */
+static struct pool entered = { .agent.channel = -1 };
+
+/* ---- a pool that the process is in already ---- */
+
+/* After "ready" an agent writes nothing, so a connection that is readable has been closed. */
+static bool is_connected(const struct agent_child *agent)
+{
+	return descriptor_is_file(agent->channel, &agent->channel_id) &&
+	       poll(&(struct pollfd){ .fd = agent->channel, .events = POLLIN }, 1, 0) <= 0;
+}
+
+/* The pool that the environment names, if its agent answers and may serve this job. */
+static bool find_inherited(uint32_t flags, struct pool *ret)
+{
+	struct paxshm_options options = { .size = sizeof(options), .flags = flags | PAXSHM_LOOK };
+	const char *folder = secure_getenv("PAXSHM_JOIN");
+	struct open_how how;
+	paxshm_session *s;
+
+	if (!folder || strlen(folder) >= sizeof(ret->folder) || open_how_from(&options, &how) || !how.socket ||
+	    !job_socket_random(how.socket) || open_checked(&s, &how))
+		return false;
+	*ret = (struct pool){ .agent.channel = -1 };
+	strcpy(ret->folder, folder);
+	strcpy(ret->socket, paxshm_socket(s));
+	paxshm_close(s);
+	return true;
+}
+
+/* ---- an agent that processes share ---- */
+
+struct search {
+	struct open_how how; /* only its flags */
+	struct settings settings;
+	uint64_t deadline_ns;
+	char name[JOB_SHARING_NAME_BYTES];
+};
+
+/* Processes share an agent if they are of one job and one session of setsid(2): whatever ends or suspends the agent then
+ * does the same to all of them. They must also see the same processes and files as the agent. */
+static void name_for_sharing(const char *folder, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
+{
+	const uint64_t place[] = { (uint64_t)getsid(0), sys_namespace(0, "pid"), sys_namespace(0, "mnt") };
+	const char *job = batch_job_id();
+	uint64_t hash = hash_bytes(hash_bytes(salt, place, sizeof(place)), folder, strlen(folder));
+
+	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-join-%u-%016" PRIx64, (unsigned)geteuid(),
+		 job ? hash_bytes(hash, job, strlen(job)) : hash);
+}
+
+static int refuse_late(const struct search *s)
+{
+	return open_refuse(-ETIMEDOUT,
+			   "the agent was not ready within %u s; on a slow system, raise PAXSHM_JOB_TIMEOUT",
+			   s->settings.ranks.timeout_s);
+}
+
+/* Returns the length of the agent's next line, or negative errno. */
+static int read_line(const struct search *s, const struct agent_child *agent, struct agent_output *output,
+		     char ret_line[JOB_LINE_MAX + 1])
+{
+	struct pollfd p = { .fd = agent->channel, .events = POLLIN };
+
+	for (;;) {
+		int len = agent_child_read(agent, output, 0, ret_line);
+
+		if (len)
+			return len;
+		if (sys_now_ns() >= s->deadline_ns)
+			return refuse_late(s);
+		if (poll(&p, 1, 1000) < 0 && errno == EINTR && s->how.flags & PAXSHM_INTERRUPTIBLE)
+			return open_refuse_signal();
+	}
+}
+
+/* Returns 0 when an agent has the name: this one, or one that another process has started meanwhile. */
+static int start_agent(const struct search *s, struct agent_child *ret)
+{
+	struct agent_output output = { .log = -1 };
+	char line[JOB_LINE_MAX + 1];
+	int rc = agent_child_start(ret, NULL, &output);
+
+	if (rc == 0 && agent_child_send(ret, s->settings.lines, strlen(s->settings.lines), s->deadline_ns))
+		rc = refuse_late(s);
+	if (rc == 0)
+		rc = read_line(s, ret, &output, line);
+	if (output.log >= 0)
+		close(output.log);
+	return MIN(rc, 0);
+}
+
+static int take_socket(const char *line, char ret[SOCKET_PATH_BYTES])
+{
+	const char *node = agent_line_rest(line, "ready"), *blank = node ? strchr(node, ' ') : NULL;
+
+	if (!blank || strlen(blank + 1) > SOCKET_PATH_BYTES)
+		return open_refuse(-EPROTO, "the agent is of another version; use libpaxshm and paxshmd of one "
+					    "installation");
+	snprintf(ret, SOCKET_PATH_BYTES, "%.*s", (int)strcspn(blank + 1, "\n"), blank + 1);
+	return 0;
+}
+
+/* Returns 0; -ECONNREFUSED: no agent has the name, or it ended first; -EADDRINUSE: another user has it; or an error that
+ * was explained. */
+static int connect_shared(const struct search *s, struct pool *ret)
+{
+	int fd = descriptor_above_stdio(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), rc;
+	struct agent_child agent = { .channel = fd };
+	struct agent_output output = { .log = -1 };
+	char line[JOB_LINE_MAX + 1];
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(s->name, &address);
+
+	if (fd < 0)
+		return open_refuse(-errno, "no descriptor for the agent: %s", sys_strerror(errno));
+	if (connect(fd, (struct sockaddr *)&address, len))
+		rc = -ECONNREFUSED;
+	else if (!job_sharing_is_own(fd))
+		rc = -EADDRINUSE;
+	else if ((rc = read_line(s, &agent, &output, line)) > 0)
+		rc = take_socket(line, ret->socket);
+	if (rc) {
+		close(fd);
+		return rc;
+	}
+	agent.channel_id = descriptor_identify(fd, 0);
+	ret->agent = agent;
+	return 0;
+}
+
+static int find_shared(uint32_t flags, struct pool *ret)
+{
+	struct search s = { .how.flags = flags };
+	uint64_t begun_ns = sys_now_ns(), salt = 0;
+	struct agent_child started = { 0 };
+	int rc;
+
+	do {
+		name_for_sharing(ret->folder, salt, s.name);
+		rc = settings_make_for_pool(&s.settings, ret->folder, s.name);
+		if (rc)
+			break;
+		s.deadline_ns = begun_ns + s.settings.ranks.timeout_s * NS_PER_S;
+		rc = connect_shared(&s, ret);
+		if (rc != -ECONNREFUSED && rc != -EADDRINUSE)
+			break;
+		if (sys_now_ns() >= s.deadline_ns)
+			rc = refuse_late(&s);
+		else if (rc == -EADDRINUSE)
+			rc = sys_random(&salt, sizeof(salt)); /* this process gets an agent of its own */
+		else if (!started.pid || (rc = open_nap(&s.how, OPEN_NAP_MS)) == -EAGAIN) {
+			agent_child_leave(&started);
+			rc = start_agent(&s, &started);
+		}
+	} while (rc == 0);
+	agent_child_leave(&started); /* only now: an agent that has no connection ends */
+	return rc;
+}
+
+/* ---- the calls ---- */
+
+int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
+{
+	const char *wrong = name ? pool_folder(name, ret->folder) : "the name is NULL";
+	bool has_entered = is_connected(&entered.agent);
+	struct pool present = entered;
+
+	if (wrong)
+		return open_refuse(-EINVAL, "cannot join \"%.60s\": %s", name ? name : "", wrong);
+	ret->was_member = has_entered || find_inherited(flags, &present);
+	if (!ret->was_member)
+		return find_shared(flags, ret);
+	if (strcmp(present.folder, ret->folder) != 0)
+		return open_refuse(-EBUSY, "this process is in the pool %s already; join %s in another process",
+				   pool_name(present.folder), name);
+	/* The agent of a parent that has joined may be in another job, and end with that. */
+	if (!has_entered && !batch_variable("PAXSHM_JOB"))
+		return find_shared(flags, ret);
+	strcpy(ret->socket, present.socket);
+	ret->agent = present.agent;
+	return 0;
+}
+
+static int set_variable(const char *name, const char *value)
+{
+	return setenv(name, value, 1) ? open_refuse(-ENOMEM, "no memory for the variable %s", name) : 0;
+}
+
+int pool_enter(const struct pool *p)
+{
+	int rc;
+
+	if (p->agent.channel < 0)
+		return 0;
+	if (entered.agent.channel != p->agent.channel &&
+	    descriptor_is_file(entered.agent.channel, &entered.agent.channel_id))
+		close(entered.agent.channel);
+	entered = *p;
+	unsetenv("PAXSHM_CLUSTER");
+	unsetenv("PAXSHM_JOB"); /* it would tell a `paxctl job` that all nodes have this agent */
+	if ((rc = set_variable("PAXSHM_SPACE", SPACE_DEFAULT)) || (rc = set_variable("PAXSHM_JOIN", p->folder)))
+		return rc;
+	return set_variable("PAXSHM_SOCKET", p->socket);
+}
+
+void pool_abandon(const struct pool *p)
+{
+	if (p->agent.channel >= 0 && p->agent.channel_id.inode != entered.agent.channel_id.inode)
+		close(p->agent.channel);
+}
+
+int paxshm_join(const char *pool)
+{
+	struct pool p;
+	int rc = pool_find_agent(pool, 0, &p);
+
+	if (rc == 0)
+		rc = pool_enter(&p);
+	if (rc == 0)
+		open_clear_reason();
+	return rc;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pool: paxshm_join(), in two steps, because Python must decide between them what becomes of its session. One thread at
+ * a time may use them.
+ *
+ * Each agent is a host of the pool, which has room for 1,023. So the workers that one command has started on a node share
+ * an agent: the first of them starts it, and it stays while any of them keeps its connection open.
+ */
+#ifndef PAXSHM_LIB_GROUP_POOL_H
+#define PAXSHM_LIB_GROUP_POOL_H
+
+#include "lib/base/pool_folder.h"
+#include "lib/group/agent_child.h"
+#include "lib/session/open.h"
+
+struct pool {
+	char folder[POOL_FOLDER_BYTES];
+	char socket[SOCKET_PATH_BYTES];
+	bool was_member;          /* the environment named this pool already, perhaps with another agent */
+	struct agent_child agent; /* only its channel, which is -1 if `paxctl job` keeps the agent */
+};
+
+/* Finds or starts an agent of the pool. `flags`: 0 or PAXSHM_INTERRUPTIBLE. Failures are explained to open_refuse(). */
+int pool_find_agent(const char *name, uint32_t flags, struct pool *ret);
+
+/* One of these follows. pool_enter() sets the variables, keeps the agent until the process ends, and returns 0 or
+ * -ENOMEM. */
+int pool_enter(const struct pool *p);
+void pool_abandon(const struct pool *p);
+
+#endif

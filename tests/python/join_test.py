@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+"""paxshm.join() with a real `paxctl serve`, as notebooks and workers use it."""
+
+import errno
+import glob
+import os
+import signal
+import socket
+import subprocess
+import sys
+import unittest
+
+import paxshm
+from support import PATIENCE, TestCase, wait_until
+
+JOINERS_MAX = 256  # of one agent
+
+
+def read(path):
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except OSError:  # the process has ended
+        return b""
+
+
+def agents_below(home):
+    """Return the processes of paxshmd whose HOME begins so."""
+    return [int(folder[6:]) for folder in glob.glob("/proc/[0-9]*")
+            if read(folder + "/comm") == b"paxshmd\n" and f"\0HOME={home}".encode() in b"\0" + read(folder + "/environ")]
+
+
+long = unittest.skipUnless(os.environ.get("LONG"), "make serve-long runs it")
+
+
+class Join(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.home = self.folder()
+        self.environment = dict(self.without_agent(), HOME=self.home, PAXSHM_JOB_INTERFACE="lo")
+
+    @classmethod
+    def tearDownClass(cls):
+        wait_until(lambda: not agents_below(os.environ["PAXCLUSTER_DIR"]))
+
+    def serve(self, *options):
+        server = subprocess.Popen(["paxctl", "serve", "--interface", "lo", "--lease", "1", *options, "pool"],
+                                  env=self.environment, stderr=subprocess.PIPE)
+        self.addCleanup(server.communicate)
+        self.addCleanup(server.terminate)
+        self.assertIn(b"--join pool", server.stderr.readline())
+        return server
+
+    def process(self, **variables):
+        peer = self.peer(environment=dict(self.environment, **variables))
+        peer.run("import os, signal, subprocess")
+        return peer
+
+    def notebook(self, **variables):
+        """Jupyter starts each kernel in a session of its own."""
+        peer = self.process(**variables)
+        peer.run("os.setsid()")
+        return peer
+
+    def job(self, *command):
+        return subprocess.run(["paxctl", "job", "--join", "pool", "--", *command], env=self.environment,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, universal_newlines=True)
+
+    def socket_of(self, peer):
+        return peer.run("os.environ['PAXSHM_SOCKET']")
+
+    def test_a_notebook_shares_locks_with_jobs_and_its_children_until_it_is_killed(self):
+        self.serve()
+        notebook = self.notebook(PAXSHM_CLUSTER="site", PAXSHM_SPACE="group")
+        self.assertRaisesRegex(paxshm.NoAgent, r'"paxctl job --join pool -- COMMAND"', notebook.run, "lock.acquire()")
+        notebook.run("paxshm.join('pool'); _ = lock.acquire()")
+        first, descriptors = self.socket_of(notebook), notebook.run("os.listdir('/proc/self/fd')")
+
+        notebook.run("paxshm.join('pool')")  # the cell runs again
+        self.assertEqual((first, descriptors), (self.socket_of(notebook), notebook.run("os.listdir('/proc/self/fd')")))
+        self.assertRaisesRegex(paxshm.Error, "in the pool pool already", notebook.run, "paxshm.join('other')")
+        notebook.run("_ = signal.signal(signal.SIGINT, signal.SIG_IGN); os.killpg(0, signal.SIGINT)")
+        self.assertRaises(ChildProcessError, notebook.run, "os.wait()")
+
+        self.assertEqual(self.job("paxctl", "lock", "-n", self.key, "--", "true").returncode, 1)
+        self.assertEqual(notebook.run("subprocess.call(['paxctl', 'holder', key], env=dict(os.environ), stdout=-3)"), 0)
+        for method in "fork", "spawn":
+            notebook.run(f"import multiprocessing; workers = multiprocessing.get_context('{method}').Pool(1)")
+            self.assertEqual(notebook.run("workers.apply(paxshm.holder, [key]).pid"), notebook.pid)
+            notebook.run("workers.apply(paxshm.join, ['pool'])")
+            self.assertEqual(notebook.run("workers.apply(os.getenv, ['PAXSHM_SOCKET'])"), first)
+            notebook.run("workers.terminate(); workers.join(); del workers; import gc; _ = gc.collect()")
+
+        notebook.kill()
+        self.assertEqual(self.job("paxctl", "lock", "-w", str(PATIENCE), self.key, "--", "true").returncode, 0)
+        wait_until(lambda: not os.path.exists(os.path.dirname(first)))
+
+    def test_workers_share_an_agent_that_outlasts_the_first(self):
+        self.serve()
+        first, *others = workers = [self.process() for _ in range(4)]
+        for worker in workers:
+            worker.start("paxshm.join('pool')")
+        for worker in workers:
+            worker.result()
+        self.assertEqual(len(set(map(self.socket_of, workers))), 1)
+        of_another_job = self.process(SLURM_JOB_ID="7")
+        of_another_job.run("paxshm.join('pool')")
+        other_socket = self.socket_of(of_another_job)
+        self.assertNotEqual(other_socket, self.socket_of(first))
+
+        for worker in workers[:-1]:
+            worker.kill()
+        of_another_job.kill()
+        wait_until(lambda: not os.path.exists(other_socket))  # an unused agent has had the time to end
+        others[-1].run("_ = lock.acquire()")
+
+    @long
+    def test_ten_times_the_processes_of_one_agent_get_further_agents(self):
+        self.serve()
+        sockets = set()
+        for _ in range(10):
+            worker = self.process(PAXSHM_NO_STARTER="1")
+            worker.run("paxshm.join('pool')")
+            sockets.add(self.socket_of(worker))
+            name, = {line.split()[-1] for line in read("/proc/net/unix").splitlines()
+                     if b" 00010000 " in line and b"@paxshm-join-" in line}
+            others = [socket.socket(socket.AF_UNIX) for _ in range(JOINERS_MAX - 1)]
+            for other in others:
+                other.connect(b"\0" + name[1:])
+                self.assertIn(b"paxshm ready ", other.recv(1024))
+            for other in others:
+                other.close()
+        self.assertEqual(len(sockets), 10)
+
+    def test_a_process_leaves_its_agent_only_if_it_holds_nothing_there(self):
+        self.serve()
+        notebook = self.notebook(PAXSHM_SOCKET=os.environ["PAXSHM_SOCKET_2"])
+        for take, give_up in ("lock.acquire()", "lock.release()"), ("paxshm.register(key)", "paxshm.unregister(key)"):
+            notebook.run("_ = " + take)
+            with self.assertRaisesRegex(paxshm.Error, "outside the pool") as raised:
+                notebook.run("paxshm.join('pool')")
+            self.assertEqual(raised.exception.errno, errno.EBUSY)
+            self.assertEqual(notebook.run("paxshm.status().host"), "host2")
+            notebook.run(give_up)
+        notebook.run("paxshm.join('pool'); _ = lock.acquire()")
+        self.assertTrue(notebook.run("paxshm.status().cluster").startswith("serve-pool-"))
+        self.assert_free()
+
+    def test_a_job_that_has_joined_keeps_its_agent(self):
+        self.serve()
+        code = "import os, paxshm; e = dict(os.environ); paxshm.join('pool'); print(e == dict(os.environ))"
+        self.assertEqual(self.job(sys.executable, "-c", code).stdout, "True\n")
+
+    @long
+    def test_a_server_that_restarts_and_an_agent_that_is_killed(self):
+        server = self.serve()
+        notebook = self.notebook()
+        notebook.run("paxshm.join('pool')")
+        server.terminate()
+        server.wait()
+        self.assertNotIn("pool", self.process().run("subprocess.getoutput('paxctl ls')"))
+        self.serve()
+        notebook.run("_ = lock.acquire(); lock.release()")
+
+        doomed = [pid for pid in agents_below(self.home) if os.getsid(pid) != os.getsid(0)]  # not the server
+        for signal_number in signal.SIGSTOP, signal.SIGKILL:
+            for pid in doomed:
+                os.kill(pid, signal_number)
+        wait_until(lambda: not any(read(f"/proc/{pid}/cmdline") for pid in doomed))
+        self.assertRaises(paxshm.NoAgent, notebook.run, "paxshm.Lock('new').acquire()")
+        self.assertRaisesRegex(paxshm.NoAgent, "join the pool again", notebook.run, "paxshm.Lock('new').acquire()")
+        notebook.run("paxshm.join('pool'); _ = lock.acquire()")
+
+    @long
+    def test_without_a_server_all_workers_learn_why_and_ctrl_c_ends_the_wait(self):
+        self.assertRaisesRegex(paxshm.Error, "a word such as pool", self.process().run, "paxshm.join('a/b')")
+        notebook, workers = self.notebook(), [self.process() for _ in range(2)]
+        notebook.start("import threading; threading.Timer(0.3, signal.pthread_kill, [threading.get_ident(), 2]).start()"
+                       "\ntry: paxshm.join('pool')\nexcept KeyboardInterrupt: interrupted = True")
+        for worker in workers:
+            worker.start("paxshm.join('pool')")
+        notebook.result()
+        self.assertTrue(notebook.run("interrupted and 'PAXSHM_SOCKET' not in os.environ"))
+        for worker in workers:
+            self.assertRaisesRegex(paxshm.Error, "start it first.*paxctl serve pool &", worker.result)

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/job/joiners.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "lib/base/job_sharing.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/config/config.h"
+
+static int watch(const struct joiners *j, int fd)
+{
+	return epoll_ctl(j->poll_fd, EPOLL_CTL_ADD, fd, &(struct epoll_event){ .events = EPOLLIN, .data.fd = fd });
+}
+
+static int take_name(struct joiners *j, const char *name)
+{
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(name, &address);
+
+	j->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (j->listen_fd < 0 || bind(j->listen_fd, (struct sockaddr *)&address, len) || listen(j->listen_fd, SOMAXCONN))
+		return -errno;
+	j->poll_fd = epoll_create1(EPOLL_CLOEXEC);
+	return j->poll_fd < 0 || watch(j, j->listen_fd) ? -errno : 0;
+}
+
+/* The first joiner may wait for all its children, or kill them, while other joiners need this agent. */
+static int detach(void)
+{
+	pid_t pid = fork();
+
+	if (pid > 0)
+		_exit(EXIT_SUCCESS);
+	return pid < 0 ? -errno : 0;
+}
+
+int joiners_listen(struct joiners *j, const char *name, char *why)
+{
+	int rc = take_name(j, name);
+
+	if (rc == -EADDRINUSE)
+		return -ECANCELED;
+	if (!rc)
+		rc = detach();
+	return rc ? because(why, rc, "cannot listen for other processes: %s", strerror(-rc)) : 0;
+}
+
+/* Returns the next connection of this user, or -1. */
+static int accept_own(const struct joiners *j)
+{
+	int fd;
+
+	while ((fd = accept4(j->listen_fd, NULL, NULL, SOCK_CLOEXEC)) >= 0 && !job_sharing_is_own(fd))
+		close(fd);
+	return fd;
+}
+
+static void admit(struct joiners *j, const struct channel *c, const char *socket)
+{
+	int fd;
+
+	while (j->count < JOINERS_MAX && (fd = accept_own(j)) >= 0) {
+		if (watch(j, fd)) {
+			close(fd);
+			continue;
+		}
+		j->count++;
+		channel_write_to(c, fd, "ready", socket);
+	}
+	if (j->count == JOINERS_MAX || errno != EAGAIN) /* the latter: no descriptor is left */
+		joiners_close(j, c, NULL);
+}
+
+void joiners_attend(struct joiners *j, const struct channel *c, const char *socket)
+{
+	struct epoll_event event;
+
+	while (epoll_wait(j->poll_fd, &event, 1, 0) == 1) {
+		if (event.data.fd == j->listen_fd) {
+			admit(j, c, socket);
+			continue;
+		}
+		/* A joiner writes nothing. A keeper that is being forked may have the descriptor, too. */
+		epoll_ctl(j->poll_fd, EPOLL_CTL_DEL, event.data.fd, NULL);
+		close(event.data.fd);
+		j->count--;
+	}
+}
+
+void joiners_close(struct joiners *j, const struct channel *c, const char *why)
+{
+	int fd;
+
+	if (j->listen_fd < 0)
+		return;
+	while (why && (fd = accept_own(j)) >= 0) {
+		channel_write_to(c, fd, "failed", why);
+		close(fd);
+	}
+	epoll_ctl(j->poll_fd, EPOLL_CTL_DEL, j->listen_fd, NULL);
+	fd_close(&j->listen_fd);
+}
