@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the two ranks of mpi_test.py do. The argument names the function."""
+"""What the two ranks of mpi_test.py do. The arguments are the name of a function and its arguments."""
 
+import contextlib
 import errno
 import os
 import subprocess
@@ -55,4 +56,29 @@ def fail():
         world.recv(source=1) if world.rank == 0 else 1 / 0
 
 
-globals()[sys.argv[1]]()
+def leave(how, leaver):
+    """One rank leaves with a lock and a permit. The other needs both, and the agent that rank 0 has started."""
+    global held
+    with paxshm.mpi_open(world):
+        if world.rank == int(leaver):
+            held = paxshm.Lock("ranks").acquire(), paxshm.Semaphore("permits", 1)
+            held[1].acquire()
+        world.barrier()
+        if world.rank == int(leaver):
+            eval(how)
+        else:
+            with paxshm.Lock("ranks"), paxshm.Semaphore("permits", 1):
+                pass
+    print("finished", flush=True)
+
+
+def catch():
+    """The rank that has caught an exception uses the communicator, and then opens again."""
+    for leaver in 0, 1:
+        with contextlib.suppress(ZeroDivisionError), paxshm.mpi_open(world):
+            with paxshm.Lock("ranks"):
+                1 / (world.rank - leaver)
+        check.assertEqual(world.allreduce(1), 2)
+
+
+globals()[sys.argv[1]](*sys.argv[2:])

@@ -30,6 +30,23 @@ class MPI(TestCase):
                            "-n", "1", *RANK, "refused")
         self.assertEqual((done.stdout, done.returncode), ("", 0))
 
-    def test_an_exception_of_one_rank_ends_the_program(self):
+    def test_the_others_finish_after_a_rank_has_exited(self):
+        done = self.mpirun("-n", "2", *RANK, "leave", "sys.exit(0)", "0")
+        self.assertEqual((done.stdout.count("finished"), done.returncode), (1, 0), done.stdout)
+        self.assertIn("its MPI rank exits", done.stdout)
+
+    def test_the_others_finish_after_an_exception(self):
+        """In the second case it is that of close(), because a lock is held."""
+        for how, leaver, error in ("1 / 0", "1", "ZeroDivisionError"), ("None", "0", "still held"):
+            done = self.mpirun("-n", "2", "python3", RANK[-1], "leave", how, leaver)
+            self.assertEqual((done.stdout.count("finished\n"), done.returncode), (1, 1), done.stdout)
+            self.assertIn(error, done.stdout)
+            self.assertNotIn("MPI_ABORT", done.stdout)
+
+    def test_a_rank_may_catch_its_exception_and_go_on(self):
+        done = self.mpirun("-n", "2", *RANK, "catch")
+        self.assertEqual((done.stdout, done.returncode), ("", 0))
+
+    def test_mpi4py_still_aborts_after_an_exception(self):
         done = self.mpirun("-n", "2", *RANK, "fail")
         self.assertIn("ZeroDivisionError", done.stdout)

@@ -165,6 +165,13 @@ static void thread_free(PyObject *capsule)
 	free(thread);
 }
 
+void claim_release_thread(const char *cause)
+{
+	while (this_thread && !LIST_EMPTY(&this_thread->claims))
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): as in claim_end_all() */
+		claim_end(LIST_FIRST(&this_thread->claims), cause);
+}
+
 static struct thread *thread_get(void)
 {
 	if (this_thread)

@@ -67,6 +67,9 @@ bool claim_release_inherited(struct claim_list *claims);
 /* Ends the claims of an object that is garbage collected. */
 void claim_end_all(struct claim_list *claims);
 
+/* Releases what the calling thread holds, with a warning that names the cause. */
+void claim_release_thread(const char *cause);
+
 /* In a forked child: all claims are the parent's. */
 void claim_after_fork(void);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* held: the calls behind the methods of a Lock that read and write its value, and that convert it. */
+/* held: the calls that read and write the value of a held Lock, that convert it, and that release all. */
 #include "lib/python/extension/module.h"
 
 #include "lib/python/extension/lock.h"
@@ -115,7 +115,16 @@ static PyObject *held_set_value(PyObject *Py_UNUSED(module), PyObject *arguments
 	return run(self, call_write, &value) ? convert_none() : NULL;
 }
 
+/* For a rank that waits for the others while it exits. */
+static PyObject *held_release_all(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	claim_release_thread("its MPI rank exits");
+	semaphore_release_thread();
+	return convert_none();
+}
+
 PyMethodDef held_functions[] = {
+	{ "release_all", held_release_all, METH_NOARGS, NULL },
 	{ "downgrade", held_downgrade, METH_O, NULL },
 	{ "get_value", held_get_value, METH_O, NULL },
 	{ "set_value", held_set_value, METH_VARARGS, NULL },

@@ -42,6 +42,9 @@ paxshm_lock_handle *lock_thread_handle(PyObject *self, struct key *ret_key);
 /* Returns the capsule of the handle by which the running task holds it, or NULL with an exception. */
 PyObject *lock_task_handle(PyObject *self);
 
+/* Releases the permits that the calling thread has acquired. */
+void semaphore_release_thread(void);
+
 /* For "O&": the handle in a capsule of tasks.c. */
 int task_convert_handle(PyObject *capsule, void *ret);
 

@@ -24,7 +24,7 @@ struct permit {
 	unsigned long taker; /* identifies the thread or task that acquired it */
 	uint64_t mark; /* of its block, until whose end it is listed even if it is released earlier; 0: it has none */
 	bool listed;
-	LIST_ENTRY(permit) link;
+	LIST_ENTRY(permit) link, of_process;
 	struct key key;
 };
 
@@ -47,6 +47,7 @@ struct semaphore {
 };
 
 static PyObject *permit_type;
+static struct permit_list held; /* all that have a handle */
 
 /* ---- permits ---- */
 
@@ -62,6 +63,7 @@ static int permit_give_back(struct permit *permit)
 	int rc;
 
 	permit->handle = NULL; /* before other threads run */
+	LIST_REMOVE(permit, of_process);
 	WITHOUT_GIL(rc, paxshm_lock_release(handle));
 	if (permit->session) {
 		paxshm_lock_unref(handle);
@@ -121,6 +123,23 @@ static PyObject *permit_end(struct permit *permit, bool ends_block)
 
 	permit_unref(permit);
 	return result;
+}
+
+static struct permit *find_of_thread(void)
+{
+	struct permit *permit = LIST_FIRST(&held);
+
+	while (permit && permit->taker != (unsigned long)pthread_self())
+		permit = LIST_NEXT(permit, of_process);
+	return permit;
+}
+
+void semaphore_release_thread(void)
+{
+	for (struct permit *permit; (permit = find_of_thread());) {
+		Py_DecRef(permit_end(permit, false));
+		PyErr_Clear(); /* one that was lost is not held either */
+	}
 }
 
 /* ---- Permit ---- */
@@ -219,6 +238,7 @@ static void permit_granted(struct semaphore *semaphore, struct permit *permit, p
 	permit->listed = true;
 	permit->refs++;
 	LIST_INSERT_HEAD(&semaphore->permits, permit, link);
+	LIST_INSERT_HEAD(&held, permit, of_process);
 }
 
 /* Returns a handle that has a permit, or NULL with an exception. */

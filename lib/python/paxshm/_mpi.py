@@ -1,17 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """A session for the ranks of an mpi4py program. mpi4py is imported only when it is used, because that starts MPI."""
 
+import atexit
+import contextlib
 import importlib
 import os
-from typing import Any, Optional
+import sys
+import time
+from typing import Any, List, Optional
 
 from . import _paxshm
+
+_NAP_SECONDS = 0.01
 
 
 class _Collective:
     """The maximum over all ranks, or over the first rank of each node. The extension calls these methods."""
 
-    def __init__(self, ranks: Any, nodes: Any = None) -> None:
+    def __init__(self, ranks: Any, nodes: Any) -> None:
         self._mpi = importlib.import_module("mpi4py.MPI")
         self._ranks = ranks
         self._nodes = nodes
@@ -25,35 +31,112 @@ class _Collective:
         return bytes(self._values) if self._request.Test() else None
 
 
+class _Departure:
+    """The barrier of close(), which is the only operation of paxshm_group_close(). A rank may enter it early.
+
+    It has a communicator of its own, because a rank that has caught an exception may use the program's meanwhile.
+    """
+
+    def __init__(self, comm: Any) -> None:
+        self._comm = comm.Dup()
+        self._request: Any = None
+
+    def begin(self) -> None:
+        if self._request is None:
+            self._request = self._comm.Ibarrier()
+
+    def begin_max(self, among_nodes: int, values: bytes) -> None:
+        self._values = values
+        self.begin()
+
+    def test(self) -> Optional[bytes]:
+        return self._values if self._request.Test() else None
+
+    def wait(self) -> None:
+        """MPI's own wait would spin, and ignore Ctrl-C."""
+        self.begin()
+        while not self._request.Test():
+            time.sleep(_NAP_SECONDS)
+
+    def free(self) -> None:
+        self._comm.Free()
+
+
+def _failure_aborts() -> bool:
+    """Under `python -m mpi4py`, a program that fails calls MPI_Abort after the functions of atexit."""
+    main = getattr(getattr(sys.modules["__main__"], "__spec__", None), "name", "")
+    return "mpi4py.run" in sys.modules or main.startswith("mpi4py.")
+
+
 class MPISession:
     """What mpi_open() returns. The end of a with block closes it."""
 
     def __init__(self, comm: Any, group: object, socket: str, space: str) -> None:
-        self._comm = comm
+        self._departure = _Departure(comm)
         self._group: Optional[object] = group
+        self._pid = os.getpid()
+        self._has_left = self._exits_well = False
         for_children = {"PAXSHM_SOCKET": socket, "PAXSHM_SPACE": space}
         self._earlier = {name: os.environ.get(name) for name in for_children}
         os.environ.update(for_children)
+        _open_sessions.append(self)
 
     def close(self) -> None:
         """Wait for all ranks, and end the agents that mpi_open() started. All ranks must call this."""
         if self._group is None:
             return
-        _paxshm.group_close(_Collective(self._comm), self._group)
+        _paxshm.group_close(self._departure, self._group)
         self._group = None
+        _open_sessions.remove(self)
+        self._departure.free()
         for name, value in self._earlier.items():
             if value is None:
                 os.environ.pop(name, None)
             else:
                 os.environ[name] = value
 
+    def _finish(self) -> None:
+        """Wait for the other ranks, also if another thread still uses the session. The agents then end with it."""
+        with contextlib.suppress(RuntimeError):
+            self.close()
+        if self._group is not None:
+            self._departure.wait()
+
+    def _leave(self) -> None:
+        """Let the other ranks finish. A wait for them could last for ever here, and would hide the traceback."""
+        if self._group is not None and self._pid == os.getpid():
+            self._has_left = True
+            if not importlib.import_module("mpi4py.MPI").Is_finalized():
+                self._departure.begin()
+
     def __enter__(self) -> "MPISession":
         return self
 
-    def __exit__(self, exception_type: object, *details: object) -> None:
-        # After an exception, a wait for the other ranks could last for ever and hide the traceback.
-        if exception_type is None:
-            self.close()
+    def __exit__(self, exception_type: object, exception: object, traceback: object) -> None:
+        self._exits_well = isinstance(exception, SystemExit) and exception.code in (None, 0)
+        try:
+            if exception_type is None:
+                self.close()
+        finally:
+            self._leave()
+
+
+_open_sessions: List[MPISession] = []
+
+
+@atexit.register
+def _finish_at_exit() -> None:
+    """The other ranks may wait for this one's locks, and need its node's agent until they have finished."""
+    sessions = [session for session in reversed(_open_sessions) if session._pid == os.getpid()]
+    if not sessions or importlib.import_module("mpi4py.MPI").Is_finalized():
+        return
+    for session in sessions:
+        session._leave()
+    if _failure_aborts() and not all(session._exits_well for session in sessions):
+        return
+    _paxshm.release_all()
+    for session in sessions:
+        session._finish()
 
 
 def mpi_open(comm: Any = None) -> MPISession:
@@ -66,6 +149,8 @@ def mpi_open(comm: Any = None) -> MPISession:
         comm = mpi.COMM_WORLD
     if not isinstance(comm, mpi.Intracomm):
         raise TypeError(f"comm must be an intracommunicator of mpi4py, not {type(comm).__name__}")
+    for earlier in [session for session in reversed(_open_sessions) if session._has_left]:
+        earlier._finish()  # or this rank would find agents that the others have ended
     node = comm.Split_type(mpi.COMM_TYPE_SHARED)
     is_first = node.rank == 0
     node.Free()
