@@ -35,6 +35,33 @@ $(PYTHON_FILES): $(PYTHON_PACKAGE)/%: lib/python/paxshm/%
 	@mkdir -p $(@D)
 	cp $< $@
 
+# ---- part of make install: the copy that `paxctl job --filelock` finds from its own folder. PYTHON= leaves it out. ----
+
+PYTHON_INSTALLED := $(DESTDIR)$(abspath $(BINDIR)/../lib/paxshm)
+
+.PHONY: python-if-possible install-python uninstall-python
+all: $(if $(and $(PYTHON),$(filter install,$(MAKECMDGOALS))),python-if-possible)
+install-files: install-python
+uninstall: uninstall-python
+
+python-if-possible: lib
+	@if printf '#include <Python.h>\n#if PY_VERSION_HEX < 0x03060000\n#error\n#endif\n' | \
+		$(CC) $(PYTHON_CFLAGS) -DPy_LIMITED_API=0x03060000 -E - >/dev/null 2>&1; then $(MAKE) -s python; \
+	else echo 'Built without paxctl job --filelock: it needs the headers of Python 3.6 or later (PYTHON=program).' >&2; fi
+
+install-python:
+ifneq ($(and $(PYTHON),$(wildcard $(PYTHON_PACKAGE)/_paxshm.abi3.so)),)
+	$(INSTALL) -D -m 644 -t $(PYTHON_INSTALLED)/python/paxshm $(addprefix $(PYTHON_PACKAGE)/*.,py so)
+	$(INSTALL) -D -m 644 -t $(PYTHON_INSTALLED)/python/paxshm/_site $(PYTHON_PACKAGE)/_site/*.py
+	'$(PYTHON)' -m compileall -q -d $(PYTHON_INSTALLED:$(DESTDIR)%=%) $(PYTHON_INSTALLED)
+endif
+
+uninstall-python:
+	rm -rf $(PYTHON_INSTALLED)/python
+	[ ! -d $(PYTHON_INSTALLED) ] || rmdir --ignore-fail-on-non-empty $(PYTHON_INSTALLED)
+
+# ---- the wheel ----
+
 # A build of its own, without the optional libraries that a compute node may lack.
 WHEEL_BUILD   := $(BUILD)/wheel
 WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing

@@ -40,6 +40,7 @@ int job_check_cluster(const struct open_how *how, const paxshm_session *s);
 
 void job_warn_of_one_host(const struct open_how *how, const paxshm_session *s);
 void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s);
+void job_warn_of_flock_alone(void); /* for Python's FileLock, if it finds no agent */
 
 /* ---- open_reason.c ---- */
 

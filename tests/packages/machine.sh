@@ -67,7 +67,7 @@ example_runs() {
 
 # has_all_files LIBDIR: whatever make install puts down is installed. The packages compress manuals, and move documents.
 has_all_files() {
-	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" DESTDIR="$work/var/stage"
+	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" PYTHON= DESTDIR="$work/var/stage"
 	step 'files of make install are in no package' inside sh -c 'cd /var/stage; status=0
 		for file in $(find . ! -type d ! -name "*.mod" ! -path "./usr/share/doc/*"); do
 			[ -e "/$file" ] || [ -e "/$file.gz" ] || { echo "$file"; status=1; }

@@ -54,6 +54,19 @@ class Failures(TestCase):
         peer.run("with lock, idle, semaphore: pass")
         self.assertRaises(paxshm.NoValue, peer.run, "next(counter)")
 
+    def test_the_lost_lock_of_a_file(self):
+        peer = self.cluster("-n", "1")
+        path = self.folder() + "/datasets/climate-reanalysis/1979-2024/unpacked"
+        peer.run(f"lock, once = paxshm.FileLock({path!r} + '.lock'), paxshm.once({path!r})")
+        peer.run("lock.acquire(); once.__enter__()")
+        self.paxcluster("kill", 1, "--keeper")
+        self.assertRaises(paxshm.NoAgent, peer.run, f"paxshm.receive({PATIENCE})")
+        for use in "lock.release()", "once.__exit__(None, None, None)":
+            self.assertRaises(paxshm.LockLost, peer.run, use)
+        self.assertFalse(os.path.exists(path))
+        self.paxcluster("restart", 1)
+        self.assertTrue(peer.run("lock(once.__enter__)()"))
+
     def test_a_task_loses_its_lock_and_another_its_wait(self):
         peer = self.cluster("-n", "1", "--config", "host_lease_ms=1000")
         peer.run("""import asyncio

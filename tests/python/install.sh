@@ -49,6 +49,8 @@ import paxshm
 with paxshm.Lock("key", timeout=60):
     paxshm.ensure("name", ["/bin/sleep", "600"], timeout=60)
     paxshm.stop("name", timeout=60)'
+	path=$(env -i PATH="$work/nothing" "$bin/paxctl" job --filelock -- /usr/bin/printenv PYTHONPATH)
+	ls "$path/sitecustomize.py"
 }
 
 as_printed git 'pip install "git+'

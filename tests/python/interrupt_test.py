@@ -4,6 +4,7 @@
 import asyncio
 import contextlib
 import itertools
+import os
 import pickle
 import signal
 import warnings
@@ -96,6 +97,25 @@ class Interrupts(TestCase):
         for loop in in_block, after_acquire, decorated:
             with self.subTest(loop.__name__):
                 self.check_thread(loop, paxshm.Semaphore(self.keys[0], 2))
+
+    def test_file_locks(self):
+        self.keys[0] = paxshm.file_key(self.folder() + "/datasets/climate-reanalysis/1979-2024/cache.lock")
+        lock = paxshm.FileLock(self.keys[0], PATIENCE / 6)
+        for loop in in_block, after_acquire, decorated:
+            with self.subTest(loop.__name__):
+                self.check_thread(loop, lock)
+
+    def test_once(self):
+        self.keys[0] = path = paxshm.file_key(self.folder() + "/datasets/climate-reanalysis/1979-2024/unpacked")
+
+        def work(_):
+            while True:
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(path)
+                with paxshm.once(path):
+                    pass
+
+        self.check_thread(work, paxshm.once(path))
 
     def test_tasks(self):
         loop = asyncio.new_event_loop()

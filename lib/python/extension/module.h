@@ -7,8 +7,10 @@
 
 /* Add the types of each file. They return 0, or -1 with an exception. */
 int block_add_types(PyObject *module); /* first */
+int file_lock_add_types(PyObject *module);
 int lock_add_types(PyObject *module);
 int multi_lock_add_type(PyObject *module);
+int once_add_type(PyObject *module);
 int semaphore_add_types(PyObject *module);
 
 extern PyMethodDef lock_functions[], task_functions[], held_functions[], counter_functions[], name_functions[],

@@ -24,9 +24,12 @@ void type_free_object(PyObject *self)
 		Py_DECREF((PyObject *)type);
 }
 
+/* Since Python 3.10 the headers leave the version tag out of the default flags. Without it, older interpreters do not
+ * cache the methods of a class, and 3.8 corrupts its memory when a subclass has a metaclass. */
 PyObject *type_add(PyObject *module, const char *name, int size, unsigned flags, PyType_Slot *slots)
 {
-	PyObject *type = PyType_FromSpec(&(PyType_Spec){ name, size, 0, Py_TPFLAGS_DEFAULT | flags, slots });
+	flags |= Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_VERSION_TAG;
+	PyObject *type = PyType_FromSpec(&(PyType_Spec){ name, size, 0, flags, slots });
 
 	if (type && PyModule_AddObject(module, strrchr(name, '.') + 1, type) < 0)
 		Py_CLEAR(type);

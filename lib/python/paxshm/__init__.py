@@ -9,12 +9,13 @@ Start the program with `paxctl job -- COMMAND`, unless this host runs an agent a
 
 from ._counter import Counter
 from ._errors import Deadlock, Error, LockLost, NameTaken, NoAgent, NoQuorum, NotFound, NoValue, Timeout
+from ._file_lock import FileLock
 from ._lock import Lock
 from ._messages import call, receive, reply, reply_error, send
 from ._mpi import MPISession, mpi_open
 from ._multi_lock import MultiLock
 from ._names import ensure, find, lookup, publish, register, stop, unregister
-from ._paxshm import version as _version
+from ._paxshm import file_key, once, version as _version
 from ._pool import join
 from ._records import DeadlockMember, Holder, Message, Process, Program, Space, Status
 from ._semaphore import Permit, Semaphore
@@ -23,6 +24,7 @@ from ._status import find_deadlock, holder, raise_on_deadlock, spaces, status
 __version__ = _version
 __all__ = [
     "Counter", "Lock", "MultiLock", "Permit", "Semaphore",
+    "FileLock", "file_key", "once",
     "find_deadlock", "holder", "join", "mpi_open", "raise_on_deadlock", "spaces", "status",
     "ensure", "find", "lookup", "publish", "register", "stop", "unregister",
     "call", "receive", "reply", "reply_error", "send",

@@ -17,6 +17,7 @@
 #include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/job/environment.h"
+#include "tools/paxctl/job/filelock.h"
 #include "tools/paxctl/job/process.h"
 #include "tools/paxctl/supervise/child.h"
 #include "tools/paxctl/supervise/foreground.h"
@@ -29,6 +30,7 @@ enum {
 	OPTION_LAUNCHER = 256,
 	OPTION_HOSTS,
 	OPTION_JOIN,
+	OPTION_FILELOCK,
 	OPTION_REPORT,
 	OPTION_LOCKS,
 	OPTION_INTERFACE,
@@ -40,6 +42,7 @@ enum {
 static const struct argp_option option_list[] = {
 	{ "join", OPTION_JOIN, "NAME", 0, "share locks with all jobs that join the cluster of \"paxctl serve NAME\"",
 	  0 },
+	{ "filelock", OPTION_FILELOCK, NULL, 0, "make Python's filelock.FileLock exclude all nodes", 0 },
 	{ "report", OPTION_REPORT, NULL, 0, "print acquires, time waited and the busiest keys at the end", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "room for N locks at once (default: 16384)", 0 },
 	{ "launcher", OPTION_LAUNCHER, "HOW", 0,
@@ -62,6 +65,7 @@ struct job_options {
 	const char *launcher, *join, *tmpdir;
 	char join_folder[JOB_LINE_MAX - sizeof("join \n")];
 	struct job_names names;
+	bool filelock;
 	char folder[SOCKET_BYTES - sizeof(JOB_SOCKET)], socket[SOCKET_BYTES];
 };
 
@@ -102,6 +106,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case OPTION_JOIN: parse_join(state, arg, o); return 0;
+	case OPTION_FILELOCK: o->filelock = true; return 0;
 	case OPTION_REPORT: plan->settings.report = true; return 0;
 	case OPTION_LOCKS:
 		if (!job_parse_number(arg, UINT32_MAX, &plan->settings.locks))
@@ -246,8 +251,12 @@ int command_job(int argc, char **argv, struct common *common)
 	int rc = child_check(plan->argv[0]);
 	if (rc < 0)
 		return process_refuse(plan->argv[0], rc);
-	if (enclosing_agent_answers(&o))
+	if (o.filelock && !filelock_set_path())
+		return EXIT_NO_CLUSTER;
+	if (enclosing_agent_answers(&o)) {
+		environment_update_lists();
 		return process_exec(plan->argv);
+	}
 	if (would_split_locks(&o) || !choose_names(&o) || !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;
 	if (plan->timeout_s == 0)

@@ -11,6 +11,7 @@
 
 static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE", "PAXSHM_JOB",
 					"PAXSHM_JOIN" };
+static const char *passed_on; /* one more variable for the lists of srun and mpirun, or NULL */
 
 const char *environment_get(const char *name)
 {
@@ -64,7 +65,7 @@ static bool is_exported(const char *name, size_t len)
 	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
 		if (strlen(exported[i]) == len && memcmp(exported[i], name, len) == 0)
 			return true;
-	return false;
+	return passed_on && strlen(passed_on) == len && memcmp(passed_on, name, len) == 0;
 }
 
 /* Sets `variable` to the list `others`, which may be NULL, and the names of those exported variables that are set. */
@@ -84,6 +85,8 @@ static void set_list(const char *variable, const char *others, char separator)
 	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
 		if (getenv(exported[i]))
 			fprintf(out, "%s%c", exported[i], separator);
+	if (passed_on)
+		fprintf(out, "%s%c", passed_on, separator);
 	if (fclose(out) == 0 && size) {
 		list[size - 1] = '\0';
 		setenv(variable, list, 1);
@@ -103,15 +106,27 @@ static void tell_srun(const char *variable)
 
 /* Over ssh, Open MPI passes on only the variables that one of two lists names, and refuses to run if both are set.
  * `mpirun -x` counts as the internal list, and is far more common than the documented one. */
-static void tell_open_mpi(void)
+static void tell_open_mpi(bool may_create)
 {
 	const char *documented = "OMPI_MCA_mca_base_env_list", *internal = "OMPI_MCA_mca_base_env_list_internal";
 	const char *separator = environment_get("OMPI_MCA_mca_base_env_list_delimiter");
 
 	if (environment_get(documented))
 		set_list(documented, getenv(documented), *(separator ? separator : ";"));
-	else
+	else if (may_create || environment_get(internal))
 		set_list(internal, getenv(internal), ';');
+}
+
+void environment_pass_on(const char *name)
+{
+	passed_on = name;
+}
+
+void environment_update_lists(void)
+{
+	tell_srun("SLURM_EXPORT_ENV");
+	tell_srun("SRUN_EXPORT_ENV");
+	tell_open_mpi(false);
 }
 
 void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh)
@@ -123,8 +138,7 @@ void environment_export(const char *socket, const char *cluster, const char *joi
 		setenv("PAXSHM_JOIN", join, 1);
 	else
 		setenv("PAXSHM_CLUSTER", cluster, 1);
-	tell_srun("SLURM_EXPORT_ENV");
-	tell_srun("SRUN_EXPORT_ENV");
+	environment_update_lists();
 	if (by_ssh)
-		tell_open_mpi();
+		tell_open_mpi(true);
 }

@@ -22,6 +22,12 @@ bool environment_is_enclosed(const char *join);
  * the agents nor their launchers may have them. */
 void environment_clear(void);
 
+/* From now on, srun and mpirun are told to pass on this variable, too. There is room for one. */
+void environment_pass_on(const char *name);
+
+/* Adds the variables to those lists of srun and mpirun that are set. That is all that a nested paxctl job needs. */
+void environment_update_lists(void);
+
 /* Sets the variables, and tells srun and mpirun to pass them on. `join` is NULL or replaces `cluster`.
  * `by_ssh`: mpirun may reach the nodes by ssh, which passes on no environment. */
 void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh);

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* once: paxshm.file_key(), and the class paxshm.once around paxshm_once_begin() and paxshm_once_end(). */
+#include "lib/python/extension/module.h"
+
+#include <pthread.h>
+
+#include "lib/python/extension/lock.h"
+#include "lib/python/extension/type.h"
+
+struct once {
+	PyObject base;
+	PyObject *path;
+	double timeout;
+	bool entered;
+
+	/* While its block does the work: */
+	paxshm_once *work;
+	struct session *session; /* a reference */
+	struct key key;
+	pthread_t thread;
+	pid_t pid;
+	LIST_ENTRY(once) link;
+};
+
+LIST_HEAD(once_list, once);
+
+static struct once_list working;
+
+/* ---- the key ---- */
+
+static PyObject *raise_for_path(int rc, PyObject *path)
+{
+	errno = -rc;
+	return PyErr_SetFromErrnoWithFilenameObject(PyExc_OSError, path);
+}
+
+/* Returns the path as bytes, or NULL with an exception. */
+static PyObject *find_key(PyObject *path, struct key *ret_key)
+{
+	PyObject *bytes;
+	int len;
+
+	if (!PyUnicode_FSConverter(path, &bytes))
+		return NULL;
+	const char *text = PyBytes_AsString(bytes);
+
+	WITHOUT_GIL(len, paxshm_file_key(text, ret_key->bytes));
+	if (len >= 0) {
+		ret_key->len = (size_t)len;
+		return bytes;
+	}
+	if (*text)
+		raise_for_path(len, path);
+	else
+		PyErr_SetString(PyExc_ValueError, "the path is empty");
+	Py_DECREF(bytes);
+	return NULL;
+}
+
+/* The inverse of convert_key(), so the text stands for the same bytes in any locale. */
+static PyObject *file_key(PyObject *Py_UNUSED(module), PyObject *path)
+{
+	struct key key;
+	PyObject *bytes = find_key(path, &key);
+
+	Py_XDECREF(bytes);
+	return bytes ? PyUnicode_DecodeUTF8(key.bytes, (Py_ssize_t)key.len, "surrogateescape") : NULL;
+}
+
+/* ---- the beginning of a block ---- */
+
+/* A nested block, or one of another task or greenlet, would keep this thread from ever ending that work. */
+static bool this_thread_works_on(const struct key *key)
+{
+	for (const struct once *other = LIST_FIRST(&working); other; other = LIST_NEXT(other, link))
+		if (other->pid == getpid() && pthread_equal(other->thread, pthread_self()) &&
+		    other->key.len == key->len && memcmp(other->key.bytes, key->bytes, key->len) == 0)
+			return true;
+	return false;
+}
+
+static bool is_about_path(int rc)
+{
+	return rc == -EACCES || rc == -EROFS || rc == -ENOENT || rc == -ENOTDIR || rc == -EIO;
+}
+
+/* Returns false with an exception. */
+static bool begin(struct once *once, const char *path)
+{
+	uint64_t deadline_ns = deadline_after(once->timeout);
+	struct paxshm_acquire how = lock_options(PAXSHM_EX, once->timeout, deadline_ns);
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+	int rc;
+
+	if (once->timeout < 0 && this_thread_works_on(&once->key)) {
+		convert_error(-EDEADLK, "this thread is doing that work in another block", &once->key, NULL);
+		return false;
+	}
+	if (!(once->session = session_ref(deadline_ns)))
+		return false;
+	RESTARTED(rc, paxshm_once_begin(once->session->s, path, &how, &grant, &once->work));
+	if (rc == 1) {
+		once->thread = pthread_self();
+		once->pid = getpid();
+		LIST_INSERT_HEAD(&working, once, link);
+		return true;
+	}
+	if (is_about_path(rc))
+		raise_for_path(rc, once->path);
+	else if (rc < 0)
+		lock_raise_refused(once->session->s, rc, &once->key, &grant);
+	return session_finish(once->session, rc, &once->key);
+}
+
+static PyObject *once_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	struct once *once = (struct once *)self;
+	struct block *block = block_begin(self);
+	bool begun = false;
+
+	if (once->entered) {
+		PyErr_SetString(PyExc_RuntimeError, "this object is in use: call once() for each with block");
+	} else {
+		once->entered = true;
+		PyObject *path = find_key(once->path, &once->key);
+
+		once->entered = begun = path && begin(once, PyBytes_AsString(path));
+		Py_XDECREF(path);
+	}
+	block_end(block, begun);
+	return begun ? PyBool_FromLong(once->work != NULL) : NULL;
+}
+
+/* ---- the end of a block ---- */
+
+/* Returns what paxshm_once_end() returns. In a forked child it has no effect: the work is the parent's. */
+static int end(struct once *once, bool done)
+{
+	paxshm_once *work = once->work;
+	int rc = 0;
+
+	if (work) {
+		once->work = NULL; /* before other threads run */
+		LIST_REMOVE(once, link);
+	}
+	if (work && once->pid == getpid()) {
+		WITHOUT_GIL(rc, paxshm_once_end(work, done));
+		if (rc)
+			session_drop_if_ended(once->session);
+		session_unref(once->session);
+	}
+	once->entered = false;
+	return rc;
+}
+
+static PyObject *report(const struct once *once, int rc)
+{
+	if (rc == -ESTALE || rc == -ENETUNREACH || rc == -ENOTCONN)
+		return lock_raise_lost(rc, &once->key);
+	return rc ? raise_for_path(rc, once->path) : convert_none();
+}
+
+static PyObject *leave(PyObject *self, uint64_t Py_UNUSED(mark))
+{
+	return report((struct once *)self, end((struct once *)self, true));
+}
+
+static PyObject *leave_raised(PyObject *self, uint64_t Py_UNUSED(mark))
+{
+	return report((struct once *)self, end((struct once *)self, false));
+}
+
+static bool holds(PyObject *self, uint64_t Py_UNUSED(mark))
+{
+	return ((struct once *)self)->entered;
+}
+
+/* ---- the type ---- */
+
+static PyObject *once_new(PyTypeObject *type, PyObject *arguments, PyObject *keywords)
+{
+	static char *names[] = { "path", "timeout", "blocking", NULL };
+	double timeout = -1;
+	int blocking = 1;
+	PyObject *path;
+
+	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "O|O&$p:once", names, &path, convert_timeout, &timeout,
+					 &blocking) ||
+	    !(path = PyOS_FSPath(path)))
+		return NULL;
+	struct once *once = (struct once *)PyType_GenericAlloc(type, 0);
+
+	if (!once) {
+		Py_DECREF(path);
+		return NULL;
+	}
+	once->path = path;
+	once->timeout = blocking ? timeout : 0;
+	return &once->base;
+}
+
+/* `if paxshm.once(path):` would do the work every time, and without the lock. */
+static int refuse_truth(PyObject *Py_UNUSED(self))
+{
+	PyErr_SetString(PyExc_TypeError, "write \"with paxshm.once(path) as needed:\", and test needed");
+	return -1;
+}
+
+/* While the interpreter shuts down, locks stay held: claim_end_all(). */
+static void once_dealloc(PyObject *self)
+{
+	struct once *once = (struct once *)self;
+
+	if (once->work && !Py_IsInitialized())
+		return;
+	end(once, false);
+	Py_DECREF(once->path);
+	type_free_object(self);
+}
+
+static const char once_doc[] = "once(path, timeout=-1, *, blocking=True)\n--\n\n"
+			       "In `with once(path) as needed:`, needed is false if the file exists.\n\n"
+			       "Otherwise the block holds the file's lock, and other callers wait.\n"
+			       "The file is created when the block ends without an exception.";
+
+int once_add_type(PyObject *module)
+{
+	static const struct block_kind kind = { .leave = leave, .leave_raised = leave_raised, .holds = holds };
+	static PyMethodDef methods[] = { { "__enter__", once_enter, METH_NOARGS, NULL }, { 0 } };
+	static PyMethodDef functions[] = {
+		{ "file_key", file_key, METH_O,
+		  "file_key($module, path, /)\n--\n\n"
+		  "Return the key of a file: the same for all its paths, and in all languages. It need not exist." },
+		{ 0 },
+	};
+	PyType_Slot slots[] = {
+		{ Py_tp_new, once_new },      { Py_tp_dealloc, once_dealloc }, { Py_tp_methods, methods },
+		{ Py_nb_bool, refuse_truth }, { Py_tp_doc, (void *)once_doc }, { 0 },
+	};
+	PyObject *type = type_add(module, "paxshm.once", sizeof(struct once), 0, slots);
+
+	return type && block_add_exit(type, &kind) == 0 ? PyModule_AddFunctions(module, functions) : -1;
+}

@@ -1,0 +1,281 @@
+# SPDX-License-Identifier: Apache-2.0
+"""FileLock: the cluster's lock for a file and then its flock, behind the interface of the package filelock.
+
+acquire() and release() are in extension/file_lock.c. That file also undoes an attempt that fails or is interrupted, so
+the code here releases nothing.
+"""
+
+import abc
+import contextlib
+import errno
+import fcntl
+import functools
+import math
+import os
+import sys
+import threading
+import time
+import types
+import weakref
+from typing import Any, Callable, Dict, MutableMapping, Optional, Tuple, Type, Union
+
+from . import _paxshm
+from ._errors import Error, NoAgent, NoQuorum, Timeout
+
+_UMASK_DECIDES = -1
+_FLOCK_IS_HELD = errno.EWOULDBLOCK, errno.EACCES
+_FLOCK_IS_MISSING = errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP, 524  # the last is the kernel's own ENOTSUPP
+
+# After an agent has answered, and under `paxctl job --filelock`, flock alone would be a silent loss of exclusion.
+needs_agent = False
+
+
+class _Hold(_paxshm.Hold):
+    only_releaser: Optional[Tuple[str, int]] = None  # the key and the thread, if no other thread can release
+
+
+_taken: MutableMapping[str, _Hold] = weakref.WeakValueDictionary()  # by key, the latest that was acquired
+_singletons: MutableMapping[Tuple[type, str], "FileLock"] = weakref.WeakValueDictionary()
+
+
+def _close_inherited() -> None:
+    """Otherwise the flock of a parent that is killed would last as long as its child."""
+    for hold in list(_taken.values()):
+        hold.count()
+
+
+if hasattr(os, "register_at_fork"):  # Python 3.7
+    os.register_at_fork(after_in_child=_close_inherited)
+
+
+class _Timeout(Timeout):
+    """These attributes and methods hide those of filelock.Timeout, which need its __init__()."""
+
+    lock_file: Any = None
+    __str__ = OSError.__str__
+    __repr__ = OSError.__repr__
+
+    def __init__(self, code: int, reason: str) -> None:
+        OSError.__init__(self, code, reason)
+
+    def __reduce__(self) -> Tuple[Any, ...]:
+        return _make_timeout, self.args, vars(self)
+
+
+@functools.lru_cache()
+def _timeout_class(theirs: Optional[type]) -> Type[_Timeout]:
+    return type("Timeout", (_Timeout, theirs) if theirs else (_Timeout,), {"__module__": "paxshm"})
+
+
+def _make_timeout(code: int, reason: str) -> _Timeout:
+    """A program that catches filelock.Timeout has imported filelock."""
+    cls: Type[_Timeout] = _timeout_class(getattr(sys.modules.get("filelock"), "Timeout", None))
+    return cls(code, reason)
+
+
+def _lock_in_cluster(hold: _Hold, key: str, timeout: float) -> bool:
+    """Return False if there is no agent, and nothing says that there should be one."""
+    global needs_agent
+    try:
+        hold.lock(key, timeout)
+    except NoAgent as error:
+        named = any(os.environ.get(name) for name in ("PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE"))
+        if named or needs_agent or error.errno != errno.ECONNREFUSED:
+            raise
+        _paxshm.warn_of_flock_alone()
+        return False
+    needs_agent = True
+    return True
+
+
+def _open(path: str, mode: int) -> int:
+    """In a folder such as /tmp, the kernel may refuse O_CREAT for another user's file: fs.protected_regular."""
+    flags = os.O_RDWR | os.O_NOFOLLOW
+    with contextlib.suppress(FileNotFoundError):
+        return os.open(path, flags)
+    os.makedirs(os.path.dirname(path) or os.curdir, exist_ok=True)
+    return os.open(path, flags | os.O_CREAT, 0o666 if mode == _UMASK_DECIDES else mode)
+
+
+def _flock(fd: int, path: str, may_lack: bool) -> bool:
+    """Return False if another holder has it, or has removed the file meanwhile."""
+    try:
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        opened = os.fstat(fd)  # some file systems have no count of links, and others no stable inode numbers
+        return opened.st_nlink > 0 or os.path.samestat(opened, os.lstat(path))
+    except OSError as error:
+        if error.errno in (*_FLOCK_IS_HELD, errno.ENOENT, errno.ESTALE):
+            return False
+        if error.errno not in _FLOCK_IS_MISSING:
+            raise
+        if not may_lack:  # programs look for this class and these last words, as filelock has them
+            raise NotImplementedError(f"{path!r}: this file system has no flock, and no agent runs: start the program "
+                                      'with "paxctl job -- COMMAND", or use SoftFileLock instead') from error
+        return True
+
+
+class _Wait:
+    """One call of acquire(). The extension calls attempt() and pause() in turn, until the lock is held."""
+
+    def __init__(self, lock: "FileLock", hold: _Hold, timeout: float, poll_interval: float,
+                 cancel_check: Optional[Callable[[], bool]]) -> None:
+        if math.isnan(timeout):
+            raise ValueError("timeout must be a number of seconds, not NaN")
+        self.lock, self.hold, self.poll_interval, self.cancel_check = lock, hold, poll_interval, cancel_check
+        self.blocks = timeout != 0
+        self.deadline = math.inf if timeout < 0 else time.monotonic() + timeout
+        self.refusal: Optional[Error] = None  # of the latest attempt, by the cluster
+        self.queued = False
+
+    def left(self) -> float:
+        return max(self.deadline - time.monotonic(), 0)
+
+    def check_deadlock(self, key: str) -> None:
+        other = _taken.get(key)
+        if (other and other.count() and other.only_releaser == (key, threading.get_ident())
+                and self.deadline == math.inf):
+            raise RuntimeError(f"Deadlock: this thread holds {self.lock.lock_file!r} through another FileLock: use one "
+                               "object, or is_singleton=True")
+
+    def attempt(self) -> bool:
+        lock, hold, key = self.lock, self.hold, _paxshm.file_key(self.lock.lock_file)
+        self.check_deadlock(key)
+        # A thread in the cluster's queue runs nothing else. gevent replaces sleep() to run other greenlets meanwhile.
+        may_queue = not self.cancel_check and isinstance(time.sleep, types.BuiltinFunctionType)
+        timeout = self.left() if may_queue else 0
+        self.refusal, self.queued = None, False
+        try:
+            in_cluster = _lock_in_cluster(hold, key, timeout)
+        except (Timeout, NoQuorum) as error:
+            if isinstance(error, NoQuorum) and not self.blocks:
+                raise
+            self.refusal, self.queued = error.with_traceback(None), timeout > 0
+            return False
+        hold.fd = _open(lock.lock_file, lock._paxshm_mode)
+        if not _flock(hold.fd, lock.lock_file, may_lack=in_cluster):
+            return False
+        if lock.has_explicit_mode:
+            with contextlib.suppress(PermissionError):  # the file is another user's
+                os.fchmod(hold.fd, lock.mode)
+        hold.only_releaser = (key, threading.get_ident()) if lock.is_thread_local() else None
+        _taken[key] = lock._paxshm_latest = hold  # the lock outlasts its thread, though not its object
+        if lock.on_acquired:
+            os.ftruncate(hold.fd, 0)
+            lock.on_acquired(hold.fd)
+        return True
+
+    def timeout(self) -> Timeout:
+        reason = self.refusal.strerror if self.refusal else f"{self.lock.lock_file!r}: not free"
+        error = _make_timeout(errno.ETIMEDOUT if self.blocks else errno.EBUSY, str(reason))
+        vars(error).update(vars(self.refusal) if self.refusal else {}, lock_file=self.lock.lock_file)
+        return error
+
+    def pause(self) -> None:
+        """A timeout may be shorter than a round trip, so an attempt that waits for no holder follows the queue."""
+        if self.queued and not self.left():
+            self.queued = False
+            return
+        if not self.left() or (self.cancel_check and self.cancel_check()):
+            raise self.timeout()
+        time.sleep(min(self.poll_interval, self.left()))
+
+
+class _Singletons(abc.ABCMeta):
+    """Compares finished objects, because the __init__() of a subclass may change the path and the settings."""
+
+    def __call__(cls, *args: Any, **kwargs: Any) -> Any:
+        new = super().__call__(*args, **kwargs)
+        if not getattr(new, "is_singleton", False):
+            return new
+        first = _singletons.setdefault((cls, _paxshm.file_key(new.lock_file)), new)
+        differing = [name for name in ("timeout", "mode", "blocking", "poll_interval", "on_acquired")
+                     if getattr(first, name) != getattr(new, name)]
+        differing += ["thread_local"] * (first.is_thread_local() != new.is_thread_local())
+        if differing:
+            raise ValueError(f"the singleton lock of {new.lock_file!r} exists with another {', '.join(differing)}")
+        return first
+
+
+class FileLock(_paxshm.FileLockBase, contextlib.ContextDecorator, metaclass=_Singletons):
+    """A replacement for filelock.FileLock that also excludes other nodes where flock does not.
+
+    It takes the cluster's lock for the file, and then the file's flock. Without any agent it is flock alone.
+    """
+
+    _paxshm_latest: Optional[_Hold] = None  # the prefix keeps private names apart from those of subclasses
+
+    def __init__(self, lock_file: Union[str, "os.PathLike[str]"], timeout: float = -1, mode: int = _UMASK_DECIDES,
+                 thread_local: bool = True, *, blocking: bool = True, is_singleton: bool = False,
+                 poll_interval: float = 0.05, on_acquired: Optional[Callable[[int], None]] = None,
+                 lifetime: Optional[float] = None, context_error_policy: str = "chain",
+                 close_error_policy: str = "default", fallback_to_soft: bool = True,
+                 preserve_lock_file: bool = False) -> None:
+        self._paxshm_path = os.fspath(lock_file)
+        self._paxshm_mode = mode
+        self._paxshm_state: Any = threading.local() if thread_local else types.SimpleNamespace(hold=_Hold())
+        self.timeout, self.blocking, self.poll_interval = timeout, blocking, poll_interval
+        self.is_singleton = is_singleton
+        self.on_acquired: Optional[Callable[[int], None]] = on_acquired
+        # These have no effect.
+        self.lifetime, self.fallback_to_soft, self.preserve_lock_file = lifetime, fallback_to_soft, preserve_lock_file
+        self.context_error_policy, self.close_error_policy = context_error_policy, close_error_policy
+
+    @property
+    def lock_file(self) -> str:
+        """The path, as it was given."""
+        return self._paxshm_path
+
+    @property
+    def timeout(self) -> float:
+        """Seconds that an acquire waits for both locks together. Below 0: no limit."""
+        return self._paxshm_timeout
+
+    @timeout.setter
+    def timeout(self, seconds: float) -> None:
+        self._paxshm_timeout = float(seconds)
+
+    @property
+    def has_explicit_mode(self) -> bool:
+        """Whether the lock file gets `mode` in spite of the umask."""
+        return self._paxshm_mode != _UMASK_DECIDES
+
+    @property
+    def mode(self) -> int:
+        """The permissions of the lock file."""
+        return self._paxshm_mode if self.has_explicit_mode else 0o644
+
+    def is_thread_local(self) -> bool:
+        """Whether threads that use this object exclude each other. Otherwise they hold the lock together."""
+        return not isinstance(self._paxshm_state, types.SimpleNamespace)
+
+    @property
+    def lock_counter(self) -> int:
+        """How many releases are owed."""
+        hold: Optional[_Hold] = getattr(self._paxshm_state, "hold", None)
+        return hold.count() if hold else 0
+
+    @property
+    def is_locked(self) -> bool:
+        """Whether a release is owed."""
+        return self.lock_counter > 0
+
+    def _paxshm_wait(self, timeout: Optional[float] = None, poll_interval: Optional[float] = None, *,
+                     poll_intervall: Optional[float] = None, blocking: Optional[bool] = None,
+                     cancel_check: Optional[Callable[[], bool]] = None) -> _Wait:
+        """Take the arguments of acquire(). poll_intervall is the spelling of filelock before 3.4."""
+        if not hasattr(self._paxshm_state, "hold"):
+            self._paxshm_state.hold = _Hold()
+        if not (self.blocking if blocking is None else blocking):
+            timeout = 0
+        interval = next(given for given in (poll_intervall, poll_interval, self.poll_interval) if given is not None)
+        return _Wait(self, self._paxshm_state.hold, float(self.timeout if timeout is None else timeout), interval,
+                     cancel_check)
+
+    def __getstate__(self) -> Dict[str, Any]:
+        """A copy is not acquired."""
+        if self.is_thread_local():
+            raise TypeError("cannot pickle a thread-local FileLock: pass its lock_file instead")
+        return dict(vars(self), _paxshm_state=None, _paxshm_latest=None)
+
+    def __setstate__(self, state: Dict[str, Any]) -> None:
+        vars(self).update(state, _paxshm_state=types.SimpleNamespace(hold=_Hold()))

@@ -1,0 +1,67 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl job --filelock on three Slurm nodes, each of which has a file system of its own in the folder "locks". So
+# flock(2) succeeds on all nodes at once, as on GPFS. The Python has the package filelock, but not paxshm.
+# shellcheck disable=SC2016
+set -u
+
+if [ -z "${NODES_HOME:-}" ]; then
+	why=$(tests/jobs/nodes -q) || { echo "not tried: paxctl job --filelock ($why)" && exit 0; }
+	PYTHONPATH=${BUILD:-build}/python /usr/bin/python3 -B -c 'import filelock, paxshm' 2>/dev/null ||
+		{ echo 'not tried: paxctl job --filelock (make python; scripts/deps recipes)' && exit 0; }
+	exec tests/jobs/nodes -l -- "$0"
+fi
+. tests/jobs/expect.sh
+. tests/recipes/shown.sh
+# shellcheck disable=SC2034
+top=$PWD page=docs/jobs.md
+
+cd "$NODES_HOME" || exit 1
+status 0 env MAKEFLAGS= make -s -C "$top" BUILD="${BUILD:-build}" install-python PREFIX=/run/nodes
+mkdir locks
+for n in 1 2 3; do on-node $n mount -t tmpfs tmpfs "$PWD/locks"; done
+for block in probe.sh update.py update.sh; do recipe $block; done
+
+# Each rank tries once, and none releases before all have tried.
+cat >overlap.py <<'END'
+import os, time, filelock
+lock = filelock.FileLock("locks/of-the-number-that-all-ranks-of-this-job-update-at-the-same-time.lock")
+try:
+    lock.acquire(0)
+    number = int(open("number").read())
+except filelock.Timeout:
+    pass
+open("tried/" + os.environ["SLURM_PROCID"], "w").close()
+while len(os.listdir("tried")) < 3:
+    time.sleep(0.01)
+if lock.is_locked:
+    os.write(os.open("number", os.O_WRONLY), b"%d" % (number + 1))
+    os.write(os.open("updates", os.O_WRONLY | os.O_APPEND), b"+")
+END
+
+# overlap PREFIX: prints how many ranks have added 1, and the result.
+cat >overlap <<'END'
+rm -rf tried; mkdir tried; echo 0 >number; : >updates
+"$@" srun /usr/bin/python3 overlap.py && echo "$(cat updates) $(cat number)"
+END
+
+# One job for all, because Slurm takes seconds to start and to end each.
+cat >steps.sh <<'END'
+#!/bin/sh
+#SBATCH --nodes=3 --ntasks-per-node=2
+PATH=/run/nodes/bin:/usr/bin:/bin
+SLURM_EXPORT_ENV=ALL sh update.sh
+export SLURM_NTASKS_PER_NODE=1 SLURM_NTASKS=3 SLURM_NPROCS=3
+for folder in . locks; do (cd $folder && SLURM_EXPORT_ENV=ALL sh ~/probe.sh | grep NOT | sort | xargs); done
+sh overlap paxctl job --
+sh overlap paxctl job -- paxctl job --filelock --
+paxctl serve pool 2>/dev/null &
+sh overlap paxctl job --join pool --filelock --
+kill $!
+END
+as-user sbatch --quiet --export=NONE --output=output steps.sh
+await sh -c '[ -e output ] && [ -z "$(squeue -h)" ]'
+status 0 cat output
+says_only $'60\n\nnode2: NOT excluded node3: NOT excluded\n+++ 1\n+ 1\n+ 1'
+exit $bad

@@ -1,0 +1,213 @@
+# SPDX-License-Identifier: Apache-2.0
+"""FileLock and file_key(). filelock_hook_test.py compares FileLock with the package filelock."""
+
+import errno
+import fcntl
+import os
+import pickle
+import subprocess
+import sys
+import time
+from pathlib import Path
+from unittest import mock
+
+import paxshm
+from support import PATIENCE, TestCase, in_thread, on_host, wait_until, waiters
+
+
+class WithFile(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.path = self.key = os.path.realpath(self.folder()) + "/datasets/climate-reanalysis/1979-2024/cache.lock"
+
+    def flock_is_free(self):
+        return subprocess.call(["flock", "-n", self.path, "true"]) == 0
+
+    def run_python(self, code, environment):
+        done = subprocess.run([sys.executable, "-c", f"import paxshm; path = {self.path!r}\n{code}"], env=environment,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE)
+        return done.stdout.decode()
+
+
+class Keys(WithFile):
+    def test_all_paths_of_a_file_have_one_key(self):
+        link = Path(self.folder(), "link")
+        link.symlink_to(os.path.dirname(self.path))
+        for path in self.path, os.fsencode(self.path), link / "cache.lock", os.path.relpath(self.path):
+            self.assertEqual(paxshm.file_key(path), self.path)
+
+    def test_it_is_the_key_of_paxctl(self):
+        for name in "größe".encode(), b"\xff", b"x" * 250:
+            path = os.fsencode(self.path) + b"/" + name
+            with paxshm.Lock(paxshm.file_key(path)) as lock:
+                self.assertLessEqual(len(lock.key), 192)
+                asked = subprocess.run(["paxctl", "lock", "-n", "--file", path, "--", "true"], env=on_host(2),
+                                       stderr=subprocess.PIPE)
+                self.assertEqual(asked.returncode, 1, asked.stderr)
+
+    def test_bad_paths(self):
+        for path, error in ("", ValueError), ("a\0b", ValueError), (3, TypeError), ("/dev/null/a", NotADirectoryError):
+            self.assertRaises(error, paxshm.file_key, path)
+
+
+class BothLocks(WithFile):
+    def test_it_holds_both_until_the_last_release(self):
+        with paxshm.FileLock(self.path) as lock:
+            with lock:
+                pass
+            self.assert_held()
+            self.assertFalse(self.flock_is_free())
+        self.assert_free()
+        self.assertTrue(self.flock_is_free())
+
+    def test_it_waits_in_the_queue_of_the_cluster(self):
+        peer, lock = self.holding_peer(), paxshm.FileLock(self.path)
+        with self.assertRaisesRegex(paxshm.Timeout, "held by") as caught:
+            lock.acquire(0.01)
+        copy = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((copy.lock_file, copy.holder.pid, copy.errno), (self.path, peer.pid, errno.ETIMEDOUT))
+        waiting = in_thread(lambda: lock(lambda: lock.is_locked)())
+        wait_until(lambda: os.getpid() in waiters(self.key))
+        peer.run("lock.release()")
+        self.assertTrue(waiting.result(PATIENCE))
+
+    def test_it_waits_for_a_program_that_has_only_flock(self):
+        os.makedirs(os.path.dirname(self.path))
+        with open(self.path, "w") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            self.assertRaises(paxshm.Timeout, paxshm.FileLock(self.path, 0.01).acquire)
+            self.assert_free()
+            lock = paxshm.FileLock(self.path, poll_interval=0.001)
+            lock.acquire(cancel_check=file.close)
+        self.assertFalse(self.flock_is_free())
+
+    def test_a_free_lock_is_granted_however_short_the_timeout(self):
+        self.holding_peer().run("lock.release()")
+        with paxshm.FileLock(self.path, timeout=1e-9):
+            self.assert_held()
+
+    def test_a_file_that_was_removed_before_its_flock_is_opened_again(self):
+        removals, flock = [os.unlink], fcntl.flock
+        with mock.patch("fcntl.flock", lambda *args: (removals and removals.pop()(self.path), flock(*args))):
+            with paxshm.FileLock(self.path, poll_interval=0):
+                self.assertFalse(self.flock_is_free())
+
+    def test_a_file_system_without_flock(self):
+        with mock.patch("fcntl.flock", side_effect=OSError(errno.ENOSYS, "")), paxshm.FileLock(self.path):
+            self.assert_held()
+        with mock.patch("fcntl.flock", side_effect=OSError(errno.EIO, "")):
+            self.assertRaises(OSError, paxshm.FileLock(self.path).acquire)
+        self.assert_free()
+
+    def test_the_lock_file(self):
+        with paxshm.FileLock(self.path, mode=0o666, on_acquired=lambda fd: os.write(fd, b"holder")):
+            self.assertEqual(os.stat(self.path).st_mode & 0o777, 0o666)
+        with paxshm.FileLock(self.path):
+            self.assertEqual(Path(self.path).read_text(), "holder")
+        os.symlink(self.path, self.path + ".link")
+        self.assertRaises(OSError, paxshm.FileLock(self.path + ".link").acquire)
+        self.assert_free()
+
+
+class Holders(WithFile):
+    def test_two_objects_in_one_thread(self):
+        with paxshm.FileLock(self.path):
+            self.assertRaisesRegex(RuntimeError, "Deadlock", paxshm.FileLock(self.path).acquire)
+
+    def test_subclasses(self):
+        """Their metaclass is a trap in Python 3.8: see type_add()."""
+        for _ in range(10):
+            with type("Subclass", (paxshm.FileLock,), {})(self.path) as lock:
+                self.assertTrue(lock.is_locked)
+
+    def test_singletons(self):
+        lock = paxshm.FileLock(self.path, is_singleton=True)
+        self.assertIs(paxshm.FileLock(os.path.relpath(self.path), is_singleton=True), lock)
+        self.assertRaisesRegex(ValueError, "timeout", paxshm.FileLock, self.path, 5, is_singleton=True)
+
+    def test_threads_that_share_an_object_and_wait_together(self):
+        peer, lock = self.holding_peer(), paxshm.FileLock(self.path, thread_local=False, poll_interval=0.001)
+        threads = [in_thread(lock.acquire) for _ in range(3)]
+        wait_until(lambda: waiters(self.key))
+        peer.run("lock.release()")
+        for thread in threads:
+            thread.result(PATIENCE)
+        self.assertEqual((lock.lock_counter, pickle.loads(pickle.dumps(lock)).lock_counter), (3, 0))
+        lock.release(force=True)
+        self.assert_free()
+
+    def test_the_lock_outlasts_its_thread(self):
+        self.assertEqual(self.run_python("""import threading
+lock = paxshm.FileLock(path)
+thread = threading.Thread(target=lock.acquire); thread.start(); thread.join()
+try: paxshm.FileLock(path, 0).acquire()
+except paxshm.Timeout: print("held")
+del lock, thread
+paxshm.FileLock(path, 60).acquire()""", on_host(1)), "held\n")
+
+    def test_it_sleeps_with_the_function_that_gevent_replaces(self):
+        other, sleep = paxshm.FileLock(self.path, thread_local=False), time.sleep
+        other.acquire()
+        with mock.patch("time.sleep", lambda seconds: (other.release(), sleep(0.001))):
+            paxshm.FileLock(self.path, PATIENCE).acquire()
+
+    def test_a_forked_child_holds_nothing(self):
+        peer = self.peer()
+        peer.run("lock = paxshm.FileLock(key); lock.acquire(); parent_lives, lives = os.pipe()")
+        peer.run("""if not os.fork():
+    held = lock.is_locked
+    lock.release()
+    os._exit(held)""")
+        self.assertEqual(peer.run("os.wait()[1]"), 0)
+        self.assert_held()
+        self.assertFalse(self.flock_is_free())
+
+    def test_a_child_does_not_keep_the_flock_of_a_dead_parent(self):
+        if not hasattr(os, "register_at_fork"):
+            self.skipTest("Python 3.6")
+        self.assertEqual(self.run_python("""import os
+lock = paxshm.FileLock(path); lock.acquire()
+if os.fork(): os._exit(0)
+with paxshm.FileLock(path, 30, poll_interval=0.001): print("free")""", on_host(1)), "free\n")
+
+
+class WithoutAgent(WithFile):
+    TWICE = """for _ in range(2):
+    with paxshm.FileLock(path):
+        try: paxshm.FileLock(path, 0).acquire()
+        except paxshm.Timeout: print("held", flush=True)"""
+
+    def test_it_is_flock_alone(self):
+        self.assertEqual(self.run_python(self.TWICE, self.without_agent()), "held\nheld\n")
+
+    def test_a_job_of_several_nodes_is_warned_once(self):
+        job = dict(self.without_agent(), SLURM_JOB_ID="7", SLURM_JOB_NUM_NODES="2")
+        self.assertRegex(self.run_python(self.TWICE, job), r"\Apaxshm: warning: .* only flock.*\nheld\nheld\n\Z")
+
+    def test_a_task_of_an_array_is_warned_once(self):
+        task = dict(self.without_agent(), SLURM_JOB_ID="7", SLURM_ARRAY_JOB_ID="7", SLURM_ARRAY_TASK_ID="1")
+        warned = r"\Apaxshm: warning: .* --join.*\nheld\nheld\n\Z"
+        self.assertRegex(self.run_python(self.TWICE, task), warned)
+        code = f"import paxshm; path = {self.path!r}\n{self.TWICE}"
+        private = subprocess.check_output(["paxctl", "job", "--launcher", "local", "--", sys.executable, "-c", code],
+                                          env=task, stderr=subprocess.STDOUT, timeout=PATIENCE)
+        self.assertRegex(private.decode(), warned)
+        self.assertEqual(self.run_python(self.TWICE, dict(task, PAXSHM_SOCKET=os.environ["PAXSHM_SOCKET"])),
+                         "held\nheld\n")
+
+    def test_an_agent_that_is_named_must_answer(self):
+        for name, value in ("PAXSHM_SOCKET", self.folder() + "/none"), ("PAXSHM_CLUSTER", "site"):
+            self.assertIn("NoAgent", self.run_python(self.TWICE, dict(self.without_agent(), **{name: value})))
+
+    def test_an_agent_that_was_used_must_stay(self):
+        self.assertIn("NoAgent", self.run_python(f"""import os
+os.environ["PAXSHM_SOCKET"] = {os.environ["PAXSHM_SOCKET"]!r}
+with paxshm.FileLock(path): del os.environ["PAXSHM_SOCKET"]
+if os.fork(): os.wait()
+else: paxshm.FileLock(path).acquire()""", self.without_agent()))
+
+    def test_neither_lock_is_an_error(self):
+        self.assertRegex(self.run_python("""import errno, fcntl
+def flock(*args): raise OSError(errno.ENOSYS, "")
+fcntl.flock = flock
+paxshm.FileLock(path).acquire()""", self.without_agent()), "NotImplementedError: .*paxctl job.*use SoftFileLock")

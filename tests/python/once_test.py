@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""once(). failure_test.py has the lost lock, and interrupt_test.py has Ctrl-C."""
+
+import os
+import subprocess
+
+import paxshm
+from support import PATIENCE, TestCase, in_thread, on_host, wait_until, waiters
+
+
+class Once(TestCase):
+    def setUp(self):
+        super().setUp()
+        self.path = self.key = os.path.realpath(self.folder()) + "/datasets/climate-reanalysis/1979-2024/unpacked"
+
+    def is_needed(self, *args, **kwargs):
+        with paxshm.once(self.path, *args, **kwargs) as needed:
+            return needed
+
+    def test_the_first_block_does_the_work(self):
+        with paxshm.once(self.path) as needed:
+            self.assertIs(needed, True)
+            self.assertFalse(os.path.exists(self.path))
+            self.assert_held()
+        self.assert_free()
+        self.holding_peer()
+        self.assertIs(self.is_needed(), False)
+
+    def test_an_exception_leaves_the_work_to_a_waiter(self):
+        with self.assertRaises(SystemExit), paxshm.once(self.path):
+            waiting = in_thread(self.is_needed)
+            wait_until(lambda: waiters(self.key))
+            raise SystemExit(0)
+        self.assertTrue(waiting.result(PATIENCE))
+
+    def test_so_does_a_process_that_is_killed(self):
+        peer = self.peer()
+        self.assertTrue(peer.run("globals().setdefault('block', paxshm.once(key)).__enter__()"))
+        self.assertRaisesRegex(paxshm.Timeout, "held by", self.is_needed, blocking=False)
+        self.assertRaises(paxshm.Timeout, self.is_needed, 0.01)
+        peer.kill()
+        self.assertTrue(self.is_needed())
+
+    def test_paxctl_waits_for_python(self):
+        with paxshm.once(self.path):
+            shell = subprocess.Popen(["paxctl", "once", self.path, "--", "false"], env=on_host(1))
+            wait_until(lambda: waiters(self.key))
+        self.assertEqual(shell.wait(PATIENCE), 0)
+
+    def test_python_waits_for_paxctl(self):
+        with subprocess.Popen(["paxctl", "once", self.path, "--", "sh", "-c", "echo; cat"], env=on_host(2),
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+            shell.stdout.readline()
+            waiting = in_thread(self.is_needed)
+            wait_until(lambda: waiters(self.key))
+        self.assertFalse(waiting.result(PATIENCE))
+
+    def test_a_forked_child_that_leaves_the_block_has_not_done_the_work(self):
+        peer = self.peer()
+        peer.run("""with paxshm.once(key):
+    child = os.fork()
+    if child:
+        os.wait()
+        marked = os.path.exists(key)
+if not child:
+    os._exit(0)""")
+        self.assertEqual(peer.run("marked, os.path.exists(key)"), (False, True))
+
+    def test_a_marker_that_cannot_be_created(self):
+        with self.assertRaises(NotADirectoryError) as caught, paxshm.once(self.path):
+            os.makedirs(os.path.dirname(os.path.dirname(self.path)))
+            open(os.path.dirname(self.path), "w").close()
+        self.assertEqual(caught.exception.filename, self.path)
+        self.assert_free()
+        self.assertRaises(NotADirectoryError, self.is_needed)
+
+    def test_misuse(self):
+        block = paxshm.once(self.path)
+        self.assertRaisesRegex(TypeError, "with", bool, block)
+        with block:
+            self.assertRaises(paxshm.Deadlock, self.is_needed)
+            self.assertRaises(RuntimeError, block.__enter__)
