@@ -2,8 +2,11 @@
 /*
  * strerror: descriptions of return values, the version, and deadlines.
  */
+#include "lib/strerror.h"
+
 #include <errno.h>
 
+#include "shm/atom.h"
 #include "shm/sys.h"
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
@@ -12,23 +15,64 @@
 
 _Static_assert(PAXSHM_NO_QUORUM == -ENETUNREACH, "the header names no errno of its own");
 
+#define NOT_CONNECTED "the agent has ended or does not answer ("
+#define OR_CLOSED "), or this program has closed a descriptor of the session"
+#define NO_ROOM \
+	"no room: the cluster's table of locks, names and values is full, this host's share of it or its sessions " \
+	"are " \
+	"used up, or too many calls of this session are waiting; "
+
+static uint32_t last_kind = CLUSTER_OF_SITE;
+
+void strerror_set_cluster(const char *cluster)
+{
+	atom_store_relaxed(&last_kind, (uint32_t)cluster_kind(cluster));
+}
+
+enum cluster_kind strerror_cluster_kind(void)
+{
+	return (enum cluster_kind)atom_load_relaxed(&last_kind);
+}
+
+/* NULL: the text is the same as at a site. */
+static const char *text_in_job(int error, bool in_pool)
+{
+	switch (error) {
+	case ENOTCONN:
+		if (in_pool && !batch_variable("PAXSHM_JOB"))
+			return NOT_CONNECTED "join the pool again" OR_CLOSED;
+		return ADVICE_WITH_LOG(CLUSTER_OF_JOB, NOT_CONNECTED, OR_CLOSED);
+	case ENETUNREACH:
+		return in_pool ? "no quorum: this host cannot reach a majority of the cluster's voters (is paxctl "
+				 "serve "
+				 "running? see paxctl status)"
+			       : NULL;
+	case ENOSPC: return in_pool ? NO_ROOM ADVICE_LOCKS_OF_POOL : NO_ROOM ADVICE_LOCKS_OF_JOB;
+	case EOPNOTSUPP:
+		return "another host runs a release that is too old for this call (paxctl status says which: start its "
+		       "job or paxctl serve with a newer one)";
+	}
+	return NULL;
+}
+
 const char *paxshm_strerror(int rc)
 {
 	if (rc >= 0)
 		return "success";
 	if (rc < -4095)
 		return "unknown error";
+	enum cluster_kind kind = strerror_cluster_kind();
+	const char *words = kind == CLUSTER_OF_SITE ? NULL : text_in_job(-rc, kind == CLUSTER_OF_POOL);
+
+	if (words)
+		return words;
 	switch (-rc) {
 	case ECONNREFUSED:
 		if (batch_job_id())
 			return "no agent on this host (in a batch job, start the program with \"paxctl job -- "
-			       "COMMAND\"; "
-			       "or start paxshmd, or set PAXSHM_SOCKET to its socket)";
+			       "COMMAND\")";
 		return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
-	case ENOTCONN:
-		return "the agent has ended or does not answer (see the log of paxshmd; open a new session when it is "
-		       "back), or this program has closed a "
-		       "descriptor of the session";
+	case ENOTCONN: return NOT_CONNECTED "see the log of paxshmd; open a new session when it is back" OR_CLOSED;
 	case ENETUNREACH:
 		return "no quorum: this host cannot reach a majority of the cluster's voters (see paxctl status)";
 	case EBUSY: return "held by another process or thread";
@@ -106,7 +150,7 @@ const char *paxshm_strerror(int rc)
 		return "this host's paxshmd is too old for this call (install a newer one), or the lock mode is not "
 		       "offered (use PAXSHM_EX or PAXSHM_PR)";
 	}
-	const char *words = sys_strerror(-rc);
+	words = sys_strerror(-rc);
 	return words ? words : "unknown error";
 }
 

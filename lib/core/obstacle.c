@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
+#include "lib/base/advice.h"
 #include "shm/table/table_names.h"
 #include "lib/core/lease.h"
 
@@ -7,15 +8,19 @@
 static const char *host_obstacle(const struct tables *t)
 {
 	const struct names *n = tables_names(t);
+	enum cluster_kind kind = cluster_kind(t->cluster);
 	bool hears_leader = atom_load_acquire(&t->quorum) == QUORUM_STANDS && atom_load_relaxed(&t->leader);
 
 	if (atom_load_relaxed(&t->refused_by))
-		return "no quorum: the list of voters of this host differs from that of other hosts (see "
-		       "event=voters.refused in the log of paxshmd)";
+		return ADVICE_WITH_LOG(kind,
+				       "no quorum: the list of voters of this host differs from that of other hosts (",
+				       ": event=voters.refused)");
 	if (!atom_load_acquire(&t->ready))
 		return "no quorum: this host is catching up with the cluster (try again)";
 	switch (n ? atom_load_acquire(&n->obstacle) : OBSTACLE_NONE) {
 	case OBSTACLE_ID_IN_USE:
+		if (kind != CLUSTER_OF_SITE)
+			return "no quorum: another node has this host's id (try again: this node gets a new one)";
 		return "no quorum: another machine runs with this host's id (give each machine its own entry in "
 		       "paxshmd.conf)";
 	case OBSTACLE_PREDECESSOR:
@@ -23,16 +28,23 @@ static const char *host_obstacle(const struct tables *t)
 		       "lease; if this lasts, another "
 		       "machine runs with this host's id)";
 	case OBSTACLE_WITHHELD:
-		return "no quorum: this host cannot listen at its address, or waits for hosts that may have another "
-		       "list of voters (see the log of paxshmd)";
+		return ADVICE_WITH_LOG(
+			kind,
+			"no quorum: this host cannot listen at its address, or waits for hosts that may have another "
+			"list of voters (",
+			")");
 	case OBSTACLE_NO_LEASE:
-		return hears_leader ? "no quorum: this host knows a leader, but has no lease from it (see the log of "
-				      "paxshmd)"
-				    : NULL;
+		return hears_leader
+			       ? ADVICE_WITH_LOG(kind,
+						 "no quorum: this host knows a leader, but has no lease from it (", ")")
+			       : NULL;
 	case OBSTACLE_BEHIND:
-		return hears_leader ? "no quorum: this host knows a leader, but gets no answer to its requests (see "
-				      "the log of paxshmd)"
-				    : NULL;
+		return hears_leader
+			       ? ADVICE_WITH_LOG(
+					 kind,
+					 "no quorum: this host knows a leader, but gets no answer to its requests (",
+					 ")")
+			       : NULL;
 	}
 	return NULL;
 }

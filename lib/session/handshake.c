@@ -12,6 +12,7 @@
 #include "shm/sys.h"
 #include "lib/base/base.h"
 #include "lib/session/open.h"
+#include "lib/strerror.h"
 
 #define LOOK_FDS 2u    /* a PAXSHM_LOOK session gets tables and arena */
 #define POLL_MS 60000u /* at most */
@@ -73,7 +74,7 @@ static int answer_check(const struct open_how *how, struct welcome *welcome, siz
 				   sizeof(*welcome));
 	if (welcome->result < 0)
 		return refused(welcome->result, cut(welcome->reason, sizeof(welcome->reason)));
-	cut(welcome->cluster, NAME_BYTES);
+	strerror_set_cluster(cut(welcome->cluster, NAME_BYTES));
 	cut(welcome->host_name, NAME_BYTES);
 	if (*how->cluster && strcmp(how->cluster, welcome->cluster) != 0)
 		return open_refuse(-EINVAL, "the agent belongs to cluster \"%s\", not to \"%s\"", welcome->cluster,

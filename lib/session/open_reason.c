@@ -9,6 +9,7 @@
 #include "lib/base/pool_folder.h"
 #include "lib/base/print.h"
 #include "lib/session/open.h"
+#include "lib/strerror.h"
 
 static __thread char reason[OPEN_REASON_BYTES];
 
@@ -47,8 +48,10 @@ int open_refuse_late(const struct open_how *how)
 
 int open_refuse_full(void)
 {
-	return open_refuse(-ETIMEDOUT, "all sessions of this host were in use until the deadline: end some, or raise "
-				       "\"sessions\" in the agent's configuration");
+	return open_refuse(-ETIMEDOUT, "all sessions of this host were in use until the deadline: end some%s",
+			   strerror_cluster_kind() == CLUSTER_OF_SITE
+				   ? ", or raise \"sessions\" in the agent's configuration"
+				   : "");
 }
 
 int open_refuse_signal(void)

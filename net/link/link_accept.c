@@ -139,7 +139,7 @@ void link_accepted(struct links *ls, int result, uint64_t now_ns)
 
 	if (result < 0) {
 		snprintf(reason, sizeof(reason), "cannot accept connections: %s%s", strerror(-result),
-			 result == -EMFILE ? ": raise the limit of open files (LimitNOFILE=)" : "");
+			 result == -EMFILE ? ": raise the limit of open files (ulimit -Hn, LimitNOFILE=)" : "");
 		link_tell_refused(ls, 0, reason);
 		return;
 	}

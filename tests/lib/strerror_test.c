@@ -3,9 +3,11 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "lib/paxshm.h"
+#include "lib/strerror.h"
 #include "shm/sys.h"
 
 /* The errors that the manual lists. */
@@ -62,4 +64,25 @@ Test(strerror, deadline_too_far_for_the_clock_is_far_and_not_none)
 {
 	cr_assert_gt(paxshm_deadline_ms(UINT64_MAX), paxshm_deadline_ms(1ull << 40));
 	cr_assert_neq(paxshm_deadline_ms(UINT64_MAX), 0);
+}
+
+static bool is_for_a_site(const char *words)
+{
+	return strstr(words, "paxshmd.conf") || strstr(words, "log of paxshmd") || strstr(words, "start paxshmd");
+}
+
+Test(strerror, advice_is_for_the_cluster_that_the_process_met_last)
+{
+	static const char *const clusters[][2] = { { "job-12-0123456789abcdef", "paxctl job a higher --locks" },
+						   { "serve-pool-0a1b2c3d", "paxctl serve --force" } };
+
+	setenv("SLURM_JOB_ID", "12", 1);
+	for (size_t i = 0; i < 2; i++) {
+		strerror_set_cluster(clusters[i][0]);
+		cr_expect(strstr(paxshm_strerror(-ENOSPC), clusters[i][1]));
+		for (int error = 1; error < 200; error++)
+			cr_expect_not(is_for_a_site(paxshm_strerror(-error)), "%s", paxshm_strerror(-error));
+	}
+	strerror_set_cluster("job-server");
+	cr_expect(is_for_a_site(paxshm_strerror(-ENOSPC)));
 }

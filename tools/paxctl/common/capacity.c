@@ -5,17 +5,26 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
-
-#define IN_CONFIGURATION "in paxshmd.conf(5)"
-#define TOKENS_RESTART " (warning: that restarts the fencing tokens)"
 
 /* A key takes a cell for each 64 bytes behind its first 64. */
 #define KEY_FREE_BYTES 64u
 #define KEY_CELLS_MAX ((PAXSHM_KEY_MAX - 1) / KEY_FREE_BYTES)
 #define HOW_MANY_FIT "room for %u of up to 128 bytes, %u of up to 192 or %u longer ones"
+
+static const char *more_locks(const char *cluster)
+{
+	return advice_for_room(cluster, "raise \"locks\" on every host, in paxshmd.conf(5) (warning: that restarts the "
+					"fencing tokens)");
+}
+
+static const char *more_claims(const char *cluster)
+{
+	return advice_for_room(cluster, "raise \"claims\" in paxshmd.conf(5)");
+}
 
 char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 {
@@ -29,26 +38,25 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
 		if (tables[i].used >= tables[i].max) {
-			snprintf(out, ROOM_TEXT,
-				 "the cluster's lock table is full: %u of %u %s; raise \"locks\" on every "
-				 "host, " IN_CONFIGURATION TOKENS_RESTART,
-				 tables[i].used, tables[i].max, tables[i].what);
+			snprintf(out, ROOM_TEXT, "the cluster's lock table is full: %u of %u %s; %s", tables[i].used,
+				 tables[i].max, tables[i].what, more_locks(st->cluster));
 			return out;
 		}
 	if (st->cells && st->cells + KEY_CELLS_MAX > st->cells_max) {
 		snprintf(
 			out, ROOM_TEXT,
 			"the cluster's lock table is full: %u of %u storage cells for keys longer than 64 bytes are in "
-			"use, which is " HOW_MANY_FIT
-			"; raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
-			st->cells, st->cells_max, st->cells_max, st->cells_max / 2, st->cells_max / 3);
+			"use, which is " HOW_MANY_FIT "; %s",
+			st->cells, st->cells_max, st->cells_max, st->cells_max / 2, st->cells_max / 3,
+			more_locks(st->cluster));
 		return out;
 	}
 	/* How much of its own room this host uses is not shown. Or the table was full, and is not any more. */
 	snprintf(out, ROOM_TEXT,
-		 "this host has no room for another lock or waiting program: raise \"claims\" " IN_CONFIGURATION
-		 " (the lock table of the cluster has room: %u of %u locks are in use)",
-		 st->locks, st->locks_max);
+		 "this host has no room for another lock or waiting program (the lock table of the cluster has room: "
+		 "%u of "
+		 "%u locks are in use); %s",
+		 st->locks, st->locks_max, more_claims(st->cluster));
 	return out;
 }
 
@@ -83,45 +91,45 @@ int fail_for_value_room(paxshm_session *s, const char *what)
 		return fail(what, -ENOSPC);
 	snprintf(text, ROOM_TEXT,
 		 "the cluster has no room for another value: values and long keys use %u storage cells, and values may "
-		 "fill %u; delete some (paxctl ls shows them), or raise \"locks\" on every host, " IN_CONFIGURATION
-			 TOKENS_RESTART,
-		 st.cells, (st.cells_max + 1) / 2);
+		 "fill %u; delete some (paxctl ls shows them), or %s",
+		 st.cells, (st.cells_max + 1) / 2, more_locks(st.cluster));
 	return say_full(s, what, text);
 }
 
-char *name_room_text(const struct paxshm_name_room *room, size_t name_len, char out[ROOM_TEXT])
+char *name_room_text(const struct paxshm_name_room *room, const char *cluster, size_t name_len, char out[ROOM_TEXT])
 {
 	uint32_t cells = room->names_max / 4; /* their use is not shown */
 
 	if (room->names >= room->names_max)
 		snprintf(out, ROOM_TEXT,
-			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); raise "
-			 "\"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
-			 room->names, room->names_max);
+			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); %s",
+			 room->names, room->names_max, more_locks(cluster));
 	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish "
-			 "shorter ones, or raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
-			 room->addresses, room->addresses_max);
+			 "shorter ones, or %s",
+			 room->addresses, room->addresses_max, more_locks(cluster));
 	else if (name_len > KEY_FREE_BYTES && (room->names + 1ull) * KEY_CELLS_MAX > cells)
 		snprintf(out, ROOM_TEXT,
 			 "no room for another name longer than 64 bytes: the cluster has " HOW_MANY_FIT "; use shorter "
-			 "names, or raise \"locks\" on every host, " IN_CONFIGURATION TOKENS_RESTART,
-			 cells, cells / 2, cells / 3);
+			 "names, or %s",
+			 cells, cells / 2, cells / 3, more_locks(cluster));
 	else
 		snprintf(out, ROOM_TEXT,
-			 "this host has no room for another name or waiting program: raise \"claims\" " IN_CONFIGURATION
-			 " (the cluster has room: %u of %u names are in use)",
-			 room->names, room->names_max);
+			 "this host has no room for another name or waiting program (the cluster has room: %u of %u "
+			 "names "
+			 "are in use); %s",
+			 room->names, room->names_max, more_claims(cluster));
 	return out;
 }
 
 int fail_for_name_room(paxshm_session *s, const char *what, int rc)
 {
 	struct paxshm_name_room room = PAXSHM_INIT(room);
+	struct paxshm_status st = PAXSHM_INIT(st);
 	char text[ROOM_TEXT];
 
-	if (rc != -ENOSPC || paxshm_name_room(s, &room) < 0)
+	if (rc != -ENOSPC || paxshm_name_room(s, &room) < 0 || paxshm_status(s, 0, &st) < 0)
 		return fail_for_name(what, rc);
-	return say_full(s, what, name_room_text(&room, strlen(what), text));
+	return say_full(s, what, name_room_text(&room, st.cluster, strlen(what), text));
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/base/advice.h"
+#include "lib/base/batch_job.h"
 #include "lib/base/print.h"
 #include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -215,8 +217,11 @@ const char *error_text(int rc)
 {
 	if (rc == PAXSHM_NO_QUORUM)
 		return no_quorum_text();
-	return rc == -ENOTCONN ? "the agent of this host has ended or does not answer (see the log of paxshmd)"
-			       : paxshm_strerror(rc);
+	if (rc != -ENOTCONN)
+		return paxshm_strerror(rc);
+	return ADVICE_WITH_LOG(batch_variable("PAXSHM_JOB") || batch_variable("PAXSHM_JOIN") ? CLUSTER_OF_JOB
+											     : CLUSTER_OF_SITE,
+			       "the agent of this host has ended or does not answer (", ")");
 }
 
 int fail(const char *what, int rc)

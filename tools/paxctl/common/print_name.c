@@ -145,12 +145,10 @@ static const char *words_for(int rc)
 	case -EPERM: return "not allowed: the program belongs to another user";
 	case -ESTALE: return "another program has the name now";
 	case -ESHUTDOWN: return "the name is being stopped (paxctl stop)";
-	case -ENOSPC:
-		return "no room for another name or its address: raise \"locks\" on every host, in paxshmd.conf(5)";
 	case -ENOSYS:
 		return "the agent of this host has no names: install the paxshmd that belongs to this paxctl, and "
 		       "restart it";
-	case -EOPNOTSUPP: return "a host of the cluster runs a paxshmd without names: the log of paxshmd says which";
+	case -EOPNOTSUPP: return "a host of the cluster runs a paxshmd without names: paxctl status says which";
 	default: return error_text(rc);
 	}
 }

@@ -19,7 +19,7 @@ struct message {
 	char kind[32], node[PAXSHM_NAME_BYTES];
 };
 
-/* Prints the launcher's log, which may explain the trouble, and then one line. Trouble ends a start. */
+/* Prints the log of `l`, if given, which may explain the trouble, and then one line. Trouble ends a start. */
 static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c, struct launch *l, const char *format,
 							  ...)
 {
@@ -36,6 +36,12 @@ static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c,
 	vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
 	print_error("paxctl: %s\n", text);
+}
+
+/* The agents log much about a lost node, and the job's user can act on none of it. */
+static const char *log_hint(const struct coordinator *c)
+{
+	return c->channel.verbose ? "" : " (-v shows the agents' log)";
 }
 
 /* ---- naming nodes ---- */
@@ -117,11 +123,10 @@ void coordinator_give_up(struct coordinator *c, double seconds)
 void coordinator_name_remaining(struct coordinator *c)
 {
 	char names[NAMES_BYTES];
-	struct launch *l = c->state == COORDINATOR_ENDING ? name_others(c, is_gone, names) : NULL;
 
-	if (l)
-		trouble(c, l, "no answer from %s at the end of the job; your next job there removes what is left",
-			names);
+	if (c->state == COORDINATOR_ENDING && name_others(c, is_gone, names))
+		trouble(c, NULL, "no answer from %s at the end of the job%s; your next job there removes what is left",
+			names, log_hint(c));
 }
 
 /* ---- what the agents write ---- */
@@ -266,8 +271,8 @@ static void on_launcher_ended(void *context, struct launch *l)
 		n->gone |= n->is_cut_off;
 	}
 	if (!c->job_is_ending && name_others(c, is_in_contact, names))
-		trouble(c, l, "lost contact with %s: %s %s; programs there may get no more locks", names,
-			c->launcher->name, how);
+		trouble(c, NULL, "lost contact with %s: %s %s%s; programs there may get no more locks", names,
+			c->launcher->name, how, log_hint(c));
 }
 
 /* ---- what the coordinator writes ---- */

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "shm/atom.h"
@@ -25,7 +26,7 @@
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
 #define ADMITTED_A_TURN 16u /* of those that wait for a session: each costs some 50 us */
-#define NO_DESCRIPTOR "the agent has no file descriptor left: raise LimitNOFILE of its service"
+#define NO_DESCRIPTOR "the agent has no file descriptor left: raise ulimit -Hn, or LimitNOFILE of its service"
 
 void session_accept_start(struct reactor *r)
 {
@@ -121,8 +122,9 @@ static int add_waiting(struct reactor *r, int socket, const struct session_ident
 	log_peer(
 		"queue", sys_now_ns(), LOG_WARNING,
 		"event=session.waits peer=uid:%u pid=%u waiting=%u text=\"all %u sessions of this host are in use: the "
-		"program waits until a session ends; to allow more, raise the setting sessions\"",
-		who->uid, who->pid, session_queue_length(), config_limits(r->config).sessions);
+		"program waits until a session ends%s\"",
+		who->uid, who->pid, session_queue_length(), config_limits(r->config).sessions,
+		advice_of_site(r->config->cluster, "; to allow more, raise the setting sessions"));
 	return 0;
 }
 
@@ -159,10 +161,10 @@ static int explain(const struct reactor *r, int rc, char *why)
 	if (rc == -EMFILE || rc == -ENFILE)
 		return because(why, rc, NO_DESCRIPTOR);
 	if (rc == -ENOSPC)
-		return because(why, rc,
-			       "all %u sessions of this host are in use: end some, or raise \"sessions\" in the "
-			       "agent's configuration",
-			       config_limits(r->config).sessions);
+		return because(
+			why, rc, "all %u sessions of this host are in use: end some%s",
+			config_limits(r->config).sessions,
+			advice_of_site(r->config->cluster, ", or raise \"sessions\" in the agent's configuration"));
 	return because(why, rc, "the agent cannot open another session: %s", strerror(-rc));
 }
 

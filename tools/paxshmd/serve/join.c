@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "net/link/link_query.h"
 #include "shm/sys.h"
@@ -71,17 +72,19 @@ static int explain_unreachable(const struct join *j, const struct link_query_hos
 	for (unsigned i = j->roster.n_servers; i--;)
 		if (j->roster.servers[i].is_voter && !address_size(&hosts[i].reached))
 			reason = hosts[i].reason;
+	int shown = advice_reason_length(j->roster.cluster, reason);
+
 	join_voter_hosts(&j->roster, voters);
 	if (j->is_server)
 		return because(
 			why, -EHOSTUNREACH,
-			"the cluster %s may still be running on %s, which does not answer (%s); run paxctl serve "
+			"the cluster %s may still be running on %s, which does not answer (%.*s); run paxctl serve "
 			"there, or add --force if it has ended for certain",
-			name, voters, reason);
+			name, voters, shown, reason);
 	return because(why, -EHOSTUNREACH,
-		       "paxctl serve %s on %s does not answer (%s); start it again there, or check that no firewall "
+		       "paxctl serve %s on %s does not answer (%.*s); start it again there, or check that no firewall "
 		       "blocks that port",
-		       name, voters, reason);
+		       name, voters, shown, reason);
 }
 
 static int explain_leaderless(const struct join *j, char *why)

@@ -52,7 +52,7 @@ static const char *names(uint32_t used, uint32_t addresses)
 		.names = used, .names_max = 100, .addresses = addresses, .addresses_max = 200
 	};
 
-	return name_room_text(&room, 64, text);
+	return name_room_text(&room, "site", 64, text);
 }
 
 Test(capacity, says_how_many_long_keys_fit)
@@ -63,8 +63,8 @@ Test(capacity, says_how_many_long_keys_fit)
 	char text[ROOM_TEXT];
 
 	expect(&st, fit, "raise \"locks\"");
-	cr_expect(strstr(name_room_text(&room, 250, text), fit), "%s", text);
-	cr_expect(strstr(name_room_text(&room, 64, text), "claims"), "%s", text);
+	cr_expect(strstr(name_room_text(&room, "site", 250, text), fit), "%s", text);
+	cr_expect(strstr(name_room_text(&room, "site", 64, text), "claims"), "%s", text);
 }
 
 Test(capacity, setting_that_makes_room_for_names)

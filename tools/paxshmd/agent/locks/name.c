@@ -10,6 +10,7 @@
  * Each start of the program has a token of its own. The holder's first one comes with the grant.
  */
 #include "tools/paxshmd/agent/internal.h"
+#include "lib/base/advice.h"
 #include "lib/base/mutant.h"
 
 #include <errno.h>
@@ -148,6 +149,7 @@ void name_log_full(struct agent *a)
 	a->name_log.full_said_ns = a->now_ns;
 	agent_log(a, LOG_WARNING,
 		  "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's name table is full, "
-		  "and new names are refused. To raise locks, see WARNINGS in paxshmd(8)\"",
-		  t->agreed.rows_used, t->n_rows, t->agreed.waits_used, t->n_waits, t->agreed.cells_used, t->n_cells);
+		  "and new names are refused. To raise locks, %s\"",
+		  t->agreed.rows_used, t->n_rows, t->agreed.waits_used, t->n_waits, t->agreed.cells_used, t->n_cells,
+		  advice_for_room(a->tables->cluster, "see WARNINGS in paxshmd(8)"));
 }

@@ -6,6 +6,7 @@
  * A part is short while less than an eighth of it is free. New values may use only half of the cells. So for a while
  * after a value was refused, the cells are short from a little below that half.
  */
+#include "lib/base/advice.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
@@ -72,12 +73,13 @@ void room_log_full(struct agent *a)
 	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used + KEY_CELLS <= t->n_cells)
 		agent_log(a, LOG_WARNING,
 			  "event=claims.full claims=%u text=\"this host's table of locks and waiters is full, and "
-			  "further acquires fail; raise claims in its configuration\"",
-			  a->state.header->n_requests);
+			  "further acquires fail; %s\"",
+			  a->state.header->n_requests,
+			  advice_for_room(t->cluster, "raise claims in its configuration"));
 	else
 		agent_log(a, LOG_WARNING,
 			  "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is "
-			  "full, and acquires fail; paxctl ls shows the holders. To raise locks, see WARNINGS in "
-			  "paxshmd(8)\"",
-			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells);
+			  "full, and acquires fail; paxctl ls shows the holders. To raise locks, %s\"",
+			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells,
+			  advice_for_room(t->cluster, "see WARNINGS in paxshmd(8)"));
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "shm/atom.h"
 #include "net/link/hello_check.h"
@@ -54,6 +55,14 @@ static void set_vote(struct reactor *r, uint16_t host, const char *name, bool vo
 		 log_quote(name), v.votes, v.voters, v.needed);
 }
 
+static const char *quote_reason(const struct reactor *r, const char *reason)
+{
+	char shown[CONFIG_WHY];
+
+	snprintf(shown, sizeof(shown), "%.*s", advice_reason_length(r->config->cluster, reason), reason);
+	return log_quote(shown);
+}
+
 /*
  * Log lines are limited for each host and reason, so that an old reason does not hide a new one. Numbers do not count:
  * an unknown host connects from another port each time.
@@ -98,7 +107,7 @@ static void handle_refused(struct reactor *r, const struct link_event *event, co
 		return;
 	name_limit(limit, sizeof(limit), name, event->reason);
 	log_peer_once(limit, r->driver.now_ns, LOG_WARNING, "event=link.refused peer=%s reason=%s", log_quote(name),
-		      log_quote(event->reason));
+		      quote_reason(r, event->reason));
 }
 
 static void handle_transport(struct reactor *r, const struct link_event *event, const char *name)
@@ -172,7 +181,7 @@ static void handle_down(struct reactor *r, const struct link_event *event, const
 		resolver_hurry(r->peers.resolver);
 	if (is_logged(r, event->host))
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name),
-			 log_quote(event->reason));
+			 quote_reason(r, event->reason));
 	guests_link_down(r, event->host);
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = event->host });
 }

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* strerror: paxshm_strerror() takes no session, so its advice is for the cluster that this process met last. */
+#ifndef PAXSHM_LIB_STRERROR_H
+#define PAXSHM_LIB_STRERROR_H
+
+#include "lib/base/advice.h"
+
+void strerror_set_cluster(const char *cluster);
+enum cluster_kind strerror_cluster_kind(void);
+
+#endif

@@ -1,0 +1,76 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# What a job's user is told: options that he has, and never a configuration, a service or the agents' log.
+# shellcheck disable=SC2016,SC2317
+set -u
+. tests/jobs/expect.sh
+
+PATH=$(realpath "${BUILD:-build}"):$PATH
+work=$(mktemp -d) && cd "$work" || exit 1
+trap 'rm -rf "$work"' EXIT
+unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+export HOME=$work PATH=$work:$PATH PAXSHM_NO_STARTER=1
+export KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
+
+# fill WORD...: nests "paxctl WORD... KEY --", or repeats it with a value, until a table is full.
+program fill <<'END'
+n=$((${n:-0} + 1)) && export n
+if [ "$1" = value ]; then paxctl value "$KEY.$n" 1 && exec fill "$@"; else exec paxctl "$@" "$KEY.$n" -- fill "$@"; fi
+END
+
+after_case() { :; }
+
+spares_the_user() {
+	! grep -E 'paxshmd\.conf|paxshmd\(8\)|configuration|paxshmd running|log of paxshmd' out || fail 'that is for a site'
+}
+
+# fills_all_tables PATTERN OPTION...
+fills_all_tables() {
+	local pattern=$1 table
+	shift
+	for table in 'lock -n' run value; do
+		# shellcheck disable=SC2086
+		paxctl job -v "$@" -- fill $table >out 2>&1
+		says "^paxctl: .*$pattern"
+		[ "$table" = value ] || says "event=(locks|names|claims)\.full .*$pattern"
+		spares_the_user
+	done
+}
+
+names_the_option_of_the_job() { fills_all_tables 'give paxctl job a higher --locks' --locks 4; }
+
+names_the_option_of_the_server() {
+	paxctl serve --interface lo --locks 16 pool 2>server &
+	fills_all_tables 'paxctl serve --force and a higher --locks' --join pool
+	kill $! && wait $!
+}
+
+does_not_ask_for_a_service() {
+	status 69 env SLURM_JOB_ID=7 PAXSHM_SOCKET="$work/none" paxctl ls
+	says 'paxctl job -- COMMAND'
+	spares_the_user
+}
+
+# The launcher of n3 is killed with its agents. The others log that, also that nothing listens there any more.
+tells_of_a_lost_node_in_one_line() {
+	program launcher <<'END'
+node=$1 && shift
+mkdir -p "$node" && echo $$ >"$node/pid"
+sed -u "s|^folder /tmp|folder $HOME/$node|" | "$@" 2>&1 | tee "$node/log"
+END
+	mkdir "$work"/n{1,2,3}
+	local job=(--launcher './launcher {host}' --hosts 'n[1-3]' --interface lo -- sh -c '
+		kill -KILL -"$(ps -o pgid= "$(cat n3/pid)" | tr -d " ")"
+		until grep -q "nothing listens" n1/log; do sleep 0.05; done')
+
+	status 0 timeout 60 paxctl job "${job[@]}"
+	says "^paxctl: lost contact with n3: .*-v shows the agents' log"
+	[ "$(wc -l <out)" = 1 ] || fail "not one line: $(cat out)"
+	status 0 timeout 60 paxctl job -v "${job[@]}"
+	says '^n1: .*event=link.refused peer=n3'
+	spares_the_user
+}
+
+run_cases names_the_option_of_the_job names_the_option_of_the_server does_not_ask_for_a_service \
+	tells_of_a_lost_node_in_one_line
