@@ -10,9 +10,7 @@
 
 static void print_warning(void)
 {
-	const char *quiet = secure_getenv("PAXSHM_QUIET");
-
-	if (!quiet || !*quiet || strcmp(quiet, "0") == 0)
+	if (!batch_warnings_silenced())
 		print_error("paxshm: warning: this job is a task of an array, and its locks do not exclude the other "
 			    "tasks: start \"paxctl serve pool\" once, and use \"paxctl job --join pool -- COMMAND\" "
 			    "(PAXSHM_QUIET=1 silences this)\n");

@@ -7,6 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "tools/paxctl/job/environment.h"
 
 #define NAMES_SHOWN 16u
 #define NAMES_BYTES (NAMES_SHOWN * (PAXSHM_NAME_BYTES + 2) + 32)
@@ -198,6 +199,8 @@ static void take_answer(struct coordinator *c, struct launch *from, struct node 
 		trouble(c, NULL, "%m");
 		return;
 	}
+	if (!n->line && strcmp(m->rest, JOB_NOT_ALONE) == 0)
+		environment_warn_not_alone(n->name);
 	n->answered = true;
 	if (++c->answers == c->launcher->hosts.count)
 		end_round(c);

@@ -53,7 +53,7 @@ static bool start_agents(struct job *job, const struct job_plan *plan)
 	uint64_t deadline_ns = paxshm_deadline_ms((uint64_t)(plan->timeout_s * 1000));
 	struct coordinator *c = &job->coordinator;
 
-	environment_clear();
+	environment_prepare_agents();
 	coordinator_begin(c, &plan->launcher, &plan->settings, plan->verbose);
 	while (c->state == COORDINATOR_STARTING && step(job, deadline_ns))
 		;

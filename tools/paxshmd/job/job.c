@@ -228,7 +228,7 @@ static int serve(struct job *j, char *why)
 	if (j->joined)
 		j->joined->was_registered = true;
 	keeper_child_close_session(&j->keeper);
-	channel_write(&j->channel, "ready", NULL);
+	channel_write(&j->channel, "ready", !j->joined && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
 	j->is_ready = true;
 	for (skip_input(j); !rc && !is_cancelled(j); skip_input(j))
 		rc = wait_ms(j, -1, why);
@@ -242,6 +242,7 @@ static int run_in_folder(struct job *j, char *why)
 
 	if (folder_fd < 0)
 		return folder_fd;
+	job_folder_label(folder_fd, &j->settings);
 	rc = start_keeper(j, why);
 	if (!rc)
 		rc = await_ready(j, why);
