@@ -12,7 +12,7 @@ jobs-long: all ## paxctl job under Slurm with control groups, to the time limit;
 # One scheduler that fails does not keep the others from being tried.
 jobs-schedulers: all ## the job tests under Slurm 20.11, 22.05 and 24.11, and Grid Engine; needs root and a Debian mirror
 	@export BUILD=$(BUILD); failed=; \
-	for run in $(foreach v,20.11 22.05 24.11,slurm-$v:slurm_test.sh slurm-$v:long.sh) gridengine:grid_engine.sh; do \
+	for run in $(foreach v,20.11 22.05 24.11,slurm-$v:slurm_test.sh slurm-$v:identity_test.sh slurm-$v:long.sh) gridengine:grid_engine.sh; do \
 		echo "== $$run"; \
 		tests/jobs/with-scheduler $${run%:*} tests/jobs/$${run#*:} || failed="$$failed $$run"; \
 	done; \

@@ -64,7 +64,8 @@ _paxctl() {
 	for word in "${words[@]:1:${#words[@]}-2}"; do
 		case $before$word in
 		--socket=* | --cluster=* | --space=*) agent+=("$before$word") ;;
-		--socket | --cluster | --space)
+		--job=*) ;; # a step for each press of Tab would take too long
+		--socket | --cluster | --space | --job)
 			before=$word=
 			continue
 			;;

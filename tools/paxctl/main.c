@@ -13,6 +13,9 @@
 #include "lib/base/version.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/job/visit.h"
+
+enum { OPTION_JOB = 256, OPTION_ARRIVED };
 
 static const struct command {
 	const char *name;
@@ -55,7 +58,14 @@ struct invocation {
 	struct common common;
 	const struct command *command;
 	int at; /* its place in argv */
+	struct visit visit;
 };
+
+static bool takes_job(const struct command *c)
+{
+	return c->run == command_why || c->run == command_ls || c->run == command_top || c->run == command_status ||
+	       c->run == command_holder;
+}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -63,6 +73,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = &call->common; return 0;
+	case OPTION_JOB:
+		if (!visit_is_id(arg))
+			usage_error(state, "--job takes the id of one job, such as 4711 or 4711_3");
+		call->visit.id = arg;
+		return 0;
+	case OPTION_ARRIVED: call->visit.arrived = true; return 0;
 	case ARGP_KEY_ARG:
 		for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
 			if (strcmp(arg, commands[i].name) == 0)
@@ -71,6 +87,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			usage_error(state, "unknown command \"%s\"", arg);
 		else if (call->common.json && !call->command->json)
 			usage_error(state, "paxctl %s has no --json", arg);
+		else if (call->visit.id && !takes_job(call->command))
+			usage_error(state, "--job only looks at a job: use it with why, holder, ls, top or status");
 		call->at = state->next - 1;
 		state->next = state->argc; /* the rest is the command's */
 		return 0;
@@ -104,7 +122,14 @@ static int finish(int status)
 
 int main(int argc, char **argv)
 {
+	static const struct argp_option options[] = {
+		{ "job", OPTION_JOB, "ID", 0,
+		  "before why, holder, ls, top or status: ask the agents of your running job ID", 20 },
+		{ VISIT_ARRIVED, OPTION_ARRIVED, NULL, OPTION_HIDDEN, NULL, 0 },
+		{ 0 },
+	};
 	static const struct argp argp = {
+		.options = options,
 		.parser = parse,
 		.args_doc = "COMMAND [ARGUMENT...]",
 		.doc = "Locks and names of a paxshm cluster from the command line.\v"
@@ -159,6 +184,9 @@ int main(int argc, char **argv)
 	argp_program_version = "paxctl " PAXSHM_VERSION;
 	setlocale(LC_CTYPE, "");
 	command_parse(&argp, argc, argv, &call);
+	call.visit.fills_screen = call.command->run == command_top;
+	if (call.visit.id)
+		visit_job(&call.visit, argv + call.at, &call.common);
 	snprintf(name, sizeof(name), "paxctl %s", call.command->name);
 	call.common.noun = call.command->is_name ? "name" : "key";
 	call.common.last_argument = argv[argc - 1];

@@ -1,0 +1,133 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# A job knows which job it is, whatever it has inherited, and its agents can be found from outside its command.
+# shellcheck disable=SC2016,SC2317
+set -u
+cluster=(-o MpiDefault=pmi2) old_commit=d711be0
+. tests/jobs/slurm.sh
+
+export key=$NODES_HOME/results/of/an/ensemble/member-017/restart-files/ocean.nc
+look() { as-user paxctl --job "$@"; }
+cannot_look() { # cannot_look PATTERN ID: paxctl's one line says why
+	status 69 look "$2" ls
+	[[ $(wc -l <out) = 1 && $(cat out) =~ $1 ]] || fail "does not say only \"$1\": $(cat out)"
+}
+step() { as-user srun --jobid="$id" --overlap --mem=0 -N1 -n1 "$@"; }
+submit_with_key() { submit "$@" < <(echo "export key=$key" && cat); }
+
+# The submitter is one of three tasks, in a task of an array, below paxctl job.
+ignores_what_the_submitter_had() {
+	program next <<'END'
+paxctl job -- srun sh -c 'paxctl lock "$key.$SLURM_PROCID" -- paxctl why "$key.$SLURM_PROCID"'
+END
+	submit_with_key --array=3 <<'END'
+paxctl job -- srun sh -c '[ $SLURM_PROCID != 0 ] ||
+	OMPI_COMM_WORLD_RANK=7 OMPI_COMM_WORLD_SIZE=8 sbatch --parsable -N3 -o next.output next >next.id'
+END
+	status 0 finish
+	id=$(cat next.id)
+	ln -sf next.output output
+	status 0 finish
+	for rank in 0 1 2; do says "node$((rank + 1)).*job $id, rank $rank\b"; done
+}
+
+# The agents are not on the node of the script, and their folder is not in /tmp.
+is_found_from_a_step_and_from_the_login_node() {
+	submit_with_key --mem=100 --array=2-3 <<'END'
+[ $SLURM_ARRAY_TASK_ID = 3 ] || exec paxctl job --hosts 'node[1,3]' -- hold
+echo "$SLURM_JOB_ID" >id
+paxctl job --hosts 'node[2-3]' --tmpdir /dev/shm -- srun -N1 -n1 -w node3 paxctl lock "$key" -- hold
+END
+	local array=$id
+	await test -e running.node1 -a -e running.node3
+	id=$(cat id)
+	status 1 step -w node2 paxctl lock -n "$key" -- true
+	says 'held by .*node3'
+	status 0 as-user env SQUEUE_STATES=PD SLURM_LABELIO=1 SLURM_JOB_ID=99 PAXSHM_SPACE=user \
+		paxctl --job "${array}_3" why "$key"
+	says "^$key: held by .*node3.*job ${array}_3"
+	status 1 look "${array}_2" holder "$key"
+	! grep srun out || fail 'srun complained'
+	status 0 as-user script -qec "paxctl --job ${array}_3 top -n 1 -d 0.01" /dev/null
+	says $'\e\\[.*node2'
+	status 0 on-node 3 as-user env PATH=/run/nodes/bin paxctl --job "$id" --json status
+	says '"host": *"node3"'
+	cannot_look "is an array.* --job ${array}_INDEX" "$array"
+	status 69 paxctl --job "${array}_3" ls
+	says 'belongs to nobody'
+	touch go
+	status 0 finish
+	cannot_look 'has ended \(COMPLETED\)' "${array}_3"
+}
+
+says_why_a_job_has_no_agents() {
+	status 64 look 1 lock "$key" -- true
+	status 64 look 1,2 ls
+	cannot_look 'knows no job 4711' 4711
+	submit --hold <<<'hold'
+	cannot_look 'has not started yet' "$id"
+	scancel "$id"
+	submit <<<'hold'
+	await test -e running.node1
+	cannot_look "^paxctl: job $id has no agent of its own on node1" "$id"
+	touch go
+	status 0 finish
+}
+
+tells_two_sets_of_agents_apart() {
+	submit_with_key <<'END'
+paxctl job -- sh -c 'echo "$PAXSHM_SOCKET" >first; exec paxctl lock "$key" -- hold' &
+until [ -e running.node1 ]; do sleep 0.05; done
+PAXSHM_QUIET=1 paxctl job --launcher local -- true
+paxctl job -- sh -c 'echo "$PAXSHM_SOCKET" >second; exec hold'
+wait
+END
+	await test -s second
+	status 69 step paxctl lock "$key" -- true
+	says "several sets.* $(cat first)"
+	says "several sets.* $(cat second)"
+	cannot_look 'several sets.*--socket' "$id"
+	status 0 look "$id" --socket "$(cat first)" ls
+	says "$key"
+
+	# An agent at a usual place comes first.
+	status 0 step -w node1 sh -c 'PAXSHM_NO_STARTER=1 paxshmd --single &
+		timeout 30 sh -c "until paxctl lock -n $0 -- true; do sleep 0.05; done"
+		found=$?; kill $!; wait; rm -r /tmp/paxshm-[0-9]*; exit $found' "$key"
+	touch go
+	status 0 finish
+	[[ $(wc -l <out) = 1 && $(cat out) = 'paxctl: warning: this job has other agents'* ]] || fail "$(cat out)"
+}
+
+is_found_in_each_component() {
+	submit_with_key --nodes=2 : --nodes=1 <<<'paxctl job -- paxctl lock "$key" -- hold'
+	await test -e running.node1
+	status 0 look "$id+1" why "$key"
+	says "^$key: held by .*node1"
+	status 1 step --het-group=1 paxctl lock -n "$key" -- true
+	says 'held by .*node1'
+	touch go
+	status 0 finish
+}
+
+# The variables are those of flux-environment(7). Before 0.71 only `flux getattr jobid` tells the batch job.
+knows_the_batch_job_of_flux() {
+	program flux <<'END'
+case $2 in hostlist) hostname ;; jobid) echo "${FLUX_URI#*flux-}" | cut -d/ -f1 ;; *) exit 1 ;; esac
+END
+	local task=(FLUX_JOB_ID=fT FLUX_JOB_SIZE=1 FLUX_TASK_RANK=0) a b
+	while_held() { # while_held VARIABLE...
+		as-user env PATH="$PWD:$PATH" FLUX_URI=local:///tmp/flux-fA/local-0 ${a:+"$a"} \
+			paxctl job -- paxctl lock "$key" -- env "$@" paxctl job -- paxctl lock -n "$key" -- true
+	}
+	for a in FLUX_ENCLOSING_ID=fA ''; do
+		b=${a/fA/fB}
+		status 1 while_held "${task[@]}"
+		status 0 while_held FLUX_URI=local:///tmp/flux-fB/local-0 ${b:+"$b"}
+		says_only ''
+	done
+}
+
+run_cases knows_the_batch_job_of_flux ignores_what_the_submitter_had is_found_from_a_step_and_from_the_login_node \
+	is_found_in_each_component says_why_a_job_has_no_agents tells_two_sets_of_agents_apart
