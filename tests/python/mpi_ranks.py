@@ -35,6 +35,9 @@ def share():
         lock.release(force=True)
         with lock:
             used = os.environ["PAXSHM_SOCKET"]
+        if not socket:  # a job that is submitted from here knows that these agents are not its own
+            submitted = subprocess.run(["env", "SLURM_JOB_ID=4711", "paxctl", "ls"], stderr=subprocess.PIPE)
+            check.assertIn(b"runs in job 4711, but its agent belongs to", submitted.stderr)
     session.close()
     check.assertEqual(os.environ.get("PAXSHM_SOCKET"), socket)
     if socket:

@@ -10,6 +10,7 @@ import time
 from typing import Any, List, Optional
 
 from . import _paxshm
+from ._status import status
 
 _NAP_SECONDS = 0.01
 
@@ -77,6 +78,9 @@ class MPISession:
         self._pid = os.getpid()
         self._has_left = self._exits_well = False
         for_children = {"PAXSHM_SOCKET": socket, "PAXSHM_SPACE": space}
+        cluster = status().cluster
+        if cluster.startswith("job-"):  # its name tells a job that is submitted from here that the socket is not its own
+            for_children["PAXSHM_CLUSTER"] = cluster
         self._earlier = {name: os.environ.get(name) for name in for_children}
         os.environ.update(for_children)
         _open_sessions.append(self)
