@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "lib/base/batch_job.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -33,10 +34,45 @@ int32_t batch_number(const char *name)
 	return number_from(batch_variable(name));
 }
 
-enum batch_system batch_system(void)
+bool batch_warnings_silenced(void)
 {
-	if (batch_variable("FLUX_URI") || batch_variable("FLUX_JOB_ID"))
-		return BATCH_FLUX;
+	return batch_variable("PAXSHM_QUIET") && strcmp(batch_variable("PAXSHM_QUIET"), "0") != 0;
+}
+
+static FILE *open_in_proc(pid_t pid, const char *name)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
+	return fopen(path, "re");
+}
+
+/* Whether the process began with the value that this variable has here; false if that cannot be read. */
+static bool began_with(pid_t pid, const char *name)
+{
+	const char *value = batch_variable(name);
+	FILE *environment = value && pid ? open_in_proc(pid, "environ") : NULL;
+	size_t cap = 0, len = strlen(name);
+	char *entry = NULL;
+	bool same = false;
+
+	if (!environment)
+		return !value;
+	while (!same && getdelim(&entry, &cap, '\0', environment) > 0)
+		same = strncmp(entry, name, len) == 0 && entry[len] == '=' && strcmp(entry + len + 1, value) == 0;
+	free(entry);
+	fclose(environment);
+	return same;
+}
+
+/* The job's script, or the task of a step, from which this process descends. 0: unknown. */
+static pid_t slurm_task(void)
+{
+	return MAX(batch_number("SLURM_TASK_PID"), 0);
+}
+
+static enum batch_system system_around_flux(void)
+{
 	if (batch_variable("SLURM_JOB_ID") || batch_variable("SLURM_JOB_NODELIST"))
 		return BATCH_SLURM;
 	if (batch_variable("PBS_JOBID") || batch_variable("PBS_NODEFILE"))
@@ -47,6 +83,14 @@ enum batch_system batch_system(void)
 	if (batch_variable("JOB_ID") && (batch_variable("SGE_TASK_ID") || batch_variable("PE_HOSTFILE")))
 		return BATCH_GRID_ENGINE;
 	return batch_variable("_CONDOR_JOB_AD") || batch_variable("_CONDOR_NPROCS") ? BATCH_CONDOR : BATCH_NONE;
+}
+
+enum batch_system batch_system(void)
+{
+	/* A job of Slurm may also be submitted from inside Flux. */
+	if (batch_variable("FLUX_URI") ? !began_with(slurm_task(), "FLUX_URI") : batch_variable("FLUX_JOB_ID") != NULL)
+		return BATCH_FLUX;
+	return system_around_flux();
 }
 
 /* ---- the job ---- */
@@ -92,7 +136,7 @@ unsigned batch_job_components(void)
 /* The index in an array whose tasks all have one id; -1: there is none. */
 static int32_t shared_id_index(void)
 {
-	switch (batch_system()) {
+	switch (system_around_flux()) {
 	case BATCH_LSF: return batch_number("LSB_JOBINDEX") > 0 ? batch_number("LSB_JOBINDEX") : -1;
 	case BATCH_GRID_ENGINE: return batch_number("SGE_TASK_ID"); /* else "undefined" */
 	case BATCH_CONDOR: return condor_attribute("ProcId");
@@ -110,11 +154,31 @@ static const char *dotted(int32_t job, int32_t index)
 	return id;
 }
 
+/* A batch job of Flux is an instance of Flux that belongs to the user, and each `flux run` in it is a job with a new
+ * FLUX_JOB_ID. That variable names a batch job only in the site's instance. */
+static const char *flux_id(void)
+{
+	const char *uri = batch_variable("FLUX_URI"), *scheme = "local://";
+	struct stat broker;
+
+	if (batch_variable("FLUX_ENCLOSING_ID")) /* since 0.71, in an instance that Flux itself has started */
+		return batch_variable("FLUX_ENCLOSING_ID");
+	bool of_site = !uri || (strncmp(uri, scheme, strlen(scheme)) == 0 && stat(uri + strlen(scheme), &broker) == 0 &&
+				broker.st_uid != geteuid());
+
+	return of_site ? batch_variable("FLUX_JOB_ID") : NULL;
+}
+
+/* The system that knows the job's id. An instance of Flux without an id is part of the job in which it runs. */
+static enum batch_system system_of_id(void)
+{
+	return batch_system() == BATCH_FLUX && flux_id() ? BATCH_FLUX : system_around_flux();
+}
+
 const char *batch_job_id(void)
 {
-	switch (batch_system()) {
-	case BATCH_FLUX: /* the script has no FLUX_JOB_ID, and each `flux run` has a new one */
-		return batch_variable(batch_variable("FLUX_ENCLOSING_ID") ? "FLUX_ENCLOSING_ID" : "FLUX_JOB_ID");
+	switch (system_of_id()) {
+	case BATCH_FLUX: return flux_id();
 	case BATCH_SLURM: return batch_variable(batch_job_components() ? "SLURM_JOB_ID_HET_GROUP_0" : "SLURM_JOB_ID");
 	case BATCH_PBS: return batch_variable("PBS_JOBID");
 	case BATCH_LSF: return batch_variable("LSB_JOBID");
@@ -124,12 +188,51 @@ const char *batch_job_id(void)
 	}
 }
 
+void job_id_in_cluster(const char *id, char ret[BATCH_ID_MAX + 1])
+{
+	static const char allowed[] = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-";
+	size_t n = 0;
+
+	for (; n < BATCH_ID_MAX && id[n]; n++)
+		ret[n] = (char)(strchr(allowed, id[n]) ? id[n] : '_');
+	ret[n] = '\0';
+}
+
+static bool is_same_id(const char *a, const char *b)
+{
+	char short_a[BATCH_ID_MAX + 1], short_b[BATCH_ID_MAX + 1];
+
+	job_id_in_cluster(a, short_a);
+	job_id_in_cluster(b ? b : "", short_b);
+	return strcmp(short_a, short_b) == 0;
+}
+
+/* Release 0.2.0 knew fewer ids, and its paxctl job may have started this process. */
+bool batch_job_is_other(const char *id)
+{
+	bool none = strcmp(id, BATCH_NO_JOB) == 0;
+
+	if (!batch_job_id() || is_same_id(id, batch_job_id()))
+		return false;
+	switch (batch_system()) {
+	case BATCH_FLUX: /* the ids of other systems begin with a digit, and this Flux may run in that job */
+		return flux_id() && !none && (*id < '0' || *id > '9') && !is_same_id(id, batch_variable("FLUX_JOB_ID"));
+	case BATCH_SLURM: return !is_same_id(id, batch_variable("SLURM_JOB_ID")); /* a component's own */
+	case BATCH_GRID_ENGINE:
+	case BATCH_CONDOR: return !none;
+	default: return true;
+	}
+}
+
 bool batch_job_in_array(void)
 {
 	const char *id = batch_job_id();
 
-	switch (id ? batch_system() : BATCH_NONE) {
-	case BATCH_SLURM: return batch_number("SLURM_ARRAY_JOB_ID") >= 0 && batch_number("SLURM_ARRAY_TASK_ID") >= 0;
+	switch (id ? system_of_id() : BATCH_NONE) {
+	case BATCH_FLUX: return batch_variable("FLUX_JOB_CC") && !batch_variable("FLUX_ENCLOSING_ID");
+	case BATCH_SLURM:
+		return batch_number("SLURM_ARRAY_JOB_ID") >= 0 && batch_number("SLURM_ARRAY_TASK_ID") >= 0 &&
+		       !is_same_id(id, batch_variable(BATCH_NO_ARRAY));
 	case BATCH_PBS: return strchr(id, '[');
 	case BATCH_CONDOR: return shared_id_index() > 0 || condor_attribute("TotalSubmitProcs") > 1;
 	default: return shared_id_index() >= 0;
@@ -138,7 +241,7 @@ bool batch_job_in_array(void)
 
 void batch_job_name(char *ret, size_t size)
 {
-	enum batch_system system = batch_system();
+	enum batch_system system = system_of_id();
 	bool in_array = batch_job_in_array();
 	const char *id = batch_job_id();
 
@@ -171,23 +274,16 @@ void batch_detach(void)
 
 /* ---- the task ---- */
 
-static FILE *open_in_proc(pid_t pid, const char *name)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
-	return fopen(path, "re");
-}
-
 /* The ancestor that the scheduler has started on this node: the job's script, or a task of a step. 0: unknown. */
 static pid_t first_process(void)
 {
-	static const char *const daemons[] = { "pbs_mom", "sbatchd", "sge_shepherd", "condor_starter" };
+	static const char *const daemons[] = { "pbs_mom",        "sbatchd",     "sge_shepherd",
+					       "condor_starter", "flux-broker", "flux-shell" };
 	struct process_stat st;
 	pid_t pid = getpid();
 
 	if (batch_system() == BATCH_SLURM)
-		return MAX(batch_number("SLURM_TASK_PID"), 0);
+		return slurm_task();
 	if (batch_system() == BATCH_NONE || !process_stat(pid, &st))
 		return 0;
 	for (unsigned depth = 0; depth < ANCESTORS_MAX; depth++) {
@@ -196,26 +292,11 @@ static pid_t first_process(void)
 		if (!process_stat(parent, &st))
 			break;
 		for (size_t i = 0; i < ARRAY_LEN(daemons); i++)
-			if (strcmp(st.name, daemons[i]) == 0)
+			if (strncmp(st.name, daemons[i], strlen(daemons[i])) == 0)
 				return pid;
 		pid = parent;
 	}
 	return 0;
-}
-
-/* Whether the first process began with the value that this variable has now. */
-static bool began_with(FILE *environment, const char *name)
-{
-	const char *value = batch_variable(name);
-	size_t cap = 0, len = strlen(name);
-	char *entry = NULL;
-	bool same = !value;
-
-	rewind(environment);
-	while (value && !same && getdelim(&entry, &cap, '\0', environment) > 0)
-		same = strncmp(entry, name, len) == 0 && entry[len] == '=' && strcmp(entry + len + 1, value) == 0;
-	free(entry);
-	return same;
 }
 
 /* Innermost first: Open MPI's mpirun may run in a task of Flux. */
@@ -234,14 +315,9 @@ static bool has_started_us(const struct mpi_launcher *l)
 {
 	if (!batch_variable(l->rank) && !batch_variable(l->count))
 		return false;
-	FILE *first = open_in_proc(first_process(), "environ");
+	pid_t first = first_process();
 
-	if (!first)
-		return true;
-	bool inherited = began_with(first, l->rank) && began_with(first, l->count) && began_with(first, l->launch);
-
-	fclose(first);
-	return !inherited;
+	return !began_with(first, l->rank) || !began_with(first, l->count) || !began_with(first, l->launch);
 }
 
 static const struct mpi_launcher *mpi_launcher(void)
@@ -252,19 +328,31 @@ static const struct mpi_launcher *mpi_launcher(void)
 	return NULL;
 }
 
-/* The script of a job that was submitted by a task has the variables of that task's step. Only the title of the
- * script's parent tells the difference: "slurmstepd: [12.batch]". */
-static bool in_slurm_script(void)
+/* Whether one of the first two words of a process's command line has this text. */
+static bool is_called(pid_t pid, const char *text)
 {
-	struct process_stat st;
-	char title[128] = "";
-	FILE *file = process_stat(first_process(), &st) ? open_in_proc(st.parent, "cmdline") : NULL;
+	FILE *file = open_in_proc(pid, "cmdline");
+	char *word = NULL;
+	size_t cap = 0;
+	bool found = false;
 
 	if (!file)
 		return false;
-	(void)!fread(title, 1, sizeof(title) - 1, file);
+	for (unsigned i = 0; i < 2 && !found && getdelim(&word, &cap, '\0', file) > 0; i++)
+		found = strstr(word, text);
+	free(word);
 	fclose(file);
-	return strstr(title, ".batch]");
+	return found;
+}
+
+/* The script of a job that was submitted by a task has the variables of that task's step. Only names tell the
+ * difference: the script's, until it calls exec, and its parent's, unless /proc hides the processes of root. */
+static bool in_slurm_script(void)
+{
+	struct process_stat st;
+
+	return is_called(slurm_task(), "/slurm_script") ||
+	       (process_stat(slurm_task(), &st) && is_called(st.parent, ".batch]"));
 }
 
 static struct batch_task task_from(const char *rank, const char *count)

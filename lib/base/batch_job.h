@@ -16,6 +16,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define BATCH_NO_JOB "none" /* in PAXSHM_JOB */
+#define BATCH_ID_MAX 40u    /* bytes of an id in a cluster name */
+
+/* Only Slurm's controller knows whether the variables of an array are a job's own. If they are not, paxctl job sets
+ * this variable to the job's id. */
+#define BATCH_NO_ARRAY "PAXSHM_NO_ARRAY"
+
 /* Innermost first: Flux often runs inside a job of another system. */
 enum batch_system {
 	BATCH_NONE,
@@ -33,6 +40,9 @@ const char *batch_variable(const char *name);
 /* The value of a variable; -1: it is not set, or is not a number from 0 to INT32_MAX. */
 int32_t batch_number(const char *name);
 
+/* Whether PAXSHM_QUIET forbids warnings about a job's locks. */
+bool batch_warnings_silenced(void);
+
 /* ---- the job ---- */
 
 enum batch_system batch_system(void);
@@ -40,6 +50,13 @@ enum batch_system batch_system(void);
 /* The id that the job's script and all its steps have in common; NULL: this process is in no job, or its job has no
  * id. The text is valid until the thread's next call into this module. */
 const char *batch_job_id(void);
+
+/* An id as it stands in a cluster name, which cannot hold every byte: "12[3].server" is "12_3_.server". */
+void job_id_in_cluster(const char *id, char ret[BATCH_ID_MAX + 1]);
+
+/* Whether this process is surely not in the job `id`, which is BATCH_NO_JOB or a result of batch_job_id(), also as it
+ * stands in a cluster name. A rank that ssh started has no id, and cannot tell. */
+bool batch_job_is_other(const char *id);
 
 /* The job as squeue, qstat and bjobs show it, cut to `size`; "": it has no id. */
 void batch_job_name(char *ret, size_t size);

@@ -25,7 +25,8 @@
  * all nodes, and sends all of them to every agent, in the same order. So each agent computes the same plan, and the
  * coordinator needs to know only these kinds, which it does not send on:
  *
- *     paxshm ready NODE                         the last round: programs can take locks on this node
+ *     paxshm ready NODE [not-alone]             the last round: programs can take locks on this node. The word says
+ *                                               that the job has another agent here, which shares no locks with this
  *     paxshm failed NODE TEXT                   at any time; TEXT says what to do. The agent then ends
  *     paxshm acquires NODE COUNT WAIT_NS        after `end`, with `report`: the node's sums,
  *     paxshm key NODE COUNT HEX                 and its busiest keys
@@ -46,7 +47,8 @@
 
 #define JOB_CHANNEL_GREETING "paxshm-job 1"
 #define JOB_CHANNEL_PREFIX "paxshm " /* of an agent's lines */
-#define JOB_LINE_MAX 1024u           /* bytes, with the newline */
+#define JOB_NOT_ALONE "not-alone"
+#define JOB_LINE_MAX 1024u /* bytes, with the newline */
 #define JOB_NODES_MAX 1023u
 #define JOB_KEY_BYTES 32u
 #define JOB_SHARING_NAME_BYTES 64u

@@ -15,7 +15,7 @@
 #include "lib/base/job_channel.h"
 
 #define JOB_RANDOM_BYTES 8u /* of RANDOM in a name */
-#define JOB_ID_MAX 40u      /* bytes of ID in a cluster name */
+#define JOB_ID_MAX BATCH_ID_MAX
 
 struct job_names {
 	char cluster[64], folder[64], key[2 * JOB_KEY_BYTES + 1];
@@ -33,17 +33,6 @@ static inline int job_random_hex(char *ret, size_t n)
 		snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
 	explicit_bzero(bytes, sizeof(bytes));
 	return 0;
-}
-
-/* A job's id as it stands in a cluster name, which cannot hold every byte: "12[3].server" is "12_3_.server". */
-static inline void job_id_in_cluster(const char *id, char ret[JOB_ID_MAX + 1])
-{
-	static const char allowed[] = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-";
-	size_t n = 0;
-
-	for (; n < JOB_ID_MAX && id[n]; n++)
-		ret[n] = (char)(strchr(allowed, id[n]) ? id[n] : '_');
-	ret[n] = '\0';
 }
 
 /* Returns 0 or negative errno. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * connect: finds the agent's socket and connects to it. The usual places are tried in the order in which paxshmd
- * chooses one: the machine's agent first, then an agent that the user runs.
+ * chooses one: the machine's agent first, then an agent that the user runs. The agents of the batch job come last, so
+ * that a step never moves from the locks of a site to private ones.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -130,5 +131,9 @@ int connect_agent(const struct open_how *how, uint64_t deadline_ns, char ret_pat
 	}
 	if (worst != -ECONNREFUSED)
 		return open_refuse(worst, "%s", tried);
-	return open_refuse_no_agent(tried);
+	int rc = how->searches_job ? job_find_agent(how, place[0]) : 0;
+
+	if (rc == 0)
+		return open_refuse_no_agent(tried);
+	return rc < 0 ? rc : connect_to(how, place[0], deadline_ns, ret_path);
 }

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_check: notices an agent that would not exclude the processes of a batch job from each other.
+ * job_check: makes sure that the processes of a batch job exclude each other.
  *
- * Agents that were started for another job are refused. Any other agent may be what the user wants, and was accepted by
- * earlier releases, so it gets a warning.
+ * Agents that were started for another job are not used. Any other agent may be what the user wants, and was accepted
+ * by earlier releases, so at worst it gets a warning.
  */
 #define _GNU_SOURCE
 #include <stdarg.h>
 
+#include "lib/base/job_agents.h"
 #include "lib/base/job_names.h"
 #include "lib/base/print.h"
 #include "lib/core/session.h"
@@ -15,18 +16,6 @@
 #include "shm/table/table.h"
 
 /* ---- the agents of another job ---- */
-
-/* Whether this process belongs to a job other than `id`, which is written as in a cluster name. A rank that ssh started
- * has no id, and Flux gives each step an id of its own: neither can tell. */
-static bool is_other_job(const char *id)
-{
-	char own[JOB_ID_MAX + 1];
-
-	if (!batch_job_id() || batch_job_id() == getenv("FLUX_JOB_ID"))
-		return false;
-	job_id_in_cluster(batch_job_id(), own);
-	return strcmp(own, id) != 0;
-}
 
 /* An administrator may look at any agent by naming its socket. */
 static bool may_visit(const struct open_how *how)
@@ -36,7 +25,7 @@ static bool may_visit(const struct open_how *how)
 
 static int refuse_other_job(const char *id)
 {
-	bool none = strcmp(id, "none") == 0;
+	bool none = strcmp(id, BATCH_NO_JOB) == 0;
 
 	return open_refuse(-EINVAL,
 			   "this program runs in job %.40s, but its agent belongs to %s%s: start it with \"paxctl job "
@@ -44,16 +33,56 @@ static int refuse_other_job(const char *id)
 			   batch_job_id(), none ? "a \"paxctl job\" outside any job" : "job ", none ? "" : id);
 }
 
-/* sbatch passes the environment on, so a job that is submitted from inside `paxctl job` inherits its socket. */
-int job_check_environment(const struct open_how *how)
+/* The job for which the agent of PAXSHM_SOCKET was started. False: that is unknown, or it is no job's agent. */
+static bool job_of_inherited_socket(const char *socket, char ret_id[JOB_ID_MAX + 1])
 {
-	const char *job = secure_getenv("PAXSHM_JOB");
+	const char *cluster = batch_variable("PAXSHM_CLUSTER"), *job = batch_variable("PAXSHM_JOB");
+	const char *random = job_socket_random(socket);
+	const size_t digits = 2 * (size_t)JOB_RANDOM_BYTES;
+
+	/* Python's mpi_open() sets only the cluster, so PAXSHM_JOB may be older than the socket. */
+	if (random && cluster && job_cluster_parse(cluster, ret_id) &&
+	    strncmp(cluster + strlen(cluster) - digits, random, digits) == 0) {
+		if (!*ret_id)
+			strcpy(ret_id, BATCH_NO_JOB);
+		return true;
+	}
+	if (job)
+		job_id_in_cluster(job, ret_id);
+	return job && strstr(socket, "/" JOB_FOLDER_PREFIX);
+}
+
+/* sbatch passes the environment on, so a job that is submitted from inside `paxctl job` inherits its socket. */
+void job_ignore_submitter(struct open_how *how, const struct paxshm_options *options)
+{
 	char id[JOB_ID_MAX + 1];
 
-	if (!job || !*job || !how->socket_inherited || !strstr(how->socket, "/" JOB_FOLDER_PREFIX))
-		return 0;
-	job_id_in_cluster(job, id);
-	return is_other_job(id) ? refuse_other_job(id) : 0;
+	if (how->socket_inherited && job_of_inherited_socket(how->socket, id) && batch_job_is_other(id)) {
+		strcpy(how->other_job, id);
+		how->socket = NULL;
+		how->socket_inherited = false;
+	}
+	if (how->cluster != options->cluster && job_cluster_parse(how->cluster, id) &&
+	    (*how->other_job || (*id && batch_job_is_other(id))))
+		how->cluster = "";
+}
+
+int job_find_agent(const struct open_how *how, char *ret_socket)
+{
+	/* Whoever names a cluster wants its locks, and no others. */
+	const char *id = *how->cluster ? NULL : batch_job_id();
+	struct job_agents agents = id ? job_agents_find(id) : (struct job_agents){ 0 };
+
+	if (agents.sets == 0)
+		return *how->other_job ? refuse_other_job(how->other_job) : 0;
+	if (agents.sets > 1)
+		return open_refuse(
+			-EINVAL,
+			"job %.40s has several sets of agents, which share no locks: set PAXSHM_SOCKET to %s or "
+			"%s, or start all programs below one \"paxctl job\"",
+			id, agents.sockets[0], agents.sockets[1]);
+	strcpy(ret_socket, agents.sockets[0]);
+	return 1;
 }
 
 int job_check_cluster(const struct open_how *how, const paxshm_session *s)
@@ -62,7 +91,7 @@ int job_check_cluster(const struct open_how *how, const paxshm_session *s)
 
 	if (may_visit(how) || !job_cluster_parse(s->cluster, id) || !*id)
 		return 0;
-	return is_other_job(id) ? refuse_other_job(id) : 0;
+	return batch_job_is_other(id) ? refuse_other_job(id) : 0;
 }
 
 /* ---- warnings ---- */
@@ -71,11 +100,10 @@ int job_check_cluster(const struct open_how *how, const paxshm_session *s)
 static __attribute__((format(printf, 1, 2))) void warn_once(const char *format, ...)
 {
 	static uint32_t warned;
-	const char *quiet = secure_getenv("PAXSHM_QUIET");
 	char text[400];
 	va_list args;
 
-	if ((quiet && *quiet && strcmp(quiet, "0") != 0) || atom_exchange_seq_cst(&warned, 1u))
+	if (batch_warnings_silenced() || atom_exchange_seq_cst(&warned, 1u))
 		return;
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
@@ -111,8 +139,8 @@ void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s)
 
 	theirs.id[sizeof(theirs.id) - 1] = '\0';
 	batch_job_name(ours.id, sizeof(ours.id));
-	if (how->socket || how->flags & PAXSHM_LOOK || !*theirs.id || !*ours.id || getenv("FLUX_JOB_ID") ||
-	    strcmp(theirs.id, ours.id) == 0)
+	if (how->socket || how->flags & PAXSHM_LOOK || !*theirs.id || !*ours.id || batch_system() == BATCH_FLUX ||
+	    job_socket_random(s->socket_path) || strcmp(theirs.id, ours.id) == 0)
 		return;
 	warn_once("this program runs in job %s, but job %s started the agent at %s, so other nodes of this job may use "
 		  "other locks",

@@ -61,6 +61,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 		.fatal_context = o.fatal_context,
 	};
 	ret->socket_inherited = ret->socket && ret->socket != o.socket;
+	job_ignore_submitter(ret, &o);
 	if (strlen(ret->cluster) >= NAME_BYTES || strlen(ret->space) >= NAME_BYTES)
 		return open_refuse(-ENAMETOOLONG, "names of clusters and spaces have at most %u bytes", NAME_BYTES - 1);
 	return 0;
@@ -302,10 +303,8 @@ int open_plain(paxshm_session **ret, const struct open_how *how)
 int open_checked(paxshm_session **ret, const struct open_how *how)
 {
 	paxshm_session *s = NULL;
-	int rc = job_check_environment(how);
+	int rc = open_plain(&s, how);
 
-	if (rc == 0)
-		rc = open_plain(&s, how);
 	if (rc)
 		return rc;
 	rc = job_check_cluster(how, s);
@@ -327,6 +326,7 @@ int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *optio
 		return open_refuse(-EINVAL, "the argument ret_session is NULL");
 	int rc = open_how_from(options, &how);
 
+	how.searches_job = true;
 	if (rc == 0)
 		rc = open_checked(ret_session, &how);
 	if (rc)

@@ -11,11 +11,14 @@
 #include <stdbool.h>
 
 #include "shm/space.h"
+#include "lib/base/batch_job.h"
 #include "lib/paxshm.h"
 
 struct open_how {                             /* the caller's options, checked, with those from the environment */
 	const char *socket, *cluster, *space; /* socket NULL: the usual places; cluster "": any */
 	bool socket_inherited;                /* it is PAXSHM_SOCKET */
+	char other_job[BATCH_ID_MAX + 1];     /* the job whose PAXSHM_SOCKET was ignored; "": none */
+	bool searches_job;                    /* after the usual places, look for agents of this process's job */
 	uint32_t flags;
 	uint64_t timeout_ns;  /* how long the agent may stay silent */
 	uint64_t deadline_ns; /* of the wait for a free session; NEVER: none */
@@ -34,8 +37,14 @@ int open_checked(paxshm_session **ret, const struct open_how *how);
 
 /* ---- job_check.c ---- */
 
-/* Before and after connecting: 0, or -EINVAL if the agent was started for another job. */
-int job_check_environment(const struct open_how *how);
+/* Takes out of `how` what the process that submitted this job has left in the environment. */
+void job_ignore_submitter(struct open_how *how, const struct paxshm_options *options);
+
+/* Where no usual place has an agent. Returns 1 and the socket of this job's agent; 0: there is none; or -EINVAL: the job
+ * has several, or has only inherited that of another job. */
+int job_find_agent(const struct open_how *how, char *ret_socket);
+
+/* 0, or -EINVAL if the agent was started for another job. */
 int job_check_cluster(const struct open_how *how, const paxshm_session *s);
 
 void job_warn_of_one_host(const struct open_how *how, const paxshm_session *s);

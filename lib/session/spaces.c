@@ -74,14 +74,13 @@ int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info
 		return open_refuse(-EINVAL, "struct paxshm_space_info: size is not set (PAXSHM_INIT)");
 	int rc = open_how_from(options, &how);
 
-	if (rc == 0)
-		rc = job_check_environment(&how);
 	if (rc)
 		return rc;
 	struct space_list *list = malloc(sizeof(*list));
 
 	if (!list)
 		return open_refuse(-ENOMEM, "no memory for the list of spaces");
+	how.searches_job = true;
 	how.space = SPACE_LIST;
 	how.flags &= PAXSHM_INTERRUPTIBLE;
 	rc = ask(&how, list);

@@ -196,6 +196,25 @@ Test(job_check, an_inherited_socket_is_refused)
 	cr_assert_eq(open_and_close(NULL, 0), 0, "the job script names another agent");
 }
 
+Test(job_check, the_cluster_tells_whose_socket_was_inherited)
+{
+	struct open_how how;
+
+	setenv("PAXSHM_SOCKET", "/tmp/paxshm-job-1-0123456789abcdef/agent.sock", 1);
+	setenv("PAXSHM_CLUSTER", OF_JOB_7, 1);
+	setenv("PAXSHM_JOB", "6", 1);
+	setenv("SLURM_JOB_ID", "7", 1);
+	cr_assert_eq(open_how_from(NULL, &how), 0);
+	cr_assert(how.socket && *how.cluster, "the agents of mpi_open(), in a job that job 6 submitted");
+	unsetenv("PAXSHM_JOB");
+	setenv("SLURM_JOB_ID", "8", 1);
+	cr_assert_eq(open_how_from(NULL, &how), 0);
+	cr_assert(!how.socket && !*how.cluster);
+	cr_assert_str_eq(how.other_job, "7");
+	setenv("PAXSHM_SOCKET", fake.path, 1);
+	cr_assert_eq(open_and_close(NULL, 0), 0, "the job script names another agent, and leaves the cluster");
+}
+
 /* ---- no agent ---- */
 
 Test(job_check, without_an_agent_a_job_is_told_of_paxctl_job)

@@ -8,9 +8,13 @@
 
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
+#include "lib/base/print.h"
+#include "tools/paxctl/job/query.h"
 
-static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE", "PAXSHM_JOB",
-					"PAXSHM_JOIN" };
+#define QUERY_MS 5000u
+
+static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",
+					"PAXSHM_JOB",    "PAXSHM_JOIN",    BATCH_NO_ARRAY };
 static const char *passed_on; /* one more variable for the lists of srun and mpirun, or NULL */
 
 const char *environment_get(const char *name)
@@ -34,11 +38,38 @@ const char *environment_task_variable(void)
 	return in_interactive_step() ? NULL : batch_task().variable;
 }
 
+/* Before 0.71, only the broker knows the id of a batch job of Flux. NULL: the environment has it, or there is none. */
+static const char *id_from_flux(void)
+{
+	static char id[QUERY_BYTES];
+	static bool asked;
+
+	if (!asked && batch_system() == BATCH_FLUX && !environment_get("FLUX_ENCLOSING_ID") &&
+	    (query((const char *[]){ "flux", "getattr", "jobid", NULL }, QUERY_MS, id) < 0 || strpbrk(id, " \n")))
+		*id = '\0';
+	asked = true;
+	return *id ? id : NULL;
+}
+
 static const char *this_job(void)
 {
-	const char *id = batch_job_id();
+	const char *id = id_from_flux() ? id_from_flux() : batch_job_id();
 
-	return id ? id : "none";
+	return id ? id : BATCH_NO_JOB;
+}
+
+/* A job that was submitted by a task of an array has that task's variables. Slurm calls it 20, and not 12_3. */
+static bool has_inherited_array(void)
+{
+	const char *id = environment_get("SLURM_JOB_ID");
+	char name[QUERY_BYTES];
+
+	if (batch_system() != BATCH_SLURM || !batch_job_in_array() ||
+	    batch_number("SLURM_ARRAY_JOB_ID") == batch_number("SLURM_JOB_ID"))
+		return false;
+	return query((const char *[]){ "squeue", "--noheader", "--format=%i", "--jobs", id, NULL }, QUERY_MS, name) ==
+		       0 &&
+	       *name && !name[strspn(name, "0123456789+\n")];
 }
 
 static bool has_value(const char *name, const char *value)
@@ -54,10 +85,31 @@ bool environment_is_enclosed(const char *join)
 	       (!join || has_value("PAXSHM_JOIN", join));
 }
 
+void environment_warn_not_alone(const char *node)
+{
+	static bool warned;
+
+	if (!warned && !batch_warnings_silenced())
+		print_error("paxctl: warning: this job has other agents on %s, and this command does not share their "
+			    "locks; to share locks, put all lines into one script and run \"paxctl job -- ./SCRIPT\" "
+			    "(PAXSHM_QUIET=1 silences this)\n",
+			    node);
+	warned = true;
+}
+
 void environment_clear(void)
 {
 	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
 		unsetenv(exported[i]);
+}
+
+void environment_prepare_agents(void)
+{
+	environment_clear();
+	if (id_from_flux())
+		setenv("FLUX_ENCLOSING_ID", id_from_flux(), 1);
+	if (has_inherited_array())
+		setenv(BATCH_NO_ARRAY, this_job(), 1);
 }
 
 static bool is_exported(const char *name, size_t len)
@@ -131,6 +183,8 @@ void environment_update_lists(void)
 
 void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh)
 {
+	if (id_from_flux()) /* this Flux would pass it on to the jobs that the command submits */
+		unsetenv("FLUX_ENCLOSING_ID");
 	setenv("PAXSHM_SOCKET", socket, 1);
 	setenv("PAXSHM_SPACE", "default", 1); /* the only one; the profile of a remote shell may name another */
 	setenv("PAXSHM_JOB", this_job(), 1);

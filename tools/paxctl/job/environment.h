@@ -18,9 +18,15 @@ const char *environment_task_variable(void);
  * cluster of this folder. */
 bool environment_is_enclosed(const char *join);
 
+/* Says, once, that the new agents are not the only ones of this job. */
+void environment_warn_not_alone(const char *node);
+
 /* Removes the variables of an enclosing or earlier job. The agents recognise the job's programs by them, so neither
  * the agents nor their launchers may have them. */
 void environment_clear(void);
+
+/* Does that, and adds what only the batch system can tell of this job. */
+void environment_prepare_agents(void);
 
 /* From now on, srun and mpirun are told to pass on this variable, too. There is room for one. */
 void environment_pass_on(const char *name);

@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "lib/base/job_channel.h"
+#include "lib/base/job_agents.h"
+#include "lib/base/job_names.h"
 #include "tools/paxshmd/config/config.h"
 
 #define TRIES 10
@@ -45,6 +46,7 @@ void job_folder_remove(const char *path, int fd)
 		if (fd < 0)
 			return;
 	}
+	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);
 	unlinkat(fd, JOB_SOCKET ".lock", 0);
 	rmdir(path);
@@ -93,4 +95,29 @@ int job_folder_create(const char *path, char *why)
 		return because(why, fd, "cannot create %s: %s; choose another local folder with --tmpdir", path,
 			       strerror(-fd));
 	return fd;
+}
+
+/* The cluster's name comes first, because ssh passes no id on. */
+static bool job_id(const struct job_settings *s, char ret[JOB_ID_MAX + 1])
+{
+	if (!job_cluster_parse(s->cluster, ret) || !*ret)
+		job_id_in_cluster(batch_job_id() ? batch_job_id() : "", ret);
+	return *ret;
+}
+
+void job_folder_label(int fd, const struct job_settings *s)
+{
+	char id[JOB_ID_MAX + 1], label[sizeof(id) + sizeof(s->join)];
+
+	if (!job_id(s, id))
+		return;
+	snprintf(label, sizeof(label), "%s %s", id, s->join[0] ? s->join : s->cluster);
+	(void)!symlinkat(label, fd, JOB_LABEL); /* the job's own programs do not need it */
+}
+
+bool job_folder_has_rival(const struct job_settings *s)
+{
+	char id[JOB_ID_MAX + 1];
+
+	return job_id(s, id) && job_agents_find(id).sets > 1;
 }
