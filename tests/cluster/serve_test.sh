@@ -42,6 +42,14 @@ jobs_share_locks_and_know_each_other_by_name() {
 	refuses 125 'has ended on h1; start it again' n1 paxctl job --join names -- true
 }
 
+# An NFS client forgets that the folder was absent only when it is made to ask its server about the parent.
+a_job_that_comes_before_the_server_asks_the_file_server_again() {
+	strace -o /dev/null true 2>/dev/null || return 0
+	mkdir -p "$HOME/.paxshm"
+	refuses 125 'start it first' n1 strace -f -s 999 -e trace=statx -o "$work/calls" paxctl job --join early -- true
+	[ "$(grep -c "\"$HOME/.paxshm\", AT_STATX_FORCE_SYNC" "$work/calls")" -ge 2 ] || fail "not at each try"
+}
+
 a_restart_keeps_tokens_rising_and_jobs_running() {
 	serve h1 restart --lease $LEASE --ports 7000
 	job n1 restart survivor
@@ -289,7 +297,8 @@ add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 
-run_cases jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
+run_cases a_job_that_comes_before_the_server_asks_the_file_server_again \
+	jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
 	two_starts_at_once_make_one_cluster a_server_behind_a_partition_is_not_replaced \
 	a_stopped_voter_hands_over_to_its_standby without_a_hand_over_a_new_era_begins \
 	two_servers_that_stop_at_once_leave_a_cluster_that_one_continues \
