@@ -49,6 +49,7 @@ struct search {
 	struct open_how how; /* only its flags */
 	struct settings settings;
 	uint64_t deadline_ns;
+	uint64_t salt; /* of the name; not 0 once another user was found to have it */
 	char name[JOB_SHARING_NAME_BYTES];
 };
 
@@ -144,31 +145,44 @@ static int connect_shared(const struct search *s, struct pool *ret)
 	return 0;
 }
 
+static int prepare(struct search *s, const char *folder)
+{
+	name_for_sharing(folder, s->salt, s->name);
+	return settings_make_for_pool(&s->settings, folder, s->name);
+}
+
+/* Returns 0, negative errno, or 1: an agent was started, so try again. `started` is the agent of the attempt before, if any. */
+static int attempt(struct search *s, struct agent_child *started, struct pool *ret)
+{
+	int rc = connect_shared(s, ret);
+
+	if (rc != -ECONNREFUSED && rc != -EADDRINUSE)
+		return rc;
+	if (sys_now_ns() >= s->deadline_ns)
+		return refuse_late(s);
+	if (rc == -EADDRINUSE) /* this process gets an agent of its own */
+		s->salt = sys_now_ns();
+	if (started->pid && open_nap(&s->how, OPEN_NAP_MS) == -EINTR)
+		return -EINTR;
+	agent_child_leave(started);
+	rc = prepare(s, ret->folder); /* each agent needs a folder of its own */
+	if (rc == 0)
+		rc = start_agent(s, started);
+	return rc ? rc : 1;
+}
+
 static int find_shared(uint32_t flags, struct pool *ret)
 {
 	struct search s = { .how.flags = flags };
-	uint64_t begun_ns = sys_now_ns(), salt = 0;
 	struct agent_child started = { 0 };
-	int rc;
+	int rc = prepare(&s, ret->folder);
 
-	do {
-		name_for_sharing(ret->folder, salt, s.name);
-		rc = settings_make_for_pool(&s.settings, ret->folder, s.name);
-		if (rc)
-			break;
-		s.deadline_ns = begun_ns + s.settings.ranks.timeout_s * NS_PER_S;
-		rc = connect_shared(&s, ret);
-		if (rc != -ECONNREFUSED && rc != -EADDRINUSE)
-			break;
-		if (sys_now_ns() >= s.deadline_ns)
-			rc = refuse_late(&s);
-		else if (rc == -EADDRINUSE)
-			rc = sys_random(&salt, sizeof(salt)); /* this process gets an agent of its own */
-		else if (!started.pid || (rc = open_nap(&s.how, OPEN_NAP_MS)) == -EAGAIN) {
-			agent_child_leave(&started);
-			rc = start_agent(&s, &started);
-		}
-	} while (rc == 0);
+	if (rc)
+		return rc;
+	s.deadline_ns = sys_now_ns() + s.settings.ranks.timeout_s * NS_PER_S;
+	do
+		rc = attempt(&s, &started, ret);
+	while (rc == 1);
 	agent_child_leave(&started); /* only now: an agent that has no connection ends */
 	return rc;
 }
@@ -187,8 +201,9 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 	if (!ret->was_member)
 		return find_shared(flags, ret);
 	if (strcmp(present.folder, ret->folder) != 0)
-		return open_refuse(-EBUSY, "this process is in the pool %s already; join %s in another process",
-				   pool_name(present.folder), name);
+		return open_refuse(
+			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
+			pool_name(present.folder), name);
 	/* The agent of a parent that has joined may be in another job, and end with that. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
 		return find_shared(flags, ret);
@@ -227,7 +242,7 @@ void pool_abandon(const struct pool *p)
 
 int paxshm_join(const char *pool)
 {
-	struct pool p;
+	struct pool p = { 0 };
 	int rc = pool_find_agent(pool, 0, &p);
 
 	if (rc == 0)

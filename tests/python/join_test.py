@@ -26,8 +26,14 @@ def read(path):
 
 def agents_below(home):
     """Return the processes of paxshmd whose HOME begins so."""
-    return [int(folder[6:]) for folder in glob.glob("/proc/[0-9]*")
-            if read(folder + "/comm") == b"paxshmd\n" and f"\0HOME={home}".encode() in b"\0" + read(folder + "/environ")]
+    return [int(folder[6:]) for folder in glob.glob("/proc/[0-9]*") if read(folder + "/comm") == b"paxshmd\n"
+            and f"\0HOME={home}".encode() in b"\0" + read(folder + "/environ")]
+
+
+def listening_names():
+    """Return the addresses at which agents wait for further processes."""
+    return {b"\0" + line.split()[-1][1:] for line in read("/proc/net/unix").splitlines()
+            if b" 00010000 " in line and b"@paxshm-join-" in line}
 
 
 long = unittest.skipUnless(os.environ.get("LONG"), "make serve-long runs it")
@@ -117,20 +123,38 @@ class Join(TestCase):
     @long
     def test_ten_times_the_processes_of_one_agent_get_further_agents(self):
         self.serve()
+        wait_until(lambda: not listening_names())
         sockets = set()
         for _ in range(10):
             worker = self.process(PAXSHM_NO_STARTER="1")
             worker.run("paxshm.join('pool')")
             sockets.add(self.socket_of(worker))
-            name, = {line.split()[-1] for line in read("/proc/net/unix").splitlines()
-                     if b" 00010000 " in line and b"@paxshm-join-" in line}
+            name, = listening_names()
             others = [socket.socket(socket.AF_UNIX) for _ in range(JOINERS_MAX - 1)]
             for other in others:
-                other.connect(b"\0" + name[1:])
+                other.connect(name)
                 self.assertIn(b"paxshm ready ", other.recv(1024))
             for other in others:
                 other.close()
         self.assertEqual(len(sockets), 10)
+
+    @long
+    def test_another_user_neither_keeps_the_agent_nor_stands_in_for_it(self):
+        stranger = self.process()
+        try:
+            stranger.run("import socket; os.setuid(65534); s = socket.socket(socket.AF_UNIX)")
+        except OSError:
+            self.not_tried("paxshm.join() beside another user (needs root)")
+        self.serve()
+        wait_until(lambda: not listening_names())
+        first = self.process()
+        first.run("paxshm.join('pool')")
+        name, = listening_names()
+        self.assertEqual(stranger.run(f"s.connect({name}) or s.recv(1024)"), b"")
+        first.kill()
+        wait_until(lambda: not listening_names())
+        stranger.run(f"s = socket.socket(socket.AF_UNIX); s.bind({name}); s.listen()")
+        self.process().run("paxshm.join('pool'); _ = lock.acquire()")
 
     def test_a_process_leaves_its_agent_only_if_it_holds_nothing_there(self):
         self.serve()

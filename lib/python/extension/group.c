@@ -113,7 +113,7 @@ static PyObject *group_close(PyObject *Py_UNUSED(module), PyObject *arguments)
 static PyObject *join(PyObject *Py_UNUSED(module), PyObject *name)
 {
 	const char *bytes = PyBytes_AsString(name);
-	struct pool pool;
+	struct pool pool = { 0 };
 	int rc;
 
 	if (!bytes)
