@@ -56,6 +56,7 @@ does_not_ask_for_a_service() {
 tells_of_a_lost_node_in_one_line() {
 	program launcher <<'END'
 node=$1 && shift
+echo "Welcome to $node" >&2
 mkdir -p "$node" && echo $$ >"$node/pid"
 sed -u "s|^folder /tmp|folder $HOME/$node|" | "$@" 2>&1 | tee "$node/log"
 END

@@ -103,7 +103,7 @@ class Join(TestCase):
 
     def test_workers_share_an_agent_that_outlasts_the_first(self):
         self.serve()
-        first, *others = workers = [self.process() for _ in range(4)]
+        workers = [self.process() for _ in range(4)]
         for worker in workers:
             worker.start("paxshm.join('pool')")
         for worker in workers:
@@ -112,13 +112,15 @@ class Join(TestCase):
         of_another_job = self.process(SLURM_JOB_ID="7")
         of_another_job.run("paxshm.join('pool')")
         other_socket = self.socket_of(of_another_job)
-        self.assertNotEqual(other_socket, self.socket_of(first))
+        self.assertNotEqual(other_socket, self.socket_of(workers[0]))
 
         for worker in workers[:-1]:
             worker.kill()
         of_another_job.kill()
         wait_until(lambda: not os.path.exists(other_socket))  # an unused agent has had the time to end
-        others[-1].run("_ = lock.acquire()")
+        late = self.process()
+        late.run("paxshm.join('pool')")
+        self.assertEqual(self.socket_of(late), self.socket_of(workers[-1]))
 
     @long
     def test_ten_times_the_processes_of_one_agent_get_further_agents(self):
