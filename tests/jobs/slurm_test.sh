@@ -266,6 +266,7 @@ END
 	scontrol update NodeName=node3 State=DOWN Reason=lost # or after SlurmdTimeout, five minutes
 	finish >out
 	says '^paxctl: no answer from node3 at the end'
+	[ "$(grep -c '^paxctl: \| level=' out)" = 1 ] || fail "not one line for the lost node: $(cat out)"
 	remove_output
 }
 

@@ -109,7 +109,7 @@ void job_folder_label(int fd, const struct job_settings *s)
 {
 	char id[JOB_ID_MAX + 1], label[sizeof(id) + sizeof(s->join)];
 
-	if (!job_id(s, id))
+	if (s->shared[0] || !job_id(s, id)) /* the agent of paxshm_join() ends with its callers, and is not the job's */
 		return;
 	snprintf(label, sizeof(label), "%s %s", id, s->join[0] ? s->join : s->cluster);
 	(void)!symlinkat(label, fd, JOB_LABEL); /* the job's own programs do not need it */
