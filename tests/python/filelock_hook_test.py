@@ -78,6 +78,8 @@ class Hook(TestCase):
         self.assertRegex(self.in_job(self.python, "-c", "import paxshm;" + code, status=1), "RuntimeError: .* pip")
 
     def test_after_make_install(self):
+        if not os.environ["PYTHONPATH"]:
+            self.skipTest("the package of pip is tested")
         prefix = Path(self.work, "local[1]")
         (prefix / "bin").mkdir(parents=True)
         for program in "paxctl", "paxshmd":
