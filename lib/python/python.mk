@@ -49,11 +49,12 @@ python-if-possible: lib
 		$(CC) $(PYTHON_CFLAGS) -DPy_LIMITED_API=0x03060000 -E - >/dev/null 2>&1; then $(MAKE) -s python; \
 	else echo 'Built without paxctl job --filelock: it needs the headers of Python 3.6 or later (PYTHON=program).' >&2; fi
 
+# Byte code only saves time at each start of Python, and root may lack the Python of the build.
 install-python:
 ifneq ($(and $(PYTHON),$(wildcard $(PYTHON_PACKAGE)/_paxshm.abi3.so)),)
 	$(INSTALL) -D -m 644 -t $(PYTHON_INSTALLED)/python/paxshm $(addprefix $(PYTHON_PACKAGE)/*.,py so)
 	$(INSTALL) -D -m 644 -t $(PYTHON_INSTALLED)/python/paxshm/_site $(PYTHON_PACKAGE)/_site/*.py
-	'$(PYTHON)' -m compileall -q -d $(PYTHON_INSTALLED:$(DESTDIR)%=%) $(PYTHON_INSTALLED)
+	'$(PYTHON)' -m compileall -q -d $(PYTHON_INSTALLED:$(DESTDIR)%=%) $(PYTHON_INSTALLED) 2>/dev/null || true
 endif
 
 uninstall-python:
