@@ -5,10 +5,10 @@
  *	paxshm_session *s;
  *	uint64_t token;
  *	int rc = paxshm_open(&s, NULL);
- *	if (rc == 0 && (rc = paxshm_lock(s, "results.h5")) == 0) {
- *		paxshm_token(s, "results.h5", &token);     // send the token with every write
+ *	if (rc == 0 && (rc = paxshm_lock(s, "catalogue")) == 0) {      // for a file, see paxshm_file_key()
+ *		paxshm_token(s, "catalogue", &token);      // send the token with every write
  *		...                                        // no other process of the cluster holds the lock
- *		rc = paxshm_unlock(s, "results.h5");       // -ESTALE: the lock was lost meanwhile
+ *		rc = paxshm_unlock(s, "catalogue");        // -ESTALE: the lock was lost meanwhile
  *	}
  *	if (rc < 0) fprintf(stderr, "%s\n", paxshm_strerror(rc));
  *
@@ -580,6 +580,10 @@ int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *re
  * After -ESTALE, -ENETUNREACH, -ECANCELED, -EINTR and -ENOTCONN the value may be written all the same. The next read
  * that succeeds, by this holder or a later one, shows whether it was; the write takes no effect after that read. */
 int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len) PAXSHM_MUST_CHECK;
+
+/* Like paxshm_lock_set_value(), but only if the key has no value; `len` is not 0. Returns 1 if it has written, and 0 if
+ * the key keeps its value. */
+int paxshm_lock_init_value(paxshm_lock_handle *l, const void *value, size_t len) PAXSHM_MUST_CHECK;
 
 /* Adds `by` to a counter, and stores the number that it had before in *ret_before. A counter is a value in decimal
  * digits; create it with paxshm_lock_set_value(). The call waits while the key's lock is held. No number is given

@@ -7,7 +7,7 @@
  *		fprintf(stderr, "%s\n", paxshm_open_reason());
  *		MPI_Abort(MPI_COMM_WORLD, 1);
  *	}
- *	...                                    // paxshm_lock(s, "results.h5") and all other calls
+ *	...                                    // paxshm_lock(s, "catalogue") and all other calls
  *	paxshm_mpi_close(MPI_COMM_WORLD, s);
  *
  * The program compiles these functions with its own MPI (version 3 or newer), so libpaxshm depends on none.

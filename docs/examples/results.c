@@ -11,10 +11,10 @@
 #define PATH "results.h5"
 #define POINTS 1000
 
-static void save(paxshm_session *s, const char *name, const double *values)
+static void save(paxshm_session *s, const char *key, const char *name, const double *values)
 {
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
-	int rc = paxshm_lock_with(s, PATH, NULL, &grant);
+	int rc = paxshm_lock_with(s, key, NULL, &grant);
 
 	if (rc < 0)
 		errx(1, "%s", paxshm_strerror(rc));
@@ -26,7 +26,7 @@ static void save(paxshm_session *s, const char *name, const double *values)
 	if (file < 0 || H5LTmake_dataset_double(file, name, 1, &(hsize_t){ POINTS }, values) < 0 || H5Fclose(file) < 0)
 		errx(1, "cannot write %s", PATH);
 
-	if ((rc = paxshm_unlock(s, PATH)) < 0)
+	if ((rc = paxshm_unlock(s, key)) < 0)
 		errx(1, "%s", paxshm_strerror(rc));
 }
 
@@ -34,8 +34,11 @@ int main(void)
 {
 	const char *procid = getenv("SLURM_PROCID");
 	int rank = procid ? atoi(procid) : 0;
+	char key[PAXSHM_FILE_KEY_BYTES];
 	paxshm_session *s;
 
+	if (paxshm_file_key(PATH, key) < 0)
+		errx(1, "cannot resolve the path %s", PATH);
 	if (paxshm_open(&s, NULL) < 0)
 		errx(1, "%s", paxshm_open_reason());
 	for (int step = 0; step < 20; step++) {
@@ -45,6 +48,6 @@ int main(void)
 		for (int i = 0; i < POINTS; i++) /* ranks compute at the same time */
 			values[i] = rank + step * i;
 		snprintf(name, sizeof(name), "rank%d-step%d", rank, step);
-		save(s, name, values);
+		save(s, key, name, values);
 	}
 }

@@ -8,6 +8,7 @@ program results
   implicit none
   character(*), parameter :: path = 'results.h5'
   type(paxshm_session) :: s
+  character(:), allocatable :: key
   character(64) :: procid, name
   integer :: rank = 0, step, i, status
 
@@ -15,6 +16,7 @@ program results
   if (status == 0) read (procid, *) rank
   call h5open_f(status)
   call paxshm_open(s)
+  call paxshm_file_key(path, key)
   do step = 0, 19
     write (name, '(a, i0, a, i0)') 'rank', rank, '-step', step
     call save(trim(name), [(real(rank + step * i, real64), i = 0, 999)]) ! ranks compute at the same time
@@ -28,7 +30,7 @@ contains
     integer(hid_t) :: file
     logical :: died, exists
 
-    call paxshm_lock(s, path, owner_died=died)
+    call paxshm_lock(s, key, owner_died=died)
     if (died) error stop 'a rank died while it wrote '//path
 
     inquire (file=path, exist=exists)
@@ -41,6 +43,6 @@ contains
     if (status == 0) call h5fclose_f(file, status)
     if (status /= 0) error stop 'cannot write '//path
 
-    call paxshm_unlock(s, path)
+    call paxshm_unlock(s, key)
   end subroutine
 end program

@@ -4,10 +4,12 @@
 !
 !   use paxshm
 !   type(paxshm_session) :: s
+!   character(:), allocatable :: key
 !   call paxshm_open(s)
-!   call paxshm_lock(s, 'results.h5')
+!   call paxshm_file_key('results.h5', key)
+!   call paxshm_lock(s, key)
 !   ...
-!   call paxshm_unlock(s, 'results.h5')
+!   call paxshm_unlock(s, key)
 !
 ! A compiled module fits only the compiler that made it, so this file is installed too. Compile it with your program.
 !
@@ -16,11 +18,11 @@
 
 include 'paxshm_c.f90'
 
-! Trailing blanks are not part of a key, a name or an address; they are part of a message or a value.
+! Trailing blanks are not part of a key, a path, a name or an address; they are part of a message or a value.
 ! ierr is 0 or a negative errno. Without it an error stops the program. errmsg is assigned the reason of an error.
 ! timeout is an integer or a real number of seconds. Without it a procedure waits as long as it takes.
 module paxshm
-  use, intrinsic :: iso_fortran_env, only: int32, int64, real32, real64
+  use, intrinsic :: iso_fortran_env, only: int32, int64
   use paxshm_c
   implicit none
   private
@@ -28,6 +30,7 @@ module paxshm
   public :: paxshm_session, paxshm_open, paxshm_close, paxshm_lock, paxshm_lock_many, paxshm_unlock, paxshm_token
   public :: paxshm_downgrade, paxshm_get_value, paxshm_set_value, paxshm_set_counter, paxshm_count
   public :: paxshm_permit, paxshm_acquire_permit, paxshm_release_permit, paxshm_check_permit
+  public :: paxshm_file_key, paxshm_once, paxshm_once_begin, paxshm_once_end
   public :: paxshm_deadlock_member, paxshm_find_deadlock
   public :: paxshm_register, paxshm_unregister, paxshm_find
   public :: paxshm_message, paxshm_send, paxshm_call, paxshm_recv, paxshm_reply
@@ -38,6 +41,7 @@ module paxshm
   public :: PAXSHM_EDEADLK, PAXSHM_ENAMETOOLONG, PAXSHM_EMSGSIZE, PAXSHM_ENETUNREACH, PAXSHM_ENOTCONN
   public :: PAXSHM_ETIMEDOUT, PAXSHM_ECONNREFUSED, PAXSHM_ESTALE, PAXSHM_EBADF, PAXSHM_EBUSY, PAXSHM_ENOSYS
   public :: PAXSHM_ENODATA, PAXSHM_EOVERFLOW, PAXSHM_EILSEQ, PAXSHM_ECONNRESET, PAXSHM_EOPNOTSUPP
+  public :: PAXSHM_EACCES, PAXSHM_EROFS
 
   ! Do not release a copy: both would refer to one handle.
   type :: paxshm_permit
@@ -45,6 +49,13 @@ module paxshm
     integer(int64) :: token = 0                  ! the fencing token
     type(c_ptr), private :: handle = c_null_ptr
     character(PAXSHM_KEY_MAX), private :: key = ''
+  end type
+
+  ! Do not end a copy, for the same reason.
+  type :: paxshm_once
+    logical :: needed = .false. ! the caller is to do the work, and then to call paxshm_once_end
+    type(c_ptr), private :: handle = c_null_ptr
+    character(PAXSHM_FILE_KEY_BYTES), private :: key = ''
   end type
 
   ! A process that holds the lock `key`, and waits for that of the next member.
@@ -214,23 +225,26 @@ contains
   end subroutine
 
   ! Stores bytes beside a lock that this thread holds exclusively. Empty bytes erase the value.
-  recursive subroutine paxshm_set_value(s, key, bytes, ierr, errmsg)
+  ! With if_absent, a value that exists is left as it is.
+  recursive subroutine paxshm_set_value(s, key, bytes, ierr, errmsg, if_absent)
     type(paxshm_session), intent(in) :: s
     character(*), intent(in) :: key, bytes
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
+    logical, intent(in), optional :: if_absent
 
-    call finish(s, write_value(s, key, bytes), 'set the value of', key, ierr, errmsg)
+    call finish(s, write_value(s, key, bytes, if_absent), 'set the value of', key, ierr, errmsg)
   end subroutine
 
   ! Creates a counter, or makes it count again from `start`, which is an integer of 4 or 8 bytes.
-  recursive subroutine paxshm_set_counter(s, key, start, ierr, errmsg, timeout)
+  recursive subroutine paxshm_set_counter(s, key, start, ierr, errmsg, timeout, if_absent)
     type(paxshm_session), intent(in) :: s
     character(*), intent(in) :: key
     class(*), intent(in) :: start
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
     class(*), intent(in), optional :: timeout
+    logical, intent(in), optional :: if_absent
     character(PAXSHM_VALUE_MAX) :: digits
     integer(int64) :: number
     integer :: rc, unlock_rc
@@ -239,7 +253,7 @@ contains
     if (rc == 0) call paxshm_lock(s, key, rc, timeout=timeout)
     if (rc == 0) then
       write (digits, '(i0)') number
-      rc = write_value(s, key, trim(digits))
+      rc = write_value(s, key, trim(digits), if_absent)
       call paxshm_unlock(s, key, unlock_rc) ! its result does not matter once the cluster has the value
     end if
     call finish(s, int(rc, c_int), 'set the counter', key, ierr, errmsg)
@@ -299,7 +313,7 @@ contains
     character(*), intent(inout), optional :: errmsg
     integer(c_int) :: rc, unref_rc
 
-    rc = permit_state(s, permit)
+    rc = handle_state(s, permit%handle)
     if (rc == 0) then
       rc = c_lock_release(permit%handle)
       unref_rc = c_lock_unref(permit%handle)
@@ -316,9 +330,71 @@ contains
     character(*), intent(inout), optional :: errmsg
     integer(c_int) :: rc
 
-    rc = permit_state(s, permit)
+    rc = handle_state(s, permit%handle)
     if (rc == 0) rc = c_lock_check(permit%handle)
     call finish(s, rc, 'rely on the permit', permit%key, ierr, errmsg)
+  end subroutine
+
+  ! Returns the key of a file, which is the same for all its paths, whether or not it exists.
+  recursive subroutine paxshm_file_key(path, key, ierr, errmsg)
+    character(*), intent(in) :: path
+    character(:), allocatable, intent(out) :: key
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    character(PAXSHM_FILE_KEY_BYTES, c_char) :: buffer
+    integer(c_int) :: rc
+
+    rc = PAXSHM_EINVAL
+    if (index(path, c_null_char) == 0) rc = c_file_key(trim(path)//c_null_char, buffer)
+    if (rc > 0) then ! a link may lead to a name that ends in a blank, which paxshm_lock would drop
+      if (buffer(rc:rc) == ' ') rc = PAXSHM_EINVAL
+    end if
+    key = buffer(:max(rc, 0))
+    call finish_file(rc, 'make a key of', path, ierr, errmsg)
+  end subroutine
+
+  ! Sets once%needed unless the file `marker` exists. Waits while another caller does the work.
+  recursive subroutine paxshm_once_begin(s, marker, once, ierr, errmsg, timeout)
+    type(paxshm_session), intent(in) :: s
+    character(*), intent(in) :: marker
+    type(paxshm_once), intent(out) :: once
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    class(*), intent(in), optional :: timeout
+    character(:), allocatable :: key
+    type(struct_acquire) :: how
+    integer(c_int) :: rc
+
+    call paxshm_file_key(marker, key, ierr, errmsg)
+    if (len(key) == 0) return
+    once%key = key
+    rc = acquire_options(timeout, .false., how)
+    if (rc == 0) rc = c_once_begin(s%handle, trim(marker)//c_null_char, how, c_null_ptr, once%handle)
+    once%needed = rc > 0
+    if (rc == PAXSHM_EACCES .or. rc == PAXSHM_EROFS) then
+      call finish_file(rc, 'create the marker', key, ierr, errmsg)
+    else
+      call finish(s, acquire_result(rc, how), 'lock', key, ierr, errmsg)
+    end if
+  end subroutine
+
+  ! Creates the marker and releases its lock. With `failed` it leaves the work to the next caller.
+  recursive subroutine paxshm_once_end(s, once, ierr, errmsg, failed)
+    type(paxshm_session), intent(in) :: s
+    type(paxshm_once), intent(inout) :: once
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    logical, intent(in), optional :: failed
+    integer(c_int) :: rc
+
+    rc = handle_state(s, once%handle)
+    if (rc == 0) rc = c_once_end(once%handle, merge(0_c_int, 1_c_int, is_true(failed)))
+    if (any(rc == [PAXSHM_ESTALE, PAXSHM_ENETUNREACH, PAXSHM_EINVAL])) then
+      call finish(s, rc, 'rely on', once%key, ierr, errmsg)
+    else
+      call finish_file(rc, 'create the marker', once%key, ierr, errmsg)
+    end if
+    once = paxshm_once()
   end subroutine
 
   ! Returns the cycle of waits that keeps the lock held. It has no members if none was found.
@@ -469,13 +545,13 @@ contains
     call finish(s, c_reply(s%handle, m, bytes, len(bytes, c_size_t)), 'reply', '', ierr, errmsg)
   end subroutine
 
-  ! 0 if the permit has a handle. Closing the session has freed it.
-  recursive integer(c_int) function permit_state(s, permit) result(rc)
+  ! 0 if a permit or a once has a handle. Closing the session has freed it.
+  recursive integer(c_int) function handle_state(s, handle) result(rc)
     type(paxshm_session), intent(in) :: s
-    type(paxshm_permit), intent(in) :: permit
+    type(c_ptr), intent(in) :: handle
 
     rc = 0
-    if (.not. c_associated(permit%handle)) rc = PAXSHM_ESTALE
+    if (.not. c_associated(handle)) rc = PAXSHM_ESTALE
     if (.not. c_associated(s%handle)) rc = PAXSHM_EINVAL
   end function
 
@@ -491,13 +567,18 @@ contains
     rc = c_handle(s%handle, c_key, l)
   end function
 
-  recursive integer(c_int) function write_value(s, key, bytes) result(rc)
+  recursive integer(c_int) function write_value(s, key, bytes, if_absent) result(rc)
     type(paxshm_session), intent(in) :: s
     character(*), intent(in) :: key, bytes
+    logical, intent(in), optional :: if_absent
     type(c_ptr) :: l
 
     rc = held(s, key, l)
-    if (rc == 0) rc = c_lock_set_value(l, bytes, len(bytes, c_size_t))
+    if (rc == 0 .and. is_true(if_absent)) then
+      rc = c_lock_init_value(l, bytes, len(bytes, c_size_t))
+    else if (rc == 0) then
+      rc = c_lock_set_value(l, bytes, len(bytes, c_size_t))
+    end if
   end function
 
   recursive integer(c_int) function whole_number(given, number) result(rc)
@@ -554,45 +635,6 @@ contains
     c_key(:length) = key(:length)
     c_key(length + 1:length + 1) = c_null_char
   end subroutine
-
-  ! Rounds up. Returns huge() for a wait without end, and -1 for what is not a timeout.
-  recursive integer(c_int64_t) function milliseconds(timeout)
-    class(*), intent(in), optional :: timeout
-    real(real64), parameter :: century = 100 * 365 * 86400.0_real64
-    real(real64) :: seconds
-
-    milliseconds = huge(milliseconds)
-    if (.not. present(timeout)) return
-    select type (timeout)
-    type is (integer(int32))
-      seconds = real(timeout, real64)
-    type is (integer(int64))
-      seconds = real(timeout, real64)
-    type is (real(real32))
-      seconds = real(timeout, real64)
-    type is (real(real64))
-      seconds = timeout
-    class default
-      seconds = -1
-    end select
-    if (.not. (seconds >= 0)) then
-      milliseconds = -1
-    else if (seconds <= century) then
-      milliseconds = ceiling(seconds * 1000, c_int64_t)
-    end if
-  end function
-
-  recursive integer(c_int) function deadline_after(timeout, deadline) result(rc)
-    class(*), intent(in), optional :: timeout
-    integer(c_int64_t), intent(out) :: deadline
-    integer(c_int64_t) :: ms
-
-    ms = milliseconds(timeout)
-    rc = 0
-    if (ms < 0) rc = PAXSHM_EINVAL
-    deadline = 0
-    if (ms >= 0 .and. ms < huge(ms)) deadline = c_deadline_ms(ms)
-  end function
 
   recursive character(PAXSHM_NAME_BYTES) function host_name(who) result(name)
     type(struct_who), intent(in) :: who

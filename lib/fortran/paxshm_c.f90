@@ -1,9 +1,9 @@
 ! SPDX-License-Identifier: Apache-2.0
 !
-! The part of paxshm.h that the modules paxshm and paxshm_mpi need, and their error handling. Not for programs.
+! The part of paxshm.h that the modules paxshm and paxshm_mpi need, their timeouts and errors. Not for programs.
 module paxshm_c
   use, intrinsic :: iso_c_binding
-  use, intrinsic :: iso_fortran_env, only: error_unit
+  use, intrinsic :: iso_fortran_env, only: error_unit, int32, int64, real32, real64
   implicit none
 
   integer, parameter :: PAXSHM_VERSION_MAJOR = 0
@@ -15,6 +15,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_PERMITS_MAX = 1023
   integer, parameter :: PAXSHM_VALUE_MAX = 32
   integer, parameter :: PAXSHM_VALUE_KEY_MAX = 192
+  integer, parameter :: PAXSHM_FILE_KEY_BYTES = 193
   integer, parameter :: PAXSHM_NAME_BYTES = 64
   integer, parameter :: PAXSHM_PROGRAM_BYTES = 16
   integer, parameter :: PAXSHM_PR = 3
@@ -31,10 +32,12 @@ module paxshm_c
   integer, parameter :: PAXSHM_ESRCH = -3
   integer, parameter :: PAXSHM_EBADF = -9
   integer, parameter :: PAXSHM_EAGAIN = -11
+  integer, parameter :: PAXSHM_EACCES = -13
   integer, parameter :: PAXSHM_EBUSY = -16
   integer, parameter :: PAXSHM_EEXIST = -17
   integer, parameter :: PAXSHM_EINVAL = -22
   integer, parameter :: PAXSHM_ENOSPC = -28
+  integer, parameter :: PAXSHM_EROFS = -30
   integer, parameter :: PAXSHM_EPIPE = -32
   integer, parameter :: PAXSHM_EDEADLK = -35
   integer, parameter :: PAXSHM_ENAMETOOLONG = -36
@@ -254,6 +257,33 @@ module paxshm_c
       integer(c_size_t), value :: length
     end function
 
+    integer(c_int) function c_lock_init_value(l, bytes, length) bind(c, name='paxshm_lock_init_value')
+      import
+      type(c_ptr), value :: l
+      character(kind=c_char), intent(in) :: bytes(*)
+      integer(c_size_t), value :: length
+    end function
+
+    integer(c_int) function c_file_key(path, key) bind(c, name='paxshm_file_key')
+      import
+      character(kind=c_char), intent(in) :: path(*)
+      character(kind=c_char), intent(inout) :: key(*)
+    end function
+
+    integer(c_int) function c_once_begin(s, path, how, grant, once) bind(c, name='paxshm_once_begin')
+      import
+      type(c_ptr), value :: s, grant
+      character(kind=c_char), intent(in) :: path(*)
+      type(struct_acquire), intent(in) :: how
+      type(c_ptr), intent(inout) :: once
+    end function
+
+    integer(c_int) function c_once_end(once, done) bind(c, name='paxshm_once_end')
+      import
+      type(c_ptr), value :: once
+      integer(c_int), value :: done
+    end function
+
     integer(c_int) function c_count(s, key, length, by, deadline, before) bind(c, name='paxshm_count')
       import
       type(c_ptr), value :: s
@@ -353,6 +383,11 @@ module paxshm_c
       integer(c_int), value :: rc
     end function
 
+    type(c_ptr) function c_system_error(errno) bind(c, name='strerror')
+      import
+      integer(c_int), value :: errno
+    end function
+
     integer(c_size_t) function c_strlen(text) bind(c, name='strlen')
       import
       type(c_ptr), value :: text
@@ -366,6 +401,52 @@ contains
 
     options%size = int(c_sizeof(options), c_int32_t)
     if (present(deadlocks)) options%flags = int(merge(PAXSHM_DEADLOCKS, 0, deadlocks), c_int32_t)
+  end function
+
+  recursive logical function is_true(option)
+    logical, intent(in), optional :: option
+
+    is_true = .false.
+    if (present(option)) is_true = option
+  end function
+
+  ! Rounds up. Returns huge() for a wait without end, and -1 for what is not a timeout.
+  recursive integer(c_int64_t) function milliseconds(timeout)
+    class(*), intent(in), optional :: timeout
+    real(real64), parameter :: century = 100 * 365 * 86400.0_real64
+    real(real64) :: seconds
+
+    milliseconds = huge(milliseconds)
+    if (.not. present(timeout)) return
+    select type (timeout)
+    type is (integer(int32))
+      seconds = real(timeout, real64)
+    type is (integer(int64))
+      seconds = real(timeout, real64)
+    type is (real(real32))
+      seconds = real(timeout, real64)
+    type is (real(real64))
+      seconds = timeout
+    class default
+      seconds = -1
+    end select
+    if (.not. (seconds >= 0)) then
+      milliseconds = -1
+    else if (seconds <= century) then
+      milliseconds = ceiling(seconds * 1000, c_int64_t)
+    end if
+  end function
+
+  recursive integer(c_int) function deadline_after(timeout, deadline) result(rc)
+    class(*), intent(in), optional :: timeout
+    integer(c_int64_t), intent(out) :: deadline
+    integer(c_int64_t) :: ms
+
+    ms = milliseconds(timeout)
+    rc = 0
+    if (ms < 0) rc = PAXSHM_EINVAL
+    deadline = 0
+    if (ms >= 0 .and. ms < huge(ms)) deadline = c_deadline_ms(ms)
   end function
 
   recursive subroutine copy_bytes(from, length, to)
@@ -443,6 +524,20 @@ contains
     if (rc >= 0) return
     call copy_string(c_open_reason(), reason)
     call fail(rc, reason, ierr, errmsg)
+  end subroutine
+
+  ! Ends a procedure whose errors are those of the file system.
+  recursive subroutine finish_file(rc, verb, path, ierr, errmsg)
+    integer(c_int), intent(in) :: rc
+    character(*), intent(in) :: verb, path
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+    character(:), allocatable :: reason
+
+    if (present(ierr)) ierr = 0
+    if (rc >= 0) return
+    call copy_string(c_system_error(-rc), reason)
+    call fail(rc, 'cannot '//verb//' "'//trim(path)//'": '//reason, ierr, errmsg)
   end subroutine
 
   ! Ends any other procedure. `key` may be empty.

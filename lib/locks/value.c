@@ -84,9 +84,9 @@ int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *re
 	return 0;
 }
 
-int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
+static int check_write(struct paxshm_lock_handle *l, size_t len)
 {
-	int rc = value || !len ? check_holder(l) : -EINVAL;
+	int rc = check_holder(l);
 
 	if (rc < 0)
 		return rc;
@@ -94,8 +94,15 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
 		return -EMSGSIZE;
 	if (l->key_len > VALUE_KEY_MAX)
 		return -ENAMETOOLONG;
-	if (atom_load_relaxed(&l->mode) != PAXSHM_EX)
-		return -EBADF;
+	return atom_load_relaxed(&l->mode) == PAXSHM_EX ? 0 : -EBADF;
+}
+
+int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
+{
+	int rc = value || !len ? check_write(l, len) : -EINVAL;
+
+	if (rc < 0)
+		return rc;
 	struct ring_request request = request_about(REQUEST_SET_VALUE, l->key, l->key_len);
 	struct ring_completion answer;
 
@@ -105,6 +112,20 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
 	if (len)
 		memcpy(request.key + l->key_len, value, len);
 	return ask_as_holder(l, &request, &answer);
+}
+
+int paxshm_lock_init_value(paxshm_lock_handle *l, const void *value, size_t len)
+{
+	char present[VALUE_MAX];
+	size_t present_len;
+	int rc = value && len ? check_write(l, len) : -EINVAL;
+
+	if (rc == 0)
+		rc = paxshm_lock_value(l, present, sizeof(present), &present_len);
+	if (rc != -ENODATA)
+		return rc;
+	rc = paxshm_lock_set_value(l, value, len);
+	return rc < 0 ? rc : 1;
 }
 
 /* ---- counters ---- */

@@ -61,6 +61,10 @@ static void expect_any_holder_reads(paxshm_session *writer, paxshm_session *read
 	expect_error(paxshm_lock_value(l, small, sizeof(small), &len), -ENODATA, "no value");
 	expect_error(paxshm_lock_set_value(l, bytes, sizeof(bytes)), -EMSGSIZE, "32 for a value");
 	cr_expect_eq(paxshm_lock_set_value(l, NULL, 1), -EINVAL);
+	cr_expect_eq(paxshm_lock_init_value(l, "", 0), -EINVAL);
+	cr_assert_eq(paxshm_lock_init_value(l, "first", 5), 1);
+	cr_assert_eq(paxshm_lock_init_value(l, "second", 6), 0);
+	expect_value(l, "first", 5);
 	cr_assert_eq(paxshm_lock_set_value(l, bytes, PAXSHM_VALUE_MAX), 0);
 	cr_assert_eq(paxshm_lock_convert(l, PAXSHM_PR, NULL, NULL), 0);
 	expect_value(l, bytes, PAXSHM_VALUE_MAX);
@@ -72,6 +76,7 @@ static void expect_any_holder_reads(paxshm_session *writer, paxshm_session *read
 	expect_value(l, bytes, PAXSHM_VALUE_MAX);
 	expect_error(paxshm_lock_value(l, small, sizeof(small), &len), -ERANGE, "buffer");
 	expect_error(paxshm_lock_set_value(l, "x", 1), -EBADF, "shared");
+	cr_expect_eq(paxshm_lock_init_value(l, "x", 1), -EBADF);
 	cr_assert_eq(paxshm_look(reader, "v", 1, &info), 0);
 	cr_expect_eq(info.value_len, PAXSHM_VALUE_MAX);
 	cr_assert_eq(paxshm_lock_release(l), 0);

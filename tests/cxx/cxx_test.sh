@@ -9,12 +9,12 @@ CXX=${CXX:-g++}
 has C++ "$CXX" c++ || exit 0
 strict='-Wall -Wextra -Wshadow -Wpedantic -Wconversion -Wsign-conversion -Wold-style-cast -Werror -pthread'
 
-for file in count.cpp 'Build and run' store.cpp move.cpp device.cpp pieces.cpp tickets.cpp; do recipe "$file"; done
+for file in count.cpp 'Build and run' store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp; do recipe "$file"; done
 status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(cat count.txt)" = 3 ] || fail "three programs counted to $(cat count.txt)"
-waits_for_lock count.txt ./count
+waits_for_lock "$(pwd -P)/count.txt" ./count
 
-for program in store.cpp move.cpp device.cpp pieces.cpp tickets.cpp "$top/tests/cxx/mutex.cpp"; do
+for program in store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp "$top/tests/cxx/mutex.cpp"; do
 	status "$program" 0 "$CXX" -std=c++17 $strict "$program" -o "$(basename "$program" .cpp)" $flags
 done
 if has 'C++ with clang' clang++; then
@@ -31,6 +31,7 @@ says 'store.cpp without an agent' "^paxshm: .*$work/none"
 status device.cpp 0 ./device
 says device.cpp '^using device 0$'
 shares_out_pieces ./pieces
+[ "$(./serial) $(./serial)" = '1 2' ] || fail 'serial.cpp does not count from 1'
 hands_out_tickets ./tickets
 
 status mutex.cpp 0 timeout 100 ./mutex

@@ -340,6 +340,36 @@ void a_counter_gives_no_number_twice(paxshm_session *remote)
 	THROWS(EDEADLK, "holds its mutex", there.load());
 }
 
+void init_leaves_what_exists(paxshm_session *remote)
+{
+	const std::string key = paxshm::file_key("a-counter-that-each-task-of-an-array-creates-unless-it-exists");
+	paxshm::counter here(key), there(key, remote);
+
+	CHECK(here.init(5) && here++ == 5 && !there.init(5) && there++ == 6);
+}
+
+void work_is_done_once(paxshm_session *remote)
+{
+	const std::string marker = "the-markers-of-work-that-is-done-once-and-only-once/first";
+	std::atomic<int> runs{ 0 };
+
+	CHECK(paxshm::file_key("./" + marker) == paxshm::file_key(marker));
+	THROWS(ENOTDIR, "resolve the path \"mutex/a\": Not a directory", paxshm::file_key("mutex/a"));
+	THROWS(EINVAL, "resolve the path", paxshm::file_key(std::string("a\0b", 3)));
+	THROWS(EIO, "failed", paxshm::call_once(marker, [] { throw paxshm::error(-EIO, "failed"); }));
+	in_threads(4, [&] {
+		CHECK(paxshm::call_once(marker, [&] {
+			CHECK(!paxshm::call_once(marker, std::abort, 0s, remote));
+			CHECK(!paxshm::call_once(marker, std::abort, 20ms));
+			runs++;
+		}));
+		CHECK(runs == 1);
+	});
+	CHECK(paxshm::call_once(marker, std::abort, 0s, remote) && access(marker.c_str(), F_OK) == 0);
+	THROWS(ENOTDIR, "create the marker",
+	       paxshm::call_once("late/marker", [] { CHECK(link("mutex", "late") == 0); }));
+}
+
 void a_condition_variable_releases_the_lock()
 {
 	paxshm::mutex m("queue");
@@ -489,6 +519,8 @@ int main()
 	permits_have_their_own_numbers(remote);
 	a_value_outlasts_the_unlock(remote);
 	a_counter_gives_no_number_twice(remote);
+	init_leaves_what_exists(remote);
+	work_is_done_once(remote);
 	a_condition_variable_releases_the_lock();
 	one_thread_of_a_deadlock_throws();
 	a_nested_command_is_a_possible_deadlock(remote);

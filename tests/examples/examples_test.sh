@@ -22,7 +22,7 @@ results() {
 	# Only through the lock can the program learn of a holder's death, and it must leave that news to the next.
 	rm -f results.h5
 	user paxctl job -- sh -c 'python3 -c "$0" && ! "$@" && ! "$@" && [ ! -e results.h5 ]' \
-		'import os, paxshm; lock = paxshm.Lock("results.h5"); lock.acquire(); os._exit(0)' "$@"
+		'import os, paxshm; lock = paxshm.Lock(paxshm.file_key("results.h5")); lock.acquire(); os._exit(0)' "$@"
 	grep -q 'a rank died' out || fail "$*: after a death: $(cat out)"
 }
 
@@ -42,7 +42,7 @@ fi
 cat >bin/sort <<'END'
 #!/bin/sh
 echo >>sorts
-until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why words.sorted | grep '^  waits' | grep -qv nobody; do sleep 0.1; done
+until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why --file words.done | grep '^  waits' | grep -qv nobody; do sleep 0.1; done
 command -p sort "$@"
 END
 chmod 755 bin/sort

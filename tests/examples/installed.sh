@@ -50,12 +50,12 @@ waits_for_lock() {
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 
-# shares_out_pieces PROGRAM: with an argument it sets a counter. Workers on two hosts then print 0 to 9, each once.
+# shares_out_pieces PROGRAM: workers on two hosts print 0 to 9, each once. A later one finds nothing to do.
 shares_out_pieces() {
-	status "$1 start" 0 timeout 60 "$1" start
 	PAXSHM_SOCKET=$two timeout 60 "$1" >pieces.far 2>&1 &
 	timeout 60 "$1" >pieces.near 2>&1
 	wait $!
+	timeout 60 "$1" >>pieces.near 2>&1
 	[ "$(cut -d ' ' -f 1 pieces.near pieces.far | sort | xargs)" = '0 1 2 3 4 5 6 7 8 9' ] ||
 		fail "$1: $(cat pieces.near pieces.far)"
 }

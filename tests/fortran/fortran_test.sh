@@ -30,7 +30,7 @@ for file in append.f90 'Build and run' 'compile the source' threads.f90 pieces.f
 status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(wc -l <results.txt)" = 3 ] || fail "three programs wrote: $(cat results.txt)"
 status 'compile the source' 0 sh -e 'compile the source'
-waits_for_lock results.txt ./append
+waits_for_lock "$(pwd -P)/results.txt" ./append
 status 'an error without ierr' 1 env PAXSHM_SOCKET="$work/none" ./append
 says 'an error without ierr' "^paxshm: .*$work/none"
 

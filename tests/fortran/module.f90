@@ -23,6 +23,7 @@ program module_test
   call permits()
   call values()
   call counters()
+  call files()
   call threads()
   call deadlock()
   call nested_command()
@@ -274,6 +275,43 @@ contains
     call paxshm_unlock(there, 'counter')
     call paxshm_count(here, 'counter', number, ierr, why)
     call failed(PAXSHM_EILSEQ, 'number', 'a value that is no number')
+  end subroutine
+
+  subroutine files()
+    character(100), parameter :: marker = 'the-markers-of-work-that-is-done-once-and-only-once/first'
+    character(:), allocatable :: key, other
+    type(paxshm_once) :: once, second
+    integer(int64) :: number
+
+    call paxshm_file_key(marker, key)
+    call paxshm_file_key('./'//trim(marker), other)
+    call check(key == other .and. len(key) == len_trim(other) .and. key(1:1) == '/', 'two paths of a file')
+    call paxshm_file_key('module/a', other, ierr, why)
+    call failed(-20, '"module/a": Not a directory', 'a path through a file')
+    call execute_command_line('ln -s "blank " link')
+    call paxshm_file_key('link', other, ierr, why)
+    call failed(PAXSHM_EINVAL, 'make a key', 'a name that ends in a blank')
+
+    call paxshm_once_begin(here, marker, once)
+    call paxshm_once_begin(there, marker, second, ierr, why, timeout=0)
+    call failed(PAXSHM_ETIMEDOUT, key, 'work in progress')
+    call check(once%needed .and. .not. second%needed, 'one caller does the work')
+    call paxshm_once_end(here, once, failed=.true.)
+    call paxshm_once_begin(there, marker, second)
+    call check(second%needed, 'work that has failed')
+    call paxshm_once_end(there, second)
+    call paxshm_once_begin(here, marker, once)
+    call check(.not. once%needed, 'work that is done')
+    call paxshm_once_end(here, once, ierr, why)
+    call failed(PAXSHM_ESTALE, 'not held', 'the end of work that was not needed')
+
+    call paxshm_set_counter(here, key, 5, if_absent=.true.)
+    call paxshm_set_counter(there, key, 9, if_absent=.true.)
+    call paxshm_lock(here, key)
+    call paxshm_set_value(here, key, '7', if_absent=.true.)
+    call paxshm_unlock(here, key)
+    call paxshm_count(here, key, number)
+    call check(number == 5, 'if_absent')
   end subroutine
 
   subroutine threads()

@@ -87,6 +87,12 @@ class Counters(TestCase):
         counter.delete()
         self.assertRaises(paxshm.NoValue, counter.add)
 
+    def test_if_absent_creates_a_counter_and_leaves_one_that_exists(self):
+        counter = paxshm.Counter(self.key)
+        for expected in 5, 6:
+            counter.set(5, if_absent=True)
+            self.assertEqual(next(counter), expected)
+
     def test_bad_numbers(self):
         counter = paxshm.Counter(self.key)
         for call in counter.set, counter.add:

@@ -25,12 +25,12 @@ class Counter:
     def key(self) -> bytes:
         return self._lock.key
 
-    def set(self, number: int) -> None:
-        """Create the counter, or make it count again from this number."""
+    def set(self, number: int, *, if_absent: bool = False) -> None:
+        """Create the counter, or make it count again from this number. With if_absent, leave one that exists."""
         if not -2**63 <= operator.index(number) < 2**63:
             raise OverflowError(f"a counter has 64 bits, and {number} needs more")
         with self._lock:
-            self._lock.set_value(b"%d" % number)
+            self._lock.set_value(b"%d" % number, if_absent=if_absent)
 
     def delete(self) -> None:
         """Erase the counter if it exists."""

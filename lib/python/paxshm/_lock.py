@@ -58,9 +58,13 @@ def _get_value(lock: Lock) -> Optional[bytes]:
     return _paxshm.get_value(lock)
 
 
-def _set_value(lock: Lock, value: Union[bytes, bytearray, memoryview, None]) -> None:
-    """Store up to 32 bytes beside the lock. None erases them. The caller holds the lock exclusively."""
-    _paxshm.set_value(lock, value)
+def _set_value(lock: Lock, value: Union[bytes, bytearray, memoryview, None], *, if_absent: bool = False) -> None:
+    """Store up to 32 bytes beside the lock. None erases them. The caller holds the lock exclusively.
+
+    With if_absent, leave a value that exists.
+    """
+    if not if_absent or _paxshm.get_value(lock) is None:
+        _paxshm.set_value(lock, value)
 
 
 def _describe(lock: Lock) -> str:

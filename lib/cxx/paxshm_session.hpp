@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// paxshm for C++17: errors, times, and sessions with their names and messages. Programs include <paxshm.hpp>.
+#ifndef PAXSHM_SESSION_HPP
+#define PAXSHM_SESSION_HPP
+
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <thread>
+#include <vector>
+
+#include <paxshm.h>
+#include <unistd.h>
+
+namespace paxshm
+{
+
+// What every failure throws. code() is the errno of the C call, and what() is one line for the user.
+class error : public std::system_error
+{
+public:
+	error(int rc, const std::string &line) : system_error(-rc, std::generic_category()), line_(shown(line))
+	{
+	}
+
+	const char *what() const noexcept override
+	{
+		return line_.what();
+	}
+
+private:
+	// A key may have control characters, which a terminal would obey: those of ASCII, and C1 in UTF-8.
+	static std::string shown(const std::string &line)
+	{
+		std::string text = "paxshm: ";
+		auto is_c1 = [&](std::size_t i) { return line[i] == '\xc2' && (line[i + 1] & 0xe0) == 0x80; };
+
+		for (std::size_t i = 0; i < line.size(); i++) {
+			auto byte = static_cast<unsigned char>(line[i]);
+
+			if (byte < ' ' || byte == 0x7f || is_c1(i) || (i && is_c1(i - 1)))
+				text += { '\\', 'x', "0123456789abcdef"[byte / 16], "0123456789abcdef"[byte % 16] };
+			else
+				text += line[i];
+		}
+		return text;
+	}
+
+	std::runtime_error line_; // a string whose copy cannot throw
+};
+
+using seconds = std::chrono::duration<double>; // every duration converts to it without overflow
+inline constexpr seconds forever = seconds::max();
+
+struct message {
+	std::string bytes;
+	paxshm_who from;
+	std::uint64_t call;               // 0: the sender expects no reply
+	std::optional<std::uint32_t> uid; // of the sender, if it is known
+};
+
+namespace detail
+{
+
+inline std::atomic<paxshm_session *> default_session{ nullptr };
+inline std::atomic<pid_t> opener{ 0 }; // the process in which a thread is opening the default session
+inline std::atomic<std::uint32_t> default_flags{ 0 };
+inline thread_local bool lock_lost = false;
+
+// Whether calls on the session can still succeed: this process opened it, and it has not ended.
+inline bool usable(paxshm_session *s)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+
+	return s && paxshm_status(s, 0, &status) == 0;
+}
+
+// Returns a usable default session. The one that it replaces is never closed, because other threads may be using it.
+// A std::mutex cannot make the threads take turns here: it would stay locked in a child that is forked meanwhile.
+inline paxshm_session *renew_default_session()
+{
+	const pid_t self = getpid();
+
+	while (opener.exchange(self) == self)
+		std::this_thread::sleep_for(std::chrono::milliseconds(1));
+	paxshm_session *s = default_session;
+	paxshm_options how = PAXSHM_INIT(how);
+
+	how.flags = default_flags;
+	const int rc = usable(s) ? 0 : paxshm_open(&s, &how);
+	default_session = s;
+	opener = 0;
+	if (rc < 0)
+		throw error(rc, paxshm_open_reason());
+	return s;
+}
+
+inline std::uint64_t deadline_after(seconds timeout)
+{
+	constexpr seconds century = std::chrono::hours(100 * 365 * 24);
+
+	if (timeout > century)
+		return 0;
+	return paxshm_deadline_ms(0) + (timeout.count() > 0 ? static_cast<std::uint64_t>(timeout.count() * 1e9) : 0);
+}
+
+// Subtracts in floating point, because time_point::max() of a coarse duration overflows every finer one.
+template <class Clock, class Duration> seconds time_left(const std::chrono::time_point<Clock, Duration> &end)
+{
+	using wide = std::chrono::duration<long double>;
+
+	return wide(end.time_since_epoch()) - wide(Clock::now().time_since_epoch());
+}
+
+// The library waits by the monotonic clock. `Clock` may be slower, or may have been set back meanwhile.
+template <class Clock, class Duration, class Attempt>
+auto try_until(const std::chrono::time_point<Clock, Duration> &end, const Attempt &attempt)
+{
+	for (seconds left = time_left(end);;)
+		if (auto result = attempt(left); result || (left = time_left(end)) <= seconds::zero())
+			return result;
+}
+
+class key_lock;
+class once;
+
+} // namespace detail
+
+// Opens the default session with PAXSHM_DEADLOCKS: of each deadlock, one lock() throws. Call it before the first use.
+inline void throw_on_deadlock()
+{
+	if (!detail::default_flags && detail::usable(detail::default_session))
+		throw error(-EBUSY, "the default session is open already: call throw_on_deadlock() earlier");
+	detail::default_flags = PAXSHM_DEADLOCKS;
+}
+
+class counter;
+class multi_mutex;
+class permit;
+class semaphore;
+
+// Refers to a session, and does not own it: the process's default session, or one that the caller has opened. The
+// default session opens on first use, and again in a forked child or after it has ended.
+class session
+{
+public:
+	constexpr session() noexcept = default;
+
+	// The caller keeps `s` open while this object, or a mutex that was made with it, is in use.
+	session(paxshm_session *s) : given_(s)
+	{
+		if (!s)
+			throw error(-EINVAL, "the session is a null pointer: open it before the mutex is made");
+	}
+
+	// For the calls of paxshm.h. Do not close the default session.
+	paxshm_session *native_handle() const
+	{
+		return given_ ? given_ : detail::renew_default_session();
+	}
+
+	// Gives this process the name and publishes `address`. Returns false if the name is still taken at the timeout.
+	[[nodiscard]] bool register_name(std::string_view name, const std::string &address = "",
+					 seconds timeout = forever) const
+	{
+		const std::uint64_t deadline = detail::deadline_after(timeout);
+
+		if (address.find('\0') != address.npos)
+			fail(-EINVAL, "register", name);
+		return in_time("register", name, [&](paxshm_session *s) {
+			return paxshm_register_wait(s, name.data(), name.size(), address.c_str(), deadline);
+		});
+	}
+
+	void unregister_name(std::string_view name) const
+	{
+		if (const int rc = paxshm_unregister(native_handle(), name.data(), name.size()); rc < 0)
+			fail(rc, "unregister", name);
+	}
+
+	// Waits until a process that has the name is ready, and returns its address. Returns nothing at the timeout.
+	std::optional<std::string> find(std::string_view name, seconds timeout = forever) const
+	{
+		struct paxshm_find how = PAXSHM_INIT(how);
+		paxshm_name_info info = PAXSHM_INIT(info);
+
+		how.flags = PAXSHM_FIND_READY;
+		how.deadline_ns = detail::deadline_after(timeout);
+		if (!in_time("find", name,
+			     [&](paxshm_session *s) { return paxshm_find(s, name.data(), name.size(), &how, &info); }))
+			return std::nullopt;
+		return std::string(info.address, info.address_len);
+	}
+
+	// Sends to the process that has the name. Waits until that process has called receive() once.
+	void send(std::string_view name, std::string_view bytes, seconds timeout = forever) const
+	{
+		to_name("send to", name, [&](paxshm_session *s, const paxshm_name *n) {
+			return paxshm_name_send(s, n, bytes.data(), bytes.size(), detail::deadline_after(timeout));
+		});
+	}
+
+	// Like send(), and returns the reply.
+	std::string call(std::string_view name, std::string_view bytes, seconds timeout = forever) const
+	{
+		paxshm_message m = PAXSHM_INIT(m);
+
+		to_name("call", name, [&](paxshm_session *s, const paxshm_name *n) {
+			return paxshm_name_call(s, n, bytes.data(), bytes.size(), detail::deadline_after(timeout), &m);
+		});
+		return std::string(static_cast<const char *>(m.bytes), m.len);
+	}
+
+	// Takes the next message for this session. Returns nothing at the timeout.
+	std::optional<message> receive(seconds timeout = forever) const
+	{
+		const std::uint64_t deadline = detail::deadline_after(timeout);
+		paxshm_message m = PAXSHM_INIT(m);
+
+		m.uid = PAXSHM_UID_UNKNOWN; // an older library does not write it
+		if (!in_time("receive", {}, [&](paxshm_session *s) { return paxshm_recv(s, &m, deadline); }))
+			return std::nullopt;
+		return message{ std::string(static_cast<const char *>(m.bytes), m.len), m.from, m.call,
+				m.uid == PAXSHM_UID_UNKNOWN ? std::nullopt : std::make_optional(m.uid) };
+	}
+
+	void reply(const message &to, std::string_view bytes) const
+	{
+		paxshm_message m = PAXSHM_INIT(m);
+
+		m.from = to.from;
+		m.call = to.call;
+		if (const int rc = paxshm_reply(native_handle(), &m, bytes.data(), bytes.size()); rc < 0)
+			fail(rc, "reply", {});
+	}
+
+	// Returns the cycle of waits that keeps the lock held, as paxshm_deadlock() does. Empty: none was found.
+	std::vector<paxshm_deadlock_member> find_deadlock(std::string_view key) const
+	{
+		std::vector<paxshm_deadlock_member> members(PAXSHM_DEADLOCK_MAX);
+		const int n = run([&](paxshm_session *s) {
+			members[0].size = sizeof(members[0]);
+			return paxshm_deadlock(s, key.data(), key.size(), 0, members.data(), members.size());
+		});
+
+		if (n < 0)
+			fail(n, "search for a deadlock of", key);
+		members.resize(static_cast<std::size_t>(n));
+		return members;
+	}
+
+private:
+	friend class detail::key_lock;
+	friend class detail::once;
+	friend class counter;
+	friend class multi_mutex;
+	friend class permit;
+	friend class semaphore;
+
+	// Null before the first use of the default session.
+	paxshm_session *current() const noexcept
+	{
+		return given_ ? given_ : detail::default_session.load(std::memory_order_acquire);
+	}
+
+	// Makes a call that may be repeated in a new default session. Only a failure pays for testing the session.
+	template <class Call> int run(const Call &c_call) const
+	{
+		paxshm_session *s = current();
+		const int rc = s ? c_call(s) : -ENOTCONN;
+
+		if (given_ || (rc != -ENOTCONN && rc != -EPERM) || detail::usable(s))
+			return rc;
+		return c_call(detail::renew_default_session());
+	}
+
+	template <class Call> bool in_time(const char *verb, std::string_view key, const Call &c_call) const
+	{
+		const int rc = run(c_call);
+
+		if (rc < 0 && rc != -ETIMEDOUT)
+			fail(rc, verb, key);
+		return rc >= 0;
+	}
+
+	// For a call that must not be repeated: a message would be sent twice, or a counter would skip a number.
+	paxshm_session *tested() const
+	{
+		return given_ || detail::usable(current()) ? current() : detail::renew_default_session();
+	}
+
+	template <class Call> void to_name(const char *verb, std::string_view name, const Call &c_call) const
+	{
+		paxshm_session *s = tested();
+		paxshm_name n;
+		int rc = paxshm_name_init(&n, name.data(), name.size(), nullptr);
+
+		if (rc < 0 || (rc = c_call(s, &n)) < 0)
+			fail(rc, verb, name);
+	}
+
+	[[noreturn]] void fail(int rc, const char *verb, std::string_view key) const
+	{
+		const char *obstacle = rc == -ENETUNREACH || rc == -ETIMEDOUT ? paxshm_obstacle(current()) : nullptr;
+		const std::string quoted = key.empty() ? "" : " \"" + std::string(key.substr(0, key.find('\0'))) + '"';
+
+		throw error(rc, "cannot " + (verb + quoted) + ": " + (obstacle ? obstacle : paxshm_strerror(rc)));
+	}
+
+	paxshm_session *given_ = nullptr;
+};
+
+} // namespace paxshm
+
+#endif
