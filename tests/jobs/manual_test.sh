@@ -18,10 +18,12 @@ top=$PWD page=docs/jobs.md
 
 rm /run/nodes/bin/{paxctl,paxshmd} # the user has only what the page installs
 cd "$NODES_HOME" || exit 1
-for block in install settings try append.c append.sh submit count.sh throttle.sh service.sh array.sh run pieces.sh start; do
+for block in install settings try append.c append.sh submit count.sh prepare.sh throttle.sh service.sh array.sh run \
+	pieces.sh start; do
 	recipe $block
 done
 typed() { as-user timeout 300 bash -ec ". ./settings; $1"; }
+queue_is_empty() { [ -z "$(squeue -h)" ]; }
 
 if [ -n "${FROM_SOURCE:-}" ]; then
 	git -C "$top" bundle create -q "$PWD/repository" HEAD
@@ -40,6 +42,17 @@ status 0 typed '. ./submit'
 status 0 typed 'sbatch --wait count.sh; cat slurm-*.out'
 says '^paxctl: 6 acquires on 3 nodes'
 [ "$(cat count)" = 6 ] || fail "count: $(cat count out)"
+
+# `unpack` ends only when a rank of another node waits for it.
+program unpack <<'END'
+echo "$1" >>unpacks
+until paxctl why --file data/unpacked | grep -q '^  waits  *host'; do sleep 0.05; done
+mkdir "$1" && echo analysed >"$1/content"
+END
+program analyse <<<'cat "$1/content"'
+status 0 typed 'sbatch -Q -o prepare.out prepare.sh'
+await queue_is_empty
+[ "$(cat unpacks) $(grep -cx analysed prepare.out)" = 'data 6' ] || fail "prepare.sh: $(cat unpacks prepare.out)"
 
 # No writer ends before four have begun, and the other ranks wait or have begun as well.
 program checkpoint <<'END'
@@ -60,12 +73,22 @@ status 0 typed 'sbatch --wait --output=throttle.out throttle.sh'
 status 0 typed 'sbatch --wait --output=service.out service.sh; cat service.out'
 says '^node3$'
 
-# No piece ends before tasks on two nodes have drawn one.
+# No piece ends before tasks on two nodes have one. The first task that gets piece 7 is killed. When all other pieces
+# are done, piece 100 ends the whole array, as the time limit would.
 program piece <<'END'
-echo "$1 $(hostname)" >>pieces
-until [ "$(cut -d ' ' -f 2 pieces | sort -u | wc -l)" -ge 2 ]; do sleep 0.05; done
+hostname >>hosts
+until [ "$(sort -u hosts | wc -l)" -ge 2 ]; do sleep 0.05; done
+if [ "$1" = 7 ] && mkdir killed 2>/dev/null; then
+	scancel "${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID" && exec sleep 300
+elif [ "$1" = 100 ] && [ ! -e again ]; then
+	until [ "$(ls done | wc -l)" = 99 ]; do sleep 0.05; done
+	scancel "$SLURM_ARRAY_JOB_ID" && exec sleep 300
+fi
+echo "$1 $SLURM_ARRAY_JOB_ID" >>pieces
 END
-status 0 typed '. ./run; . ./start; kill $!; wait $!'
-[ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 0 99)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
+status 0 typed '. ./run; . ./start || true; touch again; . ./start; kill $!; wait $!'
+[ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 100)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
+[ "$(cut -d ' ' -f 2 pieces | uniq -c | awk '{ print $1 }' | xargs)" = '99 1' ] || fail "not resumed: $(cat pieces)"
+! grep -h warning slurm-*.out || fail 'a task that has joined a pool was warned'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
 exit $bad
