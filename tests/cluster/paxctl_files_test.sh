@@ -128,6 +128,16 @@ absent 'a closed folder' ran
 status 'a marker that fails late' 71 paxctl once late/marker -- touch late
 says 'a marker that fails late' 'has succeeded, but the marker cannot be created: Not a directory'
 
+# An NFS client forgets its lookups in a folder after these calls. Some containers forbid the first.
+if strace -o /dev/null true 2>/dev/null; then
+	status statx 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
+	says statx 'statx\(AT_FDCWD, ".*/cache/of/all", AT_STATX_FORCE_SYNC'
+	status open 0 strace -s 999 -e trace=statx,openat -e inject=statx:error=ENOSYS paxctl once cache/of/all/filled -- false
+	says open 'openat\(AT_FDCWD, ".*/cache/of/all", O_RDONLY'
+else
+	echo 'not tried: the calls for NFS (strace is missing, or may not trace)'
+fi
+
 # ---- tasks of an array ----
 
 task() { env SLURM_JOB_ID=12 SLURM_JOB_NUM_NODES=1 SLURM_ARRAY_JOB_ID=10 SLURM_ARRAY_TASK_ID=2 "$@"; }
