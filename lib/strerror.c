@@ -140,8 +140,8 @@ const char *paxshm_strerror(int rc)
 		return "bad argument: a null pointer, an empty key, an address with control characters, an unset size "
 		       "(PAXSHM_INIT), an unknown flag or a key that is given twice";
 	case EACCES:
-		return "not allowed: no permission for the socket of the agent or for the program to start, or the "
-		       "session is read-only (PAXSHM_LOOK)";
+		return "not allowed: no permission for the socket of the agent, the program to start or a "
+		       "folder of the file; or the session is read-only (PAXSHM_LOOK)";
 	case EINTR: return "a signal ended the call";
 	case EPERM:
 		return "not allowed: the name is another user's, or this session belongs to another process (after "
