@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -139,6 +140,20 @@ inline void throw_on_deadlock()
 	if (!detail::default_flags && detail::usable(detail::default_session))
 		throw error(-EBUSY, "the default session is open already: call throw_on_deadlock() earlier");
 	detail::default_flags = PAXSHM_DEADLOCKS;
+}
+
+// paxshm_join(): the default session and child processes use the pool of `paxctl serve`. Call it before the first use.
+inline void join(const std::string &pool)
+{
+	paxshm_session *const s = detail::default_session;
+	const char *const socket = std::getenv("PAXSHM_JOIN") ? std::getenv("PAXSHM_SOCKET") : nullptr;
+
+	if (detail::usable(s) && (!socket || std::string_view(socket) != paxshm_socket(s)))
+		throw error(-EBUSY, "the default session is open already, outside the pool: call join() earlier");
+	if (pool.find('\0') != pool.npos)
+		throw error(-EINVAL, "the name of a pool has no NUL");
+	if (const int rc = paxshm_join(pool.c_str()); rc < 0)
+		throw error(rc, paxshm_open_reason());
 }
 
 class counter;

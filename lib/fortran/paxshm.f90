@@ -32,6 +32,7 @@ module paxshm
   public :: paxshm_permit, paxshm_acquire_permit, paxshm_release_permit, paxshm_check_permit
   public :: paxshm_file_key, paxshm_once, paxshm_once_begin, paxshm_once_end
   public :: paxshm_deadlock_member, paxshm_find_deadlock
+  public :: paxshm_join
   public :: paxshm_register, paxshm_unregister, paxshm_find
   public :: paxshm_message, paxshm_send, paxshm_call, paxshm_recv, paxshm_reply
   public :: PAXSHM_VERSION_MAJOR, PAXSHM_VERSION_MINOR, PAXSHM_VERSION_PATCH
@@ -99,6 +100,15 @@ contains
     if (present(space)) c_space = transfer(trim(space)//c_null_char, [c_null_char])
     if (present(space)) options%space = c_loc(c_space)
     call finish_open(c_open(s%handle, options), ierr, errmsg)
+  end subroutine
+
+  ! Later sessions and child processes use the pool of `paxctl serve`. No other thread may be using the environment.
+  recursive subroutine paxshm_join(pool, ierr, errmsg)
+    character(*), intent(in) :: pool
+    integer, intent(out), optional :: ierr
+    character(*), intent(inout), optional :: errmsg
+
+    call finish_open(c_join(trim(pool)//c_null_char), ierr, errmsg)
   end subroutine
 
   ! Releases the locks and names of the session. No other thread may be using it.

@@ -158,6 +158,11 @@ module paxshm_c
       type(struct_options), intent(in) :: options
     end function
 
+    integer(c_int) function c_join(pool) bind(c, name='paxshm_join')
+      import
+      character(kind=c_char), intent(in) :: pool(*)
+    end function
+
     type(c_ptr) function c_open_reason() bind(c, name='paxshm_open_reason')
       import
     end function

@@ -14,7 +14,8 @@ status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(cat count.txt)" = 3 ] || fail "three programs counted to $(cat count.txt)"
 waits_for_lock "$(pwd -P)/count.txt" ./count
 
-for program in store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp "$top/tests/cxx/mutex.cpp"; do
+for program in store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp "$top/tests/cxx/mutex.cpp" \
+	"$top/tests/cxx/join.cpp"; do
 	status "$program" 0 "$CXX" -std=c++17 $strict "$program" -o "$(basename "$program" .cpp)" $flags
 done
 if has 'C++ with clang' clang++; then
@@ -33,6 +34,9 @@ says device.cpp '^using device 0$'
 shares_out_pieces ./pieces
 [ "$(./serial) $(./serial)" = '1 2' ] || fail 'serial.cpp does not count from 1'
 hands_out_tickets ./tickets
+joins_a_pool ./join
+status 'join after the first lock' 1 ./join pool key late
+says 'join after the first lock' 'call join\(\) earlier'
 
 status mutex.cpp 0 timeout 100 ./mutex
 exit $bad

@@ -50,6 +50,20 @@ waits_for_lock() {
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 
+# joins_a_pool PROGRAM: with the arguments POOL KEY it leaves the cluster of this test, and so does its child.
+joins_a_pool() {
+	pool_key=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
+	paxctl serve --interface lo "$work/pool" 2>server.out &
+	server=$!
+	until_true 'the server starts' grep -q serving server.out
+	status "$1" 0 env PAXSHM_JOB_INTERFACE=lo "$1" "$work/pool" "$pool_key"
+	says "$1" '^cluster  *serve-pool-'
+	says "$1" "$pool_key"
+	kill $server && wait $server
+	status "$1 with a wrong name" 1 "$1" a/b "$pool_key"
+	says "$1 with a wrong name" '^paxshm: .*a word such as pool'
+}
+
 # shares_out_pieces PROGRAM: workers on two hosts print 0 to 9, each once. A later one finds nothing to do.
 shares_out_pieces() {
 	PAXSHM_SOCKET=$two timeout 60 "$1" >pieces.far 2>&1 &

@@ -37,13 +37,15 @@ says 'an error without ierr' "^paxshm: .*$work/none"
 status paxshm.f90 0 $FC $strict -c "$src/paxshm.f90"
 # gfortran keeps some hidden variables in static memory, where threads would share them.
 ! nm paxshm.o | grep ' b ' || fail 'the module has static variables'
-for program in threads.f90 pieces.f90 tickets.f90 "$top/tests/fortran/module.f90"; do
+for program in threads.f90 pieces.f90 tickets.f90 "$top/tests/fortran/module.f90" \
+	"$top/tests/fortran/join.f90"; do
 	status "$program" 0 $FC $strict "$program" paxshm.o -o "$(basename "$program" .f90)" $flags
 done
 status threads.f90 0 env OMP_NUM_THREADS=4 ./threads
 [ "$(sort -u out | grep -c '^writing with token')" = 4 ] || fail "four threads wrote: $(cat out)"
 shares_out_pieces ./pieces
 hands_out_tickets ./tickets
+joins_a_pool ./join
 
 status module.f90 0 env OMP_WAIT_POLICY=passive timeout 100 ./module
 exit $bad
