@@ -41,6 +41,8 @@ check() { # check ENVIRONMENT
 	cited=$(cat "$bin/paxctl" "$bin/paxshmd" "$work/$1"/lib/*/site-packages/paxshm/*.* |
 		grep -aoE 'pax(ctl|shm)[a-z._-]*\([1-8]\)' | sort -u)
 	for page in $cited; do
+		ls "$work/$1"/share/man/man?/"$(echo "$page" | tr '(' . | tr -d ')')"
+		command -v man >/dev/null || continue
 		found=$(env -u MANPATH PATH="$bin:$PATH" man -w "$page")
 		[ "${found#"$work/$1"}" != "$found" ]
 	done

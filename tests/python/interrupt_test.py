@@ -12,7 +12,7 @@ import warnings
 import paxshm
 from support import PATIENCE, TestCase
 
-INTERRUPTS = 300  # of each kind of block. A gap of one instruction is hit by about one in twenty
+INTERRUPTS = 300  # of each kind of block; the narrowest gap is hit by about one in fifty
 
 
 def in_block(manager):
@@ -54,6 +54,7 @@ class Interrupts(TestCase):
             if frame.f_globals["__name__"].startswith("asyncio"):
                 return self.start_timer()
             frame = frame.f_back
+        signal.setitimer(signal.ITIMER_REAL, PATIENCE / 6)  # Python ignores the exception in a finalizer
         raise KeyboardInterrupt
 
     def start_timer(self):
@@ -65,6 +66,7 @@ class Interrupts(TestCase):
             try:
                 run()
             except KeyboardInterrupt:
+                signal.setitimer(signal.ITIMER_REAL, 0)
                 check()
 
     def assert_nothing_held(self):
@@ -129,6 +131,7 @@ class Interrupts(TestCase):
                 try:
                     await in_async_block(manager, self.start_timer)
                 except KeyboardInterrupt:
+                    signal.setitimer(signal.ITIMER_REAL, 0)
                     self.assert_nothing_held()
 
         with warnings.catch_warnings():

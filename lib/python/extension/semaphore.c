@@ -104,20 +104,21 @@ static void permit_unref(struct permit *permit)
 	free(permit);
 }
 
-/* Gives up the list's reference. */
-static void permit_unlist(struct permit *permit)
+/* Returns the permit, with the list's reference. */
+static struct permit *permit_unlist(struct permit *permit)
 {
 	LIST_REMOVE(permit, link);
 	permit->listed = false;
-	permit_unref(permit);
+	return permit;
 }
 
 /* Releases the permit unless that was done. */
 static PyObject *permit_end(struct permit *permit, bool ends_block)
 {
-	permit->refs++;
 	if (permit->listed && (ends_block || !permit->mark))
 		permit_unlist(permit);
+	else
+		permit->refs++;
 	int rc = permit->handle ? permit_give_back(permit) : 0;
 	PyObject *result = rc ? lock_raise_lost(rc, &permit->key) : convert_none();
 
@@ -220,10 +221,11 @@ static void permit_dealloc(PyObject *self)
 static PyObject *permit_make(const struct semaphore *semaphore, unsigned long taker, uint64_t mark)
 {
 	struct permit *permit = malloc(sizeof(*permit));
-	PyObject *object = permit ? PyType_GenericAlloc((PyTypeObject *)permit_type, 0) : PyErr_NoMemory();
+	PyObject *object = permit ? PyType_GenericAlloc((PyTypeObject *)permit_type, 0) : NULL;
 
 	if (!object) {
 		free(permit);
+		PyErr_NoMemory();
 		return NULL;
 	}
 	*permit = (struct permit){ .refs = 1, .taker = taker, .mark = mark, .key = semaphore->key };
@@ -425,7 +427,8 @@ static void semaphore_dealloc(PyObject *self)
 	struct semaphore *semaphore = (struct semaphore *)self;
 
 	while (!LIST_EMPTY(&semaphore->permits))
-		permit_unlist(LIST_FIRST(&semaphore->permits));
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): as in claim_end_all() */
+		permit_unref(permit_unlist(LIST_FIRST(&semaphore->permits)));
 	type_free_object(self);
 }
 

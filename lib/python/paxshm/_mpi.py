@@ -79,7 +79,8 @@ class MPISession:
         self._has_left = self._exits_well = False
         for_children = {"PAXSHM_SOCKET": socket, "PAXSHM_SPACE": space}
         cluster = status().cluster
-        if cluster.startswith("job-"):  # its name tells a job that is submitted from here that the socket is not its own
+        # The name tells a job that is submitted from here that the socket is not its own.
+        if cluster.startswith("job-"):
             for_children["PAXSHM_CLUSTER"] = cluster
         self._earlier = {name: os.environ.get(name) for name in for_children}
         os.environ.update(for_children)

@@ -8,7 +8,7 @@ the extension does that for the block with the given mark (extension/block.h).
 import asyncio
 import sys
 import weakref
-from typing import Any, Awaitable, Callable, Dict, Generator, List, Optional, Sequence, Tuple
+from typing import Any, Awaitable, Callable, Dict, List, Optional, Sequence, Tuple
 
 from . import _paxshm, _waiting
 from ._errors import Error
@@ -44,11 +44,8 @@ class _Hold(_waiting.Acquire):
             _holds.pop(self.place, None)
 
 
-class _Done:
+async def _done() -> None:
     """The result of __aexit__(), which has nothing to wait for."""
-
-    def __await__(self) -> Generator[None, None, None]:
-        yield from ()
 
 
 class Held:
@@ -139,7 +136,7 @@ def release(locks: Sequence[Lock], mark: int) -> Awaitable[None]:
             errors.append(error)
     if errors:
         raise errors.pop()
-    return _Done()
+    return _done()
 
 
 def _undo(locks: Sequence[Lock], mark: int) -> None:
@@ -187,4 +184,4 @@ async def acquire_permit(semaphore: Semaphore, mark: int) -> Permit:
 
 def release_permit(semaphore: Semaphore, mark: int) -> Awaitable[None]:
     semaphore._task_exit(_task_id(), mark)
-    return _Done()
+    return _done()
