@@ -64,8 +64,7 @@ class Failures(TestCase):
         for use in "lock.release()", "once.__exit__(None, None, None)":
             self.assertRaises(paxshm.LockLost, peer.run, use)
         self.assertFalse(os.path.exists(path))
-        self.paxcluster("restart", 1)
-        self.assertTrue(peer.run("lock(once.__enter__)()"))
+        self.assertEqual(subprocess.call(["flock", "-n", path + ".lock", "true"]), 0)
 
     def test_a_task_loses_its_lock_and_another_its_wait(self):
         peer = self.cluster("-n", "1", "--config", "host_lease_ms=1000")
