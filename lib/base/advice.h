@@ -41,6 +41,8 @@ static inline enum cluster_kind cluster_kind(const char *cluster)
 	"and " \
 	"restarts the fencing tokens)"
 
+#define ADVICE_ROSTER_UNREAD "that host has not read the new voters in the folder of the pool yet"
+
 /* How to get room for more locks, names, values or waiters. */
 static inline const char *advice_for_room(const char *cluster, const char *of_site)
 {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
@@ -41,7 +42,10 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 		"it has not reported which voters its file lists",
 		"its file lists other voters: copy the file there, and reload paxshmd",
 	};
+	struct paxshm_status st = PAXSHM_INIT(st);
 
+	if (reason == DESIRES_OTHERS && paxshm_status(s, 0, &st) == 0 && cluster_kind(st.cluster) == CLUSTER_OF_POOL)
+		return ADVICE_ROSTER_UNREAD;
 	if (reason == DESIRES_OTHERS && hosts_in_file(s) == 1)
 		return "the file here names no other host: if the file is complete, make the other voters observers "
 		       "first";

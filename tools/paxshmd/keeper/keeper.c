@@ -188,7 +188,8 @@ static void log_oom_kills(struct keeper *k)
 		log_line(LOG_ERR,
 			 "event=memory.killed processes=%llu limit=%s text=\"the kernel has killed processes of this "
 			 "service or job for lack of memory: raise its limit (MemoryMax= of the service, the memory "
-			 "that a batch job or container asks for), or lower locks, claims or sessions\"",
+			 "that a batch job or container asks for), or lower locks, claims or sessions (in a job: "
+			 "--locks)\"",
 			 (unsigned long long)(m.killed - k->oom_killed),
 			 log_quote(m.file[0] ? m.file : "this machine's memory"));
 	k->oom_killed = m.killed;

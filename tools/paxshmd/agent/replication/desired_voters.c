@@ -6,6 +6,7 @@
  * A host asks the others as soon as its desired voters differ from the list in force. They change only with a new
  * agent, and so with a new link. The leader hears from all hosts, and tells them for which host the change waits.
  */
+#include "lib/base/advice.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
@@ -214,7 +215,9 @@ static void log_obstacle(struct agent *a)
 	const char *text = texts[a->desired_voters.why];
 
 	a->desired_voters.log_ns = NEVER;
-	if (a->desired_voters.why == VOTERS_DIFFER && lists_nobody_else(a))
+	if (a->desired_voters.why == VOTERS_DIFFER && cluster_kind(a->config.cluster) == CLUSTER_OF_POOL)
+		text = ADVICE_ROSTER_UNREAD;
+	else if (a->desired_voters.why == VOTERS_DIFFER && lists_nobody_else(a))
 		text = "the configuration here names no other host: was it cut short? To go down to one voter, make "
 		       "the others observers first";
 	else if (a->desired_voters.waits_for == a->paxos.leader && leader_is_unlisted(a))
