@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "lib/base/batch_job.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -191,11 +192,11 @@ const char *batch_job_id(void)
 void job_id_in_cluster(const char *id, char ret[BATCH_ID_MAX + 1])
 {
 	static const char allowed[] = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-";
-	size_t n = 0;
+	size_t len = strnlen(id, BATCH_ID_MAX);
 
-	for (; n < BATCH_ID_MAX && id[n]; n++)
-		ret[n] = (char)(strchr(allowed, id[n]) ? id[n] : '_');
-	ret[n] = '\0';
+	for (size_t i = 0; i < len; i++)
+		ret[i] = (char)(strchr(allowed, id[i]) ? id[i] : '_');
+	ret[len] = '\0';
 }
 
 static bool is_same_id(const char *a, const char *b)
@@ -360,6 +361,17 @@ static struct batch_task task_from(const char *rank, const char *count)
 	return (struct batch_task){ batch_number(rank), batch_number(count), batch_variable(count) ? count : NULL };
 }
 
+/* `srun -N3 --pty bash` has three tasks, but only one shell. Steps that this shell starts inherit the variable, but
+ * have no terminal. */
+static bool in_interactive_step(void)
+{
+	int terminal = batch_variable("SLURM_PTY_PORT") ? open("/dev/tty", O_RDONLY | O_CLOEXEC) : -1;
+
+	if (terminal >= 0)
+		close(terminal);
+	return terminal >= 0;
+}
+
 struct batch_task batch_task(void)
 {
 	const struct mpi_launcher *l = mpi_launcher();
@@ -371,7 +383,8 @@ struct batch_task batch_task(void)
 		return task_from("FLUX_TASK_RANK", "FLUX_JOB_SIZE");
 	if (batch_system() == BATCH_CONDOR)
 		return task_from("_CONDOR_PROCNO", "_CONDOR_NPROCS");
-	if ((batch_variable("SLURM_STEP_ID") || batch_variable("SLURM_STEP_NUM_TASKS")) && !in_slurm_script())
+	if ((batch_variable("SLURM_STEP_ID") || batch_variable("SLURM_STEP_NUM_TASKS")) && !in_slurm_script() &&
+	    !in_interactive_step())
 		return task_from("SLURM_PROCID", "SLURM_STEP_NUM_TASKS");
 	return (struct batch_task){ .rank = -1, .count = -1 };
 }

@@ -90,7 +90,7 @@ struct batch_task {
 	const char *variable; /* that gives the count; NULL: none does */
 };
 
-/* What srun, mpirun or the like has told this process. A job's script is no task. */
+/* What srun, mpirun or the like has told this process. A job's script or interactive shell is no task. */
 struct batch_task batch_task(void);
 
 #endif

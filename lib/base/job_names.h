@@ -14,8 +14,8 @@
 #include "lib/base/batch_job.h"
 #include "lib/base/job_channel.h"
 
-#define JOB_RANDOM_BYTES 8u /* of RANDOM in a name */
-#define JOB_ID_MAX BATCH_ID_MAX
+#define JOB_RANDOM_BYTES 8u     /* of RANDOM in a name */
+#define JOB_ID_MAX BATCH_ID_MAX /* bytes of ID in a cluster name */
 
 struct job_names {
 	char cluster[64], folder[64], key[2 * JOB_KEY_BYTES + 1];

@@ -137,14 +137,19 @@ void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s)
 {
 	struct job_label theirs = s->rings->agent_job, ours;
 
+	if (how->socket || how->flags & PAXSHM_LOOK || job_socket_random(s->socket_path))
+		return;
 	theirs.id[sizeof(theirs.id) - 1] = '\0';
 	batch_job_name(ours.id, sizeof(ours.id));
-	if (how->socket || how->flags & PAXSHM_LOOK || !*theirs.id || !*ours.id || batch_system() == BATCH_FLUX ||
-	    job_socket_random(s->socket_path) || strcmp(theirs.id, ours.id) == 0)
-		return;
-	warn_once("this program runs in job %s, but job %s started the agent at %s, so other nodes of this job may use "
-		  "other locks",
-		  ours.id, theirs.id, s->socket_path);
+	if (*how->other_job) /* the user may expect the submitter's locks, as those of a pool */
+		warn_once("job %s does not get the agents of the \"paxctl job\" that submitted it, and uses the agent "
+			  "at %s",
+			  ours.id, s->socket_path);
+	else if (*theirs.id && *ours.id && batch_system() != BATCH_FLUX && strcmp(theirs.id, ours.id) != 0)
+		warn_once("this program runs in job %s, but job %s started the agent at %s, so other nodes of this job "
+			  "may use "
+			  "other locks",
+			  ours.id, theirs.id, s->socket_path);
 }
 
 void job_warn_of_flock_alone(void)

@@ -319,7 +319,7 @@ int open_checked(paxshm_session **ret, const struct open_how *how)
 
 int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
 {
-	struct open_how how = { 0 };
+	struct open_how how = { .space = SPACE_DEFAULT };
 
 	open_clear_reason();
 	if (!ret_session)

@@ -91,10 +91,12 @@ END
 	status 0 look "$id" --socket "$(cat first)" ls
 	says "$key"
 
-	# An agent at a usual place comes first.
+	# An agent at a usual place comes first, and also before the inherited one of another job.
 	status 0 step -w node1 sh -c 'PAXSHM_NO_STARTER=1 paxshmd --single &
-		timeout 30 sh -c "until paxctl lock -n $0 -- true; do sleep 0.05; done"
+		timeout 30 sh -c "until paxctl lock -n $0 -- true; do sleep 0.05; done" &&
+			PAXSHM_SOCKET=$(cat first) SLURM_JOB_ID=4711 PAXSHM_JOB=1 paxctl lock -n "$0" -- true
 		found=$?; kill $!; wait; rm -r /tmp/paxshm-[0-9]*; exit $found' "$key"
+	says '^paxshm: warning: job 4711 does not get the agents of'
 	touch go
 	status 0 finish
 	[[ $(wc -l <out) = 1 && $(cat out) = 'paxctl: warning: this job has other agents'* ]] || fail "$(cat out)"
@@ -129,5 +131,14 @@ END
 	done
 }
 
-run_cases knows_the_batch_job_of_flux ignores_what_the_submitter_had is_found_from_a_step_and_from_the_login_node \
-	is_found_in_each_component says_why_a_job_has_no_agents tells_two_sets_of_agents_apart
+# Without PAXSHM_SOCKET too, a permanent name does not wait for another agent when those of its job have ended.
+ends_a_permanent_name_with_the_agents() {
+	as-user env PBS_JOBID=7 paxctl job -- hold &
+	await test -e running.login
+	status 69 as-user env PBS_JOBID=7 timeout 60 paxctl run --restart "$key" -- sh -c 'touch go; exec sleep 1000'
+	wait
+}
+
+run_cases ends_a_permanent_name_with_the_agents knows_the_batch_job_of_flux ignores_what_the_submitter_had \
+	is_found_from_a_step_and_from_the_login_node is_found_in_each_component says_why_a_job_has_no_agents \
+	tells_two_sets_of_agents_apart

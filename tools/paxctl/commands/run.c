@@ -469,12 +469,11 @@ static int open_first(struct run *r)
 }
 
 /* A job's agent removes its folder at the end, and no other agent ever gets that socket. */
-static bool job_has_ended(void)
+static bool job_has_ended(const char *socket)
 {
-	const char *socket = getenv("PAXSHM_SOCKET");
 	char folder[PATH_MAX];
 
-	if (!socket || !job_socket_random(socket))
+	if (!job_socket_random(socket))
 		return false;
 	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
 	return access(folder, F_OK) < 0 && errno == ENOENT;
@@ -487,13 +486,15 @@ static bool begin_again(struct run *r)
 	struct lock_options *options = r->held.options;
 	uint64_t deadline_ns = options->how.deadline_ns;
 	bool told = r->caller->own_output; /* else that file would stay for nothing more than this */
+	char socket[PATH_MAX];             /* PAXSHM_SOCKET may be unset, or that of the job which submitted this one */
 
+	snprintf(socket, sizeof(socket), "%s", r->held.s ? paxshm_socket(r->held.s) : "");
 	paxshm_close(r->held.s);
 	foreground_rest(&r->foreground);
 	locked_command_init(&r->held, options);
 	r->stand_by.lost_place = true;
 	usleep(AGAIN_US);
-	while (!stand_by_starter_has_ended(&r->stand_by) && !job_has_ended()) {
+	while (!stand_by_starter_has_ended(&r->stand_by) && !job_has_ended(socket)) {
 		if (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) == 0)
 			return true;
 		if (!told)

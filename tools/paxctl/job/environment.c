@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/job/environment.h"
 
-#include <fcntl.h>
 #include <strings.h>
 #include <unistd.h>
 
@@ -22,20 +21,9 @@ const char *environment_get(const char *name)
 	return batch_variable(name);
 }
 
-/* `srun -N3 --pty bash` has three tasks, but only one shell. Steps that this shell starts inherit the variable, but
- * have no terminal. */
-static bool in_interactive_step(void)
-{
-	int terminal = environment_get("SLURM_PTY_PORT") ? open("/dev/tty", O_RDONLY | O_CLOEXEC) : -1;
-
-	if (terminal >= 0)
-		close(terminal);
-	return terminal >= 0;
-}
-
 const char *environment_task_variable(void)
 {
-	return in_interactive_step() ? NULL : batch_task().variable;
+	return batch_task().variable;
 }
 
 /* Before 0.71, only the broker knows the id of a batch job of Flux. NULL: the environment has it, or there is none. */
@@ -44,7 +32,7 @@ static const char *id_from_flux(void)
 	static char id[QUERY_BYTES];
 	static bool asked;
 
-	if (!asked && batch_system() == BATCH_FLUX && !environment_get("FLUX_ENCLOSING_ID") &&
+	if (!asked && batch_system() == BATCH_FLUX && !batch_variable("FLUX_ENCLOSING_ID") &&
 	    (query((const char *[]){ "flux", "getattr", "jobid", NULL }, QUERY_MS, id) < 0 || strpbrk(id, " \n")))
 		*id = '\0';
 	asked = true;
@@ -61,7 +49,7 @@ static const char *this_job(void)
 /* A job that was submitted by a task of an array has that task's variables. Slurm calls it 20, and not 12_3. */
 static bool has_inherited_array(void)
 {
-	const char *id = environment_get("SLURM_JOB_ID");
+	const char *id = batch_variable("SLURM_JOB_ID");
 	char name[QUERY_BYTES];
 
 	if (batch_system() != BATCH_SLURM || !batch_job_in_array() ||
@@ -74,14 +62,14 @@ static bool has_inherited_array(void)
 
 static bool has_value(const char *name, const char *value)
 {
-	const char *present = environment_get(name);
+	const char *present = batch_variable(name);
 
 	return present && strcmp(present, value) == 0;
 }
 
 bool environment_is_enclosed(const char *join)
 {
-	return environment_get("PAXSHM_SOCKET") && has_value("PAXSHM_JOB", this_job()) &&
+	return batch_variable("PAXSHM_SOCKET") && has_value("PAXSHM_JOB", this_job()) &&
 	       (!join || has_value("PAXSHM_JOIN", join));
 }
 
@@ -149,7 +137,7 @@ static void set_list(const char *variable, const char *others, char separator)
 /* After `sbatch --export=NONE` or `--export=A,B`, srun passes on only the variables that this one lists. */
 static void tell_srun(const char *variable)
 {
-	const char *list = environment_get(variable);
+	const char *list = batch_variable(variable);
 
 	if (!list || strcasecmp(list, "ALL") == 0 || strncasecmp(list, "ALL,", 4) == 0)
 		return;
@@ -161,11 +149,11 @@ static void tell_srun(const char *variable)
 static void tell_open_mpi(bool may_create)
 {
 	const char *documented = "OMPI_MCA_mca_base_env_list", *internal = "OMPI_MCA_mca_base_env_list_internal";
-	const char *separator = environment_get("OMPI_MCA_mca_base_env_list_delimiter");
+	const char *separator = batch_variable("OMPI_MCA_mca_base_env_list_delimiter");
 
-	if (environment_get(documented))
+	if (batch_variable(documented))
 		set_list(documented, getenv(documented), *(separator ? separator : ";"));
-	else if (may_create || environment_get(internal))
+	else if (may_create || batch_variable(internal))
 		set_list(internal, getenv(internal), ';');
 }
 
