@@ -74,7 +74,7 @@ struct job_options {
 /* A task of a job that was submitted without its environment has no HOME. */
 static const char *home_folder(void)
 {
-	const char *home = environment_get("HOME");
+	const char *home = batch_variable("HOME");
 	const struct passwd *user = home ? NULL : getpwuid(geteuid());
 
 	return user ? user->pw_dir : home;
@@ -175,15 +175,13 @@ static bool enclosing_agent_answers(const struct job_options *o)
 /* Each task would get a cluster of its own, and no lock would exclude another task. */
 static bool is_one_of_several_tasks(const char *program)
 {
-	const char *variable = environment_task_variable();
-	uint64_t tasks;
+	struct batch_task task = batch_task();
 
-	if (!variable || !read_token(getenv(variable), &tasks) || tasks <= 1)
+	if (task.count <= 1)
 		return false;
-	print_error("paxctl: paxctl job was started as one of %" PRIu64
-		    " tasks (%s); start it once, before the launcher: "
-		    "paxctl job -- srun %s, or paxctl job -- mpirun %s\n",
-		    tasks, variable, program, program);
+	print_error("paxctl: paxctl job was started as one of %" PRId32 " tasks (%s); start it once, before the "
+		    "launcher: paxctl job -- srun %s, or paxctl job -- mpirun %s\n",
+		    task.count, task.variable, program, program);
 	return true;
 }
 

@@ -16,16 +16,6 @@ static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXS
 					"PAXSHM_JOB",    "PAXSHM_JOIN",    BATCH_NO_ARRAY };
 static const char *passed_on; /* one more variable for the lists of srun and mpirun, or NULL */
 
-const char *environment_get(const char *name)
-{
-	return batch_variable(name);
-}
-
-const char *environment_task_variable(void)
-{
-	return batch_task().variable;
-}
-
 /* Before 0.71, only the broker knows the id of a batch job of Flux. NULL: the environment has it, or there is none. */
 static const char *id_from_flux(void)
 {

@@ -7,13 +7,6 @@
 
 #include <stdbool.h>
 
-/* The value of a variable; NULL if it is not set or empty. */
-const char *environment_get(const char *name);
-
-/* If srun, mpirun or the like has started this process as a task: the variable that says how many tasks there are.
- * Else NULL. */
-const char *environment_task_variable(void);
-
 /* Whether this process runs below a paxctl job of the same batch job. `join`: and only if that one has joined the
  * cluster of this folder. */
 bool environment_is_enclosed(const char *join);

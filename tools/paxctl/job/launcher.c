@@ -8,7 +8,6 @@
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "lib/base/print.h"
-#include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/supervise/child.h"
 
 #define PLACEHOLDER "{host}"
@@ -161,7 +160,7 @@ static enum launcher_kind default_kind(bool has_hosts)
 	if (has_hosts)
 		return system == LAUNCHER_LOCAL || system == LAUNCHER_FLUX ? LAUNCHER_SSH : system;
 	/* A single task, such as one of a task farm, needs no agents on the other nodes of its job. */
-	return environment_task_variable() ? LAUNCHER_LOCAL : system;
+	return batch_task().variable ? LAUNCHER_LOCAL : system;
 }
 
 static bool choose_hosts(struct launcher *l)
