@@ -2,21 +2,27 @@
 #
 # Tests of paxctl job that take too long for `make check`, and its benchmark.
 
-.PHONY: jobs-long jobs-schedulers jobs-bench
+JOBS_UNDER_SLURM := $(addprefix jobs-under-slurm-,20.11 22.05 24.11)
+
+.PHONY: jobs-long jobs-schedulers $(JOBS_UNDER_SLURM) jobs-under-gridengine jobs-bench
 jobs-long: all ## paxctl job under Slurm with control groups, to the time limit; needs root
 	@BUILD=$(BUILD) tests/jobs/long.sh
 	@BUILD=$(BUILD) tests/jobs/paths_long.sh
 	@BUILD=$(BUILD) tests/jobs/paths_long.sh -c
 	@BUILD=$(BUILD) FROM_SOURCE=1 tests/jobs/manual_test.sh
 
-# One scheduler that fails does not keep the others from being tried.
-jobs-schedulers: all ## the job tests under Slurm 20.11, 22.05 and 24.11, and Grid Engine; needs root and a Debian mirror
-	@export BUILD=$(BUILD); failed=; \
-	for run in $(foreach v,20.11 22.05 24.11,slurm-$v:slurm_test.sh slurm-$v:identity_test.sh slurm-$v:long.sh) gridengine:grid_engine.sh; do \
-		echo "== $$run"; \
-		tests/jobs/with-scheduler $${run%:*} tests/jobs/$${run#*:} || failed="$$failed $$run"; \
-	done; \
-	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
+# Each scheduler has nodes of its own, so they can run side by side: make -j4 -k -O jobs-schedulers.
+jobs-schedulers: $(JOBS_UNDER_SLURM) jobs-under-gridengine ## the job tests under Slurm 20.11, 22.05 and 24.11, and Grid Engine; needs root
+
+$(JOBS_UNDER_SLURM): jobs-under-%: all
+	@echo '== $*'
+	@BUILD=$(BUILD) tests/jobs/with-scheduler $* tests/jobs/slurm_test.sh
+	@BUILD=$(BUILD) tests/jobs/with-scheduler $* tests/jobs/identity_test.sh
+	@BUILD=$(BUILD) tests/jobs/with-scheduler $* tests/jobs/long.sh
+
+jobs-under-gridengine: all
+	@echo '== gridengine'
+	@BUILD=$(BUILD) tests/jobs/with-scheduler gridengine tests/jobs/grid_engine.sh
 
 jobs-bench: all ## start time, memory and noise of paxctl job, on 3 and on 64 nodes; needs root
 	@BUILD=$(BUILD) bench/job 3

@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl job under Slurm with control groups, as sites run it, and the cases that wait long: make jobs-long.
-# shellcheck disable=SC2016,SC2317
+# shellcheck disable=SC2016,SC2086,SC2317
 set -u
-cluster=(-c -o JobRequeue=1) old_commit=5bef4d2
+cluster=(-c -S -o JobRequeue=1) old_commit=5bef4d2
 . tests/jobs/slurm.sh
 
 # The shortest limit is a minute. Slurm checks it twice a minute, and sends the warning up to a minute early.
@@ -59,7 +59,6 @@ serves_some_nodes_of_any_job() {
 	for options in '--gpus=3 --cpus-per-gpu=2' '--gpus=3 --ntasks-per-gpu=2' '--ntasks=6 --ntasks-per-gpu=2' \
 		'--ntasks=3 --gpus-per-task=1' '--gres=gpu:1 --mem-per-gpu=100' '--gpus-per-node=1 --exclusive' \
 		'--ntasks=6 --distribution=plane=2' '--ntasks=12 --overcommit' '--mem=100 --hint=nomultithread'; do
-		# shellcheck disable=SC2086
 		status 0 batch $options <<END
 echo $options
 paxctl job --timeout 20 --hosts 'node[1-2]' -- timeout 20 srun true &&
@@ -87,7 +86,22 @@ names_the_component_that_is_lost() {
 	says '^paxctl: lost contact with node3: '
 }
 
+# Without pbs_attach, PBS knows only the session of the job's script. Nobody else waits for the job's own locks.
+keeps_its_locks_when_one_node_is_suspended() {
+	local key=$PWD/results/of/a/job/of/which/only/the/first/node/is/suspended stopped
+	echo 'node[1-3]' >nodes
+	on-node 1 as-user env PBS_NODEFILE=nodes PBS_JOBID=7.server setsid -fw \
+		sh -c "echo \$\$ >session; exec paxctl job -- paxctl lock $key -- hold" >output 2>&1 &
+	await test -e running.node1
+	stopped=$(on-node 1 pgrep -s "$(cat session)")
+	on-node 1 kill -STOP $stopped 2>/dev/null
+	sleep 15
+	on-node 1 kill -CONT $stopped 2>/dev/null
+	touch go
+	wait $! || fail "$(cat output)"
+}
+
 run_cases serves_some_nodes_of_any_job serves_some_components names_the_component_that_is_lost \
-	runs_programs_of_an_old_release outlasts_warnings_and_scancel outlasts_suspensions \
+	keeps_its_locks_when_one_node_is_suspended runs_programs_of_an_old_release outlasts_warnings_and_scancel outlasts_suspensions \
 	removes_the_folder_of_a_killed_job \
 	starts_anew_after_a_requeue names_a_firewall names_a_node_that_hangs ends_at_the_time_limit

@@ -171,12 +171,17 @@ END
 # All that holds the lease of a node is in the session that was attached to the job.
 starts_under_pbs() {
 	printf 'node1\nnode1\nnode2\n' >nodes
-	as_job_of PBS_NODEFILE=nodes PBS_JOBID='7[1].server' paxctl job -- hold >output 2>&1 &
+	as-user paxctl serve "$PWD/pool" >server 2>&1 &
+	local server=$!
+	await grep serving server
+	as_job_of PBS_NODEFILE=nodes PBS_JOBID='7[1].server' paxctl job --join "$PWD/pool" -- hold >output 2>&1 &
 	await test -e running.node1
 	status 0 on-node 2 sh -c 'ps -o sid= -C paxshmd | tr -d " " | sort -u'
 	says_only "$(cat "$NODES_HOME/sessions.7[1].server.node2")"
 	touch go
 	wait $! || fail "$(cat output)"
+	kill $server
+	wait $server
 }
 
 names_a_node_without_the_program() {

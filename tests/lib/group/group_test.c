@@ -255,6 +255,32 @@ Test(group, an_agent_inherits_no_descriptor_session_or_binding)
 	cr_assert(shell("[ ! -e inherited ] && [ -e leader ]"));
 }
 
+/* Fields 5 and 6 of /proc/PID/stat are the process group and the session. */
+static void expect_agent_shares(const char *field, pid_t id)
+{
+	char text[256];
+
+	snprintf(text, sizeof(text), "[ $(cut -d' ' -f%s /proc/$$/stat) = %d ] && touch shared\n%s", field, (int)id,
+		 SETTINGS READY END);
+	write_script("agent", text);
+	make_group(1, 1);
+	expect(0, "");
+	cr_assert(shell("[ -e shared ]"));
+}
+
+Test(group, an_agent_stays_in_the_session_that_pbs_suspends)
+{
+	setenv("PBS_JOBID", "7.server", 1);
+	expect_agent_shares("6", getsid(0));
+}
+
+Test(group, an_agent_stays_in_the_process_group_that_grid_engine_suspends)
+{
+	setenv("JOB_ID", "7", 1);
+	setenv("SGE_TASK_ID", "undefined", 1);
+	expect_agent_shares("5", getpgrp());
+}
+
 Test(group, variables_become_settings)
 {
 	setenv("SLURM_JOB_ID", "7", 1);

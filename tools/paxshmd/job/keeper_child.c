@@ -73,8 +73,10 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 				    int peer_fd)
 {
 	int fds[] = { parent_fd, peer_fd, k->renewal_limit.fd }, out = k->report_fd;
+	bool is_private = bootstrap && !config->state[0];
 	struct keeper_options options = { .bootstrap = bootstrap,
-					  .ends_with_cluster = bootstrap && !config->state[0],
+					  .ends_with_cluster = is_private,
+					  .stops_with_job = !is_private,
 					  .reread = keeper_receive_config,
 					  .parent_fd = PARENT_FD,
 					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD,

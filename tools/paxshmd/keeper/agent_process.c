@@ -38,7 +38,7 @@ int agent_process_check_kernel(char *why)
 	return 0;
 }
 
-static _Noreturn void become_agent(const char *file, char *const argv[], int control, pid_t keeper)
+static _Noreturn void become_agent(const char *file, char *const argv[], int control, pid_t keeper, bool stops_with_job)
 {
 	struct rlimit files;
 	sigset_t none;
@@ -54,7 +54,10 @@ static _Noreturn void become_agent(const char *file, char *const argv[], int con
 	}
 	/* Ctrl-C at a terminal then reaches only the keeper. And the kernel's autogroup divides the cores among
 	 * sessions: in the session of a job the agent would compete with all its processes. */
-	batch_detach();
+	if (stops_with_job)
+		batch_detach();
+	else
+		setsid();
 	signal(SIGHUP, SIG_IGN); /* see main() */
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
@@ -65,7 +68,8 @@ static _Noreturn void become_agent(const char *file, char *const argv[], int con
 	_exit(127);
 }
 
-int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value)
+int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value,
+			bool stops_with_job)
 {
 	char *const argv[] = { (char *)"paxshmd", (char *)option, (char *)value, NULL };
 	const struct timeval wait_limit = { .tv_sec = SEND_TIMEOUT_S };
@@ -79,7 +83,7 @@ int agent_process_start(struct agent_process *ret, const char *file, const char 
 	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &wait_limit, sizeof(wait_limit));
 	p.pid = fork();
 	if (p.pid == 0)
-		become_agent(file, argv, pair[1], self);
+		become_agent(file, argv, pair[1], self, stops_with_job);
 	rc = -errno;
 	close(pair[1]);
 	if (p.pid < 0) {

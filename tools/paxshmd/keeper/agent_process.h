@@ -4,6 +4,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_AGENT_PROCESS_H
 
 #include <signal.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 struct agent_process {
@@ -15,8 +16,9 @@ struct agent_process {
 #define AGENT_PROCESS_NONE ((struct agent_process){ .pidfd = -1, .control = -1 })
 
 /* Runs this program file with one option and perhaps its value. The process waits for this keeper's messages. 0; or
- * -errno: none was started. */
-int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value);
+ * -errno: none was started. `stops_with_job`: see struct keeper_options. */
+int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value,
+			bool stops_with_job);
 void agent_process_kill(const struct agent_process *p);
 /* Waits for its end, and closes the descriptors. */
 siginfo_t agent_process_reap(struct agent_process *p);

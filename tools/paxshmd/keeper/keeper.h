@@ -40,6 +40,10 @@ struct keeper_options {
 	bool has_usual_path;              /* a user's `paxshmd --single` that was given no socket: socket_path.h */
 	bool may_run_starter;             /* starter_guard_follow() decides */
 	bool ends_with_cluster;           /* all hosts stop together, so this one need not leave the cluster first */
+	/* The agent stays where a scheduler finds it when it suspends the job (batch_bond()), because other jobs wait
+	 * for this one's locks. A job's private agents do not: if only some of them were stopped, those would lose
+	 * their locks for nobody's gain. */
+	bool stops_with_job;
 };
 
 /* Serves until it is stopped; a reload changes *config. Returns the exit status: 0: stopped; 1: could not start, or

@@ -284,7 +284,7 @@ static siginfo_t reap(const struct space_keepers *s, struct space_keeper *k)
 static void start(struct space_keepers *s, struct space_keeper *k, const char *file, uint64_t now_ns)
 {
 	char name[NAME_BYTES];
-	int rc = agent_process_start(&k->process, file, "--space", space_name(s->site, k->space, name));
+	int rc = agent_process_start(&k->process, file, "--space", space_name(s->site, k->space, name), false);
 
 	k->started_ns = now_ns;
 	if (!rc && (rc = send_start(s, k))) {
