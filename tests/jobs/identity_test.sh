@@ -131,6 +131,14 @@ END
 	done
 }
 
+# Other schedulers do not name the job's first process, but it is the child of their daemon.
+ignores_what_the_script_began_with() {
+	cp /bin/sh pbs_mom
+	program script <<<'paxctl job -- echo script && PMI_RANK=1 paxctl job -- echo task; exit'
+	refused 'one of 3 tasks' as-user ./pbs_mom -c 'PBS_JOBID=7 PMI_RANK=0 PMI_SIZE=3 ./script; exit'
+	says '^script$'
+}
+
 # Without PAXSHM_SOCKET too, a permanent name does not wait for another agent when those of its job have ended.
 ends_a_permanent_name_with_the_agents() {
 	as-user env PBS_JOBID=7 paxctl job -- hold &
@@ -139,6 +147,6 @@ ends_a_permanent_name_with_the_agents() {
 	wait
 }
 
-run_cases ends_a_permanent_name_with_the_agents knows_the_batch_job_of_flux ignores_what_the_submitter_had \
+run_cases knows_the_batch_job_of_flux ignores_what_the_script_began_with ignores_what_the_submitter_had \
 	is_found_from_a_step_and_from_the_login_node is_found_in_each_component says_why_a_job_has_no_agents \
-	tells_two_sets_of_agents_apart
+	ends_a_permanent_name_with_the_agents tells_two_sets_of_agents_apart
