@@ -273,6 +273,8 @@ Test(name_stress, trap_9_the_program_prints_on_while_agents_are_killed)
 						       "sh", "-c", script, NULL });
 	uint32_t pid = program_after(n, 0).pid;
 
+	/* The name is found before its command is executed, and until then paxctl ignores SIGUSR1. */
+	RIG_WAIT(lseek(diary, 0, SEEK_END) > 0);
 	for (unsigned i = 0, kills = how_many(KILLS_AT_ONCE, 100); i < kills; i++) {
 		if (i && i % KILLS_AT_ONCE == 0)
 			sleep(KILLS_REST_S);
