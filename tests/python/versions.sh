@@ -8,7 +8,7 @@ set -eu
 
 BUILD=$(realpath "${BUILD:-build}")
 work=$(mktemp -d)
-export BUILD PIP_NO_INDEX=1 PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+export BUILD PIP_NO_INDEX=1 PIP_CACHE_DIR="$work/cache" PIP_DISABLE_PIP_VERSION_CHECK=1
 unset PYTHONPATH MAKEFLAGS MAKELEVEL
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
