@@ -73,10 +73,8 @@ before=$(token apple)
 
 # ---- a power cut; no clock is right at the boot, and one is set while the old leases are waited for ----
 
-for name in $hosts; do
-	kill -9 "$(cat "$work/$name/keeper")"
-	wait "$(cat "$work/$name/keeper")" 2>/dev/null
-done
+# shellcheck disable=SC2086
+cut_power $hosts
 set_clock apple 1970-01-02
 set_clock banana 2099-01-02
 set_clock cherry 1970-01-02

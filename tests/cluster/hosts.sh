@@ -79,6 +79,13 @@ start() {
 	echo $! >"$work/$started/keeper"
 }
 
+# cut_power HOST...: its paxshmd is killed. The kernel closes the sockets of an io_uring some time after its process has ended.
+cut_power() {
+	for cut; do kill -9 "$(cat "$work/$cut/keeper")"; done
+	for cut; do until_true "$cut closes its port" has_no_port "$cut"; done
+}
+has_no_port() { [ -z "$(on "$1" ss -Hltn)" ]; }
+
 # What manuals tell people to type, for these hosts.
 sed -n 's|^ExecStart=@SBINDIR@/||p' tools/paxshmd/paxshmd.service.in >"$work/unit"
 echo '#!/bin/sh' >"$work/bin/systemctl"

@@ -111,7 +111,7 @@ wait $holder || fail 'a lock was lost'
 
 # ---- replace ----
 
-kill -9 "$(cat "$work/cherry/keeper")"
+cut_power cherry
 on cherry sh -c 'rm -rf /var/lib/paxshm /run/paxshm'
 type cherry Replace
 until_true 'the new cherry votes' all_vote
@@ -121,8 +121,9 @@ until_true 'the new cherry votes' all_vote
 second=$(token apple)
 for name in $hosts; do
 	on "$name" sh -c 'cat /dev/zero >/var/lib/paxshm/full' 2>/dev/null
-	kill -9 "$(cat "$work/$name/keeper")"
 done
+# shellcheck disable=SC2086
+cut_power $hosts
 on cherry sh -c 'tr "\0-\377" x </var/lib/paxshm/era.physics.3 | dd conv=notrunc of=/var/lib/paxshm/era.physics.3' 2>/dev/null
 for name in $hosts; do
 	on "$name" rm -rf /run/paxshm
