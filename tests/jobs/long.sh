@@ -84,6 +84,7 @@ names_the_component_that_is_lost() {
 	touch go
 	finish >out
 	says '^paxctl: lost contact with node3: '
+	status 0 batch <<<'paxctl job -- true' # Slurm may have killed that agent, whose folder the next job removes
 }
 
 # Without pbs_attach, PBS knows only the session of the job's script. Nobody else waits for the job's own locks.
