@@ -615,6 +615,7 @@ typedef struct paxshm_once paxshm_once; /* work in progress: a marker, and its l
  *   1                do the work, then call paxshm_once_end(). *ret_once holds the lock, which is not recursive
  *   0                the marker exists, perhaps after a wait for another caller. No lock is held
  *   -EACCES, -EROFS  the marker could not be created
+ *   -EISDIR          `path` is a directory, or ends with a slash
  * Other errors are those of the path and of paxshm_lock_acquire(). */
 int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_acquire *how, struct paxshm_grant *grant,
 		      paxshm_once **ret_once) PAXSHM_MUST_CHECK;

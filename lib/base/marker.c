@@ -11,6 +11,23 @@
 
 #include "lib/base/path.h"
 
+int marker_resolve(const char *path, char ret[PATH_MAX])
+{
+	const char *name = basename(path);
+
+	if (*path && (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0))
+		return -EISDIR;
+	return path_resolve_now(path, ret);
+}
+
+int marker_exists(const char *path)
+{
+	struct stat attributes;
+	int rc = path_exists_now(path);
+
+	return rc > 0 && stat(path, &attributes) == 0 && S_ISDIR(attributes.st_mode) ? -EISDIR : rc;
+}
+
 /* Asks about the nearest folder that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from the
  * mode bits alone. */
 static int check_folder(const char *path)
@@ -30,7 +47,7 @@ static int check_folder(const char *path)
 
 int marker_needed(const char *path)
 {
-	int rc = path_exists_now(path);
+	int rc = marker_exists(path);
 
 	if (rc == 0 && (rc = check_folder(path)) == 0)
 		return 1;
@@ -62,7 +79,7 @@ static int create_folders(const char *path)
 int marker_create(const char *path)
 {
 	/* Another host may have made a folder while the work ran. */
-	int rc = path_exists_now(path);
+	int rc = marker_exists(path);
 
 	if (rc == 0)
 		rc = create_folders(path);

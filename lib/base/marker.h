@@ -9,15 +9,23 @@
  *	marker_create()    if the work has succeeded, and the lock is still held
  *	release the lock
  *
- * `path` is a result of path_resolve_now(), so that it means the same file after a chdir().
+ * `path` is a result of marker_resolve(), so that it means the same file after a chdir().
  *
  * Used by: paxshm_once_begin() and paxctl once.
  */
 #ifndef PAXSHM_LIB_BASE_MARKER_H
 #define PAXSHM_LIB_BASE_MARKER_H
 
+#include <linux/limits.h>
+
+/* As path_resolve_now(). -EISDIR: only a folder can have this path, such as "done/" or "done/.". */
+int marker_resolve(const char *path, char ret[PATH_MAX]);
+
+/* As path_exists_now(). -EISDIR: it is a folder, which says nothing of the work. */
+int marker_exists(const char *path);
+
 /* 0: the marker exists. 1: it does not, and no reason is known why it could not be created. Otherwise an error of
- * path_exists_now(), or that reason: -EACCES, -EROFS. */
+ * marker_exists(), or that reason: -EACCES, -EROFS. */
 int marker_needed(const char *path);
 
 #define MARKER_EXISTED 1

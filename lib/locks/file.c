@@ -92,7 +92,7 @@ int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_a
 		return -EINVAL;
 	struct paxshm_once *once = malloc(sizeof(*once));
 
-	rc = once ? path_resolve_now(path, once->marker) : -ENOMEM;
+	rc = once ? marker_resolve(path, once->marker) : -ENOMEM;
 	if (rc == 0)
 		rc = begin(s, once, how, grant);
 	if (rc == 1)

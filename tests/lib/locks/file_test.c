@@ -198,6 +198,19 @@ Test(file, a_marker_that_cannot_be_created_is_an_error)
 	cr_expect_eq(paxshm_once_begin(session, "closed/run/1", NULL, NULL, &once), -EACCES);
 }
 
+Test(file, a_folder_is_no_marker)
+{
+	static const char *const paths[] = { "done/", "done/.", "done/run/..", "results", "link", "/" };
+
+	cr_assert(mkdir("results", 0700) == 0 && symlink("results", "link") == 0);
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+		cr_expect_eq(paxshm_once_begin(session, paths[i], NULL, NULL, &once), -EISDIR, "%s", paths[i]);
+
+	cr_assert_eq(paxshm_once_begin(session, "done", NULL, NULL, &once), 1);
+	cr_assert_eq(mkdir("done", 0700), 0);
+	cr_expect_eq(paxshm_once_end(once, 1), -EISDIR);
+}
+
 Test(file, once_is_exclusive_and_waits)
 {
 	struct paxshm_acquire shared = { .size = sizeof(shared), .mode = PAXSHM_PR };
