@@ -71,7 +71,8 @@ const char *paxshm_strerror(int rc)
 		if (batch_job_id())
 			return "no agent on this host (in a batch job, start the program with \"paxctl job -- "
 			       "COMMAND\")";
-		return "no agent on this host (start paxshmd, or set PAXSHM_SOCKET to its socket)";
+		return "no agent on this host (start the program with \"paxctl job -- COMMAND\", or start paxshmd, or "
+		       "set PAXSHM_SOCKET to its socket)";
 	case ENOTCONN: return NOT_CONNECTED "see the log of paxshmd; open a new session when it is back" OR_CLOSED;
 	case ENETUNREACH:
 		return "no quorum: this host cannot reach a majority of the cluster's voters (see paxctl status)";
@@ -142,6 +143,7 @@ const char *paxshm_strerror(int rc)
 	case EACCES:
 		return "not allowed: no permission for the socket of the agent, the program to start or a "
 		       "folder of the file; or the session is read-only (PAXSHM_LOOK)";
+	case EISDIR: return "the path is a directory, or ends with a slash: name a file";
 	case EINTR: return "a signal ended the call";
 	case EPERM:
 		return "not allowed: the name is another user's, or this session belongs to another process (after "

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
@@ -63,6 +64,18 @@ int open_refuse_signal(void)
 
 #define IN_A_JOB "; in a batch job, start the program with \"paxctl job -- COMMAND\""
 
+#define SITE_CONFIGURATION "/etc/paxshm/paxshmd.conf"
+
+static const char *advice_for_no_agent(void)
+{
+	if (batch_job_id())
+		return IN_A_JOB;
+	if (access(SITE_CONFIGURATION, F_OK) == 0 || errno == EACCES)
+		return " (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)";
+	return "; start the program with \"paxctl job -- COMMAND\", or start paxshmd "
+	       "(set PAXSHM_SOCKET if its socket is elsewhere)";
+}
+
 int open_refuse_no_agent(const char *usual_places)
 {
 	char pool[POOL_FOLDER_BYTES];
@@ -73,9 +86,7 @@ int open_refuse_no_agent(const char *usual_places)
 			"no agent on this host; to share the locks of \"paxctl serve %s\", start the program "
 			"with \"paxctl job --join %s -- COMMAND\", or call paxshm.join(\"%s\") in Python",
 			pool, pool, pool);
-	return open_refuse(-ECONNREFUSED, "no agent at %s%s", usual_places,
-			   batch_job_id() ? IN_A_JOB
-					  : " (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)");
+	return open_refuse(-ECONNREFUSED, "no agent at %s%s", usual_places, advice_for_no_agent());
 }
 
 int open_refuse_no_agent_at(const char *socket)

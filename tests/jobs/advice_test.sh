@@ -52,6 +52,31 @@ does_not_ask_for_a_service() {
 	spares_the_user
 }
 
+# The mounts hide this machine's configuration, and its agents.
+advises_a_service_only_at_a_site() {
+	unshare -rm true 2>/dev/null || { echo 'not tried: the advice without an agent (no user namespaces)' && return; }
+	program machine <<'END'
+exec 3<"$(command -v paxctl)"
+for folder in /etc /run /tmp; do mount -t tmpfs none $folder; done
+[ "$1" != site ] || { mkdir /etc/paxshm && : >/etc/paxshm/paxshmd.conf; }
+XDG_RUNTIME_DIR= exec /proc/self/fd/3 ls
+END
+	status 69 unshare -rm ./machine laptop
+	says 'no agent at .*"paxctl job -- COMMAND", or start paxshmd'
+	status 69 unshare -rm ./machine site
+	says 'no agent at [^"]*is paxshmd running'
+}
+
+# The second job on a node is the host NODE+ID.
+names_a_node_of_a_pool_that_ssh_knows() {
+	paxctl serve --interface lo --locks 16 two 2>server &
+	status 0 paxctl job --join two -- env -u PAXSHM_JOB sh -c 'export first=$PAXSHM_SOCKET
+		paxctl job --join two -- paxctl lock "$KEY" -- paxctl --socket "$first" why "$KEY"'
+	says 'held by .* on [^ ]+\+[0-9]+'
+	says 'look at  on [^ +]+: ps '
+	kill $! && wait $!
+}
+
 # The launcher of n3 is killed with its agents. The others log that, also that nothing listens there any more.
 tells_of_a_lost_node_in_one_line() {
 	program launcher <<'END'
@@ -74,4 +99,4 @@ END
 }
 
 run_cases names_the_option_of_the_job names_the_option_of_the_server does_not_ask_for_a_service \
-	tells_of_a_lost_node_in_one_line
+	advises_a_service_only_at_a_site names_a_node_of_a_pool_that_ssh_knows tells_of_a_lost_node_in_one_line

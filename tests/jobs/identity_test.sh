@@ -64,6 +64,8 @@ END
 says_why_a_job_has_no_agents() {
 	status 64 look 1 lock "$key" -- true
 	status 64 look 1,2 ls
+	status 64 paxctl ls --job 1
+	says 'goes before the command: paxctl --job ID ls'
 	cannot_look 'knows no job 4711' 4711
 	submit --hold <<<'hold'
 	cannot_look 'has not started yet' "$id"
@@ -103,10 +105,14 @@ END
 }
 
 is_found_in_each_component() {
-	submit_with_key --nodes=2 : --nodes=1 <<<'paxctl job -- paxctl lock "$key" -- hold'
+	submit_with_key --nodes=2 : --nodes=1 <<<'paxctl job -- paxctl lock "$key" -- paxctl once busy -- hold'
 	await test -e running.node1
 	status 0 look "$id+1" why "$key"
 	says "^$key: held by .*node1"
+	status 0 look "$id" why --file busy
+	says "^$PWD/busy: held by .*node1"
+	status 1 look "$id" holder busy
+	says "file $PWD/busy is held: add --file"
 	status 1 step --het-group=1 paxctl lock -n "$key" -- true
 	says 'held by .*node1'
 	touch go

@@ -67,6 +67,14 @@ static bool takes_job(const struct command *c)
 	       c->run == command_holder;
 }
 
+static bool has_job_option(char **words)
+{
+	for (; *words && strcmp(*words, "--") != 0; words++)
+		if (strcmp(*words, "--job") == 0 || strncmp(*words, "--job=", strlen("--job=")) == 0)
+			return true;
+	return false;
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct invocation *call = state->input;
@@ -78,7 +86,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			usage_error(state, "--job takes the id of one job, such as 4711 or 4711_3");
 		call->visit.id = arg;
 		return 0;
-	case OPTION_ARRIVED: call->visit.arrived = true; return 0;
+	case OPTION_ARRIVED: call->common.folder = arg; return 0;
 	case ARGP_KEY_ARG:
 		for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
 			if (strcmp(arg, commands[i].name) == 0)
@@ -89,6 +97,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			usage_error(state, "paxctl %s has no --json", arg);
 		else if (call->visit.id && !takes_job(call->command))
 			usage_error(state, "--job only looks at a job: use it with why, holder, ls, top or status");
+		else if (takes_job(call->command) && has_job_option(state->argv + state->next))
+			usage_error(state, "--job goes before the command: paxctl --job ID %s", arg);
 		call->at = state->next - 1;
 		state->next = state->argc; /* the rest is the command's */
 		return 0;
@@ -125,7 +135,7 @@ int main(int argc, char **argv)
 	static const struct argp_option options[] = {
 		{ "job", OPTION_JOB, "ID", 0,
 		  "before why, holder, ls, top or status: ask the agents of your running job ID", 20 },
-		{ VISIT_ARRIVED, OPTION_ARRIVED, NULL, OPTION_HIDDEN, NULL, 0 },
+		{ VISIT_ARRIVED, OPTION_ARRIVED, "FOLDER", OPTION_HIDDEN, NULL, 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {

@@ -10,6 +10,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/views/explain.h"
 
 struct semaphore {
 	struct paxshm_lock_info lock; /* limit 0: the key is no semaphore */
@@ -87,6 +88,8 @@ int command_holder(int argc, char **argv, struct common *common)
 	struct paxshm_job job = rc == 0 && common->json ? job_find(s, &who, NULL, 0) : NO_JOB;
 	struct semaphore semaphore = find_semaphore(s, common->key);
 
+	if (rc == -ESRCH)
+		hint_at_file(s, common);
 	paxshm_close(s);
 	if (common->json && (rc == 0 || rc == -ESRCH)) {
 		if (print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL, &semaphore))

@@ -267,6 +267,9 @@ int command_why(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, common);
 	paxshm_session *s = open_for_locks(common);
 	int rc = find_out(s, common->key, &f);
+
+	if (rc == 0 && answer(&f) == EXIT_CONFLICT)
+		hint_at_file(s, common);
 	paxshm_close(s);
 	if (rc < 0)
 		status = fail(f.key_text, rc);

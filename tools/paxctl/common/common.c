@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
 #include <jansson.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -89,6 +91,26 @@ error_t parse_no_argument(int key, char *arg, struct argp_state *state)
 	}
 }
 
+int key_as_file(const struct common *common, char ret[PAXSHM_FILE_KEY_BYTES])
+{
+	char path[PATH_MAX];
+
+	if (!common->folder || !*common->key || *common->key == '/')
+		return paxshm_file_key(common->key, ret);
+	if (snprintf(path, sizeof(path), "%s/%s", common->folder, common->key) >= (int)sizeof(path))
+		return -ENAMETOOLONG;
+	return paxshm_file_key(path, ret);
+}
+
+static void use_file_key(struct common *common)
+{
+	int rc = key_as_file(common, common->file_key);
+
+	if (rc < 0)
+		exit(fail_for_path(common->key, rc));
+	common->key = common->file_key;
+}
+
 error_t parse_key(int key, char *arg, struct argp_state *state)
 {
 	struct common *common = state->input;
@@ -104,7 +126,7 @@ error_t parse_key(int key, char *arg, struct argp_state *state)
 		if (!common->key)
 			usage_error(state, "no %s given", common->noun);
 		else if (common->is_file)
-			common->key = file_key(common->key, common->file_key);
+			use_file_key(common);
 		else
 			check_key(state, common->noun, common->key);
 		return 0;

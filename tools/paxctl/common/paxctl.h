@@ -38,6 +38,7 @@ struct common {
 	const char *noun;                     /* what the command calls it: "key" or "name" */
 	bool is_file;                         /* --file: the keys on the command line are paths */
 	char file_key[PAXSHM_FILE_KEY_BYTES]; /* what `key` then points to */
+	const char *folder;                   /* of the caller, if --job has brought paxctl to another node */
 	bool more;                            /* the command's own option was given: holder -l, ls -w, status -H */
 	bool settled;                         /* status --settled */
 	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
@@ -64,6 +65,8 @@ void check_key(const struct argp_state *state, const char *noun, const char *key
 	}
 /* Returns `ret`, with the key of that file; or says why it has none, and ends the program. */
 const char *file_key(const char *path, char ret[PAXSHM_FILE_KEY_BYTES]);
+/* As paxshm_file_key(), for common->key as a path from the caller's folder. */
+int key_as_file(const struct common *common, char ret[PAXSHM_FILE_KEY_BYTES]);
 /* Says why a path cannot be resolved, and returns the exit status. */
 int fail_for_path(const char *path, int rc);
 

@@ -10,11 +10,10 @@
 
 #include "tools/paxctl/common/paxctl.h"
 
-#define VISIT_ARRIVED "this-node" /* the hidden option of the paxctl in that step */
+#define VISIT_ARRIVED "this-node" /* the hidden option of the paxctl in that step; its value is the caller's folder */
 
 struct visit {
 	const char *id;
-	bool arrived;
 	bool fills_screen; /* the command needs a terminal if the user has one */
 };
 

@@ -2,6 +2,7 @@
 #include "tools/paxctl/views/explain.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "lib/base/print.h"
 #include "lib/base/process_stat.h"
@@ -19,14 +20,21 @@ char who_state(const struct paxshm_status *status, const struct paxshm_who *who)
 	return st.state == 'Z' || st.state == 'X' ? 0 : st.state;
 }
 
+int node_length(const char *host)
+{
+	return (int)strcspn(host, "+");
+}
+
 void advise_on(const struct paxshm_who *who, const char *what, bool here, char state, char out[ADVICE_TEXT])
 {
 	uint32_t pid = who->pid;
 
 	if (!pid)
-		snprintf(out, ADVICE_TEXT, "on %s: paxctl why KEY shows the process", who->host);
+		snprintf(out, ADVICE_TEXT, "on %.*s: paxctl why KEY shows the process", node_length(who->host),
+			 who->host);
 	else if (!here)
-		snprintf(out, ADVICE_TEXT, "on %s: ps -o pid,stat,etime,args -p %u", who->host, pid);
+		snprintf(out, ADVICE_TEXT, "on %.*s: ps -o pid,stat,etime,args -p %u", node_length(who->host),
+			 who->host, pid);
 	else if (state == STATE_UNSEEN)
 		snprintf(out, ADVICE_TEXT, "outside this container: ps -o pid,stat,etime,args -p %u", pid);
 	else if (state == 'T')
@@ -44,6 +52,17 @@ void advise_on(const struct paxshm_who *who, const char *what, bool here, char s
 	else
 		snprintf(out, ADVICE_TEXT, "pid %u %s: ps -o pid,stat,etime,args -p %u", pid,
 			 state == 'R' ? "runs" : "sleeps", pid);
+}
+
+void hint_at_file(paxshm_session *s, const struct common *common)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	char key[PAXSHM_FILE_KEY_BYTES], text[ESCAPED_MAX];
+	int len = common->is_file ? 0 : key_as_file(common, key);
+
+	if (len > 0 && strcmp(key, common->key) != 0 && paxshm_holder(s, key, (size_t)len, 0, &who) == 0)
+		print_error("paxctl: the lock of the file %s is held: add --file to see its holder\n",
+			    escape_key(key, (size_t)len, text));
 }
 
 void print_process(const struct paxshm_who *who)

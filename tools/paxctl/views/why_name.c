@@ -142,7 +142,8 @@ static void advise(const struct why_name *n, char out[ADVICE_TEXT])
 	else if (who->pid)
 		advise_on(who, "name", is_here(n), n->state, out);
 	else if (n->name.state == PAXSHM_NAME_WAITING && !is_here(n))
-		snprintf(out, ADVICE_TEXT, "on %s: paxctl why NAME shows where its output is", who->host);
+		snprintf(out, ADVICE_TEXT, "on %.*s: paxctl why NAME shows where its output is", node_length(who->host),
+			 who->host);
 	else if (n->name.state == PAXSHM_NAME_WAITING && n->output[0])
 		snprintf(out, ADVICE_TEXT, "its latest output: tail %.*s", OUTPUT_PATH_MAX, n->output);
 	else if (n->name.state == PAXSHM_NAME_WAITING)
