@@ -20,9 +20,9 @@ ended() { # ended WHAT STATUS PID
 	rc=$?
 	[ $rc = "$2" ] || fail "$1: exit $rc, not $2"
 }
-hold() { # hold ARGUMENT...: paxctl runs a command that lasts until `finish STATUS`, and answers SIGTERM with success
+hold() { # hold ARGUMENT...: paxctl runs a command that lasts until `finish STATUS`, and answers signals with success
 	rm -f command go
-	paxctl "$@" -c 'trap "exit 0" TERM; echo $$ >command; until [ -s go ]; do sleep 0.01; done; exit "$(cat go)"' 2>holder.err &
+	paxctl "$@" -c 'trap "exit 0" TERM HUP USR1; echo $$ >command; until [ -s go ]; do sleep 0.01; done; exit "$(cat go)"' 2>holder.err &
 	holder=$!
 	until_true "$*" test -s command
 }
@@ -42,8 +42,14 @@ status 'a key is not a path' 0 paxctl lock -n run/a.h5 -- true
 status holder 0 paxctl holder --file link
 status why 0 paxctl why link --file
 says why "$here/run/a.h5"
+for command in why holder; do
+	status "$command without --file" 1 paxctl --socket "$two" $command link
+	grep -q "file $here/run/a.h5 is held: add --file" err || fail "$command without --file: $(cat out err)"
+done
 finish 0
 ended 'lock --file' 0 $holder
+status 'why of an idle file' 1 paxctl why link
+[ ! -s err ] || fail "why of an idle file: $(cat err)"
 absent 'lock --file' run
 
 long=$(printf %0200d/%0200d/results.h5 0 0)
@@ -101,10 +107,36 @@ kill -KILL "$(cat command)"
 ended 'a killed command' 137 $holder 2>/dev/null
 absent 'a killed command' marker
 
+for signal in TERM HUP; do
+	hold once marker
+	kill -$signal $holder
+	ended "success after SIG$signal" 71 $holder
+	absent "success after SIG$signal" marker
+done
+hold lock --then-shared 'touch ran' --file marker
+kill -HUP $holder
+ended '--then-shared after SIGHUP' 71 $holder
+absent '--then-shared after SIGHUP' ran
+
 hold once marker
-kill $holder
-ended 'success after SIGTERM' 71 $holder
-absent 'success after SIGTERM' marker
+kill -USR1 $holder
+ended 'success after a warning' 0 $holder
+rm marker || fail 'success after a warning: no marker'
+
+trap '' HUP
+hold once marker
+trap - HUP
+kill -HUP $holder
+finish 0
+ended 'SIGHUP under nohup' 0 $holder
+rm marker || fail 'SIGHUP under nohup: no marker'
+
+for folder in done/ cache; do
+	status "the marker $folder" 64 paxctl once $folder -- touch ran
+	says "the marker $folder" 'must be a file, not a directory'
+done
+absent 'a folder as the marker' ran
+absent 'a folder as the marker' 'done'
 
 status 'no such command' 127 paxctl once marker -- ./none
 absent 'no such command' marker
@@ -115,7 +147,7 @@ status 'an option of lock' 64 paxctl once -s marker -- true
 
 for code in 0 3; do
 	status 'a command that writes the marker' $code paxctl once written$code -c "echo data >written$code; exit $code"
-	says 'a command that writes the marker' 'warning: this file appeared'
+	says 'a command that writes the marker' 'warning: this file appeared.*the command writes it.*--join'
 	[ -s written$code ] || fail 'the file of a command was emptied'
 done
 

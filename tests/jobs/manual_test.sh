@@ -91,4 +91,10 @@ status 0 typed '. ./run; . ./start || true; touch again; . ./start; kill $!; wai
 [ "$(cut -d ' ' -f 2 pieces | uniq -c | awk '{ print $1 }' | xargs)" = '99 1' ] || fail "not resumed: $(cat pieces)"
 ! grep -h warning slurm-*.out || fail 'a task that has joined a pool was warned'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
+
+# A piece that fails in silence is named. Its task needs no pool here.
+rm ./done/3 && program piece <<<'exit 1'
+sed 's/--join pool//' pieces.sh >alone.sh
+status 1 typed 'sh alone.sh'
+says_only 'piece 3 failed'
 exit $bad

@@ -102,7 +102,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 /* After the first command has succeeded. Returns 0 with *ret_status, or an exit status. */
 static int run_shared(struct locked_command *held, struct child *child, struct foreground *f, int *ret_status)
 {
-	if (f->fd < 0 || front_asked_to_end(f) || !child_waits(child)) {
+	if (f->fd < 0 || front_cut_short(f) || !child_waits(child)) {
 		print_error("paxctl: %s: the line of --then-shared was not run because of a signal\n", held->key);
 		return EXIT_OS;
 	}

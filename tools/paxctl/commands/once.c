@@ -1,18 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* paxctl once FILE -- CMD: paxctl lock --file, with the steps of lib/base/marker.h. */
+#include <errno.h>
 #include <string.h>
 
 #include "lib/base/marker.h"
-#include "lib/base/path.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/commands/lock.h"
 
 static char marker[PATH_MAX];
 
+static int refuse_folder(const char *path)
+{
+	print_error("paxctl: %s: the marker must be a file, not a directory, so the command was not run\n", path);
+	return EXIT_USAGE;
+}
+
 static int skip_if_done(void)
 {
 	int rc = marker_needed(marker);
 
+	if (rc == -EISDIR)
+		return refuse_folder(marker);
 	if (rc < 0) {
 		print_error("paxctl: %s: the marker cannot be created, so the command was not run: %s\n", marker,
 			    strerror(-rc));
@@ -24,14 +32,16 @@ static int skip_if_done(void)
 static void warn_of_early_marker(void)
 {
 	print_error("paxctl: %s: warning: this file appeared while the command ran, so other callers take the work as "
-		    "done: name a marker that the command does not write\n",
+		    "done: either the command writes it (name another marker), or a caller that does not share these "
+		    "locks did the work too (separate jobs need paxctl job --join)\n",
 		    marker);
 }
 
 static int mark_as_done(const struct foreground *f)
 {
-	/* A program may answer SIGTERM with a checkpoint and the status 0. */
-	if (front_asked_to_end(f)) {
+	/* A program may answer SIGTERM with a checkpoint and the status 0. This cannot catch every such case: Slurm's
+	 * proctrack/linuxproc signals children before their parents, and at the time limit no SIGCONT comes first. */
+	if (front_cut_short(f)) {
 		print_error("paxctl: %s: the marker was not created, because the command was asked to end\n", marker);
 		return EXIT_OS;
 	}
@@ -49,7 +59,7 @@ static int mark_as_done(const struct foreground *f)
 
 static void check_not_marked(void)
 {
-	if (path_exists_now(marker) > 0)
+	if (marker_exists(marker) > 0)
 		warn_of_early_marker();
 }
 
@@ -59,10 +69,10 @@ int command_once(int argc, char **argv, struct common *common)
 	struct lock_options options;
 
 	once_options_parse(&options, argc, argv, common);
-	int rc = path_resolve_now(options.key, marker);
+	int rc = marker_resolve(options.key, marker);
 
 	if (rc < 0)
-		return fail_for_path(options.key, rc);
+		return rc == -EISDIR ? refuse_folder(options.key) : fail_for_path(options.key, rc);
 	int status = skip_if_done();
 
 	if (status != LOCK_GOES_ON)

@@ -418,6 +418,11 @@ bool front_asked_to_end(const struct foreground *f)
 	return front_got(f, SIGTERM) || front_got(f, SIGINT) || front_got(f, SIGQUIT);
 }
 
+bool front_cut_short(const struct foreground *f)
+{
+	return front_asked_to_end(f) || (front_got(f, SIGHUP) && !is_ignored(SIGHUP));
+}
+
 bool foreground_asked_to_stop(const struct foreground *f)
 {
 	return f->signals & STOP_BITS;

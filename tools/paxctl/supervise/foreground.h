@@ -71,6 +71,8 @@ int foreground_signal(struct foreground *f);
 bool front_got(const struct foreground *f, int sig);
 /* Whether it has reported SIGTERM, SIGINT or SIGQUIT. */
 bool front_asked_to_end(const struct foreground *f);
+/* The same, or SIGHUP except under nohup(1): a command that has exited with 0 may not have finished its work. */
+bool front_cut_short(const struct foreground *f);
 /* Whether it has reported SIGTSTP, SIGTTIN or SIGTTOU, and no SIGCONT since. */
 bool foreground_asked_to_stop(const struct foreground *f);
 /* Asks it to report all signals that it has got. foreground_signal() has returned them when `unanswered` is 0. */
