@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <sys/stat.h>
 
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
@@ -23,6 +24,15 @@ static bool is_connected(const struct agent_child *agent)
 {
 	return descriptor_is_file(agent->channel, &agent->channel_id) &&
 	       poll(&(struct pollfd){ .fd = agent->channel, .events = POLLIN }, 1, 0) <= 0;
+}
+
+/* A folder has many paths, such as one with the slash that a shell's completion appends. */
+static bool is_same_folder(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	return strcmp(a, b) == 0 ||
+	       (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
 /* The pool that the environment names, if its agent answers and may serve this job. */
@@ -200,10 +210,11 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 	ret->was_member = has_entered || find_inherited(flags, &present);
 	if (!ret->was_member)
 		return find_shared(flags, ret);
-	if (strcmp(present.folder, ret->folder) != 0)
+	if (!is_same_folder(present.folder, ret->folder))
 		return open_refuse(
 			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
 			pool_name(present.folder), name);
+	strcpy(ret->folder, present.folder);
 	/* The agent of a parent that has joined may be in another job, and end with that. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
 		return find_shared(flags, ret);
