@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """FileLock and file_key(). filelock_hook_test.py compares FileLock with the package filelock."""
 
+import copy
 import errno
 import fcntl
 import os
@@ -45,6 +46,15 @@ class Keys(WithFile):
                                        stderr=subprocess.PIPE)
                 self.assertEqual(asked.returncode, 1, asked.stderr)
 
+    def test_a_path_that_is_too_long_for_a_key(self):
+        self.assertRaisesRegex(ValueError, "file_key.*FileLock", paxshm.Lock, self.path + "x" * 250)
+
+    def test_warnings_show_a_key_as_text(self):
+        key = self.path + "データ"
+        for cls, arguments in (paxshm.Lock, [key]), (paxshm.Semaphore, [key, 1]):
+            with self.assertWarnsRegex(RuntimeWarning, f" '{key}' "):
+                cls(*arguments).acquire()
+
     def test_bad_paths(self):
         for path, error in ("", ValueError), ("a\0b", ValueError), (3, TypeError), ("/dev/null/a", NotADirectoryError):
             self.assertRaises(error, paxshm.file_key, path)
@@ -64,8 +74,8 @@ class BothLocks(WithFile):
         peer, lock = self.holding_peer(), paxshm.FileLock(self.path)
         with self.assertRaisesRegex(paxshm.Timeout, "held by") as caught:
             lock.acquire(0.01)
-        copy = pickle.loads(pickle.dumps(caught.exception))
-        self.assertEqual((copy.lock_file, copy.holder.pid, copy.errno), (self.path, peer.pid, errno.ETIMEDOUT))
+        sent = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((sent.lock_file, sent.holder.pid, sent.errno), (self.path, peer.pid, errno.ETIMEDOUT))
         waiting = in_thread(lambda: lock(lambda: lock.is_locked)())
         wait_until(lambda: os.getpid() in waiters(self.key))
         peer.run("lock.release()")
@@ -110,9 +120,53 @@ class BothLocks(WithFile):
 
 
 class Holders(WithFile):
-    def test_two_objects_in_one_thread(self):
-        with paxshm.FileLock(self.path):
-            self.assertRaisesRegex(RuntimeError, "Deadlock", paxshm.FileLock(self.path).acquire)
+    def test_a_wait_for_the_threads_own_lock(self):
+        lock, file_lock, once = paxshm.Lock(self.path), paxshm.FileLock(self.path), paxshm.once(self.path)
+
+        def nest(outer, inner):
+            with outer, inner:
+                pass
+
+        for outer, inner, error in ((lock, once, paxshm.Deadlock), (once, lock, RuntimeError),
+                                    (once, file_lock, RuntimeError), (lock, file_lock, RuntimeError),
+                                    (file_lock, lock, RuntimeError),
+                                    (file_lock, paxshm.MultiLock([self.path]), RuntimeError),
+                                    (file_lock, paxshm.Semaphore(self.path, 2), RuntimeError),
+                                    (file_lock, paxshm.FileLock(self.path), RuntimeError),
+                                    (file_lock, paxshm.Lock(self.path, 0.001), paxshm.Timeout)):
+            self.assertRaises(error, in_thread(lambda: nest(outer, inner)).result, PATIENCE)
+        with file_lock, once as needed:
+            self.assertFalse(needed)
+            self.assertRaises(paxshm.Deadlock, paxshm.Counter(self.path).add)
+
+    def test_a_wait_for_a_lock_that_another_thread_can_release(self):
+        shared = paxshm.FileLock(self.path, thread_local=False)
+        shared.acquire()
+        in_thread(lambda: (wait_until(lambda: waiters(self.key)), shared.release()))
+        with paxshm.Lock(self.path):
+            self.assertFalse(shared.is_locked)
+
+    def test_rarer_uses_of_filelock(self):
+        lock = paxshm.FileLock(self.path, timeout=None)
+        self.assertEqual((lock.timeout, lock.acquire().lock), (-1, lock))
+        copy.copy(lock).release()
+        self.assertFalse(lock.is_locked)
+
+    def test_no_python_code_runs_where_it_would_swallow_ctrl_c(self):
+        """That is while an object is freed. An unfinished generator is resumed then."""
+        def profile(frame, event, argument):
+            if event == "call":
+                called.append(frame.f_code.co_name)
+
+        for is_singleton in False, True:
+            called, lock = [], paxshm.FileLock(self.path, is_singleton=is_singleton)
+            sys.setprofile(profile)
+            with lock:
+                count = len(called)
+            del lock
+            sys.setprofile(None)
+            self.assertEqual(called[count:], [])
+            self.assertNotIn("<genexpr>", called)
 
     def test_subclasses(self):
         """Their metaclass is a trap in Python 3.8: see type_add()."""
@@ -124,6 +178,8 @@ class Holders(WithFile):
         lock = paxshm.FileLock(self.path, is_singleton=True)
         self.assertIs(paxshm.FileLock(os.path.relpath(self.path), is_singleton=True), lock)
         self.assertRaisesRegex(ValueError, "timeout", paxshm.FileLock, self.path, 5, is_singleton=True)
+        del lock
+        self.assertEqual(paxshm.FileLock(self.path, 5, is_singleton=True).timeout, 5)
 
     def test_threads_that_share_an_object_and_wait_together(self):
         peer, lock = self.holding_peer(), paxshm.FileLock(self.path, thread_local=False, poll_interval=0.001)

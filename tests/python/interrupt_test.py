@@ -3,6 +3,7 @@
 
 import asyncio
 import contextlib
+import glob
 import itertools
 import os
 import pickle
@@ -106,6 +107,7 @@ class Interrupts(TestCase):
         for loop in in_block, after_acquire, decorated:
             with self.subTest(loop.__name__):
                 self.check_thread(loop, lock)
+        self.assertNotIn(self.keys[0], map(os.path.realpath, glob.glob("/proc/self/fd/*")))
 
     def test_once(self):
         self.keys[0] = path = paxshm.file_key(self.folder() + "/datasets/climate-reanalysis/1979-2024/unpacked")

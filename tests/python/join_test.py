@@ -68,8 +68,8 @@ class Join(TestCase):
         peer.run("os.setsid()")
         return peer
 
-    def job(self, *command):
-        return subprocess.run(["paxctl", "job", "--join", "pool", "--", *command], env=self.environment,
+    def job(self, *command, pool="pool"):
+        return subprocess.run(["paxctl", "job", "--join", pool, "--", *command], env=self.environment,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, universal_newlines=True)
 
     def socket_of(self, peer):
@@ -84,7 +84,10 @@ class Join(TestCase):
 
         notebook.run("paxshm.join('pool')")  # the cell runs again
         self.assertEqual((first, descriptors), (self.socket_of(notebook), notebook.run("os.listdir('/proc/self/fd')")))
-        self.assertRaisesRegex(paxshm.Error, "in the pool pool already", notebook.run, "paxshm.join('other')")
+        notebook.run(f"paxshm.join('{self.home}/.paxshm/pool/')")
+        with self.assertRaisesRegex(paxshm.Error, "in the pool pool already") as raised:
+            notebook.run("paxshm.join('other')")
+        self.assertIs(type(raised.exception), paxshm.Error)
         notebook.run("_ = signal.signal(signal.SIGINT, signal.SIG_IGN); os.killpg(0, signal.SIGINT)")
         self.assertRaises(ChildProcessError, notebook.run, "os.wait()")
 
@@ -167,7 +170,7 @@ class Join(TestCase):
             notebook.run("_ = " + take)
             with self.assertRaisesRegex(paxshm.Error, "outside the pool") as raised:
                 notebook.run("paxshm.join('pool')")
-            self.assertEqual(raised.exception.errno, errno.EBUSY)
+            self.assertEqual((type(raised.exception), raised.exception.errno), (paxshm.Error, errno.EBUSY))
             self.assertEqual(notebook.run("paxshm.status().host"), "host2")
             notebook.run(give_up)
         notebook.run("paxshm.join('pool'); _ = lock.acquire()")
@@ -177,7 +180,7 @@ class Join(TestCase):
     def test_a_job_that_has_joined_keeps_its_agent(self):
         self.serve()
         code = "import os, paxshm; e = dict(os.environ); paxshm.join('pool'); print(e == dict(os.environ))"
-        self.assertEqual(self.job(sys.executable, "-c", code).stdout, "True\n")
+        self.assertEqual(self.job(sys.executable, "-c", code, pool=self.home + "/.paxshm/pool/").stdout, "True\n")
 
     @long
     def test_a_server_that_restarts_and_an_agent_that_is_killed(self):

@@ -6,6 +6,7 @@ import errno
 import os
 import subprocess
 import sys
+import threading
 import unittest
 
 from mpi4py import MPI
@@ -60,18 +61,25 @@ def fail():
 
 
 def leave(how, leaver):
-    """One rank leaves with a lock and a permit. The other needs both, and the agent that rank 0 has started."""
+    """One rank leaves with each kind of lock. The other needs them, and the agent that rank 0 has started."""
     global held
+    path = os.path.abspath("datasets/climate-reanalysis/1979-2024/cache")
     with paxshm.mpi_open(world):
+        held = [paxshm.Lock("ranks"), paxshm.once(path), paxshm.FileLock(path + ".lock"),
+                paxshm.Semaphore(path + "s", 1), paxshm.FileLock(path + ".thread"), paxshm.Semaphore(path + "t", 1)]
         if world.rank == int(leaver):
-            held = paxshm.Lock("ranks").acquire(), paxshm.Semaphore("permits", 1)
-            held[1].acquire()
+            thread = threading.Thread(target=lambda: [lock.acquire() for lock in held[4:]])
+            thread.start()
+            thread.join()
+            for manager in held[:4]:
+                manager.__enter__()
         world.barrier()
         if world.rank == int(leaver):
             eval(how)
         else:
-            with paxshm.Lock("ranks"), paxshm.Semaphore("permits", 1):
-                pass
+            for manager in held:
+                with manager as entered:
+                    check.assertTrue(entered)
     print("finished", flush=True)
 
 

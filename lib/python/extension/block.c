@@ -342,6 +342,10 @@ int block_add_types(PyObject *module)
 		.holds = acquired_holds,
 	};
 	static PyMethodDef acquired_methods[] = { { "__enter__", acquired_enter, METH_NOARGS, NULL }, { 0 } };
+	static PyMemberDef acquired_members[] = {
+		{ "lock", T_OBJECT, offsetof(struct acquired, owner), READONLY, "The lock that was acquired." },
+		{ 0 },
+	};
 	static PyMemberDef block_members[] = {
 		{ "__vectorcalloffset__", T_PYSSIZET, offsetof(struct block, call), READONLY, NULL },
 		{ 0 },
@@ -363,6 +367,7 @@ int block_add_types(PyObject *module)
 		{ Py_tp_new, type_refuse_new },
 		{ Py_tp_dealloc, acquired_dealloc },
 		{ Py_tp_methods, acquired_methods },
+		{ Py_tp_members, acquired_members },
 		{ 0 },
 	};
 	unsigned fast = type_python_minor() >= VECTORCALL_MINOR ? VECTORCALL : 0;

@@ -120,11 +120,13 @@ static void claim_end(struct claim *claim, const char *cause)
 {
 	struct thread *thread = claim->thread;
 	struct holder *holder = claim->holder;
-	PyObject *key = holder->key, *type, *value, *traceback;
+	PyObject *type, *value, *traceback;
 	bool held = claim->count && thread->forks == forks;
 
 	PyErr_Fetch(&type, &value, &traceback);
-	Py_INCREF(key);
+	PyObject *key =
+		held ? convert_shown_key(PyBytes_AsString(holder->key), (size_t)PyBytes_Size(holder->key)) : NULL;
+
 	if (held)
 		release_all(claim);
 	LIST_REMOVE(claim, of_object);
@@ -133,9 +135,9 @@ static void claim_end(struct claim *claim, const char *cause)
 	if (--holder->claims == 0)
 		idle_add(thread, holder);
 	/* Last, because it runs Python code, which may end other claims. */
-	if (held && PyErr_WarnFormat(PyExc_RuntimeWarning, 1, "paxshm released the lock %R because %s", key, cause) < 0)
+	if (key && PyErr_WarnFormat(PyExc_RuntimeWarning, 1, "paxshm released the lock %R because %s", key, cause) < 0)
 		PyErr_WriteUnraisable(key);
-	Py_DECREF(key);
+	Py_XDECREF(key);
 	PyErr_Restore(type, value, traceback);
 }
 

@@ -56,7 +56,8 @@ int convert_key(PyObject *object, void *ret_key)
 		key->len = (size_t)len;
 		memcpy(key->bytes, PyBytes_AsString(bytes), key->len);
 	} else {
-		PyErr_Format(PyExc_ValueError, "a key has 1 to %d bytes, not %zd", PAXSHM_KEY_MAX, len);
+		PyErr_Format(PyExc_ValueError, "a key has 1 to %d bytes, not %zd%s", PAXSHM_KEY_MAX, len,
+			     len ? "; for a path, use paxshm.file_key(path) as the key, or paxshm.FileLock" : "");
 	}
 	Py_DECREF(bytes);
 	return fits;
@@ -105,6 +106,15 @@ int convert_deadline(PyObject *object, void *ret_deadline)
 	return 1;
 }
 
+bool convert_has_thread(PyObject *threads, pthread_t thread)
+{
+	PyObject *ident = PyLong_FromUnsignedLong((unsigned long)thread);
+	bool has = !ident || PySet_Contains(threads, ident) != 0;
+
+	Py_XDECREF(ident);
+	return has;
+}
+
 /* ---- results ---- */
 
 /* None is immortal since Python 3.12. The macros know only what was true for the headers that they come from. */
@@ -117,6 +127,11 @@ PyObject *convert_none(void)
 PyObject *convert_text(const char *text)
 {
 	return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "backslashreplace");
+}
+
+PyObject *convert_shown_key(const char *bytes, size_t len)
+{
+	return PyUnicode_DecodeUTF8(bytes, (Py_ssize_t)len, "backslashreplace");
 }
 
 PyObject *convert_process(const struct paxshm_who *who)
@@ -152,4 +167,10 @@ PyObject *convert_error(int rc, const char *reason, const struct key *key, const
 		PyErr_SetObject((PyObject *)Py_TYPE(error), error);
 	Py_XDECREF(error);
 	return NULL;
+}
+
+PyObject *convert_path_error(int rc, PyObject *path)
+{
+	errno = -rc;
+	return PyErr_SetFromErrnoWithFilenameObject(PyExc_OSError, path);
 }

@@ -34,14 +34,21 @@ bool convert_wait(PyObject *timeout, PyObject *given, bool blocking, double *sec
 
 uint64_t deadline_after(double seconds);
 
+/* `threads` is a set of results of threading.get_ident(). */
+bool convert_has_thread(PyObject *threads, pthread_t thread);
+
 /* These return a new reference, or NULL with an exception. */
 PyObject *convert_none(void);
 PyObject *convert_text(const char *text);
+PyObject *convert_shown_key(const char *bytes, size_t len); /* for %R: as errors show it */
 PyObject *convert_process(const struct paxshm_who *who);
 PyObject *convert_message(const struct paxshm_message *message);
 
 /* Raises the exception for `rc`, unless a signal handler has raised one, and returns NULL. `key` and `holder` may be
  * NULL. */
 PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder);
+
+/* Raises the OSError of a file, and returns NULL. */
+PyObject *convert_path_error(int rc, PyObject *path);
 
 #endif

@@ -3,6 +3,7 @@
 #include "lib/python/extension/module.h"
 
 #include "lib/python/extension/claim.h"
+#include "lib/python/extension/file_holder.h"
 
 static PyObject *counter_count(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
@@ -17,6 +18,8 @@ static PyObject *counter_count(PyObject *Py_UNUSED(module), PyObject *arguments)
 		return NULL;
 	if (claim_exists(&key)) /* the library knows only of the locks that paxshm_lock() has acquired */
 		return convert_error(-EDEADLK, "this thread holds the counter's Lock: release it first", &key, NULL);
+	if (!deadline_ns && file_holder_exists(&key))
+		return convert_error(-EDEADLK, "this thread holds that file's lock: release it first", &key, NULL);
 	if (!(session = session_ref(deadline_ns)))
 		return NULL;
 	RESTARTED(rc, paxshm_count(session->s, key.bytes, key.len, by, deadline_ns, &before));

@@ -8,12 +8,14 @@
  */
 #include "lib/python/extension/module.h"
 
+#include <fcntl.h>
 #include <structmember.h>
 #include <sys/file.h>
 
 #include "lib/base/array_warning.h"
 #include "lib/base/batch_job.h"
 #include "lib/core/session.h"
+#include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/type.h"
 #include "lib/session/open.h"
@@ -31,6 +33,7 @@ struct hold {
 	size_t count; /* acquisitions that are not released yet */
 	bool taking;  /* an attempt is under way; other threads that share this Hold wait for its outcome */
 	pid_t pid;
+	struct file_holder holder;
 };
 
 static PyObject *hold_type;
@@ -45,6 +48,7 @@ static struct hold *hold_in_this_process(PyObject *self)
 	if (hold->pid != getpid()) {
 		if (hold->pid && hold->locks.fd >= 0)
 			close(hold->locks.fd);
+		file_holder_remove(&hold->holder);
 		*hold = (struct hold){ .base = hold->base, .locks.fd = -1, .pid = getpid() };
 	}
 	return hold;
@@ -68,6 +72,7 @@ static void hold_empty(struct hold *hold, bool quietly)
 
 	hold->locks = (struct locks){ .fd = -1 }; /* before other threads run */
 	hold->count = 0;
+	file_holder_remove(&hold->holder);
 	WITHOUT_GIL(rc, release_in_reverse(&locks));
 	if (locks.handle) {
 		paxshm_lock_unref(locks.handle);
@@ -119,6 +124,48 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 	return NULL;
 }
 
+static int open_file(const char *path, int flags, mode_t mode)
+{
+	int fd = open(path, flags | O_CLOEXEC, mode);
+
+	return fd < 0 ? -errno : fd;
+}
+
+/* Ctrl-C could come between os.open() and the assignment of its result. */
+static PyObject *hold_open(PyObject *self, PyObject *arguments)
+{
+	PyObject *path, *bytes;
+	int flags, mode, fd;
+
+	if (!PyArg_ParseTuple(arguments, "Oii", &path, &flags, &mode) || !PyUnicode_FSConverter(path, &bytes))
+		return NULL;
+	const char *text = PyBytes_AsString(bytes);
+
+	RESTARTED(fd, open_file(text, flags, (mode_t)mode));
+	Py_DECREF(bytes);
+	if (fd < 0)
+		return PyErr_Occurred() ? NULL : convert_path_error(fd, path);
+	hold_in_this_process(self)->locks.fd = fd;
+	return convert_none();
+}
+
+static void hold_abandon(PyObject *self)
+{
+	hold_empty(hold_in_this_process(self), true);
+}
+
+static PyObject *hold_record(PyObject *self, PyObject *arguments)
+{
+	struct file_holder *holder = &hold_in_this_process(self)->holder;
+	int is_local;
+
+	if (!PyArg_ParseTuple(arguments, "O&p", convert_key, &holder->key, &is_local))
+		return NULL;
+	holder->any_thread_releases = !is_local;
+	file_holder_add(holder, self, hold_abandon);
+	return convert_none();
+}
+
 static PyObject *hold_release(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	hold_empty(hold_in_this_process(self), false);
@@ -134,7 +181,8 @@ static PyObject *hold_count(PyObject *self, PyObject *Py_UNUSED(arguments))
 static void hold_dealloc(PyObject *self)
 {
 	if (Py_IsInitialized())
-		hold_empty(hold_in_this_process(self), true);
+		hold_abandon(self);
+	file_holder_remove(&((struct hold *)self)->holder);
 	type_free_object(self);
 }
 
@@ -241,6 +289,24 @@ static PyObject *file_lock_release(PyObject *self, PyObject *arguments, PyObject
 	return PyErr_Occurred() ? NULL : convert_none();
 }
 
+static PyObject *check_deadlock(PyObject *Py_UNUSED(module), PyObject *object)
+{
+	struct key key;
+
+	if (!convert_key(object, &key))
+		return NULL;
+	if (file_holder_exists(&key))
+		return lock_raise_deadlock(&key,
+					   "another FileLock or once(): use one FileLock object, or is_singleton=True");
+	return claim_exists(&key) ? lock_raise_deadlock(&key, "a Lock: release that first") : convert_none();
+}
+
+static PyObject *close_inherited(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	file_holder_abandon_inherited();
+	return convert_none();
+}
+
 static PyObject *warn_of_flock_alone(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
 {
 	static bool checked;
@@ -255,9 +321,17 @@ static PyObject *warn_of_flock_alone(PyObject *Py_UNUSED(module), PyObject *Py_U
 
 int file_lock_add_types(PyObject *module)
 {
-	static PyMethodDef functions[] = { { "warn_of_flock_alone", warn_of_flock_alone, METH_NOARGS, NULL }, { 0 } };
+	static PyMethodDef functions[] = {
+		{ "check_deadlock", check_deadlock, METH_O, NULL },
+		{ "close_inherited", close_inherited, METH_NOARGS, NULL },
+		{ "warn_of_flock_alone", warn_of_flock_alone, METH_NOARGS, NULL },
+		{ 0 },
+	};
 	static PyMethodDef hold_methods[] = {
 		{ "lock", hold_lock, METH_VARARGS, "Acquire the cluster's lock. The Hold is empty." },
+		{ "open", hold_open, METH_VARARGS, "Set fd as os.open() would." },
+		{ "record", hold_record, METH_VARARGS,
+		  "Record that it has the key, and whether only this thread releases it." },
 		{ "release", hold_release, METH_NOARGS, "Release whatever it holds." },
 		{ "count", hold_count, METH_NOARGS, "Return how many releases are owed." },
 		{ 0 },
@@ -289,6 +363,6 @@ int file_lock_add_types(PyObject *module)
 
 	if (!base || block_add_exit(base, &kind) < 0 || PyModule_AddFunctions(module, functions) < 0)
 		return -1;
-	hold_type = type_add(module, "paxshm._paxshm.Hold", sizeof(struct hold), Py_TPFLAGS_BASETYPE, hold_slots);
+	hold_type = type_add(module, "paxshm._paxshm.Hold", sizeof(struct hold), 0, hold_slots);
 	return hold_type ? 0 : -1;
 }

@@ -2,6 +2,7 @@
 /* held: the calls that read and write the value of a held Lock, that convert it, and that release all. */
 #include "lib/python/extension/module.h"
 
+#include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/session.h"
 
@@ -115,16 +116,17 @@ static PyObject *held_set_value(PyObject *Py_UNUSED(module), PyObject *arguments
 	return run(self, call_write, &value) ? convert_none() : NULL;
 }
 
-/* For a rank that waits for the others while it exits. */
-static PyObject *held_release_all(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+/* For a rank that waits for the others while it exits. The threads in the set `running` may still be writing. */
+static PyObject *held_release_all(PyObject *Py_UNUSED(module), PyObject *running)
 {
 	claim_release_thread("its MPI rank exits");
-	semaphore_release_thread();
-	return convert_none();
+	semaphore_release_all(running);
+	file_holder_abandon_all(running);
+	return PyErr_Occurred() ? NULL : convert_none();
 }
 
 PyMethodDef held_functions[] = {
-	{ "release_all", held_release_all, METH_NOARGS, NULL },
+	{ "release_all", held_release_all, METH_O, NULL },
 	{ "downgrade", held_downgrade, METH_O, NULL },
 	{ "get_value", held_get_value, METH_O, NULL },
 	{ "set_value", held_set_value, METH_VARARGS, NULL },

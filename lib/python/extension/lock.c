@@ -10,6 +10,7 @@
 #include <structmember.h>
 
 #include "lib/locks/lock.h"
+#include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/runner.h"
 #include "lib/python/extension/type.h"
@@ -68,6 +69,24 @@ PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, c
 	return convert_error(rc, obstacle ? obstacle : paxshm_strerror(rc), key, NULL);
 }
 
+PyObject *lock_raise_deadlock(const struct key *key, const char *through)
+{
+	PyObject *shown = convert_shown_key(key->bytes, key->len);
+
+	if (shown)
+		PyErr_Format(PyExc_RuntimeError, "Deadlock: this thread holds %R through %s", shown, through);
+	Py_XDECREF(shown);
+	return NULL;
+}
+
+bool lock_may_wait(const struct key *key, uint64_t deadline_ns)
+{
+	if (deadline_ns || !file_holder_exists(key))
+		return true;
+	lock_raise_deadlock(key, "a FileLock or once(): release that first");
+	return false;
+}
+
 struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
@@ -109,6 +128,8 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, double 
 	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns);
 	int rc;
 
+	if (!lock_may_wait(&lock->key, deadline_ns))
+		return false;
 	do
 		rc = acquire_once(lock, &how, deadline_ns);
 	while (rc == -EINTR && PyErr_CheckSignals() == 0);

@@ -21,6 +21,12 @@ PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, c
 PyObject *lock_raise_lost(int rc, const struct key *key);
 PyObject *lock_raise_unchecked(int rc, const struct key *key);
 
+/* For a wait without a limit, for a key that only the calling thread can release. */
+PyObject *lock_raise_deadlock(const struct key *key, const char *through);
+
+/* Returns false with that exception if the wait would be for a FileLock or a once() of the calling thread. */
+bool lock_may_wait(const struct key *key, uint64_t deadline_ns);
+
 /* The options of an acquire that waits for `timeout` seconds, which end at `deadline_ns`. */
 struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns);
 
@@ -42,8 +48,8 @@ paxshm_lock_handle *lock_thread_handle(PyObject *self, struct key *ret_key);
 /* Returns the capsule of the handle by which the running task holds it, or NULL with an exception. */
 PyObject *lock_task_handle(PyObject *self);
 
-/* Releases the permits that the calling thread has acquired. */
-void semaphore_release_thread(void);
+/* Releases all permits but those of `running`, which is for convert_has_thread(). */
+void semaphore_release_all(PyObject *running);
 
 /* For "O&": the handle in a capsule of tasks.c. */
 int task_convert_handle(PyObject *capsule, void *ret);

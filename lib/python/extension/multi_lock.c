@@ -28,7 +28,8 @@ static size_t many_bind(struct many *m, uint64_t deadline_ns)
 		struct lock *lock = many_lock(m, i);
 
 		m->claims[i] = claim_get(&lock->claims, &lock->key);
-		if (!m->claims[i] || !runner_enter(m->claims[i]->holder, m->in_block) ||
+		if (!m->claims[i] || !lock_may_wait(&lock->key, deadline_ns) ||
+		    !runner_enter(m->claims[i]->holder, m->in_block) ||
 		    !lock_bind(m->claims[i]->holder, &lock->key, deadline_ns))
 			return i;
 		m->handles[i] = m->claims[i]->holder->handle;

@@ -2,8 +2,7 @@
 /* once: paxshm.file_key(), and the class paxshm.once around paxshm_once_begin() and paxshm_once_end(). */
 #include "lib/python/extension/module.h"
 
-#include <pthread.h>
-
+#include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/type.h"
 
@@ -16,23 +15,10 @@ struct once {
 	/* While its block does the work: */
 	paxshm_once *work;
 	struct session *session; /* a reference */
-	struct key key;
-	pthread_t thread;
-	pid_t pid;
-	LIST_ENTRY(once) link;
+	struct file_holder holder;
 };
 
-LIST_HEAD(once_list, once);
-
-static struct once_list working;
-
 /* ---- the key ---- */
-
-static PyObject *raise_for_path(int rc, PyObject *path)
-{
-	errno = -rc;
-	return PyErr_SetFromErrnoWithFilenameObject(PyExc_OSError, path);
-}
 
 /* Returns the path as bytes, or NULL with an exception. */
 static PyObject *find_key(PyObject *path, struct key *ret_key)
@@ -50,7 +36,7 @@ static PyObject *find_key(PyObject *path, struct key *ret_key)
 		return bytes;
 	}
 	if (*text)
-		raise_for_path(len, path);
+		convert_path_error(len, path);
 	else
 		PyErr_SetString(PyExc_ValueError, "the path is empty");
 	Py_DECREF(bytes);
@@ -69,15 +55,7 @@ static PyObject *file_key(PyObject *Py_UNUSED(module), PyObject *path)
 
 /* ---- the beginning of a block ---- */
 
-/* A nested block, or one of another task or greenlet, would keep this thread from ever ending that work. */
-static bool this_thread_works_on(const struct key *key)
-{
-	for (const struct once *other = LIST_FIRST(&working); other; other = LIST_NEXT(other, link))
-		if (other->pid == getpid() && pthread_equal(other->thread, pthread_self()) &&
-		    other->key.len == key->len && memcmp(other->key.bytes, key->bytes, key->len) == 0)
-			return true;
-	return false;
-}
+static void abandon(PyObject *self);
 
 static bool is_about_path(int rc)
 {
@@ -87,29 +65,29 @@ static bool is_about_path(int rc)
 /* Returns false with an exception. */
 static bool begin(struct once *once, const char *path)
 {
+	const struct key *key = &once->holder.key;
 	uint64_t deadline_ns = deadline_after(once->timeout);
-	struct paxshm_acquire how = lock_options(PAXSHM_EX, once->timeout, deadline_ns);
+	/* A wait could then never end, but the file may exist. */
+	bool holds_key = !deadline_ns && (file_holder_exists(key) || claim_exists(key));
+	struct paxshm_acquire how = lock_options(PAXSHM_EX, holds_key ? 0 : once->timeout, deadline_ns);
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	int rc;
 
-	if (once->timeout < 0 && this_thread_works_on(&once->key)) {
-		convert_error(-EDEADLK, "this thread is doing that work in another block", &once->key, NULL);
-		return false;
-	}
 	if (!(once->session = session_ref(deadline_ns)))
 		return false;
 	RESTARTED(rc, paxshm_once_begin(once->session->s, path, &how, &grant, &once->work));
 	if (rc == 1) {
-		once->thread = pthread_self();
-		once->pid = getpid();
-		LIST_INSERT_HEAD(&working, once, link);
+		file_holder_add(&once->holder, &once->base, abandon);
 		return true;
 	}
 	if (is_about_path(rc))
-		raise_for_path(rc, once->path);
+		convert_path_error(rc, once->path);
+	else if (rc == -EBUSY && holds_key)
+		convert_error(-EDEADLK, "this thread holds that file's lock, or does that work in another block", key,
+			      NULL);
 	else if (rc < 0)
-		lock_raise_refused(once->session->s, rc, &once->key, &grant);
-	return session_finish(once->session, rc, &once->key);
+		lock_raise_refused(once->session->s, rc, key, &grant);
+	return session_finish(once->session, rc, key);
 }
 
 static PyObject *once_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
@@ -122,7 +100,7 @@ static PyObject *once_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 		PyErr_SetString(PyExc_RuntimeError, "this object is in use: call once() for each with block");
 	} else {
 		once->entered = true;
-		PyObject *path = find_key(once->path, &once->key);
+		PyObject *path = find_key(once->path, &once->holder.key);
 
 		once->entered = begun = path && begin(once, PyBytes_AsString(path));
 		Py_XDECREF(path);
@@ -139,11 +117,9 @@ static int end(struct once *once, bool done)
 	paxshm_once *work = once->work;
 	int rc = 0;
 
-	if (work) {
-		once->work = NULL; /* before other threads run */
-		LIST_REMOVE(once, link);
-	}
-	if (work && once->pid == getpid()) {
+	once->work = NULL; /* before other threads run */
+	file_holder_remove(&once->holder);
+	if (work && once->holder.pid == getpid()) {
 		WITHOUT_GIL(rc, paxshm_once_end(work, done));
 		if (rc)
 			session_drop_if_ended(once->session);
@@ -153,11 +129,16 @@ static int end(struct once *once, bool done)
 	return rc;
 }
 
+static void abandon(PyObject *self)
+{
+	end((struct once *)self, false);
+}
+
 static PyObject *report(const struct once *once, int rc)
 {
 	if (rc == -ESTALE || rc == -ENETUNREACH || rc == -ENOTCONN)
-		return lock_raise_lost(rc, &once->key);
-	return rc ? raise_for_path(rc, once->path) : convert_none();
+		return lock_raise_lost(rc, &once->holder.key);
+	return rc ? convert_path_error(rc, once->path) : convert_none();
 }
 
 static PyObject *leave(PyObject *self, uint64_t Py_UNUSED(mark))
@@ -221,7 +202,8 @@ static void once_dealloc(PyObject *self)
 static const char once_doc[] = "once(path, timeout=-1, *, blocking=True)\n--\n\n"
 			       "In `with once(path) as needed:`, needed is false if the file exists.\n\n"
 			       "Otherwise the block holds the file's lock, and other callers wait.\n"
-			       "The file is created when the block ends without an exception.";
+			       "The file is created when the block ends without an exception.\n"
+			       "It is only a marker: the block must not write it.";
 
 int once_add_type(PyObject *module)
 {

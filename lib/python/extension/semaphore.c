@@ -83,7 +83,7 @@ static void permit_abandon(struct permit *permit)
 
 	PyErr_Fetch(&type, &value, &traceback);
 	permit_give_back(permit);
-	PyObject *key = ours ? PyBytes_FromStringAndSize(permit->key.bytes, (Py_ssize_t)permit->key.len) : NULL;
+	PyObject *key = ours ? convert_shown_key(permit->key.bytes, permit->key.len) : NULL;
 
 	if (key && PyErr_WarnFormat(PyExc_RuntimeWarning, 1,
 				    "paxshm released a permit of %R because it and its Semaphore were garbage "
@@ -126,18 +126,19 @@ static PyObject *permit_end(struct permit *permit, bool ends_block)
 	return result;
 }
 
-static struct permit *find_of_thread(void)
+/* Returns a permit of a thread that is not in `running`, or NULL. */
+static struct permit *find_except(PyObject *running)
 {
 	struct permit *permit = LIST_FIRST(&held);
 
-	while (permit && permit->taker != (unsigned long)pthread_self())
+	while (permit && (permit->task_handle || convert_has_thread(running, (pthread_t)permit->taker)))
 		permit = LIST_NEXT(permit, of_process);
 	return permit;
 }
 
-void semaphore_release_thread(void)
+void semaphore_release_all(PyObject *running)
 {
-	for (struct permit *permit; (permit = find_of_thread());) {
+	for (struct permit *permit; (permit = find_except(running));) {
 		Py_DecRef(permit_end(permit, false));
 		PyErr_Clear(); /* one that was lost is not held either */
 	}
@@ -269,7 +270,7 @@ static PyObject *acquire(struct semaphore *semaphore, PyObject *object, double t
 	struct paxshm_acquire how = lock_options(PAXSHM_PR, timeout, deadline_ns);
 	struct permit *permit = permit_of(object);
 
-	permit->session = session_ref(deadline_ns);
+	permit->session = lock_may_wait(&permit->key, deadline_ns) ? session_ref(deadline_ns) : NULL;
 	if (permit->session) {
 		paxshm_lock_handle *handle = acquire_handle(permit->session, &permit->key, semaphore->limit, &how);
 

@@ -62,13 +62,18 @@ _CLASSES: Dict[int, Type[Error]] = {
 }
 
 
+def show_key(key: bytes) -> str:
+    return repr(key.decode(errors="backslashreplace"))
+
+
 def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Process]) -> Error:
     """Return the exception for an error of the library. The extension calls this."""
     if key is not None:
-        reason = f"{key.decode(errors='backslashreplace')!r}: {reason}"
+        reason = f"{show_key(key)}: {reason}"
     if holder is not None:
         reason += f": held by {holder}"
-    error = _CLASSES.get(code, Error)(code, reason)
+    is_refusal = code == errno.EBUSY and key is None  # as by join(): no holder is in the way
+    error = Error(code, reason) if is_refusal else _CLASSES.get(code, Error)(code, reason)
     error.key = key
     if isinstance(error, Timeout):
         error.holder = holder

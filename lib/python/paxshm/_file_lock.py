@@ -17,10 +17,11 @@ import threading
 import time
 import types
 import weakref
-from typing import Any, Callable, Dict, MutableMapping, Optional, Tuple, Type, Union
+from typing import Any, Callable, Dict, Optional, Tuple, Type, Union
 
 from . import _paxshm
 from ._errors import Error, NoAgent, NoQuorum, Timeout
+from ._paxshm import Hold
 
 _UMASK_DECIDES = -1
 _FLOCK_IS_HELD = errno.EWOULDBLOCK, errno.EACCES
@@ -29,23 +30,12 @@ _FLOCK_IS_MISSING = errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP, 524  # the las
 # After an agent has answered, and under `paxctl job --filelock`, flock alone would be a silent loss of exclusion.
 needs_agent = False
 
+# Not a WeakValueDictionary: Python ignores a Ctrl-C that comes during a callback that is written in Python.
+_singletons: Dict[Tuple[type, str], "weakref.ref[Any]"] = {}
 
-class _Hold(_paxshm.Hold):
-    only_releaser: Optional[Tuple[str, int]] = None  # the key and the thread, if no other thread can release
-
-
-_taken: MutableMapping[str, _Hold] = weakref.WeakValueDictionary()  # by key, the latest that was acquired
-_singletons: MutableMapping[Tuple[type, str], "FileLock"] = weakref.WeakValueDictionary()
-
-
-def _close_inherited() -> None:
-    """Otherwise the flock of a parent that is killed would last as long as its child."""
-    for hold in list(_taken.values()):
-        hold.count()
-
-
+# Otherwise the flock of a parent that is killed would last as long as its child.
 if hasattr(os, "register_at_fork"):  # Python 3.7
-    os.register_at_fork(after_in_child=_close_inherited)
+    os.register_at_fork(after_in_child=_paxshm.close_inherited)
 
 
 class _Timeout(Timeout):
@@ -73,13 +63,13 @@ def _make_timeout(code: int, reason: str) -> _Timeout:
     return cls(code, reason)
 
 
-def _lock_in_cluster(hold: _Hold, key: str, timeout: float) -> bool:
+def _lock_in_cluster(hold: Hold, key: str, timeout: float) -> bool:
     """Return False if there is no agent, and nothing says that there should be one."""
     global needs_agent
     try:
         hold.lock(key, timeout)
     except NoAgent as error:
-        named = any(os.environ.get(name) for name in ("PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE"))
+        named = any(map(os.environ.get, ("PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE")))
         if named or needs_agent or error.errno != errno.ECONNREFUSED:
             raise
         _paxshm.warn_of_flock_alone()
@@ -88,13 +78,13 @@ def _lock_in_cluster(hold: _Hold, key: str, timeout: float) -> bool:
     return True
 
 
-def _open(path: str, mode: int) -> int:
+def _open(hold: Hold, path: str, mode: int) -> None:
     """In a folder such as /tmp, the kernel may refuse O_CREAT for another user's file: fs.protected_regular."""
     flags = os.O_RDWR | os.O_NOFOLLOW
     with contextlib.suppress(FileNotFoundError):
-        return os.open(path, flags)
+        return hold.open(path, flags, 0)
     os.makedirs(os.path.dirname(path) or os.curdir, exist_ok=True)
-    return os.open(path, flags | os.O_CREAT, 0o666 if mode == _UMASK_DECIDES else mode)
+    hold.open(path, flags | os.O_CREAT, 0o666 if mode == _UMASK_DECIDES else mode)
 
 
 def _flock(fd: int, path: str, may_lack: bool) -> bool:
@@ -117,7 +107,7 @@ def _flock(fd: int, path: str, may_lack: bool) -> bool:
 class _Wait:
     """One call of acquire(). The extension calls attempt() and pause() in turn, until the lock is held."""
 
-    def __init__(self, lock: "FileLock", hold: _Hold, timeout: float, poll_interval: float,
+    def __init__(self, lock: "FileLock", hold: Hold, timeout: float, poll_interval: float,
                  cancel_check: Optional[Callable[[], bool]]) -> None:
         if math.isnan(timeout):
             raise ValueError("timeout must be a number of seconds, not NaN")
@@ -130,16 +120,10 @@ class _Wait:
     def left(self) -> float:
         return max(self.deadline - time.monotonic(), 0)
 
-    def check_deadlock(self, key: str) -> None:
-        other = _taken.get(key)
-        if (other and other.count() and other.only_releaser == (key, threading.get_ident())
-                and self.deadline == math.inf):
-            raise RuntimeError(f"Deadlock: this thread holds {self.lock.lock_file!r} through another FileLock: use one "
-                               "object, or is_singleton=True")
-
     def attempt(self) -> bool:
         lock, hold, key = self.lock, self.hold, _paxshm.file_key(self.lock.lock_file)
-        self.check_deadlock(key)
+        if self.deadline == math.inf:
+            _paxshm.check_deadlock(key)
         # A thread in the cluster's queue runs nothing else. gevent replaces sleep() to run other greenlets meanwhile.
         may_queue = not self.cancel_check and isinstance(time.sleep, types.BuiltinFunctionType)
         timeout = self.left() if may_queue else 0
@@ -151,14 +135,14 @@ class _Wait:
                 raise
             self.refusal, self.queued = error.with_traceback(None), timeout > 0
             return False
-        hold.fd = _open(lock.lock_file, lock._paxshm_mode)
+        _open(hold, lock.lock_file, lock._paxshm_mode)
         if not _flock(hold.fd, lock.lock_file, may_lack=in_cluster):
             return False
         if lock.has_explicit_mode:
             with contextlib.suppress(PermissionError):  # the file is another user's
                 os.fchmod(hold.fd, lock.mode)
-        hold.only_releaser = (key, threading.get_ident()) if lock.is_thread_local() else None
-        _taken[key] = lock._paxshm_latest = hold  # the lock outlasts its thread, though not its object
+        hold.record(key, lock.is_thread_local())
+        lock._paxshm_latest = hold  # the lock outlasts its thread, though not its object
         if lock.on_acquired:
             os.ftruncate(hold.fd, 0)
             lock.on_acquired(hold.fd)
@@ -187,7 +171,8 @@ class _Singletons(abc.ABCMeta):
         new = super().__call__(*args, **kwargs)
         if not getattr(new, "is_singleton", False):
             return new
-        first = _singletons.setdefault((cls, _paxshm.file_key(new.lock_file)), new)
+        key = cls, _paxshm.file_key(new.lock_file)
+        first = _singletons.setdefault(key, weakref.ref(new, functools.partial(_singletons.pop, key)))() or new
         differing = [name for name in ("timeout", "mode", "blocking", "poll_interval", "on_acquired")
                      if getattr(first, name) != getattr(new, name)]
         differing += ["thread_local"] * (first.is_thread_local() != new.is_thread_local())
@@ -202,18 +187,20 @@ class FileLock(_paxshm.FileLockBase, contextlib.ContextDecorator, metaclass=_Sin
     It takes the cluster's lock for the file, and then the file's flock. Without any agent it is flock alone.
     """
 
-    _paxshm_latest: Optional[_Hold] = None  # the prefix keeps private names apart from those of subclasses
+    _paxshm_latest: Optional[Hold] = None  # the prefix keeps private names apart from those of subclasses
 
-    def __init__(self, lock_file: Union[str, "os.PathLike[str]"], timeout: float = -1, mode: int = _UMASK_DECIDES,
-                 thread_local: bool = True, *, blocking: bool = True, is_singleton: bool = False,
-                 poll_interval: float = 0.05, on_acquired: Optional[Callable[[int], None]] = None,
+    def __init__(self, lock_file: Union[str, "os.PathLike[str]"], timeout: Optional[float] = -1,
+                 mode: int = _UMASK_DECIDES, thread_local: bool = True, *, blocking: bool = True,
+                 is_singleton: bool = False, poll_interval: float = 0.05,
+                 on_acquired: Optional[Callable[[int], None]] = None,
                  lifetime: Optional[float] = None, context_error_policy: str = "chain",
                  close_error_policy: str = "default", fallback_to_soft: bool = True,
                  preserve_lock_file: bool = False) -> None:
         self._paxshm_path = os.fspath(lock_file)
         self._paxshm_mode = mode
-        self._paxshm_state: Any = threading.local() if thread_local else types.SimpleNamespace(hold=_Hold())
-        self.timeout, self.blocking, self.poll_interval = timeout, blocking, poll_interval
+        self._paxshm_state: Any = threading.local() if thread_local else types.SimpleNamespace(hold=Hold())
+        self.timeout = -1 if timeout is None else timeout
+        self.blocking, self.poll_interval = blocking, poll_interval
         self.is_singleton = is_singleton
         self.on_acquired: Optional[Callable[[int], None]] = on_acquired
         # These have no effect.
@@ -251,7 +238,7 @@ class FileLock(_paxshm.FileLockBase, contextlib.ContextDecorator, metaclass=_Sin
     @property
     def lock_counter(self) -> int:
         """How many releases are owed."""
-        hold: Optional[_Hold] = getattr(self._paxshm_state, "hold", None)
+        hold: Optional[Hold] = getattr(self._paxshm_state, "hold", None)
         return hold.count() if hold else 0
 
     @property
@@ -264,18 +251,24 @@ class FileLock(_paxshm.FileLockBase, contextlib.ContextDecorator, metaclass=_Sin
                      cancel_check: Optional[Callable[[], bool]] = None) -> _Wait:
         """Take the arguments of acquire(). poll_intervall is the spelling of filelock before 3.4."""
         if not hasattr(self._paxshm_state, "hold"):
-            self._paxshm_state.hold = _Hold()
+            self._paxshm_state.hold = Hold()
         if not (self.blocking if blocking is None else blocking):
             timeout = 0
-        interval = next(given for given in (poll_intervall, poll_interval, self.poll_interval) if given is not None)
+        interval = [given for given in (poll_intervall, poll_interval, self.poll_interval) if given is not None][0]
         return _Wait(self, self._paxshm_state.hold, float(self.timeout if timeout is None else timeout), interval,
                      cancel_check)
 
+    def __copy__(self) -> "FileLock":
+        """As in filelock, a shallow copy shares the acquisitions of this object."""
+        copy = type(self).__new__(type(self))
+        vars(copy).update(vars(self))
+        return copy
+
     def __getstate__(self) -> Dict[str, Any]:
-        """A copy is not acquired."""
+        """A pickled copy is not acquired."""
         if self.is_thread_local():
             raise TypeError("cannot pickle a thread-local FileLock: pass its lock_file instead")
         return dict(vars(self), _paxshm_state=None, _paxshm_latest=None)
 
     def __setstate__(self, state: Dict[str, Any]) -> None:
-        vars(self).update(state, _paxshm_state=types.SimpleNamespace(hold=_Hold()))
+        vars(self).update(state, _paxshm_state=types.SimpleNamespace(hold=Hold()))

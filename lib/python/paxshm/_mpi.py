@@ -6,6 +6,7 @@ import contextlib
 import importlib
 import os
 import sys
+import threading
 import time
 from typing import Any, List, Optional
 
@@ -139,7 +140,7 @@ def _finish_at_exit() -> None:
         session._leave()
     if _failure_aborts() and not all(session._exits_well for session in sessions):
         return
-    _paxshm.release_all()
+    _paxshm.release_all(set(sys._current_frames()) - {threading.get_ident()})
     for session in sessions:
         session._finish()
 

@@ -9,6 +9,8 @@ import warnings
 from types import FrameType
 from typing import Any, Callable, Dict, Iterator, Optional, Tuple
 
+from ._errors import show_key
+
 _Reference = Optional[Callable[[], Any]]
 _EXECUTOR = "concurrent.futures.thread"
 
@@ -53,7 +55,7 @@ def _executor_frames() -> Iterator[FrameType]:
 
 
 def is_worker() -> bool:
-    return any(frame.f_code.co_name == "_worker" for frame in _executor_frames())
+    return "_worker" in [frame.f_code.co_name for frame in _executor_frames()]
 
 
 def _call() -> object:
@@ -85,7 +87,7 @@ def current(in_worker: bool) -> object:
 def admit(key: bytes, inside: _Reference, entering: _Reference) -> bool:
     """Return whether `entering` runs within `inside`, and warn if not. None stands for the thread itself."""
     first, second = inside and inside(), entering and entering()
-    is_caller = first is not None and any(first is runner for runner in (*_greenlets(), _call()))
+    is_caller = first is not None and any([first is runner for runner in (*_greenlets(), _call())])
     if (inside is None or is_caller) and not _is_greenlet(second):
         return True
     if _is_greenlet(first) or _is_greenlet(second):
@@ -96,6 +98,6 @@ def admit(key: bytes, inside: _Reference, entering: _Reference) -> bool:
     else:
         what = "call"
         cure = "acquire and release within one call, or use `async with lock:` instead of asyncio.to_thread()"
-    warnings.warn(f"the lock {key!r} does not exclude this {what} from an earlier one that still holds it, because "
-                  f"both ran in one thread: {cure}", RuntimeWarning, stacklevel=2)
+    warnings.warn(f"the lock {show_key(key)} does not exclude this {what} from an earlier one that still holds it, "
+                  f"because both ran in one thread: {cure}", RuntimeWarning, stacklevel=2)
     return False

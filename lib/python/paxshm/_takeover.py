@@ -2,6 +2,7 @@
 """What `paxctl job --filelock` changes in the package filelock. _site/sitecustomize.py calls this after its import."""
 
 import abc
+import os
 import re
 import warnings
 from typing import Any
@@ -24,12 +25,16 @@ def _add_cluster_lock(original: Any) -> None:
     try_flock, release_flock = original._acquire, original._release
 
     def acquire(self: Any) -> None:
-        hold = _paxshm.Hold()
+        hold, key = _paxshm.Hold(), _paxshm.file_key(self.lock_file)
         try:
-            hold.lock(_paxshm.file_key(self.lock_file), 0)
+            hold.lock(key, 0)
             try_flock(self)
             if self.is_locked and isinstance(self, original):  # without flock, the object turns into a SoftFileLock
                 self._paxshm_hold, hold = hold, _paxshm.Hold()
+                self._paxshm_hold.record(key, False)
+                fd = getattr(getattr(self, "_context", None), "lock_file_fd", None)
+                if fd is not None:  # so that a rank that exits releases the flock, too
+                    self._paxshm_hold.fd = os.dup(fd)
         except (Timeout, NoQuorum):
             pass
         finally:

@@ -119,7 +119,7 @@ def _unmarked(lock: Lock) -> _Hold:
     candidates = _holds_of(lock)
     if not candidates:
         raise RuntimeError("no task has acquired this Lock")
-    return next((hold for hold in reversed(candidates) if hold.task == task), candidates[0])
+    return ([hold for hold in candidates if hold.task == task] or candidates[:1])[-1]
 
 
 def holds(locks: Sequence[Lock], mark: int) -> bool:
@@ -153,7 +153,7 @@ async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None
         while True:
             for lock in locks:
                 await acquire(lock, _waiting.time_left(loop, timeout, start), mark)
-            if all(lock.is_locked for lock in locks):  # the first ones may have been lost during the wait
+            if all([lock.is_locked for lock in locks]):  # the first ones may have been lost during the wait
                 return
             _undo(locks, mark)
     except BaseException:

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/python/extension/file_holder.h"
+
+#include <pthread.h>
+
+LIST_HEAD(file_holder_list, file_holder);
+
+static struct file_holder_list holders;
+
+void file_holder_add(struct file_holder *holder, PyObject *owner, void (*abandon)(PyObject *owner))
+{
+	file_holder_remove(holder);
+	holder->owner = owner;
+	holder->abandon = abandon;
+	holder->thread = pthread_self();
+	holder->pid = getpid();
+	LIST_INSERT_HEAD(&holders, holder, link);
+}
+
+void file_holder_remove(struct file_holder *holder)
+{
+	if (holder->owner)
+		LIST_REMOVE(holder, link);
+	holder->owner = NULL;
+}
+
+bool file_holder_exists(const struct key *key)
+{
+	for (const struct file_holder *holder = LIST_FIRST(&holders); holder; holder = LIST_NEXT(holder, link))
+		if (!holder->any_thread_releases && pthread_equal(holder->thread, pthread_self()) &&
+		    holder->key.len == key->len && memcmp(holder->key.bytes, key->bytes, key->len) == 0 &&
+		    holder->pid == getpid())
+			return true;
+	return false;
+}
+
+/* Other threads run during a release, and may drop the owner or change the list. So this returns its new beginning. */
+static struct file_holder *abandon(const struct file_holder *holder)
+{
+	PyObject *owner = holder->owner;
+
+	Py_INCREF(owner);
+	holder->abandon(owner);
+	Py_DECREF(owner);
+	return LIST_FIRST(&holders);
+}
+
+void file_holder_abandon_all(PyObject *running)
+{
+	for (const struct file_holder *holder = LIST_FIRST(&holders); holder;)
+		holder = convert_has_thread(running, holder->thread) ? LIST_NEXT(holder, link) : abandon(holder);
+}
+
+void file_holder_abandon_inherited(void)
+{
+	for (const struct file_holder *holder = LIST_FIRST(&holders); holder;)
+		holder = holder->pid == getpid() ? LIST_NEXT(holder, link) : abandon(holder);
+}
