@@ -74,6 +74,12 @@ if not child:
         self.assert_free()
         self.assertRaises(NotADirectoryError, self.is_needed)
 
+    def test_a_directory_is_no_marker(self):
+        for path in self.path + "/", self.folder():
+            with self.assertRaises(IsADirectoryError) as caught, paxshm.once(path):
+                pass
+            self.assertEqual(caught.exception.filename, path)
+
     def test_misuse(self):
         block = paxshm.once(self.path)
         self.assertRaisesRegex(TypeError, "with", bool, block)

@@ -59,7 +59,7 @@ static void abandon(PyObject *self);
 
 static bool is_about_path(int rc)
 {
-	return rc == -EACCES || rc == -EROFS || rc == -ENOENT || rc == -ENOTDIR || rc == -EIO;
+	return rc == -EACCES || rc == -EROFS || rc == -ENOENT || rc == -ENOTDIR || rc == -EISDIR || rc == -EIO;
 }
 
 /* Returns false with an exception. */
