@@ -26,6 +26,7 @@
 
 #define VICTIM 3u /* which program is killed */
 #define PHASE_MS 1500
+#define PHASE_TURNS (TURNS_MAX / 8)
 #define ALONE 2000
 
 static struct record *record;
@@ -74,6 +75,16 @@ static bool await(const uint32_t *word, uint32_t at_least)
 		nap_ms(1);
 	}
 	return true;
+}
+
+/* A fast machine ends a phase early, so that the record has room for the turns of all phases. */
+static void take_turns(void)
+{
+	uint64_t end_ns = now_ns() + PHASE_MS * 1000000ull;
+	uint32_t last = __atomic_load_n(&record->turns, __ATOMIC_ACQUIRE) + PHASE_TURNS;
+
+	while (now_ns() < end_ns && __atomic_load_n(&record->turns, __ATOMIC_ACQUIRE) < last)
+		nap_ms(1);
 }
 
 /* The first turn granted after a point in time, on one host or (0) on any; waits for it. NULL: none in time. */
@@ -186,10 +197,10 @@ static uint64_t kill_leader(unsigned *ret_host)
 		return killed_ns;
 	}
 	killed_ns = now_ns();
-	nap_ms(PHASE_MS);
+	take_turns();
 	must(ask(leader, &after) && after.agent_starts == before.agent_starts + 1, "the keeper starts a new agent");
 	must(first_turn_after(now_ns(), 0), "locks go on after the leading agent was killed");
-	must(first_turn_after(killed_ns + PHASE_MS * 500000ull, leader), "they go on on its own host too");
+	must(first_turn_after(now_ns(), leader), "they go on on its own host too");
 	tell("kill -9 of the leading agent, on host%u: no lock and no session was lost", leader);
 	return killed_ns;
 }
@@ -376,9 +387,9 @@ int main(void)
 	printf("\npaxshm: one lock, three hosts (three agents on this machine)\n\n");
 	tell("three agents agree; host%u leads", find_leader());
 	start_programs(counter);
-	nap_ms(PHASE_MS);
+	take_turns();
 	double program_ms = kill_program();
-	nap_ms(PHASE_MS);
+	take_turns();
 	uint64_t killed_ns = kill_leader(&leader);
 	stop_programs();
 

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #define PROGRAMS 8
-#define TURNS_MAX 400000u
+#define TURNS_MAX 4000000u
 #define KEY_FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/" /* a key need not name a file */
 #define LOCK_KEY KEY_FOLDER "counter.txt"
 
