@@ -50,7 +50,9 @@ static int ensure(unsigned host, const struct paxshm_name *n, struct paxshm_who 
 
 static void stop(unsigned host, const char *key)
 {
-	cr_expect_eq(paxshm_stop(on[host], key, strlen(key), 0, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
+	int rc = paxshm_stop(on[host], key, strlen(key), 0, paxshm_deadline_ms(RIG_TIMEOUT_MS));
+
+	cr_expect_eq(rc, 0, "%s on host %u: %s", key, host, paxshm_strerror(rc));
 }
 
 Test(ensure, rows_9_10_13_16_17_18_24_use_starts_what_does_not_run)
