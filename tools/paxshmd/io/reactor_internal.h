@@ -7,7 +7,8 @@
  *   takeover.c                          start: what the keeper hands over, sessions included
  *   space_service.c                     in a space: connections from the site's agent
  *   peers.c, session_accept.c           links to other hosts; programs that connect
- *   space_route.c, space_start.c        at a site: connections for spaces; which spaces start
+ *   space_route.c, space_requests.c     at a site: connections for spaces; programs that wait for one
+ *   space_start.c                       at a site: which spaces start
  *   guests.c                            hosts that no configuration lists
  *   peer_list.c                         which hosts those are, and where
  *   session_events.c, shown_process.c   open sessions: messages, adopted processes, ends
@@ -34,6 +35,7 @@
 #include "tools/paxshmd/disk/era_file_writer.h"
 #include "tools/paxshmd/io/session_accept.h"
 #include "tools/paxshmd/io/spaces/space_channels.h"
+#include "tools/paxshmd/io/spaces/space_requests.h"
 #include "tools/paxshmd/io/spaces/space_service.h"
 #include "tools/paxshmd/io/spaces/space_start.h"
 #include "tools/paxshmd/io/spin.h"
@@ -60,6 +62,7 @@ struct reactor {
 	struct peers peers;
 	struct space_channels space_channels;
 	struct space_start space_start;
+	struct space_requests space_requests;
 	struct space_service space_service;
 	struct era_file_writer era_file_writer;
 	struct spin spin;

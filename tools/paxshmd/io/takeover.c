@@ -285,7 +285,7 @@ static int start_loop(struct reactor *r)
 	if (!rc && !r->config->single)
 		rc = peers_start(r);
 	if (!rc)
-		rc = space_start_begin(r);
+		rc = space_requests_begin(r);
 	if (!rc)
 		restore_sessions(r);
 	if (!rc)

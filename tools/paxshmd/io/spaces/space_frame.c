@@ -26,7 +26,7 @@ bool space_frame_get(const unsigned char *frame, size_t len, struct space_frame 
 	uint8_t kind = get_u8(&r), answer = get_u8(&r);
 
 	if (kind < MSG_SPACE_WANTED || kind > MSG_SPACES_TOLD || wire_type_of(frame) != WIRE_AGENT ||
-	    answer >= SPACE_ANSWERS)
+	    answer > SPACE_VOTERS_DIFFER)
 		return false;
 	*ret = (struct space_frame){ .kind = kind, .answer = answer, .host = get_u16(&r) };
 	ret->locks = get_u32(&r);

@@ -9,6 +9,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_FRAME_H
 
 #include "net/wire.h"
+#include "tools/paxshmd/io/spaces/space_question.h"
 
 #define SPACE_FRAME_SIZE (WIRE_HEADER + 16u)
 
@@ -17,18 +18,6 @@ enum space_frame_kind {
 	MSG_SPACE_WANTED = 136, /* space: to the voters: a program of this host asks for it */
 	MSG_SPACE,              /* answer, host, locks, space: back; or unasked, between voters */
 	MSG_SPACES_TOLD,        /* voters: between voters, on a new link: I have told you all my spaces */
-};
-
-enum space_answer {
-	SPACE_UNANSWERED,
-	SPACE_EXISTS,        /* start it */
-	SPACE_NEW,           /* from the leader to the voters: start it, and found its cluster */
-	SPACE_FULL,          /* the rest comes from the leader, about a space that no voter is known to have */
-	SPACE_UNDECLARED,    /* the configuration of `host` lacks it, or closes it */
-	SPACE_VOTER_AWAY,    /* `host` is not connected */
-	SPACE_VOTER_WITHOUT, /* `host` has no spaces */
-	SPACE_VOTERS_DIFFER, /* the configuration of `host` has other voters than those in force */
-	SPACE_ANSWERS
 };
 
 struct space_frame {

@@ -106,7 +106,7 @@ int space_route_program(struct reactor *r, int socket, const struct greeting *gr
 	if (space_channels_hand_over(&r->space_channels, space, HANDED_PROGRAM, socket, greeting, sizeof(*greeting)))
 		return ROUTE_HANDED_OVER;
 	if (!space_channels_has(&r->space_channels, space))
-		rc = space_start_wanted(r, space, why);
+		rc = space_requests_wanted(r, space, why);
 	return rc ? rc : ROUTE_DONE;
 }
 

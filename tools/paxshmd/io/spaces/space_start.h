@@ -19,26 +19,27 @@
 
 struct reactor;
 
-#define SPACE_REQUESTS 64u
+#define SPACE_VERDICTS 256u
 
 struct space_start {
-	/* What programs here have asked for lately. Forgetting one only delays its error. */
-	struct space_request {
-		uint64_t space;
-		uint64_t since_ns, asked_ns, seen_ns; /* when it was first wanted, last asked for, and last wanted */
-		int account;                          /* as in struct account; -EAGAIN: not known yet */
-		struct space_frame refusal;           /* the leader's last one */
-	} requests[SPACE_REQUESTS];
+	/* The leader's latest answers. Forgetting one only delays whoever asks again. */
+	struct kept_verdict {
+		struct space_verdict verdict;
+		uint64_t at_ns;
+	} verdicts[SPACE_VERDICTS];
 	uint64_t told[HOSTS_MAX]; /* [voter]: `voters` of MSG_SPACES_TOLD on its present link; 0: none came */
-	int accounts_fd;
 };
 
-int space_start_begin(struct reactor *r); /* 0 or -errno */
+/* Asks once. Questions and answers may be lost: repeat it every 100 ms until the verdict is final. A space that starts
+ * here in answer shows in space_channels_has(), perhaps without any verdict. */
+void space_start_ask(struct reactor *r, const struct space_question *question);
 
-/* A program asks for an open space that does not run here. 0: the program should try again. Or -errno, explained in
- * why[CONFIG_WHY]. */
-int space_start_wanted(struct reactor *r, uint64_t space, char *why);
-void space_start_handle_accounts(struct reactor *r);
+/* The latest answer to that question, if it came at or after `since_ns`; else SPACE_UNANSWERED. */
+struct space_verdict space_start_verdict(const struct reactor *r, const struct space_question *question,
+					 uint64_t since_ns);
+
+/* What this host knows of a space; generation 0: nothing. An observer knows only the spaces that it runs. */
+struct space_record space_start_record(const struct reactor *r, uint64_t space);
 
 void space_start_link_up(struct reactor *r, uint16_t host);
 bool space_start_take_frame(struct reactor *r, const struct link_event *event); /* false: the frame is another */
