@@ -121,13 +121,16 @@ struct host_lock {
 	uint8_t stopped;                 /* of a name: those who wait are refused */
 	uint8_t conversion;              /* DELEGATED: enum conversion */
 	uint16_t limit;    /* of the last ACQUIRE, and so of the permits of this host; 0: it was for a lock */
-	uint8_t releasing; /* a name, NONE: its RELEASE is under way, and its waiters ask anew when that is applied */
+	uint8_t releasing; /* a name: its RELEASE is under way, and a stop before that refuses its waiters */
 	uint8_t refills;   /* DELEGATED in PR: how often the range at `base` was doubled: locks/refill.c */
 	uint64_t hash;
 	uint64_t number; /* of the last command about this key */
 	/* DELEGATED; in EX, the terms of the gate say what it allows. Otherwise that of the newest permit; 0: none */
 	uint64_t delegation;
-	uint64_t base; /* DELEGATED: of its tokens; PERMITTED: the token */
+	union {
+		uint64_t base;           /* DELEGATED: of its tokens; PERMITTED: the token */
+		uint64_t release_number; /* while `releasing`: of that command */
+	};
 	union {
 		uint64_t remote_since_ns; /* DELEGATED: since when another host waits, CLOCK_MONOTONIC; 0: none does */
 		uint64_t owed_from;       /* otherwise: the newest permit whose RELEASE found no room; 0: none */

@@ -5,8 +5,7 @@
  * A stop for all refuses the waiters of every host. When the stopped program has ended, the name's row no longer shows
  * the stop, so a host that catches up by a snapshot finds it in two other ways:
  *   - The stop has emptied the name's queue, and the host is neither queued nor the holder.
- *   - The host had the name, and has released it. Its other waiters ask for the name only when that RELEASE is applied,
- *     and the tables say whether it ended a stopped delegation.
+ *   - The host had the name, and has released it. The tables say whether that RELEASE ended a stopped delegation.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -61,7 +60,7 @@ void names_changed(struct agent *a, const struct command *c, enum lock_outcome o
 
 	if (c->kind == COMMAND_STOP && outcome == LOCK_PUBLISHED)
 		stopped(a, l, c->flags);
-	if (l->releasing && c->host == a->config.self && c->number == l->number)
+	if (l->releasing && c->host == a->config.self && c->number == l->release_number)
 		CHANGE(l->releasing, 0);
 	settle_lock(a, i);
 }
@@ -80,7 +79,7 @@ void name_not_queued(struct agent *a, uint32_t i)
 static void release_skipped(struct agent *a, struct host_lock *l)
 {
 	CHANGE(l->releasing, 0);
-	if (name_table_stop_met(a->names, a->config.self, l->number) && !MUTANT(STOP_LOST_WITH_RELEASE))
+	if (name_table_stop_met(a->names, a->config.self, l->release_number) && !MUTANT(STOP_LOST_WITH_RELEASE))
 		refuse_waiters(a, l);
 }
 
@@ -98,7 +97,7 @@ void name_snapshot_installed(struct agent *a, uint32_t i, uint64_t last_number)
 
 	name_show_holder(a, i);
 	name_answers_installed(a, i, last_number);
-	if (l->releasing && l->number <= last_number)
+	if (l->releasing && l->release_number <= last_number)
 		release_skipped(a, l);
 	if (p && p->state == NAME_STOPPING && !queue_decides(a, l))
 		refuse_waiters(a, l);

@@ -83,7 +83,7 @@ static enum settled acquire(struct agent *a, uint32_t i)
 	const struct host_lock *l = host_lock_of(a, i);
 	struct command c = { .kind = COMMAND_ACQUIRE };
 
-	if (!is_wanted(a, i) || l->releasing || (l->full_tries && a->recheck.queued[i]))
+	if (!is_wanted(a, i) || (l->full_tries && a->recheck.queued[i]))
 		return SETTLED;
 	int rc = settle_level_check(a, wanted_level(a, i));
 
@@ -148,6 +148,8 @@ bool settle_release(struct agent *a, uint32_t i)
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_NONE;
 	l->releasing = l->name && l->head;
+	if (l->releasing)
+		l->release_number = l->number;
 	l->queued = l->release_unused = 0;
 	l->delegation = l->remote_since_ns = 0;
 	a->tables->releases++;

@@ -160,6 +160,19 @@ STORY(without_a_stop_that_one_takes_over)
 	cr_assert_eq(result_of(&waiter), 0);
 }
 
+/* Otherwise a stop from another host could find the name free, and miss that waiter. */
+STORY(its_host_asks_for_the_name_without_waiting_for_the_release)
+{
+	struct program holder = runs(AWAY), waiter = waits(AWAY);
+	const struct tables *t = &names_of(1)->table;
+
+	is_lost = is_for_away;
+	ends(&holder);
+	cr_assert_neq(table_value(t, table_find(t, NAME_KEY, strlen(NAME_KEY))).delegation, 0);
+	come_back();
+	cr_assert_eq(result_of(&waiter), 0);
+}
+
 STORY(a_waiter_takes_over_after_a_stop_for_the_next)
 {
 	struct program holder = runs(1), waiter = waits(AWAY);
