@@ -52,6 +52,7 @@ python-if-possible: lib
 # Byte code only saves time at each start of Python, and root may lack the Python of the build.
 install-python:
 ifneq ($(and $(PYTHON),$(wildcard $(PYTHON_PACKAGE)/_paxshm.abi3.so)),)
+install-python: $(PYTHON_FILES)
 	$(INSTALL) -D -m 644 -t $(PYTHON_INSTALLED)/python/paxshm $(addprefix $(PYTHON_PACKAGE)/*.,py so)
 	$(INSTALL) -D -m 644 -t $(PYTHON_INSTALLED)/python/paxshm/_site $(PYTHON_PACKAGE)/_site/*.py
 	'$(PYTHON)' -m compileall -q -d $(PYTHON_INSTALLED:$(DESTDIR)%=%) $(PYTHON_INSTALLED) 2>/dev/null || true
