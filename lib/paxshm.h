@@ -699,6 +699,13 @@ struct paxshm_host {
 /* Iterates over the hosts by rising id. Start with *cursor 0. Returns 1 if *ret_host was filled, and 0 at the end. */
 int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *ret_host);
 
+#define PAXSHM_HOST_IDS 1024 /* every host id is smaller */
+
+/* Sets ret_up[id] to 1 for each host that is up, and to 0 for all other ids. A session's links do not tell that: most
+ * observers have no link to each other, and an observer does not run a space that is idle there. So the call asks the
+ * site's agent, as paxshm_spaces() does. Returns 0, an error of paxshm_open(), or -ENOSYS if the agent is too old. */
+int paxshm_hosts_up(const struct paxshm_options *options, uint8_t ret_up[PAXSHM_HOST_IDS]);
+
 #define PAXSHM_LINK_UP 1     /* connected */
 #define PAXSHM_LINK_SEALED 2 /* encrypted with TLS: both hosts have proved that they have the cluster's key */
 #define PAXSHM_LINK_RDMA 4   /* the link uses RDMA instead of TCP */

@@ -634,7 +634,10 @@ struct welcome {
 	int32_t result;   /* 0 or -errno; WELCOME_QUEUED */
 	uint32_t slot, host;
 	char cluster[NAME_BYTES], host_name[NAME_BYTES];
-	char reason[256]; /* for a person, when result is not 0 */
+	union {
+		char reason[256];                /* for a person, when result is negative */
+		uint8_t hosts_up[HOSTS_MAX / 8]; /* with WELCOME_SPACES: a bit for each id; none before 0.3.0 */
+	};
 };
 
 #define WELCOME_QUEUED 1

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* spaces: paxshm_spaces(), which asks the site's agent without opening a session. */
+/* spaces: paxshm_spaces() and paxshm_hosts_up(), which ask the site's agent without opening a session. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -65,31 +65,70 @@ static void copy_rows(const struct space_row *rows, size_t n, struct paxshm_spac
 	}
 }
 
-int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info *ret_spaces, size_t max)
+/* Returns the number of rows. The caller frees *ret_list, also after a failure. */
+static int fetch(const struct paxshm_options *options, struct space_list **ret_list)
 {
 	struct open_how how = { 0 };
-
-	open_clear_reason();
-	if (max && (!ret_spaces || ret_spaces->size < sizeof(*ret_spaces)))
-		return open_refuse(-EINVAL, "struct paxshm_space_info: size is not set (PAXSHM_INIT)");
 	int rc = open_how_from(options, &how);
 
 	if (rc)
 		return rc;
-	struct space_list *list = malloc(sizeof(*list));
-
-	if (!list)
+	*ret_list = calloc(1, sizeof(**ret_list));
+	if (!*ret_list)
 		return open_refuse(-ENOMEM, "no memory for the list of spaces");
 	how.searches_job = true;
 	how.space = SPACE_LIST;
 	how.flags &= PAXSHM_INTERRUPTIBLE;
-	rc = ask(&how, list);
+	rc = ask(&how, *ret_list);
 	if (rc == -EINVAL)
-		rc = ask_older_agent(how, list);
-	if (rc >= 0) {
-		copy_rows(list->rows, MIN((size_t)rc, max), ret_spaces);
+		rc = ask_older_agent(how, *ret_list);
+	if (rc >= 0)
 		open_clear_reason(); /* of earlier attempts */
-	}
+	return rc;
+}
+
+int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info *ret_spaces, size_t max)
+{
+	struct space_list *list = NULL;
+
+	open_clear_reason();
+	if (max && (!ret_spaces || ret_spaces->size < sizeof(*ret_spaces)))
+		return open_refuse(-EINVAL, "struct paxshm_space_info: size is not set (PAXSHM_INIT)");
+	int rc = fetch(options, &list);
+
+	if (rc >= 0 && list)
+		copy_rows(list->rows, MIN((size_t)rc, max), ret_spaces);
+	free(list);
+	return rc;
+}
+
+static bool is_up(const struct welcome *welcome, uint32_t id)
+{
+	return id < HOSTS_MAX && welcome->hosts_up[id / 8] >> id % 8 & 1;
+}
+
+static int copy_hosts(const struct welcome *welcome, uint8_t ret_up[PAXSHM_HOST_IDS])
+{
+	_Static_assert(PAXSHM_HOST_IDS == HOSTS_MAX, "every id fits the caller's array");
+
+	if (welcome->result != WELCOME_SPACES || !is_up(welcome, welcome->host))
+		return open_refuse(-ENOSYS, "the agent is too old to say which hosts are up: upgrade paxshmd");
+	for (uint32_t id = 0; id < HOSTS_MAX; id++)
+		ret_up[id] = is_up(welcome, id);
+	return 0;
+}
+
+int paxshm_hosts_up(const struct paxshm_options *options, uint8_t ret_up[PAXSHM_HOST_IDS])
+{
+	struct space_list *list = NULL;
+
+	open_clear_reason();
+	if (!ret_up)
+		return open_refuse(-EINVAL, "the argument ret_up is NULL");
+	int rc = fetch(options, &list);
+
+	if (rc >= 0 && list)
+		rc = copy_hosts(&list->welcome, ret_up);
 	free(list);
 	return rc;
 }

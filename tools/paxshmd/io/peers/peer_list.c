@@ -41,6 +41,16 @@ bool peer_list_both_observe(const struct reactor *r, uint16_t host)
 	return is_observer(r, host) && is_observer(r, (uint16_t)r->tables->self);
 }
 
+void peer_list_mark_hosts_up(const struct reactor *r, uint8_t bits[HOSTS_MAX / 8])
+{
+	const struct tables *t = r->tables;
+
+	for (uint16_t id = 1; id < t->n_hosts; id++)
+		if (id == t->self || atom_load_relaxed(&tables_host(t, id)->linked) ||
+		    (peer_list_both_observe(r, id) && host_table_alive(t, id)))
+			bits[id / 8] |= (uint8_t)(1u << id % 8);
+}
+
 static bool is_permitted(const struct reactor *r, const union address addresses[ADDRESSES_MAX])
 {
 	for (unsigned i = 0; i < addresses_count(addresses); i++)

@@ -7,6 +7,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEER_LIST_H
 
 #include "net/link/link.h"
+#include "shm/layout.h"
 
 struct reactor;
 
@@ -26,6 +27,9 @@ bool peer_list_take_frame(struct reactor *r, const struct link_event *event);
 bool peer_list_both_observe(const struct reactor *r, uint16_t host); /* neither this host nor that one is a voter */
 void peer_list_tell_address(struct reactor *r, uint16_t to);         /* on a new link to a voter */
 void peer_list_link_to_observer(struct reactor *r, uint16_t host);   /* ACTION_LINK */
+
+/* Sets the bit of each host that is up. Observers need no link to each other, so there its registration counts. */
+void peer_list_mark_hosts_up(const struct reactor *r, uint8_t bits[HOSTS_MAX / 8]);
 
 void peer_list_handle_resolver(struct reactor *r);
 

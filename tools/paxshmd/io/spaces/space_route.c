@@ -9,6 +9,7 @@
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #ifndef SO_PEERGROUPS
@@ -80,6 +81,7 @@ static void send_list(const struct reactor *r, int socket, const struct space_ca
 		if (c->declared[i].gid != SPACE_NO_ID)
 			add_if_stopped(&l, space_id(c->declared[i].name));
 	list.welcome = handshake_welcome_for(&r->accept.agent, WELCOME_SPACES);
+	peer_list_mark_hosts_up(r, list.welcome.hosts_up);
 	send(socket, &list, offsetof(struct space_list, rows) + l.n * sizeof(list.rows[0]),
 	     MSG_DONTWAIT | MSG_NOSIGNAL);
 }
