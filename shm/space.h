@@ -8,12 +8,12 @@
 
 #include "shm/layout.h"
 
-#define SPACES_MAX 1000u        /* of a site */
-#define SPACES_DECLARED_MAX 64u /* entries in its configuration */
+#define SPACES_MAX 1000u         /* of a site */
+#define SPACES_OF_GROUPS_MAX 64u /* that are open in its configuration */
 
 #define SPACE_DEFAULT "default"   /* the site's own tables; with default_space = user, SPACE_USER for ordinary users */
 #define SPACE_USER "user"         /* the caller's own space … */
-#define SPACE_USER_PREFIX "user-" /* … which has this name, followed by the uid */
+#define SPACE_USER_PREFIX "user-" /* … which has this name, followed by the uid, or by the name of the user */
 
 /* A greeting for this space opens no session. The answer is a struct space_list, cut off behind its last row. An agent
  * of 0.1.0 answers -EINVAL: it has the default space only. */
@@ -34,7 +34,7 @@ struct space_row {
 
 struct space_list {
 	struct welcome welcome; /* result: WELCOME_SPACES */
-	struct space_row rows[1 + SPACES_MAX + SPACES_DECLARED_MAX];
+	struct space_row rows[1 + SPACES_MAX + SPACES_OF_GROUPS_MAX];
 };
 
 #endif

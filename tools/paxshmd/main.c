@@ -16,6 +16,7 @@
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/priority.h"
+#include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/config/default_paths.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/disk/era_file.h"
@@ -245,17 +246,31 @@ static void print_key(const struct config *c)
 	print("\n");
 }
 
+/* Shows to what a name was resolved: hosts may differ in that. */
+static void print_space(const struct config_space *entry)
+{
+	print("space %s: ", entry->name);
+	if (entry->uid != SPACE_NO_ID)
+		print("user %u, ", entry->uid);
+	if (entry->gid != SPACE_NO_ID && entry->group[0])
+		print("group %s (%u), ", entry->group, entry->gid);
+	else if (entry->gid != SPACE_NO_ID)
+		print("group %u, ", entry->gid);
+	print("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
+}
+
 static void print_spaces(const struct config *c)
 {
-	print("spaces at most %u, default_space %s\n", c->spaces, c->default_is_user ? "user" : "shared");
-	for (unsigned i = 0; i < c->n_declared; i++) {
-		const struct config_space *entry = &c->declared[i];
+	char why[CONFIG_WHY];
 
-		print("space %s: ", entry->name);
-		if (entry->gid != SPACE_NO_ID)
-			print("group %u, ", entry->gid);
-		print("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
-	}
+	print("spaces at most %u, default_space %s\n", c->spaces, c->default_is_user ? "user" : "shared");
+	for (uint32_t i = 0; i < c->n_entries; i++)
+		print_space(&c->entries[i]);
+	if (c->n_entries)
+		print("note: a space that exists keeps its locks until paxctl spaces resize changes them\n");
+	for (uint32_t i = 0; i < c->n_entries; i++)
+		if (config_names_explain(c, &c->entries[i], why))
+			print("warning: %s\n", why);
 }
 
 static int print_config(const struct config *c)

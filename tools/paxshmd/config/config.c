@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/config/space.h"
 
 /* ---- settings that are whole numbers ---- */
@@ -36,7 +37,6 @@ static const struct number {
 };
 
 static const struct number space_numbers[] = {
-	{ "gid", offsetof(struct config_space, gid), 0, SPACE_NO_ID - 1L },
 	{ "locks", offsetof(struct config_space, locks), 1, TABLE_ROWS_MAX },
 	{ "claims", offsetof(struct config_space, claims), 1, TABLE_ROWS_MAX },
 	{ "sessions", offsetof(struct config_space, sessions), 1, SESSIONS_MAX },
@@ -54,7 +54,7 @@ static struct reading {
 	struct config_entry entry; /* the host entry being read */
 	struct space_reading {     /* and the space entry */
 		struct config_space entry;
-		unsigned number_line[ARRAY_LEN(space_numbers)], closed_line;
+		unsigned number_line[ARRAY_LEN(space_numbers)], gid_line, closed_line;
 	} space;
 	bool mute; /* the name server does not answer */
 } * reading;
@@ -76,7 +76,7 @@ static void parser_error(cfg_t *cfg, const char *format, va_list arguments)
 	else if (contains(what, "boolean value"))
 		remedy = "write yes or no";
 	else if (contains(what, "duplicate title"))
-		remedy = "give each host one entry, and each space one";
+		remedy = "give each host one entry";
 	else if (contains(what, "missing title"))
 		remedy = "write host \"NAME\" { … }";
 	else if (contains(what, "premature end"))
@@ -260,19 +260,41 @@ static int check_space_number(cfg_t *cfg, cfg_opt_t *opt)
 	return store_number(cfg, opt, space_numbers, reading->space.number_line, &reading->space.entry);
 }
 
+static int check_space_gid(cfg_t *cfg, cfg_opt_t *opt)
+{
+	struct config_space *entry = &reading->space.entry;
+	const char *value = cfg_opt_getnstr(opt, 0);
+	unsigned line = (unsigned)cfg->line;
+	long gid = 0;
+
+	if (once(&reading->space.gid_line, cfg, opt))
+		return -1;
+	if (!value[0] || value[strspn(value, "-0123456789")])
+		return config_take_name(line, "gid", value, entry->group, sizeof(entry->group));
+	if (take_number(cfg, opt, value, &gid))
+		return -1;
+	if (gid < 0 || gid >= SPACE_NO_ID)
+		return config_wrong(line, "gid = %ld is out of range; write a group's name, or a number from 0 to %u",
+				    gid, SPACE_NO_ID - 1);
+	entry->gid = (uint32_t)gid;
+	return 0;
+}
+
 static int check_space_closed(cfg_t *cfg, cfg_opt_t *opt)
 {
 	reading->space.entry.is_closed = cfg_opt_getnbool(opt, 0) == cfg_true;
 	return once(&reading->space.closed_line, cfg, opt);
 }
 
+/* The parser would compare each title with those of all sections that it has kept. */
 static int check_space_end(cfg_t *cfg, cfg_opt_t *opt)
 {
-	struct config_space entry = reading->space.entry;
+	int rc = config_add_space(reading->c, cfg_title(cfg_opt_getnsec(opt, 0)), reading->space.entry,
+				  (unsigned)cfg->line);
 
 	reading->space = (struct space_reading){ .entry = SPACE_DEFAULTS };
-	return config_add_space(reading->c, cfg_title(cfg_opt_getnsec(opt, cfg_opt_size(opt) - 1)), entry,
-				(unsigned)cfg->line);
+	cfg_opt_rmnsec(opt, 0);
+	return rc;
 }
 
 /* ---- the key ---- */
@@ -442,7 +464,7 @@ static cfg_t *new_parser(void)
 		CFG_END(),
 	};
 	static cfg_opt_t space[] = {
-		CFG_INT_CB("gid", 0, CFGF_NODEFAULT, take_number),
+		CFG_STR("gid", 0, CFGF_NODEFAULT),
 		CFG_INT_CB("locks", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("claims", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("sessions", 0, CFGF_NODEFAULT, take_number),
@@ -472,7 +494,7 @@ static cfg_t *new_parser(void)
 		CFG_INT_CB("spaces", 0, CFGF_NODEFAULT, take_number),
 		CFG_INT_CB("space_idle_ms", 0, CFGF_NODEFAULT, take_number),
 		CFG_STR("default_space", 0, CFGF_NODEFAULT),
-		CFG_SEC("space", space, CFGF_MULTI | CFGF_TITLE | CFGF_NO_TITLE_DUPES),
+		CFG_SEC("space", space, CFGF_MULTI | CFGF_TITLE),
 		CFG_SEC("host", host, CFGF_MULTI | CFGF_TITLE | CFGF_NO_TITLE_DUPES),
 		CFG_END(),
 	};
@@ -490,7 +512,7 @@ static cfg_t *new_parser(void)
 	cfg_set_validate_func(cfg, "host|port", check_host_port);
 	cfg_set_validate_func(cfg, "host|role", check_host_role);
 	cfg_set_validate_func(cfg, "host", check_host_end);
-	cfg_set_validate_func(cfg, "space|gid", check_space_number);
+	cfg_set_validate_func(cfg, "space|gid", check_space_gid);
 	cfg_set_validate_func(cfg, "space|locks", check_space_number);
 	cfg_set_validate_func(cfg, "space|claims", check_space_number);
 	cfg_set_validate_func(cfg, "space|sessions", check_space_number);
@@ -525,5 +547,10 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	free(text);
 	reading = NULL;
 	config_errors_to(NULL, NULL);
-	return why[0] ? -EINVAL : 0;
+	if (why[0]) {
+		config_release(ret);
+		return -EINVAL;
+	}
+	config_names_resolve(ret);
+	return 0;
 }

@@ -3,8 +3,8 @@
  * config: the cluster's configuration, read and checked. The file is the same on every host; each host finds its own
  * entry by name.
  *
- * The result holds no pointers, so the keeper hands it to each agent as bytes in a memfd. An error names the file, the
- * line and the remedy, and no partial result is returned. paxshmd.conf(5) describes the file.
+ * The keeper hands the result to each agent as bytes in a memfd. An error names the file, the line and the remedy, and
+ * no partial result is returned. paxshmd.conf(5) describes the file.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_H
 #define PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_H
@@ -51,12 +51,22 @@ struct config_host {
 _Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_storage),
 	       "keepers and agents of two versions agree");
 
-/* An entry `space "NAME" { … }`: for a group, for one user, or with the name SPACE_USER for all other users. */
+/* An entry `space "NAME" { … }`: for a group, for one user, or with the name SPACE_USER for all other users. New fields
+ * go to its end, as in struct config. */
 struct config_space {
-	char name[NAME_BYTES];
-	uint32_t gid;                     /* UINT32_MAX: it is for users */
+	uint64_t space;                   /* its id; 0: for all other users; or SPACE_UNRESOLVED */
+	char name[NAME_BYTES];            /* as written */
+	char group[NAME_BYTES];           /* `gid`, if that is a name */
+	uint32_t uid, gid;                /* of "user-NAME", and of the group; SPACE_NO_ID: none, or not resolved */
 	uint32_t locks, claims, sessions; /* claims 0: as many as locks */
-	uint32_t is_closed;
+	uint32_t line;
+	bool is_closed;
+	bool is_remembered; /* its name was resolved before the last reload, and not since */
+};
+
+struct config_space_0_2 { /* as a keeper of 0.2.0 hands it over */
+	char name[NAME_BYTES];
+	uint32_t gid, locks, claims, sessions, is_closed;
 };
 
 struct config {
@@ -84,16 +94,22 @@ struct config {
 	uint32_t spaces;          /* at most so many; 0: this site has none */
 	uint32_t default_is_user; /* default_space = user */
 	uint32_t space_idle_ms;   /* an observer stops a space that has had no program for so long */
-	uint32_t n_declared;
+	uint32_t n_entries_0_2;
 	uint64_t space; /* which space this process serves; 0: the site itself */
-	struct config_space declared[SPACES_DECLARED_MAX];
+	struct config_space_0_2 entries_0_2[64];
 	uint32_t cells; /* for long keys and values; 0: as table_capacity_for() says, which all releases agree on */
+	uint32_t entry_size; /* in a segment */
+	uint32_t n_entries;
+	struct config_space *entries; /* sorted by id and name. A space's processes get only the entry that applies */
 };
 #define CONFIG_SIZE_LEAST offsetof(struct config, keys)
 
 /* Reads and checks a file. `host`: this host's name in it; NULL: the machine's name. 0; or -errno with *ret
  * undefined and why[CONFIG_WHY] = "FILE:LINE: what is wrong; what to do". */
 int config_read(struct config *ret, const char *path, const char *host, char *why);
+
+/* Frees the entries of what config_read() or config_from_segment() has returned. */
+void config_release(struct config *c);
 
 /* Whether all addresses that this host needs are resolved. paxshmd starts without them, but --check reports it. 0;
  * or -EAGAIN and why. */
@@ -102,6 +118,9 @@ int config_complete(const struct config *c, char *why);
 /* Reads a configuration that a keeper, perhaps of an earlier version, put into a segment. What that did not know is 0.
  * Closes `fd`. 0; -EPROTO: it is not readable here; or another -errno. */
 int config_from_segment(struct config *ret, int fd);
+/* How large that segment must be, and its contents. */
+size_t config_bytes(const struct config *c);
+void config_write(const struct config *c, void *to);
 
 /* The default of every setting, with no name and no host. */
 void config_defaults(struct config *ret);

@@ -7,6 +7,7 @@
  *   config_text.c     the text of the file, before the parser reads it
  *   config_hosts.c    the hosts that one entry names
  *   config_spaces.c   the entries that declare spaces
+ *   config_names.c    the users and groups that they name
  *   config_address.c  the addresses of hosts
  *   config_error.c    what is wrong, with file and line
  */
@@ -41,7 +42,11 @@ int config_add_hosts(struct config *c, const struct config_entry *e, bool *mute)
 /* ---- config_spaces.c ---- */
 
 int config_add_space(struct config *c, const char *name, struct config_space entry, unsigned line); /* 0 or -1 */
-int config_check_spaces(const struct config *c, unsigned line); /* when the key was read; 0 or -1 */
+int config_check_spaces(struct config *c, unsigned line); /* when all entries and the key were read; 0 or -1 */
+
+/* Gives each entry its id, and restores their order. */
+void config_sort_spaces(struct config *c);
+int config_compare_spaces(const void *left, const void *right);
 
 /* ---- config_text.c ---- */
 

@@ -30,6 +30,11 @@ uint32_t space_uid(uint64_t space)
 	return space >> 32 == KIND_USER ? (uint32_t)space : SPACE_NO_ID;
 }
 
+bool space_is_of_group(uint64_t space)
+{
+	return space >> 32 == KIND_GROUP;
+}
+
 /* Without leading zeros, so that a space has one name. */
 static uint64_t id_of_digits(const char *digits)
 {
@@ -51,17 +56,40 @@ uint64_t space_id(const char *name)
 	return (uint64_t)KIND_GROUP << 32 | (uint32_t)hash_bytes(0, name, len);
 }
 
+const char *space_user_name(const char *name)
+{
+	const char *user;
+
+	if (strncmp(name, SPACE_USER_PREFIX, strlen(SPACE_USER_PREFIX)) != 0)
+		return NULL;
+	user = name + strlen(SPACE_USER_PREFIX);
+	return user[strspn(user, "+-0123456789")] ? user : NULL;
+}
+
+static const struct config_space *find_entry(const struct config *c, uint64_t space)
+{
+	const struct config_space *found = NULL;
+	uint32_t low = 0, high = c->n_entries;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (c->entries[middle].space < space)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	for (; low < c->n_entries && c->entries[low].space == space; low++)
+		if (!found || c->entries[low].is_closed > found->is_closed)
+			found = &c->entries[low];
+	return found;
+}
+
 const struct config_space *space_entry(const struct config *c, uint64_t space)
 {
-	const struct config_space *of_all_users = NULL;
+	const struct config_space *own = space && space != SPACE_UNRESOLVED ? find_entry(c, space) : NULL;
 
-	for (unsigned i = 0; i < c->n_declared && space; i++) {
-		if (space_id(c->declared[i].name) == space)
-			return &c->declared[i];
-		if (!strcmp(c->declared[i].name, SPACE_USER))
-			of_all_users = &c->declared[i];
-	}
-	return space_uid(space) == SPACE_NO_ID ? NULL : of_all_users;
+	return own || space_uid(space) == SPACE_NO_ID ? own : find_entry(c, 0);
 }
 
 struct config_space space_settings(const struct config *c, uint64_t space)
@@ -132,6 +160,7 @@ uint64_t space_default(const struct config *c, const struct space_caller *caller
 
 static int refuse(const struct config *c, uint64_t space, char *why)
 {
+	struct config_space entry = space_settings(c, space);
 	char name[NAME_BYTES];
 
 	space_name(c, space, name);
@@ -140,8 +169,17 @@ static int refuse(const struct config *c, uint64_t space, char *why)
 	if (space_uid(space) != SPACE_NO_ID)
 		return because(why, -EACCES,
 			       "the space \"%s\" belongs to another user: use \"" SPACE_USER "\" for your own", name);
+	if (entry.gid == SPACE_NO_ID)
+		return because(why, -EACCES,
+			       "the space \"%s\" admits the group %s, which this host does not know: tell the "
+			       "administrator",
+			       name, entry.group);
+	if (entry.group[0])
+		return because(why, -EACCES,
+			       "the space \"%s\" admits only the group %s (%u), and this process is not in it", name,
+			       entry.group, entry.gid);
 	return because(why, -EACCES, "the space \"%s\" admits only the group %u, and this process is not in it", name,
-		       space_settings(c, space).gid);
+		       entry.gid);
 }
 
 int space_choose(const struct config *c, const struct space_caller *caller, const char *name, uint64_t *ret, char *why)
@@ -172,8 +210,9 @@ int space_check_paths(const struct config *site, char *why)
 {
 	size_t longest = strlen(LONGEST_USER), socket_most, state_most;
 
-	for (unsigned i = 0; i < site->n_declared; i++)
-		longest = MAX(longest, strlen(site->declared[i].name));
+	for (uint32_t i = 0; i < site->n_entries; i++)
+		if (space_is_of_group(site->entries[i].space))
+			longest = MAX(longest, strlen(site->entries[i].name));
 	socket_most = sizeof(site->socket) - sizeof(".") - longest;
 	state_most = sizeof(site->state) - sizeof("/" SPACE_FOLDER "/") - longest;
 	if (site->spaces && strlen(site->socket) > socket_most)
@@ -199,11 +238,14 @@ static void append(char *path, size_t cap, const char *separator, const char *na
 
 void space_configure(struct config *ret, const struct config *site, uint64_t space)
 {
+	const struct config_space *applies = space_entry(site, space);
 	struct config_space entry = space_settings(site, space);
 	char name[NAME_BYTES];
 
 	*ret = *site;
 	ret->space = space;
+	ret->entries = applies ? site->entries + (applies - site->entries) : NULL;
+	ret->n_entries = applies != NULL;
 	space_name(site, space, name);
 	append(ret->socket, sizeof(ret->socket), ".", name);
 	append(ret->state, sizeof(ret->state), "/" SPACE_FOLDER "/", name);
@@ -223,4 +265,23 @@ void space_keep_capacities(struct config *next, const struct config *now)
 		return;
 	next->claims = now->claims;
 	next->sessions = now->sessions;
+}
+
+bool space_explain_kept(const struct config *next, const struct config *now, char *why)
+{
+	struct config_space old = space_settings(now, now->space), new = space_settings(next, next->space);
+	char name[NAME_BYTES];
+
+	if (!next->space)
+		return false;
+	if (new.locks != old.locks &&new.locks != next->locks)
+		return because(why, true,
+			       "this space keeps its %u locks; for the %u of its entry, run paxctl spaces resize %s %u",
+			       next->locks, new.locks, space_name(next, next->space, name), new.locks);
+	if ((new.sessions != old.sessions &&new.sessions != next->sessions) ||
+	    (new.claims != old.claims &&new.claims != next->claims))
+		return because(why, true,
+			       "the new sessions and claims apply when this space next starts on this host: after it "
+			       "was idle on an observer, resized, or closed");
+	return false;
 }

@@ -14,21 +14,24 @@
 
 #include "tools/paxshmd/config/config.h"
 
-#define SPACE_FOLDER "spaces"  /* in the state directory */
-#define SPACE_NO_ID UINT32_MAX /* in place of a uid or gid */
+#define SPACE_FOLDER "spaces"       /* in the state directory */
+#define SPACE_NO_ID UINT32_MAX      /* in place of a uid or gid */
+#define SPACE_UNRESOLVED UINT64_MAX /* in place of an id: this host does not know the user of that name */
 
-#define SPACE_DEFAULTS ((struct config_space){ .gid = SPACE_NO_ID, .locks = 4096, .sessions = 512 })
+#define SPACE_DEFAULTS ((struct config_space){ .uid = SPACE_NO_ID, .gid = SPACE_NO_ID, .locks = 4096, .sessions = 512 })
 
 /* ---- ids and names ---- */
 
 uint64_t space_of_user(uint32_t uid);
 uint32_t space_uid(uint64_t space); /* SPACE_NO_ID: it is no user's space */
+bool space_is_of_group(uint64_t space);
 
 /* For "user-UID" and for a group's name, whether or not the site has that space. 0: no space can have this name. */
 uint64_t space_id(const char *name);
+const char *space_user_name(const char *name); /* the NAME of "user-NAME", unless that is a number; else NULL */
 const char *space_name(const struct config *c, uint64_t space, char ret[NAME_BYTES]); /* returns ret */
 
-/* The entry that applies to a space; NULL: there is none. */
+/* The entry that applies to a space; NULL: there is none. Of several for one user, one that closes the space applies. */
 const struct config_space *space_entry(const struct config *c, uint64_t space);
 struct config_space space_settings(const struct config *c, uint64_t space); /* that entry, or the defaults */
 bool space_is_open(const struct config *c, uint64_t space);
@@ -51,7 +54,7 @@ struct space_caller { /* as the kernel reports it */
 bool space_admits(const struct config *c, uint64_t space, const struct space_caller *caller);
 uint64_t space_default(const struct config *c, const struct space_caller *caller);
 
-/* The space that a greeting means. 0; or -errno, explained in why[CONFIG_WHY]: the caller may not enter it. */
+/* The space that a greeting means, once a user's name in it was replaced by the uid. 0; or -errno, explained in why[CONFIG_WHY]: the caller may not enter it. */
 int space_choose(const struct config *c, const struct space_caller *caller, const char *name, uint64_t *ret, char *why);
 
 /* ---- the processes of a space ---- */
@@ -59,11 +62,13 @@ int space_choose(const struct config *c, const struct space_caller *caller, cons
 /* Whether the site's paths leave room for those of its spaces. 0; or -errno, explained in why[CONFIG_WHY]. */
 int space_check_paths(const struct config *site, char *why);
 
-/* `space` is open. Nothing listens at ret->socket: it only names the lock file. */
+/* Nothing listens at ret->socket: it only names the lock file. `ret` borrows its entry from `site`. */
 void space_configure(struct config *ret, const struct config *site, uint64_t space);
 
 /* A space that runs keeps the capacities that its agent state was made for: an entry often applies to many users, and
  * must neither end their sessions nor hold back other changes. Does nothing for a site. */
 void space_keep_capacities(struct config *next, const struct config *now);
+/* Then: whether the reload has changed a capacity that the space keeps, and what applies it, in why[CONFIG_WHY]. */
+bool space_explain_kept(const struct config *next, const struct config *now, char *why);
 
 #endif

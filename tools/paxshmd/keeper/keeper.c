@@ -226,32 +226,23 @@ static int after_agent(struct keeper *k, char *why)
 	return -1;
 }
 
-static void reload(struct keeper *k)
+static struct config next_config; /* large */
+
+/* Puts next_config in force, with a new agent. If that fails, the running agent stays. */
+static void change_config(struct keeper *k)
 {
-	static struct config next; /* large */
 	char wrong[CONFIG_WHY] = "";
-	const char *fixed;
 	int fd = -1;
 
-	k->hangup = false;
-	if (k->options.reread(&next, k->options.context, wrong)) {
+	if (segments_create_config(&next_config, &fd, wrong)) {
 		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
-		return;
-	}
-	space_keep_capacities(&next, k->config);
-	fixed = config_fixed(k->config, &next);
-	if (fixed) {
-		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. See SIGNALS in paxshmd(8)\"",
-			 fixed);
-		return;
-	}
-	config_remember(&next, k->config);
-	if (segments_create_config(&next, &fd, wrong)) { /* the running agent stays */
-		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
+		config_release(&next_config);
 		return;
 	}
 	stop_agent(k, IPC_END);
-	*k->config = next;
+	config_release(k->config);
+	*k->config = next_config;
+	config_names_watch(&k->names, k->config, sys_now_ns());
 	fd_close(&k->state.config_fd);
 	k->state.config_fd = fd;
 	state_store(k);
@@ -260,6 +251,33 @@ static void reload(struct keeper *k)
 	state_write_size(k); /* this host may have become a voter */
 	start_next_agent(k);
 	log_line(LOG_NOTICE, "event=config.reloaded sessions=%u", session_fds_count(k->state.sessions));
+}
+
+static void reload(struct keeper *k)
+{
+	struct config *next = &next_config;
+	char text[CONFIG_WHY] = "";
+	const char *fixed;
+
+	k->hangup = false;
+	if (k->options.reread(next, k->options.context, text)) {
+		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(text));
+		config_release(next);
+		return;
+	}
+	space_keep_capacities(next, k->config);
+	fixed = config_fixed(k->config, next);
+	if (fixed) {
+		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. See SIGNALS in paxshmd(8)\"",
+			 fixed);
+		config_release(next);
+		return;
+	}
+	if (space_explain_kept(next, k->config, text))
+		log_line(LOG_NOTICE, "event=config.kept text=%s", log_quote(text));
+	config_remember(next, k->config);
+	config_names_remember(next, k->config);
+	change_config(k);
 }
 
 /* An agent takes its listening socket only when it starts. */
@@ -303,6 +321,7 @@ static int serve(struct keeper *k, char *why)
 {
 	int status = -1;
 
+	config_names_watch(&k->names, k->config, sys_now_ns());
 	while (status < 0 && !k->stop) {
 		int wait_ms = tend_spaces(k);
 		struct pollfd p[] = { { .fd = k->signal_fd, .events = POLLIN },
@@ -323,9 +342,12 @@ static int serve(struct keeper *k, char *why)
 			status = after_agent(k, why);
 		if (k->hangup && !k->stop && status < 0)
 			reload(k);
+		if (!k->stop && status < 0 && config_names_tick(&k->names, k->config, sys_now_ns(), &next_config))
+			change_config(k);
 		if (!k->stop && status < 0)
 			restore_socket(k);
 	}
+	config_names_release(&k->names);
 	return status < 0 ? 0 : status;
 }
 

@@ -14,6 +14,7 @@
 #include "lib/base/compat.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/keeper/lock_file.h"
 
@@ -126,6 +127,7 @@ static const char *find_misfit(struct fdstore *store, struct config *config, str
 	if (p->starts >= RESTORE_STARTS)
 		return "paxshmd has failed several times with the stored state";
 	space_keep_capacities(config, &made_for);
+	config_names_remember(config, &made_for);
 	setting = config_misfit(&made_for, config);
 	if (setting) {
 		because(why, 0, "the configuration has changed: %s", setting);

@@ -106,7 +106,7 @@ int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why)
 int segments_create_config(const struct config *c, int *ret, char *why)
 {
 	struct segment s = SEGMENT_NONE;
-	uint64_t size = align_up(sizeof(*c), 4096);
+	uint64_t size = align_up(config_bytes(c), 4096);
 	int rc = check_file_size("settings", size, "the number of hosts", why);
 
 	if (rc)
@@ -116,7 +116,7 @@ int segments_create_config(const struct config *c, int *ret, char *why)
 		return because(why, rc, "no memory for the configuration: %s", strerror(-rc));
 	for (uint64_t at = 0; segment_touch(&s, &at);) /* instead of a fault for each page */
 		;
-	memcpy(s.at, c, sizeof(*c));
+	config_write(c, s.at);
 	munmap(s.at, s.size);
 	*ret = s.fd;
 	return 0;

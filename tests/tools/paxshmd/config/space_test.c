@@ -27,7 +27,7 @@ static int declare(const char *name, uint32_t gid, uint32_t locks, bool is_close
 	entry.is_closed = is_closed;
 	why[0] = '\0';
 	config_errors_to("file", why);
-	return config_add_space(&site, name, entry, 1);
+	return config_add_space(&site, name, entry, 1) ? -1 : config_check_spaces(&site, 1);
 }
 
 static void make_site(void)
@@ -139,14 +139,14 @@ Test(space, the_longest_paths_that_pass_the_check_fit)
 Test(space, wrong_entries_are_explained)
 {
 	cr_assert(declare("default", 5, 1, false) && strstr(why, "this name is not allowed"), "%s", why);
-	cr_assert(declare("user-bob", 5, 1, false) && strstr(why, "user-UID"), "%s", why);
+	cr_assert(declare("user-007", 5, 1, false) && strstr(why, "user-UID"), "%s", why);
 	cr_assert(declare("user-5", 5, 1, false) && strstr(why, "remove gid"), "%s", why);
 	cr_assert(declare("chemistry", SPACE_NO_ID, 1, false) && strstr(why, "add gid"), "%s", why);
-	for (unsigned i = site.n_declared; i <= SPACES_DECLARED_MAX; i++) {
+	for (unsigned i = site.n_entries; i <= SPACES_OF_GROUPS_MAX; i++) {
 		char name[16];
 
 		snprintf(name, sizeof(name), "group%u", i);
-		cr_assert_eq(declare(name, i, 1, false), i < SPACES_DECLARED_MAX ? 0 : -1);
+		cr_assert_eq(declare(name, i, 1, false), i < SPACES_OF_GROUPS_MAX ? 0 : -1);
 	}
 }
 

@@ -25,7 +25,7 @@ static int read_caller(const struct config *c, int socket, struct space_caller *
 
 	if (getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len))
 		return -errno;
-	if (!c->n_declared || getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups, &groups_len))
+	if (!c->n_entries || getsockopt(socket, SOL_SOCKET, SO_PEERGROUPS, groups, &groups_len))
 		groups_len = 0;
 	*ret = (struct space_caller){ .uid = peer.uid,
 				      .gid = peer.gid,
@@ -52,7 +52,9 @@ static void add_row(struct listing *l, uint64_t space, bool runs)
 
 	if (!space_admits(c, space, l->caller) || l->n == ARRAY_LEN(l->list->rows))
 		return;
-	*row = (struct space_row){ .uid = !space && c->default_is_user ? 0 : space_uid(space),
+	bool only_root = space ? space_is_of_group(space) && entry->gid == SPACE_NO_ID : c->default_is_user;
+
+	*row = (struct space_row){ .uid = only_root ? 0 : space_uid(space),
 				   .gid = entry ? entry->gid : SPACE_NO_ID,
 				   .flags = (runs ? SPACE_RUNS : 0) |
 					    (space == space_default(c, l->caller) ? SPACE_CALLERS : 0) };
@@ -77,9 +79,9 @@ static void send_list(const struct reactor *r, int socket, const struct space_ca
 		add_row(&l, r->space_channels.at[i].space, true);
 	if (c->spaces)
 		add_if_stopped(&l, space_of_user(caller->uid));
-	for (unsigned i = 0; i < c->n_declared; i++)
-		if (c->declared[i].gid != SPACE_NO_ID)
-			add_if_stopped(&l, space_id(c->declared[i].name));
+	for (uint32_t i = 0; i < c->n_entries; i++)
+		if (space_is_of_group(c->entries[i].space))
+			add_if_stopped(&l, c->entries[i].space);
 	list.welcome = handshake_welcome_for(&r->accept.agent, WELCOME_SPACES);
 	peer_list_mark_hosts_up(r, list.welcome.hosts_up);
 	send(socket, &list, offsetof(struct space_list, rows) + l.n * sizeof(list.rows[0]),
