@@ -124,6 +124,8 @@ class Capacity(TestCase):
                 thread.start()
                 thread.join()
             gc.collect()
+            # Python's own caches keep a varying number of attribute names.
+            (sys._clear_internal_caches if sys.version_info >= (3, 13) else sys._clear_type_cache)()
             return sys.getallocatedblocks(), len(os.listdir("/proc/self/fd"))
 
         lock = paxshm.Lock(self.key)
