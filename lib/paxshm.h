@@ -253,6 +253,8 @@ struct paxshm_space_info {
 	uint32_t flags;    /* PAXSHM_SPACE_RUNS, PAXSHM_SPACE_DEFAULT */
 	uint32_t uid, gid; /* the user or the group that it admits; both PAXSHM_NO_ID: everybody */
 	char name[PAXSHM_NAME_BYTES];
+	uint32_t generation; /* rises when the space is resized, or founded again after a removal; 0: not known here */
+	uint32_t spaces_max; /* in the entry "default": how many spaces the site can have; 0: none, or not known */
 };
 
 /* Lists the spaces that admit the caller, without opening a session or starting a space. Other users' spaces, which
@@ -933,6 +935,7 @@ struct paxshm_name_room {
 	uint32_t size;
 	uint32_t names, names_max;         /* names in use, and the cluster's capacity */
 	uint32_t addresses, addresses_max; /* storage for addresses, in pieces of 64 bytes */
+	uint32_t cells, cells_max;         /* storage for names longer than 64 bytes */
 };
 
 /* Fills *ret_room with the use and the capacity of the cluster's storage for names and addresses. */

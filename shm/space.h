@@ -24,9 +24,12 @@
  * voter. */
 struct space_row {
 	char name[NAME_BYTES];
-	uint32_t uid, gid; /* whom it admits; UINT32_MAX: not by that */
-	uint32_t flags;    /* SPACE_ */
-	uint32_t spare;
+	uint32_t uid, gid;           /* whom it admits; UINT32_MAX: not by that */
+	uint32_t flags;              /* SPACE_ */
+	union {                      /* 0 from an agent of 0.2.0 */
+		uint32_t generation; /* of a space: see struct space_record */
+		uint32_t spaces_max; /* in the row of the site's own tables: the setting `spaces` */
+	};
 };
 
 #define SPACE_RUNS 1u    /* on this host. Opening a session in another space starts it */

@@ -278,23 +278,29 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
 	return rc;
 }
 
+#define NAME_ROOM_0_2 offsetof(struct paxshm_name_room, cells) /* size in programs built before this field */
+
 int paxshm_name_room(paxshm_session *s, struct paxshm_name_room *ret_room)
 {
 	int rc = session_check(s);
 
-	if (rc == 0 && (!ret_room || ret_room->size < sizeof(*ret_room)))
+	if (rc == 0 && (!ret_room || ret_room->size < NAME_ROOM_0_2))
 		rc = -EINVAL;
 	if (rc)
 		return rc;
 	const struct names *n = tables_names(s->tables);
 	if (!n)
 		return -ENOSYS;
-	*ret_room = (struct paxshm_name_room){
-		.size = sizeof(*ret_room),
+	struct paxshm_name_room room = {
+		.size = ret_room->size < sizeof(room) ? NAME_ROOM_0_2 : sizeof(room),
 		.names = atom_load_relaxed(&n->table.agreed.rows_used),
 		.names_max = n->table.n_rows,
 		.addresses = atom_load_relaxed(&n->addresses_used),
 		.addresses_max = n->n_addresses,
+		.cells = atom_load_relaxed(&n->table.agreed.cells_used),
+		.cells_max = n->table.n_cells,
 	};
+
+	memcpy(ret_room, &room, room.size);
 	return 0;
 }

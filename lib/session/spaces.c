@@ -9,6 +9,8 @@
 #include "lib/session/open.h"
 #include "shm/sys.h"
 
+#define SPACE_INFO_0_2 offsetof(struct paxshm_space_info, generation) /* size in programs built before this field */
+
 _Static_assert(ARRAY_LEN(((struct space_list *)0)->rows) == PAXSHM_SPACES_MAX, "an answer fits the caller's array");
 _Static_assert(SPACE_RUNS == PAXSHM_SPACE_RUNS && SPACE_CALLERS == PAXSHM_SPACE_DEFAULT, "the flags are passed on");
 
@@ -56,12 +58,16 @@ static void copy_rows(const struct space_row *rows, size_t n, struct paxshm_spac
 	uint32_t size = n ? ret->size : 0; /* of a later header, it may be larger */
 
 	for (size_t i = 0; i < n; i++) {
-		struct paxshm_space_info *info = (void *)((char *)ret + i * size);
-
-		*info = (struct paxshm_space_info){
+		struct paxshm_space_info info = {
 			.size = size, .flags = rows[i].flags, .uid = rows[i].uid, .gid = rows[i].gid
 		};
-		memcpy(info->name, rows[i].name, sizeof(info->name) - 1);
+
+		memcpy(info.name, rows[i].name, sizeof(info.name) - 1);
+		if (strcmp(info.name, SPACE_DEFAULT) == 0)
+			info.spaces_max = rows[i].spaces_max;
+		else
+			info.generation = rows[i].generation;
+		memcpy((char *)ret + i * size, &info, MIN(size, sizeof(info)));
 	}
 }
 
@@ -92,7 +98,7 @@ int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info
 	struct space_list *list = NULL;
 
 	open_clear_reason();
-	if (max && (!ret_spaces || ret_spaces->size < sizeof(*ret_spaces)))
+	if (max && (!ret_spaces || ret_spaces->size < SPACE_INFO_0_2))
 		return open_refuse(-EINVAL, "struct paxshm_space_info: size is not set (PAXSHM_INIT)");
 	int rc = fetch(options, &list);
 

@@ -78,6 +78,31 @@ Test(spaces, counts_all_and_writes_no_more_than_max)
 	cr_expect_eq(ask(ROWS(PAXSHM_SPACES_MAX), NULL, 0), PAXSHM_SPACES_MAX);
 }
 
+Test(spaces, gives_the_limit_of_the_site_and_the_generation_of_a_space)
+{
+	struct paxshm_space_info got[2] = { { .size = sizeof(got[0]) } };
+
+	strcpy(answer.list.rows[0].name, SPACE_DEFAULT);
+	answer.list.rows[0].spaces_max = 300;
+	answer.list.rows[1].generation = 3;
+	cr_assert_eq(ask(ROWS(2), got, 2), 2);
+	cr_expect(got[0].spaces_max == 300 && got[0].generation == 0);
+	cr_expect(got[1].spaces_max == 0 && got[1].generation == 3);
+}
+
+Test(spaces, fills_the_shorter_entries_of_release_0_2)
+{
+	struct {
+		uint32_t size, flags, uid, gid;
+		char name[PAXSHM_NAME_BYTES];
+	} got[3] = { { .size = sizeof(got[0]) } };
+
+	answer.list.rows[1].generation = 3;
+	cr_assert_eq(ask(ROWS(2), (struct paxshm_space_info *)got, 2), 2);
+	cr_expect_str_eq(got[1].name, "team");
+	cr_expect_eq(got[2].size, 0);
+}
+
 Test(spaces, ends_a_name_that_has_no_end)
 {
 	struct paxshm_space_info got = PAXSHM_INIT(got);

@@ -58,6 +58,10 @@ static void add_row(struct listing *l, uint64_t space, bool runs)
 				   .gid = entry ? entry->gid : SPACE_NO_ID,
 				   .flags = (runs ? SPACE_RUNS : 0) |
 					    (space == space_default(c, l->caller) ? SPACE_CALLERS : 0) };
+	if (space)
+		row->generation = space_start_record(l->r, space).generation;
+	else
+		row->spaces_max = c->spaces;
 	space_name(c, space, row->name);
 	l->n++;
 }
