@@ -194,12 +194,18 @@ static void send_host_up(struct agent *a)
 		agent_frame_send(a, a->paxos.leader, &frame);
 	}
 	a->commands.register_at_ns = a->now_ns + timeout_ns(a);
+	a->commands.expected = c.host_up.expected;
 }
 
-/* The tables must be up to date: `expected` is compared with what the cluster has. */
-static bool may_register(const struct agent *a)
+/* A host that is catching up may learn of its earlier incarnation only after it has sent HOST_UP. That one has no
+ * effect, so the next need not wait for the timeout. */
+static uint64_t register_at_ns(const struct agent *a)
 {
-	return a->paxos.leader && a->tables->agreed.history && !a->leases.renounced;
+	bool is_outdated = tables_host(a->tables, a->config.self)->incarnation != a->commands.expected;
+
+	if (!a->paxos.leader || !a->tables->agreed.history || a->leases.renounced)
+		return NEVER;
+	return is_outdated ? 0 : a->commands.register_at_ns;
 }
 
 void commands_tick(struct agent *a)
@@ -209,7 +215,7 @@ void commands_tick(struct agent *a)
 	if (p->installing || p->invalidate_at)
 		return;
 	if (p->incarnation == 0) {
-		if (may_register(a) && a->now_ns >= a->commands.register_at_ns)
+		if (a->now_ns >= register_at_ns(a))
 			send_host_up(a);
 		return;
 	}
@@ -224,6 +230,6 @@ uint64_t commands_wake_at(const struct agent *a)
 	const struct agent_state_header *p = a->state.header;
 
 	if (p->incarnation == 0)
-		return may_register(a) ? a->commands.register_at_ns : NEVER;
+		return register_at_ns(a);
 	return p->first_number < p->next_number ? a->commands.resend_at_ns : NEVER;
 }

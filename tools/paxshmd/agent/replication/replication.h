@@ -241,6 +241,7 @@ struct commands {
 	uint64_t sent_number; /* commands below were sent to the present leader */
 	uint64_t resend_at_ns;
 	uint64_t register_at_ns; /* when to send HOST_UP (again) */
+	uint64_t expected;       /* by the last HOST_UP */
 	bool leading;            /* this host leads and has applied its own LEADS entry: it accepts commands */
 };
 
