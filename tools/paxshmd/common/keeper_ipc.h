@@ -3,10 +3,12 @@
  * keeper_ipc: the messages between keeper and agent over their socket pair. The keeper sends an agent all it needs,
  * then GO. The agent sends the keeper each descriptor that must outlive it, before its first use.
  *
- *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* RENEWAL_LIMIT? GO ... SPACE_ENDED* ... END, LEAVE or PAUSE
- *   agent -> keeper   after GO: SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED)* IDLE
+ *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* REGISTER? RENEWAL_LIMIT? GO
+ *                     (SPACE | SPACE_ENDED | RECORDED)*, and then END, LEAVE or PAUSE
+ *   agent -> keeper   SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED | SPACE_UNWANTED | RECORD)* IDLE
  *
- * The site's keeper sends a space's keeper CONFIG and SPACE, and another CONFIG for each reload.
+ * The site's keeper sends a space's keeper CONFIG and SPACE, another CONFIG for each reload, and END when this life of
+ * the space is over.
  *
  * A message that was sent is never lost: after an agent's death the keeper first empties the socket. What a later
  * keeper must know is written to the process list (process_list.h) before the message is sent.
@@ -40,10 +42,13 @@ enum ipc_kind {
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
-	/* space, locks; fd: the site's end of its channel. To its keeper: founding; fds: the other end, its store */
+	/* space, locks, generation; fd: the site's end of its channel. To its keeper: founding; fds: the other end,
+	 * its store */
 	IPC_SPACE,
 	IPC_SPACE_ENDED,   /* space */
 	IPC_RENEWAL_LIMIT, /* fd: a segment that begins with agent_event.renews_until_ns; only under a server */
+	IPC_REGISTER,      /* fd: see space_batch.h */
+	IPC_RECORDED,      /* fd: the same */
 
 	IPC_SERVES = 100,
 	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */
@@ -52,14 +57,18 @@ enum ipc_kind {
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
 	IPC_LINK,           /* ignored: an agent of release 0.1.0 may have left one in the socket pair */
-	IPC_SPACE_WANTED,   /* space, locks, founding; fds: both ends of a new channel: start this space */
+	IPC_SPACE_WANTED,   /* space, locks, generation, founding; fds: both ends of a new channel: start this space */
 	IPC_IDLE,           /* stop this space */
+	/* space: end it here, with its sessions, and record nothing. No answer comes, and SPACE_WANTED may follow at
+	 * once. A keeper of release 0.2.0 cannot do that. */
+	IPC_SPACE_UNWANTED,
+	IPC_RECORD, /* fd: see space_batch.h */
 
 	/* Only in the keeper's fdstore (keeper/fdstore.h), beside those above. */
 	IPC_KEEPER = 200, /* starts; fd: lock file */
 	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
 	IPC_DEFERRED,     /* the state was too large to be kept up to date here */
-	IPC_SPACE_STORE,  /* space, locks; fds: both ends of its store */
+	IPC_SPACE_STORE,  /* space, locks, generation; fds: both ends of its store */
 };
 
 struct ipc_message {
@@ -68,7 +77,10 @@ struct ipc_message {
 		uint32_t slot;
 		uint32_t locks; /* of a space */
 	};
-	uint32_t place;
+	union {
+		uint32_t place;
+		uint32_t generation; /* of a space: see keeper_ipc_generation() */
+	};
 	uint32_t pidfds; /* bit i: one at place i */
 	uint32_t has_socket, welcomed, founding;
 	uint32_t pid, uid; /* of the session's opener */
@@ -83,7 +95,14 @@ struct ipc_message {
 /* Whether it matters beyond the life of this agent. */
 static inline bool keeper_ipc_is_lasting(const struct ipc_message *m)
 {
-	return m->kind != IPC_SERVES && m->kind != IPC_LINK && m->kind != IPC_SPACE_WANTED && m->kind != IPC_IDLE;
+	return m->kind != IPC_SERVES && m->kind != IPC_LINK && m->kind != IPC_SPACE_WANTED && m->kind != IPC_IDLE &&
+	       m->kind != IPC_SPACE_UNWANTED && m->kind != IPC_RECORD;
+}
+
+/* Release 0.2.0 sends 0. */
+static inline uint32_t keeper_ipc_generation(const struct ipc_message *m)
+{
+	return m->generation ? m->generation : 1;
 }
 
 /* The descriptors stay the caller's. 0 or -errno; -EPIPE: the other end has closed. */

@@ -65,20 +65,53 @@ int segments_fits(const struct cgroup_memory *m, uint64_t bytes, char *why)
 	return 0;
 }
 
-static int make_segment(int *ret, const struct config *c, const char *name, uint64_t size, const char *settings,
-			char *why)
+struct wanted {
+	const char *name, *settings; /* those that its size depends on */
+	uint64_t size;
+};
+
+static void measure(const struct config *c, struct wanted ret[AGENT_SEGMENTS])
+{
+	struct agent_limits limits = config_limits(c);
+
+	ret[AGENT_SEGMENT_TABLES] = (struct wanted){ "tables", "locks", align_up(agent_tables_size(&limits), 4096) };
+	ret[AGENT_SEGMENT_PRIVATE] =
+		(struct wanted){ "agent", "locks, claims or sessions", align_up(agent_private_size(&limits), 4096) };
+	ret[AGENT_SEGMENT_ARENA] =
+		(struct wanted){ "arena", "claims or sessions", align_up(agent_arena_size(&limits), 4096) };
+}
+
+static const enum agent_segment order[] = { AGENT_SEGMENT_TABLES, AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_ARENA };
+
+int segments_check(const struct config *c, char *why)
+{
+	struct wanted all[AGENT_SEGMENTS];
+	struct cgroup_memory group;
+	uint64_t bytes = 0;
+	int rc;
+
+	measure(c, all);
+	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
+		bytes += all[i].size;
+	cgroup_memory("/proc/self", &group);
+	rc = check_address_space(bytes, why);
+	if (!rc)
+		rc = segments_fits(&group, bytes, why);
+	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
+		rc = check_file_size(all[order[i]].name, all[order[i]].size, all[order[i]].settings, why);
+	return rc;
+}
+
+static int make_segment(int *ret, const struct config *c, const struct wanted *w, char *why)
 {
 	struct segment s = SEGMENT_NONE;
-	int rc = check_file_size(name, size, settings, why);
+	int rc = segment_create_partly(&s, w->name, w->size, c->lean ? sizeof(struct segment_header) : w->size);
 
-	if (rc)
-		return rc;
-	rc = segment_create_partly(&s, name, size, c->lean ? sizeof(struct segment_header) : size);
 	if (rc)
 		return because(why, rc,
 			       "cannot allocate %llu bytes of memory for the %s: %s; lower %s, or give this machine "
 			       "more memory",
-			       (unsigned long long)size, name, strerror(-rc), settings);
+			       (unsigned long long)w->size, w->name, strerror(-rc), w->settings);
 	munmap(s.at, s.size); /* the keeper only keeps the descriptor */
 	*ret = s.fd;
 	return 0;
@@ -86,21 +119,13 @@ static int make_segment(int *ret, const struct config *c, const char *name, uint
 
 int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why)
 {
-	struct agent_limits limits = config_limits(c);
-	uint64_t tables = align_up(agent_tables_size(&limits), 4096), arena = align_up(agent_arena_size(&limits), 4096),
-		 own = align_up(agent_private_size(&limits), 4096);
-	struct cgroup_memory group;
-	int rc;
+	struct wanted all[AGENT_SEGMENTS];
+	int rc = segments_check(c, why);
 
-	cgroup_memory("/proc/self", &group);
-	rc = check_address_space(tables + arena + own, why);
-	if (!rc)
-		rc = segments_fits(&group, tables + arena + own, why);
-	if (!rc)
-		rc = make_segment(&ret[AGENT_SEGMENT_TABLES], c, "tables", tables, "locks", why);
-	if (!rc)
-		rc = make_segment(&ret[AGENT_SEGMENT_PRIVATE], c, "agent", own, "locks, claims or sessions", why);
-	return rc ? rc : make_segment(&ret[AGENT_SEGMENT_ARENA], c, "arena", arena, "claims or sessions", why);
+	measure(c, all);
+	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
+		rc = make_segment(&ret[order[i]], c, &all[order[i]], why);
+	return rc;
 }
 
 int segments_create_config(const struct config *c, int *ret, char *why)
