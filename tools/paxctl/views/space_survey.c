@@ -115,7 +115,7 @@ static int read_state(paxshm_session *s, struct space_state *space)
 	return 0;
 }
 
-static void visit(struct paxshm_options options, struct space_state *space)
+static void visit(struct paxshm_options options, space_reader *reader, struct space_state *space)
 {
 	paxshm_session *s;
 
@@ -124,6 +124,8 @@ static void visit(struct paxshm_options options, struct space_state *space)
 
 	if (rc == 0) {
 		rc = read_state(s, space);
+		if (rc == 0 && reader)
+			rc = reader(s, space);
 		paxshm_close(s);
 	}
 	space->answers = rc == 0;
@@ -139,6 +141,7 @@ static void visit(struct paxshm_options options, struct space_state *space)
 struct round {
 	struct space_survey *survey;
 	struct paxshm_options options;
+	space_reader *reader;
 	uint64_t deadline_ns;
 	unsigned next; /* atomic: the first space that no thread has taken */
 };
@@ -154,7 +157,7 @@ static void *visit_spaces(void *argument)
 		if (!space_runs(space))
 			continue;
 		if (paxshm_deadline_ms(0) < round->deadline_ns) {
-			visit(round->options, space);
+			visit(round->options, round->reader, space);
 		} else {
 			space->changes_voters = true;
 			strcpy(space->trouble, "it was not asked, because too many other spaces did not answer");
@@ -174,7 +177,12 @@ static void compare_voters(const struct space_state *site, struct space_state *s
 
 int space_survey_take(struct space_survey *ret, const struct common *common)
 {
-	struct round round = { .survey = ret, .options = session_options(common, PAXSHM_LOOK) };
+	return space_survey_take_with(ret, common, NULL);
+}
+
+int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader)
+{
+	struct round round = { .survey = ret, .options = session_options(common, PAXSHM_LOOK), .reader = reader };
 	pthread_t helpers[THREADS - 1];
 	unsigned n_helpers = 0;
 	int rc = space_survey_list(ret, common);

@@ -23,6 +23,10 @@ struct space_state {
 	uint32_t voters[7];      /* ids, as its configuration has them */
 	bool changes_voters;     /* or may have to, if it runs and does not answer */
 	char trouble[NEXT_TEXT]; /* why no voter should be stopped now; "": it is settled, or does not run */
+
+	/* Only the reader of paxctl metrics fills these. */
+	struct paxshm_timings timings;
+	uint32_t value_cells;
 };
 
 struct space_survey {
@@ -35,6 +39,9 @@ struct space_survey {
 int space_survey_list(struct space_survey *ret, const struct common *common);
 /* The same, and reads the state of those that run. */
 int space_survey_take(struct space_survey *ret, const struct common *common);
+/* The same, and calls `reader` for each space that answers, from several threads. An error counts as no answer. */
+typedef int space_reader(paxshm_session *s, struct space_state *space);
+int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader);
 void space_survey_release(struct space_survey *survey);
 
 bool space_runs(const struct space_state *space);
