@@ -235,8 +235,8 @@ int paxshm_join(const char *pool) PAXSHM_MUST_CHECK;
 /* ---- spaces ----
  *
  * A site may give each user and each group a space: locks, names, messages and capacities that no other user can reach.
- * "user" means the caller's own space, "user-UID". "default" means the site's common tables, or the caller's own space
- * if the site has chosen that. See paxshm(7). */
+ * "user" means the caller's own space, "user-UID"; "user-NAME" means that of the user NAME. "default" means the site's
+ * common tables, or the caller's own space if the site has chosen that. See paxshm(7). */
 
 /* Returns the real name of the session's space, for options.space or a child's PAXSHM_SPACE. The string belongs to the
  * session. Returns NULL if `s` is NULL. */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * connect: finds the agent's socket and connects to it. The usual places are tried in the order in which paxshmd
- * chooses one: the machine's agent first, then an agent that the user runs. The agents of the batch job come last, so
- * that a step never moves from the locks of a site to private ones.
+ * connect: finds the agent's socket and connects to it. The agents of the batch job come after the usual places
+ * (socket_places.h), so that a step never moves from the locks of a site to private ones.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -18,6 +17,7 @@
 #include "shm/sys.h"
 #include "lib/base/base.h"
 #include "lib/base/job_channel.h"
+#include "lib/base/socket_places.h"
 #include "lib/session/open.h"
 
 int open_nap(const struct open_how *how, unsigned ms)
@@ -75,47 +75,16 @@ static int connect_to(const struct open_how *how, const char *path, uint64_t dea
 	return explain(path, rc);
 }
 
-/* Anybody can create this folder in /tmp: it is trusted only if this user owns it and nobody else can write to it. */
-static bool is_ours(const char *folder)
-{
-	struct stat st;
-
-	return lstat(folder, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & 022);
-}
-
-#define PLACES 4u
-#define PATH_BYTES 4096u
-
-/* Returns how many there are. */
-static unsigned usual_places(char place[PLACES][PATH_BYTES])
-{
-	const char *run = secure_getenv("XDG_RUNTIME_DIR");
-	char folder[40];
-	unsigned n = 0;
-
-	strcpy(place[n++], "/run/paxshm/agent.sock");
-	if (run && *run && snprintf(place[n], PATH_BYTES, "%s/paxshm/agent.sock", run) < (int)PATH_BYTES)
-		n++;
-	/* cron, su and some batch systems set no XDG_RUNTIME_DIR, or that of another machine. */
-	snprintf(place[n], PATH_BYTES, "/run/user/%u/paxshm/agent.sock", (unsigned)geteuid());
-	if (strcmp(place[n], place[n - 1]) != 0)
-		n++;
-	snprintf(folder, sizeof(folder), "/tmp/paxshm-%u", (unsigned)geteuid());
-	if (is_ours(folder))
-		snprintf(place[n++], PATH_BYTES, "%s/agent.sock", folder);
-	return n;
-}
-
 /* Connects to the first agent that accepts. When none does, the reason names the first place with another error than
  * "no agent", if any. */
 int connect_agent(const struct open_how *how, uint64_t deadline_ns, char ret_path[SOCKET_PATH_BYTES])
 {
-	char place[PLACES][PATH_BYTES], tried[512] = "";
+	char place[SOCKET_PLACES][SOCKET_PLACE_BYTES], tried[512] = "";
 	int worst = -ECONNREFUSED;
 
 	if (how->socket)
 		return connect_to(how, how->socket, deadline_ns, ret_path);
-	unsigned n = usual_places(place), at = 0;
+	unsigned n = socket_places(place), at = 0;
 
 	for (unsigned i = 0; i < n; i++) {
 		int fd = connect_to(how, place[i], deadline_ns, ret_path);

@@ -15,9 +15,11 @@ _paxctl_hosts() {
 	paxctl "$@" status 2>/dev/null | awk 'table { print $1 } $1 == "HOST" { table = 1 }'
 }
 
+# A user's space goes by number and by name.
 _paxctl_spaces() {
 	echo user
-	paxctl "$@" spaces 2>/dev/null | sed -nE '1!s/^[ *] ([^ ]+) .*/\1/p'
+	paxctl "$@" spaces 2>/dev/null |
+		sed -nE '1d; s/^[ *] (user-[0-9]+) +user ([^ ]+) .*/\1\nuser-\2/p; t; s/^[ *] ([^ ]+) .*/\1/p'
 }
 
 # What could stand at the place of the argument that the usage line of a command names.
@@ -29,6 +31,12 @@ _paxctl_arguments() { # COMMAND OPTION…
 		[[ $1 != why ]] || _paxctl_keys NAME "${@:2}"
 		;;
 	*' FILE'*) compgen -f -- "$current" ;;
+	*'[remove SPACE'*)
+		case $previous in
+		remove | resize) _paxctl_spaces "${@:2}" | grep -vxE 'default|user' ;;
+		spaces) printf '%s\n' remove resize ;;
+		esac
+		;;
 	*'[move HOST]'*)
 		echo move
 		_paxctl_hosts "${@:2}"
@@ -48,7 +56,7 @@ _paxctl_command_line() { # its first word, counted in COMP_WORDS
 }
 
 _paxctl() {
-	local line=${COMP_LINE:0:COMP_POINT} command='' before='' current word i
+	local line=${COMP_LINE:0:COMP_POINT} command='' before='' previous='' current word i
 	local -a words agent=()
 
 	for ((i = 1; i < COMP_CWORD; i++)); do
@@ -70,7 +78,7 @@ _paxctl() {
 			continue
 			;;
 		-*) ;;
-		*) command=${command:-$word} ;;
+		*) command=${command:-$word} previous=$word ;;
 		esac
 		before=''
 	done

@@ -177,7 +177,7 @@ int main(int argc, char **argv)
 		       "  why KEY              show the holder and waiters of KEY, and what to check\n"
 		       "  top                  show the busiest locks of this host, live\n"
 		       "  status               show the state of this host, its agent and its cluster\n"
-		       "  spaces               list the spaces that admit you\n"
+		       "  spaces               list the spaces that admit you; remove or resize one\n"
 		       "  metrics              print the metrics of this host for Prometheus\n"
 		       "  leader [move HOST]   show the leading host, or make HOST the leader\n"
 		       "  version              show the versions of paxctl and of the library\n"

@@ -25,7 +25,7 @@ enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };
 		  OPTION_SPACE, \
 		  "NAME", \
 		  0, \
-		  "user, or a space that paxctl spaces lists (default: $PAXSHM_SPACE)", \
+		  "user, user-NAME, or a space that paxctl spaces lists (default: $PAXSHM_SPACE)", \
 		  20 }, \
 	{ \
 		"cluster", OPTION_CLUSTER, "NAME", 0, \

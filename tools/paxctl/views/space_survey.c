@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/views/status_versions.h"
 
 #define ANSWER_MS 1000u  /* for the agent of one space */
@@ -52,6 +53,8 @@ int space_survey_list(struct space_survey *ret, const struct common *common)
 	static struct paxshm_space_info infos[PAXSHM_SPACES_MAX];
 	struct paxshm_options options = session_options(common, PAXSHM_LOOK);
 	struct space_survey survey = { 0 };
+	char by_number[PAXSHM_NAME_BYTES];
+	const char *meant = space_by_number(common->space, by_number);
 
 	infos[0].size = sizeof(infos[0]);
 	int n = paxshm_spaces(&options, infos, ARRAY_LEN(infos));
@@ -62,7 +65,7 @@ int space_survey_list(struct space_survey *ret, const struct common *common)
 	if (!survey.spaces)
 		return -ENOMEM;
 	for (int i = 0; i < n; i++)
-		if (is_meant(&infos[i], common->space))
+		if (is_meant(&infos[i], meant))
 			survey.spaces[survey.n++].info = infos[i];
 	qsort(survey.spaces, survey.n, sizeof(*survey.spaces), compare_spaces);
 	*ret = survey;

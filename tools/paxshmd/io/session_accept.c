@@ -21,6 +21,7 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
+#include "tools/paxshmd/io/spaces/space_orders.h"
 #include "tools/paxshmd/io/spaces/space_route.h"
 #include "tools/paxshmd/io/unread_sockets.h"
 
@@ -260,6 +261,10 @@ void session_accept_handle_greeting(struct reactor *r, uint32_t place)
 	if (n == -EAGAIN || n == -EINTR)
 		return;
 	if (n <= 0 && n != -EBADMSG) {
+		end_connection(r, &p->fd);
+		return;
+	}
+	if (n > 0 && space_orders_take(r, socket, bytes, (size_t)n)) {
 		end_connection(r, &p->fd);
 		return;
 	}

@@ -11,13 +11,13 @@
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/spaces/user_names.h"
 
 #ifndef SO_PEERGROUPS
 #define SO_PEERGROUPS 59 /* Linux 4.13 */
 #endif
 
-/* As they were when the program connected. The groups are valid until the next call. */
-static int read_caller(const struct config *c, int socket, struct space_caller *ret)
+int space_route_read_caller(const struct config *c, int socket, struct space_caller *ret)
 {
 	static gid_t groups[NGROUPS_MAX];
 	struct ucred peer;
@@ -94,11 +94,11 @@ static void send_list(const struct reactor *r, int socket, const struct space_ca
 
 /* ---- connections ---- */
 
-int space_route_program(struct reactor *r, int socket, const struct greeting *greeting, char *why)
+int space_route_program(struct reactor *r, int socket, struct greeting *greeting, char *why)
 {
 	struct space_caller caller;
 	uint64_t space;
-	int rc = read_caller(r->config, socket, &caller);
+	int rc = space_route_read_caller(r->config, socket, &caller);
 
 	if (rc)
 		return because(why, rc, "the agent cannot learn this program's user: %s", strerror(-rc));
@@ -106,6 +106,8 @@ int space_route_program(struct reactor *r, int socket, const struct greeting *gr
 		send_list(r, socket, &caller);
 		return ROUTE_DONE;
 	}
+	if (r->config->spaces && (rc = user_names_replace(greeting->space, caller.uid, r->driver.now_ns, why)))
+		return rc == -EAGAIN ? ROUTE_DONE : rc;
 	rc = space_choose(r->config, &caller, greeting->space, &space, why);
 	if (rc || space == r->config->space)
 		return rc ? rc : ROUTE_HERE;
