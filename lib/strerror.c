@@ -112,7 +112,8 @@ const char *paxshm_strerror(int rc)
 	case EPROTO: return "library and agent have different versions (install the same version of both)";
 	case ENOSPC:
 		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up "
-		       "(see locks, claims and sessions in paxshmd.conf(5)), or too many calls of this session are "
+		       "(see locks, claims and sessions in paxshmd.conf(5); for a space, paxctl spaces resize), or too "
+		       "many calls of this session are "
 		       "waiting, or the cluster has no room for another value, name or key of more than 64 bytes";
 	case ERANGE:
 		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in "

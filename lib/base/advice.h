@@ -53,6 +53,25 @@ static inline const char *advice_for_room(const char *cluster, const char *of_si
 	}
 }
 
+/* A space has its own size, and its own entry in paxshmd.conf. `space`: as the tables name it. */
+static inline bool advice_is_for_space(const char *space)
+{
+	return space[0] && strcmp(space, "default") != 0;
+}
+
+#define ADVICE_LESS_MEMORY \
+	"lower locks, claims or sessions (in a job: --locks; the locks of a space that exists: paxctl spaces resize)"
+#define ADVICE_NEXT_START "(it applies when the space next starts on this host)"
+#define ADVICE_CLAIMS_OF_SPACE "raise claims in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
+#define ADVICE_SESSIONS_OF_SPACE "raise sessions in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
+
+/* What follows "To raise locks, " in the log. */
+static inline const char *advice_in_log_for_locks(const char *cluster, const char *space)
+{
+	return advice_is_for_space(space) ? "run paxctl spaces resize"
+					  : advice_for_room(cluster, "see WARNINGS in paxshmd(8)");
+}
+
 /* For advice that only an administrator can follow. */
 static inline const char *advice_of_site(const char *cluster, const char *text)
 {

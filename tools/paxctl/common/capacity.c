@@ -15,15 +15,24 @@
 #define KEY_CELLS_MAX ((PAXSHM_KEY_MAX - 1) / KEY_FREE_BYTES)
 #define HOW_MANY_FIT "room for %u of up to 128 bytes, %u of up to 192 or %u longer ones"
 
-static const char *more_locks(const char *cluster)
+#define ADVICE_TEXT 256
+
+static const char *more_locks(const struct paxshm_status *st, char out[ADVICE_TEXT])
 {
-	return advice_for_room(cluster, "raise \"locks\" on every host, in paxshmd.conf(5) (warning: that restarts the "
-					"fencing tokens)");
+	if (!advice_is_for_space(st->space))
+		return advice_for_room(st->cluster, "raise \"locks\" on every host, in paxshmd.conf(5) (warning: that "
+						    "restarts the fencing tokens)");
+	snprintf(out, ADVICE_TEXT,
+		 "ask the administrator for paxctl spaces resize %s LOCKS, with more than %u (warning: that ends the "
+		 "space's sessions and deletes its values)",
+		 st->space, st->locks_max);
+	return out;
 }
 
-static const char *more_claims(const char *cluster)
+static const char *more_claims(const struct paxshm_status *st)
 {
-	return advice_for_room(cluster, "raise \"claims\" in paxshmd.conf(5)");
+	return advice_is_for_space(st->space) ? "ask the administrator to " ADVICE_CLAIMS_OF_SPACE
+					      : advice_for_room(st->cluster, "raise \"claims\" in paxshmd.conf(5)");
 }
 
 char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
@@ -35,11 +44,12 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 		{ "locks are in use (paxctl ls shows them)", st->locks, st->locks_max },
 		{ "wait-queue entries are in use", st->waits, st->waits_max },
 	};
+	char advice[ADVICE_TEXT];
 
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
 		if (tables[i].used >= tables[i].max) {
 			snprintf(out, ROOM_TEXT, "the cluster's lock table is full: %u of %u %s; %s", tables[i].used,
-				 tables[i].max, tables[i].what, more_locks(st->cluster));
+				 tables[i].max, tables[i].what, more_locks(st, advice));
 			return out;
 		}
 	if (st->cells && st->cells + KEY_CELLS_MAX > st->cells_max) {
@@ -48,7 +58,7 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 			"the cluster's lock table is full: %u of %u storage cells for keys longer than 64 bytes are in "
 			"use, which is " HOW_MANY_FIT "; %s",
 			st->cells, st->cells_max, st->cells_max, st->cells_max / 2, st->cells_max / 3,
-			more_locks(st->cluster));
+			more_locks(st, advice));
 		return out;
 	}
 	/* How much of its own room this host uses is not shown. Or the table was full, and is not any more. */
@@ -56,7 +66,7 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 		 "this host has no room for another lock or waiting program (the lock table of the cluster has room: "
 		 "%u of "
 		 "%u locks are in use); %s",
-		 st->locks, st->locks_max, more_claims(st->cluster));
+		 st->locks, st->locks_max, more_claims(st));
 	return out;
 }
 
@@ -64,7 +74,7 @@ static int say_full(paxshm_session *s, const char *what, const char *text)
 {
 	const char *space = paxshm_space(s);
 
-	if (strcmp(space, "default") == 0)
+	if (!advice_is_for_space(space))
 		print_error("paxctl: %s: %s\n", what, text);
 	else
 		print_error("paxctl: %s: %s; this limit is that of the space \"%s\" alone\n", what, text, space);
@@ -85,41 +95,43 @@ int fail_for_room(paxshm_session *s, const char *what, int rc)
 int fail_for_value_room(paxshm_session *s, const char *what)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
-	char text[ROOM_TEXT];
+	char text[ROOM_TEXT], advice[ADVICE_TEXT];
 
 	if (paxshm_status(s, 0, &st) < 0)
 		return fail(what, -ENOSPC);
 	snprintf(text, ROOM_TEXT,
 		 "the cluster has no room for another value: values and long keys use %u storage cells, and values may "
 		 "fill %u; delete some (paxctl ls shows them), or %s",
-		 st.cells, (st.cells_max + 1) / 2, more_locks(st.cluster));
+		 st.cells, (st.cells_max + 1) / 2, more_locks(&st, advice));
 	return say_full(s, what, text);
 }
 
-char *name_room_text(const struct paxshm_name_room *room, const char *cluster, size_t name_len, char out[ROOM_TEXT])
+char *name_room_text(const struct paxshm_name_room *room, const struct paxshm_status *st, size_t name_len,
+		     char out[ROOM_TEXT])
 {
 	uint32_t cells = room->names_max / 4; /* their use is not shown */
+	char advice[ADVICE_TEXT];
 
 	if (room->names >= room->names_max)
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); %s",
-			 room->names, room->names_max, more_locks(cluster));
+			 room->names, room->names_max, more_locks(st, advice));
 	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish "
 			 "shorter ones, or %s",
-			 room->addresses, room->addresses_max, more_locks(cluster));
+			 room->addresses, room->addresses_max, more_locks(st, advice));
 	else if (name_len > KEY_FREE_BYTES && (room->names + 1ull) * KEY_CELLS_MAX > cells)
 		snprintf(out, ROOM_TEXT,
 			 "no room for another name longer than 64 bytes: the cluster has " HOW_MANY_FIT "; use shorter "
 			 "names, or %s",
-			 cells, cells / 2, cells / 3, more_locks(cluster));
+			 cells, cells / 2, cells / 3, more_locks(st, advice));
 	else
 		snprintf(out, ROOM_TEXT,
 			 "this host has no room for another name or waiting program (the cluster has room: %u of %u "
 			 "names "
 			 "are in use); %s",
-			 room->names, room->names_max, more_claims(cluster));
+			 room->names, room->names_max, more_claims(st));
 	return out;
 }
 
@@ -131,5 +143,5 @@ int fail_for_name_room(paxshm_session *s, const char *what, int rc)
 
 	if (rc != -ENOSPC || paxshm_name_room(s, &room) < 0 || paxshm_status(s, 0, &st) < 0)
 		return fail_for_name(what, rc);
-	return say_full(s, what, name_room_text(&room, st.cluster, strlen(what), text));
+	return say_full(s, what, name_room_text(&room, &st, strlen(what), text));
 }

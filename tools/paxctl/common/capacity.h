@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * capacity: what a person needs to know when there is no room for a lock or a name: which limit, how much of it is in
- * use, and the setting or option that raises it. The library's error says only that some limit was reached.
+ * use, and the setting, option or command that raises it. The library's error says only that some limit was reached.
  *
  * Used by: the commands that ask for locks and names.
  */
@@ -12,7 +12,7 @@
 
 #include "lib/paxshm.h"
 
-#define ROOM_TEXT 448
+#define ROOM_TEXT 576
 
 /* Fills `out` and answers it. */
 char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
@@ -24,7 +24,8 @@ int fail_for_room(paxshm_session *s, const char *what, int rc);
 int fail_for_value_room(paxshm_session *s, const char *what);
 
 /* For names: as fail_for_name(). */
-char *name_room_text(const struct paxshm_name_room *room, const char *cluster, size_t name_len, char out[ROOM_TEXT]);
+char *name_room_text(const struct paxshm_name_room *room, const struct paxshm_status *status, size_t name_len,
+		     char out[ROOM_TEXT]);
 int fail_for_name_room(paxshm_session *s, const char *what, int rc);
 
 #endif

@@ -125,7 +125,8 @@ static int add_waiting(struct reactor *r, int socket, const struct session_ident
 		"event=session.waits peer=uid:%u pid=%u waiting=%u text=\"all %u sessions of this host are in use: the "
 		"program waits until a session ends%s\"",
 		who->uid, who->pid, session_queue_length(), config_limits(r->config).sessions,
-		advice_of_site(r->config->cluster, "; to allow more, raise the setting sessions"));
+		r->config->space ? "; to allow more, " ADVICE_SESSIONS_OF_SPACE
+				 : advice_of_site(r->config->cluster, "; to allow more, raise the setting sessions"));
 	return 0;
 }
 
@@ -162,10 +163,12 @@ static int explain(const struct reactor *r, int rc, char *why)
 	if (rc == -EMFILE || rc == -ENFILE)
 		return because(why, rc, NO_DESCRIPTOR);
 	if (rc == -ENOSPC)
-		return because(
-			why, rc, "all %u sessions of this host are in use: end some%s",
-			config_limits(r->config).sessions,
-			advice_of_site(r->config->cluster, ", or raise \"sessions\" in the agent's configuration"));
+		return because(why, rc, "all %u sessions of this host are in use: end some%s",
+			       config_limits(r->config).sessions,
+			       r->config->space
+				       ? ", or ask the administrator to " ADVICE_SESSIONS_OF_SPACE
+				       : advice_of_site(r->config->cluster,
+							", or raise \"sessions\" in the agent's configuration"));
 	return because(why, rc, "the agent cannot open another session: %s", strerror(-rc));
 }
 

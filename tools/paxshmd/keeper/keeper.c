@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <string.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
@@ -188,8 +189,7 @@ static void log_oom_kills(struct keeper *k)
 		log_line(LOG_ERR,
 			 "event=memory.killed processes=%llu limit=%s text=\"the kernel has killed processes of this "
 			 "service or job for lack of memory: raise its limit (MemoryMax= of the service, the memory "
-			 "that a batch job or container asks for), or lower locks, claims or sessions (in a job: "
-			 "--locks)\"",
+			 "that a batch job or container asks for), or " ADVICE_LESS_MEMORY "\"",
 			 (unsigned long long)(m.killed - k->oom_killed),
 			 log_quote(m.file[0] ? m.file : "this machine's memory"));
 	k->oom_killed = m.killed;

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 
+#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "shm/segment.h"
 #include "tools/paxshmd/common/log.h"
@@ -28,8 +29,7 @@ static int check_address_space(uint64_t bytes, char *why)
 	return because(
 		why, -ENOMEM,
 		"not enough address space for %llu MB of shared memory: the limit is %llu MB, the agent needs %llu MB: "
-		"raise that limit (ulimit -v; LimitAS= of the service), or lower locks, claims or sessions (in a job: "
-		"--locks)",
+		"raise that limit (ulimit -v; LimitAS= of the service), or " ADVICE_LESS_MEMORY,
 		in_mb(bytes), (unsigned long long)most.rlim_cur / MB, in_mb(bytes + REST_ADDRESSES));
 }
 
@@ -52,15 +52,15 @@ int segments_fits(const struct cgroup_memory *m, uint64_t bytes, char *why)
 		return because(why, -ENOMEM,
 			       "shared memory needs %llu MB, but only %llu MB are left of the %llu MB that %s allows: "
 			       "raise that limit (MemoryMax= of the service, the memory that a batch job or container "
-			       "asks for), or lower locks, claims or sessions (in a job: --locks)",
+			       "asks for), or " ADVICE_LESS_MEMORY,
 			       in_mb(bytes), (unsigned long long)m->left / MB, (unsigned long long)m->limit / MB,
 			       m->file);
 	if (m->left - bytes < REST_BYTES)
 		log_line(LOG_WARNING,
 			 "event=memory.short mb=%llu left_mb=%llu limit=%s text=\"little memory is left beside the "
 			 "shared memory. When it is used up, the kernel kills the agent or programs: raise that limit "
-			 "(MemoryMax= of the service, the memory that a batch job or container asks for), or lower "
-			 "locks, claims or sessions (in a job: --locks)\"",
+			 "(MemoryMax= of the service, the memory that a batch job or container asks for), "
+			 "or " ADVICE_LESS_MEMORY "\"",
 			 in_mb(bytes), (unsigned long long)(m->left - bytes) / MB, log_quote(m->file));
 	return 0;
 }

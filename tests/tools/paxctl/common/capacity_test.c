@@ -6,6 +6,8 @@
 
 TestSuite(capacity, .timeout = 30);
 
+static const struct paxshm_status site = { .cluster = "site", .space = "default" };
+
 static struct paxshm_status status(void)
 {
 	return (struct paxshm_status){
@@ -36,6 +38,24 @@ Test(capacity, names_the_limit_that_was_reached)
 	expect(&here, "9 of 16 locks are in use", "raise \"claims\"");
 }
 
+Test(capacity, a_space_gets_room_by_another_step)
+{
+	struct paxshm_status st = status();
+	struct paxshm_name_room room = { .names = 4, .names_max = 4 };
+	char text[ROOM_TEXT];
+
+	strcpy(st.space, "user-7");
+	expect(&st, "9 of 16 locks are in use", "claims in the entry of the space");
+	st.locks = 16;
+	expect(&st, "16 of 16 locks are in use", "paxctl spaces resize user-7 LOCKS, with more than 16");
+	cr_expect(strstr(name_room_text(&room, &st, 64, text), "paxctl spaces resize user-7"), "%s", text);
+
+	st = (struct paxshm_status){ .locks_max = UINT32_MAX, .waits_max = 1, .cells = UINT32_MAX - 4 };
+	st.cells_max = st.cells;
+	memset(st.space, 'x', sizeof(st.space) - 1);
+	expect(&st, "storage cells", "deletes its values)");
+}
+
 Test(capacity, longest_text_has_room)
 {
 	struct paxshm_status st = { .locks = UINT32_MAX, .locks_max = UINT32_MAX };
@@ -52,7 +72,7 @@ static const char *names(uint32_t used, uint32_t addresses)
 		.names = used, .names_max = 100, .addresses = addresses, .addresses_max = 200
 	};
 
-	return name_room_text(&room, "site", 64, text);
+	return name_room_text(&room, &site, 64, text);
 }
 
 Test(capacity, says_how_many_long_keys_fit)
@@ -63,8 +83,8 @@ Test(capacity, says_how_many_long_keys_fit)
 	char text[ROOM_TEXT];
 
 	expect(&st, fit, "raise \"locks\"");
-	cr_expect(strstr(name_room_text(&room, "site", 250, text), fit), "%s", text);
-	cr_expect(strstr(name_room_text(&room, "site", 64, text), "claims"), "%s", text);
+	cr_expect(strstr(name_room_text(&room, &site, 250, text), fit), "%s", text);
+	cr_expect(strstr(name_room_text(&room, &site, 64, text), "claims"), "%s", text);
 }
 
 Test(capacity, setting_that_makes_room_for_names)

@@ -151,5 +151,5 @@ void name_log_full(struct agent *a)
 		  "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's name table is full, "
 		  "and new names are refused. To raise locks, %s\"",
 		  t->agreed.rows_used, t->n_rows, t->agreed.waits_used, t->n_waits, t->agreed.cells_used, t->n_cells,
-		  advice_for_room(a->tables->cluster, "see WARNINGS in paxshmd(8)"));
+		  advice_in_log_for_locks(a->tables->cluster, a->tables->space));
 }

@@ -75,11 +75,13 @@ void room_log_full(struct agent *a)
 			  "event=claims.full claims=%u text=\"this host's table of locks and waiters is full, and "
 			  "further acquires fail; %s\"",
 			  a->state.header->n_requests,
-			  advice_for_room(t->cluster, "raise claims in its configuration"));
+			  advice_is_for_space(t->space)
+				  ? ADVICE_CLAIMS_OF_SPACE
+				  : advice_for_room(t->cluster, "raise claims in its configuration"));
 	else
 		agent_log(a, LOG_WARNING,
 			  "event=locks.full locks=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's lock table is "
 			  "full, and acquires fail; paxctl ls shows the holders. To raise locks, %s\"",
 			  g->rows_used, t->n_rows, g->waits_used, t->n_waits, g->cells_used, t->n_cells,
-			  advice_for_room(t->cluster, "see WARNINGS in paxshmd(8)"));
+			  advice_in_log_for_locks(t->cluster, t->space));
 }

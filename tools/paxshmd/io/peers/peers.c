@@ -57,9 +57,16 @@ static void set_vote(struct reactor *r, uint16_t host, const char *name, bool vo
 
 static const char *quote_reason(const struct reactor *r, const char *reason)
 {
+	const char *advice = strrchr(reason, ':');
 	char shown[CONFIG_WHY];
 
-	snprintf(shown, sizeof(shown), "%.*s", advice_reason_length(r->config->cluster, reason), reason);
+	if (r->config->space && advice && strstr(reason, "has locks = ")) /* no configuration changes that */
+		snprintf(shown, sizeof(shown),
+			 "%.*s: this passes after a resize; if it lasts, give the space a new size with paxctl spaces "
+			 "resize",
+			 (int)(advice - reason), reason);
+	else
+		snprintf(shown, sizeof(shown), "%.*s", advice_reason_length(r->config->cluster, reason), reason);
 	return log_quote(shown);
 }
 
