@@ -36,10 +36,16 @@ struct space_batch {
 	uint64_t complete_for;    /* the agent's name for the voters for which the register is complete; 0: none */
 	uint64_t history;         /* for seeds: of the site … */
 	struct voter_list voters; /* … and its voters in force */
+	/* From the keeper: it has not yet answered all that it was sent, by this agent or an earlier one. Meanwhile the
+	 * agent must not tell another voter that it has named all its spaces. */
+	bool is_writing;
 	uint64_t n;
 	struct space_batch_entry {
 		struct space_record record;
 		enum space_beginning beginning; /* in IPC_RECORD only */
+		/* From the keeper. Without one, this voter may have lost a disk that knew of later eras than the record:
+		 * a removal needs a majority that has one. */
+		bool has_era_file;
 	} at[];
 };
 

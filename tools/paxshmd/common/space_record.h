@@ -11,6 +11,8 @@
 #include <stdint.h>
 
 #define SPACE_RECORDS_MAX 65536u /* spaces that ever existed, also closed and removed ones */
+/* The ballot of a removal that a majority has recorded. Its era is at least the last one of the space. */
+#define SPACE_BALLOT_FINAL UINT64_MAX
 
 struct space_record {
 	uint64_t space;      /* its id: config/space.h */
