@@ -89,8 +89,8 @@ until_true 'the node joins' on node0001 paxctl status --settled
 # ---- verify ----
 
 type vote2 'wait until all voters vote' 'On a node, hold'
-grep -q '^health  *OK' "$work/said" && grep -q '^node0002 ' "$work/said" &&
-	! grep -q '^node0001 ' "$work/said" || fail "the verification says: $(head -n 3 "$work/said")"
+grep -q '^health  *OK' "$work/said" && grep -qxF 'observers DOWN node[0002-1000]' "$work/said" ||
+	fail "the verification says: $(head -n 3 "$work/said")"
 printed $page 'On a node, hold' 'Meanwhile' >"$work/hold"
 see node0001 sh "$work/hold" &
 holder=$!
@@ -129,5 +129,5 @@ done <"$work/quoted"
 for alert in $(sed -n 's/.*- alert: //p' tools/monitoring/alerts.yml); do
 	grep -qw "$alert" $page || fail "the page does not say what to do about $alert"
 done
-[ $bad = 0 ] || grep -v ' observer  *DOWN ' "$work/seen" | sort -u
+[ $bad = 0 ] || sort -u "$work/seen"
 exit $bad

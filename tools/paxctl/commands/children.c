@@ -69,7 +69,7 @@ int command_children(int argc, char **argv, struct common *common)
 	int rc = paxshm_status(s, 0, &status);
 	if (rc == 0 && options.host && !find_host(s, options.host, &host)) {
 		paxshm_close(s);
-		print_error("paxctl: %s: no such host; paxctl status lists them\n", options.host);
+		print_error("paxctl: %s: no such host; paxctl status --all lists them\n", options.host);
 		return EXIT_USAGE;
 	}
 	json_t *names = options.common.json ? json_array() : NULL;

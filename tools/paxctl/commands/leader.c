@@ -91,7 +91,7 @@ static int move(paxshm_session *s, const char *name)
 	struct paxshm_host host = PAXSHM_INIT(host);
 
 	if (!find_host(s, name, &host)) {
-		print_error("paxctl: %s: no such host; paxctl status lists them\n", name);
+		print_error("paxctl: %s: no such host; paxctl status --all lists them\n", name);
 		return EXIT_USAGE;
 	}
 	int rc = paxshm_move_leader(s, host.id);

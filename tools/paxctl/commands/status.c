@@ -10,78 +10,21 @@
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/views/status_era.h"
 #include "tools/paxctl/views/status_health.h"
+#include "tools/paxctl/views/status_hosts.h"
 #include "tools/paxctl/views/status_next.h"
 #include "tools/paxctl/views/status_spaces.h"
 #include "tools/paxctl/views/status_versions.h"
 
-static const char *role_name(uint32_t role)
-{
-	return role == ROLE_VOTER || role == ROLE_VOTELESS ? "voter" : role == 2 ? "observer" : "unknown";
-}
-
-static const char *role_text(uint32_t role)
-{
-	return role == ROLE_VOTELESS ? "voter, without a vote" : role ? role_name(role) : "not in the file";
-}
-
-struct votes {
-	unsigned voters, votes;
-	uint32_t own_role; /* as configured */
+struct status_options {
+	struct common common; /* first: parse_no_argument() is given this structure */
+	bool all, hash, settled;
 };
 
-static struct votes count_votes(paxshm_session *s, uint32_t self)
-{
-	struct paxshm_host host = PAXSHM_INIT(host);
-	struct votes v = { 0 };
-	uint32_t cursor = 0;
-
-	while (paxshm_next_host(s, &cursor, &host) > 0) {
-		v.voters += is_voter(&host);
-		v.votes += host.role == ROLE_VOTER;
-		if (host.id == self)
-			v.own_role = host.role;
-	}
-	return v;
-}
-
-static bool is_sealed(int link)
-{
-	return link > 0 && link & PAXSHM_LINK_SEALED;
-}
-
-static bool goes_by_rdma(int link)
-{
-	return link > 0 && link & PAXSHM_LINK_RDMA;
-}
-
-static const char *link_text(paxshm_session *s, const struct paxshm_host *host, uint32_t self)
-{
-	if (host->id == self)
-		return "here";
-	if (!host->linked)
-		return "DOWN";
-	if (goes_by_rdma(paxshm_link(s, host->id)))
-		return "rdma"; /* and sealed */
-	return is_sealed(paxshm_link(s, host->id)) ? "sealed" : "plain";
-}
-
-static json_t *hosts_json(paxshm_session *s)
-{
-	struct paxshm_host host = PAXSHM_INIT(host);
-	json_t *hosts = json_array();
-	uint32_t cursor = 0;
-
-	while (paxshm_next_host(s, &cursor, &host) > 0)
-		json_array_append_new(hosts, json_pack("{s:o, s:i, s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:o}", "host",
-						       json_text(host.name, strlen(host.name)), "host_id", (int)host.id,
-						       "role", role_name(host.role), "in_file", host.role != 0, "votes",
-						       host.role == ROLE_VOTER, "linked", (int)host.linked, "sealed",
-						       is_sealed(paxshm_link(s, host.id)), "older",
-						       is_older(paxshm_link(s, host.id)), "rdma",
-						       goes_by_rdma(paxshm_link(s, host.id)), "incarnation",
-						       json_u64(host.incarnation)));
-	return hosts;
-}
+struct report {
+	struct paxshm_status status;
+	struct host_list hosts;
+	struct space_survey others;
+};
 
 /* An agent without names has no such fields. */
 static void add_room_for_names(paxshm_session *s, json_t *out)
@@ -96,8 +39,9 @@ static void add_room_for_names(paxshm_session *s, json_t *out)
 	json_object_set_new(out, "addresses_max", json_integer(room.addresses_max));
 }
 
-static int print_json(paxshm_session *s, const struct paxshm_status *st, const struct space_survey *others, bool hash)
+static int print_json(paxshm_session *s, const struct report *report, bool hash)
 {
+	const struct paxshm_status *st = &report->status;
 	char text[24];
 	json_t *out =
 		json_pack("{s:o, s:s, s:o, s:i, s:s, s:b}", "cluster", json_text(st->cluster, strlen(st->cluster)),
@@ -139,39 +83,38 @@ static int print_json(paxshm_session *s, const struct paxshm_status *st, const s
 	add_room_for_names(s, out);
 	add_era(s, out);
 	add_next(s, out);
-	add_other_spaces(others, out);
+	add_other_spaces(&report->others, out);
 	if (hash) {
 		snprintf(text, sizeof(text), "%016" PRIx64, st->state_hash);
 		json_object_set_new(out, "state_hash", json_string(text));
 	}
-	json_object_set_new(out, "hosts", hosts_json(s));
+	json_object_set_new(out, "hosts", hosts_json(&report->hosts));
 	return json_print(out);
 }
 
-static void print_text(paxshm_session *s, const struct paxshm_status *st, const struct space_survey *others, bool hash)
+static void print_text(paxshm_session *s, const struct report *report, const struct status_options *options)
 {
-	struct paxshm_host host = PAXSHM_INIT(host);
+	const struct paxshm_status *st = &report->status;
+	const struct host_list *hosts = &report->hosts;
 	struct paxshm_name_room room = PAXSHM_INIT(room);
 	struct paxshm_next next = PAXSHM_INIT(next);
-	struct votes v = count_votes(s, st->host_id);
 	const char *obstacle = paxshm_obstacle(s);
 	char lease[LEASE_TEXT];
-	uint32_t cursor = 0;
 
-	print_health(s, st, obstacle, count_unsettled(others) > 0);
+	print_health(s, st, obstacle, count_unsettled(&report->others) > 0);
 	print("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
 	print_era(s);
-	print("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(v.own_role),
+	print("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(hosts->own_role),
 	      st->incarnation);
 	print("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts,
 	      st->agent_starts == 1 ? " time" : " times");
 	print("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
-	if (v.votes < v.voters && paxshm_next_voters(s, &next) > 0) /* others are in force, and those count */
-		print("; of the %u voters in the file %u have a vote", v.voters, v.votes);
-	else if (v.votes < v.voters)
-		print("; %u of %u voters vote, %u are needed", v.votes, v.voters, v.voters / 2 + 1);
+	if (hosts->votes < hosts->voters && paxshm_next_voters(s, &next) > 0) /* others are in force, and those count */
+		print("; of the %u voters in the file %u have a vote", hosts->voters, hosts->votes);
+	else if (hosts->votes < hosts->voters)
+		print("; %u of %u voters vote, %u are needed", hosts->votes, hosts->voters, hosts->voters / 2 + 1);
 	print("\n");
-	print_older(s);
+	print_older(hosts);
 	print_next(s);
 	if (st->refused_by)
 		print("refused   this host grants no locks, because its list of voters differs from that of host %u: "
@@ -179,11 +122,11 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, const 
 		      st->refused_by);
 	else if (obstacle)
 		print("cause     %s\n", obstacle);
-	print_other_spaces(others);
+	print_other_spaces(&report->others);
 	print("lease     %s\n", lease_text(st, lease));
 	print("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen,
 	      st->ballot);
-	if (hash)
+	if (options->hash)
 		print("state     %016" PRIx64 "\n", st->state_hash);
 	print("room      locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max, st->waits,
 	      st->waits_max, st->cells, st->cells_max);
@@ -195,30 +138,49 @@ static void print_text(paxshm_session *s, const struct paxshm_status *st, const 
 	print("          handovers %" PRIu64 ", refusals %" PRIu64 ", deaths %" PRIu64 "\n", st->handovers,
 	      st->refusals, st->deaths);
 	print("given up  to other hosts %" PRIu64 ", for room %" PRIu64 "; gates: repaired %" PRIu64
-	      ", nonsense %" PRIu64 "\n\n",
+	      ", nonsense %" PRIu64 "\n",
 	      st->revocations, st->evictions, st->repairs, st->nonsense);
-
-	print("%-24s %4s  %-21s  %-6s  %s\n", "HOST", "ID", "ROLE", "LINK", "INCARNATION");
-	while (paxshm_next_host(s, &cursor, &host) > 0)
-		print("%-24s %4u  %-21s  %-6s  %" PRIu64 "\n", host.name, host.id, role_text(host.role),
-		      link_text(s, &host, st->host_id), host.incarnation);
+	print_hosts(hosts, options->all);
 }
 
 #define OPTION_SETTLED 1000
 
 static error_t parse_option(int key, char *arg, struct argp_state *state)
 {
-	struct common *common = state->input;
+	struct status_options *options = state->input;
 
-	if (key != OPTION_SETTLED)
-		return parse_no_argument(key, arg, state);
-	common->settled = true;
-	return 0;
+	switch (key) {
+	case 'a': options->all = true; return 0;
+	case 'H': options->hash = true; return 0;
+	case OPTION_SETTLED: options->settled = true; return 0;
+	default: return parse_no_argument(key, arg, state);
+	}
+}
+
+/* Returns the exit status. */
+static int show(paxshm_session *s, const struct status_options *options, struct report *report)
+{
+	const struct paxshm_status *st = &report->status;
+	int failed = 0, rc = paxshm_status(s, options->hash ? PAXSHM_STATUS_HASH : 0, &report->status);
+
+	if (rc < 0)
+		return fail("status", rc);
+	bool settled = !options->settled || (is_settled(s, st) && !count_unsettled(&report->others));
+
+	host_list_read(s, &options->common, st->host_id, &report->hosts);
+	if (options->common.json)
+		failed = print_json(s, report, options->hash);
+	else if (!options->settled)
+		print_text(s, report, options);
+	if (failed)
+		return failed;
+	return st->quorum && settled ? 0 : EXIT_NO_QUORUM;
 }
 
 int command_status(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
+		{ "all", 'a', NULL, 0, "list every host, also in a large cluster", 0 },
 		{ "hash", 'H', NULL, 0, "also print a hash of the replicated tables (reads them all)", 0 },
 		{ "settled", OPTION_SETTLED, NULL, 0, "print nothing; exit 0 if all voters vote in all spaces, else 75",
 		  0 },
@@ -231,31 +193,17 @@ int command_status(int argc, char **argv, struct common *common)
 		       "75 if there is no quorum, 69 if there is no agent.",
 		.children = common_json_children,
 	};
-	struct paxshm_status status = PAXSHM_INIT(status);
-	struct space_survey others;
-	int failed = 0;
+	static struct report report; /* large */
+	struct status_options options = { .common = *common };
+	int status = EXIT_NO_AGENT;
 
-	command_parse(&argp, argc, argv, common);
-	paxshm_session *s = open_session(common, PAXSHM_LOOK);
-	if (!survey_other_spaces(&others, common, paxshm_space(s))) {
-		paxshm_close(s);
-		return EXIT_NO_AGENT;
-	}
-	int rc = paxshm_status(s, common->more ? PAXSHM_STATUS_HASH : 0, &status);
-	if (rc < 0) {
-		space_survey_release(&others);
-		paxshm_close(s);
-		return fail("status", rc);
-	}
-	bool settled = !common->settled || (is_settled(s, &status) && !count_unsettled(&others));
+	command_parse(&argp, argc, argv, &options);
+	paxshm_session *s = open_session(&options.common, PAXSHM_LOOK);
 
-	if (common->json)
-		failed = print_json(s, &status, &others, common->more);
-	else if (!common->settled)
-		print_text(s, &status, &others, common->more);
-	space_survey_release(&others);
+	report.status.size = sizeof(report.status);
+	if (survey_other_spaces(&report.others, &options.common, paxshm_space(s)))
+		status = show(s, &options, &report);
+	space_survey_release(&report.others);
 	paxshm_close(s);
-	if (failed)
-		return failed;
-	return status.quorum && settled ? 0 : EXIT_NO_QUORUM;
+	return status;
 }

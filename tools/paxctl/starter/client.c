@@ -96,7 +96,7 @@ static int find_own(paxshm_session *s, const char *host, struct paxshm_name_info
 	if (rc == -EHOSTUNREACH && paxshm_lookup(s, name, strlen(name), PAXSHM_LINEARIZABLE, &who) == 0)
 		rc = starter_find(s, uid, host, ret);
 	if (rc == -EHOSTUNREACH && !is_host(s, host))
-		return starter_reply_fail(reply, rc, "this cluster has no host \"%s\"; paxctl status lists the hosts",
+		return starter_reply_fail(reply, rc, "this cluster has no host \"%s\"; paxctl status --all lists the hosts",
 					  host);
 	if (rc == -EHOSTUNREACH)
 		return starter_reply_fail(reply, rc, "no starter of user %u runs on %s; run paxctl starter there", uid,

@@ -502,7 +502,7 @@ int command_exec(int argc, char **argv, struct common *common)
 	e.s = open_session(&e.common, 0);
 	host.size = sizeof(host);
 	if (!find_host(e.s, starter_host_on_node(e.s, e.host, own_host), &host)) {
-		print_error("paxctl: %s: no such host; paxctl status lists them\n", e.host);
+		print_error("paxctl: %s: no such host; paxctl status --all lists them\n", e.host);
 		return EXIT_USAGE;
 	}
 	e.host = host.name;

@@ -18,6 +18,5 @@ bool is_voter(const struct paxshm_host *host); /* with or without a vote */
 bool is_settled(paxshm_session *s, const struct paxshm_status *st);
 
 bool is_older(int link); /* as paxshm_link() answers it */
-void print_older(paxshm_session *s);
 
 #endif
