@@ -5,14 +5,15 @@
 
 # What stands in the last column of `paxctl ls` below the heading KEY or NAME. Keys with escaped bytes cannot be typed.
 _paxctl_keys() { # KEY|NAME OPTION…
-	paxctl "${@:2}" ls 2>/dev/null | awk -v wanted="$1" '
+	paxctl "${@:2}" ls "${everywhere[@]}" 2>/dev/null | awk -v wanted="$1" -v with_spaces=${#everywhere[@]} '
+		with_spaces { sub(/^[^ ]+ +/, "") }
 		$1 == "HOST" && $2 == "PID" { kind = $NF; next }
 		/^  / || /\\/ || kind != wanted { next }
 		sub(/^(\([^)]*\)|[^ ]+) +[^ ]+ +[0-9]+  /, "") && (kind == "KEY" || sub(/^[^ ]+ +/, ""))'
 }
 
 _paxctl_hosts() {
-	paxctl "$@" status 2>/dev/null | awk 'table { print $1 } $1 == "HOST" { table = 1 }'
+	paxctl "$@" status --all 2>/dev/null | awk 'table { print $1 } $1 == "HOST" { table = 1 }'
 }
 
 # A user's space goes by number and by name.
@@ -57,7 +58,7 @@ _paxctl_command_line() { # its first word, counted in COMP_WORDS
 
 _paxctl() {
 	local line=${COMP_LINE:0:COMP_POINT} command='' before='' previous='' current word i
-	local -a words agent=()
+	local -a words agent=() everywhere=()
 
 	for ((i = 1; i < COMP_CWORD; i++)); do
 		if [[ ${COMP_WORDS[i]} == -- ]]; then
@@ -72,6 +73,7 @@ _paxctl() {
 	for word in "${words[@]:1:${#words[@]}-2}"; do
 		case $before$word in
 		--socket=* | --cluster=* | --space=*) agent+=("$before$word") ;;
+		-A | --all-spaces) everywhere=(--all-spaces) ;;
 		--job=*) ;; # a step for each press of Tab would take too long
 		--socket | --cluster | --space | --job)
 			before=$word=

@@ -61,6 +61,8 @@ int command_call(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &options);
 	paxshm_session *s = open_session(&options.message.common, 0);
 	int rc = call(s, &options, &reply);
+	int failed = rc ? fail_for_message(s, options.message.address, rc) : 0;
+
 	paxshm_close(s);
-	return rc ? fail_for_message(options.message.address, rc) : print_message(&reply, options.message.common.json);
+	return rc ? failed : print_message(&reply, options.message.common.json);
 }

@@ -8,6 +8,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/common/which_space.h"
 
 #define OPTION_HOST 256
 
@@ -78,6 +79,8 @@ int command_children(int argc, char **argv, struct common *common)
 		name_print_head();
 	if (rc == 0)
 		rc = show(s, options.host ? host.id : status.host_id, names);
+	if (rc == 0 && !names)
+		note_space(s, "children", "");
 	paxshm_close(s);
 	if (rc < 0) {
 		json_decref(names);

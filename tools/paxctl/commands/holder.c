@@ -10,6 +10,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/views/explain.h"
 
 struct semaphore {
@@ -77,7 +78,7 @@ int command_holder(int argc, char **argv, struct common *common)
 	};
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct paxshm_name_info name = PAXSHM_INIT(name);
-	char text[ESCAPED_MAX];
+	char text[ESCAPED_MAX], space[IN_SPACE_TEXT] = "";
 
 	command_parse(&argp, argc, argv, common);
 	escape_key(common->key, strlen(common->key), text);
@@ -90,12 +91,14 @@ int command_holder(int argc, char **argv, struct common *common)
 
 	if (rc == -ESRCH)
 		hint_at_file(s, common);
+	if (rc == -ESRCH && !common->json)
+		in_space(s, space);
 	paxshm_close(s);
 	if (common->json && (rc == 0 || rc == -ESRCH)) {
 		if (print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL, &semaphore))
 			status = EXIT_OS;
 	} else if (rc == -ESRCH) {
-		print_error("paxctl: %s: the lock has no holder%s\n", text,
+		print_error("paxctl: %s: the lock has no holder%s%s\n", text, space,
 			    is_name ? "; a program runs under this name: paxctl lookup" : "");
 	} else if (rc == 0 && semaphore.lock.limit) {
 		print_permits(&semaphore);

@@ -9,6 +9,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/common/which_space.h"
 
 #define OPTION_NEWER 256
 
@@ -70,6 +71,7 @@ static int print_absent(paxshm_session *s, const char *key, const char *text, co
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	bool known = name_look(s, key, &name) == 0;
 	const char *begin = rc == -ETIMEDOUT ? "timed out: " : "";
+	char space[IN_SPACE_TEXT];
 
 	if (options->common.json) {
 		int failed = name_print_json(key, known ? &name : NULL);
@@ -84,7 +86,7 @@ static int print_absent(paxshm_session *s, const char *key, const char *text, co
 		print_error("paxctl: %s: %spid %u on %s is %s, token %" PRIu64 "\n", text, begin, name.who.pid,
 			    name.who.host, state_name(name.state), name.who.token);
 	else
-		print_error("paxctl: %s: %sno program runs under this name\n", text, begin);
+		print_error("paxctl: %s: %sno program runs under this name%s\n", text, begin, in_space(s, space));
 	return exit_status(rc);
 }
 

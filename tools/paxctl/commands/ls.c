@@ -10,6 +10,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/views/all_spaces.h"
 
 static json_t *lock_json(const struct paxshm_lock_info *lock, const struct paxshm_job *job)
 {
@@ -109,25 +110,48 @@ static int show_waiters(paxshm_session *s, const void *key, size_t len, enum peo
 	return rc;
 }
 
-static int show_locks(paxshm_session *s, const struct common *common, json_t *locks)
+struct listing {
+	const struct common *common;
+	json_t *locks, *names;
+	bool has_names; /* one was printed, below its heading */
+};
+
+/* With --all-spaces the space is the first column. */
+static void print_space(const struct listing *l, const char *space)
 {
+	if (l->common->all_spaces)
+		print("%-*s ", SPACE_COLUMN, space);
+}
+
+static void print_lock_head(const struct listing *l)
+{
+	if (l->common->json)
+		return;
+	print_space(l, "SPACE");
+	print("%-16s %8s %5s  %s\n", "HOST", "PID", "WAITS", "KEY");
+}
+
+static int show_locks(paxshm_session *s, void *context)
+{
+	const struct listing *l = context;
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 	uint32_t cursor = 0;
 	int rc;
 
 	while ((rc = paxshm_next_lock(s, &cursor, &lock)) > 0) {
 		struct paxshm_job job = job_find_holder(s, &lock);
-		json_t *object = common->json ? lock_json(&lock, &job) : NULL;
+		json_t *object = l->common->json ? lock_json(&lock, &job) : NULL;
 
 		if (object) {
-			json_array_append_new(locks, object);
+			json_array_append_new(l->locks, json_add_space(object, paxshm_space(s)));
 		} else {
+			print_space(l, paxshm_space(s));
 			print_lock(&lock);
 			print_holder(&job);
 		}
 		if (lock.mode == PAXSHM_PR)
 			rc = show_sharers(s, &lock, object);
-		if (rc >= 0 && common->more)
+		if (rc >= 0 && l->common->more)
 			rc = show_waiters(s, lock.key, lock.key_len, WAIT_FOR_LOCK, object);
 		if (rc < 0)
 			return rc;
@@ -136,27 +160,31 @@ static int show_locks(paxshm_session *s, const struct common *common, json_t *lo
 }
 
 /* Where there are none, the list looks as it did before there were names. */
-static int show_names(paxshm_session *s, const struct common *common, json_t *names)
+static int show_names(paxshm_session *s, void *context)
 {
+	struct listing *l = context;
 	struct paxshm_name_info name = PAXSHM_INIT(name);
-	uint32_t cursor = 0, n = 0;
+	uint32_t cursor = 0;
 	int rc;
 
 	while ((rc = paxshm_next_name(s, &cursor, &name)) > 0) {
 		struct paxshm_job job = job_find(s, &name.who, NULL, 0);
-		json_t *object = common->json ? name_json_with_job(&name, &job) : NULL;
+		json_t *object = l->common->json ? name_json_with_job(&name, &job) : NULL;
 
-		if (!object && !n++) {
+		if (!object && !l->has_names) {
 			print("\n");
+			print_space(l, "SPACE");
 			name_print_head();
+			l->has_names = true;
 		}
 		if (object) {
-			json_array_append_new(names, object);
+			json_array_append_new(l->names, json_add_space(object, paxshm_space(s)));
 		} else {
+			print_space(l, paxshm_space(s));
 			name_print(&name);
 			print_holder(&job);
 		}
-		if (common->more)
+		if (l->common->more)
 			rc = show_waiters(s, name.key, name.key_len, WAIT_FOR_NAME, object);
 		if (rc < 0)
 			return rc;
@@ -164,11 +192,61 @@ static int show_names(paxshm_session *s, const struct common *common, json_t *na
 	return rc == -ENOSYS ? 0 : rc; /* an agent without names */
 }
 
+static json_t *listing_json(const struct listing *l)
+{
+	return json_pack("{s:O, s:O}", "locks", l->locks, "names", l->names);
+}
+
+static int list_one_space(struct listing *l)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+	paxshm_session *s = open_for_locks(l->common);
+
+	print_lock_head(l);
+	int rc = show_locks(s, l);
+
+	if (rc == 0)
+		rc = show_names(s, l);
+	if (rc == 0)
+		rc = paxshm_status(s, 0, &status);
+	if (rc == 0 && !l->common->json)
+		note_space(s, "ls", ALL_SPACES_ADVICE);
+	paxshm_close(s);
+	if (rc < 0)
+		return fail("ls", rc);
+	int failed = l->common->json ? json_print(json_add_space(listing_json(l), status.space)) : 0;
+
+	if (failed || status.quorum)
+		return failed;
+	print_error("paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks "
+		    "(see paxctl status)\n");
+	return EXIT_NO_QUORUM;
+}
+
+static int list_all_spaces(struct listing *l)
+{
+	struct space_survey all;
+	int failed = all_spaces_open(&all, l->common);
+
+	if (failed)
+		return failed;
+	print_lock_head(l);
+	all_spaces_enter(&all, l->common, show_locks, l);
+	all_spaces_enter(&all, l->common, show_names, l);
+	if (l->common->json)
+		failed = json_print(all_spaces_add_json(&all, listing_json(l)));
+	int status = all_spaces_report(&all, "ls");
+
+	space_survey_release(&all);
+	return failed ? failed : status;
+}
+
 int command_ls(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "waiters", 'w', NULL, 0,
 		  "also list the waiters of each lock: processes of this host, longest wait first, then hosts", 0 },
+		ALL_SPACES_OPTION,
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -183,35 +261,14 @@ int command_ls(int argc, char **argv, struct common *common)
 		       "rank of a holder. Exits 75 if there is no quorum: the list may be out of date.",
 		.children = common_json_children,
 	};
-	struct paxshm_status status = PAXSHM_INIT(status);
-	int failed = 0;
 
 	command_parse(&argp, argc, argv, common);
-	paxshm_session *s = open_for_locks(common);
-	json_t *locks = json_array(), *names = json_array();
+	struct listing listing = { .common = common, .locks = json_array(), .names = json_array() };
+	int status = common->all_spaces ? list_all_spaces(&listing) : list_one_space(&listing);
 
-	if (!common->json)
-		print("%-16s %8s %5s  %s\n", "HOST", "PID", "WAITS", "KEY");
-	int rc = show_locks(s, common, locks);
-	if (rc == 0)
-		rc = show_names(s, common, names);
-	if (rc == 0)
-		rc = paxshm_status(s, 0, &status);
-	paxshm_close(s);
-	if (rc < 0) {
-		json_decref(locks);
-		json_decref(names);
-		return fail("ls", rc);
-	}
-	if (common->json)
-		failed = json_print(json_pack("{s:O, s:O}", "locks", locks, "names", names));
-	json_decref(locks);
-	json_decref(names);
+	json_decref(listing.locks);
+	json_decref(listing.names);
 	if (job_view_is_cut())
 		print_error("paxctl: ls: the jobs of some holders are left out to save time (see paxctl why KEY)\n");
-	if (failed || status.quorum)
-		return failed;
-	print_error("paxctl: ls: no quorum: this list may be out of date, and other hosts may hold these locks "
-		    "(see paxctl status)\n");
-	return EXIT_NO_QUORUM;
+	return status;
 }

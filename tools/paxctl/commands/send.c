@@ -32,8 +32,10 @@ int command_send(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &options);
 	paxshm_session *s = open_session(&options.common, 0);
 	int rc = paxshm_send(s, options.address, options.text, options.len);
-	paxshm_close(s);
-	int printed = options.common.json ? print_json(rc) : 0;
+	int status = options.common.json ? print_json(rc) : 0;
 
-	return rc ? fail_for_message(options.address, rc) : printed;
+	if (rc)
+		status = fail_for_message(s, options.address, rc);
+	paxshm_close(s);
+	return status;
 }

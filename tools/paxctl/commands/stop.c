@@ -28,6 +28,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 static int fail_to_stop(paxshm_session *s, const char *text, int rc)
 {
+	if (rc == -ESRCH)
+		return fail_for_no_program(s, text);
 	if (rc != -ETIMEDOUT)
 		return fail_for_name_room(s, text, rc);
 	print_error("paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its state\n",

@@ -44,6 +44,8 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	int rc = look(s, key, &name);
 
+	if (rc == -ESRCH)
+		return fail_for_no_program(s, text);
 	if (rc == 0)
 		rc = paxshm_status(s, 0, &st);
 	if (rc < 0)

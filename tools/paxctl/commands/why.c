@@ -7,6 +7,7 @@
 
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/views/all_spaces.h"
 #include "tools/paxctl/views/explain.h"
 #include "tools/paxctl/views/why_deadlock.h"
 #include "tools/paxctl/views/why_name.h"
@@ -216,7 +217,7 @@ static void print_text(const struct findings *f)
 		why_name_print(&f->name);
 }
 
-static int print_json(const struct findings *f)
+static json_t *findings_json(const struct findings *f)
 {
 	json_t *out = json_object();
 	char text[ADVICE_TEXT], state[2] = { f->state, '\0' };
@@ -246,12 +247,118 @@ static int print_json(const struct findings *f)
 	json_object_set_new(out, "lease_until_ns", json_u64(f->status.lease_until_ns));
 	json_object_set_new(out, "look_at", text[0] ? json_string(text) : json_null());
 	json_object_set_new(out, "name", f->name.exists ? why_name_json(&f->name) : json_null());
-	return json_print(out);
+	return json_add_space(out, f->status.space);
+}
+
+/* ---- one space, or all ---- */
+
+static void findings_release(struct findings *f)
+{
+	free(f->holders.at);
+	free(f->waiters.at);
+	why_name_release(&f->name);
+}
+
+static int explain_in_one_space(const struct common *common)
+{
+	paxshm_session *s = open_for_locks(common);
+	struct findings f;
+	int status = 0, rc = find_out(s, common->key, &f);
+
+	if (rc == 0 && answer(&f) == EXIT_CONFLICT)
+		hint_at_file(s, common);
+	if (rc < 0) {
+		status = fail(f.key_text, rc);
+	} else if (common->json) {
+		status = json_print(findings_json(&f));
+	} else {
+		print_text(&f);
+		note_space(s, "why", ALL_SPACES_ADVICE);
+	}
+	paxshm_close(s);
+	findings_release(&f);
+	return status ? status : answer(&f);
+}
+
+struct search {
+	const struct common *common;
+	json_t *found;
+	unsigned n_entered, n_found;
+	int status; /* the best answer of a space in which the key is in use */
+};
+
+/* Not an idle lock: hundreds of users may have used the same key once. */
+static bool is_in_use(const struct findings *f)
+{
+	return f->owner.host_id || f->waiters.n || f->lock.flags & PAXSHM_OWNER_DIED || f->lock.value_len ||
+	       f->name.exists;
+}
+
+static int explain_if_in_use(paxshm_session *s, void *context)
+{
+	struct search *search = context;
+	struct findings f;
+	int rc = find_out(s, search->common->key, &f);
+
+	search->n_entered += rc == 0;
+	if (rc == 0 && answer(&f) == EXIT_CONFLICT)
+		hint_at_file(s, search->common);
+	if (rc == 0 && is_in_use(&f)) {
+		if (search->common->json) {
+			json_array_append_new(search->found, findings_json(&f));
+		} else {
+			print(search->n_found ? "\nspace %s\n" : "space %s\n", f.status.space);
+			print_text(&f);
+		}
+		search->n_found++;
+		if (search->status && answer(&f) != EXIT_CONFLICT)
+			search->status = answer(&f);
+	}
+	findings_release(&f);
+	return rc;
+}
+
+static int print_search(const struct search *search, const struct space_survey *all)
+{
+	const char *key = search->common->key;
+	char text[ESCAPED_MAX];
+
+	if (search->common->json) {
+		json_t *out = json_pack("{s:O}", "found", search->found);
+
+		json_add_key(out, key, strlen(key));
+		return json_print(all_spaces_add_json(all, out));
+	}
+	if (!search->n_found)
+		print("%s: no holder, waiter, value or name in %u space%s\n", escape_key(key, strlen(key), text),
+		      search->n_entered, search->n_entered == 1 ? "" : "s");
+	return 0;
+}
+
+/* A holder in any space is an answer. That there is none is an answer only if every space has said so. */
+static int explain_in_all_spaces(const struct common *common)
+{
+	struct search search = { .common = common, .status = EXIT_CONFLICT };
+	struct space_survey all;
+	int failed = all_spaces_open(&all, common);
+
+	if (failed)
+		return failed;
+	search.found = json_array();
+	all_spaces_enter(&all, common, explain_if_in_use, &search);
+	failed = print_search(&search, &all);
+	int doubt = all_spaces_report(&all, "why");
+
+	json_decref(search.found);
+	space_survey_release(&all);
+	if (failed)
+		return failed;
+	return search.status && doubt ? doubt : search.status;
 }
 
 int command_why(int argc, char **argv, struct common *common)
 {
-	static const struct argp_option argp_options[] = { FILE_OPTION, { 0 } };
+	static const struct argp_option argp_options[] = { FILE_OPTION, ALL_SPACES_OPTION, { 0 } };
 	static const struct argp argp = {
 		.options = argp_options,
 		.parser = parse_key,
@@ -261,24 +368,7 @@ int command_why(int argc, char **argv, struct common *common)
 		       "the lock nor the name has a holder.",
 		.children = common_json_children,
 	};
-	struct findings f;
-	int status = 0;
 
 	command_parse(&argp, argc, argv, common);
-	paxshm_session *s = open_for_locks(common);
-	int rc = find_out(s, common->key, &f);
-
-	if (rc == 0 && answer(&f) == EXIT_CONFLICT)
-		hint_at_file(s, common);
-	paxshm_close(s);
-	if (rc < 0)
-		status = fail(f.key_text, rc);
-	else if (common->json)
-		status = print_json(&f);
-	else
-		print_text(&f);
-	free(f.holders.at);
-	free(f.waiters.at);
-	why_name_release(&f.name);
-	return status ? status : answer(&f);
+	return common->all_spaces ? explain_in_all_spaces(common) : explain_in_one_space(common);
 }

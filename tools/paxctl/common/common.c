@@ -51,6 +51,10 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 	case OPTION_SOCKET: common->socket = arg; return 0;
 	case OPTION_CLUSTER: common->cluster = arg; return 0;
 	case OPTION_SPACE: common->space = arg; return 0;
+	case ARGP_KEY_END:
+		if (common->all_spaces && common->space)
+			usage_error(state, "give either --space or --all-spaces");
+		return 0;
 	case OPTION_JSON:
 		if (!JANSSON_VERSION_HEX) {
 			print_error("%s: --json is missing because this paxctl was built without jansson; rebuild it "
@@ -84,8 +88,8 @@ error_t parse_no_argument(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = common; return 0;
 	case 'l':
-	case 'w':
-	case 'H': common->more = true; return 0;
+	case 'w': common->more = true; return 0;
+	case 'A': common->all_spaces = true; return 0;
 	case ARGP_KEY_ARG: usage_error(state, "takes no argument"); return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}

@@ -20,6 +20,7 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/common/signals.h"
+#include "tools/paxctl/common/which_space.h"
 
 /* ---- the command line ---- */
 
@@ -100,10 +101,10 @@ static const char *words_for(const char *address, int rc)
 	switch (rc) {
 	case -ESRCH:
 		if (strncmp(address, "name:", 5) == 0)
-			return "no receiver: no program runs under this name, or the program does not receive messages "
+			return "no program runs under this name, or the program does not receive messages "
 			       "(the holder of a lock is lock:KEY)";
-		return *address == 'l' ? "no receiver: the lock is free, or its holder does not receive messages"
-				       : "no receiver: there is no such process, or it does not receive messages";
+		return *address == 'l' ? "the lock is free, or its holder does not receive messages"
+				       : "there is no such process, or it does not receive messages";
 	case -EAGAIN: return "the receiver's mailbox is full: try again";
 	case -EMSGSIZE: return "a message has up to 4096 bytes: send the address of a file or socket instead";
 	case -ENETUNREACH: return "the receiver's host cannot be reached, or there is no quorum: nothing was delivered";
@@ -124,11 +125,15 @@ static const char *words_for(const char *address, int rc)
 	}
 }
 
-int fail_for_message(const char *address, int rc)
+int fail_for_message(const paxshm_session *s, const char *address, int rc)
 {
-	char text[4 * sizeof(((struct message_options *)0)->address) + 1];
+	char text[4 * sizeof(((struct message_options *)0)->address) + 1], space[IN_SPACE_TEXT];
 
-	print_error("paxctl: %s: %s\n", escape_key(address, strlen(address), text), words_for(address, rc));
+	escape_key(address, strlen(address), text);
+	if (rc == -ESRCH)
+		print_error("paxctl: %s: no receiver%s: %s\n", text, in_space(s, space), words_for(address, rc));
+	else
+		print_error("paxctl: %s: %s\n", text, words_for(address, rc));
 	switch (rc) {
 	case -EAGAIN: return EXIT_CONFLICT;
 	case -EMSGSIZE: return EXIT_USAGE;

@@ -29,6 +29,6 @@ int print_message(const struct paxshm_message *message, bool json);
 int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit);
 
 /* As fail(), in the words of messages. */
-int fail_for_message(const char *address, int rc);
+int fail_for_message(const paxshm_session *s, const char *address, int rc);
 
 #endif

@@ -39,8 +39,8 @@ struct common {
 	bool is_file;                         /* --file: the keys on the command line are paths */
 	char file_key[PAXSHM_FILE_KEY_BYTES]; /* what `key` then points to */
 	const char *folder;                   /* of the caller, if --job has brought paxctl to another node */
-	bool more;                            /* the command's own option was given: holder -l, ls -w, status -H */
-	bool settled;                         /* status --settled */
+	bool more;                            /* the command's own option was given: holder -l, ls -w */
+	bool all_spaces;                      /* ls, why and top */
 	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
 };
 

@@ -26,6 +26,11 @@ void job_view_begin(void)
 	memset(&view, 0, sizeof(view));
 }
 
+void job_view_enter_space(void)
+{
+	memset(view.skipped, 0, sizeof(view.skipped));
+}
+
 bool job_view_is_cut(void)
 {
 	return view.found && view.cut;

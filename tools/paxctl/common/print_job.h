@@ -21,8 +21,9 @@
 struct paxshm_job job_find(paxshm_session *s, const struct paxshm_who *who, const void *key, size_t len);
 struct paxshm_job job_find_holder(paxshm_session *s, const struct paxshm_lock_info *lock); /* the exclusive one */
 
-void job_view_begin(void);  /* another view: all hosts are asked again */
-bool job_view_is_cut(void); /* jobs were found, and the time ran out before all were */
+void job_view_begin(void);       /* another view: all hosts are asked again */
+void job_view_enter_space(void); /* the same, but in the time that this view has left */
+bool job_view_is_cut(void);      /* jobs were found, and the time ran out before all were */
 
 static inline bool job_is_known(const struct paxshm_job *job)
 {

@@ -11,6 +11,7 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/common/which_space.h"
 
 void check_address(const struct argp_state *state, const char *address)
 {
@@ -159,4 +160,12 @@ int fail_for_name(const char *what, int rc)
 	if (rc == -ESHUTDOWN)
 		return EXIT_STOPPED;
 	return rc == -EEXIST ? EXIT_CONFLICT : exit_status_or_too_old(rc);
+}
+
+int fail_for_no_program(const paxshm_session *s, const char *what)
+{
+	char space[IN_SPACE_TEXT];
+
+	print_error("paxctl: %s: %s%s\n", what, words_for(-ESRCH), in_space(s, space));
+	return EXIT_CONFLICT;
 }

@@ -50,5 +50,7 @@ void print_address(const struct paxshm_name_info *name);
 
 /* As fail(), in the words of names. `what`: the name, escaped. */
 int fail_for_name(const char *what, int rc);
+/* The same for -ESRCH, with the space in which the name was sought. */
+int fail_for_no_program(const paxshm_session *s, const char *what);
 
 #endif

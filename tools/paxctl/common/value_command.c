@@ -11,6 +11,7 @@
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/common/which_space.h"
 
 static void finish_key(struct value_command *c, const struct argp_state *state)
 {
@@ -96,13 +97,21 @@ static int say(const struct value_command *c, int status, const char *text)
 	return status;
 }
 
+static int say_no_value(const struct value_command *c)
+{
+	char space[IN_SPACE_TEXT];
+
+	print_error(
+		"paxctl: %s: the key has no value%s: it was never set, was deleted, or was lost in a restart of the "
+		"whole cluster (paxctl value KEY VALUE sets it)\n",
+		c->key_text, in_space(c->s, space));
+	return EXIT_NO_VALUE;
+}
+
 int value_command_fail(const struct value_command *c, int rc)
 {
 	switch (rc) {
-	case -ENODATA:
-		return say(c, EXIT_NO_VALUE,
-			   "the key has no value: it was never set, was deleted, or was lost in a restart of the "
-			   "whole cluster (paxctl value KEY VALUE sets it)");
+	case -ENODATA: return say_no_value(c);
 	case -EILSEQ:
 		return say(c, EXIT_BAD_VALUE,
 			   "the value is not a decimal number of 64 bits (paxctl value KEY prints it)");

@@ -7,6 +7,7 @@
 #include "lib/base/job_names.h"
 #include "lib/base/starter_name.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/which_space.h"
 
 uint32_t starter_own_uid(paxshm_session *s)
 {
@@ -89,18 +90,18 @@ static int find_own(paxshm_session *s, const char *host, struct paxshm_name_info
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 	uint32_t uid = starter_own_uid(s);
-	char name[STARTER_NAME_BYTES];
+	char name[STARTER_NAME_BYTES], space[IN_SPACE_TEXT];
 	int rc = starter_find(s, uid, host, ret);
 
 	starter_name(uid, host, name);
 	if (rc == -EHOSTUNREACH && paxshm_lookup(s, name, strlen(name), PAXSHM_LINEARIZABLE, &who) == 0)
 		rc = starter_find(s, uid, host, ret);
 	if (rc == -EHOSTUNREACH && !is_host(s, host))
-		return starter_reply_fail(reply, rc, "this cluster has no host \"%s\"; paxctl status --all lists the hosts",
-					  host);
+		return starter_reply_fail(reply, rc,
+					  "this cluster has no host \"%s\"; paxctl status --all lists the hosts", host);
 	if (rc == -EHOSTUNREACH)
-		return starter_reply_fail(reply, rc, "no starter of user %u runs on %s; run paxctl starter there", uid,
-					  host);
+		return starter_reply_fail(reply, rc, "no starter of user %u runs on %s%s; run paxctl starter there",
+					  uid, host, in_space(s, space));
 	if (rc == -EPERM)
 		return starter_reply_fail(reply, rc,
 					  "the name %s is held by pid %u of user %u on %s, which is not your starter; "

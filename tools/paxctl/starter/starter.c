@@ -17,6 +17,7 @@
 #include "lib/base/print.h"
 #include "lib/base/starter_name.h"
 #include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/worker.h"
 
@@ -197,6 +198,7 @@ static int list_starters(const struct common *common)
 		if (rc == -EHOSTUNREACH || rc == -EPERM)
 			rc = 0;
 	}
+	note_space(s, "starter", "");
 	paxshm_close(s);
 	return rc ? fail("starter", rc) : 0;
 }

@@ -6,6 +6,7 @@
 
 #include "lib/base/print.h"
 #include "lib/base/process_stat.h"
+#include "tools/paxctl/common/which_space.h"
 
 #define SHOWN 20u /* of those who share or wait; --json shows all */
 
@@ -57,12 +58,12 @@ void advise_on(const struct paxshm_who *who, const char *what, bool here, char s
 void hint_at_file(paxshm_session *s, const struct common *common)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
-	char key[PAXSHM_FILE_KEY_BYTES], text[ESCAPED_MAX];
+	char key[PAXSHM_FILE_KEY_BYTES], text[ESCAPED_MAX], space[IN_SPACE_TEXT];
 	int len = common->is_file ? 0 : key_as_file(common, key);
 
 	if (len > 0 && strcmp(key, common->key) != 0 && paxshm_holder(s, key, (size_t)len, 0, &who) == 0)
-		print_error("paxctl: the lock of the file %s is held: add --file to see its holder\n",
-			    escape_key(key, (size_t)len, text));
+		print_error("paxctl: the lock of the file %s is held%s: add --file to see its holder\n",
+			    escape_key(key, (size_t)len, text), in_space(s, space));
 }
 
 void print_process(const struct paxshm_who *who)

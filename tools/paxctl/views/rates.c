@@ -2,6 +2,7 @@
 #include "tools/paxctl/views/rates.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -88,7 +89,7 @@ static bool hotter(const struct paxshm_lock_info *a, const struct rate *ra, cons
 	return ra->acquired > b->rate.acquired || (ra->acquired == b->rate.acquired && wait_a > wait_b);
 }
 
-void hottest_add(struct hottest *h, const struct paxshm_lock_info *lock, struct rate rate)
+void hottest_add(struct hottest *h, const char *space, const struct paxshm_lock_info *lock, struct rate rate)
 {
 	size_t i = h->n;
 
@@ -99,5 +100,6 @@ void hottest_add(struct hottest *h, const struct paxshm_lock_info *lock, struct 
 	if (h->n < h->max)
 		h->n++;
 	memmove(&h->at[i + 1], &h->at[i], (h->n - 1 - i) * sizeof(*h->at));
-	h->at[i] = (struct hot){ .lock = *lock, .rate = rate };
+	h->at[i] = (struct hot){ .lock = *lock, .rate = rate, .job = { .rank = -1 } };
+	snprintf(h->at[i].space, sizeof(h->at[i].space), "%s", space);
 }

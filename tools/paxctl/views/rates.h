@@ -35,6 +35,7 @@ struct rate { /* a second */
 struct rate rate_since(const struct counts *before, const struct paxshm_lock_info *lock, uint64_t now_ns);
 
 struct hot {
+	char space[PAXSHM_NAME_BYTES];
 	struct paxshm_lock_info lock;
 	struct rate rate;
 	struct paxshm_job job; /* of its holder; the caller fills it */
@@ -46,6 +47,6 @@ struct hottest {
 	size_t n, max;
 };
 
-void hottest_add(struct hottest *h, const struct paxshm_lock_info *lock, struct rate rate);
+void hottest_add(struct hottest *h, const char *space, const struct paxshm_lock_info *lock, struct rate rate);
 
 #endif

@@ -118,17 +118,17 @@ static int read_state(paxshm_session *s, struct space_state *space)
 	return 0;
 }
 
-static void visit(struct paxshm_options options, space_reader *reader, struct space_state *space)
+static void enter(struct space_state *space, const struct common *common, space_action *act, void *context)
 {
+	struct paxshm_options options = session_options(common, PAXSHM_LOOK);
 	paxshm_session *s;
 
 	options.space = space->info.name;
+	options.agent_timeout_ms = ANSWER_MS;
 	int rc = paxshm_open(&s, &options);
 
 	if (rc == 0) {
-		rc = read_state(s, space);
-		if (rc == 0 && reader)
-			rc = reader(s, space);
+		rc = act(s, context);
 		paxshm_close(s);
 	}
 	space->answers = rc == 0;
@@ -139,11 +139,30 @@ static void visit(struct paxshm_options options, space_reader *reader, struct sp
 		snprintf(space->trouble, sizeof(space->trouble), "%s", open_error_text(rc));
 }
 
+void space_enter(struct space_state *space, const struct common *common, space_action *act, void *context)
+{
+	if (space->answers)
+		enter(space, common, act, context);
+}
+
+struct reading {
+	struct space_state *space;
+	space_reader *reader;
+};
+
+static int read_space(paxshm_session *s, void *context)
+{
+	const struct reading *reading = context;
+	int rc = read_state(s, reading->space);
+
+	return rc == 0 && reading->reader ? reading->reader(s, reading->space) : rc;
+}
+
 /* ---- all of them ---- */
 
 struct round {
 	struct space_survey *survey;
-	struct paxshm_options options;
+	const struct common *common;
 	space_reader *reader;
 	uint64_t deadline_ns;
 	unsigned next; /* atomic: the first space that no thread has taken */
@@ -160,7 +179,7 @@ static void *visit_spaces(void *argument)
 		if (!space_runs(space))
 			continue;
 		if (paxshm_deadline_ms(0) < round->deadline_ns) {
-			visit(round->options, round->reader, space);
+			enter(space, round->common, read_space, &(struct reading){ space, round->reader });
 		} else {
 			space->changes_voters = true;
 			strcpy(space->trouble, "it was not asked, because too many other spaces did not answer");
@@ -185,14 +204,13 @@ int space_survey_take(struct space_survey *ret, const struct common *common)
 
 int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader)
 {
-	struct round round = { .survey = ret, .options = session_options(common, PAXSHM_LOOK), .reader = reader };
+	struct round round = { .survey = ret, .common = common, .reader = reader };
 	pthread_t helpers[THREADS - 1];
 	unsigned n_helpers = 0;
 	int rc = space_survey_list(ret, common);
 
 	if (rc < 0)
 		return rc;
-	round.options.agent_timeout_ms = ANSWER_MS;
 	round.deadline_ns = paxshm_deadline_ms(SURVEY_MS);
 	while (n_helpers + 1 < MIN(THREADS, ret->n) && !pthread_create(&helpers[n_helpers], NULL, visit_spaces, &round))
 		n_helpers++;

@@ -3,15 +3,14 @@
  * space_survey: the state of every space that admits the caller. Only spaces that run on this host are opened, so a
  * survey starts none. A space whose agent hangs costs it a second.
  *
- * Used by: paxctl spaces, status, metrics and leader.
+ * Used by: paxctl spaces, status, metrics and leader; all_spaces.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_SPACE_SURVEY_H
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_SPACE_SURVEY_H
 
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/views/status_next.h"
-
-#define SITE_SPACE "default" /* the site's own tables */
 
 struct space_state {
 	struct paxshm_space_info info;
@@ -43,6 +42,11 @@ int space_survey_take(struct space_survey *ret, const struct common *common);
 typedef int space_reader(paxshm_session *s, struct space_state *space);
 int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader);
 void space_survey_release(struct space_survey *survey);
+
+/* Calls `act` with a session in a space that has answered. If the open or `act` fails (-errno), the space counts as one
+ * that does not answer. The session is closed at once, because it would keep an idle space running. */
+typedef int space_action(paxshm_session *s, void *context);
+void space_enter(struct space_state *space, const struct common *common, space_action *act, void *context);
 
 bool space_runs(const struct space_state *space);
 bool space_is_site(const struct space_state *space);

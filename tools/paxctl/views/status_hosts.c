@@ -6,8 +6,8 @@
 
 #include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/views/host_ranges.h"
-#include "tools/paxctl/views/space_survey.h"
 #include "tools/paxctl/views/status_versions.h"
 
 #define TABLE_MAX 32u /* hosts */

@@ -9,6 +9,7 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
+#include "tools/paxctl/views/all_spaces.h"
 
 #define HEADING_LINES 2u
 #define NAME_AT 41 /* the column in which names begin */
@@ -24,29 +25,29 @@ static bool is_worse(const struct paxshm_name_info *a, const struct paxshm_name_
 	return rank_a != rank_b ? rank_a > rank_b : a->failures > b->failures;
 }
 
-static void add(struct top_names *names, const struct paxshm_name_info *name)
+static void add(struct top_names *names, const char *space, const struct paxshm_name_info *name)
 {
 	size_t at = names->n;
 
-	while (at && is_worse(name, &names->at[at - 1]))
+	while (at && is_worse(name, &names->at[at - 1].info))
 		at--;
 	if (at == names->max)
 		return;
 	names->n = MIN(names->n + 1, names->max);
-	memmove(&names->at[at + 1], &names->at[at], (names->n - at - 1) * sizeof(*name));
-	names->at[at] = *name;
+	memmove(&names->at[at + 1], &names->at[at], (names->n - at - 1) * sizeof(*names->at));
+	names->at[at].info = *name;
+	snprintf(names->at[at].space, sizeof(names->at[at].space), "%s", space);
 }
 
-int top_names_take(paxshm_session *s, uint32_t host, struct top_names *names)
+int top_names_add(paxshm_session *s, uint32_t host, struct top_names *names)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	uint32_t cursor = 0;
 	int rc;
 
-	names->n = 0;
 	while ((rc = paxshm_next_name(s, &cursor, &name)) > 0)
 		if (name.who.host_id == host)
-			add(names, &name);
+			add(names, paxshm_space(s), &name);
 	return rc == -ENOSYS ? 0 : rc;
 }
 
@@ -55,15 +56,21 @@ size_t top_names_lines(const struct top_names *names)
 	return names->n ? names->n + HEADING_LINES : 0;
 }
 
-void top_names_print(FILE *out, const struct top_names *names, int columns)
+void top_names_print(FILE *out, const struct top_names *names, bool with_spaces, int columns)
 {
 	char program[PROGRAM_TEXT], text[ESCAPED_MAX];
 
-	if (names->n)
-		print_to(out, "\n%-8s %5s %8s %-15s  NAME\n", "STATE", "HOSTS", "PID", "PROGRAM");
+	if (!names->n)
+		return;
+	print_to(out, "\n");
+	if (with_spaces)
+		columns -= print_to(out, "%-*s ", SPACE_COLUMN, "SPACE");
+	print_to(out, "%-8s %5s %8s %-15s  NAME\n", "STATE", "HOSTS", "PID", "PROGRAM");
 	for (size_t i = 0; i < names->n; i++) {
-		const struct paxshm_name_info *name = &names->at[i];
+		const struct paxshm_name_info *name = &names->at[i].info;
 
+		if (with_spaces)
+			print_to(out, "%-*s ", SPACE_COLUMN, names->at[i].space);
 		print_to(out, "%-8s %5u %8s %-15s  %s\n", state_name(name->state), name->waiting, column(name->who.pid),
 			 program_text(&name->who, program),
 			 escape_key_within(name->key, name->key_len, columns - NAME_AT, text));
@@ -75,6 +82,6 @@ json_t *top_names_json(const struct top_names *names)
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < names->n; i++)
-		json_array_append_new(list, name_json(&names->at[i]));
+		json_array_append_new(list, json_add_space(name_json(&names->at[i].info), names->at[i].space));
 	return list;
 }

@@ -8,22 +8,26 @@
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_NAMES_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 
 #include "lib/paxshm.h"
 
 struct top_names {
-	struct paxshm_name_info *at; /* the caller's, with room for `max` */
+	struct top_name {
+		struct paxshm_name_info info;
+		char space[PAXSHM_NAME_BYTES];
+	} * at; /* the caller's, with room for `max` */
 	size_t n, max;
 };
 
-/* 0, also where there are no names; else -errno. */
-int top_names_take(paxshm_session *s, uint32_t host, struct top_names *names);
+/* Adds those of a space. 0, also where there are no names; else -errno. */
+int top_names_add(paxshm_session *s, uint32_t host, struct top_names *names);
 
 /* How many lines it takes to print them. */
 size_t top_names_lines(const struct top_names *names);
-void top_names_print(FILE *out, const struct top_names *names, int columns);
+void top_names_print(FILE *out, const struct top_names *names, bool with_spaces, int columns);
 json_t *top_names_json(const struct top_names *names);
 
 #endif

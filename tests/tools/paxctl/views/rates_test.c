@@ -9,7 +9,9 @@ static struct counts before;
 
 static struct paxshm_lock_info lock_of(uint64_t series, uint32_t acquired, uint64_t handed, uint64_t revoked)
 {
-	return (struct paxshm_lock_info){ .series = series, .acquired = acquired, .handed = handed, .revoked = revoked };
+	return (struct paxshm_lock_info){
+		.series = series, .acquired = acquired, .handed = handed, .revoked = revoked
+	};
 }
 
 static void saw(struct paxshm_lock_info lock)
@@ -75,7 +77,8 @@ Test(rates, lock_that_was_not_here_has_none)
 	saw(lock_of(7, 1, 1, 1));
 	cr_expect_not(rate_of(lock_of(8, 1, 1, 1)).known, "another series");
 	cr_expect_not(rate_of(lock_of(0, 1, 1, 1)).known, "another host's");
-	cr_expect_not(rate_since(&before, &(struct paxshm_lock_info){ .series = 7 }, before.taken_ns).known, "no time has passed");
+	cr_expect_not(rate_since(&before, &(struct paxshm_lock_info){ .series = 7 }, before.taken_ns).known,
+		      "no time has passed");
 }
 
 Test(rates, other_hosts_locks_take_no_room)
@@ -108,7 +111,7 @@ Test(rates, hottest_come_first_and_the_rest_falls_out)
 	for (size_t i = 0; i < sizeof(locks) / sizeof(locks[0]); i++) {
 		struct paxshm_lock_info lock = { .series = i + 1, .waiters = locks[i].waiters };
 
-		hottest_add(&h, &lock, (struct rate){ .known = true, .acquired = locks[i].acquired });
+		hottest_add(&h, "default", &lock, (struct rate){ .known = true, .acquired = locks[i].acquired });
 	}
 	cr_assert_eq(h.n, 3);
 	cr_expect_eq(at[0].lock.series, 5);

@@ -41,15 +41,15 @@ Test(top_names, who_needs_somebody_stands_first)
 /* Of more names than fit, those that need nobody are left out. */
 Test(top_names, little_room)
 {
-	struct paxshm_name_info two[2];
+	struct top_name two[2];
 	struct top_names names = { .at = two, .max = 2 };
 
-	cr_assert_eq(top_names_take(&served.host->session, 1, &names), 0);
+	cr_assert_eq(top_names_add(&served.host->session, 1, &names), 0);
 	cr_assert_eq(names.n, 2);
-	cr_expect_str_eq((char *)two[0].key, "broken");
-	cr_expect_str_eq((char *)two[1].key, "slow");
+	cr_expect_str_eq((char *)two[0].info.key, "broken");
+	cr_expect_str_eq((char *)two[1].info.key, "slow");
 	cr_expect_eq(top_names_lines(&names), 4);
-	names.max = 0;
-	cr_assert_eq(top_names_take(&served.host->session, 1, &names), 0);
+	names.n = names.max = 0;
+	cr_assert_eq(top_names_add(&served.host->session, 1, &names), 0);
 	cr_expect_eq(top_names_lines(&names), 0);
 }
