@@ -220,7 +220,8 @@ static bool copy_with_ids(const struct config_names *names, const struct config 
 	if (!entries)
 		return false;
 	*ret = *c;
-	ret->entries = memcpy(entries, c->entries, c->n_entries * sizeof(*entries));
+	ret->entries = entries;
+	memcpy(entries, c->entries, c->n_entries * sizeof(*entries));
 	if (take_ids(names, ret))
 		return true;
 	config_release(ret);

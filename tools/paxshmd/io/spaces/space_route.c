@@ -96,7 +96,7 @@ static void send_list(const struct reactor *r, int socket, const struct space_ca
 
 int space_route_program(struct reactor *r, int socket, struct greeting *greeting, char *why)
 {
-	struct space_caller caller;
+	struct space_caller caller = { 0 };
 	uint64_t space;
 	int rc = space_route_read_caller(r->config, socket, &caller);
 
