@@ -133,11 +133,11 @@ typedef void paxshm_fatal_handler(paxshm_session *s, int rc, const char *message
 
 /* options.flags */
 #define PAXSHM_KEEP_LIFE 1u /* keep a descriptor for paxshm_life_fd() */
-/* If all sessions of this host are in use, wait for a free one until deadline_ns, first come, first served. */
+/* Wait until deadline_ns: for a free session, first come, first served; and for a quorum that starts the space. */
 #define PAXSHM_WAIT 2u
 /* Open a read-only session: acquires and other changes return -EACCES. The agent admits a few such sessions even if
  * all sessions of this host are in use. Such an extra session ends when the agent ends, and its paxshm_holder()
- * reports only the host of a remote holder. */
+ * reports only the host of a remote holder. A space that does not exist is not founded: it looks empty until it is. */
 #define PAXSHM_LOOK 4u
 /* A waiting call returns -EINTR after a signal handler has run. This is for languages such as Python, which run
  * their own handlers only when the call has returned. The flag does not apply to releases, paxshm_adopt() and
@@ -146,6 +146,9 @@ typedef void paxshm_fatal_handler(paxshm_session *s, int rc, const char *message
 /* An acquire that is part of a deadlock may return -EDEADLK; of each cycle, one does. With this flag the program
  * promises that the thread that acquires a handle also releases it. See paxshm_deadlock(). */
 #define PAXSHM_DEADLOCKS 16u
+/* If the space cannot start for lack of a quorum, return -ENETUNREACH despite PAXSHM_WAIT and deadline_ns, as an
+ * acquire with PAXSHM_RETURN does. */
+#define PAXSHM_OPEN_RETURN 32u
 
 /* Strings are used only during the call; NULL and "" both mean "not given". */
 struct paxshm_options {
@@ -158,7 +161,8 @@ struct paxshm_options {
 	uint32_t spare;
 	paxshm_fatal_handler *fatal; /* NULL: write a line to standard error and abort() */
 	void *fatal_context;         /* passed to the handler */
-	uint64_t deadline_ns;        /* with PAXSHM_WAIT: absolute CLOCK_MONOTONIC, 0: none */
+	/* Absolute CLOCK_MONOTONIC, 0: none. Without PAXSHM_WAIT, the call waits until then only for the space. */
+	uint64_t deadline_ns;
 };
 
 /* Opens a session with this host's agent. options NULL: defaults. The caller closes *ret_session with paxshm_close().
@@ -174,7 +178,7 @@ struct paxshm_options {
  *   -ENAMETOOLONG  the socket's path or a name
  *   -ENOSPC, -ENOMEM, -EMFILE, -ENFILE  no session of this host, memory or descriptor is left
  *   -EDQUOT        a new space is needed, and the site has all that it allows
- *   -ENETUNREACH   a new space is needed, and not all voters are connected
+ *   -ENETUNREACH   the space did not start: there is no quorum, or deadline_ns has come
  *   -EOPNOTSUPP    a new space is needed, and a voter has no spaces or runs an earlier paxshmd
  *   -ETIMEDOUT     with PAXSHM_WAIT: all sessions were in use until deadline_ns
  *   -EINTR         with PAXSHM_INTERRUPTIBLE

@@ -625,6 +625,10 @@ struct greeting { /* library -> agent */
 #define GREETING_LOOKS 2u /* slot 0 and two descriptors: tables and arena, both read-only */
 /* The library does not take the agent's pids for its own, so it may be in another PID namespace. */
 #define GREETING_ANY_PID_NS 4u
+/* While the space starts, the answer is -EAGAIN with the reason, and the library asks again. With this flag, that goes
+ * on for as long as a quorum or the user's account is missing. */
+#define GREETING_AWAITS_QUORUM 8u
+#define GREETING_FOUNDS_NOTHING 16u /* WELCOME_ABSENT if the space does not exist */
 
 /* Agent -> library. result 0: with four descriptors: tables (read-only), arena, session, life
  * (held open until the process ends, so that a later keeper knows that it has not). */
@@ -641,6 +645,7 @@ struct welcome {
 };
 
 #define WELCOME_QUEUED 1
+#define WELCOME_ABSENT 8 /* slot 0, with empty tables and arena; the agent hangs up when the space exists */
 
 /* Later messages on the same socket, one byte first: the doorbell, and "this session also lives as
  * long as the process behind this pidfd" (with one descriptor; answered by one byte, 0 or errno). */

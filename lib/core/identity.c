@@ -31,6 +31,8 @@ struct identity identity_read(const struct paxshm_session *s)
 		while (!session_row_read(tables_session(s->tables, s->slot), &row) && !session_ended(s) &&
 		       sys_now_ns() < deadline_ns)
 			usleep(PAUSE_US);
+	} else if (s->absent.reopen) { /* no agent knows this process by other numbers */
+		row = (struct session_row){ .pid = (uint32_t)getpid(), .uid = geteuid() };
 	}
 	return (struct identity){ .start = row.start,
 				  .pid = row.pid,

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/core/absent.h"
 #include "lib/core/job.h"
 
 #include <time.h>
@@ -60,6 +61,7 @@ static int ask(struct paxshm_session *s, struct ring_request *request, const str
 int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key, size_t len, uint64_t deadline_ns,
 	       struct paxshm_job *ret_job)
 {
+	s = absent_follow(s);
 	struct ring_request request = { .op = REQUEST_ASK_JOB, .claim = sys_now_ns() };
 	struct ring_completion answer;
 	int rc = session_check(s);

@@ -2,6 +2,7 @@
 /* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
 #include "lib/base/advice.h"
 #include "shm/table/table_names.h"
+#include "lib/core/absent.h"
 #include "lib/core/lease.h"
 
 /* NULL: nothing beside the quorum. An earlier agent publishes no obstacle. */
@@ -51,6 +52,7 @@ static const char *host_obstacle(const struct tables *t)
 
 const char *paxshm_obstacle(paxshm_session *s)
 {
+	s = absent_follow(s);
 	const char *obstacle;
 	int rc = session_check(s);
 
@@ -61,6 +63,8 @@ const char *paxshm_obstacle(paxshm_session *s)
 			       ? "this program has closed a descriptor of the session (close the session, and open a "
 				 "new one)"
 			       : paxshm_strerror(-ENOTCONN);
+	if (s->absent.reopen && !tables_fresh(s))
+		return "no quorum: nothing is known about this space, because the voters of the site do not answer";
 	obstacle = host_obstacle(s->tables);
 	if (obstacle)
 		return obstacle;

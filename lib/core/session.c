@@ -110,6 +110,7 @@ void session_free(struct paxshm_session *s)
 		close(s->life_fd);
 	if (s->mine)
 		munmap((void *)s->mine, sizeof(*s->mine));
+	pthread_mutex_destroy(&s->absent.mutex);
 	pthread_mutex_destroy(&s->adopt_mutex);
 	pthread_mutex_destroy(&s->mutex);
 	munmap(s, sizeof(*s));

@@ -75,6 +75,14 @@ struct paxshm_session {
 
 	struct messaging messaging;
 
+	struct { /* absent.c */
+		/* open.c opens and closes a session like this one. NULL: the space exists */
+		int (*reopen)(const struct paxshm_session *s, struct paxshm_session **ret);
+		int (*close)(struct paxshm_session *s);
+		struct paxshm_session *successor; /* atomic; written once, under the mutex */
+		pthread_mutex_t mutex;
+	} absent;
+
 	/* adopt.c */
 	pthread_mutex_t adopt_mutex;
 	uint32_t adopts_unanswered; /* answers that may still arrive for abandoned calls */

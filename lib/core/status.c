@@ -8,6 +8,7 @@
 #include "shm/snapshot/snapshot.h"
 #include "shm/sys.h"
 #include "lib/base/job_channel.h"
+#include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/core/owner.h"
 
@@ -74,6 +75,7 @@ static bool has_quorum(struct paxshm_session *s)
 
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status)
 {
+	s = absent_follow(s);
 	uint32_t size = ret_status ? ret_status->size : 0, known = size == STATUS_0_1 ? size : sizeof(*ret_status);
 	int rc = check_call(s, ret_status, size, known);
 	uint64_t hash = 0, applied = 0;
@@ -140,6 +142,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 
 int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era)
 {
+	s = absent_follow(s);
 	int rc = check_call(s, ret_era, ret_era ? ret_era->size : 0, sizeof(*ret_era));
 	const struct names *n = rc ? NULL : tables_names(s->tables);
 
@@ -159,6 +162,7 @@ int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era)
 
 int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next)
 {
+	s = absent_follow(s);
 	int rc = check_call(s, ret_next, ret_next ? ret_next->size : 0, sizeof(*ret_next));
 	const struct names *n = rc ? NULL : tables_names(s->tables);
 	struct paxshm_next out = { .size = sizeof(out) };
@@ -181,6 +185,7 @@ _Static_assert(VOTERS_BEHIND == 1 && VOTERS_DIFFER == 4, "programs see the agent
 
 int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *ret_host)
 {
+	s = absent_follow(s);
 	int rc = check_call(s, ret_host, ret_host ? ret_host->size : 0, sizeof(*ret_host));
 
 	if (rc == 0 && !cursor)
@@ -214,6 +219,7 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 
 int paxshm_link(paxshm_session *s, uint32_t host_id)
 {
+	s = absent_follow(s);
 	int rc = check_call(s, &host_id, 0, 0);
 
 	if (!rc && (host_id == 0 || host_id >= s->tables->n_hosts))
@@ -320,6 +326,7 @@ static uint32_t lock_info_size(const struct paxshm_lock_info *info)
 
 int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lock_info *ret_info)
 {
+	s = absent_follow(s);
 	int rc = session_check(s);
 
 	if (rc == 0)
@@ -340,6 +347,7 @@ int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lo
 
 int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_info *ret_info)
 {
+	s = absent_follow(s);
 	/* A table may have a million rows: the socket is not polled for each. */
 	bool poll = !cursor || *cursor % 256 == 0;
 	int rc = check_call_by(s, ret_info, ret_info ? ret_info->size : 0, lock_info_size(ret_info), poll);

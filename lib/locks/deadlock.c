@@ -3,6 +3,8 @@
 #include <time.h>
 
 #include "shm/session/wait_report.h"
+#include "lib/core/absent.h"
+#include "lib/core/lease.h"
 #include "lib/core/owner.h"
 
 #define NAP_FIRST_NS 50000l /* about a round trip between two agents; it doubles … */
@@ -69,6 +71,7 @@ static int read_cycle(struct paxshm_session *s, struct ring_request *request, st
 int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t deadline_ns,
 		    struct paxshm_deadlock_member *ret_members, size_t max)
 {
+	s = absent_follow(s);
 	struct ring_request request = { .op = REQUEST_DEADLOCK, .claim = sys_now_ns(), .key_len = (uint8_t)len };
 	bool interrupted = false;
 	int rc = session_check(s);
@@ -77,6 +80,8 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 		rc = max && (!ret_members || ret_members->size < sizeof(*ret_members)) ? -EINVAL : key_check(key, len);
 	if (rc)
 		return rc;
+	if (s->absent.reopen)
+		return tables_fresh(s) ? 0 : -ENETUNREACH;
 	if (!s->slot)
 		return -EACCES;
 	struct answers members = { .at = (unsigned char *)ret_members,

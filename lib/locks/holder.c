@@ -9,6 +9,7 @@
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 #include "shm/table/table_gate.h"
+#include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/core/owner.h"
 
@@ -133,6 +134,7 @@ static int read_host(struct paxshm_session *s, const void *key, size_t len, stru
 static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
 						 struct paxshm_who *ret)
 {
+	s = absent_follow(s);
 	int rc = session_check(s);
 
 	if (rc == 0)
@@ -143,6 +145,8 @@ static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const
 		return -EINVAL;
 	if (session_ended(s))
 		return -ENOTCONN;
+	if (flags && s->absent.reopen)
+		return absent_read_now(s, paxshm_holder, key, len, ret);
 	if (!s->slot)
 		return flags ? -EACCES : read_host(s, key, len, ret);
 	if (flags & PAXSHM_LINEARIZABLE)

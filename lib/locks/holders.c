@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 
+#include "lib/core/absent.h"
 #include "lib/core/owner.h"
 
 #define TRIES 100u
@@ -74,6 +75,7 @@ static int add_shared(const struct paxshm_session *s, const void *key, uint32_t 
 
 int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm_who *ret_who, size_t max)
 {
+	s = absent_follow(s);
 	struct table_wait hosts[HOSTS_MAX];
 	enum owner_seen seen = OWNER_MOVED;
 	struct lock_value value;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/core/absent.h"
 #include "lib/locks/timing.h"
 
 #include "shm/gate/arena.h"
@@ -88,6 +89,7 @@ static void histogram_read(const struct histogram_words *h, struct paxshm_histog
 
 int paxshm_timings(paxshm_session *s, struct paxshm_timings *ret_timings)
 {
+	s = absent_follow(s);
 	int rc = session_check(s);
 
 	if (rc)

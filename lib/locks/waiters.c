@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "shm/state/level.h"
+#include "lib/core/absent.h"
 #include "lib/names/name.h"
 #include "lib/core/owner.h"
 
@@ -168,6 +169,7 @@ static int read_waiters(struct paxshm_session *s, const struct awaited *a, struc
 
 int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max)
 {
+	s = absent_follow(s);
 	int rc = session_check(s);
 
 	if (rc == 0)
@@ -180,6 +182,7 @@ int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm
 
 int paxshm_name_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max)
 {
+	s = absent_follow(s);
 	int rc = name_check(s, key, len);
 
 	if (rc)

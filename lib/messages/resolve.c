@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/core/absent.h"
 #include "lib/core/owner.h"
 
 /* A session of this host. */
@@ -59,6 +60,7 @@ static int resolve_pid(struct paxshm_session *s, const char *at, struct paxshm_w
 
 int paxshm_resolve(paxshm_session *s, const char *address, struct paxshm_who *ret_who)
 {
+	s = absent_follow(s);
 	int rc = session_check(s);
 
 	if (rc == 0 && (!address || !ret_who || ret_who->size < sizeof(*ret_who)))

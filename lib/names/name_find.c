@@ -7,6 +7,7 @@
 #define _GNU_SOURCE
 #include "shm/interrupt.h"
 #include "lib/base/starter_name.h"
+#include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/names/name_read.h"
 
@@ -54,6 +55,7 @@ static inline __attribute__((always_inline)) bool look_up_now(const struct paxsh
 static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
 						  struct paxshm_who *ret)
 {
+	s = absent_follow(s);
 	struct name_seen seen;
 	int rc = name_check(s, key, len);
 
@@ -61,6 +63,8 @@ static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, cons
 		rc = -EINVAL;
 	if (rc == 0 && session_ended(s))
 		rc = -ENOTCONN;
+	if (rc == 0 && flags && s->absent.reopen)
+		return absent_read_now(s, paxshm_lookup, key, len, ret);
 	if (rc == 0 && flags)
 		rc = name_catch_up(s, key, len);
 	if (rc)
@@ -88,6 +92,7 @@ int paxshm_lookup(paxshm_session *s, const void *key, size_t len, uint32_t flags
 
 int paxshm_alive(paxshm_session *s, const void *key, size_t len)
 {
+	s = absent_follow(s);
 	struct name_seen seen;
 	bool lives;
 	int rc = name_check(s, key, len);
@@ -171,6 +176,7 @@ int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wa
 	int rc;
 
 	for (;;) {
+		s = absent_follow(s);
 		if (session_ended(s))
 			return -ENOTCONN;
 		rc = look(s, how, ret, &version);
@@ -178,7 +184,7 @@ int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wa
 			return rc;
 		rc = rc == -ESRCH && s->slot ? name_await_change(s, ret->key, ret->key_len, version, wait_limit)
 					     : name_nap(s, wait_limit);
-		if (rc)
+		if (rc && !(rc == -ENOTCONN && s->absent.reopen))
 			return rc == -ETIMEDOUT && !tables_fresh(s) ? -ENETUNREACH : rc;
 	}
 }
@@ -244,6 +250,7 @@ static int next(struct paxshm_session *s, uint32_t *cursor, struct name_seen *re
 
 int paxshm_next_name(paxshm_session *s, uint32_t *cursor, struct paxshm_name_info *ret_info)
 {
+	s = absent_follow(s);
 	struct paxshm_name_info info = { .size = sizeof(info) };
 	struct name_seen seen;
 	int rc = session_check(s);
@@ -261,6 +268,7 @@ int paxshm_next_name(paxshm_session *s, uint32_t *cursor, struct paxshm_name_inf
 
 int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_who)
 {
+	s = absent_follow(s);
 	struct paxshm_name_info info;
 	struct name_seen seen;
 	int rc = session_check(s);
@@ -282,6 +290,7 @@ int paxshm_children(paxshm_session *s, uint32_t *cursor, struct paxshm_who *ret_
 
 int paxshm_name_room(paxshm_session *s, struct paxshm_name_room *ret_room)
 {
+	s = absent_follow(s);
 	int rc = session_check(s);
 
 	if (rc == 0 && (!ret_room || ret_room->size < NAME_ROOM_0_2))

@@ -9,11 +9,13 @@ int paxshm_cancel(paxshm_session *s)
 
 	if (rc)
 		return rc;
-	atom_add_seq_cst(&s->cancels, 1u);
-	call_cancel(s);
-	message_cancel(s);
-	local_wait_cancel(s);
-	session_wake_threads(s);
+	for (; s; s = atom_load_acquire(&s->absent.successor)) {
+		atom_add_seq_cst(&s->cancels, 1u);
+		call_cancel(s);
+		message_cancel(s);
+		local_wait_cancel(s);
+		session_wake_threads(s);
+	}
 	errno = saved;
 	return 0;
 }

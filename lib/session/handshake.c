@@ -92,6 +92,8 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 	if (welcome->result == WELCOME_QUEUED && how->flags & PAXSHM_WAIT && n == 0)
 		return WELCOME_QUEUED;
 	bool looks = !welcome->slot && how->flags & PAXSHM_LOOK;
+	if (welcome->result == WELCOME_ABSENT && looks && n == LOOK_FDS)
+		return 0;
 	if (welcome->result || n != (looks ? LOOK_FDS : WELCOME_FDS) || (!welcome->slot && !looks) ||
 	    welcome->slot > SESSIONS_MAX)
 		return open_refuse(-EPROTO,
@@ -106,7 +108,8 @@ static void greeting_for(const struct open_how *how, struct greeting *ret)
 		.magic = GREETING_MAGIC,
 		.version = LAYOUT_VERSION,
 		.flags = GREETING_ANY_PID_NS | (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) |
-			 (how->flags & PAXSHM_LOOK ? GREETING_LOOKS : 0),
+			 (how->flags & PAXSHM_LOOK ? GREETING_LOOKS : 0) |
+			 (how->awaits_quorum ? GREETING_AWAITS_QUORUM : 0),
 		.pid_ns = sys_namespace(0, "pid"),
 		.time_ns = sys_namespace(0, "time"),
 	};
@@ -200,6 +203,9 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 			if (rc == 0)
 				break;
 			fds_close(fds, n);
+			ret->put_off = rc == -EAGAIN;
+			if (ret->put_off)
+				memcpy(ret->delay, in.welcome.reason, sizeof(ret->delay));
 			if (rc != WELCOME_QUEUED)
 				return rc;
 			ret->queued = true;

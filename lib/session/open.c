@@ -24,11 +24,14 @@
 #define CLOSE_WAIT_NS NS_PER_S
 #define ROOM_MS 100u      /* first pause between questions for a free session; it doubles … */
 #define ROOM_MAX_MS 1600u /* … up to this */
+#define START_MIN_MS 2u   /* pauses between questions for a space that starts: an eighth of the time so far */
+#define START_MAX_MS 250u
 
 /* ---- options ---- */
 
 #define OPTIONS_0_1 offsetof(struct paxshm_options, deadline_ns) /* size in programs built before this field */
-#define FLAGS (PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE | PAXSHM_DEADLOCKS)
+#define FLAGS \
+	(PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE | PAXSHM_DEADLOCKS | PAXSHM_OPEN_RETURN)
 
 static const char *first_set(const char *option, const char *variable, const char *otherwise)
 {
@@ -48,14 +51,17 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 	}
 	if (o.flags & ~FLAGS)
 		return open_refuse(-EINVAL, "struct paxshm_options: unknown flags %#x", o.flags & ~FLAGS);
-	if (o.deadline_ns && !(o.flags & PAXSHM_WAIT))
-		return open_refuse(-EINVAL, "struct paxshm_options: deadline_ns without the flag PAXSHM_WAIT");
+	/* A deadline that has passed means "do not wait", as PAXSHM_NOWAIT does: the cluster still gets time to answer. */
+	bool has_time = o.deadline_ns > sys_now_ns(), waits = o.deadline_ns ? has_time : o.flags & PAXSHM_WAIT;
+
 	*ret = (struct open_how){
 		.socket = first_set(o.socket, "PAXSHM_SOCKET", NULL),
 		.cluster = first_set(o.cluster, "PAXSHM_CLUSTER", ""),
 		.space = first_set(o.space, "PAXSHM_SPACE", SPACE_DEFAULT),
 		.flags = o.flags,
 		.deadline_ns = o.deadline_ns ? o.deadline_ns : NEVER,
+		.start_ns = has_time ? o.deadline_ns : NEVER,
+		.awaits_quorum = waits && !(o.flags & PAXSHM_OPEN_RETURN),
 		.timeout_ns = (o.agent_timeout_ms ? o.agent_timeout_ms : AGENT_TIMEOUT_MS) * NS_PER_MS,
 		.fatal = o.fatal,
 		.fatal_context = o.fatal_context,
@@ -163,6 +169,22 @@ static int session_map(struct paxshm_session *s, struct welcomed *in)
 	return 0;
 }
 
+/* Opens another session like `s`, for absent.c. */
+static int reopen(const struct paxshm_session *s, struct paxshm_session **ret)
+{
+	const struct open_how how = {
+		.socket = s->socket_path,
+		.cluster = s->cluster,
+		.space = s->tables->space,
+		.flags = PAXSHM_LOOK | (s->interruptible ? PAXSHM_INTERRUPTIBLE : 0),
+		.timeout_ns = s->agent_timeout_ns,
+		.deadline_ns = NEVER,
+		.start_ns = NEVER,
+	};
+
+	return open_plain(ret, &how);
+}
+
 /* Most of it is room for the calls of 256 threads: in pages of its own, those that are never used take no memory. */
 static struct paxshm_session *session_alloc(const struct open_how *how, const struct welcomed *in)
 {
@@ -175,6 +197,9 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 	s->tables_segment = s->arena_segment = s->rings_segment = SEGMENT_NONE;
 	pthread_mutex_init(&s->mutex, NULL);
 	pthread_mutex_init(&s->adopt_mutex, NULL);
+	pthread_mutex_init(&s->absent.mutex, NULL);
+	s->absent.reopen = in->welcome.result == WELCOME_ABSENT ? reopen : NULL;
+	s->absent.close = paxshm_close;
 	s->serial = atom_add_relaxed(&serials, 1) + 1;
 	s->slot = in->welcome.slot;
 	s->host = in->welcome.host;
@@ -254,28 +279,41 @@ static int wait_for_room(const struct open_how *how, unsigned *ms)
 	return open_nap(how, (unsigned)MIN((how->deadline_ns - now_ns) / NS_PER_MS + 1, *ms / 2 + now_ns / 1000 % *ms));
 }
 
-/* Retries until there is a session. The limit for a silent agent starts anew when the agent answers that all
- * sessions are in use. */
+/* For a space that is starting, after an attempt that the agent has put off or has not answered. */
+static int wait_for_start(const struct open_how *how, const struct welcomed *in, uint64_t begun_ns, uint64_t silent_ns)
+{
+	uint64_t now_ns = sys_now_ns(), end_ns = MIN(how->start_ns, silent_ns);
+	uint64_t ms = MAX((now_ns - begun_ns) / NS_PER_MS / 8, START_MIN_MS);
+
+	ms = MIN(ms, START_MAX_MS);
+	if (now_ns < end_ns)
+		return open_nap(how, (unsigned)MIN(ms, (end_ns - now_ns) / NS_PER_MS + 1));
+	return in->put_off || now_ns >= how->start_ns ? open_refuse(-ENETUNREACH, "%s", in->delay)
+						      : open_refuse_late(how);
+}
+
+/* Retries until there is a session. The limit for a silent agent starts anew when the agent answers with something
+ * that the caller waits for. */
 static int open_retry(const struct open_how *how, int *ret_socket, struct welcomed *in)
 {
-	uint64_t deadline_ns = sys_now_ns() + how->timeout_ns;
+	uint64_t begun_ns = sys_now_ns(), silent_ns = begun_ns + how->timeout_ns;
 	unsigned ms = ROOM_MS / 2;
 
 	for (;;) {
-		int rc = attempt(how, deadline_ns, ret_socket, in);
+		int rc = attempt(how, *in->delay ? MIN(silent_ns, how->start_ns) : silent_ns, ret_socket, in);
 		bool full = rc == -ENOSPC && how->flags & PAXSHM_WAIT;
 
 		if (full)
 			rc = wait_for_room(how, &ms);
-		else if (rc == -EAGAIN && !in->queued && sys_now_ns() >= deadline_ns)
-			rc = open_refuse_late(how);
-		else if (rc == -EAGAIN)
-			rc = open_nap(how, OPEN_NAP_MS);
+		if (full || in->queued || (in->put_off && how->awaits_quorum))
+			silent_ns = sys_now_ns() + how->timeout_ns;
+		if (*in->delay && !full && (rc == -EAGAIN || rc == -ENOTCONN))
+			rc = wait_for_start(how, in, begun_ns, silent_ns);
+		else if (rc == -EAGAIN && !full)
+			rc = sys_now_ns() < silent_ns ? open_nap(how, OPEN_NAP_MS) : open_refuse_late(how);
 		if (rc != -EAGAIN)
 			return rc;
-		if (full || in->queued)
-			deadline_ns = sys_now_ns() + how->timeout_ns;
-		in->queued = false;
+		in->queued = in->put_off = false;
 	}
 }
 
@@ -346,14 +384,10 @@ const char *paxshm_space(const paxshm_session *s)
 	return s ? s->tables->space : NULL;
 }
 
-int paxshm_close(paxshm_session *s)
+/* Without an answer within a second the request stays in the ring, which the agent holds too: it is served later, or
+ * the end of this process makes it needless. */
+static void session_close(struct paxshm_session *s)
 {
-	int rc = session_check(s);
-
-	if (rc)
-		return rc;
-	/* Without an answer within a second the request stays in the ring, which the agent holds too: it is served
-	 * later, or the end of this process makes it needless. */
 	if (s->slot && (!session_poll_ended(s) || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM)) {
 		uint64_t deadline_ns = sys_now_ns() + CLOSE_WAIT_NS;
 
@@ -361,5 +395,17 @@ int paxshm_close(paxshm_session *s)
 		call_close(s, deadline_ns);
 	}
 	session_free(s);
-	return 0;
+}
+
+int paxshm_close(paxshm_session *s)
+{
+	int rc = session_check(s);
+
+	while (rc == 0 && s) {
+		struct paxshm_session *successor = s->absent.successor;
+
+		session_close(s);
+		s = successor;
+	}
+	return rc;
 }

@@ -22,6 +22,8 @@ struct open_how {                             /* the caller's options, checked, 
 	uint32_t flags;
 	uint64_t timeout_ns;  /* how long the agent may stay silent */
 	uint64_t deadline_ns; /* of the wait for a free session; NEVER: none */
+	uint64_t start_ns;    /* by when the space must have started; NEVER: no limit */
+	bool awaits_quorum;   /* else the agent refuses a space that cannot start */
 	paxshm_fatal_handler *fatal;
 	void *fatal_context;
 };
@@ -87,10 +89,12 @@ struct welcomed {
 	int fds[WELCOME_FDS];         /* tables, arena, rings, life; -1: none */
 	char path[SOCKET_PATH_BYTES]; /* of the socket */
 	bool queued;                  /* all sessions are in use, and the agent has queued this connection */
+	bool put_off;                 /* the agent has answered that the space is starting */
+	char delay[256];              /* the reason of the last such answer; "": none came */
 };
 
 /* Sends the greeting and waits for the agent's welcome. Returns 0; -EAGAIN: the agent hung up first because it died
- * or is being restarted: connect again; or another negative errno. */
+ * or is being restarted, or the space is starting: connect again; or another negative errno. */
 int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, struct welcomed *ret);
 /* Closes a session that the agent has made, without mapping it. Otherwise the session would last as long as the
  * process, and a program that retries would use up all sessions. The caller then closes the socket. */

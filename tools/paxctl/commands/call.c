@@ -59,7 +59,7 @@ int command_call(int argc, char **argv, struct common *common)
 	struct paxshm_message reply = PAXSHM_INIT(reply);
 
 	command_parse(&argp, argc, argv, &options);
-	paxshm_session *s = open_session(&options.message.common, 0);
+	paxshm_session *s = open_session_until(&options.message.common, 0, options.message.deadline_ns);
 	int rc = call(s, &options, &reply);
 	int failed = rc ? fail_for_message(s, options.message.address, rc) : 0;
 

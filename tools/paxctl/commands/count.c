@@ -68,11 +68,13 @@ int command_count(int argc, char **argv, struct common *common)
 	};
 	struct count_options options = { .command = { .common = common }, .by = 1 };
 	struct value_command *c = &options.command;
-	int64_t before;
+	int64_t before = 0;
 
 	command_parse(&argp, argc, argv, &options);
-	value_command_open(c);
-	int rc = paxshm_count(c->s, common->key, strlen(common->key), options.by, c->deadline_ns, &before);
+	int rc = value_command_open(c, false);
+
+	if (rc == 0)
+		rc = paxshm_count(c->s, common->key, strlen(common->key), options.by, c->deadline_ns, &before);
 	int status = rc < 0 ? value_command_fail(c, rc) : print_number(common, before);
 
 	paxshm_close(c->s);

@@ -385,7 +385,7 @@ int command_ensure(int argc, char **argv, struct common *common)
 	if (e.tell)
 		return tell_caller(&e);
 	escape_key(e.key, strlen(e.key), e.text);
-	e.s = open_session(&e.common, 0);
+	e.s = open_session_until(&e.common, 0, e.deadline_ns);
 	int rc = ensure(&e, &name);
 	if (rc == 0 && e.address_only)
 		rc = await_address(&e, &name);

@@ -118,7 +118,8 @@ int command_lookup(int argc, char **argv, struct common *common)
 	const char *key = options.common.key;
 
 	escape_key(key, strlen(key), text);
-	paxshm_session *s = open_session(&options.common, PAXSHM_LOOK);
+	uint32_t flags = PAXSHM_LOOK | (options.how.flags & PAXSHM_FIND_NOWAIT ? PAXSHM_OPEN_RETURN : 0);
+	paxshm_session *s = open_session_until(&options.common, flags, options.how.deadline_ns);
 	int rc = paxshm_find(s, key, strlen(key), &options.how, &name);
 	if (rc == 0)
 		status = print_found(&options, &name, text);

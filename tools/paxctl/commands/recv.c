@@ -73,8 +73,10 @@ int command_recv(int argc, char **argv, struct common *common)
 	int rc, status = 0;
 
 	command_parse(&argp, argc, argv, &options);
-	paxshm_session *s = open_session(&options.common, 0);
-	while ((rc = paxshm_recv(s, &message, deadline(&options))) == 0) {
+	uint64_t deadline_ns = deadline(&options);
+	paxshm_session *s = open_session_until(&options.common, 0, deadline_ns);
+
+	for (; (rc = paxshm_recv(s, &message, deadline_ns)) == 0; deadline_ns = deadline(&options)) {
 		status = options.command ? serve(s, &message, options.command)
 					 : print_message(&message, options.common.json);
 		if (status || !options.command)

@@ -193,8 +193,10 @@ int command_value(int argc, char **argv, struct common *common)
 	struct outcome outcome = { 0 };
 
 	command_parse(&argp, argc, argv, &options);
-	value_command_open(c);
-	int rc = lock_and_act(&options, &outcome);
+	int rc = value_command_open(c, writes(&options));
+
+	if (rc == 0)
+		rc = lock_and_act(&options, &outcome);
 	int status = rc < 0 ? report_failure(c, &outcome, rc) : 0;
 
 	/* An exclusive holder's release would clear PAXSHM_OWNER_DIED, and this command has checked no data. So the

@@ -87,11 +87,9 @@ paxshm_session *open_session(const struct common *common, uint32_t flags);
 void catch_up_if_observer(paxshm_session *s);
 /* open_session() with PAXSHM_LOOK, and catch_up_if_observer(): for a command that shows locks. */
 paxshm_session *open_for_locks(const struct common *common);
-/* As open_session(), with PAXSHM_WAIT among the flags: where all sessions are in use it waits for one, until the
- * deadline (0: none). NULL: the deadline passed; the caller says so. */
-paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns);
-/* The same, but it adds PAXSHM_WAIT, and at the deadline says so and ends the program. */
-paxshm_session *await_session_or_exit(const struct common *common, uint32_t flags, uint64_t deadline_ns);
+/* As open_session(), for a command that waits until the deadline (0: none). It waits as long for a quorum that starts
+ * the space, and with PAXSHM_WAIT for a free session. */
+paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it

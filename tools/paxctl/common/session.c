@@ -54,32 +54,23 @@ const char *no_quorum_text(void)
 	return obstacle ? obstacle : paxshm_strerror(PAXSHM_NO_QUORUM);
 }
 
-paxshm_session *await_session(const struct common *common, uint32_t flags, uint64_t deadline_ns)
+paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns)
 {
 	paxshm_session *s;
-	int rc = try_session(common, flags, deadline_ns, &s);
+	uint64_t until_ns = deadline_ns ? deadline_ns : UINT64_MAX;
+	int rc = try_session(common, flags, until_ns, &s);
 
 	if (rc == 0)
 		return s;
-	if (rc == -ETIMEDOUT && flags & PAXSHM_WAIT)
-		return NULL;
-	print_error("paxctl: %s\n", open_error_text(rc));
-	exit(EXIT_NO_AGENT);
-}
+	bool is_late = rc == -ETIMEDOUT || (rc == PAXSHM_NO_QUORUM && paxshm_deadline_ms(0) >= until_ns);
 
-paxshm_session *await_session_or_exit(const struct common *common, uint32_t flags, uint64_t deadline_ns)
-{
-	paxshm_session *s = await_session(common, flags | PAXSHM_WAIT, deadline_ns);
-
-	if (s)
-		return s;
-	print_error("paxctl: timed out: %s\n", paxshm_open_reason());
-	exit(EXIT_NO_AGENT);
+	print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
+	exit(rc == PAXSHM_NO_QUORUM ? EXIT_NO_QUORUM : EXIT_NO_AGENT);
 }
 
 paxshm_session *open_session(const struct common *common, uint32_t flags)
 {
-	return await_session(common, flags, 0);
+	return open_session_until(common, flags | PAXSHM_OPEN_RETURN, 0);
 }
 
 /* A linearizable lookup of any name brings this host's tables up to date. It has a session of its own, whose timeout is

@@ -331,11 +331,7 @@ int watcher_main(const struct watcher_plan *plan, int ready)
 
 	setsid();
 	prctl(PR_SET_NAME, ROLE_WATCHER); /* not "paxctl": see guard_rename() */
-	w.s = await_session(plan->common, plan->deadline_ns ? PAXSHM_WAIT : 0, plan->deadline_ns);
-	if (!w.s) {
-		print_error("paxctl: timed out: %s\n", paxshm_open_reason());
-		return EXIT_NO_AGENT;
-	}
+	w.s = open_session_until(plan->common, plan->deadline_ns ? PAXSHM_WAIT : PAXSHM_OPEN_RETURN, plan->deadline_ns);
 	int rc = take_name(&w, plan->deadline_ns, &grant);
 	if (rc < 0) {
 		int status = say_refusal(&w, &grant.holder, rc);

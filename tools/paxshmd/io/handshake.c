@@ -100,6 +100,13 @@ int handshake_welcome(int socket, const struct agent_identity *agent, uint32_t s
 	return sys_send_fds(socket, &w, sizeof(w), fds, n, MSG_DONTWAIT);
 }
 
+int handshake_welcome_absent(int socket, const struct agent_identity *agent, const int fds[2])
+{
+	struct welcome w = handshake_welcome_for(agent, WELCOME_ABSENT);
+
+	return sys_send_fds(socket, &w, sizeof(w), fds, 2, MSG_DONTWAIT);
+}
+
 void handshake_answer(int socket, const struct agent_identity *agent, int result, const char *reason)
 {
 	struct welcome w = handshake_welcome_for(agent, result);

@@ -27,6 +27,8 @@ struct welcome handshake_welcome_for(const struct agent_identity *agent, int res
 /* Gives the client its session, with the descriptors tables (read-only), arena, rings, life; or, with slot 0, tables
  * and arena alone, both read-only. 0 or -errno. */
 int handshake_welcome(int socket, const struct agent_identity *agent, uint32_t slot, const int *fds, unsigned n);
+/* The same for a space that does not exist, with empty tables and arena. */
+int handshake_welcome_absent(int socket, const struct agent_identity *agent, const int fds[2]);
 /* WELCOME_QUEUED, or a refusal: -errno and its reason. The client may have ended: no error. */
 void handshake_answer(int socket, const struct agent_identity *agent, int result, const char *reason);
 

@@ -47,7 +47,6 @@ static void handle_event(void *context, const struct loop_event *event)
 	case WATCH_CONNECT: session_accept_handle_connect(r, event->result); break;
 	case WATCH_GREETING: session_accept_handle_greeting(r, slot); break;
 	case WATCH_CHANNEL: space_service_handle_channel(r); break;
-	case WATCH_ACCOUNTS: space_requests_handle_accounts(r); break;
 	case WATCH_RESOLVER: peer_list_handle_resolver(r); break;
 	case WATCH_ERA_FILE: agent_driver_recorded(r); break;
 	case WATCH_SESSION_SOCKET: session_events_handle_socket(r, slot); break;

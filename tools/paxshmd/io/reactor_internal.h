@@ -8,6 +8,7 @@
  *   space_service.c                     in a space: connections from the site's agent
  *   peers.c, session_accept.c           links to other hosts; programs that connect
  *   space_route.c, space_requests.c     at a site: connections for spaces; programs that wait for one
+ *   space_lookers.c                     at a site: programs that look into a space that does not exist
  *   space_start.c                       at a site: which spaces start
  *   guests.c                            hosts that no configuration lists
  *   peer_list.c                         which hosts those are, and where
@@ -87,8 +88,7 @@ enum watch {
 	WATCH_SESSION_PROCESS,
 	WATCH_RESOLVER,
 	WATCH_ERA_FILE,
-	WATCH_CHANNEL,
-	WATCH_ACCOUNTS
+	WATCH_CHANNEL
 };
 
 static inline uint64_t watch_tag(enum watch watch, uint32_t slot, uint32_t place)

@@ -22,6 +22,7 @@
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
 #include "tools/paxshmd/io/spaces/space_orders.h"
+#include "tools/paxshmd/io/spaces/space_lookers.h"
 #include "tools/paxshmd/io/spaces/space_route.h"
 #include "tools/paxshmd/io/unread_sockets.h"
 
@@ -193,7 +194,9 @@ static void refuse(struct reactor *r, int socket, int rc, const char *why)
 	char peer[48];
 
 	snprintf(peer, sizeof(peer), "uid:%u", (unsigned)user_of(socket));
-	log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.refused peer=%s reason=%s", peer, log_quote(why));
+	if (rc != -EAGAIN) /* the program asks again */
+		log_peer(peer, sys_now_ns(), LOG_WARNING, "event=session.refused peer=%s reason=%s", peer,
+			 log_quote(why));
 	handshake_answer(socket, &r->accept.agent, rc, why);
 	end_connection(r, &socket);
 }
@@ -387,8 +390,9 @@ static void admit_waiting(struct reactor *r)
 
 uint64_t session_accept_tick(struct reactor *r)
 {
-	uint64_t silent_ns = close_silent(r), shown_ns = shown_process_tick(r);
+	uint64_t silent_ns = close_silent(r), shown_ns = shown_process_tick(r), lookers_ns = space_lookers_tick(r);
+	uint64_t until_ns = MIN(silent_ns, shown_ns);
 
 	admit_waiting(r);
-	return MIN(silent_ns, shown_ns);
+	return MIN(until_ns, lookers_ns);
 }

@@ -14,8 +14,7 @@ struct connections { /* the oldest first */
 
 static struct connections waiting = { .max = SESSION_QUEUE_MAX }, readers = { .max = SESSION_READERS_MAX };
 
-/* These programs have nothing to send: one that does breaks the protocol, and is dropped like a closed one. */
-static bool is_open(int socket)
+bool session_queue_is_open(int socket)
 {
 	char byte;
 
@@ -27,7 +26,7 @@ static void drop_closed(struct connections *c)
 	unsigned kept = 0;
 
 	for (unsigned i = 0; i < c->n; i++) {
-		if (is_open(c->fds[i])) {
+		if (session_queue_is_open(c->fds[i])) {
 			c->fds[kept++] = c->fds[i];
 		} else {
 			unread_sockets_end(c->fds[i]);
@@ -62,7 +61,7 @@ int session_queue_next(void)
 		waiting.n--;
 		for (unsigned i = 0; i < waiting.n; i++)
 			waiting.fds[i] = waiting.fds[i + 1];
-		if (is_open(socket))
+		if (session_queue_is_open(socket))
 			return socket;
 		unread_sockets_end(socket);
 		close(socket);

@@ -24,4 +24,7 @@ unsigned session_queue_length(void);
 /* The open connection that has waited longest: the caller's. -1: none waits. */
 int session_queue_next(void);
 
+/* For a program without a session. It has nothing to send: one that does breaks the protocol, and counts as closed. */
+bool session_queue_is_open(int socket);
+
 #endif

@@ -285,8 +285,6 @@ static int start_loop(struct reactor *r)
 	if (!rc && !r->config->single)
 		rc = peers_start(r);
 	if (!rc)
-		rc = space_requests_begin(r);
-	if (!rc)
 		restore_sessions(r);
 	if (!rc)
 		rc = r->config->space ? loop_poll(r->loop, r->client_fd, watch_tag(WATCH_CHANNEL, 0, 0))

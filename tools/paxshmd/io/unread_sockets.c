@@ -18,7 +18,7 @@ static struct {
 } unread;
 
 /* The kernel drops the messages when the other end is closed. */
-static bool is_unread(int socket)
+bool unread_sockets_has_unread(int socket)
 {
 	int bytes;
 
@@ -35,7 +35,7 @@ void unread_sockets_end(int socket)
 	int copy;
 
 	unwanted_fds_drain(socket);
-	if (!unread.counts || unread.n == ARRAY_LEN(unread.fd) || !is_unread(socket))
+	if (!unread.counts || unread.n == ARRAY_LEN(unread.fd) || !unread_sockets_has_unread(socket))
 		return;
 	copy = fcntl(socket, F_DUPFD_CLOEXEC, 0);
 	if (copy < 0)
@@ -49,7 +49,7 @@ bool unread_sockets_are_too_many(void)
 	if (unread.n < UNREAD_SOCKETS_MAX)
 		return false;
 	for (unsigned i = unread.n; i--;) {
-		if (is_unread(unread.fd[i]))
+		if (unread_sockets_has_unread(unread.fd[i]))
 			continue;
 		close(unread.fd[i]);
 		unread.fd[i] = unread.fd[--unread.n];

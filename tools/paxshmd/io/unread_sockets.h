@@ -19,4 +19,6 @@ void unread_sockets_begin(void); /* without this call, none is counted */
 void unread_sockets_end(int socket);
 bool unread_sockets_are_too_many(void);
 
+bool unread_sockets_has_unread(int socket); /* for a caller that keeps the connection, and has its own limit */
+
 #endif

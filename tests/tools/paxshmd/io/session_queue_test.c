@@ -96,7 +96,7 @@ Test(session_queue, who_does_not_wait_is_refused_and_who_waits_too_long_is_told)
 	cr_expect(strstr(paxshm_open_reason(), "all 2 sessions"), "%s", paxshm_open_reason());
 	cr_expect_eq(open_as(PAXSHM_WAIT, paxshm_deadline_ms(50), &s), -ETIMEDOUT);
 	cr_expect(strstr(paxshm_open_reason(), "\"sessions\""), "%s", paxshm_open_reason());
-	cr_expect_eq(open_as(0, paxshm_deadline_ms(50), &s), -EINVAL);
+	cr_expect_eq(open_as(0, paxshm_deadline_ms(50), &s), -ENOSPC);
 }
 
 Test(session_queue, who_was_killed_or_gave_up_is_passed_over)

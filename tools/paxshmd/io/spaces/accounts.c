@@ -3,55 +3,69 @@
 
 #include <errno.h>
 #include <pwd.h>
-#include <sys/socket.h>
-#include <unistd.h>
+#include <sched.h>
 
+#include "lib/base/base.h"
+#include "shm/atom.h"
+#include "shm/sys.h"
 #include "tools/paxshmd/common/thread.h"
+
+#define FOUND_NS (60 * NS_PER_S) /* how long an answer is kept */
+#define FAILED_NS NS_PER_S       /* longer than a program takes to ask again */
+
+static struct account {
+	uint32_t uid;
+	int32_t result;    /* atomic. While it is -EINPROGRESS, the entry belongs to a thread */
+	uint64_t until_ns; /* 0: unused */
+} accounts[2 * ACCOUNT_LOOKUPS_MAX];
 
 static int look_up(uint32_t uid)
 {
-	static char text[16384];
+	char text[16384];
 	struct passwd entry, *found = NULL;
 	int error = getpwuid_r(uid, &entry, text, sizeof(text), &found);
 
 	if (found || error == ERANGE) /* the entry is longer than `text` */
 		return 0;
+	if (error == EINPROGRESS)
+		return -EAGAIN;
 	return error ? -error : -ENOENT;
 }
 
 static void *run(void *context)
 {
-	int fd = *(const int *)context;
-	struct account a;
+	struct account *a = context;
 
-	while (recv(fd, &a.uid, sizeof(a.uid), 0) == sizeof(a.uid)) {
-		a.result = look_up(a.uid);
-		send(fd, &a, sizeof(a), MSG_NOSIGNAL);
-	}
+	sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 }); /* the agent may be a real-time process */
+	int result = look_up(a->uid);
+
+	a->until_ns = sys_now_ns() + (result ? FAILED_NS : FOUND_NS);
+	atom_store_release(&a->result, result); /* pairs with the acquire in accounts_check() */
 	return NULL;
 }
 
-int accounts_start(void)
+static int begin_lookup(struct account *a, uint32_t uid)
 {
-	static int pair[2];
-	int rc;
-
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
-		return -errno;
-	rc = thread_start(run, &pair[1]);
-	if (!rc)
-		return pair[0];
-	close(pair[0]);
-	close(pair[1]);
-	return rc;
+	*a = (struct account){ .uid = uid, .result = -EINPROGRESS };
+	if (thread_start(run, a)) /* a limit on tasks: as if all threads were in use */
+		*a = (struct account){ 0 };
+	return -EINPROGRESS;
 }
 
-void accounts_ask(int fd, uint32_t uid)
+int accounts_check(uint32_t uid, uint64_t now_ns)
 {
-	send(fd, &uid, sizeof(uid), MSG_DONTWAIT | MSG_NOSIGNAL);
-}
+	struct account *oldest = NULL;
+	unsigned lookups = 0;
 
-bool accounts_next(int fd, struct account *ret)
-{
-	return recv(fd, ret, sizeof(*ret), MSG_DONTWAIT) == sizeof(*ret);
+	for (struct account *a = accounts; a < accounts + ARRAY_LEN(accounts); a++) {
+		int result = atom_load_acquire(&a->result);
+
+		if (a->uid == uid && (result == -EINPROGRESS || now_ns < a->until_ns))
+			return result;
+		if (result == -EINPROGRESS)
+			lookups++;
+		else if (!oldest || a->until_ns < oldest->until_ns)
+			oldest = a;
+	}
+	return oldest && lookups < ACCOUNT_LOOKUPS_MAX ? begin_lookup(oldest, uid) : -EINPROGRESS;
 }

@@ -1,25 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * accounts: whether a uid has an account on this host. Only such a uid gets a space, because a rootless container
- * gives one user 65,536 others. A thread asks, because a directory service may hang.
+ * gives one user 65,536 others. A directory service may be slow or hang, so each uid is looked up by a thread of its
+ * own, and delays no other.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_ACCOUNTS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SPACES_ACCOUNTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
-struct account {
-	uint32_t uid;
-	int32_t result; /* 0: it exists; -ENOENT: it does not; or another -errno */
-};
+#define ACCOUNT_LOOKUPS_MAX 512u /* at once; a further uid waits until one has ended */
 
-/* Starts the thread, which lasts as long as the process. Returns the descriptor for the calls below, which is readable
- * when there are answers; or -errno. */
-int accounts_start(void);
-
-/* Never waits. The question is dropped if too many are open. */
-void accounts_ask(int fd, uint32_t uid);
-bool accounts_next(int fd, struct account *ret); /* false: no more for now */
+/* Never waits. 0: the account exists; -ENOENT: it does not; -EINPROGRESS: ask again; or another -errno, from the name
+ * service. Answers are kept for a while. Only one thread may call. */
+int accounts_check(uint32_t uid, uint64_t now_ns);
 
 #endif

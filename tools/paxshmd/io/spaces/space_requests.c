@@ -6,146 +6,166 @@
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
+#include "shm/gate/lease_check.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/spaces/accounts.h"
+#include "tools/paxshmd/io/spaces/space_lookers.h"
 
 #define ASK_EVERY_NS (100 * NS_PER_MS)
-#define FORGET_NS (500 * NS_PER_MS) /* a program that waits asks again every 20 ms */
-#define PATIENCE_NS (5 * NS_PER_S)  /* for what may pass; less than the library waits */
-
-int space_requests_begin(struct reactor *r)
-{
-	int fd;
-
-	if (!r->config->spaces || r->config->space)
-		return 0;
-	fd = r->space_requests.accounts_fd = accounts_start();
-	return fd < 0 ? fd : loop_poll(r->loop, fd, watch_tag(WATCH_ACCOUNTS, 0, 0));
-}
-
-static struct space_request *find_request(struct reactor *r, uint64_t space)
-{
-	for (unsigned i = 0; i < SPACE_REQUESTS; i++)
-		if (r->space_requests.at[i].space == space)
-			return &r->space_requests.at[i];
-	return NULL;
-}
-
-static void ask_voters(struct reactor *r, uint64_t space)
-{
-	space_start_ask(r, &(struct space_question){ .kind = SPACE_ASK_FOUND, .space = space });
-}
-
-void space_requests_handle_accounts(struct reactor *r)
-{
-	struct account a;
-
-	while (accounts_next(r->space_requests.accounts_fd, &a)) {
-		struct space_request *request = find_request(r, space_of_user(a.uid));
-
-		if (request)
-			request->account = a.result;
-		if (!a.result)
-			ask_voters(r, space_of_user(a.uid));
-	}
-}
+#define FORGET_NS NS_PER_S         /* a program that waits asks again four times as often */
+#define PATIENCE_NS (5 * NS_PER_S) /* for what may pass; less than the library waits */
 
 static struct space_request *note_request(struct reactor *r, uint64_t space)
 {
-	struct space_request *all = r->space_requests.at, *request = find_request(r, space);
+	struct space_request *all = r->space_requests.at, *request = all;
 	uint64_t now_ns = r->driver.now_ns;
 
-	if (!request) {
-		request = all;
-		for (unsigned i = 1; i < SPACE_REQUESTS; i++)
-			if (all[i].seen_ns < request->seen_ns)
-				request = &all[i];
-	}
+	for (unsigned i = 1; i < ARRAY_LEN(r->space_requests.at) && request->space != space; i++)
+		if (all[i].space == space || all[i].seen_ns < request->seen_ns)
+			request = &all[i];
 	if (request->space != space || now_ns > request->seen_ns + FORGET_NS)
 		*request = (struct space_request){ .space = space,
 						   .since_ns = now_ns,
-						   .account = space_uid(space) == SPACE_NO_ID ? 0 : -EAGAIN };
+						   .has_account = space_uid(space) == SPACE_NO_ID };
 	request->seen_ns = now_ns;
 	return request;
 }
 
-static bool is_older(const struct reactor *r, uint32_t host)
-{
-	return host && atom_load_relaxed(&tables_host(r->tables, host)->linked) & LINKED_OLDER;
-}
+/* ---- the account ---- */
 
-/* Returns 0 while there is hope. */
-static int explain_account(const struct space_request *request, bool is_late, char *why)
+static int check_account(struct space_request *request, bool is_patient, char *why)
 {
 	uint32_t uid = space_uid(request->space);
+	bool gives_up = !is_patient && request->seen_ns > request->since_ns + PATIENCE_NS;
+	int rc = accounts_check(uid, request->seen_ns);
 
-	if (request->account == -ENOENT)
+	if (rc == -ENOENT)
 		return because(why, -EACCES,
 			       "uid %u has no account on this host, so it gets no space; in a container, run the "
 			       "program under the uid that stands for your own",
 			       uid);
-	if (!is_late)
-		return 0;
-	return because(why, -EACCES, "the agent cannot look up the account of uid %u (%s): tell the administrator", uid,
-		       request->account == -EAGAIN ? "the name service does not answer" : strerror(-request->account));
+	if (rc)
+		return because(why, gives_up ? -EACCES : -EAGAIN,
+			       "the agent cannot look up the account of uid %u (%s): if this lasts, tell the "
+			       "administrator",
+			       uid, rc == -EINPROGRESS ? "the name service has not answered" : strerror(-rc));
+	request->has_account = true;
+	return 0;
 }
 
-/* Returns 0 while there is hope. */
-static int explain_refusal(const struct reactor *r, const struct space_request *request, bool is_late, char *why)
+/* ---- the voters ---- */
+
+static struct space_verdict ask_voters(struct reactor *r, struct space_request *request)
 {
 	const struct space_question question = { .kind = SPACE_ASK_FOUND, .space = request->space };
-	struct space_verdict refusal = space_start_verdict(r, &question, request->since_ns);
-	enum space_answer answer = refusal.answer;
-	uint32_t host = answer == SPACE_UNANSWERED ? r->tables->leader : refusal.host;
-	const char *voter = tables_host(r->tables, host)->name;
-	char name[NAME_BYTES];
+	uint64_t now_ns = r->driver.now_ns;
 
-	space_name(r->config, request->space, name);
-	if (answer == SPACE_FULL) /* not -ENOSPC: a library with PAXSHM_WAIT would wait for a free session */
-		return because(
-			why, -EDQUOT,
-			"this site has no room for the new space \"%s\": ask its administrator to raise \"spaces\"",
-			name);
-	if (answer == SPACE_UNDECLARED)
-		return because(why, -EINVAL,
-			       "host %s does not offer the space \"%s\": give all hosts the same configuration", voter,
-			       name);
-	if (!is_late)
-		return 0;
-	if (answer == SPACE_VOTER_WITHOUT || is_older(r, host))
-		return because(
-			why, -EOPNOTSUPP,
-			"the new space \"%s\" needs all voters, and host %s has no spaces: the administrator must "
-			"upgrade it, or set \"spaces\" there",
-			name, voter);
-	if (answer == SPACE_VOTER_AWAY)
-		return because(why, -ENETUNREACH,
-			       "the new space \"%s\" needs all voters, and host %s is not connected: try again when it "
-			       "is back",
-			       name, voter);
-	if (answer == SPACE_VOTERS_DIFFER)
-		return because(why, -ENETUNREACH,
-			       "the new space \"%s\" cannot begin while the site changes its voters (host %s): try "
-			       "again later",
-			       name, voter);
-	return because(
-		why, -ENETUNREACH,
-		"the space \"%s\" cannot start, because this host reaches no leader of the site: try again later",
-		name);
+	if (now_ns > request->asked_ns + FORGET_NS) /* the wait for the voters begins */
+		request->since_ns = now_ns;
+	if (now_ns >= request->asked_ns + ASK_EVERY_NS) {
+		request->asked_ns = now_ns;
+		space_start_ask(r, &question);
+	}
+	struct space_verdict verdict =
+		space_start_verdict(r, &question, MAX(request->since_ns + FORGET_NS, now_ns) - FORGET_NS);
+
+	if (verdict.answer != request->answer)
+		request->since_ns = now_ns;
+	request->answer = verdict.answer;
+	return verdict;
 }
 
-int space_requests_wanted(struct reactor *r, uint64_t space, char *why)
+/* A refusal that waiting does not cure; 0: the verdict is none. */
+static int explain_refusal(const struct reactor *r, const struct space_verdict *verdict, const char *name, char *why)
+{
+	const char *host = tables_host(r->tables, verdict->host)->name;
+
+	switch (verdict->answer) {
+	case SPACE_FULL: /* not -ENOSPC: a library with PAXSHM_WAIT would wait for a free session */
+		return because(why, -EDQUOT,
+			       "this site has no room for the new space \"%s\": ask its administrator to raise "
+			       "\"spaces\", or to remove a space (paxctl spaces remove)",
+			       name);
+	case SPACE_REGISTER_FULL:
+		return because(why, -EDQUOT,
+			       "this site has had as many spaces as its voters can record, so \"%s\" cannot begin: "
+			       "ask its administrator for the space of a group",
+			       name);
+	case SPACE_TOO_LARGE:
+		return because(why, -ENOMEM,
+			       "host %s has too little memory for the new space \"%s\" with %u locks: ask the "
+			       "administrator to lower \"locks\" in its entry, and to reload all hosts",
+			       host, name, verdict->record.locks);
+	case SPACE_UNDECLARED:
+		return because(why, -EINVAL,
+			       "host %s does not offer the space \"%s\": give all hosts the same configuration", host,
+			       name);
+	default: return 0;
+	}
+}
+
+/* What holds the space up, with the error for a program that waits no longer. */
+static int explain_delay(const struct reactor *r, const struct space_verdict *verdict, const char *name, char *why)
+{
+	uint32_t id = verdict->answer == SPACE_UNANSWERED ? r->tables->leader : verdict->host;
+	const struct host_row *host = tables_host(r->tables, id);
+	bool is_older = id && atom_load_relaxed(&host->linked) & LINKED_OLDER;
+
+	if (verdict->answer == SPACE_VOTER_WITHOUT || (verdict->answer == SPACE_UNANSWERED && is_older))
+		return because(why, -EOPNOTSUPP,
+			       "the new space \"%s\" needs the voter %s, which has no spaces: the administrator must "
+			       "upgrade it, or set \"spaces\" there",
+			       name, host->name);
+	if (verdict->answer == SPACE_VOTER_AWAY)
+		return because(why, -ENETUNREACH,
+			       "no quorum: the new space \"%s\" needs more voters, and host %s is not connected", name,
+			       host->name);
+	if (verdict->answer == SPACE_VOTERS_DIFFER)
+		return because(why, -ENETUNREACH,
+			       "no quorum: the new space \"%s\" cannot begin while the site changes its voters (host "
+			       "%s)",
+			       name, host->name);
+	if (verdict->answer == SPACE_UNANSWERED && !id)
+		return because(why, -ENETUNREACH,
+			       "no quorum: the space \"%s\" cannot start, because this host reaches no leader of the "
+			       "site",
+			       name);
+	return because(why, -ENETUNREACH, "no quorum yet: the space \"%s\" is starting", name);
+}
+
+/* As in a running space, a program that does not wait for a quorum is refused after a host lease without one. */
+static bool is_late(const struct reactor *r, const struct space_request *request)
+{
+	const struct tables *t = r->tables;
+
+	return (t->incarnation && t->quorum == QUORUM_NONE) ||
+	       request->seen_ns > request->since_ns + MIN(PATIENCE_NS, t->host_lease_ns);
+}
+
+static int await_voters(struct reactor *r, struct space_request *request, bool is_patient, char *why)
+{
+	struct space_verdict verdict = ask_voters(r, request);
+	char name[NAME_BYTES];
+	int rc = explain_refusal(r, &verdict, space_name(r->config, request->space, name), why);
+
+	if (rc)
+		return rc;
+	rc = explain_delay(r, &verdict, name, why);
+	if (rc == -ENETUNREACH)
+		return !is_patient && is_late(r, request) ? rc : -EAGAIN;
+	return request->seen_ns > request->since_ns + PATIENCE_NS ? rc : -EAGAIN;
+}
+
+int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why)
 {
 	struct space_request *request = note_request(r, space);
-	bool is_late = r->driver.now_ns > request->since_ns + PATIENCE_NS;
+	bool is_patient = greeting->flags & GREETING_AWAITS_QUORUM;
+	int rc = request->has_account ? 0 : check_account(request, is_patient, why);
 
-	if (r->driver.now_ns >= request->asked_ns + ASK_EVERY_NS) {
-		request->asked_ns = r->driver.now_ns;
-		if (request->account)
-			accounts_ask(r->space_requests.accounts_fd, space_uid(space));
-		else
-			ask_voters(r, space);
-	}
-	return request->account ? explain_account(request, is_late, why) : explain_refusal(r, request, is_late, why);
+	if (rc)
+		return rc;
+	if (!(greeting->flags & GREETING_FOUNDS_NOTHING))
+		return await_voters(r, request, is_patient, why);
+	return space_lookers_add(r, space, socket, greeting, why);
 }

@@ -115,9 +115,10 @@ int space_route_program(struct reactor *r, int socket, struct greeting *greeting
 		return ROUTE_DONE;
 	if (space_channels_hand_over(&r->space_channels, space, HANDED_PROGRAM, socket, greeting, sizeof(*greeting)))
 		return ROUTE_HANDED_OVER;
-	if (!space_channels_has(&r->space_channels, space))
-		rc = space_requests_wanted(r, space, why);
-	return rc ? rc : ROUTE_DONE;
+	if (space_channels_has(&r->space_channels, space)) /* its channel is full */
+		return ROUTE_DONE;
+	rc = space_requests_wanted(r, space, socket, greeting, why);
+	return rc ? rc : ROUTE_HANDED_OVER;
 }
 
 /* Anybody can claim any cluster id, so a connection starts no space. The space's agent does the handshake. */

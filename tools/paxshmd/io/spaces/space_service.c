@@ -24,18 +24,28 @@ static bool takes_programs(const struct reactor *r)
 	       ((t->deadline_ns && t->fresh_as_of_ns) || r->driver.now_ns > r->space_service.begun_ns + JOIN_NS);
 }
 
+/* Takes `fd` over. The answer lets the program count this time against its deadline. */
+static void put_off(struct reactor *r, int fd)
+{
+	char why[CONFIG_WHY];
+	int rc = because(why, -EAGAIN, "no quorum yet: the space \"%s\" is starting", r->tables->space);
+
+	handshake_answer(fd, &r->accept.agent, rc, why);
+	unwanted_fds_drain(fd); /* the site's agent may be the last to close it */
+	close(fd);
+}
+
 /* Takes `fd` over. */
 static void take(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
 {
-	if (m->kind == HANDED_PROGRAM && takes_programs(r)) {
+	if (m->kind == HANDED_PROGRAM && takes_programs(r))
 		session_accept_take(r, fd, m->bytes, len);
-	} else if (m->kind == HANDED_HOST && r->peers.links) {
+	else if (m->kind == HANDED_PROGRAM)
+		put_off(r, fd);
+	else if (m->kind == HANDED_HOST && r->peers.links)
 		links_adopt(r->peers.links, fd, m->bytes, len, r->driver.now_ns);
-	} else {
-		if (m->kind == HANDED_PROGRAM)
-			unwanted_fds_drain(fd); /* the site's agent may be the last to close it */
+	else
 		close(fd);
-	}
 }
 
 void space_service_handle_channel(struct reactor *r)

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * absent: a PAXSHM_LOOK session in a space that does not exist. It reads empty tables, which the site's agent keeps
+ * fresh. That agent hangs up when the space is founded; the session then opens a successor, and every call that reads
+ * goes there. So a program may look for as long as it likes.
+ */
+#ifndef PAXSHM_LIB_CORE_ABSENT_H
+#define PAXSHM_LIB_CORE_ABSENT_H
+
+#include "lib/core/session.h"
+
+struct paxshm_session *absent_successor(struct paxshm_session *s);
+
+/* The session to read from: `s` itself, unless it has a successor. First in every public call that reads. */
+static inline struct paxshm_session *absent_follow(struct paxshm_session *s)
+{
+	return RARELY(s && s->absent.reopen) ? absent_successor(s) : s;
+}
+
+/* For PAXSHM_LINEARIZABLE: a new session has the voters' present answer. Calls `read` with one. */
+typedef int absent_read(paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret_who);
+int absent_read_now(const struct paxshm_session *s, absent_read *read, const void *key, size_t len,
+		    struct paxshm_who *ret_who);
+
+#endif
