@@ -116,6 +116,7 @@ see vote2 $(seq -f 'paxctl lock -w 30 key%.0f --' 9) true
 
 on vote3 systemctl stop paxshmd
 until_true 'a voter is missed' shows vote1 'WARNING.*not connected'
+shows vote1 '^voters  *DOWN vote3$' || fail 'the status does not name the missing voter'
 
 # ---- what the page quotes ----
 

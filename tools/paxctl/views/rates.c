@@ -86,7 +86,11 @@ static bool hotter(const struct paxshm_lock_info *a, const struct rate *ra, cons
 {
 	uint64_t wait_a = (uint64_t)a->waiters + a->waiting, wait_b = (uint64_t)b->lock.waiters + b->lock.waiting;
 
-	return ra->acquired > b->rate.acquired || (ra->acquired == b->rate.acquired && wait_a > wait_b);
+	if (ra->acquired != b->rate.acquired)
+		return ra->acquired > b->rate.acquired;
+	if (wait_a != wait_b)
+		return wait_a > wait_b;
+	return b->lock.flags & PAXSHM_KEPT && !(a->flags & PAXSHM_KEPT);
 }
 
 void hottest_add(struct hottest *h, const char *space, const struct paxshm_lock_info *lock, struct rate rate)

@@ -41,7 +41,7 @@ struct hot {
 	struct paxshm_job job; /* of its holder; the caller fills it */
 };
 
-/* The hottest first, at most `max`: those acquired most often, then those for which most wait. */
+/* The hottest first, at most `max`: those acquired most often, then those for which most wait. Idle locks come last. */
 struct hottest {
 	struct hot *at;
 	size_t n, max;

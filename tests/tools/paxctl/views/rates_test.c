@@ -118,3 +118,15 @@ Test(rates, hottest_come_first_and_the_rest_falls_out)
 	cr_expect_eq(at[1].lock.series, 2);
 	cr_expect_eq(at[2].lock.series, 3, "as often, and more wait");
 }
+
+Test(rates, an_idle_lock_makes_room_for_a_held_one)
+{
+	struct hot at[1];
+	struct hottest h = { .at = at, .max = 1 };
+	const struct paxshm_lock_info idle = { .flags = PAXSHM_KEPT }, held = { 0 };
+
+	hottest_add(&h, "user-1", &idle, (struct rate){ .known = true });
+	hottest_add(&h, "user-2", &held, (struct rate){ .known = true });
+	hottest_add(&h, "user-3", &idle, (struct rate){ .known = true });
+	cr_expect_str_eq(at[0].space, "user-2");
+}
