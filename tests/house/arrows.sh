@@ -9,6 +9,7 @@ set -eu
 # paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
 paxshmd_may() {
 	case $2 in agent.h | probe.h | shm/*) return 0 ;; esac
+	case $1:$2 in io/spaces/space_start.c:keeper/segments.h) return 0 ;; esac # whether a size fits
 	case $1 in main.c | job/job.c) case $2 in serve/*) return 0 ;; esac ;; esac
 	case $1 in
 	serve/*) case $2 in serve/* | job/* | keeper/starter_guard.h | io/peers/guest_frame.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;

@@ -58,5 +58,6 @@ kinds() {
 }
 kinds tools/paxshmd/agent/core/frames.h MSG
 kinds tools/paxshmd/io/peers/voter_address.h MSG
+kinds tools/paxshmd/io/spaces/space_frame.h MSG
 kinds shm/state/command.h COMMAND
 exit $bad

@@ -29,7 +29,8 @@ static void handle_keeper(struct reactor *r)
 	unsigned n;
 
 	while (keeper_link_receive(&r->keeper, &m, fds, &n))
-		space_channels_take(&r->space_channels, &m, fds, n);
+		if (space_start_take_message(r, &m, fds, n) == -ENOMEM) /* the next agent gets all records anew */
+			keeper_link_exit(&r->keeper, 1);
 }
 
 static void handle_event(void *context, const struct loop_event *event)
@@ -77,7 +78,7 @@ static uint64_t work(struct reactor *r)
 	agent_driver_run(r);
 	has_left = r->keeper.leave_until_ns && !is_ending(r) && leave(r);
 	clients_ns = session_accept_tick(r);
-	space_ns = space_service_tick(r);
+	space_ns = r->config->space ? space_service_tick(r) : space_start_tick(r);
 	if (r->peers.links) {
 		links_ns = links_tick(r->peers.links, r->driver.now_ns);
 		links_flush(r->peers.links);
@@ -238,6 +239,7 @@ int reactor_run(void)
 		serve(r);
 	links_close(r->peers.links);
 	loop_close(r->loop);
+	space_start_end(r);
 	agent_free(r->agent);
 	return r->keeper.exit_status;
 }

@@ -81,8 +81,8 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 			rc = take_config(r, fds[0]);
 		else if (m.kind == IPC_SESSION)
 			rc = client_session_restore(r, &m, fds, n);
-		else if (m.kind == IPC_SPACE)
-			rc = space_channels_take(&r->space_channels, &m, fds, n);
+		else if (m.kind == IPC_SPACE || m.kind == IPC_REGISTER)
+			rc = space_start_take_message(r, &m, fds, n);
 		else if (m.kind == IPC_LISTEN && n >= 2)
 			rc = take_sockets(r, fds, n);
 		else if (m.kind == IPC_SEGMENTS && n == 3)
@@ -282,6 +282,8 @@ static int start_loop(struct reactor *r)
 		log_line(LOG_NOTICE, "event=loop.fallback loop=%s text=%s", log_quote(loop_engine_name(r->loop)),
 			 log_quote(why));
 	rc = loop_poll(r->loop, IPC_FD, watch_tag(WATCH_KEEPER, 0, 0));
+	if (!rc)
+		rc = space_start_begin(r);
 	if (!rc && !r->config->single)
 		rc = peers_start(r);
 	if (!rc)

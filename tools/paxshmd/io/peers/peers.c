@@ -190,6 +190,7 @@ static void handle_down(struct reactor *r, const struct link_event *event, const
 		log_peer(name, r->driver.now_ns, LOG_WARNING, "event=link.down peer=%s reason=%s", log_quote(name),
 			 quote_reason(r, event->reason));
 	guests_link_down(r, event->host);
+	space_start_link_down(r, event->host);
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_LINK_DOWN, .from = event->host });
 }
 

@@ -24,41 +24,69 @@ bool space_channels_has(const struct space_channels *s, uint64_t space)
 	return place_of(s, space) < s->n;
 }
 
-uint32_t space_channels_locks(const struct space_channels *s, uint64_t space)
+struct space_record space_channels_life(const struct space_channels *s, uint64_t space)
 {
 	unsigned place = place_of(s, space);
 
-	return place < s->n ? s->at[place].locks : 0;
+	if (place == s->n)
+		return (struct space_record){ .space = space };
+	return (struct space_record){ .space = space,
+				      .generation = s->at[place].generation,
+				      .locks = s->at[place].locks };
 }
 
-int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, uint32_t locks,
-			 bool is_new)
+static void add(struct space_channels *s, const struct ipc_message *m, int fd)
 {
-	const struct ipc_message m = { .kind = IPC_SPACE_WANTED, .space = space, .locks = locks, .founding = is_new };
+	s->at[s->n++] = (struct space_channel){
+		.space = m->space, .generation = keeper_ipc_generation(m), .locks = m->locks, .fd = fd
+	};
+}
+
+static void drop(struct space_channels *s, uint64_t space)
+{
+	unsigned place = place_of(s, space);
+
+	if (place == s->n)
+		return;
+	close(s->at[place].fd);
+	s->at[place] = s->at[--s->n];
+}
+
+int space_channels_start(struct space_channels *s, struct keeper_link *keeper, const struct space_record *record,
+			 bool founds)
+{
+	const struct ipc_message m = { .kind = IPC_SPACE_WANTED,
+				       .space = record->space,
+				       .generation = record->generation,
+				       .locks = record->locks,
+				       .founding = founds };
 	int pair[2];
 
-	ASSERT(!space_channels_has(s, space));
+	ASSERT(!space_channels_has(s, record->space));
 	if (s->n == SPACES_MAX)
 		return -ENOSPC;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
 		return -errno;
 	keeper_link_send(keeper, &m, pair, 2);
 	close(pair[1]);
-	s->at[s->n++] = (struct space_channel){ .space = space, .locks = locks, .fd = pair[0] };
+	add(s, &m, pair[0]);
 	return 0;
+}
+
+void space_channels_stop(struct space_channels *s, struct keeper_link *keeper, uint64_t space)
+{
+	keeper_link_send(keeper, &(struct ipc_message){ .kind = IPC_SPACE_UNWANTED, .space = space }, NULL, 0);
+	drop(s, space);
 }
 
 int space_channels_take(struct space_channels *s, const struct ipc_message *m, const int *fds, unsigned n)
 {
 	bool is_about_space = m->kind == IPC_SPACE || m->kind == IPC_SPACE_ENDED;
-	unsigned place = place_of(s, m->space);
 
-	if (is_about_space && place < s->n) {
-		close(s->at[place].fd);
-		s->at[place] = s->at[--s->n];
-	}
+	if (is_about_space)
+		drop(s, m->space);
 	if (m->kind == IPC_SPACE && n && s->n < SPACES_MAX)
-		s->at[s->n++] = (struct space_channel){ .space = m->space, .locks = m->locks, .fd = fds[--n] };
+		add(s, m, fds[--n]);
 	while (n)
 		close(fds[--n]);
 	return is_about_space ? 0 : -EPROTO;

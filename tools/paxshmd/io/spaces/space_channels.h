@@ -9,6 +9,7 @@
 
 #include "net/tls/tls.h"
 #include "shm/space.h"
+#include "tools/paxshmd/common/space_record.h"
 #include "tools/paxshmd/io/keeper_link.h"
 
 /* A message in a channel: the connection's descriptor, and what was read from it. */
@@ -20,18 +21,21 @@ struct handed_connection {
 struct space_channels {
 	struct space_channel {
 		uint64_t space;
-		uint32_t locks; /* what it was founded with */
+		uint32_t generation, locks; /* of the life that runs */
 		int fd;
 	} at[SPACES_MAX];
 	unsigned n;
 };
 
 bool space_channels_has(const struct space_channels *s, uint64_t space);
-uint32_t space_channels_locks(const struct space_channels *s, uint64_t space); /* 0: it does not run */
+/* Its generation and size; generation 0: it does not run. */
+struct space_record space_channels_life(const struct space_channels *s, uint64_t space);
 
-/* Has the keeper start a space that does not run. `is_new`: this voter founds its cluster. 0 or -errno. */
-int space_channels_start(struct space_channels *s, struct keeper_link *keeper, uint64_t space, uint32_t locks,
-			 bool is_new);
+/* Has the keeper start a space that does not run. `founds`: this voter founds its cluster. 0 or -errno. */
+int space_channels_start(struct space_channels *s, struct keeper_link *keeper, const struct space_record *record,
+			 bool founds);
+/* Has the keeper end a space that runs, with its sessions. */
+void space_channels_stop(struct space_channels *s, struct keeper_link *keeper, uint64_t space);
 
 /* Takes IPC_SPACE or IPC_SPACE_ENDED, with its descriptors. 0; -EPROTO: it is neither. */
 int space_channels_take(struct space_channels *s, const struct ipc_message *m, const int *fds, unsigned n);

@@ -1,37 +1,65 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_frame: the frames by which the agents of a site start a space (space_start.h). They are AGENT frames, which
- * the agent itself never gets, and which earlier builds ignore.
+ * space_frame: the frames by which the agents of a site agree on its spaces (space_register.h). They are AGENT frames,
+ * which the agent itself never gets.
  *
  * Pure.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_FRAME_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_FRAME_H
 
+#include <string.h>
+
 #include "net/wire.h"
 #include "tools/paxshmd/io/spaces/space_question.h"
 
-#define SPACE_FRAME_SIZE (WIRE_HEADER + 16u)
+#define SPACE_FRAME_RECORDS 1024u
+#define SPACE_RECORD_BYTES 28u
+#define SPACE_FRAME_MAX (WIRE_HEADER + 18u + SPACE_FRAME_RECORDS * (SPACE_RECORD_BYTES + 1))
 
 /* Above those of enum guest_frame_kind. */
 enum space_frame_kind {
-	MSG_SPACE_WANTED = 136, /* space: to the voters: a program of this host asks for it */
-	MSG_SPACE,              /* answer, host, locks, space: back; or unasked, between voters */
-	MSG_SPACES_TOLD,        /* voters: between voters, on a new link: I have told you all my spaces */
+	/* Only to and from release 0.2.0; needless once no host of that release is supported. */
+	MSG_SPACE_WANTED = 136, /* question.space: a program of this host asks for it */
+	MSG_SPACE,              /* question.space, answer, host, record.locks: back; or unasked, between voters */
+	MSG_SPACES_TOLD,        /* status.list: between voters, on a new link: I have told you all my spaces */
+
+	MSG_SPACES_HELLO,   /* first on each link: I know the frames from here on */
+	MSG_SPACE_QUESTION, /* question: to the voters */
+	MSG_SPACE_VERDICT,  /* all of verdict: back */
+	MSG_SPACE_RECORDS,  /* status, n, at */
+};
+
+/* What a voter says of itself with each MSG_SPACE_RECORDS. */
+struct register_status {
+	uint64_t list;     /* names the voters in force, if its configuration has the same; else 0 */
+	uint64_t ballot;   /* of the last leader that it has followed */
+	bool has_register; /* not under a keeper of release 0.2.0 */
+	bool is_complete;  /* for that list */
+	bool has_told_all; /* all that it knows is on its disk, and was sent on this link */
 };
 
 struct space_frame {
 	enum space_frame_kind kind;
-	enum space_answer answer;
-	uint16_t host;
-	uint32_t locks; /* with SPACE_EXISTS and SPACE_NEW: what the space was founded with */
-	union {
-		uint64_t space;
-		uint64_t voters; /* a hash of those in the sender's configuration */
-	};
+	struct space_verdict verdict;
+	struct register_status status;
+	uint32_t n;
+	struct told_record {
+		struct space_record record;
+		bool has_era_file;
+	} at[SPACE_FRAME_RECORDS];
 };
 
-void space_frame_put(unsigned char frame[SPACE_FRAME_SIZE], const struct space_frame *m);
+/* Clears all but `at`, which is large. Returns m. */
+static inline struct space_frame *space_frame_begin(struct space_frame *m, enum space_frame_kind kind)
+{
+	memset(m, 0, offsetof(struct space_frame, at));
+	m->kind = kind;
+	return m;
+}
+
+/* Encodes a whole frame and returns its length. */
+size_t space_frame_put(unsigned char frame[SPACE_FRAME_MAX], const struct space_frame *m);
 
 /* Whether a whole frame is one of these, and well formed. If not, *ret is undefined. */
 bool space_frame_get(const unsigned char *frame, size_t len, struct space_frame *ret);

@@ -2,79 +2,16 @@
 #include "tools/paxshmd/io/spaces/space_start.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "shm/atom.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/keeper/segments.h"
 
-/* ---- the voters ---- */
-
-/* While the list of voters changes, those of before and those to come count. */
-static bool is_voter(const struct reactor *r, uint16_t host)
-{
-	struct voter_list now = agent_voters_in_force(r->agent);
-	uint32_t role = atom_load_relaxed(&tables_host(r->tables, host)->role);
-
-	return role == HOST_VOTER || role == HOST_VOTELESS || voter_list_place(&now, host) >= 0;
-}
-
-static uint64_t hash_of_voters(const struct voter_list *voters)
-{
-	return hash_bytes(0, voters->voters, voters->n * sizeof(voters->voters[0])) | 1;
-}
-
-static uint64_t hash_of_own_voters(const struct reactor *r)
-{
-	struct voter_list voters = config_voters(r->config);
-
-	return hash_of_voters(&voters);
-}
-
-static void send_frame(struct reactor *r, uint16_t to, const struct space_frame *m)
-{
-	unsigned char frame[SPACE_FRAME_SIZE];
-
-	space_frame_put(frame, m);
-	if (r->peers.links)
-		links_send(r->peers.links, to, frame, sizeof(frame));
-}
-
-static void send_to_voters(struct reactor *r, const struct space_frame *m)
-{
-	struct voter_list now = agent_voters_in_force(r->agent);
-
-	for (unsigned i = 0; i < now.n; i++)
-		send_frame(r, now.voters[i], m);
-}
-
-static struct space_frame answer_of(uint64_t space, enum space_answer answer, uint32_t host)
-{
-	return (struct space_frame){ .kind = MSG_SPACE, .answer = answer, .host = (uint16_t)host, .space = space };
-}
-
-static struct space_frame order_to_start(uint64_t space, enum space_answer answer, uint32_t locks)
-{
-	return (struct space_frame){ .kind = MSG_SPACE, .answer = answer, .locks = locks, .space = space };
-}
-
-void space_start_link_up(struct reactor *r, uint16_t host)
-{
-	r->space_start.told[host] = 0;
-	if (!r->config->spaces || r->config->space || !is_voter(r, host) || !is_voter(r, (uint16_t)r->tables->self))
-		return;
-	for (unsigned i = 0; i < r->space_channels.n; i++) {
-		const struct space_channel *channel = &r->space_channels.at[i];
-		struct space_frame m = order_to_start(channel->space, SPACE_EXISTS, channel->locks);
-
-		send_frame(r, host, &m);
-	}
-	send_frame(r, host, &(struct space_frame){ .kind = MSG_SPACES_TOLD, .voters = hash_of_own_voters(r) });
-}
-
-/* ---- answers ---- */
+/* ---- verdicts ---- */
 
 static bool is_same_question(const struct space_question *a, const struct space_question *b)
 {
@@ -109,114 +46,227 @@ struct space_verdict space_start_verdict(const struct reactor *r, const struct s
 	return (struct space_verdict){ .question = *question, .answer = SPACE_UNANSWERED };
 }
 
-static void start(struct reactor *r, uint64_t space, uint32_t locks, bool is_new)
+/* ---- what the register asks ---- */
+
+static uint32_t configured_locks(void *context, uint64_t space)
+{
+	const struct reactor *r = context;
+
+	return space_is_open(r->config, space) ? space_settings(r->config, space).locks : 0;
+}
+
+static bool fits(void *context, uint64_t space, uint32_t locks)
+{
+	static struct config of_space; /* large */
+	const struct reactor *r = context;
+	char name[NAME_BYTES], why[CONFIG_WHY];
+
+	space_configure(&of_space, r->config, space);
+	of_space.locks = locks;
+	if (!segments_check(&of_space, why))
+		return true;
+	log_peer("space sizes", r->driver.now_ns, LOG_WARNING, "event=space.too_large space=%s locks=%u text=%s",
+		 space_name(r->config, space, name), locks, log_quote(why));
+	return false;
+}
+
+static struct space_record running(void *context, uint64_t space)
+{
+	return space_channels_life(&((const struct reactor *)context)->space_channels, space);
+}
+
+/* ---- its actions ---- */
+
+/* Without memory for that, the next agent begins with what is on disk. */
+static void write_records(struct reactor *r, const struct register_action *a)
+{
+	struct space_batch *b = space_batch_new(a->n);
+	int fd = -ENOMEM;
+
+	if (b) {
+		b->complete_for = a->complete_for;
+		b->history = r->space_start.site.history;
+		b->voters = r->space_start.site.voters;
+		b->n = a->n;
+		memcpy(b->at, a->entries, a->n * sizeof(b->at[0]));
+		fd = space_batch_to_fd(b);
+		free(b);
+	}
+	if (fd < 0) {
+		log_line(LOG_ERR, "event=agent.handover error=%s", log_quote(strerror(-fd)));
+		keeper_link_exit(&r->keeper, 1);
+		return;
+	}
+	keeper_link_send(&r->keeper, &(struct ipc_message){ .kind = IPC_RECORD }, &fd, 1);
+	close(fd);
+}
+
+static void log_missing(const struct reactor *r, uint64_t space, const char *error)
 {
 	char name[NAME_BYTES];
-	const char *error = "this host's configuration does not declare it, or closes it";
-	int rc;
 
-	if (space_channels_has(&r->space_channels, space))
-		return;
-	if (space_is_open(r->config, space)) {
-		rc = space_channels_start(&r->space_channels, &r->keeper, space, locks, is_new);
-		if (!rc)
-			return;
-		error = strerror(-rc);
-	}
 	log_peer(
 		"spaces", r->driver.now_ns, LOG_WARNING,
 		"event=space.missing space=%s error=%s text=\"other voters have this space, but it cannot start here\"",
 		space_name(r->config, space, name), log_quote(error));
 }
 
-static void receive_answer(struct reactor *r, const struct space_frame *m)
+static void log_no_room(const struct reactor *r, const struct space_verdict *v)
 {
-	if (m->answer == SPACE_EXISTS || m->answer == SPACE_NEW)
-		start(r, m->space, m->locks, m->answer == SPACE_NEW);
-	else
-		keep_verdict(r, &(struct space_verdict){ .question = { .kind = SPACE_ASK_FOUND, .space = m->space },
-							 .answer = m->answer,
-							 .host = m->host });
-}
-
-/* ---- questions ---- */
-
-/* The leader, about a space that it does not have. */
-static struct space_frame decide(const struct reactor *r, uint64_t space)
-{
-	struct voter_list now = agent_voters_in_force(r->agent);
-	uint32_t self = r->tables->self;
-
-	if (!space_is_open(r->config, space))
-		return answer_of(space, r->config->spaces ? SPACE_UNDECLARED : SPACE_VOTER_WITHOUT, self);
-	if (r->space_channels.n >= r->config->spaces)
-		return answer_of(space, SPACE_FULL, self);
-	for (unsigned i = 0; i < now.n; i++) {
-		uint16_t voter = now.voters[i];
-		uint64_t told = voter == self ? hash_of_own_voters(r) : r->space_start.told[voter];
-
-		if (voter != self && !links_is_up(r->peers.links, voter))
-			return answer_of(space, SPACE_VOTER_AWAY, voter);
-		if (told != hash_of_voters(&now))
-			return answer_of(space, told ? SPACE_VOTERS_DIFFER : SPACE_VOTER_WITHOUT, voter);
-	}
-	return order_to_start(space, SPACE_NEW, space_settings(r->config, space).locks);
-}
-
-static void receive_wanted(struct reactor *r, uint16_t from, uint64_t space)
-{
-	struct space_frame m = order_to_start(space, SPACE_EXISTS, space_channels_locks(&r->space_channels, space));
 	char name[NAME_BYTES];
 
-	if (!space_channels_has(&r->space_channels, space)) {
-		if (r->tables->leader != r->tables->self)
-			return;
-		m = decide(r, space);
+	log_peer_once("spaces full", r->driver.now_ns, LOG_WARNING, "event=spaces.full space=%s spaces=%u text=\"%s\"",
+		      space_name(r->config, v->question.space, name),
+		      v->answer == SPACE_FULL ? r->config->spaces : SPACE_RECORDS_MAX,
+		      v->answer == SPACE_FULL
+			      ? "this space was refused: raise the setting spaces, or free a place with "
+				"paxctl spaces remove"
+			      : "this space was refused: the voters can record no further name");
+}
+
+static void act(void *context, const struct register_action *a)
+{
+	struct reactor *r = context;
+	int rc;
+
+	switch (a->kind) {
+	case REGISTER_SEND: links_send(r->peers.links, a->host, a->frame, a->len); break;
+	case REGISTER_WRITE: write_records(r, a); break;
+	case REGISTER_START:
+		rc = space_channels_start(&r->space_channels, &r->keeper, &a->record, a->founds);
+		if (rc)
+			log_missing(r, a->record.space, strerror(-rc));
+		break;
+	case REGISTER_STOP: space_channels_stop(&r->space_channels, &r->keeper, a->record.space); break;
+	case REGISTER_VERDICT: keep_verdict(r, a->verdict); break;
+	case REGISTER_NO_ROOM: log_no_room(r, a->verdict); break;
+	case REGISTER_MISSING:
+		if (!space_entry(r->config, a->record.space))
+			log_missing(r, a->record.space, "this host's configuration does not declare it");
+		break;
 	}
-	if (m.answer == SPACE_FULL)
-		log_peer_once("spaces full", r->driver.now_ns, LOG_WARNING,
-			      "event=spaces.full space=%s spaces=%u text=\"this space was refused: raise the setting "
-			      "spaces, or close spaces that are no longer used\"",
-			      space_name(r->config, space, name), r->config->spaces);
-	if (m.answer == SPACE_NEW) {
-		send_to_voters(r, &m);
-		receive_answer(r, &m);
-		m.answer = SPACE_EXISTS;
-	}
-	if (from == r->tables->self)
-		receive_answer(r, &m);
-	else
-		send_frame(r, from, &m);
+}
+
+/* ---- its events ---- */
+
+static void follow_site(struct reactor *r)
+{
+	struct space_start *s = &r->space_start;
+	const struct paxos *p = agent_paxos(r->agent);
+	bool lacks_lease = p->leader == r->tables->self && !paxos_has_lease(p, r->driver.now_ns);
+	struct register_site now = { .voters = agent_voters_in_force(r->agent),
+				     .history = agent_history(r->agent),
+				     .ballot = p->leader_ballot,
+				     .leader = lacks_lease ? 0 : p->leader };
+
+	if (r->driver.now_ns < s->tick_ns && now.leader == s->site.leader && now.ballot == s->site.ballot &&
+	    now.history == s->site.history && !memcmp(&now.voters, &s->site.voters, sizeof(now.voters)))
+		return;
+	s->site = now;
+	s->tick_ns = space_register_step(
+		s->reg, &(struct register_event){ .kind = REGISTER_TICK, .now_ns = r->driver.now_ns, .site = &now });
+}
+
+static void step(struct reactor *r, struct register_event event)
+{
+	if (!r->space_start.reg)
+		return;
+	follow_site(r);
+	event.now_ns = r->driver.now_ns;
+	r->space_start.tick_ns = space_register_step(r->space_start.reg, &event);
+}
+
+uint64_t space_start_tick(struct reactor *r)
+{
+	if (!r->space_start.reg || !r->config->spaces)
+		return NEVER;
+	follow_site(r);
+	return r->space_start.tick_ns;
+}
+
+void space_start_link_up(struct reactor *r, uint16_t host)
+{
+	step(r, (struct register_event){ .kind = REGISTER_LINK_UP, .host = host });
+}
+
+void space_start_link_down(struct reactor *r, uint16_t host)
+{
+	step(r, (struct register_event){ .kind = REGISTER_LINK_DOWN, .host = host });
 }
 
 bool space_start_take_frame(struct reactor *r, const struct link_event *event)
 {
-	struct space_frame m;
+	static struct space_frame m; /* large */
 
 	if (!space_frame_get(event->frame, event->len, &m))
 		return false;
-	if (r->config->space)
-		return true;
-	if (m.kind == MSG_SPACE_WANTED)
-		receive_wanted(r, event->host, m.space);
-	else if (m.kind == MSG_SPACES_TOLD)
-		r->space_start.told[event->host] = m.voters;
-	else
-		receive_answer(r, &m);
+	step(r, (struct register_event){ .kind = REGISTER_FRAME, .host = event->host, .frame = &m });
 	return true;
 }
 
 void space_start_ask(struct reactor *r, const struct space_question *question)
 {
-	if (question->kind != SPACE_ASK_FOUND)
-		return;
-	send_to_voters(r, &(struct space_frame){ .kind = MSG_SPACE_WANTED, .space = question->space });
-	receive_wanted(r, (uint16_t)r->tables->self, question->space);
+	step(r, (struct register_event){ .kind = REGISTER_ASK, .question = question });
 }
 
 struct space_record space_start_record(const struct reactor *r, uint64_t space)
 {
-	uint32_t locks = space_channels_locks(&r->space_channels, space);
+	const struct space_register *reg = r->space_start.reg;
 
-	return (struct space_record){ .space = space, .generation = locks != 0, .locks = locks };
+	return reg ? space_register_record(reg, space) : (struct space_record){ .space = space };
+}
+
+int space_start_take_message(struct reactor *r, const struct ipc_message *m, const int *fds, unsigned n)
+{
+	struct space_batch *b;
+
+	if ((m->kind != IPC_REGISTER && m->kind != IPC_RECORDED) || n != 1)
+		return space_channels_take(&r->space_channels, m, fds, n);
+	b = space_batch_from_fd(fds[0]);
+	if (!b)
+		return -ENOMEM;
+	if (m->kind == IPC_REGISTER) {
+		free(r->space_start.loaded);
+		r->space_start.loaded = b;
+		return 0;
+	}
+	step(r, (struct register_event){ .kind = REGISTER_RECORDED, .batch = b });
+	free(b);
+	return 0;
+}
+
+/* ---- the start and the end ---- */
+
+int space_start_begin(struct reactor *r)
+{
+	struct space_start *s = &r->space_start;
+
+	if (r->config->space)
+		return 0;
+	s->reg = calloc(1, sizeof(*s->reg));
+	if (!s->reg)
+		return -ENOMEM;
+	space_register_init(s->reg, &(struct register_config){ .self = (uint16_t)r->tables->self,
+							       .voters = config_voters(r->config),
+							       .spaces = r->config->spaces,
+							       .has_register = s->loaded,
+							       .context = r,
+							       .configured_locks = configured_locks,
+							       .fits = fits,
+							       .running = running,
+							       .act = act });
+	if (s->loaded)
+		step(r, (struct register_event){ .kind = REGISTER_RECORDED, .batch = s->loaded });
+	free(s->loaded);
+	s->loaded = NULL;
+	for (unsigned i = r->space_channels.n; i--;) /* a step may drop this channel, and move the last one here */
+		step(r, (struct register_event){ .kind = REGISTER_RUNNING,
+						 .record = running(r, r->space_channels.at[i].space) });
+	return 0;
+}
+
+void space_start_end(struct reactor *r)
+{
+	free(r->space_start.loaded);
+	free(r->space_start.reg);
 }

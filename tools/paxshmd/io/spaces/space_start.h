@@ -1,21 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_start: when the site's agent starts a space on this host.
- *
- *   - A host whose program asks for a space asks the voters. Any voter that has the space says so.
- *   - Each voter runs every space. On a new link, two voters tell each other which they have.
- *   - The site's leader decides that a space is new, and only when all voters have told it theirs. A majority is not
- *     enough: the missing voter could be the only one that remembers the space's tokens. Then all voters found the
- *     space's cluster at once.
- *
- * Every frame may be lost or repeated: programs ask again, and a voter's founding mark keeps it from founding twice.
+ * space_start: connects the register of spaces (space_register.h) to the links, the keeper and the configuration of the
+ * site's agent, and keeps the verdicts for those who ask it.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_START_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_START_H
 
 #include "net/link/link.h"
-#include "shm/layout.h"
-#include "tools/paxshmd/io/spaces/space_frame.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/io/spaces/space_register.h"
 
 struct reactor;
 
@@ -27,8 +20,17 @@ struct space_start {
 		struct space_verdict verdict;
 		uint64_t at_ns;
 	} verdicts[SPACE_VERDICTS];
-	uint64_t told[HOSTS_MAX]; /* [voter]: `voters` of MSG_SPACES_TOLD on its present link; 0: none came */
+	struct space_register *reg; /* NULL in a space's agent */
+	struct space_batch *loaded; /* IPC_REGISTER, until space_start_begin() */
+	struct register_site site;  /* of the last REGISTER_TICK */
+	uint64_t tick_ns;
 };
+
+/* Takes a message of the keeper about spaces, with its descriptors. 0; -EPROTO: it is another; -ENOMEM. */
+int space_start_take_message(struct reactor *r, const struct ipc_message *m, const int *fds, unsigned n);
+int space_start_begin(struct reactor *r); /* 0 or -ENOMEM */
+void space_start_end(struct reactor *r);
+uint64_t space_start_tick(struct reactor *r); /* returns when to be called next */
 
 /* Asks once. Questions and answers may be lost: repeat it every 100 ms until the verdict is final. A space that starts
  * here in answer shows in space_channels_has(), perhaps without any verdict. */
@@ -38,10 +40,11 @@ void space_start_ask(struct reactor *r, const struct space_question *question);
 struct space_verdict space_start_verdict(const struct reactor *r, const struct space_question *question,
 					 uint64_t since_ns);
 
-/* What this host knows of a space; generation 0: nothing. An observer knows only the spaces that it runs. */
+/* What this host knows of a space; generation 0: nothing. An observer knows only spaces that it has run. */
 struct space_record space_start_record(const struct reactor *r, uint64_t space);
 
 void space_start_link_up(struct reactor *r, uint16_t host);
+void space_start_link_down(struct reactor *r, uint16_t host);
 bool space_start_take_frame(struct reactor *r, const struct link_event *event); /* false: the frame is another */
 
 #endif

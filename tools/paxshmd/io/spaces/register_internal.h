@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* register_internal: what the files of space_register.h call of each other. */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_REGISTER_INTERNAL_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_SPACES_REGISTER_INTERNAL_H
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/io/spaces/space_register.h"
+
+static inline void register_act(const struct space_register *s, const struct register_action *action)
+{
+	s->config.act(s->config.context, action);
+}
+
+/* While the list of voters changes, those of before and those to come count. */
+static inline bool register_is_voter(const struct space_register *s, uint16_t host)
+{
+	return voter_list_place(&s->site.voters, host) >= 0 || voter_list_place(&s->config.voters, host) >= 0;
+}
+
+static inline bool register_is_complete(const struct space_register *s)
+{
+	return s->list && s->complete_for == s->list;
+}
+
+/* As in MSG_SPACES_TOLD. */
+static inline uint64_t register_hash_of(const struct voter_list *voters)
+{
+	return hash_bytes(0, voters->voters, voters->n * sizeof(voters->voters[0])) | 1;
+}
+
+/* ---- register_leader.c ---- */
+
+/* This host leads. */
+struct space_verdict leader_decide(struct space_register *s, uint16_t from, const struct space_question *question);
+
+/* ---- register_exchange.c ---- */
+
+void exchange_send(struct space_register *s, uint16_t to); /* s->out, if there is a link */
+void exchange_send_old(struct space_register *s, uint16_t to, enum space_answer answer,
+		       const struct space_record *record);
+struct space_frame *exchange_begin_records(struct space_register *s);
+int exchange_slot(const struct space_register *s, uint16_t host); /* in s->peers; -1: it has none */
+
+/* Starts the space of an entry, if it is open, not removed and does not run. */
+void exchange_start(const struct space_register *s, const struct register_entry *e);
+/* How this voter would begin the life of a record that comes under that list. */
+enum space_beginning exchange_beginning(struct space_register *s, const struct space_record *record, uint64_t list);
+/* Merges a record, and has it written. Returns its entry; NULL: the register is full. */
+struct register_entry *exchange_learn(struct space_register *s, const struct space_record *record,
+				      enum space_beginning beginning);
+
+void exchange_set_site(struct space_register *s, const struct register_site *site);
+void exchange_link_changed(struct space_register *s, uint16_t host);
+void exchange_receive(struct space_register *s, int slot, const struct space_frame *m);
+void exchange_recorded(struct space_register *s, const struct space_batch *batch);
+uint64_t exchange_flush(struct space_register *s); /* after each event; returns when it is due again */
+
+#endif

@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * register_leader: the site's leader makes the records. These are the two phases of Paxos, with the site's ballot:
+ *
+ *   1. It decides nothing until a majority of complete voters has told it all records in its ballot.
+ *   2. It replaces a record, or reports a change as done, only when a majority has that record with its ballot.
+ *
+ *   none --found--> live --resize--> live --remove--> removed --a majority has it--> final --found--> live
+ */
+#include "tools/paxshmd/io/spaces/register_internal.h"
+
+#include "lib/base/mutant.h"
+
+#define SILENT_NS NS_PER_S /* a voter that has spaces has spoken on a new link by then */
+
+static struct space_verdict verdict(enum space_answer answer, uint16_t host)
+{
+	return (struct space_verdict){ .answer = answer, .host = host };
+}
+
+static bool is_majority(const struct space_register *s, uint32_t n)
+{
+	return 2 * n > s->site.voters.n;
+}
+
+/* ---- whether the leader knows all spaces ---- */
+
+/* Of release 0.2.0, or under a keeper of that release. */
+static bool is_old(const struct space_register *s, uint16_t voter)
+{
+	const struct register_peer *p;
+
+	if (voter == s->config.self)
+		return !s->config.has_register;
+	p = &s->peers[exchange_slot(s, voter)];
+	return s->links[voter] == REGISTER_LINKED_OLD || (p->has_spoken && !p->heard.has_register);
+}
+
+/* 0: none. */
+static uint16_t an_old_voter(const struct space_register *s)
+{
+	for (uint32_t i = 0; i < s->site.voters.n; i++)
+		if (is_old(s, s->site.voters.voters[i]))
+			return s->site.voters.voters[i];
+	return 0;
+}
+
+static bool is_complete(const struct space_register *s, uint16_t voter)
+{
+	if (voter == s->config.self)
+		return register_is_complete(s);
+	return s->peers[exchange_slot(s, voter)].heard.is_complete;
+}
+
+/* SPACE_DONE: the voter has told all its records. */
+static enum space_answer state_of(const struct space_register *s, uint16_t voter)
+{
+	const struct register_peer *p;
+
+	if (voter == s->config.self)
+		return SPACE_DONE;
+	if (!s->links[voter])
+		return SPACE_VOTER_AWAY;
+	p = &s->peers[exchange_slot(s, voter)];
+	if (p->old_list)
+		return p->old_list == register_hash_of(&s->site.voters) ? SPACE_DONE : SPACE_VOTERS_DIFFER;
+	if (p->heard.list != s->list && s->now_ns >= p->linked_ns + SILENT_NS)
+		return p->has_spoken ? SPACE_VOTERS_DIFFER : SPACE_VOTER_WITHOUT;
+	if (p->heard.list != s->list || !p->heard.has_told_all)
+		return SPACE_PENDING;
+	return p->heard.ballot == s->site.ballot || MUTANT(TOLD_IN_ANY_BALLOT) ? SPACE_DONE : SPACE_PENDING;
+}
+
+/* An old voter is never complete, and may be the only one that remembers a space. SPACE_DONE: the leader knows all. */
+static struct space_verdict survey(const struct space_register *s)
+{
+	struct space_verdict obstacle = verdict(SPACE_PENDING, 0);
+	uint32_t told = 0, complete = 0, complete_and_told = 0;
+
+	if (!s->list)
+		return verdict(s->site.history ? SPACE_VOTERS_DIFFER : SPACE_PENDING, s->config.self);
+	for (uint32_t i = 0; i < s->site.voters.n; i++) {
+		uint16_t voter = s->site.voters.voters[i];
+		enum space_answer state = state_of(s, voter);
+
+		if (state != SPACE_DONE && state != SPACE_PENDING) {
+			obstacle = verdict(state, voter);
+			continue;
+		}
+		told += state == SPACE_DONE;
+		complete += is_complete(s, voter);
+		complete_and_told += state == SPACE_DONE && is_complete(s, voter);
+	}
+	if (MUTANT(INCOMPLETE_VOTERS_COUNT) && is_majority(s, told))
+		return verdict(SPACE_DONE, 0);
+	if (an_old_voter(s))
+		return told == s->site.voters.n ? verdict(SPACE_DONE, 0) : obstacle;
+	if (is_majority(s, complete_and_told))
+		return verdict(SPACE_DONE, 0);
+	return is_majority(s, complete) ? verdict(SPACE_PENDING, 0) : obstacle;
+}
+
+/* ---- whether a majority has a record ---- */
+
+struct holders {
+	uint32_t all, with_era_file;
+	uint16_t away; /* a voter that is not connected */
+};
+
+static struct holders count_holders(const struct space_register *s, const struct register_entry *e)
+{
+	struct holders h = { 0 };
+
+	for (uint32_t i = 0; i < s->site.voters.n; i++) {
+		uint16_t voter = s->site.voters.voters[i];
+		int slot = exchange_slot(s, voter);
+
+		if (voter == s->config.self) {
+			h.all += e->is_on_disk;
+			h.with_era_file += e->is_on_disk && e->has_era_file;
+		} else if (!s->links[voter]) {
+			h.away = voter;
+		} else if (s->peers[slot].heard.ballot == s->site.ballot && s->peers[slot].heard.list == s->list) {
+			h.all += e->held_by >> slot & 1;
+			h.with_era_file += e->held_with_era_file >> slot & 1;
+		}
+	}
+	return h;
+}
+
+/*
+ * SPACE_DONE: every later leader will know this record.
+ *
+ * The era of a removal is the last one of the space only if a majority has read it from era files, or all voters were
+ * asked. Whether a space has no era file anywhere, only all voters can say.
+ */
+static struct space_verdict confirm(struct space_register *s, struct register_entry *e)
+{
+	struct space_record record = e->record;
+	struct holders h = count_holders(s, e);
+	bool is_enough = record.locks ? is_majority(s, h.all) && h.with_era_file : is_majority(s, h.with_era_file);
+
+	if (record.ballot == SPACE_BALLOT_FINAL)
+		return verdict(SPACE_DONE, 0);
+	if (record.ballot < s->site.ballot && !MUTANT(CONFIRM_EARLIER_BALLOT)) {
+		record.ballot = s->site.ballot;
+		exchange_learn(s, &record, SPACE_AS_IT_IS);
+		return verdict(SPACE_PENDING, 0);
+	}
+	is_enough |= MUTANT(REMOVAL_WITHOUT_ERA_FILES) && is_majority(s, h.all);
+	is_enough |= MUTANT(CHANGE_ON_ONE_DISK) && h.all;
+	if (!is_enough && h.all < s->site.voters.n)
+		return is_majority(s, h.all) && h.away ? verdict(SPACE_VOTER_AWAY, h.away) : verdict(SPACE_PENDING, 0);
+	if (!record.locks) {
+		e->removed_generation = record.generation;
+		record.ballot = SPACE_BALLOT_FINAL;
+		exchange_learn(s, &record, SPACE_AS_IT_IS);
+	}
+	return verdict(SPACE_DONE, 0);
+}
+
+/* ---- new records ---- */
+
+/* `before` has generation 0 if the space is new. */
+static struct space_record successor(const struct space_register *s, const struct space_record *before, uint32_t locks)
+{
+	return (struct space_record){ .space = before->space,
+				      .generation = before->generation + 1,
+				      .ballot = s->site.ballot,
+				      .locks = locks,
+				      .era = before->era };
+}
+
+/* SPACE_PENDING: it is being written. */
+static struct space_verdict make(struct space_register *s, const struct space_record *record,
+				 enum space_beginning beginning)
+{
+	if (record->locks && !s->config.fits(s->config.context, record->space, record->locks))
+		return (struct space_verdict){ .answer = SPACE_TOO_LARGE,
+					       .host = s->config.self,
+					       .record = { .space = record->space, .locks = record->locks } };
+	if (!record->generation || !exchange_learn(s, record, beginning))
+		return verdict(SPACE_REGISTER_FULL, s->config.self);
+	return verdict(SPACE_PENDING, 0);
+}
+
+static struct space_verdict found(struct space_register *s, uint16_t from, uint64_t space)
+{
+	struct register_entry *e = register_table_find(&s->table, space);
+	struct space_record record = { .space = space };
+	uint16_t old_voter = an_old_voter(s);
+	struct space_verdict v;
+
+	if (s->table.n_live >= s->config.spaces)
+		return verdict(SPACE_FULL, s->config.self);
+	if (e && old_voter)
+		return verdict(SPACE_VOTER_WITHOUT, old_voter);
+	if (e && (v = confirm(s, e)).answer != SPACE_DONE)
+		return v;
+	record = successor(s, e ? &e->record : &record, s->config.configured_locks(s->config.context, space));
+	v = make(s, &record, old_voter ? SPACE_FOUNDED : exchange_beginning(s, &record, s->list));
+	if (v.answer != SPACE_PENDING)
+		return v;
+	register_table_find(&s->table, space)->founder = from;
+	/* At once: all voters have said on these very links that they do not have it. */
+	for (uint32_t i = 0; old_voter && i < s->site.voters.n; i++)
+		exchange_send_old(s, s->site.voters.voters[i], SPACE_NEW, &record);
+	return v;
+}
+
+static struct space_verdict change(struct space_register *s, struct register_entry *e, const struct space_question *q)
+{
+	uint16_t old_voter = an_old_voter(s);
+	struct space_record record;
+	struct space_verdict v;
+
+	if (old_voter)
+		return verdict(SPACE_VOTER_WITHOUT, old_voter);
+	if (e->record.generation == q->generation + 1 && e->record.locks == q->locks)
+		return confirm(s, e);
+	/* A program may have founded the space again since the last question. */
+	if (!q->locks && e->removed_generation && e->removed_generation == q->generation + 1)
+		return verdict(SPACE_DONE, 0);
+	if (e->record.generation != q->generation)
+		return verdict(SPACE_OUTDATED, 0);
+	if (!e->record.locks)
+		return verdict(SPACE_NONE, 0);
+	if (q->locks && !e->is_open)
+		return verdict(SPACE_UNDECLARED, s->config.self);
+	if (!MUTANT(REPLACE_UNCONFIRMED) && (v = confirm(s, e)).answer != SPACE_DONE)
+		return v;
+	/* A space without any era file has never begun. With one, the other voters join in (founding.c). */
+	record = successor(s, &e->record, q->locks);
+	return make(s, &record, q->locks && !count_holders(s, e).with_era_file ? SPACE_SEEDED : SPACE_AS_IT_IS);
+}
+
+static struct space_verdict decide(struct space_register *s, uint16_t from, const struct space_question *q)
+{
+	struct register_entry *e = register_table_find(&s->table, q->space);
+	bool is_live = e && e->record.locks, starts = q->kind == SPACE_ASK_FOUND || q->kind == SPACE_ASK_LOOK;
+	struct space_verdict v;
+
+	if (!s->config.spaces)
+		return verdict(SPACE_VOTER_WITHOUT, s->config.self);
+	if (starts && !s->config.configured_locks(s->config.context, q->space))
+		return verdict(SPACE_UNDECLARED, s->config.self);
+	if (starts && is_live) /* else any voter would have answered */
+		return verdict(SPACE_PENDING, 0);
+	v = survey(s);
+	if (v.answer != SPACE_DONE)
+		return v;
+	if (q->kind == SPACE_ASK_FOUND)
+		return found(s, from, q->space);
+	if (q->kind == SPACE_ASK_CHANGE && e)
+		return change(s, e, q);
+	return verdict(is_live ? SPACE_EXISTS : SPACE_NONE, 0);
+}
+
+struct space_verdict leader_decide(struct space_register *s, uint16_t from, const struct space_question *question)
+{
+	struct space_verdict v = decide(s, from, question);
+	const struct register_entry *e = register_table_find(&s->table, question->space);
+
+	v.question = *question;
+	if (e && v.answer != SPACE_TOO_LARGE)
+		v.record = e->record;
+	if (v.answer == SPACE_FULL || v.answer == SPACE_REGISTER_FULL)
+		register_act(s, &(struct register_action){ .kind = REGISTER_NO_ROOM, .verdict = &v });
+	return v;
+}

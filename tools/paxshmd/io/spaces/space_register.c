@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/io/spaces/register_internal.h"
+
+#include "lib/base/mutant.h"
+
+void space_register_init(struct space_register *s, const struct register_config *config)
+{
+	s->config = *config;
+	s->is_loaded = !config->has_register;
+}
+
+struct space_record space_register_record(const struct space_register *s, uint64_t space)
+{
+	uint32_t number = register_table_number(&s->table, space);
+
+	return number < s->table.n ? s->table.at[number].record : (struct space_record){ .space = space };
+}
+
+static bool is_voter(const struct space_register *s)
+{
+	return register_is_voter(s, s->config.self);
+}
+
+static bool starts_space(const struct space_question *q)
+{
+	return q->kind == SPACE_ASK_FOUND || q->kind == SPACE_ASK_LOOK;
+}
+
+/* ---- an observer reports the spaces that it runs, and a voter corrects it ---- */
+
+static void add_record(struct space_register *s, uint16_t to, const struct space_record *record)
+{
+	s->out.at[s->out.n++] = (struct told_record){ .record = *record };
+	if (s->out.n < SPACE_FRAME_RECORDS)
+		return;
+	exchange_send(s, to);
+	s->out.n = 0;
+}
+
+static void report_all(struct space_register *s, uint16_t to)
+{
+	exchange_begin_records(s);
+	for (const struct register_entry *e = s->table.at; e < s->table.at + s->table.n; e++)
+		if (s->config.running(s->config.context, e->record.space).generation)
+			add_record(s, to, &e->record);
+	if (s->out.n)
+		exchange_send(s, to);
+}
+
+/* The voter that said so may have missed a change, which the others announced when the space did not run here. */
+static void start_on_observer(struct space_register *s, const struct space_record *record)
+{
+	struct register_entry *e = exchange_learn(s, record, SPACE_AS_IT_IS);
+
+	exchange_flush(s);
+	if (!e || !e->record.locks || s->config.running(s->config.context, record->space).generation)
+		return;
+	exchange_start(s, e);
+	exchange_begin_records(s)->at[0] = (struct told_record){ .record = e->record };
+	s->out.n = 1;
+	for (uint32_t i = 0; i < s->site.voters.n; i++)
+		if (s->links[s->site.voters.voters[i]] == REGISTER_LINKED)
+			exchange_send(s, s->site.voters.voters[i]);
+}
+
+static void correct_observer(struct space_register *s, uint16_t to, const struct space_frame *m)
+{
+	exchange_begin_records(s);
+	for (uint32_t i = 0; i < m->n; i++) {
+		struct register_entry *e = register_table_find(&s->table, m->at[i].record.space);
+
+		if (!e || !space_record_is_newer(&e->record, &m->at[i].record))
+			continue;
+		if (e->is_on_disk)
+			add_record(s, to, &e->record);
+		else
+			e->is_news_to_observers = true;
+	}
+	if (s->out.n && !MUTANT(OBSERVER_UNCORRECTED))
+		exchange_send(s, to);
+}
+
+static void receive_records(struct space_register *s, uint16_t from, const struct space_frame *m)
+{
+	int slot = exchange_slot(s, from);
+
+	if (slot >= 0) {
+		exchange_receive(s, slot, m);
+	} else if (is_voter(s)) {
+		correct_observer(s, from, m);
+	} else {
+		for (uint32_t i = 0; i < m->n; i++)
+			if (register_table_find(&s->table, m->at[i].record.space))
+				exchange_learn(s, &m->at[i].record, SPACE_AS_IT_IS);
+	}
+}
+
+/* ---- verdicts ---- */
+
+/* A voter takes a record only from MSG_SPACE_RECORDS, which says under which list it comes. */
+static void receive_verdict(struct space_register *s, const struct space_verdict *v)
+{
+	if (v->answer == SPACE_EXISTS && starts_space(&v->question) && !is_voter(s))
+		start_on_observer(s, &v->record);
+	register_act(s, &(struct register_action){ .kind = REGISTER_VERDICT, .verdict = v });
+}
+
+/* Release 0.2.0 knows fewer answers, and keeps asking when it gets none. */
+static void send_old_verdict(struct space_register *s, uint16_t to, struct space_verdict v)
+{
+	if (v.answer == SPACE_REGISTER_FULL)
+		v.answer = SPACE_FULL;
+	if (v.answer != SPACE_EXISTS)
+		v.record.locks = 0;
+	space_frame_begin(&s->out, MSG_SPACE)->verdict = v;
+	if (v.answer <= SPACE_VOTERS_DIFFER)
+		exchange_send(s, to);
+}
+
+static void send_verdict(struct space_register *s, uint16_t to, const struct space_verdict *v)
+{
+	if (to == s->config.self) {
+		receive_verdict(s, v);
+	} else if (s->links[to] == REGISTER_LINKED_OLD) {
+		send_old_verdict(s, to, *v);
+	} else {
+		space_frame_begin(&s->out, MSG_SPACE_VERDICT)->verdict = *v;
+		exchange_send(s, to);
+	}
+}
+
+/* MSG_SPACE. After its hello, a host repeats in MSG_SPACE_RECORDS what it has said here, and with its list of voters. */
+static void receive_old_verdict(struct space_register *s, uint16_t from, const struct space_verdict *v)
+{
+	bool is_peer = exchange_slot(s, from) >= 0;
+
+	if (v->answer == SPACE_NEW && is_peer)
+		exchange_learn(s, &v->record, SPACE_FOUNDED);
+	if (v->answer == SPACE_NEW || s->links[from] != REGISTER_LINKED_OLD)
+		return;
+	if (v->answer == SPACE_EXISTS && is_peer)
+		exchange_learn(s, &v->record, MUTANT(OLD_SPACE_FOUNDED) ? SPACE_FOUNDED : SPACE_AS_IT_IS);
+	receive_verdict(s, v);
+}
+
+/* ---- questions ---- */
+
+/* Any voter says that a space exists, so that spaces start while the site has no leader. */
+static void receive_question(struct space_register *s, uint16_t from, const struct space_question *q)
+{
+	const struct register_entry *e = register_table_find(&s->table, q->space);
+	struct space_verdict v;
+
+	if (!is_voter(s))
+		return;
+	if (starts_space(q) && e && e->is_open && e->record.locks && e->is_on_disk) {
+		exchange_start(s, e);
+		v = (struct space_verdict){ .question = *q, .answer = SPACE_EXISTS, .record = e->record };
+	} else if (s->site.leader == s->config.self) {
+		v = leader_decide(s, from, q);
+	} else {
+		return;
+	}
+	send_verdict(s, from, &v);
+}
+
+static void ask(struct space_register *s, const struct space_question *q)
+{
+	for (uint32_t i = 0; i < s->site.voters.n; i++) {
+		uint16_t voter = s->site.voters.voters[i];
+		bool is_old = s->links[voter] == REGISTER_LINKED_OLD;
+
+		space_frame_begin(&s->out, is_old ? MSG_SPACE_WANTED : MSG_SPACE_QUESTION)->verdict.question = *q;
+		if (!is_old || q->kind == SPACE_ASK_FOUND)
+			exchange_send(s, voter);
+	}
+	receive_question(s, s->config.self, q);
+}
+
+/* ---- events ---- */
+
+static void set_link(struct space_register *s, uint16_t host, enum register_link link)
+{
+	s->links[host] = link;
+	exchange_link_changed(s, host);
+}
+
+static void link_up(struct space_register *s, uint16_t host)
+{
+	set_link(s, host, REGISTER_LINKED_OLD);
+	space_frame_begin(&s->out, MSG_SPACES_HELLO);
+	if (s->config.spaces)
+		exchange_send(s, host);
+}
+
+static void receive_hello(struct space_register *s, uint16_t from)
+{
+	if (s->links[from] != REGISTER_LINKED_OLD)
+		return;
+	set_link(s, from, REGISTER_LINKED);
+	if (!is_voter(s))
+		report_all(s, from);
+}
+
+static void receive_frame(struct space_register *s, uint16_t from, const struct space_frame *m)
+{
+	int slot = exchange_slot(s, from);
+
+	switch (m->kind) {
+	case MSG_SPACES_HELLO: receive_hello(s, from); break;
+	case MSG_SPACE_WANTED:
+	case MSG_SPACE_QUESTION: receive_question(s, from, &m->verdict.question); break;
+	case MSG_SPACE: receive_old_verdict(s, from, &m->verdict); break;
+	case MSG_SPACE_VERDICT: receive_verdict(s, &m->verdict); break;
+	case MSG_SPACE_RECORDS: receive_records(s, from, m); break;
+	case MSG_SPACES_TOLD:
+		if (slot >= 0 && s->links[from] == REGISTER_LINKED_OLD)
+			s->peers[slot].old_list = m->status.list;
+		break;
+	}
+}
+
+uint64_t space_register_step(struct space_register *s, const struct register_event *event)
+{
+	s->now_ns = event->now_ns;
+	switch (event->kind) {
+	case REGISTER_TICK: exchange_set_site(s, event->site); break;
+	case REGISTER_RECORDED: exchange_recorded(s, event->batch); break;
+	case REGISTER_RUNNING: exchange_learn(s, &event->record, SPACE_AS_IT_IS); break;
+	case REGISTER_LINK_UP: link_up(s, event->host); break;
+	case REGISTER_LINK_DOWN: set_link(s, event->host, REGISTER_UNLINKED); break;
+	case REGISTER_FRAME: receive_frame(s, event->host, event->frame); break;
+	case REGISTER_ASK: ask(s, event->question); break;
+	}
+	return exchange_flush(s);
+}
