@@ -113,11 +113,12 @@ static int explain_delay(struct answering *a, const struct space_verdict *v)
 		return ORDER_REPEAT;
 	if (v->answer == SPACE_PENDING)
 		return because(a->why, ORDER_NO_MAJORITY,
-			       "no majority of the voters has written its records in time: see their logs");
+			       "no majority of the voters has answered and written its records in time: see paxctl "
+			       "status, and their logs");
 	if (v->answer == SPACE_VOTER_WITHOUT || (v->answer == SPACE_UNANSWERED && is_older(a->r, id)))
 		return because(a->why, ORDER_TOO_OLD,
-			       "the voter %s runs release 0.2.0 or earlier, or has no spaces: upgrade all voters, "
-			       "restart their service, and give them the same configuration",
+			       "the voter %s runs release 0.2.0 or earlier, was not restarted since, or has no spaces: "
+			       "upgrade all voters, restart their service, and give them the same configuration",
 			       host);
 	if (v->answer == SPACE_VOTER_AWAY)
 		return because(a->why, ORDER_NO_MAJORITY,
@@ -146,10 +147,9 @@ static int explain(struct answering *a, const struct space_verdict *v)
 			       "host %s does not offer the space \"%s\": open it in the configuration of all hosts",
 			       host, name);
 	case SPACE_TOO_LARGE:
-		return because(
-			a->why, ORDER_REFUSED,
-			"%u locks do not fit into the memory of host %s, whose log names the limit: choose fewer",
-			a->order.locks, host);
+		return because(a->why, ORDER_REFUSED,
+			       "%u locks do not fit into the memory that paxshmd may use on host %s: choose fewer",
+			       a->order.locks, host);
 	default: return explain_delay(a, v);
 	}
 }

@@ -106,9 +106,12 @@ int space_route_program(struct reactor *r, int socket, struct greeting *greeting
 		send_list(r, socket, &caller);
 		return ROUTE_DONE;
 	}
-	if (r->config->spaces && (rc = user_names_replace(greeting->space, caller.uid, r->driver.now_ns, why)))
-		return rc == -EAGAIN ? ROUTE_DONE : rc;
-	rc = space_choose(r->config, &caller, greeting->space, &space, why);
+	if (r->config->spaces)
+		rc = user_names_replace(greeting->space, caller.uid, r->driver.now_ns, why);
+	if (rc == -ETIMEDOUT)
+		return greeting->flags & GREETING_AWAITS_QUORUM ? -EAGAIN : -EACCES;
+	if (!rc)
+		rc = space_choose(r->config, &caller, greeting->space, &space, why);
 	if (rc || space == r->config->space)
 		return rc ? rc : ROUTE_HERE;
 	if (r->config->space) /* a reload has changed what the name means; the program tries again */

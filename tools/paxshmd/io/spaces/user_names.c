@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <pwd.h>
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -19,9 +20,10 @@
 static struct lookup {
 	char name[NAME_BYTES]; /* "": free */
 	uint32_t caller_uid;
-	uint64_t begun_ns, used_ns; /* used_ns 0: no caller has had the answer yet */
-	uint32_t runs;              /* atomic: the thread owns `uid` until it stores 0 here */
-	uint32_t uid;               /* SPACE_NO_ID: not found */
+	uint64_t begun_ns, asked_ns; /* asked_ns: for the last time, until a caller has had the answer */
+	bool is_used;
+	uint32_t runs; /* atomic: the thread owns `uid` until it stores 0 here */
+	uint32_t uid;  /* SPACE_NO_ID: not found */
 } lookups[LOOKUPS];
 
 static void *run(void *context)
@@ -30,6 +32,7 @@ static void *run(void *context)
 	struct passwd entry, *found = NULL;
 	char text[16384];
 
+	sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 }); /* the agent may be a real-time process */
 	getpwnam_r(l->name, &entry, text, sizeof(text), &found);
 	l->uid = found ? found->pw_uid : SPACE_NO_ID;
 	atom_store_release(&l->runs, 0); /* pairs with the acquire in runs() */
@@ -41,15 +44,14 @@ static bool runs(const struct lookup *l)
 	return atom_load_acquire(&l->runs);
 }
 
-/* An answer that came late is still what its caller waits for. */
 static bool is_valid(const struct lookup *l, uint64_t now_ns)
 {
-	return runs(l) || now_ns < (l->used_ns ? l->used_ns + FRESH_NS : l->begun_ns + PATIENCE_NS + FRESH_NS);
+	return runs(l) || now_ns < l->asked_ns + FRESH_NS;
 }
 
 static bool is_busy(const struct lookup *l, uint64_t now_ns)
 {
-	return l->name[0] && !l->used_ns && is_valid(l, now_ns);
+	return l->name[0] && !l->is_used && is_valid(l, now_ns);
 }
 
 static struct lookup *find(const char *name, uint64_t now_ns)
@@ -79,7 +81,7 @@ static bool begin(const char *name, uint32_t caller_uid, uint64_t now_ns)
 	}
 	if (!oldest || own == LOOKUPS_OF_CALLER)
 		return late < LOOKUPS && own_late < LOOKUPS_OF_CALLER;
-	*oldest = (struct lookup){ .caller_uid = caller_uid, .begun_ns = now_ns, .runs = 1 };
+	*oldest = (struct lookup){ .caller_uid = caller_uid, .begun_ns = now_ns, .asked_ns = now_ns, .runs = 1 };
 	snprintf(oldest->name, sizeof(oldest->name), "%s", name);
 	if (thread_start(run, oldest))
 		*oldest = (struct lookup){ 0 };
@@ -93,16 +95,17 @@ int user_names_replace(char space[NAME_BYTES], uint32_t caller_uid, uint64_t now
 
 	if (!name)
 		return 0;
+	if (l && !l->is_used)
+		l->asked_ns = now_ns;
 	if (!l || runs(l)) {
-		if (l ? now_ns <= l->begun_ns + PATIENCE_NS : begin(name, caller_uid, now_ns))
-			return -EAGAIN;
-		return because(why, -EACCES,
-			       "the agent cannot look up the user %s, because the name service does not answer: write "
+		bool is_late = l ? now_ns > l->begun_ns + PATIENCE_NS : !begin(name, caller_uid, now_ns);
+
+		return because(why, is_late ? -ETIMEDOUT : -EAGAIN,
+			       "the agent cannot look up the user %s (the name service has not answered): write "
 			       "\"" SPACE_USER_PREFIX "UID\", or \"" SPACE_USER "\" for your own space",
 			       name);
 	}
-	if (!l->used_ns)
-		l->used_ns = now_ns;
+	l->is_used = true;
 	if (l->uid == SPACE_NO_ID)
 		return because(why, -EINVAL,
 			       "there is no space \"%s\", because this host knows no such user: correct the name, or "

@@ -10,8 +10,8 @@
 
 #include "shm/layout.h"
 
-/* Never waits. 0: `space` has no user's name in it, or no longer; -EAGAIN: the caller should ask again; or another
- * -errno, explained in why[CONFIG_WHY]. */
+/* Never waits. 0: `space` has no user's name in it, or no longer; or -errno, explained in why[CONFIG_WHY].
+ * -EAGAIN: the caller should ask again; -ETIMEDOUT: the same, but the name service is seconds late. */
 int user_names_replace(char space[NAME_BYTES], uint32_t caller_uid, uint64_t now_ns, char *why);
 
 #endif

@@ -9,23 +9,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/config/config.h"
 
 static char space[NAME_BYTES], why[CONFIG_WHY];
-static unsigned questions; /* atomic */
+static unsigned questions, is_up; /* atomic */
 
 TestSuite(user_names, .timeout = 60);
 
-/* The name service of this test: "u7" has the uid 7, and it never answers for "slow…". */
+/* The name service of this test: "u7" has the uid 7, and it answers for "slow…" only once `is_up`. */
 int getpwnam_r(const char *name, struct passwd *resultbuf, char *buffer, size_t buflen, struct passwd **result)
 {
 	memset(buffer, 0, buflen);
 	__atomic_fetch_add(&questions, 1, __ATOMIC_RELAXED);
-	while (!strncmp(name, "slow", 4))
-		pause();
+	while (!strncmp(name, "slow", 4) && !__atomic_load_n(&is_up, __ATOMIC_RELAXED))
+		poll(NULL, 0, 1);
 	resultbuf->pw_uid = (uid_t)strtoul(name + 1, NULL, 10);
 	*result = name[0] == 'u' ? resultbuf : NULL;
 	return 0;
@@ -77,7 +76,19 @@ Test(user_names, hanging_lookups_of_one_caller_leave_room_for_all_names_of_anoth
 		cr_assert_eq(await("u", uid, 2, 1), 0);
 		cr_assert_eq(strtoul(space + strlen("user-"), NULL, 10), uid);
 	}
-	cr_assert_eq(ask("slow", 0, 1, 60), -EACCES);
-	cr_assert(strstr(why, "does not answer"), "%s", why);
-	cr_assert_eq(ask("slow", 99, 1, 60), -EACCES, "he has no thread left");
+	cr_assert_eq(ask("slow", 0, 1, 60), -ETIMEDOUT);
+	cr_assert(strstr(why, "has not answered"), "%s", why);
+	cr_assert_eq(ask("slow", 99, 1, 60), -ETIMEDOUT, "he has no thread left");
+}
+
+Test(user_names, a_caller_who_waits_gets_a_late_answer)
+{
+	int rc;
+
+	cr_assert_eq(ask("slow", 1, 1, 1), -EAGAIN);
+	cr_assert_eq(ask("slow", 1, 1, 60), -ETIMEDOUT);
+	__atomic_store_n(&is_up, 1, __ATOMIC_RELAXED);
+	while ((rc = ask("slow", 1, 1, 60)) == -ETIMEDOUT)
+		poll(NULL, 0, 1);
+	cr_assert_eq(rc, -EINVAL);
 }
