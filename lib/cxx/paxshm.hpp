@@ -233,7 +233,7 @@ private:
 		const paxshm_acquire how = options(mode, timeout);
 		paxshm_grant grant = PAXSHM_INIT(grant);
 		const int rc = session_.run(
-			[&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
+			how, [&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
 		if (is_not_free(rc, how))
 			return false;
 		if (rc < 0 && (rc != -EDEADLK || !held_by_this_thread()))
@@ -321,7 +321,7 @@ private:
 	{
 		const paxshm_acquire how = detail::options(mode, timeout);
 		std::vector<paxshm_grant> grants(keys_.size(), paxshm_fresh<paxshm_grant>::make());
-		const int rc = session_.run([&](paxshm_session *s) {
+		const int rc = session_.run(how, [&](paxshm_session *s) {
 			return paxshm_lock_keys(s, keys_.data(), keys_.size(), &how, grants.data());
 		});
 
@@ -375,8 +375,9 @@ public:
 	{
 		const std::string &key = mutex_.key();
 		std::int64_t before = 0;
-		const int rc = paxshm_count(session_.tested(), key.data(), key.size(), by,
-					    detail::deadline_after(timeout), &before);
+		const std::uint64_t deadline = detail::deadline_after(timeout);
+		const int rc = paxshm_count(session_.tested(detail::waiting_until(deadline)), key.data(), key.size(),
+					    by, deadline, &before);
 
 		if (rc == -EOVERFLOW)
 			throw error(rc, "cannot count \"" + key + "\": the sum would overflow 64 bits");
@@ -446,7 +447,7 @@ public:
 	int begin(seconds timeout)
 	{
 		const paxshm_acquire how = options(PAXSHM_EX, timeout);
-		const int rc = session_.run([&](paxshm_session *s) {
+		const int rc = session_.run(how, [&](paxshm_session *s) {
 			return paxshm_once_begin(s, marker_.c_str(), &how, nullptr, &once_);
 		});
 

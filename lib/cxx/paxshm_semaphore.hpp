@@ -90,7 +90,7 @@ public:
 		const paxshm_acquire how = detail::options(PAXSHM_PR, timeout);
 		paxshm_grant grant = PAXSHM_INIT(grant);
 		permit result;
-		const int rc = session_.run([&](paxshm_session *s) {
+		const int rc = session_.run(how, [&](paxshm_session *s) {
 			paxshm_lock_handle *l = nullptr;
 			int step = paxshm_semaphore_ref(s, key_.data(), key_.size(), limit_, &l);
 

@@ -74,6 +74,7 @@ inline std::atomic<paxshm_session *> default_session{ nullptr };
 inline std::atomic<pid_t> opener{ 0 }; // the process in which a thread is opening the default session
 inline std::atomic<std::uint32_t> default_flags{ 0 };
 inline thread_local bool lock_lost = false;
+inline constexpr unsigned turn_ms = 10;
 
 // Whether calls on the session can still succeed: this process opened it, and it has not ended.
 inline bool usable(paxshm_session *s)
@@ -83,9 +84,10 @@ inline bool usable(paxshm_session *s)
 	return s && paxshm_status(s, 0, &status) == 0;
 }
 
-// Returns a usable default session. The one that it replaces is never closed, because other threads may be using it.
+// Makes the default session usable, unless its space is still starting at the end of a turn. The session that
+// it replaces is never closed, because other threads may be using it.
 // A std::mutex cannot make the threads take turns here: it would stay locked in a child that is forked meanwhile.
-inline paxshm_session *renew_default_session()
+inline int open_in_turn(std::uint32_t flags, bool *ret_is_starting)
 {
 	const pid_t self = getpid();
 
@@ -94,13 +96,46 @@ inline paxshm_session *renew_default_session()
 	paxshm_session *s = default_session;
 	paxshm_options how = PAXSHM_INIT(how);
 
-	how.flags = default_flags;
+	how.flags = default_flags | flags;
+	how.deadline_ns = paxshm_deadline_ms(turn_ms);
 	const int rc = usable(s) ? 0 : paxshm_open(&s, &how);
+	*ret_is_starting = rc == -ENETUNREACH && (!flags || paxshm_deadline_ms(0) >= how.deadline_ns);
 	default_session = s;
 	opener = 0;
-	if (rc < 0)
-		throw error(rc, paxshm_open_reason());
-	return s;
+	return rc;
+}
+
+// Makes the default session usable. The start of its space is part of the wait that `how` describes, and so it returns
+// 0, -ETIMEDOUT or -ENETUNREACH. Turns are short, because each thread has a deadline of its own.
+inline int renew_default_session(const paxshm_acquire &how)
+{
+	for (bool is_starting = false;; std::this_thread::sleep_for(std::chrono::milliseconds(5 * turn_ms))) {
+		const int rc = open_in_turn(how.no_quorum == PAXSHM_RETRY ? 0 : PAXSHM_OPEN_RETURN, &is_starting);
+
+		if (rc < 0 && rc != -ENETUNREACH)
+			throw error(rc, paxshm_open_reason());
+		if (!is_starting)
+			return rc;
+		if (how.deadline_ns && paxshm_deadline_ms(0) >= how.deadline_ns)
+			return -ETIMEDOUT;
+	}
+}
+
+inline paxshm_acquire waiting_until(std::uint64_t deadline_ns)
+{
+	paxshm_acquire how = PAXSHM_INIT(how);
+
+	how.deadline_ns = deadline_ns;
+	if (deadline_ns && deadline_ns <= paxshm_deadline_ms(0)) { // a timeout of zero
+		how.deadline_ns = 0;
+		how.no_quorum = PAXSHM_RETURN;
+	}
+	return how;
+}
+
+inline paxshm_acquire not_waiting()
+{
+	return waiting_until(1);
 }
 
 inline std::uint64_t deadline_after(seconds timeout)
@@ -178,7 +213,7 @@ public:
 	// For the calls of paxshm.h. Do not close the default session.
 	paxshm_session *native_handle() const
 	{
-		return given_ ? given_ : detail::renew_default_session();
+		return tested(detail::not_waiting());
 	}
 
 	// Gives this process the name and publishes `address`. Returns false if the name is still taken at the timeout.
@@ -189,7 +224,7 @@ public:
 
 		if (address.find('\0') != address.npos)
 			fail(-EINVAL, "register", name);
-		return in_time("register", name, [&](paxshm_session *s) {
+		return in_time("register", name, deadline, [&](paxshm_session *s) {
 			return paxshm_register_wait(s, name.data(), name.size(), address.c_str(), deadline);
 		});
 	}
@@ -208,7 +243,7 @@ public:
 
 		how.flags = PAXSHM_FIND_READY;
 		how.deadline_ns = detail::deadline_after(timeout);
-		if (!in_time("find", name,
+		if (!in_time("find", name, how.deadline_ns,
 			     [&](paxshm_session *s) { return paxshm_find(s, name.data(), name.size(), &how, &info); }))
 			return std::nullopt;
 		return std::string(info.address, info.address_len);
@@ -217,8 +252,8 @@ public:
 	// Sends to the process that has the name. Waits until that process has called receive() once.
 	void send(std::string_view name, std::string_view bytes, seconds timeout = forever) const
 	{
-		to_name("send to", name, [&](paxshm_session *s, const paxshm_name *n) {
-			return paxshm_name_send(s, n, bytes.data(), bytes.size(), detail::deadline_after(timeout));
+		to_name("send to", name, timeout, [&](paxshm_session *s, const paxshm_name *n, std::uint64_t deadline) {
+			return paxshm_name_send(s, n, bytes.data(), bytes.size(), deadline);
 		});
 	}
 
@@ -227,8 +262,8 @@ public:
 	{
 		paxshm_message m = PAXSHM_INIT(m);
 
-		to_name("call", name, [&](paxshm_session *s, const paxshm_name *n) {
-			return paxshm_name_call(s, n, bytes.data(), bytes.size(), detail::deadline_after(timeout), &m);
+		to_name("call", name, timeout, [&](paxshm_session *s, const paxshm_name *n, std::uint64_t deadline) {
+			return paxshm_name_call(s, n, bytes.data(), bytes.size(), deadline, &m);
 		});
 		return std::string(static_cast<const char *>(m.bytes), m.len);
 	}
@@ -240,7 +275,7 @@ public:
 		paxshm_message m = PAXSHM_INIT(m);
 
 		m.uid = PAXSHM_UID_UNKNOWN; // an older library does not write it
-		if (!in_time("receive", {}, [&](paxshm_session *s) { return paxshm_recv(s, &m, deadline); }))
+		if (!in_time("receive", {}, deadline, [&](paxshm_session *s) { return paxshm_recv(s, &m, deadline); }))
 			return std::nullopt;
 		return message{ std::string(static_cast<const char *>(m.bytes), m.len), m.from, m.call,
 				m.uid == PAXSHM_UID_UNKNOWN ? std::nullopt : std::make_optional(m.uid) };
@@ -260,7 +295,7 @@ public:
 	std::vector<paxshm_deadlock_member> find_deadlock(std::string_view key) const
 	{
 		std::vector<paxshm_deadlock_member> members(PAXSHM_DEADLOCK_MAX);
-		const int n = run([&](paxshm_session *s) {
+		const int n = run(detail::not_waiting(), [&](paxshm_session *s) {
 			members[0].size = sizeof(members[0]);
 			return paxshm_deadlock(s, key.data(), key.size(), 0, members.data(), members.size());
 		});
@@ -286,19 +321,22 @@ private:
 	}
 
 	// Makes a call that may be repeated in a new default session. Only a failure pays for testing the session.
-	template <class Call> int run(const Call &c_call) const
+	template <class Call> int run(const paxshm_acquire &how, const Call &c_call) const
 	{
 		paxshm_session *s = current();
 		const int rc = s ? c_call(s) : -ENOTCONN;
 
 		if (given_ || (rc != -ENOTCONN && rc != -EPERM) || detail::usable(s))
 			return rc;
-		return c_call(detail::renew_default_session());
+		const int opened = detail::renew_default_session(how);
+
+		return opened < 0 ? opened : c_call(current());
 	}
 
-	template <class Call> bool in_time(const char *verb, std::string_view key, const Call &c_call) const
+	template <class Call>
+	bool in_time(const char *verb, std::string_view key, std::uint64_t deadline, const Call &c_call) const
 	{
-		const int rc = run(c_call);
+		const int rc = run(detail::waiting_until(deadline), c_call);
 
 		if (rc < 0 && rc != -ETIMEDOUT)
 			fail(rc, verb, key);
@@ -306,27 +344,36 @@ private:
 	}
 
 	// For a call that must not be repeated: a message would be sent twice, or a counter would skip a number.
-	paxshm_session *tested() const
+	paxshm_session *tested(const paxshm_acquire &how) const
 	{
-		return given_ || detail::usable(current()) ? current() : detail::renew_default_session();
+		if (const int rc = given_ || detail::usable(current()) ? 0 : detail::renew_default_session(how); rc < 0)
+			throw error(rc, paxshm_open_reason());
+		return current();
 	}
 
-	template <class Call> void to_name(const char *verb, std::string_view name, const Call &c_call) const
+	template <class Call>
+	void to_name(const char *verb, std::string_view name, seconds timeout, const Call &c_call) const
 	{
-		paxshm_session *s = tested();
+		const std::uint64_t deadline = detail::deadline_after(timeout);
+		paxshm_session *s = tested(detail::waiting_until(deadline));
 		paxshm_name n;
 		int rc = paxshm_name_init(&n, name.data(), name.size(), nullptr);
 
-		if (rc < 0 || (rc = c_call(s, &n)) < 0)
+		if (rc < 0 || (rc = c_call(s, &n, deadline)) < 0)
 			fail(rc, verb, name);
+	}
+
+	const char *obstacle() const
+	{
+		return current() ? paxshm_obstacle(current()) : paxshm_open_reason();
 	}
 
 	[[noreturn]] void fail(int rc, const char *verb, std::string_view key) const
 	{
-		const char *obstacle = rc == -ENETUNREACH || rc == -ETIMEDOUT ? paxshm_obstacle(current()) : nullptr;
+		const char *why = rc == -ENETUNREACH || rc == -ETIMEDOUT ? obstacle() : nullptr;
 		const std::string quoted = key.empty() ? "" : " \"" + std::string(key.substr(0, key.find('\0'))) + '"';
 
-		throw error(rc, "cannot " + (verb + quoted) + ": " + (obstacle ? obstacle : paxshm_strerror(rc)));
+		throw error(rc, "cannot " + (verb + quoted) + ": " + (why ? why : paxshm_strerror(rc)));
 	}
 
 	paxshm_session *given_ = nullptr;

@@ -78,17 +78,24 @@ module paxshm
 contains
 
   ! Opens a session with this host's agent. The options replace PAXSHM_SOCKET, PAXSHM_CLUSTER and PAXSHM_SPACE.
-  ! With `deadlocks`, one wait of a deadlock fails with PAXSHM_EDEADLK.
-  recursive subroutine paxshm_open(s, ierr, errmsg, socket, cluster, space, deadlocks)
+  ! With `deadlocks`, one wait of a deadlock fails with PAXSHM_EDEADLK. With `timeout`, it waits that long for a quorum
+  ! that starts the space.
+  recursive subroutine paxshm_open(s, ierr, errmsg, socket, cluster, space, deadlocks, timeout)
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
     character(*), intent(in), optional :: socket, cluster, space
     logical, intent(in), optional :: deadlocks
+    class(*), intent(in), optional :: timeout
     character(kind=c_char), allocatable, target :: c_socket(:), c_cluster(:), c_space(:)
     type(struct_options) :: options
 
     options = open_options(deadlocks)
+    if (deadline_after(timeout, options%deadline_ns) /= 0) then
+      call fail(PAXSHM_EINVAL, 'cannot open a session: the timeout is negative or no number', ierr, errmsg)
+      return
+    end if
+    if (present(timeout) .and. options%deadline_ns == 0) options%deadline_ns = huge(options%deadline_ns)
     if (present(socket)) then
       c_socket = transfer(trim(socket)//c_null_char, [c_null_char])
       options%socket = c_loc(c_socket)

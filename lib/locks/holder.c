@@ -120,7 +120,7 @@ static int read_host(struct paxshm_session *s, const void *key, size_t len, stru
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 	int rc = paxshm_look(s, key, len, &info);
 
-	if (rc)
+	if (rc && rc != -ESRCH)
 		return rc;
 	if (!tables_fresh(s))
 		return -ENETUNREACH;

@@ -15,7 +15,7 @@ status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 waits_for_lock "$(pwd -P)/count.txt" ./count
 
 for program in store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp "$top/tests/cxx/mutex.cpp" \
-	"$top/tests/cxx/join.cpp"; do
+	"$top/tests/cxx/join.cpp" "$top/tests/cxx/wait.cpp"; do
 	status "$program" 0 "$CXX" -std=c++17 $strict "$program" -o "$(basename "$program" .cpp)" $flags
 done
 if has 'C++ with clang' clang++; then
@@ -38,5 +38,6 @@ joins_a_pool ./join
 status 'join after the first lock' 1 ./join pool key late
 says 'join after the first lock' 'call join\(\) earlier'
 
+status wait.cpp 0 "$top/tests/cluster/spaces_wait_test.sh" "$work/wait"
 status mutex.cpp 0 timeout 100 ./mutex
 exit $bad

@@ -91,7 +91,7 @@ static PyObject *messages_reply(PyObject *Py_UNUSED(module), PyObject *arguments
 	unsigned long long call;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "K|O&:reply", &call, convert_bytes, &out) || !(session = session_ref(0)))
+	if (!PyArg_ParseTuple(arguments, "K|O&:reply", &call, convert_bytes, &out) || !(session = session_ref_now()))
 		return NULL;
 	to.call = call;
 	WITHOUT_GIL(rc, out.bytes ? paxshm_reply(session->s, &to, out.bytes, (size_t)out.len)

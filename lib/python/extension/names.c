@@ -39,7 +39,7 @@ static PyObject *names_unregister(PyObject *Py_UNUSED(module), PyObject *name)
 	struct key key;
 	int rc;
 
-	if (!convert_key(name, &key) || !(session = session_ref(0)))
+	if (!convert_key(name, &key) || !(session = session_ref_now()))
 		return NULL;
 	WITHOUT_GIL(rc, paxshm_unregister(session->s, key.bytes, key.len));
 	return session_finish(session, rc, &key) ? convert_none() : NULL;
@@ -51,7 +51,7 @@ static PyObject *names_publish(PyObject *Py_UNUSED(module), PyObject *arguments)
 	const char *address;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "z:publish", &address) || !(session = session_ref(0)))
+	if (!PyArg_ParseTuple(arguments, "z:publish", &address) || !(session = session_ref_now()))
 		return NULL;
 	RESTARTED(rc, paxshm_publish(session->s, address));
 	return session_finish(session, rc, NULL) ? convert_none() : NULL;
@@ -69,7 +69,7 @@ static PyObject *names_find(PyObject *Py_UNUSED(module), PyObject *arguments)
 
 	if (!PyArg_ParseTuple(arguments, "O&O&pK:find", convert_key, &key, convert_deadline, &how.deadline_ns, &ready,
 			      &newer) ||
-	    !(session = session_ref(how.deadline_ns)))
+	    !(session = session_ref_to_look(0, how.deadline_ns)))
 		return NULL;
 	how.flags = ready ? PAXSHM_FIND_READY : 0;
 	how.newer = newer;
@@ -87,7 +87,7 @@ static PyObject *names_lookup(PyObject *Py_UNUSED(module), PyObject *name)
 	struct key key;
 	int rc;
 
-	if (!convert_key(name, &key) || !(session = session_ref(0)))
+	if (!convert_key(name, &key) || !(session = session_ref_to_look(PAXSHM_OPEN_RETURN, 0)))
 		return NULL;
 	RESTARTED(rc, paxshm_lookup(session->s, key.bytes, key.len, PAXSHM_LINEARIZABLE, &who));
 	if (!session_finish(session, rc == -ESRCH ? 0 : rc, &key))

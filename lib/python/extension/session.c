@@ -35,8 +35,8 @@ void session_adopt(struct session *session)
 	}
 }
 
-/* Threads may open at the same time, because fork() could leave a mutex locked. The first session is kept. */
-static bool open_current(uint64_t deadline_ns)
+/* Returns 0; or an error of paxshm_open(), perhaps with an exception. */
+static int open_new(uint32_t flags, uint64_t deadline_ns, struct session **ret)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 	struct session *session = malloc(sizeof(*session));
@@ -44,28 +44,73 @@ static bool open_current(uint64_t deadline_ns)
 
 	if (!session) {
 		PyErr_NoMemory();
-		return false;
+		return -ENOMEM;
 	}
-	options.flags = PAXSHM_INTERRUPTIBLE | PAXSHM_WAIT;
+	session->refs = 1;
+	options.flags = PAXSHM_INTERRUPTIBLE | PAXSHM_WAIT | flags;
 	options.deadline_ns = deadline_ns;
 	RESTARTED(rc, paxshm_open(&session->s, &options));
-	if (rc) {
+	if (rc)
 		free(session);
-		convert_error(rc, paxshm_open_reason(), NULL, NULL);
-		return false;
-	}
-	session_adopt(session);
-	session_unref(session);
-	return true;
+	else
+		*ret = session;
+	return rc;
 }
 
-/* A Ctrl-C that came while the session was set up would not interrupt the wait that follows. */
+/* Threads may open at the same time, because fork() could leave a mutex locked. The first session is kept. A Ctrl-C
+ * that came while the session was set up would not interrupt the wait that follows. */
+int session_try_open(uint32_t flags, uint64_t deadline_ns)
+{
+	while (!current) {
+		struct session *session;
+		int rc = open_new(flags, deadline_ns, &session);
+
+		if (rc)
+			return rc;
+		session_adopt(session);
+		session_unref(session);
+		if (PyErr_CheckSignals() < 0)
+			return -EINTR;
+	}
+	return 0;
+}
+
+/* A wait for a quorum times out like any other. A call whose deadline had passed before has not waited. */
 bool session_open(uint64_t deadline_ns)
 {
-	while (!current)
-		if (!open_current(deadline_ns) || PyErr_CheckSignals() < 0)
-			return false;
-	return true;
+	if (current)
+		return true;
+	bool waits = deadline_ns > sys_now_ns();
+	int rc = session_try_open(0, deadline_ns);
+
+	if (rc)
+		convert_error(rc == -ENETUNREACH && waits ? -ETIMEDOUT : rc, paxshm_open_reason(), NULL, NULL);
+	return rc == 0;
+}
+
+struct session *session_ref_now(void)
+{
+	int rc = session_try_open(PAXSHM_OPEN_RETURN, 0);
+
+	if (rc == 0)
+		return session_ref(0);
+	convert_error(rc, paxshm_open_reason(), NULL, NULL);
+	return NULL;
+}
+
+struct session *session_ref_to_look(uint32_t flags, uint64_t deadline_ns)
+{
+	struct session *session = NULL;
+	int rc = current ? 0 : open_new(PAXSHM_LOOK | flags, deadline_ns, &session);
+
+	if (session && session->s->absent.reopen)
+		return session;
+	if (session)
+		session_unref(session);
+	if (rc == 0 && (rc = session_try_open(flags, deadline_ns)) == 0)
+		return session_ref(0);
+	convert_error(rc, paxshm_open_reason(), NULL, NULL);
+	return NULL;
 }
 
 struct session *session_ref(uint64_t deadline_ns)

@@ -18,15 +18,20 @@ struct session {
 /* Changes whenever a session stops being the current one. Never 0. */
 extern uint64_t session_generation;
 
-/* Opens a session unless there is a current one; signal handlers may run meanwhile. If all sessions of this host are in
- * use, it waits for one until the deadline. Returns false with an exception. */
+/* Opens a session unless there is a current one; signal handlers may run meanwhile. It waits until the deadline for a
+ * free session of this host, and for the space to start. Returns false with an exception. */
 bool session_open(uint64_t deadline_ns);
+/* The same with further flags of paxshm_open(). Returns 0 or its error, which need not have an exception. */
+int session_try_open(uint32_t flags, uint64_t deadline_ns);
 
 /* Sets or clears PAXSHM_DEADLOCKS, in the current session and all later ones. */
 void session_ask_for_deadlocks(bool asks);
 
-/* The same, and returns a reference to the current session, or NULL with an exception. */
+/* As session_open(), and returns a reference to the current session, or NULL with an exception. */
 struct session *session_ref(uint64_t deadline_ns);
+struct session *session_ref_now(void); /* for a call that waits for no quorum */
+/* For a call that only reads. In a space that does not exist, it gets a PAXSHM_LOOK session of its own. */
+struct session *session_ref_to_look(uint32_t flags, uint64_t deadline_ns);
 void session_unref(struct session *session);
 
 /* For a session that has just been opened into session->s: gives the caller a reference. The session becomes the

@@ -12,6 +12,7 @@
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/session.h"
 
+#define OPEN_STEP_MS 10u
 #define SESSION "paxshm task session"
 #define HANDLE "paxshm task handle"
 
@@ -70,6 +71,23 @@ static PyObject *session_capsule(paxshm_session *s)
 	if (!capsule)
 		free(session);
 	return capsule;
+}
+
+/* Opens the process's session, and blocks the loop for a moment at most. Returns whether that is done; False: the space
+ * is starting. With `waits`, a missing quorum is no error until the task `is_late`. */
+static PyObject *task_space_runs(PyObject *Py_UNUSED(module), PyObject *arguments)
+{
+	uint64_t deadline_ns = paxshm_deadline_ms(OPEN_STEP_MS);
+	int waits, is_late;
+
+	if (!PyArg_ParseTuple(arguments, "pp", &waits, &is_late))
+		return NULL;
+	int rc = session_try_open(waits ? 0 : PAXSHM_OPEN_RETURN, deadline_ns);
+	bool is_starting = rc == -ENETUNREACH && (waits || paxshm_deadline_ms(0) >= deadline_ns);
+
+	if (rc == 0 || (is_starting && !is_late))
+		return PyBool_FromLong(rc == 0);
+	return convert_error(is_starting ? -ETIMEDOUT : rc, paxshm_open_reason(), NULL, NULL);
 }
 
 /* Does not wait for a free session: that would block the loop. */
@@ -311,6 +329,7 @@ static PyObject *task_grant(PyObject *Py_UNUSED(module), PyObject *capsule)
 }
 
 PyMethodDef task_functions[] = {
+	{ "task_space_runs", task_space_runs, METH_VARARGS, "Try to start the space, and return whether it runs." },
 	{ "task_open", task_open, METH_NOARGS, "Return a new session and its descriptor." },
 	{ "task_close", task_close, METH_O, "Close the session unless it is in use. Return whether it is closed." },
 	{ "task_usable", task_usable, METH_O, "Return whether new acquires should use the session." },

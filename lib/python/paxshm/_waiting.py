@@ -9,6 +9,7 @@ from typing import Callable, Deque, Dict, List, Optional
 from . import _paxshm
 
 _CALLS_MAX = 256  # PAXSHM_CALLS_MAX
+_START_SECONDS = 0.05  # between two looks at a space that starts
 _SPARE_SECONDS = 0.5  # how often a loop tries to close a session beyond its first
 
 
@@ -188,8 +189,11 @@ def _close_sessions_of_closed_loops() -> None:
 
 async def acquire(wanted: Acquire, timeout: float) -> None:
     loop = asyncio.get_event_loop()
+    start = loop.time()
+    while not _paxshm.task_space_runs(timeout != 0, 0 < timeout <= loop.time() - start):
+        await asyncio.sleep(_START_SECONDS)
     state = _loops.get(loop)
     if not state:
         _close_sessions_of_closed_loops()
         state = _loops[loop] = _Loop()
-    await (state.request_in_turn if timeout else state.request)(loop, wanted, timeout)
+    await (state.request_in_turn if timeout else state.request)(loop, wanted, time_left(loop, timeout, start))

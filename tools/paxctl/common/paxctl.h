@@ -90,6 +90,8 @@ paxshm_session *open_for_locks(const struct common *common);
 /* As open_session(), for a command that waits until the deadline (0: none). It waits as long for a quorum that starts
  * the space, and with PAXSHM_WAIT for a free session. */
 paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns);
+/* The same, as the first part of the wait of this acquire. */
+paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it

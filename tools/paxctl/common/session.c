@@ -54,18 +54,36 @@ const char *no_quorum_text(void)
 	return obstacle ? obstacle : paxshm_strerror(PAXSHM_NO_QUORUM);
 }
 
-paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns)
+static bool has_passed(uint64_t deadline_ns)
+{
+	return deadline_ns && paxshm_deadline_ms(0) >= deadline_ns;
+}
+
+static paxshm_session *open_or_end(const struct common *common, uint32_t flags, uint64_t deadline_ns, bool aborts)
 {
 	paxshm_session *s;
-	uint64_t until_ns = deadline_ns ? deadline_ns : UINT64_MAX;
-	int rc = try_session(common, flags, until_ns, &s);
+	int rc = try_session(common, flags, deadline_ns ? deadline_ns : UINT64_MAX, &s);
 
 	if (rc == 0)
 		return s;
-	bool is_late = rc == -ETIMEDOUT || (rc == PAXSHM_NO_QUORUM && paxshm_deadline_ms(0) >= until_ns);
+	bool is_late = rc == -ETIMEDOUT || (rc == PAXSHM_NO_QUORUM && has_passed(deadline_ns));
 
 	print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
+	if (rc == PAXSHM_NO_QUORUM && aborts && !is_late)
+		abort();
 	exit(rc == PAXSHM_NO_QUORUM ? EXIT_NO_QUORUM : EXIT_NO_AGENT);
+}
+
+paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns)
+{
+	return open_or_end(common, flags, deadline_ns, false);
+}
+
+paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how)
+{
+	flags |= (how->flags & PAXSHM_NOWAIT ? 0 : PAXSHM_WAIT) |
+		 (how->no_quorum == PAXSHM_RETRY ? 0 : PAXSHM_OPEN_RETURN);
+	return open_or_end(common, flags, how->deadline_ns, how->no_quorum == PAXSHM_FAIL);
 }
 
 paxshm_session *open_session(const struct common *common, uint32_t flags)

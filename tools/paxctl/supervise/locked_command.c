@@ -154,12 +154,9 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 
 void locked_command_open(struct locked_command *h)
 {
-	const struct paxshm_acquire *how = &h->options->how;
 	struct paxshm_status status = PAXSHM_INIT(status);
-	uint32_t flags = PAXSHM_KEEP_LIFE | (how->flags & PAXSHM_NOWAIT ? 0 : PAXSHM_WAIT) |
-			 (how->no_quorum == PAXSHM_RETRY ? 0 : PAXSHM_OPEN_RETURN);
 
-	h->s = open_session_until(h->options->common, flags, how->deadline_ns);
+	h->s = open_to_acquire(h->options->common, PAXSHM_KEEP_LIFE, &h->options->how);
 	if (h->options->common->is_file && paxshm_status(h->s, 0, &status) == 0)
 		array_warn_if_private(status.cluster);
 }
