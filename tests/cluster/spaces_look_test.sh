@@ -1,0 +1,62 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Looking founds nothing: paxctl and Python answer in a space that does not exist as they do in an empty one.
+# shellcheck disable=SC2086
+set -u
+
+if [ $# = 0 ]; then
+	BUILD=$(realpath "${BUILD:-build}")
+	export BUILD
+	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 2 --config sessions=64 --config claims=1024 \
+		--config 'space "empty" { gid = 4321 }' --config 'space "absent" { gid = 4321 }' \
+		--config 'space "last" { gid = 4321 }' -- "$0" inside
+fi
+
+. tests/cluster/expect.sh
+export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
+key=/scratch/climate/ensemble/member-017/output/surface-temperature.nc
+
+cat >look.py <<-'END'
+	import sys, paxshm
+	key, status = sys.argv[1], paxshm.status()
+	print(status.quorum, status.space, status.leader, status.locks, status.locks_max, status.obstacle, status.pid > 0)
+	print(paxshm.holder(key), paxshm.lookup(key), paxshm.find_deadlock(key))
+	try:
+	    paxshm.find(key, timeout=0.01)
+	except paxshm.Timeout:
+	    print("not found")
+END
+python='python3 look.py'
+if ! python3 -c 'import paxshm' 2>/dev/null; then
+	echo 'not tried: looking from Python (make python)'
+	python=true
+fi
+
+# Without the name of the space, and without numbers.
+look() { # look SPACE COMMAND...
+	space=$1
+	shift
+	{
+		PAXSHM_SPACE=$space "$@" 2>&1
+		echo "exit $?" | tr 0-9 a-j
+	} | sed -E "s/\\b$space\\b/SPACE/; s/[0-9a-f]{16,}/N/; s/ times/ time/; s/[0-9][0-9.e-]*/N/g; s/ +/ /g" >"$space.out"
+}
+
+status 'an empty space is founded' 1 paxctl --space empty stop $key
+for json in --json ''; do
+	[ "$json" ] && PAXSHM_SOCKET=$two || PAXSHM_SOCKET=$one
+	for command in status ls "holder $key" "why $key" "lookup $key" "lookup -w 0.01 $key" "alive $key" children \
+		"top -d 0.01" "value $key" "count $key"; do
+		look absent paxctl $command $json
+		look empty paxctl $command $json
+		diff empty.out absent.out >out || fail "$command $json differs: $(cat out)"
+	done
+	look absent $python $key
+	look empty $python $key
+	diff empty.out absent.out >out || fail "Python differs: $(cat out)"
+	status 'the metrics' 0 paxctl --space absent metrics
+done
+status 'the last place is still free' 0 paxctl --space last lock $key -- true
+status 'and then a full site has no such space, either' 1 paxctl --space absent holder $key
+exit $bad
