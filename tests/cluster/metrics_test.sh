@@ -67,13 +67,16 @@ wait $holder
 # ---- those who name the metrics ----
 
 paxctl metrics >site
-! grep -q space site || fail 'a host on which no space runs has metrics of spaces'
+! grep -q paxshm_space_ site || fail 'a host on which no space runs has metrics of a space'
 paxctl --space team lock -w 20 k -- true || fail 'the space grants no lock'
 paxctl metrics >all
 sed -n 's/^# TYPE \([a-z_]*\) .*/\1/p' all | sort >printed
 sed -n '/^\.SH METRICS/,/^\.SH EXIT/p' "$top/docs/paxctl-metrics.1" | grep -A1 '^\.TP' | grep -oE 'paxshm_[a-z_]+' | sort >told
 cmp -s printed told || fail "the manual lists other metrics: $(diff printed told)"
-grep -q "at most $(grep -vc '^#' site) series.* $(grep -c space=.team all) more" "$top/docs/paxctl-metrics.1" || fail 'the manual has another number of series'
+own=$(grep -vc '^#\|^paxshm_spaces_' site) together=$(grep -c ^paxshm_spaces_ site) each=$(grep -c space=.team all)
+tr -d , <"$top/docs/paxctl-metrics.1" | tr '\n' ' ' |
+	grep -q "at most $own series.* $together more and $each more.* $((1000 * (own + together) + (3 * 300 + 997) * each)) series" ||
+	fail "the manual has other numbers of series than $own, $together and $each"
 for option in $(paxctl metrics --help | grep -oE -- '--[a-z]+' | grep -vxE -- '--(help|usage|version)'); do
 	sed 's/\\-/-/g' "$top/docs/paxctl-metrics.1" | grep -q -- "^\.B.* $option " || fail "the manual lacks $option"
 done
@@ -119,6 +122,7 @@ alone() {
 alone "$BUILD/paxshmd" 1077 larger
 status 'an old library in an arena with one page more' 0 "$old_paxctl" lock -w 60 a -- true
 paxctl lock -w 60 b -- true
+! paxctl metrics -o plain.prom || ! grep -q 'space\|counted' plain.prom || fail 'a site without spaces has metrics of spaces'
 expect 'an arena with one page more' cold_acquire_seconds_count 1 grants_total 2 lease_remaining_seconds +Inf
 
 alone "$old/build/paxshmd" 1024 room

@@ -207,3 +207,167 @@ tests:
             exp_annotations:
               summary: "A table of the space user-3 of c is over 90 % full."
       - { eval_time: 21m, alertname: PaxshmSpaceNotSettled }
+
+  - name: a space that loses its locks is reported for an hour, although an outdated file has the old era
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x89 1x110 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="old",space="user-1"}', values: 0x200 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="old",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="old",space="user-1"}', values: 1x200 }
+    alert_rule_test:
+      - { eval_time: 94m, alertname: PaxshmSpaceNewEra }
+      - eval_time: 95m
+        alertname: PaxshmSpaceNewEra
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, space: user-1, severity: warning }
+            exp_annotations:
+              summary: "The space user-1 of c lost all locks within the last hour."
+      - eval_time: 149m
+        alertname: PaxshmSpaceNewEra
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, space: user-1, severity: warning }
+            exp_annotations:
+              summary: "The space user-1 of c lost all locks within the last hour."
+      - { eval_time: 151m, alertname: PaxshmSpaceNewEra }
+
+  - name: a space loses its locks in its first hour
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: _x70 0x9 1x20 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: _x70 1x30 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: _x70 1x30 }
+    alert_rule_test:
+      - { eval_time: 84m, alertname: PaxshmSpaceNewEra }
+      - eval_time: 85m
+        alertname: PaxshmSpaceNewEra
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, space: user-1, severity: warning }
+            exp_annotations:
+              summary: "The space user-1 of c lost all locks within the last hour."
+
+  - name: a space returns in a new era after hours
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x9 stale _x180 1x20 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x9 stale _x180 1x20 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x9 stale _x180 1x20 }
+    alert_rule_test:
+      - eval_time: 200m
+        alertname: PaxshmSpaceNewEra
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, space: user-1, severity: warning }
+            exp_annotations:
+              summary: "The space user-1 of c lost all locks within the last hour."
+
+  - name: a space loses its locks some hours after a resize
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x9 1x179 2x20 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x9 2x200 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x210 }
+    alert_rule_test:
+      - eval_time: 200m
+        alertname: PaxshmSpaceNewEra
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, space: user-1, severity: warning }
+            exp_annotations:
+              summary: "The space user-1 of c lost all locks within the last hour."
+
+  - name: a space appears, on a host that is still catching up at first
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: _x70 0x9 4x120 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: _x70 3x130 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: _x70 0x9 1x120 }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])
+        eval_time: 200m
+        exp_samples: []
+
+  - name: an idle space returns on an observer
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 2x200 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="node",space="user-1"}', values: 2x9 stale _x70 0x9 2x110 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="node",space="user-1"}', values: 1x9 stale _x70 1x120 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="node",space="user-1"}', values: 1x9 stale _x70 0x9 1x110 }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])
+        eval_time: 200m
+        exp_samples: []
+
+  - name: a space is founded again, at once or hours after its removal
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x69 1x130 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x69 3x130 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-2"}', values: 0x9 stale _x100 1x90 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x9 stale _x100 3x90 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x9 stale _x100 1x90 }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])
+        eval_time: 200m
+        exp_samples: []
+
+  - name: a space is resized, and one of the two numbers is read a moment earlier
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x69 1x130 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x70 2x129 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-2"}', values: 0x70 1x129 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x69 2x130 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x200 }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])
+        eval_time: 200m
+        exp_samples: []
+
+  - name: the new era of a whole site is one alert
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_era{paxshm_cluster="c",instance="a"}', values: 0x69 1x130 }
+      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x71 1x128 }
+      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])
+        eval_time: 200m
+        exp_samples: []
+
+  - name: the site returns in a new era after a power cut of hours
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_era{paxshm_cluster="c",instance="a"}', values: 0x9 stale _x180 1x20 }
+    alert_rule_test:
+      - eval_time: 200m
+        alertname: PaxshmNewEra
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, severity: warning }
+            exp_annotations:
+              summary: "c lost all its locks within the last hour."
+
+  - name: the spaces of a voter count against the limit, and not those of all hosts; then the limit is raised
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_spaces_max{paxshm_cluster="c",instance="a"}', values: 2x19 3x10 }
+      - { series: 'paxshm_spaces_max{paxshm_cluster="c",instance="node"}', values: 2x19 3x10 }
+      - { series: 'paxshm_space_up{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x30 }
+      - { series: 'paxshm_space_up{paxshm_cluster="c",instance="node",space="user-1"}', values: 1x30 }
+      - { series: 'paxshm_space_up{paxshm_cluster="c",instance="a",space="user-2"}', values: _x10 0x20 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: PaxshmSpacesRunningOut }
+      - { eval_time: 14m, alertname: PaxshmSpacesRunningOut }
+      - eval_time: 15m
+        alertname: PaxshmSpacesRunningOut
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, severity: warning }
+            exp_annotations:
+              summary: "c uses 100% of the spaces that it can have."
+      - { eval_time: 20m, alertname: PaxshmSpacesRunningOut }

@@ -1,24 +1,23 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# `make monitoring`: real agents, a node_exporter for each, and a Prometheus that scrapes them. Every query of the board
-# must return data. No alert is active in a healthy cluster, and each becomes active when its fault is provoked.
+# `make monitoring`: real agents, a node_exporter for each, and a Prometheus that scrapes them. No alert is active in a
+# healthy cluster, each becomes active when its fault is provoked, and the board then names the failing host.
 set -u
 
 if [ "${1:-}" != inside ]; then
 	promtool test rules tests/monitoring/alerts_test.yml || exit 1
 fi
 . tests/cluster/hosts.sh
+. tests/monitoring/servers.sh
 
-exporter=$(command -v prometheus-node-exporter || command -v node_exporter) || exit 1
 config=/etc/paxshm/paxshmd.conf
 voters='h1 h2 h3 h4 h5'
-ip link set lo up # of this test's own network, so its ports are free
 
-ask() { python3 "$top/tests/monitoring/ask.py" http://127.0.0.1:9090 "$@"; }
-active() { ask query "ALERTS{alertname=\"Paxshm$1\"}"; }
+active() { ask "ALERTS{alertname=\"Paxshm$1\"}"; }
 provoked() { until_true "Paxshm$1 becomes active" active "$1" && echo "Paxshm$1" >>"$work/provoked"; }
-healthy() { ask query 'sum(paxshm_serving) == 6' && ! ask query ALERTS; }
+healthy() { ask 'sum(paxshm_serving) == 6' && ! ask ALERTS; }
+named() { until_true "the board says: $1" board names "$1"; }
 stop() { on "$1" systemctl stop paxshmd; }
 
 # ---- hosts, exporters and Prometheus ----
@@ -26,40 +25,24 @@ stop() { on "$1" systemctl stop paxshmd; }
 paxshmd --create-key "$work/key" >/dev/null || exit 1
 for n in 1 2 3 4 5 6; do
 	add_host h$n 10.0.0.$n
-	mkdir "$work/h$n/text"
 	cp -p "$work/key" "$work/h$n/etc/paxshm"
 	cat >"$work/h$n$config" <<-END
 		cluster = physics
 		locks = 64
 		host_lease_ms = 4000
-		spaces = 1
+		spaces = 2
 		space "team" { gid = 1  locks = 64 }
 		state = "$work/h$n/state"
 		host "h[1-5]" { id = 1  address = "10.0.0.[1-5]:7411" }
 		host h6 { id = 6  address = "10.0.0.6:7411"  role = observer }
 	END
-	"$exporter" --web.listen-address=127.0.0.1:910$n --collector.disable-defaults --collector.textfile \
-		--collector.textfile.directory="$work/h$n/text" 2>"$work/h$n/exporter" &
-	targets="${targets:-}127.0.0.1:910$n,"
 done
 
-# Two rules would need an hour and five minutes.
-sed 's/offset 1h/offset 20s/; s/> 300$/> 15/' tools/monitoring/alerts.yml >"$work/alerts.yml"
-cat >"$work/prometheus.yml" <<END
-global: { scrape_interval: 1s, evaluation_interval: 1s }
-rule_files: [alerts.yml]
-scrape_configs: [{ job_name: node, static_configs: [{ targets: [$targets] }] }]
-END
-prometheus --config.file="$work/prometheus.yml" --storage.tsdb.path="$work/data" --web.listen-address=127.0.0.1:9090 \
-	2>"$work/prometheus.log" &
+# These rules would need an hour, and five minutes.
+sed 's/offset 1h/offset 20s/; s/\[1h\]/[20s]/; s/> 300$/> 15/' tools/monitoring/alerts.yml >"$work/alerts.yml"
+start_prometheus alerts.yml
 provoked MetricsAbsent
-
-# In place of the timer.
-for name in $hosts; do
-	while sleep 0.5; do
-		[ -e "$work/$name/paused" ] || on "$name" paxctl metrics --cluster physics -o "$work/$name/text/paxshm.prom"
-	done 2>/dev/null &
-done
+start_timers
 provoked AgentDown
 promtool check metrics <"$work/h1/text/paxshm.prom" || fail 'promtool refuses the metrics of a host without an agent'
 
@@ -70,20 +53,17 @@ for name in h2 h3 h4 h5 h6; do
 	start $name paxshmd --config $config
 done
 until_true 'no alert is active' healthy
-for n in 1 2 3 4 5 6 7 8 9 10; do
-	on h6 paxctl lock -w 60 "fresh$n" -- sleep 0.2
-	on h2 paxctl lock -w 60 "fresh$n" -- true
-done
 on h2 paxctl --space team lock -w 60 first -- true
-until_true 'the space is scraped twice' ask query 'rate(paxshm_space_requests_total[1m])'
+until_true 'the space is scraped' ask paxshm_space_era
 promtool check metrics <"$work/h2/text/paxshm.prom" || fail 'promtool refuses the metrics'
-ask query 'max(node_textfile_scrape_error) == 0' || fail 'node_exporter refuses a file'
-ask board tools/monitoring/grafana.json physics || fail 'a query of the board returns no data'
+ask 'max(node_textfile_scrape_error) == 0' || fail 'node_exporter refuses a file'
 
 # ---- faults ----
 
 : >"$work/h6/paused"
 provoked MetricsOld
+sed -i 's/^\(paxshm_metrics_time_seconds{.*}\) .*/\1 0/' "$work/h6/text/paxshm.prom"
+named 'h6: old file'
 rm "$work/h6/paused"
 
 ip link set h6 down
@@ -112,16 +92,32 @@ sed -i 's/gid = 1 /&closed = yes /' "$work/h5$config" && on h5 systemctl reload 
 provoked SpaceNotSettled
 sed -i 's/closed = yes //' "$work/h5$config" && on h5 systemctl reload paxshmd
 
+on h2 paxctl --space user lock -w 60 first -- true
+provoked SpacesRunningOut
+
+# A majority of the voters loses the state of one space, and that of the site stays.
+until_true 'the era of the space is recorded' ask 'space:paxshm_space_era:max{space="user-0"} == 0'
+for name in h1 h2 h3; do
+	agent=$(on $name paxctl --space user status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
+	keepers="${keepers:-} $(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")"
+done
+# shellcheck disable=SC2086
+kill -9 $keepers
+provoked SpaceNewEra
+! active NewEra || fail 'the site has a new era, too'
+
 # With another key the host cannot join.
 stop h6
 rm "$work/h6/etc/paxshm/key" && on h6 paxshmd --create-key >/dev/null
 start h6 paxshmd --config $config
 provoked HostNotServing
+named 'h6: gets no locks'
 
 stop h5
 provoked VoterMissing
 stop h4 && start h4 paxshmd --config $config
 provoked VoterWithoutVote
+named 'h4: has no vote'
 ip link set h3 down
 provoked NoQuorum
 ip link set h3 up

@@ -42,8 +42,12 @@ groups:
         annotations:
           summary: "The voter {{ $labels.instance }} has no era file on a disk, which recovery from a power cut needs."
 
+      - record: cluster:paxshm_era:max
+        expr: max by (paxshm_cluster) (paxshm_era)
+
+      # It looks back for a day, because the power cut may have stopped Prometheus, too.
       - alert: PaxshmNewEra
-        expr: max by (paxshm_cluster) (paxshm_era) > max by (paxshm_cluster) (paxshm_era offset 1h)
+        expr: cluster:paxshm_era:max > max_over_time(cluster:paxshm_era:max[1d] offset 1h)
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.paxshm_cluster }} lost all its locks within the last hour."
@@ -104,6 +108,37 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "A table of the space {{ $labels.space }} of {{ $labels.paxshm_cluster }} is over 90 % full."
+
+      # A host on which a space is starting reports an earlier era, or none.
+      - record: space:paxshm_space_era:max
+        expr: max by (paxshm_cluster, space) (paxshm_space_era and paxshm_space_serving == 1)
+      - record: space:paxshm_space_generation:max
+        expr: max by (paxshm_cluster, space) (paxshm_space_generation and paxshm_space_serving == 1)
+
+      # Compares with the state of an hour ago; for a younger space, with its first one. An era that comes with a new
+      # generation is the administrator's own doing. When the whole site has lost its locks, PaxshmNewEra says so once.
+      - alert: PaxshmSpaceNewEra
+        expr: >-
+          space:paxshm_space_era:max > (
+            max_over_time(space:paxshm_space_era:max[1d] offset 1h)
+            or min_over_time(space:paxshm_space_era:max[1h]))
+          unless space:paxshm_space_generation:max > (
+            max_over_time(space:paxshm_space_generation:max[1d] offset 1h)
+            or min_over_time(space:paxshm_space_generation:max[1h]))
+          unless on (paxshm_cluster) cluster:paxshm_era:max > max_over_time(cluster:paxshm_era:max[1d] offset 1h)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The space {{ $labels.space }} of {{ $labels.paxshm_cluster }} lost all locks within the last hour."
+
+      # Each voter runs all spaces that count against the limit.
+      - alert: PaxshmSpacesRunningOut
+        expr: >-
+          max by (paxshm_cluster) (count without (space) (paxshm_space_up) / paxshm_spaces_max) >= 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.paxshm_cluster }} uses {{ $value | humanizePercentage }} of the spaces that it can have."
 
       - alert: PaxshmMetricsOld
         expr: time() - paxshm_metrics_time_seconds > 300

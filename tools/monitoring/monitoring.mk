@@ -29,4 +29,4 @@ $(PROMETHEUS):
 	mv $@.new $@
 
 monitoring: $(addprefix $(BUILD)/,paxshmd paxctl) $(if $(shell command -v promtool),,$(PROMETHEUS)) ## alert rules and board, against a real Prometheus
-	@PATH="$$PATH:$(abspath $(PROMETHEUS))/usr/bin" BUILD=$(BUILD) TEST_TIMEOUT=600 tests/run tests/monitoring/prometheus_test.sh
+	@PATH="$$PATH:$(abspath $(PROMETHEUS))/usr/bin" BUILD=$(BUILD) TEST_TIMEOUT=600 tests/run $(wildcard tests/monitoring/*_test.sh)

@@ -19,6 +19,8 @@
 #include "lib/base/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/views/metrics_spaces.h"
+#include "tools/paxctl/views/metrics_tables.h"
+#include "tools/paxctl/views/metrics_totals.h"
 #include "tools/paxctl/views/status_versions.h"
 
 #define ERA_FILE_ON_DISK 1 /* paxshm_era.record */
@@ -34,8 +36,7 @@ struct host_counts {
 
 /* Everything is read before anything is written. A structure that this host's agent lacks has size 0. */
 struct sample {
-	struct paxshm_status status;
-	struct paxshm_name_room names;
+	struct space_state state; /* only `info`, `status`, `names` and `value_cells` */
 	struct paxshm_era era;
 	struct paxshm_timings timings;
 	struct host_counts hosts;
@@ -71,36 +72,36 @@ static int count_hosts(paxshm_session *s, uint32_t self, struct host_counts *n)
 	return rc;
 }
 
-static int read_sample(paxshm_session *s, struct sample *ret)
+static int read_sample(paxshm_session *s, const struct paxshm_space_info *info, struct sample *ret)
 {
 	struct paxshm_next next = PAXSHM_INIT(next);
 	struct sample m = {
-		.status = PAXSHM_INIT(m.status),
-		.names = PAXSHM_INIT(m.names),
+		.state = { .info = *info, .status = PAXSHM_INIT(m.state.status), .names = PAXSHM_INIT(m.state.names) },
 		.era = PAXSHM_INIT(m.era),
 		.timings = PAXSHM_INIT(m.timings),
 		.now_ns = paxshm_deadline_ms(0),
 	};
-	int rc = paxshm_status(s, 0, &m.status);
+	int rc = paxshm_status(s, 0, &m.state.status);
 
+	if (rc == 0)
+		rc = tables_count_value_cells(s, &m.state);
 	if (rc < 0)
 		return rc;
-	if (paxshm_name_room(s, &m.names) < 0)
-		m.names.size = 0;
+	(void)paxshm_name_room(s, &m.state.names); /* an agent without names has room for none */
 	if (paxshm_era(s, &m.era) < 0)
 		m.era.size = 0;
 	if (paxshm_timings(s, &m.timings) < 0)
 		m.timings.size = 0;
 	m.obstacle = paxshm_obstacle(s) != NULL;
 	m.voters_change = paxshm_next_voters(s, &next) > 0;
-	rc = count_hosts(s, m.status.host_id, &m.hosts); /* last: it fails if the session has ended meanwhile */
+	rc = count_hosts(s, m.state.status.host_id, &m.hosts); /* last: it fails if the session has ended */
 	if (rc == 0)
 		*ret = m;
 	return rc;
 }
 
 /* Returns false, after a line on standard error, if the agent does not answer. */
-static bool take_sample(struct common common, struct sample *ret)
+static bool take_sample(struct common common, const struct paxshm_space_info *info, struct sample *ret)
 {
 	paxshm_session *s;
 
@@ -111,7 +112,7 @@ static bool take_sample(struct common common, struct sample *ret)
 		print_error("paxctl: %s\n", open_error_text(rc));
 		return false;
 	}
-	rc = read_sample(s, ret);
+	rc = read_sample(s, info, ret);
 	paxshm_close(s);
 	if (rc < 0)
 		fail("metrics", rc);
@@ -124,6 +125,7 @@ struct readings {
 	bool has_site; /* and `site` is valid: the site's own tables admit the caller */
 	struct sample site;
 	struct space_survey survey;
+	const struct totals *totals;
 };
 
 /* The label of a host on which no agent answers. */
@@ -137,17 +139,17 @@ static const char *expected_cluster(const struct common *common)
 static void take_readings(const struct common *common, struct readings *r)
 {
 	*r = (struct readings){ .cluster = expected_cluster(common) };
-	int rc = space_survey_take(&r->survey, common);
+	int rc = space_survey_take_with(&r->survey, common, read_space_metrics);
 
 	if (rc < 0) {
 		print_error("paxctl: %s\n", open_error_text(rc));
 		return;
 	}
 	r->has_site = r->survey.n && space_is_site(r->survey.spaces);
-	r->up = !r->has_site || take_sample(*common, &r->site);
+	r->up = !r->has_site || take_sample(*common, &r->survey.spaces->info, &r->site);
 	r->has_site &= r->up;
 	if (r->has_site)
-		r->cluster = r->site.status.cluster;
+		r->cluster = r->site.state.status.cluster;
 	for (unsigned i = 0; i < r->survey.n && !r->has_site; i++)
 		if (r->survey.spaces[i].answers)
 			r->cluster = r->survey.spaces[i].status.cluster;
@@ -157,7 +159,7 @@ static void take_readings(const struct common *common, struct readings *r)
 
 static double lease_remaining_s(const struct sample *m)
 {
-	uint64_t until_ns = m->status.lease_until_ns;
+	uint64_t until_ns = m->state.status.lease_until_ns;
 
 	if (until_ns == UINT64_MAX)
 		return INFINITY;
@@ -166,7 +168,7 @@ static double lease_remaining_s(const struct sample *m)
 
 static void print_host(struct prometheus *p, const struct sample *m)
 {
-	const struct paxshm_status *st = &m->status;
+	const struct paxshm_status *st = &m->state.status;
 	bool voter = m->hosts.own_role == ROLE_VOTER || m->hosts.own_role == ROLE_VOTELESS;
 	bool has_lease = lease_remaining_s(m) > 0;
 	char history[17];
@@ -214,29 +216,6 @@ static void print_links(struct prometheus *p, const struct host_counts *n)
 	prometheus_series(p, (const char *[]){ "transport", "rdma", NULL }, n->rdma);
 }
 
-static void print_tables(struct prometheus *p, const struct sample *m)
-{
-	const struct {
-		const char *name;
-		uint32_t used, capacity; /* capacity 0: the agent has no such table */
-	} tables[] = {
-		{ "locks", m->status.locks, m->status.locks_max },
-		{ "waits", m->status.waits, m->status.waits_max },
-		{ "long_keys", m->status.cells, m->status.cells_max },
-		{ "names", m->names.names, m->names.names_max },
-		{ "addresses", m->names.addresses, m->names.addresses_max },
-	};
-
-	prometheus_family(p, "table_entries", "gauge", "Entries in use in a table of the cluster.");
-	for (size_t i = 0; i < ARRAY_LEN(tables); i++)
-		if (tables[i].capacity)
-			prometheus_series(p, (const char *[]){ "table", tables[i].name, NULL }, tables[i].used);
-	prometheus_family(p, "table_capacity", "gauge", "Entries that a table of the cluster can hold.");
-	for (size_t i = 0; i < ARRAY_LEN(tables); i++)
-		if (tables[i].capacity)
-			prometheus_series(p, (const char *[]){ "table", tables[i].name, NULL }, tables[i].capacity);
-}
-
 static void print_counters(struct prometheus *p, const struct paxshm_status *st)
 {
 	prometheus_counter(p, "agent_starts_total", st->agent_starts, "Agents that have used this agent state.");
@@ -255,10 +234,11 @@ static void print_counters(struct prometheus *p, const struct paxshm_status *st)
 
 static void print_timings(struct prometheus *p, const struct paxshm_timings *t)
 {
-	prometheus_histogram(p, "cold_acquire_seconds", t->bounds_us, &t->cold,
-			     "Acquires that asked the agent for a free lock.");
-	prometheus_histogram(p, "wait_seconds", t->bounds_us, &t->wait,
-			     "Acquires that waited for a lock that another thread or a host had.");
+	prometheus_family(p, "cold_acquire_seconds", "histogram", "Acquires that asked the agent for a free lock.");
+	prometheus_buckets(p, NULL, t->bounds_us, &t->cold);
+	prometheus_family(p, "wait_seconds", "histogram",
+			  "Acquires that waited for a lock that another thread or a host had.");
+	prometheus_buckets(p, NULL, t->bounds_us, &t->wait);
 }
 
 static void print_site(struct prometheus *p, const struct sample *m)
@@ -266,8 +246,10 @@ static void print_site(struct prometheus *p, const struct sample *m)
 	print_host(p, m);
 	print_votes(p, m);
 	print_links(p, &m->hosts);
-	print_tables(p, m);
-	print_counters(p, &m->status);
+	print_table_metrics(p, &m->state);
+	if (m->state.info.spaces_max)
+		prometheus_gauge(p, "spaces_max", m->state.info.spaces_max, "How many spaces the site can have.");
+	print_counters(p, &m->state.status);
 	if (m->timings.size)
 		print_timings(p, &m->timings);
 }
@@ -281,6 +263,8 @@ static void print_metrics(FILE *out, const struct readings *r)
 	if (r->has_site)
 		print_site(&p, &r->site);
 	print_space_metrics(&p, &r->survey);
+	if (r->survey.n)
+		print_total_metrics(&p, r->totals, &r->survey);
 }
 
 /* ---- the file ---- */
@@ -297,6 +281,7 @@ static int write_metrics(int fd, const struct readings *r)
 		return rc;
 	}
 	print_metrics(out, r);
+	totals_write(r->totals, out);
 	rc = fflush(out) || ferror(out) ? -errno : 0;
 	return fclose(out) && !rc ? -errno : rc;
 }
@@ -366,11 +351,19 @@ int command_metrics(int argc, char **argv, struct common *common)
 		.children = common_children,
 	};
 	struct metrics_options options = { .common = common };
+	static struct totals before, totals;
 	struct readings readings;
 	int rc = 0;
 
 	command_parse(&argp, argc, argv, &options);
+	if (options.output) /* before the readings: if two runs overlap, counts must not seem to have fallen */
+		totals_read(&before, options.output);
 	take_readings(common, &readings);
+	if (options.output)
+		totals_advance(&totals, &before, &readings.survey);
+	else
+		totals_sum(&totals, &readings.survey);
+	readings.totals = &totals;
 	if (options.output)
 		rc = replace_file(options.output, &readings);
 	else

@@ -1,9 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxctl/views/metrics_spaces.h"
 
-#include "lib/base/base.h"
+#include <errno.h>
 
-enum metric { UP, SERVING, SETTLED, ERA, SESSIONS, TABLE_USE, STARTS, REQUESTS, GRANTS, OVERWRITTEN };
+#include "lib/base/base.h"
+#include "tools/paxctl/views/metrics_tables.h"
+
+enum metric {
+	UP,
+	SERVING,
+	SETTLED,
+	ERA,
+	GENERATION,
+	SESSIONS,
+	TABLE_USE,
+	STARTS,
+	REQUESTS,
+	GRANTS,
+	OVERWRITTEN,
+	WAITED
+};
 
 static const struct {
 	const char *name, *type, *help;
@@ -12,29 +28,28 @@ static const struct {
 	[SERVING] = { "space_serving", "gauge", "1 if this host can get locks of this space." },
 	[SETTLED] = { "space_settled", "gauge", "1 if all voters of this space are connected and vote." },
 	[ERA] = { "space_era", "gauge", "Rises when a majority of the voters has lost the state of this space." },
+	[GENERATION] = { "space_generation", "gauge",
+			 "Rises when this space is resized, or removed and founded again." },
 	[SESSIONS] = { "space_sessions", "gauge", "Open sessions of this space on this host." },
 	[TABLE_USE] = { "space_table_use_ratio", "gauge", "The part in use of the fullest table of this space." },
 	[STARTS] = { "space_agent_starts_total", "counter", "Agents that have used the agent state of this space." },
 	[REQUESTS] = { "space_requests_total", "counter", "Requests of programs to the agent of this space." },
 	[GRANTS] = { "space_grants_total", "counter", "Locks and names that the agent of this space granted." },
 	[OVERWRITTEN] = { "space_overwritten_total", "counter", "Gates of this space that a program had overwritten." },
+	[WAITED] = { "space_wait_seconds_total", "counter",
+		     "Time that acquires of this space have waited for a lock." },
 };
 
-static double table_use(const struct space_state *space)
+int read_space_metrics(paxshm_session *s, struct space_state *space)
 {
-	const uint32_t tables[][2] = {
-		{ space->status.locks, space->status.locks_max },
-		{ space->status.waits, space->status.waits_max },
-		{ space->status.cells, space->status.cells_max },
-		{ space->names.names, space->names.names_max },
-		{ space->names.addresses, space->names.addresses_max },
-	};
-	double most = 0;
+	space->timings.size = sizeof(space->timings);
+	int rc = paxshm_timings(s, &space->timings);
 
-	for (size_t i = 0; i < ARRAY_LEN(tables); i++)
-		if (tables[i][1])
-			most = MAX(most, (double)tables[i][0] / tables[i][1]);
-	return most;
+	if (rc < 0)
+		space->timings.size = 0;
+	if (rc < 0 && rc != -ENOSYS)
+		return rc;
+	return space_is_site(space) ? 0 : tables_count_value_cells(s, space);
 }
 
 static double value_of(const struct space_state *space, enum metric metric)
@@ -44,12 +59,14 @@ static double value_of(const struct space_state *space, enum metric metric)
 	case SERVING: return space->serving;
 	case SETTLED: return !*space->trouble;
 	case ERA: return space->era;
+	case GENERATION: return space->info.generation;
 	case SESSIONS: return space->status.sessions;
-	case TABLE_USE: return table_use(space);
+	case TABLE_USE: return tables_use_ratio(space);
 	case STARTS: return (double)space->status.agent_starts;
 	case REQUESTS: return (double)space->status.requests;
 	case GRANTS: return (double)space->status.grants;
 	case OVERWRITTEN: return (double)space->status.nonsense;
+	case WAITED: return (double)space->timings.wait.sum_us / US_PER_S;
 	}
 	return 0;
 }

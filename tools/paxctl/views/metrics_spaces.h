@@ -11,6 +11,8 @@
 #include "tools/paxctl/views/prometheus.h"
 #include "tools/paxctl/views/space_survey.h"
 
+space_reader read_space_metrics;
+
 /* Prints nothing if only the site's own tables are there. */
 void print_space_metrics(struct prometheus *p, const struct space_survey *survey);
 

@@ -3,8 +3,6 @@
 
 #include <math.h>
 
-#define US_PER_S 1e6
-
 /* A value that is not UTF-8 would make the reader drop the whole file, and a series must not change with the locale.
  * So other bytes than printable ASCII become the four characters \xHH. */
 static void print_label(FILE *out, const char *name, const char *value)
@@ -58,17 +56,19 @@ void prometheus_counter(struct prometheus *p, const char *name, uint64_t value, 
 	prometheus_series(p, NULL, (double)value);
 }
 
-void prometheus_histogram(struct prometheus *p, const char *name, const uint64_t bounds_us[PAXSHM_BUCKETS],
-			  const struct paxshm_histogram *h, const char *help)
+void prometheus_buckets(struct prometheus *p, const char *space, const uint64_t bounds_us[PAXSHM_BUCKETS],
+			const struct paxshm_histogram *h)
 {
-	prometheus_family(p, name, "histogram", help);
-	for (unsigned i = 0; i < PAXSHM_BUCKETS; i++) {
-		char bound[32] = "+Inf";
+	char bound[32];
+	const char *with_bound[] = { "le", bound, space ? "space" : NULL, space, NULL }, **without = with_bound + 2;
 
-		if (bounds_us[i] != UINT64_MAX)
+	for (unsigned i = 0; i < PAXSHM_BUCKETS; i++) {
+		if (bounds_us[i] == UINT64_MAX)
+			snprintf(bound, sizeof(bound), "+Inf");
+		else
 			snprintf(bound, sizeof(bound), "%g", (double)bounds_us[i] / US_PER_S);
-		print_series(p, "_bucket", (const char *[]){ "le", bound, NULL }, (double)h->buckets[i]);
+		print_series(p, "_bucket", with_bound, (double)h->buckets[i]);
 	}
-	print_series(p, "_sum", NULL, (double)h->sum_us / US_PER_S);
-	print_series(p, "_count", NULL, (double)h->count);
+	print_series(p, "_sum", without, (double)h->sum_us / US_PER_S);
+	print_series(p, "_count", without, (double)h->count);
 }

@@ -12,6 +12,8 @@
 
 #include "lib/paxshm.h"
 
+#define US_PER_S 1e6
+
 /* Every name gets the prefix paxshm_, and every series the label paxshm_cluster. */
 struct prometheus {
 	FILE *out;
@@ -29,8 +31,8 @@ void prometheus_series(struct prometheus *p, const char *const *labels, double v
 void prometheus_gauge(struct prometheus *p, const char *name, double value, const char *help);
 void prometheus_counter(struct prometheus *p, const char *name, uint64_t value, const char *help);
 
-/* In seconds. */
-void prometheus_histogram(struct prometheus *p, const char *name, const uint64_t bounds_us[PAXSHM_BUCKETS],
-			  const struct paxshm_histogram *h, const char *help);
+/* The series of a histogram that has been declared, in seconds. `space` is a label, or NULL. */
+void prometheus_buckets(struct prometheus *p, const char *space, const uint64_t bounds_us[PAXSHM_BUCKETS],
+			const struct paxshm_histogram *h);
 
 #endif

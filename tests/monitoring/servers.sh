@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read after tests/cluster/hosts.sh: a node_exporter and the timer's command for each host, and a Prometheus.
+# shellcheck shell=sh disable=SC2154
+
+exporter=$(command -v prometheus-node-exporter || command -v node_exporter) || exit 1
+ip link set lo up # of this test's own network, so its ports are free
+export PYTHONDONTWRITEBYTECODE=1
+
+ask() { python3 "$top/tests/monitoring/ask.py" "$@"; }
+board() { python3 "$top/tests/monitoring/board.py" "$@"; }
+
+# start_prometheus RULES: it calls each host by its name.
+start_prometheus() {
+	port=9100 targets=
+	for name in $hosts; do
+		port=$((port + 1))
+		mkdir "$work/$name/text"
+		"$exporter" --web.listen-address=127.0.0.1:$port --collector.disable-defaults --collector.textfile \
+			--collector.textfile.directory="$work/$name/text" 2>"$work/$name/exporter.log" &
+		echo $! >"$work/$name/exporter"
+		targets="$targets{ targets: ['127.0.0.1:$port'], labels: { instance: $name } },"
+	done
+	cat >"$work/prometheus.yml" <<-END
+		global: { scrape_interval: 500ms, evaluation_interval: 1s }
+		rule_files: [$1]
+		scrape_configs: [{ job_name: node, static_configs: [$targets] }]
+	END
+	prometheus --config.file="$work/prometheus.yml" --storage.tsdb.path="$work/data" \
+		--web.listen-address=127.0.0.1:9090 2>"$work/prometheus.log" &
+}
+
+# The command of the unit, twice a second, unless the host has a file `paused`.
+start_timers() {
+	command=$(sed -n 's|^ExecStart=@BINDIR@/||p' "$top/tools/monitoring/paxshm-metrics.service.in")
+	for name in $hosts; do
+		while sleep 0.5; do
+			[ -e "$work/$name/paused" ] ||
+				on "$name" env PAXSHM_METRICS_FILE="$work/$name/text/paxshm.prom" sh -c "$command"
+		done 2>/dev/null &
+	done
+}
