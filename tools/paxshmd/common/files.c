@@ -59,6 +59,31 @@ int files_make_directory(const char *path, mode_t mode, char *why)
 	}
 }
 
+static int write_whole(int fd, const char *bytes, size_t len)
+{
+	for (ssize_t n; len; bytes += n, len -= (size_t)n)
+		if ((n = write(fd, bytes, len)) < 0)
+			return -errno;
+	return fsync(fd) ? -errno : 0;
+}
+
+int files_replace(const char *directory, const char *path, const void *bytes, size_t len)
+{
+	char unfinished[PATH_MAX];
+	int fd, rc;
+
+	if (snprintf(unfinished, sizeof(unfinished), "%s.new", path) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	if (fd < 0)
+		return -errno;
+	rc = write_whole(fd, bytes, len);
+	close(fd);
+	if (!rc && rename(unfinished, path))
+		rc = -errno;
+	return rc ? rc : files_sync_directory(directory);
+}
+
 bool files_are_in_memory(const char *path)
 {
 	char part[PATH_MAX];

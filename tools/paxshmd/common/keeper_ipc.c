@@ -32,6 +32,12 @@ int keeper_ipc_send(int socket, const struct ipc_message *message, const int *fd
 	return rc;
 }
 
+void keeper_ipc_hang_up(int socket)
+{
+	if (socket >= 0)
+		shutdown(socket, SHUT_WR);
+}
+
 static int receive(int socket, int flags, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
 {
 	ssize_t n;

@@ -82,7 +82,11 @@ struct ipc_message {
 		uint32_t generation; /* of a space: see keeper_ipc_generation() */
 	};
 	uint32_t pidfds; /* bit i: one at place i */
-	uint32_t has_socket, welcomed, founding;
+	union {
+		uint32_t has_socket;
+		uint32_t was_removed; /* to a space's keeper: this host's files are of a life before a removal */
+	};
+	uint32_t welcomed, founding;
 	uint32_t pid, uid; /* of the session's opener */
 	uint32_t starts;   /* of keepers in a row whose agents did not come to serve */
 	union {
@@ -107,6 +111,9 @@ static inline uint32_t keeper_ipc_generation(const struct ipc_message *m)
 
 /* The descriptors stay the caller's. 0 or -errno; -EPIPE: the other end has closed. */
 int keeper_ipc_send(int socket, const struct ipc_message *message, const int *fds, unsigned n);
+
+/* For an agent that has missed a message: it exits, and the next one is told everything. */
+void keeper_ipc_hang_up(int socket);
 
 /* 1; 0: the other end has closed; -EAGAIN: no message (only with `wait` false); or -errno. The caller owns the
  * descriptors. */

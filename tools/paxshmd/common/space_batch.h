@@ -51,6 +51,13 @@ struct space_batch {
 
 /* Zeroed, with n 0 and room for `room` records; free() releases it. NULL: there is no memory. */
 struct space_batch *space_batch_new(uint64_t room);
+size_t space_batch_size(uint64_t n); /* in bytes */
+
+/* `sorted` has each space once, in rising order of ids; NULL counts as empty. */
+struct space_batch_entry *space_batch_find(struct space_batch *sorted, uint64_t space); /* NULL: it is not there */
+/* Replaces *sorted by a batch that also has the records of `b`, as far as SPACE_RECORDS_MAX allows, and its
+ * `complete_for`. 0; or -ENOMEM, and nothing has changed. */
+int space_batch_merge(struct space_batch **sorted, const struct space_batch *b);
 
 /* A descriptor for a message, which the caller closes; or -errno. */
 int space_batch_to_fd(const struct space_batch *b);

@@ -34,4 +34,18 @@ static inline bool space_record_same_life(const struct space_record *a, const st
 	return a->generation == b->generation && a->locks == b->locks;
 }
 
+/* Whether it ends that life of its space. */
+static inline bool space_record_ends(const struct space_record *r, uint32_t generation, uint32_t locks)
+{
+	return r->generation != generation ? r->generation > generation : r->locks != locks;
+}
+
+static inline struct space_record space_record_merge(const struct space_record *new, const struct space_record *old)
+{
+	struct space_record merged = space_record_is_newer(new, old) ? *new : *old;
+
+	merged.era = new->era > old->era ? new->era : old->era;
+	return merged;
+}
+
 #endif

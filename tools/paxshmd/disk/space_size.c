@@ -15,18 +15,18 @@
 #define START "version=1\nlocks="
 
 /* Hosts may share the directory, so each has its own file. */
-static int path_of(const struct config *c, const char *suffix, char ret[PATH_MAX])
+static int path_of(const struct config *c, char ret[PATH_MAX])
 {
 	char name[NAME_MAX];
 
 	era_file_name(c, "size", name);
-	return snprintf(ret, PATH_MAX, "%s/%s%s", c->state, name, suffix) < PATH_MAX ? 0 : -ENAMETOOLONG;
+	return snprintf(ret, PATH_MAX, "%s/%s", c->state, name) < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
 uint32_t space_size_read(const struct config *c)
 {
 	char path[PATH_MAX], text[64] = "", *end;
-	int fd = path_of(c, "", path) ? -1 : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	int fd = path_of(c, path) ? -1 : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
 	unsigned long locks;
 
@@ -39,17 +39,10 @@ uint32_t space_size_read(const struct config *c)
 
 static int replace(const struct config *c, char path[PATH_MAX])
 {
-	char unfinished[PATH_MAX];
-	int fd, rc;
+	char text[64];
+	int len = snprintf(text, sizeof(text), START "%u\n", c->locks), rc = path_of(c, path);
 
-	if (path_of(c, "", path) || path_of(c, ".new", unfinished))
-		return -ENAMETOOLONG;
-	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
-	if (fd < 0)
-		return -errno;
-	rc = dprintf(fd, START "%u\n", c->locks) < 0 || fsync(fd) || rename(unfinished, path) ? -errno : 0;
-	close(fd);
-	return rc ? rc : files_sync_directory(c->state);
+	return rc ? rc : files_replace(c->state, path, text, (size_t)len);
 }
 
 int space_size_write(const struct config *c, char *why)

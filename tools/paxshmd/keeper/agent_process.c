@@ -38,15 +38,20 @@ int agent_process_check_kernel(char *why)
 	return 0;
 }
 
+/* Even if it is stopped. */
+static void end_with(pid_t keeper)
+{
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != keeper)
+		_exit(1);
+}
+
 static _Noreturn void become_agent(const char *file, char *const argv[], int control, pid_t keeper, bool stops_with_job)
 {
 	struct rlimit files;
 	sigset_t none;
 
-	/* The agent ends with its keeper, even if it is stopped. */
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != keeper)
-		_exit(1);
+	end_with(keeper);
 	/* The agent reaches its limit first, so the keeper can always accept its descriptors. */
 	if (!getrlimit(RLIMIT_NOFILE, &files) && files.rlim_cur > 4 * SPARE_FILES) {
 		files.rlim_cur -= SPARE_FILES;
@@ -66,6 +71,21 @@ static _Noreturn void become_agent(const char *file, char *const argv[], int con
 	execv(file, argv);
 	log_line(LOG_ERR, "event=agent.start file=%s error=%s", log_quote(file), log_quote(strerror(errno)));
 	_exit(127);
+}
+
+static int watch(struct agent_process *ret, struct agent_process p)
+{
+	int rc;
+
+	p.pidfd = compat_pidfd_open(p.pid); /* not reaped yet, so the pid is still its own */
+	if (p.pidfd < 0) {
+		rc = -errno;
+		kill(p.pid, SIGKILL);
+		agent_process_reap(&p);
+		return rc;
+	}
+	*ret = p;
+	return 0;
 }
 
 int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value,
@@ -90,15 +110,20 @@ int agent_process_start(struct agent_process *ret, const char *file, const char 
 		close(p.control);
 		return rc;
 	}
-	p.pidfd = compat_pidfd_open(p.pid); /* not reaped yet, so the pid is still its own */
-	if (p.pidfd < 0) {
-		rc = -errno;
-		kill(p.pid, SIGKILL);
-		agent_process_reap(&p);
-		return rc;
-	}
-	*ret = p;
-	return 0;
+	return watch(ret, p);
+}
+
+int agent_process_call(struct agent_process *ret, int (*function)(void *context), void *context)
+{
+	struct agent_process p = AGENT_PROCESS_NONE;
+	pid_t self = getpid();
+
+	p.pid = fork();
+	if (p.pid)
+		return p.pid < 0 ? -errno : watch(ret, p);
+	end_with(self);
+	compat_close_from(STDERR_FILENO + 1);
+	_exit(function(context) != 0);
 }
 
 void agent_process_kill(const struct agent_process *p)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_process: a keeper's child, from fork(2) to waitid(2): its agent, or a space's keeper. It ends with its parent. */
+/* agent_process: a keeper's child, from fork(2) to waitid(2): its agent, for example. It ends with its parent. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_AGENT_PROCESS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_AGENT_PROCESS_H
 
@@ -19,6 +19,9 @@ struct agent_process {
  * -errno: none was started. `stops_with_job`: see struct keeper_options. */
 int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value,
 			bool stops_with_job);
+/* Calls the function in a child that has no socket pair, and none of the keeper's descriptors but the standard ones. Its
+ * exit status is 0 if the function returns 0. */
+int agent_process_call(struct agent_process *ret, int (*function)(void *context), void *context);
 void agent_process_kill(const struct agent_process *p);
 /* Waits for its end, and closes the descriptors. */
 siginfo_t agent_process_reap(struct agent_process *p);

@@ -15,7 +15,7 @@
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/program.h"
 #include "tools/paxshmd/keeper/socket_path.h"
-#include "tools/paxshmd/keeper/space_keepers.h"
+#include "tools/paxshmd/keeper/space_recorder.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/keeper/state_fds.h"
 #include "tools/paxshmd/keeper/watchdog.h"
@@ -46,6 +46,7 @@ struct keeper {
 	unsigned deaths;
 
 	bool stop, hangup;
+	struct space_recorder recorder;
 	struct space_keepers spaces; /* last: most of it is never written, and takes no memory */
 };
 

@@ -45,12 +45,10 @@ static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsi
 {
 	if (m->kind == IPC_SERVES && !n) {
 		handle_serves(k);
-	} else if (m->kind == IPC_SPACE_WANTED && n == 2) {
-		space_keepers_wanted(&k->spaces, m, fds, k->agent.control);
 	} else if (m->kind == IPC_IDLE && !n) {
 		fdstore_close(&k->store); /* no keeper follows */
 		k->stop = true;
-	} else {
+	} else if (!space_recorder_take(&k->recorder, m, fds, n, k->agent.control)) {
 		session_fds_handle(k->state.sessions, m, fds, n);
 	}
 }
@@ -80,6 +78,8 @@ static int hand_over(struct keeper *k)
 
 	if (rc >= 0)
 		rc = space_keepers_send(&k->spaces, k->agent.control);
+	if (rc >= 0)
+		rc = space_recorder_send(&k->recorder, k->agent.control);
 	if (rc >= 0 && k->options.renewal_limit_fd)
 		rc = keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_RENEWAL_LIMIT },
 				     &k->options.renewal_limit_fd, 1);
@@ -246,7 +246,7 @@ static void change_config(struct keeper *k)
 	fd_close(&k->state.config_fd);
 	k->state.config_fd = fd;
 	state_store(k);
-	if (!k->config->space && space_keepers_configure(&k->spaces, wrong))
+	if (!k->config->space && space_recorder_configure(&k->recorder, wrong))
 		log_line(LOG_ERR, "event=space.missing text=%s", log_quote(wrong));
 	state_write_size(k); /* this host may have become a voter */
 	start_next_agent(k);
@@ -307,10 +307,13 @@ static void kill_hanging_agent(struct keeper *k)
 /* Returns how long the keeper may sleep; -1: until an event. */
 static int tend_spaces(struct keeper *k)
 {
-	uint64_t now_ns = sys_now_ns();
-	uint64_t until_ns = space_keepers_tick(&k->spaces, program_file(&k->program), k->agent.control, now_ns);
+	uint64_t now_ns = sys_now_ns(), until_ns, start_ns;
 	int watchdog_ms = watchdog_wait_ms(&k->watchdog, now_ns), spaces_ms;
 
+	space_keepers_reap(&k->spaces, k->agent.control, now_ns);
+	until_ns = space_recorder_tick(&k->recorder, k->agent.control, now_ns);
+	start_ns = space_keepers_tick(&k->spaces, program_file(&k->program), now_ns);
+	until_ns = MIN(until_ns, start_ns);
 	if (until_ns == NEVER)
 		return watchdog_ms;
 	spaces_ms = (int)((until_ns - now_ns) / NS_PER_MS) + 1;
@@ -328,11 +331,13 @@ static int serve(struct keeper *k, char *why)
 				      { .fd = k->agent.pidfd, .events = POLLIN },
 				      { .fd = k->agent.control, .events = POLLIN },
 				      { .fd = k->options.parent_fd, .events = POLLIN },
-				      { .fd = k->spaces.epoll_fd, .events = POLLIN } };
+				      { .fd = k->spaces.epoll_fd, .events = POLLIN },
+				      { .fd = k->recorder.child.pidfd, .events = POLLIN } };
 
 		if (!k->config->space && (wait_ms < 0 || wait_ms > SOCKET_PATH_CHECK_MS))
 			wait_ms = SOCKET_PATH_CHECK_MS;
-		poll(p, ARRAY_LEN(p), wait_ms);
+		poll(p, ARRAY_LEN(p) - !k->recorder.writing,
+		     wait_ms); /* even unused ones count against RLIMIT_NOFILE */
 		kill_hanging_agent(k);
 		if (p[0].revents || p[3].revents)
 			orders_take(k);
@@ -364,7 +369,7 @@ static int begin(struct keeper *k, char *why)
 	if (!rc && (rc = capabilities_drop()))
 		because(why, rc, "cannot give up its capabilities: %s", strerror(-rc));
 	if (!rc && !k->config->space)
-		rc = space_keepers_configure(&k->spaces, why);
+		rc = space_recorder_configure(&k->recorder, why);
 	if (!rc)
 		state_store(k);
 	k->states = 1;
@@ -426,6 +431,7 @@ int keeper_run(struct config *config, const struct keeper_options *options, char
 	why[0] = '\0';
 	memset(k, 0, offsetof(struct keeper, spaces));
 	space_keepers_init(&k->spaces, config);
+	space_recorder_init(&k->recorder, &k->spaces);
 	k->config = config;
 	k->options = *options;
 	k->lock_fd = -1;

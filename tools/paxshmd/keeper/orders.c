@@ -5,11 +5,23 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/keeper/internal.h"
+
+/* The space was removed or resized, so no keeper follows, and the other hosts stop as well. */
+static void take_end_of_life(struct keeper *k)
+{
+	struct ipc_message m;
+
+	if (recv(IPC_FD, &m, sizeof(m), MSG_PEEK | MSG_DONTWAIT) != sizeof(m) || m.kind != IPC_END)
+		return;
+	fdstore_close(&k->store);
+	k->stop = k->options.ends_with_cluster = true;
+}
 
 void orders_take(struct keeper *k)
 {
@@ -20,6 +32,8 @@ void orders_take(struct keeper *k)
 	if (!obeys_signals && poll(&parent, 1, 0) == 1) {
 		k->stop |= parent.revents != POLLIN;
 		k->hangup = true;
+		if (k->options.space)
+			take_end_of_life(k);
 	}
 	while (read(k->signal_fd, &info, sizeof(info)) == sizeof(info)) {
 		if (obeys_signals && info.ssi_signo == SIGHUP) {

@@ -2,10 +2,8 @@
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/space_keepers.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -16,9 +14,6 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/config/space.h"
-#include "tools/paxshmd/disk/era_file.h"
-#include "tools/paxshmd/disk/founding_mark.h"
-#include "tools/paxshmd/disk/space_size.h"
 #include "tools/paxshmd/keeper/segments.h"
 
 #define START_EVERY_NS (5 * NS_PER_MS) /* hundreds at once would leave the site's agent without a core */
@@ -36,13 +31,13 @@ void space_keepers_init(struct space_keepers *s, const struct config *site)
 	s->high = 0;
 	s->epoll_fd = -1;
 	s->has_stores = false;
-	s->start_at_ns = NEVER;
+	s->due_ns = NEVER;
 }
 
 static struct space_keeper *find(struct space_keepers *s, uint64_t space)
 {
 	for (unsigned i = 0; i < s->high; i++)
-		if (s->at[i].space == space && !s->at[i].is_closed)
+		if (s->at[i].space == space && !s->at[i].is_ending)
 			return &s->at[i];
 	return NULL;
 }
@@ -61,15 +56,16 @@ static struct space_keeper *append(struct space_keepers *s)
 }
 
 /* Returns the entry that it has already, if any; NULL: there is no room. */
-static struct space_keeper *add(struct space_keepers *s, uint64_t space, uint32_t locks)
+static struct space_keeper *add(struct space_keepers *s, uint64_t space, uint32_t generation, uint32_t locks)
 {
 	struct space_keeper *k = find(s, space);
 
 	if (!k && !(k = find(s, 0)) && !(k = append(s)))
 		return NULL;
 	k->space = space;
+	k->generation = generation;
 	k->locks = locks;
-	s->start_at_ns = 0;
+	s->due_ns = 0;
 	return k;
 }
 
@@ -87,10 +83,37 @@ static bool is_running(const struct space_keeper *k)
 	return k->process.pidfd >= 0;
 }
 
+bool space_keepers_has(struct space_keepers *s, uint64_t space)
+{
+	return find(s, space);
+}
+
+static struct ipc_message message_about(const struct space_keeper *k, enum ipc_kind kind)
+{
+	return (struct ipc_message){ .kind = kind, .space = k->space, .generation = k->generation, .locks = k->locks };
+}
+
+static int make_channel(struct space_keeper *k)
+{
+	return socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, k->channel) ? -errno : 0;
+}
+
+/* The end of its input tells a keeper to stop. */
+static void stop(struct space_keepers *s, struct space_keeper *k)
+{
+	k->is_ending = true;
+	k->due_ns = sys_now_ns() + STOP_NS;
+	s->due_ns = MIN(s->due_ns, k->due_ns);
+	if (is_running(k))
+		shutdown(k->process.control, SHUT_WR);
+	else
+		remove_entry(k);
+}
+
 void space_keepers_restore(struct space_keepers *s, const struct ipc_message *m, const int fds[2])
 {
 	struct fdstore store = { .in = fds[0], .out = fds[1] };
-	struct space_keeper *k = add(s, m->space, m->locks);
+	struct space_keeper *k = add(s, m->space, keeper_ipc_generation(m), m->locks);
 
 	fdstore_close(k ? &k->store : &store);
 	if (k)
@@ -122,63 +145,13 @@ static int send_config(const struct space_keepers *s, const struct space_keeper 
 	return rc;
 }
 
-/* Whether this host may have voted in that space. A file that cannot be read counts. */
-static bool has_files(const struct config *site, uint64_t space)
-{
-	char path[PATH_MAX], why[CONFIG_WHY];
-	struct era_entry entry;
-
-	space_configure(&derived, site, space);
-	if (founding_mark_find(&derived, path, why))
-		return true;
-	return era_file_begin(&derived, &entry, path) || !access(path, F_OK) || errno != ENOENT;
-}
-
-static uint32_t locks_on_disk(const struct config *site, uint64_t space)
-{
-	uint32_t locks;
-
-	space_configure(&derived, site, space);
-	locks = space_size_read(&derived);
-	return locks ? locks : derived.locks;
-}
-
-/* The site's agent tells the other voters which spaces this host has. If one were missing, it could be founded twice. */
-static int add_spaces_with_files(struct space_keepers *s, char *why)
-{
-	char path[PATH_MAX];
-	const struct dirent *entry;
-	DIR *folder;
-	int rc;
-
-	snprintf(path, sizeof(path), "%s/" SPACE_FOLDER, s->site->state);
-	folder = opendir(path);
-	while (folder && (errno = 0, entry = readdir(folder))) {
-		uint64_t space = space_id(entry->d_name);
-
-		if (space_is_open(s->site, space) && !find(s, space) && has_files(s->site, space))
-			add(s, space, locks_on_disk(s->site, space));
-	}
-	rc = errno == ENOENT ? 0 : -errno;
-	if (folder)
-		closedir(folder);
-	if (!rc || s->site->hosts[s->site->self].role != HOST_VOTER)
-		return 0;
-	return because(why, rc, "%s: cannot read this directory: %s; give it to the user of paxshmd", path,
-		       strerror(-rc));
-}
-
-static void follow_config(const struct space_keepers *s, struct space_keeper *k)
+static void follow_config(struct space_keepers *s, struct space_keeper *k)
 {
 	char name[NAME_BYTES];
 	int rc;
 
 	if (!space_is_open(s->site, k->space)) {
-		k->is_closed = true;
-		if (is_running(k))
-			shutdown(k->process.control, SHUT_WR);
-		else
-			remove_entry(k);
+		stop(s, k);
 	} else if (is_running(k) && (rc = send_config(s, k))) {
 		log_line(LOG_ERR, "event=config.refused space=%s text=%s", space_name(s->site, k->space, name),
 			 log_quote(strerror(-rc)));
@@ -187,15 +160,14 @@ static void follow_config(const struct space_keepers *s, struct space_keeper *k)
 
 int space_keepers_configure(struct space_keepers *s, char *why)
 {
-	int rc = s->site->spaces ? add_spaces_with_files(s, why) : 0;
+	int rc = 0;
 
 	for (unsigned i = 0; i < s->high; i++) {
 		struct space_keeper *k = &s->at[i];
 
-		if (k->space && !k->is_closed)
+		if (k->space && !k->is_ending)
 			follow_config(s, k);
-		if (!k->space || k->channel[0] >= 0 ||
-		    !socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, k->channel))
+		if (!k->space || k->channel[0] >= 0 || !make_channel(k))
 			continue;
 		rc = because(why, -errno, "cannot create a socket for a space: %s; raise LimitNOFILE", strerror(errno));
 		remove_entry(k);
@@ -205,39 +177,102 @@ int space_keepers_configure(struct space_keepers *s, char *why)
 
 /* ---- the site's agent ---- */
 
+static int send_space(const struct space_keeper *k, int agent)
+{
+	const struct ipc_message m = message_about(k, IPC_SPACE);
+
+	return keeper_ipc_send(agent, &m, &k->channel[0], 1);
+}
+
 int space_keepers_send(const struct space_keepers *s, int agent)
 {
 	int rc = 0;
 
-	for (unsigned i = 0; i < s->high && !rc; i++) {
-		const struct space_keeper *k = &s->at[i];
-		const struct ipc_message m = { .kind = IPC_SPACE, .space = k->space, .locks = k->locks };
-
-		if (k->space && !k->is_closed)
-			rc = keeper_ipc_send(agent, &m, &k->channel[0], 1);
-	}
+	for (unsigned i = 0; i < s->high && !rc; i++)
+		if (s->at[i].space && !s->at[i].is_ending)
+			rc = send_space(&s->at[i], agent);
 	return rc;
 }
 
-/* If this fails, the agent is ending, and the next one gets the whole list. */
 static void send_ended(int agent, uint64_t space)
 {
-	keeper_ipc_send(agent, &(struct ipc_message){ .kind = IPC_SPACE_ENDED, .space = space }, NULL, 0);
+	if (keeper_ipc_send(agent, &(struct ipc_message){ .kind = IPC_SPACE_ENDED, .space = space }, NULL, 0))
+		keeper_ipc_hang_up(agent);
 }
 
-void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, const int fds[2], int agent)
+void space_keepers_start(struct space_keepers *s, const struct space_record *record, bool founds, int agent)
 {
-	bool may_start = space_is_open(s->site, m->space) && !find(s, m->space);
-	struct space_keeper *k = may_start ? add(s, m->space, m->locks) : NULL;
+	char name[NAME_BYTES];
+	struct space_keeper *k;
+	int rc;
 
+	if (!record->locks || !space_is_open(s->site, record->space) || find(s, record->space))
+		return;
+	k = add(s, record->space, record->generation, record->locks);
+	rc = k ? make_channel(k) : -ENOSPC;
+	if (!rc) {
+		k->founds = founds;
+		if (send_space(k, agent))
+			keeper_ipc_hang_up(agent);
+		return;
+	}
+	log_peer("spaces", sys_now_ns(), LOG_ERR, "event=space.missing space=%s error=%s text=%s",
+		 space_name(s->site, record->space, name), log_quote(strerror(-rc)),
+		 k ? "\"cannot create a socket for this space: raise LimitNOFILE, and reload\""
+		   : "\"this host runs as many spaces as it can: remove some, and reload\"");
+	if (k)
+		remove_entry(k);
+}
+
+void space_keepers_refuse(uint64_t space, const int fds[2], int agent)
+{
+	close(fds[0]);
+	close(fds[1]);
+	send_ended(agent, space);
+}
+
+void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, const int fds[2], bool was_removed,
+			  int agent)
+{
+	struct space_keeper *runs = find(s, m->space), *k = NULL;
+
+	if (!runs && space_is_open(s->site, m->space))
+		k = add(s, m->space, keeper_ipc_generation(m), m->locks);
 	if (k) {
 		k->founds = m->founding;
+		k->was_removed = was_removed;
 		memcpy(k->channel, fds, sizeof(k->channel));
 		return;
 	}
-	close(fds[0]);
-	close(fds[1]);
-	send_ended(agent, m->space);
+	space_keepers_refuse(m->space, fds, agent);
+	if (runs && send_space(runs, agent)) /* messages about it have crossed */
+		keeper_ipc_hang_up(agent);
+}
+
+void space_keepers_end(struct space_keepers *s, uint64_t space)
+{
+	struct space_keeper *k = find(s, space);
+	char name[NAME_BYTES];
+
+	if (!k)
+		return;
+	log_line(LOG_NOTICE,
+		 "event=space.ended space=%s generation=%u text=\"the space was removed or resized: its sessions and "
+		 "locks on this host end\"",
+		 space_name(s->site, space, name), k->generation);
+	if (is_running(k))
+		keeper_ipc_send(k->process.control, &(struct ipc_message){ .kind = IPC_END }, NULL, 0);
+	stop(s, k);
+}
+
+void space_keepers_end_earlier(struct space_keepers *s, const struct space_record *record, int agent)
+{
+	const struct space_keeper *k = find(s, record->space);
+
+	if (!k || !space_record_ends(record, k->generation, k->locks))
+		return;
+	space_keepers_end(s, record->space);
+	send_ended(agent, record->space);
 }
 
 /* ---- the processes ---- */
@@ -248,8 +283,8 @@ static void start_later(struct space_keepers *s, struct space_keeper *k, const c
 
 	k->pause_ns = now_ns > k->started_ns + PAUSE_MAX_NS ? 0 : k->pause_ns;
 	k->pause_ns = MIN(MAX(2 * k->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
-	k->start_at_ns = now_ns + k->pause_ns;
-	s->start_at_ns = MIN(s->start_at_ns, k->start_at_ns);
+	k->due_ns = now_ns + k->pause_ns;
+	s->due_ns = MIN(s->due_ns, k->due_ns);
 	log_line(LOG_ERR,
 		 "event=space.failed space=%s reason=%s retry_ms=%llu text=\"the space's keeper has ended, with the "
 		 "sessions of that space on this host; it is started again\"",
@@ -258,7 +293,9 @@ static void start_later(struct space_keepers *s, struct space_keeper *k, const c
 
 static int send_start(struct space_keepers *s, struct space_keeper *k)
 {
-	const struct ipc_message m = { .kind = IPC_SPACE, .space = k->space, .founding = k->founds };
+	const struct ipc_message m = {
+		.kind = IPC_SPACE, .space = k->space, .founding = k->founds, .was_removed = k->was_removed
+	};
 	struct epoll_event end = { .events = EPOLLIN, .data.ptr = k };
 	int rc;
 
@@ -302,41 +339,56 @@ static void handle_end(struct space_keepers *s, struct space_keeper *k, int agen
 	siginfo_t end = reap(s, k);
 	bool exited = end.si_code == CLD_EXITED;
 
-	if (!k->is_closed && (!exited || end.si_status)) {
+	if (!k->is_ending && (!exited || end.si_status)) {
 		start_later(s, k, exited ? "see its last lines" : strsignal(end.si_status), now_ns);
 		return;
 	}
-	if (!k->is_closed)
+	if (!k->is_ending)
 		send_ended(agent, k->space);
 	remove_entry(k);
+	s->due_ns = MIN(s->due_ns, now_ns); /* its next life may wait for that */
 }
 
-uint64_t space_keepers_tick(struct space_keepers *s, const char *file, int agent, uint64_t now_ns)
+static bool waits_for_earlier_life(const struct space_keepers *s, const struct space_keeper *k)
+{
+	for (unsigned i = 0; i < s->high; i++)
+		if (s->at[i].space == k->space && s->at[i].is_ending)
+			return true;
+	return false;
+}
+
+void space_keepers_reap(struct space_keepers *s, int agent, uint64_t now_ns)
 {
 	struct epoll_event end;
 
 	while (s->epoll_fd >= 0 && epoll_wait(s->epoll_fd, &end, 1, 0) == 1)
 		handle_end(s, end.data.ptr, agent, now_ns);
-	if (now_ns < s->start_at_ns)
-		return s->start_at_ns;
-	s->start_at_ns = NEVER;
+}
+
+uint64_t space_keepers_tick(struct space_keepers *s, const char *file, uint64_t now_ns)
+{
+	if (now_ns < s->due_ns)
+		return s->due_ns;
+	s->due_ns = NEVER;
 	for (unsigned i = 0; i < s->high; i++) {
 		struct space_keeper *k = &s->at[i];
 
-		if (!k->space || is_running(k))
+		if (!k->space || (!k->is_ending && (is_running(k) || waits_for_earlier_life(s, k))))
 			continue;
-		if (k->start_at_ns <= now_ns) {
+		if (k->due_ns <= now_ns && k->is_ending) {
+			agent_process_kill(&k->process);
+			k->due_ns = NEVER;
+		} else if (k->due_ns <= now_ns) {
 			start(s, k, file, now_ns);
-			return s->start_at_ns = now_ns + START_EVERY_NS;
+			return s->due_ns = now_ns + START_EVERY_NS;
 		}
-		s->start_at_ns = MIN(s->start_at_ns, k->start_at_ns);
+		s->due_ns = MIN(s->due_ns, k->due_ns);
 	}
-	return s->start_at_ns;
+	return s->due_ns;
 }
 
 /* ---- the end ---- */
 
-/* The end of its input tells a keeper to stop. */
 void space_keepers_stop(struct space_keepers *s)
 {
 	for (unsigned i = 0; i < s->high; i++)
@@ -351,14 +403,14 @@ void space_keepers_wait(struct space_keepers *s, struct fdstore *store)
 	for (unsigned i = 0; i < s->high; i++) {
 		struct space_keeper *k = &s->at[i];
 		struct pollfd end = { .fd = k->process.pidfd, .events = POLLIN };
-		const struct ipc_message m = { .kind = IPC_SPACE_STORE, .space = k->space, .locks = k->locks };
+		const struct ipc_message m = message_about(k, IPC_SPACE_STORE);
 
 		if (is_running(k)) {
 			poll(&end, 1, (int)((until_ns - MIN(until_ns, sys_now_ns())) / NS_PER_MS));
 			agent_process_kill(&k->process);
 			reap(s, k);
 		}
-		if (store && k->space && !k->is_closed && fdstore_is_open(&k->store))
+		if (store && k->space && !k->is_ending && fdstore_is_open(&k->store))
 			fdstore_add(store, &m, (int[]){ k->store.in, k->store.out }, 2);
 	}
 }

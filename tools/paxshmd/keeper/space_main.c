@@ -4,10 +4,12 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "lib/base/print.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/keeper/keeper.h"
 
 /* Returns how many descriptors came with the message; 0: another message came, or none. */
@@ -16,6 +18,17 @@ static unsigned receive(enum ipc_kind kind, struct ipc_message *ret, int fds[IPC
 	unsigned n;
 
 	return keeper_ipc_receive(IPC_FD, true, ret, fds, &n) > 0 && ret->kind == kind ? n : 0;
+}
+
+/* This host was a voter when the space was removed, and its era file still lists the voters of that time. With others
+ * of them it could begin an era beside that of the present voters. The register has kept its era. */
+static void remove_era_file(const struct config *c)
+{
+	char path[PATH_MAX];
+	struct era_entry self;
+
+	if (!era_file_begin(c, &self, path))
+		unlink(path);
 }
 
 int space_main(const char *name)
@@ -40,6 +53,8 @@ int space_main(const char *name)
 	if (n == 3)
 		space.store = (struct fdstore){ .in = fds[1], .out = fds[2] };
 	log_set_space(name);
+	if (m.was_removed && config.hosts[config.self].role != HOST_VOTER)
+		remove_era_file(&config);
 	return keeper_run(&config,
 			  &(struct keeper_options){ .bootstrap = m.founding,
 						    .reread = keeper_receive_config,
