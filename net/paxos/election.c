@@ -20,6 +20,12 @@ void paxos_wait_for_leader(struct paxos *p, uint64_t now_ns)
 	p->election_at_ns = now_ns + wait_limit(p);
 }
 
+void paxos_stand_by(struct paxos *p, uint64_t at_ns)
+{
+	if (p->role == PAXOS_FOLLOWER && !p->leader)
+		p->election_at_ns = MIN(p->election_at_ns, at_ns);
+}
+
 void paxos_step_down(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;

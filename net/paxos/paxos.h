@@ -186,6 +186,9 @@ void paxos_format(struct paxos_memory *memory, uint32_t log_slots, uint32_t valu
 void paxos_init(struct paxos *p, const struct paxos_config *config, struct paxos_memory *memory, void *scratch,
 		struct undo *undo, bool was_leader, uint64_t now_ns);
 
+/* A follower that knows no leader starts an election at this time at the latest. The next step says when to wake. */
+void paxos_stand_by(struct paxos *p, uint64_t at_ns);
+
 /* ---- messages ---- */
 
 enum paxos_message_kind {

@@ -11,6 +11,8 @@
 
 #include "tools/paxshmd/agent/replication/replication.h"
 
+#define SEEDED_HISTORY 0x5eed5eed5eedull
+
 static const struct agent_state_header *state_of(const struct host *h)
 {
 	const struct agent_state_header *p = h->memory.private;
@@ -42,11 +44,44 @@ static struct voter_list latest_list(const struct sim *s)
 	return latest;
 }
 
+static uint32_t latest_era(const struct sim *s)
+{
+	uint32_t voted = 1;
+
+	for (unsigned id = 1; id <= s->n_hosts; id++)
+		voted = MAX(voted, s->host[id].disk.voted);
+	return voted - 1;
+}
+
 /* ---- reading ---- */
+
+/* As the site's keeper does. A power cut behind the seed leaves a voter that has it and founds nothing. */
+static void seed(struct sim *s, struct host *h)
+{
+	struct agent_era_file *r = &h->disk.record;
+
+	*r = (struct agent_era_file){ .exists = true, .is_current = true, .history = SEEDED_HISTORY };
+	for (unsigned id = 1; id <= s->plan.voters; id++)
+		voter_list_toggle(&r->voters, (uint16_t)id);
+	h->disk.bootstrap = !sim_chance(s, 1, 6);
+	if (!h->disk.bootstrap)
+		sim_mark(s, MARK_SEED_ONLY);
+	h->config.rank = (uint8_t)((h->id + s->options.seed) % s->plan.voters);
+}
 
 void disk_init(struct sim *s, struct host *h)
 {
 	h->disk.bootstrap = h->voter && (!s->plan.one_founds || h->id == s->plan.founder);
+	if (s->plan.is_space && h->voter)
+		seed(s, h);
+}
+
+/* The site lets a voter found a space only under the list with which the others did. */
+uint64_t disk_first_start_ns(struct sim *s, const struct host *h)
+{
+	bool is_late = s->plan.is_space && h->voter && !s->plan.wish_ns && sim_chance(s, 1, 3);
+
+	return sim_pick(s, 0, is_late ? s->plan.duration_ns : 200 * MS);
 }
 
 void disk_read(struct sim *s, struct host *h, bool fresh)
@@ -59,7 +94,11 @@ void disk_read(struct sim *s, struct host *h, bool fresh)
 		r->is_marked |= h->config.founding;
 		if (h->config.founding && h->lives)
 			sim_mark(s, MARK_FOUNDS_AGAIN);
+		h->config.is_known_new = s->plan.is_space && h->config.founding;
+		if (h->config.is_known_new && s->disks.history)
+			sim_mark(s, latest_era(s) ? MARK_FOUNDS_AFTER_ERA : MARK_FOUNDS_LATE);
 	}
+	h->config.stands_first = fresh && h->config.is_known_new && !h->config.rank;
 	h->config.record = *r;
 	h->config.record.kept = is_desired(h) || r->exists || r->is_hidden;
 	if (!r->exists || r->is_current)
@@ -234,6 +273,7 @@ static bool some_disk_has(const struct sim *s, uint64_t history)
 /* A voter that had written a forgotten founding, and missed the next one, may bring it back. */
 void disks_founded(struct sim *s, uint64_t history)
 {
+	CHECK(s, !s->plan.is_space || history == SEEDED_HISTORY, "a space begins with another history than its seeds name");
 	if (s->disks.history && history != s->disks.history) {
 		CHECK(s, !s->disks.history_is_kept || (s->disks.founding_is_forgotten && some_disk_has(s, history)),
 		      "an era begins with another history than a majority of the voters had on disk");
@@ -317,15 +357,6 @@ bool disks_wait_for_person(struct sim *s)
 }
 
 /* ---- disks that forget ---- */
-
-static uint32_t latest_era(const struct sim *s)
-{
-	uint32_t voted = 1;
-
-	for (unsigned id = 1; id <= s->n_hosts; id++)
-		voted = MAX(voted, s->host[id].disk.voted);
-	return voted - 1;
-}
 
 /* Every voter that has its vote in one of the eras from `first` on knows that h was there, if h voted there. */
 static bool voters_remember(const struct sim *s, const struct host *h, uint32_t first)
@@ -451,6 +482,7 @@ bool disk_lose(struct sim *s, struct host *h)
 	if (h->disk.record.exists)
 		sim_mark(s, is_unreadable ? MARK_RECORD_UNREADABLE : MARK_DISK_LOST);
 	h->disk.record = (struct agent_era_file){ .is_hidden = is_unreadable, .is_marked = is_unreadable };
+	h->disk.bootstrap &= !s->plan.is_space; /* its register is lost, too */
 	s->disks.some_lost = true;
 	return true;
 }

@@ -50,6 +50,7 @@ struct disks {
 };
 
 void disk_init(struct sim *s, struct host *h);
+uint64_t disk_first_start_ns(struct sim *s, const struct host *h);
 void disk_read(struct sim *s, struct host *h, bool fresh); /* what keeper and reactor tell an agent that starts */
 void disk_write(struct sim *s, struct host *h, const struct agent_action *a);
 void disk_written(struct sim *s, struct host *h, uint64_t number); /* it has done what it was told, or not */

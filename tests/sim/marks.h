@@ -118,6 +118,9 @@
 
 #define STATE_MARKS(M) \
 	M(FOUNDED, 1, "clusters founded") \
+	M(SEED_ONLY, 1, "voters of a space that had their seed, and did not found it") \
+	M(FOUNDS_LATE, 1, "voters that founded a space when it was there already") \
+	M(FOUNDS_AFTER_ERA, 1, "or when its first era was over") \
 	M(LEADER_CHANGED, 1, "leaders changed") \
 	M(VOTES_AGAIN, 1, "voters that had lost their memory and got their vote back") \
 	M(TOLD_RECORD_OLD, 1, "voters that were told that their record is old") \

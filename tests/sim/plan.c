@@ -328,6 +328,7 @@ void plan_make(struct sim *s)
 		plan_wishes(s);
 	if (s->options.disks || sim_chance(s, 1, s->plan.wish_ns ? 2 : 5))
 		plan_disks(s);
+	s->plan.is_space = !s->plan.founder && hash_mix(s->options.seed ^ 0x5eed) % 4 == 0;
 	values_plan(s);
 	refills_plan(s);
 	/* A lease counts from when the heartbeat was sent: with less than this nobody could lead at all. */

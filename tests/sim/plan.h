@@ -43,6 +43,7 @@ struct plan {
 	/* disks */
 	uint16_t founder;      /* --bootstrap stays in the unit of this voter; 0: of none */
 	bool one_founds;       /* no other one has it at first; else all voters do */
+	bool is_space;         /* the voters begin with seeds instead, and some of them late */
 	bool loses_most_disks; /* also those of a majority */
 	/* clocks */
 	int64_t drift_ppm; /* no clock is faster or slower than the world by more */

@@ -400,7 +400,7 @@ uint64_t sim_run(struct sim *s, const struct options *options, struct tally *tal
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		host_init(s, id);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
-		sim_at(s, sim_pick(s, 0, 200 * MS), (struct event){ .kind = EVENT_START, .a = id });
+		sim_at(s, disk_first_start_ns(s, &s->host[id]), (struct event){ .kind = EVENT_START, .a = id });
 	wishes_init(s);
 	network_start(s);
 	clients_start(s);

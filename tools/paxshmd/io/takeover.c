@@ -104,6 +104,13 @@ static void count_acquires(void *context, const void *key, uint32_t len, uint32_
 	busiest_keys_add(&((struct reactor *)context)->busiest_keys, key, len, acquires);
 }
 
+static uint8_t rank_of(const struct voter_list *voters, uint16_t host, uint32_t first)
+{
+	int place = voter_list_place(voters, host);
+
+	return (uint8_t)(place < 0 ? voters->n : ((uint32_t)place + voters->n - first % voters->n) % voters->n);
+}
+
 static int start_agent(struct reactor *r, const struct ipc_message *m, const char **ret_why)
 {
 	const struct config *c = r->config;
@@ -143,8 +150,9 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	config.n_voters = voters.n;
 	memcpy(config.voters, voters.voters, voters.n * sizeof(voters.voters[0]));
 	/* The voters of a job or of a space found it together. The leaders of spaces are spread over the voters. */
-	config.stands_first = (!c->state[0] || c->space) && m->founding && !state->magic &&
-			      config.self == voters.voters[(uint32_t)c->space % voters.n];
+	config.is_known_new = c->space && m->founding;
+	config.rank = rank_of(&voters, config.self, (uint32_t)c->space);
+	config.stands_first = (!c->state[0] || c->space) && m->founding && !state->magic && !config.rank;
 	return agent_new(&r->agent, &config, &segments, sys_boot_ns(), ret_why);
 }
 

@@ -156,10 +156,16 @@ static bool votes_at_first(const struct agent_config *c)
 	return false;
 }
 
+/* The era file of a founder is left from another cluster, unless it is a seed. */
+static bool trusts_era_file(const struct agent_state_header *p, const struct agent_config *c)
+{
+	return c->record.exists && (!p->votes || (c->is_known_new && !MUTANT(FOUNDER_IGNORES_SEED)));
+}
+
 /* The configuration lists the desired voters: they count only until this host knows better. */
 static void begin_voters(struct agent_state_header *p, const struct agent_config *c)
 {
-	if (!p->votes && c->record.exists && c->record.voters.n) {
+	if (trusts_era_file(p, c) && c->record.voters.n) {
 		p->voters = c->record.voters;
 		return;
 	}
@@ -182,9 +188,9 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 		p->votes = votes_at_first(config);
 		p->first_number = p->next_number = 1;
 		/* who founds: see era.c */
-		p->era_voted = !p->votes && config->record.exists ? config->record.era : NEVER;
+		p->era_voted = trusts_era_file(p, config) ? config->record.era : NEVER;
 		p->era_recorded = config->record.exists && config->record.is_current ? config->record.era + 1ull : 0;
-		p->history = p->votes ? 0 : config->record.history; /* a new cluster has a new one */
+		p->history = trusts_era_file(p, config) ? config->record.history : 0;
 		p->gone_ns = config->record.gone_ns;
 		begin_voters(p, config);
 		p->sessions_opened = config->nonce; /* not from 0: nobody takes a session for one of the state before */

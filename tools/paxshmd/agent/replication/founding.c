@@ -9,6 +9,9 @@
  *
  * A voter with a mark and no era file may have voted in the first era: it restarted before the others came, or all
  * hosts have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
+ *
+ * The voters of a space know from the site that it is new, and that they have never taken part. So each votes at once,
+ * however late it comes, and a majority waits for nobody. Their seeds (disk/space_folder.h) name the history.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
@@ -17,6 +20,7 @@
 
 /* By then hosts that belong to a cluster have had time to connect, whatever their list of voters. */
 #define ALL_HERE_NS (2 * NS_PER_S)
+#define RANK_NS (50 * NS_PER_MS) /* for the voter before this one to start, and to stand */
 
 #define FOUNDED_BEFORE \
 	"a connected host belongs to an existing cluster of this name, so --bootstrap does not create another. To " \
@@ -74,8 +78,9 @@ static void propose(struct agent *a)
 {
 	const struct table_capacity *capacity = &a->config.limits.capacity;
 	uint64_t random = a->config.seed ^ a->state.header->nonce ^ a->paxos.ballot;
-	/* In the first era a history that is known is that of another cluster. */
-	uint64_t known = era_of(a->paxos.ballot) ? a->state.header->history : 0;
+	/* In the first era a history that is known is that of another cluster, unless it is from a seed. */
+	bool is_seeded = a->config.is_known_new && !MUTANT(SEEDED_HISTORY_UNUSED);
+	uint64_t known = era_of(a->paxos.ballot) || is_seeded ? a->state.header->history : 0;
 	struct command c = {
 		.kind = COMMAND_FOUND,
 		.host = a->config.self,
@@ -89,13 +94,15 @@ static void propose(struct agent *a)
 	a->founding.is_proposed = true;
 }
 
-static bool all_are_linked(const struct agent *a)
+/* With this one. */
+static uint32_t voters_here(const struct agent *a)
 {
-	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
-		if (a->state.header->voters.voters[i] != a->config.self &&
-		    !a->linked[a->state.header->voters.voters[i]])
-			return false;
-	return true;
+	const struct voter_list *l = &a->state.header->voters;
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < l->n; i++)
+		n += l->voters[i] == a->config.self || a->linked[l->voters[i]];
+	return n;
 }
 
 /* A majority of voters with new disks may found beside one that remembers: not before that one's leases are over. */
@@ -105,7 +112,9 @@ static const char *why_not(const struct agent *a)
 		return NULL;
 	if (a->founding.n_know)
 		return FOUNDED_BEFORE;
-	if (!all_are_linked(a) &&
+	if (a->config.is_known_new && !MUTANT(NEW_SPACE_WAITS_FOR_LEASES))
+		return NULL;
+	if (voters_here(a) < a->state.header->voters.n &&
 	    a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
 		return "not all voters are connected: the bootstrap waits until the leases of an earlier cluster would "
 		       "have ended";
@@ -149,6 +158,14 @@ void founding_tick(struct agent *a)
 	else if (!a->founding.is_told)
 		agent_log(a, LOG_WARNING, "event=founding.waits text=\"%s\"", why);
 	a->founding.is_told = why;
+}
+
+/* The voter that stands first may be away. Before a majority is linked, all others would stand at once when it is. */
+void founding_link_up(struct agent *a)
+{
+	if (a->config.is_known_new && a->paxos.config.votes && !a->state.paxos->promised &&
+	    2 * voters_here(a) > a->state.header->voters.n && !MUTANT(ONLY_FIRST_FOUNDER_STANDS))
+		paxos_stand_by(&a->paxos, a->now_ns + a->config.rank * RANK_NS);
 }
 
 /* ---- beside a living cluster ---- */

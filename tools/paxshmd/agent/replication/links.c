@@ -26,6 +26,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	}
 	a->linked[host] = true;
 	founding_link(a, host, hello->history);
+	founding_link_up(a);
 	levels_link_up(a, host);
 	observer_link_up(a, host);
 	feed_link(a, host, !hello->votes);

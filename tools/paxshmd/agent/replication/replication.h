@@ -561,7 +561,8 @@ struct founding {
 
 bool founding_joins(struct agent *a); /* true: this voter, which has no era file, votes like those that bootstrap */
 void founding_leads(struct agent *a);
-void founding_tick(struct agent *a); /* the leader founds the cluster, or its next era */
+void founding_tick(struct agent *a);    /* the leader founds the cluster, or its next era */
+void founding_link_up(struct agent *a); /* before Paxos hears of the link */
 void founding_link(struct agent *a, uint16_t host, bool knows);
 
 /* ---- stale_era_file.c: tells a voter that its era file is outdated ---- */

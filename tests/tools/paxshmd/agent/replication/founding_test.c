@@ -109,6 +109,7 @@ static void lose_memory(uint16_t id)
 	struct host *h = &hosts[id];
 
 	agent_free(h->agent);
+	h->agent = NULL;
 	h->up = false;
 	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
 	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
@@ -190,4 +191,74 @@ Test(founding, a_blank_voter_does_not_join_those_who_vote_in_a_later_era)
 	pass(3000);
 	cr_assert_eq(votes(), 3, "the leader gives it its vote");
 	cr_assert_eq(hosts[3].record.era, 1);
+}
+
+/* ---- a space ---- */
+
+#define SEEDED_HISTORY 4711
+
+static void start_seeded(uint16_t id)
+{
+	struct agent_config *c = &hosts[id].config;
+
+	c->founding = c->is_known_new = true;
+	c->rank = (uint8_t)(id - 1);
+	c->stands_first = !c->rank;
+	c->record = (struct agent_era_file){
+		.kept = true, .exists = true, .is_current = true, .history = SEEDED_HISTORY, .gone_ns = now_ns
+	};
+	start(id);
+}
+
+/* Voter 1, which would stand first, is away. */
+static void found_space(void)
+{
+	begin_with(0);
+	for (uint16_t id = 1; id <= 3; id++)
+		lose_memory(id);
+	start_seeded(2);
+	start_seeded(3);
+}
+
+static void restart(uint16_t id)
+{
+	lose_memory(id);
+	hosts[id].config.founding = hosts[id].config.is_known_new = false;
+	hosts[id].config.record.gone_ns = now_ns;
+	start(id);
+}
+
+Test(founding, a_majority_founds_a_space_before_any_lease_could_have_ended)
+{
+	found_space();
+	pass(150);
+	cr_assert_eq(hosts[4].memory.tables->agreed.history, SEEDED_HISTORY);
+	cr_assert_eq(hosts[4].memory.tables->leader, 2);
+}
+
+Test(founding, a_space_keeps_its_history_if_the_power_fails_before_its_first_command)
+{
+	found_space();
+	restart(2);
+	restart(3);
+	pass(3000);
+	cr_assert_eq(hosts[4].memory.tables->agreed.era, 1);
+	cr_assert_eq(hosts[4].memory.tables->agreed.history, SEEDED_HISTORY);
+}
+
+Test(founding, a_late_voter_of_a_space_votes_in_any_era_without_the_third)
+{
+	for (uint32_t era = 0; era < 2; era++) {
+		found_space();
+		pass(150);
+		for (uint16_t id = 2; era && id <= 3; id++)
+			restart(id);
+		pass(3000);
+		lose_memory(3);
+		start_seeded(1);
+		pass(3000);
+		cr_assert_eq(votes(), 2);
+		cr_assert(hosts[1].memory.tables->deadline_ns > now_ns, "it has a lease");
+		cr_assert_eq(hosts[1].memory.tables->agreed.era, era);
+	}
 }
