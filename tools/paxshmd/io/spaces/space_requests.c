@@ -105,7 +105,7 @@ static int explain_refusal(const struct reactor *r, const struct space_verdict *
 	}
 }
 
-/* What holds the space up, with the error for a program that waits no longer. */
+/* What holds the space up, with the error for a program that waits no longer. -EAGAIN: nothing but time. */
 static int explain_delay(const struct reactor *r, const struct space_verdict *verdict, const char *name, char *why)
 {
 	uint32_t id = verdict->answer == SPACE_UNANSWERED ? r->tables->leader : verdict->host;
@@ -114,8 +114,8 @@ static int explain_delay(const struct reactor *r, const struct space_verdict *ve
 
 	if (verdict->answer == SPACE_VOTER_WITHOUT || (verdict->answer == SPACE_UNANSWERED && is_older))
 		return because(why, -EOPNOTSUPP,
-			       "the new space \"%s\" needs the voter %s, which has no spaces: the administrator must "
-			       "upgrade it, or set \"spaces\" there",
+			       "the new space \"%s\" needs more voters, and host %s has no spaces: the administrator "
+			       "must upgrade it, or set \"spaces\" there",
 			       name, host->name);
 	if (verdict->answer == SPACE_VOTER_AWAY)
 		return because(why, -ENETUNREACH,
@@ -126,12 +126,12 @@ static int explain_delay(const struct reactor *r, const struct space_verdict *ve
 			       "no quorum: the new space \"%s\" cannot begin while the site changes its voters (host "
 			       "%s)",
 			       name, host->name);
-	if (verdict->answer == SPACE_UNANSWERED && !id)
+	if (verdict->answer == SPACE_UNANSWERED && (!id || r->tables->quorum == QUORUM_NONE))
 		return because(why, -ENETUNREACH,
 			       "no quorum: the space \"%s\" cannot start, because this host reaches no leader of the "
 			       "site",
 			       name);
-	return because(why, -ENETUNREACH, "no quorum yet: the space \"%s\" is starting", name);
+	return because(why, -EAGAIN, "no quorum yet: the space \"%s\" is starting", name);
 }
 
 /* As in a running space, a program that does not wait for a quorum is refused after a host lease without one. */
