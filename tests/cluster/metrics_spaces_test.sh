@@ -52,6 +52,10 @@ expect_totals 'a space has stopped' 2 1
 paxctl --space brief lock -w 60 "$key/2" -- paxctl metrics --output paxshm.prom
 expect_totals 'the space has returned' 3 1
 
+status 'the removal' 0 paxctl --socket "$one" spaces remove --force brief
+until_true 'the removed space stops' is space_up brief ''
+expect_totals 'a space was removed' 3 1
+
 paxctl metrics --socket none --output paxshm.prom 2>/dev/null
 expect_totals 'the site did not answer once' 3 1
 rm paxshm.prom

@@ -18,6 +18,11 @@ active() { ask "ALERTS{alertname=\"Paxshm$1\"}"; }
 provoked() { until_true "Paxshm$1 becomes active" active "$1" && echo "Paxshm$1" >>"$work/provoked"; }
 healthy() { ask 'sum(paxshm_serving) == 6' && ! ask ALERTS; }
 named() { until_true "the board says: $1" board names "$1"; }
+# in_era ERA GENERATION: of root's space, as the rules have recorded it.
+in_era() {
+	until_true "the space is in era $1 and generation $2" \
+		ask "space:paxshm_space_era:max{space='user-0'} == $1 and space:paxshm_space_generation:max == $2"
+}
 stop() { on "$1" systemctl stop paxshmd; }
 
 # ---- hosts, exporters and Prometheus ----
@@ -95,8 +100,16 @@ sed -i 's/closed = yes //' "$work/h5$config" && on h5 systemctl reload paxshmd
 on h2 paxctl --space user lock -w 60 first -- true
 provoked SpacesRunningOut
 
+# The administrator's own eras raise no alert.
+in_era 0 1
+on h2 paxctl spaces resize --force user-0 128 >/dev/null || fail 'the space is not resized'
+in_era 1 2
+on h2 paxctl spaces remove --force user-0 >/dev/null || fail 'the space is not removed'
+on h2 paxctl --space user lock -w 60 first -- true
+in_era 2 4
+ask 'absent(count_over_time(ALERTS{alertname="PaxshmSpaceNewEra"}[1h]) > 5)' || fail 'an alert was active for over 5 s'
+
 # A majority of the voters loses the state of one space, and that of the site stays.
-until_true 'the era of the space is recorded' ask 'space:paxshm_space_era:max{space="user-0"} == 0'
 for name in h1 h2 h3; do
 	agent=$(on $name paxctl --space user status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
 	keepers="${keepers:-} $(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")"
