@@ -495,7 +495,8 @@ static bool begin_again(struct run *r)
 	r->stand_by.lost_place = true;
 	usleep(AGAIN_US);
 	while (!stand_by_starter_has_ended(&r->stand_by) && !job_has_ended(socket)) {
-		if (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, deadline_ns, &r->held.s) == 0)
+		if (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_OPEN_RETURN, deadline_ns,
+				&r->held.s) == 0)
 			return true;
 		if (!told)
 			print_error("paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());

@@ -115,7 +115,7 @@ static bool serve(struct reactor *r, struct looker *l, bool checks)
 	if (l->watched && (space_channels_has(&r->space_channels, l->watched->space) ||
 			   (checks && !session_queue_is_open(l->socket))))
 		hang_up(l);
-	if (l->since_ns)
+	if (l->watched && l->since_ns)
 		welcome_if_due(r, l);
 	if (l->watched || unread_sockets_has_unread(l->socket))
 		return true;
