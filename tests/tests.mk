@@ -36,7 +36,7 @@ QUICK_SRC  := $(filter-out $(SLOW_SRC) $(STORM_SRC) $(KILLS_SRC),$(TEST_SRC))
 tests_of   = $(patsubst %.c,$(BUILD)/%,$(1))
 SLOW_SCRIPTS := $(sort $(wildcard tests/model/*_test.sh tests/cluster/*_test.sh tests/python/*_test.sh tests/recipes/*_test.sh tests/jobs/*_test.sh tests/bench/*_test.sh))
 
-.PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm storm-brief kills rdma rdma-storm rdma-bench storm-long names-long cluster-long model-long house sim campaign sim-long mutants fuzz \
+.PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm storm-brief kills rdma rdma-storm rdma-bench storm-long names-long spaces-long cluster-long model-long house sim campaign sim-long mutants fuzz \
 	format format-check lint deps
 
 TEST_CFLAGS := $(PAXSHMD_CFLAGS) $(PAXCTL_CFLAGS) $(call packages,--cflags,criterion)
@@ -206,6 +206,9 @@ storm-long: ## a hundred thousand kills
 
 names-long: all $(BUILD)/tests/cluster/name_stress_test ## names under 10,000 kills, 1,000 callers and ten minutes of failed starts
 	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4
+
+spaces-long: all $(BUILD)/tests/cluster/space_lives_test ## spaces while voters lose their disks or are replaced
+	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_lives_test --jobs 4
 
 SECONDS ?= 0
 cluster-long: all $(STORM) $(STORM_PROGRAMS) ## storms with new seeds, until stopped or SECONDS have passed
