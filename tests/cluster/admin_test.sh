@@ -39,10 +39,13 @@ on vote1 paxshmd --config $config --check >"$work/said" 2>&1 || fail "the config
 grep -q '^host node1000: id 1010, 10.0.4.250:7411, observer' "$work/said" || fail 'the configuration lacks node1000'
 
 # Small limits and a short lease, so that the faults are quick.
-{ sed 's/^locks = .*/locks = 8/' "$work/vote1$config" && printf 'sessions = 12\nhost_lease_ms = 3000\n'; } >"$work/conf"
+sed 's/^locks = .*/locks = 8/; s/^spaces = .*/spaces = 2/' "$work/vote1$config" >"$work/conf"
+printf '%s\n' 'sessions = 12' 'host_lease_ms = 3000' 'space "user-alice" { locks = 4 }' \
+	'space "user-gone" { closed = yes }' >>"$work/conf"
 for name in $hosts; do
 	on "$name" ip route add 10.0.0.0/16 dev eth0
 	mkdir "$work/$name/etc/default"
+	printf '%s:x:%s:100::/:/bin/sh\n' alice 61001 bob 1234 carol 61003 | cat - /etc/passwd >"$work/$name/etc/passwd"
 	cp -p "$work/key" "$work/$name/etc/paxshm/key"
 	cp "$work/conf" "$work/$name$config"
 done
@@ -117,6 +120,37 @@ see vote2 $(seq -f 'paxctl lock -w 30 key%.0f --' 9) true
 on vote3 systemctl stop paxshmd
 until_true 'a voter is missed' shows vote1 'WARNING.*not connected'
 shows vote1 '^voters  *DOWN vote3$' || fail 'the status does not name the missing voter'
+
+# ---- spaces, while that voter is away ----
+
+# token HOST USER: of a lock in that user's space, which root may enter.
+token() { on "$1" paxctl --space "user-$2" lock -w 20 /scratch/results/of/the/last/campaign/that/has/been/run/on/this/site -- printenv PAXSHM_TOKEN; }
+places() { on "$1" paxctl spaces | awk '$1 ~ /^user-/ && $4 ~ /yes|closed/ { printf "%s %s ", $3, $4 }'; }
+has_places() { [ "$(places "$1")" = "$2" ]; }
+
+first=$(token node0001 alice) && token vote2 bob >/dev/null || fail 'new users get no lock while a voter is away'
+see vote2 paxctl --space user-carol lock -w 20 results -- true
+on vote2 paxctl --space user-alice value runs 7 || fail 'alice stores no value'
+# shellcheck disable=SC2046
+see vote2 env PAXSHM_SPACE=user-alice $(seq -f 'paxctl lock -w 30 key%.0f --' 5) true
+printed $page 'give it a new number of locks' '**Warning:**' >"$work/typed"
+on node0001 sh "$work/typed" >"$work/said" 2>&1 && fail 'a space with a value is resized without --force'
+grep -q 'counters that are lost: 1' "$work/said" || fail "resize says: $(cat "$work/said")"
+type node0001 'let him note his counters' 'The space grants'
+
+type node0001 '### A user leaves' 'If his account is gone'
+token vote2 carol >/dev/null || fail 'the place of bob is not free'
+for name in $hosts; do
+	printed $page 'which stays valid when' '### Turning' >>"$work/$name$config"
+	[ "$name" = vote3 ] || on "$name" systemctl reload paxshmd
+done
+until_true 'the space of bob is closed' has_places vote2 'alice yes carol yes bob closed '
+see vote2 paxctl --space user-bob lock results -- true
+
+on vote3 systemctl start paxshmd
+until_true 'the voter learns what it has missed' has_places vote3 'alice yes carol yes bob closed '
+[ "$(token vote3 alice)" -gt "$first" ] || fail 'the tokens of alice do not rise'
+on vote3 paxctl --space user-alice spaces | grep -q '/65536 ' || fail 'alice has no more room'
 
 # ---- what the page quotes ----
 

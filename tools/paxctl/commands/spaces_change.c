@@ -96,7 +96,7 @@ static int change(struct change *c, bool force)
 		return EXIT_CONFLICT;
 	}
 	status = give(c, ORDER_CHANGE);
-	if (status == EXIT_NO_QUORUM || status == EXIT_NO_AGENT)
+	if (status == EXIT_NO_QUORUM)
 		print_error("paxctl: if a voter has recorded the change, it may still take effect: check with paxctl "
 			    "spaces on a voter\n");
 	if (status || c->common->json)

@@ -68,35 +68,50 @@ static void merge(struct space_users *users)
 /* ---- the tables ---- */
 
 /* This host waits only on behalf of its threads, which are listed themselves. */
-static int add_people(struct search *search, const void *key, size_t len, enum people_who which)
+static int add_waiters(struct search *search, const void *key, size_t len, enum people_who which)
 {
 	struct people people = { 0 };
 	int rc = people_find(search->s, key, len, which, &people);
 
 	for (size_t i = 0; i < people.n && rc == 0; i++)
 		if (people.at[i].who.pid || people.at[i].who.host_id != search->own_host)
-			rc = add(search->users, (struct space_user){ .who = people.at[i].who,
-								     .locks = which == SHARE_LOCK,
-								     .waits = which != SHARE_LOCK });
+			rc = add(search->users, (struct space_user){ .who = people.at[i].who, .waits = 1 });
 	free(people.at);
 	return rc;
 }
 
-/* The table names only the host, where the lock may be idle. */
-static int add_holder(struct search *search, const struct paxshm_lock_info *lock)
+/* `known`: one of them, whose host has named it. */
+static int add_sharers(struct search *search, const struct paxshm_lock_info *lock, const struct paxshm_who *known)
+{
+	struct people people = { 0 };
+	int rc = people_find(search->s, lock->key, lock->key_len, SHARE_LOCK, &people);
+
+	for (size_t i = 0; i < people.n && rc == 0; i++) {
+		const struct paxshm_who *who = &people.at[i].who;
+
+		if (!who->pid && who->host_id == known->host_id)
+			who = known;
+		rc = add(search->users, (struct space_user){ .who = *who, .locks = 1 });
+	}
+	free(people.at);
+	return rc;
+}
+
+/* The table names only the hosts, where the lock may be idle. */
+static int add_holders(struct search *search, const struct paxshm_lock_info *lock)
 {
 	struct paxshm_who who = lock->owner;
-	bool *is_silent = &search->is_silent[who.host_id % PAXSHM_HOST_IDS];
 
-	if (!who.pid && !*is_silent) {
+	if (!who.pid && !search->is_silent[who.host_id % PAXSHM_HOST_IDS]) {
 		who.size = sizeof(who);
 		int rc = paxshm_holder(search->s, lock->key, lock->key_len, 0, &who);
 
 		if (rc < 0)
 			return rc == -ESRCH ? 0 : rc;
-		*is_silent = !who.pid;
+		search->is_silent[who.host_id % PAXSHM_HOST_IDS] = !who.pid;
 	}
-	return add(search->users, (struct space_user){ .who = who, .locks = 1 });
+	return lock->mode == PAXSHM_PR ? add_sharers(search, lock, &who)
+				       : add(search->users, (struct space_user){ .who = who, .locks = 1 });
 }
 
 static int search_locks(struct search *search)
@@ -106,12 +121,10 @@ static int search_locks(struct search *search)
 
 	for (uint32_t cursor = 0; (rc = paxshm_next_lock(search->s, &cursor, &lock)) > 0;) {
 		search->users->values += lock.value_len > 0;
-		if (lock.mode == PAXSHM_PR)
-			rc = add_people(search, lock.key, lock.key_len, SHARE_LOCK);
-		else if (lock.owner.host_id && !(lock.flags & (PAXSHM_KEPT | PAXSHM_OWNER_DIED)))
-			rc = add_holder(search, &lock);
+		if (lock.holders)
+			rc = add_holders(search, &lock);
 		if (rc >= 0 && (lock.waiting || lock.waiters))
-			rc = add_people(search, lock.key, lock.key_len, WAIT_FOR_LOCK);
+			rc = add_waiters(search, lock.key, lock.key_len, WAIT_FOR_LOCK);
 		if (rc < 0)
 			return rc;
 	}
@@ -127,7 +140,7 @@ static int search_names(struct search *search)
 		if (name.who.host_id)
 			rc = add(search->users, (struct space_user){ .who = name.who, .names = 1 });
 		if (rc >= 0)
-			rc = add_people(search, name.key, name.key_len, WAIT_FOR_NAME);
+			rc = add_waiters(search, name.key, name.key_len, WAIT_FOR_NAME);
 		if (rc < 0)
 			return rc;
 	}

@@ -15,6 +15,7 @@
 #include "tools/paxshmd/io/spaces/user_names.h"
 
 #define PATIENCE_NS (3 * NS_PER_S) /* for what may pass, such as an election */
+#define VERDICT_NS NS_PER_S        /* an older one is of a leader that has fallen silent */
 #define WRITING_NS (30 * NS_PER_S) /* for the voters' disks */
 
 _Static_assert(SPACE_ORDER_NAME == NAME_BYTES, "the same names");
@@ -157,6 +158,7 @@ static int explain(struct answering *a, const struct space_verdict *v)
 static int ask_voters(struct answering *a, uint64_t space)
 {
 	struct space_question question = { .kind = SPACE_ASK_RECORD, .space = space };
+	uint64_t now_ns = a->r->driver.now_ns;
 	struct space_verdict verdict;
 
 	if (a->order.kind == ORDER_CHANGE) {
@@ -165,7 +167,7 @@ static int ask_voters(struct answering *a, uint64_t space)
 		question.locks = a->order.locks;
 	}
 	space_start_ask(a->r, &question);
-	verdict = space_start_verdict(a->r, &question, a->reply->since_ns);
+	verdict = space_start_verdict(a->r, &question, MAX(a->reply->since_ns + VERDICT_NS, now_ns) - VERDICT_NS);
 	a->reply->generation = verdict.record.generation;
 	a->reply->locks = verdict.record.locks;
 	if (verdict.answer == SPACE_DONE)
