@@ -132,14 +132,24 @@ static void stop_other_life(const struct space_register *s, const struct registe
 
 /* ---- news ---- */
 
+/* Every voter has this record and no era file, as when release 0.2.0 has kept a size that did not fit. */
+static bool has_never_begun(const struct space_register *s, const struct register_entry *e)
+{
+	return e->is_on_disk && !e->has_era_file && !e->held_with_era_file &&
+	       (uint32_t)__builtin_popcount(e->held_by) + 1 == s->site.voters.n;
+}
+
 /*
  * A complete voter has heard of every life in which an earlier disk of its own can have voted. So it has not voted in a
- * space that is news to it, and after a removal not beyond the record's era. After a resize it may have.
+ * space that is news to it, and after a removal not beyond the record's era. After a resize it may have, unless the
+ * space has never begun.
  */
 enum space_beginning exchange_beginning(struct space_register *s, const struct space_record *record, uint64_t list)
 {
 	const struct register_entry *e = register_table_find(&s->table, record->space);
-	bool is_news = !e || (!e->record.locks && record->generation > e->record.generation) || MUTANT(RESIZE_SEEDS);
+	bool is_news = !e || (!e->record.locks && record->generation > e->record.generation) ||
+		       (record->generation == e->record.generation + 1 && has_never_begun(s, e)) ||
+		       MUTANT(RESIZE_SEEDS);
 	bool is_complete = register_is_complete(s) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
 
 	if (!record->locks || !is_news || !is_complete || list != s->list)

@@ -229,7 +229,7 @@ static struct space_verdict change(struct space_register *s, struct register_ent
 		return verdict(SPACE_UNDECLARED, s->config.self);
 	if (!MUTANT(REPLACE_UNCONFIRMED) && (v = confirm(s, e)).answer != SPACE_DONE)
 		return v;
-	/* A space without any era file has never begun. With one, the other voters join in (founding.c). */
+	/* A space without any era file has never begun. The other voters seed it, too: exchange_beginning(). */
 	record = successor(s, &e->record, q->locks);
 	return make(s, &record, q->locks && !count_holders(s, e).with_era_file ? SPACE_SEEDED : SPACE_AS_IT_IS);
 }
