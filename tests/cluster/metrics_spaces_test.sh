@@ -40,7 +40,7 @@ grep -q '^paxshm_spaces_max{.*} 5$' paxshm.prom || fail 'the limit of spaces is 
 paxctl --space busy lock -w 60 "$key" -- sh -c ': >held; exec sleep 600' &
 started=$!
 until_true 'a program holds the lock' [ -e held ]
-status 'a wait' 1 paxctl --space busy lock -w 0.3 "$key" -- true
+status 'a wait' 1 paxctl --space busy lock -w 1 "$key" -- true
 paxctl --space brief lock -w 60 "$key" -- paxctl metrics --output paxshm.prom
 expect_totals 'two spaces' 2 1
 until_true 'one session is left' is spaces_sessions '\*' 1

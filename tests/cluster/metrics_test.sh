@@ -74,8 +74,9 @@ sed -n 's/^# TYPE \([a-z_]*\) .*/\1/p' all | sort >printed
 sed -n '/^\.SH METRICS/,/^\.SH EXIT/p' "$top/docs/paxctl-metrics.1" | grep -A1 '^\.TP' | grep -oE 'paxshm_[a-z_]+' | sort >told
 cmp -s printed told || fail "the manual lists other metrics: $(diff printed told)"
 own=$(grep -vc '^#\|^paxshm_spaces_' site) together=$(grep -c ^paxshm_spaces_ site) each=$(grep -c space=.team all)
+site=$((1000 * (own + together) + (3 * 300 + 997) * each))
 tr -d , <"$top/docs/paxctl-metrics.1" | tr '\n' ' ' |
-	grep -q "at most $own series.* $together more and $each more.* $((1000 * (own + together) + (3 * 300 + 997) * each)) series" ||
+	grep -q "at most $own series.* $together more and $each more.* $site series" ||
 	fail "the manual has other numbers of series than $own, $together and $each"
 for option in $(paxctl metrics --help | grep -oE -- '--[a-z]+' | grep -vxE -- '--(help|usage|version)'); do
 	sed 's/\\-/-/g' "$top/docs/paxctl-metrics.1" | grep -q -- "^\.B.* $option " || fail "the manual lacks $option"
@@ -122,7 +123,8 @@ alone() {
 alone "$BUILD/paxshmd" 1077 larger
 status 'an old library in an arena with one page more' 0 "$old_paxctl" lock -w 60 a -- true
 paxctl lock -w 60 b -- true
-! paxctl metrics -o plain.prom || ! grep -q 'space\|counted' plain.prom || fail 'a site without spaces has metrics of spaces'
+status 'a site without spaces' 0 paxctl metrics -o plain.prom
+! grep -q 'space\|counted' plain.prom || fail 'a site without spaces has metrics of spaces'
 expect 'an arena with one page more' cold_acquire_seconds_count 1 grants_total 2 lease_remaining_seconds +Inf
 
 alone "$old/build/paxshmd" 1024 room

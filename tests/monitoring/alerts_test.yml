@@ -252,7 +252,8 @@ tests:
     interval: 1m
     input_series:
       - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 0x9 stale _x180 1x20 }
-      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x9 stale _x180 1x20 }
+      - series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}'
+        values: 1x9 stale _x180 1x20
       - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x9 stale _x180 1x20 }
     alert_rule_test:
       - eval_time: 200m
@@ -293,9 +294,12 @@ tests:
       - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-1"}', values: 2x200 }
       - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
       - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
-      - { series: 'paxshm_space_era{paxshm_cluster="c",instance="node",space="user-1"}', values: 2x9 stale _x70 0x9 2x110 }
-      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="node",space="user-1"}', values: 1x9 stale _x70 1x120 }
-      - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="node",space="user-1"}', values: 1x9 stale _x70 0x9 1x110 }
+      - series: 'paxshm_space_era{paxshm_cluster="c",instance="node",space="user-1"}'
+        values: 2x9 stale _x70 0x9 2x110
+      - series: 'paxshm_space_generation{paxshm_cluster="c",instance="node",space="user-1"}'
+        values: 1x9 stale _x70 1x120
+      - series: 'paxshm_space_serving{paxshm_cluster="c",instance="node",space="user-1"}'
+        values: 1x9 stale _x70 0x9 1x110
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])
         eval_time: 200m
@@ -308,7 +312,8 @@ tests:
       - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x69 3x130 }
       - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-1"}', values: 1x200 }
       - { series: 'paxshm_space_era{paxshm_cluster="c",instance="a",space="user-2"}', values: 0x9 stale _x100 1x90 }
-      - { series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x9 stale _x100 3x90 }
+      - series: 'paxshm_space_generation{paxshm_cluster="c",instance="a",space="user-2"}'
+        values: 1x9 stale _x100 3x90
       - { series: 'paxshm_space_serving{paxshm_cluster="c",instance="a",space="user-2"}', values: 1x9 stale _x100 1x90 }
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertname="PaxshmSpaceNewEra",alertstate="firing"}[4h])

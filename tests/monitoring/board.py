@@ -38,6 +38,7 @@ def wait_quantile(q: float) -> Between:
     return about(1 + 2 * (q * 8 - 3) / 5)
 
 
+FIVE_WAITS, ONE_WAIT = events(8, 10), events(0.4, 0.7)  # -w 2 and -w 0.7 include the program's start
 COLD = Between(30e-6, 3)  # only spaces have cold acquires in the range, so without them there is no value
 
 # Panel, legend of the query, and its value; or the value of each series, by the label in the legend.
@@ -60,7 +61,7 @@ EXPECTED = {
     "Waits: time": {"median": wait_quantile(0.5), "90 %": wait_quantile(0.9), "99 %": wait_quantile(0.99)},
     "Acquires": {"cold": events(5 + 1 + 32 + 1 + 40), "waited": events(8), "refused": events(2)},
     "Hosts that wait most": {
-        "{{instance}}": {"node0002": events(9.5, 10.5), "node0001": events(0.6, 0.8), "vote1": events(0.6, 0.8)},
+        "{{instance}}": {"node0002": FIVE_WAITS, "node0001": ONE_WAIT, "vote1": ONE_WAIT},
     },
     "Table fill of the site": {
         "{{table}}": {"locks": 1 / 65536, "long_keys": 1 / 16384, "values": 1 / 8192, "waits": 0, "names": 0,
@@ -75,8 +76,10 @@ EXPECTED = {
     "Upgrades and restarts": {"hosts with an earlier paxshmd": 0, "agent restarts in 10 minutes": 1},
     "Spaces": {"all": 3, "not settled": 3, "limit": 300},
     "Fullest spaces": {"{{space}}": {"user-1": 3 / 1024, "user-2": 65 / 512, "user-3": 0}},
-    "Busiest spaces": {"{{space}}": {"user-1": events(2), "user-2": events(32 + 1), "user-3": events(40)}},
-    "Spaces that wait most": {"{{space}}": {"user-1": events(9.5, 10.5), "user-2": events(0.6, 0.8)}},
+    "Busiest spaces": {  # the locks that are held count if the space was sampled before they were granted
+        "{{space}}": {"user-1": events(2, 2 + 2), "user-2": events(33, 33 + 2), "user-3": events(40, 40 + 1)},
+    },
+    "Spaces that wait most": {"{{space}}": {"user-1": FIVE_WAITS, "user-2": ONE_WAIT}},
 }
 
 
