@@ -106,6 +106,8 @@ grep -q node0001 "$work/said" || fail "the holder is: $(cat "$work/said")"
 until_true 'a waiter is told of the holder' times_out
 see node0001 unshare -pf --mount-proc paxctl status
 cut_off_node
+on node0001 paxctl spaces remove user-alice >"$work/said" 2>&1
+[ $? = 75 ] && grep -q 'no quorum' "$work/said" || fail "a removal without a majority: $(cat "$work/said")"
 wait $holder
 until_true 'the lock of the node is free' on vote2 paxctl lock -n site-check -- true
 connect_node
@@ -146,11 +148,13 @@ for name in $hosts; do
 done
 until_true 'the space of bob is closed' has_places vote2 'alice yes carol yes bob closed '
 see vote2 paxctl --space user-bob lock results -- true
+echo 'gone:x:61009:100::/:/bin/sh' >>"$work/vote2/etc/passwd" # as when a directory service returns
 
 on vote3 systemctl start paxshmd
 until_true 'the voter learns what it has missed' has_places vote3 'alice yes carol yes bob closed '
 [ "$(token vote3 alice)" -gt "$first" ] || fail 'the tokens of alice do not rise'
 on vote3 paxctl --space user-alice spaces | grep -q '/65536 ' || fail 'alice has no more room'
+until_true 'a name is resolved without a reload' has_places vote2 'alice yes carol yes bob closed gone closed '
 
 # ---- what the page quotes ----
 

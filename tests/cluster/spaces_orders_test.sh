@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl spaces for the administrator: 10,000 closed entries, users by name, and what remove and resize say, do and
-# refuse. admin_test.sh follows the same commands with a voter away.
+# refuse. admin_test.sh follows the same commands with a voter away, and tries one without a majority.
 # shellcheck disable=SC2016,SC2153
 set -u
 
 BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 --spaces 2 --config host_lease_ms=1000 \
-	--config "space \"lab\" { gid = \"$(id -gn)\"  locks = 64 }" --config 'space "other" { gid = 4321 }' -- "$0" inside
+[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 --spaces 2 --config host_lease_ms=800 \
+	--config "space \"lab\" { gid = \"$(id -gn)\"  locks = 64 }" -- "$0" inside
 
 . tests/cluster/expect.sh
 
@@ -32,7 +32,7 @@ says 'a group by name and number' "^  lab +group $(id -gn) \\($(id -g)\\) +no\$"
 status 'completion' 0 completes 'paxctl spaces re'
 says 'the commands' '^remove resize$'
 status 'completion' 0 completes 'paxctl spaces remove '
-says 'the spaces' "^lab other user-$(id -u) user-$(id -un)\$"
+says 'the spaces' "^lab user-$(id -u) user-$(id -un)\$"
 
 # ---- refusals ----
 
@@ -103,11 +103,4 @@ status 'all of them' 0 paxctl spaces
 [ "$(grep -c ' closed$' out)" = 10000 ] || fail "$(grep -c ' closed$' out) closed spaces are listed"
 status 'a closed space' 69 paxctl --space user-105000 lock $key -- true
 says 'a closed space' 'is closed'
-
-# ---- without a majority ----
-
-status 'another space' 0 paxctl --space other lock -w 20 $key -- true
-pause STOP
-status 'no majority' 75 paxctl spaces remove -f other
-pause CONT
 exit $bad

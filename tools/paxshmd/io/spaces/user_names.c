@@ -18,10 +18,10 @@
 #define PATIENCE_NS (5 * NS_PER_S) /* less than the library waits */
 
 static struct lookup {
-	char name[NAME_BYTES]; /* "": free */
-	uint32_t caller_uid;
+	char name[NAME_BYTES];       /* "": free */
 	uint64_t begun_ns, asked_ns; /* asked_ns: for the last time, until a caller has had the answer */
 	bool is_used;
+	uint32_t caller_uid;
 	uint32_t runs; /* atomic: the thread owns `uid` until it stores 0 here */
 	uint32_t uid;  /* SPACE_NO_ID: not found */
 } lookups[LOOKUPS];
