@@ -4,11 +4,18 @@
 
 /* What a voter answers. Hosts that do not vote come here only to hear BEAT. */
 
+/* It began an election just before it was removed from the list. No voter may have heard of that ballot, and it follows
+ * no leader of a lower one. */
+static bool is_former_candidate(const struct paxos *p)
+{
+	return paxos_voter(p, p->config.self) < 0 && paxos_ballot_host(p->memory->promised) == p->config.self;
+}
+
 static void refuse(struct paxos_stepping *s, uint16_t from, uint64_t ballot)
 {
 	struct paxos_message *answer;
 
-	if (!s->p->config.votes)
+	if (!s->p->config.votes && !is_former_candidate(s->p))
 		return;
 	answer = paxos_say(s, from, PAXOS_REFUSED);
 	answer->ballot = ballot;

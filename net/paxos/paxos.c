@@ -184,11 +184,14 @@ static bool makes_sense(const struct paxos *p, const struct paxos_message *m)
 /* ---- the step ---- */
 
 /* Perhaps it is a voter since a slot that we lack. Or it stands for election because it lacks the slot since which it
- * is none. */
+ * is none. Or it has promised itself a ballot above ours just before that slot, and follows only a higher one. */
 static void on_pending(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	if (m->kind == PAXOS_PREVOTE && m->chosen < s->p->memory->chosen)
 		paxos_on_fetch(s, from, &(struct paxos_message){ .kind = PAXOS_FETCH, .slot = m->chosen + 1 });
+	else if (m->kind == PAXOS_REFUSED && s->p->role == PAXOS_LEADING && m->ballot == s->p->ballot &&
+		 paxos_ballot_host(m->promised) == from)
+		paxos_on_refused(s, from, m);
 	else
 		paxos_catch_up(s, from, m->chosen);
 }

@@ -230,7 +230,8 @@ Test(election, a_ballot_too_low_is_raised_soon)
 	struct core *c = host(1, 3);
 
 	start_asking(c);
-	core_hear(c, 2, (struct paxos_message){ .kind = PAXOS_PREVOTED, .ballot = c->p.ballot, .promised = BALLOT(30, 2) });
+	core_hear(c, 2,
+		  (struct paxos_message){ .kind = PAXOS_PREVOTED, .ballot = c->p.ballot, .promised = BALLOT(30, 2) });
 	core_wait(c, CORE_HEARTBEAT);
 	cr_assert_eq(core_said(c, PAXOS_PREVOTE, 0)->message.ballot, BALLOT(31, 1));
 }
@@ -375,6 +376,31 @@ Test(election, refused_for_a_higher_ballot_it_gives_up)
 	cr_assert_eq(core_said(c, PAXOS_PREVOTE, 0)->message.ballot, BALLOT(51, 1), "but asks soon whether it has");
 }
 
+Test(election, a_candidate_that_was_removed_tells_a_leader_of_its_higher_ballot)
+{
+	static const uint16_t others[] = { 1, 2 };
+	struct core *c = host(3, 3);
+
+	start_preparing(c);
+	uint64_t own = c->p.ballot;
+	core_step(c, &(struct paxos_event){
+			     .kind = PAXOS_EVENT_VOTERS, .now_ns = c->now, .voters = others, .n_voters = 2 });
+	core_hear(c, 2, BEAT(own - 1, 0));
+	cr_assert_eq(core_said(c, PAXOS_REFUSED, 0)->message.promised, own);
+}
+
+Test(election, a_leader_passes_over_the_ballot_of_a_former_voter)
+{
+	struct core *c = host(1, 3);
+
+	start_preparing(c);
+	core_hear(c, 2, PROMISE(c->p.ballot));
+	cr_assert_eq(c->p.role, PAXOS_LEADING);
+	core_hear(c, 4, REFUSED(c->p.ballot, BALLOT(50, 4), 0));
+	start_preparing(c);
+	cr_assert_eq(c->p.ballot, BALLOT(51, 1));
+}
+
 Test(election, refused_for_knowing_less_it_fetches_and_stands_again_soon)
 {
 	struct core *c = late_host(1, 3);
@@ -404,9 +430,12 @@ Test(election, of_several_values_the_highest_ballots_is_proposed)
 	core_hear(c, 2, ACCEPT(BALLOT(2, 2), 1, "own, lower"));
 	core_hear(c, 3, ACCEPT(BALLOT(5, 3), 2, "own, higher"));
 	start_preparing(c);
-	struct paxos_entry found[] = { *ENTRY(1, BALLOT(4, 4), "found, higher"), *ENTRY(2, BALLOT(3, 2), "found, lower") };
+	struct paxos_entry found[] = { *ENTRY(1, BALLOT(4, 4), "found, higher"),
+				       *ENTRY(2, BALLOT(3, 2), "found, lower") };
 	core_hear(c, 2, PROMISE_WITH(c->p.ballot, ENTRY(1, BALLOT(3, 3), "found, between")));
-	core_hear(c, 4, (struct paxos_message){ .kind = PAXOS_PROMISE, .ballot = c->p.ballot, .n_entries = 2, .entries = found });
+	core_hear(c, 4,
+		  (struct paxos_message){
+			  .kind = PAXOS_PROMISE, .ballot = c->p.ballot, .n_entries = 2, .entries = found });
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
 	cr_assert_str_eq(core_text(c, 1), "found, higher");
 	cr_assert_str_eq(core_text(c, 2), "own, higher");
