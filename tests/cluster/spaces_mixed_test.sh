@@ -3,7 +3,7 @@
 #
 # Release 0.2.0 founds spaces, and its hosts are upgraded one by one: first their agents, by a reload, then their keepers.
 # The spaces keep their history and size, a new one starts at each stage, and 0.2.0 can still read the directories.
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2317
 set -u
 
 old_commit=5f304161

@@ -273,7 +273,8 @@ static bool some_disk_has(const struct sim *s, uint64_t history)
 /* A voter that had written a forgotten founding, and missed the next one, may bring it back. */
 void disks_founded(struct sim *s, uint64_t history)
 {
-	CHECK(s, !s->plan.is_space || history == SEEDED_HISTORY, "a space begins with another history than its seeds name");
+	CHECK(s, !s->plan.is_space || history == SEEDED_HISTORY,
+	      "a space begins with another history than its seeds name");
 	if (s->disks.history && history != s->disks.history) {
 		CHECK(s, !s->disks.history_is_kept || (s->disks.founding_is_forgotten && some_disk_has(s, history)),
 		      "an era begins with another history than a majority of the voters had on disk");
