@@ -148,8 +148,7 @@ enum space_beginning exchange_beginning(struct space_register *s, const struct s
 {
 	const struct register_entry *e = register_table_find(&s->table, record->space);
 	bool is_news = !e || (!e->record.locks && record->generation > e->record.generation) ||
-		       (record->generation == e->record.generation + 1 && has_never_begun(s, e)) ||
-		       MUTANT(RESIZE_SEEDS);
+		       (record->generation == e->record.generation + 1 && has_never_begun(s, e));
 	bool is_complete = register_is_complete(s) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
 
 	if (!record->locks || !is_news || !is_complete || list != s->list)
@@ -260,7 +259,9 @@ void exchange_recorded(struct space_register *s, const struct space_batch *batch
 		}
 		register_table_merge(&s->table, e, written);
 		e->has_era_file = batch->at[i].has_era_file;
-		if (!space_record_is_newer(&e->record, written) && e->record.era == written->era)
+		if (!has_file(s)) /* no voter any more: its keeper may just have started an outdated life */
+			register_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
+		else if (!space_record_is_newer(&e->record, written) && e->record.era == written->era)
 			publish(s, e);
 	}
 	if (!s->is_loaded)
@@ -348,7 +349,7 @@ static const struct register_entry *next_untold(const struct space_register *s, 
 	while (p->untold.n) {
 		const struct register_entry *e = &s->table.at[register_set_take(&p->untold)];
 
-		if (e->is_on_disk)
+		if (e->is_on_disk && !(MUTANT(REMOVAL_UNTOLD) && !e->record.locks && !p->sent.has_told_all))
 			return e;
 	}
 	return NULL;
@@ -362,6 +363,8 @@ static void tell(struct space_register *s, struct register_peer *p)
 
 	for (const struct register_entry *e; m->n < SPACE_FRAME_RECORDS && (e = next_untold(s, p));)
 		m->at[m->n++] = (struct told_record){ .record = e->record, .has_era_file = e->has_era_file };
+	for (uint32_t i = 0; MUTANT(RECORD_ERA_UNTOLD) && i < m->n; i++)
+		m->at[i].record.era = 0;
 	m->status.has_told_all = has_told_all(s, p);
 	if (!m->n && (had_told_all || !m->status.has_told_all))
 		return;

@@ -2,7 +2,6 @@
 #include "tools/paxshmd/io/spaces/register_table.h"
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 
 /* Where the index has that space, or would. It is at most half full. */
 static uint32_t place_of(const struct register_table *t, uint64_t space)
@@ -42,12 +41,9 @@ struct register_entry *register_table_add(struct register_table *t, uint64_t spa
 
 bool register_table_merge(struct register_table *t, struct register_entry *e, const struct space_record *record)
 {
-	bool is_newer = space_record_is_newer(record, &e->record) ||
-			(MUTANT(REMOVED_SPACE_REVIVES) && record->locks && !e->record.locks);
+	bool is_newer = space_record_is_newer(record, &e->record);
 	uint32_t era = MAX(e->record.era, record->era);
 
-	if (MUTANT(RECORD_ERA_UNMERGED))
-		era = is_newer ? record->era : e->record.era;
 	if (!is_newer && era == e->record.era)
 		return false;
 	if (is_newer) {

@@ -3,6 +3,8 @@
 
 #include "lib/base/mutant.h"
 
+#define REPORT_EVERY_NS (10 * NS_PER_S)
+
 void space_register_init(struct space_register *s, const struct register_config *config)
 {
 	s->config = *config;
@@ -47,6 +49,19 @@ static void report_all(struct space_register *s, uint16_t to)
 		exchange_send(s, to);
 }
 
+/* Repeated, because a voter announces a change only of a space that it knew. Returns when it is due again. */
+static uint64_t report_to_voters(struct space_register *s)
+{
+	if (is_voter(s) || !s->table.n)
+		return NEVER;
+	if (s->now_ns < s->report_ns)
+		return s->report_ns;
+	for (uint32_t i = 0; i < s->site.voters.n; i++)
+		if (s->links[s->site.voters.voters[i]] == REGISTER_LINKED)
+			report_all(s, s->site.voters.voters[i]);
+	return s->report_ns = s->now_ns + REPORT_EVERY_NS;
+}
+
 /* The voter that said so may have missed a change, which the others announced when the space did not run here. */
 static void start_on_observer(struct space_register *s, const struct space_record *record)
 {
@@ -56,11 +71,7 @@ static void start_on_observer(struct space_register *s, const struct space_recor
 	if (!e || !e->record.locks || s->config.running(s->config.context, record->space).generation)
 		return;
 	exchange_start(s, e);
-	exchange_begin_records(s)->at[0] = (struct told_record){ .record = e->record };
-	s->out.n = 1;
-	for (uint32_t i = 0; i < s->site.voters.n; i++)
-		if (s->links[s->site.voters.voters[i]] == REGISTER_LINKED)
-			exchange_send(s, s->site.voters.voters[i]);
+	s->report_ns = 0;
 }
 
 static void correct_observer(struct space_register *s, uint16_t to, const struct space_frame *m)
@@ -154,7 +165,8 @@ static void receive_question(struct space_register *s, uint16_t from, const stru
 	if (!is_voter(s))
 		return;
 	if (starts_space(q) && e && e->is_open && e->record.locks && e->is_on_disk) {
-		exchange_start(s, e);
+		if (!s->keeper_is_writing) /* perhaps a newer record, for an earlier agent */
+			exchange_start(s, e);
 		v = (struct space_verdict){ .question = *q, .answer = SPACE_EXISTS, .record = e->record };
 	} else if (s->site.leader == s->config.self) {
 		v = leader_decide(s, from, q);
@@ -222,6 +234,8 @@ static void receive_frame(struct space_register *s, uint16_t from, const struct 
 
 uint64_t space_register_step(struct space_register *s, const struct register_event *event)
 {
+	uint64_t flush_ns, report_ns;
+
 	s->now_ns = event->now_ns;
 	switch (event->kind) {
 	case REGISTER_TICK: exchange_set_site(s, event->site); break;
@@ -232,5 +246,7 @@ uint64_t space_register_step(struct space_register *s, const struct register_eve
 	case REGISTER_FRAME: receive_frame(s, event->host, event->frame); break;
 	case REGISTER_ASK: ask(s, event->question); break;
 	}
-	return exchange_flush(s);
+	flush_ns = exchange_flush(s);
+	report_ns = report_to_voters(s);
+	return MIN(flush_ns, report_ns);
 }

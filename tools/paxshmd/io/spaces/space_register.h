@@ -97,7 +97,8 @@ struct space_register {
 	struct register_config config;
 	struct register_site site; /* its ballot stays while there is no leader */
 	uint64_t now_ns;
-	uint64_t list; /* as in struct register_status */
+	uint64_t report_ns; /* an observer reports its spaces then */
+	uint64_t list;      /* as in struct register_status */
 	/* A host counts as one of release 0.2.0 until its MSG_SPACES_HELLO comes. */
 	enum register_link { REGISTER_UNLINKED, REGISTER_LINKED, REGISTER_LINKED_OLD } links[HOSTS_MAX];
 	struct register_peer peers[REGISTER_PEERS];
