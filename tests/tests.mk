@@ -8,9 +8,10 @@ RIVAL_SRC      := $(wildcard $(addprefix tests/storm/,rival_main.c rival.c witne
 NAMED_SRC      := $(wildcard $(addprefix tests/storm/,named_program.c named_call.c named_judge.c)) tools/paxcluster/process.c
 HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/raw_session.c) shm/gate/arena.c shm/sys.c tools/paxcluster/process.c
 SIM_SRC        := $(filter-out %_test.c,$(wildcard tests/sim/*.c))
+SIM_SPACES_SRC := $(wildcard tests/sim/spaces/*.c)
 FUZZ_SRC       := $(wildcard tests/fuzz/*_fuzz.c)
 TEST_SRC       := $(sort $(shell find tests -name '*_test.c'))
-HELPER_SRC     := $(sort $(shell find tests -name '*.c' ! -name '*_test.c' ! -path 'tests/demo/*' ! -path 'tests/threads/*' ! -path 'tests/fuzz/*' ! -path 'tests/rdma/*'))
+HELPER_SRC     := $(sort $(shell find tests -name '*.c' ! -name '*_test.c' ! -path 'tests/demo/*' ! -path 'tests/threads/*' ! -path 'tests/fuzz/*' ! -path 'tests/rdma/*' ! -path 'tests/sim/spaces/*'))
 
 # A file that defines main() belongs to its program alone; all else may be linked by any test.
 main_line := ^int main(
@@ -24,7 +25,7 @@ NO_CERTIFICATES := $(BUILD)/tests/no_certificates.o
 HELPER_SRC := $(filter-out $(HOOKED_SRC) tests/no_certificates.c,$(call without_main,$(HELPER_SRC)))
 
 DEMO_PROGRAMS := $(BUILD)/demo
-SIM := $(BUILD)/sim
+SIM := $(BUILD)/sim $(BUILD)/sim-spaces
 MUTANT_SRC := tests/mutants/mutant.c
 
 # Suites that start real agents, or try every interleaving, take their time: `make check` runs them, `make test` does not.
@@ -102,6 +103,9 @@ $(call tests_of,$(TEST_SRC)): %: %.o $(NO_CERTIFICATES) $(TEST_ARCHIVES)
 
 $(BUILD)/sim: $(call objects,$(SIM_SRC) $(MUTANT_SRC)) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS) $(PAXCTL_LIBS))
+
+$(BUILD)/sim-spaces: $(call objects,$(SIM_SPACES_SRC) $(MUTANT_SRC)) $(BUILD)/all.a
+	$(call link,$^ $(PAXSHMD_LIBS))
 
 RUN := BUILD=$(BUILD) tests/run
 
@@ -251,10 +255,12 @@ suites-built: $(call tests_of,$(QUICK_SRC))
 
 SEED ?= 1
 SIM_SEEDS ?= 200
+SIM_SPACES_SEEDS ?= 1000
 sim: $(SIM) ## one simulated cluster, with its trace: make sim SEED=42
 	$(BUILD)/sim --seed $(SEED) --trace
 
 campaign: $(SIM) ## many simulated clusters: make campaign SIM_SEEDS=5000
+	$(BUILD)/sim-spaces --seeds $(SIM_SPACES_SEEDS)
 	$(if $(SIM),$(BUILD)/sim --seeds $(SIM_SEEDS) $(if $(SIM_SECONDS),--seconds $(SIM_SECONDS)) $(if $(SIM_LEAST),--least $(SIM_LEAST)))
 
 sim-long: $(SIM) ## simulated clusters nobody has seen, until stopped
@@ -268,7 +274,7 @@ $(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS): $(call objects,$(MUTANT_SRC)
 $(call tests_of,$(STORM_SRC)): | $(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS)
 endif
 mutants: ## builds each known mistake in and sees that a test finds it: make mutants ONLY="APPLY_TWICE NO_REPROPOSAL"
-	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/sim \
+	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/sim $(MUTANT_BUILD)/sim-spaces \
 		$(addprefix $(MUTANT_BUILD)/,$(MUTANT_TESTS))
 	@BUILD=$(MUTANT_BUILD) tests/mutants/run $(ONLY)
 

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cluster: a space's own cluster, reduced to votes, eras and lists of voters. Each move is atomic, and follows the rules
+ * of agent/replication, which the main simulator runs. They are safe if what the register tells a voter is true.
+ */
+#include <inttypes.h>
+
+#include "tests/sim/spaces/site.h"
+
+void life_start(struct host *h, const struct space_record *record, bool founds)
+{
+	struct space_files *files = &h->disk.files[record->space];
+	struct list list = files->has_era_file ? files->list : (struct list){ .voters = h->configured };
+
+	trace("host %u starts space %" PRIu64 ": generation %u, %u locks%s", h->id, record->space, record->generation,
+	      record->locks, founds ? ", and founds it" : "");
+	files->locks = record->locks;
+	h->lives[record->space] = (struct life){ .generation = record->generation,
+						 .locks = record->locks,
+						 .founds = founds && has(h->configured, h),
+						 .vote = NO_VOTE,
+						 .list = list };
+}
+
+void life_stop(struct host *h, uint64_t space)
+{
+	if (h->lives[space].generation)
+		trace("host %u stops space %" PRIu64, h->id, space);
+	h->lives[space] = (struct life){ 0 };
+}
+
+/* Links do not know generations, but refuse another size. */
+static host_set linked_with(const struct host *h, uint64_t space)
+{
+	host_set linked = 0;
+
+	EACH_OF(other, reach_of(h))
+		if (other->lives[space].generation && other->lives[space].locks == h->lives[space].locks &&
+		    !other->lives[space].founds)
+			linked |= set_of(other);
+	return linked;
+}
+
+static host_set voting_in(host_set hosts, uint64_t space, uint32_t era)
+{
+	host_set voting = 0;
+
+	EACH_OF(h, hosts)
+		if (h->lives[space].vote == era)
+			voting |= set_of(h);
+	return voting;
+}
+
+static void write_era_file(struct host *h, uint64_t space, uint32_t era)
+{
+	struct space_files *files = &h->disk.files[space];
+
+	files->has_era_file = true;
+	files->era = MAX(files->era, era);
+	if (h->lives[space].list.version >= files->list.version)
+		files->list = h->lives[space].list;
+}
+
+static void vote(struct host *h, uint64_t space, uint32_t era, uint32_t slot, struct list list)
+{
+	struct life *life = &h->lives[space];
+
+	if (life->vote != era)
+		trace("host %u votes in era %u of space %" PRIu64 ", voters %x", h->id, era, space, list.voters);
+	life->vote = era;
+	life->slot = slot;
+	life->list = list;
+	write_era_file(h, space, era);
+}
+
+static void found(struct host *h, uint64_t space)
+{
+	struct space_files *files = &h->disk.files[space];
+
+	h->lives[space].founds = false;
+	if (files->has_mark)
+		return;
+	files->has_mark = true;
+	check_new_vote(h, space, 0);
+	vote(h, space, 0, 0, h->lives[space].list);
+}
+
+/* ---- with a leader ---- */
+
+static void grant(struct host *leader, uint64_t space, host_set voting, struct list list)
+{
+	uint32_t era = leader->lives[space].vote, slot = leader->lives[space].slot + 1, generation = 0;
+
+	EACH_OF(h, voting) {
+		site.past[space].has_voted[h->id][era] = true;
+		generation = MAX(generation, h->lives[space].generation);
+		vote(h, space, era, slot, list);
+	}
+	site.past[space].voters |= voting;
+	if (slot == 1)
+		trace("space %" PRIu64 " grants in era %u, with hosts %x", space, era, voting);
+	check_grant(space, (uint64_t)era << 32 | slot, generation);
+}
+
+/* era.c: it has never voted in this era. Or rejoin.c: all voters confirm that they count on none of its votes. */
+static void give_vote(const struct host *leader, struct host *h, uint64_t space, host_set linked)
+{
+	const struct life *life = &leader->lives[space];
+	const struct space_files *files = &h->disk.files[space];
+
+	if (files->has_era_file && files->era > life->vote)
+		return;
+	if (files->has_era_file && files->era < life->vote)
+		check_new_vote(h, space, life->vote);
+	else if ((linked & life->list.voters) == life->list.voters)
+		marks[MARK_REJOIN]++;
+	else
+		return;
+	vote(h, space, life->vote, life->slot, life->list);
+}
+
+/* voters.c: towards the list that the configurations have, one voter at a time. */
+static void change_list(struct host *leader, uint64_t space, host_set voting, host_set linked)
+{
+	const struct life *life = &leader->lives[space];
+	struct list next = { .voters = next_list(life->list.voters, leader->configured),
+			     .version = (uint64_t)life->vote << 32 | (life->slot + 1) };
+	host_set added = next.voters & ~life->list.voters;
+
+	EACH_OF(h, linked & (life->list.voters | next.voters))
+		if (h->configured != leader->configured || (has(added, h) && h->disk.files[space].era > life->vote))
+			return;
+	if (next.voters != life->list.voters && (added & linked) == added && is_majority(voting | added, next.voters))
+		grant(leader, space, voting | added, next);
+}
+
+static void lead(struct host *leader, uint64_t space, host_set voting, host_set linked)
+{
+	const struct life *life = &leader->lives[space];
+
+	EACH_OF(h, voting)
+		if (h->lives[space].slot > life->slot)
+			return;
+	grant(leader, space, voting, life->list);
+	EACH_OF(h, linked & life->list.voters & ~voting)
+		if (!pick(16))
+			give_vote(leader, h, space, linked);
+	if (pick(2))
+		change_list(leader, space, voting, linked);
+}
+
+/* ---- without one ---- */
+
+/* founding.c: blank voters join when all are linked, and the space has never granted a lock. */
+static void join_founding(struct host *h, uint64_t space, host_set linked)
+{
+	const struct life *life = &h->lives[space];
+	bool has_files = false;
+
+	if ((linked & life->list.voters) != life->list.voters)
+		return;
+	EACH_OF(other, linked) {
+		if (other->lives[space].slot || other->disk.files[space].era ||
+		    other->lives[space].list.voters != life->list.voters)
+			return;
+		has_files |= other->disk.files[space].has_era_file && has(life->list.voters, other);
+	}
+	if (has_files && !site.past[space].grants)
+		write_era_file(h, space, 0);
+}
+
+static void begin_era(struct host *h, uint64_t space, host_set linked)
+{
+	struct list list = h->lives[space].list;
+	host_set ready = 0;
+	uint32_t era = 0;
+
+	EACH_OF(other, linked)
+		if (other->lives[space].list.version > list.version)
+			list = other->lives[space].list;
+	EACH_OF(other, linked & list.voters) {
+		if (other->lives[space].list.version == list.version && other->lives[space].list.voters != list.voters)
+			continue;
+		if (other->disk.files[space].has_era_file)
+			ready |= set_of(other);
+		era = MAX(era, other->disk.files[space].era + 1);
+	}
+	if (!is_majority(ready, list.voters) || is_majority(voting_in(ready, space, era - 1), list.voters))
+		return;
+	if (list.version)
+		list.version = (uint64_t)era << 32;
+	EACH_OF(other, ready) {
+		check_new_vote(other, space, era);
+		vote(other, space, era, 0, list);
+	}
+	marks[MARK_NEW_ERA]++;
+}
+
+void life_step(struct host *h, uint64_t space)
+{
+	const struct life *life = &h->lives[space];
+	host_set linked, voting;
+
+	if (!life->generation || h->disk_hangs)
+		return;
+	if (life->founds) {
+		found(h, space);
+		return;
+	}
+	if (!has(life->list.voters, h))
+		return;
+	linked = linked_with(h, space);
+	voting = life->vote == NO_VOTE ? 0 : voting_in(linked & life->list.voters, space, life->vote);
+	EACH_OF(other, voting)
+		if (other->lives[space].list.version == life->list.version &&
+		    other->lives[space].list.voters != life->list.voters)
+			voting &= ~set_of(other);
+	if (is_majority(voting, life->list.voters))
+		lead(h, space, voting, linked);
+	else if (!h->disk.files[space].has_era_file)
+		join_founding(h, space, linked);
+	else if (!pick(4))
+		begin_era(h, space, linked);
+}

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* host: the site's agent around the real register, its links, and the site's elections. */
+#include <inttypes.h>
+
+#include "tests/sim/spaces/site.h"
+
+#define SITE_HISTORY 0x51735173u
+
+/* ---- the register's surroundings ---- */
+
+static uint32_t configured_locks(void *context, uint64_t space)
+{
+	(void)space;
+	return ((const struct host *)context)->configured_locks;
+}
+
+static bool fits(void *context, uint64_t space, uint32_t locks)
+{
+	(void)context, (void)space, (void)locks;
+	return true;
+}
+
+static struct space_record running(void *context, uint64_t space)
+{
+	const struct life *life = &((const struct host *)context)->lives[space];
+
+	return (struct space_record){ .space = space, .generation = life->generation, .locks = life->locks };
+}
+
+static void act(void *context, const struct register_action *a)
+{
+	struct host *h = context;
+
+	switch (a->kind) {
+	case REGISTER_SEND: network_send(h, a->host, a->frame, a->len); break;
+	case REGISTER_WRITE: keeper_take(h, a); break;
+	case REGISTER_START: keeper_start(h, &a->record, a->founds); break;
+	case REGISTER_STOP:
+		marks[MARK_OBSERVER_STOPS]++;
+		life_stop(h, a->record.space);
+		break;
+	case REGISTER_VERDICT:
+		trace("host %u hears answer %u to question %u about space %" PRIu64, h->id, a->verdict->answer,
+		      a->verdict->question.kind, a->verdict->question.space);
+		check_verdict(a->verdict);
+		break;
+	case REGISTER_NO_ROOM:
+	case REGISTER_MISSING: break;
+	}
+}
+
+static void step(struct host *h, struct register_event event)
+{
+	event.now_ns = site.now_ns;
+	if (h->reg)
+		h->tick_ns = space_register_step(h->reg, &event);
+	else
+		old_agent_step(h, &event);
+}
+
+/* Only a question makes a leader make a record. */
+static void step_with_question(struct host *h, struct register_event event, uint64_t space)
+{
+	struct space_record before = h->reg ? space_register_record(h->reg, space) : (struct space_record){ 0 };
+	bool leads = h->reg && h->leader == h->id;
+
+	step(h, event);
+	if (!leads || space_register_record(h->reg, space).generation == before.generation)
+		return;
+	trace("leader %u replaces generation %u of space %" PRIu64, h->id, before.generation, space);
+	check_replaced(&before);
+	EACH_OF(voter, h->in_force)
+		marks[MARK_FOUNDED_BY_MAJORITY] += !before.generation && !voter->is_up;
+}
+
+static void tick(struct host *h)
+{
+	const struct register_site view = { .voters = voters_of(h->in_force),
+					    .history = h->knows_history ? SITE_HISTORY : 0,
+					    .ballot = h->ballot,
+					    .leader = h->leader };
+
+	step(h, (struct register_event){ .kind = REGISTER_TICK, .site = &view });
+}
+
+void host_ask(struct host *h, const struct space_question *question)
+{
+	step_with_question(h, (struct register_event){ .kind = REGISTER_ASK, .question = question }, question->space);
+}
+
+void host_step(struct host *h)
+{
+	const struct space_batch *answer = keeper_answer(h);
+
+	if (answer)
+		step(h, (struct register_event){ .kind = REGISTER_RECORDED, .batch = answer });
+	if (h->reg && site.now_ns >= h->tick_ns)
+		tick(h);
+}
+
+/* ---- processes ---- */
+
+static void start_agent(struct host *h)
+{
+	if (h->build == BUILD_OLD)
+		return;
+	h->reg = calloc(1, sizeof(*h->reg));
+	ASSERT(h->reg);
+	space_register_init(h->reg, &(struct register_config){ .self = h->id,
+							       .voters = voters_of(h->configured),
+							       .spaces = SPACES,
+							       .has_register = h->build == BUILD_NEW,
+							       .context = h,
+							       .configured_locks = configured_locks,
+							       .fits = fits,
+							       .running = running,
+							       .act = act });
+	tick(h);
+	if (h->build == BUILD_NEW)
+		step(h, (struct register_event){ .kind = REGISTER_RECORDED, .batch = keeper_register(h) });
+	EACH_SPACE(space)
+		if (h->lives[space].generation)
+			step(h, (struct register_event){ .kind = REGISTER_RUNNING, .record = running(h, space) });
+}
+
+static void end_agent(struct host *h)
+{
+	EACH_HOST(peer) {
+		network_cut(h, peer);
+		h->from[peer->id].n = 0;
+	}
+	free(h->reg);
+	h->reg = NULL;
+	h->links = 0;
+	h->leader = 0;
+	h->ballot = 0;
+	if (site.leader == h->id)
+		site.leader = 0;
+}
+
+void host_boot(struct host *h)
+{
+	trace("host %u boots: build %u, voters %x, in force %x", h->id, h->build, h->configured, h->in_force);
+	h->is_up = true;
+	keeper_boot(h);
+	start_agent(h);
+}
+
+void host_power_off(struct host *h)
+{
+	trace("host %u loses its power", h->id);
+	marks[MARK_CUT_IN_WRITE] += h->writing.is_used;
+	end_agent(h);
+	h->is_up = false;
+	h->writing.is_used = false;
+	EACH_SPACE(space)
+		life_stop(h, space);
+}
+
+void host_restart_agent(struct host *h)
+{
+	trace("host %u restarts its agent: build %u, voters %x", h->id, h->build, h->configured);
+	end_agent(h);
+	start_agent(h);
+}
+
+/* ---- links ---- */
+
+void host_notice_cut(struct host *h, const struct host *peer)
+{
+	if (!has(h->links, peer) || has(site.connected[h->id], peer))
+		return;
+	h->links &= ~set_of(peer);
+	h->from[peer->id].n = 0;
+	step(h, (struct register_event){ .kind = REGISTER_LINK_DOWN, .host = peer->id });
+}
+
+void host_connect(struct host *a, struct host *b)
+{
+	if (!a->is_up || !b->is_up || has(reach_of(a), b) || a->side != b->side)
+		return;
+	host_notice_cut(a, b);
+	host_notice_cut(b, a);
+	trace("hosts %u and %u connect", a->id, b->id);
+	site.connected[a->id] |= set_of(b);
+	site.connected[b->id] |= set_of(a);
+	a->links |= set_of(b);
+	b->links |= set_of(a);
+	step(a, (struct register_event){ .kind = REGISTER_LINK_UP, .host = b->id });
+	step(b, (struct register_event){ .kind = REGISTER_LINK_UP, .host = a->id });
+}
+
+/* Any frame may come twice. Records are lost only with their link. */
+void host_receive(struct host *h, const struct host *from, bool is_faulty)
+{
+	static struct space_frame m;
+	struct queue *q = &h->from[from->id];
+	struct register_event event = { .kind = REGISTER_FRAME, .host = from->id, .frame = &m };
+	bool is_question;
+
+	if (!q->n || q->is_stalled)
+		return;
+	if (!space_frame_get(q->at[q->first].bytes, q->at[q->first].len, &m))
+		fail("host %u has sent a malformed frame", from->id);
+	if (!is_faulty || pick(16)) {
+		q->first = (q->first + 1) % QUEUE;
+		q->n--;
+	}
+	is_question = m.kind == MSG_SPACE_WANTED || m.kind == MSG_SPACE_QUESTION;
+	if (is_faulty && (is_question || m.kind == MSG_SPACE_VERDICT) && !pick(16))
+		return;
+	marks[MARK_FOUNDED_BESIDE_OLD] += m.kind == MSG_SPACE && m.verdict.answer == SPACE_NEW;
+	if (is_question)
+		step_with_question(h, event, m.verdict.question.space);
+	else
+		step(h, event);
+}
+
+/* ---- the site's own cluster ---- */
+
+void host_follow(struct host *h)
+{
+	if (!site.leader || !has(reach_of(&site.hosts[site.leader]), h))
+		return;
+	h->leader = site.leader;
+	h->ballot = site.ballot;
+	h->in_force = site.in_force;
+	h->knows_history = true;
+	tick(h);
+}
+
+/* The leader before goes on believing that it leads, as if there were no leases. */
+void host_stand(struct host *h)
+{
+	if (!h->is_up || !has(site.in_force, h) || !is_majority(reach_of(h), site.in_force))
+		return;
+	site.leader = h->id;
+	site.ballot++;
+	trace("host %u leads in ballot %" PRIx64, h->id, site.ballot);
+	EACH_OF(voter, reach_of(h) & site.in_force)
+		host_follow(voter);
+}
+
+void host_change_voters(void)
+{
+	struct host *leader = &site.hosts[site.leader];
+	host_set next = next_list(site.in_force, site.desired), reach = reach_of(leader);
+
+	if (!site.leader || next == site.in_force || !is_majority(reach, site.in_force) || !is_majority(reach, next) ||
+	    next & ~site.in_force & ~reach)
+		return;
+	EACH_OF(voter, reach & (next | site.in_force))
+		if (voter->configured != site.desired)
+			return;
+	trace("the voters in force are %x", next);
+	marks[MARK_NEW_LIST]++;
+	reach &= next | site.in_force;
+	site.in_force = next;
+	EACH_OF(voter, reach)
+		host_follow(voter);
+	if (!has(next, leader)) {
+		site.leader = leader->leader = 0;
+		tick(leader);
+	}
+}

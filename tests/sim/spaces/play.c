@@ -1,0 +1,476 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* play: one seed. First come the faults; then all is repaired, and the site must work. */
+#include <inttypes.h>
+
+#include "tests/sim/spaces/site.h"
+
+#define STEPS 30000u
+#define ROUNDS_MAX 200u /* for what must happen when nothing fails */
+
+static struct play {
+	uint32_t spaces;                 /* programs use the first so many; never the last one */
+	struct host *absent;             /* it is not repaired; NULL: none */
+	struct space_question orders[2]; /* of two administrators */
+	host_set first_list;
+	bool has_lost_voter; /* or its disk, and the site has not settled since */
+} now;
+
+static uint64_t pick_space(void)
+{
+	return pick(4) ? now.spaces : 1 + pick(now.spaces);
+}
+
+/* ---- work ---- */
+
+static void receive(struct host *h)
+{
+	EACH_HOST(from)
+		if (pick(2))
+			host_receive(h, from, true);
+}
+
+static void connect_or_notice(struct host *h)
+{
+	struct host *peer = pick_host();
+
+	if (pick(4))
+		host_connect(h, peer);
+	else
+		host_notice_cut(h, peer);
+}
+
+static void run_space(struct host *h)
+{
+	life_step(h, pick_space());
+}
+
+static void elect_if_needed(struct host *h)
+{
+	if (!site.leader || !is_majority(reach_of(&site.hosts[site.leader]), site.in_force))
+		host_stand(h);
+	host_follow(h);
+	host_change_voters();
+}
+
+/* ---- programs and administrators ---- */
+
+static void ask(struct host *h)
+{
+	host_ask(h,
+		 &(struct space_question){ .kind = pick(4) ? SPACE_ASK_FOUND : SPACE_ASK_LOOK, .space = pick_space() });
+}
+
+static void examine_leader(struct host *h)
+{
+	const struct space_question q = { .kind = SPACE_ASK_RECORD, .space = pick_space() };
+
+	h = &site.hosts[site.leader];
+	if (!h->reg)
+		return;
+	site.verdict.answer = SPACE_UNANSWERED;
+	host_ask(h, &q);
+	site.verdict.record.space = q.space;
+	if (site.verdict.answer == SPACE_EXISTS || site.verdict.answer == SPACE_NONE)
+		check_leader_knows(&site.verdict.record);
+}
+
+static void repeat_order(struct host *h)
+{
+	const struct space_question *order = &now.orders[pick(2)];
+
+	if (order->space)
+		host_ask(h, order);
+}
+
+static void new_order(struct host *h)
+{
+	uint64_t space = pick_space();
+	uint32_t generation = h->reg ? space_register_record(h->reg, space).generation : 0;
+
+	if (generation && generation < 100)
+		now.orders[pick(2)] = (struct space_question){ .kind = SPACE_ASK_CHANGE,
+							       .space = space,
+							       .generation = generation,
+							       .locks = pick(2) * (1 + pick(3)) };
+}
+
+static void end_idle_space(struct host *h)
+{
+	uint64_t space = pick_space();
+
+	if (!has(h->configured | h->in_force, h) && !h->disk.files[space].has_era_file)
+		life_stop(h, space);
+}
+
+static void reload(struct host *h)
+{
+	if (h->configured == site.desired)
+		return;
+	h->configured = site.desired;
+	keeper_reload(h);
+	host_restart_agent(h);
+}
+
+/* What paxshmd(8) has an administrator wait for before the next voter is replaced: all voters are complete, and each
+ * space that has granted a lock has all of them, or is removed for good. */
+static bool is_settled(void)
+{
+	if (site.in_force != site.desired)
+		return false;
+	EACH_OF(h, site.in_force) {
+		if (h->configured != site.desired || h->in_force != site.in_force || !h->is_up)
+			return false;
+		if (h->build != BUILD_NEW || !h->reg->list || h->disk.reg.complete_for != h->reg->list)
+			return false;
+		EACH_SPACE(space) {
+			const struct space_files *files = &h->disk.files[space];
+
+			if (site.past[space].grants && keeper_record(h, space).ballot != SPACE_BALLOT_FINAL &&
+			    (!files->has_era_file || files->list.voters != site.in_force))
+				return false;
+		}
+	}
+	return true;
+}
+
+/* One at a time: what a majority has, another voter has, too. */
+static bool may_lose_a_voter(void)
+{
+	now.has_lost_voter &= !is_settled();
+	return !now.has_lost_voter && site.in_force != (site.in_force & -site.in_force);
+}
+
+static void replace_voter(struct host *out)
+{
+	struct host *in = pick_host();
+
+	for (unsigned tries = 0; tries < HOSTS && !has(now.first_list & ~site.in_force, in); tries++)
+		in = pick_host(); /* mostly back to the first list */
+	if (!has(site.in_force, out) || has(site.in_force, in) || in->build != BUILD_NEW || !may_lose_a_voter())
+		return;
+	now.has_lost_voter = true;
+	site.desired ^= set_of(out) | set_of(in);
+	trace("the administrator wants the voters %x", site.desired);
+}
+
+static void upgrade(struct host *h)
+{
+	if (h->build == BUILD_OLD && pick(2)) {
+		h->build = BUILD_OLD_KEEPER;
+		host_restart_agent(h);
+	} else if (h->build != BUILD_NEW) {
+		host_power_off(h);
+		h->build = BUILD_NEW;
+	}
+}
+
+/* ---- faults ---- */
+
+static void cut_link(struct host *h)
+{
+	network_cut(h, pick_host());
+}
+
+static void stall_link(struct host *h)
+{
+	h->from[pick_host()->id].is_stalled = true;
+}
+
+static void hang_disk(struct host *h)
+{
+	h->disk_hangs = true;
+}
+
+static void isolate(struct host *h)
+{
+	h->side = 1;
+	EACH_HOST(peer)
+		if (peer->side != h->side)
+			network_cut(h, peer);
+}
+
+static void cut_all_power(struct host *h)
+{
+	(void)h;
+	EACH_HOST(each)
+		if (each->is_up)
+			host_power_off(each);
+}
+
+/* Where it hurts: a host that has just learned of a record. */
+static void strike_writer(struct host *h)
+{
+	if (!h->writing.is_used && !h->answer.is_used)
+		return;
+	if (pick(2))
+		isolate(h);
+	else
+		host_power_off(h);
+}
+
+static void lose_disk(struct host *h)
+{
+	if (!may_lose_a_voter())
+		return;
+	host_power_off(h);
+	trace("host %u gets a new disk", h->id);
+	marks[MARK_NEW_DISK]++;
+	now.has_lost_voter = has(site.in_force, h);
+	h->disk = (struct disk){ 0 };
+	h->in_force = h->configured;
+	h->knows_history = false;
+}
+
+static void repair(struct host *h)
+{
+	if (h == now.absent)
+		return;
+	h->disk_hangs = false;
+	h->side = 0;
+	EACH_HOST(from)
+		h->from[from->id].is_stalled = false;
+	if (!h->is_up)
+		host_boot(h);
+}
+
+/* The voter that has missed everything returns, and one that knows it goes away. The third may fail just then. */
+static void take_turns(struct host *h)
+{
+	struct host *returns = now.absent, *third = pick_host();
+
+	while (!has(site.in_force, h))
+		h = pick_host();
+	while (!has(site.in_force, third))
+		third = pick_host();
+	if (h == returns)
+		return;
+	now.absent = pick(4) ? h : NULL;
+	if (returns)
+		repair(returns);
+	if (now.absent && h->is_up)
+		(pick(2) ? isolate : host_power_off)(h);
+	if (third != h && third != returns && third->is_up && pick(2))
+		lose_disk(third);
+}
+
+/* ---- without faults ---- */
+
+static void play_round(void)
+{
+	site.now_ns += 100 * NS_PER_MS;
+	EACH_HOST(h) {
+		if (!h->is_up)
+			continue;
+		reload(h);
+		EACH_HOST(peer) {
+			host_notice_cut(h, peer);
+			host_connect(h, peer);
+			while (h->from[peer->id].n)
+				host_receive(h, peer, false);
+		}
+		elect_if_needed(h);
+		while (h->wanted.is_used || h->writing.is_used)
+			keeper_step(h);
+		host_step(h);
+		EACH_SPACE(space)
+			life_step(h, space);
+	}
+}
+
+static void settle(void)
+{
+	for (unsigned i = 0; i < 16; i++)
+		play_round();
+}
+
+static void calm_down(void)
+{
+	now.absent = NULL;
+	EACH_HOST(h)
+		repair(h);
+	settle();
+	now.has_lost_voter &= !is_settled();
+}
+
+/* ---- the first part ---- */
+
+static const struct move {
+	void (*make)(struct host *h);
+	uint32_t weight;
+	bool is_optional; /* some seeds do without it */
+} moves[] = {
+	{ receive, 2000, false },
+	{ keeper_step, 1000, false },
+	{ host_step, 1000, false },
+	{ run_space, 500, false },
+	{ connect_or_notice, 600, false },
+	{ elect_if_needed, 200, false },
+	{ ask, 20, false },
+	{ reload, 100, false },
+	{ repair, 40, false },
+	{ repeat_order, 150, false },
+	{ new_order, 15, true },
+	{ end_idle_space, 5, true },
+	{ replace_voter, 3, true },
+	{ upgrade, 4, true },
+	{ host_stand, 10, true },
+	{ cut_link, 40, true },
+	{ stall_link, 30, true },
+	{ hang_disk, 6, true },
+	{ isolate, 6, true },
+	{ host_restart_agent, 4, true },
+	{ host_power_off, 4, true },
+	{ cut_all_power, 1, true },
+	{ strike_writer, 100, true },
+	{ lose_disk, 2, true },
+	{ take_turns, 5, true },
+	{ examine_leader, 100, false },
+};
+
+static void begin(uint64_t seed, bool traces)
+{
+	static const unsigned sizes[] = { 1, 3, 3, 3, 3, 3, 5, 5 };
+	bool has_old, sizes_differ;
+
+	site = (struct site){ .seed = seed, .random = seed, .traces = traces };
+	site.in_force = site.desired = (2u << sizes[pick(ARRAY_LEN(sizes))]) - 2;
+	now = (struct play){ .first_list = site.in_force };
+	has_old = !pick(4);
+	sizes_differ = !pick(3);
+	EACH_HOST(h) {
+		h->id = (uint16_t)(h - site.hosts);
+		h->build = has_old && pick(3) ? BUILD_OLD : BUILD_NEW;
+		h->configured = h->in_force = site.in_force;
+		h->configured_locks = sizes_differ ? 1 + pick(2) : 1;
+	}
+	EACH_HOST(h)
+		host_boot(h);
+}
+
+/* Often the next space is founded in a healthy site, from which one voter is absent. */
+static void add_space(void)
+{
+	if (pick(4))
+		calm_down();
+	if (pick(4))
+		take_turns(pick_host());
+	now.spaces++;
+}
+
+static void play_faults(void)
+{
+	uint32_t up_to[ARRAY_LEN(moves)], total = 0, spaces = 1 + pick(SPACES - 1);
+
+	for (unsigned i = 0; i < ARRAY_LEN(moves); i++) {
+		uint32_t weight = moves[i].weight << pick(4);
+
+		up_to[i] = total += moves[i].is_optional && !pick(3) ? 0 : weight;
+	}
+	for (unsigned step = 0; step < STEPS; step++) {
+		struct host *h = pick_host();
+		uint32_t chosen = pick(total);
+		unsigned i = 0;
+
+		while (chosen >= up_to[i])
+			i++;
+		site.now_ns += NS_PER_MS;
+		if (step == now.spaces * STEPS / spaces && now.spaces < spaces)
+			add_space();
+		if (h->is_up || moves[i].make == repair)
+			moves[i].make(h);
+		check_complete(h);
+	}
+}
+
+/* ---- the second part ---- */
+
+static struct host *a_running_host(void)
+{
+	struct host *h = pick_host();
+
+	while (!h->is_up)
+		h = pick_host();
+	return h;
+}
+
+static void must_change(uint64_t space, uint32_t locks)
+{
+	struct space_record record = keeper_record(&site.hosts[site.leader], space);
+	struct space_question order = {
+		.kind = SPACE_ASK_CHANGE, .space = space, .generation = record.generation, .locks = locks
+	};
+	struct host *h = a_running_host();
+
+	order.generation -= !record.locks; /* a removal that was begun is finished */
+	site.verdict.answer = SPACE_UNANSWERED;
+	for (unsigned i = 0;
+	     record.generation && (site.verdict.answer != SPACE_DONE || site.verdict.question.space != space); i++) {
+		if (i == ROUNDS_MAX)
+			fail("space %" PRIu64 " does not get %u locks: answer %u", space, locks, site.verdict.answer);
+		host_ask(h, &order);
+		play_round();
+	}
+}
+
+static void must_grant(uint64_t space)
+{
+	uint32_t before = site.past[space].grants;
+	struct host *h = a_running_host();
+
+	for (unsigned i = 0; site.past[space].grants == before || !h->lives[space].generation; i++) {
+		if (i == ROUNDS_MAX)
+			fail("space %" PRIu64 " grants nothing: answer %u", space, site.verdict.answer);
+		host_ask(h, &(struct space_question){ .kind = SPACE_ASK_FOUND, .space = space });
+		play_round();
+	}
+}
+
+static void lose_minority(void)
+{
+	host_set left = site.in_force;
+
+	for (unsigned tries = 0; tries < HOSTS; tries++) {
+		struct host *h = pick_host();
+
+		if (has(left, h) && is_majority(left & ~set_of(h), site.in_force)) {
+			left &= ~set_of(h);
+			host_power_off(h);
+		}
+	}
+	settle();
+}
+
+static void repair_all(void)
+{
+	EACH_HOST(h)
+		while (h->build != BUILD_NEW)
+			upgrade(h);
+	calm_down();
+	site.now_ns += 10 * NS_PER_S; /* observers report */
+	settle();
+	check_converged();
+}
+
+void play(uint64_t seed, bool traces)
+{
+	begin(seed, traces);
+	play_faults();
+
+	trace("all is repaired");
+	repair_all();
+	EACH_SPACE(space)
+		must_change(space, 0);
+	settle();
+
+	trace("a minority of the voters goes away");
+	lose_minority();
+	EACH_SPACE(space)
+		must_grant(space);
+	must_change(1, 5);
+	must_grant(1);
+	must_change(SPACES, 0);
+	repair_all();
+
+	EACH_HOST(h)
+		host_power_off(h);
+}

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* site: the simulated hosts of one seed. README.md has the model; calls go from the last section to the first. */
+#ifndef PAXSHM_TESTS_SIM_SPACES_SITE_H
+#define PAXSHM_TESTS_SIM_SPACES_SITE_H
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/io/spaces/space_register.h"
+
+#define HOSTS 7u  /* ids from 1 */
+#define SPACES 8u /* ids from 1 */
+#define QUEUE 48u
+#define NO_VOTE UINT32_MAX
+
+#define EACH_HOST(h) for (struct host *h = site.hosts + 1; h <= site.hosts + HOSTS; h++)
+#define EACH_OF(h, set) \
+	EACH_HOST(h) \
+		if (has(set, h))
+#define EACH_SPACE(space) for (uint64_t space = 1; space <= SPACES; space++)
+
+typedef uint32_t host_set; /* bit i: host i */
+
+/* The voters of a space. */
+struct list {
+	host_set voters;
+	uint64_t version;
+};
+
+struct space_files {
+	bool has_era_file, has_mark;
+	uint32_t era, locks;
+	struct list list;
+};
+
+/* A space on one host, in memory. */
+struct life {
+	uint32_t generation, locks; /* generation 0: it does not run */
+	bool founds;                /* it has yet to write its mark */
+	uint32_t vote;              /* the era, or NO_VOTE */
+	uint32_t slot;              /* the last one that it knows */
+	struct list list;
+};
+
+struct batch {
+	bool is_used;
+	uint64_t complete_for;
+	host_set voters;
+	struct space_batch_entry at[SPACES + 1]; /* by space; generation 0: none */
+};
+
+struct queue {
+	struct frame {
+		size_t len;
+		unsigned char bytes[32 + SPACES * (SPACE_RECORD_BYTES + 1)];
+	} at[QUEUE];
+	unsigned first, n;
+	bool is_stalled;
+};
+
+struct host {
+	uint16_t id;
+	bool is_up;
+	enum build { BUILD_NEW, BUILD_OLD_KEEPER, BUILD_OLD } build; /* old: of release 0.2.0 */
+	host_set configured;
+	uint32_t configured_locks;
+	unsigned side; /* of a partition */
+
+	/* The site's agent. */
+	struct space_register *reg; /* NULL: of release 0.2.0 */
+	uint64_t tick_ns;
+	host_set in_force, links;
+	bool knows_history;
+	uint64_t ballot;
+	uint16_t leader;
+	uint64_t old_told[HOSTS + 1];
+	struct queue from[HOSTS + 1];
+
+	/* The keeper. */
+	struct batch wanted, writing, answer;
+	uint64_t seeded; /* spaces up to this one, of `writing` */
+	bool disk_hangs;
+	struct life lives[SPACES + 1];
+
+	struct disk {
+		struct batch reg;
+		struct space_files files[SPACES + 1];
+	} disk;
+};
+
+/* What has happened to a space, for the checks. */
+struct past {
+	uint64_t token;
+	host_set voters; /* in any era */
+	uint32_t grants, decided_generation, done_generation, removed_generation;
+	struct decided {
+		bool is_known;
+		uint32_t locks;
+	} generations[256];
+	bool has_voted[HOSTS + 1][256]; /* [host][era]: and another voter has counted on that */
+};
+
+#define MARKS(X) \
+	X(GRANT, "grants") \
+	X(FOUNDED_BY_MAJORITY, "spaces founded while a voter was off") \
+	X(FOUNDED_BESIDE_OLD, "orders to found by the frames of release 0.2.0") \
+	X(REMOVED, "removals") \
+	X(RESIZED, "resizes") \
+	X(FOUNDED_AGAIN, "foundings after a removal") \
+	X(NEW_ERA, "new eras") \
+	X(REJOIN, "votes returned") \
+	X(CUT_IN_WRITE, "power cuts during a write") \
+	X(NEW_DISK, "new disks") \
+	X(NEW_LIST, "lists of voters") \
+	X(OBSERVER_STOPS, "spaces that an observer stopped on order")
+#define MARK_NAME(name, text) MARK_##name,
+enum mark { MARKS(MARK_NAME) MARKS_END };
+
+extern struct site {
+	uint64_t seed, random, now_ns;
+	bool traces;
+	struct host hosts[HOSTS + 1];
+	host_set connected[HOSTS + 1];
+	host_set in_force, desired;
+	uint64_t ballot;
+	uint16_t leader;
+	struct past past[SPACES + 1];
+	struct space_verdict verdict; /* the last one that any host got */
+} site;
+extern uint64_t marks[MARKS_END]; /* of all seeds */
+
+static inline uint32_t pick(uint32_t n)
+{
+	return (uint32_t)(random_next(&site.random) % n);
+}
+
+static inline struct host *pick_host(void)
+{
+	return &site.hosts[1 + pick(HOSTS)];
+}
+
+static inline host_set set_of(const struct host *h)
+{
+	return 1u << h->id;
+}
+
+static inline bool has(host_set set, const struct host *h)
+{
+	return set & set_of(h);
+}
+
+static inline bool is_majority(host_set some, host_set of)
+{
+	return 2 * __builtin_popcount(some & of) > __builtin_popcount(of);
+}
+
+static inline host_set reach_of(const struct host *h)
+{
+	return site.connected[h->id] | set_of(h);
+}
+
+/* One voter is added, or else one is removed. */
+static inline host_set next_list(host_set now, host_set desired)
+{
+	host_set differ = desired & ~now ? desired & ~now : now & ~desired;
+
+	return now ^ (differ & -differ);
+}
+
+/* ---- checks.c ---- */
+
+void trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
+_Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void check_new_vote(const struct host *h, uint64_t space, uint32_t era);
+void check_seed(const struct host *h, const struct space_record *record, bool founds);
+void check_grant(uint64_t space, uint64_t token, uint32_t generation);
+void check_replaced(const struct space_record *before); /* a leader has made its successor */
+void check_verdict(const struct space_verdict *v);
+void check_leader_knows(const struct space_record *record);
+void check_complete(const struct host *h);
+void check_converged(void);
+
+/* ---- cluster.c: the spaces' own clusters ---- */
+
+void life_start(struct host *h, const struct space_record *record, bool founds);
+void life_stop(struct host *h, uint64_t space);
+void life_step(struct host *h, uint64_t space);
+
+/* ---- keeper.c ---- */
+
+struct space_record keeper_record(const struct host *h, uint64_t space); /* on disk */
+void keeper_boot(struct host *h);
+void keeper_reload(struct host *h);
+void keeper_take(struct host *h, const struct register_action *write);
+void keeper_start(struct host *h, const struct space_record *record, bool founds);
+void keeper_step(struct host *h);
+/* IPC_REGISTER, or IPC_RECORDED; valid until the next call. NULL: there is no answer. */
+const struct space_batch *keeper_register(struct host *h);
+const struct space_batch *keeper_answer(struct host *h);
+
+/* ---- network.c ---- */
+
+struct voter_list voters_of(host_set set);
+void network_send(const struct host *from, uint16_t to, const void *bytes, size_t len);
+void network_cut(const struct host *a, const struct host *b); /* each notices later */
+
+/* ---- old_agent.c: release 0.2.0 ---- */
+
+void old_agent_step(struct host *h, const struct register_event *event);
+
+/* ---- host.c ---- */
+
+void host_boot(struct host *h);
+void host_power_off(struct host *h);
+void host_restart_agent(struct host *h);
+void host_ask(struct host *h, const struct space_question *question);
+void host_step(struct host *h); /* its keeper's answer, and time */
+void host_connect(struct host *a, struct host *b);
+void host_notice_cut(struct host *h, const struct host *peer);
+void host_receive(struct host *h, const struct host *from, bool is_faulty);
+void host_stand(struct host *h); /* for leader of the site */
+void host_follow(struct host *h);
+void host_change_voters(void);
+
+/* ---- play.c ---- */
+
+void play(uint64_t seed, bool traces); /* exits with 1 if a check fails */
+
+#endif
