@@ -213,6 +213,7 @@ names-long: all $(BUILD)/tests/cluster/name_stress_test ## names under 10,000 ki
 
 spaces-long: all $(BUILD)/tests/cluster/space_lives_test ## spaces while voters lose their disks or are replaced
 	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_lives_test --jobs 4
+	@$(RUN) tests/cluster/spaces_leaders_mixed.sh
 
 SECONDS ?= 0
 cluster-long: all $(STORM) $(STORM_PROGRAMS) ## storms with new seeds, until stopped or SECONDS have passed
@@ -290,7 +291,8 @@ FUZZERS := $(patsubst tests/fuzz/%.c,$(FUZZ_BUILD)/%,$(FUZZ_SRC))
 FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -fno-strict-aliasing -pthread -O1 -g \
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
 FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c $(SHM_SRC) $(NET_SRC) \
-	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)))
+	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)) \
+	$(wildcard $(addprefix tools/paxshmd/io/,peers/*_frame.c peers/voter_address.c spaces/space_frame.c spaces/*register*.c)))
 
 $(FUZZ_BUILD)/%.o: %.c
 	@mkdir -p $(@D)
