@@ -154,8 +154,12 @@ void check_converged(void)
 		if (site.past[space].grants && !agreed.generation)
 			fail("the voters have forgotten space %" PRIu64, space);
 		check_leader_knows(&agreed);
-		EACH_HOST(h)
-			if (agreed.generation >= h->lives[space].generation || has(site.in_force, h))
+		EACH_HOST(h) {
+			struct space_record known = space_register_record(h->reg, space);
+
+			/* An observer may run a record that was lost with a disk, until the space is idle there. */
+			if (has(site.in_force, h) || !space_record_is_newer(&known, &agreed))
 				check_host(h, &agreed);
+		}
 	}
 }

@@ -79,8 +79,9 @@ static void tick(struct host *h)
 					    .history = h->knows_history ? SITE_HISTORY : 0,
 					    .ballot = h->ballot,
 					    .leader = h->leader };
+	const struct register_event event = { .kind = REGISTER_TICK, .site = &view };
 
-	step(h, (struct register_event){ .kind = REGISTER_TICK, .site = &view });
+	step(h, event);
 }
 
 void host_ask(struct host *h, const struct space_question *question)

@@ -11,6 +11,7 @@
 
 #define FULL_FRAME_EVERY_NS (10 * NS_PER_MS) /* 3 MB/s: the site's heartbeats use the same link */
 
+_Static_assert(SPACE_RECORDS_MAX / SPACE_FRAME_RECORDS * SPACE_FRAME_MAX < 2u << 20, "half of a link's backlog");
 _Static_assert(REGISTER_PEERS <= 16, "register_entry.held_by has a bit for each");
 
 /* ---- frames ---- */
@@ -142,16 +143,16 @@ static bool has_never_begun(const struct space_register *s, const struct registe
 /*
  * A complete voter has heard of every life in which an earlier disk of its own can have voted. So it has not voted in a
  * space that is news to it, and after a removal not beyond the record's era. After a resize it may have, unless the
- * space has never begun.
+ * space has never begun. One with an era file needs no proof, but its seed replaces the voters of before the removal.
  */
 enum space_beginning exchange_beginning(struct space_register *s, const struct space_record *record, uint64_t list)
 {
 	const struct register_entry *e = register_table_find(&s->table, record->space);
 	bool is_news = !e || (!e->record.locks && record->generation > e->record.generation) ||
 		       (record->generation == e->record.generation + 1 && has_never_begun(s, e));
-	bool is_complete = register_is_complete(s) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
+	bool knows_own_past = register_is_complete(s) || (e && e->has_era_file) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
 
-	if (!record->locks || !is_news || !is_complete || list != s->list)
+	if (!record->locks || !is_news || !knows_own_past || list != s->list)
 		return SPACE_AS_IT_IS;
 	return record->generation == 1 ? SPACE_FOUNDED : SPACE_SEEDED;
 }
@@ -388,6 +389,17 @@ static void tell_old(struct space_register *s, struct register_peer *p)
 	exchange_send(s, p->host);
 }
 
+/* A voter to come gets all at once. The site may replace all its voters within milliseconds, and the records must pass
+ * the link before the frames that do that. */
+static void tell_some(struct space_register *s, struct register_peer *p)
+{
+	do
+		(s->links[p->host] == REGISTER_LINKED_OLD ? tell_old : tell)(s, p);
+	while (p->untold.n && voter_list_place(&s->site.voters, p->host) < 0);
+	if (p->untold.n)
+		p->send_ns = s->now_ns + FULL_FRAME_EVERY_NS;
+}
+
 uint64_t exchange_flush(struct space_register *s)
 {
 	uint64_t due_ns = NEVER;
@@ -401,11 +413,8 @@ uint64_t exchange_flush(struct space_register *s)
 		follow_records(s);
 	}
 	for (struct register_peer *p = s->peers; p < s->peers + REGISTER_PEERS; p++) {
-		if (s->links[p->host] && s->now_ns >= p->send_ns) {
-			(s->links[p->host] == REGISTER_LINKED_OLD ? tell_old : tell)(s, p);
-			if (p->untold.n)
-				p->send_ns = s->now_ns + FULL_FRAME_EVERY_NS;
-		}
+		if (s->links[p->host] && s->now_ns >= p->send_ns)
+			tell_some(s, p);
 		if (p->untold.n)
 			due_ns = MIN(due_ns, p->send_ns);
 	}

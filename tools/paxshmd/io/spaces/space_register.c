@@ -65,8 +65,12 @@ static uint64_t report_to_voters(struct space_register *s)
 /* The voter that said so may have missed a change, which the others announced when the space did not run here. */
 static void start_on_observer(struct space_register *s, const struct space_record *record)
 {
-	struct register_entry *e = exchange_learn(s, record, SPACE_AS_IT_IS);
+	struct register_entry *e = register_table_find(&s->table, record->space);
 
+	/* The record that this host had may have been lost with the only disk that held it. */
+	if (e && e->record.locks && !s->config.running(s->config.context, record->space).generation)
+		e->record.ballot = 0;
+	e = exchange_learn(s, record, SPACE_AS_IT_IS);
 	exchange_flush(s);
 	if (!e || !e->record.locks || s->config.running(s->config.context, record->space).generation)
 		return;
@@ -210,7 +214,7 @@ static void receive_hello(struct space_register *s, uint16_t from)
 	if (s->links[from] != REGISTER_LINKED_OLD)
 		return;
 	set_link(s, from, REGISTER_LINKED);
-	if (!is_voter(s))
+	if (!is_voter(s) && register_is_voter(s, from))
 		report_all(s, from);
 }
 

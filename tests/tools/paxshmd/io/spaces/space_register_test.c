@@ -27,7 +27,7 @@ static struct frame {
 	uint16_t from, to;
 	size_t len;
 	unsigned char bytes[SPACE_FRAME_MAX];
-} queue[64];
+} queue[256];
 static unsigned queued;
 
 static struct register_site site = {
@@ -106,11 +106,12 @@ static void turn(void)
 	queued = 0;
 	for (uint16_t host = 1; host <= VOTERS; host++) {
 		struct register_site view = site;
+		const struct register_event tick = { .kind = REGISTER_TICK, .site = &view };
 
 		view.ballot -= voters[host].lags;
 		if (voters[host].writes)
 			answer_writes(host);
-		step(host, (struct register_event){ .kind = REGISTER_TICK, .site = &view });
+		step(host, tick);
 	}
 }
 
@@ -253,6 +254,17 @@ Test(space_register, a_removal_needs_the_era_files_of_a_majority_or_all_voters)
 	cr_assert_eq(change(1, 1, 0), SPACE_DONE);
 }
 
+Test(space_register, an_incomplete_voter_with_an_era_file_takes_the_voters_in_force_after_a_removal)
+{
+	start_site();
+	cr_assert_eq(found(1), SPACE_EXISTS);
+	cr_assert_eq(change(1, 1, 0), SPACE_DONE);
+	set_link(2, 3, REGISTER_LINK_DOWN);
+	voters[3].reg.complete_for = 0;
+	cr_assert_eq(found(1), SPACE_EXISTS);
+	cr_assert_eq(voters[3].beginning, SPACE_SEEDED);
+}
+
 Test(space_register, looking_founds_nothing)
 {
 	start_site();
@@ -327,6 +339,16 @@ Test(space_register, a_full_register_passes_a_new_link_slowly_and_refuses_furthe
 	settle();
 	cr_assert_lt(voters[3].bytes_received / links, TRANSPORT_BACKLOG / 2, "even if the receiver stands still");
 	cr_assert_eq(found(1), SPACE_REGISTER_FULL);
+}
+
+Test(space_register, a_voter_to_come_gets_a_full_register_at_once)
+{
+	start(SPACE_RECORDS_MAX);
+	site.voters = (struct voter_list){ .n = 2, .voters = { 1, 2 } };
+	turn();
+	set_link(1, 3, REGISTER_LINK_UP);
+	turn();
+	cr_assert_eq(voters[3].reg.table.n, SPACE_RECORDS_MAX);
 }
 
 Test(space_register, speaks_the_bytes_of_release_0_2_0_until_the_hello)
