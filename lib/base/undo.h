@@ -18,6 +18,7 @@
 #include "lib/base/base.h"
 
 #define UNDO_AREAS 4
+#define UNDO_AREA_MAX (8ull * UINT32_MAX) /* bytes: offsets in records have 32 bits */
 
 /* Any eight bytes of an area, whatever type they have to others. */
 typedef uint64_t __attribute__((may_alias)) undo_word;
@@ -51,7 +52,7 @@ static inline void undo_add_area(struct undo *u, void *base, size_t bytes)
 {
 	ASSERT(u->n_areas < UNDO_AREAS);
 	ASSERT(((uintptr_t)base | bytes) % 8 == 0);
-	ASSERT(bytes / 8 <= UINT32_MAX); /* offsets in records have 32 bits */
+	ASSERT(bytes <= UNDO_AREA_MAX);
 	u->area[u->n_areas].base = base;
 	u->area[u->n_areas].words = bytes / 8;
 	u->n_areas++;

@@ -117,7 +117,10 @@ struct agent_segments { /* mapped; `private` and `tables` zeroed when they are n
 	struct arena *arena;
 };
 
-/* Bytes of each segment. */
+/* Whether an agent can run with these limits, given enough memory. */
+bool agent_limits_fit(const struct agent_limits *limits);
+
+/* Bytes of each segment, for limits that fit. */
 uint64_t agent_private_size(const struct agent_limits *limits);
 uint64_t agent_tables_size(const struct agent_limits *limits);
 uint64_t agent_arena_size(const struct agent_limits *limits);

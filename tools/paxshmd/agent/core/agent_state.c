@@ -119,6 +119,13 @@ uint64_t agent_private_size(const struct agent_limits *limits)
 	return place(&scratch, limits);
 }
 
+bool agent_limits_fit(const struct agent_limits *limits)
+{
+	if (limits->requests > TABLE_ROWS_MAX - COMMANDS_MAX || limits->sessions > SESSIONS_MAX)
+		return false;
+	return agent_private_size(limits) <= UNDO_AREA_MAX && agent_tables_size(limits) <= UNDO_AREA_MAX;
+}
+
 struct agent_limits agent_limits_for(uint32_t rows)
 {
 	return (struct agent_limits){
