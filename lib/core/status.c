@@ -28,20 +28,20 @@ static uint64_t lease_until_ns(const struct tables *t)
 }
 
 /* Checks the arguments that all calls here have, and that the session has not ended. `poll`: with a system call. */
-static int check_call_by(paxshm_session *s, const void *ret, size_t size, size_t known, bool poll)
+static int check_call_by(paxshm_session *s, const void *ret, size_t known, bool poll)
 {
 	int rc = session_check(s);
 
 	if (rc)
 		return rc;
-	if (!ret || size < known)
+	if (!ret || *(const uint32_t *)ret < known) /* every structure begins with its size */
 		return -EINVAL;
 	return (poll ? session_poll_ended(s) : session_ended(s)) ? -ENOTCONN : 0;
 }
 
-static int check_call(paxshm_session *s, const void *ret, size_t size, size_t known)
+static int check_call(paxshm_session *s, const void *ret, size_t known)
 {
-	return check_call_by(s, ret, size, known, true);
+	return check_call_by(s, ret, known, true);
 }
 
 /* The hash of the replicated tables at one index of the log: repeated while the agent changes them. */
@@ -77,7 +77,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 {
 	s = absent_follow(s);
 	uint32_t size = ret_status ? ret_status->size : 0, known = size == STATUS_0_1 ? size : sizeof(*ret_status);
-	int rc = check_call(s, ret_status, size, known);
+	int rc = check_call(s, ret_status, known);
 	uint64_t hash = 0, applied = 0;
 
 	if (rc == 0 && flags & ~PAXSHM_STATUS_HASH)
@@ -143,7 +143,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era)
 {
 	s = absent_follow(s);
-	int rc = check_call(s, ret_era, ret_era ? ret_era->size : 0, sizeof(*ret_era));
+	int rc = check_call(s, ret_era, sizeof(*ret_era));
 	const struct names *n = rc ? NULL : tables_names(s->tables);
 
 	if (rc)
@@ -163,7 +163,7 @@ int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era)
 int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next)
 {
 	s = absent_follow(s);
-	int rc = check_call(s, ret_next, ret_next ? ret_next->size : 0, sizeof(*ret_next));
+	int rc = check_call(s, ret_next, sizeof(*ret_next));
 	const struct names *n = rc ? NULL : tables_names(s->tables);
 	struct paxshm_next out = { .size = sizeof(out) };
 	uint32_t waits_for;
@@ -186,7 +186,7 @@ _Static_assert(VOTERS_BEHIND == 1 && VOTERS_DIFFER == 4, "programs see the agent
 int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *ret_host)
 {
 	s = absent_follow(s);
-	int rc = check_call(s, ret_host, ret_host ? ret_host->size : 0, sizeof(*ret_host));
+	int rc = check_call(s, ret_host, sizeof(*ret_host));
 
 	if (rc == 0 && !cursor)
 		rc = -EINVAL;
@@ -220,7 +220,7 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 int paxshm_link(paxshm_session *s, uint32_t host_id)
 {
 	s = absent_follow(s);
-	int rc = check_call(s, &host_id, 0, 0);
+	int rc = check_call(s, &host_id, 0);
 
 	if (!rc && (host_id == 0 || host_id >= s->tables->n_hosts))
 		rc = -EINVAL;
@@ -332,7 +332,7 @@ int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lo
 	if (rc == 0)
 		rc = key_check(key, len);
 	if (rc == 0)
-		rc = check_call(s, ret_info, ret_info ? ret_info->size : 0, lock_info_size(ret_info));
+		rc = check_call(s, ret_info, lock_info_size(ret_info));
 	if (rc)
 		return rc;
 
@@ -350,7 +350,7 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 	s = absent_follow(s);
 	/* A table may have a million rows: the socket is not polled for each. */
 	bool poll = !cursor || *cursor % 256 == 0;
-	int rc = check_call_by(s, ret_info, ret_info ? ret_info->size : 0, lock_info_size(ret_info), poll);
+	int rc = check_call_by(s, ret_info, lock_info_size(ret_info), poll);
 
 	if (rc == 0 && !cursor)
 		rc = -EINVAL;
