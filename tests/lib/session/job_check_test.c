@@ -224,9 +224,10 @@ Test(job_check, without_an_agent_a_job_is_told_of_paxctl_job)
 	snprintf(socket, sizeof(socket), "%s/none", fake.dir);
 	cr_assert_eq(open_and_close(socket, 0), -ECONNREFUSED);
 	cr_assert_not(strstr(paxshm_open_reason(), "paxctl job"));
-	cr_assert_not(strstr(paxshm_strerror(-ECONNREFUSED), "paxctl job"));
+	cr_assert(strstr(paxshm_strerror(-ECONNREFUSED), "start paxshmd"));
 	setenv("LSB_JOBID", "8", 1);
 	cr_assert_eq(open_and_close(socket, 0), -ECONNREFUSED);
 	cr_assert(strstr(paxshm_open_reason(), "paxctl job"));
 	cr_assert(strstr(paxshm_strerror(-ECONNREFUSED), "paxctl job"));
+	cr_assert_not(strstr(paxshm_strerror(-ECONNREFUSED), "paxshmd"));
 }
