@@ -1,9 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
+#include <string.h>
+
 #include "lib/base/advice.h"
+#include "shm/space.h"
 #include "shm/table/table_names.h"
 #include "lib/core/absent.h"
 #include "lib/core/lease.h"
+
+/* Of a space that this host has not joined yet. */
+static bool lacks_votes(const struct tables *t)
+{
+	unsigned votes = 0, voteless = 0;
+
+	if (!t->space[0] || strcmp(t->space, SPACE_DEFAULT) == 0 || atom_load_relaxed(&t->incarnation))
+		return false;
+	for (uint32_t id = 1; id < t->n_hosts; id++) {
+		uint32_t role = atom_load_relaxed(&tables_host(t, id)->role);
+
+		votes += role == HOST_VOTER;
+		voteless += role == HOST_VOTELESS;
+	}
+	return voteless && voteless >= votes;
+}
 
 /* NULL: nothing beside the quorum. An earlier agent publishes no obstacle. */
 static const char *host_obstacle(const struct tables *t)
@@ -35,6 +54,10 @@ static const char *host_obstacle(const struct tables *t)
 			"list of voters (",
 			")");
 	case OBSTACLE_NO_LEASE:
+		if (!hears_leader && lacks_votes(t))
+			return "no quorum yet: the space begins a new era, as after a resize or removal; with a "
+			       "majority "
+			       "of the voters that takes about 15 s, with default leases (see paxctl status)";
 		return hears_leader
 			       ? ADVICE_WITH_LOG(kind,
 						 "no quorum: this host knows a leader, but has no lease from it (", ")")

@@ -81,7 +81,7 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 	if (rc)
 		return rc;
 	if (s->absent.reopen)
-		return tables_fresh(s) ? 0 : -ENETUNREACH;
+		return 0;
 	if (!s->slot)
 		return -EACCES;
 	struct answers members = { .at = (unsigned char *)ret_members,

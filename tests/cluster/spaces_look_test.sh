@@ -10,7 +10,7 @@ if [ $# = 0 ]; then
 	export BUILD
 	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 2 --config sessions=64 --config claims=1024 \
 		--config 'space "empty" { gid = 4321 }' --config 'space "absent" { gid = 4321 }' \
-		--config 'space "last" { gid = 4321 }' -- "$0" inside
+		--config 'space "last" { gid = 4321 }' --config host_lease_ms=60000 -- "$0" inside
 fi
 
 . tests/cluster/expect.sh
@@ -43,11 +43,11 @@ look() { # look SPACE COMMAND...
 	} | sed -E "s/\\b$space\\b/SPACE/; s/[0-9a-f]{16,}/N/; s/ times/ time/; s/[0-9][0-9.e-]*/N/g; s/ +/ /g" >"$space.out"
 }
 
-status 'an empty space is founded' 1 paxctl --space empty stop $key
+status 'an empty space is founded' 1 paxctl --space empty recv -w 0
 for json in --json ''; do
 	[ "$json" ] && PAXSHM_SOCKET=$two || PAXSHM_SOCKET=$one
 	for command in status ls "holder $key" "why $key" "lookup $key" "lookup -w 0.01 $key" "alive $key" children \
-		"top -d 0.01" "value $key" "count $key"; do
+		"top -d 0.01" "value $key" "count $key" "stop $key" "send $key text" "call $key text"; do
 		look absent paxctl $command $json
 		look empty paxctl $command $json
 		diff empty.out absent.out >out || fail "$command $json differs: $(cat out)"
@@ -57,6 +57,14 @@ for json in --json ''; do
 	diff empty.out absent.out >out || fail "Python differs: $(cat out)"
 	status 'the metrics' 0 paxctl --space absent metrics
 done
+status 'nothing to delete' 0 paxctl --space absent value --delete $key
+status 'the leader' 0 paxctl --space absent leader
+status 'no leader to move' 1 paxctl --space absent leader move host1
 status 'the last place is still free' 0 paxctl --space last lock $key -- true
 status 'and then a full site has no such space, either' 1 paxctl --space absent holder $key
+
+# The new era of a resized space opens in a minute. A command that does not wait is told so long before.
+status 'a resize' 0 paxctl spaces resize -f last 100
+status 'no wait for the era' 75 timeout 30 paxctl --socket "$one" --space last lock -n $key -- true
+says 'no wait for the era' 'begins a new era'
 exit $bad

@@ -96,6 +96,8 @@ says 'how to close it' "space \"user-$(id -u)\" \\{ closed = yes \\}"
 
 # ---- closed entries ----
 
+sleep 2 & # a leader lease and a host lease, and time for the space's processes to end
+leases=$!
 seq -f 'space "user-%.0f" { closed = yes }' 100001 110000 >>"$PAXCLUSTER_DIR/cluster.conf"
 kill -HUP "$PAXCLUSTER_PID_1"
 until_true 'the last one is listed' paxctl --space user-110000 spaces
@@ -103,4 +105,12 @@ status 'all of them' 0 paxctl spaces
 [ "$(grep -c ' closed$' out)" = 10000 ] || fail "$(grep -c ' closed$' out) closed spaces are listed"
 status 'a closed space' 69 paxctl --space user-105000 lock $key -- true
 says 'a closed space' 'is closed'
+
+# ---- the leases of a space count from its removal ----
+
+wait $leases
+paxctl --space lab lock -n $key -- true 2>/dev/null
+paxctl --space lab status >out 2>&1
+! grep 'next era opens' out || fail 'the space waits for leases that have ended'
+[ "$(token)" -gt "${second:-0}" ] || fail 'no higher token after the removal'
 exit $bad

@@ -14,7 +14,8 @@ if [ -z "${SPACES_WAIT_INSIDE:-}" ]; then
 	BUILD=$(realpath "${BUILD:-build}")
 	export BUILD SPACES_WAIT_INSIDE=1
 	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 4 --config host_lease_ms=1500 --config sessions=64 \
-		--config claims=1024 --config 'space "running" { gid = 4321 }' -- "$0" "$@"
+		--config claims=1024 --config 'space "running" { gid = 4321 }' \
+		--config 'space "absent" { gid = 4321 }' -- "$0" "$@"
 fi
 
 # shellcheck source=tests/cluster/expect.sh
@@ -82,6 +83,10 @@ voter() { # voter SIGNAL: the keeper of host 1, and all below it
 
 status 'a space runs' 0 paxctl --space running lock $key.first -- true
 voter STOP
+if [ $# = 0 ]; then
+	status "a user's first look" 75 paxctl value -w 0.2 $key
+	says "a user's first look" 'no quorum'
+fi
 
 limit=60
 for program in $programs; do
@@ -93,6 +98,8 @@ if [ $# = 0 ]; then
 	begin 0 paxctl value $key.value 1
 	begin 1 paxctl stop $key.stop
 	begin 1 paxctl call $key.call text
+	begin 66 paxctl --space absent value $key
+	begin 66 paxctl --space absent count $key
 fi
 patient=$jobs jobs=''
 
@@ -139,5 +146,6 @@ fi
 voter CONT
 jobs=$patient
 finish
+status 'a look that has waited founds nothing' 66 paxctl spaces remove absent
 [ ! -e failures ] || fail "$(cat failures)"
 exit $bad

@@ -59,10 +59,12 @@ int command_call(int argc, char **argv, struct common *common)
 	struct paxshm_message reply = PAXSHM_INIT(reply);
 
 	command_parse(&argp, argc, argv, &options);
-	paxshm_session *s = open_session_until(&options.message.common, 0, options.message.deadline_ns);
-	int rc = call(s, &options, &reply);
-	int failed = rc ? fail_for_message(s, options.message.address, rc) : 0;
+	const struct message_options *m = &options.message;
+	paxshm_session *absent = options.command ? NULL : open_if_absent(&m->common, true, m->deadline_ns);
+	paxshm_session *s = absent ? absent : open_session_until(&m->common, 0, m->deadline_ns);
+	int rc = absent ? -ESRCH : call(s, &options, &reply);
+	int failed = rc ? fail_for_message(s, m->address, rc) : 0;
 
 	paxshm_close(s);
-	return rc ? failed : print_message(&reply, options.message.common.json);
+	return rc ? failed : print_message(&reply, m->common.json);
 }

@@ -139,6 +139,13 @@ static int move_all(const struct common *common, const char *host)
 	return worst;
 }
 
+static int refuse_absent(const paxshm_session *s)
+{
+	print_error("paxctl: the space \"%s\" does not exist yet, so it has no leader to move (see paxctl spaces)\n",
+		    paxshm_space(s));
+	return EXIT_CONFLICT;
+}
+
 static int show(paxshm_session *s)
 {
 	struct paxshm_status st;
@@ -173,8 +180,9 @@ int command_leader(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &options);
 	if (options.all)
 		return move_all(common, options.host);
-	paxshm_session *s = open_session(common, 0);
-	int status = options.move ? move(s, options.host) : show(s);
+	paxshm_session *absent = options.move ? open_if_absent(common, false, 0) : NULL;
+	paxshm_session *s = absent ? absent : open_session(common, options.move ? 0 : PAXSHM_LOOK);
+	int status = absent ? refuse_absent(s) : options.move ? move(s, options.host) : show(s);
 	paxshm_close(s);
 	return status;
 }

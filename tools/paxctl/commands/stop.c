@@ -63,8 +63,9 @@ int command_stop(int argc, char **argv, struct common *common)
 	const char *key = options.common.key;
 
 	escape_key(key, strlen(key), text);
-	paxshm_session *s = open_session_until(&options.common, 0, options.deadline_ns);
-	int rc = paxshm_stop(s, key, strlen(key), options.flags, options.deadline_ns);
+	paxshm_session *absent = open_if_absent(&options.common, true, options.deadline_ns);
+	paxshm_session *s = absent ? absent : open_session_until(&options.common, 0, options.deadline_ns);
+	int rc = absent ? -ESRCH : paxshm_stop(s, key, strlen(key), options.flags, options.deadline_ns);
 	if (options.common.json && (rc == 0 || rc == -ESRCH || rc == -ETIMEDOUT))
 		status = name_answer(key, "stopped", rc == 0);
 	if (rc && !status)

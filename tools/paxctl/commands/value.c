@@ -193,10 +193,14 @@ int command_value(int argc, char **argv, struct common *common)
 	struct outcome outcome = { 0 };
 
 	command_parse(&argp, argc, argv, &options);
-	int rc = value_command_open(c, writes(&options));
+	int rc = value_command_open(c, options.value);
 
-	if (rc == 0)
+	if (rc == 0) {
 		rc = lock_and_act(&options, &outcome);
+	} else if (options.deletes) { /* as for any key that has no value */
+		outcome.written = true;
+		rc = 0;
+	}
 	int status = rc < 0 ? report_failure(c, &outcome, rc) : 0;
 
 	/* An exclusive holder's release would clear PAXSHM_OWNER_DIED, and this command has checked no data. So the

@@ -92,6 +92,10 @@ paxshm_session *open_for_locks(const struct common *common);
 paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns);
 /* The same, as the first part of the wait of this acquire. */
 paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how);
+/* For a command that has nothing to act on in a space that does not exist, and so must not found it. Returns NULL if the
+ * space exists; else a session of PAXSHM_LOOK. Without a quorum neither is known: it then says so and ends the program,
+ * or with `waits` does so at the deadline (0: none). */
+paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it

@@ -2,6 +2,7 @@
 /* session: how every command gets its session, and what it says where there is none. */
 #include <errno.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -9,6 +10,7 @@
 
 #define OBSTACLE_MS 500u /* an error message waits no longer for the agent */
 #define CATCH_UP_MS 500u /* nor does a look at the locks for a leader */
+#define LOOK_MS 20       /* between looks at a space of which nothing is known */
 
 static struct paxshm_options last_options; /* size 0: no session was opened */
 
@@ -89,6 +91,29 @@ paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, con
 paxshm_session *open_session(const struct common *common, uint32_t flags)
 {
 	return open_session_until(common, flags | PAXSHM_OPEN_RETURN, 0);
+}
+
+/* No agent has ever served the tables of a space that does not exist. */
+paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t deadline_ns)
+{
+	paxshm_session *s = open_session_until(common, PAXSHM_LOOK | (waits ? 0 : PAXSHM_OPEN_RETURN), deadline_ns);
+	struct paxshm_status status = PAXSHM_INIT(status);
+
+	while (paxshm_status(s, 0, &status) == 0 && !status.agent_starts) {
+		if (status.quorum)
+			return s;
+		if (!waits || has_passed(deadline_ns)) {
+			const char *obstacle = paxshm_obstacle(s);
+
+			print_error("paxctl: %s%s\n", waits ? "timed out: " : "",
+				    obstacle ? obstacle : paxshm_strerror(PAXSHM_NO_QUORUM));
+			paxshm_close(s);
+			exit(EXIT_NO_QUORUM);
+		}
+		nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
+	}
+	paxshm_close(s);
+	return NULL;
 }
 
 /* A linearizable lookup of any name brings this host's tables up to date. It has a session of its own, whose timeout is

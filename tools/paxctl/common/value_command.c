@@ -79,29 +79,10 @@ static bool is_enclosed(const struct value_command *c)
 	return false;
 }
 
-/* A space that does not exist has no values, and is not founded to find that out. Its tables were never served by an
- * agent. Returns 0 if the command needs a session of the space. */
-static int look_at_space(struct value_command *c)
-{
-	struct paxshm_status status = PAXSHM_INIT(status);
-
-	c->s = open_session_until(c->common, PAXSHM_LOOK | PAXSHM_WAIT, c->deadline_ns);
-	if (paxshm_status(c->s, 0, &status) == 0 && !status.agent_starts) {
-		if (status.quorum)
-			return -ENODATA;
-		if (c->deadline_ns && paxshm_deadline_ms(0) >= c->deadline_ns)
-			return -ETIMEDOUT;
-	}
-	paxshm_close(c->s);
-	return 0;
-}
-
 int value_command_open(struct value_command *c, bool creates)
 {
-	int rc = creates ? 0 : look_at_space(c);
-
-	if (rc)
-		return rc;
+	if (!creates && (c->s = open_if_absent(c->common, true, c->deadline_ns)))
+		return -ENODATA;
 	c->s = open_session_until(c->common, PAXSHM_WAIT, c->deadline_ns);
 	if (!is_enclosed(c))
 		return 0;

@@ -26,7 +26,7 @@ struct value_command {
 error_t value_command_parse(struct value_command *c, int key, char *arg, struct argp_state *state);
 
 /* Opens the session, or says why not and ends the process. It also does so inside `paxctl lock` of the same key.
- * Unless the command `creates` a value, it may have its answer already: -ENODATA or -ETIMEDOUT. Else 0. */
+ * Unless the command `creates` a value, it may have its answer already: -ENODATA. Else 0. */
 int value_command_open(struct value_command *c, bool creates);
 
 /* Says what an error of the library means, and returns the exit status. */

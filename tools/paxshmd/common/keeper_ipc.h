@@ -35,15 +35,15 @@
 
 enum ipc_kind {
 	IPC_CONFIG = 1, /* fd: struct config in a memfd */
-	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding */
+	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding, gone_ns */
 	IPC_LISTEN,     /* fds: UNIX socket or a space's channel, lock file, and perhaps a TCP socket */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
 	IPC_GO,         /* a keeper of release 0.1.0 adds an fd, which is not used */
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
-	/* space, locks, generation; fd: the site's end of its channel. To its keeper: founding; fds: the other end,
-	 * its store */
+	/* space, locks, generation; fd: the site's end of its channel. To its keeper: founding, gone_ns; fds: the
+	 * other end, its store */
 	IPC_SPACE,
 	IPC_SPACE_ENDED,   /* space */
 	IPC_RENEWAL_LIMIT, /* fd: a segment that begins with agent_event.renews_until_ns; only under a server */
@@ -87,8 +87,13 @@ struct ipc_message {
 		uint32_t was_removed; /* to a space's keeper: this host's files are of a life before a removal */
 	};
 	uint32_t welcomed, founding;
-	uint32_t pid, uid; /* of the session's opener */
-	uint32_t starts;   /* of keepers in a row whose agents did not come to serve */
+	union {
+		struct {
+			uint32_t pid, uid; /* of the session's opener */
+		};
+		uint64_t gone_ns; /* CLOCK_BOOTTIME: no earlier state of the space has run here since; 0: unknown */
+	};
+	uint32_t starts; /* of keepers in a row whose agents did not come to serve */
 	union {
 		uint64_t nonce;
 		uint64_t space; /* its id: config/space.h */

@@ -145,6 +145,8 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	if (rc)
 		return rc;
 	config.record = era_file_writer_begin(&r->era_file_writer, c, !state->magic, sys_boot_ns());
+	if (m->gone_ns && config.record.is_current) /* else the file may come from another machine */
+		config.record.gone_ns = m->gone_ns;
 	snprintf(config.cluster, sizeof(config.cluster), "%s", c->cluster);
 	space_name(c, c->space, config.space);
 	config.n_voters = voters.n;

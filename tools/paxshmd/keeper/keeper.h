@@ -25,6 +25,7 @@ keeper_reread keeper_receive_config; /* from a parent whose socket is IPC_FD */
 struct keeper_space { /* what the keeper of a space has from the site's: space_keepers.h */
 	int channel;
 	struct fdstore store;
+	uint64_t gone_ns; /* see struct ipc_message */
 };
 
 struct keeper_options {

@@ -275,6 +275,33 @@ void space_keepers_end_earlier(struct space_keepers *s, const struct space_recor
 	send_ended(agent, record->space);
 }
 
+/* ---- lives that have ended ---- */
+
+/* Replaces the oldest. */
+static void note_end(struct space_keepers *s, uint64_t space)
+{
+	struct ended_life *place = s->ended;
+
+	for (unsigned i = 1; i < SPACES_MAX && place->at_ns; i++)
+		if (s->ended[i].at_ns < place->at_ns)
+			place = &s->ended[i];
+	*place = (struct ended_life){ .space = space, .at_ns = sys_boot_ns() };
+}
+
+/* Only one keeper may be told, because its state will vote. 0: unknown. */
+static uint64_t take_end(struct space_keepers *s, uint64_t space)
+{
+	for (unsigned i = 0; i < SPACES_MAX; i++) {
+		struct ended_life life = s->ended[i];
+
+		if (life.space == space) {
+			s->ended[i] = (struct ended_life){ 0 };
+			return life.at_ns;
+		}
+	}
+	return 0;
+}
+
 /* ---- the processes ---- */
 
 static void start_later(struct space_keepers *s, struct space_keeper *k, const char *reason, uint64_t now_ns)
@@ -293,9 +320,11 @@ static void start_later(struct space_keepers *s, struct space_keeper *k, const c
 
 static int send_start(struct space_keepers *s, struct space_keeper *k)
 {
-	const struct ipc_message m = {
-		.kind = IPC_SPACE, .space = k->space, .founding = k->founds, .was_removed = k->was_removed
-	};
+	const struct ipc_message m = { .kind = IPC_SPACE,
+				       .space = k->space,
+				       .founding = k->founds,
+				       .was_removed = k->was_removed,
+				       .gone_ns = take_end(s, k->space) };
 	struct epoll_event end = { .events = EPOLLIN, .data.ptr = k };
 	int rc;
 
@@ -345,6 +374,8 @@ static void handle_end(struct space_keepers *s, struct space_keeper *k, int agen
 	}
 	if (!k->is_ending)
 		send_ended(agent, k->space);
+	else if (exited && !end.si_status) /* so it has waited for the end of its agent */
+		note_end(s, k->space);
 	remove_entry(k);
 	s->due_ns = MIN(s->due_ns, now_ns); /* its next life may wait for that */
 }

@@ -40,6 +40,11 @@ struct space_keepers {
 	int epoll_fd;  /* readable when a keeper has ended; -1: none was started yet */
 	bool has_stores;
 	uint64_t due_ns; /* no keeper is started or killed before */
+	/* When the latest lives ended, on CLOCK_BOOTTIME. A space's next era waits for the leases of its earlier life
+	 * (agent/replication/era.c): from then on, or else from its start. So forgetting one only delays a space. */
+	struct ended_life {
+		uint64_t space, at_ns;
+	} ended[SPACES_MAX];
 };
 
 void space_keepers_init(struct space_keepers *s, const struct config *site);

@@ -50,6 +50,7 @@ int space_main(const char *name)
 		return EX_USAGE;
 	}
 	space.channel = fds[0];
+	space.gone_ns = m.gone_ns;
 	if (n == 3)
 		space.store = (struct fdstore){ .in = fds[1], .out = fds[2] };
 	log_set_space(name);

@@ -293,6 +293,7 @@ static int new_state(struct keeper *k, char *why)
 	if (rc < 0)
 		return rc;
 	k->state.founding = founding > 0;
+	k->state.gone_ns = k->options.space ? k->options.space->gone_ns : 0;
 	/* First of all: a process of the previous state may still have the port. */
 	rc = may_have_other_lock_files(k) ? await_other_lock_files(k, why) : 0;
 	if (!rc)
@@ -337,6 +338,7 @@ int state_renew(struct keeper *k, char *why)
 	for (unsigned i = 0; i < seconds && !k->stop; i++)
 		orders_await(k, 1000);
 	k->state.founding = k->config->single;
+	k->state.gone_ns = 0;
 	rc = begin_state(k, k->state.founding, why);
 	if (!rc)
 		rc = create_state(k, why);

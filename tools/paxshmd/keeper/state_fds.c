@@ -35,9 +35,11 @@ int state_fds_send(const struct state_fds *s, int socket)
 	const int listen[] = { s->client_fd, s->life_fd, s->peer_fd };
 	int rc = keeper_ipc_send(socket, &m, &s->config_fd, 1);
 
-	m = (struct ipc_message){
-		.kind = IPC_SEGMENTS, .nonce = s->nonce, .heir_of = s->heir_of, .founding = s->founding
-	};
+	m = (struct ipc_message){ .kind = IPC_SEGMENTS,
+				  .nonce = s->nonce,
+				  .heir_of = s->heir_of,
+				  .founding = s->founding,
+				  .gone_ns = s->gone_ns };
 	if (!rc)
 		rc = keeper_ipc_send(socket, &m, s->segment, AGENT_SEGMENTS);
 	m = (struct ipc_message){ .kind = IPC_LISTEN };

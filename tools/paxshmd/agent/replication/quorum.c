@@ -62,12 +62,18 @@ void quorum_heard(struct agent *a, uint64_t at_ns)
 {
 	a->quorum.last_heard_ns = MAX(a->quorum.last_heard_ns, at_ns);
 	a->quorum.ever_heard = true;
+	a->quorum.is_unexpected = false;
 }
 
 void quorum_discount(struct agent *a, uint64_t ns)
 {
 	a->quorum.last_heard_ns += a->quorum.none ? 0 : ns;
 	a->quorum.leaderless_ns += a->quorum.leaderless_ns ? ns : 0;
+}
+
+void agent_expect_no_quorum(struct agent *a)
+{
+	a->quorum.is_unexpected = !a->quorum.ever_heard;
 }
 
 /* For a host with a lease, its renewals count; for one without, the leader's heartbeats. */
@@ -119,7 +125,7 @@ bool quorum_check(struct agent *a)
 	if (a->grants_paused != GRANTS_ALLOWED)
 		return check_grants_paused(a);
 	note_leader(a);
-	if (a->now_ns - a->quorum.last_heard_ns >= a->config.host_lease_ns) {
+	if (a->quorum.is_unexpected || a->now_ns - a->quorum.last_heard_ns >= a->config.host_lease_ns) {
 		if (a->quorum.none || snapshot_installing(a))
 			return false;
 		a->quorum.none = true;

@@ -327,6 +327,7 @@ void leases_swept(struct agent *a);
 struct quorum {
 	uint64_t last_heard_ns; /* last sign of a leader with a majority */
 	bool ever_heard, none;
+	bool is_unexpected;     /* see agent_expect_no_quorum() */
 	uint64_t leaderless_ns; /* since when no leader is known; 0: one is */
 };
 

@@ -14,7 +14,11 @@
 
 /* A message in a channel: the connection's descriptor, and what was read from it. */
 struct handed_connection {
-	enum handed_kind { HANDED_PROGRAM = 1, HANDED_HOST } kind;
+	enum handed_kind {
+		HANDED_PROGRAM = 1,
+		HANDED_HOST,
+		HANDED_PROGRAM_CUT_OFF /* a program, while the site has no quorum */
+	} kind;
 	unsigned char bytes[TLS_HELLO_MAX]; /* the greeting, or the first TLS record; the message ends with them */
 };
 

@@ -13,8 +13,9 @@
 #include "tools/paxshmd/io/spaces/space_lookers.h"
 
 #define ASK_EVERY_NS (100 * NS_PER_MS)
-#define FORGET_NS NS_PER_S         /* a program that waits asks again four times as often */
-#define PATIENCE_NS (5 * NS_PER_S) /* for what may pass; less than the library waits */
+#define LOOKUP_NS (250 * NS_PER_MS) /* a name service that takes longer is slow */
+#define FORGET_NS NS_PER_S          /* a program that waits asks again four times as often */
+#define PATIENCE_NS (5 * NS_PER_S)  /* for what may pass; less than the library waits */
 
 static struct space_request *note_request(struct reactor *r, uint64_t space)
 {
@@ -44,6 +45,10 @@ static int check_account(struct space_request *request, bool is_patient, char *w
 		return because(why, -EACCES,
 			       "uid %u has no account on this host, so it gets no space; in a container, run the "
 			       "program under the uid that stands for your own",
+			       uid);
+	/* The first question never finds an answer, and a program whose time is up shows the last text that it got. */
+	if (rc == -EINPROGRESS && request->seen_ns < request->since_ns + LOOKUP_NS)
+		return because(why, -EAGAIN, "no quorum yet: the voters have not answered for the space of uid %u",
 			       uid);
 	if (rc)
 		return because(why, gives_up ? -EACCES : -EAGAIN,
@@ -134,13 +139,16 @@ static int explain_delay(const struct reactor *r, const struct space_verdict *ve
 	return because(why, -EAGAIN, "no quorum yet: the space \"%s\" is starting", name);
 }
 
+bool space_requests_is_cut_off(const struct reactor *r)
+{
+	return r->tables->incarnation && r->tables->quorum == QUORUM_NONE;
+}
+
 /* As in a running space, a program that does not wait for a quorum is refused after a host lease without one. */
 static bool is_late(const struct reactor *r, const struct space_request *request)
 {
-	const struct tables *t = r->tables;
-
-	return (t->incarnation && t->quorum == QUORUM_NONE) ||
-	       request->seen_ns > request->since_ns + MIN(PATIENCE_NS, t->host_lease_ns);
+	return space_requests_is_cut_off(r) ||
+	       request->seen_ns > request->since_ns + MIN(PATIENCE_NS, r->tables->host_lease_ns);
 }
 
 static int await_voters(struct reactor *r, struct space_request *request, bool is_patient, char *why)

@@ -26,4 +26,7 @@ struct space_requests {
  * a copy of `socket`; or -errno, explained in why[CONFIG_WHY]. -EAGAIN: the program should ask again. */
 int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why);
 
+/* Whether the site's agent knows that this host has no quorum. One that has only just started does not. */
+bool space_requests_is_cut_off(const struct reactor *r);
+
 #endif

@@ -116,7 +116,9 @@ int space_route_program(struct reactor *r, int socket, struct greeting *greeting
 		return rc ? rc : ROUTE_HERE;
 	if (r->config->space) /* a reload has changed what the name means; the program tries again */
 		return ROUTE_DONE;
-	if (space_channels_hand_over(&r->space_channels, space, HANDED_PROGRAM, socket, greeting, sizeof(*greeting)))
+	enum handed_kind kind = space_requests_is_cut_off(r) ? HANDED_PROGRAM_CUT_OFF : HANDED_PROGRAM;
+
+	if (space_channels_hand_over(&r->space_channels, space, kind, socket, greeting, sizeof(*greeting)))
 		return ROUTE_HANDED_OVER;
 	if (space_channels_has(&r->space_channels, space)) /* its channel is full */
 		return ROUTE_DONE;

@@ -6,22 +6,44 @@
 
 #include "lib/base/base.h"
 #include "shm/sys.h"
+#include "shm/table/table_names.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #define CONNECTIONS_A_TURN 16u
 #define JOIN_NS (3 * NS_PER_S)
-#define CHECKS 4u /* in space_idle_ms */
+#define ERA_NS (5 * NS_PER_S) /* more than voters take to begin an era that waits for no leases */
+#define CHECKS 4u             /* in space_idle_ms */
+
+static bool has_joined(const struct reactor *r)
+{
+	return r->tables->deadline_ns && r->tables->fresh_as_of_ns;
+}
+
+static bool lacks_votes(const struct reactor *r)
+{
+	struct agent_votes v = agent_votes(r->agent);
+
+	return v.votes < v.needed;
+}
+
+static bool is_overdue(const struct reactor *r)
+{
+	return r->driver.now_ns > r->space_service.begun_ns + (lacks_votes(r) ? ERA_NS : JOIN_NS);
+}
+
+/* Only a voter knows when the era opens. Others see only that too few voters vote. */
+static bool awaits_era(const struct reactor *r)
+{
+	return tables_names(r->tables)->era.opens_ns || (is_overdue(r) && lacks_votes(r));
+}
 
 /* A program that has started the space expects its first lookup to work, so it keeps trying until this host has joined.
  * If that takes long, it gets a session all the same, and learns from there what is wrong. */
 static bool takes_programs(const struct reactor *r)
 {
-	const struct tables *t = r->tables;
-
-	return !r->space_service.ends &&
-	       ((t->deadline_ns && t->fresh_as_of_ns) || r->driver.now_ns > r->space_service.begun_ns + JOIN_NS);
+	return !r->space_service.ends && (has_joined(r) || is_overdue(r) || r->space_service.cannot_join);
 }
 
 /* Takes `fd` over. The answer lets the program count this time against its deadline. */
@@ -36,12 +58,23 @@ static void put_off(struct reactor *r, int fd)
 }
 
 /* Takes `fd` over. */
+static void take_program(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
+{
+	if (!has_joined(r) && (m->kind == HANDED_PROGRAM_CUT_OFF || awaits_era(r))) {
+		r->space_service.cannot_join = true;
+		agent_expect_no_quorum(r->agent);
+	}
+	if (takes_programs(r))
+		session_accept_take(r, fd, m->bytes, len);
+	else
+		put_off(r, fd);
+}
+
+/* Takes `fd` over. */
 static void take(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
 {
-	if (m->kind == HANDED_PROGRAM && takes_programs(r))
-		session_accept_take(r, fd, m->bytes, len);
-	else if (m->kind == HANDED_PROGRAM)
-		put_off(r, fd);
+	if (m->kind == HANDED_PROGRAM || m->kind == HANDED_PROGRAM_CUT_OFF)
+		take_program(r, m, len, fd);
 	else if (m->kind == HANDED_HOST && r->peers.links)
 		links_adopt(r->peers.links, fd, m->bytes, len, r->driver.now_ns);
 	else

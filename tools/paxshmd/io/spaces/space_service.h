@@ -14,6 +14,7 @@ struct reactor;
 struct space_service {
 	uint64_t begun_ns, check_at_ns;
 	bool ends;
+	bool cannot_join; /* not soon: programs are no longer put off */
 };
 
 void space_service_handle_channel(struct reactor *r);
