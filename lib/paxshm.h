@@ -259,6 +259,7 @@ struct paxshm_space_info {
 	char name[PAXSHM_NAME_BYTES];
 	uint32_t generation; /* rises when the space is resized, or founded again after a removal; 0: not known here */
 	uint32_t spaces_max; /* in the entry "default": how many spaces the site can have; 0: none, or not known */
+	char cluster[PAXSHM_NAME_BYTES];
 };
 
 /* Lists the spaces that admit the caller, without opening a session or starting a space. Other users' spaces, which

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/core/session.h"
 #include "lib/session/open.h"
 #include "shm/sys.h"
 
@@ -46,6 +47,7 @@ static int ask_older_agent(struct open_how how, struct space_list *ret)
 
 	if (rc)
 		return rc;
+	memcpy(ret->welcome.cluster, s->cluster, sizeof(ret->welcome.cluster));
 	paxshm_close(s);
 	ret->rows[0] = (struct space_row){
 		.name = SPACE_DEFAULT, .uid = UINT32_MAX, .gid = UINT32_MAX, .flags = SPACE_RUNS | SPACE_CALLERS
@@ -53,8 +55,9 @@ static int ask_older_agent(struct open_how how, struct space_list *ret)
 	return 1;
 }
 
-static void copy_rows(const struct space_row *rows, size_t n, struct paxshm_space_info *ret)
+static void copy_rows(const struct space_list *list, size_t n, struct paxshm_space_info *ret)
 {
+	const struct space_row *rows = list->rows;
 	uint32_t size = n ? ret->size : 0; /* of a later header, it may be larger */
 
 	for (size_t i = 0; i < n; i++) {
@@ -63,6 +66,7 @@ static void copy_rows(const struct space_row *rows, size_t n, struct paxshm_spac
 		};
 
 		memcpy(info.name, rows[i].name, sizeof(info.name) - 1);
+		memcpy(info.cluster, list->welcome.cluster, sizeof(info.cluster) - 1);
 		if (strcmp(info.name, SPACE_DEFAULT) == 0)
 			info.spaces_max = rows[i].spaces_max;
 		else
@@ -103,7 +107,7 @@ int paxshm_spaces(const struct paxshm_options *options, struct paxshm_space_info
 	int rc = fetch(options, &list);
 
 	if (rc >= 0 && list)
-		copy_rows(list->rows, MIN((size_t)rc, max), ret_spaces);
+		copy_rows(list, MIN((size_t)rc, max), ret_spaces);
 	free(list);
 	return rc;
 }

@@ -90,6 +90,15 @@ Test(spaces, gives_the_limit_of_the_site_and_the_generation_of_a_space)
 	cr_expect(got[1].spaces_max == 0 && got[1].generation == 3);
 }
 
+Test(spaces, gives_the_name_of_the_cluster)
+{
+	struct paxshm_space_info got[2] = { { .size = sizeof(got[0]) } };
+
+	strcpy(answer.list.welcome.cluster, "alps");
+	cr_assert_eq(ask(ROWS(2), got, 2), 2);
+	cr_expect_str_eq(got[1].cluster, "alps");
+}
+
 Test(spaces, fills_the_shorter_entries_of_release_0_2)
 {
 	struct {
