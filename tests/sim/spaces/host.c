@@ -228,6 +228,11 @@ void host_follow(struct host *h)
 	h->in_force = site.in_force;
 	h->knows_history = true;
 	tick(h);
+	EACH_OF(peer, site.connected[h->id])
+		if (h->reg && !h->from[peer->id].n && !h->from[peer->id].is_stalled)
+			space_register_note_frame(h->reg, peer->id);
+	if (!h->reg || space_register_has_inherited(h->reg, site.now_ns))
+		site.known |= set_of(h);
 }
 
 /* The leader before goes on believing that it leads, as if there were no leases. */
@@ -237,18 +242,20 @@ void host_stand(struct host *h)
 		return;
 	site.leader = h->id;
 	site.ballot++;
+	site.known = 0;
 	trace("host %u leads in ballot %" PRIx64, h->id, site.ballot);
 	EACH_OF(voter, reach_of(h) & site.in_force)
 		host_follow(voter);
 }
 
+/* One step, as in voters.c. */
 void host_change_voters(void)
 {
 	struct host *leader = &site.hosts[site.leader];
 	host_set next = next_list(site.in_force, site.desired), reach = reach_of(leader);
 
-	if (!site.leader || next == site.in_force || !is_majority(reach, site.in_force) || !is_majority(reach, next) ||
-	    next & ~site.in_force & ~reach)
+	if (!site.leader || next == site.in_force || !is_majority(reach & site.known, site.in_force) ||
+	    !is_majority(reach, next) || next & ~site.in_force & ~reach)
 		return;
 	EACH_OF(voter, reach & (next | site.in_force))
 		if (voter->configured != site.desired)
@@ -257,6 +264,7 @@ void host_change_voters(void)
 	marks[MARK_NEW_LIST]++;
 	reach &= next | site.in_force;
 	site.in_force = next;
+	site.known = 0;
 	EACH_OF(voter, reach)
 		host_follow(voter);
 	if (!has(next, leader)) {

@@ -13,6 +13,7 @@ static struct play {
 	struct space_question orders[2]; /* of two administrators */
 	host_set first_list;
 	bool has_lost_voter; /* or its disk, and the site has not settled since */
+	bool replaces_all;   /* or perhaps all its voters */
 } now;
 
 static uint64_t pick_space(void)
@@ -78,7 +79,7 @@ static void repeat_order(struct host *h)
 {
 	const struct space_question *order = &now.orders[pick(2)];
 
-	if (order->space)
+	if (order->space && !now.replaces_all) /* "Corner cases" in docs/design.md */
 		host_ask(h, order);
 }
 
@@ -133,11 +134,17 @@ static bool is_settled(void)
 	return true;
 }
 
+static void note_if_settled(void)
+{
+	if (is_settled())
+		now.has_lost_voter = now.replaces_all = false;
+}
+
 /* One at a time: what a majority has, another voter has, too. */
 static bool may_lose_a_voter(void)
 {
-	now.has_lost_voter &= !is_settled();
-	return !now.has_lost_voter && site.in_force != (site.in_force & -site.in_force);
+	note_if_settled();
+	return !now.has_lost_voter;
 }
 
 static void replace_voter(struct host *out)
@@ -149,7 +156,25 @@ static void replace_voter(struct host *out)
 	if (!has(site.in_force, out) || has(site.in_force, in) || in->build != BUILD_NEW || !may_lose_a_voter())
 		return;
 	now.has_lost_voter = true;
+	now.replaces_all = site.in_force == set_of(out);
 	site.desired ^= set_of(out) | set_of(in);
+	trace("the administrator wants the voters %x", site.desired);
+}
+
+/* Any list of one or three, which may have no voter in common with the present one. */
+static void replace_voters(struct host *h)
+{
+	host_set list = set_of(h);
+
+	for (int n = pick(2) ? 1 : 3; __builtin_popcount(list) < n;)
+		list |= set_of(pick_host());
+	EACH_OF(in, list)
+		if (in->build != BUILD_NEW)
+			return;
+	if (!may_lose_a_voter())
+		return;
+	now.has_lost_voter = now.replaces_all = true;
+	site.desired = list;
 	trace("the administrator wants the voters %x", site.desired);
 }
 
@@ -210,7 +235,7 @@ static void strike_writer(struct host *h)
 
 static void lose_disk(struct host *h)
 {
-	if (!may_lose_a_voter())
+	if (!may_lose_a_voter() || site.in_force == (site.in_force & -site.in_force))
 		return;
 	host_power_off(h);
 	trace("host %u gets a new disk", h->id);
@@ -289,7 +314,7 @@ static void calm_down(void)
 	EACH_HOST(h)
 		repair(h);
 	settle();
-	now.has_lost_voter &= !is_settled();
+	note_if_settled();
 }
 
 /* ---- the first part ---- */
@@ -312,6 +337,7 @@ static const struct move {
 	{ new_order, 15, true },
 	{ end_idle_space, 5, true },
 	{ replace_voter, 3, true },
+	{ replace_voters, 3, true },
 	{ upgrade, 4, true },
 	{ host_stand, 10, true },
 	{ cut_link, 40, true },
@@ -458,6 +484,8 @@ void play(uint64_t seed, bool traces)
 
 	trace("all is repaired");
 	repair_all();
+	for (unsigned i = 0; i < ROUNDS_MAX && now.replaces_all && !is_settled(); i++)
+		play_round();
 	EACH_SPACE(space)
 		must_change(space, 0);
 	settle();

@@ -50,7 +50,7 @@ struct batch {
 struct queue {
 	struct frame {
 		size_t len;
-		unsigned char bytes[32 + SPACES * (SPACE_RECORD_BYTES + 1)];
+		unsigned char bytes[40 + SPACES * (SPACE_RECORD_BYTES + 1)];
 	} at[QUEUE];
 	unsigned first, n;
 	bool is_stalled;
@@ -120,6 +120,7 @@ extern struct site {
 	struct host hosts[HOSTS + 1];
 	host_set connected[HOSTS + 1];
 	host_set in_force, desired;
+	host_set known; /* these have confirmed the voters in force to the leader */
 	uint64_t ballot;
 	uint16_t leader;
 	struct past past[SPACES + 1];

@@ -37,7 +37,7 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 {
 	static const char *const texts[] = {
 		"its log says why",
-		"it has not received the lock tables yet, or cannot write its era file",
+		"it has not received the lock tables yet, or cannot write to its state directory",
 		"it is not connected",
 		"it has not reported which voters its file lists",
 		"its file lists other voters: copy the file there, and reload paxshmd",

@@ -206,7 +206,8 @@ static bool leader_is_unlisted(const struct agent *a)
 static void log_obstacle(struct agent *a)
 {
 	static const char *const texts[] = {
-		[VOTERS_BEHIND] = "that host has not received the lock tables yet, or cannot write its era file",
+		[VOTERS_BEHIND] =
+			"that host has not received the lock tables yet, or cannot write to its state directory",
 		[VOTERS_AWAY] = "that host is not connected",
 		[VOTERS_SILENT] = "that host has not reported which voters its configuration lists",
 		[VOTERS_DIFFER] =

@@ -584,6 +584,8 @@ struct voters_change {
 	} * peers;                /* [host] */
 	uint64_t ballot;          /* leading: in which `known` was said */
 	uint64_t ask_ns, again_ns, changed_ns;
+	bool confirms_only; /* this list: agent_confirm_only() */
+	struct voter_list confirmable;
 	uint16_t waits_for;
 	uint16_t teacher; /* was last asked for a change that this host has missed */
 };

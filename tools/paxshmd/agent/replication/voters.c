@@ -16,6 +16,7 @@
  *   - Before the next change, a majority of the voters has applied this one, has it on disk, and follows the leader in
  *     the highest ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss
  *     of memory, one follows the other. Nor does the leader go on before its lease rests on promises to this list.
+ *   - In a site with spaces, KNOWN also waits for the register of spaces (space_register_has_inherited()).
  *   - A host that has applied a slot has its list, or a later one: a snapshot is installed only with its list.
  *   - A new voter has its vote from VOTERS, which names its state: another state of that host does not vote.
  *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on
@@ -164,6 +165,21 @@ void receive_voters(struct agent *a, uint16_t from, struct reader *r)
 
 /* ---- KNOWN: this host has the list on disk, and follows ---- */
 
+void agent_confirm_only(struct agent *a, const struct voter_list *voters)
+{
+	a->voters.confirms_only = true;
+	a->voters.confirmable = *voters;
+}
+
+static bool is_on_disk(struct agent *a, uint64_t ballot)
+{
+	const struct voter_list *l = &a->voters.confirmable;
+	bool is_confirmable =
+		l->n == in_force(a)->n && !memcmp(l->voters, in_force(a)->voters, l->n * sizeof(l->voters[0]));
+
+	return era_list_is_recorded(a, era_of(ballot)) && (is_confirmable || !a->voters.confirms_only);
+}
+
 static void send_voters_ask(struct agent *a, uint16_t to)
 {
 	feed_urge(a, to, 0);
@@ -207,7 +223,7 @@ void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r)
 
 	if (!reader_done(r) || !may_serve(a) || !follows(a, from, ballot) || in_force(a)->version != version ||
 	    p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot || !a->config.record.kept ||
-	    !era_list_is_recorded(a, era_of(ballot)))
+	    !is_on_disk(a, ballot))
 		return;
 	/* As its next state would read it from the era file. The next era may need it, although its vote never came. */
 	if (p->era_voted == NEVER && !a->paxos.config.votes)
@@ -279,6 +295,17 @@ static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *
 	return remove;
 }
 
+/* A connected voter that has not confirmed the list, preferably another host; 0: there is none. */
+static uint16_t voter_behind(const struct agent *a)
+{
+	const struct voter_list *l = in_force(a);
+
+	for (uint32_t i = 0; i < l->n; i++)
+		if (a->linked[l->voters[i]] && !is_ready(a, l->voters[i]))
+			return l->voters[i];
+	return voters_known_to(a, a->config.self) ? 0 : a->config.self;
+}
+
 /* Adds before it removes, as long as there is room. */
 static void go_on(struct agent *a, const struct voter_list *desired)
 {
@@ -314,7 +341,7 @@ static void ask(struct agent *a, const struct voter_list *desired)
 	if (a->now_ns < a->voters.ask_ns)
 		return;
 	a->voters.ask_ns = a->now_ns + ASK_BEATS * a->config.heartbeat_ns;
-	if (era_list_is_recorded(a, era_of(a->paxos.ballot)))
+	if (is_on_disk(a, a->paxos.ballot))
 		a->voters.peers[a->config.self].known = in_force(a)->version + 1;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		if (a->linked[host] && !voters_known_to(a, host) &&
@@ -357,6 +384,8 @@ void voters_tick(struct agent *a)
 		desired = *in_force(a);
 	if (is_desired || !voters_settled(a))
 		ask(a, &desired);
-	if (is_desired && voters_known_to_majority(a) && has_lease_of_this_list(a))
+	if (is_desired && !voters_known_to_majority(a))
+		a->voters.waits_for = voter_behind(a);
+	else if (is_desired && has_lease_of_this_list(a))
 		go_on(a, &desired);
 }

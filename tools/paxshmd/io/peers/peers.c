@@ -171,12 +171,12 @@ static void handle_up(struct reactor *r, const struct link_event *event, const c
 		guests_link_up(r, event);
 		peer_list_tell_address(r, host);
 	}
+	space_start_link_up(r, host); /* its hello precedes all frames of the agent */
 	set_vote(r, host, name, event->hello->votes);
 	agent_driver_step(
 		r, &(struct agent_event){
 			   .kind = AGENT_LINK_UP, .from = host, .hello = event->hello, .encrypted = event->encrypted });
 	peer_list_ask_for_addresses(r, host);
-	space_start_link_up(r, host);
 }
 
 static void handle_down(struct reactor *r, const struct link_event *event, const char *name)

@@ -45,10 +45,18 @@ struct space_frame *exchange_begin_records(struct space_register *s)
 	struct space_frame *m = space_frame_begin(&s->out, MSG_SPACE_RECORDS);
 
 	m->status = (struct register_status){ .list = s->list,
+					      .in_force = register_hash_of(&s->site.voters),
 					      .ballot = s->site.ballot,
 					      .has_register = has_file(s),
 					      .is_complete = register_is_complete(s) };
 	return m;
+}
+
+/* Whether a voter that had told all need not say so again. */
+static bool still_holds(const struct register_status *before, const struct register_status *now)
+{
+	return before->has_told_all && before->list == now->list && before->in_force == now->in_force &&
+	       before->ballot == now->ballot && before->is_complete == now->is_complete;
 }
 
 /* ---- the other voters ---- */
@@ -189,8 +197,7 @@ struct register_entry *exchange_learn(struct space_register *s, const struct spa
 void exchange_receive(struct space_register *s, int slot, const struct space_frame *m)
 {
 	struct register_peer *p = &s->peers[slot];
-	bool had_told_all = p->heard.has_told_all && p->heard.list == m->status.list &&
-			    p->heard.ballot == m->status.ballot && p->heard.is_complete == m->status.is_complete;
+	bool had_told_all = still_holds(&p->heard, &m->status);
 
 	for (uint32_t i = 0; i < m->n; i++) {
 		const struct space_record *record = &m->at[i].record;
@@ -359,8 +366,7 @@ static const struct register_entry *next_untold(const struct space_register *s, 
 static void tell(struct space_register *s, struct register_peer *p)
 {
 	struct space_frame *m = exchange_begin_records(s);
-	bool had_told_all = p->sent.has_told_all && p->sent.list == m->status.list &&
-			    p->sent.ballot == m->status.ballot && p->sent.is_complete == m->status.is_complete;
+	bool had_told_all = still_holds(&p->sent, &m->status);
 
 	for (const struct register_entry *e; m->n < SPACE_FRAME_RECORDS && (e = next_untold(s, p));)
 		m->at[m->n++] = (struct told_record){ .record = e->record, .has_era_file = e->has_era_file };

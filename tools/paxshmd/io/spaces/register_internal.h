@@ -6,6 +6,8 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/io/spaces/space_register.h"
 
+#define SILENT_NS NS_PER_S /* a voter that has spaces has spoken on a new link by then */
+
 static inline void register_act(const struct space_register *s, const struct register_action *action)
 {
 	s->config.act(s->config.context, action);

@@ -11,8 +11,6 @@
 
 #include "lib/base/mutant.h"
 
-#define SILENT_NS NS_PER_S /* a voter that has spaces has spoken on a new link by then */
-
 static struct space_verdict verdict(enum space_answer answer, uint16_t host)
 {
 	return (struct space_verdict){ .answer = answer, .host = host };

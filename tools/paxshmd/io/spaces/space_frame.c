@@ -61,6 +61,7 @@ static void put_records(struct writer *w, const struct space_frame *m)
 	const struct register_status *s = &m->status;
 
 	put_u64(w, s->list);
+	put_u64(w, s->in_force);
 	put_u64(w, s->ballot);
 	put_u8(w, (s->has_register ? HAS_REGISTER : 0) | (s->is_complete ? IS_COMPLETE : 0) |
 			  (s->has_told_all ? HAS_TOLD_ALL : 0));
@@ -75,6 +76,7 @@ static bool get_records(struct reader *r, struct space_frame *m)
 	uint8_t flags;
 
 	m->status.list = get_u64(r);
+	m->status.in_force = get_u64(r);
 	m->status.ballot = get_u64(r);
 	flags = get_u8(r);
 	m->status.has_register = flags & HAS_REGISTER;

@@ -15,7 +15,7 @@
 
 #define SPACE_FRAME_RECORDS 1024u
 #define SPACE_RECORD_BYTES 28u
-#define SPACE_FRAME_MAX (WIRE_HEADER + 18u + SPACE_FRAME_RECORDS * (SPACE_RECORD_BYTES + 1))
+#define SPACE_FRAME_MAX (WIRE_HEADER + 26u + SPACE_FRAME_RECORDS * (SPACE_RECORD_BYTES + 1))
 
 /* Above those of enum guest_frame_kind. */
 enum space_frame_kind {
@@ -33,6 +33,7 @@ enum space_frame_kind {
 /* What a voter says of itself with each MSG_SPACE_RECORDS. */
 struct register_status {
 	uint64_t list;     /* names the voters in force, if its configuration has the same; else 0 */
+	uint64_t in_force; /* names the voters in force, whatever its configuration has */
 	uint64_t ballot;   /* of the last leader that it has followed */
 	bool has_register; /* not under a keeper of release 0.2.0 */
 	bool is_complete;  /* for that list */

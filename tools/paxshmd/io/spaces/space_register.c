@@ -18,6 +18,29 @@ struct space_record space_register_record(const struct space_register *s, uint64
 	return number < s->table.n ? s->table.at[number].record : (struct space_record){ .space = space };
 }
 
+/* What a voter told under an earlier list may lack the records that it has confirmed since. Release 0.2.0 does not say
+ * which list is in force, and a host without spaces says nothing. */
+static bool has_told_under_this_list(const struct space_register *s, uint16_t voter, uint64_t now_ns)
+{
+	const struct register_peer *p = &s->peers[exchange_slot(s, voter)];
+
+	if (s->links[voter] == REGISTER_LINKED_OLD)
+		return p->old_list || (s->is_past_hello[voter] && now_ns >= p->linked_ns + SILENT_NS);
+	return p->heard.has_told_all && p->heard.in_force == register_hash_of(&s->site.voters);
+}
+
+bool space_register_has_inherited(const struct space_register *s, uint64_t now_ns)
+{
+	const struct voter_list *voters = &s->site.voters;
+	uint32_t told = 0;
+
+	if (!s->config.spaces || voter_list_place(voters, s->config.self) < 0 || MUTANT(CHANGE_BEFORE_REGISTERS))
+		return true;
+	for (uint32_t i = 0; i < voters->n; i++)
+		told += voters->voters[i] == s->config.self || has_told_under_this_list(s, voters->voters[i], now_ns);
+	return s->is_loaded && !s->table.n_pending && 2 * told > voters->n;
+}
+
 static bool is_voter(const struct space_register *s)
 {
 	return register_is_voter(s, s->config.self);
@@ -203,6 +226,7 @@ static void set_link(struct space_register *s, uint16_t host, enum register_link
 
 static void link_up(struct space_register *s, uint16_t host)
 {
+	s->is_past_hello[host] = false;
 	set_link(s, host, REGISTER_LINKED_OLD);
 	space_frame_begin(&s->out, MSG_SPACES_HELLO);
 	if (s->config.spaces)

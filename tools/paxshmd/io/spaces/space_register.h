@@ -101,6 +101,7 @@ struct space_register {
 	uint64_t list;      /* as in struct register_status */
 	/* A host counts as one of release 0.2.0 until its MSG_SPACES_HELLO comes. */
 	enum register_link { REGISTER_UNLINKED, REGISTER_LINKED, REGISTER_LINKED_OLD } links[HOSTS_MAX];
+	bool is_past_hello[HOSTS_MAX]; /* a frame of its agent has come on this link; a hello comes before those */
 	struct register_peer peers[REGISTER_PEERS];
 	struct register_table table;
 
@@ -121,5 +122,15 @@ void space_register_init(struct space_register *s, const struct register_config 
 uint64_t space_register_step(struct space_register *s, const struct register_event *event);
 
 struct space_record space_register_record(const struct space_register *s, uint64_t space); /* generation 0: none */
+
+/* In place of an event, because it is called for each frame that is not for the register. */
+static inline void space_register_note_frame(struct space_register *s, uint16_t host)
+{
+	s->is_past_hello[host] = true;
+}
+
+/* This host has on disk all records of a majority of the voters in force, or it need not: it is no such voter, or has no
+ * spaces. The site's list of voters takes its next step only when that holds for a majority. */
+bool space_register_has_inherited(const struct space_register *s, uint64_t now_ns);
 
 #endif

@@ -176,11 +176,20 @@ static void step(struct reactor *r, struct register_event event)
 	r->space_start.tick_ns = space_register_step(r->space_start.reg, &event);
 }
 
+static void tell_agent(struct reactor *r)
+{
+	const struct space_start *s = &r->space_start;
+	bool has_inherited = space_register_has_inherited(s->reg, r->driver.now_ns);
+
+	agent_confirm_only(r->agent, has_inherited ? &s->site.voters : &(struct voter_list){ 0 });
+}
+
 uint64_t space_start_tick(struct reactor *r)
 {
 	if (!r->space_start.reg || !r->config->spaces)
 		return NEVER;
 	follow_site(r);
+	tell_agent(r);
 	return r->space_start.tick_ns;
 }
 
@@ -198,8 +207,11 @@ bool space_start_take_frame(struct reactor *r, const struct link_event *event)
 {
 	static struct space_frame m; /* large */
 
-	if (!space_frame_get(event->frame, event->len, &m))
+	if (!space_frame_get(event->frame, event->len, &m)) {
+		if (r->space_start.reg)
+			space_register_note_frame(r->space_start.reg, event->host);
 		return false;
+	}
 	step(r, (struct register_event){ .kind = REGISTER_FRAME, .host = event->host, .frame = &m });
 	return true;
 }
@@ -262,6 +274,7 @@ int space_start_begin(struct reactor *r)
 	for (unsigned i = r->space_channels.n; i--;) /* a step may drop this channel, and move the last one here */
 		step(r, (struct register_event){ .kind = REGISTER_RUNNING,
 						 .record = running(r, r->space_channels.at[i].space) });
+	space_start_tick(r); /* before the agent can confirm a list of voters */
 	return 0;
 }
 

@@ -367,3 +367,16 @@ Test(space_register, speaks_the_bytes_of_release_0_2_0_until_the_hello)
 	cr_assert_eq(change(1, 1, 0), SPACE_VOTER_WITHOUT);
 	cr_assert_eq(verdict.host, 3);
 }
+
+/* Its link may also have stalled before the hello. */
+Test(space_register, a_voter_without_spaces_does_not_hold_up_a_change_of_voters)
+{
+	struct space_register *reg = &voters[1].reg;
+
+	start(1);
+	step(1, (struct register_event){ .kind = REGISTER_LINK_UP, .host = 2 });
+	cr_assert_not(space_register_has_inherited(reg, now_ns + NS_PER_S));
+	space_register_note_frame(reg, 2);
+	cr_assert_not(space_register_has_inherited(reg, now_ns));
+	cr_assert(space_register_has_inherited(reg, now_ns + NS_PER_S));
+}
