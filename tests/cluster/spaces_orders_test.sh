@@ -8,7 +8,8 @@ set -u
 
 BUILD=$(realpath "${BUILD:-build}")
 [ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 --spaces 2 --config host_lease_ms=800 \
-	--config "space \"lab\" { gid = \"$(id -gn)\"  locks = 64 }" -- "$0" inside
+	--config "space \"lab\" { gid = \"$(id -gn)\"  locks = 64 }" \
+	--config "space \"vast\" { gid = $(id -g)  locks = 134217727 }" -- "$0" inside
 
 . tests/cluster/expect.sh
 
@@ -32,7 +33,7 @@ says 'a group by name and number' "^  lab +group $(id -gn) \\($(id -g)\\) +no\$"
 status 'completion' 0 completes 'paxctl spaces re'
 says 'the commands' '^remove resize$'
 status 'completion' 0 completes 'paxctl spaces remove '
-says 'the spaces' "^lab user-$(id -u) user-$(id -un)\$"
+says 'the spaces' "^lab user-$(id -u) user-$(id -un) vast\$"
 
 # ---- refusals ----
 
@@ -44,7 +45,14 @@ status 'a space that was never used' 66 paxctl spaces resize lab 100
 says 'a space that was never used' 'first use founds it with 64 locks'
 status 'an undeclared space' 66 paxctl spaces remove cellar
 status 'the tables of the site' 71 paxctl spaces remove default
-status 'more locks than any table has' 71 paxctl spaces resize lab 4000000000
+for locks in 110000000 134217727 4000000000; do
+	status "$locks locks" 71 paxctl spaces resize lab $locks
+	says "$locks locks" 'choose at most 55[0-9]{6}$'
+done
+status 'an entry that is too large' 0 paxshmd --config "$PAXCLUSTER_DIR/cluster.conf" --host host1 --check
+says 'an entry that is too large' '^warning: .*no space can be founded with this entry'
+status 'its first lock' 69 paxctl --space vast lock -w 20 $key -- true
+says 'its first lock' 'lower "locks" in its entry'
 if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+rx . paxctl; then
 	status 'an ordinary user' 71 setpriv --reuid 1 --regid 0 --clear-groups ./paxctl spaces remove -f user-0
 	says 'an ordinary user' 'only root and the account of paxshmd'

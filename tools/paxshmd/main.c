@@ -268,9 +268,15 @@ static void print_spaces(const struct config *c)
 		print_space(&c->entries[i]);
 	if (c->n_entries)
 		print("note: a space that exists keeps its locks until paxctl spaces resize changes them\n");
-	for (uint32_t i = 0; i < c->n_entries; i++)
-		if (config_names_explain(c, &c->entries[i], why))
+	for (uint32_t i = 0; i < c->n_entries; i++) {
+		const struct config_space *entry = &c->entries[i];
+
+		if (config_names_explain(c, entry, why))
 			print("warning: %s\n", why);
+		if (!entry->is_closed && config_check_size(space_entry_size(entry), why))
+			print("warning: %s:%u: no space can be founded with this entry: %s\n", c->file, entry->line,
+			      why);
+	}
 }
 
 static int print_config(const struct config *c)

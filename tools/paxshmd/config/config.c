@@ -124,6 +124,11 @@ static int store_number(cfg_t *cfg, cfg_opt_t *opt, const struct number *table, 
 		i++;
 	if (once(&lines[i], cfg, opt))
 		return -1;
+	if ((value < 1 || value > TABLE_ROWS_MAX) && table[i].most == TABLE_ROWS_MAX) /* the real limit may be lower */
+		return config_wrong((unsigned)cfg->line,
+				    "%s = %ld is out of range; choose a number from 1 to the limit under CAPACITY in "
+				    "paxshmd.conf(5)",
+				    table[i].name, value);
 	if (value < table[i].least || value > table[i].most)
 		return config_wrong((unsigned)cfg->line, "%s = %ld is out of range; choose a number from %ld to %ld",
 				    table[i].name, value, table[i].least, table[i].most);
@@ -386,6 +391,15 @@ static int check_timings(void)
 	return 0;
 }
 
+static int check_size(void)
+{
+	char wrong[CONFIG_WHY];
+
+	if (config_check_size(config_size(reading->c), wrong))
+		return config_wrong(MAX(line_of_number("locks"), line_of_number("claims")), "%s", wrong);
+	return 0;
+}
+
 /* Whether `machine`, with or without its domain, is the host `name`. */
 static bool is_called(const char *machine, const char *name)
 {
@@ -540,7 +554,7 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	else if (!ret->cluster[0])
 		config_wrong(0, "the cluster has no name; add cluster = \"NAME\"");
 	else if (!read_key() && !config_check_spaces(ret, line_of_number("spaces")) && !check_hosts() &&
-		 !check_timings() && !find_self(host))
+		 !check_timings() && !check_size() && !find_self(host))
 		check_self();
 	if (cfg)
 		cfg_free(cfg);

@@ -170,6 +170,19 @@ int config_engine(const char *word, uint8_t *ret);
 /* Explains an error in why[CONFIG_WHY]; returns rc. */
 int because(char *why, int rc, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
+/* ---- sizes ---- */
+
+struct config_size { /* as in struct config */
+	uint32_t locks, cells, claims, sessions;
+	bool is_lean;
+};
+
+struct config_size config_size(const struct config *c);
 struct agent_limits config_limits(const struct config *c);
+
+/* Whether an agent can run with that size, given enough memory. 0; or -ERANGE, explained in why[CONFIG_WHY]. */
+int config_check_size(struct config_size size, char *why);
+/* The most locks that pass this check in place of size.locks; 0: none, because of the claims. */
+uint32_t config_locks_max(struct config_size size);
 
 #endif

@@ -11,8 +11,6 @@
 #include "net/loop/loop.h"
 #include "tools/paxshmd/config/config.h"
 
-#define LEAN_LOG_SLOTS 1024u /* of 4 KiB each */
-
 void config_defaults(struct config *ret)
 {
 	memset(ret, 0, sizeof(*ret));
@@ -83,24 +81,6 @@ int config_engine(const char *word, uint8_t *ret)
 	else
 		return -EINVAL;
 	return 0;
-}
-
-struct agent_limits config_limits(const struct config *c)
-{
-	struct agent_limits limits = agent_limits_for(c->locks);
-
-	if (c->lean) {
-		limits.log_slots = LEAN_LOG_SLOTS;
-		/* One node may need all of a job's locks, beside the name of its starter. */
-		limits.requests = MAX(limits.requests, c->locks) + 1;
-	}
-	if (c->cells)
-		limits.capacity.cells = c->cells;
-	if (c->claims)
-		limits.requests = c->claims;
-	if (c->sessions)
-		limits.sessions = c->sessions;
-	return limits;
 }
 
 bool config_needs_shell(const char *path)

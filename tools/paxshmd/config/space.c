@@ -117,6 +117,13 @@ bool space_is_open(const struct config *c, uint64_t space)
 	return c->spaces && (entry ? !entry->is_closed : space_uid(space) != SPACE_NO_ID);
 }
 
+struct config_size space_entry_size(const struct config_space *entry)
+{
+	return (struct config_size){
+		.locks = entry->locks, .claims = entry->claims, .sessions = entry->sessions, .is_lean = true
+	};
+}
+
 uint64_t space_cluster_id(const struct config *c)
 {
 	uint64_t site = hash_bytes(0, c->cluster, strlen(c->cluster));

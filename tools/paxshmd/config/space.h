@@ -35,6 +35,8 @@ const char *space_name(const struct config *c, uint64_t space, char ret[NAME_BYT
 const struct config_space *space_entry(const struct config *c, uint64_t space);
 struct config_space space_settings(const struct config *c, uint64_t space); /* that entry, or the defaults */
 bool space_is_open(const struct config *c, uint64_t space);
+/* One that no agent can run with is no error of the configuration: it keeps only that space from starting. */
+struct config_size space_entry_size(const struct config_space *entry);
 
 /* What the links of this process's cluster say first. Hosts that differ in default_space have different ones: they
  * would grant the same key of the same user in two clusters. */

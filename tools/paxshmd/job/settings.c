@@ -81,7 +81,7 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 	if ((value = value_of(line, "nodes")))
 		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
 	if ((value = value_of(line, "locks")))
-		return take_number("locks", value, &s->locks, TABLE_ROWS_MAX, why);
+		return take_number("locks", value, &s->locks, UINT32_MAX, why); /* the keeper knows the limit */
 	if ((value = value_of(line, "interface")))
 		return take_text("the interface", value, s->listen.name, sizeof(s->listen.name) - 1, why);
 	if ((value = value_of(line, "ports")))

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "lib/base/advice.h"
 #include "lib/base/base.h"
@@ -83,23 +84,42 @@ static void measure(const struct config *c, struct wanted ret[AGENT_SEGMENTS])
 
 static const enum agent_segment order[] = { AGENT_SEGMENT_TABLES, AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_ARENA };
 
-int segments_check(const struct config *c, char *why)
+static uint64_t sum(const struct wanted all[AGENT_SEGMENTS])
 {
-	struct wanted all[AGENT_SEGMENTS];
-	struct cgroup_memory group;
 	uint64_t bytes = 0;
-	int rc;
 
-	measure(c, all);
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		bytes += all[i].size;
+	return bytes;
+}
+
+static int measure_and_check(const struct config *c, struct wanted all[AGENT_SEGMENTS], char *why)
+{
+	struct cgroup_memory group;
+	int rc = config_check_size(config_size(c), why);
+
+	if (rc)
+		return rc;
+	measure(c, all);
 	cgroup_memory("/proc/self", &group);
-	rc = check_address_space(bytes, why);
+	rc = check_address_space(sum(all), why);
 	if (!rc)
-		rc = segments_fits(&group, bytes, why);
+		rc = segments_fits(&group, sum(all), why);
 	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
 		rc = check_file_size(all[order[i]].name, all[order[i]].size, all[order[i]].settings, why);
 	return rc;
+}
+
+int segments_check(const struct config *c, char *why)
+{
+	uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+	struct wanted all[AGENT_SEGMENTS];
+	int rc = measure_and_check(c, all, why);
+
+	if (rc || sum(all) <= machine)
+		return rc;
+	return because(why, -ENOMEM, "shared memory needs up to %llu MB, but this machine has %llu MB: lower locks",
+		       in_mb(sum(all)), (unsigned long long)machine / MB);
 }
 
 static int make_segment(int *ret, const struct config *c, const struct wanted *w, char *why)
@@ -120,9 +140,8 @@ static int make_segment(int *ret, const struct config *c, const struct wanted *w
 int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why)
 {
 	struct wanted all[AGENT_SEGMENTS];
-	int rc = segments_check(c, why);
+	int rc = measure_and_check(c, all, why);
 
-	measure(c, all);
 	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
 		rc = make_segment(&ret[order[i]], c, &all[order[i]], why);
 	return rc;

@@ -64,7 +64,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case OPTION_FORCE: o->force = true; return 0;
 	case OPTION_STARTER: o->starter = true; return 0;
-	case OPTION_LOCKS: parse_number(state, "--locks", arg, TABLE_ROWS_MAX, &o->locks); return 0;
+	case OPTION_LOCKS:
+		parse_number(state, "--locks", arg, config_locks_max((struct config_size){ .is_lean = true }),
+			     &o->locks);
+		return 0;
 	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->lease_s); return 0;
 	case OPTION_PORTS:
 		if (!job_parse_ports(arg, &o->listen.first_port, &o->listen.last_port))

@@ -174,7 +174,7 @@ Test(config, refuses_what_is_not_finished)
 
 Test(config, refuses_numbers_out_of_range)
 {
-	expect_error(CLUSTER "locks = 0\n" A, 2, "locks = 0 is out of range; choose a number from 1 to 134217727");
+	expect_error(CLUSTER "locks = 0\n" A, 2, "locks = 0 is out of range; choose a number from 1 to the limit");
 	expect_error(CLUSTER "sessions = 4095\n" A, 2,
 		     "sessions = 4095 is out of range; choose a number from 1 to 4094");
 	expect_error(CLUSTER "claims = -1\n" A, 2, "claims = -1 is out of range");
@@ -596,6 +596,19 @@ Test(config, limits_follow_the_settings)
 	cr_assert_eq(limits.capacity.rows, 100);
 	cr_assert_eq(limits.requests, 77);
 	cr_assert_eq(limits.sessions, 5);
+}
+
+Test(config, a_size_that_no_agent_can_have_is_refused)
+{
+	cr_assert_eq(read_as(CLUSTER "locks = 134217727\nsessions = 4094\n" A, "a"), 0, "%s", why);
+	expect_error(CLUSTER "claims = 134217727\n" A, 2, "no agent can have 134217727 claims");
+	expect_error(CLUSTER "locks = 134217727\nclaims = 50000000\n" A, 3, "or fewer claims");
+}
+
+Test(config, the_manual_states_the_largest_sizes)
+{
+	cr_assert_eq(config_locks_max((struct config_size){ .is_lean = true }) / 1000000, 55);
+	cr_assert_gt(config_locks_max((struct config_size){ .claims = 50000000 }), 65536);
 }
 
 Test(config, settings_of_spaces_are_checked_in_their_line)

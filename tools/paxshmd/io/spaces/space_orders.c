@@ -83,6 +83,14 @@ static int find_space(struct answering *a, uint64_t *ret)
 	return ORDER_DONE;
 }
 
+static int check_size(struct answering *a, uint64_t space)
+{
+	struct config_space entry = space_settings(a->r->config, space);
+
+	entry.locks = a->order.locks;
+	return config_check_size(space_entry_size(&entry), a->why) ? ORDER_REFUSED : ORDER_DONE;
+}
+
 /* ---- the voters ---- */
 
 static bool is_older(const struct reactor *r, uint32_t host)
@@ -194,9 +202,9 @@ static int answer(struct answering *a, int socket)
 		return because(a->why, ORDER_TOO_OLD, "this host's paxshmd is too old for this command: upgrade it");
 	if (!a->r->config->spaces)
 		return because(a->why, ORDER_NO_SPACE, "this agent has no spaces: see SPACES in paxshmd.conf(5)");
-	if (a->order.locks > TABLE_ROWS_MAX)
-		return because(a->why, ORDER_REFUSED, "a space can have %u locks at most", TABLE_ROWS_MAX);
 	result = find_space(a, &space);
+	if (result == ORDER_DONE && a->order.locks)
+		result = check_size(a, space);
 	return result == ORDER_DONE ? ask_voters(a, space) : result;
 }
 
