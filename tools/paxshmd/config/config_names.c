@@ -98,6 +98,11 @@ bool config_names_explain(const struct config *c, const struct config_space *ent
 		return because(why, true,
 			       "%s:%u: line %u is about the same user, and applies instead; remove one of the two",
 			       c->file, entry->line, in_force->line);
+	if (user && entry->is_closed)
+		return because(why, true,
+			       "%s:%u: the space of %s opens again if the account is deleted; write " SPACE_USER_PREFIX
+			       "%u in place of %s",
+			       c->file, entry->line, user, entry->uid, entry->name);
 	return false;
 }
 

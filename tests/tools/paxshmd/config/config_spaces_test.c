@@ -143,6 +143,13 @@ Test(config_spaces, of_two_entries_for_one_user_the_closed_one_applies)
 	cr_assert(strstr(warning_in_line(&site, 2), "line 3 is about the same user"), "%s", why);
 }
 
+Test(config_spaces, a_space_that_is_closed_by_name_is_a_warning_with_the_uid)
+{
+	cr_assert_eq(read_entries("space \"user-root\" { closed = yes }\nspace \"user-7\" { closed = yes }", &site), 0);
+	cr_assert(strstr(warning_in_line(&site, 2), "write user-0 in place of user-root"), "%s", why);
+	cr_assert_str_empty(warning_in_line(&site, 3));
+}
+
 Test(config_spaces, an_unknown_name_is_a_warning_and_admits_nobody)
 {
 	const struct space_caller user = { .uid = 1000, .gid = 1000 };
