@@ -56,6 +56,7 @@ on fig paxctl spaces resize late 200 >/dev/null || fail 'the resize'
 rises late fig
 until_true 'the old observer joins the resized space' token elder late 0.2
 rises late elder
-on fig paxctl spaces remove late >/dev/null || fail 'the removal'
+said=$(on banana paxctl spaces remove late 2>&1) || fail 'the removal'
+echo "$said" | grep -q 'an earlier paxshmd runs on elder\.' || fail "no warning of the old observer: $said"
 rises late fig
 exit $bad

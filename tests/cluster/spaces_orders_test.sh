@@ -44,6 +44,8 @@ done
 status 'a space that was never used' 66 paxctl spaces resize lab 100
 says 'a space that was never used' 'first use founds it with 64 locks'
 status 'an undeclared space' 66 paxctl spaces remove cellar
+status 'the bare name of a user' 66 paxctl spaces remove "$(id -un)"
+says 'the bare name of a user' "write user-$(id -un)\$"
 status 'the tables of the site' 71 paxctl spaces remove default
 for locks in 110000000 134217727 4000000000; do
 	status "$locks locks" 71 paxctl spaces resize lab $locks

@@ -8,7 +8,13 @@
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/space_orders.h"
+#include "tools/paxctl/common/which_space.h"
+#include "tools/paxctl/views/host_ranges.h"
 #include "tools/paxctl/views/space_users.h"
+#include "tools/paxctl/views/status_hosts.h"
+#include "tools/paxctl/views/status_versions.h"
+
+#define NAMES_COLUMNS 60u
 
 struct change {
 	const struct common *common;
@@ -47,6 +53,40 @@ static void print_stakes(const struct change *c)
 	      c->entry.is_closed ? ", and is closed" : "");
 	space_users_print(&c->users);
 	fflush(stdout);
+}
+
+/* An observer of 0.2.0 learns of no removal or resize. Only a voter has links to the observers. */
+static void warn_of_older_observers(const struct common *common)
+{
+	static struct host_list hosts; /* large */
+	struct paxshm_options options = session_options(common, PAXSHM_LOOK);
+	const char *names[PAXSHM_HOST_IDS];
+	char text[HOST_RANGES_TEXT];
+	paxshm_session *s;
+	size_t n = 0;
+
+	options.space = SITE_SPACE;
+	if (paxshm_open(&s, &options) < 0)
+		return;
+	host_list_read(s, common, 0, &hosts);
+	paxshm_close(s);
+	for (const struct listed_host *host = hosts.at; host < hosts.at + hosts.n; host++)
+		if (is_older(host->link) && !is_voter(&host->info))
+			names[n++] = host->info.name;
+	if (n)
+		print_error("paxctl: warning: an earlier paxshmd runs on %s. If the space runs there, it may grant no "
+			    "lock there until it has been idle, or until that paxshmd is upgraded\n",
+			    host_ranges_text(names, n, NAMES_COLUMNS, text));
+}
+
+static void suggest_space_of_user(const char *word)
+{
+	char space[PAXSHM_NAME_BYTES], by_number[PAXSHM_NAME_BYTES];
+	bool is_uid = *word && !word[strspn(word, "0123456789")];
+
+	if ((size_t)snprintf(space, sizeof(space), "user-%s", word) < sizeof(space) &&
+	    (is_uid || space_by_number(space, by_number) != space))
+		print_error("paxctl: for the space of the user %s, write %s\n", word, space);
 }
 
 static void print_removal(const struct space_order_entry *entry)
@@ -90,6 +130,7 @@ static int change(struct change *c, bool force)
 		space_users_find(&c->users, c->common, c->entry.name);
 	if (!c->common->json)
 		print_stakes(c);
+	warn_of_older_observers(c->common);
 	if (!force && !space_users_are_none(&c->users)) {
 		print_error("paxctl: nothing was changed, because %s %s in use; to go on all the same, add --force\n",
 			    c->entry.name, *c->users.unknown ? "may be" : "is");
@@ -120,6 +161,8 @@ int spaces_change(const struct common *common, const char *space, uint32_t locks
 	}
 	snprintf(c.order.space, sizeof(c.order.space), "%s", space);
 	status = give(&c, ORDER_RECORD);
+	if (status == EXIT_NO_VALUE)
+		suggest_space_of_user(space);
 	if (status)
 		return status;
 	if (locks != c.locks_before)

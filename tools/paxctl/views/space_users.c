@@ -165,6 +165,14 @@ static int search_tables(paxshm_session *s, struct space_users *users)
 	return rc < 0 ? rc : search_names(&search);
 }
 
+/* The site's voters have just answered, so the usual text about a majority would mislead. */
+static void note_unknown(struct space_users *users, int rc, const char *text)
+{
+	if (rc == -ENETUNREACH)
+		text = "the space has no quorum now, as for about a host lease after a resize; try again";
+	snprintf(users->unknown, sizeof(users->unknown), "%s", text);
+}
+
 void space_users_find(struct space_users *ret, const struct common *common, const char *space)
 {
 	struct paxshm_options options = session_options(common, PAXSHM_LOOK);
@@ -176,13 +184,13 @@ void space_users_find(struct space_users *ret, const struct common *common, cons
 	int rc = paxshm_open(&s, &options);
 
 	if (rc < 0) {
-		snprintf(ret->unknown, sizeof(ret->unknown), "%s", open_error_text(rc));
+		note_unknown(ret, rc, open_error_text(rc));
 		return;
 	}
 	rc = search_tables(s, ret);
 	paxshm_close(s);
 	if (rc < 0)
-		snprintf(ret->unknown, sizeof(ret->unknown), "%s", paxshm_strerror(rc));
+		note_unknown(ret, rc, paxshm_strerror(rc));
 	merge(ret);
 }
 
