@@ -28,6 +28,7 @@ status 'only his space' 0 paxctl --space "user-$(id -un)" spaces --json
 says 'his name' "\"user\": \"$(id -un)\""
 status 'an unknown user' 69 env PAXSHM_SPACE=user-paxshm.has.left paxctl lock $key -- true
 says 'an unknown user' 'knows no such user.*user-UID'
+status 'a look without an account' 0 paxctl --socket "$observer" --space user-3999999999 ls
 status 'the list' 0 paxctl spaces
 says 'a group by name and number' "^  lab +group $(id -gn) \\($(id -g)\\) +no\$"
 status 'completion' 0 completes 'paxctl spaces re'

@@ -165,11 +165,14 @@ static int await_voters(struct reactor *r, struct space_request *request, bool i
 	return request->seen_ns > request->since_ns + PATIENCE_NS ? rc : -EAGAIN;
 }
 
-int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why)
+int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting,
+			  bool is_administrator, char *why)
 {
 	struct space_request *request = note_request(r, space);
 	bool is_patient = greeting->flags & GREETING_AWAITS_QUORUM;
-	int rc = request->has_account ? 0 : check_account(request, is_patient, why);
+	/* The administrator must see what is left of a deleted account before he removes it. */
+	bool needs_account = !is_administrator || !(greeting->flags & GREETING_FOUNDS_NOTHING);
+	int rc = request->has_account || !needs_account ? 0 : check_account(request, is_patient, why);
 
 	if (rc)
 		return rc;

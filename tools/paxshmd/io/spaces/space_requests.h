@@ -24,7 +24,8 @@ struct space_requests {
 
 /* A program asks for an open space that does not run here. Returns 0: the program only looks, and space_lookers.h has
  * a copy of `socket`; or -errno, explained in why[CONFIG_WHY]. -EAGAIN: the program should ask again. */
-int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why);
+int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting,
+			  bool is_administrator, char *why);
 
 /* Whether the site's agent knows that this host has no quorum. One that has only just started does not. */
 bool space_requests_is_cut_off(const struct reactor *r);

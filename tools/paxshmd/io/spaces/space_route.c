@@ -122,7 +122,7 @@ int space_route_program(struct reactor *r, int socket, struct greeting *greeting
 		return ROUTE_HANDED_OVER;
 	if (space_channels_has(&r->space_channels, space)) /* its channel is full */
 		return ROUTE_DONE;
-	rc = space_requests_wanted(r, space, socket, greeting, why);
+	rc = space_requests_wanted(r, space, socket, greeting, caller.is_administrator, why);
 	return rc ? rc : ROUTE_HANDED_OVER;
 }
 
