@@ -32,8 +32,14 @@ static bool is_pending(const struct host *h, uint64_t space)
 
 void keeper_start(struct host *h, const struct space_record *record, bool founds)
 {
-	if (record->locks && !h->lives[record->space].generation && !is_pending(h, record->space))
-		life_start(h, record, founds);
+	const struct space_record *on_disk = &h->disk.reg.at[record->space].record;
+	struct space_files *files = &h->disk.files[record->space];
+
+	if (!record->locks || h->lives[record->space].generation || is_pending(h, record->space))
+		return;
+	if (on_disk->generation && !on_disk->locks && !has(h->configured, h)) /* a former voter deletes its era file */
+		*files = (struct space_files){ .has_mark = files->has_mark };
+	life_start(h, record, founds);
 }
 
 void keeper_boot(struct host *h)
