@@ -43,6 +43,10 @@ until_true 'a program holds the lock' [ -e held ]
 status 'a wait' 1 paxctl --space busy lock -w 1 "$key" -- true
 paxctl --space brief lock -w 60 "$key" -- paxctl metrics --output paxshm.prom
 expect_totals 'two spaces' 2 1
+for space in brief default; do
+	paxctl metrics --space $space --output paxshm.prom
+	expect_totals "after a run for $space only" 2 1
+done
 until_true 'one session is left' is spaces_sessions '\*' 1
 expect 'the only space that waited' space_wait_seconds_total busy "$(value spaces_wait_seconds_sum '\*')"
 expect 'a new space' space_generation busy 1

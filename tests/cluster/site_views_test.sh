@@ -22,23 +22,31 @@ case ${1:-} in
 	;;
 isolated)
 	ip link set lo up || exit 1
+	"$BUILD/paxcluster" run -n 1 --observers 1 --spaces 1 --config default_space=user --config host_lease_ms=1500 \
+		--config sessions=64 --config claims=1024 -- "$0" voterless &
 	"$BUILD/paxcluster" run -n 1 --observers 2 --spaces 4 --config default_space=user --config space_idle_ms=1000 \
 		--config sessions=64 --config claims=1024 --config 'space "team" { gid = 4321 }' \
+		--config 'space "user-3" { closed = yes }' \
 		--config 'host "node[001-750]" { id = 11  address = "127.1.[1-3].[1-250]:7411"  role = observer }' \
 		--config 'host "r[01-13]n[01-19]" { id = 761  address = "127.2.[1-13].[1-19]:7411"  role = observer }' \
 		-- "$0" inside
-	exit
+	rc=$?
+	wait $! && exit $rc
+	exit 1
 	;;
 esac
 
 . tests/cluster/expect.sh
 chmod 1777 .
-three=$PAXSHM_SOCKET_3
+three=${PAXSHM_SOCKET_3-}
 PATH=$BUILD:/usr/bin:/bin # root's may have folders that others cannot enter
 key=/scratch/projects/climate/run-2031/output/checkpoints/results.lock
 
+user1="user-1\\($(id -un 1)\\)" user2="user-2\\($(id -un 2)\\)"
+
 A() { setpriv --reuid 1 --regid 1 --groups 4321 "$@"; }
 B() { setpriv --reuid 2 --regid 2 --clear-groups "$@"; }
+C() { setpriv --reuid 3 --regid 3 --clear-groups "$@"; }
 lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
 is() { # is WHAT EXPRESSION: true of the JSON `j` that the last command has printed
 	python3 -c 'import json, sys; j = json.load(open("out")); sys.exit(not eval(sys.argv[1]))' "$2" ||
@@ -52,10 +60,37 @@ shows() { # shows PATTERN COMMAND…
 runs_on_two() { shows "^. $1 .* yes " paxctl --socket "$two" spaces; }
 is_idle_on_two() { ! runs_on_two "$1"; }
 
+# ---- a second site, which loses its voter meanwhile ----
+
+if [ "$1" = voterless ]; then
+	paxcluster kill --keeper "$PAXCLUSTER_DIR" 1
+	until_true 'the observer has no quorum' shows '^quorum +NO' paxctl --socket "$two" status
+	for command in ls "why $key" 'top -d 0.01'; do
+		status "$command without a space or a quorum" 75 A paxctl --socket "$two" $command -A
+		says "$command without a space or a quorum" 'no quorum in the space "user-1"'
+	done
+	exit $bad
+fi
+
 # ---- all spaces ----
 
-status 'a user without a space' 0 A paxctl ls --all-spaces
-says 'a user without a space' 'none of your spaces answers here'
+status 'ls without a space' 0 A paxctl ls --all-spaces
+[ "$(wc -l <out)" = 1 ] && [ ! -s err ] || fail "ls without a space: $(cat out err)"
+status 'why without a space' 1 A paxctl why -A $key
+says 'why without a space' 'or name in 1 space$'
+status 'top without a space' 0 A paxctl top -A -d 0.01 --json
+is 'top without a space' 'j["quorum"] and j["host"] == "host1" and j["sees_all_spaces"] and not j["locks"]'
+status 'status without a space' 0 A paxctl status
+says 'status without a space' '^space +does not exist yet: it begins with its first lock'
+lacks 'status without a space' 'locks work|history|started|era file'
+status 'metrics without a space' 0 A paxctl metrics
+says 'metrics without a space' '^paxshm_up\{paxshm_cluster="[^"]+"\} 1$'
+status 'the spaces after these looks' 0 A paxctl spaces
+lacks 'a look founds nothing' ' yes '
+for command in ls "why $key" top; do
+	status "$command in a closed space" 69 C paxctl $command -A
+	says "$command in a closed space" 'the space "user-3" is closed'
+done
 
 A paxctl lock $key -- sleep 600 2>/dev/null &
 A paxctl --space team run $key -- sleep 600 2>/dev/null &
@@ -67,8 +102,8 @@ A paxctl lock $key.idle -- true
 
 status 'ls' 0 paxctl ls --all-spaces
 says 'ls' '^SPACE +HOST +PID +WAITS +KEY$'
-says 'ls' "^user-1 +host1 +[0-9]+ +0  $key\$"
-says 'ls' "^user-2 +host3 +- +0  $key\$"
+says 'ls' "^$user1 +host1 +[0-9]+ +0  $key\$"
+says 'ls' "^$user2 +host3 +- +0  $key\$"
 says 'ls' "^team +host1 +[0-9]+ +0  [a-z]+ +$key\$"
 [ ! -s err ] || fail "ls on a voter says: $(cat err)"
 status 'ls of a user' 0 A env PAXSHM_SPACE=team paxctl ls -A --json
@@ -78,7 +113,7 @@ status 'both options' 64 paxctl --space team ls -A
 status 'both options of top' 64 paxctl top -A --space team
 
 status 'why' 0 paxctl why -A $key
-[ "$(grep -cE '^space (team|user-1|user-2)$' out)" = 3 ] || fail "why: $(cat out)"
+[ "$(grep -cE "^space (team|$user1|$user2)\$" out)" = 3 ] || fail "why: $(cat out)"
 says 'why' 'held by pid [0-9]+ \(sleep\) on host3'
 lacks 'why' 'space default'
 status 'why in JSON' 0 paxctl why -A --json $key
@@ -90,7 +125,7 @@ A sh -c "while paxctl --space team lock $key.busy -- true; do :; done" 2>/dev/nu
 until_true 'top shows the busy lock first' shows "^team +[1-9][0-9.]+ .*busy\$" sh -c 'paxctl top -A -d 0.2 | sed -n 5p'
 status 'top' 0 paxctl top -A -d 0.01
 says 'top' '^host1 in .*: 4 spaces$'
-says 'top' "^user-1 +0\.0 .* sleep +$key\$"
+says 'top' "^$user1 +0\.0 .* sleep +$key\$"
 says 'top' "^team +[a-z]+ +0 +[0-9]+ sleep +$key\$"
 status 'top in JSON' 0 paxctl top -A -d 0.01 --json
 is 'top in JSON' '{l["space"] for l in j["locks"]} == {"team", "user-1"} and j["names"][0]["space"] == "team"'
@@ -110,6 +145,31 @@ if command -v bash >/dev/null; then
 		_paxctl && echo "${COMPREPLY[*]}" && _paxctl_hosts | wc -l' "$top" $key | xargs)
 	[ "$offered" = "$key.idle 1000" ] || fail "completion offers: $offered"
 fi
+
+# ---- a directory service that never answers ----
+
+"${CC:-cc}" -shared -fPIC -o slow.so -x c - <<'END' || exit 1
+#include <fcntl.h>
+#include <unistd.h>
+static void *hang(void) { creat("asked", 0600); sleep(600); return 0; }
+void *getpwuid(void) { return hang(); }
+void *getpwnam(void) { return hang(); }
+void *getgrgid(void) { return hang(); }
+END
+slowly() { timeout 9 env LD_PRELOAD="$PWD/slow.so" ASAN_OPTIONS=verify_asan_link_order=0 paxctl "$@"; }
+for command in status metrics 'spaces --numeric' 'ls -A --json'; do
+	status "$command without a directory" 0 slowly $command
+	[ ! -e asked ] || fail "$command has looked up a name"
+done
+slowly ls -A >listed &
+ls=$!
+slowly why -A $key >explained &
+why=$!
+status 'spaces without a directory' 0 slowly spaces
+says 'spaces without a directory' '^  user-2 +user 2 +yes'
+says 'spaces without a directory' 'some names are missing'
+wait $ls && grep -q '^user-2 ' listed || fail "ls without a directory: $(cat listed)"
+wait $why && grep -q '^space user-2$' explained || fail "why without a directory: $(cat explained)"
 
 # ---- one space ----
 
@@ -176,7 +236,7 @@ timeout 9 paxctl why -A $key.none >why 2>&1 &
 why=$!
 timeout 9 paxctl top -A -d 0.01 >top 2>&1 &
 status 'ls beside a space that hangs' 69 timeout 9 paxctl ls -A
-says 'ls beside a space that hangs' "^user-1 .* $key\$"
+says 'ls beside a space that hangs' "^$user1 .* $key\$"
 says 'ls beside a space that hangs' 'left out the space "user-2": its agent on this host does not answer'
 status 'top beside a space that hangs' 69 wait $!
 grep -q '3 spaces; NO ANSWER from 1 more' top || fail "top beside a space that hangs: $(cat top)"

@@ -46,8 +46,8 @@ look() { # look SPACE COMMAND...
 status 'an empty space is founded' 1 paxctl --space empty recv -w 0
 for json in --json ''; do
 	[ "$json" ] && PAXSHM_SOCKET=$two || PAXSHM_SOCKET=$one
-	for command in status ls "holder $key" "why $key" "lookup $key" "lookup -w 0.01 $key" "alive $key" children \
-		"top -d 0.01" "value $key" "count $key" "stop $key" "send $key text" "call $key text"; do
+	for command in "status --json" ls "holder $key" "why $key" "lookup $key" "lookup -w 0.01 $key" "alive $key" \
+		children "top -d 0.01" "value $key" "count $key" "stop $key" "send $key text" "call $key text"; do
 		look absent paxctl $command $json
 		look empty paxctl $command $json
 		diff empty.out absent.out >out || fail "$command $json differs: $(cat out)"
@@ -60,6 +60,8 @@ done
 status 'nothing to delete' 0 paxctl --space absent value --delete $key
 status 'the leader' 0 paxctl --space absent leader
 status 'no leader to move' 1 paxctl --space absent leader move host1
+status 'the text of status' 0 paxctl --space absent status
+says 'the text of status' '^health +OK: .* this space does not exist yet$'
 status 'the last place is still free' 0 paxctl --space last lock $key -- true
 status 'and then a full site has no such space, either' 1 paxctl --space absent holder $key
 

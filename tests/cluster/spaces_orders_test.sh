@@ -34,7 +34,14 @@ says 'a group by name and number' "^  lab +group $(id -gn) \\($(id -g)\\) +no\$"
 status 'completion' 0 completes 'paxctl spaces re'
 says 'the commands' '^remove resize$'
 status 'completion' 0 completes 'paxctl spaces remove '
-says 'the spaces' "^lab user-$(id -u) user-$(id -un) vast\$"
+says 'the spaces' "^lab user-$(id -u) vast\$"
+offers() { [ "$(completes "$1")" = "$2" ] || fail "completion of \"$1\": $(completes "$1")"; }
+offers "paxctl spaces remove user-$(id -un | cut -c 1)" "user-$(id -un)"
+offers 'paxctl --space ' "user default lab user-$(id -u) vast"
+offers 'paxctl ls --space l' lab
+offers 'paxctl ls --space=l' lab
+offers 'paxctl children --host host4' host4
+offers 'paxctl --cluster ' ''
 
 # ---- refusals ----
 

@@ -16,11 +16,14 @@ _paxctl_hosts() {
 	paxctl "$@" status --all 2>/dev/null | awk 'table { print $1 } $1 == "HOST" { table = 1 }'
 }
 
-# A user's space goes by number and by name.
+# A user's space goes by number. Names may be slow to look up, so they are offered only when one has been begun.
 _paxctl_spaces() {
-	echo user
-	paxctl "$@" spaces 2>/dev/null |
-		sed -nE '1d; s/^[ *] (user-[0-9]+) +user ([^ ]+) .*/\1\nuser-\2/p; t; s/^[ *] ([^ ]+) .*/\1/p'
+	if [[ ${current#--space=} == user-[!0-9]* ]]; then
+		paxctl "$@" spaces 2>/dev/null | sed -nE 's/^[ *] user-[0-9]+ +user ([^ ]+) .*/user-\1/p'
+	else
+		echo user
+		paxctl "$@" spaces --numeric 2>/dev/null | sed -nE '1d; s/^[ *] ([^ ]+) .*/\1/p'
+	fi
 }
 
 # What could stand at the place of the argument that the usage line of a command names.
@@ -57,7 +60,7 @@ _paxctl_command_line() { # its first word, counted in COMP_WORDS
 }
 
 _paxctl() {
-	local line=${COMP_LINE:0:COMP_POINT} command='' before='' previous='' current word i
+	local line=${COMP_LINE:0:COMP_POINT} command='' before='' previous='' option='' current word i
 	local -a words agent=() everywhere=()
 
 	for ((i = 1; i < COMP_CWORD; i++)); do
@@ -75,7 +78,8 @@ _paxctl() {
 		--socket=* | --cluster=* | --space=*) agent+=("$before$word") ;;
 		-A | --all-spaces) everywhere=(--all-spaces) ;;
 		--job=*) ;; # a step for each press of Tab would take too long
-		--socket | --cluster | --space | --job)
+		--host=*) ;;
+		--socket | --cluster | --space | --job | --host)
 			before=$word=
 			continue
 			;;
@@ -84,6 +88,8 @@ _paxctl() {
 		esac
 		before=''
 	done
+	# The value of an option is a word of its own, or follows `=`.
+	[[ $before || $current != --*=* ]] || option=${current%%=*}=
 
 	COMPREPLY=()
 	while IFS= read -r word; do
@@ -93,10 +99,11 @@ _paxctl() {
 		# What stands before the last separator is on the line already.
 		COMPREPLY+=("${word#"${current%"${current##*[:=]}"}"}")
 	done < <(
-		case $current in
-		--host=*) _paxctl_hosts "${agent[@]}" | sed 's/^/--host=/' ;;
-		--space=*) _paxctl_spaces "${agent[@]}" | sed 's/^/--space=/' ;;
-		--socket=*) compgen -f -- "${current#*=}" | sed 's/^/--socket=/' ;;
+		case $before$current in
+		--host=*) _paxctl_hosts "${agent[@]}" | sed "s/^/$option/" ;;
+		--space=*) _paxctl_spaces "${agent[@]}" | sed "s/^/$option/" ;;
+		--socket=*) compgen -f -- "${current#"$option"}" | sed "s/^/$option/" ;;
+		--cluster=* | --job=*) ;;
 		-*) paxctl ${command:+"$command"} --help 2>/dev/null | sed -nE 's/^ +(-., )*(--[a-z-]+=?).*/\2/p' ;;
 		*)
 			if [[ $command ]]; then

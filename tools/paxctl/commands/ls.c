@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "lib/base/print.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
@@ -119,8 +120,10 @@ struct listing {
 /* With --all-spaces the space is the first column. */
 static void print_space(const struct listing *l, const char *space)
 {
+	char text[SPACE_TEXT];
+
 	if (l->common->all_spaces)
-		print("%-*s ", SPACE_COLUMN, space);
+		print("%-*s ", SPACE_COLUMN, space_with_user(space, text));
 }
 
 static void print_lock_head(const struct listing *l)

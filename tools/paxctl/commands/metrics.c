@@ -148,11 +148,8 @@ static void take_readings(const struct common *common, struct readings *r)
 	r->has_site = r->survey.n && space_is_site(r->survey.spaces);
 	r->up = !r->has_site || take_sample(*common, &r->survey.spaces->info, &r->site);
 	r->has_site &= r->up;
-	if (r->has_site)
-		r->cluster = r->site.state.status.cluster;
-	for (unsigned i = 0; i < r->survey.n && !r->has_site; i++)
-		if (r->survey.spaces[i].answers)
-			r->cluster = r->survey.spaces[i].status.cluster;
+	if (r->up && *r->survey.cluster)
+		r->cluster = r->survey.cluster;
 }
 
 /* ---- the metrics ---- */

@@ -184,6 +184,9 @@ static int list(const struct common *common)
 	} else {
 		print_table(&survey);
 	}
+	if (account_names_ran_late() && fflush(stdout) == 0)
+		print_error("paxctl: spaces: some names are missing, because this host looks up users and groups "
+			    "slowly\n");
 	space_survey_release(&survey);
 	return status;
 }
@@ -228,6 +231,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = o->common; return 0;
+	case 'n': account_names_forgo(); return 0;
 	case 'f': o->force = true; return 0;
 	case ARGP_KEY_ARG: parse_argument(state, o, arg); return 0;
 	case ARGP_KEY_END:
@@ -246,6 +250,7 @@ int command_spaces(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
 		{ "force", 'f', NULL, 0, "remove or resize the space although it has programs or values", 0 },
+		{ "numeric", 'n', NULL, 0, "do not look up the names of users and groups", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {

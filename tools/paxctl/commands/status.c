@@ -92,6 +92,31 @@ static int print_json(paxshm_session *s, const struct report *report, bool hash)
 	return json_print(out);
 }
 
+static void print_host(const struct paxshm_status *st, const struct host_list *hosts)
+{
+	print("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(hosts->own_role),
+	      st->incarnation);
+}
+
+static void print_identity(paxshm_session *s, const struct paxshm_status *st, const struct host_list *hosts)
+{
+	print("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
+	print_era(s);
+	print_host(st, hosts);
+	print("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts,
+	      st->agent_starts == 1 ? " time" : " times");
+}
+
+/* Only the voters know whether the space exists. */
+static void print_absence(const struct paxshm_status *st, const struct host_list *hosts)
+{
+	print("cluster   %s, space %s\n", st->cluster, st->space);
+	print("space     %s\n", st->quorum ? "does not exist yet: it begins with its first lock, if the site has room"
+					   : "does not run on this host, and may not exist yet");
+	print_host(st, hosts);
+	print("agent     pid %u, the site's\n", st->agent_pid);
+}
+
 static void print_text(paxshm_session *s, const struct report *report, const struct status_options *options)
 {
 	const struct paxshm_status *st = &report->status;
@@ -102,12 +127,10 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 	char lease[LEASE_TEXT];
 
 	print_health(s, st, obstacle, count_unsettled(&report->others) > 0);
-	print("cluster   %s, space %s, history %016" PRIx64 "\n", st->cluster, st->space, st->history);
-	print_era(s);
-	print("host      %s (id %u), %s, incarnation %" PRIu64 "\n", st->host, st->host_id, role_text(hosts->own_role),
-	      st->incarnation);
-	print("agent     pid %u, started %" PRIu64 "%s\n", st->agent_pid, st->agent_starts,
-	      st->agent_starts == 1 ? " time" : " times");
+	if (space_is_absent(st))
+		print_absence(st, hosts);
+	else
+		print_identity(s, st, hosts);
 	print("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
 	if (hosts->votes < hosts->voters && paxshm_next_voters(s, &next) > 0) /* others are in force, and those count */
 		print("; of the %u voters in the file %u have a vote", hosts->voters, hosts->votes);

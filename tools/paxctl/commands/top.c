@@ -146,10 +146,7 @@ static int run(paxshm_session *s, const struct top_options *options, struct samp
 	}
 	if (rc < 0 && !(terminal && passes(rc))) {
 		screen_close();
-		if (s)
-			return fail("top", rc);
-		print_error("paxctl: %s\n", open_error_text(rc));
-		return EXIT_NO_AGENT;
+		return s ? fail("top", rc) : all_spaces_fail(rc);
 	}
 	return status;
 }

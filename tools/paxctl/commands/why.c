@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/views/all_spaces.h"
 #include "tools/paxctl/views/explain.h"
@@ -307,7 +308,9 @@ static int explain_if_in_use(paxshm_session *s, void *context)
 		if (search->common->json) {
 			json_array_append_new(search->found, findings_json(&f));
 		} else {
-			print(search->n_found ? "\nspace %s\n" : "space %s\n", f.status.space);
+			char space[SPACE_TEXT];
+
+			print(search->n_found ? "\nspace %s\n" : "space %s\n", space_with_user(f.status.space, space));
 			print_text(&f);
 		}
 		search->n_found++;

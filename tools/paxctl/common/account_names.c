@@ -1,32 +1,125 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
 #include "tools/paxctl/common/account_names.h"
 
 #include <grp.h>
+#include <pthread.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
+
+#include "lib/base/base.h"
 
 #define USER_PREFIX "user-"
+#define LIMIT_NS NS_PER_S
+
+struct account {
+	struct account *next;
+	uint32_t id;
+	bool is_group;
+	char name[PAXSHM_NAME_BYTES];
+};
+
+static struct account *accounts; /* those that were looked up: top asks for the same ones in every sample */
+static uint64_t spent_ns;
+static bool ran_late;
+
+static void *look_up(void *argument)
+{
+	struct account *a = argument;
+	const struct passwd *user = a->is_group ? NULL : getpwuid(a->id);
+	const struct group *group = a->is_group ? getgrgid(a->id) : NULL;
+
+	if (user || group)
+		snprintf(a->name, sizeof(a->name), "%s", user ? user->pw_name : group->gr_name);
+	return NULL;
+}
+
+/* A lookup cannot be interrupted, so a thread makes it. One that is late keeps `a`, and is the last. */
+static bool look_up_in_time(struct account *a)
+{
+	uint64_t began_ns = paxshm_deadline_ms(0);
+	struct timespec until;
+	pthread_t thread;
+
+	clock_gettime(CLOCK_REALTIME, &until);
+	uint64_t ns = (uint64_t)until.tv_nsec + LIMIT_NS - spent_ns;
+
+	until.tv_sec += (time_t)(ns / NS_PER_S);
+	until.tv_nsec = (long)(ns % NS_PER_S);
+	if (pthread_create(&thread, NULL, look_up, a))
+		return true; /* without a name */
+	ran_late = pthread_timedjoin_np(thread, NULL, &until) != 0;
+	if (ran_late)
+		pthread_detach(thread);
+	spent_ns = ran_late ? LIMIT_NS : MIN(spent_ns + paxshm_deadline_ms(0) - began_ns, LIMIT_NS - 1);
+	return !ran_late;
+}
+
+static const char *name_of(uint32_t id, bool is_group)
+{
+	struct account *a;
+
+	for (a = accounts; a; a = a->next)
+		if (a->id == id && a->is_group == is_group)
+			return a->name;
+	if (id == PAXSHM_NO_ID || spent_ns == LIMIT_NS || !(a = malloc(sizeof(*a))))
+		return "";
+	*a = (struct account){ .next = accounts, .id = id, .is_group = is_group };
+	if (!look_up_in_time(a))
+		return "";
+	accounts = a;
+	return a->name;
+}
 
 const char *user_name(uint32_t uid)
 {
-	const struct passwd *user = uid == PAXSHM_NO_ID ? NULL : getpwuid(uid);
-
-	return user ? user->pw_name : "";
+	return name_of(uid, false);
 }
 
 const char *group_name(uint32_t gid)
 {
-	const struct group *group = gid == PAXSHM_NO_ID ? NULL : getgrgid(gid);
+	return name_of(gid, true);
+}
 
-	return group ? group->gr_name : "";
+void account_names_forgo(void)
+{
+	spent_ns = LIMIT_NS;
+}
+
+bool account_names_ran_late(void)
+{
+	return ran_late;
+}
+
+static const char *after_user_prefix(const char *space)
+{
+	return space && !strncmp(space, USER_PREFIX, strlen(USER_PREFIX)) ? space + strlen(USER_PREFIX) : "";
+}
+
+static bool has_only_digits(const char *text)
+{
+	return !text[strspn(text, "0123456789")];
+}
+
+/* A name with a blank would shift the columns of a table. */
+const char *space_with_user(const char *space, char out[SPACE_TEXT])
+{
+	const char *uid = after_user_prefix(space);
+	const char *user = *uid && has_only_digits(uid) ? user_name((uint32_t)strtoul(uid, NULL, 10)) : "";
+
+	if (!*user || strchr(user, ' '))
+		return space;
+	snprintf(out, SPACE_TEXT, "%s(%s)", space, user);
+	return out;
 }
 
 const char *space_by_number(const char *space, char out[PAXSHM_NAME_BYTES])
 {
-	const char *name =
-		space && !strncmp(space, USER_PREFIX, strlen(USER_PREFIX)) ? space + strlen(USER_PREFIX) : "";
-	const struct passwd *user = name[strspn(name, "0123456789")] ? getpwnam(name) : NULL;
+	const char *name = after_user_prefix(space);
+	const struct passwd *user = has_only_digits(name) ? NULL : getpwnam(name);
 
 	if (!user)
 		return space;

@@ -1,19 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * account_names: the names of users and groups, as this host knows them.
+ * account_names: the names of users and groups, as this host knows them. A directory service may take seconds for
+ * each, so all lookups of a process together get one second, and after that only numbers are left. Not for several
+ * threads.
  *
- * Used by: the commands that list spaces.
+ * Used by: the commands that show spaces or users.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_ACCOUNT_NAMES_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_ACCOUNT_NAMES_H
 
+#include <stdbool.h>
+
 #include "lib/paxshm.h"
 
-/* "": the number is PAXSHM_NO_ID, or not known. Valid until the next call. */
+#define SPACE_TEXT (2 * PAXSHM_NAME_BYTES + 2)
+
+/* "": the number is PAXSHM_NO_ID, or not known. */
 const char *user_name(uint32_t uid);
 const char *group_name(uint32_t gid);
 
-/* "user-UID" in `out` for the "user-NAME" of a known user; else `space` itself. */
+void account_names_forgo(void);    /* no name is looked up from now on */
+bool account_names_ran_late(void); /* a lookup has outlasted the limit */
+
+/* "user-UID(NAME)" in `out` for the space of a known user; else `space` itself. */
+const char *space_with_user(const char *space, char out[SPACE_TEXT]);
+
+/* "user-UID" in `out` for the "user-NAME" of a known user; else `space` itself. This has no time limit. */
 const char *space_by_number(const char *space, char out[PAXSHM_NAME_BYTES]);
 
 #endif

@@ -19,13 +19,17 @@ static int catch_up(paxshm_session *s, struct space_state *space)
 	return 0;
 }
 
+int all_spaces_fail(int rc)
+{
+	print_error("paxctl: %s\n", open_error_text(rc));
+	return rc == PAXSHM_NO_QUORUM ? EXIT_NO_QUORUM : EXIT_NO_AGENT;
+}
+
 int all_spaces_open(struct space_survey *ret, const struct common *common)
 {
-	int rc = space_survey_take_with(ret, common, catch_up);
+	int rc = space_survey_take_at_least_one(ret, common, catch_up);
 
-	if (rc < 0)
-		print_error("paxctl: %s\n", open_error_text(rc));
-	return rc < 0 ? EXIT_NO_AGENT : 0;
+	return rc < 0 ? all_spaces_fail(rc) : 0;
 }
 
 void all_spaces_enter(struct space_survey *all, const struct common *common, space_action *act, void *context)
@@ -45,13 +49,18 @@ static const struct space_state *first_to_answer(const struct space_survey *all)
 	return NULL;
 }
 
-bool all_spaces_may_lack_some(const struct space_survey *all)
+static bool may_lack_some(const struct space_survey *all)
 {
 	const struct space_state *space = first_to_answer(all);
 
 	if (all->n == 1 && space_is_site(all->spaces))
 		return false;
 	return !space || space->status.role != ROLE_VOTER;
+}
+
+bool all_spaces_on_observer(const struct space_survey *all)
+{
+	return first_to_answer(all) && may_lack_some(all);
 }
 
 bool space_is_silent(const struct space_state *space)
@@ -107,10 +116,10 @@ int all_spaces_report(const struct space_survey *all, const char *command)
 		report(command, first, n, "left out", first->trouble);
 	if ((n = count(all, space_lacks_quorum, &first)))
 		report(command, first, n, "no quorum in", "the answer may be out of date");
-	if (all_spaces_may_lack_some(all))
-		print_error("paxctl: %s: %s sees only the spaces that run on it; a voter sees all\n", command,
-			    first_to_answer(all) ? "this host is an observer, and"
-						 : "none of your spaces answers here. An observer");
+	if (all_spaces_on_observer(all))
+		print_error("paxctl: %s: this host is an observer, and sees only the spaces that run on it; a voter "
+			    "sees all\n",
+			    command);
 	return all_spaces_status(all);
 }
 
@@ -127,7 +136,7 @@ json_t *all_spaces_add_json(const struct space_survey *all, json_t *out)
 	}
 	json_object_set_new(out, "spaces", entered);
 	json_object_set_new(out, "silent_spaces", silent);
-	json_object_set_new(out, "sees_all_spaces", json_boolean(!all_spaces_may_lack_some(all)));
+	json_object_set_new(out, "sees_all_spaces", json_boolean(!may_lack_some(all)));
 	return out;
 }
 

@@ -17,16 +17,17 @@
 		"all-spaces", 'A', NULL, 0, "look in all spaces that admit you and run on this host", 0 \
 	}
 #define ALL_SPACES_ADVICE "; --all-spaces looks in all"
-#define SPACE_COLUMN 16
+#define SPACE_COLUMN 20
 
 /* Surveys the spaces. Returns 0, or an exit status after a line on standard error. */
 int all_spaces_open(struct space_survey *ret, const struct common *common);
+int all_spaces_fail(int rc); /* that line and status, for an error of the survey */
 
 /* space_enter() for each space; in a new space, all hosts are asked for jobs again. */
 void all_spaces_enter(struct space_survey *all, const struct common *common, space_action *act, void *context);
 
-/* Whether the host may be an observer of a site with spaces, which runs only those that its programs use. */
-bool all_spaces_may_lack_some(const struct space_survey *all);
+/* Whether the host is known to be an observer of a site with spaces, which runs only those that its programs use. */
+bool all_spaces_on_observer(const struct space_survey *all);
 bool space_is_silent(const struct space_state *space); /* it runs, and has not answered */
 bool space_lacks_quorum(const struct space_state *space);
 

@@ -139,6 +139,22 @@ static void add_step(struct space_counts *all, const struct space_counts *then, 
 		all->at[i] += now->at[i] - then->at[i];
 }
 
+static bool is_surveyed(const struct space_survey *survey, const char *name)
+{
+	for (unsigned i = 0; i < survey->n; i++)
+		if (strcmp(survey->spaces[i].info.name, name) == 0)
+			return true;
+	return false;
+}
+
+/* Without its record, a space that --space has left out would be counted again from 0. */
+static void keep_the_others(struct totals *ret, const struct totals *before, const struct space_survey *survey)
+{
+	for (unsigned i = 0; before->all.is_known && i < before->n && ret->n < ARRAY_LEN(ret->spaces); i++)
+		if (!is_surveyed(survey, before->spaces[i].name))
+			ret->spaces[ret->n++] = before->spaces[i];
+}
+
 void totals_advance(struct totals *ret, const struct totals *before, const struct space_survey *survey)
 {
 	if (survey->n == 0) { /* the site's agent has not answered, and the spaces may still run */
@@ -161,6 +177,8 @@ void totals_advance(struct totals *ret, const struct totals *before, const struc
 		memcpy(now.name, space->info.name, sizeof(now.name));
 		ret->spaces[ret->n++] = now;
 	}
+	if (survey->is_partial)
+		keep_the_others(ret, before, survey);
 }
 
 void totals_sum(struct totals *ret, const struct space_survey *survey)

@@ -52,7 +52,7 @@ int space_survey_list(struct space_survey *ret, const struct common *common)
 {
 	static struct paxshm_space_info infos[PAXSHM_SPACES_MAX];
 	struct paxshm_options options = session_options(common, PAXSHM_LOOK);
-	struct space_survey survey = { 0 };
+	struct space_survey survey = { .is_partial = common->space && *common->space };
 	char by_number[PAXSHM_NAME_BYTES];
 	const char *meant = space_by_number(common->space, by_number);
 
@@ -64,6 +64,8 @@ int space_survey_list(struct space_survey *ret, const struct common *common)
 	survey.spaces = calloc((size_t)n + 1, sizeof(*survey.spaces));
 	if (!survey.spaces)
 		return -ENOMEM;
+	if (n)
+		memcpy(survey.cluster, infos[0].cluster, sizeof(survey.cluster));
 	for (int i = 0; i < n; i++)
 		if (is_meant(&infos[i], meant))
 			survey.spaces[survey.n++].info = infos[i];
@@ -124,7 +126,7 @@ static void enter(struct space_state *space, const struct common *common, space_
 	paxshm_session *s;
 
 	options.space = space->info.name;
-	options.agent_timeout_ms = ANSWER_MS;
+	options.agent_timeout_ms = space->is_late ? 0 : ANSWER_MS;
 	int rc = paxshm_open(&s, &options);
 
 	if (rc == 0) {
@@ -220,4 +222,45 @@ int space_survey_take_with(struct space_survey *ret, const struct common *common
 	for (unsigned i = 1; i < ret->n && space_is_site(ret->spaces); i++)
 		compare_voters(ret->spaces, &ret->spaces[i]);
 	return 0;
+}
+
+/* ---- at least one ---- */
+
+/* Without any row, the agent says why it refuses the default space. The array has room for one more. */
+static int open_default(struct space_survey *survey, const struct common *common, space_reader *reader)
+{
+	struct paxshm_options options = session_options(common, PAXSHM_LOOK | PAXSHM_OPEN_RETURN);
+	struct space_state *space = survey->spaces;
+	paxshm_session *s;
+
+	for (unsigned i = 0; i < survey->n; i++)
+		if (survey->spaces[i].info.flags & PAXSHM_SPACE_DEFAULT)
+			space = &survey->spaces[i];
+	options.space = survey->n ? space->info.name : SITE_SPACE;
+	int rc = paxshm_open(&s, &options);
+
+	if (rc < 0)
+		return rc;
+	survey->n = MAX(survey->n, 1u);
+	snprintf(space->info.name, sizeof(space->info.name), "%s", paxshm_space(s));
+	space->info.flags |= PAXSHM_SPACE_RUNS;
+	space->answers = space->is_late = true;
+	rc = read_space(s, &(struct reading){ space, reader });
+	paxshm_close(s);
+	return rc;
+}
+
+int space_survey_take_at_least_one(struct space_survey *ret, const struct common *common, space_reader *reader)
+{
+	int rc = space_survey_take_with(ret, common, reader);
+
+	if (rc < 0)
+		return rc;
+	for (unsigned i = 0; i < ret->n; i++)
+		if (space_runs(&ret->spaces[i]))
+			return 0;
+	rc = open_default(ret, common, reader);
+	if (rc < 0)
+		space_survey_release(ret);
+	return rc;
 }

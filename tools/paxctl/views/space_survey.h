@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * space_survey: the state of every space that admits the caller. Only spaces that run on this host are opened, so a
- * survey starts none. A space whose agent hangs costs it a second.
+ * survey starts none, unless it must have one. A space whose agent hangs costs it a second.
  *
  * Used by: paxctl spaces, status, metrics and leader; all_spaces.
  */
@@ -15,6 +15,7 @@
 struct space_state {
 	struct paxshm_space_info info;
 	bool answers; /* it runs, and the fields up to `voters` are valid */
+	bool is_late; /* it did not run when it was listed, so an open may have to wait for the voters */
 	bool serving; /* this host can get its locks */
 	struct paxshm_status status;
 	struct paxshm_name_room names;
@@ -31,6 +32,8 @@ struct space_state {
 struct space_survey {
 	struct space_state *spaces; /* the site's own first, if it admits the caller */
 	unsigned n;
+	bool is_partial;                 /* --space has left the others out */
+	char cluster[PAXSHM_NAME_BYTES]; /* "": no space admits the caller */
 };
 
 /* Lists the spaces, or only the one that --space names, and fills `info` of each. Returns 0, or an error of
@@ -41,6 +44,9 @@ int space_survey_take(struct space_survey *ret, const struct common *common);
 /* The same, and calls `reader` for each space that answers, from several threads. An error counts as no answer. */
 typedef int space_reader(paxshm_session *s, struct space_state *space);
 int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader);
+/* The same, but if no space runs, it opens one as a command without a survey does: one that does not exist looks empty,
+ * and an observer starts one that does. So it also returns the errors of paxshm_open(). */
+int space_survey_take_at_least_one(struct space_survey *ret, const struct common *common, space_reader *reader);
 void space_survey_release(struct space_survey *survey);
 
 /* Calls `act` with a session in a space that has answered. If the open or `act` fails (-errno), the space counts as one

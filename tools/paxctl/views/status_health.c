@@ -26,7 +26,14 @@ const char *health_text(const struct health *h)
 		return "WARNING: locks work, but another space is not settled";
 	if (h->older_host)
 		return "WARNING: locks work, but a host runs an earlier paxshmd";
+	if (h->space_absent)
+		return "OK: every voter is connected and has a vote; this space does not exist yet";
 	return "OK: locks work, and every voter is connected and has a vote";
+}
+
+bool space_is_absent(const struct paxshm_status *st)
+{
+	return !st->agent_starts;
 }
 
 void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled)
@@ -42,6 +49,7 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		.no_era_file = paxshm_era(s, &era) == 0 && (era.record < 0),
 		.voters_change = paxshm_next_voters(s, &next) > 0,
 		.space_unsettled = space_unsettled,
+		.space_absent = space_is_absent(st),
 	};
 
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) > 0;) {

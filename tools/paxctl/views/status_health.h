@@ -11,10 +11,14 @@
 struct health {
 	bool refused, no_quorum, obstacle, no_lease;
 	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
+	bool space_absent; /* no fault, but nothing shows that locks work */
 };
 
 /* "OK: ...", "WARNING: ..." or "FAILED: ...", for the most serious problem. A static string. */
 const char *health_text(const struct health *h);
+
+/* The session reads the empty tables that stand in for a space, on which no agent has ever started. */
+bool space_is_absent(const struct paxshm_status *st);
 
 /* `obstacle`: what paxshm_obstacle() returned. */
 void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled);

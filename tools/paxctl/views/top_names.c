@@ -6,6 +6,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
@@ -68,9 +69,10 @@ void top_names_print(FILE *out, const struct top_names *names, bool with_spaces,
 	print_to(out, "%-8s %5s %8s %-15s  NAME\n", "STATE", "HOSTS", "PID", "PROGRAM");
 	for (size_t i = 0; i < names->n; i++) {
 		const struct paxshm_name_info *name = &names->at[i].info;
+		char space[SPACE_TEXT];
 
 		if (with_spaces)
-			print_to(out, "%-*s ", SPACE_COLUMN, names->at[i].space);
+			print_to(out, "%-*s ", SPACE_COLUMN, space_with_user(names->at[i].space, space));
 		print_to(out, "%-8s %5u %8s %-15s  %s\n", state_name(name->state), name->waiting, column(name->who.pid),
 			 program_text(&name->who, program),
 			 escape_key_within(name->key, name->key_len, columns - NAME_AT, text));

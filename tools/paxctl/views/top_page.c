@@ -7,6 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 
 #define KEY_LEAST 24 /* columns: for less of a key no field is worth its place */
@@ -68,13 +69,14 @@ static void print_row(FILE *out, const struct layout *layout, const struct hot *
 {
 	const struct paxshm_lock_info *lock = &hot->lock;
 	char key[ESCAPED_MAX], program[PROGRAM_TEXT], rates[3][16], waits[2][16], job[JOB_ID_TEXT], rank[16];
+	char space[SPACE_TEXT];
 
 	snprintf(rank, sizeof(rank), "%d", hot->job.rank);
 	snprintf(waits[0], sizeof(waits[0]), "%u", lock->waiters);
 	snprintf(waits[1], sizeof(waits[1]), "%u", lock->waiting);
 	print_fields(out, layout,
 		     (const char *const[FIELDS]){
-			     [SPACE] = hot->space,
+			     [SPACE] = layout->has[SPACE] ? space_with_user(hot->space, space) : "",
 			     [TAKEN] = rate_text(&hot->rate, hot->rate.acquired, rates[0]),
 			     [HANDED] = rate_text(&hot->rate, hot->rate.handed, rates[1]),
 			     [LOST] = rate_text(&hot->rate, hot->rate.revoked, rates[2]),
@@ -146,7 +148,7 @@ static void print_head(FILE *out, const struct sample *sample)
 		print_head_of_one(out, &sample->status);
 	print_to(out, "sessions %u; in %.1f s %" PRIu64 " given up to other hosts\n", sample->status.sessions,
 		 (double)sample->interval_ns / 1e9, sample->revocations);
-	if (sample->covers_all && all_spaces_may_lack_some(&sample->all))
+	if (sample->covers_all && all_spaces_on_observer(&sample->all))
 		print_to(out, "an observer sees only the spaces that run on it");
 	else if (sample->has_other_spaces)
 		print_to(out, "only the space \"%s\"" ALL_SPACES_ADVICE, sample->status.space);

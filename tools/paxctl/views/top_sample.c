@@ -218,7 +218,7 @@ int sample_take_all(struct sample *sample, const struct common *common)
 	struct space_survey *all = &sample->all;
 
 	space_survey_release(all);
-	int rc = space_survey_take(all, common);
+	int rc = space_survey_take_at_least_one(all, common, NULL);
 
 	if (rc == 0)
 		rc = begin(sample, all->n);

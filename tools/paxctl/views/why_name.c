@@ -2,7 +2,6 @@
 #include "tools/paxctl/views/why_name.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/output.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/views/explain.h"
@@ -190,13 +190,13 @@ static void print_state(const struct why_name *n)
 static void print_facts(const struct why_name *n)
 {
 	const struct paxshm_name_info *name = &n->name;
-	const struct passwd *user = name->who.pid ? getpwuid(name->uid) : NULL;
+	const char *user = name->who.pid ? user_name(name->uid) : "";
 	char address[ADDRESS_TEXT], reason[REASON_TEXT];
 
 	if (name->address_len)
 		print("  address  %s\n", name_address_text(name, address));
 	if (name->who.pid)
-		print("  program  of user %s (%u), token %s\n", user ? user->pw_name : "unknown", name->uid,
+		print("  program  of user %s (%u), token %s\n", *user ? user : "unknown", name->uid,
 		      column(name->who.token));
 	if (name->failures || name->state == PAXSHM_NAME_WAITING)
 		print("  failed   %u in a row, the last: %s\n", name->failures, reason_text(name->reason, reason));
