@@ -177,32 +177,6 @@ Test(voters, a_step_waits_until_a_majority_has_the_last_one_on_disk)
 }
 
 /* The lease of an only voter has no end: it would keep its locks for ever. */
-/* The only voter is replaced. Each of the two may lack its register, or have it only for the list before. */
-static void replace_while_register_lags(uint16_t lags)
-{
-	const struct voter_list first = { .n = 1, .voters = { 1 } }, both = { .n = 2, .voters = { 1, 2 } };
-
-	begin_with(1);
-	configure_all(LIST(2));
-	agent_confirm_only(hosts[lags].agent, &first);
-	pass(3000);
-	all_have(LIST(1, 2));
-	cr_assert_eq(tables_names(hosts[1].memory.tables)->voters.waits_for, lags | VOTERS_BEHIND << VOTERS_WAIT_SHIFT);
-	agent_confirm_only(hosts[lags].agent, &both);
-	pass(3000);
-	all_have(LIST(2));
-}
-
-Test(voters, a_step_waits_for_the_register_of_a_follower)
-{
-	replace_while_register_lags(2);
-}
-
-Test(voters, a_step_waits_for_the_register_of_the_leader)
-{
-	replace_while_register_lags(1);
-}
-
 Test(voters, an_only_voter_has_a_lease_with_an_end_as_soon_as_it_is_not_the_only_one)
 {
 	begin_with(1);

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* voters_in_force: a list counts as known to a host only when its register of spaces has followed. */
+#define HOSTS 5
+#include "tests/tools/paxshmd/agent_rig.h"
+
+#include "tools/paxshmd/agent/replication/replication.h"
+
+static void reload_with_voter(uint16_t id, uint16_t voter)
+{
+	hosts[id].config.voters[0] = voter;
+	agent_free(hosts[id].agent);
+	hosts[id].up = false;
+	for (unsigned i = 1; i <= n_hosts; i++)
+		if (hosts[i].up)
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
+	start_agent(&hosts[id]);
+	link_all(&hosts[id]);
+	settle();
+}
+
+/* Host 2 replaces the only voter, and one of the two has its register only for the list before. */
+static void replace_while_register_lags(uint16_t lags)
+{
+	const struct voter_list first = { .n = 1, .voters = { 1 } }, both = { .n = 2, .voters = { 1, 2 } };
+
+	keeps_records = voters_change = true;
+	n_voters = 1;
+	make_cluster(HOSTS, 16);
+	pass(2000);
+	for (uint16_t id = 1; id <= HOSTS; id++)
+		reload_with_voter(id, 2);
+	agent_confirm_only(hosts[lags].agent, &first);
+	pass(3000);
+	cr_assert_eq(agent_voters_in_force(hosts[2].agent).n, 2);
+	cr_assert_eq(tables_names(hosts[1].memory.tables)->voters.waits_for, lags | VOTERS_BEHIND << VOTERS_WAIT_SHIFT);
+
+	agent_confirm_only(hosts[lags].agent, &both);
+	pass(3000);
+	cr_assert_eq(agent_voters_in_force(hosts[2].agent).n, 1);
+	cr_assert_eq(agent_voters_in_force(hosts[2].agent).voters[0], 2);
+}
+
+Test(voters_in_force, a_step_waits_for_the_register_of_a_follower)
+{
+	replace_while_register_lags(2);
+}
+
+Test(voters_in_force, a_step_waits_for_the_register_of_the_leader)
+{
+	replace_while_register_lags(1);
+}
