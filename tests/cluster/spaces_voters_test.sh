@@ -46,6 +46,8 @@ sed -i '/host[123]"/s/"voter"/"observer"/; /host[456]"/s/"observer"/"voter"/' "$
 reload 1 2 3 4 5 6
 until_true 'the site has its new voters' sh -c '! paxctl --space default status | grep -E "^next|^host .* voter"'
 until_true 'the space is pending' shows 3 '^next +space team: '
+status 'a pending space is not resized' 75 at 1 spaces resize --force team 8192
+says 'the reason' 'the voters of team are changing'
 kill -CONT "$agent" "$keeper"
 trap - EXIT
 until_true 'a new voter runs the space' shows 4 '^spaces '

@@ -128,6 +128,12 @@ static int change(struct change *c, bool force)
 
 	if (!c->entry.is_closed) /* closing has ended all that it held */
 		space_users_find(&c->users, c->common, c->entry.name);
+	if (c->users.changes_voters) { /* its former voters would not hear of the change, and could go on */
+		print_error("paxctl: nothing was changed, because the voters of %s are changing; try again when "
+			    "paxctl status --settled succeeds on a voter\n",
+			    c->entry.name);
+		return EXIT_NO_QUORUM;
+	}
 	if (!c->common->json)
 		print_stakes(c);
 	warn_of_older_observers(c->common);

@@ -152,6 +152,7 @@ static int search_tables(paxshm_session *s, struct space_users *users)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 	struct paxshm_who who = PAXSHM_INIT(who);
+	struct paxshm_next next = PAXSHM_INIT(next);
 	struct search search = { .s = s, .users = users };
 	int rc = paxshm_lookup(s, "-", 1, PAXSHM_LINEARIZABLE, &who);
 
@@ -161,6 +162,7 @@ static int search_tables(paxshm_session *s, struct space_users *users)
 		return rc;
 	search.own_host = st.host_id;
 	users->sessions = st.sessions - (st.session != 0);
+	users->changes_voters = paxshm_next_voters(s, &next) > 0;
 	rc = search_locks(&search);
 	return rc < 0 ? rc : search_names(&search);
 }

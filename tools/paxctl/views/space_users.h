@@ -20,7 +20,8 @@ struct space_users {
 	size_t n, room;
 	uint32_t sessions; /* on this host */
 	uint32_t values;
-	char unknown[512]; /* why the space could not be read; "": it was */
+	bool changes_voters; /* it has not followed a change of the site's voters yet */
+	char unknown[512];   /* why the space could not be read; "": it was */
 };
 
 /* On an observer this starts the space. */
