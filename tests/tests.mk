@@ -211,8 +211,8 @@ storm-long: ## a hundred thousand kills
 names-long: all $(BUILD)/tests/cluster/name_stress_test ## names under 10,000 kills, 1,000 callers and ten minutes of failed starts
 	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4
 
-spaces-long: all $(BUILD)/tests/cluster/space_lives_test ## spaces while voters lose their disks or are replaced
-	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_lives_test --jobs 4
+spaces-long: all $(BUILD)/tests/cluster/space_generations_test ## spaces while voters lose their disks or are replaced
+	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_generations_test --jobs 4
 	@$(RUN) tests/cluster/spaces_leaders_mixed.sh
 
 SECONDS ?= 0

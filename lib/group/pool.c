@@ -63,8 +63,8 @@ struct search {
 	char name[JOB_SHARING_NAME_BYTES];
 };
 
-/* Processes share an agent if they are of one job and one session of setsid(2): whatever ends or suspends the agent then
- * does the same to all of them. They must also see the same processes and files as the agent. */
+/* Processes share an agent if they are of one job and one session of setsid(2): whatever ends or suspends the agent
+ * then does the same to all of them. They must also see the same processes and files as the agent. */
 static void name_for_sharing(const char *folder, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
 {
 	const uint64_t place[] = { (uint64_t)getsid(0), sys_namespace(0, "pid"), sys_namespace(0, "mnt") };
@@ -127,8 +127,8 @@ static int take_socket(const char *line, char ret[SOCKET_PATH_BYTES])
 	return 0;
 }
 
-/* Returns 0; -ECONNREFUSED: no agent has the name, or it ended first; -EADDRINUSE: another user has it; or an error that
- * was explained. */
+/* Returns 0; -ECONNREFUSED: no agent has the name, or it ended first; -EADDRINUSE: another user has it; or an error
+ * that was explained. */
 static int connect_shared(const struct search *s, struct pool *ret)
 {
 	int fd = descriptor_above_stdio(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), rc;
@@ -161,7 +161,8 @@ static int prepare(struct search *s, const char *folder)
 	return settings_make_for_pool(&s->settings, folder, s->name);
 }
 
-/* Returns 0, negative errno, or 1: an agent was started, so try again. `started` is the agent of the attempt before, if any. */
+/* Returns 0, negative errno, or 1: an agent was started, so try again. `started` is the agent of the attempt before, if
+ * any. */
 static int attempt(struct search *s, struct agent_child *started, struct pool *ret)
 {
 	int rc = connect_shared(s, ret);

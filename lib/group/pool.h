@@ -3,8 +3,8 @@
  * pool: paxshm_join(), in two steps, because Python must decide between them what becomes of its session. One thread at
  * a time may use them.
  *
- * Each agent is a host of the pool, which has room for 1,023. So the workers that one command has started on a node share
- * an agent: the first of them starts it, and it stays while any of them keeps its connection open.
+ * Each agent is a host of the pool, which has room for 1,023. So the workers that one command has started on a node
+ * share an agent: the first of them starts it, and it stays while any of them keeps its connection open.
  */
 #ifndef PAXSHM_LIB_GROUP_POOL_H
 #define PAXSHM_LIB_GROUP_POOL_H

@@ -12,7 +12,7 @@ old_commit=5f304161
 if [ "${1:-}" != inside ]; then
 	bin=$(mktemp -d) || exit 1
 	trap 'rm -rf "$bin"' EXIT
-	OLD_PAXSHMD=$old/build/paxshmd "${BUILD:-build}/tests/cluster/space_lives_test" --filter '*/*0_2_0*' || exit 1
+	OLD_PAXSHMD=$old/build/paxshmd "${BUILD:-build}/tests/cluster/space_generations_test" --filter '*/*0_2_0*' || exit 1
 	cp "${BUILD:-build}/paxcluster" "$old/build/paxshmd" "$bin" || exit 1
 	BIN=$bin BUILD=$(realpath "${BUILD:-build}") "$bin/paxcluster" run --spaces 8 --config host_lease_ms=800 \
 		--config 'space "user" { locks = 100 }' -- "$0" inside

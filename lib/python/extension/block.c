@@ -7,7 +7,8 @@
 #include "lib/python/extension/module.h"
 #include "lib/python/extension/type.h"
 
-/* Py_TPFLAGS_HAVE_VECTORCALL, which saves the tuple of arguments, and the first Python 3 that has it for our classes. */
+/* Py_TPFLAGS_HAVE_VECTORCALL, which saves the tuple of arguments, and the first Python 3 that has it for our
+ * classes. */
 #define VECTORCALL (1u << 11)
 #define VECTORCALL_MINOR 9
 

@@ -2,8 +2,8 @@
 /*
  * block: a `with` statement that Ctrl-C cannot separate from its release.
  *
- * __enter__() and __exit__() are in C, so no signal handler runs inside them. But the interpreter runs handlers in three
- * gaps that the statement does not protect:
+ * __enter__() and __exit__() are in C, so no signal handler runs inside them. But the interpreter runs handlers in
+ * three gaps that the statement does not protect:
  *
  *   between acquire() and the statement, in `with lock.acquire(5):`     every version
  *   between __enter__() and the body                                    3.14; every version for `async with`
@@ -18,7 +18,8 @@
 
 #include "lib/python/extension/convert.h"
 
-/* A mark tells one acquisition of an object from its others. It is 0 if no `with` statement has made the acquisition. */
+/* A mark tells one acquisition of an object from its others. It is 0 if no `with` statement has made the
+ * acquisition. */
 struct block_kind {
 	PyObject *(*leave)(PyObject *self, uint64_t mark);        /* returns None, or NULL with an exception */
 	PyObject *(*leave_raised)(PyObject *self, uint64_t mark); /* instead, after an exception; may be NULL */

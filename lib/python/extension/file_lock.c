@@ -3,8 +3,8 @@
  * file_lock: the part of paxshm.FileLock that Ctrl-C must not divide. paxshm/_file_lock.py takes the two locks and puts
  * them into a Hold. This file counts the acquisitions, and empties the Hold after the last release or a failed attempt.
  *
- * A Hold has a handle of its own, as it has a descriptor of its own. So two objects for one file exclude each other even
- * in one thread, and any thread can release.
+ * A Hold has a handle of its own, as it has a descriptor of its own. So two objects for one file exclude each other
+ * even in one thread, and any thread can release.
  */
 #include "lib/python/extension/module.h"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multi_lock: the `with` block of paxshm.MultiLock. Its subclass in paxshm/_multi_lock.py has `locks` and `_timeout`. */
+/* multi_lock: the `with` block of paxshm.MultiLock. Its subclass in paxshm/_multi_lock.py has `locks` and
+ * `_timeout`. */
 #include "lib/python/extension/module.h"
 
 #include "lib/python/extension/lock.h"

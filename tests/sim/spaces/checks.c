@@ -132,18 +132,18 @@ static bool is_same(const struct space_record *a, const struct space_record *b)
 
 static void check_host(const struct host *h, const struct space_record *agreed)
 {
-	const struct life *life = &h->lives[agreed->space];
+	const struct instance *instance = &h->instances[agreed->space];
 	struct space_record own = keeper_record(h, agreed->space);
 	bool is_voter = has(site.in_force, h);
 
 	if (is_voter && !is_same(&own, agreed))
 		fail("the registers of host %u and the leader differ for space %" PRIu64, h->id, agreed->space);
-	if (is_voter && agreed->locks && !life->generation)
+	if (is_voter && agreed->locks && !instance->generation)
 		fail("voter %u does not run space %" PRIu64, h->id, agreed->space);
-	if (life->generation && agreed->ballot &&
-	    (life->generation != agreed->generation || life->locks != agreed->locks))
-		fail("host %u runs generation %u of space %" PRIu64 ", not %u", h->id, life->generation, agreed->space,
-		     agreed->generation);
+	if (instance->generation && agreed->ballot &&
+	    (instance->generation != agreed->generation || instance->locks != agreed->locks))
+		fail("host %u runs generation %u of space %" PRIu64 ", not %u", h->id, instance->generation,
+		     agreed->space, agreed->generation);
 }
 
 void check_converged(void)

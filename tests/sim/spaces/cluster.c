@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster: a space's own cluster, reduced to votes, eras and lists of voters. Each move is atomic, and follows the rules
- * of agent/replication, which the main simulator runs. They are safe if what the register tells a voter is true.
+ * cluster: a space's own cluster, reduced to votes, eras and lists of voters. Each move is atomic, and follows the
+ * rules of agent/replication, which the main simulator runs. They are safe if what the register tells a voter is true.
  */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
 
-void life_start(struct host *h, const struct space_record *record, bool founds)
+void instance_start(struct host *h, const struct space_record *record, bool founds)
 {
 	struct space_files *files = &h->disk.files[record->space];
 	struct list list = files->has_era_file ? files->list : (struct list){ .voters = h->configured };
@@ -15,18 +15,18 @@ void life_start(struct host *h, const struct space_record *record, bool founds)
 	trace("host %u starts space %" PRIu64 ": generation %u, %u locks%s", h->id, record->space, record->generation,
 	      record->locks, founds ? ", and founds it" : "");
 	files->locks = record->locks;
-	h->lives[record->space] = (struct life){ .generation = record->generation,
-						 .locks = record->locks,
-						 .founds = founds && has(h->configured, h),
-						 .vote = NO_VOTE,
-						 .list = list };
+	h->instances[record->space] = (struct instance){ .generation = record->generation,
+							 .locks = record->locks,
+							 .founds = founds && has(h->configured, h),
+							 .vote = NO_VOTE,
+							 .list = list };
 }
 
-void life_stop(struct host *h, uint64_t space)
+void instance_stop(struct host *h, uint64_t space)
 {
-	if (h->lives[space].generation)
+	if (h->instances[space].generation)
 		trace("host %u stops space %" PRIu64, h->id, space);
-	h->lives[space] = (struct life){ 0 };
+	h->instances[space] = (struct instance){ 0 };
 }
 
 /* Links do not know generations, but refuse another size. */
@@ -35,8 +35,8 @@ static host_set linked_with(const struct host *h, uint64_t space)
 	host_set linked = 0;
 
 	EACH_OF(other, reach_of(h))
-		if (other->lives[space].generation && other->lives[space].locks == h->lives[space].locks &&
-		    !other->lives[space].founds)
+		if (other->instances[space].generation && other->instances[space].locks == h->instances[space].locks &&
+		    !other->instances[space].founds)
 			linked |= set_of(other);
 	return linked;
 }
@@ -46,7 +46,7 @@ static host_set voting_in(host_set hosts, uint64_t space, uint32_t era)
 	host_set voting = 0;
 
 	EACH_OF(h, hosts)
-		if (h->lives[space].vote == era)
+		if (h->instances[space].vote == era)
 			voting |= set_of(h);
 	return voting;
 }
@@ -57,19 +57,19 @@ static void write_era_file(struct host *h, uint64_t space, uint32_t era)
 
 	files->has_era_file = true;
 	files->era = MAX(files->era, era);
-	if (h->lives[space].list.version >= files->list.version)
-		files->list = h->lives[space].list;
+	if (h->instances[space].list.version >= files->list.version)
+		files->list = h->instances[space].list;
 }
 
 static void vote(struct host *h, uint64_t space, uint32_t era, uint32_t slot, struct list list)
 {
-	struct life *life = &h->lives[space];
+	struct instance *instance = &h->instances[space];
 
-	if (life->vote != era)
+	if (instance->vote != era)
 		trace("host %u votes in era %u of space %" PRIu64 ", voters %x", h->id, era, space, list.voters);
-	life->vote = era;
-	life->slot = slot;
-	life->list = list;
+	instance->vote = era;
+	instance->slot = slot;
+	instance->list = list;
 	write_era_file(h, space, era);
 }
 
@@ -77,23 +77,23 @@ static void found(struct host *h, uint64_t space)
 {
 	struct space_files *files = &h->disk.files[space];
 
-	h->lives[space].founds = false;
+	h->instances[space].founds = false;
 	if (files->has_mark)
 		return;
 	files->has_mark = true;
 	check_new_vote(h, space, 0);
-	vote(h, space, 0, 0, h->lives[space].list);
+	vote(h, space, 0, 0, h->instances[space].list);
 }
 
 /* ---- with a leader ---- */
 
 static void grant(struct host *leader, uint64_t space, host_set voting, struct list list)
 {
-	uint32_t era = leader->lives[space].vote, slot = leader->lives[space].slot + 1, generation = 0;
+	uint32_t era = leader->instances[space].vote, slot = leader->instances[space].slot + 1, generation = 0;
 
 	EACH_OF(h, voting) {
 		site.past[space].has_voted[h->id][era] = true;
-		generation = MAX(generation, h->lives[space].generation);
+		generation = MAX(generation, h->instances[space].generation);
 		vote(h, space, era, slot, list);
 	}
 	site.past[space].voters |= voting;
@@ -105,44 +105,45 @@ static void grant(struct host *leader, uint64_t space, host_set voting, struct l
 /* era.c: it has never voted in this era. Or rejoin.c: all voters confirm that they count on none of its votes. */
 static void give_vote(const struct host *leader, struct host *h, uint64_t space, host_set linked)
 {
-	const struct life *life = &leader->lives[space];
+	const struct instance *instance = &leader->instances[space];
 	const struct space_files *files = &h->disk.files[space];
 
-	if (files->has_era_file && files->era > life->vote)
+	if (files->has_era_file && files->era > instance->vote)
 		return;
-	if (files->has_era_file && files->era < life->vote)
-		check_new_vote(h, space, life->vote);
-	else if ((linked & life->list.voters) == life->list.voters)
+	if (files->has_era_file && files->era < instance->vote)
+		check_new_vote(h, space, instance->vote);
+	else if ((linked & instance->list.voters) == instance->list.voters)
 		marks[MARK_REJOIN]++;
 	else
 		return;
-	vote(h, space, life->vote, life->slot, life->list);
+	vote(h, space, instance->vote, instance->slot, instance->list);
 }
 
 /* voters.c: towards the list that the configurations have, one voter at a time. */
 static void change_list(struct host *leader, uint64_t space, host_set voting, host_set linked)
 {
-	const struct life *life = &leader->lives[space];
-	struct list next = { .voters = next_list(life->list.voters, leader->configured),
-			     .version = (uint64_t)life->vote << 32 | (life->slot + 1) };
-	host_set added = next.voters & ~life->list.voters;
+	const struct instance *instance = &leader->instances[space];
+	struct list next = { .voters = next_list(instance->list.voters, leader->configured),
+			     .version = (uint64_t)instance->vote << 32 | (instance->slot + 1) };
+	host_set added = next.voters & ~instance->list.voters;
 
-	EACH_OF(h, linked & (life->list.voters | next.voters))
-		if (h->configured != leader->configured || (has(added, h) && h->disk.files[space].era > life->vote))
+	EACH_OF(h, linked & (instance->list.voters | next.voters))
+		if (h->configured != leader->configured || (has(added, h) && h->disk.files[space].era > instance->vote))
 			return;
-	if (next.voters != life->list.voters && (added & linked) == added && is_majority(voting | added, next.voters))
+	if (next.voters != instance->list.voters && (added & linked) == added &&
+	    is_majority(voting | added, next.voters))
 		grant(leader, space, voting | added, next);
 }
 
 static void lead(struct host *leader, uint64_t space, host_set voting, host_set linked)
 {
-	const struct life *life = &leader->lives[space];
+	const struct instance *instance = &leader->instances[space];
 
 	EACH_OF(h, voting)
-		if (h->lives[space].slot > life->slot)
+		if (h->instances[space].slot > instance->slot)
 			return;
-	grant(leader, space, voting, life->list);
-	EACH_OF(h, linked & life->list.voters & ~voting)
+	grant(leader, space, voting, instance->list);
+	EACH_OF(h, linked & instance->list.voters & ~voting)
 		if (!pick(16))
 			give_vote(leader, h, space, linked);
 	if (pick(2))
@@ -154,16 +155,16 @@ static void lead(struct host *leader, uint64_t space, host_set voting, host_set 
 /* founding.c: blank voters join when all are linked, and the space has never granted a lock. */
 static void join_founding(struct host *h, uint64_t space, host_set linked)
 {
-	const struct life *life = &h->lives[space];
+	const struct instance *instance = &h->instances[space];
 	bool has_files = false;
 
-	if ((linked & life->list.voters) != life->list.voters)
+	if ((linked & instance->list.voters) != instance->list.voters)
 		return;
 	EACH_OF(other, linked) {
-		if (other->lives[space].slot || other->disk.files[space].era ||
-		    other->lives[space].list.voters != life->list.voters)
+		if (other->instances[space].slot || other->disk.files[space].era ||
+		    other->instances[space].list.voters != instance->list.voters)
 			return;
-		has_files |= other->disk.files[space].has_era_file && has(life->list.voters, other);
+		has_files |= other->disk.files[space].has_era_file && has(instance->list.voters, other);
 	}
 	if (has_files && !site.past[space].grants)
 		write_era_file(h, space, 0);
@@ -171,15 +172,16 @@ static void join_founding(struct host *h, uint64_t space, host_set linked)
 
 static void begin_era(struct host *h, uint64_t space, host_set linked)
 {
-	struct list list = h->lives[space].list;
+	struct list list = h->instances[space].list;
 	host_set ready = 0;
 	uint32_t era = 0;
 
 	EACH_OF(other, linked)
-		if (other->lives[space].list.version > list.version)
-			list = other->lives[space].list;
+		if (other->instances[space].list.version > list.version)
+			list = other->instances[space].list;
 	EACH_OF(other, linked & list.voters) {
-		if (other->lives[space].list.version == list.version && other->lives[space].list.voters != list.voters)
+		if (other->instances[space].list.version == list.version &&
+		    other->instances[space].list.voters != list.voters)
 			continue;
 		if (other->disk.files[space].has_era_file)
 			ready |= set_of(other);
@@ -196,26 +198,26 @@ static void begin_era(struct host *h, uint64_t space, host_set linked)
 	marks[MARK_NEW_ERA]++;
 }
 
-void life_step(struct host *h, uint64_t space)
+void instance_step(struct host *h, uint64_t space)
 {
-	const struct life *life = &h->lives[space];
+	const struct instance *instance = &h->instances[space];
 	host_set linked, voting;
 
-	if (!life->generation || h->disk_hangs)
+	if (!instance->generation || h->disk_hangs)
 		return;
-	if (life->founds) {
+	if (instance->founds) {
 		found(h, space);
 		return;
 	}
-	if (!has(life->list.voters, h))
+	if (!has(instance->list.voters, h))
 		return;
 	linked = linked_with(h, space);
-	voting = life->vote == NO_VOTE ? 0 : voting_in(linked & life->list.voters, space, life->vote);
+	voting = instance->vote == NO_VOTE ? 0 : voting_in(linked & instance->list.voters, space, instance->vote);
 	EACH_OF(other, voting)
-		if (other->lives[space].list.version == life->list.version &&
-		    other->lives[space].list.voters != life->list.voters)
+		if (other->instances[space].list.version == instance->list.version &&
+		    other->instances[space].list.voters != instance->list.voters)
 			voting &= ~set_of(other);
-	if (is_majority(voting, life->list.voters))
+	if (is_majority(voting, instance->list.voters))
 		lead(h, space, voting, linked);
 	else if (!h->disk.files[space].has_era_file)
 		join_founding(h, space, linked);

@@ -22,9 +22,9 @@ static bool fits(void *context, uint64_t space, uint32_t locks)
 
 static struct space_record running(void *context, uint64_t space)
 {
-	const struct life *life = &((const struct host *)context)->lives[space];
+	const struct instance *instance = &((const struct host *)context)->instances[space];
 
-	return (struct space_record){ .space = space, .generation = life->generation, .locks = life->locks };
+	return (struct space_record){ .space = space, .generation = instance->generation, .locks = instance->locks };
 }
 
 static void act(void *context, const struct register_action *a)
@@ -37,7 +37,7 @@ static void act(void *context, const struct register_action *a)
 	case REGISTER_START: keeper_start(h, &a->record, a->founds); break;
 	case REGISTER_STOP:
 		marks[MARK_OBSERVER_STOPS]++;
-		life_stop(h, a->record.space);
+		instance_stop(h, a->record.space);
 		break;
 	case REGISTER_VERDICT:
 		trace("host %u hears answer %u to question %u about space %" PRIu64, h->id, a->verdict->answer,
@@ -120,7 +120,7 @@ static void start_agent(struct host *h)
 	if (h->build == BUILD_NEW)
 		step(h, (struct register_event){ .kind = REGISTER_RECORDED, .batch = keeper_register(h) });
 	EACH_SPACE(space)
-		if (h->lives[space].generation)
+		if (h->instances[space].generation)
 			step(h, (struct register_event){ .kind = REGISTER_RUNNING, .record = running(h, space) });
 }
 
@@ -155,7 +155,7 @@ void host_power_off(struct host *h)
 	h->is_up = false;
 	h->writing.is_used = false;
 	EACH_SPACE(space)
-		life_stop(h, space);
+		instance_stop(h, space);
 }
 
 void host_restart_agent(struct host *h)

@@ -35,11 +35,11 @@ void keeper_start(struct host *h, const struct space_record *record, bool founds
 	const struct space_record *on_disk = &h->disk.reg.at[record->space].record;
 	struct space_files *files = &h->disk.files[record->space];
 
-	if (!record->locks || h->lives[record->space].generation || is_pending(h, record->space))
+	if (!record->locks || h->instances[record->space].generation || is_pending(h, record->space))
 		return;
 	if (on_disk->generation && !on_disk->locks && !has(h->configured, h)) /* a former voter deletes its era file */
 		*files = (struct space_files){ .has_mark = files->has_mark };
-	life_start(h, record, founds);
+	instance_start(h, record, founds);
 }
 
 void keeper_boot(struct host *h)
@@ -71,7 +71,8 @@ static void add(struct batch *b, const struct space_batch_entry *e)
 {
 	struct space_batch_entry *into = &b->at[e->record.space];
 
-	if (space_record_is_newer(&e->record, &into->record) && !space_record_same_life(&e->record, &into->record))
+	if (space_record_is_newer(&e->record, &into->record) &&
+	    !space_record_same_generation(&e->record, &into->record))
 		into->beginning = e->beginning;
 	into->record = merged(&e->record, &into->record);
 }
@@ -86,12 +87,12 @@ void keeper_take(struct host *h, const struct register_action *write)
 	h->wanted.complete_for = write->complete_for;
 	for (uint32_t i = 0; i < write->n; i++) {
 		const struct space_record *record = &write->entries[i].record;
-		const struct life *life = &h->lives[record->space];
+		const struct instance *instance = &h->instances[record->space];
 
 		add(&h->wanted, &write->entries[i]);
-		if (record->generation > life->generation ||
-		    (record->generation == life->generation && record->locks != life->locks))
-			life_stop(h, record->space);
+		if (record->generation > instance->generation ||
+		    (record->generation == instance->generation && record->locks != instance->locks))
+			instance_stop(h, record->space);
 	}
 }
 
@@ -105,11 +106,11 @@ static void seed(struct host *h, struct space_batch_entry *e)
 	bool was_removed = old->generation && !old->locks;
 	struct list list = { .voters = h->writing.voters };
 
-	if (!space_record_is_newer(&e->record, old) || space_record_same_life(&e->record, old) || !e->record.locks ||
-	    h->lives[space].generation || (has_files(h, space) && !was_removed))
+	if (!space_record_is_newer(&e->record, old) || space_record_same_generation(&e->record, old) ||
+	    !e->record.locks || h->instances[space].generation || (has_files(h, space) && !was_removed))
 		e->beginning = SPACE_AS_IT_IS;
 	e->record = merged(&e->record, old);
-	if (!h->lives[space].generation)
+	if (!h->instances[space].generation)
 		e->record.era = MAX(e->record.era, files->era);
 	if (e->beginning == SPACE_AS_IT_IS)
 		return;
@@ -143,9 +144,9 @@ static void write_register(struct host *h)
 		trace("host %u records space %" PRIu64 ": generation %u, ballot %" PRIx64 ", %u locks, era %u", h->id,
 		      space, record->generation, record->ballot, record->locks, record->era);
 		h->disk.reg.at[space].record = h->answer.at[space].record = *record;
-		if (record->locks && !h->lives[space].generation &&
-		    (!space_record_is_newer(next, record) || space_record_same_life(next, record)))
-			life_start(h, record, written.at[space].beginning == SPACE_FOUNDED);
+		if (record->locks && !h->instances[space].generation &&
+		    (!space_record_is_newer(next, record) || space_record_same_generation(next, record)))
+			instance_start(h, record, written.at[space].beginning == SPACE_FOUNDED);
 	}
 }
 

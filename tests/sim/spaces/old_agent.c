@@ -35,8 +35,8 @@ static void link_up(struct host *h, uint16_t peer)
 	if (!has(voters, h) || !has(voters, &site.hosts[peer]))
 		return;
 	EACH_SPACE(space)
-		if (h->lives[space].generation)
-			send_space(h, peer, SPACE_EXISTS, space, h->lives[space].locks);
+		if (h->instances[space].generation)
+			send_space(h, peer, SPACE_EXISTS, space, h->instances[space].locks);
 	space_frame_begin(&out, MSG_SPACES_TOLD)->status.list = hash_of(h->configured);
 	send(h, peer);
 }
@@ -51,16 +51,16 @@ static bool all_have_told(const struct host *h)
 
 static void receive_wanted(struct host *h, uint16_t from, uint64_t space)
 {
-	const struct life *life = &h->lives[space];
+	const struct instance *instance = &h->instances[space];
 
-	if (!life->generation && h->leader == h->id && all_have_told(h)) {
+	if (!instance->generation && h->leader == h->id && all_have_told(h)) {
 		EACH_OF(voter, h->in_force)
 			send_space(h, voter->id, SPACE_NEW, space, h->configured_locks);
 		keeper_start(h, &(struct space_record){ .space = space, .generation = 1, .locks = h->configured_locks },
 			     true);
 	}
-	if (life->generation)
-		send_space(h, from, SPACE_EXISTS, space, life->locks);
+	if (instance->generation)
+		send_space(h, from, SPACE_EXISTS, space, instance->locks);
 }
 
 static void receive(struct host *h, uint16_t from, const struct space_frame *m)

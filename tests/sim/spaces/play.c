@@ -42,7 +42,7 @@ static void connect_or_notice(struct host *h)
 
 static void run_space(struct host *h)
 {
-	life_step(h, pick_space());
+	instance_step(h, pick_space());
 }
 
 static void elect_if_needed(struct host *h)
@@ -100,7 +100,7 @@ static void end_idle_space(struct host *h)
 	uint64_t space = pick_space();
 
 	if (!has(h->configured | h->in_force, h) && !h->disk.files[space].has_era_file)
-		life_stop(h, space);
+		instance_stop(h, space);
 }
 
 static void reload(struct host *h)
@@ -298,7 +298,7 @@ static void play_round(void)
 			keeper_step(h);
 		host_step(h);
 		EACH_SPACE(space)
-			life_step(h, space);
+			instance_step(h, space);
 	}
 }
 
@@ -443,7 +443,7 @@ static void must_grant(uint64_t space)
 	uint32_t before = site.past[space].grants;
 	struct host *h = a_running_host();
 
-	for (unsigned i = 0; site.past[space].grants == before || !h->lives[space].generation; i++) {
+	for (unsigned i = 0; site.past[space].grants == before || !h->instances[space].generation; i++) {
 		if (i == ROUNDS_MAX)
 			fail("space %" PRIu64 " grants nothing: answer %u", space, site.verdict.answer);
 		host_ask(h, &(struct space_question){ .kind = SPACE_ASK_FOUND, .space = space });

@@ -32,7 +32,7 @@ struct space_files {
 };
 
 /* A space on one host, in memory. */
-struct life {
+struct instance {
 	uint32_t generation, locks; /* generation 0: it does not run */
 	bool founds;                /* it has yet to write its mark */
 	uint32_t vote;              /* the era, or NO_VOTE */
@@ -78,7 +78,7 @@ struct host {
 	struct batch wanted, writing, answer;
 	uint64_t seeded; /* spaces up to this one, of `writing` */
 	bool disk_hangs;
-	struct life lives[SPACES + 1];
+	struct instance instances[SPACES + 1];
 
 	struct disk {
 		struct batch reg;
@@ -181,9 +181,9 @@ void check_converged(void);
 
 /* ---- cluster.c: the spaces' own clusters ---- */
 
-void life_start(struct host *h, const struct space_record *record, bool founds);
-void life_stop(struct host *h, uint64_t space);
-void life_step(struct host *h, uint64_t space);
+void instance_start(struct host *h, const struct space_record *record, bool founds);
+void instance_stop(struct host *h, uint64_t space);
+void instance_step(struct host *h, uint64_t space);
 
 /* ---- keeper.c ---- */
 

@@ -7,8 +7,8 @@
  *                     (SPACE | SPACE_ENDED | RECORDED)*, and then END, LEAVE or PAUSE
  *   agent -> keeper   SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED | SPACE_UNWANTED | RECORD)* IDLE
  *
- * The site's keeper sends a space's keeper CONFIG and SPACE, another CONFIG for each reload, and END when this life of
- * the space is over.
+ * The site's keeper sends a space's keeper CONFIG and SPACE, another CONFIG for each reload, and END when this
+ * generation of the space is over.
  *
  * A message that was sent is never lost: after an agent's death the keeper first empties the socket. What a later
  * keeper must know is written to the process list (process_list.h) before the message is sent.
@@ -84,7 +84,7 @@ struct ipc_message {
 	uint32_t pidfds; /* bit i: one at place i */
 	union {
 		uint32_t has_socket;
-		uint32_t was_removed; /* to a space's keeper: this host's files are of a life before a removal */
+		uint32_t was_removed; /* to a space's keeper: this host's files are of a generation before a removal */
 	};
 	uint32_t welcomed, founding;
 	union {

@@ -35,7 +35,7 @@ struct space_batch_entry *space_batch_find(struct space_batch *sorted, uint64_t 
 
 static void merge_entry(struct space_batch_entry *into, const struct space_batch_entry *e)
 {
-	if (space_record_same_life(&e->record, &into->record))
+	if (space_record_same_generation(&e->record, &into->record))
 		into->beginning = MAX(into->beginning, e->beginning);
 	else if (space_record_is_newer(&e->record, &into->record))
 		into->beginning = e->beginning;

@@ -9,7 +9,7 @@
  * With IPC_RECORD a voter's agent sends any records, in any order. It need not wait for the last answer. The keeper
  * merges them with those on disk, so the newer record and the later era stay. For each of them it then
  *
- *   1. stops the space if it runs in another life (IPC_SPACE_ENDED), and merges the era of its era file,
+ *   1. stops the space if it runs in another generation (IPC_SPACE_ENDED), and merges the era of its era file,
  *   2. writes the space's files, and then the register; it repeats that until the disk has taken it,
  *   3. starts the space if it is open and not removed (IPC_SPACE),
  *   4. answers with IPC_RECORDED: these records and `complete_for`, as they are on disk now.
@@ -23,7 +23,7 @@
 #include "shm/voter_list.h"
 #include "tools/paxshmd/common/space_record.h"
 
-/* How this voter begins the life of a record that is news to its disk. */
+/* How this voter begins the generation of a record that is news to its disk. */
 enum space_beginning {
 	SPACE_AS_IT_IS, /* with the files that it has; without any, the other voters must give it its vote */
 	/* The voter is complete, and the record came under the list in force. If it has no files of the space, it has
@@ -43,8 +43,8 @@ struct space_batch {
 	struct space_batch_entry {
 		struct space_record record;
 		enum space_beginning beginning; /* in IPC_RECORD only */
-		/* From the keeper. Without one, this voter may have lost a disk that knew of later eras than the record:
-		 * a removal needs a majority that has one. */
+		/* From the keeper. Without one, this voter may have lost a disk that knew of later eras than the
+		 * record: a removal needs a majority that has one. */
 		bool has_era_file;
 	} at[];
 };

@@ -29,12 +29,12 @@ static inline bool space_record_is_newer(const struct space_record *a, const str
 }
 
 /* Whether a space that runs under one of them may go on under the other. */
-static inline bool space_record_same_life(const struct space_record *a, const struct space_record *b)
+static inline bool space_record_same_generation(const struct space_record *a, const struct space_record *b)
 {
 	return a->generation == b->generation && a->locks == b->locks;
 }
 
-/* Whether it ends that life of its space. */
+/* Whether it ends that generation of its space. */
 static inline bool space_record_ends(const struct space_record *r, uint32_t generation, uint32_t locks)
 {
 	return r->generation != generation ? r->generation > generation : r->locks != locks;

@@ -3,8 +3,8 @@
  * config_names: the users and groups that the entries of spaces give by name. Each host resolves them itself.
  *
  * A directory service may hang, and one that is down often answers like one that does not know the name. So a child
- * process asks, an unresolved name is never an error, and the keeper tries again. Until then the entry of such a user has
- * no effect, and the space of such a group admits only the administrator.
+ * process asks, an unresolved name is never an error, and the keeper tries again. Until then the entry of such a user
+ * has no effect, and the space of such a group admits only the administrator.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_NAMES_H
 #define PAXSHM_TOOLS_PAXSHMD_CONFIG_CONFIG_NAMES_H

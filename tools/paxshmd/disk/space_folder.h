@@ -19,8 +19,8 @@ int space_folder_list(const struct config *site, void (*visit)(void *context, co
  * If so, *ret has the record that those files stand for: generation 1, ballot 0. */
 bool space_folder_read(const struct config *site, const char *name, struct space_batch_entry *ret);
 
-/* Writes the size file and the seed, on disk before it returns. An era file that is there keeps its history, a later era
- * and a later list. 0; or -errno, explained in why[CONFIG_WHY]. */
+/* Writes the size file and the seed, on disk before it returns. An era file that is there keeps its history, a later
+ * era and a later list. 0; or -errno, explained in why[CONFIG_WHY]. */
 int space_folder_seed(const struct config *site, const struct space_record *record, uint64_t site_history,
 		      const struct voter_list *voters, char *why);
 

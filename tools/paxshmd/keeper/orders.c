@@ -13,7 +13,7 @@
 #include "tools/paxshmd/keeper/internal.h"
 
 /* The space was removed or resized, so no keeper follows, and the other hosts stop as well. */
-static void take_end_of_life(struct keeper *k)
+static void take_end_of_generation(struct keeper *k)
 {
 	struct ipc_message m;
 
@@ -33,7 +33,7 @@ void orders_take(struct keeper *k)
 		k->stop |= parent.revents != POLLIN;
 		k->hangup = true;
 		if (k->options.space)
-			take_end_of_life(k);
+			take_end_of_generation(k);
 	}
 	while (read(k->signal_fd, &info, sizeof(info)) == sizeof(info)) {
 		if (obeys_signals && info.ssi_signo == SIGHUP) {

@@ -275,28 +275,28 @@ void space_keepers_end_earlier(struct space_keepers *s, const struct space_recor
 	send_ended(agent, record->space);
 }
 
-/* ---- lives that have ended ---- */
+/* ---- generations that have ended ---- */
 
 /* Replaces the oldest. */
 static void note_end(struct space_keepers *s, uint64_t space)
 {
-	struct ended_life *place = s->ended;
+	struct ended_generation *place = s->ended;
 
 	for (unsigned i = 1; i < SPACES_MAX && place->at_ns; i++)
 		if (s->ended[i].at_ns < place->at_ns)
 			place = &s->ended[i];
-	*place = (struct ended_life){ .space = space, .at_ns = sys_boot_ns() };
+	*place = (struct ended_generation){ .space = space, .at_ns = sys_boot_ns() };
 }
 
 /* Only one keeper may be told, because its state will vote. 0: unknown. */
 static uint64_t take_end(struct space_keepers *s, uint64_t space)
 {
 	for (unsigned i = 0; i < SPACES_MAX; i++) {
-		struct ended_life life = s->ended[i];
+		struct ended_generation ended = s->ended[i];
 
-		if (life.space == space) {
-			s->ended[i] = (struct ended_life){ 0 };
-			return life.at_ns;
+		if (ended.space == space) {
+			s->ended[i] = (struct ended_generation){ 0 };
+			return ended.at_ns;
 		}
 	}
 	return 0;
@@ -377,10 +377,10 @@ static void handle_end(struct space_keepers *s, struct space_keeper *k, int agen
 	else if (exited && !end.si_status) /* so it has waited for the end of its agent */
 		note_end(s, k->space);
 	remove_entry(k);
-	s->due_ns = MIN(s->due_ns, now_ns); /* its next life may wait for that */
+	s->due_ns = MIN(s->due_ns, now_ns); /* its next generation may wait for that */
 }
 
-static bool waits_for_earlier_life(const struct space_keepers *s, const struct space_keeper *k)
+static bool waits_for_earlier_generation(const struct space_keepers *s, const struct space_keeper *k)
 {
 	for (unsigned i = 0; i < s->high; i++)
 		if (s->at[i].space == k->space && s->at[i].is_ending)
@@ -404,7 +404,7 @@ uint64_t space_keepers_tick(struct space_keepers *s, const char *file, uint64_t 
 	for (unsigned i = 0; i < s->high; i++) {
 		struct space_keeper *k = &s->at[i];
 
-		if (!k->space || (!k->is_ending && (is_running(k) || waits_for_earlier_life(s, k))))
+		if (!k->space || (!k->is_ending && (is_running(k) || waits_for_earlier_generation(s, k))))
 			continue;
 		if (k->due_ns <= now_ns && k->is_ending) {
 			agent_process_kill(&k->process);

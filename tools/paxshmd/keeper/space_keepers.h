@@ -24,7 +24,7 @@ struct space_keeper {
 	uint64_t space; /* 0: the entry is free */
 	uint32_t generation, locks;
 	bool founds;
-	bool was_removed; /* this host's files are of a life before a removal */
+	bool was_removed; /* this host's files are of a generation before a removal */
 	bool is_ending;   /* it has been told to stop, and the site's agent does not know it any more */
 	struct agent_process process;
 	int channel[2];       /* the site's end, and the space's */
@@ -40,9 +40,10 @@ struct space_keepers {
 	int epoll_fd;  /* readable when a keeper has ended; -1: none was started yet */
 	bool has_stores;
 	uint64_t due_ns; /* no keeper is started or killed before */
-	/* When the latest lives ended, on CLOCK_BOOTTIME. A space's next era waits for the leases of its earlier life
-	 * (agent/replication/era.c): from then on, or else from its start. So forgetting one only delays a space. */
-	struct ended_life {
+	/* When the latest generations ended, on CLOCK_BOOTTIME. A space's next era waits for the leases of its earlier
+	 * generation (agent/replication/era.c): from then on, or else from its start. So forgetting one only delays a
+	 * space. */
+	struct ended_generation {
 		uint64_t space, at_ns;
 	} ended[SPACES_MAX];
 };
@@ -62,13 +63,13 @@ bool space_keepers_has(struct space_keepers *s, uint64_t space); /* it runs, or 
 
 /* `agent`: the socket to the site's agent, which hears of each change; -1: there is none. */
 int space_keepers_send(const struct space_keepers *s, int agent); /* to a new agent; 0 or -errno */
-/* Starts the life of that record, unless the space runs, or is closed or removed. */
+/* Starts the generation of that record, unless the space runs, or is closed or removed. */
 void space_keepers_start(struct space_keepers *s, const struct space_record *record, bool founds, int agent);
 /* Each takes IPC_SPACE_WANTED, with its two descriptors. */
 void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, const int fds[2], bool was_removed,
 			  int agent);
 void space_keepers_refuse(uint64_t space, const int fds[2], int agent);
-/* Ends the life that runs, with its sessions and its store. The next one starts when its processes have ended. */
+/* Ends the generation that runs, with its sessions and its store. The next one starts when its processes have ended. */
 void space_keepers_end(struct space_keepers *s, uint64_t space);
 /* The same, if that record ends it. */
 void space_keepers_end_earlier(struct space_keepers *s, const struct space_record *record, int agent);

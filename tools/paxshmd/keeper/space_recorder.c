@@ -131,7 +131,7 @@ static void follow_disk(const struct space_recorder *r, struct space_batch_entry
 	e->has_era_file = false;
 	if (!old)
 		return;
-	if (!space_record_is_newer(&e->record, old) || space_record_same_life(&e->record, old))
+	if (!space_record_is_newer(&e->record, old) || space_record_same_generation(&e->record, old))
 		e->beginning = SPACE_AS_IT_IS;
 	e->record = space_record_merge(&e->record, old);
 }
@@ -321,8 +321,8 @@ static void note_folder(void *context, const char *name)
 		found->at[found->n++] = files;
 }
 
-/* Release 0.2.0 has left folders without a record, and so does a power cut behind a seed. A space that this voter does not tell the others of could
- * be founded twice. */
+/* Release 0.2.0 has left folders without a record, and so does a power cut behind a seed. A space that this voter does
+ * not tell the others of could be founded twice. */
 static int read_folders(struct space_recorder *r)
 {
 	struct search search = { r, space_batch_new(SPACE_RECORDS_MAX) };

@@ -3,7 +3,7 @@
  * space_recorder: the site's keeper has the register of spaces written, and lets the spaces of this host follow it.
  * common/space_batch.h says what the site's agent can rely on.
  *
- *     a record is wanted --an earlier life of its space has ended--> a child writes --> on disk: the space starts
+ *     a record is wanted --its earlier generation has ended--> a child writes --> on disk: the space starts
  *
  * A child writes, because a disk may hang. What is wanted meanwhile is written next, all at once.
  */

@@ -37,7 +37,7 @@ Test(space_batch, the_newer_record_and_the_later_era_stay)
 	cr_assert(all->n == 2 && all->at[0].record.space == 4 && all->at[1].beginning == SPACE_AS_IT_IS);
 }
 
-Test(space_batch, a_seed_is_wanted_only_for_its_life_and_under_its_voters)
+Test(space_batch, a_seed_is_wanted_only_for_its_generation_and_under_its_voters)
 {
 	struct space_record one = { .space = 1, .generation = 1, .locks = 8 },
 			    two = { .space = 2, .generation = 1, .locks = 8 };

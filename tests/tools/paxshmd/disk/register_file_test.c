@@ -51,7 +51,7 @@ static void expect_same(const struct space_batch *a, struct space_batch *b)
 		const struct space_record *x = &a->at[i].record, *y = &b->at[i].record;
 
 		cr_assert(x->space == y->space && x->ballot == y->ballot && x->era == y->era &&
-			  space_record_same_life(x, y));
+			  space_record_same_generation(x, y));
 	}
 	free(b);
 }

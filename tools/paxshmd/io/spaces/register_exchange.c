@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * register_exchange: a voter writes each record that is news to it, and then tells it to all other voters. It tells only
- * what is on its disk, so the frame that spreads a record also acknowledges it.
+ * register_exchange: a voter writes each record that is news to it, and then tells it to all other voters. It tells
+ * only what is on its disk, so the frame that spreads a record also acknowledges it.
  *
  * A link loses no frame while it stands, and all records are told on each new one.
  */
@@ -131,11 +131,11 @@ void exchange_start(const struct space_register *s, const struct register_entry 
 							   .founds = e->beginning == SPACE_FOUNDED });
 }
 
-static void stop_other_life(const struct space_register *s, const struct register_entry *e)
+static void stop_other_generation(const struct space_register *s, const struct register_entry *e)
 {
 	struct space_record running = s->config.running(s->config.context, e->record.space);
 
-	if (running.generation && !space_record_same_life(&running, &e->record))
+	if (running.generation && !space_record_same_generation(&running, &e->record))
 		register_act(s, &(struct register_action){ .kind = REGISTER_STOP, .record = running });
 }
 
@@ -149,9 +149,10 @@ static bool has_never_begun(const struct space_register *s, const struct registe
 }
 
 /*
- * A complete voter has heard of every life in which an earlier disk of its own can have voted. So it has not voted in a
- * space that is news to it, and after a removal not beyond the record's era. After a resize it may have, unless the
- * space has never begun. One with an era file needs no proof, but its seed replaces the voters of before the removal.
+ * A complete voter has heard of every generation in which an earlier disk of its own can have voted. So it has not
+ * voted in a space that is news to it, and after a removal not beyond the record's era. After a resize it may have,
+ * unless the space has never begun. One with an era file needs no proof, but its seed replaces the voters of before the
+ * removal.
  */
 enum space_beginning exchange_beginning(struct space_register *s, const struct space_record *record, uint64_t list)
 {
@@ -183,7 +184,7 @@ struct register_entry *exchange_learn(struct space_register *s, const struct spa
 	before = e->record;
 	if (!register_table_merge(&s->table, e, record))
 		return e;
-	if (!space_record_same_life(&before, &e->record)) {
+	if (!space_record_same_generation(&before, &e->record)) {
 		e->beginning = beginning;
 		e->is_news_to_observers |= before.generation != 0;
 		if (record->locks && !e->is_open)
@@ -203,7 +204,7 @@ void exchange_receive(struct space_register *s, int slot, const struct space_fra
 		const struct space_record *record = &m->at[i].record;
 		struct register_entry *e = exchange_learn(s, record, exchange_beginning(s, record, m->status.list));
 
-		if (!e || !space_record_same_life(record, &e->record) || record->ballot != e->record.ballot)
+		if (!e || !space_record_same_generation(record, &e->record) || record->ballot != e->record.ballot)
 			continue;
 		e->held_by |= (uint16_t)(1u << slot);
 		e->held_with_era_file |= (uint16_t)(m->at[i].has_era_file << slot);
@@ -267,7 +268,7 @@ void exchange_recorded(struct space_register *s, const struct space_batch *batch
 		}
 		register_table_merge(&s->table, e, written);
 		e->has_era_file = batch->at[i].has_era_file;
-		if (!has_file(s)) /* no voter any more: its keeper may just have started an outdated life */
+		if (!has_file(s)) /* no voter any more: its keeper may just have started an outdated generation */
 			register_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
 		else if (!space_record_is_newer(&e->record, written) && e->record.era == written->era)
 			publish(s, e);
@@ -308,7 +309,7 @@ static void follow_records(struct space_register *s)
 	while (s->unwritten.n) {
 		struct register_entry *e = &s->table.at[register_set_take(&s->unwritten)];
 
-		stop_other_life(s, e);
+		stop_other_generation(s, e);
 		if (register_is_voter(s, s->config.self))
 			exchange_start(s, e);
 		e->beginning = SPACE_AS_IT_IS;

@@ -45,7 +45,7 @@ int exchange_slot(const struct space_register *s, uint16_t host); /* in s->peers
 
 /* Starts the space of an entry, if it is open, not removed and does not run. */
 void exchange_start(const struct space_register *s, const struct register_entry *e);
-/* How this voter would begin the life of a record that comes under that list. */
+/* How this voter would begin the generation of a record that comes under that list. */
 enum space_beginning exchange_beginning(struct space_register *s, const struct space_record *record, uint64_t list);
 /* Merges a record, and has it written. Returns its entry; NULL: the register is full. */
 struct register_entry *exchange_learn(struct space_register *s, const struct space_record *record,

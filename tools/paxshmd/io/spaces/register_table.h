@@ -12,7 +12,7 @@
 
 struct register_entry {
 	struct space_record record;
-	enum space_beginning beginning; /* of that life, until the keeper has been sent it */
+	enum space_beginning beginning; /* of that generation, until the keeper has been sent it */
 	bool is_open;                   /* in this host's configuration */
 	bool is_on_disk;                /* all of `record` */
 	bool has_era_file;

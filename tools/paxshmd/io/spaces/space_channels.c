@@ -24,7 +24,7 @@ bool space_channels_has(const struct space_channels *s, uint64_t space)
 	return place_of(s, space) < s->n;
 }
 
-struct space_record space_channels_life(const struct space_channels *s, uint64_t space)
+struct space_record space_channels_generation(const struct space_channels *s, uint64_t space)
 {
 	unsigned place = place_of(s, space);
 

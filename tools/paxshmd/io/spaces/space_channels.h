@@ -25,7 +25,7 @@ struct handed_connection {
 struct space_channels {
 	struct space_channel {
 		uint64_t space;
-		uint32_t generation, locks; /* of the life that runs */
+		uint32_t generation, locks; /* with which it runs */
 		int fd;
 	} at[SPACES_MAX];
 	unsigned n;
@@ -33,7 +33,7 @@ struct space_channels {
 
 bool space_channels_has(const struct space_channels *s, uint64_t space);
 /* Its generation and size; generation 0: it does not run. */
-struct space_record space_channels_life(const struct space_channels *s, uint64_t space);
+struct space_record space_channels_generation(const struct space_channels *s, uint64_t space);
 
 /* Has the keeper start a space that does not run. `founds`: this voter founds its cluster. 0 or -errno. */
 int space_channels_start(struct space_channels *s, struct keeper_link *keeper, const struct space_record *record,

@@ -167,7 +167,8 @@ static void send_verdict(struct space_register *s, uint16_t to, const struct spa
 	}
 }
 
-/* MSG_SPACE. After its hello, a host repeats in MSG_SPACE_RECORDS what it has said here, and with its list of voters. */
+/* MSG_SPACE. After its hello, a host repeats in MSG_SPACE_RECORDS what it has said here, and with its list of
+ * voters. */
 static void receive_old_verdict(struct space_register *s, uint16_t from, const struct space_verdict *v)
 {
 	bool is_peer = exchange_slot(s, from) >= 0;

@@ -25,7 +25,7 @@ struct register_action {
 		REGISTER_SEND,    /* host, frame, len */
 		REGISTER_WRITE,   /* complete_for, entries, n: as IPC_RECORD; REGISTER_RECORDED must follow */
 		REGISTER_START,   /* record, founds: a space that does not run */
-		REGISTER_STOP,    /* record: a space that runs in another life */
+		REGISTER_STOP,    /* record: a space that runs in another generation */
 		REGISTER_VERDICT, /* verdict: on a question of this host */
 		REGISTER_NO_ROOM, /* verdict: this leader has refused a space; for the log */
 		REGISTER_MISSING, /* record: another voter has a space that is not open here; for the log */
@@ -129,8 +129,8 @@ static inline void space_register_note_frame(struct space_register *s, uint16_t 
 	s->is_past_hello[host] = true;
 }
 
-/* This host has on disk all records of a majority of the voters in force, or it need not: it is no such voter, or has no
- * spaces. The site's list of voters takes its next step only when that holds for a majority. */
+/* This host has on disk all records of a majority of the voters in force, or it need not: it is no such voter, or has
+ * no spaces. The site's list of voters takes its next step only when that holds for a majority. */
 bool space_register_has_inherited(const struct space_register *s, uint64_t now_ns);
 
 #endif

@@ -72,7 +72,7 @@ static bool fits(void *context, uint64_t space, uint32_t locks)
 
 static struct space_record running(void *context, uint64_t space)
 {
-	return space_channels_life(&((const struct reactor *)context)->space_channels, space);
+	return space_channels_generation(&((const struct reactor *)context)->space_channels, space);
 }
 
 /* ---- its actions ---- */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space_orders: a real agent gets orders that paxctl would not send. tests/cluster/spaces_orders_test.sh has the rest. */
+/* space_orders: a real agent gets orders that paxctl would not send. tests/cluster/spaces_orders_test.sh has the
+ * rest. */
 #define _GNU_SOURCE
 #include "lib/base/space_order.h"
 #include "tests/tools/paxshmd/keeper_rig.h"

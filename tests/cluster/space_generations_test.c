@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The lives of a space, with real agents: a majority founds it, and it is removed and resized, while voters are away,
- * lose their disks or their power. The longest tests run only with SPACES_LONG=1 (make spaces-long). */
+/* The generations of a space, with real agents: a majority founds it, and it is removed and resized, while voters are
+ * away, lose their disks or their power. The longest tests run only with SPACES_LONG=1 (make spaces-long). */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #include "tests/cluster/rig.h"
 #include "tests/cluster/service_manager.h"
 
-RIG_SUITE(space_lives);
+RIG_SUITE(space_generations);
 
 /* Accounts that every Linux has. Each voter stands first in one of these spaces. */
 #define ONE "user-1"
@@ -136,7 +136,7 @@ static bool runs(unsigned n, const char *space)
 
 /* ---- founding ---- */
 
-Test(space_lives, a_majority_founds_and_a_late_voter_votes_without_the_third)
+Test(space_generations, a_majority_founds_and_a_late_voter_votes_without_the_third)
 {
 	const char *const all[] = { ONE, TWO, THREE };
 	struct paxshm_status before[3];
@@ -158,7 +158,7 @@ Test(space_lives, a_majority_founds_and_a_late_voter_votes_without_the_third)
 	rig_end();
 }
 
-Test(space_lives, a_new_disk_and_a_voter_that_never_heard_of_it_do_not_found_it_again, .init = is_long)
+Test(space_generations, a_new_disk_and_a_voter_that_never_heard_of_it_do_not_found_it_again, .init = is_long)
 {
 	uint64_t token;
 
@@ -178,7 +178,7 @@ Test(space_lives, a_new_disk_and_a_voter_that_never_heard_of_it_do_not_found_it_
 	rig_end();
 }
 
-Test(space_lives, a_damaged_register_is_reported_and_its_voter_does_not_count, .init = is_long)
+Test(space_generations, a_damaged_register_is_reported_and_its_voter_does_not_count, .init = is_long)
 {
 	uint64_t token;
 	int fd;
@@ -208,7 +208,7 @@ static const char *lock_file_of(unsigned n)
 	return path;
 }
 
-Test(space_lives, a_majority_survives_a_power_cut_between_the_record_and_the_start)
+Test(space_generations, a_majority_survives_a_power_cut_between_the_record_and_the_start)
 {
 	start(0);
 	rig_kill_host(3);
@@ -226,7 +226,7 @@ Test(space_lives, a_majority_survives_a_power_cut_between_the_record_and_the_sta
 	rig_end();
 }
 
-Test(space_lives, a_voter_starts_it_only_when_its_disk_has_the_record)
+Test(space_generations, a_voter_starts_it_only_when_its_disk_has_the_record)
 {
 	bad_disk_begin();
 	rig_start(&(struct rig_plan){ .settings = SETTINGS, .in_keeper = bad_disk_attach });
@@ -247,7 +247,7 @@ Test(space_lives, a_voter_starts_it_only_when_its_disk_has_the_record)
 
 /* ---- removing ---- */
 
-Test(space_lives, a_voter_that_missed_the_removal_does_not_revive_it)
+Test(space_generations, a_voter_that_missed_the_removal_does_not_revive_it)
 {
 	uint64_t token, lost;
 	paxshm_session *holder;
@@ -298,12 +298,12 @@ static void use_after_replacing(const char *roles, unsigned voter)
 	rig_end();
 }
 
-Test(space_lives, tokens_rise_when_all_voters_were_replaced_after_the_removal, .init = is_long)
+Test(space_generations, tokens_rise_when_all_voters_were_replaced_after_the_removal, .init = is_long)
 {
 	use_after_replacing("ooovvv", 4);
 }
 
-Test(space_lives, the_one_voter_that_is_left_after_the_removal_forgets_the_others, .init = is_long)
+Test(space_generations, the_one_voter_that_is_left_after_the_removal_forgets_the_others, .init = is_long)
 {
 	use_after_replacing("vooooo", 1);
 }
@@ -321,7 +321,7 @@ static void set_closed(const char *value)
 			files_reload(n);
 }
 
-Test(space_lives, tokens_rise_when_all_voters_were_replaced_while_it_was_closed, .init = is_long)
+Test(space_generations, tokens_rise_when_all_voters_were_replaced_while_it_was_closed, .init = is_long)
 {
 	uint64_t token;
 
@@ -354,7 +354,7 @@ static void start_as_service(const char *program)
 	rig_settle(0);
 }
 
-Test(space_lives, a_resize_ends_the_stored_life_and_a_restart_keeps_the_new_one)
+Test(space_generations, a_resize_ends_the_stored_generation_and_a_restart_keeps_the_new_one)
 {
 	uint64_t token, lost;
 	paxshm_session *holder, *neighbor;
@@ -372,7 +372,7 @@ Test(space_lives, a_resize_ends_the_stored_life_and_a_restart_keeps_the_new_one)
 
 	holder = hold(3, ONE, &token);
 	service_manager_restart(3);
-	RIG_WAIT(rig_log_count(3, "space=" ONE " event=state.continues") == 2, "the new life is kept");
+	RIG_WAIT(rig_log_count(3, "space=" ONE " event=state.continues") == 2, "the new generation is kept");
 	RIG_WAIT(!paxshm_token(holder, KEY, &lost) && !paxshm_token(neighbor, KEY, &lost), "with its locks");
 	cr_assert_eq(rig_log_count(3, "event=space.ended"), 1);
 	cr_assert_eq(rig_log_count(3, "event=state.refused"), 0);
@@ -382,7 +382,7 @@ Test(space_lives, a_resize_ends_the_stored_life_and_a_restart_keeps_the_new_one)
 }
 
 /* spaces_mixed_test.sh builds that release. */
-Test(space_lives, one_that_release_0_2_0_has_stored_goes_on_until_it_is_removed)
+Test(space_generations, one_that_release_0_2_0_has_stored_goes_on_until_it_is_removed)
 {
 	uint64_t token;
 	paxshm_session *holder;
