@@ -76,7 +76,14 @@ loop.run_until_complete(asyncio.sleep(0))""")
         self.paxcluster("kill", 1, "--keeper")
         self.assertRaises(paxshm.NoAgent, peer.run, "loop.run_until_complete(waiting)")
         self.assertRaises(paxshm.LockLost, peer.run, "loop.run_until_complete(lock.__aexit__())")
-        self.assertRaises(paxshm.NoAgent, peer.run, "loop.run_until_complete(lock.__aenter__())")
+
+        def has_closed_its_sessions():
+            """The kernel closes the sockets of a killed agent one by one, and a new one waits for all sessions."""
+            self.assertRaises(paxshm.NoAgent, peer.run, "loop.run_until_complete(lock.__aenter__())")
+            with open(f"/proc/{peer.pid}/maps") as maps:
+                return "agent.sock.lock" not in maps.read()
+
+        wait_until(has_closed_its_sessions)
         self.paxcluster("restart", 1)
         peer.run("_ = loop.run_until_complete(lock.__aenter__())")
 
