@@ -77,11 +77,12 @@ counts_across_jobs() {
 keeps_the_key_in_no_file_or_command_line() {
 	# This srun notes the key backwards.
 	program srun <<'END'
-exec bash -c 'exec /usr/bin/srun "$@" < <(tee >(sed -un "s/^key //p" | head -n 1 | rev >yek))' srun "$@"
+exec bash -c 'exec /usr/bin/srun "$@" < <(tee >(sed -un "s/^key //p" | head -n 1 | rev >>yek))' srun "$@"
 END
 	submit <<<'PATH=$PWD:$PATH paxctl job -- /usr/bin/srun hold'
 	await all_run
-	[ "$(wc -c <yek)" = 65 ] || fail 'the key was not seen'
+	await test -s yek
+	[ "$(wc -c <yek)" = 65 ] || fail "not one key was seen, but $(wc -c <yek) bytes"
 	rev yek | grep -lsaF -f - /proc/[0-9]*/{cmdline,environ} >out
 	rev yek | grep -rlsaF -D skip -f - /run/nodes/{home,log,state,spool.*} >>out
 	for n in 1 2 3; do
