@@ -70,7 +70,7 @@ struct paxshm_session {
 	struct local_waits waits;
 	struct deadlock_watches deadlocks;
 	struct paxshm_lock_handle *handles; /* all */
-	struct named_handles named;
+	struct handles_by_key by_key;
 	struct registered_names registered;
 
 	struct messaging messaging;

@@ -29,11 +29,11 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint32_t mode;         /* PAXSHM_EX: owned at the gate; PAXSHM_PR: a shared lock, a permit, a name */
 	uint32_t gate, serial; /* the gate that serves the key while its terms have this serial; gate 0: not known */
 	uint64_t token, incarnation;
-	uint64_t shown;      /* EX: the second in which it last wrote into the gate what people see there */
-	uint32_t gate_count; /* EX: the gate's count of this acquisition */
-	uint32_t handed;     /* direct hand-offs to a waiter that are not yet counted in the gate */
-	uint32_t queued;     /* `gate_count` of the last acquisition during which others waited; 0: none */
-	bool died;           /* the last exclusive holder before it died */
+	uint64_t shown;          /* EX: the second in which it last wrote into the gate what people see there */
+	uint32_t gate_count;     /* EX: the gate's count of this acquisition */
+	uint32_t handed;         /* direct hand-offs to a waiter that are not yet counted in the gate */
+	uint32_t queued;         /* `gate_count` of the last acquisition during which others waited; 0: none */
+	bool died;               /* the last exclusive holder before it died */
 	struct share_note *note; /* PR: it shares the lock without the agent (local_share.h); NULL: it does not */
 	uint32_t place;          /* of the note that it had last */
 	/* Rarely used. */
@@ -53,23 +53,23 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	/* Of paxshm_register(). */
 	struct paxshm_lock_handle *older, **older_link; /* all registered names, the newest first */
 	/* Of paxshm_lock(). */
-	uint64_t thread;                       /* number of its thread; 0: a handle of paxshm_lock_ref() */
-	struct paxshm_lock_handle *named_next; /* in its bucket; also of a registered name */
-	pid_t thread_id;                       /* the kernel's id of that thread */
-	bool crowded;                          /* beyond NAMED_MAX: freed as soon as it owns nothing */
+	uint64_t thread;                        /* number of its thread; 0: a handle of paxshm_lock_ref() */
+	struct paxshm_lock_handle *bucket_next; /* in its bucket; also of a registered name */
+	pid_t thread_id;                        /* the kernel's id of that thread */
+	bool crowded;                           /* beyond BY_KEY_MAX: freed as soon as it owns nothing */
 };
 
-#define NAMED_BUCKETS 256u /* a power of two */
-#define NAMED_MAX 1024u
+#define HANDLE_BUCKETS 256u /* a power of two */
+#define BY_KEY_MAX 1024u
 
-struct named_handles { /* those of paxshm_lock(), by thread and key */
-	struct paxshm_lock_handle *buckets[NAMED_BUCKETS];
+struct handles_by_key { /* those of paxshm_lock(), by thread and key */
+	struct paxshm_lock_handle *buckets[HANDLE_BUCKETS];
 	uint32_t n;
 	uint64_t made; /* since the last sweep */
 };
 
 struct registered_names { /* by key */
-	struct paxshm_lock_handle *buckets[NAMED_BUCKETS], *newest;
+	struct paxshm_lock_handle *buckets[HANDLE_BUCKETS], *newest;
 };
 
 /* 0; -EINVAL: no handle; -EPERM: another process's. */

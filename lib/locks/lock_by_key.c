@@ -5,7 +5,7 @@
  * The session's table has all these handles. Each thread also has a small cache of those that it used last: there it
  * finds a handle without the mutex, and one that knows its gate. A handle that is displaced from the cache is freed.
  * A thread that ends, or that turns to another session, leaves its cached handles behind. They are swept when the
- * session has more than NAMED_MAX handles; until there is room again, new handles are not cached.
+ * session has more than BY_KEY_MAX handles; until there is room again, new handles are not cached.
  */
 #define _GNU_SOURCE
 #include <sys/syscall.h>
@@ -64,39 +64,39 @@ static bool is_of(const struct cached *place, const struct paxshm_session *s)
 
 /* ---- the session's table ---- */
 
-static struct paxshm_lock_handle **named_bucket(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
+static struct paxshm_lock_handle **by_key_bucket(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
 {
-	return &s->named.buckets[hash_bytes(thread, key, len) & (NAMED_BUCKETS - 1)];
+	return &s->by_key.buckets[hash_bytes(thread, key, len) & (HANDLE_BUCKETS - 1)];
 }
 
 /* Where in its bucket's chain the handle of this thread is, or the chain's end. The caller holds the mutex. */
-static struct paxshm_lock_handle **named_find(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
+static struct paxshm_lock_handle **by_key_find(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
 {
-	struct paxshm_lock_handle **at = named_bucket(s, key, len, thread);
+	struct paxshm_lock_handle **at = by_key_bucket(s, key, len, thread);
 
 	while (*at && !((*at)->thread == thread && (*at)->key_len == len && memcmp((*at)->key, key, len) == 0))
-		at = &(*at)->named_next;
+		at = &(*at)->bucket_next;
 	return at;
 }
 
 /* The caller holds the mutex. */
-static void named_unlink(struct paxshm_lock_handle **at)
+static void by_key_unlink(struct paxshm_lock_handle **at)
 {
 	struct paxshm_lock_handle *l = *at;
 
-	*at = l->named_next;
-	l->session->named.n--;
+	*at = l->bucket_next;
+	l->session->by_key.n--;
 	handle_unlink(l);
 }
 
-static void named_drop(struct paxshm_lock_handle *l)
+static void by_key_drop(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
 
 	pthread_mutex_lock(&s->mutex);
-	struct paxshm_lock_handle **at = named_find(s, (const char *)l->key, l->key_len, l->thread);
+	struct paxshm_lock_handle **at = by_key_find(s, (const char *)l->key, l->key_len, l->thread);
 	ASSERT(*at == l);
-	named_unlink(at);
+	by_key_unlink(at);
 	pthread_mutex_unlock(&s->mutex);
 	free(l);
 }
@@ -118,24 +118,24 @@ static bool is_left_behind(struct thread_cache *t, const struct paxshm_lock_hand
 
 /* Runs only if the session has made as many handles since the last sweep as it has now. So each new handle pays for
  * one system call at most. Other threads get the mutex between two buckets. */
-static __attribute__((noinline)) void named_sweep(struct thread_cache *t, struct paxshm_session *s)
+static __attribute__((noinline)) void by_key_sweep(struct thread_cache *t, struct paxshm_session *s)
 {
 	pthread_mutex_lock(&s->mutex);
-	bool due = s->named.made >= s->named.n;
+	bool due = s->by_key.made >= s->by_key.n;
 
 	if (due)
-		s->named.made = 0;
+		s->by_key.made = 0;
 	pthread_mutex_unlock(&s->mutex);
 	pid_t pid = due ? getpid() : 0;
 
-	for (unsigned bucket = 0; due && bucket < NAMED_BUCKETS; bucket++) {
+	for (unsigned bucket = 0; due && bucket < HANDLE_BUCKETS; bucket++) {
 		pthread_mutex_lock(&s->mutex);
-		for (struct paxshm_lock_handle **at = &s->named.buckets[bucket], *l; (l = *at);) {
+		for (struct paxshm_lock_handle **at = &s->by_key.buckets[bucket], *l; (l = *at);) {
 			if (is_left_behind(t, l, pid)) {
-				named_unlink(at);
+				by_key_unlink(at);
 				free(l);
 			} else {
-				at = &l->named_next;
+				at = &l->bucket_next;
 			}
 		}
 		pthread_mutex_unlock(&s->mutex);
@@ -143,7 +143,7 @@ static __attribute__((noinline)) void named_sweep(struct thread_cache *t, struct
 }
 
 /* After each use of a handle of this thread. */
-static void named_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
+static void by_key_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
 	struct cached *place = place_of(t, s, l->key, l->key_len);
@@ -155,18 +155,18 @@ static void named_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
 
 	if (crowded || (before && before->depth)) {
 		if (!l->depth)
-			named_drop(l);
+			by_key_drop(l);
 		if (crowded)
-			named_sweep(t, s);
+			by_key_sweep(t, s);
 		return;
 	}
 	if (before)
-		named_drop(before);
+		by_key_drop(before);
 	*place = (struct cached){ .session = s->serial, .handle = l };
 }
 
-static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxshm_session *s, const char *key,
-					    size_t len)
+static struct paxshm_lock_handle *by_key_get(struct thread_cache *t, struct paxshm_session *s, const char *key,
+					     size_t len)
 {
 	const struct cached *place = place_of(t, s, key, len);
 	struct paxshm_lock_handle *l = place->handle;
@@ -174,23 +174,23 @@ static struct paxshm_lock_handle *named_get(struct thread_cache *t, struct paxsh
 	if (is_of(place, s) && l->key_len == len && memcmp(l->key, key, len) == 0)
 		return l;
 	pthread_mutex_lock(&s->mutex);
-	l = *named_find(s, key, len, t->number);
+	l = *by_key_find(s, key, len, t->number);
 	pthread_mutex_unlock(&s->mutex);
 	return l; /* it is this thread's: no other thread frees it */
 }
 
 /* For a handle that may have been freed since it was found: keeping one handle may free another, and so may the calls of
  * the program's fatal handler. */
-static void named_keep_by_key(struct thread_cache *t, struct paxshm_session *s, const char *key)
+static void by_key_find_and_keep(struct thread_cache *t, struct paxshm_session *s, const char *key)
 {
-	struct paxshm_lock_handle *l = named_get(t, s, key, strlen(key));
+	struct paxshm_lock_handle *l = by_key_get(t, s, key, strlen(key));
 
 	if (l)
-		named_keep(t, l);
+		by_key_keep(t, l);
 }
 
-static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxshm_session *s, const char *key,
-					     size_t len)
+static struct paxshm_lock_handle *by_key_make(struct thread_cache *t, struct paxshm_session *s, const char *key,
+					      size_t len)
 {
 	struct paxshm_lock_handle *l = handle_new(s, key, len, t->number);
 
@@ -199,16 +199,16 @@ static struct paxshm_lock_handle *named_make(struct thread_cache *t, struct paxs
 	l->thread_id = thread_id(t, s);
 	pthread_mutex_lock(&s->mutex);
 	handle_link(l);
-	*named_find(s, key, len, t->number) = l;
-	l->crowded = ++s->named.n > NAMED_MAX;
-	s->named.made++;
+	*by_key_find(s, key, len, t->number) = l;
+	l->crowded = ++s->by_key.n > BY_KEY_MAX;
+	s->by_key.made++;
 	pthread_mutex_unlock(&s->mutex);
 	return l;
 }
 
 bool lock_held_by_thread(struct paxshm_session *s, const void *key, size_t len)
 {
-	struct paxshm_lock_handle *l = named_get(thread_here(), s, key, len);
+	struct paxshm_lock_handle *l = by_key_get(thread_here(), s, key, len);
 
 	return l && paxshm_lock_check(l) != -ESTALE;
 }
@@ -216,7 +216,7 @@ bool lock_held_by_thread(struct paxshm_session *s, const void *key, size_t len)
 /* ---- the calls ---- */
 
 /* The length of the key, or negative errno. */
-static int named_check(const struct paxshm_session *s, const char *key)
+static int by_key_check(const struct paxshm_session *s, const char *key)
 {
 	int rc = session_check(s);
 
@@ -228,30 +228,30 @@ static int named_check(const struct paxshm_session *s, const char *key)
 }
 
 static inline __attribute__((always_inline)) int
-named_acquire(struct paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
+by_key_acquire(struct paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
 {
 	struct thread_cache *t = thread_here();
 	struct paxshm_lock_handle *l;
-	int rc = named_check(s, key);
+	int rc = by_key_check(s, key);
 
 	if (rc < 0)
 		return rc;
-	l = named_get(t, s, key, (size_t)rc);
+	l = by_key_get(t, s, key, (size_t)rc);
 	if (!l)
-		l = named_make(t, s, key, (size_t)rc);
+		l = by_key_make(t, s, key, (size_t)rc);
 	if (!l)
 		return -ENOMEM;
 	rc = paxshm_lock_acquire(l, how, grant);
 	if (RARELY(rc))
-		named_keep_by_key(t, s, key);
+		by_key_find_and_keep(t, s, key);
 	else
-		named_keep(t, l);
+		by_key_keep(t, l);
 	return rc;
 }
 
 int paxshm_lock(paxshm_session *s, const char *key)
 {
-	return named_acquire(s, key, NULL, NULL);
+	return by_key_acquire(s, key, NULL, NULL);
 }
 
 int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
@@ -259,7 +259,7 @@ int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acq
 	/* An event names a handle, and the caller has none. */
 	if (RARELY(how && how->flags & PAXSHM_ASYNC))
 		return -EINVAL;
-	return named_acquire(s, key, how, grant);
+	return by_key_acquire(s, key, how, grant);
 }
 
 int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const struct paxshm_acquire *how,
@@ -271,7 +271,7 @@ int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const
 	if (rc == 0 && n && !keys)
 		rc = -EINVAL;
 	for (size_t i = 0; rc >= 0 && i < n; i++)
-		rc = named_check(s, keys[i]);
+		rc = by_key_check(s, keys[i]);
 	if (rc < 0 || !n)
 		return rc;
 	struct paxshm_lock_handle **handles = calloc(n, sizeof(struct paxshm_lock_handle *));
@@ -280,14 +280,14 @@ int paxshm_lock_keys(paxshm_session *s, const char *const *keys, size_t n, const
 	for (; handles && found < n; found++) {
 		size_t len = strlen(keys[found]);
 
-		if (!(handles[found] = named_get(t, s, keys[found], len)) &&
-		    !(handles[found] = named_make(t, s, keys[found], len)))
+		if (!(handles[found] = by_key_get(t, s, keys[found], len)) &&
+		    !(handles[found] = by_key_make(t, s, keys[found], len)))
 			break;
 	}
 	rc = found == n ? paxshm_lock_many(handles, n, how, grants) : -ENOMEM;
 	free(handles);
 	for (size_t i = 0; i < found; i++)
-		named_keep_by_key(t, s, keys[i]);
+		by_key_find_and_keep(t, s, keys[i]);
 	return rc;
 }
 
@@ -295,15 +295,15 @@ int paxshm_unlock(paxshm_session *s, const char *key)
 {
 	struct thread_cache *t = thread_here();
 	struct paxshm_lock_handle *l;
-	int rc = named_check(s, key);
+	int rc = by_key_check(s, key);
 
 	if (rc < 0)
 		return rc;
-	l = named_get(t, s, key, (size_t)rc);
+	l = by_key_get(t, s, key, (size_t)rc);
 	if (!l)
 		return -ESTALE;
 	rc = paxshm_lock_release(l);
-	named_keep(t, l);
+	by_key_keep(t, l);
 	return rc;
 }
 
@@ -311,25 +311,25 @@ int paxshm_convert(paxshm_session *s, const char *key, uint32_t mode)
 {
 	struct thread_cache *t = thread_here();
 	struct paxshm_lock_handle *l;
-	int rc = named_check(s, key);
+	int rc = by_key_check(s, key);
 
 	if (rc < 0)
 		return rc;
-	l = named_get(t, s, key, (size_t)rc);
+	l = by_key_get(t, s, key, (size_t)rc);
 	if (!l)
 		return -ESTALE;
 	rc = paxshm_lock_convert(l, mode, NULL, NULL);
-	named_keep(t, l);
+	by_key_keep(t, l);
 	return rc;
 }
 
-static inline int named_held(struct paxshm_session *s, const char *key, struct paxshm_lock_handle **ret_handle)
+static inline int by_key_held(struct paxshm_session *s, const char *key, struct paxshm_lock_handle **ret_handle)
 {
-	int rc = named_check(s, key);
+	int rc = by_key_check(s, key);
 
 	if (rc < 0)
 		return rc;
-	struct paxshm_lock_handle *l = named_get(thread_here(), s, key, (size_t)rc);
+	struct paxshm_lock_handle *l = by_key_get(thread_here(), s, key, (size_t)rc);
 
 	if (!l || !l->depth)
 		return -ESTALE;
@@ -339,13 +339,13 @@ static inline int named_held(struct paxshm_session *s, const char *key, struct p
 
 int paxshm_handle(paxshm_session *s, const char *key, paxshm_lock_handle **ret_handle)
 {
-	return ret_handle ? named_held(s, key, ret_handle) : -EINVAL;
+	return ret_handle ? by_key_held(s, key, ret_handle) : -EINVAL;
 }
 
 int paxshm_token(paxshm_session *s, const char *key, uint64_t *ret_token)
 {
 	struct paxshm_lock_handle *l = NULL;
-	int rc = ret_token ? named_held(s, key, &l) : -EINVAL;
+	int rc = ret_token ? by_key_held(s, key, &l) : -EINVAL;
 
 	if (rc == 0)
 		rc = paxshm_lock_check(l);

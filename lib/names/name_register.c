@@ -13,10 +13,10 @@
 /* Where in its bucket's chain the name is, or the chain's end. The caller holds the mutex, here and below. */
 static struct paxshm_lock_handle **registered_find(struct paxshm_session *s, const void *key, size_t len)
 {
-	struct paxshm_lock_handle **at = &s->registered.buckets[hash_bytes(0, key, len) & (NAMED_BUCKETS - 1)];
+	struct paxshm_lock_handle **at = &s->registered.buckets[hash_bytes(0, key, len) & (HANDLE_BUCKETS - 1)];
 
 	while (*at && !((*at)->key_len == len && memcmp((*at)->key, key, len) == 0))
-		at = &(*at)->named_next;
+		at = &(*at)->bucket_next;
 	return at;
 }
 
@@ -25,7 +25,7 @@ static void registered_add(struct paxshm_lock_handle *l)
 	struct registered_names *all = &l->session->registered;
 	struct paxshm_lock_handle **place = registered_find(l->session, l->key, l->key_len);
 
-	l->named_next = *place;
+	l->bucket_next = *place;
 	*place = l;
 	l->older = all->newest;
 	l->older_link = &all->newest;
@@ -40,7 +40,7 @@ static struct paxshm_lock_handle *registered_remove(struct paxshm_session *s, co
 
 	if (!l)
 		return NULL;
-	*place = l->named_next;
+	*place = l->bucket_next;
 	*l->older_link = l->older;
 	if (l->older)
 		l->older->older_link = l->older_link;

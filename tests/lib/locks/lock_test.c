@@ -347,7 +347,7 @@ Test(lock, suspended_owners_go_on_when_the_lease_does)
 	cr_expect_eq(FAKE_SAW(acquires), 1);
 }
 
-Test(lock, suspended_by_name_it_is_the_same)
+Test(lock, suspended_by_key_it_is_the_same)
 {
 	uint64_t token = 0;
 
@@ -560,7 +560,7 @@ Test(lock, without_quorum_fail_aborts_by_default, .signal = SIGABRT)
 	(void)!paxshm_lock_acquire(handle("k"), &how, NULL);
 }
 
-/* ---- by name ---- */
+/* ---- by key ---- */
 
 Test(lock, a_thread_gets_the_handle_of_a_key_while_it_holds_it)
 {
@@ -588,7 +588,7 @@ Test(lock, two_lines_lock_and_unlock)
 	cr_expect_eq(token, FAKE_SAW(last_token));
 }
 
-Test(lock, by_name_is_counted_too)
+Test(lock, by_key_is_counted_too)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
@@ -607,7 +607,7 @@ Test(lock, keys_do_not_mix)
 	cr_assert_eq(paxshm_unlock(session, "kk"), 0);
 }
 
-static void *try_named(void *wanted)
+static void *try_by_key(void *wanted)
 {
 	uint64_t token;
 
@@ -617,13 +617,13 @@ static void *try_named(void *wanted)
 	return paxshm_lock(session, "k") == 0 ? wanted : NULL;
 }
 
-Test(lock, threads_exclude_each_other_by_name)
+Test(lock, threads_exclude_each_other_by_key)
 {
 	pthread_t thread;
 	void *got;
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	pthread_create(&thread, NULL, try_named, &fake);
+	pthread_create(&thread, NULL, try_by_key, &fake);
 	fake_until_waiting(&fake, "k", 1);
 	cr_assert_eq(paxshm_unlock(session, "k"), 0);
 	pthread_join(thread, &got);
@@ -641,7 +641,7 @@ Test(lock, ended_thread_leaves_its_lock_to_the_session_and_to_no_thread)
 	pthread_t thread;
 	void *got;
 
-	pthread_create(&thread, NULL, try_named, &fake);
+	pthread_create(&thread, NULL, try_by_key, &fake);
 	pthread_join(thread, &got);
 	cr_assert_eq(got, &fake);
 	/* The next one may well get the same thread id. */
@@ -652,7 +652,7 @@ Test(lock, ended_thread_leaves_its_lock_to_the_session_and_to_no_thread)
 	cr_expect_eq(got, &fake);
 }
 
-Test(lock, names_that_are_used_again_are_remembered_once_each)
+Test(lock, keys_that_are_used_again_are_remembered_once_each)
 {
 	for (unsigned round = 0; round < 2; round++)
 		for (unsigned i = 0; i < FAKE_LOCKS; i++) {
@@ -662,6 +662,6 @@ Test(lock, names_that_are_used_again_are_remembered_once_each)
 			cr_assert_eq(paxshm_unlock(session, key.text), 0);
 			cr_assert_eq(paxshm_unlock(session, key.text), -ESTALE);
 		}
-	cr_expect_gt(session->named.n, 0);
-	cr_expect_leq(session->named.n, FAKE_LOCKS);
+	cr_expect_gt(session->by_key.n, 0);
+	cr_expect_leq(session->by_key.n, FAKE_LOCKS);
 }
