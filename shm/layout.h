@@ -449,7 +449,7 @@ enum request_op {
 	/* target = a host; then a struct job_process, or one of zeros and the key of a lock for its holder there;
 	 * claim = a number of the question. Answered with the label, or with -EAGAIN: repeat the question */
 	REQUEST_ASK_JOB,
-	/* The rest only if session_rings.takes_permits says so. */
+	/* Permits, conversion, values and deadlocks: only if session_rings.takes_lock_extensions says so. */
 	REQUEST_PERMIT, /* as ACQUIRE; target = the limit of the semaphore */
 
 	/* key; mode = PR; target = its gate, claim = the count with which the session owns that. Answered at once: as a
@@ -595,7 +595,8 @@ struct session_rings {
 	uint32_t identifies;                /* tables.agent_starts of the last agent that takes SOCKET_IDENTIFY */
 	uint64_t identified_start;          /* the answer to the last one; agent writes */
 	uint32_t identified_pid;
-	uint32_t takes_permits; /* tables.agent_starts of the last agent that takes REQUEST_PERMIT and later ones */
+	/* tables.agent_starts of the last agent that takes the requests from REQUEST_PERMIT to REQUEST_DEADLOCK */
+	uint32_t takes_lock_extensions;
 	_Alignas(64) uint32_t completion_tail; /* agent writes */
 	struct job_label agent_job;            /* in which the agent was started; written before the welcome */
 	uint32_t watch; /* RING_WATCH_ bits: the session sets them, the agent clears them; atomic */

@@ -93,7 +93,7 @@ static int convert(struct paxshm_lock_handle *l, const struct paxshm_acquire *ho
 	struct wait_limit wait_limit = session_wait_limit(s, how->deadline_ns ? how->deadline_ns : NEVER, &interrupted);
 	int rc;
 
-	if (!session_agent_offers(s, &s->rings->takes_permits))
+	if (!session_agent_offers(s, &s->rings->takes_lock_extensions))
 		return -ENOSYS;
 	do {
 		rc = lease_await(s, l->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);

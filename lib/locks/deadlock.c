@@ -93,7 +93,7 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 	memcpy(request.key, key, len);
 	request.claim ^= bias_this_thread() << 20; /* two threads may read the same time */
 	for (unsigned turn = 0; rc == 0; turn++) {
-		if (!session_agent_offers(s, &s->rings->takes_permits))
+		if (!session_agent_offers(s, &s->rings->takes_lock_extensions))
 			return -ENOSYS;
 		rc = read_cycle(s, &request, limit, members);
 		if (rc != -EAGAIN)

@@ -108,7 +108,8 @@ int deadlock_watch_look(struct wait_watch *watch)
 	if (w->number && atom_load_relaxed(&s->deadlocks.asks) &&
 	    atom_load_relaxed(&s->rings->verdicts[w->place]) == wait_verdict(w->number, true))
 		return -EDEADLK;
-	if (atom_load_relaxed(&s->rings->takes_permits) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts)) {
+	if (atom_load_relaxed(&s->rings->takes_lock_extensions) ==
+	    (uint32_t)atom_load_relaxed(&s->tables->agent_starts)) {
 		pthread_mutex_lock(&s->mutex);
 		pause_ns = send_report(s, w);
 		pthread_mutex_unlock(&s->mutex);

@@ -11,7 +11,7 @@ static paxshm_lock_handle *semaphore(uint32_t announced)
 
 	fake_lock(&fake);
 	fake.tables->agent_starts = 1;
-	fake.sessions[1].rings->takes_permits = announced;
+	fake.sessions[1].rings->takes_lock_extensions = announced;
 	fake_unlock(&fake);
 	cr_assert_eq(paxshm_semaphore_ref(session, "k", 1, 2, &l), 0);
 	return l;
