@@ -57,8 +57,10 @@ for event in $(grep -rhoE 'event=[a-z_.-]+' tools/paxshmd --include='*.c' | sed 
 	say "docs/paxshmd.8 does not tell of event=$event"
 done
 
+version=$(sed -n 's/^#define PAXSHM_VERSION_[A-Z]* //p' lib/paxshm.h | paste -sd .)
+grep -q "^## $version " CHANGELOG.md || say "CHANGELOG.md has no heading for $version with its date"
 for page in docs/*.[1-8]; do
-	[ -f "$page" ] || continue
+	grep -q "^\.TH .*\"paxshm $version\"" "$page" || say "$page does not name the version $version"
 	if command -v groff >/dev/null 2>&1; then
 		warnings=$(groff -t -ww -man -Tascii -z "$page" 2>&1)
 		[ -z "$warnings" ] || say "$page: $warnings"
