@@ -206,8 +206,8 @@ $(BUILD)/libpaxshm.a: $(LIB_OBJ)
 # Before glibc 2.34 dlopen() was in a library of its own.
 link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) -pie -o $@ $(1) -Wl,--as-needed -ldl
 
-# libpaxshm.a hides its own copy of lib/base.
-$(PROGRAMS): $(call objects,$(call sources,lib/base))
+# libpaxshm.a hides its own copy of lib/base and lib/process.
+$(PROGRAMS): $(call objects,$(call sources,lib/base lib/process))
 
 $(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^ $(PAXSHMD_LIBS))

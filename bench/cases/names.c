@@ -7,14 +7,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lib/base/process_stat.h"
+#include "bench/cases/programs.h"
+#include "bench/harness/baseline.h"
 #include "bench/harness/case.h"
 #include "bench/harness/fill.h"
-#include "bench/harness/baseline.h"
 #include "bench/harness/member.h"
-#include "bench/cases/programs.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/process_stat.h"
 
 #define NAMES_MAX 30000u /* the largest table of names has 32,768 cells for long keys */
 #define COUNTED 1000u    /* lookups whose system calls are counted */

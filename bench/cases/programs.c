@@ -14,11 +14,11 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include "lib/base/process_stat.h"
 #include "bench/harness/member.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/process_stat.h"
 
 #define PROGRAMS_MAX 1000u
 #define PLAIN_EVERY 8u /* so many are started for one without a name */

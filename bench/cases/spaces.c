@@ -9,13 +9,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "lib/base/process_stat.h"
 #include "bench/cases/local.h"
 #include "bench/cases/quorum.h"
 #include "bench/harness/case.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/process_stat.h"
 
 #define SPACES 100u
 #define SPACE_BYTES 20e6 /* the aim for an idle space on a voter, and the most that is assumed before one is started */

@@ -14,8 +14,8 @@
 #include "bench/harness/process.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/process_stat.h"
 #include "lib/paxshm.h"
+#include "lib/process/process_stat.h"
 
 #define ARGUMENTS 40u
 

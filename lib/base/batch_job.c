@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 
 #define HOST_BYTES 256u
 #define ANCESTORS_MAX 64u

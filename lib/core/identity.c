@@ -4,10 +4,10 @@
 
 #include <sys/socket.h>
 
+#include "lib/core/session.h"
+#include "lib/process/proc_pids.h"
 #include "shm/session/session_row.h"
 #include "shm/table/table.h"
-#include "lib/base/proc_pids.h"
-#include "lib/core/session.h"
 
 #define PAUSE_US 1000u
 

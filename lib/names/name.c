@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 
 int name_address_check(const char *address, size_t *ret_len)
 {

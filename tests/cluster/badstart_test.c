@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/process/program_start.h"
 #include "net/link/link.h"
 #include "shm/atom.h"
 #include "shm/session/ring.h"
@@ -25,7 +26,6 @@
 #include "tests/cluster/counter.h"
 #include "tests/cluster/precious.h"
 #include "tests/cluster/puppet.h"
-#include "lib/base/program_start.h"
 #include "tests/cluster/rig.h"
 #include "tests/cluster/stranger.h"
 

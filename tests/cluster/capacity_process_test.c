@@ -13,7 +13,7 @@
 
 #include "lib/base/compat.h"
 #include "lib/base/enclosing.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 #include "tests/cluster/capacity.h"
 #include "tests/cluster/raw_session.h"
 #include "tools/paxshmd/common/keeper_ipc.h"

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 #include "net/tls/tls_identity.h"
 #include "tests/cluster/files.h"
 #include "tests/cluster/rig.h"

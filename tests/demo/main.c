@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "lib/paxshm.h"
-#include "lib/base/program_start.h"
+#include "lib/process/program_start.h"
 #include "tests/demo/record.h"
 #include "tests/demo/story.h"
 

@@ -3,7 +3,8 @@
 #
 # Which file may include which. Includes are written from the root. shm and net include nothing of each other; both meet in tools/paxshmd
 # alone. lib includes shm. The other tools and the benchmark are programs like any user's and include the public header; link_end of the
-# benchmark plays one end of a link and includes net. lib/base is open to all; the public header includes none of ours.
+# benchmark plays one end of a link and includes net. lib/base and lib/process are open to all;
+# the public header includes none of ours.
 set -eu
 
 # paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
@@ -31,7 +32,7 @@ paxshmd_may() {
 # may FILE INCLUDED: both as paths from the top.
 may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
-	case $2 in lib/base/*) return 0 ;; esac
+	case $2 in lib/base/* | lib/process/*) return 0 ;; esac
 	case $1 in
 	shm/*) case $2 in shm/*) return 0 ;; esac ;;
 	net/*) case $2 in net/*) return 0 ;; esac ;;

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 #include "tests/cluster/rig.h"
 
 /* What the reaper tells the test. */

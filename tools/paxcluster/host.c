@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/process_role.h"
 #include "lib/base/starter_name.h"
+#include "lib/process/process_role.h"
 #include "tools/paxcluster/cluster.h"
 #include "tools/paxcluster/launch.h"
 #include "tools/paxcluster/say.h"

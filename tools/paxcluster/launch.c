@@ -17,7 +17,7 @@
 
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
-#include "lib/base/program_start.h"
+#include "lib/process/program_start.h"
 #include "tools/paxcluster/net.h"
 #include "tools/paxcluster/say.h"
 

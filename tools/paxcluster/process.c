@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 
 struct process process_of_child(pid_t pid)
 {

@@ -20,7 +20,7 @@
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "tools/paxctl/commands/run.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/client.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/enclosing.h"
 #include "tools/paxctl/supervise/process_tree.h"

@@ -16,7 +16,7 @@
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
 #include "lib/base/print.h"
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/recruiter.h"
 #include "tools/paxctl/starter/stand_by.h"

@@ -9,7 +9,7 @@
 #include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
-#include "lib/base/program_start.h"
+#include "lib/process/program_start.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
 

@@ -19,8 +19,8 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/proc_pids.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/proc_pids.h"
+#include "lib/process/process_stat.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/supervise/process_tree.h"

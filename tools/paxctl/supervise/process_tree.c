@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/proc_pids.h"
-#include "lib/base/process_role.h"
+#include "lib/process/proc_pids.h"
+#include "lib/process/process_role.h"
 
 enum process_tree_fate process_tree_fate(const struct command_end *end)
 {

@@ -4,7 +4,7 @@
  *
  * A program is the command and all its descendants. The guard is their subreaper (PR_SET_CHILD_SUBREAPER), so they are
  * exactly the descendants of the guard, whatever they do with sessions and process groups. What `paxctl ensure` and
- * `paxctl register` start in the background belongs to its own name and is left out (lib/base/process_role.h).
+ * `paxctl register` start in the background belongs to its own name and is left out (lib/process/process_role.h).
  *
  * A process that forks while it is signalled may leave a child without the signal. To end all of them, repeat
  * process_tree_signal() until the tree is empty.

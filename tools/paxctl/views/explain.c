@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 #include "tools/paxctl/common/which_space.h"
 
 #define SHOWN 20u /* of those who share or wait; --json shows all */

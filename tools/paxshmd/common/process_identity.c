@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "lib/base/proc_pids.h"
+#include "lib/process/proc_pids.h"
 #include "shm/sys.h"
 
 #ifndef SO_PEERPIDFD

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/io/program_guards.h"
 
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #define GUARDS_MAX 8u  /* nested locks */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "shm/sys.h"
 
 #define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */

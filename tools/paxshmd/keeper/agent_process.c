@@ -14,7 +14,7 @@
 #include "lib/base/base.h"
 #include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
-#include "lib/base/proc_pids.h"
+#include "lib/process/proc_pids.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/common/log.h"

@@ -11,7 +11,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
-#include "lib/base/program_start.h"
+#include "lib/process/program_start.h"
 #include "tools/paxshmd/keeper/systemd.h"
 
 /* To the hard limits. RLIMIT_FSIZE applies to shared segments and to a log file, and RLIMIT_CPU adds up as long as a
@@ -34,7 +34,7 @@ int process_reset(int last_kept_fd)
 	sigset_t ours;
 	int fd;
 
-	/* The standard descriptors are open: lib/base/program_start.h. Those that systemd passes come next. */
+	/* The standard descriptors are open: lib/process/program_start.h. Those that systemd passes come next. */
 	compat_close_from(MAX(SYSTEMD_FIRST_FD + systemd_count_fds(), last_kept_fd + 1));
 	raise_limits();
 	/* Keeps the restrictions for group and others, and none for the owner. */

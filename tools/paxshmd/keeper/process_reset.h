@@ -7,7 +7,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_PROCESS_RESET_H
 
 /* For the keeper and the agents that it starts. Returns a descriptor from which SIGTERM, SIGINT, SIGHUP and
- * the warning signals (lib/base/program_start.h) are read from now on, or -errno. Descriptors up to last_kept_fd stay open. */
+ * the warning signals (lib/process/program_start.h) are read from now on, or -errno. Descriptors up to last_kept_fd stay open. */
 int process_reset(int last_kept_fd);
 
 #endif

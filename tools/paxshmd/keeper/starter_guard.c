@@ -20,7 +20,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"

@@ -13,7 +13,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/job_names.h"
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/disk/era_file.h"

@@ -12,7 +12,7 @@ int server_log_open(struct server_log *ret, const char *folder, const char *host
 
 	snprintf(ret->path, sizeof(ret->path), "%s/log.%s", folder, host);
 	ret->user = fdopen(user, "w");
-	if (!ret->user) { /* after 2>&- it is open for reading: lib/base/program_start.h */
+	if (!ret->user) { /* after 2>&- it is open for reading: lib/process/program_start.h */
 		close(user);
 		ret->user = fopen("/dev/null", "we");
 	}

@@ -8,10 +8,10 @@
 #include <sys/wait.h>
 #include <utmp.h>
 
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
+#include "tests/tools/paxctl/script.h"
 #include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/process_tree.h"
-#include "tests/tools/paxctl/script.h"
 
 static void setup(void)
 {

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/base/process_role.h"
+#include "lib/process/process_role.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
 static int alive[2]; /* a process of a test ends when this pipe is closed */

@@ -3,8 +3,8 @@
  * proc_pids: the pids in /proc are those of the PID namespace that mounted it (pid_namespaces(7)). That is an outer
  * one after `unshare --pid` without `--mount-proc`, and then /proc/N is not the process that kill(N) reaches.
  */
-#ifndef PAXSHM_LIB_BASE_PROC_PIDS_H
-#define PAXSHM_LIB_BASE_PROC_PIDS_H
+#ifndef PAXSHM_LIB_PROCESS_PROC_PIDS_H
+#define PAXSHM_LIB_PROCESS_PROC_PIDS_H
 
 #include <stdio.h>
 #include <stdlib.h>

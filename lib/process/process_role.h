@@ -4,10 +4,10 @@
  * process tree of a program begins (tools/paxctl/supervise/process_tree.h). paxctl uses them to end a program, and the
  * agent to find the process that receives its messages.
  */
-#ifndef PAXSHM_LIB_BASE_PROCESS_ROLE_H
-#define PAXSHM_LIB_BASE_PROCESS_ROLE_H
+#ifndef PAXSHM_LIB_PROCESS_PROCESS_ROLE_H
+#define PAXSHM_LIB_PROCESS_PROCESS_ROLE_H
 
-#include "lib/base/process_stat.h"
+#include "lib/process/process_stat.h"
 
 #define ROLE_LOCK_GUARD "lock-guard"
 #define ROLE_NAME_GUARD "name-guard"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* process_stat: name, state, parent and start time of a process, from /proc/PID/stat (proc(5)). */
-#ifndef PAXSHM_LIB_BASE_PROCESS_STAT_H
-#define PAXSHM_LIB_BASE_PROCESS_STAT_H
+#ifndef PAXSHM_LIB_PROCESS_PROCESS_STAT_H
+#define PAXSHM_LIB_PROCESS_PROCESS_STAT_H
 
 #include <stdbool.h>
 #include <stdio.h>

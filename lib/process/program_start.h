@@ -3,8 +3,8 @@
  * program_start: called first in each main(): repairs what a parent may have left: closed standard descriptors, an
  * ignored SIGCHLD. Also names the signals that must not end a long-lived process.
  */
-#ifndef PAXSHM_LIB_BASE_PROGRAM_START_H
-#define PAXSHM_LIB_BASE_PROGRAM_START_H
+#ifndef PAXSHM_LIB_PROCESS_PROGRAM_START_H
+#define PAXSHM_LIB_PROCESS_PROGRAM_START_H
 
 #include <fcntl.h>
 #include <signal.h>
