@@ -194,7 +194,7 @@ bool wire_open(char ret_why[WORKER_WHY])
 	return works && !failed;
 }
 
-/* ---- the relay ---- */
+/* ---- the delayer ---- */
 
 struct packet {
 	uint64_t due_ns;
@@ -202,7 +202,7 @@ struct packet {
 	unsigned char bytes[MTU];
 };
 
-static struct crew relay;
+static struct crew delayer;
 static uint64_t delay;
 
 static bool take(struct packet *p)
@@ -222,14 +222,14 @@ static void deliver(struct worker *w, const struct packet *p)
 		worker_fail(w, "%s", strerror(errno));
 }
 
-/* The scheduler may share time by sessions. A relay in that of the programs would take from their share. */
+/* The scheduler may share time by sessions. A delayer in that of the programs would take from their share. */
 static void leave_session(struct worker *w, const void *with)
 {
 	(void)w, (void)with;
 	setsid();
 }
 
-static void relay_packets(struct worker *w, const void *with)
+static void delay_packets(struct worker *w, const void *with)
 {
 	struct packet *queue = worker_shared(w);
 	uint64_t head = 0, tail = 0;
@@ -251,16 +251,16 @@ int wire_start(uint64_t delay_ns, int core)
 	static const struct crew_plan plan = { .name = "wire",
 					       .n = 1,
 					       .begin = leave_session,
-					       .turn = relay_packets,
+					       .turn = delay_packets,
 					       .shared_bytes = PACKETS * sizeof(struct packet) };
 
 	delay = delay_ns;
-	int rc = crew_start(&relay, &plan);
+	int rc = crew_start(&delayer, &plan);
 
 	if (rc < 0)
 		return rc;
-	worker_pin(relay.pids[0], core);
-	crew_go(&relay);
+	worker_pin(delayer.pids[0], core);
+	crew_go(&delayer);
 	if (change_route(RTM_NEWROUTE))
 		return 0;
 	rc = -errno;
@@ -274,8 +274,8 @@ void wire_stop(void)
 	uint64_t took_ns;
 
 	change_route(RTM_DELROUTE);
-	crew_halt(&relay, &took_ns);
-	crew_stop(&relay);
-	if (crew_errors(&relay, why))
+	crew_halt(&delayer, &took_ns);
+	crew_stop(&delayer);
+	if (crew_errors(&delayer, why))
 		print_error("paxbench: wire: packets were lost: %s\n", why);
 }

@@ -2,7 +2,7 @@
 /*
  * wire: delays every IPv4 packet between the processes that paxbench starts.
  *
- * paxbench moves into a network namespace of its own. There a route leads 127.0.0.0/8 into a TUN device, and a relay
+ * paxbench moves into a network namespace of its own. There a route leads 127.0.0.0/8 into a TUN device, and a delayer
  * writes each packet back after the delay. No program knows of it, so it delays all links alike, also those that are
  * open already, and those to addresses that a program learns at run time. It needs no privilege where users may make
  * namespaces and open /dev/net/tun.
@@ -17,7 +17,7 @@
 /* Leaves the machine's network for good; call it before any server starts. false: nothing has changed. */
 bool wire_open(char ret_why[WORKER_WHY]);
 
-/* Delays packets until wire_stop(). The relay polls on this core. 0, or -errno and a line on standard error. */
+/* Delays packets until wire_stop(). The delayer polls on this core. 0, or -errno and a line on standard error. */
 int wire_start(uint64_t delay_ns, int core);
 void wire_stop(void);
 

@@ -50,7 +50,7 @@ stopped=$!
 runs stopped
 kill -STOP "$(cat caller.pid)"
 
-# The callers die with their host, and nobody tells the relays.
+# The callers die with their host, and nobody tells the proxies.
 callers=
 for guard in lock run; do
 	PAXSHM_SOCKET=$PAXSHM_SOCKET_4 paxctl $guard "$key" -- paxctl exec --host host2 ./stubborn $guard 2>/dev/null &

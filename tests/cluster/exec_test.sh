@@ -164,11 +164,11 @@ ends_with 'paxctl stop' 70 $!
 says 'paxctl stop' 'ended by paxctl stop'
 tree_ends stopped
 
-paxctl exec --host host2 ./tree relay >out 2>err &
-tree_runs relay
+paxctl exec --host host2 ./tree proxy >out 2>err &
+tree_runs proxy
 kill -KILL "$(paxctl children --host host2 | awk -v key="exec/host1/$!." 'index($0, key) { print $2 }')"
-ends_with 'the relay is killed' 70 $!
-tree_ends relay
+ends_with 'the proxy is killed' 70 $!
+tree_ends proxy
 
 paxctl exec --host host2 ./tree orphan >out 2>err &
 tree_runs orphan
@@ -203,7 +203,7 @@ if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+x "$PAXCLUSTER_DIR" "$P
 	key=$(paxctl children --host host2 | grep -o "paxshm.exec/host1/$!\\..*")
 	status 'the starter of another user' 69 setpriv --reuid 65534 --clear-groups ./paxctl exec --host host2 true
 	printf '\1\3\11\0\0\0\0\0\0\0\11' >sigkill
-	status 'the relay of another user' 70 setpriv --reuid 65534 --clear-groups ./paxctl call "$key" - <sigkill
+	status 'the proxy of another user' 70 setpriv --reuid 65534 --clear-groups ./paxctl call "$key" - <sigkill
 	kill $!
 	ends_with 'the command was not disturbed' 3 $!
 else

@@ -164,7 +164,7 @@ END
 }
 
 # The launcher writes a megabyte to each stream before it reads, and again while paxctl is sending.
-relays_the_rounds_of_1023_nodes() {
+forwards_the_rounds_of_1023_nodes() {
 	program launcher <<'END'
 round() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
 round log >&2
@@ -178,7 +178,7 @@ round ended
 END
 	status 0 "${job[@]}" --launcher ./launcher --hosts 'n[1-1023]' --interface ib0 --ports 7-9 -- true
 	says_only ''
-	sed '1,/^start$/d' input | cmp - expected || fail 'the rounds were not relayed'
+	sed '1,/^start$/d' input | cmp - expected || fail 'the rounds were not forwarded'
 	sed '/^start$/q' input | xargs >out
 	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7-9 start$'
 }
@@ -246,6 +246,6 @@ lets_a_suspended_job_lose_its_locks() {
 run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_options \
 	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
-	names_the_nodes_that_fail relays_the_rounds_of_1023_nodes raises_the_limit_of_descriptors \
+	names_the_nodes_that_fail forwards_the_rounds_of_1023_nodes raises_the_limit_of_descriptors \
 	hides_the_node_from_a_launcher_that_copies_variables loses_no_line_of_flux refuses_the_parallel_universe \
 	lets_a_suspended_job_lose_its_locks

@@ -85,7 +85,7 @@
 	M(LEADER_WITHHELD, 1, "leaders that were told so") \
 	M(MESSAGE_TAKEN, 1, "messages that were received") \
 	M(MESSAGE_REPLIED, 1, "calls that got their reply") \
-	M(MESSAGE_RELAYED, 1, "of them, through a third host") \
+	M(MESSAGE_FORWARDED, 1, "of them, through a third host") \
 	M(MESSAGE_PARTLY, 1, "batches of which a part found room") \
 	M(MESSAGE_BROKEN, 1, "messages that were perhaps delivered") \
 	M(NAME_OWNED, 1, "programs that were given a name") \

@@ -141,7 +141,7 @@ void mail_answered(struct sim *s, const struct client *c, int result)
 	if (perhaps)
 		sim_mark(s, MARK_MESSAGE_BROKEN);
 	if (!result && m->wants_reply && p->via && p->via != p->host)
-		sim_mark(s, MARK_MESSAGE_RELAYED);
+		sim_mark(s, MARK_MESSAGE_FORWARDED);
 	place_free(s, m);
 }
 

@@ -175,7 +175,7 @@ static _Noreturn void become_srun(const struct visit *visit, const struct slurm_
 
 /* Passes srun's standard error on. A status other than 0 is an answer of the command, so srun's complaint of it is left
  * out. Returns whether there was one. */
-static bool relay_errors(int fd)
+static bool forward_errors(int fd)
 {
 	FILE *errors = fdopen(fd, "r");
 	bool task_exited = false;
@@ -210,7 +210,7 @@ static _Noreturn void run_step(const struct visit *visit, const struct slurm_job
 		become_srun(visit, job, command, common);
 	}
 	close(ends[1]);
-	bool task_exited = relay_errors(ends[0]);
+	bool task_exited = forward_errors(ends[0]);
 
 	waitpid(pid, &status, 0);
 	if (status && !task_exited)

@@ -23,31 +23,31 @@
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/exec_protocol.h"
-#include "tools/paxctl/starter/exec_relay.h"
+#include "tools/paxctl/starter/exec_proxy.h"
 #include "tools/paxctl/supervise/foreground.h"
 #include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/pause.h"
 
 #define START_SECONDS 30 /* default of --wait */
-#define CALL_MS 1000     /* then the caller looks whether the relay is still there, and repeats the call */
+#define CALL_MS 1000     /* then the caller looks whether the proxy is still there, and repeats the call */
 #define RETRY_US 50000   /* before a call that has failed, or a read of the terminal, is repeated */
 #define SIGNAL_MS 2000   /* how long the caller tries to pass on a signal that asks it to end */
 
-enum { OPTION_HOST = 256, OPTION_CWD, OPTION_RELAY };
+enum { OPTION_HOST = 256, OPTION_CWD, OPTION_PROXY };
 
 struct exec {
 	struct common common; /* first: parse_no_argument() is given this structure */
 	const char *host, *directory;
 	char **command;
 	uint64_t deadline_ns;
-	bool no_input, is_relay;
+	bool no_input, is_proxy;
 
 	paxshm_session *s;
 	paxshm_lock_handle *name; /* the caller's */
-	char key[PAXSHM_KEY_MAX + 1], relay[EXEC_ADDRESS_BYTES];
+	char key[PAXSHM_KEY_MAX + 1], proxy[EXEC_ADDRESS_BYTES];
 	uint32_t uid;
-	uint64_t token;                    /* of the relay's name */
+	uint64_t token;                    /* of the proxy's name */
 	uint64_t numbers[EXEC_OPERATIONS]; /* of the last calls; each belongs to one thread */
 	sigset_t signals;                  /* that are passed on */
 	struct lease lease;                /* of this host, as last read */
@@ -105,19 +105,19 @@ static _Noreturn void end_as(const struct exec *e, const struct reply *reply)
 /* `suspended_ms`: for how long this host has been without a lease. After a pause of the job it soon has one again. */
 static void check_both_hosts(const struct exec *e, unsigned suspended_ms)
 {
-	struct paxshm_who relay = PAXSHM_INIT(relay);
-	int rc = paxshm_lookup(e->s, e->key, strlen(e->key), 0, &relay);
+	struct paxshm_who proxy = PAXSHM_INIT(proxy);
+	int rc = paxshm_lookup(e->s, e->key, strlen(e->key), 0, &proxy);
 
 	if (paxshm_lock_check(e->name) == -ESTALE || suspended_ms >= PAUSE_PATIENCE_MS)
 		give_up(e, EXIT_LOST,
 			"this host was cut off or its agent has ended; the command is ended and its exit status is not "
 			"known");
-	if (rc == -ESRCH || (rc == 0 && relay.token != e->token))
+	if (rc == -ESRCH || (rc == 0 && proxy.token != e->token))
 		give_up(e, EXIT_LOST,
 			"that host was lost, or paxctl was killed there; the command's exit status is not known");
 }
 
-/* Repeats the call until it is answered. False: the deadline (0: none) has passed, or the relay does not know
+/* Repeats the call until it is answered. False: the deadline (0: none) has passed, or the proxy does not know
  * EXEC_RENEW. */
 static bool ask(struct exec *e, enum exec_operation operation, const void *data, size_t len, uint64_t deadline_ns,
 		struct reply *ret)
@@ -132,7 +132,7 @@ static bool ask(struct exec *e, enum exec_operation operation, const void *data,
 	put_u8(&w, (uint8_t)operation);
 	put_u64(&w, ++e->numbers[operation]);
 	put_bytes(&w, data, len);
-	while ((rc = paxshm_call(e->s, e->relay, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
+	while ((rc = paxshm_call(e->s, e->proxy, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
 		if (rc == -EREMOTEIO && operation == EXEC_RENEW) /* needed until release 0.2.0 is refused */
 			return false;
 		if (rc == -EREMOTEIO)
@@ -395,8 +395,8 @@ static int take_name(struct exec *e)
 	return rc ? not_started(e, rc) : 0;
 }
 
-/* The relay waits for EXEC_START, so no failure here leaves a doubt whether the command has run. */
-static int start_relay(struct exec *e)
+/* The proxy waits for EXEC_START, so no failure here leaves a doubt whether the command has run. */
+static int start_proxy(struct exec *e)
 {
 	struct starter_request request = {
 		.kind = STARTER_EXEC,
@@ -405,7 +405,7 @@ static int start_relay(struct exec *e)
 		.argv = e->command,
 		.inherited = inherited_read(),
 	};
-	struct paxshm_name_info relay = PAXSHM_INIT(relay);
+	struct paxshm_name_info proxy = PAXSHM_INIT(proxy);
 	struct paxshm_find how = PAXSHM_INIT(how);
 	struct starter_reply reply;
 	int rc = starter_call(e->s, e->host, &request, e->deadline_ns, &reply);
@@ -416,14 +416,14 @@ static int start_relay(struct exec *e)
 	}
 	how.flags = PAXSHM_FIND_READY;
 	how.deadline_ns = e->deadline_ns;
-	rc = paxshm_find(e->s, e->key, strlen(e->key), &how, &relay);
+	rc = paxshm_find(e->s, e->key, strlen(e->key), &how, &proxy);
 	e->uid = starter_own_uid(e->s);
-	if (rc == 0 && relay.uid != e->uid)
+	if (rc == 0 && proxy.uid != e->uid)
 		rc = -EPERM;
 	if (rc)
 		return not_started(e, rc);
-	e->token = relay.who.token;
-	snprintf(e->relay, sizeof(e->relay), "pid:%s/%" PRIu32, e->host, relay.who.pid);
+	e->token = proxy.who.token;
+	snprintf(e->proxy, sizeof(e->proxy), "pid:%s/%" PRIu32, e->host, proxy.who.pid);
 	return 0;
 }
 
@@ -453,7 +453,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case OPTION_HOST: e->host = arg; return 0;
 	case OPTION_CWD: e->directory = arg; return 0;
-	case OPTION_RELAY: e->is_relay = true; return 0;
+	case OPTION_PROXY: e->is_proxy = true; return 0;
 	case 'n': e->no_input = true; return 0;
 	case 'w': e->deadline_ns = parse_deadline(state, arg); return 0;
 	case ARGP_KEY_ARG:
@@ -461,7 +461,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		state->next = state->argc;
 		return 0;
 	case ARGP_KEY_END:
-		if (!e->command || (!e->host && !e->is_relay))
+		if (!e->command || (!e->host && !e->is_proxy))
 			usage_error(state, "give a host and a command: paxctl exec --host HOST -- CMD");
 		return 0;
 	default: return parse_no_argument(key, arg, state);
@@ -475,7 +475,8 @@ int command_exec(int argc, char **argv, struct common *common)
 		{ "cwd", OPTION_CWD, "DIR", 0, "run CMD in DIR (default: the current directory)", 0 },
 		{ "no-input", 'n', NULL, 0, "give CMD an empty standard input, and read none", 0 },
 		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds until CMD can start (default: 30)", 0 },
-		{ "relay", OPTION_RELAY, NULL, OPTION_HIDDEN, NULL, 0 },
+		/* The spelling stays: a running starter of an earlier release passes it to the installed paxctl. */
+		{ "relay", OPTION_PROXY, NULL, OPTION_HIDDEN, NULL, 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -492,8 +493,8 @@ int command_exec(int argc, char **argv, struct common *common)
 
 	e = (struct exec){ .common = *common, .deadline_ns = paxshm_deadline_ms(START_SECONDS * 1000ul) };
 	command_parse(&argp, argc, argv, &e);
-	if (e.is_relay)
-		return exec_relay(&e.common, e.command);
+	if (e.is_proxy)
+		return exec_proxy(&e.common, e.command);
 	e.directory = absolute_directory(e.directory);
 	if (!e.directory) {
 		print_error("paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
@@ -509,7 +510,7 @@ int command_exec(int argc, char **argv, struct common *common)
 	int status = take_name(&e);
 
 	if (status == 0)
-		status = start_relay(&e);
+		status = start_proxy(&e);
 	if (status == 0)
 		run_command(&e);
 	paxshm_close(e.s);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* exec_launch: a starter's worker runs "paxctl run KEY -- paxctl exec --relay -- CMD". */
 #define _GNU_SOURCE
-#include "tools/paxctl/starter/exec_relay.h"
+#include "tools/paxctl/starter/exec_proxy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,7 +49,7 @@ static _Noreturn void become_run(const struct starter_request *request, int log)
 	_exit(EXIT_OS);
 }
 
-/* The first line that paxctl run or the relay has written says why. */
+/* The first line that paxctl run or the proxy has written says why. */
 static int refuse(struct worker *w, int log)
 {
 	char line[512] = "";
@@ -61,9 +61,9 @@ static int refuse(struct worker *w, int log)
 				  strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : line);
 }
 
-static int await_relay(struct worker *w, pid_t run, int log)
+static int await_proxy(struct worker *w, pid_t run, int log)
 {
-	struct paxshm_name_info relay = PAXSHM_INIT(relay);
+	struct paxshm_name_info proxy = PAXSHM_INIT(proxy);
 	struct paxshm_find how = PAXSHM_INIT(how);
 	int rc;
 
@@ -72,7 +72,7 @@ static int await_relay(struct worker *w, pid_t run, int log)
 		if (waitpid(run, NULL, WNOHANG) != 0)
 			return refuse(w, log);
 		how.deadline_ns = paxshm_deadline_ms(LOOK_MS);
-		rc = paxshm_find(w->s, w->request.key, strlen(w->request.key), &how, &relay);
+		rc = paxshm_find(w->s, w->request.key, strlen(w->request.key), &how, &proxy);
 	} while (rc == -ETIMEDOUT);
 	return rc ? starter_reply_fail(&w->reply, rc, "on %s: %s", w->host, error_text(rc)) : 0;
 }
@@ -86,7 +86,7 @@ int exec_launch(struct worker *w)
 
 	if (run == 0)
 		become_run(&w->request, log);
-	int rc = run > 0 ? await_relay(w, run, log)
+	int rc = run > 0 ? await_proxy(w, run, log)
 			 : starter_reply_fail(&w->reply, -errno, "cannot start a process on %s: %s", w->host,
 					      strerror(errno));
 

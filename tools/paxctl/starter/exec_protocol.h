@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * exec_protocol: the calls between paxctl exec (exec.c) and its relay on the other host (exec_relay.c).
+ * exec_protocol: the calls between paxctl exec (exec.c) and its proxy on the other host (exec_proxy.c).
  *
- *   paxctl exec --request--> starter --> paxctl run KEY --> relay --> command
+ *   paxctl exec --request--> starter --> paxctl run KEY --> proxy --> command
  *        `------------------------ calls --------------------^
  *
- * KEY is unique to the caller. The relay has the name KEY, so a guard ends the command before the cluster gives its
- * host up. The caller has the name KEY/caller and the relay waits for it, so the relay learns when the caller or its
+ * KEY is unique to the caller. The proxy has the name KEY, so a guard ends the command before the cluster gives its
+ * host up. The caller has the name KEY/caller and the proxy waits for it, so the proxy learns when the caller or its
  * host is gone. A lock would serve as well, but would stay in the table as an idle lock.
  *
  * Only the caller calls, and it has at most one call of each operation under way. So nothing is buffered but one
  * message, and a slow reader slows the writer. The calls of each operation are numbered from 1. A call whose outcome is
- * not known is repeated with its number, and the relay acts on each number once.
+ * not known is repeated with its number, and the proxy acts on each number once.
  *
- * A caller that runs under a lock or a name sends the relay its host's lease with EXEC_RENEW, before EXEC_START and from
- * then on whenever the relay has answered. The hosts share no clock. But the caller measures what is left after it has
- * the previous answer, so the relay errs on the safe side if it counts from when it gave that answer.
+ * A caller that runs under a lock or a name sends the proxy its host's lease with EXEC_RENEW, before EXEC_START and from
+ * then on whenever the proxy has answered. The hosts share no clock. But the caller measures what is left after it has
+ * the previous answer, so the proxy errs on the safe side if it counts from when it gave that answer.
  *
  *   call  = version 1 | operation 1 | number 8 | data
  *   reply = version 1 | answer 1 | data
@@ -43,7 +43,7 @@ enum exec_operation {
 	EXEC_WRITE,  /* data: input; none: its end. Answered when the command's pipe has taken all of it */
 	EXEC_SIGNAL, /* data: one byte, the signal; 0 only asks whether the command has been killed */
 	/* data: ms until the command must have ended 8 (all ones: never) | length of a lease in ms 8. Answered when the
-	 * next one is due. A relay of release 0.2.0 refuses it */
+	 * next one is due. A proxy of release 0.2.0 refuses it */
 	EXEC_RENEW,
 	EXEC_OPERATIONS
 };
@@ -55,7 +55,7 @@ enum exec_answer {
 	EXEC_INPUT_CLOSED,  /* the command reads no more */
 	EXEC_EXITED,        /* data: one byte, the exit status */
 	EXEC_KILLED,        /* data: one byte, the signal */
-	EXEC_STARTER_ENDED, /* the relay has ended the command for that reason */
+	EXEC_STARTER_ENDED, /* the proxy has ended the command for that reason */
 	EXEC_TERMINATED,    /* the same after SIGTERM, which the guard sends for paxctl stop and before a lease ends */
 	EXEC_NOT_RENEWED,   /* the same before the deadline of EXEC_RENEW */
 };

@@ -15,7 +15,7 @@
 #include "lib/base/compat.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/start.h"
-#include "tools/paxctl/starter/exec_relay.h"
+#include "tools/paxctl/starter/exec_proxy.h"
 #include "tools/paxctl/supervise/child.h"
 
 static int (*const handlers[STARTER_KINDS])(struct worker *w) = {

@@ -6,7 +6,7 @@
  * After a pause the lease is short by the length of that pause until it is renewed, and for so long the pause excuses
  * it. The caller then holds its command still and does not end it: the host may well have kept its locks.
  *
- * Used by: guard.c, watcher.c and exec_relay.c. All times are those of guard_now_ms().
+ * Used by: guard.c, watcher.c and exec_proxy.c. All times are those of guard_now_ms().
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_PAUSE_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_PAUSE_H

@@ -69,7 +69,7 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->messaging.storage = array_new(a, sessions, sizeof(*a->messaging.storage));
 	a->messaging.replies = array_new(a, sessions, sizeof(*a->messaging.replies));
 	a->messaging.back = array_new(a, HOSTS_MAX, sizeof(*a->messaging.back));
-	a->messaging.relayed = array_new(a, HOSTS_MAX, sizeof(*a->messaging.relayed));
+	a->messaging.forwarded = array_new(a, HOSTS_MAX, sizeof(*a->messaging.forwarded));
 	a->messaging.callers = array_new(a, sessions, sizeof(*a->messaging.callers));
 	a->sessions.gone = array_new(a, l->sessions / 64 + 1, sizeof(*a->sessions.gone));
 	for (unsigned i = 0; i < a->n_arrays; i++)

@@ -82,13 +82,13 @@ struct message_hosts { /* a bit for each */
 };
 
 struct messaging {
-	struct mailbox **boxes;        /* [session]; NULL: none */
-	uint32_t *storage;             /* [session]: bytes for messages that have memory … */
-	uint64_t *replies;             /* … and a bit for each place whose reply has */
-	struct message_hosts *callers; /* [session]: who is told when it ends */
-	struct message_hosts *relayed; /* [host]: whose messages were passed on to it, since its link stands */
-	uint16_t *back;                /* [host]: the link by which its calls have come; 0: none has */
-	bool encrypted[HOSTS_MAX];     /* the link to that host is */
+	struct mailbox **boxes;          /* [session]; NULL: none */
+	uint32_t *storage;               /* [session]: bytes for messages that have memory … */
+	uint64_t *replies;               /* … and a bit for each place whose reply has */
+	struct message_hosts *callers;   /* [session]: who is told when it ends */
+	struct message_hosts *forwarded; /* [host]: whose messages were passed on to it, since its link stands */
+	uint16_t *back;                  /* [host]: the link by which its calls have come; 0: none has */
+	bool encrypted[HOSTS_MAX];       /* the link to that host is */
 	union {
 		struct message_request at;
 		unsigned char bytes[REQUEST_BYTES_MAX];

@@ -153,7 +153,7 @@ static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_
 
 void message_link_down(struct agent *a, uint16_t host)
 {
-	struct message_hosts *senders = &a->messaging.relayed[host];
+	struct message_hosts *senders = &a->messaging.forwarded[host];
 
 	message_link_broken(a, host);
 	for (uint16_t to = 1; to < HOSTS_MAX; to++)
@@ -358,7 +358,7 @@ static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, b
 		put_u16(&w, from);
 		put_bytes(&w, r->bytes + r->at, reader_left(r));
 		agent_frame_send(a, to, &w);
-		a->messaging.relayed[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
+		a->messaging.forwarded[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
 	} else if (is_message) {
 		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = -ENETUNREACH });
 	}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tests/cluster/relay.h"
+#include "tests/cluster/tap.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -32,26 +32,26 @@ struct pair {
 	struct way way[2];
 };
 
-struct relay {
+struct tap {
 	int listener;
 	struct sockaddr_in address, target;
 	pid_t pid;
 	uint64_t connections;
 	struct pair pair[PAIRS];
 
-	uint32_t fault; /* enum relay_fault: still to come */
+	uint32_t fault; /* enum tap_fault: still to come */
 	uint32_t spoilt;
 	uint64_t random, spoil_behind; /* so many bytes of that way, in a connection of at least this number */
 	uint64_t of_connection;
 	unsigned of_way;
 
 	uint64_t recorded, passed;
-	unsigned char record[RELAY_RECORD];
+	unsigned char record[TAP_RECORD];
 };
 
-struct relay *relay_new(const struct sockaddr_in *target)
+struct tap *tap_new(const struct sockaddr_in *target)
 {
-	struct relay *r =
+	struct tap *r =
 		mmap(NULL, sizeof(*r), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	socklen_t len = sizeof(r->address);
 
@@ -68,7 +68,7 @@ struct relay *relay_new(const struct sockaddr_in *target)
 	return r;
 }
 
-struct sockaddr_in relay_address(const struct relay *r)
+struct sockaddr_in tap_address(const struct tap *r)
 {
 	return r->address;
 }
@@ -81,7 +81,7 @@ static void hang_up(struct pair *p)
 	p->fd[0] = p->fd[1] = -1;
 }
 
-void relay_free(struct relay *r)
+void tap_free(struct tap *r)
 {
 	if (r->pid > 0) { /* the sockets are that process's */
 		kill(r->pid, SIGKILL);
@@ -96,7 +96,7 @@ void relay_free(struct relay *r)
 
 /* ---- what is spoilt ---- */
 
-void relay_spoil(struct relay *r, enum relay_fault fault, uint64_t seed, bool fresh)
+void tap_spoil(struct tap *r, enum tap_fault fault, uint64_t seed, bool fresh)
 {
 	r->random = seed;
 	r->of_way = (unsigned)(random_next(&r->random) % 2);
@@ -106,7 +106,7 @@ void relay_spoil(struct relay *r, enum relay_fault fault, uint64_t seed, bool fr
 	atom_store_release(&r->fault, (uint32_t)fault);
 }
 
-bool relay_has_spoilt(const struct relay *r)
+bool tap_has_spoilt(const struct tap *r)
 {
 	return atom_load_acquire(&r->spoilt);
 }
@@ -120,27 +120,27 @@ static void append(struct way *w, const unsigned char *bytes, size_t len)
 }
 
 /* False: the connection ends here. */
-static bool spoil(struct relay *r, struct way *w, unsigned char *bytes, size_t len)
+static bool spoil(struct tap *r, struct way *w, unsigned char *bytes, size_t len)
 {
 	bool whole = random_next(&r->random) % 2;
 	size_t from = whole ? 0 : random_next(&r->random) % len;
 	size_t n = whole ? len : 1 + random_next(&r->random) % (len - from);
-	enum relay_fault fault = r->fault;
+	enum tap_fault fault = r->fault;
 
-	atom_store_release(&r->fault, (uint32_t)RELAY_NONE);
+	atom_store_release(&r->fault, (uint32_t)TAP_NONE);
 	atom_store_release(&r->spoilt, true);
-	if (fault == RELAY_FLIP)
+	if (fault == TAP_FLIP)
 		bytes[random_next(&r->random) % len] ^= (unsigned char)(1u << random_next(&r->random) % 8);
 	append(w, bytes, from);
-	if (fault == RELAY_CUT)
+	if (fault == TAP_CUT)
 		return false;
-	if (fault == RELAY_REORDER) {
+	if (fault == TAP_REORDER) {
 		memcpy(w->held, bytes + from, n);
 		w->n_held = n;
-	} else if (fault != RELAY_DROP) {
+	} else if (fault != TAP_DROP) {
 		append(w, bytes + from, n);
 	}
-	if (fault == RELAY_REPEAT)
+	if (fault == TAP_REPEAT)
 		append(w, bytes + from, n);
 	append(w, bytes + from + n, len - from - n);
 	return true;
@@ -148,33 +148,33 @@ static bool spoil(struct relay *r, struct way *w, unsigned char *bytes, size_t l
 
 /* ---- what passes ---- */
 
-static void record(struct relay *r, const unsigned char *bytes, size_t len)
+static void record(struct tap *r, const unsigned char *bytes, size_t len)
 {
-	size_t n = MIN(len, RELAY_RECORD - r->recorded);
+	size_t n = MIN(len, TAP_RECORD - r->recorded);
 
 	memcpy(r->record + r->recorded, bytes, n);
 	atom_store_release(&r->recorded, r->recorded + n);
 	atom_store_release(&r->passed, r->passed + len);
 }
 
-bool relay_saw(const struct relay *r, const void *bytes, size_t len)
+bool tap_saw(const struct tap *r, const void *bytes, size_t len)
 {
 	return memmem(r->record, atom_load_acquire(&r->recorded), bytes, len) != NULL;
 }
 
-uint64_t relay_passed(const struct relay *r)
+uint64_t tap_passed(const struct tap *r)
 {
 	return atom_load_acquire(&r->passed);
 }
 
-static bool is_meant(const struct relay *r, const struct way *w, unsigned way, size_t len)
+static bool is_meant(const struct tap *r, const struct way *w, unsigned way, size_t len)
 {
 	return atom_load_acquire(&r->fault) && r->of_way == way && r->connections >= r->of_connection &&
 	       w->passed + len > r->spoil_behind;
 }
 
 /* Reads only when all was written: what one side does not take, the other feels. */
-static bool pass(struct relay *r, struct pair *p, unsigned way)
+static bool pass(struct tap *r, struct pair *p, unsigned way)
 {
 	struct way *w = &p->way[way];
 	unsigned char bytes[PIECE];
@@ -205,7 +205,7 @@ static bool pass(struct relay *r, struct pair *p, unsigned way)
 	return n >= 0 || errno == EAGAIN;
 }
 
-static void take_connection(struct relay *r)
+static void take_connection(struct tap *r)
 {
 	int from = accept4(r->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC), to, one = 1;
 	unsigned i = 0;
@@ -229,7 +229,7 @@ static void take_connection(struct relay *r)
 	r->connections++;
 }
 
-void relay_turn(struct relay *r, int wait_ms)
+void tap_turn(struct tap *r, int wait_ms)
 {
 	struct pollfd polls[1 + 2 * PAIRS] = { { .fd = r->listener, .events = POLLIN } };
 
@@ -253,7 +253,7 @@ void relay_turn(struct relay *r, int wait_ms)
 		take_connection(r);
 }
 
-void relay_work(struct relay *r)
+void tap_work(struct tap *r)
 {
 	pid_t parent = getpid(), pid;
 
@@ -262,7 +262,7 @@ void relay_work(struct relay *r)
 	if (pid == 0) {
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		while (getppid() == parent)
-			relay_turn(r, 100);
+			tap_turn(r, 100);
 		_exit(0);
 	}
 	cr_assert(pid > 0);

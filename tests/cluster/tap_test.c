@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Somebody stands between two hosts, reads what they say, and spoils it. */
-#include "tests/cluster/relay.h"
+#include "tests/cluster/tap.h"
 
 #include <arpa/inet.h>
 #include <unistd.h>
@@ -13,7 +13,7 @@
 #include "tests/cluster/counter.h"
 #include "tests/cluster/rig.h"
 
-RIG_SUITE(relay);
+RIG_SUITE(tap);
 
 /* ---- what was sent, and what came ---- */
 
@@ -67,7 +67,7 @@ static void take(struct flow *f)
 }
 
 /* Both sides talk. While there is no link their time flies: who waits in vain for a greeting gives up soon. */
-static void talk(struct relay *r)
+static void talk(struct tap *r)
 {
 	bool up = links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1);
 
@@ -75,7 +75,7 @@ static void talk(struct relay *r)
 		send_one(&flows[i]);
 		flows[i].from->skew_ns += up ? 0 : 40 * NS_PER_MS;
 		turn_node(flows[i].from, 0);
-		relay_turn(r, 0);
+		tap_turn(r, 0);
 		take(&flows[!i]);
 	}
 }
@@ -89,22 +89,22 @@ static void talk(struct relay *r)
 	} while (0)
 
 /* Frames that are sent from now on arrive. */
-static void expect_link(struct relay *r)
+static void expect_link(struct tap *r)
 {
 	unsigned sent[2] = { flows[0].sent, flows[1].sent };
 
 	TALK_UNTIL(r, flows[0].next > sent[0] && flows[1].next > sent[1]);
 }
 
-static struct relay *begin_relayed(const struct tls_keys *keys)
+static struct tap *begin_taped(const struct tls_keys *keys)
 {
 	struct sockaddr_in address;
-	struct relay *r;
+	struct tap *r;
 
 	prepare_both();
 	node_a.config.keys = node_b.config.keys = *keys;
-	r = relay_new(&node_a.address);
-	address = relay_address(r);
+	r = tap_new(&node_a.address);
+	address = tap_address(r);
 	set_address(&node_b.peers[0], &address);
 	begin_both(LOOP_DEFERRED);
 	expect_link(r);
@@ -112,14 +112,14 @@ static struct relay *begin_relayed(const struct tls_keys *keys)
 }
 
 /* Half of them meet the greeting of a new connection. */
-static void spoil_once(struct relay *r, enum relay_fault fault, uint64_t seed)
+static void spoil_once(struct tap *r, enum tap_fault fault, uint64_t seed)
 {
 	bool fresh = seed % 2;
 
-	relay_spoil(r, fault, seed, fresh);
+	tap_spoil(r, fault, seed, fresh);
 	if (fresh)
 		links_drop(node_b.links, 1, "the test wants another one");
-	TALK_UNTIL(r, relay_has_spoilt(r));
+	TALK_UNTIL(r, tap_has_spoilt(r));
 }
 
 static void expect_nothing_wrong(void)
@@ -128,16 +128,16 @@ static void expect_nothing_wrong(void)
 }
 
 /* On plain links he can do as he likes: these tests would see it on others, too. */
-Test(relay, who_stands_between_plain_links_changes_them)
+Test(tap, who_stands_between_plain_links_changes_them)
 {
-	struct relay *r = begin_relayed(&(struct tls_keys){ 0 });
+	struct tap *r = begin_taped(&(struct tls_keys){ 0 });
 
 	for (unsigned i = 0; i < 10; i++) {
 		links_drop(i % 2 ? node_a.links : node_b.links, (uint16_t)(1 + i % 2), "the test wants another one");
 		expect_link(r);
 	}
 	expect_nothing_wrong();
-	for (enum relay_fault fault = RELAY_FLIP; fault < RELAY_CUT; fault++) {
+	for (enum tap_fault fault = TAP_FLIP; fault < TAP_CUT; fault++) {
 		unsigned wrong = flows[0].wrong + flows[1].wrong, after = wrong;
 
 		for (uint64_t seed = 0; after == wrong && seed < 100; seed += 2) {
@@ -151,22 +151,22 @@ Test(relay, who_stands_between_plain_links_changes_them)
 		cr_expect_gt(after, wrong, "fault %d", fault);
 	}
 	end_nodes();
-	relay_free(r);
+	tap_free(r);
 }
 
-Test(relay, a_sealed_link_takes_nothing_that_was_not_sent_and_comes_back)
+Test(tap, a_sealed_link_takes_nothing_that_was_not_sent_and_comes_back)
 {
-	struct relay *r = begin_relayed(&(struct tls_keys){ .n = 1, .key = { "known to both, not to the relay" } });
+	struct tap *r = begin_taped(&(struct tls_keys){ .n = 1, .key = { "known to both, not to the tap" } });
 
 	for (uint64_t seed = 0; seed < ROUNDS; seed++) {
-		enum relay_fault fault = RELAY_FLIP + seed % (RELAY_FAULTS - RELAY_FLIP);
+		enum tap_fault fault = TAP_FLIP + seed % (TAP_FAULTS - TAP_FLIP);
 
 		spoil_once(r, fault, seed / 5);
 		expect_link(r);
 		cr_assert_eq(flows[0].wrong + flows[1].wrong, 0, "seed %u: fault %d", (unsigned)seed, fault);
 	}
 	end_nodes();
-	relay_free(r);
+	tap_free(r);
 }
 
 /* ---- agents ---- */
@@ -180,15 +180,15 @@ static bool can_make_namespaces(void)
 	return geteuid() == 0 && rig_run(said, sizeof(said), (const char *const[]){ "ip", "netns", "list", NULL }) == 0;
 }
 
-/* An observer that reaches its voter through the relay. Where it can be, each agent is in a network namespace of its
- * own, and this process, with the relay, moves into the observer's. */
-static struct relay *start_relayed(bool plain)
+/* An observer that reaches its voter through the tap. Where it can be, each agent is in a network namespace of its
+ * own, and this process, with the tap, moves into the observer's. */
+static struct tap *start_taped(bool plain)
 {
 	struct sockaddr_in voter = { .sin_family = AF_INET };
 	char sed[96], said[256];
 	bool netns = can_make_namespaces();
 	const char *address = netns ? "10.77.0.1" : "127.0.0.1";
-	struct relay *r;
+	struct tap *r;
 
 	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1, .plain = plain, .netns = netns, .idle = true });
 	rig_start_host(1, true);
@@ -196,10 +196,10 @@ static struct relay *start_relayed(bool plain)
 	cr_assert(!netns || netns_enter(rig->tag, 2) == 0);
 	voter.sin_addr.s_addr = inet_addr(address);
 	voter.sin_port = htons(netns ? NETNS_PORT : rig->host[1].port);
-	r = relay_new(&voter);
-	relay_work(r);
+	r = tap_new(&voter);
+	tap_work(r);
 	snprintf(sed, sizeof(sed), "s/%s:%u\"/127.0.0.1:%u\"/", address, ntohs(voter.sin_port),
-		 ntohs(relay_address(r).sin_port));
+		 ntohs(tap_address(r).sin_port));
 	cr_assert_eq(
 		rig_run(said, sizeof(said), (const char *const[]){ "sed", "-i", sed, rig_path("cluster.conf"), NULL }),
 		0, "%s", said);
@@ -208,28 +208,28 @@ static struct relay *start_relayed(bool plain)
 	return r;
 }
 
-static void end_relayed(struct relay *r)
+static void end_taped(struct tap *r)
 {
 	rig_end();
-	relay_free(r);
+	tap_free(r);
 }
 
-Test(relay, who_stands_between_plain_agents_reads_the_names_of_locks)
+Test(tap, who_stands_between_plain_agents_reads_the_names_of_locks)
 {
-	struct relay *r = start_relayed(true);
+	struct tap *r = start_taped(true);
 	struct counter *c = counter_new(LOCK);
 
 	counter_work(c, 0, 2);
 	counter_wait(c, 1, 1);
-	cr_expect(relay_saw(r, LOCK, strlen(LOCK)));
+	cr_expect(tap_saw(r, LOCK, strlen(LOCK)));
 	counter_check(c);
-	end_relayed(r);
+	end_taped(r);
 }
 
 /* Programs of both hosts go on, whatever happens between them. */
-Test(relay, who_stands_between_agents_reads_nothing_and_changes_nothing)
+Test(tap, who_stands_between_agents_reads_nothing_and_changes_nothing)
 {
-	struct relay *r = start_relayed(false);
+	struct tap *r = start_taped(false);
 	struct counter *c = counter_new(LOCK);
 	struct tls_keys keys;
 	char why[CONFIG_WHY];
@@ -238,8 +238,8 @@ Test(relay, who_stands_between_agents_reads_nothing_and_changes_nothing)
 		counter_work(c, w, 1 + w);
 	for (uint64_t seed = 0; seed < AGENT_ROUNDS; seed++) {
 		counter_wait(c, 1, 1);
-		relay_spoil(r, RELAY_FLIP + seed % (RELAY_FAULTS - RELAY_FLIP), seed, false);
-		RIG_WAIT(relay_has_spoilt(r));
+		tap_spoil(r, TAP_FLIP + seed % (TAP_FAULTS - TAP_FLIP), seed, false);
+		RIG_WAIT(tap_has_spoilt(r));
 	}
 	counter_wait(c, 10, 1);
 	counter_check(c);
@@ -248,8 +248,8 @@ Test(relay, who_stands_between_agents_reads_nothing_and_changes_nothing)
 		cr_expect_gt(rig_log_count(n, "event=link.down"), 0);
 	}
 	cr_assert_eq(key_file_read(rig_path("key"), &keys, why), 0, "%s", why);
-	cr_expect_gt(relay_passed(r), 0);
-	cr_expect_not(relay_saw(r, LOCK, strlen(LOCK)));
-	cr_expect_not(relay_saw(r, keys.key[0], TLS_KEY_BYTES / 4));
-	end_relayed(r);
+	cr_expect_gt(tap_passed(r), 0);
+	cr_expect_not(tap_saw(r, LOCK, strlen(LOCK)));
+	cr_expect_not(tap_saw(r, keys.key[0], TLS_KEY_BYTES / 4));
+	end_taped(r);
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The relay is the command's parent, and answers the calls of exec_protocol.h.
+ * The proxy is the command's parent, and answers the calls of exec_protocol.h.
  *
  * It ends the process tree itself and does not leave that to its guard: without a reader of their pipes, the processes
  * would die of SIGPIPE while they clean up.
  *
- * Its guard watches the lease of this host. The relay does the same for the lease of a caller that holds a lock.
+ * Its guard watches the lease of this host. The proxy does the same for the lease of a caller that holds a lock.
  */
 #define _GNU_SOURCE
-#include "tools/paxctl/starter/exec_relay.h"
+#include "tools/paxctl/starter/exec_proxy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -55,7 +55,7 @@ struct deadline {
 	struct process_list held;
 };
 
-struct relay {
+struct proxy {
 	paxshm_session *s;
 	uint32_t uid;
 	char **command;
@@ -70,25 +70,25 @@ struct relay {
 	int next_output;            /* the pipe that is read first, so that neither starves the other */
 	pid_t pid;                  /* of the command; 0: it is not started, or has ended */
 	int status;                 /* as of waitpid() */
-	enum exec_answer ended_for; /* why the relay has ended the command; EXEC_DONE: it has not */
+	enum exec_answer ended_for; /* why the proxy has ended the command; EXEC_DONE: it has not */
 	bool started, ending, caller_gone;
 	uint64_t kill_at_ms; /* GUARD_NO_END until it is `ending` */
 };
 
-static void close_pipe(struct relay *r, int i)
+static void close_pipe(struct proxy *r, int i)
 {
 	if (r->pipes[i] >= 0)
 		close(r->pipes[i]);
 	r->pipes[i] = -1;
 }
 
-static void send_reply(struct relay *r, const struct call *call)
+static void send_reply(struct proxy *r, const struct call *call)
 {
 	(void)!paxshm_reply(r->s, &call->message, call->reply,
 			    call->reply_len); /* if it is lost, the call is repeated */
 }
 
-static void answer(struct relay *r, enum exec_operation operation, enum exec_answer what, const void *data, size_t len)
+static void answer(struct proxy *r, enum exec_operation operation, enum exec_answer what, const void *data, size_t len)
 {
 	struct call *call = &r->calls[operation];
 	struct writer w = writer_on(call->reply, sizeof(call->reply));
@@ -101,7 +101,7 @@ static void answer(struct relay *r, enum exec_operation operation, enum exec_ans
 	send_reply(r, call);
 }
 
-static void answer_with_end(struct relay *r, enum exec_operation operation)
+static void answer_with_end(struct proxy *r, enum exec_operation operation)
 {
 	bool killed = WIFSIGNALED(r->status);
 	uint8_t number = (uint8_t)(killed ? WTERMSIG(r->status) : WEXITSTATUS(r->status));
@@ -111,8 +111,8 @@ static void answer_with_end(struct relay *r, enum exec_operation operation)
 
 /* ---- the process tree ---- */
 
-/* The name in this process's environment is the relay's. */
-static void take_variables(struct relay *r)
+/* The name in this process's environment is the proxy's. */
+static void take_variables(struct proxy *r)
 {
 	static const char *const names[] = { EXEC_VARIABLES };
 	char *start = (char *)r->start;
@@ -125,7 +125,7 @@ static void take_variables(struct relay *r)
 		putenv(start + at);
 }
 
-static _Noreturn void become_command(struct relay *r, int in, int out, int err)
+static _Noreturn void become_command(struct proxy *r, int in, int out, int err)
 {
 	char **command = r->command;
 
@@ -141,7 +141,7 @@ static _Noreturn void become_command(struct relay *r, int in, int out, int err)
 	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
 }
 
-static bool start_command(struct relay *r)
+static bool start_command(struct proxy *r)
 {
 	bool one_pipe = r->start[0];
 	int theirs[3], ends[2], n;
@@ -163,10 +163,10 @@ static bool start_command(struct relay *r)
 }
 
 /* To the process group, as a terminal does: a shell that waits for a step would not pass it on. */
-static void signal_command(const struct relay *r, int sig)
+static void signal_command(const struct proxy *r, int sig)
 {
 	if ((sig == SIGCONT && r->deadline.holds) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
-		return; /* the caller's guard acts on the same deadline, and the relay has done so already */
+		return; /* the caller's guard acts on the same deadline, and the proxy has done so already */
 	if (!r->pid)
 		process_tree_signal(sig);
 	else if (kill(-r->pid, sig) < 0) /* it has not called setsid() yet, and has the signal blocked */
@@ -174,7 +174,7 @@ static void signal_command(const struct relay *r, int sig)
 }
 
 /* The grace time ends early if the caller's lock does. The lock of a caller that is gone may be free already. */
-static void end_tree(struct relay *r, enum exec_answer why)
+static void end_tree(struct proxy *r, enum exec_answer why)
 {
 	const struct deadline *d = &r->deadline;
 	uint64_t now_ms = guard_now_ms();
@@ -189,7 +189,7 @@ static void end_tree(struct relay *r, enum exec_answer why)
 		process_tree_signal(SIGTERM);
 }
 
-static void reap(struct relay *r)
+static void reap(struct proxy *r)
 {
 	int status;
 	pid_t pid;
@@ -202,13 +202,13 @@ static void reap(struct relay *r)
 	}
 }
 
-static bool has_output(const struct relay *r)
+static bool has_output(const struct proxy *r)
 {
 	return r->pipes[STDOUT_FILENO] >= 0 || r->pipes[STDERR_FILENO] >= 0;
 }
 
 /* As in $(...), the processes that a command leaves may go on writing, unless it was killed. */
-static void watch_tree(struct relay *r)
+static void watch_tree(struct proxy *r)
 {
 	if (r->caller_gone || (r->started && !r->pid && (WIFSIGNALED(r->status) || !has_output(r))))
 		end_tree(r, EXEC_DONE);
@@ -220,7 +220,7 @@ static void watch_tree(struct relay *r)
 	}
 }
 
-static bool tree_has_ended(const struct relay *r)
+static bool tree_has_ended(const struct proxy *r)
 {
 	return r->ending && process_tree_is_empty();
 }
@@ -233,7 +233,7 @@ static uint64_t warn_at_ms(const struct deadline *d)
 					 : d->end_ms - MIN(d->end_ms, lease_grace_ms(d->lease_ms, GRACE_MS));
 }
 
-static uint64_t renew_at_ms(const struct relay *r)
+static uint64_t renew_at_ms(const struct proxy *r)
 {
 	const struct call *call = &r->calls[EXEC_RENEW];
 
@@ -252,7 +252,7 @@ static void take_renewal(struct deadline *d, struct reader in)
 
 /* A caller that has not renewed the deadline although its agent answers is stopped, and may keep its lock for long.
  * The caller takes no messages, so that answer is a refusal. */
-static bool caller_is_stopped(struct relay *r)
+static bool caller_is_stopped(struct proxy *r)
 {
 	struct paxshm_message none = PAXSHM_INIT(none);
 	const struct paxshm_who *caller = &r->calls[EXEC_RENEW].message.from;
@@ -266,7 +266,7 @@ static bool caller_is_stopped(struct relay *r)
 }
 
 /* A held tree needs no limit of time: the caller either renews the deadline or loses its name. */
-static void watch_deadline(struct relay *r)
+static void watch_deadline(struct proxy *r)
 {
 	struct deadline *d = &r->deadline;
 	uint64_t now_ms = guard_now_ms();
@@ -287,7 +287,7 @@ static void watch_deadline(struct relay *r)
 }
 
 /* A command that would be ended at once waits for a renewal. */
-static void start_if_due(struct relay *r)
+static void start_if_due(struct proxy *r)
 {
 	if (!r->calls[EXEC_START].waits || r->caller_gone || (!r->ending && guard_now_ms() >= warn_at_ms(&r->deadline)))
 		return;
@@ -299,7 +299,7 @@ static void start_if_due(struct relay *r)
 
 /* ---- the pipes ---- */
 
-static void pass_input(struct relay *r)
+static void pass_input(struct proxy *r)
 {
 	if (!r->calls[EXEC_WRITE].waits)
 		return;
@@ -315,13 +315,13 @@ static void pass_input(struct relay *r)
 	}
 }
 
-static bool wants_output(const struct relay *r)
+static bool wants_output(const struct proxy *r)
 {
 	return r->calls[EXEC_READ].waits || r->caller_gone;
 }
 
 /* Once the tree has ended, an empty pipe counts as closed: a process outside the tree may have got its other end. */
-static void pass_output(struct relay *r)
+static void pass_output(struct proxy *r)
 {
 	bool is_last = tree_has_ended(r);
 	unsigned char bytes[EXEC_DATA_MAX];
@@ -341,7 +341,7 @@ static void pass_output(struct relay *r)
 
 /* ---- what arrives ---- */
 
-static void act_on(struct relay *r, enum exec_operation operation, const unsigned char *data, size_t len)
+static void act_on(struct proxy *r, enum exec_operation operation, const unsigned char *data, size_t len)
 {
 	int byte = len ? data[0] : 0;
 
@@ -368,7 +368,7 @@ static void act_on(struct relay *r, enum exec_operation operation, const unsigne
 	}
 }
 
-static void take_call(struct relay *r, const struct paxshm_message *message)
+static void take_call(struct proxy *r, const struct paxshm_message *message)
 {
 	struct reader in = reader_on(message->bytes, message->len);
 	uint8_t version = get_u8(&in), operation = get_u8(&in);
@@ -392,7 +392,7 @@ static void take_call(struct relay *r, const struct paxshm_message *message)
 	}
 }
 
-static void take_events(struct relay *r)
+static void take_events(struct proxy *r)
 {
 	struct paxshm_message message = PAXSHM_INIT(message);
 	struct paxshm_event event = PAXSHM_INIT(event);
@@ -405,7 +405,7 @@ static void take_events(struct relay *r)
 		take_call(r, &message);
 }
 
-static void take_signals(struct relay *r)
+static void take_signals(struct proxy *r)
 {
 	struct signalfd_siginfo info;
 
@@ -417,7 +417,7 @@ static void take_signals(struct relay *r)
 
 /* ---- the loop ---- */
 
-static uint64_t next_look_ms(const struct relay *r)
+static uint64_t next_look_ms(const struct proxy *r)
 {
 	const struct deadline *d = &r->deadline;
 
@@ -430,14 +430,14 @@ static uint64_t next_look_ms(const struct relay *r)
 	return r->started ? warn_at_ms(d) : GUARD_NO_END;
 }
 
-static int timeout_ms(struct relay *r)
+static int timeout_ms(struct proxy *r)
 {
 	uint64_t at_ms = pause_plan(&r->deadline.pause, MIN(next_look_ms(r), renew_at_ms(r)));
 
 	return at_ms == GUARD_NO_END ? -1 : (int)MIN(at_ms - MIN(at_ms, guard_now_ms()), INT_MAX);
 }
 
-static void await_work(struct relay *r)
+static void await_work(struct proxy *r)
 {
 	struct pollfd fds[] = {
 		{ .fd = r->signals, .events = POLLIN },
@@ -459,8 +459,8 @@ static void await_work(struct relay *r)
 		take_events(r);
 }
 
-/* The relay stays after the last answer, which may be lost, until the caller releases its name. */
-static void serve(struct relay *r)
+/* The proxy stays after the last answer, which may be lost, until the caller releases its name. */
+static void serve(struct proxy *r)
 {
 	take_events(r);
 	for (;;) {
@@ -492,7 +492,7 @@ static int open_signals(void)
 	return fd < 0 ? -errno : fd;
 }
 
-static int begin(struct relay *r, const char *key)
+static int begin(struct proxy *r, const char *key)
 {
 	struct paxshm_message none = PAXSHM_INIT(none);
 	struct paxshm_acquire how = PAXSHM_INIT(how);
@@ -517,9 +517,9 @@ static int begin(struct relay *r, const char *key)
 	return rc == -EINPROGRESS ? paxshm_ready(r->s) : rc;
 }
 
-int exec_relay(const struct common *common, char **command)
+int exec_proxy(const struct common *common, char **command)
 {
-	struct relay r = { .command = command,
+	struct proxy r = { .command = command,
 			   .deadline.end_ms = GUARD_NO_END,
 			   .kill_at_ms = GUARD_NO_END,
 			   .lifeline = WORKER_LIFELINE_FD,
