@@ -292,7 +292,7 @@ FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -f
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
 FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c $(SHM_SRC) $(NET_SRC) \
 	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)) \
-	$(wildcard $(addprefix tools/paxshmd/io/,peers/*_frame.c peers/voter_address.c spaces/space_frame.c spaces/*register*.c)))
+	$(wildcard $(addprefix tools/paxshmd/io/,peers/*_frame.c peers/voter_address.c spaces/space_frame.c spaces/*ledger*.c)))
 
 $(FUZZ_BUILD)/%.o: %.c
 	@mkdir -p $(@D)

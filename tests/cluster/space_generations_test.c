@@ -24,7 +24,7 @@ RIG_SUITE(space_generations);
 #define THREE "user-3"
 #define SETTINGS "spaces = 3\n"
 #define KEY "/scratch/projects/climate/run-2041/output/ocean/temperature-monthly.nc"
-#define COMPLETE_FOR_AT 24 /* in the register's file */
+#define COMPLETE_FOR_AT 24 /* in the ledger's file */
 
 static void is_long(void)
 {
@@ -178,7 +178,7 @@ Test(space_generations, a_new_disk_and_a_voter_that_never_heard_of_it_do_not_fou
 	rig_end();
 }
 
-Test(space_generations, a_damaged_register_is_reported_and_its_voter_does_not_count, .init = is_long)
+Test(space_generations, a_damaged_ledger_is_reported_and_its_voter_does_not_count, .init = is_long)
 {
 	uint64_t token;
 	int fd;

@@ -47,7 +47,7 @@ cut_power apple
 token fig late 0.3 2>/dev/null && fail 'a space was founded without the old voter'
 start apple paxshmd --config $config
 until_true 'the upgraded voter settles' on apple paxctl status --settled
-until_true 'all voters have registers' on banana paxctl spaces remove apple-fig
+until_true 'all voters have ledgers' on banana paxctl spaces remove apple-fig
 
 cut_power cherry
 last=0

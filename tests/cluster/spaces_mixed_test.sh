@@ -59,7 +59,7 @@ status 'a removal beside an old voter' 69 at 2 spaces remove user-1
 restart 3
 restart 1
 for n in 1 2 3; do
-	until_true "the register of host $n is complete" is_complete $n
+	until_true "the ledger of host $n is complete" is_complete $n
 done
 goes_on 'after the upgrade' 3 user-1
 

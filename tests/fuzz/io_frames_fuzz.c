@@ -3,23 +3,23 @@
  * io_frames_fuzz: the frames that tools/paxshmd/io takes off a link before the agent sees them: addresses of voters,
  * guests, and spaces. The input is a series of bodies, each behind a byte for its sender and one for its length.
  *
- * What a decoder accepts is encoded to the same bytes again. Frames of spaces go on into a register, which must send
+ * What a decoder accepts is encoded to the same bytes again. Frames of spaces go on into a ledger, which must send
  * and write only what is well formed.
  */
 #include "lib/base/base.h"
 #include "tools/paxshmd/io/peers/guest_frame.h"
 #include "tools/paxshmd/io/peers/voter_address.h"
-#include "tools/paxshmd/io/spaces/space_register.h"
+#include "tools/paxshmd/io/spaces/space_ledger.h"
 
 #define PEERS 4u /* hosts 2 and 3 are voters, 4 and 5 observers */
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
-static struct space_register reg;
+static struct space_ledger ledger;
 static struct space_frame frame_in, frame_out;
 static struct space_batch *written;
 
-/* ---- the register's surroundings ---- */
+/* ---- the ledger's surroundings ---- */
 
 static uint32_t configured_locks(void *context, uint64_t space)
 {
@@ -40,17 +40,17 @@ static struct space_record running(void *context, uint64_t space)
 	return (struct space_record){ .space = space, .generation = space % 3 == 0, .locks = 4096 };
 }
 
-static void act(void *context, const struct register_action *a)
+static void act(void *context, const struct ledger_action *a)
 {
 	(void)context;
-	if (a->kind == REGISTER_SEND) {
+	if (a->kind == LEDGER_SEND) {
 		ASSERT(a->host >= 2 && a->host < 2 + PEERS);
 		ASSERT(space_frame_get(a->frame, a->len, &frame_out));
-	} else if (a->kind == REGISTER_VERDICT) {
+	} else if (a->kind == LEDGER_VERDICT) {
 		ASSERT(a->verdict->host < HOSTS_MAX);
-	} else if (a->kind == REGISTER_START) {
+	} else if (a->kind == LEDGER_START) {
 		ASSERT(a->record.locks && !running(context, a->record.space).generation);
-	} else if (a->kind == REGISTER_WRITE) {
+	} else if (a->kind == LEDGER_WRITE) {
 		written->complete_for = a->complete_for;
 		for (uint32_t i = 0; i < a->n; i++) {
 			ASSERT(a->entries[i].record.space && a->entries[i].record.generation);
@@ -60,37 +60,37 @@ static void act(void *context, const struct register_action *a)
 	}
 }
 
-static void step(struct register_event event)
+static void step(struct ledger_event event)
 {
-	event.now_ns = reg.now_ns + 100 * NS_PER_MS;
-	space_register_step(&reg, &event);
+	event.now_ns = ledger.now_ns + 100 * NS_PER_MS;
+	space_ledger_step(&ledger, &event);
 }
 
 static void answer_writes(void)
 {
-	step((struct register_event){ .kind = REGISTER_RECORDED, .batch = written });
+	step((struct ledger_event){ .kind = LEDGER_RECORDED, .batch = written });
 	written->n = 0;
 }
 
 /* Clearing megabytes for each input would leave no time for fuzzing. */
-static void clear_register(void)
+static void clear_ledger(void)
 {
-	const size_t table = offsetof(struct space_register, table), behind = table + sizeof(reg.table);
+	const size_t table = offsetof(struct space_ledger, table), behind = table + sizeof(ledger.table);
 
-	for (uint32_t i = 0; i < reg.table.n; i++) {
-		uint64_t place = hash_mix(reg.table.at[i].record.space);
+	for (uint32_t i = 0; i < ledger.table.n; i++) {
+		uint64_t place = hash_mix(ledger.table.at[i].record.space);
 
-		while (reg.table.index[place % ARRAY_LEN(reg.table.index)])
-			reg.table.index[place++ % ARRAY_LEN(reg.table.index)] = 0;
+		while (ledger.table.index[place % ARRAY_LEN(ledger.table.index)])
+			ledger.table.index[place++ % ARRAY_LEN(ledger.table.index)] = 0;
 	}
-	memset(&reg, 0, table + offsetof(struct register_table, index));
-	memset((char *)&reg + behind, 0, offsetof(struct space_register, out) - behind);
+	memset(&ledger, 0, table + offsetof(struct ledger_table, index));
+	memset((char *)&ledger + behind, 0, offsetof(struct space_ledger, out) - behind);
 }
 
-static void begin_register(uint8_t choice)
+static void begin_ledger(uint8_t choice)
 {
 	const struct voter_list with_self = { .n = 3, .voters = { 1, 2, 3 } }, without = { .n = 2, .voters = { 2, 3 } };
-	const struct register_site site = {
+	const struct ledger_site site = {
 		.voters = choice & 1 ? without : with_self, .history = 1, .ballot = 1, .leader = choice & 3 ? 2 : 1
 	};
 
@@ -98,19 +98,19 @@ static void begin_register(uint8_t choice)
 		written = space_batch_new(SPACE_FRAME_RECORDS);
 	ASSERT(written);
 	written->n = written->complete_for = 0;
-	clear_register();
-	space_register_init(&reg, &(struct register_config){ .self = 1,
-							     .voters = site.voters,
-							     .spaces = 3,
-							     .has_register = !(choice & 4),
-							     .configured_locks = configured_locks,
-							     .fits = fits,
-							     .running = running,
-							     .act = act });
-	step((struct register_event){ .kind = REGISTER_TICK, .site = &site });
+	clear_ledger();
+	space_ledger_init(&ledger, &(struct ledger_config){ .self = 1,
+							    .voters = site.voters,
+							    .spaces = 3,
+							    .has_ledger = !(choice & 4),
+							    .configured_locks = configured_locks,
+							    .fits = fits,
+							    .running = running,
+							    .act = act });
+	step((struct ledger_event){ .kind = LEDGER_TICK, .site = &site });
 	answer_writes();
 	for (uint16_t host = 2; host < 2 + PEERS; host++)
-		step((struct register_event){ .kind = REGISTER_LINK_UP, .host = host });
+		step((struct ledger_event){ .kind = LEDGER_LINK_UP, .host = host });
 }
 
 /* ---- frames ---- */
@@ -129,8 +129,8 @@ static void take_frame(uint16_t from, const unsigned char *frame, size_t len)
 	} else if (space_frame_get(frame, len, &frame_in)) {
 		again_len = space_frame_put(again, &frame_in);
 		if (frame_in.status.list == 1) /* a hash that no fuzzer would guess */
-			frame_in.status.list = reg.list;
-		step((struct register_event){ .kind = REGISTER_FRAME, .host = from, .frame = &frame_in });
+			frame_in.status.list = ledger.list;
+		step((struct ledger_event){ .kind = LEDGER_FRAME, .host = from, .frame = &frame_in });
 		answer_writes();
 	} else {
 		return;
@@ -142,7 +142,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
 	struct reader r = reader_on(bytes, len);
 
-	begin_register(get_u8(&r));
+	begin_ledger(get_u8(&r));
 	while (r.ok && reader_left(&r)) {
 		uint16_t from = 2 + get_u8(&r) % PEERS;
 		size_t body_len = get_u8(&r);

@@ -115,10 +115,11 @@ void check_verdict(const struct space_verdict *v)
 /* A voter that is complete for the list in force knows every space in which its vote has counted. */
 void check_complete(const struct host *h)
 {
-	if (!h->reg || !h->reg->list || h->reg->complete_for != h->reg->list || h->in_force != site.in_force)
+	if (!h->ledger || !h->ledger->list || h->ledger->complete_for != h->ledger->list ||
+	    h->in_force != site.in_force)
 		return;
 	EACH_SPACE(space)
-		if (has(site.past[space].voters, h) && !space_register_record(h->reg, space).generation &&
+		if (has(site.past[space].voters, h) && !space_ledger_record(h->ledger, space).generation &&
 		    !keeper_record(h, space).generation)
 			fail("host %u is complete, and does not know space %" PRIu64, h->id, space);
 }
@@ -137,7 +138,7 @@ static void check_host(const struct host *h, const struct space_record *agreed)
 	bool is_voter = has(site.in_force, h);
 
 	if (is_voter && !is_same(&own, agreed))
-		fail("the registers of host %u and the leader differ for space %" PRIu64, h->id, agreed->space);
+		fail("the ledgers of host %u and the leader differ for space %" PRIu64, h->id, agreed->space);
 	if (is_voter && agreed->locks && !instance->generation)
 		fail("voter %u does not run space %" PRIu64, h->id, agreed->space);
 	if (instance->generation && agreed->ballot &&
@@ -155,7 +156,7 @@ void check_converged(void)
 			fail("the voters have forgotten space %" PRIu64, space);
 		check_leader_knows(&agreed);
 		EACH_HOST(h) {
-			struct space_record known = space_register_record(h->reg, space);
+			struct space_record known = space_ledger_record(h->ledger, space);
 
 			/* An observer may run a record that was lost with a disk, until the space is idle there. */
 			if (has(site.in_force, h) || !space_record_is_newer(&known, &agreed))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * cluster: a space's own cluster, reduced to votes, eras and lists of voters. Each move is atomic, and follows the
- * rules of agent/replication, which the main simulator runs. They are safe if what the register tells a voter is true.
+ * rules of agent/replication, which the main simulator runs. They are safe if what the ledger tells a voter is true.
  */
 #include <inttypes.h>
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host: the site's agent around the real register, its links, and the site's elections. */
+/* host: the site's agent around the real ledger, its links, and the site's elections. */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
 
 #define SITE_HISTORY 0x51735173u
 
-/* ---- the register's surroundings ---- */
+/* ---- the ledger's surroundings ---- */
 
 static uint32_t configured_locks(void *context, uint64_t space)
 {
@@ -27,45 +27,45 @@ static struct space_record running(void *context, uint64_t space)
 	return (struct space_record){ .space = space, .generation = instance->generation, .locks = instance->locks };
 }
 
-static void act(void *context, const struct register_action *a)
+static void act(void *context, const struct ledger_action *a)
 {
 	struct host *h = context;
 
 	switch (a->kind) {
-	case REGISTER_SEND: network_send(h, a->host, a->frame, a->len); break;
-	case REGISTER_WRITE: keeper_take(h, a); break;
-	case REGISTER_START: keeper_start(h, &a->record, a->founds); break;
-	case REGISTER_STOP:
+	case LEDGER_SEND: network_send(h, a->host, a->frame, a->len); break;
+	case LEDGER_WRITE: keeper_take(h, a); break;
+	case LEDGER_START: keeper_start(h, &a->record, a->founds); break;
+	case LEDGER_STOP:
 		marks[MARK_OBSERVER_STOPS]++;
 		instance_stop(h, a->record.space);
 		break;
-	case REGISTER_VERDICT:
+	case LEDGER_VERDICT:
 		trace("host %u hears answer %u to question %u about space %" PRIu64, h->id, a->verdict->answer,
 		      a->verdict->question.kind, a->verdict->question.space);
 		check_verdict(a->verdict);
 		break;
-	case REGISTER_NO_ROOM:
-	case REGISTER_MISSING: break;
+	case LEDGER_NO_ROOM:
+	case LEDGER_MISSING: break;
 	}
 }
 
-static void step(struct host *h, struct register_event event)
+static void step(struct host *h, struct ledger_event event)
 {
 	event.now_ns = site.now_ns;
-	if (h->reg)
-		h->tick_ns = space_register_step(h->reg, &event);
+	if (h->ledger)
+		h->tick_ns = space_ledger_step(h->ledger, &event);
 	else
 		old_agent_step(h, &event);
 }
 
 /* Only a question makes a leader make a record. */
-static void step_with_question(struct host *h, struct register_event event, uint64_t space)
+static void step_with_question(struct host *h, struct ledger_event event, uint64_t space)
 {
-	struct space_record before = h->reg ? space_register_record(h->reg, space) : (struct space_record){ 0 };
-	bool leads = h->reg && h->leader == h->id;
+	struct space_record before = h->ledger ? space_ledger_record(h->ledger, space) : (struct space_record){ 0 };
+	bool leads = h->ledger && h->leader == h->id;
 
 	step(h, event);
-	if (!leads || space_register_record(h->reg, space).generation == before.generation)
+	if (!leads || space_ledger_record(h->ledger, space).generation == before.generation)
 		return;
 	trace("leader %u replaces generation %u of space %" PRIu64, h->id, before.generation, space);
 	check_replaced(&before);
@@ -75,18 +75,18 @@ static void step_with_question(struct host *h, struct register_event event, uint
 
 static void tick(struct host *h)
 {
-	const struct register_site view = { .voters = voters_of(h->in_force),
-					    .history = h->knows_history ? SITE_HISTORY : 0,
-					    .ballot = h->ballot,
-					    .leader = h->leader };
-	const struct register_event event = { .kind = REGISTER_TICK, .site = &view };
+	const struct ledger_site view = { .voters = voters_of(h->in_force),
+					  .history = h->knows_history ? SITE_HISTORY : 0,
+					  .ballot = h->ballot,
+					  .leader = h->leader };
+	const struct ledger_event event = { .kind = LEDGER_TICK, .site = &view };
 
 	step(h, event);
 }
 
 void host_ask(struct host *h, const struct space_question *question)
 {
-	step_with_question(h, (struct register_event){ .kind = REGISTER_ASK, .question = question }, question->space);
+	step_with_question(h, (struct ledger_event){ .kind = LEDGER_ASK, .question = question }, question->space);
 }
 
 void host_step(struct host *h)
@@ -94,8 +94,8 @@ void host_step(struct host *h)
 	const struct space_batch *answer = keeper_answer(h);
 
 	if (answer)
-		step(h, (struct register_event){ .kind = REGISTER_RECORDED, .batch = answer });
-	if (h->reg && site.now_ns >= h->tick_ns)
+		step(h, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = answer });
+	if (h->ledger && site.now_ns >= h->tick_ns)
 		tick(h);
 }
 
@@ -105,23 +105,23 @@ static void start_agent(struct host *h)
 {
 	if (h->build == BUILD_OLD)
 		return;
-	h->reg = calloc(1, sizeof(*h->reg));
-	ASSERT(h->reg);
-	space_register_init(h->reg, &(struct register_config){ .self = h->id,
-							       .voters = voters_of(h->configured),
-							       .spaces = SPACES,
-							       .has_register = h->build == BUILD_NEW,
-							       .context = h,
-							       .configured_locks = configured_locks,
-							       .fits = fits,
-							       .running = running,
-							       .act = act });
+	h->ledger = calloc(1, sizeof(*h->ledger));
+	ASSERT(h->ledger);
+	space_ledger_init(h->ledger, &(struct ledger_config){ .self = h->id,
+							      .voters = voters_of(h->configured),
+							      .spaces = SPACES,
+							      .has_ledger = h->build == BUILD_NEW,
+							      .context = h,
+							      .configured_locks = configured_locks,
+							      .fits = fits,
+							      .running = running,
+							      .act = act });
 	tick(h);
 	if (h->build == BUILD_NEW)
-		step(h, (struct register_event){ .kind = REGISTER_RECORDED, .batch = keeper_register(h) });
+		step(h, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = keeper_ledger(h) });
 	EACH_SPACE(space)
 		if (h->instances[space].generation)
-			step(h, (struct register_event){ .kind = REGISTER_RUNNING, .record = running(h, space) });
+			step(h, (struct ledger_event){ .kind = LEDGER_RUNNING, .record = running(h, space) });
 }
 
 static void end_agent(struct host *h)
@@ -130,8 +130,8 @@ static void end_agent(struct host *h)
 		network_cut(h, peer);
 		h->from[peer->id].n = 0;
 	}
-	free(h->reg);
-	h->reg = NULL;
+	free(h->ledger);
+	h->ledger = NULL;
 	h->links = 0;
 	h->leader = 0;
 	h->ballot = 0;
@@ -173,7 +173,7 @@ void host_notice_cut(struct host *h, const struct host *peer)
 		return;
 	h->links &= ~set_of(peer);
 	h->from[peer->id].n = 0;
-	step(h, (struct register_event){ .kind = REGISTER_LINK_DOWN, .host = peer->id });
+	step(h, (struct ledger_event){ .kind = LEDGER_LINK_DOWN, .host = peer->id });
 }
 
 void host_connect(struct host *a, struct host *b)
@@ -187,8 +187,8 @@ void host_connect(struct host *a, struct host *b)
 	site.connected[b->id] |= set_of(a);
 	a->links |= set_of(b);
 	b->links |= set_of(a);
-	step(a, (struct register_event){ .kind = REGISTER_LINK_UP, .host = b->id });
-	step(b, (struct register_event){ .kind = REGISTER_LINK_UP, .host = a->id });
+	step(a, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = b->id });
+	step(b, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = a->id });
 }
 
 /* Any frame may come twice. Records are lost only with their link. */
@@ -196,7 +196,7 @@ void host_receive(struct host *h, const struct host *from, bool is_faulty)
 {
 	static struct space_frame m;
 	struct queue *q = &h->from[from->id];
-	struct register_event event = { .kind = REGISTER_FRAME, .host = from->id, .frame = &m };
+	struct ledger_event event = { .kind = LEDGER_FRAME, .host = from->id, .frame = &m };
 	bool is_question;
 
 	if (!q->n || q->is_stalled)
@@ -229,9 +229,9 @@ void host_follow(struct host *h)
 	h->knows_history = true;
 	tick(h);
 	EACH_OF(peer, site.connected[h->id])
-		if (h->reg && !h->from[peer->id].n && !h->from[peer->id].is_stalled)
-			space_register_note_frame(h->reg, peer->id);
-	if (!h->reg || space_register_has_inherited(h->reg, site.now_ns))
+		if (h->ledger && !h->from[peer->id].n && !h->from[peer->id].is_stalled)
+			space_ledger_note_frame(h->ledger, peer->id);
+	if (!h->ledger || space_ledger_has_inherited(h->ledger, site.now_ns))
 		site.known |= set_of(h);
 }
 

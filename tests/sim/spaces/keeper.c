@@ -19,7 +19,7 @@ static bool has_files(const struct host *h, uint64_t space)
 
 struct space_record keeper_record(const struct host *h, uint64_t space)
 {
-	struct space_record record = h->disk.reg.at[space].record;
+	struct space_record record = h->disk.ledger.at[space].record;
 
 	record.space = space;
 	return record;
@@ -32,7 +32,7 @@ static bool is_pending(const struct host *h, uint64_t space)
 
 void keeper_start(struct host *h, const struct space_record *record, bool founds)
 {
-	const struct space_record *on_disk = &h->disk.reg.at[record->space].record;
+	const struct space_record *on_disk = &h->disk.ledger.at[record->space].record;
 	struct space_files *files = &h->disk.files[record->space];
 
 	if (!record->locks || h->instances[record->space].generation || is_pending(h, record->space))
@@ -46,7 +46,7 @@ void keeper_boot(struct host *h)
 {
 	h->wanted = h->writing = h->answer = (struct batch){ 0 };
 	EACH_SPACE(space) {
-		struct space_record *record = &h->disk.reg.at[space].record;
+		struct space_record *record = &h->disk.ledger.at[space].record;
 		const struct space_files *files = &h->disk.files[space];
 		struct space_record of_files = { .space = space, .generation = 1, .locks = files->locks };
 
@@ -62,7 +62,7 @@ void keeper_boot(struct host *h)
 void keeper_reload(struct host *h)
 {
 	EACH_SPACE(space)
-		keeper_start(h, &h->disk.reg.at[space].record, false);
+		keeper_start(h, &h->disk.ledger.at[space].record, false);
 }
 
 /* ---- from the agent ---- */
@@ -77,7 +77,7 @@ static void add(struct batch *b, const struct space_batch_entry *e)
 	into->record = merged(&e->record, &into->record);
 }
 
-void keeper_take(struct host *h, const struct register_action *write)
+void keeper_take(struct host *h, const struct ledger_action *write)
 {
 	if (h->wanted.voters != h->in_force)
 		EACH_SPACE(space)
@@ -101,7 +101,7 @@ void keeper_take(struct host *h, const struct register_action *write)
 static void seed(struct host *h, struct space_batch_entry *e)
 {
 	uint64_t space = e->record.space;
-	const struct space_record *old = &h->disk.reg.at[space].record;
+	const struct space_record *old = &h->disk.ledger.at[space].record;
 	struct space_files *files = &h->disk.files[space];
 	bool was_removed = old->generation && !old->locks;
 	struct list list = { .voters = h->writing.voters };
@@ -127,14 +127,14 @@ static void seed(struct host *h, struct space_batch_entry *e)
 	files->locks = e->record.locks;
 }
 
-static void write_register(struct host *h)
+static void write_ledger(struct host *h)
 {
 	struct batch written = h->writing;
 
 	h->writing = (struct batch){ 0 };
-	if (h->disk.reg.complete_for != written.complete_for)
+	if (h->disk.ledger.complete_for != written.complete_for)
 		trace("host %u is complete for %" PRIx64, h->id, written.complete_for);
-	h->disk.reg.complete_for = written.complete_for;
+	h->disk.ledger.complete_for = written.complete_for;
 	h->answer.is_used = true;
 	EACH_SPACE(space) {
 		const struct space_record *record = &written.at[space].record, *next = &h->wanted.at[space].record;
@@ -143,7 +143,7 @@ static void write_register(struct host *h)
 			continue;
 		trace("host %u records space %" PRIu64 ": generation %u, ballot %" PRIx64 ", %u locks, era %u", h->id,
 		      space, record->generation, record->ballot, record->locks, record->era);
-		h->disk.reg.at[space].record = h->answer.at[space].record = *record;
+		h->disk.ledger.at[space].record = h->answer.at[space].record = *record;
 		if (record->locks && !h->instances[space].generation &&
 		    (!space_record_is_newer(next, record) || space_record_same_generation(next, record)))
 			instance_start(h, record, written.at[space].beginning == SPACE_FOUNDED);
@@ -164,7 +164,7 @@ void keeper_step(struct host *h)
 				seed(h, &h->writing.at[h->seeded]);
 				return;
 			}
-		write_register(h);
+		write_ledger(h);
 	}
 }
 
@@ -177,7 +177,7 @@ static const struct space_batch *message_of(const struct host *h, const struct b
 	if (!b)
 		b = space_batch_new(SPACES);
 	ASSERT(b);
-	b->complete_for = h->disk.reg.complete_for;
+	b->complete_for = h->disk.ledger.complete_for;
 	b->is_writing = h->wanted.is_used || h->writing.is_used;
 	b->n = 0;
 	EACH_SPACE(space)
@@ -187,10 +187,10 @@ static const struct space_batch *message_of(const struct host *h, const struct b
 	return b;
 }
 
-const struct space_batch *keeper_register(struct host *h)
+const struct space_batch *keeper_ledger(struct host *h)
 {
 	h->answer = (struct batch){ 0 };
-	return message_of(h, &h->disk.reg);
+	return message_of(h, &h->disk.ledger);
 }
 
 const struct space_batch *keeper_answer(struct host *h)

@@ -31,7 +31,7 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
 static void say_seed(int signal)
 {
 	(void)signal;
-	dprintf(STDOUT_FILENO, "seed %" PRIu64 ": the register has crashed\n", site.seed);
+	dprintf(STDOUT_FILENO, "seed %" PRIu64 ": the ledger has crashed\n", site.seed);
 }
 
 static int show_marks(void)

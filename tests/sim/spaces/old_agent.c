@@ -2,7 +2,7 @@
 /* old_agent: how the site's agent of release 0.2.0 starts spaces. It ignores the later frames. */
 #include "tests/sim/spaces/site.h"
 
-#include "tools/paxshmd/io/spaces/register_internal.h"
+#include "tools/paxshmd/io/spaces/ledger_internal.h"
 
 static struct space_frame out;
 
@@ -24,7 +24,7 @@ static uint64_t hash_of(host_set set)
 {
 	struct voter_list list = voters_of(set);
 
-	return register_hash_of(&list);
+	return ledger_hash_of(&list);
 }
 
 static void link_up(struct host *h, uint16_t peer)
@@ -75,13 +75,13 @@ static void receive(struct host *h, uint16_t from, const struct space_frame *m)
 		keeper_start(h, &v->record, v->answer == SPACE_NEW);
 }
 
-void old_agent_step(struct host *h, const struct register_event *event)
+void old_agent_step(struct host *h, const struct ledger_event *event)
 {
-	if (event->kind == REGISTER_LINK_UP) {
+	if (event->kind == LEDGER_LINK_UP) {
 		link_up(h, event->host);
-	} else if (event->kind == REGISTER_FRAME) {
+	} else if (event->kind == LEDGER_FRAME) {
 		receive(h, event->host, event->frame);
-	} else if (event->kind == REGISTER_ASK && event->question->kind == SPACE_ASK_FOUND) {
+	} else if (event->kind == LEDGER_ASK && event->question->kind == SPACE_ASK_FOUND) {
 		space_frame_begin(&out, MSG_SPACE_WANTED)->verdict.question = *event->question;
 		EACH_OF(voter, h->in_force)
 			send(h, voter->id);

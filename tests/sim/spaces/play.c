@@ -66,7 +66,7 @@ static void examine_leader(struct host *h)
 	const struct space_question q = { .kind = SPACE_ASK_RECORD, .space = pick_space() };
 
 	h = &site.hosts[site.leader];
-	if (!h->reg)
+	if (!h->ledger)
 		return;
 	site.verdict.answer = SPACE_UNANSWERED;
 	host_ask(h, &q);
@@ -86,7 +86,7 @@ static void repeat_order(struct host *h)
 static void new_order(struct host *h)
 {
 	uint64_t space = pick_space();
-	uint32_t generation = h->reg ? space_register_record(h->reg, space).generation : 0;
+	uint32_t generation = h->ledger ? space_ledger_record(h->ledger, space).generation : 0;
 
 	if (generation && generation < 100)
 		now.orders[pick(2)] = (struct space_question){ .kind = SPACE_ASK_CHANGE,
@@ -121,7 +121,7 @@ static bool is_settled(void)
 	EACH_OF(h, site.in_force) {
 		if (h->configured != site.desired || h->in_force != site.in_force || !h->is_up)
 			return false;
-		if (h->build != BUILD_NEW || !h->reg->list || h->disk.reg.complete_for != h->reg->list)
+		if (h->build != BUILD_NEW || !h->ledger->list || h->disk.ledger.complete_for != h->ledger->list)
 			return false;
 		EACH_SPACE(space) {
 			const struct space_files *files = &h->disk.files[space];

@@ -4,7 +4,7 @@
 #define PAXSHM_TESTS_SIM_SPACES_SITE_H
 
 #include "lib/base/base.h"
-#include "tools/paxshmd/io/spaces/space_register.h"
+#include "tools/paxshmd/io/spaces/space_ledger.h"
 
 #define HOSTS 7u  /* ids from 1 */
 #define SPACES 8u /* ids from 1 */
@@ -65,7 +65,7 @@ struct host {
 	unsigned side; /* of a partition */
 
 	/* The site's agent. */
-	struct space_register *reg; /* NULL: of release 0.2.0 */
+	struct space_ledger *ledger; /* NULL: of release 0.2.0 */
 	uint64_t tick_ns;
 	host_set in_force, links;
 	bool knows_history;
@@ -81,7 +81,7 @@ struct host {
 	struct instance instances[SPACES + 1];
 
 	struct disk {
-		struct batch reg;
+		struct batch ledger;
 		struct space_files files[SPACES + 1];
 	} disk;
 };
@@ -190,11 +190,11 @@ void instance_step(struct host *h, uint64_t space);
 struct space_record keeper_record(const struct host *h, uint64_t space); /* on disk */
 void keeper_boot(struct host *h);
 void keeper_reload(struct host *h);
-void keeper_take(struct host *h, const struct register_action *write);
+void keeper_take(struct host *h, const struct ledger_action *write);
 void keeper_start(struct host *h, const struct space_record *record, bool founds);
 void keeper_step(struct host *h);
-/* IPC_REGISTER, or IPC_RECORDED; valid until the next call. NULL: there is no answer. */
-const struct space_batch *keeper_register(struct host *h);
+/* IPC_LEDGER, or IPC_RECORDED; valid until the next call. NULL: there is no answer. */
+const struct space_batch *keeper_ledger(struct host *h);
 const struct space_batch *keeper_answer(struct host *h);
 
 /* ---- network.c ---- */
@@ -205,7 +205,7 @@ void network_cut(const struct host *a, const struct host *b); /* each notices la
 
 /* ---- old_agent.c: release 0.2.0 ---- */
 
-void old_agent_step(struct host *h, const struct register_event *event);
+void old_agent_step(struct host *h, const struct ledger_event *event);
 
 /* ---- host.c ---- */
 

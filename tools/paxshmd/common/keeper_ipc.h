@@ -3,7 +3,7 @@
  * keeper_ipc: the messages between keeper and agent over their socket pair. The keeper sends an agent all it needs,
  * then GO. The agent sends the keeper each descriptor that must outlive it, before its first use.
  *
- *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* REGISTER? RENEWAL_LIMIT? GO
+ *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* LEDGER? RENEWAL_LIMIT? GO
  *                     (SPACE | SPACE_ENDED | RECORDED)*, and then END, LEAVE or PAUSE
  *   agent -> keeper   SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED | SPACE_UNWANTED | RECORD)* IDLE
  *
@@ -47,7 +47,7 @@ enum ipc_kind {
 	IPC_SPACE,
 	IPC_SPACE_ENDED,   /* space */
 	IPC_RENEWAL_LIMIT, /* fd: a segment that begins with agent_event.renews_until_ns; only under a server */
-	IPC_REGISTER,      /* fd: see space_batch.h */
+	IPC_LEDGER,        /* fd: see space_batch.h */
 	IPC_RECORDED,      /* fd: the same */
 
 	IPC_SERVES = 100,

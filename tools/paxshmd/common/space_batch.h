@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_batch: records of spaces on their way between the site's agent and its keeper, which has the register's file.
+ * space_batch: records of spaces on their way between the site's agent and its keeper, which has the ledger's file.
  *
- * IPC_REGISTER, before GO, gives a new agent all that is on disk, in rising order of ids. Spaces that only have a
+ * IPC_LEDGER, before GO, gives a new agent all that is on disk, in rising order of ids. Spaces that only have a
  * voter's files are among them, with generation 1 and ballot 0. A keeper of release 0.2.0 sends none and keeps no
- * register: under it a voter is never complete, and starts spaces with IPC_SPACE_WANTED, like an observer.
+ * ledger: under it a voter is never complete, and starts spaces with IPC_SPACE_WANTED, like an observer.
  *
  * With IPC_RECORD a voter's agent sends any records, in any order. It need not wait for the last answer. The keeper
  * merges them with those on disk, so the newer record and the later era stay. For each of them it then
  *
  *   1. stops the space if it runs in another generation (IPC_SPACE_ENDED), and merges the era of its era file,
- *   2. writes the space's files, and then the register; it repeats that until the disk has taken it,
+ *   2. writes the space's files, and then the ledger; it repeats that until the disk has taken it,
  *   3. starts the space if it is open and not removed (IPC_SPACE),
  *   4. answers with IPC_RECORDED: these records and `complete_for`, as they are on disk now.
  *
@@ -33,7 +33,7 @@ enum space_beginning {
 };
 
 struct space_batch {
-	uint64_t complete_for;    /* the agent's name for the voters for which the register is complete; 0: none */
+	uint64_t complete_for;    /* the agent's name for the voters for which the ledger is complete; 0: none */
 	uint64_t history;         /* for seeds: of the site … */
 	struct voter_list voters; /* … and its voters in force */
 	/* From the keeper: it has not yet answered all that it was sent, by this agent or an earlier one. Meanwhile the

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * space_size: a file in a space's state directory with the `locks` of that space. Release 0.2.0 keeps the size only
- * there. Since then the register has it, and this file counts only for a space without a record.
+ * there. Since then the ledger has it, and this file counts only for a space without a record.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_SPACE_SIZE_H
 #define PAXSHM_TOOLS_PAXSHMD_DISK_SPACE_SIZE_H

@@ -81,7 +81,7 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 			rc = take_config(r, fds[0]);
 		else if (m.kind == IPC_SESSION)
 			rc = client_session_restore(r, &m, fds, n);
-		else if (m.kind == IPC_SPACE || m.kind == IPC_REGISTER)
+		else if (m.kind == IPC_SPACE || m.kind == IPC_LEDGER)
 			rc = space_start_take_message(r, &m, fds, n);
 		else if (m.kind == IPC_LISTEN && n >= 2)
 			rc = take_sockets(r, fds, n);

@@ -21,7 +21,7 @@ static unsigned receive(enum ipc_kind kind, struct ipc_message *ret, int fds[IPC
 }
 
 /* This host was a voter when the space was removed, and its era file still lists the voters of that time. With others
- * of them it could begin an era beside that of the present voters. The register has kept its era. */
+ * of them it could begin an era beside that of the present voters. The ledger has kept its era. */
 static void remove_era_file(const struct config *c)
 {
 	char path[PATH_MAX];

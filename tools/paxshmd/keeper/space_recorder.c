@@ -12,7 +12,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/space.h"
-#include "tools/paxshmd/disk/register_file.h"
+#include "tools/paxshmd/disk/ledger_file.h"
 #include "tools/paxshmd/disk/space_folder.h"
 
 #define PAUSE_MIN_NS (250 * NS_PER_MS) /* after a write that failed; it doubles … */
@@ -111,13 +111,12 @@ static int write_all(void *context)
 		e->has_era_file |= e->beginning != SPACE_AS_IT_IS;
 	}
 	if (!rc && is_news(r) && !(rc = space_batch_merge(&r->on_disk, r->writing)))
-		rc = register_file_write(r->keepers->site, r->on_disk, path);
+		rc = ledger_file_write(r->keepers->site, r->on_disk, path);
 	if (rc)
-		log_line(
-			LOG_ERR,
-			"event=register.failed file=%s error=%s text=\"cannot write the register of spaces: this voter "
-			"takes no part in new, removed or resized spaces until it can; trying again\"",
-			log_quote(path), log_quote(strerror(-rc)));
+		log_line(LOG_ERR,
+			 "event=register.failed file=%s error=%s text=\"cannot write the ledger of spaces: this voter "
+			 "takes no part in new, removed or resized spaces until it can; trying again\"",
+			 log_quote(path), log_quote(strerror(-rc)));
 	return rc;
 }
 
@@ -231,7 +230,7 @@ uint64_t space_recorder_tick(struct space_recorder *r, int agent, uint64_t now_n
 	if (!rc)
 		return NEVER;
 	log_line(LOG_ERR,
-		 "event=register.failed error=%s text=\"cannot start the process that writes the register of spaces; "
+		 "event=register.failed error=%s text=\"cannot start the process that writes the ledger of spaces; "
 		 "trying again\"",
 		 log_quote(strerror(-rc)));
 	pause_writes(r, now_ns);
@@ -245,7 +244,7 @@ int space_recorder_send(const struct space_recorder *r, int agent)
 	if (!r->on_disk)
 		return 0;
 	r->on_disk->is_writing = r->wanted || r->writing;
-	return send_batch(agent, IPC_REGISTER, r->on_disk);
+	return send_batch(agent, IPC_LEDGER, r->on_disk);
 }
 
 static void take_records(struct space_recorder *r, int fd, int agent)
@@ -283,15 +282,15 @@ bool space_recorder_take(struct space_recorder *r, const struct ipc_message *m, 
 
 /* ---- the start, and a reload ---- */
 
-static int read_register(struct space_recorder *r)
+static int read_ledger(struct space_recorder *r)
 {
 	char path[PATH_MAX];
-	int rc = register_file_read(r->keepers->site, &r->on_disk, path);
+	int rc = ledger_file_read(r->keepers->site, &r->on_disk, path);
 
 	if (rc && rc != -ENOENT)
 		log_line(
 			LOG_ERR,
-			"event=register.unreadable file=%s error=%s text=\"cannot read the register of spaces: this "
+			"event=register.unreadable file=%s error=%s text=\"cannot read the ledger of spaces: this "
 			"voter helps to found spaces again when all other voters have been connected, and rewrites the "
 			"file\"",
 			log_quote(path), log_quote(rc == -EBADMSG ? "the file is damaged" : strerror(-rc)));
@@ -358,7 +357,7 @@ static int want_eras_of_closed(struct space_recorder *r)
 static int read_disk(struct space_recorder *r, char *why)
 {
 	const struct config *site = r->keepers->site;
-	int rc = r->on_disk ? 0 : read_register(r);
+	int rc = r->on_disk ? 0 : read_ledger(r);
 
 	if (!rc)
 		rc = read_folders(r);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_recorder: the site's keeper has the register of spaces written, and lets the spaces of this host follow it.
+ * space_recorder: the site's keeper has the ledger of spaces written, and lets the spaces of this host follow it.
  * common/space_batch.h says what the site's agent can rely on.
  *
  *     a record is wanted --its earlier generation has ended--> a child writes --> on disk: the space starts

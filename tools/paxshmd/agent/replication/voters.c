@@ -16,7 +16,7 @@
  *   - Before the next change, a majority of the voters has applied this one, has it on disk, and follows the leader in
  *     the highest ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss
  *     of memory, one follows the other. Nor does the leader go on before its lease rests on promises to this list.
- *   - In a site with spaces, KNOWN also waits for the register of spaces (space_register_has_inherited()).
+ *   - In a site with spaces, KNOWN also waits for the ledger of spaces (space_ledger_has_inherited()).
  *   - A host that has applied a slot has its list, or a later one: a snapshot is installed only with its list.
  *   - A new voter has its vote from VOTERS, which names its state: another state of that host does not vote.
  *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on

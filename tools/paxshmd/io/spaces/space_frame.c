@@ -5,7 +5,7 @@
 #include "shm/layout.h"
 #include "shm/table/table.h"
 
-enum { HAS_REGISTER = 1, IS_COMPLETE = 2, HAS_TOLD_ALL = 4, STATUS_FLAGS = 7 };
+enum { HAS_LEDGER = 1, IS_COMPLETE = 2, HAS_TOLD_ALL = 4, STATUS_FLAGS = 7 };
 
 /* ---- release 0.2.0: its three frames have the same fields ---- */
 
@@ -58,12 +58,12 @@ static bool get_record(struct reader *r, struct space_record *ret)
 
 static void put_records(struct writer *w, const struct space_frame *m)
 {
-	const struct register_status *s = &m->status;
+	const struct ledger_status *s = &m->status;
 
 	put_u64(w, s->list);
 	put_u64(w, s->in_force);
 	put_u64(w, s->ballot);
-	put_u8(w, (s->has_register ? HAS_REGISTER : 0) | (s->is_complete ? IS_COMPLETE : 0) |
+	put_u8(w, (s->has_ledger ? HAS_LEDGER : 0) | (s->is_complete ? IS_COMPLETE : 0) |
 			  (s->has_told_all ? HAS_TOLD_ALL : 0));
 	for (uint32_t i = 0; i < m->n; i++) {
 		put_record(w, &m->at[i].record);
@@ -79,7 +79,7 @@ static bool get_records(struct reader *r, struct space_frame *m)
 	m->status.in_force = get_u64(r);
 	m->status.ballot = get_u64(r);
 	flags = get_u8(r);
-	m->status.has_register = flags & HAS_REGISTER;
+	m->status.has_ledger = flags & HAS_LEDGER;
 	m->status.is_complete = flags & IS_COMPLETE;
 	m->status.has_told_all = flags & HAS_TOLD_ALL;
 	while (r->ok && reader_left(r) && m->n < SPACE_FRAME_RECORDS) {

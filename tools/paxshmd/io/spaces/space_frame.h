@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_frame: the frames by which the agents of a site agree on its spaces (space_register.h). They are AGENT frames,
+ * space_frame: the frames by which the agents of a site agree on its spaces (space_ledger.h). They are AGENT frames,
  * which the agent itself never gets.
  *
  * Pure.
@@ -31,11 +31,11 @@ enum space_frame_kind {
 };
 
 /* What a voter says of itself with each MSG_SPACE_RECORDS. */
-struct register_status {
+struct ledger_status {
 	uint64_t list;     /* names the voters in force, if its configuration has the same; else 0 */
 	uint64_t in_force; /* names the voters in force, whatever its configuration has */
 	uint64_t ballot;   /* of the last leader that it has followed */
-	bool has_register; /* not under a keeper of release 0.2.0 */
+	bool has_ledger;   /* not under a keeper of release 0.2.0 */
 	bool is_complete;  /* for that list */
 	bool has_told_all; /* all that it knows is on its disk, and was sent on this link */
 };
@@ -43,7 +43,7 @@ struct register_status {
 struct space_frame {
 	enum space_frame_kind kind;
 	struct space_verdict verdict;
-	struct register_status status;
+	struct ledger_status status;
 	uint32_t n;
 	struct told_record {
 		struct space_record record;

@@ -39,7 +39,7 @@ enum space_answer {
 	SPACE_DONE,          /* a majority of the voters has the change on disk */
 	SPACE_OUTDATED,      /* another change has replaced that generation */
 	SPACE_TOO_LARGE,     /* the leader `host` cannot allocate a space with `record.locks`; nothing was recorded */
-	SPACE_REGISTER_FULL, /* the site has had as many spaces as the voters can record */
+	SPACE_LEDGER_FULL,   /* the site has had as many spaces as the voters can record */
 	SPACE_ANSWERS
 };
 

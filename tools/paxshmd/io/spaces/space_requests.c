@@ -92,7 +92,7 @@ static int explain_refusal(const struct reactor *r, const struct space_verdict *
 			       "this site has no room for the new space \"%s\": ask its administrator to raise "
 			       "\"spaces\", or to remove a space (paxctl spaces remove)",
 			       name);
-	case SPACE_REGISTER_FULL:
+	case SPACE_LEDGER_FULL:
 		return because(why, -EDQUOT,
 			       "this site has had as many spaces as its voters can record, so \"%s\" cannot begin: "
 			       "ask its administrator for the space of a group",

@@ -46,7 +46,7 @@ struct space_verdict space_start_verdict(const struct reactor *r, const struct s
 	return (struct space_verdict){ .question = *question, .answer = SPACE_UNANSWERED };
 }
 
-/* ---- what the register asks ---- */
+/* ---- what the ledger asks ---- */
 
 static uint32_t configured_locks(void *context, uint64_t space)
 {
@@ -78,7 +78,7 @@ static struct space_record running(void *context, uint64_t space)
 /* ---- its actions ---- */
 
 /* Without memory for that, the next agent begins with what is on disk. */
-static void write_records(struct reactor *r, const struct register_action *a)
+static void write_records(struct reactor *r, const struct ledger_action *a)
 {
 	struct space_batch *b = space_batch_new(a->n);
 	int fd = -ENOMEM;
@@ -124,23 +124,23 @@ static void log_no_room(const struct reactor *r, const struct space_verdict *v)
 			      : "this space was refused: the voters can record no further name");
 }
 
-static void act(void *context, const struct register_action *a)
+static void act(void *context, const struct ledger_action *a)
 {
 	struct reactor *r = context;
 	int rc;
 
 	switch (a->kind) {
-	case REGISTER_SEND: links_send(r->peers.links, a->host, a->frame, a->len); break;
-	case REGISTER_WRITE: write_records(r, a); break;
-	case REGISTER_START:
+	case LEDGER_SEND: links_send(r->peers.links, a->host, a->frame, a->len); break;
+	case LEDGER_WRITE: write_records(r, a); break;
+	case LEDGER_START:
 		rc = space_channels_start(&r->space_channels, &r->keeper, &a->record, a->founds);
 		if (rc)
 			log_missing(r, a->record.space, strerror(-rc));
 		break;
-	case REGISTER_STOP: space_channels_stop(&r->space_channels, &r->keeper, a->record.space); break;
-	case REGISTER_VERDICT: keep_verdict(r, a->verdict); break;
-	case REGISTER_NO_ROOM: log_no_room(r, a->verdict); break;
-	case REGISTER_MISSING:
+	case LEDGER_STOP: space_channels_stop(&r->space_channels, &r->keeper, a->record.space); break;
+	case LEDGER_VERDICT: keep_verdict(r, a->verdict); break;
+	case LEDGER_NO_ROOM: log_no_room(r, a->verdict); break;
+	case LEDGER_MISSING:
 		if (!space_entry(r->config, a->record.space))
 			log_missing(r, a->record.space, "this host's configuration does not declare it");
 		break;
@@ -154,39 +154,39 @@ static void follow_site(struct reactor *r)
 	struct space_start *s = &r->space_start;
 	const struct paxos *p = agent_paxos(r->agent);
 	bool lacks_lease = p->leader == r->tables->self && !paxos_has_lease(p, r->driver.now_ns);
-	struct register_site now = { .voters = agent_voters_in_force(r->agent),
-				     .history = agent_history(r->agent),
-				     .ballot = p->leader_ballot,
-				     .leader = lacks_lease ? 0 : p->leader };
+	struct ledger_site now = { .voters = agent_voters_in_force(r->agent),
+				   .history = agent_history(r->agent),
+				   .ballot = p->leader_ballot,
+				   .leader = lacks_lease ? 0 : p->leader };
 
 	if (r->driver.now_ns < s->tick_ns && now.leader == s->site.leader && now.ballot == s->site.ballot &&
 	    now.history == s->site.history && !memcmp(&now.voters, &s->site.voters, sizeof(now.voters)))
 		return;
 	s->site = now;
-	s->tick_ns = space_register_step(
-		s->reg, &(struct register_event){ .kind = REGISTER_TICK, .now_ns = r->driver.now_ns, .site = &now });
+	s->tick_ns = space_ledger_step(
+		s->ledger, &(struct ledger_event){ .kind = LEDGER_TICK, .now_ns = r->driver.now_ns, .site = &now });
 }
 
-static void step(struct reactor *r, struct register_event event)
+static void step(struct reactor *r, struct ledger_event event)
 {
-	if (!r->space_start.reg)
+	if (!r->space_start.ledger)
 		return;
 	follow_site(r);
 	event.now_ns = r->driver.now_ns;
-	r->space_start.tick_ns = space_register_step(r->space_start.reg, &event);
+	r->space_start.tick_ns = space_ledger_step(r->space_start.ledger, &event);
 }
 
 static void tell_agent(struct reactor *r)
 {
 	const struct space_start *s = &r->space_start;
-	bool has_inherited = space_register_has_inherited(s->reg, r->driver.now_ns);
+	bool has_inherited = space_ledger_has_inherited(s->ledger, r->driver.now_ns);
 
 	agent_confirm_only(r->agent, has_inherited ? &s->site.voters : &(struct voter_list){ 0 });
 }
 
 uint64_t space_start_tick(struct reactor *r)
 {
-	if (!r->space_start.reg || !r->config->spaces)
+	if (!r->space_start.ledger || !r->config->spaces)
 		return NEVER;
 	follow_site(r);
 	tell_agent(r);
@@ -195,12 +195,12 @@ uint64_t space_start_tick(struct reactor *r)
 
 void space_start_link_up(struct reactor *r, uint16_t host)
 {
-	step(r, (struct register_event){ .kind = REGISTER_LINK_UP, .host = host });
+	step(r, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = host });
 }
 
 void space_start_link_down(struct reactor *r, uint16_t host)
 {
-	step(r, (struct register_event){ .kind = REGISTER_LINK_DOWN, .host = host });
+	step(r, (struct ledger_event){ .kind = LEDGER_LINK_DOWN, .host = host });
 }
 
 bool space_start_take_frame(struct reactor *r, const struct link_event *event)
@@ -208,41 +208,41 @@ bool space_start_take_frame(struct reactor *r, const struct link_event *event)
 	static struct space_frame m; /* large */
 
 	if (!space_frame_get(event->frame, event->len, &m)) {
-		if (r->space_start.reg)
-			space_register_note_frame(r->space_start.reg, event->host);
+		if (r->space_start.ledger)
+			space_ledger_note_frame(r->space_start.ledger, event->host);
 		return false;
 	}
-	step(r, (struct register_event){ .kind = REGISTER_FRAME, .host = event->host, .frame = &m });
+	step(r, (struct ledger_event){ .kind = LEDGER_FRAME, .host = event->host, .frame = &m });
 	return true;
 }
 
 void space_start_ask(struct reactor *r, const struct space_question *question)
 {
-	step(r, (struct register_event){ .kind = REGISTER_ASK, .question = question });
+	step(r, (struct ledger_event){ .kind = LEDGER_ASK, .question = question });
 }
 
 struct space_record space_start_record(const struct reactor *r, uint64_t space)
 {
-	const struct space_register *reg = r->space_start.reg;
+	const struct space_ledger *ledger = r->space_start.ledger;
 
-	return reg ? space_register_record(reg, space) : (struct space_record){ .space = space };
+	return ledger ? space_ledger_record(ledger, space) : (struct space_record){ .space = space };
 }
 
 int space_start_take_message(struct reactor *r, const struct ipc_message *m, const int *fds, unsigned n)
 {
 	struct space_batch *b;
 
-	if ((m->kind != IPC_REGISTER && m->kind != IPC_RECORDED) || n != 1)
+	if ((m->kind != IPC_LEDGER && m->kind != IPC_RECORDED) || n != 1)
 		return space_channels_take(&r->space_channels, m, fds, n);
 	b = space_batch_from_fd(fds[0]);
 	if (!b)
 		return -ENOMEM;
-	if (m->kind == IPC_REGISTER) {
+	if (m->kind == IPC_LEDGER) {
 		free(r->space_start.loaded);
 		r->space_start.loaded = b;
 		return 0;
 	}
-	step(r, (struct register_event){ .kind = REGISTER_RECORDED, .batch = b });
+	step(r, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = b });
 	free(b);
 	return 0;
 }
@@ -255,25 +255,25 @@ int space_start_begin(struct reactor *r)
 
 	if (r->config->space)
 		return 0;
-	s->reg = calloc(1, sizeof(*s->reg));
-	if (!s->reg)
+	s->ledger = calloc(1, sizeof(*s->ledger));
+	if (!s->ledger)
 		return -ENOMEM;
-	space_register_init(s->reg, &(struct register_config){ .self = (uint16_t)r->tables->self,
-							       .voters = config_voters(r->config),
-							       .spaces = r->config->spaces,
-							       .has_register = s->loaded,
-							       .context = r,
-							       .configured_locks = configured_locks,
-							       .fits = fits,
-							       .running = running,
-							       .act = act });
+	space_ledger_init(s->ledger, &(struct ledger_config){ .self = (uint16_t)r->tables->self,
+							      .voters = config_voters(r->config),
+							      .spaces = r->config->spaces,
+							      .has_ledger = s->loaded,
+							      .context = r,
+							      .configured_locks = configured_locks,
+							      .fits = fits,
+							      .running = running,
+							      .act = act });
 	if (s->loaded)
-		step(r, (struct register_event){ .kind = REGISTER_RECORDED, .batch = s->loaded });
+		step(r, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = s->loaded });
 	free(s->loaded);
 	s->loaded = NULL;
 	for (unsigned i = r->space_channels.n; i--;) /* a step may drop this channel, and move the last one here */
-		step(r, (struct register_event){ .kind = REGISTER_RUNNING,
-						 .record = running(r, r->space_channels.at[i].space) });
+		step(r, (struct ledger_event){ .kind = LEDGER_RUNNING,
+					       .record = running(r, r->space_channels.at[i].space) });
 	space_start_tick(r); /* before the agent can confirm a list of voters */
 	return 0;
 }
@@ -281,5 +281,5 @@ int space_start_begin(struct reactor *r)
 void space_start_end(struct reactor *r)
 {
 	free(r->space_start.loaded);
-	free(r->space_start.reg);
+	free(r->space_start.ledger);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_start: connects the register of spaces (space_register.h) to the links, the keeper and the configuration of the
+ * space_start: connects the ledger of spaces (space_ledger.h) to the links, the keeper and the configuration of the
  * site's agent, and keeps the verdicts for those who ask it.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_START_H
@@ -8,7 +8,7 @@
 
 #include "net/link/link.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
-#include "tools/paxshmd/io/spaces/space_register.h"
+#include "tools/paxshmd/io/spaces/space_ledger.h"
 
 struct reactor;
 
@@ -20,9 +20,9 @@ struct space_start {
 		struct space_verdict verdict;
 		uint64_t at_ns;
 	} verdicts[SPACE_VERDICTS];
-	struct space_register *reg; /* NULL in a space's agent */
-	struct space_batch *loaded; /* IPC_REGISTER, until space_start_begin() */
-	struct register_site site;  /* of the last REGISTER_TICK */
+	struct space_ledger *ledger; /* NULL in a space's agent */
+	struct space_batch *loaded;  /* IPC_LEDGER, until space_start_begin() */
+	struct ledger_site site;     /* of the last LEDGER_TICK */
 	uint64_t tick_ns;
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* voters_in_force: a list counts as known to a host only when its register of spaces has followed. */
+/* voters_in_force: a list counts as known to a host only when its ledger of spaces has followed. */
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
 
@@ -18,8 +18,8 @@ static void reload_with_voter(uint16_t id, uint16_t voter)
 	settle();
 }
 
-/* Host 2 replaces the only voter, and one of the two has its register only for the list before. */
-static void replace_while_register_lags(uint16_t lags)
+/* Host 2 replaces the only voter, and one of the two has its ledger only for the list before. */
+static void replace_while_ledger_lags(uint16_t lags)
 {
 	const struct voter_list first = { .n = 1, .voters = { 1 } }, both = { .n = 2, .voters = { 1, 2 } };
 
@@ -40,12 +40,12 @@ static void replace_while_register_lags(uint16_t lags)
 	cr_assert_eq(agent_voters_in_force(hosts[2].agent).voters[0], 2);
 }
 
-Test(voters_in_force, a_step_waits_for_the_register_of_a_follower)
+Test(voters_in_force, a_step_waits_for_the_ledger_of_a_follower)
 {
-	replace_while_register_lags(2);
+	replace_while_ledger_lags(2);
 }
 
-Test(voters_in_force, a_step_waits_for_the_register_of_the_leader)
+Test(voters_in_force, a_step_waits_for_the_ledger_of_the_leader)
 {
-	replace_while_register_lags(1);
+	replace_while_ledger_lags(1);
 }

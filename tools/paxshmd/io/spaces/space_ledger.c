@@ -1,49 +1,49 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/spaces/register_internal.h"
+#include "tools/paxshmd/io/spaces/ledger_internal.h"
 
 #include "lib/base/mutant.h"
 
 #define REPORT_EVERY_NS (10 * NS_PER_S)
 
-void space_register_init(struct space_register *s, const struct register_config *config)
+void space_ledger_init(struct space_ledger *s, const struct ledger_config *config)
 {
 	s->config = *config;
-	s->is_loaded = !config->has_register;
+	s->is_loaded = !config->has_ledger;
 }
 
-struct space_record space_register_record(const struct space_register *s, uint64_t space)
+struct space_record space_ledger_record(const struct space_ledger *s, uint64_t space)
 {
-	uint32_t number = register_table_number(&s->table, space);
+	uint32_t number = ledger_table_number(&s->table, space);
 
 	return number < s->table.n ? s->table.at[number].record : (struct space_record){ .space = space };
 }
 
 /* What a voter told under an earlier list may lack the records that it has confirmed since. Release 0.2.0 does not say
  * which list is in force, and a host without spaces says nothing. */
-static bool has_told_under_this_list(const struct space_register *s, uint16_t voter, uint64_t now_ns)
+static bool has_told_under_this_list(const struct space_ledger *s, uint16_t voter, uint64_t now_ns)
 {
-	const struct register_peer *p = &s->peers[exchange_slot(s, voter)];
+	const struct ledger_peer *p = &s->peers[exchange_slot(s, voter)];
 
-	if (s->links[voter] == REGISTER_LINKED_OLD)
+	if (s->links[voter] == LEDGER_LINKED_OLD)
 		return p->old_list || (s->is_past_hello[voter] && now_ns >= p->linked_ns + SILENT_NS);
-	return p->heard.has_told_all && p->heard.in_force == register_hash_of(&s->site.voters);
+	return p->heard.has_told_all && p->heard.in_force == ledger_hash_of(&s->site.voters);
 }
 
-bool space_register_has_inherited(const struct space_register *s, uint64_t now_ns)
+bool space_ledger_has_inherited(const struct space_ledger *s, uint64_t now_ns)
 {
 	const struct voter_list *voters = &s->site.voters;
 	uint32_t told = 0;
 
-	if (!s->config.spaces || voter_list_place(voters, s->config.self) < 0 || MUTANT(CHANGE_BEFORE_REGISTERS))
+	if (!s->config.spaces || voter_list_place(voters, s->config.self) < 0 || MUTANT(CHANGE_BEFORE_LEDGERS))
 		return true;
 	for (uint32_t i = 0; i < voters->n; i++)
 		told += voters->voters[i] == s->config.self || has_told_under_this_list(s, voters->voters[i], now_ns);
 	return s->is_loaded && !s->table.n_pending && 2 * told > voters->n;
 }
 
-static bool is_voter(const struct space_register *s)
+static bool is_voter(const struct space_ledger *s)
 {
-	return register_is_voter(s, s->config.self);
+	return ledger_is_voter(s, s->config.self);
 }
 
 static bool starts_space(const struct space_question *q)
@@ -53,7 +53,7 @@ static bool starts_space(const struct space_question *q)
 
 /* ---- an observer reports the spaces that it runs, and a voter corrects it ---- */
 
-static void add_record(struct space_register *s, uint16_t to, const struct space_record *record)
+static void add_record(struct space_ledger *s, uint16_t to, const struct space_record *record)
 {
 	s->out.at[s->out.n++] = (struct told_record){ .record = *record };
 	if (s->out.n < SPACE_FRAME_RECORDS)
@@ -62,10 +62,10 @@ static void add_record(struct space_register *s, uint16_t to, const struct space
 	s->out.n = 0;
 }
 
-static void report_all(struct space_register *s, uint16_t to)
+static void report_all(struct space_ledger *s, uint16_t to)
 {
 	exchange_begin_records(s);
-	for (const struct register_entry *e = s->table.at; e < s->table.at + s->table.n; e++)
+	for (const struct ledger_entry *e = s->table.at; e < s->table.at + s->table.n; e++)
 		if (s->config.running(s->config.context, e->record.space).generation)
 			add_record(s, to, &e->record);
 	if (s->out.n)
@@ -73,22 +73,22 @@ static void report_all(struct space_register *s, uint16_t to)
 }
 
 /* Repeated, because a voter announces a change only of a space that it knew. Returns when it is due again. */
-static uint64_t report_to_voters(struct space_register *s)
+static uint64_t report_to_voters(struct space_ledger *s)
 {
 	if (is_voter(s) || !s->table.n)
 		return NEVER;
 	if (s->now_ns < s->report_ns)
 		return s->report_ns;
 	for (uint32_t i = 0; i < s->site.voters.n; i++)
-		if (s->links[s->site.voters.voters[i]] == REGISTER_LINKED)
+		if (s->links[s->site.voters.voters[i]] == LEDGER_LINKED)
 			report_all(s, s->site.voters.voters[i]);
 	return s->report_ns = s->now_ns + REPORT_EVERY_NS;
 }
 
 /* The voter that said so may have missed a change, which the others announced when the space did not run here. */
-static void start_on_observer(struct space_register *s, const struct space_record *record)
+static void start_on_observer(struct space_ledger *s, const struct space_record *record)
 {
-	struct register_entry *e = register_table_find(&s->table, record->space);
+	struct ledger_entry *e = ledger_table_find(&s->table, record->space);
 
 	/* The record that this host had may have been lost with the only disk that held it. */
 	if (e && e->record.locks && !s->config.running(s->config.context, record->space).generation)
@@ -101,11 +101,11 @@ static void start_on_observer(struct space_register *s, const struct space_recor
 	s->report_ns = 0;
 }
 
-static void correct_observer(struct space_register *s, uint16_t to, const struct space_frame *m)
+static void correct_observer(struct space_ledger *s, uint16_t to, const struct space_frame *m)
 {
 	exchange_begin_records(s);
 	for (uint32_t i = 0; i < m->n; i++) {
-		struct register_entry *e = register_table_find(&s->table, m->at[i].record.space);
+		struct ledger_entry *e = ledger_table_find(&s->table, m->at[i].record.space);
 
 		if (!e || !space_record_is_newer(&e->record, &m->at[i].record))
 			continue;
@@ -118,7 +118,7 @@ static void correct_observer(struct space_register *s, uint16_t to, const struct
 		exchange_send(s, to);
 }
 
-static void receive_records(struct space_register *s, uint16_t from, const struct space_frame *m)
+static void receive_records(struct space_ledger *s, uint16_t from, const struct space_frame *m)
 {
 	int slot = exchange_slot(s, from);
 
@@ -128,7 +128,7 @@ static void receive_records(struct space_register *s, uint16_t from, const struc
 		correct_observer(s, from, m);
 	} else {
 		for (uint32_t i = 0; i < m->n; i++)
-			if (register_table_find(&s->table, m->at[i].record.space))
+			if (ledger_table_find(&s->table, m->at[i].record.space))
 				exchange_learn(s, &m->at[i].record, SPACE_AS_IT_IS);
 	}
 }
@@ -136,17 +136,17 @@ static void receive_records(struct space_register *s, uint16_t from, const struc
 /* ---- verdicts ---- */
 
 /* A voter takes a record only from MSG_SPACE_RECORDS, which says under which list it comes. */
-static void receive_verdict(struct space_register *s, const struct space_verdict *v)
+static void receive_verdict(struct space_ledger *s, const struct space_verdict *v)
 {
 	if (v->answer == SPACE_EXISTS && starts_space(&v->question) && !is_voter(s))
 		start_on_observer(s, &v->record);
-	register_act(s, &(struct register_action){ .kind = REGISTER_VERDICT, .verdict = v });
+	ledger_act(s, &(struct ledger_action){ .kind = LEDGER_VERDICT, .verdict = v });
 }
 
 /* Release 0.2.0 knows fewer answers, and keeps asking when it gets none. */
-static void send_old_verdict(struct space_register *s, uint16_t to, struct space_verdict v)
+static void send_old_verdict(struct space_ledger *s, uint16_t to, struct space_verdict v)
 {
-	if (v.answer == SPACE_REGISTER_FULL)
+	if (v.answer == SPACE_LEDGER_FULL)
 		v.answer = SPACE_FULL;
 	if (v.answer != SPACE_EXISTS)
 		v.record.locks = 0;
@@ -155,11 +155,11 @@ static void send_old_verdict(struct space_register *s, uint16_t to, struct space
 		exchange_send(s, to);
 }
 
-static void send_verdict(struct space_register *s, uint16_t to, const struct space_verdict *v)
+static void send_verdict(struct space_ledger *s, uint16_t to, const struct space_verdict *v)
 {
 	if (to == s->config.self) {
 		receive_verdict(s, v);
-	} else if (s->links[to] == REGISTER_LINKED_OLD) {
+	} else if (s->links[to] == LEDGER_LINKED_OLD) {
 		send_old_verdict(s, to, *v);
 	} else {
 		space_frame_begin(&s->out, MSG_SPACE_VERDICT)->verdict = *v;
@@ -169,13 +169,13 @@ static void send_verdict(struct space_register *s, uint16_t to, const struct spa
 
 /* MSG_SPACE. After its hello, a host repeats in MSG_SPACE_RECORDS what it has said here, and with its list of
  * voters. */
-static void receive_old_verdict(struct space_register *s, uint16_t from, const struct space_verdict *v)
+static void receive_old_verdict(struct space_ledger *s, uint16_t from, const struct space_verdict *v)
 {
 	bool is_peer = exchange_slot(s, from) >= 0;
 
 	if (v->answer == SPACE_NEW && is_peer)
 		exchange_learn(s, &v->record, SPACE_FOUNDED);
-	if (v->answer == SPACE_NEW || s->links[from] != REGISTER_LINKED_OLD)
+	if (v->answer == SPACE_NEW || s->links[from] != LEDGER_LINKED_OLD)
 		return;
 	if (v->answer == SPACE_EXISTS && is_peer)
 		exchange_learn(s, &v->record, MUTANT(OLD_SPACE_FOUNDED) ? SPACE_FOUNDED : SPACE_AS_IT_IS);
@@ -185,9 +185,9 @@ static void receive_old_verdict(struct space_register *s, uint16_t from, const s
 /* ---- questions ---- */
 
 /* Any voter says that a space exists, so that spaces start while the site has no leader. */
-static void receive_question(struct space_register *s, uint16_t from, const struct space_question *q)
+static void receive_question(struct space_ledger *s, uint16_t from, const struct space_question *q)
 {
-	const struct register_entry *e = register_table_find(&s->table, q->space);
+	const struct ledger_entry *e = ledger_table_find(&s->table, q->space);
 	struct space_verdict v;
 
 	if (!is_voter(s))
@@ -204,11 +204,11 @@ static void receive_question(struct space_register *s, uint16_t from, const stru
 	send_verdict(s, from, &v);
 }
 
-static void ask(struct space_register *s, const struct space_question *q)
+static void ask(struct space_ledger *s, const struct space_question *q)
 {
 	for (uint32_t i = 0; i < s->site.voters.n; i++) {
 		uint16_t voter = s->site.voters.voters[i];
-		bool is_old = s->links[voter] == REGISTER_LINKED_OLD;
+		bool is_old = s->links[voter] == LEDGER_LINKED_OLD;
 
 		space_frame_begin(&s->out, is_old ? MSG_SPACE_WANTED : MSG_SPACE_QUESTION)->verdict.question = *q;
 		if (!is_old || q->kind == SPACE_ASK_FOUND)
@@ -219,31 +219,31 @@ static void ask(struct space_register *s, const struct space_question *q)
 
 /* ---- events ---- */
 
-static void set_link(struct space_register *s, uint16_t host, enum register_link link)
+static void set_link(struct space_ledger *s, uint16_t host, enum ledger_link link)
 {
 	s->links[host] = link;
 	exchange_link_changed(s, host);
 }
 
-static void link_up(struct space_register *s, uint16_t host)
+static void link_up(struct space_ledger *s, uint16_t host)
 {
 	s->is_past_hello[host] = false;
-	set_link(s, host, REGISTER_LINKED_OLD);
+	set_link(s, host, LEDGER_LINKED_OLD);
 	space_frame_begin(&s->out, MSG_SPACES_HELLO);
 	if (s->config.spaces)
 		exchange_send(s, host);
 }
 
-static void receive_hello(struct space_register *s, uint16_t from)
+static void receive_hello(struct space_ledger *s, uint16_t from)
 {
-	if (s->links[from] != REGISTER_LINKED_OLD)
+	if (s->links[from] != LEDGER_LINKED_OLD)
 		return;
-	set_link(s, from, REGISTER_LINKED);
-	if (!is_voter(s) && register_is_voter(s, from))
+	set_link(s, from, LEDGER_LINKED);
+	if (!is_voter(s) && ledger_is_voter(s, from))
 		report_all(s, from);
 }
 
-static void receive_frame(struct space_register *s, uint16_t from, const struct space_frame *m)
+static void receive_frame(struct space_ledger *s, uint16_t from, const struct space_frame *m)
 {
 	int slot = exchange_slot(s, from);
 
@@ -255,25 +255,25 @@ static void receive_frame(struct space_register *s, uint16_t from, const struct 
 	case MSG_SPACE_VERDICT: receive_verdict(s, &m->verdict); break;
 	case MSG_SPACE_RECORDS: receive_records(s, from, m); break;
 	case MSG_SPACES_TOLD:
-		if (slot >= 0 && s->links[from] == REGISTER_LINKED_OLD)
+		if (slot >= 0 && s->links[from] == LEDGER_LINKED_OLD)
 			s->peers[slot].old_list = m->status.list;
 		break;
 	}
 }
 
-uint64_t space_register_step(struct space_register *s, const struct register_event *event)
+uint64_t space_ledger_step(struct space_ledger *s, const struct ledger_event *event)
 {
 	uint64_t flush_ns, report_ns;
 
 	s->now_ns = event->now_ns;
 	switch (event->kind) {
-	case REGISTER_TICK: exchange_set_site(s, event->site); break;
-	case REGISTER_RECORDED: exchange_recorded(s, event->batch); break;
-	case REGISTER_RUNNING: exchange_learn(s, &event->record, SPACE_AS_IT_IS); break;
-	case REGISTER_LINK_UP: link_up(s, event->host); break;
-	case REGISTER_LINK_DOWN: set_link(s, event->host, REGISTER_UNLINKED); break;
-	case REGISTER_FRAME: receive_frame(s, event->host, event->frame); break;
-	case REGISTER_ASK: ask(s, event->question); break;
+	case LEDGER_TICK: exchange_set_site(s, event->site); break;
+	case LEDGER_RECORDED: exchange_recorded(s, event->batch); break;
+	case LEDGER_RUNNING: exchange_learn(s, &event->record, SPACE_AS_IT_IS); break;
+	case LEDGER_LINK_UP: link_up(s, event->host); break;
+	case LEDGER_LINK_DOWN: set_link(s, event->host, LEDGER_UNLINKED); break;
+	case LEDGER_FRAME: receive_frame(s, event->host, event->frame); break;
+	case LEDGER_ASK: ask(s, event->question); break;
 	}
 	flush_ns = exchange_flush(s);
 	report_ns = report_to_voters(s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space_register: limits and answers, with three voters of which the first leads. Faults: tests/sim/spaces. */
-#include "tools/paxshmd/io/spaces/space_register.h"
+/* space_ledger: limits and answers, with three voters of which the first leads. Faults: tests/sim/spaces. */
+#include "tools/paxshmd/io/spaces/space_ledger.h"
 
 #include <criterion/criterion.h>
 
@@ -15,7 +15,7 @@
 #define TURN_NS NS_PER_MS
 
 static struct voter {
-	struct space_register reg;
+	struct space_ledger ledger;
 	struct space_batch *written; /* and not yet answered */
 	bool writes, has_no_era_files;
 	enum space_beginning beginning; /* of the last record that it wrote */
@@ -30,7 +30,7 @@ static struct frame {
 } queue[256];
 static unsigned queued;
 
-static struct register_site site = {
+static struct ledger_site site = {
 	.voters = { .n = VOTERS, .voters = { 1, 2, 3 } }, .history = 7, .ballot = 1, .leader = 1
 };
 static uint64_t now_ns;
@@ -50,22 +50,22 @@ static bool fits(void *context, uint64_t space, uint32_t locks)
 
 static struct space_record running(void *context, uint64_t space)
 {
-	return space_register_record(&((struct voter *)context)->reg, space);
+	return space_ledger_record(&((struct voter *)context)->ledger, space);
 }
 
-static void act(void *context, const struct register_action *a)
+static void act(void *context, const struct ledger_action *a)
 {
 	struct voter *v = context;
 
-	if (a->kind == REGISTER_SEND) {
+	if (a->kind == LEDGER_SEND) {
 		struct frame *f = &queue[queued++];
 
 		ASSERT(queued <= ARRAY_LEN(queue));
-		f->from = v->reg.config.self;
+		f->from = v->ledger.config.self;
 		f->to = a->host;
 		f->len = a->len;
 		memcpy(f->bytes, a->frame, a->len);
-	} else if (a->kind == REGISTER_WRITE) {
+	} else if (a->kind == LEDGER_WRITE) {
 		v->writes = true;
 		v->written->complete_for = a->complete_for;
 		for (uint32_t i = 0; i < a->n; i++) {
@@ -74,21 +74,21 @@ static void act(void *context, const struct register_action *a)
 				(struct space_batch_entry){ .record = a->entries[i].record,
 							    .has_era_file = !v->has_no_era_files };
 		}
-	} else if (a->kind == REGISTER_VERDICT) {
+	} else if (a->kind == LEDGER_VERDICT) {
 		verdict = *a->verdict;
 	}
 }
 
-static void step(uint16_t host, struct register_event event)
+static void step(uint16_t host, struct ledger_event event)
 {
 	event.now_ns = now_ns;
-	space_register_step(&voters[host].reg, &event);
+	space_ledger_step(&voters[host].ledger, &event);
 }
 
 static void answer_writes(uint16_t host)
 {
 	voters[host].writes = false;
-	step(host, (struct register_event){ .kind = REGISTER_RECORDED, .batch = voters[host].written });
+	step(host, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = voters[host].written });
 	voters[host].written->n = 0;
 }
 
@@ -100,13 +100,12 @@ static void turn(void)
 	for (unsigned i = 0; i < queued; i++) {
 		cr_assert(space_frame_get(queue[i].bytes, queue[i].len, &m));
 		voters[queue[i].to].bytes_received += queue[i].len;
-		step(queue[i].to,
-		     (struct register_event){ .kind = REGISTER_FRAME, .host = queue[i].from, .frame = &m });
+		step(queue[i].to, (struct ledger_event){ .kind = LEDGER_FRAME, .host = queue[i].from, .frame = &m });
 	}
 	queued = 0;
 	for (uint16_t host = 1; host <= VOTERS; host++) {
-		struct register_site view = site;
-		const struct register_event tick = { .kind = REGISTER_TICK, .site = &view };
+		struct ledger_site view = site;
+		const struct ledger_event tick = { .kind = LEDGER_TICK, .site = &view };
 
 		view.ballot -= voters[host].lags;
 		if (voters[host].writes)
@@ -121,10 +120,10 @@ static void settle(void)
 		turn();
 }
 
-static void set_link(uint16_t a, uint16_t b, enum register_event_kind kind)
+static void set_link(uint16_t a, uint16_t b, enum ledger_event_kind kind)
 {
-	step(a, (struct register_event){ .kind = kind, .host = b });
-	step(b, (struct register_event){ .kind = kind, .host = a });
+	step(a, (struct ledger_event){ .kind = kind, .host = b });
+	step(b, (struct ledger_event){ .kind = kind, .host = a });
 }
 
 /* The first voter has so many closed spaces on its disk. */
@@ -141,31 +140,31 @@ static void start(uint32_t closed)
 										      .locks = LOCKS };
 			v->written->n++;
 		}
-		space_register_init(&v->reg, &(struct register_config){ .self = host,
-									.voters = site.voters,
-									.spaces = LIMIT,
-									.has_register = true,
-									.context = v,
-									.configured_locks = configured_locks,
-									.fits = fits,
-									.running = running,
-									.act = act });
-		step(host, (struct register_event){ .kind = REGISTER_TICK, .site = &site });
+		space_ledger_init(&v->ledger, &(struct ledger_config){ .self = host,
+								       .voters = site.voters,
+								       .spaces = LIMIT,
+								       .has_ledger = true,
+								       .context = v,
+								       .configured_locks = configured_locks,
+								       .fits = fits,
+								       .running = running,
+								       .act = act });
+		step(host, (struct ledger_event){ .kind = LEDGER_TICK, .site = &site });
 		answer_writes(host);
 	}
 }
 
 static void link_all(void)
 {
-	set_link(1, 2, REGISTER_LINK_UP);
-	set_link(1, 3, REGISTER_LINK_UP);
-	set_link(2, 3, REGISTER_LINK_UP);
+	set_link(1, 2, LEDGER_LINK_UP);
+	set_link(1, 3, LEDGER_LINK_UP);
+	set_link(2, 3, LEDGER_LINK_UP);
 }
 
 static void isolate_third(void)
 {
-	set_link(1, 3, REGISTER_LINK_DOWN);
-	set_link(2, 3, REGISTER_LINK_DOWN);
+	set_link(1, 3, LEDGER_LINK_DOWN);
+	set_link(2, 3, LEDGER_LINK_DOWN);
 }
 
 static void start_site(void)
@@ -180,7 +179,7 @@ static enum space_answer ask(struct space_question question)
 {
 	verdict.answer = SPACE_PENDING;
 	for (unsigned i = 0; i < 8 && verdict.answer == SPACE_PENDING; i++) {
-		step(2, (struct register_event){ .kind = REGISTER_ASK, .question = &question });
+		step(2, (struct ledger_event){ .kind = LEDGER_ASK, .question = &question });
 		settle();
 	}
 	return verdict.answer;
@@ -197,26 +196,26 @@ static enum space_answer change(uint64_t space, uint32_t generation, uint32_t lo
 		.kind = SPACE_ASK_CHANGE, .space = space, .generation = generation, .locks = locks });
 }
 
-Test(space_register, a_majority_founds_once_all_voters_have_met)
+Test(space_ledger, a_majority_founds_once_all_voters_have_met)
 {
 	start(0);
-	set_link(1, 2, REGISTER_LINK_UP);
+	set_link(1, 2, LEDGER_LINK_UP);
 	settle();
 	cr_assert_eq(found(1), SPACE_VOTER_AWAY);
 	cr_assert_eq(verdict.host, 3);
 
-	set_link(1, 3, REGISTER_LINK_UP);
-	set_link(2, 3, REGISTER_LINK_UP);
+	set_link(1, 3, LEDGER_LINK_UP);
+	set_link(2, 3, LEDGER_LINK_UP);
 	settle();
 	isolate_third();
 	cr_assert_eq(found(1), SPACE_EXISTS);
 
-	set_link(2, 3, REGISTER_LINK_UP);
+	set_link(2, 3, LEDGER_LINK_UP);
 	settle();
 	cr_assert_eq(voters[3].beginning, SPACE_FOUNDED, "the voter that comes late votes at once");
 }
 
-Test(space_register, completeness_does_not_return_with_its_list)
+Test(space_ledger, completeness_does_not_return_with_its_list)
 {
 	start_site();
 	isolate_third();
@@ -227,7 +226,7 @@ Test(space_register, completeness_does_not_return_with_its_list)
 	cr_assert_eq(found(1), SPACE_VOTER_AWAY);
 }
 
-Test(space_register, a_new_leader_reads_and_confirms_in_its_own_ballot)
+Test(space_ledger, a_new_leader_reads_and_confirms_in_its_own_ballot)
 {
 	start_site();
 	cr_assert_eq(found(1), SPACE_EXISTS);
@@ -238,10 +237,10 @@ Test(space_register, a_new_leader_reads_and_confirms_in_its_own_ballot)
 	cr_assert_eq(found(2), SPACE_PENDING);
 	voters[2].lags = 0;
 	cr_assert_eq(change(1, 1, 2 * LOCKS), SPACE_DONE);
-	cr_assert_eq(space_register_record(&voters[2].reg, 1).ballot, site.ballot);
+	cr_assert_eq(space_ledger_record(&voters[2].ledger, 1).ballot, site.ballot);
 }
 
-Test(space_register, a_removal_needs_the_era_files_of_a_majority_or_all_voters)
+Test(space_ledger, a_removal_needs_the_era_files_of_a_majority_or_all_voters)
 {
 	start_site();
 	voters[2].has_no_era_files = true;
@@ -250,31 +249,31 @@ Test(space_register, a_removal_needs_the_era_files_of_a_majority_or_all_voters)
 	cr_assert_eq(change(1, 1, 0), SPACE_VOTER_AWAY);
 	cr_assert_eq(found(1), SPACE_VOTER_AWAY);
 	voters[3].has_no_era_files = true;
-	set_link(1, 3, REGISTER_LINK_UP);
+	set_link(1, 3, LEDGER_LINK_UP);
 	cr_assert_eq(change(1, 1, 0), SPACE_DONE);
 }
 
-Test(space_register, an_incomplete_voter_with_an_era_file_takes_the_voters_in_force_after_a_removal)
+Test(space_ledger, an_incomplete_voter_with_an_era_file_takes_the_voters_in_force_after_a_removal)
 {
 	start_site();
 	cr_assert_eq(found(1), SPACE_EXISTS);
 	cr_assert_eq(change(1, 1, 0), SPACE_DONE);
-	set_link(2, 3, REGISTER_LINK_DOWN);
-	voters[3].reg.complete_for = 0;
+	set_link(2, 3, LEDGER_LINK_DOWN);
+	voters[3].ledger.complete_for = 0;
 	cr_assert_eq(found(1), SPACE_EXISTS);
 	cr_assert_eq(voters[3].beginning, SPACE_SEEDED);
 }
 
-Test(space_register, looking_founds_nothing)
+Test(space_ledger, looking_founds_nothing)
 {
 	start_site();
 	cr_assert_eq(ask((struct space_question){ .kind = SPACE_ASK_LOOK, .space = 1 }), SPACE_NONE);
 	cr_assert_eq(ask((struct space_question){ .kind = SPACE_ASK_RECORD, .space = 1 }), SPACE_NONE);
 	cr_assert_eq(change(1, 0, LOCKS), SPACE_NONE);
-	cr_assert_eq(voters[1].reg.table.n, 0);
+	cr_assert_eq(voters[1].ledger.table.n, 0);
 }
 
-Test(space_register, a_removal_frees_a_place_ten_times_over_and_closed_spaces_take_none)
+Test(space_ledger, a_removal_frees_a_place_ten_times_over_and_closed_spaces_take_none)
 {
 	start(100);
 	link_all();
@@ -291,16 +290,16 @@ Test(space_register, a_removal_frees_a_place_ten_times_over_and_closed_spaces_ta
 	cr_assert_eq(change(CLOSED, 1, 0), SPACE_DONE);
 }
 
-Test(space_register, a_size_that_does_not_fit_is_not_recorded)
+Test(space_ledger, a_size_that_does_not_fit_is_not_recorded)
 {
 	start_site();
 	cr_assert_eq(found(1), SPACE_EXISTS);
 	cr_assert_eq(change(1, 1, TOO_MANY_LOCKS), SPACE_TOO_LARGE);
 	cr_assert_eq(verdict.record.locks, TOO_MANY_LOCKS);
-	cr_assert_eq(space_register_record(&voters[1].reg, 1).generation, 1);
+	cr_assert_eq(space_ledger_record(&voters[1].ledger, 1).generation, 1);
 }
 
-Test(space_register, a_change_may_be_repeated_and_happens_once)
+Test(space_ledger, a_change_may_be_repeated_and_happens_once)
 {
 	start_site();
 	cr_assert_eq(found(1), SPACE_EXISTS);
@@ -310,10 +309,10 @@ Test(space_register, a_change_may_be_repeated_and_happens_once)
 	cr_assert_eq(change(1, 2, 0), SPACE_DONE);
 	cr_assert_eq(found(1), SPACE_EXISTS);
 	cr_assert_eq(change(1, 2, 0), SPACE_DONE, "although a program has founded the space again");
-	cr_assert_eq(space_register_record(&voters[3].reg, 1).generation, 4);
+	cr_assert_eq(space_ledger_record(&voters[3].ledger, 1).generation, 4);
 }
 
-Test(space_register, a_resize_begins_a_space_of_which_no_voter_has_an_era_file)
+Test(space_ledger, a_resize_begins_a_space_of_which_no_voter_has_an_era_file)
 {
 	start_site();
 	for (uint16_t host = 1; host <= VOTERS; host++)
@@ -324,40 +323,40 @@ Test(space_register, a_resize_begins_a_space_of_which_no_voter_has_an_era_file)
 		cr_assert_eq(voters[host].beginning, SPACE_SEEDED);
 }
 
-Test(space_register, a_full_register_passes_a_new_link_slowly_and_refuses_further_spaces)
+Test(space_ledger, a_full_ledger_passes_a_new_link_slowly_and_refuses_further_spaces)
 {
 	const uint64_t links = VOTERS - 1;
 
 	start(SPACE_RECORDS_MAX);
 	link_all();
-	while (!voters[3].reg.complete_for) {
+	while (!voters[3].ledger.complete_for) {
 		cr_assert_lt(now_ns, 2 * NS_PER_S);
 		turn();
 		cr_assert_leq(voters[3].bytes_received, links * (now_ns / (10 * NS_PER_MS) + 2) * SPACE_FRAME_MAX);
 	}
-	cr_assert_eq(voters[3].reg.table.n, SPACE_RECORDS_MAX);
+	cr_assert_eq(voters[3].ledger.table.n, SPACE_RECORDS_MAX);
 	settle();
 	cr_assert_lt(voters[3].bytes_received / links, TRANSPORT_BACKLOG / 2, "even if the receiver stands still");
-	cr_assert_eq(found(1), SPACE_REGISTER_FULL);
+	cr_assert_eq(found(1), SPACE_LEDGER_FULL);
 }
 
-Test(space_register, a_voter_to_come_gets_a_full_register_at_once)
+Test(space_ledger, a_voter_to_come_gets_a_full_ledger_at_once)
 {
 	start(SPACE_RECORDS_MAX);
 	site.voters = (struct voter_list){ .n = 2, .voters = { 1, 2 } };
 	turn();
-	set_link(1, 3, REGISTER_LINK_UP);
+	set_link(1, 3, LEDGER_LINK_UP);
 	turn();
-	cr_assert_eq(voters[3].reg.table.n, SPACE_RECORDS_MAX);
+	cr_assert_eq(voters[3].ledger.table.n, SPACE_RECORDS_MAX);
 }
 
-Test(space_register, speaks_the_bytes_of_release_0_2_0_until_the_hello)
+Test(space_ledger, speaks_the_bytes_of_release_0_2_0_until_the_hello)
 {
 	static const unsigned char exists[] = { 137, 1, 0, 0, 0, 16, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0 };
 
 	start_site();
 	cr_assert_eq(found(1), SPACE_EXISTS);
-	step(1, (struct register_event){ .kind = REGISTER_LINK_UP, .host = 3 });
+	step(1, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = 3 });
 	cr_assert_eq(queued, 3);
 	cr_assert_eq(queue[1].len, WIRE_HEADER + sizeof(exists));
 	cr_assert_arr_eq(queue[1].bytes + WIRE_HEADER, exists, sizeof(exists));
@@ -369,14 +368,14 @@ Test(space_register, speaks_the_bytes_of_release_0_2_0_until_the_hello)
 }
 
 /* Its link may also have stalled before the hello. */
-Test(space_register, a_voter_without_spaces_does_not_hold_up_a_change_of_voters)
+Test(space_ledger, a_voter_without_spaces_does_not_hold_up_a_change_of_voters)
 {
-	struct space_register *reg = &voters[1].reg;
+	struct space_ledger *ledger = &voters[1].ledger;
 
 	start(1);
-	step(1, (struct register_event){ .kind = REGISTER_LINK_UP, .host = 2 });
-	cr_assert_not(space_register_has_inherited(reg, now_ns + NS_PER_S));
-	space_register_note_frame(reg, 2);
-	cr_assert_not(space_register_has_inherited(reg, now_ns));
-	cr_assert(space_register_has_inherited(reg, now_ns + NS_PER_S));
+	step(1, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = 2 });
+	cr_assert_not(space_ledger_has_inherited(ledger, now_ns + NS_PER_S));
+	space_ledger_note_frame(ledger, 2);
+	cr_assert_not(space_ledger_has_inherited(ledger, now_ns));
+	cr_assert(space_ledger_has_inherited(ledger, now_ns + NS_PER_S));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/disk/register_file.h"
+#include "tools/paxshmd/disk/ledger_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -66,7 +66,7 @@ static bool get_records(struct reader *r, struct space_batch *all, uint32_t n)
 	return true;
 }
 
-int register_file_decode(const struct config *site, const unsigned char *bytes, size_t len, struct space_batch **ret)
+int ledger_file_decode(const struct config *site, const unsigned char *bytes, size_t len, struct space_batch **ret)
 {
 	struct reader r = reader_on(bytes, len);
 	bool is_ours = get_u64(&r) == MAGIC && get_u64(&r) == hash_of_cluster(site) &&
@@ -105,13 +105,13 @@ static int read_open(const struct config *site, int fd, struct space_batch **ret
 	size_t cap = size_for(SPACE_RECORDS_MAX) + 1;
 	unsigned char *bytes = malloc(cap);
 	ssize_t len = bytes ? read(fd, bytes, cap) : -1;
-	int rc = len < 0 ? -errno : register_file_decode(site, bytes, (size_t)len, ret);
+	int rc = len < 0 ? -errno : ledger_file_decode(site, bytes, (size_t)len, ret);
 
 	free(bytes);
 	return rc;
 }
 
-int register_file_read(const struct config *site, struct space_batch **ret, char path[PATH_MAX])
+int ledger_file_read(const struct config *site, struct space_batch **ret, char path[PATH_MAX])
 {
 	char folder[PATH_MAX];
 	int fd, rc = locate(site, folder, path);
@@ -127,7 +127,7 @@ int register_file_read(const struct config *site, struct space_batch **ret, char
 	return rc;
 }
 
-int register_file_write(const struct config *site, const struct space_batch *all, char path[PATH_MAX])
+int ledger_file_write(const struct config *site, const struct space_batch *all, char path[PATH_MAX])
 {
 	char folder[PATH_MAX], why[CONFIG_WHY];
 	unsigned char *bytes;

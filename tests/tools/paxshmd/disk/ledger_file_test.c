@@ -7,14 +7,14 @@
 #include <unistd.h>
 
 #include "tests/tools/paxshmd/own_dir.h"
-#include "tools/paxshmd/disk/register_file.h"
+#include "tools/paxshmd/disk/ledger_file.h"
 
-TestSuite(register_file, .fini = remove_dir);
+TestSuite(ledger_file, .fini = remove_dir);
 
 static struct config site;
 static char path[PATH_MAX];
 
-/* As the first release with a register wrote it: host 3 of the cluster "site", with a live and a removed space. */
+/* As the first release with a ledger wrote it: host 3 of the cluster "site", with a live and a removed space. */
 static const unsigned char version_1[] = {
 	0x53, 0x50, 0x41, 0x58, 0x52, 0x45, 0x47, 0x31, 0x9e, 0xcb, 0x99, 0x60, 0x73, 0x61, 0xa7, 0x97,
 	0x03, 0x00, 0x00, 0x00, 0x02, 0x00, 0x00, 0x00, 0x4d, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
@@ -56,27 +56,27 @@ static void expect_same(const struct space_batch *a, struct space_batch *b)
 	free(b);
 }
 
-Test(register_file, the_largest_one_is_read_back)
+Test(ledger_file, the_largest_one_is_read_back)
 {
 	struct space_batch *all = begin(SPACE_RECORDS_MAX), *found;
 
-	cr_assert_eq(register_file_read(&site, &found, path), -ENOENT);
-	cr_assert_eq(register_file_write(&site, all, path), 0);
-	cr_assert_eq(register_file_read(&site, &found, path), 0);
+	cr_assert_eq(ledger_file_read(&site, &found, path), -ENOENT);
+	cr_assert_eq(ledger_file_write(&site, all, path), 0);
+	cr_assert_eq(ledger_file_read(&site, &found, path), 0);
 	expect_same(all, found);
 	free(all);
 }
 
-Test(register_file, version_1_is_read)
+Test(ledger_file, version_1_is_read)
 {
 	struct space_batch *all = begin(2), *found;
 
-	cr_assert_eq(register_file_decode(&site, version_1, sizeof(version_1), &found), 0);
+	cr_assert_eq(ledger_file_decode(&site, version_1, sizeof(version_1), &found), 0);
 	expect_same(all, found);
 	free(all);
 }
 
-Test(register_file, any_damage_is_noticed)
+Test(ledger_file, any_damage_is_noticed)
 {
 	unsigned char bytes[sizeof(version_1) + 1] = { 0 };
 	struct space_batch *found;
@@ -85,35 +85,35 @@ Test(register_file, any_damage_is_noticed)
 	memcpy(bytes, version_1, sizeof(version_1));
 	for (size_t len = 0; len <= sizeof(bytes); len++)
 		if (len != sizeof(version_1))
-			cr_assert_eq(register_file_decode(&site, bytes, len, &found), -EBADMSG, "%zu bytes", len);
+			cr_assert_eq(ledger_file_decode(&site, bytes, len, &found), -EBADMSG, "%zu bytes", len);
 	for (size_t bit = 0; bit < 8 * sizeof(version_1); bit++) {
 		bytes[bit / 8] ^= 1u << bit % 8;
-		cr_assert_eq(register_file_decode(&site, bytes, sizeof(version_1), &found), -EBADMSG, "bit %zu", bit);
+		cr_assert_eq(ledger_file_decode(&site, bytes, sizeof(version_1), &found), -EBADMSG, "bit %zu", bit);
 		bytes[bit / 8] ^= 1u << bit % 8;
 	}
 }
 
-Test(register_file, that_of_another_host_is_refused)
+Test(ledger_file, that_of_another_host_is_refused)
 {
 	struct space_batch *found;
 
 	free(begin(0));
 	site.hosts[0].id = 4;
-	cr_assert_eq(register_file_decode(&site, version_1, sizeof(version_1), &found), -EBADMSG);
+	cr_assert_eq(ledger_file_decode(&site, version_1, sizeof(version_1), &found), -EBADMSG);
 }
 
-Test(register_file, a_write_that_fails_leaves_the_old_one)
+Test(ledger_file, a_write_that_fails_leaves_the_old_one)
 {
 	struct space_batch *all = begin(2), *found;
 	char unfinished[PATH_MAX + 8];
 
-	cr_assert_eq(register_file_write(&site, all, path), 0);
+	cr_assert_eq(ledger_file_write(&site, all, path), 0);
 	snprintf(unfinished, sizeof(unfinished), "%s.new", path);
 	cr_assert_eq(symlink("elsewhere", unfinished), 0);
 	all->n = 1;
-	cr_assert_eq(register_file_write(&site, all, path), -ELOOP);
+	cr_assert_eq(ledger_file_write(&site, all, path), -ELOOP);
 	all->n = 2;
-	cr_assert_eq(register_file_read(&site, &found, path), 0);
+	cr_assert_eq(ledger_file_read(&site, &found, path), 0);
 	expect_same(all, found);
 	free(all);
 }

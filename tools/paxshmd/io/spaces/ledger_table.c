@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/io/spaces/register_table.h"
+#include "tools/paxshmd/io/spaces/ledger_table.h"
 
 #include "lib/base/base.h"
 
 /* Where the index has that space, or would. It is at most half full. */
-static uint32_t place_of(const struct register_table *t, uint64_t space)
+static uint32_t place_of(const struct ledger_table *t, uint64_t space)
 {
 	uint32_t place = (uint32_t)(hash_mix(space) % ARRAY_LEN(t->index));
 
@@ -13,33 +13,33 @@ static uint32_t place_of(const struct register_table *t, uint64_t space)
 	return place;
 }
 
-uint32_t register_table_number(const struct register_table *t, uint64_t space)
+uint32_t ledger_table_number(const struct ledger_table *t, uint64_t space)
 {
 	uint32_t found = t->index[place_of(t, space)];
 
 	return found ? found - 1 : t->n;
 }
 
-struct register_entry *register_table_find(struct register_table *t, uint64_t space)
+struct ledger_entry *ledger_table_find(struct ledger_table *t, uint64_t space)
 {
-	uint32_t number = register_table_number(t, space);
+	uint32_t number = ledger_table_number(t, space);
 
 	return number < t->n ? &t->at[number] : NULL;
 }
 
-struct register_entry *register_table_add(struct register_table *t, uint64_t space, bool is_open)
+struct ledger_entry *ledger_table_add(struct ledger_table *t, uint64_t space, bool is_open)
 {
 	uint32_t place = place_of(t, space);
 
 	ASSERT(!t->index[place]);
 	if (t->n == SPACE_RECORDS_MAX)
 		return NULL;
-	t->at[t->n] = (struct register_entry){ .record.space = space, .is_open = is_open, .is_on_disk = true };
+	t->at[t->n] = (struct ledger_entry){ .record.space = space, .is_open = is_open, .is_on_disk = true };
 	t->index[place] = ++t->n;
 	return &t->at[t->n - 1];
 }
 
-bool register_table_merge(struct register_table *t, struct register_entry *e, const struct space_record *record)
+bool ledger_table_merge(struct ledger_table *t, struct ledger_entry *e, const struct space_record *record)
 {
 	bool is_newer = space_record_is_newer(record, &e->record);
 	uint32_t era = MAX(e->record.era, record->era);
@@ -56,14 +56,14 @@ bool register_table_merge(struct register_table *t, struct register_entry *e, co
 	return true;
 }
 
-void register_table_set_on_disk(struct register_table *t, struct register_entry *e, bool is_on_disk)
+void ledger_table_set_on_disk(struct ledger_table *t, struct ledger_entry *e, bool is_on_disk)
 {
 	t->n_pending -= !e->is_on_disk;
 	e->is_on_disk = is_on_disk;
 	t->n_pending += !e->is_on_disk;
 }
 
-void register_set_add(struct register_set *set, uint32_t number)
+void ledger_set_add(struct ledger_set *set, uint32_t number)
 {
 	uint64_t *word = &set->words[number / 64], bit = 1ull << number % 64;
 
@@ -72,7 +72,7 @@ void register_set_add(struct register_set *set, uint32_t number)
 	set->first_word = MIN(set->first_word, number / 64);
 }
 
-uint32_t register_set_take(struct register_set *set)
+uint32_t ledger_set_take(struct ledger_set *set)
 {
 	uint64_t *word;
 	uint32_t bit;

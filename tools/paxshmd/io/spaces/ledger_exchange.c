@@ -1,59 +1,58 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * register_exchange: a voter writes each record that is news to it, and then tells it to all other voters. It tells
+ * ledger_exchange: a voter writes each record that is news to it, and then tells it to all other voters. It tells
  * only what is on its disk, so the frame that spreads a record also acknowledges it.
  *
  * A link loses no frame while it stands, and all records are told on each new one.
  */
-#include "tools/paxshmd/io/spaces/register_internal.h"
+#include "tools/paxshmd/io/spaces/ledger_internal.h"
 
 #include "lib/base/mutant.h"
 
 #define FULL_FRAME_EVERY_NS (10 * NS_PER_MS) /* 3 MB/s: the site's heartbeats use the same link */
 
 _Static_assert(SPACE_RECORDS_MAX / SPACE_FRAME_RECORDS * SPACE_FRAME_MAX < 2u << 20, "half of a link's backlog");
-_Static_assert(REGISTER_PEERS <= 16, "register_entry.held_by has a bit for each");
+_Static_assert(LEDGER_PEERS <= 16, "ledger_entry.held_by has a bit for each");
 
 /* ---- frames ---- */
 
-void exchange_send(struct space_register *s, uint16_t to)
+void exchange_send(struct space_ledger *s, uint16_t to)
 {
 	unsigned char frame[SPACE_FRAME_MAX];
 
 	if (s->links[to])
-		register_act(s, &(struct register_action){ .kind = REGISTER_SEND,
-							   .host = to,
-							   .frame = frame,
-							   .len = space_frame_put(frame, &s->out) });
+		ledger_act(s, &(struct ledger_action){ .kind = LEDGER_SEND,
+						       .host = to,
+						       .frame = frame,
+						       .len = space_frame_put(frame, &s->out) });
 }
 
-void exchange_send_old(struct space_register *s, uint16_t to, enum space_answer answer,
-		       const struct space_record *record)
+void exchange_send_old(struct space_ledger *s, uint16_t to, enum space_answer answer, const struct space_record *record)
 {
 	space_frame_begin(&s->out, MSG_SPACE)->verdict =
 		(struct space_verdict){ .question.space = record->space, .answer = answer, .record = *record };
 	exchange_send(s, to);
 }
 
-static bool has_file(const struct space_register *s)
+static bool has_file(const struct space_ledger *s)
 {
-	return s->config.has_register && register_is_voter(s, s->config.self);
+	return s->config.has_ledger && ledger_is_voter(s, s->config.self);
 }
 
-struct space_frame *exchange_begin_records(struct space_register *s)
+struct space_frame *exchange_begin_records(struct space_ledger *s)
 {
 	struct space_frame *m = space_frame_begin(&s->out, MSG_SPACE_RECORDS);
 
-	m->status = (struct register_status){ .list = s->list,
-					      .in_force = register_hash_of(&s->site.voters),
-					      .ballot = s->site.ballot,
-					      .has_register = has_file(s),
-					      .is_complete = register_is_complete(s) };
+	m->status = (struct ledger_status){ .list = s->list,
+					    .in_force = ledger_hash_of(&s->site.voters),
+					    .ballot = s->site.ballot,
+					    .has_ledger = has_file(s),
+					    .is_complete = ledger_is_complete(s) };
 	return m;
 }
 
 /* Whether a voter that had told all need not say so again. */
-static bool still_holds(const struct register_status *before, const struct register_status *now)
+static bool still_holds(const struct ledger_status *before, const struct ledger_status *now)
 {
 	return before->has_told_all && before->list == now->list && before->in_force == now->in_force &&
 	       before->ballot == now->ballot && before->is_complete == now->is_complete;
@@ -61,29 +60,29 @@ static bool still_holds(const struct register_status *before, const struct regis
 
 /* ---- the other voters ---- */
 
-int exchange_slot(const struct space_register *s, uint16_t host)
+int exchange_slot(const struct space_ledger *s, uint16_t host)
 {
-	for (int slot = 0; slot < (int)REGISTER_PEERS; slot++)
+	for (int slot = 0; slot < (int)LEDGER_PEERS; slot++)
 		if (s->peers[slot].host == host)
 			return slot;
 	return -1;
 }
 
-static void reset_peer(struct space_register *s, int slot, uint16_t host)
+static void reset_peer(struct space_ledger *s, int slot, uint16_t host)
 {
-	struct register_peer *p = &s->peers[slot];
+	struct ledger_peer *p = &s->peers[slot];
 	uint16_t others = (uint16_t) ~(1u << slot);
 
-	*p = (struct register_peer){ .host = host, .linked_ns = s->now_ns };
+	*p = (struct ledger_peer){ .host = host, .linked_ns = s->now_ns };
 	for (uint32_t i = 0; i < s->table.n; i++) {
 		s->table.at[i].held_by &= others;
 		s->table.at[i].held_with_era_file &= others;
 		if (s->links[host])
-			register_set_add(&p->untold, i);
+			ledger_set_add(&p->untold, i);
 	}
 }
 
-void exchange_link_changed(struct space_register *s, uint16_t host)
+void exchange_link_changed(struct space_ledger *s, uint16_t host)
 {
 	int slot = exchange_slot(s, host);
 
@@ -91,29 +90,29 @@ void exchange_link_changed(struct space_register *s, uint16_t host)
 		reset_peer(s, slot, host);
 }
 
-static void add_peers(struct space_register *s, const struct voter_list *voters)
+static void add_peers(struct space_ledger *s, const struct voter_list *voters)
 {
 	for (uint32_t i = 0; i < voters->n; i++)
 		if (voters->voters[i] != s->config.self && exchange_slot(s, voters->voters[i]) < 0)
 			reset_peer(s, exchange_slot(s, 0), voters->voters[i]);
 }
 
-static uint64_t list_in_force(const struct space_register *s)
+static uint64_t list_in_force(const struct space_ledger *s)
 {
-	return hash_mix(register_hash_of(&s->site.voters) ^ s->site.history) | 1;
+	return hash_mix(ledger_hash_of(&s->site.voters) ^ s->site.history) | 1;
 }
 
-void exchange_set_site(struct space_register *s, const struct register_site *site)
+void exchange_set_site(struct space_ledger *s, const struct ledger_site *site)
 {
 	uint64_t ballot = site->ballot ? site->ballot : s->site.ballot;
-	bool takes_part, is_configured = register_hash_of(&site->voters) == register_hash_of(&s->config.voters);
+	bool takes_part, is_configured = ledger_hash_of(&site->voters) == ledger_hash_of(&s->config.voters);
 
 	s->site = *site;
 	s->site.ballot = ballot;
-	takes_part = s->config.spaces && register_is_voter(s, s->config.self);
+	takes_part = s->config.spaces && ledger_is_voter(s, s->config.self);
 	s->list = takes_part && is_configured && site->history ? list_in_force(s) : 0;
-	for (int slot = 0; slot < (int)REGISTER_PEERS; slot++)
-		if (s->peers[slot].host && (!takes_part || !register_is_voter(s, s->peers[slot].host)))
+	for (int slot = 0; slot < (int)LEDGER_PEERS; slot++)
+		if (s->peers[slot].host && (!takes_part || !ledger_is_voter(s, s->peers[slot].host)))
 			reset_peer(s, slot, 0);
 	if (takes_part) {
 		add_peers(s, &s->site.voters);
@@ -123,26 +122,26 @@ void exchange_set_site(struct space_register *s, const struct register_site *sit
 
 /* ---- spaces on this host ---- */
 
-void exchange_start(const struct space_register *s, const struct register_entry *e)
+void exchange_start(const struct space_ledger *s, const struct ledger_entry *e)
 {
 	if (e->is_open && e->record.locks && !s->config.running(s->config.context, e->record.space).generation)
-		register_act(s, &(struct register_action){ .kind = REGISTER_START,
-							   .record = e->record,
-							   .founds = e->beginning == SPACE_FOUNDED });
+		ledger_act(s, &(struct ledger_action){ .kind = LEDGER_START,
+						       .record = e->record,
+						       .founds = e->beginning == SPACE_FOUNDED });
 }
 
-static void stop_other_generation(const struct space_register *s, const struct register_entry *e)
+static void stop_other_generation(const struct space_ledger *s, const struct ledger_entry *e)
 {
 	struct space_record running = s->config.running(s->config.context, e->record.space);
 
 	if (running.generation && !space_record_same_generation(&running, &e->record))
-		register_act(s, &(struct register_action){ .kind = REGISTER_STOP, .record = running });
+		ledger_act(s, &(struct ledger_action){ .kind = LEDGER_STOP, .record = running });
 }
 
 /* ---- news ---- */
 
 /* Every voter has this record and no era file, as when release 0.2.0 has kept a size that did not fit. */
-static bool has_never_begun(const struct space_register *s, const struct register_entry *e)
+static bool has_never_begun(const struct space_ledger *s, const struct ledger_entry *e)
 {
 	return e->is_on_disk && !e->has_era_file && !e->held_with_era_file &&
 	       (uint32_t)__builtin_popcount(e->held_by) + 1 == s->site.voters.n;
@@ -154,55 +153,55 @@ static bool has_never_begun(const struct space_register *s, const struct registe
  * unless the space has never begun. One with an era file needs no proof, but its seed replaces the voters of before the
  * removal.
  */
-enum space_beginning exchange_beginning(struct space_register *s, const struct space_record *record, uint64_t list)
+enum space_beginning exchange_beginning(struct space_ledger *s, const struct space_record *record, uint64_t list)
 {
-	const struct register_entry *e = register_table_find(&s->table, record->space);
+	const struct ledger_entry *e = ledger_table_find(&s->table, record->space);
 	bool is_news = !e || (!e->record.locks && record->generation > e->record.generation) ||
 		       (record->generation == e->record.generation + 1 && has_never_begun(s, e));
-	bool knows_own_past = register_is_complete(s) || (e && e->has_era_file) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
+	bool knows_own_past = ledger_is_complete(s) || (e && e->has_era_file) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
 
 	if (!record->locks || !is_news || !knows_own_past || list != s->list)
 		return SPACE_AS_IT_IS;
 	return record->generation == 1 ? SPACE_FOUNDED : SPACE_SEEDED;
 }
 
-static struct register_entry *entry_for(struct space_register *s, uint64_t space)
+static struct ledger_entry *entry_for(struct space_ledger *s, uint64_t space)
 {
-	struct register_entry *e = register_table_find(&s->table, space);
+	struct ledger_entry *e = ledger_table_find(&s->table, space);
 
-	return e ? e : register_table_add(&s->table, space, s->config.configured_locks(s->config.context, space));
+	return e ? e : ledger_table_add(&s->table, space, s->config.configured_locks(s->config.context, space));
 }
 
-struct register_entry *exchange_learn(struct space_register *s, const struct space_record *record,
-				      enum space_beginning beginning)
+struct ledger_entry *exchange_learn(struct space_ledger *s, const struct space_record *record,
+				    enum space_beginning beginning)
 {
-	struct register_entry *e = entry_for(s, record->space);
+	struct ledger_entry *e = entry_for(s, record->space);
 	struct space_record before;
 
 	if (!e)
 		return NULL;
 	before = e->record;
-	if (!register_table_merge(&s->table, e, record))
+	if (!ledger_table_merge(&s->table, e, record))
 		return e;
 	if (!space_record_same_generation(&before, &e->record)) {
 		e->beginning = beginning;
 		e->is_news_to_observers |= before.generation != 0;
 		if (record->locks && !e->is_open)
-			register_act(s, &(struct register_action){ .kind = REGISTER_MISSING, .record = *record });
+			ledger_act(s, &(struct ledger_action){ .kind = LEDGER_MISSING, .record = *record });
 	}
-	register_table_set_on_disk(&s->table, e, false);
-	register_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
+	ledger_table_set_on_disk(&s->table, e, false);
+	ledger_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
 	return e;
 }
 
-void exchange_receive(struct space_register *s, int slot, const struct space_frame *m)
+void exchange_receive(struct space_ledger *s, int slot, const struct space_frame *m)
 {
-	struct register_peer *p = &s->peers[slot];
+	struct ledger_peer *p = &s->peers[slot];
 	bool had_told_all = still_holds(&p->heard, &m->status);
 
 	for (uint32_t i = 0; i < m->n; i++) {
 		const struct space_record *record = &m->at[i].record;
-		struct register_entry *e = exchange_learn(s, record, exchange_beginning(s, record, m->status.list));
+		struct ledger_entry *e = exchange_learn(s, record, exchange_beginning(s, record, m->status.list));
 
 		if (!e || !space_record_same_generation(record, &e->record) || record->ballot != e->record.ballot)
 			continue;
@@ -216,20 +215,20 @@ void exchange_receive(struct space_register *s, int slot, const struct space_fra
 
 /* ---- the disk ---- */
 
-static void tell_observers(struct space_register *s, const struct register_entry *e)
+static void tell_observers(struct space_ledger *s, const struct ledger_entry *e)
 {
 	struct space_frame *m = exchange_begin_records(s);
 
 	m->at[m->n++] = (struct told_record){ .record = e->record };
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (s->links[host] == REGISTER_LINKED && exchange_slot(s, host) < 0)
+		if (s->links[host] == LEDGER_LINKED && exchange_slot(s, host) < 0)
 			exchange_send(s, host);
 }
 
 /* It need not wait for its next question. */
-static void tell_founder(struct space_register *s, const struct register_entry *e)
+static void tell_founder(struct space_ledger *s, const struct ledger_entry *e)
 {
-	if (s->links[e->founder] == REGISTER_LINKED_OLD) {
+	if (s->links[e->founder] == LEDGER_LINKED_OLD) {
 		exchange_send_old(s, e->founder, SPACE_EXISTS, &e->record);
 		return;
 	}
@@ -240,13 +239,13 @@ static void tell_founder(struct space_register *s, const struct register_entry *
 	exchange_send(s, e->founder);
 }
 
-static void publish(struct space_register *s, struct register_entry *e)
+static void publish(struct space_ledger *s, struct ledger_entry *e)
 {
-	register_table_set_on_disk(&s->table, e, true);
-	for (unsigned slot = 0; slot < REGISTER_PEERS; slot++)
+	ledger_table_set_on_disk(&s->table, e, true);
+	for (unsigned slot = 0; slot < LEDGER_PEERS; slot++)
 		if (s->links[s->peers[slot].host])
-			register_set_add(&s->peers[slot].untold, (uint32_t)(e - s->table.at));
-	if (e->is_news_to_observers && register_is_voter(s, s->config.self))
+			ledger_set_add(&s->peers[slot].untold, (uint32_t)(e - s->table.at));
+	if (e->is_news_to_observers && ledger_is_voter(s, s->config.self))
 		tell_observers(s, e);
 	if (e->founder && e->record.locks)
 		tell_founder(s, e);
@@ -254,11 +253,11 @@ static void publish(struct space_register *s, struct register_entry *e)
 	e->founder = 0;
 }
 
-void exchange_recorded(struct space_register *s, const struct space_batch *batch)
+void exchange_recorded(struct space_ledger *s, const struct space_batch *batch)
 {
 	for (uint64_t i = 0; i < batch->n; i++) {
 		const struct space_record *written = &batch->at[i].record;
-		struct register_entry *e = entry_for(s, written->space);
+		struct ledger_entry *e = entry_for(s, written->space);
 
 		if (!e)
 			continue;
@@ -266,10 +265,10 @@ void exchange_recorded(struct space_register *s, const struct space_batch *batch
 			e->beginning = SPACE_AS_IT_IS;
 			e->is_news_to_observers |= e->record.generation != 0;
 		}
-		register_table_merge(&s->table, e, written);
+		ledger_table_merge(&s->table, e, written);
 		e->has_era_file = batch->at[i].has_era_file;
 		if (!has_file(s)) /* no voter any more: its keeper may just have started an outdated generation */
-			register_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
+			ledger_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
 		else if (!space_record_is_newer(&e->record, written) && e->record.era == written->era)
 			publish(s, e);
 	}
@@ -283,13 +282,13 @@ void exchange_recorded(struct space_register *s, const struct space_batch *batch
 }
 
 /* The completeness goes with the last batch: it must not reach the disk before the records. */
-static void write_records(struct space_register *s)
+static void write_records(struct space_ledger *s)
 {
 	while (s->unwritten.n || s->complete_for_sent != s->complete_for) {
-		struct register_action write = { .kind = REGISTER_WRITE, .entries = s->batch };
+		struct ledger_action write = { .kind = LEDGER_WRITE, .entries = s->batch };
 
 		while (s->unwritten.n && write.n < ARRAY_LEN(s->batch)) {
-			struct register_entry *e = &s->table.at[register_set_take(&s->unwritten)];
+			struct ledger_entry *e = &s->table.at[ledger_set_take(&s->unwritten)];
 
 			s->batch[write.n++] =
 				(struct space_batch_entry){ .record = e->record, .beginning = e->beginning };
@@ -299,18 +298,18 @@ static void write_records(struct space_register *s)
 			s->complete_for_sent = s->complete_for;
 		write.complete_for = s->complete_for_sent;
 		s->keeper_is_writing = true;
-		register_act(s, &write);
+		ledger_act(s, &write);
 	}
 }
 
 /* An observer, or a voter whose keeper is of release 0.2.0, starts and stops spaces itself. */
-static void follow_records(struct space_register *s)
+static void follow_records(struct space_ledger *s)
 {
 	while (s->unwritten.n) {
-		struct register_entry *e = &s->table.at[register_set_take(&s->unwritten)];
+		struct ledger_entry *e = &s->table.at[ledger_set_take(&s->unwritten)];
 
 		stop_other_generation(s, e);
-		if (register_is_voter(s, s->config.self))
+		if (ledger_is_voter(s, s->config.self))
 			exchange_start(s, e);
 		e->beginning = SPACE_AS_IT_IS;
 		publish(s, e);
@@ -320,20 +319,20 @@ static void follow_records(struct space_register *s)
 /* ---- completeness ---- */
 
 /* All, not a majority: an earlier disk of this voter may have promised something to a single one (rejoin.c). */
-static bool all_have_told(const struct space_register *s)
+static bool all_have_told(const struct space_ledger *s)
 {
 	uint32_t told = 1;
 
-	for (unsigned slot = 0; slot < REGISTER_PEERS; slot++) {
-		const struct register_status *heard = &s->peers[slot].heard;
+	for (unsigned slot = 0; slot < LEDGER_PEERS; slot++) {
+		const struct ledger_status *heard = &s->peers[slot].heard;
 
-		told += heard->has_told_all && heard->has_register && heard->list == s->list;
+		told += heard->has_told_all && heard->has_ledger && heard->list == s->list;
 	}
 	return told == s->site.voters.n || (MUTANT(COMPLETE_BY_MAJORITY) && 2 * told > s->site.voters.n);
 }
 
 /* It ends with its list for good: if that list returns, other voters may have founded spaces in between. */
-static void update_completeness(struct space_register *s)
+static void update_completeness(struct space_ledger *s)
 {
 	if (s->site.history && s->complete_for != list_in_force(s) && !MUTANT(COMPLETE_FOR_FORMER_LIST))
 		s->complete_for = 0;
@@ -344,7 +343,7 @@ static void update_completeness(struct space_register *s)
 /* ---- telling ---- */
 
 /* Not while a seed is under way: under another list of voters, the others could found that space a second time. */
-static bool has_told_all(const struct space_register *s, const struct register_peer *p)
+static bool has_told_all(const struct space_ledger *s, const struct ledger_peer *p)
 {
 	bool is_writing = s->table.n_pending || s->keeper_is_writing ||
 			  (has_file(s) && s->complete_for_on_disk != s->complete_for);
@@ -353,10 +352,10 @@ static bool has_told_all(const struct space_register *s, const struct register_p
 }
 
 /* One that is not on disk is added again when it is. Returns NULL at the end. */
-static const struct register_entry *next_untold(const struct space_register *s, struct register_peer *p)
+static const struct ledger_entry *next_untold(const struct space_ledger *s, struct ledger_peer *p)
 {
 	while (p->untold.n) {
-		const struct register_entry *e = &s->table.at[register_set_take(&p->untold)];
+		const struct ledger_entry *e = &s->table.at[ledger_set_take(&p->untold)];
 
 		if (e->is_on_disk && !(MUTANT(REMOVAL_UNTOLD) && !e->record.locks && !p->sent.has_told_all))
 			return e;
@@ -364,12 +363,12 @@ static const struct register_entry *next_untold(const struct space_register *s, 
 	return NULL;
 }
 
-static void tell(struct space_register *s, struct register_peer *p)
+static void tell(struct space_ledger *s, struct ledger_peer *p)
 {
 	struct space_frame *m = exchange_begin_records(s);
 	bool had_told_all = still_holds(&p->sent, &m->status);
 
-	for (const struct register_entry *e; m->n < SPACE_FRAME_RECORDS && (e = next_untold(s, p));)
+	for (const struct ledger_entry *e; m->n < SPACE_FRAME_RECORDS && (e = next_untold(s, p));)
 		m->at[m->n++] = (struct told_record){ .record = e->record, .has_era_file = e->has_era_file };
 	for (uint32_t i = 0; MUTANT(RECORD_ERA_UNTOLD) && i < m->n; i++)
 		m->at[i].record.era = 0;
@@ -382,9 +381,9 @@ static void tell(struct space_register *s, struct register_peer *p)
 }
 
 /* Release 0.2.0 knows only spaces that run. */
-static void tell_old(struct space_register *s, struct register_peer *p)
+static void tell_old(struct space_ledger *s, struct ledger_peer *p)
 {
-	const struct register_entry *e;
+	const struct ledger_entry *e;
 
 	for (unsigned n = 0; n < SPACE_FRAME_RECORDS && (e = next_untold(s, p)); n++)
 		if (e->is_open && e->record.locks)
@@ -392,22 +391,22 @@ static void tell_old(struct space_register *s, struct register_peer *p)
 	if (p->sent.has_told_all || !has_told_all(s, p))
 		return;
 	p->sent.has_told_all = true;
-	space_frame_begin(&s->out, MSG_SPACES_TOLD)->status.list = register_hash_of(&s->config.voters);
+	space_frame_begin(&s->out, MSG_SPACES_TOLD)->status.list = ledger_hash_of(&s->config.voters);
 	exchange_send(s, p->host);
 }
 
 /* A voter to come gets all at once. The site may replace all its voters within milliseconds, and the records must pass
  * the link before the frames that do that. */
-static void tell_some(struct space_register *s, struct register_peer *p)
+static void tell_some(struct space_ledger *s, struct ledger_peer *p)
 {
 	do
-		(s->links[p->host] == REGISTER_LINKED_OLD ? tell_old : tell)(s, p);
+		(s->links[p->host] == LEDGER_LINKED_OLD ? tell_old : tell)(s, p);
 	while (p->untold.n && voter_list_place(&s->site.voters, p->host) < 0);
 	if (p->untold.n)
 		p->send_ns = s->now_ns + FULL_FRAME_EVERY_NS;
 }
 
-uint64_t exchange_flush(struct space_register *s)
+uint64_t exchange_flush(struct space_ledger *s)
 {
 	uint64_t due_ns = NEVER;
 
@@ -419,7 +418,7 @@ uint64_t exchange_flush(struct space_register *s)
 	} else {
 		follow_records(s);
 	}
-	for (struct register_peer *p = s->peers; p < s->peers + REGISTER_PEERS; p++) {
+	for (struct ledger_peer *p = s->peers; p < s->peers + LEDGER_PEERS; p++) {
 		if (s->links[p->host] && s->now_ns >= p->send_ns)
 			tell_some(s, p);
 		if (p->untold.n)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * register_leader: the site's leader makes the records. These are the two phases of Paxos, with the site's ballot:
+ * ledger_leader: the site's leader makes the records. These are the two phases of Paxos, with the site's ballot:
  *
  *   1. It decides nothing until a majority of complete voters has told it all records in its ballot.
  *   2. It replaces a record, or reports a change as done, only when a majority has that record with its ballot.
  *
  *   none --found--> live --resize--> live --remove--> removed --a majority has it--> final --found--> live
  */
-#include "tools/paxshmd/io/spaces/register_internal.h"
+#include "tools/paxshmd/io/spaces/ledger_internal.h"
 
 #include "lib/base/mutant.h"
 
@@ -16,7 +16,7 @@ static struct space_verdict verdict(enum space_answer answer, uint16_t host)
 	return (struct space_verdict){ .answer = answer, .host = host };
 }
 
-static bool is_majority(const struct space_register *s, uint32_t n)
+static bool is_majority(const struct space_ledger *s, uint32_t n)
 {
 	return 2 * n > s->site.voters.n;
 }
@@ -24,18 +24,18 @@ static bool is_majority(const struct space_register *s, uint32_t n)
 /* ---- whether the leader knows all spaces ---- */
 
 /* Of release 0.2.0, or under a keeper of that release. */
-static bool is_old(const struct space_register *s, uint16_t voter)
+static bool is_old(const struct space_ledger *s, uint16_t voter)
 {
-	const struct register_peer *p;
+	const struct ledger_peer *p;
 
 	if (voter == s->config.self)
-		return !s->config.has_register;
+		return !s->config.has_ledger;
 	p = &s->peers[exchange_slot(s, voter)];
-	return s->links[voter] == REGISTER_LINKED_OLD || (p->has_spoken && !p->heard.has_register);
+	return s->links[voter] == LEDGER_LINKED_OLD || (p->has_spoken && !p->heard.has_ledger);
 }
 
 /* 0: none. */
-static uint16_t an_old_voter(const struct space_register *s)
+static uint16_t an_old_voter(const struct space_ledger *s)
 {
 	for (uint32_t i = 0; i < s->site.voters.n; i++)
 		if (is_old(s, s->site.voters.voters[i]))
@@ -43,17 +43,17 @@ static uint16_t an_old_voter(const struct space_register *s)
 	return 0;
 }
 
-static bool is_complete(const struct space_register *s, uint16_t voter)
+static bool is_complete(const struct space_ledger *s, uint16_t voter)
 {
 	if (voter == s->config.self)
-		return register_is_complete(s);
+		return ledger_is_complete(s);
 	return s->peers[exchange_slot(s, voter)].heard.is_complete;
 }
 
 /* SPACE_DONE: the voter has told all its records. */
-static enum space_answer state_of(const struct space_register *s, uint16_t voter)
+static enum space_answer state_of(const struct space_ledger *s, uint16_t voter)
 {
-	const struct register_peer *p;
+	const struct ledger_peer *p;
 
 	if (voter == s->config.self)
 		return SPACE_DONE;
@@ -61,7 +61,7 @@ static enum space_answer state_of(const struct space_register *s, uint16_t voter
 		return SPACE_VOTER_AWAY;
 	p = &s->peers[exchange_slot(s, voter)];
 	if (p->old_list)
-		return p->old_list == register_hash_of(&s->site.voters) ? SPACE_DONE : SPACE_VOTERS_DIFFER;
+		return p->old_list == ledger_hash_of(&s->site.voters) ? SPACE_DONE : SPACE_VOTERS_DIFFER;
 	if (p->heard.list != s->list && s->now_ns >= p->linked_ns + SILENT_NS)
 		return p->has_spoken ? SPACE_VOTERS_DIFFER : SPACE_VOTER_WITHOUT;
 	if (p->heard.list != s->list || !p->heard.has_told_all)
@@ -70,7 +70,7 @@ static enum space_answer state_of(const struct space_register *s, uint16_t voter
 }
 
 /* An old voter is never complete, and may be the only one that remembers a space. SPACE_DONE: the leader knows all. */
-static struct space_verdict survey(const struct space_register *s)
+static struct space_verdict survey(const struct space_ledger *s)
 {
 	struct space_verdict obstacle = verdict(SPACE_PENDING, 0);
 	uint32_t told = 0, complete = 0, complete_and_told = 0;
@@ -105,7 +105,7 @@ struct holders {
 	uint16_t away; /* a voter that is not connected */
 };
 
-static struct holders count_holders(const struct space_register *s, const struct register_entry *e)
+static struct holders count_holders(const struct space_ledger *s, const struct ledger_entry *e)
 {
 	struct holders h = { 0 };
 
@@ -132,7 +132,7 @@ static struct holders count_holders(const struct space_register *s, const struct
  * The era of a removal is the last one of the space only if a majority has read it from era files, or all voters were
  * asked. Whether a space has no era file anywhere, only all voters can say.
  */
-static struct space_verdict confirm(struct space_register *s, struct register_entry *e)
+static struct space_verdict confirm(struct space_ledger *s, struct ledger_entry *e)
 {
 	struct space_record record = e->record;
 	struct holders h = count_holders(s, e);
@@ -160,7 +160,7 @@ static struct space_verdict confirm(struct space_register *s, struct register_en
 /* ---- new records ---- */
 
 /* `before` has generation 0 if the space is new. */
-static struct space_record successor(const struct space_register *s, const struct space_record *before, uint32_t locks)
+static struct space_record successor(const struct space_ledger *s, const struct space_record *before, uint32_t locks)
 {
 	return (struct space_record){ .space = before->space,
 				      .generation = before->generation + 1,
@@ -170,7 +170,7 @@ static struct space_record successor(const struct space_register *s, const struc
 }
 
 /* SPACE_PENDING: it is being written. */
-static struct space_verdict make(struct space_register *s, const struct space_record *record,
+static struct space_verdict make(struct space_ledger *s, const struct space_record *record,
 				 enum space_beginning beginning)
 {
 	if (record->locks && !s->config.fits(s->config.context, record->space, record->locks))
@@ -178,13 +178,13 @@ static struct space_verdict make(struct space_register *s, const struct space_re
 					       .host = s->config.self,
 					       .record = { .space = record->space, .locks = record->locks } };
 	if (!record->generation || !exchange_learn(s, record, beginning))
-		return verdict(SPACE_REGISTER_FULL, s->config.self);
+		return verdict(SPACE_LEDGER_FULL, s->config.self);
 	return verdict(SPACE_PENDING, 0);
 }
 
-static struct space_verdict found(struct space_register *s, uint16_t from, uint64_t space)
+static struct space_verdict found(struct space_ledger *s, uint16_t from, uint64_t space)
 {
-	struct register_entry *e = register_table_find(&s->table, space);
+	struct ledger_entry *e = ledger_table_find(&s->table, space);
 	struct space_record record = { .space = space };
 	uint16_t old_voter = an_old_voter(s);
 	struct space_verdict v;
@@ -199,14 +199,14 @@ static struct space_verdict found(struct space_register *s, uint16_t from, uint6
 	v = make(s, &record, old_voter ? SPACE_FOUNDED : exchange_beginning(s, &record, s->list));
 	if (v.answer != SPACE_PENDING)
 		return v;
-	register_table_find(&s->table, space)->founder = from;
+	ledger_table_find(&s->table, space)->founder = from;
 	/* At once: all voters have said on these very links that they do not have it. */
 	for (uint32_t i = 0; old_voter && i < s->site.voters.n; i++)
 		exchange_send_old(s, s->site.voters.voters[i], SPACE_NEW, &record);
 	return v;
 }
 
-static struct space_verdict change(struct space_register *s, struct register_entry *e, const struct space_question *q)
+static struct space_verdict change(struct space_ledger *s, struct ledger_entry *e, const struct space_question *q)
 {
 	uint16_t old_voter = an_old_voter(s);
 	struct space_record record;
@@ -232,9 +232,9 @@ static struct space_verdict change(struct space_register *s, struct register_ent
 	return make(s, &record, q->locks && !count_holders(s, e).with_era_file ? SPACE_SEEDED : SPACE_AS_IT_IS);
 }
 
-static struct space_verdict decide(struct space_register *s, uint16_t from, const struct space_question *q)
+static struct space_verdict decide(struct space_ledger *s, uint16_t from, const struct space_question *q)
 {
-	struct register_entry *e = register_table_find(&s->table, q->space);
+	struct ledger_entry *e = ledger_table_find(&s->table, q->space);
 	bool is_live = e && e->record.locks, starts = q->kind == SPACE_ASK_FOUND || q->kind == SPACE_ASK_LOOK;
 	struct space_verdict v;
 
@@ -254,15 +254,15 @@ static struct space_verdict decide(struct space_register *s, uint16_t from, cons
 	return verdict(is_live ? SPACE_EXISTS : SPACE_NONE, 0);
 }
 
-struct space_verdict leader_decide(struct space_register *s, uint16_t from, const struct space_question *question)
+struct space_verdict leader_decide(struct space_ledger *s, uint16_t from, const struct space_question *question)
 {
 	struct space_verdict v = decide(s, from, question);
-	const struct register_entry *e = register_table_find(&s->table, question->space);
+	const struct ledger_entry *e = ledger_table_find(&s->table, question->space);
 
 	v.question = *question;
 	if (e && v.answer != SPACE_TOO_LARGE)
 		v.record = e->record;
-	if (v.answer == SPACE_FULL || v.answer == SPACE_REGISTER_FULL)
-		register_act(s, &(struct register_action){ .kind = REGISTER_NO_ROOM, .verdict = &v });
+	if (v.answer == SPACE_FULL || v.answer == SPACE_LEDGER_FULL)
+		ledger_act(s, &(struct ledger_action){ .kind = LEDGER_NO_ROOM, .verdict = &v });
 	return v;
 }
