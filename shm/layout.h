@@ -42,8 +42,8 @@ enum segment_kind { SEGMENT_TABLES = 1, SEGMENT_ARENA, SEGMENT_SESSION, SEGMENT_
 struct segment_header {
 	uint64_t magic; /* written last: a segment without it was never finished */
 	uint32_t version, kind;
-	uint64_t size; /* bytes of the whole segment */
-	uint64_t reserved;
+	uint64_t size;     /* bytes of the whole segment */
+	uint64_t names_at; /* of the tables: byte offset of struct names, or 0 without names. Otherwise 0 */
 };
 
 /* ---- tables ---- */
@@ -97,12 +97,16 @@ struct table_row {
 	uint32_t next;    /* in the free list; atomic */
 	uint32_t seq;     /* value[seq & 1] is the one shown; rises with each change, never reset; atomic */
 	uint32_t key_len; /* 0: a free row; atomic */
-	/* With queue_tail: waits[], first come first served. In the died list (a lock without a delegation): the row
-	 * that died before this one, and the one that died after it. */
-	uint32_t queue_head;
+	union {
+		uint32_t queue_head; /* a lock with a delegation: its waiters in waits[], first come first served */
+		uint32_t died_older; /* one without, in the died list: the row that died before this one */
+	};
 	uint64_t value[2][LOCK_VALUE_WORDS];
 	uint64_t key[KEY_INLINE / 8];
-	uint32_t queue_tail;
+	union {
+		uint32_t queue_tail;
+		uint32_t died_younger;
+	};
 	uint32_t cell[KEY_CELLS];
 };
 
@@ -247,8 +251,7 @@ struct tables {
 /* ---- names: state/name_table.h ----
  *
  * They stand behind the lock table in the same segment, where libraries without names do not look: a table of the same
- * kind, key -> which host has the name, with a row of what is published beside each of its rows. segment.reserved of the
- * lock table is their byte offset; 0: there are none. */
+ * kind, key -> which host has the name, with a row of what is published beside each of its rows. */
 
 #define NAMES_MAX (1u << 17)   /* a cluster with fewer locks has room for as many names as locks */
 #define ADDRESS_MAX 1023u      /* bytes of a published address */
@@ -427,47 +430,44 @@ struct gate_terms {
 #define RING_REQUESTS 64u /* requests on their way to the agent; a power of two */
 #define RING_CALLS 256u   /* calls of one session that may wait at once = room for completions */
 
+/* The comment on each kind names the fields of struct ring_request that it uses. */
 enum request_op {
-	/* key; answered when granted or refused. Of a name, perhaps a struct name_report: published with the grant if
-	 * the name is free */
+	/* key, mode; answered when granted or refused. Of a name, perhaps a struct name_report: published with the grant
+	 * if the name is free */
 	REQUEST_ACQUIRE = 1,
 	REQUEST_RELEASE, /* claim; answered unless call is CALL_NONE */
-	REQUEST_CANCEL,  /* target = call of the acquire; unanswered: the acquire is answered */
+	REQUEST_CANCEL,  /* cancelled_call, reason; unanswered: the acquire is answered */
 	REQUEST_HOLDER,  /* key; answered with the holder */
 	REQUEST_CLOSE,   /* everything of this session is freed, then answered */
-	REQUEST_LEAD,    /* target = id of the host that shall lead; answered when the leader was asked */
-	REQUEST_GATE,    /* target = a gate that the agent has and somebody wants; unanswered */
+	REQUEST_LEAD,    /* host that shall lead; answered when the leader was asked */
+	REQUEST_GATE,    /* gate that the agent has and somebody wants; unanswered */
 	REQUEST_REPORT,  /* key of a name; then a struct name_report: answered when it is published, with its token */
-	/* key of a name; claim = the name_version() that the program has seen: answered when it is another */
-	REQUEST_WATCH,
-	REQUEST_STOP, /* key of a name; target = STOP_NEXT or 0: answered when the log has it */
+	REQUEST_WATCH,   /* key of a name, version; answered when the name has another version */
+	REQUEST_STOP,    /* key of a name, options; answered when the log has it */
 	/* a struct message_request, and the key of a lock if it goes to its holder; answered in the mailbox:
 	 * mailbox.h */
 	REQUEST_MESSAGE,
 	/* These two only if session_rings.takes_jobs says so: */
 	REQUEST_TELL_JOB, /* key = the struct job_label of this session; unanswered */
-	/* target = a host; then a struct job_process, or one of zeros and the key of a lock for its holder there;
-	 * claim = a number of the question. Answered with the label, or with -EAGAIN: repeat the question */
+	/* host, question; then a struct job_process, or one of zeros and the key of a lock for its holder there.
+	 * Answered with the label, or with -EAGAIN: repeat the question */
 	REQUEST_ASK_JOB,
-	/* Permits, conversion, values and deadlocks: only if session_rings.takes_lock_extensions says so. */
-	REQUEST_PERMIT, /* as ACQUIRE; target = the limit of the semaphore */
+	/* The rest only if session_rings.takes_permits says so. */
+	REQUEST_PERMIT, /* as ACQUIRE, and limit */
 
-	/* key; mode = PR; target = its gate, claim = the count with which the session owns that. Answered at once: as a
-	 * shared grant, or with -EAGAIN: repeat it */
+	/* key, mode = PR, gate, gate_count. Answered at once: as a shared grant, or with -EAGAIN: repeat it */
 	REQUEST_CONVERT,
 
-	REQUEST_VALUE, /* key of a lock that the session holds; answered with `count` bytes in `value` */
-	/* key, of which the last `target` bytes are the value; claim = the gate's count of the acquisition. Answered when
-	 * the log has it, or with -EAGAIN: repeat it */
-	REQUEST_SET_VALUE,
-	/* key; claim = what to add; answered with the number before in `token`. If the lock is held, and target is not
-	 * COUNT_QUEUES, the answer may be -EBUSY, with the number of waiting hosts in `count` */
+	REQUEST_VALUE,     /* key of a lock that the session holds; answered with value and value_len */
+	REQUEST_SET_VALUE, /* key, value_len, gate_count; answered when the log has it, or with -EAGAIN: repeat it */
+	/* key, addend, options; answered with counter_before. If the lock is held, the answer without COUNT_QUEUES may
+	 * be -EBUSY, with waiting_hosts */
 	REQUEST_COUNT,
 
-	/* key, mode and limit (target) that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
+	/* key, mode and limit that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
 	REQUEST_EDGE,
-	/* key; claim = a number of the question; target = an offset. Answered with the number of members of a deadlock
-	 * and the piece at that offset, or with -EAGAIN: repeat the question */
+	/* key, question, offset. Answered with the number of members of a deadlock and the piece at that offset, or with
+	 * -EAGAIN: repeat the question */
 	REQUEST_DEADLOCK,
 };
 
@@ -527,11 +527,25 @@ enum stamp {
 
 struct ring_request {
 	uint32_t op, flags;
-	uint32_t call;   /* which call of the session waits for the answer: 0 .. RING_CALLS-1, or CALL_NONE */
-	uint32_t target; /* CANCEL */
-	uint64_t claim;  /* RELEASE: as the grant's completion named it: of shared grants alone */
-	int32_t reason;  /* CANCEL: the error that the acquire shall answer: -ETIMEDOUT or -ECANCELED */
-	uint8_t mode;    /* ACQUIRE: enum paxshm_mode */
+	uint32_t call; /* which call of the session waits for the answer: 0 .. RING_CALLS-1, or CALL_NONE */
+	union {
+		uint32_t cancelled_call; /* CANCEL: the call of the acquire */
+		uint32_t host;           /* LEAD, ASK_JOB: its id */
+		uint32_t gate;           /* GATE, CONVERT */
+		uint32_t limit;          /* PERMIT, EDGE: of the semaphore; EDGE: 0 for a lock */
+		uint32_t value_len;      /* SET_VALUE: so many bytes at the end of `key` are the value */
+		uint32_t offset;         /* DEADLOCK: of the piece, in bytes */
+		uint32_t options;        /* STOP: STOP_NEXT or 0; COUNT: COUNT_QUEUES or 0; VALUE: 0 */
+	};
+	union {
+		uint64_t claim;    /* RELEASE: as the completion of a shared grant named it */
+		uint64_t version;  /* WATCH: the name_version() that the program has seen */
+		uint64_t question; /* ASK_JOB, DEADLOCK: a number that stays the same while the question is repeated */
+		uint64_t gate_count; /* CONVERT, SET_VALUE: the count with which the session owns the gate */
+		int64_t addend;      /* COUNT */
+	};
+	int32_t reason; /* CANCEL: the error that the acquire shall answer: -ETIMEDOUT or -ECANCELED */
+	uint8_t mode;   /* ACQUIRE: enum paxshm_mode */
 	uint8_t key_len;
 	uint8_t more; /* so many slots behind this one hold bytes that belong to it: ring_push_long() */
 	uint8_t spare;
@@ -545,10 +559,17 @@ struct ring_completion {
 	uint32_t call;
 	int32_t result; /* 0 or -errno */
 	uint64_t claim; /* of a shared grant: index and generation, to be named in its release */
-	uint64_t token;
-	uint64_t incarnation; /* under which it was granted */
-	/* of an exclusive grant: the gate, which key it serves, and the acquisition there */
-	uint32_t gate, serial, count;
+	union {
+		uint64_t token;
+		int64_t counter_before; /* COUNT */
+	};
+	uint64_t incarnation;  /* under which it was granted */
+	uint32_t gate, serial; /* of an exclusive grant: the gate, and which key it serves */
+	union {
+		uint32_t count;         /* of an exclusive grant: the acquisition at that gate */
+		uint32_t value_len;     /* VALUE */
+		uint32_t waiting_hosts; /* COUNT that is answered with -EBUSY */
+	};
 	uint32_t flags;       /* COMPLETION_ */
 	uint32_t holder_host; /* host id; 0: nobody */
 	uint32_t spare;
@@ -665,6 +686,7 @@ _Static_assert(sizeof(struct lock_value) == 40, "layout");
 _Static_assert(HOSTS_MAX <= UINT16_MAX, "a row counts hosts in 16 bits");
 _Static_assert(sizeof(struct table_bucket) == 64, "a cache line");
 _Static_assert(sizeof(struct table_row) == 176, "layout");
+_Static_assert(offsetof(struct table_row, queue_head) == 12 && offsetof(struct table_row, queue_tail) == 160, "layout");
 _Static_assert(sizeof(struct table_wait) == 32, "layout");
 _Static_assert(sizeof(struct session_row) == 32, "layout");
 _Static_assert(sizeof(struct claim_row) == 16, "layout");
@@ -677,7 +699,12 @@ _Static_assert(sizeof(struct histograms) == 256, "layout");
 _Static_assert(sizeof(struct gate) == 64 && sizeof(struct gate_record) == 64 && sizeof(struct gate_terms) == 64,
 	       "layout");
 _Static_assert(sizeof(struct ring_request) == 288, "layout");
+_Static_assert(offsetof(struct ring_request, gate) == 12 && offsetof(struct ring_request, claim) == 16 &&
+		       offsetof(struct ring_request, reason) == 24,
+	       "layout");
 _Static_assert(sizeof(struct ring_completion) == 112, "layout");
+_Static_assert(offsetof(struct ring_completion, token) == 16 && offsetof(struct ring_completion, count) == 40,
+	       "layout");
 _Static_assert(sizeof(struct session_rings) % 64 == 0 && offsetof(struct session_rings, bell) == 320, "layout");
 _Static_assert(sizeof(struct name_row) == 64 && sizeof(struct address_cell) == 72, "layout");
 _Static_assert(sizeof(struct names) % 8 == 0, "layout");

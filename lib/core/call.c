@@ -62,7 +62,7 @@ static struct ring_request give_back_request(const struct ring_completion *grant
 	return (struct ring_request){
 		.op = grant->gate ? REQUEST_GATE : REQUEST_RELEASE,
 		.call = CALL_NONE,
-		.target = grant->gate,
+		.gate = grant->gate,
 		.claim = grant->claim,
 	};
 }
@@ -265,7 +265,7 @@ int call_post(struct paxshm_session *s, struct ring_request *request, struct wai
 
 void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit)
 {
-	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .target = gate };
+	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate };
 
 	pthread_mutex_lock(&s->mutex);
 	(void)call_post(s, &request, wait_limit);

@@ -51,7 +51,9 @@ struct agent_seen {
 
 static inline struct ring_request call_cancel_request(unsigned slot, int reason)
 {
-	return (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = slot, .reason = reason };
+	return (struct ring_request){
+		.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = slot, .reason = reason
+	};
 }
 
 /* Sends a request and waits for its answer. 0 and *ret; -ENOSPC: RING_CALLS calls wait already; -ENOTCONN: the

@@ -62,7 +62,7 @@ int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key,
 	       struct paxshm_job *ret_job)
 {
 	s = absent_follow(s);
-	struct ring_request request = { .op = REQUEST_ASK_JOB, .claim = sys_now_ns() };
+	struct ring_request request = { .op = REQUEST_ASK_JOB, .question = sys_now_ns() };
 	struct ring_completion answer;
 	int rc = session_check(s);
 
@@ -79,7 +79,7 @@ int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key,
 	}
 	if (!s->slot)
 		return -EACCES;
-	request.target = who->host_id;
+	request.host = who->host_id;
 	rc = ask(s, &request, &(struct job_process){ who->pid, who->session, who->start_time },
 		 deadline_ns ? deadline_ns : sys_now_ns() + s->agent_timeout_ns, &answer);
 	if (rc)

@@ -4,7 +4,7 @@
 
 int paxshm_move_leader(paxshm_session *s, uint32_t host_id)
 {
-	struct ring_request request = { .op = REQUEST_LEAD, .target = host_id };
+	struct ring_request request = { .op = REQUEST_LEAD, .host = host_id };
 	struct ring_completion answer;
 	int rc = session_check(s);
 

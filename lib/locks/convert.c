@@ -76,8 +76,8 @@ static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, s
 	agent_grant_request(l, how, PAXSHM_PR, &request);
 	request.op = REQUEST_CONVERT;
 	request.flags &= REQUEST_TRY | REQUEST_RETURN;
-	request.target = l->gate;
-	request.claim = l->gate_count;
+	request.gate = l->gate;
+	request.gate_count = l->gate_count;
 	wait_limit.interrupted = NULL; /* so -EINTR means that a signal has ended the wait for a silent agent */
 	int rc = call_run(l->session, &request, wait_limit, ret);
 

@@ -20,7 +20,7 @@ static int read_member(struct paxshm_session *s, struct ring_request *request, u
 
 	*ret = (struct deadlock_member){ 0 };
 	for (size_t at = 0; at < offsetof(struct deadlock_member, key) + ret->key_len; at += DEADLOCK_PIECE) {
-		request->target = (uint32_t)(i * sizeof(*ret) + at);
+		request->offset = (uint32_t)(i * sizeof(*ret) + at);
 		int rc = call_run(s, request, limit, &answer);
 
 		if (rc || answer.result <= 0)
@@ -72,7 +72,7 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 		    struct paxshm_deadlock_member *ret_members, size_t max)
 {
 	s = absent_follow(s);
-	struct ring_request request = { .op = REQUEST_DEADLOCK, .claim = sys_now_ns(), .key_len = (uint8_t)len };
+	struct ring_request request = { .op = REQUEST_DEADLOCK, .question = sys_now_ns(), .key_len = (uint8_t)len };
 	bool interrupted = false;
 	int rc = session_check(s);
 
@@ -91,7 +91,7 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 		session_wait_limit(s, deadline_ns ? deadline_ns : sys_now_ns() + s->agent_timeout_ns, &interrupted);
 
 	memcpy(request.key, key, len);
-	request.claim ^= bias_this_thread() << 20; /* two threads may read the same time */
+	request.question ^= bias_this_thread() << 20; /* two threads may read the same time */
 	for (unsigned turn = 0; rc == 0; turn++) {
 		if (!session_agent_offers(s, &s->rings->takes_lock_extensions))
 			return -ENOSYS;

@@ -83,7 +83,7 @@ static uint64_t send_report(struct paxshm_session *s, struct deadlock_watch *w)
 	struct wait_report report = { .asks = atom_load_relaxed(&s->deadlocks.asks) };
 	struct ring_request request = { .op = REQUEST_EDGE,
 					.call = CALL_NONE,
-					.target = w->wanted->limit,
+					.limit = w->wanted->limit,
 					.mode = (uint8_t)w->mode,
 					.key_len = (uint8_t)w->wanted->key_len };
 

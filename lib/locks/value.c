@@ -75,12 +75,12 @@ int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *re
 
 	if (held < 0 || rc < 0)
 		return held < 0 ? held : rc;
-	if (answer.count == 0 || answer.count > VALUE_MAX)
+	if (answer.value_len == 0 || answer.value_len > VALUE_MAX)
 		return -EPROTO;
-	if (answer.count > cap)
+	if (answer.value_len > cap)
 		return -ERANGE;
-	memcpy(value, answer.value, answer.count);
-	*ret_len = answer.count;
+	memcpy(value, answer.value, answer.value_len);
+	*ret_len = answer.value_len;
 	return 0;
 }
 
@@ -106,8 +106,8 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
 	struct ring_request request = request_about(REQUEST_SET_VALUE, l->key, l->key_len);
 	struct ring_completion answer;
 
-	request.claim = atom_load_relaxed(&l->gate_count);
-	request.target = (uint32_t)len;
+	request.gate_count = atom_load_relaxed(&l->gate_count);
+	request.value_len = (uint32_t)len;
 	request.key_len += (uint8_t)len;
 	if (len)
 		memcpy(request.key + l->key_len, value, len);
@@ -178,13 +178,13 @@ int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uin
 	struct ring_completion answer = { 0 };
 	uint64_t begin_ns = sys_now_ns();
 
-	request.claim = (uint64_t)by;
+	request.addend = by;
 	rc = ask(s, &request, wait_limit, &answer);
-	if (rc == -EBUSY && (rc = let_queue_drain(answer.count, sys_now_ns() - begin_ns, wait_limit)) == 0) {
-		request.target = COUNT_QUEUES;
+	if (rc == -EBUSY && (rc = let_queue_drain(answer.waiting_hosts, sys_now_ns() - begin_ns, wait_limit)) == 0) {
+		request.options = COUNT_QUEUES;
 		rc = ask(s, &request, wait_limit, &answer);
 	}
 	if (rc == 0)
-		*ret_before = (int64_t)answer.token;
+		*ret_before = answer.counter_before;
 	return rc;
 }

@@ -276,7 +276,7 @@ static int send_to(struct paxshm_session *s, const char *address, const struct p
 	struct message_request m;
 	int rc;
 
-	request.flags = request.key_len = request.target = 0;
+	request.flags = request.key_len = request.options = 0;
 	memset(&m, 0, MESSAGE_REQUEST_HEAD);
 	m.wants_reply = wants_reply;
 	rc = write_message(&m, bytes, len);

@@ -114,7 +114,7 @@ int paxshm_alive(paxshm_session *s, const void *key, size_t len)
 int name_await_change(struct paxshm_session *s, const void *key, size_t len, uint64_t version,
 		      struct wait_limit wait_limit)
 {
-	struct ring_request request = { .op = REQUEST_WATCH, .key_len = (uint8_t)len, .claim = version };
+	struct ring_request request = { .op = REQUEST_WATCH, .key_len = (uint8_t)len, .version = version };
 	struct ring_completion answer;
 
 	memcpy(request.key, key, len);

@@ -55,7 +55,7 @@ static int await_published(struct paxshm_session *s, const void *key, size_t len
 static int request_stop(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
 			struct wait_limit wait_limit)
 {
-	struct ring_request request = { .op = REQUEST_STOP, .key_len = (uint8_t)len, .target = flags };
+	struct ring_request request = { .op = REQUEST_STOP, .key_len = (uint8_t)len, .options = flags };
 	struct ring_completion answer;
 	uint64_t asked, present;
 	int rc = await_published(s, key, len, wait_limit, &present);

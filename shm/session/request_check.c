@@ -36,15 +36,15 @@ static const char *permit_check(const struct ring_request *q)
 {
 	if (q->flags & REQUEST_NAME)
 		return "permit: a name is no semaphore";
-	if (!q->target || !lock_access_valid(q->mode, q->target))
+	if (!q->limit || !lock_access_valid(q->mode, q->limit))
 		return "permit: no such mode or limit";
 	return acquire_check(q);
 }
 
 static const char *cancel_check(const struct ring_request *q)
 {
-	if (q->target >= RING_CALLS)
-		return "cancel: the target is no call";
+	if (q->cancelled_call >= RING_CALLS)
+		return "cancel: no such call";
 	if (q->reason != -ETIMEDOUT && q->reason != -ECANCELED)
 		return "cancel: not a reason";
 	return q->flags ? "cancel: unknown flags" : NULL;
@@ -65,18 +65,19 @@ static const char *name_check(const struct ring_request *q)
 		return "about a name: a key of length 0";
 	if (q->flags & ~REQUEST_RETURN)
 		return "about a name: unknown flags";
-	if (q->op == REQUEST_STOP && q->target & ~STOP_NEXT)
-		return "stop: unknown target";
+	if (q->op == REQUEST_STOP && q->options & ~STOP_NEXT)
+		return "stop: unknown options";
 	return NULL;
 }
 
 static const char *value_check(const struct ring_request *q)
 {
-	uint32_t target_max = q->op == REQUEST_SET_VALUE ? VALUE_MAX : q->op == REQUEST_COUNT ? COUNT_QUEUES : 0;
+	bool is_set = q->op == REQUEST_SET_VALUE;
+	uint32_t known_options = q->op == REQUEST_COUNT ? COUNT_QUEUES : 0;
 
-	if (q->target > target_max || q->mode)
+	if ((is_set ? q->value_len > VALUE_MAX : q->options & ~known_options) || q->mode)
 		return "about a value: an argument is out of range";
-	int key_len = q->key_len - (q->op == REQUEST_SET_VALUE ? (int)q->target : 0);
+	int key_len = q->key_len - (is_set ? (int)q->value_len : 0);
 
 	if (key_len <= 0 || (q->op != REQUEST_VALUE && key_len > (int)VALUE_KEY_MAX))
 		return "about a value: the key is empty or too long";
@@ -116,8 +117,8 @@ static const char *tell_job_check(const struct ring_request *q)
 
 static const char *ask_job_check(const struct ring_request *q)
 {
-	if (q->target == 0 || q->target >= HOSTS_MAX)
-		return "ask job: the target is no host";
+	if (q->host == 0 || q->host >= HOSTS_MAX)
+		return "ask job: no such host";
 	return q->flags ? "ask job: unknown flags" : NULL;
 }
 
@@ -125,7 +126,7 @@ static const char *edge_check(const struct ring_request *q)
 {
 	if (q->call != CALL_NONE)
 		return "edge: no call waits for it";
-	if (q->key_len == 0 || !lock_access_valid(q->mode, q->target))
+	if (q->key_len == 0 || !lock_access_valid(q->mode, q->limit))
 		return "edge: no key, or no such mode or limit";
 	if (!q->more || q->more > ring_slots(sizeof(struct wait_report)))
 		return "edge: more or fewer bytes than a report has";
@@ -136,8 +137,8 @@ static const char *deadlock_check(const struct ring_request *q)
 {
 	if (q->key_len == 0)
 		return "deadlock: a key of length 0";
-	if (q->target % DEADLOCK_PIECE)
-		return "deadlock: no piece begins at the target";
+	if (q->offset % DEADLOCK_PIECE)
+		return "deadlock: no piece begins at the offset";
 	return q->flags ? "deadlock: unknown flags" : NULL;
 }
 

@@ -13,17 +13,17 @@ static void raise_floor(struct tables *t, struct undo *u, uint64_t token)
 		SET(u, t->agreed.token_floor, token);
 }
 
-/* ---- the died list: doubly linked by queue_head (older) and queue_tail (younger) ---- */
+/* ---- the died list: doubly linked, oldest first ---- */
 
 static void died_append(struct tables *t, struct undo *u, uint32_t row)
 {
 	struct table_row *r = tables_row(t, row);
 	uint32_t older = t->agreed.died_tail;
 
-	SET(u, r->queue_head, older);
-	SET(u, r->queue_tail, 0);
+	SET(u, r->died_older, older);
+	SET(u, r->died_younger, 0);
 	if (older)
-		SET(u, tables_row(t, older)->queue_tail, row);
+		SET(u, tables_row(t, older)->died_younger, row);
 	else
 		SET(u, t->agreed.died_head, row);
 	SET(u, t->agreed.died_tail, row);
@@ -33,20 +33,20 @@ static void died_append(struct tables *t, struct undo *u, uint32_t row)
 static void died_take(struct tables *t, struct undo *u, uint32_t row)
 {
 	struct table_row *r = tables_row(t, row);
-	uint32_t older = r->queue_head, younger = r->queue_tail;
+	uint32_t older = r->died_older, younger = r->died_younger;
 
 	ASSERT(t->agreed.died_count != 0);
 	if (older)
-		SET(u, tables_row(t, older)->queue_tail, younger);
+		SET(u, tables_row(t, older)->died_younger, younger);
 	else
 		SET(u, t->agreed.died_head, younger);
 	if (younger)
-		SET(u, tables_row(t, younger)->queue_head, older);
+		SET(u, tables_row(t, younger)->died_older, older);
 	else
 		SET(u, t->agreed.died_tail, older);
 	SET(u, t->agreed.died_count, t->agreed.died_count - 1);
-	SET(u, r->queue_head, 0);
-	SET(u, r->queue_tail, 0);
+	SET(u, r->died_older, 0);
+	SET(u, r->died_younger, 0);
 }
 
 /* Forgets that the last holder died. The token floor covers its tokens. */
@@ -65,7 +65,7 @@ static uint32_t died_oldest(const struct tables *t, bool with_cells)
 	uint32_t row = t->agreed.died_head;
 
 	for (uint32_t looked = 0; with_cells && row && !tables_row(t, row)->cell[0]; looked++)
-		row = looked < DIED_LOOK ? tables_row(t, row)->queue_tail : 0;
+		row = looked < DIED_LOOK ? tables_row(t, row)->died_younger : 0;
 	return row;
 }
 
@@ -416,7 +416,7 @@ uint32_t lock_table_cells_of_deaths(const struct tables *t)
 {
 	uint32_t cells = 0;
 
-	for (uint32_t row = t->agreed.died_head; row; row = tables_row(t, row)->queue_tail)
+	for (uint32_t row = t->agreed.died_head; row; row = tables_row(t, row)->died_younger)
 		cells += key_cells(tables_row(t, row)->key_len);
 	return cells;
 }
@@ -425,7 +425,7 @@ uint32_t lock_table_deaths_with_cells(const struct tables *t, uint32_t cells)
 {
 	uint32_t passed = 0, needed = 0, found = 0;
 
-	for (uint32_t row = t->agreed.died_head; row && found < cells; row = tables_row(t, row)->queue_tail) {
+	for (uint32_t row = t->agreed.died_head; row && found < cells; row = tables_row(t, row)->died_younger) {
 		uint32_t has = key_cells(tables_row(t, row)->key_len);
 
 		passed++;

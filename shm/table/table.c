@@ -168,7 +168,7 @@ void tables_format(struct tables *t, const struct table_capacity *capacity, cons
 	memcpy(t->cluster, cluster, strnlen(cluster, NAME_BYTES - 1));
 	memcpy(t->space, "default", sizeof("default"));
 	t->cluster_id = hash_bytes(0, t->cluster, strlen(t->cluster));
-	t->segment.reserved = s.end;
+	t->segment.names_at = s.end;
 	format_names(tables_names(t), capacity->rows, self);
 	atom_store_release(&t->segment.magic, SEGMENT_MAGIC);
 }
@@ -251,9 +251,9 @@ const char *tables_verify(const struct tables *t, uint64_t size)
 		return wrong;
 	if (!name_ends(t->cluster) || !name_ends(t->space))
 		return "a name does not end";
-	if (!t->segment.reserved)
+	if (!t->segment.names_at)
 		return NULL; /* memory of an agent without names */
-	return t->segment.reserved == s.end ? verify_names(tables_names(t), t->n_rows, size - s.end)
+	return t->segment.names_at == s.end ? verify_names(tables_names(t), t->n_rows, size - s.end)
 					    : "the names are not behind the locks";
 }
 

@@ -101,7 +101,7 @@ static inline struct claim_row *tables_claim(const struct tables *t, uint32_t i)
 /* The names behind a lock table; NULL: memory of an agent without names. */
 static inline struct names *tables_names(const struct tables *t)
 {
-	return t->segment.reserved ? (struct names *)((char *)t + t->segment.reserved) : NULL;
+	return t->segment.names_at ? (struct names *)((char *)t + t->segment.names_at) : NULL;
 }
 static inline struct name_row *names_published(const struct names *n, uint32_t row)
 {

@@ -234,12 +234,12 @@ static const char *check_died(const struct tables *t)
 {
 	uint32_t n = 0, older = 0;
 
-	for (uint32_t i = t->agreed.died_head; i; older = i, i = tables_row(t, i)->queue_tail, n++) {
+	for (uint32_t i = t->agreed.died_head; i; older = i, i = tables_row(t, i)->died_younger, n++) {
 		if (i > t->agreed.rows_high || n >= t->agreed.died_count)
 			return "the died list leads astray";
 		if (tables_row(t, i)->key_len == 0 || !on_died_list(t, i))
 			return "a row in the died list has not died";
-		if (tables_row(t, i)->queue_head != older)
+		if (tables_row(t, i)->died_older != older)
 			return "the died list does not lead back";
 	}
 	if (older != t->agreed.died_tail)

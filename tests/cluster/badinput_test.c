@@ -446,8 +446,8 @@ static const struct nonsense {
 	{ "a call out of range",
 	  { .op = REQUEST_ACQUIRE, .mode = 5, .call = RING_CALLS, .key_len = 1, .key = "k" },
 	  0 },
-	{ "a target out of range",
-	  { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 1u << 30, .reason = -ETIMEDOUT },
+	{ "a cancelled call out of range",
+	  { .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 1u << 30, .reason = -ETIMEDOUT },
 	  0 },
 	{ "no reason", { .op = REQUEST_CANCEL, .call = CALL_NONE, .reason = 5 }, 0 },
 	{ "a holder of nothing", { .op = REQUEST_HOLDER, .call = 1 }, 0 },
@@ -531,7 +531,7 @@ static void poke(const char *socket, uint64_t seed)
 		r.key_len = 1 + random_next(&random) % 5;
 		r.flags = what % 3 ? 0 : (uint32_t)(what >> 8) % 4;
 		r.claim = what;
-		r.target = (uint32_t)(what % 8);
+		r.cancelled_call = (uint32_t)(what % 8);
 		r.reason = what % 2 ? -ETIMEDOUT : -ECANCELED;
 		if (r.op != REQUEST_ACQUIRE)
 			r.flags = 0;

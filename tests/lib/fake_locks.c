@@ -256,7 +256,7 @@ static void cancel(struct fake *f, uint32_t session, const struct ring_request *
 		for (unsigned i = 0; i < f->locks[k].waiting; i++) {
 			struct fake_claim c = f->locks[k].line[i];
 
-			if (c.session != session || c.call != r->target)
+			if (c.session != session || c.call != r->cancelled_call)
 				continue;
 			line_drop(&f->locks[k], i);
 			if (f->grant_before_cancel)
@@ -355,7 +355,7 @@ void fake_act(struct fake *f, uint32_t session, const struct ring_request *r, co
 	case REQUEST_RELEASE: release(f, session, r); break;
 	case REQUEST_CANCEL: cancel(f, session, r); break;
 	case REQUEST_CLOSE: close_session(f, session, r->call); break;
-	case REQUEST_GATE: hear_of_gate(f, r->target); break;
+	case REQUEST_GATE: hear_of_gate(f, r->gate); break;
 	case REQUEST_LEAD:
 		f->leads++;
 		f->last_lead = *r;

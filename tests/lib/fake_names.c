@@ -47,7 +47,7 @@ static struct fake_name *remember(struct fake *f, enum fake_name_kind kind, uint
 		*n = (struct fake_name){ .kind = kind,
 					 .session = session,
 					 .call = r->call,
-					 .claim = kind == FAKE_NAME_WATCHES ? r->claim : ++f->last_claim };
+					 .claim = kind == FAKE_NAME_WATCHES ? r->version : ++f->last_claim };
 		memcpy(n->key, r->key, r->key_len);
 		return n;
 	}
@@ -213,12 +213,12 @@ static void stop(struct fake *f, uint32_t session, const struct ring_request *r)
 
 	memcpy(key, r->key, r->key_len);
 	struct fake_name *n = holder_of(f, key);
-	if (name_table_stop(tables_names(f->tables), NULL, r->key, r->key_len, 0, r->target & STOP_NEXT, &row) !=
+	if (name_table_stop(tables_names(f->tables), NULL, r->key, r->key_len, 0, r->options & STOP_NEXT, &row) !=
 	    LOCK_PUBLISHED) {
 		fake_answer(f, session, r->call, -ESRCH);
 		return;
 	}
-	for (unsigned i = 0; i < FAKE_NAMES && !(r->target & STOP_NEXT); i++)
+	for (unsigned i = 0; i < FAKE_NAMES && !(r->options & STOP_NEXT); i++)
 		if (f->names[i].kind == FAKE_NAME_WAITS && strcmp(f->names[i].key, key) == 0) {
 			f->names[i].kind = 0;
 			fake_answer(f, f->names[i].session, f->names[i].call, -ESHUTDOWN);
@@ -237,7 +237,7 @@ static struct fake_name *find(struct fake *f, uint32_t session, const struct rin
 		bool has = n->kind == FAKE_NAME_HAS;
 
 		if (n->kind && n->session == session &&
-		    (r->op == REQUEST_RELEASE ? has && n->claim == r->claim : !has && n->call == r->target))
+		    (r->op == REQUEST_RELEASE ? has && n->claim == r->claim : !has && n->call == r->cancelled_call))
 			return n;
 	}
 	return NULL;

@@ -155,7 +155,7 @@ static void release(const struct program *p, const struct ring_completion *c)
 
 	if (gate_release(&gates, &pass, p->fleet->now_ns) != GATE_TELL)
 		errx(1, "a released lock stays on its host");
-	ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = c->gate });
+	ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = c->gate });
 }
 
 /* Returns their number. */

@@ -396,7 +396,7 @@ static void take_answers(struct client *c)
 
 static void push_cancel(struct sim *s, struct client *c, struct thread *t)
 {
-	struct ring_request r = { .op = REQUEST_CANCEL, .call = CALL_NONE, .target = t->call };
+	struct ring_request r = { .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = t->call };
 
 	t->reason = sim_chance(s, 1, 4) ? -ECANCELED : -ETIMEDOUT;
 	r.reason = t->reason;

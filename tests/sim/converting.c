@@ -38,7 +38,7 @@ bool converting_begins(struct sim *s, struct client *c, struct thread *t)
 struct ring_request converting_request(const struct sim *s, const struct thread *t)
 {
 	struct ring_request r = {
-		.op = REQUEST_CONVERT, .call = t->call, .mode = LOCK_MODE_PR, .target = t->gate, .claim = t->count
+		.op = REQUEST_CONVERT, .call = t->call, .mode = LOCK_MODE_PR, .gate = t->gate, .gate_count = t->count
 	};
 
 	client_put_key(s, &r, t->key);

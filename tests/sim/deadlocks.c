@@ -10,8 +10,7 @@
 #define KEYS 6u /* few, so that cycles are frequent */
 #define FOUND_WITHIN_NS (3 * SECOND)
 
-#define EACH_NESTING(s, n) \
-	for (struct nesting *n = (s)->deadlocks.nesting; n < (s)->deadlocks.nesting + NESTINGS; n++)
+#define EACH_NESTING(s, n) for (struct nesting *n = (s)->deadlocks.nesting; n < (s)->deadlocks.nesting + NESTINGS; n++)
 
 /* ---- the true graph ---- */
 
@@ -30,7 +29,8 @@ static bool blocks(const struct nesting *holder, const struct nesting *waiter)
 
 static struct lock_access access_of(const struct thread *t)
 {
-	return t->sharing.wants ? (struct lock_access){ LOCK_MODE_PR, t->sharing.limit } : (struct lock_access){ LOCK_MODE_EX, 0 };
+	return t->sharing.wants ? (struct lock_access){ LOCK_MODE_PR, t->sharing.limit }
+				: (struct lock_access){ LOCK_MODE_EX, 0 };
 }
 
 /* Those of `among` that `from` waits for, directly or through others of them. */
@@ -43,10 +43,10 @@ static uint32_t reached(struct sim *s, const struct nesting *from, uint32_t amon
 
 		todo &= todo - 1;
 		EACH_NESTING(s, n)
-			if (among & ~found & bit_of(s, n) && blocks(n, waiter)) {
-				found |= bit_of(s, n);
-				todo |= bit_of(s, n);
-			}
+		if (among & ~found & bit_of(s, n) && blocks(n, waiter)) {
+			found |= bit_of(s, n);
+			todo |= bit_of(s, n);
+		}
 	}
 	return found;
 }
@@ -62,16 +62,17 @@ static void note_cycles(struct sim *s)
 	uint32_t all = 0;
 
 	EACH_NESTING(s, n)
-		if (n->client && n->inner && !(n->outer->lost && sim_trusted(s)))
-			all |= bit_of(s, n);
-	EACH_NESTING(s, n) {
+	if (n->client && n->inner && !(n->outer->lost && sim_trusted(s)))
+		all |= bit_of(s, n);
+	EACH_NESTING(s, n)
+	{
 		uint32_t lower = 0;
 
 		if (!(all & bit_of(s, n)))
 			continue;
 		EACH_NESTING(s, other)
-			if (all & bit_of(s, other) && rank_of(other) <= rank_of(n))
-				lower |= bit_of(s, other);
+		if (all & bit_of(s, other) && rank_of(other) <= rank_of(n))
+			lower |= bit_of(s, other);
 		n->was_in_cycle |= reached(s, n, all) & bit_of(s, n);
 		n->was_highest |= reached(s, n, lower) & bit_of(s, n);
 	}
@@ -99,7 +100,8 @@ static void check_verdict(struct sim *s, struct nesting *n)
 		return;
 	sim_mark(s, blocks(n, n) ? MARK_DEADLOCK_OF_ONE : MARK_DEADLOCK_FOUND);
 	CHECK(s, n->was_in_cycle, "program %u of host %u is told of a deadlock, and was in no cycle", c->id, c->host);
-	CHECK(s, n->was_highest, "program %u of host %u is told of a deadlock that another member is to end", c->id, c->host);
+	CHECK(s, n->was_highest, "program %u of host %u is told of a deadlock that another member is to end", c->id,
+	      c->host);
 	CHECK(s, verdict == wait_verdict(n->number, !n->possible), "program %u is told that a deadlock is %s", c->id,
 	      n->possible ? "certain" : "only possible");
 }
@@ -109,7 +111,7 @@ void deadlocks_logged(struct sim *s, const char *line)
 	if (!strstr(line, "event=deadlock "))
 		return;
 	EACH_NESTING(s, n)
-		check_verdict(s, n);
+	check_verdict(s, n);
 	CHECK(s, ++s->deadlocks.log_lines <= s->deadlocks.verdicts, "a deadlock is logged again: %s", line);
 }
 
@@ -134,16 +136,18 @@ static void check_lasting_cycles(struct sim *s)
 	uint32_t visible = 0;
 
 	EACH_NESTING(s, n)
-		if (is_visible(s, n) && !n->told)
-			visible |= bit_of(s, n);
-	EACH_NESTING(s, n) {
+	if (is_visible(s, n) && !n->told)
+		visible |= bit_of(s, n);
+	EACH_NESTING(s, n)
+	{
 		if (!(visible & bit_of(s, n)) || !(reached(s, n, visible) & bit_of(s, n)))
 			n->untold_since_ns = 0;
 		else if (!n->untold_since_ns)
 			n->untold_since_ns = s->now_ns;
 		else
 			CHECK(s, s->now_ns - n->untold_since_ns < FOUND_WITHIN_NS,
-			      "program %u of host %u is in a deadlock that nobody reports", n->client->id, n->client->host);
+			      "program %u of host %u is in a deadlock that nobody reports", n->client->id,
+			      n->client->host);
 	}
 }
 
@@ -160,9 +164,10 @@ static uint32_t inner_key(struct sim *s, const struct nesting *n)
 	uint32_t key = 0, waiting = bit_of(s, n);
 
 	EACH_NESTING(s, other)
-		if (other->inner)
-			waiting |= bit_of(s, other);
-	EACH_NESTING(s, other) {
+	if (other->inner)
+		waiting |= bit_of(s, other);
+	EACH_NESTING(s, other)
+	{
 		if (!other->client || other->held == n->held)
 			continue;
 		if (other->inner && reached(s, other, waiting) & bit_of(s, n) && sim_chance(s, 2, 3))
@@ -212,8 +217,8 @@ static struct thread *find_inner(struct sim *s, const struct nesting *n)
 	uint32_t key = inner_key(s, n);
 
 	EACH_NESTING(s, other)
-		if (other->inner == t && other->client_id == n->client_id)
-			return NULL;
+	if (other->inner == t && other->client_id == n->client_id)
+		return NULL;
 	if (t->state == THREAD_IDLE && key)
 		acquire(s, n->client, t, key);
 	return runs(s, n) && waits(t) && (t->key != n->held || sim_chance(s, 1, 40)) ? t : NULL;
@@ -241,7 +246,9 @@ static void begin_wait(struct sim *s, struct nesting *n)
 static void report(struct sim *s, struct nesting *n)
 {
 	const struct key *held = &s->key[n->held];
-	struct ring_request r = { .op = REQUEST_EDGE, .call = CALL_NONE, .mode = n->wanted_as.mode, .target = n->wanted_as.limit };
+	struct ring_request r = {
+		.op = REQUEST_EDGE, .call = CALL_NONE, .mode = n->wanted_as.mode, .limit = n->wanted_as.limit
+	};
 	struct wait_report report = { .place = place_of(n), .number = n->number, .asks = n->asks, .n_holds = 1 };
 
 	report.holds[0] = (struct wait_hold){
@@ -251,14 +258,16 @@ static void report(struct sim *s, struct nesting *n)
 	};
 	client_put_key(s, &r, n->wanted);
 	r.more = ring_slots(wait_report_len(&report));
-	if (ring_room(n->client->rings) >= RING_REQUESTS / 2 && ring_push_long(n->client->rings, &r, &report, wait_report_len(&report)))
+	if (ring_room(n->client->rings) >= RING_REQUESTS / 2 &&
+	    ring_push_long(n->client->rings, &r, &report, wait_report_len(&report)))
 		client_announce(s, n->client);
 	n->act_ns = s->now_ns + (sim_smooth(s) ? 500 * MS : sim_about(s, 20 * MS));
 }
 
 static void nest(struct sim *s, struct client *c, struct thread *t)
 {
-	EACH_NESTING(s, n) {
+	EACH_NESTING(s, n)
+	{
 		if (n->client)
 			continue;
 		*n = (struct nesting){
@@ -281,10 +290,10 @@ void deadlocks_acquire_ends(struct sim *s, struct client *c, struct thread *t)
 	if (!s->deadlocks.on)
 		return;
 	EACH_NESTING(s, n)
-		if (n->inner == t && n->client_id == c->id) {
-			end(s, n);
-			return;
-		}
+	if (n->inner == t && n->client_id == c->id) {
+		end(s, n);
+		return;
+	}
 	if (t->state != THREAD_HOLDS || c->n_threads < 2)
 		return;
 	if (s->stage == STAGE_FAULTS ? sim_chance(s, 1, 4) : s->stage == STAGE_HEALING && !deadlocks_done(s))
@@ -325,8 +334,8 @@ static void begin_outer(struct sim *s)
 	for (unsigned i = 0; i < 8 * SIM_CLIENTS; i++) {
 		struct client *c = &s->client[(first + i) % SIM_CLIENTS];
 
-		if (c->state == CLIENT_OPEN && !c->nonsense && !c->closing && !client_stands(s, c) && c->n_threads > 1 &&
-		    idle_thread(c) && !skip--) {
+		if (c->state == CLIENT_OPEN && !c->nonsense && !c->closing && !client_stands(s, c) &&
+		    c->n_threads > 1 && idle_thread(c) && !skip--) {
 			acquire(s, c, idle_thread(c), any_key(s));
 			return;
 		}
@@ -337,8 +346,8 @@ void deadlocks_happen(struct sim *s)
 {
 	check_lasting_cycles(s);
 	EACH_NESTING(s, n)
-		if (n->client)
-			step(s, n);
+	if (n->client)
+		step(s, n);
 	if (s->stage == STAGE_HEALING && s->deadlocks.to_begin && sim_chance(s, 1, 6))
 		begin_outer(s);
 	if (s->stage <= STAGE_HEALING)

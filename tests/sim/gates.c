@@ -509,7 +509,7 @@ static bool step_decline(struct sim *s, struct client *c, struct thread *t)
 
 static bool step_tell(struct sim *s, struct client *c, struct thread *t)
 {
-	struct ring_request r = { .op = REQUEST_GATE, .call = CALL_NONE, .target = t->gate };
+	struct ring_request r = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = t->gate };
 
 	if (!ring_push(c->rings, &r)) {
 		sim_mark(s, MARK_RING_FULL);

@@ -63,11 +63,11 @@ struct ring_request names_request(struct sim *s, const struct thread *t, struct 
 	if (t->naming.step == NAMING_WAITS)
 		r.flags = t->flags | REQUEST_NAME;
 	if (t->naming.step == NAMING_WATCHES)
-		r.claim = t->naming.saw;
+		r.version = t->naming.saw;
 	if (t->naming.step == NAMING_LEAVES)
 		r.claim = t->naming.claim;
 	if (t->naming.step == NAMING_STOPS)
-		r.target = sim_chance(s, 1, 2) ? STOP_NEXT : 0;
+		r.options = sim_chance(s, 1, 2) ? STOP_NEXT : 0;
 	if (t->naming.step == NAMING_REPORTS || (t->naming.step == NAMING_WAITS && t->naming.registers)) {
 		bool is_ready = t->naming.step == NAMING_WAITS ? t->naming.name : t->naming.reports % 2;
 

@@ -24,7 +24,7 @@ static struct ring_request odd_request(struct sim *s, const struct client *c)
 	r.call = sim_chance(s, 1, 8) ? CALL_NONE : (uint32_t)sim_pick(s, 0, RING_CALLS);
 	if (sim_chance(s, 1, 4))
 		r.call = c->thread[0].call;
-	r.target = (uint32_t)sim_pick(s, 0, RING_CALLS);
+	r.cancelled_call = (uint32_t)sim_pick(s, 0, RING_CALLS);
 	r.claim = sim_pick(s, 0, 64) | sim_pick(s, 0, 8) << 32;
 	r.reason = sim_chance(s, 1, 4) ? 0 : -ETIMEDOUT;
 	r.mode = (uint8_t)sim_pick(s, 0, 8);

@@ -75,7 +75,7 @@ void permits_request(const struct thread *t, struct ring_request *r)
 	if (!t->sharing.limit)
 		return;
 	r->op = REQUEST_PERMIT;
-	r->target = t->sharing.limit;
+	r->limit = t->sharing.limit;
 }
 
 /* ---- a grant ---- */

@@ -138,7 +138,7 @@ static void leave(struct sim *s, struct client *c, struct thread *t)
 
 static void tell(struct sim *s, struct client *c, struct thread *t)
 {
-	struct ring_request r = { .op = REQUEST_GATE, .call = CALL_NONE, .target = t->gate };
+	struct ring_request r = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = t->gate };
 	bool pushed = ring_push(c->rings, &r);
 
 	client_announce(s, c);

@@ -143,9 +143,9 @@ void trace_request(struct sim *s, const struct client *c, const struct ring_requ
 	if (!s->options.trace)
 		return;
 	memcpy(k.bytes, r->key, r->key_len);
-	trace(s, "program %u of host %u asks: %s %s, call %d%s%s%s%s, target %u", c->id, c->host, r->op == REQUEST_PERMIT ? "permit" : ops[r->op], trace_key(&k), (int)r->call,
+	trace(s, "program %u of host %u asks: %s %s, call %d%s%s%s%s, argument %u", c->id, c->host, r->op == REQUEST_PERMIT ? "permit" : ops[r->op], trace_key(&k), (int)r->call,
 	      r->flags & REQUEST_TRY ? ", try" : "", r->flags & REQUEST_RETURN ? ", return" : "",
-	      r->flags & REQUEST_LINEARIZABLE ? ", linearizable" : "", r->op == REQUEST_ACQUIRE && r->mode == LOCK_MODE_PR ? ", shared" : "", r->target);
+	      r->flags & REQUEST_LINEARIZABLE ? ", linearizable" : "", r->op == REQUEST_ACQUIRE && r->mode == LOCK_MODE_PR ? ", shared" : "", r->options);
 }
 
 /* What the agent's memory says about a call: claim, line, and which of its commands are under way. */

@@ -142,13 +142,13 @@ struct ring_request values_request(struct sim *s, const struct thread *t)
 
 	client_put_key(s, &r, t->key);
 	if (v->op == REQUEST_COUNT) {
-		r.claim = (uint64_t)v->by;
-		r.target = sim_chance(s, 1, 2) ? COUNT_QUEUES : 0;
+		r.addend = v->by;
+		r.options = sim_chance(s, 1, 2) ? COUNT_QUEUES : 0;
 	} else if (v->op == REQUEST_SET_VALUE) {
-		r.claim = v->count;
-		r.target = (uint32_t)strlen(v->text);
-		memcpy(r.key + r.key_len, v->text, r.target);
-		r.key_len += (uint8_t)r.target;
+		r.gate_count = v->count;
+		r.value_len = (uint32_t)strlen(v->text);
+		memcpy(r.key + r.key_len, v->text, r.value_len);
+		r.key_len += (uint8_t)r.value_len;
 	}
 	return r;
 }
@@ -187,8 +187,8 @@ static void read_told(struct sim *s, struct client *c, const struct thread *t, c
 	CHECK(s, !answer->result || answer->result == -ENODATA, "a read is answered with %d", answer->result);
 	if (!holder_holds(s, c, t))
 		return;
-	CHECK(s, answer->count == strlen(agreed) && memcmp(answer->value, agreed, answer->count) == 0,
-	      "program %u reads \"%.*s\" beside %s, and \"%s\" is agreed", c->id, (int)answer->count,
+	CHECK(s, answer->value_len == strlen(agreed) && memcmp(answer->value, agreed, answer->value_len) == 0,
+	      "program %u reads \"%.*s\" beside %s, and \"%s\" is agreed", c->id, (int)answer->value_len,
 	      (const char *)answer->value, trace_key(&s->key[t->key]), agreed);
 	c->thread[t->valuing.holder].valuing.read_under = t->valuing.token;
 	c->thread[t->valuing.holder].valuing.read_key = t->key;
@@ -210,7 +210,7 @@ static void write_told(struct sim *s, const struct client *c, const struct threa
 static void count_told(struct sim *s, const struct thread *t, const struct ring_completion *answer)
 {
 	struct sim_values *all = &s->values;
-	int64_t number = (int64_t)answer->token;
+	int64_t number = answer->counter_before;
 	int rc = answer->result;
 
 	if (rc == -ECONNRESET) {

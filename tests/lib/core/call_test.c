@@ -262,12 +262,12 @@ Test(call, who_wants_no_waiting_or_word_of_no_quorum_hears_of_an_agent_that_stan
 
 	paused(true);
 	step_at(1);
-	while (ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = gate }))
+	while (ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate }))
 		;
 	cr_expect_eq(acquire_as(handle(s[0], "k"), PAXSHM_NOWAIT, PAXSHM_RETRY), -ENOTCONN,
 		     "not even room for the request");
 	paused(false);
-	while (!ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = gate }))
+	while (!ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate }))
 		usleep(1000);
 	paused(true);
 	cr_expect_eq(acquire_as(handle(s[0], "k"), PAXSHM_NOWAIT, PAXSHM_RETRY), -ENOTCONN);
@@ -432,7 +432,7 @@ Test(call, cancel_that_found_no_room_is_sent_later)
 	fake_until_waiting(&fake, "k", CROWD);
 	(void)acquire_within(handle(s, "any"), FOREVER); /* any call pays what is owed, and may be answered in time */
 	fake_until(&fake, &fake.cancels, 1);
-	cr_expect_eq(FAKE_SAW(last_cancel.target), CROWD);
+	cr_expect_eq(FAKE_SAW(last_cancel.cancelled_call), CROWD);
 	cr_expect_eq(FAKE_SAW(last_cancel.reason), -ETIMEDOUT);
 	cr_expect_eq(acquire_within(handle(s, "next"), FOREVER), 0);
 	crowd_end(s);
@@ -491,7 +491,7 @@ Test(call, bell_without_an_answer_is_slept_over)
 /* Abandons questions to a paused agent until the call slots or the ring are used up. */
 static void abandon_calls(paxshm_session *s, unsigned n)
 {
-	struct ring_request request = { .op = REQUEST_LEAD, .target = FAKE_OTHER };
+	struct ring_request request = { .op = REQUEST_LEAD, .host = FAKE_OTHER };
 	struct ring_completion answer;
 
 	while (n--)
@@ -516,7 +516,7 @@ Test(call, close_releases_locks_while_all_slots_are_in_use)
 	cr_assert_eq(paxshm_close(s), 0);
 	fake_until(&fake, &fake.closes, 1);
 	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(last_cancel.target), 0,
+	cr_expect_eq(FAKE_SAW(last_cancel.cancelled_call), 0,
 		     "the agent bans a session that asks with the slot of a waiting call");
 	cr_expect_eq(FAKE_SAW(cancels), 1);
 }

@@ -19,7 +19,7 @@ Test(leader, the_agent_is_asked_for_the_host)
 {
 	cr_assert_eq(paxshm_move_leader(session, FAKE_OTHER), 0);
 	cr_expect_eq(FAKE_SAW(leads), 1);
-	cr_expect_eq(FAKE_SAW(last_lead.target), FAKE_OTHER);
+	cr_expect_eq(FAKE_SAW(last_lead.host), FAKE_OTHER);
 }
 
 Test(leader, answers_of_the_agent_are_passed_on)

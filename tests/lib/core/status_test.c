@@ -54,7 +54,7 @@ Test(status, era_shows_what_the_agent_published)
 	cr_expect_eq(era.record, -ENOSPC);
 	names->era.since_ns = 0;
 	cr_expect_eq(paxshm_era(session, &era), -ENOSYS);
-	fake.tables->segment.reserved = 0; /* an agent of an earlier build */
+	fake.tables->segment.names_at = 0; /* an agent of an earlier build */
 	cr_expect_eq(paxshm_era(session, &era), -ENOSYS);
 }
 

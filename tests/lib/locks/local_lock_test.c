@@ -417,7 +417,7 @@ Test(local_lock, an_acquisition_without_a_lease_goes_back_to_the_agent)
 /* What a session has to tell finds no room, and nobody reads. */
 static void crowd(paxshm_session *s)
 {
-	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .target = fake_gate(&fake, "k") };
+	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = fake_gate(&fake, "k") };
 
 	while (ring_push(s->rings, &request))
 		;

@@ -34,7 +34,7 @@ Test(name, agent_without_names_is_not_asked)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	uint32_t cursor = 0;
 
-	fake.tables->segment.reserved = 0;
+	fake.tables->segment.names_at = 0;
 	cr_expect_eq(paxshm_name_ref(ours, "n", 1, &l), -ENOSYS);
 	cr_expect_null(l);
 	cr_expect_eq(paxshm_lookup(ours, "n", 1, 0, &who), -ENOSYS);

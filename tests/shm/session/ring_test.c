@@ -88,12 +88,12 @@ Test(ring, a_full_ring_takes_nothing_until_the_agent_took_some)
 	struct ring_request q = acquire_request(0), got;
 
 	for (uint32_t n = 0; n < RING_REQUESTS; n++) {
-		q.target = n;
+		q.offset = n;
 		cr_assert(ring_push(r, &q));
 	}
 	cr_assert_not(ring_push(r, &q));
 	cr_assert_eq(ring_peek(r, 0, &got), 1);
-	cr_assert_eq(got.target, 0); /* not overwritten */
+	cr_assert_eq(got.offset, 0); /* not overwritten */
 	ring_publish_head(r, 1);
 	cr_assert(ring_push(r, &q));
 	cr_assert_not(ring_push(r, &q));
@@ -152,12 +152,12 @@ Test(ring, sound_requests_pass)
 	accepts(.op = REQUEST_ACQUIRE, .key_len = 1, .flags = REQUEST_NAME, .more = 4);
 	accepts(.op = REQUEST_RELEASE, .claim = UINT64_MAX, .call = CALL_NONE);
 	accepts(.op = REQUEST_RELEASE, .call = 4);
-	accepts(.op = REQUEST_CANCEL, .call = CALL_NONE, .target = RING_CALLS - 1, .reason = -ETIMEDOUT);
+	accepts(.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = RING_CALLS - 1, .reason = -ETIMEDOUT);
 	accepts(.op = REQUEST_CANCEL, .reason = -ECANCELED);
 	accepts(.op = REQUEST_HOLDER, .key_len = 1, .flags = REQUEST_LINEARIZABLE | REQUEST_RETURN);
 	accepts(.op = REQUEST_CLOSE);
-	accepts(.op = REQUEST_LEAD, .target = HOSTS_MAX - 1);
-	accepts(.op = REQUEST_GATE, .call = CALL_NONE, .target = 1);
+	accepts(.op = REQUEST_LEAD, .host = HOSTS_MAX - 1);
+	accepts(.op = REQUEST_GATE, .call = CALL_NONE, .gate = 1);
 }
 
 Test(ring, requests_about_jobs_are_checked)
@@ -167,22 +167,22 @@ Test(ring, requests_about_jobs_are_checked)
 	rejects(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label) - 1);
 	rejects(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label), .more = 1);
 	rejects(.op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(struct job_label), .flags = 1);
-	accepts(.op = REQUEST_ASK_JOB, .target = HOSTS_MAX - 1, .more = 1);
-	rejects(.op = REQUEST_ASK_JOB, .target = HOSTS_MAX, .more = 1);
-	rejects(.op = REQUEST_ASK_JOB, .target = 0, .more = 1);
-	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 0);
-	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 2);
-	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 1, .call = CALL_NONE);
-	rejects(.op = REQUEST_ASK_JOB, .target = 1, .more = 1, .flags = 1);
+	accepts(.op = REQUEST_ASK_JOB, .host = HOSTS_MAX - 1, .more = 1);
+	rejects(.op = REQUEST_ASK_JOB, .host = HOSTS_MAX, .more = 1);
+	rejects(.op = REQUEST_ASK_JOB, .host = 0, .more = 1);
+	rejects(.op = REQUEST_ASK_JOB, .host = 1, .more = 0);
+	rejects(.op = REQUEST_ASK_JOB, .host = 1, .more = 2);
+	rejects(.op = REQUEST_ASK_JOB, .host = 1, .more = 1, .call = CALL_NONE);
+	rejects(.op = REQUEST_ASK_JOB, .host = 1, .more = 1, .flags = 1);
 }
 
 Test(ring, nonsense_is_refused)
 {
 	rejects(.op = 0);
 	rejects(.op = REQUEST_GATE + 1);
-	rejects(.op = REQUEST_GATE, .target = 1, .flags = 1);
+	rejects(.op = REQUEST_GATE, .gate = 1, .flags = 1);
 	rejects(.op = UINT32_MAX);
-	rejects(.op = REQUEST_LEAD, .target = 1, .flags = 1);
+	rejects(.op = REQUEST_LEAD, .host = 1, .flags = 1);
 	rejects(.op = REQUEST_ACQUIRE, .mode = 5, .key_len = 0);
 	rejects(.op = REQUEST_ACQUIRE, .mode = 6, .key_len = 1);
 	rejects(.op = REQUEST_ACQUIRE, .mode = 5, .key_len = 1, .call = RING_CALLS);
@@ -193,7 +193,7 @@ Test(ring, nonsense_is_refused)
 	rejects(.op = REQUEST_ACQUIRE, .key_len = 1, .flags = REQUEST_NAME, .more = 5);
 	rejects(.op = REQUEST_RELEASE, .flags = REQUEST_TRY);
 	rejects(.op = REQUEST_RELEASE, .call = CALL_NONE - 1);
-	rejects(.op = REQUEST_CANCEL, .target = RING_CALLS, .reason = -ETIMEDOUT);
+	rejects(.op = REQUEST_CANCEL, .cancelled_call = RING_CALLS, .reason = -ETIMEDOUT);
 	rejects(.op = REQUEST_CANCEL, .reason = 0);
 	rejects(.op = REQUEST_CANCEL, .reason = ETIMEDOUT);
 	rejects(.op = REQUEST_CANCEL, .reason = -ETIMEDOUT, .flags = 1);

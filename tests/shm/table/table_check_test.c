@@ -30,8 +30,8 @@ static struct space space_for_check(void)
 		v = (struct lock_value){ .flags = LOCK_DIED };
 		table_set(s.t, NULL, row[i], &v);
 	}
-	tables_row(s.t, row[0])->queue_tail = row[1];
-	tables_row(s.t, row[1])->queue_head = row[0];
+	tables_row(s.t, row[0])->died_younger = row[1];
+	tables_row(s.t, row[1])->died_older = row[0];
 	s.t->agreed.died_head = row[0];
 	s.t->agreed.died_tail = row[1];
 	s.t->agreed.died_count = 2;
@@ -112,8 +112,8 @@ Test(table_check, check_finds_what_does_not_fit)
 	finds(a->died_tail = a->died_head);
 	finds(a->died_head = 0);
 	finds(a->died_head = 3);
-	finds(tables_row(t, 2)->queue_head = 0);
-	finds(tables_row(t, 2)->queue_tail = 1);
+	finds(tables_row(t, 2)->died_older = 0);
+	finds(tables_row(t, 2)->died_younger = 1);
 }
 
 Test(table_check, check_finds_what_does_not_fit_those_who_share)

@@ -116,7 +116,7 @@ Test(table, verify_refuses_anything_that_does_not_fit)
 	refuses(t->self = HOSTS_MAX);
 	refuses(memset(t->cluster, 'x', NAME_BYTES));
 	refuses(memset(t->space, 'x', NAME_BYTES));
-	refuses(t->segment.reserved += 4096);
+	refuses(t->segment.names_at += 4096);
 	refuses(tables_names(t)->table.segment.magic = 0);
 	refuses(tables_names(t)->table.n_rows--);
 	refuses(tables_names(t)->table.rows_at += 64);
@@ -131,8 +131,8 @@ Test(table, older_libraries_and_agents_know_the_locks_alone)
 	struct space s = space_new();
 
 	cr_assert_eq(s.t->segment.size, tables_locks_size(&small));
-	cr_assert_eq(s.t->segment.reserved, tables_locks_size(&small));
-	s.t->segment.reserved = 0;
+	cr_assert_eq(s.t->segment.names_at, tables_locks_size(&small));
+	s.t->segment.names_at = 0;
 	cr_assert_null(tables_verify(s.t, tables_locks_size(&small)), "memory of an agent without names");
 	cr_assert_null(tables_names(s.t));
 }

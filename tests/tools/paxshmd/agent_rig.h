@@ -430,7 +430,7 @@ static inline struct gate_view gates_of(const struct host *h)
 
 static inline void tell(struct host *h, uint32_t slot, uint32_t gate)
 {
-	request(h, slot, (struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .target = gate });
+	request(h, slot, (struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate });
 }
 
 /* As a program lets go, without the agent but where it must hear of it. False: it was not its own any more. */

@@ -143,7 +143,7 @@ static inline void move_leader(void)
 	uint16_t next = leader() % 3 + 1;
 	struct ring_completion c;
 
-	request(&hosts[next], sessions[next], (struct ring_request){ .op = REQUEST_LEAD, .target = next });
+	request(&hosts[next], sessions[next], (struct ring_request){ .op = REQUEST_LEAD, .host = next });
 	cr_assert_eq(result_at(next, &c), 0);
 	cr_assert_eq(leader(), next);
 }

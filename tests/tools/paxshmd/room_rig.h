@@ -97,10 +97,10 @@ static inline int write_value(struct host *h, struct path key, const char *text)
 	struct ring_request r = wish(REQUEST_SET_VALUE, 0, key.text, 0);
 
 	r.mode = 0;
-	r.claim = held.count;
-	r.target = (uint32_t)strlen(text);
-	memcpy(r.key + r.key_len, text, r.target);
-	r.key_len += (uint8_t)r.target;
+	r.gate_count = held.count;
+	r.value_len = (uint32_t)strlen(text);
+	memcpy(r.key + r.key_len, text, r.value_len);
+	r.key_len += (uint8_t)r.value_len;
 	do {
 		request(h, slot, r);
 		c = await_answer(h, slot);

@@ -201,7 +201,7 @@ const char *job_request_ask(struct agent *a, uint32_t slot, const struct ring_re
 	if (!bytes.process.pid && !r->key_len)
 		return "ask job: neither a process nor a key";
 	struct job_question q = { .process = bytes.process, .key = r->key, .key_len = r->key_len };
-	struct job_answer answer = answer_from(a, r->target, slot, r->claim, &q);
+	struct job_answer answer = answer_from(a, r->host, slot, r->question, &q);
 	struct ring_completion completion = {
 		.call = r->call,
 		.result = -answer.error,

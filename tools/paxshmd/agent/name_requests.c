@@ -64,7 +64,7 @@ void name_request_watch(struct agent *a, uint32_t slot, const struct ring_reques
 		session_answer(a, slot, r->call, gives_up(a, r) ? -ENETUNREACH : -ENOSPC);
 		return;
 	}
-	request_watch(a, i, REQUEST_WATCHING, r->claim);
+	request_watch(a, i, REQUEST_WATCHING, r->version);
 	settle_lock(a, a->state.requests[i].lock);
 }
 

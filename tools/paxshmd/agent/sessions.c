@@ -104,7 +104,7 @@ static void release(struct agent *a, uint32_t slot, const struct ring_request *r
  * new one. */
 static void gate(struct agent *a, const struct ring_request *r)
 {
-	uint32_t lock = r->target;
+	uint32_t lock = r->gate;
 
 	if (lock == 0 || lock > a->state.header->locks_high)
 		return;
@@ -116,7 +116,7 @@ static void gate(struct agent *a, const struct ring_request *r)
 
 static void cancel(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
-	uint32_t i = session_of(a, slot)->call_request[r->target];
+	uint32_t i = session_of(a, slot)->call_request[r->cancelled_call];
 	uint32_t lock;
 
 	if (!i)
@@ -143,7 +143,7 @@ static void lead(struct agent *a, uint32_t slot, const struct ring_request *r)
 	int rc = -EPERM;
 
 	if (uid == 0 || uid == a->config.uid)
-		rc = r->target && r->target < HOSTS_MAX ? leader_transfer(a, (uint16_t)r->target) : -EINVAL;
+		rc = r->host && r->host < HOSTS_MAX ? leader_transfer(a, (uint16_t)r->host) : -EINVAL;
 	session_answer(a, slot, r->call, rc);
 }
 

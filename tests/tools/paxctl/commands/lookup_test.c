@@ -81,7 +81,7 @@ Test(lookup, nobody)
 
 Test(lookup, agent_without_names)
 {
-	served.host->tables->segment.reserved = 0;
+	served.host->tables->segment.names_at = 0;
 	cr_expect_eq(lookup(NULL, NULL)->status, EXIT_NO_AGENT);
 	cr_expect_eq(served_run(command_alive, "n", NULL, NULL, NULL)->status, EXIT_NO_AGENT);
 	cr_expect_eq(served_run(command_children, NULL, NULL, NULL, NULL)->status, EXIT_NO_AGENT);

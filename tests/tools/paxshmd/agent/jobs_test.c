@@ -116,7 +116,7 @@ Test(jobs, only_a_well_formed_answer_is_kept)
 /* As one turn of paxshm_job() on host 1. */
 static int ask(uint32_t slot, uint16_t host, uint64_t number)
 {
-	struct ring_request r = { .op = REQUEST_ASK_JOB, .target = host, .claim = number, .more = 1 };
+	struct ring_request r = { .op = REQUEST_ASK_JOB, .host = host, .question = number, .more = 1 };
 	struct ring_completion c;
 
 	cr_assert(ring_push_long(hosts[1].rings[slot], &r, &(struct job_process){ .pid = PID },

@@ -400,7 +400,7 @@ static void move_leader(void)
 	struct host *h = &hosts[leader()];
 	uint32_t slot = open_session(h, 1);
 
-	cr_assert(ring_push(h->rings[slot], &(struct ring_request){ .op = REQUEST_LEAD, .target = next }));
+	cr_assert(ring_push(h->rings[slot], &(struct ring_request){ .op = REQUEST_LEAD, .host = next }));
 	arena_announce(h->memory.arena, h->memory.tables, slot);
 	pass(500);
 	cr_assert_eq(leader(), next);

@@ -24,8 +24,8 @@ static bool holds_exclusively(struct agent *a, uint32_t i, uint32_t slot, const 
 {
 	const struct host_lock *l = i ? host_lock_of(a, i) : NULL;
 
-	return l && i == r->target && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX &&
-	       gate_holds(&a->gates.gates[i], slot, (uint32_t)r->claim);
+	return l && i == r->gate && l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX &&
+	       gate_holds(&a->gates.gates[i], slot, (uint32_t)r->gate_count);
 }
 
 void convert_request(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -42,7 +42,7 @@ void convert_request(struct agent *a, uint32_t slot, const struct ring_request *
 
 	CHANGE(request_of(a, request)->state, REQUEST_GRANTING);
 	CHANGE(l->granting, request);
-	CHANGE(l->granting_count, (uint32_t)r->claim);
+	CHANGE(l->granting_count, (uint32_t)r->gate_count);
 }
 
 static bool take_gate(struct agent *a, uint32_t i, uint32_t slot, uint32_t count)

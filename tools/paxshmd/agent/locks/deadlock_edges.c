@@ -85,7 +85,7 @@ const char *edges_report(struct agent *a, uint32_t slot, const struct ring_reque
 		return wrong;
 	*w = (struct reported_wait){ .slot = slot,
 				     .id = wait_id(a, slot, &bytes.report),
-				     .wanted = { .access = { r->mode, (uint16_t)r->target }, .key_len = r->key_len } };
+				     .wanted = { .access = { r->mode, (uint16_t)r->limit }, .key_len = r->key_len } };
 	memcpy(&w->report, &bytes.report, wait_report_len(&bytes.report));
 	memcpy(w->wanted.key, r->key, r->key_len);
 	for (unsigned i = 0; i < w->report.n_holds; i++)

@@ -354,16 +354,16 @@ static struct search *search_for(struct agent *a, uint32_t slot, const struct ri
 	struct search *all = a->deadlocks.searches + SEARCHES_OF_WAITS, *s = all;
 	struct wanted_lock lock = { .access.mode = LOCK_MODE_EX, .key_len = r->key_len };
 
-	while (s < all + SEARCHES_OF_PROGRAMS && (s->slot != slot || s->question != r->claim))
+	while (s < all + SEARCHES_OF_PROGRAMS && (s->slot != slot || s->question != r->question))
 		s++;
 	if (s == all + SEARCHES_OF_PROGRAMS)
 		s = free_soonest(all, SEARCHES_OF_PROGRAMS);
 	else if (!s->unanswered || a->now_ns < s->until_ns)
 		return s;
-	if (r->target || free_at(s) > a->now_ns)
+	if (r->offset || free_at(s) > a->now_ns)
 		return NULL;
 	s->slot = slot;
-	s->question = r->claim;
+	s->question = r->question;
 	memcpy(lock.key, r->key, r->key_len);
 	begin(a, s, &lock, (struct edge_rank){ .standing = RANK_ANY });
 	return s;
@@ -373,11 +373,11 @@ void deadlock_request(struct agent *a, uint32_t slot, const struct ring_request 
 {
 	struct search *s = search_for(a, slot, r);
 	struct ring_completion completion = { .call = r->call, .result = !s || s->unanswered ? -EAGAIN : 0 };
-	unsigned i = r->target / sizeof(struct deadlock_member);
+	unsigned i = r->offset / sizeof(struct deadlock_member);
 
 	if (s && s->stage == SEARCH_FOUND && i < s->n_members) {
 		struct deadlock_member member = deadlock_member(s, i);
-		size_t at = r->target % sizeof(member), end = offsetof(struct deadlock_member, key) + member.key_len;
+		size_t at = r->offset % sizeof(member), end = offsetof(struct deadlock_member, key) + member.key_len;
 
 		completion.result = s->n_members;
 		memcpy(completion.piece, (const uint8_t *)&member + at, DEADLOCK_PIECE);

@@ -204,7 +204,7 @@ int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q)
 	uint32_t request = request_new(a, slot, q);
 	const struct name_row *p = request ? name_published(a, request_of(a, request)->lock) : NULL;
 	int rc = request && commands_room(a) ? may_stop(a, slot, p) : -ENOSPC;
-	struct command c = { .kind = COMMAND_STOP, .flags = q->target & STOP_NEXT ? COMMAND_NEXT : 0 };
+	struct command c = { .kind = COMMAND_STOP, .flags = q->options & STOP_NEXT ? COMMAND_NEXT : 0 };
 
 	if (rc == 0) {
 		c.stop = p->delegation;

@@ -58,7 +58,7 @@ uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *
 		.flags = (uint8_t)r->flags,
 		.op = (uint8_t)r->op,
 		.mode = r->mode ? r->mode : LOCK_MODE_EX,
-		.limit = r->op == REQUEST_PERMIT ? r->target : 0,
+		.limit = r->op == REQUEST_PERMIT ? r->limit : 0,
 		.session = slot,
 		.call = r->call,
 		.lock = lock,

@@ -136,7 +136,7 @@ static void read_value(struct agent *a, uint32_t request)
 	struct ring_completion completion = { .result = cell ? 0 : -ENODATA };
 
 	if (cell) {
-		completion.count = (uint32_t)cell->len;
+		completion.value_len = (uint32_t)cell->len;
 		memcpy(completion.value, cell->bytes, sizeof(completion.value));
 	}
 	answer_with(a, request, &completion);
@@ -156,8 +156,8 @@ static void write_value(struct agent *a, uint32_t request, const struct ring_req
 		request_answer(a, request, lacks_cell(a, r) ? -ENOSPC : -EAGAIN, NULL);
 		return;
 	}
-	c.value.len = (uint8_t)q->target;
-	memcpy(c.value.bytes, q->key + q->key_len, q->target);
+	c.value.len = (uint8_t)q->value_len;
+	memcpy(c.value.bytes, q->key + q->key_len, q->value_len);
 	issue(a, request, &c);
 }
 
@@ -198,10 +198,10 @@ static uint32_t take_request(struct agent *a, uint32_t slot, const struct ring_r
 	uint32_t lock = r->lock;
 
 	if (q->op == REQUEST_COUNT) {
-		CHANGE(r->by, (int64_t)q->claim);
-		CHANGE(r->stage, (uint8_t)q->target);
+		CHANGE(r->by, q->addend);
+		CHANGE(r->stage, (uint8_t)q->options);
 	} else {
-		CHANGE(r->token, q->claim);
+		CHANGE(r->token, q->gate_count);
 	}
 	request_watch(a, request, REQUEST_WATCHING, 0);
 	if (!must_wait(a, r))
@@ -214,7 +214,7 @@ uint32_t value_request(struct agent *a, uint32_t slot, const struct ring_request
 	struct ring_request split = *q;
 
 	if (q->op == REQUEST_SET_VALUE)
-		split.key_len -= (uint8_t)q->target; /* the value stays behind the key */
+		split.key_len -= (uint8_t)q->value_len; /* the value stays behind the key */
 	return take_request(a, slot, &split);
 }
 
@@ -269,10 +269,10 @@ uint32_t value_command_applied(struct agent *a, const struct command *c, int res
 	if (!lock)
 		return 0;
 	uint32_t request = request_of_command(a, lock, c->number);
-	struct ring_completion completion = { .result = result, .token = (uint64_t)before };
+	struct ring_completion completion = { .result = result, .counter_before = before };
 
 	if (result == -EBUSY)
-		completion.count = host_lock_value(a, host_lock_of(a, lock)).waiting;
+		completion.waiting_hosts = host_lock_value(a, host_lock_of(a, lock)).waiting;
 	if (request && result == -EBUSY && request_of(a, request)->stage == COUNT_QUEUES)
 		wait_for_lock(a, request);
 	else if (request && result == -ENOSPC)

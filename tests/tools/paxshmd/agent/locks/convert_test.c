@@ -28,8 +28,8 @@ static void ask_to_convert(void)
 	struct ring_request r = wish(REQUEST_CONVERT, 0, "k", 0);
 
 	r.mode = LOCK_MODE_PR;
-	r.target = held.gate;
-	r.claim = held.count;
+	r.gate = held.gate;
+	r.gate_count = held.count;
 	request(here, owner, r);
 }
 

@@ -88,7 +88,7 @@ static int members_seen_from(uint16_t host, const char *key)
 	struct ring_completion c = { .result = -EAGAIN };
 	uint32_t slot = open_session(&hosts[host], 7);
 
-	r.claim = ++questions;
+	r.question = ++questions;
 	for (unsigned i = 0; i < 2 && c.result == -EAGAIN; i++) {
 		request(&hosts[host], slot, r);
 		settle();
@@ -291,9 +291,9 @@ static int read_cycle(uint32_t slot, const struct path_key *key, uint64_t questi
 	struct ring_request r = wish(REQUEST_DEADLOCK, 0, key->text, 0);
 	struct ring_completion c = { .result = 1 };
 
-	r.claim = question;
-	for (; c.result == 1 && r.target < offsetof(struct deadlock_member, key) + key->len;
-	     r.target += DEADLOCK_PIECE) {
+	r.question = question;
+	for (; c.result == 1 && r.offset < offsetof(struct deadlock_member, key) + key->len;
+	     r.offset += DEADLOCK_PIECE) {
 		request(&hosts[1], slot, r);
 		settle();
 		cr_assert(answered(&hosts[1], slot, &c));

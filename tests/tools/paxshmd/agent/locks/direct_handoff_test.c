@@ -153,7 +153,7 @@ Test(direct_handoff, who_wants_it_no_more_heeds_no_word)
 	one_waits_for_the_other();
 	is_lost = to_leader;
 	request(waits, waiter,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	step(waits, (struct agent_event){ .kind = AGENT_TURN });
 	release(has, owner, &held);
 	cr_assert(answered(waits, waiter, &c));

@@ -264,7 +264,7 @@ Test(exclusive, who_stands_in_line_is_asked_for_and_gets_it)
 	settle();
 	c.gate = 1; /* the line is a new one, and the first place that is free */
 	struct gate_place third = stand(&hosts[1], b, c.gate);
-	request(&hosts[1], a, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+	request(&hosts[1], a, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert_not(has_come(&hosts[1], &third));
 	release(&hosts[2], far, &theirs);

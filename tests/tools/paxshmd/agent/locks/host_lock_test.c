@@ -64,7 +64,8 @@ Test(host_lock, trap_8_a_cancelled_or_dead_waiter_does_not_swallow_the_grant)
 	/* Release, death and time-out at one instant, in whichever order they are met. */
 	let_go(&hosts[1], owner, &held);
 	request(&hosts[2], late,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+		(struct ring_request){
+			.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	step(&hosts[2], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = gone });
 	settle();
 	cr_assert(answered(&hosts[2], late, &c));

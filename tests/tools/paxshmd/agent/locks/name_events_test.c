@@ -91,7 +91,7 @@ static struct program stops(uint16_t host, uint32_t flags)
 	struct ring_request r = wish(REQUEST_STOP, 0, NAME_KEY, 0);
 
 	r.mode = 0;
-	r.target = flags;
+	r.options = flags;
 	return asks(host, r);
 }
 

@@ -119,7 +119,7 @@ static void stop(uint32_t how)
 	struct ring_request r = wish(REQUEST_STOP, 1, "k", 0);
 	struct ring_completion c;
 
-	r.target = how;
+	r.options = how;
 	request(&hosts[3], other, r);
 	settle();
 	cr_assert(answered(&hosts[3], other, &c));
@@ -383,7 +383,8 @@ static void turn(uint16_t host)
 static void cancels(uint16_t host, uint32_t slot)
 {
 	request(&hosts[host], slot,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+		(struct ring_request){
+			.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 }
 
 static void dies(uint16_t host, uint32_t slot)

@@ -115,7 +115,8 @@ Test(name, who_waits_may_give_up)
 	cr_assert(got(1, a, &c));
 	want_name(2, b, 0, 0);
 	request(&hosts[2], b,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+		(struct ring_request){
+			.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert(answered(&hosts[2], b, &d));
 	cr_assert_eq(d.result, -ETIMEDOUT);

@@ -15,7 +15,7 @@ static void watch(uint16_t host, uint32_t slot, uint32_t call, uint64_t saw)
 	struct ring_request r = wish(REQUEST_WATCH, call, "k", 0);
 
 	r.mode = 0;
-	r.claim = saw;
+	r.version = saw;
 	request(&hosts[host], slot, r);
 	settle();
 }
@@ -180,7 +180,8 @@ Test(name_watch, a_cancelled_one_is_answered_with_its_reason)
 
 	watch(1, w, 4, 0);
 	request(&hosts[1], w,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 4, .reason = -ETIMEDOUT });
+		(struct ring_request){
+			.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 4, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert(answered(&hosts[1], w, &c));
 	cr_assert_eq(c.result, -ETIMEDOUT);

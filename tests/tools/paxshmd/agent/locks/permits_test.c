@@ -24,7 +24,7 @@ static struct ring_request permit(uint32_t call, uint32_t limit, uint32_t flags)
 	struct ring_request r = wish(limit ? REQUEST_PERMIT : REQUEST_ACQUIRE, call, "k", flags);
 
 	r.mode = LOCK_MODE_PR;
-	r.target = limit;
+	r.limit = limit;
 	return r;
 }
 
@@ -209,7 +209,7 @@ Test(permits, a_request_with_an_invalid_limit_bans_its_session)
 				      permit(0, 1, REQUEST_NAME) };
 
 	start(64);
-	bad[0].target = 0;
+	bad[0].limit = 0;
 	bad[2].mode = LOCK_MODE_EX;
 	for (unsigned i = 0; i < ARRAY_LEN(bad); i++)
 		cr_assert(here->banned[asks(here, bad[i]).slot], "request %u", i);

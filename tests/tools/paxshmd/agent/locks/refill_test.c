@@ -169,8 +169,8 @@ Test(refill, a_converted_lock_is_refilled)
 
 	start_with(RANGE, LOCK_MODE_EX);
 	r.mode = LOCK_MODE_PR;
-	r.target = held.gate;
-	r.claim = held.count;
+	r.gate = held.gate;
+	r.gate_count = held.count;
 	request(here, stays, r);
 	settle();
 	cr_assert(answered(here, stays, &held));

@@ -42,7 +42,7 @@ static void ask_for_all(struct batch *b, struct host *h)
 			r.mode = LOCK_MODE_PR;
 		if (b->use == PERMIT) {
 			r.op = REQUEST_PERMIT;
-			r.target = 2;
+			r.limit = 2;
 		}
 		if (b->use == NAME)
 			request_with(h->config.self, b->slot, r, (struct name_report){ .pid = 1, .state = NAME_READY },
@@ -78,7 +78,7 @@ static void give_up_all(struct batch *b, int reason)
 	for (unsigned i = 0; i < size_of(b); i++)
 		request(b->host, b->slot,
 			(struct ring_request){
-				.op = REQUEST_CANCEL, .call = CALL_NONE, .target = i, .reason = reason });
+				.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = i, .reason = reason });
 	await_all(b, reason);
 }
 

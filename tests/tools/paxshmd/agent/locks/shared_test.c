@@ -234,7 +234,8 @@ Test(shared, when_who_wanted_it_alone_on_another_host_gives_up_those_behind_him_
 
 	wait_behind(2, &a, &b, &alone);
 	request(&hosts[2], alone,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .target = 0, .reason = -ETIMEDOUT });
+		(struct ring_request){
+			.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	settle();
 	cr_assert(answered(&hosts[2], alone, &c));
 	cr_assert_eq(c.result, -ETIMEDOUT);

@@ -30,17 +30,17 @@ static void ask_to_write(struct host *h, uint32_t slot, const struct ring_comple
 {
 	struct ring_request r = wish(REQUEST_SET_VALUE, 0, "k", 0);
 
-	r.claim = held->count;
-	r.target = (uint32_t)strlen(text);
-	r.key_len += (uint8_t)r.target;
-	memcpy(r.key + 1, text, r.target);
+	r.gate_count = held->count;
+	r.value_len = (uint32_t)strlen(text);
+	r.key_len += (uint8_t)r.value_len;
+	memcpy(r.key + 1, text, r.value_len);
 	ask(h, slot, r);
 }
 
-static struct ring_request count_request(uint32_t call, uint32_t target)
+static struct ring_request count_request(uint32_t call, uint32_t options)
 {
 	return (struct ring_request){
-		.op = REQUEST_COUNT, .call = call, .target = target, .claim = 1, .key_len = 1, .key = "k"
+		.op = REQUEST_COUNT, .call = call, .options = options, .addend = 1, .key_len = 1, .key = "k"
 	};
 }
 
@@ -49,7 +49,7 @@ static void expect_number(struct host *h, uint32_t slot, uint64_t number)
 	struct ring_completion c = answer_of(h, slot);
 
 	cr_assert_eq(c.result, 0);
-	cr_assert_eq(c.token, number);
+	cr_assert_eq(c.counter_before, number);
 }
 
 static void expect_read(struct host *h, uint32_t slot, const char *text)
@@ -57,7 +57,7 @@ static void expect_read(struct host *h, uint32_t slot, const char *text)
 	struct ring_completion c = answer_of(h, slot);
 
 	cr_assert_eq(c.result, 0);
-	cr_assert_eq(c.count, strlen(text));
+	cr_assert_eq(c.value_len, strlen(text));
 	cr_assert_str_eq((const char *)c.value, text);
 }
 
@@ -302,11 +302,11 @@ Test(values, requests_out_of_range_are_invalid)
 		{ .op = REQUEST_VALUE },
 		{ .op = REQUEST_VALUE, .key_len = 1, .flags = REQUEST_NAME },
 		{ .op = REQUEST_COUNT, .key_len = VALUE_KEY_MAX + 1 },
-		{ .op = REQUEST_COUNT, .key_len = 1, .target = COUNT_QUEUES + 1 },
+		{ .op = REQUEST_COUNT, .key_len = 1, .options = COUNT_QUEUES + 1 },
 		{ .op = REQUEST_COUNT, .key_len = 1, .mode = LOCK_MODE_PR },
-		{ .op = REQUEST_SET_VALUE, .key_len = 4, .target = 4 },
-		{ .op = REQUEST_SET_VALUE, .key_len = 40, .target = VALUE_MAX + 1 },
-		{ .op = REQUEST_SET_VALUE, .key_len = VALUE_KEY_MAX + 2, .target = 1 },
+		{ .op = REQUEST_SET_VALUE, .key_len = 4, .value_len = 4 },
+		{ .op = REQUEST_SET_VALUE, .key_len = 40, .value_len = VALUE_MAX + 1 },
+		{ .op = REQUEST_SET_VALUE, .key_len = VALUE_KEY_MAX + 2, .value_len = 1 },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(invalid); i++)
