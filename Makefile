@@ -133,6 +133,7 @@ sources = $(filter-out $(NOT_BUILT),$(sort $(wildcard $(foreach folder,$(1),$(fo
 LIB_SRC        := $(filter-out lib/python/%,$(call sources,lib))
 SHM_SRC        := $(call sources,shm)
 NET_SRC        := $(call sources,net)
+COMMON_SRC     := $(call sources,tools/common)
 PAXSHMD_SRC    := $(call sources,tools/paxshmd)
 PAXCTL_SRC     := $(call sources,tools/paxctl)
 PAXCLUSTER_SRC := $(call sources,tools/paxcluster)
@@ -186,7 +187,7 @@ $(call objects,$(PAXCTL_SRC)): BASE_CFLAGS += $(PAXCTL_CFLAGS)
 # A warm lock asks libc for the time: straight, not by a jump.
 $(call objects,$(LIB_SRC) $(SHM_SRC)): BASE_CFLAGS += -fno-plt
 
-LIB_OBJ := $(call objects,$(filter-out lib/base/usage.c,$(LIB_SRC)) $(SHM_SRC))
+LIB_OBJ := $(call objects,$(LIB_SRC) $(SHM_SRC))
 
 $(BUILD)/libpaxshm.so.$(VERSION): $(LIB_OBJ) lib/libpaxshm.map
 	$(CC) -shared $(BASE_LDFLAGS) $(LDFLAGS) -Wl,-soname,libpaxshm.so.$(SOVERSION) \
@@ -206,8 +207,8 @@ $(BUILD)/libpaxshm.a: $(LIB_OBJ)
 # Before glibc 2.34 dlopen() was in a library of its own.
 link = $(CC) $(BASE_LDFLAGS) $(LDFLAGS) -pie -o $@ $(1) -Wl,--as-needed -ldl
 
-# libpaxshm.a hides its own copy of lib/base and lib/process.
-$(PROGRAMS): $(call objects,$(call sources,lib/base lib/process))
+# libpaxshm.a hides its own copy of the folders of lib that are open to the programs.
+$(PROGRAMS): $(call objects,$(call sources,$(addprefix lib/,base convention file job process)) $(COMMON_SRC))
 
 $(BUILD)/paxshmd: $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(SHM_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^ $(PAXSHMD_LIBS))

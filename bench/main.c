@@ -14,10 +14,10 @@
 #include "bench/peers/peers.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "lib/paxshm.h"
 #include "lib/process/program_start.h"
+#include "tools/common/usage.h"
 
 enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NO_AGENT = 69, EXIT_NO_OUTPUT = 73 };
 

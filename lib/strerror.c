@@ -6,12 +6,12 @@
 
 #include <errno.h>
 
+#include "lib/base/base.h"
+#include "lib/base/version.h"
+#include "lib/job/batch_job.h"
+#include "lib/paxshm.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
-#include "lib/base/base.h"
-#include "lib/base/batch_job.h"
-#include "lib/paxshm.h"
-#include "lib/base/version.h"
 
 _Static_assert(PAXSHM_NO_QUORUM == -ENETUNREACH, "the header names no errno of its own");
 

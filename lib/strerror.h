@@ -3,7 +3,7 @@
 #ifndef PAXSHM_LIB_STRERROR_H
 #define PAXSHM_LIB_STRERROR_H
 
-#include "lib/base/advice.h"
+#include "lib/job/advice.h"
 
 void strerror_set_cluster(const char *cluster);
 enum cluster_kind strerror_cluster_kind(void);

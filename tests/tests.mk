@@ -16,8 +16,8 @@ HELPER_SRC     := $(sort $(shell find tests -name '*.c' ! -name '*_test.c' ! -pa
 # A file that defines main() belongs to its program alone; all else may be linked by any test.
 main_line := ^int main(
 without_main = $(if $(strip $(1)),$(shell grep -L '$(main_line)' $(1)))
-SHARED_SRC := $(call without_main,$(LIB_SRC) $(SHM_SRC) $(NET_SRC) $(PAXSHMD_SRC) $(PAXCTL_SRC) $(PAXCLUSTER_SRC) \
-	$(PAXBENCH_SRC))
+SHARED_SRC := $(call without_main,$(LIB_SRC) $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) $(PAXSHMD_SRC) $(PAXCTL_SRC) \
+	$(PAXCLUSTER_SRC) $(PAXBENCH_SRC))
 # The gate's steps once more, compiled for one test: beside the true ones a test's other helpers could get these.
 HOOKED_SRC := $(wildcard tests/model/gate_hooked.c)
 # Linked into every suite.
@@ -290,7 +290,7 @@ FUZZ_SECONDS ?= 10
 FUZZERS := $(patsubst tests/fuzz/%.c,$(FUZZ_BUILD)/%,$(FUZZ_SRC))
 FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -fno-strict-aliasing -pthread -O1 -g \
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
-FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c $(SHM_SRC) $(NET_SRC) \
+FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) \
 	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)) \
 	$(wildcard $(addprefix tools/paxshmd/io/,peers/*_frame.c peers/voter_address.c spaces/space_frame.c spaces/*ledger*.c)))
 

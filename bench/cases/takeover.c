@@ -18,7 +18,7 @@
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 
 #define TIMES 3u             /* for a follower, and as often for the leader */
 #define HOSTS 3u             /* that get a starter */

@@ -4,7 +4,7 @@
 
 #include <time.h>
 
-#include "lib/base/batch_job.h"
+#include "lib/job/batch_job.h"
 
 #define NAP_FIRST_NS 50000l /* about a round trip between two agents; it doubles … */
 #define NAP_DOUBLINGS 9u    /* … up to 26 ms */

@@ -2,11 +2,11 @@
 /* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
 #include <string.h>
 
-#include "lib/base/advice.h"
-#include "shm/space.h"
-#include "shm/table/table_names.h"
 #include "lib/core/absent.h"
 #include "lib/core/lease.h"
+#include "lib/job/advice.h"
+#include "shm/space.h"
+#include "shm/table/table_names.h"
 
 /* Of a space that this host has not joined yet. */
 static bool lacks_votes(const struct tables *t)

@@ -4,13 +4,13 @@
  */
 #include <errno.h>
 
-#include "shm/atom.h"
-#include "shm/snapshot/snapshot.h"
-#include "shm/sys.h"
-#include "lib/base/job_channel.h"
 #include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/core/owner.h"
+#include "lib/job/job_channel.h"
+#include "shm/atom.h"
+#include "shm/snapshot/snapshot.h"
+#include "shm/sys.h"
 
 #define TRIES 100u
 #define STATUS_0_1 offsetof(struct paxshm_status, session) /* size in programs built before this field */

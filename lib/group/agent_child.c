@@ -17,9 +17,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/core/installed.h"
 #include "lib/group/settings.h"
+#include "lib/job/batch_job.h"
 #include "lib/session/open.h"
 #include "shm/sys.h"
 

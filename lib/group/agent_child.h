@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * agent_child: the `paxshmd --job` that the first rank of a node or paxshm_join() starts, and the lines of
- * lib/base/job_channel.h that pass between them. Failures are explained to open_refuse().
+ * lib/job/job_channel.h that pass between them. Failures are explained to open_refuse().
  *
  * If the rank dies, the kernel closes the channel. The agent then ends with the last program of the group.
  */
@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#include "lib/base/job_channel.h"
 #include "lib/core/descriptor.h"
+#include "lib/job/job_channel.h"
 
 struct agent_child {
 	pid_t pid; /* 0: there is none */

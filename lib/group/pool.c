@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
-#include "lib/base/job_names.h"
-#include "lib/base/job_sharing.h"
 #include "lib/group/settings.h"
+#include "lib/job/batch_job.h"
+#include "lib/job/job_names.h"
+#include "lib/job/job_sharing.h"
 #include "shm/sys.h"
 
 /* The pool that this process has entered. A forked child inherits the connection, and so keeps the agent, too. */

@@ -9,8 +9,8 @@
 #ifndef PAXSHM_LIB_GROUP_POOL_H
 #define PAXSHM_LIB_GROUP_POOL_H
 
-#include "lib/base/pool_folder.h"
 #include "lib/group/agent_child.h"
+#include "lib/job/pool_folder.h"
 #include "lib/session/open.h"
 
 struct pool {

@@ -5,8 +5,8 @@
 #include <stdarg.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_names.h"
-#include "lib/base/job_options.h"
+#include "lib/job/job_names.h"
+#include "lib/job/job_options.h"
 #include "shm/sys.h"
 
 #define TIMEOUT_S 60u

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/locks/deadlock_watch.h"
 
-#include "shm/session/ring.h"
-#include "lib/base/enclosing.h"
+#include "lib/convention/enclosing.h"
 #include "lib/core/owner.h"
+#include "shm/session/ring.h"
 
 #define IDLE_NS NS_PER_S            /* until the next look of a thread that has nothing to report */
 #define REPEAT_NS (500 * NS_PER_MS) /* of one that has reported */

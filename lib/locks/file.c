@@ -5,10 +5,10 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "lib/base/array_warning.h"
-#include "lib/base/marker.h"
-#include "lib/base/path.h"
 #include "lib/core/session.h"
+#include "lib/file/marker.h"
+#include "lib/file/path.h"
+#include "lib/job/array_warning.h"
 
 /* ---- the key. Its format never changes (docs/protocol.md): programs of all releases must exclude each other. ---- */
 

@@ -5,11 +5,11 @@
  * tables are read again.
  */
 #define _GNU_SOURCE
-#include "shm/interrupt.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/names/name_read.h"
+#include "shm/interrupt.h"
 
 #define NAP_NS (20 * NS_PER_MS) /* between two looks at tables that are too old to answer from */
 

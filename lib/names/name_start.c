@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/base/batch_job.h"
 #include "lib/core/installed.h"
+#include "lib/job/batch_job.h"
 
 #define TELL_FD 3
 #define LOOK_MS 20u /* how often a waiting thread looks whether paxshm_cancel() was called */

@@ -14,11 +14,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "shm/sys.h"
 #include "lib/base/base.h"
-#include "lib/base/job_channel.h"
-#include "lib/base/socket_places.h"
+#include "lib/convention/socket_places.h"
+#include "lib/job/job_channel.h"
 #include "lib/session/open.h"
+#include "shm/sys.h"
 
 int open_nap(const struct open_how *how, unsigned ms)
 {

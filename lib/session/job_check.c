@@ -8,10 +8,10 @@
 #define _GNU_SOURCE
 #include <stdarg.h>
 
-#include "lib/base/job_agents.h"
-#include "lib/base/job_names.h"
 #include "lib/base/print.h"
 #include "lib/core/session.h"
+#include "lib/job/job_agents.h"
+#include "lib/job/job_names.h"
 #include "lib/session/open.h"
 #include "shm/table/table.h"
 

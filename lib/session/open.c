@@ -4,7 +4,7 @@
  * (handshake.c) and maps the memory that it sends.
  */
 #define _GNU_SOURCE
-#include "lib/base/enclosing.h"
+#include "lib/convention/enclosing.h"
 #include "lib/session/open.h"
 
 #include <errno.h>

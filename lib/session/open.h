@@ -10,9 +10,9 @@
 
 #include <stdbool.h>
 
-#include "shm/space.h"
-#include "lib/base/batch_job.h"
+#include "lib/job/batch_job.h"
 #include "lib/paxshm.h"
+#include "shm/space.h"
 
 struct open_how {                             /* the caller's options, checked, with those from the environment */
 	const char *socket, *cluster, *space; /* socket NULL: the usual places; cluster "": any */

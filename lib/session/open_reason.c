@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
-#include "lib/base/pool_folder.h"
 #include "lib/base/print.h"
+#include "lib/job/batch_job.h"
+#include "lib/job/pool_folder.h"
 #include "lib/session/open.h"
 #include "lib/strerror.h"
 

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 
 #include "lib/base/compat.h"
-#include "lib/base/enclosing.h"
+#include "lib/convention/enclosing.h"
 #include "lib/process/process_stat.h"
 #include "tests/cluster/capacity.h"
 #include "tests/cluster/raw_session.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "tests/cluster/rig.h"
 
 RIG_SUITE(placement);

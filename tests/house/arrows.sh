@@ -1,10 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Which file may include which. Includes are written from the root. shm and net include nothing of each other; both meet in tools/paxshmd
-# alone. lib includes shm. The other tools and the benchmark are programs like any user's and include the public header; link_end of the
-# benchmark plays one end of a link and includes net. lib/base and lib/process are open to all;
-# the public header includes none of ours.
+# Which file may include which. Includes are written from the root. lib/base and lib/process are open to all. shm and net
+# include nothing else, and meet in tools/paxshmd alone. lib includes shm. The tools and the benchmark also share
+# lib/convention, lib/file, lib/job and tools/common. But for paxshmd, they are programs like any user's and include the
+# public header, which includes none of ours; link_end of the benchmark plays one end of a link and includes net.
 set -eu
 
 # paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
@@ -33,7 +33,11 @@ paxshmd_may() {
 may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
 	case $2 in lib/base/* | lib/process/*) return 0 ;; esac
+	case $1 in tools/* | bench/*) case $2 in lib/convention/* | lib/file/* | lib/job/* | tools/common/*) return 0 ;; esac ;; esac
 	case $1 in
+	lib/base/version.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;
+	lib/base/* | lib/process/*) ;;
+	lib/convention/* | lib/file/* | lib/job/*) case $2 in "${1%/*}"/*) return 0 ;; esac ;;
 	shm/*) case $2 in shm/*) return 0 ;; esac ;;
 	net/*) case $2 in net/*) return 0 ;; esac ;;
 	lib/*) case $2 in lib/* | shm/*) return 0 ;; esac ;;

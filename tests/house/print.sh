@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Text reaches people through lib/base/print.h and lib/base/usage.h alone, which escape what a terminal obeys.
+# Text reaches people through lib/base/print.h and tools/common/usage.h alone, which escape what a terminal obeys.
 set -u
 
 # These write files and streams that programs read, each in the quoting of its format, but not by name to standard output or error.
@@ -12,7 +12,7 @@ tools/paxctl/views/prometheus.c
 tools/paxshmd/disk/space_size.c tools/paxshmd/io/busiest_keys.c tools/paxshmd/serve/roster.c'
 # The two modules themselves; ASSERT and mpi_ranks.c, which print no text of users and link nothing of ours; the log, which
 # writes what print_into() gave it; the lines of a job's agent, which paxctl reads and prints.
-exempt='lib/base/print.c lib/base/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
+exempt='lib/base/print.c tools/common/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
 
 bad=0
 for file in $formats $exempt; do
@@ -25,7 +25,7 @@ awk -v formats="$formats" -v exempt="$exempt" '
 	function refuse(calls, name) {
 		if (!match(statement, "[^A-Za-z0-9_.>](" calls ")[(]")) return 0
 		name = substr(statement, RSTART + 1, RLENGTH - 1)
-		print FILENAME ":" FNR ": " name ") does not escape: use lib/base/print.h or lib/base/usage.h"
+		print FILENAME ":" FNR ": " name ") does not escape: use lib/base/print.h or tools/common/usage.h"
 		return bad = 1
 	}
 	listed(exempt) || /^[ \t]*\/?\*([ \t]|$)/ { next }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "lib/base/base.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "shm/gate/arena.h"
 #include "shm/session/ring.h"
 #include "shm/snapshot/snapshot.h"

@@ -2,7 +2,7 @@
 /* Programs that nest locks: what lib/locks/deadlock_watch.c does, and the true wait-for graph. */
 #include "tests/sim/sim.h"
 
-#include "lib/base/enclosing.h"
+#include "lib/convention/enclosing.h"
 #include "shm/atom.h"
 #include "shm/session/wait_report.h"
 

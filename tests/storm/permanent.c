@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "tests/storm/tree.h"
 
 #define TREES 32    /* of one host: its starter, and earlier commands whose minders still run */

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "lib/process/process_role.h"
 #include "tools/paxcluster/cluster.h"
 #include "tools/paxcluster/launch.h"

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "lib/process/program_start.h"
+#include "tools/common/usage.h"
 #include "tools/paxcluster/assign.h"
 #include "tools/paxcluster/cluster.h"
 #include "tools/paxcluster/janitor.h"

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "lib/process/program_start.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/job/visit.h"

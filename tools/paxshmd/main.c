@@ -10,9 +10,9 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
 #include "lib/base/version.h"
 #include "lib/process/program_start.h"
+#include "tools/common/usage.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/priority.h"

@@ -12,9 +12,9 @@
 #include <structmember.h>
 #include <sys/file.h>
 
-#include "lib/base/array_warning.h"
-#include "lib/base/batch_job.h"
 #include "lib/core/session.h"
+#include "lib/job/array_warning.h"
+#include "lib/job/batch_job.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/type.h"

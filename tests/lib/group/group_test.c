@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_channel.h"
 #include "lib/group/settings.h"
+#include "lib/job/job_channel.h"
 #include "tests/lib/fake_agent.h"
 
 /* The words of a script, in their order. Each agent appends to the file "seen". */

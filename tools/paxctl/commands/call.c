@@ -2,7 +2,7 @@
 /* paxctl call ADDRESS TEXT: sends a message and prints the reply. */
 #include <string.h>
 
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/message.h"
 #include "tools/paxctl/common/paxctl.h"
 

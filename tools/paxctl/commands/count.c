@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/value_command.h"
 
 enum { OPTION_BY = 256 };

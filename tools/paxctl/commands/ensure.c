@@ -17,10 +17,10 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "lib/job/batch_job.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/commands/background.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"

@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
-#include "lib/base/job_names.h"
-#include "lib/base/job_options.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "lib/job/batch_job.h"
+#include "lib/job/job_names.h"
+#include "lib/job/job_options.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/filelock.h"

@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/views/space_survey.h"

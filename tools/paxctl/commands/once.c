@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl once FILE -- CMD: paxctl lock --file, with the steps of lib/base/marker.h. */
+/* paxctl once FILE -- CMD: paxctl lock --file, with the steps of lib/file/marker.h. */
 #include <errno.h>
 #include <string.h>
 
-#include "lib/base/marker.h"
 #include "lib/base/print.h"
+#include "lib/file/marker.h"
 #include "tools/paxctl/commands/lock.h"
 
 static char marker[PATH_MAX];

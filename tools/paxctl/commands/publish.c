@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"

@@ -14,7 +14,7 @@
 
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"

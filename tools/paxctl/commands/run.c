@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_names.h"
 #include "lib/base/print.h"
+#include "lib/job/job_names.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/recruiter.h"

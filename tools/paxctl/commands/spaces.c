@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/commands/spaces_change.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"

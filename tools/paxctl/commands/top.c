@@ -10,7 +10,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/views/screen.h"

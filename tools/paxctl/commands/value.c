@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/cancel_timer.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/value_command.h"

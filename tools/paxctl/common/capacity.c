@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 

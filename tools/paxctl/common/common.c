@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lib/base/advice.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "lib/job/advice.h"
+#include "lib/job/batch_job.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 
 enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };

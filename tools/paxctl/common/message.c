@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/common/signals.h"

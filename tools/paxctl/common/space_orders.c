@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/socket_places.h"
+#include "lib/convention/socket_places.h"
 
 #define REPEAT_MS 50
 #define SILENCE_MS 10000u /* as long as the library waits for an agent */

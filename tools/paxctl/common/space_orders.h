@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_orders: paxctl's end of lib/base/space_order.h. These orders are the administrator's, so the library has no
+ * space_orders: paxctl's end of tools/common/space_order.h. These orders are the administrator's, so the library has no
  * calls for them.
  *
  * Used by: paxctl spaces.
@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_SPACE_ORDERS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_SPACE_ORDERS_H
 
-#include "lib/base/space_order.h"
+#include "tools/common/space_order.h"
 #include "tools/paxctl/common/paxctl.h"
 
 /* Repeats the order until its reply is final. Call paxshm_spaces() before: that checks --cluster, and says why there is

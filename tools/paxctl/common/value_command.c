@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lib/base/enclosing.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "lib/convention/enclosing.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/print_process.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * coordinator: paxctl's side of lib/base/job_channel.h. It forwards the agents' rounds and knows who has answered.
+ * coordinator: paxctl's side of lib/job/job_channel.h. It forwards the agents' rounds and knows who has answered.
  *
  *   STARTING --all are ready--> SERVING --coordinator_end()--> ENDING
  *       `--an agent fails, a launcher ends, coordinator_give_up()--> FAILED --coordinator_end()--> FAILED

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/print.h"
+#include "lib/job/batch_job.h"
 #include "tools/paxctl/job/query.h"
 
 #define QUERY_MS 5000u

@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/print.h"
+#include "lib/job/batch_job.h"
 #include "tools/paxctl/job/environment.h"
 
 #define HOOK "/paxshm/_site/sitecustomize.py"

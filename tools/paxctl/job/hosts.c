@@ -6,7 +6,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "lib/base/hostlist.h"
+#include "tools/common/hostlist.h"
 #include "tools/paxctl/common/escape.h"
 
 #define SPACE " \t\r\n\f\v"

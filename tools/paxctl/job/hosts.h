@@ -2,7 +2,7 @@
 /*
  * hosts: the nodes of a job, from a list or a host file as batch systems and MPI users write them.
  *
- * White space and commas separate names, and brackets hold ranges (lib/base/hostlist.h). What tells MPI how many ranks
+ * White space and commas separate names, and brackets hold ranges (hostlist.h). What tells MPI how many ranks
  * to start is left out: "slots=4", a number, ":4" behind a name, and the repetition of a name. So are comments, and
  * the queues in a host file of Grid Engine.
  */
@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-#include "lib/base/job_channel.h"
+#include "lib/job/job_channel.h"
 #include "lib/paxshm.h"
 
 struct hosts {

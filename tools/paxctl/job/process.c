@@ -6,9 +6,9 @@
 #include <sys/signalfd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
+#include "lib/job/batch_job.h"
 #include "lib/process/program_start.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"

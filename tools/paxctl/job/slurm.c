@@ -3,7 +3,7 @@
 #include "tools/paxctl/job/slurm.h"
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
+#include "lib/job/batch_job.h"
 
 #define NO_STEP UINT16_MAX
 

@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_agents.h"
-#include "lib/base/job_names.h"
 #include "lib/base/print.h"
+#include "lib/job/job_agents.h"
+#include "lib/job/job_names.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/hosts.h"
 #include "tools/paxctl/job/query.h"

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "lib/base/job_names.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
+#include "lib/job/job_names.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/which_space.h"
 

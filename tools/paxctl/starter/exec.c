@@ -19,7 +19,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/exec_protocol.h"

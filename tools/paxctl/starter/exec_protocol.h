@@ -26,7 +26,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lib/base/enclosing.h"
+#include "lib/convention/enclosing.h"
 #include "lib/paxshm.h"
 
 #define EXEC_VERSION 1u

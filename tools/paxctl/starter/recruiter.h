@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_RECRUITER_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_RECRUITER_H
 
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "tools/paxctl/starter/helper_thread.h"
 #include "tools/paxctl/starter/queue.h"
 #include "tools/paxctl/starter/request.h"

@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/print.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
+#include "lib/job/batch_job.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/starter/client.h"

@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/supervise/enclosing.h"
 
-#include "lib/base/enclosing.h"
+#include "lib/convention/enclosing.h"
 
 /* Items of an earlier attempt stay in the list. They do no harm, because their tokens hold no lock. Without memory the
  * command still runs, and only its deadlocks go unreported. */

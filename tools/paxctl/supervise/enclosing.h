@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * enclosing: adds the locks of paxctl lock to those that enclose its command (lib/base/enclosing.h).
+ * enclosing: adds the locks of paxctl lock to those that enclose its command (lib/convention/enclosing.h).
  *
  * Used by: lock.c.
  */

@@ -7,7 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "tools/common/usage.h"
 #include "tools/paxctl/supervise/child.h"
 
 #define GRACE_MS 2000u

@@ -5,13 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "lib/base/array_warning.h"
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/job/array_warning.h"
 #include "tools/paxctl/common/cancel_timer.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/output.h"
-#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/pause.h"
 
 #define NAP_MS 10u       /* between two looks at a lease that is short */

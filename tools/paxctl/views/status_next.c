@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/common/hostlist.h"
 #include "tools/paxshmd/config/config_internal.h"
-#include "lib/base/hostlist.h"
 
 #define ITEM_BYTES 256u /* more than any name or address may have */
 

@@ -9,9 +9,9 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
+#include "lib/job/advice.h"
+#include "lib/job/batch_job.h"
 #include "shm/atom.h"
 #include "shm/gate/arena.h"
 #include "shm/session/ring.h"
@@ -21,8 +21,8 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
-#include "tools/paxshmd/io/spaces/space_orders.h"
 #include "tools/paxshmd/io/spaces/space_lookers.h"
+#include "tools/paxshmd/io/spaces/space_orders.h"
 #include "tools/paxshmd/io/spaces/space_route.h"
 #include "tools/paxshmd/io/unread_sockets.h"
 

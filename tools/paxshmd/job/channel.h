@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* channel: the agent's end of lib/base/job_channel.h: lines on standard input and output. */
+/* channel: the agent's end of lib/job/job_channel.h: lines on standard input and output. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_CHANNEL_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_CHANNEL_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "lib/base/job_channel.h"
+#include "lib/job/job_channel.h"
 #include "shm/layout.h"
 
 struct channel {

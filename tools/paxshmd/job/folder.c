@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "lib/base/job_agents.h"
-#include "lib/base/job_names.h"
+#include "lib/job/job_agents.h"
+#include "lib/job/job_names.h"
 #include "tools/paxshmd/config/config.h"
 
 #define TRIES 10

@@ -14,7 +14,7 @@
  * lock; or -errno, explained in why[CONFIG_WHY]. */
 int job_folder_create(const char *path, char *why);
 
-/* Lets other steps of the job find the agent: lib/base/job_agents.h. Outside a batch job it does nothing. */
+/* Lets other steps of the job find the agent: lib/job/job_agents.h. Outside a batch job it does nothing. */
 void job_folder_label(int fd, const struct job_settings *s);
 
 /* Whether the job has an agent on this node that shares no locks with this one. */

@@ -12,17 +12,17 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
+#include "lib/job/batch_job.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/folder.h"
 #include "tools/paxshmd/job/joiners.h"
 #include "tools/paxshmd/job/keeper_child.h"
-#include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/settings.h"
+#include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/serve/joined_job.h"
 

@@ -8,7 +8,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "lib/base/job_sharing.h"
+#include "lib/job/job_sharing.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/config.h"
 

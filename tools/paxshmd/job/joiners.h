@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * joiners: the processes that share this agent through paxshm_join(). Each keeps a connection open until it ends.
- * lib/base/job_channel.h says what they read.
+ * lib/job/job_channel.h says what they read.
  *
  * The socket has an abstract name, so the kernel decides which of several new agents gets it, and no file is left.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rendezvous: the rounds of lib/base/job_channel.h in which the nodes of a job agree on their cluster.
+ * rendezvous: the rounds of lib/job/job_channel.h in which the nodes of a job agree on their cluster.
  *
  *     paxshm hello NODE INTERFACE...     where this node listens
  *     paxshm reach NODE [TEXT]           whether it could connect to all voters; TEXT: why not

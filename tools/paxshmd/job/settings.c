@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "lib/base/job_channel.h"
-#include "lib/base/job_options.h"
+#include "lib/job/job_channel.h"
+#include "lib/job/job_options.h"
 
 #define SAME_VERSION "use paxctl, libpaxshm and paxshmd of one installation"
 #define FOLDER_MAX (CONFIG_SOCKET - sizeof("/" JOB_SOCKET))

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* settings: the first lines of lib/base/job_channel.h, checked. */
+/* settings: the first lines of lib/job/job_channel.h, checked. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_SETTINGS_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_SETTINGS_H
 
-#include "lib/base/job_channel.h"
+#include "lib/job/job_channel.h"
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/job/interfaces.h"
 

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/batch_job.h"
 #include "lib/base/compat.h"
+#include "lib/job/batch_job.h"
 #include "lib/process/proc_pids.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/keeper_ipc.h"

@@ -4,8 +4,8 @@
 #include <poll.h>
 #include <string.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/base.h"
+#include "lib/job/advice.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"

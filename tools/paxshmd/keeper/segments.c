@@ -7,8 +7,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/base.h"
+#include "lib/job/advice.h"
 #include "shm/segment.h"
 #include "tools/paxshmd/common/log.h"
 

@@ -3,8 +3,8 @@
 
 #include <errno.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/base.h"
+#include "lib/job/advice.h"
 #include "net/link/link_query.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/io/peers/guest_frame.h"

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "lib/base/base.h"
-#include "lib/base/path.h"
+#include "lib/file/path.h"
 #include "tools/paxshmd/common/files.h"
 
 #define ROSTER_PREFIX "roster."

@@ -11,7 +11,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SERVE_ROSTER_FILE_H
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_ROSTER_FILE_H
 
-#include "lib/base/pool_folder.h"
+#include "lib/job/pool_folder.h"
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/serve/roster.h"
 

@@ -8,11 +8,11 @@
 #include <sysexits.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_names.h"
-#include "lib/base/job_options.h"
 #include "lib/base/print.h"
-#include "lib/base/usage.h"
+#include "lib/job/job_names.h"
+#include "lib/job/job_options.h"
 #include "shm/sys.h"
+#include "tools/common/usage.h"
 #include "tools/paxshmd/job/folder.h"
 #include "tools/paxshmd/serve/internal.h"
 #include "tools/paxshmd/serve/predecessor.h"

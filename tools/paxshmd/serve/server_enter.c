@@ -12,7 +12,7 @@
 #include <inttypes.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_names.h"
+#include "lib/job/job_names.h"
 #include "lib/process/process_stat.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/job_channel.h"
+#include "lib/job/job_channel.h"
 
 #define HALF_KEY "00112233445566778899aabbccddeeff"
 

@@ -5,9 +5,9 @@
  * A report is checked when it is used: the thread must still wait, and the acquisition that it names must still hold the
  * lock under a valid lease. So no other file has to tell this one of a change.
  */
-#include "tools/paxshmd/agent/internal.h"
-#include "lib/base/enclosing.h"
 #include "lib/base/mutant.h"
+#include "lib/convention/enclosing.h"
+#include "tools/paxshmd/agent/internal.h"
 
 int edge_rank_compare(const struct edge_rank *x, const struct edge_rank *y)
 {

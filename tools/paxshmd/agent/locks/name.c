@@ -9,9 +9,9 @@
  *
  * Each start of the program has a token of its own. The holder's first one comes with the grant.
  */
-#include "tools/paxshmd/agent/internal.h"
-#include "lib/base/advice.h"
 #include "lib/base/mutant.h"
+#include "lib/job/advice.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
 #include <syslog.h>

@@ -6,7 +6,7 @@
  * A part is short while less than an eighth of it is free. New values may use only half of the cells. So for a while
  * after a value was refused, the cells are short from a little below that half.
  */
-#include "lib/base/advice.h"
+#include "lib/job/advice.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>

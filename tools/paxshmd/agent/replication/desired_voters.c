@@ -6,7 +6,7 @@
  * A host asks the others as soon as its desired voters differ from the list in force. They change only with a new
  * agent, and so with a new link. The leader hears from all hosts, and tells them for which host the change waits.
  */
-#include "lib/base/advice.h"
+#include "lib/job/advice.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>

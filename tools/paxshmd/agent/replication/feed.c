@@ -13,9 +13,9 @@
  * Only chosen values travel this way, as in an answer to FETCH. So the feed decides when a host learns a slot, and
  * nothing else. A host that misses a frame sees the gap in the next one, or in a heartbeat, and fetches the slots.
  */
-#include "tools/paxshmd/agent/internal.h"
 #include "lib/base/mutant.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #include <limits.h>
 

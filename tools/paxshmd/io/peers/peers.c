@@ -4,15 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lib/base/advice.h"
 #include "lib/base/base.h"
-#include "shm/atom.h"
+#include "lib/job/advice.h"
 #include "net/link/hello_check.h"
+#include "shm/atom.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/peers/guests.h"
 #include "tools/paxshmd/io/peers/peer_list.h"
-#include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/peers/resolver.h"
+#include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/spaces/space_route.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");

@@ -6,8 +6,8 @@
 #include <sys/socket.h>
 
 #include "lib/base/base.h"
-#include "lib/base/space_order.h"
 #include "shm/atom.h"
+#include "tools/common/space_order.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/reactor_internal.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_orders: the agent's end of lib/base/space_order.h. It checks who asks, passes the question on to the voters
+ * space_orders: the agent's end of tools/common/space_order.h. It checks who asks, passes the question on to the voters
  * (space_start.h), and explains their answer.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_SPACES_SPACE_ORDERS_H

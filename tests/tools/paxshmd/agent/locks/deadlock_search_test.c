@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* deadlock_search: which cycles the agents report, to whom, and what they do with malformed input. */
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "lib/convention/enclosing.h"
 #include "tests/path_key.h"
-#include "lib/base/enclosing.h"
+#include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #define EX LOCK_MODE_EX

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* feed: which observers get a slot at once, and when the others get it. Time passes only where a test says so. */
-#include "tests/tools/paxshmd/feed_rig.h"
-#include "lib/base/starter_name.h"
+#include "lib/convention/starter_name.h"
 #include "shm/state/host_table.h"
 #include "shm/state/level.h"
+#include "tests/tools/paxshmd/feed_rig.h"
 
 static void ready_under_load(void)
 {

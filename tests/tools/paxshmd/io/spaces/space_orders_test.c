@@ -2,8 +2,8 @@
 /* space_orders: a real agent gets orders that paxctl would not send. tests/cluster/spaces_orders_test.sh has the
  * rest. */
 #define _GNU_SOURCE
-#include "lib/base/space_order.h"
 #include "tests/tools/paxshmd/keeper_rig.h"
+#include "tools/common/space_order.h"
 
 TestSuite(space_orders, .init = make_dir, .fini = remove_dir, .timeout = 30);
 

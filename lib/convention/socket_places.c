@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/convention/socket_places.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Anybody can create this folder in /tmp: it is trusted only if this user owns it and nobody else can write to it. */
+static bool is_ours(const char *folder)
+{
+	struct stat st;
+
+	return lstat(folder, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & 022);
+}
+
+unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES])
+{
+	const char *run = secure_getenv("XDG_RUNTIME_DIR");
+	char folder[40];
+	unsigned n = 0;
+
+	strcpy(place[n++], "/run/paxshm/agent.sock");
+	if (run && *run &&
+	    snprintf(place[n], SOCKET_PLACE_BYTES, "%s/paxshm/agent.sock", run) < (int)SOCKET_PLACE_BYTES)
+		n++;
+	/* cron, su and some batch systems set no XDG_RUNTIME_DIR, or that of another machine. */
+	snprintf(place[n], SOCKET_PLACE_BYTES, "/run/user/%u/paxshm/agent.sock", (unsigned)geteuid());
+	if (strcmp(place[n], place[n - 1]) != 0)
+		n++;
+	snprintf(folder, sizeof(folder), "/tmp/paxshm-%u", (unsigned)geteuid());
+	if (is_ours(folder))
+		snprintf(place[n++], SOCKET_PLACE_BYTES, "%s/agent.sock", folder);
+	return n;
+}

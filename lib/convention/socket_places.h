@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * socket_places: where an agent's socket is if nobody names it, in the order in which paxshmd chooses a place: the
+ * machine's agent first, then an agent that the user runs.
+ *
+ * Used by: paxshm_open(), and the administrator's orders in paxctl.
+ */
+#ifndef PAXSHM_LIB_CONVENTION_SOCKET_PLACES_H
+#define PAXSHM_LIB_CONVENTION_SOCKET_PLACES_H
+
+#define SOCKET_PLACES 4u
+#define SOCKET_PLACE_BYTES 4096u
+
+/* Returns how many there are. */
+unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES]);
+
+#endif

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * starter_name: the names that starters use among themselves (paxctl-starter(1)). They begin with
+ * "paxshm.starter/UID/". paxctl registers them, and the library leaves them out of its lists of names.
+ */
+#ifndef PAXSHM_LIB_CONVENTION_STARTER_NAME_H
+#define PAXSHM_LIB_CONVENTION_STARTER_NAME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#define STARTER_NAME_PREFIX "paxshm.starter/"
+#define STARTER_NAME_BYTES 96 /* with the longest uid and host name, and the NUL */
+
+static inline char *starter_name(uint32_t uid, const char *host, char ret[STARTER_NAME_BYTES])
+{
+	snprintf(ret, STARTER_NAME_BYTES, STARTER_NAME_PREFIX "%u/%.63s", (unsigned)uid, host);
+	return ret;
+}
+
+/* `key` ends with a NUL. */
+static inline bool starter_name_is_reserved(const char *key)
+{
+	return strncmp(key, STARTER_NAME_PREFIX, strlen(STARTER_NAME_PREFIX)) == 0;
+}
+
+static inline bool starter_name_belongs_to(const char *key, uint32_t uid)
+{
+	char prefix[STARTER_NAME_BYTES];
+
+	starter_name(uid, "", prefix);
+	return strncmp(key, prefix, strlen(prefix)) == 0;
+}
+
+#endif

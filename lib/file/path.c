@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/file/path.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LINKS_MAX 40 /* as many as Linux follows */
+
+/* realpath(3) fails at the first component that is missing, so the walk is our own. */
+struct walk {
+	char *done; /* the resolved part, without a final slash: "" is the root */
+	size_t len; /* of `done` */
+	char *rest; /* the part that is still to be resolved. It lies at the end of `room`, so links go before it */
+	char room[PATH_MAX];
+	unsigned links;
+	bool refreshes;
+};
+
+/* An NFS client trusts its lookups in a folder until it learns that the folder has changed, and asks about that only
+ * every 30 to 60 s (nfs(5), "Directory entry caching"). statx() makes it ask now. So does open(), which serves where a
+ * container forbids statx(), but needs the permission to read. */
+static void refresh(const char *folder)
+{
+	struct statx attributes;
+
+	if (statx(AT_FDCWD, folder, AT_STATX_FORCE_SYNC, STATX_CTIME, &attributes) == 0 || errno == ENOENT)
+		return;
+	int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd >= 0)
+		close(fd);
+}
+
+static void cut(struct walk *w, size_t len)
+{
+	w->len = len;
+	w->done[len] = '\0';
+}
+
+static void go_up(struct walk *w)
+{
+	const char *slash = strrchr(w->done, '/');
+
+	cut(w, slash ? (size_t)(slash - w->done) : 0);
+}
+
+static int prepend(struct walk *w, const char *text, size_t len)
+{
+	if (len > (size_t)(w->rest - w->room))
+		return -ENAMETOOLONG;
+	w->rest -= len;
+	memcpy(w->rest, text, len);
+	return 0;
+}
+
+/* If `done` is a symbolic link, its target is resolved next, in its place. */
+static int follow_link(struct walk *w)
+{
+	char target[PATH_MAX];
+	ssize_t len = readlink(w->done, target, sizeof(target));
+
+	if (len < 0)
+		return errno == ENOENT || errno == EINVAL ? 0 : -errno;
+	if (++w->links > LINKS_MAX)
+		return -ELOOP;
+	if (len && *target == '/')
+		cut(w, 0);
+	else
+		go_up(w);
+	return prepend(w, target, (size_t)len);
+}
+
+static int go_down(struct walk *w, const char *name, size_t len)
+{
+	if (w->len + 1 + len >= PATH_MAX)
+		return -ENAMETOOLONG;
+	if (w->refreshes)
+		refresh(w->len ? w->done : "/");
+	w->done[w->len] = '/';
+	memcpy(w->done + w->len + 1, name, len);
+	cut(w, w->len + 1 + len);
+	return follow_link(w);
+}
+
+/* Takes the next component. */
+static int step(struct walk *w)
+{
+	char *name = w->rest + strspn(w->rest, "/");
+	size_t len = strcspn(name, "/");
+
+	w->rest = name + len;
+	if (len > 2 || strspn(name, ".") < len)
+		return go_down(w, name, len);
+	if (len == 2)
+		go_up(w);
+	return 0;
+}
+
+static int resolve(const char *path, char ret[PATH_MAX], bool refreshes)
+{
+	struct walk w = { .done = ret, .refreshes = refreshes };
+
+	w.rest = w.room + sizeof(w.room);
+	int rc = *path ? prepend(&w, path, strlen(path) + 1) : -EINVAL;
+
+	if (rc < 0)
+		return rc;
+	if (*path != '/' && !getcwd(ret, PATH_MAX))
+		return errno == ERANGE ? -ENAMETOOLONG : -errno;
+	cut(&w, *path == '/' || strcmp(ret, "/") == 0 ? 0 : strlen(ret));
+	while (rc == 0 && *w.rest)
+		rc = step(&w);
+	if (!w.len)
+		memcpy(ret, "/", 2);
+	return rc;
+}
+
+int path_resolve(const char *path, char ret[PATH_MAX])
+{
+	return resolve(path, ret, false);
+}
+
+int path_resolve_now(const char *path, char ret[PATH_MAX])
+{
+	return resolve(path, ret, true);
+}
+
+int path_exists_now(const char *path)
+{
+	char resolved[PATH_MAX];
+	struct stat attributes;
+	int rc = path_resolve_now(path, resolved);
+
+	if (rc < 0)
+		return rc;
+	if (stat(resolved, &attributes) == 0)
+		return 1;
+	return errno == ENOENT ? 0 : -errno;
+}

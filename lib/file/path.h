@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * path: which file a path means, and whether that file exists, on a file system that other hosts change.
+ *
+ * Used by: the keys of files, marker.c, and whoever waits for a file of another host.
+ */
+#ifndef PAXSHM_LIB_FILE_PATH_H
+#define PAXSHM_LIB_FILE_PATH_H
+
+#include <linux/limits.h>
+
+/* Makes `path` absolute, without symbolic links, "." and "..". A component that does not exist is taken as it is
+ * written. Returns 0, or an error, after which `ret` is undefined: -EINVAL (an empty path), -ENAMETOOLONG, -ELOOP,
+ * -ENOTDIR, -EACCES, and others of readlink(2) and getcwd(3). */
+int path_resolve(const char *path, char ret[PATH_MAX]);
+
+/* The same, but it believes nothing that an NFS client remembers: that a name was absent, or that it was there. This
+ * costs a round trip for each folder of the path. Later calls on the file, such as open(2), see what this one saw. */
+int path_resolve_now(const char *path, char ret[PATH_MAX]);
+
+/* 1: the file exists. 0: it does not. Or an error of path_resolve_now(). */
+int path_exists_now(const char *path);
+
+#endif

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * advice: what the reader of a message can do depends on who runs the agent. A site has paxshmd.conf and a journal. A
+ * job and a pool have neither, only the options of `paxctl job` and `paxctl serve`.
+ *
+ * Used by: the library, paxctl and the agent, also by its pure part. No text has a double quote, because of the log.
+ */
+#ifndef PAXSHM_LIB_JOB_ADVICE_H
+#define PAXSHM_LIB_JOB_ADVICE_H
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "lib/job/job_channel.h"
+
+enum cluster_kind { CLUSTER_OF_SITE, CLUSTER_OF_JOB, CLUSTER_OF_POOL };
+
+/* PREFIX, anything, and a last word of so many hexadecimal digits. */
+static inline bool cluster_is_named(const char *cluster, const char *prefix, size_t digits)
+{
+	size_t len = strlen(cluster);
+
+	if (len < strlen(prefix) + digits || memcmp(cluster, prefix, strlen(prefix)) != 0)
+		return false;
+	for (; digits; digits--)
+		if (!memchr("0123456789abcdef", cluster[--len], 16))
+			return false;
+	return cluster[len - 1] == '-';
+}
+
+static inline enum cluster_kind cluster_kind(const char *cluster)
+{
+	if (cluster_is_named(cluster, JOB_CLUSTER_PREFIX, 16))
+		return CLUSTER_OF_JOB;
+	return cluster_is_named(cluster, SERVE_CLUSTER_PREFIX, 8) ? CLUSTER_OF_POOL : CLUSTER_OF_SITE;
+}
+
+#define ADVICE_LOCKS_OF_JOB "give paxctl job a higher --locks (with paxshm_mpi_open(): PAXSHM_JOB_LOCKS)"
+#define ADVICE_LOCKS_OF_POOL \
+	"create the pool anew with paxctl serve --force and a higher --locks (warning: that ends its jobs' locks, " \
+	"and " \
+	"restarts the fencing tokens)"
+
+#define ADVICE_ROSTER_UNREAD "that host has not read the new voters in the folder of the pool yet"
+
+/* How to get room for more locks, names, values or waiters. */
+static inline const char *advice_for_room(const char *cluster, const char *of_site)
+{
+	switch (cluster_kind(cluster)) {
+	case CLUSTER_OF_JOB: return ADVICE_LOCKS_OF_JOB;
+	case CLUSTER_OF_POOL: return ADVICE_LOCKS_OF_POOL;
+	default: return of_site;
+	}
+}
+
+/* A space has its own size, and its own entry in paxshmd.conf. `space`: as the tables name it. */
+static inline bool advice_is_for_space(const char *space)
+{
+	return space[0] && strcmp(space, "default") != 0;
+}
+
+#define ADVICE_LESS_MEMORY \
+	"lower locks, claims or sessions (in a job: --locks; the locks of a space that exists: paxctl spaces resize)"
+#define ADVICE_NEXT_START "(it applies when the space next starts on this host)"
+#define ADVICE_CLAIMS_OF_SPACE "raise claims in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
+#define ADVICE_SESSIONS_OF_SPACE "raise sessions in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
+
+/* What follows "To raise locks, " in the log. */
+static inline const char *advice_in_log_for_locks(const char *cluster, const char *space)
+{
+	return advice_is_for_space(space) ? "run paxctl spaces resize"
+					  : advice_for_room(cluster, "see WARNINGS in paxshmd(8)");
+}
+
+/* For advice that only an administrator can follow. */
+static inline const char *advice_of_site(const char *cluster, const char *text)
+{
+	return cluster_kind(cluster) == CLUSTER_OF_SITE ? text : "";
+}
+
+/* The bytes of a link's reason, "FACT: ADVICE", that are to be shown. net/ advises as if every host had a service and a
+ * configuration. */
+static inline int advice_reason_length(const char *cluster, const char *reason)
+{
+	const char *last = strrchr(reason, ':');
+
+	if (cluster_kind(cluster) != CLUSTER_OF_SITE && last &&
+	    (strstr(last, "configuration") || strstr(last, "paxshmd running")))
+		return (int)(last - reason);
+	return (int)strlen(reason);
+}
+
+/* A constant text that says where the agent's log is. */
+#define ADVICE_WITH_LOG(kind, before, after) \
+	((kind) == CLUSTER_OF_SITE ? before "see the log of paxshmd" after \
+				   : before "paxctl job -v shows the agents' log" after)
+
+#endif

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * batch_job: which job, and which task of it, this process is. The library, paxctl and paxshmd all ask here, so they
+ * agree.
+ *
+ * The answers come from the environment. But a job also inherits the variables of the process that submitted it, which
+ * may be a task of another job, so a variable counts only if this job has set it.
+ */
+#ifndef PAXSHM_LIB_JOB_BATCH_JOB_H
+#define PAXSHM_LIB_JOB_BATCH_JOB_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BATCH_NO_JOB "none" /* in PAXSHM_JOB */
+#define BATCH_ID_MAX 40u    /* bytes of an id in a cluster name */
+
+/* Only Slurm's controller knows whether the variables of an array are a job's own. If they are not, paxctl job sets
+ * this variable to the job's id. */
+#define BATCH_NO_ARRAY "PAXSHM_NO_ARRAY"
+
+/* Innermost first: Flux often runs inside a job of another system. */
+enum batch_system {
+	BATCH_NONE,
+	BATCH_FLUX,
+	BATCH_SLURM,
+	BATCH_PBS,
+	BATCH_LSF,
+	BATCH_GRID_ENGINE,
+	BATCH_CONDOR,
+};
+
+/* The value of a variable; NULL if it is not set or empty. */
+const char *batch_variable(const char *name);
+
+/* The value of a variable; -1: it is not set, or is not a number from 0 to INT32_MAX. */
+int32_t batch_number(const char *name);
+
+/* Whether PAXSHM_QUIET forbids warnings about a job's locks. */
+bool batch_warnings_silenced(void);
+
+/* ---- the job ---- */
+
+enum batch_system batch_system(void);
+
+/* The id that the job's script and all its steps have in common; NULL: this process is in no job, or its job has no
+ * id. The text is valid until the thread's next call into this module. */
+const char *batch_job_id(void);
+
+/* An id as it stands in a cluster name, which cannot hold every byte: "12[3].server" is "12_3_.server". */
+void job_id_in_cluster(const char *id, char ret[BATCH_ID_MAX + 1]);
+
+/* Whether this process is surely not in the job `id`, which is BATCH_NO_JOB or a result of batch_job_id(), also as it
+ * stands in a cluster name. A rank that ssh started has no id, and cannot tell. */
+bool batch_job_is_other(const char *id);
+
+/* The job as squeue, qstat and bjobs show it, cut to `size`; "": it has no id. */
+void batch_job_name(char *ret, size_t size);
+
+/* Whether the job is a task of an array. Each such task is a job of its own. */
+bool batch_job_in_array(void);
+
+bool batch_job_has_several_nodes(void);
+
+/* The number of components of a heterogeneous job of Slurm; 0 for any other job. */
+unsigned batch_job_components(void);
+
+/* How the scheduler finds the processes that it suspends. An agent that escaped would renew the lease of a suspended
+ * job, and other jobs would wait for its locks. */
+enum batch_bond {
+	BATCH_BY_DESCENT, /* or by a control group; also outside any job */
+	BATCH_BY_SESSION, /* PBS */
+	BATCH_BY_GROUP,   /* Grid Engine: the process group */
+};
+
+enum batch_bond batch_bond(void);
+
+/* Leaves the session, or else the process group, as far as batch_bond() allows. */
+void batch_detach(void);
+
+/* ---- the task ---- */
+
+struct batch_task {
+	int32_t rank;         /* -1: it has none */
+	int32_t count;        /* of the tasks that were started with it; -1: unknown */
+	const char *variable; /* that gives the count; NULL: none does */
+};
+
+/* What srun, mpirun or the like has told this process. A job's script or interactive shell is no task. */
+struct batch_task batch_task(void);
+
+#endif

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/job/job_agents.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "lib/job/job_names.h"
+
+#define LABEL_BYTES (JOB_ID_MAX + 1 + JOB_LINE_MAX)
+#define LISTENING 0x10000u /* __SO_ACCEPTCON */
+
+/* The path in a line of /proc/net/unix (proc(5)), if that is a socket of a job's agent. Else NULL. */
+static const char *listening_agent(char *line)
+{
+	unsigned flags;
+	int at = 0;
+
+	line[strcspn(line, "\n")] = '\0';
+	if (sscanf(line, "%*s %*x %*x %x %*x %*x %*u %n", &flags, &at) != 1 || !at || !(flags & LISTENING))
+		return NULL;
+	const char *path = line + at;
+
+	return *path == '/' && strlen(path) < JOB_SOCKET_BYTES && job_socket_random(path) ? path : NULL;
+}
+
+/* Anybody can create a folder of this name, so it must be this user's, and closed to others. */
+static bool read_label(const char *socket, char ret[LABEL_BYTES])
+{
+	char folder[JOB_SOCKET_BYTES];
+	struct stat st;
+	ssize_t len = 0;
+
+	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
+	int fd = open(folder, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (fd < 0)
+		return false;
+	if (fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & 022))
+		len = readlinkat(fd, JOB_LABEL, ret, LABEL_BYTES - 1);
+	close(fd);
+	if (len <= 0)
+		return false;
+	ret[len] = '\0';
+	return true;
+}
+
+struct job_agents job_agents_find(const char *id)
+{
+	char wanted[JOB_ID_MAX + 1], first[LABEL_BYTES] = "", label[LABEL_BYTES], *line = NULL;
+	FILE *sockets = fopen("/proc/self/net/unix", "re");
+	struct job_agents found = { 0 };
+	size_t cap = 0;
+
+	if (!sockets)
+		return found;
+	job_id_in_cluster(id, wanted);
+	size_t len = strlen(wanted);
+
+	while (found.sets < 2 && getline(&line, &cap, sockets) > 0) {
+		const char *socket = listening_agent(line);
+
+		if (!socket || !read_label(socket, label) || strncmp(label, wanted, len) != 0 ||
+		    (label[len] != ' ' && label[len] != '.') || strcmp(label, first) == 0)
+			continue;
+		strcpy(found.sockets[found.sets++], socket);
+		strcpy(first, label);
+	}
+	free(line);
+	fclose(sockets);
+	return found;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * job_agents: finds the agents of a running job on this node, for a process that has inherited no PAXSHM_SOCKET.
+ *
+ * The kernel lists the sockets that listen, so --tmpdir does not matter and a dead agent is never found. Beside its
+ * socket, each agent keeps a label: a symbolic link, which appears whole or not at all, to the text "ID LOCKS". ID is
+ * the job's, as in a cluster name. LOCKS is the name of the job's cluster, or the folder of the pool that it joins.
+ *
+ * Used by: paxshm_open(), paxctl --job, and an agent that looks for others of its job.
+ */
+#ifndef PAXSHM_LIB_JOB_JOB_AGENTS_H
+#define PAXSHM_LIB_JOB_JOB_AGENTS_H
+
+#define JOB_LABEL "job"
+#define JOB_SOCKET_BYTES 108u
+
+struct job_agents {
+	/* 0; 1; or 2: at least two that share no locks. Agents that have joined one pool count as one. */
+	unsigned sets;
+	char sockets[2][JOB_SOCKET_BYTES];
+};
+
+/* Only agents of this user are found. "12" also finds those of PBS's job "12.server". */
+struct job_agents job_agents_find(const char *id);
+
+#endif

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job_sharing: the socket that the setting `shared` of job_channel.h names. Both of its ends use these functions. */
+#ifndef PAXSHM_LIB_JOB_JOB_SHARING_H
+#define PAXSHM_LIB_JOB_JOB_SHARING_H
+
+#include <stdbool.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "lib/job/job_channel.h"
+
+/* In the abstract namespace of unix(7). Returns the length of the address. */
+socklen_t job_sharing_address(const char *name, struct sockaddr_un *ret);
+
+/* An abstract name has no permissions, so each end checks that the other one is of its own user. */
+bool job_sharing_is_own(int connection);
+
+#endif

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/job/batch_job.h"
+
+#include <criterion/criterion.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+
+#define STEP "SLURM_JOB_ID=7 SLURM_STEP_ID=0 SLURM_PROCID=1 SLURM_STEP_NUM_TASKS=3 "
+#define OMPI "OMPI_COMM_WORLD_RANK=2 OMPI_COMM_WORLD_SIZE=4 OMPI_COMM_WORLD_LOCAL_SIZE=2 PMIX_RANK=2 "
+#define COMPONENTS "SLURM_HET_SIZE=2 SLURM_JOB_ID_HET_GROUP_0=7 SLURM_JOB_ID_HET_GROUP_1=8 "
+#define ARRAY "SLURM_JOB_ID=9 SLURM_ARRAY_JOB_ID=7 SLURM_ARRAY_TASK_ID=0 "
+
+TestSuite(batch_job, .timeout = 60);
+
+/* `text`: "NAME=VALUE NAME=VALUE ...". */
+static void add_variables(const char *text)
+{
+	char copy[512], *rest = copy;
+
+	snprintf(copy, sizeof(copy), "%s", text);
+	for (char *word; (word = strsep(&rest, " "));) {
+		const char *name = strsep(&word, "=");
+
+		if (word)
+			setenv(name, word, 1);
+	}
+}
+
+static void set_variables(const char *text)
+{
+	clearenv();
+	add_variables(text);
+}
+
+/* "ID NAME [array] [nodes]" */
+static const char *job(void)
+{
+	static char text[128];
+	char name[32];
+
+	batch_job_name(name, sizeof(name));
+	bool array = batch_job_in_array(), nodes = batch_job_has_several_nodes();
+	const char *id = batch_job_id();
+
+	snprintf(text, sizeof(text), "%s %s%s%s", id ? id : "-", *name ? name : "-", array ? " array" : "",
+		 nodes ? " nodes" : "");
+	return text;
+}
+
+Test(batch_job, each_system_names_its_job)
+{
+	static const struct {
+		const char *variables, *job;
+		enum batch_system system;
+	} rows[] = {
+		{ "", "- -", BATCH_NONE },
+		{ "JOB_ID=7 SGE_ROOT=/opt/sge SLURM_JOB_ID=", "- -", BATCH_NONE },
+		{ "SLURM_JOB_ID=7 SLURM_JOB_NUM_NODES=2 PBS_JOBID=7.wrapper", "7 7 nodes", BATCH_SLURM },
+		{ ARRAY, "9 7_0 array", BATCH_SLURM },
+		{ ARRAY "PAXSHM_NO_ARRAY=9", "9 9", BATCH_SLURM },
+		{ ARRAY "PAXSHM_NO_ARRAY=5", "9 7_0 array", BATCH_SLURM },
+		{ COMPONENTS "SLURM_JOB_ID=8", "7 7 nodes", BATCH_SLURM },
+		{ COMPONENTS "SLURM_JOB_ID=20", "20 20", BATCH_SLURM },
+		{ "PBS_JOBID=7.server", "7.server 7", BATCH_PBS },
+		{ "PBS_JOBID=7[3].server", "7[3].server 7[3] array", BATCH_PBS },
+		{ "LSB_JOBID=7 LSB_JOBINDEX=0", "7 7", BATCH_LSF },
+		{ "LSB_JOBID=7 LSB_JOBINDEX=3", "7 7[3] array", BATCH_LSF },
+		{ "JOB_ID=7 SGE_TASK_ID=undefined NHOSTS=2", "7 7 nodes", BATCH_GRID_ENGINE },
+		{ "JOB_ID=7 SGE_TASK_ID=3 NHOSTS=1", "7.3 7.3 array", BATCH_GRID_ENGINE },
+		{ "_CONDOR_NPROCS=2", "- - nodes", BATCH_CONDOR },
+		{ "FLUX_URI=local:///none FLUX_ENCLOSING_ID=fA", "fA fA", BATCH_FLUX },
+		{ "FLUX_URI=local:///none FLUX_ENCLOSING_ID=fA FLUX_JOB_ID=fB FLUX_JOB_CC=1", "fA fA", BATCH_FLUX },
+		{ "FLUX_URI=local:///none FLUX_JOB_ID=fB FLUX_JOB_NNODES=2", "- - nodes", BATCH_FLUX },
+		{ "FLUX_URI=local:///none FLUX_JOB_ID=fB SLURM_JOB_ID=7", "7 7", BATCH_FLUX },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		set_variables(rows[i].variables);
+		cr_expect_str_eq(job(), rows[i].job, "%s: %s", rows[i].variables, job());
+		cr_expect_eq(batch_system(), rows[i].system, "%s", rows[i].variables);
+	}
+}
+
+/* Returns a descriptor of the file that the variable names. */
+static int name_file(const char *variable, const char *scheme)
+{
+	int file = memfd_create(variable, 0);
+	char path[64];
+
+	snprintf(path, sizeof(path), "%s/proc/self/fd/%d", scheme, file);
+	setenv(variable, path, 1);
+	return file;
+}
+
+Test(batch_job, htcondor_names_its_job_in_a_file)
+{
+	clearenv();
+	int ad = name_file("_CONDOR_JOB_AD", "");
+
+	dprintf(ad, "AutoClusterId = 5\nClusterId = 7\nCmd = \"/bin/true\"\nProcId = 0\n");
+	cr_assert_str_eq(job(), "7.0 7.0");
+	dprintf(ad, "TotalSubmitProcs = 10\n");
+	cr_assert_str_eq(job(), "7.0 7.0 array");
+}
+
+Test(batch_job, a_job_of_flux_is_a_batch_job_only_in_the_instance_of_a_site)
+{
+	set_variables("FLUX_JOB_ID=fB FLUX_JOB_CC=1");
+	int broker = name_file("FLUX_URI", "local://");
+
+	cr_assert_str_eq(job(), "- -");
+	if (fchown(broker, 1, 1) < 0)
+		setenv("FLUX_URI", "local:///", 1);
+	cr_assert_str_eq(job(), "fB fB array");
+}
+
+Test(batch_job, only_a_certain_id_makes_another_job)
+{
+	static const struct {
+		const char *variables, *id;
+		bool is_other;
+	} rows[] = {
+		{ "", "7", false },
+		{ "SLURM_JOB_ID=7", "7", false },
+		{ "SLURM_JOB_ID=7", "71", true },
+		{ "SLURM_JOB_ID=7", "none", true },
+		{ COMPONENTS "SLURM_JOB_ID=8", "7", false },
+		{ COMPONENTS "SLURM_JOB_ID=20", "7", true },
+		{ "PBS_JOBID=7[3].server", "7_3_.server", false },
+		{ "PBS_JOBID=7[3].server", "7[4].server", true },
+		{ "JOB_ID=7 SGE_TASK_ID=3", "7.4", true },
+		{ "JOB_ID=7 SGE_TASK_ID=3", "none", false },
+		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA FLUX_JOB_ID=ƒB", "__A", false },
+		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA FLUX_JOB_ID=ƒB", "ƒB", false },
+		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA FLUX_JOB_ID=ƒB", "ƒC", true },
+		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA", "none", false },
+		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA", "7", false },
+		{ "FLUX_URI=x FLUX_JOB_ID=ƒB SLURM_JOB_ID=7", "ƒA", false },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		set_variables(rows[i].variables);
+		cr_expect_eq(batch_job_is_other(rows[i].id), rows[i].is_other, "%s: %s", rows[i].variables, rows[i].id);
+	}
+}
+
+/* Starts what Slurm would have started with the present variables. It ends when *ret_input is closed. */
+static pid_t start_first_process(const char *name, int *ret_input)
+{
+	posix_spawn_file_actions_t files;
+	char text[16];
+	int ends[2];
+	pid_t pid;
+
+	cr_assert_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_adddup2(&files, ends[1], STDIN_FILENO);
+	posix_spawn_file_actions_adddup2(&files, ends[1], STDOUT_FILENO);
+	cr_assert_eq(posix_spawn(&pid, "/bin/sh", &files, NULL,
+				 (char *[]){ (char *)name, "-c", "echo; read -r line", NULL }, environ),
+		     0);
+	posix_spawn_file_actions_destroy(&files);
+	close(ends[1]);
+	cr_assert_eq(read(ends[0], text, 1), 1);
+	snprintf(text, sizeof(text), "%d", (int)pid);
+	setenv("SLURM_TASK_PID", text, 1);
+	*ret_input = ends[0];
+	return pid;
+}
+
+Test(batch_job, only_a_launcher_of_this_job_makes_a_task)
+{
+	static const char script[] = "/var/spool/slurmd/job00007/slurm_script", task[] = "sh";
+	static const struct {
+		const char *first, *began_with, *added;
+		int32_t rank, count;
+	} rows[] = {
+		{ script, "SLURM_JOB_ID=7 SLURM_PROCID=0", "", -1, -1 },
+		{ script, STEP "PMI_RANK=1 PMI_SIZE=3", "", -1, -1 },
+		{ script, STEP OMPI "PMIX_NAMESPACE=a", "", -1, -1 },
+		{ script, STEP OMPI "PMIX_NAMESPACE=a", "PMIX_NAMESPACE=b", 2, 4 },
+		{ script, STEP OMPI, "PMI_RANK=5 PMI_SIZE=6", 5, 6 },
+		{ script, STEP "FLUX_URI=x FLUX_TASK_RANK=5 FLUX_JOB_SIZE=6", "", -1, -1 },
+		{ task, STEP, "", 1, 3 },
+		{ task, STEP OMPI "PALS_RANKID=2", "", 1, 3 },
+		{ task, STEP, OMPI, 2, 4 },
+		{ task, STEP, "FLUX_URI=x", -1, -1 },
+		{ task, STEP "FLUX_URI=x", "FLUX_URI=y FLUX_TASK_RANK=5 FLUX_JOB_SIZE=6", 5, 6 },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		int fd;
+
+		set_variables(rows[i].began_with);
+		pid_t first = start_first_process(rows[i].first, &fd);
+
+		add_variables(rows[i].added);
+		struct batch_task t = batch_task();
+
+		cr_expect(t.rank == rows[i].rank && t.count == rows[i].count, "row %zu: %d of %d", i, t.rank, t.count);
+		cr_expect_eq(batch_job_has_several_nodes(), t.count == 4, "row %zu", i);
+		close(fd);
+		waitpid(first, NULL, 0);
+	}
+}

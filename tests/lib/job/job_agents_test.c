@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/job/job_agents.h"
+
+#include <criterion/criterion.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+static char top[] = "/tmp/job agents.XXXXXX", id[16];
+
+static void start(void)
+{
+	cr_assert(mkdtemp(top) && chdir(top) == 0);
+	snprintf(id, sizeof(id), "%s", strchr(top, '.') + 1); /* no other test has it */
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+	(void)st, (void)type, (void)walk;
+	return remove(path);
+}
+
+static void stop(void)
+{
+	nftw(top, remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+TestSuite(job_agents, .init = start, .fini = stop, .timeout = 60);
+
+struct agent {
+	char folder[80];
+	struct sockaddr_un address;
+	int fd;
+};
+
+/* `rest` follows the id in its label. */
+static struct agent listen_as(const char *rest)
+{
+	static unsigned serial;
+	struct agent a = { .address.sun_family = AF_UNIX, .fd = socket(AF_UNIX, SOCK_SEQPACKET, 0) };
+	char label[64], path[128];
+
+	snprintf(a.folder, sizeof(a.folder), "%s/paxshm-job-1-%016x", top, serial++);
+	snprintf(a.address.sun_path, sizeof(a.address.sun_path), "%s/agent.sock", a.folder);
+	snprintf(path, sizeof(path), "%s/" JOB_LABEL, a.folder);
+	snprintf(label, sizeof(label), "%s%s", id, rest);
+	cr_assert(mkdir(a.folder, 0700) == 0 && symlink(label, path) == 0);
+	cr_assert(bind(a.fd, (struct sockaddr *)&a.address, sizeof(a.address)) == 0 && listen(a.fd, 1) == 0);
+	return a;
+}
+
+Test(job_agents, finds_the_living_agent_of_this_job)
+{
+	listen_as("1 job-of-a-longer-id");
+	cr_assert_eq(job_agents_find(id).sets, 0);
+	struct agent a = listen_as(".server job-a");
+	struct job_agents found = job_agents_find(id);
+
+	cr_assert_eq(found.sets, 1);
+	cr_assert_str_eq(found.sockets[0], a.address.sun_path);
+	close(a.fd);
+	cr_assert_eq(job_agents_find(id).sets, 0);
+}
+
+Test(job_agents, agents_of_one_pool_are_one_set)
+{
+	for (unsigned i = 0; i < 20; i++)
+		listen_as(" /home/a pool");
+	cr_assert_eq(job_agents_find(id).sets, 1);
+	for (unsigned i = 0; i < 20; i++)
+		listen_as(i % 2 ? " job-a" : " job-b");
+	struct job_agents found = job_agents_find(id);
+
+	cr_assert_eq(found.sets, 2);
+	cr_assert_str_neq(found.sockets[0], found.sockets[1]);
+}
+
+Test(job_agents, trusts_only_a_closed_folder_of_this_user)
+{
+	struct agent a = listen_as(" job-a");
+
+	cr_assert_eq(chmod(a.folder, 0770), 0);
+	cr_assert_eq(job_agents_find(id).sets, 0);
+	cr_assert(chmod(a.folder, 0700) == 0 && rename(a.folder, "moved") == 0 && symlink("moved", a.folder) == 0);
+	cr_assert_eq(job_agents_find(id).sets, 0);
+	cr_assert(unlink(a.folder) == 0 && rename("moved", a.folder) == 0);
+	cr_assert_eq(job_agents_find(id).sets, 1);
+	if (chown(a.folder, geteuid() + 1, (gid_t)-1) == 0)
+		cr_assert_eq(job_agents_find(id).sets, 0);
+}

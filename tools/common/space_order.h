@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_order: what `paxctl spaces` asks the site's agent for the administrator. paxctl connects to the agent's socket
+ * and sends one order in place of a greeting; the agent replies at once, and hangs up. It remembers no order: paxctl
+ * repeats one until the reply is final.
+ *
+ * An agent of release 0.2.0 answers with a refused welcome, which has another magic number.
+ *
+ * Used by: tools/paxctl/common/space_orders.c and tools/paxshmd/io/spaces/space_orders.c.
+ */
+#ifndef PAXSHM_TOOLS_COMMON_SPACE_ORDER_H
+#define PAXSHM_TOOLS_COMMON_SPACE_ORDER_H
+
+#include <stdint.h>
+
+#define SPACE_ORDER_MAGIC 0x524544524f585000ull /* a change of the structures below needs another */
+#define SPACE_ORDER_NAME 64u
+#define SPACE_ORDER_ENTRIES 256u /* in one reply */
+
+enum space_order_kind {
+	ORDER_ENTRIES = 1, /* from: the entries of this host's configuration, from that place on */
+	ORDER_RECORD,      /* space: its generation and size, as the site's leader has them */
+	ORDER_CHANGE,      /* space, generation, locks: replace that generation; locks 0: remove the space */
+};
+
+struct space_order {
+	uint64_t magic;
+	uint32_t kind;
+	uint32_t from, generation, locks;
+	uint64_t since_ns; /* 0 at first, then that of the last reply */
+	char space[SPACE_ORDER_NAME];
+};
+
+enum space_order_result {
+	ORDER_DONE,
+	ORDER_REPEAT,
+	ORDER_NOT_ALLOWED,
+	ORDER_NO_SPACE,
+	ORDER_NO_MAJORITY,
+	ORDER_TOO_OLD, /* an agent is */
+	ORDER_REFUSED, /* for another reason */
+};
+
+struct space_order_entry {
+	char name[SPACE_ORDER_NAME]; /* "user-UID", unless this host does not know the user */
+	uint32_t uid, gid;           /* UINT32_MAX: none */
+	uint32_t is_closed;
+	uint32_t locks; /* that it would be founded with */
+};
+
+struct space_order_reply { /* cut off behind its last entry */
+	uint64_t magic;
+	uint32_t result;
+	uint32_t next;              /* ORDER_ENTRIES: `from` for the rest; 0: there is none */
+	uint32_t generation, locks; /* ORDER_RECORD */
+	uint64_t since_ns;          /* on the agent's clock: when the order came first */
+	char reason[512];           /* of a refusal, for a person */
+	struct space_order_entry entries[SPACE_ORDER_ENTRIES]; /* for an order with a space: the one that applies */
+};
+
+#endif
