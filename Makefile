@@ -59,6 +59,9 @@ BASE_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -fPIC -fvisibility=hidden -fno
 ifneq ($(WERROR),)
 BASE_CFLAGS += -Werror
 endif
+ifneq ($(MUTANTS),) # tests/mutants/mutants.mk
+BASE_CFLAGS := -iquote $(BUILD)/mutated -DPAXSHM_MUTANTS $(BASE_CFLAGS) -Wno-misleading-indentation
+endif
 BASE_LDFLAGS := -pthread -Wl,-z,relro,-z,now
 ifeq ($(SAN),)
 BASE_CFLAGS += -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
@@ -172,9 +175,13 @@ $(BUILD)/packages: $(BUILD)/flags
 		$(LDFLAGS) $(OPENSSL_LIBS) -pthread -ldl -o $@ 2>$@.log || { echo 'The tools need OpenSSL with its headers ($@.log):' \
 		'run scripts/deps build, or set OPENSSL_PREFIX=folder. make lib needs neither.' >&2; exit 1; }
 
+define compile
+@mkdir -p $(@D)
+$(CC) $(BASE_CFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c $< -o $@
+endef
+
 $(BUILD)/%.o: %.c $(BUILD)/flags
-	@mkdir -p $(@D)
-	$(CC) $(BASE_CFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c $< -o $@
+	$(compile)
 
 $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): BASE_CFLAGS += $(PAXSHMD_CFLAGS)
 $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): | $(BUILD)/packages

@@ -10,7 +10,6 @@
 #ifndef PAXSHM_SHM_LOCK_ACCESS_H
 #define PAXSHM_SHM_LOCK_ACCESS_H
 
-#include "lib/base/mutant.h"
 #include "shm/layout.h"
 
 #define PERMITS_MAX 1023u    /* = PAXSHM_PERMITS_MAX */
@@ -37,8 +36,7 @@ static inline bool lock_fits(struct lock_access held, uint32_t holders, struct l
 {
 	if (!held.mode)
 		return true;
-	return held.mode == LOCK_MODE_PR && lock_access_equal(held, wanted) &&
-	       (!held.limit || holders < held.limit || (MUTANT(PERMIT_ABOVE_LIMIT) && holders == held.limit));
+	return held.mode == LOCK_MODE_PR && lock_access_equal(held, wanted) && (!held.limit || holders < held.limit);
 }
 
 /* ---- in the lock table ---- */

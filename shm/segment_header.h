@@ -5,7 +5,6 @@
 #ifndef PAXSHM_SHM_SEGMENT_HEADER_H
 #define PAXSHM_SHM_SEGMENT_HEADER_H
 
-#include "lib/base/mutant.h"
 #include "shm/atom.h"
 #include "shm/layout.h"
 
@@ -26,7 +25,7 @@ static inline const char *header_verify(const struct segment_header *h, enum seg
 		return "the segment is too small";
 	if (atom_load_acquire(&h->magic) != SEGMENT_MAGIC)
 		return "the segment is not one of paxshm, or was never finished";
-	if (h->version != LAYOUT_VERSION && !MUTANT(ANY_LAYOUT_VERSION))
+	if (h->version != LAYOUT_VERSION)
 		return "the segment is of another layout version";
 	if (h->kind != (uint32_t)kind)
 		return "the segment is of another kind";

@@ -26,7 +26,6 @@ HELPER_SRC := $(filter-out $(HOOKED_SRC) tests/no_certificates.c,$(call without_
 
 DEMO_PROGRAMS := $(BUILD)/demo
 SIM := $(BUILD)/sim $(BUILD)/sim-spaces
-MUTANT_SRC := tests/mutants/mutant.c
 
 # Suites that start real agents, or try every interleaving, take their time: `make check` runs them, `make test` does not.
 # The storms have verbs of their own.
@@ -37,7 +36,7 @@ QUICK_SRC  := $(filter-out $(SLOW_SRC) $(STORM_SRC) $(KILLS_SRC),$(TEST_SRC))
 tests_of   = $(patsubst %.c,$(BUILD)/%,$(1))
 SLOW_SCRIPTS := $(sort $(wildcard tests/model/*_test.sh tests/cluster/*_test.sh tests/python/*_test.sh tests/recipes/*_test.sh tests/jobs/*_test.sh tests/bench/*_test.sh))
 
-.PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm storm-brief kills rdma rdma-storm rdma-bench storm-long names-long spaces-long cluster-long model-long house sim campaign sim-long mutants fuzz \
+.PHONY: demo threads test check check-agents check-computing suites suites-built threads-built fuzz-built cluster gate-step cluster-agents cluster-models storm storm-brief kills rdma rdma-storm rdma-bench storm-long names-long spaces-long cluster-long model-long house sim campaign sim-long fuzz \
 	format format-check lint deps
 
 TEST_CFLAGS := $(PAXSHMD_CFLAGS) $(PAXCTL_CFLAGS) $(call packages,--cflags,criterion)
@@ -101,10 +100,10 @@ $(call tests_of,$(TEST_SRC)): %: %.o $(NO_CERTIFICATES) $(TEST_ARCHIVES)
 	$(call link,$(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) -Wl$(comma)--end-group \
 		$(PAXSHMD_LIBS) $(PAXCTL_LIBS) $(call packages,--libs,criterion) -lm)
 
-$(BUILD)/sim: $(call objects,$(SIM_SRC) $(MUTANT_SRC)) $(BUILD)/all.a
+$(BUILD)/sim: $(call objects,$(SIM_SRC)) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS) $(PAXCTL_LIBS))
 
-$(BUILD)/sim-spaces: $(call objects,$(SIM_SPACES_SRC) $(MUTANT_SRC)) $(BUILD)/all.a
+$(BUILD)/sim-spaces: $(call objects,$(SIM_SPACES_SRC)) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
 RUN := BUILD=$(BUILD) tests/run
@@ -267,22 +266,7 @@ campaign: $(SIM) ## many simulated clusters: make campaign SIM_SEEDS=5000
 sim-long: $(SIM) ## simulated clusters nobody has seen, until stopped
 	$(BUILD)/sim --from 0 --seconds 0
 
-# Every known mistake is built in, behind a switch that is set when a test starts: one build for all.
-MUTANT_BUILD ?= build-mutant
-MUTANT_TESTS := $(sort $(shell sed -n 's/^[A-Z_]*|[^|]*|\(tests[^|]*\)|.*/\1/p' tests/mutants/list))
-ifneq ($(findstring -DPAXSHM_MUTANTS,$(CPPFLAGS)),)
-$(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS): $(call objects,$(MUTANT_SRC))
-$(call tests_of,$(STORM_SRC)): | $(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS)
-endif
-mutants: ## builds each known mistake in and sees that a test finds it: make mutants ONLY="APPLY_TWICE NO_REPROPOSAL"
-	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/sim $(MUTANT_BUILD)/sim-spaces \
-		$(addprefix $(MUTANT_BUILD)/,$(MUTANT_TESTS))
-	@BUILD=$(MUTANT_BUILD) tests/mutants/run $(ONLY)
-
-.PHONY: storm-mutants
-storm-mutants: ## sees that the storm's judges of permits and counters find mistakes in real agents
-	@$(MAKE) -s BUILD=$(MUTANT_BUILD) CPPFLAGS='$(CPPFLAGS) -DPAXSHM_MUTANTS' $(MUTANT_BUILD)/tests/storm/storm_test
-	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)
+include tests/mutants/mutants.mk
 
 # The decoders under libFuzzer: they, and what they need, are compiled once more, by clang.
 FUZZ_BUILD   ?= build-fuzz

@@ -12,7 +12,6 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
-#include "lib/base/mutant.h"
 #include "net/link/internal.h"
 
 #define SPOKEN_MS 100u     /* a host that can be reached has said hello by then, … */
@@ -81,7 +80,7 @@ static struct connection *find_slow(const struct links *ls, bool encrypted, uint
 	{
 		bool had_time = c->begun_ns + timeout_ns <= now_ns && link_was_read(ls, c);
 
-		if (!had_time && !MUTANT(EVICT_NEW_CONNECTION))
+		if (!had_time)
 			return NULL;
 		if (!c->tls != encrypted && !(c->is_patient && crowd_moves))
 			return c;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
-#include "lib/base/mutant.h"
 
 /* What a voter answers. Hosts that do not vote come here only to hear BEAT. */
 
@@ -27,7 +26,7 @@ bool paxos_lease_forbids(const struct paxos_stepping *s, uint64_t life)
 {
 	const struct paxos_memory *memory = s->p->memory;
 
-	return s->now_ns < memory->lease_until_ns && life != memory->lease_life && !MUTANT(DEPOSE_LEASED_LEADER);
+	return s->now_ns < memory->lease_until_ns && life != memory->lease_life;
 }
 
 /* Would we promise? Nothing is promised by the answer, and nothing remembered. */
@@ -90,15 +89,14 @@ static bool chosen_means_accepted(const struct paxos *p, uint64_t slot, uint64_t
 {
 	const struct paxos_slot *known = paxos_log_find(p, slot);
 
-	return known ? known->ballot <= ballot : MUTANT(ACK_OTHER_VALUE);
+	return known && known->ballot <= ballot;
 }
 
 /* In a list of three, the leader's acceptance and ours are a majority. Who lacks slots before this one may lack a
  * change of the list: `known` were chosen before this step, and so have been applied. */
 static bool learns_early(const struct paxos *p, const struct paxos_message *m, uint64_t known)
 {
-	return p->config.n_voters == 3 && p->config.votes && m->flag &&
-	       (m->entries[0].slot == known + 1 || MUTANT(LEARN_ACROSS_GAP));
+	return p->config.n_voters == 3 && p->config.votes && m->flag && m->entries[0].slot == known + 1;
 }
 
 static void accept(struct paxos *p, const struct paxos_message *m, uint64_t known)
@@ -121,7 +119,7 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 
 	if (!p->config.votes)
 		return;
-	if (m->ballot < p->memory->promised && !MUTANT(ACCEPT_BELOW_PROMISE)) {
+	if (m->ballot < p->memory->promised) {
 		refuse(s, from, m->ballot);
 		return;
 	}

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
-#include "lib/base/mutant.h"
 
 /* How a ballot is won and lost. */
 
@@ -198,8 +197,7 @@ static void keep_highest(struct paxos *p, const struct paxos_entry *e)
 	unsigned at = e->slot % PAXOS_WINDOW_MAX;
 	struct paxos_found *found = &p->found[at];
 
-	if (e->slot <= p->memory->chosen ||
-	    (found->slot == e->slot && (found->ballot >= e->ballot || MUTANT(LAST_PROMISE_WINS))))
+	if (e->slot <= p->memory->chosen || (found->slot == e->slot && found->ballot >= e->ballot))
 		return;
 	*found = (struct paxos_found){ .slot = e->slot, .ballot = e->ballot, .len = e->len, .kind = e->kind };
 	if (e->len)
@@ -212,14 +210,12 @@ void paxos_on_promise(struct paxos_stepping *s, uint16_t from, const struct paxo
 	struct paxos *p = s->p;
 	uint32_t vote = 1u << paxos_voter(p, from);
 
-	if (p->role != PAXOS_PREPARING || (m->ballot != p->ballot && !MUTANT(PROMISE_ANY_BALLOT)) || (p->votes & vote))
+	if (p->role != PAXOS_PREPARING || m->ballot != p->ballot || (p->votes & vote))
 		return;
 	if (!promise_makes_sense(p, m))
 		return;
 	for (uint32_t i = 0; i < m->n_entries; i++)
 		keep_highest(p, &m->entries[i]);
-	if (MUTANT(PROMISE_COUNTS_TWICE))
-		vote = p->votes + 1;
 	p->votes |= vote;
 	if (paxos_is_majority(p, p->votes))
 		paxos_take_office(s);

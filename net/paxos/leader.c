@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
-#include "lib/base/mutant.h"
 
 /* A ballot in use: proposals under way, heartbeats, the end of office. */
 
@@ -53,8 +52,6 @@ static void count(struct paxos_stepping *s, uint64_t slot, uint32_t vote)
 
 	if (flight->slot != slot || slot <= p->memory->chosen)
 		return;
-	if (MUTANT(ACCEPT_COUNTS_TWICE))
-		vote = flight->accepted + 1;
 	flight->accepted |= vote;
 	if (!paxos_is_majority(p, flight->accepted) || paxos_log_find(p, slot)->chosen)
 		return;
@@ -107,7 +104,7 @@ static void propose_found(struct paxos_stepping *s, uint64_t slot)
 	const struct paxos_found *found = &p->found[at];
 	const struct paxos_slot *own = paxos_log_find(p, slot);
 
-	if (found->slot == slot && !MUTANT(NO_REPROPOSAL) && !(own && (own->chosen || own->ballot >= found->ballot))) {
+	if (found->slot == slot && !(own && (own->chosen || own->ballot >= found->ballot))) {
 		paxos_propose(s, found->kind, p->found_values + (uint64_t)at * p->config.value_max, found->len);
 	} else if (own) {
 		struct paxos_entry entry = paxos_log_entry(p, slot);
@@ -192,7 +189,7 @@ static void take_lease(struct paxos *p, uint64_t since_ns)
 /* What was accepted in another ballot than the present one is counted nowhere. */
 void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
-	if (s->p->role == PAXOS_LEADING && (m->ballot == s->p->ballot || MUTANT(ACCEPTED_ANY_BALLOT)))
+	if (s->p->role == PAXOS_LEADING && m->ballot == s->p->ballot)
 		count(s, m->slot, 1u << paxos_voter(s->p, from));
 }
 
@@ -204,8 +201,6 @@ void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos
 	if (p->role != PAXOS_LEADING || m->ballot != p->ballot || m->stamp > s->now_ns)
 		return;
 	*heard_ns = MAX(*heard_ns, m->stamp);
-	if (MUTANT(LEADER_LEASE_FROM_ANSWER))
-		*heard_ns = MAX(*heard_ns, s->now_ns);
 	since_ns = majority_heard(p);
 	if (since_ns)
 		take_lease(p, since_ns);
@@ -214,7 +209,7 @@ void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos
 
 bool paxos_has_lease(const struct paxos *p, uint64_t now_ns)
 {
-	return p->role == PAXOS_LEADING && (now_ns < p->lease_until_ns || MUTANT(LEADER_IGNORES_LEASE));
+	return p->role == PAXOS_LEADING && now_ns < p->lease_until_ns;
 }
 
 /* A leader that has missed its own heartbeats stood still, and perhaps all hosts did. The voters may only now read
@@ -225,7 +220,7 @@ static void lose_lease(struct paxos_stepping *s)
 	struct paxos *p = s->p;
 
 	paxos_step_down(s);
-	if (s->now_ns >= p->heartbeat_at_ns + p->config.heartbeat_ns && !MUTANT(RESUMED_LEADER_WAITS))
+	if (s->now_ns >= p->heartbeat_at_ns + p->config.heartbeat_ns)
 		paxos_ask_again_within(s, p->config.heartbeat_ns);
 }
 
@@ -302,7 +297,7 @@ void paxos_leader_tick(struct paxos_stepping *s)
 	if (s->now_ns < p->heartbeat_at_ns)
 		return;
 	/* An only voter leads on after it stood still. Its observers may have given it up, and must hear it now. */
-	if (s->now_ns >= p->heartbeat_at_ns + p->config.leader_lease_ns && !MUTANT(RESUMED_VOTER_UNHEARD))
+	if (s->now_ns >= p->heartbeat_at_ns + p->config.leader_lease_ns)
 		p->beats = 0;
 	p->heartbeat_at_ns = s->now_ns + pace_ns(p);
 	if (unanswered(p))

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
-#include "lib/base/mutant.h"
 
 /* How a host finds out what was chosen.
  *
@@ -18,7 +17,7 @@ void paxos_learn_up_to(struct paxos *p, uint64_t ballot, uint64_t chosen)
 		uint64_t slot = p->memory->chosen + 1;
 		const struct paxos_slot *at = paxos_log_find(p, slot);
 
-		if (!at || (at->ballot != ballot && !MUTANT(LEARN_ANY_BALLOT)))
+		if (!at || at->ballot != ballot)
 			return;
 		paxos_log_choose(p, slot);
 	}

@@ -6,7 +6,6 @@
  */
 #include "shm/gate/gate.h"
 
-#include "lib/base/mutant.h"
 #include "shm/gate/gate_words.h"
 
 /* ---- arrive ---- */
@@ -22,15 +21,8 @@ static enum gate_next where_it_stands(const struct gate_view *v, const struct ga
 /* The process that marked the record may have died before it took it out, and the agent raises counts without
  * looking at the queue: so only the queue itself tells. Once the record is out, the word has changed, and no older
  * value of it can be swapped. */
-static bool gone_is_out(const struct gate_view *v, const struct gate_record *r, uint64_t state)
+static bool gone_is_out(const struct gate_view *v, const struct gate_record *r)
 {
-	if (MUTANT(REUSE_LINKED_RECORDS))
-		return true;
-	if (MUTANT(GONE_SOON)) {
-		const struct gate *g = gate_at(v, atom_load_relaxed(&r->gate));
-
-		return !g || gate_owner(g->word) == 0 || !count_before(gate_count(g->word), count_of(state) + 2);
-	}
 	return where_it_stands(v, r) == GATE_DONE;
 }
 
@@ -81,7 +73,7 @@ static enum gate_next record_take(const struct gate_view *v, struct gate_place *
 		gen++;
 		break;
 	case GATE_RECORD_GONE:
-		if (!gone_is_out(v, r, state))
+		if (!gone_is_out(v, r))
 			return GATE_BUSY;
 		gen++;
 		break;
@@ -146,7 +138,7 @@ static enum gate_next push(const struct gate_view *v, struct gate_place *p, uint
 	below = record_at(v, gate_top(word));
 	if (below && below != r)
 		link = link_to(gate_top(word), atom_load_acquire(&below->state));
-	uint32_t flags = MUTANT(WATCH_ON) ? gate_flags(word) : gate_flags(word) & ~GATE_WATCHED;
+	uint32_t flags = gate_flags(word) & ~GATE_WATCHED;
 	if (p->watches)
 		flags |= GATE_WATCHED;
 	atom_store_release(&r->older, link);
@@ -204,7 +196,7 @@ static enum gate_next chosen(const struct gate_view *v, struct gate_place *p, st
 	uint64_t word = gate_load_word(v, p->gate);
 
 	if (!owned_by(word, p->slot, count)) {
-		if (!gate_owner(word) || gate_count(word) + 1 != count || MUTANT(NO_HELP))
+		if (!gate_owner(word) || gate_count(word) + 1 != count)
 			return GATE_SLEEP;
 		/* The releaser may never come to its swap. */
 		uint64_t handed = word_handed(word, p->slot, p->record);
@@ -271,7 +263,7 @@ static enum gate_next watch(const struct gate_view *v, struct gate_place *p, boo
 			return GATE_SPIN;
 		if (!atom_cas_acq_rel(&g->word, word, word & ~(uint64_t)GATE_WATCHED))
 			return GATE_AGAIN;
-	} else if (owned_by(word, p->slot, MUTANT(WATCH_LOW) ? gate_count(word) : p->pushed + 1)) {
+	} else if (owned_by(word, p->slot, p->pushed + 1)) {
 		return handed(p, r, word);
 	}
 	watch_no_more(p, r);
@@ -421,8 +413,6 @@ static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const
 {
 	const struct gate_terms *t = &v->terms[p->gate];
 
-	if (MUTANT(GATE_HANDOVERS_UNBOUNDED))
-		return true;
 	return !count_before(atom_load_relaxed(&t->stop_at), p->count + 1) &&
 	       atom_load_relaxed(&to->since_ns) <= atom_load_relaxed(&t->remote_since_ns) &&
 	       (now_ns < atom_load_relaxed(&t->stop_ns) || p->count == atom_load_relaxed(&t->closed_at));
@@ -439,11 +429,10 @@ static enum gate_next take_out(const struct gate_view *v, const struct gate_pass
 		return GATE_AGAIN;
 	}
 	if (gate_top(word) != h.record) {
-		enum gate_state out = MUTANT(AT_ONCE) ? GATE_RECORD_FREE : GATE_RECORD_OUT;
 		/* The next record becomes the oldest: without this hint the queue is walked once for each that has
 		 * left. */
 		atom_store_relaxed(&v->gates[p->gate].head, atom_load_acquire(&r->newer));
-		atom_cas_acq_rel(&r->state, h.state, state_word(gen_of(h.state) + 1, out, p->count));
+		atom_cas_acq_rel(&r->state, h.state, state_word(gen_of(h.state) + 1, GATE_RECORD_OUT, p->count));
 		return GATE_AGAIN;
 	}
 	/* It is the only one. */
@@ -481,8 +470,6 @@ static enum gate_next choose(const struct gate_view *v, struct gate_pass *p, str
 	atom_add_release(&r->bell, 1u); /* pairs with the load in gate_look() */
 	p->chosen = true;
 	p->record = h.record;
-	if (MUTANT(LATE_WAKE))
-		return hand_over(v, p) == GATE_DONE ? GATE_WAKE : GATE_AGAIN;
 	/* A thread that was awake has not gone to sleep since; the others may sleep. */
 	bool awake = gate_record_state(h.state) == GATE_RECORD_WAIT || gate_record_state(h.state) == GATE_RECORD_WATCH;
 	return awake ? hand_over(v, p) : GATE_WAKE;
@@ -509,11 +496,9 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 			return next;
 	}
 	/* Again, after the state was read: that state is older than any choice of a later owner. */
-	if (!MUTANT(ONE_LOOK)) {
-		word = gate_load_word(v, p->gate);
-		if (!owned_by(word, p->slot, p->count))
-			return GATE_LOST;
-	}
+	word = gate_load_word(v, p->gate);
+	if (!owned_by(word, p->slot, p->count))
+		return GATE_LOST;
 	uint32_t to = v->slots[h.record];
 	switch (gate_record_state(h.state)) {
 	case GATE_RECORD_CANCELLED:
@@ -567,7 +552,7 @@ enum gate_next gate_decline(const struct gate_view *v, uint32_t gate, uint32_t s
 
 		if (!owned_by(word, slot, count))
 			return GATE_LOST;
-		uint32_t flags = MUTANT(FORGET_DIED) ? 0 : gate_flags(word) & GATE_DIED;
+		uint32_t flags = gate_flags(word) & GATE_DIED;
 		if (atom_cas_acq_rel(&g->word, word, word_surrendered(word, gate_top(word), flags)))
 			return GATE_TELL;
 	}
@@ -599,9 +584,7 @@ enum gate_next gate_give(const struct gate_view *v, uint32_t gate, uint32_t coun
 		bool given = owned_by(word, slot, count + 1);
 
 		*ret_died = gate_flags(word) & GATE_DIED;
-		if (MUTANT(GIVE_ALWAYS))
-			count = gate_count(word);
-		if ((!given || MUTANT(GIVE_ONCE)) && !owned_by(word, GATE_AGENT, count))
+		if (!given && !owned_by(word, GATE_AGENT, count))
 			return GATE_LOST;
 		if (given || atom_cas_acq_rel(&g->word, word,
 					      gate_word(count + 1, gate_top(word), slot, gate_flags(word) & GATE_DIED)))
@@ -631,8 +614,7 @@ enum gate_next gate_begin(const struct gate_view *v, uint32_t gate, bool died, u
 
 	for (unsigned i = 0; i < GATE_TRIES; i++) {
 		uint64_t word = gate_load_word(v, gate);
-		uint32_t flags = MUTANT(KEEP_DIED) ? gate_flags(word) & GATE_DIED : 0;
-		uint64_t begun = word_surrendered(word, gate_top(word), died ? GATE_DIED : flags);
+		uint64_t begun = word_surrendered(word, gate_top(word), died ? GATE_DIED : 0);
 
 		if (gate_owner(word) != GATE_AGENT)
 			return GATE_LOST;
@@ -652,8 +634,6 @@ enum gate_next gate_close(const struct gate_view *v, uint32_t gate)
 		uint64_t word = gate_load_word(v, gate);
 		uint32_t owner = gate_owner(word);
 
-		if (owner == GATE_AGENT && MUTANT(NO_VOID))
-			return GATE_DONE;
 		if (owner == 0 || owner == GATE_AGENT) {
 			/* Also if the agent owns it: this makes older choices void. */
 			if (atom_cas_acq_rel(&g->word, word,
@@ -661,7 +641,7 @@ enum gate_next gate_close(const struct gate_view *v, uint32_t gate)
 				return GATE_DONE;
 		} else if (gate_flags(word) & GATE_CLOSING ||
 			   atom_cas_acq_rel(&g->word, word, (word & ~(uint64_t)GATE_WATCHED) | GATE_CLOSING)) {
-			return MUTANT(CLOSE_HANGS) ? GATE_AGAIN : GATE_WAITS;
+			return GATE_WAITS;
 		}
 	}
 	return GATE_AGAIN;

@@ -39,7 +39,7 @@ static void resolve(const struct gate_view *v, uint32_t gate, uint64_t word)
 	struct gate *g = &v->gates[gate];
 	uint64_t frozen = word | GATE_WATCHED, state = 0;
 
-	if (word != frozen && !MUTANT(NO_DOUBT)) {
+	if (word != frozen) {
 		if (!atom_cas_seq_cst(&g->word, word, frozen))
 			return;
 		word = frozen;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/gate/gate_repair.h"
 
-#include "lib/base/mutant.h"
 #include "shm/gate/gate_words.h"
 
 /* ---- after a session has ended ---- */
@@ -41,7 +40,7 @@ static bool offer_is_resolved(const struct gate_view *v, uint32_t gate, uint32_t
 {
 	uint64_t word = gate_at(v, gate) ? atom_load_acquire(&v->gates[gate].word) : 0;
 
-	if (!(gate_flags(word) & GATE_OFFERED) || gate_top(word) != record || MUTANT(BURY_EXPECTS))
+	if (!(gate_flags(word) & GATE_OFFERED) || gate_top(word) != record)
 		return true;
 	gate_resolve_offer(v, gate, word);
 	return false;
@@ -73,7 +72,7 @@ enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, ui
 	}
 	case GATE_RECORD_WATCH:
 	case GATE_RECORD_INVALID: /* marked before it entered the queue, it may watch all the same */
-		if (!MUTANT(BURY_WATCH) && !stop_watching(v, gate, record))
+		if (!stop_watching(v, gate, record))
 			return GATE_AGAIN;
 		break;
 	default: break;
@@ -150,7 +149,7 @@ enum gate_next gate_expire_record(const struct gate_view *v, uint32_t record, ui
 		/* Its thread owns the gate and has not yet noticed. */
 		if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_INVALID, count + 1)))
 			return GATE_AGAIN;
-	} else if (gate_record_state(state) == GATE_RECORD_WATCH && !MUTANT(LAPSE_WATCH)) {
+	} else if (gate_record_state(state) == GATE_RECORD_WATCH) {
 		/* The same, handed over by the word; or it waits for another thread of its session. */
 		if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_INVALID, count + 1)))
 			return GATE_AGAIN;

@@ -30,7 +30,6 @@
 #define PAXSHM_SHM_GATE_GATE_SHARE_H
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 #include "shm/gate/gate.h"
 
 #define SHARE_OPEN (1ull << 32)
@@ -76,14 +75,14 @@ static inline bool share_look(const struct gate *g, const struct gate_terms *t, 
 			      struct share_offer *ret)
 {
 	ret->word = atom_load_acquire(&g->share); /* pairs with the release in share_open() */
-	if (RARELY(!(ret->word & SHARE_OPEN)) && !MUTANT(SHARE_WHILE_CLOSED))
+	if (RARELY(!(ret->word & SHARE_OPEN)))
 		return false;
 	ret->base = atom_load_relaxed(&t->base);
 	ret->incarnation = atom_load_relaxed(&t->incarnation);
 	ret->range = atom_load_relaxed(&t->range);
 	ret->opened_at = atom_load_relaxed(&t->opened_at);
 	ret->died = gate_flags(atom_load_relaxed(&g->word)) & GATE_DIED;
-	if (RARELY(atom_load_relaxed(&t->serial) != serial) && !MUTANT(SHARE_ANY_KEY))
+	if (RARELY(atom_load_relaxed(&t->serial) != serial))
 		return false;
 	return !RARELY(share_drawn(ret->word) >= ret->range);
 }
@@ -101,7 +100,7 @@ static inline struct share_note *share_note(const struct gate_view *v, uint32_t 
 			continue;
 		uint64_t bits = share_noted_bits(slot, *place);
 
-		if (RARELY((atom_load_relaxed(&v->gates[gate].noted) & bits) != bits) && !MUTANT(SHARE_UNLISTED))
+		if (RARELY((atom_load_relaxed(&v->gates[gate].noted) & bits) != bits))
 			atom_or_seq_cst(&v->gates[gate].noted, bits);
 		return note;
 	}
@@ -120,9 +119,9 @@ static inline uint64_t share_draw(struct gate *g, const struct share_offer *offe
 {
 	uint64_t word = share_count_one(g);
 
-	if (RARELY((word ^ offer->word) >> 32) && !(MUTANT(SHARE_ANY_OPENING) && word & SHARE_OPEN))
+	if (RARELY((word ^ offer->word) >> 32))
 		return 0;
-	if (RARELY(share_drawn(word) >= offer->range) && !MUTANT(SHARE_BEYOND_RANGE))
+	if (RARELY(share_drawn(word) >= offer->range))
 		return 0;
 	return offer->base + share_drawn(word);
 }
@@ -148,7 +147,7 @@ static inline uint32_t share_leave(struct share_note *note)
 	/* Release: pairs with the loads in share_want_reader(), so a writer comes after all that this reader did. */
 	uint64_t word = atom_exchange_seq_cst(&note->word, (uint64_t)0);
 
-	return word & SHARE_WANTED && !MUTANT(SHARE_LEAVES_SILENTLY) ? (uint32_t)word >> 1 : 0;
+	return word & SHARE_WANTED ? (uint32_t)word >> 1 : 0;
 }
 
 /* ---- who shares a lock ---- */

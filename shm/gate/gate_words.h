@@ -8,7 +8,6 @@
 
 #include <stddef.h>
 
-#include "lib/base/mutant.h"
 #include "shm/gate/gate.h"
 
 #ifndef GATE_TRIES     /* the model tries once */

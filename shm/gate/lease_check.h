@@ -19,7 +19,6 @@
 #include <time.h>
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 #include "shm/atom.h"
 #include "shm/layout.h"
 
@@ -102,9 +101,9 @@ static inline int lease_check(const struct tables *t, uint64_t incarnation, uint
 	bool valid = lease_valid(t, margin_ns);
 
 	/* Last: it tells whose deadline was read. */
-	if (atom_load_acquire(&t->incarnation) != incarnation && !MUTANT(TRUST_OLD_INCARNATION))
+	if (atom_load_acquire(&t->incarnation) != incarnation)
 		return -ESTALE;
-	return valid || MUTANT(TRUST_ENDED_LEASE) ? 0 : -ENETUNREACH;
+	return valid ? 0 : -ENETUNREACH;
 }
 
 /* When the tables will be older than a host lease, and so too old to answer from. CLOCK_MONOTONIC. */

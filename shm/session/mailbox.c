@@ -8,7 +8,6 @@
 #include <errno.h>
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 
 static uint32_t size_of(uint32_t len)
 {
@@ -64,12 +63,9 @@ bool mailbox_take(struct mailbox *m, struct stored_message *ret)
 
 	if (atom_load_acquire(&m->put) == taken) /* pairs with mailbox_put() */
 		return false;
-	uint32_t next = MUTANT(MAILBOX_NEWEST_FIRST) ? atom_load_relaxed(&m->put) - 1 : taken;
 	const struct stored_message *stored =
-		(const struct stored_message *)(m->storage + m->slots[next % MAILBOX_SLOTS].at);
+		(const struct stored_message *)(m->storage + m->slots[taken % MAILBOX_SLOTS].at);
 
-	if (MUTANT(MAILBOX_NEWEST_FIRST))
-		m->slots[next % MAILBOX_SLOTS] = m->slots[taken % MAILBOX_SLOTS];
 	memcpy(ret, stored, STORED_MESSAGE_HEAD);
 	memcpy(ret->bytes, stored->bytes, MIN(ret->len, MESSAGE_BYTES));
 	atom_store_release(&m->taken, taken + 1); /* pairs with mailbox_find_room() */

@@ -4,7 +4,6 @@
  * entries, and count modulo length a place.
  */
 #include "shm/session/ring.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -114,7 +113,7 @@ int ring_peek(const struct session_rings *r, uint32_t head, struct ring_request 
 
 	if (tail == head)
 		return 0;
-	if (tail - head > RING_REQUESTS && !MUTANT(RING_TAIL_UNCHECKED))
+	if (tail - head > RING_REQUESTS)
 		return -EPROTO;
 	copy_once(ret, &r->requests[head % RING_REQUESTS]);
 	return 1;

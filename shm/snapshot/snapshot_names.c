@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/snapshot/snapshot_names.h"
-#include "lib/base/mutant.h"
 #include "shm/atom.h"
 #include "shm/state/name_table.h"
 #include "shm/snapshot/snapshot_records.h"
@@ -190,7 +189,7 @@ bool published_copy_before(struct published_copy *c, const void *at)
 	uint64_t offset = (uintptr_t)at - (uintptr_t)c->names;
 	uint64_t i = (offset - c->names->published_at) / sizeof(struct name_row);
 
-	if (offset < c->names->published_at || i == 0 || i > c->extent.rows || MUTANT(SNAPSHOT_SEES_LATER_PUBLISH))
+	if (offset < c->names->published_at || i == 0 || i > c->extent.rows)
 		return false;
 	return keep_row(c, (uint32_t)i);
 }

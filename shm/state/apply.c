@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/apply.h"
-#include "lib/base/mutant.h"
 #include "shm/state/host_table.h"
 #include "shm/state/level.h"
 #include "shm/state/value_table.h"
@@ -133,7 +132,7 @@ static void apply_sweep(struct tables *t, struct names *names, struct undo *u, c
 	}
 	end = MIN(t->agreed.rows_high, h->sweep + SWEEP_ROWS - 1);
 	while (row <= end && !sweep_full(frees, entries_touched(t, waits, ret->delegations))) {
-		bool may_have_more = is_semaphore(t, row) && !MUTANT(SWEEP_ONE_PERMIT);
+		bool may_have_more = is_semaphore(t, row);
 		enum lock_outcome outcome = names ? name_table_invalidate(names, u, row, c->host)
 						  : lock_table_invalidate(t, u, row, c->host);
 

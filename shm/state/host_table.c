@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/host_table.h"
-#include "lib/base/mutant.h"
 
 static struct host_row *host_at(struct tables *t, uint16_t host)
 {
@@ -17,7 +16,7 @@ bool host_table_up(struct tables *t, struct undo *u, uint16_t host, uint64_t non
 
 	if (h->incarnation != expected || slot <= h->incarnation)
 		return false;
-	if (runs && (h->nonce == nonce || (h->nonce != heir_of && !MUTANT(REPLACE_RUNNING_INCARNATION))))
+	if (runs && (h->nonce == nonce || h->nonce != heir_of))
 		return false;
 	if (!h->incarnation)
 		SET(u, h->sweep, HOST_SWEPT);
@@ -34,8 +33,7 @@ bool host_table_down(struct tables *t, struct undo *u, uint16_t host, uint64_t i
 {
 	struct host_row *h = host_at(t, host);
 
-	if (!incarnation || h->incarnation != incarnation || h->down ||
-	    (ballot < t->agreed.leads && !MUTANT(OLD_LEADER_DECLARES_DOWN)))
+	if (!incarnation || h->incarnation != incarnation || h->down || ballot < t->agreed.leads)
 		return false;
 	SET(u, h->down, 1);
 	SET(u, h->sweep, 1);
@@ -46,8 +44,7 @@ bool host_table_take(struct tables *t, struct undo *u, uint16_t host, uint64_t i
 {
 	struct host_row *h = host_at(t, host);
 
-	if (!h->incarnation || h->down || h->incarnation != incarnation ||
-	    (number != h->last_number + 1 && !(MUTANT(APPLY_TWICE) && number <= h->last_number)))
+	if (!h->incarnation || h->down || h->incarnation != incarnation || number != h->last_number + 1)
 		return false;
 	SET(u, h->last_number, number);
 	return true;

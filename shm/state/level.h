@@ -34,7 +34,7 @@ static inline uint32_t command_level(const struct command *c)
 		return LEVEL_EXPIRY;
 	if (c->kind >= COMMAND_EXPIRE_DEATHS)
 		return LEVEL_EXPIRY;
-	if (c->kind >= COMMAND_CONVERT || (c->flags & COMMAND_LIMIT && !MUTANT(PERMIT_BELOW_LEVEL)))
+	if (c->kind >= COMMAND_CONVERT || (c->flags & COMMAND_LIMIT))
 		return LEVEL_PERMITS;
 	if (c->kind == COMMAND_VOTERS)
 		return LEVEL_VOTERS;

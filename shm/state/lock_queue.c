@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/lock_queue.h"
-#include "lib/base/mutant.h"
 #include "shm/state/host_table.h"
 
 /* ---- the wait queue: singly linked, oldest first ---- */
@@ -74,8 +73,7 @@ uint32_t lock_queue_delegated(const struct tables *t, const struct lock_value *v
 {
 	uint32_t before = 0, at = v->holder;
 
-	while (at && (tables_wait(t, at)->host != host ||
-		      (tables_wait(t, at)->delegation != delegation && !(MUTANT(RELEASE_ANY_PERMIT) && v->limit)))) {
+	while (at && (tables_wait(t, at)->host != host || tables_wait(t, at)->delegation != delegation)) {
 		before = at;
 		at = tables_wait(t, at)->next;
 	}
@@ -87,8 +85,7 @@ uint32_t lock_queue_ended(const struct tables *t, const struct lock_value *v, ui
 {
 	uint32_t before = 0, at = v->holder;
 
-	while (at && (tables_wait(t, at)->host != host ||
-		      (lock_queue_alive(t, tables_wait(t, at)) && !MUTANT(SWEEP_LIVE_INCARNATION)))) {
+	while (at && (tables_wait(t, at)->host != host || lock_queue_alive(t, tables_wait(t, at)))) {
 		before = at;
 		at = tables_wait(t, at)->next;
 	}
@@ -149,8 +146,7 @@ static uint64_t next_permit(const struct tables *t, const struct lock_value *v)
 		permit_set_add(&set, tables_wait(t, at)->base);
 	while (set.taken[word] == UINT64_MAX) /* number 1023 is never taken */
 		word++;
-	uint32_t number =
-		MUTANT(PERMIT_NUMBER_BY_COUNT) ? v->holders : word * 64 + (uint32_t)__builtin_ctzll(~set.taken[word]);
+	uint32_t number = word * 64 + (uint32_t)__builtin_ctzll(~set.taken[word]);
 
 	return v->base + permit_number(number - v->base);
 }
@@ -168,7 +164,7 @@ static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v,
 	w.next = v->holder;
 	table_wait_set(t, u, wait, &w);
 	v->mode = LOCK_MODE_PR;
-	v->base = w.base + (v->limit ? !MUTANT(PERMIT_TOKEN_AGAIN) : LOCK_SHARED_RANGE);
+	v->base = w.base + (v->limit ? 1 : LOCK_SHARED_RANGE);
 	v->holder = wait;
 	v->holders++;
 }
@@ -192,10 +188,9 @@ bool lock_queue_serve(struct tables *t, struct undo *u, uint32_t row, struct loc
 
 	while (at && v->mode != LOCK_MODE_EX) {
 		struct table_wait w = *tables_wait(t, at);
-		bool alive = lock_queue_alive(t, &w) || MUTANT(GRANT_TO_DEAD_HOST);
+		bool alive = lock_queue_alive(t, &w);
 
-		if (alive && (!lock_value_fits(v, lock_wait_access(&w)) ||
-			      (MUTANT(FREE_PERMIT_NOT_GRANTED) && v->limit && v->waiting > 1)))
+		if (alive && !lock_value_fits(v, lock_wait_access(&w)))
 			break;
 		ASSERT(v->waiting != 0);
 		v->waiting--;

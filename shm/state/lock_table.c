@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/lock_table.h"
-#include "lib/base/mutant.h"
 #include "shm/state/host_table.h"
 #include "shm/state/lock_queue.h"
 
@@ -158,9 +157,7 @@ static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const st
 	*ret_row = 0;
 	if (q->mode == LOCK_MODE_PR && !waits_left(t))
 		return LOCK_FULL;
-	*ret_row = MUTANT(TABLE_FULL_EARLY) && t->self == 1 && t->agreed.rows_used + 1 == t->n_rows
-			   ? 0
-			   : make_row(t, u, key, len);
+	*ret_row = make_row(t, u, key, len);
 	if (!*ret_row)
 		return LOCK_FULL;
 	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(t->agreed.token_floor + 1, false, 0), q);
@@ -239,8 +236,7 @@ static uint32_t vacate(struct tables *t, struct undo *u, uint32_t row, const str
 		died_append(t, u, row);
 		return row;
 	}
-	if (!MUTANT(NEW_ROW_REUSES_TOKENS))
-		raise_floor(t, u, v->base - 1);
+	raise_floor(t, u, v->base - 1);
 	table_remove(t, u, row);
 	return 0;
 }
@@ -268,8 +264,6 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
 	/* Without a token no process held it, so none was told of an earlier death. */
 	if (!used && (v.flags & LOCK_DIED))
 		died = true;
-	if (MUTANT(RELEASE_REUSES_TOKENS))
-		used = 0;
 	v = lock_queue_vacant(v.base + used, died, v.waiting);
 	return grant_next(t, u, row, &v, ret_row);
 }
@@ -279,7 +273,7 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
 static enum lock_outcome end_released(struct tables *t, struct undo *u, uint32_t row, const struct lock_release *r,
 				      uint32_t *ret_row)
 {
-	bool lost = r->next && host_table_alive(t, r->next) != r->next_life && !MUTANT(HANDOFF_REUSES_TOKENS);
+	bool lost = r->next && host_table_alive(t, r->next) != r->next_life;
 
 	ASSERT(r->used <= LOCK_RANGE);
 	return end_owner(t, u, row, r->used + (lost ? (uint64_t)LOCK_RANGE : 0), r->died || lost, ret_row);
@@ -332,7 +326,7 @@ enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t 
 		return LOCK_IGNORED;
 	if (!waits_left(t))
 		return LOCK_FULL;
-	v = lock_queue_vacant(v.base + (MUTANT(CONVERT_REUSES_TOKENS) ? 0 : release->used), false, v.waiting);
+	v = lock_queue_vacant(v.base + release->used, false, v.waiting);
 	lock_queue_grant_shared(t, u, &v, host, incarnation);
 	lock_queue_serve(t, u, row, &v);
 	table_set(t, u, row, &v);
@@ -352,7 +346,7 @@ enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t h
 	struct table_wait w = *tables_wait(t, holder);
 
 	w.base = v.base;
-	v.base += MUTANT(REFILL_RESERVES_TOO_FEW) ? LOCK_SHARED_RANGE : count;
+	v.base += count;
 	table_set(t, u, row, &v);
 	table_wait_set(t, u, holder, &w);
 	return LOCK_GRANTED;
@@ -392,9 +386,8 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 	if (!v.delegation)
 		return LOCK_IGNORED;
 	if (v.mode == LOCK_MODE_EX)
-		return v.host == host && (v.incarnation != alive || MUTANT(SWEEP_LIVE_INCARNATION))
-			       ? end_owner(t, u, row, LOCK_RANGE, true, &row)
-			       : LOCK_IGNORED;
+		return v.host == host && v.incarnation != alive ? end_owner(t, u, row, LOCK_RANGE, true, &row)
+								: LOCK_IGNORED;
 	holder = lock_queue_ended(t, &v, host, &before);
 	if (holder)
 		return end_holder(t, u, row, holder, before, &row);
@@ -409,7 +402,7 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 void lock_table_expire_deaths(struct tables *t, struct undo *u, uint32_t keep, uint32_t most)
 {
 	for (; most && t->agreed.died_count > keep; most--)
-		died_drop(t, u, MUTANT(NEWEST_DEATH_EXPIRES) ? t->agreed.died_tail : t->agreed.died_head);
+		died_drop(t, u, t->agreed.died_head);
 }
 
 uint32_t lock_table_cells_of_deaths(const struct tables *t)

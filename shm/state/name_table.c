@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/name_table.h"
-#include "lib/base/mutant.h"
 #include "shm/atom.h"
 #include "shm/state/host_table.h"
 #include "shm/state/lock_queue.h"
@@ -97,7 +96,7 @@ static void withdraw_ended(struct names *n, struct undo *u, uint32_t i)
 {
 	struct name_row *row = names_published(n, i), left = inherited(row);
 
-	if (row->delegation && !MUTANT(OLD_PUBLICATION_STAYS) &&
+	if (row->delegation &&
 	    !(tables_row(&n->table, i)->key_len && table_value(&n->table, i).delegation == row->delegation))
 		show(n, u, i, &left, "");
 }
@@ -126,8 +125,7 @@ enum lock_outcome name_table_release(struct names *n, struct undo *u, uint16_t h
 	*ret_row = 0;
 	if (!i)
 		return LOCK_IGNORED;
-	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token &&
-	    !MUTANT(NAME_TOKEN_REUSED))
+	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token)
 		r.used = MAX(r.used, (uint32_t)(names_published(n, i)->token - table_value(&n->table, i).base + 1));
 	outcome = lock_table_release(&n->table, u, host, key, len, &r, ret_row);
 	withdraw_ended(n, u, i);

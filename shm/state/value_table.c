@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/value_table.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -65,7 +64,7 @@ int value_table_add(struct tables *t, struct undo *u, const struct command *c, i
 	int64_t before = 0, sum;
 
 	/* Before -ENODATA: the holder may be about to create the counter. */
-	if (row && table_value(t, row).delegation && !is_delegated_for(t, row, c) && !MUTANT(ADD_UNDER_HOLDER))
+	if (row && table_value(t, row).delegation && !is_delegated_for(t, row, c))
 		return -EBUSY;
 	int rc = cell ? number_parse(cell, &before) : -ENODATA;
 

@@ -12,7 +12,6 @@
  */
 #include "shm/table/table_rows.h"
 #include "shm/table/table_slots.h"
-#include "lib/base/mutant.h"
 
 /* ---- shape ---- */
 
@@ -537,7 +536,7 @@ void table_set_value_cell(struct tables *t, struct undo *u, uint32_t i, const vo
 	if (!len)
 		SET_RELEASE(u, row->cell[VALUE_CELL], 0);
 	SET_RELEASE(u, row->seq, row->seq + 2); /* shows the same copy */
-	if (!len && cell && !MUTANT(ERASED_VALUE_KEEPS_CELL)) {
+	if (!len && cell) {
 		SET_RELEASE(u, *tables_cell(t, cell), (uint64_t)*cells.free);
 		pool_give(&cells, u, cell);
 	} else if (len) {
@@ -627,8 +626,7 @@ bool table_recover(struct tables *t, struct undo *u)
 		atom_store_release(&names->table.changing, (names->table.changing + 1) & ~1ull);
 		atom_store_release(&names->table.recoveries, names->table.recoveries + 1);
 	}
-	if (!MUTANT(RECOVERY_STAYS_ODD))
-		atom_store_release(&t->recoveries, t->recoveries + 1);
+	atom_store_release(&t->recoveries, t->recoveries + 1);
 	return any;
 }
 

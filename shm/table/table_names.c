@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/table/table_names.h"
-#include "lib/base/mutant.h"
 #include "shm/table/table_look.h"
 #include "shm/table/table_slots.h"
 
@@ -43,7 +42,7 @@ static inline bool copy_published(const struct names *n, uint32_t i, struct name
 		seen->row = (struct name_row){ .seq = seq, .reason = seen->row.reason, .failures = seen->row.failures };
 	if (with_address && !copy_address(n, &seen->row, seen->address))
 		return false;
-	return atom_load_acquire(&row->seq) == seq || MUTANT(NAME_READ_UNCHECKED);
+	return atom_load_acquire(&row->seq) == seq;
 }
 
 struct name_look {

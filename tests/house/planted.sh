@@ -149,11 +149,11 @@ planted print 'planted.c:3: printf()' 'planted.c:5: fputs()' 'planted.c:6: warnx
 
 # Mutants.
 mkdir -p out/shm
-echo 'int planted(int n) { return MUTANT(UNLISTED) ? 0 : n; }' >shm/planted.c
+echo 'int planted(int n) { return MUTANT(SHIPS) ? 0 : n + n; }' >shm/planted.c
 echo 'UNUSED|1|sim|planted' >>tests/mutants/list
-echo 'extern int paxshm_mutant; int planted(void) { return paxshm_mutant; }' | ${CC:-gcc} -x c -c - -o out/shm/planted.o
-echo 'shm/sys.c s/planted//' >tests/mutants/edits/STALE
-planted mutants 'UNLISTED: is not in' 'UNUSED: is nowhere' 'STALE: changes nothing' 'built with mutants'
+printf '%s\n\t%s\n\t%s\n' shm/planted.c 'return {+MUTANT(UNLISTED) ? 1 : +}n;' '{+1 + +}n' >tests/mutants/edits/planted
+planted mutants 'UNLISTED: is not in' 'UNUSED: is nowhere' 'planted:2: shm/planted.c has no such text' \
+	'planted:3: shm/planted.c has this text more than once' 'shm/planted.c: has a hook'
 
 # Steps and states of the model.
 echo 'enum gate_next gate_planted(const struct gate_view *v);' >>shm/gate/gate.h

@@ -16,8 +16,8 @@
 #define MUTANT_ALIVE world_bounds.mutant
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 #include "shm/atom.h"
+#include "tests/mutants/mutant.h"
 
 enum hook_op {
 	HOOK_LOAD,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The mutant that is alive in this process: PAXSHM_MUTANT=NAME. See lib/base/mutant.h. */
+/* The mutant that is alive in this process: PAXSHM_MUTANT=NAME. See mutant.h. */
 #include <stdlib.h>
 
-#include "lib/base/mutant.h"
+#include "tests/mutants/mutant.h"
 
 #ifdef PAXSHM_MUTANTS
 const char *paxshm_mutant;

@@ -17,7 +17,7 @@
 
 #include <errno.h>
 
-#include "lib/base/mutant.h"
+#include "tests/mutants/mutant.h"
 #include "shm/gate/arena.h"
 #include "shm/gate/lease_check.h"
 #include "tests/shm/old_program.h"
@@ -80,12 +80,13 @@ static int lease_look(struct sim *s, const struct client *c, uint64_t incarnatio
 	bool stands = true;
 
 	if (deadline_ns != NEVER) {
-		enum lease_verdict verdict = lease_judge(deadline_ns, gap_ns, lease_margin_ns(s->plan.host_lease_ns), coarse_ns,
-							 coarse_ns + host_clock_gap(s, h));
+		enum lease_verdict verdict = lease_judge(deadline_ns, gap_ns, lease_margin_ns(s->plan.host_lease_ns),
+							 coarse_ns, coarse_ns + host_clock_gap(s, h));
 
 		if (verdict == LEASE_ASK_BOOT)
 			sim_mark(s, MARK_LEASE_ASKED_BOOT);
-		stands = verdict == LEASE_VALID || (verdict == LEASE_ASK_BOOT && host_clock(s, h) < atom_load_acquire(&t->deadline_boot_ns));
+		stands = verdict == LEASE_VALID ||
+			 (verdict == LEASE_ASK_BOOT && host_clock(s, h) < atom_load_acquire(&t->deadline_boot_ns));
 	}
 	if (atom_load_acquire(&t->incarnation) != incarnation)
 		return -ESTALE;
@@ -153,7 +154,9 @@ static bool record_take(struct sim *s, struct client *c, struct thread *t)
 		if (c->records >> at & 1)
 			continue;
 		c->records |= 1ull << at;
-		t->place = (struct gate_place){ .gate = t->gate, .slot = c->slot, .record = (c->slot - 1) * each + at + 1 };
+		t->place = (struct gate_place){ .gate = t->gate,
+						.slot = c->slot,
+						.record = (c->slot - 1) * each + at + 1 };
 		return true;
 	}
 	return false;
@@ -192,7 +195,8 @@ void gates_rouse(struct sim *s, struct host *h, uint32_t record)
 static void surrendered(struct sim *s, struct client *c, const struct thread *by)
 {
 	for (struct client *other = s->client; other < s->client + SIM_CLIENTS; other++)
-		for (struct thread *t = other->thread; other->host == c->host && t < other->thread + other->n_threads; t++)
+		for (struct thread *t = other->thread; other->host == c->host && t < other->thread + other->n_threads;
+		     t++)
 			if (t->gate == by->gate)
 				t->told_gate = false;
 }
@@ -234,10 +238,12 @@ static bool lags(struct sim *s, const struct client *c)
 	const struct host *h = host_of(s, c);
 	uint64_t now_ns = host_clock(s, h), deadline_ns = h->memory.tables->deadline_boot_ns;
 
-	if (sim_smooth(s) || deadline_ns == NEVER || deadline_ns < now_ns || deadline_ns - now_ns > s->plan.host_lease_ns / 2)
+	if (sim_smooth(s) || deadline_ns == NEVER || deadline_ns < now_ns ||
+	    deadline_ns - now_ns > s->plan.host_lease_ns / 2)
 		return false;
 	for (const struct client *other = s->client; other < s->client + SIM_CLIENTS; other++)
-		for (const struct thread *t = other->thread; other->host == c->host && t < other->thread + other->n_threads; t++)
+		for (const struct thread *t = other->thread;
+		     other->host == c->host && t < other->thread + other->n_threads; t++)
 			if (t->state == THREAD_GATE && t->lags)
 				return false;
 	return sim_chance(s, 1, 10);
@@ -260,7 +266,8 @@ static bool still_lags(struct sim *s, struct client *c, struct thread *t)
 /* The agent takes this session for dead: only one that was written over. */
 static bool taken_for_dead(struct sim *s, struct client *c, struct thread *t)
 {
-	CHECK(s, oracle_tainted(s, c->host, t->key), "program %u of host %u lives, and counts as dead at the gate of %s", c->id, c->host,
+	CHECK(s, oracle_tainted(s, c->host, t->key),
+	      "program %u of host %u lives, and counts as dead at the gate of %s", c->id, c->host,
 	      trace_key(&s->key[t->key]));
 	return next(t, STEP_BY_AGENT);
 }
@@ -272,7 +279,8 @@ static bool step_expect(struct sim *s, struct client *c, struct thread *t)
 	struct gate_view v = gates_view(host_of(s, c));
 
 	t->sleep = false;
-	if (record_take(s, c, t) && old_expect(&v, &t->place, gate_count(gate_of(s, c, t)->word) - (uint32_t)sim_pick(s, 0, 1)))
+	if (record_take(s, c, t) &&
+	    old_expect(&v, &t->place, gate_count(gate_of(s, c, t)->word) - (uint32_t)sim_pick(s, 0, 1)))
 		return next(t, STEP_EXPECTING);
 	record_drop(s, c, t);
 	return next(t, STEP_TAKE);
@@ -284,14 +292,9 @@ static bool step_expecting(struct sim *s, struct client *c, struct thread *t)
 	enum gate_next answer = t->sleep ? old_expect_end(&v, &t->place) : old_expect_look(&v, &t->place);
 
 	switch (answer) {
-	case GATE_MINE:
-		sim_mark(s, MARK_GATE_TOOK_OFFER);
-		return owns(s, c, t, false);
-	case GATE_LOST:
-		return taken_for_dead(s, c, t);
-	case GATE_ARRIVE:
-		record_drop(s, c, t);
-		return next(t, STEP_TAKE);
+	case GATE_MINE: sim_mark(s, MARK_GATE_TOOK_OFFER); return owns(s, c, t, false);
+	case GATE_LOST: return taken_for_dead(s, c, t);
+	case GATE_ARRIVE: record_drop(s, c, t); return next(t, STEP_TAKE);
 	default:
 		t->sleep = answer == GATE_DONE || (answer == GATE_SPIN && sim_chance(s, 1, 16)) || t->sleep;
 		client_later(s, c, t, sim_pick(s, 0, 200 * US));
@@ -305,7 +308,8 @@ static bool offers_it(struct sim *s, struct client *c, struct thread *t)
 	struct gate_view v = gates_view(host_of(s, c));
 	uint32_t heir = (uint32_t)sim_pick(s, 1, v.n_records);
 
-	for (uint32_t n = (uint32_t)sim_pick(s, 0, v.n_records); n && (v.records[heir].gate != t->gate || sim_chance(s, 1, 4)); n--)
+	for (uint32_t n = (uint32_t)sim_pick(s, 0, v.n_records);
+	     n && (v.records[heir].gate != t->gate || sim_chance(s, 1, 4)); n--)
 		heir = heir % v.n_records + 1;
 	if (sim_chance(s, 1, 2) || !old_offer(&v, gate_of(s, c, t), c->slot, t->count, t->place.record, heir))
 		return false;
@@ -329,7 +333,8 @@ static bool step_take(struct sim *s, struct client *c, struct thread *t)
 	}
 	if (t->flags & REQUEST_TRY) {
 		/* Without a lease whoever stands there may have lost it to another host's. */
-		if (gate_owner(word) == GATE_AGENT || !same_key(s, c, t) || lease_look(s, c, atom_load_acquire(&terms_of(s, c, t)->incarnation)))
+		if (gate_owner(word) == GATE_AGENT || !same_key(s, c, t) ||
+		    lease_look(s, c, atom_load_acquire(&terms_of(s, c, t)->incarnation)))
 			return next(t, STEP_BY_AGENT);
 		oracle_busy_here(s, c, t, word);
 		client_rest(s, c, t);
@@ -345,24 +350,17 @@ static bool step_arrive(struct sim *s, struct client *c, struct thread *t)
 	struct gate_view v = gates_view(host_of(s, c));
 
 	switch (old_arrive(&v, &t->place, host_mono_clock(s, host_of(s, c)))) {
-	case GATE_MINE:
-		return owns(s, c, t, true);
-	case GATE_WAITS:
-		t->after = STEP_LOOK;
-		return next(t, STEP_PUSHED);
-	case GATE_TELL:
-		t->after = STEP_TELL;
-		return next(t, STEP_PUSHED);
+	case GATE_MINE: return owns(s, c, t, true);
+	case GATE_WAITS: t->after = STEP_LOOK; return next(t, STEP_PUSHED);
+	case GATE_TELL: t->after = STEP_TELL; return next(t, STEP_PUSHED);
 	case GATE_BUSY:
 		sim_mark(s, MARK_RECORD_BUSY);
 		if (sim_chance(s, 1, 2))
 			return next(t, STEP_BY_AGENT);
 		record_drop(s, c, t);
 		return record_take(s, c, t) || next(t, STEP_BY_AGENT);
-	case GATE_LOST:
-		return taken_for_dead(s, c, t);
-	default:
-		return true;
+	case GATE_LOST: return taken_for_dead(s, c, t);
+	default: return true;
 	}
 }
 
@@ -384,21 +382,15 @@ static bool step_look(struct sim *s, struct client *c, struct thread *t)
 	if (s->now_ns >= t->deadline_ns)
 		return leave(t, sim_chance(s, 1, 4) ? -ECANCELED : -ETIMEDOUT);
 	switch (gate_look(&v, &t->place, t->sleep)) {
-	case GATE_MINE:
-		return owns(s, c, t, true);
-	case GATE_SLEEP:
-		return next(t, STEP_SLEEP);
+	case GATE_MINE: return owns(s, c, t, true);
+	case GATE_SLEEP: return next(t, STEP_SLEEP);
 	case GATE_SPIN:
 		t->sleep = sim_chance(s, 3, 4);
 		client_later(s, c, t, sim_pick(s, 1, 20 * US));
 		return false;
-	case GATE_ARRIVE:
-		sim_mark(s, MARK_GATE_SENT_AWAY);
-		return next(t, STEP_ARRIVE);
-	case GATE_LOST:
-		return taken_for_dead(s, c, t);
-	default:
-		return true;
+	case GATE_ARRIVE: sim_mark(s, MARK_GATE_SENT_AWAY); return next(t, STEP_ARRIVE);
+	case GATE_LOST: return taken_for_dead(s, c, t);
+	default: return true;
 	}
 }
 
@@ -438,9 +430,7 @@ static bool step_leave(struct sim *s, struct client *c, struct thread *t)
 	struct gate_view v = gates_view(host_of(s, c));
 
 	switch (gate_cancel(&v, &t->place)) {
-	case GATE_MINE:
-		sim_mark(s, MARK_GATE_LEFT_TOO_LATE);
-		return owns(s, c, t, true);
+	case GATE_MINE: sim_mark(s, MARK_GATE_LEFT_TOO_LATE); return owns(s, c, t, true);
 	case GATE_LEFT:
 		if (!t->leaves)
 			return next(t, STEP_BY_AGENT);
@@ -448,10 +438,8 @@ static bool step_leave(struct sim *s, struct client *c, struct thread *t)
 		record_drop(s, c, t);
 		client_rest(s, c, t);
 		return false;
-	case GATE_LOST:
-		return taken_for_dead(s, c, t);
-	default:
-		return true;
+	case GATE_LOST: return taken_for_dead(s, c, t);
+	default: return true;
 	}
 }
 
@@ -477,7 +465,8 @@ static bool step_lease(struct sim *s, struct client *c, struct thread *t)
 		return next(t, STEP_DECLINE);
 	}
 	if (used >= atom_load_acquire(&terms->range)) {
-		sim_mark(s, host_of(s, c)->memory.tables->incarnation == t->incarnation ? MARK_DECLINED_RANGE : MARK_DECLINED_LIFE);
+		sim_mark(s, host_of(s, c)->memory.tables->incarnation == t->incarnation ? MARK_DECLINED_RANGE
+											: MARK_DECLINED_LIFE);
 		return next(t, STEP_DECLINE);
 	}
 	rc = atom_load_acquire(&terms->incarnation) == t->incarnation ? lease_look(s, c, t->incarnation) : -ESTALE;
@@ -497,13 +486,9 @@ static bool step_decline(struct sim *s, struct client *c, struct thread *t)
 	struct gate_view v = gates_view(host_of(s, c));
 
 	switch (gate_decline(&v, t->gate, c->slot, t->count)) {
-	case GATE_TELL:
-		surrendered(s, c, t);
-		return tell(t, STEP_BY_AGENT);
-	case GATE_AGAIN:
-		return true;
-	default:
-		return next(t, STEP_BY_AGENT);
+	case GATE_TELL: surrendered(s, c, t); return tell(t, STEP_BY_AGENT);
+	case GATE_AGAIN: return true;
+	default: return next(t, STEP_BY_AGENT);
 	}
 }
 
@@ -548,7 +533,8 @@ static bool step_free(struct sim *s, struct client *c, struct thread *t)
 {
 	struct gate_view v = gates_view(host_of(s, c));
 	struct gate *g = gate_of(s, c, t);
-	bool free = offers_it(s, c, t) || gate_free(g, c->slot, t->count), handed = !free && gate_hand(&v, g, c->slot, t->count);
+	bool free = offers_it(s, c, t) || gate_free(g, c->slot, t->count),
+	     handed = !free && gate_hand(&v, g, c->slot, t->count);
 
 	if (handed)
 		sim_mark(s, MARK_GATE_HANDED);
@@ -556,7 +542,8 @@ static bool step_free(struct sim *s, struct client *c, struct thread *t)
 		t->pass = (struct gate_pass){ .gate = t->gate, .slot = c->slot, .count = t->count };
 		return next(t, STEP_PASS);
 	}
-	CHECK(s, !t->again || oracle_tainted(s, c->host, t->key), "program %u of host %u releases %s a second time, and is believed", c->id, c->host,
+	CHECK(s, !t->again || oracle_tainted(s, c->host, t->key),
+	      "program %u of host %u releases %s a second time, and is believed", c->id, c->host,
 	      trace_key(&s->key[t->key]));
 	return next(t, STEP_OVER);
 }
@@ -564,8 +551,11 @@ static bool step_free(struct sim *s, struct client *c, struct thread *t)
 /* It did not own it: it was released before, or the host's life has ended. */
 static bool not_its_own(struct sim *s, struct client *c, struct thread *t)
 {
-	CHECK(s, t->again || t->lost || program_check(s, c, t->incarnation) == -ESTALE || oracle_tainted(s, c->host, t->key),
-	      "program %u of host %u releases %s, which it owns, and hears that it is lost", c->id, c->host, trace_key(&s->key[t->key]));
+	CHECK(s,
+	      t->again || t->lost || program_check(s, c, t->incarnation) == -ESTALE ||
+		      oracle_tainted(s, c->host, t->key),
+	      "program %u of host %u releases %s, which it owns, and hears that it is lost", c->id, c->host,
+	      trace_key(&s->key[t->key]));
 	return next(t, STEP_OVER);
 }
 
@@ -578,16 +568,13 @@ static bool step_pass(struct sim *s, struct client *c, struct thread *t)
 	if (t->pass.chosen && !begun)
 		sim_mark(s, MARK_GATE_CHOSEN);
 	switch (answer) {
-	case GATE_WAKE:
-		return next(t, STEP_WAKE);
+	case GATE_WAKE: return next(t, STEP_WAKE);
 	case GATE_TELL:
 		sim_mark(s, MARK_GATE_SURRENDERED);
 		surrendered(s, c, t);
 		return tell(t, STEP_OVER);
-	case GATE_LOST:
-		return not_its_own(s, c, t);
-	default:
-		return answer == GATE_AGAIN || next(t, STEP_OVER);
+	case GATE_LOST: return not_its_own(s, c, t);
+	default: return answer == GATE_AGAIN || next(t, STEP_OVER);
 	}
 }
 
@@ -623,9 +610,7 @@ static bool step(struct sim *s, struct client *c, struct thread *t)
 	case STEP_BY_AGENT: return step_by_agent(s, c, t);
 	case STEP_FREE: return step_free(s, c, t);
 	case STEP_PASS: return step_pass(s, c, t);
-	case STEP_WAKE:
-		gates_rouse(s, host_of(s, c), t->pass.record);
-		return next(t, STEP_PASS);
+	case STEP_WAKE: gates_rouse(s, host_of(s, c), t->pass.record); return next(t, STEP_PASS);
 	case STEP_OVER: return step_over(s, c, t);
 	}
 	return false;
@@ -657,8 +642,9 @@ static bool traced(struct sim *s, struct client *c, struct thread *t)
 	if (s->options.trace && t->state != THREAD_IDLE) {
 		uint64_t word = gate_of(s, c, t)->word;
 
-		trace(s, "program %u thread %u, step %u: gate %u count %u top %u owner %u flags %u", c->id, (unsigned)(t - c->thread), t->step, t->gate,
-		      gate_count(word), gate_top(word), gate_owner(word), gate_flags(word));
+		trace(s, "program %u thread %u, step %u: gate %u count %u top %u owner %u flags %u", c->id,
+		      (unsigned)(t - c->thread), t->step, t->gate, gate_count(word), gate_top(word), gate_owner(word),
+		      gate_flags(word));
 	}
 	return true;
 }

@@ -6,7 +6,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "lib/base/mutant.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/guard.h"
 
@@ -51,8 +50,7 @@ static void confirm(struct stand_by *sb)
 		sb->leaves = guard_now_ms() - sb->begin_ms > QUEUED_WITHIN_MS;
 		return;
 	}
-	sb->is_confirmed =
-		MUTANT(LATE_STAND_BY) || (name.who.token == sb->recruited_for && name.state != PAXSHM_NAME_STOPPING);
+	sb->is_confirmed = name.who.token == sb->recruited_for && name.state != PAXSHM_NAME_STOPPING;
 	sb->leaves = !sb->is_confirmed;
 	if (sb->is_confirmed) {
 		(void)!send(*sb->tell, &(int32_t){ -EBUSY }, sizeof(int32_t), MSG_NOSIGNAL);
@@ -83,7 +81,7 @@ static bool must_leave(const struct stand_by *sb, bool is_settled)
 {
 	if (stand_by_starter_has_ended(sb))
 		return true;
-	if (!sb->lost_place || MUTANT(STOP_MISSED))
+	if (!sb->lost_place)
 		return false;
 	return sb->recruited_for || (is_settled && queue_has_survivor(sb->successors, sb->s));
 }
@@ -94,7 +92,7 @@ static bool has_missed_stop(const struct stand_by *sb)
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	int rc;
 
-	if (!sb->saw_program || !sb->lost_place || MUTANT(STOP_MISSED))
+	if (!sb->saw_program || !sb->lost_place)
 		return false;
 	while ((rc = name_look(sb->s, sb->key, &name)) == -EAGAIN || rc == PAXSHM_NO_QUORUM)
 		usleep(QUICK_LOOK_MS * 1000);
@@ -134,7 +132,7 @@ int stand_by_end(struct stand_by *sb, int rc)
 		sb->lost_place |= !check_incarnation(sb);
 		if (has_missed_stop(sb))
 			return -ESHUTDOWN;
-		sb->leaves |= (is_unconfirmed(sb) && !MUTANT(LATE_STAND_BY)) || must_leave(sb, true);
+		sb->leaves |= is_unconfirmed(sb) || must_leave(sb, true);
 	}
 	if (sb->leaves)
 		return -ESTALE;

@@ -2,7 +2,6 @@
 /* The agent's step: hands an event to the folder that it belongs to, then does what is due. agent.h describes events
  * and actions. */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 /* ---- frames from other hosts ---- */
 
@@ -112,8 +111,6 @@ static void start(struct agent *a)
 {
 	a->started = true;
 	message_take_over(a);
-	if (MUTANT(INSTALL_NOT_RESUMED))
-		a->state.header->installing = 0;
 	if (snapshot_installing(a))
 		snapshot_receive_install(a);
 	else
@@ -134,7 +131,7 @@ static void discount_standstill(struct agent *a)
 {
 	uint64_t late_ns = a->now_ns > a->due_ns ? a->now_ns - a->due_ns : 0;
 
-	if (late_ns < a->config.leader_lease_ns || MUTANT(STANDSTILL_IS_SILENCE))
+	if (late_ns < a->config.leader_lease_ns)
 		return;
 	quorum_discount(a, late_ns);
 	obstacle_discount(a, late_ns);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/agent/internal.h"
 #include "tools/paxshmd/agent/locks/refill.h"
-#include "lib/base/mutant.h"
 #include "tools/paxshmd/probe.h"
 
 #include <syslog.h>
@@ -65,7 +64,7 @@ static void tell_others(struct agent *a, const struct command *c, const struct e
 		names_changed(a, c, e->outcome);
 	else if (c->kind == COMMAND_ACQUIRE && !ours)
 		cluster_wanted_elsewhere(a, c);
-	else if (c->kind == COMMAND_CANCEL && !ours && !MUTANT(CANCEL_LEAVES_READERS))
+	else if (c->kind == COMMAND_CANCEL && !ours)
 		cluster_waiter_left(a, c);
 	else if (c->kind == COMMAND_SWEEP || c->kind == COMMAND_EXPIRE_WAITERS)
 		cluster_swept(a, c);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* create: makes an agent over new segments, or takes over the state that the previous agent left in them. */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -125,7 +124,7 @@ static const char *attach(struct agent *a, const struct agent_segments *segments
 	if (!wrong)
 		a->gates = arena_view(segments->arena, segments->tables);
 	a->names = tables_names(segments->tables);
-	if (!wrong && tables_level(segments->tables) > level_own(a) && !MUTANT(OLD_AGENT_TAKES_NEWER_TABLES))
+	if (!wrong && tables_level(segments->tables) > level_own(a))
 		wrong = "this paxshmd is too old for what the cluster uses";
 	if (!wrong && !fresh)
 		take_over(a);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hello: what this host tells others when they connect, with a hash of the settings that all hosts must agree on. */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 struct wire_hello agent_hello(const struct agent *a)
 {
@@ -10,11 +9,9 @@ struct wire_hello agent_hello(const struct agent *a)
 
 	for (uint32_t i = 0; i < a->state.header->voters.n; i++)
 		id = hash_mix(id ^ a->state.header->voters.voters[i]);
-	if (!MUTANT(ANY_LEASE_SETTINGS)) {
-		id = hash_mix(id ^ a->config.leader_lease_ns);
-		id = hash_mix(id ^ a->config.host_lease_ns);
-		id = hash_mix(id ^ a->config.drift_ppm);
-	}
+	id = hash_mix(id ^ a->config.leader_lease_ns);
+	id = hash_mix(id ^ a->config.host_lease_ns);
+	id = hash_mix(id ^ a->config.drift_ppm);
 	return (struct wire_hello){
 		.cluster_id = a->tables->cluster_id,
 		.history = a->tables->agreed.history,

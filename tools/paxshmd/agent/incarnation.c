@@ -6,7 +6,6 @@
  * incarnation.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -88,8 +87,7 @@ void incarnation_tick(struct agent *a)
 			CHANGE(p->invalidate_at, 0);
 			commands_begin_incarnation(a);
 		} else {
-			if (!MUTANT(LOCKS_SURVIVE_DOWN))
-				host_lock_invalidate(a, lock);
+			host_lock_invalidate(a, lock);
 			CHANGE(p->invalidate_at, lock + 1);
 		}
 		agent_commit(a);

@@ -11,7 +11,6 @@
  * here uses, nor for a leader; but its incarnation stays, for the next agent goes on with it.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 /* After idle_release_all() a delegated lock is held, or its RELEASE is under way. That must be applied first, or the
  * next holder would be told that this one had died. */
@@ -22,8 +21,7 @@ static bool may_hold_locks(const struct agent *a)
 	for (uint32_t i = 1; i <= a->state.header->locks_high; i++) {
 		const struct host_lock *l = &a->state.locks[i];
 
-		if (l->key_len &&
-		    (l->state == HOST_LOCK_DELEGATED || (permits_remain(l) && !MUTANT(LEAVE_WITH_PERMITS))))
+		if (l->key_len && (l->state == HOST_LOCK_DELEGATED || permits_remain(l)))
 			return true;
 	}
 	return false;
@@ -45,7 +43,7 @@ static void ask_to_end(struct agent *a)
 		return;
 	/* Locks that the cluster grants to this host later reach no program without a lease; they end with the
 	 * incarnation. */
-	if (!a->leases.renounced && may_hold_locks(a) && !MUTANT(LEAVE_WITH_LOCKS))
+	if (!a->leases.renounced && may_hold_locks(a))
 		return;
 	leases_renounce(a);
 	send_left(a, leader);

@@ -10,8 +10,6 @@
 
 #include <errno.h>
 
-#include "lib/base/mutant.h"
-
 #define MAILBOX_STEP (16u * 1024) /* memory that a mailbox takes at a time */
 
 static struct mailbox *box_of(const struct agent *a, uint32_t slot)
@@ -167,7 +165,7 @@ static bool is_free_at_leader(const struct agent *a, const uint8_t *key, uint32_
 	uint32_t row = a->commands.leading ? table_find(a->tables, key, len) : 0;
 
 	return a->commands.leading && (!row || !table_value(a->tables, row).delegation) &&
-	       (!consensus_proposes_acquire(a, key, len) || MUTANT(NO_HOLDER_BY_HELD_ANSWER));
+	       !consensus_proposes_acquire(a, key, len);
 }
 
 /* The session that holds the lock at this instant, or -errno. */
@@ -220,7 +218,7 @@ static int put_batch(struct agent *a, uint32_t slot, const struct stored_message
 		int rc = *delivered < MESSAGE_BATCH && message_batch_next(batch, &at, part) ? put(a, slot, part)
 											    : -EINVAL;
 
-		if (rc && !MUTANT(BATCH_PASSES_REFUSAL))
+		if (rc)
 			return rc;
 	}
 	return 0;
@@ -256,7 +254,7 @@ struct message_delivery message_deliver(struct agent *a, const struct message_ta
 	d.by.opened = a->state.sessions[slot].opened;
 	if (stored->call)
 		a->messaging.callers[slot].hosts[stored->host / 64] |= 1ull << stored->host % 64;
-	tell_receiver(a, slot, t->is_batch && !MUTANT(BATCH_WAKES_ONE) ? d.delivered : 1);
+	tell_receiver(a, slot, t->is_batch ? d.delivered : 1);
 	return d;
 }
 

@@ -4,8 +4,6 @@
 
 #include <errno.h>
 
-#include "lib/base/mutant.h"
-
 /* The host to which the tables say that the lock is delegated; -ESRCH: none. If the leader may hold back the grant, it
  * gets the message, and answers that the lock has moved or that no host has it. */
 static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
@@ -20,7 +18,7 @@ static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 	bool may_lag = a->commands.leading || feed_may_lag(a);
 
 	if (!v.delegation)
-		return may_lag && !MUTANT(NO_HOLDER_BY_OLD_TABLES) ? a->paxos.leader : -ESRCH;
+		return may_lag ? a->paxos.leader : -ESRCH;
 	return v.holders ? tables_wait(a->tables, v.holder)->host : v.host;
 }
 
@@ -67,13 +65,8 @@ static void post(struct agent *a, const struct message_request *m, struct messag
 	int host = t->to == MESSAGE_TO_HOLDER ? host_of_lock(a, t->key, t->key_len) : (int)m->host;
 	struct message_delivery d = { .result = host };
 
-	if (p && MUTANT(REDELIVER_TAKEN))
-		message_move(p, message_call_number(m->call), MESSAGE_TAKEN, posted);
-	else if (p)
+	if (p)
 		message_delivered(a, m->call, MESSAGE_TAKEN, &(struct message_delivery){ .result = -ETIMEDOUT });
-	if (MUTANT(REDELIVER_DELIVERED))
-		message_move(&a->messaging.boxes[message_call_session(m->call)]->places[message_call_place(m->call)],
-			     message_call_number(m->call), MESSAGE_ANSWERED, posted);
 	p = message_place_of(a, m->call, posted);
 	if (!p || !message_move(p, message_call_number(m->call), posted, MESSAGE_TAKEN))
 		return; /* its sender has given up */

@@ -13,8 +13,6 @@
 
 #include <errno.h>
 
-#include "lib/base/mutant.h"
-
 #define HOPS_MAX 2u
 #define HOPS_UNTRUSTED 0x80u /* a flag beside the hops: the forwarding host does not trust the sender's uid */
 
@@ -157,7 +155,7 @@ void message_link_down(struct agent *a, uint16_t host)
 
 	message_link_broken(a, host);
 	for (uint16_t to = 1; to < HOSTS_MAX; to++)
-		if (senders->hosts[to / 64] >> to % 64 & 1 && !MUTANT(BROKEN_ROUTE_UNTOLD))
+		if (senders->hosts[to / 64] >> to % 64 & 1)
 			send_way_broken(a, to, to, host);
 	memset(senders, 0, sizeof(*senders));
 }
@@ -261,7 +259,7 @@ void message_session_ends(struct agent *a, uint32_t slot)
 /* One way is remembered for each host: calls that came another way before will get no reply. */
 static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
 {
-	if (a->messaging.back[from] != link && !MUTANT(FORMER_ROUTE_UNTOLD))
+	if (a->messaging.back[from] != link)
 		send_way_broken(a, a->messaging.back[from], from, a->config.self);
 	a->messaging.back[from] = link;
 }

@@ -4,7 +4,6 @@
  * up, some per turn, then its slot is free.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -31,8 +30,7 @@ static void drop_request(struct agent *a, uint32_t i, bool died)
 		permit_holder_leaves(a, i);
 	request_unlink(a, i);
 	request_free(a, i);
-	if (!(MUTANT(DEAD_SHARER_NO_SETTLE) && shared))
-		settle_lock(a, lock);
+	settle_lock(a, lock);
 	agent_commit(a);
 }
 

@@ -7,7 +7,6 @@
  * out and, if possible, answered, or nothing of it happened.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 #include "shm/session/session_row.h"
 #include "tools/paxshmd/probe.h"
 
@@ -74,9 +73,7 @@ static void holder(struct agent *a, uint32_t slot, const struct ring_request *r)
 	if (!i)
 		session_answer(a, slot, r->call, -ENOSPC);
 	else
-		request_query(a, i,
-			      r->flags & REQUEST_LINEARIZABLE && !MUTANT(READ_WITHOUT_INDEX) ? QUERY_INDEX
-											     : QUERY_LOOK);
+		request_query(a, i, r->flags & REQUEST_LINEARIZABLE ? QUERY_INDEX : QUERY_LOOK);
 }
 
 static void release(struct agent *a, uint32_t slot, const struct ring_request *r)
@@ -85,10 +82,8 @@ static void release(struct agent *a, uint32_t slot, const struct ring_request *r
 	uint32_t gen = (uint32_t)(r->claim >> 32);
 	uint32_t lock;
 
-	if (i == 0 || i > a->state.header->requests_high ||
-	    (a->state.requests[i].gen != gen && !MUTANT(RELEASE_ANY_GENERATION)) ||
-	    (a->state.requests[i].session != slot && !MUTANT(RELEASE_ANY_SESSION)) ||
-	    a->state.requests[i].state != REQUEST_SHARING) {
+	if (i == 0 || i > a->state.header->requests_high || a->state.requests[i].gen != gen ||
+	    a->state.requests[i].session != slot || a->state.requests[i].state != REQUEST_SHARING) {
 		session_answer(a, slot, r->call, -ESTALE);
 		return;
 	}
@@ -234,8 +229,7 @@ static void take_requests(struct agent *a, uint32_t slot, bool lives)
 		return;
 	a->tables->requests += n;
 	ring_publish_head(rings, s->head);
-	if (!MUTANT(ROOM_UNREPORTED))
-		session_report(a, slot, RING_WATCH_ROOM);
+	session_report(a, slot, RING_WATCH_ROOM);
 	if (n == REQUESTS_A_TURN) {
 		atom_or_seq_cst(&a->arena->pending[slot / 64], 1ull << slot % 64);
 		a->sessions.more_requests = true;
@@ -365,12 +359,10 @@ void session_mapped(struct agent *a, const struct agent_event *e)
 		return;
 	}
 	ring_publish_head(e->rings, s->head);
-	if (!MUTANT(OWED_ANSWERS_LOST))
-		ring_publish_tail(e->rings, s->tail);
-	for (uint32_t call = 0; call < RING_CALLS && !MUTANT(OWED_WAKES_LOST); call++)
+	ring_publish_tail(e->rings, s->tail);
+	for (uint32_t call = 0; call < RING_CALLS; call++)
 		session_ring(a, e->slot, call);
-	if (!MUTANT(OWED_REPORT_LOST))
-		session_report(a, e->slot, RING_WATCH_EVER);
+	session_report(a, e->slot, RING_WATCH_EVER);
 	atom_or_seq_cst(&a->arena->pending[e->slot / 64], 1ull << e->slot % 64);
 	a->sessions.more_requests = true;
 }
@@ -387,7 +379,7 @@ void session_gone(struct agent *a, uint32_t slot)
 	}
 	/* Its last requests count: one may be a release or a close. One ringful only: what follows was written by
 	 * another process. */
-	if (s->state == SESSION_OPEN && a->completions.rings[slot] && !MUTANT(LAST_REQUESTS_UNREAD))
+	if (s->state == SESSION_OPEN && a->completions.rings[slot])
 		take_requests(a, slot, false);
 	if (s->state == SESSION_ENDING)
 		return; /* it was closed properly */

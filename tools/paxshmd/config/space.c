@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 
 /* The upper half of an id. The lower half is the uid, or a hash of the name. */
 enum { KIND_USER = 1, KIND_GROUP };
@@ -22,7 +21,7 @@ enum { KIND_USER = 1, KIND_GROUP };
 
 uint64_t space_of_user(uint32_t uid)
 {
-	return (uint64_t)KIND_USER << 32 | (MUTANT(ONE_ARENA) ? 0 : uid);
+	return (uint64_t)KIND_USER << 32 | uid;
 }
 
 uint32_t space_uid(uint64_t space)
@@ -154,7 +153,7 @@ bool space_admits(const struct config *c, uint64_t space, const struct space_cal
 		return caller->is_administrator || !c->default_is_user;
 	if (!space_is_open(c, space))
 		return false;
-	if (caller->is_administrator || MUTANT(ONE_ARENA))
+	if (caller->is_administrator)
 		return true;
 	return space_uid(space) == SPACE_NO_ID ? is_member(caller, space_settings(c, space).gid)
 					       : space_uid(space) == caller->uid;

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 #include "tools/paxshmd/common/files.h"
 
 static void close_file(int fd)
@@ -114,7 +113,7 @@ static int write_at(int fd, const void *bytes, size_t len, int place)
 		return -errno;
 	if ((size_t)n < len)
 		return -ENOSPC;
-	return fdatasync(fd) && !MUTANT(FAILED_SYNC_COUNTS) ? -errno : 0;
+	return fdatasync(fd) ? -errno : 0;
 }
 
 /* Under another name first, so that there is never an empty file. Later writes need no more room on the disk. */

@@ -2,7 +2,6 @@
 #include "tools/paxshmd/disk/era_file_format.h"
 
 #include "lib/base/base.h"
-#include "lib/base/mutant.h"
 
 #define MAGIC_1 0x3144524358415053ull /* "SPAXCRD1" read as a little-endian word: the last byte is the version */
 #define MAGIC 0x3244524358415053ull
@@ -56,7 +55,7 @@ bool era_file_decode(const unsigned char bytes[ERA_ENTRY_BYTES], struct era_entr
 		ours = false;
 	size_t hashed = r.at;
 
-	if (!ours || (get_u64(&r) != hash_bytes(magic, bytes, hashed) && !MUTANT(TORN_ENTRY_BELIEVED)))
+	if (!ours || get_u64(&r) != hash_bytes(magic, bytes, hashed))
 		return false;
 	*ret = found;
 	return true;
@@ -64,8 +63,6 @@ bool era_file_decode(const unsigned char bytes[ERA_ENTRY_BYTES], struct era_entr
 
 static bool is_newer(const struct era_entry *a, const struct era_entry *b)
 {
-	if (MUTANT(OLDER_ENTRY_READ))
-		return a->writes <= b->writes;
 	return a->writes > b->writes;
 }
 

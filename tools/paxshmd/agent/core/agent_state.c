@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where each array of the private segment begins, and whether existing state fits the configuration. */
 #include "tools/paxshmd/agent/core/agent_state.h"
-#include "lib/base/mutant.h"
 
 #include "shm/gate/arena.h"
 #include "shm/state/apply.h"
@@ -159,14 +158,14 @@ static bool votes_at_first(const struct agent_config *c)
 {
 	for (uint32_t i = 0; i < c->n_voters; i++)
 		if (c->voters[i] == c->self)
-			return c->founding || MUTANT(NEW_STATE_VOTES);
+			return c->founding;
 	return false;
 }
 
 /* The era file of a founder is left from another cluster, unless it is a seed. */
 static bool trusts_era_file(const struct agent_state_header *p, const struct agent_config *c)
 {
-	return c->record.exists && (!p->votes || (c->is_known_new && !MUTANT(FOUNDER_IGNORES_SEED)));
+	return c->record.exists && (!p->votes || c->is_known_new);
 }
 
 /* The configuration lists the desired voters: they count only until this host knows better. */

@@ -6,7 +6,6 @@
  * and no program sees an answer of it.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings)
 {
@@ -76,8 +75,7 @@ void session_publish(struct agent *a)
 		if (a->completions.rings[slot])
 			ring_publish_tail(a->completions.rings[slot], a->state.sessions[slot].tail);
 		session_ring(a, slot, a->completions.list[i].call);
-		if (!MUTANT(ANSWER_UNREPORTED))
-			session_report(a, slot, RING_WATCH_ANSWERS);
+		session_report(a, slot, RING_WATCH_ANSWERS);
 	}
 	a->completions.count = 0;
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -63,10 +62,6 @@ void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock
 	if (outcome == LOCK_QUEUED && l->state == HOST_LOCK_ACQUIRING) {
 		CHANGE(l->queued, 1);
 		host_lock_publish_gate(a, i); /* the row may be a new one since this host had the lock */
-		if (MUTANT(READER_WITHOUT_GRANT) && c->mode == LOCK_MODE_PR) {
-			CHANGE(l->mode, LOCK_MODE_PR);
-			CHANGE(l->state, HOST_LOCK_DELEGATED);
-		}
 	} else if (outcome == LOCK_BUSY && l->state == HOST_LOCK_TRYING) {
 		CHANGE(l->state, HOST_LOCK_NONE);
 		if (!settle_query_tries(a, i))
@@ -86,8 +81,7 @@ static bool is_granted_here(const struct agent *a, const struct host_lock *l, ui
 	struct lock_hold hold;
 
 	return row && lock_table_hold(host_lock_table(a, l->name), row, a->config.self, &hold) &&
-	       hold.incarnation == a->state.header->incarnation &&
-	       (!hold.limit || hold.delegation > l->delegation || MUTANT(PERMIT_GRANTED_TWICE));
+	       hold.incarnation == a->state.header->incarnation && (!hold.limit || hold.delegation > l->delegation);
 }
 
 void cluster_cancel_applied(struct agent *a, const struct command *c)
@@ -99,7 +93,7 @@ void cluster_cancel_applied(struct agent *a, const struct command *c)
 		return;
 	/* No command of this host about the key is under way behind the CANCEL. So a grant in the table came before it,
 	 * perhaps unseen in a snapshot. */
-	if (is_granted_here(a, host_lock_of(a, i), row) && !MUTANT(CANCEL_GRANTED_WAIT)) {
+	if (is_granted_here(a, host_lock_of(a, i), row)) {
 		cluster_granted(a, c->names, row);
 		return;
 	}
@@ -212,8 +206,7 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 	host_lock_publish_gate(a, i); /* a snapshot does not name gates */
 	if (l->state == HOST_LOCK_DELEGATED) {
 		compare_delegated(a, i, row, granted);
-		if (!MUTANT(CONVERT_LOST_IN_SNAPSHOT))
-			convert_applied(a, i, last_number);
+		convert_applied(a, i, last_number);
 		return;
 	}
 	if (l->state == HOST_LOCK_NONE || l->state == HOST_LOCK_PERMITTED || l->number > last_number)
@@ -282,7 +275,7 @@ void host_lock_invalidate(struct agent *a, uint32_t i)
 
 	if (!l->key_len)
 		return;
-	while (l->sharers && !MUTANT(SHARES_SURVIVE_DOWN)) {
+	while (l->sharers) {
 		uint32_t sharer = l->sharers;
 
 		request_unlink(a, sharer);

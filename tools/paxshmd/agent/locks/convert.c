@@ -14,7 +14,6 @@
  * DUE waits until the log has confirmed a direct hand-off: CONVERT must name the grant.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -94,7 +93,7 @@ static bool issue(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
 	struct command c = {
-		.kind = MUTANT(CONVERT_RELEASES) ? COMMAND_RELEASE : COMMAND_CONVERT,
+		.kind = COMMAND_CONVERT,
 		.release = { .delegation = l->delegation, .used = MAX(gate_tokens_used(a, i), 1u) },
 	};
 

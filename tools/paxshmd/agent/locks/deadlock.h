@@ -8,7 +8,6 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_DEADLOCK_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_DEADLOCK_H
 
-#include "lib/base/mutant.h"
 #include "shm/lock_access.h"
 #include "shm/session/wait_report.h"
 #include "tools/paxshmd/agent/core/frames.h"
@@ -66,7 +65,7 @@ struct reported_wait {
 /* Whether one holder alone keeps a request waiting. One of several permits does not: any other may be released. */
 static inline bool holder_blocks(struct lock_access held, struct lock_access wanted)
 {
-	return !lock_fits(held, 1, wanted) || MUTANT(READERS_DEADLOCK);
+	return !lock_fits(held, 1, wanted);
 }
 
 int edge_rank_compare(const struct edge_rank *x, const struct edge_rank *y);

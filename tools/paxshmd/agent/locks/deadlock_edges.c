@@ -5,7 +5,6 @@
  * A report is checked when it is used: the thread must still wait, and the acquisition that it names must still hold the
  * lock under a valid lease. So no other file has to tell this one of a change.
  */
-#include "lib/base/mutant.h"
 #include "lib/convention/enclosing.h"
 #include "tools/paxshmd/agent/internal.h"
 
@@ -38,7 +37,7 @@ static bool still_waits(const struct agent *a, const struct reported_wait *w)
 	if (!rings || a->state.sessions[w->slot].state != SESSION_OPEN || w->id != wait_id(a, w->slot, &w->report))
 		return false;
 	/* seq_cst: pairs with the store in deadlock_watch_end(), which precedes all that the thread does next. */
-	return atom_load_seq_cst(&rings->waits[w->report.place]) == w->report.number || MUTANT(ENDED_WAIT_COUNTS);
+	return atom_load_seq_cst(&rings->waits[w->report.place]) == w->report.number;
 }
 
 /* The record that has this session's place, else one whose wait has ended, else a new one. NULL: all are in use. */
@@ -96,7 +95,7 @@ const char *edges_report(struct agent *a, uint32_t slot, const struct ring_reque
 
 struct edge_rank edges_rank(const struct agent *a, const struct reported_wait *w, bool possible)
 {
-	uint8_t asks = w->report.asks && !MUTANT(VICTIM_NEED_NOT_ASK) ? RANK_ASKS : 0;
+	uint8_t asks = w->report.asks ? RANK_ASKS : 0;
 
 	return (struct edge_rank){ .standing = possible ? RANK_POSSIBLE : asks, .host = a->config.self, .wait = w->id };
 }
@@ -163,7 +162,7 @@ static unsigned add_edge(const struct agent *a, const struct edge_query *q, uint
 	int order = edge_rank_compare(&rank, &q->rank);
 	unsigned at = 0;
 
-	if (q->exact ? order != 0 : order > 0 && !MUTANT(EVERY_MEMBER_FINDS_CYCLE))
+	if (q->exact ? order != 0 : order > 0)
 		return n;
 	while (at < n && !wanted_lock_equal(&edges[at].wanted, &w->wanted))
 		at++;

@@ -9,7 +9,6 @@
  * have ended. So edges that are the same in both rounds all existed between the rounds (Ho and Ramamoorthy, 1982).
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -170,7 +169,7 @@ static void confirm(struct agent *a, struct search *s, uint8_t node, const struc
 		return;
 	s->nodes[node].confirmed = true;
 	for (unsigned i = 0; i < s->n_members; i++)
-		if (!s->nodes[s->members[i]].confirmed && !MUTANT(CYCLE_UNCONFIRMED))
+		if (!s->nodes[s->members[i]].confirmed)
 			return;
 	enter_stage(a, s, SEARCH_FOUND);
 	if (!s->slot && edges_tell(a, &s->rank))
@@ -221,8 +220,6 @@ static void ask_holders(struct agent *a, struct search *s, uint8_t node)
 		if (!(asked[host / 64] >> host % 64 & 1))
 			ask_host(a, s, host, node, &q);
 		asked[host / 64] |= 1ull << host % 64;
-		if (MUTANT(DEADLOCK_ASKS_ONE_SHARER))
-			break;
 	}
 }
 
@@ -282,8 +279,7 @@ static void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r
 		return;
 	s->unanswered -= s->unanswered != 0; /* a frame may come twice */
 	take_edges(a, s, node, edges, n);
-	if (!MUTANT(SEARCH_ENDS_AT_ANSWER))
-		advance(a, s);
+	advance(a, s);
 }
 
 void route_edge_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)

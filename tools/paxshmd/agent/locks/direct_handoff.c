@@ -24,7 +24,6 @@
  * above depends on that host. Two observers that often hand off to each other get a link (observer_links.c).
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 const struct table_wait *handoff_next(const struct agent *a, uint32_t row)
 {
@@ -44,7 +43,7 @@ static bool is_delegated_to(const struct agent *a, uint32_t row, uint16_t host, 
 {
 	struct lock_value v = table_value(a->tables, row);
 
-	return v.host == host && (v.delegation == delegation || MUTANT(LATE_HANDOFF_BELIEVED));
+	return v.host == host && v.delegation == delegation;
 }
 
 /* A leader of 0.1.0 drops a routed hand-off. Compatibility: that condition ends with the first release that refuses all
@@ -55,8 +54,7 @@ static bool can_reach(const struct agent *a, uint16_t host)
 
 	if (a->linked[host])
 		return true;
-	return host != a->config.self && a->linked[leader] && !MUTANT(HANDOFF_NEVER_ROUTED) &&
-	       (level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES || MUTANT(HANDOFF_THROUGH_OLD_LEADER));
+	return host != a->config.self && a->linked[leader] && level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
 }
 
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release)
@@ -101,7 +99,7 @@ void send_handoff(struct agent *a, const struct command *release)
 /* The log may still be on its way to this host when a hand-off comes by another link. */
 static void keep_if_early(struct agent *a, const struct handoff *h, uint32_t row)
 {
-	if (row && table_value(a->tables, row).delegation <= h->delegation && !MUTANT(EARLY_HANDOFF_DROPPED))
+	if (row && table_value(a->tables, row).delegation <= h->delegation)
 		a->early_handoff = *h;
 }
 
@@ -113,7 +111,7 @@ static uint32_t obey(struct agent *a, const struct handoff *h)
 	const struct table_wait *next = handoff_next(a, row);
 	uint8_t state = i ? host_lock_of(a, i)->state : HOST_LOCK_NONE;
 
-	if (state != HOST_LOCK_ACQUIRING && !(MUTANT(HANDOFF_AFTER_CANCEL) && state == HOST_LOCK_CANCELLING))
+	if (state != HOST_LOCK_ACQUIRING)
 		return 0;
 	if (!next || next->host != a->config.self || !is_delegated_to(a, row, h->from, h->delegation)) {
 		keep_if_early(a, h, row);

@@ -18,7 +18,6 @@
  * of a delegation is always let in.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -91,8 +90,7 @@ static bool grant_oldest(struct agent *a, uint32_t i)
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->granting = request;
 	l->granting_count = gate_count(gate_word_of(a, i));
-	if (!MUTANT(GIVE_BEFORE_COMMIT))
-		agent_commit(a);
+	agent_commit(a);
 	return finish_grant(a, i);
 }
 
@@ -129,7 +127,7 @@ static enum next_owner next_owner(struct agent *a, uint32_t i, uint64_t word)
 		return l->remote_since_ns || l->release_unused || !reuse_keep_pays(a, l) ? NEXT_ELSEWHERE : NEXT_NOBODY;
 	if (gate_tokens_used(a, i) + 1 >= t->range) /* closing it once more takes one */
 		return NEXT_ELSEWHERE;              /* a new delegation brings new tokens */
-	if (l->remote_since_ns && !first && !MUTANT(AGENT_HANDOVERS_UNBOUNDED) &&
+	if (l->remote_since_ns && !first &&
 	    (MIN(request_ns, record_ns) > l->remote_since_ns || (int32_t)(t->stop_at - gate_count(word) - 1) < 0 ||
 	     (gate_count(word) - t->closed_at > 1 && agent_monotonic_ns(a, a->now_ns) >= t->stop_ns)))
 		return NEXT_ELSEWHERE;
@@ -166,8 +164,6 @@ static enum settled settle_held(struct agent *a, uint32_t i, uint64_t word)
 		all_told = requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder);
 	}
 	uint64_t since_ns = unseen_since_ns(a, i);
-	if (MUTANT(RELEASE_WHILE_HELD) && l->remote_since_ns && leases_valid(a))
-		return SETTLE_RELEASE;
 	if (since_ns != NEVER || l->release_unused || !reuse_keep_pays(a, l))
 		gate_take_back(a, i, since_ns);
 	agent_commit(a);
@@ -210,7 +206,7 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 				return SETTLED; /* after a direct hand-off: the log's grant comes first */
 			if (!commands_room(a))
 				return SETTLE_WITH_ROOM;
-			if (MUTANT(HALF_CHOICE_COUNTS) || gate_take_back(a, i, NEVER) == GATE_DONE)
+			if (gate_take_back(a, i, NEVER) == GATE_DONE)
 				return SETTLE_RELEASE;
 			failures++;
 			break;
@@ -224,11 +220,7 @@ void exclusive_rebuild(struct agent *a)
 	for (uint32_t i = 1; i <= a->state.header->locks_high; i++) {
 		const struct host_lock *l = &a->state.locks[i];
 
-		if (MUTANT(RESTART_FORGETS_SHARERS))
-			a->state.locks[i].sharers = 0;
 		if (!l->key_len || l->state != HOST_LOCK_DELEGATED || l->mode != LOCK_MODE_EX) {
-			if (MUTANT(REOPEN_RELEASING_GATE) && l->key_len && gate_owner(gate_word_of(a, i)) == GATE_AGENT)
-				gate_open_to_next(a, i);
 			gate_end_delegation(a, i);
 			continue;
 		}

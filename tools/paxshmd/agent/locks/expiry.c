@@ -9,7 +9,6 @@
  * The commands are harmless when repeated or late, so a new leader needs to know nothing of its predecessor.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define LOOK_NS NS_PER_MS
 #define DEATH_NS 1000ull   /* of pause for each death that a look has passed: about a hundred times its cost */
@@ -19,7 +18,7 @@
 
 static void propose(struct agent *a, const struct tables *t, struct command *c)
 {
-	if (!level_use(a, LEVEL_EXPIRY) && !MUTANT(EXPIRY_ABOVE_LEVEL))
+	if (!level_use(a, LEVEL_EXPIRY))
 		return;
 	c->host = a->config.self;
 	c->names = t != a->tables;

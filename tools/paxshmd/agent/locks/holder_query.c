@@ -9,7 +9,6 @@
  * had sent after the call began ("read index": Ongaro's thesis, 2014, 6.4).
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -24,7 +23,7 @@ static bool must_release_unused(const struct agent *a, const struct request *r, 
 {
 	struct lock_value v = host_lock_value(a, &a->state.locks[r->lock]);
 
-	if (!v.holders || MUTANT(ASK_ONE_SHARER))
+	if (!v.holders)
 		return false;
 	return v.holders > 1 || r->flags & REQUEST_LINEARIZABLE || tables_wait(a->tables, v.holder)->host != host;
 }
@@ -270,8 +269,7 @@ void receive_index(struct agent *a, uint16_t from, struct reader *r)
 	if (!reader_done(r) || !know_index(a))
 		return;
 	send_index_answer(a, from, number);
-	if (!MUTANT(READ_INDEX_BATCHED))
-		feed_urge(a, from, a->paxos.next_slot - 1);
+	feed_urge(a, from, a->paxos.next_slot - 1);
 }
 
 void receive_index_answer(struct agent *a, struct reader *r)

@@ -7,7 +7,6 @@
  * used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define ROUND_STEPS 16u /* a round has at least so many steps, */
 #define STEP_LOCKS 512u /* and none of them looks at more locks */
@@ -70,9 +69,7 @@ static uint32_t sweep_next(struct agent *a)
 /* ROOM_ bits. Every lock takes a row, as it takes a host lock. */
 static unsigned lacking(const struct agent *a)
 {
-	unsigned bits = room_short(a, a->tables) | (room_host_locks_short(a) ? ROOM_ROWS : 0);
-
-	return MUTANT(IDLE_KEEPS_CELLS) ? bits & ~ROOM_CELLS : bits;
+	return room_short(a, a->tables) | (room_host_locks_short(a) ? ROOM_ROWS : 0);
 }
 
 static void sweep(struct agent *a)
@@ -157,7 +154,7 @@ static void make_room_in_cluster(struct agent *a, const struct ring_request *r)
 	uint64_t under_way = a->state.header->next_number - a->state.header->first_number;
 	uint32_t cells = t->agreed.cells_used + (under_way + 1) * KEY_CELLS > t->n_cells ? key_cells(r->key_len) : 0;
 
-	if ((!cells && t->agreed.rows_used + under_way < t->n_rows) || MUTANT(NEW_KEY_DISPLACES_NOTHING))
+	if (!cells && t->agreed.rows_used + under_way < t->n_rows)
 		return;
 	if (!request_acquires(r->op) || r->flags & REQUEST_NAME || !r->key_len || !a->config.keep_ns ||
 	    host_lock_find(a, false, r->key, r->key_len))

@@ -9,7 +9,6 @@
  *
  * Each start of the program has a token of its own. The holder's first one comes with the grant.
  */
-#include "lib/base/mutant.h"
 #include "lib/job/advice.h"
 #include "tools/paxshmd/agent/internal.h"
 
@@ -112,7 +111,7 @@ static bool published_another(const struct agent *a, uint32_t i)
 {
 	const struct name_row *p = name_published(a, i);
 
-	return p && p->token && !a->state.requests[a->state.locks[i].head].stage && !MUTANT(PUBLISH_AFTER_GIVING_UP);
+	return p && p->token && !a->state.requests[a->state.locks[i].head].stage;
 }
 
 enum settled name_settle(struct agent *a, uint32_t i)
@@ -121,7 +120,7 @@ enum settled name_settle(struct agent *a, uint32_t i)
 
 	if (!leases_allow_grants(a))
 		return SETTLED; /* a renewed lease settles all names */
-	if ((!l->shared_tokens || MUTANT(TWO_PROGRAMS_ONE_NAME)) && l->head && !published_another(a, i))
+	if (!l->shared_tokens && l->head && !published_another(a, i))
 		grant_oldest(a, i);
 	if (!l->sharers)
 		return SETTLE_RELEASE;

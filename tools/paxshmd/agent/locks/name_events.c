@@ -8,7 +8,6 @@
  *   - The host had the name, and has released it. The tables say whether that RELEASE ended a stopped delegation.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 /* A sweep ended delegations in these rows. A row that was removed since was free before. */
 static void swept(struct agent *a, uint32_t row)
@@ -52,7 +51,7 @@ void names_changed(struct agent *a, const struct command *c, enum lock_outcome o
 {
 	uint32_t i = c->key_len ? host_lock_find(a, true, c->key, c->key_len) : 0;
 
-	if (c->kind == COMMAND_SWEEP && !MUTANT(WATCHERS_UNTOLD))
+	if (c->kind == COMMAND_SWEEP)
 		swept(a, c->row);
 	if (!i)
 		return;
@@ -72,14 +71,14 @@ void name_not_queued(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
-	if (name_table_stop_met(a->names, a->config.self, l->number) && !MUTANT(DISMISSAL_LOST_IN_SNAPSHOT))
+	if (name_table_stop_met(a->names, a->config.self, l->number))
 		refuse_waiters(a, l);
 }
 
 static void release_skipped(struct agent *a, struct host_lock *l)
 {
 	CHANGE(l->releasing, 0);
-	if (name_table_stop_met(a->names, a->config.self, l->release_number) && !MUTANT(STOP_LOST_WITH_RELEASE))
+	if (name_table_stop_met(a->names, a->config.self, l->release_number))
 		refuse_waiters(a, l);
 }
 

@@ -10,7 +10,6 @@
  * stands for that program. An older agent refuses it with -EINVAL.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 #include "shm/table/table_names.h"
 
 #include <errno.h>
@@ -68,7 +67,7 @@ static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const st
 	if (!agent_registered(a) || !l || l->state != HOST_LOCK_DELEGATED || !l->sharers)
 		return -ESTALE;
 	holder = a->state.requests[l->sharers].session;
-	if (report->token ? report->token != name_token(l) && !MUTANT(REPLACED_PROGRAM_PUBLISHES) : holder != slot)
+	if (report->token ? report->token != name_token(l) : holder != slot)
 		return -ESTALE;
 	if (user_of(a, holder) != user_of(a, slot))
 		return -EPERM;
@@ -123,7 +122,7 @@ static void issue_report(struct agent *a, uint32_t slot, uint32_t request, const
 	struct command c = { .kind = COMMAND_REPORT, .report.address = report->address };
 	struct name_row *row = &c.report.row;
 
-	if (report->state == NAME_STARTING && !MUTANT(RESTART_KEEPS_TOKEN))
+	if (report->state == NAME_STARTING)
 		CHANGE(l->shared_tokens, l->shared_tokens + 1);
 	row->delegation = l->delegation;
 	row->token = name_token(l);
@@ -274,7 +273,7 @@ static int report_result(const struct name_row *p, const struct request *r)
 {
 	if (!p) /* nothing was published, or the holder has released the name since */
 		return r->stage ? -ENOSPC : 0;
-	if ((p->token >= r->token || MUTANT(REFUSED_START_SUCCEEDS)) && (p->address_len || !r->stage))
+	if (p->token >= r->token && (p->address_len || !r->stage))
 		return 0;
 	return p->state >= NAME_STOPPING ? -ESHUTDOWN : -ENOSPC;
 }
@@ -286,7 +285,7 @@ static int stop_result(const struct agent *a, uint32_t i, const struct request *
 	const struct name_row *p = name_published(a, i);
 	bool runs = host_lock_value(a, &a->state.locks[i]).delegation && !(p && p->state == NAME_STOPPING);
 
-	return r->stage && runs && !MUTANT(LATE_STOP_SUCCEEDS) ? -ESRCH : 0;
+	return r->stage && runs ? -ESRCH : 0;
 }
 
 void name_answers_installed(struct agent *a, uint32_t i, uint64_t last_number)

@@ -14,7 +14,6 @@
  * A permit's RELEASE leaves the state and the `number` of the host lock alone, because an ACQUIRE may be under way.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -38,7 +37,7 @@ static bool issue_release(struct agent *a, const struct host_lock *l, uint64_t d
 
 static void release(struct agent *a, struct host_lock *l, uint64_t delegation)
 {
-	if (!issue_release(a, l, delegation) && !MUTANT(OWED_PERMIT_FORGOTTEN))
+	if (!issue_release(a, l, delegation))
 		CHANGE(l->owed_from, MAX(l->owed_from, delegation));
 }
 
@@ -47,8 +46,7 @@ void permit_holder_leaves(struct agent *a, uint32_t request)
 	const struct request *r = request_of(a, request);
 	struct host_lock *l = host_lock_of(a, r->lock);
 
-	if (l->state != HOST_LOCK_DELEGATED &&
-	    !(MUTANT(PERMIT_OUTLIVES_PROCESS) && a->state.sessions[r->session].state == SESSION_ENDING))
+	if (l->state != HOST_LOCK_DELEGATED)
 		release(a, l, r->number);
 }
 
@@ -98,7 +96,7 @@ void permit_granted(struct agent *a, uint32_t i, const struct lock_hold *hold)
 static void grant_oldest(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
-	uint32_t first = MUTANT(PERMIT_TO_YOUNGEST) && request_of(a, l->tail)->limit == l->limit ? l->tail : l->head;
+	uint32_t first = l->head;
 	struct request *r = request_of(a, first);
 	struct ring_completion completion = {
 		.claim = (uint64_t)r->gen << 32 | first,
@@ -125,7 +123,7 @@ static void use_permit(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
-	if (l->head && (fits_here(l, host_lock_wanted(a, i)) || MUTANT(PERMIT_TO_ANY_WAITER)))
+	if (l->head && fits_here(l, host_lock_wanted(a, i)))
 		grant_oldest(a, i);
 	else
 		release(a, l, l->delegation);

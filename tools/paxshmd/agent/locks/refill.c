@@ -12,7 +12,6 @@
  */
 #include "tools/paxshmd/agent/locks/refill.h"
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -34,7 +33,7 @@ uint32_t refill_range(const struct agent *a, const struct host_lock *l)
 
 bool refill_no_token_used(const struct host_lock *l)
 {
-	return !l->shared_tokens && (!l->refills || MUTANT(REFILL_PASSES_WRITER));
+	return !l->shared_tokens && !l->refills;
 }
 
 /* 0: the cluster has reserved no further range. */
@@ -45,7 +44,7 @@ static uint64_t next_base(const struct agent *a, const struct host_lock *l)
 
 	if (!row || !lock_table_hold(a->tables, row, a->config.self, &hold) || hold.delegation != l->delegation)
 		return 0;
-	return hold.base > l->base || MUTANT(REFILL_NOT_AWAITED) ? hold.base : 0;
+	return hold.base > l->base ? hold.base : 0;
 }
 
 /* ---- asking ---- */
@@ -53,13 +52,13 @@ static uint64_t next_base(const struct agent *a, const struct host_lock *l)
 /* Any command about the key counts, because a REFILL may be ahead of it. */
 static bool is_command_under_way(const struct agent *a, const struct host_lock *l)
 {
-	return l->number >= a->state.header->first_number && !MUTANT(REFILL_ASKED_TWICE);
+	return l->number >= a->state.header->first_number;
 }
 
 /* Until the level is in use the leader may refuse the command. The host then waits for a recheck. */
 static bool is_level_available(const struct agent *a, uint32_t i)
 {
-	return tables_level(a->tables) >= LEVEL_EXPIRY || MUTANT(REFILL_REFUSED_AGAIN) ||
+	return tables_level(a->tables) >= LEVEL_EXPIRY ||
 	       (level_known(a, LEVEL_EXPIRY) == KNOWN_YES && !a->recheck.queued[i]);
 }
 
@@ -130,7 +129,7 @@ enum settled refill_await(struct agent *a, uint32_t i)
  * RELEASE, which come before the grant and after the delegation. */
 uint32_t refill_command_applied(struct agent *a, const struct command *c)
 {
-	if (c->names || c->kind == COMMAND_ACQUIRE || c->kind == COMMAND_RELEASE || MUTANT(REFILL_WAKES_NO_READER))
+	if (c->names || c->kind == COMMAND_ACQUIRE || c->kind == COMMAND_RELEASE)
 		return 0;
 	uint32_t i = host_lock_find(a, false, c->key, c->key_len);
 	const struct host_lock *l = i ? host_lock_of(a, i) : NULL;

@@ -4,7 +4,6 @@
  * those that ask who holds the lock, or those that share it.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -213,7 +212,7 @@ void request_unlink(struct agent *a, uint32_t i)
 		l->queries = r->next;
 	else if (r->state == REQUEST_WATCHING || r->state == REQUEST_REPORTING)
 		l->watches = r->next;
-	else if (!(MUTANT(DEAD_SHARER_COUNTS) && a->state.sessions[r->session].state == SESSION_ENDING))
+	else
 		l->sharers = r->next;
 	if (r->state == REQUEST_WAITING) {
 		l->n_waiting--;

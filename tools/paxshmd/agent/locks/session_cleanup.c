@@ -8,7 +8,6 @@
  * a queue leads to it.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define GATES_A_TURN 64u /* looked at for one session: 20 us in which others wait */
 
@@ -93,7 +92,7 @@ void cleanup_reclaim_records(struct agent *a, uint32_t slot)
 {
 	uint32_t first = (slot - 1) * a->tables->records_each + 1;
 
-	for (uint32_t r = first; r < first + a->tables->records_each && !MUTANT(REUSE_LINKED_RECORDS); r++) {
+	for (uint32_t r = first; r < first + a->tables->records_each; r++) {
 		enum gate_next next = forget_record(a, r);
 
 		if (next != GATE_DONE) {
@@ -119,9 +118,7 @@ bool cleanup_session(struct agent *a, uint32_t slot, bool died)
 	struct session_record *s = &a->state.sessions[slot];
 	uint32_t at = MAX(s->sweep_at, 1u), end, gate;
 
-	if (MUTANT(NO_GATE_SWEEP))
-		return true;
-	if (!s->sweep_at && !MUTANT(SWEEP_BEFORE_RECORDS))
+	if (!s->sweep_at)
 		clean_records(a, slot);
 	end = MIN(a->state.header->locks_high, at + GATES_A_TURN - 1);
 	/* A gate whose word changed meanwhile is tried again, here or in the next turn. */

@@ -15,7 +15,6 @@
  * A permit of a semaphore leads to PERMITTED instead of DELEGATED: permits.c.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -74,8 +73,7 @@ static uint32_t wanted_level(struct agent *a, uint32_t i)
 
 	if (l->name)
 		return LEVEL_NAMES;
-	return l->head && request_of(a, l->head)->op >= REQUEST_PERMIT && !MUTANT(PERMIT_BELOW_LEVEL) ? LEVEL_PERMITS
-												      : LEVEL_LOCKS;
+	return l->head && request_of(a, l->head)->op >= REQUEST_PERMIT ? LEVEL_PERMITS : LEVEL_LOCKS;
 }
 
 static enum settled acquire(struct agent *a, uint32_t i)

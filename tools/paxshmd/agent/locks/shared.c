@@ -10,7 +10,6 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "tools/paxshmd/agent/locks/refill.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -40,11 +39,9 @@ static bool reader_is_next(struct agent *a, uint32_t i)
 
 	if (!r || !fits(r))
 		return false;
-	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns &&
-	    !MUTANT(READER_PASSES_LOCAL_WRITER))
+	if (record && atom_load_relaxed(&a->gates.records[record].since_ns) < since_ns)
 		return false;
-	return !l->remote_since_ns || refill_no_token_used(l) || since_ns <= l->remote_since_ns ||
-	       MUTANT(READER_PASSES_REMOTE_WRITER);
+	return !l->remote_since_ns || refill_no_token_used(l) || since_ns <= l->remote_since_ns;
 }
 
 static bool has_tokens(struct agent *a, uint32_t i)
@@ -132,7 +129,7 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 	delegation_note_remote_waiters(a, i);
 	readers_count(a, i);
 	agent_commit(a);
-	if (!leases_allow_grants(a) && !MUTANT(SHARE_WITHOUT_LEASE)) {
+	if (!leases_allow_grants(a)) {
 		readers_close(a, i);
 		return SETTLED; /* a renewed lease settles all locks */
 	}
@@ -157,7 +154,7 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 		return SETTLED;
 	}
 	readers_close(a, i);
-	if ((l->sharers || readers_remain(a, i)) && !(MUTANT(RELEASE_WHILE_SHARED) && l->remote_since_ns))
+	if (l->sharers || readers_remain(a, i))
 		return settle_held(a, i);
 	return SETTLE_RELEASE;
 }

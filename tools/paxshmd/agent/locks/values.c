@@ -16,7 +16,6 @@
  * lock for a count. The lock is released afterwards, so that the counts of all hosts are single commands again.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 
@@ -59,7 +58,7 @@ static void wait_for_lock(struct agent *a, uint32_t request)
 
 static int check_level(struct agent *a)
 {
-	return MUTANT(VALUE_ABOVE_LEVEL) ? 0 : settle_level_check(a, LEVEL_PERMITS);
+	return settle_level_check(a, LEVEL_PERMITS);
 }
 
 static bool is_unconfirmed(const struct host_lock *l)
@@ -110,8 +109,7 @@ static bool must_wait(struct agent *a, const struct request *r)
 	if (level < 0)
 		return level == -EAGAIN;
 	if (r->op == REQUEST_VALUE)
-		return (is_unconfirmed(l) && !MUTANT(VALUE_READ_UNCONFIRMED)) ||
-		       (is_being_written(a, l) && !MUTANT(VALUE_READ_PASSES_WRITE));
+		return is_unconfirmed(l) || is_being_written(a, l);
 	if (r->op == REQUEST_SET_VALUE && !holds_exclusively(a, r))
 		return false;
 	if (r->op == REQUEST_SET_VALUE && is_unconfirmed(l))
@@ -299,10 +297,7 @@ void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number)
 		next = r->next;
 		if (r->state != REQUEST_REPORTING || r->number > last_number)
 			continue;
-		if (MUTANT(LOST_COUNT_REPEATED))
-			CHANGE(request_of(a, w)->state, REQUEST_WATCHING);
-		else
-			request_answer(a, w, r->op == REQUEST_COUNT ? -ECONNRESET : -EAGAIN, NULL);
+		request_answer(a, w, r->op == REQUEST_COUNT ? -ECONNRESET : -EAGAIN, NULL);
 		agent_commit(a);
 	}
 }

@@ -6,7 +6,6 @@
  * have seen.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define FORWARD_BYTES (32u * 1024) /* commands in one frame to the leader */
 
@@ -43,10 +42,7 @@ uint64_t command_issue(struct agent *a, struct command *c)
 	ASSERT(w.ok);
 	place->len = (uint16_t)w.len;
 	place->kind = c->kind;
-	if (MUTANT(NUMBER_NOT_UNDONE))
-		p->next_number = number + 1;
-	else
-		CHANGE(p->next_number, number + 1);
+	CHANGE(p->next_number, number + 1);
 	held_command_issued(a, c);
 	return number;
 }

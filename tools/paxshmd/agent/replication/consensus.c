@@ -5,7 +5,6 @@
  * It returns what happened, and step.c passes that on.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -24,7 +23,7 @@ void consensus_begin(struct agent *a)
 		.value_max = c->limits.value_max,
 		.heartbeat_ns = c->heartbeat_ns,
 		.leader_lease_ns = c->leader_lease_ns,
-		.drift_ppm = MUTANT(IGNORE_CLOCK_SLEW) ? c->drift_ppm : drift_bound(c->drift_ppm),
+		.drift_ppm = drift_bound(c->drift_ppm),
 		.life = a->state.header->nonce,
 		.seed = c->seed,
 	};
@@ -55,7 +54,7 @@ static uint16_t host_that_waits(const struct paxos_entry *entry)
 	uint16_t only = 0;
 
 	for (unsigned n = 0; n < SMALL_BATCH && reader_left(&r) && command_decode(&r, &c); n++) {
-		if (c.kind == COMMAND_RELEASE && c.release.next && !MUTANT(HANDOFF_CONFIRMED_LATE))
+		if (c.kind == COMMAND_RELEASE && c.release.next)
 			return c.release.next;
 		only = n == 0 || c.host == only ? c.host : 0;
 	}
@@ -122,8 +121,7 @@ bool consensus_proposes_acquire(const struct agent *a, const void *key, uint32_t
 static void send_heartbeat_to_all(struct agent *a, struct paxos_message beat)
 {
 	agent_send_paxos(a, PAXOS_TO_VOTERS, &beat);
-	if (!MUTANT(HEARTBEAT_AHEAD_OF_FEED))
-		beat.chosen = feed_announced(a);
+	beat.chosen = feed_announced(a);
 	agent_send_paxos(a, PAXOS_TO_OBSERVERS, &beat);
 }
 

@@ -23,7 +23,6 @@
  * tests/model/era.pml explores this. How soon an era begins depends on what voters tell each other; nothing else does.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -46,8 +45,6 @@ static bool takes_part(const struct agent *a)
 
 static bool has_voted_in(const struct agent *a, uint32_t era)
 {
-	if (MUTANT(REVOTE_IN_SAME_ERA))
-		return era < a->state.header->era_voted;
 	return era <= a->state.header->era_voted;
 }
 
@@ -66,7 +63,7 @@ static uint64_t majority(const struct agent *a)
 /* Whether the disk says that this state may vote in this era. If not, it is written. */
 static bool is_recorded(struct agent *a, uint32_t era)
 {
-	if (a->state.header->era_recorded > era || MUTANT(VOTE_BEFORE_ERA_FILE))
+	if (a->state.header->era_recorded > era)
 		return true;
 	a->eras.wanted = MAX(a->eras.wanted, era);
 	a->eras.write |= a->eras.writing <= era;
@@ -78,7 +75,7 @@ bool era_list_is_recorded(struct agent *a, uint32_t era)
 	bool has_list = a->state.header->voters_recorded == a->state.header->voters.version + 1;
 
 	a->eras.write |= !has_list && !a->eras.writing;
-	return is_recorded(a, era) && (has_list || MUTANT(VOTERS_KNOWN_FROM_MEMORY));
+	return is_recorded(a, era) && has_list;
 }
 
 bool era_may_vote(struct agent *a, uint64_t ballot)
@@ -101,10 +98,6 @@ static void write_era_file(struct agent *a)
 		MAX(a->eras.wanted, (uint32_t)(a->state.header->era_recorded ? a->state.header->era_recorded - 1 : 0));
 	action->history = a->state.header->history;
 	a->eras.voters_written = a->state.header->voters;
-	if (MUTANT(ERA_WITH_CONFIGURED_VOTERS)) {
-		a->eras.voters_written.n = a->config.n_voters;
-		memcpy(a->eras.voters_written.voters, a->config.voters, sizeof(a->config.voters));
-	}
 	action->voters = &a->eras.voters_written;
 	a->eras.writing = action->era + 1ull;
 	a->eras.write = false;
@@ -115,7 +108,7 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 	bool is_ours = a->eras.writing != 0; /* else an earlier process had it written */
 
 	a->eras.writing = 0;
-	if (error && !MUTANT(FAILED_WRITE_COUNTS)) {
+	if (error) {
 		a->eras.pause_ns = MIN(MAX(2 * a->eras.pause_ns, NS_PER_S), RETRY_MAX_NS);
 		a->eras.write_ns = a->now_ns + a->eras.pause_ns;
 		a->eras.write = true;
@@ -139,8 +132,7 @@ static void update_era_file(struct agent *a)
 	if (a->paxos.config.votes)
 		is_recorded(a, present_era(a));
 	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
-	if ((a->paxos.config.votes && !knows_last_era(a) && a->tables->agreed.history) ||
-	    (MUTANT(NEW_DISK_BEGINS_ERA) && !knows_last_era(a) && p->history))
+	if (a->paxos.config.votes && !knows_last_era(a) && a->tables->agreed.history)
 		CHANGE(p->era_voted, present_era(a));
 	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded &&
 	    !a->eras.writing)
@@ -304,14 +296,12 @@ static uint32_t next_era(const struct agent *a)
 
 uint64_t era_leases_end(const struct agent *a)
 {
-	if (MUTANT(ERA_SKIPS_LEADER_LEASE))
-		return a->state.header->gone_ns + a->config.host_lease_ns;
 	return a->state.header->gone_ns + a->config.leader_lease_ns + a->config.host_lease_ns;
 }
 
 static bool leases_are_over(const struct agent *a)
 {
-	return a->now_ns >= era_leases_end(a) || MUTANT(ERA_BEFORE_LEASES_END);
+	return a->now_ns >= era_leases_end(a);
 }
 
 static bool begin_era(struct agent *a)

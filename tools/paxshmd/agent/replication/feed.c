@@ -13,7 +13,6 @@
  * Only chosen values travel this way, as in an answer to FETCH. So the feed decides when a host learns a slot, and
  * nothing else. A host that misses a frame sees the gap in the next one, or in a heartbeat, and fetches the slots.
  */
-#include "lib/base/mutant.h"
 #include "lib/convention/starter_name.h"
 #include "tools/paxshmd/agent/internal.h"
 
@@ -76,7 +75,7 @@ static void tell_urged(struct agent *a, uint16_t host)
 
 	if (!a->feed.leads)
 		tell(a, host, MIN(chosen, a->feed.hosts[host].urged_to));
-	else if (relay && (is_far || MUTANT(URGED_ALWAYS_RELAYED)) && !MUTANT(URGED_NEVER_RELAYED))
+	else if (relay && is_far)
 		tell_through(a, relay, (struct host_range){ host, (uint16_t)(host + 1) });
 	else
 		tell(a, host, chosen);
@@ -119,7 +118,7 @@ static void urge_all(struct agent *a)
 
 static bool is_always_urged(const struct agent *a, uint16_t host)
 {
-	return a->feed.leads && !feed_is_batched(a, host) && !MUTANT(OLD_HOST_BATCHED);
+	return a->feed.leads && !feed_is_batched(a, host);
 }
 
 static void serve_urged(struct agent *a)
@@ -176,10 +175,8 @@ static void urge_holders(struct agent *a, uint32_t row, uint64_t after, uint64_t
 static void urge_concerned(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot)
 {
 	for (unsigned i = 0; i < e->n_grants; i++) {
-		if (!MUTANT(GRANT_BATCHED))
-			urge_holders(a, e->grants[i], e->delegations, slot);
-		if (!MUTANT(FIRST_WAITER_BATCHED))
-			feed_urge(a, first_waiter(a, e->grants[i]), slot);
+		urge_holders(a, e->grants[i], e->delegations, slot);
+		feed_urge(a, first_waiter(a, e->grants[i]), slot);
 	}
 	if (!e->row)
 		return;
@@ -187,7 +184,7 @@ static void urge_concerned(struct agent *a, const struct command *c, const struc
 
 	if (c->kind == COMMAND_CANCEL)
 		feed_urge(a, first, slot);
-	if (c->kind == COMMAND_CANCEL || (c->kind == COMMAND_ACQUIRE && first == c->host && !MUTANT(REVOKE_BATCHED)))
+	if (c->kind == COMMAND_CANCEL || (c->kind == COMMAND_ACQUIRE && first == c->host))
 		urge_holders(a, e->row, 0, slot);
 }
 
@@ -222,10 +219,10 @@ static bool concerns_all(const struct agent *a, const struct command *c, const s
 	switch (c->kind) {
 	case COMMAND_FOUND:
 	case COMMAND_VOTERS: return true;
-	case COMMAND_HOST_UP: return (c->host_up.heir_of || MUTANT(HOST_UP_TO_ALL)) && a->names->table.agreed.rows_used;
+	case COMMAND_HOST_UP: return c->host_up.heir_of && a->names->table.agreed.rows_used;
 	case COMMAND_HOST_DOWN: return has_names(a, c->host);
 	case COMMAND_SWEEP: return c->names && e->swept;
-	default: return (c->names && !is_starters_name(c) && !MUTANT(NAMES_BATCHED)) || effects_lack_room(e);
+	default: return (c->names && !is_starters_name(c)) || effects_lack_room(e);
 	}
 }
 
@@ -252,8 +249,7 @@ void feed_slot_applied(struct agent *a, const struct paxos_entry *entry)
 	if (!f->leads)
 		return;
 	f->volume += MAX(entry->len, 4 * FEED_ROUND_BYTES / a->config.limits.log_slots);
-	f->hurries |= entry->kind == PAXOS_LEADS ||
-		      (f->volume - f->round.volume >= FEED_ROUND_BYTES && !MUTANT(FEED_LEAVES_LOG));
+	f->hurries |= entry->kind == PAXOS_LEADS || f->volume - f->round.volume >= FEED_ROUND_BYTES;
 }
 
 /* ---- rounds ---- */
@@ -411,7 +407,7 @@ bool feed_may_lag(const struct agent *a)
 
 void send_feed_wanted(struct agent *a)
 {
-	if (!feed_may_lag(a) || MUTANT(FEED_NEVER_WANTED))
+	if (!feed_may_lag(a))
 		return;
 	struct writer w = agent_frame_begin(a, MSG_FEED_WANTED);
 

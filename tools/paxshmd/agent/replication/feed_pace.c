@@ -7,7 +7,6 @@
  * snapshot. The leader never waits for one host, nor for hosts that have stopped answering.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -54,7 +53,7 @@ static bool is_behind(const struct agent *a, uint16_t host)
 	const struct host_pace *h = &a->pace.hosts[host];
 	bool has_stopped = a->now_ns - h->silent_ns >= STOPPED_BEATS * a->config.heartbeat_ns;
 
-	return h->silent_ns && a->feed.volume - h->has >= BEHIND_BYTES && (!has_stopped || MUTANT(WAIT_FOR_STOPPED));
+	return h->silent_ns && a->feed.volume - h->has >= BEHIND_BYTES && !has_stopped;
 }
 
 /* A host behind a relay is at least as far behind as the relay. */
@@ -68,7 +67,7 @@ static bool most_are_behind(const struct agent *a)
 		slow += !through && is_behind(a, host);
 		behind += is_behind(a, through ? through : host);
 	}
-	return (slow > 1 && 2 * behind > a->feed.n_fed) || (slow && MUTANT(WAIT_FOR_ONE));
+	return slow > 1 && 2 * behind > a->feed.n_fed;
 }
 
 void pace_look(struct agent *a)
@@ -76,7 +75,7 @@ void pace_look(struct agent *a)
 	struct pace *p = &a->pace;
 
 	p->look = false;
-	p->waits = most_are_behind(a) && !MUTANT(OUTRUN_OBSERVERS);
+	p->waits = most_are_behind(a);
 	if (!p->waits || a->now_ns < p->log_ns)
 		return;
 	p->log_ns = a->now_ns + LOG_AGAIN_NS;

@@ -14,7 +14,6 @@
  * however late it comes, and a majority waits for nobody. Their seeds (disk/space_folder.h) name the history.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -44,7 +43,7 @@ static bool all_are_here(const struct agent *a, struct seen *ret)
 
 		if (a->state.header->voters.voters[i] == a->config.self)
 			continue;
-		if (state == ERA_UNKNOWN && !MUTANT(FOUND_WITHOUT_ALL))
+		if (state == ERA_UNKNOWN)
 			return false;
 		ret->vote |= state == ERA_VOTES;
 		ret->era = MAX(ret->era, state == ERA_VOTES ? a->eras.voters[i].era : 0);
@@ -79,8 +78,7 @@ static void propose(struct agent *a)
 	const struct table_capacity *capacity = &a->config.limits.capacity;
 	uint64_t random = a->config.seed ^ a->state.header->nonce ^ a->paxos.ballot;
 	/* In the first era a history that is known is that of another cluster, unless it is from a seed. */
-	bool is_seeded = a->config.is_known_new && !MUTANT(SEEDED_HISTORY_UNUSED);
-	uint64_t known = era_of(a->paxos.ballot) || is_seeded ? a->state.header->history : 0;
+	uint64_t known = era_of(a->paxos.ballot) || a->config.is_known_new ? a->state.header->history : 0;
 	struct command c = {
 		.kind = COMMAND_FOUND,
 		.host = a->config.self,
@@ -112,7 +110,7 @@ static const char *why_not(const struct agent *a)
 		return NULL;
 	if (a->founding.n_know)
 		return FOUNDED_BEFORE;
-	if (a->config.is_known_new && !MUTANT(NEW_SPACE_WAITS_FOR_LEASES))
+	if (a->config.is_known_new)
 		return NULL;
 	if (voters_here(a) < a->state.header->voters.n &&
 	    a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
@@ -164,7 +162,7 @@ void founding_tick(struct agent *a)
 void founding_link_up(struct agent *a)
 {
 	if (a->config.is_known_new && a->paxos.config.votes && !a->state.paxos->promised &&
-	    2 * voters_here(a) > a->state.header->voters.n && !MUTANT(ONLY_FIRST_FOUNDER_STANDS))
+	    2 * voters_here(a) > a->state.header->voters.n)
 		paxos_stand_by(&a->paxos, a->now_ns + a->config.rank * RANK_NS);
 }
 

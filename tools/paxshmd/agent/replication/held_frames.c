@@ -14,7 +14,6 @@
  * At most one follower holds its ACCEPTED of a slot. So a leader that needs the slot only has to push its own links.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define SMALL_VALUE 4096u         /* bytes; a larger one costs more than its frames do */
 #define SHUN_NS (100 * NS_PER_MS) /* at most */
@@ -55,9 +54,9 @@ void held_push_all(struct agent *a)
 void held_command_issued(struct agent *a, const struct command *c)
 {
 	const struct agent_state_header *p = a->state.header;
-	bool is_awaited =
-		c->kind != COMMAND_RELEASE || c->names || p->next_number - p->first_number > COMMANDS_MAX / 2 ||
-		(lock_of(a, table_find(a->tables, c->key, c->key_len)).waiting && !MUTANT(WANTED_RELEASE_HELD));
+	bool is_awaited = c->kind != COMMAND_RELEASE || c->names ||
+			  p->next_number - p->first_number > COMMANDS_MAX / 2 ||
+			  lock_of(a, table_find(a->tables, c->key, c->key_len)).waiting;
 
 	a->held.unawaited = is_awaited ? 0 : a->held.unawaited + 1;
 }
@@ -92,7 +91,7 @@ static uint32_t concerned_by_slot(const struct agent *a, const struct paxos_entr
 	struct command c;
 
 	if (entry->kind != PAXOS_COMMANDS || entry->len > SMALL_VALUE ||
-	    (entry->slot > a->state.paxos->chosen + a->config.limits.window / 2 && !MUTANT(HELD_WINDOW_FILLS)))
+	    entry->slot > a->state.paxos->chosen + a->config.limits.window / 2)
 		return EVERYBODY;
 	while (reader_left(&r)) {
 		if (!command_decode(&r, &c) || !is_routine(&c))
@@ -114,8 +113,7 @@ static bool is_reliable(const struct agent *a, unsigned place)
 	const struct held_follower *f = &a->held.followers[place];
 	uint16_t host = a->state.header->voters.voters[place];
 
-	return votes_by_link(a, host) && a->now_ns >= f->shunned_until_ns &&
-	       (!is_outrun(a, f, HOLD_NS) || MUTANT(STOPPED_FOLLOWER_COUNTS));
+	return votes_by_link(a, host) && a->now_ns >= f->shunned_until_ns && !is_outrun(a, f, HOLD_NS);
 }
 
 /* Adds followers until the reliable ones make a majority with the leader. The one behind the leader in the list comes
@@ -126,7 +124,7 @@ static uint32_t with_majority(const struct agent *a, uint32_t voters)
 
 	for (unsigned place = 0; place < n; place++)
 		votes += voters >> place & 1 && is_reliable(a, place);
-	for (unsigned i = 1; i < n && 2 * votes <= n && !MUTANT(NO_MAJORITY_ASKED); i++) {
+	for (unsigned i = 1; i < n && 2 * votes <= n; i++) {
 		unsigned place = (self + i) % n;
 
 		votes += !(voters >> place & 1) && is_reliable(a, place);
@@ -177,16 +175,15 @@ void held_accepted(struct agent *a, uint16_t from, uint64_t slot)
 
 	if (!f || !f->owes || slot < f->owes)
 		return;
-	if (is_outrun(a, f, 2 * HOLD_NS) && !MUTANT(LATE_FOLLOWER_COUNTS))
+	if (is_outrun(a, f, 2 * HOLD_NS))
 		f->shunned_until_ns = a->now_ns + MIN(2 * (a->now_ns - f->asked_ns), SHUN_NS);
 	f->owes = 0;
 }
 
 void held_urge(struct agent *a, uint16_t host, uint64_t slot)
 {
-	if (!MUTANT(CONCERNED_FOLLOWER_HELD))
-		a->held.pushes |= bit_of(a, host);
-	if (slot <= a->state.paxos->chosen || MUTANT(READ_INDEX_HELD))
+	a->held.pushes |= bit_of(a, host);
+	if (slot <= a->state.paxos->chosen)
 		return;
 	a->held.urged_to = MAX(a->held.urged_to, slot);
 	held_push_all(a);
@@ -242,8 +239,7 @@ void held_command_applied(struct agent *a, const struct command *c, const struct
 
 		if (!is_routine(c) || effects_lack_room(e) || slot <= a->held.urged_to || may_hold_release)
 			held_push_all(a);
-	} else if ((!is_uncontended(a, c, e) && !MUTANT(CONTENDED_SLOT_HELD)) ||
-		   (is_voter && !is_known_to_its_host && !MUTANT(ANSWER_HELD_FOR_OTHERS))) {
+	} else if (!is_uncontended(a, c, e) || (is_voter && !is_known_to_its_host)) {
 		held_push_all(a);
 	}
 }
@@ -258,7 +254,7 @@ void held_step_ends(struct agent *a)
 	const struct voter_list *list = &a->state.header->voters;
 	struct held_frames *h = &a->held;
 
-	if (a->actions.holds && (!h->until_ns || MUTANT(HOLD_PROLONGED)))
+	if (a->actions.holds && !h->until_ns)
 		h->until_ns = a->now_ns + HOLD_NS;
 	if (h->until_ns && (h->pushes == EVERYBODY || a->now_ns >= h->until_ns)) {
 		push(a, PAXOS_TO_ALL);
@@ -272,5 +268,5 @@ void held_step_ends(struct agent *a)
 
 uint64_t held_wake_at(const struct agent *a)
 {
-	return a->held.until_ns && !MUTANT(HELD_WITHOUT_TIMER) ? a->held.until_ns : NEVER;
+	return a->held.until_ns ? a->held.until_ns : NEVER;
 }

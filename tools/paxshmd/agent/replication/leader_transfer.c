@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <errno.h>
 #include <syslog.h>
@@ -71,7 +70,7 @@ bool leader_transfer_tick(struct agent *a)
 		return false;
 	agent_log(a, LOG_NOTICE, "event=leader.moves to=%u", a->next_leader);
 	/* The remaining leases go out ahead of MOVE: the next leader has no use for them once it leads. */
-	if (paxos_may_hand_over(&a->paxos, a->next_leader, a->now_ns) == 0 && !MUTANT(LEASES_BEHIND_MOVE))
+	if (paxos_may_hand_over(&a->paxos, a->next_leader, a->now_ns) == 0)
 		commands_stop_leading(a);
 	a->next_leader = 0;
 	step_paxos(a, &e);

@@ -19,7 +19,6 @@
  * Source: Gray and Cheriton, "Leases" (1989), sections 2 and 5 (time and its drift).
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 #include "shm/gate/lease_check.h"
 
 #include <syslog.h>
@@ -41,7 +40,7 @@ static uint64_t own_lease_ns(const struct agent *a)
 
 bool leases_allow_grants(const struct agent *a)
 {
-	return MUTANT(GRANT_ON_SHORT_LEASE) ? leases_valid(a) : a->now_ns + own_lease_ns(a) / 2 < a->leases.deadline_ns;
+	return a->now_ns + own_lease_ns(a) / 2 < a->leases.deadline_ns;
 }
 
 /* The longest lease that a former leader can have renewed, by our clock: a leader of 0.1.0 also serves the first build
@@ -75,7 +74,7 @@ static void end(struct agent *a)
 /* The lease of an only voter has no end. It gets one before this host helps another one to lead. */
 void leases_voters_changed(struct agent *a)
 {
-	if (a->leases.deadline_ns != NEVER || alone(a) || MUTANT(ENDLESS_LEASE_STAYS))
+	if (a->leases.deadline_ns != NEVER || alone(a))
 		return;
 	a->leases.deadline_ns = a->now_ns + own_lease_ns(a);
 	publish_deadline(a);
@@ -95,8 +94,7 @@ static void resume(struct agent *a)
 /* True: the host may grant locks again. */
 static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 {
-	uint64_t from_ns = MUTANT(HOST_LEASE_FROM_ANSWER) ? a->now_ns : stamp_ns;
-	uint64_t until = alone(a) && !a->renews_until_ns ? NEVER : from_ns + own_lease_ns(a);
+	uint64_t until = alone(a) && !a->renews_until_ns ? NEVER : stamp_ns + own_lease_ns(a);
 	bool was_valid = leases_valid(a), was_granting = leases_allow_grants(a);
 
 	if (a->leases.renounced)
@@ -138,8 +136,7 @@ void leases_publish_freshness(struct agent *a)
 static bool may_renew(struct agent *a, uint16_t host, uint64_t incarnation)
 {
 	return a->commands.leading && paxos_has_lease(&a->paxos, a->now_ns) && incarnation &&
-	       host_table_alive(a->tables, host) == incarnation &&
-	       (a->leases.hosts[host].condemned != incarnation || MUTANT(RENEW_CONDEMNED));
+	       host_table_alive(a->tables, host) == incarnation && a->leases.hosts[host].condemned != incarnation;
 }
 
 static uint64_t renewal_ns(const struct agent *a)
@@ -189,7 +186,7 @@ static void forget_hosts(struct agent *a)
  * leases on, none was renewed since. They count from now, because no host could ask for a renewal meanwhile. */
 void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 {
-	if (!a->leases.passed_ballot || (a->leases.passed_ballot != ballot_before && !MUTANT(LEASES_OF_ANY_LEADER)))
+	if (!a->leases.passed_ballot || a->leases.passed_ballot != ballot_before)
 		forget_hosts(a);
 	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++) {
 		if (!l->incarnation)
@@ -219,8 +216,6 @@ void leases_pause(struct agent *a)
 void leases_continue(struct agent *a)
 {
 	a->leases.renew_at_ns = a->leases.look_at_ns = 0;
-	if (MUTANT(FORGET_CONDEMNED))
-		forget_hosts(a);
 }
 
 static void end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)
@@ -273,7 +268,7 @@ static void look_at_host(struct agent *a, uint16_t host, bool late)
 		return;
 	if (l->incarnation != alive || is_own(a, host) || late) {
 		l->incarnation = alive;
-		count_from_now(a, l, MUTANT(NEW_LEADER_NO_WAIT) ? 0 : longest_lease_ns(a));
+		count_from_now(a, l, longest_lease_ns(a));
 	}
 	if (a->now_ns >= l->ends_ns)
 		declare_down(a, host);
@@ -354,12 +349,12 @@ static void send_leases(struct agent *a)
  * was its own, and its successor would declare living hosts down for it. */
 void leases_stop_leading(struct agent *a)
 {
-	if (a->now_ns >= a->paxos.lease_until_ns || looks_late(a) || a->grants_paused || MUTANT(LEASES_NEVER_PASSED))
+	if (a->now_ns >= a->paxos.lease_until_ns || looks_late(a) || a->grants_paused)
 		return;
 	if (is_own(a, a->config.self))
 		count_from_now(a, &a->leases.hosts[a->config.self], a->config.host_lease_ns);
 	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++)
-		l->left_ns = l->ends_ns > a->now_ns && !MUTANT(LEASES_PASSED_AS_ENDED) ? l->ends_ns - a->now_ns : 0;
+		l->left_ns = l->ends_ns > a->now_ns ? l->ends_ns - a->now_ns : 0;
 	a->leases.passed_ballot = a->tables->agreed.leads;
 	send_leases(a);
 }
@@ -390,7 +385,7 @@ void leases_bequeath(struct agent *a)
 {
 	struct writer w = writer_on(a->state.inbox, a->state.header->inbox_size);
 
-	if (!a->leases.passed_ballot || snapshot_installing(a) || MUTANT(RELOAD_RESTARTS_LEASES))
+	if (!a->leases.passed_ballot || snapshot_installing(a))
 		return;
 	put_leases(&w, a);
 	ASSERT(w.ok);
@@ -471,7 +466,7 @@ void leases_lost(struct agent *a)
 
 void leases_renounce(struct agent *a)
 {
-	if (a->leases.renounced || MUTANT(LEASE_AFTER_LEAVING))
+	if (a->leases.renounced)
 		return;
 	a->leases.renounced = true;
 	end(a);

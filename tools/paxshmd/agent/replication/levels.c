@@ -19,7 +19,6 @@
  * closes the connection, so no frame is ever exchanged with it.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -63,7 +62,7 @@ static void send_level(struct agent *a, uint16_t to, bool heard)
 static void announce(struct agent *a, bool to_all)
 {
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		if (a->linked[host] && (to_all || (a->levels.peer[host].waits && !MUTANT(LEVEL_WAITER_UNTOLD))))
+		if (a->linked[host] && (to_all || a->levels.peer[host].waits))
 			send_level(a, host, false);
 }
 
@@ -130,7 +129,7 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 	p->heard |= heard;
 	p->silent_links = 0;
 	publish(a, from);
-	if (level < level_required(a) && !MUTANT(OLD_HOST_STAYS_LINKED)) {
+	if (level < level_required(a)) {
 		agent_bad_peer(
 			a, from,
 			"its paxshmd is too old for what this cluster uses: install the version of this host there");
@@ -150,7 +149,7 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
 	a->levels.peer[host] = (struct peer_level){
-		.ahead = hello->level > level_own(a) && !MUTANT(OLD_HOST_READS_NEWER),
+		.ahead = hello->level > level_own(a),
 		.may_be_too_old = !hello->level,
 		.silent_links = a->levels.peer[host].silent_links,
 	};
@@ -197,8 +196,7 @@ static void look(struct agent *a)
 		a->levels.lowest = p->level;
 		a->levels.lacks = host;
 	}
-	if (before.lowest != a->levels.lowest ||
-	    (MUTANT(LEVEL_TO_ALL_ON_JOIN) && before.all_known != a->levels.all_known))
+	if (before.lowest != a->levels.lowest)
 		announce(a, true);
 	else if (a->levels.all_known)
 		announce(a, false);
@@ -206,7 +204,7 @@ static void look(struct agent *a)
 
 bool level_use(struct agent *a, uint32_t level)
 {
-	if (level_known(a, level) != KNOWN_YES && !MUTANT(COMMAND_ABOVE_LEVEL) && !MUTANT(VALUE_ABOVE_LEVEL))
+	if (level_known(a, level) != KNOWN_YES)
 		return false;
 	a->levels.used = MAX(a->levels.used, level);
 	return true;
@@ -245,8 +243,7 @@ void levels_ask_again(struct agent *a)
 		return;
 	a->levels.all_known = false;
 	a->levels.lowest = LEVEL_MAX;
-	if (!MUTANT(LEVEL_ASKED_LATE))
-		a->levels.again_ns = 0;
+	a->levels.again_ns = 0;
 }
 
 /* A linked host that has not announced this level must connect again, and read it in the hello. */

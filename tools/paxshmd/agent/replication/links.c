@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* links: what happens when a link to another host goes up or down, and when a Paxos message arrives on it. */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 /* A voter whose state is not the one that the cluster knows of it: it was founded beside a running cluster, or this
  * is the late hello of an earlier incarnation. It does not know what that host promised, and could promise the
  * contrary. */
 static bool votes_unknown(const struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	return hello->votes && era_file_is_stale(a, host, hello) && !MUTANT(REFOUNDED_VOTER_VOTES);
+	return hello->votes && era_file_is_stale(a, host, hello);
 }
 
 void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
@@ -17,7 +16,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 
 	if (!level_fits(a, host, hello))
 		return;
-	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello) && !MUTANT(STALE_ERA_FILE_UNTOLD))
+	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello))
 		send_stale_era_file(a, host);
 	/* Unless it votes in a later era: it will say so. */
 	if (!era_link(a, host, true, votes_unknown(a, host, hello))) {

@@ -18,7 +18,6 @@
  * feed or another host's message uses is *kept*: it takes no place, and stays until it breaks.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define FIRST_PAUSE_BEATS 10u
 #define LONGEST_PAUSE_LEASES 8u /* host leases */
@@ -49,7 +48,7 @@ static bool take_place(struct agent *a, uint16_t host)
 	struct observer_links *links = &a->observer_links;
 	struct observer_link *l = &links->hosts[host];
 
-	if (!l->has_place && links->n_places >= HANDOFF_LINKS_MAX && !MUTANT(LINKS_WITHOUT_BUDGET))
+	if (!l->has_place && links->n_places >= HANDOFF_LINKS_MAX)
 		return false;
 	links->n_places += !l->has_place;
 	l->has_place = true;
@@ -69,7 +68,7 @@ static void review(struct agent *a, uint16_t host)
 {
 	struct observer_link *l = &a->observer_links.hosts[host];
 
-	if (l->has_place && l->handoffs < HANDOFFS_TO_STAY && !MUTANT(UNUSED_LINK_STAYS)) {
+	if (l->has_place && l->handoffs < HANDOFFS_TO_STAY) {
 		if (l->is_for_handoffs && both_observe(a, host))
 			act_on_link(a, ACTION_UNLINK, host);
 		free_place(a, host);
@@ -94,8 +93,6 @@ void observer_link_keep(struct agent *a, uint16_t host)
 {
 	struct observer_link *l = &a->observer_links.hosts[host];
 
-	if (MUTANT(FEED_LINK_CLOSED))
-		return;
 	free_place(a, host);
 	l->is_for_handoffs = l->is_dialled = false;
 	l->is_kept = true;
@@ -106,7 +103,7 @@ bool observer_link_lasts(const struct agent *a, uint16_t host)
 {
 	const struct observer_link *l = &a->observer_links.hosts[host];
 
-	return a->linked[host] && ((!l->has_place && !l->is_for_handoffs) || MUTANT(MESSAGE_ON_HANDOFF_LINK));
+	return a->linked[host] && !l->has_place && !l->is_for_handoffs;
 }
 
 void observer_link_wanted(struct agent *a, uint16_t host)
@@ -114,8 +111,7 @@ void observer_link_wanted(struct agent *a, uint16_t host)
 	struct observer_link *l = &a->observer_links.hosts[host];
 
 	observer_link_keep(a, host);
-	if (a->linked[host] || (a->now_ns < l->again_ns && !MUTANT(LINK_WITHOUT_PAUSE)) ||
-	    !act_on_link(a, ACTION_LINK, host))
+	if (a->linked[host] || a->now_ns < l->again_ns || !act_on_link(a, ACTION_LINK, host))
 		return;
 	l->pause_ns = MIN(MAX(2 * l->pause_ns, FIRST_PAUSE_BEATS * a->config.heartbeat_ns),
 			  LONGEST_PAUSE_LEASES * a->config.host_lease_ns);
@@ -133,7 +129,7 @@ void observer_link_used(struct agent *a, uint16_t host)
 {
 	struct observer_link *l = &a->observer_links.hosts[host];
 
-	if (l->handoffs < HANDOFFS_TO_STAY && !MUTANT(USED_LINK_CLOSED))
+	if (l->handoffs < HANDOFFS_TO_STAY)
 		l->handoffs++;
 }
 
@@ -142,16 +138,16 @@ bool observer_link_missed(struct agent *a, uint16_t host)
 	struct observer_link *l = &a->observer_links.hosts[host];
 	unsigned often = a->config.handoffs_to_link ? a->config.handoffs_to_link : HANDOFFS_TO_LINK;
 
-	if ((l->has_place && !MUTANT(LINK_ASKED_AGAIN)) || !may_link(a, host))
+	if (l->has_place || !may_link(a, host))
 		return false;
 	if (l->handoffs < often)
 		l->handoffs++;
-	return (l->handoffs >= often || MUTANT(LINK_AT_FIRST_HANDOFF)) && take_place(a, host);
+	return l->handoffs >= often && take_place(a, host);
 }
 
 void receive_link_wanted(struct agent *a, uint16_t from, struct reader *r)
 {
-	if (from && reader_done(r) && may_link(a, from) && (take_place(a, from) || MUTANT(LINK_FOR_ALL_WHO_ASK)))
+	if (from && reader_done(r) && may_link(a, from) && take_place(a, from))
 		a->observer_links.hosts[from].is_dialled = act_on_link(a, ACTION_LINK, from);
 }
 
@@ -163,7 +159,7 @@ static void admit(struct agent *a, uint16_t host)
 	if (l->is_kept || !both_observe(a, host))
 		return;
 	l->is_for_handoffs = true;
-	if (!take_place(a, host) && !MUTANT(LATE_LINK_BEYOND_BUDGET))
+	if (!take_place(a, host))
 		act_on_link(a, ACTION_UNLINK, host);
 }
 

@@ -7,7 +7,6 @@
  * lock takes one slot instead of two. The order of the commands stays the same.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #define DEFER_NS NS_PER_MS /* at most; a lock that is held for longer gains little from one slot less */
 
@@ -104,8 +103,8 @@ static void accept_next(struct agent *a, const struct command *c, const void *by
 		return;
 	last->number++;
 	last->is_handoff = c->kind == COMMAND_RELEASE && c->release.next;
-	if (asks_again && is_alone && !MUTANT(ACQUIRE_NEVER_DEFERRED))
-		a->proposals.deferred_until_ns = MUTANT(ACQUIRE_DEFERRED_FOREVER) ? NEVER : a->now_ns + DEFER_NS;
+	if (asks_again && is_alone)
+		a->proposals.deferred_until_ns = a->now_ns + DEFER_NS;
 }
 
 /* Accepts a command only if it is unnumbered, or the next one of its host's registered incarnation. */
@@ -132,8 +131,6 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 		len = encode_dismissal(instead, c);
 		bytes = instead;
 	}
-	if (MUTANT(APPLY_TWICE) && c->number <= a->proposals.accepted[c->host].number)
-		pending_append(a, bytes, len);
 	if (c->number == a->proposals.accepted[c->host].number + 1)
 		accept_next(a, c, bytes, len);
 }
@@ -181,7 +178,7 @@ static bool queues_behind_waiter(const struct agent *a)
 	uint32_t row = table_find(a->tables, c.key, c.key_len);
 	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
 
-	return v.waiting > (v.host == c.host ? 1u : 0u) || MUTANT(FIRST_WAITER_DEFERRED);
+	return v.waiting > (v.host == c.host ? 1u : 0u);
 }
 
 bool proposals_due(struct agent *a)

@@ -21,7 +21,6 @@
  * Storage", 2017).
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -105,7 +104,7 @@ static bool all_are_clear(const struct agent *a)
 
 	for (uint32_t still = a->rejoin.voting; still; still &= still - 1)
 		votes++;
-	return (a->rejoin.clear == all && 2 * votes > a->state.header->voters.n) || MUTANT(REJOIN_UNCLEARED);
+	return a->rejoin.clear == all && 2 * votes > a->state.header->voters.n;
 }
 
 static void return_vote(struct agent *a)
@@ -211,7 +210,7 @@ bool rejoin_tick(struct agent *a)
 		return false;
 	if (era_of(a->vote.given_ballot) < era_of(a->state.paxos->promised)) /* that vote ended with its era */
 		vote_forget_returned(a);
-	if (a->vote.given_slot && (a->tables->agreed.applied >= a->vote.given_slot || MUTANT(REJOIN_BEFORE_CATCH_UP)) &&
+	if (a->vote.given_slot && a->tables->agreed.applied >= a->vote.given_slot &&
 	    era_may_vote(a, a->vote.given_ballot)) {
 		vote_take(a, a->vote.given_ballot);
 		agent_log(a, LOG_NOTICE,

@@ -13,7 +13,6 @@
  * leader chooses its own.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -67,7 +66,7 @@ static void take_back(struct agent *a, uint16_t host)
 		return;
 	a->relays.hosts[host].through = 0;
 	group_of(a, host)->n_hosts--;
-	if (a->feed.leads && a->linked[host] && chosen && !MUTANT(RELAYED_SLOTS_FORGOTTEN))
+	if (a->feed.leads && a->linked[host] && chosen)
 		consensus_send_slots(a, host, chosen - 1, chosen);
 }
 
@@ -76,7 +75,7 @@ void relays_fetched(struct agent *a, uint16_t host, uint64_t slot)
 {
 	struct relayed_host *h = &a->relays.hosts[host];
 
-	if (!h->through || slot <= h->after || slot > feed_announced(a) || MUTANT(RELAY_BELIEVED))
+	if (!h->through || slot <= h->after || slot > feed_announced(a))
 		return;
 	h->direct_ns = a->now_ns + DIRECT_BEATS * a->config.heartbeat_ns;
 	take_back(a, host);
@@ -89,9 +88,8 @@ static bool is_silent(const struct agent *a, uint16_t host)
 {
 	const struct host_pace *h = &a->pace.hosts[host];
 
-	return h->silent_ns && !MUTANT(SILENT_RELAY_STAYS) &&
-	       (a->now_ns - h->silent_ns >= a->config.leader_lease_ns ||
-		a->state.paxos->chosen - h->has_slot > a->config.limits.log_slots / 4 * 3);
+	return h->silent_ns && (a->now_ns - h->silent_ns >= a->config.leader_lease_ns ||
+				a->state.paxos->chosen - h->has_slot > a->config.limits.log_slots / 4 * 3);
 }
 
 /* A registered host has the tables. */
@@ -184,7 +182,7 @@ static void reaches_nobody(struct agent *a, struct relay_group *g)
 {
 	if (!g->futile_ns)
 		g->futile_ns = a->now_ns;
-	if (a->now_ns - g->futile_ns < a->config.host_lease_ns << g->doublings || MUTANT(CUT_OFF_RELAY_STAYS))
+	if (a->now_ns - g->futile_ns < a->config.host_lease_ns << g->doublings)
 		return;
 	if (!g->doublings)
 		agent_log(a, LOG_NOTICE,
@@ -207,7 +205,7 @@ void receive_passed(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	while (reader_left(r)) {
 		uint16_t host = get_u16(r);
-		bool is_linked = get_u8(r) || MUTANT(RELAY_WITHOUT_LINK);
+		bool is_linked = get_u8(r);
 
 		if (!r->ok || !host || host >= HOSTS_MAX || host == from || group_of(a, host) != g)
 			return;
@@ -228,8 +226,7 @@ bool relays_pass_snapshot(struct agent *a, uint16_t host)
 	const struct relay_group *g = group_of(a, host);
 	bool is_busy = (a->sending.to || a->sending.asked) && a->sending.to != host;
 
-	if (!is_busy || !g->n_hosts || g->relay == host || !relays_may_feed(a, host) ||
-	    MUTANT(SNAPSHOTS_BY_LEADER_ONLY))
+	if (!is_busy || !g->n_hosts || g->relay == host || !relays_may_feed(a, host))
 		return false;
 	struct writer w = agent_frame_begin(a, MSG_PASS_SNAPSHOT);
 

@@ -17,7 +17,6 @@
  * interrupted leaves only bytes that are never read.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -179,8 +178,6 @@ static void installed(struct agent *a)
 	a->receiving.stage = RECEIVE_NOTHING;
 	a->receiving.from = 0;
 	a->receiving.counts.installed++;
-	if (MUTANT(TOKENS_RESTART) && a->tables->agreed.applied == era_begin(a->tables->agreed.era))
-		a->tables->agreed.token_floor = 0;
 	voters_installed(a);
 	step_installed(a);
 	agent_log(a, LOG_NOTICE, "event=snapshot-installed slot=%llu", (unsigned long long)a->tables->agreed.applied);

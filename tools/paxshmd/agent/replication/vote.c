@@ -5,7 +5,6 @@
  * era.c, rejoin.c and voters.c decide when it may.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -63,8 +62,7 @@ void vote_renounce(struct agent *a, const char *why)
 
 	agent_log(a, LOG_WARNING, "event=voter.leaves era=%u text=\"%s\"", present_era(a), why);
 	CHANGE(a->state.header->votes, 0);
-	if (!MUTANT(RENOUNCED_LONG_AGO))
-		CHANGE(a->state.header->gone_ns, a->now_ns);
+	CHANGE(a->state.header->gone_ns, a->now_ns);
 	step_paxos(a, &leaves);
 	vote_announce(a);
 }
@@ -72,6 +70,6 @@ void vote_renounce(struct agent *a, const char *why)
 /* If it is a later one, a majority was ready for it, and this one is over. */
 void vote_era_has_begun(struct agent *a, uint32_t era)
 {
-	if (a->paxos.config.votes && era > present_era(a) && !MUTANT(VOTE_IN_OLD_ERA))
+	if (a->paxos.config.votes && era > present_era(a))
 		vote_renounce(a, "a majority of the voters lost its state and has begun a new era: this host joins it");
 }

@@ -27,7 +27,6 @@
  * before.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 #include <syslog.h>
 
@@ -332,8 +331,7 @@ static void go_on(struct agent *a, const struct voter_list *desired)
  * the next one. */
 static bool has_lease_of_this_list(const struct agent *a)
 {
-	return (a->paxos.leader_heard_ns > a->voters.changed_ns || MUTANT(CHANGE_ON_OLD_PROMISES)) &&
-	       paxos_has_lease(&a->paxos, a->now_ns);
+	return a->paxos.leader_heard_ns > a->voters.changed_ns && paxos_has_lease(&a->paxos, a->now_ns);
 }
 
 static void ask(struct agent *a, const struct voter_list *desired)

@@ -5,7 +5,6 @@
  * The list comes from the log, from a snapshot or from another host. voters.c changes it, and says why that is safe.
  */
 #include "tools/paxshmd/agent/internal.h"
-#include "lib/base/mutant.h"
 
 struct voter_list agent_voters_in_force(const struct agent *a)
 {
@@ -32,7 +31,7 @@ bool voters_agreed_in_era(const struct agent *a)
 
 bool voters_known_to(const struct agent *a, uint16_t host)
 {
-	return a->voters.peers[host].known == in_force(a)->version + 1 || MUTANT(CHANGE_BEFORE_DISKS);
+	return a->voters.peers[host].known == in_force(a)->version + 1;
 }
 
 bool voters_known_to_majority(const struct agent *a)
@@ -72,7 +71,7 @@ static bool is_void(const struct agent *a, const struct voter_list *proposed, ui
 		return true;
 	if (proposed->version == VOTERS_ANEW)
 		return in_force(a)->version > era_begin(a->tables->agreed.era);
-	return proposed->version != in_force(a)->version && !MUTANT(APPLY_STALE_CHANGE);
+	return proposed->version != in_force(a)->version;
 }
 
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot)
@@ -118,7 +117,7 @@ void voters_installed(struct agent *a)
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m)
 {
 	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || voters_agreed_in_era(a) ||
-	       a->voters.peers[from].version >= in_force(a)->version || MUTANT(HELP_OUTDATED_CANDIDATE);
+	       a->voters.peers[from].version >= in_force(a)->version;
 }
 
 /* ---- a voter without a leader has missed a change ---- */

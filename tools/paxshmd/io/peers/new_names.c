@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/io/peers/new_names.h"
 
-#include "lib/base/mutant.h"
-
 void new_names_add(struct new_names *names, uint16_t host)
 {
 	ASSERT(host < HOSTS_MAX);
@@ -20,6 +18,5 @@ uint64_t new_names_due_at(const struct new_names *names)
 void new_names_sent(struct new_names *names, unsigned peers, uint64_t now_ns)
 {
 	names->n = 0;
-	if (!MUTANT(GUEST_NAMES_UNPACED))
-		names->next_round_ns = now_ns + peers * NEW_NAMES_PAUSE_NS;
+	names->next_round_ns = now_ns + peers * NEW_NAMES_PAUSE_NS;
 }

@@ -7,8 +7,6 @@
  */
 #include "tools/paxshmd/io/spaces/ledger_internal.h"
 
-#include "lib/base/mutant.h"
-
 #define FULL_FRAME_EVERY_NS (10 * NS_PER_MS) /* 3 MB/s: the site's heartbeats use the same link */
 
 _Static_assert(SPACE_RECORDS_MAX / SPACE_FRAME_RECORDS * SPACE_FRAME_MAX < 2u << 20, "half of a link's backlog");
@@ -158,7 +156,7 @@ enum space_beginning exchange_beginning(struct space_ledger *s, const struct spa
 	const struct ledger_entry *e = ledger_table_find(&s->table, record->space);
 	bool is_news = !e || (!e->record.locks && record->generation > e->record.generation) ||
 		       (record->generation == e->record.generation + 1 && has_never_begun(s, e));
-	bool knows_own_past = ledger_is_complete(s) || (e && e->has_era_file) || MUTANT(INCOMPLETE_VOTER_FOUNDS);
+	bool knows_own_past = ledger_is_complete(s) || (e && e->has_era_file);
 
 	if (!record->locks || !is_news || !knows_own_past || list != s->list)
 		return SPACE_AS_IT_IS;
@@ -328,13 +326,13 @@ static bool all_have_told(const struct space_ledger *s)
 
 		told += heard->has_told_all && heard->has_ledger && heard->list == s->list;
 	}
-	return told == s->site.voters.n || (MUTANT(COMPLETE_BY_MAJORITY) && 2 * told > s->site.voters.n);
+	return told == s->site.voters.n;
 }
 
 /* It ends with its list for good: if that list returns, other voters may have founded spaces in between. */
 static void update_completeness(struct space_ledger *s)
 {
-	if (s->site.history && s->complete_for != list_in_force(s) && !MUTANT(COMPLETE_FOR_FORMER_LIST))
+	if (s->site.history && s->complete_for != list_in_force(s))
 		s->complete_for = 0;
 	if (s->list && all_have_told(s))
 		s->complete_for = s->list;
@@ -348,7 +346,7 @@ static bool has_told_all(const struct space_ledger *s, const struct ledger_peer 
 	bool is_writing = s->table.n_pending || s->keeper_is_writing ||
 			  (has_file(s) && s->complete_for_on_disk != s->complete_for);
 
-	return !p->untold.n && (!is_writing || MUTANT(TOLD_WHILE_WRITING));
+	return !p->untold.n && !is_writing;
 }
 
 /* One that is not on disk is added again when it is. Returns NULL at the end. */
@@ -357,7 +355,7 @@ static const struct ledger_entry *next_untold(const struct space_ledger *s, stru
 	while (p->untold.n) {
 		const struct ledger_entry *e = &s->table.at[ledger_set_take(&p->untold)];
 
-		if (e->is_on_disk && !(MUTANT(REMOVAL_UNTOLD) && !e->record.locks && !p->sent.has_told_all))
+		if (e->is_on_disk)
 			return e;
 	}
 	return NULL;
@@ -370,8 +368,6 @@ static void tell(struct space_ledger *s, struct ledger_peer *p)
 
 	for (const struct ledger_entry *e; m->n < SPACE_FRAME_RECORDS && (e = next_untold(s, p));)
 		m->at[m->n++] = (struct told_record){ .record = e->record, .has_era_file = e->has_era_file };
-	for (uint32_t i = 0; MUTANT(RECORD_ERA_UNTOLD) && i < m->n; i++)
-		m->at[i].record.era = 0;
 	m->status.has_told_all = has_told_all(s, p);
 	if (!m->n && (had_told_all || !m->status.has_told_all))
 		return;

@@ -9,8 +9,6 @@
  */
 #include "tools/paxshmd/io/spaces/ledger_internal.h"
 
-#include "lib/base/mutant.h"
-
 static struct space_verdict verdict(enum space_answer answer, uint16_t host)
 {
 	return (struct space_verdict){ .answer = answer, .host = host };
@@ -66,7 +64,7 @@ static enum space_answer state_of(const struct space_ledger *s, uint16_t voter)
 		return p->has_spoken ? SPACE_VOTERS_DIFFER : SPACE_VOTER_WITHOUT;
 	if (p->heard.list != s->list || !p->heard.has_told_all)
 		return SPACE_PENDING;
-	return p->heard.ballot == s->site.ballot || MUTANT(TOLD_IN_ANY_BALLOT) ? SPACE_DONE : SPACE_PENDING;
+	return p->heard.ballot == s->site.ballot ? SPACE_DONE : SPACE_PENDING;
 }
 
 /* An old voter is never complete, and may be the only one that remembers a space. SPACE_DONE: the leader knows all. */
@@ -89,8 +87,6 @@ static struct space_verdict survey(const struct space_ledger *s)
 		complete += is_complete(s, voter);
 		complete_and_told += state == SPACE_DONE && is_complete(s, voter);
 	}
-	if (MUTANT(INCOMPLETE_VOTERS_COUNT) && is_majority(s, told))
-		return verdict(SPACE_DONE, 0);
 	if (an_old_voter(s))
 		return told == s->site.voters.n ? verdict(SPACE_DONE, 0) : obstacle;
 	if (is_majority(s, complete_and_told))
@@ -140,13 +136,11 @@ static struct space_verdict confirm(struct space_ledger *s, struct ledger_entry 
 
 	if (record.ballot == SPACE_BALLOT_FINAL)
 		return verdict(SPACE_DONE, 0);
-	if (record.ballot < s->site.ballot && !MUTANT(CONFIRM_EARLIER_BALLOT)) {
+	if (record.ballot < s->site.ballot) {
 		record.ballot = s->site.ballot;
 		exchange_learn(s, &record, SPACE_AS_IT_IS);
 		return verdict(SPACE_PENDING, 0);
 	}
-	is_enough |= MUTANT(REMOVAL_WITHOUT_ERA_FILES) && is_majority(s, h.all);
-	is_enough |= MUTANT(CHANGE_ON_ONE_DISK) && h.all;
 	if (!is_enough && h.all < s->site.voters.n)
 		return is_majority(s, h.all) && h.away ? verdict(SPACE_VOTER_AWAY, h.away) : verdict(SPACE_PENDING, 0);
 	if (!record.locks) {
@@ -225,7 +219,7 @@ static struct space_verdict change(struct space_ledger *s, struct ledger_entry *
 		return verdict(SPACE_NONE, 0);
 	if (q->locks && !e->is_open)
 		return verdict(SPACE_UNDECLARED, s->config.self);
-	if (!MUTANT(REPLACE_UNCONFIRMED) && (v = confirm(s, e)).answer != SPACE_DONE)
+	if ((v = confirm(s, e)).answer != SPACE_DONE)
 		return v;
 	/* A space without any era file has never begun. The other voters seed it, too: exchange_beginning(). */
 	record = successor(s, &e->record, q->locks);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/io/spaces/ledger_internal.h"
 
-#include "lib/base/mutant.h"
-
 #define REPORT_EVERY_NS (10 * NS_PER_S)
 
 void space_ledger_init(struct space_ledger *s, const struct ledger_config *config)
@@ -34,7 +32,7 @@ bool space_ledger_has_inherited(const struct space_ledger *s, uint64_t now_ns)
 	const struct voter_list *voters = &s->site.voters;
 	uint32_t told = 0;
 
-	if (!s->config.spaces || voter_list_place(voters, s->config.self) < 0 || MUTANT(CHANGE_BEFORE_LEDGERS))
+	if (!s->config.spaces || voter_list_place(voters, s->config.self) < 0)
 		return true;
 	for (uint32_t i = 0; i < voters->n; i++)
 		told += voters->voters[i] == s->config.self || has_told_under_this_list(s, voters->voters[i], now_ns);
@@ -114,7 +112,7 @@ static void correct_observer(struct space_ledger *s, uint16_t to, const struct s
 		else
 			e->is_news_to_observers = true;
 	}
-	if (s->out.n && !MUTANT(OBSERVER_UNCORRECTED))
+	if (s->out.n)
 		exchange_send(s, to);
 }
 
@@ -178,7 +176,7 @@ static void receive_old_verdict(struct space_ledger *s, uint16_t from, const str
 	if (v->answer == SPACE_NEW || s->links[from] != LEDGER_LINKED_OLD)
 		return;
 	if (v->answer == SPACE_EXISTS && is_peer)
-		exchange_learn(s, &v->record, MUTANT(OLD_SPACE_FOUNDED) ? SPACE_FOUNDED : SPACE_AS_IT_IS);
+		exchange_learn(s, &v->record, SPACE_AS_IT_IS);
 	receive_verdict(s, v);
 }
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mutant: planted mistakes, to see that a test finds each. MUTANT(NAME) stands at the place of the mistake, and is 0 in
- * everything that ships. tests/mutants/README.md describes how one is switched on.
+ * mutant: MUTANT(NAME) is true while that planted mistake is switched on. The product has no such hook: the edits insert
+ * them into a copy (README.md).
  */
-#ifndef PAXSHM_LIB_BASE_MUTANT_H
-#define PAXSHM_LIB_BASE_MUTANT_H
+#ifndef PAXSHM_TESTS_MUTANTS_MUTANT_H
+#define PAXSHM_TESTS_MUTANTS_MUTANT_H
 
 #if defined(PAXSHM_MUTANTS) && !defined(MUTANT_ALIVE)
 extern const char *paxshm_mutant; /* tests/mutants/mutant.c: from the environment */

@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The mutants: a copy of the product with every hook of tests/mutants/edits, and the tests that must find each.
+
+MUTATED         := $(BUILD)/mutated
+MUTATED_SRC     := $(LIB_SRC) $(SHM_SRC) $(NET_SRC) $(PAXSHMD_SRC) $(PAXCTL_SRC)
+MUTATED_HEADERS := $(addprefix $(MUTATED)/,$(shell find lib shm net tools -name '*.h' ! -path 'lib/python/*'))
+
+$(MUTATED_HEADERS) $(MUTATED_SRC:%=$(MUTATED)/%): $(MUTATED)/%: % tests/mutants/apply $(wildcard tests/mutants/edits/*)
+	@mkdir -p $(@D)
+	@tests/mutants/apply $< >$@.new && mv $@.new $@
+
+# The gate's models include the source of its steps, and switch its mutants on by themselves, in every build.
+MODEL_OBJ := $(call objects,$(HOOKED_SRC) $(wildcard tests/model/gate_world*.c tests/model/share_model_test.c))
+$(MODEL_OBJ): BASE_CFLAGS := -iquote $(MUTATED) $(BASE_CFLAGS) $(TEST_CFLAGS) -Wno-misleading-indentation
+$(MODEL_OBJ): | $(addprefix $(MUTATED)/,$(wildcard shm/*.h shm/gate/*.[ch]))
+
+# With MUTANTS=1 everything is built from the copy, and PAXSHM_MUTANT selects a mutant when a test starts.
+ifneq ($(MUTANTS),)
+$(BUILD)/flags: | $(MUTATED_HEADERS)
+$(call objects,$(MUTATED_SRC)): $(BUILD)/%.o: $(MUTATED)/%.c $(BUILD)/flags
+	$(compile)
+$(PROGRAMS) $(STORM_PROGRAMS) $(SIM): $(call objects,tests/mutants/mutant.c)
+$(call tests_of,$(STORM_SRC)): | $(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRAMS)
+endif
+
+MUTANT_BUILD ?= build-mutant
+MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1
+FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$3 }' \
+	tests/mutants/list))
+
+.PHONY: mutants storm-mutants
+mutants: ## checks that a test finds each planted mistake: make mutants ONLY="APPLY_TWICE NO_REPROPOSAL"
+	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(or $(FINDERS),$(error tests/mutants/list has no $(ONLY))))
+	@BUILD=$(MUTANT_BUILD) TEST_JOBS=$(JOBS) tests/mutants/run $(ONLY)
+
+storm-mutants: ## checks that the storm's judges of permits and counters find mistakes in real agents
+	+@$(MAKE_MUTANTS) $(MUTANT_BUILD)/tests/storm/storm_test
+	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)
