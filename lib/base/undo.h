@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * undo: makes a group of changes to mapped memory atomic against the death of the process.
+ * undo: makes a transaction, a series of changes to mapped memory, atomic against the death of the process.
  *
  * Before a word is changed, its old value is appended to a log in memory that outlives the process. A commit empties
  * the log. A new process that finds entries restores the old values, newest first: then the memory is as it was at the
@@ -10,7 +10,7 @@
  * Why undo and not redo: code between two commits reads what it has just written, as if there were no log.
  *
  * Invariants: undo_save() comes before each change; no message and no wake leaves the process between the first change
- * and the commit; the log has room for the largest group (asserted).
+ * and the commit; the log has room for the largest transaction (asserted).
  */
 #ifndef PAXSHM_LIB_BASE_UNDO_H
 #define PAXSHM_LIB_BASE_UNDO_H

@@ -255,7 +255,7 @@ const char *table_check(const struct tables *t);
 
 /* Looks a key up: 1 and *ret_value, or 0 when there is no row, or -EAGAIN when the writer was too
  * busy to get a steady look in a bounded number of tries, or -ENETUNREACH while a copy is installed.
- * What it shows may not be committed yet: a successor may take the last group back. */
+ * What it shows may not be committed yet: a successor may take the last transaction back. */
 int table_read(const struct tables *t, const void *key, uint32_t len, struct lock_value *ret_value);
 
 /* The gate of this host that serves a lock. */

@@ -66,7 +66,7 @@ Test(lock_access, a_command_with_an_invalid_limit_does_not_decode)
 	}
 }
 
-/* Each step is a group of changes, in an undo log of APPLY_UNDO_WORDS. */
+/* Each step is a transaction, in an undo log of APPLY_UNDO_WORDS. */
 Test(lock_access, the_largest_semaphore_is_copied_and_swept_to_as_many_hosts)
 {
 	struct state s, copy;

@@ -149,7 +149,7 @@ static bool given_back(const struct host *h, uint64_t delegation)
 	return false;
 }
 
-/* Also of what a killed agent leaves, when its last group is taken back. */
+/* Also of what a killed agent leaves, when its last transaction is taken back. */
 void gates_check(struct sim *s, const struct host *h)
 {
 	const struct agent_state_header *p = h->memory.private;

@@ -2,7 +2,7 @@
 /*
  * One host: what the keeper holds (memory, sessions), and the reactor's loop around the shipping
  * agent. The loop hands in what has come, then TURN, then sleeps if it may - and dies where it is told
- * to: between steps, between two actions of one step, after a commit, or inside a group of changes.
+ * to: between steps, between two actions of one step, after a commit, or inside a transaction.
  */
 #include "tests/sim/messages.h"
 #include "tools/paxshmd/agent/core/frames.h"
@@ -202,7 +202,7 @@ static bool doomed_at_action(struct host *h)
 	return h->doom == DOOM_ACTION && h->doom_after-- == 0;
 }
 
-/* A copy that is being installed is soon done: deaths in it, and in the group that ends it, are helped along. */
+/* A copy that is being installed is soon done: deaths in it, and in the transaction that ends it, are helped along. */
 static bool dies_installing(struct sim *s, struct host *h)
 {
 	const struct agent_state_header *p = h->memory.private;
@@ -242,7 +242,7 @@ static bool step(struct sim *s, struct host *h, const struct agent_event *event)
 	if (compare || h->doom == DOOM_SAVE || h->doom == DOOM_COMMIT)
 		undo_watch(s, h, compare);
 	if (setjmp(h->grave)) {
-		sim_mark(s, h->doom == DOOM_COMMIT ? MARK_CRASH_AT_COMMIT : MARK_CRASH_IN_GROUP);
+		sim_mark(s, h->doom == DOOM_COMMIT ? MARK_CRASH_AT_COMMIT : MARK_CRASH_IN_TRANSACTION);
 		trace(s, "host %u: killed inside a step, %s", h->id, h->doom == DOOM_COMMIT ? "after a commit" : "after a save");
 		host_die(s, h, sim_about(s, 50 * MS));
 		return false;

@@ -46,7 +46,7 @@
 	M(CLOCK_JUMP, 1, "clocks that jumped beyond the bound") \
 	M(CRASH_BETWEEN, 1, "agents killed between two steps") \
 	M(CRASH_IN_ACTIONS, 1, "agents killed with some of a step's actions carried out") \
-	M(CRASH_IN_GROUP, 1, "agents killed inside a group of changes") \
+	M(CRASH_IN_TRANSACTION, 1, "agents killed inside a transaction") \
 	M(CRASH_AT_COMMIT, 1, "agents killed right after a commit") \
 	M(CRASH_IN_ROLLBACK, 1, "successors killed while they rolled back") \
 	M(CRASH_IN_INSTALL, 1, "agents killed while they installed a copy of the tables") \
@@ -267,8 +267,8 @@
 	M(FEED_SLOWED, 1, "leaders that waited for their observers") \
 	M(DEADLOCK_FOUND, 1, "deadlocks of several threads that were reported") \
 	M(DEADLOCK_OF_ONE, 1, "threads that were told that they wait for themselves") \
-	M(ROLLED_BACK, 1, "groups rolled back by a successor") \
-	M(ROLLBACK_COMPARED, 1, "groups rolled back in a copy and compared") \
+	M(ROLLED_BACK, 1, "transactions rolled back by a successor") \
+	M(ROLLBACK_COMPARED, 1, "transactions rolled back in a copy and compared") \
 	M(SUCCESSOR_LED, 0, "leaders that led again after their death")
 
 #define MARK_ENUM(name, required, text) MARK_##name,

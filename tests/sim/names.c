@@ -170,7 +170,7 @@ static const struct host_lock *waits_at(const struct host *h, const struct clien
 	return r != left.claims && r->state == REQUEST_WAITING ? &left.lines[r->lock] : NULL;
 }
 
-/* A killed agent may have left a group of changes that its successor undoes. */
+/* A killed agent may have left a transaction that its successor undoes. */
 static bool is_committed(const struct host *h)
 {
 	const struct agent_state_header *p = h->memory.private;

@@ -83,7 +83,7 @@ void reads_after_step(struct sim *s, struct host *h)
 	check_quorum(s, h);
 }
 
-/* A group that its agent left unfinished is not looked at: its successor takes it back, and makes it again. */
+/* A transaction that its agent left unfinished is not looked at: its successor takes it back, and makes it again. */
 void reads_holder(struct sim *s, struct host *h, uint32_t key)
 {
 	struct key *k = &s->key[key];

@@ -34,7 +34,7 @@
  *   reads.c      and of what they show to programs of their host
  *   log.c        what must hold after every step, of Paxos
  *   reference.c  the agreed state, written a second time
- *   undo_check.c what a death in the middle of a group must leave
+ *   undo_check.c what a death in the middle of a transaction must leave
  *   trace.c      what happened, for a person
  *   main.c       one seed, or a campaign
  *

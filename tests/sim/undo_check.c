@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a death in the middle of a group must leave: the memory of the last commit. While an agent is
+ * What a death in the middle of a transaction must leave: the memory of the last commit. While an agent is
  * watched, its surviving memory is copied at each commit; before the next commit (and at its death) the
  * undo log is played back over a second copy, which must then equal the first. So a change that was
  * not saved is found whether or not the death happens to hit it.

@@ -4,12 +4,12 @@
  * from sockets, the simulator (tests/sim) from its own; both run this code.
  *
  * All state that survives the process lies in the mapped segments that the caller passes in, and in the session
- * segments. It changes only under undo (lib/base/undo.h), in groups of changes that each end with a commit. A step
+ * segments. It changes only under undo (lib/base/undo.h), in transactions that each end with a commit. A step
  * does, in this order:
  *
- *   1. Paxos: promises, acceptances and what they choose: one group.
- *   2. Applying what was chosen, and all that follows from it, such as grants: one group per command. Programs see the
- *      answers when the slot is applied.
+ *   1. Paxos: promises, acceptances and what they choose: one transaction.
+ *   2. Applying what was chosen, and all that follows from it, such as grants: one transaction per command. Programs
+ *      see the answers when the slot is applied.
  *   3. The actions: the caller carries them out in their order after the step.
  *
  * So no frame is sent before the state that it speaks of would survive the agent, and no command is applied before it

@@ -116,7 +116,7 @@ Test(undo, what_was_committed_stays)
 	cr_assert(as_before());
 }
 
-Test(undo, only_the_last_group_is_taken_back)
+Test(undo, only_the_last_transaction_is_taken_back)
 {
 	init();
 	SET(&undo, memory.first[3], 33);

@@ -162,8 +162,8 @@ static void change_until_death(unsigned saves)
 	from.undo.probe = NULL;
 }
 
-/* A group that is not committed: what stands in the copy is what stood before it. */
-Test(snapshot_write, a_group_that_is_taken_back_leaves_no_trace)
+/* A transaction that is not committed: what stands in the copy is what stood before it. */
+Test(snapshot_write, a_transaction_that_is_taken_back_leaves_no_trace)
 {
 	for (uint64_t seed = 1; seed <= 200; seed++) {
 		begin(seed);

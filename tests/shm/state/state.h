@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * state: tables with an undo log, and short words for what the tests of shm/state do to them. Each
- * of them is one committed group.
+ * of them is one committed transaction.
  */
 #ifndef PAXSHM_TESTS_SHM_STATE_STATE_H
 #define PAXSHM_TESTS_SHM_STATE_STATE_H
@@ -14,7 +14,7 @@ struct state {
 	struct tables *tables;
 	struct undo undo;
 	uint64_t slot;  /* of the last command */
-	uint64_t words; /* the most undo words that one group took */
+	uint64_t words; /* the most undo words that one transaction took */
 };
 
 void state_init(struct state *s, uint32_t rows, uint32_t cells, uint32_t waits);

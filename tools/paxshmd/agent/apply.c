@@ -108,7 +108,7 @@ static void react(struct agent *a, const struct command *c, const struct effects
 		voters_applied(a, c, slot);
 }
 
-/* Each command is a group of changes of its own; `applied_part` counts those of this slot. Programs see the answers
+/* Each command is a transaction of its own; `applied_part` counts those of this slot. Programs see the answers
  * only when the tables show the whole slot as applied. */
 static void apply_commands(struct agent *a, const struct paxos_entry *entry)
 {

@@ -214,8 +214,8 @@ struct agent {
 	struct arena *arena;
 	struct gate_view gates; /* in the arena: gate i is that of host lock i */
 	struct undo undo;
-	uint64_t groups;  /* of changes that agent_commit() has ended */
-	void *arrays[56]; /* all that was allocated */
+	uint64_t transactions; /* that agent_commit() has ended */
+	void *arrays[56];      /* all that was allocated */
 	unsigned n_arrays;
 
 	/* core */
@@ -282,7 +282,7 @@ struct agent {
 	uint64_t waits_for; /* an earlier incarnation that is still registered, and was logged: incarnation.c */
 };
 
-/* Changes the agent state or the tables in the current group. */
+/* Changes the agent state or the tables in the current transaction. */
 #define CHANGE(lvalue, value) SET(&a->undo, lvalue, value)
 
 /* Meanwhile the tables are a mix of two states: nothing reads their rows. */

@@ -3,7 +3,7 @@
  * sessions: opens sessions and reads the requests of their processes from the rings.
  *
  * A process can write anything into its ring. So each request is copied once, and the copy is checked; the first
- * invalid request bans the session, without harm to others. Each request is one group of changes: it is taken, carried
+ * invalid request bans the session, without harm to others. Each request is one transaction: it is taken, carried
  * out and, if possible, answered, or nothing of it happened.
  */
 #include "tools/paxshmd/agent/internal.h"

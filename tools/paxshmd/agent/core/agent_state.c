@@ -8,11 +8,11 @@
 
 static uint64_t undo_words_for(const struct agent_limits *l)
 {
-	/* The largest group of changes is either a step of Paxos (the whole window of a new leader), or a command
+	/* The largest transaction is either a step of Paxos (the whole window of a new leader), or a command
 	 * that frees SWEEP_FREES locks, each granted to a waiter here (256 words for the host lock, its requests and
 	 * its row), and the requests that it refuses (128 words each). */
 	uint64_t paxos = paxos_undo_size(l->window, l->value_max) / 8 + 64;
-	uint64_t apply = APPLY_UNDO_WORDS + SWEEP_FREES * 256ull + GROUP_REQUESTS * 128ull;
+	uint64_t apply = APPLY_UNDO_WORDS + SWEEP_FREES * 256ull + TRANSACTION_REQUESTS * 128ull;
 
 	return MAX(paxos, apply);
 }

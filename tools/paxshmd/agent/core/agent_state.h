@@ -18,8 +18,8 @@
 #include "tools/paxshmd/agent.h"
 #include "shm/state/command.h"
 
-#define COMMANDS_MAX 1024u /* numbered commands under way; a power of two */
-#define GROUP_REQUESTS 64u /* requests that leave a wait queue in one group of changes, at most */
+#define COMMANDS_MAX 1024u       /* numbered commands under way; a power of two */
+#define TRANSACTION_REQUESTS 64u /* requests that leave a wait queue in one transaction, at most */
 
 enum session_state {
 	SESSION_FREE,

@@ -2,8 +2,8 @@
 /*
  * completions: the answers to programs, and the commit that makes them visible.
  *
- * The agent state changes in groups. Until a group is committed, the successor of a killed agent takes all of it back,
- * and no program sees an answer of it.
+ * The agent state changes in transactions. Until a transaction is committed, the successor of a killed agent takes all
+ * of it back, and no program sees an answer of it.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -83,7 +83,7 @@ void session_publish(struct agent *a)
 void agent_commit_silently(struct agent *a)
 {
 	undo_commit(&a->undo);
-	a->groups++;
+	a->transactions++;
 }
 
 void agent_commit(struct agent *a)

@@ -62,7 +62,7 @@ void agent_commit_silently(struct agent *a);
 void session_close_rings(struct agent *a, uint32_t slot, int error);                 /* the program reads this errno */
 void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings); /* NULL: no more */
 
-/* Answers a call of this session, with the commit of the current group. */
+/* Answers a call of this session, with the commit of the current transaction. */
 void session_complete(struct agent *a, uint32_t slot, const struct ring_completion *completion);
 
 /* The same for a call that gets only a result. CALL_NONE: nothing. */

@@ -7,8 +7,8 @@ static uint32_t range_of(const struct agent *a, uint32_t reserved)
 	return a->config.range ? MIN(a->config.range, reserved) : reserved;
 }
 
-/* A successor may write the terms again: no session is let in before this group is committed. A gate that cannot be
- * started gets no tokens, so the lock is released. */
+/* A successor may write the terms again: no session is let in before this transaction is committed. A gate that cannot
+ * be started gets no tokens, so the lock is released. */
 void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 {
 	struct host_lock *l = host_lock_of(a, i);

@@ -6,7 +6,7 @@
  *
  * The order of steps lets the successor of a killed agent do nothing twice:
  *   - a gate is opened, or given to a session, only after the host lock's state that says so is committed, and never
- *     within a group of other changes;
+ *     within a transaction with other changes;
  *   - the host lock names the request that is to get the gate (`granting`) first, so that a successor gives it to the
  *     same one;
  *   - a gate may be closed at any time: while the lock is delegated, it is opened again;

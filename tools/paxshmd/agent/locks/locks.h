@@ -54,10 +54,10 @@ static inline bool holder_exists(const struct holder *h)
 }
 
 struct requests {
-	uint32_t querying; /* in REQUEST_QUERYING */
-	uint32_t queries;  /* how many came into that state so far */
-	uint64_t group;    /* the group of changes that `answered` belongs to */
-	unsigned answered; /* by requests_refuse() */
+	uint32_t querying;    /* in REQUEST_QUERYING */
+	uint32_t queries;     /* how many came into that state so far */
+	uint64_t transaction; /* that `answered` belongs to */
+	unsigned answered;    /* by requests_refuse() */
 };
 
 struct request *request_of(struct agent *a, uint32_t request);
@@ -86,9 +86,9 @@ void request_unlink(struct agent *a, uint32_t request); /* out of its list, with
 void request_complete(struct agent *a, uint32_t request, struct ring_completion *completion);    /* the request stays */
 void request_answer(struct agent *a, uint32_t request, int result, const struct holder *holder); /* frees it */
 
-/* Whether the current group of changes has room for one more request that is answered while others wait. */
-bool requests_group_has_room(struct agent *a);
-/* Answers the waiting requests that have this flag (0: all). False: the rest needs another group of changes. */
+/* Whether the current transaction has room for one more request that is answered while others wait. */
+bool requests_transaction_has_room(struct agent *a);
+/* Answers the waiting requests that have this flag (0: all). False: the rest needs another transaction. */
 bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, const struct holder *holder);
 
 void requests_rebuild(struct agent *a); /* after a restart */
@@ -130,7 +130,7 @@ void gates_wake_chosen(struct agent *a); /* waiters that a killed session chose 
 
 /* ---- delegation.c: what a grant of the cluster allows ---- */
 
-/* In the current group: by the lock's table row; or before the log says so, with these values. */
+/* In the current transaction: by the lock's table row; or before the log says so, with these values. */
 void delegation_granted(struct agent *a, uint32_t lock, uint32_t row);
 void delegation_begin(struct agent *a, uint32_t lock, const struct lock_hold *hold);
 void delegation_note_remote_waiters(struct agent *a, uint32_t lock); /* from then on local hand-overs are bounded */
@@ -160,7 +160,7 @@ enum settled {
 struct settle_queue {
 	uint32_t *ring, first, count;
 	uint8_t *queued;   /* [lock] */
-	bool next_turn;    /* some need no command, only a group of their own */
+	bool next_turn;    /* some need no command, only a transaction of their own */
 	uint32_t round_at; /* the next host lock of a round over all of them; 0: there is none */
 	bool round_again;  /* and another one follows */
 };
@@ -204,7 +204,8 @@ void settle_level_tick(struct agent *a);
 
 /* ---- exclusive.c: which process gets a lock that is delegated in EX ---- */
 
-/* Grants the lock to local processes in their order, as far as that is possible now. Commits groups of its own. */
+/* Grants the lock to local processes in their order, as far as that is possible now. Commits transactions of its
+ * own. */
 enum settled exclusive_settle(struct agent *a, uint32_t lock);
 struct holder exclusive_holder(const struct agent *a, uint32_t lock);
 void exclusive_rebuild(struct agent *a); /* after a restart: finishes what the predecessor had begun */
@@ -236,7 +237,7 @@ bool shared_is_held(const struct agent *a, uint32_t lock);
 
 /* ---- convert.c: from exclusive to shared ---- */
 
-/* Unless this answers the request, convert_finish() must follow the commit of the group. */
+/* Unless this answers the request, convert_finish() must follow the commit of the transaction. */
 void convert_request(struct agent *a, uint32_t slot, const struct ring_request *r);
 void convert_finish(struct agent *a, uint32_t lock);         /* also what a predecessor began. Commits */
 enum settled convert_settle(struct agent *a, uint32_t lock); /* as exclusive_settle(), during a conversion */
@@ -248,15 +249,15 @@ void convert_applied(struct agent *a, uint32_t lock, uint64_t number);
 bool permits_remain(const struct host_lock *l); /* some whose RELEASE is not issued yet */
 void permit_granted(struct agent *a, uint32_t lock, const struct lock_hold *hold);
 void permit_holder_leaves(struct agent *a, uint32_t request); /* before any SHARING request is released */
-enum settled permits_settle(struct agent *a, uint32_t lock);  /* while permits_remain(); within the current group */
+enum settled permits_settle(struct agent *a, uint32_t lock);  /* while permits_remain(); in this transaction */
 
 /* ---- settle.c: what happens to a host lock next ---- */
 
-/* After each change to a host lock or its requests, within the current group. A delegated lock waits for the next
- * turn, because each step at its gate needs a group of its own. */
+/* After each change to a host lock or its requests, within the current transaction. A delegated lock waits for the next
+ * turn, because each step at its gate needs a transaction of its own. */
 void settle_lock(struct agent *a, uint32_t lock);
 
-/* Between two groups only: without waiting for the next turn. */
+/* Between two transactions only: without waiting for the next turn. */
 void settle_lock_now(struct agent *a, uint32_t lock);
 void settle_tick(struct agent *a); /* those in the queue */
 
@@ -331,7 +332,7 @@ void name_reports_void(struct agent *a, uint32_t lock); /* this host's incarnati
 /* ---- name_watch.c: programs that wait for a name to change ---- */
 
 /* Answers who waits for a change that has come, and refuses who waits for a name that was stopped. False: the rest
- * needs another group of changes. */
+ * needs another transaction. */
 bool name_tell(struct agent *a, uint32_t lock);
 
 /* ---- name_events.c: what commands about names change here ---- */
@@ -345,7 +346,7 @@ void name_not_queued(struct agent *a, uint32_t lock);
 
 /* Returns the host lock to settle_lock(); 0: none. So does value_command_applied(). */
 uint32_t value_request(struct agent *a, uint32_t slot, const struct ring_request *q);
-bool values_settle(struct agent *a, uint32_t lock); /* false: the rest needs another group of changes */
+bool values_settle(struct agent *a, uint32_t lock); /* false: the rest needs another transaction */
 /* The oldest request is a count, the agent owns the gate, and a command has room. False: somebody spoiled the gate. */
 bool value_count_in_turn(struct agent *a, uint32_t lock);
 
@@ -364,8 +365,8 @@ void value_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_numb
 /* The first living waiter for a row that is delegated in EX, if it wants EX, too; else NULL. */
 const struct table_wait *handoff_next(const struct agent *a, uint32_t row);
 
-/* Names in RELEASE the host that gets the lock directly, if one can. Then, in the group that issues the command, tell
- * that host. */
+/* Names in RELEASE the host that gets the lock directly, if one can. Then, in the transaction that issues the command,
+ * tell that host. */
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release);
 void send_handoff(struct agent *a, const struct command *release);
 
@@ -436,8 +437,8 @@ struct idle {
 	uint64_t round_ns, round_at_ns; /* when it began or begins, and when it continues */
 };
 
-/* Between two groups, before a request is taken: evicts idle locks if it needs a host lock. True: it stays in its ring,
- * because the sweep needs more time or a command needs room. False: there is room, or none can be made. */
+/* Between two transactions, before a request is taken: evicts idle locks if it needs a host lock. True: it stays in its
+ * ring, because the sweep needs more time or a command needs room. False: there is room, or none can be made. */
 bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait);
 bool idle_may_retry(const struct agent *a);
 void idle_release_all(struct agent *a);                         /* before this host stops */

@@ -16,7 +16,7 @@ static uint64_t version(const struct agent *a, uint32_t i)
 	return row ? name_version(&v, names_published(a->names, row)) : 0;
 }
 
-/* False: the rest needs another group of changes. */
+/* False: the rest needs another transaction. */
 static bool answer_watches(struct agent *a, uint32_t i)
 {
 	uint64_t now = version(a, i);
@@ -28,7 +28,7 @@ static bool answer_watches(struct agent *a, uint32_t i)
 		next = r->next;
 		if (r->state != REQUEST_WATCHING || r->number == now)
 			continue;
-		if (!requests_group_has_room(a))
+		if (!requests_transaction_has_room(a))
 			return false;
 		request_answer(a, w, 0, NULL);
 	}

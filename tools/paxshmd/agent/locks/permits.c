@@ -152,7 +152,7 @@ static enum settled settle_held(struct agent *a, uint32_t i)
 	struct holder holder = shared_holder(a, i);
 
 	if (oldest_tries_in_vain(a, l)) {
-		if (requests_group_has_room(a))
+		if (requests_transaction_has_room(a))
 			request_answer(a, l->head, -EBUSY, &holder);
 		return SETTLE_NEXT_TURN;
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* refill: the tokens of a lock that is delegated in PR. All calls work within the current group of changes. */
+/* refill: the tokens of a lock that is delegated in PR. All calls work within the current transaction. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_REFILL_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_LOCKS_REFILL_H
 

@@ -285,13 +285,13 @@ void request_answer(struct agent *a, uint32_t i, int result, const struct holder
 	request_free(a, i);
 }
 
-/* The changes of one group must fit into the undo log. */
-bool requests_group_has_room(struct agent *a)
+/* The changes of one transaction must fit into the undo log. */
+bool requests_transaction_has_room(struct agent *a)
 {
-	if (a->requests.group != a->groups)
+	if (a->requests.transaction != a->transactions)
 		a->requests.answered = 0;
-	a->requests.group = a->groups;
-	return a->requests.answered++ < GROUP_REQUESTS;
+	a->requests.transaction = a->transactions;
+	return a->requests.answered++ < TRANSACTION_REQUESTS;
 }
 
 /* With result 0 they query instead: settle_query_tries(). */
@@ -304,7 +304,7 @@ bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, c
 		next = request_of(a, i)->next;
 		if (flag && !(request_of(a, i)->flags & flag))
 			continue;
-		if (!requests_group_has_room(a))
+		if (!requests_transaction_has_room(a))
 			return false;
 		if (result) {
 			request_answer(a, i, result, holder);

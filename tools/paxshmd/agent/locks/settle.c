@@ -88,7 +88,7 @@ static enum settled acquire(struct agent *a, uint32_t i)
 	if (rc == -EAGAIN)
 		return SETTLED;
 	if (rc < 0) {
-		if (requests_group_has_room(a))
+		if (requests_transaction_has_room(a))
 			request_answer(a, l->head, rc, NULL);
 		return SETTLE_NEXT_TURN;
 	}

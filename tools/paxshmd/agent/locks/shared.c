@@ -138,7 +138,7 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 	refill_settle(a, i);
 	agent_commit(a);
 	for (unsigned n = 0; may_share(a, i) || oldest_tries_in_vain(a, i); n++) {
-		if (n == GROUP_REQUESTS) /* other locks have their turn */
+		if (n == TRANSACTION_REQUESTS) /* other locks have their turn */
 			return SETTLE_NEXT_TURN;
 		if (fits(request_of(a, l->head)))
 			grant_oldest(a, i);

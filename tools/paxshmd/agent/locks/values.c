@@ -227,7 +227,7 @@ bool values_settle(struct agent *a, uint32_t lock)
 		newer = request_of(a, w)->prev;
 		if (request_of(a, w)->state != REQUEST_WATCHING || must_wait(a, request_of(a, w)))
 			continue;
-		if (!requests_group_has_room(a))
+		if (!requests_transaction_has_room(a))
 			return false;
 		carry_out(a, w, NULL);
 	}

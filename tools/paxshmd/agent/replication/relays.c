@@ -2,8 +2,8 @@
 /*
  * relays: which observers pass the log on to others, as the leader decides.
  *
- * The host ids are divided into groups. In a large cluster one observer of each group is its relay. The leader feeds a
- * host through the relay only while the relay says that it is linked to that host:
+ * The host ids are divided into relay groups. In a large cluster one observer of each group is its relay. The leader
+ * feeds a host through the relay only while the relay says that it is linked to that host:
  *
  *     direct -- PASSED: linked --> through the relay
  *        ^-- PASSED: not linked; the relay is silent or gone; the host fetches what the relay should have brought --'

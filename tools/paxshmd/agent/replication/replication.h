@@ -206,7 +206,7 @@ void observer_links_tick(struct agent *a);
 /* ---- step.c: steps consensus, and passes on what happened ---- */
 
 void step_paxos(struct agent *a, const struct paxos_event *event);
-/* A snapshot is in the tables: the log begins behind it. Ends agent_state_header.installing in the same group. */
+/* A snapshot is in the tables: the log begins behind it. Ends agent_state_header.installing in the same transaction. */
 void step_installed(struct agent *a);
 void step_propose(struct agent *a); /* one batch, after commands_flush() has returned true */
 bool step_tick(struct agent *a);    /* true: it stepped */
@@ -451,7 +451,7 @@ int leader_transfer(struct agent *a, uint16_t to);
 void leader_transfer_to_any(struct agent *a); /* if this host leads */
 void leader_transfer_to_one_of(struct agent *a, const struct voter_list *list);
 void receive_lead(struct agent *a, uint16_t from, struct reader *r);
-bool leader_transfer_tick(struct agent *a); /* between groups; true: it stepped Paxos */
+bool leader_transfer_tick(struct agent *a); /* between transactions; true: it stepped Paxos */
 
 /* ---- vote.c: this host starts or stops voting ---- */
 

@@ -13,7 +13,7 @@
  * Paxos goes on; snapshot_catchup.c keeps the slots that follow.
  *
  * The inbox survives the process. If the agent dies while it installs, `installing` is still set, and the next agent
- * installs the same bytes again. The log is trimmed in the group of changes that ends `installing`. A transfer that was
+ * installs the same bytes again. The log is trimmed in the transaction that ends `installing`. A transfer that was
  * interrupted leaves only bytes that are never read.
  */
 #include "tools/paxshmd/agent/internal.h"

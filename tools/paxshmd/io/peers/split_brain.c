@@ -6,7 +6,7 @@
 
 /* Hosts with another list try to connect every LINK_REVERSE_EVERY_MS; one that has just started needs longer. */
 #define ALONE_NS (3 * LINK_REVERSE_EVERY_MS * NS_PER_MS)
-/* By then a group that must stop has received our settings. */
+/* By then a side that must stop has received our settings. */
 #define SETTLE_NS (3 * LINK_REVERSE_AFTER_MS * NS_PER_MS)
 
 /* Of a voter, in `agree` and `tried`; 0: the host is not in the list. */
@@ -80,7 +80,7 @@ void split_brain_unreachable(struct split_brain *s, uint16_t host)
 	s->tried |= bit_of(&s->ours, host);
 }
 
-/* A restarted host knows fewer hosts of its group than before: the larger number counts until it has our list. */
+/* A restarted host knows fewer hosts of its side than before: the larger number counts until it has our list. */
 void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct cluster_settings *theirs)
 {
 	struct rival *at = s->rival;
@@ -102,9 +102,9 @@ void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct
 
 /* ---- precedence ---- */
 
-/* The size of a rival group. One host cannot stop several that grant locks by claiming a larger group: it may err, or
+/* The size of a rival side. One host cannot stop several that grant locks by claiming a larger side: it may err, or
  * lie. Those that grant none yet believe it: it may be the only host of a living cluster that their file names. */
-static unsigned group_size(const struct split_brain *s, const struct cluster_settings *t, bool several)
+static unsigned side_size(const struct split_brain *s, const struct cluster_settings *t, bool several)
 {
 	unsigned claims = 0;
 
@@ -132,7 +132,7 @@ static uint64_t highest_rank(struct split_brain *s)
 
 	for (unsigned i = 0; i < s->n; i++) {
 		const struct cluster_settings *t = &s->rival[i].settings;
-		uint64_t theirs = rank(t, group_size(s, t, s->ours.serves && s->ours.agreed > 1));
+		uint64_t theirs = rank(t, side_size(s, t, s->ours.serves && s->ours.agreed > 1));
 
 		if (theirs > most) {
 			most = theirs;

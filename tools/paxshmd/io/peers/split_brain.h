@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * split_brain: hosts of one cluster whose configurations list different voters. Each list has majorities of its own, so
- * both could grant the same lock. Such hosts refuse each other's links, and of two groups that could both grant locks
+ * both could grant the same lock. Such hosts refuse each other's links, and of two sides that could both grant locks
  * one must stop:
  *
- *   - A group is those voters of a list that have this list themselves. Without a majority of it they grant no locks
- *     and stop no other group.
+ *   - A side consists of those voters of a list that have this list themselves. Without a majority of it they grant no
+ *     locks and stop no other side.
  *   - One host never stops several that grant locks: a truncated configuration is found on one host.
- *   - Otherwise a group that has granted locks takes precedence over one that is being founded, then the larger group,
+ *   - Otherwise a side that has granted locks takes precedence over one that is being founded, then the larger side,
  *     then the longer list, then the higher hash of the list, so both sides decide alike.
  *
- * A group that takes precedence but has granted no lock yet waits until the other one's leases have ended. A host that
+ * A side that takes precedence but has granted no lock yet waits until the other one's leases have ended. A host that
  * founds a cluster first tries to reach all other voters of its file, and gives its observers three seconds to
  * answer; if it is the only voter, it waits until hosts with another list have had time to connect.
  *

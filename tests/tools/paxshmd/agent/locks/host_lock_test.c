@@ -244,7 +244,7 @@ static unsigned count_answers(struct host *h, int result)
 	return n;
 }
 
-Test(host_lock, a_crowd_of_tries_is_refused_in_groups_that_can_be_undone)
+Test(host_lock, a_crowd_of_tries_is_refused_in_transactions_that_can_be_undone)
 {
 	n_claims = SLOTS * RING_CALLS;
 	ready(3, 64);
@@ -263,7 +263,7 @@ Test(host_lock, a_crowd_of_tries_is_refused_in_groups_that_can_be_undone)
 	cr_assert_eq(refused, SLOTS * RING_CALLS - 1);
 }
 
-Test(host_lock, a_crowd_of_tries_for_another_hosts_lock_is_refused_in_groups_that_can_be_undone)
+Test(host_lock, a_crowd_of_tries_for_another_hosts_lock_is_refused_in_transactions_that_can_be_undone)
 {
 	n_claims = SLOTS * RING_CALLS;
 	ready(3, 64);
@@ -277,7 +277,7 @@ Test(host_lock, a_crowd_of_tries_for_another_hosts_lock_is_refused_in_groups_tha
 	cr_assert_eq(count_answers(h, -EBUSY), SLOTS * RING_CALLS);
 }
 
-Test(host_lock, a_crowd_is_told_of_a_full_table_in_groups_that_can_be_undone)
+Test(host_lock, a_crowd_is_told_of_a_full_table_in_transactions_that_can_be_undone)
 {
 	n_claims = SLOTS * RING_CALLS;
 	listen_for = "event=locks.full locks=1/1 ";

@@ -461,7 +461,8 @@ Test(shared, a_new_agent_shows_claims_anew)
 	want(1, a, 0, LOCK_MODE_PR, 0);
 	cr_assert(got(1, a, &c));
 	want(1, w, 0, LOCK_MODE_EX, 0);
-	/* As a predecessor leaves it that dies in a group which it does not commit, between a row and the count. */
+	/* As a predecessor leaves it that dies in a transaction which it does not commit, between a row and the
+	 * count. */
 	table_show_claim(t, 1, 99, w, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, 7, 1);
 	table_show_claim(t, 9, 99, w, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, claim_hash("k", 1), 1);
 	t->claims_shown = 0;

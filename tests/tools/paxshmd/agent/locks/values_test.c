@@ -272,7 +272,7 @@ static bool levels_of_there(const struct frame *f)
 /* The leader does not announce that a host has joined, so `here` believes that all hosts can read an ADD. */
 Test(values, after_the_leaders_refusal_counts_wait_for_the_level_in_their_order)
 {
-	const uint32_t calls = GROUP_REQUESTS + 8;
+	const uint32_t calls = TRANSACTION_REQUESTS + 8;
 
 	n_claims = 2 * calls;
 	start_hosts();

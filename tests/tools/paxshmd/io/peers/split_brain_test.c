@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* split_brain: of groups of hosts with different lists of voters one at most gives locks, and the right one as far as
+/* split_brain: of sides with different lists of voters one at most gives locks, and the right one as far as
  * that can be told. */
 #include "tools/paxshmd/io/peers/split_brain.h"
 
@@ -186,7 +186,7 @@ Test(split_brain, founders_believe_one_host_that_tells_of_a_living_majority)
 	cr_expect_eq(look(&r), GRANTS_REFUSED);
 }
 
-/* Two groups that are alike in all else: exactly one stops, whatever their lists are. */
+/* Two sides that are alike in all else: exactly one stops, whatever their lists are. */
 Test(split_brain, both_sides_decide_alike)
 {
 	for (uint16_t i = 1; i < 200; i++) {
