@@ -589,8 +589,7 @@ struct ring_completion {
 };
 
 #define COMPLETION_DIED 1u
-/* The grant is a permit. An agent of 0.1.0 that takes over a waiting REQUEST_PERMIT grants a shared lock instead. */
-#define COMPLETION_PERMIT 2u
+#define COMPLETION_PERMIT 2u    /* the grant is a permit; a library of 0.2.0 gives back one without this flag */
 #define COMPLETION_CONTENDED 4u /* EX: the next request in the agent's queue is for EX, too */
 
 /* What the agent is to report, once, by SOCKET_LOOK. A bit that is set without need costs one message. */
@@ -612,7 +611,7 @@ struct session_rings {
 	_Alignas(64) uint32_t request_head; /* agent writes */
 	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
 	struct job_label job;               /* as the session told it; agent writes */
-	uint32_t reads_watch;               /* tables.agent_starts of the last agent that reads `watch` */
+	uint32_t reads_watch;               /* tables.agent_starts; a library of 0.2.0 polls without it */
 	uint32_t identifies;                /* tables.agent_starts of the last agent that takes SOCKET_IDENTIFY */
 	uint64_t identified_start;          /* the answer to the last one; agent writes */
 	uint32_t identified_pid;

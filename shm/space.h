@@ -15,8 +15,7 @@
 #define SPACE_USER "user"         /* the caller's own space … */
 #define SPACE_USER_PREFIX "user-" /* … which has this name, followed by the uid, or by the name of the user */
 
-/* A greeting for this space opens no session. The answer is a struct space_list, cut off behind its last row. An agent
- * of 0.1.0 answers -EINVAL: it has the default space only. */
+/* A greeting for this space opens no session. The answer is a struct space_list, cut off behind its last row. */
 #define SPACE_LIST "*"
 #define WELCOME_SPACES 2
 

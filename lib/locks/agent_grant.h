@@ -21,12 +21,6 @@ void agent_grant_request(const struct paxshm_lock_handle *l, const struct paxshm
 /* 0: the answer is a grant; the agent's error; -EPROTO. */
 int agent_grant_result(const struct paxshm_lock_handle *l, uint32_t mode, const struct ring_completion *answer);
 
-/* Whether the grant is a shared lock in the place of a permit: see COMPLETION_PERMIT. It must be given back. */
-static inline bool agent_grant_lacks_permit(const struct paxshm_lock_handle *l, const struct ring_completion *grant)
-{
-	return l->limit && !(grant->flags & COMPLETION_PERMIT);
-}
-
 /* Whether the session still has the gate of a grant. Call it after the check of the lease. */
 bool agent_grant_stands(const struct paxshm_session *s, const struct ring_completion *grant);
 

@@ -8,21 +8,11 @@
 #include "lib/locks/local_lock.h"
 #include "lib/locks/timing.h"
 
-#define RING_RESERVE 8u       /* places of the request ring that stay free for calls that would wait for one */
-#define PROBE_NS NS_PER_S     /* as often as a waiting thread checks on its agent */
-#define POLL_MIN_NS 100000ull /* for an agent that sends no SOCKET_LOOK for answers */
-#define POLL_MAX_NS (20 * NS_PER_MS)
+#define RING_RESERVE 8u      /* places of the request ring that stay free for calls that would wait for one */
+#define PROBE_NS NS_PER_S    /* as often as a waiting thread checks on its agent */
+#define CLOSE_POLL_NS 100000 /* between two looks while a session closes */
 
 /* ---- waking the program ---- */
-
-/* When the timer must expire even if the agent sends nothing. Agents of 0.1.0 and of early 0.2.0 builds never do, and
- * one of them may take over at any time: they are polled, less often the longer the wait lasts. */
-static uint64_t next_look_ns(const struct paxshm_session *s, uint64_t now_ns)
-{
-	if (atom_load_relaxed(&s->rings->reads_watch) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts))
-		return now_ns + PROBE_NS;
-	return now_ns + MIN(POLL_MIN_NS + (now_ns - s->async.active_ns) / 4, POLL_MAX_NS);
-}
 
 /* Setting the timer here would clear an expiry that stands for another event. So the program is woken, and
  * paxshm_next_event() sets it. */
@@ -125,7 +115,7 @@ int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, 
 		all->armed = true;
 		post(s, (unsigned)slot);
 		flush(s);
-		wake_by(s, MIN(a->due_ns, next_look_ns(s, all->active_ns)));
+		wake_by(s, MIN(a->due_ns, all->active_ns + PROBE_NS));
 	}
 	bool waited = s->turn_waiters;
 	pthread_mutex_unlock(&s->mutex);
@@ -203,7 +193,7 @@ uint64_t async_tend(struct paxshm_session *s)
 	}
 	ring_watch(s->rings, RING_WATCH_ANSWERS);
 	call_take_answers(s);
-	all->timer_ns = next_look_ns(s, now_ns);
+	all->timer_ns = now_ns + PROBE_NS;
 	for (unsigned slot = 0; slot < RING_CALLS; slot++) {
 		const struct async_acquire *a = &all->acquires[slot];
 
@@ -262,8 +252,6 @@ static int judge_grant(const struct paxshm_session *s, const struct async_acquir
 {
 	int rc = lease_state(s, grant->incarnation);
 
-	if (agent_grant_lacks_permit(a->handle, grant))
-		return -ENOSYS;
 	if (rc == 0 && agent_grant_stands(s, grant))
 		return 0;
 	if (session_ended(s))
@@ -370,7 +358,7 @@ void async_close(struct paxshm_session *s, uint64_t deadline_ns)
 		    atom_load_acquire(&s->rings->closed))
 			break;
 		pthread_mutex_unlock(&s->mutex);
-		nanosleep(&(struct timespec){ .tv_nsec = POLL_MIN_NS }, NULL);
+		nanosleep(&(struct timespec){ .tv_nsec = CLOSE_POLL_NS }, NULL);
 		pthread_mutex_lock(&s->mutex);
 	}
 	for (unsigned slot = 0; slot < RING_CALLS; slot++) /* call_close() can take the slot of an abandoned call */

@@ -44,9 +44,7 @@ static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_ac
 		rc = ask(l, how, mode, wait_limit, ret);
 		if (rc)
 			return rc;
-		rc = agent_grant_lacks_permit(l, ret)
-			     ? -ENOSYS
-			     : lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
+		rc = lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
 		if (rc == 0 && !agent_grant_stands(s, ret))
 			rc = -ESTALE;
 	} while (rc == -ESTALE);

@@ -329,15 +329,10 @@ static int send_some(struct paxshm_session *s, struct ring_request *request, str
 	return rc;
 }
 
-static bool agent_takes_batches(const struct paxshm_session *s)
-{
-	return atom_load_relaxed(&s->messaging.box->batches) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts);
-}
-
 int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec *messages, size_t n, size_t *sent)
 {
 	struct ring_request request = { .op = REQUEST_MESSAGE };
-	bool interrupted = false, others_take_batches = true;
+	bool interrupted = false;
 	struct message_request m;
 	int rc = message_check(s);
 
@@ -353,14 +348,8 @@ int paxshm_send_many(paxshm_session *s, const char *address, const struct iovec 
 	struct wait_limit wait_limit = session_wait_limit(s, NEVER, &interrupted);
 
 	while (!rc && *sent < n) {
-		size_t at_once = others_take_batches && agent_takes_batches(s) ? n - *sent : 1;
-
 		wait_limit.deadline_ns = sys_now_ns() + s->agent_timeout_ns;
-		rc = send_some(s, &request, &m, messages + *sent, at_once, wait_limit, sent);
-		if (rc == -EOPNOTSUPP && m.is_batch) { /* a host on the way has an earlier build */
-			others_take_batches = false;
-			rc = 0;
-		}
+		rc = send_some(s, &request, &m, messages + *sent, n - *sent, wait_limit, sent);
 	}
 	return rc;
 }

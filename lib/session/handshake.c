@@ -16,8 +16,6 @@
 
 #define LOOK_FDS 2u    /* a PAXSHM_LOOK session gets tables and arena */
 #define POLL_MS 60000u /* at most */
-/* Agents of release 0.1.0 refuse every other PID or time namespace with these words. */
-#define OLD_AGENT_REFUSES "namespace than the agent"
 
 static void fds_close(int *fds, unsigned n)
 {
@@ -54,8 +52,6 @@ static int descriptors_left(int socket)
 
 static int refused(int rc, const char *reason)
 {
-	if (strstr(reason, OLD_AGENT_REFUSES))
-		return open_refuse(rc, "%s, or upgrade paxshmd to 0.2.0 or later", reason);
 	return open_refuse(rc, "%s", *reason ? reason : "the agent refused the session without giving a reason");
 }
 

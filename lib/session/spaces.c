@@ -35,26 +35,6 @@ static int ask(const struct open_how *how, struct space_list *ret)
 	return rc;
 }
 
-/* An agent of 0.1.0 refuses the question with -EINVAL, as any agent refuses another cluster's name. A session tells
- * the two cases apart. */
-static int ask_older_agent(struct open_how how, struct space_list *ret)
-{
-	paxshm_session *s;
-
-	how.space = SPACE_DEFAULT;
-	how.flags = PAXSHM_LOOK | (how.flags & PAXSHM_INTERRUPTIBLE);
-	int rc = open_plain(&s, &how);
-
-	if (rc)
-		return rc;
-	memcpy(ret->welcome.cluster, s->cluster, sizeof(ret->welcome.cluster));
-	paxshm_close(s);
-	ret->rows[0] = (struct space_row){
-		.name = SPACE_DEFAULT, .uid = UINT32_MAX, .gid = UINT32_MAX, .flags = SPACE_RUNS | SPACE_CALLERS
-	};
-	return 1;
-}
-
 static void copy_rows(const struct space_list *list, size_t n, struct paxshm_space_info *ret)
 {
 	const struct space_row *rows = list->rows;
@@ -90,8 +70,6 @@ static int fetch(const struct paxshm_options *options, struct space_list **ret_l
 	how.space = SPACE_LIST;
 	how.flags &= PAXSHM_INTERRUPTIBLE;
 	rc = ask(&how, *ret_list);
-	if (rc == -EINVAL)
-		rc = ask_older_agent(how, *ret_list);
 	if (rc >= 0)
 		open_clear_reason(); /* of earlier attempts */
 	return rc;

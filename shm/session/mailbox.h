@@ -17,7 +17,7 @@
  * the last one died with it: it may be delivered, so it is never sent again.
  *
  * A batch is several messages to one address that travel as one: its bytes are theirs, each behind its length. It
- * begins in POSTED_BATCH, which an agent without batches leaves alone.
+ * begins in POSTED_BATCH.
  *
  * The agent writes here and does not trust what it reads: a program can only spoil its own messages. The pages behind
  * `storage` are taken when they are first needed.
@@ -43,7 +43,7 @@
 struct stored_message { /* a message, or a reply, and who sent it */
 	uint32_t len;
 	uint32_t host, session, pid, uid;
-	uint32_t uid_trusted; /* 1: only agents can have written `uid`. An agent of 0.1.0 writes 0 */
+	uint32_t uid_trusted; /* 1: only agents can have written `uid` */
 	uint64_t start;
 	uint64_t call; /* to be named in the reply; 0: the sender expects none */
 	char program[16];
@@ -92,7 +92,7 @@ struct mailbox {
 	_Alignas(64) uint32_t taken; /* messages so far; the session writes */
 	uint32_t receives;           /* the program has asked for messages */
 	uint32_t watched;            /* 1: the next message shall make paxshm_fd() readable; the agent sets it to 0 */
-	uint32_t batches;            /* tables.agent_starts of the last agent that takes them */
+	uint32_t batches;            /* tables.agent_starts; libraries up to 0.2.0 send no batch without it */
 	struct message_bell bell;
 	uint64_t used; /* a bit for each place that is not free; atomic */
 	_Alignas(64) struct message_place places[MESSAGE_CALLS];

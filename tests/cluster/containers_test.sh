@@ -8,10 +8,10 @@ set -u
 BUILD=$(realpath "${BUILD:-build}")
 . tests/cluster/containers.sh
 if [ "${1:-}" != inside ]; then
-	old_commit=d711be0 old_programs='build/paxshmd build/paxctl'
+	old_commit=d711be0
 	(. tests/cluster/old_release.sh) || exit 1
 	[ -x "$BUILD/$old_commit/build/paxctl" ] || run_as_user
-	run_as_user "$BUILD/$old_commit/build/paxctl" "$BUILD/$old_commit/build/paxshmd"
+	run_as_user "$BUILD/$old_commit/build/paxctl"
 fi
 . tests/cluster/expect.sh
 
@@ -118,9 +118,6 @@ says 'an agent with the /proc of the host' 'mount a new /proc'
 if [ -x "$BUILD/old/paxctl" ]; then
 	refused 'an older library' 'use libpaxshm 0.2.0 or later' $pids --mount-proc "$BUILD/old/paxctl"
 	status 'an older library in a time namespace' 0 unshare --map-root-user --time --fork "$BUILD/old/paxctl" lock key -- true
-	start_agent "$BUILD/old/paxshmd"
-	refused 'an older agent' 'or upgrade paxshmd' $pids --mount-proc paxctl
-	stop_agent $!
 fi
 
 exit $bad

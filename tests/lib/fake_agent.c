@@ -169,7 +169,6 @@ static void let_in(struct fake *f)
 	cr_assert_eq(segment_create(&s->segment, "session", sizeof(*s->rings)), 0);
 	s->rings = s->segment.at;
 	rings_format(s->rings, slot, FAKE_INCARNATION);
-	s->rings->reads_watch = (uint32_t)f->tables->agent_starts - f->old;
 	cr_assert_eq(recv(socket, &f->greeting, sizeof(f->greeting), 0), sizeof(f->greeting));
 	if (f->welcome == FAKE_SILENT)
 		return;

@@ -94,7 +94,6 @@ struct fake {
 	unsigned full;            /* so many programs are told that all sessions are in use */
 	unsigned hang_ups;        /* so many connections are closed without a word first */
 	bool paused;              /* requests stay where they are: the agent is being restarted */
-	bool old;                 /* sessions that open from now on are not told of answers by SOCKET_LOOK */
 	bool deaf;                /* acquires are taken and neither granted nor queued */
 	bool no_quorum;           /* acquires wait; the tables say so when the test makes them */
 	bool contended;           /* grants say that further requests wait */

@@ -100,7 +100,7 @@ void fake_report(struct fake *f, uint32_t session, uint32_t what)
 	const struct fake_session *s = &f->sessions[session];
 	const char look[] = { SOCKET_LOOK, 0 };
 
-	if (!f->old && ring_take_watch(s->rings, what))
+	if (ring_take_watch(s->rings, what))
 		(void)!send(s->socket, look, sizeof(look), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
@@ -350,7 +350,6 @@ void fake_act(struct fake *f, uint32_t session, const struct ring_request *r, co
 	if (fake_names_act(f, session, r, more))
 		return;
 	switch (r->op) {
-	case REQUEST_PERMIT: /* as an agent of 0.1.0 that finds it waiting */
 	case REQUEST_ACQUIRE: acquire(f, session, r); break;
 	case REQUEST_RELEASE: release(f, session, r); break;
 	case REQUEST_CANCEL: cancel(f, session, r); break;

@@ -5,37 +5,18 @@
 
 TestSuite(agent_grant, .init = start_session, .fini = stop_session, .timeout = 60);
 
-static paxshm_lock_handle *semaphore(uint32_t announced)
+Test(agent_grant, no_permit_is_asked_of_an_agent_that_would_end_the_session)
 {
 	paxshm_lock_handle *l = NULL;
 
 	fake_lock(&fake);
 	fake.tables->agent_starts = 1;
-	fake.sessions[1].rings->takes_lock_extensions = announced;
+	fake.sessions[1].rings->takes_lock_extensions = 0;
 	fake_unlock(&fake);
 	cr_assert_eq(paxshm_semaphore_ref(session, "k", 1, 2, &l), 0);
-	return l;
-}
-
-Test(agent_grant, no_permit_is_asked_of_an_agent_that_would_end_the_session)
-{
-	paxshm_lock_handle *l = semaphore(0);
-
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), -ENOSYS);
 	cr_expect_eq(acquire_async(l, (struct paxshm_acquire){ 0 }), -ENOSYS);
 	cr_expect_eq(FAKE_SAW(requests_seen), 0);
-}
-
-Test(agent_grant, a_shared_lock_in_the_place_of_a_permit_is_given_back)
-{
-	paxshm_lock_handle *l = semaphore(1);
-
-	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), -ENOSYS);
-	cr_assert_eq(acquire_async(l, (struct paxshm_acquire){ 0 }), -EINPROGRESS);
-	expect_outcome(session, l, -ENOSYS);
-	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
-	cr_expect_eq(paxshm_lock(session, "k"), 0);
-	cr_expect_eq(FAKE_SAW(releases), 2);
 }
 
 static void *acquire_in_thread(void *lock)

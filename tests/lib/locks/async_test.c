@@ -75,20 +75,6 @@ Test(async, the_agent_wakes_the_program_without_the_timer)
 	}
 }
 
-Test(async, an_old_agent_is_polled)
-{
-	SET_FAKE(old, true);
-	reopen(10000);
-	fake_hold(&fake, "k");
-	paxshm_lock_handle *l = begin(session, "k");
-
-	cr_assert_geq(paxshm_fd(session), 0);
-	expect_no_event(session);
-	cr_expect_leq(session->async.timer_ns, paxshm_deadline_ms(20));
-	fake_free(&fake, "k");
-	expect_outcome(session, l, 0);
-}
-
 Test(async, the_handle_is_busy_until_its_event_even_if_the_gate_is_free)
 {
 	paxshm_lock_handle *other = handle_of(session, "k"), *l = handle_of(session, "k");

@@ -104,7 +104,7 @@ Test(message, a_uid_that_the_agent_does_not_trust_is_unknown, .init = begin, .fi
 {
 	struct paxshm_message m = PAXSHM_INIT(m);
 
-	arrives("from an agent of 0.1.0", 0);
+	arrives("over a plain link", 0);
 	cr_assert_eq(paxshm_recv(&host->session, &m, 1), 0);
 	cr_assert_eq(m.uid, PAXSHM_UID_UNKNOWN);
 }
@@ -179,13 +179,7 @@ Test(message, bad_input_is_refused_before_anything_is_sent, .init = begin, .fini
 	cr_expect_eq(s->rings->request_tail, 0);
 }
 
-static struct {
-	bool refuses_batches; /* as for a host of an earlier build */
-	unsigned n_requests;  /* that it answers */
-	unsigned n_batches;
-} many;
-
-static void *answer_many(void *unused)
+static void *answer_batch(void *unused)
 {
 	static union {
 		struct message_request at;
@@ -193,60 +187,30 @@ static void *answer_many(void *unused)
 	} in;
 	struct ring_request request;
 
-	for (uint32_t head = 0, i = 0; i < many.n_requests; i++, head += 1 + request.more) {
-		while (ring_peek(host->session.rings, head, &request) == 0)
-			sched_yield();
-		cr_assert_eq(ring_peek_bytes(host->session.rings, head, request.more, &in), 0);
-		struct message_place *p = &host->session.messaging.box->places[message_call_place(in.at.call)];
+	while (ring_peek(host->session.rings, 0, &request) == 0)
+		sched_yield();
+	cr_assert_eq(ring_peek_bytes(host->session.rings, 0, request.more, &in), 0);
+	struct message_place *p = &host->session.messaging.box->places[message_call_place(in.at.call)];
 
-		cr_assert_eq(message_state(atom_load_acquire(&p->word)),
-			     in.at.is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED);
-		many.n_batches += in.at.is_batch;
-		p->result = in.at.is_batch && many.refuses_batches ? -EOPNOTSUPP : 0;
-		atom_store_release(&p->word, message_word(message_call_number(in.at.call), MESSAGE_ANSWERED));
-		if (message_bell_ring(&p->bell))
-			sys_futex_wake(&p->bell.rung, 1);
-	}
+	cr_assert(in.at.is_batch);
+	cr_assert_eq(message_state(atom_load_acquire(&p->word)), MESSAGE_POSTED_BATCH);
+	p->result = 0;
+	atom_store_release(&p->word, message_word(message_call_number(in.at.call), MESSAGE_ANSWERED));
+	if (message_bell_ring(&p->bell))
+		sys_futex_wake(&p->bell.rung, 1);
 	return unused;
 }
 
-/* How many batches the agent is given, among so many requests. */
-static unsigned batches_for_three_messages(unsigned n_requests)
+Test(message, many_messages_travel_as_one, .init = begin, .fini = end)
 {
 	const struct iovec messages[] = { { "one", 3 }, { "two", 3 }, { "three", 5 } };
 	pthread_t thread;
 	size_t sent;
 
-	many.n_requests = n_requests;
-	cr_assert_eq(pthread_create(&thread, NULL, answer_many, NULL), 0);
+	cr_assert_eq(pthread_create(&thread, NULL, answer_batch, NULL), 0);
 	cr_assert_eq(paxshm_send_many(&host->session, "lock:k", messages, 3, &sent), 0);
 	cr_assert_eq(sent, 3);
 	pthread_join(thread, NULL);
-	return many.n_batches;
-}
-
-static void agent_takes_batches(bool takes)
-{
-	host->session.messaging.box->batches = (uint32_t)host->session.tables->agent_starts - !takes;
-}
-
-Test(message, many_messages_travel_as_one, .init = begin, .fini = end)
-{
-	agent_takes_batches(true);
-	cr_assert_eq(batches_for_three_messages(1), 1);
-}
-
-Test(message, an_earlier_agent_gets_them_one_by_one, .init = begin, .fini = end)
-{
-	agent_takes_batches(false);
-	cr_assert_eq(batches_for_three_messages(3), 0);
-}
-
-Test(message, so_does_an_earlier_host, .init = begin, .fini = end)
-{
-	agent_takes_batches(true);
-	many.refuses_batches = true;
-	cr_assert_eq(batches_for_three_messages(4), 1);
 }
 
 Test(message, each_batch_of_mail_is_told_once, .init = begin, .fini = end)

@@ -139,26 +139,17 @@ static bool needs_no_retry(int rc)
 	return rc == 0 || rc == -ESTALE || rc == -ESHUTDOWN || rc == -ENOTCONN;
 }
 
-/* The command has exited with 0, and another process stands for the program. An agent of an earlier version can only
- * publish that together with the state "ready". */
+/* The command has exited with 0, and another process stands for the program. */
 static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
 {
 	struct run *r = (struct run *)guard;
 	struct paxshm_name_report news = PAXSHM_INIT(news);
-	struct paxshm_name_info info = PAXSHM_INIT(info);
 
 	news.state = PAXSHM_NAME_CONTINUED;
 	news.pid = (uint32_t)pid;
 	news.failures = r->failures;
 	news.reason = r->reason;
-	int rc = locked_command_report_until(&r->held, &news, until_ms);
-	if (rc == -ENOSYS) {
-		news.state = PAXSHM_NAME_READY;
-		news.address = name_look(r->held.s, r->held.options->key, &info) == 0 && info.address_len ? info.address
-													  : NULL;
-		rc = locked_command_report_until(&r->held, &news, until_ms);
-	}
-	return needs_no_retry(rc);
+	return needs_no_retry(locked_command_report_until(&r->held, &news, until_ms));
 }
 
 /* Withdraws state and address while the processes that the command left have their grace time. */
