@@ -276,7 +276,7 @@ static void begin_header(struct options *w)
 	report_header_machine(h);
 	snprintf(h->version, sizeof(h->version), "%s", paxshm_version());
 	strcpy(h->pinning, !crew_pins        ? "none"
-			   : w->bench.voters ? "each host has a core"
+			   : w->bench.voters ? "hosts spread over the cores"
 					     : "programs, not the agents that were found");
 	say_loop(w, h->loop, sizeof(h->loop));
 	say_voters(w);

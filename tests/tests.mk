@@ -317,9 +317,8 @@ include tests/bench/spaces.mk
 BENCH_FLAGS ?= --cluster 3 --pin
 
 .PHONY: bench
-bench: all ## every path beside its physical limit; writes docs/measured, and the table in README.md
-	$(BUILD)/paxbench all $(BENCH_FLAGS) --save docs/measured --plot docs/measured
-	@scripts/fill-in README.md docs/measured/summary.md
+bench: all ## every path beside its physical limit; writes docs/measured
+	$(BUILD)/paxbench all $(BENCH_FLAGS) --save docs/measured
 
 # ---- format and lint ----
 

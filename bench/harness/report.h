@@ -6,7 +6,7 @@
  * A row is one figure beside one limit. ratio: the figure's p50 by the limit's; ratio_p99: p99 by
  * p99; each the median over the rounds. What is not there is a NAN, and null in JSON.
  *
- * Used by: main, the cases, tests. report.c makes rows and tells them; summary.c picks those that README shows;
+ * Used by: main, the cases, tests. report.c makes rows and tells them; summary.c picks five of them;
  * plot.c draws.
  */
 #ifndef PAXSHM_BENCH_HARNESS_REPORT_H

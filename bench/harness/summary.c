@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * summary: five figures of a run for the README: the path in plain words, its p50, what it is compared with, and the
- * ratio. Each comparison is with a floor (floor.h) or with a real alternative. What was not measured has no line.
+ * summary: five figures of a run: the path in plain words, its p50, what it is compared with, and the ratio.
+ * Each comparison is with a floor (floor.h) or with a real alternative. What was not measured has no line.
  */
 #include <math.h>
 #include <string.h>

@@ -31,7 +31,7 @@ struct text {
 struct text comparison_bench(enum placement placement, const char *table);
 struct text comparison_frames_bench(enum placement placement, unsigned work);
 
-/* Whether the peer is in the README's table and picture. */
+/* Whether the peer is in the Markdown table and the picture. */
 bool comparison_shows(const struct comparison *c, unsigned peer);
 
 /* Seconds, or operations a second. 0: not measured; NAN: errors. */
@@ -49,7 +49,7 @@ struct text comparison_plain(const char *text);
 /* Appends the tables to the rows of the report, in the report's form. */
 void comparison_print(const struct comparison *c, struct report *r);
 
-/* DIR/peers.md, for the README, and DIR/peers-ratios.md. 0, or -errno and a line on standard error. */
+/* DIR/peers.md, for docs/performance.md, and DIR/peers-ratios.md. 0, or -errno and a line on standard error. */
 int comparison_save(const struct comparison *c, const char *dir);
 
 #endif

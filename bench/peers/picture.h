@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * picture: the README's picture of `paxbench peers`: the works of a job and the cold acquire, on logarithmic scales.
+ * picture: what `paxbench peers --plot` draws: the works of a job and the cold acquire, on logarithmic scales.
  *
  * Used by: peers.
  */

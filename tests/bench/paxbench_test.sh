@@ -9,7 +9,7 @@ BUILD=$(realpath "${BUILD:-build}")
 PATH=$BUILD:$PATH
 work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
-page=$PWD/docs/paxbench.1 readme=$PWD/README.md fill_in=$PWD/scripts/fill-in
+page=$PWD/docs/paxbench.1 figures=$PWD/docs/performance.md fill_in=$PWD/scripts/fill-in
 cd "$work" || exit 1
 bad=0
 
@@ -143,28 +143,22 @@ says out '"table","metric":"fill anew"'
 for row in elsewhere owned; do says out "\"table\",\"metric\":\"beside key, $row\",\"unit\":\"B\".*\"limit\":256,"; done
 [ -s saved/paxbench.md ] && [ -s saved/paxbench.csv ] && diff -q out saved/paxbench.json >/dev/null || fail 'all: not saved as printed'
 
-# The table in README is the summary of a run: put between its two lines, again and again, it changes nothing else; and its
-# paths are those that the summary has.
-paths() { sed -n 's/^\(| [^|]*\) |.*/\1/p' "$1"; }
-outside() { sed '/^<!-- make bench writes/,/^<!-- to here/d' "$1"; }
-cp "$readme" README.md
-sed '/^<!-- make bench writes/,/^<!-- to here/!d' "$readme" >between
-status 'filling in' 0 "$fill_in" README.md saved/summary.md
-status 'filling in again' 0 "$fill_in" README.md saved/summary.md
-sed '/^<!-- make bench writes/,/^<!-- to here/!d' README.md | sed '1d;$d' | diff - saved/summary.md >out || fail 'filling in: not the summary'
-outside README.md >now
-outside "$readme" | diff - now >out || fail 'filling in: README has changed elsewhere'
-paths between >old
-paths saved/summary.md | diff old - >out || fail 'the table in README has other paths than a run'
-grep -v '^<!-- to here' "$readme" >unmarked
-cp unmarked README.md
-status 'nowhere to fill in' 1 "$fill_in" README.md saved/summary.md
-diff unmarked README.md >out || fail 'nowhere to fill in: README has changed'
+# A table that is put between the two lines of a page, again and again, changes nothing else.
+outside() { sed '/^<!-- make bench-peers writes/,/ to here -->$/d' "$1"; }
+cp "$figures" page.md
+status 'filling in' 0 "$fill_in" page.md saved/summary.md
+status 'filling in again' 0 "$fill_in" page.md saved/summary.md
+sed '/^<!-- make bench-peers writes/,/ to here -->$/!d' page.md | sed '1d;$d' | diff - saved/summary.md >out || fail 'filling in: not the table'
+outside page.md >now
+outside "$figures" | diff - now >out || fail 'filling in: the page has changed elsewhere'
+grep -v ' to here -->$' "$figures" | tee unmarked >page.md
+status 'nowhere to fill in' 1 "$fill_in" page.md saved/summary.md
+diff unmarked page.md >out || fail 'nowhere to fill in: the page has changed'
 
 # shellcheck disable=SC2086
 status 'a table' 0 paxbench local --cluster 1 $quick --pin --loop epoll
 says out 'epoll'
-says out 'each host has a core'
+says out 'hosts spread over the cores'
 [ "$(awk 'length > 80' out | wc -l)" = 0 ] || fail 'a table: wider than 80 columns'
 # shellcheck disable=SC2086
 status 'an open loop' 0 paxbench quorum --cluster 3 $quick --rate 200 --csv --pin

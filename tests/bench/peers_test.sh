@@ -186,7 +186,7 @@ says out '^Not measured: etcd: .*(Debian: .*etcd-server)$'
 says out '^Not measured: MPI_Win_lock, TCP: mpirun is not installed (Debian: openmpi-bin libopenmpi-dev)$'
 says out '^cold  *time  *[0-9.]* [mun]*s  *[0-9.]* [mun]*s  *[0-9.]* [mun]*s  *-$'
 says out '^  no flight: a call takes one lock, and waits for it$'
-says out '^pinning  *each host has a core'
+says out '^pinning  *hosts spread over the cores'
 left_nothing 'a failed start'
 
 # ---- Ctrl-C while spinners and the wire run ----

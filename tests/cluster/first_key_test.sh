@@ -8,7 +8,7 @@ set -u
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 
-{ printed README.md '**A cluster** needs' 'Start the agent' | grep -Ev '^paxshmd|damson' && echo 'insecure = yes'; } >"$work/conf"
+{ printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -Ev '^paxshmd|damson' && echo 'insecure = yes'; } >"$work/conf"
 n=0
 for name in apple banana cherry; do
 	n=$((n + 1))

@@ -117,7 +117,7 @@ END
 printf '%s\n' '#!/bin/sh' 'to=${3#root@}' '[ "$1" = -p ] && cp -p "$2" "$work/${to%%:*}/${to#*:/}"' >"$work/bin/scp"
 chmod +x "$work"/bin/*
 
-# printed FILE BEGIN END: the indented lines of README.md or a manual between a line with BEGIN and the next one with END.
+# printed FILE BEGIN END: the indented lines of a Markdown or manual page between a line with BEGIN and the next one with END.
 printed() {
 	case $1 in
 	*.md) awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && index($0, end) { exit } on && /^    / { print substr($0, 5) }' "$top/$1" ;;

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster as README.md shows it: its hosts get a key, a configuration without another word about security, and work. Then
+# A cluster as docs/admin.md shows it: its hosts get a key, a configuration without another word about security, and work. Then
 # the key is replaced as paxshmd(8) tells, while programs hold locks.
 set -u
 
@@ -13,14 +13,14 @@ for name in apple banana cherry damson; do
 	add_host $name 10.0.0.$n
 done
 
-# ---- the example of the README ----
+# ---- the example of docs/admin.md ----
 
-printed README.md '**A cluster** needs' 'Start the agent' >"$work/example"
+printed docs/admin.md '**A cluster** needs' 'Start the agent' >"$work/example"
 grep '^paxshmd' "$work/example" >"$work/create"
 grep -v '^paxshmd' "$work/example" >"$work/conf"
-start=$(printed README.md 'Start the agent' 'Once there')
-[ "$(wc -l <"$work/create") $(grep -c '^host' "$work/conf") $(echo "$start" | wc -l)" = '1 4 1' ] || fail "README.md shows another example: $(cat "$work/example")"
-grep -q insecure "$work/conf" && fail 'README.md has an insecure example'
+start=$(printed docs/admin.md 'Start the agent' 'Once there')
+[ "$(wc -l <"$work/create") $(grep -c '^host' "$work/conf") $(echo "$start" | wc -l)" = '1 4 1' ] || fail "docs/admin.md shows another example: $(cat "$work/example")"
+grep -q insecure "$work/conf" && fail 'docs/admin.md has an insecure example'
 
 rmdir "$work/apple/etc/paxshm"
 on apple sh "$work/create" >"$work/said" || fail "no key: $(cat "$work/said")"

@@ -9,7 +9,7 @@ set -u
 . tests/cluster/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
-printed README.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' >"$work/conf"
+printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' >"$work/conf"
 paxshmd --create-key "$work/key" >/dev/null || exit 1
 n=0
 for name in apple banana cherry damson; do

@@ -2,7 +2,7 @@
 #
 # Tests of the C++ header, the Fortran module and docs/examples. `make check` runs those that need no Slurm.
 
-LANGUAGE_TESTS := tests/cxx/cxx_test.sh tests/fortran/fortran_test.sh tests/examples/key_test.sh
+LANGUAGE_TESTS := tests/cxx/cxx_test.sh tests/fortran/fortran_test.sh tests/examples/key_test.sh tests/examples/readme_test.sh
 SLOW_SCRIPTS   += $(LANGUAGE_TESTS)
 
 .PHONY: languages examples

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Links in the documents lead somewhere, also to headings. Files, functions, structures and constants that they name are in the source.
-# protocol.md has each message and each command.
+# protocol.md has each message and each command. Some page shows each picture, and figures are those that were measured.
 set -u
 
 known=$(mktemp)
@@ -44,11 +44,22 @@ names() {
 			/^\// { for (path = $0; path; sub(/^\/[^\/]*/, "", path)) known[substr(path, 2)] }' "$known" -
 }
 
-for page in $(find . -name '*.md' -not -path './build*' -not -path './.*' | sed 's|^\./||' | sort); do
+pages=$(find . -name '*.md' -not -path './build*' -not -path './.*' | sed 's|^\./||' | sort)
+for page in $pages; do
 	links "$page"
 	missing=$(names "$page")
 	[ -z "$missing" ] || say "$missing"
 done
+
+[ "$(wc -l <README.md)" -le 150 ] || say 'README.md has more than 150 lines'
+for picture in $(find docs -type f | grep -E '\.(svg|png)$'); do
+	# shellcheck disable=SC2086
+	grep -qE "!\[.*\]\((.*/)?${picture##*/}\)" $pages || say "$picture: no page shows it"
+done
+bench/picture docs/measured/peers/paxbench.csv | cmp -s - docs/measured/speed.svg ||
+	say 'docs/measured/speed.svg is not what bench/picture draws from docs/measured/peers/paxbench.csv'
+sed '1,/^<!-- make bench-peers/d; /^<!-- bench-peers/,$d' docs/performance.md | cmp -s - docs/measured/peers/peers.md ||
+	say 'docs/performance.md does not have the table of docs/measured/peers/peers.md'
 
 # kinds FILE PREFIX: each has its row in protocol.md.
 kinds() {

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # What the manual says of options is what the programs take, both ways; settings of the
-# configuration and events of the log stand in their pages; pages format without a warning; the examples of a configuration are in order.
+# configuration and events of the log stand in their pages; pages format without a warning; the example of a configuration is in order.
 set -u
 BUILD=${BUILD:-build}
 
@@ -76,21 +76,6 @@ if [ -x "$BUILD/paxshmd" ]; then
 	work=$(mktemp -d)
 	"$BUILD/paxshmd" --create-key "$work/key" >/dev/null || bad=1
 	example docs/paxshmd.conf.example alpha
-	sed -n '/^    cluster = /,/^$/s/^    //p' README.md >"$work/README.conf"
-	example "$work/README.conf" damson
 	rm -rf "$work"
 fi
-# The README shows parts of programs that other tests run.
-excerpt() { # excerpt BEGIN FILE: the lines of the README's block below BEGIN are in FILE
-	lines=$(awk -v begin="$1" 'index($0, begin) == 1 { found = 1; next } found && /^[^ ]/ { exit } found' README.md)
-	[ -n "$lines" ] || say "README.md has no lines below \"$1\""
-	missing=$(printf '%s\n' "$lines" | sed 's/^ *//; /^$/d' | grep -vxF -e "$(sed 's/^[[:space:]]*//' "$2")" || true)
-	[ -z "$missing" ] || say "README.md: $2 does not have: $missing"
-}
-
-excerpt 'In C (' docs/examples/first.c
-excerpt 'From Python:' docs/python.md
-excerpt 'From Fortran:' docs/fortran.md
-excerpt 'From C++:' docs/cxx.md
-
 exit $bad

@@ -187,12 +187,14 @@ planted manuals 'does not tell of event=planted.event'
 
 printf '#!/bin/sh\necho "it is wrong"\nexit 1\n' >out/paxshmd
 chmod +x out/paxshmd
-planted manuals 'docs/paxshmd.conf.example: it is wrong' 'README.conf: it is wrong'
+planted manuals 'docs/paxshmd.conf.example: it is wrong'
 
 # Documents.
 echo '[a](nowhere.md) [b](docs/README.md#nowhere) `planted_call()` `shm/planted.c` `struct planted` `PLANTED_''NAME`' >>README.md
 sed -i 's/^\tMSG_LEFT,/\tMSG_PLANTED,\n&/' tools/paxshmd/agent/core/frames.h
-planted docs 'README.md: nowhere.md is not there' 'docs/README.md#nowhere: no such heading' 'planted_call() is not in the source' \
+touch docs/planted.svg
+echo >>docs/measured/speed.svg
+planted docs 'planted.svg: no page shows it' 'speed.svg is not what' 'README.md: nowhere.md is not there' 'docs/README.md#nowhere: no such heading' 'planted_call() is not in the source' \
 	'shm/planted.c is not in the source' 'struct planted is not in the source' 'PLANTED_''NAME is not in the source' 'no row for PLANTED'
 
 # What gets missing packages.

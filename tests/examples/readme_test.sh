@@ -1,0 +1,29 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The samples of README.md work as printed. tests/python/install.sh runs its line for pip, as docs/python.md has it.
+. tests/examples/installed.sh
+page=README.md
+unset PAXSHM_SOCKET PAXSHM_CLUSTER
+
+for sample in install count.py 'job script' tour.sh try first.c 'build and run'; do recipe "$sample"; done
+cat install count.py 'job script' tour.sh try first.c 'build and run' >extracted
+others=$(sed -n '/^    make /d; s/^    //p' "$top/$page" | grep -vxFf extracted)
+[ -z "$others" ] || fail "no test runs these lines: $others"
+grep -qxF "    $(cat install)" "$top/docs/python.md" || fail "docs/python.md does not have: $(cat install)"
+
+if has_python count.py; then
+	mkdir bin
+	printf '#!/bin/sh\nshift\nfor _ in 1 2 3; do "$PYTHON" "$@" & done\nwait\n' >bin/srun # three ranks
+	chmod +x bin/srun
+	status 'the job script' 0 env PATH="$PWD/bin:$PATH" sh -e 'job script'
+	[ "$(cat count.txt)" = 3 ] || fail "three ranks counted to $(cat count.txt)"
+fi
+
+status tour.sh 0 sh -e try
+for line in '^hello$' '^0$' '^report: ' "^$(uname -n)\$"; do says tour.sh "$line"; done
+[ -d cache ] && [ -e cache.done ] || fail 'tour.sh has made no cache'
+
+status first.c 0 sh -e 'build and run'
+grep -qx 'hello from process [0-9]*' results.txt || fail "first.c wrote: $(cat results.txt)"
+exit $bad
