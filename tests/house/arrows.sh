@@ -9,7 +9,7 @@ set -eu
 
 # paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
 paxshmd_may() {
-	case $2 in agent.h | probe.h | shm/*) return 0 ;; esac
+	case $2 in agent.h | frames.h | probe.h | shm/*) return 0 ;; esac
 	case $1:$2 in io/spaces/space_start.c:keeper/segments.h) return 0 ;; esac # whether a size fits
 	case $1 in main.c | job/job.c) case $2 in serve/*) return 0 ;; esac ;; esac
 	case $1 in
@@ -19,7 +19,7 @@ paxshmd_may() {
 	keeper/* | io/*) case $2 in "${1%%/*}"/* | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	disk/*) case $2 in disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	config/* | common/*) case $2 in config/* | common/* | net/*) return 0 ;; esac ;;
-	agent.h | agent/*) case $2 in net/paxos/* | net/wire*.h) return 0 ;; esac ;;
+	agent.h | frames.h | agent/*) case $2 in net/paxos/* | net/wire*.h) return 0 ;; esac ;;
 	esac
 	case $1 in
 	agent/core/*) case $2 in agent/internal.h | agent/core/*) return 0 ;; esac ;;

@@ -61,14 +61,12 @@ bench/picture docs/measured/peers/paxbench.csv | cmp -s - docs/measured/speed.sv
 sed '1,/^<!-- make bench-peers/d; /^<!-- bench-peers/,$d' docs/performance.md | cmp -s - docs/measured/peers/peers.md ||
 	say 'docs/performance.md does not have the table of docs/measured/peers/peers.md'
 
-# kinds FILE PREFIX: each has its row in protocol.md.
+# kinds FILE PATTERN: each has its row in protocol.md. PATTERN matches what stands before the name of a kind.
 kinds() {
-	for kind in $(sed -n "s/^\t$2_\([A-Z_]*\)\( = [0-9]*\)\{0,1\},.*/\1/p" "$1"); do
+	for kind in $(sed -n "s/^\t$2\([A-Z_]*\)\( = [0-9]*\)\{0,1\},.*/\1/p" "$1"); do
 		grep -qE "^\| [0-9]+ \| $kind \|" docs/protocol.md || say "docs/protocol.md has no row for $kind ($1)"
 	done
 }
-kinds tools/paxshmd/agent/core/frames.h MSG
-kinds tools/paxshmd/io/peers/voter_address.h MSG
-kinds tools/paxshmd/io/spaces/space_frame.h MSG
-kinds shm/state/command.h COMMAND
+kinds tools/paxshmd/frames.h 'KIND(MSG_'
+kinds shm/state/command.h COMMAND_
 exit $bad

@@ -191,7 +191,7 @@ planted manuals 'docs/paxshmd.conf.example: it is wrong'
 
 # Documents.
 echo '[a](nowhere.md) [b](docs/README.md#nowhere) `planted_call()` `shm/planted.c` `struct planted` `PLANTED_''NAME`' >>README.md
-sed -i 's/^\tMSG_LEFT,/\tMSG_PLANTED,\n&/' tools/paxshmd/agent/core/frames.h
+sed -i 's/^\tKIND(MSG_LEFT,/\tKIND(MSG_PLANTED, 26, 0) \\\n&/' tools/paxshmd/frames.h
 touch docs/planted.svg
 echo >>docs/measured/speed.svg
 planted docs 'planted.svg: no page shows it' 'speed.svg is not what' 'README.md: nowhere.md is not there' 'docs/README.md#nowhere: no such heading' 'planted_call() is not in the source' \

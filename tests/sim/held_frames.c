@@ -10,7 +10,7 @@
 
 #include "shm/state/command.h"
 #include "shm/state/lock_table.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 typedef unsigned long long ull;
 

@@ -5,7 +5,7 @@
  * to: between steps, between two actions of one step, after a commit, or inside a transaction.
  */
 #include "tests/sim/messages.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 #define LOOP_NS (2 * US) /* one turn of the loop */
 #define LEAVE_PAUSE_NS (5 * MS)

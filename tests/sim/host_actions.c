@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* host_actions: a simulated host carries out what a step of its agent asks for. */
 #include "tests/sim/messages.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 static bool goes_to(const struct host *h, uint16_t to, uint16_t id)
 {

@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 #define LOOK_NS (100 * MS)
 #define LOST_LOOKS 3u

@@ -4,7 +4,7 @@
 
 #include "tests/sim/sim.h"
 
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 typedef unsigned long long ull;
 

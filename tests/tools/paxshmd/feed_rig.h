@@ -5,7 +5,7 @@
 
 #define HOSTS 12
 #include "tests/tools/paxshmd/agent_rig.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 #define FIRST_OBSERVER 4
 #define LOG_SLOTS 256

@@ -5,6 +5,55 @@
 
 /* ---- frames from other hosts ---- */
 
+/* `from` has written the frame, and it is for this host. */
+static void dispatch(struct agent *a, enum agent_frame_kind kind, uint16_t from, struct reader *r)
+{
+	switch (kind) {
+	case MSG_COMMANDS: receive_commands(a, from, r); break;
+	case MSG_HOLDER_QUERY: receive_holder_query(a, from, r); break;
+	case MSG_HOLDER_ANSWER: receive_holder_answer(a, from, r); break;
+	case MSG_JOB_QUERY: receive_job_query(a, from, r); break;
+	case MSG_JOB_ANSWER: receive_job_answer(a, r); break;
+	case MSG_EDGE_QUERY: receive_edge_query(a, from, r); break;
+	case MSG_EDGE_ANSWER: receive_edge_answer(a, from, r); break;
+	case MSG_RENEW: receive_renew(a, from, r); break;
+	case MSG_RENEWED:
+		if (receive_renewed(a, r))
+			settle_all_soon(a);
+		break;
+	case MSG_LEFT: receive_left(a, from, r); break;
+	case MSG_INDEX: receive_index(a, from, r); break;
+	case MSG_INDEX_ANSWER: receive_index_answer(a, r); break;
+	case MSG_LEASES: receive_leases(a, r); break;
+	case MSG_LEAD: receive_lead(a, from, r); break;
+	case MSG_HANDOFF:
+	case MSG_HANDOFF_ROUTED: cluster_handed_off(a, from, r); break;
+	case MSG_LINK_WANTED: receive_link_wanted(a, from, r); break;
+	case MSG_LINK_MADE: receive_link_made(a, from, r); break;
+	case MSG_VOTE_WANTED: receive_vote_wanted(a, from, r); break;
+	case MSG_VOTE_CLEAR: receive_vote_clear(a, from, r); break;
+	case MSG_VOTE_CLEARED: receive_vote_cleared(a, from, r); break;
+	case MSG_VOTE_GIVEN: receive_vote_given(a, r); break;
+	case MSG_LEVEL: receive_level(a, from, r); break;
+	case MSG_ERA: receive_era(a, from, r); break;
+	case MSG_DESIRED_VOTERS: receive_desired_voters(a, from, r); break;
+	case MSG_VOTERS: receive_voters(a, from, r); break;
+	case MSG_VOTERS_ASK: receive_voters_ask(a, from, r); break;
+	case MSG_VOTERS_KNOWN: receive_voters_known(a, from, r); break;
+	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, from, r); break;
+	case MSG_FEED_WANTED: receive_feed_wanted(a, from, r); break;
+	case MSG_PASS_ON: receive_pass_on(a, from, r); break;
+	case MSG_PASSED: receive_passed(a, from, r); break;
+	case MSG_PASS_SNAPSHOT: receive_pass_snapshot(a, r); break;
+	case MSG_SNAPSHOT_CHUNK:
+		observer_link_keep(a, from);
+		receive_snapshot_chunk(a, from, r);
+		break;
+	case MSG_SNAPSHOT_HAVE: receive_snapshot_have(a, from, r); break;
+	default: break; /* of a newer version, which does not rely on an answer */
+	}
+}
+
 static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 {
 	const unsigned char *bytes;
@@ -16,80 +65,21 @@ static void receive_agent_frame(struct agent *a, const struct agent_event *e)
 	}
 	struct reader r = reader_on(bytes, len);
 	enum agent_frame_kind kind = get_u8(&r);
+	unsigned flags = frame_flags(kind);
+	struct route route = { .link = e->from, .to = a->config.self, .from = e->from };
 
-	switch (kind) {
-	case MSG_COMMANDS: receive_commands(a, e->from, &r); break;
-	case MSG_HOLDER_QUERY: held_push_all(a); /* this host may have released the lock */ /* fall through */
-	case MSG_HOLDER_ANSWER:
-		if (!snapshot_installing(a)) /* it is repeated */
-			route_query_frame(a, kind, &r);
-		break;
-	case MSG_JOB_QUERY:
-	case MSG_JOB_ANSWER:
-		if (!snapshot_installing(a)) /* it is repeated */
-			route_job_frame(a, kind, &r);
-		break;
-	case MSG_EDGE_QUERY:
-	case MSG_EDGE_ANSWER:
-		if (!snapshot_installing(a)) /* it is repeated */
-			route_edge_frame(a, kind, &r);
-		break;
-	case MSG_RENEW:
-		if (!a->grants_paused)
-			receive_renew(a, e->from, &r);
-		break;
-	case MSG_RENEWED:
-		if (!a->grants_paused && receive_renewed(a, &r))
-			settle_all_soon(a);
-		break;
-	case MSG_LEFT:
-		if (!a->grants_paused)
-			receive_left(a, e->from, &r);
-		break;
-	case MSG_INDEX:
-		if (!snapshot_installing(a))
-			receive_index(a, e->from, &r);
-		break;
-	case MSG_INDEX_ANSWER:
-		if (!snapshot_installing(a))
-			receive_index_answer(a, &r);
-		break;
-	case MSG_LEASES: receive_leases(a, &r); break;
-	case MSG_LEAD: receive_lead(a, e->from, &r); break;
-	case MSG_HANDOFF:
-	case MSG_HANDOFF_ROUTED:
-		if (!snapshot_installing(a)) /* the log confirms it later */
-			cluster_handed_off(a, kind == MSG_HANDOFF ? e->from : routed_frame_receive(a, kind, &r), &r);
-		break;
-	case MSG_LINK_WANTED: receive_link_wanted(a, routed_frame_receive(a, kind, &r), &r); break;
-	case MSG_LINK_MADE: receive_link_made(a, e->from, &r); break;
-	case MSG_MESSAGE:
-	case MSG_MESSAGE_BATCH:
-	case MSG_MESSAGE_DELIVERED:
-	case MSG_MESSAGE_REPLY:
-	case MSG_MESSAGE_GONE: route_message_frame(a, e->from, kind, &r); break;
-	case MSG_VOTE_WANTED: receive_vote_wanted(a, e->from, &r); break;
-	case MSG_VOTE_CLEAR: receive_vote_clear(a, e->from, &r); break;
-	case MSG_VOTE_CLEARED: receive_vote_cleared(a, e->from, &r); break;
-	case MSG_VOTE_GIVEN: receive_vote_given(a, &r); break;
-	case MSG_LEVEL: receive_level(a, e->from, &r); break;
-	case MSG_ERA: receive_era(a, e->from, &r); break;
-	case MSG_DESIRED_VOTERS: receive_desired_voters(a, e->from, &r); break;
-	case MSG_VOTERS: receive_voters(a, e->from, &r); break;
-	case MSG_VOTERS_ASK: receive_voters_ask(a, e->from, &r); break;
-	case MSG_VOTERS_KNOWN: receive_voters_known(a, e->from, &r); break;
-	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, e->from, &r); break;
-	case MSG_FEED_WANTED: receive_feed_wanted(a, e->from, &r); break;
-	case MSG_PASS_ON: receive_pass_on(a, e->from, &r); break;
-	case MSG_PASSED: receive_passed(a, e->from, &r); break;
-	case MSG_PASS_SNAPSHOT: receive_pass_snapshot(a, &r); break;
-	case MSG_SNAPSHOT_CHUNK:
-		observer_link_keep(a, e->from);
-		receive_snapshot_chunk(a, e->from, &r);
-		break;
-	case MSG_SNAPSHOT_HAVE: receive_snapshot_have(a, e->from, &r); break;
-	default: break; /* of a newer version, which does not rely on an answer */
-	}
+	if (kind == MSG_HOLDER_QUERY) /* this host may have released the lock */
+		held_push_all(a);
+	if ((flags & FRAME_TABLES && snapshot_installing(a)) || (flags & FRAME_LEASE && a->grants_paused))
+		return;
+	if (flags & FRAME_ROUTED && !route_read(&r, e->from, &route))
+		return;
+	if (flags & FRAME_MESSAGE)
+		receive_message_frame(a, kind, route, &r);
+	else if (route.to == a->config.self)
+		dispatch(a, kind, route.from, &r);
+	else
+		route_forward(a, kind, &route, &r);
 }
 
 static void frame(struct agent *a, const struct agent_event *e)

@@ -68,8 +68,6 @@ void name_request_stop(struct agent *a, uint32_t slot, const struct ring_request
 
 /* ---- message_delivery.c: messages between programs ---- */
 
-#define MESSAGE_FRAME_MAX (sizeof(struct stored_message) + 512) /* bytes of a frame */
-
 #define MESSAGE_UNTOLD 64u
 
 struct message_receiver { /* the session that has a message */
@@ -148,7 +146,8 @@ void send_message_reply_error(struct agent *a, uint64_t call, const struct messa
 void message_link_down(struct agent *a,
 		       uint16_t host); /* fails its calls, also those of hosts that reach it through this one */
 void message_session_ends(struct agent *a, uint32_t slot);
-void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r);
+/* Any FRAME_MESSAGE frame, also one for another host. */
+void receive_message_frame(struct agent *a, enum agent_frame_kind kind, struct route route, struct reader *r);
 
 /* ---- message_requests.c: what sessions send ---- */
 
@@ -178,7 +177,8 @@ void job_session_begins(struct agent *a, struct session_rings *rings);
 void job_request_tell(struct agent *a, uint32_t slot, const struct ring_request *r);
 /* NULL, or why the request is invalid. */
 const char *job_request_ask(struct agent *a, uint32_t slot, const struct ring_request *r);
-void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r);
+void receive_job_query(struct agent *a, uint16_t from, struct reader *r);
+void receive_job_answer(struct agent *a, struct reader *r);
 
 /* ---- session_end.c: cleans up after sessions ---- */
 

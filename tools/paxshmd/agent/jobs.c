@@ -100,7 +100,7 @@ static struct job_query *query_new(struct agent *a, uint32_t slot, uint64_t numb
 
 static void send_job_query(struct agent *a, uint16_t to, uint32_t slot, uint64_t number, const struct job_question *q)
 {
-	struct writer w = routed_frame_begin(a, MSG_JOB_QUERY, to);
+	struct writer w = route_begin(a, MSG_JOB_QUERY, to);
 
 	put_u32(&w, slot);
 	put_u64(&w, number);
@@ -109,23 +109,23 @@ static void send_job_query(struct agent *a, uint16_t to, uint32_t slot, uint64_t
 	put_u64(&w, q->process.start);
 	put_u8(&w, q->key_len);
 	put_bytes(&w, q->key, q->key_len);
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
 static void send_job_answer(struct agent *a, uint16_t to, uint32_t slot, uint64_t number,
 			    const struct job_answer *answer)
 {
-	struct writer w = routed_frame_begin(a, MSG_JOB_ANSWER, to);
+	struct writer w = route_begin(a, MSG_JOB_ANSWER, to);
 
 	put_u32(&w, slot);
 	put_u64(&w, number);
 	put_u8(&w, answer->error);
 	put_u32(&w, answer->pid);
 	put_bytes(&w, &answer->label, sizeof(answer->label));
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
-static void receive_job_query(struct agent *a, uint16_t from, struct reader *r)
+void receive_job_query(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t slot = get_u32(r);
 	uint64_t number = get_u64(r);
@@ -143,7 +143,7 @@ static void receive_job_query(struct agent *a, uint16_t from, struct reader *r)
 	send_job_answer(a, from, slot, number, &answer);
 }
 
-static void receive_job_answer(struct agent *a, struct reader *r)
+void receive_job_answer(struct agent *a, struct reader *r)
 {
 	uint32_t slot = get_u32(r);
 	struct job_query *query = query_find(a, slot, get_u64(r));
@@ -157,16 +157,6 @@ static void receive_job_answer(struct agent *a, struct reader *r)
 		return;
 	memcpy(&answer.label, label, sizeof(answer.label));
 	query->answer = answer;
-}
-
-void route_job_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
-{
-	uint16_t origin = routed_frame_receive(a, kind, r);
-
-	if (origin && kind == MSG_JOB_QUERY)
-		receive_job_query(a, origin, r);
-	else if (origin)
-		receive_job_answer(a, r);
 }
 
 /* ---- the question of a program ---- */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message_routing: messages to and from other hosts. Each frame goes to its host directly, or through the leader where
- * two observers have no lasting link. A frame is never sent twice, and links keep their order.
+ * message_routing: messages to and from other hosts. They are routed like other frames (core/route.c), but never by a
+ * link that may soon be closed. A frame is never sent twice, and links keep their order.
  *
  * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by
  * itself, of the one behind it from the host in between.
@@ -12,34 +12,6 @@
 #include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
-
-#define HOPS_MAX 2u
-#define HOPS_UNTRUSTED 0x80u /* a flag beside the hops: the forwarding host does not trust the sender's uid */
-
-/* The linked host through which `to` is reached; 0: none. */
-static uint16_t next_hop(const struct agent *a, uint16_t to)
-{
-	uint16_t leader = a->paxos.leader;
-
-	if (observer_link_lasts(a, to))
-		return to;
-	return leader && leader != a->config.self && a->linked[leader] ? leader : 0;
-}
-
-static struct writer begin_for(struct agent *a, enum agent_frame_kind kind, uint16_t to, uint16_t from)
-{
-	struct writer w = agent_frame_begin(a, kind);
-
-	put_u8(&w, HOPS_MAX);
-	put_u16(&w, to);
-	put_u16(&w, from);
-	return w;
-}
-
-static struct writer begin(struct agent *a, enum agent_frame_kind kind, uint16_t to)
-{
-	return begin_for(a, kind, to, a->config.self);
-}
 
 /* ---- messages and receivers in frames ---- */
 
@@ -56,16 +28,16 @@ static void put_message(struct writer *w, const struct stored_message *l)
 }
 
 /* Into a->messaging.stored; NULL: it does not decode. */
-static const struct stored_message *get_message(struct agent *a, uint16_t from, bool trusted, struct reader *r)
+static const struct stored_message *get_message(struct agent *a, const struct route *route, struct reader *r)
 {
 	struct stored_message *l = &a->messaging.stored;
 
 	memset(l, 0, STORED_MESSAGE_HEAD);
-	l->host = from;
+	l->host = route->from;
 	l->session = get_u32(r);
 	l->pid = get_u32(r);
 	l->uid = get_u32(r);
-	l->uid_trusted = trusted;
+	l->uid_trusted = route->trusted;
 	l->start = get_u64(r);
 	l->call = get_u64(r);
 	const unsigned char *program = get_bytes(r, sizeof(l->program));
@@ -99,13 +71,13 @@ int send_message(struct agent *a, uint16_t to, const struct message_target *t, u
 		 const struct stored_message *stored)
 {
 	enum agent_frame_kind kind = t->is_batch ? MSG_MESSAGE_BATCH : MSG_MESSAGE;
-	uint16_t hop = next_hop(a, to);
+	uint16_t hop = observer_link_lasts(a, to) ? to : route_by_leader(a);
 
 	if (!hop)
 		return -ENETUNREACH;
 	if (a->actions.len > a->actions.cap / 2) /* the rest of this step's frames is for the cluster */
 		return -EAGAIN;
-	struct writer w = begin(a, kind, to);
+	struct writer w = route_begin(a, kind, to);
 
 	put_u64(&w, call);
 	put_u8(&w, (uint8_t)t->to);
@@ -130,7 +102,7 @@ static void send_back(struct agent *a, uint16_t link, const struct writer *w)
 static void send_message_delivered(struct agent *a, uint16_t link, uint16_t to, uint64_t call,
 				   const struct message_delivery *d)
 {
-	struct writer w = begin(a, MSG_MESSAGE_DELIVERED, to);
+	struct writer w = route_begin(a, MSG_MESSAGE_DELIVERED, to);
 
 	put_u64(&w, call);
 	put_u32(&w, (uint32_t)-d->result);
@@ -143,7 +115,7 @@ static void send_message_delivered(struct agent *a, uint16_t link, uint16_t to, 
 /* As if all sessions of `host` had ended: nothing more comes from there by this link. */
 static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_t host)
 {
-	struct writer w = begin_for(a, MSG_MESSAGE_GONE, to, host);
+	struct writer w = route_begin_as(a, MSG_MESSAGE_GONE, to, host);
 
 	put_receiver(&w, &(struct message_receiver){ 0 });
 	send_back(a, link, &w);
@@ -201,7 +173,7 @@ void send_message_reply(struct agent *a, uint64_t call, const struct message_rec
 
 	if (untold(a, call)->call == call)
 		tell(a, untold(a, call));
-	struct writer w = begin(a, MSG_MESSAGE_REPLY, to);
+	struct writer w = route_begin(a, MSG_MESSAGE_REPLY, to);
 
 	put_u64(&w, call);
 	put_receiver(&w, by);
@@ -226,7 +198,7 @@ void send_message_reply_error(struct agent *a, uint64_t call, const struct messa
 static void send_message_gone(struct agent *a, uint16_t to, const struct message_receiver *gone)
 {
 	tell_of_calls_with(a, to, gone->session);
-	struct writer w = begin(a, MSG_MESSAGE_GONE, to);
+	struct writer w = route_begin(a, MSG_MESSAGE_GONE, to);
 
 	put_receiver(&w, gone);
 	send_back(a, a->messaging.back[to], &w);
@@ -264,9 +236,9 @@ static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
 	a->messaging.back[from] = link;
 }
 
-static void receive_message(struct agent *a, uint16_t link, uint16_t from, bool trusted, bool is_batch,
-			    struct reader *r)
+static void receive_message(struct agent *a, const struct route *route, bool is_batch, struct reader *r)
 {
+	uint16_t link = route->link, from = route->from;
 	uint64_t call = get_u64(r);
 	struct message_target t = { .to = (enum message_to)get_u8(r), .is_batch = is_batch };
 
@@ -276,7 +248,7 @@ static void receive_message(struct agent *a, uint16_t link, uint16_t from, bool 
 	t.opened = get_u64(r);
 	t.key_len = get_u8(r);
 	t.key = get_bytes(r, t.key_len);
-	const struct stored_message *stored = get_message(a, from, trusted, r);
+	const struct stored_message *stored = get_message(a, route, r);
 	if (!stored || t.to < MESSAGE_TO_HOLDER || t.to > MESSAGE_TO_PROCESS ||
 	    (t.to == MESSAGE_TO_HOLDER && !t.key_len))
 		return;
@@ -308,11 +280,11 @@ static void receive_message_delivered(struct agent *a, uint16_t from, struct rea
 		message_reply_failed(a, call, &d.by, d.result);
 }
 
-static void receive_message_reply(struct agent *a, uint16_t from, bool trusted, struct reader *r)
+static void receive_message_reply(struct agent *a, const struct route *route, struct reader *r)
 {
 	uint64_t call = get_u64(r);
-	struct message_receiver by = get_receiver(from, r);
-	const struct stored_message *reply = get_message(a, from, trusted, r);
+	struct message_receiver by = get_receiver(route->from, r);
+	const struct stored_message *reply = get_message(a, route, r);
 
 	if (reply)
 		message_replied(a, call, &by, reply);
@@ -330,36 +302,18 @@ static void receive_message_gone(struct agent *a, uint16_t link, uint16_t from, 
 		message_way_broken(a, link, from);
 }
 
-static void dispatch(struct agent *a, uint16_t link, uint16_t from, bool trusted, enum agent_frame_kind kind,
-		     struct reader *r)
+/* If a message cannot go on, its sender is told why. */
+static void forward(struct agent *a, enum agent_frame_kind kind, const struct route *route, struct reader *r)
 {
-	switch (kind) {
-	case MSG_MESSAGE:
-	case MSG_MESSAGE_BATCH: receive_message(a, link, from, trusted, kind == MSG_MESSAGE_BATCH, r); break;
-	case MSG_MESSAGE_DELIVERED: receive_message_delivered(a, from, r); break;
-	case MSG_MESSAGE_REPLY: receive_message_reply(a, from, trusted, r); break;
-	default: receive_message_gone(a, link, from, r);
-	}
-}
+	uint16_t from = route->from;
+	bool has_gone_on = route_forward(a, kind, route, r);
 
-/* A frame for another host goes on. If it cannot, the sender of a message is told why. */
-static void forward(struct agent *a, uint16_t from, uint16_t to, uint8_t hops, bool trusted, enum agent_frame_kind kind,
-		    struct reader *r)
-{
-	bool is_message = kind == MSG_MESSAGE || kind == MSG_MESSAGE_BATCH;
-
-	if (hops > 1 && a->linked[to]) {
-		struct writer w = agent_frame_begin(a, kind);
-
-		put_u8(&w, (uint8_t)((hops - 1u) | (trusted ? 0 : HOPS_UNTRUSTED)));
-		put_u16(&w, to);
-		put_u16(&w, from);
-		put_bytes(&w, r->bytes + r->at, reader_left(r));
-		agent_frame_send(a, to, &w);
-		a->messaging.forwarded[to].hosts[from / 64] |= (uint64_t)is_message << from % 64;
-	} else if (is_message) {
+	if (kind != MSG_MESSAGE && kind != MSG_MESSAGE_BATCH)
+		return;
+	if (has_gone_on)
+		a->messaging.forwarded[route->to].hosts[from / 64] |= 1ull << from % 64;
+	else
 		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = -ENETUNREACH });
-	}
 }
 
 /* An agent of release 0.1.0 forwards frames without HOPS_UNTRUSTED, wherever they came from. */
@@ -368,18 +322,18 @@ static bool is_trusted_link(const struct agent *a, uint16_t link)
 	return a->messaging.encrypted[link] && level_of_peer(a, link, LEVEL_FEED) == KNOWN_YES;
 }
 
-void route_message_frame(struct agent *a, uint16_t link, enum agent_frame_kind kind, struct reader *r)
+void receive_message_frame(struct agent *a, enum agent_frame_kind kind, struct route route, struct reader *r)
 {
-	uint8_t first = get_u8(r), hops = first & (uint8_t)~HOPS_UNTRUSTED;
-	uint16_t to = get_u16(r), from = get_u16(r);
-	bool trusted = !(first & HOPS_UNTRUSTED) && is_trusted_link(a, link);
-
-	if (!r->ok || !hops || !to || to >= HOSTS_MAX || !from || from >= HOSTS_MAX ||
-	    reader_left(r) > MESSAGE_FRAME_MAX)
-		return;
-	observer_link_keep(a, link);
-	if (to == a->config.self)
-		dispatch(a, link, from, trusted, kind, r);
+	route.trusted &= is_trusted_link(a, route.link);
+	observer_link_keep(a, route.link);
+	if (route.to != a->config.self)
+		forward(a, kind, &route, r);
+	else if (kind == MSG_MESSAGE_DELIVERED)
+		receive_message_delivered(a, route.from, r);
+	else if (kind == MSG_MESSAGE_REPLY)
+		receive_message_reply(a, &route, r);
+	else if (kind == MSG_MESSAGE_GONE)
+		receive_message_gone(a, route.link, route.from, r);
 	else
-		forward(a, from, to, hops, trusted, kind, r);
+		receive_message(a, &route, kind == MSG_MESSAGE_BATCH, r);
 }

@@ -3,7 +3,7 @@
  * that waits. */
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 #include "tools/paxshmd/agent/internal.h"
 
 static struct mailbox *box(struct host *h, uint32_t slot)

@@ -5,7 +5,7 @@
 
 #include "shm/session/ring.h"
 #include "tools/paxshmd/agent.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 struct agent;
 
@@ -42,6 +42,30 @@ void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *
 /* The same for frames that nobody waits for: replication/held_frames.c decides that, and pushes them. */
 void agent_frame_hold(struct agent *a, uint16_t to, const struct writer *w);
 void agent_hold_paxos(struct agent *a, uint16_t to, const struct paxos_message *m);
+
+/* ---- route.c: frames to a host to which there may be no link ---- */
+
+struct route {         /* of a frame that has arrived */
+	uint16_t link; /* the host that has sent it here */
+	uint16_t to, from;
+	uint8_t hops;
+	bool trusted; /* no host on its way doubts the uid in a message */
+};
+
+/* Begin a FRAME_ROUTED frame: from this host, or on behalf of the host `from`. */
+struct writer route_begin(struct agent *a, enum agent_frame_kind kind, uint16_t to);
+struct writer route_begin_as(struct agent *a, enum agent_frame_kind kind, uint16_t to, uint16_t from);
+
+uint16_t route_by_leader(const struct agent *a); /* the leader if it is another host, and linked; else 0 */
+
+/* Directly, else through the leader. Without either link the frame is lost. */
+void route_send(struct agent *a, uint16_t to, const struct writer *w);
+
+/* Reads the route of a frame from `link`. False: it is invalid, or the frame is too long. */
+bool route_read(struct reader *r, uint16_t link, struct route *ret);
+
+/* Sends on a frame for another host; `r` stands behind its route. False: there is no link, or no hop is left. */
+bool route_forward(struct agent *a, enum agent_frame_kind kind, const struct route *route, const struct reader *r);
 
 /* ---- completions.c: the answers to programs, and the commit that makes them visible ---- */
 

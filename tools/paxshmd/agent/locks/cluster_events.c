@@ -162,7 +162,7 @@ void cluster_swept(struct agent *a, const struct command *c)
 
 void cluster_handed_off(struct agent *a, uint16_t from, struct reader *r)
 {
-	uint32_t i = from ? receive_handoff(a, from, r) : 0;
+	uint32_t i = receive_handoff(a, from, r);
 
 	if (i)
 		settle_lock_now(a, i);

@@ -10,7 +10,6 @@
 
 #include "shm/lock_access.h"
 #include "shm/session/wait_report.h"
-#include "tools/paxshmd/agent/core/frames.h"
 
 struct agent;
 struct reader;
@@ -123,7 +122,8 @@ struct deadlocks {
 void deadlock_tick(struct agent *a); /* starts the searches that are due */
 uint64_t deadlock_wake_at(const struct agent *a);
 void deadlock_request(struct agent *a, uint32_t slot, const struct ring_request *r);
-void route_edge_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r);
+void receive_edge_query(struct agent *a, uint16_t from, struct reader *r);
+void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- deadlock_show.c: a cycle that was found, for programs and for the log ---- */
 

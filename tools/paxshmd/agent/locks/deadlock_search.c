@@ -84,27 +84,27 @@ static bool get_edge(struct reader *r, uint16_t from, struct edge *ret)
 
 static void send_edge_query(struct agent *a, uint16_t to, uint64_t number, uint8_t node, const struct edge_query *q)
 {
-	struct writer w = routed_frame_begin(a, MSG_EDGE_QUERY, to);
+	struct writer w = route_begin(a, MSG_EDGE_QUERY, to);
 
 	put_u64(&w, number);
 	put_u8(&w, node);
 	put_rank(&w, &q->rank);
 	put_u8(&w, q->exact);
 	put_lock(&w, &q->lock);
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
 static void send_edge_answer(struct agent *a, uint16_t to, uint64_t number, uint8_t node, const struct edge *edges,
 			     unsigned n)
 {
-	struct writer w = routed_frame_begin(a, MSG_EDGE_ANSWER, to);
+	struct writer w = route_begin(a, MSG_EDGE_ANSWER, to);
 
 	put_u64(&w, number);
 	put_u8(&w, node);
 	put_u8(&w, (uint8_t)n);
 	for (unsigned i = 0; i < n; i++)
 		put_edge(&w, &edges[i]);
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
 /* ---- what an answer adds to a search ---- */
@@ -250,7 +250,7 @@ static void begin(struct agent *a, struct search *s, const struct wanted_lock *l
 	advance(a, s);
 }
 
-static void receive_edge_query(struct agent *a, uint16_t from, struct reader *r)
+void receive_edge_query(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t number = get_u64(r);
 	uint8_t node = get_u8(r);
@@ -263,7 +263,7 @@ static void receive_edge_query(struct agent *a, uint16_t from, struct reader *r)
 		send_edge_answer(a, from, number, node, edges, edges_find(a, &q, edges));
 }
 
-static void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r)
+void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t number = get_u64(r);
 	uint8_t node = get_u8(r), n = get_u8(r);
@@ -280,16 +280,6 @@ static void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r
 	s->unanswered -= s->unanswered != 0; /* a frame may come twice */
 	take_edges(a, s, node, edges, n);
 	advance(a, s);
-}
-
-void route_edge_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
-{
-	uint16_t origin = routed_frame_receive(a, kind, r);
-
-	if (origin && kind == MSG_EDGE_QUERY)
-		receive_edge_query(a, origin, r);
-	else if (origin)
-		receive_edge_answer(a, origin, r);
 }
 
 /* ---- searches of waits ---- */

@@ -70,9 +70,9 @@ void handoff_choose(const struct agent *a, const struct host_lock *l, struct com
 
 static void send_link_wanted(struct agent *a, uint16_t to)
 {
-	struct writer w = routed_frame_begin(a, MSG_LINK_WANTED, to);
+	struct writer w = route_begin(a, MSG_LINK_WANTED, to);
 
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
 void send_handoff(struct agent *a, const struct command *release)
@@ -81,15 +81,14 @@ void send_handoff(struct agent *a, const struct command *release)
 
 	if (!to)
 		return;
-	struct writer w =
-		a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : routed_frame_begin(a, MSG_HANDOFF_ROUTED, to);
+	struct writer w = a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : route_begin(a, MSG_HANDOFF_ROUTED, to);
 
 	put_u64(&w, release->release.delegation);
 	put_u32(&w, release->release.used);
 	put_u64(&w, release->release.next_life);
 	put_u8(&w, release->key_len);
 	put_bytes(&w, release->key, release->key_len);
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 	if (a->linked[to])
 		observer_link_used(a, to);
 	else if (observer_link_missed(a, to))

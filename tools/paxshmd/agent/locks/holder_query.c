@@ -32,7 +32,7 @@ static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 {
 	const struct request *r = &a->state.requests[i];
 	const struct host_lock *l = host_lock_of(a, r->lock);
-	struct writer w = routed_frame_begin(a, MSG_HOLDER_QUERY, to);
+	struct writer w = route_begin(a, MSG_HOLDER_QUERY, to);
 
 	put_u32(&w, i);
 	put_u32(&w, r->gen);
@@ -40,7 +40,7 @@ static void send_holder_query(struct agent *a, uint32_t i, uint16_t to)
 	put_u8(&w, request_acquires(r->op) || must_release_unused(a, r, to));
 	put_u8(&w, l->key_len);
 	put_bytes(&w, l->key, l->key_len);
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
 static void answer(struct agent *a, uint32_t i, int result, const struct holder *holder)
@@ -326,7 +326,7 @@ static uint64_t held_for_ns(const struct agent *a, const struct holder *holder)
 static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, uint32_t gen, enum query_answer kind,
 			       const struct holder *holder)
 {
-	struct writer w = routed_frame_begin(a, MSG_HOLDER_ANSWER, to);
+	struct writer w = route_begin(a, MSG_HOLDER_ANSWER, to);
 
 	put_u32(&w, request);
 	put_u32(&w, gen);
@@ -337,10 +337,10 @@ static void send_holder_answer(struct agent *a, uint16_t to, uint32_t request, u
 	put_u64(&w, holder->token);
 	put_u64(&w, held_for_ns(a, holder));
 	put_bytes(&w, holder->program, sizeof(holder->program));
-	routed_frame_send(a, to, &w);
+	route_send(a, to, &w);
 }
 
-static void receive_holder_query(struct agent *a, uint16_t from, struct reader *r)
+void receive_holder_query(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t request = get_u32(r), gen = get_u32(r);
 	bool try = get_u8(r);
@@ -366,7 +366,7 @@ static void receive_holder_query(struct agent *a, uint16_t from, struct reader *
 	}
 }
 
-static void receive_holder_answer(struct agent *a, uint16_t from, struct reader *r)
+void receive_holder_answer(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t i = get_u32(r), gen = get_u32(r);
 	uint8_t kind = get_u8(r);
@@ -400,14 +400,4 @@ static void receive_holder_answer(struct agent *a, uint16_t from, struct reader 
 		a->queries.at_ns = MIN(a->queries.at_ns, a->now_ns + LOOK_AGAIN_NS);
 	}
 	agent_commit(a);
-}
-
-void route_query_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r)
-{
-	uint16_t origin = routed_frame_receive(a, kind, r);
-
-	if (origin && kind == MSG_HOLDER_QUERY)
-		receive_holder_query(a, origin, r);
-	else if (origin)
-		receive_holder_answer(a, origin, r);
 }

@@ -9,7 +9,6 @@
 #include "shm/state/lock_table.h"
 #include "shm/state/value_table.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
-#include "tools/paxshmd/agent/core/frames.h"
 
 struct agent;
 
@@ -482,16 +481,9 @@ void query_applied(struct agent *a); /* the applied index has risen */
 void query_leader_changed(struct agent *a);
 void receive_index(struct agent *a, uint16_t from, struct reader *r);
 void receive_index_answer(struct agent *a, struct reader *r);
-void route_query_frame(struct agent *a, enum agent_frame_kind kind, struct reader *r);
+void receive_holder_query(struct agent *a, uint16_t from, struct reader *r);
+void receive_holder_answer(struct agent *a, uint16_t from, struct reader *r);
 struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint32_t len); /* pid 0: there is none */
-
-/* ---- routed_frame.c: frames to a host to which there may be no link ---- */
-
-/* A frame that begins with hops, to and from. Receiving returns the host that wrote it; 0: it is invalid, or it is
- * for another host and was passed on. */
-struct writer routed_frame_begin(struct agent *a, enum agent_frame_kind kind, uint16_t to);
-void routed_frame_send(struct agent *a, uint16_t to, const struct writer *w);
-uint16_t routed_frame_receive(struct agent *a, enum agent_frame_kind kind, struct reader *r);
 
 /* ---- session_cleanup.c: removes an ended session from gates and wait queues ---- */
 

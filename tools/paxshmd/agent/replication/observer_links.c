@@ -147,7 +147,7 @@ bool observer_link_missed(struct agent *a, uint16_t host)
 
 void receive_link_wanted(struct agent *a, uint16_t from, struct reader *r)
 {
-	if (from && reader_done(r) && may_link(a, from) && take_place(a, from))
+	if (reader_done(r) && may_link(a, from) && take_place(a, from))
 		a->observer_links.hosts[from].is_dialled = act_on_link(a, ACTION_LINK, from);
 }
 

@@ -7,7 +7,7 @@
 #include "shm/state/command.h"
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/agent.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 struct agent;
 
@@ -197,7 +197,7 @@ bool observer_link_lasts(const struct agent *a, uint16_t host); /* there is a li
 void observer_link_used(struct agent *a, uint16_t host);        /* by a hand-off, in either direction */
 /* A hand-off to this host goes through the leader. True: send LINK_WANTED the same way. */
 bool observer_link_missed(struct agent *a, uint16_t host);
-void receive_link_wanted(struct agent *a, uint16_t from, struct reader *r); /* `from` 0: it is not for this host */
+void receive_link_wanted(struct agent *a, uint16_t from, struct reader *r);
 void receive_link_made(struct agent *a, uint16_t from, struct reader *r);
 void observer_link_up(struct agent *a, uint16_t host);
 void observer_link_down(struct agent *a, uint16_t host);

@@ -8,17 +8,13 @@ size_t guest_frame_put(unsigned char frame[GUEST_FRAME_MAX], const struct guest_
 	unsigned char body[GUEST_FRAME_MAX - WIRE_HEADER];
 	struct writer w = writer_on(body, sizeof(body));
 	size_t name_len = strnlen(m->name, NAME_BYTES - 1);
-	int len;
 
 	put_u8(&w, (uint8_t)m->kind);
 	put_u16(&w, m->host);
 	put_u64(&w, m->ticket);
 	put_u8(&w, (uint8_t)name_len);
 	put_bytes(&w, m->name, name_len);
-	ASSERT(w.ok);
-	len = wire_put_agent(frame, GUEST_FRAME_MAX, body, w.len);
-	ASSERT(len > 0);
-	return (size_t)len;
+	return frame_wrap(frame, GUEST_FRAME_MAX, &w);
 }
 
 /* Names are printed on terminals. */
@@ -32,11 +28,11 @@ static bool is_printable(const unsigned char *name, size_t len)
 
 bool guest_frame_get(const unsigned char *frame, size_t len, struct guest_frame *ret)
 {
-	struct reader r = reader_on(frame + WIRE_HEADER, len - WIRE_HEADER);
-	uint8_t kind = get_u8(&r), name_len;
+	struct reader r;
+	uint8_t kind = frame_open(frame, len, &r), name_len;
 	const unsigned char *name;
 
-	if (kind < MSG_ID_WANTED || kind > MSG_ID_RETURNED || wire_type_of(frame) != WIRE_AGENT)
+	if (!(frame_flags(kind) & FRAME_FOR_GUESTS))
 		return false;
 	*ret = (struct guest_frame){ .kind = kind, .host = get_u16(&r) };
 	ret->ticket = get_u64(&r);

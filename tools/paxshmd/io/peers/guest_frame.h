@@ -7,24 +7,16 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUEST_FRAME_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_GUEST_FRAME_H
 
-#include "net/wire.h"
 #include "shm/layout.h"
+#include "tools/paxshmd/frames.h"
 
 #define GUEST_FRAME_MAX (WIRE_HEADER + 12u + NAME_BYTES)
 #define GUEST_NO_ID_FREE HOSTS_MAX /* `host` of MSG_ID */
 
-/* Above those of enum voter_address_kind. */
-enum guest_frame_kind {
-	MSG_ID_WANTED = 130, /* ticket, name: a query of a host that wants to join under this name */
-	MSG_ID,              /* host, name: back. Host 0: this voter does not lead */
-	MSG_HOST_NAME,       /* host, name: from a guest about itself, and from a voter about any guest */
-	MSG_ID_RETURNED,     /* a guest stops, and will not use its id again */
-};
-
 struct guest_frame {
-	enum guest_frame_kind kind;
-	uint16_t host;
-	uint64_t ticket; /* random: a repeated query gets the same id */
+	enum agent_frame_kind kind; /* FRAME_FOR_GUESTS */
+	uint16_t host;              /* of MSG_HOST_NAME and MSG_ID, where 0 says that this voter does not lead */
+	uint64_t ticket;            /* of MSG_ID_WANTED, random: a repeated query gets the same id */
 	char name[NAME_BYTES];
 };
 

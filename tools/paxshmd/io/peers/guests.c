@@ -222,17 +222,16 @@ void guests_link_down(struct reactor *r, uint16_t host)
 		host_ids_unlinked(&r->peers.guests.ids, host, r->driver.now_ns);
 }
 
-bool guests_take_frame(struct reactor *r, const struct link_event *event)
+void guests_take_frame(struct reactor *r, const struct link_event *event)
 {
 	struct guest_frame m;
 
 	if (!r->config->is_open || !guest_frame_get(event->frame, event->len, &m))
-		return false;
+		return;
 	if (m.kind == MSG_HOST_NAME)
 		receive_host_name(r, event->host, &m);
 	else if (m.kind == MSG_ID_RETURNED)
 		host_ids_returned(&r->peers.guests.ids, event->host);
-	return true;
 }
 
 uint64_t guests_tick(struct reactor *r)

@@ -38,7 +38,7 @@ link_answer guests_answer; /* with the reactor */
 /* For every link, whether of a guest or not. */
 void guests_link_up(struct reactor *r, const struct link_event *event);
 void guests_link_down(struct reactor *r, uint16_t host);
-bool guests_take_frame(struct reactor *r, const struct link_event *event); /* false: the frame is for the agent */
+void guests_take_frame(struct reactor *r, const struct link_event *event); /* ignores one that is malformed */
 
 /* A voter is linked to another host with this host's id. A guest without a lease ends, and its parent asks again. */
 void guests_id_in_use(struct reactor *r);

@@ -196,17 +196,16 @@ static void receive_address(struct reactor *r, uint16_t from, const struct voter
 		links_connect_once(r->peers.links, m->host, m->addresses);
 }
 
-bool peer_list_take_frame(struct reactor *r, const struct link_event *event)
+void peer_list_take_frame(struct reactor *r, const struct link_event *event)
 {
 	struct voter_address m;
 
 	if (!voter_address_get(event->frame, event->len, &m))
-		return false;
+		return;
 	if (m.kind == MSG_ADDRESS_WANTED)
 		receive_address_wanted(r, event->host, m.host);
 	else
 		receive_address(r, event->host, &m);
-	return true;
 }
 
 /* This host is not a voter yet, or no more: the voters may take it for an observer, and wait for it. */

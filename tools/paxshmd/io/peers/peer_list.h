@@ -21,8 +21,7 @@ void peer_list_end_search(struct reactor *r);
 /* On a new link; and when other voters are in force. */
 void peer_list_ask_for_addresses(struct reactor *r, uint16_t to);
 void peer_list_follow_voters(struct reactor *r);
-/* False: the frame is for the agent. */
-bool peer_list_take_frame(struct reactor *r, const struct link_event *event);
+void peer_list_take_frame(struct reactor *r, const struct link_event *event); /* ignores one that is malformed */
 
 bool peer_list_both_observe(const struct reactor *r, uint16_t host); /* neither this host nor that one is a voter */
 void peer_list_tell_address(struct reactor *r, uint16_t to);         /* on a new link to a voter */

@@ -9,6 +9,7 @@
 #include "net/link/hello_check.h"
 #include "shm/atom.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/frames.h"
 #include "tools/paxshmd/io/peers/guests.h"
 #include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/peers/resolver.h"
@@ -133,13 +134,24 @@ static void handle_transport(struct reactor *r, const struct link_event *event, 
 
 static void handle_frame(struct reactor *r, const struct link_event *event)
 {
+	struct reader fields;
+	unsigned flags = frame_flags(frame_open(event->frame, event->len, &fields));
+
 	if (event->now_ns > r->driver.now_ns)
 		agent_driver_set_time(r, event->now_ns);
-	if (!peer_list_take_frame(r, event) && !guests_take_frame(r, event) && !space_start_take_frame(r, event))
+	if (flags & FRAME_FOR_PEER_LIST) {
+		peer_list_take_frame(r, event);
+	} else if (flags & FRAME_FOR_GUESTS) {
+		guests_take_frame(r, event);
+	} else if (flags & FRAME_FOR_LEDGER) {
+		space_start_take_frame(r, event);
+	} else {
+		space_start_note_frame(r, event->host);
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_FRAME,
 							    .from = event->host,
 							    .bytes = event->frame,
 							    .len = event->len });
+	}
 }
 
 static void log_unlisted(struct reactor *r, uint16_t host, const char *name)

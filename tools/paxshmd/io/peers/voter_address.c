@@ -23,16 +23,12 @@ size_t voter_address_put(unsigned char frame[VOTER_ADDRESS_FRAME_MAX], const str
 {
 	unsigned char body[VOTER_ADDRESS_BODY_MAX];
 	struct writer w = writer_on(body, sizeof(body));
-	int len;
 
 	put_u8(&w, (uint8_t)m->kind);
 	put_u16(&w, m->host);
 	for (unsigned i = 0; i < addresses_count(m->addresses); i++)
 		put_address(&w, &m->addresses[i]);
-	ASSERT(w.ok);
-	len = wire_put_agent(frame, VOTER_ADDRESS_FRAME_MAX, body, w.len);
-	ASSERT(len > 0);
-	return (size_t)len;
+	return frame_wrap(frame, VOTER_ADDRESS_FRAME_MAX, &w);
 }
 
 static bool get_address(struct reader *r, union address *ret)
@@ -56,10 +52,10 @@ static bool get_address(struct reader *r, union address *ret)
 
 bool voter_address_get(const unsigned char *frame, size_t len, struct voter_address *ret)
 {
-	struct reader r = reader_on(frame + WIRE_HEADER, len - WIRE_HEADER);
-	uint8_t kind = get_u8(&r);
+	struct reader r;
+	uint8_t kind = frame_open(frame, len, &r);
 
-	if ((kind != MSG_ADDRESS_WANTED && kind != MSG_ADDRESS) || wire_type_of(frame) != WIRE_AGENT)
+	if (!(frame_flags(kind) & FRAME_FOR_PEER_LIST))
 		return false;
 	*ret = (struct voter_address){ .kind = kind, .host = get_u16(&r) };
 	for (unsigned i = 0; kind == MSG_ADDRESS && i < ADDRESSES_MAX && reader_left(&r); i++)

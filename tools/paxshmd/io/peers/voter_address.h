@@ -12,21 +12,15 @@
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_VOTER_ADDRESS_H
 
 #include "net/address.h"
-#include "net/wire.h"
+#include "tools/paxshmd/frames.h"
 
 #define VOTER_ADDRESS_BODY_MAX (3u + ADDRESSES_MAX * 19u)
 #define VOTER_ADDRESS_FRAME_MAX (WIRE_HEADER + VOTER_ADDRESS_BODY_MAX)
 
-/* Above those of enum agent_frame_kind. */
-enum voter_address_kind {
-	MSG_ADDRESS_WANTED = 128, /* host: where does it listen? */
-	MSG_ADDRESS,              /* host, addresses: back; or unasked, from an observer about itself */
-};
-
 struct voter_address {
-	enum voter_address_kind kind;
+	enum agent_frame_kind kind; /* FRAME_FOR_PEER_LIST */
 	uint16_t host;
-	union address addresses[ADDRESSES_MAX];
+	union address addresses[ADDRESSES_MAX]; /* of MSG_ADDRESS */
 };
 
 /* Encodes a whole frame and returns its length. An address that is valid only with an interface of this machine is left

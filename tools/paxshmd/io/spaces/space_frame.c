@@ -142,22 +142,18 @@ size_t space_frame_put(unsigned char frame[SPACE_FRAME_MAX], const struct space_
 {
 	unsigned char body[SPACE_FRAME_MAX - WIRE_HEADER];
 	struct writer w = writer_on(body, sizeof(body));
-	int len;
 
 	put_u8(&w, (uint8_t)m->kind);
 	switch (m->kind) {
 	case MSG_SPACE_WANTED:
 	case MSG_SPACE:
 	case MSG_SPACES_TOLD: put_old(&w, m); break;
-	case MSG_SPACES_HELLO: break;
 	case MSG_SPACE_QUESTION: put_question(&w, &m->verdict.question); break;
 	case MSG_SPACE_VERDICT: put_verdict(&w, &m->verdict); break;
 	case MSG_SPACE_RECORDS: put_records(&w, m); break;
+	default: ASSERT(m->kind == MSG_SPACES_HELLO);
 	}
-	ASSERT(w.ok);
-	len = wire_put_agent(frame, SPACE_FRAME_MAX, body, w.len);
-	ASSERT(len > 0);
-	return (size_t)len;
+	return frame_wrap(frame, SPACE_FRAME_MAX, &w);
 }
 
 static bool get_body(struct reader *r, struct space_frame *m)
@@ -170,16 +166,16 @@ static bool get_body(struct reader *r, struct space_frame *m)
 	case MSG_SPACE_QUESTION: return get_question(r, &m->verdict.question);
 	case MSG_SPACE_VERDICT: return get_verdict(r, &m->verdict);
 	case MSG_SPACE_RECORDS: return get_records(r, m);
+	default: return false;
 	}
-	return false;
 }
 
 bool space_frame_get(const unsigned char *frame, size_t len, struct space_frame *ret)
 {
-	struct reader r = reader_on(frame + WIRE_HEADER, len - WIRE_HEADER);
-	uint8_t kind = get_u8(&r);
+	struct reader r;
+	uint8_t kind = frame_open(frame, len, &r);
 
-	if (kind < MSG_SPACE_WANTED || kind > MSG_SPACE_RECORDS || wire_type_of(frame) != WIRE_AGENT)
+	if (!(frame_flags(kind) & FRAME_FOR_LEDGER))
 		return false;
 	space_frame_begin(ret, kind);
 	return get_body(&r, ret) && reader_done(&r);

@@ -10,25 +10,12 @@
 
 #include <string.h>
 
-#include "net/wire.h"
+#include "tools/paxshmd/frames.h"
 #include "tools/paxshmd/io/spaces/space_question.h"
 
 #define SPACE_FRAME_RECORDS 1024u
 #define SPACE_RECORD_BYTES 28u
 #define SPACE_FRAME_MAX (WIRE_HEADER + 26u + SPACE_FRAME_RECORDS * (SPACE_RECORD_BYTES + 1))
-
-/* Above those of enum guest_frame_kind. */
-enum space_frame_kind {
-	/* Only to and from release 0.2.0; needless once no host of that release is supported. */
-	MSG_SPACE_WANTED = 136, /* question.space: a program of this host asks for it */
-	MSG_SPACE,              /* question.space, answer, host, record.locks: back; or unasked, between voters */
-	MSG_SPACES_TOLD,        /* status.list: between voters, on a new link: I have told you all my spaces */
-
-	MSG_SPACES_HELLO,   /* first on each link: I know the frames from here on */
-	MSG_SPACE_QUESTION, /* question: to the voters */
-	MSG_SPACE_VERDICT,  /* all of verdict: back */
-	MSG_SPACE_RECORDS,  /* status, n, at */
-};
 
 /* What a voter says of itself with each MSG_SPACE_RECORDS. */
 struct ledger_status {
@@ -40,8 +27,18 @@ struct ledger_status {
 	bool has_told_all; /* all that it knows is on its disk, and was sent on this link */
 };
 
+/*
+ * The fields of each kind:
+ *
+ *	MSG_SPACE_WANTED     verdict.question.space
+ *	MSG_SPACE            the same, and verdict.answer, verdict.host, verdict.record.locks
+ *	MSG_SPACES_TOLD      status.list
+ *	MSG_SPACE_QUESTION   verdict.question
+ *	MSG_SPACE_VERDICT    verdict
+ *	MSG_SPACE_RECORDS    status, n, at
+ */
 struct space_frame {
-	enum space_frame_kind kind;
+	enum agent_frame_kind kind;
 	struct space_verdict verdict;
 	struct ledger_status status;
 	uint32_t n;
@@ -52,7 +49,7 @@ struct space_frame {
 };
 
 /* Clears all but `at`, which is large. Returns m. */
-static inline struct space_frame *space_frame_begin(struct space_frame *m, enum space_frame_kind kind)
+static inline struct space_frame *space_frame_begin(struct space_frame *m, enum agent_frame_kind kind)
 {
 	memset(m, 0, offsetof(struct space_frame, at));
 	m->kind = kind;

@@ -256,6 +256,7 @@ static void receive_frame(struct space_ledger *s, uint16_t from, const struct sp
 		if (slot >= 0 && s->links[from] == LEDGER_LINKED_OLD)
 			s->peers[slot].old_list = m->status.list;
 		break;
+	default: break; /* space_frame_get() accepts no other kind */
 	}
 }
 

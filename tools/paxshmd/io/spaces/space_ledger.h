@@ -123,7 +123,7 @@ uint64_t space_ledger_step(struct space_ledger *s, const struct ledger_event *ev
 
 struct space_record space_ledger_record(const struct space_ledger *s, uint64_t space); /* generation 0: none */
 
-/* In place of an event, because it is called for each frame that is not for the ledger. */
+/* In place of an event, because it is called for each frame that is for the agent. */
 static inline void space_ledger_note_frame(struct space_ledger *s, uint16_t host)
 {
 	s->is_past_hello[host] = true;

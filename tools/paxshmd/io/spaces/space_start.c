@@ -203,17 +203,18 @@ void space_start_link_down(struct reactor *r, uint16_t host)
 	step(r, (struct ledger_event){ .kind = LEDGER_LINK_DOWN, .host = host });
 }
 
-bool space_start_take_frame(struct reactor *r, const struct link_event *event)
+void space_start_take_frame(struct reactor *r, const struct link_event *event)
 {
 	static struct space_frame m; /* large */
 
-	if (!space_frame_get(event->frame, event->len, &m)) {
-		if (r->space_start.ledger)
-			space_ledger_note_frame(r->space_start.ledger, event->host);
-		return false;
-	}
-	step(r, (struct ledger_event){ .kind = LEDGER_FRAME, .host = event->host, .frame = &m });
-	return true;
+	if (space_frame_get(event->frame, event->len, &m))
+		step(r, (struct ledger_event){ .kind = LEDGER_FRAME, .host = event->host, .frame = &m });
+}
+
+void space_start_note_frame(struct reactor *r, uint16_t host)
+{
+	if (r->space_start.ledger)
+		space_ledger_note_frame(r->space_start.ledger, host);
 }
 
 void space_start_ask(struct reactor *r, const struct space_question *question)

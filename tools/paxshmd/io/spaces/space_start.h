@@ -45,6 +45,7 @@ struct space_record space_start_record(const struct reactor *r, uint64_t space);
 
 void space_start_link_up(struct reactor *r, uint16_t host);
 void space_start_link_down(struct reactor *r, uint16_t host);
-bool space_start_take_frame(struct reactor *r, const struct link_event *event); /* false: the frame is another */
+void space_start_take_frame(struct reactor *r, const struct link_event *event); /* ignores one that is malformed */
+void space_start_note_frame(struct reactor *r, uint16_t host);                  /* a frame for the agent has come */
 
 #endif

@@ -2,7 +2,7 @@
 /* A lock goes straight to the next host in line, ahead of the log. */
 #include "shm/state/level.h"
 #include "tests/tools/paxshmd/observers_rig.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 /* Of three hosts one leads; one has the lock "k", and the other waits for it. */
 static struct host *has, *waits;

@@ -2,7 +2,7 @@
 /* idle: a request waits for room that can be made. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 static struct host *host;
 static uint32_t slot;

@@ -3,7 +3,7 @@
 #define HOSTS 4
 #include "tests/tools/paxshmd/leases_rig.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 static void move_leader(uint16_t from)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Until when a host may trust its delegations; as leader, which hosts are alive. */
 #include "tests/tools/paxshmd/leases_rig.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 /* As in tools/paxshmd/agent/internal.h: the words that these tests say themselves. */
 enum { RENEW = 6,

@@ -2,7 +2,7 @@
 /* observer_links: observers that often hand a lock to each other get a link, within a budget, and close it again. */
 #define HOSTS 24
 #include "tests/tools/paxshmd/agent_rig.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 #define FIRST_OBSERVER 4
 #define VOTER_BITS 0xeu

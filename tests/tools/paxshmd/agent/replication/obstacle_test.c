@@ -3,7 +3,7 @@
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #include "shm/table/table_names.h"
-#include "tools/paxshmd/agent/core/frames.h"
+#include "tools/paxshmd/frames.h"
 
 #define LEASE_MS 1000ull
 #define WAITS 1

@@ -23,11 +23,10 @@ static void set_up(void)
 TestSuite(guests, .init = set_up);
 
 /* `cut`: so many bytes are missing at the end. */
-static bool takes(struct guest_frame m, size_t cut)
+static void receive(struct guest_frame m, size_t cut)
 {
-	return guests_take_frame(
-		&reactor,
-		&(struct link_event){ .host = GUEST, .frame = frame, .len = guest_frame_put(frame, &m) - cut });
+	guests_take_frame(&reactor, &(struct link_event){
+					    .host = GUEST, .frame = frame, .len = guest_frame_put(frame, &m) - cut });
 }
 
 static bool answers(struct guest_frame m, size_t cut)
@@ -61,19 +60,19 @@ Test(guests, only_a_guest_gets_a_name)
 	static const uint16_t others[] = { 0, LISTED, HOSTS_MAX, UINT16_MAX };
 
 	for (size_t i = 0; i < ARRAY_LEN(others); i++)
-		takes((struct guest_frame){ .kind = MSG_HOST_NAME, .host = others[i], .name = "n" }, 0);
-	takes((struct guest_frame){ .kind = MSG_ID, .host = GUEST, .name = "n" }, 0);
-	cr_expect_not(takes((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 1));
+		receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = others[i], .name = "n" }, 0);
+	receive((struct guest_frame){ .kind = MSG_ID, .host = GUEST, .name = "n" }, 0);
+	receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 1);
 	cr_expect_eq(count_named("n"), 0);
 
-	cr_expect(takes((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 0));
-	takes((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST }, 0);
+	receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 0);
+	receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST }, 0);
 	cr_expect_str_eq(tables_host(reactor.tables, GUEST)->name, "n");
 }
 
 Test(guests, a_cluster_without_guests_takes_none_of_their_frames)
 {
 	config.is_open = 0;
-	cr_expect_not(takes((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 0));
+	receive((struct guest_frame){ .kind = MSG_HOST_NAME, .host = GUEST, .name = "n" }, 0);
 	cr_expect_eq(count_named("n"), 0);
 }
