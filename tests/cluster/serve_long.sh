@@ -80,7 +80,7 @@ ids_of_jobs_that_vanish_are_used_again() {
 has_files() { [ "$(find "$1" -type f | wc -l)" = "$2" ]; }
 holds_no_lock() { inside "$1" paxctl ls >"$work/$1/shown" && ! grep -q "^lost.*$work/held" "$work/$1/shown"; }
 
-# Ten times the places in the roster. A standby is stopped, is killed on a host that starts the next, or never returns.
+# Ten times the places in the roster. A spare is stopped, is killed on a host that starts the next, or never returns.
 places_of_servers_are_used_again() {
 	serve h1 places --lease 1 --locks 64
 	job n1 places stays
@@ -156,7 +156,7 @@ a_lost_server_is_replaced() {
 	until_true "the lost voter is replaced" has_voters late "h1 h2 h3"
 	until_true "the lost server leaves the roster" sh -c '! ls "$HOME"/.paxshm/three/state.*/era.*.1'
 	ip link set lost up
-	until_true "the lost server returns as a standby" lists three 'standby started lost'
+	until_true "the lost server returns as a spare" lists three 'standby started lost'
 	stop lost.three
 	is_held late held >/dev/null && kill -0 $holder || fail "the lock did not outlast the changes of voters"
 	end_job holder

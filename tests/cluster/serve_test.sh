@@ -82,19 +82,19 @@ two_starts_at_once_make_one_cluster() {
 	says h2.twice serving
 	[ "$(cat "$HOME"/.paxshm/twice/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail "two clusters were created"
 	voter=$(roster twice | awk '$4 == "voter" { print $6 }')
-	standby=$(roster twice | awk '$4 == "standby" { print $6 }')
+	spare=$(roster twice | awk '$4 == "standby" { print $6 }')
 	job n1 twice mover
 	until_true "one voter" has_voters mover "$voter"
 	rises mover
 	stop "$voter.twice"
 	rises mover
-	until_true "the standby has become the voter" has_voters mover "$standby"
+	until_true "the spare has become the voter" has_voters mover "$spare"
 	end_job mover
-	stop "$standby.twice"
+	stop "$spare.twice"
 }
 
-# Neither a job that is suspended nor one that has never heard of the standby is in the way.
-a_stopped_voter_hands_over_to_its_standby() {
+# Neither a job that is suspended nor one that has never heard of the spare is in the way.
+a_stopped_voter_hands_over_to_its_spare() {
 	serve h1 pair --lease 8 # the holder must outlast several reloads
 	job n1 pair keeps
 	job n2 pair sleeps
@@ -122,7 +122,7 @@ a_stopped_voter_hands_over_to_its_standby() {
 	stop h1.pair
 }
 
-# The standby is linked, but does not follow the roster.
+# The spare is linked, but does not follow the roster.
 without_a_hand_over_a_new_era_begins() {
 	serve h1 stuck --lease $LEASE
 	job n1 stuck patient
@@ -300,7 +300,7 @@ add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 run_cases a_job_that_comes_before_the_server_asks_the_file_server_again \
 	jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
 	two_starts_at_once_make_one_cluster a_server_behind_a_partition_is_not_replaced \
-	a_stopped_voter_hands_over_to_its_standby without_a_hand_over_a_new_era_begins \
+	a_stopped_voter_hands_over_to_its_spare without_a_hand_over_a_new_era_begins \
 	two_servers_that_stop_at_once_leave_a_cluster_that_one_continues \
 	a_server_that_does_not_read_the_roster_renews_no_lease a_server_stops_when_its_folder_is_restored \
 	an_interrupted_force_still_waits three_servers_survive_the_loss_of_one \

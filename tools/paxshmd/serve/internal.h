@@ -5,7 +5,7 @@
  *   serve.c            the command line, and the rounds: enter, attend, leave
  *   server_enter.c     creates the cluster, continues a server that has ended, or joins as a new one
  *   server_attend.c    while the keeper runs: follows the roster, and chooses the voters
- *   server_hand_over.c an only voter that is stopped makes a standby the voter
+ *   server_hand_over.c an only voter that is stopped makes a spare the voter
  *   server.c           waiting, the roster, telling the user, and leaving
  *
  * Functions return 0; -EINTR after a signal to stop; -EAGAIN to leave and enter again; or another -errno, which is

@@ -112,7 +112,7 @@ static int explain_unfounded(const struct join *j, char *why)
 		       name, host);
 }
 
-/* Standbys are asked, too: one of them may lead until a change of voters has taken effect. */
+/* Spares are asked, too: one of them may lead until a change of voters has taken effect. */
 static int ask_servers(struct join *j, const char *name, char *why)
 {
 	const struct roster *r = &j->roster;

@@ -197,12 +197,12 @@ static int find_first(const struct roster *r, const enum presence *presence, boo
 
 static bool replace_lost_voter(struct roster *r, const enum presence *presence)
 {
-	int lost = find_first(r, presence, true, SERVER_LOST), standby = find_first(r, presence, false, SERVER_PRESENT);
+	int lost = find_first(r, presence, true, SERVER_LOST), spare = find_first(r, presence, false, SERVER_PRESENT);
 
-	if (lost < 0 || standby < 0)
+	if (lost < 0 || spare < 0)
 		return false;
 	r->servers[lost].is_voter = false;
-	r->servers[standby].is_voter = true;
+	r->servers[spare].is_voter = true;
 	return true;
 }
 
@@ -220,7 +220,7 @@ static bool add_voters(struct roster *r, const enum presence *presence)
 }
 
 /* All at once, because the leader waits anew for each server after a change. */
-static bool remove_lost_standbys(struct roster *r, const enum presence *presence)
+static bool remove_lost_spares(struct roster *r, const enum presence *presence)
 {
 	unsigned before = r->n_servers;
 
@@ -233,5 +233,5 @@ static bool remove_lost_standbys(struct roster *r, const enum presence *presence
 
 bool roster_choose_voters(struct roster *r, const enum presence presence[ROSTER_SERVERS])
 {
-	return replace_lost_voter(r, presence) || add_voters(r, presence) || remove_lost_standbys(r, presence);
+	return replace_lost_voter(r, presence) || add_voters(r, presence) || remove_lost_spares(r, presence);
 }

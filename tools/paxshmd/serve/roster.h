@@ -30,7 +30,7 @@ struct place {
 struct server {
 	uint16_t id;
 	uint64_t state; /* random, not 0: names its state directory, and tells it from earlier members with this id */
-	bool is_voter;  /* a desired voter; else a standby */
+	bool is_voter;  /* a desired voter; else a spare */
 	bool has_ended; /* the process has reported that its keeper and agent have ended */
 	char host[ROSTER_HOST_BYTES];
 	struct place place;
@@ -61,8 +61,8 @@ const char *roster_server_name(const char *host, char ret[NAME_BYTES]); /* in th
 /* What the leader knows of a server. LOST: it has been away for longer than a host lease. */
 enum presence { SERVER_PRESENT, SERVER_AWAY, SERVER_LOST };
 
-/* Makes the change that is due, and returns whether there was one. A standby replaces a lost voter. Three present
- * servers all become voters, and so do five. Lost standbys are removed, so none of them may still be a voter in force. */
+/* Makes the change that is due, and returns whether there was one. A spare replaces a lost voter. Three present
+ * servers all become voters, and so do five. Lost spares are removed, so none of them may still be a voter in force. */
 bool roster_choose_voters(struct roster *r, const enum presence presence[ROSTER_SERVERS]);
 
 #endif

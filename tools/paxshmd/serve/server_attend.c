@@ -68,7 +68,7 @@ static int finish_founding(struct attendance *a)
 
 /* ---- the voters ---- */
 
-/* While voters change, a standby may still be a voter in force. */
+/* While voters change, a spare may still be a voter in force. */
 static enum presence find_presence(struct attendance *a, unsigned index, bool voters_change)
 {
 	const struct server *other = &roster_of(a)->servers[index];
@@ -103,7 +103,7 @@ static int choose_voters(struct attendance *a)
 	return roster_choose_voters(&next, presence) ? server_change_roster(a->serve, &next) : 0;
 }
 
-/* No leader may be left to make this standby a voter. But it can continue a voter that has ended. */
+/* No leader may be left to make this spare a voter. But it can continue a voter that has ended. */
 static bool should_continue_voter(const struct attendance *a, const struct server *own)
 {
 	const struct roster *r = roster_of(a);

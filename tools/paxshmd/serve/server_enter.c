@@ -5,7 +5,7 @@
  *
  *   there is no roster, or --force     create a cluster with a new name and key. No other way bootstraps
  *   a server has ended for certain     continue with its id and era file, like a voter after a reboot
- *   otherwise                          join like a job, and enter the roster as a standby once registered
+ *   otherwise                          join like a job, and enter the roster as a spare once registered
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * server_hand_over: an only voter that is stopped makes a standby the voter first, so that the cluster keeps its locks,
+ * server_hand_over: an only voter that is stopped makes a spare the voter first, so that the cluster keeps its locks,
  * values and counters.
  *
  * The two exchange their roles in the roster, and their agents follow through the log, as in any change of voters. So
- * the standby votes only when it has all that was agreed. If that does not happen in time, the voter takes its role
- * back before it ends. Then the standby continues it with a new era, as if there had been no attempt.
+ * the spare votes only when it has all that was agreed. If that does not happen in time, the voter takes its role
+ * back before it ends. Then the spare continues it with a new era, as if there had been no attempt.
  */
 #include <errno.h>
 
@@ -14,7 +14,7 @@
 #include "tools/paxshmd/serve/internal.h"
 
 #define POLL_MS 20
-#define RELINK_NS (3 * NS_PER_S) /* a reload of either agent interrupts the link to the standby */
+#define RELINK_NS (3 * NS_PER_S) /* a reload of either agent interrupts the link to the spare */
 #define SAME_STOP_NS NS_PER_S    /* timeout(1) sends its signal twice */
 
 struct hand_over {
@@ -57,7 +57,7 @@ static int find_other(const struct hand_over *h, bool is_voter, bool must_be_lin
 static int choose_successor(struct hand_over *h)
 {
 	struct paxshm_next change = PAXSHM_INIT(change);
-	int standby = find_other(h, false, true), rc;
+	int spare = find_other(h, false, true), rc;
 
 	if (find_other(h, false, false) < 0)
 		return 0;
@@ -65,14 +65,14 @@ static int choose_successor(struct hand_over *h)
 		h->changing_ns = sys_now_ns();
 		return -EAGAIN;
 	}
-	if (standby < 0 || !h->status.quorum || h->status.leader_id != h->status.host_id)
+	if (spare < 0 || !h->status.quorum || h->status.leader_id != h->status.host_id)
 		return sys_now_ns() < h->changing_ns + RELINK_NS ? -EAGAIN : 0;
 	if (h->successor[0]) /* it is being stopped, too, and has handed back */
 		return 0;
-	rc = make_only_voter(h, (unsigned)standby);
+	rc = make_only_voter(h, (unsigned)spare);
 	if (rc)
 		return rc == -EEXIST ? -EAGAIN : rc;
-	memcpy(h->successor, roster_of(h)->servers[standby].host, sizeof(h->successor));
+	memcpy(h->successor, roster_of(h)->servers[spare].host, sizeof(h->successor));
 	server_tell(h->serve, "handing %s over to the server on %s", h->serve->name, h->successor);
 	return -EAGAIN;
 }

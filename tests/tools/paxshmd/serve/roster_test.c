@@ -73,7 +73,7 @@ Test(roster, a_wrong_field_is_refused)
 	cr_expect_eq(parse_with("roster 1", "roster 2"), -EPROTONOSUPPORT);
 }
 
-/* A letter for each server. v: a voter, s: a standby; w, t: they are away; x, u: they are lost. */
+/* A letter for each server. v: a voter, s: a spare; w, t: they are away; x, u: they are lost. */
 static const char *after_change(const char *servers)
 {
 	enum presence presence[ROSTER_SERVERS];
@@ -103,7 +103,7 @@ Test(roster, voters_are_one_three_or_five_of_the_present_servers)
 	cr_expect_str_eq(after_change("vvvsss"), "vvvvvs");
 }
 
-Test(roster, a_lost_voter_stays_until_a_standby_has_replaced_it)
+Test(roster, a_lost_voter_stays_until_a_spare_has_replaced_it)
 {
 	cr_expect_str_eq(after_change("vvx"), "vvx");
 	cr_expect_str_eq(after_change("vvws"), "vvws");
