@@ -9,7 +9,6 @@
 #include "lib/core/owner.h"
 #include "lib/job/job_channel.h"
 #include "shm/atom.h"
-#include "shm/snapshot/snapshot.h"
 #include "shm/sys.h"
 
 #define TRIES 100u
@@ -55,7 +54,7 @@ static int state_hash(const struct tables *t, uint64_t *ret_hash, uint64_t *ret_
 
 		if (!atom_load_acquire(&t->ready))
 			return -ENETUNREACH;
-		hash = snapshot_state_hash(t);
+		hash = tables_hash(t);
 		atom_fence_acquire(); /* hashes before it compares */
 		if (atom_load_relaxed(&t->changing) == changing && atom_load_relaxed(&t->recoveries) == recoveries &&
 		    !(changing & 1) && !(recoveries & 1)) {

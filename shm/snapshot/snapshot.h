@@ -176,8 +176,4 @@ bool snapshot_install_more(struct snapshot_install *i, uint32_t records);
 
 void snapshot_install(struct tables *t, const void *bytes, uint64_t len);
 
-/* One hash over what all hosts have alike, for comparing hosts at the same index. Walks all rows.
- * Independent of the order of rows and buckets. */
-uint64_t snapshot_state_hash(const struct tables *t);
-
 #endif

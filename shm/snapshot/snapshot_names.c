@@ -4,8 +4,6 @@
 #include "shm/state/name_table.h"
 #include "shm/snapshot/snapshot_records.h"
 
-_Static_assert(sizeof(struct name_row) == PUBLISHED_BYTES + 4, "every field is written, but for seq");
-
 struct published_extent published_extent(uint32_t rows, uint32_t addresses)
 {
 	struct published_extent e = { .rows = rows, .addresses = addresses, .rows_at = PUBLISHED_HEAD_BYTES };
@@ -22,23 +20,6 @@ uint64_t published_marks_words(const struct published_extent *e)
 }
 
 /* ---- records ---- */
-
-static void put_row(struct writer *w, const struct name_row *row)
-{
-	put_u64(w, row->delegation);
-	put_u64(w, row->token);
-	put_u64(w, row->start);
-	put_u64(w, row->opened);
-	put_u32(w, row->pid);
-	put_u32(w, row->uid);
-	put_u32(w, row->mailbox);
-	put_u32(w, (uint32_t)row->reason);
-	put_u32(w, row->retry_ms);
-	put_u32(w, row->address);
-	put_u16(w, row->address_len);
-	put_u8(w, row->state);
-	put_u8(w, row->failures);
-}
 
 struct name_row published_row(const struct published_view *v, uint32_t i)
 {
@@ -140,7 +121,7 @@ static bool keep_row(struct published_copy *c, uint32_t i)
 
 	if (!not_yet_written(c, i - 1))
 		return false;
-	put_row(&w, row);
+	record_put_published(&w, row);
 	for (uint32_t at = row->address; at; at = (uint32_t)names_address(c->names, at)->next) {
 		struct address_record a = { .owner = i, .next = (uint32_t)names_address(c->names, at)->next };
 
@@ -339,28 +320,4 @@ void published_install_address(struct names *n, const struct published_view *v, 
 	atom_store_release(&to->next, a.owner ? (uint64_t)a.next : n->addresses_free);
 	if (!a.owner)
 		n->addresses_free = i;
-}
-
-/* ---- the hash ---- */
-
-uint64_t published_hash(const struct names *n, uint64_t h)
-{
-	uint32_t rows = MIN(n->table.agreed.rows_high, n->table.n_rows);
-
-	for (uint32_t i = 1; i <= rows; i++) {
-		unsigned char bytes[PUBLISHED_BYTES];
-		struct writer w = writer_on(bytes, sizeof(bytes));
-		struct name_row row = *names_published(n, i);
-		uint32_t at = row.address;
-
-		row.address = 0;
-		put_row(&w, &row);
-		h = hash_bytes(h, bytes, w.len);
-		for (uint32_t done = 0; done < row.address_len && at && at <= n->n_addresses;
-		     done += ADDRESS_CELL_BYTES) {
-			h = hash_bytes(h, names_address(n, at)->bytes, ADDRESS_CELL_BYTES);
-			at = (uint32_t)names_address(n, at)->next;
-		}
-	}
-	return hash_mix(h ^ n->addresses_used);
 }

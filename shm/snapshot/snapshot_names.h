@@ -15,7 +15,6 @@
 #include "shm/snapshot/snapshot.h"
 
 #define PUBLISHED_HEAD_BYTES (2 * 4)
-#define PUBLISHED_BYTES (4 * 8 + 6 * 4 + 2 + 1 + 1)
 #define ADDRESS_BYTES (2 * 4 + ADDRESS_CELL_BYTES)
 
 struct address_record {
@@ -45,8 +44,5 @@ const char *published_check_one(struct published_check *c, const struct snapshot
 void published_install_begin(struct names *n, const struct published_view *v);
 void published_install_row(struct names *n, const struct published_view *v, uint32_t i);
 void published_install_address(struct names *n, const struct published_view *v, uint32_t i);
-
-/* For snapshot_state_hash(). */
-uint64_t published_hash(const struct names *n, uint64_t h);
 
 #endif

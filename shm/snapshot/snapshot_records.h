@@ -15,30 +15,17 @@
 
 #include "shm/state/level.h"
 #include "shm/snapshot/snapshot.h"
+#include "shm/table/table_records.h"
 
 #define SNAPSHOT_FORMAT 10u                  /* with the level of the tables added, if that is above LEVEL_NAMES */
 #define SNAPSHOT_MAGIC 0x3350414e53584150ull /* "PAXSNAP3" read as a little-endian word */
 
 #define HEAD_BYTES (8 + 4 + 4 * 4)
-#define AGREED_BYTES (6 * 8 + 4 + 12 * 4)
-#define HOST_BYTES (2 + 3 * 8 + 4 + 1)
-#define ROW_BYTES (7 * 4 + KEY_INLINE + 3 * 8 + 2 + 1 + 1 + 2 * 2 + 4)
 #define CELL_BYTES (2 * 4 + KEY_CELL)
 #define WAIT_BYTES (2 * 4 + 2 + 1 + 3 * 8)
 #define HASH_BYTES 8
 /* hashed one after the other, each with the hash so far as its seed: so that it can be done in bites */
 #define HASH_PIECE 4096u
-
-#define KEY_PADDED (KEY_INLINE + KEY_CELLS * KEY_CELL)
-
-struct row_record {
-	uint32_t key_len; /* 0: free */
-	uint32_t next;    /* in the free list; a row in use has none */
-	uint32_t queue_head, queue_tail;
-	uint32_t cell[KEY_CELLS];
-	uint8_t key[KEY_INLINE]; /* what follows stands in the cells */
-	struct lock_value value;
-};
 
 struct cell_record {
 	uint32_t owner; /* 0: free */
@@ -63,20 +50,9 @@ struct host_record {
 
 struct table_extent table_extent(uint32_t hosts, const struct agreed *a);
 
-/* Whether the last cell of the row is a value. */
-static inline bool snapshot_has_value(const struct row_record *r)
-{
-	return r->key_len && r->key_len <= VALUE_KEY_MAX && r->cell[VALUE_CELL];
-}
-
-void snapshot_put_agreed(struct writer *w, const struct agreed *a);
-void snapshot_put_host(struct writer *w, uint16_t host, const struct host_row *h);
-void snapshot_put_row(struct writer *w, const struct row_record *r);
 void snapshot_put_cell(struct writer *w, const struct cell_record *c);
 void snapshot_put_wait(struct writer *w, const struct wait_record *wait);
 
-/* What hosts have alike of a row of a table, and its whole key, padded with zeros. */
-struct row_record snapshot_row_of(const struct tables *t, uint32_t row, uint8_t ret_key[KEY_PADDED]);
 uint32_t snapshot_hosts_registered(const struct tables *t);
 
 /* Opens the table with which the bytes begin, as far as its head says where everything is: NULL, or what is wrong.

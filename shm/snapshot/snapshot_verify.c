@@ -43,7 +43,7 @@ static const char *check_hosts(const struct tables *t, const struct snapshot_vie
 static const char *check_row_cells(const struct snapshot_view *v, uint32_t row, const struct row_record *r)
 {
 	for (unsigned c = 0; c < KEY_CELLS; c++) {
-		if (c >= key_cells(r->key_len) && !(c == VALUE_CELL && snapshot_has_value(r))) {
+		if (c >= key_cells(r->key_len) && !(c == VALUE_CELL && record_has_value(r))) {
 			if (r->cell[c])
 				return "more cells than the key needs";
 			continue;
@@ -230,14 +230,14 @@ static const char *check_row(const struct tables *t, const struct snapshot_view 
 	wrong = check_row_cells(v, row, r);
 	if (!wrong)
 		wrong = check_key(v, r);
-	if (!wrong && snapshot_has_value(r))
+	if (!wrong && record_has_value(r))
 		wrong = check_value_cell(v, r);
 	if (wrong)
 		return wrong;
 	if (!value->base || value->base > COUNT_MAX)
 		return "token out of range";
 	if (!value->delegation)
-		return snapshot_has_value(r) ? check_kept_for_value(r) : check_died(r);
+		return record_has_value(r) ? check_kept_for_value(r) : check_died(r);
 	if (value->delegation > v->agreed.delegations || value->flags & ~LOCK_DIED)
 		return "unknown delegation or flags";
 	wrong = check_holding(t, value);
@@ -343,9 +343,9 @@ static const char *row_more(struct table_check *c, uint32_t *records)
 	if (wrong)
 		return wrong;
 	c->used++;
-	c->cells += key_cells(r.key_len) + snapshot_has_value(&r);
+	c->cells += key_cells(r.key_len) + record_has_value(&r);
 	c->waits += r.value.waiting + r.value.holders;
-	c->died += !r.value.delegation && !snapshot_has_value(&r);
+	c->died += !r.value.delegation && !record_has_value(&r);
 	*records -= MIN(*records, (uint32_t)r.value.waiting + r.value.holders);
 	/* Here and not at the end: walks together are no longer than the pool. */
 	return c->waits > a->waits_used ? "more waiting than there are entries" : NULL;
@@ -365,7 +365,7 @@ static const char *died_more(struct table_check *c)
 	if (!c->at || c->at > v->extent.rows)
 		return "died list out of range";
 	r = snapshot_row(v, c->at);
-	if (!r.key_len || r.value.delegation || snapshot_has_value(&r) || r.queue_head != c->before)
+	if (!r.key_len || r.value.delegation || record_has_value(&r) || r.queue_head != c->before)
 		return "died list with a row that is not in it";
 	c->before = c->at;
 	c->at = r.queue_tail;

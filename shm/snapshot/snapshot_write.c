@@ -181,15 +181,15 @@ static void keep_row(struct table_copy *c, uint32_t i)
 
 	if (!not_yet_written(c, row_mark(i)))
 		return;
-	r = snapshot_row_of(c->t, i, key);
-	snapshot_put_row(&w, &r);
+	r = record_of_row(c->t, i, key);
+	record_put_row(&w, &r);
 	for (unsigned n = 0; n < key_cells(r.key_len); n++) {
 		struct cell_record cell = { .owner = i };
 
 		memcpy(cell.bytes, key + KEY_INLINE + n * KEY_CELL, KEY_CELL);
 		keep_cell(c, r.cell[n], &cell);
 	}
-	if (snapshot_has_value(&r))
+	if (record_has_value(&r))
 		keep_value_cell(c, r.cell[VALUE_CELL], i);
 	/* Without a delegation the links are those of the died list. */
 	for (uint32_t at = r.value.delegation ? r.queue_head : 0; at;)
@@ -247,7 +247,7 @@ static void put_head(struct writer *w, const struct tables *t, uint32_t hosts, c
 	put_u32(w, t->n_cells);
 	put_u32(w, t->n_waits);
 	put_u32(w, hosts);
-	snapshot_put_agreed(w, a);
+	record_put_agreed(w, a);
 }
 
 static void table_copy_begin(struct table_copy *c, const struct tables *t, const struct table_extent *e,
@@ -260,7 +260,7 @@ static void table_copy_begin(struct table_copy *c, const struct tables *t, const
 	put_head(&w, t, e->hosts, &t->agreed);
 	for (uint32_t i = 1; i < t->n_hosts; i++)
 		if (tables_host(t, i)->incarnation)
-			snapshot_put_host(&w, (uint16_t)i, tables_host(t, i));
+			record_put_host(&w, (uint16_t)i, tables_host(t, i));
 	ASSERT(w.ok && w.len == e->rows_at);
 	c->final = e->rows_at;
 }

@@ -253,6 +253,10 @@ const char *table_check(const struct tables *t);
 
 /* ---- readers, in any process ---- */
 
+/* One hash of all that hosts agree on, equal on all hosts at the same index of the log. Walks all rows. The names count
+ * once the first was used. */
+uint64_t tables_hash(const struct tables *t);
+
 /* Looks a key up: 1 and *ret_value, or 0 when there is no row, or -EAGAIN when the writer was too
  * busy to get a steady look in a bounded number of tries, or -ENETUNREACH while a copy is installed.
  * What it shows may not be committed yet: a successor may take the last transaction back. */

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The public header, the shared and the static library and the manual name the same
-# calls: nothing more, nothing less. The library needs libc alone.
+# calls: nothing more, nothing less. The library needs libc alone, and has none of the agent's state machine and snapshots.
 set -eu
 BUILD=${BUILD:-build}
 [ -n "$(ls lib/*.c 2>/dev/null)" ] || exit 0
@@ -25,6 +25,11 @@ if [ -n "$needed" ]; then
 	echo "libpaxshm.so needs more than libc:" $needed
 	bad=1
 fi
+
+for name in $(nm --defined-only "$BUILD/libpaxshm.a" | awk 'NF == 3 { print $3 }' | grep -xE 'apply_command|command_decode|lock_table_.*|snapshot_.*'); do
+	echo "libpaxshm has $name: only the agent links shm/state and shm/snapshot"
+	bad=1
+done
 
 pages=$(ls docs/*.3 2>/dev/null || true)
 for name in $header; do

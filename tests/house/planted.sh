@@ -121,9 +121,10 @@ library() {
 	ar rcs out/libpaxshm.a out/planted.o
 	[ -n "$(ls lib/*.c 2>/dev/null)" ] || touch lib/planted.c
 }
-library table_insert paxshm_unlock
+library apply_command paxshm_unlock
 echo 'int paxshm_planted(void);' >>lib/paxshm.h
-planted exports 'also has table_insert' 'lacks paxshm_unlock' 'lacks paxshm_planted' 'paxshm_planted: no manual page'
+planted exports 'also has apply_command' 'lacks paxshm_unlock' 'lacks paxshm_planted' 'paxshm_planted: no manual page' \
+	'apply_command: only the agent links'
 
 # A call that the oldest glibc lacks.
 echo 'void closefrom(int); int main(void) { closefrom(3); }' | ${CC:-gcc} -x c - -o out/paxctl

@@ -74,9 +74,9 @@ static void await_equal_tables(struct fleet *f, unsigned last)
 			errx(1, "host %u does not catch up", first_behind(f, last));
 		run_until(f, f->now_ns + NS_PER_MS);
 	} while (first_behind(f, last));
-	hash = snapshot_state_hash(f->hosts[1].segments.tables);
+	hash = tables_hash(f->hosts[1].segments.tables);
 	for (unsigned host = 2; host <= last; host++)
-		if (snapshot_state_hash(f->hosts[host].segments.tables) != hash)
+		if (tables_hash(f->hosts[host].segments.tables) != hash)
 			errx(1, "the tables of host %u differ from those of host 1", host);
 }
 

@@ -114,7 +114,7 @@ Test(lock_access, snapshots_carry_any_state_of_semaphores)
 		if (i % 8)
 			continue;
 		state_copy(&copy, &s);
-		cr_assert_eq(snapshot_state_hash(copy.tables), snapshot_state_hash(s.tables));
+		cr_assert_eq(tables_hash(copy.tables), tables_hash(s.tables));
 	}
 	state_release(&s);
 	state_release(&copy);

@@ -10,7 +10,7 @@ static void check_same_hash(struct sim *s, struct host *h)
 {
 	const struct agreed *a = &h->memory.tables->agreed;
 	struct log_entry *e = log_at(s, a->applied);
-	uint64_t hash = snapshot_state_hash(h->memory.tables);
+	uint64_t hash = tables_hash(h->memory.tables);
 
 	CHECK(s, !e->state_hash || e->state_hash == hash, "host %u has other tables at slot %llu than another host", h->id, (ull)a->applied);
 	e->state_hash = hash;
@@ -120,12 +120,12 @@ void tables_check_asleep(struct sim *s, const struct host *h)
 
 void tables_same_everywhere(struct sim *s)
 {
-	uint64_t hash = snapshot_state_hash(s->host[1].memory.tables);
+	uint64_t hash = tables_hash(s->host[1].memory.tables);
 
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
 		struct host *h = &s->host[id];
 
-		CHECK(s, snapshot_state_hash(h->memory.tables) == hash, "hosts 1 and %u have different tables at the end", id);
+		CHECK(s, tables_hash(h->memory.tables) == hash, "hosts 1 and %u have different tables at the end", id);
 		reference_compare(s, h, true);
 	}
 }

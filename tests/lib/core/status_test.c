@@ -106,7 +106,7 @@ Test(status, status_hashes_when_asked)
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(paxshm_status(session, PAXSHM_STATUS_HASH, &st), 0);
 	fake_lock(&fake);
-	cr_assert_eq(st.state_hash, snapshot_state_hash(fake.tables));
+	cr_assert_eq(st.state_hash, tables_hash(fake.tables));
 	fake_unlock(&fake);
 	cr_assert_neq(st.state_hash, 0);
 }

@@ -42,7 +42,7 @@ static void check_equal(void)
 	cr_assert_eq(to.tables->ready, 0, "the caller says when");
 	to.tables->ready = 1;
 	state_check(&to);
-	cr_assert_eq(snapshot_state_hash(to.tables), snapshot_state_hash(from.tables));
+	cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
 }
 
 Test(snapshot_install, readers_are_kept_away_until_the_end)

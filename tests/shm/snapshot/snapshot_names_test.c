@@ -91,7 +91,7 @@ Test(snapshot_names, a_copy_goes_on_as_the_original)
 
 		cr_assert_eq(a.outcome, b.outcome);
 		cr_assert_eq(a.row, b.row);
-		cr_assert_eq(snapshot_state_hash(to.tables), snapshot_state_hash(from.tables));
+		cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
 	}
 	state_check(&to);
 }
@@ -133,7 +133,7 @@ Test(snapshot_names, names_that_stood_there_before_are_gone)
 	state_up(&empty, 1);
 	state_copy(&from, &empty);
 	state_check(&from);
-	cr_assert_eq(snapshot_state_hash(from.tables), snapshot_state_hash(empty.tables));
+	cr_assert_eq(tables_hash(from.tables), tables_hash(empty.tables));
 	for (unsigned i = 0; i < KEYS; i++) {
 		struct state_key key = state_key(i);
 
@@ -190,7 +190,7 @@ Test(snapshot_names, left_after_any_bite_and_begun_again_it_is_whole)
 		snapshot_install(to.tables, bytes, len);
 		to.tables->ready = 1;
 		state_check(&to);
-		cr_assert_eq(snapshot_state_hash(to.tables), snapshot_state_hash(from.tables));
+		cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
 		bites++;
 	} while (!done);
 	cr_assert_gt(bites, 10);

@@ -100,7 +100,7 @@ Test(snapshot, the_copy_is_equal)
 {
 	state_copy(&to, &from);
 	state_check(&to);
-	cr_assert_eq(snapshot_state_hash(to.tables), snapshot_state_hash(from.tables));
+	cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
 }
 
 Test(snapshot, the_copy_goes_on_as_the_original)
@@ -113,7 +113,7 @@ Test(snapshot, the_copy_goes_on_as_the_original)
 
 		state_apply(&from, &c);
 		state_apply(&to, &c);
-		cr_assert_eq(snapshot_state_hash(to.tables), snapshot_state_hash(from.tables));
+		cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
 	}
 }
 
@@ -124,7 +124,7 @@ Test(snapshot, whatever_stood_there_before_is_gone)
 	state_init(&empty, 12, 8, 16);
 	state_copy(&from, &empty);
 	state_check(&from);
-	cr_assert_eq(snapshot_state_hash(from.tables), snapshot_state_hash(empty.tables));
+	cr_assert_eq(tables_hash(from.tables), tables_hash(empty.tables));
 	state_copy(&from, &to);
 	fill(&from, 99, 300);
 	state_check(&from);
@@ -193,7 +193,7 @@ Test(snapshot, installed_again_after_a_death_in_the_middle_it_is_whole)
 	to.tables->ready = 0;
 	snapshot_install(to.tables, bytes, len);
 	state_check(&to);
-	cr_assert_eq(snapshot_state_hash(to.tables), snapshot_state_hash(from.tables));
+	cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
 }
 
 Test(snapshot, who_watched_a_row_sees_that_it_changed)
@@ -214,13 +214,13 @@ Test(snapshot, a_hosts_own_view_is_its_own)
 		i++;
 	v = table_value(from.tables, i);
 	v.gate = 4711;
-	uint64_t hash = snapshot_state_hash(from.tables);
+	uint64_t hash = tables_hash(from.tables);
 
 	table_set(from.tables, NULL, i, &v);
 	strcpy(tables_host(from.tables, 2)->name, "hostb");
 	tables_host(from.tables, 2)->linked = 1;
 	tables_host(from.tables, 2)->role = HOST_VOTER;
-	cr_assert_eq(snapshot_state_hash(from.tables), hash);
+	cr_assert_eq(tables_hash(from.tables), hash);
 
 	strcpy(tables_host(to.tables, 2)->name, "mine");
 	tables_host(to.tables, 2)->role = HOST_OBSERVER;
@@ -235,21 +235,21 @@ Test(snapshot, a_hosts_own_view_is_its_own)
 
 Test(snapshot, the_hash_sees_every_agreed_field)
 {
-	uint64_t hash = snapshot_state_hash(from.tables);
+	uint64_t hash = tables_hash(from.tables);
 	struct agreed *a = &from.tables->agreed;
 	uint32_t i = 1;
 
 	a->applied++;
-	cr_assert_neq(snapshot_state_hash(from.tables), hash);
+	cr_assert_neq(tables_hash(from.tables), hash);
 	a->applied--;
 	tables_host(from.tables, 2)->last_number++;
-	cr_assert_neq(snapshot_state_hash(from.tables), hash);
+	cr_assert_neq(tables_hash(from.tables), hash);
 	tables_host(from.tables, 2)->last_number--;
 	tables_host(from.tables, 2)->down ^= 1;
-	cr_assert_neq(snapshot_state_hash(from.tables), hash);
+	cr_assert_neq(tables_hash(from.tables), hash);
 	tables_host(from.tables, 2)->down ^= 1;
 	a->leads++;
-	cr_assert_neq(snapshot_state_hash(from.tables), hash);
+	cr_assert_neq(tables_hash(from.tables), hash);
 	a->leads--;
 	while (!tables_row(from.tables, i)->key_len)
 		i++;
@@ -257,18 +257,18 @@ Test(snapshot, the_hash_sees_every_agreed_field)
 
 	v.base++;
 	table_set(from.tables, NULL, i, &v);
-	cr_assert_neq(snapshot_state_hash(from.tables), hash);
+	cr_assert_neq(tables_hash(from.tables), hash);
 	v.base--;
 	table_set(from.tables, NULL, i, &v);
-	cr_assert_eq(snapshot_state_hash(from.tables), hash);
+	cr_assert_eq(tables_hash(from.tables), hash);
 }
 
 Test(snapshot, the_hash_does_not_depend_on_chains)
 {
-	uint64_t hash = snapshot_state_hash(from.tables);
+	uint64_t hash = tables_hash(from.tables);
 
 	table_rebuild(from.tables);
-	cr_assert_eq(snapshot_state_hash(from.tables), hash);
+	cr_assert_eq(tables_hash(from.tables), hash);
 }
 
 Test(snapshot, who_is_down_and_who_leads_go_over)
@@ -509,7 +509,7 @@ Test(snapshot, those_who_share_fit_their_row)
 
 Test(snapshot, the_hash_sees_who_shares)
 {
-	uint64_t hash = snapshot_state_hash(from.tables);
+	uint64_t hash = tables_hash(from.tables);
 	struct snapshot_view v = view();
 	struct row_record r = snapshot_row(&v, row_which(&v, is_shared));
 	struct table_wait *w = tables_wait(from.tables, r.value.holder), kept = *w;
@@ -517,7 +517,7 @@ Test(snapshot, the_hash_sees_who_shares)
 #define seen(change) \
 	do { \
 		change; \
-		cr_assert_neq(snapshot_state_hash(from.tables), hash, #change); \
+		cr_assert_neq(tables_hash(from.tables), hash, #change); \
 		*w = kept; \
 	} while (0)
 	seen(w->host ^= 1);
@@ -525,7 +525,7 @@ Test(snapshot, the_hash_sees_who_shares)
 	seen(w->incarnation ^= 1);
 	seen(w->delegation ^= 1);
 	seen(w->base ^= 1);
-	cr_assert_eq(snapshot_state_hash(from.tables), hash);
+	cr_assert_eq(tables_hash(from.tables), hash);
 }
 
 Test(snapshot, what_is_taken_holds_together)

@@ -67,9 +67,9 @@ Test(apply, a_command_takes_effect_once)
 
 	cr_assert_eq(state_apply(&s, &c).applied, APPLIED_DONE);
 	release(1, A, 0);
-	hash = snapshot_state_hash(s.tables);
+	hash = tables_hash(s.tables);
 	cr_assert_eq(state_apply(&s, &c).applied, APPLIED_REPEATED);
-	cr_assert_eq(snapshot_state_hash(s.tables), hash);
+	cr_assert_eq(tables_hash(s.tables), hash);
 }
 
 Test(apply, a_command_ahead_or_of_an_older_life_is_ignored)
@@ -526,7 +526,7 @@ static unsigned apply_with_deaths(struct state *victim, const struct command *c,
 		}
 		deaths++;
 		cr_assert(table_recover(victim->tables, &victim->undo));
-		cr_assert_eq(snapshot_state_hash(victim->tables), before);
+		cr_assert_eq(tables_hash(victim->tables), before);
 	}
 	victim->undo.probe = NULL;
 	victim->slot++;
@@ -567,20 +567,20 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 			state_leads(&copied, ballot);
 			state_leads(&killed, ballot);
 		}
-		before = snapshot_state_hash(s.tables);
+		before = tables_hash(s.tables);
 		refills += state_apply(&s, &c).outcome == LOCK_GRANTED && c.kind == COMMAND_REFILL;
-		hash = snapshot_state_hash(s.tables);
+		hash = tables_hash(s.tables);
 		changed_kind[c.kind] |= hash != before;
 
 		if (i % 1000 == 500) { /* fell out of the log: a copy instead */
 			state_copy(&copied, &s);
-			cr_assert_eq(snapshot_state_hash(copied.tables), hash);
+			cr_assert_eq(tables_hash(copied.tables), hash);
 		} else {
 			state_apply(&copied, &c);
 		}
 		deaths += apply_with_deaths(&killed, &c, before);
-		cr_assert_eq(snapshot_state_hash(copied.tables), hash, "step %u, %s, copied", i, command_name(c.kind));
-		cr_assert_eq(snapshot_state_hash(killed.tables), hash, "step %u, %s, killed", i, command_name(c.kind));
+		cr_assert_eq(tables_hash(copied.tables), hash, "step %u, %s, copied", i, command_name(c.kind));
+		cr_assert_eq(tables_hash(killed.tables), hash, "step %u, %s, killed", i, command_name(c.kind));
 		if (i % 100 == 0) {
 			state_check(&s);
 			state_check(&copied);

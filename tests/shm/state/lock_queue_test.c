@@ -295,14 +295,14 @@ Test(lock_queue, only_a_share_of_the_host_is_refilled)
 	acquire(1, B, EX);
 	lock_table_acquire(s.tables, &s.undo, &permit, semaphore.bytes, semaphore.len, &row);
 	state_commit(&s);
-	uint64_t hash = snapshot_state_hash(s.tables);
+	uint64_t hash = tables_hash(s.tables);
 
 	cr_assert_eq(refill(2, A, hold(1, A).delegation), LOCK_IGNORED);
 	cr_assert_eq(refill(1, A, hold(1, B).delegation), LOCK_IGNORED);
 	cr_assert_eq(refill(1, B, hold(1, B).delegation), LOCK_IGNORED);
 	cr_assert_eq(refill(1, semaphore, hold(1, semaphore).delegation), LOCK_IGNORED);
 	cr_assert_eq(refill(1, state_key(3), hold(1, A).delegation), LOCK_IGNORED);
-	cr_assert_eq(snapshot_state_hash(s.tables), hash);
+	cr_assert_eq(tables_hash(s.tables), hash);
 }
 
 Test(lock_queue, who_waits_no_more_does_not_keep_others_from_sharing)

@@ -26,7 +26,7 @@ static void down(void)
 	state_check(&s);
 	state_copy(&other, &s);
 	state_check(&other);
-	cr_assert_eq(snapshot_state_hash(other.tables), snapshot_state_hash(s.tables));
+	cr_assert_eq(tables_hash(other.tables), tables_hash(s.tables));
 	state_release(&s);
 	state_release(&other);
 }
@@ -219,10 +219,10 @@ Test(value_table, numbers_are_decimal_and_have_64_bits)
 Test(value_table, the_state_hash_covers_values)
 {
 	set(A, "1");
-	uint64_t hash = snapshot_state_hash(s.tables);
+	uint64_t hash = tables_hash(s.tables);
 
 	table_set_value_cell(s.tables, NULL, table_find(s.tables, A.bytes, A.len), "2", 1);
-	cr_expect_neq(snapshot_state_hash(s.tables), hash);
+	cr_expect_neq(tables_hash(s.tables), hash);
 	down();
 }
 
@@ -233,7 +233,7 @@ Test(value_table, a_snapshot_has_the_values_of_its_beginning)
 
 	set(A, "1");
 	set(B, "erased");
-	uint64_t hash = snapshot_state_hash(s.tables);
+	uint64_t hash = tables_hash(s.tables);
 
 	snapshot_copy_begin(&copy, s.tables, bytes, sizeof(bytes));
 	s.undo.before = snapshot_copy_before;
@@ -246,7 +246,7 @@ Test(value_table, a_snapshot_has_the_values_of_its_beginning)
 	s.undo.before = NULL;
 	cr_assert_null(snapshot_verify(other.tables, bytes, copy.extent.len));
 	snapshot_install(other.tables, bytes, copy.extent.len);
-	cr_expect_eq(snapshot_state_hash(other.tables), hash);
+	cr_expect_eq(tables_hash(other.tables), hash);
 	down();
 }
 

@@ -534,7 +534,7 @@ static inline void equal_tables(void)
 {
 	for (uint16_t i = 2; i <= n_hosts; i++) {
 		cr_assert_eq(hosts[i].memory.tables->agreed.applied, hosts[1].memory.tables->agreed.applied);
-		cr_assert_eq(snapshot_state_hash(hosts[i].memory.tables), snapshot_state_hash(hosts[1].memory.tables));
+		cr_assert_eq(tables_hash(hosts[i].memory.tables), tables_hash(hosts[1].memory.tables));
 	}
 }
 

@@ -329,7 +329,7 @@ Test(snapshot_receive, nothing_of_a_copy_that_is_not_good_is_ever_seen)
 	h = &hosts[away];
 	liar = copy_of(&hosts[1], &n);
 	h->up = true;
-	hash = snapshot_state_hash(h->memory.tables);
+	hash = tables_hash(h->memory.tables);
 	for (unsigned bad = 0; bad < 40; bad++) {
 		uint64_t at = n / 40 * bad;
 
@@ -340,7 +340,7 @@ Test(snapshot_receive, nothing_of_a_copy_that_is_not_good_is_ever_seen)
 			now_ns += NS_PER_MS;
 			step(h, (struct agent_event){ .kind = AGENT_TURN });
 			cr_assert_eq(h->memory.tables->ready, 1);
-			cr_assert_eq(snapshot_state_hash(h->memory.tables), hash);
+			cr_assert_eq(tables_hash(h->memory.tables), hash);
 		}
 		liar[at] ^= 1;
 	}

@@ -286,7 +286,7 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 	s = open_session(giver, 6);
 	asks(2);
 	forget_frames();
-	hash = snapshot_state_hash(t);
+	hash = tables_hash(t);
 	applied = t->agreed.applied;
 	for (unsigned i = 0; have < len; i++, now_ns += NS_PER_MS) {
 		char key[16];
@@ -314,14 +314,14 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 		snprintf(key, sizeof(key), "new%u", i);
 		release(giver, held_by, &held[39 - i % 40]);
 		acquire(giver, s, key);
-		cr_assert_neq(snapshot_state_hash(t), hash);
+		cr_assert_neq(tables_hash(t), hash);
 		queue_first = queue_end = 0;
 	}
 	theirs = calloc(1, agent_tables_size(&giver->config.limits));
 	tables_format(theirs, &giver->config.limits.capacity, "test", 2);
 	cr_assert_null(snapshot_verify(theirs, copy, len));
 	snapshot_install(theirs, copy, len);
-	cr_assert_eq(snapshot_state_hash(theirs), hash);
+	cr_assert_eq(tables_hash(theirs), hash);
 	cr_assert_gt(agent_snapshots(giver->agent).early, 0);
 	free(copy);
 	free(theirs);

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot, the hash: what is written, verified and installed stands in snapshot_*.c. */
-#include "shm/snapshot/snapshot.h"
-#include "shm/snapshot/snapshot_names.h"
-#include "shm/snapshot/snapshot_records.h"
+/*
+ * table_hash: tables_hash(). A program may hash the tables while the agent writes them. The result is then worthless,
+ * but every index is compared with its bound, and every walk ends.
+ */
+#include "shm/table/table_records.h"
 
-/* Whoever maps the tables may ask while the agent writes: the answer is then worthless, but every
- * walk ends. */
+#define SEED 0x3350414e53584150ull /* the same in every release: administrators compare the hashes of hosts */
+
 static uint64_t hash_waits(const struct tables *t, uint64_t h, uint32_t at)
 {
 	uint32_t left = t->n_waits;
@@ -28,13 +29,13 @@ static uint64_t hash_rows(const struct tables *t, uint64_t h)
 	uint32_t rows = MIN(t->agreed.rows_high, t->n_rows);
 
 	for (uint32_t i = 1; i <= rows; i++) {
-		struct row_record r = snapshot_row_of(t, i, key);
+		struct row_record r = record_of_row(t, i, key);
 		struct writer w = writer_on(bytes, sizeof(bytes));
 
-		snapshot_put_row(&w, &r);
+		record_put_row(&w, &r);
 		h = hash_bytes(h, bytes, w.len);
 		h = hash_bytes(h, key, sizeof(key));
-		if (snapshot_has_value(&r) && r.cell[VALUE_CELL] <= t->n_cells)
+		if (record_has_value(&r) && r.cell[VALUE_CELL] <= t->n_cells)
 			h = hash_bytes(h, tables_cell(t, r.cell[VALUE_CELL]), KEY_CELL);
 		if (r.key_len && r.value.delegation)
 			h = hash_waits(t, hash_waits(t, h, r.queue_head), r.value.holder);
@@ -60,22 +61,43 @@ static uint64_t hash_table(const struct tables *t)
 	struct writer w = writer_on(bytes, sizeof(bytes));
 	uint64_t h;
 
-	snapshot_put_agreed(&w, &t->agreed);
-	h = hash_bytes(SNAPSHOT_MAGIC, bytes, w.len);
+	record_put_agreed(&w, &t->agreed);
+	h = hash_bytes(SEED, bytes, w.len);
 	for (uint32_t i = 1; i < t->n_hosts; i++)
 		if (tables_host(t, i)->incarnation) {
 			w = writer_on(bytes, sizeof(bytes));
-			snapshot_put_host(&w, (uint16_t)i, tables_host(t, i));
+			record_put_host(&w, (uint16_t)i, tables_host(t, i));
 			h = hash_bytes(h, bytes, w.len);
 		}
 	return hash_free(t, hash_rows(t, h));
 }
 
-/* Names come in where there ever was one. */
-uint64_t snapshot_state_hash(const struct tables *t)
+static uint64_t hash_published(const struct names *n, uint64_t h)
+{
+	uint32_t rows = MIN(n->table.agreed.rows_high, n->table.n_rows);
+
+	for (uint32_t i = 1; i <= rows; i++) {
+		unsigned char bytes[PUBLISHED_BYTES];
+		struct writer w = writer_on(bytes, sizeof(bytes));
+		struct name_row row = *names_published(n, i);
+		uint32_t at = row.address;
+
+		row.address = 0;
+		record_put_published(&w, &row);
+		h = hash_bytes(h, bytes, w.len);
+		for (uint32_t done = 0; done < row.address_len && at && at <= n->n_addresses;
+		     done += ADDRESS_CELL_BYTES) {
+			h = hash_bytes(h, names_address(n, at)->bytes, ADDRESS_CELL_BYTES);
+			at = (uint32_t)names_address(n, at)->next;
+		}
+	}
+	return hash_mix(h ^ n->addresses_used);
+}
+
+uint64_t tables_hash(const struct tables *t)
 {
 	const struct names *n = tables_names(t);
 	uint64_t h = hash_table(t);
 
-	return n && n->table.agreed.rows_high ? published_hash(n, hash_mix(h ^ hash_table(&n->table))) : h;
+	return n && n->table.agreed.rows_high ? hash_published(n, hash_mix(h ^ hash_table(&n->table))) : h;
 }
