@@ -7,7 +7,6 @@
 #include "shm/layout.h"
 
 #define VOTERS_MAX 7u
-#define VOTER_LIST_BYTES (8u + 8 + 1 + 2 * VOTERS_MAX) /* encoded, at most */
 #define VOTERS_ANEW UINT64_MAX /* as version, where a list is proposed: the first one of its era */
 
 struct voter_list {

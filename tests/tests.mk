@@ -100,7 +100,7 @@ $(call tests_of,$(TEST_SRC)): %: %.o $(NO_CERTIFICATES) $(TEST_ARCHIVES)
 	$(call link,$(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) -Wl$(comma)--end-group \
 		$(PAXSHMD_LIBS) $(PAXCTL_LIBS) $(call packages,--libs,criterion) -lm)
 
-$(BUILD)/sim: $(call objects,$(SIM_SRC)) $(BUILD)/all.a
+$(BUILD)/sim: $(call objects,$(SIM_SRC) tests/shm/table/table_check.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS) $(PAXCTL_LIBS))
 
 $(BUILD)/sim-spaces: $(call objects,$(SIM_SPACES_SRC)) $(BUILD)/all.a
@@ -274,7 +274,7 @@ FUZZ_SECONDS ?= 10
 FUZZERS := $(patsubst tests/fuzz/%.c,$(FUZZ_BUILD)/%,$(FUZZ_SRC))
 FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -fno-strict-aliasing -pthread -O1 -g \
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
-FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) \
+FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c tests/shm/table/table_check.c $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) \
 	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)) \
 	$(wildcard $(addprefix tools/paxshmd/io/,peers/*_frame.c peers/voter_address.c spaces/space_frame.c spaces/*ledger*.c)))
 

@@ -11,7 +11,7 @@
  * (snapshot_names.h).
  *
  * Making, verifying and installing one are each done in bites, as large as the caller says, so that
- * nobody is held up by tables of any size; the short names (write, verify, install) do all at once.
+ * nobody is held up by tables of any size.
  *
  *   tables --copy, while they go on changing--> bytes --check--> good --install--> other tables
  *
@@ -59,13 +59,11 @@ struct snapshot_parts {
 	struct published_view published;
 };
 
-/* Bytes of a snapshot that is made now, and of the largest with these capacities. */
-uint64_t snapshot_size(const struct tables *t);
-uint64_t snapshot_size_max(const struct table_capacity *capacity);
+struct snapshot_extent snapshot_extent_now(const struct tables *t);
 
-/* Memory in which it can be made: the bytes, and a mark for each of its records behind them. */
-uint64_t snapshot_room(const struct tables *t);
-uint64_t snapshot_room_max(const struct table_capacity *capacity);
+/* The memory in which a snapshot can be made: its bytes, and behind them a mark for each record. */
+uint64_t snapshot_extent_room(const struct snapshot_extent *e);
+uint64_t snapshot_room_max(const struct table_capacity *capacity); /* of the largest with these capacities */
 
 /* ---- making one (snapshot_write.c) ----
  *
@@ -101,16 +99,13 @@ struct snapshot_copy {
 	struct published_copy published;
 };
 
-/* `memory`: 8-aligned, at least snapshot_room() of it. */
+/* `memory`: 8-aligned, with the room for snapshot_extent_now(). */
 void snapshot_copy_begin(struct snapshot_copy *c, const struct tables *t, void *memory, uint64_t cap);
 /* Goes on by about `bytes` (a record more, at most): answers how many from the start are final; all
  * extent.len of them when it is done. */
 uint64_t snapshot_copy_more(struct snapshot_copy *c, uint64_t bytes);
 /* `at` is about to change; whatever has no record is passed over. */
 void snapshot_copy_before(void *copy, const void *at);
-
-/* All of it; answers the length. */
-uint64_t snapshot_write(const struct tables *t, void *memory, uint64_t cap);
 
 /* The empty tables with which this era begins, for tables like t; answers the length. */
 uint64_t snapshot_write_era(const struct tables *t, uint32_t era, void *memory, uint64_t cap);
@@ -144,16 +139,11 @@ struct snapshot_check {
 
 /* The bytes must stay as they are until it is done. */
 void snapshot_check_begin(struct snapshot_check *c, const struct tables *t, const void *bytes, uint64_t len);
-/* Looks at about so many records more (a queue more, at most). True: done, and `wrong` is the verdict. */
+/* Looks at about so many records more (a queue more, at most). True: done, and `wrong` is the verdict. It refuses
+ * another version, other capacities than t has, a wrong length or hash, a snapshot from the midst of a slot, an index out
+ * of range, a list that does not end, and an element with two owners or none. Whatever passes may be installed. It does
+ * not notice a key that stands in two rows. */
 bool snapshot_check_more(struct snapshot_check *c, uint32_t records);
-
-/* NULL, or what is wrong: other version, other capacities than t has, cut short, hash, in the midst of a slot, any
- * index out of range, any list that does not end, any element owned twice or by nobody. Whatever passes may be
- * installed; that no key stands there twice is table_check's to say, afterwards. */
-const char *snapshot_verify(const struct tables *t, const void *bytes, uint64_t len);
-
-/* The slot at which a verified snapshot stands. */
-uint64_t snapshot_slot(const struct tables *t, const void *bytes, uint64_t len);
 
 /* ---- putting a verified one in place of the agreed part (snapshot_install.c) ----
  *
@@ -173,7 +163,5 @@ struct snapshot_install {
 void snapshot_install_begin(struct snapshot_install *i, struct tables *t, const void *bytes, uint64_t len);
 /* So many records or buckets more. True: done. */
 bool snapshot_install_more(struct snapshot_install *i, uint32_t records);
-
-void snapshot_install(struct tables *t, const void *bytes, uint64_t len);
 
 #endif

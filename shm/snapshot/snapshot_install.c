@@ -92,14 +92,6 @@ static void install_wait(struct tables *t, const struct snapshot_view *v, uint32
 	store_bytes((uint64_t *)tables_wait(t, i), &wait, sizeof(wait));
 }
 
-uint64_t snapshot_slot(const struct tables *t, const void *bytes, uint64_t len)
-{
-	struct snapshot_parts parts;
-
-	ASSERT(!snapshot_open_parts(t, bytes, len, &parts));
-	return parts.locks.agreed.applied;
-}
-
 /* ---- bites: of the records 1 .. `of` of a stage the next; true: that was the last ---- */
 
 enum {
@@ -221,13 +213,4 @@ bool snapshot_install_more(struct snapshot_install *i, uint32_t records)
 		return false;
 	atom_store_seq_cst(&tables_names(i->locks)->table.ready, 1);
 	return true;
-}
-
-void snapshot_install(struct tables *t, const void *bytes, uint64_t len)
-{
-	struct snapshot_install i;
-
-	snapshot_install_begin(&i, t, bytes, len);
-	while (!snapshot_install_more(&i, UINT32_MAX))
-		;
 }

@@ -464,13 +464,3 @@ bool snapshot_check_more(struct snapshot_check *c, uint32_t records)
 	}
 	return c->wrong || done;
 }
-
-const char *snapshot_verify(const struct tables *t, const void *bytes, uint64_t len)
-{
-	struct snapshot_check c;
-
-	snapshot_check_begin(&c, t, bytes, len);
-	while (!snapshot_check_more(&c, UINT32_MAX))
-		;
-	return c.wrong;
-}

@@ -20,13 +20,13 @@ static uint64_t marks_words(const struct table_extent *e)
 	return ((uint64_t)e->rows + e->cells + e->waits + 63) / 64;
 }
 
-static uint64_t room(const struct snapshot_extent *e)
+uint64_t snapshot_extent_room(const struct snapshot_extent *e)
 {
 	return align_up(e->len, 8) +
 	       8 * (marks_words(&e->locks) + marks_words(&e->names) + published_marks_words(&e->published));
 }
 
-static struct snapshot_extent extent_now(const struct tables *t)
+struct snapshot_extent snapshot_extent_now(const struct tables *t)
 {
 	const struct names *n = tables_names(t);
 	struct snapshot_extent e = { .locks = table_extent(snapshot_hosts_registered(t), &t->agreed) };
@@ -63,28 +63,11 @@ static struct snapshot_extent extent_max(const struct table_capacity *capacity)
 	return e;
 }
 
-uint64_t snapshot_size(const struct tables *t)
-{
-	return extent_now(t).len;
-}
-
-uint64_t snapshot_size_max(const struct table_capacity *capacity)
-{
-	return extent_max(capacity).len;
-}
-
-uint64_t snapshot_room(const struct tables *t)
-{
-	struct snapshot_extent e = extent_now(t);
-
-	return room(&e);
-}
-
 uint64_t snapshot_room_max(const struct table_capacity *capacity)
 {
 	struct snapshot_extent e = extent_max(capacity);
 
-	return room(&e);
+	return snapshot_extent_room(&e);
 }
 
 /* ---- records, each once ---- */
@@ -268,13 +251,13 @@ static void table_copy_begin(struct table_copy *c, const struct tables *t, const
 void snapshot_copy_begin(struct snapshot_copy *c, const struct tables *t, void *memory, uint64_t cap)
 {
 	const struct names *n = tables_names(t);
-	struct snapshot_extent e = extent_now(t);
+	struct snapshot_extent e = snapshot_extent_now(t);
 	unsigned char *bytes = memory;
 	uint64_t *marks = (uint64_t *)(bytes + align_up(e.len, 8));
 
 	ASSERT(t->agreed.applied_part == 0);
 	ASSERT((uintptr_t)memory % 8 == 0);
-	ASSERT(cap >= room(&e));
+	ASSERT(cap >= snapshot_extent_room(&e));
 	*c = (struct snapshot_copy){ .bytes = bytes, .extent = e, .slot = t->agreed.applied };
 	table_copy_begin(&c->locks, t, &e.locks, bytes, marks);
 	c->final = c->locks.final;
@@ -326,16 +309,6 @@ uint64_t snapshot_copy_more(struct snapshot_copy *c, uint64_t bytes)
 	else if (c->published.final < e->published.len)
 		c->final = e->locks.len + e->names.len + published_copy_more(&c->published, bytes);
 	return c->final;
-}
-
-uint64_t snapshot_write(const struct tables *t, void *memory, uint64_t cap)
-{
-	struct snapshot_copy c;
-
-	snapshot_copy_begin(&c, t, memory, cap);
-	while (snapshot_copy_more(&c, c.extent.len) < c.extent.len)
-		;
-	return c.extent.len;
 }
 
 uint64_t snapshot_write_era(const struct tables *t, uint32_t era, void *memory, uint64_t cap)

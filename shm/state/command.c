@@ -308,27 +308,3 @@ bool command_decode(struct reader *r, struct command *ret)
 	memcpy(ret, &c, COMMAND_HEAD + c.key_len);
 	return true;
 }
-
-const char *command_name(uint8_t kind)
-{
-	static const char *const names[] = {
-		[COMMAND_FOUND] = "found",
-		[COMMAND_HOST_UP] = "host-up",
-		[COMMAND_ACQUIRE] = "acquire",
-		[COMMAND_RELEASE] = "release",
-		[COMMAND_CANCEL] = "cancel",
-		[COMMAND_HOST_DOWN] = "host-down",
-		[COMMAND_SWEEP] = "sweep",
-		[COMMAND_REPORT] = "report",
-		[COMMAND_STOP] = "stop",
-		[COMMAND_VOTERS] = "voters",
-		[COMMAND_CONVERT] = "convert",
-		[COMMAND_VALUE] = "value",
-		[COMMAND_ADD] = "add",
-		[COMMAND_EXPIRE_DEATHS] = "expire-deaths",
-		[COMMAND_EXPIRE_WAITERS] = "expire-waiters",
-		[COMMAND_REFILL] = "refill",
-	};
-
-	return kind_known(kind) ? names[kind] : "unknown";
-}

@@ -129,6 +129,4 @@ static inline bool command_expires(uint8_t kind)
 /* Whether only the leader says it, of the cluster or of another host: never taken from a peer. */
 bool command_is_leaders(uint8_t kind);
 
-const char *command_name(uint8_t kind); /* for traces */
-
 #endif

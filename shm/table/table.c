@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table: see table.h. Shape and arithmetic, then the writer. Readers stand in table_read.c, the check
- * of everything in table_check.c.
+ * table: see table.h. Shape and arithmetic, then the writer. Readers stand in table_read.c.
  *
  * Where a row can be, and what a reader who still stands on it sees:
  *
@@ -474,8 +473,8 @@ uint32_t table_insert(struct tables *t, struct undo *u, const void *key, uint32_
 	SET(u, row->queue_tail, 0);
 	row_write_key(t, u, row, &k);
 	row_show(u, row, &(struct lock_value){ 0 });
-	SET_RELEASE(u, row->key_len, len); /* from here on table_read_row shows it */
-	slot_take(t, u, k.hash, i);        /* from here on table_read does */
+	SET_RELEASE(u, row->key_len, len); /* from here on a reader of rows sees it */
+	slot_take(t, u, k.hash, i);        /* from here on a lookup finds it */
 	return i;
 }
 
@@ -651,13 +650,4 @@ void table_rebuild_row(struct tables *t, uint32_t i)
 void table_rebuilt(struct tables *t)
 {
 	atom_store_release(&t->recoveries, (t->recoveries | 1) + 1);
-}
-
-void table_rebuild(struct tables *t)
-{
-	for (uint32_t b = 0; b < t->n_buckets; b++)
-		table_rebuild_bucket(t, b);
-	for (uint32_t i = 1; i <= t->agreed.rows_high; i++)
-		table_rebuild_row(t, i);
-	table_rebuilt(t);
 }

@@ -239,17 +239,11 @@ void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot,
  * and called again. */
 bool table_recover(struct tables *t, struct undo *u);
 
-/* Rebuilds all buckets from the rows (after a snapshot was copied in). Not undone; readers are kept
- * away by tables->ready = 0, and one that slept through all of it starts over. */
-void table_rebuild(struct tables *t);
-/* The same in parts: each bucket (0 ..), then each row (1 ..), then the end. */
+/* Rebuild the buckets from the rows of an installed snapshot: each bucket (0 ..), then each row (1 ..), then the end.
+ * Not undone. tables->ready = 0 keeps readers away, and a reader that slept through all of it starts over. */
 void table_rebuild_bucket(struct tables *t, uint32_t bucket);
 void table_rebuild_row(struct tables *t, uint32_t row);
 void table_rebuilt(struct tables *t);
-
-/* Whether slots, free lists, queues, died list and counts fit each other, of the names behind the locks, too: NULL, or
- * what is wrong. For tests and for a successor, between two commits; takes time in proportion to the table. */
-const char *table_check(const struct tables *t);
 
 /* ---- readers, in any process ---- */
 
@@ -285,15 +279,12 @@ int table_read_own_gate(const struct tables *t, const void *key, uint32_t len);
 /* The length of the value beside a lock; 0: there is none, or the tables cannot be read now. */
 uint32_t table_read_value_len(const struct tables *t, const void *key, uint32_t len);
 
-/* Row by row: 1 when row i (1 .. rows_high) is in use, with its key and value; 0 when it is free;
- * -EAGAIN as above. ret_key holds KEY_MAX bytes. */
-int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len, struct lock_value *ret_value);
-
-/* The same two, with those that share the lock at that instant: the first `cap` of ret_value->holders of them,
- * in no order that means anything. Unlike a value alone they cannot be had while a writer stands still in the midst
- * of changing them: then it is -EAGAIN, until he goes on or his successor has put things right. */
+/* As table_read(), and the hosts that share the lock at that instant: the first `cap` of ret_value->holders, in no
+ * particular order. With `cap` above 0 it returns -EAGAIN while a stopped or dead writer has changed them in part. */
 int table_read_holders(const struct tables *t, const void *key, uint32_t len, struct lock_value *ret_value,
 		       struct table_wait *ret_holders, uint32_t cap);
+/* The same of row i (1 .. rows_high), with its key: 1 if the row is in use, 0 if it is free. ret_key holds KEY_MAX
+ * bytes. */
 int table_read_row_holders(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len,
 			   struct lock_value *ret_value, struct table_wait *ret_holders, uint32_t cap);
 

@@ -32,7 +32,7 @@ static inline uint64_t name_version(const struct lock_value *v, const struct nam
  * is. */
 int name_table_read(const struct names *n, const void *key, uint32_t len, struct name_seen *ret, bool with_address);
 
-/* The same of row i, as table_read_row(), always with the address. */
+/* The same of row i, as table_read_row_holders(), always with the address. */
 int name_table_read_row(const struct names *n, uint32_t i, void *ret_key, uint32_t *ret_len, struct name_seen *ret);
 
 #endif

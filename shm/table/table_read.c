@@ -182,11 +182,6 @@ uint32_t table_read_value_len(const struct tables *t, const void *key, uint32_t 
 
 /* ---- rows ---- */
 
-int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len, struct lock_value *ret_value)
-{
-	return table_read_row_holders(t, i, ret_key, ret_len, ret_value, NULL, 0);
-}
-
 int table_read_row_holders(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len,
 			   struct lock_value *ret_value, struct table_wait *ret_holders, uint32_t cap)
 {

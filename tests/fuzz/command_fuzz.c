@@ -6,8 +6,9 @@
  */
 #include "lib/base/base.h"
 #include "shm/state/apply.h"
-#include "shm/snapshot/snapshot.h"
 #include "shm/snapshot/snapshot_records.h"
+#include "tests/shm/snapshot/at_once.h"
+#include "tests/shm/table/table_check.h"
 
 #define BYTES_MAX 4096u
 

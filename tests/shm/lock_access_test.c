@@ -3,7 +3,9 @@
 #include <criterion/criterion.h>
 
 #include "shm/state/level.h"
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/state/state.h"
+#include "tests/shm/table/table_check.h"
 
 static const struct lock_access nobody, exclusive = { LOCK_MODE_EX, 0 }, shared = { LOCK_MODE_PR, 0 },
 					two = { LOCK_MODE_PR, 2 }, three = { LOCK_MODE_PR, 3 };

@@ -14,6 +14,7 @@
 #include "shm/atom.h"
 #include "shm/table/table.h"
 #include "shm/table/table_slots.h"
+#include "tests/shm/table/table_check.h"
 
 #define ROWS 8u
 #define BUCKETS 2u /* with that many rows: seven of one bucket find room there, the last one in the other */
@@ -156,5 +157,11 @@ static inline void insert_with(struct space *s, const struct key *k, uint64_t n)
 		const char *wrong_ = table_check(t); \
 		cr_assert_null(wrong_, "%s", wrong_); \
 	} while (0)
+
+static inline int table_read_row(const struct tables *t, uint32_t i, void *ret_key, uint32_t *ret_len,
+				 struct lock_value *ret_value)
+{
+	return table_read_row_holders(t, i, ret_key, ret_len, ret_value, NULL, 0);
+}
 
 #endif

@@ -6,7 +6,7 @@
 
 static bool is_read_back(struct voter_list list)
 {
-	unsigned char bytes[VOTER_LIST_BYTES];
+	unsigned char bytes[8 + 8 + 1 + 2 * VOTERS_MAX];
 	struct writer w = writer_on(bytes, sizeof(bytes));
 	struct voter_list got;
 

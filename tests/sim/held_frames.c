@@ -10,6 +10,7 @@
 
 #include "shm/state/command.h"
 #include "shm/state/lock_table.h"
+#include "tests/shm/state/command_name.h"
 #include "tools/paxshmd/frames.h"
 
 typedef unsigned long long ull;

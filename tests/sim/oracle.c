@@ -5,6 +5,7 @@
  * reference.
  */
 #include "tests/sim/sim.h"
+#include "tests/shm/table/table_check.h"
 
 #include <errno.h>
 

@@ -3,6 +3,7 @@
 #include "tests/sim/sim.h"
 
 #include "shm/state/lock_table.h"
+#include "tests/shm/table/table_check.h"
 
 typedef unsigned long long ull;
 

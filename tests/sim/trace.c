@@ -4,6 +4,7 @@
 
 #include "tests/sim/sim.h"
 
+#include "tests/shm/state/command_name.h"
 #include "tools/paxshmd/frames.h"
 
 typedef unsigned long long ull;

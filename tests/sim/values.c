@@ -9,6 +9,7 @@
 #include <errno.h>
 
 #include "shm/state/level.h"
+#include "tests/shm/state/command_name.h"
 
 /* One seed of four. With fewer cells, a value would keep a long key out of the table for good. */
 void values_plan(struct sim *s)

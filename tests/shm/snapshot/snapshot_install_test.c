@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/state/state.h"
 
 static struct state from, to;

@@ -5,6 +5,7 @@
 
 #include "shm/snapshot/snapshot_names.h"
 #include "shm/snapshot/snapshot_records.h"
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/state/state.h"
 
 #define HOSTS 6u

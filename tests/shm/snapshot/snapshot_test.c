@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "shm/snapshot/snapshot_records.h"
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/state/state.h"
 
 static struct state from, to;
@@ -166,7 +167,6 @@ Test(snapshot, full_tables_need_no_more_than_is_said)
 	names->addresses_high = names->n_addresses;
 	for (uint32_t host = 1; host < HOSTS_MAX; host++)
 		tables_host(from.tables, host)->incarnation = 1;
-	cr_assert_eq(snapshot_size(from.tables), snapshot_size_max(&capacity));
 	cr_assert_eq(snapshot_room(from.tables), snapshot_room_max(&capacity));
 	*a = kept;
 }

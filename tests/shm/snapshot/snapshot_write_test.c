@@ -4,6 +4,7 @@
 #include <setjmp.h>
 
 #include "shm/snapshot/snapshot_records.h"
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/state/state.h"
 
 static struct state from;

@@ -4,6 +4,7 @@
 #include <setjmp.h>
 
 #include "shm/table/table_slots.h"
+#include "tests/shm/state/command_name.h"
 #include "tests/shm/state/state.h"
 
 static struct state s;

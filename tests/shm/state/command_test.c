@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "shm/state/command.h"
+#include "tests/shm/state/command_name.h"
 
 static struct command a_command(uint8_t kind)
 {
@@ -423,13 +424,4 @@ Test(command, of_the_cluster_and_of_other_hosts_only_the_leader_speaks)
 	for (uint8_t kind = COMMAND_FOUND; kind <= COMMAND_STOP; kind++)
 		cr_expect_eq(command_is_leaders(kind), kind == COMMAND_FOUND || kind == COMMAND_HOST_DOWN || kind == COMMAND_SWEEP,
 			     "%s", command_name(kind));
-}
-
-Test(command, names_are_for_people)
-{
-	cr_assert_str_eq(command_name(COMMAND_HOST_UP), "host-up");
-	cr_assert_str_eq(command_name(COMMAND_HOST_DOWN), "host-down");
-	cr_assert_str_eq(command_name(COMMAND_SWEEP), "sweep");
-	cr_assert_str_eq(command_name(0), "unknown");
-	cr_assert_str_eq(command_name(255), "unknown");
 }

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/shm/state/state.h"
+#include "tests/shm/snapshot/at_once.h"
+#include "tests/shm/table/table_check.h"
 
 #include <criterion/criterion.h>
 

@@ -4,7 +4,9 @@
 #include <errno.h>
 
 #include "shm/snapshot/snapshot_records.h"
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/state/state.h"
+#include "tests/shm/table/table_check.h"
 
 #define ROWS 6u
 #define CELLS 6u

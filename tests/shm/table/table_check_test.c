@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The check of tables finds what it says it checks. */
+#include "tests/shm/table/table_check.h"
 #include "tests/shm/table_space.h"
 
 static struct space space_for_check(void)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "shm/state/lock_table.h"
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/step.h"
 
 /* ---- readers ---- */

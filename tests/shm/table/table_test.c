@@ -7,7 +7,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/step.h"
+#include "tests/shm/table/table_check.h"
 
 /* ---- shape ---- */
 

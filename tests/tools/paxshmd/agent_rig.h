@@ -15,6 +15,7 @@
 #include "shm/atom.h"
 #include "shm/session/ring.h"
 #include "shm/snapshot/snapshot.h"
+#include "tests/shm/table/table_check.h"
 #include "tools/paxshmd/agent.h"
 
 #ifndef HOSTS

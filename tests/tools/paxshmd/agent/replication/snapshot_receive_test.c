@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A copy of the tables for this host. */
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #define MSG_HOLDER_ANSWER 3

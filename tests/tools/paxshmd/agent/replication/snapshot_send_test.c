@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies of the tables for hosts that fell out of the log. */
+#include "tests/shm/snapshot/at_once.h"
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #define MSG_SNAPSHOT_CHUNK 4

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table, the check of everything: slots, pools, queues and the died list against each other. */
+#include "tests/shm/table/table_check.h"
 #include "shm/table/table_rows.h"
 #include "shm/table/table_slots.h"
 
