@@ -138,9 +138,9 @@ see vote2 env PAXSHM_SPACE=user-alice $(seq -f 'paxctl lock -w 30 key%.0f --' 5)
 printed $page 'give it a new number of locks' '**Warning:**' >"$work/typed"
 on node0001 sh "$work/typed" >"$work/said" 2>&1 && fail 'a space with a value is resized without --force'
 grep -q 'counters that are lost: 1' "$work/said" || fail "resize says: $(cat "$work/said")"
-type node0001 'let him note his counters' 'The space grants'
+type node0001 'and then add `--force`' 'The space grants'
 
-type node0001 '### A user leaves' 'If his account is gone'
+type node0001 '### A user leaves' 'If the account is gone'
 token vote2 carol >/dev/null || fail 'the place of bob is not free'
 for name in $hosts; do
 	printed $page 'which stays valid when' '### Turning' >>"$work/$name$config"
