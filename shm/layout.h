@@ -71,9 +71,6 @@ struct lock_value {
 #define LOCK_MODE_EX 5u /* = PAXSHM_EX */
 
 #define LOCK_DIED 1u /* the last owner (EX) died with the lock */
-/* tokens that one delegation reserves; unused ones are reserved again unless the host died */
-#define LOCK_RANGE (1u << 30)
-#define LOCK_SHARED_RANGE (1u << 16) /* the same of a shared one: never reserved again */
 
 #define LOCK_VALUE_WORDS (sizeof(struct lock_value) / 8)
 #define LOCK_VALUE_AGREED offsetof(struct lock_value, gate) /* bytes of it */
@@ -164,14 +161,6 @@ struct agreed {
 	uint32_t died_head, died_tail, died_count; /* rows kept only for LOCK_DIED, oldest first */
 };
 
-/* The tables begin anew, empty, when a majority of the voters has lost its state: that is the next era. All slots,
- * tokens and delegations of an era are above those of earlier ones. */
-#define ERA_MAX 16383u
-static inline uint64_t era_begin(uint32_t era)
-{
-	return (uint64_t)era << 48;
-}
-
 /* The process that others see as the holder of a session's locks: session_row.h. */
 struct session_row {
 	uint32_t pid; /* 0: no session has this slot */
@@ -188,8 +177,8 @@ struct claim_row {
 	/* claim_hash() of its key 32 | permit 1 | gen 11 | session slot 12 | enum claim_shown 4 | LOCK_MODE_ 4; 0:
 	 * neither waits nor shares. Agents below LEVEL_PERMITS write a twelfth bit of gen in the place of `permit` */
 	uint64_t word;
-	/* CLOCK_MONOTONIC: since when it waits, or shares the lock. With `permit`, the lowest 10 bits are the limit that it
-	 * waits for, or the number that it has */
+	/* CLOCK_MONOTONIC: since when it waits, or shares the lock. With `permit`, the lowest 10 bits are the limit
+	 * that it waits for, or the number that it has */
 	uint64_t since_ns;
 };
 
@@ -432,8 +421,8 @@ struct gate_terms {
 
 /* The comment on each kind names the fields of struct ring_request that it uses. */
 enum request_op {
-	/* key, mode; answered when granted or refused. Of a name, perhaps a struct name_report: published with the grant
-	 * if the name is free */
+	/* key, mode; answered when granted or refused. Of a name, perhaps a struct name_report: published with the
+	 * grant if the name is free */
 	REQUEST_ACQUIRE = 1,
 	REQUEST_RELEASE, /* claim; answered unless call is CALL_NONE */
 	REQUEST_CANCEL,  /* cancelled_call, reason; unanswered: the acquire is answered */
@@ -466,15 +455,10 @@ enum request_op {
 
 	/* key, mode and limit that a thread waits for; then a struct wait_report: wait_report.h. Unanswered */
 	REQUEST_EDGE,
-	/* key, question, offset. Answered with the number of members of a deadlock and the piece at that offset, or with
-	 * -EAGAIN: repeat the question */
+	/* key, question, offset. Answered with the number of members of a deadlock and the piece at that offset, or
+	 * with -EAGAIN: repeat the question */
 	REQUEST_DEADLOCK,
 };
-
-static inline bool request_acquires(uint32_t op)
-{
-	return op == REQUEST_ACQUIRE || op == REQUEST_PERMIT;
-}
 
 struct job_label {     /* all zeros: the process belongs to no job */
 	uint32_t rank; /* plus 1; 0: none */
@@ -677,7 +661,8 @@ struct welcome {
 #define SOCKET_IDENTIFY 'i'
 
 /* Agent -> library, followed by a zero: one of the session's names is to be stopped, a message came, or what
- * session_rings.watch asks for has happened. It makes paxshm_fd() readable; libraries without names skip messages of two bytes. */
+ * session_rings.watch asks for has happened. It makes paxshm_fd() readable; libraries without names skip messages of
+ * two bytes. */
 #define SOCKET_LOOK 'l'
 
 _Static_assert(sizeof(struct segment_header) == 32, "layout");

@@ -3,17 +3,17 @@
  * lock_access: how a lock is held or wanted, and whether a request fits with the holders. The replicated tables, the
  * agent and the library all decide that with lock_fits().
  *
- * A semaphore is a shared lock with a limit. Each of its holders has a permit, whose number is part of its token.
+ * A semaphore is a shared lock with a limit. Each of its holders has a permit, whose number is part of its token
+ * (token.h).
  *
  * Pure.
  */
 #ifndef PAXSHM_SHM_LOCK_ACCESS_H
 #define PAXSHM_SHM_LOCK_ACCESS_H
 
-#include "shm/layout.h"
+#include "shm/token.h"
 
-#define PERMITS_MAX 1023u    /* = PAXSHM_PERMITS_MAX */
-#define PERMIT_MODULUS 1024u /* as in PAXSHM_PERMIT() */
+#define PERMITS_MAX 1023u /* = PAXSHM_PERMITS_MAX */
 
 struct lock_access {
 	uint8_t mode;   /* LOCK_MODE_; 0: nobody holds the lock */
@@ -55,27 +55,6 @@ static inline bool lock_value_fits(const struct lock_value *v, struct lock_acces
 static inline struct lock_access lock_wait_access(const struct table_wait *w)
 {
 	return (struct lock_access){ w->mode, (uint16_t)w->limit };
-}
-
-/* ---- permits ---- */
-
-static inline uint32_t permit_number(uint64_t token)
-{
-	return (uint32_t)(token % PERMIT_MODULUS);
-}
-
-struct permit_set {
-	uint64_t taken[PERMIT_MODULUS / 64];
-};
-
-/* False: the set has the number of this token already. */
-static inline bool permit_set_add(struct permit_set *set, uint64_t token)
-{
-	uint64_t *word = &set->taken[permit_number(token) / 64], bit = 1ull << token % 64;
-	bool is_new = !(*word & bit);
-
-	*word |= bit;
-	return is_new;
 }
 
 #endif

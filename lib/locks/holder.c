@@ -32,7 +32,7 @@ static inline __attribute__((always_inline)) bool read_owner(const struct paxshm
 		return false;
 	if (RARELY(gate_flags(word) & GATE_OFFERED)) /* read_tables() resolves it */
 		return false;
-	uint64_t token = gate_token(terms, gate_count(word)), since_ns = atom_load_acquire(&gate->since_ns);
+	uint64_t token = token_of_gate_checked(terms, gate_count(word)), since_ns = atom_load_acquire(&gate->since_ns);
 	struct session_row row;
 
 	if (RARELY(!session_row_read(tables_session(t, slot), &row) || atom_load_acquire(&gate->word) != word))

@@ -24,6 +24,7 @@
 
 #include "shm/gate/lease_check.h"
 #include "lib/core/session.h"
+#include "shm/token.h"
 
 #define UNCONTENDED static inline __attribute__((always_inline))
 
@@ -94,10 +95,10 @@ UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count
 	/* lease_second() is a call: variables that live across it would cost a store each. So all are read after it. */
 	struct paxshm_session *s = l->session;
 	const struct gate_terms *terms = l->terms;
-	uint32_t nth = atom_load_relaxed(&l->gate_count) - atom_load_acquire(&terms->opened_at) - 1;
+	uint32_t nth = token_gate_index(terms, atom_load_relaxed(&l->gate_count));
 
 	incarnation = atom_load_relaxed(&l->incarnation);
-	atom_store_relaxed(&l->token, atom_load_acquire(&terms->base) + nth);
+	atom_store_relaxed(&l->token, token_after(atom_load_acquire(&terms->base), nth));
 	if (RARELY(atom_load_acquire(&terms->serial) != l->serial) || RARELY(nth >= atom_load_acquire(&terms->range)) ||
 	    RARELY(atom_load_acquire(&terms->incarnation) != incarnation) || session_ended(s))
 		return false;

@@ -207,7 +207,7 @@ static int name_owner(const struct paxshm_lock_handle *l, uint64_t word, struct 
 	who_from_host(s, s->host, ret);
 	if (!who_from_session(s, slot, ret))
 		return LOCAL_WAIT_ASK;
-	ret->token = gate_token(terms, gate_count(word));
+	ret->token = token_of_gate_checked(terms, gate_count(word));
 	ret->since_ns = since_checked(s->tables, atom_load_relaxed(&s->view.gates[l->gate].since_ns));
 	/* While a session owns the gate, its slot goes to no other session and the range of tokens stays. */
 	return gate_holds(&s->view.gates[l->gate], slot, gate_count(word)) && local_lock_known(l) ? -EBUSY

@@ -28,7 +28,7 @@ int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, str
 
 	if (atom_load_acquire(&t->delegation) != delegation)
 		return 0;
-	uint64_t token = owner && owner != GATE_AGENT ? gate_token(t, count) : 0;
+	uint64_t token = owner && owner != GATE_AGENT ? token_of_gate_checked(t, count) : 0;
 	uint64_t since_ns = atom_load_acquire(&g->since_ns);
 	/* After all loads above: they acquire. */
 	if (!owned_by(read_word(v, gate), owner, count))

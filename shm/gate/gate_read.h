@@ -11,6 +11,7 @@
 #define PAXSHM_SHM_GATE_GATE_READ_H
 
 #include "shm/gate/gate.h"
+#include "shm/token.h"
 
 struct gate_shown {
 	uint32_t owner, count, flags; /* of the word */
@@ -32,14 +33,6 @@ struct gate_counts gate_read_counts(const struct gate_view *v, uint32_t gate); /
 
 /* Whether the owner shown still owns the gate: to be called after its session's row was read. */
 bool gate_read_holds(const struct gate_view *v, uint32_t gate, const struct gate_shown *shown);
-
-/* The token of the gate's acquisition `count`; 0: its terms do not cover it. */
-static inline uint64_t gate_token(const struct gate_terms *t, uint32_t count)
-{
-	uint32_t nth = count - atom_load_acquire(&t->opened_at) - 1;
-
-	return nth < atom_load_acquire(&t->range) ? atom_load_acquire(&t->base) + nth : 0;
-}
 
 struct gate_waiter {
 	uint32_t record, slot; /* slot: its session */

@@ -31,6 +31,7 @@
 
 #include "lib/base/base.h"
 #include "shm/gate/gate.h"
+#include "shm/token.h"
 
 #define SHARE_OPEN (1ull << 32)
 #define SHARE_WANTED 1ull
@@ -123,7 +124,7 @@ static inline uint64_t share_draw(struct gate *g, const struct share_offer *offe
 		return 0;
 	if (RARELY(share_drawn(word) >= offer->range))
 		return 0;
-	return offer->base + share_drawn(word);
+	return token_after(offer->base, share_drawn(word));
 }
 
 /* The reader with this token tells the agent of the gate, so that it can get more tokens in time. */

@@ -20,6 +20,11 @@
 
 #include "shm/layout.h"
 
+static inline bool request_acquires(uint32_t op)
+{
+	return op == REQUEST_ACQUIRE || op == REQUEST_PERMIT;
+}
+
 void rings_format(struct session_rings *r, uint32_t slot, uint64_t incarnation);
 /* NULL, or what is wrong. */
 const char *rings_verify(const struct session_rings *r, uint64_t size);
@@ -42,8 +47,8 @@ bool ring_push_long(struct session_rings *r, const struct ring_request *request,
 /* Takes the next completion; false: none. */
 bool ring_take(struct session_rings *r, struct ring_completion *ret);
 
-/* Asks for a report of `what`, a RING_WATCH_ bit; true: it was not asked for yet. Afterwards the caller must check whether
- * it has happened already. */
+/* Asks for a report of `what`, a RING_WATCH_ bit; true: it was not asked for yet. Afterwards the caller must check
+ * whether it has happened already. */
 bool ring_watch(struct session_rings *r, uint32_t what);
 
 /* ---- agent side; `head` and `tail` are the agent's own copies ---- */

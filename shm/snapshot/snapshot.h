@@ -140,9 +140,9 @@ struct snapshot_check {
 /* The bytes must stay as they are until it is done. */
 void snapshot_check_begin(struct snapshot_check *c, const struct tables *t, const void *bytes, uint64_t len);
 /* Looks at about so many records more (a queue more, at most). True: done, and `wrong` is the verdict. It refuses
- * another version, other capacities than t has, a wrong length or hash, a snapshot from the midst of a slot, an index out
- * of range, a list that does not end, and an element with two owners or none. Whatever passes may be installed. It does
- * not notice a key that stands in two rows. */
+ * another version, other capacities than t has, a wrong length or hash, a snapshot from the midst of a slot, an index
+ * out of range, a list that does not end, and an element with two owners or none. Whatever passes may be installed. It
+ * does not notice a key that stands in two rows. */
 bool snapshot_check_more(struct snapshot_check *c, uint32_t records);
 
 /* ---- putting a verified one in place of the agreed part (snapshot_install.c) ----

@@ -227,7 +227,7 @@ static const char *check_row(struct published_check *c, const struct snapshot_pa
 		return "published by who has not the name";
 	if (!row.state || row.state > NAME_STOPPING_NEXT)
 		return "a name in no state";
-	if (!(asked_to_stop && !row.token) && (row.token < value.base || row.token - value.base >= LOCK_RANGE))
+	if (!(asked_to_stop && !row.token) && !token_in_range(value.base, row.token))
 		return "a name's token out of range";
 	return row.address_len > ADDRESS_MAX ? "address too long" : check_address(c, &parts->published, &row);
 }

@@ -135,20 +135,13 @@ void lock_queue_grant(struct tables *t, struct undo *u, struct lock_value *v, ui
 	v->mode = LOCK_MODE_EX;
 }
 
-/* The first token from `base` on that has the lowest free number. A permit takes no range of tokens: the floor is common
- * to all keys, and an era would be over after 2^32 permits. */
-static uint64_t next_permit(const struct tables *t, const struct lock_value *v)
+static uint32_t free_permit_number(const struct tables *t, const struct lock_value *v)
 {
 	struct permit_set set = { 0 };
-	uint32_t word = 0;
 
 	for (uint32_t at = v->holder; at; at = tables_wait(t, at)->next)
 		permit_set_add(&set, tables_wait(t, at)->base);
-	while (set.taken[word] == UINT64_MAX) /* number 1023 is never taken */
-		word++;
-	uint32_t number = word * 64 + (uint32_t)__builtin_ctzll(~set.taken[word]);
-
-	return v->base + permit_number(number - v->base);
+	return permit_set_lowest_free(&set);
 }
 
 /* Turns a waiter into the first of the holders. */
@@ -160,11 +153,11 @@ static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v,
 	ASSERT(v->mode != LOCK_MODE_EX);
 	w.delegation = v->delegation = next_delegation(t, u);
 	v->limit = w.limit;
-	w.base = v->limit ? next_permit(t, v) : v->base;
+	w.base = v->limit ? token_of_permit(v->base, free_permit_number(t, v)) : v->base;
 	w.next = v->holder;
 	table_wait_set(t, u, wait, &w);
 	v->mode = LOCK_MODE_PR;
-	v->base = w.base + (v->limit ? 1 : LOCK_SHARED_RANGE);
+	v->base = token_after(w.base, v->limit ? 1 : LOCK_SHARED_RANGE);
 	v->holder = wait;
 	v->holders++;
 }

@@ -6,10 +6,11 @@
 /* How many of the oldest entries of the died list are searched for one with a long key. */
 #define DIED_LOOK 1024u
 
-static void raise_floor(struct tables *t, struct undo *u, uint64_t token)
+/* Before an entry is removed whose next token is `base`. */
+static void raise_floor(struct tables *t, struct undo *u, uint64_t base)
 {
-	if (token > t->agreed.token_floor)
-		SET(u, t->agreed.token_floor, token);
+	if (base > token_above_floor(&t->agreed))
+		SET(u, t->agreed.token_floor, token_last(base, 0));
 }
 
 /* ---- the died list: doubly linked, oldest first ---- */
@@ -54,7 +55,7 @@ static void died_drop(struct tables *t, struct undo *u, uint32_t row)
 	struct lock_value v = table_value(t, row);
 
 	ASSERT(v.delegation == 0);
-	raise_floor(t, u, v.base - 1);
+	raise_floor(t, u, v.base);
 	died_take(t, u, row);
 	table_remove(t, u, row);
 }
@@ -160,7 +161,7 @@ static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const st
 	*ret_row = make_row(t, u, key, len);
 	if (!*ret_row)
 		return LOCK_FULL;
-	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(t->agreed.token_floor + 1, false, 0), q);
+	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(token_above_floor(&t->agreed), false, 0), q);
 }
 
 /* The entry was kept for a death or for a value. LOCK_DIED stays, so that the next holder learns of the death. */
@@ -236,7 +237,7 @@ static uint32_t vacate(struct tables *t, struct undo *u, uint32_t row, const str
 		died_append(t, u, row);
 		return row;
 	}
-	raise_floor(t, u, v->base - 1);
+	raise_floor(t, u, v->base);
 	table_remove(t, u, row);
 	return 0;
 }
@@ -264,7 +265,7 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
 	/* Without a token no process held it, so none was told of an earlier death. */
 	if (!used && (v.flags & LOCK_DIED))
 		died = true;
-	v = lock_queue_vacant(v.base + used, died, v.waiting);
+	v = lock_queue_vacant(token_after(v.base, used), died, v.waiting);
 	return grant_next(t, u, row, &v, ret_row);
 }
 
@@ -326,7 +327,7 @@ enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t 
 		return LOCK_IGNORED;
 	if (!waits_left(t))
 		return LOCK_FULL;
-	v = lock_queue_vacant(v.base + release->used, false, v.waiting);
+	v = lock_queue_vacant(token_after(v.base, release->used), false, v.waiting);
 	lock_queue_grant_shared(t, u, &v, host, incarnation);
 	lock_queue_serve(t, u, row, &v);
 	table_set(t, u, row, &v);
@@ -346,7 +347,7 @@ enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t h
 	struct table_wait w = *tables_wait(t, holder);
 
 	w.base = v.base;
-	v.base += count;
+	v.base = token_after(v.base, count);
 	table_set(t, u, row, &v);
 	table_wait_set(t, u, holder, &w);
 	return LOCK_GRANTED;

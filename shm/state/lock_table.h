@@ -87,8 +87,8 @@ enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t h
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				    uint32_t *ret_row);
 
-/* Ends what an ended incarnation of `host` has here: exclusive mode (as a death), its share, one permit, or a place at the head
- * of the queue that keeps others from sharing. LOCK_FREED, LOCK_PASSED, or LOCK_IGNORED: nothing. */
+/* Ends what an ended incarnation of `host` has here: exclusive mode (as a death), its share, one permit, or a place at
+ * the head of the queue that keeps others from sharing. LOCK_FREED, LOCK_PASSED, or LOCK_IGNORED: nothing. */
 enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32_t row, uint16_t host);
 
 /* Forgets the oldest deaths until `keep` are left, but at most `most`. */

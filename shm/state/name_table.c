@@ -150,7 +150,7 @@ static bool stopping(const struct name_row *row)
 /* From the delegation's range, and no older than the last. */
 static bool token_fits(const struct lock_value *v, const struct name_row *row, uint64_t token)
 {
-	return token >= v->base && token - v->base < LOCK_RANGE && token >= row->token;
+	return token_in_range(v->base, token) && token >= row->token;
 }
 
 enum lock_outcome name_table_publish(struct names *n, struct undo *u, uint16_t host, const void *key, uint32_t len,

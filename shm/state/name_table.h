@@ -57,8 +57,8 @@ void name_table_dismiss(struct names *n, struct undo *u, const struct tables *lo
 bool name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
 			     const void *key, uint32_t len);
 
-/* The name's row does not say whom a stop has met, but a host that catches up by a snapshot must learn that. True: since
- * the host's command with this number, a stop has dismissed the host, or the host has released a stopped name. */
+/* The name's row does not say whom a stop has met, but a host that catches up by a snapshot must learn that. True:
+ * since the host's command with this number, a stop has dismissed the host, or the host has released a stopped name. */
 static inline bool name_table_stop_met(const struct names *n, uint16_t host, uint64_t number)
 {
 	return number <= tables_host(&n->table, host)->last_number;

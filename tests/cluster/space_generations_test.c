@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "shm/layout.h"
+#include "shm/token.h"
 #include "tests/cluster/bad_disk.h"
 #include "tests/cluster/files.h"
 #include "tests/cluster/rig.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "shm/layout.h"
+#include "shm/token.h"
 #include "tests/storm/crew_inside.h"
 #include "tests/storm/key.h"
 

@@ -7,7 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/paxshm.h"
-#include "shm/layout.h"
+#include "shm/token.h"
 
 #define HOLDERS_MAX 64u /* of one key at once; the storm has fewer programs */
 

@@ -2,7 +2,7 @@
 /* The judge of overlaps: accepts a correct history, and finds each planted fault. */
 #include <criterion/criterion.h>
 
-#include "shm/layout.h"
+#include "shm/token.h"
 #include "tests/storm/overlap.h"
 
 TestSuite(overlap, .timeout = 30);

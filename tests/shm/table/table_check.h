@@ -5,8 +5,8 @@
 
 #include "shm/table/table.h"
 
-/* Compares slots, free lists, queues, the died list and the counts with each other, of locks and of names. Returns NULL,
- * or what is wrong. Call it between two commits. It takes time in proportion to the table. */
+/* Compares slots, free lists, queues, the died list and the counts with each other, of locks and of names. Returns
+ * NULL, or what is wrong. Call it between two commits. It takes time in proportion to the table. */
 const char *table_check(const struct tables *t);
 
 #endif

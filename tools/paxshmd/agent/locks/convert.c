@@ -59,7 +59,7 @@ static void share(struct agent *a, uint32_t i, uint32_t request)
 	struct request *r = request_of(a, request);
 	struct ring_completion completion = {
 		.claim = (uint64_t)r->gen << 32 | request,
-		.token = l->base + (l->granting_count - gate_terms_of(a, i)->opened_at) - 1,
+		.token = token_after(l->base, token_gate_index(gate_terms_of(a, i), l->granting_count)),
 	};
 
 	CHANGE(l->mode, LOCK_MODE_PR);

@@ -119,7 +119,7 @@ static uint32_t obey(struct agent *a, const struct handoff *h)
 	struct lock_hold hold = {
 		.delegation = h->delegation,
 		.incarnation = h->incarnation,
-		.base = table_value(a->tables, row).base + h->used,
+		.base = token_after(table_value(a->tables, row).base, h->used),
 		.range = LOCK_PASSED_RANGE,
 		.mode = LOCK_MODE_EX,
 	};

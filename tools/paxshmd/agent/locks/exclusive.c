@@ -31,7 +31,7 @@ struct holder exclusive_holder(const struct agent *a, uint32_t i)
 
 	if (!gate_session_owns(word) || gate_owner(word) > a->state.header->n_sessions)
 		return (struct holder){ .host = a->config.self };
-	return session_holder(a, gate_owner(word), t->base + (gate_count(word) - t->opened_at) - 1,
+	return session_holder(a, gate_owner(word), token_of_gate(t, gate_count(word)),
 			      atom_load_relaxed(&a->gates.gates[i].since_ns));
 }
 
@@ -64,7 +64,7 @@ static bool finish_grant(struct agent *a, uint32_t i)
 		.gate = i,
 		.serial = t->serial,
 		.count = count,
-		.token = t->base + (count - t->opened_at) - 1,
+		.token = token_of_gate(t, count),
 		.flags = (died ? COMPLETION_DIED : 0) | (contended ? COMPLETION_CONTENDED : 0),
 	};
 

@@ -135,7 +135,7 @@ void delegation_begin(struct agent *a, uint32_t lock, const struct lock_hold *ho
 void delegation_note_remote_waiters(struct agent *a, uint32_t lock); /* from then on local hand-overs are bounded */
 void delegation_restore_terms(struct agent *a, uint32_t lock);       /* after a restart */
 
-/* ---- tokens.c: keeps the tokens of an era below those of the next one ---- */
+/* ---- token_exhaustion.c: keeps the tokens of an era below those of the next one ---- */
 
 struct token_log {
 	uint64_t low_ns, exhausted_ns; /* when each was last logged */

@@ -43,7 +43,7 @@ struct holder name_holder(const struct agent *a, uint32_t i)
 
 uint64_t name_token(const struct host_lock *l)
 {
-	return l->base + l->shared_tokens - 1;
+	return token_last(l->base, l->shared_tokens);
 }
 
 /* ---- the delegation ---- */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tokens: those of an era stay below those of the next one. */
+/* token_exhaustion: the tokens of an era stay below those of the next one. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #define LAST (era_begin(1) - (1ull << 42))
@@ -20,7 +20,7 @@ static struct ring_completion share(uint32_t slot)
 	return c;
 }
 
-Test(tokens, the_log_warns_once_when_a_quarter_is_left)
+Test(token_exhaustion, the_log_warns_once_when_a_quarter_is_left)
 {
 	ready(1, 64);
 	uint32_t slot = open_session(host, 1);
@@ -35,7 +35,7 @@ Test(tokens, the_log_warns_once_when_a_quarter_is_left)
 	cr_expect_eq(host->heard, 1);
 }
 
-Test(tokens, acquires_are_refused_before_the_tokens_of_the_next_era)
+Test(token_exhaustion, acquires_are_refused_before_the_tokens_of_the_next_era)
 {
 	struct ring_completion c;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tokens: keeps the tokens of an era below those of the next one.
+ * token_exhaustion: keeps the tokens of an era below those of the next one.
  *
  * The next era begins at a fixed token, because no voter remembers how far this one came. So a host asks for no
  * delegation near that token. Each host decides this by its own tables; the log is applied as before, alike on hosts of
@@ -17,7 +17,7 @@
 static uint64_t tokens_left(const struct agent *a, const struct host_lock *l)
 {
 	uint64_t end = era_begin(a->tables->agreed.era + 1) - RESERVE, base = host_lock_value(a, l).base;
-	uint64_t next = base ? base : host_lock_table(a, l->name)->agreed.token_floor + 1;
+	uint64_t next = base ? base : token_above_floor(&host_lock_table(a, l->name)->agreed);
 
 	return end - MIN(next, end);
 }
