@@ -34,6 +34,7 @@
  *   reads.c      and of what they show to programs of their host
  *   log.c        what must hold after every step, of Paxos
  *   reference.c  the agreed state, written a second time
+ *   inspect.c    what must hold of an agent's own state
  *   undo_check.c what a death in the middle of a transaction must leave
  *   trace.c      what happened, for a person
  *   main.c       one seed, or a campaign
@@ -53,6 +54,7 @@
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
+#include "tests/sim/inspect.h"
 #include "tests/sim/deadlocks.h"
 #include "tests/sim/eras.h"
 #include "tests/sim/gates_left.h"

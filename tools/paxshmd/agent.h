@@ -293,21 +293,4 @@ uint64_t agent_history(const struct agent *a);
 
 const struct paxos *agent_paxos(const struct agent *a);
 
-/* ---- for tests and the simulator ---- */
-
-uint16_t agent_relay_of(const struct agent *a, uint16_t host); /* through which this leader feeds it; 0: none */
-struct undo *agent_undo(struct agent *a);
-struct agent_snapshots {    /* since the agent started */
-	uint64_t sent;      /* or begun to be */
-	uint64_t early;     /* records copied out of order because the original was about to change */
-	uint64_t begun;     /* received: the first bytes came */
-	uint64_t refused;   /* by verification */
-	uint64_t installed; /* here */
-	uint64_t parts;     /* installed, of all snapshots */
-	uint64_t learnt;    /* slots that were chosen while a snapshot was received */
-};
-struct agent_snapshots agent_snapshots(const struct agent *a);
-/* Whether the agent's state is consistent: NULL, or what is wrong. */
-const char *agent_check(const struct agent *a);
-
 #endif

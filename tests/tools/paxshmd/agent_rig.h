@@ -16,6 +16,7 @@
 #include "shm/session/ring.h"
 #include "shm/snapshot/snapshot.h"
 #include "tests/shm/table/table_check.h"
+#include "tests/sim/inspect.h"
 #include "tools/paxshmd/agent.h"
 
 #ifndef HOSTS

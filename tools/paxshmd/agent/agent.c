@@ -308,26 +308,3 @@ const struct paxos *agent_paxos(const struct agent *a)
 {
 	return &a->paxos;
 }
-
-/* ---- for tests and the simulator ---- */
-
-uint16_t agent_relay_of(const struct agent *a, uint16_t host)
-{
-	return a->relays.hosts[host].through;
-}
-
-struct undo *agent_undo(struct agent *a)
-{
-	return &a->undo;
-}
-
-struct agent_snapshots agent_snapshots(const struct agent *a)
-{
-	const struct snapshot_send *send = &a->sending;
-	struct agent_snapshots s = a->receiving.counts;
-
-	s.sent = send->begun;
-	s.early = send->early + send->copy.early;
-	s.learnt = a->catchup.learnt;
-	return s;
-}

@@ -211,10 +211,7 @@ void exclusive_rebuild(struct agent *a); /* after a restart: finishes what the p
 
 /* ---- readers.c: processes that share a lock without the agent ---- */
 
-/* Tokens of the present range. The host lock's `shared_tokens` is behind by those that readers drew since the last
- * readers_count(). */
-uint32_t readers_tokens_used(const struct agent *a, uint32_t lock);
-void readers_count(struct agent *a, uint32_t lock);
+void readers_count(struct agent *a, uint32_t lock);    /* adds the tokens that readers drew to `shared_tokens` */
 uint64_t readers_draw(struct agent *a, uint32_t lock); /* for a grant by the agent; 0: the range is used up */
 
 void readers_open(struct agent *a, uint32_t lock);  /* commits */
@@ -308,7 +305,6 @@ void name_holder_died(struct agent *a, uint32_t lock); /* for a lock: nothing */
 uint64_t name_token(const struct host_lock *l); /* of the present start of the program */
 /* by the present holder, on whatever host; NULL: nothing */
 const struct name_row *name_published(const struct agent *a, uint32_t lock);
-struct holder name_holder(const struct agent *a, uint32_t lock);
 void name_show_holder(struct agent *a, uint32_t lock); /* lets programs find its claim; after a snapshot again */
 
 bool name_refuse_tries(struct agent *a, uint32_t lock); /* as requests_refuse() */

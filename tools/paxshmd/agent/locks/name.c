@@ -27,7 +27,7 @@ const struct name_row *name_published(const struct agent *a, uint32_t i)
 	return row && p->delegation && p->delegation == table_value(&a->names->table, row).delegation ? p : NULL;
 }
 
-struct holder name_holder(const struct agent *a, uint32_t i)
+static struct holder name_holder(const struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = &a->state.locks[i];
 	const struct name_row *p = name_published(a, i);

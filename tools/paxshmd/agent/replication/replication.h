@@ -626,7 +626,7 @@ struct snapshot_send {
 	struct snapshot_copy copy;
 	uint64_t sent, acked, heard_ns, moved_ns, next_ns, ended_ns;
 	uint64_t *asked_ns;    /* [host]: when it last asked; 0: it waits for none */
-	uint64_t begun, early; /* see struct agent_snapshots */
+	uint64_t begun, early; /* for tests: snapshots, and records that were copied out of order */
 };
 
 void snapshot_send_wanted(struct agent *a, uint16_t host);   /* it asked for slots that have left the log */
@@ -652,7 +652,9 @@ struct snapshot_receive {
 	uint64_t slot, len, have, heard_ns, said_ns, next_ns;
 	struct snapshot_check check;
 	struct snapshot_install install;
-	struct agent_snapshots counts; /* of those that were received */
+	struct {
+		uint64_t begun, refused, installed, parts;
+	} counts; /* for tests */
 };
 
 bool snapshot_receive_may_begin(const struct agent *a, uint16_t from);

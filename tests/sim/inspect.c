@@ -1,6 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* check: whether the agent's state is consistent, for tests after each step. */
+#include "tests/sim/inspect.h"
+
 #include "tools/paxshmd/agent/internal.h"
+
+uint16_t agent_relay_of(const struct agent *a, uint16_t host)
+{
+	return a->relays.hosts[host].through;
+}
+
+struct undo *agent_undo(struct agent *a)
+{
+	return &a->undo;
+}
+
+struct agent_snapshots agent_snapshots(const struct agent *a)
+{
+	return (struct agent_snapshots){
+		.sent = a->sending.begun,
+		.early = a->sending.early + a->sending.copy.early,
+		.begun = a->receiving.counts.begun,
+		.refused = a->receiving.counts.refused,
+		.installed = a->receiving.counts.installed,
+		.parts = a->receiving.counts.parts,
+		.learnt = a->catchup.learnt,
+	};
+}
+
+/* ---- whether the state is consistent ---- */
 
 static const char *check_request(const struct agent *a, uint32_t i)
 {
