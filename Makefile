@@ -194,8 +194,8 @@ $(call objects,$(PAXCTL_SRC)): BASE_CFLAGS += $(PAXCTL_CFLAGS)
 # A warm lock asks libc for the time: straight, not by a jump.
 $(call objects,$(LIB_SRC) $(SHM_SRC)): BASE_CFLAGS += -fno-plt
 
-# Only the agent applies commands and handles snapshots.
-LIB_OBJ := $(call objects,$(LIB_SRC) $(filter-out shm/state/% shm/snapshot/%,$(SHM_SRC)))
+# Only the agent applies commands and handles snapshots, and only programs fork.
+LIB_OBJ := $(call objects,$(filter-out shm/state/% shm/snapshot/% lib/process/fork.c lib/process/children.c,$(LIB_SRC) $(SHM_SRC)))
 
 $(BUILD)/libpaxshm.so.$(VERSION): $(LIB_OBJ) lib/libpaxshm.map
 	$(CC) -shared $(BASE_LDFLAGS) $(LDFLAGS) -Wl,-soname,libpaxshm.so.$(SOVERSION) \

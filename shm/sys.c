@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/process/process_stat.h"
 #include "shm/atom.h"
 
 static uint64_t read_clock(clockid_t clock)
@@ -252,24 +253,15 @@ uint64_t sys_namespace(pid_t pid_or_0, const char *name)
 
 int sys_start_time(pid_t pid, uint64_t *ret_ticks)
 {
-	char path[64], text[1024], *at;
-	ssize_t n;
+	struct process_stat st;
+	char path[32];
 
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	n = read_proc(path, text, sizeof(text));
-	if (n < 0)
-		return n == -ENOENT ? -ESRCH : (int)n;
+	int rc = process_stat_read(path, &st);
 
-	/* Field 2 is the program's name in parentheses, and may hold anything, parentheses and spaces
-	 * too. Behind its end stands field 3. */
-	at = strrchr(text, ')');
-	for (int field = 3; at && field <= 22; field++) {
-		at = strchr(at + 1, ' ');
-	}
-	if (!at)
-		return -EBADMSG;
-	*ret_ticks = strtoull(at + 1, NULL, 10);
-	return 0;
+	if (rc == 0)
+		*ret_ticks = st.start;
+	return rc;
 }
 
 void sys_program(pid_t pid, char *ret, size_t cap)

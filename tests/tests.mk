@@ -4,9 +4,10 @@
 
 DEMO_SRC       := $(wildcard tests/demo/*.c)
 THREADS_SRC    := $(wildcard tests/threads/*.c)
-RIVAL_SRC      := $(wildcard $(addprefix tests/storm/,rival_main.c rival.c witness.c history.c)) tools/paxcluster/process.c
-NAMED_SRC      := $(wildcard $(addprefix tests/storm/,named_program.c named_call.c named_judge.c)) tools/paxcluster/process.c
-HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/raw_session.c) shm/gate/arena.c shm/sys.c tools/paxcluster/process.c
+PROCESS_SRC    := tools/paxcluster/process.c lib/process/children.c
+RIVAL_SRC      := $(wildcard $(addprefix tests/storm/,rival_main.c rival.c witness.c history.c)) $(PROCESS_SRC)
+NAMED_SRC      := $(wildcard $(addprefix tests/storm/,named_program.c named_call.c named_judge.c)) $(PROCESS_SRC)
+HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/raw_session.c) shm/gate/arena.c shm/sys.c $(PROCESS_SRC)
 SIM_SRC        := $(filter-out %_test.c,$(wildcard tests/sim/*.c))
 SIM_SPACES_SRC := $(wildcard tests/sim/spaces/*.c)
 FUZZ_SRC       := $(wildcard tests/fuzz/*_fuzz.c)

@@ -7,7 +7,6 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
@@ -15,6 +14,7 @@
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/fork.h"
 
 #define REST_NS (50 * NS_PER_MS) /* then all are asleep */
 #define LOOK_NS 20000u
@@ -96,10 +96,9 @@ static pid_t start_dialler(int listener)
 	if (bind(listener, (struct sockaddr *)&at, len) || listen(listener, 1) ||
 	    getsockname(listener, (struct sockaddr *)&at, &len))
 		return -1;
-	pid = fork();
+	pid = fork_child(SIGKILL);
 	if (pid)
 		return pid;
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (connect(socket(AF_INET, SOCK_STREAM, 0), (struct sockaddr *)&at, len) == 0)
 		pause();
 	_exit(1);

@@ -5,14 +5,13 @@
  * a new cluster.
  */
 #define _GNU_SOURCE
-#include <spawn.h>
 #include <stdio.h>
-#include <sys/wait.h>
 
 #include "bench/harness/case.h"
 #include "bench/harness/member.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/spawn.h"
 
 #define SETTLE_MS 10000u /* for a cluster to have one leader, and to serve */
 #define ELECTION_MS 200u
@@ -92,11 +91,10 @@ static void kill_leader(const struct bench_cluster *c, struct series *s, bool ke
 /* What any program costs that is started, runs and ends. */
 static void start_program(struct series *s)
 {
-	char *const argv[] = { (char *)"true", NULL };
 	uint64_t start = now_ns();
-	pid_t pid;
+	pid_t pid = spawn(&(struct spawn){ .argv = (const char *[]){ "true", NULL } });
 
-	if (posix_spawnp(&pid, "true", NULL, NULL, argv, environ) == 0 && waitpid(pid, NULL, 0) == pid)
+	if (pid > 0 && wait_for_child(pid) >= 0)
 		series_saw(s, ROUND, now_ns() - start);
 }
 

@@ -17,6 +17,7 @@
 #include "bench/harness/floor.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 
 #define NONE UINT32_MAX
 
@@ -117,7 +118,7 @@ int link_listen(const char *where)
 /* On the second core, as another host's agent never shares ours. */
 static pid_t start_far_end(union address *ret)
 {
-	pid_t parent = getpid(), pid;
+	pid_t pid;
 	socklen_t len = sizeof(*ret);
 	int fd;
 
@@ -126,13 +127,11 @@ static pid_t start_far_end(union address *ret)
 	if (fd < 0 || getsockname(fd, &ret->any, &len))
 		return -1;
 	fflush(NULL);
-	pid = fork();
+	pid = fork_child(SIGKILL);
 	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		prctl(PR_SET_TIMERSLACK, 1ul);
 		worker_pin(0, 1);
-		if (getppid() == parent)
-			link_end_answer(&fd, 1);
+		link_end_answer(&fd, 1);
 		_exit(1);
 	}
 	close(fd);

@@ -5,9 +5,7 @@
  * them, and two seconds, is the limit. Each round has a new cluster.
  */
 #define _GNU_SOURCE
-#include <fcntl.h>
 #include <libgen.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <sys/wait.h>
 
@@ -16,6 +14,7 @@
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/spawn.h"
 
 #define TIMES 3u
 #define HOST_LEASE_MS 1000u
@@ -38,17 +37,12 @@ static bool cut(const struct bench_cluster *c)
 static pid_t start_host(const struct bench_cluster *c, unsigned i)
 {
 	char path[BENCH_SOCKET], number[12];
-	posix_spawn_file_actions_t quiet;
-	pid_t pid;
 
 	snprintf(path, sizeof(path), "%s", c->socket[i]); /* DIR/N/agent.sock */
 	snprintf(number, sizeof(number), "%u", i + 1);
-	char *const argv[] = { (char *)"paxcluster", (char *)"restart", dirname(dirname(path)), number, NULL };
-	posix_spawn_file_actions_init(&quiet);
-	posix_spawn_file_actions_addopen(&quiet, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-	int rc = posix_spawnp(&pid, process_tool("paxcluster"), &quiet, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&quiet);
-	return rc ? -1 : pid;
+	const char *const argv[] = { "paxcluster", "restart", dirname(dirname(path)), number, NULL };
+
+	return spawn(&(struct spawn){ .file = process_tool("paxcluster"), .argv = argv, .out = FD_NULL });
 }
 
 /* When a majority ran; 0: a host did not start. */

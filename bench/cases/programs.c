@@ -11,13 +11,13 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 
 #include "bench/harness/member.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
+#include "lib/process/fork.h"
 #include "lib/process/process_stat.h"
 
 #define PROGRAMS_MAX 1000u
@@ -45,18 +45,13 @@ struct programs {
 
 /* ---- starting ---- */
 
-static _Noreturn void become(const struct programs *p, char *const argv[], pid_t parent)
+static _Noreturn void become(const struct programs *p, char *const argv[])
 {
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent)
-		_exit(1);
 	setsid(); /* Ctrl-C is for paxbench */
-	dup2(open("/dev/null", O_RDONLY), STDIN_FILENO);
-	dup2(p->told[1], STDOUT_FILENO);
+	fork_set_stdio(FD_NULL, p->told[1], STDERR_FILENO);
 	if (*p->socket)
 		setenv("PAXSHM_SOCKET", p->socket, 1);
-	execvp(argv[0], argv);
-	_exit(127);
+	exec_command("paxbench", argv);
 }
 
 /* Until it runs. Its pid; 0: it does not, and `s` has the reason. */
@@ -64,11 +59,11 @@ static pid_t start(const struct programs *p, char *const argv[], struct series *
 {
 	struct pollfd told = { .fd = p->told[0], .events = POLLIN };
 	uint64_t begun = now_ns();
-	pid_t parent = getpid(), pid = fork();
+	pid_t pid = fork_child(SIGKILL);
 	char line;
 
 	if (pid == 0)
-		become(p, argv, parent);
+		become(p, argv);
 	if (pid > 0 && poll(&told, 1, MEMBER_TIMEOUT_MS) == 1 && read(told.fd, &line, 1) == 1) {
 		series_saw(s, ROUND, now_ns() - begun);
 		return pid;

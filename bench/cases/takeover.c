@@ -5,9 +5,7 @@
  */
 #define _GNU_SOURCE
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -19,6 +17,7 @@
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "lib/convention/starter_name.h"
+#include "lib/process/spawn.h"
 
 #define TIMES 3u             /* for a follower, and as often for the leader */
 #define HOSTS 3u             /* that get a starter */
@@ -31,15 +30,9 @@
 /* If the keeper runs a starter already, this one waits behind it. */
 static pid_t spawn_starter(const char *socket)
 {
-	char *const argv[] = { (char *)"paxctl", (char *)"--socket", (char *)socket, (char *)"starter", NULL };
-	posix_spawn_file_actions_t quiet;
-	pid_t pid;
+	const char *const argv[] = { "paxctl", "--socket", socket, "starter", NULL };
 
-	posix_spawn_file_actions_init(&quiet);
-	posix_spawn_file_actions_addopen(&quiet, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	int rc = posix_spawnp(&pid, process_tool("paxctl"), &quiet, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&quiet);
-	return rc ? -1 : pid;
+	return spawn(&(struct spawn){ .file = process_tool("paxctl"), .argv = argv, .err = FD_NULL });
 }
 
 static int await_name(paxshm_session *s, const char *key, uint64_t newer)

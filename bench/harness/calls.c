@@ -8,20 +8,18 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "lib/process/fork.h"
 
 /* Where the traced process is: in memory that its tracer reads after each stop. */
 enum { BEFORE, COUNTED, AFTER };
 
 static _Noreturn void traced(void *(*prepare)(const void *), void (*work)(void *), const void *with,
-			     volatile int *phase, pid_t parent)
+			     volatile int *phase)
 {
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent)
-		_exit(1);
 	void *prepared = prepare(with);
 	if (!prepared)
 		_exit(1);
@@ -54,16 +52,15 @@ static long run_traced(void *(*prepare)(const void *with), void (*work)(void *pr
 		       long most)
 {
 	volatile int *phase = mmap(NULL, sizeof(*phase), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	pid_t parent = getpid();
 	long n = -ECHILD;
 	int status;
 
 	if (phase == MAP_FAILED)
 		return -ECHILD;
 	fflush(NULL);
-	pid_t pid = fork();
+	pid_t pid = fork_child(SIGKILL);
 	if (pid == 0)
-		traced(prepare, work, with, phase, parent);
+		traced(prepare, work, with, phase);
 	if (pid > 0 && waitpid(pid, &status, 0) == pid) {
 		if (!WIFSTOPPED(status)) /* it ended, and is reaped */
 			n = WIFEXITED(status) && WEXITSTATUS(status) == 2 ? -EPERM : -ECHILD;

@@ -15,6 +15,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/paxshm.h"
+#include "lib/process/fork.h"
 #include "lib/process/process_stat.h"
 
 #define ARGUMENTS 40u
@@ -57,32 +58,30 @@ int bench_cluster_find(struct bench_cluster *c)
 
 static _Noreturn void become_paxcluster(unsigned voters, unsigned observers, char *settings, int in, int out)
 {
-	char number[2][32], *argv[ARGUMENTS], *next = NULL;
+	char number[2][32], *next = NULL;
+	const char *argv[ARGUMENTS];
 	unsigned n = 0;
 
 	snprintf(number[0], sizeof(number[0]), "--voters=%u", voters);
 	snprintf(number[1], sizeof(number[1]), "--observers=%u", observers);
-	argv[n++] = (char *)"paxcluster";
-	argv[n++] = (char *)"run";
+	argv[n++] = "paxcluster";
+	argv[n++] = "run";
 	argv[n++] = number[0];
 	argv[n++] = number[1];
 	for (char *word = strtok_r(settings, " ", &next); word && n < ARGUMENTS - 8;
 	     word = strtok_r(NULL, " ", &next)) {
-		argv[n++] = (char *)"--config";
+		argv[n++] = "--config";
 		argv[n++] = word;
 	}
-	argv[n++] = (char *)"--";
-	argv[n++] = (char *)"/bin/sh";
-	argv[n++] = (char *)"-c";
-	argv[n++] = (char *)script;
+	argv[n++] = "--";
+	argv[n++] = "/bin/sh";
+	argv[n++] = "-c";
+	argv[n++] = script;
 	argv[n] = NULL;
 	setpgid(0, 0); /* the terminal's Ctrl-C is for paxbench, which then ends the cluster in order */
 	setenv("PAXSHM_NO_STARTER", "1", 1); /* root has none, and an ordinary user is to measure the same cluster */
-	dup2(in, STDIN_FILENO);
-	dup2(out, STDOUT_FILENO);
-	execvp(process_tool("paxcluster"), argv);
-	print_error("paxbench: %s: %s\n", argv[0], strerror(errno));
-	_exit(127);
+	fork_set_stdio(in, out, STDERR_FILENO);
+	_exit(exec_refuse("paxbench", argv[0], exec_program(process_tool("paxcluster"), argv)));
 }
 
 /* What the script tells. */
@@ -119,7 +118,7 @@ static int start(struct bench_cluster *c)
 		return -EMFILE;
 	}
 	fflush(NULL);
-	c->pid = fork();
+	c->pid = fork_child(FORK_SURVIVES);
 	if (c->pid == 0)
 		become_paxcluster(c->voters, c->observers, settings, in[0], out[1]);
 	close(in[0]);

@@ -13,6 +13,7 @@
 #include "bench/harness/report.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/find_program.h"
 
 #define STEPS 120u /* points of a curve */
 
@@ -176,7 +177,7 @@ static const char *unit_of(const struct report *r, const char *bench)
 
 bool report_can_plot(void)
 {
-	bool can = system("command -v gnuplot >/dev/null") == 0;
+	bool can = find_command("gnuplot", NULL) == 0;
 
 	if (!can)
 		print_error("paxbench: gnuplot is not installed (Debian: gnuplot-nox): nothing will be drawn\n");

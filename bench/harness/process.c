@@ -11,20 +11,13 @@
 
 #include "lib/base/base.h"
 #include "bench/harness/report.h"
+#include "lib/process/find_program.h"
 
 const char *process_tool(const char *name)
 {
-	static char path[PATH_MAX + 16];
-	ssize_t n = readlink("/proc/self/exe", path, PATH_MAX);
+	static char room[PATH_MAX];
 
-	if (n > 0) {
-		path[n] = '\0';
-		char *slash = strrchr(path, '/');
-		strcpy(slash ? slash + 1 : path, name);
-		if (access(path, X_OK) == 0)
-			return path;
-	}
-	return strcpy(path, name);
+	return find_own_program(name, NULL, room);
 }
 
 double process_bytes(pid_t pid, const char *file, const char *key)

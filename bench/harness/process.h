@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-/* A tool of paxshm: beside this program, else in PATH. Valid until the next call. */
+/* What to execute for a tool of paxshm (find_own_program()). Valid until the next call. */
 const char *process_tool(const char *name);
 
 /* What /proc/PID/FILE tells in kB behind "KEY:". Bytes; 0: not known. */

@@ -15,6 +15,7 @@
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 
 #define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* a call of the library answers before that */
 #define READY_TIMEOUT_NS (600 * NS_PER_S) /* some fill a table first */
@@ -148,14 +149,11 @@ static void resume_schedule(struct worker *w, double rate)
 		w->next_start_ns += now - w->left_ns;
 }
 
-static _Noreturn void work(const struct crew_plan *plan, struct worker *w, pid_t parent)
+static _Noreturn void work(const struct crew_plan *plan, struct worker *w)
 {
 	struct crew_shared *shared = w->shared;
 	uint32_t turn = 0;
 
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent)
-		_exit(1);
 	prctl(PR_SET_TIMERSLACK, 1ul);
 	signal(SIGPIPE, SIG_IGN);
 	if (crew_pins || plan->place == PLACE_TWO)
@@ -239,7 +237,6 @@ static int wait_settled(struct crew *c, uint64_t timeout_ns)
 int crew_start(struct crew *c, const struct crew_plan *plan)
 {
 	size_t extra_at = align_up(sizeof(struct crew_shared) + plan->n * sizeof(struct worker), 64);
-	pid_t parent = getpid();
 
 	ASSERT(plan->n > 0 && plan->n <= WORKERS_MAX);
 	*c = (struct crew){ .plan = *plan, .bytes = align_up(extra_at + plan->shared_bytes, 64) };
@@ -257,11 +254,11 @@ int crew_start(struct crew *c, const struct crew_plan *plan)
 		w->index = i;
 		w->n = plan->n;
 		w->shared = c->shared;
-		c->pids[i] = fork();
+		c->pids[i] = fork_child(SIGKILL);
 		if (c->pids[i] == 0)
-			work(plan, w, parent);
+			work(plan, w);
 		if (c->pids[i] < 0) {
-			print_error("paxbench: %s: fork: %s\n", plan->name, strerror(errno));
+			print_error("paxbench: %s: fork: %s\n", plan->name, strerror(-c->pids[i]));
 			drop(c);
 			return -EAGAIN;
 		}

@@ -8,12 +8,12 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 
 #define START_TIMEOUT_S 120u
 #define PORTS_MAX 16u
@@ -24,7 +24,7 @@ static struct server *running;
 static int ports[PORTS_MAX];
 static unsigned n_ports;
 static pid_t remover;
-static int remover_pipe;
+static int remover_input;
 
 /* ---- the folder ---- */
 
@@ -46,33 +46,23 @@ static _Noreturn void become_remover(int input)
 {
 	static const char script[] = "read -r end; command -p rm -rf \"$1\" 2>/dev/null || "
 				     "{ command -p sleep 1; command -p rm -rf \"$1\"; }";
-	sigset_t none;
 
 	setpgid(0, 0);
 	signal(SIGINT, SIG_IGN);
 	signal(SIGTERM, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	fork_unblock_signals();
 	dup2(input, STDIN_FILENO);
-	execl("/bin/sh", "sh", "-c", script, "sh", folder, (char *)NULL);
-	_exit(127);
+	(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", script, "sh", folder, NULL });
+	_exit(EXIT_NOT_FOUND);
 }
 
 static int start_remover(void)
 {
-	int ends[2];
-
-	if (pipe2(ends, O_CLOEXEC) < 0)
-		return -errno;
-	remover = fork();
+	remover = fork_with_socket(FORK_SURVIVES, SOCK_STREAM, &remover_input);
 	if (remover == 0)
-		become_remover(ends[0]);
-	close(ends[0]);
-	remover_pipe = ends[1];
-	if (remover < 0)
-		close(ends[1]);
-	return remover < 0 ? -EAGAIN : 0;
+		become_remover(remover_input);
+	return MIN(remover, 0);
 }
 
 int servers_begin(void)
@@ -100,7 +90,7 @@ void servers_end(void)
 		server_kill(running);
 	while (n_ports)
 		close(ports[--n_ports]);
-	close(remover_pipe);
+	close(remover_input);
 	waitpid(remover, NULL, 0);
 }
 
@@ -140,26 +130,19 @@ static const char *log_path(const struct server *s)
 	return server_path(name);
 }
 
-static _Noreturn void become_server(const struct server *s, const char *command, pid_t parent)
+static _Noreturn void become_server(const struct server *s, const char *command)
 {
-	int in = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	int out = open(log_path(s), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
 	setsid(); /* like an agent: the scheduler may share a core by sessions */
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent || in < 0 || out < 0 || chdir(folder) < 0)
-		_exit(127);
-	dup2(in, STDIN_FILENO);
-	dup2(out, STDOUT_FILENO);
-	dup2(out, STDERR_FILENO);
 	setenv("TMPDIR", folder, 1);
-	execl("/bin/sh", "sh", "-c", command, (char *)NULL);
-	_exit(127);
+	if (chdir(folder) == 0 && fork_set_stdio(FD_NULL, out, out))
+		(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", command, NULL });
+	_exit(EXIT_NOT_FOUND);
 }
 
 void server_start(struct server *s, const char *name, const char *format, ...)
 {
-	pid_t parent = getpid();
 	char command[2048];
 	va_list args;
 
@@ -169,10 +152,10 @@ void server_start(struct server *s, const char *name, const char *format, ...)
 	ASSERT(length < (int)sizeof(command));
 	*s = (struct server){ .started_ns = now_ns(), .status = -1 };
 	snprintf(s->name, sizeof(s->name), "%s", name);
-	pid_t pid = fork();
+	pid_t pid = fork_child(SIGKILL);
 
 	if (pid == 0)
-		become_server(s, command, parent);
+		become_server(s, command);
 	if (pid < 0)
 		return;
 	s->pid = pid;

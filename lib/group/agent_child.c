@@ -2,13 +2,10 @@
 #define _GNU_SOURCE
 #include "lib/group/agent_child.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/utsname.h>
@@ -17,9 +14,10 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/core/installed.h"
 #include "lib/group/settings.h"
 #include "lib/job/batch_job.h"
+#include "lib/process/find_program.h"
+#include "lib/process/spawn.h"
 #include "lib/session/open.h"
 #include "shm/sys.h"
 
@@ -30,98 +28,49 @@
 
 /* ---- starting ---- */
 
-/* MPI's sockets and devices are seldom close-on-exec. An agent that held them would hide a rank's death from its
- * launcher. glibc has a single call for this only since 2.34. */
-static int close_others(posix_spawn_file_actions_t *files)
-{
-	DIR *open_now = opendir("/proc/self/fd");
-	int rc = 0;
-
-	if (!open_now)
-		return errno;
-	for (struct dirent *entry; rc != ENOMEM && (entry = readdir(open_now));) {
-		int fd = atoi(entry->d_name); /* "." and ".." are 0 */
-
-		if (fd > STDERR_FILENO && fd != dirfd(open_now))
-			rc = posix_spawn_file_actions_addclose(files,
-							       fd); /* EBADF: above the limit, as valgrind's are */
-	}
-	closedir(open_now);
-	return rc == ENOMEM ? rc : 0;
-}
-
 /* A child inherits the affinity of the calling thread, often one core on which the rank computes. The kernel cuts the
  * full set down to the processors of the job. */
-static int spawn_on_all_processors(pid_t *ret, const char *program, const posix_spawn_file_actions_t *files,
-				   const posix_spawnattr_t *attr)
+static pid_t spawn_on_all_processors(const struct spawn *s)
 {
 	cpu_set_t own[CPUS_MAX / CPU_SETSIZE], all[CPUS_MAX / CPU_SETSIZE];
-	struct utsname machine;
-	/* The agent would trust SLURMD_NODENAME, but MPICH gives every rank that of the first node. */
-	char *const argv[] = { (char *)program, "--job", "--host", machine.nodename, NULL };
 
-	uname(&machine);
 	memset(all, 0xff, sizeof(all));
 	bool widened = sched_getaffinity(0, sizeof(own), own) == 0 && sched_setaffinity(0, sizeof(all), all) == 0;
-	int rc = posix_spawnp(ret, program, files, attr, argv, environ);
+	pid_t pid = spawn(s);
 
 	if (widened)
 		sched_setaffinity(0, sizeof(own), own);
-	return rc;
+	return pid;
 }
 
 /* Detached as by batch_detach(), so that it outlives the signal with which a launcher ends the rank's process group, and
- * can remove its folder. Returns 0 or a positive errno. */
-static int spawn(pid_t *ret, const char *program, int channel, int log)
+ * can remove its folder. MPI's sockets and devices are seldom close-on-exec; an agent that held them would hide a rank's
+ * death from its launcher. Returns a pid or -errno. */
+static pid_t spawn_agent(const char *program, int channel, int log)
 {
-	static const short detach[] = { [BATCH_BY_DESCENT] = POSIX_SPAWN_SETSID,
-					[BATCH_BY_SESSION] = POSIX_SPAWN_SETPGROUP,
-					[BATCH_BY_GROUP] = 0 };
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t all, none;
-	int rc;
+	static const enum spawn_detach detach[] = { [BATCH_BY_DESCENT] = SPAWN_OWN_SESSION,
+						    [BATCH_BY_SESSION] = SPAWN_OWN_GROUP,
+						    [BATCH_BY_GROUP] = SPAWN_ATTACHED };
+	struct utsname machine;
+	/* The agent would trust SLURMD_NODENAME, but MPICH gives every rank that of the first node. */
+	const char *const argv[] = { program, "--job", "--host", machine.nodename, NULL };
 
-	sigfillset(&all);
-	sigemptyset(&none);
-	posix_spawn_file_actions_init(&files);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setflags(&attr, (short)(detach[batch_bond()] | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF));
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	rc = posix_spawn_file_actions_adddup2(&files, channel, STDIN_FILENO);
-	if (rc == 0)
-		rc = posix_spawn_file_actions_adddup2(&files, channel, STDOUT_FILENO);
-	if (rc == 0)
-		rc = posix_spawn_file_actions_adddup2(&files, log, STDERR_FILENO);
-	if (rc == 0)
-		rc = close_others(&files);
-	if (rc == 0)
-		rc = spawn_on_all_processors(ret, program, &files, &attr);
-	posix_spawnattr_destroy(&attr);
-	posix_spawn_file_actions_destroy(&files);
-	return rc;
-}
-
-/* NULL: a set-user-ID program must not search PATH. */
-static const char *find_program(const char *given, char installed[PATH_MAX])
-{
-	const char *named = secure_getenv("PAXSHM_PAXSHMD");
-
-	if (named && *named)
-		return named;
-	if (given && *given)
-		return given;
-	if (installed_program("paxshmd", installed))
-		return installed;
-	return secure_getenv("PATH") ? "paxshmd" : NULL;
+	uname(&machine);
+	return spawn_on_all_processors(&(struct spawn){
+		.argv = argv,
+		.in = channel,
+		.out = channel,
+		.err = log,
+		.closes_others = true,
+		.resets_signals = true,
+		.detach = detach[batch_bond()],
+	});
 }
 
 int agent_child_start(struct agent_child *ret, const char *program, struct agent_output *output)
 {
 	char installed[PATH_MAX];
-	int ends[2], error;
-	pid_t pid = 0;
+	int ends[2];
 
 	output->len = 0;
 	output->log = descriptor_above_stdio(memfd_create("paxshmd-log", MFD_CLOEXEC));
@@ -129,16 +78,17 @@ int agent_child_start(struct agent_child *ret, const char *program, struct agent
 		return open_refuse(-errno, "no descriptor for the agent: %s", sys_strerror(errno));
 	for (unsigned i = 0; i < 2; i++)
 		ends[i] = descriptor_above_stdio(ends[i]);
-	program = find_program(program, installed);
-	error = program ? spawn(&pid, program, ends[1], output->log) : ENOENT;
+	program = find_own_program("paxshmd", program, installed);
+	pid_t pid = spawn_agent(program, ends[1], output->log);
+
 	close(ends[1]);
-	if (error) {
+	if (pid < 0) {
 		close(ends[0]);
 		return open_refuse(
-			-error,
+			pid,
 			"cannot start %s: %s; install paxshm where all nodes find it, or set PAXSHM_PAXSHMD to "
 			"the path of paxshmd",
-			program ? program : "paxshmd", sys_strerror(error));
+			program, sys_strerror(-pid));
 	}
 	*ret = (struct agent_child){ .pid = pid, .channel = ends[0], .channel_id = descriptor_identify(ends[0], 0) };
 	return 0;

@@ -5,20 +5,16 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/core/installed.h"
+#include "lib/core/descriptor.h"
 #include "lib/job/batch_job.h"
+#include "lib/process/find_program.h"
+#include "lib/process/spawn.h"
 
-#define TELL_FD 3
 #define LOOK_MS 20u /* how often a waiting thread looks whether paxshm_cancel() was called */
-
-extern char **environ;
 
 /* ---- its command line ---- */
 
@@ -97,86 +93,51 @@ static int command_line_make(struct command_line *c, const struct paxshm_session
 
 /* ---- starting it ---- */
 
-/* It has /dev/null and the pipe; signals are as a new program expects them. */
-static int spawn(const char **argv, char *const *envp, int tell, pid_t *ret_pid)
+/* Starts paxctl, and keeps the pipe on which it will report. Returns a pid or -errno. */
+static pid_t spawn_paxctl(struct name_start *start, const char **argv, char *const *envp)
 {
-	const char *named = secure_getenv("PAXSHM_PAXCTL");
 	char installed[PATH_MAX];
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t all, none;
-	int rc;
+	int ends[2];
 
-	sigfillset(&all);
-	sigemptyset(&none);
-	posix_spawn_file_actions_init(&files);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	rc = posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-	for (int fd = 1; rc == 0 && fd <= 2; fd++)
-		rc = posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_WRONLY, 0);
-	if (rc == 0)
-		rc = posix_spawn_file_actions_adddup2(&files, tell, TELL_FD);
-	if (rc == 0 && named && *named)
-		rc = posix_spawn(ret_pid, named, &files, &attr, (char **)argv, envp);
-	else if (rc == 0 && installed_program("paxctl", installed))
-		rc = posix_spawn(ret_pid, installed, &files, &attr, (char **)argv, envp);
-	else if (rc == 0 && secure_getenv("PATH"))
-		rc = posix_spawnp(ret_pid, "paxctl", &files, &attr, (char **)argv, envp);
-	else if (rc == 0)
-		rc = ENOENT;
-	posix_spawnattr_destroy(&attr);
-	posix_spawn_file_actions_destroy(&files);
-	return -rc;
-}
-
-/* Both ends above TELL_FD: a descriptor that is copied to itself would be closed by exec. */
-static int pipe_above(int ret[2])
-{
-	int low[2], rc = 0;
-
-	if (pipe2(low, O_CLOEXEC) < 0)
+	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
-	for (unsigned i = 0; i < 2; i++) {
-		ret[i] = fcntl(low[i], F_DUPFD_CLOEXEC, TELL_FD + 1);
-		if (ret[i] < 0)
-			rc = -errno;
-	}
-	for (unsigned i = 0; i < 2; i++) {
-		close(low[i]);
-		if (rc && ret[i] >= 0)
-			close(ret[i]);
-	}
-	return rc;
+	for (unsigned i = 0; i < 2; i++)
+		ends[i] = descriptor_above_stdio(ends[i]);
+	pid_t pid = spawn(&(struct spawn){
+		.file = find_own_program("paxctl", NULL, installed),
+		.argv = argv,
+		.envp = envp,
+		.in = FD_NULL,
+		.out = FD_NULL,
+		.err = FD_NULL,
+		.fd3 = ends[1],
+		.resets_signals = true,
+	});
+
+	close(ends[1]);
+	if (pid < 0)
+		close(ends[0]);
+	else
+		start->told = ends[0];
+	return pid;
 }
 
 int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
 		     uint64_t deadline_ns)
 {
 	struct command_line line;
-	int ends[2] = { -1, -1 }, rc;
-	pid_t pid = 0;
+	int rc = command_line_make(&line, s, n, deadline_ns);
 
 	start->told = -1;
-	rc = command_line_make(&line, s, n, deadline_ns);
 	if (rc)
 		return rc;
-	rc = pipe_above(ends);
-	if (rc == 0) {
-		rc = spawn(line.argv, n->child->envp ? n->child->envp : environ, ends[1], &pid);
-		close(ends[1]);
-		if (rc)
-			close(ends[0]);
-		else
-			start->told = ends[0];
-	}
+	pid_t pid = spawn_paxctl(start, line.argv, n->child->envp);
+
 	free(line.argv);
-	if (rc == 0) /* it goes on in a process of its own */
-		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-			;
-	return rc;
+	if (pid < 0)
+		return pid;
+	(void)wait_for_child(pid); /* it goes on in a process of its own */
+	return 0;
 }
 
 int name_start_await(struct name_start *start, struct wait_limit wait_limit)

@@ -1,40 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* process_stat: name, state, parent and start time of a process, from /proc/PID/stat (proc(5)). */
+/* process_stat: name, state, parent and times of a process, from /proc/PID/stat (proc(5)). */
 #ifndef PAXSHM_LIB_PROCESS_PROCESS_STAT_H
 #define PAXSHM_LIB_PROCESS_PROCESS_STAT_H
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/types.h>
+#include <unistd.h>
 
 struct process_stat {
 	char name[16];
 	char state; /* R, S, D, T, …; Z: it has ended, and its parent has not waited for it */
 	pid_t parent;
-	unsigned long long start; /* clock ticks since boot */
+	unsigned long long user, system; /* processor time, in clock ticks */
+	unsigned long long start;        /* clock ticks since boot */
 };
 
-/* False: there is no such process. */
-static inline bool process_stat(pid_t pid, struct process_stat *ret)
+/* Reads the stat file of a process or a thread. Returns 0, -ESRCH if there is no such process, or another -errno. */
+static inline int process_stat_read(const char *path, struct process_stat *ret)
 {
-	char path[64], text[1024];
-	size_t n = 0;
+	char text[1024];
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n;
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	FILE *file = fopen(path, "re");
-	if (file) {
-		n = fread(text, 1, sizeof(text) - 1, file);
-		fclose(file);
-	}
+	if (fd < 0)
+		return errno == ENOENT ? -ESRCH : -errno;
+	do
+		n = read(fd, text, sizeof(text) - 1);
+	while (n < 0 && errno == EINTR);
+	int rc = n < 0 ? -errno : 0;
+
+	close(fd);
+	if (rc)
+		return rc;
 	text[n] = '\0';
 	/* The program's name stands in parentheses and may hold anything, parentheses too. */
 	const char *name = strchr(text, '('), *name_end = strrchr(text, ')');
-	if (!name || !name_end)
-		return false;
+	if (!name || !name_end ||
+	    sscanf(name_end, ") %c %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu %llu %*s %*s %*s %*s %*s %*s %llu",
+		   &ret->state, &ret->parent, &ret->user, &ret->system, &ret->start) != 5)
+		return -EBADMSG;
 	snprintf(ret->name, sizeof(ret->name), "%.*s", (int)(name_end - name - 1), name + 1);
-	return sscanf(name_end, ") %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %*d %*d %llu",
-		      &ret->state, &ret->parent, &ret->start) == 3;
+	return 0;
+}
+
+/* Returns false if there is no such process, or if it cannot be read. */
+static inline bool process_stat(pid_t pid, struct process_stat *ret)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+	return process_stat_read(path, ret) == 0;
 }
 
 #endif

@@ -70,6 +70,11 @@ for pair in 'one two' 'two one'; do
 done
 planted layers 'have a cycle of calls' one.o two.o
 
+echo 'pid = fork();' >net/planted.c
+echo 'pid = fork_child(0);' >lib/planted.c
+: >bench/harness/plot.c
+planted processes 'net/planted.c: fork() belongs' 'lib/planted.c: the library must not' 'plot.c:popen is not there'
+
 # Headers: the public one is to be C++, too, and C11.
 find shm net tools bench tests -name '*.h' -delete
 echo 'struct planted { size_t n; };' >shm/planted.h

@@ -3,14 +3,15 @@
 #include "tools/paxcluster/janitor.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/process/fork.h"
+
 static _Noreturn void work(const struct cluster *c, bool keep, int fd)
 {
-	int null = open("/dev/null", O_RDWR);
 	ssize_t got;
 	sigset_t all;
 	char byte;
@@ -19,8 +20,7 @@ static _Noreturn void work(const struct cluster *c, bool keep, int fd)
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	setsid();
-	for (int i = STDIN_FILENO; i <= STDERR_FILENO; i++)
-		dup2(null, i);
+	fork_set_stdio(FD_NULL, FD_NULL, FD_NULL);
 	while ((got = read(fd, &byte, 1)) < 0 && errno == EINTR)
 		;
 	if (got != 0)
@@ -32,21 +32,12 @@ static _Noreturn void work(const struct cluster *c, bool keep, int fd)
 
 void janitor_hire(struct janitor *j, const struct cluster *c, bool keep)
 {
-	int ends[2];
+	int fd;
+	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_STREAM, &fd);
 
-	*j = (struct janitor){ 0 };
-	if (pipe2(ends, O_CLOEXEC) < 0)
-		return;
-	pid_t pid = fork();
-	if (pid == 0) {
-		close(ends[1]);
-		work(c, keep, ends[0]);
-	}
-	close(ends[0]);
-	if (pid > 0)
-		*j = (struct janitor){ .pid = pid, .fd = ends[1] };
-	else
-		close(ends[1]);
+	if (pid == 0)
+		work(c, keep, fd);
+	*j = pid > 0 ? (struct janitor){ .pid = pid, .fd = fd } : (struct janitor){ 0 };
 }
 
 void janitor_dismiss(struct janitor *j)

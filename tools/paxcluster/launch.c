@@ -10,41 +10,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/base/compat.h"
 #include "lib/base/print.h"
+#include "lib/process/find_program.h"
+#include "lib/process/fork.h"
 #include "lib/process/program_start.h"
 #include "tools/paxcluster/net.h"
 #include "tools/paxcluster/say.h"
 
 #define LOG_ROOM 16384 /* on the disk, so that an agent that does not start can always say why */
 #define TROUBLE_FD 3
-
-/* paxshmd beside this program, as it was built or installed; else in PATH. */
-static const char *paxshmd(void)
-{
-	static char path[PATH_MAX];
-	static const char *const places[] = { "paxshmd", "../sbin/paxshmd" };
-	const char *set = getenv("PAXSHMD");
-	ssize_t n = readlink("/proc/self/exe", path, sizeof(path) - 32);
-
-	if (set && *set)
-		return set;
-	if (n > 0) {
-		path[n] = 0;
-		char *name = strrchr(path, '/') + 1;
-		for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-			strcpy(name, places[i]);
-			if (access(path, F_OK) == 0)
-				return path;
-		}
-	}
-	return "paxshmd";
-}
 
 /* The log of a host, with room for some lines. A descriptor, or -errno after saying why. */
 static int open_log(const char *path)
@@ -66,7 +44,7 @@ static int open_log(const char *path)
 
 /* ---- in the child ---- */
 
-/* What the parent says for us. */
+/* Ends the child with a message that the parent prints. */
 __attribute__((format(printf, 1, 2))) static _Noreturn void give_up(const char *format, ...)
 {
 	va_list args;
@@ -74,36 +52,35 @@ __attribute__((format(printf, 1, 2))) static _Noreturn void give_up(const char *
 	va_start(args, format);
 	vdprintf(TROUBLE_FD, format, args);
 	va_end(args);
-	_exit(127);
+	_exit(EXIT_NOT_FOUND);
 }
 
-static _Noreturn void become_keeper(const struct cluster *c, unsigned n, bool bootstrap, pid_t parent)
+static _Noreturn void become_keeper(const struct cluster *c, unsigned n, bool bootstrap)
 {
-	const char *program = paxshmd();
-	char name[16];
-	sigset_t none;
+	const char *program = getenv("PAXSHMD");
+	char name[16], room[PATH_MAX];
 
+	if (!program || !*program)
+		program = find_own_program("paxshmd", NULL, room);
 	snprintf(name, sizeof(name), "host%u", n);
 	program_ignore_warning_signals();
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	fork_unblock_signals();
 	setsid();
 	unsetenv("NOTIFY_SOCKET");
-	if (c->die_with_us && (prctl(PR_SET_PDEATHSIG, SIGTERM) < 0 || getppid() != parent))
-		give_up("paxcluster has ended");
 	int rc = c->netns ? netns_enter(c->tag, n) : 0;
 	if (rc < 0)
 		give_up("cannot enter the network namespace %s-%u: %s", c->tag, n, strerror(-rc));
-	execlp(program, "paxshmd", "--config", cluster_path(c, 0, "cluster.conf"), "--host", name, "--socket",
-	       cluster_path(c, n, "agent.sock"), "--state", cluster_path(c, n, "state"),
-	       bootstrap ? "--bootstrap" : NULL, NULL);
+	rc = exec_program(program,
+			  (const char *[]){ "paxshmd", "--config", cluster_path(c, 0, "cluster.conf"), "--host", name,
+					    "--socket", cluster_path(c, n, "agent.sock"), "--state",
+					    cluster_path(c, n, "state"), bootstrap ? "--bootstrap" : NULL, NULL });
 	give_up("cannot run %s: %s; install paxshmd beside paxcluster or in PATH, or set PAXSHMD to its path", program,
-		strerror(errno));
+		strerror(-rc));
 }
 
 /* ---- in the parent ---- */
 
-/* What the child gave up with. Its end of the pipe closes when paxshmd runs. False: nothing was said. */
+/* Reads the message of give_up(). Returns false if there is none: paxshmd runs, and exec has closed the socket. */
 static bool read_trouble(int fd, char *text, size_t cap)
 {
 	size_t len = 0;
@@ -117,34 +94,27 @@ static bool read_trouble(int fd, char *text, size_t cap)
 
 pid_t launch_keeper(const struct cluster *c, unsigned n, bool bootstrap)
 {
-	int log = open_log(cluster_path(c, n, "log")), trouble[2];
+	int log = open_log(cluster_path(c, n, "log")), trouble;
 	char text[PATH_MAX + 256];
-	pid_t parent = getpid();
 
 	if (log < 0)
 		return log;
-	if (pipe2(trouble, O_CLOEXEC) < 0) {
-		close(log);
-		return say(-errno, "cannot start host%u", n);
-	}
 	fflush(NULL);
-	pid_t pid = fork();
+	pid_t pid = fork_with_socket(c->die_with_us ? SIGTERM : FORK_SURVIVES, SOCK_STREAM, &trouble);
+
 	if (pid == 0) {
-		dup2(log, STDOUT_FILENO);
-		dup2(log, STDERR_FILENO);
-		dup2(open("/dev/null", O_RDONLY), STDIN_FILENO);
-		if (trouble[1] == TROUBLE_FD || dup3(trouble[1], TROUBLE_FD, O_CLOEXEC) == TROUBLE_FD)
-			compat_close_from(TROUBLE_FD + 1); /* whoever called paxcluster may have left anything open */
-		become_keeper(c, n, bootstrap, parent);
+		if (!fork_keep_fds((int[]){ FD_NULL, log, log, [TROUBLE_FD] = trouble }, TROUBLE_FD + 1))
+			_exit(EXIT_NOT_RUN);
+		become_keeper(c, n, bootstrap);
 	}
-	int rc = pid < 0 ? say(-errno, "cannot start host%u", n) : 0;
 	close(log);
-	close(trouble[1]);
-	if (rc == 0 && read_trouble(trouble[0], text, sizeof(text))) {
+	if (pid < 0)
+		return say(pid, "cannot start host%u", n);
+	if (read_trouble(trouble, text, sizeof(text))) {
 		print_error("paxcluster: cannot start host%u: %s\n", n, text);
-		waitpid(pid, NULL, 0);
-		rc = -ENOEXEC;
+		(void)wait_for_child(pid);
+		pid = -ENOEXEC;
 	}
-	close(trouble[0]);
-	return rc < 0 ? rc : pid;
+	close(trouble);
+	return pid;
 }

@@ -7,12 +7,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/print.h"
 #include "lib/base/version.h"
+#include "lib/process/fork.h"
 #include "lib/process/program_start.h"
 #include "tools/common/usage.h"
 #include "tools/paxcluster/assign.h"
@@ -20,7 +20,7 @@
 #include "tools/paxcluster/janitor.h"
 #include "tools/paxcluster/say.h"
 
-enum { EXIT_FAILED = 1, EXIT_USAGE = 64, EXIT_NOT_RUN = 126, EXIT_NOT_FOUND = 127 };
+enum { EXIT_FAILED = 1, EXIT_USAGE = 64 };
 
 #define SETTINGS 32
 #define WAIT_MS 30000
@@ -225,19 +225,13 @@ static int run_command(char **argv, const sigset_t *mask)
 	if (cluster_interrupted)
 		return (128 + SIGINT) << 8;
 	fflush(NULL);
-	pid_t parent = getpid(), pid = fork();
+	pid_t pid = fork_child(SIGTERM); /* if this process is killed, the command ends like the cluster */
 	if (pid == 0) {
 		sigprocmask(SIG_SETMASK, mask, NULL);
-		/* If this process is killed, the command goes the way of the cluster. */
-		if (prctl(PR_SET_PDEATHSIG, SIGTERM) < 0 || getppid() != parent)
-			_exit(EXIT_NOT_RUN);
-		execvp(argv[0], argv);
-		int rc = errno;
-		print_error("paxcluster: %s: %s\n", argv[0], strerror(rc));
-		_exit(rc == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
+		exec_command("paxcluster", argv);
 	}
 	if (pid < 0) {
-		print_error("paxcluster: fork: %s\n", strerror(errno));
+		print_error("paxcluster: fork: %s\n", strerror(-pid));
 		return EXIT_NOT_RUN << 8;
 	}
 	while (waitpid(pid, &status, WNOHANG) != pid) {

@@ -16,10 +16,10 @@
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/process/spawn.h"
 #include "tools/paxcluster/process.h"
 
 #define FIRST_PORT 15000u
@@ -89,33 +89,21 @@ bool net_loopback_up(void)
 }
 
 /* Runs a program to its end; its output goes where ours goes (quiet: nowhere). True: exit status 0. */
-static bool run(char *const argv[], bool quiet)
+static bool run(const char *const argv[], bool quiet)
 {
-	int status;
-	pid_t pid = fork();
+	int output = quiet ? FD_NULL : 0;
+	pid_t pid = spawn(&(struct spawn){ .argv = argv, .out = output, .err = output });
 
-	if (pid == 0) {
-		if (quiet) {
-			int null = open("/dev/null", O_RDWR);
-			dup2(null, 1);
-			dup2(null, 2);
-		}
-		execvp(argv[0], argv);
-		print_error("paxcluster: %s: %s\n", argv[0], strerror(errno));
-		_exit(127);
-	}
-	if (pid < 0)
-		return false;
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return false;
-	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+	if (pid < 0 && !quiet)
+		print_error("paxcluster: %s: %s\n", argv[0], strerror(-pid));
+	return pid > 0 && wait_for_child(pid) == 0;
 }
 
 /* ip(8) with one line of words. */
 __attribute__((format(printf, 2, 3))) static bool ip(bool quiet, const char *format, ...)
 {
-	char line[256], *argv[24] = { "ip" }, *save = NULL;
+	const char *argv[24] = { "ip" };
+	char line[256], *save = NULL;
 	unsigned n = 1;
 	va_list args;
 

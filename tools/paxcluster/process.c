@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "tools/paxcluster/process.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/process/children.h"
 #include "lib/process/process_stat.h"
 
 struct process process_of_child(pid_t pid)
@@ -82,22 +82,26 @@ bool process_wait_gone(const struct process *p, int timeout_ms)
 	return gone;
 }
 
+struct found {
+	struct process *all;
+	unsigned n, max;
+};
+
+static void add_if_alive(pid_t pid, void *context)
+{
+	struct found *found = context;
+	struct process p = process_of(pid);
+
+	if (p.pid && found->n < found->max)
+		found->all[found->n++] = p;
+}
+
 unsigned process_children(pid_t parent, struct process *ret, unsigned max)
 {
-	DIR *proc = opendir("/proc");
-	struct dirent *entry;
-	unsigned n = 0;
+	struct found found = { .all = ret, .max = max };
 
-	while (proc && n < max && (entry = readdir(proc))) {
-		pid_t pid = atoi(entry->d_name);
-		struct process_stat st;
-
-		if (pid > 0 && process_stat(pid, &st) && st.parent == parent && st.state != 'Z')
-			ret[n++] = (struct process){ .pid = pid, .start = st.start };
-	}
-	if (proc)
-		closedir(proc);
-	return n;
+	children_visit(parent, add_if_alive, &found);
+	return found.n;
 }
 
 bool process_has_option(const struct process *p, const char *option)

@@ -14,12 +14,11 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/commands/run.h"
 #include "tools/paxctl/common/signals.h"
@@ -58,21 +57,8 @@ static struct starter_request request_for(const struct background *b)
 /* ---- in the new process ---- */
 
 struct files {
-	int in, out, tell, only, lifeline;
+	int out, tell, only;
 };
-
-/* Leaves descriptors 0 to 5 open, and no other: none of the caller's. */
-static void take_files(const struct files *f)
-{
-	int given[] = { f->in, f->out, f->out, f->tell, f->only, f->lifeline ? f->lifeline : f->in };
-
-	for (unsigned fd = 0; fd < ARRAY_LEN(given); fd++)
-		given[fd] = fcntl(given[fd], F_DUPFD, ARRAY_LEN(given)); /* else the next one could be overwritten */
-	for (int fd = 0; fd < (int)ARRAY_LEN(given); fd++)
-		if (dup3(given[fd], fd, fd < TELL_FD ? 0 : O_CLOEXEC) < 0)
-			_exit(EXIT_OS); /* no descriptor is left */
-	compat_close_from(ARRAY_LEN(given));
-}
 
 /* Nobody needs an empty file. */
 static void tidy_up(const char *own)
@@ -98,10 +84,17 @@ static _Noreturn void background_main(const struct background *b, const struct f
 				     .own_output = !b->output,
 				     .lifeline = b->lifeline ? LIFELINE_FD : 0,
 				     .recruited_for = b->recruited_for };
+	int fds[] = { FD_NULL,
+		      files->out,
+		      files->out,
+		      [TELL_FD] = files->tell,
+		      [ONLY_FD] = files->only,
+		      [LIFELINE_FD] = b->lifeline ? b->lifeline : FD_NULL };
 
 	setsid();
 	signals_forget_caller();
-	take_files(files);
+	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
+		_exit(EXIT_OS);
 	pass_socket_on(&common);
 	int32_t rc = start_paths_init(&caller.paths, b->folder, b->output);
 	if (rc < 0) {
@@ -164,34 +157,29 @@ static int hear(int fd, uint64_t deadline_ns)
 
 static int start(const struct background *b, struct files *f, const char *own, const char *key, uint64_t deadline_ns)
 {
-	int tell[2];
-
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, tell) < 0)
-		return -errno;
-	f->tell = tell[1];
 	fflush(NULL);
-	pid_t pid = fork();
+	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_STREAM, &f->tell);
+
+	if (pid < 0)
+		return pid;
 	if (pid == 0) {
 		/* The new process is independent of the caller's program from its first instruction. */
 		prctl(PR_SET_NAME, ROLE_ENSURE_FRONT);
-		if (fork() == 0) /* nobody has to wait for its end */
+		if (fork_child(FORK_SURVIVES) == 0) /* nobody has to wait for its end */
 			background_main(b, f, own, key, deadline_ns);
 		_exit(0);
 	}
-	int rc = pid < 0 ? -errno : 0;
-	close(tell[1]);
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
-	if (rc == 0)
-		rc = hear(tell[0], deadline_ns);
-	close(tell[0]);
+	(void)wait_for_child(pid);
+	int rc = hear(f->tell, deadline_ns);
+
+	close(f->tell);
 	return rc;
 }
 
 int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns)
 {
 	struct background without = *b;
-	struct files f = { .in = open("/dev/null", O_RDONLY | O_CLOEXEC), .lifeline = b->lifeline };
+	struct files f = { 0 };
 	char own[OUTPUT_PATH_MAX];
 
 	if (getpid() == 1) {
@@ -205,7 +193,6 @@ int background_start(const struct background *b, paxshm_session *s, const char *
 	f.out = b->output ? opened(open(b->output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666), b->output)
 			  : open_own(own);
 	int rc = flock(f.only, LOCK_EX | LOCK_NB) < 0 ? -EBUSY : start(b, &f, own, key, deadline_ns);
-	close(f.in);
 	close(f.out);
 	close(f.only);
 	return rc;

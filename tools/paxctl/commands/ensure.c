@@ -20,6 +20,7 @@
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
 #include "lib/job/batch_job.h"
+#include "lib/process/fork.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/commands/background.h"
 #include "tools/paxctl/common/capacity.h"
@@ -329,7 +330,7 @@ static void leave_caller(int tell)
 		exit(EXIT_OS);
 	compat_close_from(TELL_FD + 1);
 	signal(SIGPIPE, SIG_IGN); /* it may give up; the start goes on */
-	if (fork() != 0)
+	if (fork_child(FORK_SURVIVES) != 0)
 		_exit(0);
 }
 

@@ -14,12 +14,13 @@
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
 #include "lib/job/job_options.h"
+#include "lib/process/find_program.h"
+#include "lib/process/fork.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/filelock.h"
-#include "tools/paxctl/job/process.h"
-#include "tools/paxctl/supervise/child.h"
 #include "tools/paxctl/supervise/foreground.h"
 
 #define TIMEOUT_S 60.0
@@ -246,14 +247,15 @@ int command_job(int argc, char **argv, struct common *common)
 		print_error("paxctl: paxctl job starts agents of its own; leave out --socket, --cluster and --space\n");
 		return EXIT_USAGE;
 	}
-	int rc = child_check(plan->argv[0]);
+	int rc = find_command(plan->argv[0], NULL);
 	if (rc < 0)
-		return process_refuse(plan->argv[0], rc);
+		return exec_refuse("paxctl", plan->argv[0], rc);
 	if (o.filelock && !filelock_set_path())
 		return EXIT_NO_CLUSTER;
 	if (enclosing_agent_answers(&o)) {
 		environment_update_lists();
-		return process_exec(plan->argv);
+		signals_restore();
+		exec_command("paxctl", plan->argv);
 	}
 	if (would_split_locks(&o) || !choose_names(&o) || !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;

@@ -2,18 +2,18 @@
 /* paxctl register NAME [ADDRESS]: a program that runs already gets a name, which a watcher keeps for it. */
 #define _GNU_SOURCE
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -139,18 +139,15 @@ static int await_watcher(pid_t watcher, int ready, const struct watcher_plan *pl
 /* The exit status. */
 static int start_watcher(const struct watcher_plan *plan, uint64_t *ret_token)
 {
-	int ends[2];
-	pid_t parent = getpid(), watcher = pipe2(ends, O_CLOEXEC) < 0 ? -1 : fork();
+	int ready;
+	/* A caller that gives up the wait leaves no watcher in the queue. */
+	pid_t watcher = fork_with_socket(SIGKILL, SOCK_STREAM, &ready);
 
 	if (watcher < 0)
-		return fail("register", -errno);
-	if (watcher == 0) {
-		close(ends[0]);
-		prctl(PR_SET_PDEATHSIG, SIGKILL); /* who gives up the wait leaves nobody in line */
-		_exit(getppid() == parent ? watcher_main(plan, ends[1]) : EXIT_OS);
-	}
-	close(ends[1]);
-	return await_watcher(watcher, ends[0], plan, ret_token);
+		return fail("register", watcher);
+	if (watcher == 0)
+		_exit(watcher_main(plan, ready));
+	return await_watcher(watcher, ready, plan, ret_token);
 }
 
 int command_register(int argc, char **argv, struct common *common)

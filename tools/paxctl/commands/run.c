@@ -16,6 +16,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/job_names.h"
+#include "lib/process/find_program.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/starter/recruiter.h"
@@ -98,7 +99,7 @@ static int start(struct run *r)
 	int rc = start_paths_resolve(&r->caller->paths);
 	if (rc < 0)
 		return rc;
-	rc = child_check(options->argv[0]);
+	rc = find_command(options->argv[0], NULL);
 	if (rc == 0)
 		rc = child_fork(&r->child, &plan);
 	if (rc < 0) {

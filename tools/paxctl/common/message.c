@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_process.h"
@@ -160,7 +161,7 @@ static int file_with(const void *bytes, size_t len)
 	return fd;
 }
 
-static _Noreturn void exec_command(char **command, uint32_t uid, int in, int out)
+static _Noreturn void become_command(char **command, uint32_t uid, int in, int out)
 {
 	char number[sizeof("4294967295")] = "";
 
@@ -170,12 +171,9 @@ static _Noreturn void exec_command(char **command, uint32_t uid, int in, int out
 		_exit(EXIT_NOT_RUN);
 	signals_restore();
 	signal(SIGPIPE, SIG_DFL);
-	if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
-		execvp(command[0], command);
-	int error = errno;
-
-	print_error("paxctl: %s: %s\n", command[0], strerror(error));
-	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
+	if (!fork_set_stdio(in, out, STDERR_FILENO))
+		_exit(exec_refuse("paxctl", command[0], -errno));
+	exec_command("paxctl", command);
 }
 
 /* As run_with_message(), after the command has ended. Output that nobody has asked for may be of any length. */
@@ -205,15 +203,14 @@ static int read_reply(const char *command, int status, bool wanted, int out, cha
 int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit)
 {
 	int in = file_with(message->bytes, message->len), out = file_with("", 0), status = 0, rc = -EREMOTEIO;
-	pid_t pid = in >= 0 && out >= 0 ? fork() : -1;
+	pid_t pid = in >= 0 && out >= 0 ? fork_child(FORK_SURVIVES) : -errno;
 
 	if (pid == 0)
-		exec_command(command, message->uid, in, out);
+		become_command(command, message->uid, in, out);
 	if (pid < 0) {
-		print_error("paxctl: %s: cannot be started: %s\n", command[0], strerror(errno));
+		print_error("paxctl: %s: cannot be started: %s\n", command[0], strerror(-pid));
 	} else {
-		while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-			;
+		status = wait_for_child(pid);
 		rc = read_reply(command[0], status, message->call != 0, out, reply);
 	}
 	if (in >= 0)

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 
 #include "lib/paxshm.h"
+#include "lib/process/fork.h"
 
 /* Exit statuses; the numbers of sysexits.h where it has one. */
 enum {
@@ -23,9 +24,7 @@ enum {
 	EXIT_LOST = 70,     /* the lock was lost while the command ran */
 	EXIT_OS = 71,       /* anything else: a limit reached, not allowed, … */
 	EXIT_NO_QUORUM = 75,
-	EXIT_STOPPED = 79,  /* run: somebody called paxctl stop */
-	EXIT_NOT_RUN = 126, /* the command is there and cannot be run */
-	EXIT_NOT_FOUND = 127,
+	EXIT_STOPPED = 79, /* run: somebody called paxctl stop */
 };
 
 /* Options of every command, before or after its name, and what several commands take. */

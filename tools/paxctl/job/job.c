@@ -6,6 +6,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
 
@@ -75,7 +76,7 @@ static void run_command(struct job *job, const struct job_plan *plan)
 	environment_export(plan->socket, plan->settings.cluster, plan->settings.join, by_ssh);
 	pid_t pid = process_start_command(plan->argv);
 	if (pid < 0) {
-		job->status = W_EXITCODE(process_refuse(plan->argv[0], pid), 0);
+		job->status = W_EXITCODE(exec_refuse("paxctl", plan->argv[0], pid), 0);
 		return;
 	}
 	for (job->command = pid; job->command;)

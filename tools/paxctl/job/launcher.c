@@ -2,13 +2,14 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/job/launcher.h"
 
-#include <libgen.h>
+#include <errno.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/batch_job.h"
-#include "tools/paxctl/supervise/child.h"
+#include "lib/process/find_program.h"
+#include "lib/process/fork.h"
 
 #define PLACEHOLDER "{host}"
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
@@ -31,42 +32,27 @@ static const struct preset {
 
 /* ---- programs ---- */
 
-static bool find_in(const char *folder, size_t len, const char *program, char ret[PATH_MAX])
+/* Stores an absolute path, which also holds in the working directory of another node. Returns 0 or -errno. */
+static int find_absolute(const char *file, char ret[PATH_MAX])
 {
-	char path[PATH_MAX];
+	char found[PATH_MAX];
+	int rc = find_command(file, found);
 
-	if (snprintf(path, sizeof(path), "%.*s/%s", (int)len, folder, program) >= PATH_MAX || child_check(path) < 0)
-		return false;
-	return realpath(path, ret);
+	return rc == 0 && !realpath(found, ret) ? -errno : rc;
 }
 
-static bool find_in_path(const char *program, char ret[PATH_MAX])
-{
-	for (const char *at = getenv("PATH"); at && *at; at += strspn(at, ":")) {
-		size_t len = strcspn(at, ":");
-
-		if (len && find_in(at, len, program, ret))
-			return true;
-		at += len;
-	}
-	return false;
-}
-
-/* The agent of paxctl's own installation comes first: an older one in PATH may not know --job. */
 bool launcher_find_agent(char ret[PATH_MAX])
 {
-	char self[PATH_MAX];
+	char room[PATH_MAX];
+	const char *agent = find_own_program("paxshmd", NULL, room);
+	int rc = find_absolute(agent, ret);
 
-	if (realpath("/proc/self/exe", self)) {
-		const char *folder = dirname(self);
-
-		if (find_in(folder, strlen(folder), "paxshmd", ret) ||
-		    find_in(folder, strlen(folder), "../sbin/paxshmd", ret))
-			return true;
-	}
-	if (find_in_path("paxshmd", ret))
+	if (rc == 0)
 		return true;
-	print_error("paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
+	if (strcmp(agent, "paxshmd") == 0)
+		print_error("paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
+	else
+		exec_refuse("paxctl", agent, rc);
 	return false;
 }
 
@@ -186,7 +172,7 @@ static bool choose_hosts(struct launcher *l)
 
 static bool is_in_path(const char *program)
 {
-	if (child_check(program) == 0)
+	if (find_command(program, NULL) == 0)
 		return true;
 	print_error("paxctl: %s is not in PATH; add its folder to PATH, or choose another --launcher\n", program);
 	return false;
@@ -330,7 +316,7 @@ static void put_ssh(FILE *out, const struct launcher *l, const char *host)
 	char attach[PATH_MAX];
 
 	fprintf(out, "exec ssh -T -x -o BatchMode=yes %s", host);
-	if (l->kind == LAUNCHER_PBS && job && find_in_path("pbs_attach", attach)) {
+	if (l->kind == LAUNCHER_PBS && job && find_absolute("pbs_attach", attach) == 0) {
 		put_word(out, attach, 2);
 		fputs(" -j", out);
 		put_word(out, job, 2);

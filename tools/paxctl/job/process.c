@@ -2,13 +2,13 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/job/process.h"
 
+#include <errno.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
-#include "lib/base/print.h"
 #include "lib/job/batch_job.h"
+#include "lib/process/fork.h"
 #include "lib/process/program_start.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
@@ -65,43 +65,27 @@ static void restore_for_child(void)
 
 pid_t process_start_launcher(const char *command, bool is_agent, int channel, int log)
 {
-	pid_t pid = fork();
+	pid_t pid = fork_child(FORK_SURVIVES);
 
 	if (pid != 0)
-		return pid < 0 ? -errno : pid;
+		return pid;
 	if (is_agent)
 		batch_detach();
 	else
 		setsid();
-	dup2(channel, STDIN_FILENO);
-	dup2(channel, STDOUT_FILENO);
-	dup2(log, STDERR_FILENO);
-	compat_close_from(STDERR_FILENO + 1);
+	if (!fork_keep_fds((int[]){ channel, channel, log }, 3))
+		_exit(EXIT_OS);
 	restore_for_child();
-	execl("/bin/sh", "sh", "-c", command, (char *)NULL);
-	_exit(process_refuse("/bin/sh", -errno));
+	_exit(exec_refuse("paxctl", "/bin/sh", exec_program("/bin/sh", (const char *[]){ "sh", "-c", command, NULL })));
 }
 
 pid_t process_start_command(char **argv)
 {
-	pid_t pid = fork();
+	pid_t pid = fork_child(FORK_SURVIVES);
 
 	if (pid != 0)
-		return pid < 0 ? -errno : pid;
+		return pid;
 	signals_restore(); /* first, or a signal that was passed on early would be discarded */
 	restore_for_child();
-	_exit(process_exec(argv));
-}
-
-int process_exec(char **argv)
-{
-	signals_restore();
-	execvp(argv[0], argv);
-	return process_refuse(argv[0], -errno);
-}
-
-int process_refuse(const char *program, int rc)
-{
-	print_error("paxctl: %s: %s\n", program, strerror(-rc));
-	return rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+	exec_command("paxctl", argv);
 }

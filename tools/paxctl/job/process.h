@@ -29,9 +29,4 @@ bool process_allow_descriptors(unsigned count);
 pid_t process_start_launcher(const char *command, bool is_agent, int channel, int log);
 pid_t process_start_command(char **argv);
 
-/* Becomes the command. If that fails: prints why, and returns the exit status. */
-int process_exec(char **argv);
-/* Prints why `program` cannot be executed, and returns the exit status for that -errno. */
-int process_refuse(const char *program, int rc);
-
 #endif

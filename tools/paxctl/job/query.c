@@ -6,28 +6,11 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/paxshm.h"
-
-/* Returns a pid or -errno. */
-static pid_t start(const char *const argv[], int output)
-{
-	posix_spawn_file_actions_t files;
-	pid_t pid;
-
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
-	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	int error = posix_spawnp(&pid, argv[0], &files, NULL, (char *const *)argv, environ);
-
-	posix_spawn_file_actions_destroy(&files);
-	return error ? -error : pid;
-}
+#include "lib/process/spawn.h"
 
 /* False: the deadline came before the end of the output. */
 static bool read_answer(int fd, uint64_t deadline_ns, char ret[QUERY_BYTES])
@@ -55,21 +38,21 @@ static bool read_answer(int fd, uint64_t deadline_ns, char ret[QUERY_BYTES])
 
 int query(const char *const argv[], unsigned limit_ms, char ret[QUERY_BYTES])
 {
-	int ends[2], status = 0, rc;
+	int ends[2], rc;
 
 	*ret = '\0';
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
 	void (*before)(int) = signal(SIGCHLD, SIG_DFL); /* ignored, it would take the status away */
-	pid_t pid = start(argv, ends[1]);
+	pid_t pid = spawn(&(struct spawn){ .argv = argv, .in = FD_NULL, .out = ends[1], .err = ends[1] });
 
 	close(ends[1]);
 	rc = pid < 0 ? pid : read_answer(ends[0], paxshm_deadline_ms(limit_ms), ret) ? 0 : -ETIMEDOUT;
 	close(ends[0]);
 	if (pid > 0 && rc)
 		kill(pid, SIGKILL);
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	int status = pid > 0 ? wait_for_child(pid) : 0;
+
 	signal(SIGCHLD, before);
 	return rc == 0 && status ? -EIO : rc;
 }

@@ -2,17 +2,18 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/job/visit.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/hosts.h"
 #include "tools/paxctl/job/query.h"
@@ -169,8 +170,7 @@ static _Noreturn void become_srun(const struct visit *visit, const struct slurm_
 	if (common->json)
 		*at++ = "--json";
 	memcpy(at, command, words * sizeof(*command));
-	execvp(*argv, (char **)argv);
-	refuse("cannot run srun: %m");
+	refuse("cannot run srun: %s", strerror(-exec_program(*argv, argv)));
 }
 
 /* Passes srun's standard error on. A status other than 0 is an answer of the command, so srun's complaint of it is left
@@ -200,12 +200,11 @@ static _Noreturn void run_step(const struct visit *visit, const struct slurm_job
 	int ends[2], status = 0;
 
 	signal(SIGCHLD, SIG_DFL);
-	pid_t pid = pipe2(ends, O_CLOEXEC) < 0 ? -1 : fork();
+	pid_t pid = pipe2(ends, O_CLOEXEC) < 0 ? -errno : fork_child(SIGTERM); /* srun then cancels its step */
 
 	if (pid < 0)
-		refuse("cannot run srun: %m");
+		refuse("cannot run srun: %s", strerror(-pid));
 	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGTERM); /* srun then cancels its step */
 		dup2(ends[1], STDERR_FILENO);
 		become_srun(visit, job, command, common);
 	}

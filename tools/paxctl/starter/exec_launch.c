@@ -14,6 +14,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/common/signals.h"
 
 #define LOOK_MS 50 /* how often the worker looks whether paxctl run has failed */
@@ -35,15 +36,13 @@ static _Noreturn void become_run(const struct starter_request *request, int log)
 	while (request->argv[n])
 		n++;
 	const char **argv = calloc(ARRAY_LEN(before) + n + 1, sizeof(*argv));
-	int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
-	if (dup2(log, STDERR_FILENO) >= 0 && argv && dup2(null, STDIN_FILENO) >= 0 && dup2(log, STDOUT_FILENO) >= 0 &&
-	    fcntl(WORKER_LIFELINE_FD, F_SETFD, 0) == 0) {
+	if (fork_set_stdio(FD_NULL, log, log) && argv && fcntl(WORKER_LIFELINE_FD, F_SETFD, 0) == 0) {
 		memcpy(argv, before, sizeof(before));
 		memcpy(argv + ARRAY_LEN(before), request->argv, n * sizeof(*argv));
 		setsid();
 		signals_restore();
-		execv(paxctl, (char **)argv);
+		errno = -exec_program(paxctl, argv);
 	}
 	print_error("%s: %s\n", paxctl, strerror(errno));
 	_exit(EXIT_OS);
@@ -82,13 +81,13 @@ int exec_launch(struct worker *w)
 	if (!w->request.key || *w->request.key == '-' || !w->request.argv[0])
 		return starter_reply_fail(&w->reply, -EINVAL, "the request has no valid key, or no command");
 	int log = memfd_create("exec", MFD_CLOEXEC);
-	pid_t run = log < 0 ? -1 : fork();
+	pid_t run = log < 0 ? -errno : fork_child(FORK_SURVIVES);
 
 	if (run == 0)
 		become_run(&w->request, log);
 	int rc = run > 0 ? await_proxy(w, run, log)
-			 : starter_reply_fail(&w->reply, -errno, "cannot start a process on %s: %s", w->host,
-					      strerror(errno));
+			 : starter_reply_fail(&w->reply, run, "cannot start a process on %s: %s", w->host,
+					      strerror(-run));
 
 	if (log >= 0)
 		close(log);

@@ -23,6 +23,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/client.h"
@@ -127,18 +128,13 @@ static void take_variables(struct proxy *r)
 
 static _Noreturn void become_command(struct proxy *r, int in, int out, int err)
 {
-	char **command = r->command;
-
 	setsid();
 	signals_forget_caller();
 	signals_restore();
 	take_variables(r);
-	if (dup2(err, STDERR_FILENO) >= 0 && dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
-		execvp(command[0], command);
-	int error = errno;
-
-	print_error("paxctl: %s: %s\n", command[0], strerror(error));
-	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
+	if (!fork_set_stdio(in, out, err))
+		_exit(exec_refuse("paxctl", r->command[0], -errno));
+	exec_command("paxctl", r->command);
 }
 
 static bool start_command(struct proxy *r)
@@ -151,7 +147,7 @@ static bool start_command(struct proxy *r)
 		r->pipes[n] = ends[n == STDIN_FILENO];
 		fcntl(r->pipes[n], F_SETFL, O_NONBLOCK);
 	}
-	pid_t pid = n == 3 ? fork() : -1;
+	pid_t pid = n == 3 ? fork_child(FORK_SURVIVES) : -1;
 
 	if (pid == 0)
 		become_command(r, theirs[0], theirs[1], theirs[one_pipe ? 1 : 2]);

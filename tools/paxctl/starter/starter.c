@@ -16,6 +16,7 @@
 #include "lib/base/print.h"
 #include "lib/convention/starter_name.h"
 #include "lib/job/batch_job.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/starter/client.h"
@@ -54,25 +55,18 @@ static void refuse(struct starter *st, const struct paxshm_message *message, int
 
 static int begin_task(struct starter *st, const struct paxshm_message *message)
 {
-	int pair[2];
+	int fd;
+	pid_t pid = fork_with_socket(SIGKILL, SOCK_SEQPACKET, &fd);
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
-		return -errno;
-	pid_t pid = fork();
-
+	if (pid < 0)
+		return pid;
 	if (pid == 0) {
 		struct worker w = { .common = st->common, .host = st->host, .job = st->job };
 
-		worker_main(&w, message, pair[1], st->lifeline[0]);
+		worker_main(&w, message, fd, st->lifeline[0]);
 	}
-	int rc = pid < 0 ? -errno : 0;
-
-	close(pair[1]);
-	if (rc)
-		close(pair[0]);
-	else
-		st->tasks[st->n_tasks++] = (struct task){ .message = *message, .fd = pair[0] };
-	return rc;
+	st->tasks[st->n_tasks++] = (struct task){ .message = *message, .fd = fd };
+	return 0;
 }
 
 static void end_task(struct starter *st, unsigned i)

@@ -3,35 +3,23 @@
 #include "tools/paxctl/starter/worker.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
+#include "lib/process/find_program.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/start.h"
 #include "tools/paxctl/starter/exec_proxy.h"
-#include "tools/paxctl/supervise/child.h"
 
 static int (*const handlers[STARTER_KINDS])(struct worker *w) = {
 	[STARTER_START] = start_program,
 	[STARTER_STAND_BY] = start_stand_by,
 	[STARTER_EXEC] = exec_launch,
 };
-
-static void take_descriptors(int reply_fd, int lifeline_fd)
-{
-	reply_fd = fcntl(reply_fd, F_DUPFD, WORKER_LIFELINE_FD + 1);
-	lifeline_fd = fcntl(lifeline_fd, F_DUPFD, WORKER_LIFELINE_FD + 1);
-	if (dup3(reply_fd, WORKER_REPLY_FD, O_CLOEXEC) < 0 || dup3(lifeline_fd, WORKER_LIFELINE_FD, O_CLOEXEC) < 0)
-		_exit(EXIT_OS);
-	compat_close_from(WORKER_LIFELINE_FD + 1);
-}
 
 /* The variables that lead to the agent stay the starter's: the caller's are those of another host. */
 static void take_environment(char **envp)
@@ -62,7 +50,7 @@ static int prepare(struct worker *w)
 					  w->host, strerror(errno));
 	if (request->directory)
 		setenv("PWD", request->directory, 1);
-	int rc = request->argv[0] ? child_check(request->argv[0]) : 0;
+	int rc = request->argv[0] ? find_command(request->argv[0], NULL) : 0;
 
 	return rc ? starter_reply_fail(&w->reply, rc, "%s on %s: %s", request->argv[0], w->host, strerror(-rc)) : 0;
 }
@@ -92,10 +80,11 @@ static int work(struct worker *w, char *bytes, size_t len)
 _Noreturn void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd)
 {
 	char request[PAXSHM_MESSAGE_MAX], reply[PAXSHM_MESSAGE_MAX];
+	int fds[] = { 0, 1, 2, [WORKER_REPLY_FD] = reply_fd, [WORKER_LIFELINE_FD] = lifeline_fd };
 
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	signals_forget_caller();
-	take_descriptors(reply_fd, lifeline_fd);
+	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
+		_exit(EXIT_OS);
 	memcpy(request, message->bytes, message->len);
 	w->from = message->from;
 	w->reply.rc = work(w, request, message->len);

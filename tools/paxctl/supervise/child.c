@@ -11,12 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
 
@@ -66,7 +65,7 @@ static void tell_environment(const char *key, const struct child_word *word, boo
 }
 
 /* In the child: waits until it may run, then becomes the command. */
-static _Noreturn void child_main(int word_fd, int error_fd, const struct child_plan *plan, pid_t parent)
+static _Noreturn void child_main(int word_fd, int error_fd, const struct child_plan *plan)
 {
 	struct child_word word;
 
@@ -74,19 +73,18 @@ static _Noreturn void child_main(int word_fd, int error_fd, const struct child_p
 		setsid();
 
 	sigprocmask(SIG_SETMASK, plan->mask, NULL);
-	prctl(PR_SET_PDEATHSIG, SIGKILL); /* exec keeps it, but not of a program that gets another user's rights */
-	if (getppid() != parent || !word_receive(word_fd, &word))
+	if (!word_receive(word_fd, &word))
 		_exit(0); /* the parent is dead: nobody reads this status */
 	tell_environment(plan->key, &word, plan->is_name);
 	signals_restore();
 
-	execvp(plan->argv[0], plan->argv);
-	int rc = errno;
-	print_error("paxctl: %s: %s\n", plan->argv[0], strerror(rc));
-	(void)!write(error_fd, &(int){ -rc }, sizeof(int));
+	int32_t rc = exec_program(plan->argv[0], (const char *const *)plan->argv);
+	int status = exec_refuse("paxctl", plan->argv[0], rc);
+
+	(void)!write(error_fd, &rc, sizeof(rc));
 	if (plan->tell)
-		(void)!write(plan->tell, &(int32_t){ -rc }, sizeof(int32_t));
-	_exit(rc == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN);
+		(void)!write(plan->tell, &rc, sizeof(rc));
+	_exit(status);
 }
 
 /* The child has the name that exec will set, so paxctl shows the holder by the command's name from the start. */
@@ -97,7 +95,7 @@ static pid_t fork_named(const char *file)
 	prctl(PR_GET_NAME, ours);
 	snprintf(path, sizeof(path), "%s", file);
 	prctl(PR_SET_NAME, basename(path));
-	pid_t pid = fork();
+	pid_t pid = fork_child(SIGKILL);
 	if (pid != 0)
 		prctl(PR_SET_NAME, ours);
 	return pid;
@@ -106,7 +104,6 @@ static pid_t fork_named(const char *file)
 int child_fork(struct child *c, const struct child_plan *plan)
 {
 	int word[2], error[2];
-	pid_t parent = getpid();
 
 	*c = (struct child)CHILD_NONE;
 	if (pipe2(word, O_CLOEXEC) < 0)
@@ -123,9 +120,9 @@ int child_fork(struct child *c, const struct child_plan *plan)
 	c->pid = fork_named(plan->argv[0]);
 	if (c->pid == 0) {
 		close(word[1]); /* else it would not read the end of file when the parent dies */
-		child_main(word[0], error[1], plan, parent);
+		child_main(word[0], error[1], plan);
 	}
-	int rc = c->pid < 0 ? -errno : 0;
+	int rc = c->pid < 0 ? c->pid : 0;
 	close(word[0]);
 	close(error[1]);
 	if (rc == 0) {
@@ -147,8 +144,7 @@ void child_drop(struct child *c)
 		 * sends SIGHUP and SIGCONT to a foreground process that is stopped. */
 		setpgid(c->pid, getpgrp());
 		kill(c->pid, SIGKILL); /* it may be stopped, and would not see that the pipe is closed */
-		while (waitpid(c->pid, NULL, 0) < 0 && errno == EINTR)
-			;
+		(void)wait_for_child(c->pid);
 	}
 	if (c->word >= 0)
 		close(c->word);
@@ -180,33 +176,4 @@ int child_error(const struct child *c)
 	int rc;
 
 	return read(c->error, &rc, sizeof(rc)) == sizeof(rc) ? rc : 0;
-}
-
-static int check_file(const char *path)
-{
-	struct stat st;
-
-	if (stat(path, &st) < 0 || faccessat(AT_FDCWD, path, X_OK, AT_EACCESS) < 0)
-		return -errno;
-	return S_ISREG(st.st_mode) ? 0 : -EACCES;
-}
-
-int child_check(const char *file)
-{
-	const char *dir = getenv("PATH");
-	char path[PATH_MAX];
-	int rc = -ENOENT;
-
-	if (strchr(file, '/'))
-		return check_file(file);
-	for (dir = dir ? dir : "/bin:/usr/bin"; dir; dir = strchr(dir, ':') ? strchr(dir, ':') + 1 : NULL) {
-		size_t len = strcspn(dir, ":");
-
-		snprintf(path, sizeof(path), "%.*s%s%s", (int)len, dir, len ? "/" : "", file);
-		int found = check_file(path);
-		if (found == 0)
-			return 0;
-		rc = found == -EACCES ? found : rc; /* which execvp() says when none can be executed */
-	}
-	return rc;
 }

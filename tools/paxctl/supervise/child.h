@@ -62,7 +62,4 @@ int child_go(struct child *c, const struct child_word *word);
 /* Once it has ended: why it could not be executed (-errno), or 0. */
 int child_error(const struct child *c);
 
-/* Whether there is such a program, found as execvp(3) does, that this process may execute. 0 or -errno. */
-int child_check(const char *file);
-
 #endif

@@ -19,6 +19,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "lib/process/proc_pids.h"
 #include "lib/process/process_stat.h"
 #include "tools/paxctl/common/escape.h"
@@ -272,8 +273,7 @@ int foreground_leave(struct foreground *f)
 	sigprocmask(SIG_SETMASK, &all, &f->mask); /* until the guard has its own process group */
 	bool has_others = has_children();
 	process_tree_init();
-	pid_t guard = fork();
-	int rc = guard < 0 ? -errno : 0;
+	pid_t guard = fork_child(FORK_SURVIVES);
 	if (guard != 0)
 		sigprocmask(SIG_SETMASK, &f->mask, NULL);
 	close(pair[guard == 0 ? 0 : 1]);
@@ -285,9 +285,9 @@ int foreground_leave(struct foreground *f)
 		f->guard = guard;
 		foreground_main(f, pair[0], has_others);
 	}
-	if (rc < 0) {
+	if (guard < 0) {
 		close(pair[0]);
-		return rc;
+		return guard;
 	}
 	setpgid(0, 0);
 	depend_on(f);

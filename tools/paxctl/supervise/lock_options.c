@@ -7,8 +7,8 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/find_program.h"
 #include "tools/common/usage.h"
-#include "tools/paxctl/supervise/child.h"
 
 #define GRACE_MS 2000u
 
@@ -76,7 +76,7 @@ void hint_at_forgotten(const struct argp_state *state, const char *noun, const c
 	bool is_clear = !argv[0] || strcmp(argv[-1], "--") == 0;
 	const char *capitals = strcmp(noun, "key") == 0 ? "KEY" : strcmp(noun, "file") == 0 ? "FILE" : "NAME";
 
-	if (!is_clear && child_check(argv[0]) == -ENOENT && child_check(key) == 0)
+	if (!is_clear && find_command(argv[0], NULL) == -ENOENT && find_command(key, NULL) == 0)
 		print_error(
 			"%s: \"%s\" is taken as the %s, and there is no program \"%s\". To run %s, put a %s before it: "
 			"%s %s -- %s %s\n",

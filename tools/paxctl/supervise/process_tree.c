@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/process/children.h"
 #include "lib/process/proc_pids.h"
 #include "lib/process/process_role.h"
 
@@ -26,70 +27,6 @@ enum process_tree_fate process_tree_fate(const struct command_end *end)
 void process_tree_init(void)
 {
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-}
-
-/* The tree is read with the pids of /proc. This is the pid that a descendant has for kill(); 0: it is gone. */
-static pid_t own_pid(pid_t in_proc)
-{
-	static unsigned levels; /* namespaces from that of /proc to this one; 0: not known */
-	pid_t pids[PID_LEVELS];
-
-	if (!levels)
-		levels = proc_pids(proc_self(), pids);
-	if (levels <= 1 && proc_self() == getpid())
-		return in_proc;
-	return levels && proc_pids(in_proc, pids) >= levels ? pids[levels - 1] : 0;
-}
-
-/* ---- the children of one process ---- */
-
-typedef void visit_fn(pid_t child, void *context);
-
-/* Reads the kernel's list of the children of each thread. */
-static void visit_listed(pid_t parent, visit_fn *visit, void *context)
-{
-	char path[320], word[16];
-	struct dirent *entry;
-
-	snprintf(path, sizeof(path), "/proc/%d/task", (int)parent);
-	DIR *threads = opendir(path);
-	while (threads && (entry = readdir(threads))) {
-		snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, entry->d_name);
-		FILE *list = entry->d_name[0] == '.' ? NULL : fopen(path, "re");
-		while (list && fscanf(list, "%15s", word) == 1)
-			visit((pid_t)strtol(word, NULL, 10), context);
-		if (list)
-			fclose(list);
-	}
-	if (threads)
-		closedir(threads);
-}
-
-/* For kernels without those lists. Slow: reads the parent of every process. */
-static void visit_found(pid_t parent, visit_fn *visit, void *context)
-{
-	DIR *proc = opendir("/proc");
-	struct dirent *entry;
-
-	while (proc && (entry = readdir(proc))) {
-		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-		struct process_stat st;
-
-		if (pid > 0 && process_stat(pid, &st) && st.parent == parent)
-			visit(pid, context);
-	}
-	if (proc)
-		closedir(proc);
-}
-
-static void visit_children(pid_t parent, visit_fn *visit, void *context)
-{
-	if (!parent) /* /proc does not show this process */
-		return;
-	if (access("/proc/thread-self/children", F_OK) == 0)
-		visit_listed(parent, visit, context);
-	else
-		visit_found(parent, visit, context);
 }
 
 /* ---- lists of processes ---- */
@@ -126,7 +63,7 @@ void process_list_release(struct process_list *list)
 
 struct walk {
 	struct process_list members;
-	visit_fn *visit;
+	children_visit_fn *visit;
 	void *context;
 };
 
@@ -143,13 +80,13 @@ static void add_member(pid_t pid, void *context)
 
 /* The tree is listed before the first visit, because the children of a dead process have another parent. Parents are
  * visited first, because a script whose step has died would begin its next step. */
-static void visit_tree(visit_fn *visit, void *context)
+static void visit_tree(children_visit_fn *visit, void *context)
 {
 	struct walk w = { .visit = visit, .context = context };
 
-	visit_children(proc_self(), add_member, &w);
+	children_visit(proc_self(), add_member, &w);
 	for (size_t i = 0; i < w.members.len; i++)
-		visit_children(w.members.pids[i], add_member, &w);
+		children_visit(w.members.pids[i], add_member, &w);
 	for (size_t i = 0; i < w.members.len; i++)
 		visit(w.members.pids[i], context);
 	process_list_release(&w.members);
@@ -159,7 +96,7 @@ static void visit_tree(visit_fn *visit, void *context)
 
 static void send_signal(pid_t in_proc, int sig)
 {
-	pid_t pid = own_pid(in_proc);
+	pid_t pid = descendant_pid(in_proc);
 
 	if (pid)
 		kill(pid, sig);
@@ -267,7 +204,7 @@ static struct census count_children(void)
 {
 	struct census c = { 0 };
 
-	visit_children(proc_self(), count_child, &c);
+	children_visit(proc_self(), count_child, &c);
 	return c;
 }
 
@@ -288,7 +225,7 @@ pid_t process_tree_first(void)
 {
 	struct census c = count_children();
 
-	return own_pid(c.first ? c.first : c.first_zombie);
+	return descendant_pid(c.first ? c.first : c.first_zombie);
 }
 
 bool process_tree_is_stopped(void)

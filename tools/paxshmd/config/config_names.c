@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/process/fork.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/config_internal.h"
@@ -116,11 +116,10 @@ static uint32_t look_up(const struct config_space *entry)
 	return group ? group->gr_gid : user ? user->pw_uid : SPACE_NO_ID;
 }
 
-static _Noreturn void run_child(const struct config *c, uint32_t *ids, pid_t parent)
+static _Noreturn void run_child(const struct config *c, uint32_t *ids)
 {
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	compat_close_from(STDERR_FILENO + 1);
-	for (uint32_t i = 0; i < c->n_entries && getppid() == parent; i++)
+	for (uint32_t i = 0; i < c->n_entries; i++)
 		if (is_unresolved(&c->entries[i]))
 			ids[i] = look_up(&c->entries[i]);
 	_exit(0);
@@ -131,7 +130,7 @@ static void start_child(struct config_names *names, const struct config *c)
 {
 	size_t size = c->n_entries * sizeof(names->ids[0]);
 	uint32_t *ids = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	pid_t parent = getpid(), child;
+	pid_t child;
 
 	if (ids == MAP_FAILED)
 		return;
@@ -139,9 +138,9 @@ static void start_child(struct config_names *names, const struct config *c)
 		ids[i] = SPACE_NO_ID;
 	names->ids = ids;
 	names->n_ids = c->n_entries;
-	child = fork();
+	child = fork_child(SIGKILL);
 	if (!child)
-		run_child(c, ids, parent);
+		run_child(c, ids);
 	names->child = MAX(child, 0);
 }
 
@@ -157,8 +156,7 @@ static void stop_child(struct config_names *names)
 	if (!child_runs(names))
 		return;
 	kill(names->child, SIGKILL);
-	while (waitpid(names->child, NULL, 0) < 0 && errno == EINTR)
-		;
+	(void)wait_for_child(names->child);
 	names->child = 0;
 }
 

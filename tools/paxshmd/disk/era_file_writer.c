@@ -3,15 +3,14 @@
 #include "tools/paxshmd/disk/era_file_writer.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
+#include "lib/process/fork.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/disk/founding_mark.h"
 #include "tools/paxshmd/common/log.h"
@@ -88,7 +87,7 @@ static int write_entry(const struct era_file_writer *s, pid_t agent)
 {
 	int rc = era_file_write(s->path, &s->record);
 
-	if (rc != -ENOLCK || !s->config->is_open || prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != agent)
+	if (rc != -ENOLCK || !s->config->is_open || !fork_end_with(agent, SIGKILL))
 		return rc;
 	return era_file_write_unlocked(s->path, &s->record);
 }
@@ -109,9 +108,8 @@ static void write_and_exit(const struct era_file_writer *s, int answer, pid_t ag
 {
 	int rc;
 
-	if (dup2(answer, 0) < 0)
+	if (!fork_keep_fds(&answer, 1))
 		_exit(1);
-	compat_close_from(1);
 	rc = write_all(s, agent);
 	_exit(write(0, &rc, sizeof(rc)) != sizeof(rc));
 }
@@ -119,25 +117,15 @@ static void write_and_exit(const struct era_file_writer *s, int answer, pid_t ag
 int era_file_writer_write(struct era_file_writer *s, uint32_t era, uint64_t history, const struct voter_list *voters)
 {
 	pid_t agent = getpid();
-	int answer[2];
 
 	ASSERT(s->fd < 0 && s->path[0]);
 	s->record.era = era;
 	s->record.history = history;
 	s->record.voters = *voters;
-	if (pipe2(answer, O_CLOEXEC | O_NONBLOCK))
-		return -errno;
-	s->child = fork();
+	s->child = fork_with_socket(FORK_SURVIVES, SOCK_STREAM | SOCK_NONBLOCK, &s->fd);
 	if (s->child == 0)
-		write_and_exit(s, answer[1], agent);
-	int rc = s->child < 0 ? -errno : 0;
-
-	close(answer[1]);
-	if (rc)
-		close(answer[0]);
-	else
-		s->fd = answer[0];
-	return rc;
+		write_and_exit(s, s->fd, agent);
+	return s->child < 0 ? s->child : 0;
 }
 
 int era_file_writer_fd(const struct era_file_writer *s)

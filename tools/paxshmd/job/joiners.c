@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "lib/job/job_sharing.h"
+#include "lib/process/fork.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/config.h"
 
@@ -32,11 +33,11 @@ static int take_name(struct joiners *j, const char *name)
 /* The first joiner may wait for all its children, or kill them, while other joiners need this agent. */
 static int detach(void)
 {
-	pid_t pid = fork();
+	pid_t pid = fork_child(FORK_SURVIVES);
 
 	if (pid > 0)
 		_exit(EXIT_SUCCESS);
-	return pid < 0 ? -errno : 0;
+	return pid;
 }
 
 int joiners_listen(struct joiners *j, const char *name, char *why)

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/process/fork.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
@@ -57,22 +58,17 @@ int keeper_child_prepare(void)
 
 /* ---- in the keeper ---- */
 
-/* Moves descriptors to PARENT_FD and the numbers behind it; -1: none. */
-static bool renumber(int *fds, unsigned n)
-{
-	for (unsigned i = 0; i < n; i++)
-		if (fds[i] >= 0 && (fds[i] = fcntl(fds[i], F_DUPFD, PARENT_FD + (int)n)) < 0)
-			return false;
-	for (unsigned i = 0; i < n; i++)
-		if (fds[i] >= 0 && dup3(fds[i], PARENT_FD + (int)i, O_CLOEXEC) < 0)
-			return false;
-	return true;
-}
-
 static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int parent_fd,
 				    int peer_fd)
 {
-	int fds[] = { parent_fd, peer_fd, k->renewal_limit.fd }, out = k->report_fd;
+	/* Standard input and output may be the parent's channel, whose end the coordinator must see. Agents inherit the
+	 * new input, so that socket stays open until they have ended, too. */
+	int fds[] = { [STDIN_FILENO] = parent_fd,
+		      [STDOUT_FILENO] = k->report_fd < 0 ? FD_NULL : k->report_fd,
+		      [STDERR_FILENO] = STDERR_FILENO,
+		      [PARENT_FD] = parent_fd,
+		      [PEER_FD] = peer_fd < 0 ? FD_NULL : peer_fd,
+		      [RENEWAL_LIMIT_FD] = k->renewal_limit.fd < 0 ? FD_NULL : k->renewal_limit.fd };
 	bool is_private = bootstrap && !config->state[0];
 	struct keeper_options options = { .bootstrap = bootstrap,
 					  .ends_with_cluster = is_private,
@@ -81,16 +77,12 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 					  .parent_fd = PARENT_FD,
 					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD,
 					  .renewal_limit_fd = k->renewal_limit.at ? RENEWAL_LIMIT_FD : 0 };
-	int null = open("/dev/null", O_RDWR), status;
 	char why[CONFIG_WHY];
 
-	/* Standard input and output may be the parent's channel, whose end the coordinator must see. Agents inherit the
-	 * new input, so that socket stays open until they have ended, too. */
-	if (null < 0 || dup2(parent_fd, STDIN_FILENO) < 0 || dup2(out < 0 ? null : out, STDOUT_FILENO) < 0)
+	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
 		_exit(EXIT_FAILURE);
-	if (!renumber(fds, ARRAY_LEN(fds)))
-		_exit(EXIT_FAILURE);
-	status = keeper_run(config, &options, why);
+	int status = keeper_run(config, &options, why);
+
 	send(PARENT_FD, why, strlen(why), MSG_NOSIGNAL | MSG_DONTWAIT);
 	_exit(status);
 }
@@ -99,21 +91,12 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 
 static int fork_keeper(struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd)
 {
-	int pair[2], rc;
+	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &k->fd);
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
-		return -errno;
-	k->pid = fork();
-	if (k->pid == 0)
-		become_keeper(k, config, bootstrap, pair[1], peer_fd);
-	rc = k->pid < 0 ? -errno : 0;
-	k->fd = pair[0];
-	close(pair[1]);
-	if (rc) {
-		k->pid = 0;
-		fd_close(&k->fd);
-	}
-	return rc;
+	if (pid == 0)
+		become_keeper(k, config, bootstrap, k->fd, peer_fd);
+	k->pid = MAX(pid, 0);
+	return MIN(pid, 0);
 }
 
 void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns)

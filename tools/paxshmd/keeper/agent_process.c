@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -14,6 +13,7 @@
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
 #include "lib/job/batch_job.h"
+#include "lib/process/fork.h"
 #include "lib/process/proc_pids.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
@@ -38,20 +38,10 @@ int agent_process_check_kernel(char *why)
 	return 0;
 }
 
-/* Even if it is stopped. */
-static void end_with(pid_t keeper)
-{
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != keeper)
-		_exit(1);
-}
-
-static _Noreturn void become_agent(const char *file, char *const argv[], int control, pid_t keeper, bool stops_with_job)
+static _Noreturn void become_agent(const char *file, char *const argv[], int control, bool stops_with_job)
 {
 	struct rlimit files;
-	sigset_t none;
 
-	end_with(keeper);
 	/* The agent reaches its limit first, so the keeper can always accept its descriptors. */
 	if (!getrlimit(RLIMIT_NOFILE, &files) && files.rlim_cur > 4 * SPARE_FILES) {
 		files.rlim_cur -= SPARE_FILES;
@@ -64,13 +54,12 @@ static _Noreturn void become_agent(const char *file, char *const argv[], int con
 	else
 		setsid();
 	signal(SIGHUP, SIG_IGN); /* see main() */
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	fork_unblock_signals();
 	if (control == IPC_FD ? fcntl(control, F_SETFD, 0) : dup2(control, IPC_FD) < 0)
 		_exit(1);
-	execv(file, argv);
+	execv(file, argv); /* exec_program() would give a damaged file to a shell */
 	log_line(LOG_ERR, "event=agent.start file=%s error=%s", log_quote(file), log_quote(strerror(errno)));
-	_exit(127);
+	_exit(EXIT_NOT_FOUND);
 }
 
 static int watch(struct agent_process *ret, struct agent_process p)
@@ -94,34 +83,23 @@ int agent_process_start(struct agent_process *ret, const char *file, const char 
 	char *const argv[] = { (char *)"paxshmd", (char *)option, (char *)value, NULL };
 	const struct timeval wait_limit = { .tv_sec = SEND_TIMEOUT_S };
 	struct agent_process p = AGENT_PROCESS_NONE;
-	pid_t self = getpid();
-	int pair[2], rc;
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
-		return -errno;
-	p.control = pair[0];
-	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &wait_limit, sizeof(wait_limit));
-	p.pid = fork();
+	p.pid = fork_with_socket(SIGKILL, SOCK_SEQPACKET, &p.control); /* SIGKILL also ends an agent that is stopped */
+	if (p.pid < 0)
+		return p.pid;
 	if (p.pid == 0)
-		become_agent(file, argv, pair[1], self, stops_with_job);
-	rc = -errno;
-	close(pair[1]);
-	if (p.pid < 0) {
-		close(p.control);
-		return rc;
-	}
+		become_agent(file, argv, p.control, stops_with_job);
+	setsockopt(p.control, SOL_SOCKET, SO_SNDTIMEO, &wait_limit, sizeof(wait_limit));
 	return watch(ret, p);
 }
 
 int agent_process_call(struct agent_process *ret, int (*function)(void *context), void *context)
 {
 	struct agent_process p = AGENT_PROCESS_NONE;
-	pid_t self = getpid();
 
-	p.pid = fork();
+	p.pid = fork_child(SIGKILL);
 	if (p.pid)
-		return p.pid < 0 ? -errno : watch(ret, p);
-	end_with(self);
+		return p.pid < 0 ? p.pid : watch(ret, p);
 	compat_close_from(STDERR_FILENO + 1);
 	_exit(function(context) != 0);
 }

@@ -2,9 +2,6 @@
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/starter_guard.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <pwd.h>
@@ -19,7 +16,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
+#include "lib/process/children.h"
+#include "lib/process/find_program.h"
+#include "lib/process/fork.h"
 #include "lib/process/process_role.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
@@ -38,9 +37,7 @@
 #define KILL_AGAIN_NS (20 * NS_PER_MS)
 #define STOP_MS 4000 /* after that, a process hangs in the kernel */
 
-/* Exit statuses of the starter after which no other follows, besides EX_USAGE from an older paxctl. */
-#define STOPPED 79 /* by paxctl stop */
-#define NOT_EXECUTED 127
+#define STOPPED 79 /* the exit status of a starter after paxctl stop; no other starter follows */
 
 struct guard {
 	const struct config *config;
@@ -93,42 +90,19 @@ static void append_to_path(const char *paxctl)
 	}
 }
 
-/* The paxctl of this installation comes first: an older one in PATH may have no starter. */
-static const char *find_paxctl(char path[PATH_MAX])
+static _Noreturn void become_starter(const struct config *config)
 {
-	static const char *const places[] = { "paxctl", "../bin/paxctl" };
-	const char *named = getenv("PAXSHM_PAXCTL");
-	char own[PATH_MAX];
+	char room[PATH_MAX];
+	const char *paxctl = find_own_program("paxctl", NULL, room);
 
-	if (named && *named)
-		return named;
-	if (!realpath("/proc/self/exe", own))
-		return "paxctl";
-	*strrchr(own, '/') = '\0';
-	for (size_t i = 0; i < ARRAY_LEN(places); i++)
-		if (snprintf(path, PATH_MAX, "%s/%s", own, places[i]) < PATH_MAX && !access(path, X_OK))
-			return path;
-	return "paxctl";
-}
-
-static _Noreturn void become_starter(const struct config *config, pid_t guard)
-{
-	char path[PATH_MAX];
-	const char *paxctl = find_paxctl(path);
-	sigset_t none;
-
-	prctl(PR_SET_PDEATHSIG, SIGTERM);
-	if (getppid() != guard)
-		_exit(EXIT_FAILURE);
 	for (int sig = 1; sig < NSIG; sig++)
 		signal(sig, SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	fork_unblock_signals();
 	set_environment(config);
 	append_to_path(paxctl);
 	core_dump_restore();
-	execlp(paxctl, "paxctl", "starter", NULL);
-	_exit(NOT_EXECUTED);
+	(void)exec_program(paxctl, (const char *[]){ "paxctl", "starter", NULL });
+	_exit(EXIT_NOT_FOUND);
 }
 
 /* ---- in the guard ---- */
@@ -144,10 +118,10 @@ static void plan_next_start(struct guard *g)
 
 static void start_starter(struct guard *g)
 {
-	pid_t self = getpid(), pid = fork();
+	pid_t pid = fork_child(SIGTERM);
 
 	if (pid == 0)
-		become_starter(g->config, self);
+		become_starter(g->config);
 	g->starter = MAX(pid, 0);
 	g->begun_ns = sys_now_ns();
 	g->next_ns = NEVER;
@@ -163,7 +137,7 @@ static void starter_ended(struct guard *g, int status)
 	g->is_dismissed |= code == STOPPED;
 	if (g->is_dismissed)
 		return;
-	g->is_dismissed = code == NOT_EXECUTED || code == EX_USAGE;
+	g->is_dismissed = code == EXIT_NOT_FOUND || code == EX_USAGE; /* no paxctl, or one that is too old */
 	if (g->is_dismissed) {
 		log_line(LOG_WARNING,
 			 "event=starter.missing text=\"found no paxctl that has the command starter, so other hosts "
@@ -222,24 +196,6 @@ static void keep_starter(struct guard *g)
 	}
 }
 
-/* A child keeps its pid until reap(), so the signal reaches no other process. */
-static void signal_children(int sig)
-{
-	DIR *processes = opendir("/proc");
-	const struct dirent *entry;
-	struct process_stat st;
-	pid_t self = getpid();
-
-	while (processes && (entry = readdir(processes))) {
-		pid_t pid = atoi(entry->d_name);
-
-		if (pid > 0 && process_stat(pid, &st) && st.parent == self)
-			kill(pid, sig);
-	}
-	if (processes)
-		closedir(processes);
-}
-
 /* False: no child is left. */
 static bool await_children(struct guard *g, uint64_t for_ns)
 {
@@ -250,36 +206,25 @@ static bool await_children(struct guard *g, uint64_t for_ns)
 	return reap(g);
 }
 
-/* Each child passes SIGTERM on to its program. What a killed child leaves becomes a child in turn. */
+/* Each child passes SIGTERM on to its program. What a killed child leaves becomes a child in turn. The guard may be
+ * root's, so it signals only its own children, whose pids no other process can have. */
 static void end_descendants(struct guard *g)
 {
 	dismiss(g);
 	if (await_children(g, LEAVE_NS))
-		signal_children(SIGTERM);
+		children_signal(SIGTERM);
 	await_children(g, GRACE_NS);
 	while (reap(g)) {
-		signal_children(SIGKILL);
+		children_signal(SIGKILL);
 		await(g, -1, sys_now_ns() + KILL_AGAIN_NS);
 	}
 }
 
-/* Standard input and output may be a job's channel. Standard error stays the log. */
-static bool take_files(int parent_fd, int kept_fd)
-{
-	int null = open("/dev/null", O_RDWR);
-
-	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0)
-		return false;
-	parent_fd = fcntl(parent_fd, F_DUPFD, KEPT_FD + 1);
-	kept_fd = fcntl(kept_fd < 0 ? null : kept_fd, F_DUPFD, KEPT_FD + 1);
-	if (dup3(parent_fd, PARENT_FD, O_CLOEXEC) < 0 || dup3(kept_fd, KEPT_FD, O_CLOEXEC) < 0)
-		return false;
-	compat_close_from(KEPT_FD + 1);
-	return true;
-}
-
 static _Noreturn void become_guard(const struct config *config, int parent_fd, int kept_fd)
 {
+	/* Standard input and output may be a job's channel. Standard error stays the log. */
+	int fds[] = { FD_NULL, FD_NULL,
+		      STDERR_FILENO, [PARENT_FD] = parent_fd, [KEPT_FD] = kept_fd < 0 ? FD_NULL : kept_fd };
 	struct guard g = { .config = config };
 	sigset_t signals;
 
@@ -292,7 +237,8 @@ static _Noreturn void become_guard(const struct config *config, int parent_fd, i
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGCHLD);
-	if (!take_files(parent_fd, kept_fd) || (g.children_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) < 0)
+	if (!fork_keep_fds(fds, ARRAY_LEN(fds)) ||
+	    (g.children_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) < 0)
 		_exit(EXIT_FAILURE);
 	log_begin("starter-guard");
 	keep_starter(&g);
@@ -302,35 +248,22 @@ static _Noreturn void become_guard(const struct config *config, int parent_fd, i
 
 /* ---- in the parent ---- */
 
-static int fork_guard(struct starter_guard *g, const struct config *config, int kept_fd)
-{
-	int pair[2], rc;
-	pid_t pid;
-
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
-		return -errno;
-	pid = fork();
-	if (pid == 0)
-		become_guard(config, pair[1], kept_fd);
-	rc = pid < 0 ? -errno : 0;
-	close(pair[1]);
-	if (rc)
-		close(pair[0]);
-	else
-		*g = (struct starter_guard){ .pid = pid, .fd = pair[0] };
-	return rc;
-}
-
 void starter_guard_start(struct starter_guard *g, const struct config *config, int kept_fd)
 {
 	const char *unwanted = getenv("PAXSHM_NO_STARTER");
-	int rc = g->pid || (unwanted && *unwanted) ? 0 : fork_guard(g, config, kept_fd);
 
-	if (rc)
+	if (g->pid || (unwanted && *unwanted))
+		return;
+	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_STREAM, &g->fd);
+
+	if (pid == 0)
+		become_guard(config, g->fd, kept_fd);
+	g->pid = MAX(pid, 0);
+	if (pid < 0)
 		log_line(LOG_WARNING,
 			 "event=starter.missing error=%s text=\"cannot start a process, so other hosts cannot start "
 			 "programs here\"",
-			 log_quote(strerror(-rc)));
+			 log_quote(strerror(-pid)));
 }
 
 /* The packages create a local account. getpwuid(3) may ask a directory server, which could hang the keeper. */

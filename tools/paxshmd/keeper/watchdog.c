@@ -3,7 +3,6 @@
 #include "tools/paxshmd/keeper/watchdog.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <sys/mman.h>
 
 #include "lib/base/base.h"
@@ -34,46 +33,30 @@ void watchdog_end(struct watchdog *w)
 	w->tables = NULL;
 }
 
-bool watchdog_excused(struct watchdog *w, const char *stat)
+bool watchdog_excused(struct watchdog *w, const struct process_stat *st)
 {
-	const char *name_end = strrchr(stat, ')'); /* the name may contain anything */
-	unsigned long long user, system;
-	char state;
+	bool starved = st->state == 'R' && st->user + st->system == w->worked;
 
-	/* Fields 3, 14 and 15. */
-	if (!name_end ||
-	    sscanf(name_end, ") %c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu %llu", &state, &user, &system) != 3)
-		return false;
-	bool starved = state == 'R' && user + system == w->worked;
-
-	w->worked = user + system;
-	return starved || state == 'T' || state == 't';
+	w->worked = st->user + st->system;
+	return starved || st->state == 'T' || st->state == 't';
 }
 
-/* Of the main thread, which takes the steps. */
-static void read_stat(pid_t pid, char *ret, size_t cap)
+/* Looks at the agent's main thread, which takes the steps. */
+static bool is_excused(struct watchdog *w)
 {
+	struct process_stat st;
 	char path[48];
-	size_t n = 0;
 
-	snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)pid, (int)pid);
-	FILE *file = fopen(path, "re");
-	if (file) {
-		n = fread(ret, 1, cap - 1, file);
-		fclose(file);
-	}
-	ret[n] = '\0';
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)w->agent, (int)w->agent);
+	return process_stat_read(path, &st) == 0 && watchdog_excused(w, &st);
 }
 
 bool watchdog_hangs(struct watchdog *w, uint64_t now_ns)
 {
-	char stat[512];
-
 	if (!w->tables || now_ns < w->check_at_ns)
 		return false;
 	w->check_at_ns = now_ns + w->every_ns;
-	read_stat(w->agent, stat, sizeof(stat));
-	if (!watchdog_check(w, atom_load_relaxed(&w->tables->clock_ns), watchdog_excused(w, stat)))
+	if (!watchdog_check(w, atom_load_relaxed(&w->tables->clock_ns), is_excused(w)))
 		return false;
 	watchdog_end(w);
 	return true;

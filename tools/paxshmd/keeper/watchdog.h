@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "lib/process/process_stat.h"
 #include "shm/layout.h"
 
 #define WATCHDOG_CHECKS 4u /* in a row without progress */
@@ -34,8 +35,8 @@ struct watchdog { /* zeroed: no agent is watched */
 /* Counts one check that read this time. True: the agent hangs. */
 bool watchdog_check(struct watchdog *w, uint64_t agent_ns, bool excused);
 
-/* Whether the agent is stopped, or got no core since the last check. `stat`: from /proc/PID/stat. */
-bool watchdog_excused(struct watchdog *w, const char *stat);
+/* Whether the agent is stopped, or got no core since the last check. */
+bool watchdog_excused(struct watchdog *w, const struct process_stat *st);
 
 /* Watches an agent with these tables; does nothing if they cannot be mapped. */
 void watchdog_begin(struct watchdog *w, int tables_fd, pid_t agent, uint64_t host_lease_ms, uint64_t now_ns);

@@ -148,16 +148,3 @@ Test(child, a_program_that_ran_has_no_such_reason)
 	cr_assert_eq(child_error(&c), 0);
 	child_drop(&c);
 }
-
-Test(child, it_is_looked_for_as_a_shell_does)
-{
-	cr_assert_eq(child_check("sh"), 0);
-	cr_assert_eq(child_check("/bin/sh"), 0);
-	cr_assert_eq(child_check("no such program"), -ENOENT);
-	cr_assert_eq(child_check("/nowhere/sh"), -ENOENT);
-	cr_assert_eq(child_check("/etc/passwd"), -EACCES);
-	cr_assert_eq(child_check("/etc"), -EACCES);
-	setenv("PATH", "/etc:/bin", 1);
-	cr_assert_eq(child_check("sh"), 0, "in the second folder");
-	cr_assert_eq(child_check("nsswitch.conf"), -EACCES, "it is there, as a file that nobody executes");
-}

@@ -41,11 +41,7 @@ Test(watchdog, who_is_stopped_does_not_hang_and_has_all_looks_left_afterwards)
 
 static bool held_up(struct watchdog *p, char state, unsigned user, unsigned system)
 {
-	char stat[200];
-
-	snprintf(stat, sizeof(stat), "71 (a ) R b) %c 1 71 71 0 -1 4194560 90 0 0 0 %u %u 0 0 20 0 1 0 4711 0\n", state,
-		 user, system);
-	return watchdog_excused(p, stat);
+	return watchdog_excused(p, &(struct process_stat){ .state = state, .user = user, .system = system });
 }
 
 /* On a host that is full it may stand in the run queue for seconds. */
@@ -58,7 +54,6 @@ Test(watchdog, who_could_go_on_and_gets_no_core_does_not_hang)
 	cr_assert_not(held_up(&p, 'R', 5, 3), "it had one, and took no step with it");
 	cr_assert_not(held_up(&p, 'S', 5, 3), "nor would it take one");
 	cr_assert(held_up(&p, 'T', 5, 4));
-	cr_assert_not(watchdog_excused(&p, ""), "it has ended");
 }
 
 /* ---- real ones ---- */

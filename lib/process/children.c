@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/process/children.h"
+
+#include <dirent.h>
+#include <signal.h>
+
+#include "lib/process/proc_pids.h"
+#include "lib/process/process_stat.h"
+
+/* Reads the kernel's list of the children of each thread. */
+static void visit_listed(pid_t parent, children_visit_fn *visit, void *context)
+{
+	char path[320], word[16];
+	struct dirent *entry;
+
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)parent);
+	DIR *threads = opendir(path);
+	while (threads && (entry = readdir(threads))) {
+		snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, entry->d_name);
+		FILE *list = entry->d_name[0] == '.' ? NULL : fopen(path, "re");
+		while (list && fscanf(list, "%15s", word) == 1)
+			visit((pid_t)strtol(word, NULL, 10), context);
+		if (list)
+			fclose(list);
+	}
+	if (threads)
+		closedir(threads);
+}
+
+/* For kernels without those lists. Slow: reads the parent of every process. */
+static void visit_found(pid_t parent, children_visit_fn *visit, void *context)
+{
+	DIR *proc = opendir("/proc");
+	struct dirent *entry;
+
+	while (proc && (entry = readdir(proc))) {
+		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+		struct process_stat st;
+
+		if (pid > 0 && process_stat(pid, &st) && st.parent == parent)
+			visit(pid, context);
+	}
+	if (proc)
+		closedir(proc);
+}
+
+void children_visit(pid_t parent, children_visit_fn *visit, void *context)
+{
+	if (!parent)
+		return;
+	if (access("/proc/thread-self/children", F_OK) == 0)
+		visit_listed(parent, visit, context);
+	else
+		visit_found(parent, visit, context);
+}
+
+pid_t descendant_pid(pid_t in_proc)
+{
+	static unsigned levels; /* namespaces from that of /proc to this one; 0: not known */
+	pid_t pids[PID_LEVELS];
+
+	if (!levels)
+		levels = proc_pids(proc_self(), pids);
+	if (levels <= 1 && proc_self() == getpid())
+		return in_proc;
+	return levels && proc_pids(in_proc, pids) >= levels ? pids[levels - 1] : 0;
+}
+
+static void signal_child(pid_t in_proc, void *sig)
+{
+	pid_t pid = descendant_pid(in_proc);
+
+	if (pid)
+		kill(pid, *(const int *)sig);
+}
+
+void children_signal(int sig)
+{
+	children_visit(proc_self(), signal_child, &sig);
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/process/spawn.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define FD3 3
+
+/* Like the functions of <spawn.h>, the static functions of this file return 0 or a positive errno. */
+
+static int give(posix_spawn_file_actions_t *files, int from, int to)
+{
+	if (from == FD_NULL)
+		return posix_spawn_file_actions_addopen(files, to, "/dev/null", to ? O_WRONLY : O_RDONLY, 0);
+	return from ? posix_spawn_file_actions_adddup2(files, from, to) : 0;
+}
+
+/* glibc has a single call for this only since 2.34. */
+static int close_from(posix_spawn_file_actions_t *files, int first)
+{
+	DIR *open_now = opendir("/proc/self/fd");
+	int rc = 0;
+
+	if (!open_now)
+		return errno;
+	for (struct dirent *entry; rc != ENOMEM && (entry = readdir(open_now));) {
+		int fd = atoi(entry->d_name); /* "." and ".." are 0 */
+
+		if (fd >= first && fd != dirfd(open_now))
+			rc = posix_spawn_file_actions_addclose(files, fd);
+	}
+	closedir(open_now);
+	return rc == ENOMEM ? rc : 0; /* EBADF: above the limit, as valgrind's are */
+}
+
+static void set_attributes(posix_spawnattr_t *attr, const struct spawn *s)
+{
+	static const int detach[] = {
+		[SPAWN_OWN_GROUP] = POSIX_SPAWN_SETPGROUP, [SPAWN_OWN_SESSION] = POSIX_SPAWN_SETSID
+	};
+	int signals = s->resets_signals ? POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF : 0;
+	sigset_t all, none;
+
+	sigfillset(&all);
+	sigemptyset(&none);
+	posix_spawnattr_setsigdefault(attr, &all);
+	posix_spawnattr_setsigmask(attr, &none);
+	posix_spawnattr_setflags(attr, (short)(detach[s->detach] | signals));
+}
+
+static int spawn_with(const struct spawn *s, int fd3, pid_t *ret)
+{
+	const int given[] = { s->in, s->out, s->err, fd3 };
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attr;
+	int rc = 0;
+
+	posix_spawn_file_actions_init(&files);
+	posix_spawnattr_init(&attr);
+	set_attributes(&attr, s);
+	for (int fd = 0; rc == 0 && fd <= FD3; fd++)
+		rc = give(&files, given[fd], fd);
+	if (rc == 0 && s->closes_others)
+		rc = close_from(&files, fd3 ? FD3 + 1 : FD3);
+	if (rc == 0)
+		rc = posix_spawnp(ret, s->file ? s->file : s->argv[0], &files, &attr, (char *const *)s->argv,
+				  s->envp ? s->envp : environ);
+	posix_spawnattr_destroy(&attr);
+	posix_spawn_file_actions_destroy(&files);
+	return rc;
+}
+
+pid_t spawn(const struct spawn *s)
+{
+	/* Before glibc 2.29, a descriptor that is copied to itself stays close-on-exec. */
+	int fd3 = s->fd3 == FD3 ? fcntl(FD3, F_DUPFD_CLOEXEC, FD3 + 1) : s->fd3;
+	pid_t pid = 0;
+
+	if (fd3 == -1)
+		return -errno;
+	int error = spawn_with(s, fd3, &pid);
+
+	if (fd3 != s->fd3)
+		close(fd3);
+	return error ? -error : pid;
+}
+
+int wait_for_child(pid_t pid)
+{
+	int status;
+
+	while (waitpid(pid, &status, 0) < 0)
+		if (errno != EINTR)
+			return -errno;
+	return status;
+}
