@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Links in the documents lead somewhere, also to headings. Files, functions, structures and constants that they name are in the source.
-# protocol.md has each message and each command. Some page shows each picture, and figures are those that were measured.
+# Links in the documents lead somewhere, also to headings. Files, functions, structures, constants and targets of make
+# that they name are in the source. protocol.md has each message and each command. Some page shows each picture, and
+# figures are those that were measured.
 set -u
 
 known=$(mktemp)
@@ -11,6 +12,7 @@ trap 'rm -f "$known"' EXIT
 	find lib shm net tools bench tests -type f | sed 's|^|/|'
 	grep -rhoE --include='*.[chp]*' '[a-z_0-9]+\(|(struct|enum) [a-z_]+ \{' lib shm net tools bench tests | sed 's/ {$//; s/($/()/' | sort -u
 	grep -rhoE --exclude='*.md' '\b[A-Z]+_[A-Z_]+\b' lib shm net tools bench tests Makefile | sort -u
+	make -pnq help 2>/dev/null | sed -n 's/^\([a-z][a-z0-9-]*\):.*/make \1/p'
 } >"$known"
 bad=0
 say() {
@@ -37,7 +39,8 @@ links() {
 
 # A file may be named by the end of its path.
 names() {
-	grep -oE '`([a-z_/0-9]+\.(c|h|sh|pml|map)|[a-z_0-9]+\(\)|(struct|enum) [a-z_]+|[A-Z]+_[A-Z_]+)`' "$1" | tr -d '`' | sort -u |
+	grep -oE '(`|^    )make [a-z][a-z0-9-]*|`([a-z_/0-9]+\.(c|h|sh|pml|map)|[a-z_0-9]+\(\)|(struct|enum) [a-z_]+|[A-Z]+_[A-Z_]+)`' "$1" |
+		sed 's/`//g; s/^ *//' | sort -u |
 		awk -v page="$1" '
 			NR != FNR { if (!($0 in known)) print page ": " $0 " is not in the source"; next }
 			{ known[$0] }
