@@ -7,7 +7,7 @@
 #include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/core/owner.h"
-#include "lib/job/job_channel.h"
+#include "lib/job/cluster_kind.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
 

@@ -72,7 +72,7 @@ int agent_child_start(struct agent_child *ret, const char *program, struct agent
 	char installed[PATH_MAX];
 	int ends[2];
 
-	output->len = 0;
+	output->input.len = 0;
 	output->log = descriptor_above_stdio(memfd_create("paxshmd-log", MFD_CLOEXEC));
 	if (output->log < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
 		return open_refuse(-errno, "no descriptor for the agent: %s", sys_strerror(errno));
@@ -122,17 +122,11 @@ int agent_child_send(const struct agent_child *child, const char *text, size_t l
 	return 0;
 }
 
-const char *agent_line_rest(const char *line, const char *kind)
-{
-	line += strlen(JOB_CHANNEL_PREFIX);
-	return strncmp(line, kind, strlen(kind)) == 0 && line[strlen(kind)] == ' ' ? line + strlen(kind) + 1 : NULL;
-}
-
 /* An agent's advice names the options of `paxctl job`. A program has variables instead: "--ports" becomes
  * "PAXSHM_JOB_PORTS". */
 static void put_advice(struct writer *w, const char *text)
 {
-	for (bool in_option = false; *text != '\n'; text++) {
+	for (bool in_option = false; *text; text++) {
 		if (strncmp(text, "--", 2) == 0 && settings_have_option(text + 2)) {
 			put_bytes(w, "PAXSHM_JOB_", strlen("PAXSHM_JOB_"));
 			text += 2;
@@ -143,13 +137,12 @@ static void put_advice(struct writer *w, const char *text)
 	}
 }
 
-/* `rest`: "NODE TEXT\n". */
-static int refuse_failed(const char *rest)
+static int refuse_failed(const char *advice)
 {
 	char text[OPEN_REASON_BYTES];
 	struct writer w = writer_on(text, sizeof(text));
 
-	put_advice(&w, strchr(rest, ' ') ? strchr(rest, ' ') + 1 : rest);
+	put_advice(&w, advice);
 	return open_refuse(-EHOSTDOWN, "the agent cannot start: %.*s", (int)w.len, text);
 }
 
@@ -172,41 +165,19 @@ static int refuse_ended(const struct agent_output *output)
 			   paxshm_version(), newline ? newline + 1 : tail);
 }
 
-/* Returns the length of the first line, or 0 if it is not complete. A line that is too long comes in pieces. */
-static size_t take_line(struct agent_output *output, char ret_line[JOB_LINE_MAX + 1])
-{
-	const char *newline = memchr(output->bytes, '\n', output->len);
-
-	if (!newline && output->len < sizeof(output->bytes))
-		return 0;
-	size_t len = newline ? (size_t)(newline - output->bytes) + 1 : output->len;
-
-	memcpy(ret_line, output->bytes, len);
-	ret_line[len - 1] = '\n';
-	ret_line[len] = '\0';
-	output->len -= len;
-	memmove(output->bytes, output->bytes + len, output->len);
-	return len;
-}
-
 int agent_child_read(const struct agent_child *child, struct agent_output *output, uint64_t deadline_ns,
-		     char ret_line[JOB_LINE_MAX + 1])
+		     struct job_line *ret)
 {
+	struct job_input *in = &output->input;
+
 	for (;;) {
-		size_t len = take_line(output, ret_line);
-
-		if (len && strncmp(ret_line, JOB_CHANNEL_PREFIX, strlen(JOB_CHANNEL_PREFIX)) == 0) {
-			const char *failure = agent_line_rest(ret_line, "failed");
-
-			return failure ? refuse_failed(failure) : (int)len;
-		}
-		if (len) /* of a wrapper script */
-			continue;
-		ssize_t n = recv(child->channel, output->bytes + output->len, sizeof(output->bytes) - output->len,
-				 MSG_DONTWAIT);
+		while (job_input_take(in, output->text, sizeof(output->text)))
+			if (job_line_parse(output->text, ret)) /* other lines are a wrapper script's */
+				return job_line_is(ret, "failed") ? refuse_failed(ret->words) : 1;
+		ssize_t n = recv(child->channel, in->bytes + in->len, sizeof(in->bytes) - in->len, MSG_DONTWAIT);
 
 		if (n > 0)
-			output->len += (size_t)n;
+			in->len += (size_t)n;
 		else if (n == 0 || errno != EAGAIN)
 			return output->log < 0 ? -ECONNREFUSED : refuse_ended(output);
 		else if (!await(child->channel, POLLIN, deadline_ns))
@@ -245,7 +216,7 @@ void agent_child_stop(struct agent_child *child)
 	if (!child->pid)
 		return;
 	if (descriptor_is_file(child->channel, &child->channel_id)) {
-		(void)agent_child_send(child, "end\n", strlen("end\n"), deadline_ns);
+		(void)agent_child_send(child, JOB_CHANNEL_END "\n", strlen(JOB_CHANNEL_END "\n"), deadline_ns);
 		shutdown(child->channel, SHUT_WR);
 		await_hang_up(child->channel, deadline_ns);
 		close(child->channel);

@@ -23,8 +23,8 @@ struct agent_child {
 /* What is needed only until the agent is ready. */
 struct agent_output {
 	int log; /* its standard error: a file in memory; -1: none */
-	size_t len;
-	char bytes[JOB_LINE_MAX];
+	struct job_input input;
+	char text[JOB_LINE_MAX]; /* of the line that was read last */
 };
 
 /* `program` NULL: the places listed in paxshm_mpi_open(3). The caller closes output->log, also after a failure. */
@@ -33,13 +33,10 @@ int agent_child_start(struct agent_child *ret, const char *program, struct agent
 /* Returns 0, or -ETIMEDOUT without an explanation. That the agent has ended shows in agent_child_read(). */
 int agent_child_send(const struct agent_child *child, const char *text, size_t len, uint64_t deadline_ns);
 
-/* Stores the agent's next line with its newline and a NUL, and returns its length; 0: the deadline came first.
- * -EHOSTDOWN: the agent has failed or ended. -ECONNREFUSED, without an explanation: it has hung up, and there is no log. */
+/* Returns 1 and the agent's next line, which points into `output`; or 0: the deadline came first. -EHOSTDOWN: the agent
+ * has failed or ended. -ECONNREFUSED, without an explanation: it has hung up, and there is no log. */
 int agent_child_read(const struct agent_child *child, struct agent_output *output, uint64_t deadline_ns,
-		     char ret_line[JOB_LINE_MAX + 1]);
-
-/* What follows the kind in such a line; NULL: it is of another kind. */
-const char *agent_line_rest(const char *line, const char *kind);
+		     struct job_line *ret);
 
 /* For an agent with the setting `shared`, which detaches itself: closes the channel. Accepts a zeroed structure. */
 void agent_child_leave(struct agent_child *child);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/group/settings.h"
@@ -82,17 +83,17 @@ static int refuse_late(const struct search *s)
 			   s->settings.ranks.timeout_s);
 }
 
-/* Returns the length of the agent's next line, or negative errno. */
+/* Waits for the agent's next line. Returns 0 or negative errno. */
 static int read_line(const struct search *s, const struct agent_child *agent, struct agent_output *output,
-		     char ret_line[JOB_LINE_MAX + 1])
+		     struct job_line *ret)
 {
 	struct pollfd p = { .fd = agent->channel, .events = POLLIN };
 
 	for (;;) {
-		int len = agent_child_read(agent, output, 0, ret_line);
+		int rc = agent_child_read(agent, output, 0, ret);
 
-		if (len)
-			return len;
+		if (rc)
+			return MIN(rc, 0);
 		if (sys_now_ns() >= s->deadline_ns)
 			return refuse_late(s);
 		if (poll(&p, 1, 1000) < 0 && errno == EINTR && s->how.flags & PAXSHM_INTERRUPTIBLE)
@@ -104,26 +105,24 @@ static int read_line(const struct search *s, const struct agent_child *agent, st
 static int start_agent(const struct search *s, struct agent_child *ret)
 {
 	struct agent_output output = { .log = -1 };
-	char line[JOB_LINE_MAX + 1];
+	struct job_line line;
 	int rc = agent_child_start(ret, NULL, &output);
 
 	if (rc == 0 && agent_child_send(ret, s->settings.lines, strlen(s->settings.lines), s->deadline_ns))
 		rc = refuse_late(s);
 	if (rc == 0)
-		rc = read_line(s, ret, &output, line);
+		rc = read_line(s, ret, &output, &line);
 	if (output.log >= 0)
 		close(output.log);
-	return MIN(rc, 0);
+	return rc;
 }
 
-static int take_socket(const char *line, char ret[SOCKET_PATH_BYTES])
+static int take_socket(const struct job_line *line, char ret[SOCKET_PATH_BYTES])
 {
-	const char *node = agent_line_rest(line, "ready"), *blank = node ? strchr(node, ' ') : NULL;
-
-	if (!blank || strlen(blank + 1) > SOCKET_PATH_BYTES)
+	if (!job_line_is(line, "ready") || !*line->words || strlen(line->words) >= SOCKET_PATH_BYTES)
 		return open_refuse(-EPROTO, "the agent is of another version; use libpaxshm and paxshmd of one "
 					    "installation");
-	snprintf(ret, SOCKET_PATH_BYTES, "%.*s", (int)strcspn(blank + 1, "\n"), blank + 1);
+	snprintf(ret, SOCKET_PATH_BYTES, "%s", line->words);
 	return 0;
 }
 
@@ -134,7 +133,7 @@ static int connect_shared(const struct search *s, struct pool *ret)
 	int fd = descriptor_above_stdio(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), rc;
 	struct agent_child agent = { .channel = fd };
 	struct agent_output output = { .log = -1 };
-	char line[JOB_LINE_MAX + 1];
+	struct job_line line;
 	struct sockaddr_un address;
 	socklen_t len = job_sharing_address(s->name, &address);
 
@@ -144,8 +143,8 @@ static int connect_shared(const struct search *s, struct pool *ret)
 		rc = -ECONNREFUSED;
 	else if (!job_sharing_is_own(fd))
 		rc = -EADDRINUSE;
-	else if ((rc = read_line(s, &agent, &output, line)) > 0)
-		rc = take_socket(line, ret->socket);
+	else if ((rc = read_line(s, &agent, &output, &line)) == 0)
+		rc = take_socket(&line, ret->socket);
 	if (rc) {
 		close(fd);
 		return rc;

@@ -56,16 +56,17 @@ static bool is_waiting(const struct rounds *r)
 
 static void listen_to_agent(struct rounds *r)
 {
-	int len = agent_child_read(r->child, &r->output, sys_now_ns() + LISTEN_NS, r->line);
+	struct job_line line;
+	int rc = agent_child_read(r->child, &r->output, sys_now_ns() + LISTEN_NS, &line);
 
-	if (len < 0)
-		r->rc = len;
-	else if (len == 0)
+	if (rc < 0)
+		r->rc = rc;
+	else if (rc == 0)
 		r->rc = sys_now_ns() >= r->deadline_ns ? refuse_late(r) : 0;
-	else if (agent_line_rest(r->line, "ready"))
+	else if (job_line_is(&line, "ready"))
 		r->ready = true;
 	else
-		r->len = (size_t)len;
+		r->len = (size_t)snprintf(r->line, sizeof(r->line), "%s\n", line.text);
 }
 
 static int take_tally(struct rounds *r, struct tally *ret)

@@ -2,28 +2,16 @@
 #define _GNU_SOURCE
 #include "lib/group/settings.h"
 
-#include <stdarg.h>
+#include <errno.h>
 
 #include "lib/base/base.h"
-#include "lib/job/job_names.h"
 #include "lib/job/job_options.h"
+#include "lib/job/job_settings.h"
 #include "shm/sys.h"
 
 #define TIMEOUT_S 60u
 #define NODES_A_SECOND 4u /* by which the default timeout grows */
 #define TIMEOUT_MAX_S 86400u
-
-static __attribute__((format(printf, 2, 3))) void add_line(struct settings *settings, const char *format, ...)
-{
-	size_t len = strlen(settings->lines), room = sizeof(settings->lines) - len;
-	va_list args;
-
-	va_start(args, format);
-	int n = vsnprintf(settings->lines + len, room, format, args);
-
-	va_end(args);
-	ASSERT(n > 0 && (size_t)n < room);
-}
 
 static const char *variable(const char *name)
 {
@@ -47,77 +35,64 @@ bool settings_have_option(const char *text)
 	return false;
 }
 
-static int add_options(struct settings *settings)
+static int read_options(struct job_settings *job, uint32_t *timeout_s)
 {
 	const char *locks = variable("PAXSHM_JOB_LOCKS"), *interface = variable("PAXSHM_JOB_INTERFACE");
 	const char *ports = variable("PAXSHM_JOB_PORTS"), *timeout = variable("PAXSHM_JOB_TIMEOUT");
-	uint16_t first = 0, last = 0;
-	uint32_t n = 0;
 
-	if (timeout && !job_parse_number(timeout, TIMEOUT_MAX_S, &settings->ranks.timeout_s))
+	if (timeout && !job_parse_number(timeout, TIMEOUT_MAX_S, timeout_s))
 		return refuse_variable("PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400");
-	if (locks && !job_parse_number(locks, UINT32_MAX, &n))
+	if (locks && !job_parse_number(locks, UINT32_MAX, &job->locks))
 		return refuse_variable("PAXSHM_JOB_LOCKS", "a number of locks");
 	if (interface && !job_is_interface(interface))
 		return refuse_variable("PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0");
-	if (ports && !job_parse_ports(ports, &first, &last))
+	if (ports && !job_parse_ports(ports, &job->first_port, &job->last_port))
 		return refuse_variable("PAXSHM_JOB_PORTS", "a range of ports, such as 50000-50099");
-	if (ports)
-		add_line(settings, "ports %u-%u\n", first, last);
-	if (locks)
-		add_line(settings, "locks %u\n", n);
-	if (interface)
-		add_line(settings, "interface %s\n", interface);
+	snprintf(job->interface, sizeof(job->interface), "%s", interface ? interface : "");
 	return 0;
 }
 
-/* `made`: the folder in /tmp, of which the name is kept. */
-static int add_folder(struct settings *settings, const char *made)
+static int choose_names(struct job_names *ret)
 {
-	const char *given = variable("PAXSHM_JOB_TMPDIR"), *parent = given ? given : "/tmp", *name = strrchr(made, '/');
-	int len = snprintf(settings->ranks.socket, SOCKET_PATH_BYTES, "%s%s/" JOB_SOCKET, parent, name);
+	const char *given = variable("PAXSHM_JOB_TMPDIR"), *tmpdir = given ? given : "/tmp";
+	int rc = job_names_make(ret, tmpdir);
 
-	if (*parent != '/' || strchr(parent, '\n') || len >= (int)SOCKET_PATH_BYTES)
+	if (*tmpdir != '/' || strchr(tmpdir, '\n') || rc == -ENAMETOOLONG)
 		return refuse_variable("PAXSHM_JOB_TMPDIR", "an absolute path of at most 50 bytes");
-	add_line(settings, "folder %s%s\n", parent, name);
-	return 0;
+	return rc ? open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc)) : 0;
 }
 
-static int begin(struct settings *ret, int32_t nodes, struct job_names *ret_names)
+/* Completes `job` with new names and the variables, and encodes it. */
+static int complete(struct settings *ret, struct job_settings *job)
 {
-	int rc = job_names_make(ret_names);
+	int rc = choose_names(&job->names);
 
-	if (rc)
-		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
-	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S + (uint32_t)nodes / NODES_A_SECOND };
-	add_line(ret, JOB_CHANNEL_GREETING "\nnodes %d\n", nodes);
-	rc = add_folder(ret, ret_names->folder);
-	return rc ? rc : add_options(ret);
+	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S + job->nodes / NODES_A_SECOND };
+	if (rc == 0)
+		rc = read_options(job, &ret->ranks.timeout_s);
+	if (rc == 0) {
+		job_names_socket(&job->names, ret->ranks.socket);
+		job_settings_format(job, ret->lines, sizeof(ret->lines));
+	}
+	explicit_bzero(job->names.key, sizeof(job->names.key));
+	return rc;
 }
 
 int settings_make(struct settings *ret, int32_t nodes)
 {
-	struct job_names names;
-
 	if (nodes > (int32_t)JOB_NODES_MAX)
 		return open_refuse(-E2BIG,
 				   "the ranks run on %d nodes, but a cluster has at most %u: use fewer nodes, or a "
 				   "smaller communicator",
 				   nodes, JOB_NODES_MAX);
-	int rc = begin(ret, nodes, &names);
-
-	if (rc == 0)
-		add_line(ret, "cluster %s\nkey %s\nstart\n", names.cluster, names.key);
-	explicit_bzero(names.key, sizeof(names.key));
-	return rc;
+	return complete(ret, &(struct job_settings){ .nodes = (uint32_t)nodes });
 }
 
 int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name)
 {
-	struct job_names names;
-	int rc = begin(ret, 1, &names);
+	struct job_settings job = { .nodes = 1 };
 
-	if (rc == 0)
-		add_line(ret, "join %s\nshared %s\nstart\n", pool_folder, shared_name);
-	return rc;
+	snprintf(job.join, sizeof(job.join), "%s", pool_folder);
+	snprintf(job.shared, sizeof(job.shared), "%s", shared_name);
+	return complete(ret, &job);
 }

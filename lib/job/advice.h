@@ -11,29 +11,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "lib/job/job_channel.h"
-
-enum cluster_kind { CLUSTER_OF_SITE, CLUSTER_OF_JOB, CLUSTER_OF_POOL };
-
-/* PREFIX, anything, and a last word of so many hexadecimal digits. */
-static inline bool cluster_is_named(const char *cluster, const char *prefix, size_t digits)
-{
-	size_t len = strlen(cluster);
-
-	if (len < strlen(prefix) + digits || memcmp(cluster, prefix, strlen(prefix)) != 0)
-		return false;
-	for (; digits; digits--)
-		if (!memchr("0123456789abcdef", cluster[--len], 16))
-			return false;
-	return cluster[len - 1] == '-';
-}
-
-static inline enum cluster_kind cluster_kind(const char *cluster)
-{
-	if (cluster_is_named(cluster, JOB_CLUSTER_PREFIX, 16))
-		return CLUSTER_OF_JOB;
-	return cluster_is_named(cluster, SERVE_CLUSTER_PREFIX, 8) ? CLUSTER_OF_POOL : CLUSTER_OF_SITE;
-}
+#include "lib/job/cluster_kind.h"
 
 #define ADVICE_LOCKS_OF_JOB "give paxctl job a higher --locks (with paxshm_mpi_open(): PAXSHM_JOB_LOCKS)"
 #define ADVICE_LOCKS_OF_POOL \

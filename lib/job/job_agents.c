@@ -4,8 +4,9 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-#include "lib/job/job_names.h"
+#include "lib/job/job_channel.h"
 
 #define LABEL_BYTES (JOB_ID_MAX + 1 + JOB_LINE_MAX)
 #define LISTENING 0x10000u /* __SO_ACCEPTCON */

@@ -11,8 +11,9 @@
 #ifndef PAXSHM_LIB_JOB_JOB_AGENTS_H
 #define PAXSHM_LIB_JOB_JOB_AGENTS_H
 
+#include "lib/job/job_names.h"
+
 #define JOB_LABEL "job"
-#define JOB_SOCKET_BYTES 108u
 
 struct job_agents {
 	/* 0; 1; or 2: at least two that share no locks. Agents that have joined one pool count as one. */

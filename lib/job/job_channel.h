@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_channel: what `paxshmd --job` reads and writes. Its coordinator is `paxctl job`, or the library.
+ * job_channel: what `paxshmd --job` reads and writes. Its coordinator is `paxctl job`, or the library. All three
+ * encode and decode with this module and job_settings.h, and each moves the bytes in its own way.
  *
  * The channel is the agent's standard input and output, so it passes through srun and ssh, and the key is in no file
  * and on no command line. It carries lines of text, whose words are separated by one space.
@@ -13,7 +14,7 @@
  *     key HEX             64 digits; not with `join`
  *     join PATH           the folder of a `paxctl serve`, whose cluster the agents join as observers
  *     shared NAME         from paxshm_join(): other processes may use this agent, see below
- *     folder PATH         "/tmp/" JOB_FOLDER_PREFIX "UID-RANDOM": each agent creates it, and JOB_SOCKET in it
+ *     folder PATH         of job_names.h: each agent creates it, and its socket in it
  *     nodes N
  *     locks N             optional, as are the next three
  *     interface NAME
@@ -45,16 +46,41 @@
 #ifndef PAXSHM_LIB_JOB_JOB_CHANNEL_H
 #define PAXSHM_LIB_JOB_JOB_CHANNEL_H
 
-#define JOB_CHANNEL_GREETING "paxshm-job 1"
+#include <stdbool.h>
+#include <stddef.h>
+
 #define JOB_CHANNEL_PREFIX "paxshm " /* of an agent's lines */
+#define JOB_CHANNEL_END "end"
 #define JOB_NOT_ALONE "not-alone"
 #define JOB_LINE_MAX 1024u /* bytes, with the newline */
+#define JOB_NODE_BYTES 64u /* of a node's name, with the NUL */
 #define JOB_NODES_MAX 1023u
-#define JOB_KEY_BYTES 32u
-#define JOB_SHARING_NAME_BYTES 64u
-#define JOB_CLUSTER_PREFIX "job-"
-#define SERVE_CLUSTER_PREFIX "serve-" /* of a cluster that jobs join */
-#define JOB_FOLDER_PREFIX "paxshm-job-"
-#define JOB_SOCKET "agent.sock"
+
+/* ---- bytes into lines ---- */
+
+/* The reader appends what it receives to `bytes`. There is room whenever job_input_take() has returned false. */
+struct job_input {
+	size_t len;
+	char bytes[2 * JOB_LINE_MAX]; /* a login script may have begun the line */
+	bool was_cut;                 /* a line has come in pieces */
+};
+
+/* Moves the next line to `ret`, without its newline. False: none is complete. A line that does not fit comes in
+ * pieces. `size` is at most that of `bytes`. */
+bool job_input_take(struct job_input *in, char *ret, size_t size);
+
+/* ---- the lines of agents: "paxshm KIND NODE WORDS" ---- */
+
+struct job_line {
+	const char *text, *words; /* all of it, and its end, which may be empty */
+	char kind[32], node[JOB_NODE_BYTES];
+};
+
+/* False: `text` is no line of an agent. *ret points into `text`. */
+bool job_line_parse(const char *text, struct job_line *ret);
+bool job_line_is(const struct job_line *line, const char *kind);
+
+/* `words` may be NULL, and is cut to fit. Returns the length of the line, which ends with a newline and no NUL. */
+size_t job_line_format(char ret[JOB_LINE_MAX], const char *kind, const char *node, const char *words);
 
 #endif

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "lib/job/job_channel.h"
+#define JOB_SHARING_NAME_BYTES 64u
 
 /* In the abstract namespace of unix(7). Returns the length of the address. */
 socklen_t job_sharing_address(const char *name, struct sockaddr_un *ret);

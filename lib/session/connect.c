@@ -16,7 +16,7 @@
 
 #include "lib/base/base.h"
 #include "lib/convention/socket_places.h"
-#include "lib/job/job_channel.h"
+#include "lib/job/job_names.h"
 #include "lib/session/open.h"
 #include "shm/sys.h"
 

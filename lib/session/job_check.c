@@ -38,7 +38,7 @@ static bool job_of_inherited_socket(const char *socket, char ret_id[JOB_ID_MAX +
 {
 	const char *cluster = batch_variable("PAXSHM_CLUSTER"), *job = batch_variable("PAXSHM_JOB");
 	const char *random = job_socket_random(socket);
-	const size_t digits = 2 * (size_t)JOB_RANDOM_BYTES;
+	const size_t digits = JOB_RANDOM_DIGITS;
 
 	/* Python's mpi_open() sets only the cluster, so PAXSHM_JOB may be older than the socket. */
 	if (random && cluster && job_cluster_parse(cluster, ret_id) &&

@@ -16,6 +16,7 @@
 #include "lib/base/base.h"
 #include "lib/group/settings.h"
 #include "lib/job/job_channel.h"
+#include "lib/job/job_names.h"
 #include "tests/lib/fake_agent.h"
 
 /* The words of a script, in their order. Each agent appends to the file "seen". */

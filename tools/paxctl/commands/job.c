@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <pwd.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -25,7 +24,6 @@
 
 #define TIMEOUT_S 60.0
 #define TIMEOUT_PER_NODE_S 0.25
-#define SOCKET_BYTES sizeof(((struct sockaddr_un *)0)->sun_path)
 
 enum {
 	OPTION_LAUNCHER = 256,
@@ -64,10 +62,7 @@ static const struct argp_option option_list[] = {
 struct job_options {
 	struct job_plan plan;
 	const char *launcher, *join, *tmpdir;
-	char join_folder[JOB_LINE_MAX - sizeof("join \n")];
-	struct job_names names;
 	bool filelock;
-	char folder[SOCKET_BYTES - sizeof(JOB_SOCKET)], socket[SOCKET_BYTES];
 };
 
 /* ---- options ---- */
@@ -84,20 +79,20 @@ static const char *home_folder(void)
 static void parse_join(const struct argp_state *state, const char *name, struct job_options *o)
 {
 	const char *home = home_folder();
-	size_t len;
+	char *folder = o->plan.settings.join;
+	size_t size = sizeof(o->plan.settings.join), len;
 
 	if (!job_is_serve_name(name))
 		usage_error(state, "--join takes the name that paxctl serve was given, or an absolute path");
 	if (*name != '/' && !home)
 		usage_error(state, "HOME is not set; give --join the absolute path of ~/.paxshm/%s", name);
 	if (*name == '/')
-		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s", name);
+		len = (size_t)snprintf(folder, size, "%s", name);
 	else
-		len = (size_t)snprintf(o->join_folder, sizeof(o->join_folder), "%s" JOB_HOME_FOLDER "%s", home, name);
-	if (len >= sizeof(o->join_folder) || strchr(o->join_folder, '\n'))
+		len = (size_t)snprintf(folder, size, "%s" JOB_HOME_FOLDER "%s", home, name);
+	if (len >= size || strchr(folder, '\n'))
 		usage_error(state, "the path for --join is too long, or has a newline");
 	o->join = name;
-	o->plan.settings.join = o->join_folder;
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -130,7 +125,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_INTERFACE:
 		if (!job_is_interface(arg))
 			usage_error(state, "--interface takes the name of a network interface, such as ib0");
-		plan->settings.interface = arg;
+		snprintf(plan->settings.interface, sizeof(plan->settings.interface), "%s", arg);
 		return 0;
 	case OPTION_TMPDIR:
 		if (*arg != '/' || strchr(arg, '\n'))
@@ -162,7 +157,7 @@ static bool enclosing_agent_answers(const struct job_options *o)
 {
 	paxshm_session *s;
 
-	if (!environment_is_enclosed(o->plan.settings.join))
+	if (!environment_is_enclosed(o->join ? o->plan.settings.join : NULL))
 		return false;
 	if (try_session(&(struct common){ .space = "default" }, PAXSHM_LOOK, 0, &s) < 0) {
 		print_error("paxctl: the enclosing paxctl job has no agent here (%s); starting new agents%s\n",
@@ -204,26 +199,13 @@ static bool would_split_locks(const struct job_options *o)
 /* They are new for each start, so a requeued job never meets an agent of its earlier run. */
 static bool choose_names(struct job_options *o)
 {
-	struct job_settings *settings = &o->plan.settings;
-	int dir_len = (int)strlen(o->tmpdir), rc = job_names_make(&o->names);
+	int rc = job_names_make(&o->plan.settings.names, o->tmpdir);
 
-	if (rc < 0) {
-		print_error("paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
-		return false;
-	}
-	while (dir_len && o->tmpdir[dir_len - 1] == '/')
-		dir_len--;
-	if ((size_t)snprintf(o->folder, sizeof(o->folder), "%.*s%s", dir_len, o->tmpdir,
-			     strrchr(o->names.folder, '/')) >= sizeof(o->folder)) {
+	if (rc == -ENAMETOOLONG)
 		print_error("paxctl: %s is too long for the path of a socket; choose a shorter --tmpdir\n", o->tmpdir);
-		return false;
-	}
-	snprintf(o->socket, sizeof(o->socket), "%s/" JOB_SOCKET, o->folder);
-	settings->cluster = o->names.cluster;
-	settings->key = o->names.key;
-	settings->folder = o->folder;
-	o->plan.socket = o->socket;
-	return true;
+	else if (rc)
+		print_error("paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
+	return rc == 0;
 }
 
 int command_job(int argc, char **argv, struct common *common)
@@ -259,6 +241,7 @@ int command_job(int argc, char **argv, struct common *common)
 	}
 	if (would_split_locks(&o) || !choose_names(&o) || !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;
+	plan->settings.nodes = plan->launcher.hosts.count;
 	if (plan->timeout_s == 0)
 		plan->timeout_s = TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
 	exit_like(job_run(plan));

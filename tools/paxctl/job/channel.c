@@ -137,31 +137,39 @@ void launch_print_log(struct launch *l)
 
 /* ---- receiving ---- */
 
-static void end_line(struct channel *c, struct launch *l, struct line_reader *r)
+static void take_lines(struct channel *c, struct launch *l, struct line_reader *r)
 {
-	if (r->len && r->text[r->len - 1] == '\r')
-		r->len--;
-	r->text[r->len] = '\0';
-	if (r->len && (r == &l->errors || !c->line(c->context, l, r->text)))
-		log_line(c, l, r->text);
-	r->len = 0;
+	char text[sizeof(r->input.bytes)];
+
+	while (job_input_take(&r->input, text, sizeof(text))) {
+		size_t len = strlen(text);
+
+		if (len && text[len - 1] == '\r')
+			text[--len] = '\0';
+		if (len && (r == &l->errors || !c->line(c->context, l, text)))
+			log_line(c, l, text);
+	}
+}
+
+/* The last line may lack its newline. */
+static void end_reader(struct channel *c, struct launch *l, struct line_reader *r)
+{
+	r->input.bytes[r->input.len++] = '\n';
+	take_lines(c, l, r);
+	close_reader(r);
 }
 
 /* Reads once. False: nothing has arrived. */
 static bool receive(struct channel *c, struct launch *l, struct line_reader *r)
 {
-	char bytes[16384];
-	ssize_t n = r->fd < 0 ? 0 : read(r->fd, bytes, sizeof(bytes));
+	struct job_input *in = &r->input;
+	ssize_t n = r->fd < 0 ? 0 : read(r->fd, in->bytes + in->len, sizeof(in->bytes) - in->len);
 
-	for (ssize_t i = 0; i < n; i++) {
-		if (bytes[i] != '\n')
-			r->text[r->len++] = bytes[i];
-		if (bytes[i] == '\n' || r->len == sizeof(r->text) - 1)
-			end_line(c, l, r);
-	}
-	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
-		end_line(c, l, r);
-		close_reader(r);
+	if (n > 0) {
+		in->len += (size_t)n;
+		take_lines(c, l, r);
+	} else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
+		end_reader(c, l, r);
 	}
 	return n > 0;
 }
@@ -170,8 +178,7 @@ static void receive_rest(struct channel *c, struct launch *l, struct line_reader
 {
 	for (unsigned i = 0; i < LAST_READS && receive(c, l, r); i++)
 		;
-	end_line(c, l, r);
-	close_reader(r);
+	end_reader(c, l, r);
 }
 
 void channel_reap(struct channel *c)

@@ -19,8 +19,7 @@
 
 struct line_reader {
 	int fd; /* -1: closed */
-	size_t len;
-	char text[2 * JOB_LINE_MAX]; /* a login script may have begun the line */
+	struct job_input input;
 };
 
 /* One launcher process. */

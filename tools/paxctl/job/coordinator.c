@@ -14,12 +14,6 @@
 #define SHELL_CANNOT_RUN 126
 #define SHELL_NOT_FOUND 127
 
-/* "paxshm KIND NODE REST" */
-struct message {
-	const char *line, *rest;
-	char kind[32], node[PAXSHM_NAME_BYTES];
-};
-
 /* Prints the log of `l`, if given, which may explain the trouble, and then one line. Trouble ends a start. */
 static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c, struct launch *l, const char *format,
 							  ...)
@@ -132,26 +126,13 @@ void coordinator_name_remaining(struct coordinator *c)
 
 /* ---- what the agents write ---- */
 
-static bool read_message(const char *line, struct message *ret)
-{
-	int len = 0;
-
-	_Static_assert(sizeof(ret->node) == 64, "the format has this size");
-	if (strncmp(line, JOB_CHANNEL_PREFIX, strlen(JOB_CHANNEL_PREFIX)) != 0 ||
-	    sscanf(line, JOB_CHANNEL_PREFIX "%31s %63s %n", ret->kind, ret->node, &len) != 2)
-		return false;
-	ret->line = line;
-	ret->rest = line + len;
-	return true;
-}
-
-/* A login script may print text that begins like a message, or that lacks its last newline. */
-static bool find_message(const struct launch *from, const char *line, struct message *ret)
+/* A login script may print text that begins like an agent's line, or that lacks its last newline. */
+static bool find_line(const struct launch *from, const char *text, struct job_line *ret)
 {
 	if (!from->host)
-		return read_message(line, ret);
-	for (; (line = strstr(line, JOB_CHANNEL_PREFIX)); line++)
-		if (read_message(line, ret) && strcmp(ret->node, from->host) == 0)
+		return job_line_parse(text, ret);
+	for (; (text = strstr(text, JOB_CHANNEL_PREFIX)); text++)
+		if (job_line_parse(text, ret) && strcmp(ret->node, from->host) == 0)
 			return true;
 	return false;
 }
@@ -188,48 +169,48 @@ static void end_round(struct coordinator *c)
 		c->state = COORDINATOR_SERVING;
 }
 
-static void take_answer(struct coordinator *c, struct launch *from, struct node *n, const struct message *m)
+static void take_answer(struct coordinator *c, struct launch *from, struct node *n, const struct job_line *line)
 {
 	if (n->answered) {
 		trouble(c, from, "%s has started two agents on %s; it must start one on each node", c->launcher->name,
 			n->name);
 		return;
 	}
-	if (strcmp(m->kind, "ready") != 0 && !(n->line = strdup(m->line))) {
+	if (!job_line_is(line, "ready") && !(n->line = strdup(line->text))) {
 		trouble(c, NULL, "%m");
 		return;
 	}
-	if (!n->line && strcmp(m->rest, JOB_NOT_ALONE) == 0)
+	if (!n->line && strcmp(line->words, JOB_NOT_ALONE) == 0)
 		environment_warn_not_alone(n->name);
 	n->answered = true;
 	if (++c->answers == c->launcher->hosts.count)
 		end_round(c);
 }
 
-static bool on_line(void *context, struct launch *from, const char *line)
+static bool on_line(void *context, struct launch *from, const char *text)
 {
 	struct coordinator *c = context;
-	struct message m;
+	struct job_line line;
 
-	if (!find_message(from, line, &m))
+	if (!find_line(from, text, &line))
 		return false;
-	struct node *n = node_named(c, m.node, (unsigned)(from - c->channel.launches));
+	struct node *n = node_named(c, line.node, (unsigned)(from - c->channel.launches));
 	if (!n) {
 		trouble(c, from, "%s has started more than %u agents; name all its nodes with --hosts",
 			c->launcher->name, c->named);
-	} else if (strcmp(m.kind, "failed") == 0) {
+	} else if (job_line_is(&line, "failed")) {
 		n->gone = true;
-		trouble(c, from, "%s: %s", n->name, m.rest);
-	} else if (strcmp(m.kind, "ended") == 0) {
+		trouble(c, from, "%s: %s", n->name, line.words);
+	} else if (job_line_is(&line, "ended")) {
 		n->gone = true;
 		if (c->state == COORDINATOR_STARTING)
 			trouble(c, from, "%s: the agent was ended during the start", n->name);
-	} else if (strcmp(m.kind, "acquires") == 0) {
-		return report_add_node(&c->report, m.rest);
-	} else if (strcmp(m.kind, "key") == 0) {
-		return report_add_key(&c->report, m.rest);
-	} else if (c->state == COORDINATOR_STARTING && strcmp(m.kind, LAUNCHER_ARRIVED) != 0) {
-		take_answer(c, from, n, &m);
+	} else if (job_line_is(&line, "acquires")) {
+		return report_add_node(&c->report, line.words);
+	} else if (job_line_is(&line, "key")) {
+		return report_add_key(&c->report, line.words);
+	} else if (c->state == COORDINATOR_STARTING && !job_line_is(&line, LAUNCHER_ARRIVED)) {
+		take_answer(c, from, n, &line);
 	}
 	return true;
 }
@@ -280,34 +261,18 @@ static void on_launcher_ended(void *context, struct launch *l)
 
 /* ---- what the coordinator writes ---- */
 
-static void send_settings(FILE *out, const struct job_settings *settings, unsigned nodes)
-{
-	fputs(JOB_CHANNEL_GREETING "\n", out);
-	if (settings->join)
-		fprintf(out, "join %s\n", settings->join);
-	else
-		fprintf(out, "cluster %s\nkey %s\n", settings->cluster, settings->key);
-	fprintf(out, "folder %s\nnodes %u\n", settings->folder, nodes);
-	if (settings->locks)
-		fprintf(out, "locks %u\n", settings->locks);
-	if (settings->interface)
-		fprintf(out, "interface %s\n", settings->interface);
-	if (settings->first_port)
-		fprintf(out, "ports %u-%u\n", settings->first_port, settings->last_port);
-	if (settings->report)
-		fputs("report\n", out);
-	fputs("start\n", out);
-}
-
 void coordinator_begin(struct coordinator *c, const struct launcher *l, const struct job_settings *settings,
 		       bool verbose)
 {
+	char lines[JOB_SETTINGS_BYTES];
+
+	job_settings_format(settings, lines, sizeof(lines));
 	c->launcher = l;
 	c->channel = (struct channel){ .line = on_line, .ended = on_launcher_ended, .context = c, .verbose = verbose };
 	for (unsigned i = 0; l->per_host && i < l->hosts.count; i++)
 		node_named(c, l->hosts.names[i], i);
 	if (channel_open(&c->channel, l))
-		send_settings(c->channel.input, settings, l->hosts.count);
+		fputs(lines, c->channel.input);
 	else
 		c->state = COORDINATOR_FAILED;
 }
@@ -316,7 +281,7 @@ void coordinator_end(struct coordinator *c, bool at_once)
 {
 	c->state = c->state == COORDINATOR_SERVING ? COORDINATOR_ENDING : COORDINATOR_FAILED;
 	if (at_once && c->channel.input)
-		fputs("end\n", c->channel.input);
+		fputs(JOB_CHANNEL_END "\n", c->channel.input);
 	channel_close_input(&c->channel);
 }
 

@@ -10,17 +10,9 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_COORDINATOR_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_COORDINATOR_H
 
+#include "lib/job/job_settings.h"
 #include "tools/paxctl/job/channel.h"
 #include "tools/paxctl/job/report.h"
-
-/* The settings of the channel. Optional ones are NULL or 0. */
-struct job_settings {
-	const char *cluster, *key; /* not used with `join` */
-	const char *join, *folder, *interface;
-	uint32_t locks;
-	uint16_t first_port, last_port;
-	bool report;
-};
 
 enum coordinator_state { COORDINATOR_STARTING, COORDINATOR_SERVING, COORDINATOR_ENDING, COORDINATOR_FAILED };
 

@@ -72,8 +72,11 @@ static void run_command(struct job *job, const struct job_plan *plan)
 {
 	enum launcher_kind kind = plan->launcher.kind;
 	bool by_ssh = kind != LAUNCHER_LOCAL && kind != LAUNCHER_SLURM && kind != LAUNCHER_FLUX;
+	const struct job_settings *s = &plan->settings;
+	char socket[JOB_SOCKET_BYTES];
 
-	environment_export(plan->socket, plan->settings.cluster, plan->settings.join, by_ssh);
+	job_names_socket(&s->names, socket);
+	environment_export(socket, s->names.cluster, s->join[0] ? s->join : NULL, by_ssh);
 	pid_t pid = process_start_command(plan->argv);
 	if (pid < 0) {
 		job->status = W_EXITCODE(exec_refuse("paxctl", plan->argv[0], pid), 0);

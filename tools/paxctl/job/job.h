@@ -11,7 +11,6 @@ enum { EXIT_NO_CLUSTER = 125 }; /* as with env(1) and timeout(1): the command wa
 struct job_plan {
 	struct launcher launcher;
 	struct job_settings settings;
-	const char *socket;
 	double timeout_s; /* of the start */
 	bool verbose;
 	char **argv;

@@ -44,7 +44,7 @@ bool starter_job_of_agent(paxshm_session *s, char job[PAXSHM_JOB_BYTES])
 	const char *random = job_socket_random(paxshm_socket(s));
 
 	if (random)
-		snprintf(job, PAXSHM_JOB_BYTES, "paxshm-%.*s", 2 * (int)JOB_RANDOM_BYTES, random);
+		snprintf(job, PAXSHM_JOB_BYTES, "paxshm-%.*s", (int)JOB_RANDOM_DIGITS, random);
 	return random;
 }
 

@@ -7,14 +7,12 @@
 #include <stddef.h>
 
 #include "lib/job/job_channel.h"
-#include "shm/layout.h"
 
 struct channel {
-	char node[NAME_BYTES]; /* this node's name in its lines */
-	bool closed;           /* no more input will come */
-	bool told_to_end;      /* the coordinator has sent "end" */
-	size_t used;
-	char input[4 * JOB_LINE_MAX];
+	char node[JOB_NODE_BYTES]; /* this node's name in its lines */
+	bool closed;               /* no more input will come */
+	bool told_to_end;          /* the coordinator has sent "end" */
+	struct job_input input;
 };
 
 /* The descriptor to poll; -1 after the end of the input. */
@@ -34,8 +32,5 @@ void channel_write(const struct channel *c, const char *kind, const char *format
 
 /* The same to another reader than the coordinator. `words` may be NULL. */
 void channel_write_to(const struct channel *c, int fd, const char *kind, const char *words);
-
-/* If `line` is an agent's line of that kind: its node's name, with *ret_words behind it. Else NULL. Changes the line. */
-char *channel_parse(char *line, const char *kind, char **ret_words);
 
 #endif

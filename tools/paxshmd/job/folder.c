@@ -100,7 +100,7 @@ int job_folder_create(const char *path, char *why)
 /* The cluster's name comes first, because ssh passes no id on. */
 static bool job_id(const struct job_settings *s, char ret[JOB_ID_MAX + 1])
 {
-	if (!job_cluster_parse(s->cluster, ret) || !*ret)
+	if (!job_cluster_parse(s->names.cluster, ret) || !*ret)
 		job_id_in_cluster(batch_job_id() ? batch_job_id() : "", ret);
 	return *ret;
 }
@@ -111,7 +111,7 @@ void job_folder_label(int fd, const struct job_settings *s)
 
 	if (s->shared[0] || !job_id(s, id)) /* the agent of paxshm_join() ends with its callers, and is not the job's */
 		return;
-	snprintf(label, sizeof(label), "%s %s", id, s->join[0] ? s->join : s->cluster);
+	snprintf(label, sizeof(label), "%s %s", id, s->join[0] ? s->join : s->names.cluster);
 	(void)!symlinkat(label, fd, JOB_LABEL); /* the job's own programs do not need it */
 }
 

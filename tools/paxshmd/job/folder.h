@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_FOLDER_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_FOLDER_H
 
-#include "tools/paxshmd/job/settings.h"
+#include "lib/job/job_settings.h"
 
 /* Removes the stale folders beside `path`, which is absolute, and creates it. Returns the descriptor that holds its
  * lock; or -errno, explained in why[CONFIG_WHY]. */

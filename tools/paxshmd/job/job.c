@@ -14,6 +14,7 @@
 #include "lib/base/base.h"
 #include "lib/convention/starter_name.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/job_settings.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/folder.h"
@@ -21,7 +22,6 @@
 #include "tools/paxshmd/job/keeper_child.h"
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
-#include "tools/paxshmd/job/settings.h"
 #include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/serve/joined_job.h"
@@ -30,6 +30,10 @@
 #define NAMES_PER_NODE 2u /* the starter's and that of wind_down.h; there is room for as many names as locks */
 #define SLOW_START_NS (2 * NS_PER_S)
 #define STARTER_WAIT_NS (5 * NS_PER_S)
+
+_Static_assert(JOB_NODES_MAX == CONFIG_HOSTS && JOB_NODE_BYTES == NAME_BYTES, "each node is a host");
+_Static_assert(JOB_KEY_BYTES == TLS_KEY_BYTES, "the job's key is the cluster's");
+_Static_assert(JOB_SETTINGS_WHY <= CONFIG_WHY, "one buffer explains all errors");
 
 struct job {
 	struct channel channel;
@@ -107,6 +111,14 @@ static int read_settings(struct job *j, char *why)
 	return MIN(rc, 0);
 }
 
+static struct interface_choice where_to_listen(const struct job_settings *s)
+{
+	struct interface_choice choice = { .first_port = s->first_port, .last_port = s->last_port };
+
+	strcpy(choice.name, s->interface);
+	return choice;
+}
+
 /* The keeper is started from wait_ms(), when the cluster has answered. */
 static int begin_joining(struct job *j, char *why)
 {
@@ -115,7 +127,7 @@ static int begin_joining(struct job *j, char *why)
 	joined = (struct joined_job){
 		.member = { .join.folder = j->settings.join, .config = &j->config, .keeper = &j->keeper },
 		.node = j->channel.node,
-		.listen = j->settings.listen,
+		.listen = where_to_listen(&j->settings),
 	};
 	j->joined = &joined;
 	return key_file_check_tls(why);
@@ -128,8 +140,8 @@ static int start_keeper(struct job *j, char *why)
 	int rc, peer_fd = -1;
 
 	config_job(c);
-	strcpy(c->cluster, s->cluster);
-	strcat(strcpy(c->socket, s->folder), "/" JOB_SOCKET);
+	strcpy(c->cluster, s->names.cluster);
+	job_names_socket(&s->names, c->socket);
 	c->report = s->report;
 	if (s->locks)
 		c->locks = MAX(s->locks, NAMES_PER_NODE * s->nodes);
@@ -142,8 +154,11 @@ static int start_keeper(struct job *j, char *why)
 		c->single = 1;
 		config_add_host(c, 1, j->channel.node, HOST_VOTER, NULL, 0);
 	} else {
-		c->keys = s->keys;
-		rc = peer_fd = rendezvous(&j->channel, j->signal_fd, s, c, why);
+		const struct interface_choice listen = where_to_listen(s);
+
+		c->keys.n = 1;
+		key_file_decode(s->names.key, strlen(s->names.key), c->keys.key[0]); /* its digits were checked */
+		rc = peer_fd = rendezvous(&j->channel, j->signal_fd, s->nodes, &listen, c, why);
 		if (rc < 0)
 			return rc;
 	}
@@ -238,7 +253,7 @@ static int serve(struct job *j, char *why)
 
 static int run_in_folder(struct job *j, char *why)
 {
-	int folder_fd = job_folder_create(j->settings.folder, why), rc;
+	int folder_fd = job_folder_create(j->settings.names.folder, why), rc;
 
 	if (folder_fd < 0)
 		return folder_fd;
@@ -254,7 +269,7 @@ static int run_in_folder(struct job *j, char *why)
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
 	keeper_child_stop(&j->keeper);
-	job_folder_remove(j->settings.folder, folder_fd);
+	job_folder_remove(j->settings.names.folder, folder_fd);
 	return rc;
 }
 

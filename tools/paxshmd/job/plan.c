@@ -8,18 +8,21 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/job/job_channel.h"
 
 #define FIVE_VOTERS_FROM 64u /* nodes */
 
-bool plan_add(struct plan *p, const char *name, char *words)
+bool plan_add(struct plan *p, const char *name, const char *words)
 {
 	struct plan_node *node = &p->nodes[p->n_nodes];
+	char copy[JOB_LINE_MAX], *rest = copy;
 	const char *word;
 
 	ASSERT(p->n_nodes < CONFIG_HOSTS);
 	*node = (struct plan_node){ 0 };
 	snprintf(node->name, sizeof(node->name), "%s", name);
-	while ((word = strsep(&words, " ")))
+	snprintf(copy, sizeof(copy), "%s", words);
+	while ((word = strsep(&rest, " ")))
 		if (node->n == INTERFACES_MAX || !interface_parse(word, &node->at[node->n++]))
 			return false;
 	p->n_nodes++;

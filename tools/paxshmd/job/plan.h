@@ -23,7 +23,7 @@ struct plan {
 };
 
 /* Adds a node with its interfaces, which are the words of interface_text(). False: they are malformed. */
-bool plan_add(struct plan *p, const char *name, char *words);
+bool plan_add(struct plan *p, const char *name, const char *words);
 
 /* After the last node. 0, with at least one network; or -errno, explained in why[CONFIG_WHY]. */
 int plan_finish(struct plan *p, char *why);

@@ -38,17 +38,16 @@ static int wait_for(struct meeting *m, struct pollfd *awaited, uint64_t until_ns
 	return p[1].revents ? -ECANCELED : 0;
 }
 
-/* The next line of a round. *ret_node and *ret_words point into `line`. */
-static int receive(struct meeting *m, const char *kind, char *line, char **ret_node, char **ret_words, char *why)
+/* The next line of a round. *ret points into `text`. */
+static int receive(struct meeting *m, const char *kind, char text[JOB_LINE_MAX], struct job_line *ret, char *why)
 {
-	while (!channel_read(m->channel, line))
+	while (!channel_read(m->channel, text))
 		if (channel_is_over(m->channel) ||
 		    wait_for(m, &(struct pollfd){ .fd = channel_fd(m->channel), .events = POLLIN }, NEVER))
 			return -ECANCELED;
-	*ret_node = channel_parse(line, kind, ret_words);
-	return *ret_node
-		       ? 0
-		       : because(why, -EPROTO, "the nodes run different versions of paxshmd; install the same on all");
+	if (!job_line_parse(text, ret) || !job_line_is(ret, kind))
+		return because(why, -EPROTO, "the nodes run different versions of paxshmd; install the same on all");
+	return 0;
 }
 
 /* ---- where the nodes listen ---- */
@@ -65,17 +64,19 @@ static void send_hello(const struct meeting *m)
 
 static int exchange_hellos(struct meeting *m, char *why)
 {
-	char line[JOB_LINE_MAX], *node, *words;
+	char text[JOB_LINE_MAX];
+	struct job_line line;
 	int rc;
 
 	send_hello(m);
 	while (m->plan.n_nodes < m->nodes) {
-		rc = receive(m, "hello", line, &node, &words, why);
+		rc = receive(m, "hello", text, &line, why);
 		if (rc)
 			return rc;
-		if (!plan_add(&m->plan, node, words))
+		if (!plan_add(&m->plan, line.node, line.words))
 			return because(why, -EPROTO,
-				       "cannot read the addresses of %s; install the same paxshmd on all nodes", node);
+				       "cannot read the addresses of %s; install the same paxshmd on all nodes",
+				       line.node);
 	}
 	rc = plan_finish(&m->plan, why);
 	if (rc)
@@ -130,17 +131,18 @@ static int send_reach(struct meeting *m, unsigned network)
 /* 0: all nodes reach the voters; -EHOSTUNREACH: some do not; or another -errno. */
 static int try_network(struct meeting *m, unsigned network, char *why)
 {
-	char line[JOB_LINE_MAX], *node, *words;
+	char text[JOB_LINE_MAX];
+	struct job_line line;
 	int rc = send_reach(m, network), verdict = 0;
 
 	for (unsigned i = 0; i < m->nodes && !rc; i++) {
-		rc = receive(m, "reach", line, &node, &words, why);
-		if (!rc && *words && !verdict)
+		rc = receive(m, "reach", text, &line, why);
+		if (!rc && *line.words && !verdict)
 			verdict = because(
 				why, -EHOSTUNREACH,
 				"%s cannot connect to %s; if a firewall separates the nodes, give the ports that it "
 				"permits with --ports, or another network with --interface",
-				node, words);
+				line.node, line.words);
 	}
 	return rc ? rc : verdict;
 }
@@ -162,8 +164,8 @@ static int meet(struct meeting *m, struct config *config, char *why)
 			       (unsigned)(plan_interface(&m->plan, network, m->self) - m->plan.nodes[m->self].at));
 }
 
-int rendezvous(struct channel *channel, int stop_fd, const struct job_settings *settings, struct config *config,
-	       char *why)
+int rendezvous(struct channel *channel, int stop_fd, unsigned nodes, const struct interface_choice *listen,
+	       struct config *config, char *why)
 {
 	struct meeting *m = calloc(1, sizeof(*m));
 	int rc;
@@ -172,8 +174,8 @@ int rendezvous(struct channel *channel, int stop_fd, const struct job_settings *
 		return because(why, -ENOMEM, "out of memory");
 	m->channel = channel;
 	m->stop_fd = stop_fd;
-	m->nodes = settings->nodes;
-	rc = interfaces_listen(&m->own, &settings->listen, why);
+	m->nodes = nodes;
+	rc = interfaces_listen(&m->own, listen, why);
 	if (!rc)
 		rc = meet(m, config, why);
 	interfaces_close(&m->own);

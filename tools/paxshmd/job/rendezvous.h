@@ -11,12 +11,13 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_RENDEZVOUS_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_RENDEZVOUS_H
 
+#include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/job/channel.h"
-#include "tools/paxshmd/job/settings.h"
+#include "tools/paxshmd/job/interfaces.h"
 
 /* Fills in the hosts of *config. Returns the socket on which this host listens; -ECANCELED if the channel is over or
  * `stop_fd` becomes readable; or another -errno, explained in why[CONFIG_WHY]. */
-int rendezvous(struct channel *channel, int stop_fd, const struct job_settings *settings, struct config *config,
-	       char *why);
+int rendezvous(struct channel *channel, int stop_fd, unsigned nodes, const struct interface_choice *listen,
+	       struct config *config, char *why);
 
 #endif

@@ -12,8 +12,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_WIND_DOWN_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_WIND_DOWN_H
 
+#include "lib/job/job_settings.h"
 #include "tools/paxshmd/job/keeper_child.h"
-#include "tools/paxshmd/job/settings.h"
 
 #define WIND_DOWN_TICK_MS 200
 

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <sys/utsname.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
@@ -17,8 +18,6 @@
 #include "tools/paxshmd/serve/internal.h"
 #include "tools/paxshmd/serve/predecessor.h"
 #include "tools/paxshmd/serve/roster_file.h"
-
-#define SOCKET_FOLDER_MAX (CONFIG_SOCKET - sizeof("/" JOB_SOCKET))
 
 _Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of the configuration");
 
@@ -136,21 +135,19 @@ static int run_rounds(struct serve *s)
 static int run_in_folder(struct serve *s)
 {
 	struct job_names names;
-	char folder[SOCKET_FOLDER_MAX + 1];
-	int fd, rc = job_names_make(&names);
+	int fd, rc = job_names_make(&names, s->options.tmpdir);
 
+	if (rc == -ENAMETOOLONG)
+		return because(s->why, rc, "--tmpdir is too long for the path of a socket; choose another");
 	if (rc)
 		return because(s->why, rc, "cannot get a random number: %s", strerror(-rc));
-	if ((size_t)snprintf(folder, sizeof(folder), "%s%s", s->options.tmpdir, strrchr(names.folder, '/')) >=
-	    sizeof(folder))
-		return because(s->why, -ENAMETOOLONG, "--tmpdir is too long for the path of a socket; choose another");
-	fd = job_folder_create(folder, s->why);
+	fd = job_folder_create(names.folder, s->why);
 	if (fd < 0)
 		return fd;
 	config_job(&s->config);
-	snprintf(s->config.socket, sizeof(s->config.socket), "%s/" JOB_SOCKET, folder);
+	job_names_socket(&names, s->config.socket);
 	rc = run_rounds(s);
-	job_folder_remove(folder, fd);
+	job_folder_remove(names.folder, fd);
 	return rc;
 }
 

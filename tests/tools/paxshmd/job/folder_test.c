@@ -6,7 +6,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "lib/job/job_channel.h"
+#include "lib/job/job_names.h"
 #include "tools/paxshmd/config/config.h"
 
 #include "tests/tools/paxshmd/own_dir.h"

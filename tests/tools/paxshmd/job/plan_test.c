@@ -12,10 +12,7 @@ static char why[CONFIG_WHY];
 
 static bool add(const char *name, const char *interfaces)
 {
-	char words[1024];
-
-	snprintf(words, sizeof(words), "%s", interfaces);
-	return plan_add(&plan, name, words);
+	return plan_add(&plan, name, interfaces);
 }
 
 static const char *address_of(unsigned network, unsigned node)

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/job/job_settings.h"
+
+#include <errno.h>
+#include <stdarg.h>
+
+#include "lib/base/base.h"
+#include "lib/job/job_options.h"
+#include "lib/job/pool_folder.h"
+
+#define GREETING "paxshm-job 1"
+#define SAME_VERSION "use paxctl, libpaxshm and paxshmd of one installation"
+
+/* ---- the coordinator's end ---- */
+
+static __attribute__((format(printf, 3, 4))) void append(char *text, size_t size, const char *format, ...)
+{
+	size_t len = strlen(text);
+	va_list arguments;
+
+	va_start(arguments, format);
+	len += (size_t)vsnprintf(text + len, size - len, format, arguments);
+	va_end(arguments);
+	ASSERT(len < size);
+}
+
+void job_settings_format(const struct job_settings *s, char *ret, size_t size)
+{
+	snprintf(ret, size, GREETING "\n");
+	if (s->join[0])
+		append(ret, size, "join %s\n", s->join);
+	else
+		append(ret, size, "cluster %s\nkey %s\n", s->names.cluster, s->names.key);
+	if (s->shared[0])
+		append(ret, size, "shared %s\n", s->shared);
+	append(ret, size, "folder %s\nnodes %u\n", s->names.folder, s->nodes);
+	if (s->locks)
+		append(ret, size, "locks %u\n", s->locks);
+	if (s->interface[0])
+		append(ret, size, "interface %s\n", s->interface);
+	if (s->first_port)
+		append(ret, size, "ports %u-%u\n", s->first_port, s->last_port);
+	append(ret, size, "%sstart\n", s->report ? "report\n" : "");
+}
+
+/* ---- the agent's end ---- */
+
+static __attribute__((format(printf, 2, 3))) int refuse(char *why, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	vsnprintf(why, JOB_SETTINGS_WHY, format, arguments);
+	va_end(arguments);
+	return -EINVAL;
+}
+
+/* What follows the first word, if that is `name`. */
+static const char *value_of(const char *line, const char *name)
+{
+	size_t len = strlen(name);
+
+	return !strncmp(line, name, len) && line[len] == ' ' ? line + len + 1 : NULL;
+}
+
+static int take_text(const char *what, const char *value, char *ret, size_t most, char *why)
+{
+	if (!*value || strlen(value) > most)
+		return refuse(why, "%s \"%s\" must have 1 to %zu bytes; choose a shorter one", what, value, most);
+	strcpy(ret, value);
+	return 0;
+}
+
+static int take_number(const char *what, const char *value, uint32_t *ret, uint32_t most, char *why)
+{
+	if (!job_parse_number(value, most, ret))
+		return refuse(why, "the number of %s is \"%s\"; it must be from 1 to %u", what, value, most);
+	return 0;
+}
+
+static int take_ports(const char *value, struct job_settings *ret, char *why)
+{
+	if (!job_parse_ports(value, &ret->first_port, &ret->last_port))
+		return refuse(why, "\"%s\" is not a range of ports from 1 to 65535", value);
+	return 0;
+}
+
+static int take_key(const char *value, struct job_names *ret, char *why)
+{
+	size_t digits = strspn(value, "0123456789abcdefABCDEF");
+
+	if (digits != sizeof(ret->key) - 1 || value[digits])
+		return refuse(why, "the job's key is damaged; " SAME_VERSION);
+	strcpy(ret->key, value);
+	return 0;
+}
+
+static int check_complete(const struct job_settings *s, char *why)
+{
+	if (s->names.folder[0] != '/' || !s->nodes || (!s->join[0] && (!s->names.cluster[0] || !s->names.key[0])))
+		return refuse(why, "the job's settings are incomplete; " SAME_VERSION);
+	return 1;
+}
+
+int job_settings_take(struct job_settings *s, const char *line, char *why)
+{
+	const char *value;
+
+	if (!s->is_greeted) {
+		s->is_greeted = !strcmp(line, GREETING);
+		return s->is_greeted ? 0 : refuse(why, "paxshmd --job must be started by paxctl job; " SAME_VERSION);
+	}
+	if ((value = value_of(line, "cluster")))
+		return take_text("the cluster's name", value, s->names.cluster, sizeof(s->names.cluster) - 1, why);
+	if ((value = value_of(line, "key")))
+		return take_key(value, &s->names, why);
+	if ((value = value_of(line, "join")))
+		return take_text("the folder", value, s->join, POOL_FOLDER_BYTES - 1, why);
+	if ((value = value_of(line, "shared")))
+		return take_text("the shared name", value, s->shared, sizeof(s->shared) - 1, why);
+	if ((value = value_of(line, "folder")))
+		return take_text("the socket's folder", value, s->names.folder, sizeof(s->names.folder) - 1, why);
+	if ((value = value_of(line, "nodes")))
+		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
+	if ((value = value_of(line, "locks")))
+		return take_number("locks", value, &s->locks, UINT32_MAX, why); /* the keeper knows the limit */
+	if ((value = value_of(line, "interface")))
+		return take_text("the interface", value, s->interface, sizeof(s->interface) - 1, why);
+	if ((value = value_of(line, "ports")))
+		return take_ports(value, s, why);
+	if (!strcmp(line, "start"))
+		return check_complete(s, why);
+	if (strcmp(line, "report") != 0)
+		return refuse(why, "the setting \"%.*s\" is not known; " SAME_VERSION, (int)strcspn(line, " "), line);
+	s->report = true;
+	return 0;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * job_settings: the first lines of job_channel.h. A coordinator formats them, and its agents take them.
+ *
+ * A library of an earlier release may start the agent, so the agent accepts them in any order.
+ */
+#ifndef PAXSHM_LIB_JOB_JOB_SETTINGS_H
+#define PAXSHM_LIB_JOB_JOB_SETTINGS_H
+
+#include <net/if.h>
+
+#include "lib/job/job_channel.h"
+#include "lib/job/job_names.h"
+#include "lib/job/job_sharing.h"
+
+#define JOB_SETTINGS_BYTES (2 * JOB_LINE_MAX) /* room for any settings */
+#define JOB_SETTINGS_WHY 1024u
+
+/* A setting that is not given is "" or 0. */
+struct job_settings {
+	struct job_names names;                      /* with `join`, only the folder is sent */
+	char join[JOB_LINE_MAX - sizeof("join \n")]; /* "": the job has a cluster of its own */
+	char shared[JOB_SHARING_NAME_BYTES];         /* "": only the coordinator keeps the agent */
+	char interface[IF_NAMESIZE];
+	uint32_t nodes, locks;
+	uint16_t first_port, last_port;
+	bool report;
+	bool is_greeted; /* job_settings_take() has had the first line */
+};
+
+/* Writes all lines, from the greeting to "start", as a string. They must fit. */
+void job_settings_format(const struct job_settings *s, char *ret, size_t size);
+
+/* Takes one line into *s, which begins zeroed. 0: more must follow; 1: that was the last; or -EINVAL, explained in
+ * why[JOB_SETTINGS_WHY]. */
+int job_settings_take(struct job_settings *s, const char *line, char *why);
+
+#endif

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job_settings: what a coordinator writes, and what its agent accepts. */
+#include "lib/job/job_settings.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <string.h>
+
+#include "lib/base/base.h"
+
+#define GREETING "paxshm-job 1"
+#define HALF_KEY "00112233445566778899aabbccddeeff"
+
+static struct job_settings settings;
+static char why[JOB_SETTINGS_WHY];
+
+static int take(const char *line)
+{
+	return job_settings_take(&settings, line, why);
+}
+
+Test(job_settings, are_complete_only_with_a_key)
+{
+	static const char *const lines[] = { GREETING, "cluster job-7", "folder /a b/c", "nodes 1023", "ports 7-9" };
+
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+		cr_assert_eq(take(lines[i]), 0, "%s", why);
+	cr_expect_eq(take("start"), -EINVAL);
+	cr_assert_eq(take("key " HALF_KEY HALF_KEY), 0);
+	cr_expect_eq(take("start"), 1);
+	cr_expect_str_eq(settings.names.folder, "/a b/c");
+	cr_expect_str_eq(settings.names.key, HALF_KEY HALF_KEY);
+	cr_expect_eq(settings.last_port, 9);
+}
+
+Test(job_settings, in_the_order_of_an_earlier_library_are_taken_and_written_again)
+{
+	static const char *const lines[] = { GREETING,        "nodes 1",   "folder /t/f", "ports 7-9", "locks 5",
+					     "interface ib0", "join /a b", "shared s",    "report" };
+	char text[JOB_SETTINGS_BYTES];
+
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+		cr_assert_eq(take(lines[i]), 0, "%s", why);
+	cr_assert_eq(take("start"), 1, "%s", why);
+	job_settings_format(&settings, text, sizeof(text));
+	cr_expect_str_eq(text, GREETING "\njoin /a b\nshared s\nfolder /t/f\nnodes 1\nlocks 5\ninterface ib0\n"
+					"ports 7-9\nreport\nstart\n");
+}
+
+Test(job_settings, of_another_version_or_out_of_range_are_refused)
+{
+	static const char *const lines[] = {
+		"nodes 0",       "nodes 1024", "nodes +3", "locks 9x",   "ports 9-7",
+		"ports 1-65536", "ports 1-",   "cluster ", "colour red", "interface sixteen-bytes-xx"
+	};
+
+	cr_expect_eq(take("paxshm-job 2"), -EINVAL);
+	cr_assert_eq(take(GREETING), 0);
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+		cr_expect_eq(take(lines[i]), -EINVAL, "%s", lines[i]);
+}
+
+Test(job_settings, never_repeat_a_key_in_an_error)
+{
+	cr_assert_eq(take(GREETING), 0);
+	cr_expect_eq(take("key " HALF_KEY), -EINVAL);
+	cr_expect_null(strstr(why, HALF_KEY));
+	cr_expect_eq(take("keys " HALF_KEY), -EINVAL);
+	cr_expect_null(strstr(why, HALF_KEY));
+}
