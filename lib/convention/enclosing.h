@@ -9,7 +9,6 @@
 #define PAXSHM_LIB_CONVENTION_ENCLOSING_H
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "lib/base/base.h"
 
@@ -24,23 +23,6 @@ static inline uint64_t enclosing_hash(const char *space, const void *key, size_t
 }
 
 /* Reads the next item at *at, which may be NULL, and skips those that it does not understand. False: none is left. */
-static inline bool enclosing_next(const char **at, uint64_t *ret_hash, uint64_t *ret_token)
-{
-	while (*at && **at) {
-		const char *item = *at + strspn(*at, " ");
-		char *end;
-
-		*at = item + strcspn(item, " ");
-		if (strncmp(item, "1:", 2) != 0)
-			continue;
-		*ret_hash = strtoull(item + 2, &end, 16);
-		if (*end != ':')
-			continue;
-		*ret_token = strtoull(end + 1, &end, 10);
-		if (end == *at)
-			return true;
-	}
-	return false;
-}
+bool enclosing_next(const char **at, uint64_t *ret_hash, uint64_t *ret_token);
 
 #endif

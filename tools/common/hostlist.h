@@ -6,187 +6,20 @@
  * number. The rightmost bracket of an item counts fastest. Brackets with two colons or more are an IPv6 address and
  * stay as they are.
  *
- * Used by: the configuration of paxshmd, and paxctl job. They call hostlist_count() and hostlist_name().
+ * Used by: the configuration of paxshmd, and paxctl job.
  */
 #ifndef PAXSHM_TOOLS_COMMON_HOSTLIST_H
 #define PAXSHM_TOOLS_COMMON_HOSTLIST_H
 
-#include <errno.h>
-
-#include "lib/base/base.h"
+#include <stddef.h>
 
 #define HOSTLIST_MAX 1000000 /* names in one list */
-#define HOSTLIST_DIGITS "0123456789"
-#define HOSTLIST_DIGITS_MAX 9u
-#define HOSTLIST_TOO_MANY "the list names too many hosts; correct its ranges"
-
-struct hostlist_range {
-	uint32_t first, count;
-	int width;
-};
-
-/* The functions that read advance *at behind what they have read, and return NULL or what is wrong. */
-
-static inline const char *hostlist_read_number(const char **at, uint32_t *ret)
-{
-	size_t len = strspn(*at, HOSTLIST_DIGITS);
-
-	if (!len)
-		return "brackets may hold only numbers and ranges; write them like [1-4,7]";
-	if (len > HOSTLIST_DIGITS_MAX)
-		return "a number has more than nine digits; write its first digits before the bracket";
-	*ret = (uint32_t)strtoul(*at, NULL, 10);
-	*at += len;
-	return NULL;
-}
-
-/* *at stands on the bracket or comma before the range. */
-static inline const char *hostlist_read_range(const char **at, struct hostlist_range *ret)
-{
-	const char *begin = ++*at, *why;
-	uint32_t last;
-
-	*ret = (struct hostlist_range){ .count = 1 };
-	why = hostlist_read_number(at, &ret->first);
-	ret->width = (int)(*at - begin);
-	if (why || **at != '-')
-		return why;
-	++*at;
-	why = hostlist_read_number(at, &last);
-	if (why)
-		return why;
-	if (last < ret->first)
-		return "a range ends below its beginning; write the lower number first";
-	ret->count = last - ret->first + 1;
-	return NULL;
-}
-
-static inline const char *hostlist_read_bracket(const char **at, uint64_t *ret_count)
-{
-	*ret_count = 0;
-	do {
-		struct hostlist_range range;
-		const char *why = hostlist_read_range(at, &range);
-
-		if (why)
-			return why;
-		*ret_count += range.count;
-		if (*ret_count > HOSTLIST_MAX)
-			return HOSTLIST_TOO_MANY;
-	} while (**at == ',');
-	if (**at != ']')
-		return "a bracket is not closed after its numbers; write it like [1-4,7]";
-	++*at;
-	return NULL;
-}
-
-/* The length of the text that stands for itself at the beginning of `at`. */
-static inline size_t hostlist_literal_length(const char *at)
-{
-	size_t len = strcspn(at, "]"), colon = strcspn(at, ":]");
-	bool is_ipv6 = at[0] == '[' && at[len] == ']' && colon < len && memchr(at + colon + 1, ':', len - colon - 1);
-
-	return is_ipv6 ? len + 1 : strcspn(at, "[],");
-}
-
-static inline const char *hostlist_read_item(const char **at, uint64_t *ret_count)
-{
-	*ret_count = 1;
-	if (!**at || **at == ',')
-		return "a name is missing beside a comma; remove that comma";
-	while (**at && **at != ',') {
-		size_t len = hostlist_literal_length(*at);
-		uint64_t count = 1;
-		const char *why = NULL;
-
-		if (len)
-			*at += len;
-		else
-			why = **at == ']' ? "a ] closes no bracket; remove it, or add the ["
-					  : hostlist_read_bracket(at, &count);
-		if (why)
-			return why;
-		*ret_count *= count;
-		if (*ret_count > HOSTLIST_MAX)
-			return HOSTLIST_TOO_MANY;
-	}
-	return NULL;
-}
-
-/* Skips the comma behind an item, and spaces behind that. False: the list ends here. */
-static inline bool hostlist_next_item(const char **at)
-{
-	if (!**at)
-		return false;
-	*at += 1 + strspn(*at + 1, " ");
-	return true;
-}
 
 /* Returns how many names `list` has, or -EINVAL with *ret_why: what is wrong, and what to do. */
-static inline int hostlist_count(const char *list, const char **ret_why)
-{
-	uint64_t sum = 0;
-
-	do {
-		uint64_t count;
-		const char *why = hostlist_read_item(&list, &count);
-
-		sum += count;
-		if (why || sum > HOSTLIST_MAX) {
-			*ret_why = why ? why : HOSTLIST_TOO_MANY;
-			return -EINVAL;
-		}
-	} while (hostlist_next_item(&list));
-	return (int)sum;
-}
-
-/* ---- one name of a valid list ---- */
-
-static inline int hostlist_print_number(const char *bracket, uint64_t index, char *ret, size_t cap)
-{
-	struct hostlist_range range;
-
-	while (!hostlist_read_range(&bracket, &range) && index >= range.count)
-		index -= range.count;
-	return snprintf(ret, cap, "%0*u", range.width, range.first + (unsigned)index);
-}
-
-/* `count`: of the names of this item. */
-static inline size_t hostlist_print_item(const char *at, uint64_t index, uint64_t count, char *ret, size_t cap)
-{
-	size_t len = 0;
-
-	while (*at && *at != ',') {
-		size_t literal = hostlist_literal_length(at), used = MIN(len, cap - 1);
-		const char *begin = at;
-		uint64_t numbers;
-
-		if (literal) {
-			len += (size_t)snprintf(ret + used, cap - used, "%.*s", (int)literal, at);
-			at += literal;
-			continue;
-		}
-		ASSERT(!hostlist_read_bracket(&at, &numbers));
-		count /= numbers;
-		len += (size_t)hostlist_print_number(begin, index / count % numbers, ret + used, cap - used);
-	}
-	return len;
-}
+int hostlist_count(const char *list, const char **ret_why);
 
 /* Writes the name with that index, which is less than the count. Truncates and returns the length as snprintf()
  * does. */
-static inline size_t hostlist_name(const char *list, unsigned index, char *ret, size_t cap)
-{
-	for (;;) {
-		const char *item = list;
-		uint64_t count;
-
-		ASSERT(!hostlist_read_item(&list, &count));
-		if (index < count)
-			return hostlist_print_item(item, index, count, ret, cap);
-		index -= (unsigned)count;
-		ASSERT(hostlist_next_item(&list));
-	}
-}
+size_t hostlist_name(const char *list, unsigned index, char *ret, size_t cap);
 
 #endif

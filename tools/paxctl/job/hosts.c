@@ -2,10 +2,12 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/job/hosts.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "lib/base/base.h"
 #include "tools/common/hostlist.h"
 #include "tools/paxctl/common/escape.h"
 
