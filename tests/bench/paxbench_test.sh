@@ -5,19 +5,13 @@
 # is said, and changes the exit status. Nothing here looks at how fast anything is.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 PATH=$BUILD:$PATH
-work=$(mktemp -d) || exit 1
-trap 'rm -rf "$work"' EXIT
+make_work
 page=$PWD/docs/paxbench.1 figures=$PWD/docs/performance.md fill_in=$PWD/scripts/fill-in
 cd "$work" || exit 1
-bad=0
 
-fail() {
-	echo "FAILED: $*"
-	sed 's/^/    /' out err 2>/dev/null | tail -n 30
-	bad=1
-}
+after_failure() { sed 's/^/    /' out err 2>/dev/null | tail -n 30; }
 
 # status WHAT EXPECTED COMMAND…: what it said lies in out and err.
 status() {

@@ -10,22 +10,16 @@ if [ "${1:-}" != inside ] && unshare -rn ip link set lo up 2>/dev/null; then
 	exec unshare -rn sh -c 'ip link set lo up && exec "$0" inside' "$0"
 fi
 
+. tests/common.sh
 agree=$(realpath bench/agree)
-BUILD=$(realpath "${BUILD:-build}")
-work=$(mktemp -d) || exit 1
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
+make_work
 cd "$work" || exit 1
 mkdir tmp bin
 export TMPDIR="$work/tmp"
 quick='--seconds 0.01 --keys 50 --processes 2'
-bad=0
+patience=60
 
-fail() {
-	echo "FAILED: $*"
-	sed 's/^/    /' out err | tail -n 30
-	bad=1
-}
+after_failure() { sed 's/^/    /' out err | tail -n 30; }
 
 says() { grep -q -- "$2" "$1" || fail "$1 does not say \"$2\""; }
 
@@ -35,13 +29,7 @@ is_clean() {
 		! find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work" -printf '%h/comm\n' 2>/dev/null | xargs -r grep -qs '^pax'
 }
 
-left_nothing() {
-	for _ in $(seq 600); do
-		is_clean && return
-		sleep 0.1
-	done
-	fail "$1: files or processes are left: $(ls tmp)"
-}
+left_nothing() { eventually is_clean || fail "$1: files or processes are left: $(ls tmp)"; }
 
 # measured PEER WORK…: each row has a figure above 0, and the peer is in the table.
 measured() {
@@ -72,7 +60,7 @@ unable() {
 left_nothing 'a whole run'
 wire=cold-wire
 if grep 'skipped "wire"' err; then
-	echo 'not tried: paxbench peers on the wire'
+	not_tried 'paxbench peers on the wire'
 	says saved/peers.md '^Not measured: the wire: '
 	wire=
 fi
@@ -107,7 +95,7 @@ if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
 	ratio 'in flight, observers' Redis
 	redis=yes
 else
-	echo 'not tried: paxbench peers with Redis (no redis-server or no hiredis)'
+	not_tried 'paxbench peers with Redis (no redis-server or no hiredis)'
 	redis=
 fi
 if command -v etcd >/dev/null && pkg-config --exists libnghttp2; then
@@ -115,7 +103,7 @@ if command -v etcd >/dev/null && pkg-config --exists libnghttp2; then
 	measured etcd death
 	unable etcd shared catalogue flight
 else
-	echo 'not tried: paxbench peers with etcd (no etcd or no nghttp2)'
+	not_tried 'paxbench peers with etcd (no etcd or no nghttp2)'
 fi
 echo '#include <mpi.h>' >mpi.c
 if mpirun --version 2>/dev/null | grep -q '(Open MPI) [34]' && mpicc -E mpi.c >/dev/null 2>&1; then
@@ -124,13 +112,13 @@ if mpirun --version 2>/dev/null | grep -q '(Open MPI) [34]' && mpicc -E mpi.c >/
 	unable 'MPI_Win_lock, TCP' death flight
 	ratio 'one key, observers' 'MPI_Win_lock, TCP'
 else
-	echo 'not tried: paxbench peers with MPI (no Open MPI 4)'
+	not_tried 'paxbench peers with MPI (no Open MPI 4)'
 fi
 if command -v gnuplot >/dev/null; then
 	says saved/peers.svg 'paxshm, observers'
 	says saved/peers.svg '</svg>'
 else
-	echo 'not tried: the picture of paxbench peers (no gnuplot)'
+	not_tried 'the picture of paxbench peers (no gnuplot)'
 fi
 
 # ---- runs side by side ----

@@ -4,17 +4,12 @@
 # paxbench scale against real agents: its rows, its picture, and what it refuses. Nothing here looks at times.
 set -u
 
-PATH=$(realpath "${BUILD:-build}"):$PATH
-work=$(mktemp -d) || exit 1
-trap 'rm -rf "$work"' EXIT
+. tests/common.sh
+PATH=$BUILD:$PATH
+make_work
 cd "$work" || exit 1
-bad=0
 
-fail() {
-	echo "FAILED: $*"
-	sed 's/^/    /' out err
-	bad=1
-}
+after_failure() { sed 's/^/    /' out err; }
 
 # at_least METRIC NUMBER
 at_least() {
@@ -43,7 +38,7 @@ if unshare -rm mount --bind meminfo /proc/meminfo 2>/dev/null; then
 	unshare -rm sh -c 'mount --bind meminfo /proc/meminfo && paxbench scale --cluster 3 --observers 8' >out 2>err
 	[ $? = 1 ] && grep -q '11 agents need .* more than half of the 307 MB that are free' err || fail 'little memory'
 else
-	echo 'not tried: little memory, which needs a mount namespace'
+	not_tried 'little memory, which needs a mount namespace'
 fi
 
 exit $bad

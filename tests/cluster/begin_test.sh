@@ -5,31 +5,8 @@
 # a parent ignores SIGCHLD. Either went wrong far away from here: files on descriptor 0, children that nobody could wait for.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-if [ "${1:-}" != inside ]; then
-	exec "$BUILD/paxcluster" run -n 1 -- "$0" inside
-fi
-
-PATH=$BUILD:$PATH
-work=$PAXCLUSTER_DIR/test
-mkdir "$work" && cd "$work" || exit 1
-export PAXSHM_SOCKET="$PAXSHM_SOCKET_1"
-bad=0
-
-fail() {
-	echo "FAILED: $*"
-	bad=1
-}
-
-# until_true COMMAND…: waits for a condition, at most twenty seconds.
-until_true() {
-	n=0
-	until "$@" >/dev/null 2>&1; do
-		n=$((n + 1))
-		[ $n -le 1000 ] || return 1
-		sleep 0.02
-	done
-}
+. tests/common.sh
+in_cluster -n 1
 
 # ---- what a program makes of it, before anything else ----
 
@@ -48,9 +25,9 @@ waits_for_children() { # bit 16 of the ignored signals is SIGCHLD, 17
 begins() {
 	(trap '' CHLD && exec "$@" <&- >&- 2>&-) &
 	pid=$!
-	until_true is_program $pid "$1" || fail "$1 does not run"
-	until_true has_descriptors $pid || fail "$1 has no standard descriptors: $(ls -l /proc/$pid/fd)"
-	until_true waits_for_children $pid || fail "$1 ignores SIGCHLD, as its parent does"
+	eventually is_program $pid "$1" || fail "$1 does not run"
+	eventually has_descriptors $pid || fail "$1 has no standard descriptors: $(ls -l /proc/$pid/fd)"
+	eventually waits_for_children $pid || fail "$1 ignores SIGCHLD, as its parent does"
 	[ $bad = 0 ] && kill $pid || kill -9 $pid # one that ignores SIGCHLD may never end
 	wait $pid
 }
@@ -62,8 +39,8 @@ begins paxbench local --seconds 60
 
 # ---- what people saw ----
 
-# status WHAT EXPECTED COMMAND…: with SIGCHLD ignored, and within a time that only a program that hangs needs.
-status() {
+# ends_with WHAT EXPECTED COMMAND…: with SIGCHLD ignored, and within a time that only a program that hangs needs.
+ends_with() {
 	what=$1 expected=$2
 	shift 2
 	(trap '' CHLD && exec timeout 30 "$@")
@@ -78,27 +55,24 @@ said=$(paxctl lock key -- sh -c 'readlink /proc/$$/fd/0 /proc/$$/fd/2' <&- 2>&-)
 (paxctl ls >&-) 2>"$work/said"
 rc=$?
 [ $rc = 71 ] && grep -q 'cannot write to standard output' "$work/said" || fail "an answer that nobody can read: exit $rc, $(cat "$work/said")"
-status 'SIGCHLD ignored: paxctl lock' 3 paxctl lock key -- sh -c 'exit 3'
-status 'SIGCHLD ignored: the lock is free again' 0 paxctl lock -n key -- true
-status 'SIGCHLD ignored: paxcluster run' 4 paxcluster run -n 1 -- sh -c 'exit 4'
+ends_with 'SIGCHLD ignored: paxctl lock' 3 paxctl lock key -- sh -c 'exit 3'
+ends_with 'SIGCHLD ignored: the lock is free again' 0 paxctl lock -n key -- true
+ends_with 'SIGCHLD ignored: paxcluster run' 4 paxcluster run -n 1 -- sh -c 'exit 4'
 
 # As nsenter(1) starts it in a container: its process group has no number there.
-[ "$(id -u)" = 0 ] && own= || own=-r
-if unshare $own -p --fork --mount-proc true 2>/dev/null; then
+if may_unshare 'a process group of another pid namespace' -p --fork --mount-proc; then
 	# shellcheck disable=SC2016
-	said=$(unshare $own -p --fork --kill-child --mount-proc paxcluster run -n 1 -- sh -c 'paxctl lock --socket "$PAXSHM_SOCKET_1" key -- env')
+	said=$(unshare_as_root -p --fork --kill-child --mount-proc paxcluster run -n 1 -- sh -c 'paxctl lock --socket "$PAXSHM_SOCKET_1" key -- env')
 	echo "$said" | grep -q '^PAXSHM_TOKEN=[1-9]' || fail 'in a process group of another pid namespace a command has no token'
-else
-	echo 'not tried: a process group of another pid namespace (unshare -p is not allowed here)'
 fi
 
 (trap '' CHLD && exec paxshmd --single --socket "$work/single" 2>"$work/log") &
 keeper=$!
 starts() { paxctl status --socket "$work/single" --json | grep -q "\"agent_starts\": $1,"; }
-until_true starts 1 || fail 'paxshmd does not serve'
+eventually starts 1 || fail 'paxshmd does not serve'
 agent=$(paxctl status --socket "$work/single" --json | sed -n 's/.*"agent_pid": \([0-9]*\).*/\1/p')
 kill -9 "$agent"
-until_true starts 2 || fail "SIGCHLD ignored: the keeper does not start its agent again: $(cat log)"
+eventually starts 2 || fail "SIGCHLD ignored: the keeper does not start its agent again: $(cat log)"
 kill $keeper
 wait $keeper || fail 'SIGCHLD ignored: paxshmd does not end cleanly'
 exit $bad

@@ -4,12 +4,8 @@
 # A second machine runs with the id of an observer: calls that must not wait are told why, and the original keeps its link.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-if [ "${1:-}" != inside ]; then
-	exec "$BUILD/paxcluster" run -n 1 --observers 1 --config sessions=16 --config claims=1024 --config host_lease_ms=60000 -- "$0" inside
-fi
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster -n 1 --observers 1 --config sessions=16 --config claims=1024 --config host_lease_ms=60000
 
 cause="another machine runs with this host's id \(give"
 voter_log=$PAXCLUSTER_DIR/1/log

@@ -3,26 +3,21 @@
 # Read by the tests of containers: what must work between a container and its host, whatever makes the container.
 # shellcheck shell=sh disable=SC2016,SC2034,SC2086,SC2154
 
-# run_as_user PROGRAM…: runs the calling script with the argument "inside" under paxcluster, as an ordinary user. That
-# user may have no access to this tree, so he gets copies. The PROGRAMs of an earlier release go to $BUILD/old.
+# run_as_user PROGRAM…: runs the calling script with the argument "inside" under paxcluster, as an ordinary user. The
+# PROGRAMs of an earlier release go to $BUILD/old.
 run_as_user() {
-	copy=$(mktemp -d) || exit 1
-	trap 'rm -rf "$copy"' EXIT
-	mkdir "$copy/old" "$copy/tests" "$copy/tests/cluster"
-	cp "$BUILD/paxctl" "$BUILD/paxshmd" "$BUILD/paxcluster" "$copy"
-	cp "$0" tests/cluster/containers.sh tests/cluster/expect.sh "$copy/tests/cluster"
-	[ $# = 0 ] || cp "$@" "$copy/old"
-	as=
+	script=tests/cluster/${0##*/} as=
+	share_with_users "$script" tests/cluster/containers.sh tests/cluster/expect.sh
+	[ $# = 0 ] || install -D -t "$BUILD/old" "$@"
 	if [ "$(id -u)" = 0 ]; then
-		chown -R 1:1 "$copy"
+		chown -R 1:1 "$work"
 		as='setpriv --reuid=1 --regid=1 --clear-groups'
 	fi
-	cd "$copy" || exit 1
-	BUILD=$copy HOME=$copy TMPDIR=$copy $as ./paxcluster run -n 1 -- "tests/cluster/${0##*/}" inside
+	cd "$work" && chmod 700 . || exit 1
+	HOME=$work TMPDIR=$work $as "$BUILD/paxcluster" run -n 1 -- "$script" inside
 	exit
 }
 
-field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",}]*\).*/\1/p" | head -n 1; }
 pid_of() { paxctl lookup --json "$1" | field pid; }
 is_command() { [ "$(tr '\0' ' ' <"/proc/$1/cmdline")" = "$2 " ]; }
 runs_as() { is_command "$(pid_of "$1")" "$2"; }

@@ -5,12 +5,9 @@
 # shellcheck disable=SC2086,SC2119,SC2154
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 . tests/cluster/containers.sh
-if ! command -v apptainer >/dev/null; then
-	echo 'not tried: Apptainer (it is not in PATH)'
-	exit 0
-fi
+needs Apptainer apptainer
 [ "${1:-}" = inside ] || run_as_user
 . tests/cluster/expect.sh
 
@@ -31,7 +28,7 @@ for options in --pid '--pid --no-init' --containall --fakeroot '--fakeroot --pid
 		check_container "apptainer $options" $apptainer $options image
 		echo "tried: $(apptainer --version) $options"
 	else
-		echo "not tried: apptainer $options ($(tail -n 1 err))"
+		not_tried "apptainer $options ($(tail -n 1 err))"
 	fi
 done
 

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016,SC2031,SC2086,SC2154,SC2317
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 . tests/cluster/containers.sh
 if [ "${1:-}" != inside ]; then
 	old_commit=d711be0
@@ -16,10 +16,8 @@ fi
 . tests/cluster/expect.sh
 
 pids='unshare --map-root-user --pid --fork --kill-child'
-if ! $pids --mount-proc --time true 2>/dev/null; then
-	echo 'not tried: containers (an ordinary user cannot create user, PID and time namespaces here)'
-	exit 0
-fi
+$pids --mount-proc --time true 2>/dev/null ||
+	skip 'containers (an ordinary user cannot create user, PID and time namespaces here)'
 
 check_container 'PID and time namespace' $pids --mount-proc --time
 check_container 'the /proc of the host' $pids
@@ -76,7 +74,7 @@ if command -v script >/dev/null; then
 		"exec $pids paxctl lock key -- sh -c 'trap \": >interrupted\" INT; (: >began; exec sleep 15)'" /dev/null >/dev/null
 	[ -e interrupted ] || fail 'Ctrl-C does not reach the command'
 else
-	echo 'not tried: Ctrl-C in a container (needs script of util-linux)'
+	not_tried 'Ctrl-C in a container (needs script of util-linux)'
 fi
 
 # ---- what is refused ----

@@ -3,23 +3,14 @@
 #
 # The demo passes and leaves nothing behind; and it fails when one program takes another lock than the rest.
 set -u
-BUILD=$(realpath "${BUILD:-build}")
-TMPDIR=$(mktemp -d) && export TMPDIR || exit 1
-trap 'rm -rf "$TMPDIR"' EXIT
-bad=0
 
-if ! "$BUILD/paxcluster" run --config host_lease_ms=3000 -- "$BUILD/demo" >"$TMPDIR/said" 2>&1; then
-	cat "$TMPDIR/said"
-	bad=1
-fi
-if PAXSHM_DEMO_CHEAT=1 "$BUILD/paxcluster" run --config host_lease_ms=3000 -- "$BUILD/demo" >"$TMPDIR/said" 2>&1; then
-	echo 'a program without the lock was not noticed:'
-	cat "$TMPDIR/said"
-	bad=1
-fi
-rm -f "$TMPDIR/said"
-if [ -n "$(ls -A "$TMPDIR")" ]; then
-	echo "left behind: $(ls -A "$TMPDIR")"
-	bad=1
-fi
+. tests/common.sh
+make_work
+mkdir "$work/tmp"
+
+demo() { TMPDIR=$work/tmp "$BUILD/paxcluster" run --config host_lease_ms=3000 -- env "$@" "$BUILD/demo" >"$work/said" 2>&1; }
+
+demo || fail "$(cat "$work/said")"
+demo PAXSHM_DEMO_CHEAT=1 && fail "a program without the lock was not noticed: $(cat "$work/said")"
+[ -z "$(ls -A "$work/tmp")" ] || fail "left behind: $(ls -A "$work/tmp")"
 exit $bad

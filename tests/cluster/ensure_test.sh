@@ -5,10 +5,8 @@
 # when they are needed. "row N" is a property that paxshm has in common with its model.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --config host_lease_ms=1000 -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster --config host_lease_ms=1000
 three=$PAXSHM_SOCKET_3
 
 runs() { paxctl alive "$1"; }
@@ -195,8 +193,6 @@ done
 
 # ---- permanent: each host where somebody asked for it stands by, once ----
 
-host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; }
-is_on() { [ "$(host_of "$1")" = "$2" ]; }
 for socket in "$one" "$two" "$two"; do
 	status 'row 11: ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
 	says 'row 11: ensure --restart' '^host1 '

@@ -4,7 +4,7 @@
 # Text of users reaches no terminal raw, from any program; data for scripts stays as it is.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 [ "${1:-}" = inside ] ||
 	exec env -i PATH="$PATH" BUILD="$BUILD" "$BUILD/paxcluster" run -n 1 --config sessions=32 -- "$0" inside
 

@@ -6,12 +6,9 @@
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 export PAXSHM_NO_STARTER=1
-[ "${1:-}" = inside ] ||
-	exec "$BUILD/paxcluster" run --observers=1 --config host_lease_ms=4000 -- "$0" inside </dev/null
-
-. tests/cluster/expect.sh
+in_cluster --observers=1 --config host_lease_ms=4000 </dev/null
 
 key=$work/results/of/a/command/that/runs/on/another/host/under/a/lock
 PAXSHM_PERMIT=starters paxctl --socket "$two" starter &

@@ -5,11 +5,8 @@
 # shellcheck disable=SC2016,SC2153,SC2317,SC3045
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] ||
-	exec "$BUILD/paxcluster" run --observers=2 --config host_lease_ms=4000 -- "$0" inside </dev/null
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster --observers=2 --config host_lease_ms=4000 </dev/null
 
 starters=
 trap 'kill $starters 2>/dev/null; wait' EXIT
@@ -74,10 +71,8 @@ here=$(umask 071 && ulimit -Ss "$(ulimit -Hs)" && ulimit -Sn "$(ulimit -Hn)" && 
 [ "$(echo "$here" | uniq -c | awk '{ print $1 }')" = 2 ] || fail "umask, nice value and limits: $here"
 [ "$(ulimit -Sn 50 && there sh -c 'ulimit -Sn')" = 200 ] || fail "a lower limit replaces the starter's"
 
-if unshare -rpf --mount-proc true 2>/dev/null; then
+if may_unshare 'paxctl exec in a container' -rpf --mount-proc; then
 	status 'a caller in a container' 7 unshare -rpf --mount-proc paxctl exec --host host2 sh -c 'exit 7'
-else
-	echo 'not tried: paxctl exec in a container (unshare is not allowed here)'
 fi
 
 status 'row 22: ensure --host' 0 paxctl ensure --host host2 placed -- sleep 600
@@ -207,7 +202,7 @@ if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+x "$PAXCLUSTER_DIR" "$P
 	kill $!
 	ends_with 'the command was not disturbed' 3 $!
 else
-	echo 'not tried: paxctl exec and other users (needs root and setpriv)'
+	not_tried 'paxctl exec and other users (needs root and setpriv)'
 fi
 
 # ---- lost hosts: their programs stand still, so only the lease can tell ----

@@ -4,18 +4,13 @@
 # command. The test ends with `exit $bad`.
 # shellcheck shell=sh disable=SC2034
 
+. tests/common.sh
 PATH=$BUILD:$PATH
+patience=20
 work=$PAXCLUSTER_DIR/test
-top=$PWD
 mkdir "$work" && cd "$work" || exit 1
-bad=0
 one=$PAXSHM_SOCKET_1 two=${PAXSHM_SOCKET_2-}
 export PAXSHM_SOCKET="$one"
-
-fail() {
-	echo "FAILED: $*"
-	bad=1
-}
 
 # status WHAT EXPECTED COMMAND…: the exit status of a command; what it said lies in out and err.
 status() {
@@ -31,20 +26,17 @@ says() {
 	grep -qE -- "$2" out err || fail "$1: does not say \"$2\": $(cat out err)"
 }
 
-# until WHAT COMMAND…: waits for a condition, at most ten seconds.
-until_true() {
-	what=$1
-	shift
-	n=0
-	until "$@" >/dev/null 2>&1; do
-		n=$((n + 1))
-		if [ $n -gt 1000 ]; then
-			fail "$what: not within ten seconds"
-			return 1
-		fi
-		sleep 0.01
-	done
-}
+# lacks WHAT PATTERN: what it did not say.
+lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
+
+# field NAME <JSON: the first value of that name.
+field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",}]*\).*/\1/p" | head -n 1; }
+
+host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; } # host_of NAME
+is_on() { [ "$(host_of "$1")" = "$2" ]; }                       # is_on NAME HOST
+
+# at NUMBER COMMAND…: on that host.
+at() { (eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@"); }
 
 on() { # on SOCKET COMMAND…
 	PAXSHM_SOCKET=$1

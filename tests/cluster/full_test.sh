@@ -5,8 +5,7 @@
 # at the terminal, and the administrator who reads the log.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-bad=0
+. tests/common.sh
 if [ "${1:-}" != inside ]; then
 	"$BUILD/paxcluster" run -n 1 --config locks=4 -- "$0" inside 'the cluster.s lock table is full: 4 of 4 locks .*"locks" on every host' 'event=locks.full locks=4/4 .*raise locks' || bad=1
 	"$BUILD/paxcluster" run -n 1 --config claims=4 -- "$0" inside 'this host has no room .*"claims"' 'event=claims.full claims=4 .*raise claims' || bad=1

@@ -2,45 +2,19 @@
 #
 # Read by tests that need whole machines: hosts on a network of their own, each with a name, /etc, /run and /var/lib of its own.
 # All of it lies in namespaces, where it ends with the test, whatever happens. The test ends with `exit $bad`.
-# shellcheck shell=sh disable=SC2034
+# shellcheck shell=sh disable=SC2034,SC2154
 
-if [ "${1:-}" != inside ]; then
-	BUILD=$(realpath "${BUILD:-build}")
-	export BUILD
-	[ "$(id -u)" = 0 ] && own= || own=-r
-	alone="unshare $own -mnp --fork --kill-child --mount-proc"
-	if ! $alone true 2>/dev/null; then
-		echo "not tried: hosts with files of their own ($alone is not allowed here)"
-		exit 0
-	fi
-	work=$(mktemp -d) || exit 1
-	trap 'rm -rf "$work"' EXIT
-	$alone "$0" inside "$work"
-	exit
-fi
+. tests/common.sh
+in_namespaces 'hosts with files of their own' -mnp --fork --kill-child --mount-proc
 
-work=$2 top=$PWD bad=0 hosts=
+hosts=
 PATH=$work/bin:$BUILD:$PATH
-export PATH work
+export PATH
 unset PAXSHM_SOCKET
 mkdir "$work/bin"
 ip link add bridge type bridge && ip link set bridge up || exit 1
 
-fail() {
-	echo "FAILED: $*"
-	bad=1
-}
-
-# until_true WHAT COMMAND…: waits for a condition, at most thirty seconds. Then the logs of all hosts are shown.
-until_true() {
-	what=$1 until=$(($(date +%s) + 30))
-	shift
-	until "$@" >/dev/null 2>&1; do
-		[ "$(date +%s)" -le $until ] || break
-		sleep 0.02
-	done
-	[ "$(date +%s)" -gt $until ] || return 0
-	fail "$what: not within thirty seconds"
+after_timeout() {
 	for log in "$work"/*/log; do echo "$log:" && tail -n 20 "$log"; done
 	exit 1
 }

@@ -5,7 +5,7 @@
 # observers, which reach each other through the leader.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 [ "${1:-}" = inside ] || exec env -i PATH="$PATH" BUILD="$BUILD" "$BUILD/paxcluster" run --observers 2 -- "$0" inside
 
 . tests/cluster/expect.sh

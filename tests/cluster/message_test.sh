@@ -5,10 +5,8 @@
 # another; and what is said when nobody answers. "row N" is a property that paxshm has in common with its model.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --config host_lease_ms=1000 -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster --config host_lease_ms=1000
 
 servers=
 trap 'kill $servers 2>/dev/null; wait' EXIT
@@ -87,7 +85,7 @@ if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+x "$PAXCLUSTER_DIR" "$P
 		done
 	done
 else
-	echo 'not tried: messages from other users (needs root and setpriv)'
+	not_tried 'messages from other users (needs root and setpriv)'
 fi
 # shellcheck disable=SC2016
 status 'links that are not encrypted' 0 paxcluster run --plain -- sh -c '

@@ -5,16 +5,11 @@
 # `make monitoring` checks the board with a real Prometheus.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-if [ "${1:-}" != inside ]; then
-	python3 -B tests/monitoring/board.py || exit 1
-	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 5 --config space_idle_ms=1000 \
-		--config 'space "busy" { gid = 1 }' --config 'space "brief" { gid = 1 }' \
-		--config 'space "values" { gid = 1  locks = 128 }' --config 'space "names" { gid = 1  locks = 64 }' \
-		-- "$0" inside
-fi
-
-. tests/cluster/expect.sh
+. tests/common.sh
+[ "${1:-}" = inside ] || python3 -B tests/monitoring/board.py || exit 1
+in_cluster -n 1 --observers 1 --spaces 5 --config space_idle_ms=1000 \
+	--config 'space "busy" { gid = 1 }' --config 'space "brief" { gid = 1 }' \
+	--config 'space "values" { gid = 1  locks = 128 }' --config 'space "names" { gid = 1  locks = 64 }'
 
 started=
 trap 'kill $started 2>/dev/null; wait' EXIT

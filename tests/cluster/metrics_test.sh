@@ -5,15 +5,13 @@
 # and the board name the metrics that it prints. `make monitoring` tests them with Prometheus itself.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 old_commit=d711be0 old_programs='build/paxshmd build/paxctl'
 . tests/cluster/old_release.sh
 old_paxctl=$old/build/paxctl
 old_commit=5bef4d2
 . tests/cluster/old_release.sh
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 --spaces 1 --config 'space "team" { gid = 1 }' -- "$0" inside
-
-. tests/cluster/expect.sh
+in_cluster --observers 1 --spaces 1 --config 'space "team" { gid = 1 }'
 
 started=
 trap 'kill $started 2>/dev/null; wait' EXIT

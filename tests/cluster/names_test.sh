@@ -5,10 +5,8 @@
 # holder say of names, and completion in bash. "row N" is a property that paxshm has in common with its model.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --config host_lease_ms=1000 -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster --config host_lease_ms=1000
 
 # program NAME: a program that runs until it is told to end. Its pid: $program.
 program() {

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 [ "${1:-}" = inside ] || exec env -i PATH="$PATH" BUILD="$BUILD" "$BUILD/paxcluster" run -- "$0" inside
 
 . tests/cluster/expect.sh

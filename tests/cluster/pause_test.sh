@@ -6,17 +6,15 @@
 # shellcheck disable=SC2013,SC2016,SC2046,SC2153,SC2317
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 export PAXSHM_NO_STARTER=1
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --config host_lease_ms=4000 -- "$0" inside </dev/null
-
-. tests/cluster/expect.sh
+in_cluster --config host_lease_ms=4000 </dev/null
 
 key=$work/results/of/a/job/that/is/suspended/for/longer/than/a/lease
 home=/sys/fs/cgroup/freezer$(sed -n 's/^[0-9]*:freezer://p' /proc/self/cgroup)
 group=$home/paxshm-pause.$$ style=stop hosts='1 2 3'
 mkdir "$group" 2>/dev/null && mkdir "$group/job" "$group/agents" && styles='stop freeze' || styles=stop
-[ "$styles" != stop ] || echo 'not tried: a frozen job (needs root and the freezer of version 1)'
+[ "$styles" != stop ] || not_tried 'a frozen job (needs root and the freezer of version 1)'
 
 # ---- the job and the agents ----
 

@@ -5,19 +5,15 @@
 # is left behind, however it ends.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-work=$(mktemp -d) || exit 1
-trap 'rm -rf "$work"' EXIT
+. tests/common.sh
+make_work
 export TMPDIR="$work/tmp"
 mkdir "$TMPDIR"
 ulimit -c 0
-said=$work/said bad=0
+said=$work/said
+patience=20
 
-fail() {
-	echo "FAILED: $*"
-	sed 's/^/    /' "$said"
-	bad=1
-}
+after_failure() { sed 's/^/    /' "$said"; }
 
 # status WHAT EXPECTED PATTERN COMMAND…: exit status, and what is said on standard error.
 status() {
@@ -30,20 +26,6 @@ status() {
 }
 
 left_nothing() { [ -z "$(ls -A "$TMPDIR")" ] || fail "$1 left behind: $(ls -A "$TMPDIR")"; }
-
-# until_true WHAT COMMAND…: waits for a condition, at most twenty seconds.
-until_true() {
-	what=$1 n=0
-	shift
-	until "$@" >/dev/null 2>&1; do
-		n=$((n + 1))
-		if [ $n -gt 1000 ]; then
-			fail "$what: not within twenty seconds"
-			return 1
-		fi
-		sleep 0.02
-	done
-}
 
 paxcluster=$BUILD/paxcluster
 
@@ -98,7 +80,7 @@ left_nothing 'what failed'
 
 # in_namespace COMMAND: as root of a machine without a network, which has a small disk at /mnt.
 in_namespace() { unshare -rmn sh -c "mount -t tmpfs -o size=64k t /mnt; $1"; }
-if in_namespace true 2>/dev/null; then
+if may_unshare 'a full disk, no loopback' -rmn; then
 	full='ip link set lo up; cat /dev/zero >/mnt/full 2>/dev/null; export TMPDIR=/mnt'
 	for command in 'start' 'run -- true'; do
 		status "a full disk: $command" 1 'cannot write /mnt/.*: No space left on device; free some space, or choose another directory' \
@@ -106,8 +88,6 @@ if in_namespace true 2>/dev/null; then
 	done
 	status 'a disk with little room' 1 'No space left on device' in_namespace "ip link set lo up; TMPDIR=/mnt $paxcluster run -- true"
 	status 'no loopback' 1 'ip link set lo up' in_namespace "$paxcluster run -- true"
-else
-	echo 'not tried: a full disk, no loopback (unshare -rmn is not allowed here)'
 fi
 
 # ---- a voter that has lost its memory ----

@@ -5,10 +5,8 @@
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster
 export SHELL=/bin/sh
 mkdir a-folder-with-a-name-as-long-as-those-of-users && cd ./*-users || exit 1
 here=$(pwd -P)
@@ -167,7 +165,7 @@ if strace -o /dev/null true 2>/dev/null; then
 	status open 0 strace -s 999 -e trace=statx,openat -e inject=statx:error=ENOSYS paxctl once cache/of/all/filled -- false
 	says open 'openat\(AT_FDCWD, ".*/cache/of/all", O_RDONLY'
 else
-	echo 'not tried: the calls for NFS (strace is missing, or may not trace)'
+	not_tried 'the calls for NFS (strace is missing, or may not trace)'
 fi
 
 # ---- tasks of an array ----

@@ -5,10 +5,8 @@
 # shellcheck disable=SC2016,SC2153
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster
 export SHELL=/bin/sh
 
 # stay NAME: a command that writes its pid and permit to the file NAME, and runs until NAME.go exists.

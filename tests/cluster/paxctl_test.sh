@@ -5,7 +5,7 @@
 # property that paxshm has in common with its model.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 if [ "${1:-}" != inside ]; then
 	# SIGTSTP stops nobody in an orphaned process group, as this may be without a shell that controls jobs. timeout
 	# begins another group.

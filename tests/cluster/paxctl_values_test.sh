@@ -5,10 +5,8 @@
 # shellcheck disable=SC2016,SC2153
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --config locks=96 -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster --config locks=96
 export SHELL=/bin/sh
 
 prints() { # prints TEXT ARGUMENT...: paxctl succeeds, and prints this and nothing else

@@ -5,39 +5,15 @@
 # that neither ports nor folders are anybody else's.
 set -u
 
-if [ "${1:-}" != inside ]; then
-	if ! unshare -rmn true 2>/dev/null; then
-		echo 'not tried: paxshmd as people start it (unshare -rmn is not allowed here)'
-		exit 0
-	fi
-	BUILD=$(realpath "${BUILD:-build}")
-	work=$(mktemp -d) || exit 1
-	trap 'rm -rf "$work"' EXIT
-	here=$(realpath "$0")
-	BUILD=$BUILD unshare -rmn "$here" inside "$work"
-	exit
-fi
+. tests/common.sh
+in_namespaces 'paxshmd as people start it' -rmn
 
-work=$2 state=$2/state bad=0
+state=$work/state
 PATH=$BUILD:$PATH
 export PAXSHM_SOCKET="$work/agent.sock"
 ip link set lo up
 
-fail() {
-	echo "FAILED: $*"
-	for log in "$work"/log*; do echo "$log" && cat "$log"; done
-	bad=1
-}
-
-# until_true COMMAND…: waits for a condition, at most twenty seconds.
-until_true() {
-	n=0
-	until "$@" >/dev/null 2>&1; do
-		n=$((n + 1))
-		[ $n -le 2000 ] || return 1
-		sleep 0.01
-	done
-}
+after_failure() { for log in "$work"/log*; do echo "$log" && cat "$log"; done; }
 
 end() { # end PID WHAT
 	kill "$1"
@@ -60,13 +36,13 @@ rm "$state/full"
 
 found 2>"$work/log2" &
 keeper=$!
-until_true paxctl status
+eventually paxctl status
 paxctl lock -w 10 k -- true || fail 'the voter does not vote'
 end $keeper founding
 
 found 2>"$work/log3" &
 keeper=$!
-until_true grep -q "event=voter.memory_lost text=.*$state/founded" "$work/log3" || fail 'a voter that lost its memory founds again'
+eventually grep -q "event=voter.memory_lost text=.*$state/founded" "$work/log3" || fail 'a voter that lost its memory founds again'
 end $keeper 'without memory'
 
 # ---- hosts of one cluster, and then another cluster, share a state directory, as in a home that is mounted everywhere ----
@@ -85,7 +61,7 @@ voters() { # voters CLUSTER PORT…: all start at the same time, and their clust
 		keepers="$keepers $!"
 		id=$((id - 1))
 	done
-	until_true paxctl status --socket "$work/${cluster}1"
+	eventually paxctl status --socket "$work/${cluster}1"
 	paxctl lock --socket "$work/${cluster}1" -w 10 k -- true || fail "$cluster was not founded"
 }
 voters p 7401 7402 7403
@@ -117,7 +93,7 @@ on_such_a_kernel() {
 if [ -d /boot ]; then
 	on_such_a_kernel --single 2>"$work/log8" &
 	keeper=$!
-	until_true grep -q 'event=agent.priority wanted=nice' "$work/log8" || fail 'it asks for real-time priority where that does harm'
+	eventually grep -q 'event=agent.priority wanted=nice' "$work/log8" || fail 'it asks for real-time priority where that does harm'
 	end $keeper 'with RT_GROUP_SCHED'
 	(on_such_a_kernel --single --check) | grep -q '^priority nice: .*RT_GROUP_SCHED' || fail '--check does not explain the priority'
 	{ cat "$work/conf" && echo 'priority = realtime'; } >"$work/realtime"

@@ -6,10 +6,8 @@
 # shellcheck disable=SC2016
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster
 
 script() { # script FILE LINE...
 	file=$1
@@ -17,8 +15,8 @@ script() { # script FILE LINE...
 	printf '%s\n' '#!/bin/sh' "$@" >"$file" && chmod +x "$file"
 }
 is_dead() { ! kill -0 "$(cat "$1")" 2>/dev/null; } # is_dead PIDFILE
-field() { paxctl lookup --json "$1" | sed -n "s/.*\"$2\": \"\{0,1\}\([^\",]*\).*/\1/p"; }
-field_is() { [ "$(field "$1" "$2")" = "$3" ]; }
+field_of() { paxctl lookup --json "$1" | field "$2"; }
+field_is() { [ "$(field_of "$1" "$2")" = "$3" ]; }
 is_shown() { [ -s "$2" ] && field_is "$1" pid "$(cat "$2")"; } # is_shown NAME PIDFILE
 has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
 answers() { [ "$(paxctl call -w 10 "$1" hello)" = HELLO ]; }
@@ -93,12 +91,12 @@ touch outsider.end
 script daemon '(./worker middle; (./worker inner; paxctl publish there:2; ./worker last &) &) &'
 status 'ensure finds a daemon' 0 paxctl ensure -w 10 --output log daemon -- ./daemon
 status 'a daemon is alive at once' 0 paxctl alive daemon
-token=$(field daemon token)
+token=$(field_of daemon token)
 until_true 'the daemon runs' test -e middle
 touch middle.end
 until_true 'it has forked twice' test -e inner
 until_true 'its second child stands for it' field_is daemon pid "$(parent_of "$(cat inner)")"
-field_is daemon state starting || fail "a daemon is $(field daemon state) before it says so"
+field_is daemon state starting || fail "a daemon is $(field_of daemon state) before it says so"
 touch inner.end
 until_true 'its last process stands for it' is_shown daemon last
 field_is daemon address there:2 && field_is daemon token "$token" || fail "address and token last: $(paxctl lookup daemon)"
@@ -125,7 +123,7 @@ for address in behind detached lock:locked own enclosed; do
 	until_true "a call to $address" answers $address
 	(on "$two" until_true "a call to $address from another host" answers $address) || bad=1
 done
-for address in outer lock:outer enclosing "pid:host1/$(field behind pid)"; do
+for address in outer lock:outer enclosing "pid:host1/$(field_of behind pid)"; do
 	status "$address does not receive" 1 paxctl send "$address" x
 done
 kill $front
@@ -198,7 +196,7 @@ status 'a warning ends the watcher' 0 paxctl unregister receiver
 kill $receiver
 
 status 'ensure --restart' 0 paxctl ensure --restart --output log fragile -- sleep 1000
-first=$(field fragile pid)
+first=$(field_of fragile pid)
 kill -USR1 "$(parent_of "$(parent_of "$first")")"
 is_restarted() { paxctl alive fragile && ! field_is fragile pid "$first"; }
 until_true 'a program that dies of a warning is started again' is_restarted

@@ -4,12 +4,8 @@
 # A host whose sessions are all in use: jobs wait for one, as for a lock, and whoever looks around is let in.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-if [ "${1:-}" != inside ]; then
-	exec "$BUILD/paxcluster" run -n 1 --config sessions=4 -- "$0" inside
-fi
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster -n 1 --config sessions=4
 
 # Each ends when the file go is there.
 for i in 1 2 3 4; do

@@ -4,30 +4,12 @@
 # A batch system sends its warning to every process of a job. It ends no process of paxshmd or paxcluster, and reaches the command.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
+in_cluster -n 1
+
 warnings='USR1 USR2 ALRM VTALRM PROF IO PWR XCPU RTMIN RTMAX'
-
-fail() {
-	echo "FAILED: $*"
-	cat "$PAXCLUSTER_DIR/1/log"
-	exit 1
-}
-
-# until_true WHAT COMMAND...: waits for a condition, at most twenty seconds.
-until_true() {
-	what=$1 n=0
-	shift
-	until "$@" >/dev/null 2>&1; do
-		n=$((n + 1))
-		[ $n -le 2000 ] || fail "$what"
-		sleep 0.01
-	done
-}
-
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -n 1 -- "$0" inside
-
-export PAXSHM_SOCKET="$PAXSHM_SOCKET_1"
 log=$PAXCLUSTER_DIR/1/log keeper=$PAXCLUSTER_PID_1
+after_failure() { cat "$log"; exit 1; }
 agent_now() { "$BUILD/paxcluster" status "$PAXCLUSTER_DIR" | awk '$1 == "host1" { print $3 }'; }
 agent=$(agent_now)
 janitor=$(tr ' ' '\n' <"/proc/$PPID/task/$PPID/children" | grep -vx -e $$ -e "$keeper")

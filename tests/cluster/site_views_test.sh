@@ -6,18 +6,15 @@
 # shellcheck disable=SC2016,SC2086
 set -u
 
+. tests/common.sh
 case ${1:-} in
 '')
 	if [ "$(id -u)" != 0 ] || ! unshare -np --fork setpriv --reuid 1 --regid 1 --clear-groups ip link >/dev/null 2>&1 ||
 		[ ! -x /usr/bin/python3 ]; then
-		echo 'not tried: the views of a site (needs root, setpriv, ip, python3 and namespaces)'
-		exit 0
+		skip 'the views of a site (needs root, setpriv, ip, python3 and namespaces)'
 	fi
-	# The users need programs that they can reach.
-	build=$(realpath "${BUILD:-build}") tmp=$(mktemp -d) || exit 1
-	trap 'rm -rf "$tmp"' EXIT
-	cp "$build/paxctl" "$build/paxshmd" "$build/paxcluster" "$tmp" && chmod 1777 "$tmp" || exit 1
-	BUILD=$tmp TMPDIR=$tmp unshare -np --fork --kill-child --mount-proc "$0" isolated
+	share_with_users
+	TMPDIR=$work unshare -np --fork --kill-child --mount-proc "$0" isolated
 	exit
 	;;
 isolated)
@@ -47,7 +44,6 @@ user1="user-1\\($(id -un 1)\\)" user2="user-2\\($(id -un 2)\\)"
 A() { setpriv --reuid 1 --regid 1 --groups 4321 "$@"; }
 B() { setpriv --reuid 2 --regid 2 --clear-groups "$@"; }
 C() { setpriv --reuid 3 --regid 3 --clear-groups "$@"; }
-lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
 is() { # is WHAT EXPRESSION: true of the JSON `j` that the last command has printed
 	python3 -c 'import json, sys; j = json.load(open("out")); sys.exit(not eval(sys.argv[1]))' "$2" ||
 		fail "$1: not $2: $(head -c 2000 out)"

@@ -6,6 +6,7 @@
 # shellcheck disable=SC2015,SC2016,SC2086,SC2317
 set -u
 
+. tests/common.sh
 CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_starts_no_second_agent
 	the_next_agent_waits_for_the_programs_of_a_killed_one a_taken_folder_in_tmp_stops_no_agent
 	a_given_socket_is_put_back a_socket_is_not_taken_from_another_keeper a_job_puts_its_folder_back
@@ -13,12 +14,8 @@ CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_star
 alone='unshare --map-user=4321 --map-group=4321 --keep-caps -mp --fork --kill-child --mount-proc'
 
 if [ "${1:-}" != inside ]; then
-	if ! $alone mount -t tmpfs run /run 2>/dev/null; then
-		echo "not tried: sockets that are removed ($alone is not allowed here)"
-		exit 0
-	fi
-	BUILD=$(realpath "${BUILD:-build}") pids='' bad=0
-	export BUILD
+	$alone mount -t tmpfs run /run 2>/dev/null || skip "sockets that are removed ($alone is not allowed here)"
+	pids=
 	for name in ${ONLY:-$CASES}; do
 		$alone "$0" inside "$name" &
 		pids="$pids $!"
@@ -27,7 +24,7 @@ if [ "${1:-}" != inside ]; then
 	exit $bad
 fi
 
-name=$2
+test_case=$2
 mount -t tmpfs work /mnt && mkdir /mnt/build && mount --bind "$BUILD" /mnt/build && cd /mnt &&
 	mount -t tmpfs tmp /tmp && mount -t tmpfs run /run && mkdir -p /run/user/4321 || exit 1
 PATH=/mnt/build:$PATH
@@ -35,21 +32,7 @@ unset PAXSHM_SOCKET PAXSHM_SPACE XDG_RUNTIME_DIR SLURM_JOB_ID SLURM_JOB_NODELIST
 KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
 RUN=/run/user/4321 SPARE=/tmp/paxshm-4321
 
-fail() {
-	echo "FAILED: $name: $*"
-	tail -n 20 ./*.log
-	exit 1
-}
-
-# until_true WHAT COMMAND…: waits for a condition, at most thirty seconds.
-until_true() {
-	what=$1 until=$(($(date +%s) + 30))
-	shift
-	until "$@" >/dev/null 2>&1; do
-		[ "$(date +%s)" -le $until ] || fail "$what: not within thirty seconds"
-		sleep 0.05
-	done
-}
+after_failure() { tail -n 20 ./*.log; exit 1; }
 
 # start LABEL [OPTION…]: an agent, whose keeper is $keeper.
 start() {
@@ -201,5 +184,5 @@ a_job_puts_its_folder_back() {
 	[ -z "$(find /tmp -name 'paxshm-job-*')" ] || fail "the folder is left"
 }
 
-"$name" 2>shell.log
+"$test_case" 2>shell.log
 exit 0

@@ -5,15 +5,10 @@
 # shellcheck disable=SC2086
 set -u
 
-if [ $# = 0 ]; then
-	BUILD=$(realpath "${BUILD:-build}")
-	export BUILD
-	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 2 --config sessions=64 --config claims=1024 \
-		--config 'space "empty" { gid = 4321 }' --config 'space "absent" { gid = 4321 }' \
-		--config 'space "last" { gid = 4321 }' --config host_lease_ms=60000 -- "$0" inside
-fi
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster -n 1 --observers 1 --spaces 2 --config sessions=64 --config claims=1024 \
+	--config 'space "empty" { gid = 4321 }' --config 'space "absent" { gid = 4321 }' \
+	--config 'space "last" { gid = 4321 }' --config host_lease_ms=60000
 export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 key=/scratch/climate/ensemble/member-017/output/surface-temperature.nc
 
@@ -29,7 +24,7 @@ cat >look.py <<-'END'
 END
 python='python3 look.py'
 if ! python3 -c 'import paxshm' 2>/dev/null; then
-	echo 'not tried: looking from Python (make python)'
+	not_tried 'looking from Python (make python)'
 	python=true
 fi
 

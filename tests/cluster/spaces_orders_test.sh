@@ -6,12 +6,10 @@
 # shellcheck disable=SC2016,SC2153
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 1 --spaces 2 --config host_lease_ms=800 \
+. tests/common.sh
+in_cluster --observers 1 --spaces 2 --config host_lease_ms=800 \
 	--config "space \"lab\" { gid = \"$(id -gn)\"  locks = 64 }" \
-	--config "space \"vast\" { gid = $(id -g)  locks = 134217727 }" -- "$0" inside
-
-. tests/cluster/expect.sh
+	--config "space \"vast\" { gid = $(id -g)  locks = 134217727 }"
 
 observer=$PAXSHM_SOCKET_4 key=/scratch/projects/climate/ensembles/member-017/output/restart-files/latest
 lists() { paxctl spaces | grep -E "$1"; }

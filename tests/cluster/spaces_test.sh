@@ -6,34 +6,31 @@
 # shellcheck disable=SC2016,SC2046
 set -u
 
+. tests/common.sh
 case ${1:-} in
 '')
 	if [ "$(id -u)" != 0 ] || ! unshare -mp --fork setpriv --reuid 1 --regid 1 --clear-groups true 2>/dev/null; then
-		echo 'not tried: spaces with real users (needs root, setpriv and namespaces)'
-		exit 0
+		skip 'spaces with real users (needs root, setpriv and namespaces)'
 	fi
 	. tests/cluster/old_release.sh
-	# The users need programs that they can reach, and paxctl ensure writes to /tmp.
-	build=$(realpath "${BUILD:-build}") tmp=$(mktemp -d) || exit 1
-	trap 'rm -rf "$tmp"' EXIT
-	mkdir "$tmp/bin" && cp "$build/paxctl" "$build/paxshmd" "$build/paxcluster" "$tmp/bin" &&
-		cp tests/cluster/expect.sh "$0" "$tmp/bin" && cp "$old/build/paxctl" "$tmp/bin/old-paxctl" || exit 1
-	[ ! -d "$build/python/paxshm" ] || cp -rL "$build/python" "$tmp"
-	chmod -R a+rX "$tmp" && chmod 1777 "$tmp"
-	unshare -mp --fork --kill-child --mount-proc "$0" isolated "$tmp"
+	python=$BUILD/python
+	share_with_users tests/cluster/spaces_test.sh tests/cluster/expect.sh
+	install "$old/build/paxctl" "$BUILD/old-paxctl" || exit 1
+	[ ! -d "$python/paxshm" ] || { cp -rL "$python" "$work" && chmod -R a+rX "$work/python"; }
+	unshare -mp --fork --kill-child --mount-proc "$0" isolated "$work"
 	exit
 	;;
 isolated)
-	mount --bind "$2" /tmp && cd /tmp || exit 1
+	mount --bind "$2" /tmp && cd /tmp || exit 1 # paxctl ensure writes there
 	BUILD=/tmp/bin TMPDIR=/tmp /tmp/bin/paxcluster run --observers 1 --spaces 4 --config default_space=user \
 		--config 'space "user" { locks = 8  claims = 64  sessions = 14 }' \
 		--config 'space "team" { gid = 4321 }' --config 'space "idle" { gid = 4322 }' \
-		-- /tmp/bin/spaces_test.sh inside
+		-- tests/cluster/spaces_test.sh inside
 	exit
 	;;
 esac
 
-. /tmp/bin/expect.sh
+. tests/cluster/expect.sh
 chmod 1777 .
 observer=$PAXSHM_SOCKET_4
 PATH=$BUILD:/usr/bin:/bin # root's may have folders that others cannot enter
@@ -41,8 +38,6 @@ PATH=$BUILD:/usr/bin:/bin # root's may have folders that others cannot enter
 A() { setpriv --reuid 1 --regid 1 --groups 4321 "$@"; }
 B() { setpriv --reuid 2 --regid 2 --groups 4321 "$@"; }
 outsider() { setpriv --reuid 3 --regid 3 --clear-groups "$@"; }
-field() { sed -n "s/^ *\"$1\": \"\{0,1\}\([^\",]*\).*/\1/p" | head -n 1; }
-lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
 has() { grep -qx -- "$2" "$1"; }
 
 # ---- looking starts nothing ----
@@ -170,7 +165,7 @@ if [ -d /tmp/python ] && A python3 -c '' 2>/dev/null; then
 	status 'the program that Python started' 0 B paxctl --space team lookup -w 10 -a from-python
 	says 'the program that Python started' '^team$'
 else
-	echo 'not tried: Python in spaces (make python)'
+	not_tried 'Python in spaces (make python)'
 fi
 
 # ---- the library of 0.1.0 ----

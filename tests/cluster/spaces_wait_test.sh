@@ -10,16 +10,15 @@
 # shellcheck disable=SC2046,SC2086
 set -u
 
+. tests/common.sh
 if [ -z "${SPACES_WAIT_INSIDE:-}" ]; then
-	BUILD=$(realpath "${BUILD:-build}")
-	export BUILD SPACES_WAIT_INSIDE=1
+	export SPACES_WAIT_INSIDE=1
 	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 4 --config host_lease_ms=1500 --config sessions=64 \
 		--config claims=1024 --config 'space "running" { gid = 4321 }' \
 		--config 'space "absent" { gid = 4321 }' -- "$0" "$@"
 fi
 
-# shellcheck source=tests/cluster/expect.sh
-. "$(dirname "$0")/expect.sh"
+. tests/cluster/expect.sh
 # shellcheck disable=SC3045
 ulimit -c 0
 export PAXSHM_SOCKET="$two" PAXSHM_SPACE=user PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
@@ -53,7 +52,7 @@ if [ $# -gt 0 ]; then
 elif python3 -c 'import paxshm' 2>/dev/null; then
 	programs="$programs python3:threads.py python3:tasks.py"
 else
-	echo 'not tried: the wait for a space in Python (make python)'
+	not_tried 'the wait for a space in Python (make python)'
 fi
 
 # begin EXPECTED COMMAND...: runs it in the background. `finish` waits for all that have begun, and compares.

@@ -5,16 +5,11 @@
 # Hosts 4 and 5 are observers. "row N" is a property that paxshm has in common with its model.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
+. tests/common.sh
 export PAXSHM_NO_STARTER=1 # this test starts and ends the starters
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run --observers 2 --config host_lease_ms=1000 -- "$0" inside
-
-. tests/cluster/expect.sh
+in_cluster --observers 2 --config host_lease_ms=1000
 unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
 
-at() { # at HOST COMMAND…
-	(eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@")
-}
 has_starter() { paxctl starter --list | grep -q "^host$1 "; }
 has_no_starter() { ! has_starter "$1"; }
 starter_of() { paxctl starter --list | awk -v host="host$1" '$1 == host { print $2 }'; }
@@ -29,8 +24,6 @@ end_starter() {
 	kill "$(starter_of "$1")"
 	until_true "the starter on host$1 ends" has_no_starter "$1"
 }
-host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; }
-is_on() { [ "$(host_of "$1")" = "$2" ]; }
 moves() { paxctl why "$1" | grep -qE "^  moves    $2"; }
 explain() { until_true "$1" moves "$2" "$3" || paxctl why "$2"; }
 guards() { grep -lsxz "MARK=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
@@ -201,7 +194,7 @@ if nobody "$BUILD/paxctl" status >/dev/null 2>&1; then
 	status 'stop' 0 paxctl stop secret
 	status 'stop' 0 paxctl stop "$starters/host3"
 else
-	echo 'not tried: starters of other users (needs root, and a build that others can read)'
+	not_tried 'starters of other users (needs root, and a build that others can read)'
 fi
 
 status 'links without encryption' 71 paxcluster run --plain -- sh -c '

@@ -6,16 +6,13 @@
 # shellcheck disable=SC2016,SC2317
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -n 1 --observers 2 --config host_lease_ms=2000 -- "$0" inside
-
-. tests/cluster/expect.sh
+. tests/common.sh
+in_cluster -n 1 --observers 2 --config host_lease_ms=2000
 unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
 
 P=/scratch/projects/climate/run-2041/services/results-database
 record='echo >>"${PAXSHM_NAME##*/}.starts"; exec sleep 1000'
 
-at() { (eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@"); } # at HOST COMMAND…
 has_starts() { [ "$(wc -l <"$1.starts")" = "$2" ]; }
 is_free() { ! paxctl ls | grep -q "/$1\$"; }
 has_waiter() { paxctl lookup --json "$P/$1" | grep -q '"waiting_hosts": 1'; }

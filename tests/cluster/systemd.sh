@@ -46,47 +46,28 @@ if [ "${1:-}" = boot ]; then
 		SYSTEMD_ENVIRONMENT_GENERATOR_PATH=/none /lib/systemd/systemd --unit=multi-user.target
 fi
 
-not_tried() {
-	echo "not tried: the unit under a real systemd ($*)"
-	exit 0
-}
+. tests/common.sh
+no_systemd() { skip "the unit under a real systemd ($*)"; }
 
-BUILD=$(realpath "${BUILD:-build}")
-top=$PWD bad=0 machine='' first=''
+machine='' first=''
 alone='unshare -mnpuiC --fork --kill-child'
 [ "${for_packages:-}" ] || alone="$alone -r"
 groups=$(awk '/ - cgroup2 / { print $5; exit }' /proc/self/mountinfo)
 
-[ -x /lib/systemd/systemd ] || not_tried 'it is not installed'
-[ "$(id -u)" = 0 ] || not_tried 'not root'
-[ -n "$groups" ] || not_tried 'no cgroup2 is mounted'
-$alone sh -c 'mount -t proc proc /proc && mount -t sysfs -o ro sys /sys' 2>/dev/null || not_tried "$alone, with a /proc and /sys of its own, is not allowed here"
+[ -x /lib/systemd/systemd ] || no_systemd 'it is not installed'
+[ "$(id -u)" = 0 ] || no_systemd 'not root'
+[ -n "$groups" ] || no_systemd 'no cgroup2 is mounted'
+$alone sh -c 'mount -t proc proc /proc && mount -t sysfs -o ro sys /sys' 2>/dev/null || no_systemd "$alone, with a /proc and /sys of its own, is not allowed here"
 group=$groups$(sed -n 's/^0:://p' /proc/self/cgroup)/paxshm-test-$$
-mkdir "$group" 2>/dev/null || not_tried 'no control group can be made'
+mkdir "$group" 2>/dev/null || no_systemd 'no control group can be made'
 work=$(mktemp -d)
-
-fail() {
-	echo "FAILED: $*"
-	bad=1
-}
 
 # inside COMMAND…
 inside() {
 	nsenter -t "$first" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
 }
 
-# until_true WHAT COMMAND…: waits for a condition, at most thirty seconds. Then the machine's logs are shown.
-until_true() {
-	what=$1 until=$(($(date +%s) + 30))
-	shift
-	until "$@" >/dev/null 2>&1; do
-		if [ "$(date +%s)" -gt $until ]; then
-			fail "$what: not within thirty seconds"
-			exit 1
-		fi
-		sleep 0.02
-	done
-}
+after_timeout() { exit 1; } # clean_up shows the machine's logs
 
 has_booted() {
 	first=$(pgrep -P "$machine") && [ "$(cat "/proc/$first/comm")" = systemd ] && inside systemctl is-active multi-user.target

@@ -117,7 +117,7 @@ refused() {
 }
 
 if ldd "$new" | grep -q 'libssl\.so\.1'; then
-	echo 'not tried: a long key share, and an OpenSSL without providers (this one has neither)'
+	not_tried 'a long key share, and an OpenSSL without providers (this one has neither)'
 else
 	# This key share is as long as a post-quantum one, and longer than the first record that the release before accepts.
 	links "$before" '' "$new" 'Groups = ffdhe8192:X25519'

@@ -35,7 +35,7 @@ if command -v h5fc >/dev/null && as-user python3 -c 'import h5py' 2>/dev/null; t
 	results ./results-fortran
 	results python3 results.py
 else
-	echo 'not tried: the HDF5 examples (h5fc or h5py is missing: scripts/deps recipes)'
+	not_tried 'the HDF5 examples (h5fc or h5py is missing: scripts/deps recipes)'
 fi
 
 # This sort goes on only when a second task waits for the lock, or has begun to sort as well.

@@ -4,8 +4,7 @@
 # installation, as users do.
 # shellcheck shell=sh disable=SC2154
 
-BUILD=$(realpath "${BUILD:-build}")
-export BUILD
+. tests/common.sh
 [ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
 
 make -s install-files BUILD="$BUILD" PREFIX="$PAXCLUSTER_DIR/usr" DESTDIR= || exit 1
@@ -14,23 +13,12 @@ export PKG_CONFIG_PATH="$PAXCLUSTER_DIR/usr/lib/pkgconfig" LD_LIBRARY_PATH="$PAX
 . tests/cluster/expect.sh
 flags=$(pkg-config --cflags --libs paxshm)
 
-# has WHAT PROGRAM...: whether the programs are there.
-has() {
-	what=$1
-	shift
-	for program in "$@"; do
-		command -v "$program" >/dev/null && continue
-		echo "not tried: $what (there is no $program here)"
-		return 1
-	done
-}
-
 # has_python WHAT: whether $PYTHON can use the package that `make python` has built.
 has_python() {
 	export PYTHON="${PYTHON:-python3}" PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
-	has "$1" "$PYTHON" || return 1
+	has_programs "$1" "$PYTHON" || return 1
 	[ -d "$PYTHONPATH" ] && return 0
-	echo "not tried: $1 (make python has not run)"
+	not_tried "$1 (make python has not run)"
 	return 1
 }
 

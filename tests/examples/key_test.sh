@@ -31,7 +31,7 @@ cat >key.cpp <<END
 #include <paxshm.hpp>
 int main(int argc, char **argv) { paxshm::mutex m(argc > 1 ? paxshm::file_key(argv[1]) : "$key"); std::lock_guard hold(m); }
 END
-if has 'the key in C++' "${CXX:-g++}"; then
+if has_programs 'the key in C++' "${CXX:-g++}"; then
 	status C++ 0 "${CXX:-g++}" -std=c++17 -pthread key.cpp -o key-cxx $flags
 	waits_for_lock "$key" ./key-cxx
 	waits_for_lock "$file_key" ./key-cxx link
@@ -49,7 +49,7 @@ call paxshm_lock(s, padded)
 call paxshm_unlock(s, padded)
 end
 END
-if has 'the key in Fortran' "${FC:-gfortran}"; then
+if has_programs 'the key in Fortran' "${FC:-gfortran}"; then
 	status Fortran 0 "${FC:-gfortran}" key.f90 -o key-fortran $(pkg-config --cflags --libs paxshm-fortran)
 	waits_for_lock "$key" ./key-fortran
 	waits_for_lock "$file_key" ./key-fortran link

@@ -4,12 +4,13 @@
 # The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. The MPI is Open
 # MPI, or the MPICH that is installed below the folder $MPICH; FC is then the compiler that built its modules.
 # shellcheck disable=SC2016
+. tests/common.sh
 if [ -n "${MPICH:-}" ]; then
 	tool=$MPICH/bin/%s visible=$MPICH
 	settings="LD_LIBRARY_PATH=$MPICH/lib MPICH_CXX=g++ MPICH_FC=${FC:-gfortran}"
 	settings="$settings MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp"
 else # all nodes share a few processors, so a rank that spins must give way
-	command -v mpifort.openmpi >/dev/null || { echo 'not tried: MPI (there is no mpifort.openmpi here)' && exit 0; }
+	needs MPI mpifort.openmpi
 	tool=%s.openmpi
 	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_hwloc_base_binding_policy=none OMPI_MCA_pml=ob1'
 	settings="$settings OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0"

@@ -5,20 +5,15 @@
 # ends with `exit $bad`.
 # shellcheck shell=sh disable=SC2016,SC2034
 
+. tests/common.sh
 if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || { echo "not tried: $0 ($why)" && exit 0; }
+	why=$(tests/jobs/nodes -q) || skip "$0 ($why)"
 	exec tests/jobs/nodes ${visible:+-k "$visible"} -l -- "$0"
 fi
 
-top=$PWD bad=0 BUILD=$(realpath "${BUILD:-build}")
 . tests/recipes/shown.sh
 make -s install-files BUILD="$BUILD" PREFIX="$NODES_HOME/usr" DESTDIR= || exit 1
 cd "$NODES_HOME" && mkdir bin || exit 1
-
-fail() {
-	echo "FAILED: $*"
-	bad=1
-}
 
 # user COMMAND...: must succeed. Its output and that of its jobs go to the file "out".
 user() {

@@ -6,10 +6,10 @@
 set -u
 . tests/jobs/expect.sh
 
-PATH=$(realpath "${BUILD:-build}"):$PATH
-work=$(mktemp -d) && cd "$work" || exit 1
-trap 'rm -rf "$work"' EXIT
-unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+PATH=$BUILD:$PATH
+make_work
+cd "$work" || exit 1
+leave_job
 export HOME=$work PATH=$work:$PATH PAXSHM_NO_STARTER=1
 export KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
 
@@ -54,7 +54,7 @@ does_not_ask_for_a_service() {
 
 # The mounts hide this machine's configuration, and its agents.
 advises_a_service_only_at_a_site() {
-	unshare -rm true 2>/dev/null || { echo 'not tried: the advice without an agent (no user namespaces)' && return; }
+	may_unshare 'the advice without an agent' -rm || return
 	program machine <<'END'
 exec 3<"$(command -v paxctl)"
 for folder in /etc /run /tmp; do mount -t tmpfs none $folder; done

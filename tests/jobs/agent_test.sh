@@ -6,11 +6,10 @@
 set -u
 . tests/jobs/expect.sh
 
-top=$PWD build=$(realpath "${BUILD:-build}")
-PATH=$build:$PATH
-work=$(mktemp -d) && cd "$work" && mkdir n{1,2,3,4} || exit 1
-trap 'rm -rf "$work"' EXIT
-unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+PATH=$BUILD:$PATH
+make_work
+cd "$work" && mkdir n{1,2,3,4} || exit 1
+leave_job
 export work
 PATH=$work:$PATH
 
@@ -55,7 +54,7 @@ int main(int argc, char **argv)
 	return rc != 0;
 }
 END
-${CC:-cc} -I"$top/lib" -o locker locker.c "$build/libpaxshm.a" -pthread || exit 1
+${CC:-cc} -I"$top/lib" -o locker locker.c "$BUILD/libpaxshm.a" -pthread || exit 1
 
 is_tidy() { [ -z "$(find "$work"/n? -mindepth 1)" ]; }
 has_no_files() { [ -z "$(find "$work/$1" -mindepth 1)" ]; }

@@ -6,10 +6,10 @@
 set -u
 . tests/jobs/expect.sh
 
-PATH=$(realpath "${BUILD:-build}"):$PATH
-work=$(mktemp -d) && cd "$work" && mkdir tmp || exit 1
-trap 'rm -rf "$work"' EXIT
-unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"
+PATH=$BUILD:$PATH
+make_work
+cd "$work" && mkdir tmp || exit 1
+leave_job
 unset JOB_ID "${!_CONDOR_@}"
 export HOME=$work
 job=(paxctl job --tmpdir "$work/tmp")

@@ -3,13 +3,12 @@
 # Read by the tests of paxctl job: what is expected of a command, and how cases are run.
 # shellcheck shell=bash
 
-bad=0
+. tests/common.sh
+patience=60
 unset PAXSHM_NO_STARTER # of tests/run
 
-fail() {
-	echo "FAILED: ${case:-}: $*"
-	bad=1
-}
+# The test may itself run in a job, which paxctl must not see.
+leave_job() { unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"; }
 
 # status EXPECTED COMMAND...: the exit status of a command, whose output is then in the file "out".
 status() {
@@ -37,14 +36,7 @@ refused() {
 		fail "does not end with one line like \"$pattern\": $(cat out)"
 }
 
-# await COMMAND...: waits for a condition.
-await() {
-	local limit=$((SECONDS + ${patience:-60}))
-	until "$@" >/dev/null 2>&1; do
-		[ $SECONDS -lt $limit ] || { fail "waited in vain for: $*" && return 1; }
-		sleep 0.05
-	done
-}
+await() { until_true "$*" "$@"; } # await COMMAND...
 
 program() { # program NAME <SCRIPT
 	{ echo '#!/bin/sh' && cat; } >"$1" && chmod +x "$1"
@@ -53,13 +45,13 @@ program() { # program NAME <SCRIPT
 # run_cases CASE...: calls each function in an empty folder, then after_case. ONLY="CASE..." selects some.
 run_cases() {
 	local top=$PWD began
-	for case in ${ONLY:-$*}; do
-		[[ " $* " = *" $case "* ]] || continue
+	for test_case in ${ONLY:-$*}; do
+		[[ " $* " = *" $test_case "* ]] || continue
 		began=$SECONDS
-		mkdir -m 777 "$top/$case" && cd "$top/$case" || exit 1
-		"$case"
+		mkdir -m 777 "$top/$test_case" && cd "$top/$test_case" || exit 1
+		"$test_case"
 		after_case
-		echo "$case: $((SECONDS - began)) s"
+		echo "$test_case: $((SECONDS - began)) s"
 	done
 	exit $bad
 }

@@ -6,19 +6,19 @@
 # shellcheck disable=SC2016
 set -u
 
+. tests/jobs/expect.sh
 if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || { echo "not tried: paxctl job --filelock ($why)" && exit 0; }
-	PYTHONPATH=${BUILD:-build}/python /usr/bin/python3 -B -c 'import filelock, paxshm' 2>/dev/null ||
-		{ echo 'not tried: paxctl job --filelock (make python; scripts/deps recipes)' && exit 0; }
+	why=$(tests/jobs/nodes -q) || skip "paxctl job --filelock ($why)"
+	PYTHONPATH=$BUILD/python /usr/bin/python3 -B -c 'import filelock, paxshm' 2>/dev/null ||
+		skip 'paxctl job --filelock (make python; scripts/deps recipes)'
 	exec tests/jobs/nodes -l -- "$0"
 fi
-. tests/jobs/expect.sh
 . tests/recipes/shown.sh
 # shellcheck disable=SC2034
-top=$PWD page=docs/jobs.md
+page=docs/jobs.md
 
 cd "$NODES_HOME" || exit 1
-status 0 env MAKEFLAGS= make -s -C "$top" BUILD="${BUILD:-build}" install-python PREFIX=/run/nodes
+status 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-python PREFIX=/run/nodes
 mkdir locks
 for n in 1 2 3; do on-node $n mount -t tmpfs tmpfs "$PWD/locks"; done
 for block in probe.sh update.py update.sh; do recipe $block; done

@@ -77,7 +77,7 @@ END
 }
 
 runs_mpirun() {
-	command -v mpirun.openmpi >/dev/null || { echo 'not tried: paxctl job with Open MPI' && return; }
+	has_programs 'paxctl job with Open MPI' mpirun.openmpi || return
 	status 0 job -pe pairs 6 <<<'paxctl job -- mpirun.openmpi --bind-to none -x PATH count 2'
 	says_only ''
 	expect_sum 12

@@ -31,7 +31,7 @@ starts_anew_after_a_requeue() {
 
 # Slurm's own connections come from the login node, or are opened by node3.
 names_a_firewall() {
-	command -v nft >/dev/null || { echo 'not tried: paxctl job behind a firewall (nft is missing)' && return; }
+	has_programs 'paxctl job behind a firewall' nft || return
 	on-node 3 nft -f - <<'END'
 table inet wall {
 	chain input {

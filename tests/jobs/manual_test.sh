@@ -6,15 +6,15 @@
 # shellcheck disable=SC2016,SC2317
 set -u
 
+. tests/jobs/expect.sh
 if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || { echo "not tried: docs/jobs.md ($why)" && exit 0; }
-	command -v mpicc >/dev/null || { echo 'not tried: docs/jobs.md (no MPI: scripts/deps recipes)' && exit 0; }
+	why=$(tests/jobs/nodes -q) || skip "docs/jobs.md ($why)"
+	command -v mpicc >/dev/null || skip 'docs/jobs.md (no MPI: scripts/deps recipes)'
 	exec tests/jobs/nodes -l -- "$0"
 fi
-. tests/jobs/expect.sh
 . tests/recipes/shown.sh
 # shellcheck disable=SC2034
-top=$PWD page=docs/jobs.md
+page=docs/jobs.md
 
 rm /run/nodes/bin/{paxctl,paxshmd} # the user has only what the page installs
 cd "$NODES_HOME" || exit 1
@@ -29,7 +29,7 @@ if [ -n "${FROM_SOURCE:-}" ]; then
 	git -C "$top" bundle create -q "$PWD/repository" HEAD
 	status 0 typed 'REPOSITORY=$PWD/repository; . ./install'
 else
-	status 0 env MAKEFLAGS= make -s -C "$top" BUILD="${BUILD:-build}" install-files PREFIX="$PWD/.local"
+	status 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-files PREFIX="$PWD/.local"
 fi
 
 status 0 typed '. ./try'

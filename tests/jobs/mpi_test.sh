@@ -8,7 +8,8 @@
 # over TCP, in any program.
 # shellcheck disable=SC2016,SC2317
 set -u
-cluster=() old_commit=d711be0 top=$PWD build=$(realpath "${BUILD:-build}")
+. tests/common.sh
+cluster=() old_commit=d711be0
 if [ -n "${MPICH:-}" ]; then
 	settings="LD_LIBRARY_PATH=$MPICH/lib MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp FI_TCP_IFACE=eth0" cluster=(-k "$MPICH")
 	mpicc=$MPICH/bin/mpicc mpirun=$MPICH/bin/mpiexec srun='srun --mpi=pmi2'
@@ -17,11 +18,11 @@ else # all nodes share a few processors, so a rank that spins must give way
 	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_pml=ob1 OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0'
 	mpicc=mpicc.openmpi mpirun='mpirun.openmpi --bind-to none' srun='srun --mpi=pmix'
 fi
-command -v "$mpicc" >/dev/null || { echo "not tried: paxshm_mpi_open() (there is no $mpicc here)" && exit 0; }
+needs 'paxshm_mpi_open()' "$mpicc"
 . tests/jobs/slurm.sh
 
-"$mpicc" -Wall -Wextra -Werror -I"$top/lib" -o /run/nodes/bin/ranks "$top/tests/jobs/mpi_ranks.c" -L"$build" \
-	-Wl,-rpath,"$build" -lpaxshm || exit 1
+"$mpicc" -Wall -Wextra -Werror -I"$top/lib" -o /run/nodes/bin/ranks "$top/tests/jobs/mpi_ranks.c" -L"$BUILD" \
+	-Wl,-rpath,"$BUILD" -lpaxshm || exit 1
 
 mpi_submit() { submit --ntasks=6 <<<"export $settings; $1"; }
 mpi_batch() { mpi_submit "$1" && finish; }

@@ -5,11 +5,11 @@
 # signals or, with -c, by freezing its control groups. Part of make jobs-long.
 # shellcheck disable=SC2016,SC2317
 set -u
-cluster=("$@") old_commit=5bef4d2 top=$PWD build=$(realpath "${BUILD:-build}")
+cluster=("$@") old_commit=5bef4d2
 . tests/jobs/slurm.sh
 
 # A rank goes on beyond its share until the file "go" exists, so the suspension always finds it at work.
-${CC:-cc} -x c -I"$top/lib" -o /run/nodes/bin/lock-files - -x none "$build/libpaxshm.a" -pthread <<'END' || exit 1
+${CC:-cc} -x c -I"$top/lib" -o /run/nodes/bin/lock-files - -x none "$BUILD/libpaxshm.a" -pthread <<'END' || exit 1
 #include <err.h>
 #include <paxshm.h>
 #include <stdio.h>

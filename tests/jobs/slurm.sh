@@ -5,15 +5,15 @@
 # $old_commit, a release whose programs must work in a job.
 # shellcheck shell=bash disable=SC2016,SC2031,SC2034,SC2154
 
+. tests/jobs/expect.sh
 if [ -z "${NODES_HOME:-}" ]; then
 	# Only the backfill scheduler starts heterogeneous jobs.
 	cluster+=(-o SchedulerType=sched/backfill -o 'SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,bf_interval=1')
-	why=$(tests/jobs/nodes -q "${cluster[@]}") || { echo "not tried: paxctl job under Slurm ($why)" && exit 0; }
+	why=$(tests/jobs/nodes -q "${cluster[@]}") || skip "paxctl job under Slurm ($why)"
 	(. tests/cluster/old_release.sh) || exit 1
 	exec tests/jobs/nodes "${cluster[@]}" -l -- "$0" "$@"
 fi
-. tests/jobs/expect.sh
-old=$(realpath "${BUILD:-build}")/$old_commit/build
+old=$BUILD/$old_commit/build
 install -D -t /run/nodes/stand-ins tests/jobs/stand-ins/*
 cd "$NODES_HOME" || exit 1
 

@@ -118,7 +118,7 @@ refuses_the_wrong_order() {
 }
 
 runs_mpirun() {
-	command -v mpirun.openmpi >/dev/null || { echo 'not tried: paxctl job with Open MPI' && return; }
+	has_programs 'paxctl job with Open MPI' mpirun.openmpi || return
 	status 125 batch <<<'paxctl job -- mpirun.openmpi count 2 && mpirun.openmpi paxctl job -- count 1'
 	says 'one of 3 tasks'
 	expect_sum 6

@@ -5,22 +5,21 @@
 # Root runs the cases as an ordinary user, after those that need root.
 # shellcheck disable=SC2016,SC2317
 set -u
-. "$(dirname "$0")/expect.sh"
-unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}" "${!XDG_@}"
+. tests/jobs/expect.sh
+leave_job
+unset "${!XDG_@}"
 
 as_user=(setpriv --reuid 65534 --regid 65534 --clear-groups)
 count_starters='PAXSHM_SOCKET=${PAXSHM_SOCKET_1:-$PAXSHM_SOCKET} paxctl starter --list | wc -l'
 keeper_children='cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w'
 
-if [ -z "${work:-}" ] || [ "$0" != "$work/bin/starters_test.sh" ]; then
-	work=$(mktemp -d) && chmod 777 "$work" || exit 1
-	trap 'rm -rf "$work"' EXIT
-	install -D -t "$work/bin" "${BUILD:-build}"/pax{ctl,shmd,cluster} "$0" tests/jobs/expect.sh
+if [ -z "${work:-}" ] || [ "$0" != "$work/tests/jobs/starters_test.sh" ]; then
+	share_with_users tests/jobs/starters_test.sh tests/jobs/expect.sh
 	cd "$work" || exit 1
 	export work PATH=$work/bin:$PATH HOME=$work TMPDIR=$work
 	if [ "$(id -u)" != 0 ]; then
-		echo 'not tried: starters of root and of the account paxshm (not root)'
-		"$work/bin/starters_test.sh"
+		not_tried 'starters of root and of the account paxshm (not root)'
+		"$work/tests/jobs/starters_test.sh"
 		exit
 	fi
 	status 0 paxcluster run -n 1 -- sh -c "$count_starters" && says_only 0
@@ -31,16 +30,14 @@ if [ -z "${work:-}" ] || [ "$0" != "$work/bin/starters_test.sh" ]; then
 			paxctl exec --socket $PAXSHM_SOCKET_1 --host host1 -- sh -c "chrt -p \$\$"'
 		[ "$(grep -o 'SCHED_[A-Z]*' out | xargs)" = 'SCHED_RR SCHED_OTHER' ] || fail "priorities: $(cat out)"
 	else
-		echo 'not tried: the starter of a real-time keeper (no real-time priority here)'
+		not_tried 'the starter of a real-time keeper (no real-time priority here)'
 	fi
-	if unshare -m true 2>/dev/null; then
+	if may_unshare 'the account paxshm' -m; then
 		echo 'paxshm:x:65534:65534::/:/bin/false' >passwd
 		status 0 unshare -m sh -c 'mount --bind passwd /etc/passwd && exec "$@"' sh "${as_user[@]}" \
 			paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
-	else
-		echo 'not tried: the account paxshm (no mount namespace)'
 	fi
-	"${as_user[@]}" "$work/bin/starters_test.sh" || bad=1
+	"${as_user[@]}" "$work/tests/jobs/starters_test.sh" || bad=1
 	exit $bad
 fi
 

@@ -6,9 +6,9 @@
 # shellcheck disable=SC2016,SC2046,SC2086
 set -u
 
+. tests/common.sh
 if [ "${1:-}" != inside ] && [ "$(id -u)" != 0 ]; then
-	echo 'not tried: the board at a site with real users (needs root)'
-	exit 0
+	skip 'the board at a site with real users (needs root)'
 fi
 . tests/cluster/hosts.sh
 . tests/monitoring/servers.sh

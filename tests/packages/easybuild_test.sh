@@ -4,14 +4,10 @@
 # EasyBuild builds its recipe into a temporary folder, and the first example runs with the module that it writes.
 set -eu
 
-if ! command -v eb >/dev/null 2>&1; then
-	echo 'not tried: the recipe for EasyBuild (eb is not in PATH)'
-	exit 0
-fi
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
-cp "${BUILD:-build}"/dist/*.eb "${BUILD:-build}"/dist/*.tar.gz docs/examples/first.c "$work"
+. tests/common.sh
+needs 'the recipe for EasyBuild' eb
+make_work
+cp "$BUILD"/dist/*.eb "$BUILD"/dist/*.tar.gz docs/examples/first.c "$work"
 cd "$work"
 env -u MAKEFLAGS -u MAKELEVEL -u BUILD HOME="$work" bash -ec '. /usr/share/lmod/lmod/init/bash
 	eb --prefix "$PWD/site" --allow-use-as-root-and-accept-consequences --tmpdir "$PWD/tmp" ./*.eb

@@ -31,22 +31,21 @@ as() {
 		sh -ec "cd; $2"
 }
 
+give_up() {
+	fail "$* $(echo && tail -n 40 "$work/said")"
+	exit 1
+}
+
 # step WHAT COMMAND…: the test ends if it fails. What it has printed is in $work/said.
 step() {
 	what=$1
 	shift
-	"$@" >"$work/said" 2>&1 && return 0
-	echo "FAILED: $what:"
-	tail -n 40 "$work/said"
-	exit 1
+	"$@" >"$work/said" 2>&1 || give_up "$what:"
 }
 
 # says PATTERN: the last step has printed it.
 says() {
-	grep -q -- "$1" "$work/said" && return 0
-	echo "FAILED: $what: \"$1\" is not in:"
-	tail -n 40 "$work/said"
-	exit 1
+	grep -q -- "$1" "$work/said" || give_up "$what: \"$1\" is not in:"
 }
 
 cp tests/packages/example/* "$work/var/example"

@@ -108,7 +108,7 @@ serves_users 'under its account'
 agent=$(inside pgrep -P "$(keeper)")
 inside grep -q '^VmLck:.*[1-9]' "/proc/$agent/status" || [ "$(ulimit -Hl)" != unlimited ] || fail 'the agent has not locked its memory'
 if inside grep -q '^Max realtime priority *0' "/proc/$agent/limits"; then
-	echo 'not tried: real-time priority and locked memory under the account (systemd may not raise limits here)'
+	not_tried 'real-time priority and locked memory under the account (systemd may not raise limits here)'
 else
 	inside chrt -p "$agent" | grep -q SCHED_RR || fail 'the agent has no real-time priority'
 fi

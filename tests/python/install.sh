@@ -5,12 +5,10 @@
 # gets a new virtual environment. All suites then run against the wheel.
 set -eu
 
-BUILD=$(realpath "${BUILD:-build}")
-work=$(mktemp -d)
-export BUILD PIP_NO_INDEX=1 PIP_CACHE_DIR="$work/cache" PIP_DISABLE_PIP_VERSION_CHECK=1
+. tests/common.sh
+make_work
+export PIP_NO_INDEX=1 PIP_CACHE_DIR="$work/cache" PIP_DISABLE_PIP_VERSION_CHECK=1
 unset PYTHONPATH MAKEFLAGS MAKELEVEL
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
 
 # A repository of the files as they are now, committed or not.
 mkdir "$work/source"

@@ -5,13 +5,12 @@
 # as lock_test.Keys. PYTHON names the interpreter. If PYTHONPATH is set to nothing, the installed package is tested.
 set -u
 
-BUILD=$(realpath "${BUILD:-build}")
-export BUILD PATH="$BUILD:$PATH" PYTHONDONTWRITEBYTECODE=1
+. tests/common.sh
+export PATH="$BUILD:$PATH" PYTHONDONTWRITEBYTECODE=1
 [ "${PYTHONPATH-unset}" = '' ] || export PYTHONPATH="$BUILD/python"
 
 if readelf -d "$BUILD/paxctl" | grep -q 'NEEDED.*lib[at]san'; then
-	echo 'not tried: Python (it cannot load an extension that is built with a sanitizer)'
-	exit 0
+	skip 'Python (it cannot load an extension that is built with a sanitizer)'
 fi
 
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.

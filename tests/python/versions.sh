@@ -6,12 +6,10 @@
 # interpreters; the default is those of PATH and of pyenv.
 set -eu
 
-BUILD=$(realpath "${BUILD:-build}")
-work=$(mktemp -d)
-export BUILD PIP_NO_INDEX=1 PIP_CACHE_DIR="$work/cache" PIP_DISABLE_PIP_VERSION_CHECK=1
+. tests/common.sh
+make_work
+export PIP_NO_INDEX=1 PIP_CACHE_DIR="$work/cache" PIP_DISABLE_PIP_VERSION_CHECK=1
 unset PYTHONPATH MAKEFLAGS MAKELEVEL
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
 
 # One line for each version: "MINOR PROGRAM".
 for python in ${PYTHONS:-$(seq -f python3.%g 6 30) "${PYENV_ROOT:-$HOME/.pyenv}"/versions/3.*/bin/python3}; do
@@ -22,8 +20,7 @@ if sys.version_info >= (3, 6) and os.path.exists(sysconfig.get_path("include") +
 done | sort -nu >"$work/pythons"
 oldest=$(sed -n '1s/^[0-9]* //p' "$work/pythons") newest=$(sed -n '$s/^[0-9]* //p' "$work/pythons")
 if [ "$oldest" = "$newest" ]; then
-	echo 'not tried: wheels across versions of Python (name two or more in PYTHONS, with headers and ensurepip)'
-	exit 0
+	skip 'wheels across versions of Python (name two or more in PYTHONS, with headers and ensurepip)'
 fi
 
 try() { # try BUILDER USER_OF_ALL_SUITES

@@ -23,7 +23,7 @@ if [ -n "${MPICH:-}" ]; then
 	unset LD_RUN_PATH
 	[ $bad = 0 ] || exit 1
 else
-	echo 'not tried: two MPI jobs with MPICH (MPICH= names the folder of one)'
+	not_tried 'two MPI jobs with MPICH (MPICH= names the folder of one)'
 fi
 
 needs 'two MPI jobs with Open MPI' mpicc.openmpi mpirun.openmpi ompi-server

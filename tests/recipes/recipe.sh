@@ -4,16 +4,12 @@
 # port is free, because their network has nothing but loopback.
 # shellcheck shell=sh
 
-BUILD=$(realpath "${BUILD:-build}")
-export BUILD
+. tests/common.sh
 case ${1:-} in
 '')
-	[ "$(id -u)" = 0 ] && alone='unshare -mnu' || alone='unshare -rmnu'
-	if ! $alone true 2>/dev/null; then
-		echo "not tried: recipes ($alone is not allowed here)"
-		exit 0
-	fi
-	exec $alone "$0" alone
+	may_unshare recipes -mnu || exit 0
+	unshare_as_root -mnu "$0" alone
+	exit
 	;;
 alone)
 	hostname localhost
@@ -29,14 +25,3 @@ esac
 . tests/recipes/shown.sh
 . tests/cluster/expect.sh
 PATH=$work:$PATH
-
-# needs WHAT PROGRAM...: the test ends here where one of them is missing.
-needs() {
-	what=$1
-	shift
-	for program in "$@"; do
-		command -v "$program" >/dev/null && continue
-		echo "not tried: $what (there is no $program here)"
-		exit 0
-	done
-}

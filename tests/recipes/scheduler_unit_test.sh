@@ -8,7 +8,7 @@ set -u
 . tests/cluster/systemd.sh
 . tests/recipes/shown.sh
 
-[ -x /usr/bin/python3 ] || not_tried 'no /usr/bin/python3'
+needs 'the unit of a scheduler' /usr/bin/python3
 mkdir "$work/local/sbin" "$work/local/bin"
 cp "$BUILD/paxshmd" "$work/local/sbin" && cp "$BUILD/paxctl" "$work/local/bin" || exit 1
 (cd "$work/local/bin" && recipe counter && recipe count && cd "$units" && recipe scheduler.service && chmod -x scheduler.service)

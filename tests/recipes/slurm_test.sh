@@ -6,10 +6,7 @@
 
 PATH=$PATH:/usr/sbin
 needs 'a Slurm job' python3 bash munged slurmctld slurmd srun sbatch
-if ! [ -O / ]; then
-	echo 'not tried: a Slurm job (munged trusts no folders of root, unless root starts it)'
-	exit 0
-fi
+[ -O / ] || skip 'a Slurm job (munged trusts no folders of root, unless root starts it)'
 for file in counter count rank train.job; do recipe $file; done
 
 # Each node is one of the hosts. Slurm tells a task what its node's prologue prints.

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by shell tests and their fixtures, which run in the root of the repository: failures, what is not tried, waits,
+# a folder to work in, namespaces and clusters. A test that calls fail ends with `exit $bad`.
+#
+# A test that needs other surroundings runs itself again there, and names that stage in its first argument.
+# shellcheck shell=sh disable=SC2034,SC2086,SC2120
+
+[ -z "${first_argument+set}" ] || return 0 # it was read before
+first_argument=${1:-}
+
+BUILD=$(realpath -m "${BUILD:-build}")
+export BUILD
+top=$PWD bad=0
+patience=30 # seconds of a wait
+
+# ---- failures ----
+
+# fail TEXT: the test has failed, and goes on. A test with several cases names the present one in $test_case.
+fail() {
+	echo "FAILED: ${test_case:+$test_case: }$*"
+	bad=1
+	after_failure
+}
+
+# A test redefines these to show its logs, or to end at once.
+after_failure() { :; }
+after_timeout() { :; }
+
+# ---- what this machine cannot do ----
+
+# not_tried 'WHAT (WHY)': tests/run shows the line. The test goes on.
+not_tried() { echo "not tried: $*"; }
+
+# skip 'WHAT (WHY)': the same, and the test ends.
+skip() {
+	not_tried "$@"
+	exit $bad
+}
+
+# has_programs WHAT PROGRAM...: whether all are in PATH. If not, WHAT is not tried.
+has_programs() {
+	untried=$1
+	shift
+	for needed; do
+		command -v "$needed" >/dev/null && continue
+		not_tried "$untried (there is no $needed here)"
+		return 1
+	done
+}
+
+# needs WHAT PROGRAM...: the test ends unless all are in PATH.
+needs() { has_programs "$@" || exit $bad; }
+
+# ---- waiting ----
+
+# eventually COMMAND...: whether the command succeeds within $patience seconds.
+eventually() {
+	read -r wait_began _ </proc/uptime
+	until "$@" >/dev/null 2>&1; do
+		read -r wait_now _ </proc/uptime
+		[ $((${wait_now%.*} - ${wait_began%.*})) -le "$patience" ] || return 1
+		sleep 0.02
+	done
+}
+
+# until_true WHAT COMMAND...: the same, and the test fails if it does not.
+until_true() {
+	awaited=$1
+	shift
+	eventually "$@" && return 0
+	fail "$awaited: not within $patience seconds"
+	after_timeout
+	return 1
+}
+
+# ---- folders ----
+
+# Sets $work to a new folder, which is removed when the test ends.
+make_work() {
+	work=$(mktemp -d) || exit 1
+	trap 'rm -rf "$work"' EXIT
+	trap 'exit 130' INT TERM
+}
+
+# share_with_users FILE...: other users may have no access to the repository. So a new $work, which is open to all, gets
+# copies of this file and the FILEs at their paths. $BUILD becomes $work/bin, with copies of the programs.
+share_with_users() {
+	make_work
+	cp --parents tests/common.sh "$@" "$work" &&
+		install -D -t "$work/bin" "$BUILD/paxctl" "$BUILD/paxshmd" "$BUILD/paxcluster" &&
+		chmod -R a+rX "$work" && chmod 1777 "$work" || exit 1
+	BUILD=$work/bin
+}
+
+# ---- other surroundings ----
+
+# unshare_as_root ARGUMENT...: unshare(1). An ordinary user becomes root of a new user namespace.
+unshare_as_root() {
+	[ "$(id -u)" = 0 ] || set -- --map-root-user "$@"
+	unshare "$@"
+}
+
+# may_unshare WHAT OPTION...: whether these namespaces can be made. If not, WHAT is not tried.
+may_unshare() {
+	untried=$1
+	shift
+	unshare_as_root "$@" true 2>/dev/null && return 0
+	not_tried "$untried (unshare $* is not allowed here)"
+	return 1
+}
+
+# in_namespaces WHAT OPTION...: the rest of the test runs as root of new namespaces, with a folder $work.
+in_namespaces() {
+	if [ "$first_argument" = inside ]; then
+		trap 'exit 130' INT TERM # the first process of a PID namespace gets only the signals that it handles
+		return
+	fi
+	may_unshare "$@" || exit $bad
+	shift
+	make_work
+	export work
+	unshare_as_root "$@" "$0" inside
+	exit
+}
+
+# in_cluster OPTION...: the rest of the test runs under `paxcluster run OPTION...`, with tests/cluster/expect.sh.
+in_cluster() {
+	[ "$first_argument" = inside ] || exec "$BUILD/paxcluster" run "$@" -- "$0" inside
+	. tests/cluster/expect.sh
+}
