@@ -25,7 +25,7 @@
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/cgroup.h"
 #include "tools/paxshmd/keeper/keeper.h"
-#include "tools/paxshmd/keeper/space_main.h"
+#include "tools/paxshmd/keeper/spaces/space_main.h"
 #include "tools/paxshmd/keeper/systemd.h"
 #include "tools/paxshmd/serve/serve.h"
 

@@ -22,10 +22,10 @@
 #include "lib/job/batch_job.h"
 #include "lib/process/fork.h"
 #include "tools/common/usage.h"
-#include "tools/paxctl/commands/background.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/starter/background.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/supervise/lock_options.h"
 

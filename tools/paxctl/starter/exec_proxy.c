@@ -53,7 +53,7 @@ struct deadline {
 	uint64_t answered_ms; /* the next EXEC_RENEW counts from here */
 	struct pause pause;
 	bool holds;
-	struct process_list held;
+	struct pid_list held;
 };
 
 struct proxy {
@@ -532,7 +532,7 @@ int exec_proxy(const struct common *common, char **command)
 
 	if (rc == 0)
 		serve(&r);
-	process_list_release(&r.deadline.held);
+	pid_list_release(&r.deadline.held);
 	paxshm_close(r.s);
 	return rc ? fail_for_name(key, rc) : 0;
 }

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tools/paxctl/commands/background.h"
+#include "tools/paxctl/starter/background.h"
 #include "tools/paxctl/starter/client.h"
 
 #define START_MS 10000u /* no worker waits longer for a quorum; the caller asks again */

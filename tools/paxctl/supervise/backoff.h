@@ -4,7 +4,7 @@
  * after twice as long each further time, up to a minute. The count passes to the next holder of the name, so this holds
  * for all hosts together: at most 30 starts in ten minutes, however long each of them lives.
  *
- * Pure. Used by: run.c.
+ * Pure. Used by: run_name.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_BACKOFF_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_BACKOFF_H

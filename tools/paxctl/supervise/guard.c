@@ -40,9 +40,9 @@ struct watch {
 	uint64_t kill_again_ms;
 	struct pause pause;
 	bool holds;
-	struct process_list held; /* what this process has stopped */
-	bool rest_ends;           /* the command has ended, and the processes that it left were sent SIGTERM */
-	int stop;                 /* the signal that has stopped the command, until follow_stop() has acted */
+	struct pid_list held; /* what this process has stopped */
+	bool rest_ends;       /* the command has ended, and the processes that it left were sent SIGTERM */
+	int stop;             /* the signal that has stopped the command, until follow_stop() has acted */
 	bool stopped_foreground, stopped_group; /* by this process, which has not continued them yet */
 	bool reported_ending, warned;
 	pid_t shown; /* the process that was last given to continued(); 0: it has ended */

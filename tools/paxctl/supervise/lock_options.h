@@ -2,7 +2,7 @@
 /*
  * lock_options: what a person wrote behind `paxctl lock`, or behind `once` or `run`, which share most options.
  *
- * Used by: lock.c, once.c, locked_command.c, run.c and ensure.c.
+ * Used by: lock.c, once.c, locked_command.c, run_name.c and ensure.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCK_OPTIONS_H

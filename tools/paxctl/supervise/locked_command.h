@@ -3,7 +3,7 @@
  * locked_command: a name, or one or several locks, while a command runs under it: how it is acquired, until when it is surely held, and
  * what to say when it cannot be had. guard.c asks it for the command's deadline.
  *
- * Used by: lock.c and run.c.
+ * Used by: lock.c and run_name.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCKED_COMMAND_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LOCKED_COMMAND_H

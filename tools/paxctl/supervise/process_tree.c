@@ -32,7 +32,7 @@ void process_tree_init(void)
 /* ---- lists of processes ---- */
 
 /* False: there is no memory. */
-static bool list_add(struct process_list *list, pid_t pid)
+static bool list_add(struct pid_list *list, pid_t pid)
 {
 	if (list->len == list->capacity) {
 		size_t capacity = 2 * list->capacity + 64;
@@ -47,7 +47,7 @@ static bool list_add(struct process_list *list, pid_t pid)
 	return true;
 }
 
-static bool list_has(const struct process_list *list, pid_t pid)
+static bool list_has(const struct pid_list *list, pid_t pid)
 {
 	for (size_t i = 0; i < list->len; i++)
 		if (list->pids[i] == pid)
@@ -55,14 +55,14 @@ static bool list_has(const struct process_list *list, pid_t pid)
 	return false;
 }
 
-void process_list_release(struct process_list *list)
+void pid_list_release(struct pid_list *list)
 {
 	free(list->pids);
-	*list = (struct process_list){ 0 };
+	*list = (struct pid_list){ 0 };
 }
 
 struct walk {
-	struct process_list members;
+	struct pid_list members;
 	children_visit_fn *visit;
 	void *context;
 };
@@ -89,7 +89,7 @@ static void visit_tree(children_visit_fn *visit, void *context)
 		children_visit(w.members.pids[i], add_member, &w);
 	for (size_t i = 0; i < w.members.len; i++)
 		visit(w.members.pids[i], context);
-	process_list_release(&w.members);
+	pid_list_release(&w.members);
 }
 
 /* ---- signals ---- */
@@ -157,23 +157,23 @@ bool process_is_stopped(pid_t in_proc)
 /* A process that cannot be noted would never be continued. */
 static void hold_member(pid_t pid, void *context)
 {
-	struct process_list *held = context;
+	struct pid_list *held = context;
 
 	if (!process_is_stopped(pid))
 		send_signal(pid, list_has(held, pid) || list_add(held, pid) ? SIGSTOP : SIGKILL);
 }
 
-void process_tree_hold(struct process_list *held)
+void process_tree_hold(struct pid_list *held)
 {
 	visit_tree(hold_member, held);
 }
 
 /* Children first, so that a shell does not find its job stopped. */
-void process_tree_continue(struct process_list *held)
+void process_tree_continue(struct pid_list *held)
 {
 	while (held->len)
 		send_signal(held->pids[--held->len], SIGCONT);
-	process_list_release(held);
+	pid_list_release(held);
 }
 
 /* ---- what is left ---- */

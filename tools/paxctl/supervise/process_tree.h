@@ -45,17 +45,17 @@ pid_t process_tree_first(void);
 void process_tree_kill(void);
 
 /* Processes by their pids in /proc. Zeroed, the list is empty. */
-struct process_list {
+struct pid_list {
 	pid_t *pids;
 	size_t len, capacity;
 };
 
 /* Stops the processes of the tree that run, and adds them to *held. Repeat it: a process may fork meanwhile, or be
  * continued. */
-void process_tree_hold(struct process_list *held);
+void process_tree_hold(struct pid_list *held);
 /* Continues these processes, and none that somebody else had stopped. Empties the list. */
-void process_tree_continue(struct process_list *held);
-void process_list_release(struct process_list *list);
+void process_tree_continue(struct pid_list *held);
+void pid_list_release(struct pid_list *list);
 /* Whether the process of process_tree_first() is stopped. */
 bool process_tree_is_stopped(void);
 /* Whether a process, by its pid in /proc, is stopped or will stop before it executes another instruction. */

@@ -19,7 +19,7 @@
 
 #include "tools/paxshmd/common/keeper_ipc.h"
 
-/* Bytes of the lock file that processes lock: see keeper/lock_file.h. */
+/* Bytes of the lock file that processes lock: see keeper/socket/lock_file.h. */
 enum { KEEPER_BYTE, LIFE_BYTE, AGENT_BYTE };
 
 /* Where the list stands in the lock file, behind the text: a word that says that it is complete, and the entries.

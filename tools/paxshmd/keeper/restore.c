@@ -16,7 +16,7 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/config/space.h"
-#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #define END_MS 5000 /* for an agent that was killed */
 

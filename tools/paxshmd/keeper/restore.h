@@ -4,9 +4,9 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
 
 #include "tools/paxshmd/config/config.h"
-#include "tools/paxshmd/keeper/space_keepers.h"
-#include "tools/paxshmd/keeper/state_fds.h"
 #include "tools/paxshmd/keeper/fdstore.h"
+#include "tools/paxshmd/keeper/spaces/space_keepers.h"
+#include "tools/paxshmd/keeper/state_fds.h"
 
 #define RESTORE_STARTS 5u /* keepers in a row that may fail with one state */
 

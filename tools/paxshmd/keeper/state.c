@@ -11,9 +11,9 @@
 #include "tools/paxshmd/disk/founding_mark.h"
 #include "tools/paxshmd/disk/space_size.h"
 #include "tools/paxshmd/keeper/internal.h"
-#include "tools/paxshmd/keeper/lock_file.h"
 #include "tools/paxshmd/keeper/restore.h"
-#include "tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
+#include "tools/paxshmd/keeper/socket/sockets.h"
 #include "tools/paxshmd/keeper/systemd.h"
 
 #define STORE_SPARE 64u

@@ -110,7 +110,7 @@ static void await_stop(pid_t pid)
 
 Test(process_tree, only_what_was_held_is_continued)
 {
-	struct process_list held = { 0 };
+	struct pid_list held = { 0 };
 	pid_t child, parent = start_pair("script", &child);
 
 	kill(child, SIGSTOP);

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #include "tests/tools/paxshmd/own_dir.h"
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * background: a program under a name (run.h), started from here in the background: in a session of its own, with
+ * background: a program under a name (run_name.h), started from here in the background: in a session of its own, with
  * nothing of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
  * (process_tree.h). The caller's control group keeps it, so it ends with the Slurm step or the unit.
  *
  * Used by: ensure.c, and a starter (start.c).
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
-#define PAXSHM_TOOLS_PAXCTL_COMMANDS_BACKGROUND_H
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_BACKGROUND_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_BACKGROUND_H
 
 #include "tools/paxctl/common/output.h"
 #include "tools/paxctl/common/paxctl.h"

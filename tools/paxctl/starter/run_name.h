@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * run: a name, and the program that runs under it, from the wait in line to the end of its process tree. The
+ * run_name: a name, and the program that runs under it, from the wait in line to the end of its process tree. The
  * processes are those of `paxctl lock` (tools/README.md), but the program has a session of its own, and the
  * foreground process ends what a killed guard leaves behind.
  *
@@ -9,10 +9,10 @@
  *      |           |          `--- back-off <----+  --restart
  *      `-----------`-- the name was lost <-------'  --restart; also after stop --next
  *
- * Used by: the commands run and ensure.
+ * Used by: paxctl run, and background.c.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_COMMANDS_RUN_H
-#define PAXSHM_TOOLS_PAXCTL_COMMANDS_RUN_H
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_RUN_NAME_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_RUN_NAME_H
 
 #include "tools/paxctl/starter/request.h"
 #include "tools/paxctl/supervise/lock_options.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/socket/sockets.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>

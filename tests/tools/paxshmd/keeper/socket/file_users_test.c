@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* holders: who has a lock file is found, whether it is open or mapped. */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/file_users.h"
+#include "tools/paxshmd/keeper/socket/file_users.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>

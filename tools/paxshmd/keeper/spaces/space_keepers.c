@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/space_keepers.h"
+#include "tools/paxshmd/keeper/spaces/space_keepers.h"
 
 #include <errno.h>
 #include <poll.h>

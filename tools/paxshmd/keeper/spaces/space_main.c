@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/keeper/space_main.h"
+#include "tools/paxshmd/keeper/spaces/space_main.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/socket_path.h"
+#include "tools/paxshmd/keeper/socket/socket_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/default_paths.h"
-#include "tools/paxshmd/keeper/lock_file.h"
-#include "tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
+#include "tools/paxshmd/keeper/socket/sockets.h"
 
 void socket_path_init(struct socket_path *p, const char *socket_path, bool is_usual)
 {

@@ -12,8 +12,8 @@
  *
  * Under systemd each space has a store of its own (fdstore.h), which goes into the site's store at an orderly stop.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACE_KEEPERS_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACE_KEEPERS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACES_SPACE_KEEPERS_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACES_SPACE_KEEPERS_H
 
 #include "tools/paxshmd/common/space_record.h"
 #include "tools/paxshmd/config/config.h"

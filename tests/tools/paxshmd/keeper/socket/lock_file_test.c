@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -11,10 +11,10 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
-#include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/common/process_list.h"
+#include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/io/handshake.h"
-#include "tools/paxshmd/keeper/sockets.h"
+#include "tools/paxshmd/keeper/socket/sockets.h"
 
 #include "tests/tools/paxshmd/own_dir.h"
 

@@ -7,11 +7,11 @@
  *
  * A child writes, because a disk may hang. What is wanted meanwhile is written next, all at once.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACE_RECORDER_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACE_RECORDER_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACES_SPACE_RECORDER_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SPACES_SPACE_RECORDER_H
 
 #include "tools/paxshmd/common/space_batch.h"
-#include "tools/paxshmd/keeper/space_keepers.h"
+#include "tools/paxshmd/keeper/spaces/space_keepers.h"
 
 struct space_recorder {
 	struct space_keepers *keepers;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/other_lock_files.h"
+#include "tools/paxshmd/keeper/socket/other_lock_files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,7 +12,7 @@
 #include "lib/base/base.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/config/default_paths.h"
-#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #define REMOVED LOCK_FILE_SUFFIX " (deleted)" /* proc_pid_maps(5) */
 

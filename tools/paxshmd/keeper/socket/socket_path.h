@@ -14,12 +14,12 @@
  *
  * Errors are explained in why[CONFIG_WHY].
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_PATH_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_PATH_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_SOCKET_PATH_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_SOCKET_PATH_H
 
 #include <sys/stat.h>
 
-#include "tools/paxshmd/keeper/other_lock_files.h"
+#include "tools/paxshmd/keeper/socket/other_lock_files.h"
 
 #define SOCKET_PATH_CHECK_MS 2000 /* the keeper sleeps no longer */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,11 +13,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "tools/paxshmd/config/config.h"
-#include "tools/paxshmd/config/default_paths.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/process_list.h"
-#include "tools/paxshmd/keeper/file_users.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/config/default_paths.h"
+#include "tools/paxshmd/keeper/socket/file_users.h"
 
 /* Programs of other users open the socket there, so the umask does not apply. */
 static int make_socket_directory(const char *path, char *why)

@@ -4,8 +4,8 @@
  *
  * Each function returns the descriptor; or -errno, explained in why[CONFIG_WHY] with what to do about it.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKETS_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKETS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_SOCKETS_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_SOCKETS_H
 
 #include "tools/paxshmd/config/config.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxctl/commands/background.h"
+#include "tools/paxctl/starter/background.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,9 +20,9 @@
 #include "lib/base/print.h"
 #include "lib/process/fork.h"
 #include "lib/process/process_role.h"
-#include "tools/paxctl/commands/run.h"
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/client.h"
+#include "tools/paxctl/starter/run_name.h"
 #include "tools/paxctl/supervise/foreground.h"
 
 #define TELL_FD 3

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/file_users.h"
+#include "tools/paxshmd/keeper/socket/file_users.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -15,8 +15,8 @@
  *
  * Errors are explained in why[CONFIG_WHY], with what to do about them.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_LOCK_FILE_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_LOCK_FILE_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_LOCK_FILE_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_LOCK_FILE_H
 
 #include <stdbool.h>
 #include <stddef.h>

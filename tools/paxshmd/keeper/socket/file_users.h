@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* file_users: which processes have a file open or mapped, as /proc says. */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FILE_USERS_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_FILE_USERS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_FILE_USERS_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_FILE_USERS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* other_lock_files: a lock file that was removed still tells of its keeper, and of the commands on its process list. */
 #define _GNU_SOURCE
-#include "tools/paxshmd/keeper/other_lock_files.h"
+#include "tools/paxshmd/keeper/socket/other_lock_files.h"
 
 #include <criterion/criterion.h>
 #include <signal.h>
@@ -10,7 +10,7 @@
 
 #include "tools/paxshmd/common/process_list.h"
 #include "tools/paxshmd/io/handshake.h"
-#include "tools/paxshmd/keeper/lock_file.h"
+#include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #include "tests/tools/paxshmd/own_dir.h"
 

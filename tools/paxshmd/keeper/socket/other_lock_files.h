@@ -6,8 +6,8 @@
  * Only a host that founds its cluster or is its only voter asks. For all others, the cluster knows the earlier
  * incarnation, and waits for its lease.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_OTHER_LOCK_FILES_H
-#define PAXSHM_TOOLS_PAXSHMD_KEEPER_OTHER_LOCK_FILES_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_OTHER_LOCK_FILES_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_OTHER_LOCK_FILES_H
 
 #include "tools/paxshmd/config/config.h"
 

@@ -1,0 +1,556 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/starter/run_name.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/job/job_names.h"
+#include "lib/process/find_program.h"
+#include "lib/process/process_role.h"
+#include "tools/paxctl/common/print_name.h"
+#include "tools/paxctl/starter/recruiter.h"
+#include "tools/paxctl/starter/stand_by.h"
+#include "tools/paxctl/supervise/backoff.h"
+#include "tools/paxctl/supervise/locked_command.h"
+#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/paxctl/supervise/requeue.h"
+
+struct run {
+	struct locked_command held; /* first: the guard's callbacks are passed its first member */
+	struct foreground foreground;
+	struct child child;
+	struct requeue requeue;
+	struct recruiter recruiter;
+	struct stand_by stand_by;
+	uint64_t begin_ms; /* of the last program */
+	const struct run_caller *caller;
+	int tell;          /* as caller->tell, while nobody was told */
+	unsigned failures; /* of programs under this name, one after the other, on whatever host */
+	int status;        /* of the last program, as of waitpid() */
+	int32_t reason;    /* the same as the name's row has it, or why it could not be started */
+	bool had_name;     /* the program has run: its output goes on where it was */
+	char *last_argument;
+};
+
+#define IN_LINE_AGAIN (-1) /* no status of waitpid() */
+#define REQUEUED (-2)      /* nor this: in line again with the same session */
+#define AGAIN_US 100000u   /* before a new session: the agent may end again and again */
+#define LEASE_LOOK_MS 20u
+#define EXITED(code) W_EXITCODE(code, 0)
+
+/* ---- what others are told ---- */
+
+static void tell_caller(struct run *r, int rc)
+{
+	if (!r->tell)
+		return;
+	(void)!send(r->tell, &(int32_t){ rc }, sizeof(int32_t), MSG_NOSIGNAL); /* it may have given up */
+	close(r->tell);
+	r->tell = 0;
+}
+
+/* Publishes what became of the program. 0: the program may run, or go on waiting. */
+static int report(struct run *r, const struct paxshm_name_report *report, uint64_t *ret_token)
+{
+	int rc = paxshm_name_report(r->held.locks[0], report, ret_token);
+
+	r->stand_by.saw_program |= rc == 0;
+	r->held.guard.stopping |= rc == -ESHUTDOWN;
+	r->held.lost |= rc == -ESTALE || rc == -ENOTCONN;
+	return rc;
+}
+
+static void report_wait(struct run *r, uint64_t retry_ms)
+{
+	struct paxshm_name_report waiting = PAXSHM_INIT(waiting);
+	char text[REASON_TEXT];
+
+	waiting.state = PAXSHM_NAME_WAITING;
+	waiting.reason = r->reason;
+	waiting.retry_ms = (uint32_t)retry_ms;
+	waiting.failures = r->failures;
+	(void)!report(r, &waiting, NULL);
+	if (r->held.options->restart)
+		print_error("paxctl: %s: %s: %s; started again in %.3g s\n", r->held.key, r->held.options->argv[0],
+			    reason_text(r->reason, text), (double)retry_ms / 1000);
+}
+
+/* ---- the program, once ---- */
+
+/* The child waits until the name's row says that it is being started, and is tied to the name before. */
+static int start(struct run *r)
+{
+	struct lock_options *options = r->held.options;
+	struct child_plan plan = { options->key, options->argv, 0, &r->foreground.mask, r->tell, true };
+	struct paxshm_name_report starting = PAXSHM_INIT(starting);
+	struct child_word word = { 0 };
+
+	int rc = start_paths_resolve(&r->caller->paths);
+	if (rc < 0)
+		return rc;
+	rc = find_command(options->argv[0], NULL);
+	if (rc == 0)
+		rc = child_fork(&r->child, &plan);
+	if (rc < 0) {
+		print_error("paxctl: %s: %s\n", options->argv[0], strerror(-rc));
+		return rc;
+	}
+	starting.state = PAXSHM_NAME_STARTING;
+	starting.pid = (uint32_t)r->child.pid;
+	starting.failures = r->failures;
+	starting.reason = r->reason;
+	rc = foreground_watch_group(&r->foreground, r->child.pid);
+	if (rc == 0)
+		rc = locked_command_adopt(&r->held, r->child.pidfd);
+	if (rc == 0)
+		rc = report(r, &starting, &word.tokens[0]);
+	if (rc == 0 && locked_command_begin(&r->held))
+		(void)!child_go(&r->child, &word); /* fails if it was killed: guard_wait() returns how */
+	return rc;
+}
+
+static int32_t reason_of(int status)
+{
+	return WIFSIGNALED(status) ? 256 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed
+ * it. */
+static bool is_told_to_end(const struct run *r)
+{
+	bool hung_up = WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGHUP && front_got(&r->foreground, SIGHUP);
+
+	return r->foreground.fd < 0 || front_asked_to_end(&r->foreground) || hung_up;
+}
+
+/* The guard learns of a lost or stopped name from the session's events. */
+static bool needs_no_retry(int rc)
+{
+	return rc == 0 || rc == -ESTALE || rc == -ESHUTDOWN || rc == -ENOTCONN;
+}
+
+/* The command has exited with 0, and another process stands for the program. */
+static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
+{
+	struct run *r = (struct run *)guard;
+	struct paxshm_name_report news = PAXSHM_INIT(news);
+
+	news.state = PAXSHM_NAME_CONTINUED;
+	news.pid = (uint32_t)pid;
+	news.failures = r->failures;
+	news.reason = r->reason;
+	return needs_no_retry(locked_command_report_until(&r->held, &news, until_ms));
+}
+
+/* Withdraws state and address while the processes that the command left have their grace time. */
+static bool report_ending(struct guard *guard, int status, uint64_t until_ms)
+{
+	struct run *r = (struct run *)guard;
+	struct paxshm_name_report waiting = PAXSHM_INIT(waiting);
+
+	r->status = status;
+	waiting.state = PAXSHM_NAME_WAITING;
+	waiting.failures = r->failures;
+	if (!is_told_to_end(r)) {
+		waiting.reason = reason_of(status);
+		waiting.failures = backoff_count(r->failures, guard_now_ms() - r->begin_ms);
+		waiting.retry_ms =
+			r->held.options->restart
+				? (uint32_t)MIN(guard->stop_grace_ms + backoff_ms(waiting.failures), UINT32_MAX)
+				: 0;
+	}
+	return needs_no_retry(locked_command_report_until(&r->held, &waiting, until_ms));
+}
+
+static bool is_given_up(struct run *r)
+{
+	return r->held.lost || r->held.guard.told || r->held.guard.stopping;
+}
+
+/* A program that was ended because its host was cut off has not failed: the next start, wherever, need not wait for
+ * that. */
+static void count_failure(struct run *r, uint64_t lived_ms)
+{
+	unsigned failures = backoff_count(r->failures, lived_ms);
+
+	if (is_given_up(r))
+		r->failures = MIN(failures, r->failures);
+	else if (r->reason || r->held.options->restart)
+		r->failures = failures;
+}
+
+/* Starts the program, and waits until all its processes have ended. */
+static void run_once(struct run *r)
+{
+	r->begin_ms = guard_now_ms();
+	int rc = start(r);
+
+	r->held.guard.continued = report_continued;
+	r->held.guard.ending = report_ending;
+	if (rc == 0 && !r->held.lost) {
+		if (r->tell)
+			close(r->tell); /* the child has it, and closes it when it is executed */
+		r->tell = 0;
+		r->status = guard_wait(&r->held.guard, &r->child, &r->foreground);
+		rc = child_error(&r->child);
+	}
+	child_drop(&r->child);
+	r->reason = rc < 0 ? rc : reason_of(r->status);
+	if (rc < 0)
+		r->status = W_EXITCODE(rc == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN, 0);
+	count_failure(r, guard_now_ms() - r->begin_ms);
+}
+
+/* ---- between two of them ---- */
+
+/* False: there is to be no other start. */
+static bool wait_ms(struct run *r, uint64_t ms)
+{
+	struct guard *guard = &r->held.guard;
+	uint64_t until_ms = guard_now_ms() + ms;
+	int sig = 0;
+
+	for (;;) {
+		struct pollfd fds[] = { { .fd = r->foreground.fd, .events = POLLIN },
+					{ .fd = guard->event_fd, .events = POLLIN } };
+		uint64_t now_ms = guard_now_ms();
+
+		guard->must_end(guard); /* takes note of what the descriptor tells */
+		while (sig = foreground_signal(&r->foreground), sig) {
+			if (sig == SIGHUP || sig == SIGTERM || sig == SIGINT || sig == SIGQUIT)
+				r->status = W_EXITCODE(0, sig); /* there is no program that could end so */
+		}
+		if (is_given_up(r) || is_told_to_end(r))
+			return false;
+		if (now_ms >= until_ms)
+			return true;
+		poll(fds, ARRAY_LEN(fds), (int)(until_ms - now_ms));
+	}
+}
+
+/* A recruited host that cannot execute the program does not keep the name from the hosts that wait. */
+static bool leaves_it_to_others(struct run *r)
+{
+	struct queue queue;
+
+	return r->caller->recruited_for && r->reason < 0 && queue_read(r->held.s, r->held.options->key, &queue) == 0 &&
+	       queue.n;
+}
+
+/* After a program has ended: whether there will be another. */
+static bool goes_on(struct run *r)
+{
+	bool fails = r->reason != 0;
+
+	if (is_given_up(r) || is_told_to_end(r))
+		return false;
+	uint64_t retry_ms = backoff_ms(r->failures);
+	bool leaves = leaves_it_to_others(r);
+
+	/* The next host waits for a failure that is reported. After the first one it need not. */
+	if (leaves ? r->failures > 1 : fails || retry_ms)
+		report_wait(r, r->held.options->restart ? retry_ms : 0);
+	if (leaves)
+		return false;
+	tell_caller(r, r->reason);
+	/* Who asks for a program that fails at once is answered from its row for so long, and does not start it
+	 * again. */
+	if (!r->held.options->restart && !(fails && r->caller->own_output))
+		return false;
+	return wait_ms(r, retry_ms) && r->held.options->restart;
+}
+
+/* A lease that runs low ends the program, but the name is lost only when the host is declared down. Until then the
+ * guard of a permanent name keeps it. Without a leader all leases run low, and guards that left the name to each other
+ * would all leave (stand_by.h). True: the lease was renewed, and the program may be started again. */
+static bool outlasts_lease(struct run *r)
+{
+	struct locked_command *h = &r->held;
+
+	if (!r->caller->request || !(h->lost || h->guard.told) || h->guard.stopping)
+		return false;
+	h->lost = h->guard.told = false;
+	while (wait_ms(r, LEASE_LOOK_MS)) {
+		int rc = locked_command_check(h);
+
+		h->lost = rc != 0 && rc != -ENETUNREACH;
+		if (rc == 0 && h->lease.end_ms > guard_now_ms() + h->guard.grace_ms) {
+			r->reason = 0;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* ---- the name ---- */
+
+static int acquire_once(struct run *r)
+{
+	if (r->held.options->how.flags & PAXSHM_NOWAIT)
+		return locked_command_acquire(&r->held, &r->foreground);
+	int rc = stand_by_begin(&r->stand_by, r->held.s);
+
+	return rc ? rc : stand_by_end(&r->stand_by, locked_command_acquire(&r->held, &r->foreground));
+}
+
+static void wait_without_limit(struct run *r)
+{
+	struct paxshm_acquire *how = &r->held.options->how;
+
+	how->flags &= ~PAXSHM_NOWAIT;
+	how->deadline_ns = 0;
+	how->no_quorum = PAXSHM_RETRY;
+}
+
+/* While the foreground process is stopped no program may be started: the next in line gets the name. */
+static int acquire(struct run *r)
+{
+	uint64_t begin_ms = guard_now_ms();
+	int rc = requeue_end(&r->requeue, acquire_once(r));
+
+	if (rc == -EBUSY && r->tell && r->held.options->restart) { /* it stands by from now on */
+		tell_caller(r, rc);
+		wait_without_limit(r);
+		rc = acquire_once(r);
+	}
+	for (; rc == 0; rc = acquire_once(r)) {
+		if (foreground_begin(&r->foreground)) {
+			if (r->held.options->verbose)
+				print_error("paxctl: %s: got the name after %.3f s\n", r->held.key,
+					    (double)(guard_now_ms() - begin_ms) / 1000);
+			return 0;
+		}
+		(void)!paxshm_lock_release(r->held.locks[0]);
+		r->stand_by.lost_place = true;
+		foreground_await(&r->foreground);
+	}
+	return rc;
+}
+
+/* The count of failures goes on where the last holder left it. True: the next start may be. */
+static bool take_over(struct run *r)
+{
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+
+	r->held.guard.event_fd = paxshm_fd(r->held.s);
+	if (name_look(r->held.s, r->held.options->key, &info) < 0)
+		return true;
+	r->failures = backoff_forgive(info.failures, r->stand_by.watched_ms);
+	if (!r->failures)
+		return true;
+	r->reason = info.reason;
+	report_wait(r, backoff_ms(r->failures));
+	return wait_ms(r, backoff_ms(r->failures));
+}
+
+static int give_up(struct run *r)
+{
+	struct locked_command *h = &r->held;
+	bool stands_by = h->options->restart && !is_told_to_end(r);
+
+	if (h->guard.stopping)
+		h->guard.must_end(&h->guard); /* takes note of how, if that was not read yet */
+	bool makes_way = h->guard.stopping && h->stopped_for_next && stands_by;
+
+	if (makes_way && !h->lost && requeue_begin(&r->requeue, h->s, &h->locks[0], h->options->key)) {
+		h->guard.stopping = h->guard.told = h->stopped_for_next = false;
+		foreground_rest(&r->foreground);
+		return REQUEUED;
+	}
+	(void)!paxshm_lock_release(h->locks[0]);
+	if (makes_way)
+		return IN_LINE_AGAIN;
+	if (h->guard.stopping) {
+		if (!r->caller->own_output) /* else that file would stay for nothing more than this */
+			print_error("paxctl: %s: stopped by paxctl stop\n", h->key);
+		return EXITED(EXIT_STOPPED);
+	}
+	if (!h->lost && !h->guard.told)
+		return r->status;
+	print_error("paxctl: %s: the program was ended because %s\n", h->key,
+		    h->guard.killed_in_pause ? "this host's lease ended while the program was suspended"
+					     : "the name was about to be lost: this host was cut off, or paxshmd was "
+					       "restarted and lost its state");
+	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
+}
+
+/* With --restart paxshmd may be started anew meanwhile. Not while somebody waits for the start, who has lost the agent,
+ * too. */
+static bool waits_for_agent(const struct run *r, int rc)
+{
+	return rc == -ENOTCONN && r->held.options->restart && !r->tell && !(r->held.options->how.flags & PAXSHM_NOWAIT);
+}
+
+/* Why it has no name. Whoever waits for the start says it to people, too. */
+static int send_refusal(struct run *r, int rc)
+{
+	if (rc == -ESHUTDOWN)
+		return EXITED(EXIT_STOPPED);
+	if (r->caller->tell) {
+		tell_caller(r, rc);
+		return EXITED(exit_status(rc));
+	}
+	return EXITED(rc == -ENOSYS || rc == -EOPNOTSUPP ? fail_for_name(r->held.key, rc)
+							 : locked_command_refused(&r->held, rc));
+}
+
+static void begin_recruiting(struct run *r)
+{
+	struct starter_request request = *r->caller->request;
+
+	request.key = r->held.options->key;
+	request.argv = r->held.options->argv;
+	int rc = recruiter_start(&r->recruiter, r->held.s, r->held.locks[0], &request);
+
+	if (rc < 0)
+		print_error("paxctl: %s: cannot recruit stand-bys: %s\n", r->held.key, strerror(-rc));
+}
+
+/* From the wait in line to the end of the name. Returns a status as of waitpid(). */
+static int hold(struct run *r)
+{
+	struct locked_command *h = &r->held;
+	const char *key = h->options->key;
+
+	h->limits_output = r->caller->own_output;
+	int rc = h->locks[0] ? 0 : paxshm_name_ref(h->s, key, strlen(key), &h->locks[0]);
+	if (rc == 0)
+		rc = acquire(r);
+	if (waits_for_agent(r, rc))
+		return IN_LINE_AGAIN;
+	if (rc < 0)
+		return send_refusal(r, rc);
+	guard_rename(r->caller->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
+	if (r->caller->own_output && !r->had_name)
+		(void)!ftruncate(STDOUT_FILENO, 0);
+	wait_without_limit(r); /* from now on, whatever -w said */
+	r->had_name = true;
+	if (r->reason == -ESHUTDOWN) /* `stop --next` met the last start; published, it would tell of a stop for all */
+		r->reason = 0;
+	if (r->caller->request)
+		begin_recruiting(r);
+	if (take_over(r) || outlasts_lease(r))
+		do
+			run_once(r);
+		while (goes_on(r) || outlasts_lease(r));
+	recruiter_stop(&r->recruiter);
+	return give_up(r);
+}
+
+/* Where nobody is told it may end this process, with words for people. */
+static int open_first(struct run *r)
+{
+	const struct lock_options *options = r->held.options;
+
+	if (r->tell)
+		return try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT, options->how.deadline_ns,
+				   &r->held.s);
+	locked_command_open(&r->held);
+	return 0;
+}
+
+/* A job's agent removes its folder at the end, and no other agent ever gets that socket. */
+static bool job_has_ended(const char *socket)
+{
+	char folder[PATH_MAX];
+
+	if (!job_socket_random(socket))
+		return false;
+	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
+	return access(folder, F_OK) < 0 && errno == ENOENT;
+}
+
+/* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False:
+ * the time of -w is over, or the job or the starter that made this guard has ended. */
+static bool begin_again(struct run *r)
+{
+	struct lock_options *options = r->held.options;
+	uint64_t deadline_ns = options->how.deadline_ns;
+	bool told = r->caller->own_output; /* else that file would stay for nothing more than this */
+	char socket[PATH_MAX];             /* PAXSHM_SOCKET may be unset, or that of the job which submitted this one */
+
+	snprintf(socket, sizeof(socket), "%s", r->held.s ? paxshm_socket(r->held.s) : "");
+	paxshm_close(r->held.s);
+	foreground_rest(&r->foreground);
+	locked_command_init(&r->held, options);
+	r->stand_by.lost_place = true;
+	usleep(AGAIN_US);
+	while (!stand_by_starter_has_ended(&r->stand_by) && !job_has_ended(socket)) {
+		if (try_session(options->common, PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_OPEN_RETURN, deadline_ns,
+				&r->held.s) == 0)
+			return true;
+		if (!told)
+			print_error("paxctl: %s: %s; waiting for an agent\n", r->held.key, paxshm_open_reason());
+		told = true;
+		if (deadline_ns && paxshm_deadline_ms(0) >= deadline_ns) {
+			print_error("paxctl: %s: timed out\n", r->held.key);
+			return false;
+		}
+		sleep(1);
+	}
+	return false;
+}
+
+/* Once this process is renamed, its command line is overwritten. */
+static void keep_words(struct lock_options *options, char *words[])
+{
+	struct common *common = options->common;
+	size_t n = 0;
+
+	for (; options->argv[n]; n++)
+		words[n] = strdup(options->argv[n]);
+	words[n] = NULL;
+	options->argv = words;
+	options->key = strdup(options->key);
+	common->socket = common->socket ? strdup(common->socket) : NULL;
+	common->cluster = common->cluster ? strdup(common->cluster) : NULL;
+	common->space = common->space ? strdup(common->space) : NULL;
+}
+
+int run_name(struct lock_options *options, const struct run_caller *caller, char *last_argument)
+{
+	struct run r = {
+		.foreground = { .key = options->key, .apart = true, .closes = caller->tell },
+		.child = CHILD_NONE,
+		.caller = caller,
+		.tell = caller->tell,
+		.last_argument = last_argument,
+	};
+	size_t n = 1;
+
+	int rc = foreground_leave(&r.foreground);
+	if (rc < 0)
+		return EXITED(fail("cannot fork", rc));
+
+	/* From here on this is the guard. */
+	while (options->argv[n - 1])
+		n++;
+	char *words[n];
+	keep_words(options, words);
+	locked_command_init(&r.held, options);
+	r.stand_by = (struct stand_by){ .key = options->key,
+					.lifeline = caller->lifeline,
+					.recruited_for = caller->recruited_for,
+					.tell = &r.tell,
+					.successors = &r.recruiter.queue };
+	rc = open_first(&r);
+	if (rc < 0)
+		return send_refusal(&r, rc);
+	pass_space_on(options->common, r.held.s);
+	process_tree_init();
+	while ((rc = hold(&r)) == IN_LINE_AGAIN || rc == REQUEUED)
+		if (rc == IN_LINE_AGAIN && !begin_again(&r))
+			return EXITED(EXIT_NO_AGENT);
+	paxshm_close(r.held.s);
+	return rc;
+}
