@@ -9,7 +9,7 @@
 
 #include "lib/base/base.h"
 #include "shm/sys.h"
-#include "tools/paxshmd/serve/join.h"
+#include "tools/paxshmd/pool/join.h"
 
 #define WORKERS 32u /* the last id must be reserved long before the first reservation ends */
 

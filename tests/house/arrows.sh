@@ -10,12 +10,12 @@ set -eu
 # paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
 paxshmd_may() {
 	case $2 in agent.h | frames.h | probe.h | shm/*) return 0 ;; esac
-	case $1:$2 in io/spaces/space_start.c:keeper/segments.h) return 0 ;; esac # whether a size fits
-	case $1 in main.c | job/job.c) case $2 in serve/*) return 0 ;; esac ;; esac
 	case $1 in
-	serve/*) case $2 in serve/* | job/* | keeper/starter_guard.h | io/peers/guest_frame.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
-	job/*) case $2 in job/* | keeper/* | config/* | common/* | net/address.h | lib/paxshm.h) return 0 ;; esac ;;
-	main.c) case $2 in job/* | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
+	main.c) case $2 in job/* | serve/* | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
+	job/*) case $2 in job/* | pool/* | parent/* | keeper/starter_guard.h | config/* | common/* | net/address.h) return 0 ;; esac ;;
+	serve/*) case $2 in serve/* | pool/* | parent/* | keeper/starter_guard.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
+	pool/*) case $2 in pool/* | parent/* | io/peers/guest_frame.h | config/* | common/* | net/*) return 0 ;; esac ;;
+	parent/*) case $2 in parent/* | keeper/* | config/* | common/* | net/address.h | lib/paxshm.h) return 0 ;; esac ;;
 	keeper/* | io/*) case $2 in "${1%%/*}"/* | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	disk/*) case $2 in disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	config/* | common/*) case $2 in config/* | common/* | net/*) return 0 ;; esac ;;
@@ -42,6 +42,7 @@ may() {
 	net/*) case $2 in net/*) return 0 ;; esac ;;
 	lib/*) case $2 in lib/* | shm/*) return 0 ;; esac ;;
 	tools/paxshmd/*) paxshmd_may "${1#tools/paxshmd/}" "${2#tools/paxshmd/}" && return 0 ;;
+	tools/paxctl/common/*) case $2 in lib/paxshm.h | tools/paxctl/common/*) return 0 ;; esac ;;
 	tools/paxctl/*) case $2 in lib/paxshm.h | tools/paxctl/*) return 0 ;; esac ;;
 	tools/*/*) case $2 in lib/paxshm.h | "${1%/*}"/*) return 0 ;; esac ;;
 	bench/cases/link_end.?) case $2 in bench/* | net/*) return 0 ;; esac ;;

@@ -149,7 +149,7 @@ planted sources 'shm/planted.c: 701 lines' 'shm/planted.c: no SPDX line' 'tests/
 # Text that does not pass lib/base/print.h.
 printf 'int planted(char *s)\n{\n\tprintf("%%s", s);\n\tfputs(s,\n\t      out);\n\twarnx("%%s", s);\n}\n' >tools/paxctl/common/planted.c
 printf 'fputs(s,\n\tstderr);\nargp_error(state, s);\nwrite(STDOUT_FILENO, s, 1);\ndprintf(2, s);\n' >>tools/paxctl/job/launcher.c
-rm tools/paxctl/views/prometheus.c
+rm tools/paxctl/views/metrics/prometheus.c
 planted print 'planted.c:3: printf()' 'planted.c:5: fputs()' 'planted.c:6: warnx()' 'launcher.c:.*: fputs()' \
 	'launcher.c:.*: argp_error()' 'launcher.c:.*: write()' 'launcher.c:.*: dprintf()' 'prometheus.c is not there'
 

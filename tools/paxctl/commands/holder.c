@@ -11,7 +11,7 @@
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/common/which_space.h"
-#include "tools/paxctl/views/explain.h"
+#include "tools/paxctl/views/why/explain.h"
 
 struct semaphore {
 	struct paxshm_lock_info lock; /* limit 0: the key is no semaphore */

@@ -18,10 +18,10 @@
 #include "lib/base/print.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
-#include "tools/paxctl/views/metrics_spaces.h"
-#include "tools/paxctl/views/metrics_tables.h"
-#include "tools/paxctl/views/metrics_totals.h"
-#include "tools/paxctl/views/status_versions.h"
+#include "tools/paxctl/common/voters.h"
+#include "tools/paxctl/views/metrics/metrics_spaces.h"
+#include "tools/paxctl/views/metrics/metrics_tables.h"
+#include "tools/paxctl/views/metrics/metrics_totals.h"
 
 #define ERA_FILE_ON_DISK 1 /* paxshm_era.record */
 

@@ -12,7 +12,7 @@
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/space_orders.h"
-#include "tools/paxctl/views/space_survey.h"
+#include "tools/paxctl/views/spaces/space_survey.h"
 
 #define CELL 80
 #define IS_CLOSED (1u << 31) /* beside the library's flags of a space */

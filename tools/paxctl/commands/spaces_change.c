@@ -8,11 +8,11 @@
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/space_orders.h"
+#include "tools/paxctl/common/voters.h"
 #include "tools/paxctl/common/which_space.h"
-#include "tools/paxctl/views/host_ranges.h"
-#include "tools/paxctl/views/space_users.h"
-#include "tools/paxctl/views/status_hosts.h"
-#include "tools/paxctl/views/status_versions.h"
+#include "tools/paxctl/views/spaces/space_users.h"
+#include "tools/paxctl/views/status/host_ranges.h"
+#include "tools/paxctl/views/status/status_hosts.h"
 
 #define NAMES_COLUMNS 60u
 

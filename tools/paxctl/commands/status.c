@@ -8,12 +8,12 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
-#include "tools/paxctl/views/status_era.h"
-#include "tools/paxctl/views/status_health.h"
-#include "tools/paxctl/views/status_hosts.h"
-#include "tools/paxctl/views/status_next.h"
-#include "tools/paxctl/views/status_spaces.h"
-#include "tools/paxctl/views/status_versions.h"
+#include "tools/paxctl/common/voters.h"
+#include "tools/paxctl/views/spaces/status_spaces.h"
+#include "tools/paxctl/views/status/status_era.h"
+#include "tools/paxctl/views/status/status_health.h"
+#include "tools/paxctl/views/status/status_hosts.h"
+#include "tools/paxctl/views/status/status_next.h"
 
 struct status_options {
 	struct common common; /* first: parse_no_argument() is given this structure */

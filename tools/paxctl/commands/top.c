@@ -13,8 +13,8 @@
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
-#include "tools/paxctl/views/screen.h"
-#include "tools/paxctl/views/top_page.h"
+#include "tools/paxctl/views/top/screen.h"
+#include "tools/paxctl/views/top/top_page.h"
 
 #define SHOWN_PLAIN 20u /* where it is no terminal */
 #define DELAY_LEAST 0.01

@@ -8,10 +8,10 @@
 #include "lib/base/print.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
-#include "tools/paxctl/views/all_spaces.h"
-#include "tools/paxctl/views/explain.h"
-#include "tools/paxctl/views/why_deadlock.h"
-#include "tools/paxctl/views/why_name.h"
+#include "tools/paxctl/views/spaces/all_spaces.h"
+#include "tools/paxctl/views/why/explain.h"
+#include "tools/paxctl/views/why/why_deadlock.h"
+#include "tools/paxctl/views/why/why_name.h"
 
 /* All that is known. */
 struct findings {

@@ -6,7 +6,7 @@
 
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
-#include "tools/paxctl/views/status_versions.h"
+#include "tools/paxctl/common/voters.h"
 
 #define OBSTACLE_MS 500u /* an error message waits no longer for the agent */
 #define CATCH_UP_MS 500u /* nor does a look at the locks for a leader */

@@ -17,14 +17,14 @@
 #include "lib/job/job_settings.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
-#include "tools/paxshmd/job/folder.h"
+#include "tools/paxshmd/job/joined_job.h"
 #include "tools/paxshmd/job/joiners.h"
-#include "tools/paxshmd/job/keeper_child.h"
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
-#include "tools/paxshmd/serve/joined_job.h"
+#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/parent/keeper_child.h"
 
 #define READY_POLL_MAX_MS 50
 #define NAMES_PER_NODE 2u /* the starter's and that of wind_down.h; there is room for as many names as locks */

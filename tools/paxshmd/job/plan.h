@@ -7,7 +7,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_JOB_PLAN_H
 
 #include "tools/paxshmd/config/config.h"
-#include "tools/paxshmd/job/interfaces.h"
+#include "tools/paxshmd/parent/interfaces.h"
 
 struct plan_node {
 	char name[NAME_BYTES];

@@ -13,7 +13,7 @@
 
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/job/channel.h"
-#include "tools/paxshmd/job/interfaces.h"
+#include "tools/paxshmd/parent/interfaces.h"
 
 /* Fills in the hosts of *config. Returns the socket on which this host listens; -ECANCELED if the channel is over or
  * `stop_fd` becomes readable; or another -errno, explained in why[CONFIG_WHY]. */

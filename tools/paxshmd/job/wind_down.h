@@ -13,7 +13,7 @@
 #define PAXSHM_TOOLS_PAXSHMD_JOB_WIND_DOWN_H
 
 #include "lib/job/job_settings.h"
-#include "tools/paxshmd/job/keeper_child.h"
+#include "tools/paxshmd/parent/keeper_child.h"
 
 #define WIND_DOWN_TICK_MS 200
 

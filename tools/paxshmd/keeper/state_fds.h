@@ -6,7 +6,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_STATE_FDS_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_STATE_FDS_H
 
-#include "tools/paxshmd/keeper/segments.h"
+#include "tools/paxshmd/common/segments.h"
 #include "tools/paxshmd/keeper/session_fds.h"
 
 struct state_fds {

@@ -14,9 +14,9 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SERVE_INTERNAL_H
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_INTERNAL_H
 
-#include "tools/paxshmd/job/interfaces.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
-#include "tools/paxshmd/serve/member.h"
+#include "tools/paxshmd/parent/interfaces.h"
+#include "tools/paxshmd/pool/member.h"
 #include "tools/paxshmd/serve/server_log.h"
 
 #define SERVE_LOCKS 16384u

@@ -14,7 +14,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_SERVE_PREDECESSOR_H
 #define PAXSHM_TOOLS_PAXSHMD_SERVE_PREDECESSOR_H
 
-#include "tools/paxshmd/serve/roster.h"
+#include "tools/paxshmd/pool/roster.h"
 
 enum predecessor {
 	PREDECESSOR_ENDED,

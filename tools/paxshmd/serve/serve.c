@@ -14,10 +14,10 @@
 #include "lib/job/job_options.h"
 #include "shm/sys.h"
 #include "tools/common/usage.h"
-#include "tools/paxshmd/job/folder.h"
+#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/serve/internal.h"
 #include "tools/paxshmd/serve/predecessor.h"
-#include "tools/paxshmd/serve/roster_file.h"
 
 _Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of the configuration");
 

@@ -9,8 +9,8 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/serve/internal.h"
-#include "tools/paxshmd/serve/roster_file.h"
 
 void server_tell(const struct serve *s, const char *format, ...)
 {

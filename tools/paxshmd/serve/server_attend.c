@@ -10,8 +10,8 @@
 #include "lib/base/base.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/disk/era_file.h"
+#include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/serve/internal.h"
-#include "tools/paxshmd/serve/roster_file.h"
 
 #define TICK_MS 500 /* well within ROSTER_NOTICE_S */
 #define STARTING_TICK_MS 100

@@ -17,9 +17,9 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/disk/era_file.h"
+#include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/serve/internal.h"
 #include "tools/paxshmd/serve/predecessor.h"
-#include "tools/paxshmd/serve/roster_file.h"
 
 #define PORT_FREE_NS (5 * NS_PER_S) /* the keeper of a killed server takes up to 2 s to stop */
 #define REGISTERED_POLL_MS 20

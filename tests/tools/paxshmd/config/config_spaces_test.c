@@ -13,10 +13,10 @@
 
 #include "lib/base/base.h"
 #include "shm/segment.h"
+#include "tools/paxshmd/common/segments.h"
 #include "tools/paxshmd/config/config_internal.h"
 #include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/config/space.h"
-#include "tools/paxshmd/keeper/segments.h"
 
 #define CLOSED 10000u
 #define NOBODY "paxshm-has-left" /* the name of no user and no group */

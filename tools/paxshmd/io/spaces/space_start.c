@@ -7,9 +7,9 @@
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/segments.h"
 #include "tools/paxshmd/config/space.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/keeper/segments.h"
 
 /* ---- verdicts ---- */
 

@@ -139,7 +139,7 @@ static bool may_make_again(const struct stat *directory)
 	return S_ISDIR(mode) && directory->st_uid == geteuid() && (mode & S_IRWXG) >> 3 == (mode & S_IRWXO);
 }
 
-/* Never its parents: a runtime directory is the system's. The flock keeps cleaners out, as in job/folder.h. */
+/* Never its parents: a runtime directory is the system's. The flock keeps cleaners out, as in parent/folder.h. */
 static int restore_directory(struct socket_path *p, char *why)
 {
 	char buffer[CONFIG_SOCKET];

@@ -12,9 +12,9 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/segments.h"
 #include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/config/space.h"
-#include "tools/paxshmd/keeper/segments.h"
 
 #define START_EVERY_NS (5 * NS_PER_MS) /* hundreds at once would leave the site's agent without a core */
 #define PAUSE_MIN_NS (250 * NS_PER_MS) /* before a keeper that failed is started again; it doubles … */

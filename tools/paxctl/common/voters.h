@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* voters: the roles of hosts, and what a rolling upgrade has to know: whether all voters vote, and who runs an earlier
+ * version. */
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
+#define PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
+
+#include <stdbool.h>
+
+#include "lib/paxshm.h"
+
+/* Values of paxshm_host.role. */
+#define ROLE_VOTER 1u
+#define ROLE_OBSERVER 2u
+#define ROLE_VOTELESS 3u
+
+bool is_voter(const struct paxshm_host *host); /* with or without a vote */
+
+/* This host has a leader, is linked with all voters, and all of them vote. */
+bool is_settled(paxshm_session *s, const struct paxshm_status *st);
+
+bool is_older(int link); /* as paxshm_link() answers it */
+
+#endif

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxctl/views/status/status_health.h"
+
+#include "lib/base/print.h"
+#include "tools/paxctl/common/voters.h"
+
+const char *health_text(const struct health *h)
+{
+	if (h->refused)
+		return "FAILED: this host's list of voters differs from another host's";
+	if (h->no_quorum)
+		return "FAILED: this host has no quorum";
+	if (h->obstacle)
+		return "FAILED: this host cannot get locks; the cause is shown below";
+	if (h->no_lease)
+		return "FAILED: this host has no lease";
+	if (h->voter_down)
+		return "WARNING: locks work, but a voter is not connected to this host";
+	if (h->voter_without_vote)
+		return "WARNING: locks work, but a voter has no vote";
+	if (h->no_era_file)
+		return "WARNING: locks work, but this voter has not written its era file";
+	if (h->voters_change)
+		return "WARNING: locks work, but a change of the voters is pending";
+	if (h->space_unsettled)
+		return "WARNING: locks work, but another space is not settled";
+	if (h->older_host)
+		return "WARNING: locks work, but a host runs an earlier paxshmd";
+	if (h->space_absent)
+		return "OK: every voter is connected and has a vote; this space does not exist yet";
+	return "OK: locks work, and every voter is connected and has a vote";
+}
+
+bool space_is_absent(const struct paxshm_status *st)
+{
+	return !st->agent_starts;
+}
+
+void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	struct paxshm_next next = PAXSHM_INIT(next);
+	struct paxshm_era era = PAXSHM_INIT(era);
+	struct health h = {
+		.refused = st->refused_by != 0,
+		.no_quorum = !st->quorum,
+		.obstacle = obstacle != NULL,
+		.no_lease = st->lease_until_ns <= paxshm_deadline_ms(0),
+		.no_era_file = paxshm_era(s, &era) == 0 && (era.record < 0),
+		.voters_change = paxshm_next_voters(s, &next) > 0,
+		.space_unsettled = space_unsettled,
+		.space_absent = space_is_absent(st),
+	};
+
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) > 0;) {
+		h.voter_down |= is_voter(&host) && !host.linked;
+		h.voter_without_vote |= host.role == ROLE_VOTELESS;
+		h.older_host |= is_older(paxshm_link(s, host.id));
+	}
+	print("health    %s\n", health_text(&h));
+}

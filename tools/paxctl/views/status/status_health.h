@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status_health: the first line of `paxctl status`, which says whether all is well. */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_HEALTH_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_HEALTH_H
+
+#include <stdbool.h>
+
+#include "lib/paxshm.h"
+
+/* What can be wrong. All fields are false on a healthy host. */
+struct health {
+	bool refused, no_quorum, obstacle, no_lease;
+	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
+	bool space_absent; /* no fault, but nothing shows that locks work */
+};
+
+/* "OK: ...", "WARNING: ..." or "FAILED: ...", for the most serious problem. A static string. */
+const char *health_text(const struct health *h);
+
+/* The session reads the empty tables that stand in for a space, on which no agent has ever started. */
+bool space_is_absent(const struct paxshm_status *st);
+
+/* `obstacle`: what paxshm_obstacle() returned. */
+void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled);
+
+#endif

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * explain: what `why` says of locks and names alike: what a process does, since when, what to do about it, and who
+ * waits.
+ *
+ * Used by: why.c, why_name.c and holder.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_WHY_EXPLAIN_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_WHY_EXPLAIN_H
+
+#include "tools/paxctl/common/escape.h"
+#include "tools/paxctl/common/paxctl.h"
+#include "tools/paxctl/common/print_process.h"
+
+#define ADVICE_TEXT (ESCAPED_MAX + 256)
+#define OLD_NEWS "no quorum: nothing is granted, and this answer may be out of date: paxctl status"
+
+/* What a process of this host does: R, S, D, T or t, as in /proc/PID/stat; 0: not known, or it has ended. */
+char who_state(const struct paxshm_status *status, const struct paxshm_who *who);
+#define STATE_UNSEEN '?' /* this process is in a container, and its /proc has other pids */
+
+/* The bytes of a host's name that name its machine. In a pool, each job's agent is a host of its own: NODE+ID. */
+int node_length(const char *host);
+
+/* What to do about the process that has a `what` ("lock", "name"). `here`: it is on this host, in `state`. */
+void advise_on(const struct paxshm_who *who, const char *what, bool here, char state, char out[ADVICE_TEXT]);
+/* For a KEY that has no holder: advises --file, on standard error, if the lock of the file KEY has one. */
+void hint_at_file(paxshm_session *s, const struct common *common);
+
+void print_process(const struct paxshm_who *who); /* "pid 4711 (sort)" */
+void print_for(uint64_t since_ns, uint64_t now_ns);
+/* A line for each, the first twenty. `self`: the id of this host. */
+void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns);
+
+#endif

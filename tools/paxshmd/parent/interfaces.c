@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/parent/interfaces.h"
+
+#include <errno.h>
+#include <ifaddrs.h>
+#include <limits.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/config/config.h"
+
+/* ---- addresses ---- */
+
+static const unsigned char *ip_bytes(const struct sockaddr *a, unsigned *ret_len)
+{
+	*ret_len = a->sa_family == AF_INET6 ? 16 : 4;
+	return a->sa_family == AF_INET6 ? ((const struct sockaddr_in6 *)a)->sin6_addr.s6_addr
+					: (const unsigned char *)&((const struct sockaddr_in *)a)->sin_addr;
+}
+
+static bool begin_alike(const struct sockaddr *a, const struct sockaddr *b, unsigned bits)
+{
+	unsigned len;
+	const unsigned char *x = ip_bytes(a, &len), *y = ip_bytes(b, &len);
+
+	if (a->sa_family != b->sa_family)
+		return false;
+	for (unsigned i = 0; i < MIN(bits, 8 * len); i++)
+		if ((x[i / 8] ^ y[i / 8]) & (0x80 >> i % 8))
+			return false;
+	return true;
+}
+
+bool interface_same_address(const struct interface *a, const struct interface *b)
+{
+	return begin_alike(&a->address.any, &b->address.any, 128);
+}
+
+bool interface_same_subnet(const struct interface *a, const struct interface *b)
+{
+	return a->prefix == b->prefix && begin_alike(&a->address.any, &b->address.any, a->prefix);
+}
+
+const char *interface_text(const struct interface *i, char ret[INTERFACE_TEXT])
+{
+	char address[ADDRESS_TEXT];
+
+	snprintf(ret, INTERFACE_TEXT, "%s,%s,%u,%u", i->name, address_text(&i->address, address), i->prefix, i->rank);
+	return ret;
+}
+
+bool interface_parse(const char *word, struct interface *ret)
+{
+	union address found[ADDRESSES_MAX];
+	char address[ADDRESS_TEXT];
+
+	*ret = (struct interface){ 0 };
+	if (sscanf(word, "%15[^,],%79[^,],%hhu,%hhu", ret->name, address, &ret->prefix, &ret->rank) != 4 ||
+	    config_resolve(address, true, found))
+		return false;
+	ret->address = found[0];
+	return true;
+}
+
+/* ---- which there are ---- */
+
+/* A link-local address needs the name of an interface, which differs from node to node. */
+static bool is_usable(const struct ifaddrs *a, const struct interface_choice *choice)
+{
+	if (!a->ifa_addr || !a->ifa_netmask || !(a->ifa_flags & IFF_RUNNING))
+		return false;
+	if (address_size(&choice->only))
+		return begin_alike(a->ifa_addr, &choice->only.any, 128);
+	if (choice->name[0] ? strcmp(a->ifa_name, choice->name) != 0 : a->ifa_flags & IFF_LOOPBACK)
+		return false;
+	if (a->ifa_addr->sa_family == AF_INET6)
+		return !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)a->ifa_addr)->sin6_addr);
+	return a->ifa_addr->sa_family == AF_INET;
+}
+
+static enum interface_rank rank_of(const struct ifaddrs *a, const struct addrinfo *of_host_name)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "/sys/class/net/%s/device/infiniband", a->ifa_name);
+	if (!access(path, F_OK))
+		return INTERFACE_RDMA;
+	if (!strncmp(a->ifa_name, "ib", 2) || !strncmp(a->ifa_name, "hsn", 3))
+		return INTERFACE_FABRIC;
+	for (; of_host_name; of_host_name = of_host_name->ai_next)
+		if (begin_alike(a->ifa_addr, of_host_name->ai_addr, 128))
+			return INTERFACE_OF_HOST_NAME;
+	return INTERFACE_OTHER;
+}
+
+static struct interface describe(const struct ifaddrs *a, const struct addrinfo *of_host_name)
+{
+	struct interface i = { .rank = (uint8_t)rank_of(a, of_host_name) };
+	unsigned len;
+	const unsigned char *mask = ip_bytes(a->ifa_netmask, &len);
+
+	snprintf(i.name, sizeof(i.name), "%s", a->ifa_name);
+	memcpy(&i.address, a->ifa_addr,
+	       a->ifa_addr->sa_family == AF_INET6 ? sizeof(i.address.v6) : sizeof(i.address.v4));
+	while (len)
+		i.prefix += (uint8_t)__builtin_popcount(mask[--len]);
+	return i;
+}
+
+union address interfaces_address_towards(const union address *peer)
+{
+	int fd = socket(peer->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	union address own = { 0 };
+	socklen_t len = sizeof(own);
+
+	if (fd < 0 || connect(fd, &peer->any, address_size(peer)) || getsockname(fd, &own.any, &len))
+		own = (union address){ 0 };
+	fd_close(&fd);
+	return own;
+}
+
+/* ---- listening ---- */
+
+static int listen_at(struct interface *i, uint16_t port)
+{
+	int fd = socket(i->address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), rc;
+	socklen_t len = sizeof(i->address);
+
+	if (fd < 0)
+		return -errno;
+	i->address.v4.sin_port = htons(port); /* in the same place for IPv6 */
+	rc = address_listen(&i->address, fd);
+	if (!rc && getsockname(fd, &i->address.any, &len))
+		rc = -errno;
+	if (rc)
+		close(fd);
+	return rc ? rc : fd;
+}
+
+static int add(struct interfaces *s, struct interface i, const struct interface_choice *choice)
+{
+	int fd = -EADDRINUSE;
+
+	for (unsigned port = choice->first_port; port <= choice->last_port && fd == -EADDRINUSE; port++)
+		fd = listen_at(&i, (uint16_t)port);
+	if (fd < 0)
+		return fd;
+	s->at[s->n] = i;
+	s->fd[s->n++] = fd;
+	return 0;
+}
+
+static int explain(int rc, const struct interface_choice *choice, char *why)
+{
+	if (rc && choice->first_port)
+		return because(why, rc, "cannot listen on any port from %u to %u: %s; give another range with --ports",
+			       choice->first_port, choice->last_port, strerror(-rc));
+	if (rc)
+		return because(why, rc, "cannot listen for other nodes: %s", strerror(-rc));
+	if (choice->name[0])
+		return because(
+			why, -ENODEV,
+			"the interface %s does not exist, is down or has no address; give another with --interface "
+			"(ip address lists them)",
+			choice->name);
+	return because(why, -ENODEV, "no network interface is up; --interface lo works for one machine");
+}
+
+int interfaces_listen(struct interfaces *ret, const struct interface_choice *choice, char *why)
+{
+	struct addrinfo *of_host_name = NULL;
+	char host[HOST_NAME_MAX + 1] = "";
+	struct ifaddrs *all;
+	int rc = 0;
+
+	ret->n = 0;
+	if (getifaddrs(&all))
+		return because(why, -errno, "cannot list the network interfaces: %s", strerror(errno));
+	if (choice->name[0] || address_size(&choice->only) || gethostname(host, sizeof(host) - 1) ||
+	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name))
+		of_host_name = NULL;
+	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++)
+		for (const struct ifaddrs *a = all; a && ret->n < INTERFACES_MAX; a = a->ifa_next)
+			if (is_usable(a, choice) && rank_of(a, of_host_name) == rank)
+				rc = add(ret, describe(a, of_host_name), choice);
+	if (of_host_name)
+		freeaddrinfo(of_host_name);
+	freeifaddrs(all);
+	return ret->n ? 0 : explain(rc, choice, why);
+}
+
+void interfaces_drain(const struct interfaces *s)
+{
+	int fd;
+
+	for (unsigned i = 0; i < s->n; i++)
+		while ((fd = accept4(s->fd[i], NULL, NULL, SOCK_CLOEXEC)) >= 0)
+			close(fd);
+}
+
+int interfaces_keep(struct interfaces *s, unsigned index)
+{
+	int fd = s->fd[index];
+
+	ASSERT(index < s->n);
+	interfaces_drain(s);
+	s->fd[index] = -1;
+	interfaces_close(s);
+	return fd;
+}
+
+void interfaces_close(struct interfaces *s)
+{
+	while (s->n)
+		fd_close(&s->fd[--s->n]);
+}

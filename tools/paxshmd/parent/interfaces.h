@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* interfaces: the addresses at which this node could serve other hosts, the fastest first, each with a listening socket. */
+#ifndef PAXSHM_TOOLS_PAXSHMD_PARENT_INTERFACES_H
+#define PAXSHM_TOOLS_PAXSHMD_PARENT_INTERFACES_H
+
+#include <net/if.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "net/address.h"
+
+#define INTERFACES_MAX 8u
+
+/* A lower one is preferred. A node's name usually resolves to the slow management network, which still reaches more
+ * than a network that nobody has named. */
+enum interface_rank { INTERFACE_RDMA, INTERFACE_FABRIC, INTERFACE_OF_HOST_NAME, INTERFACE_OTHER };
+
+struct interface {
+	char name[IF_NAMESIZE];
+	union address address; /* with the port of its socket */
+	uint8_t prefix;        /* bits of its subnet */
+	uint8_t rank;          /* enum interface_rank */
+};
+
+struct interface_choice {
+	char name[IF_NAMESIZE];         /* "": all but loopback */
+	union address only;             /* if it is one: this address, whatever the name is */
+	uint16_t first_port, last_port; /* 0: the kernel chooses */
+};
+
+struct interfaces {
+	unsigned n;
+	struct interface at[INTERFACES_MAX];
+	int fd[INTERFACES_MAX];
+};
+
+/* 0, with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */
+int interfaces_listen(struct interfaces *ret, const struct interface_choice *choice, char *why);
+
+/* The address from which this node connects to `peer`; none, if there is no route. Sends nothing. */
+union address interfaces_address_towards(const union address *peer);
+
+/* Accepts and closes the connections that wait at any of the sockets. */
+void interfaces_drain(const struct interfaces *s);
+
+/* Returns the socket of one interface, which the caller then owns, and closes the others. */
+int interfaces_keep(struct interfaces *s, unsigned index);
+void interfaces_close(struct interfaces *s);
+
+/* One word, "ib0,10.1.0.7:40123,16,0": name, address, prefix and rank. */
+#define INTERFACE_TEXT (IF_NAMESIZE + ADDRESS_TEXT + 8)
+const char *interface_text(const struct interface *i, char ret[INTERFACE_TEXT]);
+bool interface_parse(const char *word, struct interface *ret);
+
+/* Both ignore the ports. */
+bool interface_same_address(const struct interface *a, const struct interface *b);
+bool interface_same_subnet(const struct interface *a, const struct interface *b);
+
+#endif

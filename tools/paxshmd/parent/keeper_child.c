@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/parent/keeper_child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/process/fork.h"
+#include "shm/atom.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/core_dump.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/common/segments.h"
+#include "tools/paxshmd/keeper/agent_process.h"
+#include "tools/paxshmd/keeper/keeper.h"
+
+/* In the keeper, which closes all higher descriptors. */
+#define PARENT_FD IPC_FD
+#define PEER_FD 4
+#define RENEWAL_LIMIT_FD 5
+
+#define OPEN_TIMEOUT_MS 1000u
+
+int keeper_child_prepare(void)
+{
+	static const int signals[] = { SIGTERM, SIGINT, SIGHUP };
+	/* The first two are meant for slurmd or sshd, from which this process descends. */
+	static const char *const variables[] = { "NOTIFY_SOCKET", "FDSTORE",     "PAXSHM_CLUSTER",
+						 "PAXSHM_JOB",    "PAXSHM_JOIN", "PAXSHM_SPACE" };
+	sigset_t set;
+	int fd;
+
+	core_dump_disable();
+	for (size_t i = 0; i < ARRAY_LEN(variables); i++)
+		unsetenv(variables[i]);
+	sigemptyset(&set);
+	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+		sigaddset(&set, signals[i]);
+	/* Linux queues a blocked signal even if it is ignored. Agents unblock all, and go on ignoring these. */
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+		signal(signals[i], SIG_IGN);
+	signal(SIGQUIT, SIG_IGN);
+	signal(SIGPIPE, SIG_IGN);
+	fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	return fd < 0 ? -errno : fd;
+}
+
+/* ---- in the keeper ---- */
+
+static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int parent_fd,
+				    int peer_fd)
+{
+	/* Standard input and output may be the parent's channel, whose end the coordinator must see. Agents inherit the
+	 * new input, so that socket stays open until they have ended, too. */
+	int fds[] = { [STDIN_FILENO] = parent_fd,
+		      [STDOUT_FILENO] = k->report_fd < 0 ? FD_NULL : k->report_fd,
+		      [STDERR_FILENO] = STDERR_FILENO,
+		      [PARENT_FD] = parent_fd,
+		      [PEER_FD] = peer_fd < 0 ? FD_NULL : peer_fd,
+		      [RENEWAL_LIMIT_FD] = k->renewal_limit.fd < 0 ? FD_NULL : k->renewal_limit.fd };
+	bool is_private = bootstrap && !config->state[0];
+	struct keeper_options options = { .bootstrap = bootstrap,
+					  .ends_with_cluster = is_private,
+					  .stops_with_job = !is_private,
+					  .reread = keeper_receive_config,
+					  .parent_fd = PARENT_FD,
+					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD,
+					  .renewal_limit_fd = k->renewal_limit.at ? RENEWAL_LIMIT_FD : 0 };
+	char why[CONFIG_WHY];
+
+	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
+		_exit(EXIT_FAILURE);
+	int status = keeper_run(config, &options, why);
+
+	send(PARENT_FD, why, strlen(why), MSG_NOSIGNAL | MSG_DONTWAIT);
+	_exit(status);
+}
+
+/* ---- in the parent ---- */
+
+static int fork_keeper(struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd)
+{
+	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &k->fd);
+
+	if (pid == 0)
+		become_keeper(k, config, bootstrap, k->fd, peer_fd);
+	k->pid = MAX(pid, 0);
+	return MIN(pid, 0);
+}
+
+void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns)
+{
+	if (k->renewal_limit.at)
+		atom_store_relaxed((uint64_t *)k->renewal_limit.at, boot_ns);
+}
+
+static int limit_renewals(struct keeper_child *k, char *why)
+{
+	int rc = segment_create(&k->renewal_limit, "renewal-limit", 4096);
+
+	if (rc)
+		return because(why, rc, "cannot create shared memory: %s", strerror(-rc));
+	keeper_child_renew_until(k, 1); /* long ago */
+	return 0;
+}
+
+int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why)
+{
+	int rc = agent_process_check_kernel(why);
+
+	*ret = (struct keeper_child){ .fd = -1,
+				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1,
+				      .renewal_limit = SEGMENT_NONE };
+	memcpy(ret->socket, config->socket, sizeof(ret->socket));
+	if (!rc && config->state[0])
+		rc = limit_renewals(ret, why);
+	if (!rc && (rc = fork_keeper(ret, config, bootstrap, peer_fd)))
+		because(why, rc, "cannot start a process: %s", strerror(-rc));
+	fd_close(&peer_fd);
+	return rc;
+}
+
+bool keeper_child_is_ready(struct keeper_child *k)
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+	struct paxshm_status st = PAXSHM_INIT(st);
+
+	options.socket = k->socket;
+	options.agent_timeout_ms = OPEN_TIMEOUT_MS;
+	if (!k->pid || (!k->session && paxshm_open(&k->session, &options)))
+		return false;
+	if (paxshm_status(k->session, 0, &st)) {
+		keeper_child_close_session(k);
+		return false;
+	}
+	return st.incarnation && st.lease_until_ns > sys_now_ns();
+}
+
+void keeper_child_close_session(struct keeper_child *k)
+{
+	if (k->session)
+		paxshm_close(k->session);
+	k->session = NULL;
+}
+
+int keeper_child_reload(const struct keeper_child *k, const struct config *config, char *why)
+{
+	int fd, rc = segments_create_config(config, &fd, why);
+
+	if (rc)
+		return rc;
+	rc = keeper_ipc_send(k->fd, &(struct ipc_message){ .kind = IPC_CONFIG }, &fd, 1);
+	close(fd);
+	return rc ? because(why, rc, "the keeper does not answer: %s", strerror(-rc)) : 0;
+}
+
+/* The end of its input tells the keeper to stop. */
+void keeper_child_stop(struct keeper_child *k)
+{
+	keeper_child_close_session(k);
+	if (k->renewal_limit.at)
+		segment_release(&k->renewal_limit);
+	if (!k->pid)
+		return;
+	shutdown(k->fd, SHUT_WR);
+	while (recv(k->fd, &(char){ 0 }, 1, 0) > 0)
+		;
+	fd_close(&k->fd);
+	waitpid(k->pid, &k->status, 0);
+	k->pid = 0;
+}
+
+int keeper_child_failed(struct keeper_child *k, char *why)
+{
+	ssize_t n = recv(k->fd, why, CONFIG_WHY - 1, MSG_DONTWAIT);
+
+	keeper_child_stop(k);
+	if (n > 0)
+		why[n] = '\0';
+	else if (WIFSIGNALED(k->status))
+		because(why, 0, "paxshmd was ended by a signal (%s), perhaps for lack of memory",
+			strsignal(WTERMSIG(k->status)));
+	else
+		because(why, 0, "paxshmd ended with status %d; its log says why", WEXITSTATUS(k->status));
+	return -ECHILD;
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * keeper_child: a keeper that runs as a child of this process, with a configuration from memory.
+ *
+ * The keeper obeys this process alone, and stops when this process ends. It and its agents ignore the signals that a
+ * batch system or a terminal sends to all processes.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_PARENT_KEEPER_CHILD_H
+#define PAXSHM_TOOLS_PAXSHMD_PARENT_KEEPER_CHILD_H
+
+#include <sys/types.h>
+
+#include "lib/paxshm.h"
+#include "shm/segment.h"
+#include "tools/paxshmd/config/config.h"
+
+struct keeper_child {
+	pid_t pid;               /* 0: none runs */
+	int fd;                  /* becomes readable when the keeper ends */
+	int status;              /* when it has ended: as wait(2) gives it */
+	paxshm_session *session; /* with its agent; NULL: none is open */
+	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
+	char socket[CONFIG_SOCKET];
+	struct segment renewal_limit; /* which the agents read; mapped only for a server */
+};
+
+/* Call it first in the parent. From then on SIGTERM, SIGINT and SIGHUP end no process of this program. Returns a
+ * signalfd(2) for them, or -errno. */
+int keeper_child_prepare(void);
+
+/* `peer_fd`: a socket that listens at this host's address, or -1; it is closed in any case. 0; or -errno, explained in
+ * why[CONFIG_WHY]. */
+int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why);
+
+/* A keeper with a state directory is a server's. Its agents renew leases only until this time of CLOCK_BOOTTIME, and none
+ * before the first call. For other keepers the call does nothing. */
+void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns);
+
+/* Whether programs can take locks now: the host is registered and has a lease. Opens `session` if it can. */
+bool keeper_child_is_ready(struct keeper_child *k);
+void keeper_child_close_session(struct keeper_child *k);
+
+/* Has the keeper apply another configuration, as it does on SIGHUP. 0; or -errno, explained in why[CONFIG_WHY]. */
+int keeper_child_reload(const struct keeper_child *k, const struct config *config, char *why);
+
+/* After `fd` became readable: waits for the keeper, and explains its end in why[CONFIG_WHY]. Returns -ECHILD. */
+int keeper_child_failed(struct keeper_child *k, char *why);
+
+/* Returns when keeper and agent have ended. A host of a cluster that goes on leaves it first, which takes up to 2 s. */
+void keeper_child_stop(struct keeper_child *k);
+
+#endif

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/pool/roster_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "lib/base/base.h"
+#include "lib/file/path.h"
+#include "tools/paxshmd/common/files.h"
+
+#define ROSTER_PREFIX "roster."
+#define UNFINISHED_PREFIX "new."
+#define STATE_PREFIX "state."
+
+void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
+{
+	snprintf(ret, CONFIG_PATH, "%s/" STATE_PREFIX "%016" PRIx64, folder, state);
+}
+
+static const char *path_of(const char *folder, uint64_t generation, char ret[PATH_MAX])
+{
+	snprintf(ret, PATH_MAX, "%s/" ROSTER_PREFIX "%" PRIu64, folder, generation);
+	return ret;
+}
+
+/* ---- reading ---- */
+
+/* Whoever can read the key can take any lock, and whoever can write here can lead jobs into another cluster. */
+static int check_private(int fd, const char *path, const char *folder, char *why)
+{
+	struct stat st;
+
+	if (fstat(fd, &st))
+		return because(why, -errno, "cannot read %s: %s", path, strerror(errno));
+	if (st.st_uid != geteuid())
+		return because(why, -EPERM, "%s belongs to another user (uid %u); use a folder of your own", path,
+			       (unsigned)st.st_uid);
+	if (st.st_mode & 077)
+		return because(why, -EPERM,
+			       "other users have access to %s, where the cluster's key is; run chmod go= %s, and "
+			       "paxctl serve %s --force if they may have read the key",
+			       path, path, pool_name(folder));
+	return 0;
+}
+
+/* The number between `prefix` and the character `end` in a file's name; 0: the name has another form. */
+static uint64_t number_in(const char *name, const char *prefix, int base, char end)
+{
+	const char *digits;
+	size_t len;
+
+	if (strncmp(name, prefix, strlen(prefix)) != 0)
+		return 0;
+	digits = name + strlen(prefix);
+	len = strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789");
+	return len <= 18 && digits[len] == end ? strtoull(digits, NULL, base) : 0;
+}
+
+/* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
+ * a minute: nfs(5). */
+static int find_latest(const char *folder, uint64_t *ret, char *why)
+{
+	DIR *dir = opendir(folder);
+	const struct dirent *entry;
+	int rc;
+
+	*ret = 0;
+	if (!dir &&
+	    errno == ENOENT) { /* the same holds for the folder, which a new server may have created meanwhile */
+		(void)path_exists_now(folder);
+		dir = opendir(folder);
+	}
+	if (!dir)
+		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", folder, strerror(errno));
+	rc = check_private(dirfd(dir), folder, folder, why);
+	while (!rc && (errno = 0, entry = readdir(dir)))
+		*ret = MAX(*ret, number_in(entry->d_name, ROSTER_PREFIX, 10, '\0'));
+	if (!rc && errno)
+		rc = because(why, -errno, "cannot read %s: %s", folder, strerror(errno));
+	closedir(dir);
+	return rc;
+}
+
+static int read_text(const char *path, const char *folder, char ret[ROSTER_TEXT_MAX], char *why)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), rc;
+	size_t len = 0;
+	ssize_t n = 0;
+
+	if (fd < 0)
+		return because(why, -errno, "cannot open %s: %s", path, strerror(errno));
+	rc = check_private(fd, path, folder, why);
+	while (!rc && (n = read(fd, ret + len, ROSTER_TEXT_MAX - 1 - len)) > 0)
+		len += (size_t)n;
+	if (n < 0)
+		rc = because(why, -errno, "cannot read %s: %s", path, strerror(errno));
+	ret[len] = '\0';
+	close(fd);
+	return rc;
+}
+
+static int parse(char *text, const char *path, const char *folder, struct roster *ret, char *why)
+{
+	int rc = roster_parse(text, ret);
+
+	if (rc == -EPROTONOSUPPORT)
+		return because(why, rc, "%s was written by a later version of paxshm; use that version here, too",
+			       path);
+	if (rc)
+		return because(why, rc, "%s is damaged; create a new cluster with paxctl serve %s --force", path,
+			       pool_name(folder));
+	return 0;
+}
+
+static int read_generation(const char *folder, uint64_t generation, struct roster *ret, char *why)
+{
+	char path[PATH_MAX], text[ROSTER_TEXT_MAX];
+	int rc = read_text(path_of(folder, generation, path), folder, text, why);
+
+	if (!rc)
+		rc = parse(text, path, folder, ret, why);
+	explicit_bzero(text, sizeof(text));
+	return rc;
+}
+
+int roster_file_read(const char *folder, struct roster *ret, char *why)
+{
+	uint64_t latest = 0;
+	int rc = strlen(folder) <= ROSTER_FOLDER_MAX
+			 ? find_latest(folder, &latest, why)
+			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one",
+				   folder, ROSTER_FOLDER_MAX);
+
+	if (!rc && !latest)
+		rc = because(why, -ENOENT,
+			     "there is no cluster in %s; start it first, on a host that shares this folder: paxctl "
+			     "serve %s &",
+			     folder, pool_name(folder));
+	if (!rc)
+		rc = read_generation(folder, latest, ret, why);
+	if (rc)
+		memset(ret, 0, sizeof(*ret));
+	ret->generation = latest;
+	return rc;
+}
+
+bool roster_file_read_earlier(const char *folder, uint64_t generation, struct roster *ret)
+{
+	char why[CONFIG_WHY];
+
+	for (uint64_t back = 1; back < MIN(generation, ROSTER_KEPT); back++)
+		if (!read_generation(folder, generation - back, ret, why))
+			return true;
+	return false;
+}
+
+/* ---- writing ---- */
+
+static int write_text(int fd, const struct roster *r)
+{
+	char text[ROSTER_TEXT_MAX];
+	size_t len = roster_format(r, text);
+	ssize_t n = write(fd, text, len);
+	int rc = n < 0 ? -errno : !len ? -ENOMEM : (size_t)n < len ? -ENOSPC : 0;
+
+	explicit_bzero(text, sizeof(text));
+	return rc || !fsync(fd) ? rc : -errno;
+}
+
+/* NFS may report a failure for a link that it has made, if it had to repeat the request: see O_EXCL in open(2). */
+static int link_once(const char *from, const char *to)
+{
+	int rc = link(from, to) ? -errno : 0;
+	struct stat st;
+
+	return rc && !stat(from, &st) && st.st_nlink == 2 ? 0 : rc;
+}
+
+/* The folder may have been removed, and created anew for another cluster, while the writer was suspended. If that
+ * happens after this check, the writer's unfinished file goes with it. */
+static bool is_latest(const char *folder, const struct roster *r)
+{
+	char why[CONFIG_WHY];
+	struct roster latest;
+
+	roster_file_read(folder, &latest, why);
+	return latest.generation == r->generation && !strcmp(latest.cluster, r->cluster);
+}
+
+static int create(const char *folder, const struct roster *before, const struct roster *next, const char *path)
+{
+	char unfinished[PATH_MAX];
+	int fd, rc;
+
+	snprintf(unfinished, sizeof(unfinished), "%s/" UNFINISHED_PREFIX "%" PRIu64 ".XXXXXX", folder,
+		 before->generation + 1);
+	fd = mkostemp(unfinished, O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	rc = write_text(fd, next);
+	close(fd);
+	if (!rc)
+		rc = is_latest(folder, before) ? link_once(unfinished, path) : -EEXIST;
+	unlink(unfinished);
+	return rc ? rc : files_sync_directory(folder);
+}
+
+/* The roster lists a server before it has a state directory. So a roster that is read now tells whether that is used. */
+static void remove_unused_state(const char *folder, uint64_t state)
+{
+	char path[CONFIG_PATH], why[CONFIG_WHY];
+	const struct dirent *entry;
+	struct roster latest;
+	DIR *dir;
+
+	if (roster_file_read(folder, &latest, why) || roster_find(&latest, state) >= 0)
+		return;
+	roster_file_state_path(folder, state, path);
+	dir = opendir(path);
+	if (!dir)
+		return;
+	while ((entry = readdir(dir)))
+		unlinkat(dirfd(dir), entry->d_name, 0);
+	closedir(dir);
+	rmdir(path);
+}
+
+/* Also what writers have left that were killed. */
+static void remove_outdated(const char *folder, const struct roster *written)
+{
+	DIR *dir = opendir(folder);
+	const struct dirent *entry;
+
+	if (!dir)
+		return;
+	while ((entry = readdir(dir))) {
+		uint64_t generation = number_in(entry->d_name, ROSTER_PREFIX, 10, '\0') |
+				      number_in(entry->d_name, UNFINISHED_PREFIX, 10, '.');
+		uint64_t state = number_in(entry->d_name, STATE_PREFIX, 16, '\0');
+
+		if (generation && generation + ROSTER_KEPT <= written->generation)
+			unlinkat(dirfd(dir), entry->d_name, 0);
+		if (state && roster_find(written, state) < 0)
+			remove_unused_state(folder, state);
+	}
+	closedir(dir);
+}
+
+int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why)
+{
+	uint64_t generation = before->generation + 1, latest;
+	char path[PATH_MAX];
+	int rc = create(folder, before, next, path_of(folder, generation, path));
+
+	if (rc && rc != -EEXIST)
+		return because(why, rc, "cannot create %s: %s; this folder needs free space and hard links", path,
+			       strerror(-rc));
+	if (!rc)
+		rc = find_latest(folder, &latest, why);
+	/* A writer that was stopped for long may find the name free again. */
+	if (!rc && latest >= generation + ROSTER_KEPT) {
+		unlink(path);
+		rc = -EEXIST;
+	}
+	if (rc)
+		return rc == -EEXIST ? because(why, rc, "%s has changed meanwhile; try again", folder) : rc;
+	next->generation = generation;
+	remove_outdated(folder, next);
+	return 0;
+}

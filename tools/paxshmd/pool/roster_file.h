@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * roster_file: the roster in a private folder that all hosts share, as `roster.GENERATION`.
+ *
+ * No file is ever changed. A writer links a complete file to the name of the next generation, which fails if another
+ * writer was first: a compare-and-swap. link(2) is atomic on NFS and Lustre, whereas flock(2) may be missing there, or
+ * exclude only the processes of one host.
+ *
+ * Errors are explained in why[CONFIG_WHY], with what to do about them.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_FILE_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_FILE_H
+
+#include "lib/job/pool_folder.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/pool/roster.h"
+
+#define ROSTER_FOLDER_MAX (CONFIG_PATH - sizeof("/state.0123456789abcdef")) /* bytes of the folder's path */
+#define ROSTER_KEPT 32u                                                     /* generations */
+
+/*
+ * Reads the latest generation. Returns 0, or:
+ *
+ *   -ENOENT                 there is no roster
+ *   -EPERM                  other users have access
+ *   -EBADMSG                the file is damaged; -EPROTONOSUPPORT: it is of a later version
+ *   another -errno          the file system failed
+ *
+ * After an error, only ret->generation is valid: it is that of the faulty file, or 0.
+ */
+int roster_file_read(const char *folder, struct roster *ret, char *why);
+
+/* Reads the latest generation before `generation` that is not damaged. False: there is none. */
+bool roster_file_read_earlier(const char *folder, uint64_t generation, struct roster *ret);
+
+/* Stores `next` as the generation after `before`, and removes old generations and the state directories of servers that
+ * it lacks. 0, and next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
+int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why);
+
+void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH]);
+
+#endif
