@@ -107,9 +107,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 		end(ls, c, now_ns, "%s: %s before hello", c->address, strerror(-event->result));
 	else
 		end(ls, c, now_ns, "%s closed the connection before sending a hello%s", c->address,
-		    c->dialled && ls->config.hello.level
-			    ? ": if its paxshmd is older than this one, install this version there"
-			    : "");
+		    c->dialled ? ": if its paxshmd is older than this one, install this version there" : "");
 }
 
 /* ---- connecting and being connected to ---- */

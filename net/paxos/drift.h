@@ -8,9 +8,8 @@
  * 50,000. CLOCK_MONOTONIC_RAW would spare us that, but programs compare the published end of their host's lease with
  * CLOCK_BOOTTIME, and it is their clock that must not run too slowly.
  *
- * So the host that trusts a lease counts it shorter, by what both clocks may differ (less), and the host that waits for
- * its end counts the agreed time. The first build of 0.1.0 counted the whole lease; waiting for such a lease takes
- * longer (plus).
+ * So the host that trusts a lease counts it shorter, by what both clocks may differ, and the host that waits for its
+ * end counts the agreed time.
  */
 #ifndef PAXSHM_NET_PAXOS_DRIFT_H
 #define PAXSHM_NET_PAXOS_DRIFT_H
@@ -26,22 +25,13 @@ static inline uint32_t drift_bound(uint32_t own_ppm)
 	return DRIFT_SLEW_PPM + own_ppm + (own_ppm * (DRIFT_SLEW_PPM / 1000) + 999) / 1000;
 }
 
-/* ns * 2 * ppm / of, rounded up. */
-static inline uint64_t paxos_drift(uint64_t ns, uint32_t ppm, uint32_t of)
-{
-	return ns / of * 2 * ppm + (ns % of * 2 * ppm + of - 1) / of;
-}
-
 /* What is left of a time `ns` that another clock counts, on a clock that may be slow where that one may be fast:
- * ns * (1 - d) / (1 + d). And how long to wait on one that may be fast until it has passed on one that may be slow:
- * ns * (1 + d) / (1 - d). */
+ * ns * (1 - d) / (1 + d), rounded down. */
 static inline uint64_t paxos_less_drift(uint64_t ns, uint32_t ppm)
 {
-	return ns - paxos_drift(ns, ppm, 1000000 + ppm);
-}
-static inline uint64_t paxos_plus_drift(uint64_t ns, uint32_t ppm)
-{
-	return ns + paxos_drift(ns, ppm, 1000000 - ppm);
+	uint64_t fast = 1000000 + ppm, slow = 1000000 - ppm;
+
+	return ns / fast * slow + ns % fast * slow / fast;
 }
 
 #endif

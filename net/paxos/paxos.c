@@ -225,9 +225,7 @@ static void on_installed(struct paxos_stepping *s, uint64_t slot)
 	s->p->fetch_at_ns = 0;
 }
 
-/* The lost state of this host may have promised its lease to any leader a moment ago. An agent of 0.1.0 promises the
- * first build of 0.1.0 a longer one. Compatibility: the longer wait ends with the first release that refuses all agents
- * of 0.1.0. */
+/* The lost state of this host may have promised its lease to any leader a moment ago. */
 static void on_votes(struct paxos_stepping *s, uint64_t ballot)
 {
 	struct paxos *p = s->p;
@@ -235,7 +233,7 @@ static void on_votes(struct paxos_stepping *s, uint64_t ballot)
 	ASSERT(!p->config.votes && paxos_voter(p, p->config.self) >= 0);
 	p->config.votes = true;
 	paxos_log_promise(p, ballot);
-	paxos_log_lease(p, s->now_ns + paxos_plus_drift(p->config.leader_lease_ns, p->config.drift_ppm), 0);
+	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, 0);
 	paxos_wait_for_leader(p, s->now_ns);
 }
 

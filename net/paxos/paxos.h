@@ -207,8 +207,8 @@ enum paxos_message_kind {
 	PAXOS_MOVE,   /* ballot, chosen, slot: a leader ends its office; this host is to be the next */
 };
 
-/* The leader ends its lease before a voter's promise can, whatever their clocks do. The caller must not pass on a
- * heartbeat without it. Compatibility: ends with the first release that refuses all agents of 0.1.0, which read it. */
+/* The leader ends its lease before a voter's promise can, whatever their clocks do.
+ * Compatibility: ends with 0.4.0. An agent of 0.2.0 drops a leader whose heartbeat does not say so. */
 #define PAXOS_BEAT_SHORT 1u
 
 struct paxos_entry {

@@ -8,10 +8,6 @@
 
 #define REKEY_RECORDS 65536u /* AES-GCM encrypts up to 2^24 of them with one key (RFC 8446, 5.5) */
 
-/* Agents of release 0.1.0 accept a first record of 1 KiB, and a post-quantum key share alone is longer. TLS permits a
- * handshake message to span records (RFC 8446, 5.1). */
-#define HANDSHAKE_FRAGMENT (1024u - RECORD_HEADER)
-
 /* ---- OpenSSL reads and writes the caller's memory ---- */
 
 static int bytes_write(BIO *bio, const char *bytes, int len)
@@ -66,8 +62,7 @@ static int set_up(struct tls_context *context)
 	    !BIO_meth_set_read(context->bytes, bytes_read) || !BIO_meth_set_ctrl(context->bytes, bytes_ctrl))
 		return -ENOSYS;
 	context->ssl = SSL_CTX_new(TLS_method());
-	if (!context->ssl || !SSL_CTX_set_num_tickets(context->ssl, 0) ||
-	    !SSL_CTX_set_max_send_fragment(context->ssl, HANDSHAKE_FRAGMENT))
+	if (!context->ssl || !SSL_CTX_set_num_tickets(context->ssl, 0))
 		return -ENOSYS;
 	for (uint32_t i = 0; i < context->keys.n; i++)
 		if (tls_key_number(context->keys.key[i], &context->key_numbers[i]))

@@ -46,18 +46,10 @@ __attribute__((format(printf, 3, 4))) static int refuse(struct tls_connection *s
 
 static int no_common_algorithm(struct tls_connection *s)
 {
-	const struct tls_policy *policy = &s->tls_context->policy;
-
-	if (!strstr(policy->suites, TLS1_3_RFC_AES_128_GCM_SHA256))
-		return refuse(s, 0,
-			      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s, "
-			      "and paxshm 0.1.0 needs " TLS1_3_RFC_AES_128_GCM_SHA256
-			      "; upgrade that host, or compare the policies (openssl.cnf)",
-			      policy->suites);
 	return refuse(s, 0,
 		      "the hosts have no cipher or key exchange in common: the crypto policy here permits %s; compare "
 		      "the policies (openssl.cnf)",
-		      policy->suites);
+		      s->tls_context->policy.suites);
 }
 
 static int refused_by_other(struct tls_connection *s, int alert)
@@ -228,8 +220,6 @@ int tls_handshake(struct tls_connection *s)
 		       "the peer does not have this host's key: it is not a paxshm agent of this cluster");
 		return tls_failed(s, out_len);
 	}
-	if (!SSL_set_max_send_fragment(s->ssl, TLS_READ_MAX) || !SSL_set_split_send_fragment(s->ssl, TLS_READ_MAX))
-		return tls_failed(s, out_len);
 	SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS); /* it would cost a malloc() and a free() for each record */
 	s->up = true;
 	return 0;

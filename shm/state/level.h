@@ -24,9 +24,9 @@ enum level {
 	LEVEL_END
 };
 
-#define LEVEL_OLDEST LEVEL_VOTERS /* of the builds that this one links with; the first build of 0.1.0 has level 0 */
+#define LEVEL_OLDEST LEVEL_PERMITS /* of the builds that this one links with: release 0.2.0 */
 #define LEVEL (LEVEL_END - 1u)
-#define LEVEL_MAX 7u /* what fits into a hello */
+#define LEVEL_MAX 7u /* what fits into a hello; docs/protocol.md says what follows */
 
 static inline uint32_t command_level(const struct command *c)
 {

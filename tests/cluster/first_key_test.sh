@@ -1,11 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of release 0.1.0 without a key, with insecure = yes, gets this version, then a key, then loses that line,
-# host by host, as paxshmd(8) describes. No host is cut off, and the holder of a lock keeps it.
+# A cluster without a key, with insecure = yes, gets a key and then loses that line, host by host, as paxshmd(8)
+# describes. No host is cut off, and the holder of a lock keeps it.
 set -u
 
-. tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 
 { printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -Ev '^paxshmd|damson' && echo 'insecure = yes'; } >"$work/conf"
@@ -14,7 +13,7 @@ for name in apple banana cherry; do
 	n=$((n + 1))
 	add_host $name 10.0.0.$n
 	cp "$work/conf" "$work/$name/etc/paxshm/paxshmd.conf"
-	start $name "$old/build/paxshmd" --config /etc/paxshm/paxshmd.conf --bootstrap
+	start $name paxshmd --config /etc/paxshm/paxshmd.conf --bootstrap
 done
 
 # links HOST SEALED: all votes are there, both links of this host are up, and so many of them are sealed.
@@ -27,11 +26,6 @@ for name in $hosts; do
 	until_true "$name serves" links $name 0
 done
 
-# update HOST: stops the old version and starts this one.
-update() {
-	kill "$(cat "$work/$1/keeper")" && wait "$(cat "$work/$1/keeper")"
-	start "$1" paxshmd --config /etc/paxshm/paxshmd.conf
-}
 # reload HOST: and waits until the next agent serves.
 reload() {
 	before=$(grep -c event=config.reloaded "$work/$1/log")
@@ -40,9 +34,6 @@ reload() {
 }
 more_reloads() { [ "$(grep -c event=config.reloaded "$work/$1/log")" -gt "$2" ]; }
 
-# The first one is updated without a key and gets it while the others are old; the others have it when they start.
-update apple
-until_true 'apple is updated' links apple 0
 on apple paxctl lock held -- sleep infinity &
 until_true 'apple holds a lock' on apple paxctl holder held
 held=$(on apple paxctl holder --json held | grep -E '"(pid|token)"')
@@ -53,9 +44,9 @@ until_true 'apple has a key, and plain links to those who have none' links apple
 sealed=0
 for name in banana cherry; do
 	on apple scp -p /etc/paxshm/key root@$name:/etc/paxshm/
-	update $name
+	reload $name
 	sealed=$((sealed + 1))
-	until_true "$name is updated, and its links to hosts with a key are sealed" links $name $sealed
+	until_true "$name has the key, and its links to hosts with a key are sealed" links $name $sealed
 done
 until_true 'all links are sealed' links apple 2
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Relays beside a voter and an observer of release 0.1.0, under leaders of both versions, and with an observer that the
+# Relays beside a voter and an observer of release 0.2.0, under leaders of both versions, and with an observer that the
 # others cannot reach. Programs on all observers take turns in each of these states.
 # shellcheck disable=SC2016,SC2086,SC2317
 set -u
@@ -12,25 +12,21 @@ set -u
 config=/etc/paxshm/paxshmd.conf
 paxshmd --create-key "$work/key" >/dev/null || exit 1
 {
-	echo 'cluster = "mixed"'
+	printf '%s\n' 'cluster = "mixed"' 'relay_group = 2'
 	for n in 1 2 3 5 6 7 8; do
 		[ $n -le 3 ] && role=voter || role=observer
 		echo "host \"h$n\" { id = $n  address = \"10.0.0.$n:7411\"  role = $role }"
 	done
 } >"$work/conf"
 
-# Observers 5 and 6 are one group, 7 and 8 another. Hosts 3 and 8 run 0.1.0.
+# Observers 5 and 6 are one group, 7 and 8 another. Hosts 3 and 8 run 0.2.0.
 for n in 1 2 3 5 6 7 8; do
 	add_host h$n 10.0.0.$n
 	cp "$work/conf" "$work/h$n/$config"
 	cp -p "$work/key" "$work/h$n/etc/paxshm/key"
 	[ $n -le 3 ] && first=--bootstrap || first=
-	if [ $n = 3 ] || [ $n = 8 ]; then
-		start h$n "$old/build/paxshmd" --config $config $first
-	else
-		echo 'relay_group = 2' >>"$work/h$n/$config"
-		start h$n paxshmd --config $config $first
-	fi
+	[ $n = 3 ] || [ $n = 8 ] && program=$old/build/paxshmd || program=paxshmd
+	start h$n "$program" --config $config $first
 done
 for name in $hosts; do
 	until_true "$name serves" on "$name" paxctl status --settled
@@ -58,28 +54,22 @@ has_relay() {
 
 leads() { on h1 paxctl leader move "$1" && on h6 paxctl leader | grep -q "$1"; }
 
-# user_seen SENDER RECEIVER REPLY: the receiver replies with the sender's uid, if it knows it.
-user_seen() { [ "$(on "$1" paxctl call -w 5 "who-$2" '')" = "$3" ]; }
+# user_seen SENDER RECEIVER: the receiver replies with the sender's uid, if it knows it.
+user_seen() { [ "$(on "$1" paxctl call -w 5 "who-$2" '')" = uid=0 ]; }
 
 for name in h5 h8; do
 	on $name paxctl ensure "who-$name" -- paxctl recv -- sh -c 'echo "uid=$PAXSHM_SENDER_UID"' >/dev/null
 done
-until_true 'a message from a host of 0.1.0 has no user' user_seen h3 h5 uid=
-until_true 'a message to a host of 0.1.0 has no user' user_seen h1 h8 uid=
-until_true 'a message between new hosts has a user' user_seen h1 h5 uid=0
+until_true 'a message from a host of 0.2.0 has a user' user_seen h3 h5
+until_true 'a message to a host of 0.2.0 has a user' user_seen h1 h8
 on h1 paxctl stop who-h5 && on h1 paxctl stop who-h8 || fail 'the receivers do not stop'
 
 until_true 'h1 leads' leads h1
 until_true 'h1 has a relay' has_relay h1
 take_turns 'a new leader'
-grep 'event=relay.chosen host=[78]' "$work"/*/log && fail 'the observer of 0.1.0 is a relay, or has one'
-
-# The search for a deadlock reaches the observer of 0.1.0, which ignores it.
-on h8 paxctl lock -w 20 searched -- nsenter -t "$(cat "$work/h5/pid")" -m -n -u -- paxctl why --json searched |
-	grep -q '"deadlock": *null' || fail 'why does not answer for a holder on a host of 0.1.0'
 
 until_true 'h3 leads' leads h3
-take_turns 'a leader of 0.1.0'
+take_turns 'a leader of 0.2.0'
 
 until_true 'h2 leads' leads h2
 until_true 'h2 has a relay' has_relay h2

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that run hosts of release 0.1.0 beside those of this version. Builds $old_programs of $old_commit, from
-# the history of this repository, into "$old/build".
+# Read by tests that run an earlier release beside this version. Builds $old_programs of $old_commit, from the history
+# of this repository, into "$old/build". The default is the release before, 0.2.0.
 # shellcheck shell=sh disable=SC2034
 
-: "${old_commit:=5bef4d2}" "${old_programs:=build/paxshmd build/paxctl}"
+: "${old_commit:=5f304161}" "${old_programs:=build/paxshmd build/paxctl}"
 old=$(realpath "${BUILD:-build}")/$old_commit
 
 build_old() {

@@ -5,7 +5,6 @@
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
-old_commit=5f304161
 . tests/cluster/old_release.sh
 BUILD=$(realpath "${BUILD:-build}")
 if [ "${1:-}" != inside ]; then

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of release 0.1.0 with encrypted links is upgraded host by host, and one host goes back and forth. Locks of
+# A cluster of release 0.2.0 with encrypted links is upgraded host by host, and one host goes back and forth. Locks of
 # other hosts stay with their holders, programs take turns all the time, and names work between both versions.
 set -u
 
@@ -66,7 +66,7 @@ for name in apple damson; do
 		fail "a program of a batch job fails on $name"
 done
 grep -q 'job 7' "$work/why.apple" || fail "the upgraded host does not show the job: $(cat "$work/why.apple")"
-on apple paxctl ls | grep -q ' held$' || fail 'ls fails to list a lock of a host that cannot tell its job'
+on apple paxctl ls | grep -q ' held$' || fail 'ls fails to list a lock of a host of the release before'
 
 : >"$work/done"
 wait $turns
@@ -83,5 +83,5 @@ on damson paxctl run job -- true || fail 'names cannot be used when all hosts ar
 # A host can still go back.
 install banana "$old/build/paxshmd"
 on banana paxctl run job -- true || fail 'a host that went back cannot use a name'
-grep -E 'event=peer.(bad|too_old)' "$work"/*/log && fail 'a host of 0.1.0 was refused'
+grep -E 'event=peer.(bad|too_old)' "$work"/*/log && fail 'a host of 0.2.0 was refused'
 exit $bad

@@ -6,7 +6,6 @@
 # shellcheck disable=SC2016,SC2317
 set -u
 
-old_commit=5f304161
 . tests/cluster/old_release.sh
 
 if [ "${1:-}" != inside ]; then

@@ -12,6 +12,7 @@ case ${1:-} in
 	if [ "$(id -u)" != 0 ] || ! unshare -mp --fork setpriv --reuid 1 --regid 1 --clear-groups true 2>/dev/null; then
 		skip 'spaces with real users (needs root, setpriv and namespaces)'
 	fi
+	old_commit=5bef4d2
 	. tests/cluster/old_release.sh
 	python=$BUILD/python
 	share_with_users tests/cluster/spaces_test.sh tests/cluster/expect.sh

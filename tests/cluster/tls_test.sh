@@ -94,13 +94,6 @@ stays_down
 links "$before" '' "$new" ''
 links "$new" '' "$before" ''
 
-pair "$before" '' "$new" "Ciphersuites = $aes256"
-until_true 'banana names the cipher that apple needs' grep -q "permits $aes256, and paxshm 0.1.0 needs $aes128" "$work/banana/log"
-stays_down
-pair "$new" "Ciphersuites = $aes256" "$before" ''
-until_true 'apple names the cipher that banana needs' grep -q "permits $aes256, and paxshm 0.1.0 needs $aes128" "$work/apple/log"
-stays_down
-
 pair "$before" keyless "$new" ''
 both_log 'event=link.up .*sealed=no'
 pair "$new" keyless "$before" ''
@@ -119,7 +112,7 @@ refused() {
 if ldd "$new" | grep -q 'libssl\.so\.1'; then
 	not_tried 'a long key share, and an OpenSSL without providers (this one has neither)'
 else
-	# This key share is as long as a post-quantum one, and longer than the first record that the release before accepts.
+	# This key share is as long as a post-quantum one. The release before splits it over several records.
 	links "$before" '' "$new" 'Groups = ffdhe8192:X25519'
 	links "$new" '' "$before" 'Groups = ffdhe8192:X25519'
 

@@ -536,7 +536,7 @@ void host_start(struct sim *s, struct host *h)
 
 	h->config.seed = random_next(&s->random);
 	h->config.nonce = random_next(&s->random) | 1;
-	h->config.levels_planted = permits_host_is_old(s, h->id) ? (uint32_t)LEVEL_FEED - LEVEL : values_levels_planted(s, h->id);
+	h->config.levels_planted = permits_host_is_old(s, h->id) ? (uint32_t)LEVEL_OLDEST - LEVEL : 0;
 	h->withheld = GRANTS_ALLOWED;
 	disk_read(s, h, fresh);
 	if (fresh && sim_chance(s, 1, 8))

@@ -165,8 +165,7 @@ uint64_t sim_era_ns(const struct sim *s)
 
 uint64_t sim_host_death_ns(const struct sim *s)
 {
-	/* A leader that does not know who renewed it waits for the fastest clock, by a clock that may be the slowest. */
-	uint64_t lease_ns = paxos_plus_drift(s->plan.host_lease_ns, drift_bound(s->plan.told_ppm));
+	uint64_t lease_ns = s->plan.host_lease_ns; /* by a clock that may be the slowest */
 
 	lease_ns += lease_ns / 1000000 * 2 * (uint64_t)s->plan.drift_ppm;
 	return lease_ns + 2 * s->plan.leader_lease_ns + SLACK_NS;

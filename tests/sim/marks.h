@@ -203,11 +203,9 @@
 	M(PERMIT_WAITED_FOR, 1, "moments with all permits of a semaphore taken, and a host waiting for one") \
 	M(PERMITS_DRAINED, 1, "moments with a semaphore waited for in another mode, or with another limit") \
 	M(PERMITS_SWEPT, 1, "semaphores of which a sweep freed several permits") \
-	M(REFUSED_FOR_OLD_HOST, 1, "calls refused because a host had an earlier build") \
 	M(READ_REFUSED, 1, "looks with an old token, refused by the resource") \
 	M(VALUE_READ, 1, "values read by a holder") \
 	M(VALUE_WRITTEN, 1, "values written or erased") \
-	M(VALUE_TOO_OLD, 1, "calls about values that were refused beside older hosts") \
 	M(COUNTED, 1, "additions to a counter whose lock was free") \
 	M(COUNTED_IN_TURN, 1, "additions that waited for the lock") \
 	M(COUNT_LOST, 0, "additions whose answer was lost with a snapshot or an incarnation") \

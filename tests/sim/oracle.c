@@ -473,10 +473,6 @@ static void answered(struct sim *s, struct host *h, struct client *c, struct thr
 	s->history = hash_bytes(s->history ^ s->now_ns, answer, sizeof(*answer));
 	trace(s, "host %u tells program %u, call %u: %d, token %llu%s", h->id, c->id, answer->call, answer->result,
 	      (ull)answer->token, answer->flags & COMPLETION_DIED ? ", owner died" : "");
-	if (answer->result == -EOPNOTSUPP && s->plan.old_host) {
-		sim_mark(s, MARK_REFUSED_FOR_OLD_HOST);
-		return;
-	}
 	switch (t->state) {
 	case THREAD_WAITS:
 		acquire_answered(s, h, c, t, answer);

@@ -46,13 +46,11 @@ void permits_tick(struct sim *s)
 void permits_check_level(struct sim *s, const struct command *c, uint64_t slot)
 {
 	uint64_t registered = reference_alive(s, s->plan.old_host);
-	bool is_newest = c->flags & COMMAND_DISMISS || c->kind >= COMMAND_EXPIRE_DEATHS;
-	uint8_t level = is_newest ? LEVEL_EXPIRY : LEVEL_PERMITS; /* not command_level(), which is under test */
+	bool is_newest = c->flags & COMMAND_DISMISS || c->kind >= COMMAND_EXPIRE_DEATHS; /* not command_level() */
 
 	CHECK(s,
-	      !(c->flags & (COMMAND_LIMIT | COMMAND_DISMISS) || c->kind >= COMMAND_CONVERT) || !registered ||
-		      level <= s->level_before_old_host || !s->host[s->plan.old_host].config.levels_planted ||
-		      slot <= registered + s->plan.limits.window,
+	      !is_newest || !registered || s->level_before_old_host >= LEVEL_EXPIRY ||
+		      !s->host[s->plan.old_host].config.levels_planted || slot <= registered + s->plan.limits.window,
 	      "slot %llu has a command that host %u cannot read", (ull)slot, s->plan.old_host);
 }
 

@@ -507,7 +507,6 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 
 	CHECK(s, c->host >= 1 && c->host <= s->n_hosts, "slot %llu: a command of host %u", (unsigned long long)slot, c->host);
 	s->tally->commands++;
-	values_check_level(s, c);
 	permits_check_level(s, c, slot);
 	if (c->number && !take_number(s, c))
 		return;

@@ -8,16 +8,12 @@
 
 #include <errno.h>
 
-#include "shm/state/level.h"
-#include "tests/shm/state/command_name.h"
-
 /* One seed of four. With fewer cells, a value would keep a long key out of the table for good. */
 void values_plan(struct sim *s)
 {
 	uint64_t dice = hash_mix(s->options.seed ^ 0x7a1e);
 
 	s->values.on = dice % 4 == 0 && s->plan.limits.capacity.cells >= 12;
-	s->values.too_old = s->values.on && dice / 4 % 8 == 0 && !s->plan.wish_ns;
 	if (s->values.on) { /* holders follow each other closely, and have a thread to spare */
 		s->plan.threads = SIM_THREADS;
 		s->plan.hot_keys = MIN(s->plan.hot_keys, SIM_VALUES);
@@ -25,13 +21,6 @@ void values_plan(struct sim *s)
 	}
 	if (s->values.on && dice / 32 % 4)
 		s->plan.nonsense_ns = 0; /* after which reads prove nothing */
-	if (s->values.too_old)
-		s->plan.p_share = s->plan.p_permit = s->plan.old_host = 0; /* no conversions, no permits */
-}
-
-uint32_t values_levels_planted(const struct sim *s, uint16_t host)
-{
-	return s->values.too_old && host <= s->plan.voters / 2 + 1 ? (uint32_t)LEVEL_FEED - LEVEL : 0;
 }
 
 static bool may_have_value(const struct sim *s, uint32_t key)
@@ -230,17 +219,15 @@ static void count_told(struct sim *s, const struct thread *t, const struct ring_
 	all->drawn[all->n_drawn++ % ARRAY_LEN(all->drawn)] = number;
 }
 
-static bool is_refusal(const struct sim *s, const struct thread *t, int result)
+static bool is_refusal(const struct thread *t, int result)
 {
 	return result == -ENOSPC || (result == -ENETUNREACH && t->flags & REQUEST_RETURN) ||
-	       (t->cancelled && result == t->reason) || (result == -EOPNOTSUPP && s->values.too_old);
+	       (t->cancelled && result == t->reason);
 }
 
 void values_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer)
 {
-	if (answer->result == -EOPNOTSUPP)
-		sim_mark(s, MARK_VALUE_TOO_OLD);
-	if (is_refusal(s, t, answer->result))
+	if (is_refusal(t, answer->result))
 		return;
 	if (t->valuing.op == REQUEST_VALUE)
 		read_told(s, c, t, answer);
@@ -318,12 +305,6 @@ void values_apply(struct sim *s, struct key *k, const struct command *c)
 		apply_write(s, k, c, s->values.text[k - s->key]);
 	else if (c->kind == COMMAND_ADD && (is_holders || !l->mode))
 		apply_add(s, k, c, s->values.text[k - s->key]);
-}
-
-void values_check_level(struct sim *s, const struct command *c)
-{
-	CHECK(s, !s->values.too_old || command_level(c) < LEVEL_PERMITS,
-	      "the log has a command that a majority of the voters cannot read: %s", command_name(c->kind));
 }
 
 uint32_t values_unheld(const struct sim *s)

@@ -31,7 +31,6 @@ struct valuing {
 
 struct sim_values {
 	bool on;
-	bool too_old; /* a majority of the voters has a build without values */
 	int64_t calls;
 	char text[SIM_VALUES + 1][VALUE_MAX + 1]; /* [key]: the reference's; "": none */
 	int64_t drawn[64];                        /* the last numbers that programs were told */
@@ -39,7 +38,6 @@ struct sim_values {
 };
 
 void values_plan(struct sim *s);
-uint32_t values_levels_planted(const struct sim *s, uint16_t host);
 
 /* ---- programs ---- */
 
@@ -55,7 +53,6 @@ void values_told(struct sim *s, struct client *c, struct thread *t, const struct
 const char *values_of(const struct sim *s, const struct key *k); /* "": it has none */
 uint32_t values_unheld(const struct sim *s);                     /* rows that are kept for a value */
 void values_apply(struct sim *s, struct key *k, const struct command *c);
-void values_check_level(struct sim *s, const struct command *c);
 void values_compare(struct sim *s, const struct host *h, const struct key *k, uint32_t row);
 void values_end(struct sim *s);
 

@@ -112,8 +112,8 @@ static inline size_t frame_wrap(unsigned char *frame, size_t cap, const struct w
 
 #define NOT_WANTED UINT64_MAX /* in MSG_SNAPSHOT_HAVE: send no more */
 /* A flag in the stamp of a RENEW, which the leader returns unchanged: this host's lease ends before the leader's
- * count of it, whatever their clocks do. A peer that does not set it is dropped. No clock reaches this bit.
- * Compatibility: ends with the first release that refuses all agents of 0.1.0, which read it. */
+ * count of it, whatever their clocks do. No clock reaches this bit.
+ * Compatibility: ends with 0.4.0. An agent of 0.2.0 drops a peer that does not set it. */
 #define RENEW_SHORT (1ull << 63)
 
 #endif

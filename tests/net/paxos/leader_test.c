@@ -625,12 +625,10 @@ Test(leader, drift_is_reckoned_from_the_fastest_clock_to_the_slowest)
 	for (unsigned i = 0; i < ARRAY_LEN(times); i++)
 		for (unsigned j = 0; j < ARRAY_LEN(ppms); j++) {
 			uint64_t ns = times[i], slow = 1000000 - ppms[j], fast = 1000000 + ppms[j];
-			uint64_t less = paxos_less_drift(ns, ppms[j]), plus = paxos_plus_drift(ns, ppms[j]);
+			uint64_t less = paxos_less_drift(ns, ppms[j]);
 
 			cr_expect_leq(less * fast, ns * slow, "%lu ns, %u ppm", ns, ppms[j]);
 			cr_expect_gt((less + 1) * fast, ns * slow, "and nothing is given away");
-			cr_expect_geq(plus * slow, ns * fast, "%lu ns, %u ppm", ns, ppms[j]);
-			cr_expect_lt((plus - 1) * slow, ns * fast, "nor waited for");
 		}
 }
 

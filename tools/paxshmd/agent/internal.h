@@ -305,11 +305,10 @@ static inline int agent_voter(const struct agent *a, uint16_t host)
 	return voter_list_place(&a->state.header->voters, host);
 }
 
-/* Whether the leader may hold back slots for this host. A voter without a vote is about to get one, and an agent of
- * 0.1.0 cannot ask for what it lacks. Compatibility: that ends with the first release that refuses all such agents. */
+/* Whether the leader may hold back slots for this host. A voter without a vote is about to get one. */
 static inline bool feed_is_batched(const struct agent *a, uint16_t host)
 {
-	return agent_voter(a, host) < 0 && level_of_peer(a, host, LEVEL_FEED) == KNOWN_YES;
+	return agent_voter(a, host) < 0;
 }
 
 /* The slot of a round that ended a leader lease ago, which every host should have by now. A heartbeat to observers

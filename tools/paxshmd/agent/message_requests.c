@@ -15,7 +15,7 @@ static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 	if (a->quorum.none)
 		return -ENETUNREACH;
 	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
-	bool may_lag = a->commands.leading || feed_may_lag(a);
+	bool may_lag = a->commands.leading || a->linked[a->paxos.leader]; /* it may hold back the grant */
 
 	if (!v.delegation)
 		return may_lag ? a->paxos.leader : -ESRCH;

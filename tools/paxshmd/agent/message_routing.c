@@ -316,15 +316,9 @@ static void forward(struct agent *a, enum agent_frame_kind kind, const struct ro
 		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = -ENETUNREACH });
 }
 
-/* An agent of release 0.1.0 forwards frames without HOPS_UNTRUSTED, wherever they came from. */
-static bool is_trusted_link(const struct agent *a, uint16_t link)
-{
-	return a->messaging.encrypted[link] && level_of_peer(a, link, LEVEL_FEED) == KNOWN_YES;
-}
-
 void receive_message_frame(struct agent *a, enum agent_frame_kind kind, struct route route, struct reader *r)
 {
-	route.trusted &= is_trusted_link(a, route.link);
+	route.trusted &= a->messaging.encrypted[route.link];
 	observer_link_keep(a, route.link);
 	if (route.to != a->config.self)
 		forward(a, kind, &route, r);

@@ -356,9 +356,9 @@ Test(message_delivery, two_observers_without_a_link_reach_each_other_through_the
 	cr_assert_eq(result_of(&hosts[4], call), -ENETUNREACH);
 }
 
-Test(message_delivery, a_uid_is_trusted_only_if_every_link_on_the_way_is_encrypted_and_ends_at_a_new_agent)
+Test(message_delivery, a_uid_is_trusted_only_if_every_link_on_the_way_is_encrypted)
 {
-	enum { ALL_IS_WELL, FIRST_IS_PLAIN, SECOND_IS_PLAIN, SENDER_IS_OLD, LEADER_IS_OLD, CASES };
+	enum { ALL_IS_WELL, FIRST_IS_PLAIN, SECOND_IS_PLAIN, CASES };
 	struct stored_message stored;
 	uint32_t from, to;
 
@@ -368,10 +368,6 @@ Test(message_delivery, a_uid_is_trusted_only_if_every_link_on_the_way_is_encrypt
 
 		between->messaging.encrypted[4] = c != FIRST_IS_PLAIN;
 		receiver->messaging.encrypted[leader()] = c != SECOND_IS_PLAIN;
-		if (c == SENDER_IS_OLD)
-			between->levels.peer[4].level = LEVEL_VOTERS;
-		if (c == LEADER_IS_OLD)
-			receiver->levels.peer[leader()].level = LEVEL_VOTERS;
 		send_to_holder(&hosts[4], from, "order");
 		settle();
 		got(&hosts[5], to, "order", &stored);

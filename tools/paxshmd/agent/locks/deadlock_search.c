@@ -189,14 +189,13 @@ static void take_edges(struct agent *a, struct search *s, uint8_t node, const st
 
 /* ---- queries ---- */
 
-/* An agent of an earlier release ignores the query; a search need not wait for one that is known. */
 static void ask_host(struct agent *a, struct search *s, uint16_t host, uint8_t node, const struct edge_query *q)
 {
 	if (host == a->config.self) {
 		struct edge edges[EDGES_MAX];
 
 		take_edges(a, s, node, edges, edges_find(a, q, edges));
-	} else if (host_table_alive(a->tables, host) && level_of_peer(a, host, LEVEL_PERMITS) != KNOWN_NO) {
+	} else if (host_table_alive(a->tables, host)) {
 		send_edge_query(a, host, s->number, node, q);
 		s->unanswered++;
 	}

@@ -46,15 +46,10 @@ static bool is_delegated_to(const struct agent *a, uint32_t row, uint16_t host, 
 	return v.host == host && v.delegation == delegation;
 }
 
-/* A leader of 0.1.0 drops a routed hand-off. Compatibility: that condition ends with the first release that refuses all
- * agents of 0.1.0. */
+/* On a link of its own, or through the leader. */
 static bool can_reach(const struct agent *a, uint16_t host)
 {
-	uint16_t leader = a->paxos.leader;
-
-	if (a->linked[host])
-		return true;
-	return host != a->config.self && a->linked[leader] && level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
+	return a->linked[host] || (host != a->config.self && a->linked[a->paxos.leader]);
 }
 
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release)

@@ -398,16 +398,9 @@ void feed_link(struct agent *a, uint16_t host, bool is_fed)
 
 /* ---- a host that finds its tables too old ---- */
 
-bool feed_may_lag(const struct agent *a)
-{
-	uint16_t leader = a->paxos.leader;
-
-	return a->linked[leader] && level_of_peer(a, leader, LEVEL_FEED) == KNOWN_YES;
-}
-
 void send_feed_wanted(struct agent *a)
 {
-	if (!feed_may_lag(a))
+	if (!a->linked[a->paxos.leader])
 		return;
 	struct writer w = agent_frame_begin(a, MSG_FEED_WANTED);
 

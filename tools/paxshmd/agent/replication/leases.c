@@ -43,13 +43,6 @@ bool leases_allow_grants(const struct agent *a)
 	return a->now_ns + own_lease_ns(a) / 2 < a->leases.deadline_ns;
 }
 
-/* The longest lease that a former leader can have renewed, by our clock: a leader of 0.1.0 also serves the first build
- * of 0.1.0, which trusts leases longer. Compatibility: ends with the first release that refuses all agents of 0.1.0. */
-static uint64_t longest_lease_ns(const struct agent *a)
-{
-	return paxos_plus_drift(a->config.host_lease_ns, a->paxos.config.drift_ppm);
-}
-
 /* No other host can ever lead, and this one does not declare itself down. */
 static bool alone(const struct agent *a)
 {
@@ -192,7 +185,6 @@ void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 		if (!l->incarnation)
 			continue;
 		l->ends_ns = a->now_ns + l->left_ns;
-		l->renewed_ns = a->now_ns - (a->config.host_lease_ns - MIN(l->left_ns, a->config.host_lease_ns));
 		l->condemned = 0; /* a HOST_DOWN of that ballot is void from here on */
 	}
 	a->leases.passed_ballot = 0;
@@ -235,15 +227,14 @@ static void declare_down(struct agent *a, uint16_t host)
 	if (l->condemned != l->incarnation)
 		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
 			  (unsigned long long)l->incarnation,
-			  (unsigned long long)((a->now_ns - l->renewed_ns) / NS_PER_MS));
+			  (unsigned long long)((a->now_ns - l->ends_ns + a->config.host_lease_ns) / NS_PER_MS));
 	end_incarnation(a, host, l->incarnation);
 }
 
 /* Never shortens a lease that was granted before. */
-static void count_from_now(const struct agent *a, struct host_lease *l, uint64_t lease_ns)
+static void count_from_now(const struct agent *a, struct host_lease *l)
 {
-	l->renewed_ns = a->now_ns;
-	l->ends_ns = MAX(l->ends_ns, a->now_ns + lease_ns);
+	l->ends_ns = MAX(l->ends_ns, a->now_ns + a->config.host_lease_ns);
 }
 
 /* A voter may lead before it is registered. An incarnation of an earlier state of its host ends like any other. */
@@ -268,7 +259,7 @@ static void look_at_host(struct agent *a, uint16_t host, bool late)
 		return;
 	if (l->incarnation != alive || is_own(a, host) || late) {
 		l->incarnation = alive;
-		count_from_now(a, l, longest_lease_ns(a));
+		count_from_now(a, l);
 	}
 	if (a->now_ns >= l->ends_ns)
 		declare_down(a, host);
@@ -352,7 +343,7 @@ void leases_stop_leading(struct agent *a)
 	if (a->now_ns >= a->paxos.lease_until_ns || looks_late(a) || a->grants_paused)
 		return;
 	if (is_own(a, a->config.self))
-		count_from_now(a, &a->leases.hosts[a->config.self], a->config.host_lease_ns);
+		count_from_now(a, &a->leases.hosts[a->config.self]);
 	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++)
 		l->left_ns = l->ends_ns > a->now_ns ? l->ends_ns - a->now_ns : 0;
 	a->leases.passed_ballot = a->tables->agreed.leads;
@@ -372,7 +363,7 @@ void receive_leases(struct agent *a, struct reader *r)
 
 		if (host >= HOSTS_MAX)
 			return;
-		left_ns = MIN(left_ns, longest_lease_ns(a));
+		left_ns = MIN(left_ns, a->config.host_lease_ns);
 		a->leases.hosts[host] = (struct host_lease){ .incarnation = incarnation, .left_ns = left_ns };
 	}
 	if (reader_done(r))
@@ -418,16 +409,10 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r);
 
-	if (!reader_done(r))
-		return;
-	if (!(stamp_ns & RENEW_SHORT)) {
-		agent_bad_peer(a, from, LONG_LEASES);
-		return;
-	}
-	if (!may_renew(a, from, incarnation))
+	if (!reader_done(r) || !may_renew(a, from, incarnation))
 		return;
 	a->leases.hosts[from].incarnation = incarnation;
-	count_from_now(a, &a->leases.hosts[from], a->config.host_lease_ns);
+	count_from_now(a, &a->leases.hosts[from]);
 	if (!renewal_limit_has_passed(a))
 		send_renewed(a, from, incarnation, stamp_ns);
 }

@@ -15,15 +15,15 @@
  * a cluster would take messages in the square of its size. It refuses a command that comes in that moment, and the host
  * of the command then asks for the level.
  *
- * A hello never carries less than LEVEL_OLDEST. The first build of 0.1.0 takes such a hello for an unknown version and
- * closes the connection, so no frame is ever exchanged with it.
+ * A hello never carries less than LEVEL_OLDEST, which keeps agents of 0.1.0 out: such an agent closes the link, or
+ * ignores all that arrives on it. A peer's hello says what its cluster uses and not what its build can read, so no
+ * peer is refused for a low level there. Only its announcement counts.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 
-#define AGAIN_BEATS 8u  /* from one announcement to the next, while it is not acknowledged */
-#define SILENT_LINKS 3u /* in a row that end before LEVEL: the peer cannot read our hello */
+#define AGAIN_BEATS 8u /* from one announcement to the next, while it is not acknowledged */
 
 uint32_t level_own(const struct agent *a)
 {
@@ -97,22 +97,6 @@ static void repeat(struct agent *a)
 	}
 }
 
-/* An agent that connects to this host and cannot read its hello closes the link before it sends anything. */
-void levels_link_down(struct agent *a, uint16_t host)
-{
-	struct peer_level *p = &a->levels.peer[host];
-
-	a->levels.look = true;
-	if (!a->linked[host] || p->known || !p->may_be_too_old || p->silent_links == SILENT_LINKS)
-		return;
-	if (++p->silent_links == SILENT_LINKS)
-		agent_log(
-			a, LOG_ERR,
-			"event=peer.too_old host=%u text=\"that host closes every link after this host's hello, as the "
-			"first build of 0.1.0 does. This version refuses that build: install this version there\"",
-			host);
-}
-
 void receive_level(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct peer_level *p = &a->levels.peer[from];
@@ -127,7 +111,6 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 	p->known = true;
 	p->level = level;
 	p->heard |= heard;
-	p->silent_links = 0;
 	publish(a, from);
 	if (level < level_required(a)) {
 		agent_bad_peer(
@@ -148,12 +131,16 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
-	a->levels.peer[host] = (struct peer_level){
-		.ahead = hello->level > level_own(a),
-		.may_be_too_old = !hello->level,
-		.silent_links = a->levels.peer[host].silent_links,
-	};
-	if (!a->levels.peer[host].ahead)
+	struct peer_level *p = &a->levels.peer[host];
+	bool is_too_old = hello->level < LEVEL_VOTERS; /* the least that a hello of 0.2.0 carries */
+
+	if (is_too_old && !p->is_too_old) /* it may close the link before it announces anything */
+		agent_log(a, LOG_ERR,
+			  "event=peer.too_old host=%u text=\"that host runs paxshmd 0.1.0, which cannot join a cluster "
+			  "of this version: install this version there, and restart paxshmd\"",
+			  host);
+	*p = (struct peer_level){ .ahead = hello->level > level_own(a), .is_too_old = is_too_old };
+	if (!p->ahead)
 		return true;
 	agent_log(a, LOG_ERR,
 		  "event=level.refused peer=%u level=%u own=%u text=\"this paxshmd is too old for what the cluster "

@@ -39,7 +39,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 
 void link_down(struct agent *a, uint16_t host)
 {
-	levels_link_down(a, host);
+	levels_hosts_changed(a);
 	a->linked[host] = false;
 	observer_link_down(a, host);
 	feed_link(a, host, false);
@@ -72,10 +72,6 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 
 	if (wire_get_paxos(e->bytes, e->len, &message, entries, a->config.limits.value_max) < 0) {
 		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
-		return;
-	}
-	if (message.kind == PAXOS_BEAT && !message.flag && message.slot != PAXOS_BEAT_SHORT) {
-		agent_bad_peer(a, e->from, LONG_LEASES);
 		return;
 	}
 	if (!era_allows(a, e->from, &message))

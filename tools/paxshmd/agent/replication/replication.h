@@ -110,8 +110,7 @@ void feed_pass_on(struct agent *a, uint16_t host, uint64_t after, uint64_t last)
 void feed_flush(struct agent *a); /* sends what must not wait; after apply_chosen() */
 void feed_turn(struct agent *a);
 uint64_t feed_wake_at(const struct agent *a);
-bool feed_may_lag(const struct agent *a); /* the leader may hold back slots for this host */
-void send_feed_wanted(struct agent *a);   /* then: asks for them */
+void send_feed_wanted(struct agent *a); /* then: asks for them */
 void receive_feed_wanted(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- feed_pace.c: the leader waits for observers that fall behind ---- */
@@ -265,12 +264,9 @@ uint64_t commands_wake_at(const struct agent *a);
 
 /* ---- leases.c: how long this host may use its locks, and which hosts are alive ---- */
 
-/* Why a peer is dropped whose heartbeat lacks PAXOS_BEAT_SHORT, or whose RENEW lacks RENEW_SHORT. */
-#define LONG_LEASES "it trusts leases for too long, as the first build of 0.1.0 does: install this version there"
-
 /* The leader's view of another host. */
 struct host_lease {
-	uint64_t incarnation, renewed_ns;
+	uint64_t incarnation;
 	uint64_t ends_ns;   /* by our clock: not declared down before this */
 	uint64_t condemned; /* an incarnation that was proposed to be down: never renewed again */
 	uint64_t left_ns;   /* of the lease, when the leader of `passed_ballot` stopped renewing */
@@ -381,13 +377,12 @@ enum known {
 };
 
 struct peer_level {
-	bool known;           /* its level */
-	uint8_t level;        /* of its build */
-	bool heard;           /* it has acknowledged our announcement */
-	bool waits;           /* our last announcement said that the lowest level is not known yet */
-	bool ahead;           /* its cluster uses a level that this build does not have: its frames are ignored */
-	bool may_be_too_old;  /* its hello carries no level */
-	uint8_t silent_links; /* in a row that ended before it announced its level */
+	bool known;      /* its level */
+	uint8_t level;   /* of its build */
+	bool heard;      /* it has acknowledged our announcement */
+	bool waits;      /* our last announcement said that the lowest level is not known yet */
+	bool ahead;      /* its cluster uses a level that this build does not have: its frames are ignored */
+	bool is_too_old; /* its hello is one of release 0.1.0, and the log has said so */
 };
 
 struct levels {
@@ -412,11 +407,10 @@ bool level_use(struct agent *a, uint32_t level);   /* leading: whether to accept
  * it. */
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello);
 void levels_link_up(struct agent *a, uint16_t host);
-void levels_link_down(struct agent *a, uint16_t host); /* while the host still counts as linked */
 void receive_level(struct agent *a, uint16_t from, struct reader *r);
 void levels_tick(struct agent *a);
 void levels_ask_again(struct agent *a);     /* the leader says otherwise */
-void levels_hosts_changed(struct agent *a); /* also when this host begins to lead */
+void levels_hosts_changed(struct agent *a); /* also when a link ends, and when this host begins to lead */
 
 /* ---- desired_voters.c: which hosts shall be voters ---- */
 

@@ -334,23 +334,7 @@ Test(convert, it_ends_with_the_lease)
 	cr_assert_eq(mode_by_the_tables(), LOCK_MODE_PR);
 }
 
-/* ---- beside an agent of 0.1.0 ---- */
-
-Test(convert, it_is_refused_beside_an_older_host_which_the_log_names)
-{
-	hosts[3].config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
-	ready(3, 64);
-	listen_for = "event=level.missing host=3 ";
-	for (here = &hosts[1]; here < &hosts[3]; here++) {
-		owner = open_session(here, 1);
-		held = acquire(here, owner, "k");
-		cr_assert_eq(convert().result, -EOPNOTSUPP);
-		cr_assert_eq(convert().result, -EOPNOTSUPP);
-		cr_assert_eq(here->heard, 1);
-		release(here, owner, &held);
-		cr_assert_lt(tables_level(here->memory.tables), LEVEL_PERMITS);
-	}
-}
+/* ---- the level ---- */
 
 static bool levels_of_there(const struct frame *f)
 {

@@ -249,17 +249,10 @@ Test(direct_handoff, a_word_is_for_one_life_of_a_host)
 
 /* ---- between observers ---- */
 
-static unsigned routed;
 
 static bool is_routed(const struct frame *f)
 {
 	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_HANDOFF_ROUTED;
-}
-
-static bool counts_routed(const struct frame *f)
-{
-	routed += is_routed(f);
-	return false;
 }
 
 Test(direct_handoff, an_observer_has_the_lock_after_two_hops_and_the_grant_after_three)
@@ -366,15 +359,4 @@ Test(direct_handoff, a_handoff_that_overtakes_the_log_counts_when_the_tables_hav
 	cr_assert(is_granted(third));
 	cr_assert_gt(third->grant.token, second->grant.token);
 	cr_assert_eq(lock_on(third->host).host, second->host->config.self);
-}
-
-Test(direct_handoff, nothing_is_routed_through_a_leader_of_the_release_before)
-{
-	for (uint16_t i = 1; i <= 3; i++)
-		hosts[i].config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
-	observers_contend(1);
-	is_lost = counts_routed;
-	releases(&contenders[0]);
-	hops_until_granted(&contenders[1]);
-	cr_assert_eq(routed, 0);
 }

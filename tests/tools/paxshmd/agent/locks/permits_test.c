@@ -320,17 +320,3 @@ Test(permits, a_release_that_finds_no_room_for_its_command_is_made_up)
 	releases(&early);
 	cr_assert_eq(here->agent->state.header->locks_used, 0);
 }
-
-Test(permits, they_are_refused_beside_an_older_host)
-{
-	hosts[3].config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
-	listen_for = "event=level.missing host=3 ";
-	ready(3, 64);
-	for (uint16_t i = 1; i <= 2; i++) {
-		struct caller c = asks(&hosts[i], permit(0, 2, 0));
-
-		cr_assert_eq(result_of(&c), -EOPNOTSUPP);
-		cr_assert_eq(hosts[i].heard, 1);
-		cr_assert_lt(tables_level(hosts[i].memory.tables), LEVEL_PERMITS);
-	}
-}

@@ -195,16 +195,16 @@ Test(feed, a_message_finds_a_holder_whose_grant_is_held_back)
 	cr_assert_eq(send_to_holder(5, "k"), 0);
 }
 
-Test(feed, a_host_of_the_release_before_gets_each_slot_at_once)
+Test(feed, a_voter_without_a_vote_gets_each_slot_at_once)
 {
 	ready_with_observers(0);
-	agent_free(hosts[5].agent);
-	hosts[5].config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
-	start_agent(&hosts[5]);
-	link_all(&hosts[5]);
-	pass(100);
+	uint16_t voter = leader() % 3 + 1;
+	struct wire_hello hello = agent_hello(hosts[voter].agent);
+
+	hello.votes = false;
+	step(&hosts[leader()], (struct agent_event){ .kind = AGENT_LINK_UP, .from = voter, .hello = &hello });
 	use_up_rounds();
 	pairs_at(4, 3);
-	cr_assert_not(lags(5));
-	cr_assert(lags(6));
+	cr_assert_eq(slots_sent[leader()][voter], 6);
+	cr_assert_eq(slots_sent[leader()][6], 0);
 }

@@ -214,7 +214,7 @@ END_OF_A_LIFE(40)
 END_OF_A_LIFE(50)
 END_OF_A_LIFE(70)
 
-Test(leases, a_new_leader_waits_a_whole_host_lease)
+Test(leases, a_new_leader_waits_a_whole_host_lease_and_no_longer)
 {
 	ready(3, 64);
 	uint16_t lead = leader(), silent = other_than(lead, 0), third = other_than(lead, silent);
@@ -231,6 +231,7 @@ Test(leases, a_new_leader_waits_a_whole_host_lease)
 	began = now_ns;
 	passes_until_granted(third, b, 2 * LEASE_MS);
 	cr_assert_geq(now_ns - began, host_lease_ns - 60 * NS_PER_MS);
+	cr_assert_leq(now_ns - began, host_lease_ns + 60 * NS_PER_MS);
 }
 
 /* Whether `waited` on a clock as fast as may be is longer than `trust` on one as slow. */
@@ -256,30 +257,24 @@ Test(leases, it_ends_before_the_leader_gives_it_up_though_one_clock_be_slewed_up
 	cr_assert_leq(now_ns - asked, host_lease_ns + 200 * NS_PER_MS, "that costs the host, and not those who wait for its locks");
 }
 
-/* The first build of 0.1.0 trusts the whole lease, by a clock that may run slowly. */
-Test(leases, a_host_that_asks_for_a_long_lease_is_dropped)
+/* An agent of 0.2.0 drops a peer that does not say so. */
+static bool expect_short_renewal(const struct frame *f)
 {
-	ready(3, 64);
-	uint16_t lead = leader(), host = other_than(lead, 0);
-	unsigned before = queue_end;
+	const unsigned char *body;
+	size_t len;
 
-	say(lead, host, RENEW, tables(host)->incarnation, now_ns, 0);
-	cr_assert_eq(hosts[lead].refused, 1);
-	cr_assert_eq(queue_end, before, "it was answered");
+	if (wire_get_agent(f->bytes, f->len, &body, &len) || body[0] != MSG_RENEW)
+		return false;
+	struct reader r = reader_on(body + 9, len - 9);
+
+	cr_assert(get_u64(&r) & RENEW_SHORT);
+	return false;
 }
 
-Test(leases, a_leader_that_counts_a_long_lease_is_dropped)
+Test(leases, a_host_says_that_it_counts_a_short_lease)
 {
+	is_lost = expect_short_renewal;
 	ready(3, 64);
-	uint16_t lead = leader(), host = other_than(lead, 0);
-	struct paxos_message beat = { .kind = PAXOS_BEAT, .ballot = agent_paxos(hosts[lead].agent)->ballot, .life = 7 };
-	unsigned char frame[128];
-	int n = wire_put_paxos(frame, sizeof(frame), &beat);
-	unsigned before = queue_end;
-
-	step(&hosts[host], (struct agent_event){ .kind = AGENT_FRAME, .from = lead, .bytes = frame, .len = (size_t)n });
-	cr_assert_eq(hosts[host].refused, 1);
-	cr_assert_eq(queue_end, before, "it was answered");
 }
 
 Test(leases, only_the_registered_life_is_renewed)

@@ -15,35 +15,7 @@ static bool is_unknown(const struct frame *f)
 	       wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && len && bytes[0] == MSG_LEVEL;
 }
 
-/* The first build of 0.1.0 refuses such a hello: tests/net/wire_test.c, tests/cluster/first_build_test.sh. */
-Test(levels, every_hello_carries_a_level)
-{
-	ready(3, 64);
-	for (uint16_t i = 1; i <= 3; i++)
-		cr_assert_eq(agent_hello(hosts[i].agent).level, LEVEL_OLDEST);
-}
-
-static void link_ends_after_hello(uint8_t level)
-{
-	struct wire_hello hello = agent_hello(hosts[2].agent);
-
-	hello.level = level;
-	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_UP, .from = 2, .hello = &hello });
-	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 2 });
-}
-
-Test(levels, a_host_that_closes_each_link_after_the_hello_is_named_once)
-{
-	listen_for = "event=peer.too_old host=2";
-	ready(3, 64);
-	for (unsigned i = 0; i < 5; i++)
-		link_ends_after_hello(LEVEL_OLDEST);
-	link_ends_after_hello(0);
-	cr_assert_eq(hosts[1].heard, 0);
-	for (unsigned i = 0; i < 10; i++)
-		link_ends_after_hello(0);
-	cr_assert_eq(hosts[1].heard, 1);
-}
+/* ---- hosts whose level is not known yet ---- */
 
 /* The leader hears of it when a command about a name is under way. */
 Test(levels, a_name_waits_until_the_leader_knows_every_level)
@@ -88,6 +60,86 @@ Test(levels, a_name_that_was_refused_is_granted_as_soon_as_the_leader_knows_ever
 	link_to(&hosts[silent_host], leader());
 	settle();
 	cr_assert(answered(&hosts[asker], s, &c));
+}
+
+/* ---- earlier releases ---- */
+
+static void says_hello(uint8_t level)
+{
+	struct wire_hello hello = agent_hello(hosts[2].agent);
+
+	hello.level = level;
+	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 2 });
+	step(&hosts[1], (struct agent_event){ .kind = AGENT_LINK_UP, .from = 2, .hello = &hello });
+}
+
+Test(levels, a_low_level_in_a_hello_is_no_reason_to_refuse_a_host)
+{
+	listen_for = "event=peer.too_old";
+	ready(3, 64);
+	says_hello(LEVEL_VOTERS); /* as release 0.2.0 does */
+	pass(1000);
+	cr_assert(hosts[1].agent->linked[2]);
+	cr_assert_eq(hosts[1].refused + hosts[1].heard, 0);
+}
+
+Test(levels, a_host_with_a_hello_of_the_first_release_is_named_once)
+{
+	listen_for = "event=peer.too_old host=2";
+	ready(3, 64);
+	for (unsigned i = 0; i < 5; i++)
+		says_hello(LEVEL_LOCKS);
+	cr_assert_eq(hosts[1].heard, 1);
+}
+
+/* Returns a voter that now runs the last build of 0.1.0. */
+static struct host *ready_with_too_old_voter(void)
+{
+	ready(3, 64);
+	struct host *old = &hosts[leader() == 3 ? 2 : 3];
+
+	old->config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
+	restart(old);
+	pass(100);
+	return old;
+}
+
+Test(levels, an_agent_of_the_first_release_is_refused_and_gets_no_lease)
+{
+	listen_for = "event=level.refused";
+	struct host *old = ready_with_too_old_voter();
+	uint64_t deadline_ns = old->memory.tables->deadline_boot_ns;
+
+	pass(3000);
+	cr_assert_gt(old->heard, 0, "its log does not say why");
+	cr_assert_gt(hosts[leader()].refused, 0, "nor does that of others");
+	cr_assert_leq(old->memory.tables->deadline_boot_ns, deadline_ns);
+}
+
+/* It may still be linked to hosts of 0.2.0. */
+Test(levels, what_a_refused_voter_cannot_read_is_refused_and_the_log_names_that_voter)
+{
+	struct host *old = ready_with_too_old_voter(), *h = &hosts[leader()];
+	uint32_t s = open_session(h, 1);
+	struct ring_completion held = acquire(h, s, "held"), c;
+	struct ring_request requests[] = { wish(REQUEST_PERMIT, 0, "k", 0), wish(REQUEST_COUNT, 0, "k", 0),
+					   wish(REQUEST_CONVERT, 0, "held", 0) };
+
+	requests[0].mode = requests[2].mode = LOCK_MODE_PR;
+	requests[0].limit = 2;
+	requests[1].mode = 0;
+	requests[1].addend = 1;
+	requests[2].gate = held.gate;
+	requests[2].gate_count = held.count;
+	listen_for = old == &hosts[2] ? "event=level.missing host=2 " : "event=level.missing host=3 ";
+	for (unsigned i = 0; i < ARRAY_LEN(requests); i++) {
+		request(h, s, requests[i]);
+		pass(5);
+		cr_assert(answered(h, s, &c));
+		cr_assert_eq(c.result, -EOPNOTSUPP, "request %u: %d", i, c.result);
+	}
+	cr_assert_eq(h->heard, 1);
+	cr_assert_lt(tables_level(h->memory.tables), LEVEL_PERMITS);
 }
 
 /* ---- a later build, with one level more than this one ---- */
