@@ -107,7 +107,8 @@ static inline bool give(struct worker *w, struct contended *own, struct contende
 	return true;
 }
 
-/* With the lock: who waits with a smaller number was overtaken; and how often we were. */
+/* Called with the lock. Counts each waiter with a smaller number as overtaken, and records how often this worker
+ * was. */
 static void look_at_order(struct worker *w, struct contended_shared *shared, uint64_t mine)
 {
 	for (unsigned i = 0; i < CROWD; i++)

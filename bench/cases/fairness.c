@@ -43,7 +43,7 @@ static bool wait_once(struct worker *w, paxshm_lock_handle *lock, struct fairnes
 	return member_release(w, lock) && !other;
 }
 
-/* Until all are there: who begins alone would have thousands of turns while the others are still on their way. */
+/* Waits for all workers: one that began alone would have thousands of turns before the others arrive. */
 static void assemble(struct worker *w, struct fairness_shared *shared)
 {
 	uint32_t here = add_acq_rel(&shared->here, 1u), all = (here / w->n + 1) * w->n;

@@ -12,7 +12,7 @@
 #define ASKERS 64u
 #define FRAME 200u
 #define TIMEOUT_NS (10 * NS_PER_S)
-#define AWAKE_NS (2 * NS_PER_MS) /* so long the far end waits for the next frame of who does not sleep */
+#define AWAKE_NS (2 * NS_PER_MS) /* how long the far end polls for the next frame of a polling peer */
 
 struct link_end {
 	struct loop *loop;

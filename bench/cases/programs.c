@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Each program is started by `paxctl run`, one after the other, and says when it runs. What stays with it are two
- * processes of paxctl: the minder, and below it the guard, whose child the program is. All end with paxbench.
+ * processes of paxctl: the foreground process, and below it the guard, whose child the program is. All end with
+ * paxbench.
  */
 #define _GNU_SOURCE
 #include "bench/cases/programs.h"
@@ -30,7 +31,7 @@
 #define PROGRAM (char *)"sh", (char *)"-c", (char *)"echo; exec sleep 1000000"
 
 struct program {
-	pid_t minder, guard;
+	pid_t foreground, guard;
 };
 
 struct programs {
@@ -105,8 +106,8 @@ static bool start_named(struct programs *p)
 
 	snprintf(tool, sizeof(tool), "%s", process_tool("paxctl"));
 	snprintf(key, sizeof(key), KEY_FOLDER "programs/%d/%u", (int)getpid(), p->n);
-	program->minder = start(p, argv, p->named);
-	if (!program->minder)
+	program->foreground = start(p, argv, p->named);
+	if (!program->foreground)
 		return false;
 	p->n++;
 	program->guard = guard_of(p, key);
@@ -127,9 +128,9 @@ static void end_all(struct programs *p)
 {
 	progress("names", "ending programs");
 	for (unsigned i = 0; i < p->n; i++)
-		kill(p->all[i].minder, SIGTERM); /* not reaped yet: the pid is still its own */
+		kill(p->all[i].foreground, SIGTERM); /* not reaped yet: the pid is still its own */
 	for (unsigned i = 0; i < p->n; i++)
-		waitpid(p->all[i].minder, NULL, 0);
+		waitpid(p->all[i].foreground, NULL, 0);
 }
 
 /* ---- what they take ---- */
@@ -139,7 +140,7 @@ static double memory(const struct programs *p)
 	double bytes = 0;
 
 	for (unsigned i = 0; i < p->n; i++)
-		bytes += process_bytes(p->all[i].minder, "smaps_rollup", "Pss") +
+		bytes += process_bytes(p->all[i].foreground, "smaps_rollup", "Pss") +
 			 process_bytes(p->all[i].guard, "smaps_rollup", "Pss");
 	return bytes / p->n;
 }
@@ -149,7 +150,7 @@ static uint64_t guards_ns(const struct programs *p)
 	uint64_t ns = 0;
 
 	for (unsigned i = 0; i < p->n; i++)
-		ns += process_cpu_ns(p->all[i].minder) + process_cpu_ns(p->all[i].guard);
+		ns += process_cpu_ns(p->all[i].foreground) + process_cpu_ns(p->all[i].guard);
 	return ns;
 }
 

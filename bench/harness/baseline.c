@@ -342,7 +342,7 @@ struct crew_plan baseline_mutex(void)
 				   .shared_bytes = sizeof(pthread_mutex_t) };
 }
 
-/* ---- ticket: who draws a ticket sleeps on its own word, and is woken alone ---- */
+/* ---- ticket: each waiter sleeps on its own word, and is woken alone ---- */
 
 struct ticket_shared {
 	_Alignas(LINE) uint32_t drawn;

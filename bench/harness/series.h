@@ -36,7 +36,7 @@ void series_free(struct series *s); /* NULL is fine */
 /* Measures them together, each for `seconds`. */
 void series_measure(struct series *const *all, unsigned n, double seconds, const char *bench);
 
-/* ---- for who lets crews take turns by itself ---- */
+/* ---- for cases that order the turns of their crews themselves ---- */
 
 /* One turn of its crew, added to this round. false: it has errors, and did not work if it had them before. */
 bool series_turn(struct series *s, unsigned round, uint64_t ns);

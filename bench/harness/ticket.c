@@ -22,7 +22,7 @@ static void pause_turn(void)
 #endif
 }
 
-/* Does another core run whoever is waited for? */
+/* Whether the holder can run on another core while this process spins. */
 static bool others_run(void)
 {
 	static long online;
@@ -77,7 +77,7 @@ STEADY uint32_t ticket_lock(struct ticket *t, uint32_t places)
 	while (((seen = load_acquire(word)) & ~1u) != turn) {
 		if (!(seen & 1) && spin_while(word, seen))
 			continue;
-		/* Who writes the next turn into this place finds the bit. */
+		/* The holder finds the bit when it writes the next turn into this place. */
 		if ((seen & 1) ||
 		    __atomic_compare_exchange_n(word, &seen, seen | 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
 			futex_wait(word, seen | 1);

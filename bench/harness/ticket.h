@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ticket: fair locks between processes, the plainest there are: who comes draws a number and waits for his turn, first
+ * ticket: fair locks between processes, the plainest there are: a process draws a number and waits for its turn, first
  * spinning, then asleep. They know no death, no lease, no cancellation and no token: that is what they are a limit for.
  *
  *   TICKET_ONE     a ticket lock: all look at one word, whose turn it is (Mellor-Crummey and Scott 1991, section 2.2)
- *   TICKET_PLACES  an array lock: each looks at a line of his own (the same, section 2.3)
+ *   TICKET_PLACES  an array lock: each looks at a line of its own (the same, section 2.3)
  *
  * It spins exactly as the library does, in the same number of turns, and gives its core away as often.
  *

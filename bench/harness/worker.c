@@ -227,7 +227,7 @@ static int wait_settled(struct crew *c, uint64_t timeout_ns)
 			print_error("paxbench: %s: a worker process hangs\n", c->plan.name);
 			return -ETIMEDOUT;
 		}
-		if (waited_ns > NS_PER_S) /* a turn is short, and who measures has said which it is */
+		if (waited_ns > NS_PER_S) /* a turn is short, and the caller has printed its name */
 			progress(c->plan.name, "running");
 		futex_wait(&c->shared->settled, settled);
 	}

@@ -107,8 +107,9 @@ uint64_t crew_errors(struct crew *c, char why[WORKER_WHY]);
 
 /* ---- in a worker ---- */
 
-/* false: this turn is over. Open loop: waits until an operation is about to be due; and goes on after the turn's end
- * until none is due any more, for those that a slow one kept waiting are what it costs. Who cannot catch up fails. */
+/* Returns false when this turn is over. In an open loop it waits until an operation is about to be due. It then goes on
+ * after the turn's end until none is due, because the operations that a slow one delayed are part of its cost. A worker
+ * that cannot catch up fails. */
 bool worker_goes_on(struct worker *w);
 
 /* Closed loop: now. Open loop: waits until the next operation is meant to start, and answers when

@@ -73,7 +73,7 @@ static bool admits(unsigned chosen, unsigned i)
 	return !chosen || chosen & 1u << i;
 }
 
-/* Who names both a work and a placement gets that pair, even if it is not a usual one. */
+/* A pair of work and placement that the user names is run even if it is not a usual one. */
 static bool is_chosen(const struct bench *b, enum placement placement, unsigned work)
 {
 	return admits(b->chosen.works, work) && admits(b->chosen.placements, placement) &&

@@ -43,8 +43,8 @@ static void write_quoted(FILE *file, const char *value, const char *special)
 	fprintf(file, "\"\n");
 }
 
-/* "key=value" as the configuration writes it. Quotes do no harm to numbers; who brings his own has written the rest
- * as well. */
+/* Writes "key=value" in the syntax of the configuration. The value is quoted, which numbers tolerate, unless it has its
+ * own quotes. */
 static void write_setting(FILE *file, const char *setting)
 {
 	const char *value = strchr(setting, '=') + 1;
@@ -88,14 +88,14 @@ static int write_key(const char *path)
 	return rc < 0 ? say_unwritten(rc, path) : 0;
 }
 
-/* A setting that the caller has not made himself. */
+/* Writes a setting, unless the caller has given it. */
 static void write_default(FILE *file, const char *const *settings, unsigned n, const char *key, const char *value)
 {
 	if (!is_set(settings, n, key))
 		fprintf(file, "%s = %s\n", key, value);
 }
 
-/* By whose key the links are sealed. */
+/* Writes the settings that say whether links are encrypted, and with which key. */
 static int write_links(const struct cluster *c, FILE *file, const char *const *settings, unsigned n)
 {
 	const char *path = cluster_path(c, 0, "key");
@@ -182,7 +182,7 @@ static int make_folder(struct cluster *c)
 	return -EEXIST;
 }
 
-/* Its name made absolute, and looked at: an agent's socket must lie in it. */
+/* Makes the folder's path absolute, and checks that an agent's socket fits into it. */
 static int name_folder(struct cluster *c)
 {
 	char path[PATH_MAX];

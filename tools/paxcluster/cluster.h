@@ -34,7 +34,7 @@ struct cluster {
 	unsigned voters, observers;
 	bool netns;
 	/* Not stored: */
-	bool plain;       /* links are not sealed */
+	bool plain;       /* links are not encrypted */
 	unsigned spaces;  /* so many at most; if there are any, other users may reach the sockets */
 	bool die_with_us; /* keepers end when this process does */
 };
@@ -63,18 +63,18 @@ struct process cluster_agent(const struct cluster *c, unsigned n);
 
 /* Starts the keeper of host n. 0, or -errno after saying why. */
 int host_start(const struct cluster *c, unsigned n, bool bootstrap);
-/* Ends a keeper and its agent: asks, and after a while insists. */
+/* Ends a keeper and its agent: SIGTERM, and SIGKILL after a while. */
 void host_stop(const struct cluster *c, unsigned n);
 /* SIGKILL to the agent, or to the keeper, after which the agent ends too. False: there was none. */
 bool host_kill(const struct cluster *c, unsigned n, bool keeper);
 /* False: no agent answers. `ret` as paxshm_status() fills it. */
 bool host_status(const struct cluster *c, unsigned n, struct paxshm_status *ret);
 
-/* SIGINT, SIGTERM or SIGHUP came: whoever waits gives up and cleans up. */
+/* Set by SIGINT, SIGTERM and SIGHUP. Each wait then ends, and its caller cleans up. */
 extern volatile sig_atomic_t cluster_interrupted;
 
-/* Waits until every host has a quorum, and a while for its starter. False: one has ended, or the time is over, and that
- * was said with the end of its log; or it was interrupted. */
+/* Waits until every host has a quorum, and a while for its starter. Returns false if it was interrupted; or if a host
+ * has ended or the time is over, after printing the end of that host's log. */
 bool cluster_wait(const struct cluster *c, unsigned timeout_ms);
 void cluster_stop(const struct cluster *c);
 

@@ -16,7 +16,7 @@
 #include "tools/paxcluster/launch.h"
 #include "tools/paxcluster/say.h"
 
-#define ASK_MS 10000 /* from a request to end until it is not a request any more */
+#define ASK_MS 10000 /* from SIGTERM to SIGKILL */
 #define INSIST_MS 5000
 #define LOOK_MS 20 /* between two looks at something that takes a while */
 #define STARTER_MS 5000
@@ -88,11 +88,11 @@ int host_start(const struct cluster *c, unsigned n, bool bootstrap)
 
 	if (pid < 0)
 		return pid;
-	struct process keeper = process_of_child(pid); /* say_ended() tells how it went, however soon */
+	struct process keeper = process_of_child(pid); /* also one that has ended already: see say_ended() */
 	int rc = process_save(&keeper, path);
 	if (rc < 0) {
 		say_unwritten(rc, path);
-		end_keeper(&keeper, n); /* nobody would find it later */
+		end_keeper(&keeper, n); /* without the file, no later command could end it */
 	}
 	return rc;
 }
@@ -181,7 +181,7 @@ static bool say_refused(const struct cluster *c, unsigned n)
 	return true;
 }
 
-/* A host whose keeper has ended: how, if it was our child. */
+/* Prints that a host's keeper has ended and, if it was this process's child, how. */
 static void say_ended(const struct cluster *c, unsigned n)
 {
 	struct process keeper = process_load(cluster_path(c, n, "keeper"));

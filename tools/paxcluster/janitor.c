@@ -16,7 +16,7 @@ static _Noreturn void work(const struct cluster *c, bool keep, int fd)
 	sigset_t all;
 	char byte;
 
-	/* Signals are for others, and whoever reads paxcluster's output shall not wait for us. */
+	/* The janitor must survive the signal that kills paxcluster, and must not keep paxcluster's output open. */
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	setsid();

@@ -14,9 +14,9 @@ struct janitor {
 	int fd;
 };
 
-/* `keep`: the folder stays. Without a janitor all goes on as well: it is there for the worst case. */
+/* Starts the janitor. `keep`: the folder stays. A failure is ignored: only a killed paxcluster needs the janitor. */
 void janitor_hire(struct janitor *j, const struct cluster *c, bool keep);
-/* The cluster was taken care of. */
+/* Ends the janitor, which then leaves the cluster alone. */
 void janitor_dismiss(struct janitor *j);
 
 #endif

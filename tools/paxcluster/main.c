@@ -192,7 +192,7 @@ static int command_start(struct options *o, struct cluster *c)
 	assign_print(c);
 	bool ok = printed();
 	if (!ok)
-		take_down(c, o); /* nobody knows of it */
+		take_down(c, o); /* the caller has not learned where it is */
 	janitor_dismiss(&janitor);
 	if (ok && isatty(STDERR_FILENO))
 		print_error(
@@ -270,7 +270,7 @@ static int command_stop(struct options *o, struct cluster *c)
 	return 0;
 }
 
-/* The host that the second argument names; 0: none, and that was said. */
+/* Returns the host that the second argument names, or 0 after printing why there is none. */
 static unsigned which_host(const struct options *o, const struct cluster *c)
 {
 	char *end;
@@ -306,7 +306,7 @@ static int command_restart(struct options *o, struct cluster *c)
 	host_stop(c, n);
 	if (host_start(c, n, false) < 0)
 		return EXIT_FAILED;
-	/* It may have no quorum now, for good reasons: that it answers is all that is waited for. */
+	/* Waits only until the agent answers: other hosts may be down, so it may get no quorum. */
 	while (!host_status(c, n, &status)) {
 		if (paxshm_deadline_ms(0) >= deadline || !cluster_keeper(c, n).pid) {
 			print_error("paxcluster: host%u does not start: see %s\n", n, cluster_path(c, n, "log"));

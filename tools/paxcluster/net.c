@@ -43,7 +43,7 @@ static bool port_free(uint16_t port)
 	return rc == 0;
 }
 
-/* By a name of the kernel's that the open socket keeps. */
+/* The reservation is the abstract name of a socket that stays open. */
 bool net_reserve_port(uint16_t port)
 {
 	struct sockaddr_un name = { .sun_family = AF_UNIX };
@@ -80,7 +80,7 @@ bool net_loopback_up(void)
 {
 	struct ifreq lo = { .ifr_name = "lo" };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	/* who cannot tell lets agents try */
+	/* If the state cannot be read, the agents may try. */
 	bool up = fd < 0 || ioctl(fd, SIOCGIFFLAGS, &lo) < 0 || lo.ifr_flags & IFF_UP;
 
 	if (fd >= 0)

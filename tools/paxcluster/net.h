@@ -18,7 +18,7 @@ bool net_free_ports(uint16_t *ret, unsigned n);
 /* Keeps other clusters that start meanwhile from this port until the process ends: agents listen there by then. False:
  * another one has it. */
 bool net_reserve_port(uint16_t port);
-/* In a new network namespace it is not. */
+/* Whether the loopback interface is up. In a new network namespace it is not. */
 bool net_loopback_up(void);
 
 #define NETNS_PORT 7400u

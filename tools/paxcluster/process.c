@@ -38,7 +38,7 @@ static int open_process(const struct process *p)
 	int fd = compat_pidfd_open(p->pid);
 	if (fd < 0)
 		return -1;
-	/* The descriptor is of whoever has the pid now; if that is not who we mean, it will never be. */
+	/* The pid may have been reused before the pidfd was opened, so the start time is checked afterwards. */
 	if (!process_state(p)) {
 		close(fd);
 		return -1;
@@ -123,7 +123,7 @@ bool process_has_option(const struct process *p, const char *option)
 
 int file_flush(FILE *file)
 {
-	errno = EIO; /* an earlier write failed, and nobody knows why */
+	errno = EIO; /* for an earlier write that failed: its errno is lost */
 	return fflush(file) || ferror(file) ? -errno : 0;
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * process: processes that were started earlier, perhaps by another paxcluster. A process is its pid and
- * its start time; whoever is sent a signal was compared with both, by a pidfd, so that a pid that was
- * used again harms nobody.
+ * its start time; both are checked before a signal is sent through a pidfd, so a later process with the
+ * same pid gets none.
  *
  * Used by: the files of this folder.
  */
@@ -35,11 +35,11 @@ unsigned process_children(pid_t parent, struct process *ret, unsigned max);
 /* Whether its command line has this long option, with or without a value. */
 bool process_has_option(const struct process *p, const char *option);
 
-/* What was written to a file so far is there: 0, or -errno of whatever is not. */
+/* Flushes a file. Returns 0, or -errno if any write to it has failed. */
 int file_flush(FILE *file);
 int file_close(FILE *file); /* the same, and closes it */
 
-/* One line in a file. Loading answers none when there is no such file. */
+/* Stores a process in a file of one line. process_load() returns no process if the file is missing. */
 int process_save(const struct process *p, const char *path);
 struct process process_load(const char *path);
 

@@ -50,7 +50,7 @@ struct ensure {
 	struct background program;
 	const char *host; /* where the program is started; NULL: here */
 	bool address_only, hex, starter_env;
-	int tell; /* 0: a person reads the answer */
+	int tell; /* the library's descriptor for the result; 0: the result is printed */
 	uint64_t deadline_ns;
 	paxshm_session *s;
 	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX], job[PAXSHM_JOB_BYTES], own_host[PAXSHM_NAME_BYTES];
@@ -129,7 +129,7 @@ static bool has_failed(const struct paxshm_name_info *name)
 	return name->state == PAXSHM_NAME_WAITING && name->reason;
 }
 
-/* Without a quorum nobody knows what runs on other hosts. */
+/* Without a quorum, this host cannot know what runs on other hosts. */
 static int await_quorum(const struct ensure *e, struct paxshm_status *here)
 {
 	int rc;
@@ -156,7 +156,7 @@ static int await_news(const struct ensure *e, uint32_t flags, const struct paxsh
 	return rc == -ETIMEDOUT && !is_over(e->deadline_ns) ? 0 : rc;
 }
 
-/* Where a start fails, all who wait for it are answered, and who comes later waits for the next one. */
+/* Whether a start has failed since `old` was read. A caller that arrives after a failure waits for the next start. */
 static bool is_new_failure(const struct paxshm_name_info *name, const struct paxshm_name_info *old)
 {
 	return has_failed(name) &&
@@ -323,13 +323,13 @@ static int fail_to_ensure(const struct ensure *e, int rc)
 	return status;
 }
 
-/* The caller waits for this process's end, which comes at once, and for the word. */
+/* Continues in a child, so that the library can reap this process at once. The result goes to TELL_FD. */
 static void leave_caller(int tell)
 {
 	if (dup2(tell, TELL_FD) < 0 || fcntl(TELL_FD, F_SETFD, FD_CLOEXEC) < 0)
 		exit(EXIT_OS);
 	compat_close_from(TELL_FD + 1);
-	signal(SIGPIPE, SIG_IGN); /* it may give up; the start goes on */
+	signal(SIGPIPE, SIG_IGN); /* the caller may give up; the start goes on */
 	if (fork_child(FORK_SURVIVES) != 0)
 		_exit(0);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl leader [move HOST]: who leads; another shall. */
+/* paxctl leader [move HOST]: prints the leader, or makes HOST the leader. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +17,7 @@ struct leader_options {
 	const char *host;
 };
 
-#define MOVE_MS 5000 /* so long a move may take */
+#define MOVE_MS 5000 /* the time limit of a move */
 #define LOOK_MS 5
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -51,7 +51,7 @@ static int status_of(paxshm_session *s, struct paxshm_status *ret)
 	return paxshm_status(s, 0, ret);
 }
 
-/* 0: it leads. */
+/* Returns 0 once the host leads. */
 static int await_leader(paxshm_session *s, uint32_t host)
 {
 	uint64_t until = paxshm_deadline_ms(MOVE_MS);

@@ -86,7 +86,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms) {
 		print_error("paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
 			    (double)guard->grace_ms / 1000);
-		held->options->grace_given = false; /* says it once for two commands */
+		held->options->grace_given = false; /* the warning is printed for the first command only */
 	}
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	int status = guard_wait(guard, child, f);
@@ -102,7 +102,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 /* After the first command has succeeded. Returns 0 with *ret_status, or an exit status. */
 static int run_shared(struct locked_command *held, struct child *child, struct foreground *f, int *ret_status)
 {
-	if (f->fd < 0 || front_cut_short(f) || !child_waits(child)) {
+	if (f->fd < 0 || foreground_cut_short(f) || !child_waits(child)) {
 		print_error("paxctl: %s: the line of --then-shared was not run because of a signal\n", held->key);
 		return EXIT_OS;
 	}
@@ -132,7 +132,7 @@ static int ref_lock(struct locked_command *held, unsigned i)
 /* The work has ended under the lock, so it does not matter whether the lock is lost from here on. */
 static int finish_steps(struct locked_command *held, const struct lock_steps *steps, struct foreground *f)
 {
-	front_flush(f);
+	foreground_flush(f);
 	int status = steps->after_success(f);
 
 	(void)locked_command_release(held);

@@ -64,7 +64,7 @@ static void say_fails(const char *text, const struct paxshm_name_info *name)
 	print_error("\n");
 }
 
-/* Who finds nobody is told why, if that is known. `rc`: as paxshm_find() returned it. */
+/* Prints that no program runs under the name, and why, if that is known. `rc`: as paxshm_find() returned it. */
 static int print_absent(paxshm_session *s, const char *key, const char *text, const struct lookup_options *options,
 			int rc)
 {

@@ -41,7 +41,7 @@ static int mark_as_done(const struct foreground *f)
 {
 	/* A program may answer SIGTERM with a checkpoint and the status 0. This cannot catch every such case: Slurm's
 	 * proctrack/linuxproc signals children before their parents, and at the time limit no SIGCONT comes first. */
-	if (front_cut_short(f)) {
+	if (foreground_cut_short(f)) {
 		print_error("paxctl: %s: the marker was not created, because the command was asked to end\n", marker);
 		return EXIT_OS;
 	}

@@ -75,7 +75,7 @@ static void hint_at_pid(const struct register_options *options)
 			(int)options->pid, name, name, name);
 }
 
-/* Of this user: nobody waits in line for another one. Says what is wrong: -errno. */
+/* Returns a pidfd of the process, which must be this user's, or -errno after printing why not. */
 static int open_process(pid_t pid)
 {
 	int pidfd = compat_pidfd_open(pid);
@@ -107,7 +107,7 @@ static int print_json(const struct register_options *options, uint64_t token)
 	return json_print(answer);
 }
 
-/* False: the program has ended while the watcher waits in line, and needs no name any more. */
+/* Waits for the watcher's answer. Returns false if the program ends first, while the watcher is queued. */
 static bool await_name(int ready, int pidfd)
 {
 	struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = pidfd, .events = POLLIN } };
@@ -117,7 +117,7 @@ static bool await_name(int ready, int pidfd)
 	return fds[0].revents;
 }
 
-/* The exit status: that of a watcher that failed. */
+/* Returns 0 with the token, or an exit status: the watcher's own, if it failed. */
 static int await_watcher(pid_t watcher, int ready, const struct watcher_plan *plan, uint64_t *ret_token)
 {
 	bool ended = !await_name(ready, plan->pidfd);
@@ -136,7 +136,7 @@ static int await_watcher(pid_t watcher, int ready, const struct watcher_plan *pl
 	return ended ? EXIT_CONFLICT : EXIT_OS;
 }
 
-/* The exit status. */
+/* Returns an exit status. */
 static int start_watcher(const struct watcher_plan *plan, uint64_t *ret_token)
 {
 	int ready;

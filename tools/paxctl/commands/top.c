@@ -49,7 +49,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* `rc`: what the last look came to. */
+/* `rc`: the result of the last sample. */
 static int show_on_screen(const struct sample *sample, int rc)
 {
 	char *page = NULL;
@@ -71,7 +71,7 @@ static int show_on_screen(const struct sample *sample, int rc)
 
 /* ---- going on ---- */
 
-static bool passes(int rc) /* what may be over at the next look */
+static bool passes(int rc) /* errors that may be gone at the next sample */
 {
 	return rc == -EAGAIN || rc == PAXSHM_NO_QUORUM;
 }
@@ -111,7 +111,7 @@ static int take(paxshm_session *s, const struct top_options *options, struct sam
 	return s ? sample_take(sample, s) : sample_take_all(sample, options->common);
 }
 
-/* An exit status; *ret_event: why it ended, when it was not by itself. */
+/* Returns an exit status. *ret_event: the event that ended the loop, if one did. */
 static int run(paxshm_session *s, const struct top_options *options, struct sample *sample, bool terminal,
 	       enum screen_event *ret_event)
 {

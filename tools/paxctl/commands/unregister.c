@@ -10,7 +10,7 @@
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/watcher.h"
 
-#define FREE_MS 5000 /* so long it may take until all know that the name is free */
+#define FREE_MS 5000 /* the time limit for the release of the name */
 #define LOOK_MS 2
 
 static int look(paxshm_session *s, const char *key, struct paxshm_name_info *ret)
@@ -21,7 +21,7 @@ static int look(paxshm_session *s, const char *key, struct paxshm_name_info *ret
 	return paxshm_find(s, key, strlen(key), &how, ret);
 }
 
-/* Until this program has the name no more. */
+/* Waits until the program no longer has the name. */
 static int await_free(paxshm_session *s, const char *key, uint64_t token)
 {
 	const struct timespec nap = { .tv_nsec = LOOK_MS * 1000000 };
@@ -37,7 +37,7 @@ static int await_free(paxshm_session *s, const char *key, uint64_t token)
 	return rc == -ESRCH ? 0 : rc;
 }
 
-/* An exit status. */
+/* Returns an exit status. */
 static int unregister(paxshm_session *s, const char *key, const char *text)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
@@ -54,7 +54,7 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 		print_error("paxctl: %s: the program runs on %s: unregister it there\n", text, name.who.host);
 		return EXIT_CONFLICT;
 	}
-	if (st.uid != 0 && st.uid != name.uid) /* the watcher would not heed it */
+	if (st.uid != 0 && st.uid != name.uid) /* the watcher would refuse */
 		return fail_for_name(text, -EPERM);
 	rc = watcher_dismiss(st.history, key, &name.who);
 	if (rc == -ESRCH) {

@@ -26,7 +26,7 @@
 #include "tools/paxctl/supervise/foreground.h"
 
 #define TELL_FD 3
-#define ONLY_FD 4 /* the file of output_path(), locked as long as there is a minder of this user here */
+#define ONLY_FD 4 /* the file of output_path(), locked as long as this user has a guard for the name here */
 #define LIFELINE_FD 5
 
 const char *background_output(const struct background *b, paxshm_session *s, const char *key,
@@ -60,7 +60,7 @@ struct files {
 	int out, tell, only;
 };
 
-/* Nobody needs an empty file. */
+/* Removes the output file if it is empty. */
 static void tidy_up(const char *own)
 {
 	struct stat st;
@@ -137,7 +137,7 @@ static int open_own(const char *path)
 	return opened(fd, path);
 }
 
-/* What it tells, or 0 when it was executed without a word. */
+/* Returns the guard's answer (struct run_caller), 0 if the program was executed, or -ETIMEDOUT. */
 static int hear(int fd, uint64_t deadline_ns)
 {
 	int32_t word = 0;
@@ -165,7 +165,7 @@ static int start(const struct background *b, struct files *f, const char *own, c
 	if (pid == 0) {
 		/* The new process is independent of the caller's program from its first instruction. */
 		prctl(PR_SET_NAME, ROLE_ENSURE_FRONT);
-		if (fork_child(FORK_SURVIVES) == 0) /* nobody has to wait for its end */
+		if (fork_child(FORK_SURVIVES) == 0) /* an orphan, so that the caller need not reap it */
 			background_main(b, f, own, key, deadline_ns);
 		_exit(0);
 	}

@@ -19,7 +19,7 @@ struct background {
 	const char *output; /* a file; NULL: that of output_path() */
 	const char *folder; /* where it runs; NULL: here */
 	uint64_t grace_ms;
-	bool restart;           /* where it does not get the name it stands by: one for each host, name and user */
+	bool restart;           /* if the name is taken, the guard stands by: one for each host, name and user */
 	const char *job;        /* the batch job in which stand-bys are recruited; NULL: none */
 	bool sends_environment; /* other hosts use this process's environment, not that of their starter */
 	int lifeline;           /* as in struct stand_by */
@@ -27,15 +27,15 @@ struct background {
 	char *last_argument;
 };
 
-/* Waits until it is executed. 0: it was; -EBUSY: somebody else has the name, or is about to start the program;
- * -ETIMEDOUT: the start goes on; or another error, and above 0 the reason why it ended at once. */
+/* Starts the program, and returns 0 once it is executed. -EBUSY: another process has the name, or is about to start the
+ * program. -ETIMEDOUT: the start goes on. Above 0: the reason why the program ended at once. Else another -errno. */
 int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns);
 
 /* Like background_start(), by the starter on `host`. Returns reply->rc; errors are also those of starter_call(). */
 int background_start_on(const struct background *b, paxshm_session *s, const char *key, const char *host,
 			uint64_t deadline_ns, struct starter_reply *reply);
 
-/* The file with its output. Fills `path` if it needs to. */
+/* Returns the path of the program's output file, which may be `path`. */
 const char *background_output(const struct background *b, paxshm_session *s, const char *key,
 			      char path[OUTPUT_PATH_MAX]);
 

@@ -34,17 +34,17 @@ struct run {
 	struct stand_by stand_by;
 	uint64_t begin_ms; /* of the last program */
 	const struct run_caller *caller;
-	int tell;          /* as caller->tell, while nobody was told */
+	int tell;          /* caller->tell, until the caller has its answer */
 	unsigned failures; /* of programs under this name, one after the other, on whatever host */
 	int status;        /* of the last program, as of waitpid() */
-	int32_t reason;    /* the same as the name's row has it, or why it could not be started */
-	bool had_name;     /* the program has run: its output goes on where it was */
+	int32_t reason;    /* that status as the name's row has it, or the -errno of its start */
+	bool had_name;     /* a program has run, so later ones append to its output */
 	char *last_argument;
 };
 
-#define IN_LINE_AGAIN (-1) /* no status of waitpid() */
-#define REQUEUED (-2)      /* nor this: in line again with the same session */
-#define AGAIN_US 100000u   /* before a new session: the agent may end again and again */
+#define QUEUE_AGAIN (-1) /* in place of a status: wait for the name again, in a new session */
+#define REQUEUED (-2)    /* the same, but the session stays */
+#define AGAIN_US 100000u /* before a new session: the agent may end again and again */
 #define LEASE_LOOK_MS 20u
 #define EXITED(code) W_EXITCODE(code, 0)
 
@@ -54,12 +54,12 @@ static void tell_caller(struct run *r, int rc)
 {
 	if (!r->tell)
 		return;
-	(void)!send(r->tell, &(int32_t){ rc }, sizeof(int32_t), MSG_NOSIGNAL); /* it may have given up */
+	(void)!send(r->tell, &(int32_t){ rc }, sizeof(int32_t), MSG_NOSIGNAL); /* the caller may have given up */
 	close(r->tell);
 	r->tell = 0;
 }
 
-/* Publishes what became of the program. 0: the program may run, or go on waiting. */
+/* Publishes the program's state. Returns 0 if the program may run or go on waiting, else -errno. */
 static int report(struct run *r, const struct paxshm_name_report *report, uint64_t *ret_token)
 {
 	int rc = paxshm_name_report(r->held.locks[0], report, ret_token);
@@ -124,13 +124,14 @@ static int32_t reason_of(int status)
 	return WIFSIGNALED(status) ? 256 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/* Whoever sends SIGTERM to paxctl, or closes its terminal, wants no other program to be started. Nor does who killed
- * it. */
+/* Whether no further program may start: the foreground process is dead, was asked to end, or passed on the SIGHUP that
+ * killed the program. */
 static bool is_told_to_end(const struct run *r)
 {
-	bool hung_up = WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGHUP && front_got(&r->foreground, SIGHUP);
+	bool hung_up =
+		WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGHUP && foreground_got(&r->foreground, SIGHUP);
 
-	return r->foreground.fd < 0 || front_asked_to_end(&r->foreground) || hung_up;
+	return r->foreground.fd < 0 || foreground_asked_to_end(&r->foreground) || hung_up;
 }
 
 /* The guard learns of a lost or stopped name from the session's events. */
@@ -177,8 +178,8 @@ static bool is_given_up(struct run *r)
 	return r->held.lost || r->held.guard.told || r->held.guard.stopping;
 }
 
-/* A program that was ended because its host was cut off has not failed: the next start, wherever, need not wait for
- * that. */
+/* A program that was ended because its host was cut off has not failed, so it does not delay the next start on any
+ * host. */
 static void count_failure(struct run *r, uint64_t lived_ms)
 {
 	unsigned failures = backoff_count(r->failures, lived_ms);
@@ -213,7 +214,7 @@ static void run_once(struct run *r)
 
 /* ---- between two of them ---- */
 
-/* False: there is to be no other start. */
+/* Waits between two starts. Returns false if no further start is wanted. */
 static bool wait_ms(struct run *r, uint64_t ms)
 {
 	struct guard *guard = &r->held.guard;
@@ -225,10 +226,10 @@ static bool wait_ms(struct run *r, uint64_t ms)
 					{ .fd = guard->event_fd, .events = POLLIN } };
 		uint64_t now_ms = guard_now_ms();
 
-		guard->must_end(guard); /* takes note of what the descriptor tells */
+		guard->must_end(guard); /* reads the session's events */
 		while (sig = foreground_signal(&r->foreground), sig) {
 			if (sig == SIGHUP || sig == SIGTERM || sig == SIGINT || sig == SIGQUIT)
-				r->status = W_EXITCODE(0, sig); /* there is no program that could end so */
+				r->status = W_EXITCODE(0, sig); /* paxctl ends by it, since no program runs */
 		}
 		if (is_given_up(r) || is_told_to_end(r))
 			return false;
@@ -247,7 +248,7 @@ static bool leaves_it_to_others(struct run *r)
 	       queue.n;
 }
 
-/* After a program has ended: whether there will be another. */
+/* Reports the end of a program and waits for the back-off. Returns whether to start it again. */
 static bool goes_on(struct run *r)
 {
 	bool fails = r->reason != 0;
@@ -263,8 +264,8 @@ static bool goes_on(struct run *r)
 	if (leaves)
 		return false;
 	tell_caller(r, r->reason);
-	/* Who asks for a program that fails at once is answered from its row for so long, and does not start it
-	 * again. */
+	/* Without --restart, the guard of a failed background program keeps the name during the back-off. Callers of
+	 * paxctl ensure then find the failure in the name's row, and do not start the program again. */
 	if (!r->held.options->restart && !(fails && r->caller->own_output))
 		return false;
 	return wait_ms(r, retry_ms) && r->held.options->restart;
@@ -312,7 +313,8 @@ static void wait_without_limit(struct run *r)
 	how->no_quorum = PAXSHM_RETRY;
 }
 
-/* While the foreground process is stopped no program may be started: the next in line gets the name. */
+/* Waits for the name. Returns 0 or -errno. No program may start while the foreground process is stopped, so the guard
+ * then passes the name to the next waiter. */
 static int acquire(struct run *r)
 {
 	uint64_t begin_ms = guard_now_ms();
@@ -337,7 +339,7 @@ static int acquire(struct run *r)
 	return rc;
 }
 
-/* The count of failures goes on where the last holder left it. True: the next start may be. */
+/* Continues the last holder's count of failures, and waits for its back-off. Returns whether the program may start. */
 static bool take_over(struct run *r)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
@@ -359,7 +361,7 @@ static int give_up(struct run *r)
 	bool stands_by = h->options->restart && !is_told_to_end(r);
 
 	if (h->guard.stopping)
-		h->guard.must_end(&h->guard); /* takes note of how, if that was not read yet */
+		h->guard.must_end(&h->guard); /* reads the event, which tells whether the stop was --next */
 	bool makes_way = h->guard.stopping && h->stopped_for_next && stands_by;
 
 	if (makes_way && !h->lost && requeue_begin(&r->requeue, h->s, &h->locks[0], h->options->key)) {
@@ -369,9 +371,9 @@ static int give_up(struct run *r)
 	}
 	(void)!paxshm_lock_release(h->locks[0]);
 	if (makes_way)
-		return IN_LINE_AGAIN;
+		return QUEUE_AGAIN;
 	if (h->guard.stopping) {
-		if (!r->caller->own_output) /* else that file would stay for nothing more than this */
+		if (!r->caller->own_output) /* a line would keep an empty output file from being removed */
 			print_error("paxctl: %s: stopped by paxctl stop\n", h->key);
 		return EXITED(EXIT_STOPPED);
 	}
@@ -381,17 +383,18 @@ static int give_up(struct run *r)
 		    h->guard.killed_in_pause ? "this host's lease ended while the program was suspended"
 					     : "the name was about to be lost: this host was cut off, or paxshmd was "
 					       "restarted and lost its state");
-	return stands_by ? IN_LINE_AGAIN : EXITED(EXIT_LOST);
+	return stands_by ? QUEUE_AGAIN : EXITED(EXIT_LOST);
 }
 
-/* With --restart paxshmd may be started anew meanwhile. Not while somebody waits for the start, who has lost the agent,
- * too. */
+/* Whether to wait for a new agent after the session has ended. Not while a caller waits for the start: that caller has
+ * lost the agent, too. */
 static bool waits_for_agent(const struct run *r, int rc)
 {
 	return rc == -ENOTCONN && r->held.options->restart && !r->tell && !(r->held.options->how.flags & PAXSHM_NOWAIT);
 }
 
-/* Why it has no name. Whoever waits for the start says it to people, too. */
+/* Reports why the name was not acquired: to the waiting caller, which prints it, or else on standard error. Returns a
+ * status as of waitpid(). */
 static int send_refusal(struct run *r, int rc)
 {
 	if (rc == -ESHUTDOWN)
@@ -416,7 +419,8 @@ static void begin_recruiting(struct run *r)
 		print_error("paxctl: %s: cannot recruit stand-bys: %s\n", r->held.key, strerror(-rc));
 }
 
-/* From the wait in line to the end of the name. Returns a status as of waitpid(). */
+/* Waits for the name, runs the program and releases the name. Returns a status as of waitpid(), QUEUE_AGAIN or
+ * REQUEUED. */
 static int hold(struct run *r)
 {
 	struct locked_command *h = &r->held;
@@ -427,7 +431,7 @@ static int hold(struct run *r)
 	if (rc == 0)
 		rc = acquire(r);
 	if (waits_for_agent(r, rc))
-		return IN_LINE_AGAIN;
+		return QUEUE_AGAIN;
 	if (rc < 0)
 		return send_refusal(r, rc);
 	guard_rename(r->caller->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
@@ -435,7 +439,7 @@ static int hold(struct run *r)
 		(void)!ftruncate(STDOUT_FILENO, 0);
 	wait_without_limit(r); /* from now on, whatever -w said */
 	r->had_name = true;
-	if (r->reason == -ESHUTDOWN) /* `stop --next` met the last start; published, it would tell of a stop for all */
+	if (r->reason == -ESHUTDOWN) /* left by `stop --next`; if published, it would mean a stop for all */
 		r->reason = 0;
 	if (r->caller->request)
 		begin_recruiting(r);
@@ -447,7 +451,8 @@ static int hold(struct run *r)
 	return give_up(r);
 }
 
-/* Where nobody is told it may end this process, with words for people. */
+/* Opens the first session. Returns -errno only if a caller waits for the result; otherwise a failure is printed and
+ * ends the process. */
 static int open_first(struct run *r)
 {
 	const struct lock_options *options = r->held.options;
@@ -470,13 +475,14 @@ static bool job_has_ended(const char *socket)
 	return access(folder, F_OK) < 0 && errno == ENOENT;
 }
 
-/* After name or place in line were lost: as soon as there is an agent again. Signals end this process meanwhile. False:
- * the time of -w is over, or the job or the starter that made this guard has ended. */
+/* Opens a new session after the name or the place in its queue was lost, as soon as an agent answers. Signals end this
+ * process meanwhile. Returns false if the time of -w is over, or if the job or the starter that made this guard has
+ * ended. */
 static bool begin_again(struct run *r)
 {
 	struct lock_options *options = r->held.options;
 	uint64_t deadline_ns = options->how.deadline_ns;
-	bool told = r->caller->own_output; /* else that file would stay for nothing more than this */
+	bool told = r->caller->own_output; /* as in give_up() */
 	char socket[PATH_MAX];             /* PAXSHM_SOCKET may be unset, or that of the job which submitted this one */
 
 	snprintf(socket, sizeof(socket), "%s", r->held.s ? paxshm_socket(r->held.s) : "");
@@ -548,8 +554,8 @@ int run_name(struct lock_options *options, const struct run_caller *caller, char
 		return send_refusal(&r, rc);
 	pass_space_on(options->common, r.held.s);
 	process_tree_init();
-	while ((rc = hold(&r)) == IN_LINE_AGAIN || rc == REQUEUED)
-		if (rc == IN_LINE_AGAIN && !begin_again(&r))
+	while ((rc = hold(&r)) == QUEUE_AGAIN || rc == REQUEUED)
+		if (rc == QUEUE_AGAIN && !begin_again(&r))
 			return EXITED(EXIT_NO_AGENT);
 	paxshm_close(r.held.s);
 	return rc;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * run_name: a name, and the program that runs under it, from the wait in line to the end of its process tree. The
+ * run_name: a name, and the program that runs under it, from the wait for the name to the end of its process tree. The
  * processes are those of `paxctl lock` (tools/README.md), but the program has a session of its own, and the
  * foreground process ends what a killed guard leaves behind.
  *
- *   in line --> granted --> start --> runs --> ended --> the name is free
+ *   queued  --> granted --> start --> runs --> ended --> the name is free
  *      ^           ^          ^                  |
  *      |           |          `--- back-off <----+  --restart
  *      `-----------`-- the name was lost <-------'  --restart; also after stop --next
@@ -18,11 +18,12 @@
 #include "tools/paxctl/supervise/lock_options.h"
 #include "tools/paxctl/supervise/start_paths.h"
 
-/* Who started it in the background, and waits to learn what became of that. */
+/* What a guard needs from the process that started it in the background. Zeroed for paxctl run, but for `paths`. */
 struct run_caller {
-	int tell; /* a socket; 0: none. Gets an int32_t: negative errno, -EBUSY: somebody else has the name; or the reason why the
-		   * program ended at once. Closed without one when the program is executed */
-	bool own_output; /* standard output is a file that begins anew with this program */
+	/* The caller's socket; 0: none. It is closed when the program is executed. Otherwise it gets an int32_t: -EBUSY
+	 * if another process has the name, another -errno, or the reason why the program ended at once. */
+	int tell;
+	bool own_output; /* standard output is paxctl's own file, which is emptied for this program */
 	struct start_paths paths;
 	/* Of a permanent name that paxctl ensure or a starter has started; else NULL. The guard adds key and command, and
 	 * asks other hosts for stand-bys with it (recruiter.h). */

@@ -249,8 +249,7 @@ static void depend_on(const struct foreground *f)
 		sigaddset(&mask, stops[i]);
 	sigaddset(&mask, SIGPIPE);
 	sigprocmask(SIG_SETMASK, &mask, NULL);
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != f->pid) /* the foreground process died before prctl() */
+	if (!fork_end_with(f->pid, SIGKILL))
 		_exit(0);
 }
 
@@ -408,19 +407,19 @@ int foreground_signal(struct foreground *f)
 	return 0;
 }
 
-bool front_got(const struct foreground *f, int sig)
+bool foreground_got(const struct foreground *f, int sig)
 {
 	return f->signals >> sig & 1;
 }
 
-bool front_asked_to_end(const struct foreground *f)
+bool foreground_asked_to_end(const struct foreground *f)
 {
-	return front_got(f, SIGTERM) || front_got(f, SIGINT) || front_got(f, SIGQUIT);
+	return foreground_got(f, SIGTERM) || foreground_got(f, SIGINT) || foreground_got(f, SIGQUIT);
 }
 
-bool front_cut_short(const struct foreground *f)
+bool foreground_cut_short(const struct foreground *f)
 {
-	return front_asked_to_end(f) || (front_got(f, SIGHUP) && !is_ignored(SIGHUP));
+	return foreground_asked_to_end(f) || (foreground_got(f, SIGHUP) && !is_ignored(SIGHUP));
 }
 
 bool foreground_asked_to_stop(const struct foreground *f)
@@ -434,7 +433,7 @@ void foreground_ask(struct foreground *f)
 		f->unanswered++;
 }
 
-void front_flush(struct foreground *f)
+void foreground_flush(struct foreground *f)
 {
 	int word;
 

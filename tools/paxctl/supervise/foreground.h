@@ -68,17 +68,17 @@ int foreground_watch_group(const struct foreground *f, pid_t group);
 /* The next signal for the command, or 0. Sets from_terminal, and sets fd to -1 if the foreground process is dead. */
 int foreground_signal(struct foreground *f);
 /* Whether the foreground process has reported this signal, which is not a real-time signal. */
-bool front_got(const struct foreground *f, int sig);
+bool foreground_got(const struct foreground *f, int sig);
 /* Whether it has reported SIGTERM, SIGINT or SIGQUIT. */
-bool front_asked_to_end(const struct foreground *f);
+bool foreground_asked_to_end(const struct foreground *f);
 /* The same, or SIGHUP except under nohup(1): a command that has exited with 0 may not have finished its work. */
-bool front_cut_short(const struct foreground *f);
+bool foreground_cut_short(const struct foreground *f);
 /* Whether it has reported SIGTSTP, SIGTTIN or SIGTTOU, and no SIGCONT since. */
 bool foreground_asked_to_stop(const struct foreground *f);
 /* Asks it to report all signals that it has got. foreground_signal() has returned them when `unanswered` is 0. */
 void foreground_ask(struct foreground *f);
 /* Asks, and waits for these signals. They are not passed on. A foreground process that is stopped is not waited for. */
-void front_flush(struct foreground *f);
+void foreground_flush(struct foreground *f);
 /* Stops the foreground process after the command, so that the shell sees a stopped job. SIGCONT continues the
  * foreground process, which passes it on. Not by a message: the foreground process might read it only after that
  * SIGCONT. */

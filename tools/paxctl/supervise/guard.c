@@ -276,7 +276,7 @@ static uint64_t next_look(const struct watch *w, uint64_t now)
 }
 
 /* Ends the program when its time has come. Returns when to look again. */
-static uint64_t heed_time(struct watch *w)
+static uint64_t handle_time(struct watch *w)
 {
 	if (!w->holds)
 		timer_in(w->resume, LATE_MS); /* this process may be stopped in here, too */
@@ -327,8 +327,8 @@ static enum process_tree_fate fate(const struct watch *w)
 	return process_tree_fate(&(struct command_end){
 		.status = w->status,
 		.under_name = w->f->apart,
-		.asked_to_end = w->kill_at != GUARD_NO_END || front_asked_to_end(w->f),
-		.hung_up = front_got(w->f, SIGHUP),
+		.asked_to_end = w->kill_at != GUARD_NO_END || foreground_asked_to_end(w->f),
+		.hung_up = foreground_got(w->f, SIGHUP),
 	});
 }
 
@@ -364,7 +364,7 @@ static bool is_over(struct watch *w)
 	if (w->rest_ends)
 		return gives_up(w);
 	if (fate(w) == PROCESS_TREE_DETACHES) /* a signal to the process group may have reached the command first */
-		front_flush(w->f);
+		foreground_flush(w->f);
 	if (fate(w) == PROCESS_TREE_ENDS)
 		end_rest(w);
 	return fate(w) == PROCESS_TREE_DETACHES;
@@ -408,7 +408,7 @@ int guard_wait(struct guard *g, struct child *c, struct foreground *f)
 	w.signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	hurry();
 	while (!is_over(&w)) {
-		uint64_t at = heed_time(&w), now = guard_now_ms();
+		uint64_t at = handle_time(&w), now = guard_now_ms();
 
 		set_timers(&w, at);
 		at = pause_plan(&w.pause, at);

@@ -60,7 +60,7 @@ uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
 int guard_wait(struct guard *g, struct child *c, struct foreground *f);
 
 /* What ps(1) shows of this process from now on; overwrites the strings of the command line up to `last_argument`. For
- * `pkill paxctl` must reach the fronts alone: if it killed a guard, the command would die. */
+ * `pkill paxctl` must reach foreground processes alone: if it killed a guard, the command would die. */
 void guard_rename(const char *name, char *last_argument);
 
 #endif

@@ -170,7 +170,7 @@ static error_t parse_all(int key, char *arg, struct argp_state *state)
 		if (!options->is_once)
 			finish_keys(options, state);
 		if (options->how.flags & PAXSHM_NOWAIT && options->how.no_quorum == PAXSHM_RETRY)
-			/* who does not wait for an owner does not wait for a majority */
+			/* a command that does not wait for the holder does not wait for a quorum either */
 			options->how.no_quorum = PAXSHM_RETURN;
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock_options: what a person wrote behind `paxctl lock`, or behind `once` or `run`, which share most options.
+ * lock_options: the command line of `paxctl lock`, or behind `once` or `run`, which share most options.
  *
  * Used by: lock.c, once.c, locked_command.c, run_name.c and ensure.c.
  */

@@ -60,7 +60,7 @@ static socklen_t dismissal_address(uint64_t history, const char *key, uint32_t p
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
 }
 
-/* -1: nobody can dismiss it, but all else works. */
+/* Returns the listening socket, or -1. Then paxctl unregister fails, but all else works. */
 static int listen_for_dismissal(struct watcher *w)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
@@ -119,8 +119,8 @@ static void lose(struct watcher *w)
 	w->listener = -1;
 }
 
-/* In a session that is open. The program is adopted only once there is a name: if the watcher were killed in line, its
- * session would go on with the program, and get a name that nobody knows of. */
+/* Registers the name in the open session. The program is adopted only after that: if the watcher were killed while it
+ * is queued, its session would live on with the program, and get a name that no watcher keeps. */
 static int take_name(struct watcher *w, uint64_t deadline_ns, struct paxshm_grant *grant)
 {
 	const char *key = w->plan->common->key;
@@ -147,7 +147,7 @@ static int take_name(struct watcher *w, uint64_t deadline_ns, struct paxshm_gran
 	return rc;
 }
 
-/* Without a quorum nobody knows whether the name is taken, and who waited could not get it. */
+/* Prints who has the name, or that there is no quorum, without which that is unknown. Returns the exit status. */
 static int say_taken(const struct watcher *w, const char *text, struct paxshm_who holder, int rc)
 {
 	const char *key = w->plan->common->key, *begin = rc == -ETIMEDOUT ? "timed out: " : "";
@@ -232,7 +232,7 @@ static void end_program(struct watcher *w, uint64_t kill_at_ms)
 }
 
 /* With --kill: ends the program in time, or holds it after a pause, as guard.c does. Returns when to look again. */
-static uint64_t heed_lease(struct watcher *w)
+static uint64_t handle_lease(struct watcher *w)
 {
 	struct lease lease = w->lease;
 
@@ -280,10 +280,10 @@ static void take_events(struct watcher *w)
 }
 
 /* Returns when to look again; NEVER: when something happens. */
-static uint64_t heed_time(struct watcher *w)
+static uint64_t handle_time(struct watcher *w)
 {
 	if (w->plan->kill) {
-		uint64_t at_ms = heed_lease(w);
+		uint64_t at_ms = handle_lease(w);
 
 		return pause_plan(&w->pause, at_ms);
 	}
@@ -296,7 +296,7 @@ static uint64_t heed_time(struct watcher *w)
 static void watch(struct watcher *w)
 {
 	for (;;) {
-		uint64_t at_ms = heed_time(w), left_ms = at_ms - MIN(at_ms, guard_now_ms());
+		uint64_t at_ms = handle_time(w), left_ms = at_ms - MIN(at_ms, guard_now_ms());
 		struct pollfd fds[] = {
 			{ .fd = w->plan->pidfd, .events = POLLIN },
 			{ .fd = w->listener, .events = POLLIN },
@@ -310,7 +310,7 @@ static void watch(struct watcher *w)
 	}
 }
 
-/* What the caller waits for, reads from or wants to unmount is none of its business any more. */
+/* Releases what the caller may wait for, read from or want to unmount. */
 static void go_to_background(void)
 {
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);

@@ -3,8 +3,8 @@
  * watcher: a process in the background that keeps a name for a program that runs already. Its session adopts the
  * program, so the name lasts as long as the program does, even if the watcher is killed.
  *
- * The watcher listens at an abstract socket whose name follows from what others see of the name: who connects, and is
- * the same user or root, dismisses it.
+ * The watcher listens at an abstract socket whose name follows from what others see of the name: a connection of
+ * the same user or of root dismisses it.
  *
  * Used by: paxctl register and unregister.
  */
@@ -19,7 +19,7 @@ struct watcher_plan {
 	pid_t pid;
 	int pidfd;
 	bool kill;            /* the program ends before the lease does */
-	uint64_t deadline_ns; /* until then it waits in line; 0: not at all */
+	uint64_t deadline_ns; /* until then the watcher waits for a name that is taken; 0: it does not wait */
 };
 
 /* Registers the program and, if that succeeds, writes its token to `ready` and goes on in the background. Until then it

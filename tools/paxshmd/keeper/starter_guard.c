@@ -281,7 +281,8 @@ static bool is_service_account(uid_t uid)
 	return found;
 }
 
-/* Whoever has the key can claim any uid. Only its owner may read a key file, so then that is this user anyway. */
+/* Any process with the key can claim any uid. That is safe only if the key file is this user's, since only its owner
+ * may read it. */
 static bool is_private_cluster(const struct config *c)
 {
 	uid_t uid = geteuid();

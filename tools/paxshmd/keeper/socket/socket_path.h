@@ -41,7 +41,7 @@ void socket_path_init(struct socket_path *p, const char *socket_path, bool is_us
 /* As lock_file_acquire(), with the spare path. The caller owns the descriptor. */
 int socket_path_acquire(struct socket_path *p, uint64_t *ret_nonce, char *why);
 
-/* After socket_path_acquire(): who else may use a lock file of this path. */
+/* After socket_path_acquire(): finds the other processes that may use a lock file of this path. */
 void socket_path_find_others(const struct socket_path *p, struct other_lock_files *ret);
 
 /* The keeper listens at the path from now on, and has the lock file `lock_fd`. */
