@@ -92,7 +92,8 @@ struct text comparison_text(unsigned work, double figure)
 	return works[work].unit ? scaled(figure * (double)NS_PER_S, times, ARRAY_LEN(times)) : number(figure);
 }
 
-const char *comparison_unit(unsigned work)
+/* What a figure of this work is: "time", "pairs/s" or "turns/s". */
+static const char *comparison_unit(unsigned work)
 {
 	if (works[work].unit)
 		return "time";

@@ -40,9 +40,6 @@ double comparison_figure(const struct comparison *c, enum placement placement, u
 /* Such a figure with three significant digits: "35.2 us", "22.1k". */
 struct text comparison_text(unsigned work, double figure);
 
-/* What a figure of this work is: "time", "pairs/s" or "turns/s". */
-const char *comparison_unit(unsigned work);
-
 /* Without what would end a string of JSON or gnuplot, or mean something in it. */
 struct text comparison_plain(const char *text);
 

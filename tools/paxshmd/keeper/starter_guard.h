@@ -7,6 +7,9 @@
  * The guard adopts all that the starter leaves behind (PR_SET_CHILD_SUBREAPER), and ends it when its parent stops it or
  * dies. A stand-by would otherwise wait for the next agent for ever. The guard ignores signals, which a batch system
  * sends to all processes of a job, and sleeps until a child ends or its parent speaks.
+ *
+ * The guards of paxctl (tools/paxctl/supervise) cannot do this task: they end one program by a lease's deadline, and
+ * spare exactly the stand-bys and background programs that this guard must end.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_STARTER_GUARD_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_STARTER_GUARD_H
