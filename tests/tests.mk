@@ -5,7 +5,6 @@
 DEMO_SRC       := $(wildcard tests/demo/*.c)
 THREADS_SRC    := $(wildcard tests/threads/*.c)
 PROCESS_SRC    := tools/paxcluster/process.c lib/process/children.c
-RIVAL_SRC      := $(wildcard $(addprefix tests/storm/,rival_main.c rival.c witness.c history.c)) $(PROCESS_SRC)
 NAMED_SRC      := $(wildcard $(addprefix tests/storm/,named_program.c named_call.c named_judge.c)) $(PROCESS_SRC)
 HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/raw_session.c) shm/gate/arena.c shm/sys.c $(PROCESS_SRC)
 SIM_SRC        := $(filter-out %_test.c,$(wildcard tests/sim/*.c))
@@ -50,9 +49,6 @@ $(BUILD)/demo: $(call objects,$(DEMO_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)
 
 $(BUILD)/threads: $(call objects,$(THREADS_SRC)) $(BUILD)/libpaxshm.a
-	$(call link,$^)
-
-$(BUILD)/rival: $(call objects,$(RIVAL_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)
 
 $(BUILD)/named_program: $(call objects,$(NAMED_SRC)) $(BUILD)/libpaxshm.a
@@ -202,7 +198,7 @@ rdma-bench: all ## a link's round trip by RDMA in that machine, beside that of i
 KILLS      ?= 2000
 KILLS_SEED ?=
 KILLS_TEST := $(call tests_of,$(KILLS_SRC))
-kills: all $(KILLS_TEST) $(BUILD)/rival ## kill -9 of processes at any instruction: make kills KILLS=2000 KILLS_SEED=42
+kills: all $(KILLS_TEST) ## kill -9 of processes at any instruction: make kills KILLS=2000 KILLS_SEED=42
 	@KILLS=$(KILLS) KILLS_SEED=$(KILLS_SEED) tests/storm/alone $(KILLS_TEST)
 
 storm-long: ## a hundred thousand kills
@@ -221,7 +217,7 @@ cluster-long: all $(STORM) $(STORM_PROGRAMS) ## storms with new seeds, until sto
 
 check: ## what a change must pass: house, suites, lint, sanitizers, simulator, fuzzing, real clusters
 	@scripts/deps check
-	@$(MAKE) -s WERROR=1 all $(DEMO_PROGRAMS) $(call tests_of,$(TEST_SRC)) $(SIM) $(BUILD)/rival $(STORM_PROGRAMS)
+	@$(MAKE) -s WERROR=1 all $(DEMO_PROGRAMS) $(call tests_of,$(TEST_SRC)) $(SIM) $(STORM_PROGRAMS)
 	@$(MAKE) -s WERROR=1 test
 	@$(MAKE) -s WERROR=1 check-agents check-computing
 	@$(MAKE) -s gate-step

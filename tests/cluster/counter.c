@@ -159,26 +159,6 @@ void counter_work(struct counter *c, unsigned w, unsigned host)
 	c->workers[w].host = host;
 }
 
-unsigned counter_kill(struct counter *c, unsigned w)
-{
-	pid_t pid = c->workers[w].pid;
-
-	cr_assert(pid > 0);
-	cr_assert_eq(kill(pid, SIGKILL), 0); /* our child: the pid is its own until it is waited for */
-	rig_wait(pid);
-	c->workers[w].pid = 0;
-	return w;
-}
-
-unsigned counter_kill_inside(struct counter *c)
-{
-	struct era_entry seen = { 0 };
-
-	RIG_WAIT((seen = *(volatile struct era_entry *)&c->seen, seen.inside && seen.worker < COUNTER_WORKERS &&
-								      (pid_t)seen.inside == c->workers[seen.worker].pid));
-	return counter_kill(c, seen.worker);
-}
-
 uint64_t counter_turns(const struct counter *c)
 {
 	uint64_t turns = 0;

@@ -25,9 +25,6 @@ struct counter;
 struct counter *counter_new(const char *name);
 /* Starts worker w (0 …) on a host, or starts it anew after it was killed. */
 void counter_work(struct counter *c, unsigned w, unsigned host);
-/* kill -9; `inside`: rather whoever is inside now. Answers which worker it was. */
-unsigned counter_kill(struct counter *c, unsigned w);
-unsigned counter_kill_inside(struct counter *c);
 uint64_t counter_turns(const struct counter *c);
 /* Turns of one worker. */
 uint64_t counter_turns_of(const struct counter *c, unsigned w);

@@ -416,64 +416,6 @@ Test(kill, programs_come_and_go_while_their_agent_dies)
 	rig_end();
 }
 
-/* ---- the storm: owners, waiters, agents, leaders, in any order ---- */
-
-static void storm(const char *loop, uint64_t seed)
-{
-	rig_start(&(struct rig_plan){ .voters = 3, .loop = { loop } });
-	struct counter *c = counter_new("storm");
-	unsigned agent_kills = 0, agent_stops = 0, w, n;
-	uint64_t random = seed;
-
-	for (w = 0; w < 8; w++)
-		counter_work(c, w, 1 + w % 3);
-	counter_wait(c, 5, 1);
-	for (unsigned turn = 0; turn < 120; turn++) {
-		counter_wait(c, 1 + random_next(&random) % 20, 0);
-		n = 1 + (unsigned)(random_next(&random) % 3);
-		switch (random_next(&random) % 8) {
-		case 0:
-		case 1:
-			w = counter_kill(c, (unsigned)(random_next(&random) % 8));
-			counter_work(c, w, n);
-			break;
-		case 2:
-			/* Four of a host at most: five in ten seconds would be another story. */
-			if (rig->host[n].deaths < 4)
-				rig_kill_agent(n), agent_kills++;
-			break;
-		case 3:
-			/* Away for a moment, in the midst of whatever it was doing. */
-			rig_signal_agent(n, SIGSTOP);
-			rig_nap();
-			rig_signal_agent(n, SIGCONT);
-			agent_stops++;
-			break;
-		default:
-			w = counter_kill_inside(c);
-			counter_work(c, w, n);
-		}
-	}
-	for (n = 1; n <= 3; n++)
-		rig_back(n);
-	counter_wait(c, 5, 1);
-	counter_check(c);
-	cr_assert_gt(counter_deaths_told(c), 0, "some died inside, and it was told");
-	cr_assert_gt(agent_kills, 0);
-	cr_assert_gt(agent_stops, 0);
-	rig_end();
-}
-
-Test(kill, storm_io_uring)
-{
-	storm("auto", 20240711);
-}
-
-Test(kill, storm_epoll)
-{
-	storm("epoll", 19980501);
-}
-
 /* ---- hosts ---- */
 
 /* A call that needs the agent finds out; until then nobody else can own what it owns. */

@@ -38,19 +38,19 @@ static struct storm storm;
 static struct tally tally;
 static bool is_brief;
 
-static uint64_t from_environment(const char *name, uint64_t otherwise)
+uint64_t course_setting(const char *variable, uint64_t otherwise)
 {
-	const char *value = getenv(name);
+	const char *value = getenv(variable);
 
 	return value && *value ? strtoull(value, NULL, 0) : otherwise;
 }
 
-static uint64_t some_seed(void)
+uint64_t course_seed(const char *variable)
 {
 	uint32_t random = 0;
 
 	cr_assert_eq(getrandom(&random, sizeof(random), 0), sizeof(random));
-	return random;
+	return course_setting(variable, random);
 }
 
 static bool runs(const char *const argv[])
@@ -234,8 +234,7 @@ static bool is_empty(unsigned n)
 	return rc == 0;
 }
 
-/* All programs have ended, so nothing is owned or waited for, and no session is left. */
-static void expect_no_orphans(void)
+void course_expect_no_orphans(void)
 {
 	for (unsigned n = 1; n <= rig->n; n++) {
 		RIG_WAIT(is_empty(n), "host %u: a lock is owned, and nobody is there", n);
@@ -268,6 +267,17 @@ static void save_times(void)
 	}
 	append(file, "locks freed", &tally.freed);
 	fclose(file);
+}
+
+struct history_verdict course_judge_history(struct history_turn *turns, size_t n, bool leases)
+{
+	struct history_verdict v = history_judge(turns, n, leases);
+	char words[1024];
+
+	for (unsigned fault = 0; fault < HISTORY_FAULTS; fault++)
+		if (v.faults[fault] && history_describe(&v, fault, words, sizeof(words)) > 0)
+			fprintf(stderr, "storm: %s\n", words);
+	return v;
 }
 
 static struct overlap_verdict judge_overlaps(struct history_turn *turns, size_t n)
@@ -311,14 +321,13 @@ static void expect_no_deadlock(void)
 
 static void judge(uint64_t took_ns)
 {
-	char words[1024];
 	size_t n;
 	struct history_turn *turns = crew_history(&n);
 
 	tally_count(&tally, turns, n);
 	struct overlap_verdict overlaps = judge_overlaps(turns, n);
 	struct draw_verdict draws = judge_draws();
-	struct history_verdict v = history_judge(turns, n, LEASES);
+	struct history_verdict v = course_judge_history(turns, n, LEASES);
 	tally_count_freed(&tally, turns, v.granted);
 	tally_print(&tally);
 	save_times();
@@ -331,9 +340,6 @@ static void judge(uint64_t took_ns)
 		"killed, %zu locks lost, %llu suspended, %llu of them resumed\n",
 		v.operations, rate, v.granted, v.refused, v.unknown, v.killed_owners, v.lost,
 		(unsigned long long)crew_suspensions(0), (unsigned long long)crew_resumptions());
-	for (unsigned fault = 0; fault < HISTORY_FAULTS; fault++)
-		if (v.faults[fault] && history_describe(&v, fault, words, sizeof(words)) > 0)
-			fprintf(stderr, "storm: %s\n", words);
 	bool sound = v.sound && !overlaps.fault && !draws.fault;
 
 	fprintf(stderr, "storm: the history is %s\n", sound ? "sound" : "NOT SOUND");
@@ -436,14 +442,14 @@ static void start_programs(const struct course *c, uint64_t seed)
 
 bool course_is_brief(void)
 {
-	return from_environment("STORM_BRIEF", 0);
+	return course_setting("STORM_BRIEF", 0);
 }
 
 void course_run(const struct course *course)
 {
 	is_brief = (course->starters || course->user.uid) && course_is_brief();
-	uint64_t seed = from_environment("STORM_SEED", some_seed());
-	uint64_t seconds = is_brief ? 0 : from_environment("STORM_SECONDS", SECONDS);
+	uint64_t seed = course_seed("STORM_SEED");
+	uint64_t seconds = is_brief ? 0 : course_setting("STORM_SECONDS", SECONDS);
 
 	alarm((unsigned)seconds + WATCHDOG_S);
 	start_hosts(course, seed);
@@ -457,7 +463,7 @@ void course_run(const struct course *course)
 	expect_all_to_finish();
 	uint64_t took = fault_now_ns() - begin;
 
-	expect_no_orphans();
+	course_expect_no_orphans();
 	by_rdma_judge();
 	judge(took);
 	cr_assert_null(kind_missing(), "void: never happened: %s", kind_missing());

@@ -17,6 +17,7 @@
 
 #include "tests/cluster/rig.h"
 #include "tests/storm/account.h"
+#include "tests/storm/history.h"
 
 /* No time-out of Criterion's: how long a storm takes is a setting. Each wait has an end, and then there is alarm(2). */
 #define COURSE_SUITE(name) TestSuite(name, .fini = rig_fini)
@@ -32,5 +33,14 @@ struct course {
 
 bool course_is_brief(void); /* STORM_BRIEF */
 void course_run(const struct course *course);
+
+/* ---- also for the course of kills_test.c ---- */
+
+uint64_t course_setting(const char *variable, uint64_t otherwise);
+uint64_t course_seed(const char *variable); /* a random one if it is not set */
+/* Judges the turns, and prints each fault. */
+struct history_verdict course_judge_history(struct history_turn *turns, size_t n, bool leases);
+/* Once all programs have ended: nothing is owned or waited for, and no session is left. */
+void course_expect_no_orphans(void);
 
 #endif

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -88,37 +89,69 @@ static struct history_turn *last_turn(const struct crew_worker *worker)
 	return at ? &crew->turns[at - 1] : NULL;
 }
 
-bool crew_inside(unsigned w)
+static enum crew_phase phase_of(const struct history_turn *t)
 {
-	struct history_turn *t = last_turn(&crew->workers[w]);
-
-	return t && __atomic_load_n(&t->returned_ns, __ATOMIC_ACQUIRE) && t->outcome == HISTORY_GRANTED &&
-	       !__atomic_load_n(&t->release_ns, __ATOMIC_ACQUIRE);
+	if (!__atomic_load_n(&t->returned_ns, __ATOMIC_ACQUIRE))
+		return CREW_WAITING;
+	if (t->outcome == HISTORY_REFUSED || __atomic_load_n(&t->released_ns, __ATOMIC_ACQUIRE))
+		return CREW_IDLE;
+	return __atomic_load_n(&t->release_ns, __ATOMIC_ACQUIRE) ? CREW_RELEASING : CREW_HOLDING;
 }
 
-/* Its last turn, when that was not over, and the one around it. */
-static void note_death(struct crew_worker *worker, uint64_t killed)
+struct crew_state crew_state(unsigned w)
 {
-	struct history_turn *t = last_turn(worker);
+	const struct history_turn *t = last_turn(&crew->workers[w]);
+	uint64_t outer = __atomic_load_n(&crew->workers[w].outer, __ATOMIC_ACQUIRE);
 
-	if (t && !(t->returned_ns && t->outcome == HISTORY_REFUSED) && t->end == HISTORY_NOT_SAID)
-		t->killed_ns = killed;
+	if (!t)
+		return (struct crew_state){ .phase = CREW_STARTING };
+	return (struct crew_state){ phase_of(t), t->key, outer && t != &crew->turns[outer - 1] };
+}
+
+bool crew_inside(unsigned w)
+{
+	return crew_state(w).phase == CREW_HOLDING;
+}
+
+/* A worker is our child, so its pid is its own until crew_bury(). process_signal() would take too long to aim with. */
+void crew_doom(unsigned w)
+{
+	struct crew_worker *worker = &crew->workers[w];
+
+	cr_assert_gt(worker->process.pid, 0);
+	worker->doomed_ns = now_ns();
+	cr_assert_eq(kill(worker->process.pid, SIGKILL), 0);
+}
+
+/* A turn that was not over ends with its process. */
+static void note_death(struct history_turn *t, uint64_t killed_ns)
+{
+	if (t->killed_ns || (t->returned_ns && t->outcome == HISTORY_REFUSED) || t->end != HISTORY_NOT_SAID)
+		return;
+	t->killed_ns = killed_ns;
+	if (t->key < CREW_KEYS)
+		crew->resource[t->key].deaths++;
+}
+
+void crew_bury(unsigned w)
+{
+	struct crew_worker *worker = &crew->workers[w];
+	int status = rig_wait(worker->process.pid);
+
+	cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, "worker %u had ended with status %d: %s", w,
+		  status, crew->words);
+	if (worker->turn)
+		note_death(last_turn(worker), worker->doomed_ns);
 	if (worker->outer)
-		crew->turns[worker->outer - 1].killed_ns = killed;
+		note_death(&crew->turns[worker->outer - 1], worker->doomed_ns);
+	worker->process = (struct process){ 0 };
+	worker->paused = false;
 }
 
 void crew_kill(unsigned w)
 {
-	struct crew_worker *worker = &crew->workers[w];
-	uint64_t before = now_ns();
-	int status;
-
-	cr_assert(process_signal(&worker->process, SIGKILL), "worker %u has ended: %s", w, crew_broken());
-	status = rig_wait(worker->process.pid);
-	cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, "worker %u had ended with status %d", w, status);
-	note_death(worker, before);
-	worker->process = (struct process){ 0 };
-	worker->paused = false;
+	crew_doom(w);
+	crew_bury(w);
 }
 
 bool crew_pause(unsigned w)
@@ -140,6 +173,11 @@ void crew_resume(unsigned w)
 		return;
 	cr_assert(process_signal(&worker->process, SIGCONT));
 	worker->paused = false;
+}
+
+bool crew_is_paused(unsigned w)
+{
+	return crew->workers[w].paused;
 }
 
 void crew_cling(unsigned host, bool on)
@@ -172,11 +210,10 @@ static uint64_t granted(unsigned w)
 
 void crew_explain(void)
 {
-	static const char *const jobs[] = { [CREW_HOT] = "hot",
-					    [CREW_COLD] = "cold",
-					    [CREW_PROBE] = "probe",
-					    [CREW_PERMIT] = "permit",
-					    [CREW_COUNT] = "count" };
+	static const char *const jobs[] = {
+		[CREW_HOT] = "hot",     [CREW_COLD] = "cold", [CREW_PROBE] = "probe", [CREW_PERMIT] = "permit",
+		[CREW_COUNT] = "count", [CREW_RACE] = "race", [CREW_SWEEP] = "sweep"
+	};
 	uint64_t now = now_ns();
 
 	for (unsigned w = 0; w < crew->n; w++) {
@@ -207,22 +244,13 @@ void crew_explain(void)
 	}
 }
 
-uint64_t crew_turns(void)
-{
-	uint64_t all = 0;
-
-	for (unsigned w = 0; w < crew->n; w++)
-		all += granted(w);
-	return all;
-}
-
 void crew_mark(void)
 {
 	for (unsigned w = 0; w < crew->n; w++)
 		crew->workers[w].marked = granted(w);
 }
 
-static bool did(unsigned w, uint64_t more)
+bool crew_did(unsigned w, uint64_t more)
 {
 	return crew->workers[w].paused || granted(w) >= crew->workers[w].marked + more;
 }
@@ -230,7 +258,7 @@ static bool did(unsigned w, uint64_t more)
 bool crew_each_did(uint64_t more)
 {
 	for (unsigned w = 0; w < crew->n; w++)
-		if (!did(w, more))
+		if (!crew_did(w, more))
 			return false;
 	return true;
 }
@@ -238,7 +266,7 @@ bool crew_each_did(uint64_t more)
 bool crew_others_did(unsigned host, uint64_t more)
 {
 	for (unsigned w = 0; w < crew->n; w++)
-		if (crew->workers[w].host != host && !did(w, more))
+		if (crew->workers[w].host != host && !crew_did(w, more))
 			return false;
 	return true;
 }
@@ -246,7 +274,7 @@ bool crew_others_did(unsigned host, uint64_t more)
 bool crew_probes_did(uint64_t more)
 {
 	for (unsigned w = 0; w < crew->n; w++)
-		if (crew->workers[w].job == CREW_PROBE && !did(w, more))
+		if (crew->workers[w].job == CREW_PROBE && !crew_did(w, more))
 			return false;
 	return true;
 }
@@ -272,9 +300,23 @@ void crew_end(void)
 	}
 }
 
+size_t crew_turns(void)
+{
+	return MIN(__atomic_load_n(&crew->used, __ATOMIC_RELAXED), crew->room);
+}
+
+void crew_renew(void)
+{
+	memset(crew->turns, 0, crew_turns() * sizeof(*crew->turns)); /* a worker may die before it writes its turn */
+	crew->n = 0;
+	crew->used = 0;
+	crew->stop = false;
+	crew->seed = hash_mix(crew->seed);
+}
+
 struct history_turn *crew_history(size_t *ret_n)
 {
-	size_t used = MIN(crew->used, crew->room), n = 0;
+	size_t used = crew_turns(), n = 0;
 
 	for (size_t i = 0; i < used; i++) {
 		struct history_turn t = crew->turns[i];
@@ -314,4 +356,20 @@ uint64_t crew_suspensions(unsigned host)
 uint64_t crew_resumptions(void)
 {
 	return crew->resumptions;
+}
+
+uint64_t crew_deaths_told(unsigned key)
+{
+	return crew->resource[key].deaths_told;
+}
+
+uint64_t crew_deaths(unsigned key)
+{
+	return crew->resource[key].deaths;
+}
+
+void crew_spin_ns(uint64_t ns)
+{
+	for (uint64_t until = now_ns() + ns; now_ns() < until;)
+		;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * crew_inside: what the files of the crew share. crew.c runs in the test. In a worker, crew_work.c has the loop and the
- * turns on locks, and crew_share.c has permits, values, conversion and counters.
+ * turns on locks, crew_share.c has permits, values, conversion and counters, and crew_race.c what racers do.
  *
  * Used by: crew*.c.
  */
@@ -13,10 +13,7 @@
 #include "lib/base/base.h"
 #include "tests/storm/crew.h"
 
-/* Keys are numbered in this order. */
-#define HOT_KEYS 3
-#define COLD_KEYS 40
-#define KEYS (HOT_KEYS + COLD_KEYS) /* those that guard a resource */
+/* The keys that follow those of crew.h. */
 #define SEMAPHORES 2
 #define COUNTERS 2
 #define PROBES ((uint64_t)1 << 40)
@@ -32,6 +29,13 @@ struct crew_worker {
 	uint64_t outer;   /* the turn whose lock it holds during that one, plus 1; 0: none */
 	uint64_t granted; /* so far; a number from a counter counts, too */
 	uint64_t marked;
+	uint64_t doomed_ns; /* just before it was killed */
+};
+
+struct crew_resource {
+	uint64_t word;         /* the greatest token << 1 | inside */
+	struct process writer; /* the last one that came; only without leases */
+	uint64_t deaths_told, deaths;
 };
 
 /* Shared by the test and all workers. */
@@ -41,7 +45,7 @@ struct crew_memory {
 	char words[256];
 	struct crew_worker workers[CREW_WORKERS];
 	uint64_t lives[RIG_HOSTS + 1]; /* lives of each host that were ended */
-	uint64_t resource[KEYS];       /* the greatest token << 1 | inside */
+	struct crew_resource resource[CREW_KEYS];
 	bool clinging[RIG_HOSTS + 1];
 	uint64_t suspensions[RIG_HOSTS + 1], resumptions, seed;
 	size_t room, used, drawn; /* `room` is for turns, and as much for draws */
@@ -66,10 +70,11 @@ struct self {
 	unsigned w, host;
 	enum crew_job job;
 	uint64_t random, life; /* ends of its host's life before this session */
+	struct process process;
 	paxshm_session *session;
 	paxshm_lock_handle *lock;
 	struct history_turn *t;
-	uint64_t *resource; /* NULL: this key has none */
+	struct crew_resource *resource; /* NULL: this key has none */
 };
 
 /* What a turn asks for, and what it does with the lock. */
@@ -98,6 +103,12 @@ void crew_breaks(const char *format, ...) __attribute__((format(printf, 1, 2)));
 int crew_take_turn(struct self *me, const struct errand *errand);
 int crew_use_semaphore(struct self *me);
 int crew_draw(struct self *me);
+int crew_race(struct self *me); /* -ECANCELED: it wants a new session */
+/* As crew_take_turn(), with the handle that is in me->lock. */
+int crew_use_lock(struct self *me, const struct errand *errand);
+
+/* For errand.inside: take() has a turn on another key, while this lock stays held. */
+void crew_nest(struct self *me, int (*take)(struct self *me, uint64_t key), uint64_t key);
 
 /* Whether the lock is still ours. Waits while nobody can tell. */
 bool crew_holds(struct self *me);

@@ -115,9 +115,9 @@ static void stay(struct self *me)
 int crew_use_semaphore(struct self *me)
 {
 	unsigned n = (unsigned)up_to(me, SEMAPHORES - 1);
-	struct errand errand = { .number = KEYS + n };
+	struct errand errand = { .number = CREW_KEYS + n };
 
-	strcpy(errand.key, storm_key(KEYS + n).text);
+	strcpy(errand.key, storm_key(CREW_KEYS + n).text);
 	switch (up_to(me, 31)) {
 	case 0: errand.inside = write_token; break;
 	case 1: errand.inside = write_and_convert; break;
@@ -198,9 +198,9 @@ static void count_by_hand(struct self *me)
 int crew_draw(struct self *me)
 {
 	unsigned n = (unsigned)up_to(me, COUNTERS - 1);
-	struct errand counter = { .number = KEYS + SEMAPHORES + n, .inside = count_by_hand };
+	struct errand counter = { .number = CREW_KEYS + SEMAPHORES + n, .inside = count_by_hand };
 
-	strcpy(counter.key, storm_key(KEYS + SEMAPHORES + n).text);
+	strcpy(counter.key, storm_key(CREW_KEYS + SEMAPHORES + n).text);
 	int rc = count(me, &counter);
 
 	__atomic_fetch_add(&crew->workers[me->w].granted, rc == 0, __ATOMIC_RELAXED);

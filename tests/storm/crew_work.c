@@ -11,6 +11,7 @@
 #include "tests/storm/key.h"
 
 #define AGENT_TIMEOUT_MS 3000
+#define STUCK_NS (15 * NS_PER_S) /* each waiter ahead needs milliseconds, so such a wait was forgotten */
 
 void crew_breaks(const char *format, ...)
 {
@@ -110,11 +111,25 @@ static bool same_era(uint64_t token, uint64_t other)
 	return token / era_begin(1) == other / era_begin(1);
 }
 
+/* Without leases only death ends a turn early. A killed process is a holder until its last instruction. */
+static void replace_writer(struct self *me, bool is_inside)
+{
+	char state = is_inside ? process_state(&me->resource->writer) : 0;
+
+	if (state && state != 'X') /* X: its parent is reaping it */
+		crew_breaks("worker %u owns key %llu, and process %d is inside, in state %c", me->w,
+			    (unsigned long long)me->t->key, (int)me->resource->writer.pid, state);
+	me->resource->writer = me->process;
+}
+
 /* Writes to the resource as an owner does. False: we are not the owner. */
 static bool enter(struct self *me, const struct paxshm_grant *grant)
 {
-	uint64_t seen = __atomic_load_n(me->resource, __ATOMIC_ACQUIRE);
+	uint64_t seen = __atomic_load_n(&me->resource->word, __ATOMIC_ACQUIRE);
 
+	me->resource->deaths_told += (grant->flags & PAXSHM_OWNER_DIED) != 0;
+	if (!crew->leases)
+		replace_writer(me, seen & 1);
 	do {
 		if (seen >> 1 >= grant->token) {
 			if (crew_holds(me))
@@ -123,8 +138,8 @@ static bool enter(struct self *me, const struct paxshm_grant *grant)
 					    (unsigned long long)(seen >> 1));
 			return false;
 		}
-	} while (!__atomic_compare_exchange_n(me->resource, &seen, grant->token << 1 | 1, false, __ATOMIC_ACQ_REL,
-					      __ATOMIC_ACQUIRE));
+	} while (!__atomic_compare_exchange_n(&me->resource->word, &seen, grant->token << 1 | 1, false,
+					      __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE));
 	if ((seen & 1) && same_era(seen >> 1, grant->token) && !(grant->flags & PAXSHM_OWNER_DIED))
 		crew_breaks(
 			"worker %u, token %llu of key %llu: token %llu is inside, and nobody said that its owner died",
@@ -137,7 +152,8 @@ static void leave(struct self *me, uint64_t token)
 {
 	uint64_t ours = token << 1 | 1, seen = ours;
 
-	if (__atomic_compare_exchange_n(me->resource, &seen, token << 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+	if (__atomic_compare_exchange_n(&me->resource->word, &seen, token << 1, false, __ATOMIC_ACQ_REL,
+					__ATOMIC_ACQUIRE))
 		return;
 	if (crew_holds(me))
 		crew_breaks("worker %u owns key %llu with token %llu, and token %llu came while it was inside", me->w,
@@ -146,7 +162,8 @@ static void leave(struct self *me, uint64_t token)
 
 static bool clings(const struct self *me)
 {
-	return __atomic_load_n(&crew->clinging[me->host], __ATOMIC_ACQUIRE) && !stopping();
+	return __atomic_load_n(&crew->clinging[me->host], __ATOMIC_ACQUIRE) && !stopping() &&
+	       (me->job != CREW_RACE || me->t->key < CREW_HOT_KEYS);
 }
 
 static void hold(struct self *me, const struct errand *errand, const struct paxshm_grant *grant)
@@ -158,7 +175,7 @@ static void hold(struct self *me, const struct errand *errand, const struct paxs
 	inside = me->resource && enter(me, grant);
 	if (errand->inside && me->t->end != HISTORY_LOST)
 		errand->inside(me);
-	if (up_to(me, 3) == 0)
+	if (me->job != CREW_RACE && up_to(me, 3) == 0)
 		nap_us(up_to(me, up_to(me, 15) ? 200 : 4000));
 	while ((ours = crew_holds(me)) && clings(me))
 		nap_us(500);
@@ -203,6 +220,17 @@ static struct paxshm_acquire some_way(struct self *me, const struct errand *erra
 	return how;
 }
 
+static bool may_refuse(const struct paxshm_acquire *how, int rc)
+{
+	switch (rc) {
+	case -EBUSY: return (how->flags & PAXSHM_NOWAIT) != 0;
+	case -ETIMEDOUT: return how->deadline_ns != 0;
+	case -ENETUNREACH: return crew->leases || how->no_quorum == PAXSHM_RETURN;
+	case -ENOTCONN: return crew->leases;
+	default: return false;
+	}
+}
+
 /* One acquire and what follows. 0, or why the session is of no more use. */
 static int acquire(struct self *me, const struct errand *errand)
 {
@@ -216,15 +244,23 @@ static int acquire(struct self *me, const struct errand *errand)
 	t->outcome = rc ? HISTORY_REFUSED : HISTORY_GRANTED;
 	/* It counts from this instruction on: killed before, and the outcome is unknown. */
 	__atomic_store_n(&t->returned_ns, returned, __ATOMIC_RELEASE);
+	if (!crew->leases && returned - t->called_ns > STUCK_NS)
+		crew_breaks("worker %u was stuck in an acquire of key %llu", me->w, (unsigned long long)t->key);
 	if (rc == 0) {
 		hold(me, errand, &grant);
 		release(me);
 		__atomic_fetch_add(&crew->workers[me->w].granted, 1, __ATOMIC_RELAXED);
 		return 0;
 	}
-	if (rc != -EBUSY && rc != -ETIMEDOUT && rc != -ENETUNREACH && rc != -ENOTCONN)
+	if (!may_refuse(&how, rc))
 		crew_breaks("worker %u: acquire: %s", me->w, paxshm_strerror(rc));
 	return rc == -ENOTCONN ? rc : 0;
+}
+
+int crew_use_lock(struct self *me, const struct errand *errand)
+{
+	me->resource = errand->number < CREW_KEYS ? &crew->resource[errand->number] : NULL;
+	return begin_turn(me, errand) ? acquire(me, errand) : -ENOSPC;
 }
 
 int crew_take_turn(struct self *me, const struct errand *errand)
@@ -237,10 +273,7 @@ int crew_take_turn(struct self *me, const struct errand *errand)
 		crew_breaks("worker %u: ref: %s", me->w, paxshm_strerror(rc));
 		return rc;
 	}
-	me->resource = errand->number < KEYS ? &crew->resource[errand->number] : NULL;
-	if (!begin_turn(me, errand))
-		return -ENOSPC;
-	rc = acquire(me, errand);
+	rc = crew_use_lock(me, errand);
 	paxshm_lock_unref(me->lock);
 	return rc;
 }
@@ -256,35 +289,46 @@ static int lock_key(struct self *me, uint64_t number, void (*inside)(struct self
 	return crew_take_turn(me, &errand);
 }
 
-/* Only a later key is taken, so there is never a deadlock. */
-static void lock_later_key(struct self *me)
+void crew_nest(struct self *me, int (*take)(struct self *me, uint64_t key), uint64_t key)
 {
 	struct crew_worker *worker = &crew->workers[me->w];
-	uint64_t later = me->t->key + 1 + up_to(me, HOT_KEYS - 2 - me->t->key);
 	struct self inner = *me;
 
 	__atomic_store_n(&worker->outer, worker->turn, __ATOMIC_RELEASE);
-	lock_key(&inner, later, NULL);
+	take(&inner, key);
 	__atomic_store_n(&worker->turn, worker->outer, __ATOMIC_RELEASE);
 	__atomic_store_n(&worker->outer, 0, __ATOMIC_RELEASE);
 	me->random = inner.random;
 }
 
+static int lock_plainly(struct self *me, uint64_t number)
+{
+	return lock_key(me, number, NULL);
+}
+
+/* Only a later key is taken, so there is never a deadlock. */
+static void lock_later_key(struct self *me)
+{
+	crew_nest(me, lock_plainly, me->t->key + 1 + up_to(me, CREW_HOT_KEYS - 2 - me->t->key));
+}
+
 static int lock_hot_key(struct self *me)
 {
-	uint64_t number = up_to(me, HOT_KEYS - 1);
+	uint64_t number = up_to(me, CREW_HOT_KEYS - 1);
 
-	return lock_key(me, number, number < HOT_KEYS - 1 && up_to(me, 3) == 0 ? lock_later_key : NULL);
+	return lock_key(me, number, number < CREW_HOT_KEYS - 1 && up_to(me, 3) == 0 ? lock_later_key : NULL);
 }
 
 static int work_once(struct self *me)
 {
 	switch (me->job) {
 	case CREW_HOT: return lock_hot_key(me);
-	case CREW_COLD: return lock_key(me, HOT_KEYS + up_to(me, COLD_KEYS - 1), NULL);
+	case CREW_COLD: return lock_plainly(me, CREW_HOT_KEYS + up_to(me, CREW_COLD_KEYS - 1));
 	case CREW_PERMIT: return crew_use_semaphore(me);
 	case CREW_COUNT: return crew_draw(me);
-	default: return lock_key(me, PROBES * (me->w + 1) + crew->workers[me->w].number++, NULL);
+	case CREW_RACE: return crew_race(me);
+	case CREW_SWEEP: return lock_plainly(me, crew->workers[me->w].granted % CREW_KEYS);
+	default: return lock_plainly(me, PROBES * (me->w + 1) + crew->workers[me->w].number++);
 	}
 }
 
@@ -294,8 +338,10 @@ static bool open_session(struct self *me)
 	int rc;
 
 	options.socket = rig->host[me->host].socket;
-	options.flags = PAXSHM_DEADLOCKS;
-	options.agent_timeout_ms = AGENT_TIMEOUT_MS;
+	if (crew->leases) { /* else the defaults */
+		options.flags = PAXSHM_DEADLOCKS;
+		options.agent_timeout_ms = AGENT_TIMEOUT_MS;
+	}
 	while (!stopping()) {
 		me->life = __atomic_load_n(&crew->lives[me->host], __ATOMIC_ACQUIRE);
 		rc = paxshm_open(&me->session, &options);
@@ -320,25 +366,32 @@ static bool session_over(struct self *me)
 	return true;
 }
 
+/* Until the crew ends, or the session is of no more use. */
+static void work(struct self *me)
+{
+	while (!stopping()) {
+		int rc = work_once(me);
+
+		if (rc == -ECANCELED || (rc == -ENOTCONN && session_over(me)))
+			return;
+		if (rc)
+			nap_us(2000);
+		else if (me->job != CREW_RACE)
+			nap_us(crew->slowness * up_to(me, me->job == CREW_HOT || me->job == CREW_COLD ? 1500 : 3000));
+	}
+}
+
 _Noreturn void crew_work(unsigned w, uint64_t seed)
 {
 	struct self me = { .w = w, .host = crew->workers[w].host, .job = crew->workers[w].job, .random = seed };
-	int rc = 0;
 
+	me.process = process_of(getpid());
 	while (open_session(&me)) {
-		while (!stopping() && rc != -ENOSPC) {
-			rc = work_once(&me);
-			if (rc == -ENOTCONN && session_over(&me))
-				break;
-			nap_us(rc ? 2000
-				  : crew->slowness *
-					       up_to(&me, me.job == CREW_HOT || me.job == CREW_COLD ? 1500 : 3000));
-		}
-		rc = paxshm_close(me.session);
+		work(&me);
+		int rc = paxshm_close(me.session);
+
 		if (rc)
 			crew_breaks("worker %u: close: %s", w, paxshm_strerror(rc));
-		if (crew_full())
-			break;
 	}
 	_exit(0);
 }

@@ -145,13 +145,25 @@ const struct fault faults[] = {
 	{ "other space stopped", .needs_spaces = true, .begin = fault_stop_hostile_space, .proven = fault_all_stopped, .end = fault_hostile_space_goes_on },
 	{ "space's keeper killed", .needs_spaces = true, .ends_life = true, .loses_locks = true, .begin = fault_kill_space_keeper, .proven = fault_gone, .end = fault_space_is_back },
 	{ "agent killed in a flood", .needs_spaces = true, .begin = fault_flood, .proven = fault_is_flooded, .end = fault_come_through_flood },
+	{ "racers killed", .needs_racers = true, .light = true, .begin = fault_kill_racers, .proven = fault_all_gone, .end = fault_start_programs_again },
+	{ "racer stopped", .needs_racers = true, .begin = fault_stop_racer, .proven = fault_all_stopped, .end = fault_others_race_on },
 };
 const unsigned n_faults = ARRAY_LEN(faults);
+
+const struct fault *fault_find(const char *name)
+{
+	unsigned i = 0;
+
+	while (i < n_faults && strcmp(faults[i].name, name) != 0)
+		i++;
+	cr_assert_lt(i, n_faults, "no fault is called \"%s\"", name);
+	return &faults[i];
+}
 
 bool fault_possible(const struct storm *s, const struct fault *f)
 {
 	return (s->netns || !f->needs_netns) && (s->leases || !f->needs_leases) && (s->starters || !f->needs_starters) &&
-	       (s->spaces || !f->needs_spaces) && rig->plan.voters >= f->needs_voters;
+	       (s->spaces || !f->needs_spaces) && (s->racers || !f->needs_racers) && rig->plan.voters >= f->needs_voters;
 }
 
 bool fault_strike(struct storm *s, const struct fault *f, struct blow *ret, void (*more)(struct storm *s, struct blow *b))

@@ -23,13 +23,20 @@
 /* Where the storm stands. */
 struct storm {
 	uint64_t random;
-	bool netns, leases, starters, spaces;
+	bool netns, leases, starters, spaces, racers;
 	unsigned host_lease_ms;
 	unsigned leader; /* 0: not known for sure */
 	unsigned voting; /* set of voters that have their memory, or got their vote back after it was lost */
 	uint64_t kills_ns[RIG_HOSTS + 1][FAULT_KILLS];
 	unsigned space_keepers_killed[RIG_HOSTS + 1], stops_missed;
 	uint64_t bystander_killed_ns[RIG_HOSTS + 1]; /* the site's agent, or that of another space */
+	struct {                                     /* with racers */
+		unsigned all, in_phase[CREW_PHASES], waiting_holders;
+	} killed;
+	struct {
+		unsigned all, holders;
+		unsigned went_on, waited; /* other racers meanwhile */
+	} stopped;
 };
 
 struct fault;
@@ -67,7 +74,7 @@ struct fault {
 	bool needs_netns;
 	bool light;     /* may come on top of another */
 	bool ends_life; /* of a host */
-	bool needs_leases, needs_starters, needs_spaces;
+	bool needs_leases, needs_starters, needs_spaces, needs_racers;
 	bool loses_locks; /* those of its victim, which nobody gives back: they come free with its lease */
 	unsigned needs_voters;
 	bool (*begin)(struct storm *s, struct blow *b); /* false: not now, and nothing was done */
@@ -78,6 +85,7 @@ struct fault {
 extern const struct fault faults[];
 extern const unsigned n_faults;
 
+const struct fault *fault_find(const char *name);
 bool fault_possible(const struct storm *s, const struct fault *f);
 /* A blow of this kind, from beginning to end. `more`: called while it lasts, once it is proven; may be NULL.
  * False: not now. */

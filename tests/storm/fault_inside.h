@@ -71,6 +71,11 @@ void fault_start_workers(struct blow *b);
 /* Whether one more kill leaves the host its memory; then it is noted. */
 bool fault_may_kill_agent(struct storm *s, unsigned n);
 
+/* ---- racers that are killed at any instruction ---- */
+
+fault_begin fault_kill_racers, fault_stop_racer;
+fault_end fault_others_race_on;
+
 /* ---- names that lose their programs ---- */
 
 fault_begin fault_kill_named;
