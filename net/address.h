@@ -34,7 +34,7 @@ int address_listen(const union address *a, int fd);
 /* Of a list that ends with the first that is none. */
 unsigned addresses_count(const union address list[ADDRESSES_MAX]);
 bool addresses_have(const union address list[ADDRESSES_MAX], const union address *a);
-/* The same ones, in any order: name servers turn them round. */
+/* The same ones, in any order: name servers rotate them. */
 bool addresses_same(const union address a[ADDRESSES_MAX], const union address b[ADDRESSES_MAX]);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "lib/core/job.h"
 #include "lib/group/collective.h"
-#include "lib/group/rounds.h"
+#include "lib/group/roll_calls.h"
 
 #define HISTORY_NAP_MS 10u
 
@@ -118,7 +118,7 @@ static int start_agents(const struct paxshm_group *g, struct settings *settings,
 	if (g->node >= 0) {
 		rc = collective_share(g, PAXSHM_AMONG_NODES, g->rank == 0, settings->lines, sizeof(settings->lines));
 		if (rc == 0)
-			rc = rounds_run(g, nodes, settings, ret_child);
+			rc = roll_calls_run(g, nodes, settings, ret_child);
 	}
 	return collective_agree(g, rc);
 }

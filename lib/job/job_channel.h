@@ -22,11 +22,11 @@
  *     report              the agents keep statistics
  *     start
  *
- * Then come rounds. In each, every agent writes one line, "paxshm KIND NODE ...". The coordinator collects the lines of
- * all nodes, and sends all of them to every agent, in the same order. So each agent computes the same plan, and the
- * coordinator needs to know only these kinds, which it does not send on:
+ * Then come roll calls. In each, every agent writes one line, "paxshm KIND NODE ...". The coordinator collects the
+ * lines of all nodes, and sends all of them to every agent, in the same order. So each agent computes the same plan,
+ * and the coordinator needs to know only these kinds, which it does not send on:
  *
- *     paxshm ready NODE [not-alone]             the last round: programs can take locks on this node. The word says
+ *     paxshm ready NODE [not-alone]             the last roll call: programs can take locks on this node. The word says
  *                                               that the job has another agent here, which shares no locks with this
  *     paxshm failed NODE TEXT                   at any time; TEXT says what to do. The agent then ends
  *     paxshm acquires NODE COUNT WAIT_NS        after `end`, with `report`: the node's sums,

@@ -73,7 +73,7 @@ static uint64_t report_deadline(const struct paxshm_session *s, const struct pax
 	return MAX(how->deadline_ns, session_agent_wait_limit(s).deadline_ns);
 }
 
-/* Takes the name, and says who has it: in one round of the cluster, if the name is free. */
+/* Takes the name, and says who has it: in one round trip to the leader, if the name is free. */
 static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, const char *address,
 			      size_t address_len)
 {

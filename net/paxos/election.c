@@ -70,9 +70,9 @@ void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballo
 /* Above all that we have promised and met. */
 static uint64_t next_ballot(const struct paxos *p)
 {
-	uint64_t round = (MAX(p->memory->promised, p->seen_ballot) >> 16) + 1;
+	uint64_t election = (MAX(p->memory->promised, p->seen_ballot) >> 16) + 1;
 
-	return round << 16 | p->config.self;
+	return election << 16 | p->config.self;
 }
 
 static void say_candidacy(struct paxos_stepping *s, uint16_t to, enum paxos_message_kind kind)

@@ -89,7 +89,7 @@ void paxos_log_promise(struct paxos *p, uint64_t ballot)
 		SET(p->undo, p->memory->promised, ballot);
 }
 
-/* The place of `slot` is wanted: what stood there a round ago leaves the log. It was applied long ago,
+/* The place of `slot` is wanted: what stood there a lap ago leaves the log. It was applied long ago,
  * since the ring is at least two windows long. */
 static void make_room(struct paxos *p, uint64_t slot)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-#define ROUND_MAX (UINT64_MAX >> 17) /* more elections than will ever be: a ballot above is nonsense */
+#define ELECTION_MAX (UINT64_MAX >> 17) /* more elections than will ever be: a ballot above is nonsense */
 
 uint64_t paxos_scratch_size(const struct paxos_config *config)
 {
@@ -133,9 +133,9 @@ static const struct {
 /* Its host may be no voter any more, or not yet as far as we know. */
 static bool ballot_makes_sense(uint64_t ballot)
 {
-	uint64_t round = ballot >> 16;
+	uint64_t election = ballot >> 16;
 
-	return round > 0 && round < ROUND_MAX && paxos_ballot_host(ballot) != 0 &&
+	return election > 0 && election < ELECTION_MAX && paxos_ballot_host(ballot) != 0 &&
 	       paxos_ballot_host(ballot) < PAXOS_TO_ALL;
 }
 

@@ -15,7 +15,7 @@
  *   FOLLOWER --election timeout--> ASKING --majority would--> PREPARING --majority promised--> LEADING
  *       ^------------- a higher ballot, a leader heard, or no majority heard any more -------------'
  *
- * Ballot = round << 16 | host, so no two hosts ever use the same. The first value of each ballot is
+ * Ballot = election << 16 | host, so no two hosts ever use the same. The first value of each ballot is
  * LEADS; values found in prepare are proposed again before it, gaps filled with NOOP.
  *
  * A slot is chosen when a majority of voters accepted it in one ballot. In a list of three a voter
@@ -108,7 +108,7 @@ struct paxos_slot {
 	uint8_t kind;   /* enum paxos_value_kind */
 	uint8_t chosen; /* known to be chosen, perhaps beyond a gap */
 	uint8_t spare[2];
-	/* A value of up to so many bytes: a single command, usually. One round's slot follows the last one's in memory,
+	/* A value of up to so many bytes: a single command, usually. Each slot then follows the one before in memory,
 	 * where a place of value_max bytes for each would be another page every time. */
 	unsigned char few[PAXOS_FEW];
 };
@@ -239,10 +239,12 @@ enum paxos_event_kind {
 	PAXOS_EVENT_INSTALLED,
 	PAXOS_EVENT_RESIGN, /* lead no longer: slots were chosen without us that only a copy of the tables can bring */
 	PAXOS_EVENT_HAND_OVER, /* from: the voter that is to lead instead of us; dropped unless paxos_may_hand_over() */
-	PAXOS_EVENT_VOTES, /* ballot: a voter that had lost its memory votes again, in this ballot and higher ones. The caller has seen to it that
-				* nothing rests on what it forgot, and that it knows all that was chosen in lower ones */
-	PAXOS_EVENT_VOTERS, /* voters, n_voters: the list from now on. It differs by one voter, or nobody can have a majority of either. Whoever is new
-			     * in it votes only after VOTES */
+	/* ballot: a voter that had lost its memory votes again, in this ballot and higher ones. The caller ensures that
+	 * nothing rests on what it forgot, and that it knows all that was chosen in lower ones */
+	PAXOS_EVENT_VOTES,
+	/* voters, n_voters: the list from now on. It differs by one voter, or no host can have a majority of either. A
+	 * new voter votes only after VOTES */
+	PAXOS_EVENT_VOTERS,
 	PAXOS_EVENT_LEAVES, /* a voter votes no more, until VOTES */
 };
 

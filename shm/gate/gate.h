@@ -58,7 +58,7 @@
  * gate_wait.h.
  *
  * Limits: counts have 32 bits and generations 28. A thread that is stopped between reading a word and its swap, while
- * they go exactly once round, could be fooled.
+ * they wrap exactly once, could be fooled.
  */
 #ifndef PAXSHM_SHM_GATE_GATE_H
 #define PAXSHM_SHM_GATE_GATE_H

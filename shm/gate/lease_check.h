@@ -45,7 +45,7 @@ static inline uint64_t lease_margin_ns(uint64_t lease_ns)
 static inline enum lease_verdict lease_judge(uint64_t deadline_ns, uint64_t gap_ns, uint64_t margin_ns, uint64_t now_ns,
 					     uint64_t real_ns)
 {
-	uint64_t moved = real_ns - now_ns - gap_ns; /* goes round below 0 */
+	uint64_t moved = real_ns - now_ns - gap_ns; /* wraps below 0 */
 
 	if (now_ns >= deadline_ns) /* a lagging clock is past it already; 0: the tables have moved */
 		return LEASE_ENDED;
@@ -76,7 +76,7 @@ static inline bool lease_is_far(uint64_t deadline_ns, uint64_t gap_ns, uint64_t 
 				uint64_t second_ns)
 {
 	return deadline_ns > now_ns && deadline_ns - now_ns > margin_ns + LEASE_SECOND_NS &&
-	       now_ns + gap_ns + LEASE_GAP_NS - second_ns < LEASE_SECOND_NS; /* goes round below 0 */
+	       now_ns + gap_ns + LEASE_GAP_NS - second_ns < LEASE_SECOND_NS; /* wraps below 0 */
 }
 
 /* Clocks are read before the tables. If the deadline was renewed in between, the lease was valid all the time; if

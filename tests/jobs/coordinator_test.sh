@@ -164,21 +164,21 @@ END
 }
 
 # The launcher writes a megabyte to each stream before it reads, and again while paxctl is sending.
-forwards_the_rounds_of_1023_nodes() {
+forwards_the_roll_calls_of_1023_nodes() {
 	program launcher <<'END'
-round() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
-round log >&2
-round first
-round log >&2
-round second
-round ready
+roll_call() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
+roll_call log >&2
+roll_call first
+roll_call log >&2
+roll_call second
+roll_call ready
 cat >input
-round ended
-{ round first; round second; echo end; } >expected
+roll_call ended
+{ roll_call first; roll_call second; echo end; } >expected
 END
 	status 0 "${job[@]}" --launcher ./launcher --hosts 'n[1-1023]' --interface ib0 --ports 7-9 -- true
 	says_only ''
-	sed '1,/^start$/d' input | cmp - expected || fail 'the rounds were not forwarded'
+	sed '1,/^start$/d' input | cmp - expected || fail 'the roll calls were not forwarded'
 	sed '/^start$/q' input | xargs >out
 	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7-9 start$'
 }
@@ -200,13 +200,13 @@ hides_the_node_from_a_launcher_that_copies_variables() {
 loses_no_line_of_flux() {
 	program flux <<'END'
 [ "$*" != 'getattr hostlist' ] || exec echo 'n[1-1023]'
-round() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
+roll_call() { awk -v kind="$1" 'BEGIN { for (i = 1; i <= 1023; i++) printf "paxshm %s n%d %0980d\n", kind, i, i }'; }
 dd iflag=nonblock count=0 status=none
 kill -STOP $PPID
 { sleep 0.2; kill -CONT $PPID; } &
-round ready
+roll_call ready
 until [ -e ran ]; do sleep 0.02; done
-round ended
+roll_call ended
 END
 	status 0 env PATH="$PWD:$PATH" FLUX_URI=x "${job[@]}" --timeout 20 -- touch ran
 	says_only ''
@@ -246,6 +246,6 @@ lets_a_suspended_job_lose_its_locks() {
 run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_options \
 	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
-	names_the_nodes_that_fail forwards_the_rounds_of_1023_nodes raises_the_limit_of_descriptors \
+	names_the_nodes_that_fail forwards_the_roll_calls_of_1023_nodes raises_the_limit_of_descriptors \
 	hides_the_node_from_a_launcher_that_copies_variables loses_no_line_of_flux refuses_the_parallel_universe \
 	lets_a_suspended_job_lose_its_locks

@@ -53,7 +53,7 @@ void core_lead(struct core *c);
 /* What stands in a slot, as text; "-" when nothing does. In a static buffer. */
 const char *core_text(const struct core *c, uint64_t slot);
 
-#define BALLOT(round, host) ((uint64_t)(round) << 16 | (host))
+#define BALLOT(election, host) ((uint64_t)(election) << 16 | (host))
 #define ENTRY(at, of, text) \
 	&(struct paxos_entry) \
 	{ \

@@ -14,7 +14,7 @@ static struct core *host(uint16_t self, uint32_t n_voters)
 	return &core;
 }
 
-/* There were ballots before: up to round 9. */
+/* There were ballots before: up to election 9. */
 static struct core *late_host(uint16_t self, uint32_t n_voters)
 {
 	struct core *c = host(self, n_voters);

@@ -149,7 +149,7 @@ Test(log, short_and_long_values_take_each_others_places)
 	core_start(c, &config, NS_PER_S);
 	memset(text[0], 's', sizeof(text[0]));
 	memset(text[1], 'l', sizeof(text[1]));
-	for (uint64_t slot = 1; slot <= 16; slot++) { /* the second round: each place by the other kind */
+	for (uint64_t slot = 1; slot <= 16; slot++) { /* the second lap: each place by the other kind */
 		unsigned kind = (slot + (slot > 8)) % 2;
 		struct paxos_entry e = { .slot = slot, .ballot = BALLOT(3, 2), .kind = PAXOS_COMMANDS, .len = PAXOS_FEW + kind, .bytes = text[kind] };
 		struct paxos_message m = { .kind = PAXOS_ACCEPT, .ballot = e.ballot, .flag = true, .n_entries = 1, .entries = &e };

@@ -244,7 +244,7 @@ Test(paxos, nonsense_changes_nothing)
 	core_hear(c, 2, PREPARE(UINT64_MAX << 16 | 2, 0));
 	assert_unmoved(c, 0, "a ballot that leaves no higher one");
 	core_hear(c, 2, PREPARE(2, 0));
-	assert_unmoved(c, 0, "round 0");
+	assert_unmoved(c, 0, "election 0");
 	entry = *ENTRY(1, b, "a");
 	entry.kind = PAXOS_NOOP;
 	core_hear(c, 2, m);

@@ -105,7 +105,7 @@ void coordinator_give_up(struct coordinator *c, double seconds)
 	char names[NAMES_BYTES];
 	struct launch *l = name_silent(c, names);
 
-	if (c->round == 0)
+	if (c->roll_call == 0)
 		trouble(c, l,
 			"no answer from %s within %g s; check that %s can start programs there, or raise --timeout",
 			names, seconds, c->launcher->name);
@@ -151,7 +151,7 @@ static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAM
 }
 
 /* In the order of the nodes, not of the lines' arrival, so that a start can be repeated. */
-static void end_round(struct coordinator *c)
+static void end_roll_call(struct coordinator *c)
 {
 	bool all_ready = true;
 
@@ -164,7 +164,7 @@ static void end_round(struct coordinator *c)
 		n->answered = false;
 	}
 	c->answers = 0;
-	c->round++;
+	c->roll_call++;
 	if (all_ready)
 		c->state = COORDINATOR_SERVING;
 }
@@ -184,7 +184,7 @@ static void take_answer(struct coordinator *c, struct launch *from, struct node 
 		environment_warn_not_alone(n->name);
 	n->answered = true;
 	if (++c->answers == c->launcher->hosts.count)
-		end_round(c);
+		end_roll_call(c);
 }
 
 static bool on_line(void *context, struct launch *from, const char *text)

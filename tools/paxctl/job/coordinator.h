@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * coordinator: paxctl's side of lib/job/job_channel.h. It forwards the agents' rounds and knows who has answered.
+ * coordinator: paxctl's side of lib/job/job_channel.h. It forwards the agents' roll calls and knows who has answered.
  *
  *   STARTING --all are ready--> SERVING --coordinator_end()--> ENDING
  *       `--an agent fails, a launcher ends, coordinator_give_up()--> FAILED --coordinator_end()--> FAILED
@@ -19,8 +19,8 @@ enum coordinator_state { COORDINATOR_STARTING, COORDINATOR_SERVING, COORDINATOR_
 struct node {
 	char name[PAXSHM_NAME_BYTES]; /* as its agent reports it */
 	unsigned launch;              /* that has started its agent */
-	char *line;                   /* its line of this round; NULL: none yet, or it is ready */
-	bool answered;                /* in this round */
+	char *line;                   /* its line of this roll call; NULL: none yet, or it is ready */
+	bool answered;                /* in this roll call */
 	bool gone;                    /* its agent has ended or failed, or its launcher has ended */
 	bool is_cut_off;              /* it went with the launcher that has ended last */
 };
@@ -31,7 +31,7 @@ struct coordinator {
 	struct channel channel;
 	struct report report;
 	bool job_is_ending; /* set by the caller after SIGTERM: launchers that end now are no news */
-	unsigned round, answers;
+	unsigned roll_call, answers;
 	/* With a launcher for each host, the nodes are in the order of the hosts, else in that of their first lines. */
 	unsigned named;
 	struct node nodes[JOB_NODES_MAX];

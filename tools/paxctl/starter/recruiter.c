@@ -11,8 +11,8 @@
 #define LOOK_MS 1000
 #define FIRST_LOOK_MS 5 /* until the guard has published its program; doubles up to LOOK_MS */
 #define CALL_MS 3000u
-#define CALLS_MAX 8u        /* in one round: all of a thousand hosts may lack the program */
-#define PAUSE_LOOKS_MAX 15u /* after a round with refusals; the pause doubles up to this */
+#define CALLS_MAX 8u        /* in one pass: all of a thousand hosts may lack the program */
+#define PAUSE_LOOKS_MAX 15u /* after a pass with refusals; the pause doubles up to this */
 
 /* ---- the reason why a stand-by is missing ---- */
 
@@ -56,7 +56,7 @@ static void set_note(struct recruiter *r, const char *text)
 	memcpy(r->note, note, sizeof(note));
 }
 
-/* ---- one round ---- */
+/* ---- one pass ---- */
 
 /* Reads the queue, and the token for which stand-bys are recruited. False: the name is not surely held, nothing is
  * published yet, or the program is being stopped. */
@@ -73,7 +73,7 @@ static bool look(struct recruiter *r)
 	return name.who.token && name.state && name.state != PAXSHM_NAME_STOPPING;
 }
 
-/* Goes round the hosts. False: the cluster shows none. */
+/* Takes the hosts in turn. False: the cluster shows none. */
 static bool next_host(struct recruiter *r, struct paxshm_host *ret)
 {
 	if (paxshm_next_host(r->s, &r->cursor, ret) == 1)
@@ -92,35 +92,35 @@ static unsigned count_hosts(paxshm_session *s)
 	return n;
 }
 
-struct round {
+struct pass {
 	unsigned waiting, calls;
 	bool was_refused;
 	struct starter_reply reason; /* why a stand-by is missing; a refusal counts before all else */
 };
 
-static void ask(struct recruiter *r, struct round *round, const char *host)
+static void ask(struct recruiter *r, struct pass *pass, const char *host)
 {
 	struct starter_reply reply;
 	int rc = starter_call(r->s, host, &r->request, paxshm_deadline_ms(CALL_MS), &reply);
 
-	round->calls++;
-	round->waiting += rc == 0;
+	pass->calls++;
+	pass->waiting += rc == 0;
 	if (rc == 0 || rc == -ESTALE || rc == -ECANCELED) /* -ESTALE: the program was started again meanwhile */
 		return;
-	round->was_refused = true;
-	round->reason = reply;
+	pass->was_refused = true;
+	pass->reason = reply;
 }
 
-static void consider(struct recruiter *r, struct round *round, uint32_t uid, const char *host)
+static void consider(struct recruiter *r, struct pass *pass, uint32_t uid, const char *host)
 {
 	const char *job = r->request.job ? r->request.job : "";
 	struct paxshm_name_info starter;
 	int rc = starter_find(r->s, uid, host, &starter);
 
 	if (rc == -EPERM || (rc == 0 && strcmp(starter_job(&starter), job) == 0))
-		ask(r, round, host); /* starter_call() explains -EPERM, and sends nothing */
-	else if (rc == 0 && !round->was_refused)
-		starter_reply_other_job(&round->reason, host, starter_job(&starter), job);
+		ask(r, pass, host); /* starter_call() explains -EPERM, and sends nothing */
+	else if (rc == 0 && !pass->was_refused)
+		starter_reply_other_job(&pass->reason, host, starter_job(&starter), job);
 }
 
 /* Returns whether a starter has refused. */
@@ -128,20 +128,20 @@ static bool recruit(struct recruiter *r)
 {
 	struct paxshm_status here = PAXSHM_INIT(here);
 	struct paxshm_host host = PAXSHM_INIT(host);
-	struct round round = { .waiting = r->queue.n };
+	struct pass pass = { .waiting = r->queue.n };
 	unsigned left =
-		round.waiting < RECRUITER_STAND_BYS && paxshm_status(r->s, 0, &here) == 0 ? count_hosts(r->s) : 0;
+		pass.waiting < RECRUITER_STAND_BYS && paxshm_status(r->s, 0, &here) == 0 ? count_hosts(r->s) : 0;
 
-	for (; left && round.waiting < RECRUITER_STAND_BYS && round.calls < CALLS_MAX && next_host(r, &host); left--) {
+	for (; left && pass.waiting < RECRUITER_STAND_BYS && pass.calls < CALLS_MAX && next_host(r, &host); left--) {
 		if (!helper_thread_sleep(&r->thread, 0, -1))
 			return false;
 		if (host.id != here.host_id && !queue_has(&r->queue, host.name))
-			consider(r, &round, here.uid, host.name);
-		if (round.waiting > r->queue.n)
+			consider(r, &pass, here.uid, host.name);
+		if (pass.waiting > r->queue.n)
 			(void)look(r);
 	}
-	set_note(r, round.waiting < RECRUITER_STAND_BYS ? round.reason.bytes : "");
-	return round.was_refused;
+	set_note(r, pass.waiting < RECRUITER_STAND_BYS ? pass.reason.bytes : "");
+	return pass.was_refused;
 }
 
 /* ---- the thread ---- */

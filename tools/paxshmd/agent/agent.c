@@ -277,7 +277,7 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 
 	a->due_ns = MAX(wake_at_ns, a->now_ns);
 	bool cleans = !snapshot_installing(a) &&
-		      (session_ends_due(a) || a->state.header->invalidate_at || settle_round_goes_on(a));
+		      (session_ends_due(a) || a->state.header->invalidate_at || settle_pass_goes_on(a));
 	return (struct agent_actions){
 		.at = a->actions.list,
 		.n = a->actions.count,

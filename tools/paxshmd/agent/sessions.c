@@ -242,7 +242,7 @@ bool session_has_room(const struct agent *a)
 }
 
 /* Every session can write the bits that announce requests. If one clears those of others, it only delays them. The
- * round begins with the session that found no room first, so that none starves. */
+ * pass begins with the session that found no room first, so that none starves. */
 static void look_at_all(struct agent *a)
 {
 	uint32_t n = a->state.header->n_sessions, first = MAX(a->sessions.need_room, 1u);

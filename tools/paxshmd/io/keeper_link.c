@@ -8,7 +8,7 @@
 #include "tools/paxshmd/common/log.h"
 
 #define LEAVE_NS NS_PER_S
-#define PAUSE_NS (200 * NS_PER_MS) /* several rounds of the cluster */
+#define PAUSE_NS (200 * NS_PER_MS) /* several round trips to the leader */
 
 void keeper_link_exit(struct keeper_link *k, int status)
 {

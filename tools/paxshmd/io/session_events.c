@@ -14,7 +14,7 @@
 #include "tools/paxshmd/io/shown_process.h"
 
 #define BATCH 8
-#define ROUNDS_MAX 32 /* then other sockets get their turn */
+#define PASSES_MAX 32 /* then other sockets get their turn */
 
 /* ---- messages on the socket ---- */
 
@@ -70,7 +70,7 @@ unsigned session_events_receive(int socket, session_events_serve *serve, void *c
 	unsigned kinds = 0;
 
 	*ret_more = false;
-	for (int round = 0; round < ROUNDS_MAX; round++) {
+	for (int pass = 0; pass < PASSES_MAX; pass++) {
 		for (unsigned i = 0; i < BATCH; i++) {
 			io[i] = (struct iovec){ .iov_base = bytes[i], .iov_len = 2 };
 			message[i] = (struct mmsghdr){ .msg_hdr = { .msg_iov = &io[i],

@@ -86,7 +86,7 @@ static bool is_cancelled(const struct job *j)
 	return !j->joiners.count && (channel_is_over(&j->channel) || j->terminated);
 }
 
-/* After the rounds the coordinator sends nothing but "end". */
+/* After the roll calls the coordinator sends nothing but "end". */
 static void skip_input(struct job *j)
 {
 	char line[JOB_LINE_MAX];

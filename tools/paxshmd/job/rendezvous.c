@@ -38,7 +38,7 @@ static int wait_for(struct meeting *m, struct pollfd *awaited, uint64_t until_ns
 	return p[1].revents ? -ECANCELED : 0;
 }
 
-/* The next line of a round. *ret points into `text`. */
+/* The next line of a roll call. *ret points into `text`. */
 static int receive(struct meeting *m, const char *kind, char text[JOB_LINE_MAX], struct job_line *ret, char *why)
 {
 	while (!channel_read(m->channel, text))

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rendezvous: the rounds of lib/job/job_channel.h in which the nodes of a job agree on their cluster.
+ * rendezvous: the roll calls of lib/job/job_channel.h in which the nodes of a job agree on their cluster.
  *
  *     paxshm hello NODE INTERFACE...     where this node listens
  *     paxshm reach NODE [TEXT]           whether it could connect to all voters; TEXT: why not
  *
- * The second round is repeated for each network that the nodes share, until it succeeds on all nodes. So a firewall on
- * the fast network costs a few seconds, and one on all networks is reported with the nodes that it separates.
+ * The second roll call is repeated for each network that the nodes share, until it succeeds on all nodes. So a firewall
+ * on the fast network costs a few seconds, and one on all networks is reported with the nodes that it separates.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_RENDEZVOUS_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_RENDEZVOUS_H

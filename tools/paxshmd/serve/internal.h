@@ -2,7 +2,7 @@
 /*
  * What the files behind serve.h share. Each calls only those below it:
  *
- *   serve.c            the command line, and the rounds: enter, attend, leave
+ *   serve.c            the command line, and the cycles: enter, attend, leave
  *   server_enter.c     creates the cluster, continues a server that has ended, or joins as a new one
  *   server_attend.c    while the keeper runs: follows the roster, and chooses the voters
  *   server_hand_over.c an only voter that is stopped makes a spare the voter

@@ -112,7 +112,7 @@ static void describe_self(struct server *ret)
 	ret->pid = (uint32_t)getpid();
 }
 
-static int run_rounds(struct serve *s)
+static int run_cycles(struct serve *s)
 {
 	struct join *j = &s->member.join;
 	int rc;
@@ -146,7 +146,7 @@ static int run_in_folder(struct serve *s)
 		return fd;
 	config_job(&s->config);
 	job_names_socket(&names, s->config.socket);
-	rc = run_rounds(s);
+	rc = run_cycles(s);
 	job_folder_remove(names.folder, fd);
 	return rc;
 }

@@ -162,7 +162,7 @@ static int read_space(paxshm_session *s, void *context)
 
 /* ---- all of them ---- */
 
-struct round {
+struct pass {
 	struct space_survey *survey;
 	const struct common *common;
 	space_reader *reader;
@@ -172,16 +172,16 @@ struct round {
 
 static void *visit_spaces(void *argument)
 {
-	struct round *round = argument;
+	struct pass *pass = argument;
 	unsigned i;
 
-	while ((i = __atomic_fetch_add(&round->next, 1, __ATOMIC_RELAXED)) < round->survey->n) {
-		struct space_state *space = &round->survey->spaces[i];
+	while ((i = __atomic_fetch_add(&pass->next, 1, __ATOMIC_RELAXED)) < pass->survey->n) {
+		struct space_state *space = &pass->survey->spaces[i];
 
 		if (!space_runs(space))
 			continue;
-		if (paxshm_deadline_ms(0) < round->deadline_ns) {
-			enter(space, round->common, read_space, &(struct reading){ space, round->reader });
+		if (paxshm_deadline_ms(0) < pass->deadline_ns) {
+			enter(space, pass->common, read_space, &(struct reading){ space, pass->reader });
 		} else {
 			space->changes_voters = true;
 			strcpy(space->trouble, "it was not asked, because too many other spaces did not answer");
@@ -206,17 +206,17 @@ int space_survey_take(struct space_survey *ret, const struct common *common)
 
 int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader)
 {
-	struct round round = { .survey = ret, .common = common, .reader = reader };
+	struct pass pass = { .survey = ret, .common = common, .reader = reader };
 	pthread_t helpers[THREADS - 1];
 	unsigned n_helpers = 0;
 	int rc = space_survey_list(ret, common);
 
 	if (rc < 0)
 		return rc;
-	round.deadline_ns = paxshm_deadline_ms(SURVEY_MS);
-	while (n_helpers + 1 < MIN(THREADS, ret->n) && !pthread_create(&helpers[n_helpers], NULL, visit_spaces, &round))
+	pass.deadline_ns = paxshm_deadline_ms(SURVEY_MS);
+	while (n_helpers + 1 < MIN(THREADS, ret->n) && !pthread_create(&helpers[n_helpers], NULL, visit_spaces, &pass))
 		n_helpers++;
-	visit_spaces(&round);
+	visit_spaces(&pass);
 	while (n_helpers)
 		pthread_join(helpers[--n_helpers], NULL);
 	for (unsigned i = 1; i < ret->n && space_is_site(ret->spaces); i++)

@@ -6,7 +6,7 @@
  *   EXPLORES --an edge leads back--> CONFIRMS --each edge of the cycle is still there--> FOUND
  *
  * Edges that were seen at different times need not form a cycle. But a wait and an acquisition never come back once they
- * have ended. So edges that are the same in both rounds all existed between the rounds (Ho and Ramamoorthy, 1982).
+ * have ended. So edges that are the same in both passes all existed between the passes (Ho and Ramamoorthy, 1982).
  */
 #include "tools/paxshmd/agent/internal.h"
 

@@ -21,7 +21,7 @@
 
 #include <errno.h>
 
-#define ROUNDS 64u      /* of one gate in one turn */
+#define PASSES 64u      /* of one gate in one turn */
 #define FAILURES_MAX 2u /* tries to get the gate in one turn that other processes may spoil */
 
 struct holder exclusive_holder(const struct agent *a, uint32_t i)
@@ -174,7 +174,7 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 {
 	unsigned failures = 0;
 
-	for (unsigned round = 0; round < ROUNDS && failures <= FAILURES_MAX; round++) {
+	for (unsigned pass = 0; pass < PASSES && failures <= FAILURES_MAX; pass++) {
 		uint64_t word = gate_word_of(a, i);
 
 		if (gate_session_owns(word))

@@ -53,7 +53,7 @@ static void expire_deaths(struct agent *a, const struct tables *t)
 
 /* ---- waiters ---- */
 
-/* Begins long before the entries are short, because a round over a large table takes many looks. */
+/* Begins long before the entries are short, because a pass over a large table takes many looks. */
 static void expire_waiters(struct agent *a, const struct tables *t, uint32_t *row)
 {
 	unsigned found = 0;

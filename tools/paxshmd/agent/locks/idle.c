@@ -8,7 +8,7 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define ROUND_STEPS 16u /* a round has at least so many steps, */
+#define PASS_STEPS 16u  /* a pass has at least so many steps, */
 #define STEP_LOCKS 512u /* and none of them looks at more locks */
 #define SWEEP_LOCKS 64u /* looked at in one turn while room is short */
 #define SWEEP_LOCK_NS 1000ull
@@ -87,7 +87,7 @@ static void sweep(struct agent *a)
 	}
 }
 
-/* A host whose programs do nothing has few turns, and its idle locks may be all that fills the table. Two rounds find
+/* A host whose programs do nothing has few turns, and its idle locks may be all that fills the table. Two passes find
  * them. */
 void idle_table_full(struct agent *a, const struct command *c)
 {
@@ -97,7 +97,7 @@ void idle_table_full(struct agent *a, const struct command *c)
 		a->idle.hurry_locks = 2 * a->state.header->locks_high;
 }
 
-/* How many host locks the sweep may pass for one request. Two rounds find any idle lock. But programs that find the
+/* How many host locks the sweep may pass for one request. Two passes find any idle lock. But programs that find the
  * table full may ask again at once, so each passed lock costs SWEEP_LOCK_NS of time in the long run. */
 static uint32_t sweep_reach(const struct agent *a, uint64_t all)
 {
@@ -106,7 +106,7 @@ static uint32_t sweep_reach(const struct agent *a, uint64_t all)
 	return (uint32_t)MAX(MIN(all, SWEEP_LOCKS), all - MIN(all, owed));
 }
 
-/* Releases one idle lock now, which frees a host lock. After a round in vain, one that was used lately will do. Returns
+/* Releases one idle lock now, which frees a host lock. After a pass in vain, one that was used lately will do. Returns
  * the length of its key; 0: none was found. */
 static uint32_t evict_one(struct agent *a)
 {
@@ -181,21 +181,21 @@ bool idle_may_retry(const struct agent *a)
 	return a->now_ns >= a->idle.retry_ns;
 }
 
-/* ---- the regular round ---- */
+/* ---- the regular pass ---- */
 
-static void continue_round(struct agent *a)
+static void continue_pass(struct agent *a)
 {
-	uint32_t high = a->state.header->locks_high, n = MIN(high / ROUND_STEPS + 1, STEP_LOCKS);
-	uint64_t step_ns = MIN(a->config.keep_ns / ROUND_STEPS, a->config.keep_ns * n / MAX(high, 1u));
+	uint32_t high = a->state.header->locks_high, n = MIN(high / PASS_STEPS + 1, STEP_LOCKS);
+	uint64_t step_ns = MIN(a->config.keep_ns / PASS_STEPS, a->config.keep_ns * n / MAX(high, 1u));
 
-	for (; n && a->idle.round_lock < a->state.header->locks_high && commands_room(a); n--)
-		evict_if_idle(a, ++a->idle.round_lock);
-	a->idle.round_at_ns = a->now_ns + step_ns;
-	if (a->idle.round_lock < a->state.header->locks_high)
+	for (; n && a->idle.pass_lock < a->state.header->locks_high && commands_room(a); n--)
+		evict_if_idle(a, ++a->idle.pass_lock);
+	a->idle.pass_at_ns = a->now_ns + step_ns;
+	if (a->idle.pass_lock < a->state.header->locks_high)
 		return;
-	a->idle.round_lock = 0;
-	a->idle.round_ns = MAX(a->idle.round_ns + a->config.keep_ns, a->now_ns);
-	a->idle.round_at_ns = MAX(a->idle.round_at_ns, a->idle.round_ns);
+	a->idle.pass_lock = 0;
+	a->idle.pass_ns = MAX(a->idle.pass_ns + a->config.keep_ns, a->now_ns);
+	a->idle.pass_at_ns = MAX(a->idle.pass_at_ns, a->idle.pass_ns);
 }
 
 /* Otherwise other hosts would wait for the end of this host's lease, and be told that a holder died. Locks for which no
@@ -213,14 +213,14 @@ void idle_tick(struct agent *a)
 {
 	if (!a->config.keep_ns)
 		return;
-	if (a->now_ns >= a->idle.round_at_ns)
-		continue_round(a);
+	if (a->now_ns >= a->idle.pass_at_ns)
+		continue_pass(a);
 	sweep(a);
 }
 
 uint64_t idle_wake_at(const struct agent *a)
 {
-	uint64_t at = a->config.keep_ns && a->state.header->locks_used ? a->idle.round_at_ns : NEVER;
+	uint64_t at = a->config.keep_ns && a->state.header->locks_used ? a->idle.pass_at_ns : NEVER;
 
 	if (a->idle.hurry_locks && commands_room(a))
 		at = MIN(at, a->now_ns + SWEEP_LOCKS * SWEEP_LOCK_NS);

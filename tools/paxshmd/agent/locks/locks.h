@@ -158,10 +158,10 @@ enum settled {
 
 struct settle_queue {
 	uint32_t *ring, first, count;
-	uint8_t *queued;   /* [lock] */
-	bool next_turn;    /* some need no command, only a transaction of their own */
-	uint32_t round_at; /* the next host lock of a round over all of them; 0: there is none */
-	bool round_again;  /* and another one follows */
+	uint8_t *queued;  /* [lock] */
+	bool next_turn;   /* some need no command, only a transaction of their own */
+	uint32_t pass_at; /* the next host lock of a pass over all of them; 0: there is none */
+	bool pass_again;  /* and another one follows */
 };
 
 struct recheck {
@@ -175,7 +175,7 @@ void settle_next_turn(struct agent *a, uint32_t lock);
 void settle_all_next_turn(struct agent *a);
 /* The same, some in each turn: all of a million at once would take longer than the leader's lease. */
 void settle_all_soon(struct agent *a);
-bool settle_round_goes_on(const struct agent *a);
+bool settle_pass_goes_on(const struct agent *a);
 bool settle_due(const struct agent *a); /* the next turn should follow at once */
 /* A turn takes `count` host locks, while a command has room or settle_queue_begin() said true. */
 bool settle_queue_begin(struct agent *a);
@@ -427,9 +427,9 @@ struct idle {
 	uint64_t sweep_ns;        /* it has used up its time until then */
 	uint64_t retry_ns;        /* when it goes on */
 	struct room_wait *waits;  /* [slot] */
-	/* The regular round, once in keep_ns. */
-	uint32_t round_lock;
-	uint64_t round_ns, round_at_ns; /* when it began or begins, and when it continues */
+	/* The regular pass, once in keep_ns. */
+	uint32_t pass_lock;
+	uint64_t pass_ns, pass_at_ns; /* when it began or begins, and when it continues */
 };
 
 /* Between two transactions, before a request is taken: evicts idle locks if it needs a host lock. True: it stays in its

@@ -2,7 +2,7 @@
 #include "tools/paxshmd/agent/internal.h"
 
 #define PAUSE_MAX_NS NS_PER_S
-#define ROUND_LOCKS 64u /* a turn: some 20 us */
+#define PASS_LOCKS 64u /* a turn: some 20 us */
 
 void settle_with_room(struct agent *a, uint32_t i)
 {
@@ -31,28 +31,28 @@ void settle_all_next_turn(struct agent *a)
 
 void settle_all_soon(struct agent *a)
 {
-	if (a->settle_queue.round_at)
-		a->settle_queue.round_again = true;
+	if (a->settle_queue.pass_at)
+		a->settle_queue.pass_again = true;
 	else if (a->state.header->locks_high)
-		a->settle_queue.round_at = 1;
+		a->settle_queue.pass_at = 1;
 }
 
-bool settle_round_goes_on(const struct agent *a)
+bool settle_pass_goes_on(const struct agent *a)
 {
-	return a->settle_queue.round_at != 0;
+	return a->settle_queue.pass_at != 0;
 }
 
 static void queue_some_of_all(struct agent *a)
 {
 	struct settle_queue *q = &a->settle_queue;
 
-	for (uint32_t n = ROUND_LOCKS; n && q->round_at; n--) {
-		if (a->state.locks[q->round_at].key_len)
-			settle_next_turn(a, q->round_at);
-		if (q->round_at++ < a->state.header->locks_high)
+	for (uint32_t n = PASS_LOCKS; n && q->pass_at; n--) {
+		if (a->state.locks[q->pass_at].key_len)
+			settle_next_turn(a, q->pass_at);
+		if (q->pass_at++ < a->state.header->locks_high)
 			continue;
-		q->round_at = q->round_again;
-		q->round_again = false;
+		q->pass_at = q->pass_again;
+		q->pass_again = false;
 	}
 }
 

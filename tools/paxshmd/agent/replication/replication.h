@@ -487,7 +487,7 @@ uint64_t rejoin_wake_at(const struct agent *a);
 
 /* ---- era.c: how the cluster goes on when a majority of its voters has lost its state ---- */
 
-#define ERA_BALLOT_SHIFT 40u /* a ballot is era 24 | round 24 | host 16 */
+#define ERA_BALLOT_SHIFT 40u /* a ballot is era 24 | election 24 | host 16 */
 #define UNKNOWN_VOTER \
 	"it votes with an agent state that this cluster does not know. If it was started with --bootstrap while the " \
 	"cluster was running, restart it without that option"

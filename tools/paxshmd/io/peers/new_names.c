@@ -12,11 +12,11 @@ void new_names_add(struct new_names *names, uint16_t host)
 
 uint64_t new_names_due_at(const struct new_names *names)
 {
-	return names->n ? names->next_round_ns : NEVER;
+	return names->n ? names->next_batch_ns : NEVER;
 }
 
 void new_names_sent(struct new_names *names, unsigned peers, uint64_t now_ns)
 {
 	names->n = 0;
-	names->next_round_ns = now_ns + peers * NEW_NAMES_PAUSE_NS;
+	names->next_batch_ns = now_ns + peers * NEW_NAMES_PAUSE_NS;
 }

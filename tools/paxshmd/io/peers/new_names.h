@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * new_names: the guests whose names a voter has still to pass on to its peers. It sends them in rounds, and the pause
- * after a round grows with the number of peers. So the messages of a second stay the same, however many guests join.
+ * new_names: the guests whose names a voter has still to pass on to its peers. It sends them in batches, and the pause
+ * after a batch grows with the number of peers. So the messages of a second stay the same, however many guests join.
  *
  * Pure: time comes in. Used by: guests.
  */
@@ -16,7 +16,7 @@
 struct new_names {
 	uint16_t hosts[HOSTS_MAX];
 	unsigned n;
-	uint64_t next_round_ns;
+	uint64_t next_batch_ns;
 };
 
 void new_names_add(struct new_names *names, uint16_t host);

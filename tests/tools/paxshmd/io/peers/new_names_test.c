@@ -4,7 +4,7 @@
 
 #include <criterion/criterion.h>
 
-/* A guest joins in each millisecond. A round is one message to each guest that has joined. */
+/* A guest joins in each millisecond. A batch is one message to each guest that has joined. */
 static unsigned messages_for(uint16_t guests)
 {
 	struct new_names names = { 0 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rounds: the first ranks of all nodes start their agents, and carry the rounds of job_channel.h between them. */
-#ifndef PAXSHM_LIB_GROUP_ROUNDS_H
-#define PAXSHM_LIB_GROUP_ROUNDS_H
+/* roll_calls: the first ranks of all nodes start their agents, and carry the roll calls of job_channel.h. */
+#ifndef PAXSHM_LIB_GROUP_ROLL_CALLS_H
+#define PAXSHM_LIB_GROUP_ROLL_CALLS_H
 
 #include "lib/group/agent_child.h"
 #include "lib/group/nodes.h"
@@ -9,7 +9,7 @@
 
 /* Returns when all agents are ready, or when any has failed. Only the node that failed returns the error, so a
  * collective_agree() must follow. The caller stops *ret_child in either case. */
-int rounds_run(const struct paxshm_group *g, struct nodes nodes, const struct settings *settings,
-	       struct agent_child *ret_child);
+int roll_calls_run(const struct paxshm_group *g, struct nodes nodes, const struct settings *settings,
+		   struct agent_child *ret_child);
 
 #endif

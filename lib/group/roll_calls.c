@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A round takes two operations among the nodes: one for the lengths of their lines, and one for the lines themselves.
- * The first is repeated while an agent has not written yet. So every node soon learns of a failure, although its own
- * agent still waits for the one that failed.
+ * A roll call takes two operations among the nodes: one for the lengths of their lines, and one for the lines
+ * themselves. The first is repeated while an agent has not written yet. So every node soon learns of a failure,
+ * although its own agent still waits for the one that failed.
  */
-#include "lib/group/rounds.h"
+#include "lib/group/roll_calls.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -16,7 +16,7 @@
 #define LISTEN_NS (200 * NS_PER_MS) /* to the agent, before the nodes compare again */
 #define WORD sizeof(int32_t)
 
-struct rounds {
+struct roll_calls {
 	const struct paxshm_group *g;
 	struct nodes nodes;
 	struct agent_child *child;
@@ -25,7 +25,7 @@ struct rounds {
 	uint64_t deadline_ns;
 	int rc;     /* the failure of this node */
 	bool ready; /* its agent has said so, or this rank starts none */
-	size_t len; /* of its agent's line in this round; 0: none yet */
+	size_t len; /* of its agent's line in this roll call; 0: none yet */
 	char line[JOB_LINE_MAX + 1];
 	int32_t *all; /* room for a line of each node */
 };
@@ -35,7 +35,7 @@ struct tally {
 	int32_t words[JOB_NODES_MAX]; /* of each node's line */
 };
 
-static int refuse_late(const struct rounds *r)
+static int refuse_late(const struct roll_calls *r)
 {
 	return open_refuse(-ETIMEDOUT,
 			   "the agent was not ready within %u s: if a firewall separates the nodes, set "
@@ -43,18 +43,18 @@ static int refuse_late(const struct rounds *r)
 			   r->timeout_s);
 }
 
-static void send_to_agent(struct rounds *r, const char *text, size_t len)
+static void send_to_agent(struct roll_calls *r, const char *text, size_t len)
 {
 	if (agent_child_send(r->child, text, len, r->deadline_ns))
 		r->rc = refuse_late(r);
 }
 
-static bool is_waiting(const struct rounds *r)
+static bool is_waiting(const struct roll_calls *r)
 {
 	return !r->rc && !r->ready && !r->len;
 }
 
-static void listen_to_agent(struct rounds *r)
+static void listen_to_agent(struct roll_calls *r)
 {
 	struct job_line line;
 	int rc = agent_child_read(r->child, &r->output, sys_now_ns() + LISTEN_NS, &line);
@@ -69,7 +69,7 @@ static void listen_to_agent(struct rounds *r)
 		r->len = (size_t)snprintf(r->line, sizeof(r->line), "%s\n", line.text);
 }
 
-static int take_tally(struct rounds *r, struct tally *ret)
+static int take_tally(struct roll_calls *r, struct tally *ret)
 {
 	*ret = (struct tally){ .failed = r->rc != 0, .waiting = is_waiting(r) };
 	if (r->len)
@@ -89,8 +89,8 @@ static size_t squeeze(char *text, size_t len)
 	return kept;
 }
 
-/* Returns 1 if another round follows, 0 if no node had a line because all are ready, or -ECOMM. */
-static int pass_lines(struct rounds *r, const struct tally *tally)
+/* Returns 1 if another roll call follows, 0 if no node had a line because all are ready, or -ECOMM. */
+static int pass_lines(struct roll_calls *r, const struct tally *tally)
 {
 	size_t words = 0;
 
@@ -116,7 +116,7 @@ static int pass_lines(struct rounds *r, const struct tally *tally)
 	return 1;
 }
 
-static int run(struct rounds *r)
+static int run(struct roll_calls *r)
 {
 	for (int more = 1;;) {
 		struct tally tally;
@@ -134,10 +134,10 @@ static int run(struct rounds *r)
 	}
 }
 
-int rounds_run(const struct paxshm_group *g, struct nodes nodes, const struct settings *settings,
-	       struct agent_child *ret_child)
+int roll_calls_run(const struct paxshm_group *g, struct nodes nodes, const struct settings *settings,
+		   struct agent_child *ret_child)
 {
-	struct rounds r = {
+	struct roll_calls r = {
 		.g = g,
 		.nodes = nodes,
 		.ready = nodes.own < 0,
