@@ -1093,8 +1093,8 @@ struct paxshm_message {
 	struct paxshm_who from; /* the sender */
 	uint64_t call;          /* for paxshm_reply(); 0: the sender expects no reply */
 	/* The sender's effective user id, as the kernel reported it to the sender's agent. PAXSHM_UID_UNKNOWN: the
-	 * message passed a link that is not encrypted, or an agent of release 0.1.0. The library of that release does
-	 * not write this field, and reduces `size`. */
+	 * message passed a link that is not encrypted. The library of release 0.1.0 does not write this field, and
+	 * reduces `size`. */
 	uint32_t uid;
 	uint32_t reserved;
 };

@@ -27,7 +27,8 @@
 
 #define LAYOUT_VERSION 10u
 /* Beside the version of the private segment: programs may share locks without the agent (gate/gate_share.h). An agent
- * of 0.2.0 would release such a lock under its readers. It takes this for another version, and refuses the state. */
+ * of 0.2.0 would release such a lock under its readers. It takes this for another version, and refuses the state.
+ * Compatibility: ends with 0.4.0. */
 #define STATE_HAS_READERS (1u << 16)
 
 #define KEY_MAX 255u       /* bytes of a key; at least 1 */
@@ -573,6 +574,7 @@ struct ring_completion {
 };
 
 #define COMPLETION_DIED 1u
+/* Compatibility: stays, for old programs. */
 #define COMPLETION_PERMIT 2u    /* the grant is a permit; a library of 0.2.0 gives back one without this flag */
 #define COMPLETION_CONTENDED 4u /* EX: the next request in the agent's queue is for EX, too */
 
@@ -595,9 +597,10 @@ struct session_rings {
 	_Alignas(64) uint32_t request_head; /* agent writes */
 	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
 	struct job_label job;               /* as the session told it; agent writes */
-	uint32_t reads_watch;               /* tables.agent_starts; a library of 0.2.0 polls without it */
-	uint32_t identifies;                /* tables.agent_starts of the last agent that takes SOCKET_IDENTIFY */
-	uint64_t identified_start;          /* the answer to the last one; agent writes */
+	/* Compatibility: stays, for old programs. */
+	uint32_t reads_watch;      /* tables.agent_starts; a library of 0.2.0 polls without it */
+	uint32_t identifies;       /* tables.agent_starts of the last agent that takes SOCKET_IDENTIFY */
+	uint64_t identified_start; /* the answer to the last one; agent writes */
 	uint32_t identified_pid;
 	/* tables.agent_starts of the last agent that takes the requests from REQUEST_PERMIT to REQUEST_DEADLOCK */
 	uint32_t takes_lock_extensions;

@@ -208,7 +208,8 @@ static bool is_same_id(const char *a, const char *b)
 	return strcmp(short_a, short_b) == 0;
 }
 
-/* Release 0.2.0 knew fewer ids, and its paxctl job may have started this process. */
+/* Release 0.2.0 knew fewer ids, and its paxctl job may have started this process.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 bool batch_job_is_other(const char *id)
 {
 	bool none = strcmp(id, BATCH_NO_JOB) == 0;

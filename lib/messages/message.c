@@ -20,6 +20,7 @@
 #define SPIN_RESTS 31u         /* messages that do not poll after one that polled in vain */
 #define MOVES_NS NS_PER_S      /* a lock that changes hosts has arrived by then */
 #define MOVE_NAP_NS 1000000l
+/* Compatibility: stays, for old programs. */
 #define MESSAGE_SIZE_OLDEST offsetof(struct paxshm_message, uid) /* in the header of release 0.1.0 */
 
 _Static_assert(PAXSHM_MESSAGE_MAX == MESSAGE_BYTES, "one limit");

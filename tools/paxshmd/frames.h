@@ -22,7 +22,7 @@ enum frame_flag {
 	FRAME_FOR_LEDGER = 1 << 6,    /* io/spaces/space_frame.h */
 };
 
-/* Compatibility: kinds 136 to 138 end with the first release that refuses agents of 0.2.0. */
+/* Kinds 136 to 138 are for agents of 0.2.0. Compatibility: ends with 0.4.0. */
 /* clang-format off */
 #define FRAME_KINDS(KIND) \
 	KIND(MSG_COMMANDS,            1, 0)                            /* to the leader: put these into the log */ \

@@ -55,7 +55,8 @@ static void print_stakes(const struct change *c)
 	fflush(stdout);
 }
 
-/* An observer of 0.2.0 learns of no removal or resize. Only a voter has links to the observers. */
+/* An observer of 0.2.0 learns of no removal or resize. Only a voter has links to the observers.
+ * Compatibility: ends with 0.4.0. */
 static void warn_of_older_observers(const struct common *common)
 {
 	static struct host_list hosts; /* large */

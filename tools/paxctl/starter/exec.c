@@ -133,7 +133,7 @@ static bool ask(struct exec *e, enum exec_operation operation, const void *data,
 	put_u64(&w, ++e->numbers[operation]);
 	put_bytes(&w, data, len);
 	while ((rc = paxshm_call(e->s, e->proxy, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
-		if (rc == -EREMOTEIO && operation == EXEC_RENEW) /* needed until release 0.2.0 is refused */
+		if (rc == -EREMOTEIO && operation == EXEC_RENEW) /* proxy of 0.2.0. Compatibility: ends with 0.4.0. */
 			return false;
 		if (rc == -EREMOTEIO)
 			give_up(e, EXIT_LOST,

@@ -10,7 +10,8 @@
 
 #include <stdint.h>
 
-/* All 0, as from a caller of release 0.2.0: everything stays the starter's. */
+/* All 0, as from a caller of release 0.2.0: everything stays the starter's.
+ * Compatibility: stays, for old programs. */
 struct inherited {
 	uint64_t has_umask, umask;
 	uint64_t nice;                    /* 0 if it is negative */

@@ -38,7 +38,7 @@ enum ipc_kind {
 	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding, gone_ns */
 	IPC_LISTEN,     /* fds: UNIX socket or a space's channel, lock file, and perhaps a TCP socket */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
-	IPC_GO,         /* a keeper of release 0.1.0 adds an fd, which is not used */
+	IPC_GO,         /* all was handed over */
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
@@ -60,7 +60,8 @@ enum ipc_kind {
 	IPC_SPACE_WANTED,   /* space, locks, generation, founding; fds: both ends of a new channel: start this space */
 	IPC_IDLE,           /* stop this space */
 	/* space: end it here, with its sessions, and record nothing. No answer comes, and SPACE_WANTED may follow at
-	 * once. A keeper of release 0.2.0 cannot do that. */
+	 * once. A keeper of release 0.2.0 cannot do that.
+	 * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 	IPC_SPACE_UNWANTED,
 	IPC_RECORD, /* fd: see space_batch.h */
 
@@ -108,7 +109,8 @@ static inline bool keeper_ipc_is_lasting(const struct ipc_message *m)
 	       m->kind != IPC_SPACE_UNWANTED && m->kind != IPC_RECORD;
 }
 
-/* Release 0.2.0 sends 0. */
+/* Release 0.2.0 sends 0.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 static inline uint32_t keeper_ipc_generation(const struct ipc_message *m)
 {
 	return m->generation ? m->generation : 1;

@@ -16,6 +16,7 @@
  *
  * The keeper also sends IPC_RECORDED unasked: for an earlier agent's batch, and with the era of a space that a reload
  * has closed.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_SPACE_BATCH_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_SPACE_BATCH_H

@@ -64,6 +64,7 @@ struct config_space {
 	bool is_remembered; /* its name was resolved before the last reload, and not since */
 };
 
+/* Compatibility: ends with 0.4.0. */
 struct config_space_0_2 { /* as a keeper of 0.2.0 hands it over */
 	char name[NAME_BYTES];
 	uint32_t gid, locks, claims, sessions, is_closed;

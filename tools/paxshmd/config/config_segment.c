@@ -27,7 +27,8 @@ void config_write(const struct config *c, void *to)
 		memcpy(copy + 1, c->entries, c->n_entries * sizeof(c->entries[0]));
 }
 
-/* Needed as long as a keeper of 0.2.0 may start this build. */
+/* A keeper of 0.2.0 may start this build.
+ * Compatibility: ends with 0.4.0. */
 static struct config_space entry_from_0_2(const struct config_space_0_2 *old)
 {
 	struct config_space entry = SPACE_DEFAULTS;

@@ -70,7 +70,7 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 
 	r->client_fd = -1;
 	while ((rc = keeper_ipc_receive(IPC_FD, true, &m, fds, &n)) > 0) {
-		if (m.kind == IPC_GO && n == 1)
+		if (m.kind == IPC_GO && n == 1) /* from a keeper of 0.1.0. Compatibility: ends with 0.4.0. */
 			close(fds[0]);
 		if (m.kind == IPC_GO)
 			return r->config && r->tables && r->client_fd >= 0 ? 0 : -EPROTO;

@@ -133,8 +133,8 @@ static uint32_t with_majority(const struct agent *a, uint32_t voters)
 	return voters;
 }
 
-/* A voter of 0.2.0 trusts its tables when it looks for the holder of a lock. Compatibility: ends with the first release
- * that refuses agents of 0.2.0. */
+/* A voter of 0.2.0 trusts its tables when it looks for the holder of a lock.
+ * Compatibility: ends with 0.4.0. */
 static uint32_t older_voters(const struct agent *a)
 {
 	const struct voter_list *list = &a->state.header->voters;

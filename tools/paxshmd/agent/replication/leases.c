@@ -371,7 +371,8 @@ void receive_leases(struct agent *a, struct reader *r)
 }
 
 /* The agent state has no place of its own for them, so they lie in the inbox. An agent of 0.2.0 may run in between and
- * put a snapshot there: hence the hash. */
+ * put a snapshot there: hence the hash.
+ * Compatibility: the need for the hash ends with 0.4.0. */
 void leases_bequeath(struct agent *a)
 {
 	struct writer w = writer_on(a->state.inbox, a->state.header->inbox_size);

@@ -132,6 +132,7 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
 	struct peer_level *p = &a->levels.peer[host];
+	/* Compatibility: ends with 0.4.0. */
 	bool is_too_old = hello->level < LEVEL_VOTERS; /* the least that a hello of 0.2.0 carries */
 
 	if (is_too_old && !p->is_too_old) /* it may close the link before it announces anything */

@@ -300,7 +300,8 @@ static void write_records(struct space_ledger *s)
 	}
 }
 
-/* An observer, or a voter whose keeper is of release 0.2.0, starts and stops spaces itself. */
+/* An observer, or a voter whose keeper is of release 0.2.0, starts and stops spaces itself.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 static void follow_records(struct space_ledger *s)
 {
 	while (s->unwritten.n) {
@@ -376,7 +377,8 @@ static void tell(struct space_ledger *s, struct ledger_peer *p)
 	exchange_send(s, p->host);
 }
 
-/* Release 0.2.0 knows only spaces that run. */
+/* Release 0.2.0 knows only spaces that run.
+ * Compatibility: ends with 0.4.0. */
 static void tell_old(struct space_ledger *s, struct ledger_peer *p)
 {
 	const struct ledger_entry *e;

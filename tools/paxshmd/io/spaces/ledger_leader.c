@@ -21,7 +21,8 @@ static bool is_majority(const struct space_ledger *s, uint32_t n)
 
 /* ---- whether the leader knows all spaces ---- */
 
-/* Of release 0.2.0, or under a keeper of that release. */
+/* Of release 0.2.0, or under a keeper of that release.
+ * Compatibility: ends with 0.4.0. */
 static bool is_old(const struct space_ledger *s, uint16_t voter)
 {
 	const struct ledger_peer *p;

@@ -7,7 +7,7 @@
 
 enum { HAS_LEDGER = 1, IS_COMPLETE = 2, HAS_TOLD_ALL = 4, STATUS_FLAGS = 7 };
 
-/* ---- release 0.2.0: its three frames have the same fields ---- */
+/* ---- release 0.2.0: its three frames have the same fields. Compatibility: ends with 0.4.0. ---- */
 
 static void put_old(struct writer *w, const struct space_frame *m)
 {

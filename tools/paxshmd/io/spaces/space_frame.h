@@ -22,6 +22,7 @@ struct ledger_status {
 	uint64_t list;     /* names the voters in force, if its configuration has the same; else 0 */
 	uint64_t in_force; /* names the voters in force, whatever its configuration has */
 	uint64_t ballot;   /* of the last leader that it has followed */
+	/* Compatibility: ends with 0.4.0. */
 	bool has_ledger;   /* not under a keeper of release 0.2.0 */
 	bool is_complete;  /* for that list */
 	bool has_told_all; /* all that it knows is on its disk, and was sent on this link */

@@ -17,7 +17,8 @@ struct space_record space_ledger_record(const struct space_ledger *s, uint64_t s
 }
 
 /* What a voter told under an earlier list may lack the records that it has confirmed since. Release 0.2.0 does not say
- * which list is in force, and a host without spaces says nothing. */
+ * which list is in force, and a host without spaces says nothing.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 static bool has_told_under_this_list(const struct space_ledger *s, uint16_t voter, uint64_t now_ns)
 {
 	const struct ledger_peer *p = &s->peers[exchange_slot(s, voter)];
@@ -141,7 +142,8 @@ static void receive_verdict(struct space_ledger *s, const struct space_verdict *
 	ledger_act(s, &(struct ledger_action){ .kind = LEDGER_VERDICT, .verdict = v });
 }
 
-/* Release 0.2.0 knows fewer answers, and keeps asking when it gets none. */
+/* Release 0.2.0 knows fewer answers, and keeps asking when it gets none.
+ * Compatibility: ends with 0.4.0. */
 static void send_old_verdict(struct space_ledger *s, uint16_t to, struct space_verdict v)
 {
 	if (v.answer == SPACE_LEDGER_FULL)

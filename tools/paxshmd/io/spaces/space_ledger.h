@@ -99,7 +99,8 @@ struct space_ledger {
 	uint64_t now_ns;
 	uint64_t report_ns; /* an observer reports its spaces then */
 	uint64_t list;      /* as in struct ledger_status */
-	/* A host counts as one of release 0.2.0 until its MSG_SPACES_HELLO comes. */
+	/* A host counts as one of release 0.2.0 until its MSG_SPACES_HELLO comes.
+	 * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 	enum ledger_link { LEDGER_UNLINKED, LEDGER_LINKED, LEDGER_LINKED_OLD } links[HOSTS_MAX];
 	bool is_past_hello[HOSTS_MAX]; /* a frame of its agent has come on this link; a hello comes before those */
 	struct ledger_peer peers[LEDGER_PEERS];

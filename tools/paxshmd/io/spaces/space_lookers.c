@@ -44,8 +44,8 @@ static struct {
 
 /* ---- the voters ---- */
 
-/* A leader of release 0.2.0 cannot be asked without founding. Compatibility: ends with the first release that refuses
- * agents of 0.2.0. */
+/* A leader of release 0.2.0 cannot be asked without founding.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 static struct space_question question_about(const struct reactor *r, uint64_t space)
 {
 	bool is_older = tables_host(r->tables, r->tables->leader)->linked & LINKED_OLDER;

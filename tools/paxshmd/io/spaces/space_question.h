@@ -16,7 +16,8 @@ enum space_question_kind {
 	SPACE_QUESTION_KINDS
 };
 
-/* A leader of release 0.2.0 answers only SPACE_ASK_FOUND. */
+/* A leader of release 0.2.0 answers only SPACE_ASK_FOUND.
+ * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 struct space_question {
 	enum space_question_kind kind;
 	uint64_t space;
@@ -28,6 +29,7 @@ struct space_question {
 enum space_answer {
 	SPACE_UNANSWERED,
 	SPACE_EXISTS,
+	/* Compatibility: ends with 0.4.0. */
 	SPACE_NEW,           /* only in frames for release 0.2.0: start it, and found its cluster */
 	SPACE_FULL,          /* the site has all its spaces */
 	SPACE_UNDECLARED,    /* the configuration of `host` lacks it, or closes it */

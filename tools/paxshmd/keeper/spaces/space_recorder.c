@@ -321,7 +321,8 @@ static void note_folder(void *context, const char *name)
 }
 
 /* Release 0.2.0 has left folders without a record, and so does a power cut behind a seed. A space that this voter does
- * not tell the others of could be founded twice. */
+ * not tell the others of could be founded twice.
+ * Compatibility: stays, for stored files. */
 static int read_folders(struct space_recorder *r)
 {
 	struct search search = { r, space_batch_new(SPACE_RECORDS_MAX) };
