@@ -19,13 +19,15 @@ struct process_stat {
 	unsigned long long start;        /* clock ticks since boot */
 };
 
-/* Reads the stat file of a process or a thread. Returns 0, -ESRCH if there is no such process, or another -errno. */
+/* Reads the stat file of a process or a thread. Returns 0, -ESRCH if there is no such process, or another -errno.
+ * Overwrites *ret in any case. */
 static inline int process_stat_read(const char *path, struct process_stat *ret)
 {
 	char text[1024];
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t n;
 
+	*ret = (struct process_stat){ 0 };
 	if (fd < 0)
 		return errno == ENOENT ? -ESRCH : -errno;
 	do
