@@ -148,9 +148,9 @@ fi
 #include <fcntl.h>
 #include <unistd.h>
 static void *hang(void) { creat("asked", 0600); sleep(600); return 0; }
-void *getpwuid(void) { return hang(); }
-void *getpwnam(void) { return hang(); }
-void *getgrgid(void) { return hang(); }
+void *getpwuid_r(void) { return hang(); }
+void *getpwnam_r(void) { return hang(); }
+void *getgrgid_r(void) { return hang(); }
 END
 slowly() { timeout 9 env LD_PRELOAD="$PWD/slow.so" ASAN_OPTIONS=verify_asan_link_order=0 paxctl "$@"; }
 for command in status metrics 'spaces --numeric' 'ls -A --json'; do

@@ -2,15 +2,14 @@
 #define _GNU_SOURCE
 #include "tools/paxctl/common/account_names.h"
 
-#include <grp.h>
 #include <pthread.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "lib/base/base.h"
+#include "tools/common/name_service.h"
 
 #define USER_PREFIX "user-"
 #define LIMIT_NS NS_PER_S
@@ -19,7 +18,7 @@ struct account {
 	struct account *next;
 	uint32_t id;
 	bool is_group;
-	char name[PAXSHM_NAME_BYTES];
+	char name[NAME_SERVICE_BYTES]; /* "": not known */
 };
 
 static struct account *accounts; /* those that were looked up: top asks for the same ones in every sample */
@@ -29,11 +28,8 @@ static bool ran_late;
 static void *look_up(void *argument)
 {
 	struct account *a = argument;
-	const struct passwd *user = a->is_group ? NULL : getpwuid(a->id);
-	const struct group *group = a->is_group ? getgrgid(a->id) : NULL;
 
-	if (user || group)
-		snprintf(a->name, sizeof(a->name), "%s", user ? user->pw_name : group->gr_name);
+	(void)(a->is_group ? name_service_group(a->id, a->name) : name_service_user(a->id, a->name));
 	return NULL;
 }
 
@@ -119,10 +115,10 @@ const char *space_with_user(const char *space, char out[SPACE_TEXT])
 const char *space_by_number(const char *space, char out[PAXSHM_NAME_BYTES])
 {
 	const char *name = after_user_prefix(space);
-	const struct passwd *user = has_only_digits(name) ? NULL : getpwnam(name);
+	uint32_t uid = has_only_digits(name) ? NAME_SERVICE_NO_ID : name_service_uid(name);
 
-	if (!user)
+	if (uid == NAME_SERVICE_NO_ID)
 		return space;
-	snprintf(out, PAXSHM_NAME_BYTES, USER_PREFIX "%u", (unsigned)user->pw_uid);
+	snprintf(out, PAXSHM_NAME_BYTES, USER_PREFIX "%u", uid);
 	return out;
 }

@@ -2,9 +2,7 @@
 #include "tools/paxshmd/config/config_names.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <poll.h>
-#include <pwd.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +14,7 @@
 #include "lib/base/compat.h"
 #include "lib/process/fork.h"
 #include "shm/sys.h"
+#include "tools/common/name_service.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/config_internal.h"
 #include "tools/paxshmd/config/space.h"
@@ -108,12 +107,11 @@ bool config_names_explain(const struct config *c, const struct config_space *ent
 
 /* ---- the child ---- */
 
+_Static_assert(NAME_SERVICE_NO_ID == SPACE_NO_ID, "an unknown name stays unresolved");
+
 static uint32_t look_up(const struct config_space *entry)
 {
-	const struct group *group = entry->group[0] ? getgrnam(entry->group) : NULL;
-	const struct passwd *user = entry->group[0] ? NULL : getpwnam(space_user_name(entry->name));
-
-	return group ? group->gr_gid : user ? user->pw_uid : SPACE_NO_ID;
+	return entry->group[0] ? name_service_gid(entry->group) : name_service_uid(space_user_name(entry->name));
 }
 
 static _Noreturn void run_child(const struct config *c, uint32_t *ids)

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "net/tls/tls_check.h"
+#include "tools/common/name_service.h"
 #include "tools/paxshmd/config/config.h"
 
 #define DIGITS (2 * TLS_KEY_BYTES)
@@ -118,9 +118,7 @@ int key_file_create(const char *path, char *why)
 /* The packaged service owns its key, and root must still be able to check the configuration. */
 static bool is_of_service(const struct stat *st)
 {
-	const struct passwd *account = geteuid() == 0 ? getpwnam(SERVICE_ACCOUNT) : NULL;
-
-	return account && account->pw_uid == st->st_uid;
+	return geteuid() == 0 && name_service_uid(SERVICE_ACCOUNT) == st->st_uid;
 }
 
 /* The kernel shows an access control list in the bits of the group. */

@@ -2,12 +2,12 @@
 #include "tools/paxshmd/io/spaces/accounts.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <sched.h>
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
+#include "tools/common/name_service.h"
 #include "tools/paxshmd/common/thread.h"
 
 #define FOUND_NS (60 * NS_PER_S) /* how long an answer is kept */
@@ -21,15 +21,10 @@ static struct account {
 
 static int look_up(uint32_t uid)
 {
-	char text[16384];
-	struct passwd entry, *found = NULL;
-	int error = getpwuid_r(uid, &entry, text, sizeof(text), &found);
+	char name[NAME_SERVICE_BYTES];
+	int rc = name_service_user(uid, name);
 
-	if (found || error == ERANGE) /* the entry is longer than `text` */
-		return 0;
-	if (error == EINPROGRESS)
-		return -EAGAIN;
-	return error ? -error : -ENOENT;
+	return rc == -EINPROGRESS ? -EAGAIN : rc;
 }
 
 static void *run(void *context)

@@ -2,13 +2,13 @@
 #include "tools/paxshmd/io/spaces/user_names.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
+#include "tools/common/name_service.h"
 #include "tools/paxshmd/common/thread.h"
 #include "tools/paxshmd/config/space.h"
 
@@ -23,18 +23,15 @@ static struct lookup {
 	bool is_used;
 	uint32_t caller_uid;
 	uint32_t runs; /* atomic: the thread owns `uid` until it stores 0 here */
-	uint32_t uid;  /* SPACE_NO_ID: not found */
+	uint32_t uid;  /* NAME_SERVICE_NO_ID: not found */
 } lookups[LOOKUPS];
 
 static void *run(void *context)
 {
 	struct lookup *l = context;
-	struct passwd entry, *found = NULL;
-	char text[16384];
 
 	sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 }); /* the agent may be a real-time process */
-	getpwnam_r(l->name, &entry, text, sizeof(text), &found);
-	l->uid = found ? found->pw_uid : SPACE_NO_ID;
+	l->uid = name_service_uid(l->name);
 	atom_store_release(&l->runs, 0); /* pairs with the acquire in runs() */
 	return NULL;
 }
@@ -106,7 +103,7 @@ int user_names_replace(char space[NAME_BYTES], uint32_t caller_uid, uint64_t now
 			       name);
 	}
 	l->is_used = true;
-	if (l->uid == SPACE_NO_ID)
+	if (l->uid == NAME_SERVICE_NO_ID)
 		return because(why, -EINVAL,
 			       "there is no space \"%s\", because this host knows no such user: correct the name, or "
 			       "write \"" SPACE_USER_PREFIX "UID\" as paxctl spaces shows it",

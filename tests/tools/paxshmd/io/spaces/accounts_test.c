@@ -34,6 +34,7 @@ int getpwuid_r(uid_t uid, struct passwd *entry, char *text, size_t cap, struct p
 		sem_wait(&answers);
 		atom_add_seq_cst(&hanging, UINT32_MAX);
 	}
+	*entry = (struct passwd){ .pw_name = "user", .pw_uid = uid };
 	*ret = uid == UNKNOWN || uid == BROKEN ? NULL : entry;
 	return uid == BROKEN ? EIO : 0;
 }
