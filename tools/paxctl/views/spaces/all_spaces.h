@@ -31,9 +31,8 @@ bool all_spaces_on_observer(const struct space_survey *all);
 bool space_is_silent(const struct space_state *space); /* it runs, and has not answered */
 bool space_lacks_quorum(const struct space_state *space);
 
-/* 0, EXIT_NO_AGENT if a space has not answered, or EXIT_NO_QUORUM if one has no quorum. */
-int all_spaces_status(const struct space_survey *all);
-/* Says on standard error what is missing or may be out of date, and returns all_spaces_status(). */
+/* Says on standard error what is missing or may be out of date. Returns 0, EXIT_NO_AGENT if a space has not answered,
+ * or EXIT_NO_QUORUM if one has no quorum. */
 int all_spaces_report(const struct space_survey *all, const char *command);
 
 /* Adds "spaces", "silent_spaces" and "sees_all_spaces", and returns `out`. */
