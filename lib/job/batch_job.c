@@ -351,7 +351,7 @@ static bool is_called(pid_t pid, const char *text)
  * difference: the script's, until it calls exec, and its parent's, unless /proc hides the processes of root. */
 static bool in_slurm_script(void)
 {
-	struct process_stat st;
+	struct process_stat st = { 0 };
 
 	return is_called(slurm_task(), "/slurm_script") ||
 	       (process_stat(slurm_task(), &st) && is_called(st.parent, ".batch]"));
