@@ -71,7 +71,7 @@ static unsigned run_threads(paxshm_session *s, unsigned n)
 		void *done;
 
 		pthread_join(thread_start(use_keys, s), &done);
-		cr_assert(done && s->named.n <= NAMED_MAX);
+		cr_assert(done && s->by_key.n <= BY_KEY_MAX);
 		misses += !is_cached(s, 16 + i % 64);
 	}
 	return misses;
@@ -84,7 +84,7 @@ static void *hold_key(void *s)
 
 Test(capacity_process, threads_that_have_ended_leave_room_for_handles_and_keep_their_locks)
 {
-	enum { THREADS = TIMES * NAMED_MAX / 8 };
+	enum { THREADS = TIMES * BY_KEY_MAX / 8 };
 	struct paxshm_acquire nowait = { .size = sizeof(nowait), .flags = PAXSHM_NOWAIT };
 
 	start(LONG_LEASES);
@@ -106,7 +106,7 @@ Test(capacity_process, threads_that_have_ended_leave_room_for_handles_and_keep_t
 
 static void *run_threads_beside(void *s)
 {
-	for (unsigned i = 0; i < NAMED_MAX / 4; i++)
+	for (unsigned i = 0; i < BY_KEY_MAX / 4; i++)
 		pthread_join(thread_start(use_keys, s), NULL);
 	return NULL;
 }
@@ -142,11 +142,11 @@ Test(capacity_process, a_thread_that_alternates_between_sessions_leaves_room_for
 	start("locks = 32768\n" LONG_LEASES);
 	paxshm_session *s = rig_open(1), *other = rig_open(1);
 
-	for (unsigned i = 0; i < TIMES * NAMED_MAX; i++) {
-		misses += !is_cached(s, i % (2 * NAMED_MAX));
-		cr_assert(use_keys(other) && s->named.n <= NAMED_MAX);
+	for (unsigned i = 0; i < TIMES * BY_KEY_MAX; i++) {
+		misses += !is_cached(s, i % (2 * BY_KEY_MAX));
+		cr_assert(use_keys(other) && s->by_key.n <= BY_KEY_MAX);
 	}
-	cr_expect_lt(misses, NAMED_MAX / 10);
+	cr_expect_lt(misses, BY_KEY_MAX / 10);
 	cr_assert(paxshm_close(s) == 0 && paxshm_close(other) == 0);
 	rig_end();
 }
