@@ -157,11 +157,26 @@ static void check_election(struct sim *s, const struct host *h, uint64_t ballot)
 	      promised, s->plan.voters);
 }
 
+/* Whether a majority has promised a higher ballot to another host, which could then choose values. */
+static bool is_deserted(const struct sim *s, const struct host *leader)
+{
+	const struct paxos *p = agent_paxos(leader->agent);
+	unsigned deserters = 0;
+
+	for (uint32_t i = 0; i < p->config.n_voters; i++) {
+		const struct host *h = &s->host[p->config.voters[i]];
+
+		deserters += h->votes && h->promised > p->ballot && paxos_ballot_host(h->promised) != leader->id;
+	}
+	return 2 * deserters > p->config.n_voters;
+}
+
 /* One leader at a time, by each one's own clock. */
 static void check_leases(struct sim *s, const struct host *h)
 {
 	if (!paxos_has_lease(agent_paxos(h->agent), host_clock(s, h)) || !sim_trusted(s))
 		return;
+	CHECK(s, !is_deserted(s, h), "host %u has a leader lease, and a majority has promised another host", h->id);
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
 		const struct host *other = &s->host[id];
 
